@@ -55,7 +55,7 @@ func (t *Transport) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc(addressPath, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("X-Etcd-Cluster-ID") != t.ClusterID.String() {
-			http.Error(w, "wrong cluster", http.StatusPreconditionFailed)
+			http.Error(w, ErrClusterIDMismatch.Error(), http.StatusPreconditionFailed)
 			return
 		}
 		certificate := ""

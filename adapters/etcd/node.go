@@ -134,12 +134,13 @@ func (n *node) setRemoved(removed map[types.ID]bool) {
 func padded(bytes int) int { return (bytes + 7) / 8 * 8 }
 
 func recordBytes(m *raftpb.Message) int {
-	bytes := int(messageBytes) + padded(len(m.Context)) + padded(len(m.Snapshot.Data))
+	bytes := int(messageBytes) + padded(len(m.Context))
 	for i := range m.Entries {
 		bytes += int(entryBytes) + padded(len(m.Entries[i].Data))
 	}
 	if m.Type == raftpb.MsgSnap {
-		bytes += padded(m.Snapshot.Metadata.Size())
+		snapshot := snapshotOf(m)
+		bytes += padded(len(snapshot.Data)) + padded(snapshot.Metadata.Size())
 	}
 	return bytes
 }
@@ -168,14 +169,15 @@ func writeRecord(m *raftpb.Message, buffer []byte) int {
 	}
 	at += padded(copy(buffer[at:], m.Context))
 	if m.Type == raftpb.MsgSnap {
-		metadata, err := m.Snapshot.Metadata.Marshal()
+		snapshot := snapshotOf(m)
+		metadata, err := snapshot.Metadata.Marshal()
 		if err != nil {
 			panic(err) // Marshalling fails only for messages that Raft does not make.
 		}
 		header.metadata_bytes = C.uint32_t(len(metadata))
-		header.snapshot_bytes = C.uint32_t(len(m.Snapshot.Data))
+		header.snapshot_bytes = C.uint32_t(len(snapshot.Data))
 		at += padded(copy(buffer[at:], metadata))
-		at += padded(copy(buffer[at:], m.Snapshot.Data))
+		at += padded(copy(buffer[at:], snapshot.Data))
 	}
 	header.record = C.hawser_record{bytes: C.uint32_t(at), kind: C.HAWSER_MESSAGE, node: C.uint64_t(m.To)}
 	return at
@@ -227,7 +229,7 @@ func (n *node) sendSnapshot(m snap.Message, logger *zap.Logger) error {
 	bytes := make([]byte, 8)
 	binary.BigEndian.PutUint64(bytes, uint64(len(bytes))+uint64(m.TotalSize))
 	header := m.Message
-	header.Snapshot.Data = nil
+	setSnapshot(&header, raftpb.Snapshot{Metadata: snapshotOf(&header).Metadata})
 	header.Context = bytes
 	record := make([]byte, recordBytes(&header))
 	writeRecord(&header, record)

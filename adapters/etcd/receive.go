@@ -123,7 +123,7 @@ func (t *Transport) onMessage(record *C.hawser_record) {
 	t.mu.RUnlock()
 	m, err := readRecord(record)
 	if record.kind == C.HAWSER_SNAPSHOT_FILE {
-		path := string(m.Snapshot.Data)
+		path := string(snapshotOf(&m).Data)
 		if dropped || err != nil {
 			os.Remove(path)
 			return
@@ -180,9 +180,14 @@ func readRecord(record *C.hawser_record) (raftpb.Message, error) {
 			Type: raftpb.EntryType(entry._type), Data: take(entry.data_bytes)}
 	}
 	m.Context = take(header.context_bytes)
+	if m.Type != raftpb.MsgSnap {
+		return m, nil
+	}
 	metadata := take(header.metadata_bytes)
-	m.Snapshot.Data = take(header.snapshot_bytes)
-	return m, m.Snapshot.Metadata.Unmarshal(metadata)
+	snapshot := raftpb.Snapshot{Data: take(header.snapshot_bytes)}
+	err := snapshot.Metadata.Unmarshal(metadata)
+	setSnapshot(&m, snapshot)
+	return m, err
 }
 
 // install stores the database of a snapshot and passes the snapshot to Raft. `size` is the context of
@@ -238,7 +243,7 @@ func (t *Transport) readSnapshot(path string, size []byte) (m raftpb.Message, er
 	if err = m.Unmarshal(message); err != nil {
 		return m, err
 	}
-	_, err = t.Snapshotter.SaveDBFrom(file, m.Snapshot.Metadata.Index)
+	_, err = t.Snapshotter.SaveDBFrom(file, snapshotOf(&m).Metadata.Index)
 	return m, err
 }
 

@@ -29,13 +29,12 @@ const (
 	// RaftPrefix is the path of the requests that Handler serves.
 	RaftPrefix = "/raft"
 
-	// ConnReadTimeout and ConnWriteTimeout limit how long a connection of NewListener may be silent.
-	ConnReadTimeout  = 5 * time.Second
-	ConnWriteTimeout = 5 * time.Second
-
 	// The number of received messages that wait for Raft.
 	queueLength = 4096
 )
+
+// ErrClusterIDMismatch is the response to a request from a member of another cluster.
+var ErrClusterIDMismatch = errors.New("cluster ID mismatch")
 
 var errMemberRemoved = errors.New("the member has been permanently removed from the cluster")
 

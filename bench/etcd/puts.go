@@ -1,7 +1,9 @@
 // Puts writes keys to an etcd cluster, and prints as JSON how many were acknowledged and how long it
 // took. Every value that was acknowledged is read again at the end.
 //
-//	GOPATH=/usr/share/gocode GO111MODULE=off go run puts.go -clients 16 -seconds 5 127.0.0.1:2379 ...
+//	puts -clients 16 -seconds 5 127.0.0.1:2379 ...
+//
+// docs/etcd.md shows how to build it.
 package main
 
 import (

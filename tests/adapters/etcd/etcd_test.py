@@ -21,7 +21,12 @@ import installed  # noqa: E402
 
 ADAPTER = os.path.abspath("adapters/etcd")
 TRANSPORT_TEST = os.path.abspath("tests/adapters/etcd/transport_test.go")
+PUTS = os.path.abspath("bench/etcd/puts.go")
 ETCD = "/usr/share/gocode/src/go.etcd.io/etcd"
+# The directories of etcd 3.5 are modules.
+MODULES = os.path.exists(f"{ETCD}/server/main.go")
+SERVER = "go.etcd.io/etcd/server" if MODULES else "go.etcd.io/etcd"
+INTEGRATION = "tests/integration" if MODULES else "integration"
 
 SELECTION = ("TestClusterOf3$|TestTLSClusterOf3$|TestAddMemberAfterClusterFullRotation|"
              "TestIssue2681|TestIssue2746|TestRestartRemoved|TestSpeedyTerminate|"
@@ -48,22 +53,24 @@ class EtcdTest(unittest.TestCase):
             "CGO_LDFLAGS": f"-L{library} -Wl,-rpath-link,{library}", "LD_LIBRARY_PATH": library}
         cls.overlay = os.path.join(cls.scratch, "overlay.json")
         with open(cls.overlay, "w", encoding="utf-8") as file:
-            file.write(installed.run([os.path.join(ADAPTER, "overlay.py")], env=cls.environment))
+            file.write(installed.run([os.path.join(ADAPTER, "overlay.py"), PUTS, TRANSPORT_TEST],
+                                     env=cls.environment))
 
     def build(self, name, *arguments):
         """Builds a Go program and returns its path."""
         program = os.path.join(self.scratch, name)
         installed.run(["go", arguments[0], "-overlay", self.overlay, "-o", program, *arguments[1:]],
-                      env=self.environment, cwd=os.path.join(ETCD, "integration"))
+                      env=self.environment, cwd=os.path.join(ETCD, INTEGRATION))
         return program
 
     def test_adapter(self) -> None:
         """Runs the tests in transport_test.go."""
-        package = "go.etcd.io/etcd/etcdserver/api/rafthttp"
+        package = f"{SERVER}/etcdserver/api/rafthttp"
         with open(self.overlay, encoding="utf-8") as file:
             overlay = json.load(file)
-        directory = os.path.join(ETCD, "etcdserver/api/rafthttp")
-        overlay["Replace"][os.path.join(directory, "hawser_test.go")] = TRANSPORT_TEST
+        files = overlay["Replace"]
+        directory = os.path.join("/usr/share/gocode/src", package)
+        files[os.path.join(directory, "hawser_test.go")] = files[TRANSPORT_TEST]
         with_tests = os.path.join(self.scratch, "overlay_with_tests.json")
         with open(with_tests, "w", encoding="utf-8") as file:
             json.dump(overlay, file)
@@ -75,9 +82,9 @@ class EtcdTest(unittest.TestCase):
 
     def test_no_acknowledged_write_is_lost(self):
         """Kills, freezes, restarts and replaces members while 16 clients write."""
-        puts = self.build("puts", "build", os.path.abspath("bench/etcd/puts.go"))
+        puts = self.build("puts", "build", PUTS)
         os.environ["LD_LIBRARY_PATH"] = self.environment["LD_LIBRARY_PATH"]
-        members = cluster.Cluster(self.build("etcd", "build", "go.etcd.io/etcd"),
+        members = cluster.Cluster(self.build("etcd", "build", SERVER),
                                   os.path.join(self.scratch, "data"), port=23000)
         self.addCleanup(members.close)
         writing = subprocess.Popen([puts, "-clients", "16", "-seconds", "15", *members.endpoints()],
@@ -98,12 +105,16 @@ class EtcdTest(unittest.TestCase):
         self.assertGreater(result["puts"], 100, result)
 
     def test_integration_tests_of_etcd(self):
-        program = self.build("integration", "test", "-c", "-vet=off", "go.etcd.io/etcd/integration")
-        for name in ("fixtures", "fixtures-expired"):
-            shutil.copytree(os.path.join(ETCD, "integration", name),
-                            os.path.join(self.scratch, name))
+        program = self.build("integration_test", "test", "-c", "-vet=off",
+                             f"go.etcd.io/etcd/{INTEGRATION}")
+        # The tests use files by their paths relative to the directory of their source.
+        shutil.copytree(os.path.join(ETCD, INTEGRATION), os.path.join(self.scratch, INTEGRATION))
+        if MODULES:
+            shutil.copytree(os.path.join(ETCD, "tests/fixtures"),
+                            os.path.join(self.scratch, "tests/fixtures"))
         selection = "" if os.environ.get("HAWSER_ETCD_TESTS") == "all" else SELECTION
-        done = subprocess.run([program, "-test.v", f"-test.run={selection}"], cwd=self.scratch,
+        done = subprocess.run([program, "-test.v", f"-test.run={selection}"],
+                              cwd=os.path.join(self.scratch, INTEGRATION),
                               env=self.environment, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, text=True, check=False)
         results = re.findall(r"^--- (\w+): (\w+)", done.stdout, re.MULTILINE)

@@ -65,7 +65,7 @@ func startMember(t *testing.T, id types.ID, host string) *member {
 	r := &fakeRaft{received: make(chan raftpb.Message, 10), reported: make(chan raft.SnapshotStatus, 10)}
 	tr := &Transport{ID: id, ClusterID: 7, Raft: r, URLs: types.MustNewURLs(urls),
 		Snapshotter: snap.New(nil, directory), ServerStats: stats.NewServerStats("", ""),
-		LeaderStats: stats.NewLeaderStats(id.String()), ErrorC: make(chan error, 1)}
+		LeaderStats: &stats.LeaderStats{}, ErrorC: make(chan error, 1)}
 	if err := tr.Start(); err != nil {
 		t.Fatal(err)
 	}
