@@ -2,15 +2,18 @@
 # Runs in the virtual machine of tools/rdma_vm with the host's root directory. Creates the RDMA
 # ports and the wire between them, runs the command, and reports its exit code to the host.
 #
-# The host writes job.sh, which sets the variables ports, token, modules and shares, and defines the
-# function run_command.
+# The host writes job.sh, which sets the variables ports, token, modules, siw and shares, and
+# defines the function run_command.
 set -u
 export PATH=/run/rdma_vm/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 exec < /dev/null > /dev/ttyS0 2>&1
 shares=()
 # shellcheck source=/dev/null
 source /run/rdma_vm/job.sh
-: "${ports:?}" "${token:?}" "${modules:?}"
+: "${ports:?}" "${token:?}" "${modules:?}" "${siw?}"
+# The driver of the RDMA devices, which tests need to remove and add devices.
+HAWSER_RDMA_DRIVER=$([[ -z $siw ]] && echo rxe || echo siw)
+export HAWSER_RDMA_DRIVER
 
 # Prints the `ip` commands that create the wire: a bridge and a veth pair for each port. rdmaN is
 # the end that RDMA uses, and wireN is the end at the bridge.
@@ -58,7 +61,7 @@ make_ports() {
   make_routes 10.77.0. 24 | ip -4 -batch - || return
   make_routes fd77:: 64 nodad | ip -6 -batch - || return
   for ((port = 0; port < ports; port++)); do
-    rdma link add "rxe$port" type rxe netdev "rdma$port" || return
+    rdma link add "$HAWSER_RDMA_DRIVER$port" type "$HAWSER_RDMA_DRIVER" netdev "rdma$port" || return
   done
 }
 
@@ -67,11 +70,18 @@ main() {
   echo rdma-vm > /proc/sys/kernel/hostname
   mkdir -p /lib/modules
   ln -sfn "$modules" "/lib/modules/$(uname -r)"
-  modprobe -a veth bridge crc32_generic rdma_rxe rdma_ucm
+  # The order matters when a device is removed: the module that was loaded last is notified first.
+  # ib_uverbs waits until all programs have closed the device, of which rdma_cm notifies them.
+  modprobe -a veth bridge ib_uverbs rdma_ucm
+  if [[ -z $siw ]]; then
+    modprobe -a crc32_generic rdma_rxe
+  else
+    modprobe libcrc32c && insmod "$siw"
+  fi
   ulimit -l unlimited
   exec 5> "$(echo /dev/vport*p3)"
   if ! make_ports; then
-    echo "broken soft-RoCE could not be set up" >&5
+    echo "broken the RDMA devices could not be set up" >&5
     return
   fi
   for index in "${!shares[@]}"; do

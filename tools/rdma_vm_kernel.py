@@ -111,7 +111,8 @@ def _fetch_kernel(say):
     os.makedirs(cache_directory(), exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="new.", dir=cache_directory()) as scratch:
         say(f"downloading {package} (about 70 MB)")
-        archive = _download(package, scratch)
+        download(lambda: [_package_name()], scratch)
+        archive = glob.glob(os.path.join(scratch, "*.deb"))[0]
         say(f"unpacking {package}")
         tree = os.path.join(scratch, "tree")
         _unpack(archive, tree)
@@ -132,21 +133,21 @@ def _package_name():
     return found[1]
 
 
-def _download(package, directory):
+def download(find_packages, directory):
+    """Downloads the packages that find_packages() names."""
     for attempt in (1, 2):
+        packages = find_packages()
         result = subprocess.run(
-            ["apt-get", "-qq", "-o", "APT::Sandbox::User=root", "download", package],
+            ["apt-get", "-qq", "-o", "APT::Sandbox::User=root", "download", *packages],
             cwd=directory, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT, text=True, check=False)
-        archives = glob.glob(os.path.join(directory, "*.deb"))
-        if result.returncode == 0 and archives:
-            return archives[0]
+        if result.returncode == 0:
+            return
         if attempt == 1 and os.geteuid() == 0:  # The package lists may be out of date.
             subprocess.run(["apt-get", "-qq", "update"], stdin=subprocess.DEVNULL,
                            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=False)
-            package = _package_name()
     last = (result.stdout.strip().splitlines() or ["no message"])[-1]
-    raise Unavailable(f"apt-get cannot download {package}: {last}")
+    raise Unavailable(f"apt-get cannot download {packages[0]}: {last}")
 
 
 def _unpack(archive, tree):

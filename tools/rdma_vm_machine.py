@@ -29,12 +29,16 @@ CPUS_MAX = 64
 
 @dataclass
 class Settings:
-    """The settings of a machine. The guest can write to the host's directories in `write`."""
+    """The settings of a machine. The guest can write to the host's directories in `write`.
+
+    `siw` is the path of the kernel module siw, which replaces soft-RoCE if it is set.
+    """
     cpus: int = 2
     memory_mb: int = 2048
     ports: int = 2
     timeout_s: float = 300
     accel: str = "auto"
+    siw: str = ""
     write: list = field(default_factory=list)
 
 
@@ -299,6 +303,7 @@ class _Machine:
             f"ports={self._settings.ports}",
             f"token={quote(self._token)}",
             f"modules={quote(self._kernel.modules)}",
+            f"siw={quote(self._settings.siw)}",
             "shares=(" + " ".join(quote(path) for path in self._settings.write) + ")",
             "run_command() {",
         ]
@@ -350,5 +355,3 @@ def check_settings(settings):
     for path in settings.write:
         if not os.path.isdir(path):
             raise Unavailable(f"--write {path}: no such directory")
-
-

@@ -152,9 +152,9 @@ class CommandLineTest(unittest.TestCase):
             self.skipTest(str(reason))
         self.make_cache()
         for arguments, expected in ((("--ports", "9"), "it must be 1 to 8"),
-                                (("--cpus", "0"), "--cpus is 0"),
-                                (("--memory-mb", "10"), "--memory-mb is 10"),
-                                (("--write", "/none"), "--write /none: no such directory")):
+                                    (("--cpus", "0"), "--cpus is 0"),
+                                    (("--memory-mb", "10"), "--memory-mb is 10"),
+                                    (("--write", "/none"), "--write /none: no such directory")):
             code, output = self.rdma_vm("run", *arguments, "--", "true")
             self.assertEqual(125, code, output)
             self.assertIn(expected, output)
