@@ -90,8 +90,8 @@ target_link_libraries(hawser
   PUBLIC absl::any_invocable absl::core_headers absl::span absl::status absl::statusor
          absl::strings absl::time
   PRIVATE absl::btree absl::cleanup absl::flat_hash_map absl::flat_hash_set absl::function_ref
-          protobuf::libprotobuf OpenSSL::SSL OpenSSL::Crypto PkgConfig::NGHTTP2 Threads::Threads
-          ${CMAKE_DL_LIBS})
+          protobuf::libprotobuf OpenSSL::SSL OpenSSL::Crypto PkgConfig::NGHTTP2 PkgConfig::ZSTD
+          Threads::Threads ${CMAKE_DL_LIBS})
 target_link_libraries(hawser_raftpb PUBLIC hawser protobuf::libprotobuf)
 target_link_libraries(hawser_c PRIVATE hawser protobuf::libprotobuf)
 

@@ -102,7 +102,7 @@ class AdminServer::Impl {
     http_.reset();
     if (server_ == nullptr) return;
     // Stopping the poller ends the calls that wait for a snapshot. Shutdown cancels the watchers.
-    server_->GetHealthCheckService()->Shutdown();
+    if (health() != nullptr) health()->Shutdown();
     poller_.Stop();
     server_->Shutdown(std::chrono::system_clock::time_point());
     server_->Wait();
@@ -124,17 +124,13 @@ class AdminServer::Impl {
     builder.RegisterService(&service_);
     int port = 0;
     builder.AddListeningPort(address->ToString(), credentials_, &port);
-    // gRPC can enable the health service only for the whole process.
-    const bool health = grpc::DefaultHealthCheckServiceEnabled();
-    grpc::EnableDefaultHealthCheckService(true);
-    server_ = builder.BuildAndStart();
-    grpc::EnableDefaultHealthCheckService(health);
+    server_ = StartWithHealth(&builder);
     if (server_ == nullptr || port == 0) {
       return absl::UnavailableError(
           absl::StrCat("admin: cannot listen on ", options_.listen_address,
                        ": the port is in use, or this machine does not have the address"));
     }
-    server_->GetHealthCheckService()->SetServingStatus(Admin::service_full_name(), true);
+    if (health() != nullptr) health()->SetServingStatus(Admin::service_full_name(), true);
     address->port = static_cast<uint16_t>(port);
     listen_address_ = address->ToString();
     absl::Status status = options_.http_address.empty() ? absl::OkStatus() : ListenForHttp();
@@ -160,6 +156,20 @@ class AdminServer::Impl {
   }
 
  private:
+  // gRPC can enable the health service only for the whole process, in which several servers can
+  // start at the same time.
+  static std::unique_ptr<grpc::Server> StartWithHealth(grpc::ServerBuilder* builder) {
+    static Mutex mu;
+    MutexLock lock(&mu);
+    const bool enabled = grpc::DefaultHealthCheckServiceEnabled();
+    grpc::EnableDefaultHealthCheckService(true);
+    std::unique_ptr<grpc::Server> server = builder->BuildAndStart();
+    grpc::EnableDefaultHealthCheckService(enabled);
+    return server;
+  }
+  // Returns nullptr if the application has disabled the service meanwhile.
+  grpc::HealthCheckServiceInterface* health() const { return server_->GetHealthCheckService(); }
+
   // Returns the newest snapshot, and waits for the first one. Returns nullptr if too many callers
   // are waiting.
   SharedSnapshot NewestSnapshot() {

@@ -42,11 +42,12 @@ struct HourChart {
   Series series;
   ValueText text;
   int base;
+  bool without_link = false;  // There are values while the peer is not connected.
 };
 
 constexpr HourChart kHourCharts[] = {
-    {"Behind, entries", &BehindEntries, &CountOfText, kCount},
-    {"Behind, bytes", &BehindBytes, &SizeText, kBytes},
+    {"Behind, entries", &BehindEntries, &CountOfText, kCount, true},
+    {"Behind, bytes", &BehindBytes, &SizeText, kBytes, true},
     {"Response of Raft, median", &ResponseP50Us, &UsText, kCount},
     {"Response of Raft, p99", &ResponseP99Us, &UsText, kCount},
     {"Append handled, median", &HandledP50Us, &UsText, kCount},
@@ -68,14 +69,15 @@ PlotFrame FrameOf(const History& history, int64_t now_ms, int minutes) {
   return frame;
 }
 
+// The times without a link are gaps, unless `without_link` is true.
 std::vector<PlotPoint> PointsOf(const History& history, uint64_t node, int64_t from_ms,
-                                Series series) {
+                                Series series, bool without_link = false) {
   std::vector<PlotPoint> points;
   for (const Sample& sample : history.samples()) {
     if (sample.time_ms() < from_ms) continue;
     for (const StreamSample& stream : sample.streams()) {
       if (stream.node() != node) continue;
-      const bool gap = stream.link() == LINK_NONE;
+      const bool gap = stream.link() == LINK_NONE && !without_link;
       points.push_back({sample.time_ms(), gap ? 0 : series(stream), gap});
     }
   }
@@ -109,8 +111,8 @@ std::string HourCard(const History& history, uint64_t node, int64_t now_ms) {
   frame.height = 72;
   std::string charts;
   for (const HourChart& chart : kHourCharts) {
-    charts += Chart(PointsOf(history, node, frame.from_ms, chart.series), frame, chart.name,
-                    chart.text, chart.base);
+    charts += Chart(PointsOf(history, node, frame.from_ms, chart.series, chart.without_link), frame,
+                    chart.name, chart.text, chart.base);
   }
   return absl::StrCat("<section class=card><h2>The last hour</h2><div class=plots>", charts,
                       "</div></section>\n");

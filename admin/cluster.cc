@@ -15,6 +15,9 @@ constexpr char kUp[] = "up";
 constexpr char kDown[] = "down";
 constexpr char kBehind[] = "behind";
 constexpr char kDrained[] = "drained";
+// Reports are up to 3 s old when they arrive, and their node notices after 2.5 s that a peer is
+// silent.
+constexpr int64_t kReportDelayMs = 6000;
 
 // Returns the first sentence about a cluster.
 std::string VerdictOf(uint32_t working, uint32_t members, uint32_t needed) {
@@ -81,31 +84,35 @@ class ClusterBuilder {
     }
   }
 
-  // Returns true if another node was connected to `node` after the stream to it was lost.
-  bool IsConnectedToOthers(uint64_t node, int64_t down_ms) const {
-    return std::any_of(reports_.begin(), reports_.end(), [node, down_ms](const auto& entry) {
+  // Returns true if another node was connected to the peer after this node had lost it.
+  bool IsConnectedToOthers(const Stream& stream) const {
+    const int64_t lost_ms = std::max(stream.down_ms(), stream.silent_ms());
+    return std::any_of(reports_.begin(), reports_.end(), [&](const auto& entry) {
       const auto& connected = entry.second.connected();
-      return entry.first != node && entry.second.age_ms() < down_ms &&
-             std::find(connected.begin(), connected.end(), node) != connected.end();
+      return entry.first != stream.node() && entry.second.age_ms() + kReportDelayMs < lost_ms &&
+             std::find(connected.begin(), connected.end(), stream.node()) != connected.end();
     });
   }
 
+  // `stream` is nullptr for this node.
   void SetState(const Stream* stream, Member* member) const {
-    const bool connected = stream == nullptr || stream->state() == kUp;
-    if (!connected && !IsConnectedToOthers(member->node(), stream->down_ms())) {
-      member->set_problem(DownText(*stream));
-      return member->set_state(member->problem().empty() ? kDrained : kDown);
+    if (stream == nullptr || Responds(*stream)) return SetProgress(member);
+    const std::string down = DownText(*stream);
+    const std::string drained = DrainText(*stream);
+    if (IsConnectedToOthers(*stream)) {
+      SetProgress(member);
+      if (!drained.empty()) member->set_problem(drained);
+      if (down.empty() || !member->problem().empty()) return;
+      return member->set_problem(absl::StrCat("works for other nodes, but here it ", down));
     }
+    member->set_problem(down.empty() ? drained : down);
+    member->set_state(down.empty() ? kDrained : kDown);
+  }
+
+  // Sets the state of a member that works.
+  static void SetProgress(Member* member) {
     member->set_state(IsBehind(member->behind()) ? kBehind : kUp);
     member->set_problem(SlowText(member->behind(), member->delay()));
-    if (!connected && !stream->drain().empty()) {
-      member->set_problem(
-          absl::StrCat("is drained here; \"hawserctl resume ", member->node(), "\" ends this"));
-    }
-    const std::string down = connected ? "" : DownText(*stream);
-    if (!down.empty() && member->problem().empty()) {
-      member->set_problem(absl::StrCat("works for other nodes, but here it ", down));
-    }
   }
 
   static void AddSlowLeader(uint32_t needed, Member* member) {
@@ -146,7 +153,7 @@ NodeReport ReportOf(const StreamList& list) {
   report.set_leads(list.node().leads());
   *report.mutable_application() = list.node().application();
   for (const Stream& stream : list.streams()) {
-    if (stream.state() == kUp) report.add_connected(stream.node());
+    if (Responds(stream)) report.add_connected(stream.node());
     if (!list.node().leads()) continue;
     Follower* const follower = report.add_followers();
     follower->set_node(stream.node());
@@ -168,6 +175,13 @@ Cluster ClusterOf(const StreamList& list, const NodeReports& reports, absl::Time
     builder.Add(stream.node(), expires_s, &stream);
   }
   return builder.Build();
+}
+
+bool IsFound(const Problem& problem, const Cluster& cluster) {
+  return problem.about == Problem::About::kMember &&
+         std::any_of(cluster.members().begin(), cluster.members().end(), [&](const Member& member) {
+           return member.node() == problem.node && !member.problem().empty();
+         });
 }
 
 }  // namespace hawser::admin

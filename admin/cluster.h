@@ -8,6 +8,7 @@
 
 #include "absl/time/time.h"
 #include "admin/admin.pb.h"
+#include "admin/health.h"
 
 namespace hawser::admin {
 
@@ -19,6 +20,9 @@ NodeReport ReportOf(const StreamList& list);
 
 // Returns the state of each member, and a verdict. `list` has the streams of this node.
 Cluster ClusterOf(const StreamList& list, const NodeReports& reports, absl::Time now);
+
+// Returns true if `problem` is about the state of a member whose problem `cluster` contains.
+bool IsFound(const Problem& problem, const Cluster& cluster);
 
 }  // namespace hawser::admin
 

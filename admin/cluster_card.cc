@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/strip.h"
+#include "admin/cluster.h"
 #include "admin/html.h"
 
 namespace hawser::admin {
@@ -76,19 +77,18 @@ std::string MemberRow(const Member& member, const StreamList& list) {
 
 }  // namespace
 
-std::string Banner(const StreamList& list, const std::vector<std::string>& problems) {
+std::string Banner(const StreamList& list, const std::vector<Problem>& problems) {
   const Cluster& cluster = list.cluster();
   std::string items;
-  for (const std::string& problem : problems) {
-    absl::StrAppend(&items, "<li>", EscapeHtml(problem), "</li>");
-  }
   for (const Member& member : cluster.members()) {
-    const std::string same = absl::StrCat("peer ", member.node(), " ", member.problem());
-    if (member.problem().empty() || member.node() == list.node().node() ||
-        std::find(problems.begin(), problems.end(), same) != problems.end()) {
-      continue;
-    }
-    absl::StrAppend(&items, "<li>node ", member.node(), " ", EscapeHtml(member.problem()), "</li>");
+    if (member.problem().empty()) continue;
+    const std::string name =
+        member.node() == list.node().node() ? "this node" : absl::StrCat("peer ", member.node());
+    absl::StrAppend(&items, "<li>", name, " ", EscapeHtml(member.problem()), "</li>");
+  }
+  for (const Problem& problem : problems) {
+    if (IsFound(problem, cluster)) continue;
+    absl::StrAppend(&items, "<li>", EscapeHtml(problem.text), "</li>");
   }
   const std::string verdict = cluster.findings().empty() ? "" : cluster.findings(0);
   return absl::StrCat(
@@ -104,7 +104,11 @@ std::string ClusterCard(const StreamList& list) {
   return absl::StrCat(
       "<section class=card><h2>Cluster</h2><table class=rows id=cluster><tr><th><th>State<th>Role"
       "<th>Behind<th>Response</tr>\n",
-      rows, "</table></section>\n");
+      rows, "</table>",
+      list.node().behind_note().empty()
+          ? ""
+          : absl::StrCat("<p class=note>", EscapeHtml(list.node().behind_note()), "</p>"),
+      "</section>\n");
 }
 
 }  // namespace hawser::admin

@@ -7,11 +7,12 @@
 #include <vector>
 
 #include "admin/admin.pb.h"
+#include "admin/health.h"
 
 namespace hawser::admin {
 
 // Returns the verdict for the cluster and all problems. `problems` are those of this node.
-std::string Banner(const StreamList& list, const std::vector<std::string>& problems);
+std::string Banner(const StreamList& list, const std::vector<Problem>& problems);
 
 // Returns a card with a row for each member. The rows link to the status pages of the members.
 std::string ClusterCard(const StreamList& list);

@@ -1,6 +1,7 @@
 #include "admin/health.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "base/units_text.h"
@@ -11,6 +12,10 @@ namespace {
 constexpr absl::Duration kExpiresSoon = absl::Hours(7 * 24);
 constexpr int64_t kBehindMs = 10000;
 constexpr double kSlowCommitMs = 50;
+// Frames arrive every 100 ms, or every 2 s from a busy peer with little credit.
+constexpr int64_t kSilentMs = 2500;
+// An upgrade does not take that long.
+constexpr int64_t kDrainForgottenMs = 600000;
 // A response over a long distance takes some 100 ms, although nothing is wrong.
 constexpr int64_t kSlowNetworkUs = 1000000;
 
@@ -22,32 +27,48 @@ std::string CauseText(const std::string& cause) {
   return "";
 }
 
-void AddProblemsOf(const Stream& stream, absl::Time now, std::vector<std::string>* problems) {
+void AddProblemsOf(const Stream& stream, absl::Time now, std::vector<Problem>* problems) {
   const std::string peer = absl::StrCat("peer ", stream.node());
-  const std::string text =
-      stream.state() == "up" ? SlowText(stream.behind(), stream.delay()) : DownText(stream);
-  if (!text.empty()) problems->push_back(absl::StrCat(peer, " ", text));
-  if (stream.stalled()) problems->push_back(absl::StrCat(peer, " acknowledges nothing"));
+  const auto add = [&](Problem::About about, const std::string& text) {
+    if (!text.empty()) problems->push_back({about, stream.node(), absl::StrCat(peer, " ", text)});
+  };
+  add(Problem::About::kMember,
+      Responds(stream) ? SlowText(stream.behind(), stream.delay()) : DownText(stream));
+  if (stream.down_ms() >= kDrainForgottenMs) add(Problem::About::kDrain, DrainText(stream));
+  if (stream.stalled()) add(Problem::About::kStream, "acknowledges nothing");
   if (stream.fallen_back()) {
-    problems->push_back(
-        absl::StrCat(peer, " uses gRPC because RDMA has failed: ", stream.rdma_text()));
+    add(Problem::About::kStream,
+        absl::StrCat("uses gRPC because RDMA has failed: ", stream.rdma_text()));
   }
   for (const Link& link : stream.links()) {
     if (link.up() && ExpiresSoon(link.certificate_expires_s(), now)) {
-      problems->push_back(absl::StrCat("the certificate of ", peer, " ",
-                                       ExpiryText(link.certificate_expires_s(), now)));
+      problems->push_back({Problem::About::kCertificate, stream.node(),
+                           absl::StrCat("the certificate of ", peer, " ",
+                                        ExpiryText(link.certificate_expires_s(), now))});
     }
   }
 }
 
 }  // namespace
 
+bool Responds(const Stream& stream) {
+  return stream.state() == "up" && stream.silent_ms() < kSilentMs;
+}
+
 std::string DownText(const Stream& stream) {
-  if (stream.state() == "up" || !stream.drain().empty() || stream.draining_there()) return "";
+  if (Responds(stream) || !stream.drain().empty() || stream.draining_there()) return "";
+  if (stream.state() == "up") {
+    return absl::StrCat("has not responded for ", AgeText(stream.silent_ms()));
+  }
   const bool known = !stream.state_reason().empty() && stream.state_reason() != "none";
   return absl::StrCat(
       "has not been connected for ", AgeText(stream.down_ms()),
       known ? absl::StrCat(" (", stream.state_reason(), ": ", stream.state_text(), ")") : "");
+}
+
+std::string DrainText(const Stream& stream) {
+  if (stream.drain().empty()) return "";
+  return absl::StrCat("is drained here; \"hawserctl resume ", stream.node(), "\" ends this");
 }
 
 bool IsBehind(const Behind& behind) { return behind.age_ms() >= kBehindMs; }
@@ -88,17 +109,25 @@ bool ExpiresSoon(int64_t expires_s, absl::Time now) {
   return expires_s != 0 && absl::FromUnixSeconds(expires_s) - now < kExpiresSoon;
 }
 
+std::string ProgressText(const Transfer& transfer) {
+  const std::string sent = BytesText(transfer.bytes_sent());
+  if (transfer.bytes_total() == 0) return sent;
+  return absl::StrCat(sent, " of ", BytesText(transfer.bytes_total()), " (",
+                      100 * transfer.bytes_sent() / transfer.bytes_total(), "%)");
+}
+
 std::string ExpiryText(int64_t expires_s, absl::Time now) {
   const absl::Time time = absl::FromUnixSeconds(expires_s);
   return absl::StrCat(time <= now ? "EXPIRED " : "expires ",
                       absl::FormatTime("%Y-%m-%d %H:%M UTC", time, absl::UTCTimeZone()));
 }
 
-std::vector<std::string> ProblemsOf(const StreamList& list, absl::Time now) {
-  std::vector<std::string> problems;
+std::vector<Problem> FindProblems(const StreamList& list, absl::Time now) {
+  std::vector<Problem> problems;
   if (ExpiresSoon(list.node().certificate_expires_s(), now)) {
-    problems.push_back(absl::StrCat("the certificate of this node ",
-                                    ExpiryText(list.node().certificate_expires_s(), now)));
+    problems.push_back({Problem::About::kCertificate, list.node().node(),
+                        absl::StrCat("the certificate of this node ",
+                                     ExpiryText(list.node().certificate_expires_s(), now))});
   }
   std::vector<Delay> delays;
   for (const Stream& stream : list.streams()) {
@@ -108,8 +137,17 @@ std::vector<std::string> ProblemsOf(const StreamList& list, absl::Time now) {
   const std::string slow = list.node().leads() ? SlowLeaderText(list.node().application(), delays,
                                                                 (delays.size() + 1) / 2)
                                                : "";
-  if (!slow.empty()) problems.push_back(absl::StrCat("this node ", slow));
+  if (!slow.empty()) {
+    problems.push_back(
+        {Problem::About::kMember, list.node().node(), absl::StrCat("this node ", slow)});
+  }
   return problems;
+}
+
+std::vector<std::string> ProblemsOf(const StreamList& list, absl::Time now) {
+  std::vector<std::string> texts;
+  for (Problem& problem : FindProblems(list, now)) texts.push_back(std::move(problem.text));
+  return texts;
 }
 
 }  // namespace hawser::admin

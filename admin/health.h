@@ -3,6 +3,7 @@
 
 // Finds what is wrong with a node.
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -11,19 +12,37 @@
 
 namespace hawser::admin {
 
-// Returns a sentence for each problem of the node, or nothing if it is healthy:
+// A problem that a node has, or sees.
+struct Problem {
+  // kMember and kCertificate are part of the findings in Cluster as well.
+  enum class About : uint8_t { kMember, kCertificate, kDrain, kStream };
+
+  About about = About::kStream;
+  uint64_t node = 0;  // The node that has the problem.
+  std::string text;   // A sentence without a period.
+};
+
+// Returns the problems of the node, or nothing if it is healthy:
 // - a peer is not connected or does not respond, unless its stream was drained
+// - a stream was drained 10 minutes ago, and not resumed
 // - a follower is behind for 10 s or more, or its disk is slow
 // - this node leads, and its own disk is slow
 // - a stream uses gRPC because RDMA has failed
 // - a certificate has expired or expires within a week
+std::vector<Problem> FindProblems(const StreamList& list, absl::Time now);
+// Returns the texts of these problems.
 std::vector<std::string> ProblemsOf(const StreamList& list, absl::Time now);
+
+// Returns true if the peer is connected, and not silent for longer than busy nodes are.
+bool Responds(const Stream& stream);
 
 // The following functions return a text that follows the name of a node, or "" if there is no such
 // problem.
 
-// Returns how long the peer has not been connected, and why.
+// Returns how long the peer has not been connected or has not responded, and why.
 std::string DownText(const Stream& stream);
+// Returns that this node has drained the stream to the peer, and how to end this.
+std::string DrainText(const Stream& stream);
 // Returns how far a follower is behind or how slow it is, and what causes this.
 std::string SlowText(const Behind& behind, const Delay& delay);
 // Returns how slow a leader is although its followers are fast. `delays` are those of the
@@ -35,6 +54,8 @@ std::string SlowLeaderText(const Application& application, const std::vector<Del
 bool IsBehind(const Behind& behind);
 // Returns true if a certificate has expired or expires within a week.
 bool ExpiresSoon(int64_t expires_s, absl::Time now);
+// Returns how much of the content this node has sent: "12.0 MiB of 42.0 MiB (28%)".
+std::string ProgressText(const Transfer& transfer);
 // Returns "expires" or "EXPIRED", and the time.
 std::string ExpiryText(int64_t expires_s, absl::Time now);
 

@@ -63,6 +63,9 @@ constexpr FigureOf<Node> kNodeFigures[] = {
      [](const Node& node, Emit emit) {
        for (const Endpoint& each : node.endpoints()) emit(each.name(), D(each.slow()));
      }},
+    {"hawser_compression_cpu_seconds_total", kCounter, nullptr,
+     "Processor time that compressing payloads has taken.",
+     [](const Node& node, Emit emit) { emit("", D(node.compression_cpu_us()) / 1e6); }},
     {"hawser_leads", kGauge, nullptr, "1 if the node leads at least one Raft group.",
      [](const Node& node, Emit emit) { emit("", node.leads() ? 1 : 0); }},
     {"hawser_application", kGauge, "name", "Figures of the application (AdminServer::SetStatus).",
@@ -112,6 +115,9 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
      [](const Stream& stream, Emit emit) {
        emit("", stream.drain().empty() && !stream.draining_there() ? 0 : 1);
      }},
+    {"hawser_stream_drained_here", kGauge, nullptr,
+     "1 while this node drains the stream or keeps it closed, until hawserctl resume.",
+     [](const Stream& stream, Emit emit) { emit("", stream.drain().empty() ? 0 : 1); }},
     {"hawser_stream_connects_total", kCounter, nullptr, "Links that were opened.",
      [](const Stream& stream, Emit emit) { emit("", D(stream.connects())); }},
     {"hawser_stream_disconnects_total", kCounter, nullptr, "Links that were closed.",
@@ -123,7 +129,9 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
      "Failures of a link after which the other kind of link was used.",
      [](const Stream& stream, Emit emit) { emit("", D(stream.fallbacks())); }},
     {"hawser_behind_entries", kGauge, nullptr,
-     "Entries of the leader's log that the follower does not have.",
+     "Entries of the leader's log that the follower does not have, in the 32 busiest groups. "
+     "Always "
+     "0 with NuRaft.",
      [](const Stream& stream, Emit emit) { emit("", D(stream.behind().entries())); }},
     {"hawser_behind_bytes", kGauge, nullptr, "The estimated size of these entries.",
      [](const Stream& stream, Emit emit) { emit("", D(stream.behind().bytes())); }},
@@ -204,6 +212,20 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
      [](const Stream& stream, Emit emit) {
        emit("sent", D(stream.sent().bytes_saved()));
        emit("received", D(stream.received().bytes_saved()));
+     }},
+    {"hawser_compression_bytes_total", kCounter, "stage",
+     "Payloads that were sent while the option compression was in effect, and what was sent for "
+     "them.",
+     [](const Stream& stream, Emit emit) {
+       emit("payload", D(stream.compression().payload_bytes()));
+       emit("sent", D(stream.compression().sent_bytes()));
+     }},
+    {"hawser_compression_messages_total", kCounter, "sent",
+     "Messages with such a payload, by the form in which it was sent.",
+     [](const Stream& stream, Emit emit) {
+       const Compression& counts = stream.compression();
+       emit("compressed", D(counts.messages() - counts.messages_plain()));
+       emit("plain", D(counts.messages_plain()));
      }},
     {"hawser_leased_bytes", kGauge, nullptr, "Receive memory that the application holds.",
      [](const Stream& stream, Emit emit) { emit("", D(stream.leased_bytes())); }},

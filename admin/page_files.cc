@@ -45,6 +45,7 @@ th { color: var(--quiet); font-size: 12px; font-weight: 500; }
 tr + tr td { border-top: 1px solid var(--border); }
 td.number, th.number { text-align: right; }
 td.text { white-space: normal; }
+.note { color: var(--quiet); margin: 0; padding: 8px 16px; }
 td small { color: var(--quiet); display: block; }
 td small.bad { color: var(--bad); }
 .badge { border-radius: 10px; font-size: 12px; padding: 2px 8px; }
@@ -66,10 +67,8 @@ figure .plot { height: 72px; width: 100%; }
   position: absolute; right: 0; top: 1px;
 }
 .times { display: flex; justify-content: space-between; padding: 4px 0 0 64px; }
-figcaption {
-  display: flex; flex-wrap: wrap; gap: 0 12px; justify-content: space-between; margin-bottom: 4px;
-}
-figcaption .quiet { font-size: 12px; }
+figcaption { margin-bottom: 4px; }
+figcaption .quiet { display: block; font-size: 12px; }
 .line { fill: none; stroke: var(--accent); stroke-width: 1.5; vector-effect: non-scaling-stroke; }
 .area { fill: var(--accent); opacity: .12; }
 .gap { fill: var(--bad); opacity: .25; }
@@ -89,8 +88,11 @@ figcaption .quiet { font-size: 12px; }
   }
   .rows td > div { text-align: right; }
   .rows td[data-label=""] > div { text-align: left; }
-  td[data-label]::before { color: var(--quiet); content: attr(data-label); }
+  td[data-label]::before { color: var(--quiet); content: attr(data-label); flex: none; }
   td[data-label=""]::before { display: none; }
+  #events tr { display: flex; flex-wrap: wrap; gap: 0 8px; padding: 8px 16px; }
+  #events td { display: block; padding: 0; }
+  #events td:first-child { display: flex; flex-basis: 100%; }
   .plot { width: 100%; }
   td > div:has(.plot) { width: 100%; }
   .plots { grid-template-columns: minmax(0, 1fr); }

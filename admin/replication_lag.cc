@@ -1,12 +1,17 @@
 #include "admin/replication_lag.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
+
+#include "absl/strings/str_cat.h"
 
 namespace hawser::admin {
 namespace {
 
 constexpr size_t kEndsMax = 128;
+// The maximum size of TransportStatus::busiest_groups.
+constexpr size_t kGroupsMax = 32;
 
 const LogStatus* FindLog(const PeerStatus& peer, GroupId group) {
   const auto found = std::find_if(peer.logs.begin(), peer.logs.end(),
@@ -14,22 +19,18 @@ const LogStatus* FindLog(const PeerStatus& peer, GroupId group) {
   return found == peer.logs.end() ? nullptr : &*found;
 }
 
-// Returns the average size of the entries that were sent.
-uint64_t EntryBytes(const TransportStatus& status) {
-  uint64_t bytes = 0;
-  uint64_t entries = 0;
-  for (const PeerStatus& peer : status.peers) {
-    bytes += peer.codec_sent[static_cast<int>(MessageType::kApp)].bytes;
-    entries += peer.entries_acknowledged + peer.entries_waiting;
-  }
-  return entries == 0 ? 0 : bytes / entries;
+// Returns true if the node sends a snapshot to `peer`.
+bool GetsSnapshot(const TransportStatus& status, NodeId peer) {
+  return std::any_of(status.transfers.begin(), status.transfers.end(), [peer](const auto& each) {
+    return each.node == peer && each.call != 0 && each.name == "snapshot";
+  });
 }
 
 }  // namespace
 
 void ReplicationLag::Update(const TransportStatus& status, int64_t now_ms) {
   now_ms_ = now_ms;
-  entry_bytes_ = EntryBytes(status);
+  UpdateEntryBytes(status);
   absl::flat_hash_map<GroupId, Log> logs;
   for (const GroupStatus& group : status.busiest_groups) {
     Log& log = logs[group.group];
@@ -38,6 +39,24 @@ void ReplicationLag::Update(const TransportStatus& status, int64_t now_ms) {
     UpdateLog(status, group.group, &log);
   }
   logs_ = std::move(logs);
+}
+
+void ReplicationLag::UpdateEntryBytes(const TransportStatus& status) {
+  absl::flat_hash_map<NodeId, Sent> sent;
+  uint64_t most = 0;
+  for (const PeerStatus& peer : status.peers) {
+    const Sent now = {peer.entries_acknowledged,
+                      peer.codec_sent[static_cast<int>(MessageType::kApp)].bytes};
+    const Sent before = sent_[peer.node];
+    const bool more = now.entries > before.entries && now.bytes > before.bytes;
+    const bool started_again = now.entries < before.entries;
+    sent[peer.node] = more || started_again ? now : before;
+    // The fastest follower has the newest entries.
+    if (!more || now.entries - before.entries <= most) continue;
+    most = now.entries - before.entries;
+    entry_bytes_ = (now.bytes - before.bytes) / most;
+  }
+  sent_ = std::move(sent);
 }
 
 void ReplicationLag::UpdateLog(const TransportStatus& status, GroupId group, Log* log) const {
@@ -63,21 +82,35 @@ void ReplicationLag::UpdateLog(const TransportStatus& status, GroupId group, Log
     const LogStatus* const each = FindLog(peer, group);
     if (leads && each != nullptr && each->confirmed_index != 0) {
       log->followers[peer.node] = each->confirmed_index;
+    } else if (leads && each != nullptr && GetsSnapshot(status, peer.node)) {
+      log->followers[peer.node] = 0;  // It has lost its log.
     } else if (peer.state != PeerState::kUp) {
       log->followers.emplace(peer.node, leads ? log->last() : newest.received_index);
-    } else if (!leads) {
+    } else if (!leads || (each != nullptr && each->sent_index != 0 && each->received_term == 0)) {
+      // A peer that has received entries may never respond with messages of Raft.
       log->followers.erase(peer.node);
     }
   }
 }
 
 void ReplicationLag::AddEnd(uint64_t index, Log* log) const {
-  log->ends.push_back({index, now_ms_});
+  const uint64_t bytes =
+      log->ends.empty() ? 0 : log->ends.back().bytes + (index - log->last()) * entry_bytes_;
+  log->ends.push_back({index, now_ms_, bytes});
   if (log->ends.size() <= kEndsMax) return;
   // Keeps the newest one and every second one of the others.
   std::deque<End> fewer;
   for (size_t i = 0; i < log->ends.size(); i += 2) fewer.push_back(log->ends[i]);
   log->ends = std::move(fewer);
+}
+
+uint64_t ReplicationLag::BytesAfter(uint64_t index, std::deque<End>::const_iterator next,
+                                    const Log& log) const {
+  const uint64_t later = log.ends.back().bytes - next->bytes;
+  const uint64_t entries = next->index - index;
+  if (next == log.ends.begin()) return later + entries * entry_bytes_;
+  const End& before = *std::prev(next);
+  return later + (next->bytes - before.bytes) * entries / (next->index - before.index);
 }
 
 void ReplicationLag::Fill(const PeerStatus& peer, Behind* behind) const {
@@ -92,26 +125,34 @@ void ReplicationLag::Fill(const PeerStatus& peer, Behind* behind) const {
     if (missing == log.ends.end()) continue;
     const uint64_t entries = log.last() - follower->second;
     behind->set_entries(behind->entries() + entries);
+    behind->set_bytes(behind->bytes() + BytesAfter(follower->second, missing, log));
     behind->set_age_ms(std::max(behind->age_ms(), now_ms_ - missing->time_ms));
     if (entries > most) behind->set_group(group);
     most = std::max(most, entries);
   }
-  if (!known) {
-    // The peer does not respond with messages of Raft.
-    behind->set_entries(peer.entries_waiting);
-    behind->set_age_ms(peer.entries_waiting == 0 ? 0 : peer.append_waiting_ms);
-  }
-  // Entries that wait for this follower say most about those that it lacks.
+  if (known || peer.entries_waiting == 0) return;
+  // The peer does not respond with messages of Raft.
   const int append = static_cast<int>(hawser::Lane::kAppend);
-  const uint64_t waiting_bytes = peer.queued[append].bytes + peer.in_flight[append].bytes;
-  behind->set_bytes(peer.entries_waiting == 0
-                        ? behind->entries() * entry_bytes_
-                        : behind->entries() * waiting_bytes / peer.entries_waiting);
+  behind->set_entries(peer.entries_waiting);
+  behind->set_age_ms(peer.append_waiting_ms);
+  behind->set_bytes(peer.queued[append].bytes + peer.in_flight[append].bytes);
 }
 
 bool ReplicationLag::leads() const {
   return std::any_of(logs_.begin(), logs_.end(),
                      [](const auto& entry) { return entry.second.leads; });
+}
+
+std::string ReplicationLag::Note() const {
+  const bool known = std::any_of(logs_.begin(), logs_.end(),
+                                 [](const auto& entry) { return entry.second.term != 0; });
+  if (!known) {
+    return "It is not known how far followers are behind: Raft has sent no appends as messages "
+           "(NuRaft sends them as calls).";
+  }
+  return logs_.size() < kGroupsMax ? ""
+                                   : absl::StrCat("How far followers are behind covers only the ",
+                                                  kGroupsMax, " busiest Raft groups.");
 }
 
 }  // namespace hawser::admin

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <string>
 
 #include "absl/container/flat_hash_map.h"
 #include "admin/admin.pb.h"
@@ -26,12 +27,20 @@ class ReplicationLag {
   void Fill(const PeerStatus& peer, Behind* behind) const;
   // Returns true if this node leads at least one group.
   bool leads() const;
+  // Returns a sentence about what Fill does not cover, or "".
+  std::string Note() const;
 
  private:
   // A time at which the log was found to end with `index`.
   struct End {
     uint64_t index = 0;
     int64_t time_ms = 0;
+    uint64_t bytes = 0;  // The estimated size of all entries after the first End.
+  };
+  // The appends that a peer has received.
+  struct Sent {
+    uint64_t entries = 0;
+    uint64_t bytes = 0;
   };
   // The log of a group.
   struct Log {
@@ -47,9 +56,14 @@ class ReplicationLag {
 
   void UpdateLog(const TransportStatus& status, GroupId group, Log* log) const;
   void AddEnd(uint64_t index, Log* log) const;
+  // Measures the average size of the entries that were sent since the last call.
+  void UpdateEntryBytes(const TransportStatus& status);
+  // Returns the estimated size of the entries after `index`. `next` is the first End after `index`.
+  uint64_t BytesAfter(uint64_t index, std::deque<End>::const_iterator next, const Log& log) const;
 
   int64_t now_ms_ = 0;
-  uint64_t entry_bytes_ = 0;  // The average size of an entry.
+  uint64_t entry_bytes_ = 0;  // The average size of the entries that are being sent.
+  absl::flat_hash_map<NodeId, Sent> sent_;
   absl::flat_hash_map<GroupId, Log> logs_;
 };
 

@@ -8,6 +8,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "base/clock.h"
+#include "transport/wire/clean_text.h"
 
 namespace hawser::admin {
 namespace {
@@ -41,7 +42,7 @@ Application ParseStatus(absl::string_view text) {
       figure->set_value(value);
     } else if (!line.empty()) {
       if (!application.text().empty()) application.mutable_text()->append(", ");
-      application.mutable_text()->append(line.data(), line.size());
+      application.mutable_text()->append(CleanText(line, kStatusBytesMax));
     }
   }
   return application;

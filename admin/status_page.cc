@@ -30,14 +30,18 @@ std::string LinkName(LinkKind kind) {
 std::string StreamRow(const Stream& stream, const History& history, int64_t now_ms) {
   const StreamSample newest = NewestOf(history, stream.node());
   const std::string drain = stream.draining_there() ? "drained by the peer" : stream.drain();
-  const std::string state = stream.stalled() ? "stalled" : drain.empty() ? stream.state() : drain;
+  const bool silent = stream.state() == "up" && !Responds(stream);
+  const std::string state = stream.stalled() ? "stalled"
+                            : silent         ? "silent"
+                            : !drain.empty() ? drain
+                                             : stream.state();
   return absl::StrCat(
       "<tr>",
       HtmlCell("", absl::StrCat("<b><a href=\"/peer/", stream.node(), "\">Peer ", stream.node(),
                                 "</a></b>")),
       HtmlCell(
           "State",
-          absl::StrCat(Badge(stream.state() == "up" && !stream.stalled(), state), "<small>for ",
+          absl::StrCat(Badge(Responds(stream) && !stream.stalled(), state), "<small>for ",
                        AgeText(std::max(stream.state_age_ms(), stream.down_ms())), "</small>")),
       Cell("Link", LinkName(stream.link()), stream.link_reason()), BehindCell(stream.behind()),
       DelayCell(stream.delay()),
@@ -98,7 +102,7 @@ std::string GroupsCard(const History& history) {
                     Cell("Payload", ByteRateText(group.bytes_per_s())), "</tr>");
   }
   return absl::StrCat(
-      "<section class=card><h2>Busiest groups</h2><table><tr><th>Raft group"
+      "<section class=card><h2>Busiest groups</h2><table class=rows><tr><th>Raft group"
       "<th>Messages<th>Payload</tr>",
       rows, "</table></section>\n");
 }
@@ -109,12 +113,12 @@ std::string TransfersCard(const Node& node) {
   for (const Transfer& transfer : node.transfers()) {
     absl::StrAppend(&rows, "<tr>", Cell("Name", transfer.name()),
                     Cell("Peer", absl::StrCat(transfer.node())),
-                    Cell("Sent", BytesText(transfer.bytes_sent())),
+                    Cell("Sent", ProgressText(transfer)),
                     Cell("Received", BytesText(transfer.bytes_received())),
                     Cell("Age", AgeText(transfer.age_ms())), "</tr>");
   }
   return absl::StrCat(
-      "<section class=card><h2>Snapshots and content</h2><table><tr><th>Name"
+      "<section class=card><h2>Snapshots and content</h2><table class=rows><tr><th>Name"
       "<th>Peer<th>Sent<th>Received<th>Age</tr>",
       rows, "</table></section>\n");
 }
@@ -137,7 +141,7 @@ HttpResponse Page(const Node& node, const std::string& title, const std::string&
 
 HttpResponse FrontPage(const StreamList& list, const History& history, absl::Time now) {
   const int64_t now_ms = absl::ToUnixMillis(now);
-  const std::vector<std::string> problems = ProblemsOf(list, now);
+  const std::vector<Problem> problems = FindProblems(list, now);
   const std::string title = absl::StrCat(problems.empty() ? "" : "! ", "Node ", list.node().node(),
                                          ", ", list.node().cluster_id());
   return Page(
@@ -163,6 +167,12 @@ std::string StateCard(const Stream& stream) {
   if (!stream.rdma_text().empty()) {
     absl::StrAppend(&rows, "<tr><td>Why there is no RDMA link</td><td class=text>",
                     EscapeHtml(stream.rdma_text()), "</td></tr>");
+  }
+  if (const Compression& counts = stream.compression(); counts.payload_bytes() > 0) {
+    absl::StrAppend(&rows, "<tr><td>Compression</td>",
+                    Cell("", absl::StrCat(counts.sent_bytes() * 100 / counts.payload_bytes(), " %"),
+                         absl::StrCat("of ", BytesText(counts.payload_bytes()), " of payloads")),
+                    "</tr>");
   }
   absl::StrAppend(&rows, "<tr><td>Addresses</td><td class=text>",
                   EscapeHtml(stream.addresses().empty() ? "none: the peer connects"

@@ -116,6 +116,7 @@ SharedSnapshot StatusPoller::Look(const SharedSnapshot& before) {
   lag_.Update(status, snapshot->taken_ns / kMs);
   delay_.Update(status, snapshot->taken_ns / kMs);
   snapshot->list.mutable_node()->set_leads(lag_.leads());
+  snapshot->list.mutable_node()->set_behind_note(lag_.Note());
   std::vector<std::string> keys;
   for (const PeerStatus& peer : status.peers) {
     Stream* const stream = snapshot->list.add_streams();

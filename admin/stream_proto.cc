@@ -2,6 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "transport/wire/clean_text.h"
 
 namespace hawser::admin {
 namespace {
@@ -161,7 +162,7 @@ void FillSnapshots(const SnapshotCounts& from, Snapshots* to) {
 }
 
 void FillEndpoint(const EndpointStatus& from, Endpoint* to) {
-  to->set_name(from.name);
+  to->set_name(CleanText(from.name));
   to->set_calls(from.calls);
   to->set_refused(from.refused);
   to->set_expired(from.expired);
@@ -176,6 +177,7 @@ void FillTransfer(const TransferStatus& from, Transfer* to) {
   to->set_age_ms(from.since_ms);
   to->set_bytes_sent(from.bytes_sent);
   to->set_bytes_received(from.bytes_received);
+  to->set_bytes_total(from.bytes_total);
 }
 
 }  // namespace
@@ -186,6 +188,7 @@ void FillNode(const TransportStatus& status, Node* node) {
   node->set_incarnation(status.incarnation);
   node->set_listen_address(status.listen_address);
   node->set_certificate_expires_s(status.certificate_expires_s);
+  node->set_compression_cpu_us(status.compression_cpu_us);
   FillCounts(
       status.refused, [](int i) { return CloseReasonName(static_cast<CloseReason>(i)); },
       node->mutable_refused());
@@ -251,9 +254,15 @@ void FillStream(const PeerStatus& peer, Stream* stream) {
                           peer.fallbacks > 0 && peer.selector_state != SelectorState::kOnGrpc);
   stream->set_entries_acknowledged(peer.entries_acknowledged);
   stream->set_down_ms(peer.down_ms);
+  stream->set_silent_ms(peer.silent_ms);
   stream->set_down_reason(CloseReasonName(peer.down_reason));
   stream->set_down_text(peer.down_text);
   FillDurations(peer.response_times, stream->mutable_response_times());
+  Compression* const compression = stream->mutable_compression();
+  compression->set_payload_bytes(peer.compression.payload_bytes);
+  compression->set_sent_bytes(peer.compression.sent_bytes);
+  compression->set_messages(peer.compression.messages);
+  compression->set_messages_plain(peer.compression.messages_plain);
 }
 
 std::string StateKey(const PeerStatus& peer) {

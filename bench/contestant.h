@@ -106,10 +106,14 @@ struct Contestant {
   bool can_spin;
   // True if the contestant can use TLS (--tls).
   bool can_tls;
+  // True if the contestant can send different data in each entry (--records).
+  bool can_vary;
   // True if the contestant needs RDMA ports.
   bool needs_rdma;
   std::unique_ptr<LeaderSide> (*make_leader)(const Setup& setup, FailFn fail);
   std::unique_ptr<FollowerSide> (*make_follower)(const Setup& setup, FailFn fail);
+  // True if the contestant compresses data. Without --records, all data would be equal.
+  bool needs_records = false;
 };
 
 }  // namespace hawser::bench

@@ -25,7 +25,6 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "transport/link/address.h"
-#include "transport/link/socket_address.h"
 
 namespace hawser::bench {
 namespace {

@@ -12,6 +12,7 @@ docs/benchmarking.md for how to read the results.
 """
 
 import argparse
+import itertools
 import json
 import os
 import re
@@ -27,6 +28,9 @@ RUN_S = 90
 RETRIES = 40
 # The first port for rstream. Each run uses another port.
 RSTREAM_PORT = 7471
+# Each run uses the next port, because the last one may still be in use.
+perftest_runs = itertools.count()
+rstream_runs = itertools.count()
 # The port of `replicate --serve`.
 REPLICATE_PORT = 7400
 
@@ -86,8 +90,7 @@ def wait_for_port(port):
 
 def perftest(options, program, size, iterations, events=()):
     """Runs perftest and returns the numbers after size and count in its line of results."""
-    port = 18515 + perftest.runs % 100
-    perftest.runs += 1
+    port = 18515 + next(perftest_runs) % 100
     common = [program, "-s", str(size), "-n", str(iterations), "-p", str(port), *events]
     with Server(common + ["-d", options.devices[1]]):
         wait_for_port(port)
@@ -96,9 +99,6 @@ def perftest(options, program, size, iterations, events=()):
     if match is None:
         raise Failed(f"{program} printed no result")
     return [float(number) for number in match.group(1).split()]
-
-
-perftest.runs = 0
 
 
 def send_lat(options, size, wait):
@@ -117,8 +117,8 @@ def send_bw(options, size, wait):
 
 
 def rstream(options, size, wait, test):
-    ways = ["-T", "n" if wait == "spin" else "b", "-p", str(RSTREAM_PORT + rstream.runs % 100)]
-    rstream.runs += 1
+    port = RSTREAM_PORT + next(rstream_runs) % 100
+    ways = ["-T", "n" if wait == "spin" else "b", "-p", str(port)]
     count = options.latency_iterations if test == "pingpong" else options.stream_bytes // size
     amount = ["-I", str(count), "-C", "1"] if test == "pingpong" else ["-I", "1", "-C", str(count)]
     common = ["rstream", "-S", str(size), *amount, *ways]
@@ -139,9 +139,6 @@ def rstream(options, size, wait, test):
     if test == "pingpong":
         return {"p50_us": us_per_transfer}  # The mean, the only value that rstream prints.
     return {"mb_per_second": size / us_per_transfer}
-
-
-rstream.runs = 0
 
 
 def with_json(command):

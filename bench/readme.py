@@ -22,7 +22,6 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 DEPTHS = ["--contestants=hawser,tcp,etcd,grpc_sync", "--depth=1,16,256", "--seconds=0.5",
           "--rounds=5"]
 RATES = ["--contestants=hawser,tcp,etcd,grpc_sync", "--rate=sweep", "--seconds=0.5", "--rounds=3"]
-COMMITS = ["--logs=memory", "--entry_bytes=64", "--rounds=5", "--seconds=0.8"]
 HEARTBEATS = ["--loads=idle,bulk", "--mbit=1000", "--seconds=2", "--rounds=3"]
 
 
@@ -92,24 +91,24 @@ def results_text(results):
         "    bazel run --config=opt //bench:replicate -- " + " ".join(DEPTHS), ""])
 
 
-def readme_text(results, commits, heartbeats):
+def readme_text(results, heartbeats):
     """Returns the table of README.md."""
-    hawser = find(commits, transport="hawser")
-    tcp = find(commits, transport="tcp")
     ours = find(heartbeats, load="bulk", contestant="hawser")
     fifo = find(heartbeats, load="bulk", contestant="fifo")
     followers = results["summary"][0]["workload"]["followers"]
     bytes_of = {name: median(results, name, 256, "bytes_per_entry") / followers
                 for name in ("hawser", "etcd")}
-    rate = "commits/s, depth 64"
+    rates = {name: f"{median(results, name, 256, 'entries_per_second'):,.0f}"
+             for name in ("hawser", "tcp", "grpc_sync")}
     return "\n".join([
         "| measured on one machine, without RDMA | Hawser | baseline |", "|---|--:|--:|",
-        f"| [C-Raft](docs/libraft.md) commits per second, 64 in flight, log in memory "
-        f"| {int(hawser[rate]):,} | {int(tcp[rate]):,} with C-Raft's TCP transport |",
+        f"| heartbeat round trip (p99) while snapshots fill a 1 Gbit/s link "
+        f"| {ours['p99 ms']} ms | {fifo['p99 ms']} ms over one gRPC stream |",
         f"| bytes on the network for a 64-byte log entry, its response and all headers "
         f"| {bytes_of['hawser']:.0f} | {bytes_of['etcd']:.0f} in etcd's stream formats |",
-        f"| heartbeat round trip (p99) while snapshots fill a 1 Gbit/s link "
-        f"| {ours['p99 ms']} ms | {fifo['p99 ms']} ms over one gRPC stream |", "",
+        f"| 64-byte log entries that three nodes commit per second, 256 in flight "
+        f"| {rates['hawser']} | {rates['tcp']} over plain TCP, {rates['grpc_sync']} over gRPC |",
+        "",
         f"Measured in {results['date'][:7]} by `tools/benchmark_readme`.", ""])
 
 
@@ -119,11 +118,10 @@ def main():
     directory = os.path.abspath(sys.argv[1])
     depths = replicate(directory, DEPTHS)
     rates = replicate(directory, RATES)
-    commits = rows(run(os.path.join(directory, "libraft/libraft_commit"), *COMMITS))
     heartbeats = rows(run(os.path.join(directory, "urgent_bound/urgent_bound"), *HEARTBEATS))
     report.write(os.path.join(ROOT, "docs/replication.svg"), report.rate_plots(rates)[0])
     replace("bench/RESULTS.md", "replicate", results_text(depths))
-    replace("README.md", "benchmark", readme_text(depths, commits, heartbeats))
+    replace("README.md", "benchmark", readme_text(depths, heartbeats))
 
 
 if __name__ == "__main__":

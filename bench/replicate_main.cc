@@ -71,6 +71,9 @@ ABSL_FLAG(
     std::string, storage, "none",
     "what followers do with entries before they respond: none, copy, write (to a file), or sync "
     "(also call fdatasync)");
+ABSL_FLAG(std::string, records, "",
+          "file whose parts are the data of the entries, for example /var/lib/dpkg/status; "
+          "default: the letter x");
 ABSL_FLAG(int, entries_per_message, 1, "entries per append message");
 ABSL_FLAG(int, ack_every, 1, "a follower responds to every k-th message");
 ABSL_FLAG(int, groups, 1,
@@ -115,6 +118,7 @@ ReplicateFlags ReadFlags() {
   flags.contestants = absl::GetFlag(FLAGS_contestants);
   flags.placement = absl::GetFlag(FLAGS_placement);
   flags.storage = absl::GetFlag(FLAGS_storage);
+  flags.records = ResolveUserPath(absl::GetFlag(FLAGS_records));
   flags.entries_per_message = absl::GetFlag(FLAGS_entries_per_message);
   flags.ack_every = absl::GetFlag(FLAGS_ack_every);
   flags.groups = absl::GetFlag(FLAGS_groups);

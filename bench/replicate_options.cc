@@ -70,6 +70,15 @@ absl::Status CheckAbilities(const Contestant& contestant, const ReplicateFlags& 
     return absl::InvalidArgumentError(
         absl::StrCat("--tls: contestant ", contestant.name, " cannot use TLS"));
   }
+  if (!flags.records.empty() && !contestant.can_vary) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("--records: contestant ", contestant.name, " always sends the same bytes"));
+  }
+  if (flags.records.empty() && contestant.needs_records) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("contestant ", contestant.name,
+                     " compresses data; name a file with typical data in --records"));
+  }
   if (contestant.needs_rdma && !machine.has_rdma_port) {
     return absl::InvalidArgumentError(absl::StrCat("contestant ", contestant.name, ": ",
                                                    flags.hosts[0],
@@ -208,6 +217,7 @@ absl::Status ParseWorkloads(const ReplicateFlags& flags, const Machine& machine,
   workload.set_ack_every(flags.ack_every);
   workload.set_groups(flags.groups);
   workload.set_storage(*storage);
+  workload.set_records(flags.records);
   for (const auto& [least, most] : *sizes) {
     for (const Load& load : *loads) {
       workload.set_entry_bytes(static_cast<uint32_t>(least));

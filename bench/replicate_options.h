@@ -32,6 +32,7 @@ struct ReplicateFlags {
   // Empty: "one" for one host, "free" for several.
   std::string placement;
   std::string storage = "none";
+  std::string records;
   int entries_per_message = 1;
   int ack_every = 1;
   int groups = 1;

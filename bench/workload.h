@@ -5,7 +5,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 
+#include "absl/strings/string_view.h"
 #include "bench/replicate.pb.h"
 
 namespace hawser::bench {
@@ -48,6 +50,23 @@ class EntrySizes {
 
   const size_t least_;
   const size_t most_;
+};
+
+// Returns the contents of a file, extended with the letter x to `bytes_min` bytes. Prints an error
+// and exits with status 1 if the file cannot be read.
+std::string ReadRecordsOrExit(const std::string& path, size_t bytes_min);
+
+// The data of each entry of a log: the letter x, or a part of the file `records` at a random place.
+class EntryData {
+ public:
+  explicit EntryData(const Workload& workload);
+
+  // Returns the data of the entry `index`, which is valid as long as this object.
+  absl::string_view Of(uint64_t index) const;
+
+ private:
+  const EntrySizes sizes_;
+  const std::string bytes_;
 };
 
 }  // namespace hawser::bench

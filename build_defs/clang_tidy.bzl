@@ -2,6 +2,7 @@
 
     bazel build --config=clang-tidy //...
 
+The output group "clang_tidy" checks all files, and the group "clang_tidy:a/b.cc" only this one.
 A finding is an error (.clang-tidy). Headers are checked with the sources that include them.
 Generated code and targets tagged "no-clang-tidy" are left out.
 """
@@ -29,10 +30,10 @@ def _clang_tidy_aspect_impl(target, ctx):
     compilation = target[CcInfo].compilation_context
     copts = getattr(ctx.rule.attr, "copts", [])
     flags = compile_flags(ctx, find_cpp_toolchain(ctx), compilation, copts)
-    stamps = []
+    groups = {}
     for source in sources:
         stamp = ctx.actions.declare_file("%s.%s.clang-tidy" % (ctx.label.name, source.basename))
-        stamps.append(stamp)
+        groups["clang_tidy:" + source.short_path] = depset([stamp])
         ctx.actions.run(
             mnemonic = "ClangTidy",
             progress_message = "clang-tidy " + source.short_path,
@@ -44,7 +45,7 @@ def _clang_tidy_aspect_impl(target, ctx):
             ),
             outputs = [stamp],
         )
-    return [OutputGroupInfo(clang_tidy = depset(stamps))]
+    return [OutputGroupInfo(clang_tidy = depset(transitive = groups.values()), **groups)]
 
 clang_tidy_aspect = aspect(
     implementation = _clang_tidy_aspect_impl,

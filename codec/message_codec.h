@@ -66,6 +66,12 @@ class EncodedSegments {
   size_t total_bytes_ = 0;
 };
 
+// What the decoder at the other end supports.
+struct DecoderAbilities {
+  uint32_t groups_max = kSlotsMax;  // It keeps the state of at most so many groups.
+  bool own_types = false;           // It knows the numbers of Hawser's own types (record_fields.h).
+};
+
 // Encodes the messages of one epoch, direction and lane.
 //
 // Each direction and lane has its own encoder, and Reset() starts a new epoch. An encoder allocates
@@ -78,8 +84,8 @@ class MessageEncoder {
   MessageEncoder(const MessageEncoder&) = delete;
   MessageEncoder& operator=(const MessageEncoder&) = delete;
 
-  // Starts a new epoch. The decoder at the other end accepts at most `decoder_groups_max` slots.
-  void Reset(uint32_t decoder_groups_max = kSlotsMax);
+  // Starts a new epoch.
+  void Reset(const DecoderAbilities& decoder = {});
 
   // Returns an upper bound of the encoded size of `message`, for any state of the encoder.
   static size_t SizeBound(const MessageView& message);
@@ -180,7 +186,8 @@ class MessageEncoder {
   void AdvanceShort(const MessageView& message, const Target& target, size_t bytes);
 
   const CodecLimits limits_;
-  uint32_t groups_max_;  // The limit of the current epoch.
+  uint32_t groups_max_;     // The limit of the current epoch.
+  bool own_types_ = false;  // See DecoderAbilities.
   uint64_t messages_ = 0;
   SlotState* current_ = nullptr;
   uint32_t current_slot_ = 0;
@@ -208,6 +215,9 @@ struct DecodedMessage {
   MessageView message;
   // The encoded size of the message.
   size_t bytes = 0;
+  // True if the message is an append with one entry whose data is the only payload. Not set for all
+  // such messages.
+  bool is_single_entry = false;
 };
 
 // Decodes the messages of one epoch, direction and lane.

@@ -244,6 +244,7 @@ DecodeError MessageDecoder::DecodeRecord(uint8_t tag, absl::string_view* bytes,
 }
 
 DecodeError MessageDecoder::DecodeAny(absl::string_view bytes, DecodedMessage* out) {
+  out->is_single_entry = false;
   if (bytes.empty()) {
     return DecodeError::kTruncated;
   }

@@ -12,18 +12,26 @@
 namespace hawser {
 namespace {
 
-// Sets `entry` and `message` to an append of one entry as `slot` predicts it.
+// Sets `entry` and `out->message` to an append of one entry as `slot` predicts it. If the last
+// message in `*out` was such an append, too, the fields that are always the same are already set.
 inline void FillOne(const SlotState& slot, uint64_t commit, absl::string_view data,
-                    EntryView* entry, MessageView* message) {
+                    EntryView* entry, DecodedMessage* out) {
+  MessageView* const message = &out->message;
   entry->term = slot.term;
   entry->index = slot.index + 1;
   entry->type = EntryType::kNormal;
   entry->zero_fields = slot.entry_zeros;
   entry->data = data;
   entry->unknown_fields = absl::string_view();
-  FillPredicted(slot, message);
-  message->type = MessageType::kApp;
-  message->log_term = slot.term;
+  if (ABSL_PREDICT_FALSE(!out->is_single_entry)) {
+    FillPredicted(slot, message);
+    message->type = MessageType::kApp;
+    out->is_single_entry = true;
+  }
+  message->zero_fields = slot.zero_fields;
+  message->to = slot.to;
+  message->from = slot.from;
+  message->term = message->log_term = slot.term;
   message->index = slot.index;
   message->commit = commit;
   message->entries = absl::MakeConstSpan(entry, 1);
@@ -59,7 +67,7 @@ ABSL_ATTRIBUTE_ALWAYS_INLINE inline DecodeError MessageDecoder::DecodeOne(uint64
   if (!kExtraForm) {
     commit += static_cast<uint64_t>(int64_t{static_cast<Delta>(word >> 8)});
   }
-  FillOne(slot, commit, {bytes.data() + kHeadBytes, size}, entries_.get(), &out->message);
+  FillOne(slot, commit, {bytes.data() + kHeadBytes, size}, entries_.get(), out);
   out->group = slot.group;
   out->bytes = kHeadBytes + size;
   ++slot.index;
@@ -123,6 +131,7 @@ ABSL_ATTRIBUTE_NOINLINE DecodeError MessageDecoder::DecodeResponse(uint32_t word
   slot.last_count = 0;
   slot.rejected = false;
   FillPredicted(slot, &out->message);
+  out->is_single_entry = false;
   out->message.type = MessageType::kAppResp;
   out->message.index = slot.index;
   out->group = slot.group;

@@ -72,8 +72,9 @@ MessageEncoder::MessageEncoder(const CodecLimits& limits)
   HAWSER_CHECK(limits.groups_max <= kSlotsMax);
 }
 
-void MessageEncoder::Reset(uint32_t decoder_groups_max) {
-  groups_max_ = std::min(limits_.groups_max, decoder_groups_max);
+void MessageEncoder::Reset(const DecoderAbilities& decoder) {
+  groups_max_ = std::min(limits_.groups_max, decoder.groups_max);
+  own_types_ = decoder.own_types;
   messages_ = 0;
   marked_ = false;
   current_ = nullptr;
@@ -181,7 +182,8 @@ void MessageEncoder::BuildRecord(uint64_t group, const MessageView& message, uin
     char id[kVarintBytesMax];
     head_.append(id, static_cast<size_t>(WriteVarint(group, id) - id));
   }
-  AppendRecordHead(message, target.state == nullptr ? fresh : *target.state, call, &head_);
+  AppendRecordHead(message, target.state == nullptr ? fresh : *target.state, call, own_types_,
+                   &head_);
 
   char start[1 + kSlotBytes + kVarintBytesMax + kCheckBytes];
   char* at = start;

@@ -42,6 +42,10 @@ inline size_t CopyShort(const char* from, size_t size, char* out, size_t result)
   return CopyOther(from, size, out, result);
 }
 
+// True for 1 to kNarrowBytesMax bytes. Callers of EncodeOne() use the same condition as
+// EncodeOne(), so that the compiler evaluates it once.
+inline bool IsNarrow(size_t size) { return size - 1 < kNarrowBytesMax; }
+
 // Returns type, reject and zero_fields of a message as one number.
 inline uint32_t FirstFields(const MessageView& message) {
   static_assert(offsetof(MessageView, type) == 0 && offsetof(MessageView, reject) == 1 &&
@@ -157,7 +161,7 @@ ABSL_ATTRIBUTE_ALWAYS_INLINE inline size_t MessageEncoder::EncodeOne(SlotState* 
   const size_t size = entry.data.size();
   // EncodeAny() also handles data of size 0, which may be absent.
   if (ABSL_PREDICT_FALSE(WrongBits(message, entry, *slot, slot->term, slot->index) != 0 ||
-                         size - 1 >= (kWideForm ? kWideBytesMax : kNarrowBytesMax) ||
+                         !(kWideForm ? size - 1 < kWideBytesMax : IsNarrow(size)) ||
                          capacity < size + kHeadBytesMax)) {
     return 0;
   }
@@ -184,9 +188,9 @@ ABSL_ATTRIBUTE_NOINLINE size_t MessageEncoder::EncodeOneNamed(uint64_t group,
     return 0;
   }
   SlotState* const slot = slots_.Get(number);
-  return message.entries[0].data.size() > kNarrowBytesMax
-             ? EncodeOne<true, true>(slot, number, message, out, capacity)
-             : EncodeOne<true, false>(slot, number, message, out, capacity);
+  return IsNarrow(message.entries[0].data.size())
+             ? EncodeOne<true, false>(slot, number, message, out, capacity)
+             : EncodeOne<true, true>(slot, number, message, out, capacity);
 }
 
 ABSL_ATTRIBUTE_NOINLINE size_t MessageEncoder::EncodeOneWide(const MessageView& message, char* out,
@@ -229,7 +233,7 @@ size_t MessageEncoder::EncodePredicted(uint64_t group, const MessageView& messag
   if (current_->group != group) {
     return EncodeOneNamed(group, message, out, capacity);
   }
-  if (message.entries[0].data.size() > kNarrowBytesMax) {
+  if (!IsNarrow(message.entries[0].data.size())) {
     return EncodeOneWide(message, out, capacity);
   }
   return EncodeOne<false, false>(current_, current_slot_, message, out, capacity);

@@ -17,9 +17,10 @@
 namespace hawser {
 
 // Appends the header of `message`, from its type on, to `head`. `slot` predicts some fields; it is
-// empty if the message has no slot. `call` is the number of the message's call, or 0.
+// empty if the message has no slot. `call` is the number of the message's call, or 0. `own_types`
+// is that of DecoderAbilities.
 void AppendRecordHead(const MessageView& message, const SlotState& slot, uint64_t call,
-                      std::string* head);
+                      bool own_types, std::string* head);
 
 // Returns the total size of snapshot data and entry data.
 size_t RecordPayloadBytes(const MessageView& message);

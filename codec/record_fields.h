@@ -11,6 +11,11 @@ namespace record_fields {
 // A bit of the type byte: the message belongs to a call, whose number follows.
 inline constexpr uint8_t kOfCall = 1 << 7;
 
+// Hawser's own message types have the numbers 126 and 127 on the wire: those of message_view.h plus
+// this number. Nodes that do not offer kFeatureOwnTypes know only the numbers of message_view.h,
+// which etcd may use one day.
+inline constexpr uint8_t kOwnTypesShift = 102;
+
 // The mask of fields that are present.
 inline constexpr uint32_t kTo = 1 << 0;
 inline constexpr uint32_t kFrom = 1 << 1;

@@ -157,7 +157,8 @@ void HeadReader::ReadEntries() {
 DecodeError HeadReader::Read(const SlotState& slot) {
   const uint8_t type_byte = in_->U8();
   const bool of_call = (type_byte & fields::kOfCall) != 0;
-  const uint8_t type = type_byte & static_cast<uint8_t>(~fields::kOfCall);
+  uint8_t type = type_byte & static_cast<uint8_t>(~fields::kOfCall);
+  if (type >= kMessageTypeCount + fields::kOwnTypesShift) type -= fields::kOwnTypesShift;
   scratch_->call = of_call ? in_->Varint() : 0;
   const uint16_t mask = in_->U16();
   if (type >= kWireTypeCount || (of_call && (scratch_->call == 0 || type >= kMessageTypeCount)) ||

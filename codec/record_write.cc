@@ -117,9 +117,12 @@ void AddEntries(const MessageView& message, std::string* head) {
 }  // namespace
 
 void AppendRecordHead(const MessageView& message, const SlotState& slot, uint64_t call,
-                      std::string* head) {
+                      bool own_types, std::string* head) {
   const uint32_t mask = MaskOf(message, slot);
-  AddByte(static_cast<unsigned>(message.type) | (call != 0 ? fields::kOfCall : 0), head);
+  const auto type = static_cast<unsigned>(message.type);
+  const bool shifted = own_types && type >= kMessageTypeCount;
+  AddByte((shifted ? type + fields::kOwnTypesShift : type) | (call != 0 ? fields::kOfCall : 0),
+          head);
   if (call != 0) {
     AddVarint(call, head);
   }

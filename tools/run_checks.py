@@ -106,6 +106,23 @@ def clang_format():
                                  *files_of_git("*.cc", "*.h", "*.proto")], skip_reason=reason)
 
 
+def python_checks():
+    """Returns a linter for all Python files, and a type checker for those of the product."""
+    # The distribution's packages install the checkers for this interpreter. A newer one can come
+    # first in PATH.
+    python = "/usr/bin/python3"
+    files = files_of_git("*.py")
+    checks = [Step("flake8", [python, "-m", "flake8", "--max-line-length=100", *files])]
+    # Two directories can have modules with the same name.
+    for directory in sorted({os.path.dirname(path) for path in files}):
+        if not directory.startswith("tests"):
+            modules = [path for path in files if os.path.dirname(path) == directory]
+            checks.append(Step(f"types of {directory}", [
+                python, "-m", "mypy", "--cache-dir=/dev/null", "--ignore-missing-imports",
+                *modules]))
+    return checks
+
+
 def bazel_build(name, config, *targets):
     return Step(name, ["bazel", "build", f"--config={config}", *BAZEL_OUTPUT, "--", *targets])
 
@@ -124,10 +141,12 @@ def steps_to_run(how_much):
     style = [
         Step("shellcheck", ["shellcheck", "-x", *shell_scripts()]),
         clang_format(),
+        *python_checks(),
     ]
     rdma_vm = Step("rdma-vm", ["tools/rdma_vm_checks.py", "--config=opt"], is_rdma_vm=True)
     if how_much == "quick":
-        return [*style, bazel_test("tests", "--config=opt"), rdma_vm]
+        return [*style, bazel_test("tests", "--config=opt"), rdma_vm,
+                Step("clang-tidy of the last changes", ["tools/clang_tidy_changed.py"])]
     # Most tests run with sanitizers, which also keep assertions enabled.
     steps = [
         *style,

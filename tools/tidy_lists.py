@@ -3,13 +3,15 @@
 An entry that ends with "/" applies to a directory. tidy.py reports entries that are not needed.
 """
 
+from typing import Dict
+
 # Files that may be longer than FILE_LINES_MAX.
 LONG_FILES = {
     "tests/integration/BUILD.bazel": "a list of many small targets",
 }
 
 # Functions, as "path:function", that may be longer than FUNCTION_LINES_MAX.
-LONG_FUNCTIONS = {}
+LONG_FUNCTIONS: Dict[str, str] = {}
 
 # Classes, as "path:class", that may have more methods or data members than tidy_structure.py
 # allows.
@@ -39,8 +41,7 @@ LAYERS = (
     ("transport/link/",),
     ("transport/wire/", "transport/memory/"),
     # Plain values, which all layers use.
-    ("transport/", "transport/link/address.", "transport/link/link_ticket.",
-     "transport/link/socket_address."),
+    ("transport/", "transport/link/address.", "transport/link/link_ticket."),
     ("codec/", "raftpb/"),
     ("base/",),
 )
@@ -49,13 +50,14 @@ LAYERS = (
 CLOCK_READERS = {
     "admin/admin_server.cc": "the status page shows when events have happened",
     "admin/status_poller.cc": "the history has the times of events",
+    "codec/compression_worker.cc": "measures processor time",
     "base/log.cc": "log lines have a time",
     "base/monotonic.cc": "implements the clock of the event loops",
     "transport/transport.cc": "deadlines of the application are wall-clock times",
     "adapters/c/node.cc": "timeouts are passed on as deadlines",
     "adapters/c/node_send.cc": "timeouts are passed on as deadlines",
-    "adapters/nuraft/nuraft.h": "timeouts are passed on as deadlines",
-    "transport/link/grpc/remote_identity.cc": "certificates expire at wall-clock times",
+    "adapters/nuraft/servers.h": "timeouts are passed on as deadlines",
+    "transport/link/grpc/grpc_connection_open.cc": "certificates expire at wall-clock times",
     "transport/link/security/certificate_files.cc": "certificates expire at wall-clock times",
     "bench/": "measures time",
     "docs/sketches/": "example applications",
@@ -72,9 +74,8 @@ THREAD_STARTERS = {
     "base/stderr_writer.cc": "writes log lines, which can block",
     "transport/node/loop.h": "the loop thread",
     "transport/node/loop.cc": "the loop thread",
-    "transport/link/recording/link_recorder.cc": "writes files, which can block",
     "transport/link/security/certificate_files.cc": "reads files, which can block the event loop",
-    "transport/link/grpc/resolver.cc": "getaddrinfo can block for seconds",
+    "transport/link/grpc/connector.cc": "getaddrinfo can block for seconds",
     "bench/": "benchmarks run leaders and followers on threads",
     "tests/": "tests use the library on several threads",
 }
@@ -85,6 +86,7 @@ LIBRARY_HEADERS = {
     ("uv.h", "raft.h", "raft/"): ("adapters/libraft/libraft.h", "tests/adapters/"),
     ("grpcpp/", "grpc/"): ("admin/", "bench/", "tools/", "tests/"),
     ("nghttp2/",): ("transport/link/grpc/", "tests/"),
+    ("zstd.h", "zdict.h"): ("codec/",),
 }
 
 # Public headers. They must not include headers of the libraries below, directly or through other
@@ -104,3 +106,21 @@ PUBLIC_PACKAGES = {
     "base/": "every package uses these targets",
     "third_party/": "replacements for Bazel's own repositories, which Bazel itself uses",
 }
+
+# Options that only C++ programs can set.
+OPTIONS_ONLY_IN_CPP = {
+    "loop_mode": "the C interface has its own way to poll",
+    "log_sink": "a function; the C interface has the option log_records",
+    "rdma_pool_bytes": "registered memory of the application",
+}
+
+# Headers with functions that applications call or implement.
+HEADERS_OF_APPLICATIONS = (
+    "transport/transport.h", "transport/raft_handler.h", "transport/content.h",
+    "transport/content_io.h", "transport/raftpb_transport.h", "transport/typed_call.h",
+)
+# Functions of these headers that were released before they had a user outside of tests.
+UNUSED_FUNCTIONS = (
+    "CallAppend", "CallWithContent", "OnCallAppend", "OnNotRaftpb", "RegisterContentEndpoint",
+    "RegisterMemory", "WriteMemory",
+)

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Iterator, Tuple
 
 import tidy_cpp
 import tidy_docs
+import tidy_interface
 import tidy_lists
 import tidy_structure
 
@@ -243,5 +244,6 @@ ALL = (
     private_paths, markdown_title, private_targets, close_reasons, readme_commands,
     needless_exceptions,
     tidy_docs.documented_names, tidy_docs.quoted_messages, tidy_docs.markdown_links,
+    tidy_interface.options_of_c, tidy_interface.public_functions,
     tidy_structure.class_size, tidy_structure.upward_includes,
 )

@@ -5,6 +5,7 @@
 //
 // content_io.h contains readers and writers for memory and files.
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 
@@ -25,6 +26,8 @@ struct ContentSegment {
   // transport has gone before, this happens on the thread that calls ContentReader::Done. Without a
   // Hold, the bytes must exist until the transport has stopped, even if the reader was destroyed.
   Hold hold;
+  // The size of the complete content; 0 if unknown. Shown as the goal of the transfer.
+  uint64_t total_bytes = 0;
 };
 
 // Provides the content that this node sends. Implemented by the application.

@@ -84,7 +84,9 @@ class InputReader final : public ContentReader {
     const absl::StatusOr<size_t> count = Fill(buffer->bytes(), kSegmentBytes);
     if (!count.ok()) return count.status();
     ContentSegment segment;
-    if (*count > 0) segment = {absl::string_view(buffer->bytes(), *count), buffer->Use()};
+    if (*count > 0) {
+      segment = {absl::string_view(buffer->bytes(), *count), buffer->Use(), bytes_.value_or(0)};
+    }
     return segment;
   }
   // The transport limits how far it reads ahead, and thereby the number of buffers.

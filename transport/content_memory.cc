@@ -18,12 +18,13 @@ constexpr size_t kSegmentBytes = 1024 * 1024;
 
 class MemoryReader final : public ContentReader {
  public:
-  MemoryReader(absl::string_view bytes, Hold hold) : rest_(bytes) {
+  MemoryReader(absl::string_view bytes, Hold hold) : total_(bytes.size()), rest_(bytes) {
     if (!hold.empty()) memory_.reset(hold.argument, hold.release);
   }
 
   void Read(Done done) override {
     ContentSegment segment;
+    segment.total_bytes = total_;
     segment.bytes = rest_.substr(0, kSegmentBytes);
     rest_.remove_prefix(segment.bytes.size());
     if (memory_.use_count() != 0 && !segment.bytes.empty()) {
@@ -38,6 +39,7 @@ class MemoryReader final : public ContentReader {
  private:
   using SharedMemory = std::shared_ptr<void>;
 
+  const size_t total_;
   absl::string_view rest_;
   SharedMemory memory_;  // Releases the Hold of the application. Each segment shares it.
 };

@@ -69,7 +69,7 @@ constexpr const char* kCloseReasons[kCloseReasonCount] = {
 
 constexpr const char* kLinkReasons[kLinkReasonCount] = {
     "no link is up",
-    "link_policy is kGrpc",
+    "link_policy is grpc",
     "this node has no rdma",
     "the peer offers no rdma",
     "an rdma link is being made",

@@ -15,6 +15,11 @@ struct Limit {
   absl::string_view unit;
 };
 
+template <typename... Parts>
+absl::Status Invalid(const Parts&... parts) {
+  return absl::InvalidArgumentError(absl::StrCat(parts...));
+}
+
 bool ValidClusterId(absl::string_view id) {
   if (id.empty() || id.size() > 64) return false;
   for (const char c : id) {
@@ -36,6 +41,7 @@ absl::Status ValidateLimits(const Options& o) {
       {"grpc_frame_bytes_max", o.tuning.grpc_frame_bytes_max, 8 * kKiB, kMiB, "bytes"},
       {"rdma_receive_slots", o.rdma_receive_slots, 64, 4096, "slots"},
       {"rdma_pool_bytes", o.rdma_pool_bytes, 0, 16 * 1024 * kMiB, "bytes"},
+      {"rdma_traffic_class", o.rdma_traffic_class, 0, 255, "(4 * DSCP + ECN)"},
       {"rdma_spin_us_max", o.tuning.rdma_spin_us_max, 0, 1000000, "microseconds"},
       {"rdma_ack_timeout_exponent", o.tuning.rdma_ack_timeout_exponent, 8, 22, "(4.096 us << n)"},
       {"rdma_retries", o.tuning.rdma_retries, 1, 6, "retries"},
@@ -80,14 +86,12 @@ absl::Status ValidateLimits(const Options& o) {
   };
   if (o.rdma_slot_bytes != 8 * kKiB && o.rdma_slot_bytes != 16 * kKiB &&
       o.rdma_slot_bytes != 64 * kKiB) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("rdma_slot_bytes is ", o.rdma_slot_bytes, "; set it to 8192, 16384 or 65536"));
+    return Invalid("rdma_slot_bytes is ", o.rdma_slot_bytes, "; set it to 8192, 16384 or 65536");
   }
   for (const Limit& limit : limits) {
     if (limit.value < limit.min || limit.value > limit.max) {
-      return absl::InvalidArgumentError(absl::StrCat(limit.name, " is ", limit.value, " ",
-                                                     limit.unit, "; set it to ", limit.min, " to ",
-                                                     limit.max, " ", limit.unit));
+      return Invalid(limit.name, " is ", limit.value, " ", limit.unit, "; set it to ", limit.min,
+                     " to ", limit.max, " ", limit.unit);
     }
   }
   return absl::OkStatus();
@@ -95,30 +99,27 @@ absl::Status ValidateLimits(const Options& o) {
 
 absl::Status ValidateRelations(const Options& o) {
   if (o.tuning.redial_delay_ms_max < o.tuning.redial_delay_ms_min) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("redial_delay_ms_max is ", o.tuning.redial_delay_ms_max,
-                     " ms, less than redial_delay_ms_min (", o.tuning.redial_delay_ms_min, " ms)"));
+    return Invalid("redial_delay_ms_max is ", o.tuning.redial_delay_ms_max,
+                   " ms, less than redial_delay_ms_min (", o.tuning.redial_delay_ms_min, " ms)");
   }
   if (o.tuning.rdma_retry_ms_max < o.tuning.rdma_retry_ms_min) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("rdma_retry_ms_max is ", o.tuning.rdma_retry_ms_max,
-                     " ms, less than rdma_retry_ms_min (", o.tuning.rdma_retry_ms_min, " ms)"));
+    return Invalid("rdma_retry_ms_max is ", o.tuning.rdma_retry_ms_max,
+                   " ms, less than rdma_retry_ms_min (", o.tuning.rdma_retry_ms_min, " ms)");
   }
   // One frame can be sent while the credit of the previous one is being returned. Some units are
   // always kept in reserve.
   const uint64_t window_bytes_min =
       2 * uint64_t{o.tuning.grpc_frame_bytes_max} + 18 * uint64_t{kGrpcCreditUnitBytes};
   if (o.receive_window_bytes < window_bytes_min) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "receive_window_bytes is ", o.receive_window_bytes, " bytes; with grpc_frame_bytes_max of ",
-        o.tuning.grpc_frame_bytes_max, " set it to at least ", window_bytes_min));
+    return Invalid("receive_window_bytes is ", o.receive_window_bytes,
+                   " bytes; with grpc_frame_bytes_max of ", o.tuning.grpc_frame_bytes_max,
+                   " set it to at least ", window_bytes_min);
   }
   if (o.append_queue_bytes_max < o.message_bytes_max ||
       o.bulk_queue_bytes_max < o.message_bytes_max) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("message_bytes_max is ", o.message_bytes_max,
-                     " bytes; append_queue_bytes_max and bulk_queue_bytes_max must hold at least "
-                     "one such message"));
+    return Invalid("message_bytes_max is ", o.message_bytes_max,
+                   " bytes; append_queue_bytes_max and bulk_queue_bytes_max must hold at least "
+                   "one such message");
   }
   return absl::OkStatus();
 }
@@ -139,15 +140,14 @@ absl::Status ValidateTls(const Options& o) {
         "allow_insecure_network and tls_certificate_file are both set; remove one of them");
   }
   if (o.tls() && o.tuning.tls_renew_ms < 3 * uint64_t{o.tuning.hello_timeout_ms}) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "tls_renew_ms is ", o.tuning.tls_renew_ms, " ms; set it to at least three times ",
-        "hello_timeout_ms (", o.tuning.hello_timeout_ms, " ms)"));
+    return Invalid("tls_renew_ms is ", o.tuning.tls_renew_ms,
+                   " ms; set it to at least three times ", "hello_timeout_ms (",
+                   o.tuning.hello_timeout_ms, " ms)");
   }
   for (const TlsIdentity& identity : o.tls_identities) {
     if (identity.name.empty() || identity.node == 0) {
-      return absl::InvalidArgumentError(absl::StrCat("tls_identities has \"", identity.name,
-                                                     "\" for node ", identity.node,
-                                                     "; give a name and a node id from 1"));
+      return Invalid("tls_identities has \"", identity.name, "\" for node ", identity.node,
+                     "; give a name and a node id from 1");
     }
   }
   return absl::OkStatus();
@@ -160,16 +160,15 @@ absl::Status Options::Validate() const {
     return absl::InvalidArgumentError("node_id is 0; give every node an id of its own, from 1");
   }
   if (!ValidClusterId(cluster_id)) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "cluster_id is \"", cluster_id, "\"; use 1 to 64 letters, digits, '.', '_' or '-'"));
+    return Invalid("cluster_id is \"", cluster_id,
+                   "\"; use 1 to 64 letters, digits, '.', '_' or '-'");
   }
   if (listen_address.empty()) {
     return absl::InvalidArgumentError("listen_address is empty; use \"host:port\"");
   }
   if (advertised_addresses.size() > kAddressesMax) {
-    return absl::InvalidArgumentError(absl::StrCat("advertised_addresses has ",
-                                                   advertised_addresses.size(),
-                                                   " addresses; give at most ", kAddressesMax));
+    return Invalid("advertised_addresses has ", advertised_addresses.size(),
+                   " addresses; give at most ", kAddressesMax);
   }
   if (absl::Status status = ValidateLimits(*this); !status.ok()) return status;
   if (absl::Status status = ValidateRelations(*this); !status.ok()) return status;

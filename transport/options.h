@@ -43,6 +43,13 @@ enum class RdmaSecurity : uint8_t {
   kAead,         // Frames are encrypted and authenticated with AES-256-GCM.
 };
 
+// Whether payloads are compressed with zstd. Both nodes must have another value than kOff.
+enum class Compression : uint8_t {
+  kOff,
+  kAuto,  // While the network is the limit.
+  kOn,    // Always, except on RDMA links.
+};
+
 struct Options {
   // --- Identity ---
 
@@ -156,6 +163,17 @@ struct Options {
 
   // Values that are right for almost every application. They can change with each version.
   Tuning tuning;
+
+  // The traffic class of RDMA packets, which is 4 times the DSCP plus the ECN bits. RoCE networks
+  // lose fewer packets of a certain class, usually 106 (docs/rdma_cards.md). All nodes should have
+  // the same value. 0 means the default of the kernel.
+  uint32_t rdma_traffic_class = 0;
+
+  // Compresses the entries of appends and the content of snapshots on gRPC links, on a separate
+  // thread and once for all peers (docs/production.md). Receiving them takes the event loop's
+  // thread 1.3 ms for each MiB. With TLS, the sizes of compressed payloads can reveal something
+  // about them (docs/security.md).
+  Compression compression = Compression::kOff;
 
   bool tls() const { return !tls_certificate_file.empty(); }
   // Returns rdma_security, or the value that applies if it is not set.

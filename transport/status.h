@@ -116,6 +116,14 @@ struct LogStatus {
   uint64_t confirmed_index = 0;
 };
 
+// The payloads that were sent while Options::compression was in effect.
+struct CompressionCounts {
+  uint64_t payload_bytes = 0;
+  uint64_t sent_bytes = 0;      // What was sent for these payloads.
+  uint64_t messages = 0;        // Messages with a payload.
+  uint64_t messages_plain = 0;  // Those of them that were sent as they are.
+};
+
 struct PeerStatus {
   NodeId node = 0;
   // True if the node is connected but not a peer. Such a node stays connected while it sends
@@ -207,6 +215,11 @@ struct PeerStatus {
   uint64_t answers_late = 0;
 
   SnapshotCounts snapshots;  // Starts when the transport is created.
+
+  // How long nothing has arrived from the peer on any link; 0 without a link.
+  int64_t silent_ms = 0;
+
+  CompressionCounts compression;
 };
 
 // The state of one endpoint. The counters start when the transport is created.
@@ -227,6 +240,7 @@ struct TransferStatus {
   int64_t since_ms = 0;
   uint64_t bytes_sent = 0;      // The part of this node's content that the other node has accepted.
   uint64_t bytes_received = 0;  // The part of the other node's content that has arrived.
+  uint64_t bytes_total = 0;     // The size of this node's content; 0 if unknown.
 };
 
 // The messages of a Raft group that this node has sent to all peers, estimated from one in 64.
@@ -250,6 +264,8 @@ struct TransportStatus {
   std::vector<TransferStatus> transfers;
   // Up to 32 groups, the busiest first. The counters start when the transport is created.
   std::vector<GroupStatus> busiest_groups;
+  // The processor time that compressing payloads has taken, for all peers together.
+  int64_t compression_cpu_us = 0;
 };
 
 }  // namespace hawser

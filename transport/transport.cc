@@ -1,8 +1,8 @@
 #include "transport/transport.h"
 
-#include <sys/stat.h>
-
+#include <filesystem>
 #include <random>
+#include <system_error>
 #include <utility>
 
 #include "absl/base/call_once.h"
@@ -10,13 +10,13 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/monotonic.h"
+#include "base/one_thread.h"
+#include "codec/payload_compressor.h"
 #include "transport/link/address.h"
 #include "transport/link/grpc/grpc_provider.h"
-#include "transport/link/link_poller.h"
 #include "transport/link/poller.h"
 #include "transport/link/rdma/rdma_provider.h"
 #include "transport/link/recording/link_recorder.h"
-#include "transport/link/socket_address.h"
 #include "transport/node/node.h"
 
 namespace hawser {
@@ -60,11 +60,6 @@ int64_t ToMonotonicNs(absl::Time deadline) {
   return left <= absl::ZeroDuration() ? 0 : MonotonicNs() + absl::ToInt64Nanoseconds(left);
 }
 
-bool IsDirectory(const std::string& path) {
-  struct stat status = {};
-  return stat(path.c_str(), &status) == 0 && S_ISDIR(status.st_mode);
-}
-
 absl::Status CheckAddresses(const Options& options, const std::vector<std::string>& addresses) {
   for (const std::string& address : addresses) {
     if (absl::Status status = GrpcProvider::CheckAddress(options, address); !status.ok()) {
@@ -77,7 +72,9 @@ absl::Status CheckAddresses(const Options& options, const std::vector<std::strin
 // Returns the errors of Transport::Create that do not depend on this machine's network.
 absl::Status CheckOptions(const Options& options) {
   if (absl::Status status = options.Validate(); !status.ok()) return status;
-  if (!options.record_directory.empty() && !IsDirectory(options.record_directory)) {
+  std::error_code error;
+  if (!options.record_directory.empty() &&
+      !std::filesystem::is_directory(options.record_directory, error)) {
     return absl::InvalidArgumentError(absl::StrCat("record_directory \"", options.record_directory,
                                                    "\" is not a directory; create it first"));
   }
@@ -97,7 +94,7 @@ absl::Status CheckOptions(const Options& options) {
 // Sets links->rdma if this machine and the options allow it, otherwise links->rdma_absent.
 void AddRdma(const Options& options, Links* links) {
   if (options.link_policy == LinkPolicy::kGrpc) {
-    links->rdma_absent = "link_policy is kGrpc";
+    links->rdma_absent = "link_policy is grpc";
     return;
   }
   const absl::StatusOr<Verbs*> verbs = LoadVerbs();
@@ -123,7 +120,7 @@ absl::StatusOr<Links> MakeLinks(const Options& options) {
   AddRdma(options, &links);
   if (options.link_policy == LinkPolicy::kRdma && links.rdma == nullptr) {
     return absl::FailedPreconditionError(
-        absl::StrCat("link_policy is kRdma, but this node cannot use RDMA: ", links.rdma_absent));
+        absl::StrCat("link_policy is rdma, but this node cannot use RDMA: ", links.rdma_absent));
   }
   return links;
 }
@@ -145,6 +142,11 @@ struct Transport::Impl {
         recorder(options.record_directory.empty()
                      ? nullptr
                      : std::make_unique<LinkRecorder>(options.record_directory)),
+        compressor(options.compression == Compression::kOff
+                       ? nullptr
+                       : std::make_unique<PayloadCompressor>(compression_thread.executor(),
+                                                             training_thread.executor(),
+                                                             [this] { link_poller.Wake(); })),
         node(options, PartsOf(handler)) {}
 
   NodeParts PartsOf(RaftHandler* handler) {
@@ -154,7 +156,8 @@ struct Transport::Impl {
     parts.grpc = links.grpc.get();
     parts.rdma = links.rdma.get();
     parts.rdma_absent = links.rdma_absent;
-    parts.tap = recorder.get();
+    parts.recorder = recorder.get();
+    parts.compressor = compressor.get();
     parts.incarnation = RandomIncarnation();
     return parts;
   }
@@ -164,7 +167,11 @@ struct Transport::Impl {
   absl::once_flag payload_pool_once;  // For the registration of its memory.
   const Links links;
   LinkPoller link_poller;
-  const std::unique_ptr<LinkTap> recorder;  // Null if frames are not recorded.
+  const std::unique_ptr<LinkRecorder> recorder;  // Null if frames are not recorded.
+  // These threads start when the first payload is compressed.
+  OneThread compression_thread;
+  OneThread training_thread;
+  const std::unique_ptr<PayloadCompressor> compressor;  // Null if payloads are never compressed.
   Node node;
 };
 

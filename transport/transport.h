@@ -8,9 +8,10 @@
 //   options.cluster_id = "orders";
 //   options.listen_address = "127.0.0.1:7001";
 //   auto transport = hawser::Transport::Create(options, &my_raft);  // my_raft: a RaftHandler
-//   if (!transport.ok()) ...
-//   (*transport)->AddPeer(2, {"127.0.0.1:7002"}).IgnoreError();
-//   (*transport)->Start().IgnoreError();
+//   absl::Status status = transport.status();
+//   if (status.ok()) status = (*transport)->AddPeer(2, {"127.0.0.1:7002"});
+//   if (status.ok()) status = (*transport)->Start();
+//   if (!status.ok()) ...  // The status names the option and the problem.
 //   (*transport)->Send(2, /*group=*/0, message);
 //
 // docs/plug_in.md explains how to connect a Raft implementation to this API. docs/architecture.md
@@ -81,10 +82,11 @@ class Transport {
   // passed, and closes all links. Messages that are left are lost (LossReason::kStopped). Every
   // Call is completed and every Hold is released. Content that is being transferred stops.
   //
-  // Returns at most about 200 ms after `patience` has passed, unless a callback takes longer. No
-  // message is delivered after `patience`, and no callback runs after Stop has returned. Further
-  // calls have no effect. Inside a callback, Stop returns immediately and takes effect at the end
-  // of the turn.
+  // Returns at most about 200 ms after `patience` has passed, unless a callback takes longer. If an
+  // RDMA device does not respond, Stop waits 1 s for it, and longer only while the device may read
+  // payloads that are sent without a copy. No message is delivered after `patience`, and no
+  // callback runs after Stop has returned. Further calls have no effect. Inside a callback, Stop
+  // returns immediately and takes effect at the end of the turn.
   void Stop(absl::Duration patience);
 
   // --- Peers ---

@@ -161,8 +161,9 @@ typedef struct hawser_node hawser_node;
 hawser_node* hawser_create(const char* options, char* error, size_t error_bytes);
 
 /* Refuses new messages, waits up to `patience_ms` until the accepted ones are acknowledged, and
- * closes all connections. Afterwards, hawser_receive and hawser_borrow return the remaining records
- * and then HAWSER_END, and the descriptor of the node stays readable. */
+ * closes all connections. While it waits, calls of other nodes fail, and messages are dropped if
+ * more than 16 MiB of records wait. Afterwards, hawser_receive and hawser_borrow return the
+ * remaining records and then HAWSER_END, and the descriptor of the node stays readable. */
 void hawser_stop(hawser_node* node, uint32_t patience_ms);
 
 /* Stops the node if necessary, and frees it. Waits until the other threads that are inside

@@ -81,6 +81,8 @@ void CNode::Stop(absl::Duration patience) {
   stopping_ = true;
   transport_->Wake();
   MutexLock lock(&loop_mu_);
+  // Until the end of Transport::Stop, no call can return the records.
+  writer_.LimitRecords();
   transport_->Stop(patience);
   // From now on, calls wait for the lock. Before, a call could use up the event and return 0.
   if (!stopped_.exchange(true)) KeepDescriptorReadable();

@@ -146,6 +146,10 @@ absl::Status CNode::RegisterEndpoints(const NodeOptions& options) {
   for (const std::string& name : options.endpoints) {
     const auto handle = [this, name](const Caller& caller, absl::string_view request,
                                      const Lease& /*lease*/, CallResponder responder) {
+      // The program could not respond before the node has stopped.
+      if (stopping_) {
+        return std::move(responder).Fail(CallStatus::kServerError, "the node is stopping");
+      }
       CallView call;
       call.header.record.kind = HAWSER_CALL;
       call.header.record.node = caller.node;

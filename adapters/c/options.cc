@@ -54,6 +54,13 @@ bool Parse(absl::string_view value, RdmaSecurity* out) {
   return value == "mac" || value == "aead" || value == "trust_fabric";
 }
 
+bool Parse(absl::string_view value, Compression* out) {
+  *out = value == "on"     ? Compression::kOn
+         : value == "auto" ? Compression::kAuto
+                           : Compression::kOff;
+  return value == "on" || value == "auto" || value == "off";
+}
+
 struct Setter {
   const char* name;
   bool (*set)(absl::string_view value, NodeOptions* options);
@@ -87,6 +94,8 @@ constexpr Setter kSetters[] = {
     HAWSER_OPTION(rdma_listen_address),
     HAWSER_OPTION(rdma_slot_bytes),
     HAWSER_OPTION(rdma_receive_slots),
+    HAWSER_OPTION(rdma_traffic_class),
+    HAWSER_OPTION(compression),
     HAWSER_OPTION(message_bytes_max),
     HAWSER_OPTION(message_entries_max),
     HAWSER_OPTION(calls_max),

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "adapters/c/hawser.h"
 #include "adapters/c/records.h"
+#include "base/log.h"
 #include "transport/content_io.h"
 #include "transport/wire/clean_text.h"
 
@@ -119,6 +120,7 @@ void RecordWriter::StoreSnapshots(std::string prefix, CallExecutor executor) {
 
 void RecordWriter::OnMessage(NodeId from, GroupId group, const MessageView& message,
                              Lease /*lease*/) {
+  if (limited_ && kept_.size() > kLimitedBytesMax) return;
   WriteRecord(from, group, message, Extend(RecordBytes(message)));
 }
 
@@ -135,7 +137,13 @@ void RecordWriter::OnSnapshotAcknowledged(NodeId node, GroupId group) {
 
 std::unique_ptr<ContentWriter> RecordWriter::OnSnapshot(NodeId from, GroupId group,
                                                         const MessageView& message) {
-  if (snapshot_prefix_.empty()) return nullptr;
+  if (snapshot_prefix_.empty()) {
+    if (LogThis(++snapshots_)) {
+      Log(LogLevel::kError, absl::StrCat("refused a snapshot of node ", from,
+                                         ", because the option snapshot_directory is not set"));
+    }
+    return nullptr;
+  }
   const std::string path = absl::StrCat(snapshot_prefix_, from, "-", ++snapshots_);
   SnapshotView file;
   if (message.snapshot != nullptr) file = *message.snapshot;

@@ -44,6 +44,11 @@ class RecordWriter : public RaftHandler {
   void TakeKept(RecordBuffer* records);
   bool has_records() const { return written_ > 0 || kept_.size() > 0; }
 
+  // From now on, drops messages while more than kLimitedBytesMax wait for the next call. Raft sends
+  // them again, as if this node had stopped before they arrived.
+  void LimitRecords() { limited_ = true; }
+  static constexpr size_t kLimitedBytesMax = 16 * 1024 * 1024;
+
   void AddCall(const CallView& call) { WriteRecord(call, Extend(RecordBytes(call))); }
 
   // Adds a record at the next call of AddWhatWaited, and wakes the event loop.
@@ -81,10 +86,11 @@ class RecordWriter : public RaftHandler {
   // Records for the next call. The first kept_read_ bytes were already passed on.
   RecordBuffer kept_;
   size_t kept_read_ = 0;
+  bool limited_ = false;
 
   std::string snapshot_prefix_;
   CallExecutor snapshot_executor_;
-  uint64_t snapshots_ = 0;
+  uint64_t snapshots_ = 0;  // How many have arrived. All are refused without a prefix.
 
   Mutex mu_;
   std::vector<NodeId> removed_ ABSL_GUARDED_BY(mu_);

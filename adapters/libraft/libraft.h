@@ -4,7 +4,7 @@
 // Includes the headers of libraft in C++, and hides differences between libraft 0.15 (Debian 12)
 // and libraft 0.22 (Debian 13).
 
-#include <stdbool.h>
+#include <stdbool.h>  // NOLINT(modernize-deprecated-headers): the headers of libraft need it.
 #include <uv.h>
 
 // The headers lack the extern "C" that C++ needs. libraft 0.22 defines structs inside the

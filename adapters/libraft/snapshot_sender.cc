@@ -48,9 +48,12 @@ void SnapshotSender::Send(Transport* transport, GroupId group, const MessageView
                           absl::string_view data, SendRequest* request) {
   const NodeId node = request->node;
   Transfer& last = transfers_[node];
-  const bool repeated = last.request != nullptr && last.last_index == message.index &&
-                        last.last_term == message.log_term;
-  if (repeated && MakesProgress(transport, &last)) {
+#ifdef HAWSER_LIBRAFT_0_22
+  const bool same = last.leader_term == message.term;
+#else
+  const bool same = last.last_index == message.index && last.last_term == message.log_term;
+#endif
+  if (last.request != nullptr && same && MakesProgress(transport, &last)) {
     LogProgress(node, &last);
     // libraft can free its second copy of the snapshot.
     return requests_->Finish(request, 0);
@@ -58,6 +61,7 @@ void SnapshotSender::Send(Transport* transport, GroupId group, const MessageView
   const CallId replaced = last.request == nullptr ? 0 : last.call;
   last = Transfer();
   last.request = request;
+  last.leader_term = message.term;
   last.last_index = message.index;
   last.last_term = message.log_term;
   last.bytes = data.size();

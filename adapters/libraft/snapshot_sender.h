@@ -19,7 +19,9 @@ namespace hawser::libraft {
 // libraft 0.15 considers a snapshot as lost when install_snapshot_timeout has passed. It then reads
 // the snapshot from its disk again and sends it again, even if most of it has arrived. This class
 // therefore restarts the time limit while the transfer makes progress. If libraft sends the same
-// snapshot again nevertheless, the transfer continues.
+// snapshot again nevertheless, the transfer continues. libraft 0.22 sends its newest snapshot each
+// time. The transfer continues then, too, because a server behind a slow network would never get a
+// complete snapshot otherwise.
 //
 // Each RaftNetwork owns one. Must be used on the thread that runs the libuv loop.
 class SnapshotSender {
@@ -49,6 +51,7 @@ class SnapshotSender {
   struct Transfer {
     SendRequest* request = nullptr;  // Null if the transfer has ended.
     CallId call = 0;
+    uint64_t leader_term = 0;
     raft_index last_index = 0;
     raft_term last_term = 0;
     uint64_t bytes = 0;

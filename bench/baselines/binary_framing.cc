@@ -45,9 +45,7 @@ size_t ReadHeader(absl::string_view bytes, FrameType type, FrameHeader* header) 
 class BinaryLeaderFraming final : public LeaderFraming {
  public:
   explicit BinaryLeaderFraming(const Workload& workload)
-      : entries_(static_cast<size_t>(workload.entries_per_message())),
-        sizes_(workload),
-        data_(workload.max_entry_bytes(), 'x') {}
+      : entries_(static_cast<size_t>(workload.entries_per_message())), data_(workload) {}
 
   void WriteAppend(const AppendRange& range, OutputQueue* out) override {
     const size_t headers_bytes = sizeof(FrameHeader) + entries_ * sizeof(EntryHeader);
@@ -56,12 +54,13 @@ class BinaryLeaderFraming final : public LeaderFraming {
     header.body_bytes = static_cast<uint32_t>(headers_bytes - sizeof(FrameHeader));
     char* to = frame + sizeof(FrameHeader);
     for (size_t i = 0; i < entries_; ++i) {
-      const auto bytes = static_cast<uint32_t>(sizes_.Of(range.first_index + i));
+      const absl::string_view data = data_.Of(range.first_index + i);
+      const auto bytes = static_cast<uint32_t>(data.size());
       const EntryHeader entry = {kTerm, 0, bytes};
       std::memcpy(to, &entry, sizeof(entry));
       to += sizeof(entry);
       header.body_bytes += bytes;
-      out->Add(absl::string_view(data_).substr(0, bytes));
+      out->Add(data);
     }
     header.type = FrameType::kAppend;
     header.entries = static_cast<uint16_t>(entries_);
@@ -81,8 +80,7 @@ class BinaryLeaderFraming final : public LeaderFraming {
 
  private:
   const size_t entries_;
-  const EntrySizes sizes_;
-  const std::string data_;
+  const EntryData data_;
 };
 
 class BinaryFollowerFraming final : public FollowerFraming {

@@ -18,9 +18,7 @@ namespace {
 class EtcdLeaderFraming final : public LeaderFraming {
  public:
   EtcdLeaderFraming(const Workload& workload, uint64_t node)
-      : sizes_(workload),
-        data_(workload.max_entry_bytes(), 'x'),
-        entries_(static_cast<size_t>(workload.entries_per_message())) {
+      : data_(workload), entries_(static_cast<size_t>(workload.entries_per_message())) {
     for (EntryView& entry : entries_) entry.term = kTerm;
     append_.type = MessageType::kApp;
     append_.to = node;
@@ -35,7 +33,7 @@ class EtcdLeaderFraming final : public LeaderFraming {
     append_.commit = range.commit;
     uint64_t index = range.first_index;
     for (EntryView& entry : entries_) {
-      entry.data = absl::string_view(data_).substr(0, sizes_.Of(index));
+      entry.data = data_.Of(index);
       entry.index = index++;
     }
     encoder_.Encode(append_, out->Extend(encoder_.Size(append_)));
@@ -58,8 +56,7 @@ class EtcdLeaderFraming final : public LeaderFraming {
   }
 
  private:
-  const EntrySizes sizes_;
-  const std::string data_;
+  const EntryData data_;
   // The entries of append_, which is sent repeatedly with different indexes.
   std::vector<EntryView> entries_;
   MessageView append_;

@@ -1,10 +1,9 @@
 #!/usr/bin/env python3
-"""Runs the codec benchmark and prints the page bench/history/codec.md.
+"""Runs the codec benchmark and prints a page with all results.
 
     bazel build --config=opt //bench/codec //tests/codec:codec_instructions_test
     bench/codec/results.py out/bin/bench/codec/codec \\
         out/bin/tests/codec/codec_instructions_test > codec.md
-    mv codec.md bench/history/codec.md
 
 Takes a few minutes. No other program should run meanwhile: the page states how many cores other
 programs used.

@@ -26,8 +26,7 @@ class HawserLeader : public LeaderSide, private RaftHandler {
   HawserLeader(const Setup& setup, LoopMode mode, LinkKind link, FailFn fail)
       : LeaderSide(std::move(fail)),
         workload_(setup.workload()),
-        sizes_(workload_),
-        payload_(sizes_.most(), 'x'),
+        data_(workload_),
         entries_(static_cast<size_t>(workload_.entries_per_message())),
         groups_(workload_.groups(), workload_.entries_per_message()),
         node_(setup, mode, link) {
@@ -135,7 +134,7 @@ class HawserLeader : public LeaderSide, private RaftHandler {
     uint64_t log_index = range.first_index;
     for (EntryView& entry : entries_) {
       entry.index = index++;
-      entry.data = absl::string_view(payload_).substr(0, sizes_.Of(log_index++));
+      entry.data = data_.Of(log_index++);
     }
     const SendResult result =
         node_.transport().Send(append_.to, group, append_, Hold{KeepPayload, nullptr});
@@ -150,8 +149,7 @@ class HawserLeader : public LeaderSide, private RaftHandler {
   }
 
   const Workload workload_;
-  const EntrySizes sizes_;
-  const std::string payload_;
+  const EntryData data_;
   // The entries of append_, which is sent repeatedly with different indexes.
   std::vector<EntryView> entries_ ABSL_GUARDED_BY(mu_);
   const GroupMap groups_;

@@ -22,6 +22,11 @@ constexpr uint32_t kSpinUs = 1'000'000;
 // Longer than an emulated machine pauses on a busy machine.
 constexpr uint32_t kPeerSilentMs = 20'000;
 
+Compression CompressionOf(absl::string_view contestant) {
+  if (contestant == "hawser_zstd") return Compression::kOn;
+  return contestant == "hawser_auto" ? Compression::kAuto : Compression::kOff;
+}
+
 }  // namespace
 
 absl::StatusOr<int> HawserNode::Listen(RaftHandler* handler) {
@@ -30,6 +35,7 @@ absl::StatusOr<int> HawserNode::Listen(RaftHandler* handler) {
   options.cluster_id = kClusterId;
   options.listen_address = HostPort(setup_.host(), 0);
   options.loop_mode = mode_;
+  options.compression = CompressionOf(setup_.workload().contestant());
   options.peer_silent_ms = kPeerSilentMs;
   options.link_policy = link_ == LinkKind::kGrpc ? LinkPolicy::kGrpc : LinkPolicy::kAuto;
   if (link_ == LinkKind::kRdma) options.rdma_listen_address = options.listen_address;

@@ -11,8 +11,8 @@
 #include "transport/link/grpc/grpc_provider.h"
 #include "transport/link/rdma/rdma_provider.h"
 #include "transport/link/rdma/verbs.h"
-#include "transport/wire/control.h"
 #include "transport/wire/frame.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser::bench {
 namespace {

@@ -10,7 +10,6 @@
 #include "bench/control_channel.h"
 #include "bench/links/link_case.h"
 #include "transport/link/link.h"
-#include "transport/link/link_poller.h"
 #include "transport/link/poller.h"
 #include "transport/link/rdma/rdma_link.h"
 #include "transport/options.h"

@@ -125,8 +125,7 @@ UrgentBoundResult MeasureFifo(const UrgentBoundCase& c) {
   auto stream = stub.PrepareCall(&context, "/hawser.bench.Fifo/Stream", &queue);
   FifoWriter<grpc::GenericClientAsyncReaderWriter> writer(stream.get());
   stream->StartCall(reinterpret_cast<void*>(kCalled));
-  const std::string load =
-      Message(kLoad, 0, c.load == Load::kBulk ? kBulkMessageBytes : kAppendMessageBytes);
+  const std::string load = Message(kLoad, 0, c.message_bytes);
   const grpc::Slice load_slice(load.data(), load.size(), grpc::Slice::STATIC_SLICE);
   const size_t window_bytes = Options().receive_window_bytes;
 

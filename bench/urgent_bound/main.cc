@@ -14,6 +14,7 @@
 #include "absl/flags/flag.h"
 #include "absl/strings/str_format.h"
 #include "bench/command_line.h"
+#include "bench/json_file.h"
 #include "bench/net_pair.h"
 #include "bench/process.h"
 #include "bench/table.h"
@@ -27,7 +28,10 @@ ABSL_FLAG(std::vector<std::string>, loads,
           "other traffic: idle; bulk: snapshots; appends; content: a snapshot without an end; "
           "appends+content");
 ABSL_FLAG(std::vector<std::string>, contestants, std::vector<std::string>({"hawser", "fifo"}),
-          "contestants to run");
+          "contestants to run: hawser, hawser_zstd (with the option compression), fifo");
+ABSL_FLAG(int, append_kib, 64, "size of the appends of the load, up to 1024");
+ABSL_FLAG(std::string, records, "",
+          "file whose parts are the data of all messages of Hawser; default: the letter x");
 
 namespace hawser::bench {
 namespace {
@@ -36,9 +40,12 @@ struct Contestant {
   const char* name;
   void (*answer)(const UrgentBoundCase&);
   UrgentBoundResult (*measure)(const UrgentBoundCase&);
+  Compression compression;
 };
-constexpr Contestant kContestants[] = {{"hawser", &AnswerWithHawser, &MeasureHawser},
-                                       {"fifo", &AnswerWithFifo, &MeasureFifo}};
+constexpr Contestant kContestants[] = {
+    {"hawser", &AnswerWithHawser, &MeasureHawser, Compression::kOff},
+    {"hawser_zstd", &AnswerWithHawser, &MeasureHawser, Compression::kOn},
+    {"fifo", &AnswerWithFifo, &MeasureFifo, Compression::kOff}};
 
 struct LoadRow {
   const char* name;
@@ -60,6 +67,11 @@ bool Contains(const std::vector<std::string>& names, const char* name) {
 bool RunCase(const Contestant& contestant, Load load, UrgentBoundResult* result) {
   UrgentBoundCase c;
   c.load = load;
+  c.message_bytes = load == Load::kBulk
+                        ? kBulkMessageBytes
+                        : static_cast<size_t>(absl::GetFlag(FLAGS_append_kib)) * 1024;
+  c.compression = contestant.compression;
+  c.records = ResolveUserPath(absl::GetFlag(FLAGS_records));
   c.duration_ns = static_cast<int64_t>(absl::GetFlag(FLAGS_seconds) * 1e9);
   c.here = NetPair::kHere;
   c.there = NetPair::kThere;
@@ -99,8 +111,8 @@ int Main() {
       results[i].push_back(result);
     }
   }
-  Table table({"load", "contestant", "heartbeats", "p50 ms", "p99 ms", "max ms", "load MB/s",
-               "target p99 ms"});
+  Table table({"load", "contestant", "heartbeats", "p50 ms", "p99 ms", "max ms", "append p50",
+               "append p99", "load MB/s", "target p99 ms"});
   const double seconds = absl::GetFlag(FLAGS_seconds) * 4 / 5;
   const double idle_p99_ms =
       results[0].empty() ? 0 : MedianOf(results[0], &UrgentBoundResult::p99_ns) / 1e6;
@@ -108,12 +120,18 @@ int Main() {
     if (results[i].empty()) continue;
     const LoadRow& load = kLoads[i / std::size(kContestants)];
     const bool hawser = i % std::size(kContestants) == 0;
+    const auto append_ms = [&](int64_t UrgentBoundResult::*member) {
+      const double ms = MedianOf(results[i], member) / 1e6;
+      return ms == 0 ? "-" : Short(ms);
+    };
     const double target_ms = idle_p99_ms + load.bound_kib * 1024 * 8e-3 / absl::GetFlag(FLAGS_mbit);
     table.Add({load.name, kContestants[i % std::size(kContestants)].name,
                absl::StrFormat("%.0f", MedianOf(results[i], &UrgentBoundResult::heartbeats)),
                Short(MedianOf(results[i], &UrgentBoundResult::p50_ns) / 1e6),
                Short(MedianOf(results[i], &UrgentBoundResult::p99_ns) / 1e6),
                Short(MedianOf(results[i], &UrgentBoundResult::max_ns) / 1e6),
+               append_ms(&UrgentBoundResult::append_p50_ns),
+               append_ms(&UrgentBoundResult::append_p99_ns),
                Short(MedianOf(results[i], &UrgentBoundResult::load_bytes) / seconds / 1e6),
                hawser && load.bound_kib != 0 ? Short(target_ms) : "-"});
   }

@@ -10,8 +10,8 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not respond"
           runbook_url: https://example.com/hawser/runbook.md#hawsernodemissing
-      # Without nodes for which HawserNodeMissing fires.
-      - alert: HawserPeerDown
+      # The peers to which each node is not connected, without nodes for which HawserNodeMissing fires.
+      - record: hawser:peer_disconnected:count
         expr: >-
           count by (cluster, peer) (
             (hawser_stream_up == 0 unless hawser_stream_drained == 1)
@@ -19,6 +19,11 @@ groups:
           ) unless on (cluster, peer) label_replace(
             last_over_time(hawser_info[6h]) and on (instance) up{job="hawser"} == 0,
             "peer", "$1", "node", "(.+)")
+      # A node that has lost its network reports all others, but most nodes report that one.
+      - alert: HawserPeerDown
+        expr: >-
+          hawser:peer_disconnected:count
+          == on (cluster) group_left max by (cluster) (hawser:peer_disconnected:count)
         for: 15s
         labels: {severity: critical}
         annotations:
@@ -31,6 +36,14 @@ groups:
         annotations:
           summary: "Node {{ $labels.peer }} acknowledges nothing that {{ $labels.instance }} sends"
           runbook_url: https://example.com/hawser/runbook.md#hawserpeerstalled
+      # An upgrade does not take that long, and the restart of a node ends its drains.
+      - alert: HawserDrainForgotten
+        expr: count by (instance) (hawser_stream_drained_here == 1)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has been draining {{ $value }} of its streams for 10 minutes"
+          runbook_url: https://example.com/hawser/runbook.md#hawserdrainforgotten
       - alert: HawserRdmaLost
         expr: hawser_stream_fallen_back == 1
         for: 10s
@@ -68,7 +81,7 @@ groups:
           runbook_url: https://example.com/hawser/runbook.md#hawserfollowerbehind
       - alert: HawserFollowerSlow
         expr: max without (cause) (hawser_append_slow) == 1
-        for: 15s
+        for: 10s
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.peer }} responds slowly to appends of {{ $labels.instance }}"

@@ -54,12 +54,13 @@ int main(int argc, char** argv) {
   options.loop_mode = hawser::LoopMode::kPoll;
   Member member(self);
   auto transport = hawser::Transport::Create(options, &member);
-  if (!transport.ok()) return std::printf("%s\n", transport.status().ToString().c_str());
-  member.transport = transport->get();
+  absl::Status status = transport.status();
+  if (status.ok()) member.transport = transport->get();
   for (hawser::NodeId peer = 1; peer <= 3; ++peer) {
-    if (peer != self) (*transport)->AddPeer(peer, {AddressOf(peer)}).IgnoreError();
+    if (status.ok() && peer != self) status = (*transport)->AddPeer(peer, {AddressOf(peer)});
   }
-  (*transport)->Start().IgnoreError();
+  if (status.ok()) status = (*transport)->Start();
+  if (!status.ok()) return std::printf("%s\n", status.ToString().c_str());
   while (member.greeted < 2) (*transport)->Poll(absl::InfiniteFuture());
   (*transport)->Stop(absl::Seconds(5));  // Waits until the others have received the greetings.
 }

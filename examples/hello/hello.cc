@@ -1,6 +1,7 @@
 // The shortest complete program: node 1 sends an append to node 2, which prints it.
 
 #include <chrono>
+#include <cstdlib>
 #include <future>
 #include <iostream>
 #include <thread>
@@ -17,6 +18,12 @@ struct Printer : hawser::RaftHandler {  // Takes the place of your Raft.
   std::promise<void> arrived;
 };
 
+void Check(const absl::Status& status) {  // The status names the option and the problem.
+  if (status.ok()) return;
+  std::cerr << status << "\n";
+  std::exit(1);
+}
+
 int main() {
   Printer handlers[2];
   std::unique_ptr<hawser::Transport> nodes[2];
@@ -25,11 +32,13 @@ int main() {
     options.node_id = i + 1;
     options.cluster_id = "hello";
     options.listen_address = "127.0.0.1:0";
-    nodes[i] = hawser::Transport::Create(options, &handlers[i]).value();
+    auto created = hawser::Transport::Create(options, &handlers[i]);
+    Check(created.status());
+    nodes[i] = *std::move(created);
   }
   for (int i = 0; i < 2; ++i) {
-    nodes[i]->AddPeer(2 - i, {nodes[1 - i]->listen_address()}).IgnoreError();
-    nodes[i]->Start().IgnoreError();
+    Check(nodes[i]->AddPeer(2 - i, {nodes[1 - i]->listen_address()}));
+    Check(nodes[i]->Start());
   }
 
   hawser::EntryView entry;

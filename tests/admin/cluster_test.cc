@@ -87,11 +87,33 @@ TEST_F(ClusterTest, ReportFromBeforeTheFailureSaysNothing) {
   EXPECT_EQ(Judge().working(), 2u);
 }
 
+TEST_F(ClusterTest, NodeDoesNotWorkAsSoonAsItsConnectionIsLost) {
+  Lose(1, "Connection refused");
+  list_.mutable_streams(1)->set_down_ms(100);
+  // The other node has sent its report before the failure, and it has just arrived.
+  reports_[2].add_connected(3);
+  EXPECT_EQ(Judge().working(), 2u);
+}
+
+TEST_F(ClusterTest, SilentNodeDoesNotWorkBeforeItsConnectionIsClosed) {
+  list_.mutable_streams(1)->set_silent_ms(2400);
+  EXPECT_EQ(Judge().working(), 3u);
+  list_.mutable_streams(1)->set_silent_ms(3100);
+  const Cluster cluster = Judge();
+  EXPECT_EQ(cluster.working(), 2u);
+  EXPECT_EQ(cluster.findings(1), "Node 3 has not responded for 3s.");
+  EXPECT_EQ(reports_[1].connected_size(), 1);
+}
+
 TEST_F(ClusterTest, DrainedStreamIsNamed) {
   Lose(1, "");
   list_.mutable_streams(1)->set_drain("drained");
   reports_[2].add_connected(3);
   EXPECT_EQ(Judge().findings(1), "Node 3 is drained here; \"hawserctl resume 3\" ends this.");
+  EXPECT_EQ(Judge().working(), 3u);
+  reports_[2].clear_connected();
+  EXPECT_EQ(Judge().findings(1), "Node 3 is drained here; \"hawserctl resume 3\" ends this.");
+  EXPECT_EQ(Judge().members(2).state(), "drained");
 }
 
 TEST_F(ClusterTest, SlowDiskOfTheLeaderIsFound) {

@@ -55,6 +55,74 @@ TEST(ReplicationLagTest, EntriesThatWereNeverSentToTheFollowerCount) {
   EXPECT_EQ(BehindOf(lag, leader.status.peers[1]).entries(), 0u);
 }
 
+TEST(ReplicationLagTest, BytesFollowTheSizesOfTheEntries) {
+  Leader leader;
+  ReplicationLag lag;
+  CodecTally& sent = leader.status.peers[1].codec_sent[static_cast<int>(MessageType::kApp)];
+  // Follower 2 has stopped. Follower 3 gets 1000 entries of 100 bytes, then 100 of 100,000 bytes.
+  const auto send = [&](uint64_t entries, uint64_t bytes) {
+    leader.log(1).sent_index = leader.log(1).confirmed_index += entries;
+    leader.status.peers[1].entries_acknowledged += entries;
+    sent.bytes += entries * bytes;
+  };
+  for (int second = 0; second <= 20; ++second) {
+    lag.Update(leader.status, 1000 * second);
+    if (second < 10) {
+      send(100, 100);
+    } else {
+      send(10, 100000);
+    }
+  }
+  EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).entries(), 1100u);
+  EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).bytes(), 1000u * 100 + 100u * 100000);
+  // The follower catches up with the small ones.
+  leader.log(0).confirmed_index = 2000;
+  lag.Update(leader.status, 21000);
+  EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).bytes(), 110u * 100000);
+}
+
+TEST(ReplicationLagTest, FollowerWithoutLogLacksEverything) {
+  Leader leader;
+  ReplicationLag lag;
+  lag.Update(leader.status, 0);
+  // The process starts again without its data.
+  leader.log(0).confirmed_index = 0;
+  leader.status.transfers.push_back({2, /*call=*/9, "snapshot", 0, 0, 0, 0});
+  lag.Update(leader.status, 12000);
+  EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).entries(), 1000u);
+  EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).age_ms(), 12000);
+  leader.status.transfers.clear();
+  leader.log(0).confirmed_index = 1000;
+  lag.Update(leader.status, 13000);
+  EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).entries(), 0u);
+}
+
+TEST(ReplicationLagTest, PeerWithoutMessagesOfRaftDoesNotFallBehindForEver) {
+  Leader leader;
+  leader.log(0) = {kGroup, /*sent_term=*/7, 1000, /*received_term=*/0, 0, 0};
+  leader.status.peers[0].state = PeerState::kIdle;
+  ReplicationLag lag;
+  lag.Update(leader.status, 0);
+  leader.status.peers[0].state = PeerState::kUp;
+  leader.log(0).sent_index = leader.log(1).sent_index = 5000;
+  lag.Update(leader.status, 1000);
+  EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).entries(), 0u);
+}
+
+TEST(ReplicationLagTest, NoteSaysWhatIsNotCovered) {
+  Leader leader;
+  ReplicationLag lag;
+  lag.Update(leader.status, 0);
+  EXPECT_EQ(lag.Note(), "");
+  for (GroupId group = 100; leader.status.busiest_groups.size() < 32; ++group) {
+    leader.status.busiest_groups.push_back({group, 64, 6400});
+  }
+  lag.Update(leader.status, 1000);
+  EXPECT_EQ(lag.Note(), "How far followers are behind covers only the 32 busiest Raft groups.");
+  lag.Update(TransportStatus(), 2000);
+  EXPECT_EQ(lag.Note().find("It is not known how far followers are behind"), 0u);
+}
+
 TEST(ReplicationLagTest, DisconnectedFollowerKeepsItsPlaceWhenTheNewConnectionKnowsNothing) {
   Leader leader;
   ReplicationLag lag;
@@ -138,6 +206,11 @@ TEST(AppendDelayTest, AppendWithoutResponseCountsWhileItWaits) {
   delays.Fill(leader.status.peers[0], &delay);
   EXPECT_EQ(delay.response_us(), 9000000);
   EXPECT_EQ(delay.cause(), "disk");
+  // A peer that sends nothing at all has another problem.
+  leader.status.peers[0].silent_ms = 700;
+  delay.clear_cause();
+  delays.Fill(leader.status.peers[0], &delay);
+  EXPECT_EQ(delay.cause(), "");
 }
 
 }  // namespace

@@ -48,6 +48,16 @@ TEST_F(StatusPageTest, HealthIsForProbes) {
   EXPECT_EQ(Get("/health").status, 200);
 }
 
+TEST_F(StatusPageTest, ForgottenDrainIsAProblem) {
+  Stream* const stream = list_.mutable_streams(0);
+  stream->set_state("idle");
+  stream->set_drain("drained");
+  stream->set_down_ms(599000);
+  EXPECT_EQ(Get("/health").status, 200);
+  stream->set_down_ms(601000);
+  EXPECT_EQ(Get("/health").body, "peer 2 is drained here; \"hawserctl resume 2\" ends this\n");
+}
+
 TEST_F(StatusPageTest, CertificateThatExpiresSoonIsAProblem) {
   list_.mutable_node()->set_certificate_expires_s(1700000000 + 8 * 86400);
   EXPECT_EQ(Get("/health").status, 200);

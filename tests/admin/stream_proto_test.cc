@@ -62,7 +62,7 @@ TEST(StreamProtoTest, EveryFieldOfAStreamIsFilled) {
   peer.calls_done[static_cast<int>(CallStatus::kNotSent)] = 14;
   peer.messages_copied_out = 15;
   peer.entries_acknowledged = 16;
-  peer.down_ms = 17;
+  peer.down_ms = peer.silent_ms = 17;
   peer.snapshots = {18, 19, 20};
   peer.down_reason = CloseReason::kPeerSilent;
   peer.down_text = "words";
@@ -86,13 +86,15 @@ TEST(StreamProtoTest, EveryFieldOfTheNodeIsFilled) {
   status.cluster_id = status.listen_address = "words";
   status.refused[1] = 2;
   status.certificate_expires_s = 3;
+  status.compression_cpu_us = 4;
   status.endpoints.push_back({"kv.put", 1, 2, 3, 4, 5});
-  status.transfers.push_back({1, 2, "snapshot", 3, 4, 5});
+  status.transfers.push_back({1, 2, "snapshot", 3, 4, 5, 6});
   status.busiest_groups.push_back({1, 2, 3});
   Node node;
   FillNode(status, &node);
   node.mutable_application()->set_text("leader");  // StatusPoller fills these fields.
   node.set_leads(true);
+  node.set_behind_note("words");
   ExpectFilled(node);
   ExpectFilled(node.endpoints(0));
   ExpectFilled(node.transfers(0));

@@ -8,6 +8,7 @@
 
 #include <string>
 
+#include "absl/base/config.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 
@@ -69,12 +70,15 @@ TEST(LogTest, LinesAreCountedIfNobodyReadsStderr) {
   EXPECT_TRUE(absl::StrContains(pipe.ReadUntil("the last line\n"), "the last line\n"));
 }
 
+bool in_child = false;
+
 TEST(LogTest, ChildProcessWritesItsLinesBeforeItExits) {
   StderrPipe pipe;
   Log(LogLevel::kInfo, "parent");
   EXPECT_TRUE(absl::StrContains(pipe.ReadUntil("parent\n"), "parent\n"));
   const pid_t child = fork();
   if (child == 0) {
+    in_child = true;
     Log(LogLevel::kInfo, "child");
     exit(0);  // NOLINT(concurrency-mt-unsafe)
   }
@@ -85,4 +89,11 @@ TEST(LogTest, ChildProcessWritesItsLinesBeforeItExits) {
 }
 
 }  // namespace
+
+#ifdef ABSL_HAVE_ADDRESS_SANITIZER
+// The child does not have the thread that writes the parent's lines, but its memory, which would
+// count as a leak.
+extern "C" int __lsan_is_turned_off() { return in_child ? 1 : 0; }  // NOLINT
+#endif
+
 }  // namespace hawser

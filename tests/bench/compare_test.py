@@ -75,8 +75,10 @@ class StatisticsTest(unittest.TestCase):
 
     def test_noise_that_hides_a_relevant_change_is_undecided(self):
         noise = random.Random(1)
+
         def run():
             return {("case", CPU): noise.lognormvariate(0, 0.5)}
+
         with contextlib.redirect_stderr(io.StringIO()):
             values, judged = COMPARE.measure([lambda: (run(), run())])
         self.assertEqual(len(values["case", CPU]), COMPARE.LOOKS[-1])

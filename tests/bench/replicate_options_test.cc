@@ -1,7 +1,9 @@
 #include "bench/replicate_options.h"
 
+#include <algorithm>
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "bench/contestants.h"
@@ -23,11 +25,18 @@ std::string ErrorFor(const std::function<void(ReplicateFlags*)>& change) {
   return absl::StrCat(options.status().message());
 }
 
+// Returns the number of contestants that run without --records.
+size_t ContestantsWithoutRecords() {
+  const std::vector<Contestant>& all = AllContestants();
+  return std::count_if(all.begin(), all.end(),
+                       [](const Contestant& each) { return !each.needs_records; });
+}
+
 TEST(ReplicateOptionsTest, DefaultFlagsRunAllContestantsAtThreeDepths) {
   const absl::StatusOr<ReplicateOptions> options =
       ParseReplicateOptions(ReplicateFlags(), kMachine);
   ASSERT_TRUE(options.ok()) << options.status();
-  EXPECT_EQ(options->workloads.size(), 3 * (AllContestants().size() - 1));
+  EXPECT_EQ(options->workloads.size(), 3 * (ContestantsWithoutRecords() - 1));
   EXPECT_EQ(options->workloads[0].depth(), 1);
   EXPECT_EQ(options->workloads.back().depth(), 256);
   EXPECT_EQ(options->placement, Placement::kOne);
@@ -97,7 +106,7 @@ TEST(ReplicateOptionsTest, RdmaContestantNeedsAnRdmaPort) {
   const absl::StatusOr<ReplicateOptions> options =
       ParseReplicateOptions(ReplicateFlags(), {{0, 1}, /*has_rdma_port=*/true});
   ASSERT_TRUE(options.ok()) << options.status();
-  EXPECT_EQ(options->workloads.size(), 3 * AllContestants().size());
+  EXPECT_EQ(options->workloads.size(), 3 * ContestantsWithoutRecords());
 }
 
 TEST(ReplicateOptionsTest, EntrySizesCanBeRandom) {
@@ -176,6 +185,23 @@ TEST(ReplicateOptionsTest, TlsIsRefusedForContestantsWithoutTls) {
               f->contestants = {"tcp", "etcd"};
             }),
             "--tls: contestant etcd cannot use TLS");
+}
+
+TEST(ReplicateOptionsTest, CompressionIsMeasuredOnlyWithRecords) {
+  EXPECT_THAT(ErrorFor([](auto* f) { f->contestants = {"hawser_zstd"}; }), HasSubstr("--records"));
+  EXPECT_EQ(ErrorFor([](auto* f) {
+              f->contestants = {"tcp", "grpc_sync"};
+              f->records = "/etc/services";
+            }),
+            "--records: contestant grpc_sync always sends the same bytes");
+  ReplicateFlags flags;
+  flags.contestants = {"hawser", "hawser_zstd"};
+  flags.records = "/etc/services";
+  const absl::StatusOr<ReplicateOptions> options = ParseReplicateOptions(flags, kMachine);
+  ASSERT_TRUE(options.ok()) << options.status();
+  for (const Workload& workload : options->workloads) {
+    EXPECT_EQ(workload.records(), "/etc/services");
+  }
 }
 
 }  // namespace

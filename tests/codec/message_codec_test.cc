@@ -1,5 +1,6 @@
 #include "codec/message_codec.h"
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <vector>
@@ -66,6 +67,27 @@ TEST(MessageCodecTest, PredictedMessagesMeetSizeLimits) {
   EXPECT_LE(size(message), 4u);
 }
 
+// etcd may use the types 24 and 25 one day. Only old nodes need them for calls.
+TEST(MessageCodecTest, CallsHaveOtherTypesThanRaftMessages) {
+  for (const bool own_types : {false, true}) {
+    for (const MessageType type : {kCallType, kCallResponseType}) {
+      MessageEncoder encoder;
+      encoder.Reset({kSlotsMax, own_types});
+      MessageView message;
+      message.type = type;
+      message.commit = 5;
+      char bytes[500];
+      const size_t size = encoder.Encode(1, message, bytes, sizeof bytes);
+      const int on_wire = static_cast<int>(type) + (own_types ? 102 : 0);
+      EXPECT_NE(std::find(bytes, bytes + size, static_cast<char>(on_wire)), bytes + size);
+      MessageDecoder decoder;
+      DecodedMessage decoded;
+      ASSERT_EQ(decoder.Decode({bytes, size}, &decoded), DecodeError::kNone);
+      EXPECT_EQ(decoded.message, message);
+    }
+  }
+}
+
 // An append with the next call number must not be larger than an append without a call.
 TEST(MessageCodecTest, ConsecutiveCallNumbersTakeNoSpace) {
   MessageMaker maker(2);
@@ -120,7 +142,7 @@ TEST(MessageCodecTest, EncoderRespectsGroupLimitOfDecoder) {
   CodecLimits limits;
   limits.groups_max = 3;
   MessageEncoder encoder;
-  encoder.Reset(limits.groups_max);
+  encoder.Reset({limits.groups_max});
   MessageDecoder decoder(limits);
   DecodedMessage decoded;
   for (int round = 0; round < 1000; ++round) {

@@ -205,8 +205,7 @@ class Run final : private GrpcConnectionOwner {
   explicit Run(const Plan& plan) : plan_(plan), resolver_([] {}) {
     // All runs share the read buffers, because allocating them takes longer than the rest of a run.
     static ReadMemory* const read_memory = new ReadMemory;
-    const GrpcShared shared = {&poller_,    &resolver_, &send_memory_,
-                               read_memory, &options_,  /*identities=*/nullptr};
+    const GrpcShared shared = {&poller_, &resolver_, &send_memory_, read_memory, &options_};
     GrpcConnectionOwner* const owner = this;
     if (plan.dials) {
       static const FarListener* const listener = new FarListener;
@@ -252,6 +251,7 @@ class Run final : private GrpcConnectionOwner {
       poller_.now_ns += kStepNs;
       poller_.Dispatch();
       connection_->Work(poller_.now_ns);
+      connection_->Tick(poller_.now_ns);
       char bytes[16384];
       while (far_end_ >= 0 && plan_.reads && recv(far_end_, bytes, sizeof(bytes), 0) > 0) {
       }

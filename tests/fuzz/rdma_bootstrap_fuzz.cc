@@ -10,9 +10,8 @@
 
 #include "absl/strings/string_view.h"
 #include "base/check.h"
-#include "transport/link/rdma/private_data.h"
 #include "transport/link/rdma/ticket_book.h"
-#include "transport/wire/control.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 namespace {

@@ -14,7 +14,7 @@
 #include "absl/strings/string_view.h"
 #include "base/check.h"
 #include "tests/support/raw_frames.h"
-#include "transport/link/rdma/frame_protection.h"
+#include "transport/link/rdma/crypto.h"
 #include "transport/wire/frame.h"
 
 namespace hawser {

@@ -10,7 +10,7 @@
 #include "absl/strings/string_view.h"
 #include "base/check.h"
 #include "tools/streamdump/hawser_dump.h"
-#include "transport/link/recording/recording.h"
+#include "transport/link/recording/link_recorder.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string file = absl::StrCat(

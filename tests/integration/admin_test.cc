@@ -13,6 +13,8 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <thread>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
@@ -279,6 +281,23 @@ TEST_F(AdminTest, HealthAndReflectionAreServedOnlyByAdminServer) {
   for (const std::string& method : {reflection, std::string("/grpc.health.v1.Health/Check")}) {
     EXPECT_NE(CallRaw(peers, method, ""), StatusCode::OK) << method;
   }
+}
+
+// gRPC has one switch for the health services of the whole process.
+TEST_F(AdminTest, SeveralServersStartAtTheSameTime) {
+  std::vector<std::thread> threads;
+  for (int i = 0; i < 4; ++i) {
+    threads.emplace_back([&] {
+      for (int round = 0; round < 25; ++round) {
+        const auto server = admin::AdminServer::Start(pair_.a.get(), {});
+        ASSERT_TRUE(server.ok()) << server.status();
+        const auto channel =
+            grpc::CreateChannel((*server)->listen_address(), grpc::InsecureChannelCredentials());
+        EXPECT_EQ(CallRaw(channel, "/grpc.health.v1.Health/Check", ""), StatusCode::OK);
+      }
+    });
+  }
+  for (std::thread& thread : threads) thread.join();
 }
 
 TEST(AdminStartTest, AddressInUseAndReadableTokenAreRefused) {

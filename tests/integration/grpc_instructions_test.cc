@@ -14,7 +14,7 @@
 
 #include "tests/support/instruction_counter.h"
 #include "transport/link/grpc/grpc_provider.h"
-#include "transport/link/link_poller.h"
+#include "transport/link/poller.h"
 #include "transport/node/node.h"
 
 namespace hawser {

@@ -100,9 +100,9 @@ class WholeCodec:
             group, at = read_varint(data, at)
         length, at = read_varint(data, at)
         head = data[start:at]
-        raftpb = data[at + 4 : at + 4 + length]
+        raftpb = data[at + 4:at + 4 + length]
         assert len(raftpb) == length, "the message is truncated"
-        assert data[at : at + 4] == self.check(head, raftpb), "wrong checksum"
+        assert data[at:at + 4] == self.check(head, raftpb), "wrong checksum"
         message = hawser_raftpb_pb2.Message.FromString(raftpb)
         return group, message, at + 4 + length
 
@@ -226,7 +226,7 @@ class Peer:
 
     def handle(self, frame):
         version_type, lane_flags, count, sequence, ack, credit = HEADER.unpack_from(frame)
-        kind, body = version_type & 0x0F, frame[HEADER.size :]
+        kind, body = version_type & 0x0F, frame[HEADER.size:]
         assert version_type >> 4 == 1, "wrong version"
         assert ack <= self.sequence, "acknowledged a frame that was not sent"
         self.credit = credit

@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
+#include <cstdlib>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -34,13 +37,25 @@ void WatchLog(const LogLine& line) {
   marks->detected_ns.compare_exchange_strong(none, SteadyNs());
 }
 
-Options OptionsOf(NodeId node, uint32_t peer_silent_ms, bool two_ports) {
+// Returns the addresses of node 2 for gRPC, if it uses the ports 1 and 3.
+std::vector<std::string> AddressesOnPorts(const std::string& listen_address) {
+  // Without these rules, packets to another address of this machine would not leave it.
+  HAWSER_CHECK(std::system("ip rule add pref 3 to 10.77.0.2 iif lo lookup 700 && "
+                           "ip rule add pref 3 to 10.77.0.4 iif lo lookup 702") == 0);
+  const std::string port = listen_address.substr(listen_address.rfind(':'));
+  return {"10.77.0.2" + port, "10.77.0.4" + port};
+}
+
+Options OptionsOf(NodeId node, uint32_t peer_silent_ms, RdmaFailoverPair::Ports ports) {
   Options options;
   options.node_id = node;
   options.cluster_id = "test";
-  options.listen_address = "127.0.0.1:0";
+  const bool grpc_on_ports = ports == RdmaFailoverPair::Ports::kTwoWithGrpc;
+  options.listen_address = grpc_on_ports ? "0.0.0.0:0" : "127.0.0.1:0";
   options.rdma_listen_address = absl::StrCat("10.77.0.", node, ":0");
-  if (two_ports) absl::StrAppend(&options.rdma_listen_address, ",10.77.0.", node + 2, ":0");
+  if (ports != RdmaFailoverPair::Ports::kOne) {
+    absl::StrAppend(&options.rdma_listen_address, ",10.77.0.", node + 2, ":0");
+  }
   options.allow_insecure_network = true;
   options.peer_silent_ms = peer_silent_ms;
   options.content_bytes_per_s_max = 2 << 20;
@@ -88,14 +103,19 @@ std::unique_ptr<ContentWriter> RdmaFailoverPair::Receiving::OnSnapshot(NodeId, G
   });
 }
 
-RdmaFailoverPair::RdmaFailoverPair(uint32_t peer_silent_ms, bool two_ports) {
+RdmaFailoverPair::RdmaFailoverPair(uint32_t peer_silent_ms, Ports ports) {
   current_marks = &marks_;
   SetLogSink(&WatchLog);
-  receiver_ = *Transport::Create(OptionsOf(2, peer_silent_ms, two_ports), &receiving_);
-  sender_ = *Transport::Create(OptionsOf(1, peer_silent_ms, two_ports), &sending_);
+  receiver_ = *Transport::Create(OptionsOf(2, peer_silent_ms, ports), &receiving_);
+  sender_ = *Transport::Create(OptionsOf(1, peer_silent_ms, ports), &sending_);
   receiving_.transport = receiver_.get();
   HAWSER_CHECK(receiver_->AddPeer(1, {}).ok());
-  HAWSER_CHECK(sender_->AddPeer(2, {receiver_->listen_address()}).ok());
+  const std::string address = receiver_->listen_address();
+  const bool grpc_on_ports = ports == Ports::kTwoWithGrpc;
+  HAWSER_CHECK(sender_
+                   ->AddPeer(2, grpc_on_ports ? AddressesOnPorts(address)
+                                              : std::vector<std::string>{address})
+                   .ok());
   HAWSER_CHECK(receiver_->Start().ok());
   HAWSER_CHECK(sender_->Start().ok());
   // Waits for the first link, because appends that wait too long for it are lost.

@@ -33,9 +33,13 @@ struct FailoverMarks {
 // at most once (out_of_order() is 0).
 class RdmaFailoverPair {
  public:
-  // With `two_ports`, each node uses two ports of the virtual machine: node 1 the ports 0 and 2,
-  // node 2 the ports 1 and 3.
-  explicit RdmaFailoverPair(uint32_t peer_silent_ms, bool two_ports = false);
+  // The ports of the virtual machine that the nodes use for RDMA.
+  enum class Ports {
+    kOne,          // Node 1 uses port 0, and node 2 port 1.
+    kTwo,          // Node 1 uses the ports 0 and 2, and node 2 the ports 1 and 3.
+    kTwoWithGrpc,  // Like kTwo, and gRPC uses the same ports instead of the loopback device.
+  };
+  explicit RdmaFailoverPair(uint32_t peer_silent_ms, Ports ports = Ports::kOne);
   ~RdmaFailoverPair();
   RdmaFailoverPair(const RdmaFailoverPair&) = delete;
   RdmaFailoverPair& operator=(const RdmaFailoverPair&) = delete;

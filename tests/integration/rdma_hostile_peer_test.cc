@@ -16,8 +16,8 @@
 #include "tests/support/recording_raft.h"
 #include "tests/support/test_messages.h"
 #include "tests/transport/link/rdma/raw_rdma.h"
-#include "transport/link/rdma/private_data.h"
-#include "transport/wire/control.h"
+#include "transport/link/rdma/ticket_book.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 namespace {

@@ -4,9 +4,11 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
 #include <string>
 #include <vector>
 
+#include "absl/strings/string_view.h"
 #include "tests/integration/rdma_fixture.h"
 #include "tests/support/packet_capture.h"
 #include "tests/support/recording_raft.h"
@@ -105,6 +107,29 @@ TEST_F(RdmaPairTest, RdmaIsEncryptedByDefaultIfTlsIsUsed) {
     raft_a_.Forget();
     raft_b_.Forget();
   }
+}
+
+// Reads the headers of RoCE packets.
+TEST_F(RdmaPairTest, PacketsOfBothNodesHaveTrafficClass) {
+  if (absl::NullSafeStringView(std::getenv("HAWSER_RDMA_DRIVER")) == "siw") {
+    GTEST_SKIP() << "soft-iWARP ignores the traffic class";
+  }
+  constexpr uint32_t kClass = 106;
+  Options options[] = {OptionsOf(1), OptionsOf(2)};
+  for (Options& node : options) node.rdma_traffic_class = kClass;
+  PacketCapture capture("rdma0");
+  Open(options[0], options[1]);
+  SendAppends(100, {64});
+  ExpectAllInOrder();
+  int sent[2] = {};
+  for (const std::string& packet : capture.Take()) {
+    // The IP header begins after 14 bytes. Its second byte is the traffic class, and the address of
+    // the sender ends with its 16th byte. RoCE has the UDP port 4791, which is 0x12B7.
+    const bool marked = packet.size() > 42 && packet[15] == static_cast<char>(kClass);
+    if (marked && packet.compare(36, 2, "\x12\xB7") == 0) ++sent[packet[29] - 1];
+  }
+  EXPECT_GE(sent[0], 5);
+  EXPECT_GE(sent[1], 5);
 }
 
 TEST_F(RdmaPairTest, NodesWithDifferentSlotSizesCommunicate) {

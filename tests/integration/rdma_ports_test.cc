@@ -79,9 +79,12 @@ TEST(RdmaLateDeviceTest, NodesThatRequireRdmaStartWithoutDeviceAndUseItLater) {
 
 class RdmaPortsTest : public ::testing::Test {
  protected:
+  using Ports = RdmaFailoverPair::Ports;
+
+  explicit RdmaPortsTest(Ports ports = Ports::kTwo) : ports_(ports) {}
   void SetUp() override {
     if (!HasFourPorts()) GTEST_SKIP() << kNoPorts;
-    pair_ = std::make_unique<RdmaFailoverPair>(/*peer_silent_ms=*/2000, /*two_ports=*/true);
+    pair_ = std::make_unique<RdmaFailoverPair>(/*peer_silent_ms=*/2000, ports_);
     ASSERT_TRUE(pair_->UntilOn(LinkKind::kRdma)) << pair_->status().rdma_text;
     ASSERT_TRUE(pair_->Delivers(100));
   }
@@ -102,30 +105,35 @@ class RdmaPortsTest : public ::testing::Test {
     });
   }
 
-  // Runs `breaks` with a port in use, waits until RDMA continues on other ports, and runs
-  // `repairs`. A "%" in the commands is replaced by the port.
-  void Break(const std::string& breaks, const std::string& repairs) {
-    std::vector<double> outages_ms;
+  // Runs `breaks`, waits until RDMA continues without `port`, and runs `repairs`. A "%" in the
+  // commands is replaced by the port.
+  void BreakPort(int port, const std::string& breaks, const std::string& repairs) {
+    ASSERT_GE(port, 0);
+    const auto with_port = [port](std::string command) {
+      for (size_t at; (at = command.find('%')) != std::string::npos;) {
+        command.replace(at, 1, absl::StrCat(port));
+      }
+      return command;
+    };
+    const int64_t broken_ns = SteadyNs();
+    Execute(with_port(breaks));
+    ASSERT_TRUE(LeavesPort(port)) << pair_->status().rdma_text;
+    outages_ms_.push_back(static_cast<double>(SteadyNs() - broken_ns) / 1e6);
+    ASSERT_TRUE(pair_->Delivers(20));
+    Execute(with_port(repairs));
+  }
+  // Breaks ports that are in use, at both nodes in turn.
+  void BreakPorts(const std::string& breaks, const std::string& repairs) {
     for (int i = 0; i < Cycles(); ++i) {
-      const int port = PortsInUse(pair_->status())[i % 2];
-      ASSERT_GE(port, 0);
-      const auto with_port = [port](std::string command) {
-        for (size_t at; (at = command.find('%')) != std::string::npos;) {
-          command.replace(at, 1, absl::StrCat(port));
-        }
-        return command;
-      };
-      const int64_t broken_ns = SteadyNs();
-      Execute(with_port(breaks));
-      ASSERT_TRUE(LeavesPort(port)) << "cycle " << i << ": " << pair_->status().rdma_text;
-      outages_ms.push_back(static_cast<double>(SteadyNs() - broken_ns) / 1e6);
-      ASSERT_TRUE(pair_->Delivers(20));
-      Execute(with_port(repairs));
+      ASSERT_NO_FATAL_FAILURE(BreakPort(PortsInUse(pair_->status())[i % 2], breaks, repairs)) << i;
     }
-    std::sort(outages_ms.begin(), outages_ms.end());
+    PrintOutages();
+  }
+  void PrintOutages() {
+    std::sort(outages_ms_.begin(), outages_ms_.end());
     std::printf("%zu times: on RDMA again after min %.0f, median %.0f, max %.0f ms\n",
-                outages_ms.size(), outages_ms.front(), outages_ms[outages_ms.size() / 2],
-                outages_ms.back());
+                outages_ms_.size(), outages_ms_.front(), outages_ms_[outages_ms_.size() / 2],
+                outages_ms_.back());
   }
 
   void ExpectAllMessagesAccountedFor() {
@@ -137,22 +145,62 @@ class RdmaPortsTest : public ::testing::Test {
                 static_cast<unsigned long long>(pair_->delivered()),
                 static_cast<unsigned long long>(lost));
     EXPECT_TRUE(status.ledger.Balanced());
-    EXPECT_EQ(status.ledger.acknowledged.messages, pair_->delivered());
-    EXPECT_EQ(pair_->accepted(), pair_->delivered() + lost);
+    EXPECT_EQ(pair_->accepted(), status.ledger.acknowledged.messages + lost);
+    // If all links fail at once, it is unknown whether the messages in flight have arrived.
+    const uint64_t unknown = ports_ == Ports::kTwoWithGrpc ? lost : 0;
+    EXPECT_GE(pair_->delivered(), status.ledger.acknowledged.messages);
+    EXPECT_LE(pair_->delivered(), status.ledger.acknowledged.messages + unknown);
     EXPECT_EQ(pair_->reported_lost(), lost);
     EXPECT_EQ(pair_->out_of_order(), 0u);
   }
 
+  const Ports ports_;
   std::unique_ptr<RdmaFailoverPair> pair_;
+  std::vector<double> outages_ms_;
 };
 
 TEST_F(RdmaPortsTest, OtherPortsAreUsedWhenWireIsCut) {
-  Break("rdma_wire cut %", "rdma_wire heal %");
+  BreakPorts("rdma_wire cut %", "rdma_wire heal %");
+  ExpectAllMessagesAccountedFor();
+}
+
+class RdmaGrpcPortsTest : public RdmaPortsTest {
+ protected:
+  RdmaGrpcPortsTest() : RdmaPortsTest(Ports::kTwoWithGrpc) {}
+
+  // Returns the receiver's port that gRPC uses, or -1.
+  int GrpcPort() const {
+    for (const LinkStatus& link : pair_->status().links) {
+      if (link.kind == LinkKind::kGrpc && link.up) return PortOf(link.remote_address);
+    }
+    return -1;
+  }
+};
+
+// An RDMA connection needs a ticket, for which gRPC must first connect to the other port.
+TEST_F(RdmaGrpcPortsTest, OtherPortsAreUsedIfGrpcUsesFailedPort) {
+  const auto cut = [this](int port) {
+    ASSERT_NO_FATAL_FAILURE(BreakPort(port, "rdma_wire cut %", "rdma_wire heal %"));
+  };
+  for (int i = 0; i < Cycles(); ++i) {
+    const int rdma_port = PortsInUse(pair_->status())[1];
+    // Moves RDMA to the port of gRPC.
+    if (rdma_port != GrpcPort()) {
+      ASSERT_NO_FATAL_FAILURE(cut(rdma_port));
+    }
+    const int port = GrpcPort();
+    ASSERT_EQ(PortsInUse(pair_->status())[1], port);
+    outages_ms_.clear();
+    ASSERT_NO_FATAL_FAILURE(cut(port));
+    EXPECT_NE(GrpcPort(), port);
+    PrintOutages();
+  }
   ExpectAllMessagesAccountedFor();
 }
 
 TEST_F(RdmaPortsTest, RemovedDevicesAreLeftAndUsedAgain) {
-  Break("rdma link delete rxe%", "rdma link add rxe% type rxe netdev rdma%");
+  BreakPorts("rdma link delete ${HAWSER_RDMA_DRIVER}%",
+             "rdma link add ${HAWSER_RDMA_DRIVER}% type $HAWSER_RDMA_DRIVER netdev rdma%");
   // Without any device of its own, the sender uses gRPC. It returns to RDMA when one appears.
   Execute("rdma link delete rxe0 && rdma link delete rxe2");
   ASSERT_TRUE(pair_->UntilOn(LinkKind::kGrpc));

@@ -1,8 +1,6 @@
 // Tests that the recordings of a real gRPC link contain exactly the messages that were sent, and
 // that the codec's counters agree.
 
-#include "transport/link/recording/recording.h"
-
 #include <dirent.h>
 #include <gtest/gtest.h>
 #include <sys/stat.h>
@@ -20,6 +18,7 @@
 #include "tests/support/test_messages.h"
 #include "tools/streamdump/message_line.h"
 #include "tools/streamdump/stream_walker.h"
+#include "transport/link/recording/link_recorder.h"
 #include "transport/transport.h"
 
 namespace hawser {
@@ -29,7 +28,7 @@ constexpr int kAppends = 500;
 constexpr uint64_t kGroups = 7;
 
 std::string MakeDirectory(const std::string& name) {
-  const std::string path = absl::StrCat(testing::TempDir(), "/", name);
+  std::string path = absl::StrCat(testing::TempDir(), "/", name);
   mkdir(path.c_str(), 0700);
   return path;
 }
@@ -73,13 +72,14 @@ std::vector<std::string> MessagesOf(const std::vector<std::string>& files) {
 
 // Runs two nodes that record their links.
 struct Pair {
-  Pair(const std::string& name, bool checksums) {
+  Pair(const std::string& name, bool checksums, Compression compression = Compression::kOff) {
     for (int i = 0; i < 2; ++i) {
       Options options;
       options.node_id = i + 1;
       options.cluster_id = "test";
       options.peer_silent_ms = 10000;
       options.checksums = checksums;
+      options.compression = compression;
       options.record_directory = directories[i] = MakeDirectory(absl::StrCat(name, i + 1));
       nodes[i] = *Transport::Create(options, &raft[i]);
     }
@@ -105,6 +105,32 @@ struct Pair {
   std::unique_ptr<Transport> nodes[2];
   std::string directories[2];
 };
+
+TEST(RecordingIntegrationTest, CompressedMessagesAreRecorded) {
+  Pair pair("compressed", false, Compression::kOn);
+  ASSERT_NO_FATAL_FAILURE(pair.Connect());
+  std::vector<std::string> sent;
+  for (uint64_t i = 0; i < 3000; ++i) {
+    const std::string field = absl::StrCat("name: ", i * i * i, ", value: ", i * 7919 % 1000, "; ");
+    std::string data;
+    while (data.size() < (i % 1000 == 50 ? 300000 : i % 400)) data += field;
+    const TestAppend append(i, data);
+    // Without a limit, the queue could be full.
+    ASSERT_TRUE(pair.raft[1].WaitFor(
+        [&](const Recorded& seen) { return i < 500 || seen.messages.size() > i - 500; }));
+    ASSERT_EQ(pair.nodes[0]->Send(2, 1, append.view()), SendResult::kAccepted);
+    sent.push_back(LineOf(1, append.view()));
+  }
+  ASSERT_TRUE(pair.raft[1].WaitFor(
+      [&](const Recorded& seen) { return seen.messages.size() == sent.size(); }));
+  const CompressionCounts counts = pair.nodes[0]->Describe().peers[0].compression;
+  EXPECT_LT(counts.sent_bytes, counts.payload_bytes / 2);
+  pair.Stop();
+  const std::vector<std::string> files = FilesOf(pair.directories[0], ".sent");
+  EXPECT_EQ(MessagesOf(files), sent);
+  ASSERT_EQ(files.size(), 1u);
+  EXPECT_LT(files[0].size(), counts.payload_bytes * 2 / 3);
+}
 
 TEST(RecordingIntegrationTest, BothEndsRecordSentMessages) {
   Pair pair("both", false);

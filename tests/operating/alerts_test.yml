@@ -34,6 +34,21 @@ tests:
       - {series: 'hawser_stream_drained{instance="a", peer="2"}', values: '0 1x20'}
     alert_rule_test:
       - {eval_time: 60s, alertname: HawserPeerDown, exp_alerts: []}
+  # Node a was drained and never resumed. Node b is upgraded: its drain ends with its process.
+  - interval: 15s
+    input_series:
+      - {series: 'hawser_stream_drained_here{instance="a", peer="2"}', values: '0x4 1x60'}
+      - {series: 'hawser_stream_drained_here{instance="a", peer="3"}', values: '0x4 1x60'}
+      - {series: 'hawser_stream_drained_here{instance="b", peer="1"}', values: '0x4 1x30 _x10 0x20'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: HawserDrainForgotten, exp_alerts: []}
+      - eval_time: 12m
+        alertname: HawserDrainForgotten
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "a has been draining 2 of its streams for 10 minutes"
+              runbook_url: https://example.com/hawser/runbook.md#hawserdrainforgotten
   # Node 2 ends, and node 3 loses its network to the others. Prometheus still reaches it.
   - interval: 5s
     input_series:
@@ -57,6 +72,26 @@ tests:
           - exp_labels: {severity: critical, cluster: c, peer: 3}
             exp_annotations:
               summary: "Node 3 of c is not connected to 1 of its peers"
+              runbook_url: https://example.com/hawser/runbook.md#hawserpeerdown
+  # Node 3 loses its network to the others. Prometheus still reaches it.
+  - interval: 5s
+    input_series:
+      - {series: 'hawser_info{instance="a", cluster="c", node="1"}', values: '1x24'}
+      - {series: 'hawser_info{instance="b", cluster="c", node="2"}', values: '1x24'}
+      - {series: 'hawser_info{instance="c", cluster="c", node="3"}', values: '1x24'}
+      - {series: 'hawser_stream_up{instance="a", peer="2"}', values: '1x24'}
+      - {series: 'hawser_stream_up{instance="b", peer="1"}', values: '1x24'}
+      - {series: 'hawser_stream_up{instance="a", peer="3"}', values: '1x4 0x20'}
+      - {series: 'hawser_stream_up{instance="b", peer="3"}', values: '1x4 0x20'}
+      - {series: 'hawser_stream_up{instance="c", peer="1"}', values: '1x4 0x20'}
+      - {series: 'hawser_stream_up{instance="c", peer="2"}', values: '1x4 0x20'}
+    alert_rule_test:
+      - eval_time: 60s
+        alertname: HawserPeerDown
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: c, peer: 3}
+            exp_annotations:
+              summary: "Node 3 of c is not connected to 2 of its peers"
               runbook_url: https://example.com/hawser/runbook.md#hawserpeerdown
   # A follower that catches up after a restart fills the queue for a moment. A slow one keeps it full.
   - interval: 15s

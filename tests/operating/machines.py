@@ -59,6 +59,8 @@ class Machines:
         return self
 
     def __exit__(self, *_):
+        for link in ("switch", *(f"port{node}" for node in self.holders)):
+            self.ip(f"link del {link}")
         for process in [*self.servers.values(), *self.holders.values()]:
             process.kill()
             process.wait()

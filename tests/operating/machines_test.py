@@ -7,6 +7,7 @@
 import json
 import os
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -29,6 +30,8 @@ class MachinesTest(unittest.TestCase):
         self.machines = Machines(KV, DOCS, self.directory)
         self.machines.__enter__()
         self.addCleanup(self.machines.__exit__)
+        self.flags = self.machines.write(
+            "hawserctl.conf", code_block(f"{DOCS}/operating.md", "--tls_server_name="))
 
     def hawserctl(self, *words):
         """Returns the exit code and the output of hawserctl with the documented flag file."""
@@ -37,10 +40,27 @@ class MachinesTest(unittest.TestCase):
                               check=False)
         return done.returncode, done.stdout
 
+    def test_cause_of_outage_is_named(self):
+        def await_event(node, text):
+            wait_until(f"{text} in the events", lambda: text in self.hawserctl("events", node)[1])
+        self.wait_until_healthy()
+        self.machines.servers[3].send_signal(signal.SIGSTOP)
+        await_event("3", "its machine responds, so its process is suspended or blocked")
+        self.assertIn("2 of 3 nodes work", self.hawserctl("cluster")[1])
+        self.machines.servers[3].send_signal(signal.SIGCONT)
+        self.wait_until_healthy()
+        self.machines.ip("link set port2 down")
+        await_event("2", "not even from its machine")
+
+    def wait_until_healthy(self):
+        # A server that has just started knows only itself.
+        def is_healthy():
+            code, text = self.hawserctl("cluster")
+            return code == 0 and "3 of 3 nodes work" in text
+        wait_until("a healthy cluster", is_healthy)
+
     def test_tools_find_all_nodes(self):
-        self.flags = self.machines.write(
-            "hawserctl.conf", code_block(f"{DOCS}/operating.md", "--tls_server_name="))
-        wait_until("a healthy cluster", lambda: self.hawserctl("cluster")[0] == 0)
+        self.wait_until_healthy()
         text = self.hawserctl("cluster")[1]
         self.assertIn("3 of 3 nodes work", text)
         for node in (1, 2, 3):

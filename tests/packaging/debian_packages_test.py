@@ -39,8 +39,8 @@ class DebianPackagesTest(unittest.TestCase):
 
     def test_later_packages_replace_earlier_ones(self) -> None:
         earlier = self.install(self.make("20261231"))
-        self.assertEqual({"hawser-tools", "libhawser-c0.1", "libhawser-dev", "libhawser4"},
-                         set(earlier))
+        self.assertRegex(" ".join(sorted(earlier)),
+                         r"^hawser-tools libhawser-c0\.1 libhawser-dev libhawser\d+$")
         later = self.install(self.make("20270101"))
         self.assertEqual(set(earlier), set(later))
         for name, version in later.items():

@@ -11,6 +11,8 @@ import installed
 # Directories of /usr/include that belong to the compiler and the C library.
 SYSTEM = ("arpa", "asm-generic", "c++", "linux", "net", "netinet", "rpc",
           "x86_64-linux-gnu")
+# The compiler's own headers, and where Debian 13 has those of the kernel.
+OUTSIDE = ("/usr/lib/gcc/", "/usr/lib/linux/uapi/")
 
 # The directories and files of /usr/include that each header may include. Headers that are not in
 # MORE_THAN_ABSL may include only Abseil.
@@ -58,7 +60,7 @@ class HeadersTest(unittest.TestCase):
     def check_includes(self, header, files):
         allowed = MORE_THAN_ABSL.get(header, ("absl",))
         for path in files:
-            if path.startswith((self.scratch, "/usr/lib/gcc/")):
+            if path.startswith((self.scratch, *OUTSIDE)):
                 continue
             self.assertTrue(path.startswith("/usr/include/"), f"{header} includes {path}")
             top, _, rest = path[len("/usr/include/"):].partition("/")

@@ -10,7 +10,7 @@
 #include "tests/sim/scenario.h"
 #include "tests/sim/seed_runner.h"
 #include "tests/sim/simulation.h"
-#include "transport/stream/planted_bug.h"
+#include "transport/stream/turn.h"
 
 namespace hawser {
 namespace {

@@ -200,6 +200,7 @@ Scenario DrawScenario(uint64_t seed) {
   const uint64_t drawn = network_random.Below(100);
   if (drawn < 15) DrawSlowPath(&network_random, &scenario);
   if (drawn >= 90) DrawOutages(&network_random, &scenario);
+  if (seed % 4 < 2) scenario.options.compression = Compression::kOn;
   return scenario;
 }
 
@@ -222,7 +223,8 @@ std::string DescribeScenario(const Scenario& scenario) {
                   o.receive_window_bytes, ", leases ", o.leased_bytes_max, "; late ",
                   scenario.late_frames_percent, "%, cut ", scenario.cut_frames_per_10000,
                   "/10000, leases ", scenario.leases_percent, "%, holds ", scenario.holds_percent,
-                  "%, responses ", scenario.responses_percent, "%");
+                  "%, responses ", scenario.responses_percent, "%",
+                  o.compression == Compression::kOff ? "" : ", compression");
   if (scenario.path_delivers || scenario.outages) {
     absl::StrAppend(&text, "\n  ", scenario.outages ? "outages" : "slow network", "; ",
                     scenario.bytes_per_second, " bytes/s, ", scenario.lost_segments_per_10000,

@@ -9,7 +9,7 @@
 
 #include "tests/sim/sim_message.h"
 #include "transport/options.h"
-#include "transport/stream/planted_bug.h"
+#include "transport/stream/turn.h"
 
 namespace hawser {
 

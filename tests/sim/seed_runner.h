@@ -10,7 +10,7 @@
 
 #include "tests/sim/simulation.h"
 #include "tests/sim/transition_table.h"
-#include "transport/stream/planted_bug.h"
+#include "transport/stream/turn.h"
 
 namespace hawser {
 
@@ -52,7 +52,7 @@ std::string BugTableLine(PlantedBug bug, const SeedRunResult& result);
 // Returns the command that shows what happens in `seed`.
 std::string ReplayCommand(uint64_t seed, PlantedBug planted_bug);
 
-// Returns the name of a bug for command lines: the name in planted_bug.h without the k.
+// Returns the name of a bug for command lines: the name in PlantedBug without the k.
 const char* PlantedBugName(PlantedBug bug);
 inline constexpr int kPlantedBugCount = 10;
 

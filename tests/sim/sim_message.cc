@@ -14,7 +14,8 @@ namespace {
 constexpr size_t kPoolOffsets = size_t{256} * 1024;
 constexpr size_t kSegmentBytesMax = size_t{1024} * 1024;
 
-// Returns random bytes. Each segment of a payload is a part of them.
+// Returns random bytes. Each segment of a payload is a part of them. The first half has only four
+// different bytes, so that it can be compressed.
 const std::string& Pool() {
   static const auto* const pool = [] {
     auto* bytes = new std::string(kPoolOffsets + kSegmentBytesMax, '\0');
@@ -23,6 +24,7 @@ const std::string& Pool() {
       const uint64_t next = random.Next();
       std::memcpy(&(*bytes)[at], &next, sizeof(next));
     }
+    for (size_t at = 0; at < kPoolOffsets / 2; ++at) (*bytes)[at] = "acgt"[(*bytes)[at] & 3];
     return bytes;
   }();
   return *pool;

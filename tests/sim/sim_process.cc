@@ -55,11 +55,12 @@ void SimProcess::End(bool kill) {
     node_->Stop();
   }
   for (const auto& [peer, account] : accounts_) {
-    if (node_->core().FindPeer(peer) == nullptr) {
+    const Peer* const known = node_->core().FindPeer(peer);
+    if (known == nullptr) {
       world_->oracle.CloseAccount(account, nullptr);
       continue;
     }
-    const PeerStatus status = node_->Describe(peer);
+    const PeerStatus status = known->Describe({});
     world_->oracle.CloseAccount(account, &status);
   }
   accounts_.clear();
@@ -117,8 +118,9 @@ void SimProcess::CloseExpelled() {
 void SimProcess::CheckAccounts() {
   if (!provisional_.empty()) CloseExpelled();
   for (const auto& [peer, account] : accounts_) {
-    if (node_->core().FindPeer(peer) == nullptr) continue;
-    const PeerStatus status = node_->Describe(peer);
+    const Peer* const known = node_->core().FindPeer(peer);
+    if (known == nullptr) continue;
+    const PeerStatus status = known->Describe({});
     world_->oracle.Check(account, status);
     if (world_->oracle.LeasesMuch(status)) {
       world_->oracle.CheckLeases(account, status, LeasesOf(peer));
@@ -189,7 +191,8 @@ SimKind SimProcess::DrawKind() {
 
 void SimProcess::SendSome(NodeId to, int count, bool from_outside) {
   if (world_->scenario.handler_us >= kSlowHandlerUs) {
-    const Ledger ledger = node_->Describe(to).ledger;
+    const Peer* const known = node_->core().FindPeer(to);
+    const Ledger ledger = known == nullptr ? Ledger() : known->Describe({}).ledger;
     const auto waiting = static_cast<int>(ledger.queued.messages + ledger.in_flight.messages);
     count = std::min(count, kWaitingMax - waiting);
   }

@@ -25,10 +25,9 @@
 ABSL_FLAG(std::string, seeds, "1..1000", "the seeds to run, as FIRST..LAST");
 ABSL_FLAG(uint64_t, seed, 0, "runs only this seed, without other processes");
 ABSL_FLAG(bool, trace, false, "prints all events; only with --seed");
-ABSL_FLAG(
-    std::string, bug, "None",
-    "runs with this bug (see transport/stream/planted_bug.h) until the simulation detects it, "
-    "at most to the last of --seeds, and prints the number of seeds; \"all\" tries each bug");
+ABSL_FLAG(std::string, bug, "None",
+          "runs with this bug (see transport/stream/turn.h) until the simulation detects it, "
+          "at most to the last of --seeds, and prints the number of seeds; \"all\" tries each bug");
 ABSL_FLAG(int32_t, jobs, 2, "number of processes");
 
 namespace {

@@ -23,6 +23,20 @@ void* __libc_malloc(size_t size);                // NOLINT: names of glibc
 void* __libc_calloc(size_t count, size_t size);  // NOLINT
 void* __libc_realloc(void* block, size_t size);  // NOLINT
 
+// Names that the compiler does not replace by memcpy and memmove.
+void* CopyChecked(void* to, const void* from, size_t size, size_t size_max) __asm__("__memcpy_chk");
+void* MoveChecked(void* to, const void* from, size_t size,
+                  size_t size_max) __asm__("__memmove_chk");
+
+void* memcpy(void* to, const void* from, size_t size) {
+  if (counting) counted.copied_bytes += size;
+  return CopyChecked(to, from, size, size);
+}
+void* memmove(void* to, const void* from, size_t size) {
+  if (counting) counted.copied_bytes += size;
+  return MoveChecked(to, from, size, size);
+}
+
 void* malloc(size_t size) {
   counted.allocations += counting;
   return __libc_malloc(size);

@@ -1,10 +1,10 @@
 #ifndef HAWSER_TESTS_SUPPORT_COST_COUNTERS_H_
 #define HAWSER_TESTS_SUPPORT_COST_COUNTERS_H_
 
-// Counts heap allocations and mutex locks of the whole program.
+// Counts heap allocations, mutex locks and copied bytes of the whole program.
 //
-// Replaces malloc and pthread_mutex_lock in programs that link this library. Sanitizers replace the
-// same functions, so nothing is counted under them.
+// Replaces malloc, pthread_mutex_lock and memcpy in programs that link this library. Sanitizers
+// replace the same functions, so nothing is counted under them.
 
 #include <cstdint>
 
@@ -13,6 +13,7 @@ namespace hawser {
 struct Costs {
   uint64_t allocations = 0;
   uint64_t locks = 0;
+  uint64_t copied_bytes = 0;  // Without short copies, for which the compiler calls no function.
 };
 
 // Returns false if this build cannot count.

@@ -90,6 +90,8 @@ class FakeNetwork final : public Clock {
 
   // Sets the latency of frames that are sent from now on. The default is 50 us.
   void SetDelay(const std::string& from, const std::string& to, int64_t delay_ns);
+  // Makes later connections continue earlier attempts to connect, which have taken `attempts_ns`.
+  void SetEarlierAttempts(const std::string& from, const std::string& to, int64_t attempts_ns);
   // Sets how long a link is not writable after a write. With 0, the default, the link is writable
   // again at the next event.
   void SetWriteTime(const std::string& from, const std::string& to, int64_t write_ns);
@@ -132,6 +134,7 @@ class FakeNetwork final : public Clock {
 
   struct Path {
     int64_t delay_ns = 50000;
+    int64_t earlier_attempts_ns = 0;
     int64_t write_ns = 0;
     int64_t bytes_per_second = 0;
     bool buffered = false;
@@ -205,6 +208,9 @@ class FakeProvider : public LinkProvider {
   friend class FakeLink;
   friend class FakeNetwork;
 
+  // How many events of a link a node handles before those of others. As for RDMA links.
+  static constexpr int kEventsMax = 64;
+
   enum class EventKind : uint8_t {
     kAccept,    // `link` dials this provider.
     kUp,        // `link` is connected.
@@ -235,6 +241,10 @@ class FakeProvider : public LinkProvider {
   };
 
   void Schedule(int64_t at_ns, Event event);
+  // Removes the next event from the heap, and returns its slot. If the node is behind, its links
+  // take turns, as in an event loop that reads from each socket what it can have at once. Such a
+  // loop reads a part of what waits on every link in each of its turns.
+  uint32_t TakeNext();
   void Handle(const Event& event);
   void Connect(std::shared_ptr<FakeLink> dialer, const std::string& to);
   void Accept(const std::shared_ptr<FakeLink>& dialer);
@@ -249,7 +259,9 @@ class FakeProvider : public LinkProvider {
   std::function<bool(uint64_t)> ticket_check_;
   bool down_ = false;
   std::vector<std::shared_ptr<FakeLink>> links_;
-  std::vector<Due> due_;  // Heap with the first event at the front.
+  const FakeLink* reading_ = nullptr;  // The link whose turn it is. Only compared, never used.
+  int events_left_ = 0;                // How many events it may handle before other links.
+  std::vector<Due> due_;               // Heap with the first event at the front.
   std::vector<Event> slots_;
   std::vector<uint32_t> free_slots_;
 };

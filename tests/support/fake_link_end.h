@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/string_view.h"
@@ -53,6 +54,7 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
   // Implements Link.
   LinkKind kind() const override { return kind_; }
   const std::string& remote_address() const override { return remote_address_; }
+  int64_t earlier_attempts_ns() const override { return out_->earlier_attempts_ns; }
   bool writable() const override { return up_ && !writing_ && !out_->stalled; }
   FrameBuffer Allocate(size_t bytes) override;
   void Send(FrameBuffer frame, size_t bytes) override;
@@ -61,6 +63,9 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
   void Close() override;
 
   // --- For FakeProvider and FakeNetwork ---
+
+  // Larger for links that have handled an event later.
+  uint64_t last_turn = 0;
 
   void Connected(const std::shared_ptr<FakeLink>& other, uint64_t connection) {
     other_ = other;
@@ -86,6 +91,10 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
   // Delivers a received frame, unless `cut` or the network's settings end the connection first.
   void Arrive(FakeBuffer* buffer, FrameFate::Cut cut);
   void ArrivePart();
+  // Reads a part of a frame that waits, at most once at `now_ns`.
+  void ReadPart(int64_t now_ns) {
+    if (std::exchange(read_ns_, now_ns) != now_ns) ArrivePart();
+  }
   // Delays what is sent from now on, so that it arrives at `until_ns` at the earliest.
   void HoldUp(int64_t until_ns) { last_arrival_ns_ = std::max(last_arrival_ns_, until_ns); }
   // Makes the link fail, and notifies its user after `notices_ns`. With `late`, frames in flight
@@ -133,6 +142,7 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
   bool late_ = false;       // Frames in flight are delivered although the connection has failed.
   bool over_ = false;       // The link is closed; the user must not use it any more.
   int64_t last_arrival_ns_ = 0;
+  int64_t read_ns_ = 0;
   std::vector<FakeBuffer*> building_;
   std::vector<FakeBuffer*> pending_;
 };

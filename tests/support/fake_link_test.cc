@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <vector>
@@ -101,6 +102,26 @@ TEST_F(FakeLinkTest, FramesArriveInOrderAfterTheDelay) {
   b_.Send("back");
   Run();
   EXPECT_EQ(a_.frames, Frames{"back"});
+}
+
+TEST_F(FakeLinkTest, LinksTakeTurnsWhileNodeIsBehind) {
+  End c(&network_, "c");
+  Connect();
+  c.Dial("b");
+  while (!c.up) {
+    network_.AdvanceTo(std::min(b_.NextEventNs(), c.NextEventNs()));
+    b_.Poll();
+    c.Poll();
+  }
+  for (int i = 0; i < 100; ++i) a_.Send("a", /*flush=*/false);
+  a_.link->Flush();
+  network_.AdvanceTo(network_.now_ns() + 1000);
+  c.Send("c");
+  network_.AdvanceTo(network_.now_ns() + 1000000);
+  while (b_.Poll() > 0) {
+  }
+  ASSERT_EQ(b_.frames.size(), 101u);
+  EXPECT_EQ(b_.frames[64], "c");
 }
 
 TEST_F(FakeLinkTest, DialToUnusedAddressFails) {

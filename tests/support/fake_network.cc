@@ -27,6 +27,11 @@ void FakeNetwork::SetDelay(const std::string& from, const std::string& to, int64
   PathOf(from, to).delay_ns = delay_ns;
 }
 
+void FakeNetwork::SetEarlierAttempts(const std::string& from, const std::string& to,
+                                     int64_t attempts_ns) {
+  PathOf(from, to).earlier_attempts_ns = attempts_ns;
+}
+
 void FakeNetwork::SetWriteTime(const std::string& from, const std::string& to, int64_t write_ns) {
   PathOf(from, to).write_ns = write_ns;
 }
@@ -183,12 +188,40 @@ void FakeProvider::Forget(const FakeLink* link) {
                links_.end());
 }
 
+uint32_t FakeProvider::TakeNext() {
+  const int64_t now_ns = network_->now_ns();
+  if (due_.front().at_ns < now_ns) {
+    for (const Due& due : due_) {
+      if (due.at_ns < now_ns) slots_[due.slot].link->ReadPart(now_ns);
+    }
+    const auto turn_of = [this](const Due& due) {
+      const FakeLink* const link = slots_[due.slot].link.get();
+      return link == reading_ && events_left_ > 0 ? 0 : link->last_turn;
+    };
+    const auto is_before = [&](const Due& a, const Due& b) {
+      if (a.at_ns > now_ns || b.at_ns > now_ns || turn_of(a) == turn_of(b)) return b < a;
+      return turn_of(a) < turn_of(b);
+    };
+    std::swap(*std::min_element(due_.begin(), due_.end(), is_before), due_.back());
+    const uint32_t slot = due_.back().slot;
+    due_.pop_back();
+    std::make_heap(due_.begin(), due_.end());
+    return slot;
+  }
+  std::pop_heap(due_.begin(), due_.end());
+  const uint32_t slot = due_.back().slot;
+  due_.pop_back();
+  return slot;
+}
+
 int FakeProvider::Poll(int64_t deadline_ns) {
   if (NextEventNs() > network_->now_ns()) return 0;
-  const uint32_t slot = due_.front().slot;
-  std::pop_heap(due_.begin(), due_.end());
-  due_.pop_back();
+  const uint32_t slot = TakeNext();
   const Event event = std::exchange(slots_[slot], Event());
+  if (event.link.get() != reading_ || events_left_ == 0) events_left_ = kEventsMax;
+  reading_ = event.link.get();
+  --events_left_;
+  event.link->last_turn = network_->NextOrder();
   free_slots_.push_back(slot);
   if (acceptor_ != nullptr) acceptor_->BeforeEvents();
   Handle(event);

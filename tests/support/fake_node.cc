@@ -74,7 +74,8 @@ FakeNode::FakeNode(FakeNetwork* network, const Options& options, uint64_t incarn
                    ? std::make_unique<FakeTickets>(network, rdma_.get(), parts.rdma_ports,
                                                    options.tuning.rdma_ticket_ms)
                    : nullptr),
-      links_(&grpc_, rdma_.get()) {
+      links_(&grpc_, rdma_.get()),
+      compressor_(MakeCompressor(options)) {
   HAWSER_CHECK(options_.Validate().ok());
   grpc_.set_clock(this);
   if (rdma_ != nullptr) rdma_->set_clock(this);
@@ -83,6 +84,7 @@ FakeNode::FakeNode(FakeNetwork* network, const Options& options, uint64_t incarn
   node_parts.links = &links_;
   node_parts.grpc = &links_;
   node_parts.rdma = tickets_.get();
+  node_parts.compressor = compressor_.get();
   node_parts.clock = this;
   node_parts.incarnation = incarnation;
   node_parts.planted_bug = parts.planted_bug;
@@ -136,17 +138,30 @@ CallId FakeNode::CallAppend(NodeId node, GroupId group, const MessageView& messa
   return node_->CallAppend(node, group, message, hold, DeadlineNs(deadline_ms), std::move(done));
 }
 
+std::unique_ptr<PayloadCompressor> FakeNode::MakeCompressor(const Options& options) {
+  if (options.compression == Compression::kOff) return nullptr;
+  const PayloadCompressor::Executor thread = [this](absl::AnyInvocable<void() &&> work) {
+    if (compressions_.empty()) compressed_ns_ = NowNs() + kCompressionNs;
+    compressions_.push_back(std::move(work));
+  };
+  return std::make_unique<PayloadCompressor>(thread, thread, [this] { links_.Wake(); });
+}
+
 void FakeNode::Turn() {
   if (!running_) return;
   links_.Awake();
+  if (network_->now_ns() >= compressed_ns_) {
+    for (auto& work : std::exchange(compressions_, {})) std::move(work)();
+  }
   node_->Turn(network_->now_ns());
 }
 
 int64_t FakeNode::NextTurnNs() const {
   if (!running_) return kNever;
-  const int64_t next_ns =
-      links_.woken() ? network_->now_ns()
-                     : std::min(node_->loop().NextDeadlineNs(), links_.First()->NextEventNs());
+  int64_t next_ns = links_.woken()
+                        ? network_->now_ns()
+                        : std::min(node_->loop().NextDeadlineNs(), links_.First()->NextEventNs());
+  if (!compressions_.empty()) next_ns = std::min(next_ns, compressed_ns_);
   return std::max(next_ns, busy_until_ns_);
 }
 

@@ -5,12 +5,15 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "absl/functional/any_invocable.h"
+#include "codec/payload_compressor.h"
 #include "tests/support/fake_link.h"
 #include "tests/support/fake_tickets.h"
 #include "tests/support/recording_raft.h"
@@ -18,7 +21,7 @@
 #include "transport/node/node.h"
 #include "transport/options.h"
 #include "transport/status.h"
-#include "transport/stream/planted_bug.h"
+#include "transport/stream/turn.h"
 
 namespace hawser {
 
@@ -152,9 +155,14 @@ class FakeNode : public FakeParty, private Clock {
   OneThreadRaft raft;
 
  private:
+  // How long the thread that compresses payloads needs, whatever it has to do.
+  static constexpr int64_t kCompressionNs = 100000;
+
   // Implements Clock.
   int64_t NowNs() const override { return std::max(network_->now_ns(), busy_until_ns_); }
   int64_t DeadlineNs(int64_t deadline_ms) const;
+  // Returns a compressor whose functions run in a later turn, or nullptr if there is none.
+  std::unique_ptr<PayloadCompressor> MakeCompressor(const Options& options);
 
   FakeNetwork* const network_;
   const Options options_;
@@ -162,6 +170,9 @@ class FakeNode : public FakeParty, private Clock {
   std::unique_ptr<FakeProvider> rdma_;    // nullptr if the node has no RDMA.
   std::unique_ptr<FakeTickets> tickets_;  // nullptr if the node has no RDMA.
   FakeLinks links_;
+  std::deque<absl::AnyInvocable<void() &&>> compressions_;  // What the compressor must run.
+  int64_t compressed_ns_ = 0;                               // When it has run them.
+  const std::unique_ptr<PayloadCompressor> compressor_;     // nullptr if payloads stay as they are.
   std::unique_ptr<Node> node_;
   int64_t busy_until_ns_ = 0;
   bool running_ = false;

@@ -7,7 +7,7 @@
 
 #include "absl/strings/string_view.h"
 #include "transport/wire/frame.h"
-#include "transport/wire/hello.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 

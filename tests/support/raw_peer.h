@@ -14,7 +14,7 @@
 #include "tests/support/raw_frames.h"
 #include "transport/lane.h"
 #include "transport/wire/frame.h"
-#include "transport/wire/hello.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 

@@ -1,5 +1,7 @@
 #include "tests/support/test_certificates.h"
 
+#include <sys/stat.h>
+
 #include <cstdio>
 #include <cstdlib>
 #include <fstream>
@@ -52,6 +54,7 @@ void WriteCertificates(const CertificateSet& set, const std::string& name, Optio
   options->tls_ca_file = base + ".ca";
   WriteFile(options->tls_certificate_file, set.certificate);
   WriteFile(options->tls_key_file, set.key);
+  chmod(options->tls_key_file.c_str(), 0600);
   WriteFile(options->tls_ca_file, set.ca);
 }
 

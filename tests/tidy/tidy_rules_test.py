@@ -35,6 +35,7 @@ enum class CloseReason {
 #endif  // HAWSER_TRANSPORT_CLOSE_REASON_H_
 """
 REASON_TEST = "bool X(CloseReason r) { return r == CloseReason::kBadMagic; }\n"
+OPTIONS = "struct Options {\n  uint64_t speed = 1;  // How fast.\n};\n"
 README = "# Title\n\n```sh\ntools/benchmark\n```\n\n```sh\ntools/test\n```\n"
 
 # {rule: (files that violate it, files that do not)}
@@ -87,6 +88,13 @@ CASES = {
         {"docs/a.md": "# A\n\n[B](b.md#gone)\n", "docs/b.md": "# B\n"},
         {"docs/a.md": "# A\n\n[B](b.md#the-end), [C](https://c), [A](#a)\n",
          "docs/b.md": "# B\n\n## The end\n"}),
+    "options_of_c": (
+        {"transport/options.h": OPTIONS, "transport/tuning.h": "", "adapters/c/options.cc": "\n"},
+        {"transport/options.h": OPTIONS, "transport/tuning.h": "",
+         "adapters/c/options.cc": "HAWSER_OPTION(speed),\n"}),
+    "public_functions": (
+        {"transport/transport.h": "void Go();\n", "tests/a.cc": "void F() { Go(); }\n"},
+        {"transport/transport.h": "void Go();\n", "tools/a.cc": "void F() { Go(); }\n"}),
     "readme_commands": ({"README.md": README.replace("tools/test", "make test")},
                         {"README.md": README}),
     "class_size": ({"codec/a.h": "class A {\n" + "  void F();\n" * 31 + "};\n"},

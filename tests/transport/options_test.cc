@@ -53,6 +53,7 @@ const std::vector<Limit>& Limits() {
       Row("grpc_frame_bytes_max", &Tuning::grpc_frame_bytes_max, 8 * kKiB, kMiB, "bytes"),
       Row("rdma_receive_slots", &Options::rdma_receive_slots, 64, 4096, "slots"),
       Row("rdma_spin_us_max", &Tuning::rdma_spin_us_max, 0, 1000000, "microseconds"),
+      Row("rdma_traffic_class", &Options::rdma_traffic_class, 0, 255, "(4 * DSCP + ECN)"),
       Row("rdma_ack_timeout_exponent", &Tuning::rdma_ack_timeout_exponent, 8, 22,
           "(4.096 us << n)"),
       Row("rdma_retries", &Tuning::rdma_retries, 1, 6, "retries"),

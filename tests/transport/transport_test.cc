@@ -81,7 +81,7 @@ TEST_F(TransportTest, UnavailableRdmaIsRejectedWithTheReason) {
   options.link_policy = LinkPolicy::kRdma;
   options.rdma_listen_address = "127.0.0.1:0";  // No RDMA device has this address.
   ExpectSays(Transport::Create(options, &raft_).status(), absl::StatusCode::kFailedPrecondition,
-             {"link_policy is kRdma", "cannot use RDMA"});
+             {"link_policy is rdma", "cannot use RDMA"});
 }
 
 TEST_F(TransportTest, PortInUseIsRejected) {

@@ -50,6 +50,7 @@ class ClusterSurvey {
       unasked_.erase(unasked_.begin());
       if (responses_.count(node) == 0) Add(node, AskPeer(node, addresses));
     }
+    Refresh();
     return true;
   }
 
@@ -58,6 +59,17 @@ class ClusterSurvey {
   const Responses& responses() const { return responses_; }
 
  private:
+  // Asks the first node again if another one has not responded. It may have noticed a failure while
+  // this program was waiting.
+  void Refresh() {
+    const bool all = std::all_of(responses_.begin(), responses_.end(),
+                                 [](const auto& entry) { return entry.second.error.empty(); });
+    if (all) return;
+    NodeResponse& first = responses_[first_];
+    const NodeResponse newer = Ask(first.address, flags_.tls_server_name);
+    if (newer.error.empty()) first = newer;
+  }
+
   NodeResponse Ask(const std::string& address, const std::string& server_name) const {
     ToolFlags flags = flags_;
     flags.address = address;

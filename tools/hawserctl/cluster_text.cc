@@ -1,6 +1,7 @@
 #include "tools/hawserctl/cluster_text.h"
 
-#include "absl/strings/match.h"
+#include <algorithm>
+
 #include "absl/strings/str_cat.h"
 #include "admin/cluster.h"
 #include "admin/health.h"
@@ -9,13 +10,20 @@
 namespace hawser::ctl {
 namespace {
 
-// True if the findings already contain the state of the peer that `problem` is about.
-bool IsKnown(const std::string& problem, const admin::Cluster& cluster) {
-  for (const admin::Member& member : cluster.members()) {
-    const std::string peer = absl::StrCat("peer ", member.node(), " ");
-    if (!member.problem().empty() && absl::StartsWith(problem, peer)) return true;
+// Returns true if `cluster` does not show `problem`, which `node` has reported.
+bool IsNews(uint64_t node, const admin::Problem& problem, const admin::Cluster& cluster) {
+  switch (problem.about) {
+    case admin::Problem::About::kStream:
+      return true;
+    case admin::Problem::About::kMember:
+      // A node that has lost its connections reports all others.
+      return !admin::IsFound(problem, cluster) &&
+             std::none_of(
+                 cluster.members().begin(), cluster.members().end(),
+                 [&](const auto& each) { return each.node() == node && each.state() == "down"; });
+    default:
+      return false;
   }
-  return absl::StartsWith(problem, "the certificate of ");
 }
 
 std::string MemberText(const admin::Member& member, const NodeResponse& response) {
@@ -50,11 +58,20 @@ admin::Cluster JudgeCluster(uint64_t first, const Responses& responses, absl::Ti
     }
   }
   admin::Cluster cluster = admin::ClusterOf(list, reports, now);
+  const auto add = [&cluster](const std::string& text) {
+    cluster.add_findings(text);
+    cluster.set_healthy(false);
+  };
   for (const auto& [node, response] : responses) {
-    for (const std::string& problem : admin::ProblemsOf(response.list, now)) {
-      if (IsKnown(problem, cluster)) continue;
-      cluster.add_findings(absl::StrCat("Node ", node, ": ", problem, "."));
-      cluster.set_healthy(false);
+    for (const admin::Problem& problem : admin::FindProblems(response.list, now)) {
+      if (IsNews(node, problem, cluster)) add(absl::StrCat("Node ", node, ": ", problem.text, "."));
+    }
+    for (const admin::Stream& stream : response.list.streams()) {
+      // The cluster has the drains of the first node.
+      if (node == first || stream.drain().empty()) continue;
+      add(absl::StrCat("Node ", node, " has drained its stream to node ", stream.node(),
+                       "; \"hawserctl --address=", response.address, " resume ", stream.node(),
+                       "\" ends this."));
     }
   }
   return cluster;

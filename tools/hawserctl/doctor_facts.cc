@@ -101,6 +101,7 @@ std::vector<RdmaDevice> GatherDevices(const fs::path& root) {
     device.name = name;
     device.firmware = ReadLine(all / name / "fw_ver");
     device.type = AfterColon(ReadLine(all / name / "node_type"));
+    device.is_software = !ReadLine(all / name / "parent").empty();
     for (const std::string& file : Names(verbs)) {
       if (ReadLine(verbs / file / "ibdev") != name) continue;
       const fs::path node = root / "dev/infiniband" / file;

@@ -32,6 +32,7 @@ struct RdmaDevice {
   std::string type;  // "CA" (InfiniBand and RoCE), "RNIC" (iWARP), "unspecified" (EFA)
   std::string node;  // The device file in /dev/infiniband, or empty if there is none.
   bool may_be_opened = false;
+  bool is_software = false;  // True for soft-RoCE and soft-iWARP.
   std::vector<RdmaPort> ports;
 };
 

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "tools/hawserctl/old_names.h"
 
 namespace hawser::ctl {
 namespace {
@@ -35,6 +36,7 @@ class Examination {
       ConnectionManager();
       Ports();
       SharedSubnets();
+      TrafficClass();
     }
     Libraries();
     LockedMemory();
@@ -178,6 +180,8 @@ class Examination {
     Good(absl::StrCat(name, ": ", port.state, ", ", port.link_layer, ", ", port.rate, "; ", network,
                       " ", absl::StrJoin(addresses, ", "), "; ", GidTypes(port)));
     report_.addresses.insert(report_.addresses.end(), addresses.begin(), addresses.end());
+    uses_roce_ =
+        uses_roce_ || (port.link_layer == "Ethernet" && device.type == "CA" && !device.is_software);
   }
 
   void SharedSubnets() {
@@ -189,6 +193,14 @@ class Examination {
                       ", so Linux may answer ARP requests on the wrong port"),
          "sysctl -w net.ipv4.conf.all.arp_ignore=2 net.ipv4.conf.all.arp_announce=2 "
          "net.ipv4.conf.all.rp_filter=2");
+  }
+
+  void TrafficClass() {
+    if (!uses_roce_) return;
+    Note(
+        "RoCE is slow if the network loses packets; switches prevent this in one traffic class, "
+        "with PFC (lossless) or ECN (senders slow down)",
+        "rdma_traffic_class=106    # an option of each node; DSCP 26 with ECN at most sites");
   }
 
   // Returns the number of GIDs and their types: "2 GIDs (IB/RoCE v1, RoCE v2)".
@@ -228,6 +240,7 @@ class Examination {
 
   const HostFacts& facts_;
   std::vector<std::string> subnets_;  // Of all usable ports.
+  bool uses_roce_ = false;            // True if a usable port of a card speaks RoCE.
   Report report_;
 };
 
@@ -250,8 +263,6 @@ const Finding* FirstBad(const Report& report) {
   return nullptr;
 }
 
-// --- JSON ---
-
 using google::protobuf::ListValue;
 using google::protobuf::Struct;
 using google::protobuf::Value;
@@ -273,8 +284,8 @@ void TimesJson(const char* name, const LinkTimes& times, Struct* to) {
   if (!times.measured && times.failure.empty()) return;
   Struct* const out = (*to->mutable_fields())[name].mutable_struct_value();
   if (!times.measured) return Set("failure", times.failure, out);
-  Set("leastUs", times.least_us, out);
-  Set("medianUs", times.median_us, out);
+  Set("least_us", times.least_us, out);
+  Set("median_us", times.median_us, out);
 }
 
 void DeviceJson(const RdmaDevice& device, Struct* out) {
@@ -282,13 +293,13 @@ void DeviceJson(const RdmaDevice& device, Struct* out) {
   Set("firmware", device.firmware, out);
   Set("type", device.type, out);
   Set("file", device.node, out);
-  SetBool("mayBeOpened", device.may_be_opened, out);
+  SetBool("may_be_opened", device.may_be_opened, out);
   ListValue* const ports = List("ports", out);
   for (const RdmaPort& port : device.ports) {
     Struct* const port_out = ports->add_values()->mutable_struct_value();
     Set("number", port.number, port_out);
     Set("state", port.state, port_out);
-    Set("linkLayer", port.link_layer, port_out);
+    Set("link_layer", port.link_layer, port_out);
     Set("rate", port.rate, port_out);
     for (const std::string& network : port.networks) {
       List("interfaces", port_out)->add_values()->set_string_value(network);
@@ -347,7 +358,8 @@ std::string ReportText(const Report& report, const SelfTest& test) {
 }
 
 std::string ReportJson(const HostFacts& facts, const Report& report, const SelfTest& test) {
-  Struct out;
+  Value json;
+  Struct& out = *json.mutable_struct_value();
   Set("link", report.rdma ? "rdma" : "grpc", &out);
   if (!report.rdma) Set("why", FirstBad(report)->text, &out);
   ListValue* const findings = List("findings", &out);
@@ -358,21 +370,20 @@ std::string ReportJson(const HostFacts& facts, const Report& report, const SelfT
     if (!finding.command.empty()) Set("command", finding.command, each);
   }
   ListValue* const addresses = List("addresses", &out);
-  for (const std::string& address : report.addresses) {
-    addresses->add_values()->set_string_value(address);
-  }
+  for (const auto& each : report.addresses) addresses->add_values()->set_string_value(each);
   ListValue* const devices = List("devices", &out);
   for (const RdmaDevice& device : facts.devices) {
     DeviceJson(device, devices->add_values()->mutable_struct_value());
   }
-  Struct* const times = (*out.mutable_fields())["selfTest"].mutable_struct_value();
-  Set("roundTrips", test.round_trips, times);
+  Struct* const times = (*out.mutable_fields())["self_test"].mutable_struct_value();
+  Set("round_trips", test.round_trips, times);
   TimesJson("grpc", test.grpc, times);
   TimesJson("rdma", test.rdma, times);
+  AddOldNames(&json);
   google::protobuf::util::JsonPrintOptions options;
   options.add_whitespace = true;
   std::string text;
-  if (!google::protobuf::util::MessageToJsonString(out, &text, options).ok()) return "{}\n";
+  if (!google::protobuf::util::MessageToJsonString(json, &text, options).ok()) return "{}\n";
   return text;
 }
 

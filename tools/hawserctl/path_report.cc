@@ -9,6 +9,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/substitute.h"
+#include "admin/health.h"
 #include "base/units_text.h"
 #include "tools/hawserctl/stream_text.h"
 #include "transport/link_reason.h"
@@ -24,7 +25,7 @@ constexpr char kBad[] = "bad";
 constexpr uint32_t kRdmaMtuMax = 4096;
 // A longer round trip is noted.
 constexpr int64_t kFarNs = 1000000;
-// If messages have waited longer for an acknowledgement, the receiver is too slow.
+// A follower that has lacked entries for longer is behind.
 constexpr int64_t kBehindMs = 1000;
 
 // What to do if messages are not sent on RDMA. $0 is this node, and $1 is the peer.
@@ -34,7 +35,7 @@ struct ReasonAdvice {
   const char* advice;
 };
 constexpr ReasonAdvice kReasons[] = {
-    {LinkReason::kGrpcOnly, kNote, "set link_policy to kAuto if RDMA may be used"},
+    {LinkReason::kGrpcOnly, kNote, "set link_policy to auto if RDMA may be used"},
     {LinkReason::kNoRdmaHere, kNote, "hawserctl doctor    # on the machine of node $0"},
     {LinkReason::kNoRdmaThere, kNote, "hawserctl doctor    # on the machine of node $1"},
     {LinkReason::kRdmaSlower, kNote, "nothing to do with soft-RoCE; it is slower than TCP"},
@@ -78,8 +79,9 @@ constexpr double kGbitPerSMax = 100;
 
 std::string RateText(int64_t bytes_per_s) {
   const double gbit_per_s = static_cast<double>(bytes_per_s) * 8 / 1e9;
-  return gbit_per_s >= kGbitPerSMax ? absl::StrCat("over ", kGbitPerSMax, " Gbit/s")
-                                    : absl::StrFormat("%.2g Gbit/s", gbit_per_s);
+  if (gbit_per_s >= kGbitPerSMax) return absl::StrCat("over ", kGbitPerSMax, " Gbit/s");
+  return gbit_per_s < 0.1 ? absl::StrFormat("%.2g Mbit/s", 1000 * gbit_per_s)
+                          : absl::StrFormat("%.2g Gbit/s", gbit_per_s);
 }
 
 std::string RoundTripText(int64_t ns) {
@@ -159,21 +161,43 @@ class Examination {
   }
 
   void Receiver() {
+    const std::string node = absl::StrCat("    # on the machine of node ", stream_.node());
+    if (stream_.stalled()) {
+      Add(kBad, "frames of the peer arrive, but it acknowledges nothing",
+          absl::StrCat("gdb -p PID -batch -ex 'thread apply all backtrace'", node));
+    }
+    const std::string& cause = stream_.delay().cause();
+    std::string slow = admin::SlowText(stream_.behind(), stream_.delay());
     const int64_t age_ms = stream_.behind().age_ms();
-    if (!stream_.stalled() && age_ms < kBehindMs) return;
-    Add(kBad,
-        absl::StrCat("the receiver has not acknowledged messages for ", AgeText(age_ms),
-                     ", although the connection works"),
-        "look for a slow disk or a slow handler on the receiving node");
+    if (slow.empty() && age_ms >= kBehindMs) {
+      slow = absl::StrCat("has lacked entries for ", AgeText(age_ms),
+                          cause.empty() ? "" : absl::StrCat(", and the cause is: ", cause));
+    }
+    if (slow.empty()) return;
+    Add(kBad, absl::StrCat("the peer ", slow),
+        cause == "network"   ? "compare the bandwidth above with SENT/S in: hawserctl top"
+        : cause == "disk"    ? absl::StrCat("iostat -x 1", node)
+        : cause == "handler" ? absl::StrCat("top -H -p PID", node)
+                             : "hawserctl health    # names the cause if this lasts");
+  }
+
+  // Explains why the peer has not responded to the large frames of a measurement.
+  void Incomplete(admin::LinkKind kind) {
+    const std::string text =
+        absl::StrCat("the measurement on ", LinkText(kind), " was not completed");
+    if (kind != admin::LINK_GRPC || stream_.addresses().empty()) {
+      return Add(kBad, text, "hawserctl events    # shows whether the link has failed");
+    }
+    const std::string& address = stream_.addresses(0);
+    Add(kBad, absl::StrCat(text, "; the network may drop large packets"),
+        absl::StrCat("ping -M do -s 1472 ", address.substr(0, address.rfind(':')),
+                     "    # on the machine of node ", node_.node().node(),
+                     "; without a response, lower the MTU of the interface"));
   }
 
   void Link(const admin::Link& link) {
     const admin::LinkMeasurement& measured = link.measured();
-    const std::string name = LinkText(link.kind());
-    if (measured.state() != "done") {
-      return Add(kBad, absl::StrCat("the measurement on ", name, " was not completed"),
-                 "hawserctl events    # shows whether the link has failed");
-    }
+    if (measured.state() != "done") return Incomplete(link.kind());
     if (link.kind() == admin::LINK_RDMA) {
       if (measured.mtu() == 0 || measured.mtu() >= kRdmaMtuMax) return;
       return Add(kNote,

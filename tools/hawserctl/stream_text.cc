@@ -42,7 +42,8 @@ std::string SavedText(const admin::Traffic& traffic) {
 }
 
 std::string StateName(const admin::Stream& stream) {
-  return absl::StrCat(stream.state(), stream.stalled() ? ", stalled" : "");
+  const bool silent = stream.state() == "up" && !admin::Responds(stream);
+  return absl::StrCat(stream.state(), stream.stalled() ? ", stalled" : silent ? ", silent" : "");
 }
 
 std::string StateText(const admin::Stream& stream) {
@@ -156,7 +157,7 @@ std::string TransfersText(const admin::Node& node) {
   for (const admin::Transfer& transfer : node.transfers()) {
     rows.push_back({transfer.name(), absl::StrCat(transfer.node()),
                     transfer.call() == 0 ? "peer" : "this node", AgeText(transfer.age_ms()),
-                    BytesText(transfer.bytes_sent()), BytesText(transfer.bytes_received())});
+                    admin::ProgressText(transfer), BytesText(transfer.bytes_received())});
   }
   return Table(rows);
 }
@@ -239,6 +240,12 @@ std::string StreamText(const admin::Stream& stream) {
   AppendLedger(stream, &text);
   AppendTraffic("sent", stream.sent(), &text);
   AppendTraffic("received", stream.received(), &text);
+  if (const admin::Compression& counts = stream.compression(); counts.messages() > 0) {
+    absl::StrAppend(&text, "compression: ", BytesText(counts.payload_bytes()),
+                    " of payloads sent as ", BytesText(counts.sent_bytes()), "; ",
+                    counts.messages_plain(), " of ", counts.messages(),
+                    " messages sent as they are\n");
+  }
   AppendCalls(stream.calls(), &text);
   absl::StrAppend(&text, "connects ", stream.connects(), ", disconnects ", stream.disconnects(),
                   ", switches ", stream.switches(), ", upgrades ", stream.upgrades(),

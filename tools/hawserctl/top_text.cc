@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "admin/health.h"
 #include "base/units_text.h"
 #include "tools/hawserctl/stream_text.h"
 
@@ -134,6 +136,9 @@ std::string TopText(const admin::StreamList& before, const admin::StreamList& af
       "node ", after.node().node(), " of ", after.node().cluster_id(), "\n",
       FittingTable(std::move(rows), columns,
                    {"RECEIVED/S", "MESSAGES/S", "SENT/S", "P99", "LOST", "RTT P50", "LINK"}));
+  std::vector<std::string> notes = admin::ProblemsOf(after, absl::Now());
+  if (!after.node().behind_note().empty()) notes.push_back(after.node().behind_note());
+  for (const std::string& note : notes) text += FittingTable({{note}}, columns, {});
   if (sample.groups().empty()) return text;
   Rows groups = {{"GROUP", "MESSAGES/S", "PAYLOAD/S"}};
   for (const admin::GroupSample& group : sample.groups()) {

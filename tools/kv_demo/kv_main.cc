@@ -24,6 +24,8 @@ ABSL_FLAG(
     bool, join, false,
     "serve: the cluster exists and this server has lost its data; the others send a snapshot");
 ABSL_FLAG(bool, grpc_only, false, "serve: do not use RDMA");
+ABSL_FLAG(bool, compression, false,
+          "serve: compress the traffic to servers that have this flag, too");
 ABSL_FLAG(std::string, rdma_address, "",
           "serve: IP:port for RDMA connections; default: the RDMA device with the address of the "
           "server");
@@ -72,6 +74,7 @@ bool ParseServers(const std::string& text, std::map<raft_id, KvServerOptions::Me
 
 void SetNetwork(Options* options) {
   if (absl::GetFlag(FLAGS_grpc_only)) options->link_policy = LinkPolicy::kGrpc;
+  if (absl::GetFlag(FLAGS_compression)) options->compression = Compression::kOn;
   options->rdma_listen_address = absl::GetFlag(FLAGS_rdma_address);
   options->allow_insecure_network = absl::GetFlag(FLAGS_allow_insecure_network);
   options->tls_certificate_file = absl::GetFlag(FLAGS_tls_certificate_file);
@@ -119,8 +122,9 @@ int ShowStatus(const std::vector<std::string>& addresses) {
 
 int Main(const std::vector<std::string>& words) {
   std::map<raft_id, KvServerOptions::Member> members;
-  if (!ParseServers(absl::GetFlag(FLAGS_servers), &members))
+  if (!ParseServers(absl::GetFlag(FLAGS_servers), &members)) {
     return Fail("--servers is missing or invalid");
+  }
   std::vector<std::string> addresses;
   for (const auto& [id, member] : members) addresses.push_back(member.client_address);
   if (words.empty()) return Fail("no command given; use serve, put, get, transfer or status");

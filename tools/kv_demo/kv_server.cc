@@ -356,8 +356,10 @@ std::string KvServer::Status() {
     absl::StrAppendFormat(&text, "\n  endpoint %s: %d calls", endpoint.name, endpoint.calls);
   }
   for (const TransferStatus& transfer : status.transfers) {
-    absl::StrAppendFormat(&text, "\n  %s with %d: sent %.1f MiB, received %.1f MiB", transfer.name,
-                          transfer.node, static_cast<double>(transfer.bytes_sent) / (1 << 20),
+    absl::StrAppendFormat(&text, "\n  %s with %d: sent %.1f of %.1f MiB, received %.1f MiB",
+                          transfer.name, transfer.node,
+                          static_cast<double>(transfer.bytes_sent) / (1 << 20),
+                          static_cast<double>(transfer.bytes_total) / (1 << 20),
                           static_cast<double>(transfer.bytes_received) / (1 << 20));
   }
   for (const PeerStatus& peer : status.peers) {

@@ -25,7 +25,7 @@ import install_files
 HEADER_PACKAGES = ["libabsl-dev"]
 # The packages with which programs link the static libraries, and those of C-Raft's headers.
 STATIC_PACKAGES = ["libgnutls28-dev", "libgrpc++-dev", "libmicrohttpd-dev", "libnghttp2-dev",
-                   "libprotobuf-dev", "libraft-dev", "libssl-dev", "libuv1-dev",
+                   "libprotobuf-dev", "libraft-dev", "libssl-dev", "libuv1-dev", "libzstd-dev",
                    "prometheus-cpp-dev"]
 OPERATING = "docs/operating"
 

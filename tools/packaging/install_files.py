@@ -42,7 +42,8 @@ PACKAGES = {
     },
     "hawser-static": {
         "Description": "A transport for Raft messages, over RDMA and gRPC: the static library",
-        "Requires": f"{ABSL} absl_flat_hash_map libnghttp2 protobuf libssl libcrypto",
+        "Requires": f"{ABSL} absl_flat_hash_map libnghttp2 libzstd protobuf libssl "
+                    "libcrypto",
         "Libs": "${libdir}/libhawser.a -ldl -pthread",
     },
     "hawser-admin": {

@@ -6,7 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "tools/streamdump/message_line.h"
 #include "tools/streamdump/stream_walker.h"
-#include "transport/link/recording/recording.h"
+#include "transport/link/recording/link_recorder.h"
 
 namespace hawser {
 namespace {

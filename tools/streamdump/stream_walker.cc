@@ -74,6 +74,8 @@ std::string StreamWalker::TakeControl(absl::string_view body) {
       return "";
     case FrameType::kStart:
       return TakeStart(body);
+    case FrameType::kControl:
+      return TakeDictionary(body);
     case FrameType::kSwitch:
       for (const FragmentJoiner& joiner : joiners_) {
         if (joiner.busy()) return "bad_frame: SWITCH between the fragments of a message";
@@ -84,6 +86,17 @@ std::string StreamWalker::TakeControl(absl::string_view body) {
     default:
       return "";
   }
+}
+
+std::string StreamWalker::TakeDictionary(absl::string_view body) {
+  Control control;
+  if (!DecodeControl(body, &control)) return "bad_frame: invalid body of CONTROL";
+  const DictionaryPart& part = control.dictionary;
+  if (control.kind != Control::Kind::kDictionary ||
+      expander_.AddDictionary(part.id, part.bytes, part.offset, part.part)) {
+    return "";
+  }
+  return "bad_message: a compression dictionary is malformed";
 }
 
 std::string StreamWalker::TakeStart(absl::string_view body) {
@@ -105,6 +118,11 @@ std::string StreamWalker::TakeSequenced(absl::string_view body, size_t body_at, 
     return absl::StrCat("bad_sequence: frame ", header_.sequence, " follows frame ", sequence_);
   }
   ++sequence_;
+  if (header_.compressed && (hello_.features & kFeatureCompression) != 0) {
+    const std::string wrong = Expand(&body);
+    if (!wrong.empty()) return wrong;
+    body_at = 0;
+  }
   switch (header_.type) {
     case FrameType::kData:
       return TakeData(body, body_at, sink);
@@ -113,6 +131,15 @@ std::string StreamWalker::TakeSequenced(absl::string_view body, size_t body_at, 
     default:
       return "";
   }
+}
+
+std::string StreamWalker::Expand(absl::string_view* body) {
+  expanded_.resize(BodyExpander::ExpandedBytes(*body));
+  if (expanded_.empty() || !expander_.Expand(*body, &expanded_[0])) {
+    return "bad_message: the body cannot be expanded";
+  }
+  *body = expanded_;
+  return "";
 }
 
 std::string StreamWalker::TakeData(absl::string_view body, size_t body_at, Sink sink) {

@@ -10,11 +10,12 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/strings/string_view.h"
+#include "codec/compressed_body.h"
 #include "codec/message_codec.h"
 #include "transport/lane.h"
 #include "transport/wire/fragment_joiner.h"
 #include "transport/wire/frame.h"
-#include "transport/wire/hello.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 
@@ -28,7 +29,7 @@ class StreamWalker {
   struct Message {
     const DecodedMessage* decoded;
     absl::string_view bytes;
-    // The position of the message in its frame, or 0 if the message has fragments.
+    // The position of the message in its frame, or 0 if the message has fragments or is compressed.
     size_t offset;
     // The number of fragments, or 0 if the message is part of a DATA frame.
     int pieces;
@@ -51,8 +52,11 @@ class StreamWalker {
 
   std::string Open(absl::string_view frame, absl::string_view* body);
   std::string TakeControl(absl::string_view body);
+  std::string TakeDictionary(absl::string_view body);
   std::string TakeStart(absl::string_view body);
   std::string TakeSequenced(absl::string_view body, size_t body_at, Sink sink);
+  // Replaces the body of a compressed frame by the expanded body.
+  std::string Expand(absl::string_view* body);
   std::string TakeData(absl::string_view body, size_t body_at, Sink sink);
   std::string TakeFragment(absl::string_view body, Sink sink);
 
@@ -66,6 +70,8 @@ class StreamWalker {
   uint32_t epoch_ = 0;
   std::array<MessageDecoder, kLaneCount> decoders_;  // Indexed by lane.
   std::array<FragmentJoiner, kLaneCount> joiners_;   // Indexed by lane.
+  BodyExpander expander_;
+  std::string expanded_;  // The last expanded body.
 };
 
 }  // namespace hawser

@@ -21,7 +21,7 @@
 #include "base/read_file.h"
 #include "tools/streamdump/hawser_dump.h"
 #include "tools/streamdump/msgapp_v2_dump.h"
-#include "transport/link/recording/recording.h"
+#include "transport/link/recording/link_recorder.h"
 
 ABSL_FLAG(std::string, format, "msgapp_v2",
           "format of the stream: msgapp_v2 (etcd's appends) or hawser (a recorded link); recorded "

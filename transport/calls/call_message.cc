@@ -1,5 +1,7 @@
 #include "transport/calls/call_message.h"
 
+#include <utility>
+
 namespace hawser {
 namespace {
 
@@ -19,6 +21,13 @@ bool IsCarrier(const MessageView& message) {
 }
 
 }  // namespace
+
+void EndCall(CallDone done, CallStatus status, absl::string_view text) {
+  CallResult result;
+  result.status = status;
+  result.text = text;
+  std::move(done)(std::move(result));
+}
 
 MessageView ViewOf(const CallRequest& request, EntryView* entry) {
   MessageView message;

@@ -1,7 +1,6 @@
 #include "transport/calls/endpoints.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -36,7 +35,7 @@ absl::Status Endpoints::Add(absl::string_view name, Handler handler, EndpointOpt
     return absl::AlreadyExistsError(absl::StrCat("endpoint ", name, " is registered already"));
   }
   endpoint = std::make_shared<Endpoint>();
-  endpoint->name = std::string(name);
+  endpoint->status.name = std::string(name);
   endpoint->handler = std::move(handler);
   endpoint->options = std::move(options);
   return absl::OkStatus();
@@ -47,13 +46,14 @@ bool Endpoints::Admit(Endpoint* endpoint, const Caller& caller) {
   const bool listed =
       callers.empty() || std::find(callers.begin(), callers.end(), caller.node) != callers.end();
   if (listed && (!caller.provisional || endpoint->options.provisional)) {
-    endpoint->calls.fetch_add(1, std::memory_order_relaxed);
+    ++endpoint->status.calls;
     return true;
   }
-  const uint64_t refused = endpoint->refused.fetch_add(1, std::memory_order_relaxed) + 1;
-  if (LogThis(refused)) {
-    Log(LogLevel::kWarning, absl::StrCat("endpoint ", endpoint->name, ": node ", caller.node,
-                                         " must not call it (refused so far: ", refused, ")"));
+  EndpointStatus& status = endpoint->status;
+  if (LogThis(++status.refused)) {
+    Log(LogLevel::kWarning,
+        absl::StrCat("endpoint ", status.name, ": node ", caller.node,
+                     " must not call it (refused so far: ", status.refused, ")"));
   }
   return false;
 }
@@ -93,7 +93,7 @@ void Endpoints::Run(const Caller& caller, absl::string_view name, absl::string_v
   if (!endpoint->options.executor) {
     const int64_t begin_ns = clock_->NowNs();
     (*handler)(caller, request, std::move(lease), std::move(responder));
-    return CheckTime(endpoint.get(), clock_->NowNs() - begin_ns);
+    return CheckTime(&endpoint->status, clock_->NowNs() - begin_ns);
   }
   endpoint->options.executor([endpoint, handler, caller, request, lease = std::move(lease),
                               deadline_ns, clock = clock_,
@@ -106,32 +106,23 @@ void Endpoints::Run(const Caller& caller, absl::string_view name, absl::string_v
   });
 }
 
-void Endpoints::CheckTime(Endpoint* endpoint, int64_t took_ns) {
+void Endpoints::CheckTime(EndpointStatus* status, int64_t took_ns) {
   if (took_ns <= kSlowNs) return;
-  const uint64_t slow = endpoint->slow.fetch_add(1, std::memory_order_relaxed) + 1;
-  if (took_ns > endpoint->slowest_ns.load(std::memory_order_relaxed)) {
-    endpoint->slowest_ns.store(took_ns, std::memory_order_relaxed);
-  }
-  if (LogThis(slow)) {
+  const int64_t took_us = took_ns / 1000;
+  status->slowest_us = std::max(status->slowest_us, took_us);
+  if (LogThis(++status->slow)) {
     Log(LogLevel::kWarning,
-        absl::StrCat("endpoint ", endpoint->name, ": the handler has blocked the event loop for ",
-                     took_ns / 1000, " us (", slow,
-                     " times over 1 ms); set EndpointOptions::executor"));
+        absl::StrCat("endpoint ", status->name, ": the handler has blocked the event loop for ",
+                     took_us, " us (", status->slow,
+                     " times over 1 ms); do long work on another thread"));
   }
 }
 
 std::vector<EndpointStatus> Endpoints::Describe() const {
   std::vector<EndpointStatus> all;
   for (const auto& entry : endpoints_) {
-    const Endpoint& endpoint = *entry.second;
-    EndpointStatus status;
-    status.name = endpoint.name;
-    status.calls = endpoint.calls.load(std::memory_order_relaxed);
-    status.refused = endpoint.refused.load(std::memory_order_relaxed);
-    status.expired = endpoint.expired.load(std::memory_order_relaxed);
-    status.slow = endpoint.slow.load(std::memory_order_relaxed);
-    status.slowest_us = endpoint.slowest_ns.load(std::memory_order_relaxed) / 1000;
-    all.push_back(std::move(status));
+    all.push_back(entry.second->status);
+    all.back().expired = entry.second->expired.load(std::memory_order_relaxed);
   }
   return all;
 }

@@ -38,9 +38,8 @@ using TransferHandler =
 
 // Passes each call to the handler of its endpoint, if the caller is allowed to call.
 //
-// Each node has one instance. Add must be called before the event loop starts. Run is called on the
-// loop thread, Describe on any thread. Handlers can run on an executor, even after the Endpoints
-// are destroyed.
+// Each node has one instance. Add must be called before the event loop starts, the other methods on
+// the loop thread. Handlers can run on an executor, even after the Endpoints are destroyed.
 class Endpoints {
  public:
   // Handles calls without or with content.
@@ -67,25 +66,21 @@ class Endpoints {
 
   std::vector<EndpointStatus> Describe() const;
 
-  // Sets the response to calls of kStatusEndpoint. Loop thread only.
+  // Sets the response to calls of kStatusEndpoint.
   void set_status(std::string status) { status_ = std::move(status); }
 
  private:
   struct Endpoint {
-    std::string name;
     Handler handler;
     EndpointOptions options;
-    std::atomic<uint64_t> calls{0};
-    std::atomic<uint64_t> refused{0};
-    std::atomic<uint64_t> expired{0};
-    std::atomic<uint64_t> slow{0};
-    std::atomic<int64_t> slowest_ns{0};
+    EndpointStatus status;             // Without `expired`, which executors count.
+    std::atomic<uint64_t> expired{0};  // Any thread.
   };
 
   // Returns true if `caller` may call the endpoint. Otherwise, counts and logs the call.
   static bool Admit(Endpoint* endpoint, const Caller& caller);
   // Counts and logs a call whose handler has taken long on the loop thread.
-  static void CheckTime(Endpoint* endpoint, int64_t took_ns);
+  static void CheckTime(EndpointStatus* status, int64_t took_ns);
 
   const Clock* const clock_;
   const TransferHandler transfers_;

@@ -1,7 +1,10 @@
 #include "transport/link/address.h"
 
 #include <arpa/inet.h>
+#include <net/if.h>
 #include <netinet/in.h>
+
+#include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
@@ -9,8 +12,8 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
-#include "transport/link/socket_address.h"
 
 namespace hawser {
 namespace {
@@ -36,6 +39,22 @@ std::string ProblemOf(absl::string_view host) {
     return absl::StrCat("the host contains \"", absl::string_view(&c, 1), "\"");
   }
   return "";
+}
+
+// Returns why `host`, the text in brackets, is not the IPv6 address of a machine. Returns nothing
+// if it is.
+std::string ProblemOfIpv6(absl::string_view host) {
+  const std::pair<absl::string_view, absl::string_view> parts =
+      absl::StrSplit(host, absl::MaxSplits('%', 1));
+  in6_addr ipv6;
+  if (inet_pton(AF_INET6, std::string(parts.first).c_str(), &ipv6) != 1) {
+    return "the text in brackets is not an IPv6 address";
+  }
+  const bool has_interface = parts.first.size() != host.size();
+  if (has_interface && IN6_IS_ADDR_LINKLOCAL(&ipv6)) return ProblemOf(parts.second);
+  if (has_interface) return "only a link-local address has a network interface";
+  if (!IN6_IS_ADDR_LINKLOCAL(&ipv6)) return "";
+  return "a link-local address needs a network interface of this machine, as in fe80::1%eth0";
 }
 
 // Replaces other forms of an IPv4 address, such as 127.1, by the usual one. Returns false if `host`
@@ -68,10 +87,10 @@ absl::StatusOr<Address> ParseAddress(absl::string_view text) {
   address.port = static_cast<uint16_t>(port);
   if (absl::ConsumePrefix(&host, "[") && absl::ConsumeSuffix(&host, "]")) {
     address.host = std::string(host);
-    in6_addr ipv6;
-    if (inet_pton(AF_INET6, address.host.c_str(), &ipv6) == 1) return address;
-    return Bad(text, absl::StrContains(host, "%") ? "link-local addresses are not supported"
-                                                  : "the text in brackets is not an IPv6 address");
+    if (const std::string problem = ProblemOfIpv6(host); !problem.empty()) {
+      return Bad(text, problem);
+    }
+    return address;
   }
   if (const std::string problem = ProblemOf(host); !problem.empty()) return Bad(text, problem);
   address.host = std::string(host);
@@ -100,22 +119,37 @@ bool IsLoopbackConnection(absl::string_view grpc_peer) {
 }
 
 std::string SocketAddress::ToString() const {
-  return Address{HostOf(get()), PortOf(get())}.ToString();
+  std::string host = HostOf(get());
+  const auto* v6 = reinterpret_cast<const sockaddr_in6*>(&storage);
+  if (v6->sin6_family == AF_INET6 && v6->sin6_scope_id != 0) {
+    char name[IF_NAMESIZE] = "";
+    absl::StrAppend(&host, "%");
+    if (if_indextoname(v6->sin6_scope_id, name) != nullptr) {
+      absl::StrAppend(&host, name);
+    } else {
+      absl::StrAppend(&host, v6->sin6_scope_id);
+    }
+  }
+  return Address{host, PortOf(get())}.ToString();
+}
+
+void SocketAddress::set_port(uint16_t port) {
+  if (storage.ss_family == AF_INET) {
+    reinterpret_cast<sockaddr_in*>(&storage)->sin_port = htons(port);
+  } else {
+    reinterpret_cast<sockaddr_in6*>(&storage)->sin6_port = htons(port);
+  }
 }
 
 bool ToSocketAddress(const std::string& host, uint16_t port, SocketAddress* out) {
-  auto* v4 = reinterpret_cast<sockaddr_in*>(&out->storage);
-  if (inet_pton(AF_INET, host.c_str(), &v4->sin_addr) == 1) {
-    v4->sin_family = AF_INET;
-    v4->sin_port = htons(port);
-    return true;
-  }
   out->storage = sockaddr_storage();
-  auto* v6 = reinterpret_cast<sockaddr_in6*>(&out->storage);
-  if (inet_pton(AF_INET6, host.c_str(), &v6->sin6_addr) != 1) return false;
-  v6->sin6_family = AF_INET6;
-  v6->sin6_port = htons(port);
-  return true;
+  out->storage.ss_family = host.find(':') == std::string::npos ? AF_INET : AF_INET6;
+  void* const ip =
+      out->storage.ss_family == AF_INET
+          ? static_cast<void*>(&reinterpret_cast<sockaddr_in*>(&out->storage)->sin_addr)
+          : &reinterpret_cast<sockaddr_in6*>(&out->storage)->sin6_addr;
+  out->set_port(port);
+  return inet_pton(out->storage.ss_family, host.c_str(), ip) == 1;
 }
 
 bool ParseIp(const std::string& text, std::array<uint8_t, 16>* bytes) {

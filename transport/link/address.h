@@ -1,8 +1,11 @@
 #ifndef HAWSER_TRANSPORT_LINK_ADDRESS_H_
 #define HAWSER_TRANSPORT_LINK_ADDRESS_H_
 
-// Parses "host:port" addresses and finds out whether they are loopback addresses. No I/O.
+// Addresses as text, and as the structs of the kernel.
 
+#include <sys/socket.h>
+
+#include <array>
 #include <cstdint>
 #include <string>
 
@@ -12,7 +15,9 @@
 namespace hawser {
 
 struct Address {
-  std::string host;  // Without the brackets of an IPv6 address.
+  // Without the brackets of an IPv6 address. A link-local address ends with "%" and the name of a
+  // network interface of this machine.
+  std::string host;
   uint16_t port = 0;
 
   std::string ToString() const;
@@ -30,6 +35,33 @@ bool IsLoopback(const Address& address);
 // address as gRPC writes it: "ipv4:127.0.0.1:42" or "ipv6:%5B::1%5D:42". Returns false for all
 // other forms.
 bool IsLoopbackConnection(absl::string_view grpc_peer);
+
+// An IP address and a port in the form that system calls use.
+struct SocketAddress {
+  sockaddr_storage storage{};
+
+  // Returns "host:port" or "[ipv6]:port". A link-local address contains the name of its network
+  // interface, for which this function asks the kernel.
+  std::string ToString() const;
+
+  const sockaddr* get() const { return reinterpret_cast<const sockaddr*>(&storage); }
+  void set_port(uint16_t port);
+};
+
+// Stores the IP address `host` with `port` in `*out`. Returns false if `host` is not an IP address,
+// or if it contains the name of a network interface.
+bool ToSocketAddress(const std::string& host, uint16_t port, SocketAddress* out);
+
+// Stores the 16 bytes of the IPv6 address `text` in `*bytes`. An IPv4 address is stored as an
+// IPv4-mapped IPv6 address. Returns false if `text` is not an IP address.
+bool ParseIp(const std::string& text, std::array<uint8_t, 16>* bytes);
+
+std::string HostOf(const sockaddr* address);
+uint16_t PortOf(const sockaddr* address);
+
+// Return true if `host`, the text of an IP address, is an IPv6 address or a wildcard.
+inline bool IsV6(const std::string& host) { return host.find(':') != std::string::npos; }
+inline bool IsWildcard(const std::string& host) { return host == "0.0.0.0" || host == "::"; }
 
 }  // namespace hawser
 

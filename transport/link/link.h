@@ -43,6 +43,11 @@ struct PathProperties {
   uint32_t mtu = 0;  // The size of the largest packet: with headers for TCP, without for RDMA.
   uint64_t retransmissions = 0;
   int64_t busy_us = 0;  // See LinkStatus::busy_us.
+  // How long ago the machine of the peer has last acknowledged bytes, even if its process does not
+  // run; -1 if unknown.
+  int64_t machine_silent_ms = -1;
+  // How long the last bytes have waited on their way through the network.
+  int64_t queued_us = 0;
 };
 
 // A connection to another process. Delivers complete frames in order, in both directions.
@@ -63,6 +68,9 @@ class Link {
     static const LinkIdentity nobody;
     return nobody;
   }
+
+  // Returns how long earlier attempts to connect have taken that this link continues.
+  virtual int64_t earlier_attempts_ns() const { return 0; }
 
   // Asks the system about the path. Takes a system call.
   virtual PathProperties path() const { return {}; }

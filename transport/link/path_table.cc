@@ -4,7 +4,7 @@
 #include <array>
 #include <utility>
 
-#include "transport/link/socket_address.h"
+#include "transport/link/address.h"
 
 namespace hawser {
 namespace {
@@ -40,33 +40,24 @@ void PathTable::Update(const std::vector<std::string>& own,
       const std::string host = HostIn(remote_address);
       if (IsV6(local) != IsV6(host)) continue;
       Entry entry;
-      entry.path = {local, remote_address};
       int rank = CommonPrefixBits(local, host);
       for (size_t i = 0; i < entries_.size(); ++i) {
         const Entry& old = entries_[i];
         if (old.path.local != local || HostIn(old.path.remote) != host) continue;
-        entry.failed = old.failed;
-        entry.failure = old.failure;
-        entry.failed_ns = old.failed_ns;
+        entry = old;
+        entry.current = old.current && old.path.remote == remote_address;
         // Known paths come first and keep their order.
         rank = 1000 - static_cast<int>(i);
       }
+      entry.path = {local, remote_address};
       ranked.emplace_back(rank, std::move(entry));
     }
   }
   std::stable_sort(ranked.begin(), ranked.end(),
                    [](const auto& a, const auto& b) { return a.first > b.first; });
   if (ranked.size() > kPathsMax) ranked.resize(kPathsMax);
-  const LinkPath current = has_current_ ? entries_[current_].path : LinkPath();
-  has_current_ = false;
   entries_.clear();
-  for (auto& [rank, entry] : ranked) {
-    if (entry.path.local == current.local && entry.path.remote == current.remote) {
-      has_current_ = true;
-      current_ = entries_.size();
-    }
-    entries_.push_back(std::move(entry));
-  }
+  for (auto& [rank, entry] : ranked) entries_.push_back(std::move(entry));
 }
 
 LinkReason PathTable::obstacle() const {
@@ -87,32 +78,32 @@ const LinkPath* PathTable::Next() {
   if (none_left) {
     for (Entry& entry : entries_) entry.failed = false;
   }
-  has_current_ = false;
-  for (size_t i = 0; i < entries_.size(); ++i) {
-    const bool better = !has_current_ || FailedNeighbors(entries_[i].path) <
-                                             FailedNeighbors(entries_[current_].path);
-    if (entries_[i].failed || !better) continue;
-    has_current_ = true;
-    current_ = i;
+  Entry* best = nullptr;
+  for (Entry& entry : entries_) {
+    entry.current = false;
+    if (entry.failed) continue;
+    const bool better =
+        best == nullptr || FailedNeighbors(entry.path) < FailedNeighbors(best->path);
+    if (better) best = &entry;
   }
-  return &entries_[current_].path;
+  best->current = true;
+  return &best->path;
 }
 
 void PathTable::OnUsed() {
-  if (!has_current_) return;
-  std::rotate(entries_.begin(), entries_.begin() + static_cast<std::ptrdiff_t>(current_),
-              entries_.begin() + static_cast<std::ptrdiff_t>(current_) + 1);
-  current_ = 0;
+  const auto current = Current();
+  if (current == entries_.end()) return;
+  std::rotate(entries_.begin(), current, current + 1);
   for (Entry& entry : entries_) entry.failed = false;
   entries_[0].failure.clear();
 }
 
 void PathTable::OnFailed(absl::string_view text, int64_t now_ns) {
-  if (!has_current_) return;
-  Entry& entry = entries_[current_];
-  entry.failed = true;
-  entry.failure.assign(text.data(), text.size());
-  entry.failed_ns = now_ns;
+  const auto current = Current();
+  if (current == entries_.end()) return;
+  current->failed = true;
+  current->failure.assign(text.data(), text.size());
+  current->failed_ns = now_ns;
 }
 
 void PathTable::OnAllFailed() {
@@ -120,7 +111,8 @@ void PathTable::OnAllFailed() {
 }
 
 bool PathTable::CanFailOver() const {
-  return has_current_ && entries_[current_].failed &&
+  return std::any_of(entries_.begin(), entries_.end(),
+                     [](const Entry& entry) { return entry.current && entry.failed; }) &&
          std::any_of(entries_.begin(), entries_.end(),
                      [](const Entry& entry) { return !entry.failed; });
 }

@@ -3,6 +3,7 @@
 
 // PathTable chooses the addresses between which an RDMA link to a peer is made.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -30,6 +31,7 @@ class PathTable {
     bool failed = false;
     std::string failure;    // The last failure; empty if there was none or the path was used since.
     int64_t failed_ns = 0;  // The time of the last failure.
+    bool current = false;   // True if this is the path of the last attempt.
   };
   // Paths beyond this number are ignored.
   static constexpr size_t kPathsMax = 16;
@@ -56,19 +58,20 @@ class PathTable {
 
   const std::vector<Entry>& entries() const { return entries_; }
   // Returns true if `entry` belongs to the last attempt and has not failed.
-  bool IsCurrent(const Entry& entry) const {
-    return has_current_ && &entry == &entries_[current_] && !entry.failed;
-  }
+  static bool IsCurrent(const Entry& entry) { return entry.current && !entry.failed; }
 
  private:
   // Returns how many failed paths have an address in common with `path`.
   std::ptrdiff_t FailedNeighbors(const LinkPath& path) const;
+  // Returns the path of the last attempt, or the end of entries_.
+  std::vector<Entry>::iterator Current() {
+    return std::find_if(entries_.begin(), entries_.end(),
+                        [](const Entry& entry) { return entry.current; });
+  }
 
   std::vector<std::string> own_;
   std::vector<std::string> remote_;
   std::vector<Entry> entries_;
-  bool has_current_ = false;
-  size_t current_ = 0;  // The path of the last attempt.
 };
 
 }  // namespace hawser

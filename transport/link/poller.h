@@ -1,7 +1,8 @@
 #ifndef HAWSER_TRANSPORT_LINK_POLLER_H_
 #define HAWSER_TRANSPORT_LINK_POLLER_H_
 
-// Poller waits for descriptors, for wake-ups from other threads, and for a deadline.
+// Poller waits for descriptors, for wake-ups from other threads, and for a deadline. LinkPoller
+// polls all links of a node and sleeps while there are no events.
 
 #include <sys/epoll.h>
 
@@ -9,10 +10,13 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "base/clock.h"
+#include "transport/link/link.h"
 
 namespace hawser {
 
@@ -112,6 +116,43 @@ class EpollPoller final : public Poller {
   bool was_woken_ = false;    // What woken() returns.
   bool interrupted_ = false;  // What interrupted() returns.
   std::atomic<bool> woken_{false};
+};
+
+// First asks each provider for events that no descriptor reports, then waits for descriptors.
+//
+// Polls without sleeping as long as SpinsOn of a provider returns true, and then checks the
+// descriptors at least every 200 us.
+//
+// Each transport has one instance. Threads: see LinkWaiter.
+class LinkPoller final : public LinkWaiter {
+ public:
+  // `poller` and `providers` must outlive the LinkPoller.
+  LinkPoller(Poller* poller, std::vector<LinkProvider*> providers)
+      : poller_(poller), providers_(std::move(providers)) {}
+
+  void Start(LinkAcceptor* acceptor) override;
+  int Poll(int64_t deadline_ns) override;
+  void Wake() override { poller_->Wake(); }
+  int WaitFd() override { return poller_->descriptor(); }
+  void PrepareWaitFd(int64_t deadline_ns) override;
+  void Shutdown() override;
+
+ private:
+  int PollProviders(int64_t now_ns);
+  int PrepareSleep();
+  bool HasWork() const;
+  bool SpinsOn(int64_t now_ns) const;
+  int64_t NextDeadlineNs() const;
+  // Waits for ready descriptors and handles their events. Returns the number of events.
+  int WaitAndDispatch(int64_t deadline_ns);
+
+  Poller* const poller_;
+  const std::vector<LinkProvider*> providers_;
+  LinkAcceptor* acceptor_ = nullptr;
+  int64_t last_wait_ns_ = 0;
+  // True if the last wait was ended only by ready descriptors. A provider without work need not be
+  // asked for other events then, because a timer or a wake-up would have announced them.
+  bool calm_ = false;
 };
 
 }  // namespace hawser

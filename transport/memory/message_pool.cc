@@ -6,6 +6,8 @@
 #include <new>
 #include <utility>
 
+#include "transport/memory/compressed_payload.h"
+
 namespace hawser {
 
 size_t StructBytes(const MessageView& message) {
@@ -91,6 +93,7 @@ QueuedMessage* MessagePool::Make(const MessageView& message, Hold hold, bool on_
 
 void MessagePool::Release(QueuedMessage* message) {
   if (--message->users != 0) return;
+  delete std::exchange(message->compressed, nullptr);
   if (!message->hold.empty()) message->hold.release(message->hold.argument);
   if (message->size_class >= kKeptClasses) return std::free(message);
   if (message->of_loop_thread) {

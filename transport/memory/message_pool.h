@@ -18,6 +18,7 @@ namespace hawser {
 
 class MessagePool;
 class AdmissionControl;
+class CompressedPayload;
 struct OutgoingCall;
 
 // How a message belongs to a call.
@@ -53,6 +54,8 @@ struct QueuedMessage {
   uint64_t call = 0;
   // The call that waits for a response to this message. The message owns it until CallTable::Admit.
   OutgoingCall* caller = nullptr;
+  // The compressed payload, which the message owns, or nullptr.
+  CompressedPayload* compressed = nullptr;
   // The number of its users: the queue, and each frame whose link reads the payload in place.
   uint32_t users = 1;
   MessagePool* pool = nullptr;

@@ -4,18 +4,13 @@
 #include <utility>
 
 #include "base/check.h"
-#include "transport/calls/peer_calls.h"
+#include "transport/calls/call_message.h"
 
 namespace hawser {
 namespace {
 
 // How many round trips are measured before RDMA is used. One slow wake-up must not decide.
 constexpr int kProbePings = 8;
-
-LinkReason ObstacleOf(const Core::Parts& parts) {
-  if (parts.options->link_policy == LinkPolicy::kGrpc) return LinkReason::kGrpcOnly;
-  return parts.rdma == nullptr ? LinkReason::kNoRdmaHere : LinkReason::kNoLink;
-}
 
 SelectorRules RulesOf(const Options& options) {
   SelectorRules rules;
@@ -31,21 +26,27 @@ SelectorRules RulesOf(const Options& options) {
 
 }  // namespace
 
-Core::Core(const Parts& parts)
-    : parts_(parts),
-      turn_(parts.options, parts.clock, parts.incarnation, parts.planted_bug),
-      sessions_(&shared_, parts.grpc, parts.tap) {
-  shared_.calls = {&turn_, parts.handler, parts.endpoints, parts.messages, parts.answers};
+Core::Core(const NodeParts& parts, const Options& options, PeerDirectory* directory,
+           MessagePool* messages, Endpoints* endpoints, LoopThread* loop_thread,
+           TransferTable* transfers)
+    : directory_(directory),
+      transfers_(transfers),
+      turn_(&options, parts.clock, parts.incarnation, parts.planted_bug),
+      sessions_(&shared_) {
+  static_cast<NodeParts&>(shared_) = parts;
+  shared_.messages = messages;
+  shared_.endpoints = endpoints;
+  shared_.loop_thread = loop_thread;
   shared_.turn = &turn_;
   shared_.sessions = &sessions_;
-  shared_.links = parts.links;
-  shared_.selector_rules = RulesOf(*parts.options);
+  shared_.selector_rules = RulesOf(options);
   shared_.admit = [this](const Hello& hello) { return Admit(hello); };
-  shared_.incarnation = parts.incarnation;
-  shared_.listen_address = parts.grpc->listen_address();
-  shared_.rdma_obstacle = ObstacleOf(parts);
-  shared_.rdma_absent = parts.rdma_absent;
-  if (shared_.rdma_obstacle == LinkReason::kNoLink) shared_.rdma = parts.rdma;
+  if (options.link_policy == LinkPolicy::kGrpc) {
+    shared_.rdma_obstacle = LinkReason::kGrpcOnly;
+    shared_.rdma = nullptr;
+  } else if (shared_.rdma == nullptr) {
+    shared_.rdma_obstacle = LinkReason::kNoRdmaHere;
+  }
   turn_.OnLongTurn([this] { sessions_.ShowLife(); });
 }
 
@@ -86,7 +87,7 @@ void Core::RemovePeer(AdmissionControl* admission) {
   std::unique_ptr<Peer> peer = std::move(found->second);
   shared_.peers.erase(found);
   // A node that may be added again soon is refused as unknown_peer, and not as peer_removed.
-  const bool left = parts_.handler->IsRemoved(admission->node());
+  const bool left = shared_.handler->IsRemoved(admission->node());
   sessions_.Close(admission->node(), left ? CloseReason::kPeerRemoved : CloseReason::kUnknownPeer,
                   "the node was removed from the peers");
   sessions_.ReportCloses();
@@ -99,14 +100,14 @@ void Core::RemovePeer(AdmissionControl* admission) {
 }
 
 CloseReason Core::Admit(const Hello& hello) {
-  if (parts_.handler->IsRemoved(hello.node_id)) return CloseReason::kPeerRemoved;
+  if (shared_.handler->IsRemoved(hello.node_id)) return CloseReason::kPeerRemoved;
   if (shared_.FindPeer(hello.node_id) != nullptr) return CloseReason::kNone;
   const Options& options = turn_.options();
   if (stopped_ || options.tuning.provisional_peer_ms == 0) return CloseReason::kUnknownPeer;
   if (shared_.peers.size() >= options.peers_max) return CloseReason::kResourceExhausted;
-  AdmissionControl* admission = parts_.directory->FindOrAdd(hello.node_id);
+  AdmissionControl* admission = directory_->FindOrAdd(hello.node_id);
   const UnknownPeerVerdict verdict =
-      parts_.handler->OnUnknownPeer(hello.node_id, hello.grpc_addresses);
+      shared_.handler->OnUnknownPeer(hello.node_id, hello.grpc_addresses);
   const bool refused = verdict == UnknownPeerVerdict::kRefuse ||
                        (verdict == UnknownPeerVerdict::kUnlessRemoved && admission->was_removed());
   if (refused) return CloseReason::kUnknownPeer;
@@ -149,11 +150,11 @@ void Core::Enqueue(QueuedMessage* message) {
     });
   }
   message->admission->Leave(message->lane, message->payload_bytes);
-  parts_.messages->Release(message);
+  shared_.messages->Release(message);
 }
 
 void Core::Cancel(CallId call) {
-  if (parts_.transfers->Cancel(call)) return;
+  if (transfers_->Cancel(call)) return;
   for (const auto& [node, peer] : shared_.peers) {
     if (peer->Cancel(call)) return;
   }
@@ -164,6 +165,9 @@ void Core::Cancel(CallId call) {
 void Core::FinishTurn() {
   if (turn_.now_ns() >= turn_.next_deadline_ns()) RunTimers();
   turn_.RunWorkAtEnd();
+  if (shared_.compressor != nullptr && shared_.compressor->TakeReady()) {
+    for (const auto& [node, peer] : shared_.peers) peer->MarkBusy();
+  }
   std::vector<Peer*>& waiting = shared_.awaiting_leases;
   if (!waiting.empty()) {
     waiting.erase(std::remove_if(waiting.begin(), waiting.end(),
@@ -189,7 +193,7 @@ void Core::RunTimers() {
     turn_.WakeAt(peer->NextDeadline());
   }
   sessions_.DeleteClosed();
-  parts_.transfers->Tick();
+  transfers_->Tick();
 }
 
 bool Core::IsQuiet() const {
@@ -199,7 +203,7 @@ bool Core::IsQuiet() const {
 
 void Core::Shutdown() {
   stopped_ = true;
-  parts_.transfers->Shutdown();
+  transfers_->Shutdown();
   for (const auto& [node, peer] : shared_.peers) peer->LoseAll(LossReason::kStopped);
   sessions_.CloseAll(CloseReason::kLocalStop, "the transport has stopped");
   sessions_.ReportCloses();
@@ -210,19 +214,18 @@ void Core::Describe(TransportStatus* status) const {
   status->node = turn_.options().node_id;
   status->cluster_id = turn_.options().cluster_id;
   status->incarnation = shared_.incarnation;
-  status->listen_address = shared_.listen_address;
+  status->listen_address = shared_.grpc->listen_address();
   status->refused = sessions_.refused();
-  status->endpoints = parts_.endpoints->Describe();
+  status->endpoints = shared_.endpoints->Describe();
   status->busiest_groups = groups_.Busiest();
   status->peers.clear();
   for (const auto& [node, peer] : shared_.peers) {
     status->peers.push_back(peer->Describe(status->busiest_groups));
   }
-  parts_.transfers->Describe(status);
-}
-
-void Core::CheckInvariants() const {
-  for (const auto& [node, peer] : shared_.peers) peer->CheckInvariants();
+  transfers_->Describe(status);
+  if (shared_.compressor != nullptr) {
+    status->compression_cpu_us = shared_.compressor->counts().cpu_ns / 1000;
+  }
 }
 
 }  // namespace hawser

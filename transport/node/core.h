@@ -1,52 +1,84 @@
 #ifndef HAWSER_TRANSPORT_NODE_CORE_H_
 #define HAWSER_TRANSPORT_NODE_CORE_H_
 
-// Core contains the peers and sessions of a node.
+// Core contains the peers and sessions of a node. PeerDirectory finds the AdmissionControl of a
+// node on any thread.
 
+#include <array>
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
-#include "absl/container/btree_map.h"
-#include "absl/strings/string_view.h"
 #include "base/clock.h"
+#include "base/mutex.h"
 #include "transport/calls/endpoints.h"
 #include "transport/link/link.h"
-#include "transport/link/recording/link_tap.h"
 #include "transport/memory/message_pool.h"
-#include "transport/node/peer_directory.h"
 #include "transport/options.h"
-#include "transport/peer/call_table.h"
 #include "transport/peer/node_shared.h"
 #include "transport/peer/peer.h"
-#include "transport/peer/response_router.h"
 #include "transport/peer/session_table.h"
 #include "transport/raft_handler.h"
 #include "transport/status.h"
 #include "transport/stream/admission_control.h"
 #include "transport/stream/group_load.h"
 #include "transport/stream/link_selector.h"
-#include "transport/stream/planted_bug.h"
 #include "transport/stream/turn.h"
 #include "transport/transfers/transfer_table.h"
-#include "transport/wire/hello.h"
+#include "transport/types.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 
-// The parts of a node that are provided from outside. They must outlive the node.
-struct NodeParts {
-  RaftHandler* handler = nullptr;
-  LinkWaiter* links = nullptr;  // Waits for the links of both providers.
-  LinkProvider* grpc = nullptr;
-  LinkTickets* rdma = nullptr;  // nullptr if the node has no RDMA.
-  std::string rdma_absent;      // Why the node has no RDMA, for people.
-  LinkTap* tap = nullptr;       // Sees every frame. Can be nullptr.
-  // Must outlive the node, because executors may use it to check deadlines.
-  const Clock* clock = SystemClock();
-  uint64_t incarnation = 0;                    // Random, not 0, and different at each start.
-  PlantedBug planted_bug = PlantedBug::kNone;  // Tests only.
+// A hash table whose entries never move and are never removed, so that Find needs no lock. It needs
+// about 200 bytes for each node that was ever a peer.
+//
+// Each node has one instance. Thread-safe.
+class PeerDirectory {
+ public:
+  explicit PeerDirectory(const Options& options) : options_(options) {}
+  ~PeerDirectory() {
+    for (std::atomic<Entry*>& bucket : buckets_) {
+      for (Entry* entry = bucket.load(); entry != nullptr;) {
+        delete std::exchange(entry, entry->next);
+      }
+    }
+  }
+  PeerDirectory(const PeerDirectory&) = delete;
+  PeerDirectory& operator=(const PeerDirectory&) = delete;
+
+  // Returns the admission of `node`, even if the node was removed. Returns nullptr if the node was
+  // never a peer.
+  AdmissionControl* Find(NodeId node) const {
+    Entry* entry = buckets_[BucketOf(node)].load(std::memory_order_acquire);
+    while (entry != nullptr && entry->admission.node() != node) entry = entry->next;
+    return entry == nullptr ? nullptr : &entry->admission;
+  }
+
+  AdmissionControl* FindOrAdd(NodeId node) {
+    MutexLock lock(&mu_);
+    if (AdmissionControl* const found = Find(node)) return found;
+    std::atomic<Entry*>& bucket = buckets_[BucketOf(node)];
+    auto* const entry = new Entry{{node, options_}, bucket.load(std::memory_order_relaxed)};
+    bucket.store(entry, std::memory_order_release);
+    return &entry->admission;
+  }
+
+ private:
+  struct Entry {
+    AdmissionControl admission;
+    Entry* const next;  // In the same bucket.
+  };
+
+  static size_t BucketOf(NodeId node) { return node * 0x9e3779b97f4a7c15u >> 56; }
+
+  const Options options_;
+  std::array<std::atomic<Entry*>, 256> buckets_{};
+  Mutex mu_;  // Held while an entry is added.
 };
 
 // Runs the peers and sessions of a node, turn by turn.
@@ -55,16 +87,10 @@ struct NodeParts {
 // loop sets the time. Loop thread only.
 class Core {
  public:
-  struct Parts : NodeParts {
-    const Options* options = nullptr;
-    PeerDirectory* directory = nullptr;
-    MessagePool* messages = nullptr;
-    Endpoints* endpoints = nullptr;
-    LoopThread* answers = nullptr;
-    TransferTable* transfers = nullptr;
-  };
-
-  explicit Core(const Parts& parts);
+  // All parameters except `parts` must outlive the Core.
+  Core(const NodeParts& parts, const Options& options, PeerDirectory* directory,
+       MessagePool* messages, Endpoints* endpoints, LoopThread* loop_thread,
+       TransferTable* transfers);
   ~Core();
   Core(const Core&) = delete;
   Core& operator=(const Core&) = delete;
@@ -94,13 +120,13 @@ class Core {
   void CountRefused(CloseReason reason) { sessions_.CountRefused(reason); }
   // Returns true if no message is queued or in flight.
   bool IsQuiet() const;
-  // Closes all links and loses all messages.
   void Shutdown();
 
   void Describe(TransportStatus* status) const;
-  void CheckInvariants() const;
+  void CheckInvariants() const {
+    for (const auto& [node, peer] : shared_.peers) peer->CheckInvariants();
+  }
 
-  // Returns the peer, or nullptr.
   Peer* FindPeer(NodeId node) const { return shared_.FindPeer(node); }
   // Returns the reason why this node can never use RDMA, or kNoLink if it can. Any thread.
   LinkReason rdma_obstacle() const { return shared_.rdma_obstacle; }
@@ -112,10 +138,11 @@ class Core {
   void EndProvisional();
   Peer* MakePeer(AdmissionControl* admission);
 
-  const Parts parts_;
+  PeerDirectory* const directory_;
+  TransferTable* const transfers_;
   Turn turn_;
   GroupLoad groups_;
-  NodeShared shared_;
+  NodeShared shared_;  // Its peers use turn_ until they are deleted.
   SessionTable sessions_;
   std::vector<std::unique_ptr<Peer>> removed_;  // Deleted at the end of the turn.
   bool started_ = false;

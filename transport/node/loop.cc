@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "transport/stream/planted_bug.h"
+#include "transport/stream/turn.h"
 
 namespace hawser {
 namespace {
@@ -26,11 +26,6 @@ void Loop::Start() {
   links_->Start(this);
   core_->Start(clock_->NowNs());
   if (mode_ == LoopMode::kThread) thread_ = std::thread([this] { RunThread(); });
-}
-
-void Loop::BeforeEvents() {
-  Awake();
-  core_->turn()->set_now(clock_->NowNs());
 }
 
 void Loop::TakeInbox() {
@@ -148,11 +143,6 @@ void Loop::RunDownIfStopped() {
   const LogScope log(core_->turn()->options().node_id, &core_->turn()->options().log_sink);
   if (!ended()) RunDown();
   Leave();
-}
-
-void Loop::StopAtEndOfTurn(int64_t deadline_ns) {
-  core_->turn()->EndDeliveryAt(deadline_ns);
-  stop_deadline_ns_.store(deadline_ns);
 }
 
 void Loop::Stop(int64_t deadline_ns) {

@@ -71,12 +71,18 @@ class Loop final : public LoopThread, public LinkAcceptor {
   // calling thread is not inside a turn, and no thread calls TryEnter or Submit any more.
   void Stop(int64_t deadline_ns);
   // Makes the event loop stop like Stop, but after the current turn.
-  void StopAtEndOfTurn(int64_t deadline_ns);
+  void StopAtEndOfTurn(int64_t deadline_ns) {
+    core_->turn()->EndDeliveryAt(deadline_ns);
+    stop_deadline_ns_.store(deadline_ns);
+  }
   bool ended() const { return ended_.load(); }
 
  private:
   LinkEvents* OnAccepted(Link* link) override { return core_->OnAccepted(link); }
-  void BeforeEvents() override;
+  void BeforeEvents() override {
+    Awake();
+    core_->turn()->set_now(clock_->NowNs());
+  }
   void OnRefused(CloseReason reason) override { core_->CountRefused(reason); }
   void TakeInbox();
   // Announces that the loop will wait. Returns false if it must not, because there are new

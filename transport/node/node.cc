@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <memory>
 #include <thread>
 #include <utility>
 
@@ -38,7 +37,7 @@ Node::Node(const Options& options, const NodeParts& parts)
                         Lease lease, CallResponder responder) {
                    transfers_.Serve(caller, name, request, std::move(lease), std::move(responder));
                  }),
-      core_({parts, &options_, &directory_, &messages_, &endpoints_, &loop_, &transfers_}),
+      core_(parts, options_, &directory_, &messages_, &endpoints_, &loop_, &transfers_),
       transfers_(
           core_.turn(), parts.handler, &endpoints_, &loop_,
           [this](NodeId node, absl::string_view name, absl::string_view request, Hold hold,
@@ -76,15 +75,6 @@ void Node::Stop(int64_t deadline_ns) {
 void Node::Wake() {
   Visit visit(this);
   if (state_.load() != State::kStopped) links_->Wake();
-}
-
-int Node::Turn(int64_t deadline_ns) {
-  return state_.load() == State::kNew || loop_.InTurn() ? 0 : loop_.Turn(deadline_ns);
-}
-
-AdmissionControl* Node::FindMember(NodeId node) const {
-  AdmissionControl* const admission = directory_.Find(node);
-  return admission != nullptr && admission->is_peer() ? admission : nullptr;
 }
 
 absl::Status Node::Command(NodeId node, std::function<void(Peer*)> command) {
@@ -152,7 +142,7 @@ absl::Status Node::PinLink(NodeId node, LinkKind link) {
         absl::StrCat("cannot pin to rdma: ", LinkReasonText(core_.rdma_obstacle())));
   }
   if (link == LinkKind::kGrpc && options_.link_policy == LinkPolicy::kRdma) {
-    return absl::FailedPreconditionError("cannot pin to grpc: link_policy is kRdma");
+    return absl::FailedPreconditionError("cannot pin to grpc: link_policy is rdma");
   }
   if (link == LinkKind::kFake) {
     return absl::InvalidArgumentError("only grpc and rdma can be pinned");
@@ -204,11 +194,6 @@ SendResult Node::Send(NodeId node, GroupId group, const MessageView& message, Ho
                               : SendFromOtherThread(node, group, message, hold);
 }
 
-void Node::CountRefused(NodeId node, SendResult reason) {
-  AdmissionControl* const admission = directory_.Find(node);
-  if (admission != nullptr) admission->Count(reason);
-}
-
 SendResult Node::SendHere(NodeId node, GroupId group, const MessageView& message, Hold hold) {
   AdmissionControl* admission = directory_.Find(node);
   // The message must not overtake those of other threads.
@@ -237,16 +222,6 @@ SendResult Node::SendFromOtherThread(NodeId node, GroupId group, const MessageVi
   const SendResult routed = Route(node, message, &admission, &sending.lane);
   if (routed != SendResult::kAccepted) return routed;
   return Queue(admission, sending, message, hold, /*on_loop_thread=*/false);
-}
-
-SendResult Node::Accept(AdmissionControl* admission, const Sending& sending,
-                        const MessageView& message, Hold hold) {
-  if (loop_.OnLoopThread())
-    return Queue(admission, sending, message, hold, /*on_loop_thread=*/true);
-  Visit visit(this);
-  if (state_.load() != State::kRunning) return SendResult::kStopped;
-  const bool entered = visit.TryEnterLoop();
-  return Queue(admission, sending, message, hold, entered);
 }
 
 SendResult Node::Queue(AdmissionControl* admission, const Sending& sending,

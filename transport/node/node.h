@@ -21,7 +21,6 @@
 #include "transport/memory/message_pool.h"
 #include "transport/node/core.h"
 #include "transport/node/loop.h"
-#include "transport/node/peer_directory.h"
 #include "transport/options.h"
 #include "transport/send_result.h"
 #include "transport/status.h"
@@ -71,8 +70,13 @@ class Node final {
   absl::Status RegisterEndpoint(absl::string_view endpoint, Endpoints::Handler handler,
                                 EndpointOptions options);
   TransportStatus Describe();
-  void ShareStatus(std::string status);
-  void CountRefused(NodeId node, SendResult reason);
+  void ShareStatus(std::string status) {
+    loop_.Post([this, status = std::move(status)] { endpoints_.set_status(status); });
+  }
+  void CountRefused(NodeId node, SendResult reason) {
+    AdmissionControl* const admission = directory_.Find(node);
+    if (admission != nullptr) admission->Count(reason);
+  }
 
   // Sends a message through the inbox of the event loop, like Send on another thread. Tests use it
   // to simulate other threads.
@@ -84,8 +88,9 @@ class Node final {
   // Makes Turn return if it waits.
   void Wake();
   // Runs one turn of the event loop. See Transport::Poll for the result. LoopMode::kPoll only.
-  int Turn(int64_t deadline_ns);
-  // Returns a descriptor that is readable when Turn has work.
+  int Turn(int64_t deadline_ns) {
+    return state_.load() == State::kNew || loop_.InTurn() ? 0 : loop_.Turn(deadline_ns);
+  }
   int WaitFd() { return loop_.WaitFd(); }
 
   // Return the event loop and its peers, for tests that run a node step by step on one thread.
@@ -115,8 +120,10 @@ class Node final {
     Visit(const Visit&) = delete;
     Visit& operator=(const Visit&) = delete;
 
-    // Makes the calling thread the loop thread. Returns false in LoopMode::kThread, and if there is
-    // another loop thread.
+    // Returns true if the calling thread is the loop thread, or can become it. Returns false in
+    // LoopMode::kThread on other threads, and if there is another loop thread.
+    bool OnLoop() { return node_->loop_.OnLoopThread() || TryEnterLoop(); }
+    // Makes the calling thread, which is not the loop thread, the loop thread if that is possible.
     bool TryEnterLoop() {
       entered_ =
           node_->options_.loop_mode == LoopMode::kPoll && node_->loop_.TryEnterBetweenTurns();
@@ -128,8 +135,10 @@ class Node final {
     bool entered_ = false;
   };
 
-  // Returns the admission of a peer, or nullptr.
-  AdmissionControl* FindMember(NodeId node) const;
+  AdmissionControl* FindMember(NodeId node) const {
+    AdmissionControl* const admission = directory_.Find(node);
+    return admission != nullptr && admission->is_peer() ? admission : nullptr;
+  }
   // Runs `command` for the peer `node` on the loop thread.
   absl::Status Command(NodeId node, std::function<void(Peer*)> command);
 
@@ -142,10 +151,8 @@ class Node final {
                    Lane* lane);
   // Implements Send on the loop thread. Sends the message without queueing it if possible.
   SendResult SendHere(NodeId node, GroupId group, const MessageView& message, Hold hold);
-  // Queues the message on the loop thread, or passes it to the loop thread.
-  SendResult Accept(AdmissionControl* admission, const Sending& sending, const MessageView& message,
-                    Hold hold);
-  // Implements Accept. REQUIRES: the event loop does not end during the call.
+  // Queues the message on the loop thread, or passes it to the loop thread. REQUIRES: the event
+  // loop does not end during the call.
   SendResult Queue(AdmissionControl* admission, const Sending& sending, const MessageView& message,
                    Hold hold, bool on_loop_thread);
 
@@ -156,9 +163,7 @@ class Node final {
   // immediately.
   void Refuse(Hold hold, CallDone done, const char* text);
 
-  // node_transfers.cc
   CallId StartTransfer(NewTransfer transfer);
-  // Makes a call for a transfer.
   void CallInBulk(NodeId node, absl::string_view name, absl::string_view request, Hold hold,
                   CallDone done);
 

@@ -1,11 +1,13 @@
-// The methods of Node that make and handle calls.
+// The methods of Node that make and handle calls, and transfers of calls and snapshots with
+// content.
 
 #include <algorithm>
 #include <memory>
+#include <string>
 #include <utility>
 
+#include "codec/raftpb_wire.h"
 #include "transport/calls/call_message.h"
-#include "transport/calls/peer_calls.h"
 #include "transport/node/node.h"
 
 namespace hawser {
@@ -17,6 +19,20 @@ uint64_t TimeMs(int64_t now_ns, int64_t deadline_ns) {
   if (deadline_ns == kNever) return 0;
   return static_cast<uint64_t>(std::max<int64_t>(1, (deadline_ns - now_ns) / 1000000));
 }
+
+// Limits the header of a transfer to 4 KiB, which includes the name of the endpoint.
+constexpr size_t kRequestBytesMax = 3 * 1024;
+
+// Keeps the name of a call as long as its bytes.
+struct NamedHold {
+  static void Release(void* argument) {
+    const std::unique_ptr<NamedHold> named(static_cast<NamedHold*>(argument));
+    named->hold.release(named->hold.argument);
+  }
+
+  std::string name;
+  Hold hold;
+};
 
 }  // namespace
 
@@ -40,10 +56,13 @@ CallId Node::StartCall(NodeId node, Sending sending, const MessageView& message,
   call->done = std::move(done);
   sending.caller = call.get();
   SendResult result = SendResult::kStopped;
-  if (state_.load(std::memory_order_relaxed) == State::kRunning) {
-    AdmissionControl* const admission = directory_.Find(node);
-    result =
-        admission == nullptr ? SendResult::kUnknownPeer : Accept(admission, sending, message, hold);
+  AdmissionControl* const admission = directory_.Find(node);
+  {
+    Visit visit(this);
+    if (state_.load() == State::kRunning) {
+      result = admission == nullptr ? SendResult::kUnknownPeer
+                                    : Queue(admission, sending, message, hold, visit.OnLoop());
+    }
   }
   if (result != SendResult::kAccepted) {
     Refuse(hold, std::move(call->done), SendResultName(result));
@@ -68,11 +87,9 @@ CallId Node::Call(NodeId node, absl::string_view endpoint, absl::string_view req
     Refuse({}, std::move(done), SendResultName(SendResult::kTooLarge));
     return id;
   }
-  Sending sending;
-  sending.role = CallRole::kCall;
-  sending.kind = AdmissionControl::Kind::kCall;
-  sending.lane = LaneForBytes(lane, MessageEncoder::SizeBound(message));
-  return StartCall(node, sending, message, {}, deadline_ns, std::move(done));
+  lane = LaneForBytes(lane, MessageEncoder::SizeBound(message));
+  return StartCall(node, {/*group=*/0, lane, CallRole::kCall, AdmissionControl::Kind::kCall},
+                   message, {}, deadline_ns, std::move(done));
 }
 
 CallId Node::CallAppend(NodeId node, GroupId group, const MessageView& message, Hold hold,
@@ -87,21 +104,15 @@ CallId Node::CallAppend(NodeId node, GroupId group, const MessageView& message, 
   }
   MessageView of_call = message;
   of_call.zero_fields |= kCallBit;
-  Sending sending;
-  sending.group = group;
-  sending.role = CallRole::kAppend;
-  sending.kind = AdmissionControl::Kind::kCall;
-  sending.lane = Lane::kAppend;
-  return StartCall(node, sending, of_call, hold, deadline_ns, std::move(done));
+  return StartCall(node, {group, Lane::kAppend, CallRole::kAppend, AdmissionControl::Kind::kCall},
+                   of_call, hold, deadline_ns, std::move(done));
 }
 
 void Node::Cancel(CallId call) {
   if (call == 0) return;
   {
     Visit visit(this);
-    const bool here =
-        state_.load() == State::kRunning && (loop_.OnLoopThread() || visit.TryEnterLoop());
-    if (here && !loop_.InboxWaits()) {
+    if (state_.load() == State::kRunning && visit.OnLoop() && !loop_.InboxWaits()) {
       core_.Cancel(call);
       return loop_.set_unsent();
     }
@@ -119,8 +130,61 @@ absl::Status Node::RegisterEndpoint(absl::string_view endpoint, Endpoints::Handl
   return endpoints_.Add(endpoint, std::move(handler), std::move(options));
 }
 
-void Node::ShareStatus(std::string status) {
-  loop_.Post([this, status = std::move(status)] { endpoints_.set_status(status); });
+CallId Node::StartTransfer(NewTransfer transfer) {
+  const CallId call = transfer.call;
+  auto shared = std::make_shared<NewTransfer>(std::move(transfer));
+  if (loop_.Post([this, shared] { transfers_.Start(std::move(*shared)); })) return call;
+  Refuse({}, std::move(shared->done), SendResultName(SendResult::kStopped));
+  return call;
+}
+
+CallId Node::CallWithContent(NodeId node, absl::string_view endpoint, absl::string_view request,
+                             CallContent content, int64_t deadline_ns, CallDone done) {
+  const CallId call = ++last_call_;
+  if (!IsEndpointName(endpoint) || request.size() > kRequestBytesMax) {
+    Refuse({}, std::move(done),
+           "the name of an endpoint must have 1 to 64 bytes, and the request at most 3 KiB");
+    return call;
+  }
+  transport::v1::TransferHeader header;
+  header.set_endpoint(std::string(endpoint));
+  header.set_request(std::string(request));
+  header.set_sends(content.sent != nullptr);
+  header.set_accepts(content.received != nullptr);
+  return StartTransfer(
+      {call, node, std::move(header), std::move(content), deadline_ns, std::move(done)});
+}
+
+CallId Node::SendSnapshot(NodeId node, GroupId group, const MessageView& message,
+                          std::unique_ptr<ContentReader> content, int64_t deadline_ns,
+                          CallDone done) {
+  const CallId call = ++last_call_;
+  const bool valid = message.type == MessageType::kSnap && IsEncodable(message);
+  if (!valid || RaftpbSize(message) > kRequestBytesMax) {
+    Refuse({}, std::move(done), "the message must be a MsgSnap of at most 3 KiB");
+    return call;
+  }
+  transport::v1::TransferHeader header;
+  std::string* const snapshot = header.mutable_snapshot();
+  snapshot->resize(RaftpbSize(message));
+  WriteRaftpb(message, &(*snapshot)[0]);
+  header.set_group(group);
+  header.set_sends(true);
+  return StartTransfer(
+      {call, node, std::move(header), {std::move(content), nullptr}, deadline_ns, std::move(done)});
+}
+
+void Node::CallInBulk(NodeId node, absl::string_view name, absl::string_view request, Hold hold,
+                      CallDone done) {
+  if (!hold.empty()) {
+    auto* const named = new NamedHold{std::string(name), hold};
+    name = named->name;
+    hold = {&NamedHold::Release, named};
+  }
+  EntryView entry;
+  const MessageView message = ViewOf(CallRequest{++last_call_, 0, name, request}, &entry);
+  StartCall(node, {/*group=*/0, Lane::kBulk, CallRole::kCall, AdmissionControl::Kind::kTransfer},
+            message, hold, kNever, std::move(done));
 }
 
 }  // namespace hawser

@@ -7,14 +7,14 @@
 
 #include "codec/message_codec.h"
 #include "transport/peer/session.h"
-#include "transport/stream/sequence.h"
+#include "transport/stream/link_counters.h"
 #include "transport/types.h"
 
 namespace hawser {
 
 // Measures one append at a time, from Send until the peer has acknowledged it.
 //
-// Each FrameOutput has one instance. Loop thread only.
+// Each Peer has one instance. Loop thread only.
 class AppendTimer {
  public:
   // Records that an append, which was accepted at `accepted_ns`, is sent in the frame `sequence` of
@@ -46,7 +46,7 @@ class AppendTimer {
 
 // Measures one append at a time, from Send until the Raft of the peer has responded to it.
 //
-// Each FrameOutput has one instance. Loop thread only.
+// Each Peer has one instance. Loop thread only.
 class ResponseTimer {
  public:
   // Records that an append with entries, which was accepted at `accepted_ns`, is sent. `append` is

@@ -8,43 +8,34 @@
 #include <limits>
 #include <memory>
 #include <string>
+#include <utility>
 
+#include "absl/container/btree_set.h"
+#include "absl/container/flat_hash_map.h"
 #include "absl/strings/string_view.h"
 #include "codec/message_codec.h"
 #include "transport/call.h"
-#include "transport/calls/endpoints.h"
-#include "transport/calls/peer_calls.h"
-#include "transport/calls/served_calls.h"
+#include "transport/calls/call_message.h"
 #include "transport/close_reason.h"
 #include "transport/ledger.h"
 #include "transport/memory/message_pool.h"
-#include "transport/peer/response_router.h"
-#include "transport/raft_handler.h"
+#include "transport/peer/node_shared.h"
 #include "transport/status.h"
-#include "transport/stream/turn.h"
-#include "transport/wire/hello.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 
-class Peer;
-
 // Matches responses with calls, in both directions.
 //
-// The requests and responses travel as messages. The Outbox reports what becomes of them.
+// The requests and responses travel as messages. The Outbox reports what becomes of them. A call of
+// this node whose callback has run because of its deadline or Cancel stays until the response
+// arrives or the request is lost. It still counts towards the limit, because the peer may be
+// working on it.
 // Each Peer has one instance. Loop thread only; responses can come from any thread
 // (ResponseRouter).
 class CallTable {
  public:
-  // The parts of a node that the calls of all its peers share.
-  struct Shared {
-    Turn* turn = nullptr;
-    RaftHandler* handler = nullptr;
-    Endpoints* endpoints = nullptr;
-    MessagePool* messages = nullptr;
-    LoopThread* answers = nullptr;
-  };
-
-  CallTable(const Shared& shared, const CodecLimits& limits, Peer* peer);
+  CallTable(NodeShared* shared, const CodecLimits& limits, Peer* peer);
   ~CallTable();
   CallTable(const CallTable&) = delete;
   CallTable& operator=(const CallTable&) = delete;
@@ -60,16 +51,16 @@ class CallTable {
   void OnLost(QueuedMessage* message, LossReason reason);
   // Ends all calls that were sent, because the link was lost.
   void EndSent();
-  // Ends the calls whose deadline has passed.
   void Expire();
-  int64_t NextDeadlineNs() const { return calls_.NextDeadlineNs(); }
+  // Returns the earliest deadline; the maximum value if there is none.
+  int64_t NextDeadlineNs() const { return deadlines_.empty() ? kNever : deadlines_.begin()->first; }
   // Ends all calls, because the peer has refused a connection. New calls end immediately until
   // TakeLimits or ForgetRefusal. The messages of calls that were not sent must be dropped.
   // REQUIRES: there is no link.
   void OnRefused(CloseReason reason, absl::string_view text);
   void ForgetRefusal() { refusal_.clear(); }
   // Cancels a call. Returns false if there is no such call, or it has ended.
-  bool Cancel(CallId call);
+  bool Cancel(CallId call) { return EndEarly(call, CallStatus::kCancelled, "cancelled"); }
 
   // --- Received messages ---
 
@@ -79,37 +70,55 @@ class CallTable {
   // Handles a message of a call. `number` is the number that the message carries, or 0.
   CloseReason OnMessage(const DecodedMessage& decoded, uint64_t number, Lane lane, Lease lease);
   // Forgets the calls of the peer, because the link was lost. Responses to them are dropped.
-  void ForgetServed();
-  // Handles a response of this node. `call` is the number that was passed to the CallResponder.
-  // Takes ownership of `answer`.
-  void OnAnswer(uint64_t call, QueuedMessage* answer);
+  void ForgetServed() {
+    served_.Clear([this](QueuedMessage* response) { shared_->messages->Release(response); });
+  }
 
   // Returns how many callers of this node wait for a response, and how many calls the peer waits
   // for.
-  size_t waiting() const { return calls_.waiting(); }
+  size_t waiting() const { return deadlines_.size(); }
   size_t served() const { return served_.size(); }
   void Describe(PeerStatus* status) const;
 
  private:
+  class ResponseRouter;
+
   size_t CallsMax() const;
-  bool ServesTooMany() const;
+  // Makes `done` run at the end of the turn, unless it is empty.
   void End(CallDone done, CallStatus status, absl::string_view text);
+  // Ends a call without removing it. Returns false if there is no such call, or it has ended.
+  bool EndEarly(CallId id, CallStatus status, absl::string_view text);
+  std::unique_ptr<OutgoingCall> Take(OutgoingCall* call);
+  // Ends the call `number`, or the append `number` of `group`, if its request was sent.
+  void EndWithResponse(bool append, GroupId group, uint64_t number, CallResult result);
+
   CloseReason OnResponse(const DecodedMessage& decoded, Lease lease);
-  CloseReason ServeCall(const DecodedMessage& decoded, Lane lane, Lease lease);
+
+  // call_serving.cc
+  bool ServesTooMany() const;
+  CloseReason ServeCall(const MessageView& message, Lane lane, Lease lease);
   CloseReason ServeAppend(const DecodedMessage& decoded, uint64_t number, Lease lease);
-  void EndWithResponse(PeerCalls::Owned call, CallResult result);
+  // Handles a response of this node. `call` is the number that was passed to the CallResponder.
+  // Takes ownership of `response`.
+  void Respond(uint64_t call, QueuedMessage* response);
   // Returns the response that must be sent: that of `call`, or an error if it is invalid. Returns
   // nullptr if there is no memory.
   QueuedMessage* CheckResponse(const ServedCalls::Call& call);
   void SendResponse(const ServedCalls::Call& call);
 
-  const Shared shared_;
+  NodeShared* const shared_;
   Peer* const peer_;
-  PeerCalls calls_;
+  const std::shared_ptr<ResponseRouter> router_;
+
+  absl::flat_hash_map<CallId, std::unique_ptr<OutgoingCall>> calls_;
+  absl::flat_hash_map<std::pair<GroupId, uint64_t>, OutgoingCall*> appends_;  // By group, number.
+  absl::flat_hash_map<GroupId, uint64_t> last_numbers_;
+  // The deadlines of calls whose callback has not run.
+  absl::btree_set<std::pair<int64_t, CallId>> deadlines_;
+  std::string refusal_;  // Why the peer has refused the last connection; empty if it has not.
+
   ServedCalls served_;
   uint64_t responses_queued_ = 0;
-  const std::shared_ptr<ResponseRouter> path_;
-  std::string refusal_;  // Why the peer has refused the last connection; empty if it has not.
   // The limits in the peer's last HELLO.
   uint32_t remote_calls_max_ = std::numeric_limits<uint32_t>::max();
   uint32_t remote_message_bytes_max_ = std::numeric_limits<uint32_t>::max();

@@ -12,12 +12,6 @@ void DrainProtocol::Start(const PeerLinks& links) {
   Notify(links);
 }
 
-void DrainProtocol::Stop(const PeerLinks& links) {
-  if (state_ == DrainState::kNone) return;
-  state_ = DrainState::kNone;
-  Notify(links);
-}
-
 void DrainProtocol::Notify(const PeerLinks& links) {
   peer_is_done_ = false;
   for (Session* link : links) {

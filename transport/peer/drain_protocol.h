@@ -9,7 +9,7 @@
 #include "transport/peer/stream_epochs.h"
 #include "transport/status.h"
 #include "transport/stream/turn.h"
-#include "transport/wire/control.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 
@@ -25,7 +25,11 @@ class DrainProtocol {
 
   // Starts a drain, or stops it. The notification of the peer is due on all `links` afterwards.
   void Start(const PeerLinks& links);
-  void Stop(const PeerLinks& links);
+  void Stop(const PeerLinks& links) {
+    if (state_ == DrainState::kNone) return;
+    state_ = DrainState::kNone;
+    Notify(links);
+  }
   // Records that a link was added or has ended.
   void OnAttached(Session* link) const { link->role.drain_due = state_ != DrainState::kNone; }
   void OnLinkGone(const PeerLinks& links);
@@ -33,7 +37,6 @@ class DrainProtocol {
 
   // Handles a step of the peer, which arrived on `link`.
   void OnControl(Session* link, DrainStep step, uint32_t number, const PeerLinks& links);
-  // Returns true if the peer drains.
   bool IsPeerDraining(const PeerLinks& links) const;
 
   // Sends what is due on `link`. `nothing_left` means that this node has no message for the peer.

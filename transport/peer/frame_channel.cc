@@ -5,6 +5,10 @@
 namespace hawser {
 namespace {
 
+// A frame of this size has room for every block.
+constexpr uint32_t kCompressedFrameBytesMin = 8 * 1024;
+static_assert(kBlockBytesMax + 128 < kCompressedFrameBytesMin, "a frame has several heads");
+
 AckPolicy AckPolicyOf(const Options& options) {
   return {options.tuning.ack_delay_ms * kMs, options.tuning.ack_frames_max,
           options.tuning.ack_bytes_max};
@@ -39,17 +43,17 @@ uint32_t CreditLeftBy(FrameType type) {
 
 }  // namespace
 
-FrameChannel::FrameChannel(Turn* turn, LinkKind kind, LinkTap* tap, uint64_t link_number)
+FrameChannel::FrameChannel(Turn* turn, LinkKind kind, LinkRecorder* recorder, uint64_t link_number)
     : turn_(turn),
       kind_(kind),
-      tap_(tap),
+      recorder_(recorder),
       link_number_(link_number),
       send_credit_(CreditUnitBytes(kind)),
       receive_credit_(CreditUnitBytes(kind), WindowBytes(kind, turn->options())),
       receive_(AckPolicyOf(turn->options())) {}
 
 FrameChannel::~FrameChannel() {
-  if (tap_ != nullptr) tap_->OnEnd(link_number_);
+  if (recorder_ != nullptr) recorder_->OnEnd(link_number_);
 }
 
 uint32_t FrameChannel::own_frame_bytes_max() const {
@@ -65,9 +69,13 @@ bool FrameChannel::Start(const Hello& remote, uint32_t credit) {
   return true;
 }
 
-void FrameChannel::AgreeOnChecksums(const Hello& remote) {
-  checksums_ = !link_->has_trailer() &&
-               (FeaturesOffered(turn_->options()) & remote.features & kFeatureChecksum) != 0;
+void FrameChannel::AgreeOnFeatures(const Hello& remote) {
+  const uint64_t features = FeaturesOffered(turn_->options()) & remote.features;
+  checksums_ = !link_->has_trailer() && (features & kFeatureChecksum) != 0;
+  if ((features & kFeatureCompression) != 0 && kind_ != LinkKind::kRdma &&
+      remote.frame_bytes_max >= kCompressedFrameBytesMin) {
+    compression_ = std::make_unique<LinkCompression>();
+  }
 }
 
 bool FrameChannel::MaySend(Lane lane, size_t bytes) const {
@@ -100,11 +108,6 @@ FrameBuffer FrameChannel::Allocate(size_t bytes) {
   return frame;
 }
 
-void FrameChannel::Discard(FrameBuffer frame) {
-  send_credit_.Return(UnitsOf(frame.capacity));
-  link_->Discard(frame);
-}
-
 void FrameChannel::WriteHeader(FrameHeader* header, char* frame) {
   header->ack = receive_.TakeAck();
   header->credit = receive_credit_.Grant();
@@ -119,8 +122,8 @@ void FrameChannel::SendFrame(FrameHeader header, FrameBuffer frame, size_t bytes
   send_credit_.Return(UnitsOf(frame.capacity) - (hello ? 0 : UnitsOf(bytes)));
   bytes += trailer_bytes();
   if (hello) send_seed_ = ChecksumSeed(absl::string_view(frame.data, bytes));
-  if (tap_ != nullptr) {
-    tap_->OnSent(link_number_, link_->kind(), absl::string_view(frame.data, bytes));
+  if (recorder_ != nullptr) {
+    recorder_->OnSent(link_number_, link_->kind(), absl::string_view(frame.data, bytes));
   }
   link_->Send(frame, bytes);
   unflushed_ = true;
@@ -136,10 +139,6 @@ size_t FrameChannel::LimitWrites() {
   return bytes;
 }
 
-size_t FrameChannel::gather_max() const {
-  return checksums_ || tap_ != nullptr ? 0 : link_->gather_max();
-}
-
 void FrameChannel::SendGathered(FrameHeader header, FrameBuffer frame, size_t bytes,
                                 absl::Span<const GatherSegment> segments, Hold done) {
   WriteHeader(&header, frame.data);
@@ -153,11 +152,12 @@ void FrameChannel::SendGathered(FrameHeader header, FrameBuffer frame, size_t by
 
 CloseReason FrameChannel::Decode(absl::string_view frame, bool has_trailer, FrameHeader* header,
                                  absl::string_view* body) const {
-  if (tap_ != nullptr) tap_->OnReceived(link_number_, link_->kind(), frame);
+  if (recorder_ != nullptr) recorder_->OnReceived(link_number_, link_->kind(), frame);
   if (frame.size() > own_frame_bytes_max()) return CloseReason::kFrameTooLarge;
   if (!checksums_) return DecodeFrame(frame, header, body);
-  if (has_trailer || HasTrailer(frame))
+  if (has_trailer || HasTrailer(frame)) {
     return DecodeSealedFrame(receive_seed_, frame, header, body);
+  }
   const CloseReason reason = DecodeFrame(frame, header, body);
   return reason == CloseReason::kNone && header->type != FrameType::kGoaway ? CloseReason::kBadFrame
                                                                             : reason;

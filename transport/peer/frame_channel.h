@@ -5,19 +5,20 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <utility>
 
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
 #include "transport/lane.h"
 #include "transport/link/link.h"
-#include "transport/link/recording/link_tap.h"
-#include "transport/stream/credit.h"
+#include "transport/link/recording/link_recorder.h"
+#include "transport/peer/link_compression.h"
+#include "transport/stream/link_counters.h"
 #include "transport/stream/send_window.h"
-#include "transport/stream/sequence.h"
 #include "transport/stream/turn.h"
 #include "transport/wire/frame.h"
-#include "transport/wire/hello.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 
@@ -26,8 +27,8 @@ namespace hawser {
 // Each Session has one instance. Knows nothing about messages. Loop thread only.
 class FrameChannel {
  public:
-  // `tap` sees every frame, and may be nullptr. `link_number` identifies the link to it.
-  FrameChannel(Turn* turn, LinkKind kind, LinkTap* tap, uint64_t link_number);
+  // `recorder` records every frame, and may be nullptr. `link_number` identifies the link to it.
+  FrameChannel(Turn* turn, LinkKind kind, LinkRecorder* recorder, uint64_t link_number);
   ~FrameChannel();
   FrameChannel(const FrameChannel&) = delete;
   FrameChannel& operator=(const FrameChannel&) = delete;
@@ -44,8 +45,11 @@ class FrameChannel {
   // Accepts the limits and the credit of the peer's HELLO. Other frames may be sent afterwards.
   // Returns false if the credit is too small.
   bool Start(const Hello& remote, uint32_t credit);
-  // Adds a checksum to every frame from now on, if both nodes offer that.
-  void AgreeOnChecksums(const Hello& remote);
+  // Uses the features that both nodes offer: adds a checksum to every frame from now on, and
+  // accepts compressed payloads.
+  void AgreeOnFeatures(const Hello& remote);
+  // Returns nullptr if payloads are never compressed on this link.
+  LinkCompression* compression() const { return compression_.get(); }
 
   // --- Sending ---
 
@@ -60,13 +64,15 @@ class FrameChannel {
   bool writable() const { return link_ != nullptr && link_->writable(); }
   // Returns true if there is enough credit for a sequenced frame of `bytes` bytes in `lane`.
   bool MaySend(Lane lane, size_t bytes) const;
-  // Returns true if a control frame can be sent.
   bool MaySendControl(FrameType type, size_t body_bytes) const;
 
   // Returns memory for a frame of up to `bytes` bytes, and reserves the credit for it. The frame
   // must be sent or discarded.
   FrameBuffer Allocate(size_t bytes);
-  void Discard(FrameBuffer frame);
+  void Discard(FrameBuffer frame) {
+    send_credit_.Return(UnitsOf(frame.capacity));
+    link_->Discard(frame);
+  }
   // Sends a frame whose body is complete. Sets the acknowledgement and the credit in the header.
   void SendFrame(FrameHeader header, FrameBuffer frame, size_t bytes);
   // Sends a frame that consists of `bytes` bytes in `frame` and the bytes in `segments`, which the
@@ -75,7 +81,7 @@ class FrameChannel {
   void SendGathered(FrameHeader header, FrameBuffer frame, size_t bytes,
                     absl::Span<const GatherSegment> segments, Hold done);
   // Returns how many segments SendGathered accepts; 0 if every frame must be contiguous.
-  size_t gather_max() const;
+  size_t gather_max() const { return checksums_ || recorder_ != nullptr ? 0 : link_->gather_max(); }
   // Sends a control frame. Returns false if there is too little credit.
   bool SendControl(FrameType type, absl::string_view body);
   // Returns how many bytes may be sent before the next Flush, and makes the link hold as few.
@@ -104,13 +110,12 @@ class FrameChannel {
   uint32_t credit_units_left() const { return send_credit_.left(); }
 
  private:
-  // Returns the credit for a frame of `bytes` bytes without its trailer.
   uint32_t UnitsOf(size_t bytes) const { return send_credit_.UnitsOf(bytes + trailer_bytes()); }
   void WriteHeader(FrameHeader* header, char* frame);
 
   Turn* const turn_;
   const LinkKind kind_;
-  LinkTap* const tap_;
+  LinkRecorder* const recorder_;
   const uint64_t link_number_;
   Link* link_ = nullptr;
   uint32_t frame_bytes_max_ = 0;
@@ -122,6 +127,7 @@ class FrameChannel {
   uint32_t receive_seed_ = 0;
   SendCredit send_credit_;
   ReceiveCredit receive_credit_;
+  std::unique_ptr<LinkCompression> compression_;
   SendSequence send_;
   SendWindow window_;
   ReceiveSequence receive_;

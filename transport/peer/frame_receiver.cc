@@ -6,7 +6,7 @@
 #include "absl/base/attributes.h"
 #include "absl/base/optimization.h"
 #include "transport/memory/message_pool.h"
-#include "transport/memory/receive_block.h"
+#include "transport/memory/receive_memory.h"
 
 namespace hawser {
 namespace {
@@ -44,14 +44,6 @@ FrameReceiver::FrameReceiver(Turn* turn, NodeId node, const CodecLimits& limits,
       calls_(calls),
       decoders_{MessageDecoder(limits), MessageDecoder(limits), MessageDecoder(limits)} {}
 
-void FrameReceiver::BeginEpoch() {
-  for (MessageDecoder& decoder : decoders_) decoder.Reset();
-}
-
-void FrameReceiver::DropFragments() {
-  for (FragmentJoiner& joiner : joiners_) joiner.Reset();
-}
-
 bool FrameReceiver::has_fragments() const {
   return std::any_of(joiners_.begin(), joiners_.end(),
                      [](const FragmentJoiner& joiner) { return joiner.busy(); });
@@ -65,15 +57,19 @@ CloseReason FrameReceiver::Receive(const FrameHeader& header, absl::string_view 
   return reason;
 }
 
+ABSL_ATTRIBUTE_ALWAYS_INLINE inline CloseReason FrameReceiver::DeliverPlain(
+    const DecodedMessage& decoded, uint64_t payload_bytes, ReceiveBuffer* buffer) {
+  if (!turn_->BeforeMessage()) return CloseReason::kLocalStop;
+  received_.Add(payload_bytes);
+  handler_->OnMessage(node_, decoded.group, decoded.message, LeaseOn(buffer, payload_bytes));
+  return CloseReason::kNone;
+}
+
 ABSL_ATTRIBUTE_ALWAYS_INLINE inline CloseReason FrameReceiver::Deliver(DecodedMessage* decoded,
                                                                        Lane lane,
                                                                        ReceiveBuffer* buffer) {
   if (ABSL_PREDICT_FALSE(IsSpecial(decoded->message))) return DeliverSpecial(decoded, lane, buffer);
-  if (!turn_->BeforeMessage()) return CloseReason::kLocalStop;
-  const uint64_t payload_bytes = PayloadBytes(decoded->message);
-  received_.Add(payload_bytes);
-  handler_->OnMessage(node_, decoded->group, decoded->message, LeaseOn(buffer, payload_bytes));
-  return CloseReason::kNone;
+  return DeliverPlain(*decoded, PayloadBytes(decoded->message), buffer);
 }
 
 CloseReason FrameReceiver::ReceiveData(const FrameHeader& header, absl::string_view body,
@@ -86,10 +82,16 @@ CloseReason FrameReceiver::ReceiveData(const FrameHeader& header, absl::string_v
   for (int i = 0; i < header.count; ++i) {
     if (decoder.Decode(body, &decoded) != DecodeError::kNone) return CloseReason::kBadMessage;
     body.remove_prefix(decoded.bytes);
-    const bool copy =
-        ABSL_PREDICT_FALSE(copy_all || decoder.has_joined()) && PayloadBytes(decoded.message) != 0;
-    const CloseReason reason =
-        copy ? DeliverCopy(decoded, header.lane) : Deliver(&decoded, header.lane, buffer);
+    const MessageView& message = decoded.message;
+    CloseReason reason;
+    if (ABSL_PREDICT_TRUE(decoded.is_single_entry && !copy_all &&
+                          (message.zero_fields & kCallBit) == 0)) {
+      reason = DeliverPlain(decoded, message.entries[0].data.size(), buffer);
+    } else if ((copy_all || decoder.has_joined()) && PayloadBytes(message) != 0) {
+      reason = DeliverCopy(decoded, header.lane);
+    } else {
+      reason = Deliver(&decoded, header.lane, buffer);
+    }
     if (reason != CloseReason::kNone) return reason;
   }
   return body.empty() ? CloseReason::kNone : CloseReason::kBadMessage;

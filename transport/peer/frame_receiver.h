@@ -12,7 +12,7 @@
 #include "codec/message_codec.h"
 #include "transport/close_reason.h"
 #include "transport/lane.h"
-#include "transport/memory/lease_account.h"
+#include "transport/memory/receive_memory.h"
 #include "transport/ownership.h"
 #include "transport/peer/call_table.h"
 #include "transport/raft_handler.h"
@@ -43,13 +43,15 @@ class FrameReceiver {
   CloseReason Receive(const FrameHeader& header, absl::string_view body, ReceiveBuffer* buffer);
 
   // Starts an epoch, in which no message refers to an earlier one.
-  void BeginEpoch();
-  // Drops the fragments of incomplete messages.
-  void DropFragments();
+  void BeginEpoch() {
+    for (MessageDecoder& decoder : decoders_) decoder.Reset();
+  }
+  void DropFragments() {
+    for (FragmentJoiner& joiner : joiners_) joiner.Reset();
+  }
   bool has_fragments() const;
 
   const MessageDecoder& decoder(Lane lane) const { return decoders_[static_cast<int>(lane)]; }
-  // Returns the messages that were delivered.
   Tally received() const { return received_; }
   // Returns how many messages were copied because of the memory limit.
   uint64_t messages_copied() const { return messages_copied_; }
@@ -58,6 +60,9 @@ class FrameReceiver {
   CloseReason ReceiveData(const FrameHeader& header, absl::string_view body, ReceiveBuffer* buffer);
   CloseReason ReceiveFragment(const FrameHeader& header, absl::string_view body);
   CloseReason Deliver(DecodedMessage* decoded, Lane lane, ReceiveBuffer* buffer);
+  // Delivers a message that is not special.
+  CloseReason DeliverPlain(const DecodedMessage& decoded, uint64_t payload_bytes,
+                           ReceiveBuffer* buffer);
   // Delivers a message of a call, and refuses types that are never sent.
   CloseReason DeliverSpecial(DecodedMessage* decoded, Lane lane, ReceiveBuffer* buffer);
   // Delivers a message that lies in `block` alone.

@@ -1,14 +1,13 @@
 #include "transport/peer/frame_sender.h"
 
 #include <algorithm>
-#include <cstdint>
 #include <utility>
 
-#include "absl/base/optimization.h"
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "base/log.h"
-#include "transport/calls/peer_calls.h"
+#include "transport/calls/call_message.h"
 
 namespace hawser {
 namespace {
@@ -24,6 +23,9 @@ constexpr size_t kUnqueuedBytesMax = 64 * 1024;
 // The smallest fragment that is worth a frame, except for the last one.
 constexpr size_t kFragmentBytesMin = 8 * 1024;
 
+// Returns what is left of `limit`.
+size_t LeftOf(size_t limit, size_t used) { return used < limit ? limit - used : 0; }
+
 size_t SizeBoundOf(const QueuedMessage& message) {
   return MessageEncoder::SizeBound(message.view, message.payload_bytes);
 }
@@ -33,33 +35,111 @@ bool IsAbandoned(const QueuedMessage& message) {
   return message.role == CallRole::kCall && !message.caller->done;
 }
 
+void LogOverPeerLimit(const QueuedMessage& message, const Ledger& ledger, const Hello& remote) {
+  const uint64_t before = ledger.lost[static_cast<int>(LossReason::kOverPeerLimit)].messages;
+  if (!LogThis(before + 1)) return;
+  Log(LogLevel::kWarning,
+      absl::StrCat("peer ", remote.node_id, ": a message with ", message.view.entries.size(),
+                   " entries and ", message.payload_bytes, " payload bytes is lost (", before + 1,
+                   " so far): the peer's message_bytes_max is ", remote.message_bytes_max,
+                   ", and its message_entries_max is ", remote.message_entries_max,
+                   "; raise them there, or send smaller messages"));
+}
+
 }  // namespace
 
 bool FrameSender::IsPeerStricter() const {
   const Options& own = turn_->options();
-  return output_->remote().message_entries_max < own.message_entries_max ||
-         output_->remote().message_bytes_max < own.message_bytes_max;
+  return remote().message_entries_max < own.message_entries_max ||
+         remote().message_bytes_max < own.message_bytes_max;
 }
 
 bool FrameSender::ExceedsPeerLimits(const QueuedMessage& message) const {
-  const size_t entries_max = output_->remote().message_entries_max;
+  const size_t entries_max = remote().message_entries_max;
   return IsPeerStricter() && (message.view.entries.size() > entries_max ||
                               message.view.responses.size() > entries_max ||
-                              SizeBoundOf(message) > output_->remote().message_bytes_max);
+                              SizeBoundOf(message) > remote().message_bytes_max);
+}
+
+// --- Frames ---
+
+size_t FrameSender::FrameBytesMax(Lane lane) const {
+  const size_t bytes_max = frames().frame_bytes_max() - frames().trailer_bytes();
+  return lane == Lane::kUrgent ? bytes_max
+                               : std::min(bytes_max, frames().window().frame_bytes_max());
+}
+
+size_t FrameSender::RoomFor(Lane lane, size_t bytes, size_t wanted) {
+  size_t bytes_max = FrameBytesMax(lane);
+  if (bytes > bytes_max) return 0;
+  const uint64_t unacked = stream_->unacked_bytes(lane);
+  if (lane != Lane::kUrgent) {
+    const size_t window = frames().window().bytes();
+    const size_t own = unacked + frames().trailer_bytes();
+    const Lane other = lane == Lane::kAppend ? Lane::kBulk : Lane::kAppend;
+    // Each of the two lanes has a quarter of the window to itself.
+    bytes_max = std::min(bytes_max, std::max(LeftOf(window, own + stream_->unacked_bytes(other)),
+                                             LeftOf(window / 4, own)));
+  }
+  // A frame that is larger than the whole window is sent when nothing is unacknowledged.
+  if (unacked == 0) bytes_max = std::max(bytes_max, bytes);
+  if (bytes > bytes_max) {
+    frames().window().OnLimit();
+    return 0;
+  }
+  const size_t room = std::min(std::max(wanted, bytes), bytes_max);
+  if (frames().MaySend(lane, room)) return room;
+  // If there is little credit, the first message is sent alone.
+  return frames().MaySend(lane, bytes) ? bytes : 0;
+}
+
+void FrameSender::CloseFrame(Lane lane, int64_t accepted_ns) {
+  FrameWriter& writer = stream_->writer(lane);
+  if (!writer.is_open()) return;
+  const FrameWriter::Frame frame = writer.Close();
+  const FrameBuffer memory = {frame.data, frame.capacity};
+  if (frame.count == 0) return frames().Discard(memory);
+  FrameHeader header;
+  header.type = FrameType::kData;
+  header.lane = lane;
+  header.count = frame.count;
+  header.sequence = frames().send().Next();
+  StartTimers(lane, header.sequence, accepted_ns);
+  CountFrame(header, frame.bytes + frames().trailer_bytes());
+  frames().SendFrame(header, memory, frame.bytes);
+}
+
+void FrameSender::StartTimers(Lane lane, uint32_t sequence, int64_t accepted_ns) {
+  if (lane != Lane::kAppend) return;
+  const SlotState* const last = stream_->writer(lane).encoder().last();
+  if (last != nullptr) {
+    // Heartbeats, and other messages that follow an append, say nothing about entries.
+    if (last->last_count == 0 || last->index == newest_index_) return;
+    newest_index_ = last->index;
+    response_timer_->OnSent(*last, accepted_ns);
+  }
+  append_timer_->OnSent(stream_->current().link, sequence, accepted_ns);
+}
+
+void FrameSender::CountFrame(const FrameHeader& header, size_t bytes) {
+  stream_->AddFrame(header.lane, header.sequence, static_cast<uint32_t>(bytes));
+  if (header.lane != Lane::kUrgent) frames().window().OnSent(header.sequence, turn_->now_ns());
+  ++frames_sent_;
+  bytes_sent_ += bytes;
 }
 
 // --- Messages that need not wait ---
 
 bool FrameSender::OpenFrame(Lane lane, size_t bytes) {
-  output_->Close(lane);
-  if (stream_->closed() || outbox_->front(lane) != nullptr || !frames().writable() ||
-      !output_->predicts() || IsPeerStricter() ||
-      output_->bytes_sent() - bytes_before_ >= kUnqueuedBytesMax) {
+  CloseFrame(lane, turn_->now_ns());
+  if (stream_->closed() || outbox_->front(lane) != nullptr || !frames().writable() || !predicts() ||
+      IsPeerStricter() || bytes_sent_ - bytes_before_ >= kUnqueuedBytesMax ||
+      (lane != Lane::kUrgent && compressed_.active())) {
     return false;
   }
-  const size_t room = output_->RoomFor(lane, kFrameHeaderBytes + bytes, kFrameBytes);
+  const size_t room = RoomFor(lane, kFrameHeaderBytes + bytes, kFrameBytes);
   if (room == 0) return false;
-  output_->Open(lane, room);
+  stream_->writer(lane).Open(frames().Allocate(room).data, room, /*whole=*/!predicts());
   return true;
 }
 
@@ -88,21 +168,19 @@ void FrameSender::TakeBack() {
 // --- Queued messages ---
 
 void FrameSender::SendAll(bool switching) {
-  output_->CloseAll();
-  if (!outbox_->empty() && frames().writable()) SendQueued(switching);
-  bytes_before_ = output_->bytes_sent();
-}
-
-void FrameSender::SendQueued(bool switching) {
+  CloseFrames();
+  compressed_.Prepare(bytes_sent_);
+  const auto end = absl::MakeCleanup([this] { bytes_before_ = bytes_sent_; });
+  if (outbox_->empty() || !frames().writable()) return;
   // A message that was deferred starts this write, even if there are urgent messages again.
   bool first_in_write = std::exchange(deferred_, false);
   size_t write_bytes_max = frames().LimitWrites();
   for (const Lane lane : kLanes) {
     if (deferred_) return;
     if (outbox_->front(lane) == nullptr) continue;
-    const uint64_t lane_before = output_->bytes_sent();
+    const uint64_t lane_before = bytes_sent_;
     SendLane(lane, switching, write_bytes_max, &first_in_write);
-    if (lane == Lane::kUrgent && output_->bytes_sent() != lane_before) {
+    if (lane == Lane::kUrgent && bytes_sent_ != lane_before) {
       write_bytes_max = kWriteBytesMaxAfterUrgent;
     }
   }
@@ -110,26 +188,36 @@ void FrameSender::SendQueued(bool switching) {
 
 void FrameSender::SendLane(Lane lane, bool switching, size_t write_bytes_max,
                            bool* first_in_write) {
-  const uint64_t lane_before = output_->bytes_sent();
+  const uint64_t lane_before = bytes_sent_;
   // Two writes of bulk messages fit into the window: one is sent while the other is acknowledged.
   const size_t lane_bytes_max =
       lane == Lane::kBulk ? frames().window().bytes() / 2 : write_bytes_max;
-  while (outbox_->front(lane) != nullptr && frames().writable() && MayStart(lane, switching) &&
+  // A switch waits for messages of which some fragments were sent, so no other may start before it.
+  const auto may_start = [&] {
+    return lane == Lane::kUrgent || !switching || stream_->fragments(lane).left > 0 ||
+           !stream_->fragmenting();
+  };
+  while (outbox_->front(lane) != nullptr && frames().writable() && may_start() &&
          HasSendable(lane)) {
-    const size_t whole = kFrameHeaderBytes + SizeBoundOf(*outbox_->front(lane));
-    const size_t frame_bytes_max = output_->FrameBytesMax(lane);
+    const QueuedMessage& first = *outbox_->front(lane);
+    const bool compressed = compressed_.IsCompressed(outbox_->front(lane));
+    const size_t whole =
+        kFrameHeaderBytes + (compressed ? CompressedSender::SizeBound(first) : SizeBoundOf(first));
+    const size_t frame_bytes_max = FrameBytesMax(lane);
     const bool fragments = stream_->fragments(lane).left > 0 || whole > frame_bytes_max;
     const size_t bytes = fragments ? std::min(kFragmentBytesMin, frame_bytes_max) : whole;
-    const size_t written = output_->bytes_sent() - bytes_before_;
+    const size_t written = bytes_sent_ - bytes_before_;
     const size_t left = std::min(LeftOf(write_bytes_max, written),
-                                 LeftOf(lane_bytes_max, output_->bytes_sent() - lane_before));
+                                 LeftOf(lane_bytes_max, bytes_sent_ - lane_before));
     const bool too_large = written > 0 && bytes > left;
     deferred_ = too_large && !*first_in_write;
     if (deferred_) return;
     const size_t room =
-        output_->RoomFor(lane, bytes, std::min(left, fragments ? left : kFrameBytes));
-    if (room == 0) return;
-    if (fragments) {
+        RoomFor(lane, bytes, std::min(left, fragments || compressed ? left : kFrameBytes));
+    if (room == 0 || (compressed && compressed_.Awaits(first))) return;
+    if (compressed) {
+      SendCompressed(lane, room, fragments);
+    } else if (fragments) {
       SendFragment(lane, room, /*whole=*/false);
     } else {
       SendWhole(lane, room);
@@ -138,31 +226,12 @@ void FrameSender::SendLane(Lane lane, bool switching, size_t write_bytes_max,
   }
 }
 
-bool FrameSender::MayStart(Lane lane, bool switching) const {
-  // A switch waits for messages of which some fragments were sent, so no other may start before it.
-  return lane == Lane::kUrgent || !switching || stream_->fragments(lane).left > 0 ||
-         !stream_->fragmenting();
-}
-
-void FrameSender::LogOverPeerLimit(const QueuedMessage& message) const {
-  const uint64_t before =
-      outbox_->ledger().lost[static_cast<int>(LossReason::kOverPeerLimit)].messages;
-  if (!LogThis(before + 1)) return;
-  Log(LogLevel::kWarning,
-      absl::StrCat(
-          "peer ", output_->remote().node_id, ": a message with ", message.view.entries.size(),
-          " entries and ", message.payload_bytes, " payload bytes is lost (", before + 1,
-          " so far): the peer's message_bytes_max is ", output_->remote().message_bytes_max,
-          ", and its message_entries_max is ", output_->remote().message_entries_max,
-          "; raise them there, or send smaller messages"));
-}
-
 bool FrameSender::HasSendable(Lane lane) {
   QueuedMessage* message;
   while ((message = outbox_->front(lane)) != nullptr && stream_->fragments(lane).left == 0) {
     const bool abandoned = IsAbandoned(*message);
     if (!abandoned && !ExceedsPeerLimits(*message)) break;
-    if (!abandoned) LogOverPeerLimit(*message);
+    if (!abandoned) LogOverPeerLimit(*message, outbox_->ledger(), remote());
     outbox_->LoseFront(lane, abandoned ? LossReason::kExpired : LossReason::kOverPeerLimit);
     outbox_->LoseBehindGap();
     outbox_->ReportLosses();
@@ -170,27 +239,38 @@ bool FrameSender::HasSendable(Lane lane) {
   return message != nullptr;
 }
 
+void FrameSender::SendCompressed(Lane lane, size_t room, bool fragment) {
+  const int64_t accepted_ns = outbox_->front(lane)->accepted_ns;
+  const FrameBuffer memory = frames().Allocate(room);
+  FrameHeader header;
+  // If the peer accepts less than this node, each message must be checked.
+  const uint64_t messages_max = IsPeerStricter() ? 1 : FrameWriter::kMessagesMax;
+  const size_t bytes = fragment ? compressed_.WriteFragment(lane, memory, &header)
+                                : compressed_.WriteMessages(lane, messages_max, memory, &header);
+  header.sequence = frames().send().Next();
+  if (!fragment || header.last) StartTimers(lane, header.sequence, accepted_ns);
+  CountFrame(header, bytes + frames().trailer_bytes());
+  frames().SendFrame(header, memory, bytes);
+}
+
 void FrameSender::SendWhole(Lane lane, size_t room) {
   QueuedMessage* message = outbox_->front(lane);
   if (IsSentAlone(*message)) return SendFragment(lane, room, /*whole=*/true);
-  output_->Open(lane, room);
+  stream_->writer(lane).Open(frames().Allocate(room).data, room, /*whole=*/!predicts());
   const int64_t accepted_ns = message->accepted_ns;
   Tally sent;
   for (; message != nullptr; message = message->next) {
-    if (ExceedsPeerLimits(*message) || (sent.messages > 0 && IsSentAlone(*message))) break;
+    if (ExceedsPeerLimits(*message) || message->compressed != nullptr ||
+        (sent.messages > 0 && IsSentAlone(*message))) {
+      break;
+    }
     if (!stream_->writer(lane).Add(message->group, message->view, message->call)) break;
-    AddInFlight(*message);
+    stream_->AddMessage(*message);
     sent.Add(message->payload_bytes);
   }
   HAWSER_CHECK(sent.messages > 0);
   outbox_->Sent(lane, sent);
-  output_->Close(lane, accepted_ns);
-}
-
-void FrameSender::AddInFlight(const QueuedMessage& message) {
-  stream_->in_flight_lane(message.lane)
-      ->AddMessage(message.group, message.view.type, message.role, message.payload_bytes,
-                   message.view.entries.size());
+  CloseFrame(lane, accepted_ns);
 }
 
 }  // namespace hawser

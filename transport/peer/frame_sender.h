@@ -7,17 +7,22 @@
 #include <cstdint>
 
 #include "absl/base/optimization.h"
+#include "codec/payload_compressor.h"
 #include "transport/lane.h"
 #include "transport/link/link.h"
 #include "transport/memory/message_pool.h"
-#include "transport/peer/frame_output.h"
+#include "transport/peer/append_timer.h"
+#include "transport/peer/compressed_sender.h"
 #include "transport/peer/outbox.h"
 #include "transport/peer/session.h"
-#include "transport/stream/send_stream.h"
+#include "transport/stream/streams.h"
 #include "transport/stream/turn.h"
 #include "transport/wire/frame.h"
 
 namespace hawser {
+
+// Payloads of fewer bytes are always copied, which is faster than a frame with segments.
+inline constexpr size_t kSegmentsBytesMin = 4096;
 
 // Sends messages on the link of the current epoch, as far as credit, the window and the link allow.
 //
@@ -29,8 +34,16 @@ namespace hawser {
 // Each Peer has one instance. Loop thread only.
 class FrameSender {
  public:
-  FrameSender(Turn* turn, Outbox* outbox, SendStream* stream, FrameOutput* output)
-      : turn_(turn), outbox_(outbox), stream_(stream), output_(output) {}
+  // `compressor` is nullptr if payloads are never compressed. The timers measure the appends that
+  // are sent.
+  FrameSender(Turn* turn, PayloadCompressor* compressor, Outbox* outbox, SendStream* stream,
+              AppendTimer* append_timer, ResponseTimer* response_timer)
+      : turn_(turn),
+        outbox_(outbox),
+        stream_(stream),
+        append_timer_(append_timer),
+        response_timer_(response_timer),
+        compressed_(turn, compressor, outbox, stream) {}
   FrameSender(const FrameSender&) = delete;
   FrameSender& operator=(const FrameSender&) = delete;
 
@@ -56,6 +69,16 @@ class FrameSender {
   bool Send(Lane lane, GroupId group, const MessageView& message, uint64_t payload_bytes,
             Hold hold);
 
+  // Must be called when a message was queued. Completes the open frame of its lane, so that no
+  // other overtakes it, and compresses its payload if necessary.
+  void OnQueued(QueuedMessage* message) {
+    CloseFrame(message->lane, turn_->now_ns());
+    compressed_.Compress(message);
+  }
+  // Completes all open frames. Must be called before the epoch changes.
+  void CloseFrames() {
+    for (const Lane lane : kLanes) CloseFrame(lane, turn_->now_ns());
+  }
   // Completes the open frames and sends queued messages, without flushing the link. `switching`
   // means that the stream will move to another link: then no message starts that needs several
   // frames. REQUIRES: an epoch is open.
@@ -67,13 +90,18 @@ class FrameSender {
   // first one of the next. REQUIRES: an epoch is open.
   bool deferred() const { return deferred_ && !outbox_->empty() && frames().writable(); }
 
+  uint64_t frames_sent() const { return frames_sent_; }
+  uint64_t bytes_sent() const { return bytes_sent_; }
+  const CompressedSender& compressed() const { return compressed_; }
+
  private:
-  // Payloads of fewer bytes are always copied, which is faster than a frame with segments.
-  static constexpr size_t kSegmentsBytesMin = 4096;
   // A predicted message has fewer bytes besides its payload.
   static constexpr size_t kPredictedBytesMax = 16;
 
-  FrameChannel& frames() const { return output_->frames(); }
+  FrameChannel& frames() const { return stream_->current().link->frames(); }
+  const Hello& remote() const { return stream_->current().link->remote_hello(); }
+  // Returns true if the peer accepts the short forms of the codec.
+  bool predicts() const { return (remote().features & kFeaturePredicted) != 0; }
 
   // Opens a frame in which a message of `bytes` encoded bytes has room. Returns false if the
   // message must wait.
@@ -86,31 +114,36 @@ class FrameSender {
     outbox_->AddSent(payload_bytes, message.entries.size(), hold);
   }
 
-  // frame_sender.cc
+  // Returns the size of the largest frame of `lane`, without its trailer.
+  size_t FrameBytesMax(Lane lane) const;
+  // Returns the room of a new frame that needs at least `bytes` bytes, and should have `wanted`.
+  // Returns 0 if the frame must wait.
+  size_t RoomFor(Lane lane, size_t bytes, size_t wanted);
+  // Completes a frame whose first message was accepted at `accepted_ns`.
+  void CloseFrame(Lane lane, int64_t accepted_ns);
+  // Records a frame of `bytes` bytes, which the caller sends.
+  void CountFrame(const FrameHeader& header, size_t bytes);
+  // Starts to measure the last message of the frame `sequence` if it is an append with new entries,
+  // or if the stream has had no message of Raft.
+  void StartTimers(Lane lane, uint32_t sequence, int64_t accepted_ns);
+
   // Returns true if the peer accepts smaller messages than this node.
   bool IsPeerStricter() const;
   // Returns true if the peer would refuse a queued message.
   bool ExceedsPeerLimits(const QueuedMessage& message) const;
-  void SendQueued(bool switching);
   void SendLane(Lane lane, bool switching, size_t write_bytes_max, bool* first_in_write);
-  bool MayStart(Lane lane, bool switching) const;
   // Returns true if `lane` has a message to send. Loses messages that the peer would refuse.
   bool HasSendable(Lane lane);
-  void LogOverPeerLimit(const QueuedMessage& message) const;
   // Sends the first message of `lane`, and others if they fit into the same frame.
   void SendWhole(Lane lane, size_t room);
-  // Records that a queued message is in flight. Its last frame must be completed next.
-  void AddInFlight(const QueuedMessage& message);
+  // Sends the next frame of `lane`, whose first message has a compressed payload.
+  void SendCompressed(Lane lane, size_t room, bool fragment);
 
   // segmented_send.cc
   // Returns true if `message` needs a frame of its own, because the link reads its payload where it
   // is.
   bool IsSentAlone(const QueuedMessage& message) const;
   void BeginFragments(const QueuedMessage& message, SendStream::Fragments* fragments);
-  // Describes the next `bytes` bytes as `*codec_bytes` bytes, and segments that the link can read
-  // where they are. Returns the number of segments, or 0 if all bytes must be copied.
-  size_t FindSegments(const SendStream::Fragments& fragments, size_t bytes, size_t* codec_bytes,
-                      GatherSegment* segments) const;
   // Sends the next fragment of the first message of `lane`, in a frame of at most `room` bytes.
   // `whole` means that the complete message fits.
   void SendFragment(Lane lane, size_t room, bool whole);
@@ -118,10 +151,14 @@ class FrameSender {
   Turn* const turn_;
   Outbox* const outbox_;
   SendStream* const stream_;
-  FrameOutput* const output_;
+  AppendTimer* const append_timer_;
+  ResponseTimer* const response_timer_;
+  uint64_t newest_index_ = 0;  // The index of the last entry of Raft in a frame.
+  uint64_t frames_sent_ = 0;
+  uint64_t bytes_sent_ = 0;
+  uint64_t bytes_before_ = 0;  // The value of bytes_sent_ at the end of the last SendAll.
   bool deferred_ = false;
-  // The number of bytes that the output had sent at the end of the last SendAll.
-  uint64_t bytes_before_ = 0;
+  CompressedSender compressed_;
 };
 
 }  // namespace hawser

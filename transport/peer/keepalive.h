@@ -6,7 +6,7 @@
 #include <cstdint>
 
 #include "transport/peer/frame_channel.h"
-#include "transport/stream/silence_clock.h"
+#include "transport/stream/link_counters.h"
 #include "transport/stream/turn.h"
 
 namespace hawser {
@@ -44,10 +44,12 @@ class Keepalive {
 
   // Returns the last measured round-trip time; 0 if there is none.
   int64_t rtt_ns() const { return rtt_ns_; }
-  // Returns for how long nothing has arrived.
   int64_t silent_ns() const { return silence_.silent_ns(); }
   // Returns for how long the outstanding PING has waited; 0 if no PING is outstanding.
   int64_t waiting_ns() const { return ping_sent_ns_ == 0 ? 0 : turn_->now_ns() - ping_sent_ns_; }
+  // Returns true if the peer has not answered the outstanding PING for a long time. It may not have
+  // read what this node has sent.
+  bool PeerIsBusy() const;
   // Returns true if a PING was sent over 100 ms ago and nothing has arrived since.
   bool PingIsLate() const;
   // Returns true if the peer has neither acknowledged nor answered anything for 10 s.
@@ -55,8 +57,6 @@ class Keepalive {
 
  private:
   void SendPing();
-  // Returns true if the peer has not answered the outstanding PING for a long time.
-  bool PeerIsBusy() const;
   // Sends an ACK, and determines when the next one is due.
   void SendSignOfLife();
 

@@ -27,7 +27,7 @@ void LinkChoice::Update(bool rdma_not_made) {
   facts.grpc_up = links_->link(LinkKind::kGrpc) != nullptr;
   facts.rdma_up = links_->link(LinkKind::kRdma) != nullptr;
   facts.obstacle =
-      shared_->rdma_obstacle != LinkReason::kNoLink ? shared_->rdma_obstacle : paths_->obstacle();
+      shared_->rdma_obstacle != LinkReason::kNoLink ? shared_->rdma_obstacle : paths_.obstacle();
   facts.pinned = pinned_;
   facts.rdma_only = links_->rdma_only();
   facts.rdma_in_use = RdmaInUse();
@@ -36,7 +36,7 @@ void LinkChoice::Update(bool rdma_not_made) {
     facts.rdma = measures_[LinkSet::IndexOf(LinkKind::kRdma)];
   }
   facts.rdma_not_made = rdma_not_made;
-  facts.other_path = paths_->CanFailOver();
+  facts.other_path = paths_.CanFailOver();
   facts.random = turn_->Random();
   const LinkSelection was = selection_;
   selection_ = Select(shared_->selector_rules, was, facts);
@@ -44,16 +44,14 @@ void LinkChoice::Update(bool rdma_not_made) {
     turn_->transitions()->Take(Machine::kSelector, static_cast<int>(was.state),
                                static_cast<int>(selection_.state));
   }
-  if (selection_.measure && !was.measure) StartMeasuring();
+  if (selection_.measure && !was.measure) {
+    for (int i = 0; i < LinkSet::kKinds; ++i) {
+      measures_[i] = {};
+      pings_[i] = links_->links()[i]->keepalive().RequestPing();
+    }
+  }
   if (selection_.make_rdma) turn_->WakeAt(facts.now_ns);
   if (selection_.again_ns != 0) turn_->WakeAt(selection_.again_ns);
-}
-
-void LinkChoice::StartMeasuring() {
-  for (int i = 0; i < LinkSet::kKinds; ++i) {
-    measures_[i] = {};
-    pings_[i] = links_->links()[i]->keepalive().RequestPing();
-  }
 }
 
 void LinkChoice::OnPong() {

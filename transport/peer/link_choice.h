@@ -1,29 +1,36 @@
 #ifndef HAWSER_TRANSPORT_PEER_LINK_CHOICE_H_
 #define HAWSER_TRANSPORT_PEER_LINK_CHOICE_H_
 
-// LinkChoice chooses the link on which messages to a peer are sent.
+// LinkChoice chooses the link on which messages to a peer are sent, and makes RDMA links.
 
 #include <array>
 #include <cstdint>
+#include <string>
+#include <vector>
 
+#include "absl/strings/string_view.h"
+#include "transport/link/link_ticket.h"
 #include "transport/link/path_table.h"
 #include "transport/peer/link_set.h"
 #include "transport/peer/stream_epochs.h"
 #include "transport/stream/link_selector.h"
 #include "transport/stream/turn.h"
 #include "transport/types.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 
 // Collects the facts for Select (link_selector.h), measures both links before RDMA is used, and
 // remembers the result.
 //
+// An RDMA link needs the addresses of both nodes and a ticket, which are exchanged on the gRPC link
+// ("RDMA bootstrap" in docs/wire_format.md). The node with the lower id requests a ticket and makes
+// the connection.
 // Each Peer has one instance. Loop thread only.
 class LinkChoice {
  public:
-  LinkChoice(const NodeShared* shared, const PathTable* paths, const LinkSet* links,
-             const StreamEpochs* epochs)
-      : shared_(shared), turn_(shared->turn), paths_(paths), links_(links), epochs_(epochs) {}
+  LinkChoice(const NodeShared* shared, NodeId peer, LinkSet* links, const StreamEpochs* epochs)
+      : shared_(shared), turn_(shared->turn), peer_(peer), links_(links), epochs_(epochs) {}
   LinkChoice(const LinkChoice&) = delete;
   LinkChoice& operator=(const LinkChoice&) = delete;
 
@@ -33,11 +40,6 @@ class LinkChoice {
   // Chooses again if the last choice was made for a limited time, which has ended.
   void UpdateIfDue() {
     if (selection_.again_ns != 0 && turn_->now_ns() >= selection_.again_ns) Update();
-  }
-  // Ends the delay before the next attempt to use RDMA, because the paths have changed.
-  void RetryNow() {
-    selection_.retry_ns = turn_->now_ns();
-    Update();
   }
   // Forgets measurements. Must be called when a link is added.
   void RestartMeasuring() { selection_.measure = false; }
@@ -55,20 +57,58 @@ class LinkChoice {
   const LinkSelection& selection() const { return selection_; }
   LinkKind pinned() const { return pinned_; }
 
+  // --- Making RDMA links (rdma_bootstrap.cc) ---
+
+  // Sets the addresses at which the peer accepts RDMA connections.
+  void set_remote_addresses(const std::vector<std::string>& addresses) {
+    UpdatePaths(paths_.own(), addresses);
+  }
+  // Looks for changes of this node's RDMA addresses, and notifies the peer of them. Records the
+  // path on which messages are sent.
+  void CheckPaths();
+  // Requests a ticket for an RDMA link.
+  void RequestTicket();
+  // Handles a control frame about addresses or tickets, which has arrived on `link`. Connects if it
+  // contains a ticket.
+  void OnControl(Session* link, const Control& control);
+  // Records that the RDMA link has ended, or could not be made.
+  void OnRdmaGone(CloseReason reason, absl::string_view text);
+  // Records that the gRPC link has ended, and with it the tickets.
+  void OnGrpcGone();
+
+  // Returns why there is no RDMA link.
+  const std::string& rdma_text() const;
+  const PathTable& paths() const { return paths_; }
+
  private:
   bool RdmaInUse() const;
-  void StartMeasuring();
+
+  // Ends the delay before the next attempt to use RDMA, because the paths have changed.
+  void RetryNow() {
+    selection_.retry_ns = turn_->now_ns();
+    Update();
+  }
+  void UpdatePaths(const std::vector<std::string>& own, const std::vector<std::string>& remote);
+  // Ends the attempt, because no path can help.
+  void Fail(absl::string_view text);
+  void Connect(const Ticket& ticket);
+  void OnRequest(Session* grpc, const TicketRequest& request);
 
   const NodeShared* const shared_;
   Turn* const turn_;
-  const PathTable* const paths_;
-  const LinkSet* const links_;
+  const NodeId peer_;
+  LinkSet* const links_;
   const StreamEpochs* const epochs_;
   LinkKind pinned_ = LinkKind::kNone;
   LinkSelection selection_;
   // Measurements by kind. A ping number of 0 means that the measurement is complete.
   std::array<LinkMeasure, LinkSet::kKinds> measures_;
   std::array<uint64_t, LinkSet::kKinds> pings_{};
+
+  PathTable paths_;
+  TicketRequest request_;
+  bool requested_ = false;  // The response to `request_` has not arrived.
+  std::string rdma_text_;
 };
 
 }  // namespace hawser

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "transport/wire/control.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 namespace {

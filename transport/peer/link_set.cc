@@ -1,14 +1,44 @@
 #include "transport/peer/link_set.h"
 
 #include <algorithm>
+#include <string>
 #include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "base/log.h"
 
 namespace hawser {
 namespace {
 
+// How long to wait for frames on RDMA after the peer has answered twice on gRPC. Frames that had
+// already arrived are handled meanwhile.
+constexpr int64_t kSecondLookNs = 10 * kMs;
+// A busy peer reads a part of what has arrived on each link in turn. It may need so many rounds to
+// read a PING on RDMA.
+constexpr int64_t kRoundsMax = 8;
+// A second connection is tried after peer_silent_ms / kProbeFraction of silence,
+constexpr int64_t kProbeFraction = 5;
+// but not before several PINGs, which each node sends every 100 ms, are missing.
+constexpr int64_t kProbeNsMin = 250 * kMs;
+// If new connections become silent as well, each gets twice the time of the previous one, up to
+// this limit. The kernel may need seconds to find out which packet sizes the path supports.
+constexpr int64_t kPatienceNsMax = 16000 * kMs;
+constexpr int64_t kPatienceForgottenNs = 60000 * kMs;
+
 Dialer DialerOf(const Options& options, uint64_t seed) {
   return Dialer(options.tuning.redial_delay_ms_min * kMs, options.tuning.redial_delay_ms_max * kMs,
                 seed);
+}
+
+// Returns what may have happened to a peer that has been silent for `silent_ms`, or "".
+std::string ExplainSilence(const Session* grpc, int64_t silent_ms) {
+  const Link* const link = grpc == nullptr ? nullptr : grpc->frames().link();
+  const int64_t machine_ms = link == nullptr ? -1 : link->path().machine_silent_ms;
+  if (machine_ms < 0) return "";
+  // If the receive buffer of the peer is full, TCP asks its machine less and less often.
+  return machine_ms < silent_ms * 4 / 5
+             ? "; its machine responds, so its process is suspended or blocked"
+             : ", not even from its machine: it is down, or the network is interrupted";
 }
 
 }  // namespace
@@ -30,14 +60,47 @@ bool LinkSet::Renews(const Session* link) const {
          link->remote_hello().incarnation == remote_incarnation_;
 }
 
-bool LinkSet::MustWait(const Session* link) const {
-  return links_[kRetiring] != nullptr && Renews(link) &&
-         !links_[IndexOf(link->kind())]->role.doubtful;
+bool LinkSet::IsUnwanted(const Session* link) const {
+  if (IsOtherProcess(link)) return true;
+  const Session* const old = this->link(link->kind());
+  if (old == nullptr) return false;
+  if (old->role.doubtful) {
+    return !old->role.expiring && !old->keepalive().Stalled() &&
+           old->keepalive().silent_ns() < patience_ns_;
+  }
+  // Only one link is replaced at a time, because messages may be in flight on all of them.
+  return !old->role.expiring || links_[kRetiring] != nullptr;
+}
+
+Session::Verdict LinkSet::OnHello(Session* link) {
+  if (link->dialed()) {
+    if (link->remote_hello().incarnation == remote_incarnation_) hello_ns_ = turn_->now_ns();
+    if (IsUnwanted(link)) return Session::Verdict::kRefuse;
+    const Session* const old = this->link(link->kind());
+    return old != nullptr && old->role.doubtful ? Session::Verdict::kWait
+                                                : Session::Verdict::kAccept;
+  }
+  if (!IsOtherProcess(link)) return Session::Verdict::kAccept;
+  if (newcomer_ != nullptr) {
+    newcomer_->Close(CloseReason::kReplaced, "an even newer process of this node has connected");
+  }
+  newcomer_ = link;
+  for (Session* other : links_) {
+    if (other != nullptr) other->role.identity_ping = other->keepalive().RequestPing();
+  }
+  return Session::Verdict::kWait;
 }
 
 void LinkSet::CloseReplacedBy(const Session* link) {
   const bool same_process = link->remote_hello().incarnation == remote_incarnation_;
   const bool renews = Renews(link);
+  const Session* const replaced = this->link(link->kind());
+  if (same_process && replaced != nullptr && replaced->role.doubtful) {
+    const int64_t now_ns = turn_->now_ns();
+    const bool again = now_ns - replaced_ns_ < kPatienceForgottenNs;
+    patience_ns_ = again ? std::min(2 * patience_ns_, kPatienceNsMax) : 0;
+    replaced_ns_ = now_ns;
+  }
   for (int i = 0; i <= kRetiring; ++i) {
     Session* const old = links_[i];
     if (old == nullptr) continue;
@@ -75,21 +138,14 @@ bool LinkSet::Remove(const Session* link) {
   const bool retiring = links_[kRetiring] == link;
   links_[retiring ? kRetiring : IndexOf(link->kind())] = nullptr;
   if (link->kind() == LinkKind::kGrpc && !retiring) renewal_ns_ = 0;
+  follow_up_ping_ = 0;
   if (empty() && newcomer_ != nullptr) std::exchange(newcomer_, nullptr)->OnOldProcessGone();
   return retiring;
 }
 
-void LinkSet::CheckDuplicate(Session* newcomer) {
-  if (newcomer_ != nullptr) {
-    newcomer_->Close(CloseReason::kReplaced, "an even newer process of this node has connected");
-  }
-  newcomer_ = newcomer;
-  for (Session* link : links_) {
-    if (link != nullptr) link->role.identity_ping = link->keepalive().RequestPing();
-  }
-}
-
 void LinkSet::OnPong() {
+  // CheckSilence waits for this response.
+  if (follow_up_ping_ != 0) turn_->WakeAt(turn_->now_ns());
   for (const Session* link : links_) {
     if (newcomer_ == nullptr || link == nullptr || link->role.identity_ping == 0) continue;
     if (!link->keepalive().Answered(link->role.identity_ping)) continue;
@@ -137,6 +193,81 @@ void LinkSet::CloseRetiring(bool used) {
   const int64_t close_ns = unused_ns_ + turn_->options().tuning.switch_timeout_ms * kMs;
   if (now_ns < close_ns) return turn_->WakeAt(close_ns);
   links_[kRetiring]->Close(CloseReason::kReplaced, "a newer link has taken over");
+}
+
+// --- Silent links ---
+
+void LinkSet::CheckSilence() {
+  if (empty()) return;
+  int64_t silent_ns = turn_->now_ns() - hello_ns_;
+  for (const Session* link : links_) {
+    if (link != nullptr) silent_ns = std::min(silent_ns, link->keepalive().silent_ns());
+  }
+  const int64_t silent_ms_max = turn_->options().peer_silent_ms;
+  if (silent_ns < silent_ms_max * kMs) {
+    CheckRdma();
+    CheckGrpc();
+    return;
+  }
+  const std::string text = absl::StrCat("nothing has arrived for ", silent_ms_max, " ms",
+                                        ExplainSilence(link(LinkKind::kGrpc), silent_ms_max));
+  // The gRPC link comes first, so that the end of the RDMA link does not count as a failure of
+  // RDMA.
+  for (Session* link : links_) {
+    if (link != nullptr) link->Close(CloseReason::kPeerSilent, text);
+  }
+}
+
+void LinkSet::CheckRdma() {
+  Session* const rdma = link(LinkKind::kRdma);
+  Session* const grpc = link(LinkKind::kGrpc);
+  if (rdma == nullptr || grpc == nullptr || !rdma->keepalive().PingIsLate()) {
+    follow_up_ping_ = 0;
+    return;
+  }
+  const int64_t now_ns = turn_->now_ns();
+  if (follow_up_ping_ == 0) {
+    follow_up_ping_ = grpc->keepalive().RequestPing();
+    followed_up_ns_ = close_ns_ = 0;
+  }
+  if (!grpc->keepalive().Answered(follow_up_ping_)) return;
+  if (followed_up_ns_ == 0) {
+    // The peer has just read the gRPC link, so it answers a second PING after a whole round.
+    followed_up_ns_ = now_ns;
+    follow_up_ping_ = grpc->keepalive().RequestPing();
+    return;
+  }
+  if (close_ns_ == 0) {
+    close_ns_ = now_ns + std::max(kSecondLookNs, kRoundsMax * (now_ns - followed_up_ns_));
+    last_look_ = false;
+  }
+  if (now_ns < close_ns_) return turn_->WakeAt(close_ns_);
+  // Frames that have arrived during this turn are handled at the beginning of the next one.
+  if (!std::exchange(last_look_, true)) return turn_->WakeAt(now_ns);
+  rdma->Close(CloseReason::kPeerSilent, "the peer responds only on gRPC");
+}
+
+void LinkSet::CheckGrpc() {
+  Session* const grpc = link(LinkKind::kGrpc);
+  if (grpc == nullptr) return;
+  const int64_t probe_ns =
+      std::max(turn_->options().peer_silent_ms * kMs / kProbeFraction, kProbeNsMin);
+  const bool stalled = grpc->keepalive().Stalled();
+  const bool doubtful = stalled || grpc->keepalive().silent_ns() >= probe_ns;
+  if (doubtful && !grpc->role.doubtful) {
+    patience_ns_ = std::max(patience_ns_, probe_ns);
+    Log(LogLevel::kWarning, absl::StrCat("peer ", peer_,
+                                         stalled ? ": the peer acknowledges nothing on gRPC"
+                                                 : ": nothing arrives on the gRPC link",
+                                         "; trying a second connection"));
+  }
+  grpc->role.doubtful = doubtful;
+  // The link that is being replaced may still carry an epoch, so it gets more time: a busy peer
+  // that has little credit shows that it is alive only every 2 s.
+  Session* const retiring = links_[kRetiring];
+  if (retiring != nullptr && !doubtful && retiring->keepalive().silent_ns() >= 3 * probe_ns) {
+    retiring->Close(CloseReason::kPeerSilent, "the peer responds only on the newer link");
+  }
 }
 
 }  // namespace hawser

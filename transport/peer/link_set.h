@@ -1,11 +1,10 @@
 #ifndef HAWSER_TRANSPORT_PEER_LINK_SET_H_
 #define HAWSER_TRANSPORT_PEER_LINK_SET_H_
 
-// LinkSet contains the links to one peer.
+// LinkSet contains the links to one peer, and decides which of them are replaced or given up.
 
 #include <array>
 #include <cstdint>
-#include <vector>
 
 #include "transport/peer/session.h"
 #include "transport/peer/stream_epochs.h"
@@ -19,6 +18,8 @@ namespace hawser {
 //
 // A link whose certificates have changed is replaced in order: the newer link takes its place, and
 // the old one stays until no epoch uses it any more.
+// A silent link is given up only if another link works, or if all links have been silent for
+// peer_silent_ms. docs/failover.md describes the rules.
 // Each Peer has one instance. Loop thread only.
 class LinkSet {
  public:
@@ -41,42 +42,36 @@ class LinkSet {
   bool empty() const;
   bool has_both_kinds() const { return links_[0] != nullptr && links_[1] != nullptr; }
 
-  // Returns true if messages may travel on links of this kind.
   bool MayCarry(LinkKind kind) const { return kind == LinkKind::kRdma || !rdma_only_; }
-  // Returns true if there is a link on which messages may travel.
   bool can_carry() const {
     return links_[1] != nullptr ||
            (!rdma_only_ && (links_[0] != nullptr || links_[kRetiring] != nullptr));
   }
   // Returns true if one of the two nodes requires RDMA.
   bool rdma_only() const { return rdma_only_; }
-
   // Returns the incarnation of the peer's process; 0 if no link was attached yet.
   uint64_t remote_incarnation() const { return remote_incarnation_; }
-  // Returns true if there are links, and `incarnation` is not that of the process at their end.
-  bool IsOtherProcess(uint64_t incarnation) const {
-    return !empty() && incarnation != remote_incarnation_;
-  }
 
-  // Returns true if `link` would replace an expiring link while another one is still being
-  // replaced. Messages may be in flight on all of them, so `link` must be refused.
-  bool MustWait(const Session* link) const;
+  // --- Adding and removing ---
+
+  // Decides about `link`, whose remote HELLO has arrived. If another process of the peer has
+  // connected, the old process is pinged: the new one is refused if the old one responds, and
+  // accepted if all links of the old one end.
+  Session::Verdict OnHello(Session* link);
+  // Decides about `link` after it has waited long enough. Does not return kWait.
+  Session::Verdict OnWaitEnded(const Session* link) {
+    OnOpenFailed(link);
+    return link->dialed() && IsUnwanted(link) ? Session::Verdict::kRefuse
+                                              : Session::Verdict::kAccept;
+  }
   // Closes the links that `link` replaces. Their ends must be reported before Add.
   void CloseReplacedBy(const Session* link);
   // Adds a link whose handshake is complete.
   void Add(Session* link);
   // Removes a link that was closed. Returns true if it was retiring.
   bool Remove(const Session* link);
-
-  // --- A second process with the id of the peer ---
-
-  // Pings the old process, because a new one has connected on `newcomer`. If the old process
-  // responds, the new one is refused. If all links of the old one end, the new one is accepted.
-  void CheckDuplicate(Session* newcomer);
-  // Refuses the new process if the old one has answered.
-  void OnPong();
-  // Ends the check if `link` is the newcomer.
-  void ForgetNewcomer(const Session* link) {
+  // Handles the end of a link that was not added.
+  void OnOpenFailed(const Session* link) {
     if (newcomer_ == link) newcomer_ = nullptr;
   }
 
@@ -84,10 +79,9 @@ class LinkSet {
 
   Dialer& dialer(LinkKind kind) { return dialers_[IndexOf(kind)]; }
   const Dialer& dialer(LinkKind kind) const { return dialers_[IndexOf(kind)]; }
-  // Returns when to connect over gRPC.
   int64_t GrpcDialNs() const;
 
-  // --- Replacement in order ---
+  // --- Replacement ---
 
   // Requests a replacement for `link`, whose certificates have changed.
   void Renew(Session* link);
@@ -95,20 +89,40 @@ class LinkSet {
   void OnRenew(Session* link, bool please_dial);
   // Closes the retiring link when `used` has been false for a while.
   void CloseRetiring(bool used);
+  // Closes silent links that must be given up. Must be called whenever timers run.
+  void CheckSilence();
+  // Handles the response to a PING, which can show that the old process of the peer still runs.
+  void OnPong();
 
  private:
+  bool IsOtherProcess(const Session* link) const {
+    return !empty() && link->remote_hello().incarnation != remote_incarnation_;
+  }
+  // Returns true if `link`, which this node has made, is not needed.
+  bool IsUnwanted(const Session* link) const;
   // Returns true if `link` replaces another link while messages may still arrive on that one.
   bool Renews(const Session* link) const;
 
+  void CheckRdma();
+  void CheckGrpc();
+
   Turn* const turn_;
   const NodeId peer_;
-  Session* newcomer_ = nullptr;  // The link of a new process, while the old one is pinged.
   PeerLinks links_{};
   std::array<Dialer, kKinds> dialers_;  // By kind.
   uint64_t remote_incarnation_ = 0;
   bool rdma_only_;
+  Session* newcomer_ = nullptr;  // The link of a new process, while the old one is pinged.
   int64_t renewal_ns_ = 0;  // When to connect for an expiring gRPC link; 0 if the peer connects.
   int64_t unused_ns_ = 0;   // Since when the retiring link is not used; 0 if it is.
+
+  uint64_t follow_up_ping_ = 0;  // A PING on gRPC that was sent because one on RDMA is late; or 0.
+  int64_t followed_up_ns_ = 0;   // When the first such PING was answered; 0 if it was not.
+  int64_t close_ns_ = 0;         // When the RDMA link is closed; 0 if the second was not answered.
+  bool last_look_ = false;       // True if the next CheckSilence closes the RDMA link.
+  int64_t hello_ns_ = 0;  // When the peer's process has last sent a HELLO to a link of this node.
+  int64_t patience_ns_ = 0;  // How long a gRPC link may be silent before it is replaced.
+  int64_t replaced_ns_ = 0;  // When a silent link was last replaced.
 };
 
 }  // namespace hawser

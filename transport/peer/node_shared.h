@@ -10,43 +10,60 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "base/clock.h"
+#include "codec/payload_compressor.h"
+#include "transport/calls/endpoints.h"
 #include "transport/close_reason.h"
 #include "transport/link/link.h"
 #include "transport/link/link_ticket.h"
+#include "transport/link/recording/link_recorder.h"
 #include "transport/link_reason.h"
-#include "transport/peer/call_table.h"
+#include "transport/memory/message_pool.h"
+#include "transport/raft_handler.h"
 #include "transport/stream/link_selector.h"
+#include "transport/stream/loop_thread.h"
+#include "transport/stream/turn.h"
 #include "transport/types.h"
-#include "transport/wire/hello.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 
 class Peer;
 class SessionTable;
 
+// The parts of a node that are provided from outside. They must outlive the node.
+struct NodeParts {
+  RaftHandler* handler = nullptr;
+  LinkWaiter* links = nullptr;  // Waits for the links of both providers.
+  LinkProvider* grpc = nullptr;
+  LinkTickets* rdma = nullptr;              // nullptr if the node has no RDMA.
+  std::string rdma_absent;                  // Why the node has no RDMA, for people.
+  LinkRecorder* recorder = nullptr;         // Records every frame. Can be nullptr.
+  PayloadCompressor* compressor = nullptr;  // nullptr if payloads are never compressed.
+  // Must outlive the node, because executors may use it to check deadlines.
+  const Clock* clock = SystemClock();
+  uint64_t incarnation = 0;                    // Random, not 0, and different at each start.
+  PlantedBug planted_bug = PlantedBug::kNone;  // Tests only.
+};
+
 // Each Core has one instance. Loop thread only, except for members that never change.
-struct NodeShared {
-  // Returns the peer `node`, or nullptr.
+struct NodeShared : NodeParts {
   Peer* FindPeer(NodeId node) const {
     const auto found = peers.find(node);
     return found == peers.end() ? nullptr : found->second.get();
   }
 
-  CallTable::Shared calls;
+  // The following members and those of NodeParts never change while the node exists.
+  MessagePool* messages = nullptr;
+  Endpoints* endpoints = nullptr;
+  LoopThread* loop_thread = nullptr;
   Turn* turn = nullptr;
   SessionTable* sessions = nullptr;
-  LinkWaiter* links = nullptr;
   SelectorRules selector_rules;
+  LinkReason rdma_obstacle = LinkReason::kNoLink;  // Why there is no RDMA; kNoLink if there is.
   // Decides whether the node that has sent a HELLO may connect, and makes it a peer for a while if
   // it is none. Returns why it is refused, or kNone.
   std::function<CloseReason(const Hello&)> admit;
-
-  // The following members never change while the node exists.
-  uint64_t incarnation = 0;
-  std::string listen_address;
-  LinkTickets* rdma = nullptr;                     // nullptr if this node can never use RDMA.
-  LinkReason rdma_obstacle = LinkReason::kNoLink;  // Why it cannot; kNoLink if it can.
-  std::string rdma_absent;                         // The same reason in words.
 
   // The last numbers of epochs and fences. They increase over all peers, so that a peer that is
   // removed and added again never uses an old number.

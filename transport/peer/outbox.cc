@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
-#include "transport/calls/peer_calls.h"
 
 namespace hawser {
 namespace {
@@ -19,7 +18,7 @@ void Outbox::Add(QueuedMessage* message) {
   ledger_.Accept(message->payload_bytes);
   entries_.waiting += RaftEntries(message->view.type, message->view.entries.size());
   if (QueuedMessage* older = queue_.TakeSuperseded(*message)) {
-    if (!shared_.turn->HasBug(PlantedBug::kHeartbeatUncounted)) {
+    if (!shared_->turn->HasBug(PlantedBug::kHeartbeatUncounted)) {
       ledger_.Supersede(older->payload_bytes);
     }
     Drop(older);
@@ -29,7 +28,7 @@ void Outbox::Add(QueuedMessage* message) {
 
 void Outbox::TakeBack(Lane lane, const DecodedMessage& message) {
   const Tally tally = {1, PayloadBytes(message.message)};
-  QueuedMessage* const queued = shared_.messages->Make(message.message, Hold());
+  QueuedMessage* const queued = shared_->messages->Make(message.message, Hold());
   if (queued == nullptr) {
     InFlightMessages lost;
     lost.group = message.group;
@@ -41,20 +40,15 @@ void Outbox::TakeBack(Lane lane, const DecodedMessage& message) {
   queued->admission = admission_;
   queued->group = message.group;
   queued->lane = lane;
-  queued->accepted_ns = shared_.turn->now_ns();
+  queued->accepted_ns = shared_->turn->now_ns();
   ledger_.in_flight.Subtract(tally);
   ledger_.queued.Add(tally);
   admission_->Enter(lane, tally.bytes);
   queue_.Push(queued);
 }
 
-void Outbox::Drop(QueuedMessage* message) {
-  Left(message->lane, {1, message->payload_bytes});
-  message->next = std::exchange(dropped_, message);
-}
-
 void Outbox::ReleaseDropped() {
-  while (dropped_ != nullptr) shared_.messages->Release(std::exchange(dropped_, dropped_->next));
+  while (dropped_ != nullptr) shared_->messages->Release(std::exchange(dropped_, dropped_->next));
   while (!copied_.empty()) {
     // Releasing a Hold can send other messages.
     const Hold hold = copied_.back();
@@ -63,21 +57,13 @@ void Outbox::ReleaseDropped() {
   }
 }
 
-void Outbox::Left(Lane lane, Tally tally) {
-  if (admission_->Leave(lane, tally)) writable_due_ = true;
-}
-
-void Outbox::ReportWritable() {
-  if (std::exchange(writable_due_, false)) shared_.handler->OnWritable(admission_->node());
-}
-
 void Outbox::Sent(Lane lane, Tally tally) {
   ledger_.Post(tally);
   Left(lane, tally);
   for (uint64_t i = 0; i < tally.messages; ++i) {
     QueuedMessage* const message = queue_.Pop(lane);
     if (message->role != CallRole::kNone) calls_->OnSent(message);
-    shared_.messages->Release(message);
+    shared_->messages->Release(message);
   }
 }
 
@@ -88,7 +74,7 @@ void Outbox::Acknowledge(const InFlightMessages& messages) {
   entries_.acknowledged += entries;
   if (messages.type != MessageType::kSnap) return;
   for (uint64_t i = 0; i < messages.tally.messages; ++i) {
-    shared_.handler->OnSnapshotAcknowledged(admission_->node(), messages.group);
+    shared_->handler->OnSnapshotAcknowledged(admission_->node(), messages.group);
   }
 }
 
@@ -119,7 +105,7 @@ void Outbox::Lose(QueuedMessage* message, LossReason reason) {
   }
   if (message->role != CallRole::kNone) calls_->OnLost(message, reason);
   Left(message->lane, tally);
-  shared_.messages->Release(message);
+  shared_->messages->Release(message);
 }
 
 template <typename Which>
@@ -160,7 +146,7 @@ void Outbox::LoseBehindGap() {
 }
 
 void Outbox::Expire(Lane lane, int64_t waited_ns) {
-  const int64_t accepted_until_ns = shared_.turn->now_ns() - waited_ns;
+  const int64_t accepted_until_ns = shared_->turn->now_ns() - waited_ns;
   const auto which = [=](const QueuedMessage& message) {
     return message.caller != nullptr ? !message.caller->done
                                      : message.accepted_ns <= accepted_until_ns;
@@ -201,7 +187,7 @@ void Outbox::ReportLosses() {
   LossReport report;
   report.by_reason = outage.by_reason;
   report.groups = groups;
-  shared_.handler->OnUnreachable(admission_->node(), report);
+  shared_->handler->OnUnreachable(admission_->node(), report);
 }
 
 }  // namespace hawser

@@ -12,9 +12,8 @@
 #include "transport/memory/message_pool.h"
 #include "transport/peer/call_table.h"
 #include "transport/stream/admission_control.h"
-#include "transport/stream/in_flight_lane.h"
 #include "transport/stream/send_queue.h"
-#include "transport/stream/send_stream.h"
+#include "transport/stream/streams.h"
 
 namespace hawser {
 
@@ -34,7 +33,7 @@ class Outbox {
   };
 
   // All pointers must outlive the Outbox. `calls` is notified of messages that belong to calls.
-  Outbox(const CallTable::Shared& shared, AdmissionControl* admission, const SendStream* stream,
+  Outbox(NodeShared* shared, AdmissionControl* admission, const SendStream* stream,
          CallTable* calls)
       : shared_(shared), admission_(admission), stream_(stream), calls_(calls) {}
   Outbox(const Outbox&) = delete;
@@ -52,11 +51,13 @@ class Outbox {
   // Queues a copy of a message that AddSent has recorded, because its frame is not sent.
   void TakeBack(Lane lane, const DecodedMessage& message);
   // Releases a message that was never queued. Its Hold is released by ReleaseDropped.
-  void Drop(QueuedMessage* message);
+  void Drop(QueuedMessage* message) {
+    Left(message->lane, {1, message->payload_bytes});
+    message->next = std::exchange(dropped_, message);
+  }
   // Releases what is no longer needed since a call of Send, inside which no Hold may be released.
   void ReleaseDropped();
 
-  // Returns the first queued message of `lane`, or nullptr.
   QueuedMessage* front(Lane lane) const { return queue_.front(lane); }
   // Records that the first messages of `lane` are in flight, and releases them. `tally` is their
   // number and size.
@@ -66,7 +67,6 @@ class Outbox {
   // --- Losses ---
 
   void LoseInFlight(const InFlightMessages& messages, LossReason reason);
-  // Loses the first message of `lane`.
   void LoseFront(Lane lane, LossReason reason) { Lose(queue_.Pop(lane), reason); }
   // Loses all queued messages, and reports no loss.
   void LoseAllQueued(LossReason reason);
@@ -92,7 +92,9 @@ class Outbox {
   void ReportLosses();
 
   // Calls OnWritable if a queue that has refused messages is half empty.
-  void ReportWritable();
+  void ReportWritable() {
+    if (std::exchange(writable_due_, false)) shared_->handler->OnWritable(admission_->node());
+  }
 
   bool empty() const { return queue_.empty(); }
   Tally queued(Lane lane) const { return queue_.tally(lane); }
@@ -108,13 +110,14 @@ class Outbox {
   };
 
   void AddLoss(GroupId group, Tally messages, bool snapshot, LossReason reason);
-  // Loses the messages of `lane` for which `which(message)` is true.
   template <typename Which>
   void LoseIf(Lane lane, Which which, LossReason reason);
   void Lose(QueuedMessage* message, LossReason reason);
-  void Left(Lane lane, Tally tally);
+  void Left(Lane lane, Tally tally) {
+    if (admission_->Leave(lane, tally)) writable_due_ = true;
+  }
 
-  const CallTable::Shared shared_;
+  NodeShared* const shared_;
   AdmissionControl* const admission_;
   const SendStream* const stream_;
   CallTable* const calls_;

@@ -1,7 +1,6 @@
 #include "transport/peer/peer.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
@@ -28,19 +27,17 @@ CodecLimits LimitsOf(const Options& options) {
 Peer::Peer(NodeShared* shared, AdmissionControl* admission)
     : shared_(shared),
       turn_(shared->turn),
-      handler_(shared->calls.handler),
+      handler_(shared->handler),
       admission_(admission),
       epochs_(shared, LimitsOf(turn_->options())),
-      calls_(shared->calls, LimitsOf(turn_->options()), this),
-      outbox_(shared->calls, admission, &epochs_.send(), &calls_),
+      calls_(shared, LimitsOf(turn_->options()), this),
+      outbox_(shared, admission, &epochs_.send(), &calls_),
       links_(turn_, admission->node(), shared->incarnation ^ admission->node()),
-      bootstrap_(shared, admission->node(), &links_),
-      choice_(shared, &bootstrap_.paths(), &links_, &epochs_),
-      silence_(turn_, admission->node(), &links_),
+      choice_(shared, admission->node(), &links_, &epochs_),
       meter_(turn_, &links_),
       drain_(turn_),
-      output_(turn_, &epochs_.send()),
-      sender_(turn_, &outbox_, &epochs_.send(), &output_),
+      sender_(turn_, shared->compressor, &outbox_, &epochs_.send(), &append_timer_,
+              &response_timer_),
       leases_(std::make_shared<LeaseAccount>(turn_->options().leased_bytes_max,
                                              [links = shared->links] { links->Wake(); })),
       receiver_(turn_, admission->node(), LimitsOf(turn_->options()), leases_, handler_, &calls_),
@@ -92,8 +89,7 @@ void Peer::ReportUp(LinkKind link) {
 void Peer::Enqueue(QueuedMessage* message) {
   if (message->caller != nullptr && !calls_.Admit(message)) return outbox_.Drop(message);
   outbox_.Add(message);
-  // Later messages must not overtake this one.
-  output_.Close(message->lane);
+  sender_.OnQueued(message);
   if (!links_.can_carry()) turn_->WakeAt(NextDeadline());
   MarkDirty();
 }
@@ -105,8 +101,8 @@ void Peer::SendResponse(QueuedMessage* response) {
 }
 
 void Peer::LoseInFlight(LossReason reason) {
-  output_.append_timer().Cancel();
-  output_.response_timer().Cancel();
+  append_timer_.Cancel();
+  response_timer_.Cancel();
   epochs_.send().Drain(
       [&](const InFlightMessages& messages) { outbox_.LoseInFlight(messages, reason); });
   calls_.EndSent();
@@ -129,11 +125,17 @@ bool Peer::ReleaseCredit() {
 // --- Timers ---
 
 void Peer::CheckSettling() {
-  if (state_ != PeerState::kSettling) settling_.OnArrival();
+  const auto is_busy = [](const Session* link) {
+    return link != nullptr && link->keepalive().PeerIsBusy();
+  };
+  const auto& links = links_.links();
+  if (state_ != PeerState::kSettling || std::any_of(links.begin(), links.end(), is_busy)) {
+    settling_.OnArrival();
+  }
   settling_.Look(turn_->now_ns());
   const int64_t silent_ms = turn_->options().peer_silent_ms;
   if (settling_.silent_ns() < silent_ms * kMs) return;
-  for (Session* link : links_.links()) {
+  for (Session* link : links) {
     if (link == nullptr || !links_.MayCarry(link->kind())) continue;
     link->Close(CloseReason::kHelloTimeout,
                 absl::StrCat("no epoch has started within ", silent_ms, " ms"));
@@ -141,12 +143,10 @@ void Peer::CheckSettling() {
 }
 
 void Peer::Tick() {
-  if (bootstrap_.UpdateOwnAddresses()) choice_.RetryNow();
-  const Session* const chosen = choice_.link();
-  if (chosen != nullptr && chosen->kind() == LinkKind::kRdma) bootstrap_.OnUsed();
+  choice_.CheckPaths();
   DialIfDue(LinkKind::kGrpc);
   DialIfDue(LinkKind::kRdma);
-  silence_.Check();
+  links_.CheckSilence();
   CheckSettling();
   choice_.UpdateIfDue();
   CheckSwitchDeadline();
@@ -194,18 +194,6 @@ int64_t Peer::NextDeadline() const {
 }
 
 // --- Drains ---
-
-bool Peer::NothingLeft() const { return admission_->empty() && quiet() && calls_.served() == 0; }
-
-void Peer::Drain() {
-  drain_.Start(links_.links());
-  MarkDirty();
-}
-
-void Peer::Resume() {
-  drain_.Stop(links_.links());
-  MarkDirty();
-}
 
 void Peer::CheckDrain() {
   // A peer that was removed no longer belongs to its admission.

@@ -11,7 +11,7 @@
 
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
-#include "transport/memory/lease_account.h"
+#include "transport/memory/receive_memory.h"
 #include "transport/peer/call_table.h"
 #include "transport/peer/drain_protocol.h"
 #include "transport/peer/frame_receiver.h"
@@ -21,28 +21,24 @@
 #include "transport/peer/link_set.h"
 #include "transport/peer/node_shared.h"
 #include "transport/peer/outbox.h"
-#include "transport/peer/rdma_bootstrap.h"
 #include "transport/peer/session.h"
-#include "transport/peer/silence_monitor.h"
 #include "transport/peer/stream_epochs.h"
 #include "transport/status.h"
 #include "transport/stream/admission_control.h"
-#include "transport/stream/silence_clock.h"
-#include "transport/wire/control.h"
+#include "transport/stream/link_counters.h"
 #include "transport/wire/frame.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 
 // Connects the parts of a stream, and reports its state to the application.
 //
 // Messages go through Outbox and FrameSender to a link, and come through FrameReceiver. LinkSet
-// contains the links, LinkChoice decides which one is used, SilenceMonitor closes those that do not
-// work. StreamEpochs, DrainProtocol and RdmaBootstrap talk to the peer. CallTable matches requests
-// with responses.
+// contains the links, and LinkChoice decides which one is used. StreamEpochs and DrainProtocol talk
+// to the peer. CallTable matches requests with responses.
 // The Core makes an instance for each peer, and owns it. Loop thread only.
 class Peer {
  public:
-  // Both pointers must outlive the peer.
   Peer(NodeShared* shared, AdmissionControl* admission);
   ~Peer();
   Peer(const Peer&) = delete;
@@ -66,9 +62,7 @@ class Peer {
   void SendResponse(QueuedMessage* response);
   // Sends everything that is due: messages, acknowledgements and control frames.
   void Pump();
-  // Runs the timers that are due.
   void Tick();
-  // Returns when Tick has something to do.
   int64_t NextDeadline() const;
   // Makes Pump run at the end of the turn, for messages, acknowledgements and credit. These concern
   // no other part of a stream that is settled.
@@ -85,9 +79,11 @@ class Peer {
 
   // Decides about `link`, whose remote HELLO has arrived. After kWait, OnWaitEnded or
   // Session::OnOldProcessGone follows.
-  Session::Verdict OnHello(Session* link);
+  Session::Verdict OnHello(Session* link) {
+    return drain_.drained() ? Session::Verdict::kDrained : links_.OnHello(link);
+  }
   // Decides about `link` after it has waited long enough. Does not return kWait.
-  Session::Verdict OnWaitEnded(const Session* link);
+  Session::Verdict OnWaitEnded(const Session* link) { return links_.OnWaitEnded(link); }
   // Closes the links that `link` replaces. Their ends must be reported before Attach.
   void CloseReplacedBy(Session* link);
   // Adds a link whose handshake is complete.
@@ -100,12 +96,14 @@ class Peer {
   void BeforeClose(const Session* link) {
     if (link == epochs_.sending()) sender_.TakeBack();
   }
-  // Removes a link that was closed.
   void Detach(Session* link, CloseReason reason, absl::string_view text);
   // Handles the end of a link that was not added.
   void OnOpenFailed(const Session* link, CloseReason reason, absl::string_view text);
   // Replaces `link` in order, because its certificates have changed.
-  void Renew(Session* link);
+  void Renew(Session* link) {
+    links_.Renew(link);
+    MarkDirty();
+  }
 
   // --- Frames. The methods return why `link` must be closed, or kNone. ---
 
@@ -125,7 +123,10 @@ class Peer {
   // Changes the addresses of the peer, and connects to it unless there is a link.
   void set_addresses(std::vector<std::string> addresses);
   // Sends on links of `kind` whenever there is one; kNone removes the restriction.
-  void Pin(LinkKind kind);
+  void Pin(LinkKind kind) {
+    choice_.Pin(kind);
+    MarkDirty();
+  }
   // Measures the links. Describe() contains the results.
   void Measure() {
     meter_.Start();
@@ -133,8 +134,14 @@ class Peer {
   }
   // Cancels a call. Returns false if there is no such call, or it has ended.
   bool Cancel(CallId call) { return calls_.Cancel(call); }
-  void Drain();
-  void Resume();
+  void Drain() {
+    drain_.Start(links_.links());
+    MarkDirty();
+  }
+  void Resume() {
+    drain_.Stop(links_.links());
+    MarkDirty();
+  }
 
   // --- Life cycle ---
 
@@ -174,7 +181,7 @@ class Peer {
   // Closes the links if no epoch starts on them.
   void CheckSettling();
   void TickWithoutLink();
-  bool NothingLeft() const;
+  bool NothingLeft() const { return admission_->empty() && quiet() && calls_.served() == 0; }
   void CheckDrain();
 
   // peer_status.cc
@@ -185,9 +192,10 @@ class Peer {
   // Returns when to connect on links of this kind.
   int64_t DialNs(LinkKind kind) const;
   void DialIfDue(LinkKind kind);
-  // Returns true if `link`, which this node has made, is not needed.
-  bool IsUnwanted(const Session* link) const;
-  void UpdateChoice(bool rdma_not_made = false);
+  void UpdateChoice(bool rdma_not_made = false) {
+    choice_.Update(rdma_not_made);
+    MarkDirty();
+  }
   void OnOtherProcess();
   void OnAllLinksGone();
   // Handles that no link is left on which messages may travel.
@@ -198,7 +206,10 @@ class Peer {
   void PumpLinks();
   // Returns true if PumpLinks has nothing to do until MarkDirty is called.
   bool IsSettled() const;
-  bool IsSwitchWanted() const;
+  bool IsSwitchWanted() const {
+    Session* const chosen = choice_.link();
+    return !epochs_.send().closed() && chosen != nullptr && chosen != epochs_.sending();
+  }
   void SendDue(Session* link);
   void SendAckIfDue(Session* link);
   int64_t AckDeadlineNs(const Session* link) const;
@@ -211,6 +222,7 @@ class Peer {
   void CountFallback();
   CloseReason Consume(Session* link, const FrameHeader& header, absl::string_view body,
                       size_t frame_bytes, ReceiveBuffer* buffer);
+  CloseReason ReceiveCompressed(Session* link, const FrameHeader& header, absl::string_view body);
   // Consumes the frames of an epoch that has begun with a SWITCH.
   void ConsumeHeld();
   uint64_t WindowBytes() const;
@@ -224,12 +236,11 @@ class Peer {
   CallTable calls_;
   Outbox outbox_;
   LinkSet links_;
-  RdmaBootstrap bootstrap_;
   LinkChoice choice_;
-  SilenceMonitor silence_;
   LinkMeter meter_;
   DrainProtocol drain_;
-  FrameOutput output_;
+  AppendTimer append_timer_;
+  ResponseTimer response_timer_;
   FrameSender sender_;
   const std::shared_ptr<LeaseAccount> leases_;
   FrameReceiver receiver_;
@@ -239,7 +250,8 @@ class Peer {
   std::string reason_text_;
   int64_t since_ns_;
   // Measures how long the peer has been in kSettling since the last link or FENCE. Does not count
-  // the time in which this node was busy, and could not handle a START.
+  // the time in which this node was busy and could not handle a START, or in which the peer was
+  // busy and may not have read the FENCE.
   SilenceClock settling_;
   int64_t down_since_ns_;                     // Since when there is no link for messages.
   bool links_due_ = true;                     // True if Pump must call PumpLinks.

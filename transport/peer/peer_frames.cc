@@ -16,9 +16,9 @@ void Peer::Pump() {
   if (links_due) PumpLinks();
   const Session* acked = nullptr;  // Frames with messages carry the acknowledgement too.
   if (!epochs_.send().closed()) {
-    const uint64_t sent = output_.bytes_sent();
+    const uint64_t sent = sender_.bytes_sent();
     sender_.SendAll(links_due && IsSwitchWanted());
-    if (output_.bytes_sent() != sent) acked = epochs_.sending();
+    if (sender_.bytes_sent() != sent) acked = epochs_.sending();
     if (sender_.deferred()) MarkBusy();
   }
   for (Session* link : links_.links()) {
@@ -48,11 +48,6 @@ bool Peer::IsSettled() const {
   return epochs_.send().state() == SendState::kOpen && epochs_.sending() == choice_.link() &&
          links_.links()[LinkSet::kRetiring] == nullptr && drain_.state() == DrainState::kNone &&
          !drain_.response_due();
-}
-
-bool Peer::IsSwitchWanted() const {
-  Session* const chosen = choice_.link();
-  return !epochs_.send().closed() && chosen != nullptr && chosen != epochs_.sending();
 }
 
 void Peer::SendDue(Session* link) {
@@ -93,7 +88,7 @@ void Peer::TrySwitch() {
   if (!IsSwitchWanted()) return;
   const LinkKind from = epochs_.sending()->kind();
   Session* const to = choice_.link();
-  output_.CloseAll();
+  sender_.CloseFrames();
   if (!epochs_.TrySwitch(to)) return;
   ++counters_.switches;
   UpdateChoice();
@@ -110,7 +105,7 @@ CloseReason Peer::OnAck(Session* link, uint32_t ack) {
   if (ack == frames.send().acked()) return CloseReason::kNone;
   if (!frames.send().OnAck(ack)) return CloseReason::kBadAck;
   frames.window().OnAck(ack, turn_->now_ns());
-  const int64_t append_ns = output_.append_timer().OnAck(link, ack, turn_->now_ns());
+  const int64_t append_ns = append_timer_.OnAck(link, ack, turn_->now_ns());
   if (append_ns >= 0) {
     counters_.links[LinkSet::IndexOf(link->kind())].append_times.Add(append_ns);
   }
@@ -176,8 +171,10 @@ void Peer::Fence() {
 }
 
 void Peer::CheckSwitchDeadline() {
-  const ReceiveStream& receive = epochs_.receive();
-  if (!receive.switching() || turn_->now_ns() < receive.switch_deadline_ns()) return;
+  ReceiveStream& receive = epochs_.receive();
+  const int64_t now_ns = turn_->now_ns();
+  if (!receive.switching() || now_ns < receive.switch_deadline_ns()) return;
+  if (receive.ExtendSwitch(now_ns + turn_->options().tuning.switch_timeout_ms * kMs)) return;
   Session* const old = receive.state() == ReceiveState::kHolding ? receive.live() : nullptr;
   if (state_ == PeerState::kUp && links_.has_both_kinds()) CountFallback();
   Fence();
@@ -236,11 +233,13 @@ CloseReason Peer::Consume(Session* link, const FrameHeader& header, absl::string
   if (limited && leases_->bytes() != 0 && leases_->BeyondWindows(LinkSet::kKinds * WindowBytes())) {
     return CloseReason::kLeaseLimit;
   }
-  const CloseReason reason = receiver_.Receive(header, body, buffer);
+  const bool compressed = header.compressed && link->frames().compression() != nullptr;
+  const CloseReason reason =
+      compressed ? ReceiveCompressed(link, header, body) : receiver_.Receive(header, body, buffer);
   if (reason != CloseReason::kNone) return reason;
-  if (!limited && output_.response_timer().waits()) {
+  if (!limited && response_timer_.waits()) {
     const int64_t response_ns =
-        output_.response_timer().OnResponses(receiver_.decoder(Lane::kUrgent), turn_->now_ns());
+        response_timer_.OnResponses(receiver_.decoder(Lane::kUrgent), turn_->now_ns());
     if (response_ns >= 0) counters_.response_times.Add(response_ns);
   }
   FrameChannel& frames = link->frames();
@@ -254,6 +253,19 @@ CloseReason Peer::Consume(Session* link, const FrameHeader& header, absl::string
     frames.receive_credit().OnFreed(frame_bytes, /*sequenced=*/true);
   }
   return CloseReason::kNone;
+}
+
+CloseReason Peer::ReceiveCompressed(Session* link, const FrameHeader& header,
+                                    absl::string_view body) {
+  const size_t bytes = BodyExpander::ExpandedBytes(body);
+  if (bytes == 0) return CloseReason::kBadMessage;
+  ReceiveBlock* const block = ReceiveBlock::Make(bytes);
+  if (block == nullptr) return CloseReason::kResourceExhausted;
+  const Lease lease(block);
+  if (!link->frames().compression()->expander.Expand(body, block->data())) {
+    return CloseReason::kBadMessage;
+  }
+  return receiver_.Receive(header, absl::string_view(block->data(), bytes), block);
 }
 
 void Peer::ConsumeHeld() {

@@ -1,6 +1,5 @@
 // The methods of Peer that make, add and remove links.
 
-#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -52,10 +51,7 @@ int64_t Peer::DialNs(LinkKind kind) const {
 
 void Peer::DialIfDue(LinkKind kind) {
   if (turn_->now_ns() < DialNs(kind)) return;
-  if (kind == LinkKind::kRdma) {
-    if (!bootstrap_.RequestTicket(epochs_.send().current().number)) UpdateChoice(true);
-    return;
-  }
+  if (kind == LinkKind::kRdma) return choice_.RequestTicket();
   Dialer& dialer = links_.dialer(kind);
   const std::string address = dialer.NextAddress(turn_->now_ns());
   if (state_ == PeerState::kIdle) {
@@ -65,13 +61,13 @@ void Peer::DialIfDue(LinkKind kind) {
 }
 
 void Peer::OnOpenFailed(const Session* link, CloseReason reason, absl::string_view text) {
-  links_.ForgetNewcomer(link);
+  links_.OnOpenFailed(link);
   Dialer& dialer = links_.dialer(link->kind());
   if (dialer.attempt() != link) return;
   dialer.set_attempt(nullptr);
   const bool rdma = link->kind() == LinkKind::kRdma;
   if (rdma) {
-    bootstrap_.OnLinkGone(reason, text);
+    choice_.OnRdmaGone(reason, text);
     UpdateChoice(/*rdma_not_made=*/true);
   } else {
     dialer.Retry(turn_->now_ns(), IsSlow(reason));
@@ -95,19 +91,8 @@ void Peer::OnOpenFailed(const Session* link, CloseReason reason, absl::string_vi
 
 // --- Choosing ---
 
-void Peer::UpdateChoice(bool rdma_not_made) {
-  choice_.Update(rdma_not_made);
-  MarkDirty();
-}
-
-void Peer::Pin(LinkKind kind) {
-  choice_.Pin(kind);
-  MarkDirty();
-}
-
 void Peer::OnPong(Session* link) {
   counters_.links[LinkSet::IndexOf(link->kind())].rtt.Add(link->keepalive().rtt_ns());
-  silence_.OnPong();
   meter_.OnPong(link);
   links_.OnPong();
   choice_.OnPong();
@@ -132,56 +117,27 @@ void Peer::OnControl(Session* link, const Control& control) {
       drain_.OnControl(link, control.drain_step, control.drain_number, links_.links());
       admission_->set_draining_there(drain_.IsPeerDraining(links_.links()));
       break;
-    case Control::Kind::kRdmaAddresses:
-      bootstrap_.set_remote_addresses(control.rdma_addresses);
-      choice_.RetryNow();
-      break;
-    default:
-      if (link->kind() == LinkKind::kGrpc && !bootstrap_.OnControl(link, control)) {
-        choice_.Update(/*rdma_not_made=*/true);
+    case Control::Kind::kDictionary: {
+      const DictionaryPart& dictionary = control.dictionary;
+      if (link->frames().compression() != nullptr &&
+          !link->frames().compression()->expander.AddDictionary(
+              dictionary.id, dictionary.bytes, dictionary.offset, dictionary.part)) {
+        link->Close(CloseReason::kBadMessage, "a compression dictionary is malformed");
       }
+      return;
+    }
+    default:
+      choice_.OnControl(link, control);
   }
   MarkDirty();
 }
 
 // --- Adding and removing ---
 
-Session::Verdict Peer::OnHello(Session* link) {
-  if (drain_.drained()) return Session::Verdict::kDrained;
-  const uint64_t incarnation = link->remote_hello().incarnation;
-  const bool other_process = links_.IsOtherProcess(incarnation);
-  if (!link->dialed()) {
-    if (other_process) links_.CheckDuplicate(link);
-    return other_process ? Session::Verdict::kWait : Session::Verdict::kAccept;
-  }
-  if (incarnation == links_.remote_incarnation()) silence_.OnHello();
-  if (IsUnwanted(link)) return Session::Verdict::kRefuse;
-  const Session* const old = links_.link(link->kind());
-  return old != nullptr && old->role.doubtful ? Session::Verdict::kWait : Session::Verdict::kAccept;
-}
-
-Session::Verdict Peer::OnWaitEnded(const Session* link) {
-  links_.ForgetNewcomer(link);
-  return link->dialed() && IsUnwanted(link) ? Session::Verdict::kRefuse : Session::Verdict::kAccept;
-}
-
-bool Peer::IsUnwanted(const Session* link) const {
-  return links_.IsOtherProcess(link->remote_hello().incarnation) ||
-         silence_.HasWorkingLink(link->kind()) || links_.MustWait(link);
-}
-
-void Peer::Renew(Session* link) {
-  links_.Renew(link);
-  MarkDirty();
-}
-
 void Peer::CloseReplacedBy(Session* link) {
   // A peer that has lost its older link begins with a new FENCE.
   link->role.in_order = link->kind() == LinkKind::kGrpc && !link->dialed() &&
                         !epochs_.IsNewFence(link->role.first_fence);
-  const Session* const old = links_.link(link->kind());
-  const bool same_process = link->remote_hello().incarnation == links_.remote_incarnation();
-  if (same_process && old != nullptr && old->role.doubtful) silence_.OnSilentLinkReplaced();
   links_.CloseReplacedBy(link);
 }
 
@@ -199,7 +155,7 @@ void Peer::Attach(Session* link) {
     link->frames().SendControl(FrameType::kAck, "");
   }
   drain_.OnAttached(link);
-  if (link->kind() == LinkKind::kGrpc) bootstrap_.set_remote_addresses(hello.rdma_addresses);
+  if (link->kind() == LinkKind::kGrpc) choice_.set_remote_addresses(hello.rdma_addresses);
   SendDue(link);
   if (link->kind() == LinkKind::kRdma) SendProbe(link);
   choice_.RestartMeasuring();
@@ -226,11 +182,10 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
   Log(IsIntended(reason) ? LogLevel::kInfo : LogLevel::kWarning,
       absl::StrCat("peer ", node(), ": ", LinkKindName(kind),
                    " link closed: ", CloseReasonName(reason), ": ", text));
-  silence_.OnLinkGone();
   meter_.OnLinkGone(link);
   if (kind == LinkKind::kRdma) {
     // LinkChoice decides when to try RDMA again.
-    bootstrap_.OnLinkGone(reason, text);
+    choice_.OnRdmaGone(reason, text);
   } else if (!retiring) {
     links_.dialer(kind).Schedule(turn_->now_ns(), IsSlow(reason));
   }
@@ -240,7 +195,7 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
   admission_->set_draining_there(drain_.IsPeerDraining(links_.links()));
   UpdateChoice();
   // Tickets end with the gRPC link. An RDMA link that was made with one stays.
-  if (kind == LinkKind::kGrpc && !retiring) bootstrap_.OnGrpcGone();
+  if (kind == LinkKind::kGrpc && !retiring) choice_.OnGrpcGone();
   if (links_.empty()) {
     OnAllLinksGone();
     SetState(PeerState::kIdle, reason, text);

@@ -12,6 +12,7 @@ namespace {
 void AddCounters(const CodecCounters& counters, std::array<CodecTally, kWireTypeCount>* tallies) {
   for (size_t type = 0; type < tallies->size(); ++type) {
     const CodecCounters::Kind& kind = counters.kinds[type];
+    if (kind.predicted + kind.missed == 0) continue;
     CodecTally& tally = (*tallies)[type];
     tally.predicted += kind.predicted;
     tally.missed += kind.missed;
@@ -88,7 +89,7 @@ PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
   status.link_reason = selection.reason;
   const int64_t selected_ns = selection.since_ns == 0 ? down_since_ns_ : selection.since_ns;
   status.selector_since_ms = (turn_->now_ns() - selected_ns) / kMs;
-  status.rdma_text = bootstrap_.text();
+  status.rdma_text = choice_.rdma_text();
   status.rdma_paths = DescribePaths(links_.link(LinkKind::kRdma));
   status.checksums = link != nullptr && link->frames().trailer_bytes() > 0;
   status.incarnation = links_.remote_incarnation();
@@ -100,9 +101,9 @@ PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
   status.ledger = outbox_.ledger();
   status.entries_waiting = outbox_.entries().waiting;
   status.entries_acknowledged = outbox_.entries().acknowledged;
-  status.append_waiting_ms = output_.append_timer().waiting_ns(turn_->now_ns()) / kMs;
+  status.append_waiting_ms = append_timer_.waiting_ns(turn_->now_ns()) / kMs;
   status.response_waiting_ms =
-      output_.response_timer().waiting_ns(receiver_.decoder(Lane::kUrgent), turn_->now_ns()) / kMs;
+      response_timer_.waiting_ns(receiver_.decoder(Lane::kUrgent), turn_->now_ns()) / kMs;
   status.logs = DescribeLogs(groups, send, receiver_);
   for (int i = 0; i < kLaneCount; ++i) {
     const Lane lane = static_cast<Lane>(i);
@@ -113,19 +114,22 @@ PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
     AddCounters(receiver_.decoder(lane).counters(), &status.codec_received);
     status.handed_over.Add(HandedOver(admission_->entered(lane), status.queued[i]));
   }
-  status.frames_sent = output_.frames_sent();
-  status.frame_bytes_sent = output_.bytes_sent();
+  status.frames_sent = sender_.frames_sent();
+  status.frame_bytes_sent = sender_.bytes_sent();
   status.messages_copied_out = receiver_.messages_copied();
   status.refused = admission_->refused();
+  status.compression = sender_.compressed().counts();
   calls_.Describe(&status);
   status.leased_bytes = leases_->bytes();
   for (int i = 0; i < kLinkStatusCount; ++i) {
     status.links[i].kind = LinkSet::KindOf(i);
     status.links[i].measured = meter_.result(i);
   }
+  status.silent_ms = links_.empty() ? 0 : kNever / kMs;
   for (size_t i = 0; i < links_.links().size(); ++i) {
     const Session* const attached = links_.links()[i];
     if (attached == nullptr) continue;
+    status.silent_ms = std::min(status.silent_ms, attached->keepalive().silent_ns() / kMs);
     status.frames_unacknowledged += attached->frames().send().unacknowledged();
     status.stalled = status.stalled || attached->keepalive().Stalled();
     if (i < kLinkStatusCount) FillLink(*attached, &status.links[i]);
@@ -137,11 +141,11 @@ PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
 
 std::vector<RdmaPathStatus> Peer::DescribePaths(const Session* rdma) const {
   std::vector<RdmaPathStatus> paths;
-  for (const PathTable::Entry& entry : bootstrap_.paths().entries()) {
+  for (const PathTable::Entry& entry : choice_.paths().entries()) {
     RdmaPathStatus path;
     path.local_address = entry.path.local;
     path.remote_address = entry.path.remote;
-    path.in_use = rdma != nullptr && bootstrap_.paths().IsCurrent(entry);
+    path.in_use = rdma != nullptr && choice_.paths().IsCurrent(entry);
     path.failure = entry.failure;
     if (!entry.failure.empty()) path.failed_ms = (turn_->now_ns() - entry.failed_ns) / kMs;
     paths.push_back(std::move(path));

@@ -1,12 +1,14 @@
-#include "transport/peer/rdma_bootstrap.h"
+// The methods of LinkChoice that make RDMA links.
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "transport/peer/link_choice.h"
 #include "transport/peer/session_table.h"
 
 namespace hawser {
-void RdmaBootstrap::UpdatePaths(const std::vector<std::string>& own,
-                                const std::vector<std::string>& remote) {
+
+void LinkChoice::UpdatePaths(const std::vector<std::string>& own,
+                             const std::vector<std::string>& remote) {
   paths_.Update(own, remote);
   requested_ = false;
   // The node with the lower id makes RDMA connections.
@@ -17,27 +19,39 @@ void RdmaBootstrap::UpdatePaths(const std::vector<std::string>& own,
   turn_->WakeAt(turn_->now_ns());
 }
 
-bool RdmaBootstrap::UpdateOwnAddresses() {
-  if (tickets_ == nullptr) return false;
-  const std::vector<std::string>& own = tickets_->addresses();
+void LinkChoice::CheckPaths() {
+  if (shared_->rdma == nullptr) return;
+  const std::vector<std::string>& own = shared_->rdma->addresses();
   Session* const grpc = links_->link(LinkKind::kGrpc);
   if (grpc != nullptr && grpc->role.rdma_addresses != own &&
       grpc->frames().SendControl(FrameType::kControl, EncodeRdmaAddresses(own))) {
     grpc->role.rdma_addresses = own;
   }
-  if (own == paths_.own()) return false;
-  UpdatePaths(own, paths_.remote());
-  return true;
+  if (own != paths_.own()) {
+    UpdatePaths(own, paths_.remote());
+    RetryNow();
+  }
+  const Session* const chosen = link();
+  if (chosen != nullptr && chosen->kind() == LinkKind::kRdma) paths_.OnUsed();
 }
 
-const std::string& RdmaBootstrap::text() const {
-  if (tickets_ == nullptr) return shared_->rdma_absent;
-  return tickets_->addresses().empty() ? tickets_->absence() : text_;
+const std::string& LinkChoice::rdma_text() const {
+  if (shared_->rdma == nullptr) return shared_->rdma_absent;
+  return shared_->rdma->addresses().empty() ? shared_->rdma->absence() : rdma_text_;
 }
 
-bool RdmaBootstrap::RequestTicket(uint32_t epoch) {
+void LinkChoice::Fail(absl::string_view text) {
+  requested_ = false;
+  paths_.OnAllFailed();
+  rdma_text_ = std::string(text);
+  // Update decides when to try again.
+  links_->dialer(LinkKind::kRdma).Postpone(turn_->now_ns());
+  Update(/*rdma_not_made=*/true);
+}
+
+void LinkChoice::RequestTicket() {
   Session* const grpc = links_->link(LinkKind::kGrpc);
-  if (grpc == nullptr) return true;
+  if (grpc == nullptr) return;
   if (requested_) return Fail("the peer has not responded to the request for a ticket");
   const LinkPath* const path = paths_.Next();
   if (path == nullptr) {
@@ -45,77 +59,67 @@ bool RdmaBootstrap::RequestTicket(uint32_t epoch) {
                              absl::StrJoin(paths_.own(), ", "), " and ",
                              absl::StrJoin(paths_.remote(), ", ")));
   }
-  Dialer& dialer = links_->dialer(LinkKind::kRdma);
-  absl::StatusOr<TicketRequest> request = tickets_->Ask(*path, epoch);
+  absl::StatusOr<TicketRequest> request =
+      shared_->rdma->Ask(*path, epochs_->send().current().number);
   if (!request.ok()) return Fail(request.status().message());
   request_ = *request;
   if (!grpc->frames().SendControl(FrameType::kControl, EncodeTicketRequest(request_))) {
     return Fail("there is no credit to request a ticket");
   }
   requested_ = true;
-  text_ = "a ticket was requested";
+  rdma_text_ = "a ticket was requested";
+  Dialer& dialer = links_->dialer(LinkKind::kRdma);
   dialer.Postpone(turn_->now_ns() + turn_->options().tuning.hello_timeout_ms * kMs);
   turn_->WakeAt(dialer.DueNs());
-  return true;
 }
 
-bool RdmaBootstrap::Connect(const Ticket& ticket) {
+void LinkChoice::Connect(const Ticket& ticket) {
   const TicketParties parties = {turn_->options().node_id, shared_->incarnation, peer_,
                                  links_->remote_incarnation()};
   Session* const link = shared_->sessions->DialWithTicket(parties, request_, ticket);
   Dialer& dialer = links_->dialer(LinkKind::kRdma);
   dialer.Postpone(turn_->now_ns());
-  text_ = link == nullptr ? "the ticket is invalid" : "connecting";
-  if (link == nullptr) {
-    paths_.OnFailed(text_, turn_->now_ns());
-  } else {
-    dialer.set_attempt(link);
+  if (link != nullptr) {
+    rdma_text_ = "connecting";
+    return dialer.set_attempt(link);
   }
-  return link != nullptr;
+  rdma_text_ = "the ticket is invalid";
+  paths_.OnFailed(rdma_text_, turn_->now_ns());
+  Update(/*rdma_not_made=*/true);
 }
 
-void RdmaBootstrap::OnLinkGone(CloseReason reason, absl::string_view text) {
-  text_ = absl::StrCat(CloseReasonName(reason), ": ", text);
-  if (!IsIntended(reason)) paths_.OnFailed(text_, turn_->now_ns());
+void LinkChoice::OnRdmaGone(CloseReason reason, absl::string_view text) {
+  rdma_text_ = absl::StrCat(CloseReasonName(reason), ": ", text);
+  if (!IsIntended(reason)) paths_.OnFailed(rdma_text_, turn_->now_ns());
 }
 
-bool RdmaBootstrap::Fail(absl::string_view text) {
-  requested_ = false;
-  paths_.OnAllFailed();
-  text_ = std::string(text);
-  // LinkChoice decides when to try again.
-  links_->dialer(LinkKind::kRdma).Postpone(turn_->now_ns());
-  return false;
-}
-
-bool RdmaBootstrap::OnControl(Session* grpc, const Control& control) {
-  switch (control.kind) {
-    case Control::Kind::kTicketRequest:
-      OnRequest(grpc, control.ticket_request);
-      return true;
-    case Control::Kind::kTicketRefusal:
-      if (!requested_ || control.refusal.request_id != request_.request_id) return true;
-      return Fail(
-          absl::StrCat("the peer refused a ticket: ", CloseReasonName(control.refusal.reason), ": ",
-                       control.refusal.text));
-    case Control::Kind::kTicket: {
-      if (!requested_ || control.ticket.request_id != request_.request_id) return true;
-      requested_ = false;
-      const bool has_link = links_->link(LinkKind::kRdma) != nullptr ||
-                            links_->dialer(LinkKind::kRdma).attempt() != nullptr;
-      return has_link || Connect(control.ticket);
-    }
-    default:
-      return true;
+void LinkChoice::OnControl(Session* link, const Control& control) {
+  if (control.kind == Control::Kind::kRdmaAddresses) {
+    set_remote_addresses(control.rdma_addresses);
+    return RetryNow();
+  }
+  if (link->kind() != LinkKind::kGrpc) return;
+  if (control.kind == Control::Kind::kTicketRequest) {
+    OnRequest(link, control.ticket_request);
+  } else if (control.kind == Control::Kind::kTicketRefusal) {
+    if (!requested_ || control.refusal.request_id != request_.request_id) return;
+    Fail(absl::StrCat("the peer refused a ticket: ", CloseReasonName(control.refusal.reason), ": ",
+                      control.refusal.text));
+  } else if (control.kind == Control::Kind::kTicket) {
+    if (!requested_ || control.ticket.request_id != request_.request_id) return;
+    requested_ = false;
+    const bool has_link = links_->link(LinkKind::kRdma) != nullptr ||
+                          links_->dialer(LinkKind::kRdma).attempt() != nullptr;
+    if (!has_link) Connect(control.ticket);
   }
 }
 
-void RdmaBootstrap::OnRequest(Session* grpc, const TicketRequest& request) {
+void LinkChoice::OnRequest(Session* grpc, const TicketRequest& request) {
   TicketRefusal refusal;
   refusal.request_id = request.request_id;
   Ticket ticket;
   const NodeId own = turn_->options().node_id;
-  if (tickets_ == nullptr) {
+  if (shared_->rdma == nullptr) {
     refusal.reason = CloseReason::kNotBuilt;
     refusal.text = shared_->rdma_absent;
   } else if (peer_ > own) {
@@ -123,10 +127,10 @@ void RdmaBootstrap::OnRequest(Session* grpc, const TicketRequest& request) {
     refusal.text = "the node with the lower id makes RDMA connections";
   } else {
     const TicketParties parties = {peer_, links_->remote_incarnation(), own, shared_->incarnation};
-    refusal.reason = tickets_->Issue(parties, request, &ticket, &refusal.text);
+    refusal.reason = shared_->rdma->Issue(parties, request, &ticket, &refusal.text);
   }
   if (refusal.reason != CloseReason::kNone) {
-    text_ = absl::StrCat("the peer was refused a ticket: ", refusal.text);
+    rdma_text_ = absl::StrCat("the peer was refused a ticket: ", refusal.text);
   }
   // If there is no credit for the response, the peer will repeat its request.
   grpc->frames().SendControl(FrameType::kControl, refusal.reason == CloseReason::kNone
@@ -134,10 +138,10 @@ void RdmaBootstrap::OnRequest(Session* grpc, const TicketRequest& request) {
                                                       : EncodeTicketRefusal(refusal));
 }
 
-void RdmaBootstrap::OnGrpcGone() {
+void LinkChoice::OnGrpcGone() {
   links_->dialer(LinkKind::kRdma).set_addresses({}, 0);
   requested_ = false;
-  if (tickets_ != nullptr) tickets_->Void(peer_);
+  if (shared_->rdma != nullptr) shared_->rdma->Void(peer_);
 }
 
 }  // namespace hawser

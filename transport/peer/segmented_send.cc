@@ -11,13 +11,29 @@ namespace {
 
 constexpr size_t kFragmentHeadBytes = sizeof(uint32_t);
 
+// Describes the next `bytes` bytes as `*codec_bytes` bytes, and segments that the link can read
+// where they are. Returns the number of segments, or 0 if all bytes must be copied.
+size_t FindSegments(const FrameChannel& frames, const SendStream::Fragments& fragments,
+                    size_t bytes, size_t* codec_bytes, GatherSegment* segments) {
+  if (bytes < kSegmentsBytesMin) return 0;
+  absl::string_view payload[kGatherSegmentsMax];
+  const size_t count = fragments.Segments(
+      bytes, codec_bytes,
+      absl::MakeSpan(payload, std::min(frames.gather_max(), kGatherSegmentsMax)));
+  for (size_t i = 0; i < count; ++i) {
+    segments[i].bytes = payload[i];
+    if (!frames.link()->MayGather(&segments[i])) return 0;
+  }
+  return count > 0 && bytes - *codec_bytes >= kSegmentsBytesMin ? count : 0;
+}
+
 }  // namespace
 
 bool FrameSender::IsSentAlone(const QueuedMessage& message) const {
   if (message.payload_bytes < kSegmentsBytesMin) return false;
   const MessageView& view = message.view;
   const size_t segments = view.entries.size() + (view.snapshot != nullptr ? 1 : 0);
-  if (segments == 0 || segments > frames().gather_max() || !output_->predicts()) return false;
+  if (segments == 0 || segments > frames().gather_max() || !predicts()) return false;
   GatherSegment first;
   first.bytes = view.snapshot != nullptr ? view.snapshot->data : view.entries[0].data;
   return frames().link()->MayGather(&first);
@@ -25,7 +41,7 @@ bool FrameSender::IsSentAlone(const QueuedMessage& message) const {
 
 void FrameSender::BeginFragments(const QueuedMessage& message, SendStream::Fragments* fragments) {
   MessageEncoder& encoder = stream_->writer(message.lane).encoder();
-  if (output_->predicts()) {
+  if (predicts()) {
     encoder.EncodeSegments(message.group, message.view, message.call, &fragments->segments);
     return fragments->Begin(fragments->segments.total_bytes());
   }
@@ -33,20 +49,6 @@ void FrameSender::BeginFragments(const QueuedMessage& message, SendStream::Fragm
   fragments->whole.resize(encoder.EncodeWhole(message.group, message.view, &fragments->whole[0],
                                               fragments->whole.size()));
   fragments->Begin(fragments->whole.size());
-}
-
-size_t FrameSender::FindSegments(const SendStream::Fragments& fragments, size_t bytes,
-                                 size_t* codec_bytes, GatherSegment* segments) const {
-  if (bytes < kSegmentsBytesMin) return 0;
-  absl::string_view payload[kGatherSegmentsMax];
-  const size_t count = fragments.Segments(
-      bytes, codec_bytes,
-      absl::MakeSpan(payload, std::min(frames().gather_max(), kGatherSegmentsMax)));
-  for (size_t i = 0; i < count; ++i) {
-    segments[i].bytes = payload[i];
-    if (!frames().link()->MayGather(&segments[i])) return 0;
-  }
-  return count > 0 && bytes - *codec_bytes >= kSegmentsBytesMin ? count : 0;
 }
 
 void FrameSender::SendFragment(Lane lane, size_t room, bool whole) {
@@ -67,20 +69,21 @@ void FrameSender::SendFragment(Lane lane, size_t room, bool whole) {
 
   GatherSegment segments[kGatherSegmentsMax];
   size_t copied = bytes;
-  const size_t count = FindSegments(fragments, bytes, &copied, segments);
+  const size_t count = FindSegments(frames(), fragments, bytes, &copied, segments);
   if (count == 0) copied = bytes;
   const FrameBuffer memory = frames().Allocate(head + copied);
   if (header.first) StoreLittle<uint32_t>(left, memory.data + kFrameHeaderBytes);
   fragments.Take(copied, memory.data + head);
   fragments.Skip(bytes - copied);
   if (last) {
-    AddInFlight(*message);
-    output_->StartTimers(lane, header.sequence, message->accepted_ns);
+    stream_->AddMessage(*message);
+    StartTimers(lane, header.sequence, message->accepted_ns);
   }
   if (count == 0) {
-    output_->Send(header, memory, head + bytes);
+    CountFrame(header, head + bytes + frames().trailer_bytes());
+    frames().SendFrame(header, memory, head + bytes);
   } else {
-    output_->Count(header, head + bytes);
+    CountFrame(header, head + bytes);
     frames().SendGathered(header, memory, head + copied, absl::MakeConstSpan(segments, count),
                           MessagePool::Pin(message));
   }

@@ -1,6 +1,5 @@
 #include "transport/peer/session.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -8,7 +7,7 @@
 #include "base/log.h"
 #include "transport/peer/peer.h"
 #include "transport/peer/session_table.h"
-#include "transport/wire/control.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 namespace {
@@ -20,19 +19,13 @@ CloseReason ReasonForPeer(CloseReason reason) {
 
 }  // namespace
 
-Session::Session(NodeShared* shared, LinkKind kind, NodeId dialed, LinkTap* tap,
-                 uint64_t link_number)
+Session::Session(NodeShared* shared, LinkKind kind, NodeId dialed, uint64_t link_number)
     : shared_(shared),
       turn_(shared->turn),
       dialed_(dialed),
       node_(dialed),
-      frames_(turn_, kind, tap, link_number),
+      frames_(turn_, kind, shared->recorder, link_number),
       keepalive_(turn_, &frames_) {}
-
-void Session::SetState(SessionState state) {
-  turn_->transitions()->Take(Machine::kSession, static_cast<int>(state_), static_cast<int>(state));
-  state_ = state;
-}
 
 const std::string& Session::remote_address() const {
   const Link* const link = frames_.link();
@@ -142,7 +135,7 @@ void Session::OnGoaway(absl::string_view body) {
   // again soon. Only a refused connection counts as a refusal then.
   if (IsRefusal(reason) && (peer_ == nullptr || reason != CloseReason::kUnknownPeer) &&
       shared_->FindPeer(node_) != nullptr) {
-    shared_->calls.handler->OnRefused(node_, reason, text);
+    shared_->handler->OnRefused(node_, reason, text);
   }
   // The peer has closed the link, so it receives no GOAWAY.
   Link* const link = frames_.link();
@@ -227,24 +220,26 @@ void Session::Tick() {
   if (state_ == SessionState::kDeciding) {
     return Close(CloseReason::kHelloTimeout, "the peer has not completed the handshake");
   }
-  Close(state_ == SessionState::kDialing ? CloseReason::kLinkError : CloseReason::kHelloTimeout,
-        absl::StrCat("no HELLO within ", timeout_ns_ / kMs, " ms"));
+  const bool dialing = state_ == SessionState::kDialing;
+  Close(dialing ? CloseReason::kLinkError : CloseReason::kHelloTimeout,
+        absl::StrCat(dialing    ? "no connection"
+                     : dialed() ? "its machine responds, but not its process: no HELLO"
+                                : "no HELLO",
+                     " within ", timeout_ns_ / kMs, " ms"));
 }
 
 void Session::TickAttached() {
   if (turn_->HasBug(PlantedBug::kSlowIsDead) && keepalive_.waiting_ns() >= 350 * kMs) {
     return Close(CloseReason::kPeerSilent, "no response to a PING within 350 ms");
   }
-  if (turn_->now_ns() >= certificate_expires_ns_) LogExpiredCertificate();
+  if (turn_->now_ns() >= certificate_expires_ns_) {
+    certificate_expires_ns_ = kNever;
+    Log(LogLevel::kWarning,
+        absl::StrCat("peer ", node_, ": the certificate with which the peer has connected has ",
+                     "expired; the connection stays up, but the peer cannot connect again until ",
+                     "it has a new certificate"));
+  }
   keepalive_.Tick();
-}
-
-void Session::LogExpiredCertificate() {
-  certificate_expires_ns_ = kNever;
-  Log(LogLevel::kWarning,
-      absl::StrCat("peer ", node_, ": the certificate with which the peer has connected has ",
-                   "expired; the connection stays up, but the peer cannot connect again until it ",
-                   "has a new certificate"));
 }
 
 }  // namespace hawser

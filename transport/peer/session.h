@@ -10,13 +10,12 @@
 #include "absl/strings/string_view.h"
 #include "transport/close_reason.h"
 #include "transport/link/link.h"
-#include "transport/link/recording/link_tap.h"
 #include "transport/peer/frame_channel.h"
 #include "transport/peer/keepalive.h"
 #include "transport/peer/node_shared.h"
 #include "transport/types.h"
 #include "transport/wire/frame.h"
-#include "transport/wire/hello.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 
@@ -50,14 +49,13 @@ struct LinkRole {
   uint64_t identity_ping = 0;  // A PING that shows whether the process at the other end still runs,
                                // while another one with its id wants to connect; or 0.
 
-  // RDMA (RdmaBootstrap).
+  // RDMA (LinkChoice).
   std::vector<std::string> rdma_addresses;  // This node's addresses that the peer was notified of.
 
   // Drains (DrainProtocol).
   bool drain_due = false;    // The state of this node's drain must be sent to the peer.
   bool drain_asked = false;  // The peer drains.
 
-  // Returns true if a control frame is due.
   bool due() const { return fence_due || fence_request_due || renew_due || drain_due; }
 };
 
@@ -74,9 +72,9 @@ class Session final : public LinkEvents {
     kDrained,  // The application has drained the peer.
   };
 
-  // `dialed` is the node to which this node connects; 0 if the other node has connected. `tap` sees
-  // every frame, and may be nullptr. All pointers must outlive the session.
-  Session(NodeShared* shared, LinkKind kind, NodeId dialed, LinkTap* tap, uint64_t link_number);
+  // `dialed` is the node to which this node connects; 0 if the other node has connected. `shared`
+  // must outlive the session.
+  Session(NodeShared* shared, LinkKind kind, NodeId dialed, uint64_t link_number);
   ~Session() override = default;
   Session(const Session&) = delete;
   Session& operator=(const Session&) = delete;
@@ -85,14 +83,16 @@ class Session final : public LinkEvents {
   void SetLink(Link* link, bool up);
   // Continues the handshake of a new process of the peer, after the old process was found to be
   // gone.
-  void OnOldProcessGone();
+  void OnOldProcessGone() {
+    if (state_ == SessionState::kClosed) return;
+    AcceptHello();
+  }
   // Closes the link. The peer receives a GOAWAY with `reason` and `text`. The node notices the end
   // after the current event.
   void Close(CloseReason reason, absl::string_view text);
   // Notifies the peer that the session was closed. Called once by the SessionTable, after the event
   // that has closed the session.
   void ReportClose();
-  // Runs the timers of the session.
   void Tick();
 
   // Implements LinkEvents.
@@ -114,7 +114,6 @@ class Session final : public LinkEvents {
   bool dialed() const { return dialed_ != 0; }
   LinkKind kind() const { return frames_.kind(); }
   const std::string& remote_address() const;
-  // Returns what the peer's HELLO contained.
   const Hello& remote_hello() const { return remote_hello_; }
   // Returns when the peer's certificate expires, in seconds since 1970; 0 if there is none.
   int64_t certificate_expires_s() const { return certificate_expires_s_; }
@@ -146,7 +145,11 @@ class Session final : public LinkEvents {
   void Attach();
 
   // session.cc
-  void SetState(SessionState state);
+  void SetState(SessionState state) {
+    turn_->transitions()->Take(Machine::kSession, static_cast<int>(state_),
+                               static_cast<int>(state));
+    state_ = state;
+  }
   CloseReason Dispatch(const FrameHeader& header, absl::string_view body, absl::string_view frame);
   CloseReason DispatchAttached(const FrameHeader& header, absl::string_view body,
                                absl::string_view frame, ReceiveBuffer* buffer);
@@ -155,7 +158,6 @@ class Session final : public LinkEvents {
   // Closes the session because of an event of the link, and notifies the peer.
   void End(CloseReason reason, absl::string_view text);
   void TickAttached();
-  void LogExpiredCertificate();
 
   NodeShared* const shared_;
   Turn* const turn_;

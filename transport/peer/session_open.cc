@@ -1,7 +1,5 @@
 // The methods of Session that open a link. See "Opening a link" in docs/wire_format.md.
 
-#include <algorithm>
-
 #include "absl/strings/str_cat.h"
 #include "transport/peer/peer.h"
 #include "transport/peer/session.h"
@@ -28,7 +26,8 @@ void Session::OnLinkUp() {
   SetState(SessionState::kHello);
   // A peer that has needed long for the connection has a long round trip or little CPU time, and
   // needs long for its HELLO as well.
-  const int64_t connecting_ns = turn_->now_ns() - (deadline_ns_ - timeout_ns_);
+  const int64_t attempt_ns = turn_->now_ns() - (deadline_ns_ - timeout_ns_);
+  const int64_t connecting_ns = frames_.link()->earlier_attempts_ns() + attempt_ns;
   SetDeadline(turn_->options().tuning.hello_timeout_ms * kMs + kHelloShare * connecting_ns);
   const absl::Status identity = CheckIdentity(frames_.link()->identity(), dialed_);
   if (identity.ok()) {
@@ -49,7 +48,7 @@ void Session::SendHello() {
   hello.to_node_id = node_;
   hello.incarnation = shared_->incarnation;
   hello.grpc_addresses = options.advertised_addresses;
-  if (hello.grpc_addresses.empty()) hello.grpc_addresses.push_back(shared_->listen_address);
+  if (hello.grpc_addresses.empty()) hello.grpc_addresses.push_back(shared_->grpc->listen_address());
   if (shared_->rdma != nullptr) hello.rdma_addresses = shared_->rdma->addresses();
   role.rdma_addresses = hello.rdma_addresses;
   hello.frame_bytes_max = frames_.own_frame_bytes_max();
@@ -81,7 +80,7 @@ void Session::OnHello(const FrameHeader& header, absl::string_view body) {
   CloseReason reason = DecodeHello(body, &remote_hello_);
   Link* const link = frames_.link();
   NameWildcards(link->remote_address(), &remote_hello_.grpc_addresses);
-  if (dialed()) frames_.AgreeOnChecksums(remote_hello_);
+  if (dialed()) frames_.AgreeOnFeatures(remote_hello_);
   if (reason == CloseReason::kNone) {
     const absl::Status identity = CheckIdentity(link->identity(), remote_hello_.node_id);
     if (!identity.ok()) return Close(CloseReason::kUnauthenticated, identity.message());
@@ -124,11 +123,6 @@ void Session::SetDeadline(int64_t timeout_ns) {
   turn_->WakeAt(deadline_ns_);
 }
 
-void Session::OnOldProcessGone() {
-  if (state_ == SessionState::kClosed) return;
-  AcceptHello();
-}
-
 void Session::AcceptHello() {
   if (!WinsTie()) return;
   SetState(SessionState::kDeciding);
@@ -136,7 +130,7 @@ void Session::AcceptHello() {
   // of the peer arrives would lose messages.
   SetDeadline(turn_->options().peer_silent_ms * kMs);
   SendHello();
-  frames_.AgreeOnChecksums(remote_hello_);
+  frames_.AgreeOnFeatures(remote_hello_);
 }
 
 bool Session::AwaitRival() {

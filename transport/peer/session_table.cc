@@ -7,7 +7,7 @@
 namespace hawser {
 
 Session* SessionTable::Make(LinkKind kind, NodeId dialed) {
-  sessions_.push_back(std::make_unique<Session>(shared_, kind, dialed, tap_, ++last_link_));
+  sessions_.push_back(std::make_unique<Session>(shared_, kind, dialed, ++last_link_));
   return sessions_.back().get();
 }
 
@@ -33,7 +33,7 @@ void SessionTable::MakeRoomForHello() {
 
 Session* SessionTable::Dial(NodeId node, const std::string& address) {
   Session* const session = Make(LinkKind::kGrpc, node);
-  session->SetLink(grpc_->Dial(address, session), /*up=*/false);
+  session->SetLink(shared_->grpc->Dial(address, session), /*up=*/false);
   return session;
 }
 
@@ -60,16 +60,6 @@ Session* SessionTable::FindRival(const Session* session) const {
     }
   }
   return nullptr;
-}
-
-void SessionTable::Close(NodeId node, CloseReason reason, absl::string_view text) {
-  for (size_t i = 0; i < sessions_.size(); ++i) {
-    if (sessions_[i]->node() == node) sessions_[i]->Close(reason, text);
-  }
-}
-
-void SessionTable::CloseAll(CloseReason reason, absl::string_view text) {
-  for (size_t i = 0; i < sessions_.size(); ++i) sessions_[i]->Close(reason, text);
 }
 
 void SessionTable::OnClosed(Session* session) {
@@ -99,12 +89,6 @@ void SessionTable::DeleteClosed() {
                                    return session->state() == SessionState::kClosed;
                                  }),
                   sessions_.end());
-}
-
-void SessionTable::ShowLife() {
-  for (const auto& session : sessions_) {
-    if (session->attached()) session->keepalive().ShowLife();
-  }
 }
 
 }  // namespace hawser

@@ -13,7 +13,6 @@
 #include "transport/close_reason.h"
 #include "transport/link/link.h"
 #include "transport/link/link_ticket.h"
-#include "transport/link/recording/link_tap.h"
 #include "transport/peer/node_shared.h"
 #include "transport/peer/session.h"
 
@@ -25,16 +24,13 @@ namespace hawser {
 // is reported after the current event. The Core has one instance. Loop thread only.
 class SessionTable {
  public:
-  // `tap` sees every frame, and can be nullptr. All pointers must outlive the table.
-  SessionTable(NodeShared* shared, LinkProvider* grpc, LinkTap* tap)
-      : shared_(shared), grpc_(grpc), tap_(tap) {}
+  explicit SessionTable(NodeShared* shared) : shared_(shared) {}
   SessionTable(const SessionTable&) = delete;
   SessionTable& operator=(const SessionTable&) = delete;
 
   // Makes a session for a connection that another node has made. Closes the oldest connection
   // without a HELLO if there are too many.
   Session* Accept(Link* link);
-  // Connects to `node` over gRPC.
   Session* Dial(NodeId node, const std::string& address);
   // Connects over RDMA to the node that accepts `ticket`. Returns nullptr if the ticket is invalid.
   Session* DialWithTicket(const TicketParties& parties, const TicketRequest& request,
@@ -43,7 +39,6 @@ class SessionTable {
   // nullptr.
   Session* FindRival(const Session* session) const;
 
-  // Records that `session` was closed.
   void OnClosed(Session* session);
   // Notifies the peers of closed sessions. Must be called at the end of each event.
   void ReportCloses() {
@@ -54,15 +49,23 @@ class SessionTable {
   const std::array<uint64_t, kCloseReasonCount>& refused() const { return refused_; }
 
   // Closes all sessions with `node`, including those that are being opened.
-  void Close(NodeId node, CloseReason reason, absl::string_view text);
-  void CloseAll(CloseReason reason, absl::string_view text);
+  void Close(NodeId node, CloseReason reason, absl::string_view text) {
+    for (size_t i = 0; i < sessions_.size(); ++i) {
+      if (sessions_[i]->node() == node) sessions_[i]->Close(reason, text);
+    }
+  }
+  void CloseAll(CloseReason reason, absl::string_view text) {
+    for (size_t i = 0; i < sessions_.size(); ++i) sessions_[i]->Close(reason, text);
+  }
 
-  // Runs the timers of all sessions.
   void Tick();
-  // Deletes closed sessions.
   void DeleteClosed();
   // Sends acknowledgements in the middle of a turn that takes long.
-  void ShowLife();
+  void ShowLife() {
+    for (const auto& session : sessions_) {
+      if (session->attached()) session->keepalive().ShowLife();
+    }
+  }
 
  private:
   Session* Make(LinkKind kind, NodeId dialed);
@@ -70,8 +73,6 @@ class SessionTable {
   void MakeRoomForHello();
 
   NodeShared* const shared_;
-  LinkProvider* const grpc_;
-  LinkTap* const tap_;
   uint64_t last_link_ = 0;
   std::vector<std::unique_ptr<Session>> sessions_;
   std::vector<Session*> closed_;  // Closed sessions that were not reported yet.

@@ -1,11 +1,10 @@
 #include "transport/peer/stream_epochs.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "absl/strings/string_view.h"
 #include "base/little_endian.h"
-#include "transport/wire/control.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 namespace {
@@ -20,6 +19,10 @@ struct StartBody {
 
   char bytes[8];
 };
+
+DecoderAbilities DecoderOf(const Hello& hello) {
+  return {hello.codec_groups_max, (hello.features & kFeatureOwnTypes) != 0};
+}
 
 }  // namespace
 
@@ -67,22 +70,10 @@ bool StreamEpochs::OnLinkGone(const Session* link, const PeerLinks& links) {
   return receive_.OnLinkGone(link);
 }
 
-void StreamEpochs::OnAllLinksGone() {
-  // The peer repeats a FENCE that was not answered, or sends a newer one. Only then an epoch
-  // starts.
-  if (std::exchange(start_due_, false)) fence_seen_ = 0;
-}
-
 void StreamEpochs::OnOtherProcess() {
   receive_.Forget();
   fence_seen_ = failed_epoch_ = fenced_up_to_ = 0;
   start_due_ = false;
-}
-
-bool StreamEpochs::Uses(const Session* link) const {
-  return (!send_.closed() && sending() == link) ||
-         (send_.state() == SendState::kSwitching && send_.previous().link == link) ||
-         receive_.live() == link || receive_.next() == link;
 }
 
 // --- Receiving ---
@@ -151,7 +142,7 @@ void StreamEpochs::Start(Session* link, const PeerLinks& links) {
   for (Session* other : links) {
     if (other != nullptr) other->role.fence_request_due = false;
   }
-  send_.Open(epoch, link, link->frames().send().sent(), link->remote_hello().codec_groups_max);
+  send_.Open(epoch, link, link->frames().send().sent(), DecoderOf(link->remote_hello()));
   link->frames().Flush();
   start_ping_ = link->keepalive().RequestPing();
 }
@@ -168,7 +159,7 @@ bool StreamEpochs::TrySwitch(Session* link) {
   from->frames().SendControl(FrameType::kSwitch, body.view().substr(0, 4));
   link->frames().SendControl(FrameType::kStart, body.view());
   send_.Switch(shared_->last_epoch, link, link->frames().send().sent(),
-               link->remote_hello().codec_groups_max);
+               DecoderOf(link->remote_hello()));
   start_ping_ = link->keepalive().RequestPing();
   // The PONG shows that the peer has received SWITCH, even if no frame has to be acknowledged.
   switch_ping_ = from->keepalive().RequestPing();

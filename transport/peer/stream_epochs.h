@@ -10,8 +10,7 @@
 #include "codec/message_codec.h"
 #include "transport/close_reason.h"
 #include "transport/peer/session.h"
-#include "transport/stream/receive_stream.h"
-#include "transport/stream/send_stream.h"
+#include "transport/stream/streams.h"
 #include "transport/stream/turn.h"
 
 namespace hawser {
@@ -46,13 +45,20 @@ class StreamEpochs {
   // Records that `link` has ended; `links` are the others. Returns true if the receiving direction
   // has failed: then the caller must call Fence.
   bool OnLinkGone(const Session* link, const PeerLinks& links);
-  // Records that no link is left.
-  void OnAllLinksGone();
+  void OnAllLinksGone() {
+    // The peer repeats a FENCE that was not answered, or sends a newer one. Only then an epoch
+    // starts.
+    if (std::exchange(start_due_, false)) fence_seen_ = 0;
+  }
   // Forgets what another process of the peer has announced. REQUIRES: the receiving direction is
   // fenced.
   void OnOtherProcess();
   // Returns true if an epoch uses `link`, or has to be settled on it.
-  bool Uses(const Session* link) const;
+  bool Uses(const Session* link) const {
+    return (!send_.closed() && sending() == link) ||
+           (send_.state() == SendState::kSwitching && send_.previous().link == link) ||
+           receive_.live() == link || receive_.next() == link;
+  }
 
   // --- Receiving ---
 
@@ -90,9 +96,7 @@ class StreamEpochs {
   // Closes the sending direction and returns the links of its epochs.
   std::array<Session*, 2> FailSend();
 
-  // Returns true if Start can send START on `link`.
   bool CanStart(const Session* link) const;
-  // Opens an epoch on `link`.
   void Start(Session* link, const PeerLinks& links);
   // Moves the stream to `link` if that is possible now. Returns true if it has moved.
   bool TrySwitch(Session* link);
@@ -103,9 +107,7 @@ class StreamEpochs {
   const SendStream& send() const { return send_; }
   ReceiveStream& receive() { return receive_; }
   const ReceiveStream& receive() const { return receive_; }
-  // Returns the link of the current sending epoch, or nullptr.
   Session* sending() const { return send_.current().link; }
-  // Returns true if both directions have an epoch.
   bool complete() const { return !send_.closed() && !receive_.fenced(); }
 
  private:

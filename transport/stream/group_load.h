@@ -3,10 +3,12 @@
 
 // GroupLoad finds the Raft groups that have the most messages.
 
+#include <algorithm>
 #include <cstdint>
 #include <random>
 #include <vector>
 
+#include "absl/base/attributes.h"
 #include "absl/base/optimization.h"
 #include "codec/message_view.h"
 #include "transport/memory/message_pool.h"
@@ -32,12 +34,34 @@ class GroupLoad {
   }
 
   // Returns the groups, the busiest first.
-  std::vector<GroupStatus> Busiest() const;
+  std::vector<GroupStatus> Busiest() const {
+    std::vector<GroupStatus> groups = groups_;
+    std::sort(groups.begin(), groups.end(),
+              [](const GroupStatus& a, const GroupStatus& b) { return HasFewer(b, a); });
+    return groups;
+  }
 
  private:
   static constexpr uint32_t kSampleEvery = 64;
 
-  void Sample(GroupId group, uint64_t payload_bytes);
+  static bool HasFewer(const GroupStatus& a, const GroupStatus& b) {
+    return a.messages < b.messages;
+  }
+
+  ABSL_ATTRIBUTE_NOINLINE void Sample(GroupId group, uint64_t payload_bytes) {
+    // A fixed distance would always find the same groups if an application sends in a fixed order.
+    until_sample_ = 1 + random_() % (2 * kSampleEvery - 1);
+    auto found = std::find_if(groups_.begin(), groups_.end(),
+                              [group](const GroupStatus& each) { return each.group == group; });
+    if (found == groups_.end()) {
+      found = groups_.size() < kGroupsMax
+                  ? groups_.insert(found, GroupStatus())
+                  : std::min_element(groups_.begin(), groups_.end(), &HasFewer);
+      found->group = group;
+    }
+    found->messages += kSampleEvery;
+    found->bytes += kSampleEvery * payload_bytes;
+  }
 
   uint32_t until_sample_ = 1;
   std::minstd_rand random_;

@@ -12,20 +12,17 @@ struct State {
 
 struct Table {
   const char* name;
-  int count;
-  State states[kStatesMax];
+  State states[kStatesMax];  // The name after the last one is null.
 };
 
-constexpr uint8_t To(int a) { return static_cast<uint8_t>(1 << a); }
-constexpr uint8_t To(int a, int b) { return To(a) | To(b); }
-constexpr uint8_t To(int a, int b, int c) { return To(a, b) | To(c); }
-constexpr uint8_t To(int a, int b, int c, int d) { return To(a, b) | To(c, d); }
-constexpr uint8_t To(int a, int b, int c, int d, int e) { return To(a, b, c, d) | To(e); }
+template <typename... States>
+constexpr uint8_t To(States... states) {
+  return static_cast<uint8_t>((... | (1 << states)));
+}
 
 // The tables by Machine. The rows have the order of the enums.
 constexpr Table kTables[kMachineCount] = {
     {"peer",
-     4,
      {
          {"idle", To(1, 2)},
          {"connecting", To(0, 2)},
@@ -33,7 +30,6 @@ constexpr Table kTables[kMachineCount] = {
          {"up", To(0, 2)},
      }},
     {"session",
-     6,
      {
          {"dialing", To(1, 5)},
          {"hello", To(2, 3, 4, 5)},
@@ -43,14 +39,12 @@ constexpr Table kTables[kMachineCount] = {
          {"closed", 0},
      }},
     {"send",
-     3,
      {
          {"closed", To(1)},
          {"open", To(0, 2)},
          {"switching", To(0, 1)},
      }},
     {"receive",
-     4,
      {
          {"fenced", To(1)},
          {"live", To(0, 2, 3)},
@@ -58,18 +52,16 @@ constexpr Table kTables[kMachineCount] = {
          {"holding", To(0, 1)},
      }},
     {"selector",
-     7,
      {
          {"connecting", To(1, 2, 3, 5, 6)},
          {"on_grpc", To(0, 2, 3, 5, 6)},
          {"probing_rdma", To(0, 1, 3, 5, 6)},
-         {"on_rdma", To(0, 1, 2, 4) | To(5, 6)},
-         {"draining", To(0, 1, 2, 3) | To(5, 6)},
+         {"on_rdma", To(0, 1, 2, 4, 5, 6)},
+         {"draining", To(0, 1, 2, 3, 5, 6)},
          {"backing_off", To(0, 1, 2, 3, 6)},
          {"quarantined", To(0, 1, 2, 3, 5)},
      }},
     {"transfer",
-     3,
      {
          {"opening", To(1, 2)},
          {"moving", To(0, 2)},
@@ -81,7 +73,11 @@ constexpr Table kTables[kMachineCount] = {
 
 const char* MachineName(Machine machine) { return kTables[static_cast<int>(machine)].name; }
 
-int StateCount(Machine machine) { return kTables[static_cast<int>(machine)].count; }
+int StateCount(Machine machine) {
+  int count = 0;
+  while (kTables[static_cast<int>(machine)].states[count].name != nullptr) ++count;
+  return count;
+}
 
 const char* StateName(Machine machine, int state) {
   HAWSER_CHECK(state >= 0 && state < StateCount(machine));

@@ -35,6 +35,13 @@ class TransitionCounts {
   // Counts a transition. REQUIRES: MayTransit(machine, from, to).
   void Take(Machine machine, int from, int to);
 
+  // Changes `*state` to `next`, and counts the transition.
+  template <typename State>
+  void Change(Machine machine, State* state, State next) {
+    Take(machine, static_cast<int>(*state), static_cast<int>(next));
+    *state = next;
+  }
+
   uint64_t count(Machine machine, int from, int to) const {
     return counts_[static_cast<int>(machine)][from][to];
   }

@@ -10,14 +10,41 @@
 #include <utility>
 #include <vector>
 
+#include "absl/base/attributes.h"
 #include "absl/base/optimization.h"
 #include "absl/functional/any_invocable.h"
 #include "base/clock.h"
 #include "transport/options.h"
-#include "transport/stream/planted_bug.h"
 #include "transport/stream/transitions.h"
 
 namespace hawser {
+
+// Bugs that tests add to a node to prove that the simulation finds them. Only builds with
+// --config=planted-bugs and builds with sanitizers contain them. Always kNone outside of tests.
+enum class PlantedBug : uint8_t {
+  kNone,
+  kNoEpochFence,        // Messages of fenced epochs are delivered.
+  kPredictorNotReset,   // Decoders keep their state when an epoch ends.
+  kAckBeforeHandler,    // Frames are acknowledged before the handler has returned.
+  kCreditLeaked,        // The credit of some frames is never granted again.
+  kSwitchIgnored,       // Frames of the next epoch do not wait for the end of the current one.
+  kHeartbeatUncounted,  // Heartbeats that a newer one has replaced are missing in the ledger.
+  kLostWakeup,          // A message that arrives just before the event loop sleeps does not wake
+                        // it.
+  kTieWrong,            // If both nodes connect at the same time, each one keeps its own link.
+  kSlowIsDead,          // A link is closed if a PING has no response within 350 ms.
+  // The simulation in tests/transport/transfers finds the following bugs.
+  kTransferOffsetIgnored,  // Content is written wherever the receiver is.
+  kTransferForgotten,      // The receiver keeps the transfers of callers that have gone.
+  kNoTransfers,            // The node knows no transfers, like early versions of Hawser.
+};
+
+// True if this build contains the bugs.
+#ifdef HAWSER_PLANTED_BUGS
+inline constexpr bool kHasPlantedBugs = true;
+#else
+inline constexpr bool kHasPlantedBugs = false;
+#endif
 
 // Holds the time of the current turn, and when the next one is due.
 //
@@ -87,7 +114,21 @@ class Turn {
   bool HasBug(PlantedBug bug) const { return kHasPlantedBugs && planted_bug_ == bug; }
 
  private:
-  void LookAtClock();
+  // In a turn that takes longer, messages are acknowledged before its end.
+  static constexpr int64_t kLongTurnNs = 5 * kMs;
+  static constexpr uint32_t kMessagesBetweenLooks = 16;
+
+  ABSL_ATTRIBUTE_NOINLINE void LookAtClock() {
+    // If the application is fast, the clock is read once for 16 messages, otherwise for each
+    // message.
+    clock_due_ = messages_ + kMessagesBetweenLooks;
+    const int64_t now_ns = clock_->CoarseNowNs();
+    out_of_time_ = now_ns >= end_delivery_ns_.load(std::memory_order_relaxed);
+    if (now_ns - now_ns_ < kLongTurnNs) return;
+    now_ns_ = now_ns;
+    clock_due_ = messages_ + 1;
+    acknowledge_();
+  }
 
   const Options* const options_;
   const Clock* const clock_;

@@ -1,13 +1,19 @@
 #include "transport/transfers/outgoing_transfer.h"
 
-#include <algorithm>
-#include <utility>
+#include <iterator>
+#include <vector>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "transport/calls/endpoints.h"
 
 namespace hawser {
 namespace {
+
+// By TransferVerb.
+constexpr absl::string_view kVerbs[] = {"header", "data",  "trailer", "read",
+                                        "result", "alive", "reset"};
 
 using transport::v1::TransferHeader;
 using transport::v1::TransferTrailer;
@@ -17,14 +23,28 @@ bool Parse(absl::string_view bytes, Message* message) {
   return message->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
 }
 
-// Returns true if a "header" call has this result at nodes with an earlier
-// version of Hawser.
+// Returns true if a "header" call has this result at nodes with an earlier version of Hawser.
 bool IsFromEarlierVersion(const CallResult& result) {
   return (result.status == CallStatus::kUnknownEndpoint && result.text == kNoSuchEndpoint) ||
          (result.status == CallStatus::kNotSent && result.text == kNoCalls);
 }
 
 }  // namespace
+
+std::string FormatTransferName(const TransferName& name) {
+  return absl::StrCat(kTransferPrefix, absl::Hex(name.id), "/", name.attempt, "/",
+                      kVerbs[static_cast<int>(name.verb)], "/", name.offset);
+}
+
+bool ParseTransferName(absl::string_view text, TransferName* name) {
+  const std::vector<absl::string_view> parts = absl::StrSplit(text, '/');
+  if (parts.size() != 5) return false;
+  const auto* const verb = std::find(std::begin(kVerbs), std::end(kVerbs), parts[3]);
+  if (verb == std::end(kVerbs)) return false;
+  name->verb = static_cast<TransferVerb>(verb - std::begin(kVerbs));
+  return absl::SimpleHexAtoi(parts[1], &name->id) && absl::SimpleAtoi(parts[2], &name->attempt) &&
+         absl::SimpleAtoi(parts[4], &name->offset);
+}
 
 OutgoingTransfer::OutgoingTransfer(uint64_t id, NewTransfer transfer, Turn* turn,
                                    const std::shared_ptr<LoopRelay>& relay, ContentLimits* limits,
@@ -43,11 +63,6 @@ OutgoingTransfer::OutgoingTransfer(uint64_t id, NewTransfer transfer, Turn* turn
     sink_ = std::make_shared<ContentSink>(std::move(content.received), relay);
   }
   transfer_.header.set_skips(!header().snapshot().empty());
-}
-
-void OutgoingTransfer::SetState(TransferState state) {
-  transitions_->Take(Machine::kTransfer, static_cast<int>(state_), static_cast<int>(state));
-  state_ = state;
 }
 
 void OutgoingTransfer::End(CallStatus status, absl::string_view text) {
@@ -144,14 +159,14 @@ bool OutgoingTransfer::NextToReceive(const TransferWindow& window, Request* requ
 
 void OutgoingTransfer::OnResult(const TransferName& name, CallResult result) {
   if (ended() || name.attempt != attempt_.number) return;
-  // The link was lost, or the receiver expects other bytes because earlier ones
-  // were lost.
+  // The link was lost, or the receiver expects other bytes because earlier ones were lost.
   const bool again = result.status == CallStatus::kRequestError && result.text == kOtherAttempt;
   if (result.status == CallStatus::kUnavailable || again) return Reopen();
   receiver_too_old_ = !header().snapshot().empty() && IsFromEarlierVersion(result);
   if (receiver_too_old_) {
-    return End(CallStatus::kNotSent, absl::StrCat("node ", node(), " has a version of Hawser ",
-                                                  "without SendSnapshot; upgrade this node"));
+    return End(CallStatus::kNotSent,
+               absl::StrCat("node ", node(), " has an earlier version of Hawser, which cannot ",
+                            "receive this snapshot; upgrade that node"));
   }
   if (result.status != CallStatus::kOk) return End(result.status, result.text);
   switch (name.verb) {
@@ -180,8 +195,9 @@ void OutgoingTransfer::OnResult(const TransferName& name, CallResult result) {
 
 void OutgoingTransfer::OnHeader(absl::string_view response) {
   transport::v1::TransferProgress progress;
-  if (!Parse(response, &progress))
+  if (!Parse(response, &progress)) {
     return End(CallStatus::kServerError, "the response is malformed");
+  }
   if (progress.unknown()) {
     return End(CallStatus::kUnavailable, "the receiver has forgotten the transfer");
   }

@@ -1,8 +1,10 @@
 #ifndef HAWSER_TRANSPORT_TRANSFERS_OUTGOING_TRANSFER_H_
 #define HAWSER_TRANSPORT_TRANSFERS_OUTGOING_TRANSFER_H_
 
-// OutgoingTransfer decides which calls a transfer of this node makes next.
+// OutgoingTransfer decides which calls a transfer of this node makes next. TransferName is the name
+// of such a call. See "Transfers" in docs/wire_format.md.
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -11,17 +13,57 @@
 
 #include "absl/strings/string_view.h"
 #include "transport/call.h"
-#include "transport/calls/peer_calls.h"
+#include "transport/calls/call_message.h"
+#include "transport/options.h"
 #include "transport/stream/transitions.h"
 #include "transport/stream/turn.h"
-#include "transport/transfers/content_sink.h"
-#include "transport/transfers/content_source.h"
-#include "transport/transfers/transfer_name.h"
+#include "transport/transfers/content_stream.h"
 #include "transport/wire/wire.pb.h"
 
 namespace hawser {
 
-// A transfer that the application has requested.
+enum class TransferVerb : uint8_t {
+  kHeader,   // Starts or continues the transfer.
+  kData,     // Sends content of the caller.
+  kTrailer,  // Ends the content of the caller.
+  kRead,     // Requests content of the receiver.
+  kResult,   // Requests the size and the checksum of the receiver's content.
+  kAlive,    // Shows that the caller has not forgotten the transfer.
+  kReset,    // Ends the transfer.
+};
+
+// A name has the form "hawser/<id>/<attempt>/<verb>/<offset>".
+struct TransferName {
+  uint64_t id = 0;       // Unique among the transfers of all processes of a node.
+  uint32_t attempt = 0;  // The number of the "header" call to which the call belongs, from 1.
+  TransferVerb verb = TransferVerb::kHeader;
+  uint64_t offset = 0;  // For kData: of the first byte. For kRead: what the caller has received.
+};
+
+// The text of the error (CallStatus::kRequestError) with which the receiver responds to calls that
+// do not fit the state of the transfer. The caller then makes a new "header" call.
+inline constexpr absl::string_view kOtherAttempt = "another attempt is expected";
+
+// Returns the name, which can be used as the endpoint of a call.
+std::string FormatTransferName(const TransferName& name);
+// Returns false if `text` is not the name of a call of a transfer.
+bool ParseTransferName(absl::string_view text, TransferName* name);
+
+// The size of the content in one call, unless a node accepts only smaller messages. Such a call
+// fits into one frame of a gRPC link.
+inline constexpr uint32_t kTransferBytesMax = 120 * 1024;
+// How many transfers this node can have with another one, in each direction.
+inline constexpr int kTransfersMax = 64;
+// The receiver forgets a transfer after this time without a call. The caller therefore makes an
+// "alive" call if it has made no other call for some time.
+inline constexpr int64_t kSilentNsMax = int64_t{60} * 1000 * 1000 * 1000;
+
+// Returns the largest amount of content in a call that a node with these options accepts.
+inline uint32_t DataBytesMax(const Options& options) {
+  constexpr uint32_t kOverheadBytesMax = 4096;
+  return std::min(kTransferBytesMax, options.message_bytes_max - kOverheadBytesMax);
+}
+
 struct NewTransfer {
   CallId call = 0;
   NodeId node = 0;
@@ -46,12 +88,11 @@ enum class TransferState : uint8_t {
 
 // Sends and receives the content of one call or snapshot of this node.
 //
-// After a link was lost, makes a new "header" call and continues where the
-// receiver has stopped. Each transfer has one instance, owned by the
-// TransferTable, which makes the calls. Loop thread only.
+// After a link was lost, makes a new "header" call and continues where the receiver has stopped.
+// Each transfer has one instance, owned by the TransferTable, which makes the calls. Loop thread
+// only.
 class OutgoingTransfer {
  public:
-  // A call that must be made.
   struct Request {
     TransferName name;
     std::string header;       // Used as request unless it is empty.
@@ -59,18 +100,15 @@ class OutgoingTransfer {
     Hold hold;
   };
 
-  // Calls `on_change` when the reader has provided something or the writer has
-  // taken something.
+  // Calls `on_change` when the reader has provided something or the writer has taken something.
   OutgoingTransfer(uint64_t id, NewTransfer transfer, Turn* turn,
                    const std::shared_ptr<LoopRelay>& relay, ContentLimits* limits,
                    std::function<void()> on_change);
   OutgoingTransfer(const OutgoingTransfer&) = delete;
   OutgoingTransfer& operator=(const OutgoingTransfer&) = delete;
 
-  // Returns true if a call must be made now. Sends no content if `may_send` is
-  // false.
+  // Returns true if a call must be made now. Sends no content if `may_send` is false.
   bool Next(const TransferWindow& window, bool may_send, Request* request);
-  // Handles the result of the call `name`.
   void OnResult(const TransferName& name, CallResult result);
   // Makes Next return a call that has no effect, unless there is one already.
   void ShowLife() { life_due_ = !attempt_.life_shown; }
@@ -79,10 +117,9 @@ class OutgoingTransfer {
   // Passes the outcome to the application. REQUIRES: ended().
   void ReportEnd() { EndCall(std::move(transfer_.done), status_, text_); }
 
-  // Returns true if Next must be called again soon.
   bool has_more_to_skip() const { return source_ != nullptr && source_->has_more_to_skip(); }
-  // Returns true if the transfer has failed because the receiver has a version
-  // of Hawser without transfers.
+  // Returns true if the transfer has failed because the receiver has a version of Hawser without
+  // transfers.
   bool receiver_too_old() const { return receiver_too_old_; }
   bool ended() const { return state_ == TransferState::kEnded; }
   CallStatus status() const { return status_; }
@@ -93,9 +130,10 @@ class OutgoingTransfer {
   NodeId node() const { return transfer_.node; }
   const transport::v1::TransferHeader& header() const { return transfer_.header; }
   int64_t deadline_ns() const { return transfer_.deadline_ns; }
-  // Returns how many bytes the receiver has accepted, and how many this node
-  // has received.
+  // Return how many bytes the receiver has accepted, how many there are in total (0 if unknown),
+  // and how many this node has received.
   uint64_t bytes_sent() const { return source_ == nullptr ? 0 : source_->accepted(); }
+  uint64_t bytes_total() const { return source_ == nullptr ? 0 : source_->total(); }
   uint64_t bytes_received() const { return sink_ == nullptr ? 0 : sink_->received(); }
 
   // Used by the TransferTable.
@@ -118,9 +156,11 @@ class OutgoingTransfer {
     bool all_read = false;  // The receiver has sent all of its content.
   };
 
-  void SetState(TransferState state);
-  // Makes the next call a "header" call. Results of earlier calls are ignored
-  // from now on.
+  void SetState(TransferState state) {
+    transitions_->Take(Machine::kTransfer, static_cast<int>(state_), static_cast<int>(state));
+    state_ = state;
+  }
+  // Makes the next call a "header" call. Results of earlier calls are ignored from now on.
   void Reopen();
   bool NextToSend(const TransferWindow& window, bool may_send, Request* request);
   bool NextToReceive(const TransferWindow& window, Request* request);

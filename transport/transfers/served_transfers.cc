@@ -1,16 +1,27 @@
-#include "transport/transfers/served_transfers.h"
+// Handles the transfers of other nodes: ServedTransfer, and the methods of TransferTable for them.
 
 #include <algorithm>
-#include <iterator>
-#include <limits>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
 #include "codec/raftpb_wire.h"
+#include "transport/transfers/transfer_table.h"
 
 namespace hawser {
 namespace {
+
+void RefuseAttempt(CallResponder responder) {
+  std::move(responder).Fail(CallStatus::kRequestError, kOtherAttempt);
+}
+
+// Returns a callback that responds with an empty string, or with the error of the writer.
+ContentSink::Done RespondWith(CallResponder responder) {
+  return [responder = std::move(responder)](const absl::Status& status) mutable {
+    if (status.ok()) return std::move(responder).Reply("");
+    std::move(responder).Fail(CallStatus::kServerError, status.message());
+  };
+}
 
 using transport::v1::TransferHeader;
 
@@ -29,13 +40,6 @@ CallStatus StatusOf(const absl::Status& error) {
   }
 }
 
-template <typename Map>
-size_t CountOf(const Map& transfers, NodeId node) {
-  return static_cast<size_t>(
-      std::distance(transfers.lower_bound({node, 0}),
-                    transfers.upper_bound({node, std::numeric_limits<uint64_t>::max()})));
-}
-
 // Returns the message as bytes, without the fields that depend on the sender.
 std::string StateOf(MessageView message) {
   message.from = 0;
@@ -47,18 +51,123 @@ std::string StateOf(MessageView message) {
 
 }  // namespace
 
-void ServedTransfers::Serve(const Caller& caller, TransferName name, absl::string_view request,
-                            Lease lease, CallResponder responder) {
+void ServedTransfer::OnHeader(uint32_t attempt, const transport::v1::TransferHeader& header,
+                              CallResponder responder) {
+  if (replaced()) return std::move(responder).Fail(CallStatus::kServerError, replaced_);
+  if (attempt <= attempt_) return RefuseAttempt(std::move(responder));
+  attempt_ = attempt;
+  read_bytes_max_ = std::min(kTransferBytesMax, std::max(header.data_bytes_max(), uint32_t{1}));
+  reads_.clear();
+  if (parts_.source != nullptr && !parts_.source->Rewind(header.received())) {
+    return std::move(responder).Fail(CallStatus::kRequestError, "the offset is impossible");
+  }
+  transport::v1::TransferProgress progress;
+  progress.set_data_bytes_max(parts_.data_bytes_max);
+  if (parts_.sink == nullptr) return std::move(responder).Reply(progress.SerializeAsString());
+  parts_.sink->Flush([sink = parts_.sink.get(), progress,
+                      responder = std::move(responder)](const absl::Status& status) mutable {
+    if (!status.ok()) {
+      return std::move(responder).Fail(CallStatus::kServerError, status.message());
+    }
+    progress.set_received(sink->received());
+    progress.set_checksum(sink->checksum());
+    progress.set_finished(sink->finished());
+    std::move(responder).Reply(progress.SerializeAsString());
+  });
+}
+
+void ServedTransfer::OnCall(const TransferName& name, absl::string_view request, Lease lease,
+                            CallResponder responder) {
+  if (replaced()) return std::move(responder).Fail(CallStatus::kServerError, replaced_);
+  if (name.verb == TransferVerb::kAlive) {
+    if (name.attempt != attempt_) return RefuseAttempt(std::move(responder));
+    return std::move(responder).Reply("");
+  }
+  const bool sends = name.verb == TransferVerb::kData || name.verb == TransferVerb::kTrailer;
+  if (sends ? parts_.sink == nullptr : parts_.source == nullptr) {
+    return std::move(responder).Fail(CallStatus::kRequestError, "there is no such content");
+  }
+  if (name.attempt != attempt_ || (sends && name.offset != parts_.sink->received())) {
+    return RefuseAttempt(std::move(responder));
+  }
+  switch (name.verb) {
+    case TransferVerb::kData:
+      return parts_.sink->Write(request, std::move(lease), RespondWith(std::move(responder)));
+    case TransferVerb::kTrailer:
+      return OnTrailer(request, std::move(responder));
+    case TransferVerb::kRead:
+      if (!parts_.source->Accept(name.offset)) {
+        return std::move(responder).Fail(CallStatus::kRequestError, "the offset is impossible");
+      }
+      reads_.push_back(std::move(responder));
+      return;
+    default:
+      return OnResultRequest(std::move(responder));
+  }
+}
+
+void ServedTransfer::OnTrailer(absl::string_view request, CallResponder responder) {
+  transport::v1::TransferTrailer trailer;
+  if (!trailer.ParseFromArray(request.data(), static_cast<int>(request.size()))) {
+    return std::move(responder).Fail(CallStatus::kRequestError, "the trailer is malformed");
+  }
+  parts_.sink->Finish(trailer.bytes(), trailer.checksum(), RespondWith(std::move(responder)));
+}
+
+void ServedTransfer::OnResultRequest(CallResponder responder) {
+  if (!parts_.source->all_sent()) {
+    return std::move(responder).Fail(CallStatus::kRequestError, "the content is not complete");
+  }
+  transport::v1::TransferTrailer trailer;
+  trailer.set_bytes(parts_.source->sent());
+  trailer.set_checksum(parts_.source->checksum());
+  std::move(responder).Reply(trailer.SerializeAsString());
+}
+
+void ServedTransfer::Replace(const std::string& reason, bool keep_content) {
+  Log(LogLevel::kInfo,
+      absl::StrCat("the snapshot of group ", parts_.snapshot.group, " from node ", parts_.caller,
+                   " ends after ", bytes_received(), " bytes: ", reason));
+  replaced_ = reason;
+  const std::shared_ptr<ContentSink> sink = std::move(parts_.sink);
+  if (!keep_content) sink->Abort(absl::CancelledError(reason));
+}
+
+int64_t ServedTransfer::SendNext(bool may_send) {
+  if (reads_.empty()) return -1;
+  Hold hold;
+  const absl::string_view bytes =
+      may_send ? parts_.source->Next(read_bytes_max_, &hold) : absl::string_view();
+  const absl::Status& status = parts_.source->status();
+  if (bytes.empty() && status.ok() && !parts_.source->all_sent()) return -1;
+  CallResponder responder = std::move(reads_.front());
+  reads_.pop_front();
+  if (status.ok()) {
+    std::move(responder).Reply(bytes, hold);
+  } else {
+    std::move(responder).Fail(CallStatus::kServerError, status.message());
+  }
+  return static_cast<int64_t>(bytes.size());
+}
+
+void TransferTable::Serve(const Caller& caller, absl::string_view call, absl::string_view request,
+                          Lease lease, CallResponder responder) {
+  TransferName name;
+  const bool known = !turn_->HasBug(PlantedBug::kNoTransfers) && ParseTransferName(call, &name);
+  if (!known || stopped_) {
+    return std::move(responder).Fail(CallStatus::kUnknownEndpoint,
+                                     stopped_ ? kStopped : kNoSuchEndpoint);
+  }
   if (name.verb == TransferVerb::kHeader) {
     return OnHeader(caller, name, request, std::move(responder));
   }
-  const Key key(caller.node, name.id);
-  const auto found = transfers_.find(key);
+  const ServedKey key(caller.node, name.id);
+  const auto found = served_.find(key);
   if (name.verb == TransferVerb::kReset) {
-    if (found != transfers_.end()) transfers_.erase(found);
+    if (found != served_.end()) served_.erase(found);
     return std::move(responder).Reply("");
   }
-  if (found == transfers_.end()) {
+  if (found == served_.end()) {
     return std::move(responder).Fail(CallStatus::kRequestError, kOtherAttempt);
   }
   ServedTransfer* const transfer = found->second.get();
@@ -69,38 +178,40 @@ void ServedTransfers::Serve(const Caller& caller, TransferName name, absl::strin
   transfer->busy = true;
   transfer->OnCall(name, request, std::move(lease), std::move(responder));
   transfer->busy = false;
-  Advance(key);
+  AdvanceServed(key);
 }
 
-void ServedTransfers::OnHeader(const Caller& caller, const TransferName& name,
-                               absl::string_view request, CallResponder responder) {
+void TransferTable::OnHeader(const Caller& caller, const TransferName& name,
+                             absl::string_view request, CallResponder responder) {
   TransferHeader header;
   if (request.size() > kHeaderBytesMax ||
       !header.ParseFromArray(request.data(), static_cast<int>(request.size()))) {
     return std::move(responder).Fail(CallStatus::kRequestError, "the header is malformed");
   }
-  const Key key(caller.node, name.id);
-  auto found = transfers_.find(key);
-  if (found == transfers_.end() && header.resumes()) {
+  const ServedKey key(caller.node, name.id);
+  auto found = served_.find(key);
+  if (found == served_.end() && header.resumes()) {
     transport::v1::TransferProgress progress;
     progress.set_unknown(true);
     return std::move(responder).Reply(progress.SerializeAsString());
   }
-  if (found == transfers_.end()) {
+  if (found == served_.end()) {
     absl::StatusOr<std::unique_ptr<ServedTransfer>> opened = Open(caller, name.id, header);
     if (!opened.ok()) {
       return std::move(responder).Fail(StatusOf(opened.status()), opened.status().message());
     }
-    found = transfers_.emplace(key, *std::move(opened)).first;
+    found = served_.emplace(key, *std::move(opened)).first;
   }
   found->second->called_ns = turn_->now_ns();
   turn_->WakeAt(turn_->now_ns() + kSilentNsMax);
   found->second->OnHeader(name.attempt, header, std::move(responder));
 }
 
-absl::StatusOr<std::unique_ptr<ServedTransfer>> ServedTransfers::Open(
-    const Caller& caller, uint64_t id, const TransferHeader& header) {
-  if (CountOf(transfers_, caller.node) >= kTransfersMax) {
+absl::StatusOr<std::unique_ptr<ServedTransfer>> TransferTable::Open(const Caller& caller,
+                                                                    uint64_t id,
+                                                                    const TransferHeader& header) {
+  const auto of_caller = [&](const auto& entry) { return entry.first.first == caller.node; };
+  if (std::count_if(served_.begin(), served_.end(), of_caller) >= kTransfersMax) {
     return absl::ResourceExhaustedError("too many transfers");
   }
   ServedTransfer::Parts parts;
@@ -112,7 +223,11 @@ absl::StatusOr<std::unique_ptr<ServedTransfer>> ServedTransfers::Open(
     absl::StatusOr<std::shared_ptr<ContentSink>> opened =
         OpenSnapshot(caller, header, &parts.snapshot);
     if (!opened.ok()) {
-      LogRefusal(caller.node, header.group(), opened.status());
+      if (LogThis(++refused_)) {
+        Log(LogLevel::kWarning,
+            absl::StrCat("refused a snapshot of group ", header.group(), " from node ", caller.node,
+                         ": ", opened.status().message(), " (refused so far: ", refused_, ")"));
+      }
       return opened.status();
     }
     parts.sink = *std::move(opened);
@@ -122,9 +237,9 @@ absl::StatusOr<std::unique_ptr<ServedTransfer>> ServedTransfers::Open(
         endpoints_->Open(caller, header.endpoint(), header.request());
     if (!content.ok()) return content.status();
     if (content->sent != nullptr) {
-      parts.source =
-          std::make_shared<ContentSource>(std::move(content->sent), relay_, limits_,
-                                          [this, key = Key(caller.node, id)] { Advance(key); });
+      parts.source = std::make_shared<ContentSource>(
+          std::move(content->sent), relay_, &limits_,
+          [this, key = ServedKey(caller.node, id)] { AdvanceServed(key); });
     }
     if (content->received != nullptr) {
       parts.sink = std::make_shared<ContentSink>(std::move(content->received), relay_);
@@ -136,7 +251,7 @@ absl::StatusOr<std::unique_ptr<ServedTransfer>> ServedTransfers::Open(
   return std::make_unique<ServedTransfer>(std::move(parts));
 }
 
-absl::StatusOr<std::shared_ptr<ContentSink>> ServedTransfers::OpenSnapshot(
+absl::StatusOr<std::shared_ptr<ContentSink>> TransferTable::OpenSnapshot(
     const Caller& caller, const TransferHeader& header, ServedTransfer::Snapshot* snapshot) {
   RaftpbDecoder decoder;
   MessageView message;
@@ -169,8 +284,8 @@ absl::StatusOr<std::shared_ptr<ContentSink>> ServedTransfers::OpenSnapshot(
   return std::make_shared<ContentSink>(std::move(writer), relay_);
 }
 
-ServedTransfer* ServedTransfers::FindEarlier(const ServedTransfer::Snapshot& snapshot) const {
-  for (const auto& [key, transfer] : transfers_) {
+ServedTransfer* TransferTable::FindEarlier(const ServedTransfer::Snapshot& snapshot) const {
+  for (const auto& [key, transfer] : served_) {
     const ServedTransfer::Snapshot& earlier = transfer->parts().snapshot;
     const bool receives = !transfer->replaced() && !earlier.state.empty();
     if (!receives || earlier.group != snapshot.group || earlier.replica != snapshot.replica) {
@@ -185,48 +300,32 @@ ServedTransfer* ServedTransfers::FindEarlier(const ServedTransfer::Snapshot& sna
   return nullptr;
 }
 
-void ServedTransfers::LogRefusal(NodeId caller, GroupId group, const absl::Status& reason) {
-  if (!LogThis(++refused_)) return;
-  Log(LogLevel::kWarning,
-      absl::StrCat("refused a snapshot of group ", group, " from node ", caller, ": ",
-                   reason.message(), " (refused so far: ", refused_, ")"));
-}
-
-void ServedTransfers::Advance(const Key& key) {
-  const auto found = transfers_.find(key);
-  if (found == transfers_.end() || found->second->busy) return;
+void TransferTable::AdvanceServed(const ServedKey& key) {
+  const auto found = served_.find(key);
+  if (found == served_.end() || found->second->busy) return;
   ServedTransfer* const transfer = found->second.get();
   transfer->busy = true;
   while (true) {
-    const int64_t sent = transfer->SendNext(limits_->MaySend(key.first));
+    const int64_t sent = transfer->SendNext(limits_.MaySend(key.first));
     if (sent < 0) break;
-    limits_->OnSent(key.first, static_cast<uint64_t>(sent));
+    limits_.OnSent(key.first, static_cast<uint64_t>(sent));
   }
   transfer->busy = false;
 }
 
-void ServedTransfers::Tick() {
-  std::vector<Key> keys;
-  for (const auto& [key, transfer] : transfers_) keys.push_back(key);
-  for (const Key& key : keys) {
-    ServedTransfer* const transfer = transfers_[key].get();
+void TransferTable::TickServed() {
+  std::vector<ServedKey> keys;
+  for (const auto& [key, transfer] : served_) keys.push_back(key);
+  for (const ServedKey& key : keys) {
+    ServedTransfer* const transfer = served_[key].get();
     if (turn_->HasBug(PlantedBug::kTransferForgotten)) transfer->called_ns = turn_->now_ns();
     const int64_t forget_ns = transfer->called_ns + kSilentNsMax;
     if (turn_->now_ns() >= forget_ns) {
-      transfers_.erase(key);
+      served_.erase(key);
       continue;
     }
     turn_->WakeAt(forget_ns);
-    Advance(key);
-  }
-}
-
-void ServedTransfers::Describe(TransportStatus* status) const {
-  for (const auto& [key, transfer] : transfers_) {
-    if (transfer->replaced()) continue;
-    status->transfers.push_back({key.first, /*call=*/0, transfer->parts().name,
-                                 (turn_->now_ns() - transfer->parts().since_ns) / kMs,
-                                 transfer->bytes_sent(), transfer->bytes_received()});
+    AdvanceServed(key);
   }
 }
 

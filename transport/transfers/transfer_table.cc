@@ -1,7 +1,6 @@
 #include "transport/transfers/transfer_table.h"
 
 #include <algorithm>
-#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -18,18 +17,18 @@ constexpr uint64_t kWindowsBytesMax = 4 * kContentWindowBytes;
 constexpr int64_t kAliveNs = 10000 * kMs;
 // Makes the ids of transfers unique even if the incarnations of processes are similar.
 constexpr uint64_t kIdFactor = 0x9e3779b97f4a7c15;
-constexpr char kStopped[] = "the transport has stopped";
 
 }  // namespace
 
 TransferTable::TransferTable(Turn* turn, RaftHandler* handler, Endpoints* endpoints,
                              LoopThread* loop, CallInBulk call_in_bulk, uint64_t incarnation)
     : turn_(turn),
+      handler_(handler),
+      endpoints_(endpoints),
       call_in_bulk_(std::move(call_in_bulk)),
       incarnation_(incarnation),
       relay_(std::make_shared<LoopRelay>(loop)),
-      limits_(turn),
-      served_(turn, handler, endpoints, relay_, &limits_) {}
+      limits_(turn) {}
 
 void TransferTable::Start(NewTransfer transfer) {
   const CallId call = transfer.call;
@@ -70,7 +69,7 @@ void TransferTable::Advance(CallId call) {
   OutgoingTransfer::Request request;
   while (transfer->Next(window, limits_.MaySend(node), &request)) {
     limits_.OnSent(node, request.bytes.size());
-    Call(call, transfer, std::move(request));
+    Call(call, transfer, request);
   }
   transfer->busy = false;
   if (transfer->has_more_to_skip()) turn_->WakeAt(turn_->now_ns());
@@ -78,7 +77,7 @@ void TransferTable::Advance(CallId call) {
 }
 
 void TransferTable::Call(CallId call, OutgoingTransfer* transfer,
-                         OutgoingTransfer::Request request) {
+                         const OutgoingTransfer::Request& request) {
   transfer->called_ns = turn_->now_ns();
   TransferName name = request.name;
   // The response means that everything up to this offset has arrived.
@@ -135,42 +134,29 @@ bool TransferTable::Cancel(CallId call) {
   return true;
 }
 
-void TransferTable::Serve(const Caller& caller, absl::string_view name, absl::string_view request,
-                          Lease lease, CallResponder responder) {
-  TransferName parsed;
-  const bool known = !turn_->HasBug(PlantedBug::kNoTransfers);
-  if (!known || !ParseTransferName(name, &parsed) || stopped_) {
-    return std::move(responder).Fail(CallStatus::kUnknownEndpoint,
-                                     stopped_ ? kStopped : kNoSuchEndpoint);
-  }
-  served_.Serve(caller, parsed, request, std::move(lease), std::move(responder));
-}
-
-void TransferTable::TickOutgoing(OutgoingTransfer* transfer) {
-  if (turn_->now_ns() >= transfer->deadline_ns()) {
-    transfer->End(CallStatus::kDeadlineExceeded, "the transfer is not complete at its deadline");
-    return;
-  }
-  if (turn_->now_ns() >= transfer->called_ns + kAliveNs) transfer->ShowLife();
-  turn_->WakeAt(
-      std::min(transfer->deadline_ns(), std::max(transfer->called_ns, turn_->now_ns()) + kAliveNs));
-}
-
 void TransferTable::Tick() {
   std::vector<CallId> calls;
   for (const auto& [call, transfer] : outgoing_) calls.push_back(call);
   for (const CallId call : calls) {
     const auto found = outgoing_.find(call);
     if (found == outgoing_.end()) continue;
-    TickOutgoing(found->second.get());
+    OutgoingTransfer* const transfer = found->second.get();
+    const int64_t now_ns = turn_->now_ns();
+    if (now_ns >= transfer->deadline_ns()) {
+      transfer->End(CallStatus::kDeadlineExceeded, "the transfer is not complete at its deadline");
+    } else {
+      if (now_ns >= transfer->called_ns + kAliveNs) transfer->ShowLife();
+      const int64_t alive_ns = std::max(transfer->called_ns, now_ns) + kAliveNs;
+      turn_->WakeAt(std::min(transfer->deadline_ns(), alive_ns));
+    }
     Advance(call);
   }
-  served_.Tick();
+  TickServed();
 }
 
 void TransferTable::Shutdown() {
   stopped_ = true;
-  served_.Clear();
+  served_.clear();
   while (!outgoing_.empty()) {
     const CallId call = outgoing_.begin()->first;
     outgoing_.begin()->second->End(CallStatus::kUnavailable, kStopped);
@@ -182,12 +168,18 @@ void TransferTable::Describe(TransportStatus* status) const {
   status->transfers.clear();
   for (const auto& [call, transfer] : outgoing_) {
     const auto& header = transfer->header();
-    status->transfers.push_back({transfer->node(), call,
-                                 header.snapshot().empty() ? header.endpoint() : "snapshot",
-                                 (turn_->now_ns() - transfer->since_ns) / kMs,
-                                 transfer->bytes_sent(), transfer->bytes_received()});
+    status->transfers.push_back(
+        {transfer->node(), call, header.snapshot().empty() ? header.endpoint() : "snapshot",
+         (turn_->now_ns() - transfer->since_ns) / kMs, transfer->bytes_sent(),
+         transfer->bytes_received(), transfer->bytes_total()});
   }
-  served_.Describe(status);
+  for (const auto& [key, transfer] : served_) {
+    if (transfer->replaced()) continue;
+    status->transfers.push_back({key.first, /*call=*/0, transfer->parts().name,
+                                 (turn_->now_ns() - transfer->parts().since_ns) / kMs,
+                                 transfer->bytes_sent(), transfer->bytes_received(),
+                                 transfer->bytes_total()});
+  }
   for (PeerStatus& peer : status->peers) {
     const auto found = snapshots_.find(peer.node);
     if (found != snapshots_.end()) peer.snapshots = found->second;

@@ -2,29 +2,96 @@
 #define HAWSER_TRANSPORT_TRANSFERS_TRANSFER_TABLE_H_
 
 // TransferTable contains the transfers of a node: calls and snapshots with content of any size.
+// ServedTransfer handles the calls of one transfer that another node has started.
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
+#include <string>
+#include <utility>
 
 #include "absl/container/btree_map.h"
+#include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "transport/call.h"
 #include "transport/calls/endpoints.h"
 #include "transport/raft_handler.h"
 #include "transport/status.h"
 #include "transport/stream/turn.h"
-#include "transport/transfers/content_limits.h"
-#include "transport/transfers/loop_relay.h"
+#include "transport/transfers/content_stream.h"
 #include "transport/transfers/outgoing_transfer.h"
-#include "transport/transfers/served_transfers.h"
+#include "transport/types.h"
+#include "transport/wire/wire.pb.h"
 
 namespace hawser {
 
-// Starts transfers, makes their calls, and ends them.
+// Receives and sends the content of one call or snapshot of another node.
+//
+// Each transfer has one instance, owned by the TransferTable. Loop thread only.
+class ServedTransfer {
+ public:
+  // What a snapshot contains, and who needs it.
+  struct Snapshot {
+    GroupId group = 0;
+    uint64_t replica = 0;
+    uint64_t term = 0;  // The term of its sender.
+    std::string state;  // The fields of the MsgSnap that are equal for equal snapshots.
+  };
+  struct Parts {
+    NodeId caller = 0;
+    std::string name;                       // The endpoint, or "snapshot".
+    int64_t since_ns = 0;                   // When the transfer has started.
+    Snapshot snapshot;                      // Empty for a call with content.
+    std::shared_ptr<ContentSource> source;  // Null if this node sends no content.
+    std::shared_ptr<ContentSink> sink;      // Null if this node receives no content.
+    uint32_t data_bytes_max = 0;            // The largest amount of content in a received call.
+  };
+
+  explicit ServedTransfer(Parts parts) : parts_(std::move(parts)) {}
+
+  // Handles a "header" call: responds with the number of received bytes as soon as the writer has
+  // taken them. Calls of earlier attempts are ignored from now on.
+  void OnHeader(uint32_t attempt, const transport::v1::TransferHeader& header,
+                CallResponder responder);
+  // Handles any other call, except for "reset".
+  void OnCall(const TransferName& name, absl::string_view request, Lease lease,
+              CallResponder responder);
+  // Responds to one "read" call, if there is something to respond and `may_send` is true. Returns
+  // the number of bytes that were sent, or -1 if there was no response.
+  int64_t SendNext(bool may_send);
+  // Ends the transfer of a snapshot, because another one takes its place. All further calls receive
+  // `reason` as an error. The content that was received is lost unless `keep_content` is true.
+  void Replace(const std::string& reason, bool keep_content);
+  bool replaced() const { return !replaced_.empty(); }
+
+  const Parts& parts() const { return parts_; }
+  uint64_t bytes_sent() const { return parts_.source == nullptr ? 0 : parts_.source->accepted(); }
+  uint64_t bytes_total() const { return parts_.source == nullptr ? 0 : parts_.source->total(); }
+  uint64_t bytes_received() const { return parts_.sink == nullptr ? 0 : parts_.sink->received(); }
+
+  // Used by the TransferTable.
+  int64_t called_ns = 0;  // When the caller has made its last call.
+  bool busy = false;      // The TransferTable uses the object.
+
+ private:
+  void OnTrailer(absl::string_view request, CallResponder responder);
+  void OnResultRequest(CallResponder responder);
+
+  Parts parts_;
+  std::string replaced_;         // Why the transfer was replaced; empty if it was not.
+  uint32_t read_bytes_max_ = 0;  // The largest response that the caller accepts.
+  uint32_t attempt_ = 0;
+  std::deque<CallResponder> reads_;  // The "read" calls that have no response yet.
+};
+
+// Starts transfers, makes their calls, and ends them. Handles the calls of other nodes' transfers.
 //
 // A transfer consists of ordinary calls in the bulk lane. It therefore needs no frames and no
 // credit of its own. docs/wire_format.md describes the calls in "Transfers".
+// At most one snapshot for each replica is received at a time. If the same snapshot is sent again,
+// the new transfer continues where the earlier one is. If another one is sent, the earlier transfer
+// ends.
 // Each Node has one instance. Loop thread only.
 class TransferTable {
  public:
@@ -48,32 +115,53 @@ class TransferTable {
   // Ends transfers whose deadline has passed, forgets those whose caller has gone, and continues
   // those that had to wait because of a rate limit. Must be called when timers run.
   void Tick();
-  // Ends all transfers.
   void Shutdown();
 
   // Sets the transfers, and the snapshot counters of the peers in `status`.
   void Describe(TransportStatus* status) const;
 
  private:
+  // The error of calls after Shutdown.
+  static constexpr char kStopped[] = "the transport has stopped";
+
   // Makes the calls that are due, and ends the transfer if it is complete.
   void Advance(CallId call);
-  void Call(CallId call, OutgoingTransfer* transfer, OutgoingTransfer::Request request);
+  void Call(CallId call, OutgoingTransfer* transfer, const OutgoingTransfer::Request& request);
   void End(CallId call);
   // Counts a snapshot that has ended, and logs why it has failed.
   void Report(const OutgoingTransfer& transfer);
   void Reset(NodeId node, const TransferName& name);
   uint64_t CountTo(NodeId node) const;
   TransferWindow WindowTo(NodeId node) const;
-  void TickOutgoing(OutgoingTransfer* transfer);
+
+  // served_transfers.cc
+  using ServedKey = std::pair<NodeId, uint64_t>;  // The caller, and the id of the transfer.
+
+  void OnHeader(const Caller& caller, const TransferName& name, absl::string_view request,
+                CallResponder responder);
+  absl::StatusOr<std::unique_ptr<ServedTransfer>> Open(const Caller& caller, uint64_t id,
+                                                       const transport::v1::TransferHeader& header);
+  // Returns where the content of a snapshot goes, and ends the transfer that it replaces.
+  absl::StatusOr<std::shared_ptr<ContentSink>> OpenSnapshot(
+      const Caller& caller, const transport::v1::TransferHeader& header,
+      ServedTransfer::Snapshot* snapshot);
+  // Returns the snapshot that `snapshot` continues or replaces, or nullptr.
+  ServedTransfer* FindEarlier(const ServedTransfer::Snapshot& snapshot) const;
+  // Responds to the calls that request content.
+  void AdvanceServed(const ServedKey& key);
+  void TickServed();
 
   Turn* const turn_;
+  RaftHandler* const handler_;
+  Endpoints* const endpoints_;
   const CallInBulk call_in_bulk_;
   const uint64_t incarnation_;
   const std::shared_ptr<LoopRelay> relay_;
   ContentLimits limits_;
-  ServedTransfers served_;
   absl::btree_map<CallId, std::unique_ptr<OutgoingTransfer>> outgoing_;
+  absl::btree_map<ServedKey, std::unique_ptr<ServedTransfer>> served_;
   absl::btree_map<NodeId, SnapshotCounts> snapshots_;  // By receiver.
+  uint64_t refused_ = 0;                               // The number of refused snapshots.
   bool stopped_ = false;
 };
 

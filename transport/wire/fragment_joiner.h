@@ -5,10 +5,14 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
+#include <utility>
 
 #include "absl/strings/string_view.h"
+#include "base/check.h"
+#include "base/little_endian.h"
 #include "transport/close_reason.h"
-#include "transport/memory/receive_block.h"
+#include "transport/memory/receive_memory.h"
 #include "transport/ownership.h"
 #include "transport/wire/frame.h"
 
@@ -30,22 +34,47 @@ class FragmentJoiner {
 
   // Adds a fragment. Returns kNone, kMessageTooLarge, kResourceExhausted, or kBadFrame if the
   // fragment is not the next one or does not fit into the message.
-  CloseReason Add(const FrameHeader& header, absl::string_view body, size_t message_bytes_max);
+  CloseReason Add(const FrameHeader& header, absl::string_view body, size_t message_bytes_max) {
+    if (header.first != (block_ == nullptr)) return CloseReason::kBadFrame;
+    if (header.first) {
+      const uint32_t total = LoadLittle<uint32_t>(body.data());
+      body.remove_prefix(sizeof(total));
+      if (total > message_bytes_max) return CloseReason::kMessageTooLarge;
+      if (total == 0) return CloseReason::kBadFrame;
+      block_ = ReceiveBlock::Make(total);
+      if (block_ == nullptr) return CloseReason::kResourceExhausted;
+      filled_ = 0;
+      next_ = 0;
+    }
+    if (header.count != next_ || body.size() > block_->size() - filled_) {
+      return CloseReason::kBadFrame;
+    }
+    std::memcpy(block_->data() + filled_, body.data(), body.size());
+    filled_ += body.size();
+    ++next_;
+    // The last fragment must complete the message, and no other fragment may.
+    return header.last == complete() ? CloseReason::kNone : CloseReason::kBadFrame;
+  }
 
   // Returns true after the last fragment. Then Take returns the block, with one reference, and sets
   // `*message` to its content.
-  bool complete() const { return complete_; }
-  ReceiveBuffer* Take(absl::string_view* message);
+  bool complete() const { return busy() && filled_ == block_->size(); }
+  ReceiveBuffer* Take(absl::string_view* message) {
+    HAWSER_CHECK(complete());
+    *message = absl::string_view(block_->data(), block_->size());
+    return std::exchange(block_, nullptr);
+  }
 
   // Returns true if fragments are missing. Then the lane cannot carry a DATA frame.
   bool busy() const { return block_ != nullptr; }
-  void Reset();
+  void Reset() {
+    if (block_ != nullptr) std::exchange(block_, nullptr)->Unref();
+  }
 
  private:
   ReceiveBlock* block_ = nullptr;
   size_t filled_ = 0;
   uint16_t next_ = 0;
-  bool complete_ = false;
 };
 
 }  // namespace hawser

@@ -11,8 +11,18 @@ constexpr uint8_t kNoLane = 0x03;
 constexpr uint8_t kFlagFirst = 0x04;
 constexpr uint8_t kFlagLast = 0x08;
 constexpr uint8_t kInvalidBits = 0xc0;
-// A bit for each frame type that exists.
-constexpr uint16_t kTypes = 0x87fe;
+
+struct TypeRow {
+  const char* name = nullptr;  // Null if there is no such type.
+  int body_bytes = -1;         // The size of the body if all frames have the same.
+};
+// By FrameType.
+constexpr TypeRow kTypes[16] = {
+    {},           {"data"},      {"fragment"},  {"ack", 0}, {"ping", 8}, {"pong", 8}, {"hello"},
+    {"start", 8}, {"fence", 12}, {"switch", 4}, {"goaway"}, {},          {},          {},
+    {},           {"control"}};
+
+const TypeRow& RowOf(FrameType type) { return kTypes[static_cast<int>(type) & 0x0f]; }
 
 bool FlagsAllowed(FrameType type, uint8_t flags, uint16_t count) {
   if ((flags & kInvalidBits) != 0) return false;
@@ -52,7 +62,7 @@ CloseReason DecodeWithoutTrailer(absl::string_view frame, FrameHeader* header,
   const uint8_t version = static_cast<uint8_t>(in[0]) >> 4;
   const FrameType type = FrameTypeOf(in);
   const uint8_t flags = static_cast<uint8_t>(in[1]);
-  if (version != kWireVersion || (kTypes >> static_cast<int>(type) & 1) == 0) {
+  if (version != kWireVersion || RowOf(type).name == nullptr) {
     return CloseReason::kBadFrame;
   }
   header->type = type;
@@ -61,6 +71,7 @@ CloseReason DecodeWithoutTrailer(absl::string_view frame, FrameHeader* header,
   header->lane = IsSequenced(header->type) ? static_cast<Lane>(flags & kLaneMask) : Lane::kUrgent;
   header->first = (flags & kFlagFirst) != 0;
   header->last = (flags & kFlagLast) != 0;
+  header->compressed = (flags & kFlagCompressed) != 0;
   *body = frame.substr(kFrameHeaderBytes);
   return BodyAllowed(*header, body->size()) ? CloseReason::kNone : CloseReason::kBadFrame;
 }
@@ -68,16 +79,16 @@ CloseReason DecodeWithoutTrailer(absl::string_view frame, FrameHeader* header,
 }  // namespace
 
 const char* FrameTypeName(FrameType type) {
-  constexpr const char* kNames[16] = {
-      "invalid", "data",   "fragment", "ack",     "ping",    "pong",    "hello",   "start",
-      "fence",   "switch", "goaway",   "invalid", "invalid", "invalid", "invalid", "control"};
-  return kNames[static_cast<int>(type) & 0x0f];
+  return RowOf(type).name == nullptr ? "invalid" : RowOf(type).name;
 }
+
+int FixedBodyBytes(FrameType type) { return RowOf(type).body_bytes; }
 
 void EncodeFrameHeader(const FrameHeader& header, char* out) {
   uint8_t flags = IsSequenced(header.type) ? static_cast<uint8_t>(header.lane) : kNoLane;
   if (header.first) flags |= kFlagFirst;
   if (header.last) flags |= kFlagLast;
+  if (header.compressed) flags |= kFlagCompressed;
   out[0] = static_cast<char>(kWireVersion << 4 | static_cast<uint8_t>(header.type));
   out[1] = static_cast<char>(flags);
   StoreLittle<uint16_t>(header.count, out + 2);
@@ -117,7 +128,7 @@ CloseReason DecodeFrame(absl::string_view frame, FrameHeader* header, absl::stri
     LoadNumbers(frame.data(), header);
     header->type = FrameType::kData;
     header->lane = static_cast<Lane>(frame[1]);
-    header->first = header->last = false;
+    header->first = header->last = header->compressed = false;
     *body = {frame.data() + kFrameHeaderBytes, frame.size() - kFrameHeaderBytes};
     return header->count > 0 ? CloseReason::kNone : CloseReason::kBadFrame;
   }

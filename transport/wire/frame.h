@@ -21,6 +21,10 @@ inline constexpr uint8_t kFlagTrailer = 0x10;
 // except HELLO has a trailer.
 inline constexpr size_t kChecksumBytes = 4;
 
+// The flag COMPRESSED, in the second byte of a DATA or FRAGMENT frame: the body is in the format of
+// codec/compressed_body.h. Ignored unless both nodes offer compression.
+inline constexpr uint8_t kFlagCompressed = 0x20;
+
 // The types of frames. The numbers are sent on the wire and must not change.
 enum class FrameType : uint8_t {
   kData = 1,
@@ -51,22 +55,7 @@ constexpr bool IsSequenced(FrameType type) {
 }
 
 // Returns the size of the body if all frames of this type have the same, otherwise -1.
-constexpr int FixedBodyBytes(FrameType type) {
-  switch (type) {
-    case FrameType::kAck:
-      return 0;
-    case FrameType::kSwitch:
-      return 4;
-    case FrameType::kPing:
-    case FrameType::kPong:
-    case FrameType::kStart:
-      return 8;
-    case FrameType::kFence:
-      return 12;
-    default:
-      return -1;
-  }
-}
+int FixedBodyBytes(FrameType type);
 
 struct FrameHeader {
   FrameType type = FrameType::kAck;
@@ -74,6 +63,7 @@ struct FrameHeader {
   Lane lane = Lane::kUrgent;
   bool first = false;  // This FRAGMENT is the first one of a message.
   bool last = false;   // This FRAGMENT is the last one of a message.
+  bool compressed = false;
   // For DATA: the number of messages. For FRAGMENT: the number of the fragment, from 0.
   uint16_t count = 0;
   uint32_t sequence = 0;

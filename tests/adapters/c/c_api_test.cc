@@ -194,7 +194,7 @@ TEST(CApiOptionsTest, InvalidOptionIsNamed) {
 }
 
 TEST(CApiOptionsTest, TextMayComeFromAnyEditor) {
-  for (const char* const end : {"\n", "\r\n", " \r\n\r\n", "\r"}) {
+  for (const char* const end : {"\n", "\r\n", " \r\n\r\n", "\r", "\n \t\n  # indented\n"}) {
     const std::string options = absl::StrCat("\xef\xbb\xbf# Our node", end, "node_id = 1", end,
                                              "cluster_id=test", end, "listen_address=127.0.0.1:0");
     char error[256] = "";

@@ -314,10 +314,10 @@ TEST(RaftMessagesTest, UnknownTypesAreNotSent) {
   ViewParts parts;
   MessageView view;
   raft_message message{};
-  message.type = static_cast<decltype(message.type)>(9);
+  message.type = static_cast<decltype(message.type)>(7);
   EXPECT_FALSE(ViewOfRaftMessage(kSender, message, 0, &parts, &view).ok());
   raft_entry entry{};
-  entry.type = static_cast<decltype(entry.type)>(4);
+  entry.type = static_cast<decltype(entry.type)>(0);
   message.type = RAFT_IO_APPEND_ENTRIES;
   message.append_entries = Append(1, &entry, 1);
   EXPECT_FALSE(ViewOfRaftMessage(kSender, message, 1, &parts, &view).ok());

@@ -173,7 +173,9 @@ int RaftNode::RestoreSnapshot(raft_fsm* fsm, raft_buffer* buffer) {
   if (self->restores_to_fail_ > 0) {
     --self->restores_to_fail_;
 #ifdef ABSL_HAVE_ADDRESS_SANITIZER
-    __lsan_ignore_object(buffer);  // libraft 0.15 does not free it after an error.
+    // After an error, libraft 0.15 does not free the buffer, and libraft 0.22 not its content.
+    __lsan_ignore_object(buffer);
+    __lsan_ignore_object(buffer->base);
 #endif
     return RAFT_MALFORMED;
   }

@@ -190,6 +190,23 @@ TEST_F(RaftSnapshotSendTest, RepeatedSnapshotEndsAtOnceAndTheTransferContinues) 
   EXPECT_LT(BytesFrom(follower_, leader_), 3 * kMiB);
 }
 
+#ifdef HAWSER_LIBRAFT_0_22
+
+// libraft sends its newest snapshot each time, so the older one must arrive at some time.
+TEST_F(RaftSnapshotSendTest, NewerSnapshotDoesNotInterruptOlderOne) {
+  Sent older;
+  Sent newer;
+  Send(&older, 3);
+  Send(&newer, 4);
+  EXPECT_TRUE(loop_.RunUntil([&] { return newer.status != -1; }));
+  EXPECT_EQ(newer.status, 0);
+  EXPECT_EQ(older.status, -1);
+  EXPECT_TRUE(loop_.RunUntil([&] { return older.status != -1; }));
+  EXPECT_EQ(older.status, 0);
+}
+
+#else
+
 // An error for the older snapshot would make libraft abort the newer one.
 TEST_F(RaftSnapshotSendTest, NewerSnapshotReplacesOlderOneWithoutError) {
   Sent older;
@@ -202,6 +219,8 @@ TEST_F(RaftSnapshotSendTest, NewerSnapshotReplacesOlderOneWithoutError) {
   EXPECT_TRUE(loop_.RunUntil([&] { return newer.status != -1; }));
   EXPECT_EQ(newer.status, 0);
 }
+
+#endif
 
 }  // namespace
 }  // namespace hawser::libraft

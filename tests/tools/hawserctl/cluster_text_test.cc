@@ -54,6 +54,47 @@ TEST(ClusterTextTest, DeadNodeHasReasonAndIsMentionedOnce) {
       << text;
 }
 
+TEST(ClusterTextTest, NodeThatLostItsNetworkDoesNotBlameOthers) {
+  Responses responses = ThreeNodes(0);
+  for (const uint64_t node : {1, 2}) {
+    admin::Stream* const stream = responses[node].list.mutable_streams(1);
+    stream->set_state("idle");
+    stream->set_down_ms(9000);
+  }
+  for (admin::Stream& stream : *responses[3].list.mutable_streams()) stream.set_state("idle");
+  const admin::Cluster cluster = JudgeCluster(1, responses, kNow);
+  ASSERT_EQ(cluster.findings_size(), 2);
+  EXPECT_EQ(cluster.findings(1), "Node 3 has not been connected for 9s.");
+}
+
+TEST(ClusterTextTest, SlowLeaderIsNamedOnce) {
+  Responses responses = ThreeNodes(0);
+  admin::Node* const leader = responses[2].list.mutable_node();
+  leader->set_leads(true);
+  admin::Figure* const figure = leader->mutable_application()->add_figures();
+  figure->set_name("commit_ms");
+  figure->set_value(104);
+  for (admin::Stream& stream : *responses[2].list.mutable_streams()) {
+    stream.mutable_delay()->set_response_us(4000);
+  }
+  const admin::Cluster cluster = JudgeCluster(1, responses, kNow);
+  ASSERT_EQ(cluster.findings_size(), 2);
+  EXPECT_TRUE(absl::StartsWith(cluster.findings(1), "Node 2 takes 104.0 ms to commit"))
+      << cluster.findings(1);
+}
+
+TEST(ClusterTextTest, DrainOfOtherNodeHasCommandThatEndsIt) {
+  Responses responses = ThreeNodes(0);
+  responses[2].list.mutable_streams(1)->set_state("idle");
+  responses[2].list.mutable_streams(1)->set_drain("drained");
+  const admin::Cluster cluster = JudgeCluster(1, responses, kNow);
+  ASSERT_EQ(cluster.findings_size(), 2);
+  EXPECT_EQ(
+      cluster.findings(1),
+      "Node 2 has drained its stream to node 3; \"hawserctl --address=10.0.0.2:7101 resume 3\" "
+      "ends this.");
+}
+
 TEST(ClusterTextTest, ProblemOfOtherNodeIsFound) {
   Responses responses = ThreeNodes(0);
   responses[2].list.mutable_streams(1)->set_fallen_back(true);

@@ -74,6 +74,20 @@ TEST(DoctorMachinesTest, ArpSettingsMatterIfPortsShareSubnet) {
   EXPECT_FALSE(warns());
 }
 
+// The traffic class has no effect on InfiniBand and iWARP, and soft-RoCE is only for tests.
+TEST(DoctorMachinesTest, TrafficClassIsExplainedForRoceCardsOnly) {
+  const auto explains = [](const std::string& machine, const std::string& interface, bool up) {
+    HostFacts facts = FactsOf(machine, {{interface, true, false, {"10.0.0.1"}, {}}});
+    if (up) facts.devices[0].ports[0].state = "ACTIVE";
+    EXPECT_EQ(WhyNot(facts), "");
+    return ReportText(Diagnose(facts), {}).find("rdma_traffic_class") != std::string::npos;
+  };
+  EXPECT_TRUE(explains("roce_two_ports", "eth1", false));
+  EXPECT_FALSE(explains("infiniband", "ib0", false));
+  EXPECT_FALSE(explains("iwarp", "eno1", false));
+  EXPECT_FALSE(explains("soft_roce", "eth1", /*up=*/true));
+}
+
 TEST(DoctorMachinesTest, IwarpIsUsed) {
   const HostFacts facts = FactsOf("iwarp", {{"eno1", true, false, {"10.0.0.1"}, {}}});
   EXPECT_EQ(WhyNot(facts), "");

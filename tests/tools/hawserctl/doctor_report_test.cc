@@ -23,6 +23,7 @@ HostFacts GoodHost() {
   port.networks = {"eth1"};
   RdmaDevice device;
   device.name = "mlx5_0";
+  device.type = "CA";
   device.firmware = "16.35.2000";
   device.node = "/dev/infiniband/uverbs0";
   device.may_be_opened = true;
@@ -70,6 +71,10 @@ TEST(DoctorReportTest, HealthyMachineCanUseRdma) {
   EXPECT_EQ(ReportText(report, GoodTest()),
             "  ok    mlx5_0 port 1: ACTIVE, Ethernet, 100 Gb/sec (4X EDR); eth1 10.0.0.1, fd00::1; "
             "2 GIDs (IB/RoCE v1, RoCE v2)\n"
+            "  note  RoCE is slow if the network loses packets; switches prevent this in one "
+            "traffic class, with PFC (lossless) or ECN (senders slow down)\n"
+            "        rdma_traffic_class=106    # an option of each node; DSCP 26 with ECN at most "
+            "sites\n"
             "  ok    this process can lock any amount of memory; a service has a limit of its own\n"
             "Self-test: 200 round trips of an append and its response between two nodes in this "
             "process\n"
@@ -219,8 +224,13 @@ TEST(DoctorReportTest, JsonHasReasonFindingsAndDevices) {
   EXPECT_EQ(device.at("name").string_value(), "mlx5_0");
   const auto& port = device.at("ports").list_value().values(0).struct_value().fields();
   EXPECT_EQ(port.at("gids").list_value().values_size(), 2);
-  const auto& times = fields.at("selfTest").struct_value().fields();
-  EXPECT_EQ(times.at("rdma").struct_value().fields().at("medianUs").number_value(), 6);
+  for (const char* const name : {"self_test", "selfTest"}) {
+    const auto& times = fields.at(name).struct_value().fields().at("rdma").struct_value().fields();
+    EXPECT_EQ(times.at("median_us").number_value(), 6);
+    EXPECT_EQ(times.at("medianUs").number_value(), 6);
+  }
+  EXPECT_TRUE(device.at("may_be_opened").bool_value());
+  EXPECT_TRUE(device.at("mayBeOpened").bool_value());
 }
 
 }  // namespace

@@ -127,10 +127,29 @@ TEST(PathReportTest, SlowPathsAreExplained) {
   grpc->set_retransmissions(2);
   ExpectFinding(node, "TCP has sent 2 segments again after losses\n", "ip -s link");
   grpc->set_state("running");
-  ExpectFinding(node, "  bad   node 1 to node 2: the measurement on grpc was not completed",
-                "events");
-  node.mutable_stream()->mutable_behind()->set_age_ms(4000);
-  ExpectFinding(node, "has not acknowledged messages for 4s", "slow disk");
+  ExpectFinding(node,
+                "  bad   node 1 to node 2: the measurement on grpc was not completed; the network "
+                "may drop large packets\n",
+                "ping -M do -s 1472 10.0.0.2    # on the machine of node 1;");
+  node.mutable_stream()->mutable_links(1)->mutable_measured()->set_state("running");
+  ExpectFinding(node, "the measurement on rdma was not completed\n", "events");
+}
+
+TEST(PathReportTest, CauseOfSlowFollowerIsNotGuessed) {
+  admin::Diagnosis node = Healthy(1, 2);
+  admin::Stream* const stream = node.mutable_stream();
+  stream->mutable_behind()->set_age_ms(4000);
+  ExpectFinding(node, "  bad   node 1 to node 2: the peer has lacked entries for 4s\n", "health");
+  stream->mutable_behind()->set_age_ms(40000);
+  stream->mutable_delay()->set_response_us(3000000);
+  stream->mutable_delay()->set_cause("network");
+  ExpectFinding(node, "behind for 40s: the network to it is slow\n", "compare the bandwidth");
+  EXPECT_THAT(Explain(node), Not(HasSubstr("disk")));
+  stream->mutable_delay()->set_cause("disk");
+  ExpectFinding(node, "its disk or its Raft is slow\n",
+                "iostat -x 1    # on the machine of node 2");
+  stream->mutable_delay()->set_cause("handler");
+  ExpectFinding(node, "its handler of messages is slow\n", "top -H");
 }
 
 TEST(PathReportTest, CountersThatIncreaseDuringTestAreBad) {

@@ -128,6 +128,9 @@ TEST(StreamTextTest, TransfersArePrintedIfThereAreAny) {
   transfer->set_bytes_sent(5000000);
   const std::string text = StreamsText(list);
   EXPECT_TRUE(absl::StrContains(text, "\nsnapshot  2     this node")) << text;
+  EXPECT_TRUE(absl::StrContains(text, "4.8 MiB  ")) << text;
+  transfer->set_bytes_total(20000000);
+  EXPECT_TRUE(absl::StrContains(StreamsText(list), "4.8 MiB of 19.1 MiB (25%)"));
 }
 
 TEST(StreamTextTest, EmptyMessagesAreFormatted) {

@@ -9,7 +9,7 @@
 #include "gtest/gtest.h"
 #include "tests/tools/streamdump/recording_maker.h"
 #include "tools/streamdump/message_line.h"
-#include "transport/link/recording/recording.h"
+#include "transport/link/recording/link_recorder.h"
 
 namespace hawser {
 namespace {

@@ -7,7 +7,7 @@
 #include "tests/codec/codec_test_util.h"
 #include "tests/tools/streamdump/recording_maker.h"
 #include "tools/streamdump/stream_walker.h"
-#include "transport/link/recording/recording.h"
+#include "transport/link/recording/link_recorder.h"
 
 namespace hawser {
 namespace {

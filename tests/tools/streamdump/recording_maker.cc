@@ -8,8 +8,8 @@
 #include "gtest/gtest.h"
 #include "tests/codec/codec_test_util.h"
 #include "tests/support/raw_frames.h"
-#include "transport/link/recording/recording.h"
-#include "transport/wire/hello.h"
+#include "transport/link/recording/link_recorder.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 namespace {

@@ -1,12 +1,11 @@
 // Tests the order of responses to appends, and the memory that is used for it.
 
-#include "transport/calls/served_calls.h"
-
 #include <gtest/gtest.h>
 
 #include <vector>
 
 #include "tests/support/cost_counters.h"
+#include "transport/calls/call_message.h"
 
 namespace hawser {
 namespace {

@@ -48,9 +48,13 @@ TEST(AddressTest, OtherWaysOfWritingAreAccepted) {
     const char* text;
     const char* parsed;
   } cases[] = {
-      {" 10.0.0.1:7001 ", "10.0.0.1:7001"},   {"10.0.0.1 : 7001\n", "10.0.0.1:7001"},
-      {"127.0.0.01:07001", "127.0.0.1:7001"}, {"Node-1.Example.org.:7", "Node-1.Example.org.:7"},
-      {"n\xc3\xb6rd_1:7", "n\xc3\xb6rd_1:7"}, {" [::1] :7", "[::1]:7"},
+      {" 10.0.0.1:7001 ", "10.0.0.1:7001"},
+      {"10.0.0.1 : 7001\n", "10.0.0.1:7001"},
+      {"127.0.0.01:07001", "127.0.0.1:7001"},
+      {"Node-1.Example.org.:7", "Node-1.Example.org.:7"},
+      {"n\xc3\xb6rd_1:7", "n\xc3\xb6rd_1:7"},
+      {" [::1] :7", "[::1]:7"},
+      {"[fe80::1%eth0.1]:7", "[fe80::1%eth0.1]:7"},
   };
   for (const auto& c : cases) {
     const absl::StatusOr<Address> address = ParseAddress(c.text);
@@ -71,7 +75,10 @@ TEST(AddressTest, ErrorNamesTheProblem) {
        "address \"node\\x1b[31m:7000\": the host contains a control character"},
       {"*:7000", "0.0.0.0"},
       {"http://node:7000", "the host contains \":\""},
-      {"[fe80::1%eth0]:7000", "link-local addresses are not supported"},
+      {"[fe80::1]:7000", "needs a network interface of this machine, as in fe80::1%eth0"},
+      {"[fe80::1%]:7000", "no host"},
+      {"[fe80::1%eth 0]:7000", "the host contains \" \""},
+      {"[2001:db8::1%eth0]:7000", "only a link-local address has a network interface"},
       {"[10.0.0.1]:7000", "not an IPv6 address"},
   };
   for (const auto& c : cases) {

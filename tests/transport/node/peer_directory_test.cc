@@ -1,13 +1,13 @@
 // Tests that PeerDirectory finds the AdmissionControl of each node, also while nodes are added.
 
-#include "transport/node/peer_directory.h"
-
 #include <gtest/gtest.h>
 
 #include <atomic>
 #include <map>
 #include <thread>
 #include <vector>
+
+#include "transport/node/core.h"
 
 namespace hawser {
 namespace {

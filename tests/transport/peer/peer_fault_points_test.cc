@@ -15,8 +15,8 @@
 #include "tests/support/fake_node.h"
 #include "tests/support/test_messages.h"
 #include "transport/peer/peer.h"
-#include "transport/wire/control.h"
 #include "transport/wire/frame.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 namespace {

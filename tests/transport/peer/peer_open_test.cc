@@ -92,6 +92,19 @@ TEST_F(PeerOpenTest, DialingIsRetriedUntilPeerListens) {
   EXPECT_TRUE(cluster_.RunUntil([&] { return Up(a, 2) && Up(b, 1); }, 4100));
 }
 
+TEST_F(PeerOpenTest, ConnectionThatIsNotMadeInTimeIsNamedAsReason) {
+  struct LostDials : FakeFaults {
+    bool LoseDial(const std::string&, const std::string&) override { return true; }
+  } faults;
+  cluster_.network.set_faults(&faults);
+  FakeNode* a = cluster_.Add(1);
+  a->AddPeer(2);
+  a->Start();
+  EXPECT_TRUE(cluster_.RunUntil(
+      [&] { return a->Describe(2).reason_text == "no connection within 2000 ms"; }, 2100));
+  cluster_.network.set_faults(nullptr);
+}
+
 TEST_F(PeerOpenTest, SecondAddressIsTriedIfFirstOneFails) {
   FakeNode* a = cluster_.Add(1);
   FakeNode* b = cluster_.Add(2);

@@ -252,6 +252,18 @@ TEST_F(SessionHelloResponseTest, MissingResponseTimesOutAndDialingIsRetried) {
   EXPECT_TRUE(cluster_.RunUntil([&] { return raw_.up; }, 2100));
 }
 
+// A peer that needed several attempts for the TLS handshake has little CPU time for its HELLO, too.
+TEST_F(SessionHelloResponseTest, PeerWithLongHandshakeHasMoreTimeForItsHello) {
+  cluster_.network.SetEarlierAttempts(FakeAddress(2), FakeAddress(5), 2000 * kMs);
+  raw_.Close();
+  ASSERT_TRUE(cluster_.RunUntil([&] { return cluster_.network.connections() == 2; }, 5000));
+  cluster_.RunFor(9000);
+  EXPECT_STREQ(CloseReasonName(raw_.closed), "none");
+  raw_.SendHello(raw_.MakeHello(2));
+  EXPECT_TRUE(cluster_.RunUntil([&] { return raw_.Find(FrameType::kFence) != nullptr; }));
+  EXPECT_EQ(cluster_.network.connections(), 2u);
+}
+
 // Both HELLO frames were exchanged, but the peer does not send FENCE.
 TEST_F(SessionHelloResponseTest, MissingFenceAfterHelloTimesOut) {
   raw_.SendHello(raw_.MakeHello(2));

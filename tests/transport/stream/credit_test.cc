@@ -1,10 +1,10 @@
 // Tests how credit is spent and granted, and that impossible grants are rejected.
 
-#include "transport/stream/credit.h"
-
 #include <gtest/gtest.h>
 
 #include <utility>
+
+#include "transport/stream/link_counters.h"
 
 namespace hawser {
 namespace {

@@ -1,11 +1,11 @@
 // Tests sequence numbers, acknowledgements, and when an acknowledgement is due.
 
-#include "transport/stream/sequence.h"
-
 #include <gtest/gtest.h>
 
 #include <cstring>
 #include <type_traits>
+
+#include "transport/stream/link_counters.h"
 
 namespace hawser {
 namespace {

@@ -1,6 +1,6 @@
-#include "transport/stream/silence_clock.h"
-
 #include <gtest/gtest.h>
+
+#include "transport/stream/link_counters.h"
 
 namespace hawser {
 namespace {

@@ -1,11 +1,10 @@
 // Tests the epochs of both directions of a stream.
 
+#include "transport/stream/streams.h"
+
 #include <gtest/gtest.h>
 
 #include <vector>
-
-#include "transport/stream/receive_stream.h"
-#include "transport/stream/send_stream.h"
 
 namespace hawser {
 namespace {
@@ -13,8 +12,8 @@ namespace {
 // The streams only compare these pointers.
 Session* const kOne = reinterpret_cast<Session*>(0x10);
 Session* const kTwo = reinterpret_cast<Session*>(0x20);
-// The number of groups whose codec state the peer keeps.
-constexpr uint32_t kGroups = 100;
+// What the decoder of the peer supports.
+const DecoderAbilities kDecoder = {100, true};
 using Route = ReceiveStream::Route;
 
 class ReceiveStreamTest : public ::testing::Test {
@@ -53,6 +52,22 @@ TEST_F(ReceiveStreamTest, FramesOfNewEpochWaitIfStartArrivesFirst) {
   EXPECT_EQ(stream_.OnSwitch(kOne, 2, 0), CloseReason::kNone);
   EXPECT_EQ(stream_.RouteOf(kTwo), Route::kConsume);
   EXPECT_EQ(stream_.RouteOf(kOne), Route::kBadEpoch);
+}
+
+TEST_F(ReceiveStreamTest, SwitchIsAwaitedWhileFramesBeforeItAreConsumed) {
+  stream_.OnStart(kOne, 1, 0);
+  stream_.OnConsumed(7);
+  stream_.OnStart(kTwo, 2, 500);
+  EXPECT_FALSE(stream_.ExtendSwitch(1000)) << "nothing was consumed since the START";
+  stream_.OnConsumed(8);
+  EXPECT_TRUE(stream_.ExtendSwitch(1000));
+  EXPECT_EQ(stream_.switch_deadline_ns(), 1000);
+  EXPECT_FALSE(stream_.ExtendSwitch(1500));
+  EXPECT_EQ(stream_.switch_deadline_ns(), 1000);
+  stream_.OnConsumed(9);
+  EXPECT_TRUE(stream_.ExtendSwitch(1500));
+  EXPECT_EQ(stream_.OnSwitch(kOne, 2, 0), CloseReason::kNone);
+  EXPECT_FALSE(stream_.ExtendSwitch(2000));
 }
 
 TEST_F(ReceiveStreamTest, UnexpectedOrDecreasingStartIsRejected) {
@@ -107,10 +122,10 @@ class SendStreamTest : public ::testing::Test {
 };
 
 TEST_F(SendStreamTest, EachLinkAcknowledgesItsEpoch) {
-  stream_.Open(1, kOne, 0, kGroups);
+  stream_.Open(1, kOne, 0, kDecoder);
   Post(1);
   Post(2);
-  stream_.Switch(2, kTwo, 7, kGroups);
+  stream_.Switch(2, kTwo, 7, kDecoder);
   Post(8);
   const auto take = [&](const InFlightMessages&) { ++acknowledged_; };
   EXPECT_EQ(stream_.unacked_bytes(Lane::kAppend), 300u);
@@ -124,9 +139,9 @@ TEST_F(SendStreamTest, EachLinkAcknowledgesItsEpoch) {
 }
 
 TEST_F(SendStreamTest, FenceOfNewEpochAcknowledgesPreviousOne) {
-  stream_.Open(1, kOne, 0, kGroups);
+  stream_.Open(1, kOne, 0, kDecoder);
   Post(1);
-  stream_.Switch(2, kTwo, 0, kGroups);
+  stream_.Switch(2, kTwo, 0, kDecoder);
   Post(1);
   Post(2);
   EXPECT_TRUE(stream_.Settle(2, 1, [&](const InFlightMessages&) { ++acknowledged_; }));
@@ -136,10 +151,10 @@ TEST_F(SendStreamTest, FenceOfNewEpochAcknowledgesPreviousOne) {
 }
 
 TEST_F(SendStreamTest, FenceOfPreviousEpochAcknowledgesNothingOfNewOne) {
-  stream_.Open(1, kOne, 0, kGroups);
+  stream_.Open(1, kOne, 0, kDecoder);
   Post(1);
   Post(2);
-  stream_.Switch(2, kTwo, 0, kGroups);
+  stream_.Switch(2, kTwo, 0, kDecoder);
   Post(1);
   EXPECT_TRUE(stream_.Settle(1, 1, [&](const InFlightMessages&) { ++acknowledged_; }));
   EXPECT_EQ(acknowledged_, 1);
@@ -147,7 +162,7 @@ TEST_F(SendStreamTest, FenceOfPreviousEpochAcknowledgesNothingOfNewOne) {
 }
 
 TEST_F(SendStreamTest, ImpossibleFenceIsRejected) {
-  stream_.Open(1, kOne, 0, kGroups);
+  stream_.Open(1, kOne, 0, kDecoder);
   Post(1);
   const auto none = [](const InFlightMessages&) {};
   EXPECT_FALSE(stream_.Settle(1, 2, none));
@@ -161,13 +176,13 @@ TEST_F(SendStreamTest, ImpossibleFenceIsRejected) {
 // node id.
 TEST_F(SendStreamTest, FenceOfOldEpochIsAcceptedAndAcknowledgesNothing) {
   const auto none = [](const InFlightMessages&) {};
-  stream_.Open(1, kOne, 0, kGroups);
+  stream_.Open(1, kOne, 0, kDecoder);
   Post(1);
   Post(2);
-  stream_.Switch(2, kTwo, 0, kGroups);
+  stream_.Switch(2, kTwo, 0, kDecoder);
   stream_.Fail();
   Drain();
-  stream_.Open(3, kOne, 0, kGroups);
+  stream_.Open(3, kOne, 0, kDecoder);
   EXPECT_TRUE(stream_.Settle(3, 0, none));
   stream_.Fail();
   EXPECT_TRUE(stream_.Settle(1, 1, none));

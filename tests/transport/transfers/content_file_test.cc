@@ -128,7 +128,8 @@ TEST_F(ContentFileTest, TransferContinuesAfterLostConnections) {
     for (const uint64_t offset : offsets) {
       EXPECT_TRUE(WaitUntil([&] {
         const TransportStatus status = a_->Describe();
-        return !status.transfers.empty() && status.transfers[0].bytes_sent >= offset;
+        return !status.transfers.empty() && status.transfers[0].bytes_sent >= offset &&
+               status.transfers[0].bytes_total == kBytes;
       }));
       CutConnections();
     }

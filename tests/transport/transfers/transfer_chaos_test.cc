@@ -16,7 +16,7 @@
 #include "tests/support/fake_node.h"
 #include "tests/support/network_trouble.h"
 #include "tests/transport/transfers/transfer_nodes.h"
-#include "transport/stream/planted_bug.h"
+#include "transport/stream/turn.h"
 
 namespace hawser {
 namespace {

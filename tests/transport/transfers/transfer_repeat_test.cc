@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "tests/transport/transfers/transfer_nodes.h"
-#include "transport/stream/planted_bug.h"
+#include "transport/stream/turn.h"
 
 namespace hawser {
 namespace {
@@ -74,6 +74,7 @@ TEST_F(TransferRepeatTest, SnapshotThatIsSentAgainContinues) {
   OpenSlowly();
   const TransferOutcome* const first = Send(a_, 5, 2, ReadMemory(content_, {}));
   AwaitHalf();
+  EXPECT_EQ(a_->Describe().transfers[0].bytes_total, kBytes);
   const TransferOutcome* const again = Send(a_, 5, 2, ReadMemory(content_, {}));
   ASSERT_TRUE(Ends(again));
   EXPECT_EQ(again->status, CallStatus::kOk) << again->text;

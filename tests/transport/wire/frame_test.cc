@@ -44,7 +44,7 @@ CloseReason Decode(const std::string& frame) {
 
 CloseReason Decode(const FrameHeader& header) { return Decode(Frame(header, BodyOf(header.type))); }
 
-TEST(FrameTest, ReservedFlagIsIgnored) {
+TEST(FrameTest, CompressedFlagIsIgnoredOnControlFrames) {
   std::string frame = Frame(HeaderOf(FrameType::kAck), BodyOf(FrameType::kAck));
   frame[1] = static_cast<char>(frame[1] | 0x20);
   EXPECT_EQ(Decode(frame), CloseReason::kNone);

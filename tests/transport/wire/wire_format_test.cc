@@ -20,7 +20,7 @@
 #include "transport/options.h"
 #include "transport/wire/fragment_joiner.h"
 #include "transport/wire/frame.h"
-#include "transport/wire/hello.h"
+#include "transport/wire/frame_bodies.h"
 #include "transport/wire/wire.pb.h"
 
 namespace hawser {

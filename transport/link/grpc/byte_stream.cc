@@ -2,6 +2,9 @@
 
 #include <linux/tcp.h>
 #include <netinet/in.h>
+#include <openssl/bio.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -11,11 +14,26 @@
 #include <cstring>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
+#include "base/check.h"
 
 namespace hawser {
 namespace {
 
 constexpr size_t kVectorsMax = 64;
+// The maximum content of one TLS record.
+constexpr size_t kRecordBytes = 16 * 1024;
+// How many bytes are encrypted before they are sent with one system call.
+constexpr size_t kEncryptedBytesMax = 64 * 1024;
+// Read stops when the buffer has less room, because only a part of the next record might fit.
+constexpr size_t kRoomMin = 1024;
+// How many bytes one call of Read may receive from the socket. OpenSSL handles key updates without
+// returning, so that a peer that sends many of them could block all other connections.
+constexpr size_t kReceivedBytesMax = 512 * 1024;
+// How many bytes of responses to key updates a peer may cause on one connection, which is more than
+// 100 responses, and how many bytes it must send for each further byte.
+constexpr uint64_t kResponseBytesMax = 4096;
+constexpr uint64_t kBytesPerResponseByte = 1024;
 
 }  // namespace
 
@@ -30,8 +48,17 @@ PathProperties ByteStream::path() const {
   tcp_info info{};
   socklen_t bytes = sizeof(info);
   if (getsockopt(socket_, IPPROTO_TCP, TCP_INFO, &info, &bytes) != 0) return {};
-  return {info.tcpi_pmtu, info.tcpi_total_retrans,
-          static_cast<int64_t>(info.tcpi_busy_time - info.tcpi_rwnd_limited)};
+  PathProperties path;
+  path.mtu = info.tcpi_pmtu;
+  path.retransmissions = info.tcpi_total_retrans;
+  path.busy_us = static_cast<int64_t>(info.tcpi_busy_time - info.tcpi_rwnd_limited);
+  path.machine_silent_ms = info.tcpi_last_ack_recv;
+  path.queued_us = int64_t{info.tcpi_rtt} - info.tcpi_min_rtt;
+  if (info.tcpi_delivery_rate > 0) {
+    path.queued_us +=
+        static_cast<int64_t>(uint64_t{info.tcpi_notsent_bytes} * 1000000 / info.tcpi_delivery_rate);
+  }
+  return path;
 }
 
 IoResult ByteStream::FailedCall(const char* call) {
@@ -61,5 +88,222 @@ IoResult ByteStream::Write(OutputQueue* queue) {
   }
   return IoResult::kDone;
 }
+
+class TlsStream::Bio {
+ public:
+  static BIO* Make(TlsStream* stream) {
+    BIO* const bio = BIO_new(Method());
+    HAWSER_CHECK(bio != nullptr);
+    BIO_set_data(bio, stream);
+    BIO_set_init(bio, 1);
+    return bio;
+  }
+
+ private:
+  static BIO_METHOD* Method() {
+    static BIO_METHOD* const method = [] {
+      BIO_METHOD* const made =
+          BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "hawser socket");
+      HAWSER_CHECK(made != nullptr);
+      BIO_meth_set_write(made, &Write);
+      BIO_meth_set_read(made, &Read);
+      BIO_meth_set_ctrl(made, &Control);
+      return made;
+    }();
+    return method;
+  }
+
+  static TlsStream* Self(BIO* bio) { return static_cast<TlsStream*>(BIO_get_data(bio)); }
+
+  static int Write(BIO* bio, const char* bytes, int count) {
+    std::vector<char>& encrypted = Self(bio)->encrypted_;
+    encrypted.insert(encrypted.end(), bytes, bytes + count);
+    return count;
+  }
+
+  static int Read(BIO* bio, char* out, int room) {
+    TlsStream* const self = Self(bio);
+    BIO_clear_retry_flags(bio);
+    if (self->drained_ || self->received_ >= kReceivedBytesMax) {
+      BIO_set_retry_read(bio);
+      return -1;
+    }
+    const ssize_t count = recv(self->socket_, out, static_cast<size_t>(room), 0);
+    if (count < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)) {
+      self->drained_ = true;
+      BIO_set_retry_read(bio);
+      return -1;
+    }
+    if (count == 0) self->eof_ = true;
+    if (count > 0) {
+      self->received_ += static_cast<size_t>(count);
+      self->received_total_ += static_cast<uint64_t>(count);
+    }
+    if (count > 0 && count < room) self->drained_ = true;
+    return static_cast<int>(count);
+  }
+
+  static long Control(BIO*, int command, long, void*) {  // NOLINT(google-runtime-int)
+    return command == BIO_CTRL_FLUSH ? 1 : 0;
+  }
+};
+
+TlsStream::TlsStream(int socket, ssl_ctx_st* context, bool server)
+    : ByteStream(socket), tls_(SSL_new(context)), server_(server) {
+  HAWSER_CHECK(tls_ != nullptr);
+  BIO* const bio = Bio::Make(this);
+  SSL_set_bio(tls_, bio, bio);
+  if (server) {
+    SSL_set_accept_state(tls_);
+  } else {
+    SSL_set_connect_state(tls_);
+  }
+}
+
+TlsStream::~TlsStream() { SSL_free(tls_); }
+
+void TlsStream::SetServerName(const std::string& host_name) {
+  // The name must not end with a dot (RFC 6066, section 3).
+  SSL_set_tlsext_host_name(tls_, std::string(absl::StripSuffix(host_name, ".")).c_str());
+  ERR_clear_error();
+}
+
+IoResult TlsStream::FailedTls(const char* call, int result) {
+  const int kind = SSL_get_error(tls_, result);
+  if (kind == SSL_ERROR_WANT_READ || kind == SSL_ERROR_WANT_WRITE) return IoResult::kBlocked;
+  if (kind == SSL_ERROR_ZERO_RETURN) return IoResult::kClosed;
+  const unsigned long error = ERR_peek_error();  // NOLINT(google-runtime-int)
+  ERR_clear_error();
+  if (error == 0 || (eof_ && ERR_GET_REASON(error) == SSL_R_UNEXPECTED_EOF_WHILE_READING)) {
+    return eof_ ? IoResult::kClosed : Fail(absl::StrCat(call, ": ", std::strerror(errno)));
+  }
+  const char* const reason = ERR_reason_error_string(error);
+  const int64_t verified = SSL_get_verify_result(tls_);
+  const bool refused = verified != X509_V_OK;
+  // In TLS 1.3, a server refuses a certificate with an alert after the client's handshake is
+  // complete.
+  unauthenticated_ =
+      SSL_is_init_finished(tls_) == 0 || ERR_GET_REASON(error) >= SSL_AD_REASON_OFFSET;
+  const int code = ERR_GET_REASON(error);
+  const bool plain = code == SSL_R_WRONG_VERSION_NUMBER || code == SSL_R_HTTP_REQUEST;
+  return Fail(absl::StrCat(call, ": ", reason == nullptr ? "TLS error" : reason,
+                           plain ? " (the other program does not use TLS)" : "",
+                           refused ? ": " : "",
+                           refused ? X509_verify_cert_error_string(verified) : ""));
+}
+
+IoResult TlsStream::Handshake() {
+  drained_ = false;
+  received_ = 0;
+  ERR_clear_error();
+  const int result = SSL_do_handshake(tls_);
+  IoResult handshake = result == 1 ? IoResult::kDone : FailedTls("TLS handshake failed", result);
+  if (handshake == IoResult::kDone && !server_ && !SpeaksHttp2()) {
+    handshake = Fail("the server has not selected HTTP/2 (ALPN): another program uses this port");
+  }
+  // A server may close the connection instead of reporting why it refuses a certificate.
+  if (handshake == IoResult::kClosed) unauthenticated_ = !server_ && received_total_ > 0;
+  // Sends the last messages of the handshake, or an alert with the reason of the failure.
+  const IoResult sent = Flush();
+  if (handshake == IoResult::kFailed || sent != IoResult::kFailed) return handshake;
+  return sent;
+}
+
+bool TlsStream::SpeaksHttp2() const {
+  const uint8_t* protocol = nullptr;
+  unsigned length = 0;
+  SSL_get0_alpn_selected(tls_, &protocol, &length);
+  return absl::string_view(reinterpret_cast<const char*>(protocol), length) == "h2";
+}
+
+void TlsStream::Finish() {
+  if (SSL_is_init_finished(tls_) == 0) return;
+  SSL_shutdown(tls_);
+  ERR_clear_error();
+  Flush();
+}
+
+IoResult TlsStream::Read(ReadBuffer* buffer) {
+  // OpenSSL reports an error only once.
+  if (!error().empty()) return IoResult::kFailed;
+  drained_ = false;
+  received_ = 0;
+  size_t total = 0;
+  while (buffer->room() >= kRoomMin || total == 0) {
+    ERR_clear_error();
+    const size_t encrypted_before = encrypted_.size();
+    size_t count = 0;
+    const int result = SSL_read_ex(tls_, buffer->end(), buffer->room(), &count);
+    // OpenSSL produces bytes while it reads only to respond to a key update.
+    response_bytes_ += encrypted_.size() - encrypted_before;
+    if (response_bytes_ > kResponseBytesMax + received_total_ / kBytesPerResponseByte) {
+      return Fail("the peer requests new keys too often");
+    }
+    if (result == 1) {
+      buffer->used += count;
+      total += count;
+      continue;
+    }
+    const IoResult failed = FailedTls("TLS failed", result);
+    if (!encrypted_.empty()) Flush();
+    if (failed == IoResult::kBlocked && !drained_) return IoResult::kDone;
+    // The bytes before the end are handled first. The next call of Read finds the end again.
+    if (failed != IoResult::kBlocked && total > 0) return IoResult::kDone;
+    return failed;
+  }
+  return IoResult::kDone;
+}
+
+bool TlsStream::Encrypt(OutputQueue* queue) {
+  iovec first;
+  queue->Describe(absl::MakeSpan(&first, 1));
+  const char* bytes = static_cast<const char*>(first.iov_base);
+  size_t count = std::min(first.iov_len, kRecordBytes);
+  if (count < kRecordBytes && count < queue->bytes()) {
+    // Copying small segments into one record costs less than one record for each segment.
+    record_.resize(kRecordBytes);
+    count = queue->CopyFront(absl::MakeSpan(record_));
+    bytes = record_.data();
+  }
+  size_t taken = 0;
+  ERR_clear_error();
+  if (SSL_write_ex(tls_, bytes, count, &taken) != 1) return false;
+  queue->Remove(taken);
+  CountRecord();
+  return true;
+}
+
+// AES-GCM is safe for 24 million records with the same key (RFC 8446, section 5.5).
+void TlsStream::CountRecord() {
+  if (++records_ < records_per_key_ || SSL_version(tls_) != TLS1_3_VERSION) return;
+  records_ = 0;
+  // The next record begins with the new key. The peer changes its key as well.
+  SSL_key_update(tls_, SSL_KEY_UPDATE_REQUESTED);
+}
+
+IoResult TlsStream::Flush() {
+  while (sent_ < encrypted_.size()) {
+    const ssize_t count =
+        send(socket_, encrypted_.data() + sent_, encrypted_.size() - sent_, MSG_NOSIGNAL);
+    if (count < 0) return FailedCall("cannot send");
+    sent_ += static_cast<size_t>(count);
+  }
+  encrypted_.clear();
+  sent_ = 0;
+  return IoResult::kDone;
+}
+
+IoResult TlsStream::Write(OutputQueue* queue) {
+  while (true) {
+    // Bytes that are already encrypted must be sent first.
+    if (const IoResult flushed = Flush(); flushed != IoResult::kDone) return flushed;
+    if (queue->empty()) return IoResult::kDone;
+    while (!queue->empty() && encrypted_.size() < kEncryptedBytesMax) {
+      if (!Encrypt(queue)) return Fail("TLS encryption failed");
+    }
+  }
+}
+
+const X509* TlsStream::certificate() const { return SSL_get0_peer_certificate(tls_); }
 
 }  // namespace hawser

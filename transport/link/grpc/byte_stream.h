@@ -1,16 +1,19 @@
 #ifndef HAWSER_TRANSPORT_LINK_GRPC_BYTE_STREAM_H_
 #define HAWSER_TRANSPORT_LINK_GRPC_BYTE_STREAM_H_
 
-// ByteStream reads and writes a connected socket, in plain text or with TLS.
+// ByteStream reads and writes a connected socket in plain text, and TlsStream with TLS.
 
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <vector>
 
-#include "transport/link/grpc/output_queue.h"
-#include "transport/link/grpc/read_buffer.h"
+#include "transport/link/grpc/stream_buffers.h"
 #include "transport/link/link.h"
-#include "transport/link/security/certificates.h"
+
+struct ssl_ctx_st;
+struct ssl_st;
+struct x509_st;
 
 namespace hawser {
 
@@ -56,10 +59,8 @@ class ByteStream {
   // Informs the peer that this node will send no more bytes, if the socket accepts the message.
   virtual void Finish() {}
 
-  // Return the names in the peer's certificate and when it expires. REQUIRES: the handshake is
-  // complete. In plain text, there are no names and no expiry.
-  virtual CertificateNames names() const { return {}; }
-  virtual absl::Time certificate_expires() const { return absl::InfiniteFuture(); }
+  // Returns the peer's certificate, or nullptr in plain text. REQUIRES: the handshake is complete.
+  virtual const x509_st* certificate() const { return nullptr; }
 
   const std::string& error() const { return error_; }
   // Returns true if the error is about certificates, not about the network.
@@ -79,6 +80,56 @@ class ByteStream {
 
  private:
   std::string error_;
+};
+
+// Encrypts and decrypts the bytes of a connection with OpenSSL.
+//
+// Several records are sent with one system call. Bytes are encrypted only shortly before the socket
+// can accept them, because urgent messages cannot overtake encrypted bytes. Threads: see
+// ByteStream.
+class TlsStream final : public ByteStream {
+ public:
+  // Takes ownership of `socket`. `context` is CertificateFacts::tls.
+  TlsStream(int socket, ssl_ctx_st* context, bool server);
+  ~TlsStream() override;
+
+  // Sends the host name under which this node knows the server, which may be a proxy that selects
+  // the server by its name. Must be called before the first call of Handshake.
+  void SetServerName(const std::string& host_name);
+  // Sets after how many sent records both nodes change their keys.
+  void set_records_per_key(uint64_t records) { records_per_key_ = records; }
+
+  IoResult Handshake() override;
+  IoResult Read(ReadBuffer* buffer) override;
+  IoResult Write(OutputQueue* queue) override;
+  void Finish() override;
+  const x509_st* certificate() const override;
+
+ private:
+  // The BIO through which OpenSSL reads from the socket and writes to `encrypted_`.
+  class Bio;
+
+  // Returns true if the peer uses HTTP/2 as well.
+  bool SpeaksHttp2() const;
+  bool Encrypt(OutputQueue* queue);
+  void CountRecord();
+  IoResult Flush();
+  // Converts `result` <= 0 of an OpenSSL call to an IoResult. Sets error() if it is kFailed; `call`
+  // is the start of the error text.
+  IoResult FailedTls(const char* call, int result);
+
+  ssl_st* const tls_;
+  const bool server_;
+  std::vector<char> encrypted_;  // Encrypted bytes, of which the first `sent_` were sent.
+  size_t sent_ = 0;
+  std::vector<char> record_;  // A buffer for joining small segments.
+  bool drained_ = false;      // True if the last read has emptied the socket.
+  size_t received_ = 0;       // Number of bytes received in the current call of Read or Handshake.
+  uint64_t received_total_ = 0;
+  uint64_t response_bytes_ = 0;  // Number of bytes that OpenSSL has produced while reading.
+  uint64_t records_ = 0;         // Number of records sent since the last change of the keys.
+  uint64_t records_per_key_ = 1 << 23;
+  bool eof_ = false;
 };
 
 }  // namespace hawser

@@ -1,16 +1,20 @@
 #include "transport/link/grpc/connector.h"
 
-#include <netinet/in.h>
+#include <netdb.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <iterator>
+#include <system_error>
+#include <thread>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
+#include "base/mutex.h"
 
 namespace hawser {
 namespace {
@@ -23,15 +27,107 @@ constexpr int64_t kAttemptDelayNsMin = 10 * kMs;
 
 using Family = Resolver::Family;
 
-void SetPort(SocketAddress* address, uint16_t port) {
-  if (address->storage.ss_family == AF_INET) {
-    reinterpret_cast<sockaddr_in*>(&address->storage)->sin_port = htons(port);
-  } else {
-    reinterpret_cast<sockaddr_in6*>(&address->storage)->sin6_port = htons(port);
-  }
-}
+// How long the result of a lookup is kept at least.
+constexpr int64_t kKeptNsMin = 1000000000;
+// How long Avoid has an effect.
+constexpr int64_t kAvoidedNs = 60 * int64_t{1000000000};
+// Further addresses of a host name are ignored.
+constexpr size_t kAddressesKept = 32;
 
 }  // namespace
+
+std::vector<SocketAddress> LookUpHost(const std::string& host, int family, std::string* error) {
+  addrinfo hints{};
+  hints.ai_family = family;
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* list = nullptr;
+  const int result = getaddrinfo(host.c_str(), nullptr, &hints, &list);
+  std::vector<SocketAddress> addresses;
+  if (result != 0) {
+    *error = gai_strerror(result);
+    return addresses;
+  }
+  for (const addrinfo* entry = list; entry != nullptr; entry = entry->ai_next) {
+    addresses.emplace_back();
+    std::memcpy(&addresses.back().storage, entry->ai_addr, entry->ai_addrlen);
+  }
+  freeaddrinfo(list);
+  return addresses;
+}
+
+// Shared with the lookup threads.
+struct Resolver::Shared {
+  // One call of getaddrinfo.
+  struct Lookup {
+    int64_t begun_ns = 0;
+    int64_t kept_until_ns = 0;  // 0 until Resolve has returned the result for the first time.
+    Result result = {};
+  };
+
+  Mutex mu;
+  std::function<void()> wake ABSL_GUARDED_BY(mu);  // Empty after the Resolver was destroyed.
+  std::map<std::pair<std::string, Family>, Lookup> lookups ABSL_GUARDED_BY(mu);
+};
+
+Resolver::Resolver(std::function<void()> wake) : shared_(std::make_shared<Shared>()) {
+  MutexLock lock(&shared_->mu);
+  shared_->wake = std::move(wake);
+}
+
+Resolver::~Resolver() {
+  MutexLock lock(&shared_->mu);
+  shared_->wake = nullptr;
+}
+
+Resolver::Result Resolver::Resolve(const std::string& host, Family family, int64_t now_ns) {
+  const std::pair<std::string, Family> key(host, family);
+  MutexLock lock(&shared_->mu);
+  const auto [entry, is_new] = shared_->lookups.try_emplace(key);
+  Shared::Lookup& lookup = entry->second;
+  if (!is_new) {
+    if (!lookup.result.done) return lookup.result;
+    if (lookup.kept_until_ns == 0) {
+      lookup.kept_until_ns = now_ns + std::max(kKeptNsMin, now_ns - lookup.begun_ns);
+    }
+    if (now_ns < lookup.kept_until_ns) return lookup.result;
+  }
+  lookup = {now_ns};
+  const auto run = [key, shared = shared_] {
+    Result result;
+    result.done = true;
+    result.addresses = LookUpHost(key.first, static_cast<int>(key.second), &result.error);
+    if (result.addresses.size() > kAddressesKept) result.addresses.resize(kAddressesKept);
+    MutexLock end_lock(&shared->mu);
+    shared->lookups[key].result = std::move(result);
+    if (shared->wake) shared->wake();
+  };
+  try {
+    std::thread(run).detach();
+  } catch (const std::system_error& error) {
+    lookup.result.done = true;
+    lookup.result.error = absl::StrCat("cannot start a thread: ", error.what());
+  }
+  return lookup.result;
+}
+
+void Resolver::Avoid(const std::string& host, const SocketAddress& address, int64_t now_ns) {
+  {
+    MutexLock lock(&shared_->mu);
+    // A host that is an IP address has no others.
+    if (shared_->lookups.count({host, Family::kAll}) == 0) return;
+  }
+  for (auto entry = avoided_ns_.begin(); entry != avoided_ns_.end();) {
+    entry = now_ns >= entry->second + kAvoidedNs ? avoided_ns_.erase(entry) : std::next(entry);
+  }
+  avoided_ns_[{host, HostOf(address.get())}] = now_ns;
+}
+
+int64_t Resolver::AvoidedNs(const std::string& host, const SocketAddress& address,
+                            int64_t now_ns) const {
+  const auto found = avoided_ns_.find({host, HostOf(address.get())});
+  const bool recent = found != avoided_ns_.end() && now_ns < found->second + kAvoidedNs;
+  return recent ? found->second : 0;
+}
 
 // Connects one socket to one address. Owns the socket until TakeSocket is called.
 class Connector::Attempt : public DescriptorEvents {
@@ -42,12 +138,7 @@ class Connector::Attempt : public DescriptorEvents {
     socket_ = socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (socket_ < 0 || !poller_->Watch(socket_, EPOLLOUT | EPOLLET, this).ok()) {
       Fail(errno);
-      return;
-    }
-    watched_ = true;
-    const socklen_t bytes =
-        address.storage.ss_family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
-    if (connect(socket_, address.get(), bytes) == 0) {
+    } else if (connect(socket_, address.get(), sizeof(address.storage)) == 0) {
       connected_ = true;
     } else if (errno != EINPROGRESS) {
       Fail(errno);
@@ -75,7 +166,6 @@ class Connector::Attempt : public DescriptorEvents {
   const std::string& text() const { return text_; }
   int TakeSocket() {
     poller_->Forget(socket_, this);
-    watched_ = false;
     return std::exchange(socket_, -1);
   }
 
@@ -85,15 +175,12 @@ class Connector::Attempt : public DescriptorEvents {
     Close();
   }
   void Close() {
-    if (watched_) poller_->Forget(socket_, this);
-    watched_ = false;
-    if (socket_ >= 0) close(std::exchange(socket_, -1));
+    if (socket_ >= 0) close(TakeSocket());
   }
 
   Poller* const poller_;
   const std::function<void()>& changed_;
   int socket_ = -1;
-  bool watched_ = false;
   bool connected_ = false;
   std::string text_;
   std::string error_;
@@ -105,11 +192,13 @@ Connector::Connector(Poller* poller, Resolver* resolver, Address target, int64_t
       resolver_(resolver),
       target_(std::move(target)),
       timeout_ns_(timeout_ns),
-      changed_(std::move(changed)) {
+      changed_(std::move(changed)),
+      is_name_(!IsV6(target_.host)) {
   SocketAddress address;
+  // The lookup of a link-local address finds its network interface.
   if (!ToSocketAddress(target_.host, target_.port, &address)) return;
   is_name_ = false;
-  resolved_[static_cast<int>(Family::kAll)] = true;
+  resolved_.insert(Family::kAll);
   untried_.push_back(address);
   found_.push_back(target_.host);
 }
@@ -119,15 +208,16 @@ Connector::~Connector() {
 }
 
 void Connector::Resolve(int64_t now_ns) {
-  if (resolved_[static_cast<int>(Family::kAll)]) return;
+  if (resolved_.count(Family::kAll) != 0) return;
   if (resolving_since_ns_ == 0) resolving_since_ns_ = now_ns;
   for (const Family family : {Family::kAll, Family::kIpv6, Family::kIpv4}) {
-    bool& resolved = resolved_[static_cast<int>(family)];
-    if (resolved) continue;
+    if (resolved_.count(family) != 0) continue;
     Resolver::Result result = resolver_->Resolve(target_.host, family, now_ns);
     if (result.done) {
-      resolved = true;
-      if (result.addresses.empty() && error_.empty()) error_ = std::move(result.error);
+      resolved_.insert(family);
+      if (result.addresses.empty() && error_.empty()) {
+        error_ = absl::StrCat("cannot resolve ", target_.host, ": ", result.error);
+      }
       AddAddresses(std::move(result.addresses), now_ns);
     }
     if (family != Family::kAll) continue;
@@ -140,7 +230,7 @@ void Connector::AddAddresses(std::vector<SocketAddress> addresses, int64_t now_n
     const std::string host = HostOf(address.get());
     if (std::find(found_.begin(), found_.end(), host) != found_.end()) continue;
     found_.push_back(host);
-    SetPort(&address, target_.port);
+    address.set_port(target_.port);
     untried_.push_back(address);
     // Without a running attempt, the new addresses need not wait.
     if (next_attempt_ns_ == kNever || attempts_.empty()) next_attempt_ns_ = now_ns;
@@ -195,9 +285,9 @@ Connector::State Connector::Advance(int64_t now_ns) {
     next_attempt_ns_ = now_ns + std::max(std::min(share_ns, kAttemptDelayNs), kAttemptDelayNsMin);
     if (Collect()) return State::kConnected;
   }
-  const auto resolved = [this](Family family) { return resolved_[static_cast<int>(family)]; };
-  const bool resolving = !resolved(Family::kAll) &&
-                         !(resolved(Family::kIpv4) && resolved(Family::kIpv6) && !found_.empty());
+  // The addresses of both families are as good as the result of the lookup of all addresses.
+  const bool resolving =
+      resolved_.count(Family::kAll) == 0 && (resolved_.size() < 2 || found_.empty());
   if (untried_.empty()) {
     const int64_t separately_ns = resolving_since_ns_ + kResolutionDelayNs;
     next_attempt_ns_ = resolving && now_ns < separately_ns ? separately_ns : kNever;

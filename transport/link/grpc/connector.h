@@ -1,20 +1,71 @@
 #ifndef HAWSER_TRANSPORT_LINK_GRPC_CONNECTOR_H_
 #define HAWSER_TRANSPORT_LINK_GRPC_CONNECTOR_H_
 
-// Connector connects to a host name and tries all of its addresses (RFC 8305, "Happy Eyeballs").
+// Resolver looks up the addresses of host names without blocking the loop thread. Connector
+// connects to a host name and tries all of its addresses (RFC 8305, "Happy Eyeballs").
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "transport/link/address.h"
-#include "transport/link/grpc/resolver.h"
 #include "transport/link/poller.h"
-#include "transport/link/socket_address.h"
 
 namespace hawser {
+
+// Returns the IP addresses of `host`, without ports. If there are none, sets `*error`. `family` is
+// AF_UNSPEC, AF_INET or AF_INET6. Can take many seconds.
+std::vector<SocketAddress> LookUpHost(const std::string& host, int family, std::string* error);
+
+// Uses the system's resolver (getaddrinfo), so that /etc/hosts and nsswitch.conf apply. A lookup of
+// all addresses returns them in the order in which they should be tried (RFC 6724, gai.conf). IPv4
+// and IPv6 addresses can also be looked up separately, because some name servers never respond to
+// one of the two requests.
+//
+// Each lookup runs on a separate, detached thread, because getaddrinfo can take many seconds and
+// cannot be interrupted. Only one lookup runs for each name and family. A result is cached for as
+// long as the lookup took, but at least for a second, so that a slow name server does not delay
+// every attempt to connect.
+//
+// Each GrpcProvider owns one instance, which may be destroyed while lookups are running. Loop
+// thread only.
+class Resolver {
+ public:
+  enum class Family { kAll = AF_UNSPEC, kIpv4 = AF_INET, kIpv6 = AF_INET6 };
+  struct Result {
+    bool done = false;                     // False while the lookup is running.
+    std::vector<SocketAddress> addresses;  // The ports are not set.
+    std::string error;                     // Why `addresses` is empty.
+  };
+
+  // Calls `wake` on another thread when a lookup has ended, but never after the Resolver was
+  // destroyed.
+  explicit Resolver(std::function<void()> wake);
+  ~Resolver();
+  Resolver(const Resolver&) = delete;
+  Resolver& operator=(const Resolver&) = delete;
+
+  // Returns the cached result for `host`, or starts a lookup if there is none. `now_ns` is the time
+  // of the monotonic clock.
+  Result Resolve(const std::string& host, Family family, int64_t now_ns);
+
+  // Records that `address` of `host` was of no use: nobody has responded, or not the expected node.
+  // A host name can have several nodes behind it.
+  void Avoid(const std::string& host, const SocketAddress& address, int64_t now_ns);
+  // Returns when Avoid was last called for the address, or 0 if this was long ago.
+  int64_t AvoidedNs(const std::string& host, const SocketAddress& address, int64_t now_ns) const;
+
+ private:
+  struct Shared;
+
+  const std::shared_ptr<Shared> shared_;
+  std::map<std::pair<std::string, std::string>, int64_t> avoided_ns_;  // By host and address.
+};
 
 // Tries the addresses one after the other, in the order that the system prefers, but alternating
 // between IPv6 and IPv4. Addresses that were of no use recently come last. The next attempt starts
@@ -66,9 +117,10 @@ class Connector {
   const Address target_;
   const int64_t timeout_ns_;
   const std::function<void()> changed_;
-  bool is_name_ = true;
-  int64_t resolving_since_ns_ = 0;  // 0 until the first lookup has started.
-  bool resolved_[3] = {};           // True if the lookup has ended; indexed by Resolver::Family.
+  // True if the host is neither an IP address nor a link-local address with a network interface.
+  bool is_name_;
+  int64_t resolving_since_ns_ = 0;       // 0 until the first lookup has started.
+  std::set<Resolver::Family> resolved_;  // The lookups that have ended.
   std::vector<SocketAddress> untried_;
   std::vector<std::string> found_;  // All addresses found so far, without port.
   int last_family_ = 0;             // The family of the last attempt.

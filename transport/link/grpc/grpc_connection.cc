@@ -7,7 +7,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
-#include "transport/link/grpc/remote_identity.h"
 
 namespace hawser {
 namespace {
@@ -44,6 +43,13 @@ GrpcLink* GrpcConnection::FindLink(int32_t stream) const {
     if (link->stream == stream) return link.get();
   }
   return nullptr;
+}
+
+GrpcLink* GrpcConnection::AddLink(LinkEvents* events, int64_t earlier_attempts_ns) {
+  GrpcStreamOwner* const self = this;
+  links_.push_back(std::make_unique<GrpcLink>(self, shared_.send_memory, remote_address_, events,
+                                              earlier_attempts_ns));
+  return links_.back().get();
 }
 
 // --- Receiving ---
@@ -105,7 +111,7 @@ void GrpcConnection::Read() {
   }
   // The end of the stream causes no event of its own if bytes arrived before it.
   read_due_ = result == IoResult::kDone || peer_ended_;
-  if (read_due_ || http2_->TakeWriteDue()) owner_->AddWork(this);
+  if (read_due_ || http2_->write_due()) owner_->AddWork(this);
 }
 
 void GrpcConnection::Handle(absl::string_view bytes) {
@@ -162,7 +168,6 @@ void GrpcConnection::OnStreamEnded(GrpcLink* link, const Http2Event& event) {
   if (!closed) return;
   links_.erase(std::find_if(links_.begin(), links_.end(),
                             [link](const auto& other) { return other.get() == link; }));
-  next_deadline_ns_ = 0;
 }
 
 void GrpcConnection::OnResponse(const GrpcHeaders& headers) {
@@ -182,19 +187,16 @@ void GrpcConnection::OnRequest(const Http2Event& event) {
                    absl::StrCat("this port serves only ", kGrpcMethod));
     return;
   }
-  const absl::StatusOr<LinkIdentity> identity =
-      IdentifyRemote(*stream_, remote_, shared_.identities, *shared_.options);
+  const absl::StatusOr<LinkIdentity> identity = Identify();
   if (!identity.ok()) {
     owner_->OnRefused(CloseReason::kUnauthenticated, remote_address_, identity.status().message());
     http2_->Refuse(event.stream, kGrpcUnauthenticated, identity.status().message());
     return;
   }
-  GrpcStreamOwner* const self = this;
-  links_.push_back(std::make_unique<GrpcLink>(self, shared_.send_memory, remote_address_, nullptr));
-  GrpcLink* const link = links_.back().get();
+  GrpcLink* const link = AddLink(/*events=*/nullptr);
   link->stream = event.stream;
   http2_->Accept(event.stream, link->source());
-  link->Up(*identity);
+  link->Up(*identity, stream_.get());
   unused_since_ns_ = 0;
   LinkEvents* const events = owner_->OnAccepted(link);
   if (events != nullptr) {
@@ -225,7 +227,6 @@ void GrpcConnection::Write() {
 }
 
 void GrpcConnection::OnClosed(GrpcLink* link) {
-  next_deadline_ns_ = 0;
   owner_->AddWork(this);
   if (!accepted_) OnAttemptAbandoned();
   if (link->stream != 0) Flush(link);
@@ -281,40 +282,36 @@ int GrpcConnection::Work(int64_t now_ns) {
     for (size_t i = 0; i < links_.size(); ++i) links_[i]->OnWritable();
   }
   if (failed_) ReportFailure();
-  Tick(now_ns);
   return 1;
 }
 
-void GrpcConnection::Tick(int64_t now_ns) {
-  if (state_ == State::kClosed || failed_) return;
+int64_t GrpcConnection::Tick(int64_t now_ns) {
+  if (state_ == State::kClosed || failed_) return kNever;
   if (state_ == State::kOpening && !accepted_) return TickDialing(now_ns);
-  if (expiry_deadline_ns_ != 0 && now_ns >= expiry_deadline_ns_) {
-    return Fail(CloseReason::kLinkError,
-                "the connection was made with certificates that are outdated now");
+  if (now_ns >= expiry_deadline_ns_) {
+    Fail(CloseReason::kLinkError,
+         "the connection was made with certificates that are outdated now");
+    return kNever;
   }
-  next_deadline_ns_ = expiry_deadline_ns_ == 0 ? kNever : expiry_deadline_ns_;
-  if (in_use()) {
-    unused_since_ns_ = 0;
-    return;
-  }
+  if (in_use()) unused_since_ns_ = 0;
   // The peer is not responsible for the time that a handshake waits for this node.
-  if (step_due_) return;
+  if (in_use() || step_due_) return expiry_deadline_ns_;
   if (unused_since_ns_ == 0) unused_since_ns_ = now_ns;
   const int64_t patience_ns = accepted_ && links_.empty() ? CallTimeoutNs() : kLingerNs;
-  if (accepted_ && !called_ && now_ns >= unused_since_ns_ + patience_ns) {
-    return Fail(CloseReason::kHelloTimeout,
-                absl::StrCat("no call within ", patience_ns / kMs, " ms"));
-  }
+  const int64_t end_ns = unused_since_ns_ + patience_ns;
   // A connection that this node dialed is used for only one stream.
   const bool finished = !accepted_ && links_.empty();
-  if (finished || now_ns >= unused_since_ns_ + patience_ns) return SetState(State::kClosed);
-  next_deadline_ns_ = std::min(next_deadline_ns_, unused_since_ns_ + patience_ns);
+  if (accepted_ && !called_ && now_ns >= end_ns) {
+    Fail(CloseReason::kHelloTimeout, absl::StrCat("no call within ", patience_ns / kMs, " ms"));
+  } else if (finished || now_ns >= end_ns) {
+    SetState(State::kClosed);
+  }
+  return std::min(expiry_deadline_ns_, end_ns);
 }
 
 void GrpcConnection::Expire(uint64_t version, int64_t deadline_ns) {
-  if (tls_ == nullptr || tls_->version() == version || expiry_deadline_ns_ != 0) return;
+  if (tls_ == nullptr || tls_->version == version || expiry_deadline_ns_ != kNever) return;
   expiry_deadline_ns_ = deadline_ns;
-  next_deadline_ns_ = std::min(next_deadline_ns_, deadline_ns);
   for (size_t i = 0; i < links_.size(); ++i) {
     if (links_[i]->events() != nullptr) links_[i]->events()->OnLinkExpiring();
   }

@@ -9,13 +9,12 @@
 #include <vector>
 
 #include "transport/link/grpc/byte_stream.h"
+#include "transport/link/grpc/connector.h"
 #include "transport/link/grpc/grpc_link.h"
 #include "transport/link/grpc/http2_session.h"
-#include "transport/link/grpc/read_buffer.h"
-#include "transport/link/grpc/stream_opener.h"
-#include "transport/link/grpc/tls_context.h"
+#include "transport/link/grpc/stream_buffers.h"
 #include "transport/link/poller.h"
-#include "transport/link/security/identity.h"
+#include "transport/link/security/certificate_files.h"
 #include "transport/options.h"
 
 namespace hawser {
@@ -32,7 +31,6 @@ struct GrpcShared {
   SendMemory* send_memory;
   ReadMemory* read_memory;
   const Options* options;
-  const IdentityRule* identities;  // nullptr for plain text.
 };
 
 // Receives the events of connections. Implemented by GrpcProvider.
@@ -71,10 +69,10 @@ class GrpcConnection final : public DescriptorEvents, private GrpcStreamOwner {
   // Dials `address` and reports the events of the link to `events`. `tls` is nullptr for plain
   // text.
   GrpcConnection(const GrpcShared& shared, GrpcConnectionOwner* owner, const Address& address,
-                 LinkEvents* events, std::shared_ptr<const TlsContext> tls);
+                 LinkEvents* events, std::shared_ptr<const CertificateBundle> tls);
   // Takes ownership of `socket`, an accepted connection from `remote`.
   GrpcConnection(const GrpcShared& shared, GrpcConnectionOwner* owner, int socket,
-                 const SocketAddress& remote, std::shared_ptr<const TlsContext> tls,
+                 const SocketAddress& remote, std::shared_ptr<const CertificateBundle> tls,
                  int64_t now_ns);
   ~GrpcConnection() override;
 
@@ -83,7 +81,7 @@ class GrpcConnection final : public DescriptorEvents, private GrpcStreamOwner {
 
   // Returns true if a new attempt to connect to `address` can continue the handshake of this
   // connection, whose own attempt has ended.
-  bool CanResume(const Address& address, const TlsContext* tls) const;
+  bool CanResume(const Address& address, const CertificateBundle* tls) const;
   // Continues the handshake for a new link, and reports its events to `events`.
   Link* Resume(LinkEvents* events);
 
@@ -93,18 +91,16 @@ class GrpcConnection final : public DescriptorEvents, private GrpcStreamOwner {
   // Does the work for which the connection has called AddWork or AddHandshake. Returns the number
   // of handled events.
   int Work(int64_t now_ns);
+  bool work_due = false;  // For use by the owner: True if AddWork was called.
 
-  // Checks timeouts. Must be called again at next_deadline_ns().
-  void Tick(int64_t now_ns);
-  int64_t next_deadline_ns() const { return next_deadline_ns_; }
+  // Checks timeouts. Must be called after Work, and again at the time that it returns.
+  int64_t Tick(int64_t now_ns);
 
   State state() const { return state_; }
   // Returns true if the peer has dialed.
   bool accepted() const { return accepted_; }
   // Returns true if this node is dialing and no socket is connected yet.
-  bool connecting() const {
-    return opener_ != nullptr && opener_->state() == StreamOpener::State::kConnecting;
-  }
+  bool connecting() const { return connector_ != nullptr; }
   // Returns true if the connection has ended and may be destroyed.
   bool over() const { return state_ == State::kClosed; }
   // Returns true if the connection was accepted, is not about to end, and has no call.
@@ -119,27 +115,32 @@ class GrpcConnection final : public DescriptorEvents, private GrpcStreamOwner {
   // `version` of the certificates. Closes the connection at `deadline_ns`.
   void Expire(uint64_t version, int64_t deadline_ns);
 
-  // Closes the connection at the next call of Work, and reports links that are in use as down.
-  void Abort(CloseReason reason, absl::string_view text) { Fail(reason, text); }
+  // Makes the next call of Work end the connection. `reason` is one that GrpcLink::Down accepts, or
+  // the reason why a connection without a call is closed.
+  void Fail(CloseReason reason, absl::string_view text);
 
  private:
   // GrpcStreamOwner.
   void Flush(GrpcLink* link) override;
   void OnClosed(GrpcLink* link) override;
   bool blocked() const override { return blocked_; }
-  void set_unsent_bytes_max(size_t bytes) override {
-    if (stream_ != nullptr) stream_->set_unsent_bytes_max(bytes);
-  }
-  PathProperties path() const override {
-    return stream_ == nullptr ? PathProperties() : stream_->path();
-  }
 
   void SetState(State state);
   // Returns true if a link has a user.
   bool in_use() const;
 
   // grpc_connection_open.cc
+  // Does the next step that is possible without waiting.
   void AdvanceOpening(int64_t now_ns);
+  void Connect(int64_t now_ns);
+  // Takes ownership of `socket`. `host_name` is the name under which this node knows the server;
+  // empty if there is none.
+  void MakeStream(int socket, const std::string& host_name);
+  // Continues the TLS handshake. Returns true if it is complete, and always in plain text.
+  bool ShakeHands();
+  // Returns the identity that the peer's certificate proves. In plain text, returns an identity
+  // that proves nothing, or UNAUTHENTICATED if the peer needs one.
+  absl::StatusOr<LinkIdentity> Identify() const;
   void OnHandshakeReady();
   void Open(int64_t now_ns);
   // Ends the attempt to connect, which has taken too long. Keeps a handshake that has begun.
@@ -150,10 +151,10 @@ class GrpcConnection final : public DescriptorEvents, private GrpcStreamOwner {
   // use: another node or another program has responded, or nobody.
   void AvoidAddress();
   // Checks timeouts while this node is dialing.
-  void TickDialing(int64_t now_ns);
+  int64_t TickDialing(int64_t now_ns);
   // Returns how long an accepted connection may exist without a call.
   int64_t CallTimeoutNs() const;
-  int64_t HelloTimeoutNs() const;
+  int64_t HelloTimeoutNs() const { return shared_.options->tuning.hello_timeout_ms * kMs; }
   // Returns how long one attempt to connect may take.
   int64_t AttemptNs() const;
 
@@ -169,12 +170,11 @@ class GrpcConnection final : public DescriptorEvents, private GrpcStreamOwner {
   // in both directions.
   void OnStreamEnded(GrpcLink* link, const Http2Event& event);
   GrpcLink* FindLink(int32_t stream) const;
+  // `earlier_attempts_ns` is how long earlier attempts to make the connection have taken.
+  GrpcLink* AddLink(LinkEvents* events, int64_t earlier_attempts_ns = 0);
 
   // Sends the output of the HTTP/2 session.
   void Write();
-  // Makes the next call of Work end the connection. `reason` is one that GrpcLink::Down accepts, or
-  // the reason why a connection without a call is closed.
-  void Fail(CloseReason reason, absl::string_view text);
   // Calls Fail with the error of the HTTP/2 session.
   void FailSession();
   void ReportFailure();
@@ -184,14 +184,14 @@ class GrpcConnection final : public DescriptorEvents, private GrpcStreamOwner {
   const GrpcShared shared_;
   GrpcConnectionOwner* const owner_;
   const bool accepted_;
-  const std::shared_ptr<const TlsContext> tls_;
+  const std::shared_ptr<const CertificateBundle> tls_;
   const Address target_;  // The address that this node has dialed.
   const std::string remote_address_;
   State state_ = State::kOpening;
 
-  std::unique_ptr<StreamOpener> opener_;  // Only while state_ is kOpening.
+  std::unique_ptr<Connector> connector_;  // Only until a socket is connected.
   std::unique_ptr<ByteStream> stream_;
-  SocketAddress remote_;
+  SocketAddress remote_;  // Empty until a socket is connected.
   OutputQueue out_;
   std::unique_ptr<Http2Session> http2_;
   std::vector<std::unique_ptr<GrpcLink>> links_;
@@ -218,9 +218,8 @@ class GrpcConnection final : public DescriptorEvents, private GrpcStreamOwner {
                                     // this node.
 
   int64_t opened_ns_ = 0;
-  int64_t next_deadline_ns_;
-  int64_t unused_since_ns_ = 0;     // 0 while the connection is in use.
-  int64_t expiry_deadline_ns_ = 0;  // 0 while the certificates are up to date.
+  int64_t unused_since_ns_ = 0;          // 0 while the connection is in use.
+  int64_t expiry_deadline_ns_ = kNever;  // kNever while the certificates are up to date.
 };
 
 }  // namespace hawser

@@ -1,10 +1,14 @@
 // The methods of GrpcConnection that open a connection.
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/epoll.h>
+
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "transport/link/grpc/byte_stream.h"
 #include "transport/link/grpc/grpc_connection.h"
-#include "transport/link/grpc/remote_identity.h"
 
 namespace hawser {
 namespace {
@@ -15,48 +19,44 @@ constexpr int64_t kHandshakeTimeouts = 5;
 // How many times hello_timeout_ms a handshake is kept for the next attempt. In the meantime,
 // another address of the peer may be tried.
 constexpr int64_t kKeptTimeouts = 2;
+constexpr char kNoHandshake[] =
+    "its machine responds, but not its process: the TLS handshake has not ended within ";
+// How many unsent bytes the kernel may hold until the speed of the path is known.
+constexpr size_t kUnsentBytesMax = 128 * 1024;
 
 }  // namespace
 
 GrpcConnection::GrpcConnection(const GrpcShared& shared, GrpcConnectionOwner* owner,
                                const Address& address, LinkEvents* events,
-                               std::shared_ptr<const TlsContext> tls)
+                               std::shared_ptr<const CertificateBundle> tls)
     : shared_(shared),
       owner_(owner),
       accepted_(false),
       tls_(std::move(tls)),
       target_(address),
       remote_address_(address.ToString()),
-      opener_(std::make_unique<StreamOpener>(
-          shared.poller, this, tls_.get(),
-          std::make_unique<Connector>(shared.poller, shared.resolver, address, AttemptNs(),
-                                      [this] { owner_->AddWork(this); }))),
+      connector_(std::make_unique<Connector>(shared.poller, shared.resolver, address, AttemptNs(),
+                                             [this] { owner_->AddWork(this); })),
       out_(shared.send_memory),
-      attempt_end_ns_(shared.poller->NowNs() + AttemptNs()),
-      next_deadline_ns_(0) {
-  GrpcStreamOwner* const self = this;
-  links_.push_back(std::make_unique<GrpcLink>(self, shared.send_memory, remote_address_, events));
+      attempt_end_ns_(shared.poller->NowNs() + AttemptNs()) {
+  AddLink(events);
   owner_->AddWork(this);
 }
 
 GrpcConnection::GrpcConnection(const GrpcShared& shared, GrpcConnectionOwner* owner, int socket,
-                               const SocketAddress& remote, std::shared_ptr<const TlsContext> tls,
-                               int64_t now_ns)
+                               const SocketAddress& remote,
+                               std::shared_ptr<const CertificateBundle> tls, int64_t now_ns)
     : shared_(shared),
       owner_(owner),
       accepted_(true),
       tls_(std::move(tls)),
       remote_address_(remote.ToString()),
-      opener_(std::make_unique<StreamOpener>(shared.poller, this, tls_.get(), socket, remote)),
+      remote_(remote),
       out_(shared.send_memory),
-      next_deadline_ns_(now_ns + CallTimeoutNs()),
       unused_since_ns_(now_ns) {
+  MakeStream(socket, /*host_name=*/"");
   // In a TLS handshake, the client sends the first bytes, whose arrival is an event of the socket.
-  if (opener_->state() != StreamOpener::State::kHandshake) owner_->AddWork(this);
-}
-
-int64_t GrpcConnection::HelloTimeoutNs() const {
-  return shared_.options->tuning.hello_timeout_ms * kMs;
+  if (tls_ == nullptr) owner_->AddWork(this);
 }
 
 // The user of the link gives up after hello_timeout_ms as well. The attempt ends a little earlier,
@@ -83,40 +83,97 @@ void GrpcConnection::AdvanceOpening(int64_t now_ns) {
   if (!accepted_ && !in_use()) return;
   step_due_ = false;
   const bool was_connecting = connecting();
-  const StreamOpener::State state = opener_->Advance(now_ns);
-  if (state == StreamOpener::State::kFailed) {
-    return Fail(opener_->failure_reason(), opener_->error());
-  }
-  if (state == StreamOpener::State::kOpen) return Open(now_ns);
-  if (state == StreamOpener::State::kHandshake && handshake_since_ns_ == 0) {
+  if (was_connecting) Connect(now_ns);
+  if (failed_) return;
+  // A step of the TLS handshake takes about a millisecond, so the first one waits for its turn.
+  if (!connecting() && (tls_ == nullptr || !was_connecting) && ShakeHands()) return Open(now_ns);
+  if (failed_) return;
+  if (!connecting() && handshake_since_ns_ == 0) {
     handshake_since_ns_ = now_ns;
-    remote_ = opener_->remote();
     if (was_connecting) owner_->AddHandshake(this);
   }
   if (!accepted_ && now_ns >= attempt_end_ns_) EndAttempt(now_ns);
+}
+
+void GrpcConnection::Connect(int64_t now_ns) {
+  const Connector::State state = connector_->Advance(now_ns);
+  if (state == Connector::State::kConnecting) return;
+  if (state == Connector::State::kFailed) return Fail(CloseReason::kLinkError, connector_->error());
+  const int socket = connector_->TakeSocket();
+  const std::string host_name = connector_->host_name();
+  connector_.reset();
+  socklen_t bytes = sizeof(remote_.storage);
+  getpeername(socket, reinterpret_cast<sockaddr*>(&remote_.storage), &bytes);
+  MakeStream(socket, host_name);
+}
+
+void GrpcConnection::MakeStream(int socket, const std::string& host_name) {
+  const int one = 1;
+  setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
+  if (tls_ == nullptr) {
+    stream_ = std::make_unique<ByteStream>(socket);
+  } else {
+    auto stream = std::make_unique<TlsStream>(socket, tls_->facts.tls.get(), accepted_);
+    if (!host_name.empty()) stream->SetServerName(host_name);
+    stream_ = std::move(stream);
+  }
+  stream_->set_unsent_bytes_max(kUnsentBytesMax);
+  const absl::Status status =
+      shared_.poller->Watch(socket, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, this);
+  if (!status.ok()) Fail(CloseReason::kLinkError, status.message());
+}
+
+bool GrpcConnection::ShakeHands() {
+  const IoResult result = stream_->Handshake();
+  if (result == IoResult::kClosed || result == IoResult::kFailed) {
+    // A server may refuse a certificate without reporting the reason.
+    Fail(stream_->unauthenticated() ? CloseReason::kUnauthenticated : CloseReason::kLinkError,
+         result == IoResult::kFailed ? stream_->error()
+                                     : "the peer closed the connection during the TLS handshake");
+  }
+  return result == IoResult::kDone;
+}
+
+absl::StatusOr<LinkIdentity> GrpcConnection::Identify() const {
+  LinkIdentity identity;
+  if (tls_ == nullptr) {
+    if (shared_.options->allow_insecure_network || IsLoopback({HostOf(remote_.get()), 0})) {
+      return identity;
+    }
+    return absl::UnauthenticatedError(
+        absl::StrCat("plain text is not allowed with ", remote_.ToString(),
+                     ", which is not loopback; use TLS, or set allow_insecure_network if the "
+                     "network is trusted"));
+  }
+  identity.required = true;
+  identity.certificate_expires = NotAfter(stream_->certificate());
+  identity.certificate_valid = identity.certificate_expires - absl::Now();
+  const absl::StatusOr<NodeId> node = NodeOf(*shared_.options, NamesOf(stream_->certificate()));
+  if (node.ok()) {
+    identity.node = *node;
+  } else {
+    identity.text = std::string(node.status().message());
+  }
+  return identity;
 }
 
 void GrpcConnection::Open(int64_t now_ns) {
   SetState(State::kOpen);
   opened_ns_ = now_ns;
   if (accepted_) unused_since_ns_ = now_ns;
-  stream_ = opener_->TakeStream();
-  remote_ = opener_->remote();
-  opener_.reset();
   http2_ = std::make_unique<Http2Session>(
       accepted_ ? Http2Session::Role::kServer : Http2Session::Role::kClient, &out_);
   // Bytes that arrived together with the end of the handshake cause no further event.
   read_due_ = true;
   owner_->AddWork(this);
   if (accepted_) return Write();
-  const absl::StatusOr<LinkIdentity> identity =
-      IdentifyRemote(*stream_, remote_, shared_.identities, *shared_.options);
+  const absl::StatusOr<LinkIdentity> identity = Identify();
   if (!identity.ok()) {
     return Fail(CloseReason::kUnauthenticated, identity.status().message());
   }
   GrpcLink* const link = links_.front().get();
   link->stream = http2_->Call(remote_address_, kGrpcMethod, tls_ != nullptr, link->source());
-  link->Up(*identity);
+  link->Up(*identity, stream_.get());
   // Frames that the user sends in OnLinkUp leave together with the request.
   link->events()->OnLinkUp();
   Write();
@@ -128,17 +185,15 @@ void GrpcConnection::EndAttempt(int64_t now_ns) {
   const int64_t attempt_ms = AttemptNs() / kMs;
   if (connecting()) {
     return Fail(CloseReason::kLinkError,
-                absl::StrCat(opener_->Obstacle(), " within ", attempt_ms, " ms"));
+                absl::StrCat(connector_->Obstacle(), " within ", attempt_ms, " ms"));
   }
   const int64_t limit_ns = kHandshakeTimeouts * HelloTimeoutNs();
   if (now_ns >= handshake_since_ns_ + limit_ns) {
-    return Fail(CloseReason::kLinkError,
-                absl::StrCat("the TLS handshake has not ended within ", limit_ns / kMs, " ms"));
+    return Fail(CloseReason::kLinkError, absl::StrCat(kNoHandshake, limit_ns / kMs, " ms"));
   }
   kept_until_ns_ = now_ns + kKeptTimeouts * HelloTimeoutNs();
-  links_.front()->Down(CloseReason::kLinkError,
-                       absl::StrCat("the TLS handshake has not ended within ", attempt_ms,
-                                    " ms; the next attempt continues it"));
+  links_.front()->Down(CloseReason::kLinkError, absl::StrCat(kNoHandshake, attempt_ms,
+                                                             " ms; the next attempt continues it"));
 }
 
 void GrpcConnection::OnAttemptAbandoned() {
@@ -149,17 +204,17 @@ void GrpcConnection::OnAttemptAbandoned() {
   if (keep) kept_until_ns_ = now_ns + kKeptTimeouts * HelloTimeoutNs();
 }
 
-bool GrpcConnection::CanResume(const Address& address, const TlsContext* tls) const {
+bool GrpcConnection::CanResume(const Address& address, const CertificateBundle* tls) const {
   return state_ == State::kOpening && kept_until_ns_ != 0 && !failed_ && !peer_ended_ &&
          tls_.get() == tls && address.ToString() == remote_address_;
 }
 
 Link* GrpcConnection::Resume(LinkEvents* events) {
-  GrpcStreamOwner* const self = this;
+  const int64_t now_ns = shared_.poller->NowNs();
   links_.clear();
-  links_.push_back(std::make_unique<GrpcLink>(self, shared_.send_memory, remote_address_, events));
+  AddLink(events, now_ns - handshake_since_ns_);
   kept_until_ns_ = 0;
-  attempt_end_ns_ = shared_.poller->NowNs() + AttemptNs();
+  attempt_end_ns_ = now_ns + AttemptNs();
   // The peer may have responded in the meantime.
   owner_->AddHandshake(this);
   return dialed_link();
@@ -172,15 +227,16 @@ void GrpcConnection::AvoidAddress() {
   if (responded && !was_used) shared_.resolver->Avoid(target_.host, remote_, now_ns);
 }
 
-void GrpcConnection::TickDialing(int64_t now_ns) {
-  if (in_use()) {
-    next_deadline_ns_ =
-        std::min(attempt_end_ns_, connecting() ? opener_->next_deadline_ns() : kNever);
-    if (now_ns >= next_deadline_ns_) owner_->AddWork(this);
-    return;
+int64_t GrpcConnection::TickDialing(int64_t now_ns) {
+  if (!in_use()) {
+    if (peer_ended_ || now_ns >= kept_until_ns_) SetState(State::kClosed);
+    return kept_until_ns_;
   }
-  if (peer_ended_ || now_ns >= kept_until_ns_) return SetState(State::kClosed);
-  next_deadline_ns_ = kept_until_ns_;
+  const int64_t deadline_ns =
+      connecting() ? std::min(attempt_end_ns_, connector_->next_deadline_ns()) : attempt_end_ns_;
+  if (now_ns < deadline_ns) return deadline_ns;
+  owner_->AddWork(this);
+  return kNever;
 }
 
 }  // namespace hawser

@@ -26,8 +26,6 @@ char* WriteMessageHead(size_t bytes, char* end) {
 
 }  // namespace
 
-void GrpcLink::Send(FrameBuffer frame, size_t bytes) { SendGathered(frame, bytes, {}, {}); }
-
 void GrpcLink::SendGathered(FrameBuffer frame, size_t bytes,
                             absl::Span<const GatherSegment> segments, Hold done) {
   TakeOver(frame);
@@ -53,11 +51,6 @@ void GrpcLink::Close() {
   events_ = nullptr;
   source_.closed = true;
   owner_->OnClosed(this);
-}
-
-void GrpcLink::Up(const LinkIdentity& identity) {
-  identity_ = identity;
-  up_ = true;
 }
 
 void GrpcLink::OnData(ReadBuffer* buffer, absl::string_view bytes) {

@@ -11,11 +11,10 @@
 
 #include "absl/strings/string_view.h"
 #include "base/check.h"
-#include "transport/link/grpc/frames_reader.h"
+#include "transport/link/grpc/byte_stream.h"
 #include "transport/link/grpc/grpc_status.h"
 #include "transport/link/grpc/http2_session.h"
-#include "transport/link/grpc/output_queue.h"
-#include "transport/link/grpc/send_memory.h"
+#include "transport/link/grpc/stream_buffers.h"
 #include "transport/link/link.h"
 
 namespace hawser {
@@ -31,8 +30,6 @@ class GrpcStreamOwner {
   virtual void OnClosed(GrpcLink* link) = 0;
   // Returns true if the socket accepts no more bytes at the moment.
   virtual bool blocked() const = 0;
-  virtual PathProperties path() const = 0;
-  virtual void set_unsent_bytes_max(size_t bytes) = 0;
 
  protected:
   virtual ~GrpcStreamOwner() = default;
@@ -45,10 +42,11 @@ class GrpcStreamOwner {
 class GrpcLink final : public Link {
  public:
   GrpcLink(GrpcStreamOwner* owner, SendMemory* memory, std::string remote_address,
-           LinkEvents* events)
+           LinkEvents* events, int64_t earlier_attempts_ns = 0)
       : owner_(owner),
         memory_(memory),
         remote_address_(std::move(remote_address)),
+        earlier_attempts_ns_(earlier_attempts_ns),
         events_(events),
         source_(memory) {}
   ~GrpcLink() override {
@@ -59,17 +57,22 @@ class GrpcLink final : public Link {
   LinkKind kind() const override { return LinkKind::kGrpc; }
   const std::string& remote_address() const override { return remote_address_; }
   const LinkIdentity& identity() const override { return identity_; }
-  PathProperties path() const override { return owner_->path(); }
+  int64_t earlier_attempts_ns() const override { return earlier_attempts_ns_; }
+  PathProperties path() const override {
+    return socket_ == nullptr ? PathProperties() : socket_->path();
+  }
   bool writable() const override {
     return up_ && !owner_->blocked() && (!was_blocked_ || source_.unsent.empty());
   }
-  void set_unsent_bytes_max(size_t bytes) override { owner_->set_unsent_bytes_max(bytes); }
+  void set_unsent_bytes_max(size_t bytes) override {
+    if (socket_ != nullptr) socket_->set_unsent_bytes_max(bytes);
+  }
   FrameBuffer Allocate(size_t bytes) override {
     const FrameBuffer frame = memory_->Allocate(bytes);
     open_.push_back(frame.data);
     return frame;
   }
-  void Send(FrameBuffer frame, size_t bytes) override;
+  void Send(FrameBuffer frame, size_t bytes) override { SendGathered(frame, bytes, {}, {}); }
   void Discard(FrameBuffer frame) override {
     TakeOver(frame);
     memory_->Free(frame.data);
@@ -90,8 +93,12 @@ class GrpcLink final : public Link {
   int32_t stream = 0;  // The number of the HTTP/2 stream; 0 if there is no stream yet.
   Http2Source* source() { return &source_; }
 
-  // Marks the link as connected, so that frames can be sent.
-  void Up(const LinkIdentity& identity);
+  // Marks the link as connected over `socket`, so that frames can be sent.
+  void Up(const LinkIdentity& identity, ByteStream* socket) {
+    identity_ = identity;
+    socket_ = socket;
+    up_ = true;
+  }
   void set_events(LinkEvents* events) { events_ = events; }
   LinkEvents* events() const { return events_; }
 
@@ -129,7 +136,9 @@ class GrpcLink final : public Link {
   GrpcStreamOwner* const owner_;
   SendMemory* const memory_;
   const std::string remote_address_;
+  const int64_t earlier_attempts_ns_;
   LinkIdentity identity_;
+  ByteStream* socket_ = nullptr;
   LinkEvents* events_;  // nullptr if the link has no user (any more).
   bool up_ = false;
   bool was_blocked_ = false;  // True if the user waits for OnLinkWritable.

@@ -1,15 +1,30 @@
 #include "transport/link/grpc/grpc_provider.h"
 
-#include <algorithm>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
-#include "transport/link/address.h"
-#include "transport/link/socket_address.h"
 
 namespace hawser {
 namespace {
+
+// How long a Listener pauses, and how many connections may wait until it accepts them.
+constexpr int64_t kPauseNs = 100 * kMs;
+constexpr int kBacklog = 256;
+// How many connections Accept accepts before it returns to the event loop.
+constexpr int kAcceptsMax = 8;
+
+const char* ErrorText(int error) {
+  if (error == EADDRNOTAVAIL) return "the address is not of this machine";
+  if (error == EADDRINUSE) return "the port is in use";
+  return std::strerror(error);
+}
 
 absl::StatusOr<Address> ParseAllowed(const Options& options, const std::string& text) {
   absl::StatusOr<Address> address = ParseAddress(text);
@@ -24,6 +39,104 @@ absl::StatusOr<Address> ParseAllowed(const Options& options, const std::string& 
 
 }  // namespace
 
+Listener::~Listener() {
+  for (const int socket : sockets_) {
+    poller_->Forget(socket, this);
+    close(socket);
+  }
+}
+
+absl::StatusOr<std::unique_ptr<Listener>> Listener::Create(Poller* poller, const Address& address) {
+  const auto failed = [&address](absl::string_view why) {
+    return absl::UnavailableError(absl::StrCat("cannot listen on ", address.ToString(), ": ", why));
+  };
+  std::string problem;
+  const std::vector<SocketAddress> found = LookUpHost(address.host, AF_UNSPEC, &problem);
+  if (found.empty()) return failed(problem);
+  std::unique_ptr<Listener> listener(new Listener(poller, address));
+  int error = 0;
+  std::vector<std::string> bound;
+  for (const SocketAddress& one : found) {
+    // The file /etc/hosts can contain an address twice.
+    const std::string host = one.ToString();
+    if (std::find(bound.begin(), bound.end(), host) != bound.end()) continue;
+    bound.push_back(host);
+    const int result = listener->Bind(one);
+    // An address that this machine does not have is ignored if another address can be bound. For
+    // example, "localhost" also resolves to ::1 on machines without IPv6. A port that is in use is
+    // always an error.
+    if (result == EADDRINUSE && address.port != 0) return failed(ErrorText(result));
+    if (result != 0) error = result;
+  }
+  if (listener->sockets_.empty()) return failed(ErrorText(error));
+  return listener;
+}
+
+int Listener::Bind(SocketAddress address) {
+  const int descriptor =
+      socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  if (descriptor < 0) return errno;
+  const int one = 1;
+  setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
+  // A socket that is bound to "::" accepts IPv4 connections as well.
+  const int only_ipv6 = address_.host == "::" ? 0 : 1;
+  setsockopt(descriptor, IPPROTO_IPV6, IPV6_V6ONLY, &only_ipv6, sizeof(only_ipv6));
+  address.set_port(address_.port);
+  socklen_t bytes = sizeof(address.storage);
+  if (bind(descriptor, address.get(), bytes) != 0 || listen(descriptor, kBacklog) != 0) {
+    const int error = errno;
+    close(descriptor);
+    return error;
+  }
+  getsockname(descriptor, reinterpret_cast<sockaddr*>(&address.storage), &bytes);
+  // If the kernel chooses the port, all addresses of the host name use the port of the first one.
+  address_.port = PortOf(address.get());
+  sockets_.push_back(descriptor);
+  only_loopback_ = only_loopback_ && IsLoopback({HostOf(address.get()), 0});
+  return 0;
+}
+
+void Listener::Watch() {
+  resume_ns_ = kNever;
+  for (const int socket : sockets_) {
+    if (!poller_->Watch(socket, EPOLLIN, this).ok()) return Pause();
+  }
+}
+
+void Listener::Pause() {
+  if (LogThis(++pauses_)) {
+    Log(LogLevel::kError,
+        absl::StrCat("cannot accept connections: ", std::strerror(errno),
+                     "; retrying every 100 ms. Raise the limit of open files (ulimit -n)"));
+  }
+  for (const int socket : sockets_) poller_->Forget(socket, this);
+  resume_ns_ = poller_->NowNs() + kPauseNs;
+}
+
+int Listener::OnReady(uint32_t /*events*/) {
+  if (!std::all_of(sockets_.begin(), sockets_.end(),
+                   [this](int socket) { return Accept(socket); })) {
+    Pause();
+  }
+  return 1;
+}
+
+bool Listener::Accept(int socket) {
+  for (int i = 0; i < kAcceptsMax; ++i) {
+    SocketAddress remote;
+    socklen_t bytes = sizeof(remote.storage);
+    const int accepted = accept4(socket, reinterpret_cast<sockaddr*>(&remote.storage), &bytes,
+                                 SOCK_NONBLOCK | SOCK_CLOEXEC);
+    if (accepted >= 0) {
+      on_connection_(accepted, remote);
+      continue;
+    }
+    // Other errors affect only a single connection, which has failed already.
+    return errno != EMFILE && errno != ENFILE && errno != ENOBUFS && errno != ENOMEM;
+  }
+  return true;
+}
+
 absl::StatusOr<std::unique_ptr<GrpcProvider>> GrpcProvider::Create(const Options& options,
                                                                    Poller* poller) {
   std::unique_ptr<GrpcProvider> provider(new GrpcProvider(options, poller));
@@ -31,7 +144,7 @@ absl::StatusOr<std::unique_ptr<GrpcProvider>> GrpcProvider::Create(const Options
     auto certificates = CertificateFiles::Open(options);
     if (!certificates.ok()) return certificates.status();
     provider->certificates_ = *std::move(certificates);
-    provider->tls_ = std::make_shared<TlsContext>(*provider->certificates_->current());
+    provider->tls_ = provider->certificates_->current();
   }
   absl::StatusOr<Address> address = ParseAllowed(options, options.listen_address);
   if (!address.ok()) return address.status();
@@ -50,15 +163,10 @@ absl::StatusOr<std::unique_ptr<GrpcProvider>> GrpcProvider::Create(const Options
 }
 
 GrpcProvider::GrpcProvider(const Options& options, Poller* poller)
-    : options_(options),
-      poller_(poller),
-      resolver_([this] {
+    : options_(options), poller_(poller), resolver_([this] {
         resolved_.store(true);
         poller_->Wake();
-      }),
-      next_deadline_ns_(kNever) {}
-
-GrpcProvider::~GrpcProvider() { Shutdown(); }
+      }) {}
 
 absl::Status GrpcProvider::CheckAddress(const Options& options, const std::string& address) {
   absl::StatusOr<Address> parsed = ParseAllowed(options, address);
@@ -79,18 +187,13 @@ int64_t GrpcProvider::certificate_expires_s() const {
   return absl::ToUnixSeconds(certificates_->current()->facts.not_after);
 }
 
-GrpcShared GrpcProvider::shared() {
-  return {poller_,       &resolver_,
-          &send_memory_, &read_memory_,
-          &options_,     certificates_ == nullptr ? nullptr : &certificates_->identities()};
-}
-
 void GrpcProvider::Start(LinkAcceptor* acceptor) {
   acceptor_ = acceptor;
-  listener_->Start(this);
+  listener_->Start(
+      [this](int socket, const SocketAddress& remote) { OnConnection(socket, remote); });
   if (certificates_ == nullptr) return;
   certificates_->Watch([this] {
-    delete changed_tls_.exchange(new TlsContext(*certificates_->current()));
+    renewed_.store(true);
     poller_->Wake();
   });
 }
@@ -115,8 +218,8 @@ void GrpcProvider::MakeRoom() {
   if (count < int64_t{options_.tuning.hello_connections_max} + members) return;
   // connections_ is sorted by age, so this closes the oldest connection without a call.
   (*std::find_if(connections_.begin(), connections_.end(), is_anonymous))
-      ->Abort(CloseReason::kResourceExhausted,
-              absl::StrCat("too many connections without a call: ", count));
+      ->Fail(CloseReason::kResourceExhausted,
+             absl::StrCat("too many connections without a call: ", count));
 }
 
 void GrpcProvider::OnConnection(int socket, const SocketAddress& remote) {
@@ -125,14 +228,7 @@ void GrpcProvider::OnConnection(int socket, const SocketAddress& remote) {
   const int64_t now_ns = poller_->NowNs();
   connections_.push_back(
       std::make_unique<GrpcConnection>(shared(), owner, socket, remote, tls_, now_ns));
-  next_deadline_ns_ = std::min(next_deadline_ns_, connections_.back()->next_deadline_ns());
-}
-
-void GrpcProvider::AddWork(GrpcConnection* connection) {
-  has_work_ = true;
-  if (std::find(work_.begin(), work_.end(), connection) == work_.end()) {
-    work_.push_back(connection);
-  }
+  next_deadline_ns_ = 0;
 }
 
 void GrpcProvider::AddHandshake(GrpcConnection* connection) {
@@ -169,35 +265,32 @@ int GrpcProvider::PollOnce(int64_t now_ns) {
       if (connection->connecting()) AddWork(connection.get());
     }
   }
-  if (changed_tls_.load(std::memory_order_relaxed) != nullptr) Renew(now_ns);
+  if (renewed_.load(std::memory_order_relaxed) && renewed_.exchange(false)) Renew(now_ns);
   if (now_ns >= NextDeadlineNs()) Tick(now_ns);
   if (!has_work_) return 0;
   acceptor_->BeforeEvents();
+  // Makes the next call check the timeouts of the connections and destroy those that have ended.
+  next_deadline_ns_ = 0;
   return DoWork(now_ns) + DoHandshake(now_ns);
 }
 
 int GrpcProvider::DoWork(int64_t now_ns) {
-  if (!has_work_) return 0;
   has_work_ = false;
   int handled = 0;
-  // Work may call AddWork, which schedules work for the next call of DoWork.
-  working_.swap(work_);
-  for (GrpcConnection* connection : working_) handled += connection->Work(now_ns);
-  working_.clear();
-  // Makes the next PollOnce call Tick, which destroys the connections that have ended.
-  next_deadline_ns_ = 0;
+  // Work may add connections. They are handled in the next call.
+  for (size_t i = 0, count = connections_.size(); i < count; ++i) {
+    GrpcConnection* const connection = connections_[i].get();
+    if (std::exchange(connection->work_due, false)) handled += connection->Work(now_ns);
+  }
   return handled;
 }
 
 int GrpcProvider::DoHandshake(int64_t now_ns) {
-  if (handshakes_.empty()) return 0;
   GrpcConnection* const connection = handshakes_.Next(now_ns);
   if (connection == nullptr) return 0;
   const int handled = connection->Work(now_ns);
   handshakes_.OnStepMade(poller_->NowNs());
   if (connection->state() != GrpcConnection::State::kOpening) handshakes_.Remove(connection);
-  // Makes the next PollOnce call Tick, because the deadline of the connection has changed.
-  next_deadline_ns_ = 0;
   return handled;
 }
 
@@ -205,42 +298,32 @@ void GrpcProvider::Tick(int64_t now_ns) {
   listener_->Tick(now_ns);
   next_deadline_ns_ = kNever;
   for (size_t i = 0; i < connections_.size(); ++i) {
-    if (now_ns >= connections_[i]->next_deadline_ns()) connections_[i]->Tick(now_ns);
+    const int64_t deadline_ns = connections_[i]->Tick(now_ns);
+    next_deadline_ns_ = std::min(next_deadline_ns_, deadline_ns);
   }
   const auto is_over = [this](const std::unique_ptr<GrpcConnection>& connection) {
     if (!connection->over()) return false;
-    work_.erase(std::remove(work_.begin(), work_.end(), connection.get()), work_.end());
     handshakes_.Remove(connection.get());
     return true;
   };
   connections_.erase(std::remove_if(connections_.begin(), connections_.end(), is_over),
                      connections_.end());
-  for (const auto& connection : connections_) {
-    next_deadline_ns_ = std::min(next_deadline_ns_, connection->next_deadline_ns());
-  }
   ScheduleHandshake(now_ns);
 }
 
 void GrpcProvider::Renew(int64_t now_ns) {
-  tls_.reset(changed_tls_.exchange(nullptr));
+  tls_ = certificates_->current();
   const int64_t deadline_ns = now_ns + options_.tuning.tls_renew_ms * kMs;
   for (size_t i = 0; i < connections_.size(); ++i) {
-    connections_[i]->Expire(tls_->version(), deadline_ns);
+    connections_[i]->Expire(tls_->version, deadline_ns);
   }
   next_deadline_ns_ = 0;
-}
-
-bool GrpcProvider::Lingers() const {
-  return std::any_of(connections_.begin(), connections_.end(),
-                     [](const auto& connection) { return connection->lingers(); });
 }
 
 void GrpcProvider::Shutdown() {
   // The thread that watches the certificate files wakes the poller. Other threads may still ask
   // when the certificate expires.
   if (certificates_ != nullptr) certificates_->StopWatching();
-  delete changed_tls_.exchange(nullptr);
-  work_.clear();
   for (const auto& connection : connections_) handshakes_.Remove(connection.get());
   has_work_ = false;
   connections_.clear();

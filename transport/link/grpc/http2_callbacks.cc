@@ -124,7 +124,6 @@ class Http2Session::Callbacks {
   static int OnFrame(nghttp2_session*, const nghttp2_frame* frame, void* user) {
     Http2Session* const self = Self(user);
     const int32_t stream = frame->hd.stream_id;
-    if (frame->hd.type != NGHTTP2_DATA) self->control_seen_ = true;
     if (frame->hd.type == NGHTTP2_HEADERS) Report(self, Http2Event::Kind::kHeaders, stream);
     if (frame->hd.type == NGHTTP2_GOAWAY) {
       const std::string text = CleanText(TextOf(frame->goaway));
@@ -133,7 +132,7 @@ class Http2Session::Callbacks {
     const bool may_end = frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA;
     if (!may_end) return 0;
     const bool ends = (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
-    self->streams_.SetReceives(stream, !ends);
+    if (DataStreams::Stream* const data = self->streams_.Find(stream)) data->receives = !ends;
     if (ends) Report(self, Http2Event::Kind::kEnd, stream);
     return 0;
   }
@@ -170,7 +169,7 @@ class Http2Session::Callbacks {
   static void OnHeadersSent(nghttp2_session* session, const nghttp2_frame* frame,
                             Http2Session* self) {
     const int32_t stream = frame->hd.stream_id;
-    self->streams_.StartSending(stream);
+    if (DataStreams::Stream* const data = self->streams_.Find(stream)) data->sends = true;
     const bool refused = frame->headers.cat == NGHTTP2_HCAT_RESPONSE &&
                          (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
     if (refused && nghttp2_session_get_stream_remote_close(session, stream) == 0) {

@@ -9,7 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/big_endian.h"
 #include "base/check.h"
-#include "transport/link/grpc/frames_reader.h"
+#include "transport/link/grpc/stream_buffers.h"
 
 namespace hawser {
 namespace {
@@ -64,6 +64,79 @@ ssize_t EndSource(nghttp2_session* session, int32_t stream, uint8_t*, size_t, ui
 }
 
 }  // namespace
+
+bool Http2FrameHead::IsWindowUpdate() const {
+  return type == NGHTTP2_WINDOW_UPDATE && bytes == DataStreams::kIncrementBytes;
+}
+
+void DataStreams::Remove(int32_t stream) {
+  streams_.erase(std::remove_if(streams_.begin(), streams_.end(),
+                                [stream](const Stream& other) { return other.id == stream; }),
+                 streams_.end());
+}
+
+bool DataStreams::Send() {
+  bool ends = false;
+  for (Stream& stream : streams_) {
+    if (!stream.sends || stream.ended) continue;
+    SendStream(&stream);
+    if (!stream.source->ended()) continue;
+    stream.ended = ends = true;
+    nghttp2_session_resume_data(session_, stream.id);
+  }
+  return ends;
+}
+
+size_t DataStreams::NextBytes(Stream* stream) {
+  const auto unsent = static_cast<int64_t>(stream->source->unsent.bytes());
+  Windows& own = stream->windows;
+  if (std::min(own.room, connection_.room) < unsent) {
+    connection_.room = nghttp2_session_get_remote_window_size(session_) - connection_.debt;
+    own.room = nghttp2_session_get_stream_remote_window_size(session_, stream->id) - own.debt;
+    frame_bytes_max_ =
+        nghttp2_session_get_remote_settings(session_, NGHTTP2_SETTINGS_MAX_FRAME_SIZE);
+  }
+  const int64_t bytes = std::min({unsent, own.room, connection_.room, int64_t{frame_bytes_max_}});
+  return bytes > 0 ? static_cast<size_t>(bytes) : 0;
+}
+
+void DataStreams::SendStream(Stream* stream) {
+  OutputQueue& unsent = stream->source->unsent;
+  while (size_t bytes = NextBytes(stream)) {
+    for (Windows* windows : {&connection_, &stream->windows}) {
+      windows->debt += static_cast<int64_t>(bytes);
+      windows->room -= static_cast<int64_t>(bytes);
+    }
+    const Http2FrameHead head = {static_cast<uint32_t>(bytes), NGHTTP2_DATA, 0, stream->id};
+    if (char* const space = unsent.Prepend(Http2FrameHead::kBytes)) {
+      head.Write(space);
+      bytes += Http2FrameHead::kBytes;
+    } else {
+      char copy[Http2FrameHead::kBytes];
+      head.Write(copy);
+      out_->PushCopy({copy, sizeof(copy)});
+    }
+    unsent.MoveTo(out_, bytes);
+  }
+}
+
+void DataStreams::SendWindowUpdate(int32_t stream, Windows* windows) {
+  char frame[Http2FrameHead::kBytes + kIncrementBytes];
+  Http2FrameHead{kIncrementBytes, NGHTTP2_WINDOW_UPDATE, 0, stream}.Write(frame);
+  StoreBig32(static_cast<uint32_t>(windows->received), frame + Http2FrameHead::kBytes);
+  out_->PushCopy({frame, sizeof(frame)});
+  windows->received = 0;
+}
+
+uint32_t DataStreams::OnWindowUpdate(int32_t stream, uint32_t increment) {
+  Stream* const found = Find(stream);
+  if (stream != 0 && found == nullptr) return increment;
+  Windows& windows = stream == 0 ? connection_ : found->windows;
+  const auto repaid = static_cast<uint32_t>(std::min<int64_t>(windows.debt, increment));
+  windows.debt -= repaid;
+  windows.room = 0;
+  return increment - repaid;
+}
 
 Http2Session::Http2Session(Role role, OutputQueue* out)
     : out_(out),
@@ -139,11 +212,6 @@ void Http2Session::RefuseContentType(int32_t stream) {
   control_due_ = true;
 }
 
-bool Http2Session::FindWriteDue() {
-  const bool seen = std::exchange(control_seen_, false);
-  return seen || (control_due_ && nghttp2_session_want_write(session_) != 0);
-}
-
 void Http2Session::AppendGoaway() {
   if (std::exchange(goaway_sent_, true)) return;
   const uint32_t code = error_.empty() ? NGHTTP2_NO_ERROR : NGHTTP2_ENHANCE_YOUR_CALM;
@@ -176,7 +244,7 @@ bool Http2Session::Read(absl::string_view* bytes, Data* data) {
     if (!error_.empty()) return false;
   }
   do {
-    if (frame_left_ == 0 && !paused_ && !BeginData(bytes)) {
+    if (frame_left_ == 0 && !paused_) {
       absl::string_view head;
       if (!TakeHead(bytes, &head)) return true;
       const bool valid = BeginFrame(head);
@@ -201,20 +269,10 @@ bool Http2Session::Read(absl::string_view* bytes, Data* data) {
   return true;
 }
 
-bool Http2Session::BeginData(absl::string_view* bytes) {
-  if (!head_.empty() || bytes->size() < Http2FrameHead::kBytes) return false;
-  const Http2FrameHead frame = Http2FrameHead::Parse(*bytes);
-  if (!HandlesData(frame)) return false;
-  bytes->remove_prefix(Http2FrameHead::kBytes);
-  frame_left_ = frame.bytes;
-  data_stream_ = frame.stream;
-  RefillControlFrames();
-  return true;
-}
-
 bool Http2Session::HandlesData(const Http2FrameHead& frame) {
-  return frame.type == NGHTTP2_DATA && frame.flags == 0 && frame.bytes > 0 &&
-         frame.bytes <= kFrameBytesMax && !in_headers_ && streams_.Receives(frame.stream);
+  if (frame.type != NGHTTP2_DATA || frame.flags != 0 || in_headers_) return false;
+  const DataStreams::Stream* const stream = streams_.Find(frame.stream);
+  return stream != nullptr && stream->receives && frame.bytes > 0 && frame.bytes <= kFrameBytesMax;
 }
 
 bool Http2Session::TakeHead(absl::string_view* bytes, absl::string_view* head) {
@@ -250,7 +308,7 @@ bool Http2Session::BeginFrame(absl::string_view head) {
     const uint32_t increment = LoadBig32(field) & 0x7fffffff;
     const uint32_t rest = streams_.OnWindowUpdate(frame.stream, increment);
     if (rest == 0 && increment > 0) {
-      control_seen_ = true;
+      control_due_ = true;
       return SpendControlFrames(1);
     }
     StoreBig32(rest, field);

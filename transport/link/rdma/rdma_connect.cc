@@ -9,13 +9,22 @@
 #include "base/log.h"
 #include "transport/link/address.h"
 #include "transport/link/rdma/rdma_provider.h"
-#include "transport/link/socket_address.h"
 
 namespace hawser {
 namespace {
 
 bool SlotBytesAllowed(uint32_t bytes) {
   return bytes == 8 * 1024 || bytes == 16 * 1024 || bytes == 64 * 1024;
+}
+
+// Sets the proofs in the HELLOs of both nodes. `dialer` is true if this node has dialed. `request`
+// and `accept` are the private data that the nodes have exchanged.
+void SetProofs(bool dialer, absl::string_view request, absl::string_view accept,
+               RdmaLink::Terms* terms) {
+  const Mac own = HelloProof(terms->key, dialer, request, accept);
+  const Mac remote = HelloProof(terms->key, !dialer, request, accept);
+  terms->own_proof.assign(own.begin(), own.end());
+  terms->remote_proof.assign(remote.begin(), remote.end());
 }
 
 }  // namespace
@@ -61,29 +70,23 @@ Link* RdmaProvider::Redeem(const TicketParties& parties, const TicketRequest& re
       !ToSocketAddress(request.source_address, 0, &source) || listening_.descriptor < 0) {
     return nullptr;
   }
-  links_.push_back(std::make_unique<RdmaLink>(verbs_, owner(), LinkOptions(), name, events));
+  links_.push_back(
+      std::make_unique<RdmaLink>(verbs_, this, RdmaLinkOptions(options_), name, events));
   RdmaLink* const link = links_.back().get();
   Dialing dialing;
   dialing.link = link;
-  dialing.parties = parties;
-  dialing.key = ticket.key;
-  dialing.security = ticket.security;
-  ConnectData data;
-  data.security = ticket.security;
-  data.ticket_id = ticket.id;
-  data.dialer = parties.dialer;
-  data.dialer_incarnation = parties.dialer_incarnation;
-  data.epoch = request.epoch;
-  data.slot_bytes = options_.rdma_slot_bytes;
-  ConnectProof proof;
-  proof.acceptor = parties.acceptor;
-  proof.acceptor_incarnation = parties.acceptor_incarnation;
-  proof.nonce = request.nonce;
+  dialing.terms.peer = parties.acceptor;
+  dialing.terms.security = ticket.security;
+  dialing.terms.key = ticket.key;
+  const ConnectData data = {ticket.security, ticket.id,
+                            parties.dialer,  parties.dialer_incarnation,
+                            request.epoch,   options_.rdma_slot_bytes};
+  ConnectProof proof = {parties.acceptor, parties.acceptor_incarnation, request.nonce};
   ParseIp(request.source_address, &proof.source_address);
   dialing.request = EncodeConnect(data, ticket.key, proof);
-  device_calls_.Run(
-      [this, link, source, target, request = dialing.request] {
-        return connector_.Dial(link->endpoint(), source, target, request);
+  device_calls_->Run(
+      [connector = connector_.get(), link, source, target, request = dialing.request] {
+        return connector->Dial(link->endpoint(), source, target, request);
       },
       [link](const absl::Status& status) {
         if (!status.ok() && !link->over()) link->Down(status.message());
@@ -106,7 +109,13 @@ void RdmaProvider::ForgetDialing(const RdmaLink* link) {
 }
 
 void RdmaProvider::OnEvent(const RdmaConnector::Event& event) {
-  if (event.request != nullptr) return OnRequest(event);
+  if (event.request != nullptr) {
+    const CloseReason reason = Accept(event);
+    if (reason == CloseReason::kNone) return;
+    return device_calls_->Run([connector = connector_.get(), request = event.request, reason] {
+      connector->Reject(request, reason);
+    });
+  }
   if (event.type == RDMA_CM_EVENT_DEVICE_REMOVAL) {
     // The listeners of the device are gone, even if the host has not changed since the last update.
     ++host_stamp_;
@@ -154,13 +163,6 @@ void RdmaProvider::OnRejected(RdmaLink* link, const RdmaConnector::Event& event)
   link->Down(text);
 }
 
-void RdmaProvider::OnRequest(const RdmaConnector::Event& event) {
-  const CloseReason reason = Accept(event);
-  if (reason == CloseReason::kNone) return;
-  device_calls_.Run(
-      [this, request = event.request, reason] { connector_.Reject(request, reason); });
-}
-
 CloseReason RdmaProvider::Accept(const RdmaConnector::Event& request) {
   TicketBook::Redeemed redeemed;
   // The ticket is checked before any resources are allocated for the connection.
@@ -168,14 +170,9 @@ CloseReason RdmaProvider::Accept(const RdmaConnector::Event& request) {
   if (reason != CloseReason::kNone) return reason;
   if (!SlotBytesAllowed(redeemed.slot_bytes)) return CloseReason::kBadHello;
   links_.push_back(
-      std::make_unique<RdmaLink>(verbs_, owner(), LinkOptions(), request.source, nullptr));
+      std::make_unique<RdmaLink>(verbs_, this, RdmaLinkOptions(options_), request.source, nullptr));
   RdmaLink* const link = links_.back().get();
-  AcceptData accept;
-  accept.security = redeemed.security;
-  accept.slot_bytes = options_.rdma_slot_bytes;
-  ConnectData connect;
-  DecodeConnect(request.data, &connect);
-  accept.ticket_id = connect.ticket_id;
+  const AcceptData accept = {redeemed.security, redeemed.ticket_id, options_.rdma_slot_bytes};
   const absl::string_view asked = absl::string_view(request.data).substr(0, kConnectDataBytes);
   const std::string response = EncodeAccept(accept, redeemed.key, asked);
   RdmaLink::Terms terms;
@@ -183,45 +180,36 @@ CloseReason RdmaProvider::Accept(const RdmaConnector::Event& request) {
   terms.security = redeemed.security;
   terms.key = redeemed.key;
   terms.remote_slot_bytes = redeemed.slot_bytes;
-  const Mac own = HelloProof(redeemed.key, /*dialer=*/false, asked, response);
-  const Mac remote = HelloProof(redeemed.key, /*dialer=*/true, asked, response);
-  terms.own_proof.assign(own.begin(), own.end());
-  terms.remote_proof.assign(remote.begin(), remote.end());
+  SetProofs(/*dialer=*/false, asked, response, &terms);
   link->Agree(terms);
   link->deadline_ns = verbs_->NowNs() + int64_t{options_.tuning.hello_timeout_ms} * 1000000;
   next_deadline_ns_ = std::min(next_deadline_ns_, link->deadline_ns);
-  device_calls_.Run([this, link, id = request.request,
-                     response] { return connector_.Accept(link->endpoint(), id, response); },
-                    [this, link](const absl::Status& status) {
-                      if (link->over()) return;
-                      // The peer can send as soon as it is accepted. Its first frame may arrive
-                      // before the event of the connection manager, which is repeated only after 4
-                      // s if it was lost.
-                      if (status.ok()) return Use(link);
-                      Log(LogLevel::kWarning,
-                          absl::StrCat("rdma: cannot accept a link from node ",
-                                       link->identity().node, ": ", status.message()));
-                      link->Down(status.message());
-                    });
+  device_calls_->Run([connector = connector_.get(), link, id = request.request,
+                      response] { return connector->Accept(link->endpoint(), id, response); },
+                     [this, link](const absl::Status& status) {
+                       if (link->over()) return;
+                       // The peer can send as soon as it is accepted. Its first frame may arrive
+                       // before the event of the connection manager, which is repeated only after 4
+                       // s if it was lost.
+                       if (status.ok()) return Use(link);
+                       Log(LogLevel::kWarning,
+                           absl::StrCat("rdma: cannot accept a link from node ",
+                                        link->identity().node, ": ", status.message()));
+                       link->Down(status.message());
+                     });
   return CloseReason::kNone;
 }
 
-bool RdmaProvider::Agree(const Dialing& dialing, const std::string& data) {
+bool RdmaProvider::Agree(Dialing* dialing, const std::string& data) {
+  RdmaLink::Terms& terms = dialing->terms;
   AcceptData accept;
-  if (!DecodeAccept(data, &accept) || !AcceptMacHolds(data, dialing.key, dialing.request) ||
-      accept.security != dialing.security || !SlotBytesAllowed(accept.slot_bytes)) {
+  if (!DecodeAccept(data, &accept) || !AcceptMacHolds(data, terms.key, dialing->request) ||
+      accept.security != terms.security || !SlotBytesAllowed(accept.slot_bytes)) {
     return false;
   }
-  RdmaLink::Terms terms;
-  terms.peer = dialing.parties.acceptor;
-  terms.security = dialing.security;
-  terms.key = dialing.key;
   terms.remote_slot_bytes = accept.slot_bytes;
-  const Mac own = HelloProof(dialing.key, /*dialer=*/true, dialing.request, data);
-  const Mac remote = HelloProof(dialing.key, /*dialer=*/false, dialing.request, data);
-  terms.own_proof.assign(own.begin(), own.end());
-  terms.remote_proof.assign(remote.begin(), remote.end());
-  dialing.link->Agree(terms);
+  SetProofs(/*dialer=*/true, dialing->request, data, &terms);
+  dialing->link->Agree(terms);
   return true;
 }
 
@@ -234,9 +222,9 @@ void RdmaProvider::Use(RdmaLink* link) {
 }
 
 void RdmaProvider::OnEstablished(RdmaLink* link, const std::string& data) {
-  const Dialing* const dialing = FindDialing(link);
+  Dialing* const dialing = FindDialing(link);
   if (dialing == nullptr) return OnAccepted(link);
-  const bool proven = Agree(*dialing, data);
+  const bool proven = Agree(dialing, data);
   ForgetDialing(link);
   if (!proven) return link->DownUnauthenticated("the peer has not proven the ticket");
   Use(link);

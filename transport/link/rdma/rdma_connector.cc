@@ -2,14 +2,50 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstring>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "base/log.h"
-#include "transport/link/rdma/private_data.h"
+#include "transport/link/rdma/ticket_book.h"
 
 namespace hawser {
 namespace {
+
+constexpr int kBacklog = 16;
+constexpr size_t kListenersMax = 8;
+
+// Returns the option that determines where to listen for RDMA connections.
+const std::string& AddressText(const Options& options) {
+  return options.rdma_listen_address.empty() ? options.listen_address : options.rdma_listen_address;
+}
+
+// Returns the addresses in the option, with hosts as HostOf writes them.
+absl::StatusOr<std::vector<Address>> ParsePermitted(const Options& options) {
+  std::vector<Address> permitted;
+  for (const absl::string_view text : absl::StrSplit(AddressText(options), ',')) {
+    absl::StatusOr<Address> address = ParseAddress(text);
+    if (!address.ok()) return address.status();
+    if (IsLoopback(*address)) {
+      return absl::UnavailableError(absl::StrCat(
+          text, " is a loopback address, which no RDMA device has; set rdma_listen_address"));
+    }
+    SocketAddress ip;
+    if (!ToSocketAddress(address->host, 0, &ip)) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "\"", address->host, "\" is not an IP address; set rdma_listen_address to one"));
+    }
+    // The port of listen_address belongs to gRPC.
+    const bool own_port = !options.rdma_listen_address.empty();
+    permitted.push_back({HostOf(ip.get()), own_port ? address->port : uint16_t{0}});
+  }
+  return permitted;
+}
+
+bool Contains(const std::vector<std::string>& list, const std::string& text) {
+  return std::find(list.begin(), list.end(), text) != list.end();
+}
 
 // The connection manager's timeout for resolving addresses and routes.
 constexpr int kResolveMs = 1000;
@@ -22,8 +58,136 @@ constexpr size_t kEventsMax = 64;
 
 }  // namespace
 
-RdmaConnector::RdmaConnector(const Options& options, Verbs* verbs, HostMemory* host_memory)
-    : options_(options), verbs_(verbs), host_memory_(host_memory), listeners_(options, verbs) {}
+void RdmaListeners::Close() {
+  for (const Listener& listener : listeners_) verbs_->DestroyId(listener.id);
+  listeners_.clear();
+  if (channel_ != nullptr) verbs_->DestroyEventChannel(std::exchange(channel_, nullptr));
+}
+
+absl::Status RdmaListeners::CheckOptions(const Options& options) {
+  if (absl::Status status = ParsePermitted(options).status(); !status.ok()) return status;
+  if (!options.tls() && !options.allow_insecure_network) {
+    return absl::UnavailableError(
+        "traffic would be sent in plain text; use TLS, or set allow_insecure_network");
+  }
+  return absl::OkStatus();
+}
+
+RdmaListeners::RdmaListeners(const Options& options, Verbs* verbs)
+    : option_(AddressText(options)),
+      permitted_(ParsePermitted(options).value_or(std::vector<Address>())),
+      traffic_class_(static_cast<uint8_t>(options.rdma_traffic_class)),
+      verbs_(verbs) {}
+
+std::vector<std::string> RdmaListeners::PermittedHosts() {
+  std::vector<std::string> hosts;
+  for (const std::string& host : verbs_->LocalAddresses()) {
+    const auto permitted =
+        std::find_if(permitted_.begin(), permitted_.end(),
+                     [&host](const Address& p) { return IsWildcard(p.host) || p.host == host; });
+    if (permitted == permitted_.end()) continue;
+    hosts.push_back(host);
+    ports_.emplace(host, permitted->port);
+  }
+  return hosts;
+}
+
+RdmaListeners::State RdmaListeners::Update(bool has_devices) {
+  state_.complete = true;
+  if (has_devices && channel_ == nullptr) {
+    channel_ = verbs_->CreateEventChannel();
+    if (channel_ == nullptr) {
+      state_.absence = absl::StrCat("cannot open the connection manager: ", std::strerror(errno),
+                                    "; hawserctl doctor names the remedy");
+      state_.complete = false;
+      return state_;
+    }
+    state_.descriptor = channel_->fd;
+  }
+  const std::vector<std::string> hosts =
+      has_devices ? PermittedHosts() : std::vector<std::string>();
+  state_.absence = has_devices ? absl::StrCat("this host does not have the IP address of ", option_)
+                               : std::string(kNoRdmaDevice);
+  const auto gone = std::stable_partition(
+      listeners_.begin(), listeners_.end(),
+      [&hosts](const Listener& listener) { return Contains(hosts, listener.host); });
+  std::for_each(gone, listeners_.end(),
+                [this](const Listener& listener) { verbs_->DestroyId(listener.id); });
+  listeners_.erase(gone, listeners_.end());
+  for (const std::string& host : hosts) {
+    const bool listens = std::any_of(listeners_.begin(), listeners_.end(),
+                                     [&host](const Listener& l) { return l.host == host; });
+    if (listens || listeners_.size() == kListenersMax) continue;
+    const absl::Status status = Listen(host);
+    if (status.ok()) continue;
+    state_.absence = std::string(status.message());
+    state_.complete = state_.complete && absl::IsNotFound(status);
+  }
+  ListAddresses();
+  return state_;
+}
+
+bool RdmaListeners::Uses(const ibv_context* device) const {
+  return std::any_of(listeners_.begin(), listeners_.end(),
+                     [device](const Listener& listener) { return listener.id->verbs == device; });
+}
+
+absl::Status RdmaListeners::Listen(const std::string& host) {
+  uint16_t& port = ports_[host];
+  SocketAddress address;
+  if (!ToSocketAddress(host, port, &address)) {
+    return absl::InternalError(absl::StrCat("\"", host, "\" is not an IP address"));
+  }
+  rdma_cm_id* const id = verbs_->CreateId(channel_);
+  if (id == nullptr) return VerbsError("create a connection id", errno);
+  if (traffic_class_ != 0) verbs_->SetOption(id, RDMA_OPTION_ID_TOS, traffic_class_);
+  absl::Status status;
+  const int error = verbs_->BindAddr(id, address.get());
+  if (error == ENODEV || (error == 0 && id->verbs == nullptr)) {
+    status = absl::NotFoundError(absl::StrCat(host, " is not an address of an RDMA device"));
+  } else if (error != 0) {
+    status = VerbsError(absl::StrCat("bind ", host), error);
+  } else if (const int failure = verbs_->Listen(id, kBacklog); failure != 0) {
+    status = VerbsError(absl::StrCat("listen on ", host), failure);
+  }
+  if (!status.ok()) {
+    verbs_->DestroyId(id);
+    return status;
+  }
+  id->context = nullptr;
+  port = PortOf(&id->route.addr.src_addr);
+  listeners_.push_back({id, host});
+  return absl::OkStatus();
+}
+
+void RdmaListeners::Remove(const rdma_cm_id* id) {
+  const auto found = std::find_if(listeners_.begin(), listeners_.end(),
+                                  [id](const Listener& listener) { return listener.id == id; });
+  if (found == listeners_.end()) return;
+  verbs_->DestroyId(found->id);
+  listeners_.erase(found);
+  ListAddresses();
+}
+
+void RdmaListeners::ListAddresses() {
+  const std::vector<std::string> before = std::exchange(state_.addresses, {});
+  for (const Listener& listener : listeners_) {
+    state_.addresses.push_back(Address{listener.host, ports_[listener.host]}.ToString());
+  }
+  for (const std::string& address : state_.addresses) {
+    if (!Contains(before, address)) {
+      Log(LogLevel::kInfo, absl::StrCat("rdma: accepts connections at ", address));
+    }
+  }
+  for (const std::string& address : before) {
+    if (!Contains(state_.addresses, address)) {
+      Log(LogLevel::kWarning, absl::StrCat("rdma: no longer accepts connections at ", address));
+    }
+  }
+}
+
+RdmaConnector::RdmaConnector(const Options& options, Verbs* verbs)
+    : options_(options), verbs_(verbs), host_memory_(verbs), listeners_(options, verbs) {}
 
 std::vector<RdmaConnector::Event> RdmaConnector::TakeEvents() {
   std::vector<Event> events;
@@ -95,7 +259,10 @@ absl::Status RdmaConnector::Dial(RdmaEndpoint* endpoint, const SocketAddress& so
 void RdmaConnector::SetOptions(rdma_cm_id* id) {
   // Kernels before 5.1 do not have this option. They notice a dead host only after 17 s, but PINGs
   // move the traffic to another link long before that.
-  verbs_->SetAckTimeout(id, static_cast<uint8_t>(options_.tuning.rdma_ack_timeout_exponent));
+  verbs_->SetOption(id, RDMA_OPTION_ID_ACK_TIMEOUT,
+                    static_cast<uint8_t>(options_.tuning.rdma_ack_timeout_exponent));
+  const auto traffic_class = static_cast<uint8_t>(options_.rdma_traffic_class);
+  if (traffic_class != 0) verbs_->SetOption(id, RDMA_OPTION_ID_TOS, traffic_class);
 }
 
 absl::Status RdmaConnector::ResolveRoute(rdma_cm_id* id) {
@@ -166,7 +333,7 @@ absl::StatusOr<RdmaDevice*> RdmaConnector::DeviceOf(const rdma_cm_id* id) {
   absl::StatusOr<std::unique_ptr<RdmaDevice>> device = RdmaDevice::Open(verbs_, id);
   if (!device.ok()) return device.status();
   devices_.push_back(*std::move(device));
-  host_memory_->AddDevice(devices_.back().get());
+  host_memory_.AddDevice(devices_.back().get());
   return devices_.back().get();
 }
 
@@ -185,7 +352,7 @@ void RdmaConnector::CloseRemovedDevices() {
   if (removed_.empty() || in_use) return;
   const auto is_removed = [this](const std::unique_ptr<RdmaDevice>& device) {
     const bool removed = std::count(removed_.begin(), removed_.end(), device->context()) > 0;
-    if (removed) host_memory_->RemoveDevice(device.get());
+    if (removed) host_memory_.RemoveDevice(device.get());
     return removed;
   };
   devices_.erase(std::remove_if(devices_.begin(), devices_.end(), is_removed), devices_.end());
@@ -198,7 +365,7 @@ void RdmaConnector::CloseAll() {
   endpoints_.clear();
   for (rdma_cm_id* const request : requests_) verbs_->DestroyId(request);
   requests_.clear();
-  for (const auto& device : devices_) host_memory_->RemoveDevice(device.get());
+  for (const auto& device : devices_) host_memory_.RemoveDevice(device.get());
   devices_.clear();
   listeners_.Close();
 }

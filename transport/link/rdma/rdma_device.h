@@ -1,16 +1,110 @@
 #ifndef HAWSER_TRANSPORT_LINK_RDMA_RDMA_DEVICE_H_
 #define HAWSER_TRANSPORT_LINK_RDMA_RDMA_DEVICE_H_
 
-// RdmaDevice contains the objects that all links on one RDMA device share.
+// RdmaDevice contains the objects that all links on one RDMA device share. HostMemory registers
+// memory of the application with the devices, so that payloads in this memory are sent without a
+// copy.
 
+#include <array>
+#include <atomic>
+#include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
-#include "transport/link/rdma/host_memory.h"
+#include "absl/strings/string_view.h"
+#include "absl/types/span.h"
+#include "base/mutex.h"
 #include "transport/link/rdma/verbs.h"
 
 namespace hawser {
+
+class RdmaDevice;
+
+// The maximum number of registered regions. It is small because HostRegions::Find searches the
+// regions linearly.
+inline constexpr int kHostRegionsMax = 64;
+
+// The registered memory regions of the application, with their keys for one device.
+//
+// Each RdmaDevice owns one instance. Find may be called from any thread and takes no lock. It finds
+// nothing while another thread changes the regions. Only HostMemory calls Set and Clear, while it
+// holds a lock.
+class HostRegions {
+ public:
+  // If one region contains all of `bytes`, sets `*key` to its key and returns true.
+  bool Find(absl::string_view bytes, uint32_t* key) const {
+    const uint32_t version = version_.load();
+    const auto from = reinterpret_cast<uintptr_t>(bytes.data());
+    const int places = places_.load();
+    for (int i = 0; i < places; ++i) {
+      const uintptr_t behind_start = from - regions_[i].start.load();
+      const size_t size = regions_[i].bytes.load();
+      if (behind_start >= size || bytes.size() > size - behind_start) continue;
+      *key = regions_[i].key.load();
+      return version % 2 == 0 && version_.load() == version;
+    }
+    return false;
+  }
+
+  void Set(int place, absl::Span<const char> memory, uint32_t key);
+  void Clear(int place) { Set(place, {}, 0); }
+
+ private:
+  struct Region {
+    std::atomic<uintptr_t> start{0};
+    std::atomic<size_t> bytes{0};  // 0 if the place is not in use.
+    std::atomic<uint32_t> key{0};
+  };
+
+  std::atomic<uint32_t> version_{0};  // Odd while a region is being changed.
+  std::atomic<int> places_{0};        // regions_[places_] and later ones were never used.
+  std::array<Region, kHostRegionsMax> regions_;
+};
+
+// Registers memory regions of the application with every device in use, and with other devices when
+// they are opened.
+//
+// Registration takes milliseconds. It happens in the thread that calls Add and when a device is
+// opened, never while a message is sent.
+//
+// Each RdmaProvider owns one instance. Threads: any.
+class HostMemory {
+ public:
+  explicit HostMemory(Verbs* verbs) : verbs_(verbs) {}
+  ~HostMemory();
+  HostMemory(const HostMemory&) = delete;
+  HostMemory& operator=(const HostMemory&) = delete;
+
+  // Registers `memory` and returns its place, which Remove takes. Returns an error if there are
+  // devices and none of them can register the memory.
+  absl::StatusOr<int> Add(absl::Span<char> memory);
+  // Unregisters the region at `place`. REQUIRES: the Holds of all payloads in the region were
+  // released, so that no link reads the region any more.
+  void Remove(int place);
+  // Returns true if the region at `place` is registered with a device.
+  bool Registered(int place) const;
+
+  void AddDevice(RdmaDevice* device);
+  // Unregisters all regions from `device`. REQUIRES: all links of the device were destroyed.
+  void RemoveDevice(RdmaDevice* device);
+
+ private:
+  struct Device {
+    RdmaDevice* device = nullptr;
+    std::array<ibv_mr*, kHostRegionsMax> regions{};  // nullptr if not registered.
+  };
+
+  // Returns 0 or an errno.
+  int Register(Device* device, int place) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  void Unregister(Device* device, int place) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+
+  Verbs* const verbs_;
+  mutable Mutex mu_;
+  std::array<absl::Span<char>, kHostRegionsMax> memory_ ABSL_GUARDED_BY(mu_);
+  std::vector<Device> devices_ ABSL_GUARDED_BY(mu_);
+};
 
 // The protection domain and the registered memory regions of one device.
 //

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "transport/link/rdma/rdma_provider.h"
+
 namespace hawser {
 namespace {
 
@@ -14,28 +16,17 @@ constexpr uint32_t kSignalIntervalMax = 32;
 
 }  // namespace
 
-void RdmaCounters::Add(const RdmaCounters& other) {
-  frames_sent += other.frames_sent;
-  frames_received += other.frames_received;
-  send_doorbells += other.send_doorbells;
-  send_completions += other.send_completions;
-  inlined += other.inlined;
-  gathered += other.gathered;
-  backlogged += other.backlogged;
-  copied_out += other.copied_out;
-  wakes += other.wakes;
-}
-
-RdmaLink::RdmaLink(Verbs* verbs, RdmaLinkOwner* owner, const RdmaLinkOptions& options,
+RdmaLink::RdmaLink(Verbs* verbs, RdmaProvider* provider, const RdmaLinkOptions& options,
                    std::string remote_address, LinkEvents* events)
     : verbs_(verbs),
-      owner_(owner),
+      provider_(provider),
       options_(options),
       remote_address_(std::move(remote_address)),
       events_(events),
       frame_bytes_max_(options.slot_bytes),
       endpoint_(verbs, options),
-      signal_interval_(std::min(kSignalIntervalMax, options.send_slots / 2)) {
+      signal_interval_(std::min(kSignalIntervalMax, options.send_slots / 2)),
+      counters_(*provider->mutable_counters()) {
   frame_bytes_.resize(options.send_slots);
   gathered_.resize(options.send_slots);
 }
@@ -91,7 +82,7 @@ void RdmaLink::TellDown() {
   up_ = false;
   over_ = true;
   if (LinkEvents* events = std::exchange(events_, nullptr)) {
-    owner_->BeforeEvents();
+    provider_->BeforeEvents();
     if (unauthenticated_) return events->OnLinkUnauthenticated(failure_);
     events->OnLinkDown(failure_);
   }

@@ -12,18 +12,16 @@
 
 #include "transport/link/link.h"
 #include "transport/link/poller.h"
-#include "transport/link/rdma/frame_protection.h"
-#include "transport/link/rdma/hmac.h"
+#include "transport/link/rdma/crypto.h"
 #include "transport/link/rdma/rdma_endpoint.h"
-#include "transport/link/rdma/slot_memory.h"
 #include "transport/link/rdma/verbs.h"
 #include "transport/options.h"
 
 namespace hawser {
 
-class RdmaLink;
+class RdmaProvider;
 
-// Counts events of one link, or of all links of a provider.
+// Counts events of all links of a provider.
 struct RdmaCounters {
   uint64_t frames_sent = 0;
   uint64_t frames_received = 0;
@@ -34,23 +32,6 @@ struct RdmaCounters {
   uint64_t backlogged = 0;  // Frames that were copied because there was no free send slot.
   uint64_t copied_out = 0;  // Received frames that were copied because all spare slots were leased.
   uint64_t wakes = 0;       // Notifications of the completion channel.
-
-  void Add(const RdmaCounters& other);
-};
-
-// The interface of an RdmaProvider for its links.
-class RdmaLinkOwner {
- public:
-  // Called before a link notifies its user of events.
-  virtual void BeforeEvents() = 0;
-  // Called when a link that the peer has dialed receives its first frame, unless it has a user
-  // already.
-  virtual void OnAccepted(RdmaLink* link) = 0;
-  // Called when a link has received a notification, so that it must be polled.
-  virtual void OnNotified() = 0;
-
- protected:
-  virtual ~RdmaLinkOwner() = default;
 };
 
 // Sends frames from a ring of registered slots, and receives frames into posted slots.
@@ -83,7 +64,7 @@ class RdmaLink : public Link, public DescriptorEvents {
   static constexpr uint32_t kSendSlotsReserved = 4;
 
   // `events` is nullptr if the peer has dialed the link; see set_events.
-  RdmaLink(Verbs* verbs, RdmaLinkOwner* owner, const RdmaLinkOptions& options,
+  RdmaLink(Verbs* verbs, RdmaProvider* provider, const RdmaLinkOptions& options,
            std::string remote_address, LinkEvents* events);
 
   // Link.
@@ -162,13 +143,14 @@ class RdmaLink : public Link, public DescriptorEvents {
   // Releases the payloads that the NIC may have read. REQUIRES: the endpoint is closed, or it was
   // never connected.
   void ReleasePayloads() { ReleaseGathered(send_head_); }
+  // Returns true if the NIC may still read payloads of the application.
+  bool has_payloads() const { return gathers_ != 0; }
 
   // When the provider ends a link that is closing or not established yet; 0 if there is no
   // deadline.
   int64_t deadline_ns = 0;
   bool watched = false;   // True if the provider watches the completion channel.
   bool released = false;  // True if the provider has called Release.
-  const RdmaCounters& counters() const { return counters_; }
 
  private:
   // The payload segments that follow the bytes in a frame's slot.
@@ -196,8 +178,7 @@ class RdmaLink : public Link, public DescriptorEvents {
   bool CloseSlot(const char* frame, bool sends);
   std::unique_ptr<char[]> TakeBacklogBuffer(const char* frame);
   void Enqueue(size_t bytes);
-  void PostSends();
-  bool PostChain(uint32_t count);
+  void PostChain(uint32_t count);
   void PrepareSend(uint32_t number, uint32_t place);
   void AddSegments(const Gathered& gathered, ibv_send_wr* request);
   // Releases the Holds of the frames before number `up_to`, which the NIC no longer reads.
@@ -212,7 +193,7 @@ class RdmaLink : public Link, public DescriptorEvents {
   bool Restore(ReceiveSlot* slot, uint32_t* bytes);
 
   Verbs* const verbs_;
-  RdmaLinkOwner* const owner_;
+  RdmaProvider* const provider_;
   const RdmaLinkOptions options_;
   const std::string remote_address_;
   LinkEvents* events_;  // nullptr if the link has no user (any more).
@@ -258,7 +239,7 @@ class RdmaLink : public Link, public DescriptorEvents {
 
   std::unique_ptr<FrameProtection> protection_;  // nullptr if frames are not protected.
 
-  RdmaCounters counters_;
+  RdmaCounters& counters_;  // Of the provider.
 };
 
 }  // namespace hawser

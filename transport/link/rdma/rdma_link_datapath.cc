@@ -7,7 +7,8 @@
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "transport/link/rdma/rdma_link.h"
-#include "transport/memory/receive_block.h"
+#include "transport/link/rdma/rdma_provider.h"
+#include "transport/memory/receive_memory.h"
 #include "transport/wire/frame.h"
 
 namespace hawser {
@@ -143,17 +144,12 @@ void RdmaLink::Enqueue(size_t bytes) {
 }
 
 void RdmaLink::Flush() {
-  if (failed_ || !up_) return;
-  PostSends();
-}
-
-void RdmaLink::PostSends() {
-  while (send_posted_ != send_head_) {
-    if (!PostChain(std::min(kSendChain, send_head_ - send_posted_))) return;
+  while (up_ && !failed_ && send_posted_ != send_head_) {
+    PostChain(std::min(kSendChain, send_head_ - send_posted_));
   }
 }
 
-bool RdmaLink::PostChain(uint32_t count) {
+void RdmaLink::PostChain(uint32_t count) {
   chain_gathers_ = false;
   for (uint32_t i = 0; i < count; ++i) PrepareSend(send_posted_ + i, i);
   ibv_send_wr& last = send_requests_[count - 1];
@@ -166,13 +162,11 @@ bool RdmaLink::PostChain(uint32_t count) {
   last.send_flags |= IBV_SEND_SOLICITED;
   ibv_send_wr* bad;
   if (const int error = PostSend(endpoint_.qp(), send_requests_.data(), &bad); error != 0) {
-    Fail(absl::StrCat("cannot post a send: ", std::strerror(std::abs(error))));
-    return false;
+    return Fail(absl::StrCat("cannot post a send: ", std::strerror(std::abs(error))));
   }
   send_posted_ += count;
   ++counters_.send_doorbells;
   counters_.frames_sent += count;
-  return true;
 }
 
 void RdmaLink::PrepareSend(uint32_t number, uint32_t place) {
@@ -215,7 +209,7 @@ int RdmaLink::Poll() {
   do {
     count = PollCq(endpoint_.queue(), kBatch, completions);
     if (count < 0) Fail("cannot poll the completion queue");
-    if (count > 0 && total == 0) owner_->BeforeEvents();
+    if (count > 0 && total == 0) provider_->BeforeEvents();
     for (int i = 0; i < count; ++i) OnCompletion(completions[i]);
     total += std::max(count, 0);
   } while (count == kBatch && total < kPollMax && !failed_);
@@ -259,7 +253,7 @@ void RdmaLink::OnSendCompleted(uint64_t up_to) {
 
 void RdmaLink::OnReceived(ReceiveSlot* slot, uint32_t bytes) {
   ++counters_.frames_received;
-  if (events_ == nullptr && !closed_) owner_->OnAccepted(this);
+  if (events_ == nullptr && !closed_) provider_->OnAccepted(this);
   if (events_ == nullptr || !Restore(slot, &bytes)) return Repost(slot);
   if (spare_ == nullptr) spare_ = endpoint_.memory()->Take();
   const absl::string_view frame(slot->data(), bytes);
@@ -310,7 +304,7 @@ int RdmaLink::OnReady(uint32_t /*events*/) {
   if (verbs_->GetCqEvent(endpoint_.channel(), &queue) != 0) return 0;
   armed_ = false;
   ++counters_.wakes;
-  owner_->OnNotified();
+  provider_->OnNotified();
   if (++unacknowledged_notifications_ == kAcknowledgeTogether) {
     verbs_->AckCqEvents(queue, std::exchange(unacknowledged_notifications_, 0));
   }

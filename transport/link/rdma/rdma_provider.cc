@@ -3,6 +3,7 @@
 #include "transport/link/rdma/rdma_provider.h"
 
 #include <algorithm>
+#include <atomic>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -19,6 +20,8 @@ constexpr int64_t kUpdateIntervalNs = 1000 * int64_t{1000000};
 // How many times the provider looks for RDMA addresses after a change, because a device can use its
 // addresses only some time after it has appeared.
 constexpr int kLooks = 4;
+// How long Shutdown waits for devices.
+constexpr int64_t kJoinNs = 1000 * int64_t{1000000};
 
 }  // namespace
 
@@ -35,23 +38,15 @@ RdmaProvider::RdmaProvider(const Options& options, Verbs* verbs, Poller* poller)
       verbs_(verbs),
       poller_(poller),
       spin_ns_max_(int64_t{options.tuning.rdma_spin_us_max} * 1000),
-      host_memory_(verbs),
-      connector_(options, verbs, &host_memory_),
-      device_calls_(verbs->StartThread(), [poller] { poller->Wake(); }),
+      connector_(std::make_unique<RdmaConnector>(options, verbs)),
+      device_calls_(
+          std::make_unique<DeviceCalls>(verbs->StartThread(), [poller] { poller->Wake(); })),
+      host_memory_(connector_->host_memory()),
       book_(options.tuning.rdma_ticket_ms) {
   listening_.absence = "the RDMA devices of this host are still being opened";
 }
 
 RdmaProvider::~RdmaProvider() { Shutdown(); }
-
-RdmaLinkOptions RdmaProvider::LinkOptions() const {
-  RdmaLinkOptions link;
-  link.slot_bytes = options_.rdma_slot_bytes;
-  link.receive_slots = options_.rdma_receive_slots;
-  link.spare_slots = options_.rdma_receive_slots / 8;
-  link.send_slots = options_.rdma_receive_slots / 4;
-  return link;
-}
 
 void RdmaProvider::WatchConnectionManager() {
   const absl::Status status = poller_->Watch(listening_.descriptor, EPOLLIN, this);
@@ -61,11 +56,11 @@ void RdmaProvider::WatchConnectionManager() {
 int RdmaProvider::OnReady(uint32_t /*events*/) {
   // The descriptor stays readable until the other thread has taken the events.
   poller_->Forget(listening_.descriptor, this);
-  device_calls_.Run([this] { return connector_.TakeEvents(); },
-                    [this](const std::vector<RdmaConnector::Event>& events) {
-                      WatchConnectionManager();
-                      for (const RdmaConnector::Event& event : events) OnEvent(event);
-                    });
+  device_calls_->Run([connector = connector_.get()] { return connector->TakeEvents(); },
+                     [this](const std::vector<RdmaConnector::Event>& events) {
+                       WatchConnectionManager();
+                       for (const RdmaConnector::Event& event : events) OnEvent(event);
+                     });
   return 0;
 }
 
@@ -79,8 +74,8 @@ int RdmaProvider::PollOnce(int64_t now_ns) {
     over = over || (link->over() && !link->released) || (link->closing() && link->deadline_ns == 0);
   }
   if (handled > 0) UpdateSpin(now_ns);
-  if (device_calls_.has_results()) {
-    handled += device_calls_.TakeResults();
+  if (device_calls_->has_results()) {
+    handled += device_calls_->TakeResults();
     over = true;
   }
   if (over || now_ns >= next_deadline_ns_) Sweep(now_ns);
@@ -129,11 +124,10 @@ void RdmaProvider::Destroy(RdmaLink* link) {
   ForgetDialing(link);
   if (link->watched) poller_->Forget(link->endpoint()->channel()->fd, link);
   link->Release();
-  device_calls_.Run(
-      [this, link] { connector_.Close(link->endpoint()); },
+  device_calls_->Run(
+      [connector = connector_.get(), link] { connector->Close(link->endpoint()); },
       [this, link] {
         link->ReleasePayloads();
-        past_counters_.Add(link->counters());
         links_.erase(std::find_if(links_.begin(), links_.end(),
                                   [link](const auto& owned) { return owned.get() == link; }));
       });
@@ -148,23 +142,18 @@ void RdmaProvider::UpdateListeners(int64_t now_ns) {
     if (looks_left_ > 0 && !updating_) {
       --looks_left_;
       updating_ = true;
-      device_calls_.Run([this, stamp] { return connector_.UpdateListeners(stamp != 0); },
-                        [this](RdmaListeners::State listening) {
-                          updating_ = false;
-                          if (!listening.complete) looks_left_ = kLooks;
-                          const bool watched = listening_.descriptor >= 0;
-                          listening_ = std::move(listening);
-                          if (!watched && listening_.descriptor >= 0) WatchConnectionManager();
-                        });
+      device_calls_->Run(
+          [connector = connector_.get(), stamp] { return connector->UpdateListeners(stamp != 0); },
+          [this](RdmaListeners::State listening) {
+            updating_ = false;
+            if (!listening.complete) looks_left_ = kLooks;
+            const bool watched = listening_.descriptor >= 0;
+            listening_ = std::move(listening);
+            if (!watched && listening_.descriptor >= 0) WatchConnectionManager();
+          });
     }
   }
   next_deadline_ns_ = std::min(next_deadline_ns_, next_update_ns_);
-}
-
-RdmaCounters RdmaProvider::counters() const {
-  RdmaCounters all = past_counters_;
-  for (const auto& link : links_) all.Add(link->counters());
-  return all;
 }
 
 bool RdmaProvider::Lingers() const {
@@ -177,10 +166,29 @@ void RdmaProvider::Shutdown() {
   for (const auto& link : links_) {
     if (!link->released) Destroy(link.get());
   }
-  device_calls_.Run([this] { connector_.CloseAll(); });
-  device_calls_.Join();
+  device_calls_->Run([connector = connector_.get()] { connector->CloseAll(); });
+  while (!device_calls_->Join(kJoinNs)) {
+    // A device may send payloads of the application until its queue pairs are destroyed.
+    const bool reads = std::any_of(links_.begin(), links_.end(),
+                                   [](const auto& link) { return link->has_payloads(); });
+    if (!reads) return AbandonCalls();
+  }
   for (const auto& link : links_) link->ReleasePayloads();
   links_.clear();
+}
+
+void RdmaProvider::AbandonCalls() {
+  Log(LogLevel::kError, "rdma: a device does not respond; its links are closed when it does");
+  struct Kept {
+    std::unique_ptr<RdmaConnector> connector;
+    std::unique_ptr<DeviceCalls> calls;
+    std::vector<std::unique_ptr<RdmaLink>> links;
+    Kept* previous;
+  };
+  static std::atomic<Kept*> last{nullptr};
+  auto* const kept =
+      new Kept{std::move(connector_), std::move(device_calls_), std::move(links_), nullptr};
+  kept->previous = last.exchange(kept);
 }
 
 }  // namespace hawser

@@ -12,9 +12,8 @@
 #include "transport/link/link.h"
 #include "transport/link/link_ticket.h"
 #include "transport/link/poller.h"
-#include "transport/link/rdma/device_calls.h"
-#include "transport/link/rdma/host_memory.h"
 #include "transport/link/rdma/rdma_connector.h"
+#include "transport/link/rdma/rdma_device.h"
 #include "transport/link/rdma/rdma_link.h"
 #include "transport/link/rdma/ticket_book.h"
 #include "transport/link/rdma/verbs.h"
@@ -36,10 +35,7 @@ namespace hawser {
 // rdma_connect.cc connects, and rdma_provider.cc does everything else.
 //
 // Each Transport with RDMA has one instance. Threads: see LinkProvider.
-class RdmaProvider : public LinkProvider,
-                     public LinkTickets,
-                     private RdmaLinkOwner,
-                     private DescriptorEvents {
+class RdmaProvider : public LinkProvider, public LinkTickets, private DescriptorEvents {
  public:
   // Listens on `options.rdma_listen_address`. If it is empty, listens on all RDMA addresses of the
   // host that `options.listen_address` covers. Succeeds also if there is no such address yet.
@@ -60,7 +56,7 @@ class RdmaProvider : public LinkProvider,
   Link* Dial(const std::string& address, LinkEvents* events) override { return nullptr; }
   void Shutdown() override;
   int PollOnce(int64_t now_ns) override;
-  bool HasWork() const override { return notified_ || device_calls_.has_results(); }
+  bool HasWork() const override { return notified_ || device_calls_->has_results(); }
   bool SpinsOn(int64_t now_ns) const override { return now_ns - last_work_ns_ < spin_ns_; }
   int PrepareSleep() override;
   int64_t NextDeadlineNs() const override { return next_deadline_ns_; }
@@ -77,27 +73,34 @@ class RdmaProvider : public LinkProvider,
   void Void(NodeId dialer) override { book_.Void(dialer); }
 
   // Returns the memory whose payloads links send without a copy.
-  HostMemory* host_memory() { return &host_memory_; }
+  HostMemory* host_memory() { return host_memory_; }
 
-  // Returns the sums over all links so far.
-  RdmaCounters counters() const;
+  // --- For the links ---
+
+  // Must be called before a link notifies its user of events.
+  void BeforeEvents() { acceptor_->BeforeEvents(); }
+  // Must be called when a link has received a notification, so that it is polled.
+  void OnNotified() { notified_ = true; }
+  RdmaCounters* mutable_counters() { return &counters_; }
+  // Finds the user of a link that the peer has dialed. Does nothing if the link has one.
+  void OnAccepted(RdmaLink* link);
+
+  // --- For tests and benchmarks ---
+
+  // Returns the counts of all links so far.
+  const RdmaCounters& counters() const { return counters_; }
   size_t links() const { return links_.size(); }
 
  private:
   // A link that this node has dialed and that is not established yet.
   struct Dialing {
     RdmaLink* link = nullptr;
-    TicketParties parties;
-    TicketKey key{};
-    RdmaSecurity security = RdmaSecurity::kUnset;
-    std::string request;  // The private data of the connect request.
+    RdmaLink::Terms terms;  // Without what depends on the response of the acceptor.
+    std::string request;    // The private data of the connect request.
   };
   RdmaProvider(const Options& options, Verbs* verbs, Poller* poller);
 
   // rdma_provider.cc
-  RdmaLinkOwner* owner() { return this; }
-  void BeforeEvents() override { acceptor_->BeforeEvents(); }
-  void OnNotified() override { notified_ = true; }
   // Handles the events of the connection manager.
   int OnReady(uint32_t events) override;
   void WatchConnectionManager();
@@ -108,21 +111,20 @@ class RdmaProvider : public LinkProvider,
   void UpdateListeners(int64_t now_ns);
   // Updates how long to spin, based on the average time between events.
   void UpdateSpin(int64_t now_ns);
-  RdmaLinkOptions LinkOptions() const;
+  // Keeps everything that the calls use for the rest of the process.
+  void AbandonCalls();
 
   // rdma_connect.cc
   void OnEvent(const RdmaConnector::Event& event);
   void OnRejected(RdmaLink* link, const RdmaConnector::Event& event);
-  void OnRequest(const RdmaConnector::Event& event);
-  // Accepts the request and returns kNone, or returns why it must be rejected.
+  // Accepts the connect request and returns kNone, or returns why it must be rejected.
   CloseReason Accept(const RdmaConnector::Event& event);
   void OnEstablished(RdmaLink* link, const std::string& data);
-  void OnAccepted(RdmaLink* link) override;
   // Starts to use a link whose endpoint is connected.
   void Use(RdmaLink* link);
   // Applies the parameters in the acceptor's private data `accept` to the link. Returns false if
   // the acceptor has not proven that it knows the ticket.
-  bool Agree(const Dialing& dialing, const std::string& accept);
+  static bool Agree(Dialing* dialing, const std::string& accept);
   Dialing* FindDialing(const RdmaLink* link);
   void ForgetDialing(const RdmaLink* link);
 
@@ -132,10 +134,10 @@ class RdmaProvider : public LinkProvider,
   const int64_t spin_ns_max_;
   LinkAcceptor* acceptor_ = nullptr;
   const std::string no_address_;
-  HostMemory host_memory_;
-  RdmaConnector connector_;  // Only used by calls of device_calls_.
-  DeviceCalls device_calls_;
+  std::unique_ptr<RdmaConnector> connector_;  // Only used by calls of device_calls_.
+  std::unique_ptr<DeviceCalls> device_calls_;
   std::vector<std::unique_ptr<RdmaLink>> links_;
+  HostMemory* const host_memory_;
   std::vector<Dialing> dialing_;
   TicketBook book_;
   uint32_t next_request_ = 1;
@@ -153,7 +155,7 @@ class RdmaProvider : public LinkProvider,
   int64_t spin_ns_ = 0;      // How long to spin after the last event.
   int64_t next_deadline_ns_ = 0;
 
-  RdmaCounters past_counters_;
+  RdmaCounters counters_;
 };
 
 }  // namespace hawser

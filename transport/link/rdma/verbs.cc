@@ -1,6 +1,5 @@
 #include "transport/link/rdma/verbs.h"
 
-#include <arpa/inet.h>
 #include <dirent.h>
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -8,20 +7,18 @@
 #include <linux/netlink.h>
 #include <linux/rtnetlink.h>
 #include <net/if.h>
+#include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <atomic>
-#include <cerrno>
-#include <functional>
-#include <memory>
-#include <utility>
+#include <chrono>
+#include <future>
 
 #include "absl/strings/str_cat.h"
 #include "base/monotonic.h"
-#include "base/mutex.h"
 #include "base/one_thread.h"
+#include "transport/link/address.h"
 
 namespace hawser {
 namespace {
@@ -120,6 +117,12 @@ class AddressChanges {
 class RealThread : public DeviceCalls::Thread {
  public:
   void Run(DeviceCalls::Work work) override { run_(std::move(work)); }
+  bool Wait(int64_t limit_ns) override {
+    const auto done = std::make_shared<std::promise<void>>();
+    run_([done] { done->set_value(); });
+    return done->get_future().wait_for(std::chrono::nanoseconds(limit_ns)) ==
+           std::future_status::ready;
+  }
 
  private:
   OneThread thread_;
@@ -160,9 +163,8 @@ class RealVerbs : public Verbs {
   int ResolveRoute(rdma_cm_id* id, int timeout_ms) override {
     return CallVerbs(calls_.rdma_resolve_route, id, timeout_ms);
   }
-  int SetAckTimeout(rdma_cm_id* id, uint8_t exponent) override {
-    return CallVerbs(calls_.rdma_set_option, id, RDMA_OPTION_ID, RDMA_OPTION_ID_ACK_TIMEOUT,
-                     &exponent, sizeof(exponent));
+  int SetOption(rdma_cm_id* id, int option, uint8_t value) override {
+    return CallVerbs(calls_.rdma_set_option, id, RDMA_OPTION_ID, option, &value, sizeof(value));
   }
   int CreateQp(rdma_cm_id* id, ibv_pd* pd, ibv_qp_init_attr* attributes) override {
     return CallVerbs(calls_.rdma_create_qp, id, pd, attributes);
@@ -270,19 +272,12 @@ std::vector<std::string> RealVerbs::LocalAddresses() {
   ifaddrs* list = nullptr;
   if (getifaddrs(&list) != 0) return addresses;
   for (const ifaddrs* entry = list; entry != nullptr; entry = entry->ifa_next) {
-    if (entry->ifa_addr == nullptr || (entry->ifa_flags & IFF_LOOPBACK) != 0) continue;
-    char text[INET6_ADDRSTRLEN];
-    const void* bytes = nullptr;
-    if (entry->ifa_addr->sa_family == AF_INET) {
-      bytes = &reinterpret_cast<const sockaddr_in*>(entry->ifa_addr)->sin_addr;
-    } else if (entry->ifa_addr->sa_family == AF_INET6) {
-      const auto* address = reinterpret_cast<const sockaddr_in6*>(entry->ifa_addr);
-      if (!IN6_IS_ADDR_LINKLOCAL(&address->sin6_addr)) bytes = &address->sin6_addr;
-    }
-    if (bytes != nullptr &&
-        inet_ntop(entry->ifa_addr->sa_family, bytes, text, sizeof(text)) != nullptr) {
-      addresses.push_back(text);
-    }
+    const sockaddr* const address = entry->ifa_addr;
+    if (address == nullptr || (entry->ifa_flags & IFF_LOOPBACK) != 0) continue;
+    const bool usable_ipv6 =
+        address->sa_family == AF_INET6 &&
+        !IN6_IS_ADDR_LINKLOCAL(&reinterpret_cast<const sockaddr_in6*>(address)->sin6_addr);
+    if (address->sa_family == AF_INET || usable_ipv6) addresses.push_back(HostOf(address));
   }
   freeifaddrs(list);
   return addresses;
@@ -308,14 +303,13 @@ absl::StatusOr<Verbs*> Load() {
   if (!cm.ok()) return cm.status();
   Calls calls;
   std::string missing;
-#define HAWSER_FIND_VERB(name) \
-  if (!Find(*verbs, #name, &calls.name)) missing = #name;
-#define HAWSER_FIND_CM(name) \
-  if (!Find(*cm, #name, &calls.name)) missing = #name;
-  HAWSER_IBVERBS_CALLS(HAWSER_FIND_VERB)
-  HAWSER_RDMACM_CALLS(HAWSER_FIND_CM)
-#undef HAWSER_FIND_VERB
-#undef HAWSER_FIND_CM
+  void* library = *verbs;
+#define HAWSER_FIND(name) \
+  if (!Find(library, #name, &calls.name)) missing = #name;
+  HAWSER_IBVERBS_CALLS(HAWSER_FIND)
+  library = *cm;
+  HAWSER_RDMACM_CALLS(HAWSER_FIND)
+#undef HAWSER_FIND
   if (!Find(*verbs, "ibv_reg_mr", &calls.reg_mr)) missing = "ibv_reg_mr";
   Find(*verbs, "ibv_reg_mr_iova2", &calls.reg_mr_iova2);
   if (!missing.empty()) {
@@ -328,6 +322,36 @@ absl::StatusOr<Verbs*> Load() {
 }
 
 }  // namespace
+
+void DeviceCalls::Add(Work done) {
+  MutexLock lock(&mu_);
+  results_.push_back(std::move(done));
+  has_results_.store(true, std::memory_order_relaxed);
+  if (wake_) wake_();
+}
+
+std::vector<DeviceCalls::Work> DeviceCalls::Exchange() {
+  MutexLock lock(&mu_);
+  has_results_.store(false, std::memory_order_relaxed);
+  return std::exchange(results_, {});
+}
+
+int DeviceCalls::TakeResults() {
+  std::vector<Work> results = Exchange();
+  for (Work& done : results) std::move(done)();
+  return static_cast<int>(results.size());
+}
+
+bool DeviceCalls::Join(int64_t limit_ns) {
+  if (thread_->Wait(limit_ns)) {
+    thread_.reset();
+    Exchange();
+    return true;
+  }
+  MutexLock lock(&mu_);
+  wake_ = nullptr;
+  return false;
+}
 
 absl::StatusOr<Verbs*> LoadVerbs() {
   static const auto* const loaded = new absl::StatusOr<Verbs*>(Load());

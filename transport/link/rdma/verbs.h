@@ -2,21 +2,89 @@
 #define HAWSER_TRANSPORT_LINK_RDMA_VERBS_H_
 
 // Verbs is the interface to the functions of libibverbs and librdmacm that RDMA links use.
+// DeviceCalls keeps those that can block away from the loop thread.
 
 #include <infiniband/verbs.h>
 #include <rdma/rdma_cma.h>
 
+#include <atomic>
 #include <cerrno>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
+#include <type_traits>
+#include <utility>
 #include <vector>
 
+#include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
-#include "transport/link/rdma/device_calls.h"
+#include "base/mutex.h"
 
 namespace hawser {
+
+// Runs functions, one after the other, on another thread, and hands over their results to the loop
+// thread.
+//
+// Each RdmaProvider has one instance. Loop thread only.
+class DeviceCalls {
+ public:
+  using Work = absl::AnyInvocable<void() &&>;
+
+  // Runs functions in order. The destructor waits until all of them have run.
+  class Thread {
+   public:
+    virtual ~Thread() = default;
+    virtual void Run(Work work) = 0;
+    // Waits until all functions have run. Returns false if this takes longer than `limit_ns`.
+    virtual bool Wait(int64_t limit_ns) = 0;
+  };
+
+  // Calls `wake` on the other thread when there are results.
+  DeviceCalls(std::unique_ptr<Thread> thread, std::function<void()> wake)
+      : wake_(std::move(wake)), thread_(std::move(thread)) {}
+  DeviceCalls(const DeviceCalls&) = delete;
+  DeviceCalls& operator=(const DeviceCalls&) = delete;
+
+  // Runs `call` on the other thread.
+  void Run(Work call) { thread_->Run(std::move(call)); }
+  // Runs `call` on the other thread, and then `done` with its result, if any, in TakeResults.
+  template <typename Call, typename Done>
+  void Run(Call call, Done done) {
+    using Result = std::invoke_result_t<Call>;
+    // The result is added by a function of its own, so that tests can let time pass before it.
+    if constexpr (std::is_void_v<Result>) {
+      thread_->Run(std::move(call));
+      thread_->Run([this, done = std::move(done)]() mutable { Add(std::move(done)); });
+    } else {
+      auto result = std::make_shared<Result>();
+      thread_->Run([call = std::move(call), result]() mutable { *result = call(); });
+      thread_->Run([this, result, done = std::move(done)]() mutable {
+        Add([result, done = std::move(done)]() mutable { done(std::move(*result)); });
+      });
+    }
+  }
+
+  // Returns true if TakeResults would do something.
+  bool has_results() const { return has_results_.load(std::memory_order_relaxed); }
+  // Returns the number of results.
+  int TakeResults();
+
+  // Waits until all calls have run, and drops their results. Nothing may be run afterwards. Returns
+  // false if the calls take longer than `limit_ns`: they continue, but `wake` is not called again.
+  bool Join(int64_t limit_ns);
+
+ private:
+  void Add(Work done);
+  std::vector<Work> Exchange();
+
+  std::atomic<bool> has_results_{false};
+  Mutex mu_;
+  std::function<void()> wake_ ABSL_GUARDED_BY(mu_);
+  std::vector<Work> results_ ABSL_GUARDED_BY(mu_);
+  std::unique_ptr<Thread> thread_;
+};
 
 // Gives access to the RDMA libraries, the addresses of the host, and the clock.
 //
@@ -48,9 +116,9 @@ class Verbs {
   virtual int ResolveAddr(rdma_cm_id* id, const sockaddr* source, const sockaddr* target,
                           int timeout_ms) = 0;
   virtual int ResolveRoute(rdma_cm_id* id, int timeout_ms) = 0;
-  // Sets the timeout for acknowledgements to 4.096 us * 2^exponent. Must be called before Connect
-  // or Accept.
-  virtual int SetAckTimeout(rdma_cm_id* id, uint8_t exponent) = 0;
+  // Sets an option of a connection or of a listener that has one byte:
+  // RDMA_OPTION_ID_ACK_TIMEOUT or RDMA_OPTION_ID_TOS.
+  virtual int SetOption(rdma_cm_id* id, int option, uint8_t value) = 0;
   virtual int CreateQp(rdma_cm_id* id, ibv_pd* pd, ibv_qp_init_attr* attributes) = 0;
   virtual void DestroyQp(rdma_cm_id* id) = 0;
   virtual int Connect(rdma_cm_id* id, rdma_conn_param* parameters) = 0;
@@ -60,12 +128,9 @@ class Verbs {
   virtual int GetCmEvent(rdma_event_channel* channel, rdma_cm_event** event) = 0;
   virtual void AckCmEvent(rdma_cm_event* event) = 0;
 
-  // --- Devices ---
+  // --- Devices, their memory and completions ---
 
   virtual int QueryDevice(ibv_context* device, ibv_device_attr* attributes) = 0;
-
-  // --- Memory and completions ---
-
   virtual ibv_pd* AllocPd(ibv_context* device) = 0;
   virtual int DeallocPd(ibv_pd* pd) = 0;
   virtual ibv_mr* RegMr(ibv_pd* pd, void* memory, size_t bytes, int access) = 0;

@@ -4,39 +4,27 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cerrno>
 #include <chrono>
 #include <cstring>
-#include <deque>
 #include <functional>
+#include <future>
 #include <map>
-#include <system_error>
-#include <thread>
 #include <utility>
 #include <vector>
 
-#include "absl/strings/str_cat.h"
 #include "base/log.h"
-#include "base/monotonic.h"
 #include "base/mutex.h"
-#include "transport/link/recording/recording.h"
 
 namespace hawser {
 namespace {
 
 constexpr std::chrono::seconds kPatience(5);
+// About the size of a function that waits, without its frame.
+constexpr size_t kWorkBytes = 128;
 
 }  // namespace
-
-// A frame to write, or something that has happened to a link.
-struct LinkRecorder::Job {
-  enum class Kind : uint8_t { kSent, kReceived, kEnd, kTooSlow, kStop };
-
-  Kind kind;
-  uint64_t link;
-  LinkKind link_kind;
-  std::string frame;
-};
 
 // Writes the frames of one direction of one link to a file. After a failure, Write has no effect.
 //
@@ -129,138 +117,90 @@ class LinkRecorder::File {
   std::string out_;     // Reused by Put.
 };
 
-// Writes all files of a recorder on one thread.
-//
-// Thread-safe. The recorder and the thread own the instance together, because a write can take
-// longer than the recorder lives.
-class LinkRecorder::Writer {
- public:
-  Writer(std::string directory, uint64_t file_bytes_max)
-      : directory_(std::move(directory)), file_bytes_max_(file_bytes_max) {}
+// The files of a recorder. The recorder and its thread share the instance, because a write can take
+// longer than the recorder lives. Only the thread uses the methods and `links`.
+struct LinkRecorder::Files {
+  Files(std::string path, uint64_t bytes_max)
+      : directory(std::move(path)), file_bytes_max(bytes_max) {}
 
-  // Runs on the thread until a job is kStop.
-  void Run() {
-    while (true) {
-      const Job job = Take();
-      if (job.kind == Job::Kind::kStop) break;
-      Do(job);
-    }
-    files_.clear();
-    MutexLock lock(&mu_);
-    ended_ = true;
-    changed_.NotifyAll();
-  }
-
-  // Returns false and drops a frame if too many bytes wait for the disk.
-  bool Add(Job job) {
-    MutexLock lock(&mu_);
-    if (!job.frame.empty() && waiting_bytes_ >= kRecordingWaitingBytesMax) return false;
-    waiting_bytes_ += job.frame.size() + sizeof(job);
-    waiting_.push_back(std::move(job));
-    changed_.NotifyAll();
-    return true;
-  }
-
-  // Waits until Run has ended, but only for kPatience.
-  void WaitForEnd() {
-    const int64_t deadline_ns = MonotonicNs() + std::chrono::nanoseconds(kPatience).count();
-    MutexLock lock(&mu_);
-    while (!ended_ && MonotonicNs() < deadline_ns) {
-      changed_.WaitFor(&mu_, std::chrono::nanoseconds(deadline_ns - MonotonicNs()));
-    }
-    if (!ended_) reports_.push_back("the last recordings are not complete: the disk is too slow");
-  }
-
-  // Logs why recordings have stopped. The thread does not log, because the application's function
-  // for log lines may not be called after the transport was destroyed.
-  void LogReports() {
-    std::vector<std::string> reports;
-    {
-      MutexLock lock(&mu_);
-      reports.swap(reports_);
-    }
-    for (const std::string& report : reports) Log(LogLevel::kError, report);
-  }
-
- private:
-  Job Take() {
-    MutexLock lock(&mu_);
-    while (waiting_.empty()) changed_.Wait(&mu_);
-    Job job = std::move(waiting_.front());
-    waiting_.pop_front();
-    waiting_bytes_ -= job.frame.size() + sizeof(job);
-    return job;
-  }
-
-  void Do(const Job& job) {
-    const auto first = files_.lower_bound({job.link, false});
-    const auto last = files_.upper_bound({job.link, true});
-    if (job.kind == Job::Kind::kEnd) {
-      files_.erase(first, last);
-    } else if (job.kind == Job::Kind::kTooSlow) {
-      for (auto file = first; file != last; ++file) file->second->Stop();
-    } else {
-      FileOf(job)->Write(job.frame);
-    }
-  }
-
-  File* FileOf(const Job& job) {
-    const bool sent = job.kind == Job::Kind::kSent;
-    std::unique_ptr<File>& file = files_[{job.link, sent}];
+  void Write(uint64_t link, const std::string& name, absl::string_view frame) {
+    std::unique_ptr<File>& file = links[link][name];
     if (file == nullptr) {
-      file = std::make_unique<File>(
-          absl::StrCat(directory_, "/link", job.link, "-", LinkKindName(job.link_kind), ".",
-                       sent ? "sent" : "received"),
-          file_bytes_max_, [this](std::string report) {
-            MutexLock lock(&mu_);
-            reports_.push_back(std::move(report));
-          });
+      file = std::make_unique<File>(absl::StrCat(directory, "/", name), file_bytes_max,
+                                    [this](std::string report) {
+                                      MutexLock lock(&mu);
+                                      reports.push_back(std::move(report));
+                                    });
     }
-    return file.get();
+    file->Write(frame);
   }
 
-  const std::string directory_;
-  const uint64_t file_bytes_max_;
-  std::map<std::pair<uint64_t, bool>, std::unique_ptr<File>> files_;  // Only used by the thread.
-  Mutex mu_;
-  CondVar changed_;
-  std::deque<Job> waiting_ ABSL_GUARDED_BY(mu_);
-  size_t waiting_bytes_ ABSL_GUARDED_BY(mu_) = 0;
-  std::vector<std::string> reports_ ABSL_GUARDED_BY(mu_);
-  bool ended_ ABSL_GUARDED_BY(mu_) = false;
+  const std::string directory;
+  const uint64_t file_bytes_max;
+  std::map<uint64_t, std::map<std::string, std::unique_ptr<File>>> links;
+  std::atomic<size_t> waiting_bytes{0};  // The size of the frames that are not written yet.
+  Mutex mu;
+  std::vector<std::string> reports ABSL_GUARDED_BY(mu);  // Why recordings have stopped.
 };
 
 LinkRecorder::LinkRecorder(std::string directory, uint64_t file_bytes_max)
-    : writer_(std::make_shared<Writer>(std::move(directory), file_bytes_max)) {
-  std::thread([writer = writer_] { writer->Run(); }).detach();
-}
+    : files_(new Files(std::move(directory), file_bytes_max)), thread_(new OneThread) {}
 
 LinkRecorder::~LinkRecorder() {
-  writer_->Add({Job::Kind::kStop, 0, LinkKind::kGrpc, ""});
-  writer_->WaitForEnd();
-  writer_->LogReports();
+  const auto ended = std::make_shared<std::promise<void>>();
+  Run([ended](Files* files) {
+    files->links.clear();
+    ended->set_value();
+  });
+  const std::future_status status = ended->get_future().wait_for(kPatience);
+  LogReports();
+  if (status == std::future_status::ready) {
+    delete thread_;
+  } else {
+    Log(LogLevel::kError, "the last recordings are not complete: the disk is too slow");
+  }
 }
 
-void LinkRecorder::OnSent(uint64_t link, LinkKind kind, absl::string_view frame) {
-  Write({Job::Kind::kSent, link, kind, std::string(frame)});
+void LinkRecorder::Run(absl::AnyInvocable<void(Files*) &&> work) {
+  thread_->executor()(
+      [files = files_, work = std::move(work)]() mutable { std::move(work)(files.get()); });
 }
 
-void LinkRecorder::OnReceived(uint64_t link, LinkKind kind, absl::string_view frame) {
-  Write({Job::Kind::kReceived, link, kind, std::string(frame)});
+// The thread does not log, because the application's function for log lines may not be called after
+// the transport was destroyed.
+void LinkRecorder::LogReports() {
+  std::vector<std::string> reports;
+  {
+    MutexLock lock(&files_->mu);
+    reports.swap(files_->reports);
+  }
+  for (const std::string& report : reports) Log(LogLevel::kError, report);
+}
+
+void LinkRecorder::OnFrame(uint64_t link, LinkKind kind, const char* direction,
+                           absl::string_view frame) {
+  LogReports();
+  if (stopped_.contains(link)) return;
+  if (files_->waiting_bytes.load() >= kRecordingWaitingBytesMax) {
+    stopped_.insert(link);
+    Log(LogLevel::kError,
+        absl::StrCat("recording of link ", link, " failed: the disk is too slow"));
+    return Run([link](Files* files) {
+      for (auto& [name, file] : files->links[link]) file->Stop();
+    });
+  }
+  const size_t bytes = frame.size() + kWorkBytes;
+  files_->waiting_bytes.fetch_add(bytes);
+  Run([link, bytes, frame = std::string(frame),
+       name = absl::StrCat("link", link, "-", LinkKindName(kind), ".", direction)](Files* files) {
+    files->Write(link, name, frame);
+    files->waiting_bytes.fetch_sub(bytes);
+  });
 }
 
 void LinkRecorder::OnEnd(uint64_t link) {
   stopped_.erase(link);
-  writer_->Add({Job::Kind::kEnd, link, LinkKind::kGrpc, ""});
-}
-
-void LinkRecorder::Write(Job job) {
-  writer_->LogReports();
-  const uint64_t link = job.link;
-  if (stopped_.contains(link) || writer_->Add(std::move(job))) return;
-  stopped_.insert(link);
-  Log(LogLevel::kError, absl::StrCat("recording of link ", link, " failed: the disk is too slow"));
-  writer_->Add({Job::Kind::kTooSlow, link, LinkKind::kGrpc, ""});
+  Run([link](Files* files) { files->links.erase(link); });
 }
 
 }  // namespace hawser

@@ -11,9 +11,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
 #include "absl/time/clock.h"
 #include "base/log.h"
-#include "base/monotonic.h"
 
 namespace hawser {
 namespace {
@@ -56,44 +56,29 @@ absl::StatusOr<std::shared_ptr<CertificateFiles>> CertificateFiles::Open(const O
     MutexLock lock(&files->mu_);
     files->current_ = *std::move(bundle);
   }
+  files->CheckKeyMode();
   // The thread that watches the files has a reference of its own.
   return std::shared_ptr<CertificateFiles>(
       files.get(), [files](CertificateFiles* opened) { opened->StopWatching(); });
 }
 
-CertificateFiles::CertificateFiles(const Options& options)
-    : options_(options), identities_(options.cluster_id, options.tls_identities) {}
-
 void CertificateFiles::StopWatching() {
-  const int64_t deadline_ns = MonotonicNs() + std::chrono::nanoseconds(kStopPatience).count();
-  MutexLock lock(&watch_mu_);
-  stop_ = true;
-  watch_changed_.NotifyAll();
-  while (watching_ && MonotonicNs() < deadline_ns) {
-    watch_changed_.WaitFor(&watch_mu_, std::chrono::nanoseconds(deadline_ns - MonotonicNs()));
+  {
+    MutexLock lock(&watch_mu_);
+    stop_ = true;
+    stopped_.NotifyAll();
   }
+  if (ended_.valid()) ended_.wait_for(kStopPatience);
 }
 
 void CertificateFiles::Watch(std::function<void()> changed) {
   changed_ = std::move(changed);
-  MutexLock lock(&watch_mu_);
-  std::thread([self = shared_from_this()] {
+  std::promise<void> ended;
+  ended_ = ended.get_future();
+  std::thread([self = shared_from_this(), ended = std::move(ended)]() mutable {
     self->Run();
-    MutexLock lock(&self->watch_mu_);
-    self->watching_ = false;
-    self->watch_changed_.NotifyAll();
+    ended.set_value();
   }).detach();
-  watching_ = true;
-}
-
-std::shared_ptr<const CertificateBundle> CertificateFiles::current() const {
-  MutexLock lock(&mu_);
-  return current_;
-}
-
-uint64_t CertificateFiles::refused() const {
-  MutexLock lock(&mu_);
-  return refused_;
 }
 
 CertificateFiles::Stamp CertificateFiles::Look() const {
@@ -124,7 +109,7 @@ absl::StatusOr<std::shared_ptr<CertificateBundle>> CertificateFiles::Read() cons
   auto facts = CheckCertificates(bundle->set);
   if (!facts.ok()) return facts.status();
   bundle->facts = *std::move(facts);
-  const auto node = identities_.NodeOf(bundle->facts.names);
+  const auto node = NodeOf(options_, bundle->facts.names);
   if (!node.ok()) {
     return absl::InvalidArgumentError(
         absl::StrCat("tls_certificate_file: ", node.status().message(),
@@ -144,7 +129,7 @@ void CertificateFiles::Run() {
   while (true) {
     {
       MutexLock lock(&watch_mu_);
-      if (!stop_) watch_changed_.WaitFor(&watch_mu_, pause);
+      if (!stop_) stopped_.WaitFor(&watch_mu_, pause);
       if (stop_) return;
     }
     const bool changed = LookAgain();
@@ -183,6 +168,7 @@ void CertificateFiles::Take(absl::StatusOr<std::shared_ptr<CertificateBundle>> b
                             " times so far), the previous ones stay in use: ", refusal_));
   }
   refusal_.clear();
+  CheckKeyMode();
   next_warning_ = absl::InfinitePast();
   {
     MutexLock lock(&mu_);
@@ -193,6 +179,15 @@ void CertificateFiles::Take(absl::StatusOr<std::shared_ptr<CertificateBundle>> b
       absl::StrCat("tls: new certificate files are in use; the certificate expires at ",
                    absl::FormatTime((*bundle)->facts.not_after, absl::UTCTimeZone())));
   changed_();
+}
+
+void CertificateFiles::CheckKeyMode() const {
+  struct stat file = {};
+  if (stat(options_.tls_key_file.c_str(), &file) != 0 || (file.st_mode & S_IROTH) == 0) return;
+  Log(LogLevel::kWarning,
+      absl::StrFormat("tls_key_file: \"%s\" has mode %04o, which lets every user of this machine "
+                      "read the private key; run chmod o-r",
+                      options_.tls_key_file, file.st_mode & 07777));
 }
 
 void CertificateFiles::CheckExpiry() {

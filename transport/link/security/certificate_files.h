@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <future>
 #include <memory>
 #include <string>
 
@@ -32,7 +33,7 @@ struct CertificateBundle {
 // this node. If changed files are not valid, the error is logged, the previous bundle stays in use,
 // and the files are checked again every tls_reload_ms, because a certificate may become valid
 // later. Once a day, a warning is logged if the certificate in use has expired or will expire
-// within a week.
+// within a week. Another warning is logged if everybody can read the private key.
 //
 // Each transport with TLS has one instance, and so has the admin server. current() and refused()
 // may be called from any thread, all other methods only from the thread that called Open.
@@ -52,16 +53,21 @@ class CertificateFiles : public std::enable_shared_from_this<CertificateFiles> {
   // but calls nothing any more. Idempotent.
   void StopWatching();
 
-  std::shared_ptr<const CertificateBundle> current() const;
-  const IdentityRule& identities() const { return identities_; }
+  std::shared_ptr<const CertificateBundle> current() const {
+    MutexLock lock(&mu_);
+    return current_;
+  }
   // Returns how often changed files were refused.
-  uint64_t refused() const;
+  uint64_t refused() const {
+    MutexLock lock(&mu_);
+    return refused_;
+  }
 
  private:
   // The device, inode, size and modification time of the files, which differ after a change.
   using Stamp = std::string;
 
-  explicit CertificateFiles(const Options& options);
+  explicit CertificateFiles(const Options& options) : options_(options) {}
   Stamp Look() const;
   absl::StatusOr<std::shared_ptr<CertificateBundle>> Read() const;
   void Run();
@@ -69,10 +75,11 @@ class CertificateFiles : public std::enable_shared_from_this<CertificateFiles> {
   bool LookAgain();
   // Makes `bundle` the current one, or logs why the files are refused.
   void Take(absl::StatusOr<std::shared_ptr<CertificateBundle>> bundle);
+  // Logs a warning if users who are neither the owner of the key file nor in its group can read it.
+  void CheckKeyMode() const;
   void CheckExpiry();
 
   const Options options_;
-  const IdentityRule identities_;
   std::function<void()> changed_;
   Stamp seen_;           // The state of the files when they were last read.
   Stamp last_look_;      // The state of the files at the last check for changes.
@@ -81,9 +88,9 @@ class CertificateFiles : public std::enable_shared_from_this<CertificateFiles> {
 
   // The thread has this lock while it calls `changed` or writes to the log.
   Mutex watch_mu_;
-  CondVar watch_changed_;
-  bool watching_ ABSL_GUARDED_BY(watch_mu_) = false;  // True while the thread exists.
+  CondVar stopped_;
   bool stop_ ABSL_GUARDED_BY(watch_mu_) = false;
+  std::future<void> ended_;  // Ready when the thread has ended.
 
   mutable Mutex mu_;
   uint64_t refused_ ABSL_GUARDED_BY(mu_) = 0;

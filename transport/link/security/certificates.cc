@@ -16,15 +16,19 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "base/check.h"
 
 namespace hawser {
 namespace {
+
+constexpr uint8_t kAlpnH2[] = {2, 'h', '2'};
+// How many bytes OpenSSL may read from the socket at once.
+constexpr size_t kReadAheadBytes = 64 * 1024;
 
 struct Free {
   void operator()(BIO* bio) const { BIO_free(bio); }
   void operator()(X509* certificate) const { X509_free(certificate); }
   void operator()(EVP_PKEY* key) const { EVP_PKEY_free(key); }
-  void operator()(X509_STORE* store) const { X509_STORE_free(store); }
   void operator()(X509_STORE_CTX* context) const { X509_STORE_CTX_free(context); }
   void operator()(GENERAL_NAMES* names) const { GENERAL_NAMES_free(names); }
   void operator()(SSL_CTX* context) const { SSL_CTX_free(context); }
@@ -76,12 +80,6 @@ absl::Status NotACertificate(absl::string_view option, const std::string& bytes)
   return Bad(option, absl::StrCat("not a valid PEM certificate", ConversionHint(bytes)));
 }
 
-// Returns the security level of the system's OpenSSL, which forbids short keys and weak signatures.
-int SecurityLevel() {
-  const Owned<SSL_CTX> context(SSL_CTX_new(TLS_method()));
-  return SSL_CTX_get_security_level(context.get());
-}
-
 // Returns an error unless `key` belongs to the first certificate of `chain`.
 absl::Status CheckKey(const std::vector<Owned<X509>>& chain, EVP_PKEY* key) {
   for (size_t i = 0; i < chain.size(); ++i) {
@@ -96,19 +94,71 @@ absl::Status CheckKey(const std::vector<Owned<X509>>& chain, EVP_PKEY* key) {
   return Bad("tls_key_file", "the key does not match tls_certificate_file");
 }
 
-// Returns an error unless `store` verifies chain[0] for `purpose`, as TLS does.
-absl::Status Verify(X509_STORE* store, const std::vector<Owned<X509>>& chain, int purpose) {
+int SelectAlpn(SSL*, const uint8_t** selected, uint8_t* selected_length, const uint8_t* offered,
+               unsigned offered_length, void*) {
+  uint8_t* out = nullptr;
+  if (SSL_select_next_proto(&out, selected_length, kAlpnH2, sizeof(kAlpnH2), offered,
+                            offered_length) != OPENSSL_NPN_NEGOTIATED) {
+    return SSL_TLSEXT_ERR_ALERT_FATAL;
+  }
+  *selected = out;
+  return SSL_TLSEXT_ERR_OK;
+}
+
+// Returns the settings that do not depend on the certificates.
+Owned<SSL_CTX> MakeContext() {
+  Owned<SSL_CTX> owned(SSL_CTX_new(TLS_method()));
+  SSL_CTX* const context = owned.get();
+  HAWSER_CHECK(context != nullptr);
+  SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
+  SSL_CTX_set_cipher_list(context, "ECDHE+AESGCM:ECDHE+CHACHA20");
+  SSL_CTX_set_options(context, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
+  SSL_CTX_set_num_tickets(context, 0);
+  SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
+  SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+  SSL_CTX_set_read_ahead(context, 1);
+  SSL_CTX_set_default_read_buffer_len(context, kReadAheadBytes);
+  SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+  SSL_CTX_set_alpn_select_cb(context, &SelectAlpn, nullptr);
+  HAWSER_CHECK(SSL_CTX_set_alpn_protos(context, kAlpnH2, sizeof(kAlpnH2)) == 0);
+  return owned;
+}
+
+// Makes `context` prove its identity with `chain` and `key`. Returns false if TLS refuses them.
+bool Use(const std::vector<Owned<X509>>& chain, EVP_PKEY* key, SSL_CTX* context) {
+  bool usable = SSL_CTX_use_certificate(context, chain[0].get()) == 1 &&
+                SSL_CTX_use_PrivateKey(context, key) == 1;
+  for (size_t i = 1; usable && i < chain.size(); ++i) {
+    usable = SSL_CTX_add1_chain_cert(context, chain[i].get()) == 1;
+  }
+  return usable;
+}
+
+// Makes `context` verify its peers with `roots`.
+void Trust(const std::vector<Owned<X509>>& roots, SSL_CTX* context) {
+  X509_STORE* const store = SSL_CTX_get_cert_store(context);
+  // Trusts intermediate CAs without their root.
+  X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
+  for (const Owned<X509>& root : roots) {
+    X509_STORE_add_cert(store, root.get());
+    // Servers send the names of the accepted CAs to clients.
+    SSL_CTX_add_client_CA(context, root.get());
+  }
+}
+
+// Returns an error unless a TLS connection of `tls` would verify chain[0] for `purpose`.
+absl::Status Verify(SSL_CTX* tls, const std::vector<Owned<X509>>& chain, int purpose) {
   const Owned<STACK_OF(X509)> untrusted(sk_X509_new_null());
   for (size_t i = 1; i < chain.size(); ++i) sk_X509_push(untrusted.get(), chain[i].get());
   const Owned<X509_STORE_CTX> context(X509_STORE_CTX_new());
-  if (X509_STORE_CTX_init(context.get(), store, chain[0].get(), untrusted.get()) != 1 ||
+  if (X509_STORE_CTX_init(context.get(), SSL_CTX_get_cert_store(tls), chain[0].get(),
+                          untrusted.get()) != 1 ||
       X509_STORE_CTX_set_purpose(context.get(), purpose) != 1) {
     return absl::InternalError("OpenSSL cannot set up the verification of certificates");
   }
-  X509_VERIFY_PARAM* const rules = X509_STORE_CTX_get0_param(context.get());
-  X509_VERIFY_PARAM_set_flags(rules, X509_V_FLAG_PARTIAL_CHAIN);
-  const int level = SecurityLevel();
-  X509_VERIFY_PARAM_set_auth_level(rules, level);
+  // The security level of the system's OpenSSL forbids short keys and weak signatures.
+  const int level = SSL_CTX_get_security_level(tls);
+  X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(context.get()), level);
   if (X509_verify_cert(context.get()) == 1) return absl::OkStatus();
   const int error = X509_STORE_CTX_get_error(context.get());
   const bool weak = error == X509_V_ERR_EE_KEY_TOO_SMALL || error == X509_V_ERR_CA_KEY_TOO_SMALL ||
@@ -119,20 +169,6 @@ absl::Status Verify(X509_STORE* store, const std::vector<Owned<X509>>& chain, in
           "the certificate cannot be verified with tls_ca_file: ",
           X509_verify_cert_error_string(error),
           weak ? absl::StrCat(" for security level ", level, " of OpenSSL on this machine") : ""));
-}
-
-// Returns InvalidArgument if TLS would not use the certificates, because the security level of the
-// system's OpenSSL forbids short keys and weak signatures.
-absl::Status CheckStrength(const std::vector<Owned<X509>>& chain, EVP_PKEY* key) {
-  const Owned<SSL_CTX> context(SSL_CTX_new(TLS_method()));
-  bool usable = SSL_CTX_use_certificate(context.get(), chain[0].get()) == 1 &&
-                SSL_CTX_use_PrivateKey(context.get(), key) == 1;
-  for (size_t i = 1; usable && i < chain.size(); ++i) {
-    usable = SSL_CTX_add1_chain_cert(context.get(), chain[i].get()) == 1;
-  }
-  if (usable) return absl::OkStatus();
-  const char* const reason = ERR_reason_error_string(ERR_peek_last_error());
-  return Bad("tls_certificate_file", reason == nullptr ? "TLS refuses the certificate" : reason);
 }
 
 }  // namespace
@@ -176,19 +212,21 @@ absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set) {
     return Bad("tls_key_file", absl::StrCat("not a PEM key", ConversionHint(set.key)));
   }
   if (absl::Status status = CheckKey(chain, key.get()); !status.ok()) return status;
-  const absl::Status strength = CheckStrength(chain, key.get());
-  ERR_clear_error();
-  if (!strength.ok()) return strength;
+  Owned<SSL_CTX> tls = MakeContext();
+  if (!Use(chain, key.get(), tls.get())) {
+    const char* const reason = ERR_reason_error_string(ERR_peek_last_error());
+    ERR_clear_error();
+    return Bad("tls_certificate_file", reason == nullptr ? "TLS refuses the certificate" : reason);
+  }
   const std::vector<Owned<X509>> roots = ReadCertificates(set.ca);
   if (roots.empty()) return NotACertificate("tls_ca_file", set.ca);
-  const Owned<X509_STORE> store(X509_STORE_new());
-  for (const Owned<X509>& root : roots) X509_STORE_add_cert(store.get(), root.get());
+  Trust(roots, tls.get());
   for (const int purpose : {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT}) {
-    const absl::Status status = Verify(store.get(), chain, purpose);
+    const absl::Status status = Verify(tls.get(), chain, purpose);
     ERR_clear_error();
     if (!status.ok()) return status;
   }
-  return CertificateFacts{NamesOf(chain[0].get()), NotAfter(chain[0].get())};
+  return CertificateFacts{NamesOf(chain[0].get()), NotAfter(chain[0].get()), std::move(tls)};
 }
 
 }  // namespace hawser

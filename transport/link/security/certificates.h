@@ -3,12 +3,14 @@
 
 // Checks that a certificate, its key and the CA belong together. No I/O; OpenSSL reads the clock.
 
+#include <memory>
 #include <string>
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "transport/link/security/identity.h"
 
+struct ssl_ctx_st;
 struct x509_st;
 
 namespace hawser {
@@ -24,9 +26,14 @@ struct CertificateSet {
 struct CertificateFacts {
   CertificateNames names;
   absl::Time not_after;
+  // The OpenSSL settings for clients and servers that use the certificates: TLS 1.2 or later, ALPN
+  // `h2`, and certificates on both sides that the CA verifies. Host names are not checked, because
+  // NodeOf determines which node a certificate identifies. Sessions are never resumed, because that
+  // would skip the check of the certificates.
+  std::shared_ptr<ssl_ctx_st> tls;
 };
 
-// Returns the names and the expiry of the certificate. Returns InvalidArgument, with the name of
+// Returns what is known about the certificate. Returns InvalidArgument, with the name of
 // the option, unless all of `set` can be parsed, the key matches the certificate, TLS accepts its
 // strength, and the CA verifies the certificate, now, for both clients and servers.
 absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set);

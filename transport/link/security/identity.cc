@@ -1,7 +1,6 @@
 #include "transport/link/security/identity.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
@@ -42,14 +41,11 @@ std::string IdentityUri(absl::string_view cluster_id, NodeId node) {
   return absl::StrCat(kScheme, cluster_id, "/", node);
 }
 
-IdentityRule::IdentityRule(std::string cluster_id, std::vector<TlsIdentity> map)
-    : cluster_id_(std::move(cluster_id)), map_(std::move(map)) {}
-
-absl::StatusOr<NodeId> IdentityRule::NodeOf(const CertificateNames& names) const {
+absl::StatusOr<NodeId> NodeOf(const Options& options, const CertificateNames& names) {
   std::vector<NodeId> nodes;
   for (const std::string& uri : names.uris) {
     absl::string_view rest = uri;
-    if (!absl::ConsumePrefix(&rest, absl::StrCat(kScheme, cluster_id_, "/"))) continue;
+    if (!absl::ConsumePrefix(&rest, absl::StrCat(kScheme, options.cluster_id, "/"))) continue;
     nodes.push_back(ParseNode(rest));
     if (nodes.back() == 0) {
       return absl::UnauthenticatedError(
@@ -60,12 +56,12 @@ absl::StatusOr<NodeId> IdentityRule::NodeOf(const CertificateNames& names) const
     return std::count(names.uris.begin(), names.uris.end(), name) > 0 ||
            std::count(names.dns.begin(), names.dns.end(), name) > 0;
   };
-  for (const TlsIdentity& row : map_) {
+  for (const TlsIdentity& row : options.tls_identities) {
     if (has(row.name)) nodes.push_back(row.node);
   }
   if (nodes.empty()) {
     return absl::UnauthenticatedError(absl::StrCat(
-        "the certificate names no node of cluster \"", cluster_id_, "\"; it has the names [",
+        "the certificate names no node of cluster \"", options.cluster_id, "\"; it has the names [",
         absl::StrJoin(names.uris, ", "), names.uris.empty() || names.dns.empty() ? "" : ", ",
         absl::StrJoin(names.dns, ", "), "]"));
   }

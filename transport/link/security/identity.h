@@ -41,20 +41,10 @@ absl::Status CheckIdentity(const LinkIdentity& identity, NodeId node);
 // Returns "hawser://<cluster>/<node>", the URI in the certificate of a node.
 std::string IdentityUri(absl::string_view cluster_id, NodeId node);
 
-// Maps the names in certificates to the nodes of one cluster, by URI or by an explicit map.
-class IdentityRule {
- public:
-  IdentityRule(std::string cluster_id, std::vector<TlsIdentity> map);
-
-  // Returns the node that `names` identify. Returns Unauthenticated if `names` identify no node or
-  // several nodes of this cluster, or contain a URI of this cluster without a valid node id. URIs
-  // of other clusters are ignored.
-  absl::StatusOr<NodeId> NodeOf(const CertificateNames& names) const;
-
- private:
-  const std::string cluster_id_;
-  const std::vector<TlsIdentity> map_;
-};
+// Returns the node that `names` identify, by URI or by the map Options::tls_identities. Returns
+// Unauthenticated if `names` identify no node or several nodes of the cluster, or contain a URI of
+// the cluster without a valid node id. URIs of other clusters are ignored.
+absl::StatusOr<NodeId> NodeOf(const Options& options, const CertificateNames& names);
 
 }  // namespace hawser
 

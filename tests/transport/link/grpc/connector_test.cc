@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "tests/transport/link/grpc/fake_names.h"
-#include "transport/link/socket_address.h"
+#include "transport/link/address.h"
 
 namespace hawser {
 namespace {

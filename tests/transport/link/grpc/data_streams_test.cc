@@ -1,7 +1,5 @@
 // Tests how Http2Session exchanges DATA frames with a client, and how it applies flow control.
 
-#include "transport/link/grpc/data_streams.h"
-
 #include <gtest/gtest.h>
 
 #include <algorithm>

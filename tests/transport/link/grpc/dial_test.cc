@@ -12,7 +12,7 @@
 #include "tests/transport/link/grpc/provider_fixture.h"
 #include "tests/transport/link/grpc/raw_server.h"
 #include "transport/link/address.h"
-#include "transport/link/grpc/tls_context.h"
+#include "transport/link/security/certificates.h"
 
 namespace hawser {
 namespace {
@@ -82,16 +82,17 @@ TEST_F(TlsDialTest, NextAttemptContinuesHandshake) {
   ASSERT_NE(connection, nullptr);
   ASSERT_TRUE(PollUntil([&] { return !first.down.empty(); }));
   EXPECT_EQ(first.down,
-            "the TLS handshake has not ended within 180 ms; the next attempt continues it");
+            "its machine responds, but not its process: the TLS handshake has not ended within "
+            "180 ms; the next attempt continues it");
   LinkUser second;
   second.link = provider_->Dial(server.address(), &second);
-  CertificateBundle bundle;
-  bundle.set = ca_.IssueNode(2);
-  const TlsContext context(bundle);
-  const std::unique_ptr<SSL, void (*)(SSL*)> tls(SSL_new(context.server()), &SSL_free);
+  const std::shared_ptr<SSL_CTX> context = CheckCertificates(ca_.IssueNode(2))->tls;
+  const std::unique_ptr<SSL, void (*)(SSL*)> tls(SSL_new(context.get()), &SSL_free);
   SSL_set_fd(tls.get(), connection->descriptor());
   EXPECT_TRUE(PollUntil([&] { return SSL_accept(tls.get()) == 1 && second.up; })) << second.down;
   EXPECT_EQ(second.link->identity().node, 2u);
+  // The session measures only its own attempt.
+  EXPECT_GE(second.link->earlier_attempts_ns(), 100 * kMs);
   EXPECT_EQ(server.Accept(), nullptr);
 }
 

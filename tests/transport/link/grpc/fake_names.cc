@@ -4,7 +4,7 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
-#include "transport/link/socket_address.h"
+#include "transport/link/address.h"
 
 namespace hawser {
 

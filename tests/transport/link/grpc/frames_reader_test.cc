@@ -1,8 +1,6 @@
 // Tests that FramesReader finds frames no matter how the bytes of a stream are split into reads,
 // and that it refuses malformed bytes.
 
-#include "transport/link/grpc/frames_reader.h"
-
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -10,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "transport/link/grpc/stream_buffers.h"
 #include "transport/link/grpc/transport.pb.h"
 
 namespace hawser {

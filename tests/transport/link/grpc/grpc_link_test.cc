@@ -13,8 +13,6 @@ class FakeConnection : public GrpcStreamOwner {
   }
   void OnClosed(GrpcLink* link) override {}
   bool blocked() const override { return blocked_; }
-  PathProperties path() const override { return {}; }
-  void set_unsent_bytes_max(size_t /*bytes*/) override {}
   void set_blocked(bool blocked) { blocked_ = blocked; }
 
  private:
@@ -23,7 +21,7 @@ class FakeConnection : public GrpcStreamOwner {
 
 class GrpcLinkTest : public testing::Test {
  protected:
-  GrpcLinkTest() { link_.Up({}); }
+  GrpcLinkTest() { link_.Up({}, nullptr); }
   void SendFrame() { link_.Send(link_.Allocate(100), 100); }
 
   SendMemory memory_;

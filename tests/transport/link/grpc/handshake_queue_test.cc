@@ -1,8 +1,8 @@
-#include "transport/link/grpc/handshake_queue.h"
-
 #include <gtest/gtest.h>
 
 #include <cstdint>
+
+#include "transport/link/grpc/grpc_provider.h"
 
 namespace hawser {
 namespace {

@@ -1,7 +1,5 @@
 // Tests that Listener accepts connections, also after the process had no file descriptor left.
 
-#include "transport/link/grpc/listener.h"
-
 #include <gtest/gtest.h>
 #include <netinet/in.h>
 #include <sys/resource.h>
@@ -15,7 +13,8 @@
 #include "tests/support/raw_http2.h"
 #include "tests/transport/link/grpc/fake_names.h"
 #include "tests/transport/link/grpc/provider_fixture.h"
-#include "transport/link/socket_address.h"
+#include "transport/link/address.h"
+#include "transport/link/grpc/grpc_provider.h"
 
 namespace hawser {
 namespace {
@@ -40,7 +39,7 @@ uint16_t FreePort() {
   SocketAddress address;
   ToSocketAddress("127.0.0.1", 0, &address);
   socklen_t bytes = sizeof(sockaddr_in);
-  bind(probe, address.get(), bytes);
+  EXPECT_EQ(bind(probe, address.get(), bytes), 0);
   getsockname(probe, reinterpret_cast<sockaddr*>(&address.storage), &bytes);
   close(probe);
   return PortOf(address.get());

@@ -1,10 +1,10 @@
 // Tests OutputQueue: the order of bytes, the release of segments, and headers before frames.
 
-#include "transport/link/grpc/output_queue.h"
-
 #include <gtest/gtest.h>
 
 #include <string>
+
+#include "transport/link/grpc/stream_buffers.h"
 
 namespace hawser {
 namespace {

@@ -11,7 +11,7 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
-#include "transport/link/socket_address.h"
+#include "transport/link/address.h"
 
 namespace hawser {
 

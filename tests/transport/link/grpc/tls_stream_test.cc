@@ -1,7 +1,5 @@
 // Tests TlsStream as a client against a server that uses OpenSSL directly.
 
-#include "transport/link/grpc/tls_stream.h"
-
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <openssl/ssl.h>
@@ -14,7 +12,7 @@
 
 #include "tests/support/test_certificates.h"
 #include "tests/transport/link/security/certificate_chain.h"
-#include "transport/link/grpc/tls_context.h"
+#include "transport/link/grpc/byte_stream.h"
 
 namespace hawser {
 namespace {
@@ -28,14 +26,12 @@ class TlsStreamTest : public ::testing::Test {
 
   // Creates both ends of a connection, which use the certificates in `set`.
   void Connect(const CertificateSet& set) {
-    CertificateBundle bundle;
-    bundle.set = set;
-    context_ = std::make_unique<TlsContext>(bundle);
+    context_ = CheckCertificates(set)->tls;
     std::array<int, 2> sockets{};
     ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, sockets.data()), 0);
-    client_ = std::make_unique<TlsStream>(sockets[0], context_->client(), /*server=*/false);
+    client_ = std::make_unique<TlsStream>(sockets[0], context_.get(), /*server=*/false);
     server_socket_ = sockets[1];
-    server_ = SSL_new(context_->server());
+    server_ = SSL_new(context_.get());
     SSL_set_fd(server_, server_socket_);
     SSL_set_accept_state(server_);
     SSL_set_msg_callback(server_, &OnMessage);
@@ -71,7 +67,7 @@ class TlsStreamTest : public ::testing::Test {
   }
 
   const TestCa ca_;
-  std::unique_ptr<TlsContext> context_;
+  std::shared_ptr<SSL_CTX> context_;
   SendMemory memory_;
   OutputQueue queue_{&memory_};
   std::unique_ptr<TlsStream> client_;
@@ -98,7 +94,7 @@ TEST_F(TlsStreamTest, IntermediateCaIsTrustedWithoutRoot) {
 
 TEST_F(TlsStreamTest, ServerWithoutHttp2IsRefused) {
   Connect(ca_.IssueNode(1));
-  SSL_CTX_set_alpn_select_cb(context_->server(), nullptr, nullptr);
+  SSL_CTX_set_alpn_select_cb(context_.get(), nullptr, nullptr);
   ASSERT_EQ(ShakeHands(), IoResult::kFailed);
   EXPECT_NE(client_->error().find("ALPN"), std::string::npos) << client_->error();
 }

@@ -75,6 +75,10 @@ class FakeFabric {
   // If `cut`, silently drops all frames between the addresses `a` and `b` in both directions.
   // Otherwise delivers them again.
   void Cut(const std::string& a, const std::string& b, bool cut);
+  // Drops the next frame from the address `from`. The NIC repeats the frame after the timeout of
+  // the card, or as soon as the peer requests it because a later frame has arrived.
+  void LoseNextFrame(const std::string& from) { loser_ = from; }
+  bool has_lost_frame() const { return loser_.empty(); }
 
   FakeFabricOptions options;
 
@@ -100,6 +104,7 @@ class FakeFabric {
   uint64_t next_order_ = 0;
   std::map<std::pair<int64_t, uint64_t>, std::function<void()>> events_;
   std::map<std::pair<std::string, std::string>, bool> cuts_;
+  std::string loser_;
   std::vector<std::unique_ptr<FakeNic>> nics_;
   uint16_t next_port_ = 20000;
 };
@@ -172,6 +177,8 @@ class FakeNic : public Verbs {
   void SlowCall(uint64_t number) { calls_until_slow_ = number; }
   bool slowed() const { return slowed_; }
 
+  // Returns the traffic class of a listener or of a connection, or -1 if there is none.
+  int TrafficClassOf(bool listening) const;
   // Returns true if `byte` is in registered memory.
   bool IsRegistered(const void* byte) const;
 
@@ -192,7 +199,7 @@ class FakeNic : public Verbs {
   int ResolveAddr(rdma_cm_id* id, const sockaddr* source, const sockaddr* target,
                   int timeout_ms) override;
   int ResolveRoute(rdma_cm_id* id, int timeout_ms) override;
-  int SetAckTimeout(rdma_cm_id* id, uint8_t exponent) override;
+  int SetOption(rdma_cm_id* id, int option, uint8_t value) override;
   int CreateQp(rdma_cm_id* id, ibv_pd* pd, ibv_qp_init_attr* attributes) override;
   void DestroyQp(rdma_cm_id* id) override;
   int Connect(rdma_cm_id* id, rdma_conn_param* parameters) override;

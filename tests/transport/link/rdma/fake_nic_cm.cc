@@ -104,6 +104,8 @@ rdma_event_channel* FakeNic::CreateEventChannel() {
 
 void FakeNic::DestroyEventChannel(rdma_event_channel* channel) {
   TakeTime();
+  // The kernel destroys the ids of connect requests that were not fetched.
+  while (!FakeOf(channel)->events.empty()) DestroyId(FakeOf(channel)->events.front()->id);
   HAWSER_CHECK(FakeOf(channel)->ids == 0);
   --counters_.event_channels;
   event_channels_.erase(std::find(event_channels_.begin(), event_channels_.end(), FakeOf(channel)));
@@ -203,10 +205,18 @@ int FakeNic::ResolveRoute(rdma_cm_id* id, int timeout_ms) {
   return 0;
 }
 
-int FakeNic::SetAckTimeout(rdma_cm_id* id, uint8_t exponent) {
+int FakeNic::SetOption(rdma_cm_id* id, int option, uint8_t value) {
   if (SlowCallFails()) return ENOMEM;
-  FakeOf(id)->ack_timeout = exponent;
+  FakeCmId* const fake = FakeOf(id);
+  (option == RDMA_OPTION_ID_TOS ? fake->traffic_class : fake->ack_timeout) = value;
   return 0;
+}
+
+int FakeNic::TrafficClassOf(bool listening) const {
+  for (const FakeCmId* id : ids_) {
+    if (listening ? id->listening : id->connected) return id->traffic_class;
+  }
+  return -1;
 }
 
 int FakeNic::CreateQp(rdma_cm_id* id, ibv_pd* pd, ibv_qp_init_attr* attributes) {

@@ -155,6 +155,18 @@ void FakeQp::Leave() {
     });
     return;
   }
+  const bool lost = fabric()->loser_ == id->local_address;
+  if (lost || gap) {
+    if (lost) fabric()->loser_.clear();
+    gap = true;
+    const int64_t repeat_ns =
+        lost ? std::max(int64_t{4096} << ack_timeout, nic->card().repeat_ns_min)
+             : 2 * fabric()->options.latency_ns;
+    fabric()->At(fabric()->now_ns() + repeat_ns, [this, here, this_round = round] {
+      if (!here.expired() && !in_error && round == this_round) SendAgain(0);
+    });
+    return Pump();
+  }
   fabric()->At(fabric()->now_ns() + fabric()->options.latency_ns,
                [this, here, there = std::weak_ptr<bool>(peer->alive), peer, data, solicited,
                 this_round = round] {
@@ -167,6 +179,7 @@ void FakeQp::Leave() {
 
 void FakeQp::SendAgain(int64_t after_ns) {
   ++round;
+  gap = false;
   left = delivered;
   leaving = true;
   fabric()->At(fabric()->now_ns() + after_ns, [this, here = std::weak_ptr<bool>(alive)] {

@@ -97,6 +97,7 @@ struct FakeQp {
   uint32_t delivered = 0;        // How many of `sends` were received by the peer.
   bool leaving = false;          // True while the next send is being transmitted.
   uint32_t round = 0;            // Increases when sends must be transmitted again.
+  bool gap = false;              // True if a frame of this round was lost.
   int rnr_tries = 0;
   bool in_error = false;
   bool received = false;  // True if a frame has arrived.
@@ -131,6 +132,7 @@ struct FakeCmId {
   std::string remote_address;
   uint16_t port = 0;
   uint8_t ack_timeout = 19;
+  uint8_t traffic_class = 0;
   bool bound = false;
   bool listening = false;
   bool accepted = false;  // True if the peer has dialed.

@@ -98,7 +98,7 @@ class FakeNicTest : public ::testing::Test {
     ASSERT_EQ(a_.nic->ResolveAddr(a_.id, nullptr, reinterpret_cast<sockaddr*>(&target), 100), 0);
     fabric_.RunFor(0);
     ASSERT_EQ(a_.Event(), RDMA_CM_EVENT_ADDR_RESOLVED);
-    a_.nic->SetAckTimeout(a_.id, 8);
+    a_.nic->SetOption(a_.id, RDMA_OPTION_ID_ACK_TIMEOUT, 8);
     a_.OpenQp(sends, 8);
     rdma_conn_param parameters{};
     parameters.retry_count = 1;

@@ -71,6 +71,17 @@ class FakeThread final : public DeviceCalls::Thread {
     tasks_.push_back(std::make_unique<Task>(std::move(work)));
     if (tasks_.size() == 1) Schedule();
   }
+  bool Wait(int64_t limit_ns) override {
+    FakeFabric* const fabric = nic_->fabric_;
+    const int64_t until_ns = fabric->now_ns() + limit_ns;
+    fabric->RunFor(0);
+    while (!tasks_.empty() || free_ns_ > fabric->now_ns()) {
+      // Sanitizers report real threads that never end.
+      if (fabric->now_ns() >= until_ns && !thread_.joinable()) return false;
+      fabric->RunFor(1000000);
+    }
+    return true;
+  }
 
  private:
   void Schedule() {

@@ -1,5 +1,3 @@
-#include "transport/link/rdma/frame_cipher.h"
-
 #include <gtest/gtest.h>
 
 #include <string>
@@ -7,6 +5,7 @@
 
 #include "absl/strings/escaping.h"
 #include "tests/support/cost_counters.h"
+#include "transport/link/rdma/crypto.h"
 
 namespace hawser {
 namespace {

@@ -1,7 +1,5 @@
 // Tests which memory HostMemory registers with a NIC, and when it is unregistered.
 
-#include "transport/link/rdma/host_memory.h"
-
 #include <gtest/gtest.h>
 
 #include <memory>

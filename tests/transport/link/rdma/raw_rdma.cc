@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "transport/link/address.h"
-#include "transport/link/socket_address.h"
 
 namespace hawser {
 namespace {
@@ -82,7 +81,7 @@ void RawRdma::OnEvent(rdma_cm_id* id, rdma_cm_event_type type) {
     case RDMA_CM_EVENT_CONNECT_REQUEST:
       return OnRequest(id);
     case RDMA_CM_EVENT_ADDR_RESOLVED:
-      verbs_->SetAckTimeout(id, kAckTimeout);
+      verbs_->SetOption(id, RDMA_OPTION_ID_ACK_TIMEOUT, kAckTimeout);
       if (verbs_->ResolveRoute(id, kResolveMs) != 0) Fail();
       return;
     case RDMA_CM_EVENT_ROUTE_RESOLVED: {

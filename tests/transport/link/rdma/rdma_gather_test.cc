@@ -237,6 +237,16 @@ TEST_F(RdmaGatherEndTest, HoldsAreReleasedByStop) {
   EXPECT_TRUE(ReadsNothing());
 }
 
+// Stop does not wait for a device that hangs, unless the device may read payloads.
+TEST_F(RdmaGatherEndTest, HoldsAreReleasedByStopWhenDeviceRespondsLate) {
+  SendIntoTheVoid();
+  nodes_->a.nic->SlowCall(1);
+  nodes_->a.Stop();
+  EXPECT_TRUE(nodes_->a.nic->slowed());
+  EXPECT_EQ(holds_.released(), 4);
+  EXPECT_TRUE(ReadsNothing());
+}
+
 TEST_F(RdmaGatherEndTest, HoldsAreReleasedAfterDeviceRemoval) {
   SendIntoTheVoid();
   nodes_->a.nic->RaiseCm(RDMA_CM_EVENT_DEVICE_REMOVAL);

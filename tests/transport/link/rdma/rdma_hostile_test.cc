@@ -8,7 +8,7 @@
 
 #include "tests/transport/link/rdma/raw_rdma.h"
 #include "tests/transport/link/rdma/rdma_pair.h"
-#include "transport/link/rdma/private_data.h"
+#include "transport/link/rdma/ticket_book.h"
 
 namespace hawser {
 namespace {

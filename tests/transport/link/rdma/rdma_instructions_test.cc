@@ -123,7 +123,7 @@ TEST_F(RdmaInstructionsTest, AppendOf64BytesStaysWithinInstructionLimit) {
     if (together == 1) continue;
     EXPECT_LE(counts.accept, 430);
     EXPECT_LE(counts.send, 55);
-    EXPECT_LE(counts.receive, 250);
+    EXPECT_LE(counts.receive, 220);
   }
 }
 

@@ -21,6 +21,15 @@ std::string Body(int i, size_t bytes) {
 class RdmaLinkTest : public RdmaCardTest {};
 HAWSER_TEST_WITH_ALL_CARDS(RdmaLinkTest);
 
+TEST_P(RdmaLinkTest, BothNodesSetTrafficClass) {
+  RdmaPair pair;
+  pair.a.options.rdma_traffic_class = pair.b.options.rdma_traffic_class = 106;
+  pair.Open();
+  EXPECT_EQ(pair.b.nic->TrafficClassOf(/*listening=*/true), 106);
+  ASSERT_TRUE(pair.Connect());
+  EXPECT_EQ(pair.a.nic->TrafficClassOf(/*listening=*/false), 106);
+}
+
 TEST_P(RdmaLinkTest, ConnectedLinkCarriesFramesInBothDirections) {
   RdmaPair pair;
   pair.Open();

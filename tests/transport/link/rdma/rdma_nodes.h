@@ -13,7 +13,7 @@
 #include "tests/support/plain_link.h"
 #include "tests/transport/link/rdma/fake_nic.h"
 #include "tests/transport/link/rdma/fake_poller.h"
-#include "transport/link/link_poller.h"
+#include "transport/link/poller.h"
 #include "transport/link/rdma/rdma_provider.h"
 #include "transport/node/node.h"
 #include "transport/raft_handler.h"

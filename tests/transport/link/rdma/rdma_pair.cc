@@ -95,6 +95,8 @@ bool RdmaPair::NothingLeft() {
   b.user.ReleaseBuffers();
   a.provider.reset();
   b.provider.reset();
+  // Providers do not wait for calls that take seconds.
+  fabric.RunFor(10000 * int64_t{1000000});
   return a.nic->counters().NothingLeft() && b.nic->counters().NothingLeft();
 }
 

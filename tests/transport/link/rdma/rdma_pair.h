@@ -15,7 +15,7 @@
 #include "tests/transport/link/rdma/fake_nic.h"
 #include "tests/transport/link/rdma/fake_poller.h"
 #include "transport/link/link.h"
-#include "transport/link/link_poller.h"
+#include "transport/link/poller.h"
 #include "transport/link/rdma/rdma_provider.h"
 #include "transport/wire/frame.h"
 

@@ -50,5 +50,23 @@ TEST(RdmaSlowCallsTest, CallThatTakesSecondsDoesNotBlockEventLoop) {
   }
 }
 
+// Makes each call take 5 s once, and stops the node during the call.
+TEST(RdmaSlowCallsTest, NodeStopsInTimeDuringCallThatTakesSeconds) {
+  bool slowed = true;
+  for (uint64_t call = 1; slowed; ++call) {
+    SCOPED_TRACE(call);
+    RdmaNodes nodes(/*wires=*/1, FakeFabricOptions());
+    nodes.a.nic->SlowCall(call);
+    RunUntil(&nodes, [&] { return nodes.a.nic->slowed() || nodes.OnRdma(); });
+    const int64_t began_ns = nodes.fabric.now_ns();
+    nodes.a.Stop();
+    EXPECT_LE(nodes.fabric.now_ns() - began_ns, 1250 * kMs);
+    slowed = nodes.a.nic->slowed();
+    // The calls are made when the device responds again.
+    nodes.fabric.RunFor(10000 * kMs);
+    EXPECT_TRUE(nodes.a.nic->counters().NothingLeft());
+  }
+}
+
 }  // namespace
 }  // namespace hawser

@@ -18,13 +18,12 @@
 #include "base/log.h"
 #include "gtest/gtest.h"
 #include "tests/support/wait_until.h"
-#include "transport/link/recording/recording.h"
 
 namespace hawser {
 namespace {
 
 std::string MakeDirectory(absl::string_view name) {
-  const std::string path = absl::StrCat(testing::TempDir(), "/", name);
+  std::string path = absl::StrCat(testing::TempDir(), "/", name);
   mkdir(path.c_str(), 0700);
   return path;
 }

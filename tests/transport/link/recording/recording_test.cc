@@ -1,10 +1,9 @@
-#include "transport/link/recording/recording.h"
-
 #include <string>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
+#include "transport/link/recording/link_recorder.h"
 
 namespace hawser {
 namespace {

@@ -1,8 +1,10 @@
 #include "transport/link/security/certificate_files.h"
 
 #include <gtest/gtest.h>
+#include <sys/stat.h>
 
 #include <atomic>
+#include <fstream>
 #include <memory>
 #include <string>
 
@@ -67,6 +69,27 @@ TEST_F(CertificateFilesTest, CertificateOfAnotherNodeIsRefused) {
   EXPECT_EQ(OpenError(), "tls_certificate_file: it is of node 2, but node_id is 1");
   Write(ca_.Issue({}));
   EXPECT_NE(OpenError().find("URI:hawser://test/1"), std::string::npos);
+}
+
+// Released programs may run with such a key, so that it must not be refused.
+TEST_F(CertificateFilesTest, KeyThatEverybodyCanReadIsLogged) {
+  static std::atomic<int> logged{0};
+  SetLogSink([](const LogLine& line) {
+    if (line.text.find("every user of this machine") != absl::string_view::npos) ++logged;
+  });
+  EXPECT_TRUE(CertificateFiles::Open(options_).ok());
+  ASSERT_EQ(chmod(options_.tls_key_file.c_str(), 0640), 0);
+  EXPECT_TRUE(CertificateFiles::Open(options_).ok());
+  EXPECT_EQ(logged.load(), 0);
+  ASSERT_EQ(chmod(options_.tls_key_file.c_str(), 0644), 0);
+  auto files = *CertificateFiles::Open(options_);
+  EXPECT_EQ(logged.load(), 1);
+  // The warning is repeated when a file has changed.
+  files->Watch([] {});
+  std::ofstream(options_.tls_ca_file, std::ios::app) << TestCa("another CA").pem();
+  EXPECT_TRUE(WaitUntil([&] { return logged.load() == 2; }));
+  files->StopWatching();
+  SetLogSink(nullptr);
 }
 
 TEST_F(CertificateFilesTest, ChangedFilesAreLoaded) {

@@ -10,33 +10,40 @@ namespace {
 
 CertificateNames Uris(std::vector<std::string> uris) { return {std::move(uris), {}}; }
 
-std::string ErrorOf(const IdentityRule& rule, const CertificateNames& names) {
-  const absl::StatusOr<NodeId> node = rule.NodeOf(names);
+Options Rule(const std::string& cluster_id, const std::vector<TlsIdentity>& map) {
+  Options options;
+  options.cluster_id = cluster_id;
+  options.tls_identities = map;
+  return options;
+}
+
+std::string ErrorOf(const Options& rule, const CertificateNames& names) {
+  const absl::StatusOr<NodeId> node = NodeOf(rule, names);
   EXPECT_EQ(node.status().code(), absl::StatusCode::kUnauthenticated);
   return std::string(node.status().message());
 }
 
 TEST(IdentityTest, UriIdentifiesNode) {
-  const IdentityRule rule("orders", {});
-  EXPECT_EQ(*rule.NodeOf(Uris({"hawser://orders/7"})), 7u);
-  EXPECT_EQ(*rule.NodeOf(Uris({"hawser://orders/18446744073709551615"})), ~uint64_t{0});
-  EXPECT_EQ(*rule.NodeOf(Uris({IdentityUri("orders", 12)})), 12u);
+  const Options rule = Rule("orders", {});
+  EXPECT_EQ(*NodeOf(rule, Uris({"hawser://orders/7"})), 7u);
+  EXPECT_EQ(*NodeOf(rule, Uris({"hawser://orders/18446744073709551615"})), ~uint64_t{0});
+  EXPECT_EQ(*NodeOf(rule, Uris({IdentityUri("orders", 12)})), 12u);
 }
 
 // A machine may belong to several clusters.
 TEST(IdentityTest, UrisOfOtherClustersAreIgnored) {
-  const IdentityRule rule("orders", {});
-  EXPECT_EQ(*rule.NodeOf(Uris({"hawser://stock/9", "spiffe://x/y", "hawser://orders/7"})), 7u);
+  const Options rule = Rule("orders", {});
+  EXPECT_EQ(*NodeOf(rule, Uris({"hawser://stock/9", "spiffe://x/y", "hawser://orders/7"})), 7u);
   EXPECT_NE(ErrorOf(rule, Uris({"hawser://stock/9"})).find("hawser://stock/9"), std::string::npos);
 }
 
 TEST(IdentityTest, CertificateWithoutNamesIsRefused) {
-  EXPECT_NE(ErrorOf(IdentityRule("orders", {}), {}).find("no node of cluster \"orders\""),
+  EXPECT_NE(ErrorOf(Rule("orders", {}), {}).find("no node of cluster \"orders\""),
             std::string::npos);
 }
 
 TEST(IdentityTest, UriWithoutValidNodeIdIsRefused) {
-  const IdentityRule rule("orders", {});
+  const Options rule = Rule("orders", {});
   for (const char* node : {"", "0", "07", "+7", "-7", " 7", "7 ", "7/", "7?x", "0x7", "seven",
                            "18446744073709551616", "99999999999999999999999"}) {
     ErrorOf(rule, Uris({std::string("hawser://orders/") + node}));
@@ -47,7 +54,7 @@ TEST(IdentityTest, UriWithoutValidNodeIdIsRefused) {
 }
 
 TEST(IdentityTest, ClusterIdMustMatchExactly) {
-  const IdentityRule rule("orders", {});
+  const Options rule = Rule("orders", {});
   for (const char* uri : {"hawser://Orders/7", "hawser://orders.example/7", "HAWSER://orders/7",
                           "hawser:/orders/7", "hawser://ord/7", "hawser://orders7"}) {
     ErrorOf(rule, Uris({uri}));
@@ -55,23 +62,23 @@ TEST(IdentityTest, ClusterIdMustMatchExactly) {
 }
 
 TEST(IdentityTest, CertificateOfTwoNodesIsRefused) {
-  const IdentityRule rule("orders", {});
+  const Options rule = Rule("orders", {});
   EXPECT_NE(ErrorOf(rule, Uris({"hawser://orders/7", "hawser://orders/8"})).find("several nodes"),
             std::string::npos);
-  EXPECT_EQ(*rule.NodeOf(Uris({"hawser://orders/7", "hawser://orders/7"})), 7u);
+  EXPECT_EQ(*NodeOf(rule, Uris({"hawser://orders/7", "hawser://orders/7"})), 7u);
 }
 
 TEST(IdentityTest, MapIdentifiesNodesByUriOrDnsName) {
-  const IdentityRule rule("orders", {{"db-1.example", 1}, {"spiffe://example/db-2", 2}});
-  EXPECT_EQ(*rule.NodeOf({{}, {"db-1.example"}}), 1u);
-  EXPECT_EQ(*rule.NodeOf(Uris({"spiffe://example/db-2"})), 2u);
-  EXPECT_EQ(*rule.NodeOf(Uris({"hawser://orders/3"})), 3u);
+  const Options rule = Rule("orders", {{"db-1.example", 1}, {"spiffe://example/db-2", 2}});
+  EXPECT_EQ(*NodeOf(rule, {{}, {"db-1.example"}}), 1u);
+  EXPECT_EQ(*NodeOf(rule, Uris({"spiffe://example/db-2"})), 2u);
+  EXPECT_EQ(*NodeOf(rule, Uris({"hawser://orders/3"})), 3u);
   ErrorOf(rule, {{}, {"db-10.example", "b-1.example", "*.example"}});
 }
 
 TEST(IdentityTest, MapAndUriMustAgree) {
-  const IdentityRule rule("orders", {{"db-1.example", 1}});
-  EXPECT_EQ(*rule.NodeOf({{"hawser://orders/1"}, {"db-1.example"}}), 1u);
+  const Options rule = Rule("orders", {{"db-1.example", 1}});
+  EXPECT_EQ(*NodeOf(rule, {{"hawser://orders/1"}, {"db-1.example"}}), 1u);
   ErrorOf(rule, {{"hawser://orders/2"}, {"db-1.example"}});
 }
 

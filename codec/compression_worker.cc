@@ -1,0 +1,193 @@
+#include "codec/compression_worker.h"
+
+#include <zdict.h>
+#include <zstd.h>
+
+#include <algorithm>
+#include <cmath>
+#include <ctime>
+#include <utility>
+
+#include "base/check.h"
+
+namespace hawser {
+namespace {
+
+// How many bytes may wait for the thread. It compresses them in a few milliseconds.
+constexpr size_t kWaitingBytesMax = 1024 * 1024;
+// After n blocks in a row that could not be compressed, 2^n blocks of the source are not tried, up
+// to this limit.
+constexpr uint32_t kUselessMax = 8;
+
+constexpr size_t kDictionaryBytes = 32 * 1024;
+constexpr size_t kSampleBytes = 256 * 1024;
+// A dictionary hardly matters for larger payloads.
+constexpr size_t kSmallBytesMax = 2048;
+constexpr uint64_t kLookBytes = 1024 * 1024;
+// How much the compressed part of small payloads may change before another dictionary is trained.
+constexpr double kExpectedChange = 0.25;
+// A new dictionary must save at least this part of what the payloads need without it.
+constexpr double kSavedMin = 0.05;
+// One of so many samples is not used for training but to test the result.
+constexpr size_t kTestedPart = 8;
+
+int64_t ThreadCpuNs() {
+  timespec time{};
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
+  return time.tv_sec * int64_t{1000000000} + time.tv_nsec;
+}
+
+ZSTD_CCtx* NewContext() {
+  ZSTD_CCtx* const context = ZSTD_createCCtx();
+  HAWSER_CHECK(context != nullptr);
+  ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel, kCompressionLevel);
+  // The frames of the transport contain the sizes and the id of the dictionary.
+  ZSTD_CCtx_setParameter(context, ZSTD_c_contentSizeFlag, 0);
+  ZSTD_CCtx_setParameter(context, ZSTD_c_dictIDFlag, 0);
+  return context;
+}
+
+// Returns a part of the samples for a test, and removes it from them.
+CompressionSamples TakeTested(CompressionSamples* samples) {
+  CompressionSamples tested;
+  while (tested.sizes.size() < samples->sizes.size() / kTestedPart) {
+    const size_t size = samples->sizes.back();
+    samples->sizes.pop_back();
+    tested.sizes.push_back(size);
+    tested.bytes.append(samples->bytes, samples->bytes.size() - size, size);
+    samples->bytes.resize(samples->bytes.size() - size);
+  }
+  return tested;
+}
+
+// Returns the compressed size of the samples with `dictionary`, which can be null.
+size_t SizeWith(const CompressionDictionary* dictionary, const CompressionSamples& samples) {
+  ZSTD_CCtx* const context = NewContext();
+  if (dictionary != nullptr) ZSTD_CCtx_refCDict(context, dictionary->prepared());
+  std::string output(ZSTD_compressBound(kBlockBytesMax), '\0');
+  size_t total = 0;
+  size_t at = 0;
+  for (const size_t size : samples.sizes) {
+    total += ZSTD_compress2(context, &output[0], output.size(), samples.bytes.data() + at, size);
+    at += size;
+  }
+  ZSTD_freeCCtx(context);
+  return total;
+}
+
+}  // namespace
+
+CompressionWorker::CompressionWorker(PayloadCompressor::Executor train, std::function<void()> wake)
+    : train_(std::move(train)),
+      wake_(std::move(wake)),
+      context_(NewContext()),
+      output_(ZSTD_compressBound(kBlockBytesMax), '\0') {}
+
+CompressionWorker::~CompressionWorker() { ZSTD_freeCCtx(context_); }
+
+bool CompressionWorker::Accept(uint64_t source, size_t bytes) {
+  std::atomic<uint32_t>& skip = HabitOf(source).skip;
+  if (const uint32_t left = skip.load(std::memory_order_relaxed); left > 0) {
+    skip.store(left - 1, std::memory_order_relaxed);
+    return false;
+  }
+  if (waiting_bytes_.load(std::memory_order_relaxed) + bytes > kWaitingBytesMax) return false;
+  waiting_bytes_.fetch_add(bytes);
+  return true;
+}
+
+void CompressionWorker::Run(uint64_t source, const std::string& plain, CompressedBlock* block) {
+  Compress(plain, block);
+  const bool useless = block->bytes_.empty();
+  Habit& habit = HabitOf(source);
+  habit.useless = useless ? std::min(habit.useless + 1, kUselessMax) : 0;
+  // Small payloads are needed for the first dictionary, and may need it to shrink.
+  const bool needed = sampling_ && plain.size() <= kSmallBytesMax;
+  if (useless && !needed) habit.skip.store(1u << habit.useless, std::memory_order_relaxed);
+  const size_t compressed = useless ? plain.size() : block->bytes_.size();
+  const bool last = waiting_bytes_.fetch_sub(plain.size()) == plain.size();
+  {
+    MutexLock lock(&mu_);
+    counts_.plain_bytes += plain.size();
+    // Reading the time takes a system call.
+    if (last || block->number_ % 64 == 0) {
+      const int64_t cpu_ns = ThreadCpuNs();
+      counts_.cpu_ns += cpu_ns - std::exchange(cpu_ns_, cpu_ns);
+    }
+  }
+  block->state_.store(useless ? CompressedBlock::State::kUseless : CompressedBlock::State::kReady);
+  if (awaited_.load() <= block->number_ && awaited_.exchange(kNothing) != kNothing) {
+    ready_.store(true);
+    wake_();
+  }
+  Sample(plain, compressed);
+}
+
+void CompressionWorker::Compress(const std::string& plain, CompressedBlock* block) {
+  if (std::shared_ptr<const CompressionDictionary> newest = dictionary(); newest != used_) {
+    ZSTD_CCtx_refCDict(context_, newest->prepared());
+    used_ = std::move(newest);
+    small_bytes_ = small_compressed_ = 0;
+    expected_part_ = 0;
+  }
+  const size_t size =
+      ZSTD_compress2(context_, &output_[0], output_.size(), plain.data(), plain.size());
+  const absl::string_view start(kZstdStart, sizeof(kZstdStart));
+  if (ZSTD_isError(size) || size > plain.size() - plain.size() / 8 ||
+      absl::string_view(output_).substr(0, start.size()) != start) {
+    return;
+  }
+  block->bytes_.assign(output_, start.size(), size - start.size());
+  block->dictionary_ = used_ == nullptr ? 0 : used_->id();
+}
+
+void CompressionWorker::Sample(absl::string_view plain, size_t compressed_bytes) {
+  if (plain.size() > kSmallBytesMax) return;
+  if (sampling_) {
+    samples_.bytes.append(plain.data(), plain.size());
+    samples_.sizes.push_back(plain.size());
+    if (samples_.bytes.size() < kSampleBytes) return;
+    sampling_ = false;
+    train_([self = shared_from_this(), samples = std::exchange(samples_, {})]() mutable {
+      self->Train(std::move(samples));
+    });
+    return;
+  }
+  small_bytes_ += plain.size();
+  small_compressed_ += compressed_bytes;
+  if (small_bytes_ < kLookBytes) return;
+  const double part = static_cast<double>(small_compressed_) / static_cast<double>(small_bytes_);
+  small_bytes_ = small_compressed_ = 0;
+  if (expected_part_ == 0) expected_part_ = part;
+  if (std::abs(part / expected_part_ - 1) < kExpectedChange) return;
+  expected_part_ = 0;
+  sampling_ = true;
+}
+
+void CompressionWorker::Train(CompressionSamples samples) {
+  const int64_t start_ns = ThreadCpuNs();
+  const CompressionSamples tested = TakeTested(&samples);
+  std::string bytes(kDictionaryBytes, '\0');
+  const size_t size =
+      ZDICT_trainFromBuffer(&bytes[0], bytes.size(), samples.bytes.data(), samples.sizes.data(),
+                            static_cast<unsigned>(samples.sizes.size()));
+  const std::shared_ptr<const CompressionDictionary> old = dictionary();
+  std::shared_ptr<const CompressionDictionary> trained;
+  if (!ZDICT_isError(size)) {
+    bytes.resize(size);
+    const int id = old == nullptr ? 1 : old->id() % 255 + 1;
+    trained =
+        std::make_shared<const CompressionDictionary>(static_cast<uint8_t>(id), std::move(bytes));
+    const auto before = static_cast<double>(SizeWith(old.get(), tested));
+    if (static_cast<double>(SizeWith(trained.get(), tested)) > before * (1 - kSavedMin)) {
+      trained = nullptr;
+    }
+  }
+  MutexLock lock(&mu_);
+  counts_.cpu_ns += ThreadCpuNs() - start_ns;
+  if (trained == nullptr) return;
+  newest_.store(trained->id());
+  dictionary_ = std::move(trained);
+}
+
+}  // namespace hawser

@@ -1,0 +1,175 @@
+// Tests that payloads are compressed once, that their frames can be expanded, and that any other
+// bytes are refused.
+
+#include "codec/payload_compressor.h"
+
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <random>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "codec/compressed_body.h"
+
+namespace hawser {
+namespace {
+
+using State = CompressedBlock::State;
+
+// Returns a record like those of an application.
+std::string Record(int number) {
+  return absl::StrCat("{\"account\": ", number * 7919 % 100003,
+                      ", \"currency\": \"EUR\", \"amount\": ", number * 31 % 5000,
+                      ", \"booked\": ", number % 2 == 0 ? "true" : "false", "}");
+}
+
+std::string RandomBytes(size_t bytes, uint32_t seed) {
+  std::mt19937 random(seed);
+  std::string result(bytes, '\0');
+  for (char& byte : result) byte = static_cast<char>(random());
+  return result;
+}
+
+class PayloadCompressorTest : public testing::Test {
+ protected:
+  // Runs what the other threads would do.
+  void Work() {
+    while (!work_.empty()) {
+      for (auto& each : std::exchange(work_, {})) std::move(each)();
+    }
+  }
+
+  std::string BodyOf(const CompressedBlock& block, size_t plain_bytes) {
+    std::string body(plain_bytes + 100, '\0');
+    CompressedBodyWriter writer(&body[0], body.size());
+    writer.AddPlain("head");
+    writer.AddBlock(block, plain_bytes);
+    body.resize(writer.Finish());
+    return body;
+  }
+
+  // Returns the expanded body, or an empty string if it is refused.
+  std::string Expand(const std::string& body) {
+    std::string plain(BodyExpander::ExpandedBytes(body), '\0');
+    return !plain.empty() && expander_.Expand(body, &plain[0]) ? plain : "";
+  }
+
+  std::vector<absl::AnyInvocable<void() &&>> work_;
+  int woken_ = 0;
+  PayloadCompressor::Executor thread_ = [this](absl::AnyInvocable<void() &&> work) {
+    work_.push_back(std::move(work));
+  };
+  PayloadCompressor compressor_{thread_, thread_, [this] { ++woken_; }};
+  BodyExpander expander_;
+};
+
+TEST_F(PayloadCompressorTest, EqualPayloadsAreCompressedOnce) {
+  const std::string payload = std::string(500, 'a') + Record(1);
+  const auto block = compressor_.Compress(1, payload);
+  ASSERT_NE(block, nullptr);
+  EXPECT_EQ(compressor_.Compress(1, payload), block);
+  EXPECT_NE(compressor_.Compress(1, payload + "b"), block);
+  Work();
+  EXPECT_EQ(compressor_.Compress(1, payload), block);
+  EXPECT_EQ(compressor_.counts().plain_bytes, 2 * payload.size() + 1);
+  ASSERT_EQ(block->state(), State::kReady);
+  EXPECT_LT(block->bytes().size(), payload.size() / 3);
+  EXPECT_EQ(Expand(BodyOf(*block, payload.size())), "head" + payload);
+}
+
+TEST_F(PayloadCompressorTest, WakesOnlyForAwaitedBlock) {
+  const auto first = compressor_.Compress(1, std::string(100, 'a'));
+  const auto second = compressor_.Compress(1, std::string(100, 'b'));
+  EXPECT_TRUE(compressor_.Await(*second));
+  std::move(work_[0])();
+  EXPECT_EQ(woken_, 0);
+  std::move(work_[1])();
+  EXPECT_EQ(woken_, 1);
+  EXPECT_TRUE(compressor_.TakeReady());
+  EXPECT_FALSE(compressor_.TakeReady());
+  EXPECT_FALSE(compressor_.Await(*second));
+}
+
+TEST_F(PayloadCompressorTest, DictionaryShrinksSmallPayloads) {
+  const auto without = compressor_.Compress(1, Record(1));
+  Work();
+  for (int i = 2; compressor_.dictionary() == nullptr && i < 10000; ++i) {
+    compressor_.Compress(1, Record(i));
+    Work();
+  }
+  const auto dictionary = compressor_.dictionary();
+  ASSERT_NE(dictionary, nullptr);
+  const std::string payload = Record(20000);
+  const auto with = compressor_.Compress(1, payload);
+  Work();
+  ASSERT_EQ(with->state(), State::kReady);
+  EXPECT_EQ(with->dictionary(), dictionary->id());
+  EXPECT_LT(with->bytes().size(), payload.size() / 2);
+  EXPECT_TRUE(without->state() == State::kUseless ||
+              with->bytes().size() < without->bytes().size() * 2 / 3);
+
+  const std::string body = BodyOf(*with, payload.size());
+  EXPECT_EQ(Expand(body), "") << "the dictionary is not known yet";
+  const absl::string_view bytes = dictionary->bytes();
+  EXPECT_TRUE(expander_.AddDictionary(dictionary->id(), bytes.size(), 0, bytes.substr(0, 100)));
+  EXPECT_FALSE(expander_.AddDictionary(dictionary->id(), bytes.size(), 50, bytes.substr(50)));
+  EXPECT_TRUE(expander_.AddDictionary(dictionary->id(), bytes.size(), 100, bytes.substr(100)));
+  EXPECT_EQ(Expand(body), "head" + payload);
+}
+
+TEST_F(PayloadCompressorTest, DataThatCannotBeCompressedIsLeftAlone) {
+  int tried = 0;
+  for (uint32_t i = 0; i < 4000; ++i) {
+    const bool compressed = compressor_.Compress(1, RandomBytes(200, i)) != nullptr;
+    if (i >= 2000) tried += compressed;
+    Work();
+  }
+  EXPECT_EQ(compressor_.dictionary(), nullptr);
+  EXPECT_LT(tried, 30);
+  EXPECT_NE(compressor_.Compress(2, Record(1)), nullptr) << "data of another group";
+}
+
+TEST_F(PayloadCompressorTest, PayloadsAreLeftAloneWhileManyWait) {
+  int accepted = 0;
+  while (accepted < 1000 &&
+         compressor_.Compress(1, RandomBytes(kBlockBytesMax, accepted)) != nullptr) {
+    ++accepted;
+  }
+  EXPECT_GT(accepted, 100);
+  EXPECT_LT(accepted, 200);
+  Work();
+  EXPECT_NE(compressor_.Compress(2, Record(1)), nullptr);
+}
+
+// Other versions must be able to expand these bytes.
+TEST_F(PayloadCompressorTest, FormatIsStable) {
+  const std::string body(
+      "\x08\0\0\0"  // 8 bytes, no dictionary
+      "\x06"        // 3 plain bytes
+      "abc"         //
+      "\x13\x05"    // a block of 9 bytes for 5 bytes
+      "\0\x29\0\0hello",
+      4 + 4 + 2 + 9);  // window, one raw block
+  EXPECT_EQ(Expand(body), "abchello");
+}
+
+TEST_F(PayloadCompressorTest, DamagedBodiesAreSafe) {
+  const std::string payload = Record(1) + Record(2) + Record(3);
+  const auto block = compressor_.Compress(1, payload);
+  Work();
+  ASSERT_EQ(block->state(), State::kReady);
+  const std::string body = BodyOf(*block, payload.size());
+  for (size_t size = 0; size < body.size(); ++size) EXPECT_EQ(Expand(body.substr(0, size)), "");
+  for (size_t bit = 0; bit < body.size() * 8; ++bit) {
+    std::string damaged = body;
+    damaged[bit / 8] ^= static_cast<char>(1 << bit % 8);
+    const std::string expanded = Expand(damaged);
+    EXPECT_TRUE(expanded.empty() || expanded.size() == payload.size() + 4) << bit;
+  }
+}
+
+}  // namespace
+}  // namespace hawser

@@ -1,0 +1,159 @@
+// Tests streams whose payloads are compressed.
+
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <random>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "tests/support/fake_node.h"
+#include "tests/support/test_messages.h"
+
+namespace hawser {
+namespace {
+
+Options OptionsOf(NodeId id, Compression compression) {
+  Options options = FakeOptions(id);
+  options.compression = compression;
+  return options;
+}
+
+std::string Payload(uint64_t index, size_t bytes) {
+  std::string payload;
+  while (payload.size() < bytes) absl::StrAppend(&payload, "field ", index * payload.size(), "; ");
+  payload.resize(bytes);
+  return payload;
+}
+
+// Returns random digits, which need half of their size when they are compressed.
+std::string Digits(size_t bytes) {
+  std::mt19937 random;  // NOLINT(cert-msc51-cpp): always the same digits.
+  std::string payload(bytes, '\0');
+  for (char& digit : payload) digit = static_cast<char>('0' + random() % 10);
+  return payload;
+}
+
+// Changes the last byte of the first compressed frame.
+class Damage : public FakeFaults {
+ public:
+  FrameFate OnFrame(const FrameWay& /*way*/, std::string* frame) override {
+    if (!done && ((*frame)[1] & kFlagCompressed) != 0) {
+      done = true;
+      frame->back() = static_cast<char>(~frame->back());
+      frame->resize(frame->size() - 1);
+    }
+    return {};
+  }
+
+  bool done = false;
+};
+
+class PeerCompressionTest : public testing::Test {
+ protected:
+  void Connect(Compression first, Compression second) {
+    cluster_ = std::make_unique<FakeCluster>();
+    a_ = cluster_->Add(OptionsOf(1, first));
+    b_ = cluster_->Add(OptionsOf(2, second));
+    ASSERT_TRUE(cluster_->Connect(a_, b_));
+  }
+
+  void Append(uint64_t index, size_t bytes) {
+    ASSERT_EQ(a_->Send(2, 0, TestAppend(index, Payload(index, bytes)).view()),
+              SendResult::kAccepted);
+  }
+
+  bool Arrive(size_t messages) {
+    return cluster_->RunUntil([&] { return b_->raft.messages.size() >= messages; });
+  }
+
+  CompressionCounts counts() const { return a_->Describe(2).compression; }
+
+  std::unique_ptr<FakeCluster> cluster_;
+  FakeNode* a_ = nullptr;
+  FakeNode* b_ = nullptr;
+};
+
+TEST_F(PeerCompressionTest, PayloadsOfAllSizesArriveInFewerBytes) {
+  Connect(Compression::kOn, Compression::kOn);
+  const std::vector<size_t> sizes = {0, 10, 200, 1000, 8000, 30000, 100000, 3000000, 50};
+  uint64_t payload_bytes = 0;
+  for (uint64_t i = 0; i < sizes.size(); ++i) {
+    Append(i + 1, sizes[i]);
+    payload_bytes += sizes[i];
+  }
+  ASSERT_TRUE(Arrive(sizes.size()));
+  for (uint64_t i = 0; i < sizes.size(); ++i) {
+    EXPECT_EQ(b_->raft.messages[i].index, i + 1);
+    EXPECT_EQ(b_->raft.messages[i].data[0], Payload(i + 1, sizes[i])) << sizes[i];
+  }
+  EXPECT_EQ(counts().payload_bytes, payload_bytes);
+  EXPECT_LT(counts().sent_bytes, payload_bytes / 2);
+  EXPECT_LT(a_->Describe(2).frame_bytes_sent, payload_bytes / 2);
+  EXPECT_EQ(counts().messages, sizes.size() - 1) << "one message has no payload";
+}
+
+TEST_F(PeerCompressionTest, PayloadsStayAsTheyAreUnlessBothNodesCompress) {
+  for (const auto& [first, second] : {std::make_pair(Compression::kOn, Compression::kOff),
+                                      std::make_pair(Compression::kOff, Compression::kAuto)}) {
+    ASSERT_NO_FATAL_FAILURE(Connect(first, second));
+    Append(1, 5000);
+    ASSERT_TRUE(Arrive(1));
+    EXPECT_EQ(counts().messages, 0u);
+    EXPECT_GT(a_->Describe(2).frame_bytes_sent, 5000u);
+  }
+}
+
+TEST_F(PeerCompressionTest, HeartbeatDoesNotWaitForCompression) {
+  Connect(Compression::kOn, Compression::kOn);
+  Append(1, 5000);
+  a_->Send(2, 0, TestMessage(MessageType::kHeartbeat));
+  ASSERT_TRUE(Arrive(2));
+  EXPECT_EQ(b_->raft.messages[0].type, MessageType::kHeartbeat);
+}
+
+TEST_F(PeerCompressionTest, DamagedFrameClosesTheLinkWithAReason) {
+  Connect(Compression::kOn, Compression::kOn);
+  Damage damage;
+  cluster_->network.set_faults(&damage);
+  Append(1, 5000);
+  ASSERT_TRUE(cluster_->RunUntil(
+      [&] { return a_->Describe(2).disconnects == 1 && b_->Describe(1).disconnects == 1; }));
+  EXPECT_TRUE(damage.done);
+  EXPECT_EQ(b_->Describe(1).down_reason, CloseReason::kBadMessage);
+  ASSERT_TRUE(cluster_->RunUntil([&] { return a_->Describe(2).state == PeerState::kUp; }));
+  Append(2, 5000);
+  ASSERT_TRUE(Arrive(1));
+  EXPECT_EQ(b_->raft.messages[0].data[0], Payload(2, 5000));
+}
+
+// A slow link with small frames has sent a part of a message. The next link sends it in one frame.
+TEST_F(PeerCompressionTest, MessageOfWhichAPartWasSentIsCompleteOnTheNextLink) {
+  // With some of these sizes, the window is full after a part of a message.
+  for (size_t bytes = 24000; bytes <= 32000; bytes += 500) {
+    ASSERT_NO_FATAL_FAILURE(Connect(Compression::kOn, Compression::kOn));
+    cluster_->network.SetBandwidth(FakeAddress(1), FakeAddress(2), 1000 * 1000);
+    cluster_->network.SetBuffered(FakeAddress(1), FakeAddress(2), true);
+    const std::string payload = Digits(bytes);
+    for (uint64_t i = 1; i <= 50; ++i) {
+      ASSERT_EQ(a_->Send(2, 0, TestAppend(i, payload).view()), SendResult::kAccepted);
+    }
+    ASSERT_TRUE(Arrive(50));
+    // Each message has a group of its own, so that it does not depend on those that are lost.
+    for (GroupId group = 1; group <= 40; ++group) {
+      ASSERT_EQ(a_->Send(2, group, TestAppend(1, payload).view()), SendResult::kAccepted);
+    }
+    cluster_->RunFor(10);
+    ASSERT_GT(a_->Describe(2).ledger.queued.messages, 0u);
+    cluster_->network.Cut(FakeAddress(1), FakeAddress(2));
+    cluster_->network.SetBandwidth(FakeAddress(1), FakeAddress(2), 0);
+    ASSERT_TRUE(cluster_->RunUntil([&] { return b_->raft.messages.back().group == 40; })) << bytes;
+    EXPECT_EQ(b_->raft.messages.back().data[0], payload);
+    EXPECT_EQ(a_->Describe(2).disconnects, 1u);
+  }
+}
+
+}  // namespace
+}  // namespace hawser

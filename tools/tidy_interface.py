@@ -1,0 +1,45 @@
+"""Rules about what applications use: the options, and the functions of public headers."""
+
+import re
+from typing import TYPE_CHECKING, Iterator, List, Tuple
+
+import tidy_cpp
+import tidy_lists
+
+if TYPE_CHECKING:
+    import tidy
+
+Findings = Iterator[Tuple[str, int, str]]
+
+OPTIONS_OF_C = "adapters/c/options.cc"
+
+
+def _members(header: str, struct: str) -> List[str]:
+    """Returns the names of the data members of a struct."""
+    body = re.search(rf"^struct {struct} \{{\n(.*?)^\}};", tidy_cpp.strip_comments(header),
+                     re.DOTALL | re.MULTILINE)
+    return re.findall(r"^  [\w:<> ]+ (\w+)(?: = [^;]*)?;", body[1], re.MULTILINE) if body else []
+
+
+def options_of_c(tree: "tidy.Tree") -> Findings:
+    """Programs in all languages can set each option."""
+    if OPTIONS_OF_C not in tree.files:
+        return
+    known = tree.text(OPTIONS_OF_C)
+    for path, struct in (("transport/options.h", "Options"), ("transport/tuning.h", "Tuning")):
+        for name in _members(tree.text(path), struct):
+            if name not in tidy_lists.OPTIONS_ONLY_IN_CPP and not re.search(rf"\b{name}\b", known):
+                yield path, 1, f"{OPTIONS_OF_C} does not know the option {name}"
+
+
+def public_functions(tree: "tidy.Tree") -> Findings:
+    """Each public function has a user: an adapter, a tool, an example or a benchmark."""
+    users = "\n".join(tree.text(path) for path in tree.code("cc", "h")
+                      if not path.startswith(("tests/", "transport/")))
+    for path in tidy_lists.HEADERS_OF_APPLICATIONS:
+        if path not in tree.files:
+            continue
+        declared = re.findall(r"\b([A-Z][a-z]\w*)\(", tidy_cpp.strip_comments(tree.text(path)))
+        for name in sorted(set(declared)):
+            if name not in tidy_lists.UNUSED_FUNCTIONS and not re.search(rf"\b{name}\b", users):
+                yield path, 1, f"{name} is used only by tests; add its first user"

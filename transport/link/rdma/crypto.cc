@@ -1,0 +1,237 @@
+#include "transport/link/rdma/crypto.h"
+
+#include <openssl/core_names.h>
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/kdf.h>
+#include <openssl/rand.h>
+
+#include <algorithm>
+
+#include "base/check.h"
+#include "base/little_endian.h"
+#include "transport/wire/frame.h"
+
+namespace hawser {
+namespace {
+
+// OpenSSL's functions can fail only if there is no memory, in which case the process ends.
+void Add(EVP_MAC_CTX* context, absl::string_view bytes) {
+  HAWSER_CHECK(EVP_MAC_update(context, reinterpret_cast<const unsigned char*>(bytes.data()),
+                              bytes.size()) == 1);
+}
+
+EVP_MAC_CTX* NewContext() {
+  EVP_MAC* mac = EVP_MAC_fetch(nullptr, "HMAC", nullptr);
+  HAWSER_CHECK(mac != nullptr);
+  EVP_MAC_CTX* context = EVP_MAC_CTX_new(mac);
+  EVP_MAC_free(mac);
+  HAWSER_CHECK(context != nullptr);
+  return context;
+}
+
+// The size of a key of AES-256.
+constexpr size_t kKeyBytes = 32;
+
+// Fills `output` with HKDF-SHA-256. OpenSSL's functions can fail only if there is no memory, in
+// which case the process ends.
+void Derive(TicketKey* secret, std::string* salt, absl::Span<unsigned char> output) {
+  EVP_KDF* kdf = EVP_KDF_fetch(nullptr, "HKDF", nullptr);
+  HAWSER_CHECK(kdf != nullptr);
+  EVP_KDF_CTX* context = EVP_KDF_CTX_new(kdf);
+  EVP_KDF_free(kdf);
+  HAWSER_CHECK(context != nullptr);
+  char digest[] = "SHA256";
+  char info[] = "hawser rdma frames";
+  const OSSL_PARAM parameters[] = {
+      OSSL_PARAM_construct_utf8_string(OSSL_KDF_PARAM_DIGEST, digest, 0),
+      OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_KEY, secret->data(), secret->size()),
+      OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_SALT, &(*salt)[0], salt->size()),
+      OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_INFO, info, sizeof(info) - 1),
+      OSSL_PARAM_construct_end()};
+  HAWSER_CHECK(EVP_KDF_derive(context, output.data(), output.size(), parameters) == 1);
+  EVP_KDF_CTX_free(context);
+}
+
+unsigned char* Unsigned(char* bytes) { return reinterpret_cast<unsigned char*>(bytes); }
+
+// Adds a MAC to every frame except HELLO, and except a GOAWAY that is sent instead of HELLO.
+class MacProtection : public FrameProtection {
+ public:
+  explicit MacProtection(const TicketKey& key) : key_(key) {}
+
+  size_t Protect(char* frame, size_t bytes) override {
+    const absl::string_view whole(frame, bytes);
+    if (FrameTypeOf(frame) == FrameType::kHello) {
+      send_ = std::make_unique<Hmac>(key_, "frame", whole);
+      return bytes;
+    }
+    if (send_ == nullptr) return bytes;
+    frame[1] = static_cast<char>(frame[1] | kFlagTrailer);
+    const Mac mac = send_->Of(whole);
+    std::copy(mac.begin(), mac.end(), frame + bytes);
+    return bytes + mac.size();
+  }
+
+  const char* Restore(char* frame, uint32_t* bytes) override {
+    if (*bytes >= kFrameHeaderBytes && receive_ == nullptr) {
+      if (FrameTypeOf(frame) == FrameType::kHello) {
+        receive_ = std::make_unique<Hmac>(key_, "frame", absl::string_view(frame, *bytes));
+        return nullptr;
+      }
+      if (FrameTypeOf(frame) == FrameType::kGoaway) return nullptr;
+    } else if (*bytes >= kFrameHeaderBytes + kMacBytes && HasTrailer({frame, *bytes})) {
+      *bytes -= kMacBytes;
+      const Mac mac = receive_->Of(absl::string_view(frame, *bytes));
+      if (SameMac(absl::string_view(mac.data(), mac.size()),
+                  absl::string_view(frame + *bytes, kMacBytes))) {
+        frame[1] = static_cast<char>(frame[1] & ~kFlagTrailer);
+        return nullptr;
+      }
+    }
+    return "the MAC of a frame is missing or wrong";
+  }
+
+ private:
+  const TicketKey key_;
+  // Cover the HELLO of the sender and one other frame.
+  std::unique_ptr<Hmac> send_;
+  std::unique_ptr<Hmac> receive_;
+};
+
+// Encrypts all frames.
+class Encryption : public FrameProtection {
+ public:
+  Encryption(const TicketKey& key, absl::string_view own_proof, absl::string_view remote_proof,
+             uint64_t frames_per_key)
+      : send_(key, own_proof, frames_per_key), receive_(key, remote_proof, frames_per_key) {}
+
+  size_t Protect(char* frame, size_t bytes) override {
+    send_.Encrypt(frame, bytes);
+    return bytes + FrameCipher::kTagBytes;
+  }
+
+  const char* Restore(char* frame, uint32_t* bytes) override {
+    if (!receive_.Decrypt(frame, *bytes)) {
+      return "a frame cannot be decrypted, because it was changed, repeated, or sent by another "
+             "node";
+    }
+    *bytes -= FrameCipher::kTagBytes;
+    return nullptr;
+  }
+
+ private:
+  FrameCipher send_;
+  FrameCipher receive_;
+};
+
+}  // namespace
+
+Hmac::Hmac(const TicketKey& key, absl::string_view purpose, absl::string_view first)
+    : context_(NewContext()) {
+  char digest[] = "SHA256";
+  const OSSL_PARAM parameters[] = {
+      OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, digest, 0),
+      OSSL_PARAM_construct_end()};
+  HAWSER_CHECK(EVP_MAC_init(context_, key.data(), key.size(), parameters) == 1);
+  Add(context_, "hawser rdma ");
+  Add(context_, purpose);
+  Add(context_, absl::string_view("\0", 1));
+  Add(context_, first);
+}
+
+Hmac::~Hmac() { EVP_MAC_CTX_free(context_); }
+
+Mac Hmac::Of(absl::string_view bytes) const {
+  EVP_MAC_CTX* const context = EVP_MAC_CTX_dup(context_);
+  HAWSER_CHECK(context != nullptr);
+  Add(context, bytes);
+  unsigned char whole[32];
+  size_t size = 0;
+  HAWSER_CHECK(EVP_MAC_final(context, whole, &size, sizeof(whole)) == 1);
+  EVP_MAC_CTX_free(context);
+  Mac mac;
+  std::copy_n(whole, mac.size(), mac.begin());
+  return mac;
+}
+
+bool SameMac(absl::string_view a, absl::string_view b) {
+  return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
+}
+
+bool RandomBytes(absl::Span<uint8_t> bytes) {
+  return RAND_bytes(bytes.data(), static_cast<int>(bytes.size())) == 1;
+}
+
+FrameCipher::FrameCipher(const TicketKey& key, absl::string_view proof, uint64_t frames_per_key)
+    : frames_per_key_(frames_per_key), proof_(proof), secret_(key), context_(EVP_CIPHER_CTX_new()) {
+  EVP_CIPHER* cipher = EVP_CIPHER_fetch(nullptr, "AES-256-GCM", nullptr);
+  HAWSER_CHECK(context_ != nullptr && cipher != nullptr);
+  HAWSER_CHECK(EVP_EncryptInit_ex2(context_, cipher, nullptr, nullptr, nullptr) == 1);
+  EVP_CIPHER_free(cipher);
+}
+
+FrameCipher::~FrameCipher() {
+  OPENSSL_cleanse(secret_.data(), secret_.size());
+  EVP_CIPHER_CTX_free(context_);
+}
+
+void FrameCipher::NextKey() {
+  std::array<unsigned char, kKeyBytes + sizeof(Nonce) + sizeof(TicketKey)> derived;
+  Derive(&secret_, &proof_, absl::MakeSpan(derived));
+  HAWSER_CHECK(EVP_EncryptInit_ex2(context_, nullptr, derived.data(), nullptr, nullptr) == 1);
+  const auto iv = derived.begin() + kKeyBytes;
+  std::copy_n(iv, iv_.size(), iv_.begin());
+  std::copy_n(iv + iv_.size(), secret_.size(), secret_.begin());
+  OPENSSL_cleanse(derived.data(), derived.size());
+}
+
+FrameCipher::Nonce FrameCipher::NextNonce() {
+  if (frames_ % frames_per_key_ == 0) NextKey();
+  Nonce nonce = iv_;
+  char number[sizeof(frames_)];
+  StoreLittle(frames_++, number);
+  for (size_t i = 0; i < sizeof(number); ++i) nonce[i] ^= static_cast<unsigned char>(number[i]);
+  return nonce;
+}
+
+void FrameCipher::Encrypt(char* frame, size_t bytes) {
+  const Nonce nonce = NextNonce();
+  int written = 0;
+  // GCM writes as many bytes as it reads, so there is nothing left for EVP_EncryptFinal_ex to
+  // write.
+  HAWSER_CHECK(EVP_EncryptInit_ex2(context_, nullptr, nullptr, nonce.data(), nullptr) == 1 &&
+               EVP_EncryptUpdate(context_, Unsigned(frame), &written, Unsigned(frame),
+                                 static_cast<int>(bytes)) == 1 &&
+               EVP_EncryptFinal_ex(context_, Unsigned(frame) + bytes, &written) == 1 &&
+               EVP_CIPHER_CTX_ctrl(context_, EVP_CTRL_AEAD_GET_TAG, kTagBytes, frame + bytes) == 1);
+}
+
+bool FrameCipher::Decrypt(char* frame, size_t bytes) {
+  const Nonce nonce = NextNonce();
+  if (bytes <= kTagBytes) return false;
+  bytes -= kTagBytes;
+  int written = 0;
+  HAWSER_CHECK(EVP_DecryptInit_ex2(context_, nullptr, nullptr, nonce.data(), nullptr) == 1 &&
+               EVP_DecryptUpdate(context_, Unsigned(frame), &written, Unsigned(frame),
+                                 static_cast<int>(bytes)) == 1 &&
+               EVP_CIPHER_CTX_ctrl(context_, EVP_CTRL_AEAD_SET_TAG, kTagBytes, frame + bytes) == 1);
+  return EVP_DecryptFinal_ex(context_, Unsigned(frame) + bytes, &written) == 1;
+}
+
+std::unique_ptr<FrameProtection> FrameProtection::Create(RdmaSecurity security,
+                                                         const TicketKey& key,
+                                                         absl::string_view own_proof,
+                                                         absl::string_view remote_proof,
+                                                         uint64_t frames_per_key) {
+  switch (security) {
+    case RdmaSecurity::kMac:
+      return std::make_unique<MacProtection>(key);
+    case RdmaSecurity::kAead:
+      return std::make_unique<Encryption>(key, own_proof, remote_proof, frames_per_key);
+    default:
+      return nullptr;
+  }
+}
+
+}  // namespace hawser

@@ -1,0 +1,109 @@
+#ifndef HAWSER_TRANSPORT_MEMORY_RECEIVE_MEMORY_H_
+#define HAWSER_TRANSPORT_MEMORY_RECEIVE_MEMORY_H_
+
+// ReceiveBlock is memory for one received message. LeaseAccount limits the received data that an
+// application keeps.
+
+#include <algorithm>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <cstdlib>
+#include <functional>
+#include <new>
+#include <utility>
+
+#include "base/mutex.h"
+#include "transport/ownership.h"
+
+namespace hawser {
+
+// Contains a message that was joined from fragments or copied from a larger buffer. The bytes
+// follow the object.
+class ReceiveBlock : public ReceiveBuffer {
+ public:
+  // Returns a block with one reference, or nullptr if there is no memory.
+  static ReceiveBlock* Make(size_t bytes) {
+    void* memory = std::malloc(sizeof(ReceiveBlock) + bytes);
+    return memory == nullptr ? nullptr : new (memory) ReceiveBlock(bytes);
+  }
+  char* data() { return reinterpret_cast<char*>(this + 1); }
+  size_t size() const { return bytes_; }
+  size_t held_bytes() const override { return sizeof(ReceiveBlock) + bytes_; }
+
+ private:
+  explicit ReceiveBlock(size_t bytes) : bytes_(bytes) {}
+  ~ReceiveBlock() override = default;
+  void Free() override {
+    this->~ReceiveBlock();
+    std::free(this);
+  }
+
+  const size_t bytes_;
+};
+
+// Counts the bytes of a peer's receive buffers on which there are leases.
+//
+// A buffer is charged when its frame was handled and there is a lease on it. It is charged with its
+// whole size, until the last lease is released.
+// Each peer has one instance. The buffers share it, because they can outlive the peer. Uncharge can
+// be called on any thread, the other methods only on the loop thread.
+class LeaseAccount final : public ReceiveAccount {
+ public:
+  // `wake` must make the event loop run a turn. It is called on any thread.
+  LeaseAccount(uint64_t bytes_max, std::function<void()> wake)
+      : bytes_max_(bytes_max), wake_(std::move(wake)) {}
+
+  void Charge(uint64_t bytes) override {
+    bytes_.fetch_add(bytes);
+    largest_ = std::max(largest_, bytes);
+  }
+  void Uncharge(uint64_t bytes) override {
+    const uint64_t left = bytes_.fetch_sub(bytes) - bytes;
+    if (left < bytes_max_ && awaited_.load() && awaited_.exchange(false)) Wake();
+  }
+
+  uint64_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
+  // Returns true if received appends should be copied to separate memory.
+  bool OverHalf() const { return bytes() > bytes_max_ / 2; }
+  // Returns true if no credit should be granted for appends and bulk messages.
+  bool AtLimit() const { return bytes_.load() >= bytes_max_; }
+
+  // Returns true if the links of a peer cannot have received as much at one time, which means that
+  // the peer has opened links again and again. `windows_bytes` is the sum of the windows of the
+  // links that a peer can have at the same time.
+  bool BeyondWindows(uint64_t windows_bytes) const {
+    return bytes_.load() >= bytes_max_ + windows_bytes + largest_;
+  }
+
+  // Returns true if the account is at its limit. Then `wake` is called when it falls below the
+  // limit.
+  bool Await() {
+    awaited_.store(true);
+    return AtLimit();
+  }
+
+  // Ends the calls of `wake`, because the peer is being destroyed.
+  void Detach() {
+    MutexLock lock(&mu_);
+    wake_ = nullptr;
+  }
+
+ private:
+  void Wake() {
+    MutexLock lock(&mu_);
+    if (wake_) wake_();
+  }
+
+  const uint64_t bytes_max_;
+  std::atomic<uint64_t> bytes_{0};
+  std::atomic<bool> awaited_{false};
+  uint64_t largest_ = 0;  // The largest single charge.
+
+  Mutex mu_;
+  std::function<void()> wake_ ABSL_GUARDED_BY(mu_);
+};
+
+}  // namespace hawser
+
+#endif  // HAWSER_TRANSPORT_MEMORY_RECEIVE_MEMORY_H_

@@ -1,0 +1,95 @@
+#ifndef HAWSER_TRANSPORT_PEER_COMPRESSED_SENDER_H_
+#define HAWSER_TRANSPORT_PEER_COMPRESSED_SENDER_H_
+
+// CompressedSender puts messages with compressed payloads into frames.
+
+#include <cstddef>
+#include <cstdint>
+
+#include "codec/compressed_body.h"
+#include "codec/payload_compressor.h"
+#include "transport/lane.h"
+#include "transport/link/link.h"
+#include "transport/memory/compressed_payload.h"
+#include "transport/memory/message_pool.h"
+#include "transport/peer/outbox.h"
+#include "transport/peer/session.h"
+#include "transport/status.h"
+#include "transport/stream/network_limit.h"
+#include "transport/stream/streams.h"
+#include "transport/stream/turn.h"
+#include "transport/wire/frame.h"
+
+namespace hawser {
+
+// Decides which payloads are compressed, and writes the frames that contain them.
+//
+// The payload of a message is compressed on another thread while the message waits in the Outbox.
+// If this takes too long, the payload is sent as it is. Each FrameSender has one instance. Loop
+// thread only.
+class CompressedSender {
+ public:
+  // `compressor` is nullptr if payloads are never compressed.
+  CompressedSender(Turn* turn, PayloadCompressor* compressor, Outbox* outbox, SendStream* stream)
+      : turn_(turn), compressor_(compressor), outbox_(outbox), stream_(stream) {}
+  CompressedSender(const CompressedSender&) = delete;
+  CompressedSender& operator=(const CompressedSender&) = delete;
+
+  // Returns true if the payloads of new messages must be compressed.
+  bool active() const { return compressor_ != nullptr && IsActive(); }
+  // Starts to compress the payload of a message that was queued, if necessary.
+  void Compress(QueuedMessage* message) {
+    if (message->lane != Lane::kUrgent && message->payload_bytes > 0 && active()) Start(message);
+  }
+  // Does what is due before messages are sent: sends a new dictionary, and looks at the network.
+  // `sent_bytes` is the size of everything that was sent to the peer. REQUIRES: an epoch is open.
+  void Prepare(uint64_t sent_bytes) {
+    if (compressor_ != nullptr && link() != nullptr) PrepareLink(sent_bytes);
+  }
+
+  // Returns true if `message` must be sent with WriteMessages or WriteFragment.
+  bool IsCompressed(QueuedMessage* message) {
+    return message->compressed != nullptr && KeepPayload(message);
+  }
+  // Returns true if the payload of `message`, which could be sent now, should be awaited. REQUIRES:
+  // IsCompressed(message).
+  bool Awaits(const QueuedMessage& message);
+  // Returns an upper bound of the size of `message` in the body of a frame. It is larger than any
+  // frame if the message must be sent in fragments.
+  static size_t SizeBound(const QueuedMessage& message);
+
+  // Write the body of a frame to `memory`, set its header except for the sequence number, and
+  // return the size of the frame. WriteMessages writes the first message of `lane`, and others up
+  // to `messages_max` if they fit. WriteFragment writes the next part of the first message.
+  size_t WriteMessages(Lane lane, uint64_t messages_max, FrameBuffer memory, FrameHeader* header);
+  size_t WriteFragment(Lane lane, FrameBuffer memory, FrameHeader* header);
+
+  const CompressionCounts& counts() const { return counts_; }
+
+ private:
+  FrameChannel& frames() const { return stream_->current().link->frames(); }
+  LinkCompression* link() const { return frames().compression(); }
+
+  bool IsActive() const;
+  void Start(QueuedMessage* message);
+  void PrepareLink(uint64_t sent_bytes);
+  void SendDictionary(const CompressionDictionary& dictionary);
+  // Returns false if the current link accepts no compressed payloads, and then drops that of
+  // `message`.
+  bool KeepPayload(QueuedMessage* message);
+  void AddMessage(const QueuedMessage& message, CompressedBodyWriter* body);
+  void AddPart(const CompressedPayload::Part& part, CompressedBodyWriter* body);
+  // Returns true if `message` can be added to the messages in `body`.
+  bool FitsInto(const CompressedBodyWriter& body, const QueuedMessage& message);
+
+  Turn* const turn_;
+  PayloadCompressor* const compressor_;
+  Outbox* const outbox_;
+  SendStream* const stream_;
+  NetworkLimit network_limit_;
+  CompressionCounts counts_;
+};
+
+}  // namespace hawser
+
+#endif  // HAWSER_TRANSPORT_PEER_COMPRESSED_SENDER_H_

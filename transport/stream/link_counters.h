@@ -1,0 +1,251 @@
+#ifndef HAWSER_TRANSPORT_STREAM_LINK_COUNTERS_H_
+#define HAWSER_TRANSPORT_STREAM_LINK_COUNTERS_H_
+
+// The counters of one link: sequence numbers and acknowledgements of frames, the credit that limits
+// how much may be in flight, and how long nothing has arrived.
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+
+#include "base/clock.h"
+#include "transport/wire/frame.h"
+
+namespace hawser {
+
+// Numbers the frames that are sent on a link, and checks their acknowledgements. The numbers
+// continue when a new epoch starts on the link.
+//
+// Each link has one instance. Invariant: acked <= sent (modulo 2^32).
+class SendSequence {
+ public:
+  uint32_t Next() { return ++sent_; }
+  // Handles an acknowledgement. Returns false if it is smaller than the last one, or larger than
+  // the last number that was sent.
+  bool OnAck(uint32_t ack) {
+    if (SequenceAfter(ack, sent_) || SequenceAfter(acked_, ack)) return false;
+    acked_ = ack;
+    return true;
+  }
+
+  uint32_t sent() const { return sent_; }
+  uint32_t acked() const { return acked_; }
+  uint32_t unacknowledged() const { return sent_ - acked_; }
+
+ private:
+  uint32_t sent_ = 0;
+  uint32_t acked_ = 0;
+};
+
+// When the receiver sends an acknowledgement even if there is no other frame to send.
+struct AckPolicy {
+  int64_t delay_ns;
+  uint32_t frames_max;
+  uint32_t bytes_max;
+};
+
+// Checks the sequence numbers of the frames that arrive on a link, and decides when to acknowledge
+// them.
+//
+// Each link has one instance. Invariant: acked <= consumed <= received (modulo 2^32).
+class ReceiveSequence {
+ public:
+  explicit ReceiveSequence(AckPolicy policy) : policy_(policy) {}
+
+  // Records a sequenced frame. Returns false if frames are missing or the frame is repeated.
+  bool OnFrame(uint32_t sequence) { return sequence == ++received_; }
+  // Records that all frames up to `sequence` are consumed: the handler has returned for their
+  // messages.
+  void OnConsumed(uint32_t sequence, size_t frame_bytes, int64_t now_ns) {
+    if (consumed_ == acked_) oldest_ns_ = now_ns;
+    consumed_ = sequence;
+    unacked_bytes_ += frame_bytes;
+  }
+  // Counts all received frames as consumed, because a FENCE has reported what became of their
+  // messages.
+  void SkipToReceived() { consumed_ = received_; }
+
+  // Returns true if an acknowledgement must be sent even if there is no other frame to send.
+  bool AckDue(int64_t now_ns) const {
+    return consumed_ != acked_ && (consumed_ - acked_ >= policy_.frames_max ||
+                                   unacked_bytes_ >= policy_.bytes_max || now_ns >= AckDeadline());
+  }
+  // Returns when AckDue becomes true if no further frame is consumed; the maximum value if
+  // everything is acknowledged.
+  int64_t AckDeadline() const {
+    return consumed_ == acked_ ? kNever : oldest_ns_ + policy_.delay_ns;
+  }
+  // Returns the acknowledgement for the header of the next frame.
+  uint32_t TakeAck() {
+    acked_ = consumed_;
+    unacked_bytes_ = 0;
+    return acked_;
+  }
+
+  uint32_t received() const { return received_; }
+  uint32_t consumed() const { return consumed_; }
+
+ private:
+  const AckPolicy policy_;
+  uint32_t received_ = 0;
+  uint32_t consumed_ = 0;
+  uint32_t acked_ = 0;
+  size_t unacked_bytes_ = 0;
+  int64_t oldest_ns_ = 0;
+};
+
+// How many units of credit must be left after a frame was sent, by its type. The last units are
+// reserved for frames that let the peer continue (see "No deadlock" in docs/wire_format.md), and
+// for signs of life while this node cannot grant credit or handle grants (see Keepalive).
+inline constexpr uint32_t kCreditLeftByAppendAndBulk = 16;
+inline constexpr uint32_t kCreditLeftByUrgentAndControl = 12;
+inline constexpr uint32_t kCreditLeftByAck = 2;
+inline constexpr uint32_t kCreditLeftByPing = 1;
+inline constexpr uint32_t kCreditLeftByPongAndGoAway = 0;
+
+// Returns the credit for `bytes` bytes if one unit allows `unit_bytes`.
+inline uint32_t CreditUnits(size_t bytes, uint32_t unit_bytes) {
+  return static_cast<uint32_t>((bytes + unit_bytes - 1) / unit_bytes);
+}
+
+// Counts the credit that this node can use on a link. Both counters are totals since the link was
+// opened, modulo 2^32.
+//
+// Each link has one instance. Invariant: spent <= granted.
+class SendCredit {
+ public:
+  // `unit_bytes` is the number of bytes that one unit allows.
+  explicit SendCredit(uint32_t unit_bytes) : unit_bytes_(unit_bytes) {}
+
+  // Sets the first grant, which the peer's HELLO contains.
+  void Start(uint32_t granted) {
+    granted_ = granted;
+    started_ = true;
+  }
+  bool started() const { return started_; }
+  // Returns the smallest first grant that is enough to send the largest frame at some time.
+  uint32_t FirstGrantMin(size_t frame_bytes_max) const {
+    return std::max(2 * UnitsOf(frame_bytes_max) + 16, 32u);
+  }
+
+  // Handles a grant. Returns false if it is impossible, because it is smaller than the last one or
+  // too large.
+  bool OnGrant(uint32_t granted) {
+    const int32_t step = static_cast<int32_t>(granted - granted_);
+    if (step < 0 || granted - spent_ > kOutstandingMax) return false;
+    granted_ = granted;
+    return true;
+  }
+
+  uint32_t UnitsOf(size_t frame_bytes) const { return CreditUnits(frame_bytes, unit_bytes_); }
+  // Returns true if a frame of `units` units can be sent so that `must_be_left` units are left.
+  bool MaySpend(uint32_t units, uint32_t must_be_left) const {
+    return left() >= units + must_be_left;
+  }
+  void Spend(uint32_t units) { spent_ += units; }
+  // Returns credit that was reserved with Spend and not used.
+  void Return(uint32_t units) { spent_ -= units; }
+  uint32_t left() const { return granted_ - spent_; }
+
+ private:
+  // The largest grant that can be outstanding.
+  static constexpr uint32_t kOutstandingMax = 1u << 24;
+
+  const uint32_t unit_bytes_;
+  uint32_t granted_ = 0;
+  uint32_t spent_ = 0;
+  bool started_ = false;
+};
+
+// Counts the credit that this node grants to the peer on a link.
+//
+// Each link has one instance. Invariant: freed + withheld <= received <= granted <= freed + window.
+class ReceiveCredit {
+ public:
+  ReceiveCredit(uint32_t unit_bytes, uint32_t window_bytes)
+      : unit_bytes_(unit_bytes), window_(window_bytes / unit_bytes) {}
+
+  // Records a frame. Returns false if the peer has sent more than was granted.
+  bool OnReceived(size_t frame_bytes) {
+    received_ += UnitsOf(frame_bytes);
+    return static_cast<int32_t>(granted_ - received_) >= 0;
+  }
+  // Records that a frame was handled, so that its units can be granted again.
+  void OnFreed(size_t frame_bytes, bool sequenced) {
+    freed_ += UnitsOf(frame_bytes);
+    sequenced_freed_ = sequenced_freed_ || sequenced;
+  }
+  // Records that a frame was handled, but that its units must not be granted before
+  // ReleaseWithheld, because the application keeps too much memory.
+  void Withhold(size_t frame_bytes) { withheld_ += UnitsOf(frame_bytes); }
+  void ReleaseWithheld() {
+    if (withheld_ == 0) return;
+    freed_ += withheld_;
+    withheld_ = 0;
+    sequenced_freed_ = true;
+  }
+
+  // Returns the grant for the header of the next frame.
+  uint32_t Grant() {
+    granted_ = freed_ + window_;
+    sequenced_freed_ = false;
+    return granted_;
+  }
+  // Returns true if a grant must be sent even if there is no other frame to send. This is the case
+  // if a quarter of the window was freed, or if a sequenced frame was freed and the peer may have
+  // too little credit to send another one.
+  bool GrantDue() const {
+    return freed_ + window_ - granted_ >= window_ / 4 ||
+           (sequenced_freed_ && granted_ - received_ <= kCreditLeftByAppendAndBulk);
+  }
+
+ private:
+  uint32_t UnitsOf(size_t frame_bytes) const { return CreditUnits(frame_bytes, unit_bytes_); }
+
+  const uint32_t unit_bytes_;
+  const uint32_t window_;
+  uint32_t received_ = 0;
+  uint32_t freed_ = 0;
+  uint32_t granted_ = 0;
+  uint32_t withheld_ = 0;
+  bool sequenced_freed_ = false;
+};
+
+// Sums up the time without an arrival between calls of Look.
+//
+// While a callback runs, the event loop does not read what arrives. Each call of Look therefore
+// adds at most kLookNsMax, however long ago the previous one was. Look should be called at least
+// that often.
+//
+// Each link has one instance, owned by its Session. Performs no I/O and reads no clock.
+class SilenceClock {
+ public:
+  static constexpr int64_t kLookNsMax = 100 * int64_t{1000000};
+
+  explicit SilenceClock(int64_t now_ns) : looked_ns_(now_ns) {}
+
+  void OnArrival() { ++arrivals_; }
+
+  void Look(int64_t now_ns) {
+    const int64_t since_ns = std::min(now_ns - looked_ns_, kLookNsMax);
+    silent_ns_ = arrivals_ == arrivals_seen_ ? silent_ns_ + since_ns : 0;
+    arrivals_seen_ = arrivals_;
+    looked_ns_ = now_ns;
+  }
+
+  // Returns the silence up to the last call of Look, or 0 if something has arrived since then.
+  int64_t silent_ns() const { return arrivals_ == arrivals_seen_ ? silent_ns_ : 0; }
+
+  // Returns the number of arrivals, modulo 2^32.
+  uint32_t arrivals() const { return arrivals_; }
+
+ private:
+  uint32_t arrivals_ = 0;
+  uint32_t arrivals_seen_ = 0;  // The value of `arrivals_` at the last call of Look.
+  int64_t looked_ns_;
+  int64_t silent_ns_ = 0;
+};
+
+}  // namespace hawser
+
+#endif  // HAWSER_TRANSPORT_STREAM_LINK_COUNTERS_H_

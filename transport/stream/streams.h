@@ -1,0 +1,400 @@
+#ifndef HAWSER_TRANSPORT_STREAM_STREAMS_H_
+#define HAWSER_TRANSPORT_STREAM_STREAMS_H_
+
+// SendStream keeps the epochs of the sending direction of a stream, and what is in flight in them.
+// ReceiveStream decides which received frames can be consumed now, and which must wait.
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <string>
+
+#include "absl/strings/string_view.h"
+#include "absl/types/span.h"
+#include "base/ring.h"
+#include "codec/message_codec.h"
+#include "transport/close_reason.h"
+#include "transport/lane.h"
+#include "transport/memory/message_pool.h"
+#include "transport/ownership.h"
+#include "transport/stream/frame_writer.h"
+#include "transport/stream/transitions.h"
+#include "transport/types.h"
+#include "transport/wire/frame.h"
+
+namespace hawser {
+
+class Session;
+
+// Consecutive messages that have the same group, type and role, and end in the same frame.
+struct InFlightMessages {
+  GroupId group = 0;
+  uint32_t last_sequence = 0;  // The number of the frame.
+  uint32_t frame_bytes = 0;    // The size of the frame if these are its last messages, otherwise 0.
+  MessageType type = MessageType::kHup;
+  CallRole role = CallRole::kNone;
+  Tally tally;
+  uint64_t entries = 0;
+};
+
+// Contains what was sent in one lane and is not acknowledged.
+//
+// A message is in flight as soon as it is encoded. Its frame gets a number when it is complete.
+// Each epoch has one instance for each lane. Loop thread only.
+// Invariant: the numbers of complete frames increase from front to back.
+class InFlightLane {
+ public:
+  // Adds a message that ends in the next frame.
+  void AddMessage(GroupId group, MessageType type, CallRole role, uint64_t payload_bytes,
+                  uint64_t entries) {
+    if (open_.group != group || open_.type != type || open_.role != role) EndRun();
+    open_.group = group;
+    open_.type = type;
+    open_.role = role;
+    open_.tally.Add(payload_bytes);
+    open_.entries += entries;
+  }
+  // Adds a frame. All messages since the last frame end in it, or none if it contains a fragment.
+  void AddFrame(uint32_t sequence, uint32_t frame_bytes) {
+    for (; ended_ > 0; --ended_) runs_[runs_.size() - ended_].last_sequence = sequence;
+    open_.last_sequence = sequence;
+    open_.frame_bytes = frame_bytes;
+    runs_.push_back(open_);
+    open_ = InFlightMessages();
+    frame_bytes_ += frame_bytes;
+  }
+
+  // Removes the messages since the last frame.
+  void DropOpen() {
+    for (; ended_ > 0; --ended_) runs_.pop_back();
+    open_ = InFlightMessages();
+  }
+
+  // Removes everything up to the sequence number `ack`, and calls `take(messages)` for all messages
+  // that were added together.
+  template <typename Take>
+  void Acknowledge(uint32_t ack, Take take) {
+    while (runs_.size() > ended_ && !SequenceAfter(runs_.front().last_sequence, ack)) {
+      TakeFront(take);
+    }
+  }
+
+  // Removes everything, and calls `take` like Acknowledge.
+  template <typename Take>
+  void Drain(Take take) {
+    EndRun();
+    ended_ = 0;
+    while (!runs_.empty()) TakeFront(take);
+  }
+
+  bool empty() const { return runs_.empty() && open_.tally.messages == 0; }
+  // Returns the size of all complete frames.
+  uint64_t frame_bytes() const { return frame_bytes_; }
+  Tally tally() const {
+    Tally tally = open_.tally;
+    for (size_t i = 0; i < runs_.size(); ++i) tally = tally + runs_[i].tally;
+    return tally;
+  }
+
+ private:
+  // Ends the newest run, whose frame is not complete.
+  void EndRun() {
+    if (open_.tally.messages == 0) return;
+    runs_.push_back(open_);
+    open_ = InFlightMessages();
+    ++ended_;
+  }
+  template <typename Take>
+  void TakeFront(Take take) {
+    const InFlightMessages run = runs_.front();
+    runs_.pop_front();
+    frame_bytes_ -= run.frame_bytes;
+    if (run.tally.messages != 0) take(run);
+  }
+
+  Ring<InFlightMessages> runs_;
+  size_t ended_ = 0;       // The number of runs at the end of `runs_` whose frame is not complete.
+  InFlightMessages open_;  // The newest messages. Empty if their frame is complete.
+  uint64_t frame_bytes_ = 0;
+};
+
+// The state of the sending direction. See "Epochs" in docs/wire_format.md.
+enum class SendState : uint8_t {
+  kClosed,     // No epoch is open. The next one starts after a FENCE of the peer.
+  kOpen,       // One epoch is open, on one link.
+  kSwitching,  // Two epochs are open. The previous one, on another link, is not completely
+               // acknowledged.
+};
+
+// Tracks which link carries the current epoch, the codec's state in it, and the messages in flight.
+//
+// Links only serve as identities here. Each Peer has one instance. Loop thread only.
+// Invariant: the previous epoch has messages in flight only in the state kSwitching.
+class SendStream {
+ public:
+  struct Epoch {
+    uint32_t number = 0;      // 0 if there was no epoch yet.
+    Session* link = nullptr;  // Null if the epoch has ended.
+    // The last sequence number of the link that was sent in the epoch, and the last one that was
+    // acknowledged.
+    uint32_t sent = 0;
+    uint32_t acked = 0;
+    std::array<InFlightLane, kLaneCount> in_flight;  // By lane.
+
+    bool empty() const {
+      return std::all_of(in_flight.begin(), in_flight.end(),
+                         [](const InFlightLane& lane) { return lane.empty(); });
+    }
+  };
+
+  // The encoded bytes of a message that is sent in fragments. The payload stays in the message,
+  // which must remain in its queue until the last fragment was sent.
+  struct Fragments {
+    EncodedSegments segments;
+    std::string whole;  // Used instead of `segments` if the peer does not accept short forms.
+    size_t left = 0;    // Number of bytes that were not sent; 0 if no message is being sent.
+    uint16_t next = 0;  // Number of the next fragment.
+
+    // Starts to send the `bytes` bytes in `segments` or `whole`.
+    void Begin(size_t bytes) {
+      left = bytes;
+      segment_ = at_ = 0;
+    }
+    // Copies the next `bytes` bytes to `out` and skips them.
+    void Take(size_t bytes, char* out);
+    void Skip(size_t bytes);
+    // Returns and skips up to `bytes` bytes of the codec, which precede the payload.
+    absl::string_view TakeHead(size_t bytes) {
+      if (!in_head()) return absl::string_view();
+      const absl::string_view head = Rest().substr(0, bytes);
+      Skip(head.size());
+      return head;
+    }
+    bool in_head() const { return segment_ == 0; }
+    // Describes the next `bytes` bytes as `*codec_bytes` bytes of the codec, followed by segments
+    // of the payload. Returns the number of segments, or 0 if the bytes cannot be described like
+    // this.
+    size_t Segments(size_t bytes, size_t* codec_bytes,
+                    absl::Span<absl::string_view> payload_segments) const;
+    void End() {
+      left = 0;
+      next = 0;
+      whole = std::string();
+    }
+
+   private:
+    // Returns the rest of the current segment.
+    absl::string_view Rest() const {
+      return (whole.empty() ? segments.segments()[segment_].bytes : absl::string_view(whole))
+          .substr(at_);
+    }
+
+    size_t segment_ = 0;
+    size_t at_ = 0;
+  };
+
+  SendStream(const CodecLimits& limits, TransitionCounts* transitions);
+
+  // Opens epoch `number` on `link`, whose last sequence number is `sent`. REQUIRES: nothing is in
+  // flight.
+  void Open(uint32_t number, Session* link, uint32_t sent, const DecoderAbilities& decoder);
+  // Ends the current epoch in order and opens epoch `number` on another link. REQUIRES:
+  // MaySwitch().
+  void Switch(uint32_t number, Session* link, uint32_t sent, const DecoderAbilities& decoder);
+  // Records that everything in the previous epoch is acknowledged.
+  void SwitchDone();
+  // Closes the epochs because their link failed or the peer fenced them. Messages, also those of
+  // open frames, stay in flight until Settle or Drain.
+  void Fail();
+
+  // Returns true if the previous switch is complete, no message was sent in part, and no frame is
+  // open.
+  bool MaySwitch() const { return state_ == SendState::kOpen && !fragmenting() && !writing(); }
+  bool fragmenting() const {
+    return std::any_of(fragments_.begin(), fragments_.end(),
+                       [](const Fragments& fragments) { return fragments.left > 0; });
+  }
+  // Returns true if a frame is open.
+  bool writing() const {
+    return std::any_of(writers_.begin(), writers_.end(),
+                       [](const FrameWriter& writer) { return writer.is_open(); });
+  }
+
+  // Calls `take` for each message that `link` acknowledges up to sequence number `ack`.
+  template <typename Take>
+  void Acknowledge(const Session* link, uint32_t ack, Take take) {
+    if (link == previous_.link) AcknowledgeIn(&previous_, ack, take);
+    if (link == current_.link) AcknowledgeIn(&current_, ack, take);
+  }
+  // Records a frame of the current epoch.
+  void AddFrame(Lane lane, uint32_t sequence, uint32_t frame_bytes) {
+    current_.sent = sequence;
+    current_.in_flight[static_cast<int>(lane)].AddFrame(sequence, frame_bytes);
+  }
+  // Records that a queued message is in flight. Its last frame must be completed next.
+  void AddMessage(const QueuedMessage& message) {
+    in_flight_lane(message.lane)
+        ->AddMessage(message.group, message.view.type, message.role, message.payload_bytes,
+                     message.view.entries.size());
+  }
+  // Returns the messages of the current epoch in `lane`, to which the caller adds.
+  InFlightLane* in_flight_lane(Lane lane) { return &current_.in_flight[static_cast<int>(lane)]; }
+
+  // Handles a FENCE: the peer has consumed `epoch` up to `sequence`, and all epochs before it.
+  // Calls `take` for each message that this acknowledges. Returns false if that cannot be true.
+  template <typename Take>
+  bool Settle(uint32_t epoch, uint32_t sequence, Take take) {
+    Epoch* fenced = epoch == current_.number    ? &current_
+                    : epoch == previous_.number ? &previous_
+                                                : nullptr;
+    // The peer consumed nothing of the epochs that are in flight.
+    if (fenced == nullptr || epoch == 0) return true;
+    if (SequenceAfter(sequence, fenced->sent) || SequenceAfter(fenced->acked, sequence)) {
+      return false;
+    }
+    if (fenced == &current_) AcknowledgeIn(&previous_, previous_.sent, take);
+    AcknowledgeIn(fenced, sequence, take);
+    return true;
+  }
+  // Removes all messages in flight and calls `take` for each. Drops the open frames.
+  template <typename Take>
+  void Drain(Take take) {
+    for (FrameWriter& writer : writers_) writer.Drop();
+    for (Epoch* epoch : {&previous_, &current_}) {
+      for (InFlightLane& lane : epoch->in_flight) lane.Drain(take);
+    }
+  }
+
+  SendState state() const { return state_; }
+  bool closed() const { return state_ == SendState::kClosed; }
+  const Epoch& current() const { return current_; }
+  // Returns the epoch before the current one. It has ended, but may not be acknowledged yet.
+  const Epoch& previous() const { return previous_; }
+  FrameWriter& writer(Lane lane) { return writers_[static_cast<int>(lane)]; }
+  const MessageEncoder& encoder(Lane lane) const {
+    return writers_[static_cast<int>(lane)].encoder();
+  }
+  Fragments& fragments(Lane lane) { return fragments_[static_cast<int>(lane)]; }
+  const Fragments& fragments(Lane lane) const { return fragments_[static_cast<int>(lane)]; }
+
+  Tally in_flight(Lane lane) const {
+    const int i = static_cast<int>(lane);
+    return previous_.in_flight[i].tally() + current_.in_flight[i].tally();
+  }
+  // Returns the size of all frames of `lane` that are not acknowledged.
+  uint64_t unacked_bytes(Lane lane) const {
+    const int i = static_cast<int>(lane);
+    return previous_.in_flight[i].frame_bytes() + current_.in_flight[i].frame_bytes();
+  }
+
+ private:
+  template <typename Take>
+  static void AcknowledgeIn(Epoch* epoch, uint32_t ack, Take take) {
+    epoch->acked = ack;
+    for (InFlightLane& lane : epoch->in_flight) {
+      if (!lane.empty()) lane.Acknowledge(ack, take);
+    }
+  }
+  void SetState(SendState next) { transitions_->Change(Machine::kSend, &state_, next); }
+  void BeginEpoch(uint32_t number, Session* link, uint32_t sent, const DecoderAbilities& decoder);
+
+  TransitionCounts* const transitions_;
+  SendState state_ = SendState::kClosed;
+  Epoch current_;
+  Epoch previous_;
+  std::array<FrameWriter, kLaneCount> writers_;  // By lane.
+  std::array<Fragments, kLaneCount> fragments_;  // By lane.
+};
+
+// The state of the receiving direction. See "Epochs" in docs/wire_format.md.
+enum class ReceiveState : uint8_t {
+  kFenced,   // Nothing is consumed until the peer responds to the newest FENCE with a START.
+  kLive,     // The frames of one epoch are consumed.
+  kEnded,    // SWITCH has ended the epoch, and the START of the next one has not arrived.
+  kHolding,  // The START of the next epoch has arrived on another link, but SWITCH has not. Frames
+             // of the next epoch are held.
+};
+
+// A frame of the next epoch, which is consumed when the current epoch has ended.
+struct HeldFrame {
+  FrameHeader header;
+  absl::string_view body;
+  size_t frame_bytes = 0;
+  ReceiveBuffer* buffer = nullptr;
+  Lease lease;  // Keeps `buffer`.
+};
+
+// Tracks the epochs of the receiving direction of a stream.
+//
+// Links only serve as identities here. Each Peer has one instance. Loop thread only.
+// Invariants: there is a live link in the states kLive and kHolding; frames are held only in
+// kHolding.
+class ReceiveStream {
+ public:
+  enum class Route : uint8_t { kConsume, kHold, kBadEpoch };
+
+  explicit ReceiveStream(TransitionCounts* transitions) : transitions_(transitions) {}
+
+  // Handles a START that responds to the newest FENCE. Returns kNone or kBadEpoch. Afterwards the
+  // state is kLive if the epoch has started, or kHolding.
+  CloseReason OnStart(Session* link, uint32_t epoch, int64_t switch_deadline_ns);
+  // Handles a SWITCH. Returns kNone or kBadEpoch. Afterwards the state is kEnded, or kLive if the
+  // next epoch has started: then the held frames must be consumed.
+  CloseReason OnSwitch(Session* link, uint32_t next_epoch, int64_t switch_deadline_ns);
+
+  // Returns what to do with a frame that arrives on `link`.
+  Route RouteOf(const Session* link) const;
+  void Hold(HeldFrame frame) { held_.push_back(std::move(frame)); }
+  // Removes the first held frame and returns it. REQUIRES: has_held().
+  HeldFrame TakeHeld();
+  bool has_held() const { return !held_.empty(); }
+  size_t held_count() const { return held_.size(); }
+
+  // Records that a frame of the current epoch was consumed.
+  void OnConsumed(uint32_t sequence) { consumed_ = {epoch_, sequence}; }
+
+  // Ends all epochs that have started. Held frames must be removed by the caller.
+  void Fence();
+  // Records that `link` has ended. Returns true if the direction has failed and must be fenced.
+  bool OnLinkGone(const Session* link);
+  // Forgets the epochs of another process of the peer.
+  void Forget();
+
+  ReceiveState state() const { return state_; }
+  bool fenced() const { return state_ == ReceiveState::kFenced; }
+  bool switching() const {
+    return state_ == ReceiveState::kEnded || state_ == ReceiveState::kHolding;
+  }
+  int64_t switch_deadline_ns() const { return switch_deadline_ns_; }
+  // Sets a later deadline if frames were consumed since the last one, because the SWITCH may wait
+  // behind others. Returns false if there were none.
+  bool ExtendSwitch(int64_t deadline_ns);
+  Session* live() const { return live_; }
+  Session* next() const { return next_; }
+  uint32_t epoch() const { return epoch_; }
+  // The last frame that was consumed on any link, as a FENCE reports it.
+  struct Position {
+    uint32_t epoch = 0;
+    uint32_t sequence = 0;  // The sequence number on the epoch's link.
+  };
+  Position consumed() const { return consumed_; }
+
+ private:
+  void SetState(ReceiveState next) { transitions_->Change(Machine::kReceive, &state_, next); }
+  void GoLive(Session* link, uint32_t epoch);
+
+  TransitionCounts* const transitions_;
+  ReceiveState state_ = ReceiveState::kFenced;
+  uint32_t epoch_ = 0;
+  Session* live_ = nullptr;
+  uint32_t next_epoch_ = 0;  // Set in kEnded and kHolding.
+  Session* next_ = nullptr;  // Set in kHolding.
+  int64_t switch_deadline_ns_ = 0;
+  uint32_t consumed_before_ = 0;  // The sequence number in `consumed_` at the last deadline.
+  Position consumed_;
+  Ring<HeldFrame> held_;
+};
+
+}  // namespace hawser
+
+#endif  // HAWSER_TRANSPORT_STREAM_STREAMS_H_

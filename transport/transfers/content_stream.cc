@@ -1,0 +1,208 @@
+#include "transport/transfers/content_stream.h"
+
+#include "absl/strings/str_cat.h"
+#include "base/log.h"
+
+namespace hawser {
+namespace {
+
+// Limits the time that the event loop spends at once with content that is not sent.
+constexpr uint64_t kSkipBytesMax = 8 * 1024 * 1024;
+
+}  // namespace
+
+// Bytes of the reader, and the number of their users: the source, and each message that refers to
+// them.
+struct ContentSource::Segment {
+  static void Unref(void* argument) {
+    auto* const segment = static_cast<Segment*>(argument);
+    if (--segment->refs > 0) return;
+    if (!segment->hold.empty()) segment->hold.release(segment->hold.argument);
+    delete segment;
+  }
+
+  absl::string_view bytes;
+  Hold hold;
+  uint64_t total = 0;  // The size of the complete content; 0 if unknown.
+  uint64_t begin = 0;  // The offset of the first byte in the content.
+  uint32_t refs = 1;
+};
+
+ContentSource::ContentSource(std::unique_ptr<ContentReader> reader,
+                             std::shared_ptr<LoopRelay> relay, ContentLimits* limits,
+                             std::function<void()> on_change)
+    : reader_(std::move(reader)),
+      relay_(std::move(relay)),
+      limits_(limits),
+      on_change_(std::move(on_change)) {
+  limits_->AddSource();
+}
+
+ContentSource::~ContentSource() {
+  limits_->RemoveSource();
+  for (Segment* segment : segments_) Segment::Unref(segment);
+}
+
+ContentReader::Done ContentSource::MakeDone() {
+  // The function keeps the reader, which may use another thread, until the read has ended.
+  return CalledOnce<absl::StatusOr<ContentSegment>>(
+      [reader = reader_, relay = relay_,
+       self = weak_from_this()](absl::StatusOr<ContentSegment> result) {
+        std::unique_ptr<Segment, void (*)(void*)> segment(nullptr, &Segment::Unref);
+        if (result.ok()) {
+          segment.reset(new Segment{result->bytes, result->hold, result->total_bytes});
+        }
+        relay->Run([self, status = result.status(), segment = std::move(segment)]() mutable {
+          const std::shared_ptr<ContentSource> source = self.lock();
+          if (source != nullptr) source->OnRead(status, segment.release());
+        });
+      },
+      absl::InternalError("the reader has dropped its callback"));
+}
+
+void ContentSource::ReadAhead() {
+  inside_ = true;
+  while (!reading_ && !ended_ && status_.ok() && read_ - accepted_ < limits_->window()) {
+    reading_ = true;
+    reader_->Read(MakeDone());
+  }
+  inside_ = false;
+}
+
+void ContentSource::OnRead(const absl::Status& status, Segment* segment) {
+  reading_ = false;
+  status_ = status;
+  if (segment != nullptr && segment->bytes.empty()) {
+    ended_ = true;
+    Segment::Unref(segment);
+  } else if (segment != nullptr) {
+    segment->begin = read_;
+    total_ = segment->total;
+    read_ += segment->bytes.size();
+    segments_.push_back(segment);
+  }
+  if (inside_) return;
+  ReadAhead();
+  on_change_();
+}
+
+void ContentSource::Skip() {
+  const uint64_t end = std::min(skip_end_, sent_ + kSkipBytesMax);
+  for (ReadAhead(); sent_ < end; ReadAhead()) {
+    Hold hold;
+    if (Take(static_cast<size_t>(end - sent_), &hold).empty()) break;
+    hold.release(hold.argument);
+    Accept(sent_);
+  }
+  differs_ = sent_ == skip_end_ ? checksum() != skip_checksum_ : all_sent();
+}
+
+absl::string_view ContentSource::Next(size_t bytes_max, Hold* hold) {
+  if (skipping()) Skip();
+  if (skipping() || differs_) return {};
+  ReadAhead();
+  return Take(bytes_max, hold);
+}
+
+absl::string_view ContentSource::Take(size_t bytes_max, Hold* hold) {
+  if (sent_ == read_ || !status_.ok()) return {};
+  const auto next = std::find_if(segments_.begin(), segments_.end(), [this](const Segment* s) {
+    return s->begin + s->bytes.size() > sent_;
+  });
+  Segment* const segment = *next;
+  const absl::string_view bytes = segment->bytes.substr(sent_ - segment->begin, bytes_max);
+  ++segment->refs;
+  *hold = {&Segment::Unref, segment};
+  sent_ += bytes.size();
+  if (sent_ > hashed_) {
+    const uint64_t added = sent_ - hashed_;
+    checksum_.Add(bytes.substr(bytes.size() - std::min<uint64_t>(added, bytes.size())));
+    hashed_ = sent_;
+  }
+  return bytes;
+}
+
+bool ContentSource::Accept(uint64_t offset) {
+  if (offset > sent_) return false;
+  accepted_ = std::max(accepted_, offset);
+  while (!segments_.empty() &&
+         segments_.front()->begin + segments_.front()->bytes.size() <= accepted_) {
+    Segment::Unref(segments_.front());
+    segments_.pop_front();
+  }
+  return true;
+}
+
+void ContentSink::Write(absl::string_view bytes, Lease lease, Done done) {
+  checksum_.Add(bytes);
+  received_ += bytes.size();
+  Add({Kind::kWrite, bytes, std::move(lease), std::move(done)});
+}
+
+void ContentSink::Finish(uint64_t bytes, uint64_t checksum, Done done) {
+  if (bytes != received_) {
+    Fail(absl::DataLossError("the content is incomplete"));
+  } else if (checksum != checksum_.value()) {
+    Fail(absl::DataLossError("the checksum of the content is wrong"));
+  }
+  const Kind kind = finishing_ ? Kind::kFlush : Kind::kFinish;
+  finishing_ = true;
+  Add({kind, {}, {}, std::move(done)});
+}
+
+void ContentSink::Flush(Done done) { Add({Kind::kFlush, {}, {}, std::move(done)}); }
+
+void ContentSink::Fail(absl::Status error) {
+  if (!status_.ok()) return;
+  status_ = std::move(error);
+  Log(LogLevel::kWarning, absl::StrCat("cannot store received content after ", received_,
+                                       " bytes: ", status_.message()));
+}
+
+void ContentSink::Abort(absl::Status reason) {
+  status_ = std::move(reason);
+  for (Step& step : std::exchange(steps_, {})) std::move(step.done)(status_);
+}
+
+ContentWriter::Done ContentSink::MakeDone() {
+  // The function keeps the writer, which may use another thread, until it has taken the bytes.
+  return CalledOnce<absl::Status>(
+      [writer = writer_, relay = relay_, self = weak_from_this()](absl::Status status) {
+        relay->Run([self, status = std::move(status)] {
+          if (const std::shared_ptr<ContentSink> sink = self.lock()) sink->OnDone(status);
+        });
+      },
+      absl::InternalError("the writer has dropped its callback"));
+}
+
+void ContentSink::Continue() {
+  if (inside_) return;
+  const std::shared_ptr<ContentSink> self = shared_from_this();
+  inside_ = true;
+  while (!busy_ && !steps_.empty()) {
+    Step& step = steps_.front();
+    busy_ = true;
+    if (!status_.ok() || step.kind == Kind::kFlush) {
+      OnDone(status_);
+    } else if (step.kind == Kind::kWrite) {
+      writer_->Write(step.bytes, std::move(step.lease), MakeDone());
+    } else {
+      writer_->Finish(MakeDone());
+    }
+  }
+  inside_ = false;
+}
+
+void ContentSink::OnDone(absl::Status status) {
+  busy_ = false;
+  if (steps_.empty()) return;  // Abort was called.
+  Step step = std::move(steps_.front());
+  steps_.pop_front();
+  if (!status.ok()) Fail(std::move(status));
+  written_ += step.bytes.size();
+  finished_ = finished_ || (step.kind == Kind::kFinish && status_.ok());
+  std::move(step.done)(status_);
+  Continue();
+}
+
+}  // namespace hawser

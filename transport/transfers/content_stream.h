@@ -1,0 +1,300 @@
+#ifndef HAWSER_TRANSPORT_TRANSFERS_CONTENT_STREAM_H_
+#define HAWSER_TRANSPORT_TRANSFERS_CONTENT_STREAM_H_
+
+// ContentSource and ContentSink connect the readers and writers of the application with the calls
+// of a transfer. ContentLimits limits the memory and the rate of the content that a node sends.
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "absl/container/btree_map.h"
+#include "absl/functional/any_invocable.h"
+#include "absl/status/status.h"
+#include "absl/strings/string_view.h"
+#include "base/mutex.h"
+#include "transport/content.h"
+#include "transport/stream/loop_thread.h"
+#include "transport/stream/turn.h"
+#include "transport/transfers/content_checksum.h"
+#include "transport/types.h"
+
+namespace hawser {
+
+// Passes work from any thread to the loop thread.
+//
+// Each TransferTable has one instance, which the callbacks of readers and writers share. Run can be
+// called on any thread, Detach only on the loop thread.
+class LoopRelay : public std::enable_shared_from_this<LoopRelay> {
+ public:
+  explicit LoopRelay(LoopThread* loop) : loop_(loop) {}
+
+  // Drops all work from now on.
+  void Detach() {
+    MutexLock lock(&mu_);
+    loop_ = nullptr;
+  }
+
+  // Runs `work` now on the loop thread, or later if this is another thread. Destroys `work` without
+  // running it if the node has gone.
+  void Run(LoopThread::Command work) {
+    {
+      MutexLock lock(&mu_);
+      if (loop_ == nullptr) return;
+      if (!loop_->OnLoopThread()) {
+        loop_->Post([self = shared_from_this(), work = std::move(work)]() mutable {
+          self->Run(std::move(work));
+        });
+        return;
+      }
+    }
+    std::move(work)();
+  }
+
+ private:
+  Mutex mu_;
+  LoopThread* loop_ ABSL_GUARDED_BY(mu_);  // Null after Detach.
+};
+
+// Returns a function that passes its argument to `function`. If it is destroyed without a call, it
+// passes `dropped`.
+template <typename T, typename Function>
+absl::AnyInvocable<void(T) &&> CalledOnce(Function function, T dropped) {
+  struct Call {
+    ~Call() {
+      if (!called) function(std::move(dropped));
+    }
+    Function function;
+    T dropped;
+    bool called = false;
+  };
+  auto call = std::unique_ptr<Call>(new Call{std::move(function), std::move(dropped)});
+  return [call = std::move(call)](T argument) mutable {
+    call->called = true;
+    call->function(std::move(argument));
+  };
+}
+
+// The number of bytes that may be sent and not accepted. Also limits how far a reader is ahead.
+inline constexpr uint64_t kContentWindowBytes = 4 * 1024 * 1024;
+// The limit for the content of all transfers of a node that was read and is not accepted.
+inline constexpr uint64_t kContentBytesMax = 64 * 1024 * 1024;
+
+// Limits the average number of bytes per second: computes when the next bytes may be sent. The more
+// bytes are sent at once, the longer the next ones have to wait.
+//
+// Performs no I/O and reads no clock. Not thread-safe.
+class RateLimit {
+ public:
+  // 0 means that there is no limit.
+  explicit RateLimit(uint64_t bytes_per_s) : bytes_per_s_(bytes_per_s) {}
+
+  // Returns when the next bytes may be sent, which is not after `now_ns` if they may be sent now.
+  int64_t next_ns() const { return next_ns_; }
+  void OnSent(uint64_t bytes, int64_t now_ns) {
+    if (bytes_per_s_ == 0) return;
+    next_ns_ =
+        std::max(next_ns_, now_ns - kBurstNs) +
+        static_cast<int64_t>(static_cast<double>(bytes) * 1e9 / static_cast<double>(bytes_per_s_));
+  }
+
+ private:
+  // Time that passed without sending can be used later, up to this limit.
+  static constexpr int64_t kBurstNs = 10000000;
+
+  const uint64_t bytes_per_s_;
+  int64_t next_ns_ = 0;
+};
+
+// Divides the memory for content among all transfers, and decides when content may be sent.
+//
+// Each TransferTable has one instance, which all its transfers use. Loop thread only.
+class ContentLimits {
+ public:
+  explicit ContentLimits(Turn* turn)
+      : turn_(turn), node_limit_(turn->options().content_bytes_per_s_max) {}
+  ContentLimits(const ContentLimits&) = delete;
+  ContentLimits& operator=(const ContentLimits&) = delete;
+
+  // Must be called when a transfer begins or ends to send content.
+  void AddSource() { ++sources_; }
+  void RemoveSource() { --sources_; }
+  // Returns how many bytes each transfer can keep. A transfer can exceed this by one segment of its
+  // reader.
+  uint64_t window() const {
+    return std::min(kContentWindowBytes, kContentBytesMax / std::max<uint64_t>(sources_, 1));
+  }
+
+  // Returns true if the rate limits allow to send to `node` now. Otherwise, makes timers run later.
+  bool MaySend(NodeId node) {
+    const auto limit = peer_limits_.find(node);
+    const int64_t next_ns =
+        std::max(node_limit_.next_ns(), limit == peer_limits_.end() ? 0 : limit->second.next_ns());
+    if (next_ns <= turn_->now_ns()) return true;
+    turn_->WakeAt(next_ns);
+    return false;
+  }
+  void OnSent(NodeId node, uint64_t bytes) {
+    if (bytes == 0) return;
+    node_limit_.OnSent(bytes, turn_->now_ns());
+    const uint64_t peer_rate = turn_->options().peer_content_bytes_per_s_max;
+    if (peer_rate == 0) return;
+    peer_limits_.emplace(node, RateLimit(peer_rate)).first->second.OnSent(bytes, turn_->now_ns());
+  }
+
+ private:
+  Turn* const turn_;
+  uint64_t sources_ = 0;
+  RateLimit node_limit_;
+  absl::btree_map<NodeId, RateLimit> peer_limits_;
+};
+
+// Cuts the content of a ContentReader into segments of the size of a message. Reads ahead, and
+// keeps what the receiver has not accepted, so that it can be sent again after a link was lost.
+//
+// Each transfer that sends content has one instance. Loop thread only.
+// Invariant: accepted() <= sent() <= the number of bytes that were read.
+class ContentSource : public std::enable_shared_from_this<ContentSource> {
+ public:
+  // Calls `on_change` when there are new bytes, or an error, outside of the methods of this class.
+  // `limits` must outlive the source.
+  ContentSource(std::unique_ptr<ContentReader> reader, std::shared_ptr<LoopRelay> relay,
+                ContentLimits* limits, std::function<void()> on_change);
+  ~ContentSource();
+  ContentSource(const ContentSource&) = delete;
+  ContentSource& operator=(const ContentSource&) = delete;
+
+  // Takes the next bytes to send, at most `bytes_max`. They are valid until `*hold` is released.
+  // Returns an empty string if there are none yet, or all were sent.
+  absl::string_view Next(size_t bytes_max, Hold* hold);
+  // Records that the receiver has accepted the first `offset` bytes. Returns false if it cannot
+  // have done so.
+  bool Accept(uint64_t offset);
+  // Continues at `offset`, which the receiver expects next. Returns false if that is impossible.
+  bool Rewind(uint64_t offset) {
+    if (offset < accepted_ || !Accept(offset)) return false;
+    sent_ = offset;
+    return true;
+  }
+  // Makes Next read the first `offset` bytes without returning them, because the receiver already
+  // has bytes with this checksum. REQUIRES: not all of them were sent.
+  void SkipTo(uint64_t offset, uint64_t checksum) {
+    skip_end_ = offset;
+    skip_checksum_ = checksum;
+  }
+
+  const absl::Status& status() const { return status_; }
+  bool skipping() const { return sent_ < skip_end_; }
+  // Returns true if Next must be called again soon, because it has skipped much at once.
+  bool has_more_to_skip() const { return skipping() && sent_ < read_; }
+  // Returns true if the bytes that were skipped are not those that the receiver has.
+  bool differs() const { return differs_; }
+  uint64_t sent() const { return sent_; }
+  uint64_t accepted() const { return accepted_; }
+  // Returns the size of the complete content, or 0 if it is not known yet.
+  uint64_t total() const { return total_; }
+  // Returns true if everything was sent, and no more will follow.
+  bool all_sent() const { return ended_ && sent_ == read_; }
+  uint64_t checksum() const { return checksum_.value(); }
+
+ private:
+  struct Segment;
+
+  ContentReader::Done MakeDone();
+  void ReadAhead();
+  void Skip();
+  // Returns the next bytes that were read, at most `bytes_max`.
+  absl::string_view Take(size_t bytes_max, Hold* hold);
+  // Handles the result of a Read: an error, or a segment.
+  void OnRead(const absl::Status& status, Segment* segment);
+
+  const std::shared_ptr<ContentReader> reader_;
+  const std::shared_ptr<LoopRelay> relay_;
+  ContentLimits* const limits_;
+  const std::function<void()> on_change_;
+  std::deque<Segment*> segments_;  // Those that were not completely accepted.
+  ContentChecksum checksum_;
+  absl::Status status_;
+  uint64_t total_ = 0;
+  uint64_t read_ = 0;
+  uint64_t hashed_ = 0;
+  uint64_t sent_ = 0;
+  uint64_t accepted_ = 0;
+  uint64_t skip_end_ = 0;  // The bytes before this offset are not sent.
+  uint64_t skip_checksum_ = 0;
+  bool differs_ = false;
+  bool ended_ = false;    // The reader has provided everything.
+  bool reading_ = false;  // A Read is outstanding.
+  bool inside_ = false;   // ReadAhead is running.
+};
+
+// Queues received bytes until the writer takes them, one Write at a time.
+//
+// Each transfer that receives content has one instance. Loop thread only. After an error of the
+// writer, all callbacks get this error.
+class ContentSink : public std::enable_shared_from_this<ContentSink> {
+ public:
+  using Done = absl::AnyInvocable<void(const absl::Status&) &&>;
+
+  ContentSink(std::unique_ptr<ContentWriter> writer, std::shared_ptr<LoopRelay> relay)
+      : writer_(std::move(writer)), relay_(std::move(relay)) {}
+  ContentSink(const ContentSink&) = delete;
+  ContentSink& operator=(const ContentSink&) = delete;
+
+  // Adds the next bytes. Calls `done` when the writer has taken them.
+  void Write(absl::string_view bytes, Lease lease, Done done);
+  // Ends the content, which must have `bytes` bytes and this checksum. Calls `done` when the writer
+  // has finished. Further calls only compare the size and the checksum.
+  void Finish(uint64_t bytes, uint64_t checksum, Done done);
+  // Calls `done` when the writer has taken everything that was added before.
+  void Flush(Done done);
+  // Passes `reason` to all callbacks that wait. The sink must not be used afterwards.
+  void Abort(absl::Status reason);
+
+  uint64_t received() const { return received_; }
+  uint64_t checksum() const { return checksum_.value(); }
+  // Returns how many of them the writer has not taken.
+  uint64_t unwritten() const { return received_ - written_; }
+  const absl::Status& status() const { return status_; }
+  bool finishing() const { return finishing_; }
+  bool finished() const { return finished_; }
+
+ private:
+  enum class Kind : uint8_t { kWrite, kFinish, kFlush };
+  struct Step {
+    Kind kind;
+    absl::string_view bytes;
+    Lease lease;
+    Done done;
+  };
+
+  void Add(Step step) {
+    steps_.push_back(std::move(step));
+    Continue();
+  }
+  // Runs the steps that do not have to wait for the writer.
+  void Continue();
+  void OnDone(absl::Status status);
+  void Fail(absl::Status error);
+  ContentWriter::Done MakeDone();
+
+  const std::shared_ptr<ContentWriter> writer_;
+  const std::shared_ptr<LoopRelay> relay_;
+  std::deque<Step> steps_;  // The writer works on the first one if `busy_` is true.
+  ContentChecksum checksum_;
+  absl::Status status_;  // The first error.
+  uint64_t received_ = 0;
+  uint64_t written_ = 0;
+  bool busy_ = false;    // A Write or Finish is outstanding.
+  bool inside_ = false;  // Continue is running.
+  bool finishing_ = false;
+  bool finished_ = false;
+};
+
+}  // namespace hawser
+
+#endif  // HAWSER_TRANSPORT_TRANSFERS_CONTENT_STREAM_H_

@@ -1,0 +1,322 @@
+#include "transport/wire/frame_bodies.h"
+
+#include <algorithm>
+
+#include "absl/strings/ascii.h"
+#include "transport/link/address.h"
+#include "transport/wire/clean_text.h"
+#include "transport/wire/frame.h"
+#include "transport/wire/wire.pb.h"
+
+namespace hawser {
+namespace {
+
+constexpr size_t kClusterIdBytesMax = 64;
+constexpr uint32_t kFrameBytesMin = 4096;
+constexpr uint32_t kDefaultEntriesMax = 65536;
+constexpr uint32_t kDefaultCodecGroupsMax = 16384;
+constexpr uint32_t kDefaultCallsMax = 1024;
+
+// Returns the size of the largest message that can be sent in 65,536 fragments to a node that
+// accepts frames of `frame_bytes_max` bytes. The sender can use frames of 8 KiB even if larger ones
+// are allowed. 192 bytes are more than the headers and trailers of a frame need.
+uint32_t FragmentedBytesMax(uint32_t frame_bytes_max) {
+  return 65536 * (std::min(frame_bytes_max, 8192u) - 192);
+}
+
+template <typename Proto>
+bool Parse(absl::string_view body, Proto* proto) {
+  return proto->ParseFromArray(body.data(), static_cast<int>(body.size()));
+}
+
+template <typename List>
+std::vector<std::string> CleanAddresses(const List& addresses) {
+  std::vector<std::string> clean;
+  for (const std::string& address : addresses) clean.push_back(CleanText(address));
+  return clean;
+}
+
+constexpr uint32_t kTtlMsMax = 3600000;
+
+transport::v1::RdmaSecurity ToProto(RdmaSecurity security) {
+  return static_cast<transport::v1::RdmaSecurity>(security);
+}
+
+// Returns the strictest known value for values of later versions.
+RdmaSecurity FromProto(transport::v1::RdmaSecurity security) {
+  return static_cast<RdmaSecurity>(std::min<int>(security, static_cast<int>(RdmaSecurity::kAead)));
+}
+
+template <size_t kBytes>
+bool Take(const std::string& from, std::array<uint8_t, kBytes>* to) {
+  if (from.size() != kBytes) return false;
+  std::copy(from.begin(), from.end(), to->begin());
+  return true;
+}
+
+bool ReadTicketRequest(const transport::v1::RdmaTicketRequest& proto, TicketRequest* request) {
+  request->request_id = proto.request_id();
+  request->epoch = proto.epoch();
+  request->source_address = proto.source_address();
+  request->security = FromProto(proto.security());
+  request->security_max = std::max(FromProto(proto.security_max()), RdmaSecurity::kMac);
+  return proto.source_address().size() <= kRemoteTextBytesMax && proto.security() >= 0 &&
+         proto.security_max() >= 0 && Take(proto.nonce(), &request->nonce);
+}
+
+bool ReadTicket(const transport::v1::RdmaTicket& proto, Ticket* ticket) {
+  ticket->request_id = proto.request_id();
+  ticket->id = proto.ticket_id();
+  ticket->ttl_ms = proto.ttl_ms();
+  ticket->security = FromProto(proto.security());
+  ticket->addresses.assign(proto.addresses().begin(), proto.addresses().end());
+  return AddressesAllowed(proto.addresses()) && proto.ttl_ms() <= kTtlMsMax &&
+         proto.security() >= 0 && Take(proto.key(), &ticket->key);
+}
+
+bool ReadRefusal(const transport::v1::RdmaRefusal& proto, TicketRefusal* refusal) {
+  refusal->request_id = proto.request_id();
+  refusal->reason = proto.reason() < static_cast<uint32_t>(kCloseReasonCount)
+                        ? static_cast<CloseReason>(proto.reason())
+                        : CloseReason::kLinkError;
+  refusal->text = CleanText(proto.text());
+  return true;
+}
+
+// Decodes a step of a drain. Steps of later versions are ignored.
+void ReadDrain(const transport::v1::Drain& proto, Control* control) {
+  if (proto.step() < transport::v1::Drain::DRAIN_STEP_ASK ||
+      proto.step() > transport::v1::Drain::DRAIN_STEP_OFF) {
+    return;
+  }
+  control->kind = Control::Kind::kDrain;
+  control->drain_step = static_cast<DrainStep>(proto.step());
+  control->drain_number = proto.number();
+}
+
+}  // namespace
+
+uint64_t FeaturesOffered(const Options& options) {
+  return kFeaturesOffered | (options.checksums ? kFeatureChecksum : 0) |
+         (options.compression == Compression::kOff ? 0 : kFeatureCompression) |
+         (options.link_policy == LinkPolicy::kGrpc ? 0 : kFeatureRdmaOnly);
+}
+
+uint64_t FeaturesRequired(const Options& options) {
+  return kFeaturesRequired | (options.link_policy == LinkPolicy::kRdma ? kFeatureRdmaOnly : 0);
+}
+
+std::string EncodeHello(const Hello& hello) {
+  transport::v1::Hello proto;
+  proto.set_wire_version_min(hello.wire_version_min);
+  proto.set_wire_version_max(hello.wire_version_max);
+  proto.set_features(hello.features);
+  proto.set_features_required(hello.features_required);
+  proto.set_cluster_id(hello.cluster_id);
+  proto.set_node_id(hello.node_id);
+  proto.set_to_node_id(hello.to_node_id);
+  proto.set_incarnation(hello.incarnation);
+  for (const std::string& address : hello.grpc_addresses) {
+    // Earlier versions refuse blanks around an address.
+    proto.add_grpc_addresses(std::string(absl::StripAsciiWhitespace(address)));
+  }
+  for (const std::string& address : hello.rdma_addresses) proto.add_rdma_addresses(address);
+  proto.set_frame_bytes_max(hello.frame_bytes_max);
+  proto.set_message_bytes_max(hello.message_bytes_max);
+  proto.set_message_entries_max(hello.message_entries_max);
+  proto.set_codec_groups_max(hello.codec_groups_max);
+  proto.set_calls_max(hello.calls_max);
+  proto.set_receive_unit_bytes(hello.receive_unit_bytes);
+  proto.set_rdma_proof(hello.rdma_proof);
+  return proto.SerializeAsString();
+}
+
+CloseReason DecodeHello(absl::string_view body, Hello* hello) {
+  transport::v1::Hello proto;
+  if (body.size() > kHelloBytesMax || !Parse(body, &proto) || proto.node_id() == 0 ||
+      proto.to_node_id() == 0 || proto.incarnation() == 0 ||
+      proto.cluster_id().size() > kClusterIdBytesMax || !AddressesAllowed(proto.grpc_addresses()) ||
+      !AddressesAllowed(proto.rdma_addresses()) || proto.frame_bytes_max() < kFrameBytesMin ||
+      proto.message_bytes_max() == 0 || proto.receive_unit_bytes() == 0) {
+    return CloseReason::kBadHello;
+  }
+  hello->wire_version_min = proto.wire_version_min();
+  hello->wire_version_max = proto.wire_version_max();
+  hello->features = proto.features();
+  hello->features_required = proto.features_required();
+  hello->cluster_id = CleanText(proto.cluster_id());
+  hello->node_id = proto.node_id();
+  hello->to_node_id = proto.to_node_id();
+  hello->incarnation = proto.incarnation();
+  hello->grpc_addresses = CleanAddresses(proto.grpc_addresses());
+  hello->rdma_addresses = CleanAddresses(proto.rdma_addresses());
+  hello->frame_bytes_max = proto.frame_bytes_max();
+  hello->message_bytes_max =
+      std::min(proto.message_bytes_max(), FragmentedBytesMax(proto.frame_bytes_max()));
+  hello->message_entries_max =
+      proto.message_entries_max() == 0 ? kDefaultEntriesMax : proto.message_entries_max();
+  hello->codec_groups_max =
+      proto.codec_groups_max() == 0 ? kDefaultCodecGroupsMax : proto.codec_groups_max();
+  hello->calls_max = proto.calls_max() == 0 ? kDefaultCallsMax : proto.calls_max();
+  hello->receive_unit_bytes = proto.receive_unit_bytes();
+  hello->rdma_proof = proto.rdma_proof();
+  return CloseReason::kNone;
+}
+
+void NameWildcards(absl::string_view remote_address, std::vector<std::string>* addresses) {
+  const absl::StatusOr<Address> remote = ParseAddress(remote_address);
+  if (!remote.ok()) return;
+  for (std::string& text : *addresses) {
+    const absl::StatusOr<Address> address = ParseAddress(text);
+    if (!address.ok() || !IsWildcard(address->host)) continue;
+    text = Address{remote->host, address->port}.ToString();
+  }
+}
+
+CloseReason CheckHello(const Hello& hello, const Options& options, NodeId dialed) {
+  if (hello.cluster_id != options.cluster_id) return CloseReason::kWrongCluster;
+  if (hello.node_id == options.node_id) return CloseReason::kOwnId;
+  if (hello.to_node_id != options.node_id) return CloseReason::kWrongNode;
+  if (dialed != 0 && hello.node_id != dialed) return CloseReason::kWrongNode;
+  if (hello.wire_version_min > kWireVersion || hello.wire_version_max < kWireVersion) {
+    return CloseReason::kVersionMismatch;
+  }
+  // Each node must offer the features that the other one requires.
+  if ((hello.features_required & ~FeaturesOffered(options)) != 0 ||
+      (FeaturesRequired(options) & ~hello.features) != 0) {
+    return CloseReason::kVersionMismatch;
+  }
+  return CloseReason::kNone;
+}
+
+std::string EncodeGoaway(CloseReason reason, absl::string_view text) {
+  transport::v1::Goaway proto;
+  proto.set_reason(static_cast<uint32_t>(reason));
+  proto.set_text(CleanText(text));
+  return proto.SerializeAsString();
+}
+
+bool DecodeGoaway(absl::string_view body, CloseReason* reason, std::string* text) {
+  transport::v1::Goaway proto;
+  if (body.size() > kHelloBytesMax || !Parse(body, &proto)) return false;
+  const bool sent = proto.reason() > static_cast<uint32_t>(CloseReason::kLocalStop) &&
+                    proto.reason() < kCloseReasonCount;
+  *reason = sent ? static_cast<CloseReason>(proto.reason()) : CloseReason::kLinkError;
+  *text = CleanText(proto.text());
+  return true;
+}
+
+std::string EncodeTicketRequest(const TicketRequest& request) {
+  transport::v1::Control proto;
+  auto* out = proto.mutable_rdma_ticket_request();
+  out->set_request_id(request.request_id);
+  out->set_epoch(request.epoch);
+  out->set_source_address(request.source_address);
+  out->set_nonce(request.nonce.data(), request.nonce.size());
+  out->set_security(ToProto(request.security));
+  out->set_security_max(ToProto(request.security_max));
+  return proto.SerializeAsString();
+}
+
+std::string EncodeTicket(const Ticket& ticket) {
+  transport::v1::Control proto;
+  auto* out = proto.mutable_rdma_ticket();
+  out->set_request_id(ticket.request_id);
+  out->set_ticket_id(ticket.id);
+  out->set_key(ticket.key.data(), ticket.key.size());
+  out->set_ttl_ms(ticket.ttl_ms);
+  for (const std::string& address : ticket.addresses) out->add_addresses(address);
+  out->set_security(ToProto(ticket.security));
+  return proto.SerializeAsString();
+}
+
+std::string EncodeTicketRefusal(const TicketRefusal& refusal) {
+  transport::v1::Control proto;
+  auto* out = proto.mutable_rdma_refusal();
+  out->set_request_id(refusal.request_id);
+  out->set_reason(static_cast<uint32_t>(refusal.reason));
+  out->set_text(refusal.text.substr(0, kRemoteTextBytesMax));
+  return proto.SerializeAsString();
+}
+
+std::string EncodeRdmaAddresses(const std::vector<std::string>& addresses) {
+  transport::v1::Control proto;
+  auto* out = proto.mutable_rdma_addresses();
+  for (const std::string& address : addresses) out->add_addresses(address);
+  return proto.SerializeAsString();
+}
+
+std::string EncodeDictionary(const DictionaryPart& dictionary) {
+  transport::v1::Control proto;
+  auto* out = proto.mutable_compression_dictionary();
+  out->set_id(dictionary.id);
+  out->set_bytes(dictionary.bytes);
+  out->set_offset(dictionary.offset);
+  out->set_part(dictionary.part);
+  return proto.SerializeAsString();
+}
+
+std::string EncodeFenceRequest(uint32_t epoch) {
+  transport::v1::Control proto;
+  proto.mutable_fence_request()->set_epoch(epoch);
+  return proto.SerializeAsString();
+}
+
+std::string EncodeRenew(bool please_dial) {
+  transport::v1::Control proto;
+  proto.mutable_renew()->set_please_dial(please_dial);
+  return proto.SerializeAsString();
+}
+
+std::string EncodeDrain(DrainStep step, uint32_t number) {
+  transport::v1::Control proto;
+  proto.mutable_drain()->set_step(static_cast<transport::v1::Drain::Step>(step));
+  proto.mutable_drain()->set_number(number);
+  return proto.SerializeAsString();
+}
+
+std::string EncodeProbe(size_t trailer_bytes) {
+  // The tag of the field has one byte, and its length has two.
+  constexpr size_t kFieldHeadBytes = 3;
+  transport::v1::Control proto;
+  proto.set_probe(
+      std::string(kProbeFrameBytes - kFrameHeaderBytes - trailer_bytes - kFieldHeadBytes, '\0'));
+  return proto.SerializeAsString();
+}
+
+bool DecodeControl(absl::string_view body, Control* control) {
+  transport::v1::Control proto;
+  if (!Parse(body, &proto)) return false;
+  *control = Control();
+  if (proto.has_fence_request()) {
+    control->kind = Control::Kind::kFenceRequest;
+    control->epoch = proto.fence_request().epoch();
+  } else if (proto.has_renew()) {
+    control->kind = Control::Kind::kRenew;
+    control->please_dial = proto.renew().please_dial();
+  } else if (proto.has_rdma_ticket_request()) {
+    control->kind = Control::Kind::kTicketRequest;
+    return ReadTicketRequest(proto.rdma_ticket_request(), &control->ticket_request);
+  } else if (proto.has_rdma_ticket()) {
+    control->kind = Control::Kind::kTicket;
+    return ReadTicket(proto.rdma_ticket(), &control->ticket);
+  } else if (proto.has_rdma_refusal()) {
+    control->kind = Control::Kind::kTicketRefusal;
+    return ReadRefusal(proto.rdma_refusal(), &control->refusal);
+  } else if (proto.has_drain()) {
+    ReadDrain(proto.drain(), control);
+  } else if (proto.has_rdma_addresses()) {
+    control->kind = Control::Kind::kRdmaAddresses;
+    const auto& addresses = proto.rdma_addresses().addresses();
+    control->rdma_addresses.assign(addresses.begin(), addresses.end());
+    return AddressesAllowed(addresses);
+  } else if (proto.has_compression_dictionary()) {
+    const auto& dictionary = proto.compression_dictionary();
+    control->kind = Control::Kind::kDictionary;
+    control->dictionary = {dictionary.id(), dictionary.bytes(), dictionary.offset(),
+                           dictionary.part()};
+  }
+  return true;
+}
+
+}  // namespace hawser

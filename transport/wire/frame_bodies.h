@@ -1,0 +1,163 @@
+#ifndef HAWSER_TRANSPORT_WIRE_FRAME_BODIES_H_
+#define HAWSER_TRANSPORT_WIRE_FRAME_BODIES_H_
+
+// Encodes, decodes and checks the bodies of frames: HELLO, which is the first frame in each
+// direction, GOAWAY, which is the last one, and CONTROL. See "Opening a link" in
+// docs/wire_format.md. transport/wire/wire.proto defines the formats.
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "absl/strings/string_view.h"
+#include "transport/close_reason.h"
+#include "transport/link/link_ticket.h"
+#include "transport/options.h"
+#include "transport/types.h"
+
+namespace hawser {
+
+// The maximum size of the body of a HELLO or GOAWAY frame.
+inline constexpr size_t kHelloBytesMax = 4080;
+
+// Feature bits of a HELLO.
+inline constexpr uint64_t kFeatureChecksum = 1u << 0;   // Frames have checksums.
+inline constexpr uint64_t kFeaturePredicted = 1u << 3;  // The codec uses short forms.
+inline constexpr uint64_t kFeatureCalls = 1u << 4;      // Calls are supported.
+// If one node requires this feature, messages are sent only on RDMA links.
+inline constexpr uint64_t kFeatureRdmaOnly = 1u << 5;
+// Frames on gRPC links can have compressed payloads.
+inline constexpr uint64_t kFeatureCompression = 1u << 6;
+// Hawser's own message types have other numbers than those that etcd may use one day.
+inline constexpr uint64_t kFeatureOwnTypes = 1u << 7;
+
+// The features that this version always offers, and those that it always requires.
+inline constexpr uint64_t kFeaturesOffered = kFeaturePredicted | kFeatureCalls | kFeatureOwnTypes;
+inline constexpr uint64_t kFeaturesRequired = 0;
+
+// Returns true if a node may send this list of addresses: at most kAddressesMax, with at most 256
+// bytes each. `List` is a container of std::string.
+template <typename List>
+bool AddressesAllowed(const List& addresses) {
+  return addresses.size() <= kAddressesMax &&
+         std::all_of(addresses.begin(), addresses.end(),
+                     [](const std::string& address) { return address.size() <= 256; });
+}
+
+struct Hello {
+  uint32_t wire_version_min = 0;
+  uint32_t wire_version_max = 0;
+  uint64_t features = 0;
+  uint64_t features_required = 0;
+  std::string cluster_id;
+  NodeId node_id = 0;
+  NodeId to_node_id = 0;  // The node to which the sender has tried to connect.
+  uint64_t incarnation = 0;
+  std::vector<std::string> grpc_addresses;
+  std::vector<std::string> rdma_addresses;
+  uint32_t frame_bytes_max = 0;
+  uint32_t message_bytes_max = 0;
+  uint32_t message_entries_max = 0;
+  uint32_t codec_groups_max = 0;
+  uint32_t calls_max = 0;
+  uint32_t receive_unit_bytes = 0;
+  std::string rdma_proof;
+};
+
+// Return the features that a node with these options offers, and those that it requires of its
+// peers.
+uint64_t FeaturesOffered(const Options& options);
+uint64_t FeaturesRequired(const Options& options);
+
+std::string EncodeHello(const Hello& hello);
+
+// Decodes the body of a HELLO. Returns kNone, or kBadHello if it is malformed or contains an
+// invalid id or limit.
+CloseReason DecodeHello(absl::string_view body, Hello* hello);
+
+// Replaces wildcard hosts (0.0.0.0 and ::) in `addresses` with the host of `remote_address`. A node
+// that listens on all of its addresses may not know which one its peers can use.
+void NameWildcards(absl::string_view remote_address, std::vector<std::string>* addresses);
+
+// Checks whether a HELLO is acceptable. Returns kNone, or why it must be refused. `dialed` is the
+// node to which this node has connected; 0 if the other node has connected.
+CloseReason CheckHello(const Hello& hello, const Options& options, NodeId dialed);
+
+std::string EncodeGoaway(CloseReason reason, absl::string_view text);
+
+// Decodes the body of a GOAWAY. Returns false if it is malformed. A reason that is unknown or must
+// not be sent becomes kLinkError.
+bool DecodeGoaway(absl::string_view body, CloseReason* reason, std::string* text);
+
+// Encodes the request to fence `epoch`, because its link has failed.
+std::string EncodeFenceRequest(uint32_t epoch);
+
+// Encodes the notification that a newer link of the same kind will replace this one. `please_dial`
+// requests that the peer connects.
+std::string EncodeRenew(bool please_dial);
+
+// The steps of a drain. The numbers are those of transport/wire/wire.proto.
+enum class DrainStep : uint8_t { kAsk = 1, kDone = 2, kOff = 3 };
+std::string EncodeDrain(DrainStep step, uint32_t number);
+
+// The size of the probe that a node sends first on an RDMA link. Fills a packet of every MTU that
+// RDMA supports.
+inline constexpr size_t kProbeFrameBytes = 4096;
+// Encodes the body of a probe for a link whose frames have a trailer of `trailer_bytes`. The
+// receiver ignores it.
+std::string EncodeProbe(size_t trailer_bytes);
+
+// Encode the messages that create an RDMA link. See "RDMA bootstrap" in docs/wire_format.md.
+std::string EncodeTicketRequest(const TicketRequest& request);
+std::string EncodeTicket(const Ticket& ticket);
+std::string EncodeTicketRefusal(const TicketRefusal& refusal);
+
+// Encodes the notification that this node now accepts RDMA connections at `addresses`.
+std::string EncodeRdmaAddresses(const std::vector<std::string>& addresses);
+
+// A part of a dictionary for compressed payloads.
+struct DictionaryPart {
+  // The maximum size of `part` in a CONTROL frame.
+  static constexpr size_t kBytesMax = 4000;
+
+  uint32_t id = 0;
+  uint32_t bytes = 0;  // The size of the complete dictionary.
+  uint32_t offset = 0;
+  std::string part;
+};
+std::string EncodeDictionary(const DictionaryPart& dictionary);
+
+struct Control {
+  enum class Kind : uint8_t {
+    kUnknown,
+    kFenceRequest,
+    kRenew,
+    kTicketRequest,
+    kTicket,
+    kTicketRefusal,
+    kDrain,
+    kRdmaAddresses,
+    kDictionary,
+  };
+
+  Kind kind = Kind::kUnknown;
+  uint32_t epoch = 0;        // Set for kFenceRequest.
+  bool please_dial = false;  // Set for kRenew.
+  DrainStep drain_step = DrainStep::kOff;
+  uint32_t drain_number = 0;
+  TicketRequest ticket_request;
+  Ticket ticket;
+  TicketRefusal refusal;
+  std::vector<std::string> rdma_addresses;  // Set for kRdmaAddresses.
+  DictionaryPart dictionary;                // Set for kDictionary.
+};
+
+// Decodes the body of a CONTROL frame. Returns false if the body or a field of a ticket is
+// malformed. A kind that this version does not know becomes kUnknown.
+bool DecodeControl(absl::string_view body, Control* control);
+
+}  // namespace hawser
+
+#endif  // HAWSER_TRANSPORT_WIRE_FRAME_BODIES_H_
