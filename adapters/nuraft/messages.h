@@ -6,7 +6,8 @@
 // Numbers are written with 7 bits in each byte, so small numbers need one byte. A buffer is written
 // as its size plus one, followed by its bytes; 0 stands for a missing buffer. All bytes after a
 // message are its metadata (metadata.h). The endpoint "nuraft" of NuRaftTransport uses this format.
-// A change of the format needs a new endpoint.
+// Requests to the endpoint "nuraft/group" begin with the number of the Raft group. A change of the
+// format needs a new endpoint.
 
 #include <cstdint>
 #include <cstring>
@@ -50,7 +51,7 @@ class NuRaftReader {
 
   bool ok() const { return ok_; }
   // Returns the bytes that have not been read.
-  std::string rest() const { return std::string(rest_); }
+  absl::string_view rest() const { return rest_; }
 
   uint64_t Number() {
     uint64_t value = 0;
@@ -98,12 +99,15 @@ class NuRaftReader {
   bool ok_ = true;
 };
 
-inline std::string EncodeNuRaftRequest(::nuraft::req_msg& request, absl::string_view metadata) {
+// If `group` is not 0, the request begins with its number.
+inline std::string EncodeNuRaftRequest(::nuraft::req_msg& request, absl::string_view metadata,
+                                       uint64_t group = 0) {
   size_t bytes = 64 + metadata.size();
   for (const auto& entry : request.log_entries()) {
     bytes += 32 + (entry->is_buf_null() ? 0 : entry->get_buf().size());
   }
   NuRaftWriter out(bytes);
+  if (group != 0) out.Number(group);
   out.Number(request.get_type());
   out.Number(static_cast<uint32_t>(request.get_src()));
   out.Number(static_cast<uint32_t>(request.get_dst()));
@@ -153,7 +157,7 @@ inline ::nuraft::ptr<::nuraft::req_msg> DecodeNuRaftRequest(absl::string_view by
         entry_term, data, value_type, timestamp, crc != 0, crc == 0 ? 0 : crc32,
         /*compute_crc=*/false));
   }
-  *metadata = in.rest();
+  *metadata = std::string(in.rest());
   return in.ok() ? request : nullptr;
 }
 
@@ -190,7 +194,7 @@ inline ::nuraft::ptr<::nuraft::resp_msg> DecodeNuRaftResponse(absl::string_view 
   response->set_result_code(in.As<::nuraft::cmd_result_code>());
   response->set_extra_flags(in.Number());
   response->set_ctx(in.Buffer());
-  *metadata = in.rest();
+  *metadata = std::string(in.rest());
   return in.ok() ? response : nullptr;
 }
 

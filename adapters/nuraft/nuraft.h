@@ -35,23 +35,23 @@
 #include "adapters/nuraft/messages.h"
 #include "adapters/nuraft/metadata.h"
 #include "adapters/nuraft/peers.h"
-#include "adapters/nuraft/requests.h"
+#include "adapters/nuraft/servers.h"
 #include "adapters/nuraft/timers.h"
 #include "base/log.h"
 #include "transport/transport.h"
 
 namespace hawser {
 
-// Connects one nuraft::raft_server to the other servers of its cluster. Implements the listener,
-// the factory of clients and the timers that NuRaft needs.
+// Connects a nuraft::raft_server to the other servers of its cluster. Implements the listener, the
+// factory of clients and the timers that NuRaft needs. ForGroup connects the raft_servers of
+// several Raft groups through the same port.
 //
-// The application creates one NuRaftTransport for each raft_server, and must call shutdown before
-// it releases the last pointer to it. The NuRaftTransport owns a Transport, and keeps the
-// raft_server alive from listen to shutdown.
+// The application must call shutdown before it releases the last pointer to a NuRaftTransport,
+// which owns a Transport, and keeps each raft_server alive from listen to shutdown.
 //
-// Threads: every method can be called on any thread. NuRaft handles appends, votes and client
-// requests on the thread of the Transport. Requests that can take long, such as snapshots, are
-// handled on a second thread. A third thread runs the timers.
+// Threads: every method can be called on any thread. Without ForGroup, NuRaft handles appends,
+// votes and client requests on the thread of the Transport. Requests that can take long, such as
+// snapshots, are handled on a second thread. A third thread runs the timers.
 class NuRaftTransport final : public ::nuraft::rpc_client_factory,
                               public ::nuraft::rpc_listener,
                               public NuRaftTimers,
@@ -97,33 +97,43 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   Transport* transport() { return transport_.get(); }
 
   // Connects to the servers in the configuration of `server`, and passes requests to it.
-  void listen(::nuraft::ptr<::nuraft::raft_server>& server) override {
-    {
-      const std::lock_guard<std::mutex> lock(mu_);
-      server_ = server;
-    }
-    FollowConfiguration();
-    Start();
-  }
+  void listen(::nuraft::ptr<::nuraft::raft_server>& server) override { Listen(0, server); }
 
   // Closes all connections. Requests that have no response yet end with an error. Must not be
   // called by a callback of NuRaft.
   void stop() override { Stop(); }
-  // Like stop. Also releases the raft_server.
+  // Like stop. Also releases all raft_servers.
   void shutdown() override {
     Stop();
-    ::nuraft::ptr<::nuraft::raft_server> server;
-    const std::lock_guard<std::mutex> lock(mu_);
-    server.swap(server_);
+    servers_.Clear();
+  }
+
+  class Group;
+  // Returns the listener, the factory of clients and the timers for the raft_server of one of
+  // several Raft groups. `group` is not 0, and equal on all servers of the group. A server must
+  // have the same id and endpoint in all groups.
+  std::shared_ptr<Group> ForGroup(GroupId group);
+
+  // Connects to the server `id` at `endpoint` if necessary. Returns true if it is connected.
+  bool Connect(int32_t id, const std::string& endpoint) {
+    Start();
+    const LogScope scope = Scope();
+    NuRaftPeers::Peer* const peer = peers_.Use(id, NuRaftAddress(endpoint), nullptr);
+    if (peer == nullptr) return false;
+    if (resolver_) Resolve(peer);
+    peers_.Release(peer);
+    return peers_.IsConnected(peer);
   }
 
   // Returns a client for the server at `endpoint`. It connects when the first request is sent.
   ::nuraft::ptr<::nuraft::rpc_client> create_client(const std::string& endpoint) override {
-    return std::make_shared<Client>(shared_from_this(), NuRaftAddress(endpoint));
+    return std::make_shared<Client>(shared_from_this(), GroupId{0}, NuRaftAddress(endpoint));
   }
 
  private:
   static constexpr char kEndpoint[] = "nuraft";
+  // Its requests begin with the number of the group.
+  static constexpr char kGroupEndpoint[] = "nuraft/group";
   // The longest delay between attempts to connect.
   static constexpr uint32_t kRedialMs = 100;
   // How often the peers of the transport are compared with the configuration, and how often
@@ -133,8 +143,11 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   // Sends requests to one server. NuRaft creates Clients and releases a Client after an error.
   class Client final : public ::nuraft::rpc_client {
    public:
-    Client(std::shared_ptr<NuRaftTransport> owner, std::string address)
-        : owner_(std::move(owner)), address_(std::move(address)), id_(++owner_->last_client_) {}
+    Client(std::shared_ptr<NuRaftTransport> owner, GroupId group, std::string address)
+        : owner_(std::move(owner)),
+          group_(group),
+          address_(std::move(address)),
+          id_(++owner_->last_client_) {}
     ~Client() override {
       if (peer_ != nullptr) owner_->peers_.Release(peer_);
     }
@@ -142,7 +155,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     // Sends `request`. `when_done` is called once, with a response or an exception.
     void send(::nuraft::ptr<::nuraft::req_msg>& request, ::nuraft::rpc_handler& when_done,
               uint64_t timeout_ms) override {
-      owner_->Send(PeerFor(*request), request, when_done, timeout_ms);
+      owner_->Send(group_, PeerFor(*request), request, when_done, timeout_ms);
     }
 
     uint64_t get_id() const override { return id_; }
@@ -157,13 +170,14 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       if (peer_ == nullptr) {
         const LogScope scope = owner_->Scope();
         const int32_t server = request.get_dst();
-        peer_ =
-            owner_->peers_.Use(server, address_, server == 0 ? owner_->Configuration() : nullptr);
+        peer_ = owner_->peers_.Use(server, address_,
+                                   server == 0 ? owner_->servers_.Configuration(group_) : nullptr);
       }
       return peer_;
     }
 
     const std::shared_ptr<NuRaftTransport> owner_;
+    const GroupId group_;
     const std::string address_;
     const uint64_t id_;
     std::mutex mu_;
@@ -174,7 +188,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       : options_(std::move(options)),
         resolver_(asio.custom_resolver_),
         metadata_(std::make_shared<NuRaftMetadata>(asio)),
-        requests_(&options_, metadata_) {}
+        servers_(&options_, metadata_) {}
 
   static absl::Status Validate(const Options& options,
                                const ::nuraft::asio_service::options& asio) {
@@ -194,13 +208,18 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   absl::Status Init() {
     EndpointOptions options;
     options.provisional = true;  // Servers that are about to add this server can call it.
-    const absl::Status status = transport_->RegisterEndpoint(
+    absl::Status status = transport_->RegisterEndpoint(
         kEndpoint,
-        [this](const Caller& caller, absl::string_view request, Lease lease,
-               CallResponder responder) {
-          requests_.OnRequest(Server(), caller, request, std::move(responder));
+        [this](const Caller& caller, absl::string_view request, Lease, CallResponder responder) {
+          servers_.OnRequest(/*group=*/0, caller, request, std::move(responder));
         },
         options);
+    status.Update(transport_->RegisterEndpoint(
+        kGroupEndpoint,
+        [this](const Caller& caller, absl::string_view request, Lease, CallResponder responder) {
+          servers_.OnGroupRequest(caller, request, std::move(responder));
+        },
+        options));
     if (status.ok()) Tick();
     return status;
   }
@@ -213,25 +232,18 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   void Stop() {
     if (transport_ != nullptr) transport_->Stop(absl::ZeroDuration());
     StopTimers();
-    requests_.Stop();
+    servers_.FinishRequests();
   }
 
-  // Returns null before listen and after shutdown.
-  ::nuraft::ptr<::nuraft::raft_server> Server() {
-    const std::lock_guard<std::mutex> lock(mu_);
-    return server_;
+  void Listen(GroupId group, const ::nuraft::ptr<::nuraft::raft_server>& server) {
+    servers_.Set(group, server);
+    FollowConfigurations();
+    Start();
   }
 
-  // Returns null before listen and after shutdown.
-  ::nuraft::ptr<::nuraft::cluster_config> Configuration() {
-    const ::nuraft::ptr<::nuraft::raft_server> server = Server();
-    return server == nullptr ? nullptr : server->get_config();
-  }
-
-  void FollowConfiguration() {
+  void FollowConfigurations() {
     const LogScope scope = Scope();
-    const ::nuraft::ptr<::nuraft::cluster_config> config = Configuration();
-    if (config != nullptr) peers_.Follow(*config, options_.node_id);
+    peers_.Follow(servers_.Configurations(), options_.node_id);
   }
 
   // Asks the resolver of the application for the address of `peer` if there is no connection.
@@ -253,7 +265,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   }
 
   void Tick() {
-    FollowConfiguration();
+    FollowConfigurations();
     peers_.CancelOldRequests();
     ::nuraft::ptr<::nuraft::delayed_task> next = std::make_shared<NuRaftTask>([this] { Tick(); });
     schedule(next, kRoundMs);
@@ -268,19 +280,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     return request.get_type() == ::nuraft::join_cluster_request ? 2000 / kRoundMs : 1;
   }
 
-  // Returns when `request` must end. Votes end before the next election. Otherwise, NuRaft could
-  // not send new votes, and would call state_mgr::system_exit when this has happened 20 times.
-  absl::Time Deadline(const ::nuraft::req_msg& request, uint64_t timeout_ms) {
-    const bool vote = request.get_type() == ::nuraft::request_vote_request ||
-                      request.get_type() == ::nuraft::pre_vote_request;
-    const ::nuraft::ptr<::nuraft::raft_server> server = vote ? Server() : nullptr;
-    if (server != nullptr && timeout_ms == 0) {
-      timeout_ms = server->get_current_params().election_timeout_lower_bound_ * 3 / 4;
-    }
-    return timeout_ms == 0 ? absl::InfiniteFuture() : absl::Now() + absl::Milliseconds(timeout_ms);
-  }
-
-  void Send(NuRaftPeers::Peer* peer, const ::nuraft::ptr<::nuraft::req_msg>& request,
+  void Send(GroupId group, NuRaftPeers::Peer* peer, const ::nuraft::ptr<::nuraft::req_msg>& request,
             const ::nuraft::rpc_handler& when_done, uint64_t timeout_ms) {
     Start();
     if (peer == nullptr) {
@@ -291,14 +291,14 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     }
     if (resolver_) Resolve(peer);
     const uint64_t number = peers_.Begin(peer, Rounds(*request));
-    const CallId call =
-        transport_->Call(peer->node, kEndpoint,
-                         EncodeNuRaftRequest(*request, metadata_->Write(request.get(), nullptr)),
-                         Deadline(*request, timeout_ms),
-                         [this, peer, number, request, when_done](const CallResult& result) {
-                           peers_.End(peer, number);
-                           Finish(request, when_done, result);
-                         });
+    const CallId call = transport_->Call(
+        peer->node, group == 0 ? kEndpoint : kGroupEndpoint,
+        EncodeNuRaftRequest(*request, metadata_->Write(request.get(), nullptr), group),
+        servers_.Deadline(group, *request, timeout_ms),
+        [this, peer, number, request, when_done](const CallResult& result) {
+          peers_.End(peer, number);
+          Finish(request, when_done, result);
+        });
     peers_.SetCall(peer, number, call);
   }
 
@@ -338,7 +338,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   void OnUnreachable(NodeId node, const LossReport& report) override {}
   void OnPeerChange(NodeId node, bool up, LinkKind link, CloseReason reason) override {
     peers_.SetConnected(node, up);
-    if (!up) requests_.OnClosed(Server(), node);
+    if (!up) servers_.OnClosed(node);
   }
   // A server that was removed can be added again with the same id.
   UnknownPeerVerdict OnUnknownPeer(NodeId node, absl::Span<const std::string> addresses) override {
@@ -352,10 +352,43 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   std::once_flag started_;
   std::atomic<uint64_t> last_client_{0};
   NuRaftPeers peers_;
-  NuRaftRequests requests_;
-  std::mutex mu_;
-  ::nuraft::ptr<::nuraft::raft_server> server_;  // Guarded by mu_.
+  NuRaftServers servers_;
 };
+
+// Connects the raft_server of one Raft group through a NuRaftTransport. The application must call
+// shutdown before it releases the last pointer.
+//
+// Threads: every method can be called on any thread.
+class NuRaftTransport::Group final : public ::nuraft::rpc_client_factory,
+                                     public ::nuraft::rpc_listener,
+                                     public NuRaftTimers {
+ public:
+  Group(std::shared_ptr<NuRaftTransport> owner, GroupId group)
+      : owner_(std::move(owner)), group_(group) {}
+
+  void listen(::nuraft::ptr<::nuraft::raft_server>& server) override {
+    owner_->Listen(group_, server);
+  }
+  // Releases the raft_server. The other groups of the process continue. Must not be called by a
+  // callback of NuRaft.
+  void shutdown() override {
+    StopTimers();
+    owner_->servers_.Set(group_, nullptr);
+  }
+  void stop() override { shutdown(); }
+
+  ::nuraft::ptr<::nuraft::rpc_client> create_client(const std::string& endpoint) override {
+    return std::make_shared<Client>(owner_, group_, NuRaftAddress(endpoint));
+  }
+
+ private:
+  const std::shared_ptr<NuRaftTransport> owner_;
+  const GroupId group_;
+};
+
+inline std::shared_ptr<NuRaftTransport::Group> NuRaftTransport::ForGroup(GroupId group) {
+  return std::make_shared<Group>(shared_from_this(), group);
+}
 
 }  // namespace hawser
 

@@ -90,17 +90,22 @@ class NuRaftPeers {
     --peer->users;
   }
 
-  // Connects to all servers in `config` except `self`, and disconnects from servers that are
-  // neither in `config` nor in use.
-  void Follow(const ::nuraft::cluster_config& config, NodeId self) {
-    const std::lock_guard<std::mutex> lock(mu_);
-    for (const auto& member : config.get_servers()) {
-      const NodeId node = NuRaftNode(member->get_id());
-      if (node != self) SetAddress(Find(node), NuRaftAddress(member->get_endpoint()));
+  // Connects to all servers in `configurations` except `self`, and disconnects from servers that
+  // are neither there nor in use. Does nothing if there are no configurations yet.
+  void Follow(const std::vector<::nuraft::ptr<::nuraft::cluster_config>>& configurations,
+              NodeId self) {
+    if (configurations.empty()) return;
+    std::map<NodeId, std::string> members;
+    for (const auto& configuration : configurations) {
+      for (const auto& member : configuration->get_servers()) {
+        members.emplace(NuRaftNode(member->get_id()), NuRaftAddress(member->get_endpoint()));
+      }
     }
+    members.erase(self);
+    const std::lock_guard<std::mutex> lock(mu_);
+    for (const auto& [node, address] : members) SetAddress(Find(node), address);
     for (auto& [node, peer] : peers_) {
-      const bool member = config.get_server(static_cast<int32_t>(node)) != nullptr;
-      if (peer.users == 0 && !member) SetAddress(&peer, "");
+      if (peer.users == 0 && members.count(node) == 0) SetAddress(&peer, "");
     }
   }
 
@@ -127,6 +132,10 @@ class NuRaftPeers {
     LogError(transport_->UpdatePeer(peer->node, {resolved}));
   }
 
+  bool IsConnected(const Peer* peer) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    return peer->connected;
+  }
   void SetConnected(NodeId node, bool connected) {
     const std::lock_guard<std::mutex> lock(mu_);
     Find(node)->connected = connected;

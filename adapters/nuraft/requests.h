@@ -24,21 +24,27 @@
 
 namespace hawser {
 
-// Handles the requests of other servers. Each NuRaftTransport owns one instance.
+// Handles the requests of other servers. Each raft_server has one instance.
 //
 // Threads: OnRequest and OnClosed must be called on the thread of the transport. Requests that can
 // take long are handled on a thread of this object.
 class NuRaftRequests final : private ::nuraft::raft_server_handler {
  public:
-  // `options` must outlive this object.
-  NuRaftRequests(const Options* options, std::shared_ptr<const NuRaftMetadata> metadata)
+  // `options` must outlive this object. With `share`, other raft_servers use the same transport.
+  // Appends and votes then have a thread of their own as well, because the log store can wait for
+  // its disk.
+  NuRaftRequests(const Options* options, std::shared_ptr<const NuRaftMetadata> metadata, bool share)
       : options_(*options),
         metadata_(std::move(metadata)),
-        worker_(std::make_unique<OneThread>()) {}
+        worker_(std::make_unique<OneThread>()),
+        appends_(share ? std::make_unique<OneThread>() : nullptr) {}
 
-  // Ends the thread after all requests that were received have been handled. No request must be
+  // Ends the threads after all requests that were received have been handled. No request must be
   // received after this.
-  void Stop() { worker_.reset(); }
+  void Stop() {
+    appends_.reset();  // Uses worker_.
+    worker_.reset();
+  }
 
   // Handles a request. `server` is null before listen and after shutdown.
   void OnRequest(const ::nuraft::ptr<::nuraft::raft_server>& server, const Caller& caller,
@@ -60,10 +66,11 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
       if (!metadata_->Accepts(request.get(), /*response=*/nullptr, metadata)) {
         std::move(responder).Fail(CallStatus::kPermissionDenied,
                                   "read_req_meta_ has refused the request");
-      } else if (IsFast(request->get_type())) {
+      } else if (IsFast(request->get_type()) && appends_ == nullptr) {
         Handle(server, request, std::move(responder));
       } else {
-        worker_->executor()([this, server, request, responder = std::move(responder)]() mutable {
+        OneThread* const thread = IsFast(request->get_type()) ? appends_.get() : worker_.get();
+        thread->executor()([this, server, request, responder = std::move(responder)]() mutable {
           Try([&] { Handle(server, request, std::move(responder)); });
         });
       }
@@ -152,6 +159,7 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
   const std::shared_ptr<const NuRaftMetadata> metadata_;
   NuRaftSessions sessions_;
   std::unique_ptr<OneThread> worker_;
+  std::unique_ptr<OneThread> appends_;  // Null if the thread of the transport handles appends.
 };
 
 }  // namespace hawser

@@ -15,8 +15,8 @@
 namespace hawser {
 
 // The servers that have sent requests since they connected. Reports the events ConnectionOpened,
-// NewSessionFromLeader and ConnectionClosed. Each NuRaftTransport owns one instance, and uses it
-// only on the thread of the transport.
+// NewSessionFromLeader and ConnectionClosed. Each raft_server has one instance, which is used only
+// on the thread of the transport.
 class NuRaftSessions {
  public:
   // Must be called before `server` handles a request of the type `type` from `node`.

@@ -70,11 +70,12 @@ class NuRaftTest(unittest.TestCase):
             ["examples/nuraft/counter.cc"], "-Wall", "-Werror"))
 
     def test_adapter(self):
-        for name in ("messages_test.cc", "server_test.cc", "snapshot_test.cc", "transport_test.cc"):
+        for name in ("groups_test.cc", "messages_test.cc", "migration_test.cc",
+                     "server_test.cc", "snapshot_test.cc", "transport_test.cc"):
             with self.subTest(name):
                 self.assertIn("PASSED", self.output_of(
-                    [f"tests/adapters/nuraft/{name}"], "-Wall", "-Werror", "-lgtest",
-                    "-lgtest_main"))
+                    [f"tests/adapters/nuraft/{name}"], "-Wall", "-Werror", "-I.",
+                    "-lgtest", "-lgtest_main"))
 
     def test_tests_of_nuraft(self):
         source = os.environ.get("HAWSER_NURAFT_SOURCE")

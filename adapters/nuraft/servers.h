@@ -1,0 +1,131 @@
+#ifndef HAWSER_ADAPTERS_NURAFT_SERVERS_H_
+#define HAWSER_ADAPTERS_NURAFT_SERVERS_H_
+
+// The raft_servers of a process that share a transport.
+
+#include <cstdint>
+#include <libnuraft/nuraft.hxx>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/string_view.h"
+#include "absl/time/clock.h"
+#include "absl/time/time.h"
+#include "adapters/nuraft/messages.h"
+#include "adapters/nuraft/metadata.h"
+#include "adapters/nuraft/requests.h"
+#include "transport/call.h"
+#include "transport/options.h"
+#include "transport/types.h"
+
+namespace hawser {
+
+// Knows the raft_server of each Raft group, from listen to shutdown, and passes requests to it.
+// Group 0 is that of the NuRaftTransport itself. Each NuRaftTransport owns one instance.
+//
+// Threads: OnRequest, OnGroupRequest and OnClosed must be called on the thread of the transport.
+// Every other method can be called on any thread.
+class NuRaftServers {
+ public:
+  // `options` must outlive this object.
+  NuRaftServers(const Options* options, std::shared_ptr<const NuRaftMetadata> metadata)
+      : options_(*options), metadata_(std::move(metadata)) {}
+
+  // Sets the server of `group`. Null removes it.
+  void Set(GroupId group, ::nuraft::ptr<::nuraft::raft_server> server) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    Member* const member = &members_[group];
+    if (member->requests == nullptr) {
+      member->requests = std::make_shared<NuRaftRequests>(&options_, metadata_, group != 0);
+    }
+    member->server.swap(server);
+  }
+  // Removes all servers.
+  void Clear() {
+    std::map<GroupId, Member> members;
+    const std::lock_guard<std::mutex> lock(mu_);
+    members.swap(members_);
+  }
+  // Returns when all requests that were received have been handled. The transport must have
+  // stopped.
+  void FinishRequests() {
+    for (const Member& member : Members()) member.requests->Stop();
+  }
+
+  // Returns null if the group has no server.
+  ::nuraft::ptr<::nuraft::cluster_config> Configuration(GroupId group) const {
+    const ::nuraft::ptr<::nuraft::raft_server> server = Find(group).server;
+    return server == nullptr ? nullptr : server->get_config();
+  }
+  // Returns the configurations of all groups that have a server.
+  std::vector<::nuraft::ptr<::nuraft::cluster_config>> Configurations() const {
+    std::vector<::nuraft::ptr<::nuraft::cluster_config>> configurations;
+    for (const Member& member : Members()) {
+      if (member.server != nullptr) configurations.push_back(member.server->get_config());
+    }
+    return configurations;
+  }
+
+  // Returns when `request` must end. Votes end before the next election. Otherwise, NuRaft could
+  // not send new votes, and would call state_mgr::system_exit when this has happened 20 times.
+  absl::Time Deadline(GroupId group, const ::nuraft::req_msg& request, uint64_t timeout_ms) const {
+    const bool vote = request.get_type() == ::nuraft::request_vote_request ||
+                      request.get_type() == ::nuraft::pre_vote_request;
+    const ::nuraft::ptr<::nuraft::raft_server> server = vote ? Find(group).server : nullptr;
+    if (server != nullptr && timeout_ms == 0) {
+      timeout_ms = server->get_current_params().election_timeout_lower_bound_ * 3 / 4;
+    }
+    return timeout_ms == 0 ? absl::InfiniteFuture() : absl::Now() + absl::Milliseconds(timeout_ms);
+  }
+
+  // Handles a request to the server of `group`.
+  void OnRequest(GroupId group, const Caller& caller, absl::string_view request,
+                 CallResponder responder) {
+    const Member member = Find(group);
+    if (member.requests == nullptr) {
+      return std::move(responder).Fail(CallStatus::kServerError, "the server does not listen yet");
+    }
+    member.requests->OnRequest(member.server, caller, request, std::move(responder));
+  }
+  // Handles a request that begins with the number of its group.
+  void OnGroupRequest(const Caller& caller, absl::string_view request, CallResponder responder) {
+    NuRaftReader in(request);
+    const GroupId group = in.Number();
+    OnRequest(group, caller, in.rest(), std::move(responder));
+  }
+  // Must be called when the connection to `node` is closed.
+  void OnClosed(NodeId node) {
+    for (const Member& member : Members()) member.requests->OnClosed(member.server, node);
+  }
+
+ private:
+  struct Member {
+    ::nuraft::ptr<::nuraft::raft_server> server;
+    std::shared_ptr<NuRaftRequests> requests;
+  };
+
+  // Returns an empty Member if the group never had a server.
+  Member Find(GroupId group) const {
+    const std::lock_guard<std::mutex> lock(mu_);
+    const auto found = members_.find(group);
+    return found == members_.end() ? Member() : found->second;
+  }
+  std::vector<Member> Members() const {
+    std::vector<Member> members;
+    const std::lock_guard<std::mutex> lock(mu_);
+    for (const auto& [group, member] : members_) members.push_back(member);
+    return members;
+  }
+
+  const Options& options_;
+  const std::shared_ptr<const NuRaftMetadata> metadata_;
+  mutable std::mutex mu_;
+  std::map<GroupId, Member> members_;  // Guarded by mu_.
+};
+
+}  // namespace hawser
+
+#endif  // HAWSER_ADAPTERS_NURAFT_SERVERS_H_
