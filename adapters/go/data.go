@@ -22,8 +22,7 @@ type dataFile struct {
 }
 
 // CallWithData sends size bytes of data and a request, and waits for the response. The data can have any size, and
-// arrive as Request.File. The peer needs the option snapshot_directory. One call of this kind can be made to a
-// node at a time.
+// arrive as Request.File. One call of this kind can be made to a node at a time.
 func (n *Node) CallWithData(ctx context.Context, node uint64, endpoint string, request []byte, data io.Reader, size int64) ([]byte, error) {
 	n.mu.Lock()
 	n.lastTag++

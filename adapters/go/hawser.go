@@ -16,9 +16,11 @@ package hawser
 import "C"
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"sort"
 	"strings"
 	"sync"
@@ -32,7 +34,8 @@ type Options struct {
 	Cluster string // Nodes of other clusters are refused.
 	Listen  string // "host:port"
 	Logger  *slog.Logger
-	// Further options of hawser_create by name, such as tls_key_file or snapshot_directory.
+	// Further options of hawser_create by name, such as tls_key_file. Received snapshots are files in
+	// snapshot_directory, which is the directory for temporary files unless it is set.
 	More map[string]string
 }
 
@@ -105,7 +108,8 @@ func New(options Options, handler Handler) (*Node, error) {
 
 // lines returns the options as hawser_create expects them.
 func (o *Options) lines(handler Handler) string {
-	lines := []string{fmt.Sprintf("node_id=%d", o.NodeID), "cluster_id=" + o.Cluster, "log_records=true"}
+	lines := []string{fmt.Sprintf("node_id=%d", o.NodeID), "cluster_id=" + o.Cluster, "log_records=true",
+		"snapshot_directory=" + os.TempDir()}
 	if o.Listen != "" {
 		lines = append(lines, "listen_address="+o.Listen)
 	}
@@ -140,6 +144,25 @@ func (n *Node) Connected(id uint64) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.connected[id]
+}
+
+// WhileConnected returns a context that ends when a peer has not been connected for patience.
+func (n *Node) WhileConnected(id uint64, patience time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() {
+		defer cancel()
+		for seen := time.Now(); time.Since(seen) < patience; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(patience / 4):
+			}
+			if n.Connected(id) {
+				seen = time.Now()
+			}
+		}
+	}()
+	return ctx, cancel
 }
 
 // RemovePeer closes the connection to a peer and forgets it.

@@ -1,16 +1,23 @@
 package hawser
 
+// #include <poll.h>
 // #include "hawser/adapters/c/hawser.h"
 //
 // typedef struct {
 //   const void *first;
 //   int64_t bytes;
+//   int more;
 // } records;
 //
-// /* Returns its results by value, so that Go needs no memory for them. */
-// static records borrow(hawser_node *node) {
-//   records r = {0, 0};
+// /* Returns its results by value, so that Go needs no memory for them. `more` shows whether the
+//    node has more work now, which saves a second call that finds nothing. */
+// static records borrow(hawser_node *node, int descriptor) {
+//   records r = {0, 0, 0};
 //   r.bytes = hawser_borrow(node, &r.first, 0);
+//   if (r.bytes > 0) {
+//     struct pollfd p = {descriptor, POLLIN, 0};
+//     r.more = poll(&p, 1, 0) != 0;
+//   }
 //   return r;
 // }
 import "C"
@@ -20,6 +27,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"runtime"
 	"syscall"
 	"unsafe"
 )
@@ -51,25 +59,29 @@ func newPoller(c *C.hawser_node) (*poller, error) {
 func (n *Node) run(p *poller) {
 	defer close(n.ended)
 	defer p.file.Close()
-	for {
-		var r C.records
-		err := p.descriptor.Read(func(uintptr) bool {
-			r = C.borrow(n.c)
-			return r.bytes != 0
-		})
-		if err != nil {
-			panic("hawser: Go cannot watch the descriptor: " + err.Error())
+	// While the function runs, Go's runtime remembers that the descriptor became readable again.
+	err := p.descriptor.Read(func(descriptor uintptr) bool {
+		for {
+			r := C.borrow(n.c, C.int(descriptor))
+			if r.bytes < 0 {
+				return true
+			}
+			for at := uintptr(0); at < uintptr(r.bytes); {
+				record := (*C.hawser_record)(unsafe.Add(r.first, at))
+				n.handle(record)
+				at += uintptr(record.bytes)
+			}
+			if r.more == 0 {
+				return false
+			}
+			// The goroutines that wait for these records run before the next look at the node.
+			runtime.Gosched()
 		}
-		if r.bytes < 0 {
-			n.fail(ErrStopped)
-			return
-		}
-		for at := uintptr(0); at < uintptr(r.bytes); {
-			record := (*C.hawser_record)(unsafe.Add(r.first, at))
-			n.handle(record)
-			at += uintptr(record.bytes)
-		}
+	})
+	if err != nil {
+		panic("hawser: Go cannot watch the descriptor: " + err.Error())
 	}
+	n.fail(ErrStopped)
 }
 
 // fail ends everything that waits for other nodes.

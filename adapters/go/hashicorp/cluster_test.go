@@ -5,6 +5,8 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -135,8 +137,51 @@ func TestNewServerGetsSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	until(t, "the new server has all entries", func() bool { return len(late.fsm.Logs()) == 1000 })
-	if late.Stats()["last_snapshot_index"] == "0" {
-		t.Error("the entries have arrived without a snapshot")
+	// Raft records the snapshot after the state machine has taken it.
+	until(t, "the entries have arrived in a snapshot", func() bool { return late.Stats()["last_snapshot_index"] != "0" })
+}
+
+// Raft reads no further responses after an append has failed. A leader that waited for it could neither stop nor
+// replicate to this follower again.
+func TestPipelineDoesNotWaitForRaft(t *testing.T) {
+	transport := newTransport(t, false)
+	defer transport.(raft.WithClose).Close()
+	pipeline, err := transport.AppendEntriesPipeline("", "127.0.0.1:1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pipeline.Close()
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		for i := 0; i < 4; i++ {
+			if _, err := pipeline.AppendEntries(&raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{}); err != nil {
+				t.Error(err)
+			}
+		}
+	}()
+	select {
+	case <-ended:
+	case <-time.After(patience):
+		t.Fatal("AppendEntries waits")
+	}
+}
+
+func TestSnapshotToMissingServerFails(t *testing.T) {
+	transport := newTransport(t, false)
+	defer transport.(raft.WithClose).Close()
+	ended := make(chan error, 1)
+	go func() {
+		ended <- transport.InstallSnapshot("", "127.0.0.1:1", &raft.InstallSnapshotRequest{Size: 4},
+			&raft.InstallSnapshotResponse{}, strings.NewReader("data"))
+	}()
+	select {
+	case err := <-ended:
+		if err == nil {
+			t.Error("there is no error")
+		}
+	case <-time.After(patience):
+		t.Fatal("InstallSnapshot waits")
 	}
 }
 
@@ -155,14 +200,17 @@ func BenchmarkApply(b *testing.B) {
 				}
 				close(work)
 				ended := make(chan error, clients)
+				times := make(chan time.Duration, b.N)
 				b.ResetTimer()
 				for i := 0; i < clients; i++ {
 					go func() {
 						var err error
 						for range work {
+							begin := time.Now()
 							if failed := leader.Apply(entry, patience).Error(); failed != nil {
 								err = failed
 							}
+							times <- time.Since(begin)
 						}
 						ended <- err
 					}()
@@ -173,6 +221,12 @@ func BenchmarkApply(b *testing.B) {
 					}
 				}
 				b.StopTimer()
+				sorted := make([]time.Duration, b.N)
+				for i := range sorted {
+					sorted[i] = <-times
+				}
+				slices.Sort(sorted)
+				b.ReportMetric(float64(sorted[b.N/2].Nanoseconds()), "median-ns")
 			})
 		}
 	}

@@ -6,7 +6,6 @@
 package hashicorp
 
 import (
-	"context"
 	"errors"
 	"io"
 	"sync"
@@ -97,8 +96,10 @@ func (t *Transport) pass(rpc raft.RPC) {
 	}
 }
 
+var handle codec.MsgpackHandle // Shared, because it keeps what it has found out about the types.
+
 func encode(value any) (data []byte, err error) {
-	err = codec.NewEncoderBytes(&data, &codec.MsgpackHandle{}).Encode(value)
+	err = codec.NewEncoderBytes(&data, &handle).Encode(value)
 	return data, err
 }
 
@@ -111,7 +112,7 @@ func decode(data []byte, err error, response any) error {
 	if err != nil {
 		return err
 	}
-	return codec.NewDecoderBytes(data, &codec.MsgpackHandle{}).Decode(response)
+	return codec.NewDecoderBytes(data, &handle).Decode(response)
 }
 
 // peer returns the node of a server, and makes it a peer.
@@ -180,7 +181,9 @@ func (t *Transport) InstallSnapshot(_ raft.ServerID, to raft.ServerAddress, args
 	if err = errors.Join(err, failed); err != nil {
 		return err
 	}
-	answer, err := t.node.CallWithData(context.Background(), node, "install", request, data, args.Size)
+	ctx, cancel := t.node.WhileConnected(node, 2*connectTimeout)
+	defer cancel()
+	answer, err := t.node.CallWithData(ctx, node, "install", request, data, args.Size)
 	return decode(answer, err, response)
 }
 
@@ -209,7 +212,8 @@ func (f *future) Response() *raft.AppendEntriesResponse { return f.response }
 func (f *future) Error() error                          { <-f.decoded; return f.err }
 
 func (t *Transport) AppendEntriesPipeline(_ raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
-	p := &pipeline{t, to, make(chan raft.AppendFuture), make(chan *future), make(chan struct{})}
+	// Raft reads no further responses after an append has failed, but can still send some appends.
+	p := &pipeline{t, to, make(chan raft.AppendFuture, 64), make(chan *future), make(chan struct{})}
 	go p.run()
 	return p, nil
 }

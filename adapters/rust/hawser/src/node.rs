@@ -18,9 +18,12 @@ pub struct Options {
 }
 
 impl Options {
-    /// Returns the options for a node, whose id is unique in the cluster and not 0.
+    /// Returns the options for a node, whose id is unique in the cluster and not 0. Received snapshots
+    /// are files in `snapshot_directory`, which is the directory for temporary files unless it is set.
     pub fn new(node_id: u64, cluster: &str) -> Self {
-        Options { text: format!("log_records=true\nnode_id={node_id}\ncluster_id={cluster}") }
+        let directory = std::env::temp_dir();
+        let text = format!("log_records=true\nnode_id={node_id}\ncluster_id={cluster}");
+        Options { text }.set("snapshot_directory", &directory.to_string_lossy())
     }
     /// Sets an option, such as `listen_address`, `tls_key_file`, `snapshot_directory` or `endpoints`.
     #[must_use]

@@ -1,0 +1,56 @@
+package hashicorp_test
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"hawser"
+	"hawser/hashicorp"
+)
+
+// counter is a state machine that counts entries.
+type counter struct{ atomic.Int64 }
+
+func (c *counter) Apply(*raft.Log) any                 { return c.Add(1) }
+func (c *counter) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("no snapshots") }
+func (c *counter) Restore(io.ReadCloser) error         { return errors.New("no snapshots") }
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+// Three servers in one process replicate 100 entries.
+func Example() {
+	counters, servers, members := [3]counter{}, [3]*raft.Raft{}, raft.Configuration{}
+	for i := range servers {
+		transport, err := hashicorp.New(fmt.Sprintf("127.0.0.1:%d", 7401+i), hawser.Options{Cluster: "example"})
+		check(err)
+		config, store := raft.DefaultConfig(), raft.NewInmemStore()
+		config.LocalID, config.LogLevel = raft.ServerID(transport.LocalAddr()), "OFF"
+		members.Servers = append(members.Servers, raft.Server{ID: config.LocalID, Address: transport.LocalAddr()})
+		servers[i], err = raft.NewRaft(config, &counters[i], store, store, raft.NewInmemSnapshotStore(), transport)
+		check(err)
+	}
+	check(servers[0].BootstrapCluster(members).Error())
+	<-servers[0].LeaderCh()
+	for range 100 {
+		check(servers[0].Apply([]byte("entry"), time.Second).Error())
+	}
+	for i := range counters {
+		for counters[i].Load() < 100 { // The followers learn later than the leader what is committed.
+			time.Sleep(time.Millisecond)
+		}
+		fmt.Printf("server %d has applied %d entries\n", i+1, counters[i].Load())
+	}
+	// Output:
+	// server 1 has applied 100 entries
+	// server 2 has applied 100 entries
+	// server 3 has applied 100 entries
+}
