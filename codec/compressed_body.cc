@@ -42,7 +42,8 @@ void CompressedBodyWriter::AddBlock(const CompressedBlock& block, size_t plain_b
 
 size_t CompressedBodyWriter::Finish() {
   HAWSER_CHECK(plain_bytes_ <= kExpandedBytesMax);
-  const uint32_t head = static_cast<uint32_t>(plain_bytes_) | uint32_t{dictionary_} << kSizeBits;
+  const uint32_t head = static_cast<uint32_t>(plain_bytes_) | uint32_t{DictionaryId(dictionary_)}
+                                                                  << kSizeBits;
   std::memcpy(out_, &head, sizeof(head));
   return static_cast<size_t>(at_ - out_);
 }
@@ -60,7 +61,7 @@ bool BodyExpander::AddDictionary(uint32_t id, size_t bytes, size_t offset, absl:
     partial_id_ = id;
   }
   if (id == 0 || id != partial_id_ || offset != partial_.size() || part.empty() ||
-      bytes > kDictionaryBytesMax || part.size() > bytes - offset) {
+      bytes > kDictionaryBytesMax || offset + part.size() > bytes) {
     return false;
   }
   partial_.append(part.data(), part.size());
@@ -85,7 +86,7 @@ bool BodyExpander::Expand(absl::string_view body, char* out) {
   size_t left = ExpandedBytes(body);
   const ZSTD_DDict* dictionary = nullptr;
   for (const Dictionary& known : dictionaries_) {
-    if (id != 0 && known.id == id) dictionary = known.prepared;
+    if (dictionary == nullptr && known.id == id) dictionary = known.prepared;
   }
   if (id != 0 && dictionary == nullptr) return false;
   while (in.left() > 0) {
@@ -107,7 +108,8 @@ bool BodyExpander::Expand(absl::string_view body, char* out) {
 
 bool BodyExpander::ExpandBlock(absl::string_view block, const ZSTD_DDict* dictionary, char* out,
                                size_t bytes) {
-  input_.assign(kZstdStart, sizeof(kZstdStart));
+  const ZstdHeaders headers = ZstdHeadersFor(block.size());
+  input_.assign(headers.data(), headers.size());
   input_.append(block.data(), block.size());
   const size_t written =
       ZSTD_decompress_usingDDict(context_, out, bytes, input_.data(), input_.size(), dictionary);

@@ -62,7 +62,7 @@ class CompressedBodyWriter {
   char* const end_;
   size_t plain_bytes_ = 0;
   bool has_block_ = false;
-  uint8_t dictionary_ = 0;  // The id of the dictionary of all blocks, or 0.
+  uint64_t dictionary_ = 0;  // The number of the dictionary of all blocks, or 0.
 };
 
 // Expands the bodies of the frames of one link. Any input is safe.

@@ -30,6 +30,8 @@ constexpr double kExpectedChange = 0.25;
 constexpr double kSavedMin = 0.05;
 // One of so many samples is not used for training but to test the result.
 constexpr size_t kTestedPart = 8;
+// The position of the size of the window in a zstd frame.
+constexpr size_t kWindowAt = 5;
 
 int64_t ThreadCpuNs() {
   timespec time{};
@@ -76,6 +78,15 @@ size_t SizeWith(const CompressionDictionary* dictionary, const CompressionSample
 }
 
 }  // namespace
+
+ZstdHeaders ZstdHeadersFor(size_t content_bytes) {
+  // The magic number, no optional fields, and a window of 128 KiB.
+  ZstdHeaders headers = {'\x28', '\xb5', '\x2f', '\xfd', '\0', '\x38'};
+  constexpr size_t kLastCompressedBlock = 5;
+  const size_t block = content_bytes << 3 | kLastCompressedBlock;
+  for (size_t i = 0; i < 3; ++i) headers[kWindowAt + 1 + i] = static_cast<char>(block >> 8 * i);
+  return headers;
+}
 
 CompressionWorker::CompressionWorker(PayloadCompressor::Executor train, std::function<void()> wake)
     : train_(std::move(train)),
@@ -132,13 +143,17 @@ void CompressionWorker::Compress(const std::string& plain, CompressedBlock* bloc
   }
   const size_t size =
       ZSTD_compress2(context_, &output_[0], output_.size(), plain.data(), plain.size());
-  const absl::string_view start(kZstdStart, sizeof(kZstdStart));
-  if (ZSTD_isError(size) || size > plain.size() - plain.size() / 8 ||
-      absl::string_view(output_).substr(0, start.size()) != start) {
+  if (ZSTD_isError(size)) return;
+  const size_t content_bytes = size - sizeof(ZstdHeaders);
+  ZstdHeaders headers = ZstdHeadersFor(content_bytes);
+  // The receiver's window is large enough for every block.
+  headers[kWindowAt] = output_[kWindowAt];
+  if (content_bytes > plain.size() - plain.size() / 8 ||
+      !std::equal(headers.begin(), headers.end(), output_.begin())) {
     return;
   }
-  block->bytes_.assign(output_, start.size(), size - start.size());
-  block->dictionary_ = used_ == nullptr ? 0 : used_->id();
+  block->bytes_.assign(output_, headers.size(), content_bytes);
+  block->dictionary_ = used_ == nullptr ? 0 : used_->number();
 }
 
 void CompressionWorker::Sample(absl::string_view plain, size_t compressed_bytes) {
@@ -175,9 +190,8 @@ void CompressionWorker::Train(CompressionSamples samples) {
   std::shared_ptr<const CompressionDictionary> trained;
   if (!ZDICT_isError(size)) {
     bytes.resize(size);
-    const int id = old == nullptr ? 1 : old->id() % 255 + 1;
-    trained =
-        std::make_shared<const CompressionDictionary>(static_cast<uint8_t>(id), std::move(bytes));
+    const uint64_t number = old == nullptr ? 1 : old->number() + 1;
+    trained = std::make_shared<const CompressionDictionary>(number, std::move(bytes));
     const auto before = static_cast<double>(SizeWith(old.get(), tested));
     if (static_cast<double>(SizeWith(trained.get(), tested)) > before * (1 - kSavedMin)) {
       trained = nullptr;
@@ -186,7 +200,7 @@ void CompressionWorker::Train(CompressionSamples samples) {
   MutexLock lock(&mu_);
   counts_.cpu_ns += ThreadCpuNs() - start_ns;
   if (trained == nullptr) return;
-  newest_.store(trained->id());
+  newest_.store(trained->number());
   dictionary_ = std::move(trained);
 }
 

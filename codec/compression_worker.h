@@ -23,8 +23,10 @@ namespace hawser {
 // The level of zstd, for dictionaries and for payloads.
 inline constexpr int kCompressionLevel = 3;
 
-// The first bytes of each block of zstd. They are always the same, so they are not sent.
-inline constexpr char kZstdStart[] = {'\x28', '\xb5', '\x2f', '\xfd', '\0'};
+// The headers of a zstd frame that consists of one compressed block. They depend only on the size
+// of the block's content, so they are not sent.
+using ZstdHeaders = std::array<char, 9>;
+ZstdHeaders ZstdHeadersFor(size_t content_bytes);
 
 // Payloads from which a dictionary is trained.
 struct CompressionSamples {
@@ -53,9 +55,10 @@ class CompressionWorker : public std::enable_shared_from_this<CompressionWorker>
   }
   bool TakeReady() { return ready_.load(std::memory_order_relaxed) && ready_.exchange(false); }
 
-  // Returns true if `block` needs a dictionary that is no longer used.
+  // Returns true if `block` was compressed before the newest dictionary existed. It cannot share a
+  // frame with newer blocks.
   bool IsOutdated(const CompressedBlock& block) const {
-    return block.state() == CompressedBlock::State::kReady && block.dictionary_ != 0 &&
+    return block.state() == CompressedBlock::State::kReady &&
            block.dictionary_ != newest_.load(std::memory_order_relaxed);
   }
 
@@ -91,7 +94,7 @@ class CompressionWorker : public std::enable_shared_from_this<CompressionWorker>
   std::atomic<size_t> waiting_bytes_{0};
   std::atomic<uint64_t> awaited_{kNothing};  // The number of the first block that is awaited.
   std::atomic<bool> ready_{false};
-  std::atomic<uint8_t> newest_{0};  // The id of dictionary_, or 0.
+  std::atomic<uint64_t> newest_{0};  // The number of dictionary_, or 0.
 
   // Only Run uses the following members.
   ZSTD_CCtx_s* const context_;

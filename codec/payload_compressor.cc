@@ -21,8 +21,8 @@ constexpr size_t kKeptBlocksMax = 32 * 1024;
 
 }  // namespace
 
-CompressionDictionary::CompressionDictionary(uint8_t id, std::string bytes)
-    : id_(id),
+CompressionDictionary::CompressionDictionary(uint64_t number, std::string bytes)
+    : number_(number),
       bytes_(std::move(bytes)),
       prepared_(ZSTD_createCDict(bytes_.data(), bytes_.size(), kCompressionLevel)) {
   HAWSER_CHECK(prepared_ != nullptr);

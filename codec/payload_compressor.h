@@ -23,23 +23,30 @@ namespace hawser {
 // The size of the largest block. A compressed block fits into every frame.
 inline constexpr size_t kBlockBytesMax = 7 * 1024;
 
+// Returns the id on the wire of the dictionary `number`, or 0 for no dictionary. Ids repeat, so a
+// sender must compare numbers.
+constexpr uint8_t DictionaryId(uint64_t number) {
+  return static_cast<uint8_t>(number == 0 ? 0 : (number - 1) % 255 + 1);
+}
+
 // Bytes that many payloads have in common, so that payloads of 100 bytes can be compressed.
 //
 // Immutable. Threads: any.
 class CompressionDictionary {
  public:
-  // `id` is from 1 to 255.
-  CompressionDictionary(uint8_t id, std::string bytes);
+  // `number` counts the dictionaries of the node, from 1.
+  CompressionDictionary(uint64_t number, std::string bytes);
   ~CompressionDictionary();
   CompressionDictionary(const CompressionDictionary&) = delete;
   CompressionDictionary& operator=(const CompressionDictionary&) = delete;
 
-  uint8_t id() const { return id_; }
+  uint64_t number() const { return number_; }
+  uint8_t id() const { return DictionaryId(number_); }
   absl::string_view bytes() const { return bytes_; }
   const ZSTD_CDict_s* prepared() const { return prepared_; }
 
  private:
-  const uint8_t id_;
+  const uint64_t number_;
   const std::string bytes_;
   ZSTD_CDict_s* const prepared_;
 };
@@ -54,10 +61,10 @@ class CompressedBlock {
   };
 
   State state() const { return state_.load(); }
-  // Return the compressed bytes, and the id of the dictionary that they need, or 0. REQUIRES: the
-  // state is kReady.
+  // Return the compressed bytes, and the number of the dictionary that they need, or 0. REQUIRES:
+  // the state is kReady.
   absl::string_view bytes() const { return bytes_; }
-  uint8_t dictionary() const { return dictionary_; }
+  uint64_t dictionary() const { return dictionary_; }
 
  private:
   friend class CompressionWorker;
@@ -65,7 +72,7 @@ class CompressedBlock {
 
   uint64_t number_ = 0;  // Increases with each block.
   std::string bytes_;
-  uint8_t dictionary_ = 0;
+  uint64_t dictionary_ = 0;
   std::atomic<State> state_{State::kPending};
 };
 

@@ -42,6 +42,15 @@ class PayloadCompressorTest : public testing::Test {
     }
   }
 
+  // Compresses records until there is a dictionary, and returns it.
+  std::shared_ptr<const CompressionDictionary> Train() {
+    for (int i = 2; compressor_.dictionary() == nullptr && i < 10000; ++i) {
+      compressor_.Compress(1, Record(i));
+      Work();
+    }
+    return compressor_.dictionary();
+  }
+
   std::string BodyOf(const CompressedBlock& block, size_t plain_bytes) {
     std::string body(plain_bytes + 100, '\0');
     CompressedBodyWriter writer(&body[0], body.size());
@@ -96,17 +105,13 @@ TEST_F(PayloadCompressorTest, WakesOnlyForAwaitedBlock) {
 TEST_F(PayloadCompressorTest, DictionaryShrinksSmallPayloads) {
   const auto without = compressor_.Compress(1, Record(1));
   Work();
-  for (int i = 2; compressor_.dictionary() == nullptr && i < 10000; ++i) {
-    compressor_.Compress(1, Record(i));
-    Work();
-  }
-  const auto dictionary = compressor_.dictionary();
+  const auto dictionary = Train();
   ASSERT_NE(dictionary, nullptr);
   const std::string payload = Record(20000);
   const auto with = compressor_.Compress(1, payload);
   Work();
   ASSERT_EQ(with->state(), State::kReady);
-  EXPECT_EQ(with->dictionary(), dictionary->id());
+  EXPECT_EQ(with->dictionary(), dictionary->number());
   EXPECT_LT(with->bytes().size(), payload.size() / 2);
   EXPECT_TRUE(without->state() == State::kUseless ||
               with->bytes().size() < without->bytes().size() * 2 / 3);
@@ -118,6 +123,35 @@ TEST_F(PayloadCompressorTest, DictionaryShrinksSmallPayloads) {
   EXPECT_FALSE(expander_.AddDictionary(dictionary->id(), bytes.size(), 50, bytes.substr(50)));
   EXPECT_TRUE(expander_.AddDictionary(dictionary->id(), bytes.size(), 100, bytes.substr(100)));
   EXPECT_EQ(Expand(body), "head" + payload);
+}
+
+TEST_F(PayloadCompressorTest, NewerOfTwoDictionariesWithOneIdIsUsed) {
+  const auto dictionary = Train();
+  ASSERT_NE(dictionary, nullptr);
+  const absl::string_view bytes = dictionary->bytes();
+  ASSERT_TRUE(expander_.AddDictionary(dictionary->id(), 1000, 0, RandomBytes(1000, 1)));
+  ASSERT_TRUE(expander_.AddDictionary(dictionary->id(), bytes.size(), 0, bytes));
+  const std::string payload = Record(20000);
+  const auto block = compressor_.Compress(1, payload);
+  Work();
+  EXPECT_EQ(Expand(BodyOf(*block, payload.size())), "head" + payload);
+}
+
+// All blocks of a frame have the same dictionary, so an old block would keep others uncompressed.
+TEST_F(PayloadCompressorTest, RepeatedPayloadGetsTheNewDictionary) {
+  const std::string payload(500, 'a');
+  compressor_.Compress(1, payload);
+  const auto dictionary = Train();
+  ASSERT_NE(dictionary, nullptr);
+  const auto block = compressor_.Compress(1, payload);
+  Work();
+  EXPECT_EQ(block->dictionary(), dictionary->number());
+}
+
+TEST_F(PayloadCompressorTest, DictionaryThatExceedsItsAnnouncedSizeIsRefused) {
+  const std::string part(kDictionaryBytesMax - 1, 'a');
+  ASSERT_TRUE(expander_.AddDictionary(1, kDictionaryBytesMax, 0, part));
+  EXPECT_FALSE(expander_.AddDictionary(1, 10, part.size(), part));
 }
 
 TEST_F(PayloadCompressorTest, DataThatCannotBeCompressedIsLeftAlone) {
@@ -147,12 +181,12 @@ TEST_F(PayloadCompressorTest, PayloadsAreLeftAloneWhileManyWait) {
 // Other versions must be able to expand these bytes.
 TEST_F(PayloadCompressorTest, FormatIsStable) {
   const std::string body(
-      "\x08\0\0\0"  // 8 bytes, no dictionary
-      "\x06"        // 3 plain bytes
-      "abc"         //
-      "\x13\x05"    // a block of 9 bytes for 5 bytes
-      "\0\x29\0\0hello",
-      4 + 4 + 2 + 9);  // window, one raw block
+      "\x08\0\0\0"    // 8 bytes, no dictionary
+      "\x06"          // 3 plain bytes
+      "abc"           //
+      "\x0f\x05"      // a block of 7 bytes for 5 bytes
+      "\x28hello\0",  // 5 literals, no sequences
+      4 + 4 + 2 + 7);
   EXPECT_EQ(Expand(body), "abchello");
 }
 

@@ -48,12 +48,14 @@ void CompressedSender::PrepareLink(uint64_t sent_bytes) {
     network_limit_.Look(turn_->now_ns(), sent_bytes, frames().link()->path().queued_us);
   }
   const std::shared_ptr<const CompressionDictionary> dictionary = compressor_->dictionary();
-  if (dictionary != nullptr && dictionary->id() != link()->newest) SendDictionary(*dictionary);
+  if (dictionary != nullptr && dictionary->number() != link()->newest) {
+    SendDictionary(*dictionary);
+  }
 }
 
 void CompressedSender::SendDictionary(const CompressionDictionary& dictionary) {
-  if (link()->partial != dictionary.id()) link()->partial_bytes = 0;
-  link()->partial = dictionary.id();
+  if (link()->partial != dictionary.number()) link()->partial_bytes = 0;
+  link()->partial = dictionary.number();
   const absl::string_view bytes = dictionary.bytes();
   while (link()->partial_bytes < bytes.size()) {
     DictionaryPart part;
@@ -64,7 +66,7 @@ void CompressedSender::SendDictionary(const CompressionDictionary& dictionary) {
     if (!frames().SendControl(FrameType::kControl, EncodeDictionary(part))) return;
     link()->partial_bytes += part.part.size();
   }
-  link()->previous = std::exchange(link()->newest, dictionary.id());
+  link()->previous = std::exchange(link()->newest, dictionary.number());
 }
 
 bool CompressedSender::KeepPayload(QueuedMessage* message) {
@@ -103,7 +105,8 @@ bool CompressedSender::FitsInto(const CompressedBodyWriter& body, const QueuedMe
 
 void CompressedSender::AddPart(const CompressedPayload::Part& part, CompressedBodyWriter* body) {
   const CompressedBlock* const block = part.block.get();
-  const bool usable = block != nullptr && link()->Knows(*block) && body->Accepts(*block);
+  const bool usable =
+      block != nullptr && link()->Knows(block->dictionary()) && body->Accepts(*block);
   counts_.payload_bytes += part.plain.size();
   counts_.sent_bytes += usable ? block->bytes().size() : part.plain.size();
   if (usable) {

@@ -15,17 +15,17 @@ namespace hawser {
 //
 // Each FrameChannel on which payloads can be compressed has one instance. Loop thread only.
 struct LinkCompression {
-  // Returns true if the peer can expand `block`.
-  bool Knows(const CompressedBlock& block) const {
-    return block.dictionary() == 0 || block.dictionary() == newest ||
-           block.dictionary() == previous;
+  // Returns true if the peer can expand blocks that need the dictionary `number`.
+  bool Knows(uint64_t number) const {
+    return number == 0 || number == newest ||
+           (number == previous && DictionaryId(previous) != DictionaryId(newest));
   }
 
   // --- Sending ---
 
-  uint8_t newest = 0;    // The last dictionary that was sent completely, or 0.
-  uint8_t previous = 0;  // The one before it.
-  uint8_t partial = 0;   // The dictionary that is being sent.
+  uint64_t newest = 0;    // The number of the last dictionary that was sent completely, or 0.
+  uint64_t previous = 0;  // The one before it.
+  uint64_t partial = 0;   // The dictionary that is being sent.
   size_t partial_bytes = 0;
 
   // --- Receiving ---

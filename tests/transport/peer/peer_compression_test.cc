@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "tests/support/fake_node.h"
 #include "tests/support/test_messages.h"
+#include "transport/peer/link_compression.h"
 
 namespace hawser {
 namespace {
@@ -104,6 +105,17 @@ TEST_F(PeerCompressionTest, PayloadsStayAsTheyAreUnlessBothNodesCompress) {
     EXPECT_EQ(counts().messages, 0u);
     EXPECT_GT(a_->Describe(2).frame_bytes_sent, 5000u);
   }
+}
+
+// A gRPC link gets no dictionaries while RDMA carries the messages.
+TEST(LinkCompressionTest, DictionariesWithTheSameIdAreNotConfused) {
+  ASSERT_EQ(DictionaryId(256), DictionaryId(1));
+  LinkCompression link;
+  link.newest = 1;
+  EXPECT_FALSE(link.Knows(256));
+  link.previous = std::exchange(link.newest, 256);
+  EXPECT_TRUE(link.Knows(256));
+  EXPECT_FALSE(link.Knows(1));
 }
 
 TEST_F(PeerCompressionTest, HeartbeatDoesNotWaitForCompression) {
