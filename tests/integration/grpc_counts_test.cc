@@ -219,7 +219,7 @@ TEST_F(GrpcCountsTest, SteadyTrafficCopiesOnceAndDoesNotAllocate) {
       // The payload is copied once, into the frame. The fields of each message add a few bytes.
       EXPECT_LE(send_copies_, 1.05);
       // The beginning of a frame is moved if the rest does not fit into the same buffer.
-      EXPECT_LE(receive_copies_, 1.05);
+      EXPECT_LE(receive_copies_, 0.05);
     }
   }
 }

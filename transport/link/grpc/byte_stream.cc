@@ -35,6 +35,12 @@ constexpr size_t kReceivedBytesMax = 512 * 1024;
 constexpr uint64_t kResponseBytesMax = 4096;
 constexpr uint64_t kBytesPerResponseByte = 1024;
 
+// Removes the errors of other users of OpenSSL on this thread. Clearing is slow even if there are
+// none.
+void ClearTlsErrors() {
+  if (ERR_peek_error() != 0) ERR_clear_error();
+}
+
 }  // namespace
 
 ByteStream::~ByteStream() { close(socket_); }
@@ -66,8 +72,7 @@ IoResult ByteStream::FailedCall(const char* call) {
   return Fail(absl::StrCat(call, ": ", std::strerror(errno)));
 }
 
-IoResult ByteStream::Read(ReadBuffer* buffer) {
-  const size_t room = buffer->room();
+IoResult ByteStream::Read(ReadBuffer* buffer, size_t room) {
   const ssize_t count = recv(socket_, buffer->end(), room, 0);
   if (count < 0) return FailedCall("cannot receive");
   if (count == 0) return IoResult::kClosed;
@@ -82,7 +87,9 @@ IoResult ByteStream::Write(OutputQueue* queue) {
     msghdr message{};
     message.msg_iov = vectors.data();
     message.msg_iovlen = queue->Describe(absl::MakeSpan(vectors));
-    const ssize_t count = sendmsg(socket_, &message, MSG_NOSIGNAL);
+    const ssize_t count = message.msg_iovlen == 1
+                              ? send(socket_, vectors[0].iov_base, vectors[0].iov_len, MSG_NOSIGNAL)
+                              : sendmsg(socket_, &message, MSG_NOSIGNAL);
     if (count < 0) return FailedCall("cannot send");
     queue->Remove(static_cast<size_t>(count));
   }
@@ -223,17 +230,17 @@ void TlsStream::Finish() {
   Flush();
 }
 
-IoResult TlsStream::Read(ReadBuffer* buffer) {
+IoResult TlsStream::Read(ReadBuffer* buffer, size_t room) {
   // OpenSSL reports an error only once.
   if (!error().empty()) return IoResult::kFailed;
   drained_ = false;
   received_ = 0;
   size_t total = 0;
-  while (buffer->room() >= kRoomMin || total == 0) {
-    ERR_clear_error();
+  ClearTlsErrors();
+  while (room - total >= kRoomMin || total == 0) {
     const size_t encrypted_before = encrypted_.size();
     size_t count = 0;
-    const int result = SSL_read_ex(tls_, buffer->end(), buffer->room(), &count);
+    const int result = SSL_read_ex(tls_, buffer->end(), room - total, &count);
     // OpenSSL produces bytes while it reads only to respond to a key update.
     response_bytes_ += encrypted_.size() - encrypted_before;
     if (response_bytes_ > kResponseBytesMax + received_total_ / kBytesPerResponseByte) {
@@ -242,6 +249,7 @@ IoResult TlsStream::Read(ReadBuffer* buffer) {
     if (result == 1) {
       buffer->used += count;
       total += count;
+      if (drained_ && encrypted_.empty() && SSL_has_pending(tls_) == 0) return IoResult::kBlocked;
       continue;
     }
     const IoResult failed = FailedTls("TLS failed", result);
@@ -266,7 +274,7 @@ bool TlsStream::Encrypt(OutputQueue* queue) {
     bytes = record_.data();
   }
   size_t taken = 0;
-  ERR_clear_error();
+  ClearTlsErrors();
   if (SSL_write_ex(tls_, bytes, count, &taken) != 1) return false;
   queue->Remove(taken);
   CountRecord();

@@ -49,8 +49,8 @@ class ByteStream {
   // kBlocked, call again when the socket is readable.
   virtual IoResult Handshake() { return IoResult::kDone; }
 
-  // Appends received bytes to `buffer`. REQUIRES: buffer->room() > 0.
-  virtual IoResult Read(ReadBuffer* buffer);
+  // Appends up to `room` received bytes to `buffer`. REQUIRES: 0 < room <= buffer->room().
+  virtual IoResult Read(ReadBuffer* buffer, size_t room);
 
   // Sends bytes from the front of `queue` until the socket accepts no more, and removes them from
   // the queue.
@@ -100,7 +100,7 @@ class TlsStream final : public ByteStream {
   void set_records_per_key(uint64_t records) { records_per_key_ = records; }
 
   IoResult Handshake() override;
-  IoResult Read(ReadBuffer* buffer) override;
+  IoResult Read(ReadBuffer* buffer, size_t room) override;
   IoResult Write(OutputQueue* queue) override;
   void Finish() override;
   const x509_st* certificate() const override;

@@ -93,7 +93,9 @@ void GrpcConnection::Read() {
   read_due_ = false;
   PrepareBuffer();
   const char* const begin = buffer_->end();
-  const IoResult result = stream_->Read(buffer_);
+  const size_t room = buffer_->room();
+  const IoResult result =
+      stream_->Read(buffer_, links_.empty() ? room : links_.back()->reader().BytesToRead(room));
   const absl::string_view bytes(begin, static_cast<size_t>(buffer_->end() - begin));
   if (!bytes.empty()) Handle(bytes);
   // Without references to frames in the buffer, another connection can use it.

@@ -6,6 +6,7 @@
 
 #include <sys/uio.h>
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -246,6 +247,14 @@ class FramesReader {
     return part_bytes_ == 0 || copy_ != nullptr ? 0 : frame_bytes_ - part_bytes_;
   }
   size_t part_bytes() const { return part_bytes_; }
+  // Returns how many of the `room` free bytes of a buffer should be filled. If large frames of one
+  // size follow each other, the read then ends shortly after the last one that fits, and MovePartTo
+  // copies little.
+  size_t BytesToRead(size_t room) const {
+    constexpr size_t kHeadsBytes = 2048;  // Room for the heads and small frames in between.
+    if (frame_bytes_ < 8 * kHeadsBytes || room < missing()) return room;
+    return std::min(room, room - (room - missing()) % frame_bytes_ + kHeadsBytes);
+  }
 
   // Copies the received bytes of the incomplete frame to the end of `buffer`, into which the caller
   // reads the missing ones. REQUIRES: missing() > 0 and `buffer` has room for the whole frame.

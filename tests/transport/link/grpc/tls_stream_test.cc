@@ -113,7 +113,7 @@ TEST_F(TlsStreamTest, KeysOfBothDirectionsChangeAfterManyRecords) {
   EXPECT_EQ(key_updates_[1], 9);
   ReadMemory memory;
   ReadBuffer* const buffer = memory.Take(0);
-  EXPECT_NE(client_->Read(buffer), IoResult::kFailed) << client_->error();
+  EXPECT_NE(client_->Read(buffer, buffer->room()), IoResult::kFailed) << client_->error();
   EXPECT_EQ(std::string(buffer->data(), buffer->used), "response");
   memory.Return(buffer);
 }
