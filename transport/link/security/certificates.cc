@@ -32,6 +32,7 @@ struct Free {
   void operator()(X509_STORE_CTX* context) const { X509_STORE_CTX_free(context); }
   void operator()(GENERAL_NAMES* names) const { GENERAL_NAMES_free(names); }
   void operator()(SSL_CTX* context) const { SSL_CTX_free(context); }
+  void operator()(SSL* connection) const { SSL_free(connection); }
   // Frees only the stack. The certificates on the stack have other owners.
   void operator()(STACK_OF(X509) * stack) const { sk_X509_free(stack); }
 };
@@ -53,6 +54,11 @@ int NoPassword(char*, int, int, void* asked) {
 absl::string_view ConversionHint(const std::string& bytes) {
   if (absl::StartsWith(bytes, "\xff\xfe") || absl::StartsWith(bytes, "\xfe\xff")) {
     return "; the file is encoded in UTF-16, save it in ASCII";
+  }
+  if (absl::StartsWith(bytes, "LS0tLS1")) return "; the file is encoded in base64, decode it";
+  if (absl::StrContains(bytes, " REQUEST-----")) return "; the file contains a signing request";
+  if (absl::StrContains(bytes, "------BEGIN") || absl::StrContains(bytes, " -----BEGIN")) {
+    return "; each -----BEGIN must be at the start of a line";
   }
   const bool is_der =
       bytes.size() > 1 && bytes[0] == 0x30 && static_cast<unsigned char>(bytes[1]) >= 0x80;
@@ -163,12 +169,29 @@ absl::Status Verify(SSL_CTX* tls, const std::vector<Owned<X509>>& chain, int pur
   const int error = X509_STORE_CTX_get_error(context.get());
   const bool weak = error == X509_V_ERR_EE_KEY_TOO_SMALL || error == X509_V_ERR_CA_KEY_TOO_SMALL ||
                     error == X509_V_ERR_CA_MD_TOO_WEAK;
-  return Bad(
-      "tls_certificate_file",
-      absl::StrCat(
-          "the certificate cannot be verified with tls_ca_file: ",
-          X509_verify_cert_error_string(error),
-          weak ? absl::StrCat(" for security level ", level, " of OpenSSL on this machine") : ""));
+  std::string text = absl::StrCat("the certificate cannot be verified with tls_ca_file: ",
+                                  X509_verify_cert_error_string(error));
+  if (weak) absl::StrAppend(&text, " for security level ", level, " of OpenSSL on this machine");
+  if (X509_STORE_CTX_get_error_depth(context.get()) > 0) text += " (in the certificate of a CA)";
+  if (error == X509_V_ERR_INVALID_PURPOSE) text += "; it must allow serverAuth and clientAuth";
+  return Bad("tls_certificate_file", text);
+}
+
+// Returns true if two nodes with the settings `tls` can complete a handshake. OpenSSL loads some
+// keys that TLS cannot use.
+bool ConnectsToItself(SSL_CTX* tls) {
+  const Owned<SSL> client(SSL_new(tls));
+  const Owned<SSL> server(SSL_new(tls));
+  BIO* ends[2] = {};
+  HAWSER_CHECK(client && server && BIO_new_bio_pair(&ends[0], 0, &ends[1], 0) == 1);
+  SSL_set_bio(client.get(), ends[0], ends[0]);
+  SSL_set_bio(server.get(), ends[1], ends[1]);
+  // A round transfers up to 17 KiB, and OpenSSL accepts chains of 100 KiB.
+  for (int round = 0; round < 32 && SSL_accept(server.get()) != 1; ++round) {
+    SSL_connect(client.get());
+  }
+  ERR_clear_error();
+  return SSL_is_init_finished(server.get()) == 1;
 }
 
 }  // namespace
@@ -220,11 +243,20 @@ absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set) {
   }
   const std::vector<Owned<X509>> roots = ReadCertificates(set.ca);
   if (roots.empty()) return NotACertificate("tls_ca_file", set.ca);
+  if (roots.size() == 1 && X509_cmp(roots[0].get(), chain[0].get()) == 0 &&
+      (X509_get_extension_flags(chain[0].get()) & (EXFLAG_SI | EXFLAG_CA)) == 0) {
+    return Bad("tls_ca_file", "the file contains the certificate of this node, not that of its CA");
+  }
   Trust(roots, tls.get());
   for (const int purpose : {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT}) {
     const absl::Status status = Verify(tls.get(), chain, purpose);
     ERR_clear_error();
     if (!status.ok()) return status;
+  }
+  if (!ConnectsToItself(tls.get())) {
+    return Bad("tls_certificate_file",
+               "a TLS handshake with these files fails; keys of the types P-256, P-384, Ed25519 "
+               "and RSA are known to work");
   }
   return CertificateFacts{NamesOf(chain[0].get()), NotAfter(chain[0].get()), std::move(tls)};
 }

@@ -60,10 +60,10 @@ absl::StatusOr<NodeId> NodeOf(const Options& options, const CertificateNames& na
     if (has(row.name)) nodes.push_back(row.node);
   }
   if (nodes.empty()) {
-    return absl::UnauthenticatedError(absl::StrCat(
-        "the certificate names no node of cluster \"", options.cluster_id, "\"; it has the names [",
-        absl::StrJoin(names.uris, ", "), names.uris.empty() || names.dns.empty() ? "" : ", ",
-        absl::StrJoin(names.dns, ", "), "]"));
+    return absl::UnauthenticatedError(
+        absl::StrCat("the certificate names no node of cluster \"", options.cluster_id,
+                     "\"; it has the URIs [", absl::StrJoin(names.uris, ", "),
+                     "] and the DNS names [", absl::StrJoin(names.dns, ", "), "]"));
   }
   if (std::count(nodes.begin(), nodes.end(), nodes[0]) != static_cast<ptrdiff_t>(nodes.size())) {
     return absl::UnauthenticatedError(

@@ -31,8 +31,9 @@ std::string TextOf(const std::function<void(BIO*)>& write) {
 }  // namespace
 
 CertificateHolder::CertificateHolder(unsigned key_bits, const std::string& name,
-                                     const std::string& uri, const CertificateHolder* issuer)
-    : key_(key_bits == 0 ? EVP_EC_gen("P-256") : EVP_RSA_gen(key_bits)), certificate_(X509_new()) {
+                                     const std::string& uri, const CertificateHolder* issuer,
+                                     const char* curve)
+    : key_(key_bits == 0 ? EVP_EC_gen(curve) : EVP_RSA_gen(key_bits)), certificate_(X509_new()) {
   if (issuer == nullptr) issuer = this;
   X509_set_version(certificate_, 2);
   ASN1_INTEGER_set(X509_get_serialNumber(certificate_), 1);

@@ -13,10 +13,10 @@ namespace hawser {
 // A certificate with its key. A CertificateHolder without an issuer signs its own certificate.
 class CertificateHolder {
  public:
-  // Creates an RSA key of `key_bits` bits, or a key for elliptic curves if `key_bits` is 0. `uri`
+  // Creates an RSA key of `key_bits` bits, or a key for `curve` if `key_bits` is 0. `uri`
   // is the URI of a node; CAs have none. `issuer` can be nullptr.
   CertificateHolder(unsigned key_bits, const std::string& name, const std::string& uri,
-                    const CertificateHolder* issuer);
+                    const CertificateHolder* issuer, const char* curve = "P-256");
   ~CertificateHolder();
   CertificateHolder(const CertificateHolder&) = delete;
   CertificateHolder& operator=(const CertificateHolder&) = delete;

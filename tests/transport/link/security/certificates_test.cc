@@ -133,6 +133,24 @@ TEST(CertificateStrengthTest, CaWithShortKeyIsRefused) {
   ExpectError(IssuedBy(root), "tls_certificate_file", "CA certificate key too weak for security");
 }
 
+TEST(CertificateStrengthTest, OnlyKeysThatHandshakesCanUseAreAccepted) {
+  const CertificateHolder root(0, "root", "", nullptr);
+  const auto with = [&root](const char* curve) {
+    const CertificateHolder node(0, "node", "hawser://test/1", &root, curve);
+    return CertificateSet{node.certificate(), node.key(), root.certificate()};
+  };
+  EXPECT_TRUE(CheckCertificates(with("P-384")).ok());
+  EXPECT_TRUE(CheckCertificates(IssuedBy(root, 2048)).ok());
+  ExpectError(with("secp256k1"), "tls_certificate_file", "handshake with these files fails");
+}
+
+TEST_F(CertificatesTest, OwnCertificateAsOnlyCaIsRefused) {
+  good_.ca = good_.certificate;
+  ExpectError(good_, "tls_ca_file", "not that of its CA");
+  good_.ca += ca_.IssueNode(2).certificate;
+  EXPECT_TRUE(CheckCertificates(good_).ok()) << "a list of trusted nodes";
+}
+
 TEST(CertificateFormatTest, ErrorNamesTheFormat) {
   const CertificateHolder root(0, "root", "", nullptr);
   CertificateSet set = IssuedBy(root);
@@ -142,6 +160,12 @@ TEST(CertificateFormatTest, ErrorNamesTheFormat) {
   ExpectError(set, "tls_key_file", "not a PEM key; the file is in DER");
   set.certificate = "\xff\xfe-";
   ExpectError(set, "tls_certificate_file", "UTF-16");
+  set.certificate = "LS0tLS1CRUdJTiBD";
+  ExpectError(set, "tls_certificate_file", "base64");
+  set.certificate = "  " + root.certificate();
+  ExpectError(set, "tls_certificate_file", "start of a line");
+  set.certificate = "-----BEGIN CERTIFICATE REQUEST-----\n";
+  ExpectError(set, "tls_certificate_file", "signing request");
 }
 
 }  // namespace
