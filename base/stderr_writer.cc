@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <cerrno>
+#include <csignal>
 #include <cstdlib>
 #include <system_error>
 #include <thread>
@@ -83,6 +84,12 @@ std::string StderrWriter::Take() {
 }
 
 void StderrWriter::Run() {
+  // The default action of these signals ends the process: stderr has no reader, or is too large.
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGPIPE);
+  sigaddset(&signals, SIGXFSZ);
+  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   while (true) WriteAll(Take());
 }
 

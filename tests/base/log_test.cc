@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <csignal>
 #include <string>
 
 #include "absl/base/config.h"
@@ -86,6 +87,21 @@ TEST(LogTest, ChildProcessWritesItsLinesBeforeItExits) {
   EXPECT_EQ(waitpid(child, &status, 0), child);
   EXPECT_EQ(status, 0);
   EXPECT_TRUE(absl::StrContains(pipe.ReadUntil("child\n"), "child\n"));
+}
+
+TEST(LogTest, ProcessSurvivesIfReaderOfStderrHasGone) {
+  const pid_t child = fork();
+  if (child == 0) {
+    in_child = true;
+    std::signal(SIGPIPE, SIG_DFL);
+    int ends[2];
+    if (pipe(ends) != 0 || dup2(ends[1], STDERR_FILENO) < 0 || close(ends[0]) != 0) _exit(1);
+    Log(LogLevel::kInfo, "nobody reads this");
+    exit(0);  // NOLINT(concurrency-mt-unsafe)
+  }
+  int status = -1;
+  EXPECT_EQ(waitpid(child, &status, 0), child);
+  EXPECT_EQ(status, 0);
 }
 
 }  // namespace
