@@ -67,8 +67,12 @@ absl::Status CNode::Start(const NodeOptions& options) {
   if (absl::Status status = transport_->Start(); !status.ok() || !options.has_admin) return status;
   absl::StatusOr<std::unique_ptr<admin::AdminServer>> admin =
       admin::AdminServer::Start(transport_.get(), options.admin);
-  if (admin.ok()) admin_ = *std::move(admin);
-  return admin.status();
+  if (!admin.ok()) {
+    return absl::Status(admin.status().code(),
+                        "admin server: " + std::string(admin.status().message()));
+  }
+  admin_ = *std::move(admin);
+  return absl::OkStatus();
 }
 
 CNode::~CNode() {

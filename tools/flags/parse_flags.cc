@@ -34,7 +34,7 @@ absl::StatusOr<std::vector<std::string>> FlagsIn(const std::string& path) {
   absl::string_view rest = *text;
   absl::ConsumePrefix(&rest, kByteOrderMark);
   std::vector<std::string> flags;
-  for (absl::string_view line : absl::StrSplit(rest, '\n')) {
+  for (absl::string_view line : absl::StrSplit(rest, absl::ByAnyChar("\r\n"))) {
     line = absl::StripAsciiWhitespace(line);
     if (line.empty() || line[0] == '#') continue;
     if (line[0] != '-') {

@@ -81,13 +81,23 @@ void Session::OnHello(const FrameHeader& header, absl::string_view body) {
   Link* const link = frames_.link();
   NameWildcards(link->remote_address(), &remote_hello_.grpc_addresses);
   if (dialed()) frames_.AgreeOnFeatures(remote_hello_);
-  if (reason == CloseReason::kNone) {
-    const absl::Status identity = CheckIdentity(link->identity(), remote_hello_.node_id);
-    if (!identity.ok()) return Close(CloseReason::kUnauthenticated, identity.message());
-    if (!link->ProofHolds(remote_hello_.rdma_proof)) {
-      return Close(CloseReason::kUnauthenticated, "the HELLO does not prove the ticket");
-    }
-    reason = CheckRemote(header);
+  if (reason != CloseReason::kNone) {
+    return Close(reason, "the HELLO is malformed, lacks an id, or has an invalid address or limit");
+  }
+  const absl::Status identity = CheckIdentity(link->identity(), remote_hello_.node_id);
+  if (!identity.ok()) return Close(CloseReason::kUnauthenticated, identity.message());
+  if (!link->ProofHolds(remote_hello_.rdma_proof)) {
+    return Close(CloseReason::kUnauthenticated, "the HELLO does not prove the ticket");
+  }
+  reason = CheckRemote(header);
+  if (reason == CloseReason::kVersionMismatch) {
+    return Close(
+        reason,
+        absl::StrCat("node ", remote_hello_.node_id, " has the wire versions ",
+                     remote_hello_.wire_version_min, " to ", remote_hello_.wire_version_max,
+                     " and requires the features 0x", absl::Hex(remote_hello_.features_required),
+                     "; node ", turn_->options().node_id, " has version ", kWireVersion,
+                     " and requires 0x", absl::Hex(FeaturesRequired(turn_->options()))));
   }
   if (reason != CloseReason::kNone) {
     return Close(reason,

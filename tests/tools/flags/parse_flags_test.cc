@@ -31,6 +31,11 @@ TEST(ParseFlagsTest, FileFromWindowsIsValid) {
   EXPECT_EQ(*words, (Words{"program", "--a=1", "--b=2"}));
 }
 
+TEST(ParseFlagsTest, CarriageReturnEndsAComment) {
+  const std::string file = WriteFile("returns", "# comment\r--a=1\r");
+  EXPECT_EQ(ExpandFlagFiles({"program", "-flagfile=" + file}).value(), (Words{"program", "--a=1"}));
+}
+
 TEST(ParseFlagsTest, InvalidFilesAreReported) {
   EXPECT_FALSE(ExpandFlagFiles({"program", "--flagfile=/nowhere"}).ok());
   EXPECT_FALSE(ExpandFlagFiles({"program", "--flagfile=" + WriteFile("bad", "a=1")}).ok());

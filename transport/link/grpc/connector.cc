@@ -12,7 +12,9 @@
 #include <thread>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "base/check.h"
 #include "base/mutex.h"
 
@@ -41,7 +43,14 @@ std::vector<SocketAddress> LookUpHost(const std::string& host, int family, std::
   hints.ai_family = family;
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* list = nullptr;
-  const int result = getaddrinfo(host.c_str(), nullptr, &hints, &list);
+  int result = getaddrinfo(host.c_str(), nullptr, &hints, &list);
+  // /etc/hosts has names without the last dot. The dot still forbids names from search domains.
+  const std::string name(absl::StripSuffix(host, "."));
+  hints.ai_flags = AI_CANONNAME;
+  if (result != 0 && name != host && getaddrinfo(name.c_str(), nullptr, &hints, &list) == 0) {
+    if (absl::EqualsIgnoreCase(absl::NullSafeStringView(list->ai_canonname), name)) result = 0;
+    if (result != 0) freeaddrinfo(list);
+  }
   std::vector<SocketAddress> addresses;
   if (result != 0) {
     *error = gai_strerror(result);

@@ -250,6 +250,13 @@ TEST_F(ConnectorTest, LookupOutlivesConnectorThatStartedIt) {
   EXPECT_LE(TheNames()->lookups() - before, 4);
 }
 
+TEST(ResolverTest, NameWithLastDotIsFoundWithoutIt) {
+  TheNames()->Set("hosts.test", AF_INET, {"127.0.0.3"});
+  std::string error;
+  EXPECT_EQ(LookUpHost("hosts.test.", AF_INET, &error).size(), 1u) << error;
+  EXPECT_TRUE(LookUpHost("missing.test.", AF_INET, &error).empty());
+}
+
 TEST(ResolverTest, LookupMayEndAfterResolverIsDestroyed) {
   TheNames()->Delay("gone.test", AF_INET);
   int woken = 0;

@@ -4,6 +4,9 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
+#include <cstdlib>
+#include <cstring>
+
 #include "transport/link/address.h"
 
 namespace hawser {
@@ -61,6 +64,7 @@ extern "C" int getaddrinfo(const char* node, const char* /*service*/, const addr
     entry->ai_family = address->storage.ss_family;
     entry->ai_addrlen = entry->ai_family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
     entry->ai_addr = reinterpret_cast<sockaddr*>(address);
+    entry->ai_canonname = strdup(node);
     entry->ai_next = *result;
     *result = entry;
   }
@@ -71,6 +75,7 @@ extern "C" void freeaddrinfo(addrinfo* list) {
   while (list != nullptr) {
     addrinfo* const next = list->ai_next;
     delete reinterpret_cast<hawser::SocketAddress*>(list->ai_addr);
+    std::free(list->ai_canonname);
     delete list;
     list = next;
   }
