@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "admin/replication_lag.h"
+
 namespace hawser::admin {
 namespace {
 
@@ -42,8 +44,11 @@ void AppendDelay::Update(const TransportStatus& status, int64_t now_ms) {
     if (before != windows_.end() && before->second.middle.handled.count() <= now.handled.count() &&
         before->second.middle.responses.count() <= now.responses.count()) {
       window = before->second;
-      if (now_ms - window.middle.time_ms >= kHalfWindowMs) window = {window.middle, now};
+      if (now_ms - window.middle.time_ms >= kHalfWindowMs) {
+        window.begin = std::exchange(window.middle, now);
+      }
     }
+    if (GetsSnapshot(status, peer.node)) window.snapshot_ms = now_ms;
     windows.emplace(peer.node, window);
   }
   windows_ = std::move(windows);
@@ -60,13 +65,15 @@ void AppendDelay::Fill(const PeerStatus& peer, Delay* delay) const {
   delay->set_response_us(response_us);
   // A few slow appends after the start say nothing.
   if (now_ms_ - begin.time_ms < kHalfWindowMs) return;
-  if (std::max(handled_us, response_us) < kSlowUs || peer.silent_ms >= kSilentMs) return;
+  if (peer.silent_ms >= kSilentMs) return;
   // The links may have been opened since the window began.
   const int64_t busy_us = now.busy_us < begin.busy_us ? now.busy_us : now.busy_us - begin.busy_us;
   const double busy_us_min = kBusyShare * 1000 * static_cast<double>(now_ms_ - begin.time_ms);
-  delay->set_cause(response_us > 2 * handled_us                  ? "disk"
-                   : static_cast<double>(busy_us) >= busy_us_min ? "network"
-                                                                 : "handler");
+  const bool busy = static_cast<double>(busy_us) >= busy_us_min;
+  // A follower gets no entries, or confirms none, until its snapshot has arrived.
+  if (busy && found->second.snapshot_ms >= begin.time_ms) return delay->set_cause("network");
+  if (std::max(handled_us, response_us) < kSlowUs) return;
+  delay->set_cause(response_us > 2 * handled_us ? "disk" : busy ? "network" : "handler");
 }
 
 }  // namespace hawser::admin

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "admin/health.h"
 
@@ -19,12 +20,18 @@ constexpr char kDrained[] = "drained";
 // silent.
 constexpr int64_t kReportDelayMs = 6000;
 
-// Returns the first sentence about a cluster.
-std::string VerdictOf(uint32_t working, uint32_t members, uint32_t needed) {
+// Returns the first sentence about a cluster. For each working member, `reach` has the number of
+// working members to which it is connected, including itself.
+std::string VerdictOf(std::vector<uint32_t> reach, uint32_t members, uint32_t needed) {
+  const size_t working = reach.size();
   const std::string count = absl::StrCat(working, " of ", members, " nodes work");
   if (working < needed) return absl::StrCat(count, ", and writes need ", needed, ".");
-  const uint32_t spare = working - needed;
-  if (spare == 0) return absl::StrCat(count, ". One more failure stops writes.");
+  if (working == needed) return absl::StrCat(count, ". One more failure stops writes.");
+  // After n failures, one of the n + 1 best connected members is left, and must reach a majority.
+  std::sort(reach.rbegin(), reach.rend());
+  uint32_t spare = 0;
+  while (spare + 1 < working && reach[spare + 1] > needed + spare) ++spare;
+  if (spare == 0) return absl::StrCat(count, ". One more failure can stop writes.");
   return absl::StrCat(count, ". Writes continue after ", spare, " more failure",
                       spare == 1 ? "." : "s.");
 }
@@ -38,6 +45,7 @@ class ClusterBuilder {
   void Add(uint64_t node, int64_t certificate_expires_s, const Stream* stream) {
     Member member;
     member.set_node(node);
+    if (stream == nullptr) own_ = node;
     member.set_certificate_expires_s(certificate_expires_s);
     const auto report = reports_.find(node);
     if (report != reports_.end()) *member.mutable_report() = report->second;
@@ -56,7 +64,7 @@ class ClusterBuilder {
                       [](const Member& member) { return member.state() == kUp; })));
     cluster.set_healthy(cluster.working() >= cluster.needed());
     cluster.add_findings(
-        VerdictOf(cluster.working(), static_cast<uint32_t>(members_.size()), cluster.needed()));
+        VerdictOf(FindReach(), static_cast<uint32_t>(members_.size()), cluster.needed()));
     for (Member& member : members_) {
       AddSlowLeader(cluster.needed(), &member);
       if (!member.problem().empty()) {
@@ -70,6 +78,31 @@ class ClusterBuilder {
   }
 
  private:
+  // Returns true if `from` reports that it has lost `to`, and `to` does not report the opposite.
+  static bool HasLost(const Member& from, const Member& to) {
+    return absl::c_linear_search(from.report().disconnected(), to.node()) &&
+           !absl::c_linear_search(to.report().connected(), from.node());
+  }
+
+  // Returns the argument `reach` of VerdictOf. Sets a problem if two other members that work have
+  // lost each other.
+  std::vector<uint32_t> FindReach() {
+    std::vector<uint32_t> reach;
+    for (Member& member : members_) {
+      if (member.state() != kUp) continue;
+      reach.push_back(0);
+      for (const Member& other : members_) {
+        if (other.state() != kUp) continue;
+        if (!HasLost(member, other) && !HasLost(other, member)) ++reach.back();
+        if (HasLost(member, other) && HasLost(other, member) && member.node() != own_ &&
+            other.node() != own_ && member.problem().empty()) {
+          member.set_problem(absl::StrCat("is not connected to node ", other.node()));
+        }
+      }
+    }
+    return reach;
+  }
+
   // Sets how far the member is behind. If there are several leaders, the worst view counts.
   void AddLeadersView(Member* member) const {
     for (const auto& [node, report] : reports_) {
@@ -107,6 +140,8 @@ class ClusterBuilder {
     }
     member->set_problem(down.empty() ? drained : down);
     member->set_state(down.empty() ? kDrained : kDown);
+    // The last report of the member may still call it the leader.
+    if (member->has_report()) member->mutable_report()->clear_application();
   }
 
   // Sets the state of a member that works.
@@ -142,6 +177,7 @@ class ClusterBuilder {
 
   const NodeReports& reports_;
   const absl::Time now_;
+  uint64_t own_ = 0;
   std::vector<Member> members_;
 };
 
@@ -154,6 +190,7 @@ NodeReport ReportOf(const StreamList& list) {
   *report.mutable_application() = list.node().application();
   for (const Stream& stream : list.streams()) {
     if (Responds(stream)) report.add_connected(stream.node());
+    if (!Responds(stream) && !stream.provisional()) report.add_disconnected(stream.node());
     if (!list.node().leads()) continue;
     Follower* const follower = report.add_followers();
     follower->set_node(stream.node());

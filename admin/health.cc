@@ -67,7 +67,11 @@ std::string DownText(const Stream& stream) {
 }
 
 std::string DrainText(const Stream& stream) {
-  if (stream.drain().empty()) return "";
+  if (stream.drain().empty()) {
+    if (!stream.draining_there()) return "";
+    return absl::StrCat("has drained its stream, and has not been connected for ",
+                        AgeText(stream.down_ms()));
+  }
   return absl::StrCat("is drained here; \"hawserctl resume ", stream.node(), "\" ends this");
 }
 
@@ -134,9 +138,13 @@ std::vector<Problem> FindProblems(const StreamList& list, absl::Time now) {
     AddProblemsOf(stream, now, &problems);
     delays.push_back(stream.delay());
   }
-  const std::string slow = list.node().leads() ? SlowLeaderText(list.node().application(), delays,
-                                                                (delays.size() + 1) / 2)
-                                               : "";
+  std::string slow = list.node().leads() ? SlowLeaderText(list.node().application(), delays,
+                                                          (delays.size() + 1) / 2)
+                                         : "";
+  // Only the leader can measure how slow this node is as a follower.
+  for (const Member& member : list.cluster().members()) {
+    if (slow.empty() && member.node() == list.node().node()) slow = member.problem();
+  }
   if (!slow.empty()) {
     problems.push_back(
         {Problem::About::kMember, list.node().node(), absl::StrCat("this node ", slow)});

@@ -25,7 +25,7 @@ struct Problem {
 // Returns the problems of the node, or nothing if it is healthy:
 // - a peer is not connected or does not respond, unless its stream was drained
 // - a stream was drained 10 minutes ago, and not resumed
-// - a follower is behind for 10 s or more, or its disk is slow
+// - a follower, which can be this node, is behind for 10 s or more, or its disk is slow
 // - this node leads, and its own disk is slow
 // - a stream uses gRPC because RDMA has failed
 // - a certificate has expired or expires within a week
@@ -41,7 +41,7 @@ bool Responds(const Stream& stream);
 
 // Returns how long the peer has not been connected or has not responded, and why.
 std::string DownText(const Stream& stream);
-// Returns that this node has drained the stream to the peer, and how to end this.
+// Returns which of the two nodes has drained the stream, and how this node ends its own drain.
 std::string DrainText(const Stream& stream);
 // Returns how far a follower is behind or how slow it is, and what causes this.
 std::string SlowText(const Behind& behind, const Delay& delay);

@@ -146,7 +146,8 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
        emit("response", D(stream.delay().response_us()) / 1e6);
      }},
     {"hawser_append_slow", kGauge, "cause",
-     "1 for what takes most of the time if a response to an append takes 50 ms or more.",
+     "1 for what takes most of the time if a response to an append takes 50 ms or more, or if a "
+     "snapshot waits for the network.",
      [](const Stream& stream, Emit emit) {
        for (const char* cause : {"network", "handler", "disk"}) {
          emit(cause, stream.delay().cause() == cause ? 1 : 0);

@@ -19,14 +19,13 @@ const LogStatus* FindLog(const PeerStatus& peer, GroupId group) {
   return found == peer.logs.end() ? nullptr : &*found;
 }
 
-// Returns true if the node sends a snapshot to `peer`.
+}  // namespace
+
 bool GetsSnapshot(const TransportStatus& status, NodeId peer) {
   return std::any_of(status.transfers.begin(), status.transfers.end(), [peer](const auto& each) {
     return each.node == peer && each.call != 0 && each.name == "snapshot";
   });
 }
-
-}  // namespace
 
 void ReplicationLag::Update(const TransportStatus& status, int64_t now_ms) {
   now_ms_ = now_ms;

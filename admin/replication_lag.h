@@ -13,6 +13,9 @@
 
 namespace hawser::admin {
 
+// Returns true if the node sends a snapshot to `peer`.
+bool GetsSnapshot(const TransportStatus& status, NodeId peer);
+
 // Compares the logs of this node and its peers, in the Raft groups of TransportStatus that this
 // node leads.
 //

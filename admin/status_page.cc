@@ -29,7 +29,8 @@ std::string LinkName(LinkKind kind) {
 
 std::string StreamRow(const Stream& stream, const History& history, int64_t now_ms) {
   const StreamSample newest = NewestOf(history, stream.node());
-  const std::string drain = stream.draining_there() ? "drained by the peer" : stream.drain();
+  const std::string drain =
+      stream.drain().empty() && stream.draining_there() ? "drained by the peer" : stream.drain();
   const bool silent = stream.state() == "up" && !Responds(stream);
   const std::string state = stream.stalled() ? "stalled"
                             : silent         ? "silent"
@@ -198,10 +199,12 @@ std::string FiguresCard(const StreamList& list, const std::string& node) {
       }
       const double value = ValueOf(metric, family.type);
       if (value == 0) continue;
-      absl::StrAppend(&rows, "<tr>",
-                      Cell("", family.name, metric.label.size() > 1 ? metric.label[1].value : ""),
-                      "<td class=number>", absl::StrFormat("%.15g", value),
-                      "</td><td class=\"text quiet\">", EscapeHtml(family.help), "</td></tr>\n");
+      const char* const suffix = family.type == prometheus::MetricType::Histogram ? "_count" : "";
+      absl::StrAppend(
+          &rows, "<tr>",
+          Cell("", family.name + suffix, metric.label.size() > 1 ? metric.label[1].value : ""),
+          "<td class=number>", absl::StrFormat("%.15g", value), "</td><td class=\"text quiet\">",
+          EscapeHtml(family.help), "</td></tr>\n");
     }
   }
   return absl::StrCat(
@@ -216,10 +219,10 @@ HttpResponse PeerPage(absl::string_view node, const StreamList& list, const Hist
     if (absl::StrCat(stream.node()) != node) continue;
     const int64_t now_ms = absl::ToUnixMillis(now);
     return Page(list.node(), absl::StrCat("Node ", list.node().node(), " to node ", node),
-                absl::StrCat(HourCard(history, stream.node(), now_ms), "<div class=columns><div>",
+                absl::StrCat(Banner(list, FindProblems(list, now)), StateCard(stream),
+                             HourCard(history, stream.node(), now_ms),
                              EventsCard(history, stream.node(), now_ms),
-                             FiguresCard(list, std::string(node)), "</div><div>", StateCard(stream),
-                             "</div></div>"));
+                             FiguresCard(list, std::string(node))));
   }
   HttpResponse page = Page(list.node(), "Not found", "<p>This node is not a peer.</p>");
   page.status = 404;

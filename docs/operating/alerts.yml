@@ -3,8 +3,14 @@
 groups:
   - name: hawser
     rules:
+      # A node that has drained its streams has 5 minutes for its upgrade.
       - alert: HawserNodeMissing
-        expr: up{job="hawser"} == 0
+        expr: >-
+          up{job="hawser"} == 0 unless on (instance) (
+            last_over_time(hawser_info[5m]) and on (cluster, node) label_replace(
+              (hawser_stream_drained == 1 unless hawser_stream_drained_here == 1)
+              + on (instance) group_left (cluster) hawser_info,
+              "node", "$1", "peer", "(.+)"))
         for: 15s
         labels: {severity: critical}
         annotations:
@@ -79,12 +85,18 @@ groups:
         annotations:
           summary: "The log of node {{ $labels.peer }} has been behind for {{ $value | humanizeDuration }}"
           runbook_url: https://example.com/hawser/runbook.md#hawserfollowerbehind
+      # Has the limits of hawserctl health: a response over a long distance takes some 100 ms.
       - alert: HawserFollowerSlow
-        expr: max without (cause) (hawser_append_slow) == 1
+        expr: >-
+          max without (cause) (hawser_append_slow) == 1 and on (instance, peer) (
+            hawser_append_slow{cause="disk"} == 1 or hawser_append_seconds >= 1 or hawser_behind_seconds >= 10)
         for: 10s
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.peer }} responds slowly to appends of {{ $labels.instance }}"
+          summary: >-
+            Node {{ $labels.peer }} responds slowly to appends of {{ $labels.instance }}
+            {{- range printf "hawser_append_slow{instance=%q, peer=%q} == 1" $labels.instance $labels.peer | query -}}
+            : its {{ .Labels.cause }} is slow{{ end }}
           runbook_url: https://example.com/hawser/runbook.md#hawserfollowerslow
       # Needs the figure commit_ms of AdminServer::SetStatus.
       - alert: HawserLeaderSlow

@@ -116,6 +116,39 @@ TEST_F(ClusterTest, DrainedStreamIsNamed) {
   EXPECT_EQ(Judge().members(2).state(), "drained");
 }
 
+TEST_F(ClusterTest, NodeThatHasDrainedItsStreamsIsAProblemUntilItReturns) {
+  Lose(1, "");
+  list_.mutable_streams(1)->set_draining_there(true);
+  const Cluster cluster = Judge();
+  ASSERT_FALSE(cluster.healthy());
+  EXPECT_EQ(cluster.findings(1),
+            "Node 3 has drained its stream, and has not been connected for 12s.");
+}
+
+TEST_F(ClusterTest, CutBetweenTwoOtherNodesLeavesNoSpareNode) {
+  reports_[2].add_disconnected(3);
+  reports_[3].add_disconnected(2);
+  const Cluster cluster = Judge();
+  ASSERT_FALSE(cluster.healthy());
+  EXPECT_EQ(cluster.findings(0), "3 of 3 nodes work. One more failure can stop writes.");
+  EXPECT_EQ(cluster.findings(1), "Node 2 is not connected to node 3.");
+  for (const uint64_t node : {4, 5}) {
+    Stream* const stream = list_.add_streams();
+    stream->set_node(node);
+    stream->set_state("up");
+  }
+  EXPECT_EQ(Judge().findings(0), "5 of 5 nodes work. Writes continue after 2 more failures.");
+}
+
+TEST_F(ClusterTest, FollowerThatIsBehindIsNotHealthyItself) {
+  reports_[2].mutable_followers(0)->mutable_behind()->set_entries(289);
+  reports_[2].mutable_followers(0)->mutable_behind()->set_age_ms(20000);
+  *list_.mutable_cluster() = Judge();
+  const auto problems = ProblemsOf(list_, absl::FromUnixSeconds(kNowS));
+  ASSERT_EQ(problems.size(), 1u);
+  EXPECT_EQ(problems[0], "this node is 289 entries (0 B) behind for 20s");
+}
+
 TEST_F(ClusterTest, SlowDiskOfTheLeaderIsFound) {
   for (Follower& follower : *reports_[2].mutable_followers()) {
     follower.mutable_delay()->set_response_us(4000);

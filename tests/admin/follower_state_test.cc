@@ -196,6 +196,25 @@ TEST(AppendDelayTest, SlowAppendsOfTheFirstSecondsHaveNoCause) {
   EXPECT_EQ(CauseOf(1, 62, 20, /*seconds=*/6), "disk");
 }
 
+TEST(AppendDelayTest, SnapshotOnBusyNetworkIsNotBlamedOnTheDisk) {
+  for (const int64_t waiting_ms : {0, 9000}) {
+    Leader leader;
+    PeerStatus& peer = leader.status.peers[0];
+    auto& snapshot = leader.status.transfers.emplace_back();
+    snapshot.node = peer.node;
+    snapshot.call = 1;
+    snapshot.name = "snapshot";
+    AppendDelay delays;
+    delays.Update(leader.status, 0);
+    peer.response_waiting_ms = waiting_ms;
+    peer.links[0].busy_us = 8000000;
+    delays.Update(leader.status, 9000);
+    Delay delay;
+    delays.Fill(peer, &delay);
+    EXPECT_EQ(delay.cause(), "network") << waiting_ms;
+  }
+}
+
 TEST(AppendDelayTest, AppendWithoutResponseCountsWhileItWaits) {
   Leader leader;
   AppendDelay delays;

@@ -139,3 +139,34 @@ tests:
             exp_annotations:
               summary: "Node 3 needs a snapshot that its version cannot receive: upgrade it"
               runbook_url: https://example.com/hawser/runbook.md#hawserpeertooold
+  # Node 3 is only far away.
+  - interval: 5s
+    input_series:
+      - {series: 'hawser_append_slow{instance="a", peer="2", cause="disk"}', values: '1x40'}
+      - {series: 'hawser_append_slow{instance="a", peer="2", cause="network"}', values: '0x40'}
+      - {series: 'hawser_append_slow{instance="a", peer="3", cause="network"}', values: '1x40'}
+      - {series: 'hawser_append_seconds{instance="a", peer="3", until="response"}', values: '0.13x40'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: HawserFollowerSlow
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, peer: 2}
+            exp_annotations:
+              summary: "Node 2 responds slowly to appends of a: its disk is slow"
+              runbook_url: https://example.com/hawser/runbook.md#hawserfollowerslow
+  # Node 2 drains its streams, stops, and does not return.
+  - interval: 15s
+    input_series:
+      - {series: 'up{job="hawser", instance="b"}', values: '1 1 0x40'}
+      - {series: 'hawser_info{instance="b", cluster="c", node="2"}', values: '1 1 stale'}
+      - {series: 'hawser_info{instance="a", cluster="c", node="1"}', values: '1x40'}
+      - {series: 'hawser_stream_drained{instance="a", peer="2"}', values: '0 1x40'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: HawserNodeMissing, exp_alerts: []}
+      - eval_time: 7m
+        alertname: HawserNodeMissing
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: b, job: hawser}
+            exp_annotations:
+              summary: "b does not respond"
+              runbook_url: https://example.com/hawser/runbook.md#hawsernodemissing

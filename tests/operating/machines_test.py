@@ -73,7 +73,7 @@ class MachinesTest(unittest.TestCase):
 
     def check_prometheus(self):
         config = code_block(f"{DOCS}/operating.md", "job_name: hawser")
-        path = self.machines.write("prometheus.yml", f"global: {{scrape_interval: 1s}}\n{config}")
+        path = self.machines.write("prometheus.yml", config)
         shutil.copy(f"{DOCS}/operating/alerts.yml", self.directory)
         with open(f"{self.directory}/prometheus.log", "wb") as log:
             prometheus = subprocess.Popen(

@@ -61,7 +61,7 @@ std::string WishText(const admin::Stream& stream) {
     absl::StrAppend(&text, " [pinned to ", LinkText(stream.pinned()), "]");
   }
   if (!stream.drain().empty()) absl::StrAppend(&text, " [", stream.drain(), "]");
-  if (stream.draining_there()) absl::StrAppend(&text, " [drained by the peer]");
+  if (stream.drain().empty() && stream.draining_there()) text += " [drained by the peer]";
   return text;
 }
 

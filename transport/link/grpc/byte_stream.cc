@@ -182,7 +182,7 @@ IoResult TlsStream::FailedTls(const char* call, int result) {
   const unsigned long error = ERR_peek_error();  // NOLINT(google-runtime-int)
   ERR_clear_error();
   if (error == 0 || (eof_ && ERR_GET_REASON(error) == SSL_R_UNEXPECTED_EOF_WHILE_READING)) {
-    return eof_ ? IoResult::kClosed : Fail(absl::StrCat(call, ": ", std::strerror(errno)));
+    return eof_ ? IoResult::kClosed : Fail(absl::StrCat("cannot receive: ", std::strerror(errno)));
   }
   const char* const reason = ERR_reason_error_string(error);
   const int64_t verified = SSL_get_verify_result(tls_);
