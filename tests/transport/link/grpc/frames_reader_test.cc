@@ -89,6 +89,24 @@ TEST(FramesReaderTest, FrameWithContiguousBytesIsNotCopied) {
   }
 }
 
+TEST(FramesReaderTest, ReadsEndShortlyAfterLargeFrames) {
+  const std::string message = Message({std::string(65536 + 24, 'a')});
+  std::string stream;
+  for (int i = 0; i < 30; ++i) stream += message;
+  Receiver receiver;
+  receiver.Add(message);
+  int reads = 0;
+  for (size_t at = 0; at < stream.size(); ++reads) {
+    const size_t room = ReadBuffer::kBytes - receiver.reader.part_bytes();
+    const size_t bytes = receiver.reader.BytesToRead(room);
+    receiver.Add(absl::string_view(stream).substr(at, bytes));
+    at += bytes;
+    ASSERT_LE(receiver.reader.part_bytes(), 2048u) << "these bytes are copied to the next buffer";
+  }
+  EXPECT_EQ(receiver.frames.size(), 31u);
+  EXPECT_EQ(reads, 10);
+}
+
 TEST(FramesReaderTest, FrameWithGapsIsCopied) {
   const std::vector<std::string> frames = {std::string(5000, 'a'), std::string(5000, 'b')};
   const std::string message = Message(frames);
