@@ -14,6 +14,7 @@ constexpr int64_t kSlowUs = 50000;
 constexpr double kBusyShare = 0.5;
 // Frames of a peer that works arrive every 100 ms. Nobody knows yet why there are none.
 constexpr int64_t kSilentMs = 500;
+constexpr uint64_t kBacklogBytes = 1 << 20;
 
 // Returns the median of what was added since `before`, or `waiting_ms` if that is longer.
 int64_t MedianUs(const TimeHistogram& now, const TimeHistogram& before, int64_t waiting_ms) {
@@ -48,7 +49,8 @@ void AppendDelay::Update(const TransportStatus& status, int64_t now_ms) {
         window.begin = std::exchange(window.middle, now);
       }
     }
-    if (GetsSnapshot(status, peer.node)) window.snapshot_ms = now_ms;
+    const uint64_t queued = peer.queued[static_cast<int>(hawser::Lane::kAppend)].bytes;
+    if (queued >= kBacklogBytes || GetsSnapshot(status, peer.node)) window.backlog_ms = now_ms;
     windows.emplace(peer.node, window);
   }
   windows_ = std::move(windows);
@@ -70,8 +72,8 @@ void AppendDelay::Fill(const PeerStatus& peer, Delay* delay) const {
   const int64_t busy_us = now.busy_us < begin.busy_us ? now.busy_us : now.busy_us - begin.busy_us;
   const double busy_us_min = kBusyShare * 1000 * static_cast<double>(now_ms_ - begin.time_ms);
   const bool busy = static_cast<double>(busy_us) >= busy_us_min;
-  // A follower gets no entries, or confirms none, until its snapshot has arrived.
-  if (busy && found->second.snapshot_ms >= begin.time_ms) return delay->set_cause("network");
+  // A follower that is far behind gets snapshots and repeated appends, which are not measured.
+  if (busy && found->second.backlog_ms >= begin.time_ms) return delay->set_cause("network");
   if (std::max(handled_us, response_us) < kSlowUs) return;
   delay->set_cause(response_us > 2 * handled_us ? "disk" : busy ? "network" : "handler");
 }

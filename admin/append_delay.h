@@ -33,8 +33,8 @@ class AppendDelay {
   };
   struct Window {
     Totals begin;
-    Totals middle;             // Becomes the beginning of the next window.
-    int64_t snapshot_ms = -1;  // When a snapshot was last being sent to the peer.
+    Totals middle;            // Becomes the beginning of the next window.
+    int64_t backlog_ms = -1;  // When a snapshot or many appends last waited to be sent.
   };
 
   static Totals TotalsOf(const PeerStatus& peer, int64_t now_ms);

@@ -147,7 +147,7 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
      }},
     {"hawser_append_slow", kGauge, "cause",
      "1 for what takes most of the time if a response to an append takes 50 ms or more, or if a "
-     "snapshot waits for the network.",
+     "backlog waits for the network.",
      [](const Stream& stream, Emit emit) {
        for (const char* cause : {"network", "handler", "disk"}) {
          emit(cause, stream.delay().cause() == cause ? 1 : 0);

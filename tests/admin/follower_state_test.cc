@@ -215,6 +215,22 @@ TEST(AppendDelayTest, SnapshotOnBusyNetworkIsNotBlamedOnTheDisk) {
   }
 }
 
+TEST(AppendDelayTest, BacklogOfAppendsIsBlamedOnlyOnBusyNetwork) {
+  for (const int64_t busy_us : {100000, 8000000}) {
+    Leader leader;
+    PeerStatus& peer = leader.status.peers[0];
+    AppendDelay delays;
+    delays.Update(leader.status, 0);
+    peer.queued[static_cast<int>(hawser::Lane::kAppend)].bytes = 8 << 20;
+    peer.response_waiting_ms = 9000;
+    peer.links[0].busy_us = busy_us;
+    delays.Update(leader.status, 9000);
+    Delay delay;
+    delays.Fill(peer, &delay);
+    EXPECT_EQ(delay.cause(), busy_us == 100000 ? "disk" : "network");
+  }
+}
+
 TEST(AppendDelayTest, AppendWithoutResponseCountsWhileItWaits) {
   Leader leader;
   AppendDelay delays;
