@@ -87,7 +87,10 @@ void Keepalive::ShowLife() {
 }
 
 bool Keepalive::PingIsLate() const {
-  return silence_.arrivals() == arrivals_at_ping_ && waiting_ns() >= kPingLateNs;
+  if (silence_.arrivals() == arrivals_at_ping_ && waiting_ns() >= kPingLateNs) return true;
+  // No further PING is sent if the link has failed before the PONG, or if there is no credit.
+  const int64_t interval_ns = ping_sent_ns_ != 0 ? kBusyIntervalNs : kScarceIntervalNs;
+  return silent_ns() >= interval_ns + kPingIntervalNs + kPingLateNs;
 }
 
 bool Keepalive::Stalled() const {

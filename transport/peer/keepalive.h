@@ -50,7 +50,8 @@ class Keepalive {
   // Returns true if the peer has not answered the outstanding PING for a long time. It may not have
   // read what this node has sent.
   bool PeerIsBusy() const;
-  // Returns true if a PING was sent over 100 ms ago and nothing has arrived since.
+  // Returns true if a PING was sent over 100 ms ago and nothing has arrived since, or if the
+  // peer has been silent for longer than a busy one is.
   bool PingIsLate() const;
   // Returns true if the peer has neither acknowledged nor answered anything for 10 s.
   bool Stalled() const;

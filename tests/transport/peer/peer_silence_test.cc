@@ -55,6 +55,34 @@ TEST_F(PeerSilenceTest, SilentRdmaIsReplacedIfGrpcResponds) {
   EXPECT_TRUE(cluster_.RunUntil([&] { return Delivered(); }, 100));
 }
 
+// Delays all frames, so that other frames arrive between a PING and its PONG.
+class LongPath : public FakeFaults {
+ public:
+  FrameFate OnFrame(const FrameWay& /*way*/, std::string* /*frame*/) override {
+    return {/*extra_delay_ns=*/40 * int64_t{1000000}};
+  }
+};
+
+// On iWARP, the card does not report such a failure for minutes.
+TEST_F(PeerSilenceTest, RdmaThatFailsBetweenPingAndPongIsReplaced) {
+  Open(/*rdma=*/true);
+  static LongPath path;
+  cluster_.network.set_faults(&path);
+  const auto uses = [this](LinkKind link) {
+    return a_->Describe(2).link == link && b_->Describe(1).link == link;
+  };
+  for (int phase_ms = 0; phase_ms < 100; phase_ms += 25) {
+    ASSERT_TRUE(cluster_.RunUntil([&] { return uses(LinkKind::kRdma); }, 120000));
+    for (int ms = 0; ms < 500 + phase_ms; ms += 5) {
+      SendOne();
+      cluster_.RunFor(5);
+    }
+    StallBothWays(Rdma(1), Rdma(2), true);
+    ASSERT_TRUE(cluster_.RunUntil([&] { return uses(LinkKind::kGrpc); }, 2500)) << phase_ms;
+    StallBothWays(Rdma(1), Rdma(2), false);
+  }
+}
+
 TEST_F(PeerSilenceTest, PeerThatPausesKeepsItsLinks) {
   Open(/*rdma=*/true);
   for (const int64_t pause_ms : {450, 2000, 4000}) {
