@@ -10,12 +10,14 @@ machine cannot run on this host, all tests are reported as skipped. The tests al
 """
 
 import argparse
+import functools
 import json
 import os
 import subprocess
 import sys
 import tempfile
 from dataclasses import asdict
+from typing import Callable, TypeVar
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import rdma_vm_kernel  # noqa: E402
@@ -25,6 +27,7 @@ from bazel_events import Case  # noqa: E402
 
 _ALL_TARGETS = 'attr(tags, "\\brdma-vm\\b", kind("cc_test rule", //tests/...))'
 _TEST_SECONDS_MAX = 600
+_Result = TypeVar("_Result")
 
 
 def say(text):
@@ -35,6 +38,15 @@ def bazel(*arguments):
     """Runs Bazel and returns the lines of its stdout. Raises an exception if it fails."""
     return subprocess.run(["bazel", *arguments], check=True, stdout=subprocess.PIPE,
                           text=True).stdout.splitlines()
+
+
+def with_second_boot(run: Callable[[], _Result]) -> _Result:
+    """Calls `run`, and once more if the guest did not boot. A test that began is not repeated."""
+    try:
+        return run()
+    except rdma_vm_machine.NotStarted as reason:
+        say(f"booting again, because {reason}")
+        return run()
 
 
 def run_targets(targets, options, built):
@@ -55,7 +67,8 @@ def run_targets(targets, options, built):
         for target in targets:
             binary = os.path.join(binaries, target.lstrip("/").replace(":", "/"))
             try:
-                result = rdma_vm_tests.run_binary(kernel, settings, binary, target, scratch, say)
+                result = with_second_boot(functools.partial(
+                    rdma_vm_tests.run_binary, kernel, settings, binary, target, scratch, say))
             except rdma_vm_machine.NotStarted as reason:
                 if not cases:
                     raise
