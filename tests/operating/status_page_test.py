@@ -107,12 +107,17 @@ class StatusPageTest(unittest.TestCase):
     def check_page_of_stream(self, browser, page, peer):
         browser.open(f"{page}peer/{peer}")
         self.assertIn("hawser_messages_accepted_total", browser.text("#figures"))
-        # The page and /metrics have the same source.
-        entries = re.search(r"hawser_messages_lost_total\{.*reason=\"link_lost\"\} (\d+)",
-                            get(f"{page}metrics"))
-        if entries:
-            self.assertRegex(browser.text("#figures"),
-                             rf"hawser_messages_lost_total\s+link_lost\s+{entries[1]}")
+
+        def page_has_losses_of_metrics():
+            browser.open(f"{page}peer/{peer}")
+            shown = re.findall(r"hawser_messages_lost_total\s+(\w+)\s+(\d+)",
+                               browser.text("#figures"))
+            # The page leaves out counters that are 0.
+            lost = re.findall(
+                rf'hawser_messages_lost_total\{{.*peer="{peer}".*reason="(\w+)"\}} ([1-9]\d*)',
+                get(f"{page}metrics"))
+            return lost and sorted(shown) == sorted(lost)
+        wait_until("the same losses on the page and in /metrics", page_has_losses_of_metrics)
 
 
 if __name__ == "__main__":
