@@ -3,8 +3,11 @@
 
 // Runs functions on a separate thread.
 
+#include <chrono>
 #include <deque>
 #include <functional>
+#include <future>
+#include <memory>
 #include <thread>
 #include <utility>
 
@@ -33,6 +36,12 @@ class OneThread {
   // Returns a CallExecutor (transport/call.h), which must not be used after this object has gone.
   std::function<void(Work)> executor() {
     return [this](Work work) { Add(std::move(work)); };
+  }
+  // Waits until all functions have run. Returns false if this takes longer than `limit`.
+  bool Wait(std::chrono::nanoseconds limit) {
+    const auto done = std::make_shared<std::promise<void>>();
+    Add([done] { done->set_value(); });
+    return done->get_future().wait_for(limit) == std::future_status::ready;
   }
 
  private:

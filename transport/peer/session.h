@@ -145,10 +145,8 @@ class Session final : public LinkEvents {
   void Attach();
 
   // session.cc
-  void SetState(SessionState state) {
-    turn_->transitions()->Take(Machine::kSession, static_cast<int>(state_),
-                               static_cast<int>(state));
-    state_ = state;
+  void SetState(SessionState next) {
+    turn_->transitions()->Change(Machine::kSession, &state_, next);
   }
   CloseReason Dispatch(const FrameHeader& header, absl::string_view body, absl::string_view frame);
   CloseReason DispatchAttached(const FrameHeader& header, absl::string_view body,

@@ -156,10 +156,7 @@ class OutgoingTransfer {
     bool all_read = false;  // The receiver has sent all of its content.
   };
 
-  void SetState(TransferState state) {
-    transitions_->Take(Machine::kTransfer, static_cast<int>(state_), static_cast<int>(state));
-    state_ = state;
-  }
+  void SetState(TransferState next) { transitions_->Change(Machine::kTransfer, &state_, next); }
   // Makes the next call a "header" call. Results of earlier calls are ignored from now on.
   void Reopen();
   bool NextToSend(const TransferWindow& window, bool may_send, Request* request);

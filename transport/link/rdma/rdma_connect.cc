@@ -73,8 +73,7 @@ Link* RdmaProvider::Redeem(const TicketParties& parties, const TicketRequest& re
   links_.push_back(
       std::make_unique<RdmaLink>(verbs_, this, RdmaLinkOptions(options_), name, events));
   RdmaLink* const link = links_.back().get();
-  Dialing dialing;
-  dialing.link = link;
+  RdmaLink::Dialing& dialing = link->dialing.emplace();
   dialing.terms.peer = parties.acceptor;
   dialing.terms.security = ticket.security;
   dialing.terms.key = ticket.key;
@@ -91,21 +90,7 @@ Link* RdmaProvider::Redeem(const TicketParties& parties, const TicketRequest& re
       [link](const absl::Status& status) {
         if (!status.ok() && !link->over()) link->Down(status.message());
       });
-  dialing_.push_back(std::move(dialing));
   return link;
-}
-
-RdmaProvider::Dialing* RdmaProvider::FindDialing(const RdmaLink* link) {
-  for (Dialing& dialing : dialing_) {
-    if (dialing.link == link) return &dialing;
-  }
-  return nullptr;
-}
-
-void RdmaProvider::ForgetDialing(const RdmaLink* link) {
-  dialing_.erase(std::remove_if(dialing_.begin(), dialing_.end(),
-                                [link](const Dialing& d) { return d.link == link; }),
-                 dialing_.end());
 }
 
 void RdmaProvider::OnEvent(const RdmaConnector::Event& event) {
@@ -200,19 +185,6 @@ CloseReason RdmaProvider::Accept(const RdmaConnector::Event& request) {
   return CloseReason::kNone;
 }
 
-bool RdmaProvider::Agree(Dialing* dialing, const std::string& data) {
-  RdmaLink::Terms& terms = dialing->terms;
-  AcceptData accept;
-  if (!DecodeAccept(data, &accept) || !AcceptMacHolds(data, terms.key, dialing->request) ||
-      accept.security != terms.security || !SlotBytesAllowed(accept.slot_bytes)) {
-    return false;
-  }
-  terms.remote_slot_bytes = accept.slot_bytes;
-  SetProofs(/*dialer=*/true, dialing->request, data, &terms);
-  dialing->link->Agree(terms);
-  return true;
-}
-
 void RdmaProvider::Use(RdmaLink* link) {
   const absl::Status status = poller_->Watch(link->endpoint()->channel()->fd, EPOLLIN, link);
   // A link whose notifications are not reported would be found by PINGs only.
@@ -222,11 +194,16 @@ void RdmaProvider::Use(RdmaLink* link) {
 }
 
 void RdmaProvider::OnEstablished(RdmaLink* link, const std::string& data) {
-  Dialing* const dialing = FindDialing(link);
-  if (dialing == nullptr) return OnAccepted(link);
-  const bool proven = Agree(dialing, data);
-  ForgetDialing(link);
-  if (!proven) return link->DownUnauthenticated("the peer has not proven the ticket");
+  if (!link->dialing.has_value()) return OnAccepted(link);
+  auto [terms, request] = *std::exchange(link->dialing, std::nullopt);
+  AcceptData accept;
+  if (!DecodeAccept(data, &accept) || !AcceptMacHolds(data, terms.key, request) ||
+      accept.security != terms.security || !SlotBytesAllowed(accept.slot_bytes)) {
+    return link->DownUnauthenticated("the peer has not proven the ticket");
+  }
+  terms.remote_slot_bytes = accept.slot_bytes;
+  SetProofs(/*dialer=*/true, request, data, &terms);
+  link->Agree(terms);
   Use(link);
   if (!link->up()) return;
   BeforeEvents();

@@ -21,99 +21,30 @@ constexpr uint8_t kMinRnrTimer = 12;
 
 }  // namespace
 
-// Owns the memory and the ReceiveSlots of a SlotMemory. Deleted when its last ReceiveSlot is.
-class SlotBlock {
- public:
-  // Returns nullptr if there is no memory.
-  static SlotBlock* Make(const SlotMemory::Sizes& sizes) {
-    const size_t bytes = size_t{sizes.slot_bytes} * (sizes.receive_slots + sizes.send_slots);
-    void* memory = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    return memory == MAP_FAILED ? nullptr : new SlotBlock(static_cast<char*>(memory), bytes, sizes);
+int SlotMemory::Register(ibv_pd* pd, const RdmaLinkOptions& options) {
+  const uint32_t receive_slots = options.receive_slots + options.spare_slots;
+  const size_t bytes = size_t{options.slot_bytes} * (receive_slots + options.send_slots);
+  void* mapped = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  if (mapped == MAP_FAILED) return ENOMEM;
+  const std::shared_ptr<void> memory(mapped, [bytes](void* start) { munmap(start, bytes); });
+  region_ = verbs_->RegMr(pd, mapped, bytes, IBV_ACCESS_LOCAL_WRITE);
+  if (region_ == nullptr) return errno;
+  const auto slot = [&](size_t i) { return static_cast<char*>(mapped) + i * options.slot_bytes; };
+  for (uint32_t i = receive_slots; i > 0; --i) {
+    receive_slots_.push_back(new ReceiveSlot({memory, slot(i - 1)}, options.slot_bytes, pool_));
+    pool_->Adopt();
+    receive_slots_.back()->Unref();
   }
-
-  char* memory() const { return memory_; }
-  size_t bytes() const { return bytes_; }
-
-  // Adds all receive slots to `pool`.
-  void Fill(ReturnPool<ReceiveSlot>* pool) {
-    for (uint32_t i = 0; i < count_; ++i) {
-      slots_[i].pool_ = pool;
-      pool->Adopt();
-    }
-    for (uint32_t i = count_; i > 0; --i) pool->Give(&slots_[i - 1]);
-  }
-
-  void TakeBackPosted() {
-    for (uint32_t i = 0; i < count_; ++i) {
-      if (std::exchange(slots_[i].posted, false)) slots_[i].Unref();
-    }
-  }
-
-  void Unref() {
-    if (left_.fetch_sub(1, std::memory_order_acq_rel) == 1) delete this;
-  }
-
- private:
-  SlotBlock(char* memory, size_t bytes, const SlotMemory::Sizes& sizes)
-      : memory_(memory),
-        bytes_(bytes),
-        count_(sizes.receive_slots),
-        slots_(new ReceiveSlot[sizes.receive_slots]),
-        left_(sizes.receive_slots) {
-    for (uint32_t i = 0; i < count_; ++i) {
-      slots_[i].block_ = this;
-      slots_[i].data_ = memory + size_t{i} * sizes.slot_bytes;
-      slots_[i].bytes_ = sizes.slot_bytes;
-    }
-  }
-  ~SlotBlock() { munmap(memory_, bytes_); }
-
-  char* const memory_;
-  const size_t bytes_;
-  const uint32_t count_;
-  const std::unique_ptr<ReceiveSlot[]> slots_;
-  std::atomic<uint32_t> left_;
-};
-
-void ReceiveSlot::PoolDelete(ReceiveSlot* slot) { slot->block_->Unref(); }
-
-std::unique_ptr<SlotMemory> SlotMemory::Make(Verbs* verbs, ibv_pd* pd, const Sizes& sizes) {
-  SlotBlock* block = SlotBlock::Make(sizes);
-  if (block == nullptr) {
-    errno = ENOMEM;
-    return nullptr;
-  }
-  ibv_mr* region = verbs->RegMr(pd, block->memory(), block->bytes(), IBV_ACCESS_LOCAL_WRITE);
-  if (region == nullptr) {
-    const int error = errno;
-    for (uint32_t i = 0; i < sizes.receive_slots; ++i) block->Unref();
-    errno = error;
-    return nullptr;
-  }
-  return std::unique_ptr<SlotMemory>(new SlotMemory(verbs, region, block, sizes));
-}
-
-SlotMemory::SlotMemory(Verbs* verbs, ibv_mr* region, SlotBlock* block, const Sizes& sizes)
-    : verbs_(verbs),
-      region_(region),
-      block_(block),
-      pool_(new ReturnPool<ReceiveSlot>()),
-      send_(block->memory() + size_t{sizes.slot_bytes} * sizes.receive_slots),
-      slot_bytes_(sizes.slot_bytes) {
-  block_->Fill(pool_);
+  for (uint32_t i = 0; i < options.send_slots; ++i) send_slots_.push_back(slot(receive_slots + i));
+  return 0;
 }
 
 SlotMemory::~SlotMemory() {
-  verbs_->DeregMr(region_);
+  for (ReceiveSlot* const slot : receive_slots_) {
+    if (slot->posted) slot->Unref();
+  }
+  if (region_ != nullptr) verbs_->DeregMr(region_);
   pool_->Close();
-}
-
-void SlotMemory::TakeBackPosted() { block_->TakeBackPosted(); }
-
-ReceiveSlot* SlotMemory::Take() {
-  ReceiveSlot* slot = pool_->Take();
-  if (slot != nullptr) slot->ResetRefs();
-  return slot;
 }
 
 RdmaEndpoint::~RdmaEndpoint() { HAWSER_CHECK(id_ == nullptr && memory_ == nullptr); }
@@ -125,10 +56,10 @@ absl::Status RdmaEndpoint::Open(RdmaDevice* device) {
                                                    ", but ", device->name(), " supports at most ",
                                                    device->requests_max()));
   }
-  const SlotMemory::Sizes sizes = {
-      options_.slot_bytes, options_.receive_slots + options_.spare_slots, options_.send_slots};
-  memory_ = SlotMemory::Make(verbs_, device->pd(), sizes);
-  if (memory_ == nullptr) return VerbsError(kRegisterMemory, errno);
+  memory_ = std::make_unique<SlotMemory>(verbs_);
+  if (const int error = memory_->Register(device->pd(), options_); error != 0) {
+    return VerbsError(kRegisterMemory, error);
+  }
   channel_ = verbs_->CreateCompChannel(device->context());
   if (channel_ == nullptr) return VerbsError("create a completion channel", errno);
   const int requests = static_cast<int>(options_.receive_slots + options_.send_slots);
@@ -219,7 +150,6 @@ rdma_cm_id* RdmaEndpoint::Abandon() {
   if (queue_ != nullptr) verbs_->DestroyCq(std::exchange(queue_, nullptr));
   if (channel_ != nullptr) verbs_->DestroyCompChannel(std::exchange(channel_, nullptr));
   // The queue pair is destroyed, so the NIC no longer uses the posted slots.
-  if (memory_ != nullptr) memory_->TakeBackPosted();
   memory_.reset();
   return std::exchange(id_, nullptr);
 }

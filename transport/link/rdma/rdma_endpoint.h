@@ -5,11 +5,11 @@
 // registered memory of the link, with slots for received frames and slots for frames to send.
 
 #include <array>
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <string>
+#include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "base/return_pool.h"
@@ -21,27 +21,37 @@
 
 namespace hawser {
 
-class SlotBlock;
+// The sizes of the memory of a link.
+struct RdmaLinkOptions {
+  explicit RdmaLinkOptions(const Options& options)
+      : slot_bytes(options.rdma_slot_bytes), receive_slots(options.rdma_receive_slots) {}
+
+  const uint32_t slot_bytes;
+  const uint32_t receive_slots;  // Number of posted slots; the peer is granted fewer.
+  const uint32_t spare_slots = receive_slots / 8;  // Number of slots that replace leased ones.
+  const uint32_t send_slots = receive_slots / 4;
+};
 
 // A slot for one received frame. References to the frame may outlive the link.
-class ReceiveSlot : public ReceiveBuffer {
+class ReceiveSlot final : public ReceiveBuffer {
  public:
-  char* data() const { return data_; }
-  size_t held_bytes() const override { return bytes_; }
+  ReceiveSlot(std::shared_ptr<char> data, uint32_t bytes, ReturnPool<ReceiveSlot>* pool)
+      : data_(std::move(data)), bytes_(bytes), pool_(pool) {}
 
-  static void PoolDelete(ReceiveSlot* slot);
+  char* data() const { return data_.get(); }
+  size_t held_bytes() const override { return bytes_; }
+  using ReceiveBuffer::ResetRefs;
+
+  static void PoolDelete(ReceiveSlot* slot) { delete slot; }
   ReceiveSlot* pool_next = nullptr;
   bool posted = false;  // True while the slot is posted, which implies one reference.
 
  private:
-  friend class SlotBlock;
-  friend class SlotMemory;
   void Free() override { pool_->Give(this); }
 
-  SlotBlock* block_ = nullptr;
-  ReturnPool<ReceiveSlot>* pool_ = nullptr;
-  char* data_ = nullptr;
-  uint32_t bytes_ = 0;
+  const std::shared_ptr<char> data_;  // Keeps the memory of all slots.
+  const uint32_t bytes_;
+  ReturnPool<ReceiveSlot>* const pool_;
 };
 
 // Contains slots of equal size in one registered region.
@@ -55,45 +65,29 @@ class ReceiveSlot : public ReceiveBuffer {
 // released on any thread.
 class SlotMemory {
  public:
-  struct Sizes {
-    uint32_t slot_bytes = 0;
-    uint32_t receive_slots = 0;
-    uint32_t send_slots = 0;
-  };
-
-  // Returns nullptr and sets errno if the memory cannot be allocated or registered.
-  static std::unique_ptr<SlotMemory> Make(Verbs* verbs, ibv_pd* pd, const Sizes& sizes);
+  explicit SlotMemory(Verbs* verbs) : verbs_(verbs) {}
   ~SlotMemory();
   SlotMemory(const SlotMemory&) = delete;
   SlotMemory& operator=(const SlotMemory&) = delete;
 
+  // Allocates and registers the memory. Returns 0 or an errno.
+  int Register(ibv_pd* pd, const RdmaLinkOptions& options);
+
   // Returns a slot with one reference, or nullptr if all slots are posted or referenced.
-  ReceiveSlot* Take();
-  // Releases the posted slots. REQUIRES: the queue pair was destroyed.
-  void TakeBackPosted();
-  char* send_slot(uint32_t index) const { return send_ + size_t{index} * slot_bytes_; }
+  ReceiveSlot* Take() {
+    ReceiveSlot* const slot = pool_->Take();
+    if (slot != nullptr) slot->ResetRefs();
+    return slot;
+  }
+  const std::vector<char*>& send_slots() const { return send_slots_; }
   uint32_t key() const { return region_->lkey; }
 
  private:
-  SlotMemory(Verbs* verbs, ibv_mr* region, SlotBlock* block, const Sizes& sizes);
-
   Verbs* const verbs_;
-  ibv_mr* const region_;
-  SlotBlock* const block_;
-  ReturnPool<ReceiveSlot>* const pool_;
-  char* const send_;
-  const uint32_t slot_bytes_;
-};
-
-// The sizes of the memory of a link.
-struct RdmaLinkOptions {
-  explicit RdmaLinkOptions(const Options& options)
-      : slot_bytes(options.rdma_slot_bytes), receive_slots(options.rdma_receive_slots) {}
-
-  const uint32_t slot_bytes;
-  const uint32_t receive_slots;  // Number of posted slots; the peer is granted fewer.
-  const uint32_t spare_slots = receive_slots / 8;  // Number of slots that replace leased ones.
-  const uint32_t send_slots = receive_slots / 4;
+  ibv_mr* region_ = nullptr;
+  ReturnPool<ReceiveSlot>* const pool_ = new ReturnPool<ReceiveSlot>;  // Owns the receive slots.
+  std::vector<ReceiveSlot*> receive_slots_;
+  std::vector<char*> send_slots_;
 };
 
 // The queue pair, completion queue and registered memory of a link.

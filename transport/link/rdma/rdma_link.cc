@@ -46,9 +46,7 @@ bool RdmaLink::ProofHolds(absl::string_view proof) const { return SameMac(proof,
 
 void RdmaLink::Up() {
   up_ = true;
-  for (uint32_t i = 0; i < options_.send_slots; ++i) {
-    slots_.push_back(endpoint_.memory()->send_slot(i));
-  }
+  slots_ = endpoint_.memory()->send_slots();
 }
 
 void RdmaLink::Close() {

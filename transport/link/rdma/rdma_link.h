@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -109,6 +110,12 @@ class RdmaLink : public Link, public DescriptorEvents {
     uint64_t frames_per_key = FrameCipher::kFramesPerKey;  // Smaller in tests.
   };
   void Agree(const Terms& terms);
+  // Set while a link that this node has dialed is not established.
+  struct Dialing {
+    Terms terms;          // Without what depends on the response of the acceptor.
+    std::string request;  // The private data of the connect request.
+  };
+  std::optional<Dialing> dialing;
 
   // Starts to use the endpoint, which is connected. Frames can be sent.
   void Up();

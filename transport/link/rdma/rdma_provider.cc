@@ -121,7 +121,6 @@ void RdmaProvider::Sweep(int64_t now_ns) {
 }
 
 void RdmaProvider::Destroy(RdmaLink* link) {
-  ForgetDialing(link);
   if (link->watched) poller_->Forget(link->endpoint()->channel()->fd, link);
   link->Release();
   device_calls_->Run(

@@ -92,12 +92,6 @@ class RdmaProvider : public LinkProvider, public LinkTickets, private Descriptor
   size_t links() const { return links_.size(); }
 
  private:
-  // A link that this node has dialed and that is not established yet.
-  struct Dialing {
-    RdmaLink* link = nullptr;
-    RdmaLink::Terms terms;  // Without what depends on the response of the acceptor.
-    std::string request;    // The private data of the connect request.
-  };
   RdmaProvider(const Options& options, Verbs* verbs, Poller* poller);
 
   // rdma_provider.cc
@@ -122,11 +116,6 @@ class RdmaProvider : public LinkProvider, public LinkTickets, private Descriptor
   void OnEstablished(RdmaLink* link, const std::string& data);
   // Starts to use a link whose endpoint is connected.
   void Use(RdmaLink* link);
-  // Applies the parameters in the acceptor's private data `accept` to the link. Returns false if
-  // the acceptor has not proven that it knows the ticket.
-  static bool Agree(Dialing* dialing, const std::string& accept);
-  Dialing* FindDialing(const RdmaLink* link);
-  void ForgetDialing(const RdmaLink* link);
 
   const Options options_;
   Verbs* const verbs_;
@@ -138,7 +127,6 @@ class RdmaProvider : public LinkProvider, public LinkTickets, private Descriptor
   std::unique_ptr<DeviceCalls> device_calls_;
   std::vector<std::unique_ptr<RdmaLink>> links_;
   HostMemory* const host_memory_;
-  std::vector<Dialing> dialing_;
   TicketBook book_;
   uint32_t next_request_ = 1;
   bool notified_ = false;  // True if a link has received a notification.

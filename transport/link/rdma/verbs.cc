@@ -13,7 +13,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <future>
 
 #include "absl/strings/str_cat.h"
 #include "base/monotonic.h"
@@ -116,17 +115,11 @@ class AddressChanges {
 
 class RealThread : public DeviceCalls::Thread {
  public:
-  void Run(DeviceCalls::Work work) override { run_(std::move(work)); }
-  bool Wait(int64_t limit_ns) override {
-    const auto done = std::make_shared<std::promise<void>>();
-    run_([done] { done->set_value(); });
-    return done->get_future().wait_for(std::chrono::nanoseconds(limit_ns)) ==
-           std::future_status::ready;
-  }
+  void Run(DeviceCalls::Work work) override { thread_.executor()(std::move(work)); }
+  bool Wait(int64_t limit_ns) override { return thread_.Wait(std::chrono::nanoseconds(limit_ns)); }
 
  private:
   OneThread thread_;
-  const std::function<void(DeviceCalls::Work)> run_ = thread_.executor();
 };
 
 // Calls the libraries, which stay loaded until the process ends.

@@ -9,7 +9,6 @@
 #include <chrono>
 #include <cstring>
 #include <functional>
-#include <future>
 #include <map>
 #include <utility>
 #include <vector>
@@ -147,14 +146,10 @@ LinkRecorder::LinkRecorder(std::string directory, uint64_t file_bytes_max)
     : files_(new Files(std::move(directory), file_bytes_max)), thread_(new OneThread) {}
 
 LinkRecorder::~LinkRecorder() {
-  const auto ended = std::make_shared<std::promise<void>>();
-  Run([ended](Files* files) {
-    files->links.clear();
-    ended->set_value();
-  });
-  const std::future_status status = ended->get_future().wait_for(kPatience);
+  Run([](Files* files) { files->links.clear(); });
+  const bool ended = thread_->Wait(kPatience);
   LogReports();
-  if (status == std::future_status::ready) {
+  if (ended) {
     delete thread_;
   } else {
     Log(LogLevel::kError, "the last recordings are not complete: the disk is too slow");

@@ -63,8 +63,7 @@ class RecordingReader {
     if (file_.substr(at_) == kRecordingUnfinished) {
       error_ =
           "the recording is not complete: it is still being written, or its writer was killed, had "
-          "an "
-          "error, or reached the size limit";
+          "an error, or reached the size limit";
       return false;
     }
     const uint32_t frame_bytes = LoadLittle<uint32_t>(file_.data() + at_);
