@@ -1,11 +1,11 @@
 #include "transport/memory/message_pool.h"
 
-#include <cstdlib>
 #include <cstring>
 #include <memory>
 #include <new>
 #include <utility>
 
+#include "base/large_blocks.h"
 #include "transport/memory/compressed_payload.h"
 
 namespace hawser {
@@ -59,12 +59,17 @@ uint64_t PayloadBytesOfAny(const MessageView& message) {
   return bytes;
 }
 
+void MessagePool::Free(QueuedMessage* message) {
+  FreeBlock(message, kSmallestBytes << message->size_class);
+}
+
 MessagePool::~MessagePool() {
   for (FreeLists* const lists : {&free_, &loop_free_}) {
     for (QueuedMessage* list : *lists) {
-      while (list != nullptr) std::free(std::exchange(list, list->next));
+      while (list != nullptr) Free(std::exchange(list, list->next));
     }
   }
+  ReleaseIdleBlocks(/*idle_ns=*/0);
 }
 
 QueuedMessage* MessagePool::Make(const MessageView& message, Hold hold, bool on_loop_thread) {
@@ -80,7 +85,7 @@ QueuedMessage* MessagePool::Make(const MessageView& message, Hold hold, bool on_
     MutexLock lock(&mu_);
     memory = TakeFrom(free_, size_class);
   }
-  if (memory == nullptr) memory = std::malloc(kSmallestBytes << size_class);
+  if (memory == nullptr) memory = AllocateBlock(kSmallestBytes << size_class);
   if (memory == nullptr) return nullptr;
   auto* const queued = new (memory) QueuedMessage(message, hold, payload_bytes);
   queued->pool = this;
@@ -95,7 +100,7 @@ void MessagePool::Release(QueuedMessage* message) {
   if (--message->users != 0) return;
   delete std::exchange(message->compressed, nullptr);
   if (!message->hold.empty()) message->hold.release(message->hold.argument);
-  if (message->size_class >= kKeptClasses) return std::free(message);
+  if (message->size_class >= kKeptClasses) return Free(message);
   if (message->of_loop_thread) {
     message->next = std::exchange(loop_free_[message->size_class], message);
     return;

@@ -5,7 +5,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <cstdlib>
 #include <utility>
 
 #include "base/mutex.h"
@@ -86,9 +85,10 @@ void CopyContent(char* structs, char* payload, MessageView* message);
 // Allocates QueuedMessages. The structs of a message are always copied. The payload is copied if
 // there is no Hold.
 //
-// Each node has one instance. The sizes of the allocations are powers of two. Memory is reused,
-// except for allocations over 1 MiB. Make can be called on any thread. Release can be called on any
-// thread until the loop thread has the message, and then only there.
+// Each node has one instance. The sizes of the allocations are powers of two. The pool keeps
+// those of up to 1 MiB for reuse, and FreeBlock keeps larger ones for a while. Make can be called
+// on any thread. Release can be called on any thread until the loop thread has the message, and
+// then only there.
 class MessagePool {
  public:
   MessagePool() = default;
@@ -120,6 +120,7 @@ class MessagePool {
     if (taken != nullptr) lists[size_class] = taken->next;
     return taken;
   }
+  static void Free(QueuedMessage* message);
   static void Unpin(void* message) {
     static_cast<QueuedMessage*>(message)->pool->Release(static_cast<QueuedMessage*>(message));
   }

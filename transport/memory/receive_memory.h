@@ -8,11 +8,11 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <cstdlib>
 #include <functional>
 #include <new>
 #include <utility>
 
+#include "base/large_blocks.h"
 #include "base/mutex.h"
 #include "transport/ownership.h"
 
@@ -24,7 +24,7 @@ class ReceiveBlock : public ReceiveBuffer {
  public:
   // Returns a block with one reference, or nullptr if there is no memory.
   static ReceiveBlock* Make(size_t bytes) {
-    void* memory = std::malloc(sizeof(ReceiveBlock) + bytes);
+    void* memory = AllocateBlock(sizeof(ReceiveBlock) + bytes);
     return memory == nullptr ? nullptr : new (memory) ReceiveBlock(bytes);
   }
   char* data() { return reinterpret_cast<char*>(this + 1); }
@@ -35,8 +35,9 @@ class ReceiveBlock : public ReceiveBuffer {
   explicit ReceiveBlock(size_t bytes) : bytes_(bytes) {}
   ~ReceiveBlock() override = default;
   void Free() override {
+    const size_t bytes = held_bytes();
     this->~ReceiveBlock();
-    std::free(this);
+    FreeBlock(this, bytes);
   }
 
   const size_t bytes_;

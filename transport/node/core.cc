@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/large_blocks.h"
 #include "transport/calls/call_message.h"
 
 namespace hawser {
@@ -11,6 +12,8 @@ namespace {
 
 // How many round trips are measured before RDMA is used. One slow wake-up must not decide.
 constexpr int kProbePings = 8;
+// How long the memory of large messages is kept for the next ones.
+constexpr int64_t kIdleBlockNs = 5000 * kMs;
 
 SelectorRules RulesOf(const Options& options) {
   SelectorRules rules;
@@ -194,6 +197,7 @@ void Core::RunTimers() {
   }
   sessions_.DeleteClosed();
   transfers_->Tick();
+  ReleaseIdleBlocks(kIdleBlockNs);
 }
 
 bool Core::IsQuiet() const {

@@ -1,0 +1,99 @@
+#include "base/large_blocks.h"
+
+#include <sys/mman.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <vector>
+
+#include "base/monotonic.h"
+#include "base/mutex.h"
+
+namespace hawser {
+namespace {
+
+struct Block {
+  void* memory = nullptr;
+  size_t bytes = 0;
+  int64_t freed_ns = 0;
+};
+
+// The freed large blocks of the process. Makes no system call while it has its lock.
+class IdleBlocks {
+ public:
+  // The instance is never destroyed, because threads can free blocks while the process exits.
+  static IdleBlocks& Get() {
+    static auto* const blocks = new IdleBlocks;
+    return *blocks;
+  }
+
+  // Returns false if there is no room for `block`.
+  bool Add(const Block& block) {
+    MutexLock lock(&mu_);
+    if (block.bytes > kIdleBlockBytesMax - bytes_) return false;
+    blocks_.push_back(block);
+    bytes_ += block.bytes;
+    return true;
+  }
+
+  // Removes the block whose size is closest to `bytes`. Returns an empty block if there is none.
+  Block TakeClosest(size_t bytes) {
+    const auto distance = [bytes](const Block& block) {
+      return std::max(block.bytes, bytes) - std::min(block.bytes, bytes);
+    };
+    MutexLock lock(&mu_);
+    // The newest of equal blocks is taken, so that surplus ones become old.
+    const auto closest = std::min_element(
+        blocks_.rbegin(), blocks_.rend(),
+        [&distance](const Block& a, const Block& b) { return distance(a) < distance(b); });
+    return closest == blocks_.rend() ? Block() : Take(closest.base() - 1);
+  }
+
+  // Removes a block that was freed at least `idle_ns` ago. Returns an empty block if there is none.
+  Block TakeOld(int64_t idle_ns) {
+    MutexLock lock(&mu_);
+    const bool old = !blocks_.empty() && MonotonicNs() - blocks_.front().freed_ns >= idle_ns;
+    return old ? Take(blocks_.begin()) : Block();
+  }
+
+ private:
+  Block Take(std::vector<Block>::iterator place) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
+    const Block block = *place;
+    blocks_.erase(place);
+    bytes_ -= block.bytes;
+    return block;
+  }
+
+  Mutex mu_;
+  std::vector<Block> blocks_ ABSL_GUARDED_BY(mu_);  // The oldest first.
+  size_t bytes_ ABSL_GUARDED_BY(mu_) = 0;
+};
+
+}  // namespace
+
+void* AllocateBlock(size_t bytes) {
+  if (bytes < kLargeBlockBytesMin) return std::malloc(bytes);
+  if (const Block idle = IdleBlocks::Get().TakeClosest(bytes); idle.memory != nullptr) {
+    if (idle.bytes == bytes) return idle.memory;
+    // The block keeps its pages, and nothing is copied.
+    void* const resized = mremap(idle.memory, idle.bytes, bytes, MREMAP_MAYMOVE);
+    if (resized != MAP_FAILED) return resized;
+    munmap(idle.memory, idle.bytes);
+  }
+  void* const memory =
+      mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  return memory == MAP_FAILED ? nullptr : memory;
+}
+
+void FreeBlock(void* block, size_t bytes) {
+  if (bytes < kLargeBlockBytesMin) return std::free(block);
+  if (!IdleBlocks::Get().Add({block, bytes, MonotonicNs()})) munmap(block, bytes);
+}
+
+void ReleaseIdleBlocks(int64_t idle_ns) {
+  for (Block block; (block = IdleBlocks::Get().TakeOld(idle_ns)).memory != nullptr;) {
+    munmap(block.memory, block.bytes);
+  }
+}
+
+}  // namespace hawser

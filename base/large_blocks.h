@@ -1,0 +1,28 @@
+#ifndef HAWSER_BASE_LARGE_BLOCKS_H_
+#define HAWSER_BASE_LARGE_BLOCKS_H_
+
+// Memory for messages of any size, in which large blocks are used again.
+//
+// malloc returns large blocks to the system, so each page of the next one causes a page fault. That
+// takes several times as long as copying a message into the page. All functions are thread-safe.
+
+#include <cstddef>
+#include <cstdint>
+
+namespace hawser {
+
+// Smaller blocks come from malloc.
+inline constexpr size_t kLargeBlockBytesMin = size_t{1} << 20;
+// The limit for the freed large blocks that a process keeps.
+inline constexpr size_t kIdleBlockBytesMax = size_t{256} << 20;
+
+// Returns `bytes` bytes with the alignment of malloc, or nullptr if there is no memory.
+void* AllocateBlock(size_t bytes);
+// Frees a block. `bytes` must be the argument of AllocateBlock.
+void FreeBlock(void* block, size_t bytes);
+// Returns the blocks to the system that were freed at least `idle_ns` ago.
+void ReleaseIdleBlocks(int64_t idle_ns);
+
+}  // namespace hawser
+
+#endif  // HAWSER_BASE_LARGE_BLOCKS_H_
