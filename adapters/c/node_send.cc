@@ -16,6 +16,9 @@ static_assert(sizeof(hawser_message) == 112 && sizeof(hawser_event) == 40 &&
                   sizeof(hawser_call) == 64,
               "no padding");
 
+// Copying this many bytes can take a millisecond.
+constexpr size_t kSlowCopyBytes = 2 << 20;
+
 // Finds the lane of a call. Returns false if there is no such lane.
 bool ReadLane(uint32_t number, Lane* lane) {
   switch (number) {
@@ -43,9 +46,11 @@ void Store(const T& value, char* out) {
 
 int64_t CNode::Send(char* records, size_t bytes) {
   int64_t refused = 0;
+  size_t at = 0;
+  // Sends the records that were not sent yet.
   const auto send = [&] {
     thread_local RecordReader reader;
-    for (size_t at = 0; at < bytes;) {
+    while (at < bytes) {
       hawser_record header = {};
       const size_t left = bytes - at;
       if (left >= sizeof(header)) std::memcpy(&header, records + at, sizeof(header));
@@ -59,14 +64,15 @@ int64_t CNode::Send(char* records, size_t bytes) {
       at += header.bytes;
     }
   };
+  // Another thread can run the event loop while large messages are copied.
+  if (bytes >= kSlowCopyBytes) send();
   // Messages are sent at once, unless another thread runs the event loop and sends them.
-  bool sent = false;
   if (loop_mu_.TryLock()) {
-    sent = transport_->SendTogether(send);
+    transport_->SendTogether(send);
     WakeForRecords();
     loop_mu_.Unlock();
   }
-  if (!sent) send();
+  send();
   return refused;
 }
 

@@ -1,10 +1,11 @@
-// Measures what a message over a gRPC link costs: allocations, copied bytes, system calls and
-// instructions.
+// Measures what a message over a gRPC link costs: allocations, copied bytes, system calls and page
+// faults.
 //
 // The linker option --wrap redirects allocations and copies to the counters below. It affects only
 // code that is compiled in this repository, not other libraries.
 
 #include <gtest/gtest.h>
+#include <sys/resource.h>
 
 #include <algorithm>
 #include <cstddef>
@@ -125,6 +126,12 @@ struct Node {
 
 void NothingToRelease(void*) {}
 
+int64_t PageFaults() {
+  rusage usage = {};
+  getrusage(RUSAGE_SELF, &usage);
+  return usage.ru_minflt;
+}
+
 // Node 1 sends appends of one entry to node 2, which responds to each.
 class GrpcCountsTest : public ::testing::Test {
  protected:
@@ -158,10 +165,7 @@ class GrpcCountsTest : public ::testing::Test {
       while (sent_ < last && sent_ - a_.raft.responded < depth) {
         append_.index = append_.commit = sent_;
         entry_.index = sent_ + 1;
-        if (a_.transport->Send(2, 0, append_, Hold{&NothingToRelease, nullptr}) !=
-            SendResult::kAccepted) {
-          break;
-        }
+        if (a_.transport->Send(2, 0, append_, hold_) != SendResult::kAccepted) break;
         ++sent_;
       }
       Turns();
@@ -172,7 +176,7 @@ class GrpcCountsTest : public ::testing::Test {
   void Commit() {
     append_.index = append_.commit = sent_;
     entry_.index = ++sent_;
-    a_.transport->Send(2, 0, append_, Hold{&NothingToRelease, nullptr});
+    a_.transport->Send(2, 0, append_, hold_);
     Turns();
     a_.Poll();
   }
@@ -199,6 +203,7 @@ class GrpcCountsTest : public ::testing::Test {
   std::string data_;
   EntryView entry_;
   MessageView append_;
+  Hold hold_ = {&NothingToRelease, nullptr};
   double send_copies_ = 0;
   double receive_copies_ = 0;
   // Volatile, so that the compiler does not replace the call of memcpy.
@@ -247,6 +252,29 @@ TEST_F(GrpcCountsTest, CommitTakesOneSendAndOneReadPerNode) {
               static_cast<double>(fewest) / kCommits);
   // Each of the three turns calls epoll once. The rest allows for pings.
   EXPECT_LE(fewest, kCommits * (2 + 2 + 3) + 10);
+}
+
+// With fresh memory, each append would cause 8,192 page faults at each node.
+TEST_F(GrpcCountsTest, AppendsOf32MibUseTheirMemoryAgain) {
+  data_.assign(32 << 20, 'x');
+  entry_.data = data_;
+  hold_ = Hold();
+  Replicate(2, /*depth=*/1);
+  const int64_t before = PageFaults();
+  Replicate(4, /*depth=*/1);
+  EXPECT_LE(PageFaults() - before, 2000);
+}
+
+// Another thread can run the event loop in the meantime, and send heartbeats.
+TEST_F(GrpcCountsTest, LargeAppendIsCopiedOutsideOfEventLoop) {
+  data_.assign(4 << 20, 'x');
+  entry_.data = data_;
+  entry_.index = ++sent_;
+  ASSERT_EQ(a_.transport->Send(2, 0, append_), SendResult::kAccepted);
+  EXPECT_EQ(a_.transport->Describe().peers[0].handed_over.bytes, data_.size());
+  entry_.data = "small";
+  Replicate(1, /*depth=*/2);
+  EXPECT_EQ(b_.transport->Describe().peers[0].received.bytes, data_.size() + entry_.data.size());
 }
 
 TEST_F(GrpcCountsTest, AllocationsAndCopiesAreCounted) {

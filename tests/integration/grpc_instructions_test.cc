@@ -162,7 +162,7 @@ TEST_F(GrpcInstructionsTest, CommitTakesFewInstructions) {
   if (instructions < 0) GTEST_SKIP() << "cannot count instructions here";
   std::printf("instructions per commit, both nodes: %.0f\n",
               static_cast<double>(instructions) / kCommits);
-  EXPECT_LE(instructions, kCommits * 14000);
+  EXPECT_LE(instructions, kCommits * 10500);
 }
 
 }  // namespace

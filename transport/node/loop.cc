@@ -158,7 +158,7 @@ void Loop::Stop(int64_t deadline_ns) {
 
 void Loop::RunThread() {
   const LogScope log(core_->turn()->options().node_id, &core_->turn()->options().log_sink);
-  thread_id_.store(std::this_thread::get_id());
+  thread_id_.store(ThisThread());
   while (stop_deadline_ns_.load() < 0) RunTurn(kNever);
   RunDown();
   // A thread that starts later can have the same id, and must not count as the loop thread.

@@ -31,10 +31,10 @@ class Loop final : public LoopThread, public LinkAcceptor {
   // Makes the calling thread the loop thread until it calls Leave. Returns false if there is
   // another loop thread. LoopMode::kPoll only. Must not be called on the loop thread.
   bool TryEnter() {
-    std::thread::id nobody;
-    return thread_id_.compare_exchange_strong(nobody, std::this_thread::get_id());
+    uintptr_t nobody = 0;
+    return thread_id_.compare_exchange_strong(nobody, ThisThread());
   }
-  void Leave() { thread_id_.store(std::thread::id()); }
+  void Leave() { thread_id_.store(0); }
   // Like TryEnter, for a thread that uses the Core outside of a turn.
   bool TryEnterBetweenTurns() {
     if (!TryEnter()) return false;

@@ -5,6 +5,7 @@
 #include <thread>
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "absl/strings/str_cat.h"
 #include "absl/types/optional.h"
 #include "base/log.h"
@@ -187,38 +188,45 @@ SendResult Node::Route(NodeId node, const MessageView& message, AdmissionControl
 }
 
 SendResult Node::Send(NodeId node, GroupId group, const MessageView& message, Hold hold) {
-  if (loop_.OnLoopThread()) return SendHere(node, group, message, hold);
+  return loop_.OnLoopThread() ? SendHere(node, group, message, hold)
+                              : SendFromOutside(node, group, message, hold);
+}
+
+ABSL_ATTRIBUTE_NOINLINE SendResult Node::SendFromOutside(NodeId node, GroupId group,
+                                                         const MessageView& message, Hold hold) {
   Visit visit(this);
   if (state_.load() != State::kRunning) return SendResult::kStopped;
-  return visit.TryEnterLoop() ? SendHere(node, group, message, hold)
-                              : SendFromOtherThread(node, group, message, hold);
+  return !IsSlowToCopy(message, hold) && visit.TryEnterLoop()
+             ? SendHere(node, group, message, hold)
+             : SendFromOtherThread(node, group, message, hold);
 }
 
 SendResult Node::SendHere(NodeId node, GroupId group, const MessageView& message, Hold hold) {
-  AdmissionControl* admission = directory_.Find(node);
+  AdmissionControl* const admission = directory_.Find(node);
   // The message must not overtake those of other threads.
   const bool direct = admission != nullptr && admission->open() && !loop_.InboxWaits() &&
                       state_.load(std::memory_order_relaxed) == State::kRunning;
-  if (!direct || !admission->peer->SendPredicted(group, message, hold)) {
-    Sending sending;
-    sending.group = group;
-    const SendResult routed = Route(node, message, &admission, &sending.lane);
-    if (routed != SendResult::kAccepted) return routed;
-    const uint64_t payload_bytes = PayloadBytes(message);
-    if (!direct || !admission->peer->SendNow(sending.lane, group, message, payload_bytes, hold)) {
-      return Queue(admission, sending, message, hold, /*on_loop_thread=*/true);
-    }
-  }
-  core_.OnSent(group, message);
-  loop_.set_unsent();
-  return SendResult::kAccepted;
+  return direct && admission->peer->SendPredicted(group, message, hold)
+             ? OnSent(group, message)
+             : SendChecked(node, group, message, hold, direct);
+}
+
+ABSL_ATTRIBUTE_NOINLINE SendResult Node::SendChecked(NodeId node, GroupId group,
+                                                     const MessageView& message, Hold hold,
+                                                     bool direct) {
+  AdmissionControl* admission = nullptr;
+  Sending sending = {group};
+  const SendResult routed = Route(node, message, &admission, &sending.lane);
+  if (routed != SendResult::kAccepted) return routed;
+  return direct && admission->peer->SendNow(sending.lane, group, message, hold)
+             ? OnSent(group, message)
+             : Queue(admission, sending, message, hold, /*on_loop_thread=*/true);
 }
 
 SendResult Node::SendFromOtherThread(NodeId node, GroupId group, const MessageView& message,
                                      Hold hold) {
   AdmissionControl* admission = nullptr;
-  Sending sending;
-  sending.group = group;
+  Sending sending = {group};
   const SendResult routed = Route(node, message, &admission, &sending.lane);
   if (routed != SendResult::kAccepted) return routed;
   return Queue(admission, sending, message, hold, /*on_loop_thread=*/false);

@@ -99,6 +99,8 @@ class Node final {
 
  private:
   enum class State : uint8_t { kNew, kRunning, kStopped };
+  // Copying this many bytes can take a millisecond.
+  static constexpr uint64_t kSlowCopyBytes = 2 << 20;
 
   // How a message must be sent.
   struct Sending {
@@ -135,6 +137,10 @@ class Node final {
     bool entered_ = false;
   };
 
+  // Returns true if a thread should not occupy the event loop while it copies the payload.
+  static bool IsSlowToCopy(const MessageView& message, Hold hold) {
+    return hold.empty() && PayloadBytes(message) >= kSlowCopyBytes;
+  }
   AdmissionControl* FindMember(NodeId node) const {
     AdmissionControl* const admission = directory_.Find(node);
     return admission != nullptr && admission->is_peer() ? admission : nullptr;
@@ -151,6 +157,17 @@ class Node final {
                    Lane* lane);
   // Implements Send on the loop thread. Sends the message without queueing it if possible.
   SendResult SendHere(NodeId node, GroupId group, const MessageView& message, Hold hold);
+  // Implement Send on other threads, and for messages that the peer cannot predict. `direct` means
+  // that no other message waits in front of this one.
+  SendResult SendFromOutside(NodeId node, GroupId group, const MessageView& message, Hold hold);
+  SendResult SendChecked(NodeId node, GroupId group, const MessageView& message, Hold hold,
+                         bool direct);
+  // Records a message that was sent without being queued.
+  SendResult OnSent(GroupId group, const MessageView& message) {
+    core_.OnSent(group, message);
+    loop_.set_unsent();
+    return SendResult::kAccepted;
+  }
   // Queues the message on the loop thread, or passes it to the loop thread. REQUIRES: the event
   // loop does not end during the call.
   SendResult Queue(AdmissionControl* admission, const Sending& sending, const MessageView& message,

@@ -60,8 +60,9 @@ CallId Node::StartCall(NodeId node, Sending sending, const MessageView& message,
   {
     Visit visit(this);
     if (state_.load() == State::kRunning) {
+      const bool on_loop = IsSlowToCopy(message, hold) ? loop_.OnLoopThread() : visit.OnLoop();
       result = admission == nullptr ? SendResult::kUnknownPeer
-                                    : Queue(admission, sending, message, hold, visit.OnLoop());
+                                    : Queue(admission, sending, message, hold, on_loop);
     }
   }
   if (result != SendResult::kAccepted) {

@@ -46,19 +46,20 @@ void LogOverPeerLimit(const QueuedMessage& message, const Ledger& ledger, const 
                    "; raise them there, or send smaller messages"));
 }
 
-}  // namespace
-
-bool FrameSender::IsPeerStricter() const {
-  const Options& own = turn_->options();
-  return remote().message_entries_max < own.message_entries_max ||
-         remote().message_bytes_max < own.message_bytes_max;
+// Returns true if the peer accepts smaller messages than this node.
+bool IsStricter(const Hello& peer, const Options& own) {
+  return peer.message_entries_max < own.message_entries_max ||
+         peer.message_bytes_max < own.message_bytes_max;
 }
+
+}  // namespace
 
 bool FrameSender::ExceedsPeerLimits(const QueuedMessage& message) const {
   const size_t entries_max = remote().message_entries_max;
-  return IsPeerStricter() && (message.view.entries.size() > entries_max ||
-                              message.view.responses.size() > entries_max ||
-                              SizeBoundOf(message) > remote().message_bytes_max);
+  return IsStricter(remote(), turn_->options()) &&
+         (message.view.entries.size() > entries_max ||
+          message.view.responses.size() > entries_max ||
+          SizeBoundOf(message) > remote().message_bytes_max);
 }
 
 // --- Frames ---
@@ -133,7 +134,7 @@ void FrameSender::CountFrame(const FrameHeader& header, size_t bytes) {
 bool FrameSender::OpenFrame(Lane lane, size_t bytes) {
   CloseFrame(lane, turn_->now_ns());
   if (stream_->closed() || outbox_->front(lane) != nullptr || !frames().writable() || !predicts() ||
-      IsPeerStricter() || bytes_sent_ - bytes_before_ >= kUnqueuedBytesMax ||
+      IsStricter(remote(), turn_->options()) || bytes_sent_ - bytes_before_ >= kUnqueuedBytesMax ||
       (lane != Lane::kUrgent && compressed_.active())) {
     return false;
   }
@@ -143,8 +144,8 @@ bool FrameSender::OpenFrame(Lane lane, size_t bytes) {
   return true;
 }
 
-bool FrameSender::Send(Lane lane, GroupId group, const MessageView& message, uint64_t payload_bytes,
-                       Hold hold) {
+bool FrameSender::Send(Lane lane, GroupId group, const MessageView& message, Hold hold) {
+  const uint64_t payload_bytes = PayloadBytes(message);
   const size_t bytes = MessageEncoder::SizeBound(message, payload_bytes);
   if (lane == Lane::kBulk || (!hold.empty() && payload_bytes >= kSegmentsBytesMin)) return false;
   FrameWriter& writer = stream_->writer(lane);
@@ -244,7 +245,8 @@ void FrameSender::SendCompressed(Lane lane, size_t room, bool fragment) {
   const FrameBuffer memory = frames().Allocate(room);
   FrameHeader header;
   // If the peer accepts less than this node, each message must be checked.
-  const uint64_t messages_max = IsPeerStricter() ? 1 : FrameWriter::kMessagesMax;
+  const uint64_t messages_max =
+      IsStricter(remote(), turn_->options()) ? 1 : FrameWriter::kMessagesMax;
   const size_t bytes = fragment ? compressed_.WriteFragment(lane, memory, &header)
                                 : compressed_.WriteMessages(lane, messages_max, memory, &header);
   header.sequence = frames().send().Next();

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "absl/base/attributes.h"
 #include "absl/base/optimization.h"
 #include "codec/payload_compressor.h"
 #include "transport/lane.h"
@@ -51,23 +52,14 @@ class FrameSender {
   // predict. Such a message needs no other check. Returns false and does nothing if it is another
   // message, or must wait.
   bool SendPredicted(GroupId group, const MessageView& message, Hold hold) {
-    const bool append = message.entries.size() == 1;
-    const Lane lane = append ? Lane::kAppend : Lane::kUrgent;
-    const uint64_t payload_bytes = append ? message.entries[0].data.size() : 0;
-    if (payload_bytes >= kSegmentsBytesMin) return false;
-    FrameWriter& writer = stream_->writer(lane);
-    if (ABSL_PREDICT_FALSE(!writer.HasRoom(payload_bytes + kPredictedBytesMax) &&
-                           !OpenFrame(lane, payload_bytes + kPredictedBytesMax))) {
-      return false;
-    }
-    if (!writer.AddPredicted(group, message)) return false;
-    Account(lane, group, message, payload_bytes, hold);
-    return true;
+    if (message.entries.size() != 1) return AddPredicted<Lane::kUrgent>(group, message, 0, hold);
+    const uint64_t payload_bytes = message.entries[0].data.size();
+    return payload_bytes < kSegmentsBytesMin &&
+           AddPredicted<Lane::kAppend>(group, message, payload_bytes, hold);
   }
   // Encodes a message that was checked, and is not part of a call. Returns false and does nothing
   // if it must wait.
-  bool Send(Lane lane, GroupId group, const MessageView& message, uint64_t payload_bytes,
-            Hold hold);
+  bool Send(Lane lane, GroupId group, const MessageView& message, Hold hold);
 
   // Must be called when a message was queued. Completes the open frame of its lane, so that no
   // other overtakes it, and compresses its payload if necessary.
@@ -106,9 +98,19 @@ class FrameSender {
   // Opens a frame in which a message of `bytes` encoded bytes has room. Returns false if the
   // message must wait.
   bool OpenFrame(Lane lane, size_t bytes);
+  // Implements SendPredicted. A constant lane saves the computation of addresses.
+  template <Lane kLane>
+  bool AddPredicted(GroupId group, const MessageView& message, uint64_t payload_bytes, Hold hold) {
+    FrameWriter& writer = stream_->writer(kLane);
+    const size_t bytes = payload_bytes + kPredictedBytesMax;
+    if (ABSL_PREDICT_FALSE(!writer.HasRoom(bytes) && !OpenFrame(kLane, bytes))) return false;
+    if (!writer.AddPredicted(group, message)) return false;
+    Account(kLane, group, message, payload_bytes, hold);
+    return true;
+  }
   // Records a message that was added to an open frame without being queued.
-  void Account(Lane lane, GroupId group, const MessageView& message, uint64_t payload_bytes,
-               Hold hold) {
+  ABSL_ATTRIBUTE_ALWAYS_INLINE void Account(Lane lane, GroupId group, const MessageView& message,
+                                            uint64_t payload_bytes, Hold hold) {
     stream_->in_flight_lane(lane)->AddMessage(group, message.type, CallRole::kNone, payload_bytes,
                                               message.entries.size());
     outbox_->AddSent(payload_bytes, message.entries.size(), hold);
@@ -127,8 +129,6 @@ class FrameSender {
   // or if the stream has had no message of Raft.
   void StartTimers(Lane lane, uint32_t sequence, int64_t accepted_ns);
 
-  // Returns true if the peer accepts smaller messages than this node.
-  bool IsPeerStricter() const;
   // Returns true if the peer would refuse a queued message.
   bool ExceedsPeerLimits(const QueuedMessage& message) const;
   void SendLane(Lane lane, bool switching, size_t write_bytes_max, bool* first_in_write);

@@ -46,7 +46,11 @@ class Outbox {
     ledger_.accepted.Add(payload_bytes);
     ledger_.in_flight.Add(payload_bytes);
     entries_.waiting += entries;
-    if (!hold.empty()) copied_.push_back(hold);
+    if (hold.empty()) return;
+    // push_back would read both fields at once from the stack, and stall until they are written.
+    Hold& copy = copied_.emplace_back();
+    copy.release = hold.release;
+    copy.argument = hold.argument;
   }
   // Queues a copy of a message that AddSent has recorded, because its frame is not sent.
   void TakeBack(Lane lane, const DecodedMessage& message);

@@ -50,9 +50,8 @@ class Peer {
     MarkBusy();
     return true;
   }
-  bool SendNow(Lane lane, GroupId group, const MessageView& message, uint64_t payload_bytes,
-               Hold hold) {
-    if (!sender_.Send(lane, group, message, payload_bytes, hold)) return false;
+  bool SendNow(Lane lane, GroupId group, const MessageView& message, Hold hold) {
+    if (!sender_.Send(lane, group, message, hold)) return false;
     MarkBusy();
     return true;
   }

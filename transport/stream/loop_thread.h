@@ -3,8 +3,10 @@
 
 // LoopThread is the thread of an event loop, as other threads and lower layers see it.
 
+#include <pthread.h>
+
 #include <atomic>
-#include <thread>
+#include <cstdint>
 #include <utility>
 #include <vector>
 
@@ -35,9 +37,7 @@ class LoopThread {
   // --- Any thread ---
 
   // Returns true on the loop thread.
-  bool OnLoopThread() const {
-    return std::this_thread::get_id() == thread_id_.load(std::memory_order_relaxed);
-  }
+  bool OnLoopThread() const { return ThisThread() == thread_id_.load(std::memory_order_relaxed); }
 
   // Passes a message to the loop thread.
   void Submit(QueuedMessage* message) {
@@ -78,6 +78,15 @@ class LoopThread {
   }
 
  protected:
+  // Returns a number for the calling thread, which is not 0. Avoids a call where the compiler can.
+  static uintptr_t ThisThread() {
+#if __GNUC__ >= 11
+    return reinterpret_cast<uintptr_t>(__builtin_thread_pointer());
+#else
+    return pthread_self();
+#endif
+  }
+
   // Returns all messages, linked by `next`, or nullptr. The messages of each thread are in the
   // order of the calls of Submit. Call TakeMessages before TakeCommands, but handle the commands
   // first: a command that adds a peer was posted before the messages to that peer.
@@ -113,9 +122,9 @@ class LoopThread {
   void Awake() { sleeping_.store(false, std::memory_order_relaxed); }
 
   LinkWaiter* const links_;
-  std::atomic<std::thread::id> thread_id_{};  // The id of the loop thread. Empty if there is none.
-  std::atomic<bool> sleeps_on_fd_{false};     // True if the application waits for the descriptor of
-                                              // Loop::WaitFd.
+  std::atomic<uintptr_t> thread_id_{0};    // ThisThread of the loop thread; 0 if there is none.
+  std::atomic<bool> sleeps_on_fd_{false};  // True if the application waits for the descriptor of
+                                           // Loop::WaitFd.
   // The following members are only used on the loop thread.
   bool in_turn_ = false;
   bool taking_inbox_ = false;
