@@ -13,11 +13,23 @@ HAWSER_COPTS = [
     "-Wimplicit-fallthrough",
 ]
 
+# The directories whose libraries can be optimized together when a program is linked. The benchmark
+# is among them, so that its baselines are optimized like Hawser.
+_LTO_DIRECTORIES = ["base", "bench", "codec", "transport"]
+
+def _with_lto(options):
+    return select({"//build_defs:lto": options, "//conditions:default": []})
+
+def _link_options(lto):
+    # Without -fno-lto, gcc optimizes each program that contains such an object again.
+    return _with_lto(["-flto=2", "-O2", "-g1"] if lto else ["-fno-lto"])
+
 def hawser_cc_library(name, copts = [], deps = [], **kwargs):
     """A cc_library with the project's warnings.
 
     Optimized libraries have no frame pointers: each hot function has one more register and needs
-    fewer instructions.
+    fewer instructions. With --config=opt, the objects of the transport contain both machine code
+    and the input for link-time optimization.
 
     Args:
       name: name of the target.
@@ -25,6 +37,8 @@ def hawser_cc_library(name, copts = [], deps = [], **kwargs):
       deps: dependencies.
       **kwargs: passed to cc_library.
     """
+    if native.package_name().partition("/")[0] in _LTO_DIRECTORIES:
+        copts = copts + _with_lto(["-flto", "-ffat-lto-objects"])
     cc_library(
         name = name,
         copts = HAWSER_COPTS + copts + select({
@@ -35,20 +49,22 @@ def hawser_cc_library(name, copts = [], deps = [], **kwargs):
         **kwargs
     )
 
-def hawser_cc_binary(name, copts = [], deps = [], **kwargs):
-    """A cc_binary with the project's warnings."""
+def hawser_cc_binary(name, copts = [], deps = [], linkopts = [], lto = False, **kwargs):
+    """A cc_binary with the project's warnings. With `lto`, the linker optimizes the transport."""
     cc_binary(
         name = name,
+        linkopts = linkopts + _link_options(lto),
         copts = HAWSER_COPTS + copts + PRECOMPILED_COPTS,
         deps = deps + PRECOMPILED_DEPS,
         **kwargs
     )
 
-def hawser_cc_test(name, deps = [], copts = [], size = "small", **kwargs):
+def hawser_cc_test(name, deps = [], copts = [], linkopts = [], size = "small", **kwargs):
     """A cc_test that is linked with GoogleTest's main and the sanitizer defaults."""
     cc_test(
         name = name,
         size = size,
+        linkopts = linkopts + _link_options(lto = False),
         copts = HAWSER_COPTS + copts + PRECOMPILED_COPTS,
         deps = deps + PRECOMPILED_DEPS + [
             "//base:sanitizer_defaults",
@@ -69,6 +85,7 @@ def hawser_cc_fuzz_test(name, copts = [], deps = [], **kwargs):
     cc_test(
         name = name,
         size = "small",
+        linkopts = _link_options(lto = False),
         copts = HAWSER_COPTS + copts + PRECOMPILED_COPTS,
         args = ["tests/fuzz/corpus/" + name],
         data = native.glob(["corpus/" + name + "/**"], allow_empty = True),

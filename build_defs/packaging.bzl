@@ -82,23 +82,31 @@ def _merged_archive_impl(ctx):
         if object not in excluded:
             seen[object] = True
     objects = seen.keys()
-    args = ctx.actions.args()
-    args.add_all(["qcDs", ctx.outputs.archive])
-    args.add_all(objects)
+
+    # cc_binary links all objects of an archive with the extension .lo.
+    whole = ctx.actions.declare_file(ctx.label.name + ".lo")
     toolchain = find_cpp_toolchain(ctx)
     ctx.actions.run(
         executable = toolchain.ar_executable,
-        arguments = [args],
+        arguments = [ctx.actions.args().add_all(["qcDs", whole]).add_all(objects)],
         inputs = depset(objects, transitive = [toolchain.all_files]),
-        outputs = [ctx.outputs.archive],
+        outputs = [whole],
         mnemonic = "MergeArchive",
         use_default_shell_env = True,
         progress_message = "Merging %{output}",
     )
 
-    # cc_binary links all objects of an archive with the extension .lo.
-    whole = ctx.actions.declare_file(ctx.label.name + ".lo")
-    ctx.actions.symlink(output = whole, target_file = ctx.outputs.archive)
+    # Only the compiler that has written the input for link-time optimization can read it.
+    ctx.actions.run(
+        executable = toolchain.objcopy_executable,
+        arguments = [ctx.actions.args().add_all(
+            ["-D", "-R.gnu.lto_*", "-R.gnu.debuglto_*", whole, ctx.outputs.archive],
+        )],
+        inputs = depset([whole], transitive = [toolchain.all_files]),
+        outputs = [ctx.outputs.archive],
+        mnemonic = "StripArchive",
+        use_default_shell_env = True,
+    )
     return [
         DefaultInfo(files = depset([ctx.outputs.archive])),
         OutputGroupInfo(whole = depset([whole])),

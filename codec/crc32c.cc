@@ -4,7 +4,9 @@
 #include <cstddef>
 #include <cstring>
 
-#if defined(__aarch64__)
+#if defined(__x86_64__)
+#include <cpuid.h>
+#elif defined(__aarch64__)
 #include <arm_acle.h>
 #include <asm/hwcap.h>
 #include <sys/auxv.h>
@@ -41,7 +43,12 @@ HAWSER_CRC32C_TARGET inline uint64_t AddWord(uint64_t state, uint64_t word) {
 HAWSER_CRC32C_TARGET inline uint64_t AddByte(uint64_t state, uint8_t byte) {
   return __builtin_ia32_crc32qi(static_cast<uint32_t>(state), byte);
 }
-bool HasInstruction() { return __builtin_cpu_supports("sse4.2") != 0; }
+// With link-time optimization, the linker gold does not find what __builtin_cpu_supports needs.
+bool HasInstruction() {
+  std::array<unsigned, 4> words{};
+  return __get_cpuid(1, &words[0], &words[1], &words[2], &words[3]) != 0 &&
+         (words[2] & bit_SSE4_2) != 0;
+}
 
 #elif defined(__aarch64__)
 #define HAWSER_CRC32C_TARGET __attribute__((target("+crc")))

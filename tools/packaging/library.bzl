@@ -72,5 +72,6 @@ def installed_library(
             "-Wl,-soname,%s.so.%s" % (name, soversion),
         ] + NO_UNDEFINED,
         linkshared = True,
+        lto = not on_hawser,
         deps = deps,
     )
