@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Prints the largest classes, the size of the source tree, and includes against the layers.
+"""Prints how much there is to read: lines, classes, interfaces, and the files on each path.
 
     tools/structure.py [DIRECTORY]       (default: the source tree that contains this file)
 
@@ -7,34 +7,72 @@ Needs no build. tools/tidy.py checks the limits.
 """
 
 import os
+import re
 import sys
+from typing import Dict, List, Tuple
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import tidy  # noqa: E402
+import tidy_cpp  # noqa: E402
 import tidy_structure  # noqa: E402
 
 CLASSES = 10
+PARTS = ["transport/", "codec/", "admin/", "adapters/", "base/"]
 
 
-def print_classes(tree):
-    print("methods  data members  class")
+def print_parts(tree: tidy.Tree) -> None:
+    """Prints the size of each part of the product. Lines include comments and empty lines."""
+    interfaces = tidy_structure.interfaces(tree)
+    print("lines of C++  classes and structs  interfaces  directory")
+    for part in PARTS:
+        texts = [tree.text(path) for path in tree.code("cc", "h") if path.startswith(part)]
+        lines = sum(len(text.splitlines()) for text in texts)
+        classes = sum(len(tidy_cpp.classes(text)) for text in texts)
+        count = sum(path.startswith(part) for path, _ in interfaces)
+        print(f"{lines:12}  {classes:19}  {count:10}  {part}")
+    single = [entry for entry, implementations in interfaces.items() if implementations == 1]
+    print(f"\ninterfaces with one implementation and no test double: {len(single)}")
+    for path, name in single:
+        print(f"  {name} ({path})")
+
+
+def print_classes(tree: tidy.Tree) -> None:
+    print("\nmethods  data members  class")
     for methods, data, path, _, name in sorted(
             tidy_structure.classes(tree), key=lambda entry: (-entry[0], -entry[1]))[:CLASSES]:
         print(f"{methods:7}  {data:12}  {name} ({path})")
 
 
-def print_lines(tree):
+def paths(manual: str) -> List[Tuple[str, int]]:
+    """Returns the title and the number of files of each table in the section "Paths"."""
+    section = manual.partition("\n## Paths\n")[2].partition("\n## ")[0]
+    found = []
+    for part in section.split("\n### ")[1:]:
+        cells = " ".join(re.findall(r"^\|([^|]*)\|", part, re.MULTILINE))
+        found.append((part.partition("\n")[0], len(set(re.findall(r"`(.+?)`", cells)))))
+    return found
+
+
+def print_paths(tree: tidy.Tree) -> None:
+    print("\nfiles in which data changes its form or its thread (docs/architecture.md)")
+    for title, files in paths(tree.text("docs/architecture.md")):
+        print(f"{files:5}  {title}")
+
+
+def print_lines(tree: tidy.Tree) -> None:
     """Prints the lines of C++, Python and shell files, with comments and empty lines."""
-    lines = {True: 0, False: 0}
+    lines: Dict[bool, int] = {True: 0, False: 0}
     for path in tree.code("cc", "h", "proto", "py", "sh"):
         lines[path.startswith("tests/")] += len(tree.text(path).splitlines())
     print(f"lines of source: {lines[False]}\nlines of tests: {lines[True]}")
 
 
-def main():
+def main() -> None:
     here = os.path.dirname(os.path.abspath(__file__))
     tree = tidy.Tree(sys.argv[1] if len(sys.argv) > 1 else os.path.dirname(here))
+    print_parts(tree)
     print_classes(tree)
+    print_paths(tree)
     direct = [path for path in tree.files if os.path.dirname(path) == "transport"]
     print(f"\nfiles directly in transport/: {len(direct)}")
     upward = list(tidy_structure.upward_includes(tree))

@@ -116,6 +116,18 @@ def classes(code):
     return found
 
 
+def inheritance(code: str) -> List[Tuple[str, List[str], bool]]:
+    """Returns (name, base classes, has a pure virtual function) of each class, without scopes."""
+    clean = _DIRECTIVE.sub(lambda m: _blank(m[0]), strip_comments_and_strings(code))
+    found = []
+    for match in _CLASS.finditer(clean):
+        bases = re.findall(r"(?:public|private|protected)\s+(?:\w+::)*(\w+)", match[0])
+        pure = any(re.search(r"\bvirtual\b.*=\s*0\s*$", member, re.DOTALL)
+                   for member in _members(clean, match.end()))
+        found.append((match["name"].rpartition("::")[2], bases, pure))
+    return found
+
+
 def _members(clean, start):
     """Yields each declaration of the class body that begins at `start`, without inner blocks."""
     text, depth, body = "", 0, False

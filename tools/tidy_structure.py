@@ -1,5 +1,8 @@
 """The rules of tidy.py for the size of classes and the layers of the transport."""
 
+import collections
+from typing import Dict, Tuple
+
 import tidy_cpp
 import tidy_lists
 
@@ -15,6 +18,18 @@ def classes(tree):
     return [(methods, data, path, line, name)
             for path in tree.code("cc", "h") if not path.startswith("tests/")
             for name, line, methods, data in tidy_cpp.classes(tree.text(path)) if methods]
+
+
+def interfaces(tree) -> Dict[Tuple[str, str], int]:
+    """Returns the number of direct implementations, also in tests, by (path, name) of interface.
+
+    Interfaces with the same name in different scopes share their implementations.
+    """
+    found = [(path, *entry) for path in tree.code("cc", "h")
+             for entry in tidy_cpp.inheritance(tree.text(path))]
+    derived = collections.Counter(base for _, _, bases, _ in found for base in bases)
+    return {(path, name): derived[name] for path, name, _, pure in found
+            if pure and not path.startswith(("tests/", "bench/", "docs/"))}
 
 
 def _large_classes(tree):

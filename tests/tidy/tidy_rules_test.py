@@ -9,6 +9,7 @@ from typing import Tuple
 
 TOOLS = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..", "tools")
 sys.path.insert(0, TOOLS)
+import structure  # noqa: E402
 import tidy  # noqa: E402
 import tidy_cpp  # noqa: E402
 import tidy_lists  # noqa: E402
@@ -248,6 +249,20 @@ class OrderConflictsTest(unittest.TestCase):
         self.assert_conflicts('G("a", std::move(a));  // a')
         self.assert_conflicts("for (int i = 0; G(i, 0); ++i) G(i);")
         self.assert_conflicts("Run([&] { G(a); }, std::move(b)); G(std::move(a));")
+
+
+class StructureTest(unittest.TestCase):
+
+    def test_interfaces_and_their_implementations_are_found(self) -> None:
+        code = ("class A {\n  virtual void F(int a = 0) const = 0;\n};\n"
+                "struct X::B final : public hawser::A, private C {\n"
+                "  virtual void G() {}\n  int n = 0;\n};\n")
+        self.assertEqual([("A", [], True), ("B", ["A", "C"], False)], tidy_cpp.inheritance(code))
+
+    def test_each_file_of_a_path_counts_once(self) -> None:
+        manual = ("# T\n\n## Paths\n\n### Out\n\n| file | what |\n|---|---|\n"
+                  "| `a.cc`, `b.h` | `A` |\n| `a.cc` | `B` |\n\n## Next\n\n### No path\n")
+        self.assertEqual([("Out", 2)], structure.paths(manual))
 
 
 if __name__ == "__main__":
