@@ -141,7 +141,9 @@ class ClusterBuilder {
     member->set_problem(down.empty() ? drained : down);
     member->set_state(down.empty() ? kDrained : kDown);
     // The last report of the member may still call it the leader.
-    if (member->has_report()) member->mutable_report()->clear_application();
+    if (!member->has_report()) return;
+    member->mutable_report()->clear_application();
+    member->mutable_report()->clear_leads();
   }
 
   // Sets the state of a member that works.

@@ -4,7 +4,6 @@
 #include <gnutls/gnutls.h>
 #include <gnutls/x509.h>
 #include <microhttpd.h>
-#include <netdb.h>
 #include <openssl/x509.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -13,8 +12,8 @@
 #include <cerrno>
 #include <cstring>
 #include <utility>
+#include <vector>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
@@ -39,20 +38,19 @@ constexpr char kContentPolicy[] =
 
 // Returns a socket that listens on the first address of the host, or -1 and sets errno.
 int Listen(const Address& address) {
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_PASSIVE;
-  addrinfo* list = nullptr;
-  if (getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &list) != 0) {
+  std::string error;
+  std::vector<SocketAddress> found = LookUpHost(address.host, AF_UNSPEC, &error);
+  if (found.empty()) {
     errno = EADDRNOTAVAIL;
     return -1;
   }
-  const auto free_list = absl::MakeCleanup([list] { freeaddrinfo(list); });
-  const int fd = socket(list->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  SocketAddress& first = found.front();
+  first.set_port(address.port);
+  const int fd = socket(first.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) return -1;
   const int one = 1;
   setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
-  if (bind(fd, list->ai_addr, list->ai_addrlen) == 0 && listen(fd, kBacklog) == 0) return fd;
+  if (bind(fd, first.get(), sizeof(first.storage)) == 0 && listen(fd, kBacklog) == 0) return fd;
   close(fd);
   return -1;
 }

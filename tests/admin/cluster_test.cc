@@ -61,6 +61,12 @@ TEST_F(ClusterTest, LostNodeHasItsReason) {
   EXPECT_EQ(Judge().findings(0), "1 of 3 nodes work, and writes need 2.");
 }
 
+TEST_F(ClusterTest, LostNodeIsNotCalledTheLeader) {
+  EXPECT_TRUE(Judge().members(1).report().leads());
+  Lose(0, "Connection refused");
+  EXPECT_FALSE(Judge().members(1).report().leads());
+}
+
 TEST_F(ClusterTest, FollowerThatIsFarBehindDoesNotCount) {
   Follower* const follower = reports_[2].mutable_followers(1);
   follower->mutable_behind()->set_entries(1526);

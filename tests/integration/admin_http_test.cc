@@ -21,6 +21,7 @@
 #include "tests/integration/admin_pair.h"
 #include "tests/support/test_certificates.h"
 #include "tests/support/wait_until.h"
+#include "transport/link/address.h"
 
 namespace hawser {
 namespace {
@@ -114,6 +115,17 @@ TEST(AdminHttpTest, ProbesSpeakOnlyOfThisProcessAndNeedNoToken) {
   EXPECT_TRUE(WaitUntil(
       [&] { return absl::StartsWith(Ask(address, Request("", "/ready")), "HTTP/1.1 503 "); }));
   ExpectStatus(200, Ask(address, Request("", "/live")));
+}
+
+TEST(AdminHttpTest, ListensOnNameWithLastDot) {
+  std::string error;
+  if (LookUpHost("localhost.", AF_UNSPEC, &error).empty()) GTEST_SKIP() << "localhost.: " << error;
+  admin::AdminOptions options;
+  options.http_address = "localhost.:0";
+  const AdminPair pair(options);
+  const absl::StatusOr<Address> address = ParseAddress(pair.admin->http_address());
+  ASSERT_TRUE(address.ok()) << address.status();
+  EXPECT_NE(address->port, 0);
 }
 
 TEST(AdminHttpTest, PageOfAnotherSiteCannotReadIt) {

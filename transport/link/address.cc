@@ -2,8 +2,10 @@
 
 #include <arpa/inet.h>
 #include <net/if.h>
+#include <netdb.h>
 #include <netinet/in.h>
 
+#include <cstring>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -150,6 +152,32 @@ bool ToSocketAddress(const std::string& host, uint16_t port, SocketAddress* out)
           : &reinterpret_cast<sockaddr_in6*>(&out->storage)->sin6_addr;
   out->set_port(port);
   return inet_pton(out->storage.ss_family, host.c_str(), ip) == 1;
+}
+
+std::vector<SocketAddress> LookUpHost(const std::string& host, int family, std::string* error) {
+  addrinfo hints{};
+  hints.ai_family = family;
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* list = nullptr;
+  int result = getaddrinfo(host.c_str(), nullptr, &hints, &list);
+  // /etc/hosts has names without the last dot. The dot still forbids names from search domains.
+  const std::string name(absl::StripSuffix(host, "."));
+  hints.ai_flags = AI_CANONNAME;
+  if (result != 0 && name != host && getaddrinfo(name.c_str(), nullptr, &hints, &list) == 0) {
+    if (absl::EqualsIgnoreCase(absl::NullSafeStringView(list->ai_canonname), name)) result = 0;
+    if (result != 0) freeaddrinfo(list);
+  }
+  std::vector<SocketAddress> addresses;
+  if (result != 0) {
+    *error = gai_strerror(result);
+    return addresses;
+  }
+  for (const addrinfo* entry = list; entry != nullptr; entry = entry->ai_next) {
+    addresses.emplace_back();
+    std::memcpy(&addresses.back().storage, entry->ai_addr, entry->ai_addrlen);
+  }
+  freeaddrinfo(list);
+  return addresses;
 }
 
 bool ParseIp(const std::string& text, std::array<uint8_t, 16>* bytes) {

@@ -8,6 +8,7 @@
 #include <array>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
@@ -51,6 +52,10 @@ struct SocketAddress {
 // Stores the IP address `host` with `port` in `*out`. Returns false if `host` is not an IP address,
 // or if it contains the name of a network interface.
 bool ToSocketAddress(const std::string& host, uint16_t port, SocketAddress* out);
+
+// Returns the IP addresses of `host`, without ports. If there are none, sets `*error`. `family` is
+// AF_UNSPEC, AF_INET or AF_INET6. Can take many seconds.
+std::vector<SocketAddress> LookUpHost(const std::string& host, int family, std::string* error);
 
 // Stores the 16 bytes of the IPv6 address `text` in `*bytes`. An IPv4 address is stored as an
 // IPv4-mapped IPv6 address. Returns false if `text` is not an IP address.

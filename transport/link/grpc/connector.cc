@@ -1,6 +1,5 @@
 #include "transport/link/grpc/connector.h"
 
-#include <netdb.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -12,9 +11,7 @@
 #include <thread>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/strip.h"
 #include "base/check.h"
 #include "base/mutex.h"
 
@@ -37,32 +34,6 @@ constexpr int64_t kAvoidedNs = 60 * int64_t{1000000000};
 constexpr size_t kAddressesKept = 32;
 
 }  // namespace
-
-std::vector<SocketAddress> LookUpHost(const std::string& host, int family, std::string* error) {
-  addrinfo hints{};
-  hints.ai_family = family;
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* list = nullptr;
-  int result = getaddrinfo(host.c_str(), nullptr, &hints, &list);
-  // /etc/hosts has names without the last dot. The dot still forbids names from search domains.
-  const std::string name(absl::StripSuffix(host, "."));
-  hints.ai_flags = AI_CANONNAME;
-  if (result != 0 && name != host && getaddrinfo(name.c_str(), nullptr, &hints, &list) == 0) {
-    if (absl::EqualsIgnoreCase(absl::NullSafeStringView(list->ai_canonname), name)) result = 0;
-    if (result != 0) freeaddrinfo(list);
-  }
-  std::vector<SocketAddress> addresses;
-  if (result != 0) {
-    *error = gai_strerror(result);
-    return addresses;
-  }
-  for (const addrinfo* entry = list; entry != nullptr; entry = entry->ai_next) {
-    addresses.emplace_back();
-    std::memcpy(&addresses.back().storage, entry->ai_addr, entry->ai_addrlen);
-  }
-  freeaddrinfo(list);
-  return addresses;
-}
 
 // Shared with the lookup threads.
 struct Resolver::Shared {

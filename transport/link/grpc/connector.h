@@ -18,10 +18,6 @@
 
 namespace hawser {
 
-// Returns the IP addresses of `host`, without ports. If there are none, sets `*error`. `family` is
-// AF_UNSPEC, AF_INET or AF_INET6. Can take many seconds.
-std::vector<SocketAddress> LookUpHost(const std::string& host, int family, std::string* error);
-
 // Uses the system's resolver (getaddrinfo), so that /etc/hosts and nsswitch.conf apply. A lookup of
 // all addresses returns them in the order in which they should be tried (RFC 6724, gai.conf). IPv4
 // and IPv6 addresses can also be looked up separately, because some name servers never respond to
