@@ -241,8 +241,7 @@ SendResult Node::Queue(AdmissionControl* admission, const Sending& sending,
   const bool here = on_loop_thread && admission->peer != nullptr && !loop_.InboxWaits();
   QueuedMessage* const queued = messages_.Make(message, hold, on_loop_thread);
   if (queued == nullptr) {
-    admission->Leave(sending.lane, payload_bytes);
-    return SendResult::kQueueBytes;
+    return admission->Refuse(sending.lane, payload_bytes, SendResult::kQueueBytes);
   }
   queued->admission = admission;
   queued->group = sending.group;

@@ -95,6 +95,10 @@ class Outbox {
   // Calls OnUnreachable with all losses since the last report, if there were any.
   void ReportLosses();
 
+  // Records that messages have left the queue of `lane`, which can make OnWritable due.
+  void Left(Lane lane, Tally tally) {
+    if (admission_->Leave(lane, tally)) writable_due_ = true;
+  }
   // Calls OnWritable if a queue that has refused messages is half empty.
   void ReportWritable() {
     if (std::exchange(writable_due_, false)) shared_->handler->OnWritable(admission_->node());
@@ -117,9 +121,6 @@ class Outbox {
   template <typename Which>
   void LoseIf(Lane lane, Which which, LossReason reason);
   void Lose(QueuedMessage* message, LossReason reason);
-  void Left(Lane lane, Tally tally) {
-    if (admission_->Leave(lane, tally)) writable_due_ = true;
-  }
 
   NodeShared* const shared_;
   AdmissionControl* const admission_;

@@ -151,6 +151,11 @@ void Peer::Tick() {
   choice_.UpdateIfDue();
   CheckSwitchDeadline();
   calls_.Expire();
+  // An empty queue owes OnWritable if there was no memory for a message, or if its last message
+  // left while another thread refused one.
+  for (const Lane lane : kLanes) {
+    if (admission_->entered(lane).messages == 0) outbox_.Left(lane, {});
+  }
   if (!links_.can_carry()) TickWithoutLink();
   MarkDirty();
 }

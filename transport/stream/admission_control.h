@@ -20,8 +20,8 @@ class Peer;
 // Counts the messages to one node that have been accepted and have not left the queues.
 //
 // The PeerDirectory makes an instance for each node that was ever a peer, and owns it.
-// Threads: TryEnter, refused, Open, Remove, Drain and Resume can be called on any thread, the other
-// methods on the loop thread.
+// Threads: TryEnter, Refuse, refused, Open, Remove, Drain and Resume can be called on any thread,
+// the other methods on the loop thread.
 // Invariant: messages and bytes of a lane are between 0 and their limits, except that an empty
 // queue accepts one larger message, and that responses to calls and the content of
 // transfers are always accepted.
@@ -60,10 +60,10 @@ class AdmissionControl {
     const Tally queued = queue.Add({1, bytes});
     if (kind != Kind::kTransfer) {
       if (queued.messages >= messages_max_[static_cast<int>(lane)]) {
-        return Refuse(&queue, bytes, SendResult::kQueueMessages);
+        return Refuse(lane, bytes, SendResult::kQueueMessages);
       }
       if (queued.bytes != 0 && queued.bytes + bytes > bytes_max_[static_cast<int>(lane)]) {
-        return Refuse(&queue, bytes, SendResult::kQueueBytes);
+        return Refuse(lane, bytes, SendResult::kQueueBytes);
       }
     }
     // A drain that has started meanwhile either sees this message in empty(), or is seen here.
@@ -72,6 +72,14 @@ class AdmissionControl {
       return Count(SendResult::kDraining);
     }
     return SendResult::kAccepted;
+  }
+
+  // Refuses a message that has entered its queue, and returns `result`. OnWritable will follow.
+  SendResult Refuse(Lane lane, uint64_t bytes, SendResult result) {
+    Queue& queue = queues_[static_cast<int>(lane)];
+    queue.Subtract({1, bytes});
+    queue.refused.store(true, std::memory_order_relaxed);
+    return Count(result);
   }
 
   // Counts a message that is refused, and returns `result`, which must be one of SendRefusal().
@@ -196,11 +204,6 @@ class AdmissionControl {
     std::atomic<bool> refused{false};
   };
 
-  SendResult Refuse(Queue* queue, uint64_t bytes, SendResult result) {
-    queue->Subtract({1, bytes});
-    queue->refused.store(true, std::memory_order_relaxed);
-    return Count(result);
-  }
   const NodeId node_;
   const std::array<uint32_t, kLaneCount> messages_max_;
   const std::array<uint64_t, kLaneCount> bytes_max_;

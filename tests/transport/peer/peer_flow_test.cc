@@ -288,6 +288,19 @@ TEST_F(PeerFlowTest, QueueOverByteLimitRejectsUntilWritable) {
   EXPECT_TRUE(cluster_.RunUntil([&] { return Acknowledged(3); }));
 }
 
+TEST_F(PeerFlowTest, RefusalByEmptyQueueIsCountedAndFollowedByWritable) {
+  Open();
+  // Does what Send does if there is no memory for the copy.
+  AdmissionControl* const admission = a_->core().FindPeer(2)->admission();
+  ASSERT_EQ(admission->TryEnter(Lane::kAppend, 10), SendResult::kAccepted);
+  EXPECT_EQ(admission->Refuse(Lane::kAppend, 10, SendResult::kQueueBytes), SendResult::kQueueBytes);
+  const auto refused = admission->refused();
+  EXPECT_EQ(std::count(refused.begin(), refused.end(), 1u), 1);
+  EXPECT_TRUE(cluster_.RunUntil([&] { return a_->raft.writable == 1; }, 200));
+  cluster_.RunFor(1000);
+  EXPECT_EQ(a_->raft.writable, 1u);
+}
+
 TEST_F(PeerFlowTest, SnapshotIsAcknowledged) {
   Open();
   const TestSnapshot snapshot(std::string(1000000, 's'));
