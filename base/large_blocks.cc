@@ -3,6 +3,7 @@
 #include <sys/mman.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cstdlib>
 #include <vector>
 
@@ -50,7 +51,9 @@ class IdleBlocks {
   }
 
   // Removes a block that was freed at least `idle_ns` ago. Returns an empty block if there is none.
+  // Takes no lock if there are no blocks, because each event loop calls it with its timers.
   Block TakeOld(int64_t idle_ns) {
+    if (bytes_.load(std::memory_order_relaxed) == 0) return Block();
     MutexLock lock(&mu_);
     const bool old = !blocks_.empty() && MonotonicNs() - blocks_.front().freed_ns >= idle_ns;
     return old ? Take(blocks_.begin()) : Block();
@@ -66,7 +69,7 @@ class IdleBlocks {
 
   Mutex mu_;
   std::vector<Block> blocks_ ABSL_GUARDED_BY(mu_);  // The oldest first.
-  size_t bytes_ ABSL_GUARDED_BY(mu_) = 0;
+  std::atomic<size_t> bytes_{0};                    // Changed only with mu_.
 };
 
 }  // namespace

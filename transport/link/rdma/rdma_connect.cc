@@ -73,7 +73,7 @@ Link* RdmaProvider::Redeem(const TicketParties& parties, const TicketRequest& re
   links_.push_back(
       std::make_unique<RdmaLink>(verbs_, this, RdmaLinkOptions(options_), name, events));
   RdmaLink* const link = links_.back().get();
-  RdmaLink::Dialing& dialing = link->dialing.emplace();
+  RdmaLink::Dialing& dialing = link->dialing.emplace(RdmaLink::Dialing());
   dialing.terms.peer = parties.acceptor;
   dialing.terms.security = ticket.security;
   dialing.terms.key = ticket.key;
