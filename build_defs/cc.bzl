@@ -22,7 +22,7 @@ def _with_lto(options):
 
 def _link_options(lto):
     # Without -fno-lto, gcc optimizes each program that contains such an object again.
-    return _with_lto(["-flto=2", "-O2", "-g1"] if lto else ["-fno-lto"])
+    return _with_lto(["-flto", "-flto-partition=one", "-O2", "-g1"] if lto else ["-fno-lto"])
 
 def hawser_cc_library(name, copts = [], deps = [], **kwargs):
     """A cc_library with the project's warnings.

@@ -3,7 +3,6 @@
 #include <cstdint>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "transport/wire/clean_text.h"
@@ -90,7 +89,8 @@ std::string DecodeGrpcMessage(absl::string_view value) {
   for (size_t i = 0; i < value.size(); ++i) {
     // A "%" without two digits stands for itself.
     if (value[i] == '%' && is_digit(i + 1) && is_digit(i + 2)) {
-      text.append(absl::HexStringToBytes(value.substr(i + 1, 2)));
+      text.push_back(
+          static_cast<char>(std::stoi(std::string(value.substr(i + 1, 2)), nullptr, 16)));
       i += 2;
     } else {
       text.push_back(value[i]);
