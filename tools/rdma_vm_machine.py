@@ -240,6 +240,8 @@ class _Machine:
                 end.close()
         if self._code is None and not timed_out:
             raise self._why_it_ended()
+        if timed_out:
+            errors.write(self._last_lines().encode())
         return Outcome(None if timed_out else self._code, self._accel, self.ready or 0,
                        time.monotonic() - started)
 
@@ -288,13 +290,16 @@ class _Machine:
             reason = "KVM internal error"
         else:
             reason = "the guest did not start"
+        return kind("\n".join(part.strip() for part in (
+            reason, self._trouble.decode("utf-8", "replace"), self._last_lines()) if part.strip()))
+
+    def _last_lines(self) -> str:
+        """Returns the end of the console, where the guest's kernel reports its faults."""
         try:
             with open(self._console, encoding="utf-8", errors="replace") as file:
-                console = file.read()[-4000:]
+                return file.read()[-4000:]
         except OSError:
-            console = ""
-        return kind("\n".join(part.strip() for part in (
-            reason, self._trouble.decode("utf-8", "replace"), console) if part.strip()))
+            return ""
 
     def _job(self, command):
         """Returns job.sh, the part of the guest's script that depends on settings and command."""
