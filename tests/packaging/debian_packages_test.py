@@ -49,6 +49,8 @@ class DebianPackagesTest(unittest.TestCase):
         self.assertIn("0.1", installed.run([f"{usr}/bin/hawserctl", "--version"]))
         for name in ("alerts.yml", "dashboard.json", "runbook.md"):
             self.assertTrue(os.path.exists(f"{usr}/share/hawser/{name}"), name)
+        with open(f"{usr}/share/hawser/runbook.md", encoding="utf-8") as runbook:
+            self.assertNotIn("](../", runbook.read())
         (pc,) = glob.glob(f"{usr}/lib/*/pkgconfig/hawser.pc")
         flags = installed.run(["pkg-config", "--cflags", "--libs", "hawser"], env={
             **os.environ, "PKG_CONFIG_PATH": os.path.dirname(pc)}).split()

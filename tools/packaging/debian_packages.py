@@ -116,15 +116,24 @@ def debian_version(version: str, build: str) -> str:
                      *([f"deb{release[1]}"] if release else [])])
 
 
+def install_operating_files(installation: install_files.Installation) -> None:
+    """Installs the files of hawser-tools. The runbook keeps only its links to these files."""
+    names = {f"{OPERATING}/{name}": name for name in ("alerts.yml", "dashboard.json", "runbook.md")}
+    for source, name in names.items():
+        with open(os.path.join(install_files.SOURCES, source), encoding="utf-8") as file:
+            text = file.read()
+        if name.endswith(".md"):
+            text = install_files.with_installed_links(text, source, names)
+        installation.write(f"share/hawser/{name}", text)
+
+
 def make_all(built: str, out: str, build: str) -> list[str]:
     """Makes all packages in the directory `out` and returns their paths."""
     libdir = "lib/" + run("gcc", "-print-multiarch").strip()
     with tempfile.TemporaryDirectory() as stage:
         usr = os.path.join(stage, "usr")
         installation = install_files.install(built, usr, libdir)
-        for name in ("alerts.yml", "dashboard.json", "runbook.md"):
-            installation.copy(os.path.join(install_files.SOURCES, OPERATING, name),
-                              f"share/hawser/{name}")
+        install_operating_files(installation)
         # dpkg knows which files are installed.
         os.remove(os.path.join(usr, libdir, "cmake/hawser/files.txt"))
         left = [path for path in installation.installed if not path.endswith("/files.txt")]
