@@ -59,6 +59,18 @@ type Call struct {
 // Go sends a request and returns without waiting for the response. Without a timeout (0), the call can
 // wait as long as the peer is connected.
 func (n *Node) Go(node uint64, endpoint string, request []byte, lane Lane, timeout time.Duration) *Call {
+	return n.GoAppend(node, endpoint, len(request), func(to []byte) []byte { return append(to, request...) }, lane, timeout)
+}
+
+// GoAppend is like Go, but saves a copy of the request: write appends it to an empty slice that has room for bytes.
+func (n *Node) GoAppend(node uint64, endpoint string, bytes int, write func([]byte) []byte, lane Lane, timeout time.Duration) *Call {
+	begin := int(unsafe.Sizeof(C.hawser_call{})) + padded(len(endpoint))
+	b := newBuffer(begin + padded(bytes))
+	defer b.free()
+	request := write(b.bytes()[begin : begin : begin+bytes])
+	if len(request) > bytes {
+		return n.Go(node, endpoint, request, lane, timeout)
+	}
 	call := &Call{Done: make(chan struct{}), node: n}
 	n.mu.Lock()
 	n.lastTag++
@@ -66,8 +78,6 @@ func (n *Node) Go(node uint64, endpoint string, request []byte, lane Lane, timeo
 	n.calls[tag] = call
 	n.mu.Unlock()
 
-	b := newBuffer(int(unsafe.Sizeof(C.hawser_call{})) + padded(len(endpoint)) + padded(len(request)))
-	defer b.free()
 	header := take[C.hawser_call](b)
 	*header = C.hawser_call{
 		tag: C.uint64_t(tag), timeout_ms: C.uint32_t((timeout + time.Millisecond - 1).Milliseconds()),
@@ -75,7 +85,7 @@ func (n *Node) Go(node uint64, endpoint string, request []byte, lane Lane, timeo
 	}
 	header.record = C.hawser_record{kind: C.HAWSER_CALL, node: C.uint64_t(node)}
 	b.add([]byte(endpoint))
-	b.add(request)
+	b.add(request) // Does not copy what is already in its place.
 	if err := b.send(n); err != nil {
 		n.endCall(tag, nil, err)
 	}
@@ -87,7 +97,9 @@ func (n *Node) Go(node uint64, endpoint string, request []byte, lane Lane, timeo
 func (n *Node) Call(ctx context.Context, node uint64, endpoint string, request []byte) ([]byte, error) {
 	var timeout time.Duration
 	if deadline, ok := ctx.Deadline(); ok {
-		timeout = max(time.Millisecond, time.Until(deadline))
+		if timeout = time.Until(deadline); timeout <= 0 {
+			return nil, context.DeadlineExceeded
+		}
 	}
 	call := n.Go(node, endpoint, request, Normal, timeout)
 	select {

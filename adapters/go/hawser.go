@@ -19,7 +19,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"sort"
 	"strings"
@@ -33,7 +32,7 @@ type Options struct {
 	NodeID  uint64 // Unique in the cluster, and not 0. IDOf makes an id from a name.
 	Cluster string // Nodes of other clusters are refused.
 	Listen  string // "host:port"
-	Logger  *slog.Logger
+	Logger  logger // A *slog.Logger. The default is slog.Default().
 	// Further options of hawser_create by name, such as tls_key_file. Received snapshots are files in
 	// snapshot_directory, which is the directory for temporary files unless it is set.
 	More map[string]string
@@ -46,6 +45,8 @@ type Handler struct {
 	Message func(from, group uint64, m *Message)
 	// Snapshot handles a complete snapshot. The file at path belongs to the handler.
 	Snapshot func(from, group uint64, m *Message, path string)
+	// SnapshotEnded reports whether a node has handled a MsgSnap that Send has accepted.
+	SnapshotEnded func(node, group uint64, err error)
 	// Unreachable reports that messages to a node were lost. Raft should probe the node.
 	Unreachable func(node, group uint64)
 	// Writable reports that a node accepts messages again after ErrQueueFull.
@@ -63,7 +64,7 @@ type Handler struct {
 type Node struct {
 	c       *C.hawser_node
 	handler Handler
-	logger  *slog.Logger
+	logger  logger
 	ended   chan struct{} // Closed when the event loop has ended.
 
 	mu        sync.Mutex
@@ -72,6 +73,7 @@ type Node struct {
 	snapshots map[destination]chan error // That are being sent.
 	connected map[uint64]bool            // The connected nodes.
 	files     map[uint64]dataFile        // The data of the next call of a node.
+	stopped   bool
 }
 
 // destination identifies the group of a node.
@@ -87,9 +89,6 @@ func New(options Options, handler Handler) (*Node, error) {
 		snapshots: map[destination]chan error{},
 		connected: map[uint64]bool{},
 		files:     map[uint64]dataFile{},
-	}
-	if n.logger == nil {
-		n.logger = slog.Default()
 	}
 	text := C.CString(options.lines(handler))
 	defer C.free(unsafe.Pointer(text))
@@ -171,7 +170,11 @@ func (n *Node) RemovePeer(id uint64) { C.hawser_remove_peer(n.c, C.uint64_t(id))
 // SetRemoved sets the nodes that were permanently removed from the cluster. They are refused, so that
 // they can shut down.
 func (n *Node) SetRemoved(ids []uint64) {
-	C.hawser_set_removed(n.c, (*C.uint64_t)(unsafe.SliceData(ids)), C.size_t(len(ids)))
+	var first *C.uint64_t
+	if len(ids) > 0 {
+		first = (*C.uint64_t)(&ids[0])
+	}
+	C.hawser_set_removed(n.c, first, C.size_t(len(ids)))
 }
 
 // Describe returns the state of the node as JSON.

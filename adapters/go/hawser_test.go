@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -133,6 +134,64 @@ func TestSnapshotArrivesAsFile(t *testing.T) {
 	}
 	if len(files) != 0 {
 		t.Error("an incomplete snapshot has arrived")
+	}
+}
+
+// The data of these snapshots is larger than all buffers on its way.
+func TestSnapshotThatCannotArriveEnds(t *testing.T) {
+	a, data := create(t, 1, Handler{}, nil), make([]byte, 32<<20)
+	if err := a.SetPeer(2); err != nil {
+		t.Fatal(err)
+	}
+	send := func(ctx context.Context, to uint64) error {
+		ended := make(chan error, 1)
+		go func() {
+			ended <- a.SendSnapshot(ctx, to, 0, &Message{Type: 7}, bytes.NewReader(data), int64(len(data)))
+		}()
+		return receive(t, ended)
+	}
+	var lost *SnapshotError
+	if err := send(soon(t), 5); !errors.As(err, &lost) {
+		t.Errorf("to an unknown node: %v", err)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
+	defer cancel()
+	if err := send(ctx, 2); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("to a node that is not connected: %v", err)
+	}
+	a.Close()
+	if err := send(soon(t), 2); !errors.Is(err, ErrStopped) {
+		t.Errorf("after Close: %v", err)
+	}
+}
+
+func TestMessagesAreSentTogether(t *testing.T) {
+	messages, snapshots := make(chan *Message, 2), make(chan error, 1)
+	b := create(t, 2, Handler{Message: func(_, _ uint64, m *Message) { messages <- m }}, nil)
+	a := create(t, 1, Handler{SnapshotEnded: func(_, _ uint64, err error) { snapshots <- err }}, nil)
+	if err := a.SetPeer(2, b.Address()); err != nil {
+		t.Fatal(err)
+	}
+	results := a.SendAll(0, []Message{{Type: 3, To: 2, Entries: []Entry{{Data: []byte("one")}}}, {Type: 8, To: 5},
+		{Type: 7, To: 2, Snapshot: []byte("state")}})
+	if !slices.Equal(results, []error{nil, ErrUnknownPeer, nil}) {
+		t.Errorf("results: %v", results)
+	}
+	if types := receive(t, messages).Type + receive(t, messages).Type; types != 3+7 {
+		t.Errorf("the sum of the types is %d", types)
+	}
+	if err := receive(t, snapshots); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestRequestCanExceedItsRoom(t *testing.T) {
+	a, _ := pair(t, Handler{Endpoints: map[string]func(*Request){"echo": func(r *Request) { r.Respond(r.Data) }}})
+	for _, room := range []int{0, 6, 7, 100} {
+		call := a.GoAppend(2, "echo", room, func(to []byte) []byte { return append(to, "request"...) }, Normal, patience)
+		if receive(t, call.Done); string(call.Response) != "request" {
+			t.Errorf("room for %d bytes: %q, %v", room, call.Response, call.Err)
+		}
 	}
 }
 

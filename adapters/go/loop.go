@@ -23,9 +23,7 @@ package hawser
 import "C"
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
 	"os"
 	"runtime"
 	"syscall"
@@ -89,6 +87,7 @@ func (n *Node) fail(err error) {
 	n.mu.Lock()
 	calls, snapshots := n.calls, n.snapshots
 	n.calls, n.snapshots = map[uint64]*Call{}, map[destination]chan error{}
+	n.connected, n.stopped = map[uint64]bool{}, true
 	n.mu.Unlock()
 	for _, call := range calls {
 		call.Err = err
@@ -189,7 +188,6 @@ func (n *Node) handleEvent(record *C.hawser_record) {
 			h.Refused(node, text)
 		}
 	case C.HAWSER_LOG:
-		levels := []slog.Level{slog.LevelInfo, slog.LevelWarn, slog.LevelError}
-		n.logger.Log(context.Background(), levels[event.messages], text, "component", "hawser")
+		writeLog(n.logger, uint64(event.messages), text)
 	}
 }

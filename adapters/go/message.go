@@ -63,32 +63,33 @@ func errorOf(result C.uint16_t) error {
 	return ErrMalformed
 }
 
-// buffer has one record, aligned to 8 bytes.
+// buffer has records, aligned to 8 bytes.
 type buffer struct {
 	words []uint64
 	used  int // Bytes.
 }
 
-var buffers = sync.Pool{New: func() any { return new(buffer) }}
+// Large buffers have a pool of their own, so that small records do not keep them from being collected.
+var smallBuffers, largeBuffers sync.Pool
 
-// largestPooled limits the memory that idle buffers keep.
-const largestPooled = 1 << 20
+func poolFor(bytes int) *sync.Pool {
+	if bytes <= 64<<10 {
+		return &smallBuffers
+	}
+	return &largeBuffers
+}
 
-// newBuffer returns a buffer for a record. The caller returns it with free.
+// newBuffer returns a buffer for records. The caller returns it with free.
 func newBuffer(bytes int) *buffer {
-	b := buffers.Get().(*buffer)
-	if len(b.words) < bytes/8 {
-		b.words = make([]uint64, bytes/8)
+	b, _ := poolFor(bytes).Get().(*buffer)
+	if b == nil || len(b.words) < bytes/8 {
+		b = &buffer{words: make([]uint64, bytes/8)}
 	}
 	b.used = 0
 	return b
 }
 
-func (b *buffer) free() {
-	if len(b.words)*8 <= largestPooled {
-		buffers.Put(b)
-	}
-}
+func (b *buffer) free() { poolFor(len(b.words) * 8).Put(b) }
 
 func (b *buffer) bytes() []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(&b.words[0])), len(b.words)*8)
@@ -108,7 +109,7 @@ func (b *buffer) add(data []byte) {
 	b.used += padded(len(data))
 }
 
-// send passes the record to Hawser, and returns its result.
+// send passes the only record to Hawser, and returns its result.
 func (b *buffer) send(n *Node) error {
 	record := (*C.hawser_record)(unsafe.Pointer(&b.words[0]))
 	record.bytes = C.uint32_t(b.used)
@@ -119,6 +120,7 @@ func (b *buffer) send(n *Node) error {
 }
 
 func (b *buffer) addMessage(node, group uint64, m *Message) {
+	begin := b.used
 	header := take[C.hawser_message](b)
 	*header = C.hawser_message{
 		_type: C.uint32_t(m.Type), to: C.uint64_t(m.To), from: C.uint64_t(m.From),
@@ -127,7 +129,9 @@ func (b *buffer) addMessage(node, group uint64, m *Message) {
 		entries: C.uint32_t(len(m.Entries)), context_bytes: C.uint32_t(len(m.Context)),
 		metadata_bytes: C.uint32_t(len(m.Metadata)), snapshot_bytes: C.uint32_t(len(m.Snapshot)),
 	}
-	header.record = C.hawser_record{kind: C.HAWSER_MESSAGE, node: C.uint64_t(node), group: C.uint64_t(group)}
+	// The result stays if hawser_send does not reach the record.
+	header.record = C.hawser_record{kind: C.HAWSER_MESSAGE, result: C.HAWSER_MALFORMED, node: C.uint64_t(node),
+		group: C.uint64_t(group)}
 	if m.Reject {
 		header.reject = 1
 	}
@@ -140,10 +144,11 @@ func (b *buffer) addMessage(node, group uint64, m *Message) {
 	b.add(m.Context)
 	b.add(m.Metadata)
 	b.add(m.Snapshot)
-	header.record.bytes = C.uint32_t(b.used)
+	header.record.bytes = C.uint32_t(b.used - begin)
 }
 
-func (m *Message) recordBytes() int {
+// Size returns the bytes of the message before it is encoded for the network.
+func (m *Message) Size() int {
 	bytes := int(unsafe.Sizeof(C.hawser_message{})) + padded(len(m.Context)) + padded(len(m.Metadata)) +
 		padded(len(m.Snapshot))
 	for i := range m.Entries {
@@ -155,10 +160,36 @@ func (m *Message) recordBytes() int {
 // Send sends a message of a group to a node, and never blocks. Handler.Unreachable reports messages
 // that were lost after Send has accepted them.
 func (n *Node) Send(node, group uint64, m *Message) error {
-	b := newBuffer(m.recordBytes())
+	b := newBuffer(m.Size())
 	defer b.free()
 	b.addMessage(node, group, m)
 	return b.send(n)
+}
+
+// SendAll sends messages of a group to the nodes in their To fields, which costs less than sending them one by
+// one. Returns nil if all were accepted, and otherwise the result of each.
+func (n *Node) SendAll(group uint64, messages []Message) []error {
+	if len(messages) == 0 {
+		return nil
+	}
+	bytes := 0
+	for i := range messages {
+		bytes += messages[i].Size()
+	}
+	b := newBuffer(bytes)
+	defer b.free()
+	for i := range messages {
+		b.addMessage(messages[i].To, group, &messages[i])
+	}
+	if C.hawser_send(n.c, unsafe.Pointer(&b.words[0]), C.size_t(bytes)) == 0 {
+		return nil
+	}
+	results, at := make([]error, len(messages)), 0
+	for i := range messages {
+		results[i] = errorOf((*C.hawser_record)(unsafe.Pointer(&b.words[at/8])).result)
+		at += messages[i].Size()
+	}
+	return results
 }
 
 // reader reads a record, which is a copy that belongs to the message.

@@ -18,42 +18,23 @@ type SnapshotError struct{ Text string }
 
 func (e *SnapshotError) Error() string { return "hawser: the snapshot was lost: " + e.Text }
 
-// pipeBytes is the size of the pipe to Hawser. Small pipes cost many switches between threads.
-const pipeBytes = 1 << 20
-
 // SendSnapshot sends a MsgSnap, and size bytes of data as its content. Returns when the peer has all of
 // it. One snapshot of each group can be sent to a node at a time. The peer needs the option
 // snapshot_directory, and its Handler.Snapshot gets a file.
 func (n *Node) SendSnapshot(ctx context.Context, node, group uint64, m *Message, data io.Reader, size int64) error {
 	to, ended := destination{node, group}, make(chan error, 1)
-	n.mu.Lock()
-	_, busy := n.snapshots[to]
-	if !busy {
-		n.snapshots[to] = ended
-	}
-	n.mu.Unlock()
-	if busy {
-		return errors.New("hawser: another snapshot of the group is being sent to the node")
-	}
-	from, pipe, err := os.Pipe()
+	pipe, err := n.startSnapshot(to, m, size, ended)
 	if err != nil {
-		n.endSnapshot(to, err)
-		return fmt.Errorf("hawser: %w", err)
-	}
-	defer from.Close()
-	if err = n.startSnapshot(node, group, m, from, size); err != nil {
-		pipe.Close()
-		n.endSnapshot(to, err)
 		return err
 	}
 	copied := make(chan error, 1)
 	go func() {
-		_, err := io.CopyN(pipe, data, size)
-		if err != nil {
-			// Without this, the end of the pipe could look like the end of the snapshot.
-			n.cancel(node, group, 0)
+		// Go's own buffer has 32 KiB, and each write can wake the thread that reads the pipe.
+		bytes, err := io.CopyBuffer(struct{ io.Writer }{pipe}, io.LimitReader(data, size), make([]byte, 256<<10))
+		if err == nil && bytes < size {
+			err = io.ErrUnexpectedEOF
 		}
-		pipe.Close()
+		pipe.Close() // If the data is incomplete, the transfer fails.
 		copied <- err
 	}()
 	select {
@@ -70,23 +51,29 @@ func (n *Node) SendSnapshot(ctx context.Context, node, group uint64, m *Message,
 	return err
 }
 
-// startSnapshot passes a duplicate of the pipe to Hawser.
-func (n *Node) startSnapshot(node, group uint64, m *Message, from *os.File, size int64) error {
-	const setPipeSize = 1031 // F_SETPIPE_SZ
-	pipe := from.Fd()        // Hawser reads it on a thread of its own, which can block.
-	_, _, _ = syscall.Syscall(syscall.SYS_FCNTL, pipe, setPipeSize, pipeBytes)
-	fd, err := syscall.Dup(int(pipe))
-	if err != nil {
-		return fmt.Errorf("hawser: %w", err)
+// startSnapshot returns the pipe for the data of a snapshot, whose result is then sent to ended.
+func (n *Node) startSnapshot(to destination, m *Message, size int64, ended chan error) (*os.File, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.stopped {
+		return nil, ErrStopped
 	}
-	syscall.CloseOnExec(fd)
-	b := newBuffer(m.recordBytes())
+	if n.snapshots[to] != nil {
+		return nil, errors.New("hawser: another snapshot of the group is being sent to the node")
+	}
+	var ends [2]int
+	if err := syscall.Pipe2(ends[:], syscall.O_CLOEXEC); err != nil {
+		return nil, fmt.Errorf("hawser: %w", err)
+	}
+	pipe, b := os.NewFile(uintptr(ends[1]), "snapshot"), newBuffer(m.Size())
 	defer b.free()
-	b.addMessage(node, group, m)
-	if C.hawser_send_snapshot_bytes(n.c, unsafe.Pointer(&b.words[0]), C.int(fd), C.uint64_t(size)) != 0 {
-		return ErrMalformed
+	b.addMessage(to.node, to.group, m)
+	if C.hawser_send_snapshot_bytes(n.c, unsafe.Pointer(&b.words[0]), C.int(ends[0]), C.uint64_t(size)) != 0 {
+		pipe.Close()
+		return nil, ErrMalformed
 	}
-	return nil
+	n.snapshots[to] = ended
+	return pipe, nil
 }
 
 func (n *Node) endSnapshot(to destination, err error) {
@@ -96,5 +83,7 @@ func (n *Node) endSnapshot(to destination, err error) {
 	n.mu.Unlock()
 	if ended != nil {
 		ended <- err
+	} else if n.handler.SnapshotEnded != nil {
+		n.handler.SnapshotEnded(to.node, to.group, err)
 	}
 }
