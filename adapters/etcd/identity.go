@@ -87,9 +87,9 @@ func (i *identity) close() { os.RemoveAll(i.directory) }
 
 // options returns the options with which Hawser uses this identity. It reads the file of trusted
 // certificates again when the file changes.
-func (i *identity) options() string {
-	return fmt.Sprintf("tls_certificate_file=%s\ntls_key_file=%s\ntls_ca_file=%s\ntls_reload_ms=100\n",
-		i.file("certificate"), i.file("key"), i.file("trusted"))
+func (i *identity) options() map[string]string {
+	return map[string]string{"tls_certificate_file": i.file("certificate"), "tls_key_file": i.file("key"),
+		"tls_ca_file": i.file("trusted"), "tls_reload_ms": "100"}
 }
 
 // trustAny trusts a certificate of any member.

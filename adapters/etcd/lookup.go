@@ -33,6 +33,7 @@ type peer struct {
 	received    prometheus.Counter
 	stopped     chan struct{}
 	changed     chan struct{} // Ends a wait of connect.
+	endSnapshot func()        // Cancels the last snapshot, and waits until it has ended. Can be nil.
 }
 
 // newPeer returns a peer without URLs.
@@ -68,7 +69,8 @@ func (t *Transport) Handler() http.Handler {
 			}
 			certificate = t.identity.certificate
 		}
-		fmt.Fprintf(w, "%s\n%s", t.node.port, certificate)
+		_, port, _ := net.SplitHostPort(t.node.Address())
+		fmt.Fprintf(w, "%s\n%s", port, certificate)
 	})
 	return mux
 }
@@ -94,7 +96,7 @@ func (t *Transport) connect(id types.ID, p *peer) {
 			if addresses := t.addressesOf(urls); len(addresses) > 0 {
 				t.mu.RLock()
 				if t.peers[id] == p {
-					t.node.setPeer(id, strings.Join(addresses, ","))
+					t.node.SetPeer(uint64(id), addresses...)
 				}
 				t.mu.RUnlock()
 			}

@@ -79,10 +79,10 @@ func (t *Transport) observeRoundTrips() {
 	for {
 		select {
 		case <-ticker.C:
-		case <-t.stopped:
+		case <-t.ctx.Done():
 			return
 		}
-		for id, seconds := range roundTripsIn(t.node.describe()) {
+		for id, seconds := range roundTripsIn(t.node.Describe()) {
 			roundTrips.WithLabelValues(id.String()).Observe(seconds)
 		}
 	}

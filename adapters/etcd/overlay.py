@@ -5,8 +5,8 @@
     go build -overlay overlay.json go.etcd.io/etcd/server
 
 Needs an installed Hawser, and etcd 3.4 or later where Go finds it, such as Debian's
-golang-etcd-server-dev. The import paths of etcd depend on its version. If they are not those of
-version 3.4, the overlay uses copies of the Go files, in the directory of Go's build cache.
+golang-etcd-server-dev. The import paths of etcd depend on its version, so the overlay uses changed
+copies of the Go files, in the directory of Go's build cache.
 Each FILE is another Go file with the import paths of version 3.4, such as bench/etcd/puts.go.
 """
 
@@ -43,23 +43,45 @@ def name_of(path: str) -> str:
     return re.sub(r"/v\d+$", "", path).rpartition("/")[2]
 
 
-def with_imports(path: str, imports: dict, directory: str) -> str:
-    """Returns the path of a Go file that imports etcd's packages by their paths in `imports`."""
+def converted(path: str, imports: dict, copy: str) -> str:
+    """Returns the path of a Go file that etcd's package can contain: `path`, or `copy`.
+
+    The file imports etcd's packages by their paths in `imports`. The files of Hawser's Go module
+    become a part of the same package, because an overlay cannot add a directory for cgo.
+    """
     with open(path, encoding="utf-8") as file:
         text = file.read()
     changed = re.sub(r'"(go\.etcd\.io/[^"]+)"', lambda found: f'"{imports[name_of(found[1])]}"',
                      text)
+    changed = re.sub(r'\t"hawser"\n|\bhawser\.(?=[A-Z])', "", changed)
+    changed = re.sub(r"(?m)^package hawser$", "package rafthttp", changed)
+    changed = changed.replace("#cgo pkg-config: hawser-c", "#cgo LDFLAGS: -lhawser_c")
     if changed == text:
         return path
-    os.makedirs(directory, exist_ok=True)
-    copy = os.path.join(directory, os.path.basename(path))
+    os.makedirs(os.path.dirname(copy), exist_ok=True)
     with open(copy, "w", encoding="utf-8") as file:
         file.write(changed)
     return copy
 
 
+def sources_for(package: dict) -> list:
+    """Returns the Go files of the adapter for the version of etcd that has this package."""
+    if "google.golang.org/protobuf/proto" in package["Imports"]:
+        chosen = {"timeouts.go", "messages_3_7.go"}
+    elif any(path.startswith("go.etcd.io/raft/") for path in package["Imports"]):
+        chosen = {"timeouts.go", "messages.go", "snapshot_3_6.go"}
+    else:
+        is_3_4 = package["ImportPath"] == PACKAGES[-1]
+        chosen = {"timeouts_3_4.go" if is_3_4 else "timeouts.go", "messages.go", "snapshot_3_5.go"}
+    names = [name for name in os.listdir(HERE) if name.endswith(".go") and (
+        name in chosen or not name.startswith(("timeouts", "messages", "snapshot_")))]
+    module = glob.glob(os.path.join(HERE, "..", "go", "*.go"))
+    return [os.path.join(HERE, name) for name in names] + [
+        os.path.normpath(path) for path in module if not path.endswith("_test.go")]
+
+
 def overlay(others: list) -> dict:
-    """Returns an overlay that replaces the files of etcd's package by those of this directory."""
+    """Returns an overlay that replaces the files of etcd's package by those of the adapter."""
     package = find_package()
     imports = {name_of(path): path for path in package["Imports"]
                if path.startswith("go.etcd.io/")}
@@ -67,16 +89,11 @@ def overlay(others: list) -> dict:
                            else "go.etcd.io/etcd/clientv3")
     copies = os.path.join(go("env", "GOCACHE").strip(), "hawser", package["ImportPath"])
     files = {path: "" for path in glob.glob(os.path.join(package["Dir"], "*.go"))}
-    is_3_4 = package["ImportPath"] == PACKAGES[-1]
-    is_3_6 = any(path.startswith("go.etcd.io/raft/") for path in package["Imports"])
-    unused = {os.path.join(HERE, name) for name in (
-        "timeouts.go" if is_3_4 else "timeouts_3_4.go",
-        "snapshot.go" if is_3_6 else "snapshot_3_6.go")}
-    for path in set(glob.glob(os.path.join(HERE, "*.go"))) - unused:
-        files[os.path.join(package["Dir"], os.path.basename(path))] = with_imports(
-            path, imports, copies)
-    for other in others:
-        files[os.path.abspath(other)] = with_imports(os.path.abspath(other), imports, copies)
+    targets = {os.path.join(package["Dir"], os.path.basename(path)): path
+               for path in sources_for(package)}
+    targets.update({os.path.abspath(other): os.path.abspath(other) for other in others})
+    for target, path in targets.items():
+        files[target] = converted(path, imports, os.path.join(copies, os.path.basename(path)))
     return {"Replace": files}
 
 

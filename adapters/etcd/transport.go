@@ -11,6 +11,8 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -23,6 +25,8 @@ import (
 
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
+
+	"hawser"
 )
 
 const (
@@ -40,7 +44,7 @@ var errMemberRemoved = errors.New("the member has been permanently removed from 
 
 // Raft is the Raft of this member, which receives messages and reports.
 type Raft interface {
-	Process(ctx context.Context, m raftpb.Message) error
+	Process(ctx context.Context, m message) error
 	IsIDRemoved(id uint64) bool
 	ReportUnreachable(id uint64)
 	ReportSnapshot(id uint64, status raft.SnapshotStatus)
@@ -51,8 +55,8 @@ type Raft interface {
 type Transporter interface {
 	Start() error
 	Handler() http.Handler
-	Send(m []raftpb.Message)
-	SendSnapshot(m snap.Message)
+	Send(m []message)
+	SendSnapshot(m outgoingSnapshot)
 	AddRemote(id types.ID, urls []string)
 	AddPeer(id types.ID, urls []string)
 	RemovePeer(id types.ID)
@@ -85,12 +89,15 @@ type Transport struct {
 	LeaderStats *stats.LeaderStats
 	ErrorC      chan error // Receives an error if this member was removed from the cluster.
 
-	node     *node
-	loop     loop
-	identity *identity // nil without TLS
-	client   *http.Client
-	stopped  chan struct{}
-	running  sync.WaitGroup
+	node      *hawser.Node
+	directory string // Of received snapshots.
+	messages  chan message
+	proposals chan message
+	identity  *identity // nil without TLS
+	client    *http.Client
+	ctx       context.Context // Ends with Stop.
+	cancel    context.CancelFunc
+	running   sync.WaitGroup
 
 	mu      sync.RWMutex
 	peers   map[types.ID]*peer
@@ -109,17 +116,47 @@ func (t *Transport) Start() error {
 			return err
 		}
 	}
-	if t.node, err = newNode(t); err != nil {
-		return err
-	}
 	t.client = &http.Client{Transport: roundTripper, Timeout: 5 * time.Second}
-	t.peers = make(map[types.ID]*peer)
-	t.removed = make(map[types.ID]bool)
-	t.stopped = make(chan struct{})
+	t.messages, t.proposals = make(chan message, queueLength), make(chan message, queueLength)
+	t.ctx, t.cancel = context.WithCancel(context.Background())
 	if t.DialRetryFrequency == 0 {
 		t.DialRetryFrequency = rate.Every(100 * time.Millisecond)
 	}
-	return t.startLoop()
+	// The handlers of the node wait for the lock.
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err = t.createNode(); err != nil {
+		return err
+	}
+	t.peers, t.removed = make(map[types.ID]*peer), make(map[types.ID]bool)
+	t.running.Add(3)
+	go t.process(t.messages)
+	go t.process(t.proposals)
+	go t.observeRoundTrips()
+	return nil
+}
+
+// createNode creates the node. The environment variable HAWSER_OPTIONS can have further options, separated by
+// spaces, such as "admin_address=127.0.0.1:7101".
+func (t *Transport) createNode() (err error) {
+	if t.directory, err = os.MkdirTemp("", "hawser-snapshots-"); err != nil {
+		return err
+	}
+	more := map[string]string{"allow_insecure_network": "true"}
+	if t.identity != nil {
+		more = t.identity.options()
+	}
+	more["snapshot_directory"], more["log_records"] = t.directory, "false"
+	for _, option := range strings.Fields(os.Getenv("HAWSER_OPTIONS")) {
+		name, value, _ := strings.Cut(option, "=")
+		more[name] = value
+	}
+	t.node, err = hawser.New(hawser.Options{NodeID: uint64(t.ID), Cluster: t.ClusterID.String(),
+		Listen: net.JoinHostPort(listenHost(t.URLs, hosts()), "0"), More: more}, t.handler())
+	if err != nil {
+		os.Remove(t.directory)
+	}
+	return err
 }
 
 // Stop closes all connections. Messages that were not sent yet are lost.
@@ -134,10 +171,11 @@ func (t *Transport) Stop() {
 	}
 	t.peers = nil
 	t.mu.Unlock()
-	t.node.stop()
-	close(t.stopped)
+	t.cancel()
+	// The wait lets a leader that stops pass on its role.
+	t.node.Shutdown(100 * time.Millisecond)
 	t.running.Wait()
-	t.node.destroy()
+	os.RemoveAll(t.directory)
 	if t.identity != nil {
 		t.identity.close()
 	}
@@ -145,60 +183,30 @@ func (t *Transport) Stop() {
 }
 
 // Send sends messages to the members in their To fields.
-func (t *Transport) Send(msgs []raftpb.Message) {
+func (t *Transport) Send(msgs []message) {
+	accepted := make([]hawser.Message, 0, len(msgs))
 	t.mu.RLock()
-	accepted := make([]raftpb.Message, 0, len(msgs))
-	bytes := 0
-	for _, m := range msgs {
+	for i := range msgs {
+		m := toHawser(&msgs[i])
 		p := t.peers[types.ID(m.To)]
 		if p == nil || p.cut || t.paused {
 			continue
 		}
-		if m.Type == raftpb.MsgApp && !p.remote {
-			t.ServerStats.SendAppendReq(m.Size())
+		if m.Type == uint32(raftpb.MsgApp) && !p.remote {
+			t.ServerStats.SendAppendReq(encodedBytes(&msgs[i]))
 		}
-		size := recordBytes(&m)
-		p.sent.Add(float64(size))
-		bytes += size
+		p.sent.Add(float64(m.Size()))
 		accepted = append(accepted, m)
 	}
-	if len(accepted) == 0 {
-		t.mu.RUnlock()
-		return
-	}
-	refused := t.node.send(accepted, bytes)
 	t.mu.RUnlock()
-	for _, m := range refused {
-		sentFailures.WithLabelValues(types.ID(m.To).String()).Inc()
-		t.reportLoss(m.To, m.Type == raftpb.MsgSnap)
-	}
-}
-
-// SendSnapshot sends a snapshot of any size. Other messages overtake it.
-func (t *Transport) SendSnapshot(m snap.Message) {
-	t.mu.RLock()
-	p := t.peers[types.ID(m.To)]
-	if p == nil || p.cut || t.paused {
-		t.mu.RUnlock()
-		m.CloseWithError(errors.New("the member is not connected"))
-		if p != nil {
-			t.reportLoss(m.To, true)
+	for i, err := range t.node.SendAll(0, accepted) {
+		if m := &accepted[i]; err != nil {
+			sentFailures.WithLabelValues(types.ID(m.To).String()).Inc()
+			t.Raft.ReportUnreachable(m.To)
+			if m.Type == uint32(raftpb.MsgSnap) {
+				t.Raft.ReportSnapshot(m.To, raft.SnapshotFailure)
+			}
 		}
-		return
-	}
-	err := t.node.sendSnapshot(m, t.Logger)
-	t.mu.RUnlock()
-	if err != nil {
-		m.CloseWithError(err)
-		t.reportLoss(m.To, true)
-	}
-}
-
-// reportLoss tells Raft that a message to a member was lost.
-func (t *Transport) reportLoss(id uint64, snapshot bool) {
-	t.Raft.ReportUnreachable(id)
-	if snapshot {
-		t.Raft.ReportSnapshot(id, raft.SnapshotFailure)
 	}
 }
 
@@ -228,7 +236,7 @@ func (t *Transport) add(id types.ID, urls []string, remote bool) {
 		return
 	}
 	p.urls = parsed
-	t.node.setPeer(id, "")
+	t.node.SetPeer(uint64(id))
 	t.running.Add(1)
 	go t.connect(id, p)
 }
@@ -284,9 +292,13 @@ func (t *Transport) remove(id types.ID) {
 func (t *Transport) disconnect(id types.ID) {
 	if t.Raft.IsIDRemoved(uint64(id)) && !t.removed[id] {
 		t.removed[id] = true
-		t.node.setRemoved(t.removed)
+		var ids []uint64
+		for removed := range t.removed {
+			ids = append(ids, uint64(removed))
+		}
+		t.node.SetRemoved(ids)
 	}
-	t.node.removePeer(id)
+	t.node.RemovePeer(uint64(id))
 }
 
 // ActiveSince returns when the member was connected, or the zero time if it is not.
