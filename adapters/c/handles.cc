@@ -45,6 +45,7 @@ hawser_node* OpenHandle(std::unique_ptr<CNode> node) {
   for (size_t tried = 0; tried < table.entries.size(); ++tried) {
     hawser_node* const handle = &table.entries[table.next++ % table.entries.size()];
     if (handle->node != nullptr) continue;
+    handle->listen_address = node->transport()->listen_address();
     handle->node = node.release();
     handle->state.fetch_or(kOpen);
     return handle;

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <string>
 
 #include "adapters/c/hawser.h"
 #include "adapters/c/node.h"
@@ -16,6 +17,8 @@ struct alignas(64) hawser_node {
   // Twice the number of threads that use the node, plus 1 until hawser_destroy is called.
   std::atomic<uint64_t> state{0};
   hawser::CNode* node = nullptr;  // Null if the entry is free.
+  // Outlives the node, because a thread can read it while another one calls hawser_destroy.
+  std::string listen_address;
 };
 
 namespace hawser {

@@ -94,7 +94,7 @@ void hawser_destroy(hawser_node* handle) { hawser::CloseHandle(handle); }
 
 const char* hawser_listen_address(hawser_node* handle) {
   const NodeUse node(handle);
-  return node.valid() ? node->transport()->listen_address().c_str() : "";
+  return node.valid() ? handle->listen_address.c_str() : "";
 }
 
 int hawser_set_peer(hawser_node* handle, uint64_t peer, const char* addresses, char* error,

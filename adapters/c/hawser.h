@@ -171,7 +171,8 @@ void hawser_stop(hawser_node* node, uint32_t patience_ms);
 void hawser_destroy(hawser_node* node);
 
 /* Returns the address at which the node listens, with the port that the kernel has chosen if the
- * option has port 0. Valid until hawser_destroy. Returns "" if there is no such node. */
+ * option has port 0. Returns "" if there is no such node. The text outlives the node, so another
+ * thread can call hawser_destroy while it is read. */
 const char* hawser_listen_address(hawser_node* node);
 
 /* Makes `peer` a peer, or changes its addresses: "host:port", separated by commas. If there are no

@@ -118,9 +118,12 @@ void Node::Cancel(CallId call) {
       return loop_.set_unsent();
     }
   }
-  // The message of the call may still be in the inbox. The second Post makes sure that it is
-  // handled first.
-  loop_.Post([this, call] { loop_.Post([this, call] { core_.Cancel(call); }); });
+  loop_.Post([this, call] {
+    // A transfer must end before its reader reports the end of a pipe that the caller closes next.
+    core_.Cancel(call);
+    // The message of a call may still be in the inbox, which is handled before the next command.
+    loop_.Post([this, call] { core_.Cancel(call); });
+  });
 }
 
 absl::Status Node::RegisterEndpoint(absl::string_view endpoint, Endpoints::Handler handler,

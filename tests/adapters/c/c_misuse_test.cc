@@ -50,6 +50,13 @@ void ExpectStopped(hawser_node* node) {
   hawser_destroy(node);
 }
 
+TEST(CMisuseTest, ListenAddressCanBeReadAfterDestroy) {
+  hawser_node* const node = CreateNode(1, "listen_address=127.0.0.1:0");
+  const char* const address = hawser_listen_address(node);
+  hawser_destroy(node);
+  EXPECT_THAT(address, StartsWith("127.0.0.1:"));
+}
+
 TEST(CMisuseTest, InvalidHandlesBehaveLikeStoppedNodes) {
   hawser_node* const node = CreateNode(1);
   ExpectStopped(nullptr);
