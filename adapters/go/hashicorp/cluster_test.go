@@ -1,12 +1,13 @@
 package hashicorp
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
-	"slices"
-	"strings"
+	"reflect"
 	"testing"
 	"time"
 
@@ -24,8 +25,7 @@ type server struct {
 	fsm     *raft.MockFSM
 }
 
-// newTransport creates a transport over Hawser, or hashicorp's transport over TCP.
-func newTransport(t testing.TB, tcp bool) raft.Transport {
+func newTransport(t testing.TB) raft.Transport {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -33,13 +33,6 @@ func newTransport(t testing.TB, tcp bool) raft.Transport {
 	}
 	address := listener.Addr().String()
 	listener.Close()
-	if tcp {
-		transport, err := raft.NewTCPTransport(address, nil, 3, callTimeout, io.Discard)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return transport
-	}
 	transport, err := New(address, hawser.Options{Cluster: "test", Logger: slog.New(slog.DiscardHandler),
 		More: map[string]string{"snapshot_directory": t.TempDir()}})
 	if err != nil {
@@ -48,9 +41,9 @@ func newTransport(t testing.TB, tcp bool) raft.Transport {
 	return transport
 }
 
-func newServer(t testing.TB, tcp bool) *server {
+func newServer(t testing.TB) *server {
 	t.Helper()
-	transport := newTransport(t, tcp)
+	transport := newTransport(t)
 	s := &server{address: transport.LocalAddr(), fsm: &raft.MockFSM{}}
 	config := raft.DefaultConfig()
 	config.LocalID = raft.ServerID(s.address)
@@ -75,9 +68,9 @@ func newServer(t testing.TB, tcp bool) *server {
 }
 
 // newCluster returns three servers, of which the first one is the leader.
-func newCluster(t testing.TB, tcp bool) []*server {
+func newCluster(t testing.TB) []*server {
 	t.Helper()
-	servers := []*server{newServer(t, tcp), newServer(t, tcp), newServer(t, tcp)}
+	servers := []*server{newServer(t), newServer(t), newServer(t)}
 	leader := servers[0]
 	configuration := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(leader.address), Address: leader.address}}}
 	if err := leader.BootstrapCluster(configuration).Error(); err != nil {
@@ -113,7 +106,7 @@ func apply(t testing.TB, s *server, count int) {
 }
 
 func TestServersReplicateAndElect(t *testing.T) {
-	servers := newCluster(t, false)
+	servers := newCluster(t)
 	apply(t, servers[0], 1000)
 	for _, s := range servers {
 		until(t, "every server has all entries", func() bool { return len(s.fsm.Logs()) == 1000 })
@@ -126,13 +119,40 @@ func TestServersReplicateAndElect(t *testing.T) {
 	})
 }
 
+func TestLargeAppendArrivesInParts(t *testing.T) {
+	leader, follower := newTransport(t), newTransport(t)
+	defer leader.(raft.WithClose).Close()
+	defer follower.(raft.WithClose).Close()
+	sent := &raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 10, PrevLogTerm: 1, LeaderCommitIndex: 15}
+	for index := uint64(11); index <= 21; index++ {
+		sent.Entries = append(sent.Entries, &raft.Log{Index: index, Term: 2, Data: make([]byte, 1<<20)})
+	}
+	// Each part is the previous entry and its term, the number of entries, and the committed entry.
+	parts := [][4]uint64{{10, 1, 4, 0}, {14, 2, 4, 0}, {18, 2, 3, 15}}
+	for _, refused := range []int{1, len(parts)} {
+		response, ended := &raft.AppendEntriesResponse{}, make(chan error)
+		go func() { ended <- leader.AppendEntries("", follower.LocalAddr(), sent, response) }()
+		for i, expected := range parts[:min(refused+1, len(parts))] {
+			rpc := <-follower.Consumer()
+			part := rpc.Command.(*raft.AppendEntriesRequest)
+			if got := [4]uint64{part.PrevLogEntry, part.PrevLogTerm, uint64(len(part.Entries)), part.LeaderCommitIndex}; got != expected {
+				t.Errorf("part %v instead of %v", got, expected)
+			}
+			rpc.Respond(&raft.AppendEntriesResponse{Success: i != refused}, nil)
+		}
+		if err := <-ended; err != nil || response.Success != (refused == len(parts)) {
+			t.Errorf("part %d is refused: %+v, %v", refused, response, err)
+		}
+	}
+}
+
 func TestNewServerGetsSnapshot(t *testing.T) {
-	servers := newCluster(t, false)
+	servers := newCluster(t)
 	apply(t, servers[0], 1000)
 	if err := servers[0].Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
-	late := newServer(t, false)
+	late := newServer(t)
 	if err := servers[0].AddVoter(raft.ServerID(late.address), late.address, 0, patience).Error(); err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +164,7 @@ func TestNewServerGetsSnapshot(t *testing.T) {
 // Raft reads no further responses after an append has failed. A leader that waited for it could neither stop nor
 // replicate to this follower again.
 func TestPipelineDoesNotWaitForRaft(t *testing.T) {
-	transport := newTransport(t, false)
+	transport := newTransport(t)
 	defer transport.(raft.WithClose).Close()
 	pipeline, err := transport.AppendEntriesPipeline("", "127.0.0.1:1")
 	if err != nil {
@@ -168,12 +188,12 @@ func TestPipelineDoesNotWaitForRaft(t *testing.T) {
 }
 
 func TestSnapshotToMissingServerFails(t *testing.T) {
-	transport := newTransport(t, false)
+	transport := newTransport(t)
 	defer transport.(raft.WithClose).Close()
 	ended := make(chan error, 1)
 	go func() {
-		ended <- transport.InstallSnapshot("", "127.0.0.1:1", &raft.InstallSnapshotRequest{Size: 4},
-			&raft.InstallSnapshotResponse{}, strings.NewReader("data"))
+		ended <- transport.InstallSnapshot("", "127.0.0.1:1", &raft.InstallSnapshotRequest{Size: 32 << 20},
+			&raft.InstallSnapshotResponse{}, bytes.NewReader(make([]byte, 32<<20)))
 	}()
 	select {
 	case err := <-ended:
@@ -185,49 +205,58 @@ func TestSnapshotToMissingServerFails(t *testing.T) {
 	}
 }
 
-// The benchmarks compare Hawser with hashicorp's transport over TCP.
-//
-//	go test -bench . -run '^$' -count 10 | tee results; benchstat -col /transport results
-func BenchmarkApply(b *testing.B) {
-	for _, clients := range []int{1, 16, 64} {
-		for _, transport := range []string{"tcp", "hawser"} {
-			b.Run(fmt.Sprintf("clients=%d/transport=%s", clients, transport), func(b *testing.B) {
-				leader := newCluster(b, transport == "tcp")[0]
-				entry := make([]byte, 128)
-				work := make(chan struct{}, b.N)
-				for i := 0; i < b.N; i++ {
-					work <- struct{}{}
-				}
-				close(work)
-				ended := make(chan error, clients)
-				times := make(chan time.Duration, b.N)
-				b.ResetTimer()
-				for i := 0; i < clients; i++ {
-					go func() {
-						var err error
-						for range work {
-							begin := time.Now()
-							if failed := leader.Apply(entry, patience).Error(); failed != nil {
-								err = failed
-							}
-							times <- time.Since(begin)
-						}
-						ended <- err
-					}()
-				}
-				for i := 0; i < clients; i++ {
-					if err := <-ended; err != nil {
-						b.Error(err)
-					}
-				}
-				b.StopTimer()
-				sorted := make([]time.Duration, b.N)
-				for i := range sorted {
-					sorted[i] = <-times
-				}
-				slices.Sort(sorted)
-				b.ReportMetric(float64(sorted[b.N/2].Nanoseconds()), "median-ns")
-			})
+func TestClosedPipelineRefusesAppends(t *testing.T) {
+	transport := newTransport(t)
+	defer transport.(raft.WithClose).Close()
+	pipeline, err := transport.AppendEntriesPipeline("", "127.0.0.1:1")
+	if err = errors.Join(err, pipeline.Close(), pipeline.Close()); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "appends are refused", func() bool {
+		_, err = pipeline.AppendEntries(&raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{})
+		return errors.Is(err, raft.ErrPipelineShutdown)
+	})
+}
+
+// fill sets every field to a value of its own, so that the test notices a field that Raft has added.
+func fill(t *testing.T, value reflect.Value, last *uint64) {
+	*last++
+	switch {
+	case value.Type() == reflect.TypeFor[time.Time]():
+		value.Set(reflect.ValueOf(time.Unix(int64(*last), 5).UTC()))
+	case value.CanUint():
+		value.SetUint(*last)
+	case value.CanInt():
+		value.SetInt(int64(*last))
+	case value.Kind() == reflect.Bool:
+		value.SetBool(true)
+	case value.Kind() == reflect.Pointer:
+		value.Set(reflect.New(value.Type().Elem()))
+		fill(t, value.Elem(), last)
+	case value.Kind() == reflect.Slice:
+		value.Set(reflect.MakeSlice(value.Type(), 2, 2))
+		fill(t, value.Index(0), last)
+		fill(t, value.Index(1), last)
+	case value.Kind() == reflect.Struct:
+		for i := range value.NumField() {
+			fill(t, value.Field(i), last)
+		}
+	default:
+		t.Fatal("cannot fill ", value.Type())
+	}
+}
+
+func TestEveryFieldArrives(t *testing.T) {
+	for _, sent := range []any{&raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{}, &raft.RequestVoteRequest{},
+		&raft.RequestVoteResponse{}, &raft.RequestPreVoteRequest{}, &raft.RequestPreVoteResponse{},
+		&raft.InstallSnapshotRequest{}, &raft.InstallSnapshotResponse{}, &raft.TimeoutNowRequest{}, &raft.TimeoutNowResponse{}} {
+		fill(t, reflect.ValueOf(sent).Elem(), new(uint64))
+		data, received := encode(nil, sent), reflect.New(reflect.TypeOf(sent).Elem()).Interface()
+		if err := decode(data, nil, received); err != nil || !reflect.DeepEqual(sent, received) {
+			t.Errorf("%+v instead of %+v, %v", received, sent, err)
+		}
+		if decode(data[:len(data)-1], nil, received) == nil {
+			t.Errorf("a %T without its last byte is accepted", sent)
 		}
 	}
 }
