@@ -1,7 +1,4 @@
-"""Formats, checks and tests a crate of adapters/rust with an installed Hawser.
-
-The argument is the name of the crate.
-"""
+"""Formats, checks and tests the crates of adapters/rust with an installed Hawser."""
 
 import os
 import pwd
@@ -14,13 +11,12 @@ import unittest
 sys.path.insert(0, os.path.abspath("tests/packaging"))
 import installed  # noqa: E402
 
-CRATE = sys.argv.pop() if len(sys.argv) > 1 else "hawser"
-NEEDED = (1, 87)
+NEEDED = (1, 88)
 
 
 class RustTest(unittest.TestCase):
 
-    def test_crate(self) -> None:
+    def test_crates(self) -> None:
         found = re.search(r"(\d+)\.(\d+)", installed.run(["cargo", "--version"]))
         assert found is not None
         if tuple(map(int, found.groups())) < NEEDED:
@@ -30,7 +26,8 @@ class RustTest(unittest.TestCase):
         library = os.path.join(installed.make_prefix(scratch), "lib")
         environment = {
             "HOME": pwd.getpwuid(os.getuid()).pw_dir, **os.environ,
-            "CARGO_TARGET_DIR": os.path.join(scratch, "target"),
+            "CARGO_TARGET_DIR": os.path.join(scratch, "target"), "CARGO_PROFILE_DEV_DEBUG": "0",
+            "CARGO_INCREMENTAL": "0",
             "PKG_CONFIG_PATH": os.path.join(library, "pkgconfig"), "LD_LIBRARY_PATH": library}
         sources = os.path.join(scratch, "rust")
         shutil.copytree("adapters/rust", sources)
@@ -39,9 +36,10 @@ class RustTest(unittest.TestCase):
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
         if fetch.returncode != 0:
             self.skipTest(f"Cargo cannot download crates: {fetch.stdout.strip()[-200:]}")
-        for command in (["fmt", "-p", CRATE, "--check"],
-                        ["clippy", "-p", CRATE, "--all-targets", "--", "-D", "warnings"],
-                        ["test", "-p", CRATE]):
+        # Cargo.lock has a version 0.10.0-alpha of openraft.
+        for command in (["fmt", "--all", "--check"],
+                        ["clippy", "--features=alpha", "--all-targets", "--", "-D", "warnings"],
+                        ["test", "--features=alpha"]):
             installed.run(["cargo", *command], cwd=sources, env=environment)
 
 

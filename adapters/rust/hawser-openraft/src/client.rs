@@ -1,107 +1,125 @@
-use hawser::{CallError, Lane, Node, Status};
-use openraft::error::{
-    Fatal, NetworkError, RPCError, RaftError, RemoteError, ReplicationClosed, StreamingError, Unreachable,
-};
-use openraft::network::RPCOption;
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
-    SnapshotResponse, VoteRequest, VoteResponse,
-};
-use openraft::{OptionalSend, RaftNetwork, RaftTypeConfig, Snapshot, Vote};
+//! Sends the requests of one Raft to another one.
+
+use crate::SnapshotData;
+use futures::future::{ready, BoxFuture, Future};
+use futures::stream::{iter, BoxStream, Stream, StreamExt, TryStreamExt};
+use hawser::{CallError, Lane, Status};
+use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
+#[cfg(feature = "alpha")]
+use openraft::raft::{AppendEntriesResponse as Single, StreamAppendResult as Streamed};
+#[cfg(not(feature = "alpha"))]
+use openraft::raft::{AppendResult as Single, AppendResult as Streamed};
+use openraft::{entry::RaftEntry, network::*, raft::*, type_config::alias::*};
+use rmp_serde::{encode, to_vec};
 use serde::de::DeserializeOwned;
-use serde::Serialize;
-use std::error::Error;
-use std::future::Future;
+use std::{marker::PhantomData, time::Duration};
+
+/// Larger appends are split, so that the follower stores one part while the next one is sent.
+const PART_BYTES: usize = 1 << 20;
+const PARTS_IN_FLIGHT: usize = 16;
+/// The time for the response to entries or a snapshot. Hawser notices much earlier if a node is silent.
+const PATIENCE: Duration = Duration::from_secs(600);
 
 /// Sends requests to one node.
-pub struct Client {
-    pub(crate) node: Node,
+pub struct Client<C, D> {
+    pub(crate) node: hawser::Node,
     pub(crate) target: u64,
+    pub(crate) appends: &'static str, // The endpoint for them.
+    pub(crate) types: PhantomData<fn(C, D)>,
 }
 
-type Result<R, C, E> = std::result::Result<R, RPCError<u64, <C as RaftTypeConfig>::Node, E>>;
+type Append<C> = AppendEntriesRequest<C>;
+type Rpc<C, R> = Result<R, RPCError<C>>;
+type Later<C, R> = BoxFuture<'static, Rpc<C, R>>;
+type Encoded = Result<Vec<u8>, encode::Error>;
 
-impl Client {
-    /// Decodes the response to a request, which is a result of the other Raft.
-    #[allow(clippy::result_large_err)] // openraft defines the error.
-    fn decode<C, R, E>(&self, response: std::result::Result<Vec<u8>, CallError>) -> Result<R, C, E>
-    where
-        C: RaftTypeConfig<NodeId = u64>,
-        R: DeserializeOwned,
-        E: Error + DeserializeOwned,
-    {
-        let response = response.map_err(|error| match error.status {
-            // openraft waits before it tries again.
-            Status::NotSent | Status::DeadlineExceeded => RPCError::Unreachable(Unreachable::new(&error)),
-            _ => RPCError::Network(NetworkError::new(&error)),
-        })?;
-        let result: std::result::Result<R, E> =
-            rmp_serde::from_slice(&response).map_err(|error| NetworkError::new(&error))?;
-        result.map_err(|error| RemoteError::new(self.target, error).into())
-    }
-
-    async fn call<C, R, E>(
-        &self,
-        endpoint: &str,
-        request: &impl Serialize,
-        lane: Lane,
-        option: RPCOption,
-    ) -> Result<R, C, E>
-    where
-        C: RaftTypeConfig<NodeId = u64>,
-        R: DeserializeOwned,
-        E: Error + DeserializeOwned,
-    {
-        let request = rmp_serde::to_vec(request).map_err(|error| NetworkError::new(&error))?;
-        self.decode::<C, R, E>(self.node.call(self.target, endpoint, &request, lane, option.soft_ttl()).await)
+fn decode<C: RaftTypeConfig, R: DeserializeOwned>(response: Result<Vec<u8>, CallError>) -> Rpc<C, R> {
+    match response {
+        Ok(data) => Ok(rmp_serde::from_slice(&data).map_err(|error| NetworkError::new(&error))?),
+        Err(error) if error.status == Status::Unavailable => Err(NetworkError::new(&error).into()),
+        Err(error) => Err(Unreachable::new(&error).into()), // openraft waits before it tries again.
     }
 }
 
-impl<C: RaftTypeConfig<NodeId = u64>> RaftNetwork<C> for Client {
-    async fn append_entries(
-        &mut self,
-        request: AppendEntriesRequest<C>,
-        option: RPCOption,
-    ) -> Result<AppendEntriesResponse<u64>, C, RaftError<u64>> {
-        if request.entries.is_empty() {
-            return self.call::<C, _, _>("heartbeat", &request, Lane::Urgent, option).await;
-        }
-        self.call::<C, _, _>("append", &request, Lane::Normal, option).await
+/// Encodes the vote, the previous and the committed entry, and then entries, which it takes from `append`.
+fn take_part<C: RaftTypeConfig>(append: &mut Append<C>) -> Encoded {
+    let (mut part, mut taken) = (to_vec(&(&append.vote, &append.prev_log_id, &append.leader_commit))?, 0);
+    while taken < append.entries.len() && part.len() < PART_BYTES {
+        encode::write(&mut part, &append.entries[taken])?;
+        taken += 1;
+    }
+    append.prev_log_id = append.entries.drain(..taken).next_back().map(|entry| entry.log_id());
+    Ok(part)
+}
+
+impl<C: RaftTypeConfig, D> Client<C, D> {
+    /// Sends a request at once. `option` limits all requests except appends to a node that is connected.
+    fn call<R: DeserializeOwned>(&self, endpoint: &str, data: Encoded, option: &RPCOption) -> Later<C, R> {
+        let (lane, limit) = match endpoint {
+            "append" if self.node.is_connected(self.target) => (Lane::Normal, PATIENCE),
+            "append" => (Lane::Normal, option.soft_ttl()),
+            _ => (Lane::Urgent, option.soft_ttl()),
+        };
+        let call = data.map(|data| self.node.call(self.target, endpoint, &data, lane, limit));
+        Box::pin(async { decode(call.map_err(|error| NetworkError::new(&error))?.await) })
+    }
+}
+
+impl<C: RaftTypeConfig, D: SnapshotData> RaftNetworkV2<C> for Client<C, D> {
+    type SnapshotData = D;
+
+    async fn append_entries(&mut self, mut rpc: Append<C>, option: RPCOption) -> Rpc<C, Single<C>> {
+        let result: StreamAppendResult<C> = self.call(self.appends, take_part(&mut rpc), &option).await?;
+        #[cfg(feature = "alpha")]
+        return Ok(result.map_or_else(|error| Err(error).into(), Single::PartialSuccess));
+        #[cfg(not(feature = "alpha"))]
+        Ok(result.map_err(Into::into))
     }
 
-    async fn vote(
-        &mut self,
-        request: VoteRequest<u64>,
+    fn stream_append<'s, S: Stream<Item = Append<C>> + Send + Unpin + 'static>(
+        &'s mut self,
+        input: S,
         option: RPCOption,
-    ) -> Result<VoteResponse<u64>, C, RaftError<u64>> {
-        self.call::<C, _, _>("vote", &request, Lane::Urgent, option).await
+    ) -> BoxFuture<'s, Rpc<C, BoxStream<'s, Rpc<C, Streamed<C>>>>> {
+        let parts = input.map(Some).flat_map(|mut rest| {
+            iter(std::iter::from_fn(move || {
+                let part = take_part(rest.as_mut()?);
+                rest.take_if(|rest| rest.entries.is_empty() || part.is_err());
+                Some(part)
+            }))
+        });
+        let results = parts.map(move |part| self.call(self.appends, part, &option)).buffered(PARTS_IN_FLIGHT);
+        Box::pin(ready(Ok(results.map_ok(|result: StreamAppendResult<C>| Ok(result?)).boxed())))
+    }
+
+    async fn vote(&mut self, rpc: VoteRequest<C>, option: RPCOption) -> Rpc<C, VoteResponse<C>> {
+        self.call("vote", to_vec(&rpc), &option).await
+    }
+
+    async fn pre_vote(&mut self, rpc: VoteRequest<C>, option: RPCOption) -> Rpc<C, VoteResponse<C>> {
+        self.call("prevote", to_vec(&rpc), &option).await
+    }
+
+    async fn transfer_leader(
+        &mut self,
+        rpc: TransferLeaderRequest<C>,
+        option: RPCOption,
+    ) -> Rpc<C, TransferLeaderResponse<C>> {
+        self.call("transfer", to_vec(&rpc), &option).await
     }
 
     async fn full_snapshot(
         &mut self,
-        vote: Vote<u64>,
-        mut snapshot: Snapshot<C>,
-        cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
-        option: RPCOption,
-    ) -> std::result::Result<SnapshotResponse<u64>, StreamingError<C, Fatal<u64>>> {
-        let request =
-            rmp_serde::to_vec(&(vote, &snapshot.meta)).map_err(|error| NetworkError::new(&error))?;
-        let data = &mut snapshot.snapshot;
+        vote: VoteOf<C>,
+        mut snapshot: SnapshotOf<C, D>,
+        cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
+        _option: RPCOption,
+    ) -> Result<SnapshotResponse<C>, StreamingError<C>> {
+        let meta = to_vec(&(vote, &snapshot.meta)).map_err(|error| NetworkError::new(&error))?;
+        let call = self.node.call_with_data(self.target, "install", &meta, &mut snapshot.snapshot, PATIENCE);
         tokio::select! {
-            response = self.node.call_with_data(self.target, "install", &request, data, option.soft_ttl()) =>
-                self.decode::<C, _, Fatal<u64>>(response)
-                    .map_err(|error| StreamingError::Unreachable(Unreachable::new(&error))),
+            response = call => Ok(decode(response)?),
             closed = cancel => Err(closed.into()),
         }
-    }
-
-    /// Is not called, because `full_snapshot` sends snapshots as a whole.
-    async fn install_snapshot(
-        &mut self,
-        _request: InstallSnapshotRequest<C>,
-        _option: RPCOption,
-    ) -> Result<InstallSnapshotResponse<u64>, C, RaftError<u64, openraft::error::InstallSnapshotError>> {
-        let error = std::io::Error::other("snapshots are sent as a whole");
-        Err(NetworkError::new(&error).into())
     }
 }

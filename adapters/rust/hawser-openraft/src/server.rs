@@ -1,88 +1,94 @@
+//! Passes the requests of other nodes to Raft.
+
+use crate::SnapshotData;
+use futures::{channel::mpsc::unbounded, channel::mpsc::UnboundedReceiver, StreamExt};
 use hawser::{Handler, Request, Status};
-use openraft::error::Fatal;
-use openraft::raft::SnapshotResponse;
-use openraft::{Raft, RaftTypeConfig, Snapshot, SnapshotMeta, Vote};
-use serde::de::DeserializeOwned;
-use serde::Serialize;
-use std::future::Future;
-use std::sync::{Arc, OnceLock};
-use tokio::io::AsyncSeekExt;
-use tokio::sync::mpsc::unbounded_channel;
+use openraft::{raft::*, storage::RaftStateMachine as Machine, Snapshot};
+use rmp_serde::{decode, from_slice, to_vec};
+use std::{collections::VecDeque, error::Error, sync::Arc, sync::OnceLock};
 
-pub(crate) const ENDPOINTS: &str = "append,heartbeat,vote,install,hawser.data";
+pub(crate) const ENDPOINTS: &str = "append,heartbeat,vote,prevote,transfer,install,hawser.data";
 
-/// Passes a request to Raft.
 pub(crate) type Serve = Box<dyn Fn(Request) + Send + Sync>;
+type Response = Result<Vec<u8>, Box<dyn Error + Send + Sync>>;
 
 /// Handles requests as soon as there is a Raft. Until then, they fail because they are dropped.
 pub(crate) struct Server(pub(crate) Arc<OnceLock<Serve>>);
 
 impl Handler for Server {
     fn call(&self, request: Request) {
-        if let Some(serve) = self.0.get() {
-            serve(request);
-        }
+        self.0.get().map(|serve| serve(request)).unwrap_or_default()
     }
 }
 
-/// Decodes a request, lets `handle` pass it to Raft, and sends the result.
-async fn respond<Q: DeserializeOwned, R: Serialize, F: Future<Output = R>>(
-    request: Request,
-    handle: impl FnOnce(Q) -> F,
-) {
-    let result = match rmp_serde::from_slice(&request.data) {
-        Ok(decoded) => handle(decoded).await,
-        Err(error) => return request.fail(Status::RequestError, &error.to_string()),
-    };
-    match rmp_serde::to_vec(&result) {
+pub(crate) fn serve<C: RaftTypeConfig>(raft: Raft<C, impl Machine<C, SnapshotData: SnapshotData>>) -> Serve {
+    let [appends, heartbeats] = [(); 2].map(|()| {
+        let (requests, waiting) = unbounded();
+        tokio::spawn(append(raft.clone(), waiting));
+        requests
+    });
+    Box::new(move |mut request| match request.endpoint.as_str() {
+        "append" => drop(appends.unbounded_send(request)),
+        "heartbeat" => drop(heartbeats.unbounded_send(request)),
+        _ => {
+            let raft = raft.clone();
+            tokio::spawn(async move { respond(handle(raft, &mut request).await, request) });
+        }
+    })
+}
+
+fn respond(response: Response, request: Request) {
+    match response {
         Ok(response) => request.respond(&response),
         Err(error) => request.fail(Status::ServerError, &error.to_string()),
     }
 }
 
-pub(crate) fn serve<C: RaftTypeConfig<NodeId = u64>>(raft: Raft<C>) -> Serve {
-    // Appends must reach Raft in the order in which they have arrived.
-    let (appends, mut waiting) = unbounded_channel();
-    let appending = raft.clone();
-    tokio::spawn(async move {
-        while let Some(request) = waiting.recv().await {
-            respond(request, |append| appending.append_entries(append)).await;
-        }
-    });
-    Box::new(move |request| {
-        if request.endpoint == "append" {
-            let _ = appends.send(request);
-        } else {
-            tokio::spawn(handle(raft.clone(), request));
-        }
-    })
+fn read<C: RaftTypeConfig>(mut data: &[u8]) -> Result<AppendEntriesRequest<C>, decode::Error> {
+    let ((vote, prev_log_id, leader_commit), mut entries) = (decode::from_read(&mut data)?, Vec::new());
+    while !data.is_empty() {
+        entries.push(decode::from_read(&mut data)?);
+    }
+    Ok(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit })
 }
 
-async fn handle<C: RaftTypeConfig<NodeId = u64>>(raft: Raft<C>, mut request: Request) {
-    match (request.endpoint.as_str(), request.file.take()) {
-        ("heartbeat", _) => respond(request, |append| raft.append_entries(append)).await,
-        ("vote", _) => respond(request, |vote| raft.vote(vote)).await,
-        ("install", Some(file)) => respond(request, |(vote, meta)| install(&raft, vote, meta, file)).await,
-        _ => request.fail(Status::RequestError, "the snapshot is missing"),
+/// Passes appends to Raft in order. If Raft refuses one, it ends its stream, and those in the stream fail.
+async fn append<C: RaftTypeConfig>(raft: Raft<C, impl Machine<C>>, mut waiting: UnboundedReceiver<Request>) {
+    loop {
+        let ((appends, input), mut open) = (unbounded(), VecDeque::new());
+        let encode = |result: StreamAppendResult<C>| Ok(to_vec(&result)?);
+        let results = raft.stream_append(input).map(|result| encode(result?.map_err(Into::into)));
+        let mut results = std::pin::pin!(results);
+        loop {
+            tokio::select! {
+                biased;
+                response = results.next() => match response.zip(open.pop_front()) {
+                    Some((response, request)) => respond(response, request),
+                    None => break,
+                },
+                request = waiting.next() => match request.map(|request| (read(&request.data), request)) {
+                    Some((Ok(rpc), request)) => open.extend(appends.unbounded_send(rpc).and(Ok(request))),
+                    Some((Err(error), request)) => respond(Err(error.into()), request),
+                    None => return,
+                },
+            }
+        }
     }
 }
 
-/// Copies a received snapshot to the state machine, and installs it.
-async fn install<C: RaftTypeConfig<NodeId = u64>>(
-    raft: &Raft<C>,
-    vote: Vote<u64>,
-    meta: SnapshotMeta<u64, C::Node>,
-    file: std::fs::File,
-) -> Result<SnapshotResponse<u64>, Fatal<u64>> {
-    let mut snapshot = raft.begin_receiving_snapshot().await.map_err(|error| error.into_fatal().unwrap())?;
-    let copied = tokio::io::copy(&mut tokio::fs::File::from(file), &mut snapshot).await;
-    if let Err(error) = copied.and(snapshot.rewind().await) {
-        return Err(openraft::StorageError::from_io_error(
-            openraft::ErrorSubject::Snapshot(None),
-            openraft::ErrorVerb::Write,
-            error,
-        )
-        .into());
+async fn handle<C: RaftTypeConfig>(
+    raft: Raft<C, impl Machine<C, SnapshotData: SnapshotData>>,
+    request: &mut Request,
+) -> Response {
+    match (request.endpoint.as_str(), request.file.take(), &request.data) {
+        ("vote", _, data) => Ok(to_vec(&raft.vote(from_slice(data)?).await?)?),
+        ("prevote", _, data) => Ok(to_vec(&raft.pre_vote(from_slice(data)?).await?)?),
+        ("transfer", _, data) => Ok(to_vec(&raft.handle_transfer_leader(from_slice(data)?).await?)?),
+        ("install", Some(file), data) => {
+            let (vote, meta) = from_slice(data)?;
+            let snapshot = tokio::task::spawn_blocking(|| SnapshotData::from_file(file)).await??;
+            Ok(to_vec(&raft.install_full_snapshot(vote, Snapshot { meta, snapshot }).await?)?)
+        }
+        _ => Err("the snapshot is missing".into()),
     }
-    raft.install_full_snapshot(vote, Snapshot { meta, snapshot }).await
 }

@@ -1,11 +1,12 @@
 //! Tests the network with a cluster of three nodes in one process.
 
 use hawser::Options;
-use hawser_openraft::Network;
-use openraft::storage::Adaptor;
-use openraft::{Config, Raft, ServerState};
-use openraft_memstore::{ClientRequest, IntoMemClientRequest, MemStore, TypeConfig};
+use openraft::network::{RPCOption, RaftNetworkV2};
+use openraft::raft::VoteRequest;
+use openraft::{Config, Raft, RaftNetworkFactory, ServerState, Vote};
+use openraft_memstore::{new_mem_store, ClientRequest, IntoMemClientRequest, MemStateMachine, TypeConfig};
 use std::collections::BTreeSet;
+use std::io::Cursor;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,29 +14,26 @@ const PATIENCE: Option<Duration> = Some(Duration::from_secs(30));
 
 struct Server {
     id: u64,
-    raft: Raft<TypeConfig>,
-    store: Arc<MemStore>,
-    network: Network,
+    raft: Raft<TypeConfig, Arc<MemStateMachine>>,
+    state_machine: Arc<MemStateMachine>,
+    network: hawser_openraft::Network<Cursor<Vec<u8>>>,
 }
 
 async fn server(id: u64) -> Server {
-    let directory = std::env::temp_dir().join(format!("hawser-openraft-{}-{id}", std::process::id()));
-    std::fs::create_dir_all(&directory).unwrap();
-    let options = Options::new(id, "test").set("snapshot_directory", directory.to_str().unwrap());
-    let network = Network::new(options).unwrap();
+    let options = Options::new(id, "test").set("message_bytes_max", "2097152");
+    let network = hawser_openraft::Network::new(options).unwrap();
     let config = Config {
         heartbeat_interval: 200,
-        election_timeout_min: 1000,
-        election_timeout_max: 2000,
+        election_timeout_min: 3000,
+        election_timeout_max: 4000,
         max_in_snapshot_log_to_keep: 0,
         purge_batch_size: 1,
         ..Default::default()
     };
-    let store = MemStore::new_async().await;
-    let (log, state_machine) = Adaptor::new(store.clone());
-    let raft = Raft::new(id, Arc::new(config), network.clone(), log, state_machine).await.unwrap();
+    let (log, state_machine) = new_mem_store();
+    let raft = Raft::new(id, Arc::new(config), network.clone(), log, state_machine.clone()).await.unwrap();
     network.serve(raft.clone());
-    Server { id, raft, store, network }
+    Server { id, raft, state_machine, network }
 }
 
 /// Introduces the servers to each other, because the nodes of the store have no addresses.
@@ -56,36 +54,72 @@ async fn write(leader: &Server, count: u64) -> u64 {
     last
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn servers_replicate_and_install_snapshots() {
-    let mut servers = vec![server(1).await, server(2).await, server(3).await];
+/// Returns three servers, of which the first one is the only member.
+async fn leader_and_two_servers() -> Vec<Server> {
+    let servers = vec![server(1).await, server(2).await, server(3).await];
     connect(&servers);
     servers[0].raft.initialize(BTreeSet::from([1])).await.unwrap();
     servers[0].raft.wait(PATIENCE).state(ServerState::Leader, "server 1 leads").await.unwrap();
+    servers
+}
+
+async fn cluster() -> Vec<Server> {
+    let servers = leader_and_two_servers().await;
     for id in [2, 3] {
         servers[0].raft.add_learner(id, (), true).await.unwrap();
     }
     servers[0].raft.change_membership([1, 2, 3], false).await.unwrap();
-    let last = write(&servers[0], 100).await;
-    for server in &servers {
-        server.raft.wait(PATIENCE).applied_index_at_least(Some(last), "all entries").await.unwrap();
-        assert!(server.store.get_state_machine().await.client_status.contains_key("client"));
-    }
+    servers
+}
 
-    // A new server gets a snapshot, because the entries do not exist any more.
+async fn expect_applied(server: &Server, last: u64) {
+    server.raft.wait(PATIENCE).applied_index_at_least(Some(last), "all entries").await.unwrap();
+    assert!(server.state_machine.get_state_machine().await.client_status.contains_key("client"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn servers_replicate_and_change_their_leader() {
+    let servers = cluster().await;
+    let last = write(&servers[0], 100).await;
+    servers[0].raft.trigger().transfer_leader(2).await.unwrap();
+    servers[1].raft.wait(PATIENCE).state(ServerState::Leader, "server 2 leads").await.unwrap();
+    // A new leader accepts writes when it has committed its own first entry.
+    expect_applied(&servers[1], last + 1).await;
+    let last = write(&servers[1], 100).await;
+    for server in &servers {
+        expect_applied(server, last).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn new_server_gets_snapshot() {
+    let servers = leader_and_two_servers().await;
+    let last = write(&servers[0], 100).await;
     servers[0].raft.trigger().snapshot().await.unwrap();
     let purged =
-        |metrics: &openraft::RaftMetrics<u64, ()>| metrics.purged.is_some_and(|log| log.index >= last);
+        |metrics: &openraft::RaftMetrics<TypeConfig>| metrics.purged.is_some_and(|log| log.index >= last);
     servers[0].raft.wait(PATIENCE).metrics(purged, "the log was purged").await.unwrap();
-    servers.push(server(4).await);
-    connect(&servers);
-    servers[0].raft.add_learner(4, (), true).await.unwrap();
-    let metrics =
-        servers[3].raft.wait(PATIENCE).applied_index_at_least(Some(last), "the snapshot").await.unwrap();
-    assert!(metrics.snapshot.is_some_and(|log| log.index >= last));
+    servers[0].raft.add_learner(2, (), false).await.unwrap();
+    expect_applied(&servers[1], last).await;
+}
 
-    for server in &servers {
-        server.raft.shutdown().await.unwrap();
-        server.network.node().shutdown(Duration::ZERO).await;
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn entries_that_exceed_one_message_together_arrive() {
+    let servers = leader_and_two_servers().await;
+    for serial in 0..12 {
+        let request = ClientRequest { client: "client".into(), serial, status: "x".repeat(400_000) };
+        servers[0].raft.client_write(request).await.unwrap();
     }
+    let last = servers[0].raft.add_learner(2, (), false).await.unwrap().log_id.index;
+    expect_applied(&servers[1], last).await;
+}
+
+/// openraft's default for networks without pre-votes grants them all.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leader_refuses_pre_vote_of_server_without_entries() {
+    let mut servers = leader_and_two_servers().await;
+    let mut client = RaftNetworkFactory::<TypeConfig>::new_client(&mut servers[1].network, 1, &()).await;
+    let request = VoteRequest::new(Vote::new(5, 2), None);
+    let response = client.pre_vote(request, RPCOption::new(PATIENCE.unwrap())).await.unwrap();
+    assert!(!response.vote_granted);
 }

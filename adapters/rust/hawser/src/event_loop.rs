@@ -6,7 +6,7 @@ use crate::record::Reader;
 use crate::snapshot::DATA_GROUP;
 use crate::{ffi, Handler, Message};
 use std::io;
-use std::os::fd::{BorrowedFd, OwnedFd};
+use std::os::fd::{AsRawFd, BorrowedFd, OwnedFd};
 use std::path::PathBuf;
 use std::ptr;
 use std::sync::Arc;
@@ -27,14 +27,21 @@ pub(crate) async fn run(core: &Arc<Core>, descriptor: &AsyncFd<OwnedFd>, handler
     while let Ok(mut ready) = descriptor.readable().await {
         loop {
             match turn(core, handler) {
-                0 => break,
-                1.. => tokio::task::yield_now().await,
-                _ => return core.fail(),
+                ..=-1 => return core.fail(),
+                1.. if has_work(descriptor) => tokio::task::yield_now().await,
+                _ => break,
             }
         }
         // An event that has arrived since `readable` is kept.
         ready.clear_ready();
     }
+}
+
+/// Returns true if the descriptor is still readable. This costs less than a turn that finds nothing.
+fn has_work(descriptor: &impl AsRawFd) -> bool {
+    let mut watched = libc::pollfd { fd: descriptor.as_raw_fd(), events: libc::POLLIN, revents: 0 };
+    // SAFETY: there is one `pollfd`.
+    unsafe { libc::poll(&mut watched, 1, 0) != 0 }
 }
 
 /// Runs one turn. Returns the number of bytes in records, or a negative number if the node has stopped.
@@ -107,8 +114,14 @@ fn handle_event(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, 
         }
     };
     match header.kind {
-        ffi::CONNECTED => handler.connected(header.node, true, &text),
-        ffi::DISCONNECTED => handler.connected(header.node, false, &text),
+        ffi::CONNECTED => {
+            core.state.lock().unwrap().connected.insert(header.node);
+            handler.connected(header.node, true, &text);
+        }
+        ffi::DISCONNECTED => {
+            core.state.lock().unwrap().connected.remove(&header.node);
+            handler.connected(header.node, false, &text);
+        }
         ffi::UNREACHABLE => {
             if event.snapshot != 0 {
                 end_snapshot(Err(CallError { status: Status::Unavailable, text: text.into_owned() }));

@@ -100,6 +100,9 @@ extern "C" {
         bytes: usize,
     ) -> c_int;
     pub fn hawser_remove_peer(node: *mut HawserNode, peer: u64) -> c_int;
+    pub fn hawser_set_removed(node: *mut HawserNode, nodes: *const u64, count: usize);
+    pub fn hawser_describe(node: *mut HawserNode, text: *mut c_char, bytes: usize) -> usize;
+    pub fn hawser_set_status(node: *mut HawserNode, text: *const c_char);
     pub fn hawser_send(node: *mut HawserNode, records: *mut c_void, bytes: usize) -> i64;
     pub fn hawser_send_snapshot(node: *mut HawserNode, record: *const c_void, fd: c_int) -> c_int;
     pub fn hawser_id_of(name: *const c_char) -> u64;

@@ -3,7 +3,7 @@ use crate::event_loop;
 use crate::message::Message;
 use crate::record::Writer;
 use crate::{ffi, Handler};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::ffi::{c_char, CStr, CString};
 use std::fmt;
 use std::path::PathBuf;
@@ -84,6 +84,7 @@ pub(crate) struct State {
     pub(crate) snapshots: HashMap<(u64, u64), oneshot::Sender<Response>>,
     /// The number and the file of the data for the next call of a node.
     pub(crate) data: HashMap<u64, (u64, PathBuf)>,
+    pub(crate) connected: HashSet<u64>,
     pub(crate) stopped: bool,
 }
 
@@ -121,6 +122,7 @@ impl Core {
     pub(crate) fn fail(&self) {
         let mut state = self.state.lock().unwrap();
         state.stopped = true;
+        state.connected.clear();
         let calls = std::mem::take(&mut state.calls).into_values();
         for ended in calls.chain(std::mem::take(&mut state.snapshots).into_values()) {
             let _ =
@@ -199,6 +201,38 @@ impl Node {
         unsafe { ffi::hawser_remove_peer(self.core.node, peer) };
     }
 
+    /// Sets the nodes that were permanently removed from the cluster. They are refused, so that they can
+    /// shut down.
+    pub fn set_removed(&self, nodes: &[u64]) {
+        // SAFETY: the slice has this length.
+        unsafe { ffi::hawser_set_removed(self.core.node, nodes.as_ptr(), nodes.len()) }
+    }
+
+    /// Returns true if the node is connected with a peer.
+    pub fn is_connected(&self, peer: u64) -> bool {
+        self.core.state.lock().unwrap().connected.contains(&peer)
+    }
+
+    /// Returns the state of the node as JSON.
+    pub fn describe(&self) -> String {
+        let mut text = vec![0u8; 16384];
+        loop {
+            // SAFETY: the buffer has this size.
+            let used = unsafe { ffi::hawser_describe(self.core.node, text.as_mut_ptr().cast(), text.len()) };
+            if used < text.len() {
+                return String::from_utf8_lossy(&text[..used]).into_owned();
+            }
+            text.resize(used + 4096, 0);
+        }
+    }
+
+    /// Adds lines such as `leader, term 4` and figures such as `commit_ms=3.5` to the status of this node,
+    /// which the status pages and `hawserctl cluster` show for every node. The text ends at the first 0.
+    pub fn set_status(&self, lines: &str) {
+        // SAFETY: the text ends with a 0.
+        unsafe { ffi::hawser_set_status(self.core.node, terminated(lines).as_ptr().cast()) }
+    }
+
     /// Sends a message of a group to a node, and never blocks. [`Handler::unreachable`] reports
     /// messages that were lost afterwards.
     pub fn send(&self, node: u64, group: u64, message: &Message) -> Result<(), SendError> {
@@ -225,7 +259,10 @@ fn error_in(reason: &[c_char]) -> Error {
 /// Returns a node id for a name or an address. The same name has the same id at all nodes. A name ends
 /// at the first 0.
 pub fn id_of(name: &str) -> u64 {
-    let text: Vec<u8> = name.bytes().take_while(|byte| *byte != 0).chain([0]).collect();
     // SAFETY: the text ends with a 0.
-    unsafe { ffi::hawser_id_of(text.as_ptr().cast()) }
+    unsafe { ffi::hawser_id_of(terminated(name).as_ptr().cast()) }
+}
+
+fn terminated(text: &str) -> Vec<u8> {
+    [text.as_bytes(), &[0]].concat()
 }

@@ -9,7 +9,7 @@ use std::io;
 use std::os::fd::IntoRawFd;
 use std::path::PathBuf;
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWriteExt};
+use tokio::io::{AsyncRead, BufReader};
 use tokio::net::unix::pipe;
 use tokio::sync::oneshot;
 
@@ -19,21 +19,26 @@ use tokio::sync::oneshot;
 pub(crate) const DATA_GROUP: u64 = u64::MAX;
 const DATA_ENDPOINT: &str = "hawser.data";
 
+/// The bytes that are read from the source of a snapshot at a time.
+const COPY_BYTES: usize = 256 << 10;
+
 fn failed(status: Status, text: impl ToString) -> CallError {
     CallError { status, text: text.to_string() }
 }
 
-/// Cancels a snapshot if it is dropped.
+/// The pipe of a snapshot. Dropping it cancels the snapshot, unless it has ended.
 struct Sending<'a> {
     core: &'a Core,
     to: (u64, u64),
+    pipe: Option<pipe::Sender>, // None after all data.
     ended: bool,
 }
 
 impl Drop for Sending<'_> {
+    // Runs before the pipe is closed, whose end would otherwise look like the end of the snapshot. The
+    // snapshot stays in `State::snapshots` until its result arrives, so that no later one gets this result.
     fn drop(&mut self) {
         if !self.ended {
-            self.core.state.lock().unwrap().snapshots.remove(&self.to);
             self.core.cancel(self.to.0, self.to.1, 0);
         }
     }
@@ -58,27 +63,25 @@ impl Node {
             }
             state.snapshots.insert((node, group), ends);
         }
-        let mut sending = Sending { core: &self.core, to: (node, group), ended: false };
-        let mut pipe =
-            self.start_snapshot(node, group, message).map_err(|error| failed(Status::NotSent, error))?;
-        // The copy fails early if the transfer has failed. The reason is in the result of the transfer.
-        let copied = tokio::select! {
-            copied = tokio::io::copy(data, &mut pipe) => copied,
-            result = &mut ended => {
-                sending.ended = true;
-                return result.map_or_else(|_| Err(failed(Status::NotSent, "stopped")), |result| result.map(drop));
-            }
+        let pipe = self.start_snapshot(node, group, message).map_err(|error| {
+            self.core.state.lock().unwrap().snapshots.remove(&(node, group));
+            failed(Status::NotSent, error)
+        })?;
+        let mut sending = Sending { core: &self.core, to: (node, group), pipe: None, ended: false };
+        let mut data = BufReader::with_capacity(COPY_BYTES, data);
+        let result = tokio::select! {
+            result = &mut ended => result,
+            copied = tokio::io::copy_buf(&mut data, sending.pipe.insert(pipe)) => match copied {
+                // If the transfer has failed, Hawser closes the pipe, and the result has the reason.
+                Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+                    return Err(failed(Status::RequestError, error));
+                }
+                _ => {
+                    sending.pipe = None;
+                    ended.await
+                }
+            },
         };
-        if let Err(error) = copied {
-            if error.kind() != io::ErrorKind::BrokenPipe {
-                // Dropped before the pipe, so that its end does not look like the end of the snapshot.
-                drop(sending);
-                return Err(failed(Status::RequestError, error));
-            }
-        }
-        let _ = pipe.shutdown().await;
-        drop(pipe);
-        let result = ended.await;
         sending.ended = true;
         result.map_or_else(|_| Err(failed(Status::NotSent, "stopped")), |result| result.map(drop))
     }

@@ -4,6 +4,7 @@ use hawser::{Entry, Handler, Lane, Message, Node, Options, Request, SendError, S
 use std::io::Read;
 use std::path::PathBuf;
 use std::time::Duration;
+use tokio::io::AsyncWriteExt;
 use tokio::sync::mpsc::{unbounded_channel, UnboundedReceiver, UnboundedSender};
 use tokio::time::timeout;
 
@@ -109,6 +110,32 @@ async fn snapshot_arrives_as_file() {
     pair.a.send_snapshot(2, 0, &snapshot, &mut &content[..]).await.unwrap();
     let path = timeout(PATIENCE, pair.files.recv()).await.unwrap().unwrap();
     assert!(std::fs::read(path).unwrap() == content);
+}
+
+/// The end of the pipe to Hawser must not look like the end of the snapshot.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn snapshot_whose_future_is_dropped_does_not_arrive() {
+    let mut pair = pair("dropped");
+    pair.a.call(2, "echo", b"", Lane::Normal, PATIENCE).await.unwrap();
+    let snapshot = Message { kind: 7, term: 1, index: 5, ..Default::default() };
+    for group in 0..50 {
+        let (mut source, mut data) = tokio::io::duplex(16);
+        source.write_all(b"beginning").await.unwrap();
+        let sent = timeout(Duration::from_millis(2), pair.a.send_snapshot(2, group, &snapshot, &mut data));
+        assert!(sent.await.is_err());
+    }
+    pair.a.send_snapshot(2, 50, &snapshot, &mut &b"whole"[..]).await.unwrap();
+    let path = timeout(PATIENCE, pair.files.recv()).await.unwrap().unwrap();
+    assert_eq!(std::fs::read_to_string(path).unwrap(), "whole");
+}
+
+#[tokio::test]
+async fn node_describes_its_peers() {
+    let pair = pair("describe");
+    assert!(!pair.a.is_connected(2));
+    pair.a.call(2, "echo", b"", Lane::Normal, PATIENCE).await.unwrap();
+    assert!(pair.a.is_connected(2));
+    assert!(pair.a.describe().contains("\"streams\""));
 }
 
 #[tokio::test]

@@ -1,0 +1,39 @@
+//! Three servers in one process replicate 100 entries.
+
+use openraft::{Config, Raft, ServerState};
+use openraft_memstore::{new_mem_store, ClientRequest, IntoMemClientRequest};
+use std::collections::BTreeSet;
+
+#[tokio::main]
+async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let mut servers = Vec::new();
+    for id in 1..=3 {
+        let address = |id| format!("127.0.0.1:{}", 7410 + id);
+        let options = hawser::Options::new(id, "example").set("listen_address", &address(id));
+        let network = hawser_openraft::Network::new(options)?;
+        // The nodes of this store have no addresses. With openraft's BasicNode, this loop is not needed.
+        for peer in (1..=3).filter(|peer| *peer != id) {
+            network.node().set_peer(peer, &address(peer))?;
+        }
+        let (log, state_machine) = new_mem_store();
+        let raft = Raft::new(id, Config::default().into(), network.clone(), log, state_machine).await?;
+        network.serve(raft.clone());
+        servers.push(raft);
+    }
+    servers[0].initialize(BTreeSet::from([1])).await?;
+    servers[0].wait(None).state(ServerState::Leader, "server 1 leads").await?;
+    for id in [2, 3] {
+        servers[0].add_learner(id, (), true).await?;
+    }
+    servers[0].change_membership([1, 2, 3], false).await?;
+    let mut last = None;
+    for serial in 0..100 {
+        last =
+            Some(servers[0].client_write(ClientRequest::make_request("client", serial)).await?.log_id.index);
+    }
+    for (id, server) in (1..).zip(&servers) {
+        server.wait(None).applied_index_at_least(last, "all entries").await?;
+        println!("server {id} has applied all entries");
+    }
+    Ok(())
+}
