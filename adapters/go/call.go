@@ -43,7 +43,16 @@ type CallError struct {
 }
 
 func (e *CallError) Error() string {
-	return fmt.Sprintf("hawser: the call failed with status %d: %s", e.Status, e.Text)
+	return fmt.Sprintf("hawser: the call failed (%v): %s", e.Status, e.Text)
+}
+
+func (s Status) String() string {
+	names := []string{"ok", "request error", "server error", "unknown endpoint", "permission denied", "unavailable",
+		"deadline exceeded", "cancelled", "not sent"}
+	if int(s) < len(names) {
+		return names[s]
+	}
+	return fmt.Sprint("status ", uint32(s))
 }
 
 // Call is a call whose response may not have arrived.

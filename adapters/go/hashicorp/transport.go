@@ -85,6 +85,7 @@ func (t *Transport) peer(server raft.ServerAddress) uint64 {
 		return node.(uint64)
 	}
 	node := hawser.IDOf(string(server))
+	t.logger.Info("a server is a peer", "address", server, "peer", node, "component", "hawser")
 	if err := t.node.SetPeer(node, string(server)); err != nil {
 		t.logger.Error("calls to a server will fail", "address", server, "error", err)
 	}

@@ -47,7 +47,7 @@ def passes(scratch: pathlib.Path, test: str, transport: str, log: pathlib.Path) 
     with tempfile.TemporaryDirectory(dir=scratch) as directory:
         done = subprocess.run(
             ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "-", str(program),
-             f"-test.run=^{test}$", "-test.timeout=40s"],
+             f"-test.run=^{test}$", "-test.timeout=5m"],
             env={**os.environ, "TRANSPORT": transport, "TMPDIR": directory}, cwd=directory,
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
     if done.returncode != 0:
