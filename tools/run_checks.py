@@ -151,9 +151,10 @@ def steps_to_run(how_much):
     steps = [
         *style,
         bazel_build("optimized build", "opt", "//...", "-//tests/..."),
+        # Begins early, so that no core is idle while its last tests run.
+        rdma_vm,
         bazel_test("tests of the optimized build", "--config=opt", "--build_tests_only",
                    f"--test_tag_filters={OPTIMIZED_TAGS}"),
-        rdma_vm,
         # This configuration uses clang, which also checks the thread annotations.
         sanitizer_tests("asan-ubsan", "//tests/..."),
         # Tests with a single thread cannot have data races.
