@@ -146,6 +146,30 @@ func TestLargeAppendArrivesInParts(t *testing.T) {
 	}
 }
 
+// Raft reads the responses of a pipeline without their errors, and would count the lost entries as stored.
+func TestAppendWithLostPartIsNoSuccess(t *testing.T) {
+	leader, follower := newTransport(t), newTransport(t)
+	defer leader.(raft.WithClose).Close()
+	defer follower.(raft.WithClose).Close()
+	sent := &raft.AppendEntriesRequest{Term: 1}
+	for index := uint64(1); index <= 3; index++ {
+		sent.Entries = append(sent.Entries, &raft.Log{Index: index, Term: 1, Data: make([]byte, 5<<20)})
+	}
+	for lost := range sent.Entries { // Each entry is a part.
+		response, ended := &raft.AppendEntriesResponse{}, make(chan error)
+		go func() { ended <- leader.AppendEntries("", follower.LocalAddr(), sent, response) }()
+		for range lost {
+			rpc := <-follower.Consumer()
+			rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
+		}
+		rpc := <-follower.Consumer()
+		rpc.Respond(nil, io.ErrUnexpectedEOF)
+		if err := <-ended; err == nil || response.Success {
+			t.Errorf("part %d is lost: %+v, %v", lost, response, err)
+		}
+	}
+}
+
 func TestNewServerGetsSnapshot(t *testing.T) {
 	servers := newCluster(t)
 	apply(t, servers[0], 1000)
@@ -257,6 +281,9 @@ func TestEveryFieldArrives(t *testing.T) {
 		}
 		if decode(data[:len(data)-1], nil, received) == nil {
 			t.Errorf("a %T without its last byte is accepted", sent)
+		}
+		if response, ok := received.(*raft.AppendEntriesResponse); ok && response.Success {
+			t.Error("a response without its last byte is a success")
 		}
 	}
 }

@@ -104,14 +104,15 @@ func (t *Transport) start(to raft.ServerAddress, endpoint string, args, response
 }
 
 // startAppend sends the entries in parts of about 4 MiB, one after the other, because it is slow to get new
-// memory for large requests. It ends at the first part that fails, and does not wait for the last one.
+// memory for large requests. It ends at the first part that fails, and does not wait for the last one. Only
+// the last part can make response a success, because Raft reads the responses of a pipeline without their errors.
 func (t *Transport) startAppend(to raft.ServerAddress, rest raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) func() error {
 	for count := 1 + len(rest.Entries)*(4<<20)/sizeOf(&rest); len(rest.Entries) > count; {
-		part, last := rest, rest.Entries[count-1]
+		part, last, ofPart := rest, rest.Entries[count-1], raft.AppendEntriesResponse{}
 		part.Entries, part.LeaderCommitIndex = rest.Entries[:count], 0
 		rest.Entries, rest.PrevLogEntry, rest.PrevLogTerm = rest.Entries[count:], last.Index, last.Term
-		if err := t.start(to, "append", &part, response, hawser.Normal)(); err != nil || !response.Success {
-			return func() error { return err }
+		if err := t.start(to, "append", &part, &ofPart, hawser.Normal)(); err != nil || !ofPart.Success {
+			return func() error { *response = ofPart; return err }
 		}
 	}
 	return t.start(to, "append", &rest, response, hawser.Normal)
@@ -234,6 +235,8 @@ func put(to []byte, numbers []uint64, parts ...[]byte) []byte {
 	return to
 }
 
+var flag = map[bool]uint64{true: 1}
+
 // encode appends a value. Appends and their responses consist of varints, and of bytes that follow their length,
 // which is much faster than reflection. Everything else is JSON.
 func encode(to []byte, value any) []byte {
@@ -245,7 +248,6 @@ func encode(to []byte, value any) []byte {
 		}
 		return to
 	case *raft.AppendEntriesResponse:
-		flag := map[bool]uint64{true: 1}
 		return put(to, []uint64{uint64(v.ProtocolVersion), v.Term, v.LastLog, flag[v.Success], flag[v.NoRetryBackoff]}, v.ID, v.Addr)
 	}
 	text, _ := json.Marshal(value) // Raft's types have nothing that JSON refuses.
@@ -291,6 +293,7 @@ func decode(data []byte, err error, value any) error {
 	case *raft.AppendEntriesResponse:
 		v.ProtocolVersion, v.Term, v.LastLog = raft.ProtocolVersion(r.number()), r.number(), r.number()
 		v.Success, v.NoRetryBackoff, v.ID, v.Addr = r.number() == 1, r.number() == 1, r.bytes(), r.bytes()
+		v.Success = v.Success && r.err == nil
 	default:
 		return json.Unmarshal(data, value)
 	}
