@@ -55,7 +55,7 @@ class DebianPackagesTest(unittest.TestCase):
         flags = installed.run(["pkg-config", "--cflags", "--libs", "hawser"], env={
             **os.environ, "PKG_CONFIG_PATH": os.path.dirname(pc)}).split()
         program = os.path.join(self.scratch, "hello")
-        installed.run(["g++", "-std=c++17", "examples/hello/hello.cc", "-o", program, *flags])
+        installed.run(["g++", "-std=c++17", "examples/hello.cc", "-o", program, *flags])
         self.assertIn('node 1 sent "hello"\n', installed.run([program], env={
             **os.environ, "LD_LIBRARY_PATH": os.path.dirname(os.path.dirname(pc))}))
 

@@ -9,9 +9,7 @@ import unittest
 
 import installed
 
-EXAMPLES = os.path.abspath("examples/cmake")
-CLUSTER = os.path.abspath("examples/cluster")
-HELLO = os.path.abspath("examples/hello/hello.cc")
+EXAMPLES = os.path.abspath("examples")
 VERSION_0_1 = os.path.abspath("tests/packaging/version_0_1/program.cc")
 CXX = ["g++", "-std=c++17"]
 
@@ -96,11 +94,18 @@ class ExamplesTest(unittest.TestCase):
         installed.run([compiler, *objects, "-o", out, *self.flags_of("--libs", *packages)])
         return out
 
-    def check_two_nodes(self, program):
-        output = self.output_of(program)
-        for index in (1, 2, 3):
-            self.assertIn(f'from 1: MsgApp, term 1, index {index}, "command {index}"', output)
-        self.assertIn("all appends arrived", output)
+    def check_hello(self, program):
+        self.assertIn('node 1 sent "hello"\n', self.output_of(program))
+
+    def check_members(self, program):
+        members = {node: subprocess.Popen(
+            [program, node], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
+            env={**os.environ, "LD_LIBRARY_PATH": self.lib}) for node in "123"}
+        for node, member in members.items():
+            output, _ = member.communicate(timeout=60)
+            self.assertEqual(0, member.returncode, node)
+            greeters = re.findall(r"(\d): hello from C", output)
+            self.assertEqual(sorted(set(members) - {node}), sorted(greeters), output)
 
     def check_one_server(self, program):
         data = os.path.join(self.scratch, "data")
@@ -118,17 +123,18 @@ class ExamplesTest(unittest.TestCase):
         installed.run(["cmake", "-S", EXAMPLES, "-B", build, f"-DCMAKE_PREFIX_PATH={self.prefix}",
                        *options])
         installed.run(["cmake", "--build", build, "--parallel", "2"])
-        self.check_two_nodes(os.path.join(build, "two_nodes"))
+        self.check_hello(os.path.join(build, "hello"))
         self.assertIn('Data: "command 1"', self.output_of(os.path.join(build, "two_nodes_raftpb")))
         self.check_one_server(os.path.join(build, "one_server"))
+        self.check_members(os.path.join(build, "member"))
         return [self.needs_hawser(os.path.join(build, program))
-                for program in ("two_nodes", "two_nodes_raftpb", "one_server")]
+                for program in ("hello", "two_nodes_raftpb", "one_server", "member")]
 
     def test_cmake_shared(self):
-        self.assertEqual([True] * 3, self.check_cmake("shared"))
+        self.assertEqual([True] * 4, self.check_cmake("shared"))
 
     def test_cmake_static(self):
-        self.assertEqual([False] * 3, self.check_cmake("static", "-DHAWSER_STATIC=ON"))
+        self.assertEqual([False] * 4, self.check_cmake("static", "-DHAWSER_STATIC=ON"))
 
     def configure(self, name, *lines, version="QUIET"):
         """Runs CMake on these lines after find_package(hawser) and returns its output."""
@@ -163,57 +169,27 @@ class ExamplesTest(unittest.TestCase):
                                   for version, found_value in found.items()})
 
     def test_pkg_config(self):
-        two_nodes = self.compile(CXX, os.path.join(EXAMPLES, "two_nodes.cc"), "hawser")
+        hello = self.compile(CXX, os.path.join(EXAMPLES, "hello.cc"), "hawser")
         one_server = self.compile(["gcc", "-std=gnu11"], os.path.join(EXAMPLES, "one_server.c"),
                                   "hawser-raft")
         for suffix, shared in (("", True), ("-static", False)):
             with self.subTest(suffix=suffix):
-                program = self.link("g++", [two_nodes], "hawser" + suffix)
-                self.check_two_nodes(program)
+                program = self.link("g++", [hello], "hawser" + suffix)
+                self.check_hello(program)
                 self.assertEqual(shared, self.needs_hawser(program))
                 program = self.link("gcc", [one_server], "hawser-raft" + suffix)
                 self.check_one_server(program)
                 self.assertEqual(shared, self.needs_hawser(program))
-
-    def test_shortest_program(self):
-        program = self.link("g++", [self.compile(CXX, HELLO, "hawser")], "hawser")
-        self.assertIn('node 1 sent "hello"\n', self.output_of(program))
 
     def test_program_for_version_0_1(self):
         """Checks that a program builds which uses everything that version 0.1 had."""
         program = self.link("g++", [self.compile(CXX, VERSION_0_1, "hawser")], "hawser")
         self.assertEqual("1 1 1\n", self.output_of(program))
 
-    def build_go(self, source):
-        """Builds a Go program and returns its path, or None without Go."""
-        if shutil.which("go") is None:
-            return None
-        program = os.path.join(self.scratch, "member_go")
-        include = os.path.join(self.prefix, "include")
-        installed.run(["go", "build", "-o", program, source], env={
-            **os.environ, "HOME": self.scratch, "GO111MODULE": "off", "CGO_CFLAGS": f"-I{include}",
-            "CGO_LDFLAGS": f"-L{self.lib} -Wl,-rpath-link,{self.lib}"})
-        return program
-
-    def test_cluster_of_c_go_and_cpp(self):
-        """Checks that members in three languages reach each other."""
-        def link(compiler, name, package):
-            source = os.path.join(CLUSTER, name)
-            return self.link(compiler[0], [self.compile(compiler, source, package)], package)
-        programs = {"C": link(["gcc", "-std=gnu11", "-Wall", "-Werror"], "member.c", "hawser-c"),
-                    "Go": self.build_go(os.path.join(CLUSTER, "member.go")),
-                    "C++": link(CXX, "member.cc", "hawser")}
-        if programs["Go"] is None:
-            self.skipTest("Go is not installed (golang-go)")
-        members = {language: subprocess.Popen(
-            [program, str(node)], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
-            env={**os.environ, "LD_LIBRARY_PATH": self.lib})
-                   for node, (language, program) in enumerate(programs.items(), 1)}
-        for language, member in members.items():
-            output, _ = member.communicate(timeout=60)
-            self.assertEqual(0, member.returncode, language)
-            greetings = re.findall(r"hello from (C\+\+|C|Go)", output)
-            self.assertEqual(sorted(set(members) - {language}), sorted(greetings), output)
+    def test_c_interface_compiles_without_warnings(self):
+        member = self.compile(["gcc", "-std=gnu11", "-Wall", "-Werror"],
+                              os.path.join(EXAMPLES, "member.c"), "hawser-c")
+        self.check_members(self.link("gcc", [member], "hawser-c"))
 
     def write_application(self):
         directory = os.path.join(self.scratch, "app")
@@ -246,7 +222,7 @@ class ExamplesTest(unittest.TestCase):
     def test_documentation_is_installed(self):
         files = installed.files_below(os.path.join(self.prefix, "share/doc/hawser"))
         for path in ("README.md", "LICENSE", "CHANGELOG.md", "operating.md", "failover.svg",
-                     "examples/cmake/two_nodes.cc", "examples/cluster/member.go"):
+                     "examples/hello.cc", "examples/member.c"):
             self.assertIn(path, files)
 
     def test_installed_files_do_not_name_build_directories(self):

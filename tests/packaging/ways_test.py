@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Builds examples/hello in other projects, as docs/packaging.md describes it.
+"""Builds examples/hello.cc in other projects, as docs/packaging.md describes it.
 
 The projects get Hawser from a local clone of this tree, with its committed files. Each of them
 compiles the whole transport, which takes minutes, so these tests run only if HAWSER_TEST_BUILDS is
@@ -57,8 +57,8 @@ class WaysTest(unittest.TestCase):
         """
         run("git", "clone", "--quiet", "--no-local", ROOT, self.clone)
         commit = run("git", "rev-parse", "HEAD").strip()
-        shutil.copytree(os.path.join(ROOT, "examples/hello"), self.directory)
-        os.remove(os.path.join(self.directory, "BUILD.bazel"))
+        os.mkdir(self.directory)
+        shutil.copy(os.path.join(ROOT, "examples/hello.cc"), self.directory)
         files = re.findall(r"^`([\w.]+)`:\n\n```\w*\n(.*?)^```$", section(title),
                            re.MULTILINE | re.DOTALL)
         self.assertTrue(files, title)

@@ -100,11 +100,11 @@ class DocumentationTest(unittest.TestCase):
 
     def test_documents_and_examples_are_installed(self):
         for path in ("README.md", "LICENSE", "CHANGELOG.md", "operating.md", "failover.svg",
-                     "examples/cmake/CMakeLists.txt", "examples/cluster/member.go",
+                     "examples/CMakeLists.txt", "examples/member.c",
                      "operating/alerts.yml", "operating/runbook.md", "operating/dashboard.json",
                      "operating/status_page_light.png"):
             self.assertTrue(os.path.isfile(os.path.join(self.root, path)), path)
-        self.assertFalse(os.path.exists(os.path.join(self.root, "examples/cmake/BUILD.bazel")))
+        self.assertFalse(os.path.exists(os.path.join(self.root, "examples/BUILD.bazel")))
 
     def test_links_lead_to_installed_files(self):
         links = 0

@@ -22,9 +22,7 @@ SOURCES = os.path.dirname(os.path.dirname(HERE))
 DOCUMENTS = {
     "README.md": "", "LICENSE": "", "CHANGELOG.md": "", "docs/*.md": "", "docs/*.svg": "",
     "docs/operating/*": "operating",
-    "docs/sketches/*": "examples/sketches", "examples/cmake/*": "examples/cmake",
-    "examples/cluster/*": "examples/cluster", "examples/hello/*": "examples/hello",
-    "examples/nuraft/*": "examples/nuraft",
+    "docs/sketches/*": "examples/sketches", "examples/*": "examples",
 }
 
 # The Abseil libraries that the public headers use.

@@ -67,7 +67,7 @@ class NuRaftTest(unittest.TestCase):
 
     def test_example(self):
         self.assertIn("sum: 6\n" * 3, self.output_of(
-            ["examples/nuraft/counter.cc"], "-Wall", "-Werror"))
+            ["examples/counter.cc"], "-Wall", "-Werror"))
 
     def test_adapter(self):
         for name in ("groups_test.cc", "messages_test.cc", "migration_test.cc",

@@ -11,9 +11,9 @@ if(HAWSER_STATIC)
   set(suffix _static)
 endif()
 
-# Two nodes: one sends appends, the other prints what arrived.
-add_executable(two_nodes two_nodes.cc)
-target_link_libraries(two_nodes PRIVATE hawser::hawser${suffix})
+# Two nodes: one sends an append, the other prints it.
+add_executable(hello hello.cc)
+target_link_libraries(hello PRIVATE hawser::hawser${suffix})
 
 # Two nodes that exchange raftpb messages.
 add_executable(two_nodes_raftpb two_nodes_raftpb.cc)
@@ -22,3 +22,7 @@ target_link_libraries(two_nodes_raftpb PRIVATE hawser::raftpb${suffix})
 # A C program: a cluster of one C-Raft server.
 add_executable(one_server one_server.c)
 target_link_libraries(one_server PRIVATE hawser::raft${suffix})
+
+# A C program: a member of a cluster of three, over the C interface.
+add_executable(member member.c)
+target_link_libraries(member PRIVATE hawser::c${suffix})

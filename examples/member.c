@@ -1,5 +1,5 @@
 /* A member of a cluster of three, which greets the other two and ends when both have greeted it:
- *     member 1 */
+ *     member 1 & member 2 & member 3 */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,18 +22,22 @@ static void greet(hawser_node *node, uint64_t from, uint64_t to) {
 
 int main(int argc, char **argv) {
   const uint64_t self = argc > 1 ? strtoull(argv[1], NULL, 10) : 1;
+  if (self < 1 || self > 3) return fprintf(stderr, "usage: member 1|2|3\n");
   char options[256];
   char error[256];
   snprintf(options, sizeof options, "node_id=%d\ncluster_id=example\nlisten_address=%s", (int)self,
            kAddresses[self - 1]);
   hawser_node *node = hawser_create(options, error, sizeof error);
-  if (node == NULL) return printf("%s\n", error);
+  if (node == NULL) return fprintf(stderr, "%s\n", error);
   for (uint64_t peer = 1; peer <= 3; ++peer) {
-    if (peer != self) hawser_set_peer(node, peer, kAddresses[peer - 1], NULL, 0);
+    if (peer != self && hawser_set_peer(node, peer, kAddresses[peer - 1], error, sizeof error) != 0) {
+      return fprintf(stderr, "%s\n", error);
+    }
   }
   for (int greeted = 0; greeted < 2;) {
     const char *records;
     const int64_t bytes = hawser_borrow(node, (const void **)&records, -1);
+    if (bytes < 0) return fprintf(stderr, "cannot receive: error %d\n", (int)bytes);
     for (int64_t at = 0; at < bytes; at += ((const hawser_record *)(records + at))->bytes) {
       const hawser_record *record = (const hawser_record *)(records + at);
       if (record->kind == HAWSER_CONNECTED) greet(node, self, record->node);
