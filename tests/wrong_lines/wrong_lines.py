@@ -28,16 +28,20 @@ from dataclasses import dataclass, field
 
 # The product without what only real RDMA devices run.
 DIRECTORIES = ("adapters/c", "adapters/libraft", "admin", "codec", "raftpb", "transport")
-LEFT_OUT = ("transport/link/rdma/verbs.cc", "transport/link/rdma/neighbor_table.cc")
+LEFT_OUT = ("transport/link/rdma/verbs.cc",)
 PER_FILE_MAX = 2
 # A test that takes longer without a mistake is left out.
-TEST_SECONDS_MAX = 60
-BUILD = ["bazel", "build", "--config=opt", "--keep_going", "--color=no",
+TEST_SECONDS_MAX = 120
+# The configuration in which tools/test runs most tests. Its tests also compile fastest.
+BUILD = ["bazel", "build", "--config=asan-ubsan", "--keep_going", "--color=no",
          "--curses=no", "--"]
+# As in .bazelrc.
+ASAN_OPTIONS = "allow_user_poisoning=0:detect_stack_use_after_return=1:strict_string_checks=1"
 
 IS_WRONG = "hawser_wrong_line({})"
 # Begins each changed file.
 HEAD = """\
+#pragma clang diagnostic ignored "-Weverything"
 #include <cstdio>
 #include <cstdlib>
 extern "C" __attribute__((weak)) bool hawser_wrong_line(int number) {
@@ -200,7 +204,7 @@ def run(root: str, test: str, seconds: float, **environment: str) -> "str | None
                 command, cwd=f"{program}.runfiles/hawser", timeout=seconds, check=False,
                 stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, stdin=subprocess.DEVNULL,
                 env={**os.environ, "TEST_TMPDIR": scratch, "TEST_SRCDIR": f"{program}.runfiles",
-                     "TEST_WORKSPACE": "hawser", **environment})
+                     "TEST_WORKSPACE": "hawser", "ASAN_OPTIONS": ASAN_OPTIONS, **environment})
         except subprocess.TimeoutExpired:
             return "hangs"
         return None if done.returncode == 0 else "fails" if done.returncode == 1 else "aborts"
@@ -255,8 +259,8 @@ def main() -> None:
         for mistake in mistakes:
             print(f"{mistake.path}:{mistake.line}: {mistake.kind}: {mistake.before}")
         return
-    query = ('tests(//tests/...) except attr(tags, "once|manual|block-network", //tests/...)'
-             " except //tests/packaging/... except //tests/fuzz/...")
+    query = ('tests(//tests/...) except attr(tags, "once|optimized|manual|block-network",'
+             " //tests/...) except //tests/packaging/... except //tests/fuzz/...")
     tests = subprocess.run(["bazel", "query", query], cwd=root, text=True, check=True,
                            stdout=subprocess.PIPE).stdout.split()
     mistakes = build(root, mistakes, tests)
