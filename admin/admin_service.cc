@@ -93,8 +93,8 @@ grpc::Status AdminService::Check(const grpc::CallbackServerContext& context, Rul
   return ToGrpc(status);
 }
 
-grpc::ServerUnaryReactor* AdminService::Answer(grpc::CallbackServerContext* context,
-                                               std::function<grpc::Status(const Snapshot&)> fill) {
+grpc::ServerUnaryReactor* AdminService::Respond(grpc::CallbackServerContext* context,
+                                                std::function<grpc::Status(const Snapshot&)> fill) {
   grpc::ServerUnaryReactor* const reactor = context->DefaultReactor();
   const bool taken =
       poller_->Get([reactor, fill = std::move(fill)](const SharedSnapshot& snapshot) {
@@ -114,7 +114,7 @@ grpc::ServerUnaryReactor* AdminService::ListStreams(grpc::CallbackServerContext*
                                                     StreamList* response) {
   const grpc::Status status = Check(*context, &Permissions::MayRead, "ListStreams");
   if (!status.ok()) return FinishWith(context, status);
-  return Answer(context, [response](const Snapshot& snapshot) {
+  return Respond(context, [response](const Snapshot& snapshot) {
     *response = snapshot.list;
     return grpc::Status::OK;
   });
@@ -125,7 +125,7 @@ grpc::ServerUnaryReactor* AdminService::GetStream(grpc::CallbackServerContext* c
                                                   Stream* response) {
   const grpc::Status status = Check(*context, &Permissions::MayRead, "GetStream");
   if (!status.ok()) return FinishWith(context, status);
-  return Answer(context, [response, node = request->node()](const Snapshot& snapshot) {
+  return Respond(context, [response, node = request->node()](const Snapshot& snapshot) {
     const Stream* const stream = FindStream(snapshot, node);
     if (stream == nullptr) return NoSuchPeer(node);
     *response = *stream;
@@ -146,7 +146,7 @@ grpc::ServerUnaryReactor* AdminService::GetMetrics(grpc::CallbackServerContext* 
                                                    Metrics* response) {
   const grpc::Status status = Check(*context, &Permissions::MayRead, "GetMetrics");
   if (!status.ok()) return FinishWith(context, status);
-  return Answer(context, [response](const Snapshot& snapshot) {
+  return Respond(context, [response](const Snapshot& snapshot) {
     response->set_text(MetricsText(snapshot.list));
     return grpc::Status::OK;
   });
@@ -162,7 +162,7 @@ grpc::ServerUnaryReactor* AdminService::DiagnoseStream(grpc::CallbackServerConte
     if (!started.ok()) return FinishWith(context, ToGrpc(started));
   }
   AddDeviceCounters("", response);
-  return Answer(context, [response, node = request->node()](const Snapshot& snapshot) {
+  return Respond(context, [response, node = request->node()](const Snapshot& snapshot) {
     const Stream* const stream = FindStream(snapshot, node);
     if (stream == nullptr) return NoSuchPeer(node);
     *response->mutable_node() = snapshot.list.node();
@@ -231,7 +231,7 @@ grpc::ServerUnaryReactor* AdminService::ResumeStream(grpc::CallbackServerContext
                                                      ResumeStreamResponse* /*response*/) {
   const grpc::Status status = Check(*context, &Permissions::MayChange, "ResumeStream");
   if (!status.ok()) return FinishWith(context, status);
-  return Answer(
+  return Respond(
       context, [this, caller = context->peer(), node = request->node()](const Snapshot& snapshot) {
         const Stream* const stream = FindStream(snapshot, node);
         if (stream == nullptr) return NoSuchPeer(node);

@@ -74,8 +74,8 @@ class AdminService : public Admin::CallbackService {
   // Returns OK if `rule` permits the call. Otherwise counts and logs the refusal.
   grpc::Status Check(const grpc::CallbackServerContext& context, Rule rule, const char* call);
   // Finishes the call with the status that `fill` returns for a current snapshot.
-  grpc::ServerUnaryReactor* Answer(grpc::CallbackServerContext* context,
-                                   std::function<grpc::Status(const Snapshot&)> fill);
+  grpc::ServerUnaryReactor* Respond(grpc::CallbackServerContext* context,
+                                    std::function<grpc::Status(const Snapshot&)> fill);
   grpc::Status PinTo(const grpc::CallbackServerContext& context, NodeId node,
                      hawser::LinkKind link);
 

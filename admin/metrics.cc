@@ -237,7 +237,7 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
        for (const ReasonCount& done : stream.calls().done()) emit(done.reason(), D(done.count()));
      }},
     {"hawser_snapshots_total", kCounter, "result",
-     "Snapshots that were sent to the peer. Those that were too_large have also failed.",
+     "Snapshots that were sent to the peer. too_large is always 0.",
      [](const Stream& stream, Emit emit) {
        emit("handled", D(stream.snapshots().handled()));
        emit("failed", D(stream.snapshots().failed()));

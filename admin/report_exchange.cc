@@ -13,7 +13,7 @@
 namespace hawser::admin {
 namespace {
 
-constexpr int64_t kSecondNs = 1000000000;
+constexpr int64_t kSecondNs = 1000 * kMs;
 constexpr int64_t kAskEveryNs = 2 * kSecondNs;
 constexpr int64_t kReportAgeMaxNs = 7 * kSecondNs;
 constexpr absl::Duration kPatience = absl::Seconds(2);

@@ -43,7 +43,7 @@ bool StatusPoller::Get(Done done) {
   SharedSnapshot snapshot;
   {
     MutexLock lock(&mu_);
-    const int64_t fresh_ns = MonotonicNs() - int64_t{limits_.interval_ms} * 1000000;
+    const int64_t fresh_ns = MonotonicNs() - limits_.interval_ms * kMs;
     const bool fresh = newest_ != nullptr && newest_->taken_ns >= fresh_ns;
     if (!stopped_ && !fresh) {
       if (waiting_.size() >= limits_.waiting_max) return false;
@@ -97,7 +97,7 @@ bool StatusPoller::AwaitDue() {
     if (newest_ == nullptr) return true;
     const bool wanted = !waiting_.empty() || !watchers_.empty();
     const int64_t interval_ms = wanted ? limits_.interval_ms : kHistoryIntervalMs;
-    const int64_t due_ns = newest_->taken_ns + interval_ms * 1000000;
+    const int64_t due_ns = newest_->taken_ns + interval_ms * kMs;
     const int64_t now_ns = MonotonicNs();
     if (now_ns >= due_ns) return true;
     wanted_.WaitFor(&mu_, std::chrono::nanoseconds(due_ns - now_ns));

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/clock.h"
 #include "base/monotonic.h"
 
 namespace hawser::admin {
@@ -12,7 +13,7 @@ WatchCall::WatchCall(grpc::CallbackServerContext* context, const WatchStreamsReq
       counters_(request->counters()),
       nodes_(request->nodes().begin(), request->nodes().end()),
       poller_(poller),
-      stalled_ns_(int64_t{stalled_ms} * 1000000) {}
+      stalled_ns_(stalled_ms * kMs) {}
 
 void WatchCall::Begin(const std::shared_ptr<WatchCall>& self) {
   self_ = self;

@@ -23,8 +23,8 @@ class ReplicaFollower {
  public:
   enum class Verdict {
     // Send a MsgAppResp with last_index().
-    kAnswer,
-    kDoNotAnswer,
+    kRespond,
+    kDoNotRespond,
     // An append was lost, repeated or changed, or an entry cannot be stored. error() describes the
     // first problem.
     kBroken,
@@ -65,7 +65,7 @@ class ReplicaFollower {
       storage_.BeforeResponse();
     }
     if (!error().empty()) return Verdict::kBroken;
-    return responds ? Verdict::kAnswer : Verdict::kDoNotAnswer;
+    return responds ? Verdict::kRespond : Verdict::kDoNotRespond;
   }
 
   uint64_t last_index() const { return last_index_; }

@@ -23,9 +23,7 @@ class ByteWriter {
   size_t size() const { return static_cast<size_t>(at_ - begin_); }
 
   void Varint(uint64_t value) {
-    if (Fits(VarintSize(value))) {
-      at_ = WriteVarint(value, at_);
-    }
+    if (Fits(VarintSize(value))) at_ = WriteVarint(value, at_);
   }
 
   // Writes a little-endian integer.

@@ -44,9 +44,7 @@ struct CodecCounters {
   // the message is a sample, which must be passed to Count().
   bool CountPredicted(MessageType type, size_t bytes) {
     Kind& kind = kinds[static_cast<size_t>(type)];
-    if (kind.predicted % kSampleEvery == 0) {
-      return false;
-    }
+    if (kind.predicted % kSampleEvery == 0) return false;
     ++kind.predicted;
     kind.bytes += bytes;
     return true;

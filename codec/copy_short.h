@@ -51,18 +51,14 @@ inline void CopyShort(const char* from, size_t size, char* out) {
       return;
     }
     size_t at = 0;
-    for (; at + 64 < size; at += 32) {
-      CopyEnds<Words16>(from + at, 32, out + at);
-    }
+    for (; at + 64 < size; at += 32) CopyEnds<Words16>(from + at, 32, out + at);
     CopyTo64(from + at, size - at, out + at);
   } else if (size >= 8) {
     CopyEnds<uint64_t>(from, size, out);
   } else if (size >= 4) {
     CopyEnds<uint32_t>(from, size, out);
   } else {
-    for (size_t at = 0; at < size; ++at) {
-      out[at] = from[at];
-    }
+    for (size_t at = 0; at < size; ++at) out[at] = from[at];
   }
 }
 

@@ -11,6 +11,8 @@
 
 namespace hawser {
 
+inline constexpr size_t kCheckBytes = 4;
+
 // Returns the CRC-32C of the codec state, the bytes before the checksum, and the bytes after it.
 inline uint32_t MessageCheck(uint64_t state_sum, absl::string_view before,
                              absl::string_view behind) {

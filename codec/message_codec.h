@@ -70,6 +70,7 @@ class EncodedSegments {
 struct DecoderAbilities {
   uint32_t groups_max = kSlotsMax;  // It keeps the state of at most so many groups.
   bool own_types = false;           // It knows the numbers of Hawser's own types (record_fields.h).
+  bool short_forms = true;          // It knows other forms than WHOLE.
 };
 
 // Encodes the messages of one epoch, direction and lane.
@@ -117,9 +118,7 @@ class MessageEncoder {
   void EncodeSegments(uint64_t group, const MessageView& message, uint64_t call,
                       EncodedSegments* out);
 
-  // Like Encode(), but always uses the form WHOLE, which contains raftpb bytes. A capacity of
-  // WholeSizeBound(message) is sufficient.
-  static size_t WholeSizeBound(const MessageView& message);
+  // Like Encode(), but always uses the form WHOLE, which contains raftpb bytes.
   size_t EncodeWhole(uint64_t group, const MessageView& message, char* out, size_t capacity);
 
   // Marks the current state, with which MessageDecoder(MessageEncoder*) begins. EncodeSegments()
@@ -182,12 +181,14 @@ class MessageEncoder {
                         char* out);
   // Builds a record without its payload in head_.
   void BuildRecord(uint64_t group, const MessageView& message, uint64_t call, const Target& target);
-  void Advance(uint64_t group, const MessageView& message, const Target& target);
-  void AdvanceShort(const MessageView& message, const Target& target, size_t bytes);
+  // Updates the state after a message was encoded in `bytes` bytes.
+  void Advance(uint64_t group, const MessageView& message, const Target& target, bool predicted,
+               size_t bytes);
 
   const CodecLimits limits_;
   uint32_t groups_max_;     // The limit of the current epoch.
   bool own_types_ = false;  // See DecoderAbilities.
+  bool short_forms_ = true;
   uint64_t messages_ = 0;
   SlotState* current_ = nullptr;
   uint32_t current_slot_ = 0;
@@ -285,7 +286,6 @@ class MessageDecoder {
   static DecodeError DecodeControl(uint8_t tag, uint64_t fields, const SlotState& state,
                                    absl::string_view* bytes, MessageView* message);
   static DecodeError ReadContext(size_t size, absl::string_view* bytes, MessageView* message);
-  DecodeError PlaceRecord(absl::string_view* bytes);
   // Finds the slot and the header of a record and verifies the checksum.
   DecodeError CheckRecord(uint8_t tag, absl::string_view bytes, Target* target,
                           absl::string_view* head);
@@ -321,9 +321,7 @@ inline void MessageDecoder::PrefetchNext(absl::string_view rest) const {
     uint16_t slot;
     std::memcpy(&slot, rest.data() + 1, sizeof(slot));
     const uint32_t number = slot & (kSlotsMax - 1);
-    if (number < slots_.size()) {
-      slots_.Prefetch(number);
-    }
+    if (number < slots_.size()) slots_.Prefetch(number);
   }
 }
 

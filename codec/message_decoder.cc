@@ -41,6 +41,13 @@ void PlaceEntries(const EntryView& first, const AppendShape& shape, const char* 
   }
 }
 
+// Makes `*data`, unless it is absent, refer to the next bytes of `*bytes`, and removes them.
+void Place(absl::string_view* bytes, absl::string_view* data) {
+  if (data->data() == nullptr) return;
+  *data = bytes->substr(0, data->size());
+  bytes->remove_prefix(data->size());
+}
+
 }  // namespace
 
 EntryView* MessageDecoder::EntriesFor(size_t count) {
@@ -58,14 +65,10 @@ DecodeError MessageDecoder::FindTarget(uint8_t tag, absl::string_view bytes, Tar
     return current_ == nullptr ? DecodeError::kBadSlot : DecodeError::kNone;
   }
   uint16_t slot = 0;
-  if (bytes.size() < 1 + sizeof(slot)) {
-    return DecodeError::kTruncated;
-  }
+  if (bytes.size() < 1 + sizeof(slot)) return DecodeError::kTruncated;
   std::memcpy(&slot, bytes.data() + 1, sizeof(slot));
   target->slot = slot & (kSlotsMax - 1);
-  if (!IsSealedSlot(slot) || target->slot >= slots_.size()) {
-    return DecodeError::kBadSlot;
-  }
+  if (!IsSealedSlot(slot) || target->slot >= slots_.size()) return DecodeError::kBadSlot;
   target->state = slots_.Get(target->slot);
   return DecodeError::kNone;
 }
@@ -74,19 +77,11 @@ DecodeError MessageDecoder::DecodeAppend(uint8_t tag, uint64_t fields, const Slo
                                          absl::string_view* bytes, MessageView* message) {
   AppendShape shape;
   const DecodeError error = ReadAppendShape(tag, fields, *bytes, &shape);
-  if (error != DecodeError::kNone) {
-    return error;
-  }
+  if (error != DecodeError::kNone) return error;
   bytes->remove_prefix(shape.lengths_bytes);
-  if (shape.count > limits_.entries_max) {
-    return DecodeError::kTooManyEntries;
-  }
-  if (shape.total > limits_.message_bytes_max) {
-    return DecodeError::kTooLarge;
-  }
-  if (shape.total > bytes->size()) {
-    return DecodeError::kTruncated;
-  }
+  if (shape.count > limits_.entries_max) return DecodeError::kTooManyEntries;
+  if (shape.total > limits_.message_bytes_max) return DecodeError::kTooLarge;
+  if (shape.total > bytes->size()) return DecodeError::kTruncated;
   message->type = MessageType::kApp;
   message->log_term = state.term;
   message->index = state.index;
@@ -108,9 +103,7 @@ DecodeError MessageDecoder::ReadContext(size_t size, absl::string_view* bytes,
   ByteReader in(*bytes);
   message->context = in.Bytes(size);
   const uint32_t check = in.U32();
-  if (in.failed()) {
-    return DecodeError::kTruncated;
-  }
+  if (in.failed()) return DecodeError::kTruncated;
   bytes->remove_prefix(size + kCheckBytes);
   return SameCheck(Crc32c(message->context), check) ? DecodeError::kNone : DecodeError::kBadCheck;
 }
@@ -138,19 +131,13 @@ DecodeError MessageDecoder::DecodeControl(uint8_t tag, uint64_t fields, const Sl
 DecodeError MessageDecoder::DecodeShort(uint8_t tag, absl::string_view* bytes,
                                         DecodedMessage* out) {
   const size_t fields_bytes = kFieldsBytes[tag & 0x3f];
-  if (fields_bytes == 0) {
-    return DecodeError::kReservedForm;
-  }
+  if (fields_bytes == 0) return DecodeError::kReservedForm;
   Target target;
   const DecodeError found = FindTarget(tag, *bytes, &target);
-  if (found != DecodeError::kNone) {
-    return found;
-  }
+  if (found != DecodeError::kNone) return found;
   const size_t slot_bytes = (tag & kGroup) != 0 ? kSlotBytes : 0;
   const size_t check_at = fields_bytes + slot_bytes;
-  if (bytes->size() <= check_at) {
-    return DecodeError::kTruncated;
-  }
+  if (bytes->size() <= check_at) return DecodeError::kTruncated;
   // `fields` consists of the tag and the fields, without the slot number between them.
   uint64_t fields = LoadWord(bytes->substr(slot_bytes));
   fields = (fields & ~uint64_t{0xff}) | tag;
@@ -166,32 +153,12 @@ DecodeError MessageDecoder::DecodeShort(uint8_t tag, absl::string_view* bytes,
   const DecodeError error = FormOf(tag) < Form::kAppendResponse
                                 ? DecodeAppend(tag, fields, *state, bytes, &message)
                                 : DecodeControl(tag, fields, *state, bytes, &message);
-  if (error != DecodeError::kNone) {
-    return error;
-  }
+  if (error != DecodeError::kNone) return error;
   out->group = state->group;
   ++messages_;
   UpdateSlot(message, state);
   current_ = state;
   current_slot_ = target.slot;
-  return DecodeError::kNone;
-}
-
-// Sets the pointers of the snapshot data and the entry data in `record_`.
-DecodeError MessageDecoder::PlaceRecord(absl::string_view* bytes) {
-  if (record_.payload_bytes > bytes->size()) {
-    return DecodeError::kTruncated;
-  }
-  const auto place = [bytes](absl::string_view* data) {
-    if (data->data() != nullptr) {
-      *data = bytes->substr(0, data->size());
-      bytes->remove_prefix(data->size());
-    }
-  };
-  place(&record_.snapshot.data);
-  for (EntryView& entry : record_.entries) {
-    place(&entry.data);
-  }
   return DecodeError::kNone;
 }
 
@@ -201,30 +168,21 @@ DecodeError MessageDecoder::DecodeRecord(uint8_t tag, absl::string_view* bytes,
   Target target;
   absl::string_view head;
   DecodeError error = CheckRecord(tag, *bytes, &target, &head);
-  if (error != DecodeError::kNone) {
-    return error;
-  }
+  if (error != DecodeError::kNone) return error;
   ByteReader in(head);
   out->group = target.state != nullptr ? target.state->group : in.Varint();
-  if (in.failed()) {
-    return DecodeError::kBadHead;
-  }
+  if (in.failed()) return DecodeError::kBadHead;
   error = ReadRecordHead(&in, target.state != nullptr ? *target.state : empty, limits_.entries_max,
                          limits_.message_bytes_max, &record_, &out->message);
-  if (error != DecodeError::kNone) {
-    return error;
-  }
-  if (!IsOnTheWire(out->message)) {
-    return DecodeError::kBadRaftpb;
-  }
+  if (error != DecodeError::kNone) return error;
+  if (!IsOnTheWire(out->message)) return DecodeError::kBadRaftpb;
   if ((tag & kExtra) != 0 && slots_.size() >= limits_.groups_max) {
     return DecodeError::kTooManyGroups;
   }
   bytes->remove_prefix(static_cast<size_t>(head.data() + head.size() - bytes->data()));
-  error = PlaceRecord(bytes);
-  if (error != DecodeError::kNone) {
-    return error;
-  }
+  if (record_.payload_bytes > bytes->size()) return DecodeError::kTruncated;
+  Place(bytes, &record_.snapshot.data);
+  for (EntryView& entry : record_.entries) Place(bytes, &entry.data);
   if ((tag & kExtra) != 0) {
     target.slot = slots_.size();
     target.state = slots_.Open(out->group);
@@ -245,26 +203,18 @@ DecodeError MessageDecoder::DecodeRecord(uint8_t tag, absl::string_view* bytes,
 
 DecodeError MessageDecoder::DecodeAny(absl::string_view bytes, DecodedMessage* out) {
   out->is_single_entry = false;
-  if (bytes.empty()) {
-    return DecodeError::kTruncated;
-  }
+  if (bytes.empty()) return DecodeError::kTruncated;
   const uint8_t tag = static_cast<uint8_t>(bytes[0]);
-  if (!IsSealedTag(tag)) {
-    return DecodeError::kBadTag;
-  }
+  if (!IsSealedTag(tag)) return DecodeError::kBadTag;
   const Form form = FormOf(tag);
   absl::string_view rest = bytes;
   const DecodeError error = form == Form::kWhole    ? DecodeWhole(tag, &rest, out)
                             : form == Form::kRecord ? DecodeRecord(tag, &rest, out)
                                                     : DecodeShort(tag, &rest, out);
-  if (error != DecodeError::kNone) {
-    return error;
-  }
+  if (error != DecodeError::kNone) return error;
   out->bytes = bytes.size() - rest.size();
   counters_.Count(out->message, /*predicted=*/form > Form::kRecord, out->bytes);
-  if ((tag & kGroup) != 0) {
-    PrefetchNext(rest);
-  }
+  if ((tag & kGroup) != 0) PrefetchNext(rest);
   return DecodeError::kNone;
 }
 

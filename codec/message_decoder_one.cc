@@ -64,9 +64,7 @@ ABSL_ATTRIBUTE_ALWAYS_INLINE inline DecodeError MessageDecoder::DecodeOne(uint64
   }
   ++messages_;
   uint64_t commit = slot.commit + slot.last_count;
-  if (!kExtraForm) {
-    commit += static_cast<uint64_t>(int64_t{static_cast<Delta>(word >> 8)});
-  }
+  if (!kExtraForm) commit += static_cast<uint64_t>(int64_t{static_cast<Delta>(word >> 8)});
   FillOne(slot, commit, {bytes.data() + kHeadBytes, size}, entries_.get(), out);
   out->group = slot.group;
   out->bytes = kHeadBytes + size;
@@ -146,12 +144,8 @@ ABSL_ATTRIBUTE_NOINLINE DecodeError MessageDecoder::DecodeOneRare(uint64_t word,
   if ((tag & kFormMask) != static_cast<uint8_t>(Form::kOne) || !IsSealedTag(tag)) {
     return DecodeAny(bytes, out);
   }
-  if ((tag & kGroup) != 0) {
-    return DecodeOneNamed(word, bytes, out);
-  }
-  if (current_ == nullptr) {
-    return DecodeAny(bytes, out);
-  }
+  if ((tag & kGroup) != 0) return DecodeOneNamed(word, bytes, out);
+  if (current_ == nullptr) return DecodeAny(bytes, out);
   return (tag & kExtra) != 0
              ? DecodeOne<false, true, true>(word, current_, current_slot_, bytes, out)
              : DecodeOne<false, true, false>(word, current_, current_slot_, bytes, out);

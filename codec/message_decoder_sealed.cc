@@ -7,7 +7,6 @@
 #include "codec/byte_reader.h"
 #include "codec/message_check.h"
 #include "codec/message_codec.h"
-#include "codec/short_form_read.h"
 
 namespace hawser {
 
@@ -22,9 +21,7 @@ MessageDecoder::MessageDecoder(MessageEncoder* encoder) : MessageDecoder(encoder
     *encoder->changed_.back().first = encoder->changed_.back().second;
     encoder->changed_.pop_back();
   }
-  if (encoder->marked_current_ != nullptr) {
-    *encoder->marked_current_ = encoder->marked_state_;
-  }
+  if (encoder->marked_current_ != nullptr) *encoder->marked_current_ = encoder->marked_state_;
   messages_ = encoder->marked_messages_;
   current_ = encoder->marked_current_;
   current_slot_ = encoder->marked_slot_;
@@ -55,9 +52,7 @@ uint64_t MessageDecoder::ConfirmedIndex(uint64_t group) const {
 uint64_t MessageDecoder::TakeCall(MessageView* message) {
   message->zero_fields &= static_cast<uint16_t>(~kCallBit);
   const uint64_t received = std::exchange(record_.call, 0);
-  if (received != 0 && !record_has_slot_) {
-    return received;
-  }
+  if (received != 0 && !record_has_slot_) return received;
   uint64_t& last = last_calls_[current_slot_];
   return last = received != 0 ? received : last + 1;
 }
@@ -66,27 +61,19 @@ DecodeError MessageDecoder::CheckRecord(uint8_t tag, absl::string_view bytes, Ta
                                         absl::string_view* head) {
   const bool named = (tag & kGroup) != 0;
   const bool fresh = (tag & (kWide | kExtra)) != 0;
-  if (named + ((tag & kWide) != 0) + ((tag & kExtra) != 0) > 1) {
-    return DecodeError::kBadHead;
-  }
+  if (named + ((tag & kWide) != 0) + ((tag & kExtra) != 0) > 1) return DecodeError::kBadHead;
   if (!fresh) {
     const DecodeError found = FindTarget(tag, bytes, target);
-    if (found != DecodeError::kNone) {
-      return found;
-    }
+    if (found != DecodeError::kNone) return found;
   }
   ByteReader in(bytes);
   in.Bytes(1 + (named ? kSlotBytes : 0));
   const uint64_t head_bytes = in.Varint();
   const size_t before = static_cast<size_t>(in.at() - bytes.data());
   const uint32_t check = in.U32();
-  if (head_bytes > limits_.message_bytes_max) {
-    return DecodeError::kTooLarge;
-  }
+  if (head_bytes > limits_.message_bytes_max) return DecodeError::kTooLarge;
   *head = in.Bytes(head_bytes);
-  if (in.failed()) {
-    return DecodeError::kTruncated;
-  }
+  if (in.failed()) return DecodeError::kTruncated;
   const uint64_t state_sum = fresh ? messages_ : StateSum(messages_, *target->state, target->slot);
   return SameCheck(MessageCheck(state_sum, bytes.substr(0, before), *head), check)
              ? DecodeError::kNone
@@ -95,9 +82,7 @@ DecodeError MessageDecoder::CheckRecord(uint8_t tag, absl::string_view bytes, Ta
 
 DecodeError MessageDecoder::DecodeWhole(uint8_t tag, absl::string_view* bytes,
                                         DecodedMessage* out) {
-  if ((tag & (kWide | kExtra)) != 0) {
-    return DecodeError::kReservedForm;
-  }
+  if ((tag & (kWide | kExtra)) != 0) return DecodeError::kReservedForm;
   ByteReader in(*bytes);
   in.U8();
   const uint64_t unnamed = current_ == nullptr ? 0 : current_->group;
@@ -105,13 +90,9 @@ DecodeError MessageDecoder::DecodeWhole(uint8_t tag, absl::string_view* bytes,
   const uint64_t raftpb_bytes = in.Varint();
   const size_t before = static_cast<size_t>(in.at() - bytes->data());
   const uint32_t check = in.U32();
-  if (raftpb_bytes > limits_.message_bytes_max) {
-    return DecodeError::kTooLarge;
-  }
+  if (raftpb_bytes > limits_.message_bytes_max) return DecodeError::kTooLarge;
   const absl::string_view raftpb = in.Bytes(raftpb_bytes);
-  if (in.failed()) {
-    return DecodeError::kTruncated;
-  }
+  if (in.failed()) return DecodeError::kTruncated;
   if (!SameCheck(MessageCheck(messages_, bytes->substr(0, before), raftpb), check)) {
     return DecodeError::kBadCheck;
   }

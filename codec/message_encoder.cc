@@ -13,7 +13,6 @@
 namespace hawser {
 namespace {
 
-constexpr size_t kCheckBytes = 4;
 // The maximum size of tag, slot, fields, checksum, lengths, and context with its checksum.
 constexpr size_t kShortHeadBytesMax =
     1 + kSlotBytes + 8 + 1 + 2 * kMixedEntriesMax + kContextBytesMax + kCheckBytes;
@@ -28,12 +27,8 @@ inline char* Append(absl::string_view bytes, char* out) {
 }
 
 char* AppendPayload(const MessageView& message, char* out) {
-  if (message.snapshot != nullptr) {
-    out = Append(message.snapshot->data, out);
-  }
-  for (const EntryView& entry : message.entries) {
-    out = Append(entry.data, out);
-  }
+  if (message.snapshot != nullptr) out = Append(message.snapshot->data, out);
+  for (const EntryView& entry : message.entries) out = Append(entry.data, out);
   return out;
 }
 
@@ -48,10 +43,7 @@ char* AppendLengths(const MessageView& message, char* out) {
 }
 
 char* AppendContext(absl::string_view context, char* out) {
-  if (!context.empty()) {
-    std::memcpy(out, context.data(), context.size());
-    out += context.size();
-  }
+  out += context.copy(out, context.size());
   const uint32_t check = Crc32c(context);
   std::memcpy(out, &check, sizeof(check));
   return out + sizeof(check);
@@ -75,6 +67,7 @@ MessageEncoder::MessageEncoder(const CodecLimits& limits)
 void MessageEncoder::Reset(const DecoderAbilities& decoder) {
   groups_max_ = std::min(limits_.groups_max, decoder.groups_max);
   own_types_ = decoder.own_types;
+  short_forms_ = decoder.short_forms;
   messages_ = 0;
   marked_ = false;
   current_ = nullptr;
@@ -106,9 +99,7 @@ bool CodecLimits::Allow(const MessageView& message) const {
 MessageEncoder::Target MessageEncoder::TargetOf(uint64_t group, MessageType type) {
   Target target;
   target.none = static_cast<int>(type) >= kMessageTypeCount;
-  if (target.none) {
-    return target;
-  }
+  if (target.none) return target;
   if (current_ != nullptr && current_->group == group) {
     target.state = current_;
     target.slot = current_slot_;
@@ -147,27 +138,12 @@ size_t MessageEncoder::WriteShortHead(const ShortPlan& plan, const Target& targe
     at = plan.length_bytes == 1 ? AppendLengths<uint8_t>(message, at)
                                 : AppendLengths<uint16_t>(message, at);
   }
-  if (message.context.data() != nullptr) {
-    at = AppendContext(message.context, at);
-  }
+  if (message.context.data() != nullptr) at = AppendContext(message.context, at);
   return static_cast<size_t>(at - out);
 }
 
-void MessageEncoder::AdvanceShort(const MessageView& message, const Target& target, size_t bytes) {
-  if (target.named && marked_) {
-    changed_.push_back({target.state, *target.state});
-  }
-  ++messages_;
-  UpdateSlot(message, target.state);
-  current_ = target.state;
-  current_slot_ = target.slot;
-  counters_.Count(message, /*predicted=*/true, bytes);
-}
-
 bool MessageEncoder::PredictsCall(const Target& target, uint64_t call) const {
-  if (target.state == nullptr || (target.state->zero_fields & kCallBit) == 0) {
-    return false;
-  }
+  if (target.state == nullptr || (target.state->zero_fields & kCallBit) == 0) return false;
   const auto last = last_calls_.find(target.slot);
   return last != last_calls_.end() && last->second + 1 == call;
 }
@@ -204,10 +180,10 @@ void MessageEncoder::BuildRecord(uint64_t group, const MessageView& message, uin
   head_.insert(0, start, static_cast<size_t>(at - start));
 }
 
-void MessageEncoder::Advance(uint64_t group, const MessageView& message, const Target& target) {
-  if (target.named && marked_) {
-    changed_.push_back({target.state, *target.state});
-  }
+void MessageEncoder::Advance(uint64_t group, const MessageView& message, const Target& target,
+                             bool predicted, size_t bytes) {
+  counters_.Count(message, predicted, bytes);
+  if (target.named && marked_) changed_.push_back({target.state, *target.state});
   ++messages_;
   Target used = target;
   if (Opens(target)) {
@@ -226,18 +202,37 @@ size_t MessageEncoder::EncodeRecord(uint64_t group, const MessageView& message, 
                                     const Target& target, char* out, size_t capacity) {
   BuildRecord(group, message, call, target);
   const size_t total = head_.size() + RecordPayloadBytes(message);
-  if (total > capacity) {
-    return 0;
-  }
+  if (total > capacity) return 0;
   std::memcpy(out, head_.data(), head_.size());
   AppendPayload(message, out + head_.size());
-  Advance(group, message, target);
+  Advance(group, message, target, /*predicted=*/false, total);
+  return total;
+}
+
+size_t MessageEncoder::EncodeWhole(uint64_t group, const MessageView& message, char* out,
+                                   size_t capacity) {
+  const size_t raftpb_bytes = RaftpbSize(message);
+  const bool named = group != (current_ == nullptr ? 0 : current_->group);
+  const size_t total =
+      1 + (named ? VarintSize(group) : 0) + VarintSize(raftpb_bytes) + kCheckBytes + raftpb_bytes;
+  if (total > capacity) return 0;
+  char* at = out;
+  *at++ = static_cast<char>(SealTag(named ? kGroup : 0));
+  if (named) at = WriteVarint(group, at);
+  at = WriteVarint(raftpb_bytes, at);
+  char* const raftpb = at + kCheckBytes;
+  HAWSER_CHECK(WriteRaftpb(message, raftpb) == out + total);
+  const uint32_t check =
+      MessageCheck(messages_, {out, static_cast<size_t>(at - out)}, {raftpb, raftpb_bytes});
+  std::memcpy(at, &check, sizeof(check));
+  ++messages_;
   counters_.Count(message, /*predicted=*/false, total);
   return total;
 }
 
 ABSL_ATTRIBUTE_NOINLINE size_t MessageEncoder::EncodeAny(uint64_t group, const MessageView& message,
                                                          char* out, size_t capacity) {
+  if (!short_forms_) return EncodeWhole(group, message, out, capacity);
   const Target target = TargetOf(group, message.type);
   ShortPlan plan;
   if (target.state == nullptr || !PlanShort(message, *target.state, &plan)) {
@@ -248,9 +243,7 @@ ABSL_ATTRIBUTE_NOINLINE size_t MessageEncoder::EncodeAny(uint64_t group, const M
   }
   const size_t head_bytes = ShortHeadBytes(plan, target.named, message);
   const size_t total = head_bytes + plan.data_bytes;
-  if (total > capacity) {
-    return 0;
-  }
+  if (total > capacity) return 0;
   if (capacity >= head_bytes + 16) {
     AppendPayload(message, out + WriteShortHead(plan, target, message, out));
   } else {
@@ -260,7 +253,7 @@ ABSL_ATTRIBUTE_NOINLINE size_t MessageEncoder::EncodeAny(uint64_t group, const M
     std::memcpy(out, head, head_bytes);
     AppendPayload(message, out + head_bytes);
   }
-  AdvanceShort(message, target, total);
+  Advance(group, message, target, /*predicted=*/true, total);
   return total;
 }
 
@@ -271,46 +264,40 @@ size_t MessageEncoder::EncodeOfCall(uint64_t group, const MessageView& message, 
   const size_t bytes = PredictsCall(target, call)
                            ? Encode(group, message, out, capacity)
                            : EncodeRecord(group, message, call, target, out, capacity);
-  if (bytes != 0 && takes_slot) {
-    last_calls_[current_slot_] = call;
-  }
+  if (bytes != 0 && takes_slot) last_calls_[current_slot_] = call;
   return bytes;
 }
 
 void MessageEncoder::EncodeSegments(uint64_t group, const MessageView& message, uint64_t call,
                                     EncodedSegments* out) {
   marked_ = false;
+  std::string& head = out->scratch_;
+  if (!short_forms_) {
+    head.resize(SizeBound(message));
+    head.resize(out->total_bytes_ = EncodeWhole(group, message, &head[0], head.size()));
+    return out->segments_.assign(1, {head, false});
+  }
   const Target target = TargetOf(group, message.type);
   const bool takes_slot = target.state != nullptr || Opens(target);
   ShortPlan plan;
-  size_t total = RecordPayloadBytes(message);
-  if (target.state != nullptr && (call == 0 || PredictsCall(target, call)) &&
-      PlanShort(message, *target.state, &plan)) {
-    out->scratch_.resize(std::max(out->scratch_.size(), kShortHeadBytesMax + 16));
-    const size_t head_bytes = WriteShortHead(plan, target, message, &out->scratch_[0]);
-    out->scratch_.resize(head_bytes);
-    total += head_bytes;
-    AdvanceShort(message, target, total);
+  const bool predicted = target.state != nullptr && (call == 0 || PredictsCall(target, call)) &&
+                         PlanShort(message, *target.state, &plan);
+  if (predicted) {
+    head.resize(std::max(head.size(), kShortHeadBytesMax + 16));
+    head.resize(WriteShortHead(plan, target, message, &head[0]));
   } else {
     BuildRecord(group, message, call, target);
-    out->scratch_ = head_;
-    total += head_.size();
-    Advance(group, message, target);
-    counters_.Count(message, /*predicted=*/false, total);
+    head = head_;
   }
-  if (call != 0 && takes_slot) {
-    last_calls_[current_slot_] = call;
-  }
-  out->total_bytes_ = total;
-  out->segments_.clear();
-  out->segments_.push_back({out->scratch_, false});
+  out->total_bytes_ = head.size() + RecordPayloadBytes(message);
+  Advance(group, message, target, predicted, out->total_bytes_);
+  if (call != 0 && takes_slot) last_calls_[current_slot_] = call;
+  out->segments_.assign(1, {head, false});
   if (message.snapshot != nullptr && !message.snapshot->data.empty()) {
     out->segments_.push_back({message.snapshot->data, true});
   }
   for (const EntryView& entry : message.entries) {
-    if (!entry.data.empty()) {
-      out->segments_.push_back({entry.data, true});
-    }
+    if (!entry.data.empty()) out->segments_.push_back({entry.data, true});
   }
 }
 

@@ -111,16 +111,12 @@ ABSL_ATTRIBUTE_ALWAYS_INLINE inline size_t MessageEncoder::FinishOne(SlotState* 
                             (kNamed ? kGroup | kTagParity : 0);
   const absl::string_view from = message.entries[0].data;
   uint64_t fields = kTag | uint64_t{from.size()} << (8 * kSizeAt);
-  if (!kExtraForm) {
-    fields |= (delta & ((uint64_t{1} << (8 * kWidth)) - 1)) << 8;
-  }
+  if (!kExtraForm) fields |= (delta & ((uint64_t{1} << (8 * kWidth)) - 1)) << 8;
   const uint64_t check = ShortCheck(fields, StateSum(messages_, *slot, number));
   uint64_t head = fields | check << (8 * kCheckAt);
   if (kNamed) {
     head = (head & 0xff) | uint64_t{SealSlot(number)} << 8 | (head >> 8) << 24;
-    if (marked_) {
-      changed_.push_back({slot, *slot});
-    }
+    if (marked_) changed_.push_back({slot, *slot});
     current_ = slot;
     current_slot_ = number;
   }
@@ -184,9 +180,7 @@ ABSL_ATTRIBUTE_NOINLINE size_t MessageEncoder::EncodeOneNamed(uint64_t group,
                                                               const MessageView& message, char* out,
                                                               size_t capacity) {
   const uint32_t number = index_.Find(group);
-  if (number == GroupIndex::kNotFound) {
-    return 0;
-  }
+  if (number == GroupIndex::kNotFound) return 0;
   SlotState* const slot = slots_.Get(number);
   return IsNarrow(message.entries[0].data.size())
              ? EncodeOne<true, false>(slot, number, message, out, capacity)
@@ -224,18 +218,12 @@ ABSL_ATTRIBUTE_NOINLINE size_t MessageEncoder::EncodeResponse(const MessageView&
 
 size_t MessageEncoder::EncodePredicted(uint64_t group, const MessageView& message, char* out,
                                        size_t capacity) {
-  if (ABSL_PREDICT_FALSE(current_ == nullptr)) {
-    return 0;
-  }
+  if (ABSL_PREDICT_FALSE(current_ == nullptr)) return 0;
   if (message.entries.size() != 1) {
     return current_->group == group ? EncodeResponse(message, out, capacity) : 0;
   }
-  if (current_->group != group) {
-    return EncodeOneNamed(group, message, out, capacity);
-  }
-  if (!IsNarrow(message.entries[0].data.size())) {
-    return EncodeOneWide(message, out, capacity);
-  }
+  if (current_->group != group) return EncodeOneNamed(group, message, out, capacity);
+  if (!IsNarrow(message.entries[0].data.size())) return EncodeOneWide(message, out, capacity);
   return EncodeOne<false, false>(current_, current_slot_, message, out, capacity);
 }
 

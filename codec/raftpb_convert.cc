@@ -15,9 +15,7 @@ uint32_t ZeroBit(bool present_zero, int number) { return present_zero ? 1u << nu
 template <typename Message>
 absl::string_view UnknownOf(const Message& message, std::deque<std::string>* bytes) {
   const auto& unknown = message.unknown_fields();
-  if (unknown.empty()) {
-    return absl::string_view();
-  }
+  if (unknown.empty()) return absl::string_view();
   bytes->emplace_back();
   unknown.SerializeToString(&bytes->back());
   return Present(bytes->back());
@@ -43,9 +41,7 @@ EntryView ViewOfEntry(const raftpb::Entry& entry, std::deque<std::string>* bytes
   view.zero_fields = static_cast<uint8_t>(ZeroBit(entry.has_type() && entry.type() == 0, 1) |
                                           ZeroBit(entry.has_term() && entry.term() == 0, 2) |
                                           ZeroBit(entry.has_index() && entry.index() == 0, 3));
-  if (entry.has_data()) {
-    view.data = Present(entry.data());
-  }
+  if (entry.has_data()) view.data = Present(entry.data());
   view.unknown_fields = UnknownOf(entry, bytes);
   return view;
 }
@@ -70,22 +66,14 @@ bool ToProtoEntry(const EntryView& view, raftpb::Entry* out) {
   if (view.type != EntryType::kNormal || (view.zero_fields & ZeroBit(true, 1)) != 0) {
     out->set_type(static_cast<raftpb::EntryType>(view.type));
   }
-  if (view.term != 0 || (view.zero_fields & ZeroBit(true, 2)) != 0) {
-    out->set_term(view.term);
-  }
-  if (view.index != 0 || (view.zero_fields & ZeroBit(true, 3)) != 0) {
-    out->set_index(view.index);
-  }
-  if (view.data.data() != nullptr) {
-    out->set_data(view.data.data(), view.data.size());
-  }
+  if (view.term != 0 || (view.zero_fields & ZeroBit(true, 2)) != 0) out->set_term(view.term);
+  if (view.index != 0 || (view.zero_fields & ZeroBit(true, 3)) != 0) out->set_index(view.index);
+  if (view.data.data() != nullptr) out->set_data(view.data.data(), view.data.size());
   return MergeUnknown(view.unknown_fields, out);
 }
 
 bool ToProtoSnapshot(const SnapshotView& view, raftpb::Snapshot* out) {
-  if (view.data.data() != nullptr) {
-    out->set_data(view.data.data(), view.data.size());
-  }
+  if (view.data.data() != nullptr) out->set_data(view.data.data(), view.data.size());
   bool whole = MergeUnknown(view.unknown_fields, out);
   if (view.metadata.data() != nullptr && !ParseView(view.metadata, out->mutable_metadata())) {
     out->clear_metadata();
@@ -101,13 +89,9 @@ void ToProtoNumbers(const MessageView& view, raftpb::Message* out) {
   if (present(static_cast<uint64_t>(view.type), 1)) {
     out->set_type(static_cast<raftpb::MessageType>(view.type));
   }
-  if (present(view.reject ? 1 : 0, 10)) {
-    out->set_reject(view.reject);
-  }
+  if (present(view.reject ? 1 : 0, 10)) out->set_reject(view.reject);
   VisitNumbers([&](int number, auto place, auto /*has*/, auto /*get*/, auto set) {
-    if (present(view.*place, number)) {
-      (out->*set)(view.*place);
-    }
+    if (present(view.*place, number)) (out->*set)(view.*place);
   });
 }
 
@@ -131,15 +115,11 @@ MessageView ViewOf(const raftpb::Message& message, ViewScratch* scratch) {
     scratch->entries_.push_back(ViewOfEntry(entry, &scratch->bytes_));
   }
   view.entries = scratch->entries_;
-  if (message.has_context()) {
-    view.context = Present(message.context());
-  }
+  if (message.has_context()) view.context = Present(message.context());
   if (message.has_snapshot()) {
     const raftpb::Snapshot& snapshot = message.snapshot();
     scratch->snapshot_ = SnapshotView();
-    if (snapshot.has_data()) {
-      scratch->snapshot_.data = Present(snapshot.data());
-    }
+    if (snapshot.has_data()) scratch->snapshot_.data = Present(snapshot.data());
     if (snapshot.has_metadata()) {
       scratch->bytes_.push_back(snapshot.metadata().SerializeAsString());
       scratch->snapshot_.metadata = Present(scratch->bytes_.back());
@@ -163,9 +143,7 @@ bool ToProto(const MessageView& view, raftpb::Message* out) {
   for (const EntryView& entry : view.entries) {
     whole = ToProtoEntry(entry, out->add_entries()) && whole;
   }
-  if (view.context.data() != nullptr) {
-    out->set_context(view.context.data(), view.context.size());
-  }
+  if (view.context.data() != nullptr) out->set_context(view.context.data(), view.context.size());
   if (view.snapshot != nullptr) {
     whole = ToProtoSnapshot(*view.snapshot, out->mutable_snapshot()) && whole;
   }

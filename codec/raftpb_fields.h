@@ -1,13 +1,9 @@
 #ifndef HAWSER_CODEC_RAFTPB_FIELDS_H_
 #define HAWSER_CODEC_RAFTPB_FIELDS_H_
 
-// The protobuf tags of raftpb's fields, and a function that reads a message field by field. Private
-// to raftpb_read.cc and raftpb_write.cc.
+// The protobuf tags of raftpb's fields. Private to raftpb_read.cc and raftpb_write.cc.
 
 #include <cstdint>
-
-#include "absl/strings/string_view.h"
-#include "codec/byte_reader.h"
 
 namespace hawser {
 namespace raftpb_fields {
@@ -54,18 +50,6 @@ inline constexpr uint32_t kResponses = Tag(14, kBytes);
 
 // Returns the bit of a field in zero_fields. The position of the bit is the field number.
 constexpr uint32_t ZeroBit(uint32_t tag) { return 1u << (tag >> 3); }
-
-// One field of an encoded message.
-struct Field {
-  uint32_t tag = 0;
-  uint64_t number = 0;      // The value of a varint field.
-  absl::string_view bytes;  // The value of a length-delimited field.
-  absl::string_view whole;  // Tag and value.
-};
-
-// Reads the next field. Returns false at the end of the input, and after an error, which
-// in->failed() reports.
-bool NextField(ByteReader* in, Field* field);
 
 }  // namespace raftpb_fields
 }  // namespace hawser

@@ -1,4 +1,6 @@
 #include <cstdint>
+#include <iterator>
+#include <limits>
 
 #include "codec/byte_reader.h"
 #include "codec/raftpb_fields.h"
@@ -8,7 +10,67 @@ namespace hawser {
 namespace {
 
 namespace fields = raftpb_fields;
-using fields::Field;
+
+constexpr int kGroupDepthMax = 64;
+
+// The members for the fields of a message that are plain numbers, by field number.
+constexpr uint64_t MessageView::*kNumbers[] = {nullptr,
+                                               nullptr,
+                                               &MessageView::to,
+                                               &MessageView::from,
+                                               &MessageView::term,
+                                               &MessageView::log_term,
+                                               &MessageView::index,
+                                               nullptr,
+                                               &MessageView::commit,
+                                               nullptr,
+                                               nullptr,
+                                               &MessageView::reject_hint,
+                                               nullptr,
+                                               &MessageView::vote};
+
+// One field of an encoded message.
+struct Field {
+  uint32_t tag = 0;
+  uint64_t number = 0;      // The value of a varint field.
+  absl::string_view bytes;  // The value of a length-delimited field.
+  absl::string_view whole;  // Tag and value.
+};
+
+// Reads a tag. Fails `in` if the tag has no field number or more than 32 bits.
+uint32_t ReadTag(ByteReader* in) {
+  const uint64_t tag = in->Varint();
+  if (tag > std::numeric_limits<uint32_t>::max() || tag >> 3 == 0) in->Fail();
+  return in->failed() ? 0 : static_cast<uint32_t>(tag);
+}
+
+// Reads the value of a field with `tag`, which is inside `depth` groups. Skips a group.
+void ReadValue(uint32_t tag, int depth, ByteReader* in, Field* field) {
+  const uint32_t type = tag & 7;
+  if (type == fields::kVarint) {
+    field->number = in->Varint();
+  } else if (type == fields::kBytes) {
+    field->bytes = in->Sized();
+  } else if (type == fields::kFixed64 || type == fields::kFixed32) {
+    in->Bytes(type == fields::kFixed64 ? 8 : 4);
+  } else if (type == fields::kGroupBegin && depth < kGroupDepthMax) {
+    const uint32_t end = fields::Tag(tag >> 3, fields::kGroupEnd);
+    while (!in->failed() && (tag = ReadTag(in)) != end) ReadValue(tag, depth + 1, in, field);
+  } else {
+    in->Fail();
+  }
+}
+
+// Reads the next field. Returns false at the end of the input, and after an error, which
+// in->failed() reports.
+bool NextField(ByteReader* in, Field* field) {
+  if (in->left() == 0) return false;
+  const char* begin = in->at();
+  field->tag = ReadTag(in);
+  ReadValue(field->tag, /*depth=*/0, in, field);
+  field->whole = absl::string_view(begin, static_cast<size_t>(in->at() - begin));
+  return !in->failed();
+}
 
 // Stores the value of a number field in `*value`, and whether it is 0 in `*zero_fields`.
 template <typename Zeros>
@@ -37,26 +99,12 @@ bool IsEntryType(uint64_t number) {
 }
 
 bool IsKnownOfMessage(const Field& field) {
-  switch (field.tag) {
-    case fields::message::kType:
-      return IsMessageType(field.number);
-    case fields::message::kTo:
-    case fields::message::kFrom:
-    case fields::message::kTerm:
-    case fields::message::kLogTerm:
-    case fields::message::kIndex:
-    case fields::message::kEntries:
-    case fields::message::kCommit:
-    case fields::message::kSnapshot:
-    case fields::message::kReject:
-    case fields::message::kRejectHint:
-    case fields::message::kContext:
-    case fields::message::kVote:
-    case fields::message::kResponses:
-      return true;
-    default:
-      return false;
-  }
+  namespace tags = fields::message;
+  const uint32_t tag = field.tag;
+  if (tag == tags::kType) return IsMessageType(field.number);
+  return ((tag & 7) == fields::kVarint && tag >> 3 < std::size(kNumbers) && kNumbers[tag >> 3]) ||
+         tag == tags::kEntries || tag == tags::kSnapshot || tag == tags::kReject ||
+         tag == tags::kContext || tag == tags::kResponses;
 }
 
 bool IsKnownOfEntry(const Field& field) {
@@ -71,99 +119,48 @@ bool IsKnownOfSnapshot(const Field& field) {
 
 // Returns true if `bytes` contains only complete fields for which `is_known` returns false.
 bool AreUnknownFields(absl::string_view bytes, bool (*is_known)(const Field&)) {
-  if (bytes.empty()) {
-    return true;
-  }
+  if (bytes.empty()) return true;
   ByteReader in(bytes);
   Field field;
-  while (fields::NextField(&in, &field)) {
-    if (is_known(field)) {
-      return false;
-    }
+  while (NextField(&in, &field)) {
+    if (is_known(field)) return false;
   }
   return !in.failed();
 }
 
-bool ZerosMatch(uint32_t zero_fields, uint32_t tag, uint64_t value) {
-  return value == 0 || (zero_fields & fields::ZeroBit(tag)) == 0;
-}
-
-// Stores a field that is a number or a byte string in `message`.
+// Stores a known field that is a number or a byte string in `message`.
 void TakeScalar(const Field& field, MessageView* message) {
-  uint64_t number = 0;
-  switch (field.tag) {
-    case fields::message::kType:
-      TakeEnum(field, &message->type, &message->zero_fields);
-      break;
-    case fields::message::kTo:
-      TakeNumber(field, &message->to, &message->zero_fields);
-      break;
-    case fields::message::kFrom:
-      TakeNumber(field, &message->from, &message->zero_fields);
-      break;
-    case fields::message::kTerm:
-      TakeNumber(field, &message->term, &message->zero_fields);
-      break;
-    case fields::message::kLogTerm:
-      TakeNumber(field, &message->log_term, &message->zero_fields);
-      break;
-    case fields::message::kIndex:
-      TakeNumber(field, &message->index, &message->zero_fields);
-      break;
-    case fields::message::kCommit:
-      TakeNumber(field, &message->commit, &message->zero_fields);
-      break;
-    case fields::message::kReject:
-      TakeNumber(field, &number, &message->zero_fields);
-      message->reject = number != 0;
-      break;
-    case fields::message::kRejectHint:
-      TakeNumber(field, &message->reject_hint, &message->zero_fields);
-      break;
-    case fields::message::kContext:
-      message->context = field.bytes;
-      break;
-    default:
-      TakeNumber(field, &message->vote, &message->zero_fields);
+  if (field.tag == fields::message::kType) {
+    TakeEnum(field, &message->type, &message->zero_fields);
+  } else if (field.tag == fields::message::kReject) {
+    uint64_t number = 0;
+    TakeNumber(field, &number, &message->zero_fields);
+    message->reject = number != 0;
+  } else if (field.tag == fields::message::kContext) {
+    message->context = field.bytes;
+  } else {
+    TakeNumber(field, &(message->*kNumbers[field.tag >> 3]), &message->zero_fields);
   }
 }
 
-constexpr uint32_t kEntryZeros = fields::ZeroBit(fields::entry::kType) |
-                                 fields::ZeroBit(fields::entry::kTerm) |
-                                 fields::ZeroBit(fields::entry::kIndex);
-
-constexpr uint32_t kMessageZeros =
-    fields::ZeroBit(fields::message::kType) | fields::ZeroBit(fields::message::kTo) |
-    fields::ZeroBit(fields::message::kFrom) | fields::ZeroBit(fields::message::kTerm) |
-    fields::ZeroBit(fields::message::kLogTerm) | fields::ZeroBit(fields::message::kIndex) |
-    fields::ZeroBit(fields::message::kCommit) | fields::ZeroBit(fields::message::kReject) |
-    fields::ZeroBit(fields::message::kRejectHint) | fields::ZeroBit(fields::message::kVote);
-
-// Return true if all fields in `zeros` have the value 0.
-bool ZerosMatch(uint32_t zeros, const EntryView& entry) {
-  return (zeros & ~kEntryZeros) == 0 &&
-         ZerosMatch(zeros, fields::entry::kType, static_cast<uint64_t>(entry.type)) &&
-         ZerosMatch(zeros, fields::entry::kTerm, entry.term) &&
-         ZerosMatch(zeros, fields::entry::kIndex, entry.index);
+// Return the bits that zero_fields may have: those of the fields with the value 0.
+uint32_t ZerosOf(const EntryView& entry) {
+  return (entry.type == EntryType::kNormal ? fields::ZeroBit(fields::entry::kType) : 0) |
+         (entry.term == 0 ? fields::ZeroBit(fields::entry::kTerm) : 0) |
+         (entry.index == 0 ? fields::ZeroBit(fields::entry::kIndex) : 0);
 }
-
-bool ZerosMatch(uint32_t zeros, const MessageView& message) {
-  return (zeros & ~kMessageZeros) == 0 &&
-         ZerosMatch(zeros, fields::message::kType, static_cast<uint64_t>(message.type)) &&
-         ZerosMatch(zeros, fields::message::kTo, message.to) &&
-         ZerosMatch(zeros, fields::message::kFrom, message.from) &&
-         ZerosMatch(zeros, fields::message::kTerm, message.term) &&
-         ZerosMatch(zeros, fields::message::kLogTerm, message.log_term) &&
-         ZerosMatch(zeros, fields::message::kIndex, message.index) &&
-         ZerosMatch(zeros, fields::message::kCommit, message.commit) &&
-         ZerosMatch(zeros, fields::message::kReject, message.reject ? 1 : 0) &&
-         ZerosMatch(zeros, fields::message::kRejectHint, message.reject_hint) &&
-         ZerosMatch(zeros, fields::message::kVote, message.vote);
+uint32_t ZerosOf(const MessageView& message) {
+  uint32_t zeros = message.reject ? 0 : fields::ZeroBit(fields::message::kReject);
+  if (message.type == MessageType::kHup) zeros |= fields::ZeroBit(fields::message::kType);
+  for (size_t number = 0; number < std::size(kNumbers); ++number) {
+    if (kNumbers[number] && message.*kNumbers[number] == 0) zeros |= 1u << number;
+  }
+  return zeros;
 }
 
 bool IsEncodable(const EntryView& entry) {
   return IsEntryType(static_cast<uint64_t>(entry.type)) &&
-         (entry.zero_fields == 0 || ZerosMatch(entry.zero_fields, entry)) &&
+         (entry.zero_fields == 0 || (entry.zero_fields & ~ZerosOf(entry)) == 0) &&
          AreUnknownFields(entry.unknown_fields, IsKnownOfEntry);
 }
 
@@ -177,12 +174,10 @@ bool IsEncodable(const MessageView& message) {
 bool IsOnTheWire(const MessageView& message) {
   const uint32_t zeros = message.zero_fields & ~uint32_t{kCallBit};
   for (const EntryView& entry : message.entries) {
-    if (!IsEncodable(entry)) {
-      return false;
-    }
+    if (!IsEncodable(entry)) return false;
   }
   return static_cast<int>(message.type) < kWireTypeCount &&
-         (zeros == 0 || ZerosMatch(zeros, message)) &&
+         (zeros == 0 || (zeros & ~ZerosOf(message)) == 0) &&
          (message.snapshot == nullptr ||
           AreUnknownFields(message.snapshot->unknown_fields, IsKnownOfSnapshot)) &&
          AreUnknownFields(message.unknown_fields, IsKnownOfMessage);
@@ -203,17 +198,13 @@ struct RaftpbDecoder::Runs {
       view = run;
       return;
     }
-    if (run.empty()) {
-      return;
-    }
+    if (run.empty()) return;
     if (!joined && view.data() + view.size() == run.data()) {
       view = absl::string_view(view.data(), view.size() + run.size());
       return;
     }
     if (!joined) {
-      if (buffer->capacity() < bytes_max) {
-        buffer->reserve(bytes_max);
-      }
+      if (buffer->capacity() < bytes_max) buffer->reserve(bytes_max);
       const size_t start = buffer->size();
       buffer->append(view.data(), view.size());
       view = absl::string_view(buffer->data() + start, view.size());
@@ -234,7 +225,7 @@ DecodeError RaftpbDecoder::DecodeEntry(absl::string_view bytes, EntryView* entry
   Runs unknown{&entry_unknown_, joined_bytes_max_, {}};
   ByteReader in(bytes);
   Field field;
-  while (fields::NextField(&in, &field)) {
+  while (NextField(&in, &field)) {
     if (!IsKnownOfEntry(field)) {
       unknown.Add(field.whole);
       continue;
@@ -258,9 +249,7 @@ DecodeError RaftpbDecoder::DecodeEntry(absl::string_view bytes, EntryView* entry
 }
 
 DecodeError RaftpbDecoder::AddEntry(absl::string_view bytes) {
-  if (entries_.size() >= limits_.entries_max) {
-    return DecodeError::kTooManyEntries;
-  }
+  if (entries_.size() >= limits_.entries_max) return DecodeError::kTooManyEntries;
   entries_.emplace_back();
   return DecodeEntry(bytes, &entries_.back());
 }
@@ -268,7 +257,7 @@ DecodeError RaftpbDecoder::AddEntry(absl::string_view bytes) {
 DecodeError RaftpbDecoder::AddSnapshot(absl::string_view bytes, Runs* metadata, Runs* unknown) {
   ByteReader in(bytes);
   Field field;
-  while (fields::NextField(&in, &field)) {
+  while (NextField(&in, &field)) {
     switch (field.tag) {
       case fields::snapshot::kData:
         snapshot_.data = field.bytes;
@@ -302,16 +291,14 @@ DecodeError RaftpbDecoder::Decode(absl::string_view bytes, MessageView* message)
   ByteReader in(bytes);
   Field field;
   DecodeError error = DecodeError::kNone;
-  while (error == DecodeError::kNone && fields::NextField(&in, &field)) {
+  while (error == DecodeError::kNone && NextField(&in, &field)) {
     if (field.tag == fields::message::kEntries) {
       error = AddEntry(field.bytes);
     } else if (field.tag == fields::message::kSnapshot) {
       error = AddSnapshot(field.bytes, &metadata, &snapshot_unknown);
       message->snapshot = &snapshot_;
     } else if (field.tag == fields::message::kResponses) {
-      if (responses_.size() >= limits_.entries_max) {
-        error = DecodeError::kTooManyEntries;
-      }
+      if (responses_.size() >= limits_.entries_max) error = DecodeError::kTooManyEntries;
       responses_.push_back(field.bytes);
     } else if (!IsKnownOfMessage(field)) {
       unknown.Add(field.whole);
@@ -319,9 +306,7 @@ DecodeError RaftpbDecoder::Decode(absl::string_view bytes, MessageView* message)
       TakeScalar(field, message);
     }
   }
-  if (error == DecodeError::kNone && in.failed()) {
-    error = DecodeError::kBadRaftpb;
-  }
+  if (error == DecodeError::kNone && in.failed()) error = DecodeError::kBadRaftpb;
   message->entries = entries_;
   message->responses = responses_;
   message->unknown_fields = unknown.view;

@@ -1,5 +1,3 @@
-#include <cstring>
-
 #include "codec/raftpb_fields.h"
 #include "codec/raftpb_wire.h"
 #include "codec/varint.h"
@@ -14,11 +12,6 @@ namespace fields = raftpb_fields;
 class Sizer {
  public:
   void Number(uint32_t tag, uint64_t value) { size_ += 1 + VarintSize(value); }
-  void Bytes(uint32_t tag, absl::string_view bytes) {
-    Length(tag, bytes.size());
-    size_ += bytes.size();
-  }
-  void Length(uint32_t tag, size_t length) { size_ += 1 + VarintSize(length); }
   void Raw(absl::string_view bytes) { size_ += bytes.size(); }
 
   size_t size() const { return size_; }
@@ -35,18 +28,7 @@ class Writer {
     *at_++ = static_cast<char>(tag);
     at_ = WriteVarint(value, at_);
   }
-  void Bytes(uint32_t tag, absl::string_view bytes) {
-    Length(tag, bytes.size());
-    Raw(bytes);
-  }
-  void Length(uint32_t tag, size_t length) { Number(tag, length); }
-  void Raw(absl::string_view bytes) {
-    if (!bytes.empty()) {
-      std::memcpy(at_, bytes.data(), bytes.size());
-      at_ += bytes.size();
-    }
-  }
-
+  void Raw(absl::string_view bytes) { at_ += bytes.copy(at_, bytes.size()); }
   char* at() const { return at_; }
 
  private:
@@ -55,16 +37,14 @@ class Writer {
 
 template <typename Out>
 void OptionalNumber(uint32_t tag, uint64_t value, uint32_t zero_fields, Out* out) {
-  if (value != 0 || (zero_fields & fields::ZeroBit(tag)) != 0) {
-    out->Number(tag, value);
-  }
+  if (value != 0 || (zero_fields & fields::ZeroBit(tag)) != 0) out->Number(tag, value);
 }
 
 template <typename Out>
 void OptionalBytes(uint32_t tag, absl::string_view bytes, Out* out) {
-  if (bytes.data() != nullptr) {
-    out->Bytes(tag, bytes);
-  }
+  if (bytes.data() == nullptr) return;
+  out->Number(tag, bytes.size());
+  out->Raw(bytes);
 }
 
 template <typename Out>
@@ -91,10 +71,6 @@ size_t SnapshotSize(const SnapshotView& snapshot) {
 
 void PutEntry(const EntryView& entry, Sizer* out) { out->Raw({nullptr, RaftpbSize(entry)}); }
 void PutEntry(const EntryView& entry, Writer* out) { WalkEntry(entry, out); }
-void PutSnapshot(const SnapshotView& snapshot, Sizer* out) {
-  out->Raw({nullptr, SnapshotSize(snapshot)});
-}
-void PutSnapshot(const SnapshotView& snapshot, Writer* out) { WalkSnapshot(snapshot, out); }
 
 template <typename Out>
 void WalkMessage(const MessageView& message, Out* out) {
@@ -106,20 +82,21 @@ void WalkMessage(const MessageView& message, Out* out) {
   OptionalNumber(fields::message::kLogTerm, message.log_term, zeros, out);
   OptionalNumber(fields::message::kIndex, message.index, zeros, out);
   for (const EntryView& entry : message.entries) {
-    out->Length(fields::message::kEntries, RaftpbSize(entry));
+    out->Number(fields::message::kEntries, RaftpbSize(entry));
     PutEntry(entry, out);
   }
   OptionalNumber(fields::message::kCommit, message.commit, zeros, out);
   if (message.snapshot != nullptr) {
-    out->Length(fields::message::kSnapshot, SnapshotSize(*message.snapshot));
-    PutSnapshot(*message.snapshot, out);
+    out->Number(fields::message::kSnapshot, SnapshotSize(*message.snapshot));
+    WalkSnapshot(*message.snapshot, out);
   }
   OptionalNumber(fields::message::kReject, message.reject ? 1 : 0, zeros, out);
   OptionalNumber(fields::message::kRejectHint, message.reject_hint, zeros, out);
   OptionalBytes(fields::message::kContext, message.context, out);
   OptionalNumber(fields::message::kVote, message.vote, zeros, out);
   for (const absl::string_view response : message.responses) {
-    out->Bytes(fields::message::kResponses, response);
+    out->Number(fields::message::kResponses, response.size());
+    out->Raw(response);
   }
   out->Raw(message.unknown_fields);
 }

@@ -66,17 +66,13 @@ void HeadReader::ReadNumbers(uint32_t mask, const SlotState& slot) {
   message_->reject_hint = number(fields::kRejectHint, 0);
   message_->vote = number(fields::kVote, 0);
   const uint64_t zero_fields = number(fields::kZeroFields, slot.zero_fields & ~unsigned{kCallBit});
-  if (zero_fields >= kCallBit) {
-    Refuse(DecodeError::kBadHead);
-  }
+  if (zero_fields >= kCallBit) Refuse(DecodeError::kBadHead);
   message_->zero_fields = static_cast<uint16_t>(zero_fields | (scratch_->call != 0 ? kCallBit : 0));
 }
 
 void HeadReader::ReadResponses() {
   const uint64_t count = in_->Varint();
-  if (count > entries_max_) {
-    Refuse(DecodeError::kTooManyEntries);
-  }
+  if (count > entries_max_) Refuse(DecodeError::kTooManyEntries);
   for (uint64_t at = 0; at < count && !in_->failed(); ++at) {
     scratch_->responses.push_back(in_->Sized());
   }
@@ -86,18 +82,10 @@ void HeadReader::ReadResponses() {
 void HeadReader::ReadSnapshot() {
   SnapshotView& snapshot = scratch_->snapshot;
   const uint8_t flags = in_->U8();
-  if ((flags & fields::kSnapshotReserved) != 0) {
-    Refuse(DecodeError::kBadHead);
-  }
-  if ((flags & fields::kSnapshotMetadata) != 0) {
-    snapshot.metadata = in_->Sized();
-  }
-  if ((flags & fields::kSnapshotUnknown) != 0) {
-    snapshot.unknown_fields = in_->Sized();
-  }
-  if ((flags & fields::kSnapshotData) != 0) {
-    snapshot.data = PayloadRun(in_->Varint());
-  }
+  if ((flags & fields::kSnapshotReserved) != 0) Refuse(DecodeError::kBadHead);
+  if ((flags & fields::kSnapshotMetadata) != 0) snapshot.metadata = in_->Sized();
+  if ((flags & fields::kSnapshotUnknown) != 0) snapshot.unknown_fields = in_->Sized();
+  if ((flags & fields::kSnapshotData) != 0) snapshot.data = PayloadRun(in_->Varint());
   message_->snapshot = &snapshot;
 }
 
@@ -167,24 +155,12 @@ DecodeError HeadReader::Read(const SlotState& slot) {
   }
   message_->type = static_cast<MessageType>(type);
   ReadNumbers(mask, slot);
-  if ((mask & fields::kContext) != 0) {
-    message_->context = in_->Sized();
-  }
-  if ((mask & fields::kUnknown) != 0) {
-    message_->unknown_fields = in_->Sized();
-  }
-  if ((mask & fields::kResponses) != 0) {
-    ReadResponses();
-  }
-  if ((mask & fields::kSnapshot) != 0) {
-    ReadSnapshot();
-  }
-  if ((mask & fields::kEntries) != 0) {
-    ReadEntries();
-  }
-  if (error_ != DecodeError::kNone) {
-    return error_;
-  }
+  if ((mask & fields::kContext) != 0) message_->context = in_->Sized();
+  if ((mask & fields::kUnknown) != 0) message_->unknown_fields = in_->Sized();
+  if ((mask & fields::kResponses) != 0) ReadResponses();
+  if ((mask & fields::kSnapshot) != 0) ReadSnapshot();
+  if ((mask & fields::kEntries) != 0) ReadEntries();
+  if (error_ != DecodeError::kNone) return error_;
   return in_->failed() || in_->left() != 0 ? DecodeError::kBadHead : DecodeError::kNone;
 }
 

@@ -50,15 +50,9 @@ void AddSnapshot(const SnapshotView& snapshot, std::string* head) {
   flags |= snapshot.metadata.data() != nullptr ? fields::kSnapshotMetadata : 0;
   flags |= !snapshot.unknown_fields.empty() ? fields::kSnapshotUnknown : 0;
   AddByte(flags, head);
-  if ((flags & fields::kSnapshotMetadata) != 0) {
-    AddSized(snapshot.metadata, head);
-  }
-  if ((flags & fields::kSnapshotUnknown) != 0) {
-    AddSized(snapshot.unknown_fields, head);
-  }
-  if ((flags & fields::kSnapshotData) != 0) {
-    AddVarint(snapshot.data.size(), head);
-  }
+  if ((flags & fields::kSnapshotMetadata) != 0) AddSized(snapshot.metadata, head);
+  if ((flags & fields::kSnapshotUnknown) != 0) AddSized(snapshot.unknown_fields, head);
+  if ((flags & fields::kSnapshotData) != 0) AddVarint(snapshot.data.size(), head);
 }
 
 void AddIrregularEntries(const MessageView& message, std::string* head) {
@@ -73,21 +67,11 @@ void AddIrregularEntries(const MessageView& message, std::string* head) {
     flags |= entry.zero_fields != 0 ? fields::kEntryZeros : 0;
     flags |= !entry.unknown_fields.empty() ? fields::kEntryUnknown : 0;
     AddByte(flags, head);
-    if ((flags & fields::kEntryTerm) != 0) {
-      AddVarint(entry.term, head);
-    }
-    if ((flags & fields::kEntryIndex) != 0) {
-      AddVarint(entry.index, head);
-    }
-    if ((flags & fields::kEntryZeros) != 0) {
-      AddByte(entry.zero_fields, head);
-    }
-    if ((flags & fields::kEntryUnknown) != 0) {
-      AddSized(entry.unknown_fields, head);
-    }
-    if ((flags & fields::kEntryAbsentData) == 0) {
-      AddVarint(entry.data.size(), head);
-    }
+    if ((flags & fields::kEntryTerm) != 0) AddVarint(entry.term, head);
+    if ((flags & fields::kEntryIndex) != 0) AddVarint(entry.index, head);
+    if ((flags & fields::kEntryZeros) != 0) AddByte(entry.zero_fields, head);
+    if ((flags & fields::kEntryUnknown) != 0) AddSized(entry.unknown_fields, head);
+    if ((flags & fields::kEntryAbsentData) == 0) AddVarint(entry.data.size(), head);
     term = entry.term;
     index = entry.index;
   }
@@ -109,9 +93,7 @@ void AddEntries(const MessageView& message, std::string* head) {
     AddVarint(run.longest, head);
     return;
   }
-  for (const EntryView& entry : message.entries) {
-    AddVarint(entry.data.size(), head);
-  }
+  for (const EntryView& entry : message.entries) AddVarint(entry.data.size(), head);
 }
 
 }  // namespace
@@ -123,15 +105,11 @@ void AppendRecordHead(const MessageView& message, const SlotState& slot, uint64_
   const bool shifted = own_types && type >= kMessageTypeCount;
   AddByte((shifted ? type + fields::kOwnTypesShift : type) | (call != 0 ? fields::kOfCall : 0),
           head);
-  if (call != 0) {
-    AddVarint(call, head);
-  }
+  if (call != 0) AddVarint(call, head);
   AddByte(mask & 0xff, head);
   AddByte(mask >> 8, head);
   const auto number = [mask, head](uint32_t bit, uint64_t value) {
-    if ((mask & bit) != 0) {
-      AddVarint(value, head);
-    }
+    if ((mask & bit) != 0) AddVarint(value, head);
   };
   number(fields::kTo, message.to);
   number(fields::kFrom, message.from);
@@ -142,31 +120,19 @@ void AppendRecordHead(const MessageView& message, const SlotState& slot, uint64_
   number(fields::kRejectHint, message.reject_hint);
   number(fields::kVote, message.vote);
   number(fields::kZeroFields, Zeros(message.zero_fields));
-  if ((mask & fields::kContext) != 0) {
-    AddSized(message.context, head);
-  }
-  if ((mask & fields::kUnknown) != 0) {
-    AddSized(message.unknown_fields, head);
-  }
+  if ((mask & fields::kContext) != 0) AddSized(message.context, head);
+  if ((mask & fields::kUnknown) != 0) AddSized(message.unknown_fields, head);
   if ((mask & fields::kResponses) != 0) {
     AddVarint(message.responses.size(), head);
-    for (const absl::string_view response : message.responses) {
-      AddSized(response, head);
-    }
+    for (const absl::string_view response : message.responses) AddSized(response, head);
   }
-  if ((mask & fields::kSnapshot) != 0) {
-    AddSnapshot(*message.snapshot, head);
-  }
-  if ((mask & fields::kEntries) != 0) {
-    AddEntries(message, head);
-  }
+  if ((mask & fields::kSnapshot) != 0) AddSnapshot(*message.snapshot, head);
+  if ((mask & fields::kEntries) != 0) AddEntries(message, head);
 }
 
 size_t RecordPayloadBytes(const MessageView& message) {
   size_t bytes = message.snapshot == nullptr ? 0 : message.snapshot->data.size();
-  for (const EntryView& entry : message.entries) {
-    bytes += entry.data.size();
-  }
+  for (const EntryView& entry : message.entries) bytes += entry.data.size();
   return bytes;
 }
 

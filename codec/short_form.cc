@@ -64,25 +64,17 @@ bool PlanAppendEntries(const MessageView& message, uint64_t delta, const EntryRu
     static constexpr Form kByCount[] = {Form::kEmpty, Form::kOne, Form::kTwo};
     plan->tag = TagOf(count <= 2 ? kByCount[count] : Form::kMany, wide, extra);
     fields.Add(delta, extra ? 0 : width);
-    if (count > 2) {
-      fields.Add(count_field, width);
-    }
-    if (count > 0) {
-      fields.Add(run.longest, width);
-    }
+    if (count > 2) fields.Add(count_field, width);
+    if (count > 0) fields.Add(run.longest, width);
     return true;
   }
   if (count <= 5 && narrow_delta && run.longest <= 0xff) {
     plan->tag = TagOf(count < 4 ? Form::kFewTwo : Form::kFewFour, count % 2 != 0, extra);
     fields.Add(delta, extra ? 0 : 1);
-    for (const EntryView& entry : message.entries) {
-      fields.Add(entry.data.size(), 1);
-    }
+    for (const EntryView& entry : message.entries) fields.Add(entry.data.size(), 1);
     return true;
   }
-  if (count > kMixedEntriesMax) {
-    return false;
-  }
+  if (count > kMixedEntriesMax) return false;
   const bool wide = !narrow_delta || run.longest > 0xff;
   if (wide && (!FitsSigned<int16_t>(delta) || run.longest > 0xffff || run.total > 0xffffff)) {
     return false;
@@ -157,9 +149,7 @@ EntryRun LookAtEntries(const MessageView& message, uint8_t entry_zeros) {
 }
 
 bool PlanShort(const MessageView& message, const SlotState& slot, ShortPlan* plan) {
-  if (!SameParties(message, slot) || !NothingElse(message)) {
-    return false;
-  }
+  if (!SameParties(message, slot) || !NothingElse(message)) return false;
   switch (message.type) {
     case MessageType::kApp:
       return PlanAppend(message, slot, plan);

@@ -1,7 +1,5 @@
 #include "codec/short_form_read.h"
 
-#include "codec/short_form.h"
-
 namespace hawser {
 
 DecodeError ReadAppendShape(uint8_t tag, uint64_t fields, absl::string_view behind,
@@ -30,13 +28,9 @@ DecodeError ReadAppendShape(uint8_t tag, uint64_t fields, absl::string_view behi
       shape->lengths = behind.data();
       shape->width = width;
       shape->lengths_bytes = shape->count * width;
-      if (behind.size() < shape->lengths_bytes) {
-        return DecodeError::kTruncated;
-      }
+      if (behind.size() < shape->lengths_bytes) return DecodeError::kTruncated;
       uint64_t sum = 0;
-      for (size_t at = 0; at < shape->count; ++at) {
-        sum += shape->LengthOf(at);
-      }
+      for (size_t at = 0; at < shape->count; ++at) sum += shape->LengthOf(at);
       return sum == shape->total ? DecodeError::kNone : DecodeError::kBadCheck;
     }
     default:

@@ -16,8 +16,6 @@
 
 namespace hawser {
 
-inline constexpr size_t kCheckBytes = 4;
-
 inline Form FormOf(uint8_t tag) { return static_cast<Form>(tag & kFormMask); }
 
 // Returns the first 8 bytes of `bytes` as a little-endian number. Missing bytes count as 0.
@@ -93,12 +91,8 @@ struct AppendShape {
   char few[8];
 
   size_t LengthOf(size_t at) const {
-    if (lengths == nullptr) {
-      return one_length;
-    }
-    if (width == 1) {
-      return static_cast<uint8_t>(lengths[at]);
-    }
+    if (lengths == nullptr) return one_length;
+    if (width == 1) return static_cast<uint8_t>(lengths[at]);
     uint16_t length;
     std::memcpy(&length, lengths + 2 * at, sizeof(length));
     return length;

@@ -1,5 +1,6 @@
 #include "codec/slot_table.h"
 
+#include <algorithm>
 #include <cstring>
 
 namespace hawser {
@@ -40,9 +41,7 @@ void UpdateSlot(const MessageView& message, SlotState* slot) {
 }
 
 SlotState* SlotTable::Open(uint64_t group) {
-  if (size_ / kChunk == chunks_.size()) {
-    chunks_.emplace_back(new SlotState[kChunk]);
-  }
+  if (size_ / kChunk == chunks_.size()) chunks_.emplace_back(new SlotState[kChunk]);
   SlotState* const slot = Get(size_++);
   *slot = SlotState();
   slot->group = group;
@@ -50,20 +49,14 @@ SlotState* SlotTable::Open(uint64_t group) {
 }
 
 void SlotTable::Clear() {
-  if (chunks_.size() > 1) {
-    chunks_.resize(1);
-  }
+  if (chunks_.size() > 1) chunks_.resize(1);
   size_ = 0;
 }
-
-constexpr unsigned char GroupIndex::kNoCells[];
 
 void GroupIndex::Place(uint64_t group, uint32_t slot) {
   const Hash hash = HashOf(group);
   size_t at = hash.home & mask_;
-  while (Cell(at) != 0) {
-    at = (at + 1) & mask_;
-  }
+  while (Cell(at) != 0) at = (at + 1) & mask_;
   const uint32_t cell = hash.mark << kSlotBits | slot;
   std::memcpy(memory_.get() + kCellBytes * at, &cell, kCellBytes);
 }
@@ -72,17 +65,11 @@ void GroupIndex::Resize(size_t cells) {
   memory_.reset(new unsigned char[kCellBytes * cells + kBytesBehind]());
   cells_ = memory_.get();
   mask_ = cells - 1;
-  for (uint32_t old = 0; old < used_; ++old) {
-    Place(slots_->Get(old)->group, old);
-  }
+  for (uint32_t old = 0; old < used_; ++old) Place(slots_->Get(old)->group, old);
 }
 
 void GroupIndex::Add(uint64_t group, uint32_t slot) {
-  if (mask_ == 0) {
-    Resize(kCellsMin);
-  } else if ((used_ + 1) * 4 > (mask_ + 1) * 3) {
-    Resize(2 * (mask_ + 1));
-  }
+  if ((used_ + 1) * 4 > (mask_ + 1) * 3) Resize(std::max(kCellsMin, 2 * (mask_ + 1)));
   Place(group, slot);
   ++used_;
 }

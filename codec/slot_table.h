@@ -89,9 +89,7 @@ class GroupIndex {
     const Hash hash = HashOf(group);
     for (size_t at = hash.home;; ++at) {
       const uint32_t cell = Cell(at & mask_);
-      if (cell == 0) {
-        return kNotFound;
-      }
+      if (cell == 0) return kNotFound;
       if (cell >> kSlotBits == hash.mark && slots_->Get(cell % kSlotsMax)->group == group) {
         return cell % kSlotsMax;
       }

@@ -32,9 +32,7 @@ inline const char* ReadVarint(const char* in, const char* end, uint64_t* value) 
   uint64_t result = 0;
   for (int shift = 0; in < end; shift += 7) {
     const uint64_t byte = static_cast<uint8_t>(*in++);
-    if (shift == 63 && byte > 1) {
-      return nullptr;
-    }
+    if (shift == 63 && byte > 1) return nullptr;
     result |= (byte & 0x7f) << shift;
     if (byte < 0x80) {
       *value = result;

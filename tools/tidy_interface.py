@@ -39,7 +39,8 @@ def public_functions(tree: "tidy.Tree") -> Findings:
     for path in tidy_lists.HEADERS_OF_APPLICATIONS:
         if path not in tree.files:
             continue
-        declared = re.findall(r"\b([A-Z][a-z]\w*)\(", tidy_cpp.strip_comments(tree.text(path)))
+        declared = re.findall(r"\b([A-Z][a-z]\w*|[a-z]+_\w+)\(",
+                              tidy_cpp.strip_comments(tree.text(path)))
         for name in sorted(set(declared)):
             if name not in tidy_lists.UNUSED_FUNCTIONS and not re.search(rf"\b{name}\b", users):
                 yield path, 1, f"{name} is used only by tests; add its first user"

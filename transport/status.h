@@ -97,9 +97,9 @@ struct RdmaPathStatus {
 
 // The snapshots that this node has sent to a peer with SendSnapshot.
 struct SnapshotCounts {
-  uint64_t handled = 0;    // The peer has the whole content.
-  uint64_t failed = 0;     // Includes those that were too large.
-  uint64_t too_large = 0;  // The version of the peer accepts only smaller snapshots.
+  uint64_t handled = 0;  // The peer has the whole content.
+  uint64_t failed = 0;
+  uint64_t too_large = 0;  // Always 0: every version accepts snapshots of any size.
 };
 
 // What the messages between this node and a peer say about the log of a Raft group. Everything is 0
@@ -171,7 +171,7 @@ struct PeerStatus {
   uint64_t frames_held = 0;        // Received frames that wait for the end of a switch.
   std::array<uint64_t, kLaneCount> unacknowledged_frame_bytes{};  // By lane.
   int64_t rtt_us = 0;  // Round trip of the last PING on `link`; 0 if unknown.
-  // True if frames of the peer arrive, but it has acknowledged and answered nothing for 10 s.
+  // True if frames of the peer arrive, but it has sent no new acknowledgement or PONG for 10 s.
   bool stalled = false;
   // How long an append that was sent has waited for its acknowledgement; 0 if there is none.
   int64_t append_waiting_ms = 0;

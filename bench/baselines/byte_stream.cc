@@ -212,7 +212,7 @@ class ByteFollower : public FollowerSide {
     }
     const ReplicaFollower::Verdict verdict = follower_.EndAppend();
     if (verdict == ReplicaFollower::Verdict::kBroken) fail_(follower_.error());
-    if (verdict == ReplicaFollower::Verdict::kAnswer) unsent_.push_back(follower_.last_index());
+    if (verdict == ReplicaFollower::Verdict::kRespond) unsent_.push_back(follower_.last_index());
   }
 
   const FailFn fail_;

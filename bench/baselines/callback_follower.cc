@@ -31,7 +31,7 @@ class FollowerStream : public grpc::ServerBidiReactor<raftpb::Message, raftpb::M
     if (!ok) return Finish(grpc::Status::OK);
     const ReplicaFollower::Verdict verdict = Receive(append_, follower_);
     if (verdict == ReplicaFollower::Verdict::kBroken) fail_(follower_->error());
-    if (verdict == ReplicaFollower::Verdict::kAnswer) Respond(follower_->last_index());
+    if (verdict == ReplicaFollower::Verdict::kRespond) Respond(follower_->last_index());
     StartRead(&append_);
   }
 

@@ -285,7 +285,7 @@ class LibraftFollower : public FollowerSide {
     }
     const ReplicaFollower::Verdict verdict = follower_.EndAppend();
     if (verdict == ReplicaFollower::Verdict::kBroken) fail_(follower_.error());
-    return verdict == ReplicaFollower::Verdict::kAnswer;
+    return verdict == ReplicaFollower::Verdict::kRespond;
   }
 
   const FailFn fail_;

@@ -140,7 +140,7 @@ class SyncFollower : public FollowerSide, public NaiveReplicate::Service {
     while (stream->Read(&append)) {
       const ReplicaFollower::Verdict verdict = Receive(append, &follower_);
       if (verdict == ReplicaFollower::Verdict::kBroken) fail_(follower_.error());
-      if (verdict != ReplicaFollower::Verdict::kAnswer) continue;
+      if (verdict != ReplicaFollower::Verdict::kRespond) continue;
       resp.set_index(follower_.last_index());
       if (!stream->Write(resp)) break;
     }

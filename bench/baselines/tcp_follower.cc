@@ -105,7 +105,7 @@ class TcpFollower : public FollowerSide {
       if (size == kInvalidFrame) fail_("the leader sent an invalid append");
       if (verdict == ReplicaFollower::Verdict::kBroken) fail_(follower_.error());
       stream_->input().Consume(size);
-      if (verdict == ReplicaFollower::Verdict::kAnswer) {
+      if (verdict == ReplicaFollower::Verdict::kRespond) {
         framing_->WriteResponse(follower_.last_index(), &stream_->output());
       }
     }

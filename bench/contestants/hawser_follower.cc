@@ -64,7 +64,7 @@ class HawserFollower : public FollowerSide, private RaftHandler {
     }
     const ReplicaFollower::Verdict verdict = follower_.EndAppend();
     if (verdict == ReplicaFollower::Verdict::kBroken) fail_(follower_.error());
-    if (verdict != ReplicaFollower::Verdict::kAnswer) return;
+    if (verdict != ReplicaFollower::Verdict::kRespond) return;
     resp_.index = groups_.IndexInGroup(follower_.last_index());
     const SendResult result = node_.transport().Send(from, group, resp_);
     if (result != SendResult::kAccepted) {

@@ -158,15 +158,15 @@ bool Measure(const LinkCase& c, const std::vector<int>& cores, LinkResult* resul
   if (!fds.ok() || pipe(results) != 0) {
     ExitWithError("cannot create the channels to the child processes");
   }
-  const pid_t answering = RunEnd(cores, 1, [&] {
+  const pid_t responding = RunEnd(cores, 1, [&] {
     close(fds->first);
     ControlChannel other(fds->second);
-    return RunAnswering(c, &other);
+    return RunResponding(c, &other);
   });
   const pid_t measuring = RunEnd(cores, 0, [&]() -> absl::Status {
     close(fds->second);
     ControlChannel other(fds->first);
-    absl::StatusOr<LinkResult> measured = RunMeasuring(c, &other, answering);
+    absl::StatusOr<LinkResult> measured = RunMeasuring(c, &other, responding);
     if (!measured.ok()) return measured.status();
     if (write(results[1], &*measured, sizeof(*measured)) == sizeof(*measured)) {
       return absl::OkStatus();
@@ -179,8 +179,8 @@ bool Measure(const LinkCase& c, const std::vector<int>& cores, LinkResult* resul
   const bool received = read(results[0], result, sizeof(*result)) == sizeof(*result);
   close(results[0]);
   const bool measured = ExitedWell(measuring);
-  if (!measured) kill(answering, SIGKILL);
-  return ExitedWell(answering) && measured && received;
+  if (!measured) kill(responding, SIGKILL);
+  return ExitedWell(responding) && measured && received;
 }
 
 int Main(const std::vector<std::string>& command) {

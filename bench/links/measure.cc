@@ -35,8 +35,8 @@ struct Meters {
 
 class Measuring {
  public:
-  Measuring(const LinkCase& c, clockid_t answering_clock)
-      : case_(c), end_(c), answering_clock_(answering_clock) {}
+  Measuring(const LinkCase& c, clockid_t responding_clock)
+      : case_(c), end_(c), responding_clock_(responding_clock) {}
 
   absl::StatusOr<LinkResult> Run(ControlChannel* other) {
     if (absl::Status status = end_.Dial(other); !status.ok()) return status;
@@ -89,7 +89,7 @@ class Measuring {
   }
 
   Meters Read() const {
-    return {NowNs(), CpuNs(CLOCK_PROCESS_CPUTIME_ID) + CpuNs(answering_clock_), end_.counters()};
+    return {NowNs(), CpuNs(CLOCK_PROCESS_CPUTIME_ID) + CpuNs(responding_clock_), end_.counters()};
   }
 
   LinkResult Difference(const Meters& before, const Meters& after, uint64_t messages) const {
@@ -111,7 +111,7 @@ class Measuring {
 
   const LinkCase case_;
   LinkEnd end_;
-  const clockid_t answering_clock_;
+  const clockid_t responding_clock_;
   LatencyHistogram latencies_;
   int64_t min_ns_ = INT64_MAX;
   uint64_t sent_ = 0;
@@ -125,16 +125,17 @@ StreamWindow WindowOf(const LinkCase& c) {
   return {std::max<uint64_t>(messages, 1), std::max<uint64_t>(messages / kAcksAWindow, 1)};
 }
 
-absl::StatusOr<LinkResult> RunMeasuring(const LinkCase& c, ControlChannel* other, pid_t answering) {
+absl::StatusOr<LinkResult> RunMeasuring(const LinkCase& c, ControlChannel* other,
+                                        pid_t responding) {
   clockid_t clock;
-  if (const int error = clock_getcpuclockid(answering, &clock); error != 0) {
+  if (const int error = clock_getcpuclockid(responding, &clock); error != 0) {
     return absl::ErrnoToStatus(error, "cannot read the CPU clock of the responding process");
   }
   Measuring measuring(c, clock);
   return measuring.Run(other);
 }
 
-absl::Status RunAnswering(const LinkCase& c, ControlChannel* other) {
+absl::Status RunResponding(const LinkCase& c, ControlChannel* other) {
   LinkEnd end(c);
   if (absl::Status status = end.Accept(other); !status.ok()) return status;
   const uint64_t every = c.test == LinkTest::kPingPong ? 1 : WindowOf(c).ack_every;

@@ -12,12 +12,12 @@
 
 namespace hawser::bench {
 
-// Runs the measuring process, which dials and sends messages. `answering` is the pid of the
+// Runs the measuring process, which dials and sends messages. `responding` is the pid of the
 // responding process.
-absl::StatusOr<LinkResult> RunMeasuring(const LinkCase& c, ControlChannel* other, pid_t answering);
+absl::StatusOr<LinkResult> RunMeasuring(const LinkCase& c, ControlChannel* other, pid_t responding);
 
 // Runs the responding process until the link is closed.
-absl::Status RunAnswering(const LinkCase& c, ControlChannel* other);
+absl::Status RunResponding(const LinkCase& c, ControlChannel* other);
 
 // The number of messages that may be in flight in a stream test, and the number of messages after
 // which the responding process sends an acknowledgement.

@@ -41,14 +41,14 @@ struct UrgentBoundResult {
 };
 
 // Run the responding and the measuring process over Hawser, which sends heartbeats in a lane of
-// their own. AnswerWithHawser() runs until its process is killed.
-void AnswerWithHawser(const UrgentBoundCase& c);
+// their own. RespondWithHawser() runs until its process is killed.
+void RespondWithHawser(const UrgentBoundCase& c);
 UrgentBoundResult MeasureHawser(const UrgentBoundCase& c);
 
 // Run the responding and the measuring process over one gRPC stream that carries all messages in
 // the order in which they were sent, with as much data in flight as Hawser's credit allows.
-// AnswerWithFifo() runs until its process is killed.
-void AnswerWithFifo(const UrgentBoundCase& c);
+// RespondWithFifo() runs until its process is killed.
+void RespondWithFifo(const UrgentBoundCase& c);
 UrgentBoundResult MeasureFifo(const UrgentBoundCase& c);
 
 }  // namespace hawser::bench

@@ -79,7 +79,7 @@ void Parse(const grpc::ByteBuffer& buffer, char* type, int64_t* value, size_t* b
 
 }  // namespace
 
-void AnswerWithFifo(const UrgentBoundCase& c) {
+void RespondWithFifo(const UrgentBoundCase& c) {
   grpc::ServerBuilder builder;
   grpc::AsyncGenericService service;
   builder.RegisterAsyncGenericService(&service);

@@ -18,7 +18,7 @@ namespace hawser::bench {
 namespace {
 
 constexpr NodeId kMeasuring = 1;
-constexpr NodeId kAnswering = 2;
+constexpr NodeId kResponding = 2;
 // The groups of the load, and of the small appends that are measured.
 constexpr GroupId kLoadGroup = 0;
 constexpr GroupId kMeasuredGroup = 1;
@@ -139,7 +139,7 @@ class LoadSender {
     if (load_ == Load::kContent || load_ == Load::kAppendsAndContent) {
       MessageView snapshot;
       snapshot.type = MessageType::kSnap;
-      transport->SendSnapshot(kAnswering, kLoadGroup, snapshot,
+      transport->SendSnapshot(kResponding, kLoadGroup, snapshot,
                               std::make_unique<EndlessReader>(c.records), absl::InfiniteFuture(),
                               [](CallResult) {});
     }
@@ -162,7 +162,7 @@ class LoadSender {
       waiting_.fetch_add(1);
       const Hold hold = {[](void* self) { static_cast<LoadSender*>(self)->waiting_.fetch_sub(1); },
                          this};
-      HAWSER_CHECK(transport_->Send(kAnswering, kLoadGroup, message_, hold) ==
+      HAWSER_CHECK(transport_->Send(kResponding, kLoadGroup, message_, hold) ==
                    SendResult::kAccepted);
       if (load_ != Load::kBulk) ++message_.index;
     }
@@ -199,7 +199,7 @@ class SmallAppends {
     entry.data = data_.Next(kSmallAppendBytes);
     message.entries = absl::MakeConstSpan(&entry, 1);
     measurer_->OnAppend(index_);
-    transport_->Send(kAnswering, kMeasuredGroup, message);
+    transport_->Send(kResponding, kMeasuredGroup, message);
   }
 
  private:
@@ -211,9 +211,9 @@ class SmallAppends {
 
 }  // namespace
 
-void AnswerWithHawser(const UrgentBoundCase& c) {
+void RespondWithHawser(const UrgentBoundCase& c) {
   Responder raft;
-  auto transport = Transport::Create(OptionsOf(kAnswering, c.there, c.compression), &raft);
+  auto transport = Transport::Create(OptionsOf(kResponding, c.there, c.compression), &raft);
   HAWSER_CHECK(transport.ok());
   raft.transport = transport->get();
   HAWSER_CHECK((*transport)->AddPeer(kMeasuring, {AddressOf(c.here)}).ok());
@@ -225,7 +225,7 @@ UrgentBoundResult MeasureHawser(const UrgentBoundCase& c) {
   Measurer raft;
   auto transport = Transport::Create(OptionsOf(kMeasuring, c.here, c.compression), &raft);
   HAWSER_CHECK(transport.ok());
-  HAWSER_CHECK((*transport)->AddPeer(kAnswering, {AddressOf(c.there)}).ok());
+  HAWSER_CHECK((*transport)->AddPeer(kResponding, {AddressOf(c.there)}).ok());
   HAWSER_CHECK((*transport)->Start().ok());
   while (!raft.up.load()) usleep(1000);
   LoadSender load(c, transport->get());
@@ -253,7 +253,7 @@ UrgentBoundResult MeasureHawser(const UrgentBoundCase& c) {
     }
     const int64_t sent_ns = NowNs();
     heartbeat.context = {reinterpret_cast<const char*>(&sent_ns), sizeof(sent_ns)};
-    (*transport)->Send(kAnswering, kLoadGroup, heartbeat);
+    (*transport)->Send(kResponding, kLoadGroup, heartbeat);
     appends.SendOne();
   }
   raft.measuring.store(false);

@@ -38,14 +38,14 @@ namespace {
 
 struct Contestant {
   const char* name;
-  void (*answer)(const UrgentBoundCase&);
+  void (*respond)(const UrgentBoundCase&);
   UrgentBoundResult (*measure)(const UrgentBoundCase&);
   Compression compression;
 };
 constexpr Contestant kContestants[] = {
-    {"hawser", &AnswerWithHawser, &MeasureHawser, Compression::kOff},
-    {"hawser_zstd", &AnswerWithHawser, &MeasureHawser, Compression::kOn},
-    {"fifo", &AnswerWithFifo, &MeasureFifo, Compression::kOff}};
+    {"hawser", &RespondWithHawser, &MeasureHawser, Compression::kOff},
+    {"hawser_zstd", &RespondWithHawser, &MeasureHawser, Compression::kOn},
+    {"fifo", &RespondWithFifo, &MeasureFifo, Compression::kOff}};
 
 struct LoadRow {
   const char* name;
@@ -78,7 +78,7 @@ bool RunCase(const Contestant& contestant, Load load, UrgentBoundResult* result)
   int fds[2];
   if (pipe(fds) != 0) return false;
   const pid_t pid = Fork([&] {
-    auto pair = NetPair::Enter([&] { contestant.answer(c); });
+    auto pair = NetPair::Enter([&] { contestant.respond(c); });
     absl::Status status = pair.status();
     if (status.ok()) status = (*pair)->Shape(absl::StrFormat("%dmbit", absl::GetFlag(FLAGS_mbit)));
     if (!status.ok()) {

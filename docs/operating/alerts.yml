@@ -114,12 +114,6 @@ groups:
         annotations:
           summary: "Snapshots of {{ $labels.instance }} do not arrive at node {{ $labels.peer }}"
           runbook_url: https://example.com/hawser/runbook.md#hawsersnapshotsfail
-      - alert: HawserPeerTooOld
-        expr: increase(hawser_snapshots_total{result="too_large"}[15m]) > 0
-        labels: {severity: critical}
-        annotations:
-          summary: "Node {{ $labels.peer }} needs a snapshot that its version cannot receive: upgrade it"
-          runbook_url: https://example.com/hawser/runbook.md#hawserpeertooold
       - alert: HawserConnectionsRefused
         expr: >-
           increase(hawser_connections_refused_total{reason!~"local_stop|peer_stop|replaced|tie_lost|drained|link_error"}[5m]) > 0

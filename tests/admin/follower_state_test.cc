@@ -168,7 +168,6 @@ TEST(ReplicationLagTest, FormerLeaderReportsNothing) {
 // Returns the cause after `seconds` if each append is handled after `handled_ms` and has its
 // response after `response_ms`, while bytes are on their way for `busy_ms` of each second.
 std::string CauseOf(int64_t handled_ms, int64_t response_ms, int64_t busy_ms, int seconds = 12) {
-  constexpr int64_t kMs = 1000000;
   Leader leader;
   PeerStatus& peer = leader.status.peers[0];
   AppendDelay delays;

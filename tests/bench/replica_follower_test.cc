@@ -30,41 +30,41 @@ Verdict Append(ReplicaFollower* follower, uint64_t first_index, int entries = 1,
 
 TEST(ReplicaFollowerTest, RespondsToEachMessageByDefault) {
   ReplicaFollower follower(MakeWorkload(16, 1, 1));
-  EXPECT_EQ(Append(&follower, 1), Verdict::kAnswer);
+  EXPECT_EQ(Append(&follower, 1), Verdict::kRespond);
   EXPECT_EQ(follower.last_index(), 1u);
-  EXPECT_EQ(Append(&follower, 2), Verdict::kAnswer);
+  EXPECT_EQ(Append(&follower, 2), Verdict::kRespond);
   EXPECT_EQ(follower.last_index(), 2u);
 }
 
 TEST(ReplicaFollowerTest, AckEveryReducesTheNumberOfResponses) {
   ReplicaFollower follower(MakeWorkload(16, 2, 3));
-  EXPECT_EQ(Append(&follower, 1, 2), Verdict::kDoNotAnswer);
-  EXPECT_EQ(Append(&follower, 3, 2), Verdict::kDoNotAnswer);
-  EXPECT_EQ(Append(&follower, 5, 2), Verdict::kAnswer);
+  EXPECT_EQ(Append(&follower, 1, 2), Verdict::kDoNotRespond);
+  EXPECT_EQ(Append(&follower, 3, 2), Verdict::kDoNotRespond);
+  EXPECT_EQ(Append(&follower, 5, 2), Verdict::kRespond);
   EXPECT_EQ(follower.last_index(), 6u);
-  EXPECT_EQ(Append(&follower, 7, 2), Verdict::kDoNotAnswer);
+  EXPECT_EQ(Append(&follower, 7, 2), Verdict::kDoNotRespond);
 }
 
 // The leader sends at most `depth` uncommitted entries. A follower that waited for more before it
 // responded would wait forever.
 TEST(ReplicaFollowerTest, RespondsBeforeTheLeaderReachesItsDepth) {
   ReplicaFollower at_depth_1(MakeWorkload(1, 1, 64));
-  EXPECT_EQ(Append(&at_depth_1, 1), Verdict::kAnswer);
+  EXPECT_EQ(Append(&at_depth_1, 1), Verdict::kRespond);
   ReplicaFollower at_depth_4(MakeWorkload(4, 2, 64));
-  EXPECT_EQ(Append(&at_depth_4, 1, 2), Verdict::kDoNotAnswer);
-  EXPECT_EQ(Append(&at_depth_4, 3, 2), Verdict::kAnswer);
+  EXPECT_EQ(Append(&at_depth_4, 1, 2), Verdict::kDoNotRespond);
+  EXPECT_EQ(Append(&at_depth_4, 3, 2), Verdict::kRespond);
 }
 
 TEST(ReplicaFollowerTest, LostMessageIsDetected) {
   ReplicaFollower follower(MakeWorkload(16, 1, 1));
-  EXPECT_EQ(Append(&follower, 1), Verdict::kAnswer);
+  EXPECT_EQ(Append(&follower, 1), Verdict::kRespond);
   EXPECT_EQ(Append(&follower, 3), Verdict::kBroken);
   EXPECT_EQ(follower.error(), "received an invalid append: expected previous index 1, got 2");
 }
 
 TEST(ReplicaFollowerTest, RepeatedMessageIsDetected) {
   ReplicaFollower follower(MakeWorkload(16, 1, 1));
-  EXPECT_EQ(Append(&follower, 1), Verdict::kAnswer);
+  EXPECT_EQ(Append(&follower, 1), Verdict::kRespond);
   EXPECT_EQ(Append(&follower, 1), Verdict::kBroken);
 }
 
@@ -83,7 +83,7 @@ TEST(ReplicaFollowerTest, EntriesAreStored) {
     ReplicaFollower follower(workload);
     const uint64_t entries = storage == SYNCED ? 3 : 70;
     for (uint64_t index = 1; index <= entries; ++index) {
-      ASSERT_EQ(Append(&follower, index, 1, 1 << 20), Verdict::kAnswer) << follower.error();
+      ASSERT_EQ(Append(&follower, index, 1, 1 << 20), Verdict::kRespond) << follower.error();
     }
   }
 }

@@ -191,7 +191,7 @@ TEST(ReplicaLeaderTest, EveryAckPolicyReachesTheGoal) {
             }
             const ReplicaFollower::Verdict verdict = followers[i].EndAppend();
             ASSERT_NE(verdict, ReplicaFollower::Verdict::kBroken);
-            if (verdict != ReplicaFollower::Verdict::kAnswer) continue;
+            if (verdict != ReplicaFollower::Verdict::kRespond) continue;
             ASSERT_TRUE(leader.OnAppResp(i, followers[i].last_index(), 1));
           }
           ASSERT_TRUE(leader.Idle()) << "depth " << depth << ", " << per_message

@@ -40,7 +40,7 @@ class Lane {
     CodecCounters::Kind& sent = sent_.kinds[static_cast<size_t>(message.type)];
     ++sent.missed;
     if (call_ == 0 && maker->OneIn(20)) {
-      std::string whole(MessageEncoder::WholeSizeBound(message), '\0');
+      std::string whole(MessageEncoder::SizeBound(message), '\0');
       whole.resize(encoder_.EncodeWhole(group, message, &whole[0], whole.size()));
       Arrives(group, message, decoder_.Decode(whole, &decoded_), whole.size());
     } else if (maker->OneIn(4)) {

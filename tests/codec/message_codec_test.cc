@@ -305,7 +305,7 @@ TEST(MessageCodecTest, WholeMessagesMixWithOtherForms) {
       ASSERT_TRUE(pair.RoundTrip(group, message));
       continue;
     }
-    std::string bytes(MessageEncoder::WholeSizeBound(message), '\0');
+    std::string bytes(MessageEncoder::SizeBound(message), '\0');
     bytes.resize(pair.encoder.EncodeWhole(group, message, &bytes[0], bytes.size()));
     DecodedMessage decoded;
     ASSERT_EQ(pair.decoder.Decode(bytes, &decoded), DecodeError::kNone);
@@ -332,7 +332,7 @@ TEST(MessageCodecTest, HasJoinedIsTrueOnlyAfterScatteredUnknownFields) {
     EXPECT_FALSE(pair.decoder.has_joined());
   }
   const MessageView message = maker.Append(0, 1, 10);
-  std::string whole(MessageEncoder::WholeSizeBound(message), '\0');
+  std::string whole(MessageEncoder::SizeBound(message), '\0');
   whole.resize(pair.encoder.EncodeWhole(0, message, &whole[0], whole.size()));
   ASSERT_EQ(pair.decoder.Decode(whole, &decoded), DecodeError::kNone);
   EXPECT_FALSE(pair.decoder.has_joined());

@@ -25,7 +25,6 @@ constexpr std::array<size_t, 8> kSizes = {64, 64, 1000, 4000, 0, 300, 20000, 64}
 constexpr uint64_t kLargeEvery = 500;
 constexpr size_t kLargeBytes = 200 * kKiB;
 constexpr size_t kSnapshotBytes = 100 * kKiB;
-constexpr int64_t kMs = 1000000;
 constexpr int64_t kUrgentEveryNs = 10 * kMs;
 constexpr int64_t kSnapshotEveryNs = 50 * kMs;
 constexpr int64_t kSampleEveryNs = 100 * kMs;

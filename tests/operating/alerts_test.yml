@@ -123,7 +123,6 @@ tests:
     input_series:
       - {series: 'hawser_snapshots_total{instance="a", peer="2", result="failed"}', values: '0x4 1x20'}
       - {series: 'hawser_snapshots_total{instance="a", peer="3", result="failed"}', values: '0x4 1 2 3x20'}
-      - {series: 'hawser_snapshots_total{instance="a", peer="3", result="too_large"}', values: '0x4 1x20'}
     alert_rule_test:
       - eval_time: 3m
         alertname: HawserSnapshotsFail
@@ -132,13 +131,6 @@ tests:
             exp_annotations:
               summary: "Snapshots of a do not arrive at node 3"
               runbook_url: https://example.com/hawser/runbook.md#hawsersnapshotsfail
-      - eval_time: 3m
-        alertname: HawserPeerTooOld
-        exp_alerts:
-          - exp_labels: {severity: critical, instance: a, peer: 3, result: too_large}
-            exp_annotations:
-              summary: "Node 3 needs a snapshot that its version cannot receive: upgrade it"
-              runbook_url: https://example.com/hawser/runbook.md#hawserpeertooold
   # Node 3 is only far away.
   - interval: 5s
     input_series:

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/clock.h"
 #include "tests/support/fake_link.h"
 
 namespace hawser {
@@ -18,7 +19,6 @@ inline constexpr uint32_t kNetworkTroubles = 7;
 template <typename Below>
 void MakeTrouble(FakeNetwork* network, uint32_t which, const std::string& a, const std::string& b,
                  Below below) {
-  constexpr int64_t kMs = 1000000;
   switch (which) {
     case 0:
       return network->Cut(a, b, below(200) * kMs, below(200) * kMs);

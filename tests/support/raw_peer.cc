@@ -62,7 +62,11 @@ bool RawPeer::Open(FakeCluster* cluster, FakeNode* node) {
   return cluster->RunUntil([&] { return node->Describe(id_).state == PeerState::kUp; });
 }
 
-Hello RawPeer::MakeHello(NodeId to) const { return RawHello(id_, to, incarnation); }
+Hello RawPeer::MakeHello(NodeId to) const {
+  Hello hello = RawHello(id_, to, incarnation);
+  hello.features = features;
+  return hello;
+}
 
 void RawPeer::SendHello(const Hello& hello) { SendControl(FrameType::kHello, EncodeHello(hello)); }
 

@@ -62,17 +62,17 @@ absl::StatusOr<std::string> AskServer(const std::string& address, absl::string_v
       static_cast<ssize_t>(sent.size())) {
     return Error(address);
   }
-  std::string answer;
+  std::string response;
   char bytes[4096];
   ssize_t count = 0;
   while ((count = recv(socket.fd(), bytes, sizeof bytes, 0)) > 0) {
-    answer.append(bytes, static_cast<size_t>(count));
+    response.append(bytes, static_cast<size_t>(count));
   }
   if (count < 0) return Error(address);
-  if (answer.empty())
+  if (response.empty())
     return absl::UnavailableError(absl::StrCat(address, ": the server closed the connection"));
-  answer.pop_back();
-  return answer;
+  response.pop_back();
+  return response;
 }
 
 absl::StatusOr<std::string> AskLeader(const std::vector<std::string>& addresses,
@@ -82,11 +82,11 @@ absl::StatusOr<std::string> AskLeader(const std::vector<std::string>& addresses,
   for (size_t turn = 0; absl::Now() < deadline; ++turn) {
     std::string address = addresses[turn % addresses.size()];
     for (size_t hop = 0; hop <= addresses.size(); ++hop) {
-      const absl::StatusOr<std::string> answer = AskServer(address, line, kResponsePatience);
-      last = answer.ok() ? *answer : std::string(answer.status().message());
+      const absl::StatusOr<std::string> response = AskServer(address, line, kResponsePatience);
+      last = response.ok() ? *response : std::string(response.status().message());
       absl::string_view to = last;
-      if (!answer.ok() || last == "unavailable" || absl::StartsWith(last, "failed ")) break;
-      if (!absl::ConsumePrefix(&to, "redirect ")) return *answer;
+      if (!response.ok() || last == "unavailable" || absl::StartsWith(last, "failed ")) break;
+      if (!absl::ConsumePrefix(&to, "redirect ")) return *response;
       address = std::string(to);
     }
     absl::SleepFor(kPause);

@@ -113,8 +113,8 @@ int Serve(const std::map<raft_id, KvServerOptions::Member>& members) {
 
 int ShowStatus(const std::vector<std::string>& addresses) {
   for (const std::string& address : addresses) {
-    const absl::StatusOr<std::string> answer = AskServer(address, "status", absl::Seconds(2));
-    const std::string text = answer.ok() ? *answer : std::string(answer.status().message());
+    const absl::StatusOr<std::string> response = AskServer(address, "status", absl::Seconds(2));
+    const std::string text = response.ok() ? *response : std::string(response.status().message());
     std::printf("%s\n", text.c_str());
   }
   return 0;
@@ -130,10 +130,10 @@ int Main(const std::vector<std::string>& words) {
   if (words.empty()) return Fail("no command given; use serve, put, get, transfer or status");
   if (words[0] == "serve") return Serve(members);
   if (words[0] == "status") return ShowStatus(addresses);
-  const absl::StatusOr<std::string> answer = AskLeader(
+  const absl::StatusOr<std::string> response = AskLeader(
       addresses, absl::StrJoin(words, " "), absl::Seconds(absl::GetFlag(FLAGS_patience_seconds)));
-  if (!answer.ok()) return Fail(answer.status().message());
-  std::printf("%s\n", answer->c_str());
+  if (!response.ok()) return Fail(response.status().message());
+  std::printf("%s\n", response->c_str());
   return 0;
 }
 

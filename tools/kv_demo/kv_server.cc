@@ -198,7 +198,7 @@ void KvServer::OnConnection() {
                   }
                   uv_read_stop(stream);
                   reader->asked = true;
-                  reader->server->Answer(reader, absl::string_view(reader->in).substr(0, end));
+                  reader->server->Respond(reader, absl::string_view(reader->in).substr(0, end));
                 });
 }
 
@@ -215,7 +215,7 @@ void KvServer::Reply(Client* client, const std::string& text) {
            [](uv_write_t* write, int) { static_cast<Client*>(write->data)->Close(); });
 }
 
-void KvServer::Answer(Client* client, absl::string_view line) {
+void KvServer::Respond(Client* client, absl::string_view line) {
   const std::vector<absl::string_view> words = absl::StrSplit(line, absl::MaxSplits(' ', 2));
   if (words[0] == "status") return Reply(client, Status());
   if (closing_) return Reply(client, "unavailable");

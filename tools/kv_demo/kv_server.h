@@ -75,7 +75,7 @@ class KvServer {
 
   void OnConnection();
   // Executes a request of `client`.
-  void Answer(Client* client, absl::string_view line);
+  void Respond(Client* client, absl::string_view line);
   // Receives libraft's error code, and the index of the entry if the code is 0.
   using PutEnd = absl::AnyInvocable<void(int status, raft_index index) &&>;
   void Propose(const std::string& command, PutEnd end);

@@ -77,7 +77,7 @@ class ServedCalls {
     uint64_t number = 0;        // The number that was received.
     Lane lane = Lane::kUrgent;  // The lane of the response to a Call. The response to an append is
                                 // sent in the lane for its size.
-    QueuedMessage* answer = nullptr;
+    QueuedMessage* response = nullptr;
     uint64_t behind = kNone;  // The key of the next append of the group. Set by ServedCalls.
   };
 
@@ -93,12 +93,12 @@ class ServedCalls {
   }
 
   // Adds the response to the call `key`. Calls `send(call)` for every call whose response can be
-  // sent now. Returns false if there is no such call; then `answer` still belongs to the caller.
+  // sent now. Returns false if there is no such call; then `response` still belongs to the caller.
   template <typename Send>
-  bool Answer(uint64_t key, QueuedMessage* answer, Send send) {
+  bool Respond(uint64_t key, QueuedMessage* response, Send send) {
     const auto found = calls_.find(key);
-    if (found == calls_.end() || found->second.answer != nullptr) return false;
-    found->second.answer = answer;
+    if (found == calls_.end() || found->second.response != nullptr) return false;
+    found->second.response = response;
     if (!found->second.append) {
       send(Take(found));
       return true;
@@ -107,7 +107,7 @@ class ServedCalls {
     uint64_t& first = order->second.first;
     while (first != kNone) {
       const auto next = calls_.find(first);
-      if (next->second.answer == nullptr) return true;
+      if (next->second.response == nullptr) return true;
       const Call served = Take(next);
       first = served.behind;
       send(served);
@@ -116,12 +116,12 @@ class ServedCalls {
     return true;
   }
 
-  // Removes all calls, because the link was lost. Calls `drop(answer)` for each response that was
+  // Removes all calls, because the link was lost. Calls `drop(response)` for each response that was
   // not sent.
   template <typename Drop>
   void Clear(Drop drop) {
     for (const auto& entry : calls_) {
-      if (entry.second.answer != nullptr) drop(entry.second.answer);
+      if (entry.second.response != nullptr) drop(entry.second.response);
     }
     calls_.clear();
     orders_.clear();

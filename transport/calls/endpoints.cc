@@ -11,7 +11,7 @@ namespace hawser {
 namespace {
 
 // Handlers that take longer on the loop thread count as slow.
-constexpr int64_t kSlowNs = 1000000;
+constexpr int64_t kSlowNs = kMs;
 constexpr char kMustNotCall[] = "this node must not call the endpoint";
 
 }  // namespace

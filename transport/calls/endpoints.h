@@ -25,11 +25,8 @@ namespace hawser {
 
 // The names of the calls that transfer content start with this. Applications cannot use such names.
 inline constexpr absl::string_view kTransferPrefix = "hawser/";
-// The text of the error for calls to an unknown endpoint. Earlier versions have no transfers, and
-// respond with it to their calls.
+// The text of the error for calls to an unknown endpoint.
 inline constexpr absl::string_view kNoSuchEndpoint = "no such endpoint";
-// The text of the error for calls to a peer whose version of Hawser has no calls.
-inline constexpr absl::string_view kNoCalls = "the peer does not support calls";
 
 // Handles the calls that transfer content.
 using TransferHandler =

@@ -16,14 +16,14 @@
 namespace hawser {
 namespace {
 
-constexpr int64_t kSecondNs = 1000000000;
+constexpr int64_t kSecondNs = 1000 * kMs;
 constexpr int64_t kAtOnce = 0;
 // How often descriptors are polled while providers report events by other means.
 constexpr int64_t kDescriptorsNs = 200 * 1000;
 // How long closed links may take to send the flushed frames.
-constexpr int64_t kLingerNs = 200 * 1000000;
+constexpr int64_t kLingerNs = 200 * kMs;
 // How often links that are still sending after Close are polled.
-constexpr int64_t kLingerLookNs = 1000000;
+constexpr int64_t kLingerLookNs = kMs;
 
 }  // namespace
 

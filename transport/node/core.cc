@@ -10,22 +10,8 @@
 namespace hawser {
 namespace {
 
-// How many round trips are measured before RDMA is used. One slow wake-up must not decide.
-constexpr int kProbePings = 8;
 // How long the memory of large messages is kept for the next ones.
 constexpr int64_t kIdleBlockNs = 5000 * kMs;
-
-SelectorRules RulesOf(const Options& options) {
-  SelectorRules rules;
-  rules.retry_ns_min = options.tuning.rdma_retry_ms_min * kMs;
-  rules.retry_ns_max = options.tuning.rdma_retry_ms_max * kMs;
-  rules.stable_ns = options.tuning.rdma_stable_ms * kMs;
-  rules.flaps_max = static_cast<int>(options.tuning.rdma_flaps_max);
-  rules.flap_window_ns = options.tuning.rdma_flap_window_ms * kMs;
-  rules.quarantine_ns = options.tuning.rdma_quarantine_ms * kMs;
-  rules.probe_pings = kProbePings;
-  return rules;
-}
 
 }  // namespace
 
@@ -42,7 +28,6 @@ Core::Core(const NodeParts& parts, const Options& options, PeerDirectory* direct
   shared_.loop_thread = loop_thread;
   shared_.turn = &turn_;
   shared_.sessions = &sessions_;
-  shared_.selector_rules = RulesOf(options);
   shared_.admit = [this](const Hello& hello) { return Admit(hello); };
   if (options.link_policy == LinkPolicy::kGrpc) {
     shared_.rdma_obstacle = LinkReason::kGrpcOnly;

@@ -26,7 +26,6 @@
 #include "transport/status.h"
 #include "transport/stream/admission_control.h"
 #include "transport/stream/group_load.h"
-#include "transport/stream/link_selector.h"
 #include "transport/stream/turn.h"
 #include "transport/transfers/transfer_table.h"
 #include "transport/types.h"

@@ -15,8 +15,8 @@
 namespace hawser {
 namespace {
 
-constexpr int64_t kDescribeWaitNs = 1000000000;
-constexpr int64_t kDescribeRetryNs = 1000000;
+constexpr int64_t kDescribeWaitNs = 1000 * kMs;
+constexpr int64_t kDescribeRetryNs = kMs;
 
 absl::Status NotAPeer(NodeId node) {
   return absl::NotFoundError(absl::StrCat("node ", node, " is not a peer"));
@@ -177,16 +177,6 @@ SendResult Node::Check(const MessageView& message, size_t size_bound) {
   return IsEncodable(message) ? SendResult::kAccepted : SendResult::kMalformed;
 }
 
-SendResult Node::Route(NodeId node, const MessageView& message, AdmissionControl** admission,
-                       Lane* lane) {
-  if (state_.load(std::memory_order_relaxed) != State::kRunning) return SendResult::kStopped;
-  *admission = directory_.Find(node);
-  if (*admission == nullptr) return SendResult::kUnknownPeer;
-  const size_t size_bound = MessageEncoder::SizeBound(message);
-  *lane = LaneOf(message.type, size_bound);
-  return Check(message, size_bound);
-}
-
 SendResult Node::Send(NodeId node, GroupId group, const MessageView& message, Hold hold) {
   return loop_.OnLoopThread() ? SendHere(node, group, message, hold)
                               : SendFromOutside(node, group, message, hold);
@@ -208,28 +198,22 @@ SendResult Node::SendHere(NodeId node, GroupId group, const MessageView& message
                       state_.load(std::memory_order_relaxed) == State::kRunning;
   return direct && admission->peer->SendPredicted(group, message, hold)
              ? OnSent(group, message)
-             : SendChecked(node, group, message, hold, direct);
+             : SendChecked(node, group, message, hold, direct ? Way::kDirect : Way::kQueue);
 }
 
 ABSL_ATTRIBUTE_NOINLINE SendResult Node::SendChecked(NodeId node, GroupId group,
                                                      const MessageView& message, Hold hold,
-                                                     bool direct) {
-  AdmissionControl* admission = nullptr;
-  Sending sending = {group};
-  const SendResult routed = Route(node, message, &admission, &sending.lane);
-  if (routed != SendResult::kAccepted) return routed;
-  return direct && admission->peer->SendNow(sending.lane, group, message, hold)
+                                                     Way way) {
+  if (state_.load(std::memory_order_relaxed) != State::kRunning) return SendResult::kStopped;
+  AdmissionControl* const admission = directory_.Find(node);
+  if (admission == nullptr) return SendResult::kUnknownPeer;
+  const size_t size_bound = MessageEncoder::SizeBound(message);
+  const SendResult checked = Check(message, size_bound);
+  if (checked != SendResult::kAccepted) return checked;
+  const Lane lane = LaneOf(message.type, size_bound);
+  return way == Way::kDirect && admission->peer->SendNow(lane, group, message, hold)
              ? OnSent(group, message)
-             : Queue(admission, sending, message, hold, /*on_loop_thread=*/true);
-}
-
-SendResult Node::SendFromOtherThread(NodeId node, GroupId group, const MessageView& message,
-                                     Hold hold) {
-  AdmissionControl* admission = nullptr;
-  Sending sending = {group};
-  const SendResult routed = Route(node, message, &admission, &sending.lane);
-  if (routed != SendResult::kAccepted) return routed;
-  return Queue(admission, sending, message, hold, /*on_loop_thread=*/false);
+             : Queue(admission, {group, lane}, message, hold, way != Way::kInbox);
 }
 
 SendResult Node::Queue(AdmissionControl* admission, const Sending& sending,

@@ -80,7 +80,10 @@ class Node final {
 
   // Sends a message through the inbox of the event loop, like Send on another thread. Tests use it
   // to simulate other threads.
-  SendResult SendFromOtherThread(NodeId node, GroupId group, const MessageView& message, Hold hold);
+  SendResult SendFromOtherThread(NodeId node, GroupId group, const MessageView& message,
+                                 Hold hold) {
+    return SendChecked(node, group, message, hold, Way::kInbox);
+  }
 
   // See Transport::SendTogether.
   bool SendTogether(absl::FunctionRef<void()> send);
@@ -99,6 +102,8 @@ class Node final {
 
  private:
   enum class State : uint8_t { kNew, kRunning, kStopped };
+  // A message needs no queue if nothing waits in front of it. Other threads use the inbox.
+  enum class Way : uint8_t { kDirect, kQueue, kInbox };
   // Copying this many bytes can take a millisecond.
   static constexpr uint64_t kSlowCopyBytes = 2 << 20;
 
@@ -151,17 +156,12 @@ class Node final {
   // Returns kAccepted, or why `message` cannot be sent to any node.
   SendResult Check(const MessageView& message, size_t size_bound);
   void LogTooLarge(const MessageView& message, size_t size_bound);
-  // Finds the admission of `node` and the lane of `message`. Returns kAccepted, or why the message
-  // cannot be sent.
-  SendResult Route(NodeId node, const MessageView& message, AdmissionControl** admission,
-                   Lane* lane);
   // Implements Send on the loop thread. Sends the message without queueing it if possible.
   SendResult SendHere(NodeId node, GroupId group, const MessageView& message, Hold hold);
-  // Implement Send on other threads, and for messages that the peer cannot predict. `direct` means
-  // that no other message waits in front of this one.
+  // Implement Send on other threads, and for messages that the peer cannot predict.
   SendResult SendFromOutside(NodeId node, GroupId group, const MessageView& message, Hold hold);
   SendResult SendChecked(NodeId node, GroupId group, const MessageView& message, Hold hold,
-                         bool direct);
+                         Way way);
   // Records a message that was sent without being queued.
   SendResult OnSent(GroupId group, const MessageView& message) {
     core_.OnSent(group, message);

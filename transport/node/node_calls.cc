@@ -17,7 +17,7 @@ namespace {
 // deadline.
 uint64_t TimeMs(int64_t now_ns, int64_t deadline_ns) {
   if (deadline_ns == kNever) return 0;
-  return static_cast<uint64_t>(std::max<int64_t>(1, (deadline_ns - now_ns) / 1000000));
+  return static_cast<uint64_t>(std::max<int64_t>(1, (deadline_ns - now_ns) / kMs));
 }
 
 // Limits the header of a transfer to 4 KiB, which includes the name of the endpoint.

@@ -151,11 +151,11 @@ CloseReason CallTable::ServeAppend(const DecodedMessage& decoded, uint64_t numbe
 
 void CallTable::Respond(uint64_t call, QueuedMessage* response) {
   const auto send = [this](const ServedCalls::Call& served) { SendResponse(served); };
-  if (!served_.Answer(call, response, send)) shared_->messages->Release(response);
+  if (!served_.Respond(call, response, send)) shared_->messages->Release(response);
 }
 
 QueuedMessage* CallTable::CheckResponse(const ServedCalls::Call& call) {
-  QueuedMessage* const response = call.answer;
+  QueuedMessage* const response = call.response;
   const bool is_message = response->view.type != kCallResponseType;
   const bool ok = is_message || response->view.log_term == static_cast<uint64_t>(CallStatus::kOk);
   absl::string_view error;

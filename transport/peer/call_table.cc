@@ -35,7 +35,7 @@ bool CallTable::Admit(QueuedMessage* message) {
   std::unique_ptr<OutgoingCall> call(message->caller);
   std::string refusal = refusal_;
   if (refusal.empty() && calls_.size() >= CallsMax()) {
-    refusal = remote_calls_max_ == 0 ? std::string(kNoCalls)
+    refusal = remote_calls_max_ == 0 ? "the peer does not support calls"
                                      : absl::StrCat(calls_.size(), " calls wait for a response");
   }
   if (!refusal.empty()) {

@@ -48,9 +48,7 @@ void CompressedSender::PrepareLink(uint64_t sent_bytes) {
     network_limit_.Look(turn_->now_ns(), sent_bytes, frames().link()->path().queued_us);
   }
   const std::shared_ptr<const CompressionDictionary> dictionary = compressor_->dictionary();
-  if (dictionary != nullptr && dictionary->number() != link()->newest) {
-    SendDictionary(*dictionary);
-  }
+  if (dictionary != nullptr && dictionary->number() != link()->newest) SendDictionary(*dictionary);
 }
 
 void CompressedSender::SendDictionary(const CompressionDictionary& dictionary) {
@@ -128,9 +126,7 @@ void CompressedSender::AddMessage(const QueuedMessage& message, CompressedBodyWr
     for (const CompressedPayload::Part& part : *message.compressed) AddPart(part, body);
     return;
   }
-  for (const EncodedSegments::Segment& segment : segments.segments()) {
-    body->AddPlain(segment.bytes);
-  }
+  for (const EncodedSegments::Segment& segment : segments.segments()) body->AddPlain(segment.bytes);
 }
 
 size_t CompressedSender::WriteMessages(Lane lane, uint64_t messages_max, FrameBuffer memory,
@@ -163,9 +159,7 @@ size_t CompressedSender::WriteFragment(Lane lane, FrameBuffer memory, FrameHeade
   header->first = header->count == 0;
   if (header->first) {
     payload.Restart();
-    stream_->writer(lane).encoder().EncodeSegments(message.group, message.view, message.call,
-                                                   &fragments.segments);
-    fragments.Begin(fragments.segments.total_bytes());
+    stream_->BeginFragments(message);
     char bytes[sizeof(uint32_t)];
     StoreLittle(static_cast<uint32_t>(fragments.left), bytes);
     body.AddPlain(absl::string_view(bytes, sizeof(bytes)));

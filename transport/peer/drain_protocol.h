@@ -60,7 +60,7 @@ class DrainProtocol {
   uint32_t number_ = 0;        // The number of this node's last drain.
   bool peer_is_done_ = false;  // The peer has nothing left to send either.
   int64_t deadline_ns_ = 0;    // Until when to wait for the peer; 0 if this node is not done.
-  bool response_due_ = false;  // The peer's request must be answered when nothing is left.
+  bool response_due_ = false;  // The peer's request needs a response when nothing is left.
   uint32_t asked_number_ = 0;  // The number of the peer's drain.
 };
 

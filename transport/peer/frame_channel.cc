@@ -9,11 +9,6 @@ namespace {
 constexpr uint32_t kCompressedFrameBytesMin = 8 * 1024;
 static_assert(kBlockBytesMax + 128 < kCompressedFrameBytesMin, "a frame has several heads");
 
-AckPolicy AckPolicyOf(const Options& options) {
-  return {options.tuning.ack_delay_ms * kMs, options.tuning.ack_frames_max,
-          options.tuning.ack_bytes_max};
-}
-
 uint32_t CreditUnitBytes(LinkKind kind) {
   return kind == LinkKind::kRdma ? kRdmaCreditUnitBytes : kGrpcCreditUnitBytes;
 }
@@ -50,7 +45,7 @@ FrameChannel::FrameChannel(Turn* turn, LinkKind kind, LinkRecorder* recorder, ui
       link_number_(link_number),
       send_credit_(CreditUnitBytes(kind)),
       receive_credit_(CreditUnitBytes(kind), WindowBytes(kind, turn->options())),
-      receive_(AckPolicyOf(turn->options())) {}
+      receive_(turn->options().tuning) {}
 
 FrameChannel::~FrameChannel() {
   if (recorder_ != nullptr) recorder_->OnEnd(link_number_);
@@ -72,7 +67,9 @@ bool FrameChannel::Start(const Hello& remote, uint32_t credit) {
 void FrameChannel::AgreeOnFeatures(const Hello& remote) {
   const uint64_t features = FeaturesOffered(turn_->options()) & remote.features;
   checksums_ = !link_->has_trailer() && (features & kFeatureChecksum) != 0;
-  if ((features & kFeatureCompression) != 0 && kind_ != LinkKind::kRdma &&
+  // The form WHOLE has no payload that could be compressed separately.
+  constexpr uint64_t kForCompression = kFeatureCompression | kFeaturePredicted;
+  if ((features & kForCompression) == kForCompression && kind_ != LinkKind::kRdma &&
       remote.frame_bytes_max >= kCompressedFrameBytesMin) {
     compression_ = std::make_unique<LinkCompression>();
   }

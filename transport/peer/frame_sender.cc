@@ -133,14 +133,14 @@ void FrameSender::CountFrame(const FrameHeader& header, size_t bytes) {
 
 bool FrameSender::OpenFrame(Lane lane, size_t bytes) {
   CloseFrame(lane, turn_->now_ns());
-  if (stream_->closed() || outbox_->front(lane) != nullptr || !frames().writable() || !predicts() ||
+  if (stream_->closed() || outbox_->front(lane) != nullptr || !frames().writable() ||
       IsStricter(remote(), turn_->options()) || bytes_sent_ - bytes_before_ >= kUnqueuedBytesMax ||
       (lane != Lane::kUrgent && compressed_.active())) {
     return false;
   }
   const size_t room = RoomFor(lane, kFrameHeaderBytes + bytes, kFrameBytes);
   if (room == 0) return false;
-  stream_->writer(lane).Open(frames().Allocate(room).data, room, /*whole=*/!predicts());
+  stream_->writer(lane).Open(frames().Allocate(room).data, room);
   return true;
 }
 
@@ -258,7 +258,7 @@ void FrameSender::SendCompressed(Lane lane, size_t room, bool fragment) {
 void FrameSender::SendWhole(Lane lane, size_t room) {
   QueuedMessage* message = outbox_->front(lane);
   if (IsSentAlone(*message)) return SendFragment(lane, room, /*whole=*/true);
-  stream_->writer(lane).Open(frames().Allocate(room).data, room, /*whole=*/!predicts());
+  stream_->writer(lane).Open(frames().Allocate(room).data, room);
   const int64_t accepted_ns = message->accepted_ns;
   Tally sent;
   for (; message != nullptr; message = message->next) {

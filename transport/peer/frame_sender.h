@@ -92,8 +92,6 @@ class FrameSender {
 
   FrameChannel& frames() const { return stream_->current().link->frames(); }
   const Hello& remote() const { return stream_->current().link->remote_hello(); }
-  // Returns true if the peer accepts the short forms of the codec.
-  bool predicts() const { return (remote().features & kFeaturePredicted) != 0; }
 
   // Opens a frame in which a message of `bytes` encoded bytes has room. Returns false if the
   // message must wait.
@@ -143,7 +141,6 @@ class FrameSender {
   // Returns true if `message` needs a frame of its own, because the link reads its payload where it
   // is.
   bool IsSentAlone(const QueuedMessage& message) const;
-  void BeginFragments(const QueuedMessage& message, SendStream::Fragments* fragments);
   // Sends the next fragment of the first message of `lane`, in a frame of at most `room` bytes.
   // `whole` means that the complete message fits.
   void SendFragment(Lane lane, size_t room, bool whole);

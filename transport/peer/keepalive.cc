@@ -58,7 +58,7 @@ bool Keepalive::OnPong(uint64_t timestamp) {
   ping_sent_ns_ = 0;
   responded_ns_ = turn_->now_ns();
   frames_->window().OnPong(rtt_ns_);
-  pings_answered_ = pings_sent_;
+  pongs_ = pings_sent_;
   turn_->WakeAt(next_ping_ns_);
   if (ping_requested_) SendPing();
   return true;

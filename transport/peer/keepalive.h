@@ -36,24 +36,24 @@ class Keepalive {
   // Sends an ACK if one is due, or if none was sent for some time. For turns that take long.
   void ShowLife();
 
-  // Sends a PING now, or when the outstanding PING has been answered. Returns a number for
-  // Answered().
+  // Sends a PING now, or when the outstanding PING has its PONG. Returns a number for
+  // HasPong().
   uint64_t RequestPing();
-  // Returns true if the PING with this number, or a later one, was answered.
-  bool Answered(uint64_t ping) const { return pings_answered_ >= ping; }
+  // Returns true if the PING with this number, or a later one, has its PONG.
+  bool HasPong(uint64_t ping) const { return pongs_ >= ping; }
 
   // Returns the last measured round-trip time; 0 if there is none.
   int64_t rtt_ns() const { return rtt_ns_; }
   int64_t silent_ns() const { return silence_.silent_ns(); }
   // Returns for how long the outstanding PING has waited; 0 if no PING is outstanding.
   int64_t waiting_ns() const { return ping_sent_ns_ == 0 ? 0 : turn_->now_ns() - ping_sent_ns_; }
-  // Returns true if the peer has not answered the outstanding PING for a long time. It may not have
+  // Returns true if the peer has sent no PONG for a long time. It may not have
   // read what this node has sent.
   bool PeerIsBusy() const;
   // Returns true if a PING was sent over 100 ms ago and nothing has arrived since, or if the
   // peer has been silent for longer than a busy one is.
   bool PingIsLate() const;
-  // Returns true if the peer has neither acknowledged nor answered anything for 10 s.
+  // Returns true if the peer has sent neither a new acknowledgement nor a PONG for 10 s.
   bool Stalled() const;
 
  private:
@@ -68,10 +68,10 @@ class Keepalive {
   int64_t next_ping_ns_ = 0;
   int64_t ping_sent_ns_ = 0;  // 0 if no PING is outstanding.
   uint64_t pings_sent_ = 0;
-  uint64_t pings_answered_ = 0;
+  uint64_t pongs_ = 0;
   bool ping_requested_ = false;
   uint32_t arrivals_at_ping_ = 0;  // The number of arrivals before the outstanding PING.
-  int64_t responded_ns_ = 0;       // When the peer last acknowledged or answered something.
+  int64_t responded_ns_ = 0;       // When the peer last sent a new acknowledgement or a PONG.
   uint32_t acked_seen_ = 0;        // The last acknowledgement that responded_ns_ accounts for.
   int64_t next_sign_ns_ = 0;       // When the next sign of life is due while a PING waits.
 };

@@ -15,7 +15,7 @@ bool LinkChoice::RdmaInUse() const {
 Session* LinkChoice::link() const {
   if (selection_.link == LinkKind::kNone) return nullptr;
   Session* const link = links_->link(selection_.link);
-  if (link == nullptr || link->kind() != LinkKind::kRdma || link->keepalive().Answered(1)) {
+  if (link == nullptr || link->kind() != LinkKind::kRdma || link->keepalive().HasPong(1)) {
     return link;
   }
   return links_->rdma_only() ? nullptr : links_->link(LinkKind::kGrpc);
@@ -39,7 +39,7 @@ void LinkChoice::Update(bool rdma_not_made) {
   facts.other_path = paths_.CanFailOver();
   facts.random = turn_->Random();
   const LinkSelection was = selection_;
-  selection_ = Select(shared_->selector_rules, was, facts);
+  selection_ = Select(turn_->options().tuning, was, facts);
   if (selection_.state != was.state) {
     turn_->transitions()->Take(Machine::kSelector, static_cast<int>(was.state),
                                static_cast<int>(selection_.state));
@@ -59,11 +59,11 @@ void LinkChoice::OnPong() {
   for (int i = 0; i < LinkSet::kKinds; ++i) {
     if (pings_[i] == 0) continue;
     Keepalive& keepalive = links_->links()[i]->keepalive();
-    if (!keepalive.Answered(pings_[i])) continue;
+    if (!keepalive.HasPong(pings_[i])) continue;
     LinkMeasure& measure = measures_[i];
     measure.rtt_ns_min = measure.samples == 0 ? keepalive.rtt_ns()
                                               : std::min(measure.rtt_ns_min, keepalive.rtt_ns());
-    const bool more = ++measure.samples < shared_->selector_rules.probe_pings;
+    const bool more = ++measure.samples < kProbePings;
     pings_[i] = more ? keepalive.RequestPing() : 0;
   }
   Update();

@@ -43,7 +43,7 @@ void LinkMeter::Send(Session* link, Meter* meter) {
 
 void LinkMeter::OnPong(Session* link) {
   Meter& meter = meters_[LinkSet::IndexOf(link->kind())];
-  if (meter.link != link || !link->keepalive().Answered(meter.ping)) return;
+  if (meter.link != link || !link->keepalive().HasPong(meter.ping)) return;
   LinkMeasurement& result = meter.result;
   const int64_t took_ns = turn_->now_ns() - meter.sent_ns;
   if (meter.burst_frames == 0) {

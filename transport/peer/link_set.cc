@@ -10,7 +10,7 @@
 namespace hawser {
 namespace {
 
-// How long to wait for frames on RDMA after the peer has answered twice on gRPC. Frames that had
+// How long to wait for frames on RDMA after the peer has responded twice on gRPC. Frames that had
 // already arrived are handled meanwhile.
 constexpr int64_t kSecondLookNs = 10 * kMs;
 // A busy peer reads a part of what has arrived on each link in turn. It may need so many rounds to
@@ -148,7 +148,7 @@ void LinkSet::OnPong() {
   if (follow_up_ping_ != 0) turn_->WakeAt(turn_->now_ns());
   for (const Session* link : links_) {
     if (newcomer_ == nullptr || link == nullptr || link->role.identity_ping == 0) continue;
-    if (!link->keepalive().Answered(link->role.identity_ping)) continue;
+    if (!link->keepalive().HasPong(link->role.identity_ping)) continue;
     std::exchange(newcomer_, nullptr)
         ->Close(CloseReason::kDuplicateNode, "another process with this node id is running");
   }
@@ -230,9 +230,9 @@ void LinkSet::CheckRdma() {
     follow_up_ping_ = grpc->keepalive().RequestPing();
     followed_up_ns_ = close_ns_ = 0;
   }
-  if (!grpc->keepalive().Answered(follow_up_ping_)) return;
+  if (!grpc->keepalive().HasPong(follow_up_ping_)) return;
   if (followed_up_ns_ == 0) {
-    // The peer has just read the gRPC link, so it answers a second PING after a whole round.
+    // The peer has just read the gRPC link, so it responds to a second PING after a whole round.
     followed_up_ns_ = now_ns;
     follow_up_ping_ = grpc->keepalive().RequestPing();
     return;

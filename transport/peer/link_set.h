@@ -117,8 +117,8 @@ class LinkSet {
   int64_t unused_ns_ = 0;   // Since when the retiring link is not used; 0 if it is.
 
   uint64_t follow_up_ping_ = 0;  // A PING on gRPC that was sent because one on RDMA is late; or 0.
-  int64_t followed_up_ns_ = 0;   // When the first such PING was answered; 0 if it was not.
-  int64_t close_ns_ = 0;         // When the RDMA link is closed; 0 if the second was not answered.
+  int64_t followed_up_ns_ = 0;   // When the first such PING got its PONG; 0 before.
+  int64_t close_ns_ = 0;         // When the RDMA link is closed; 0 if the second has no PONG.
   bool last_look_ = false;       // True if the next CheckSilence closes the RDMA link.
   int64_t hello_ns_ = 0;  // When the peer's process has last sent a HELLO to a link of this node.
   int64_t patience_ns_ = 0;  // How long a gRPC link may be silent before it is replaced.

@@ -20,7 +20,6 @@
 #include "transport/link_reason.h"
 #include "transport/memory/message_pool.h"
 #include "transport/raft_handler.h"
-#include "transport/stream/link_selector.h"
 #include "transport/stream/loop_thread.h"
 #include "transport/stream/turn.h"
 #include "transport/types.h"
@@ -59,7 +58,6 @@ struct NodeShared : NodeParts {
   LoopThread* loop_thread = nullptr;
   Turn* turn = nullptr;
   SessionTable* sessions = nullptr;
-  SelectorRules selector_rules;
   LinkReason rdma_obstacle = LinkReason::kNoLink;  // Why there is no RDMA; kNoLink if there is.
   // Decides whether the node that has sent a HELLO may connect, and makes it a peer for a while if
   // it is none. Returns why it is refused, or kNone.

@@ -216,9 +216,7 @@ void Peer::CheckDrain() {
   }
   shared_->sessions->Close(node(), CloseReason::kDrained, "the application drains the peer");
   SetState(PeerState::kIdle, CloseReason::kDrained, "by this node's application");
-  if (!reported) {
-    handler_->OnPeerChange(node(), false, LinkKind::kNone, CloseReason::kDrained);
-  }
+  if (!reported) handler_->OnPeerChange(node(), false, LinkKind::kNone, CloseReason::kDrained);
 }
 
 }  // namespace hawser

@@ -106,9 +106,7 @@ CloseReason Peer::OnAck(Session* link, uint32_t ack) {
   if (!frames.send().OnAck(ack)) return CloseReason::kBadAck;
   frames.window().OnAck(ack, turn_->now_ns());
   const int64_t append_ns = append_timer_.OnAck(link, ack, turn_->now_ns());
-  if (append_ns >= 0) {
-    counters_.links[LinkSet::IndexOf(link->kind())].append_times.Add(append_ns);
-  }
+  if (append_ns >= 0) counters_.links[LinkSet::IndexOf(link->kind())].append_times.Add(append_ns);
   epochs_.send().Acknowledge(
       link, ack, [this](const InFlightMessages& messages) { outbox_.Acknowledge(messages); });
   if (epochs_.CheckSwitchDone()) UpdateChoice();

@@ -21,7 +21,7 @@ void SendProbe(Session* link) {
 // Returns `text`, which describes why `link` has ended, and a possible cause of the failure.
 std::string ExplainEnd(const Session* link, CloseReason reason, absl::string_view text) {
   const bool failed = reason == CloseReason::kLinkError || reason == CloseReason::kPeerSilent;
-  if (!failed || link->kind() != LinkKind::kRdma || link->keepalive().Answered(1)) {
+  if (!failed || link->kind() != LinkKind::kRdma || link->keepalive().HasPong(1)) {
     return std::string(text);
   }
   return absl::StrCat(text, "; small frames have arrived, but there was no response to a frame of ",

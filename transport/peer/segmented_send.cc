@@ -33,22 +33,10 @@ bool FrameSender::IsSentAlone(const QueuedMessage& message) const {
   if (message.payload_bytes < kSegmentsBytesMin) return false;
   const MessageView& view = message.view;
   const size_t segments = view.entries.size() + (view.snapshot != nullptr ? 1 : 0);
-  if (segments == 0 || segments > frames().gather_max() || !predicts()) return false;
+  if (segments == 0 || segments > frames().gather_max()) return false;
   GatherSegment first;
   first.bytes = view.snapshot != nullptr ? view.snapshot->data : view.entries[0].data;
   return frames().link()->MayGather(&first);
-}
-
-void FrameSender::BeginFragments(const QueuedMessage& message, SendStream::Fragments* fragments) {
-  MessageEncoder& encoder = stream_->writer(message.lane).encoder();
-  if (predicts()) {
-    encoder.EncodeSegments(message.group, message.view, message.call, &fragments->segments);
-    return fragments->Begin(fragments->segments.total_bytes());
-  }
-  fragments->whole.resize(MessageEncoder::WholeSizeBound(message.view));
-  fragments->whole.resize(encoder.EncodeWhole(message.group, message.view, &fragments->whole[0],
-                                              fragments->whole.size()));
-  fragments->Begin(fragments->whole.size());
 }
 
 void FrameSender::SendFragment(Lane lane, size_t room, bool whole) {
@@ -60,7 +48,7 @@ void FrameSender::SendFragment(Lane lane, size_t room, bool whole) {
   header.count = whole ? 1 : fragments.next++;
   header.first = header.count == 0;
   header.sequence = frames().send().Next();
-  if (whole || header.first) BeginFragments(*message, &fragments);
+  if (whole || header.first) stream_->BeginFragments(*message);
   const auto left = static_cast<uint32_t>(fragments.left);
   const size_t head = kFrameHeaderBytes + (header.first ? kFragmentHeadBytes : 0);
   const size_t bytes = std::min(room - head, fragments.left);

@@ -21,7 +21,8 @@ struct StartBody {
 };
 
 DecoderAbilities DecoderOf(const Hello& hello) {
-  return {hello.codec_groups_max, (hello.features & kFeatureOwnTypes) != 0};
+  return {hello.codec_groups_max, (hello.features & kFeatureOwnTypes) != 0,
+          (hello.features & kFeaturePredicted) != 0};
 }
 
 }  // namespace
@@ -32,7 +33,7 @@ bool StreamEpochs::OnAttached(Session* link, const PeerLinks& links) {
   link->role.fence_request_due = failed_epoch_ != 0;
   if (!receive_.fenced()) return false;
   // The current FENCE is repeated if a link that has carried it is still open. Otherwise a new one
-  // is needed, because the peer may have answered the current one on a link that has ended.
+  // is needed, because the peer may have responded to the current one on a link that has ended.
   const bool carried = std::any_of(links.begin(), links.end(), [this](const Session* other) {
     return other != nullptr && fence_sent_ != 0 && other->role.fence_carried == fence_sent_;
   });
@@ -149,7 +150,7 @@ void StreamEpochs::Start(Session* link, const PeerLinks& links) {
 
 bool StreamEpochs::TrySwitch(Session* link) {
   // The START of the next epoch could overtake that of the current one, which is on another link.
-  if (!send_.MaySwitch() || !sending()->keepalive().Answered(start_ping_)) return false;
+  if (!send_.MaySwitch() || !sending()->keepalive().HasPong(start_ping_)) return false;
   Session* const from = sending();
   if (!from->frames().MaySendControl(FrameType::kSwitch, 4) ||
       !link->frames().MaySendControl(FrameType::kStart, sizeof(StartBody))) {
@@ -168,7 +169,7 @@ bool StreamEpochs::TrySwitch(Session* link) {
 
 bool StreamEpochs::CheckSwitchDone() {
   if (send_.state() != SendState::kSwitching || !send_.previous().empty() ||
-      !send_.previous().link->keepalive().Answered(switch_ping_)) {
+      !send_.previous().link->keepalive().HasPong(switch_ping_)) {
     return false;
   }
   send_.SwitchDone();

@@ -46,7 +46,7 @@ class StreamEpochs {
   // has failed: then the caller must call Fence.
   bool OnLinkGone(const Session* link, const PeerLinks& links);
   void OnAllLinksGone() {
-    // The peer repeats a FENCE that was not answered, or sends a newer one. Only then an epoch
+    // The peer repeats a FENCE that has no response, or sends a newer one. Only then an epoch
     // starts.
     if (std::exchange(start_due_, false)) fence_seen_ = 0;
   }
@@ -118,7 +118,7 @@ class StreamEpochs {
 
   // Sending.
   uint32_t fence_seen_ = 0;    // The number of the peer's newest FENCE.
-  bool start_due_ = false;     // The peer's newest FENCE was not answered by a START yet.
+  bool start_due_ = false;     // The peer's newest FENCE has no START as its response yet.
   uint32_t failed_epoch_ = 0;  // The epoch that the peer must fence because its link failed; or 0.
   uint64_t start_ping_ = 0;    // A PING that follows the last START.
   uint64_t switch_ping_ = 0;   // A PING that follows the last SWITCH.

@@ -24,14 +24,12 @@ class FrameWriter {
 
   explicit FrameWriter(const CodecLimits& limits) : encoder_(limits) {}
 
-  // Starts a frame in the `capacity` bytes at `frame`. With `whole`, the peer does not accept the
-  // short forms of the codec.
-  void Open(char* frame, size_t capacity, bool whole) {
+  // Starts a frame in the `capacity` bytes at `frame`.
+  void Open(char* frame, size_t capacity) {
     frame_ = frame;
     capacity_ = capacity;
     at_ = frame + kFrameHeaderBytes;
     end_ = frame + capacity;
-    whole_ = whole;
     encoder_.Mark();
   }
   bool is_open() const { return frame_ != nullptr; }
@@ -43,7 +41,6 @@ class FrameWriter {
   bool Add(GroupId group, const MessageView& message, uint64_t call) {
     const auto room = static_cast<size_t>(end_ - at_);
     return Take(call != 0 ? encoder_.EncodeOfCall(group, message, call, at_, room)
-                : whole_  ? encoder_.EncodeWhole(group, message, at_, room)
                           : encoder_.Encode(group, message, at_, room));
   }
   // Adds a message if MessageEncoder::EncodePredicted can encode it.
@@ -65,7 +62,7 @@ class FrameWriter {
     return frame;
   }
   // Ends the frame, and calls `take(message)` for each DecodedMessage in it. The encoder must be
-  // reset before it is used again. REQUIRES: is_open(), and the peer accepts the short forms.
+  // reset before it is used again. REQUIRES: is_open().
   template <typename Take>
   Frame TakeBack(Take take) {
     MessageDecoder decoder(&encoder_);
@@ -101,7 +98,6 @@ class FrameWriter {
   char* end_ = nullptr;  // The end of the room for messages.
   size_t capacity_ = 0;
   uint16_t count_ = 0;
-  bool whole_ = false;
   MessageEncoder encoder_;
 };
 

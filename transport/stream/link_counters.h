@@ -9,6 +9,7 @@
 #include <cstdint>
 
 #include "base/clock.h"
+#include "transport/tuning.h"
 #include "transport/wire/frame.h"
 
 namespace hawser {
@@ -37,20 +38,13 @@ class SendSequence {
   uint32_t acked_ = 0;
 };
 
-// When the receiver sends an acknowledgement even if there is no other frame to send.
-struct AckPolicy {
-  int64_t delay_ns;
-  uint32_t frames_max;
-  uint32_t bytes_max;
-};
-
 // Checks the sequence numbers of the frames that arrive on a link, and decides when to acknowledge
 // them.
 //
 // Each link has one instance. Invariant: acked <= consumed <= received (modulo 2^32).
 class ReceiveSequence {
  public:
-  explicit ReceiveSequence(AckPolicy policy) : policy_(policy) {}
+  explicit ReceiveSequence(const Tuning& tuning) : tuning_(tuning) {}
 
   // Records a sequenced frame. Returns false if frames are missing or the frame is repeated.
   bool OnFrame(uint32_t sequence) { return sequence == ++received_; }
@@ -67,13 +61,14 @@ class ReceiveSequence {
 
   // Returns true if an acknowledgement must be sent even if there is no other frame to send.
   bool AckDue(int64_t now_ns) const {
-    return consumed_ != acked_ && (consumed_ - acked_ >= policy_.frames_max ||
-                                   unacked_bytes_ >= policy_.bytes_max || now_ns >= AckDeadline());
+    return consumed_ != acked_ &&
+           (consumed_ - acked_ >= tuning_.ack_frames_max ||
+            unacked_bytes_ >= tuning_.ack_bytes_max || now_ns >= AckDeadline());
   }
   // Returns when AckDue becomes true if no further frame is consumed; the maximum value if
   // everything is acknowledged.
   int64_t AckDeadline() const {
-    return consumed_ == acked_ ? kNever : oldest_ns_ + policy_.delay_ns;
+    return consumed_ == acked_ ? kNever : oldest_ns_ + tuning_.ack_delay_ms * kMs;
   }
   // Returns the acknowledgement for the header of the next frame.
   uint32_t TakeAck() {
@@ -86,7 +81,7 @@ class ReceiveSequence {
   uint32_t consumed() const { return consumed_; }
 
  private:
-  const AckPolicy policy_;
+  const Tuning& tuning_;  // Must outlive the object.
   uint32_t received_ = 0;
   uint32_t consumed_ = 0;
   uint32_t acked_ = 0;
@@ -220,7 +215,7 @@ class ReceiveCredit {
 // Each link has one instance, owned by its Session. Performs no I/O and reads no clock.
 class SilenceClock {
  public:
-  static constexpr int64_t kLookNsMax = 100 * int64_t{1000000};
+  static constexpr int64_t kLookNsMax = 100 * kMs;
 
   explicit SilenceClock(int64_t now_ns) : looked_ns_(now_ns) {}
 

@@ -3,36 +3,30 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "transport/stream/transitions.h"
 
 namespace hawser {
 namespace {
 
-void ForgetOldLosses(const SelectorRules& rules, int64_t now_ns, LinkSelection* next) {
-  int kept = 0;
-  for (int i = 0; i < next->losses; ++i) {
-    if (now_ns - next->losses_ns[i] < rules.flap_window_ns) {
-      next->losses_ns[kept++] = next->losses_ns[i];
-    }
-  }
-  next->losses = kept;
-}
-
-void CountLoss(const SelectorRules& rules, int64_t now_ns, LinkSelection* next) {
-  ForgetOldLosses(rules, now_ns, next);
-  const int flaps_max = std::min(rules.flaps_max, kFlapsMax);
-  next->losses_ns[next->losses++] = now_ns;
-  if (next->losses < flaps_max) return;
+void CountLoss(const Tuning& tuning, int64_t now_ns, LinkSelection* next) {
+  int64_t* const losses = next->losses_ns.data();
+  int64_t* end = std::remove_if(losses, losses + next->losses, [&](int64_t loss_ns) {
+    return now_ns - loss_ns >= tuning.rdma_flap_window_ms * kMs;
+  });
+  *end++ = now_ns;
+  next->losses = static_cast<int>(end - losses);
+  if (next->losses < std::min<int64_t>(tuning.rdma_flaps_max, kFlapsMax)) return;
   next->losses = 0;
-  next->quarantined_until_ns = now_ns + rules.quarantine_ns;
+  next->quarantined_until_ns = now_ns + tuning.rdma_quarantine_ms * kMs;
 }
 
 // Sets the time of the next attempt. The delay is reduced by a random amount of up to half, so that
 // different nodes do not try at the same time.
-void BackOff(const SelectorRules& rules, const LinkFacts& facts, LinkReason reason,
-             LinkSelection* next) {
-  next->delay_ns =
-      next->delay_ns == 0 ? rules.retry_ns_min : std::min(rules.retry_ns_max, 2 * next->delay_ns);
+void BackOff(const Tuning& tuning, const LinkFacts& facts, LinkReason reason, LinkSelection* next) {
+  next->delay_ns = next->delay_ns == 0
+                       ? tuning.rdma_retry_ms_min * kMs
+                       : std::min(tuning.rdma_retry_ms_max * kMs, 2 * next->delay_ns);
   const int64_t half_ns = next->delay_ns / 2;
   next->retry_ns = facts.now_ns + half_ns + facts.random % (half_ns + 1);
   next->retry_reason = reason;
@@ -53,12 +47,8 @@ Choice LeaveRdma(const LinkFacts& facts, const LinkSelection& was, LinkReason re
   return {draining ? SelectorState::kDraining : SelectorState::kOnGrpc, reason};
 }
 
-bool Measured(const SelectorRules& rules, const LinkFacts& facts) {
-  return std::min(facts.grpc.samples, facts.rdma.samples) >= rules.probe_pings;
-}
-
 // Chooses a link if both kinds are possible and none is pinned.
-Choice ChooseFreely(const SelectorRules& rules, const LinkFacts& facts, LinkSelection* next) {
+Choice ChooseFreely(const Tuning& tuning, const LinkFacts& facts, LinkSelection* next) {
   const bool carries = next->state == SelectorState::kOnRdma ||
                        (next->state == SelectorState::kDraining && facts.rdma_in_use);
   if (facts.rdma_up && carries) return {SelectorState::kOnRdma, LinkReason::kRdmaBest};
@@ -70,11 +60,12 @@ Choice ChooseFreely(const SelectorRules& rules, const LinkFacts& facts, LinkSele
   const bool made_by_peer = facts.rdma_up && next->retry_reason == LinkReason::kRdmaFailed;
   if (facts.now_ns >= next->retry_ns || made_by_peer) {
     if (!facts.rdma_up) return {SelectorState::kProbingRdma, LinkReason::kRdmaDialing};
-    if (!Measured(rules, facts)) return {SelectorState::kProbingRdma, LinkReason::kRdmaMeasuring};
+    if (std::min(facts.grpc.samples, facts.rdma.samples) < kProbePings)
+      return {SelectorState::kProbingRdma, LinkReason::kRdmaMeasuring};
     if (facts.rdma.rtt_ns_min <= facts.grpc.rtt_ns_min) {
       return {SelectorState::kOnRdma, LinkReason::kRdmaBest};
     }
-    BackOff(rules, facts, LinkReason::kRdmaSlower, next);
+    BackOff(tuning, facts, LinkReason::kRdmaSlower, next);
   }
   next->again_ns = next->retry_ns;
   return {SelectorState::kBackingOff, next->retry_reason};
@@ -95,7 +86,7 @@ Choice ChooseRdmaOnly(const LinkFacts& facts, LinkSelection* next) {
   return {SelectorState::kBackingOff, next->retry_reason};
 }
 
-Choice Choose(const SelectorRules& rules, const LinkFacts& facts, LinkSelection* next) {
+Choice Choose(const Tuning& tuning, const LinkFacts& facts, LinkSelection* next) {
   if (!facts.grpc_up && !facts.rdma_up) return {SelectorState::kConnecting, LinkReason::kNoLink};
   if (facts.rdma_only) return ChooseRdmaOnly(facts, next);
   if (!facts.grpc_up) {
@@ -107,7 +98,7 @@ Choice Choose(const SelectorRules& rules, const LinkFacts& facts, LinkSelection*
     return LeaveRdma(facts, *next, unmet ? LinkReason::kPinUnmet : facts.obstacle);
   }
   if (facts.pinned == LinkKind::kGrpc) return LeaveRdma(facts, *next, LinkReason::kPinned);
-  if (facts.pinned == LinkKind::kNone) return ChooseFreely(rules, facts, next);
+  if (facts.pinned == LinkKind::kNone) return ChooseFreely(tuning, facts, next);
   if (facts.rdma_up) return {SelectorState::kOnRdma, LinkReason::kPinned};
   // Quarantine does not apply to a pinned link, but the delay between attempts does.
   if (facts.now_ns >= next->retry_ns) return {SelectorState::kProbingRdma, LinkReason::kPinUnmet};
@@ -117,23 +108,23 @@ Choice Choose(const SelectorRules& rules, const LinkFacts& facts, LinkSelection*
 
 }  // namespace
 
-LinkSelection Select(const SelectorRules& rules, const LinkSelection& was, const LinkFacts& facts) {
+LinkSelection Select(const Tuning& tuning, const LinkSelection& was, const LinkFacts& facts) {
   LinkSelection next = was;
   next.again_ns = 0;
-  const bool stable =
-      was.state == SelectorState::kOnRdma && facts.now_ns - was.since_ns >= rules.stable_ns;
+  const bool stable = was.state == SelectorState::kOnRdma &&
+                      facts.now_ns - was.since_ns >= tuning.rdma_stable_ms * kMs;
   if (stable) next.delay_ns = 0;
   const bool lost = was.rdma_up && !facts.rdma_up && facts.grpc_up;
   next.rdma_up = facts.rdma_up;
-  if (lost) CountLoss(rules, facts.now_ns, &next);
+  if (lost) CountLoss(tuning, facts.now_ns, &next);
   if (lost || facts.rdma_not_made) {
     if (facts.other_path) {
       next.retry_ns = facts.now_ns;
     } else {
-      BackOff(rules, facts, LinkReason::kRdmaFailed, &next);
+      BackOff(tuning, facts, LinkReason::kRdmaFailed, &next);
     }
   }
-  const Choice choice = Choose(rules, facts, &next);
+  const Choice choice = Choose(tuning, facts, &next);
   next.reason = choice.reason;
   next.make_rdma = choice.state == SelectorState::kProbingRdma && !facts.rdma_up;
   next.measure = choice.state == SelectorState::kProbingRdma && facts.rdma_up;

@@ -7,25 +7,14 @@
 #include <cstdint>
 
 #include "transport/link_reason.h"
+#include "transport/tuning.h"
 #include "transport/types.h"
 
 namespace hawser {
 
-struct SelectorRules {
-  // The delay before RDMA is tried again. Doubles from the minimum to the maximum.
-  int64_t retry_ns_min = 0;
-  int64_t retry_ns_max = 0;
-  // The delay is reset after RDMA was used for this time.
-  int64_t stable_ns = 0;
-  // RDMA is not used for `quarantine_ns` if it was lost `flaps_max` times within `flap_window_ns`.
-  int flaps_max = 0;
-  int64_t flap_window_ns = 0;
-  int64_t quarantine_ns = 0;
-  // The number of round trips that are measured on both links before RDMA is used.
-  int probe_pings = 0;
-};
-
-inline constexpr int kFlapsMax = 16;  // The maximum of SelectorRules::flaps_max.
+// How many round trips are measured before RDMA is used. One slow wake-up must not decide.
+inline constexpr int kProbePings = 8;
+inline constexpr int kFlapsMax = 16;  // The maximum of Tuning::rdma_flaps_max.
 
 // The round trips that were measured on one link.
 struct LinkMeasure {
@@ -75,7 +64,7 @@ struct LinkSelection {
 };
 
 // Returns the choice that follows `was`. Has no side effects.
-LinkSelection Select(const SelectorRules& rules, const LinkSelection& was, const LinkFacts& facts);
+LinkSelection Select(const Tuning& tuning, const LinkSelection& was, const LinkFacts& facts);
 
 }  // namespace hawser
 

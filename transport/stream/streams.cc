@@ -33,7 +33,6 @@ void SendStream::Fragments::Skip(size_t bytes) {
 size_t SendStream::Fragments::Segments(size_t bytes, size_t* codec_bytes,
                                        absl::Span<absl::string_view> payload_segments) const {
   HAWSER_CHECK(bytes <= left);
-  if (!whole.empty()) return 0;
   *codec_bytes = 0;
   size_t count = 0;
   size_t at = at_;

@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
-#include <string>
 
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
@@ -151,15 +150,9 @@ class SendStream {
   // which must remain in its queue until the last fragment was sent.
   struct Fragments {
     EncodedSegments segments;
-    std::string whole;  // Used instead of `segments` if the peer does not accept short forms.
     size_t left = 0;    // Number of bytes that were not sent; 0 if no message is being sent.
     uint16_t next = 0;  // Number of the next fragment.
 
-    // Starts to send the `bytes` bytes in `segments` or `whole`.
-    void Begin(size_t bytes) {
-      left = bytes;
-      segment_ = at_ = 0;
-    }
     // Copies the next `bytes` bytes to `out` and skips them.
     void Take(size_t bytes, char* out);
     void Skip(size_t bytes);
@@ -177,17 +170,14 @@ class SendStream {
     size_t Segments(size_t bytes, size_t* codec_bytes,
                     absl::Span<absl::string_view> payload_segments) const;
     void End() {
-      left = 0;
-      next = 0;
-      whole = std::string();
+      left = segment_ = at_ = next = 0;
+      // A single segment is a copy of the whole message.
+      if (segments.segments().size() == 1) segments = EncodedSegments();
     }
 
    private:
     // Returns the rest of the current segment.
-    absl::string_view Rest() const {
-      return (whole.empty() ? segments.segments()[segment_].bytes : absl::string_view(whole))
-          .substr(at_);
-    }
+    absl::string_view Rest() const { return segments.segments()[segment_].bytes.substr(at_); }
 
     size_t segment_ = 0;
     size_t at_ = 0;
@@ -236,6 +226,13 @@ class SendStream {
     in_flight_lane(message.lane)
         ->AddMessage(message.group, message.view.type, message.role, message.payload_bytes,
                      message.view.entries.size());
+  }
+  // Encodes a queued message into the fragments of its lane, which must have ended.
+  void BeginFragments(const QueuedMessage& message) {
+    Fragments& parts = fragments(message.lane);
+    MessageEncoder& encoder = writer(message.lane).encoder();
+    encoder.EncodeSegments(message.group, message.view, message.call, &parts.segments);
+    parts.left = parts.segments.total_bytes();
   }
   // Returns the messages of the current epoch in `lane`, to which the caller adds.
   InFlightLane* in_flight_lane(Lane lane) { return &current_.in_flight[static_cast<int>(lane)]; }

@@ -36,7 +36,6 @@ enum class PlantedBug : uint8_t {
   // The simulation in tests/transport/transfers finds the following bugs.
   kTransferOffsetIgnored,  // Content is written wherever the receiver is.
   kTransferForgotten,      // The receiver keeps the transfers of callers that have gone.
-  kNoTransfers,            // The node knows no transfers, like early versions of Hawser.
 };
 
 // True if this build contains the bugs.

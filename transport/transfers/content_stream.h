@@ -104,7 +104,7 @@ class RateLimit {
 
  private:
   // Time that passed without sending can be used later, up to this limit.
-  static constexpr int64_t kBurstNs = 10000000;
+  static constexpr int64_t kBurstNs = 10 * kMs;
 
   const uint64_t bytes_per_s_;
   int64_t next_ns_ = 0;

@@ -23,12 +23,6 @@ bool Parse(absl::string_view bytes, Message* message) {
   return message->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
 }
 
-// Returns true if a "header" call has this result at nodes with an earlier version of Hawser.
-bool IsFromEarlierVersion(const CallResult& result) {
-  return (result.status == CallStatus::kUnknownEndpoint && result.text == kNoSuchEndpoint) ||
-         (result.status == CallStatus::kNotSent && result.text == kNoCalls);
-}
-
 }  // namespace
 
 std::string FormatTransferName(const TransferName& name) {
@@ -162,12 +156,6 @@ void OutgoingTransfer::OnResult(const TransferName& name, CallResult result) {
   // The link was lost, or the receiver expects other bytes because earlier ones were lost.
   const bool again = result.status == CallStatus::kRequestError && result.text == kOtherAttempt;
   if (result.status == CallStatus::kUnavailable || again) return Reopen();
-  receiver_too_old_ = !header().snapshot().empty() && IsFromEarlierVersion(result);
-  if (receiver_too_old_) {
-    return End(CallStatus::kNotSent,
-               absl::StrCat("node ", node(), " has an earlier version of Hawser, which cannot ",
-                            "receive this snapshot; upgrade that node"));
-  }
   if (result.status != CallStatus::kOk) return End(result.status, result.text);
   switch (name.verb) {
     case TransferVerb::kHeader:

@@ -56,7 +56,7 @@ inline constexpr uint32_t kTransferBytesMax = 120 * 1024;
 inline constexpr int kTransfersMax = 64;
 // The receiver forgets a transfer after this time without a call. The caller therefore makes an
 // "alive" call if it has made no other call for some time.
-inline constexpr int64_t kSilentNsMax = int64_t{60} * 1000 * 1000 * 1000;
+inline constexpr int64_t kSilentNsMax = 60000 * kMs;
 
 // Returns the largest amount of content in a call that a node with these options accepts.
 inline uint32_t DataBytesMax(const Options& options) {
@@ -81,7 +81,7 @@ struct TransferWindow {
 
 // The state of a transfer that this node has started.
 enum class TransferState : uint8_t {
-  kOpening,  // A "header" call must be made or answered.
+  kOpening,  // A "header" call must be made, or waits for its response.
   kMoving,   // Content is sent and received.
   kEnded,
 };
@@ -118,9 +118,6 @@ class OutgoingTransfer {
   void ReportEnd() { EndCall(std::move(transfer_.done), status_, text_); }
 
   bool has_more_to_skip() const { return source_ != nullptr && source_->has_more_to_skip(); }
-  // Returns true if the transfer has failed because the receiver has a version of Hawser without
-  // transfers.
-  bool receiver_too_old() const { return receiver_too_old_; }
   bool ended() const { return state_ == TransferState::kEnded; }
   CallStatus status() const { return status_; }
   const std::string& text() const { return text_; }
@@ -179,7 +176,6 @@ class OutgoingTransfer {
   Attempt attempt_;
   bool life_due_ = false;  // The next call must be "alive".
   bool accepted_;          // The receiver has accepted all content of this node.
-  bool receiver_too_old_ = false;
 };
 
 }  // namespace hawser

@@ -66,9 +66,7 @@ void ServedTransfer::OnHeader(uint32_t attempt, const transport::v1::TransferHea
   if (parts_.sink == nullptr) return std::move(responder).Reply(progress.SerializeAsString());
   parts_.sink->Flush([sink = parts_.sink.get(), progress,
                       responder = std::move(responder)](const absl::Status& status) mutable {
-    if (!status.ok()) {
-      return std::move(responder).Fail(CallStatus::kServerError, status.message());
-    }
+    if (!status.ok()) return std::move(responder).Fail(CallStatus::kServerError, status.message());
     progress.set_received(sink->received());
     progress.set_checksum(sink->checksum());
     progress.set_finished(sink->finished());
@@ -153,8 +151,7 @@ int64_t ServedTransfer::SendNext(bool may_send) {
 void TransferTable::Serve(const Caller& caller, absl::string_view call, absl::string_view request,
                           Lease lease, CallResponder responder) {
   TransferName name;
-  const bool known = !turn_->HasBug(PlantedBug::kNoTransfers) && ParseTransferName(call, &name);
-  if (!known || stopped_) {
+  if (!ParseTransferName(call, &name) || stopped_) {
     return std::move(responder).Fail(CallStatus::kUnknownEndpoint,
                                      stopped_ ? kStopped : kNoSuchEndpoint);
   }

@@ -108,7 +108,6 @@ void TransferTable::End(CallId call) {
 
 void TransferTable::Report(const OutgoingTransfer& transfer) {
   SnapshotCounts& counts = snapshots_[transfer.node()];
-  if (transfer.receiver_too_old()) ++counts.too_large;
   if (transfer.status() == CallStatus::kOk) {
     ++counts.handled;
   } else if (!transfer.cancelled && LogThis(++counts.failed)) {

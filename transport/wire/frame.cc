@@ -62,9 +62,7 @@ CloseReason DecodeWithoutTrailer(absl::string_view frame, FrameHeader* header,
   const uint8_t version = static_cast<uint8_t>(in[0]) >> 4;
   const FrameType type = FrameTypeOf(in);
   const uint8_t flags = static_cast<uint8_t>(in[1]);
-  if (version != kWireVersion || RowOf(type).name == nullptr) {
-    return CloseReason::kBadFrame;
-  }
+  if (version != kWireVersion || RowOf(type).name == nullptr) return CloseReason::kBadFrame;
   header->type = type;
   LoadNumbers(in, header);
   if (!FlagsAllowed(header->type, flags, header->count)) return CloseReason::kBadFrame;

@@ -57,7 +57,7 @@ bool Take(const std::string& from, std::array<uint8_t, kBytes>* to) {
 bool ReadTicketRequest(const transport::v1::RdmaTicketRequest& proto, TicketRequest* request) {
   request->request_id = proto.request_id();
   request->epoch = proto.epoch();
-  request->source_address = proto.source_address();
+  request->source_address = CleanText(proto.source_address());
   request->security = FromProto(proto.security());
   request->security_max = std::max(FromProto(proto.security_max()), RdmaSecurity::kMac);
   return proto.source_address().size() <= kRemoteTextBytesMax && proto.security() >= 0 &&
@@ -69,7 +69,7 @@ bool ReadTicket(const transport::v1::RdmaTicket& proto, Ticket* ticket) {
   ticket->id = proto.ticket_id();
   ticket->ttl_ms = proto.ttl_ms();
   ticket->security = FromProto(proto.security());
-  ticket->addresses.assign(proto.addresses().begin(), proto.addresses().end());
+  ticket->addresses = CleanAddresses(proto.addresses());
   return AddressesAllowed(proto.addresses()) && proto.ttl_ms() <= kTtlMsMax &&
          proto.security() >= 0 && Take(proto.key(), &ticket->key);
 }
@@ -117,7 +117,7 @@ std::string EncodeHello(const Hello& hello) {
   proto.set_to_node_id(hello.to_node_id);
   proto.set_incarnation(hello.incarnation);
   for (const std::string& address : hello.grpc_addresses) {
-    // Earlier versions refuse blanks around an address.
+    // Version 0.1 refuses blanks around an address.
     proto.add_grpc_addresses(std::string(absl::StripAsciiWhitespace(address)));
   }
   for (const std::string& address : hello.rdma_addresses) proto.add_rdma_addresses(address);
@@ -235,7 +235,7 @@ std::string EncodeTicketRefusal(const TicketRefusal& refusal) {
   auto* out = proto.mutable_rdma_refusal();
   out->set_request_id(refusal.request_id);
   out->set_reason(static_cast<uint32_t>(refusal.reason));
-  out->set_text(refusal.text.substr(0, kRemoteTextBytesMax));
+  out->set_text(CleanText(refusal.text));
   return proto.SerializeAsString();
 }
 
@@ -308,7 +308,7 @@ bool DecodeControl(absl::string_view body, Control* control) {
   } else if (proto.has_rdma_addresses()) {
     control->kind = Control::Kind::kRdmaAddresses;
     const auto& addresses = proto.rdma_addresses().addresses();
-    control->rdma_addresses.assign(addresses.begin(), addresses.end());
+    control->rdma_addresses = CleanAddresses(addresses);
     return AddressesAllowed(addresses);
   } else if (proto.has_compression_dictionary()) {
     const auto& dictionary = proto.compression_dictionary();

@@ -78,7 +78,7 @@ RecordingMaker::Bytes RecordingMaker::Encode(Lane lane, uint64_t group,
                                              const MessageView& message) {
   MessageEncoder& encoder = encoders_[static_cast<size_t>(lane)];
   if (maker_.OneIn(10)) {
-    std::string whole(MessageEncoder::WholeSizeBound(message), '\0');
+    std::string whole(MessageEncoder::SizeBound(message), '\0');
     whole.resize(encoder.EncodeWhole(group, message, &whole[0], whole.size()));
     // A checksum protects the payload of a whole message.
     return {whole, std::string(whole.size(), '\0')};

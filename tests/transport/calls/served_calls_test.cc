@@ -19,9 +19,9 @@ class ServedCallsTest : public ::testing::Test {
     call.number = number;
     return served_.Add(call);
   }
-  bool Answer(uint64_t key) {
-    return served_.Answer(key, &answer_,
-                          [this](const ServedCalls::Call& call) { sent_.push_back(call.number); });
+  bool Respond(uint64_t key) {
+    return served_.Respond(key, &answer_,
+                           [this](const ServedCalls::Call& call) { sent_.push_back(call.number); });
   }
 
   ServedCalls served_;
@@ -33,22 +33,22 @@ TEST_F(ServedCallsTest, ResponseWaitsForEarlierOnesOfItsGroup) {
   const uint64_t first = Append(7, 1);
   const uint64_t second = Append(7, 2);
   const uint64_t other = Append(8, 3);
-  EXPECT_TRUE(Answer(second));
-  EXPECT_TRUE(Answer(other));
-  EXPECT_TRUE(Answer(first));
+  EXPECT_TRUE(Respond(second));
+  EXPECT_TRUE(Respond(other));
+  EXPECT_TRUE(Respond(first));
   EXPECT_EQ(sent_, (std::vector<uint64_t>{3, 1, 2}));
-  EXPECT_FALSE(Answer(first));
+  EXPECT_FALSE(Respond(first));
   EXPECT_EQ(served_.size(), 0u);
 }
 
 TEST_F(ServedCallsTest, GroupIsForgottenAfterItsLastResponse) {
   constexpr uint64_t kGroups = 10000;
-  for (uint64_t group = 1; group <= kGroups; ++group) EXPECT_TRUE(Answer(Append(group, group)));
+  for (uint64_t group = 1; group <= kGroups; ++group) EXPECT_TRUE(Respond(Append(group, group)));
   EXPECT_EQ(served_.groups(), 0u);
   std::vector<uint64_t> keys;
   for (uint64_t group = 1; group <= kGroups; ++group) keys.push_back(Append(group, group));
   EXPECT_EQ(served_.groups(), kGroups);
-  for (const uint64_t key : keys) EXPECT_TRUE(Answer(key));
+  for (const uint64_t key : keys) EXPECT_TRUE(Respond(key));
   EXPECT_EQ(served_.groups(), 0u);
 }
 
@@ -63,7 +63,7 @@ TEST_F(ServedCallsTest, NewGroupsCauseNoAllocations) {
   const auto round = [&] {
     for (uint64_t group = 0; group < kGroups; group += kAtOnce) {
       for (uint64_t i = 0; i < kAtOnce; ++i) keys[i] = Append(group + i / 2, i);
-      for (const uint64_t key : keys) EXPECT_TRUE(Answer(key));
+      for (const uint64_t key : keys) EXPECT_TRUE(Respond(key));
     }
   };
   round();

@@ -16,7 +16,7 @@ namespace {
 
 class FrameWriterTest : public ::testing::Test {
  protected:
-  void Open(size_t capacity) { writer_.Open(&memory_[0], capacity, /*whole=*/false); }
+  void Open(size_t capacity) { writer_.Open(&memory_[0], capacity); }
   // Adds responses until the frame is full, and returns their number.
   int Fill() {
     int count = 0;

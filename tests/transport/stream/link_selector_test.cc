@@ -13,18 +13,15 @@
 namespace hawser {
 namespace {
 
-constexpr int64_t kMs = 1000000;
-
-SelectorRules TestRules() {
-  SelectorRules rules;
-  rules.retry_ns_min = 100 * kMs;
-  rules.retry_ns_max = 1000 * kMs;
-  rules.stable_ns = 10000 * kMs;
-  rules.flaps_max = 3;
-  rules.flap_window_ns = 60000 * kMs;
-  rules.quarantine_ns = 300000 * kMs;
-  rules.probe_pings = 8;
-  return rules;
+Tuning TestTuning() {
+  Tuning tuning;
+  tuning.rdma_retry_ms_min = 100;
+  tuning.rdma_retry_ms_max = 1000;
+  tuning.rdma_stable_ms = 10000;
+  tuning.rdma_flaps_max = 3;
+  tuning.rdma_flap_window_ms = 60000;
+  tuning.rdma_quarantine_ms = 300000;
+  return tuning;
 }
 
 class LinkSelectorTest : public ::testing::Test {
@@ -32,7 +29,7 @@ class LinkSelectorTest : public ::testing::Test {
   // Advances the time and selects a link. Resets facts that describe single events.
   void Step(int64_t ms = 1) {
     facts_.now_ns += ms * kMs;
-    choice_ = Select(rules_, choice_, facts_);
+    choice_ = Select(tuning_, choice_, facts_);
     facts_.rdma_not_made = false;
   }
   void Expect(SelectorState state, LinkReason reason, LinkKind link) const {
@@ -59,7 +56,7 @@ class LinkSelectorTest : public ::testing::Test {
     Step();
   }
 
-  const SelectorRules rules_ = TestRules();
+  const Tuning tuning_ = TestTuning();
   LinkSelection choice_;
   LinkFacts facts_;
 };
@@ -105,7 +102,7 @@ TEST_F(LinkSelectorTest, SlowerRdmaIsNotSelectedAndMeasuredAgainLater) {
   Step();
   Expect(SelectorState::kBackingOff, LinkReason::kRdmaSlower, LinkKind::kGrpc);
   facts_.grpc = facts_.rdma = {};
-  Step(rules_.retry_ns_min / kMs);
+  Step(tuning_.rdma_retry_ms_min);
   Expect(SelectorState::kProbingRdma, LinkReason::kRdmaMeasuring, LinkKind::kGrpc);
 }
 
@@ -120,8 +117,8 @@ TEST_F(LinkSelectorTest, FailedRdmaIsReplacedByGrpcAndRetriedLater) {
   GoOnRdma();
   LoseRdma();
   Expect(SelectorState::kBackingOff, LinkReason::kRdmaFailed, LinkKind::kGrpc);
-  EXPECT_GE(choice_.again_ns, facts_.now_ns + rules_.retry_ns_min / 2);
-  EXPECT_LE(choice_.again_ns, facts_.now_ns + rules_.retry_ns_min);
+  EXPECT_GE(choice_.again_ns, facts_.now_ns + tuning_.rdma_retry_ms_min * kMs / 2);
+  EXPECT_LE(choice_.again_ns, facts_.now_ns + tuning_.rdma_retry_ms_min * kMs);
   facts_.now_ns = choice_.again_ns - kMs;
   Step();
   Expect(SelectorState::kProbingRdma, LinkReason::kRdmaDialing, LinkKind::kGrpc);
@@ -130,29 +127,29 @@ TEST_F(LinkSelectorTest, FailedRdmaIsReplacedByGrpcAndRetriedLater) {
 TEST_F(LinkSelectorTest, RetryDelayDoublesUntilRdmaIsStable) {
   facts_.grpc_up = true;
   facts_.random = ~0u;
-  int64_t delay_ns = rules_.retry_ns_min;
+  int64_t delay_ns = tuning_.rdma_retry_ms_min * kMs;
   for (int i = 0; i < 6; ++i) {
     facts_.rdma_not_made = true;
     Step();
     EXPECT_EQ(choice_.delay_ns, delay_ns);
-    delay_ns = std::min(rules_.retry_ns_max, 2 * delay_ns);
-    Step(rules_.retry_ns_max / kMs);
+    delay_ns = std::min(tuning_.rdma_retry_ms_max * kMs, 2 * delay_ns);
+    Step(tuning_.rdma_retry_ms_max);
     EXPECT_TRUE(choice_.make_rdma);
   }
   facts_.rdma_up = true;
   Measure(100, 20);
   Step();
-  Step(rules_.stable_ns / kMs);
+  Step(tuning_.rdma_stable_ms);
   LoseRdma();
-  EXPECT_EQ(choice_.delay_ns, rules_.retry_ns_min);
+  EXPECT_EQ(choice_.delay_ns, tuning_.rdma_retry_ms_min * kMs);
 }
 
 TEST_F(LinkSelectorTest, RepeatedFailuresOfRdmaCauseQuarantine) {
   GoOnRdma();
-  for (int i = 0; i < rules_.flaps_max; ++i) {
+  for (uint32_t i = 0; i < tuning_.rdma_flaps_max; ++i) {
     LoseRdma();
-    if (i + 1 == rules_.flaps_max) break;
-    Step(rules_.retry_ns_max / kMs);
+    if (i + 1 == tuning_.rdma_flaps_max) break;
+    Step(tuning_.rdma_retry_ms_max);
     facts_.rdma_up = true;
     Step();
     Expect(SelectorState::kOnRdma, LinkReason::kRdmaBest, LinkKind::kRdma);
@@ -160,7 +157,7 @@ TEST_F(LinkSelectorTest, RepeatedFailuresOfRdmaCauseQuarantine) {
   Expect(SelectorState::kQuarantined, LinkReason::kRdmaFlapping, LinkKind::kGrpc);
   // A link that the other node has made is not selected either.
   facts_.rdma_up = true;
-  Step(rules_.quarantine_ns / kMs - 2);
+  Step(tuning_.rdma_quarantine_ms - 2);
   Expect(SelectorState::kQuarantined, LinkReason::kRdmaFlapping, LinkKind::kGrpc);
   Step(3);
   Expect(SelectorState::kOnRdma, LinkReason::kRdmaBest, LinkKind::kRdma);
@@ -171,7 +168,7 @@ TEST_F(LinkSelectorTest, RareFailuresOfRdmaCauseNoQuarantine) {
   for (int i = 0; i < 10; ++i) {
     LoseRdma();
     Expect(SelectorState::kBackingOff, LinkReason::kRdmaFailed, LinkKind::kGrpc);
-    Step(rules_.flap_window_ns / kMs);
+    Step(tuning_.rdma_flap_window_ms);
     facts_.rdma_up = true;
     Step();
   }
@@ -198,11 +195,11 @@ TEST_F(LinkSelectorTest, UnpinningWhileDrainingReturnsToRdma) {
 
 TEST_F(LinkSelectorTest, PinningToRdmaIgnoresQuarantineAndRoundTrips) {
   GoOnRdma();
-  choice_.quarantined_until_ns = facts_.now_ns + rules_.quarantine_ns;
+  choice_.quarantined_until_ns = facts_.now_ns + tuning_.rdma_quarantine_ms * kMs;
   facts_.pinned = LinkKind::kRdma;
   LoseRdma();
   Expect(SelectorState::kBackingOff, LinkReason::kPinUnmet, LinkKind::kGrpc);
-  Step(rules_.retry_ns_max / kMs);
+  Step(tuning_.rdma_retry_ms_max);
   Expect(SelectorState::kProbingRdma, LinkReason::kPinUnmet, LinkKind::kGrpc);
   EXPECT_TRUE(choice_.make_rdma);
   facts_.rdma_up = true;
@@ -242,7 +239,7 @@ TEST_F(LinkSelectorTest, RdmaOnlyPeerHasNoLinkUntilRdmaIsUp) {
   facts_.rdma_not_made = true;
   Step();
   Expect(SelectorState::kBackingOff, LinkReason::kRdmaFailed, LinkKind::kNone);
-  Step(rules_.retry_ns_max / kMs);
+  Step(tuning_.rdma_retry_ms_max);
   Expect(SelectorState::kProbingRdma, LinkReason::kRdmaDialing, LinkKind::kNone);
   // An RDMA-only peer uses the RDMA link even if it is slower.
   facts_.rdma_up = true;
@@ -256,8 +253,8 @@ TEST_F(LinkSelectorTest, RdmaOnlyPeerHasNoLinkUntilRdmaIsUp) {
 
 TEST_F(LinkSelectorTest, RdmaOnlyPeerIsNeverQuarantined) {
   facts_.rdma_only = facts_.grpc_up = true;
-  for (int i = 0; i < 3 * rules_.flaps_max; ++i) {
-    Step(rules_.retry_ns_max / kMs);
+  for (uint32_t i = 0; i < 3 * tuning_.rdma_flaps_max; ++i) {
+    Step(tuning_.rdma_retry_ms_max);
     facts_.rdma_up = true;
     Step();
     Expect(SelectorState::kOnRdma, LinkReason::kRdmaOnly, LinkKind::kRdma);

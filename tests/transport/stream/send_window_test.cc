@@ -5,8 +5,6 @@
 namespace hawser {
 namespace {
 
-constexpr int64_t kMs = 1000000;
-
 class SendWindowTest : public ::testing::Test {
  protected:
   // Sends one frame that is acknowledged after `ms`. `limited` means that the window was the limit.

@@ -10,7 +10,14 @@
 namespace hawser {
 namespace {
 
-constexpr AckPolicy kPolicy = {/*delay_ns=*/5000, /*frames_max=*/4, /*bytes_max=*/1000};
+constexpr Tuning AckTuning() {
+  Tuning tuning;
+  tuning.ack_delay_ms = 5;
+  tuning.ack_frames_max = 4;
+  tuning.ack_bytes_max = 1000;
+  return tuning;
+}
+constexpr Tuning kTuning = AckTuning();
 
 TEST(SendSequenceTest, NumbersStartAtOneAndUnacknowledgedFramesAreCounted) {
   SendSequence send;
@@ -57,14 +64,14 @@ TEST(SendSequenceTest, NumbersMayOverflow) {
 
 TEST(ReceiveSequenceTest, MissingOrRepeatedFrameIsRejected) {
   for (uint32_t bad : {0u, 1u, 3u, 0x80000002u}) {
-    ReceiveSequence receive(kPolicy);
+    ReceiveSequence receive(kTuning);
     ASSERT_TRUE(receive.OnFrame(1));
     EXPECT_FALSE(receive.OnFrame(bad)) << bad;
   }
 }
 
 TEST(ReceiveSequenceTest, OnlyConsumedFramesAreAcknowledged) {
-  ReceiveSequence receive(kPolicy);
+  ReceiveSequence receive(kTuning);
   ASSERT_TRUE(receive.OnFrame(1));
   EXPECT_EQ(receive.TakeAck(), 0u);
   EXPECT_FALSE(receive.AckDue(kNever));
@@ -73,22 +80,22 @@ TEST(ReceiveSequenceTest, OnlyConsumedFramesAreAcknowledged) {
 }
 
 TEST(ReceiveSequenceTest, AckIsDueAfterDelayOfOldestFrame) {
-  ReceiveSequence receive(kPolicy);
+  ReceiveSequence receive(kTuning);
   EXPECT_EQ(receive.AckDeadline(), kNever);
   receive.OnFrame(1);
-  receive.OnConsumed(receive.received(), 10, 1000);
+  receive.OnConsumed(receive.received(), 10, 1 * kMs);
   receive.OnFrame(2);
-  receive.OnConsumed(receive.received(), 10, 4000);
-  EXPECT_EQ(receive.AckDeadline(), 6000);
-  EXPECT_FALSE(receive.AckDue(5999));
-  EXPECT_TRUE(receive.AckDue(6000));
+  receive.OnConsumed(receive.received(), 10, 4 * kMs);
+  EXPECT_EQ(receive.AckDeadline(), 6 * kMs);
+  EXPECT_FALSE(receive.AckDue(6 * kMs - 1));
+  EXPECT_TRUE(receive.AckDue(6 * kMs));
   receive.TakeAck();
-  EXPECT_FALSE(receive.AckDue(100000));
+  EXPECT_FALSE(receive.AckDue(100 * kMs));
   EXPECT_EQ(receive.AckDeadline(), kNever);
 }
 
 TEST(ReceiveSequenceTest, AckIsDueAfterMaximumNumberOfFrames) {
-  ReceiveSequence receive(kPolicy);
+  ReceiveSequence receive(kTuning);
   for (uint32_t i = 1; i <= 4; ++i) {
     EXPECT_FALSE(receive.AckDue(0));
     receive.OnFrame(i);
@@ -98,7 +105,7 @@ TEST(ReceiveSequenceTest, AckIsDueAfterMaximumNumberOfFrames) {
 }
 
 TEST(ReceiveSequenceTest, AckIsDueAfterMaximumNumberOfBytes) {
-  ReceiveSequence receive(kPolicy);
+  ReceiveSequence receive(kTuning);
   receive.OnFrame(1);
   receive.OnConsumed(receive.received(), 999, 0);
   EXPECT_FALSE(receive.AckDue(0));
@@ -112,7 +119,7 @@ TEST(ReceiveSequenceTest, AckIsDueAfterMaximumNumberOfBytes) {
 }
 
 TEST(ReceiveSequenceTest, FramesThatWaitForASwitchAreNotAcknowledged) {
-  ReceiveSequence receive(kPolicy);
+  ReceiveSequence receive(kTuning);
   receive.OnFrame(1);
   receive.OnFrame(2);
   EXPECT_EQ(receive.received(), 2u);
@@ -122,7 +129,7 @@ TEST(ReceiveSequenceTest, FramesThatWaitForASwitchAreNotAcknowledged) {
 }
 
 TEST(ReceiveSequenceTest, SkippedFramesAreAcknowledged) {
-  ReceiveSequence receive(kPolicy);
+  ReceiveSequence receive(kTuning);
   receive.OnFrame(1);
   receive.OnFrame(2);
   receive.SkipToReceived();

@@ -5,8 +5,6 @@
 namespace hawser {
 namespace {
 
-constexpr int64_t kMs = 1000000;
-
 TEST(SilenceClockTest, SilenceIsSumOfLooksWithoutArrival) {
   SilenceClock clock(0);
   clock.Look(60 * kMs);

@@ -51,8 +51,6 @@ class SlowWriter : public ContentWriter {
 // which stores the content of the caller in stored_ and responds with the content served_.
 class TransferTest : public ::testing::Test {
  protected:
-  static constexpr int64_t kNever = std::numeric_limits<int64_t>::max();
-
   void Open(const Options& first = FakeOptions(1), const Options& second = FakeOptions(2),
             const FakeNodeParts& parts = {}) {
     a_ = cluster_.Add(first, parts);

@@ -227,22 +227,5 @@ TEST_F(TransferRepeatTest, OtherGroupsAreNotAffected) {
   EXPECT_EQ(snapshots_.size(), 2u);
 }
 
-TEST_F(TransferRepeatTest, NodeWithoutTransfersMustBeUpgraded) {
-  if (!kHasPlantedBugs) GTEST_SKIP() << "this build has no nodes without transfers";
-  FakeNodeParts parts;
-  parts.planted_bug = PlantedBug::kNoTransfers;
-  a_ = cluster_.Add(1);
-  b_ = cluster_.Add(FakeOptions(2), parts);
-  ASSERT_TRUE(cluster_.Connect(a_, b_));
-  const TransferOutcome* const outcome = Send(a_, 5, 2, ReadMemory(content_, {}));
-  ASSERT_TRUE(Ends(outcome));
-  EXPECT_EQ(outcome->status, CallStatus::kNotSent);
-  EXPECT_NE(outcome->text.find("node 2"), std::string::npos) << outcome->text;
-  EXPECT_NE(outcome->text.find("upgrade"), std::string::npos) << outcome->text;
-  EXPECT_EQ(a_->Describe().peers[0].snapshots.too_large, 1u);
-  EXPECT_EQ(a_->Describe().peers[0].snapshots.failed, 1u);
-  ExpectNothingLeft();
-}
-
 }  // namespace
 }  // namespace hawser

@@ -175,7 +175,7 @@ MessageView Append(uint64_t n, const std::string& data, EntryView* entry) {
 
 // Encodes `message` of group 7 in the form that does not depend on earlier messages.
 std::string Whole(const MessageView& message, MessageEncoder* encoder) {
-  std::string bytes(MessageEncoder::WholeSizeBound(message), '\0');
+  std::string bytes(MessageEncoder::SizeBound(message), '\0');
   bytes.resize(encoder->EncodeWhole(7, message, &bytes[0], bytes.size()));
   return bytes;
 }

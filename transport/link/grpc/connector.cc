@@ -27,9 +27,9 @@ constexpr int64_t kAttemptDelayNsMin = 10 * kMs;
 using Family = Resolver::Family;
 
 // How long the result of a lookup is kept at least.
-constexpr int64_t kKeptNsMin = 1000000000;
+constexpr int64_t kKeptNsMin = 1000 * kMs;
 // How long Avoid has an effect.
-constexpr int64_t kAvoidedNs = 60 * int64_t{1000000000};
+constexpr int64_t kAvoidedNs = 60000 * kMs;
 // Further addresses of a host name are ignored.
 constexpr size_t kAddressesKept = 32;
 

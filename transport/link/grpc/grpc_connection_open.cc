@@ -168,9 +168,7 @@ void GrpcConnection::Open(int64_t now_ns) {
   owner_->AddWork(this);
   if (accepted_) return Write();
   const absl::StatusOr<LinkIdentity> identity = Identify();
-  if (!identity.ok()) {
-    return Fail(CloseReason::kUnauthenticated, identity.status().message());
-  }
+  if (!identity.ok()) return Fail(CloseReason::kUnauthenticated, identity.status().message());
   GrpcLink* const link = links_.front().get();
   link->stream = http2_->Call(remote_address_, kGrpcMethod, tls_ != nullptr, link->source());
   link->Up(*identity, stream_.get());

@@ -94,7 +94,7 @@ class HandshakeQueue {
   // How many accepted handshakes can be in progress. If this node has made no step for kIdleNs,
   // another one can begin, because the others wait for a slow network or a hostile client.
   static constexpr int kBegunMax = 8;
-  static constexpr int64_t kIdleNs = 5 * 1000000;
+  static constexpr int64_t kIdleNs = 5 * kMs;
 
   // Records that the next step of the handshake of `connection` is possible. `accepted` means that
   // the other node has connected.

@@ -17,9 +17,7 @@ std::string DescribeForeign(const GrpcHeaders& headers) {
   if (status == "429" || status == "502" || status == "503" || status == "504") {
     return absl::StrCat("the peer is unavailable: a proxy has responded with HTTP status ", status);
   }
-  if (status != "200") {
-    return absl::StrCat("the peer is not a gRPC server: HTTP status ", status);
-  }
+  if (status != "200") return absl::StrCat("the peer is not a gRPC server: HTTP status ", status);
   return absl::StrCat("the peer is not a gRPC server: HTTP status 200, content type \"",
                       CleanText(headers.content_type), "\"");
 }

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstring>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -167,7 +166,7 @@ CloseReason RdmaProvider::Accept(const RdmaConnector::Event& request) {
   terms.remote_slot_bytes = redeemed.slot_bytes;
   SetProofs(/*dialer=*/false, asked, response, &terms);
   link->Agree(terms);
-  link->deadline_ns = verbs_->NowNs() + int64_t{options_.tuning.hello_timeout_ms} * 1000000;
+  link->deadline_ns = verbs_->NowNs() + options_.tuning.hello_timeout_ms * kMs;
   next_deadline_ns_ = std::min(next_deadline_ns_, link->deadline_ns);
   device_calls_->Run([connector = connector_.get(), link, id = request.request,
                       response] { return connector->Accept(link->endpoint(), id, response); },

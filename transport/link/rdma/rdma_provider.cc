@@ -7,21 +7,20 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "base/check.h"
 #include "base/log.h"
 
 namespace hawser {
 namespace {
 
 // How long a closed link may take to send its remaining frames.
-constexpr int64_t kLingerNs = 200 * 1000000;
+constexpr int64_t kLingerNs = 200 * kMs;
 // How often the provider looks for new devices and addresses.
-constexpr int64_t kUpdateIntervalNs = 1000 * int64_t{1000000};
+constexpr int64_t kUpdateIntervalNs = 1000 * kMs;
 // How many times the provider looks for RDMA addresses after a change, because a device can use its
 // addresses only some time after it has appeared.
 constexpr int kLooks = 4;
 // How long Shutdown waits for devices.
-constexpr int64_t kJoinNs = 1000 * int64_t{1000000};
+constexpr int64_t kJoinNs = 1000 * kMs;
 
 }  // namespace
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/clock.h"
 #include "base/little_endian.h"
 
 namespace hawser {
@@ -133,7 +134,7 @@ CloseReason TicketBook::Issue(const TicketParties& parties, const TicketRequest&
   ticket->request_id = request.request_id;
   ticket->ttl_ms = ttl_ms_;
   ticket->security = security;
-  const int64_t expires_ns = now_ns + int64_t{ttl_ms_} * 1000000;
+  const int64_t expires_ns = now_ns + ttl_ms_ * kMs;
   tickets_[parties.dialer] = {parties, *ticket, request.epoch, proof, expires_ns};
   return CloseReason::kNone;
 }

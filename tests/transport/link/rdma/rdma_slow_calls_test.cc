@@ -9,8 +9,6 @@
 namespace hawser {
 namespace {
 
-constexpr int64_t kMs = 1000000;
-
 // Advances the time until `done` returns true, but at most by 12 s.
 bool RunUntil(RdmaNodes* nodes, const std::function<bool()>& done) {
   for (int i = 0; i < 3000; ++i) {

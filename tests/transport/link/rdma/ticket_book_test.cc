@@ -10,8 +10,6 @@
 namespace hawser {
 namespace {
 
-constexpr int64_t kMs = 1000000;
-
 class TicketBookTest : public ::testing::Test {
  protected:
   TicketBookTest() {

@@ -1,4 +1,4 @@
-#include "codec/msgapp_v2.h"
+#include "bench/baselines/msgapp_v2.h"
 
 #include <cstring>
 

@@ -1,5 +1,5 @@
-#ifndef HAWSER_CODEC_MSGAPP_V2_H_
-#define HAWSER_CODEC_MSGAPP_V2_H_
+#ifndef HAWSER_BENCH_BASELINES_MSGAPP_V2_H_
+#define HAWSER_BENCH_BASELINES_MSGAPP_V2_H_
 
 // The format of etcd's append stream ("msgappv2" in its package rafthttp), byte for byte.
 // Benchmarks compare Hawser's codec with this format, and streamdump prints it. The transport does
@@ -101,4 +101,4 @@ class MsgAppV2Decoder {
 
 }  // namespace hawser
 
-#endif  // HAWSER_CODEC_MSGAPP_V2_H_
+#endif  // HAWSER_BENCH_BASELINES_MSGAPP_V2_H_
