@@ -6,6 +6,7 @@
 
 #include "admin/append_delay.h"
 #include "admin/replication_lag.h"
+#include "base/clock.h"
 
 namespace hawser::admin {
 namespace {

@@ -11,6 +11,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/clock.h"
 #include "tests/support/resident_bytes.h"
 #include "tests/support/test_messages.h"
 #include "tests/support/wait_until.h"

@@ -19,16 +19,6 @@ constexpr uint64_t kServedFactor = 4;
 // A larger timeout counts as none.
 constexpr uint64_t kTimeMsMax = uint64_t{1} << 40;
 
-void Release(Hold hold) {
-  if (!hold.empty()) hold.release(hold.argument);
-}
-
-// Releases a message that does not arrive on the loop thread.
-struct Releaser {
-  void operator()(QueuedMessage* message) const { messages->Release(message); }
-  MessagePool* messages;
-};
-
 }  // namespace
 
 // Copies responses of any thread into messages, and brings them to the loop thread.
@@ -54,6 +44,13 @@ class CallTable::ResponseRouter final : public CallResponder::Sink,
   // `*hold` if it refers to `bytes`; then `*hold` is empty afterwards.
   QueuedMessage* Make(CallStatus status, absl::string_view bytes, const MessageView* message,
                       Hold* hold) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  // Returns false if the node has stopped. Then the caller still owns `response`.
+  bool PassToLoop(uint64_t call, QueuedMessage* response) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  // The result stays valid on the loop thread.
+  CallTable* calls() {
+    MutexLock lock(&mu_);
+    return calls_;
+  }
 
   const CodecLimits limits_;
   Mutex mu_;
@@ -84,24 +81,33 @@ QueuedMessage* CallTable::ResponseRouter::Make(CallStatus status, absl::string_v
 
 void CallTable::ResponseRouter::Answer(uint64_t call, CallStatus status, absl::string_view bytes,
                                        const MessageView* message, Hold hold) {
-  MutexLock lock(&mu_);
-  if (calls_ == nullptr) return Release(hold);
-  QueuedMessage* const response = Make(status, bytes, message, &hold);
-  Release(hold);
-  // Without memory there is no response, and the call ends at its deadline.
-  if (response == nullptr) {
-    return Log(LogLevel::kError, "there is no memory for the response to a call");
+  CallTable* here = nullptr;
+  QueuedMessage* response = nullptr;
+  {
+    // No Hold is released with the lock, because its function may respond to another call.
+    MutexLock lock(&mu_);
+    response = calls_ == nullptr ? nullptr : Make(status, bytes, message, &hold);
+    if (response != nullptr && calls_->shared_->loop_thread->OnLoopThread()) {
+      here = calls_;
+    } else if (response != nullptr && !PassToLoop(call, response)) {
+      if (hold.empty()) hold = std::exchange(response->hold, {});
+      calls_->shared_->messages->Release(response);
+    } else if (response == nullptr && calls_ != nullptr) {
+      // The call ends at its deadline.
+      Log(LogLevel::kError, "there is no memory for the response to a call");
+    }
   }
-  LoopThread* const loop_thread = calls_->shared_->loop_thread;
-  if (loop_thread->OnLoopThread()) {
-    calls_->Respond(call, response);
-    return loop_thread->set_unsent();
+  if (here != nullptr) {
+    here->Respond(call, response);
+    here->shared_->loop_thread->set_unsent();
   }
-  using InTransit = std::unique_ptr<QueuedMessage, Releaser>;
-  loop_thread->Post([self = shared_from_this(), call,
-                     in_transit = InTransit(response, {calls_->shared_->messages})]() mutable {
-    MutexLock arrival_lock(&self->mu_);
-    if (self->calls_ != nullptr) self->calls_->Respond(call, in_transit.release());
+  if (!hold.empty()) hold.release(hold.argument);
+}
+
+bool CallTable::ResponseRouter::PassToLoop(uint64_t call, QueuedMessage* response) {
+  return calls_->shared_->loop_thread->Post([self = shared_from_this(), call, response] {
+    CallTable* const calls = self->calls();
+    calls == nullptr ? response->pool->Release(response) : calls->Respond(call, response);
   });
 }
 

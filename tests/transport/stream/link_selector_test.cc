@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <random>
 
+#include "base/clock.h"
 #include "transport/stream/transitions.h"
 
 namespace hawser {

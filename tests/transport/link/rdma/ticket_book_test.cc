@@ -7,6 +7,8 @@
 
 #include <string>
 
+#include "base/clock.h"
+
 namespace hawser {
 namespace {
 
