@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Runs clang-tidy on the C++ files that changed last, because all files take over 20 minutes.
+"""Runs clang-tidy on the C++ files that have changed, because all files take over 20 minutes.
 
-    tools/clang_tidy_changed.py [--files 8]
+    tools/clang_tidy_changed.py [--since origin/main] [--files 8] [--files_max 24]
 
+Checks all sources that differ from a commit, and at least a number of those that changed last.
 `bazel build --config=clang-tidy //...` checks everything.
 """
 
@@ -12,22 +13,38 @@ import subprocess
 import sys
 
 
-def output_of(*command: str) -> "list[str]":
-    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout.split()
+def output_of(*command: str, check: bool = True) -> "list[str]":
+    return subprocess.run(command, check=check, stdout=subprocess.PIPE, text=True).stdout.split()
 
 
-def sources_that_changed() -> "list[str]":
-    """Returns all sources, with the last changed ones first. A header counts as its source."""
-    changed = output_of("git", "diff", "--name-only", "HEAD", "--", "*.cc", "*.h")
-    changed += output_of("git", "log", "--format=", "--name-only", "--", "*.cc", "*.h")
+def sources_of(*git_arguments: str) -> "list[str]":
+    """Returns the sources that a command of git lists. A header counts as its source."""
+    changed = output_of("git", *git_arguments, "--", "*.cc", "*.h")
     sources = dict.fromkeys(os.path.splitext(path)[0] + ".cc" for path in changed)
     return [path for path in sources if os.path.isfile(path)]
 
 
+def sources_to_check(since: str, at_least: int) -> "list[str]":
+    # A source tree need not have the commit.
+    base = output_of("git", "rev-parse", "--quiet", "--verify", since, check=False)
+    base = output_of("git", "merge-base", "HEAD", *base, check=False) if base else []
+    files = sources_of("diff", "--name-only", *(base or ["HEAD"]))
+    files += sources_of("ls-files", "--others", "--exclude-standard")
+    last = [path for path in sources_of("log", "--format=", "--name-only") if path not in files]
+    return files + last[:max(at_least - len(files), 0)]
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").split("\n", maxsplit=1)[0])
-    parser.add_argument("--files", type=int, default=8, help="how many files")
-    files = sources_that_changed()[:parser.parse_args().files]
+    parser.add_argument("--since", default="origin/main", help="the commit to compare with")
+    parser.add_argument("--files", type=int, default=8, help="how many files at least")
+    parser.add_argument("--files_max", type=int, default=24, help="how many files at most")
+    arguments = parser.parse_args()
+    files = sources_to_check(arguments.since, arguments.files)
+    files, left_out = files[:arguments.files_max], files[arguments.files_max:]
+    if left_out:
+        print("clang-tidy leaves out (see --files_max)", *left_out)
+    print("clang-tidy checks", *files, flush=True)
     # Sources that no rule compiles, such as those that need NuRaft, are left out.
     rules = output_of("bazel", "query", "--keep_going", "--noshow_progress",
                       f"kind('cc_.* rule', same_pkg_direct_rdeps(set({' '.join(files)})))")

@@ -93,17 +93,21 @@ def shell_scripts():
             if is_bash(path)]
 
 
+def needs_version_14(program: str) -> str:
+    """Returns why a tool of Clang is skipped, or "". Other versions have other findings."""
+    if not shutil.which(program):
+        return ""
+    output = subprocess.run([program, "--version"], check=True, stdout=subprocess.PIPE,
+                            text=True).stdout
+    version = output.partition("version ")[2].partition(".")[0]
+    return "" if version == "14" else f"needs version 14, which Debian 12 has; this is {version}"
+
+
 def clang_format():
-    """Returns the format check. Other versions of clang-format format some files differently."""
     program = shutil.which("clang-format-14") or "clang-format"
-    reason = ""
-    if shutil.which(program):
-        version = subprocess.run([program, "--version"], check=True, stdout=subprocess.PIPE,
-                                 text=True).stdout.strip()
-        if "version 14." not in version:
-            reason = f"needs version 14, which Debian 12 has; this is {version}"
-    return Step("clang-format", [program, "--dry-run", "--Werror",
-                                 *files_of_git("*.cc", "*.h", "*.proto")], skip_reason=reason)
+    return Step("clang-format",
+                [program, "--dry-run", "--Werror", *files_of_git("*.cc", "*.h", "*.proto")],
+                skip_reason=needs_version_14(program))
 
 
 def python_checks():
@@ -144,9 +148,10 @@ def steps_to_run(how_much):
         *python_checks(),
     ]
     rdma_vm = Step("rdma-vm", ["tools/rdma_vm_checks.py", "--config=opt"], is_rdma_vm=True)
+    clang_tidy = Step("clang-tidy of the last changes", ["tools/clang_tidy_changed.py"],
+                      skip_reason=needs_version_14("clang-tidy"))
     if how_much == "quick":
-        return [*style, bazel_test("tests", "--config=opt"), rdma_vm,
-                Step("clang-tidy of the last changes", ["tools/clang_tidy_changed.py"])]
+        return [*style, bazel_test("tests", "--config=opt"), rdma_vm, clang_tidy]
     # Most tests run with sanitizers, which also keep assertions enabled.
     steps = [
         *style,
@@ -159,6 +164,7 @@ def steps_to_run(how_much):
         sanitizer_tests("asan-ubsan", "//tests/..."),
         # Tests with a single thread cannot have data races.
         sanitizer_tests("tsan", *THREADED_TESTS),
+        clang_tidy,
     ]
     if how_much == "all":
         steps.append(bazel_build("fuzzers build", "fuzz", "//tests/fuzz/..."))
@@ -261,7 +267,7 @@ def main():
     how_much.add_argument("--quick", action="store_const", dest="how_much", const="quick",
                           help="run only style checks and the tests of the optimized build")
     how_much.add_argument("--all", action="store_const", dest="how_much", const="all",
-                          help="also run clang-tidy and build the fuzzers")
+                          help="also run clang-tidy on the whole product, and build the fuzzers")
     parser.add_argument("--list", action="store_true",
                         help="list the steps without running them")
     arguments = parser.parse_args()

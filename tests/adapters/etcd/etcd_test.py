@@ -80,6 +80,18 @@ class EtcdTest(unittest.TestCase):
         output = installed.run([program, "-test.v"], env=self.environment, cwd=self.scratch)
         self.assertEqual(6, output.count("--- PASS"), output)
 
+    def test_go_vet_has_no_findings(self) -> None:
+        # go vet cannot read an overlay, so the package is copied to the front of GOPATH.
+        package = f"{SERVER}/etcdserver/api/rafthttp"
+        directory = os.path.join(self.scratch, "vet/src", package)
+        os.makedirs(directory)
+        with open(self.overlay, encoding="utf-8") as file:
+            for target, source in json.load(file)["Replace"].items():
+                if source and target != PUTS:
+                    shutil.copy(source, os.path.join(directory, os.path.basename(target)))
+        installed.run(["go", "vet", package],
+                      env={**self.environment, "GOPATH": f"{self.scratch}/vet:/usr/share/gocode"})
+
     def test_no_acknowledged_write_is_lost(self):
         """Kills, freezes, restarts and replaces members while 16 clients write."""
         puts = self.build("puts", "build", PUTS)

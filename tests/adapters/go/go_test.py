@@ -36,14 +36,15 @@ class GoTest(unittest.TestCase):
             "PKG_CONFIG_PATH": os.path.join(library, "pkgconfig"), "LD_LIBRARY_PATH": library}
         # Go does not follow the symbolic links of Bazel.
         cls.sources = os.path.join(scratch, "go")
-        shutil.copytree("adapters/go", cls.sources)
+        for directory in ("adapters/go", "bench/hashicorp"):
+            shutil.copytree(directory, os.path.join(cls.sources, directory))
 
     def check(self, module: str) -> None:
         directory = os.path.join(self.sources, module)
         with open(os.path.join(directory, "go.mod"), encoding="utf-8") as file:
             needed = file.read().split("\ngo ")[1].split()[0]
         if not newer(needed):
-            self.skipTest(f"{module or 'hawser'} needs Go {needed}")
+            self.skipTest(f"{module} needs Go {needed}")
         download = subprocess.run(
             ["go", "mod", "download"], cwd=directory, env=self.environment,
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
@@ -55,10 +56,13 @@ class GoTest(unittest.TestCase):
             installed.run(command, cwd=directory, env=self.environment)
 
     def test_module(self) -> None:
-        self.check("")
+        self.check("adapters/go")
 
     def test_hashicorp(self) -> None:
-        self.check("hashicorp")
+        self.check("adapters/go/hashicorp")
+
+    def test_benchmark(self) -> None:
+        self.check("bench/hashicorp")
 
 
 if __name__ == "__main__":
