@@ -97,6 +97,24 @@ TEST_F(CallEndTest, LossOfLinkEndsCallsAndDropsTheirResponses) {
   ASSERT_EQ(a_->raft.reports.size(), 1u);
 }
 
+TEST_F(CallEndTest, HoldOfDroppedResponseCanRespondToAnotherCall) {
+  Open();
+  for (int i = 0; i < 4; ++i) Call("later", "");
+  cluster_.RunFor(10);
+  ASSERT_EQ(kept_.size(), 4u);
+  const auto reply_and_drop_next = [this](size_t i) {
+    using Kept = decltype(kept_)::value_type;
+    const Hold hold = {[](void* next) { static_cast<Kept*>(next)->reset(); }, &kept_[i + 1]};
+    std::move(*kept_[i]).Reply("old", hold);
+    EXPECT_FALSE(kept_[i + 1]);
+  };
+  CutAndReconnect();
+  reply_and_drop_next(0);
+  b_->RemovePeer(1);
+  cluster_.RunFor(10);
+  reply_and_drop_next(2);
+}
+
 TEST_F(CallEndTest, ResponseInFlightIsLostWithTheLink) {
   Open();
   const Outcome* const append = CallAppend(1);
