@@ -106,6 +106,7 @@ TEST_F(CallEndTest, HoldOfDroppedResponseCanRespondToAnotherCall) {
     using Kept = decltype(kept_)::value_type;
     const Hold hold = {[](void* next) { static_cast<Kept*>(next)->reset(); }, &kept_[i + 1]};
     std::move(*kept_[i]).Reply("old", hold);
+    cluster_.RunFor(10);
     EXPECT_FALSE(kept_[i + 1]);
   };
   CutAndReconnect();
