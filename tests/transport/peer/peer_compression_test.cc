@@ -29,6 +29,13 @@ std::string Payload(uint64_t index, size_t bytes) {
   return payload;
 }
 
+// Returns a record that resembles the others, but repeats little of itself.
+std::string Record(uint64_t index) {
+  return absl::StrCat("{account: ", index * 7919 % 100003, ", currency: EUR, amount: ", index % 500,
+                      ", purpose: monthly rent with heating, booked by: standing order, "
+                      "branch: harbour district}");
+}
+
 // Returns random digits, which need half of their size when they are compressed.
 std::string Digits(size_t bytes) {
   std::mt19937 random;  // NOLINT(cert-msc51-cpp): always the same digits.
@@ -105,6 +112,34 @@ TEST_F(PeerCompressionTest, PayloadsStayAsTheyAreUnlessBothNodesCompress) {
     EXPECT_EQ(counts().messages, 0u);
     EXPECT_GT(a_->Describe(2).frame_bytes_sent, 5000u);
   }
+}
+
+// Payloads of this size become smaller only with a dictionary, which each new link needs again.
+TEST_F(PeerCompressionTest, SmallPayloadsArriveWithTheDictionaryOfEachLink) {
+  Connect(Compression::kOn, Compression::kOn);
+  uint64_t index = 0;
+  const auto percent_sent = [&](int messages) {
+    const CompressionCounts before = counts();
+    for (int i = 1; i <= messages; ++i) {
+      ++index;
+      EXPECT_EQ(a_->Send(2, 0, TestAppend(index, Record(index)).view()), SendResult::kAccepted);
+      if (i % 50 == 0) EXPECT_TRUE(Arrive(index));
+    }
+    const CompressionCounts after = counts();
+    return 100 * (after.sent_bytes - before.sent_bytes) /
+           (after.payload_bytes - before.payload_bytes);
+  };
+  EXPECT_GT(percent_sent(100), 70u);
+  percent_sent(2500);
+  EXPECT_LT(percent_sent(100), 40u);
+  EXPECT_EQ(a_->Describe(2).disconnects, 0u);
+  cluster_->RunFor(100);
+  cluster_->network.Cut(FakeAddress(1), FakeAddress(2));
+  cluster_->RunFor(2000);
+  EXPECT_LT(percent_sent(100), 40u);
+  EXPECT_EQ(a_->Describe(2).disconnects, 1u);
+  ASSERT_EQ(b_->raft.messages.size(), index);
+  for (const auto& message : b_->raft.messages) ASSERT_EQ(message.data[0], Record(message.index));
 }
 
 // A gRPC link gets no dictionaries while RDMA carries the messages.

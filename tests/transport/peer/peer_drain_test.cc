@@ -120,8 +120,7 @@ TEST_F(PeerDrainTest, DrainingEndsAfterHelloTimeoutIfPeerDoesNotFinish) {
   const int64_t began_ms = cluster_.now_ms();
   a_->DrainPeer(2);
   ASSERT_TRUE(Drained());
-  EXPECT_NEAR(static_cast<double>(cluster_.now_ms() - began_ms), first.tuning.hello_timeout_ms,
-              100);
+  EXPECT_NEAR(static_cast<double>(cluster_.now_ms() - began_ms), first.tuning.hello_timeout_ms, 2);
   ExpectNothingLost(a_->Describe(2), 10);
   EXPECT_TRUE(cluster_.RunUntil([&] { return b_->raft.unreachable > 0; }));
   EXPECT_TRUE(b_->Describe(1).ledger.Balanced());
@@ -187,6 +186,25 @@ TEST_F(PeerDrainTest, DrainingWithoutLinkEndsWhenMessagesHaveExpired) {
   cluster_.RunFor(5000);
   EXPECT_EQ(cluster_.network.connections(), connections);
   EXPECT_EQ(a_->raft.downs, DrainedOnce());
+}
+
+TEST_F(PeerDrainTest, ConnectionThatIsBeingOpenedIsClosed) {
+  a_ = cluster_.Add(1);
+  b_ = cluster_.Add(2);
+  cluster_.network.SetDelay(FakeAddress(1), FakeAddress(2), 20 * kMs);
+  b_->AddPeer(1, {});
+  b_->Start();
+  a_->AddPeer(2);
+  a_->Start();
+  cluster_.RunFor(5);
+  ASSERT_EQ(a_->Describe(2).state, PeerState::kConnecting);
+  a_->DrainPeer(2);
+  ASSERT_TRUE(Drained(5));
+  cluster_.RunFor(1000);
+  EXPECT_EQ(a_->Describe(2).state, PeerState::kIdle);
+  EXPECT_EQ(a_->Describe(2).connects, 0u);
+  EXPECT_EQ(b_->Describe(1).connects, 0u);
+  EXPECT_EQ(b_->Describe(1).incarnation, 0u) << "a HELLO has arrived";
 }
 
 // Messages in flight on a failed link are lost and reported. The others are sent on the next link.

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "tests/support/raw_frames.h"
@@ -46,6 +47,59 @@ TEST(FrameBodiesTest, TextsOfControlFramesAreCleaned) {
   request.source_address = kDirty;
   EXPECT_EQ(Decoded(EncodeTicketRequest(request)).ticket_request.source_address, kClean);
   EXPECT_EQ(Decoded(EncodeTicketRefusal({1, CloseReason::kNotBuilt, kDirty})).refusal.text, kClean);
+}
+
+TEST(FrameBodiesTest, EveryFieldOfHelloArrives) {
+  const Hello sent = {1,          2,     3,  4,  "five", 6,  7,  8,   {"nine:9"},
+                      {"ten:10"}, 11000, 12, 13, 14,     15, 16, "17"};
+  const auto fields = [](const Hello& h) {
+    return std::tie(h.wire_version_min, h.wire_version_max, h.features, h.features_required,
+                    h.cluster_id, h.node_id, h.to_node_id, h.incarnation, h.grpc_addresses,
+                    h.rdma_addresses, h.frame_bytes_max, h.message_bytes_max, h.message_entries_max,
+                    h.codec_groups_max, h.calls_max, h.receive_unit_bytes, h.rdma_proof);
+  };
+  Hello got;
+  ASSERT_EQ(DecodeHello(EncodeHello(sent), &got), CloseReason::kNone);
+  EXPECT_EQ(fields(got), fields(sent));
+}
+
+TEST(FrameBodiesTest, EveryFieldOfTheExchangeOfATicketArrives) {
+  const TicketRequest request = {
+      1, 2, "10.1.0.3", "", {4, 5}, RdmaSecurity::kMac, RdmaSecurity::kMac};
+  const Control asked = Decoded(EncodeTicketRequest(request));
+  const auto request_fields = [](const TicketRequest& r) {
+    return std::tie(r.request_id, r.epoch, r.source_address, r.nonce, r.security, r.security_max);
+  };
+  EXPECT_EQ(asked.kind, Control::Kind::kTicketRequest);
+  EXPECT_EQ(request_fields(asked.ticket_request), request_fields(request));
+
+  const Ticket ticket = {1, 2, {3, 4}, 5, {"10.1.0.6:7"}, RdmaSecurity::kAead};
+  const Control issued = Decoded(EncodeTicket(ticket));
+  const auto ticket_fields = [](const Ticket& t) {
+    return std::tie(t.request_id, t.id, t.key, t.ttl_ms, t.addresses, t.security);
+  };
+  EXPECT_EQ(issued.kind, Control::Kind::kTicket);
+  EXPECT_EQ(ticket_fields(issued.ticket), ticket_fields(ticket));
+
+  const Control refused = Decoded(EncodeTicketRefusal({8, CloseReason::kNotBuilt, "nine"}));
+  EXPECT_EQ(refused.kind, Control::Kind::kTicketRefusal);
+  EXPECT_EQ(refused.refusal.request_id, 8u);
+  EXPECT_EQ(refused.refusal.reason, CloseReason::kNotBuilt);
+}
+
+TEST(FrameBodiesTest, EveryFieldOfOtherControlFramesArrives) {
+  EXPECT_EQ(Decoded(EncodeFenceRequest(7)).kind, Control::Kind::kFenceRequest);
+  EXPECT_EQ(Decoded(EncodeFenceRequest(7)).epoch, 7u);
+  EXPECT_EQ(Decoded(EncodeRenew(true)).kind, Control::Kind::kRenew);
+  EXPECT_TRUE(Decoded(EncodeRenew(true)).please_dial);
+  const Control drain = Decoded(EncodeDrain(DrainStep::kDone, 8));
+  EXPECT_EQ(std::tie(drain.kind, drain.drain_step, drain.drain_number),
+            std::make_tuple(Control::Kind::kDrain, DrainStep::kDone, 8u));
+  const Control control = Decoded(EncodeDictionary({1, 20, 3, "four"}));
+  const DictionaryPart& part = control.dictionary;
+  EXPECT_EQ(std::tie(control.kind, part.id, part.bytes, part.offset, part.part),
+            std::make_tuple(Control::Kind::kDictionary, 1u, 20u, 3u, "four"));
+  EXPECT_EQ(Decoded(EncodeProbe(0)).kind, Control::Kind::kUnknown);
 }
 
 TEST(FrameBodiesTest, LongRefusalIsCutBetweenTwoCharacters) {

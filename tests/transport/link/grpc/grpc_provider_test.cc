@@ -5,6 +5,8 @@
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <openssl/ssl.h>
 #include <sys/socket.h>
 
@@ -52,6 +54,32 @@ class GrpcProviderTest : public ProviderFixture {
 
   int released_ = 0;
 };
+
+// Returns an option of the socket that has accepted the connection to `port`, or -1.
+int OptionOfAcceptedSocket(uint16_t port, int option) {
+  for (int socket = 0; socket < 1024; ++socket) {
+    sockaddr_in address{};
+    socklen_t bytes = sizeof(address);
+    auto* const name = reinterpret_cast<sockaddr*>(&address);
+    if (getsockname(socket, name, &bytes) != 0 || ntohs(address.sin_port) != port) continue;
+    if (getpeername(socket, name, &bytes) != 0) continue;
+    int value = 0;
+    bytes = sizeof(value);
+    if (getsockopt(socket, IPPROTO_TCP, option, &value, &bytes) == 0) return value;
+  }
+  return -1;
+}
+
+// A heartbeat cannot overtake bytes that the kernel has accepted, and must not wait for more bytes.
+TEST_F(GrpcProviderTest, KernelKeepsFewUnsentBytesAndSendsAtOnce) {
+  Start();
+  const auto client = Call(kMiB);
+  const auto port = static_cast<uint16_t>(std::stoi(address().substr(address().rfind(':') + 1)));
+  EXPECT_EQ(OptionOfAcceptedSocket(port, TCP_NODELAY), 1);
+  EXPECT_EQ(OptionOfAcceptedSocket(port, TCP_NOTSENT_LOWAT), 128 * 1024);
+  users_[0]->link->set_unsent_bytes_max(5000);
+  EXPECT_EQ(OptionOfAcceptedSocket(port, TCP_NOTSENT_LOWAT), 5000);
+}
 
 // The provider must still complete the HTTP/2 frame of which a part was sent, although the Hold of
 // its payload was released.
