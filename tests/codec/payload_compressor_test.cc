@@ -125,6 +125,23 @@ TEST_F(PayloadCompressorTest, DictionaryShrinksSmallPayloads) {
   EXPECT_EQ(Expand(body), "head" + payload);
 }
 
+TEST_F(PayloadCompressorTest, DictionaryIsReplacedOnlyWhenPayloadsChange) {
+  ASSERT_NE(Train(), nullptr);
+  // Returns the number of the dictionary after 2.5 MB of payloads that begin with `start`.
+  const auto number_after = [&](const std::string& start) {
+    size_t bytes = 0;
+    for (int i = 0; bytes < 2500000; i += 2) {
+      const std::string payload = start + Record(i) + Record(i + 1);
+      bytes += payload.size();
+      compressor_.Compress(1, payload);
+      Work();
+    }
+    return compressor_.dictionary()->number();
+  };
+  EXPECT_EQ(number_after(""), 1u);
+  EXPECT_EQ(number_after(RandomBytes(200, 1)), 2u);
+}
+
 TEST_F(PayloadCompressorTest, NewerOfTwoDictionariesWithOneIdIsUsed) {
   const auto dictionary = Train();
   ASSERT_NE(dictionary, nullptr);

@@ -22,6 +22,7 @@
 #include "absl/time/time.h"
 #include "tests/integration/admin_pair.h"
 #include "tests/support/test_messages.h"
+#include "tests/support/wait_until.h"
 
 namespace hawser {
 namespace {
@@ -130,6 +131,27 @@ TEST_F(AdminTest, NodeAndStreamAreShown) {
   EXPECT_EQ(list.node().node(), 1u);
   EXPECT_EQ(list.node().listen_address(), pair_.a->listen_address());
   EXPECT_EQ(list.streams_size(), 1);
+}
+
+TEST_F(AdminTest, OtherNodeReportsItsAddressesAndItsApplication) {
+  admin::AdminOptions options;
+  options.http_address = "127.0.0.1:0";
+  const auto other = admin::AdminServer::Start(pair_.b.get(), options);
+  ASSERT_TRUE(other.ok()) << other.status();
+  (*other)->SetStatus("follower\ncommit=7");
+  admin::StreamList list;
+  ASSERT_TRUE(WaitUntil([&] {
+    return stub_->ListStreams(AdminPair::Context().get(), {}, &list).ok() &&
+           list.cluster().members_size() == 2 &&
+           list.cluster().members(1).report().application().figures_size() == 1;
+  }));
+  EXPECT_EQ(list.cluster().members(0).report().admin_address(), pair_.admin->listen_address());
+  const admin::NodeReport& report = list.cluster().members(1).report();
+  EXPECT_EQ(report.admin_address(), (*other)->listen_address());
+  EXPECT_EQ(report.http_address(), (*other)->http_address());
+  EXPECT_EQ(report.application().text(), "follower");
+  EXPECT_EQ(report.application().figures(0).name(), "commit");
+  EXPECT_EQ(report.application().figures(0).value(), 7);
 }
 
 TEST_F(AdminTest, CallsAndEndpointsAreShown) {

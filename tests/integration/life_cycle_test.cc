@@ -159,6 +159,29 @@ TEST_F(LifeCycleTest, StopReturnsWhileAnotherThreadWaitsInPoll) {
   EXPECT_EQ(a_->Send(2, 0, TestMessage(MessageType::kVote)), SendResult::kStopped);
 }
 
+TEST_F(LifeCycleTest, StopWaitsForTheCallbackOnAnotherThread) {
+  Options polled = OptionsOf(1);
+  polled.loop_mode = LoopMode::kPoll;
+  std::atomic<bool> entered{false};
+  std::atomic<bool> returned{false};
+  raft_a_.on_message = [&](NodeId, GroupId, const MessageView&, Lease*) {
+    entered.store(true);
+    absl::SleepFor(absl::Milliseconds(100));
+    returned.store(true);
+  };
+  Make(polled, OptionsOf(2));
+  Connect();
+  ASSERT_EQ(b_->Send(1, 0, TestMessage(MessageType::kVote)), SendResult::kAccepted);
+  std::thread poller([&] {
+    while (!entered.load()) a_->Poll(absl::Now() + absl::Milliseconds(20));
+  });
+  EXPECT_TRUE(WaitUntil([&] { return entered.load(); }));
+  a_->Stop(absl::ZeroDuration());
+  EXPECT_TRUE(returned.load());
+  entered.store(true);
+  poller.join();
+}
+
 TEST_F(LifeCycleTest, NodeWithHigherIdDialsAtOnce) {
   Options caller = OptionsOf(9);
   // With this delay the test would time out if the node waited before its first attempt.

@@ -183,6 +183,21 @@ TEST_F(CApiTest, StateIsJson) {
   EXPECT_EQ(std::strlen(small), 7u);
 }
 
+TEST(CApiRemovalTest, RemovedNodeIsToldWhy) {
+  hawser_node* const member = CreateNode(1);
+  hawser_node* const removed = CreateNode(2);
+  const uint64_t nodes[] = {9, 2};
+  hawser_set_removed(member, nodes, 2);
+  EXPECT_EQ(hawser_set_peer(removed, 1, hawser_listen_address(member), nullptr, 0), 0);
+  std::thread loop([&] { RecordOfKind(member, HAWSER_MESSAGE); });
+  const std::string refusal = RecordOfKind(removed, HAWSER_REFUSED);
+  EXPECT_THAT(refusal, HasSubstr("peer_removed: "));
+  hawser_stop(member, 0);
+  loop.join();
+  hawser_destroy(member);
+  hawser_destroy(removed);
+}
+
 TEST(CApiOptionsTest, InvalidOptionIsNamed) {
   char error[256];
   EXPECT_EQ(hawser_create("node_id=1\nspeed=9", error, sizeof error), nullptr);

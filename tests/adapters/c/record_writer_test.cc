@@ -1,11 +1,31 @@
 #include "adapters/c/record_writer.h"
 
 #include <string>
+#include <tuple>
+#include <vector>
 
 #include "gtest/gtest.h"
+#include "tests/adapters/c/c_node.h"
 
 namespace hawser {
 namespace {
+
+// The kind, the node, the group, the fields messages and snapshot, and the text.
+using Event = std::tuple<int, uint64_t, uint64_t, uint64_t, int, std::string>;
+
+std::vector<Event> TakeEvents(RecordWriter* writer) {
+  RecordBuffer records;
+  writer->TakeKept(&records);
+  std::vector<Event> events;
+  const auto add = [&](const char* at, const hawser_record& record) {
+    const std::string bytes(at, record.bytes);
+    const auto event = PartOf<hawser_event>(bytes);
+    events.emplace_back(record.kind, record.node, record.group, event.messages, event.snapshot,
+                        TextOf(bytes));
+  };
+  ForEachRecord(records.data(), static_cast<int64_t>(records.size()), add);
+  return events;
+}
 
 // Nobody takes the records while a node stops, which can last long.
 TEST(RecordWriterTest, MessagesOfStoppingNodeAreLimited) {
@@ -28,6 +48,46 @@ TEST(RecordWriterTest, MessagesOfStoppingNodeAreLimited) {
   const size_t limited = size_after(100);
   EXPECT_GT(limited, kLimit);
   EXPECT_LT(limited, kLimit + 2 * data.size());
+}
+
+TEST(RecordWriterTest, EachCallbackBecomesARecord) {
+  RecordWriter writer;
+  LossReport report;
+  writer.OnUnreachable(2, report);
+  const GroupLoss losses[] = {{7, 30, false}, {8, 1, true}};
+  report.groups = losses;
+  writer.OnUnreachable(3, report);
+  writer.OnSnapshotAcknowledged(4, 9);
+  writer.OnWritable(5);
+  writer.OnPeerChange(6, true, LinkKind::kRdma, CloseReason::kNone);
+  writer.OnPeerChange(6, false, LinkKind::kNone, CloseReason::kPeerSilent);
+  writer.OnRefused(7, CloseReason::kWrongCluster, "words");
+  const std::vector<Event> expected = {{HAWSER_UNREACHABLE, 2, 0, 0, 0, ""},
+                                       {HAWSER_UNREACHABLE, 3, 7, 30, 0, ""},
+                                       {HAWSER_UNREACHABLE, 3, 8, 1, 1, ""},
+                                       {HAWSER_SNAPSHOT_HANDLED, 4, 9, 0, 0, ""},
+                                       {HAWSER_WRITABLE, 5, 0, 0, 0, ""},
+                                       {HAWSER_CONNECTED, 6, 0, 0, 0, "rdma"},
+                                       {HAWSER_DISCONNECTED, 6, 0, 0, 0, "peer_silent"},
+                                       {HAWSER_REFUSED, 7, 0, 0, 0, "wrong_cluster: words"}};
+  EXPECT_EQ(TakeEvents(&writer), expected);
+}
+
+TEST(RecordWriterTest, LogLinesThatNobodyTakesAreCounted) {
+  RecordWriter writer;
+  int wakes = 0;
+  writer.SetWake([&] { ++wakes; });
+  LogLine line;
+  line.level = LogLevel::kError;
+  line.node = 1;
+  line.text = "words";
+  for (int i = 0; i < 1005; ++i) writer.AddLogLine(line);
+  EXPECT_GT(wakes, 0);
+  writer.AddWhatWaited();
+  const std::vector<Event> events = TakeEvents(&writer);
+  ASSERT_EQ(events.size(), 1001u);
+  EXPECT_EQ(events[0], Event(HAWSER_LOG, 1, 0, static_cast<uint64_t>(line.level), 0, "words"));
+  EXPECT_EQ(std::get<std::string>(events[1000]), "5 log lines were lost");
 }
 
 }  // namespace

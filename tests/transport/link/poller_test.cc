@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include <functional>
+#include <string>
 #include <thread>
 
 namespace hawser {
@@ -148,6 +149,37 @@ TEST_F(PollerTest, CreateWithoutFreeDescriptorReturnsErrorThatNamesLimit) {
   ASSERT_FALSE(poller.ok());
   EXPECT_EQ(poller.status().code(), absl::StatusCode::kResourceExhausted);
   EXPECT_NE(poller.status().message().find("ulimit -n"), absl::string_view::npos);
+}
+
+// A provider that has nothing but a timer.
+struct TimerProvider : LinkProvider {
+  const std::string& listen_address() const override { return address; }
+  void Start(LinkAcceptor* /*acceptor*/) override {}
+  Link* Dial(const std::string& /*address*/, LinkEvents* /*events*/) override { return nullptr; }
+  void Shutdown() override {}
+  int64_t NextDeadlineNs() const override { return deadline_ns; }
+
+  std::string address;
+  int64_t deadline_ns = kNever;
+};
+
+TEST_F(PollerTest, WaitForLinksEndsAtTheFirstDeadlineOfAProvider) {
+  TimerProvider first;
+  TimerProvider second;
+  LinkPoller links(poller_.get(), {&first, &second});
+  const int64_t late_ns = poller_->NowNs() + 20000 * kMs;
+  for (TimerProvider* provider : {&first, &second}) {
+    provider->deadline_ns = poller_->NowNs() + 5 * kMs;
+    links.Poll(late_ns);
+    EXPECT_GE(poller_->NowNs(), provider->deadline_ns);
+    ASSERT_LT(poller_->NowNs(), late_ns);
+    provider->deadline_ns = poller_->NowNs() + 5 * kMs;
+    links.PrepareWaitFd(kNever);
+    pollfd waiting = {links.WaitFd(), POLLIN, 0};
+    EXPECT_EQ(poll(&waiting, 1, 20000), 1);
+    links.Poll(/*deadline_ns=*/0);
+    provider->deadline_ns = kNever;
+  }
 }
 
 }  // namespace

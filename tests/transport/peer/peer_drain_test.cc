@@ -188,6 +188,15 @@ TEST_F(PeerDrainTest, DrainingWithoutLinkEndsWhenMessagesHaveExpired) {
   EXPECT_EQ(a_->raft.downs, DrainedOnce());
 }
 
+struct FrameCounter : FakeFaults {
+  FrameFate OnFrame(const FrameWay& /*way*/, std::string* /*frame*/) override {
+    ++frames;
+    return {};
+  }
+
+  int frames = 0;
+};
+
 TEST_F(PeerDrainTest, ConnectionThatIsBeingOpenedIsClosed) {
   a_ = cluster_.Add(1);
   b_ = cluster_.Add(2);
@@ -200,11 +209,13 @@ TEST_F(PeerDrainTest, ConnectionThatIsBeingOpenedIsClosed) {
   ASSERT_EQ(a_->Describe(2).state, PeerState::kConnecting);
   a_->DrainPeer(2);
   ASSERT_TRUE(Drained(5));
+  FrameCounter network;
+  cluster_.network.set_faults(&network);
   cluster_.RunFor(1000);
   EXPECT_EQ(a_->Describe(2).state, PeerState::kIdle);
   EXPECT_EQ(a_->Describe(2).connects, 0u);
-  EXPECT_EQ(b_->Describe(1).connects, 0u);
-  EXPECT_EQ(b_->Describe(1).incarnation, 0u) << "a HELLO has arrived";
+  EXPECT_EQ(network.frames, 0) << "not even a HELLO may be sent";
+  cluster_.network.set_faults(nullptr);
 }
 
 // Messages in flight on a failed link are lost and reported. The others are sent on the next link.

@@ -1,0 +1,165 @@
+// Tests that each figure of a stream says what has happened to it.
+
+#include <gtest/gtest.h>
+
+#include <string>
+#include <vector>
+
+#include "tests/support/fake_node.h"
+#include "tests/support/test_messages.h"
+
+namespace hawser {
+namespace {
+
+constexpr int kApp = static_cast<int>(MessageType::kApp);
+constexpr int kAppendLane = static_cast<int>(Lane::kAppend);
+constexpr uint64_t kBytes = 300;
+
+// Nodes 1 and 2 have both kinds of links, and use RDMA.
+class PeerStatusTest : public testing::Test {
+ protected:
+  void SetUp() override {
+    FakeNodeParts parts;
+    parts.rdma_ports = 1;
+    a_ = cluster_.Add(FakeOptions(1), parts);
+    b_ = cluster_.Add(FakeOptions(2), parts);
+    cluster_.RunFor(7000);
+    ASSERT_TRUE(cluster_.Connect(a_, b_));
+    ASSERT_TRUE(Uses(LinkKind::kRdma));
+    cluster_.RunFor(1000);
+  }
+
+  static std::string Rdma(NodeId id) { return FakeAddress(id) + "/rdma"; }
+  PeerStatus A() const {
+    a_->Turn();  // The ages in a status are those of the last turn.
+    return a_->Describe(2);
+  }
+  PeerStatus B() const { return b_->Describe(1); }
+  bool Uses(LinkKind kind) {
+    return cluster_.RunUntil([&] { return A().link == kind && A().state == PeerState::kUp; });
+  }
+  void Append(int count) {
+    for (int i = 0; i < count; ++i) {
+      ASSERT_EQ(a_->Send(2, 0, TestAppend(++index_, std::string(kBytes, 'x')).view()),
+                SendResult::kAccepted);
+    }
+  }
+
+  FakeCluster cluster_;
+  FakeNode* a_ = nullptr;
+  FakeNode* b_ = nullptr;
+  uint64_t index_ = 0;
+};
+
+TEST_F(PeerStatusTest, IdleStream) {
+  const PeerStatus a = A();
+  EXPECT_EQ(a.node, 2u);
+  EXPECT_EQ(a.addresses, std::vector<std::string>{FakeAddress(2)});
+  EXPECT_GE(a.since_ms, 1000);
+  EXPECT_LT(a.since_ms, 2000);
+  EXPECT_GE(a.selector_since_ms, 1000);
+  EXPECT_LE(a.selector_since_ms, a.since_ms);
+  EXPECT_EQ(a.down_ms, 0);
+  EXPECT_LT(a.silent_ms, 500);
+  EXPECT_EQ(a.incarnation, b_->Describe().incarnation);
+  EXPECT_NE(a.send_epoch, 0u);
+  EXPECT_EQ(a.send_epoch, B().receive_epoch);
+  EXPECT_EQ(a.connects, 2u);
+  EXPECT_EQ(a.disconnects + a.outages + a.fallbacks, 0u);
+  EXPECT_EQ(a.switches, 1u);
+  EXPECT_EQ(a.upgrades, 1u);
+  EXPECT_EQ(a.rtt_us, a.links[1].rtt_us);
+  EXPECT_EQ(a.credit_units_left, a.links[1].credit_units_left);
+  ASSERT_EQ(a.rdma_paths.size(), 1u);
+  EXPECT_NE(a.rdma_paths[0].local_address, "");
+  EXPECT_NE(a.rdma_paths[0].remote_address, "");
+  EXPECT_TRUE(a.rdma_paths[0].in_use);
+}
+
+TEST_F(PeerStatusTest, Links) {
+  const PeerStatus a = A();
+  EXPECT_EQ(a.links[0].kind, LinkKind::kGrpc);
+  EXPECT_EQ(a.links[1].kind, LinkKind::kRdma);
+  for (const LinkStatus& link : a.links) {
+    EXPECT_TRUE(link.up);
+    EXPECT_NE(link.remote_address, "");
+    EXPECT_GT(link.rtt_us, 0);
+    EXPECT_GT(link.rtt.count(), 1u);
+    EXPECT_GT(link.credit_units_left, 0u);
+  }
+}
+
+TEST_F(PeerStatusTest, AppendsThatWait) {
+  cluster_.network.SetDelay(Rdma(1), Rdma(2), 40 * kMs);
+  Append(3);
+  cluster_.RunFor(30);
+  const PeerStatus a = A();
+  EXPECT_EQ(a.in_flight[kAppendLane].messages, 3u);
+  EXPECT_EQ(a.in_flight[kAppendLane].bytes, 3 * kBytes);
+  EXPECT_GT(a.unacknowledged_frame_bytes[kAppendLane], 3 * kBytes);
+  EXPECT_EQ(a.frames_unacknowledged, a.frames_sent);
+  EXPECT_EQ(a.links[1].frames_unacknowledged, a.frames_sent);
+  EXPECT_EQ(a.entries_waiting, 3u);
+  EXPECT_EQ(a.append_waiting_ms, 30);
+}
+
+TEST_F(PeerStatusTest, AppendsThatHaveArrived) {
+  Append(3);
+  cluster_.RunFor(100);
+  const PeerStatus a = A();
+  const PeerStatus b = B();
+  EXPECT_EQ(a.entries_acknowledged, 3u);
+  EXPECT_EQ(a.entries_waiting + a.frames_unacknowledged + a.append_waiting_ms, 0u);
+  EXPECT_EQ(a.links[1].append_times.count(), 1u);
+  EXPECT_EQ(b.received.messages, 3u);
+  EXPECT_EQ(b.received.bytes, 3 * kBytes);
+  EXPECT_GT(a.frames_sent, 0u);
+  EXPECT_EQ(b.frames_received, a.frames_sent);
+  EXPECT_GT(a.frame_bytes_sent, 3 * kBytes);
+  EXPECT_EQ(b.frame_bytes_received, a.frame_bytes_sent);
+  EXPECT_GT(b.ack_frames_sent, 0u);
+  for (const CodecTally& tally : {a.codec_sent[kApp], b.codec_received[kApp]}) {
+    EXPECT_EQ(tally.predicted, 2u);
+    EXPECT_EQ(tally.missed, 1u);
+    EXPECT_GT(tally.bytes, 3 * kBytes);
+    EXPECT_GT(tally.raftpb_bytes, tally.bytes);
+  }
+}
+
+TEST_F(PeerStatusTest, PinAndReturn) {
+  ASSERT_TRUE(a_->PinLink(2, LinkKind::kGrpc).ok());
+  ASSERT_TRUE(Uses(LinkKind::kGrpc));
+  EXPECT_EQ(A().pinned, LinkKind::kGrpc);
+  EXPECT_EQ(A().switches, 2u);
+  EXPECT_EQ(A().upgrades, 1u);
+  ASSERT_TRUE(a_->PinLink(2, LinkKind::kNone).ok());
+  ASSERT_TRUE(Uses(LinkKind::kRdma));
+  EXPECT_EQ(A().switches, 3u);
+  EXPECT_EQ(A().upgrades, 2u);
+  EXPECT_EQ(A().fallbacks, 0u);
+}
+
+TEST_F(PeerStatusTest, FallbackAndOutage) {
+  cluster_.network.RefuseDials(Rdma(2), true);
+  cluster_.network.Cut(Rdma(1), Rdma(2));
+  ASSERT_TRUE(Uses(LinkKind::kGrpc));
+  cluster_.RunFor(20);
+  EXPECT_EQ(A().fallbacks, 1u);
+  EXPECT_EQ(A().disconnects, 1u);
+  EXPECT_EQ(A().outages, 0u);
+  EXPECT_FALSE(A().links[1].up);
+  EXPECT_NE(A().rdma_text, "");
+  for (const NodeId node : {1, 2}) cluster_.network.RefuseDials(FakeAddress(node), true);
+  cluster_.network.Cut(FakeAddress(1), FakeAddress(2));
+  cluster_.RunFor(300);
+  const PeerStatus a = A();
+  EXPECT_EQ(a.outages, 1u);
+  EXPECT_EQ(a.down_ms, 300);
+  EXPECT_EQ(a.down_reason, CloseReason::kLinkError);
+  EXPECT_EQ(a.down_text, "the connection was cut");
+  EXPECT_EQ(a.reason, CloseReason::kLinkError);
+  EXPECT_NE(a.reason_text.find("refused"), std::string::npos) << a.reason_text;
+}
+
+}  // namespace
+}  // namespace hawser
