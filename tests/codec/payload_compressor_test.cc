@@ -71,7 +71,12 @@ class PayloadCompressorTest : public testing::Test {
   PayloadCompressor::Executor thread_ = [this](absl::AnyInvocable<void() &&> work) {
     work_.push_back(std::move(work));
   };
-  PayloadCompressor compressor_{thread_, thread_, [this] { ++woken_; }};
+  int trainings_ = 0;
+  PayloadCompressor::Executor trainer_ = [this](absl::AnyInvocable<void() &&> work) {
+    ++trainings_;
+    work_.push_back(std::move(work));
+  };
+  PayloadCompressor compressor_{thread_, trainer_, [this] { ++woken_; }};
   BodyExpander expander_;
 };
 
@@ -139,6 +144,7 @@ TEST_F(PayloadCompressorTest, DictionaryIsReplacedOnlyWhenPayloadsChange) {
     return compressor_.dictionary()->number();
   };
   EXPECT_EQ(number_after(""), 1u);
+  EXPECT_EQ(trainings_, 1);
   EXPECT_EQ(number_after(RandomBytes(200, 1)), 2u);
 }
 

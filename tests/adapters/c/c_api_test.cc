@@ -189,7 +189,10 @@ TEST(CApiRemovalTest, RemovedNodeIsToldWhy) {
   const uint64_t nodes[] = {9, 2};
   hawser_set_removed(member, nodes, 2);
   EXPECT_EQ(hawser_set_peer(removed, 1, hawser_listen_address(member), nullptr, 0), 0);
-  std::thread loop([&] { RecordOfKind(member, HAWSER_MESSAGE); });
+  std::thread loop([&] {
+    const void* records = nullptr;
+    while (hawser_borrow(member, &records, kTimeoutMs) >= 0) continue;
+  });
   const std::string refusal = RecordOfKind(removed, HAWSER_REFUSED);
   EXPECT_THAT(refusal, HasSubstr("peer_removed: "));
   hawser_stop(member, 0);
