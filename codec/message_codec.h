@@ -114,7 +114,8 @@ class MessageEncoder {
                       size_t capacity);
 
   // Like Encode(), but refers to the data of the entries instead of copying it, for messages larger
-  // than a frame. `call` is the number of the message's call, or 0.
+  // than a frame. The data is copied if the decoder has no short forms. `call` is the number of the
+  // message's call, or 0.
   void EncodeSegments(uint64_t group, const MessageView& message, uint64_t call,
                       EncodedSegments* out);
 

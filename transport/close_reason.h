@@ -35,8 +35,8 @@ enum class CloseReason : uint8_t {
   kLinkError = 21,              // The network or the other process has failed.
   kPeerSilent = 22,             // Nothing has arrived for too long.
   kReplaced = 23,               // A newer link between the same processes has replaced this one.
-  kTieLost = 24,                // Both nodes have connected at the same time, and the other link is
-                                // used.
+  kTieLost = 24,                // Another link is used: both nodes have connected at the same time,
+                                // or an older link still works.
   kNotBuilt = 25,               // The peer has requested a feature that this version does not have.
   kResourceExhausted = 26,      // There is no memory, file descriptor or slot left.
   kUnauthenticated = 27,        // The node has not proven its identity.

@@ -181,10 +181,10 @@ class Transport {
   // Sends a MsgSnap without data, and its data as `content`. RaftHandler::OnSnapshot of `node`
   // handles it.
   //
-  // `node` receives one snapshot at a time for each group and message.to. If the same snapshot is
-  // sent again, it continues where `node` is, and the earlier transfer ends with kServerError. Two
-  // snapshots are the same if all fields of their messages except `from` and `term` are equal. If
-  // another snapshot is sent, the earlier one ends as well, unless the new one has a lower term.
+  // `node` receives one snapshot at a time for each group and message.to. While it has one, it
+  // refuses a snapshot with a lower term. Otherwise the earlier transfer ends with kServerError. If
+  // the new snapshot is the same, it continues where the earlier one has ended. Two snapshots are
+  // the same if all fields of their messages except `from` and `term` are equal.
   CallId SendSnapshot(NodeId node, GroupId group, const MessageView& message,
                       std::unique_ptr<ContentReader> content, absl::Time deadline, CallDone done);
 

@@ -78,7 +78,7 @@ class Outbox {
   void LoseCalls(LossReason reason);
   // Loses the queued responses to calls of the peer.
   void LoseResponses();
-  // Loses appends that the peer would reject because an earlier append of their group is lost.
+  // Loses appends that the peer might reject because an earlier message of their group is lost.
   void LoseBehindGap();
   // Loses messages of `lane` that have waited for `waited_ns` or longer. Messages of calls are lost
   // when their callers no longer wait.
