@@ -182,8 +182,9 @@ std::string MetricLines(const prometheus::MetricFamily& family) {
   std::string text;
   for (const prometheus::ClientMetric& metric : family.metric) {
     text += family.name;
-    for (const auto& label : metric.label)
+    for (const auto& label : metric.label) {
       absl::StrAppend(&text, " ", label.name, "=", label.value);
+    }
     if (family.type == prometheus::MetricType::Histogram) {
       const prometheus::ClientMetric::Histogram& times = metric.histogram;
       absl::StrAppendFormat(&text, " count %d sum %g:", times.sample_count, times.sample_sum);
