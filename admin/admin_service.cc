@@ -237,8 +237,9 @@ grpc::ServerUnaryReactor* AdminService::ResumeStream(grpc::CallbackServerContext
         if (stream == nullptr) return NoSuchPeer(node);
         const absl::Status updated =
             changes_.update(node, {stream->addresses().begin(), stream->addresses().end()});
-        if (updated.ok())
+        if (updated.ok()) {
           WriteLog(LogLevel::kInfo, absl::StrCat("admin: ", caller, " resumed node ", node));
+        }
         return ToGrpc(updated);
       });
 }

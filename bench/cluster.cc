@@ -102,8 +102,9 @@ absl::Status Cluster::SetUp(const ClusterPlan& plan, int number, Setup setup,
   Member& member = members_[static_cast<size_t>(number)];
   Request request;
   *request.mutable_setup() = std::move(setup);
-  if (absl::Status sent = member.process->control().Send(request.SerializeAsString()); !sent.ok())
+  if (absl::Status sent = member.process->control().Send(request.SerializeAsString()); !sent.ok()) {
     return sent;
+  }
   absl::StatusOr<Response> ready = Expect(&member, kStartTimeoutMs);
   if (!ready.ok()) return ready.status();
   member.host = ready->host();
@@ -116,8 +117,10 @@ absl::StatusOr<Measurement> Cluster::RunPhase(const PhaseGoal& goal, int timeout
   if (!before.ok()) return before.status();
   Request request;
   *request.mutable_phase() = goal;
-  if (absl::Status sent = leader().process->control().Send(request.SerializeAsString()); !sent.ok())
+  if (absl::Status sent = leader().process->control().Send(request.SerializeAsString());
+      !sent.ok()) {
     return sent;
+  }
   absl::StatusOr<Response> response = Expect(&leader(), timeout_ms);
   if (!response.ok()) return response.status();
   const absl::StatusOr<Meters> after = ReadMeters();
@@ -145,8 +148,10 @@ absl::StatusOr<Cluster::Meters> Cluster::ReadMeters() {
   Request request;
   request.set_read_usage(true);
   for (Member& member : members_) {
-    if (absl::Status sent = member.process->control().Send(request.SerializeAsString()); !sent.ok())
+    if (absl::Status sent = member.process->control().Send(request.SerializeAsString());
+        !sent.ok()) {
       return sent;
+    }
     absl::StatusOr<Response> response = Expect(&member, kStopTimeoutMs);
     if (!response.ok()) return response.status();
     meters.members.push_back(response->usage());

@@ -266,8 +266,9 @@ int Replicate(const std::vector<std::string>& command) {
       ParseReplicateOptions(flags, {AllowedCores(), HasRdmaPort(*device)});
   if (!options.ok()) return PrintError(options.status().message());
   JsonFile json;
-  if (absl::Status s = json.Open(absl::GetFlag(FLAGS_json)); !s.ok())
+  if (absl::Status s = json.Open(absl::GetFlag(FLAGS_json)); !s.ok()) {
     return PrintError(s.message());
+  }
   if (options->tls) {
     options->cluster.credentials = IssueCredentials(options->workloads[0].followers());
   }

@@ -26,8 +26,9 @@ TEST(GroupMapTest, GroupLogsHaveNoGaps) {
       EXPECT_EQ(map.IndexInGroup(index), ++last[group]);
       EXPECT_EQ(map.IndexInLog(group, last[group]), index);
       if (index % entries != 0) continue;
-      for (uint64_t of = 0; of < last.size(); ++of)
+      for (uint64_t of = 0; of < last.size(); ++of) {
         EXPECT_EQ(map.CountInGroup(index, of), last[of]);
+      }
     }
   }
 }

@@ -79,8 +79,9 @@ void ApiProgramNode::CheckStatus() const {
 
 void ApiProgramNode::OnMessage(NodeId, GroupId, const MessageView& message, Lease lease) {
   std::string payload;
-  for (const EntryView& entry : message.entries)
+  for (const EntryView& entry : message.entries) {
     payload.append(entry.data.data(), entry.data.size());
+  }
   EXPECT_TRUE(payload == TestContent(message.log_term, message.commit)) << "a message has changed";
   if (message.entries.empty() || message.log_term % 3 != 0) return;
   kept_.emplace_back(message.entries[0].data, std::move(lease));

@@ -71,8 +71,9 @@ void SimProcess::End(bool kill) {
 void SimProcess::AddPeer(NodeId peer) {
   world_->trace.Line("node ", id_, ", process ", number_, ": add peer ", peer);
   removed_.erase(peer);
-  if (provisional_.erase(peer) == 0)
+  if (provisional_.erase(peer) == 0) {
     accounts_[peer] = world_->oracle.OpenAccount(number_, id_, peer);
+  }
   node_->AddPeer(peer, {FakeAddress(peer)});
 }
 

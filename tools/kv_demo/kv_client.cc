@@ -69,8 +69,9 @@ absl::StatusOr<std::string> AskServer(const std::string& address, absl::string_v
     response.append(bytes, static_cast<size_t>(count));
   }
   if (count < 0) return Error(address);
-  if (response.empty())
+  if (response.empty()) {
     return absl::UnavailableError(absl::StrCat(address, ": the server closed the connection"));
+  }
   response.pop_back();
   return response;
 }

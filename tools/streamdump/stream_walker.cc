@@ -25,8 +25,9 @@ StreamWalker::StreamWalker()
                 MessageDecoder(WalkerLimits())} {}
 
 std::string StreamWalker::Take(absl::string_view frame, Sink sink) {
-  if (state_ == State::kClosed)
+  if (state_ == State::kClosed) {
     return "bad_frame: a frame follows GOAWAY, which must be the last frame";
+  }
   absl::string_view body;
   std::string wrong = Open(frame, &body);
   if (!wrong.empty()) return wrong;

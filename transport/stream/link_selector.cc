@@ -60,8 +60,9 @@ Choice ChooseFreely(const Tuning& tuning, const LinkFacts& facts, LinkSelection*
   const bool made_by_peer = facts.rdma_up && next->retry_reason == LinkReason::kRdmaFailed;
   if (facts.now_ns >= next->retry_ns || made_by_peer) {
     if (!facts.rdma_up) return {SelectorState::kProbingRdma, LinkReason::kRdmaDialing};
-    if (std::min(facts.grpc.samples, facts.rdma.samples) < kProbePings)
+    if (std::min(facts.grpc.samples, facts.rdma.samples) < kProbePings) {
       return {SelectorState::kProbingRdma, LinkReason::kRdmaMeasuring};
+    }
     if (facts.rdma.rtt_ns_min <= facts.grpc.rtt_ns_min) {
       return {SelectorState::kOnRdma, LinkReason::kRdmaBest};
     }

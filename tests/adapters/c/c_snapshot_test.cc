@@ -96,8 +96,9 @@ class Node {
 class CSnapshotTest : public ::testing::Test {
  protected:
   CSnapshotTest() {
-    for (size_t i = 0; i < content_.size(); i += 1000)
+    for (size_t i = 0; i < content_.size(); i += 1000) {
       content_[i] = static_cast<char>('a' + i % 26);
+    }
     hawser_set_peer(b_.get(), 1, "", nullptr, 0);
     EXPECT_EQ(hawser_set_peer(a_.get(), 2, hawser_listen_address(b_.get()), nullptr, 0), 0);
   }

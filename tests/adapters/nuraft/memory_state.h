@@ -77,8 +77,9 @@ class MemoryLog final : public nuraft::log_store {
   }
   nuraft::ptr<nuraft::log_entry> entry_at(nuraft::ulong index) override {
     const std::lock_guard<std::mutex> lock(mu_);
-    if (index == 0 || index > entries_.size())
+    if (index == 0 || index > entries_.size()) {
       return std::make_shared<nuraft::log_entry>(0, nullptr);
+    }
     return entries_[index - 1];
   }
   nuraft::ulong term_at(nuraft::ulong index) override { return entry_at(index)->get_term(); }

@@ -121,9 +121,9 @@ class Chaos {
   }
 
   void Restart(NodeId id) {
-    if (Below(2) == 0)
+    if (Below(2) == 0) {
       nodes_[id]->Kill();
-    else
+    } else
       nodes_[id]->Stop();
     Begin(id);
   }
