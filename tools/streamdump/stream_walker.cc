@@ -120,7 +120,7 @@ std::string StreamWalker::TakeSequenced(absl::string_view body, size_t body_at, 
   }
   ++sequence_;
   if (header_.compressed && (hello_.features & kFeatureCompression) != 0) {
-    const std::string wrong = Expand(&body);
+    std::string wrong = Expand(&body);
     if (!wrong.empty()) return wrong;
     body_at = 0;
   }

@@ -131,7 +131,7 @@ class CSnapshotTest : public ::testing::Test {
   std::string Received() {
     const std::string path = b_.Await(HAWSER_SNAPSHOT_FILE);
     const std::string name = path.substr(path.rfind('/') + 1);
-    const std::string content = directory_.Read(name);
+    std::string content = directory_.Read(name);
     EXPECT_EQ(unlink(path.c_str()), 0) << path;
     return content;
   }

@@ -123,8 +123,9 @@ class Chaos {
   void Restart(NodeId id) {
     if (Below(2) == 0) {
       nodes_[id]->Kill();
-    } else
+    } else {
       nodes_[id]->Stop();
+    }
     Begin(id);
   }
 
