@@ -230,19 +230,21 @@ class WholeOutputTest : public testing::Test {
   HistoryRecorder recorder_;
 };
 
-TEST_F(WholeOutputTest, Streams) { ExpectFile("streams.txt", ProtoText(list_)); }
+TEST_F(WholeOutputTest, StreamsMatchTheFile) { ExpectFile("streams.txt", ProtoText(list_)); }
 
-TEST_F(WholeOutputTest, History) { ExpectFile("history.txt", ProtoText(recorder_.Get())); }
+TEST_F(WholeOutputTest, HistoryMatchesTheFile) {
+  ExpectFile("history.txt", ProtoText(recorder_.Get()));
+}
 
 // Dashboards depend on these names and labels, so a line of this file must never disappear.
-TEST_F(WholeOutputTest, Metrics) {
+TEST_F(WholeOutputTest, MetricsMatchTheFile) {
   list_.mutable_streams()->RemoveLast();
   std::string text;
   for (const prometheus::MetricFamily& family : MetricsOf(list_)) text += MetricLines(family);
   ExpectFile("metrics.txt", text);
 }
 
-TEST_F(WholeOutputTest, Pages) {
+TEST_F(WholeOutputTest, PagesMatchTheFiles) {
   ExpectFile("front_page.html", Page("/"));
   ExpectFile("peer_that_is_up.html", Page("/peer/2"));
   ExpectFile("peer_that_is_down.html", Page("/peer/3"));

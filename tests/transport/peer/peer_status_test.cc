@@ -51,7 +51,7 @@ class PeerStatusTest : public testing::Test {
   uint64_t index_ = 0;
 };
 
-TEST_F(PeerStatusTest, IdleStream) {
+TEST_F(PeerStatusTest, IdleStreamShowsItsPeerAgesAndSwitches) {
   const PeerStatus a = A();
   EXPECT_EQ(a.node, 2u);
   EXPECT_EQ(a.addresses, std::vector<std::string>{FakeAddress(2)});
@@ -76,7 +76,7 @@ TEST_F(PeerStatusTest, IdleStream) {
   EXPECT_TRUE(a.rdma_paths[0].in_use);
 }
 
-TEST_F(PeerStatusTest, Links) {
+TEST_F(PeerStatusTest, BothLinksShowAddressRoundTripAndCredit) {
   const PeerStatus a = A();
   EXPECT_EQ(a.links[0].kind, LinkKind::kGrpc);
   EXPECT_EQ(a.links[1].kind, LinkKind::kRdma);
@@ -89,7 +89,7 @@ TEST_F(PeerStatusTest, Links) {
   }
 }
 
-TEST_F(PeerStatusTest, AppendsThatWait) {
+TEST_F(PeerStatusTest, UnacknowledgedAppendsAreShownAsInFlight) {
   cluster_.network.SetDelay(Rdma(1), Rdma(2), 40 * kMs);
   Append(3);
   cluster_.RunFor(30);
@@ -103,7 +103,7 @@ TEST_F(PeerStatusTest, AppendsThatWait) {
   EXPECT_EQ(a.append_waiting_ms, 30);
 }
 
-TEST_F(PeerStatusTest, AppendsThatHaveArrived) {
+TEST_F(PeerStatusTest, DeliveredAppendsAreCountedByBothNodes) {
   Append(3);
   cluster_.RunFor(100);
   const PeerStatus a = A();
@@ -126,7 +126,7 @@ TEST_F(PeerStatusTest, AppendsThatHaveArrived) {
   }
 }
 
-TEST_F(PeerStatusTest, PinAndReturn) {
+TEST_F(PeerStatusTest, OnlySwitchesToRdmaCountAsUpgrades) {
   ASSERT_TRUE(a_->PinLink(2, LinkKind::kGrpc).ok());
   ASSERT_TRUE(Uses(LinkKind::kGrpc));
   EXPECT_EQ(A().pinned, LinkKind::kGrpc);
@@ -139,7 +139,7 @@ TEST_F(PeerStatusTest, PinAndReturn) {
   EXPECT_EQ(A().fallbacks, 0u);
 }
 
-TEST_F(PeerStatusTest, FallbackAndOutage) {
+TEST_F(PeerStatusTest, OnlyTheLossOfTheLastLinkCountsAsOutage) {
   cluster_.network.RefuseDials(Rdma(2), true);
   cluster_.network.Cut(Rdma(1), Rdma(2));
   ASSERT_TRUE(Uses(LinkKind::kGrpc));
