@@ -127,7 +127,8 @@ void Simulation::Heal() {
   // Faults that would end later end now.
   while (!world_.timers.empty() && !world_.oracle.failed()) world_.timers.RunNext();
   for (const auto& process : processes_) process->Calm();
-  if (!world_.scenario.path_delivers) return;
+  // Only a fast network delivers in kRestMs all that the queues can hold.
+  if (!world_.scenario.path_delivers && !world_.scenario.outages) return;
   // New connections are faster than what is still on its way on the old ones, and may replace them.
   world_.oracle.AllowLinkLosses();
   for (const NodeId a : members_) {

@@ -48,6 +48,10 @@ TEST(SimulationTest, FixedSeedsPassAndCauseAllTransitions) {
   }
 }
 
+// Urgent messages use up the credit of the smallest window for 40 s, so the appends fill their
+// queues. A network of 10 Mbit/s needs 20 s for them.
+TEST(SimulationTest, SeedWithFullQueuesAfterOutagesPasses) { ExpectSeedsPass(1798260327004, 1); }
+
 TEST(SimulationTest, NewSeedsPass) {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(now).count();
