@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <chrono>
@@ -11,12 +12,14 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
 #include "base/mutex.h"
 #include "base/one_thread.h"
 #include "tests/support/test_directory.h"
+#include "tests/support/wait_until.h"
 
 namespace hawser {
 namespace {
@@ -176,6 +179,58 @@ TEST_F(ReadFileTest, PipeMustHaveTheAnnouncedSize) {
   EXPECT_FALSE(read("content", 6).ok());
   EXPECT_FALSE(read("", 1).ok());
   EXPECT_FALSE(read("content", 0).ok());
+}
+
+TEST_F(ReadFileTest, SegmentsStateTheSizeOfTheContent) {
+  const int fd = Open();
+  ASSERT_EQ(lseek(fd, 1000, SEEK_SET), 1000);
+  const std::unique_ptr<ContentReader> file = ReadDescriptor(fd, &RunNow);
+  const ContentSegment segment = *ReadOnce(file.get());
+  EXPECT_EQ(segment.total_bytes, content_.size() - 1000);
+  segment.hold.release(segment.hold.argument);
+  EXPECT_EQ(ReadOnce(ReadMemory(content_, {}).get())->total_bytes, content_.size());
+}
+
+TEST_F(ReadFileTest, EmptyPipeThatDoesNotBlockIsAwaited) {
+  int ends[2];
+  ASSERT_EQ(pipe2(ends, O_CLOEXEC | O_NONBLOCK), 0);
+  std::thread writer([&] {
+    for (int i = 0; i < 5; ++i) {
+      EXPECT_EQ(write(ends[1], "x", 1), 1);
+      WaitUntil([&] {
+        int unread = 0;
+        return ioctl(ends[1], FIONREAD, &unread) != 0 || unread == 0;
+      });
+    }
+    close(ends[1]);
+  });
+  EXPECT_EQ(ReadAll(ReadDescriptor(ends[0], &RunNow)).value_or("an error"), "xxxxx");
+  writer.join();
+}
+
+TEST(WriteFileTest, ErrorOfTheDiskIsReportedToAllLaterCalls) {
+  const TestDirectory directory;
+  const std::unique_ptr<ContentWriter> writer = WriteFile(directory.Path("missing/a"), &RunNow);
+  Write(writer.get(), std::string(2 * kMiB, 'x')).IgnoreError();
+  EXPECT_THAT(std::string(Write(writer.get(), "x").message()), HasSubstr("missing"));
+  EXPECT_THAT(std::string(Finish(writer.get()).message()), HasSubstr("missing"));
+}
+
+// Removing a large file can take long, which the event loop must not wait for.
+TEST(WriteFileTest, UnfinishedFileIsRemovedOnTheExecutor) {
+  const TestDirectory directory;
+  std::vector<absl::AnyInvocable<void() &&>> work;
+  std::unique_ptr<ContentWriter> writer =
+      WriteFile(directory.Path("a"), [&](auto added) { work.push_back(std::move(added)); });
+  const auto run = [&] {
+    for (auto& function : std::exchange(work, {})) std::move(function)();
+  };
+  ASSERT_TRUE(Write(writer.get(), std::string(2 * kMiB, 'x')).ok());
+  run();
+  writer.reset();
+  EXPECT_EQ(directory.Names().size(), 1u);
+  run();
+  EXPECT_EQ(directory.Names().size(), 0u);
 }
 
 TEST(WriteFileTest, WritersOfOnePathDoNotMixTheirContent) {

@@ -1,6 +1,9 @@
 #include "transport/payload_pool.h"
 
+#include <sys/mman.h>
+
 #include <atomic>
+#include <cstdlib>
 #include <cstring>
 #include <thread>
 #include <vector>
@@ -76,6 +79,32 @@ TEST(PayloadPoolTest, HoldFreesTheBuffer) {
   hold.release(hold.argument);
   EXPECT_EQ(pool.Allocate(100).data(), buffer);
   pool.Free(buffer);
+}
+
+TEST(PayloadPoolTest, BuffersComeFromTheArenaUntilItIsFull) {
+  PayloadPool pool;
+  const absl::Span<char> arena = pool.MakeArena(3 * 4096);
+  ASSERT_EQ(arena.size(), 3 * 4096u);
+  const auto in_arena = [&](char* buffer) {
+    return buffer >= arena.begin() && buffer + 4096 <= arena.end();
+  };
+  char* const buffers[] = {pool.Allocate(4096).data(), pool.Allocate(4096).data(),
+                           pool.Allocate(8192).data()};
+  EXPECT_TRUE(in_arena(buffers[0]));
+  EXPECT_TRUE(in_arena(buffers[1]));
+  EXPECT_GE(std::abs(buffers[1] - buffers[0]), 4096);
+  EXPECT_FALSE(in_arena(buffers[2]));
+  for (char* const buffer : buffers) pool.Free(buffer);
+}
+
+TEST(PayloadPoolTest, ArenaIsUnmappedWithThePool) {
+  absl::Span<char> arena;
+  {
+    PayloadPool pool;
+    arena = pool.MakeArena(1 << 20);
+    EXPECT_EQ(msync(arena.data(), arena.size(), MS_ASYNC), 0);
+  }
+  EXPECT_EQ(msync(arena.data(), arena.size(), MS_ASYNC), -1);
 }
 
 // One thread allocates buffers, and the loop thread releases their Holds.

@@ -1,4 +1,4 @@
-// Tests the errors that the methods of Transport return.
+// Tests the errors that the methods of Transport return, and the parts that its options switch on.
 
 #include "transport/transport.h"
 
@@ -8,8 +8,12 @@
 #include <string>
 #include <vector>
 
+#include "absl/time/clock.h"
 #include "tests/support/recording_raft.h"
+#include "tests/support/test_certificates.h"
+#include "tests/support/test_directory.h"
 #include "tests/support/test_messages.h"
+#include "tests/support/wait_until.h"
 
 namespace hawser {
 namespace {
@@ -263,6 +267,68 @@ TEST_F(TransportTest, EmptyMemoryCannotBeRegistered) {
   auto registration = transport_->RegisterMemory(absl::MakeSpan(memory));
   ASSERT_TRUE(registration.ok());
   EXPECT_FALSE((*registration)->registered());
+}
+
+TEST_F(TransportTest, StatusSaysWhyThereIsNoRdma) {
+  const auto reason = [&](const Options& options) {
+    Create(options);
+    EXPECT_TRUE(transport_->AddPeer(2, {}).ok() && transport_->Start().ok());
+    WaitUntil([&] { return !transport_->Describe().peers.empty(); });
+    return transport_->Describe().peers.at(0).rdma_text;
+  };
+  Options options = GoodOptions();
+  EXPECT_NE(reason(options), "");
+  options.rdma_security = RdmaSecurity::kTrustFabric;
+  options.rdma_listen_address = "127.0.0.1:0";  // No RDMA device has this address.
+  EXPECT_NE(reason(options), "");
+  options.link_policy = LinkPolicy::kGrpc;
+  EXPECT_EQ(reason(options), "link_policy is grpc");
+}
+
+TEST_F(TransportTest, MemoryCanBeUsedWithoutRdmaDevice) {
+  for (const LinkPolicy policy : {LinkPolicy::kGrpc, LinkPolicy::kAuto}) {
+    Options options = GoodOptions();
+    options.link_policy = policy;
+    options.rdma_security = RdmaSecurity::kTrustFabric;
+    options.rdma_listen_address = "127.0.0.1:0";
+    Create(options);
+    const absl::Span<char> buffer = transport_->payload_pool()->Allocate(100);
+    ASSERT_GE(buffer.size(), 100u);
+    transport_->payload_pool()->Free(buffer.data());
+    char memory[64];
+    const auto registration = transport_->RegisterMemory(absl::MakeSpan(memory));
+    ASSERT_TRUE(registration.ok()) << registration.status();
+    EXPECT_FALSE((*registration)->registered());
+  }
+}
+
+TEST_F(TransportTest, StatusHasTheExpiryOfTheCertificate) {
+  Options options = GoodOptions();
+  WriteCertificates(TestCa().IssueNode(1), "expiry", &options);
+  Create(options);
+  EXPECT_GT(transport_->Describe().certificate_expires_s, absl::ToUnixSeconds(absl::Now()));
+}
+
+TEST_F(TransportTest, OptionsSwitchOnRecordingAndCompression) {
+  const TestDirectory directory;
+  Options options = GoodOptions();
+  options.compression = Compression::kOn;
+  options.node_id = 2;
+  RecordingRaft other_raft;
+  const auto other = Transport::Create(options, &other_raft);
+  ASSERT_TRUE(other.ok() && (*other)->AddPeer(1, {}).ok() && (*other)->Start().ok());
+  options.node_id = 1;
+  options.record_directory = directory.Path("");
+  Create(options);
+  ASSERT_TRUE(transport_->AddPeer(2, {(*other)->listen_address()}).ok());
+  ASSERT_TRUE(transport_->Start().ok());
+  ASSERT_TRUE(raft_.WaitFor([](const Recorded& seen) { return !seen.up.empty(); }));
+  const TestAppend append(1, std::string(100'000, 'x'));
+  ASSERT_EQ(transport_->Send(2, 0, append.view()), SendResult::kAccepted);
+  EXPECT_TRUE(WaitUntil([&] { return other_raft.MessageCount() == 1; }));
+  EXPECT_EQ(transport_->Describe().peers.at(0).compression.messages, 1u);
+  transport_.reset();
+  EXPECT_FALSE(directory.Names().empty());
 }
 
 }  // namespace

@@ -1,6 +1,9 @@
 // Tests the C interface with two nodes in one process.
 
+#include <arpa/inet.h>
+#include <netinet/in.h>
 #include <poll.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -15,9 +18,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "adapters/c/hawser.h"
+#include "adapters/c/options.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/adapters/c/c_node.h"
+#include "tests/support/loopback_address.h"
 #include "tests/support/test_directory.h"
 #include "tests/support/wait_until.h"
 
@@ -245,6 +250,70 @@ TEST(CApiOptionsTest, OptionsOfAllTypesAreAccepted) {
   hawser_stop(node, 0);
   const void* records;
   EXPECT_EQ(hawser_borrow(node, &records, -1), HAWSER_END);
+  hawser_destroy(node);
+}
+
+TEST(CApiOptionsTest, IdentitiesAndCompressionAreParsed) {
+  hawser::NodeOptions options;
+  ASSERT_TRUE(ParseNodeOptions("tls_identities=one:1,spiffe://a:8/two:2", &options).ok());
+  ASSERT_EQ(options.transport.tls_identities.size(), 2u);
+  EXPECT_EQ(options.transport.tls_identities[1].name, "spiffe://a:8/two");
+  EXPECT_EQ(options.transport.tls_identities[1].node, 2u);
+  ASSERT_TRUE(ParseNodeOptions("compression=auto", &options).ok());
+  EXPECT_EQ(options.transport.compression, hawser::Compression::kAuto);
+  for (const char* const text : {"tls_identities=one", "tls_identities=a:b", "compression=yes"}) {
+    EXPECT_FALSE(ParseNodeOptions(text, &options).ok()) << text;
+  }
+}
+
+TEST(CApiOptionsTest, InvalidAdminAddressIsAnError) {
+  char error[256] = "";
+  EXPECT_EQ(hawser_create("node_id=1\ncluster_id=test\nadmin_address=127.0.0.1:99999", error,
+                          sizeof error),
+            nullptr);
+  EXPECT_THAT(error, HasSubstr("admin server: "));
+}
+
+TEST(CApiPeerTest, SecondCallChangesTheAddresses) {
+  hawser_node* const node = CreateNode(1);
+  EXPECT_EQ(hawser_set_peer(node, 2, "127.0.0.1:1", nullptr, 0), 0);
+  EXPECT_EQ(hawser_set_peer(node, 2, "127.0.0.2:1", nullptr, 0), 0);
+  const void* records = nullptr;
+  hawser_borrow(node, &records, 0);
+  std::vector<char> text(hawser_describe(node, nullptr, 0) + 1000);
+  hawser_describe(node, text.data(), text.size());
+  EXPECT_THAT(text.data(), HasSubstr("127.0.0.2:1"));
+  hawser_destroy(node);
+}
+
+// Returns the response of the HTTP server at `address`, or "" if there is no server.
+std::string HttpGet(const std::string& address, const std::string& path) {
+  const size_t colon = address.find(':');
+  sockaddr_in server = {};
+  server.sin_family = AF_INET;
+  server.sin_port = htons(static_cast<uint16_t>(std::stoi(address.substr(colon + 1))));
+  inet_pton(AF_INET, address.substr(0, colon).c_str(), &server.sin_addr);
+  const std::string request =
+      absl::StrCat("GET ", path, " HTTP/1.1\r\nHost: ", address, "\r\nConnection: close\r\n\r\n");
+  const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  std::string response;
+  if (connect(fd, reinterpret_cast<sockaddr*>(&server), sizeof server) == 0 &&
+      send(fd, request.data(), request.size(), MSG_NOSIGNAL) > 0) {
+    char part[1024];
+    for (ssize_t bytes; (bytes = read(fd, part, sizeof part)) > 0;) response.append(part, bytes);
+  }
+  close(fd);
+  return response;
+}
+
+TEST(CApiStatusTest, StatusOfApplicationDecidesAboutReadiness) {
+  const std::string address = hawser::NewLoopbackAddress();
+  hawser_node* const node = CreateNode(1, "admin_http_address=" + address);
+  hawser_set_status(node, "ready=0");
+  hawser_set_status(node, nullptr);
+  EXPECT_TRUE(hawser::WaitUntil([&] {
+    return HttpGet(address, "/ready").find("the application is not ready") != std::string::npos;
+  }));
   hawser_destroy(node);
 }
 

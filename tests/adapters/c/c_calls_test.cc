@@ -126,6 +126,36 @@ TEST_F(CCallsTest, CallWithoutResponseEnds) {
   Response(2, HAWSER_CALL_CANCELLED);
 }
 
+TEST_F(CCallsTest, CallsOfAllLanesGetResponses) {
+  for (const uint32_t lane : {HAWSER_LANE_NORMAL, HAWSER_LANE_URGENT, HAWSER_LANE_BULK}) {
+    hawser_call fields = {};
+    fields.record.node = 2;
+    fields.tag = fields.lane = lane;
+    std::string record = CallRecord(HAWSER_CALL, fields, "echo", "hello");
+    ASSERT_EQ(hawser_send(a_, &record[0], record.size()), 0);
+    EXPECT_EQ(Response(lane, HAWSER_CALL_OK), "hello");
+  }
+}
+
+TEST_F(CCallsTest, CallToUnknownNodeEndsAsNotSent) {
+  ASSERT_EQ(hawser_remove_peer(a_, 2), 0);
+  Call("echo", "hello", /*tag=*/5);
+  EXPECT_NE(Response(5, HAWSER_CALL_NOT_SENT), "");
+}
+
+// A node that joins a cluster calls a member before it is a peer of the member.
+TEST_F(CCallsTest, NodeThatIsNoPeerCanCallAndIsNamed) {
+  hawser_node* const member = CreateNode(3, "endpoints=join");
+  EXPECT_EQ(hawser_set_peer(b_, 3, hawser_listen_address(member), nullptr, 0), 0);
+  hawser_call fields = {};
+  fields.record.node = 3;
+  std::string record = CallRecord(HAWSER_CALL, fields, "join", "hello");
+  EXPECT_EQ(hawser_send(b_, &record[0], record.size()), 0);
+  const std::string call = RecordOfKind(member, HAWSER_CALL);
+  EXPECT_EQ(PartOf<hawser_record>(call).node, 2u);
+  hawser_destroy(member);
+}
+
 TEST_F(CCallsTest, MalformedCallIsRefused) {
   hawser_call fields = {};
   fields.record.node = 2;

@@ -1,6 +1,7 @@
 // Tests that no arguments of the C interface crash the process.
 
 #include <fcntl.h>
+#include <unistd.h>
 
 #include <array>
 #include <cstdint>
@@ -137,6 +138,26 @@ TEST(CMisuseTest, NodeIsDestroyedWhileOtherThreadsUseIt) {
     threads.emplace_back([node] { hawser_destroy(node); });
     for (std::thread& thread : threads) thread.join();
   }
+}
+
+TEST(CMisuseTest, ErrorUsesTheWholeBufferAndEndsWithZero) {
+  const std::string expected = "unknown option 'speed'";
+  std::string error(expected.size() + 1, '#');
+  EXPECT_EQ(hawser_create("speed=9", &error[0], error.size()), nullptr);
+  EXPECT_EQ(error, expected + '\0');
+  error.assign(20, '#');
+  EXPECT_EQ(hawser_create("speed=9", &error[0], error.size()), nullptr);
+  EXPECT_EQ(error, std::string("unknown ... 'speed'") + '\0');
+}
+
+TEST(CMisuseTest, SnapshotForInvalidHandleIsClosed) {
+  int ends[2];
+  ASSERT_EQ(pipe2(ends, O_CLOEXEC | O_NONBLOCK), 0);
+  const hawser_message message = Heartbeat(2);
+  EXPECT_EQ(hawser_send_snapshot(nullptr, &message, ends[1]), -1);
+  char byte = 0;
+  EXPECT_EQ(read(ends[0], &byte, 1), 0) << "the pipe still has a writer";
+  close(ends[0]);
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <tuple>
 #include <vector>
 
+#include "base/log.h"
 #include "gtest/gtest.h"
 #include "tests/adapters/c/c_node.h"
 
@@ -88,6 +89,38 @@ TEST(RecordWriterTest, LogLinesThatNobodyTakesAreCounted) {
   ASSERT_EQ(events.size(), 1001u);
   EXPECT_EQ(events[0], Event(HAWSER_LOG, 1, 0, static_cast<uint64_t>(line.level), 0, "words"));
   EXPECT_EQ(std::get<std::string>(events[1000]), "5 log lines were lost");
+}
+
+// A program can alternate between hawser_receive with a small buffer and hawser_borrow.
+TEST(RecordWriterTest, RecordsThatDidNotFitAreReturnedOnceAndInOrder) {
+  RecordWriter writer;
+  const auto writable = [](uint64_t node) { return Event(HAWSER_WRITABLE, node, 0, 0, 0, ""); };
+  hawser_event buffer[2] = {};
+  const auto receive = [&](size_t records) {
+    writer.WriteTo(reinterpret_cast<char*>(buffer), records * sizeof(hawser_event));
+    return writer.EndWriting() / static_cast<int64_t>(sizeof(hawser_event));
+  };
+  for (NodeId node = 1; node <= 3; ++node) writer.OnWritable(node);
+  EXPECT_EQ(receive(1), 1);
+  EXPECT_EQ(buffer[0].record.node, 1u);
+  EXPECT_EQ(TakeEvents(&writer), std::vector<Event>({writable(2), writable(3)}));
+  EXPECT_FALSE(writer.has_records());
+  writer.OnWritable(4);
+  EXPECT_EQ(receive(2), 1);
+  EXPECT_EQ(buffer[0].record.node, 4u);
+  // The buffer has room, but belongs to the program again.
+  writer.OnWritable(5);
+  EXPECT_EQ(buffer[1].record.node, 0u);
+  EXPECT_EQ(TakeEvents(&writer), std::vector<Event>({writable(5)}));
+}
+
+TEST(RecordWriterTest, SnapshotWithoutDirectoryIsRefusedAndLogged) {
+  std::string log;
+  const LogSink sink = [&](const LogLine& line) { log += std::string(line.text); };
+  const LogScope scope(1, &sink);
+  RecordWriter writer;
+  EXPECT_TRUE(writer.OnSnapshot(2, 0, MessageView()) == nullptr);
+  EXPECT_NE(log.find("snapshot_directory is not set"), std::string::npos) << log;
 }
 
 }  // namespace

@@ -87,5 +87,37 @@ TEST(RecordsTest, DamagedRecordIsRefusedOrStaysInItsBounds) {
   }
 }
 
+TEST(RecordsTest, RejectionIsOneAndPaddingIsZero) {
+  MessageView message;
+  message.reject = true;
+  message.context = "abc";
+  std::string record(RecordBytes(message), '#');
+  WriteRecord(7, 70, message, record.data());
+  hawser_message header;
+  std::memcpy(&header, record.data(), sizeof(header));
+  EXPECT_EQ(header.reject, 1u);
+  EXPECT_EQ(record.substr(sizeof(header)), std::string("abc\0\0\0\0\0", 8));
+}
+
+TEST(RecordsTest, SnapshotOfEarlierRecordIsForgotten) {
+  SnapshotView snapshot;
+  snapshot.data = "data";
+  MessageView message;
+  message.snapshot = &snapshot;
+  RecordReader reader;
+  ASSERT_TRUE(reader.Read(RecordOf(message)));
+  ASSERT_TRUE(reader.Read(RecordOf(MessageView())));
+  EXPECT_EQ(reader.message().snapshot, nullptr);
+}
+
+TEST(RecordsTest, RecordOfWrongSizeIsRefused) {
+  MessageView message;
+  message.context = "more than eight bytes";
+  const std::string record = RecordOf(message);
+  RecordReader reader;
+  EXPECT_FALSE(reader.Read(record.substr(0, record.size() - 8)));
+  EXPECT_FALSE(reader.Read(record + std::string(8, '\0')));
+}
+
 }  // namespace
 }  // namespace hawser
