@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include <ctime>
 #include <memory>
 #include <random>
 #include <string>
@@ -226,6 +227,109 @@ TEST_F(PayloadCompressorTest, DamagedBodiesAreSafe) {
     const std::string expanded = Expand(damaged);
     EXPECT_TRUE(expanded.empty() || expanded.size() == payload.size() + 4) << bit;
   }
+}
+
+TEST_F(PayloadCompressorTest, BodyAcceptsOnlyBlocksOfOneDictionary) {
+  const auto without = compressor_.Compress(1, std::string(500, 'a'));
+  const auto dictionary = Train();
+  ASSERT_NE(dictionary, nullptr);
+  EXPECT_EQ(dictionary->number(), 1u);
+  const auto with = compressor_.Compress(1, std::string(500, 'b'));
+  Work();
+  char body[1000];
+  CompressedBodyWriter writer(body, sizeof(body));
+  writer.AddPlain("plain");
+  EXPECT_TRUE(writer.Accepts(*with));
+  writer.AddBlock(*without, 500);
+  EXPECT_TRUE(writer.Accepts(*without));
+  EXPECT_FALSE(writer.Accepts(*with));
+}
+
+TEST_F(PayloadCompressorTest, ExpanderKeepsLastTwoDictionaries) {
+  // Returns a body with one plain byte that names the dictionary `id`.
+  const auto body = [](char id) { return std::string{1, 0, 0, id, 2, 'x'}; };
+  for (const uint32_t id : {1, 2, 3}) ASSERT_TRUE(expander_.AddDictionary(id, 10, 0, "dictionary"));
+  EXPECT_EQ(Expand(body(1)), "");
+  EXPECT_EQ(Expand(body(2)), "x");
+  EXPECT_EQ(Expand(body(3)), "x");
+}
+
+TEST_F(PayloadCompressorTest, DictionaryMustBeginWithItsFirstPart) {
+  ASSERT_TRUE(expander_.AddDictionary(1, 10, 0, "dicti"));
+  EXPECT_FALSE(expander_.AddDictionary(2, 10, 5, "onary"));
+  EXPECT_TRUE(expander_.AddDictionary(2, 10, 0, "dictionary")) << "replaces the incomplete one";
+  EXPECT_FALSE(expander_.AddDictionary(2, 14, 10, "more"));
+  // The magic number of a zstd dictionary, without its tables.
+  EXPECT_FALSE(expander_.AddDictionary(3, 12, 0, "\x37\xa4\x30\xec........"));
+}
+
+TEST_F(PayloadCompressorTest, OnlyBlocksOfLast16MiBAreKept) {
+  const auto compress = [this](size_t number) {
+    std::string payload = absl::StrCat(number);
+    payload.resize(kBlockBytesMax, 'a');
+    const std::weak_ptr<const CompressedBlock> block = compressor_.Compress(1, payload);
+    Work();
+    return block;
+  };
+  constexpr size_t kKept = 16 * 1024 * 1024 / kBlockBytesMax;
+  std::vector<std::weak_ptr<const CompressedBlock>> blocks;
+  for (size_t number = 0; number < kKept + 10; ++number) blocks.push_back(compress(number));
+  for (size_t number = 0; number < blocks.size(); ++number) {
+    ASSERT_EQ(blocks[number].expired(), number < 10) << number;
+  }
+}
+
+TEST_F(PayloadCompressorTest, PauseDoublesWithEachPayloadThatCannotBeCompressed) {
+  std::vector<uint32_t> tried;
+  for (uint32_t i = 0; i < 20; ++i) {
+    if (compressor_.Compress(1, RandomBytes(3000, i)) != nullptr) tried.push_back(i);
+    Work();
+  }
+  EXPECT_EQ(tried, (std::vector<uint32_t>{0, 3, 8, 17}));
+}
+
+// Returns a payload of about 2 KB. Only a dictionary can compress its first half.
+std::string PayloadWithCommonStart(uint32_t number) {
+  static const auto* const start = new std::string(RandomBytes(1000, 0) + std::string(700, 'a'));
+  return *start + RandomBytes(200, number + 1);
+}
+
+TEST_F(PayloadCompressorTest, PayloadsDuringLongTrainingCauseNoOtherTraining) {
+  std::vector<absl::AnyInvocable<void() &&>> trainings;
+  PayloadCompressor compressor(
+      thread_, [&](absl::AnyInvocable<void() &&> work) { trainings.push_back(std::move(work)); },
+      [] {});
+  for (uint32_t i = 0; i < 1950; ++i) {
+    // The training ends 2 MB after it has begun.
+    if (i == 1200) std::move(trainings.at(0))();
+    compressor.Compress(1, PayloadWithCommonStart(i));
+    Work();
+  }
+  EXPECT_NE(compressor.dictionary(), nullptr);
+  EXPECT_EQ(trainings.size(), 1u);
+}
+
+int64_t ThreadCpuNs() {
+  timespec time{};
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
+  return time.tv_sec * int64_t{1000000000} + time.tv_nsec;
+}
+
+TEST_F(PayloadCompressorTest, ProcessorTimeOfBothThreadsIsCounted) {
+  // The thread that compresses has used some time, also according to a coarse clock.
+  while (ThreadCpuNs() == 0) continue;
+  compressor_.Compress(1, PayloadWithCommonStart(0));
+  Work();
+  EXPECT_GT(compressor_.counts().cpu_ns, 0);
+  for (uint32_t i = 1; trainings_ == 0 && i < 1000; ++i) {
+    compressor_.Compress(1, PayloadWithCommonStart(i));
+    for (auto& each : std::exchange(work_, {})) std::move(each)();
+  }
+  const int64_t counted_ns = compressor_.counts().cpu_ns;
+  const int64_t start_ns = ThreadCpuNs();
+  Work();
+  const int64_t training_ns = ThreadCpuNs() - start_ns;
+  EXPECT_GE(compressor_.counts().cpu_ns - counted_ns, training_ns / 4);
 }
 
 }  // namespace

@@ -151,6 +151,53 @@ TEST(RaftpbWireTest, ScatteredUnknownFieldsAreJoinedInOrder) {
   }
 }
 
+TEST(RaftpbWireTest, ScatteredUnknownFieldsOfAllEntriesStayValid) {
+  std::string entry;
+  std::string unknown;
+  for (int run = 0; run < 10; ++run) {
+    entry += "\x78\x01\x10\x05";
+    unknown += "\x78\x01";
+  }
+  std::string bytes;
+  for (int count = 0; count < 20; ++count) bytes += "\x3a\x28" + entry;
+  RaftpbDecoder decoder;
+  MessageView message;
+  ASSERT_EQ(decoder.Decode(bytes, &message), DecodeError::kNone);
+  ASSERT_EQ(message.entries.size(), 20u);
+  for (const EntryView& decoded : message.entries) EXPECT_EQ(decoded.unknown_fields, unknown);
+}
+
+TEST(RaftpbWireTest, JoinedSnapshotDoesNotAffectNextMessage) {
+  RaftpbDecoder decoder;
+  MessageView message;
+  // Twice {metadata: {index: 1}, 15: 1}
+  const std::string snapshot = "\x4a\x06\x12\x02\x10\x01\x78\x01";
+  ASSERT_EQ(decoder.Decode(snapshot + snapshot, &message), DecodeError::kNone);
+  EXPECT_TRUE(decoder.has_joined());
+  ASSERT_EQ(decoder.Decode(snapshot, &message), DecodeError::kNone);
+  EXPECT_FALSE(decoder.has_joined());
+}
+
+TEST(RaftpbWireTest, UnknownGroupsCanHave64Levels) {
+  const auto nested = [](size_t levels) {
+    return std::string(levels, '\x7b') + std::string(levels, '\x7c');
+  };
+  RaftpbDecoder decoder;
+  MessageView message;
+  EXPECT_EQ(decoder.Decode(nested(64), &message), DecodeError::kNone);
+  EXPECT_EQ(decoder.Decode(nested(65), &message), DecodeError::kBadRaftpb);
+}
+
+TEST(RaftpbWireTest, EnumUsesLower32BitsLikeProtobufLibrary) {
+  const std::string bytes = "\x08\x80\x80\x80\x80\x10";  // type: 2^32
+  raftpb::Message proto;
+  ASSERT_TRUE(proto.ParseFromString(bytes));
+  RaftpbDecoder decoder;
+  MessageView message;
+  ASSERT_EQ(decoder.Decode(bytes, &message), DecodeError::kNone);
+  EXPECT_EQ(Written(message), proto.SerializeAsString());
+}
+
 TEST(RaftpbWireTest, AbsentAndEmptyBytesAreDistinguished) {
   RaftpbDecoder decoder;
   MessageView message;
@@ -223,6 +270,38 @@ TEST(RaftpbConvertTest, InvalidMetadataIsOmitted) {
   EXPECT_FALSE(ToProto(message, &proto));
   EXPECT_EQ(proto.to(), 4u);
   EXPECT_FALSE(proto.snapshot().has_metadata());
+}
+
+TEST(RaftpbConvertTest, InvalidResponseIsOmitted) {
+  const absl::string_view responses[] = {"\x10\x01", "\xff\xff", "\x10\x03"};
+  MessageView message;
+  message.responses = responses;
+  raftpb::Message proto;
+  EXPECT_FALSE(ToProto(message, &proto));
+  ASSERT_EQ(proto.responses_size(), 2);
+  EXPECT_EQ(proto.responses(0).to(), 1u);
+  EXPECT_EQ(proto.responses(1).to(), 3u);
+}
+
+TEST(RaftpbConvertTest, RareFieldsAreConvertedAndLeaveNothingInScratch) {
+  const std::string cases[] = {
+      // reject, vote: 9, entries: {type: 1, 15: 1}, {term: 0}, {index: 0}, responses: {to: 1}
+      BYTES("\x3a\x04\x08\x01\x78\x01\x3a\x02\x10\x00\x3a\x02\x18\x00\x50\x01\x68\x09"
+            "\x72\x02\x10\x01"),
+      // snapshot: {data: "x", metadata: {index: 1}, 15: 1}, responses: {to: 2}
+      BYTES("\x4a\x09\x0a\x01x\x12\x02\x10\x01\x78\x01\x72\x02\x10\x02"),
+      BYTES("\x4a\x00\x50\x00"),  // snapshot: {}, reject: false
+  };
+  RaftpbDecoder decoder;
+  ViewScratch scratch;
+  for (const std::string& bytes : cases) {
+    MessageView view;
+    ASSERT_EQ(decoder.Decode(bytes, &view), DecodeError::kNone);
+    raftpb::Message proto;
+    ASSERT_TRUE(ToProto(view, &proto));
+    EXPECT_EQ(proto.SerializeAsString(), bytes);
+    EXPECT_EQ(ViewOf(proto, &scratch), view);
+  }
 }
 
 }  // namespace
