@@ -175,5 +175,25 @@ TEST_F(MessagePoolTest, ThreadsMakeMessagesAtTheSameTime) {
   }
 }
 
+TEST_F(MessagePoolTest, RareFieldsOutliveTheOriginal) {
+  std::string text = "text";
+  EntryView entry;
+  entry.unknown_fields = text;
+  SnapshotView snapshot;
+  snapshot.metadata = snapshot.unknown_fields = text;
+  absl::string_view response = text;
+  MessageView message = TestMessage(MessageType::kSnap);
+  message.entries = absl::MakeConstSpan(&entry, 1);
+  message.snapshot = &snapshot;
+  message.responses = absl::MakeConstSpan(&response, 1);
+  QueuedMessage* const queued = pool_.Make(message, Hold());
+  text = "xxxx";
+  EXPECT_EQ(queued->view.entries[0].unknown_fields, "text");
+  EXPECT_EQ(queued->view.snapshot->metadata, "text");
+  EXPECT_EQ(queued->view.snapshot->unknown_fields, "text");
+  EXPECT_EQ(queued->view.responses[0], "text");
+  pool_.Release(queued);
+}
+
 }  // namespace
 }  // namespace hawser

@@ -108,5 +108,24 @@ TEST(FrameBodiesTest, LongRefusalIsCutBetweenTwoCharacters) {
   EXPECT_EQ(Decoded(EncodeTicketRefusal(refusal)).refusal.text, start);
 }
 
+TEST(FrameBodiesTest, MessagesAreLimitedToWhatFitsInto65536Fragments) {
+  for (const uint32_t frame_bytes : {4096u, 8192u, 65536u}) {
+    Hello hello = RawHello(1, 2, 3);
+    hello.frame_bytes_max = frame_bytes;
+    hello.message_bytes_max = 1u << 30;
+    ASSERT_EQ(DecodeHello(EncodeHello(hello), &hello), CloseReason::kNone);
+    EXPECT_EQ(hello.message_bytes_max, 65536 * (frame_bytes == 4096 ? 3904u : 8000u));
+  }
+}
+
+TEST(FrameBodiesTest, WildcardsGetTheHostOfTheRemoteAddress) {
+  const std::vector<std::string> announced = {"0.0.0.0:1", "[::]:2", "10.0.0.9:3"};
+  std::vector<std::string> addresses = announced;
+  NameWildcards("", &addresses);
+  EXPECT_EQ(addresses, announced);
+  NameWildcards("10.0.0.5:4000", &addresses);
+  EXPECT_EQ(addresses, (std::vector<std::string>{"10.0.0.5:1", "10.0.0.5:2", "10.0.0.9:3"}));
+}
+
 }  // namespace
 }  // namespace hawser

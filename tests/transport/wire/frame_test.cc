@@ -233,5 +233,14 @@ TEST(FrameTest, MissingOrUnexpectedTrailerIsRejected) {
   EXPECT_EQ(Decode(frame), CloseReason::kBadFrame);
 }
 
+TEST(FrameTest, DataFrameKeepsNoFlagsOfTheHeaderBefore) {
+  FrameHeader header;
+  header.first = header.last = header.compressed = true;
+  const std::string frame = Frame(HeaderOf(FrameType::kData), "body");
+  absl::string_view body;
+  ASSERT_EQ(DecodeFrame(frame, &header, &body), CloseReason::kNone);
+  EXPECT_FALSE(header.first || header.last || header.compressed);
+}
+
 }  // namespace
 }  // namespace hawser
