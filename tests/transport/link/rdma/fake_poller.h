@@ -52,6 +52,9 @@ class FakePoller final : public Poller {
   void SetTimer(int64_t /*deadline_ns*/) override {}
   int64_t NowNs() const override { return nic_->NowNs(); }
 
+  // Returns the number of watched descriptors.
+  size_t watched() const { return descriptors_.size(); }
+
  private:
   FakeNic* const nic_;
   std::vector<int> descriptors_;

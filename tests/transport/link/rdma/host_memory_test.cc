@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/log.h"
 #include "tests/transport/link/rdma/fake_nic.h"
 #include "transport/link/rdma/rdma_device.h"
 
@@ -17,7 +18,8 @@ class HostMemoryTest : public ::testing::Test {
   HostMemoryTest() : nic_(fabric_.AddNic({"10.0.0.1"})), memory_(nic_), data_(10000, 'x') {}
   ~HostMemoryTest() override { Close(); }
 
-  void Open() {
+  // Opens a device, which refuses the first region if `refuses`.
+  void Open(bool refuses = false) {
     channel_ = nic_->CreateEventChannel();
     id_ = nic_->CreateId(channel_);
     sockaddr_in address{};
@@ -27,6 +29,7 @@ class HostMemoryTest : public ::testing::Test {
     auto device = RdmaDevice::Open(nic_, id_);
     ASSERT_TRUE(device.ok()) << device.status();
     device_ = *std::move(device);
+    if (refuses) nic_->FailCall(1);
     memory_.AddDevice(device_.get());
   }
   void Close() {
@@ -113,8 +116,22 @@ TEST_F(HostMemoryTest, MemoryThatNoDeviceRegistersIsRefused) {
   nic_->FailCall(1);
   absl::StatusOr<int> place = memory_.Add(Data(0, 100));
   EXPECT_EQ(place.status().code(), absl::StatusCode::kResourceExhausted);
+  EXPECT_NE(place.status().message().find("ulimit -l"), absl::string_view::npos) << place.status();
   EXPECT_FALSE(Finds(0, 1));
   ASSERT_TRUE(memory_.Add(Data(0, 100)).ok()) << "the failed call has left state behind";
+}
+
+TEST_F(HostMemoryTest, RegionThatLaterDeviceRefusesIsLogged) {
+  std::vector<std::string> log;
+  const LogSink sink = [&](const LogLine& line) { log.emplace_back(line.text); };
+  const LogScope scope(1, &sink);
+  ASSERT_TRUE(memory_.Add(Data(0, 100)).ok());
+  ASSERT_TRUE(memory_.Add(Data(100, 200)).ok());
+  Open(/*refuses=*/true);
+  EXPECT_FALSE(Finds(0, 1));
+  EXPECT_TRUE(Finds(100, 200));
+  ASSERT_EQ(log.size(), 1u);
+  EXPECT_EQ(log[0].find("rdma: payloads in a region of 100 bytes will be copied"), 0u) << log[0];
 }
 
 }  // namespace

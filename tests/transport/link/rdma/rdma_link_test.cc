@@ -108,6 +108,7 @@ TEST_P(RdmaLinkTest, FramesAreCopiedWhenAllSpareSlotsAreLeased) {
   for (int i = 0; i < 200; ++i) {
     pair.a.Send(TestFrame(FrameType::kData, Body(i, 4000)));
     ASSERT_TRUE(pair.RunUntil([&] { return pair.b.user.frames_seen == uint64_t(i + 1); }));
+    ASSERT_TRUE(pair.b.user.frames.back() == TestFrame(FrameType::kData, Body(i, 4000))) << i;
   }
   // Eight frames were leased in their slots, and all others were copied. The sender did not wait.
   EXPECT_EQ(pair.b.provider->counters().copied_out, 192u);

@@ -7,6 +7,7 @@
 
 #include <string>
 
+#include "absl/strings/escaping.h"
 #include "base/clock.h"
 
 namespace hawser {
@@ -152,6 +153,36 @@ TEST(PrivateDataTest, AcceptMacCoversKeyAndRequest) {
     EXPECT_FALSE(DecodeAccept(padded.substr(0, length), &read));
   }
   EXPECT_NE(HelloProof(key, true, request, bytes), HelloProof(key, false, request, bytes));
+}
+
+TicketKey CountingKey() {
+  TicketKey key;
+  for (size_t i = 0; i < key.size(); ++i) key[i] = static_cast<uint8_t>(i);
+  return key;
+}
+
+std::string Hex(const Mac& mac) { return absl::BytesToHexString({mac.data(), mac.size()}); }
+
+// The expected bytes of this test and the next were computed with Python's hmac from the
+// description in docs/wire_format.md.
+TEST_F(TicketBookTest, PrivateDataAndProofsHaveDocumentedBytes) {
+  const TicketKey key = CountingKey();
+  data_.security = RdmaSecurity::kMac;
+  data_.ticket_id = 4711;
+  const std::string request = EncodeConnect(data_, key, proof_);
+  EXPECT_EQ(absl::BytesToHexString(request),
+            "4857535201380200671200000000000001000000000000000b000000000000000300000000200000"
+            "fc1f5c8b51f2d3d1052fe7c1011a17f9");
+  const std::string accept = EncodeAccept({RdmaSecurity::kMac, 4711, 16384}, key, request);
+  EXPECT_EQ(absl::BytesToHexString(accept),
+            "485753520128020067120000000000000040000000000000b4aaf8ab3b42d04bd4018b778efcfd2c");
+  EXPECT_EQ(Hex(HelloProof(key, true, request, accept)), "7eb6ff5cdad012a060e37cfbb48cc377");
+  EXPECT_EQ(Hex(HelloProof(key, false, request, accept)), "29f895b9c270db0ed214e14f87a2c2dd");
+}
+
+TEST(HmacTest, MacCoversPurposeAndBothParts) {
+  EXPECT_EQ(Hex(Hmac(CountingKey(), "frame", "first").Of("second")),
+            "4036d58e79e07085ad22aaade43c8b1f");
 }
 
 TEST(PrivateDataTest, RejectContainsReason) {
