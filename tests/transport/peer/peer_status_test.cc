@@ -161,5 +161,16 @@ TEST_F(PeerStatusTest, OnlyTheLossOfTheLastLinkCountsAsOutage) {
   EXPECT_NE(a.reason_text.find("refused"), std::string::npos) << a.reason_text;
 }
 
+TEST_F(PeerStatusTest, PathShowsWhyAndWhenLastAttemptHasFailed) {
+  EXPECT_EQ(A().rdma_paths.at(0).failed_ms, 0);
+  cluster_.network.RefuseDials(Rdma(2), true);
+  cluster_.network.Cut(Rdma(1), Rdma(2));
+  const std::string failure = "link_error: connection to node:2/rdma refused";
+  ASSERT_TRUE(cluster_.RunUntil([&] { return a_->Describe(2).rdma_text == failure; }, 1000));
+  cluster_.RunFor(20);
+  EXPECT_EQ(A().rdma_paths.at(0).failure, failure);
+  EXPECT_EQ(A().rdma_paths.at(0).failed_ms, 20);
+}
+
 }  // namespace
 }  // namespace hawser

@@ -318,5 +318,18 @@ TEST_F(SessionBadOrderTest, PongRepeatsBodyOfPing) {
   EXPECT_EQ(raw_.Find(FrameType::kPong)->body, "12345678");
 }
 
+TEST_F(SessionBadOrderTest, PartOfDictionaryWithoutFirstOneIsRejected) {
+  Options options = FakeOptions(2);
+  options.compression = Compression::kOn;
+  node_->Stop();
+  node_ = cluster_.Add(options);
+  node_->AddPeer(1, {});
+  node_->Start();
+  raw_.features |= kFeatureCompression;
+  Open();
+  raw_.SendControl(FrameType::kControl, EncodeDictionary({1, 10, /*offset=*/5, "12345"}));
+  ExpectClosed(CloseReason::kBadMessage);
+}
+
 }  // namespace
 }  // namespace hawser
