@@ -3,8 +3,12 @@
 #include "transport/link/address.h"
 
 #include <gtest/gtest.h>
+#include <net/if.h>
+#include <netinet/in.h>
 
+#include <array>
 #include <string>
+#include <vector>
 
 namespace hawser {
 namespace {
@@ -108,6 +112,36 @@ TEST(AddressTest, GrpcPeersWithLoopbackAddressAreRecognized) {
         "ipv4:localhost:42", "localhost:42", "unix:/run/socket", "127.0.0.1:42", "ipv4:", ""}) {
     EXPECT_FALSE(IsLoopbackConnection(peer)) << peer;
   }
+}
+
+TEST(SocketAddressTest, TextOfLinkLocalAddressNamesItsInterface) {
+  SocketAddress address;
+  ASSERT_TRUE(ToSocketAddress("fe80::1", 7, &address));
+  uint32_t& interface = reinterpret_cast<sockaddr_in6*>(&address.storage)->sin6_scope_id;
+  interface = if_nametoindex("lo");
+  EXPECT_EQ(address.ToString(), "[fe80::1%lo]:7");
+  // An interface that was removed has no name.
+  interface = 2000000000;
+  EXPECT_EQ(address.ToString(), "[fe80::1%2000000000]:7");
+  ASSERT_TRUE(ToSocketAddress("::1", 8, &address));
+  EXPECT_EQ(address.ToString(), "[::1]:8");
+}
+
+TEST(SocketAddressTest, LookupOfIpAddressReturnsItOnce) {
+  std::string error;
+  const std::vector<SocketAddress> found = LookUpHost("127.0.0.1", AF_UNSPEC, &error);
+  ASSERT_EQ(found.size(), 1u) << error;
+  EXPECT_EQ(found[0].ToString(), "127.0.0.1:0");
+}
+
+TEST(SocketAddressTest, IpAddressesOfBothVersionsAreParsedTo16Bytes) {
+  using Bytes = std::array<uint8_t, 16>;
+  Bytes bytes;
+  ASSERT_TRUE(ParseIp("fd00::102", &bytes));
+  EXPECT_EQ(bytes, (Bytes{0xfd, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 2}));
+  ASSERT_TRUE(ParseIp("10.0.0.3", &bytes));
+  EXPECT_EQ(bytes, (Bytes{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 10, 0, 0, 3}));
+  EXPECT_FALSE(ParseIp("name", &bytes));
 }
 
 }  // namespace

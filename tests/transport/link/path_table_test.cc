@@ -113,5 +113,28 @@ TEST(PathTableTest, MalformedAndManyAddressesAreHarmless) {
   table.OnFailed("x", 1);
 }
 
+TEST(PathTableTest, FailureIsKeptWithItsTimeUntilPathIsUsed) {
+  PathTable table;
+  table.Update({"10.1.0.1:1"}, {"10.1.0.2:7"});
+  Next(&table);
+  table.OnFailed("cut", 42);
+  Next(&table);
+  EXPECT_EQ(table.entries()[0].failure, "cut");
+  EXPECT_EQ(table.entries()[0].failed_ns, 42);
+  table.OnUsed();
+  EXPECT_EQ(table.entries()[0].failure, "");
+}
+
+TEST(PathTableTest, FailureAtOldPortDoesNotCountForNewPort) {
+  PathTable table;
+  table.Update({"10.1.0.1:1"}, {"10.1.0.2:7"});
+  Next(&table);
+  table.Update({"10.1.0.1:1"}, {"10.1.0.2:7"});
+  EXPECT_TRUE(PathTable::IsCurrent(table.entries()[0]));
+  table.Update({"10.1.0.1:1"}, {"10.1.0.2:8"});
+  table.OnFailed("refused", 1);
+  EXPECT_FALSE(table.entries()[0].failed);
+}
+
 }  // namespace
 }  // namespace hawser

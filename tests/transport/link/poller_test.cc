@@ -2,6 +2,7 @@
 
 #include "transport/link/poller.h"
 
+#include <fcntl.h>
 #include <gtest/gtest.h>
 #include <poll.h>
 #include <sys/resource.h>
@@ -158,7 +159,12 @@ struct TimerProvider : LinkProvider {
   Link* Dial(const std::string& /*address*/, LinkEvents* /*events*/) override { return nullptr; }
   void Shutdown() override {}
   int64_t NextDeadlineNs() const override { return deadline_ns; }
+  int PollOnce(int64_t /*now_ns*/) override {
+    ++polls;
+    return 0;
+  }
 
+  int polls = 0;
   std::string address;
   int64_t deadline_ns = kNever;
 };
@@ -180,6 +186,55 @@ TEST_F(PollerTest, WaitForLinksEndsAtTheFirstDeadlineOfAProvider) {
     links.Poll(/*deadline_ns=*/0);
     provider->deadline_ns = kNever;
   }
+}
+
+TEST_F(PollerTest, EachWaitReportsWhetherWakeOrTimerHasEndedIt) {
+  poller_->Wake();
+  poller_->Wait(kNever);
+  EXPECT_TRUE(poller_->woken());
+  EXPECT_TRUE(poller_->interrupted());
+  poller_->Wait(0);
+  EXPECT_FALSE(poller_->woken());
+  EXPECT_FALSE(poller_->interrupted());
+  poller_->Wait(poller_->NowNs());
+  EXPECT_FALSE(poller_->woken());
+  EXPECT_TRUE(poller_->interrupted());
+}
+
+TEST_F(PollerTest, DestroyedPollerHasClosedItsDescriptor) {
+  const int descriptor = (*EpollPoller::Create())->descriptor();
+  EXPECT_EQ(fcntl(descriptor, F_GETFD), -1);
+}
+
+struct CountingAcceptor : LinkAcceptor {
+  LinkEvents* OnAccepted(Link* /*link*/) override { return nullptr; }
+  void BeforeEvents() override { ++announced; }
+
+  int announced = 0;
+};
+
+TEST_F(PollerTest, AcceptorIsCalledBeforeEventOfDescriptor) {
+  CountingAcceptor acceptor;
+  LinkPoller links(poller_.get(), {});
+  links.Start(&acceptor);
+  Watched watched(poller_.get());
+  watched.on_ready = [&acceptor] { EXPECT_EQ(acceptor.announced, 1); };
+  watched.Write();
+  EXPECT_EQ(links.Poll(kNever), 1);
+}
+
+// A second provider can have events that neither a timer nor a wake-up announces.
+TEST_F(PollerTest, BusyDescriptorSparesPollsOfProviderOnlyIfThereIsNoOther) {
+  Watched watched(poller_.get());
+  watched.Write();
+  TimerProvider only;
+  TimerProvider first;
+  TimerProvider second;
+  LinkPoller one(poller_.get(), {&only});
+  LinkPoller two(poller_.get(), {&first, &second});
+  for (int i = 0; i < 5; ++i) EXPECT_EQ(one.Poll(kNever) + two.Poll(kNever), 2);
+  EXPECT_EQ(only.polls, 1);
+  EXPECT_EQ(second.polls, 5);
 }
 
 }  // namespace

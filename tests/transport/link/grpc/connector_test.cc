@@ -3,11 +3,15 @@
 
 #include "transport/link/grpc/connector.h"
 
+#include <fcntl.h>
 #include <gtest/gtest.h>
 #include <netinet/in.h>
+#include <pthread.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <string>
@@ -56,6 +60,12 @@ class Server {
   socklen_t bytes_;
   std::vector<int> clients_;
 };
+
+int OpenDescriptors() {
+  int count = 0;
+  for (int descriptor = 0; descriptor < 256; ++descriptor) count += fcntl(descriptor, F_GETFD) >= 0;
+  return count;
+}
 
 class ConnectorTest : public ::testing::Test {
  protected:
@@ -248,6 +258,105 @@ TEST_F(ConnectorTest, LookupOutlivesConnectorThatStartedIt) {
   ASSERT_TRUE(Await(Connector::State::kConnected));
   // The connectors share one IPv4 lookup. The IPv6 lookup may be repeated when its result expires.
   EXPECT_LE(TheNames()->lookups() - before, 4);
+}
+
+TEST_F(ConnectorTest, Ipv6AddressWaits50MsForLookupOfAllAddresses) {
+  Server good("::1", 0);
+  if (!good.listens()) GTEST_SKIP() << "this machine has no IPv6";
+  TheNames()->Set("six.test", AF_INET6, {"::1"});
+  TheNames()->Delay("six.test", AF_INET);
+  Dial("six.test", good.port());
+  Settle();
+  EXPECT_EQ(connector_->Advance(now_ns_), Connector::State::kConnecting);
+  now_ns_ += 50 * kMs;
+  EXPECT_TRUE(Await(Connector::State::kConnected));
+  TheNames()->Set("six.test", AF_INET, {});
+}
+
+// The kernel refuses the broadcast address of the loopback network without sending a packet.
+TEST_F(ConnectorTest, IpAddressThatKernelRefusesFailsAtOnceWithoutLookup) {
+  Dial("127.255.255.255", 1);
+  EXPECT_EQ(connector_->host_name(), "");
+  EXPECT_EQ(connector_->Advance(now_ns_), Connector::State::kFailed);
+  EXPECT_EQ(connector_->error(), "cannot connect to 127.255.255.255:1: Network is unreachable");
+}
+
+TEST_F(ConnectorTest, LackOfDescriptorsIsNamedAsReason) {
+  // UBSan needs a descriptor to examine the first object of a type.
+  Dial("127.255.255.255", 1);
+  connector_->Advance(now_ns_);
+  Dial("127.0.0.1", 1);
+  rlimit before{};
+  getrlimit(RLIMIT_NOFILE, &before);
+  const rlimit none = {0, before.rlim_max};
+  setrlimit(RLIMIT_NOFILE, &none);
+  const Connector::State state = connector_->Advance(now_ns_);
+  setrlimit(RLIMIT_NOFILE, &before);
+  EXPECT_EQ(state, Connector::State::kFailed);
+  EXPECT_EQ(connector_->error(), "cannot connect to 127.0.0.1:1: Too many open files");
+}
+
+TEST_F(ConnectorTest, LackOfThreadsIsNamedAsReason) {
+  pthread_attr_t before;
+  pthread_attr_t huge;
+  pthread_getattr_default_np(&before);
+  pthread_attr_init(&huge);
+  pthread_attr_setstacksize(&huge, size_t{1} << 60);
+  pthread_setattr_default_np(&huge);
+  const Resolver::Result result = resolver_.Resolve("thread.test", Resolver::Family::kAll, now_ns_);
+  pthread_setattr_default_np(&before);
+  pthread_attr_destroy(&huge);
+  pthread_attr_destroy(&before);
+  EXPECT_TRUE(result.done);
+  EXPECT_EQ(result.error.find("cannot start a thread: "), 0u) << result.error;
+}
+
+TEST_F(ConnectorTest, SocketsThatCallerDoesNotTakeAreClosed) {
+  Server hole("127.0.0.2", 0);
+  hole.BecomeBlackHole();
+  Server good("127.0.0.3", hole.port());
+  TheNames()->Set("unused.test", AF_INET, {"127.0.0.2", "127.0.0.3"});
+  const int before = OpenDescriptors();
+  Dial("unused.test", hole.port());
+  ASSERT_TRUE(Await([&] {
+    connector_->Advance(now_ns_);
+    return connector_->next_deadline_ns() == now_ns_ + 250 * kMs;
+  }));
+  now_ns_ += 250 * kMs;
+  ASSERT_TRUE(Await(Connector::State::kConnected));
+  EXPECT_EQ(OpenDescriptors(), before + 1);
+  connector_.reset();
+  EXPECT_EQ(OpenDescriptors(), before);
+}
+
+TEST_F(ConnectorTest, EndOfLookupIsAnnouncedAndItsResultIsKeptForOneSecond) {
+  const auto resolve = [&] {
+    return resolver_.Resolve("kept.test", Resolver::Family::kAll, now_ns_);
+  };
+  for (const char* address : {"127.0.0.2", "127.0.0.3"}) {
+    TheNames()->Set("kept.test", AF_INET, {address});
+    ASSERT_FALSE(resolve().done);
+    poller_->Wait(0);
+    ASSERT_TRUE(Await([&] { return poller_->woken(); }));
+    EXPECT_EQ(HostOf(resolve().addresses.at(0).get()), address);
+    now_ns_ += 999 * kMs;
+    EXPECT_TRUE(resolve().done);
+    now_ns_ += kMs;
+  }
+}
+
+TEST_F(ConnectorTest, DestroyedResolverAnnouncesNothing) {
+  TheNames()->Delay("left.test", AF_INET);
+  std::atomic<int> woken{0};
+  auto token = std::make_shared<int>();
+  const std::weak_ptr<int> function = token;
+  Resolver([&woken, token = std::move(token)] {
+    ++woken;
+  }).Resolve("left.test", Resolver::Family::kAll, 0);
+  TheNames()->Set("left.test", AF_INET, {"127.0.0.1"});
+  // A function that was destroyed cannot be called later.
+  ASSERT_TRUE(Await([&] { return function.expired(); }));
+  EXPECT_EQ(woken.load(), 0);
 }
 
 TEST(ResolverTest, NameWithLastDotIsFoundWithoutIt) {

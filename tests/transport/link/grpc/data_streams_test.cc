@@ -128,6 +128,7 @@ TEST_F(DataStreamsTest, ClientMayReturnLargestWindowsAgainAndAgain) {
     ASSERT_EQ(SentData().size(), 1000u);
     ASSERT_TRUE(Receive(WindowUpdate(0, 1000) + WindowUpdate(1, 1000))) << session_.error();
   }
+  EXPECT_FALSE(session_.over());
   // A larger window is a violation, which nghttp2 answers with GOAWAY.
   Receive(WindowUpdate(0, 1));
   Sent();
@@ -146,6 +147,8 @@ TEST_F(DataStreamsTest, ReceivedBytesAreReturnedToWindowsInLargeSteps) {
   EXPECT_EQ(received_bytes_, kStep);
   EXPECT_EQ(Increments(frames, 0), kStep);
   EXPECT_EQ(Increments(frames, 1), kStep);
+  ASSERT_TRUE(Receive(frame));
+  EXPECT_TRUE(Sent().empty());
 }
 
 TEST_F(DataStreamsTest, StreamEndsAfterLastData) {
@@ -174,6 +177,113 @@ TEST_F(DataStreamsTest, DataInsideHeadersIsAnError) {
   Sent();
   EXPECT_EQ(received_, "");
   EXPECT_TRUE(session_.over());
+}
+
+TEST_F(DataStreamsTest, DataIsDeliveredAfterHeadersButNotInsideThem) {
+  const std::string fields = Http2CallFields("/method");
+  ASSERT_TRUE(Receive(Opening(kWindowMax)));
+  ASSERT_TRUE(Receive(Http2Frame{kHttp2Headers, 0, 3, fields}.ToBytes() +
+                      Http2Frame{kHttp2Continuation, kHttp2EndHeaders, 3, ""}.ToBytes()));
+  ASSERT_TRUE(Receive(Http2Data("after")));
+  ASSERT_TRUE(Receive(Http2Frame{kHttp2Headers, 0, 5, fields}.ToBytes()));
+  Receive(Http2Data("inside"));
+  EXPECT_EQ(received_, "after");
+}
+
+TEST_F(DataStreamsTest, WindowGrowsExactlyByEachIncrement) {
+  ASSERT_TRUE(Receive(Opening(10)));
+  source_.unsent.PushCopy(std::string(100, 'x'));
+  ASSERT_EQ(SentData().size(), 10u);
+  for (const uint32_t increment : {4, 25, 7}) {
+    EXPECT_FALSE(session_.write_due());
+    ASSERT_TRUE(Receive(WindowUpdate(1, increment)));
+    EXPECT_TRUE(session_.write_due());
+    EXPECT_EQ(SentData().size(), increment);
+  }
+}
+
+TEST_F(DataStreamsTest, WindowThatSettingsReduceIsRespected) {
+  ASSERT_TRUE(Receive(Opening(100)));
+  source_.unsent.PushCopy(std::string(10, 'x'));
+  ASSERT_EQ(SentData().size(), 10u);
+  const std::string smaller = std::string("\0\4", 2) + BigEndian32(25);
+  ASSERT_TRUE(Receive(Http2Frame{kHttp2Settings, 0, 0, smaller}.ToBytes()));
+  source_.unsent.PushCopy(std::string(30, 'x'));
+  EXPECT_EQ(SentData().size(), 15u);
+}
+
+TEST_F(DataStreamsTest, PaddedDataIsNoFlood) {
+  constexpr uint8_t kPadded = 8;
+  ASSERT_TRUE(Receive(Opening(kWindowMax)));
+  const std::string frame = Http2Frame{kHttp2DataFrame, kPadded, 1, {'\1', 'x', '\0'}}.ToBytes();
+  for (int i = 0; i < 2000; ++i) ASSERT_TRUE(Receive(frame)) << session_.error();
+  EXPECT_EQ(received_bytes_, 2000u);
+}
+
+TEST_F(DataStreamsTest, RefusedCallIsResetWhenItsClientSendsData) {
+  ASSERT_TRUE(Receive(Opening(kWindowMax)));
+  const std::string call = Http2Call("/other", 3);
+  absl::string_view bytes = call;
+  Http2Session::Data data;
+  ASSERT_TRUE(session_.Read(&bytes, &data));
+  session_.TakeEvents();
+  session_.Refuse(3, kGrpcUnimplemented, "");
+  Sent();
+  // What happens on other streams has no effect.
+  ASSERT_TRUE(Receive(Http2Frame{kHttp2Reset, 0, 1, BigEndian32(8)}.ToBytes()));
+  EXPECT_TRUE(Sent().empty());
+  ASSERT_TRUE(Receive(Http2Frame{kHttp2DataFrame, 0, 3, "data"}.ToBytes()));
+  const std::vector<Http2Frame> frames = Sent();
+  ASSERT_EQ(frames.size(), 1u);
+  EXPECT_EQ(frames[0].ToBytes(), (Http2Frame{kHttp2Reset, 0, 3, BigEndian32(0)}.ToBytes()));
+}
+
+// docs/security.md allows 32 resets, and 4 more a second.
+TEST_F(DataStreamsTest, ClientMayResetOnlyFewStreams) {
+  ASSERT_TRUE(Receive(Opening(kWindowMax)));
+  uint32_t resets = 0;
+  for (; resets < 1000 && session_.error().empty(); ++resets) {
+    const uint32_t stream = 3 + 2 * resets;
+    // The data prevents that the calls count as a flood.
+    for (int i = 0; i < 5; ++i) Receive(Http2Data("x"));
+    Receive(Http2Call("/method", stream));
+    Receive(Http2Frame{kHttp2Reset, 0, stream, BigEndian32(8)}.ToBytes());
+    Sent();
+  }
+  EXPECT_EQ(session_.error(), "too many streams were reset");
+  EXPECT_GT(resets, 32u);
+  EXPECT_LT(resets, 500u);
+}
+
+TEST_F(DataStreamsTest, HeadersMayHaveExactly8KiB) {
+  // Names and values have 79 bytes without the path, and each of the six fields counts 32 more.
+  const std::string path = "/" + std::string(8192 - 79 - 6 * 32 - 1, 'x');
+  ASSERT_TRUE(Receive(Http2CallOpening(path))) << session_.error();
+  EXPECT_FALSE(Receive(Http2Call(path + "x", 3)));
+  EXPECT_EQ(session_.error(), "headers of more than 8 KiB");
+}
+
+TEST_F(DataStreamsTest, CallsAreAnsweredAlsoIfSessionHasWrittenSinceTheyArrived) {
+  const std::string calls = Opening(kWindowMax) + Http2Call("/b", 3) + Http2Call("/c", 5);
+  absl::string_view bytes = calls;
+  Http2Session::Data data;
+  ASSERT_TRUE(session_.Read(&bytes, &data));
+  Sent();
+  session_.Accept(1, &source_);
+  EXPECT_EQ(Sent().at(0).stream, 1u);
+  session_.Refuse(3, kGrpcUnimplemented, "");
+  EXPECT_EQ(Sent().at(0).stream, 3u);
+  session_.RefuseContentType(5);
+  EXPECT_EQ(Sent().at(0).stream, 5u);
+}
+
+TEST_F(DataStreamsTest, CallIsSentAlsoIfSessionHasWrittenBefore) {
+  Http2Session client(Http2Session::Role::kClient, &out_);
+  ASSERT_TRUE(client.Write());
+  out_.Clear();
+  client.Call("test", "/method", /*tls=*/false, &source_);
+  ASSERT_TRUE(client.Write());
+  EXPECT_FALSE(out_.empty());
 }
 
 }  // namespace

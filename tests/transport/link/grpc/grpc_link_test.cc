@@ -1,6 +1,9 @@
 #include "transport/link/grpc/grpc_link.h"
 
+#include <string>
+
 #include "gtest/gtest.h"
+#include "tests/transport/link/grpc/provider_fixture.h"
 
 namespace hawser {
 namespace {
@@ -26,7 +29,8 @@ class GrpcLinkTest : public testing::Test {
 
   SendMemory memory_;
   FakeConnection connection_;
-  GrpcLink link_{&connection_, &memory_, "", nullptr};
+  LinkUser user_;
+  GrpcLink link_{&connection_, &memory_, "", &user_};
 };
 
 // The event loop sends many frames before it flushes the link.
@@ -50,6 +54,45 @@ TEST_F(GrpcLinkTest, LinkIsNotWritableUntilSocketHasAcceptedAllBytes) {
   link_.Flush();
   EXPECT_TRUE(link_.writable());
   EXPECT_TRUE(link_.notice_due());
+}
+
+TEST_F(GrpcLinkTest, UserIsNotifiedOnceWhenLinkIsWritableAgain) {
+  link_.OnUnblocked();
+  link_.OnWritable();
+  EXPECT_EQ(user_.writable, 1);
+}
+
+TEST_F(GrpcLinkTest, LinkThatIsDownIsNotWritable) {
+  link_.Down(CloseReason::kLinkError, "cut");
+  EXPECT_EQ(user_.down, "cut");
+  EXPECT_FALSE(link_.writable());
+}
+
+TEST_F(GrpcLinkTest, LengthOfFrameIsEncodedAsShortestVarint) {
+  const struct {
+    size_t bytes;
+    std::string varint;
+  } cases[] = {{127, "\x7f"}, {128, "\x80\x01"}, {16383, "\xff\x7f"}, {16384, "\x80\x80\x01"}};
+  for (const auto& c : cases) {
+    link_.Send(link_.Allocate(c.bytes), c.bytes);
+    std::string head(6 + c.varint.size(), '\0');
+    EXPECT_EQ(link_.source()->unsent.bytes(), head.size() + c.bytes);
+    link_.source()->unsent.CopyFront({&head[0], head.size()});
+    EXPECT_EQ(head.substr(5), "\x0a" + c.varint);
+    link_.Flush();
+  }
+}
+
+TEST_F(GrpcLinkTest, OnlyBytesThatCompleteNoFrameAreReportedAsPartial) {
+  ReadMemory memory;
+  ReadBuffer* const buffer = memory.Take(0);
+  buffer->used = absl::string_view("\0\0\0\0\7\x0a\5hello", 12).copy(buffer->data(), 12);
+  link_.OnData(buffer, {buffer->data(), 9});
+  EXPECT_EQ(user_.partial, 1);
+  link_.OnData(buffer, {buffer->data() + 9, 3});
+  EXPECT_EQ(user_.partial, 1);
+  EXPECT_EQ(user_.frames.size(), 1u);
+  memory.Return(buffer);
 }
 
 }  // namespace

@@ -73,6 +73,28 @@ TEST_F(ListenerTest, AcceptingResumesWhenFileDescriptorsAreAvailableAgain) {
   SetLogSink(nullptr);
 }
 
+TEST(PausedListenerTest, FirstPauseIsLoggedAndNoDeadlineRemainsAfterIt) {
+  int errors = 0;
+  const LogSink sink = [&errors](const LogLine& line) { errors += line.level == LogLevel::kError; };
+  const LogScope scope(1, &sink);
+  Log(LogLevel::kInfo, "first");
+  const auto poller = *EpollPoller::Create();
+  const auto listener = *Listener::Create(poller.get(), {"127.0.0.1", 0});
+  listener->Start([](int socket, const SocketAddress&) { close(socket); });
+  const RawTcp first(listener->address().ToString());
+  ASSERT_EQ(poller->Wait(poller->NowNs() + 10000 * kMs), 1);
+  poller->Dispatch();
+  const RawTcp waiting(listener->address().ToString());
+  ASSERT_EQ(poller->Wait(kNever), 1);
+  {
+    const NoDescriptors none;
+    poller->Dispatch();
+  }
+  EXPECT_EQ(errors, 1);
+  listener->Tick(listener->next_deadline_ns());
+  EXPECT_EQ(listener->next_deadline_ns(), kNever);
+}
+
 // A name can have the same address twice in /etc/hosts.
 TEST_F(ListenerTest, AddressThatIsFoundTwiceIsBoundOnce) {
   const uint16_t port = FreePort();

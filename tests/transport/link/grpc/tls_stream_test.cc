@@ -1,9 +1,13 @@
-// Tests TlsStream as a client against a server that uses OpenSSL directly.
+// Tests TlsStream as a client against a server that uses OpenSSL directly, and what ByteStream
+// reports about its path.
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <linux/tcp.h>
+#include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <array>
@@ -13,6 +17,18 @@
 #include "tests/support/test_certificates.h"
 #include "tests/transport/link/security/certificate_chain.h"
 #include "transport/link/grpc/byte_stream.h"
+
+// What the kernel seems to know about each connection; nullptr for what it really knows.
+static const tcp_info* fake_tcp_info = nullptr;
+
+// Replaces the function of the C library.
+extern "C" int getsockopt(int socket, int level, int name, void* value, socklen_t* bytes) noexcept {
+  if (fake_tcp_info == nullptr || name != TCP_INFO) {
+    return static_cast<int>(syscall(SYS_getsockopt, socket, level, name, value, bytes));
+  }
+  *static_cast<tcp_info*>(value) = *fake_tcp_info;
+  return 0;
+}
 
 namespace hawser {
 namespace {
@@ -64,6 +80,13 @@ class TlsStreamTest : public ::testing::Test {
     std::array<char, 4096> bytes{};
     const int count = SSL_read(server_, bytes.data(), bytes.size());
     return {bytes.data(), static_cast<size_t>(count < 0 ? 0 : count)};
+  }
+  IoResult ReceiveAtClient() {
+    ReadMemory memory;
+    ReadBuffer* const buffer = memory.Take(0);
+    const IoResult result = client_->Read(buffer, buffer->room());
+    memory.Return(buffer);
+    return result;
   }
 
   const TestCa ca_;
@@ -126,6 +149,82 @@ TEST_F(TlsStreamTest, FinishSendsCloseNotify) {
   char byte = 0;
   const int result = SSL_read(server_, &byte, 1);
   EXPECT_EQ(SSL_get_error(server_, result), SSL_ERROR_ZERO_RETURN);
+}
+
+TEST_F(TlsStreamTest, ReadWithoutBytesIsBlockedDespiteErrorOfAnotherUserOfOpenSsl) {
+  Connect(ca_.IssueNode(1));
+  ASSERT_EQ(ShakeHands(), IoResult::kDone);
+  ERR_raise(ERR_LIB_USER, 1);
+  EXPECT_EQ(ReceiveAtClient(), IoResult::kBlocked) << client_->error();
+}
+
+TEST_F(TlsStreamTest, SmallSegmentsAreSentInOneRecord) {
+  Connect(ca_.IssueNode(1));
+  ASSERT_EQ(ShakeHands(), IoResult::kDone);
+  queue_.PushCopy("one ");
+  Send("record");
+  EXPECT_EQ(ReceiveAtServer(), "one record");
+}
+
+TEST_F(TlsStreamTest, DamagedRecordIsReportedToBothEnds) {
+  Connect(ca_.IssueNode(1));
+  ASSERT_EQ(ShakeHands(), IoResult::kDone);
+  const std::string record = std::string("\x17\3\3\0\x20", 5) + std::string(32, 'x');
+  ASSERT_EQ(write(server_socket_, record.data(), record.size()), 37);
+  EXPECT_EQ(ReceiveAtClient(), IoResult::kFailed);
+  EXPECT_EQ(client_->error().find("TLS failed: "), 0u) << client_->error();
+  // The application may use OpenSSL on the same thread.
+  EXPECT_EQ(ERR_peek_error(), 0u);
+  EXPECT_EQ(ReceiveAtServer(), "");
+  EXPECT_EQ(ERR_GET_REASON(ERR_peek_error()), SSL_R_SSLV3_ALERT_BAD_RECORD_MAC);
+  ERR_clear_error();
+}
+
+TEST_F(TlsStreamTest, ServerThatClosesWithoutResponseHasNotRefusedCertificate) {
+  Connect(ca_.IssueNode(1));
+  ASSERT_EQ(client_->Handshake(), IoResult::kBlocked);
+  shutdown(server_socket_, SHUT_WR);
+  EXPECT_EQ(client_->Handshake(), IoResult::kClosed);
+  EXPECT_FALSE(client_->unauthenticated());
+}
+
+// In TLS 1.2, the server sees the certificate before the handshake of the client has ended.
+TEST_F(TlsStreamTest, ServerThatClosesDuringHandshakeHasRefusedCertificate) {
+  Connect(ca_.IssueNode(1));
+  SSL_set_max_proto_version(server_, TLS1_2_VERSION);
+  ASSERT_EQ(client_->Handshake(), IoResult::kBlocked);
+  SSL_do_handshake(server_);
+  ASSERT_EQ(client_->Handshake(), IoResult::kBlocked);
+  EXPECT_FALSE(client_->unauthenticated());
+  shutdown(server_socket_, SHUT_WR);
+  EXPECT_EQ(client_->Handshake(), IoResult::kClosed);
+  EXPECT_TRUE(client_->unauthenticated());
+}
+
+TEST(ByteStreamTest, PathIsDerivedFromCountersOfKernel) {
+  const ByteStream stream(socket(AF_UNIX, SOCK_STREAM, 0));
+  EXPECT_EQ(stream.path().machine_silent_ms, -1);
+  tcp_info info{};
+  info.tcpi_pmtu = 1500;
+  info.tcpi_total_retrans = 7;
+  info.tcpi_busy_time = 9000;
+  info.tcpi_rwnd_limited = 4000;
+  info.tcpi_last_ack_recv = 30;
+  info.tcpi_rtt = 800;
+  info.tcpi_min_rtt = 200;
+  info.tcpi_notsent_bytes = 50000;
+  fake_tcp_info = &info;
+  const PathProperties path = stream.path();
+  info.tcpi_delivery_rate = 1000000;
+  const PathProperties with_rate = stream.path();
+  fake_tcp_info = nullptr;
+  EXPECT_EQ(path.mtu, 1500u);
+  EXPECT_EQ(path.retransmissions, 7u);
+  EXPECT_EQ(path.busy_us, 5000);
+  EXPECT_EQ(path.machine_silent_ms, 30);
+  EXPECT_EQ(path.queued_us, 600);
+  // 50 kB take 50 ms at 1 MB/s.
+  EXPECT_EQ(with_rate.queued_us, 50600);
 }
 
 }  // namespace
