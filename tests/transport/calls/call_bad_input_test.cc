@@ -58,6 +58,21 @@ class CallBadInputTest : public ::testing::Test {
     cluster_.RunFor(10);
   }
 
+  // Makes the node connect, and refuses it.
+  void RefuseNode() {
+    raw_.Close();
+    raw_.frames.clear();
+    cluster_.RunFor(1);
+    node_->UpdatePeer(1, {FakeAddress(1)});
+    ASSERT_TRUE(cluster_.RunUntil([&] { return raw_.Find(FrameType::kHello) != nullptr; }));
+    raw_.SendControl(FrameType::kGoaway, EncodeGoaway(CloseReason::kUnknownPeer, "not yet"));
+    ASSERT_TRUE(cluster_.RunUntil([&] { return !node_->raft.refusals.empty(); }));
+  }
+  CallDone Record() {
+    return [this](CallResult result) { ends_.push_back(result.status); };
+  }
+
+  std::vector<CallStatus> ends_;
   FakeCluster cluster_;
   RawPeer raw_{&cluster_.network, 1};
   FakeNode* node_ = nullptr;
@@ -157,6 +172,42 @@ TEST_F(CallBadInputTest, PeerWithoutCallFeatureCannotCallOrBeCalled) {
   Send(ViewOf(CallRequest{1, 0, "later", "x"}, &entry_));
   ASSERT_TRUE(cluster_.RunUntil([&] { return raw_.closed != CloseReason::kNone; }, 1000));
   EXPECT_STREQ(CloseReasonName(raw_.closed), "bad_message");
+}
+
+TEST_F(CallBadInputTest, RepeatedResponseToAnAppendIsDropped) {
+  node_->CallAppend(1, 0, TestAppend(1).view(), {}, 0, Record());
+  cluster_.RunFor(1);
+  for (int i = 0; i < 2; ++i) SendNumbered(TestMessage(MessageType::kAppResp), 1);
+  cluster_.RunFor(1);
+  EXPECT_EQ(ends_, std::vector<CallStatus>{CallStatus::kOk});
+  EXPECT_EQ(node_->Describe(1).answers_late, 1u);
+}
+
+TEST_F(CallBadInputTest, PeerThatHasRefusedThisNodeCanBeCalledAfterItHasConnected) {
+  ASSERT_NO_FATAL_FAILURE(RefuseNode());
+  node_->Call(1, "any", "", 0, Record());
+  ++raw_.incarnation;
+  ASSERT_TRUE(raw_.Open(&cluster_, node_));
+  const CallId id = node_->Call(1, "any", "", 0, Record());
+  cluster_.RunFor(1);
+  Send(ViewOf(CallResponse{id, false, CallStatus::kOk, ""}, &entry_));
+  cluster_.RunFor(1);
+  EXPECT_EQ(ends_, (std::vector<CallStatus>{CallStatus::kNotSent, CallStatus::kOk}));
+}
+
+// The peer has received the call, but has never started an epoch in which it could respond.
+TEST_F(CallBadInputTest, CallThatWasSentBeforeARefusalMayHaveBeenExecuted) {
+  ++raw_.incarnation;
+  raw_.Dial(2);
+  ASSERT_TRUE(cluster_.RunUntil([&] { return raw_.up; }));
+  raw_.SendHello(raw_.MakeHello(2));
+  ASSERT_TRUE(cluster_.RunUntil([&] { return raw_.Find(FrameType::kHello) != nullptr; }));
+  raw_.SendFence();
+  node_->Call(1, "any", "", 0, Record());
+  ASSERT_TRUE(cluster_.RunUntil([&] { return raw_.Find(FrameType::kData) != nullptr; }));
+  ASSERT_NO_FATAL_FAILURE(RefuseNode());
+  cluster_.RunFor(1);
+  EXPECT_EQ(ends_, std::vector<CallStatus>{CallStatus::kUnavailable});
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -356,6 +357,32 @@ TEST_F(CallEndTest, CallsCanBeMadeInsideCallDone) {
   EXPECT_EQ(second.status, CallStatus::kUnknownEndpoint);
   EXPECT_EQ(third.status, CallStatus::kNotSent);
   EXPECT_EQ(third.text, "unknown_peer");
+}
+
+TEST_F(CallEndTest, HoldOfResponseAfterStopCanRespondToAnotherCall) {
+  Open();
+  for (int i = 0; i < 2; ++i) Call("later", "");
+  cluster_.RunFor(10);
+  b_->Stop();
+  const Hold hold = {[](void* next) { static_cast<Kept*>(next)->reset(); }, &kept_.at(1)};
+  std::move(*kept_[0]).Reply("late", hold);
+  EXPECT_FALSE(kept_[1]);
+}
+
+TEST_F(CallEndTest, CancelBehindOtherCommandsFindsItsCallAndKeepsItsOrder) {
+  Open();
+  a_->AddPeer(3, {});
+  const Outcome* const handed_over = Call("later", "");
+  a_->Cancel(call_);
+  cluster_.RunFor(1);
+  EXPECT_EQ(handed_over->status, CallStatus::kCancelled);
+  outcomes_.push_back(std::make_unique<Outcome>());
+  const CallId to_last_peer = a_->Call(3, "any", "", 0, Record(outcomes_.back().get()));
+  a_->AddPeer(4, {});
+  a_->Cancel(to_last_peer);
+  a_->RemovePeer(3);
+  cluster_.RunFor(1);
+  EXPECT_EQ(outcomes_.back()->status, CallStatus::kCancelled);
 }
 
 }  // namespace

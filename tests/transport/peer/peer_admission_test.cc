@@ -132,5 +132,16 @@ TEST_F(PeerAdmissionTest, PeerFromWhichNothingArrivesIsReportedAsDown) {
   EXPECT_LE(cluster_.now_ms() - before_ms, silent_ms + 200);
 }
 
+TEST_F(PeerAdmissionTest, ProvisionalPeerIsRemovedOnTimeBetweenTwoPings) {
+  Options options = FakeOptions(1);
+  options.tuning.provisional_peer_ms = 1030;
+  Join(options);
+  ASSERT_TRUE(cluster_.RunUntil([&] { return !a_->raft.unknown.empty(); }));
+  cluster_.RunFor(1029);
+  EXPECT_TRUE(Up(a_, 2));
+  cluster_.RunFor(1);
+  EXPECT_FALSE(Up(a_, 2));
+}
+
 }  // namespace
 }  // namespace hawser

@@ -59,6 +59,23 @@ class Damage : public FakeFaults {
   bool done = false;
 };
 
+// Records the offsets of the parts of dictionaries.
+struct DictionaryParts : FakeFaults {
+  FrameFate OnFrame(const FrameWay& /*way*/, std::string* frame) override {
+    FrameHeader header;
+    absl::string_view body;
+    Control control;
+    if (DecodeFrame(*frame, &header, &body) == CloseReason::kNone &&
+        header.type == FrameType::kControl && DecodeControl(body, &control) &&
+        control.kind == Control::Kind::kDictionary) {
+      offsets.push_back(control.dictionary.offset);
+    }
+    return {};
+  }
+
+  std::vector<uint32_t> offsets;
+};
+
 class PeerCompressionTest : public testing::Test {
  protected:
   void Connect(Compression first, Compression second) {
@@ -140,6 +157,31 @@ TEST_F(PeerCompressionTest, SmallPayloadsArriveWithTheDictionaryOfEachLink) {
   EXPECT_EQ(a_->Describe(2).disconnects, 1u);
   ASSERT_EQ(b_->raft.messages.size(), index);
   for (const auto& message : b_->raft.messages) ASSERT_EQ(message.data[0], Record(message.index));
+}
+
+TEST_F(PeerCompressionTest, DictionaryThatWaitsForCreditContinuesWithItsNextPart) {
+  cluster_ = std::make_unique<FakeCluster>();
+  Options narrow = OptionsOf(2, Compression::kOn);
+  narrow.receive_window_bytes = 32 * kGrpcCreditUnitBytes;
+  narrow.tuning.grpc_frame_bytes_max = 8 * 1024;
+  a_ = cluster_->Add(OptionsOf(1, Compression::kOn));
+  b_ = cluster_->Add(narrow);
+  ASSERT_TRUE(cluster_->Connect(a_, b_));
+  DictionaryParts parts;
+  cluster_->network.set_faults(&parts);
+  cluster_->network.SetDelay(FakeAddress(2), FakeAddress(1), 90 * kMs);
+  for (uint64_t i = 1; i <= 2200; ++i) {
+    a_->Send(2, 0, TestAppend(i, Record(i)).view());
+    if (i % 50 == 0) cluster_->RunFor(1);
+  }
+  const size_t before_credit = parts.offsets.size();
+  EXPECT_GT(before_credit, 0u);
+  EXPECT_TRUE(Arrive(2200));
+  cluster_->network.set_faults(nullptr);
+  EXPECT_GT(parts.offsets.size(), before_credit);
+  for (size_t i = 0; i < parts.offsets.size(); ++i) {
+    EXPECT_EQ(parts.offsets[i], i * DictionaryPart::kBytesMax);
+  }
 }
 
 // A gRPC link gets no dictionaries while RDMA carries the messages.

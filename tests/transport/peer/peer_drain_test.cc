@@ -284,5 +284,15 @@ TEST_F(PeerDrainTest, RepeatedDrainPeerHasNoEffect) {
   EXPECT_EQ(a_->raft.downs, DrainedOnce());
 }
 
+TEST_F(PeerDrainTest, ResponseThatIsLostWithOneLinkIsRequestedOnTheOther) {
+  Open();
+  cluster_.network.SetDelay(FakeAddress(2), FakeAddress(1), 30 * kMs);
+  a_->DrainPeer(2);
+  ASSERT_FALSE(Drained(5));
+  for (const NodeId node : {1, 2}) cluster_.network.RefuseDials(FakeAddress(node), true);
+  cluster_.network.Cut(FakeAddress(1), FakeAddress(2));
+  EXPECT_TRUE(Drained(5));
+}
+
 }  // namespace
 }  // namespace hawser

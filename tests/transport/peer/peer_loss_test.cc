@@ -384,6 +384,7 @@ TEST_F(PeerLossTest, MessagesOfTheTurnInWhichTheLinkFailsGoToTheNextLink) {
   const std::vector<std::pair<GroupId, uint64_t>> expected = {{5, 9}, {6, 7}, {6, 8}, {5, 7}};
   EXPECT_EQ(Received(raw), expected);
   EXPECT_EQ(node->Describe(1).ledger.lost_total().messages, 0u);
+  EXPECT_EQ(node->Describe(1).handed_over, (Tally{0, 0}));
   cluster_.Forget(&raw);
 }
 

@@ -57,7 +57,7 @@ class LinkSelectorTest : public ::testing::Test {
     Step();
   }
 
-  const Tuning tuning_ = TestTuning();
+  Tuning tuning_ = TestTuning();
   LinkSelection choice_;
   LinkFacts facts_;
 };
@@ -200,6 +200,8 @@ TEST_F(LinkSelectorTest, PinningToRdmaIgnoresQuarantineAndRoundTrips) {
   facts_.pinned = LinkKind::kRdma;
   LoseRdma();
   Expect(SelectorState::kBackingOff, LinkReason::kPinUnmet, LinkKind::kGrpc);
+  EXPECT_GT(choice_.again_ns, facts_.now_ns);
+  EXPECT_EQ(choice_.since_ns, facts_.now_ns);
   Step(tuning_.rdma_retry_ms_max);
   Expect(SelectorState::kProbingRdma, LinkReason::kPinUnmet, LinkKind::kGrpc);
   EXPECT_TRUE(choice_.make_rdma);
@@ -240,6 +242,7 @@ TEST_F(LinkSelectorTest, RdmaOnlyPeerHasNoLinkUntilRdmaIsUp) {
   facts_.rdma_not_made = true;
   Step();
   Expect(SelectorState::kBackingOff, LinkReason::kRdmaFailed, LinkKind::kNone);
+  EXPECT_GT(choice_.again_ns, facts_.now_ns);
   Step(tuning_.rdma_retry_ms_max);
   Expect(SelectorState::kProbingRdma, LinkReason::kRdmaDialing, LinkKind::kNone);
   // An RDMA-only peer uses the RDMA link even if it is slower.
@@ -289,6 +292,30 @@ TEST_F(LinkSelectorTest, OtherPathIsTriedAtOnceAfterFailure) {
   facts_.rdma_not_made = true;
   Step();
   Expect(SelectorState::kBackingOff, LinkReason::kRdmaFailed, LinkKind::kGrpc);
+  facts_.other_path = facts_.rdma_not_made = true;
+  Step();
+  EXPECT_TRUE(choice_.make_rdma);
+}
+
+TEST_F(LinkSelectorTest, JitterShortensTheDelayByAtMostHalf) {
+  facts_.grpc_up = facts_.rdma_not_made = true;
+  const int64_t half_ns = tuning_.rdma_retry_ms_min * kMs / 2;
+  for (const int64_t random : {int64_t{0}, half_ns, half_ns + 1, 2 * half_ns + 1}) {
+    facts_.random = static_cast<uint32_t>(random);
+    const int64_t again_ns = Select(tuning_, LinkSelection(), facts_).again_ns;
+    EXPECT_GE(again_ns, half_ns);
+    EXPECT_LE(again_ns, 2 * half_ns);
+  }
+}
+
+TEST_F(LinkSelectorTest, FailuresBeforeAQuarantineDoNotCountAfterIt) {
+  tuning_.rdma_quarantine_ms = 2000;
+  for (uint32_t i = 1; i <= 2 * tuning_.rdma_flaps_max; ++i) {
+    Step(tuning_.rdma_quarantine_ms);
+    GoOnRdma();
+    LoseRdma();
+    EXPECT_EQ(choice_.state == SelectorState::kQuarantined, i % tuning_.rdma_flaps_max == 0) << i;
+  }
 }
 
 TEST_F(LinkSelectorTest, LinkThatPeerHasMadeIsUsedWithoutDelay) {

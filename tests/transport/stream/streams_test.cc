@@ -45,6 +45,8 @@ TEST_F(ReceiveStreamTest, FramesOfNewEpochWaitIfStartArrivesFirst) {
   stream_.OnStart(kOne, 1, 0);
   EXPECT_EQ(stream_.OnStart(kTwo, 2, 500), CloseReason::kNone);
   EXPECT_EQ(stream_.state(), ReceiveState::kHolding);
+  EXPECT_EQ(stream_.switch_deadline_ns(), 500);
+  EXPECT_EQ(stream_.next(), kTwo);
   EXPECT_EQ(stream_.RouteOf(kOne), Route::kConsume);
   EXPECT_EQ(stream_.RouteOf(kTwo), Route::kHold);
   EXPECT_EQ(stream_.OnSwitch(kTwo, 2, 0), CloseReason::kBadEpoch);
@@ -52,6 +54,7 @@ TEST_F(ReceiveStreamTest, FramesOfNewEpochWaitIfStartArrivesFirst) {
   EXPECT_EQ(stream_.OnSwitch(kOne, 2, 0), CloseReason::kNone);
   EXPECT_EQ(stream_.RouteOf(kTwo), Route::kConsume);
   EXPECT_EQ(stream_.RouteOf(kOne), Route::kBadEpoch);
+  EXPECT_EQ(stream_.next(), nullptr);
 }
 
 TEST_F(ReceiveStreamTest, SwitchIsAwaitedWhileFramesBeforeItAreConsumed) {
@@ -82,6 +85,8 @@ TEST_F(ReceiveStreamTest, FenceAlsoEndsAnnouncedEpoch) {
   stream_.OnConsumed(9);
   stream_.OnStart(kTwo, 2, 500);
   stream_.Fence();
+  EXPECT_EQ(stream_.live(), nullptr);
+  EXPECT_EQ(stream_.next(), nullptr);
   EXPECT_EQ(stream_.consumed().epoch, 1u);
   EXPECT_EQ(stream_.consumed().sequence, 9u);
   EXPECT_EQ(stream_.OnStart(kTwo, 2, 0), CloseReason::kBadEpoch);
@@ -100,6 +105,16 @@ TEST_F(ReceiveStreamTest, FailureOfLinkMattersOnlyIfAnEpochNeedsIt) {
   stream_.OnSwitch(kTwo, 3, 500);
   // Everything that the link carried before SWITCH was consumed, so its failure does not matter.
   EXPECT_FALSE(stream_.OnLinkGone(kTwo));
+  EXPECT_EQ(stream_.live(), nullptr);
+}
+
+TEST_F(ReceiveStreamTest, EpochThatAnEarlierProcessHasAnnouncedIsForgotten) {
+  stream_.OnStart(kOne, 5, 0);
+  stream_.OnSwitch(kOne, 6, 500);
+  stream_.Fence();
+  stream_.Forget();
+  stream_.Fence();
+  EXPECT_EQ(stream_.OnStart(kTwo, 1, 0), CloseReason::kNone);
 }
 
 class SendStreamTest : public ::testing::Test {
@@ -136,6 +151,14 @@ TEST_F(SendStreamTest, EachLinkAcknowledgesItsEpoch) {
   EXPECT_TRUE(stream_.previous().empty());
   stream_.SwitchDone();
   EXPECT_EQ(stream_.state(), SendState::kOpen);
+  EXPECT_EQ(stream_.previous().link, nullptr);
+}
+
+TEST_F(SendStreamTest, FenceOfEpochWithoutFramesNamesTheLastFrameOfItsLink) {
+  stream_.Open(1, kOne, 7, kDecoder);
+  const auto none = [](const InFlightMessages&) {};
+  EXPECT_FALSE(stream_.Settle(1, 6, none));
+  EXPECT_TRUE(stream_.Settle(1, 7, none));
 }
 
 TEST_F(SendStreamTest, FenceOfNewEpochAcknowledgesPreviousOne) {
