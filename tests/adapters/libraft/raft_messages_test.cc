@@ -1,5 +1,6 @@
 #include "adapters/libraft/raft_messages.h"
 
+#include <cstdlib>
 #include <cstring>
 #include <deque>
 #include <random>
@@ -324,6 +325,74 @@ TEST(RaftMessagesTest, UnknownTypesAreNotSent) {
   message.type = RAFT_IO_INSTALL_SNAPSHOT;
   message.install_snapshot = {};
   EXPECT_FALSE(ViewOfRaftMessage(kSender, message, 0, &parts, &view).ok());
+}
+
+// The allocator of libraft while this object exists. Counts blocks, and fails when it is told to.
+class CountingHeap {
+ public:
+  CountingHeap() {
+    heap_.data = this;
+    heap_.malloc = [](void* self, size_t bytes) { return Of(self)->Resize(nullptr, bytes); };
+    heap_.calloc = [](void* self, size_t count, size_t bytes) {
+      void* const block = Of(self)->Resize(nullptr, count * bytes);
+      return block == nullptr ? block : std::memset(block, 0, count * bytes);
+    };
+    heap_.realloc = [](void* self, void* block, size_t bytes) {
+      return Of(self)->Resize(block, bytes);
+    };
+    heap_.free = [](void* self, void* block) {
+      if (block != nullptr) --Of(self)->blocks_;
+      std::free(block);
+    };
+    raft_heap_set(&heap_);
+  }
+  ~CountingHeap() { raft_heap_set_default(); }
+
+  int blocks() const { return blocks_; }
+  // Makes allocations of this size fail.
+  void FailSize(size_t bytes) { failing_bytes_ = bytes; }
+
+ private:
+  static CountingHeap* Of(void* self) { return static_cast<CountingHeap*>(self); }
+  void* Resize(void* block, size_t bytes) {
+    if (bytes == failing_bytes_) return nullptr;
+    if (block == nullptr) ++blocks_;
+    return std::realloc(block, bytes);
+  }
+
+  raft_heap heap_{};
+  int blocks_ = 0;
+  size_t failing_bytes_ = 0;
+};
+
+TEST(RaftMessagesTest, NoMemoryIsLeftAfterFreeingOrAfterAnError) {
+  CountingHeap heap;
+  RaftMessageMaker maker(2);
+  ViewParts parts;
+  for (int i = 0; i < 60; ++i) {
+    const raft_message sent = maker.Next();
+    const int blocks = heap.blocks();
+    MessageView view;
+    ASSERT_TRUE(ViewOfRaftMessage(kSender, sent, 100, &parts, &view).ok());
+    EXPECT_EQ(view.to, sent.server_id);
+    raft_message received{};
+    ASSERT_TRUE(RaftMessageOfView(view, kAddress, &received).ok());
+    ExpectSame(sent, received);
+    FreeRaftMessage(&received);
+    size_t data_bytes = view.snapshot == nullptr ? 0 : view.snapshot->data.size();
+    for (const EntryView& entry : view.entries) data_bytes += entry.data.size();
+    for (const size_t bytes : {data_bytes, view.entries.size() * sizeof(raft_entry)}) {
+      if (bytes == 0) continue;
+      heap.FailSize(bytes);
+      EXPECT_FALSE(RaftMessageOfView(view, kAddress, &received).ok());
+    }
+    heap.FailSize(0);
+    if (view.snapshot != nullptr) {
+      parts.snapshot.metadata.remove_suffix(1);
+      EXPECT_FALSE(RaftMessageOfView(view, kAddress, &received).ok());
+    }
+    ASSERT_EQ(heap.blocks(), blocks) << "message " << i;
+  }
 }
 
 }  // namespace

@@ -1,0 +1,300 @@
+// Tests the functions of a raft_io one by one, and the options and the status of its C interface.
+
+#include <cstring>
+#include <string>
+#include <vector>
+
+#include "adapters/libraft/hawser_raft_io.h"
+#include "gtest/gtest.h"
+#include "tests/adapters/libraft/scripted_server.h"
+#include "tests/support/test_certificates.h"
+
+#ifndef HAWSER_LIBRAFT_0_22
+
+namespace hawser::libraft {
+namespace {
+
+constexpr unsigned kNoTicksMs = 3'600'000;
+constexpr char kNobody[] = "127.0.0.1:1";
+
+class RaftIoTest : public ScriptedServerTest {
+ protected:
+  // What is on the disk.
+  struct Loaded {
+    raft_term term = 0;
+    raft_id vote = 0;
+    size_t entries = 0;
+  };
+
+  RaftIoTest() {
+    for (raft_entry& entry : entries_)
+      entry = {1, RAFT_COMMAND, {&data_[0], data_.size()}, nullptr};
+    hawser_raft_io_options_init(&c_options_);
+    c_options_.cluster_id = "test";
+    c_options_.grpc_only = 1;
+  }
+
+  Loaded Load() {
+    Loaded loaded;
+    raft_snapshot* snapshot = nullptr;
+    raft_index first = 0;
+    raft_entry* entries = nullptr;
+    EXPECT_EQ(
+        io_.load(&io_, &loaded.term, &loaded.vote, &snapshot, &first, &entries, &loaded.entries),
+        0);
+    void* batch = nullptr;
+    for (size_t i = 0; i < loaded.entries; ++i) {
+      if (entries[i].batch != batch) raft_free(batch = entries[i].batch);
+    }
+    if (entries != nullptr) raft_free(entries);
+    return loaded;
+  }
+  void Store(unsigned entries) {
+    int status = kPending;
+    raft_io_append request = {&status, nullptr};
+    ASSERT_EQ(io_.append(&io_, &request, entries_, entries, &StoreStatus<raft_io_append>), 0);
+    EXPECT_EQ(Await(&status), 0);
+  }
+  raft_message Append(unsigned entries) {
+    raft_message message = Message(RAFT_IO_APPEND_ENTRIES);
+    message.append_entries.entries = entries_;
+    message.append_entries.n_entries = entries;
+    return message;
+  }
+  // Sends a rejection of server 2, which claims to be of server `from`.
+  void Reject(uint64_t index, uint64_t from = 2, GroupId group = 0) {
+    MessageView view;
+    view.type = MessageType::kAppResp;
+    view.from = from;
+    view.index = index;
+    view.reject = true;
+    EXPECT_EQ(peer_->Send(1, group, view), SendResult::kAccepted);
+  }
+  // Calls raft_init for a raft_io of the C interface, and returns its result.
+  int InitInC() {
+    EXPECT_EQ(hawser_raft_io_init(&io_, loop_.get(), directory_.Path("").c_str(), &c_options_), 0);
+    return Init();
+  }
+
+  std::string data_ = std::string(1000, 'd');
+  raft_entry entries_[3];
+  hawser_raft_io_options c_options_;
+};
+
+TEST_F(RaftIoTest, TermVoteAndRecoveredConfigurationAreStored) {
+  Open();
+  Configure({address_});
+  ASSERT_EQ(io_.bootstrap(&io_, &server_.configuration), 0);
+  ASSERT_EQ(io_.set_term(&io_, 5), 0);
+  ASSERT_EQ(io_.set_vote(&io_, 2), 0);
+  ASSERT_EQ(io_.recover(&io_, &server_.configuration), 0);
+  const Loaded loaded = Load();
+  EXPECT_EQ(loaded.term, 5u);
+  EXPECT_EQ(loaded.vote, 2u);
+  EXPECT_EQ(loaded.entries, 2u);
+}
+
+TEST_F(RaftIoTest, TruncatedEntriesAreNotLoaded) {
+  Open();
+  Load();
+  Store(3);
+  ASSERT_EQ(io_.truncate(&io_, 2), 0);
+  Store(1);
+  Close();
+  Open();
+  EXPECT_EQ(Load().entries, 2u);
+}
+
+TEST_F(RaftIoTest, StoredSnapshotIsReadAgain) {
+  Open();
+  Load();
+  Configure({address_});
+  raft_snapshot snapshot = {7, 1, server_.configuration, 1, &entries_[0].buf, 1};
+  int status = kPending;
+  raft_io_snapshot_put put = {&status, nullptr};
+  ASSERT_EQ(io_.snapshot_put(&io_, 10, &put, &snapshot, &StoreStatus<raft_io_snapshot_put>), 0);
+  ASSERT_EQ(Await(&status), 0);
+  int index = kPending;
+  raft_io_snapshot_get get = {&index, nullptr};
+  const auto got = [](raft_io_snapshot_get* request, raft_snapshot* read, int result) {
+    ASSERT_EQ(result, 0);
+    StoreStatus(request, static_cast<int>(read->index));
+    raft_configuration_close(&read->configuration);
+    raft_free(read->bufs[0].base);
+    raft_free(read->bufs);
+    raft_free(read);
+  };
+  ASSERT_EQ(io_.snapshot_get(&io_, &get, got), 0);
+  EXPECT_EQ(Await(&index), 7);
+}
+
+TEST_F(RaftIoTest, MessagesArriveWithoutTicksAndTheirCallbacksReportSuccess) {
+  Start(kNoTicksMs);
+  Lead(kPipelineState);
+  EXPECT_EQ(Await(Send(Message(RAFT_IO_REQUEST_VOTE))), 0);
+  EXPECT_EQ(Await(Send(Append(3))), 0);
+  EXPECT_EQ(Await(Send(Append(0))), 0);
+  ASSERT_TRUE(RunUntil([&] { return peer_raft_.messages.size() == 3; }));
+  EXPECT_EQ(peer_raft_.messages[0].type, MessageType::kVote);
+  EXPECT_EQ(peer_raft_.messages[1].data, std::vector<std::string>(3, data_));
+  EXPECT_TRUE(peer_raft_.messages[2].data.empty());
+}
+
+TEST_F(RaftIoTest, CutAppendIsAnErrorUnlessTheFollowerIsProbed) {
+  c_options_.append_bytes_max = 2500;
+  ASSERT_EQ(InitInC(), 0);
+  Start();
+  Lead(kPipelineState);
+  EXPECT_EQ(Await(Send(Append(3))), RAFT_NOCONNECTION);
+  Lead(kProbeState);
+  EXPECT_EQ(Await(Send(Append(3))), 0);
+  ASSERT_TRUE(RunUntil([&] { return !peer_raft_.messages.empty(); }));
+  EXPECT_EQ(peer_raft_.messages[0].data.size(), 2u);
+}
+
+TEST_F(RaftIoTest, AppendIsRefusedAndCountedWhileTheQueueIsFull) {
+  c_options_.append_queue_bytes_max = 2500;
+  ASSERT_EQ(InitInC(), 0);
+  Start();
+  Lead(kPipelineState);
+  const int* const statuses[] = {Send(Append(1)), Send(Append(1)), Send(Append(1))};
+  EXPECT_EQ(Await(statuses[0]), 0);
+  EXPECT_EQ(Await(statuses[1]), 0);
+  EXPECT_EQ(Await(statuses[2]), RAFT_NOCONNECTION);
+  static_assert(SendRefusal(2) == SendResult::kQueueBytes);
+  EXPECT_EQ(StreamTo(2).refused[2], 1u);
+  EXPECT_EQ(Await(Send(Append(1))), 0);
+}
+
+TEST_F(RaftIoTest, ReceiverOutsideTheConfigurationBecomesPeer) {
+  Start();
+  raft_message message = Message(RAFT_IO_REQUEST_VOTE_RESULT);
+  message.server_id = 8;
+  message.server_address = kNobody;
+  Send(message);
+  EXPECT_TRUE(AwaitPeer(8, kNobody));
+  message.server_id = 9;
+  message.server_address = "nonsense";
+  EXPECT_EQ(Await(Send(message)), RAFT_NOCONNECTION);
+  EXPECT_TRUE(Logged("cannot add server 9 at \"nonsense\""));
+  EXPECT_TRUE(Logged("cannot send message (vote result) to server 9"));
+  EXPECT_FALSE(Logged("to server 8"));
+}
+
+TEST_F(RaftIoTest, PeersFollowTheConfigurationBeforeEachTick) {
+  Start();
+  Configure({address_, peer_->listen_address(), kNobody});
+  EXPECT_TRUE(AwaitPeer(3, kNobody));
+  Configure({address_, peer_->listen_address(), "127.0.0.2:1"});
+  EXPECT_TRUE(AwaitPeer(3, "127.0.0.2:1"));
+  Configure({address_, peer_->listen_address()});
+  EXPECT_TRUE(RunUntil([&] { return StreamTo(3).node == 0; }));
+}
+
+TEST_F(RaftIoTest, RemovedServerIsRefusedOnceThereIsLeader) {
+  Start();
+  Lead(kProbeState);
+  Configure({address_});
+  RunTicks(1);
+  ASSERT_TRUE(peer_->UpdatePeer(1, {address_}).ok());
+  ASSERT_TRUE(RunUntil([&] { return !peer_raft_.refusals.empty(); }));
+  EXPECT_EQ(peer_raft_.refusals[0], CloseReason::kPeerRemoved);
+}
+
+TEST_F(RaftIoTest, MessagesOfOtherSendersAndGroupsAreDroppedAndLogged) {
+  Start();
+  Reject(5, /*from=*/3);
+  Reject(6, /*from=*/2, /*group=*/9);
+  Reject(7);
+  ASSERT_TRUE(RunUntil([&] { return !received_.empty() && StreamTo(2).received.messages == 3; }));
+  ASSERT_EQ(received_.size(), 1u);
+  EXPECT_EQ(received_[0].message.server_id, 2u);
+  EXPECT_EQ(received_[0].address, peer_->listen_address());
+  EXPECT_EQ(received_[0].message.append_entries_result.rejected, 7u);
+  EXPECT_TRUE(Logged("dropped a message from server 2"));
+}
+
+// A heartbeat overtakes the snapshot, and the follower rejects it.
+TEST_F(RaftIoTest, RejectionOfHeartbeatIsNotTakenForRejectionOfSnapshot) {
+  Start();
+  Lead(kSnapshotState)->snapshot_index = 7;
+  Reject(7);
+  Reject(5);
+  ASSERT_TRUE(RunUntil([&] { return received_.size() == 2; }));
+  EXPECT_GT(received_[0].message.append_entries_result.rejected, 7u);
+  EXPECT_EQ(received_[1].message.append_entries_result.rejected, 5u);
+}
+
+TEST_F(RaftIoTest, ClosingCancelsAllSendsAndEndsTicks) {
+  Start();
+  const int* const before = Send(Append(1));
+  BeginClosing();
+  const int ticks = ticks_;
+  ASSERT_TRUE(RunUntil([&] { return TransportOf(&io_) == nullptr; }));
+  EXPECT_EQ(*before, RAFT_CANCELED);
+  const int* const after = Send(Append(1));
+  Close();
+  EXPECT_EQ(*after, RAFT_CANCELED);
+  EXPECT_EQ(ticks_, ticks);
+  CloseRaftIo(&io_);  // A second call has no effect.
+}
+
+TEST_F(RaftIoTest, StreamIsDescribedInC) {
+  ASSERT_EQ(InitInC(), 0);
+  Start();
+  hawser_raft_io_stream stream;
+  EXPECT_EQ(hawser_raft_io_describe(&io_, 3, &stream), RAFT_NOTFOUND);
+  EXPECT_EQ(StreamTo(2).rdma_text, "link_policy is grpc");
+  Send(Append(1));
+  Send(Append(1));
+  Reject(1);
+  ASSERT_TRUE(RunUntil([&] {
+    return hawser_raft_io_describe(&io_, 2, &stream) != 0 ||
+           (stream.sent_messages == 2 && stream.received_messages == 1);
+  }));
+  EXPECT_EQ(stream.up, 1);
+  EXPECT_STREQ(stream.link, "grpc");
+  EXPECT_STREQ(stream.reason, LinkReasonText(StreamTo(2).link_reason));
+  EXPECT_TRUE(RunUntil(
+      [&] { return hawser_raft_io_describe(&io_, 2, &stream) == 0 && stream.rtt_us > 0; }));
+  Send(Append(1));
+  peer_.reset();
+  EXPECT_TRUE(RunUntil(
+      [&] { return hawser_raft_io_describe(&io_, 2, &stream) == 0 && stream.lost_messages == 1; }));
+}
+
+TEST_F(RaftIoTest, AddressAndCertificatesAreSetInC) {
+  Options files;
+  WriteCertificates(TestCa().IssueNode(1), "raft_io", &files);
+  const std::string address = NewLoopbackAddress();
+  c_options_.listen_address = address.c_str();
+  c_options_.tls_certificate_file = files.tls_certificate_file.c_str();
+  c_options_.tls_key_file = files.tls_key_file.c_str();
+  c_options_.tls_ca_file = files.tls_ca_file.c_str();
+  ASSERT_EQ(InitInC(), 0) << raft_errmsg(&server_);
+  EXPECT_EQ(TransportOf(&io_)->listen_address(), address);
+  EXPECT_GT(TransportOf(&io_)->Describe().certificate_expires_s, 0);
+}
+
+TEST_F(RaftIoTest, LimitsInCHaveDefaultsAndAreChecked) {
+  EXPECT_EQ(c_options_.message_bytes_max, 256u << 20);
+  EXPECT_EQ(c_options_.append_bytes_max, 1u << 20);
+  EXPECT_EQ(c_options_.append_queue_bytes_max, 8u << 20);
+  c_options_.message_bytes_max = 1;
+  EXPECT_EQ(InitInC(), RAFT_INVALID);
+  EXPECT_NE(std::strstr(raft_errmsg(&server_), "message_bytes_max"), nullptr);
+}
+
+TEST_F(RaftIoTest, ErrorMessageIsCutAndReplacesTheEarlierOne) {
+  options_.transport.listen_address = std::string(1000, 'a');
+  ASSERT_EQ(InitRaftIo(&io_, loop_.get(), directory_.Path("").c_str(), options_), 0);
+  std::memset(io_.errmsg, '#', sizeof io_.errmsg);
+  EXPECT_EQ(io_.init(&io_, 1, address_.c_str()), RAFT_INVALID);
+  EXPECT_EQ(strnlen(io_.errmsg, sizeof io_.errmsg), sizeof io_.errmsg - 1);
+  CloseRaftIo(&io_);
+}
+
+}  // namespace
+}  // namespace hawser::libraft
+
+#endif  // HAWSER_LIBRAFT_0_22
