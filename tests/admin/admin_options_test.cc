@@ -76,5 +76,17 @@ TEST(AdminOptionsTest, InvalidLimitsAndAddressesAreRefused) {
   ExpectRefused(options, "listen_address");
 }
 
+TEST(AdminOptionsTest, LimitsThatLeaveNoRoomForCallsAreRefused) {
+  AdminOptions options;
+  options.watcher_stalled_ms = 0;
+  ExpectRefused(options, "watcher_stalled_ms");
+  options = AdminOptions();
+  options.waiting_calls_max = 0;
+  ExpectRefused(options, "waiting_calls_max");
+  options = AdminOptions();
+  options.memory_bytes_max = 1000;
+  ExpectRefused(options, "memory_bytes_max");
+}
+
 }  // namespace
 }  // namespace hawser::admin

@@ -183,5 +183,27 @@ TEST_F(ClusterTest, CertificateThatExpiresFirstIsNamed) {
   EXPECT_FALSE(Judge().healthy());
 }
 
+TEST_F(ClusterTest, LostNodeHasNoStatusOfItsApplication) {
+  reports_[2].mutable_application()->set_text("leader, term 4");
+  EXPECT_EQ(Judge().members(1).report().application().text(), "leader, term 4");
+  Lose(0, "Connection refused");
+  EXPECT_EQ(Judge().members(1).report().application().text(), "");
+}
+
+// The faster follower makes the majority, so the slower one does not explain slow commits.
+TEST_F(ClusterTest, SlowLeaderComparesItselfWithItsFasterFollower) {
+  list_.mutable_node()->set_leads(true);
+  list_.mutable_streams(0)->mutable_delay()->set_response_us(90000);
+  list_.mutable_streams(1)->mutable_delay()->set_response_us(4000);
+  Figure* const figure = list_.mutable_node()->mutable_application()->add_figures();
+  figure->set_name("commit_ms");
+  figure->set_value(104);
+  const auto problems = ProblemsOf(list_, absl::FromUnixSeconds(kNowS));
+  ASSERT_EQ(problems.size(), 1u);
+  EXPECT_EQ(problems[0],
+            "this node takes 104.0 ms to commit an entry, and its followers 4.0 ms to store it: "
+            "its own disk or Raft is slow");
+}
+
 }  // namespace
 }  // namespace hawser::admin

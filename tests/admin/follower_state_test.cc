@@ -166,6 +166,81 @@ TEST(ReplicationLagTest, FormerLeaderReportsNothing) {
   EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).entries(), 0u);
 }
 
+TEST(ReplicationLagTest, LogEndsWithTheLastEntryOfTheNewestTerm) {
+  Leader leader;
+  ReplicationLag lag;
+  leader.log(0).sent_index = 1500;
+  lag.Update(leader.status, 0);
+  EXPECT_EQ(BehindOf(lag, leader.status.peers[1]).entries(), 500u);
+  // The node leads again, after another leader has replaced the end of its log.
+  leader.log(1) = {kGroup, /*sent_term=*/9, 1200, /*received_term=*/9, 0, 1200};
+  lag.Update(leader.status, 1000);
+  EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).entries(), 200u);
+  EXPECT_EQ(BehindOf(lag, leader.status.peers[1]).entries(), 0u);
+}
+
+TEST(ReplicationLagTest, FollowerThatHasNeverRespondedLacksTheEntriesSinceItWasLost) {
+  Leader leader;
+  ReplicationLag lag;
+  PeerStatus& lost = leader.status.peers[0];
+  lost.logs.clear();
+  lost.state = PeerState::kIdle;
+  lag.Update(leader.status, 0);
+  leader.log(1).sent_index = leader.log(1).confirmed_index = 1300;
+  lag.Update(leader.status, 1000);
+  EXPECT_EQ(BehindOf(lag, lost).entries(), 300u);
+  // A connection alone brings it no entries.
+  lost.state = PeerState::kUp;
+  lag.Update(leader.status, 2000);
+  EXPECT_EQ(BehindOf(lag, lost).entries(), 300u);
+}
+
+TEST(ReplicationLagTest, EntriesStayExactDuringALongOutage) {
+  Leader leader;
+  ReplicationLag lag;
+  for (int second = 0; second < 400; ++second) {
+    leader.log(1).sent_index = leader.log(1).confirmed_index = 1000 + 10 * second;
+    lag.Update(leader.status, 1000 * second);
+    ASSERT_EQ(BehindOf(lag, leader.status.peers[0]).entries(), 10u * second);
+  }
+  EXPECT_NEAR(BehindOf(lag, leader.status.peers[0]).age_ms(), 398000, 40000);
+}
+
+TEST(ReplicationLagTest, GroupsAreAddedUpAndTheWorstOneIsNamed) {
+  for (GroupId worst = 1; worst <= 8; ++worst) {
+    TransportStatus status;
+    PeerStatus& peer = status.peers.emplace_back();
+    peer.node = 2;
+    peer.state = PeerState::kUp;
+    for (GroupId group = 1; group <= 8; ++group) {
+      status.busiest_groups.push_back({group, 64, 6400});
+      peer.logs.push_back({group, 7, 1000, 7, 0, group == worst ? 900u : 990u});
+    }
+    ReplicationLag lag;
+    lag.Update(status, 0);
+    EXPECT_EQ(BehindOf(lag, peer).entries(), 100u + 7 * 10);
+    EXPECT_EQ(BehindOf(lag, peer).group(), worst);
+  }
+}
+
+TEST(ReplicationLagTest, WaitingAppendsCountOnlyIfRaftDoesNotRespond) {
+  Leader leader;
+  PeerStatus& peer = leader.status.peers[0];
+  peer.entries_waiting = 12;
+  peer.append_waiting_ms = 700;
+  peer.queued[static_cast<int>(hawser::Lane::kAppend)].bytes = 1000;
+  peer.in_flight[static_cast<int>(hawser::Lane::kAppend)].bytes = 200;
+  leader.log(0).confirmed_index = 950;
+  ReplicationLag lag;
+  lag.Update(leader.status, 0);
+  EXPECT_EQ(BehindOf(lag, peer).entries(), 50u);
+  leader.log(0).confirmed_index = leader.log(0).received_term = 0;
+  lag.Update(leader.status, 1000);
+  EXPECT_EQ(BehindOf(lag, peer).entries(), 12u);
+  EXPECT_EQ(BehindOf(lag, peer).age_ms(), 700);
+  EXPECT_EQ(BehindOf(lag, peer).bytes(), 1200u);
+}
+
 // Returns the cause after `seconds` if each append is handled after `handled_ms` and has its
 // response after `response_ms`, while bytes are on their way for `busy_ms` of each second.
 std::string CauseOf(int64_t handled_ms, int64_t response_ms, int64_t busy_ms, int seconds = 12) {
@@ -246,6 +321,24 @@ TEST(AppendDelayTest, AppendWithoutResponseCountsWhileItWaits) {
   delay.clear_cause();
   delays.Fill(leader.status.peers[0], &delay);
   EXPECT_EQ(delay.cause(), "");
+}
+
+TEST(AppendDelayTest, DelayCoversTheLastFiveToTenSeconds) {
+  Leader leader;
+  PeerStatus& peer = leader.status.peers[0];
+  AppendDelay delays;
+  // The handler is slow for a minute, and then fast.
+  for (int second = 0; second < 80; ++second) {
+    const int64_t time_ms = second < 60 ? 200 : 2;
+    peer.links[0].append_times.Add(time_ms * kMs);
+    peer.response_times.Add(time_ms * kMs);
+    delays.Update(leader.status, 1000 * second);
+    if (second < 5 || (second >= 60 && second < 70)) continue;
+    Delay delay;
+    delays.Fill(peer, &delay);
+    EXPECT_EQ(delay.cause(), second < 60 ? "handler" : "") << second;
+    EXPECT_NEAR(delay.handled_us(), 1000 * time_ms, 250 * time_ms) << second;
+  }
 }
 
 }  // namespace

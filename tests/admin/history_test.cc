@@ -113,6 +113,20 @@ TEST(EventsTest, CountersOfPeerThatWasAddedAgainStartAtZero) {
   for (const Event& event : FindEvents(before, after, kNowMs)) EXPECT_LE(event.count(), 2u);
 }
 
+TEST(EventsTest, StallIsAProblemOnce) {
+  TransportStatus stalled = HealthyNode();
+  stalled.peers[1].stalled = true;
+  EXPECT_EQ(Texts(FindEvents(HealthyNode(), stalled, kNowMs)), (Expected{"3! stalled"}));
+  EXPECT_EQ(Texts(FindEvents(stalled, stalled, kNowMs)), Expected{});
+}
+
+TEST(EventsTest, DrainAndRemovalAreNoProblems) {
+  TransportStatus after = HealthyNode();
+  after.peers[0].drain = DrainState::kDraining;
+  after.peers.pop_back();
+  EXPECT_EQ(Texts(FindEvents(HealthyNode(), after, kNowMs)), (Expected{"2 draining", "3 removed"}));
+}
+
 StreamList ListOf(const TransportStatus& status) {
   StreamList list;
   FillNode(status, list.mutable_node());

@@ -4,10 +4,16 @@
 
 #include <gtest/gtest.h>
 
+#include <functional>
+#include <string>
+
 #include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
 
 namespace hawser::admin {
 namespace {
+
+constexpr int64_t kNowMs = 1700000000000;
 
 class StatusPageTest : public ::testing::Test {
  protected:
@@ -19,7 +25,20 @@ class StatusPageTest : public ::testing::Test {
     stream->set_state("up");
   }
   HttpResponse Get(const std::string& path) {
-    return PageAt(path, list_, recorder_, absl::FromUnixSeconds(1700000000));
+    return PageAt(path, list_, recorder_, absl::FromUnixMillis(kNowMs));
+  }
+  // Records a sample every 10 s, from `from_s` until `to_s` seconds ago. `down` says whether the
+  // peer was disconnected a number of seconds ago.
+  void Record(int from_s, int to_s, const std::function<bool(int)>& down) {
+    TransportStatus status;
+    status.node = 1;
+    PeerStatus& peer = status.peers.emplace_back();
+    peer.node = 2;
+    peer.link = hawser::LinkKind::kGrpc;
+    for (int ago_s = from_s; ago_s >= to_s; ago_s -= 10) {
+      peer.state = down(ago_s) ? PeerState::kIdle : PeerState::kUp;
+      recorder_.Add(status, list_, kNowMs - 1000 * ago_s);
+    }
   }
 
   StreamList list_;
@@ -68,6 +87,51 @@ TEST_F(StatusPageTest, CertificateThatExpiresSoonIsAProblem) {
 TEST_F(StatusPageTest, UnknownPagesAndPeersAreNotFound) {
   for (const char* path : {"/x", "/peer/9", "/peer/", "/peer/2/x", "/../etc/passwd"}) {
     EXPECT_EQ(Get(path).status, 404) << path;
+  }
+}
+
+int Count(const std::string& text, const std::string& part) {
+  int count = 0;
+  for (size_t at = text.find(part); at != std::string::npos; at = text.find(part, at + 1)) ++count;
+  return count;
+}
+
+TEST_F(StatusPageTest, SmallPlotsShowEachOutageOfTheLastTenMinutes) {
+  Record(700, 0, [](int ago_s) { return ago_s == 630 || ago_s == 590 || ago_s == 570; });
+  const std::string page = Get("/").body;
+  ASSERT_EQ(Count(page, "in the last 10 minutes"), 2);
+  EXPECT_EQ(Count(page, "class=\"gap\""), 2 * 2);
+  EXPECT_EQ(Count(page, "class=\"line\""), 2 * 3);
+}
+
+TEST_F(StatusPageTest, ChartsOfAPeerBeginAnHourAgo) {
+  Record(3800, 3500, [](int) { return false; });
+  EXPECT_TRUE(absl::StrContains(
+      Get("/peer/2").body, absl::StrCat("data-from=", kNowMs - 3600000, " data-to=", kNowMs, " ")));
+}
+
+TEST_F(StatusPageTest, ScaleOfAChartIncludesTheHighestValue) {
+  list_.mutable_streams(0)->mutable_behind()->set_entries(501);
+  Record(30, 0, [](int) { return false; });
+  // The scale ends at 1000, and has its middle at 500.
+  EXPECT_TRUE(absl::StrContains(Get("/peer/2").body, "</span><span>500</span><span>0</span>"));
+}
+
+TEST_F(StatusPageTest, PageOfAnotherNodeIsLinkedIfTheBrowserCanReachIt) {
+  Member* const own = list_.mutable_cluster()->add_members();
+  own->set_node(1);
+  Member* const other = list_.mutable_cluster()->add_members();
+  other->set_node(2);
+  const auto is_linked = [&](const std::string& here, const std::string& there) {
+    own->mutable_report()->set_http_address(here);
+    other->mutable_report()->set_http_address(there);
+    return absl::StrContains(Get("/").body, absl::StrCat("href=\"http://", there, "/\""));
+  };
+  EXPECT_TRUE(is_linked("10.0.0.1:8001", "10.0.0.2:8001"));
+  EXPECT_TRUE(is_linked("127.0.0.1:8001", "127.0.0.1:8002"));
+  EXPECT_FALSE(is_linked("127.0.0.1:8001", "127.0.0.1:8001"));
+  for (const char* local : {"127.0.0.1:8002", "[::1]:8002", "localhost:8002"}) {
+    EXPECT_FALSE(is_linked("10.0.0.1:8001", local)) << local;
   }
 }
 

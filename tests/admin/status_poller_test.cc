@@ -8,6 +8,7 @@
 #include <condition_variable>
 #include <memory>
 #include <mutex>
+#include <thread>
 #include <vector>
 
 #include "absl/time/time.h"
@@ -167,6 +168,104 @@ TEST(StatusPollerTest, CallersAfterStopReceiveNoSnapshot) {
   ASSERT_TRUE(poller.Get(done));
   ASSERT_TRUE(latch.Await(2));
   EXPECT_EQ(latch.snapshot(), nullptr);
+}
+
+// Keeps the poller's thread busy until `released` is set.
+class BusyWatcher : public StatusPoller::Watcher {
+ public:
+  void OnSnapshot(const SharedSnapshot&) override {
+    entered = true;
+    WaitUntil([this] { return released.load(); });
+  }
+  std::atomic<bool> entered{false};
+  std::atomic<bool> released{false};
+};
+
+TEST(StatusPollerTest, CallerThatWaitsDuringStopReceivesNoSnapshot) {
+  Latch latch;
+  StatusPoller poller(Look, {1, 1, 1});
+  const auto watcher = std::make_shared<BusyWatcher>();
+  ASSERT_TRUE(poller.Add(watcher));
+  ASSERT_TRUE(WaitUntil([&] { return watcher->entered.load(); }));
+  // A caller is refused as soon as another one waits, and until the poller stops.
+  const auto done = [&](const SharedSnapshot& snapshot) { latch.Set(snapshot); };
+  ASSERT_TRUE(WaitUntil([&] { return !poller.Get(done); }));
+  const int served = latch.count();
+  std::thread stopper([&] { poller.Stop(); });
+  EXPECT_TRUE(WaitUntil([&] { return poller.Get([](const SharedSnapshot&) {}); }));
+  watcher->released = true;
+  stopper.join();
+  EXPECT_EQ(latch.count(), served + 1);
+  EXPECT_EQ(latch.snapshot(), nullptr);
+}
+
+// A poller that reads `statuses` in order, and then the last one again and again.
+class ScriptedPoller {
+ public:
+  explicit ScriptedPoller(const std::vector<TransportStatus>& statuses)
+      : poller(
+            [statuses, next = size_t{0}]() mutable {
+              return statuses[std::min(next++, statuses.size() - 1)];
+            },
+            {1, 1, 1}) {
+    EXPECT_TRUE(poller.Add(std::make_shared<Watching>()));
+    EXPECT_TRUE(WaitUntil([&] { return poller.looks() >= statuses.size(); }));
+    list = poller.newest()->list;
+  }
+
+  StatusPoller poller;
+  StreamList list;  // After the last status.
+};
+
+// Returns a node whose peer 2 has had `outages`, the last one for `reason`. Peer 3 has had none.
+TransportStatus WithOutages(uint64_t outages, CloseReason reason = CloseReason::kLinkError) {
+  TransportStatus status;
+  status.node = 1;
+  status.peers.resize(2);
+  status.peers[0].node = 2;
+  status.peers[0].outages = outages;
+  status.peers[0].down_reason = reason;
+  status.peers[1].node = 3;
+  return status;
+}
+
+TEST(StatusPollerTest, FailuresAreTheUnintendedOutagesSinceTheStart) {
+  const ScriptedPoller script(
+      {WithOutages(4), WithOutages(6), WithOutages(7, CloseReason::kDrained), WithOutages(8)});
+  EXPECT_EQ(script.list.streams(0).outages(), 8u);
+  EXPECT_EQ(script.list.streams(0).failures(), 3u);
+  EXPECT_EQ(script.list.streams(1).failures(), 0u);
+}
+
+TEST(StatusPollerTest, FailuresOfPeerThatWasAddedAgainStartAtZero) {
+  const ScriptedPoller script({WithOutages(0), WithOutages(5), WithOutages(0), WithOutages(1)});
+  EXPECT_EQ(script.list.streams(0).failures(), 1u);
+}
+
+TEST(StatusPollerTest, SnapshotOfLeaderSaysHowFarAndHowSlowTheFollowerIs) {
+  TransportStatus status;
+  status.node = 1;
+  status.busiest_groups.push_back({5, 64, 6400});
+  PeerStatus& peer = status.peers.emplace_back();
+  peer.node = 2;
+  peer.state = PeerState::kUp;
+  peer.logs.push_back({5, /*sent_term=*/7, 1000, /*received_term=*/7, 0, 960});
+  peer.response_waiting_ms = 30;
+  const ScriptedPoller script({status});
+  EXPECT_TRUE(script.list.node().leads());
+  EXPECT_EQ(script.list.node().behind_note(), "");
+  EXPECT_EQ(script.list.streams(0).behind().entries(), 40u);
+  EXPECT_EQ(script.list.streams(0).delay().response_us(), 30000);
+  const History history = script.poller.history().Get();
+  ASSERT_EQ(history.events_size(), 1);
+  EXPECT_EQ(history.events(0).what(), "connected");
+  EXPECT_TRUE(WaitUntil([&] { return script.poller.newest()->responds; }));
+}
+
+TEST(StatusPollerTest, SnapshotWithoutAppendsSaysThatTheLagIsNotKnown) {
+  const ScriptedPoller script({WithOutages(0)});
+  EXPECT_FALSE(script.list.node().leads());
+  EXPECT_EQ(script.list.node().behind_note().find("It is not known how far"), 0u);
 }
 
 }  // namespace

@@ -1,20 +1,18 @@
 // Tests the HTTP server of a running node: permissions, TLS, and clients that misbehave.
 
-#include <arpa/inet.h>
 #include <gtest/gtest.h>
-#include <netinet/in.h>
 #include <openssl/ssl.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
@@ -29,16 +27,14 @@ namespace {
 // A connection to a port of this machine. A read fails after 20 s.
 class Connection {
  public:
-  explicit Connection(const std::string& address) : fd_(socket(AF_INET, SOCK_STREAM, 0)) {
-    sockaddr_in to{};
-    to.sin_family = AF_INET;
-    to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    int port = 0;
-    EXPECT_TRUE(absl::SimpleAtoi(address.substr(address.rfind(':') + 1), &port));
-    to.sin_port = htons(static_cast<uint16_t>(port));
+  explicit Connection(const std::string& address) {
+    const Address parsed = *ParseAddress(address);
+    SocketAddress to;
+    EXPECT_TRUE(ToSocketAddress(parsed.host, parsed.port, &to));
+    fd_ = socket(to.storage.ss_family, SOCK_STREAM, 0);
     const timeval patience{20, 0};
     setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
-    EXPECT_EQ(connect(fd_, reinterpret_cast<sockaddr*>(&to), sizeof(to)), 0);
+    EXPECT_EQ(connect(fd_, to.get(), sizeof(to.storage)), 0);
   }
   ~Connection() { close(fd_); }
   Connection(const Connection&) = delete;
@@ -58,7 +54,7 @@ class Connection {
   int fd() const { return fd_; }
 
  private:
-  const int fd_;
+  int fd_;
 };
 
 std::string Request(const std::string& headers = "", const std::string& path = "/health") {
@@ -181,6 +177,62 @@ TEST(AdminHttpTest, SlowClientsDoNotBlockOthers) {
   EXPECT_FALSE(absl::StrContains(slow.front()->ReadAll(), " 200 "));
 }
 
+TEST(AdminHttpTest, EachPathHasItsOwnPageOnOneConnection) {
+  const AdminPair pair(WithPage());
+  const std::string address = pair.admin->http_address();
+  const std::string both =
+      Ask(address, "GET /live HTTP/1.1\r\nHost: localhost\r\n\r\n" + Request("", "/metrics"));
+  EXPECT_TRUE(absl::StrContains(both, "\r\n\r\nlive\nHTTP/1.1 200 ")) << both;
+  EXPECT_TRUE(absl::StrContains(both, "# TYPE hawser_")) << both;
+  EXPECT_TRUE(WaitUntil(
+      [&] { return absl::EndsWith(Ask(address, Request("", "/ready")), "\r\n\r\nready\n"); }));
+}
+
+TEST(AdminHttpTest, NodeWhoseEventLoopHangsIsLiveButNotReady) {
+  std::atomic<bool> hangs{false};
+  std::atomic<bool> released{false};
+  AdminPair pair({});
+  pair.admin.reset();
+  pair.a->Call(2, "echo", "", absl::InfiniteFuture(), [&](const CallResult&) {
+    hangs = true;
+    WaitUntil([&] { return released.load(); });
+  });
+  ASSERT_TRUE(WaitUntil([&] { return hangs.load(); }));
+  // The first request arrives while the server still waits for its first status.
+  pair.admin = *admin::AdminServer::Start(pair.a.get(), WithPage());
+  const std::string ready = Ask(pair.admin->http_address(), Request("", "/ready"));
+  ExpectStatus(503, ready);
+  EXPECT_TRUE(absl::EndsWith(ready, "the event loop does not respond\n")) << ready;
+  ExpectStatus(200, Ask(pair.admin->http_address(), Request("", "/live")));
+  released = true;
+}
+
+TEST(AdminHttpTest, PortIsTakenUntilTheServerIsDestroyed) {
+  admin::AdminOptions options;
+  // Other processes ask for ports on 127.0.0.1, so they do not take this one.
+  options.http_address = "127.0.80.80:0";
+  AdminPair pair(options);
+  options.http_address = pair.admin->http_address();
+  EXPECT_EQ(admin::AdminServer::Start(pair.a.get(), options).status().code(),
+            absl::StatusCode::kUnavailable);
+  // The server closes this connection, so the kernel remembers it for a minute.
+  ExpectStatus(200, Ask(options.http_address, Request("", "/live")));
+  pair.admin.reset();
+  const auto next = admin::AdminServer::Start(pair.a.get(), options);
+  ASSERT_TRUE(next.ok()) << next.status();
+  EXPECT_EQ((*next)->http_address(), options.http_address);
+}
+
+TEST(AdminHttpTest, CallerOnIpv6LoopbackMayRead) {
+  const AdminPair pair({});
+  admin::AdminOptions options;
+  options.http_address = "[::1]:0";
+  const auto server = admin::AdminServer::Start(pair.a.get(), options);
+  if (absl::IsUnavailable(server.status())) GTEST_SKIP() << server.status();
+  ASSERT_TRUE(server.ok()) << server.status();
+  ExpectStatus(200, Ask((*server)->http_address(), Request("", "/metrics")));
+}
+
 class AdminHttpsTest : public ::testing::Test {
  protected:
   AdminHttpsTest() {
@@ -243,6 +295,18 @@ TEST_F(AdminHttpsTest, NewCertificateIsUsedWithoutRestart) {
     ExpectStatus(200, AskWith(&member));
     return serial_ != before;
   }));
+}
+
+TEST_F(AdminHttpsTest, OnlyCertificatesNamedInReadersMayRead) {
+  options_.readers = {"hawser://test/2", "ops.example.org"};
+  pair_->admin = *admin::AdminServer::Start(pair_->a.get(), options_);
+  CertificateRequest request;
+  request.dns = {"ops.example.org"};
+  for (const CertificateSet& reader : {ca_.IssueNode(2), ca_.Issue(request)}) {
+    ExpectStatus(200, AskWith(&reader));
+  }
+  const CertificateSet other = ca_.IssueNode(3);
+  ExpectStatus(403, AskWith(&other));
 }
 
 }  // namespace

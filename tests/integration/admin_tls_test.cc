@@ -3,6 +3,7 @@
 #include <grpcpp/grpcpp.h>
 #include <gtest/gtest.h>
 
+#include <chrono>
 #include <memory>
 #include <string>
 
@@ -20,6 +21,7 @@ class AdminTlsTest : public ::testing::Test {
   AdminTlsTest() {
     WriteCertificates(ca_.IssueNode(1), "admin", &options_);
     options_.changers = {"ops.example.org"};
+    options_.interval_ms = 10;
     pair_ = std::make_unique<AdminPair>(options_);
   }
   std::unique_ptr<admin::Admin::Stub> StubOf(const CertificateSet& set) {
@@ -78,6 +80,26 @@ TEST_F(AdminTlsTest, CertificatesOfAnotherNodeAreRefusedAtStart) {
   WriteCertificates(ca_.IssueNode(2), "other", &options_);
   EXPECT_EQ(admin::AdminServer::Start(pair_->a.get(), options_).status().code(),
             absl::StatusCode::kInvalidArgument);
+}
+
+TEST_F(AdminTlsTest, CertificateWithoutUriIsAcceptedWithTlsIdentities) {
+  WriteCertificates(Named(ca_, "db-1.example.org"), "named", &options_);
+  EXPECT_FALSE(admin::AdminServer::Start(pair_->a.get(), options_).ok());
+  options_.tls_identities = {{"db-1.example.org", 1}};
+  EXPECT_TRUE(admin::AdminServer::Start(pair_->a.get(), options_).ok());
+}
+
+TEST_F(AdminTlsTest, ReportOfTheNodeSaysThatItUsesTls) {
+  const auto stub = StubOf(ca_.IssueNode(2));
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(60);
+  admin::StreamList list;
+  // The first status can be older than the addresses.
+  while (list.cluster().members().empty() ||
+         list.cluster().members(0).report().admin_address().empty()) {
+    ASSERT_TRUE(std::chrono::steady_clock::now() < deadline);
+    ASSERT_TRUE(stub->ListStreams(AdminPair::Context().get(), {}, &list).ok());
+  }
+  EXPECT_TRUE(list.cluster().members(0).report().uses_tls());
 }
 
 }  // namespace
