@@ -215,5 +215,29 @@ TEST(LinkRecorderTest, LaterTransportReplacesFile) {
   EXPECT_EQ(FramesIn(directory + "/link1-grpc.sent"), std::vector<std::string>{"short"});
 }
 
+TEST(LinkRecorderTest, CompleteRecordingLogsNothing) {
+  logged.clear();
+  SetLogSink([](const LogLine& line) { absl::StrAppend(&logged, line.text, "\n"); });
+  {
+    LinkRecorder recorder(MakeDirectory("quiet"));
+    recorder.OnSent(1, LinkKind::kGrpc, "ended");
+    recorder.OnEnd(1);
+    recorder.OnSent(2, LinkKind::kGrpc, "open");
+  }
+  SetLogSink(nullptr);
+  EXPECT_EQ(logged, "");
+}
+
+TEST(LinkRecorderTest, WriteErrorIsLoggedWhileTheLinkIsInUse) {
+  logged.clear();
+  SetLogSink([](const LogLine& line) { absl::StrAppend(&logged, line.text, "\n"); });
+  LinkRecorder missing(testing::TempDir() + "/there/is/none");
+  EXPECT_TRUE(WaitUntil([&] {
+    missing.OnSent(1, LinkKind::kGrpc, "hello");
+    return absl::StrContains(logged, "link1-grpc.sent failed");
+  }));
+  SetLogSink(nullptr);
+}
+
 }  // namespace
 }  // namespace hawser

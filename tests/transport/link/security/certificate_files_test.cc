@@ -2,10 +2,14 @@
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <atomic>
+#include <cstdio>
 #include <fstream>
 #include <memory>
+#include <mutex>
+#include <set>
 #include <string>
 
 #include "base/log.h"
@@ -23,6 +27,13 @@ class CertificateFilesTest : public ::testing::Test {
     options_.tuning.tls_reload_ms = 10;
     Write(ca_.IssueNode(1));
   }
+  // OpenSSL frees the state of a thread only if the thread ends before the process exits.
+  ~CertificateFilesTest() override {
+    const std::lock_guard<std::mutex> lock(mu_);
+    for (const std::string& thread : watchers_) {
+      EXPECT_TRUE(WaitUntil([&] { return access(thread.c_str(), F_OK) != 0; }));
+    }
+  }
 
   void Write(const CertificateSet& set) { WriteCertificates(set, "node", &options_); }
 
@@ -32,6 +43,40 @@ class CertificateFilesTest : public ::testing::Test {
     return std::string(files.status().message());
   }
 
+  // Replaces the CA file in one step.
+  void ReplaceCa(const std::string& bytes) {
+    const std::string next = options_.tls_ca_file + ".next";
+    std::ofstream(next) << bytes;
+    ASSERT_EQ(std::rename(next.c_str(), options_.tls_ca_file.c_str()), 0);
+  }
+
+  // Returns a log sink for a thread that watches files. Counts the warnings about the expiry in
+  // `*warnings` unless it is nullptr.
+  LogSink WatcherSink(std::atomic<int>* warnings = nullptr) {
+    return [this, warnings](const LogLine& line) {
+      const bool expires = line.text.find("of this node expires at") != absl::string_view::npos;
+      if (expires && warnings != nullptr) ++*warnings;
+      const std::lock_guard<std::mutex> lock(mu_);
+      watchers_.insert("/proc/self/task/" + std::to_string(gettid()));
+    };
+  }
+
+  // Returns when another node has checked its own files several times, every 10 ms.
+  void AwaitSeveralChecks() {
+    Options other = options_;
+    other.tuning.tls_reload_ms = 10;
+    other.log_sink = WatcherSink();
+    WriteCertificates(ca_.IssueNode(1), "other", &other);
+    const auto files = *CertificateFiles::Open(other);
+    files->Watch([] {});
+    for (uint64_t version = 0; version < 2; ++version) {
+      std::ofstream(other.tls_ca_file, std::ios::app) << "\n";
+      ASSERT_TRUE(WaitUntil([&] { return files->current()->version > version; }));
+    }
+  }
+
+  std::mutex mu_;
+  std::set<std::string> watchers_;  // The threads that have used a WatcherSink.
   Options options_;
   const TestCa ca_;
 };
@@ -139,6 +184,7 @@ TEST_F(CertificateFilesTest, InvalidChangedFileIsLoggedAndPreviousOneStaysInUse)
 }
 
 TEST_F(CertificateFilesTest, CertificateIsUsedWhenItBecomesValid) {
+  options_.log_sink = WatcherSink();
   auto files = *CertificateFiles::Open(options_);
   std::atomic<int> changes{0};
   files->Watch([&] { ++changes; });
@@ -149,6 +195,8 @@ TEST_F(CertificateFilesTest, CertificateIsUsedWhenItBecomesValid) {
   Write(next);
   ASSERT_TRUE(WaitUntil([&] { return changes.load() == 1; }));
   EXPECT_EQ(files->current()->set.certificate, next.certificate);
+  AwaitSeveralChecks();
+  EXPECT_EQ(changes.load(), 1);
 }
 
 TEST_F(CertificateFilesTest, ExpiryIsLoggedInAdvanceAndWhenItHappens) {
@@ -167,6 +215,42 @@ TEST_F(CertificateFilesTest, ExpiryIsLoggedInAdvanceAndWhenItHappens) {
   EXPECT_TRUE(WaitUntil([&] { return expired.load() == 1; }));
   SetLogSink(nullptr);
   EXPECT_EQ(expires.load(), 1);
+}
+
+TEST_F(CertificateFilesTest, FilesAreLoadedAndWarnedAboutOnceForEachChange) {
+  std::atomic<int> warnings{0};
+  options_.log_sink = WatcherSink(&warnings);
+  auto files = *CertificateFiles::Open(options_);
+  files->Watch([] {});
+  for (int changes = 0; changes < 2; ++changes) {
+    if (changes > 0) ReplaceCa(ca_.pem());
+    // The certificate expires in an hour.
+    ASSERT_TRUE(WaitUntil([&] { return warnings.load() > changes; }));
+    AwaitSeveralChecks();
+    EXPECT_EQ(files->current()->version, static_cast<uint64_t>(changes));
+    EXPECT_EQ(warnings.load(), changes + 1);
+  }
+}
+
+TEST_F(CertificateFilesTest, EachInvalidChangeIsRefusedOnce) {
+  options_.log_sink = WatcherSink();
+  auto files = *CertificateFiles::Open(options_);
+  files->Watch([] {});
+  for (uint64_t changes = 1; changes <= 2; ++changes) {
+    ReplaceCa(std::string(changes, 'x'));
+    ASSERT_TRUE(WaitUntil([&] { return files->refused() >= changes; }));
+    AwaitSeveralChecks();
+    EXPECT_EQ(files->refused(), changes);
+  }
+}
+
+TEST_F(CertificateFilesTest, ChangeIsNotLoadedBeforeTlsReloadMs) {
+  options_.tuning.tls_reload_ms = 3600000;
+  auto files = *CertificateFiles::Open(options_);
+  files->Watch([] {});
+  ReplaceCa(ca_.pem());
+  AwaitSeveralChecks();
+  EXPECT_EQ(files->current()->version, 0u);
 }
 
 }  // namespace

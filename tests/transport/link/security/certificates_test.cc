@@ -1,7 +1,10 @@
 #include "transport/link/security/certificates.h"
 
 #include <gtest/gtest.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
 
+#include <memory>
 #include <string>
 
 #include "tests/support/test_certificates.h"
@@ -13,6 +16,8 @@ namespace {
 std::string ErrorOf(const CertificateSet& set) {
   const auto facts = CheckCertificates(set);
   EXPECT_EQ(facts.status().code(), absl::StatusCode::kInvalidArgument);
+  // An error that stays in OpenSSL's queue would make the next TLS call of this thread fail.
+  EXPECT_EQ(ERR_peek_error(), 0u) << facts.status();
   return std::string(facts.status().message());
 }
 
@@ -166,6 +171,105 @@ TEST(CertificateFormatTest, ErrorNamesTheFormat) {
   ExpectError(set, "tls_certificate_file", "start of a line");
   set.certificate = "-----BEGIN CERTIFICATE REQUEST-----\n";
   ExpectError(set, "tls_certificate_file", "signing request");
+}
+
+TEST_F(CertificatesTest, CaWithTheSameNameAndAnotherKeyIsRefused) {
+  good_.ca = TestCa().pem();
+  ExpectError(good_, "tls_certificate_file", "signature failure");
+}
+
+TEST(CertificateChainTest, RootVerifiesTheNodeOnlyWithTheIntermediateCa) {
+  const CertificateHolder root(0, "root", "", nullptr);
+  const CertificateHolder intermediate(0, "intermediate", "", &root);
+  CertificateSet set = IssuedBy(intermediate);
+  set.ca = root.certificate();
+  EXPECT_EQ(ErrorOf(set),
+            "tls_certificate_file: the certificate cannot be verified with tls_ca_file: unable to "
+            "get local issuer certificate");
+  set.certificate += intermediate.certificate();
+  EXPECT_TRUE(CheckCertificates(set).ok()) << CheckCertificates(set).status();
+}
+
+// A node as the server of a TLS connection in memory, and a client that would accept anything.
+class TlsSettingsTest : public CertificatesTest {
+ protected:
+  TlsSettingsTest() {
+    SSL_CTX_set_security_level(lenient_.get(), 0);
+    SSL_CTX_use_certificate(lenient_.get(), SSL_CTX_get0_certificate(node_.get()));
+    SSL_CTX_use_PrivateKey(lenient_.get(), SSL_CTX_get0_privatekey(node_.get()));
+  }
+  ~TlsSettingsTest() override { ERR_clear_error(); }
+
+  // Makes a new connection, on which the client offers only `version` and `ciphers`. Returns true
+  // if the server accepts it.
+  bool Connect(int version, const char* ciphers = "ALL") {
+    ERR_clear_error();
+    client_.reset(SSL_new(lenient_.get()));
+    server_.reset(SSL_new(node_.get()));
+    SSL_set_min_proto_version(client_.get(), version);
+    SSL_set_max_proto_version(client_.get(), version);
+    EXPECT_EQ(SSL_set_cipher_list(client_.get(), ciphers), 1);
+    BIO* ends[2] = {};
+    BIO_new_bio_pair(&ends[0], kBufferBytes, &ends[1], kBufferBytes);
+    SSL_set_bio(client_.get(), ends[0], ends[0]);
+    SSL_set_bio(server_.get(), ends[1], ends[1]);
+    for (int round = 0; round < 4; ++round) {
+      SSL_connect(client_.get());
+      if (SSL_accept(server_.get()) != 1 && ERR_peek_error() != 0) return false;
+    }
+    return SSL_is_init_finished(server_.get()) == 1;
+  }
+  // Lets `end` process what has arrived. Returns the number of bytes of data.
+  static int Read(SSL* end) {
+    char byte;
+    return SSL_read(end, &byte, 1);
+  }
+
+  static constexpr int kBufferBytes = 64 * 1024;
+  const std::shared_ptr<SSL_CTX> node_ = CheckCertificates(good_)->tls;
+  const std::shared_ptr<SSL_CTX> lenient_{SSL_CTX_new(TLS_method()), &SSL_CTX_free};
+  std::unique_ptr<SSL, decltype(&SSL_free)> client_{nullptr, &SSL_free};
+  std::unique_ptr<SSL, decltype(&SSL_free)> server_{nullptr, &SSL_free};
+};
+
+TEST_F(TlsSettingsTest, OldVersionsAndCiphersAreRefused) {
+  EXPECT_TRUE(Connect(TLS1_3_VERSION));
+  EXPECT_TRUE(Connect(TLS1_2_VERSION, "ECDHE-ECDSA-AES128-GCM-SHA256"));
+  EXPECT_TRUE(Connect(TLS1_2_VERSION, "ECDHE-ECDSA-CHACHA20-POLY1305"));
+  EXPECT_FALSE(Connect(TLS1_2_VERSION, "ECDHE-ECDSA-AES128-SHA"));
+  EXPECT_FALSE(Connect(TLS1_1_VERSION));
+  EXPECT_EQ(ERR_GET_REASON(ERR_peek_error()), SSL_R_UNSUPPORTED_PROTOCOL);
+}
+
+TEST_F(TlsSettingsTest, ClientGetsNoSessionThatItCouldResume) {
+  for (const int version : {TLS1_2_VERSION, TLS1_3_VERSION}) {
+    ASSERT_TRUE(Connect(version));
+    Read(client_.get());
+    EXPECT_EQ(SSL_SESSION_is_resumable(SSL_get_session(client_.get())), 0) << version;
+  }
+}
+
+TEST_F(TlsSettingsTest, ClientLearnsWhichCaTheNodeAccepts) {
+  ASSERT_TRUE(Connect(TLS1_3_VERSION));
+  const STACK_OF(X509_NAME)* const names = SSL_get0_peer_CA_list(client_.get());
+  ASSERT_EQ(sk_X509_NAME_num(names), 1);
+  char name[64];
+  EXPECT_STREQ(X509_NAME_oneline(sk_X509_NAME_value(names, 0), name, sizeof(name)), "/CN=test ca");
+}
+
+TEST_F(TlsSettingsTest, WriteThatDoesNotFitSendsAPart) {
+  ASSERT_TRUE(Connect(TLS1_3_VERSION));
+  const std::string bytes(2 * kBufferBytes, 'x');
+  EXPECT_GT(SSL_write(server_.get(), bytes.data(), 2 * kBufferBytes), 0);
+}
+
+// Each read of a socket is a system call.
+TEST_F(TlsSettingsTest, SeveralFullRecordsAreReadAtOnce) {
+  ASSERT_TRUE(Connect(TLS1_3_VERSION));
+  constexpr int kBytes = 3 * 16 * 1024;
+  ASSERT_EQ(SSL_write(client_.get(), std::string(kBytes, 'x').data(), kBytes), kBytes);
+  ASSERT_EQ(Read(server_.get()), 1);
+  EXPECT_EQ(BIO_ctrl_pending(SSL_get_rbio(server_.get())), 0u);
 }
 
 }  // namespace
