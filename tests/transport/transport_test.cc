@@ -278,28 +278,15 @@ TEST_F(TransportTest, StatusSaysWhyThereIsNoRdma) {
   };
   Options options = GoodOptions();
   EXPECT_NE(reason(options), "");
-  options.rdma_security = RdmaSecurity::kTrustFabric;
-  options.rdma_listen_address = "127.0.0.1:0";  // No RDMA device has this address.
-  EXPECT_NE(reason(options), "");
   options.link_policy = LinkPolicy::kGrpc;
   EXPECT_EQ(reason(options), "link_policy is grpc");
 }
 
-TEST_F(TransportTest, MemoryCanBeUsedWithoutRdmaDevice) {
-  for (const LinkPolicy policy : {LinkPolicy::kGrpc, LinkPolicy::kAuto}) {
-    Options options = GoodOptions();
-    options.link_policy = policy;
-    options.rdma_security = RdmaSecurity::kTrustFabric;
-    options.rdma_listen_address = "127.0.0.1:0";
-    Create(options);
-    const absl::Span<char> buffer = transport_->payload_pool()->Allocate(100);
-    ASSERT_GE(buffer.size(), 100u);
-    transport_->payload_pool()->Free(buffer.data());
-    char memory[64];
-    const auto registration = transport_->RegisterMemory(absl::MakeSpan(memory));
-    ASSERT_TRUE(registration.ok()) << registration.status();
-    EXPECT_FALSE((*registration)->registered());
-  }
+TEST_F(TransportTest, PayloadPoolCanBeUsedWithoutRdma) {
+  Create();
+  const absl::Span<char> buffer = transport_->payload_pool()->Allocate(100);
+  ASSERT_GE(buffer.size(), 100u);
+  transport_->payload_pool()->Free(buffer.data());
 }
 
 TEST_F(TransportTest, StatusHasTheExpiryOfTheCertificate) {

@@ -94,6 +94,8 @@ TEST_F(RaftIoSnapshotTest, RepeatedSnapshotEndsAtOnceAndTheFirstWhenItIsInstalle
   EXPECT_TRUE(Logged("sending snapshot 3 (1.4 MiB) to server 2\n"));
   EXPECT_TRUE(Logged("server 2 has installed snapshot 3 after 2.5 s"));
   EXPECT_FALSE(Logged("has received"));
+  Send(Snapshot(3));
+  EXPECT_TRUE(AwaitArrived(2)) << "a snapshot that has ended is not sent again";
 }
 
 TEST_F(RaftIoSnapshotTest, SlowSnapshotRestartsTheTimeLimitAndIsLoggedOnceAMinute) {

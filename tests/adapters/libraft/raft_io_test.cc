@@ -1,6 +1,7 @@
 // Tests the functions of a raft_io one by one, and the options and the status of its C interface.
 
 #include <cstring>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -178,6 +179,7 @@ TEST_F(RaftIoTest, ReceiverOutsideTheConfigurationBecomesPeer) {
   EXPECT_EQ(Await(Send(message)), RAFT_NOCONNECTION);
   EXPECT_TRUE(Logged("cannot add server 9 at \"nonsense\""));
   EXPECT_TRUE(Logged("cannot send message (vote result) to server 9"));
+  EXPECT_TRUE(Logged("; 1 messages refused so far"));
   EXPECT_FALSE(Logged("to server 8"));
 }
 
@@ -212,6 +214,26 @@ TEST_F(RaftIoTest, MessagesOfOtherSendersAndGroupsAreDroppedAndLogged) {
   EXPECT_EQ(received_[0].address, peer_->listen_address());
   EXPECT_EQ(received_[0].message.append_entries_result.rejected, 7u);
   EXPECT_TRUE(Logged("dropped a message from server 2"));
+  EXPECT_TRUE(Logged("; 1 messages dropped so far"));
+}
+
+TEST_F(RaftIoTest, MessageOfUnknownServerHasItsAddress) {
+  Start();
+  Options options;
+  options.node_id = 3;
+  options.cluster_id = "test";
+  options.listen_address = NewLoopbackAddress();
+  options.advertised_addresses = {options.listen_address};
+  RecordingRaft raft;
+  const std::unique_ptr<Transport> stranger = *Transport::Create(options, &raft);
+  ASSERT_TRUE(stranger->AddPeer(1, {address_}).ok() && stranger->Start().ok());
+  ASSERT_TRUE(RunUntil([&] { return !raft.Seen().up.empty(); }));
+  MessageView vote;
+  vote.type = MessageType::kVote;
+  vote.from = 3;
+  ASSERT_EQ(stranger->Send(1, 0, vote), SendResult::kAccepted);
+  ASSERT_TRUE(RunUntil([&] { return !received_.empty(); }));
+  EXPECT_EQ(received_[0].address, options.listen_address);
 }
 
 // A heartbeat overtakes the snapshot, and the follower rejects it.
