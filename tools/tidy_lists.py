@@ -75,6 +75,7 @@ THREAD_STARTERS = {
     "transport/node/loop.h": "the loop thread",
     "transport/node/loop.cc": "the loop thread",
     "transport/link/security/certificate_files.cc": "reads files, which can block the event loop",
+    "transport/link/security/certificate_files.h": "reads files, which can block the event loop",
     "transport/link/grpc/connector.cc": "getaddrinfo can block for seconds",
     "bench/": "benchmarks run leaders and followers on threads",
     "tests/": "tests use the library on several threads",

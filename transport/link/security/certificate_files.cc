@@ -7,7 +7,6 @@
 #include <chrono>
 #include <cstdio>
 #include <cstring>
-#include <thread>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -68,17 +67,19 @@ void CertificateFiles::StopWatching() {
     stop_ = true;
     stopped_.NotifyAll();
   }
-  if (ended_.valid()) ended_.wait_for(kStopPatience);
+  if (!thread_.joinable()) return;
+  // OpenSSL frees memory when a thread ends, which must not overlap with the end of the process.
+  ended_.wait_for(kStopPatience) == std::future_status::ready ? thread_.join() : thread_.detach();
 }
 
 void CertificateFiles::Watch(std::function<void()> changed) {
   changed_ = std::move(changed);
   std::promise<void> ended;
   ended_ = ended.get_future();
-  std::thread([self = shared_from_this(), ended = std::move(ended)]() mutable {
+  thread_ = std::thread([self = shared_from_this(), ended = std::move(ended)]() mutable {
     self->Run();
     ended.set_value();
-  }).detach();
+  });
 }
 
 CertificateFiles::Stamp CertificateFiles::Look() const {
@@ -158,13 +159,8 @@ void CertificateFiles::Take(absl::StatusOr<std::shared_ptr<CertificateBundle>> b
   if (!bundle.ok()) {
     if (refusal_ == bundle.status().message()) return;
     refusal_ = std::string(bundle.status().message());
-    uint64_t refused = 0;
-    {
-      MutexLock lock(&mu_);
-      refused = ++refused_;
-    }
     return Log(LogLevel::kError,
-               absl::StrCat("tls: changed certificate files refused (", refused,
+               absl::StrCat("tls: changed certificate files refused (", ++refused_,
                             " times so far), the previous ones stay in use: ", refusal_));
   }
   refusal_.clear();

@@ -4,11 +4,13 @@
 // CertificateFiles reads and checks the certificate, key and CA files, and reads them again when
 // they change.
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <future>
 #include <memory>
 #include <string>
+#include <thread>
 
 #include "absl/status/statusor.h"
 #include "base/mutex.h"
@@ -58,10 +60,7 @@ class CertificateFiles : public std::enable_shared_from_this<CertificateFiles> {
     return current_;
   }
   // Returns how often changed files were refused.
-  uint64_t refused() const {
-    MutexLock lock(&mu_);
-    return refused_;
-  }
+  uint64_t refused() const { return refused_; }
 
  private:
   // The device, inode, size and modification time of the files, which differ after a change.
@@ -90,10 +89,11 @@ class CertificateFiles : public std::enable_shared_from_this<CertificateFiles> {
   Mutex watch_mu_;
   CondVar stopped_;
   bool stop_ ABSL_GUARDED_BY(watch_mu_) = false;
-  std::future<void> ended_;  // Ready when the thread has ended.
+  std::future<void> ended_;  // Ready when Run has returned.
+  std::thread thread_;
 
+  std::atomic<uint64_t> refused_{0};
   mutable Mutex mu_;
-  uint64_t refused_ ABSL_GUARDED_BY(mu_) = 0;
   std::shared_ptr<const CertificateBundle> current_ ABSL_GUARDED_BY(mu_);
 };
 
