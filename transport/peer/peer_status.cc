@@ -89,8 +89,9 @@ PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
   status.link_reason = selection.reason;
   const int64_t selected_ns = selection.since_ns == 0 ? down_since_ns_ : selection.since_ns;
   status.selector_since_ms = (turn_->now_ns() - selected_ns) / kMs;
-  status.rdma_text = choice_.rdma_text();
-  status.rdma_paths = DescribePaths(links_.link(LinkKind::kRdma));
+  const Session* const rdma = links_.link(LinkKind::kRdma);
+  if (rdma == nullptr || !rdma->keepalive().HasPong(1)) status.rdma_text = choice_.rdma_text();
+  status.rdma_paths = DescribePaths(rdma);
   status.checksums = link != nullptr && link->frames().trailer_bytes() > 0;
   status.incarnation = links_.remote_incarnation();
   const SendStream& send = epochs_.send();

@@ -139,6 +139,16 @@ TEST_F(PeerStatusTest, OnlySwitchesToRdmaCountAsUpgrades) {
   EXPECT_EQ(A().fallbacks, 0u);
 }
 
+TEST_F(PeerStatusTest, ReasonForMissingRdmaIsEmptyWhileRdmaWorks) {
+  EXPECT_EQ(A().rdma_text, "");
+  cluster_.network.Cut(Rdma(1), Rdma(2));
+  ASSERT_TRUE(Uses(LinkKind::kGrpc));
+  EXPECT_NE(A().rdma_text, "");
+  ASSERT_TRUE(Uses(LinkKind::kRdma));
+  EXPECT_EQ(A().rdma_text, "");
+  EXPECT_EQ(b_->Describe(1).rdma_text, "");
+}
+
 TEST_F(PeerStatusTest, OnlyTheLossOfTheLastLinkCountsAsOutage) {
   cluster_.network.RefuseDials(Rdma(2), true);
   cluster_.network.Cut(Rdma(1), Rdma(2));
