@@ -91,7 +91,10 @@ bool OutgoingTransfer::Next(const TransferWindow& window, bool may_send, Request
     request->name.verb = TransferVerb::kAlive;
     return true;
   }
-  return NextToSend(window, may_send, request) || NextToReceive(window, request);
+  if (NextToSend(window, may_send, request)) return true;
+  // The reader may have failed, or provided other content, while NextToSend was reading.
+  CheckContent();
+  return !ended() && NextToReceive(window, request);
 }
 
 void OutgoingTransfer::CheckContent() {
@@ -125,7 +128,7 @@ bool OutgoingTransfer::NextToSend(const TransferWindow& window, bool may_send, R
       return true;
     }
   }
-  if (!source_->all_sent()) return false;
+  if (!source_->all_sent() || source_->differs()) return false;
   attempt_.trailer_sent = true;
   TransferTrailer trailer;
   trailer.set_bytes(source_->sent());

@@ -28,16 +28,9 @@ using transport::v1::TransferHeader;
 constexpr size_t kHeaderBytesMax = 4096;
 
 CallStatus StatusOf(const absl::Status& error) {
-  switch (error.code()) {
-    case absl::StatusCode::kNotFound:
-      return CallStatus::kUnknownEndpoint;
-    case absl::StatusCode::kPermissionDenied:
-      return CallStatus::kPermissionDenied;
-    case absl::StatusCode::kInvalidArgument:
-      return CallStatus::kRequestError;
-    default:
-      return CallStatus::kServerError;
-  }
+  if (absl::IsNotFound(error)) return CallStatus::kUnknownEndpoint;
+  if (absl::IsPermissionDenied(error)) return CallStatus::kPermissionDenied;
+  return absl::IsInvalidArgument(error) ? CallStatus::kRequestError : CallStatus::kServerError;
 }
 
 // Returns the message as bytes, without the fields that depend on the sender.
@@ -164,9 +157,7 @@ void TransferTable::Serve(const Caller& caller, absl::string_view call, absl::st
     if (found != served_.end()) served_.erase(found);
     return std::move(responder).Reply("");
   }
-  if (found == served_.end()) {
-    return std::move(responder).Fail(CallStatus::kRequestError, kOtherAttempt);
-  }
+  if (found == served_.end()) return RefuseAttempt(std::move(responder));
   ServedTransfer* const transfer = found->second.get();
   transfer->called_ns = turn_->now_ns();
   if (turn_->HasBug(PlantedBug::kTransferOffsetIgnored) && name.verb == TransferVerb::kData) {
@@ -302,9 +293,7 @@ void TransferTable::AdvanceServed(const ServedKey& key) {
   if (found == served_.end() || found->second->busy) return;
   ServedTransfer* const transfer = found->second.get();
   transfer->busy = true;
-  while (true) {
-    const int64_t sent = transfer->SendNext(limits_.MaySend(key.first));
-    if (sent < 0) break;
+  for (int64_t sent; (sent = transfer->SendNext(limits_.MaySend(key.first))) >= 0;) {
     limits_.OnSent(key.first, static_cast<uint64_t>(sent));
   }
   transfer->busy = false;

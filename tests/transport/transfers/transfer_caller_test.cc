@@ -126,7 +126,6 @@ TEST_F(TransferCallerTest, OtherContentAtReceiverEndsTransfer) {
   const CallId call = StartSnapshot();
   RespondToHeader("abcd");
   Provide("0123456789");
-  table_->Tick();
   ExpectEnded(call, CallStatus::kUnavailable);
   EXPECT_EQ(OpenCalls(), "1/reset/0");
 }
