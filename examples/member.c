@@ -20,24 +20,29 @@ static void greet(hawser_node *node, uint64_t from, uint64_t to) {
   if (hawser_send(node, &append, sizeof append) != 0) printf("cannot greet %d\n", (int)to);
 }
 
+static int fail(const char *text) {
+  fprintf(stderr, "%s\n", text);
+  return 1;
+}
+
 int main(int argc, char **argv) {
   const uint64_t self = argc > 1 ? strtoull(argv[1], NULL, 10) : 1;
-  if (self < 1 || self > 3) return fprintf(stderr, "usage: member 1|2|3\n");
+  if (self < 1 || self > 3) return fail("usage: member 1|2|3");
   char options[256];
   char error[256];
   snprintf(options, sizeof options, "node_id=%d\ncluster_id=example\nlisten_address=%s", (int)self,
            kAddresses[self - 1]);
   hawser_node *node = hawser_create(options, error, sizeof error);
-  if (node == NULL) return fprintf(stderr, "%s\n", error);
+  if (node == NULL) return fail(error);
   for (uint64_t peer = 1; peer <= 3; ++peer) {
     if (peer != self && hawser_set_peer(node, peer, kAddresses[peer - 1], error, sizeof error) != 0) {
-      return fprintf(stderr, "%s\n", error);
+      return fail(error);
     }
   }
   for (int greeted = 0; greeted < 2;) {
     const char *records;
     const int64_t bytes = hawser_borrow(node, (const void **)&records, -1);
-    if (bytes < 0) return fprintf(stderr, "cannot receive: error %d\n", (int)bytes);
+    if (bytes < 0) return fail("cannot receive");
     for (int64_t at = 0; at < bytes; at += ((const hawser_record *)(records + at))->bytes) {
       const hawser_record *record = (const hawser_record *)(records + at);
       if (record->kind == HAWSER_CONNECTED) greet(node, self, record->node);
