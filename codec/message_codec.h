@@ -233,7 +233,7 @@ class MessageDecoder {
  public:
   explicit MessageDecoder(const CodecLimits& limits = CodecLimits());
   // Takes over the state that `encoder` had at the last Mark(), to decode what it has encoded
-  // since. The encoder must be reset before it is used again.
+  // since, without the numbers of calls. The encoder must be reset before it is used again.
   explicit MessageDecoder(MessageEncoder* encoder);
   MessageDecoder(const MessageDecoder&) = delete;
   MessageDecoder& operator=(const MessageDecoder&) = delete;

@@ -27,7 +27,6 @@ MessageDecoder::MessageDecoder(MessageEncoder* encoder) : MessageDecoder(encoder
   current_slot_ = encoder->marked_slot_;
   slots_ = std::move(encoder->slots_);
   slots_.Truncate(encoder->marked_slots_);
-  last_calls_ = encoder->last_calls_;
   encoder->Reset();
 }
 

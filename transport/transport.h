@@ -247,7 +247,8 @@ class Transport {
   // --- Status ---
 
   // Returns a copy of the transport's state. If another thread runs the event loop, waits up to 1 s
-  // for the next turn. If there is none, returns the last known state.
+  // for the next turn. If there is none, returns the last known state. AddPeer and other commands
+  // show in the state after the next turn.
   TransportStatus Describe();
 
   // Lets the peers of this node read `status`, until the next call. A peer reads it by calling the

@@ -21,6 +21,7 @@ namespace hawser {
 namespace {
 
 constexpr size_t kHostBytesMax = 253;
+static_assert(offsetof(sockaddr_in, sin_port) == offsetof(sockaddr_in6, sin6_port));
 
 absl::Status Bad(absl::string_view text, absl::string_view why) {
   return absl::InvalidArgumentError(absl::StrCat("address \"", absl::Utf8SafeCHexEscape(text),
@@ -136,11 +137,7 @@ std::string SocketAddress::ToString() const {
 }
 
 void SocketAddress::set_port(uint16_t port) {
-  if (storage.ss_family == AF_INET) {
-    reinterpret_cast<sockaddr_in*>(&storage)->sin_port = htons(port);
-  } else {
-    reinterpret_cast<sockaddr_in6*>(&storage)->sin6_port = htons(port);
-  }
+  reinterpret_cast<sockaddr_in*>(&storage)->sin_port = htons(port);
 }
 
 bool ToSocketAddress(const std::string& host, uint16_t port, SocketAddress* out) {
@@ -181,7 +178,6 @@ std::vector<SocketAddress> LookUpHost(const std::string& host, int family, std::
 }
 
 bool ParseIp(const std::string& text, std::array<uint8_t, 16>* bytes) {
-  bytes->fill(0);
   if (inet_pton(AF_INET6, text.c_str(), bytes->data()) == 1) return true;
   bytes->fill(0);
   if (inet_pton(AF_INET, text.c_str(), bytes->data() + 12) != 1) return false;
@@ -191,20 +187,14 @@ bool ParseIp(const std::string& text, std::array<uint8_t, 16>* bytes) {
 
 std::string HostOf(const sockaddr* address) {
   char text[INET6_ADDRSTRLEN] = "";
-  if (address->sa_family == AF_INET) {
-    inet_ntop(AF_INET, &reinterpret_cast<const sockaddr_in*>(address)->sin_addr, text,
-              sizeof(text));
-  } else {
-    inet_ntop(AF_INET6, &reinterpret_cast<const sockaddr_in6*>(address)->sin6_addr, text,
-              sizeof(text));
-  }
+  const void* ip = &reinterpret_cast<const sockaddr_in6*>(address)->sin6_addr;
+  if (address->sa_family == AF_INET) ip = &reinterpret_cast<const sockaddr_in*>(address)->sin_addr;
+  inet_ntop(address->sa_family == AF_INET ? AF_INET : AF_INET6, ip, text, sizeof(text));
   return text;
 }
 
 uint16_t PortOf(const sockaddr* address) {
-  return ntohs(address->sa_family == AF_INET
-                   ? reinterpret_cast<const sockaddr_in*>(address)->sin_port
-                   : reinterpret_cast<const sockaddr_in6*>(address)->sin6_port);
+  return ntohs(reinterpret_cast<const sockaddr_in*>(address)->sin_port);
 }
 
 }  // namespace hawser

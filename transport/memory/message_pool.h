@@ -39,8 +39,8 @@ struct QueuedMessage {
       : view(message), hold(message_hold), payload_bytes(bytes) {}
 
   QueuedMessage* next = nullptr;
-  QueuedMessage* previous = nullptr;  // Set while the message is in a SendQueue.
-  AdmissionControl* admission = nullptr;
+  QueuedMessage* previous = nullptr;      // Set while the message is in a SendQueue.
+  AdmissionControl* admission = nullptr;  // Tells Core::Enqueue the peer.
   MessageView view;
   Hold hold;
   GroupId group = 0;

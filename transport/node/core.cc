@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/erase_if.h"
 #include "base/large_blocks.h"
 #include "transport/calls/call_message.h"
 
@@ -82,8 +83,7 @@ void Core::RemovePeer(AdmissionControl* admission) {
   // Releasing a Hold can cause a Send to the same node, which must not reach the removed peer.
   admission->peer = nullptr;
   peer->LoseAll(LossReason::kPeerRemoved);
-  std::vector<Peer*>& waiting = shared_.awaiting_leases;
-  waiting.erase(std::remove(waiting.begin(), waiting.end(), peer.get()), waiting.end());
+  EraseIf(&shared_.awaiting_leases, [&](const Peer* waiting) { return waiting == peer.get(); });
   removed_.push_back(std::move(peer));
 }
 
@@ -102,7 +102,6 @@ CloseReason Core::Admit(const Hello& hello) {
   admission->Admit();
   Peer* peer = MakePeer(admission);
   peer->provisional_until_ns = turn_.now_ns() + options.tuning.provisional_peer_ms * kMs;
-  turn_.WakeAt(peer->provisional_until_ns);
   return CloseReason::kNone;
 }
 
@@ -137,7 +136,7 @@ void Core::Enqueue(QueuedMessage* message) {
               LossReasonName(LossReason::kPeerRemoved));
     });
   }
-  message->admission->Leave(message->lane, message->payload_bytes);
+  message->admission->Leave(message->lane, {1, message->payload_bytes});
   shared_.messages->Release(message);
 }
 
@@ -156,11 +155,8 @@ void Core::FinishTurn() {
   if (shared_.compressor != nullptr && shared_.compressor->TakeReady()) {
     for (const auto& [node, peer] : shared_.peers) peer->MarkBusy();
   }
-  std::vector<Peer*>& waiting = shared_.awaiting_leases;
-  if (!waiting.empty()) {
-    waiting.erase(std::remove_if(waiting.begin(), waiting.end(),
-                                 [](Peer* peer) { return peer->ReleaseCredit(); }),
-                  waiting.end());
+  if (!shared_.awaiting_leases.empty()) {
+    EraseIf(&shared_.awaiting_leases, [](Peer* peer) { return peer->ReleaseCredit(); });
   }
   for (size_t i = 0; i < shared_.dirty.size(); ++i) {
     shared_.dirty[i]->dirty = false;
@@ -207,7 +203,6 @@ void Core::Describe(TransportStatus* status) const {
   status->refused = sessions_.refused();
   status->endpoints = shared_.endpoints->Describe();
   status->busiest_groups = groups_.Busiest();
-  status->peers.clear();
   for (const auto& [node, peer] : shared_.peers) {
     status->peers.push_back(peer->Describe(status->busiest_groups));
   }

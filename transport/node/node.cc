@@ -2,12 +2,12 @@
 
 #include <algorithm>
 #include <chrono>
+#include <future>
 #include <thread>
 #include <utility>
 
 #include "absl/base/attributes.h"
 #include "absl/strings/str_cat.h"
-#include "absl/types/optional.h"
 #include "base/log.h"
 #include "base/monotonic.h"
 #include "codec/raftpb_wire.h"
@@ -16,7 +16,7 @@ namespace hawser {
 namespace {
 
 constexpr int64_t kDescribeWaitNs = 1000 * kMs;
-constexpr int64_t kDescribeRetryNs = kMs;
+constexpr std::chrono::milliseconds kDescribeRetry(1);
 
 absl::Status NotAPeer(NodeId node) {
   return absl::NotFoundError(absl::StrCat("node ", node, " is not a peer"));
@@ -267,29 +267,23 @@ bool Node::DescribeHere(TransportStatus* status) {
 TransportStatus Node::Describe() {
   TransportStatus status;
   if (DescribeHere(&status)) return status;
-  struct Response {
-    Mutex mu;
-    CondVar ready;
-    absl::optional<TransportStatus> status ABSL_GUARDED_BY(mu);
-  };
-  auto response = std::make_shared<Response>();
-  const bool posted = loop_.Post([this, response] {
-    MutexLock lock(&response->mu);
-    response->status.emplace();
-    core_.Describe(&*response->status);
-    response->ready.NotifyAll();
+  const auto promise = std::make_shared<std::promise<TransportStatus>>();
+  std::future<TransportStatus> response = promise->get_future();
+  const bool posted = loop_.Post([this, promise] {
+    TransportStatus described;
+    core_.Describe(&described);
+    promise->set_value(std::move(described));
   });
   const int64_t deadline_ns = posted ? MonotonicNs() + kDescribeWaitNs : 0;
-  MutexLock lock(&response->mu);
-  for (int64_t now_ns; !response->status && (now_ns = MonotonicNs()) < deadline_ns;) {
-    const int64_t wait_ns = std::min(deadline_ns - now_ns, kDescribeRetryNs);
-    response->ready.WaitFor(&response->mu, std::chrono::nanoseconds(wait_ns));
+  bool ready = false;
+  while (!ready && MonotonicNs() < deadline_ns) {
+    ready = response.wait_for(kDescribeRetry) == std::future_status::ready;
     // In LoopMode::kPoll, the thread that has used the event loop may have left it without running
     // commands, and no thread may call Poll now.
-    if (!response->status && DescribeHere(&status)) return status;
+    if (!ready && DescribeHere(&status)) return status;
   }
-  MutexLock last_lock(&mu_);
-  if (response->status) last_status_ = *response->status;
+  MutexLock lock(&mu_);
+  if (ready) last_status_ = response.get();
   return last_status_;
 }
 

@@ -23,17 +23,10 @@ uint32_t WindowBytes(LinkKind kind, const Options& options) {
 // Returns how many credit units must be left after a control frame. See "Sequence, ack, credit" in
 // docs/wire_format.md.
 uint32_t CreditLeftBy(FrameType type) {
-  switch (type) {
-    case FrameType::kAck:
-      return kCreditLeftByAck;
-    case FrameType::kPing:
-      return kCreditLeftByPing;
-    case FrameType::kPong:
-    case FrameType::kGoaway:
-      return kCreditLeftByPongAndGoAway;
-    default:
-      return kCreditLeftByUrgentAndControl;
-  }
+  if (type == FrameType::kAck) return kCreditLeftByAck;
+  if (type == FrameType::kPing) return kCreditLeftByPing;
+  if (type == FrameType::kPong || type == FrameType::kGoaway) return kCreditLeftByPongAndGoAway;
+  return kCreditLeftByUrgentAndControl;
 }
 
 }  // namespace

@@ -10,10 +10,11 @@
 
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
+#include "codec/compressed_body.h"
+#include "codec/payload_compressor.h"
 #include "transport/lane.h"
 #include "transport/link/link.h"
 #include "transport/link/recording/link_recorder.h"
-#include "transport/peer/link_compression.h"
 #include "transport/stream/link_counters.h"
 #include "transport/stream/send_window.h"
 #include "transport/stream/turn.h"
@@ -21,6 +22,28 @@
 #include "transport/wire/frame_bodies.h"
 
 namespace hawser {
+
+// The state of the compression on one link. Does not survive the link.
+//
+// Each FrameChannel on which payloads can be compressed has one instance. Loop thread only.
+struct LinkCompression {
+  // Returns true if the peer can expand blocks that need the dictionary `number`.
+  bool Knows(uint64_t number) const {
+    return number == 0 || number == newest ||
+           (number == previous && DictionaryId(previous) != DictionaryId(newest));
+  }
+
+  // --- Sending ---
+
+  uint64_t newest = 0;    // The number of the last dictionary that was sent completely, or 0.
+  uint64_t previous = 0;  // The one before it.
+  uint64_t partial = 0;   // The dictionary that is being sent.
+  size_t partial_bytes = 0;
+
+  // --- Receiving ---
+
+  BodyExpander expander;
+};
 
 // Keeps the sequence numbers, acknowledgements, credit and checksums of one link.
 //

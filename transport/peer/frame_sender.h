@@ -137,7 +137,6 @@ class FrameSender {
   // Sends the next frame of `lane`, whose first message has a compressed payload.
   void SendCompressed(Lane lane, size_t room, bool fragment);
 
-  // segmented_send.cc
   // Returns true if `message` needs a frame of its own, because the link reads its payload where it
   // is.
   bool IsSentAlone(const QueuedMessage& message) const;

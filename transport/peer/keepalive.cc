@@ -56,7 +56,6 @@ bool Keepalive::OnPong(uint64_t timestamp) {
   if (ping_sent_ns_ == 0 || timestamp != static_cast<uint64_t>(ping_sent_ns_)) return false;
   rtt_ns_ = turn_->now_ns() - ping_sent_ns_;
   ping_sent_ns_ = 0;
-  responded_ns_ = turn_->now_ns();
   frames_->window().OnPong(rtt_ns_);
   pongs_ = pings_sent_;
   turn_->WakeAt(next_ping_ns_);

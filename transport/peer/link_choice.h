@@ -57,7 +57,7 @@ class LinkChoice {
   const LinkSelection& selection() const { return selection_; }
   LinkKind pinned() const { return pinned_; }
 
-  // --- Making RDMA links (rdma_bootstrap.cc) ---
+  // --- Making RDMA links ---
 
   // Sets the addresses at which the peer accepts RDMA connections.
   void set_remote_addresses(const std::vector<std::string>& addresses) {

@@ -30,14 +30,11 @@ void Outbox::TakeBack(Lane lane, const DecodedMessage& message) {
   const Tally tally = {1, PayloadBytes(message.message)};
   QueuedMessage* const queued = shared_->messages->Make(message.message, Hold());
   if (queued == nullptr) {
-    InFlightMessages lost;
-    lost.group = message.group;
-    lost.type = message.message.type;
-    lost.tally = tally;
-    lost.entries = message.message.entries.size();
-    return LoseInFlight(lost, LossReason::kLinkLost);
+    const MessageView& view = message.message;
+    return LoseInFlight(
+        {message.group, 0, 0, view.type, CallRole::kNone, tally, view.entries.size()},
+        LossReason::kLinkLost);
   }
-  queued->admission = admission_;
   queued->group = message.group;
   queued->lane = lane;
   queued->accepted_ns = shared_->turn->now_ns();

@@ -95,7 +95,6 @@ void Peer::Enqueue(QueuedMessage* message) {
 }
 
 void Peer::SendResponse(QueuedMessage* response) {
-  response->admission = admission_;
   admission_->Enter(response->lane, response->payload_bytes);
   Enqueue(response);
 }

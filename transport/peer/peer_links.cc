@@ -161,7 +161,6 @@ void Peer::Attach(Session* link) {
   choice_.RestartMeasuring();
   UpdateChoice();
   if (link->role.expiring) links_.Renew(link);
-  MarkDirty();
 }
 
 void Peer::OnOtherProcess() {
@@ -204,7 +203,6 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
     SetState(PeerState::kSettling, reason, text);
   }
   if (could_carry && !links_.can_carry()) OnDisconnected();
-  MarkDirty();
 }
 
 void Peer::OnAllLinksGone() {

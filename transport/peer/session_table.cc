@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "base/erase_if.h"
 
 namespace hawser {
 
@@ -84,11 +85,8 @@ void SessionTable::Tick() {
 }
 
 void SessionTable::DeleteClosed() {
-  sessions_.erase(std::remove_if(sessions_.begin(), sessions_.end(),
-                                 [](const std::unique_ptr<Session>& session) {
-                                   return session->state() == SessionState::kClosed;
-                                 }),
-                  sessions_.end());
+  EraseIf(&sessions_,
+          [](const auto& session) { return session->state() == SessionState::kClosed; });
 }
 
 }  // namespace hawser

@@ -95,7 +95,6 @@ class AdmissionControl {
 
   // Records that messages have left their queue. Returns true if the queue has refused a message
   // and is now half empty: then OnWritable must be called.
-  bool Leave(Lane lane, uint64_t bytes) { return Leave(lane, Tally{1, bytes}); }
   bool Leave(Lane lane, Tally left) {
     Queue& queue = queues_[static_cast<int>(lane)];
     const Tally queued = queue.Subtract(left);

@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "tests/support/fake_node.h"
 #include "tests/support/test_messages.h"
-#include "transport/peer/link_compression.h"
+#include "transport/peer/frame_channel.h"
 
 namespace hawser {
 namespace {

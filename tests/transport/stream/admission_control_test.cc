@@ -25,7 +25,7 @@ class AdmissionControlTest : public ::testing::Test {
   SendResult Enter(uint64_t bytes, Lane lane = Lane::kAppend) {
     return admission_.TryEnter(lane, bytes);
   }
-  bool Leave(uint64_t bytes) { return admission_.Leave(Lane::kAppend, bytes); }
+  bool Leave(uint64_t bytes) { return admission_.Leave(Lane::kAppend, {1, bytes}); }
 
   AdmissionControl admission_{7, SmallQueues()};
 };

@@ -13,6 +13,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
+#include "base/erase_if.h"
 #include "base/mutex.h"
 
 namespace hawser {
@@ -243,14 +244,13 @@ bool Connector::Collect() {
     attempts_.clear();
     return true;
   }
-  const auto failed = [this](const std::unique_ptr<Attempt>& attempt) {
+  EraseIf(&attempts_, [this](const std::unique_ptr<Attempt>& attempt) {
     if (attempt->error().empty()) return false;
     error_ = attempt->error();
     // After a failed attempt, the next one starts immediately.
     next_attempt_ns_ = 0;
     return true;
-  };
-  attempts_.erase(std::remove_if(attempts_.begin(), attempts_.end(), failed), attempts_.end());
+  });
   return false;
 }
 

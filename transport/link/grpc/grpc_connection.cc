@@ -90,7 +90,6 @@ void GrpcConnection::ReleaseBuffer() {
 }
 
 void GrpcConnection::Read() {
-  read_due_ = false;
   PrepareBuffer();
   const char* const begin = buffer_->end();
   const size_t room = buffer_->room();
@@ -296,7 +295,7 @@ int64_t GrpcConnection::Tick(int64_t now_ns) {
     return kNever;
   }
   if (in_use()) unused_since_ns_ = 0;
-  // The peer is not responsible for the time that a handshake waits for this node.
+  // A handshake is not ended while its next step waits for this node.
   if (in_use() || step_due_) return expiry_deadline_ns_;
   if (unused_since_ns_ == 0) unused_since_ns_ = now_ns;
   const int64_t patience_ns = accepted_ && links_.empty() ? CallTimeoutNs() : kLingerNs;

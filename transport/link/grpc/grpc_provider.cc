@@ -301,13 +301,11 @@ void GrpcProvider::Tick(int64_t now_ns) {
     const int64_t deadline_ns = connections_[i]->Tick(now_ns);
     next_deadline_ns_ = std::min(next_deadline_ns_, deadline_ns);
   }
-  const auto is_over = [this](const std::unique_ptr<GrpcConnection>& connection) {
+  EraseIf(&connections_, [this](const std::unique_ptr<GrpcConnection>& connection) {
     if (!connection->over()) return false;
     handshakes_.Remove(connection.get());
     return true;
-  };
-  connections_.erase(std::remove_if(connections_.begin(), connections_.end(), is_over),
-                     connections_.end());
+  });
   ScheduleHandshake(now_ns);
 }
 

@@ -14,6 +14,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "base/erase_if.h"
 #include "transport/link/address.h"
 #include "transport/link/grpc/connector.h"
 #include "transport/link/grpc/grpc_connection.h"
@@ -110,11 +111,7 @@ class HandshakeQueue {
   }
   // Removes a handshake that has ended. Does nothing if it is not in the queue.
   void Remove(const GrpcConnection* connection) {
-    handshakes_.erase(std::remove_if(handshakes_.begin(), handshakes_.end(),
-                                     [connection](const Handshake& other) {
-                                       return other.connection == connection;
-                                     }),
-                      handshakes_.end());
+    EraseIf(&handshakes_, [&](const Handshake& other) { return other.connection == connection; });
   }
 
   // Returns the connection whose step must be done now, or nullptr if there is none.

@@ -93,32 +93,25 @@ class Http2Session::Callbacks {
     self->header_bytes_ += name_length + value_length + 32;
     if (self->header_bytes_ > kHeaderBytesMax) return Fail(self, "headers of more than 8 KiB");
     GrpcHeaders& headers = self->headers_;
-    const struct {
-      absl::string_view name;
-      std::string* value;
-    } known[] = {{":method", &headers.method},
-                 {":path", &headers.path},
-                 {"content-type", &headers.content_type},
-                 {":status", &headers.status},
-                 {"grpc-status", &headers.grpc_status},
-                 {"grpc-message", &headers.grpc_message}};
+    const std::pair<absl::string_view, std::string*> known[] = {
+        {":method", &headers.method},
+        {":path", &headers.path},
+        {"content-type", &headers.content_type},
+        {":status", &headers.status},
+        {"grpc-status", &headers.grpc_status},
+        {"grpc-message", &headers.grpc_message}};
     const absl::string_view field(reinterpret_cast<const char*>(name), name_length);
-    for (const auto& entry : known) {
-      if (entry.name == field) {
-        entry.value->assign(reinterpret_cast<const char*>(value), value_length);
-      }
+    for (const auto& [known_name, text] : known) {
+      if (known_name == field) text->assign(reinterpret_cast<const char*>(value), value_length);
     }
     return 0;
   }
 
   static void Report(Http2Session* self, Http2Event::Kind kind, int32_t stream,
                      std::string error = {}) {
-    self->events_.emplace_back();
-    Http2Event& event = self->events_.back();
-    event.kind = kind;
-    event.stream = stream;
-    event.error = std::move(error);
-    if (kind == Http2Event::Kind::kHeaders) event.headers = std::move(self->headers_);
+    GrpcHeaders headers =
+        kind == Http2Event::Kind::kHeaders ? std::move(self->headers_) : GrpcHeaders();
+    self->events_.push_back({kind, stream, std::move(error), std::move(headers)});
   }
 
   static int OnFrame(nghttp2_session*, const nghttp2_frame* frame, void* user) {
@@ -184,7 +177,6 @@ class Http2Session::Callbacks {
     const int32_t stream = std::exchange(self->refused_stream_, 0);
     if (stream == 0) return;
     nghttp2_submit_rst_stream(self->session_, NGHTTP2_FLAG_NONE, stream, NGHTTP2_NO_ERROR);
-    self->control_due_ = true;
   }
 
   static int OnStreamClosed(nghttp2_session*, int32_t stream, uint32_t error, void* user) {

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/big_endian.h"
 #include "base/check.h"
+#include "base/erase_if.h"
 #include "transport/link/grpc/stream_buffers.h"
 
 namespace hawser {
@@ -70,9 +71,7 @@ bool Http2FrameHead::IsWindowUpdate() const {
 }
 
 void DataStreams::Remove(int32_t stream) {
-  streams_.erase(std::remove_if(streams_.begin(), streams_.end(),
-                                [stream](const Stream& other) { return other.id == stream; }),
-                 streams_.end());
+  EraseIf(&streams_, [stream](const Stream& other) { return other.id == stream; });
 }
 
 bool DataStreams::Send() {
@@ -180,8 +179,8 @@ int32_t Http2Session::Call(const std::string& authority, const std::string& path
                                Field("user-agent", "hawser")};
   nghttp2_data_provider provider{{}, &EndSource};
   provider.source.ptr = source;
-  const int32_t stream = nghttp2_submit_request(
-      session_, nullptr, fields, sizeof(fields) / sizeof(fields[0]), &provider, nullptr);
+  const int32_t stream =
+      nghttp2_submit_request(session_, nullptr, fields, std::size(fields), &provider, nullptr);
   HAWSER_CHECK(stream > 0);
   streams_.Add(stream, source, /*receives=*/false);
   control_due_ = true;
@@ -307,10 +306,7 @@ bool Http2Session::BeginFrame(absl::string_view head) {
     char* const field = &passed[Http2FrameHead::kBytes];
     const uint32_t increment = LoadBig32(field) & 0x7fffffff;
     const uint32_t rest = streams_.OnWindowUpdate(frame.stream, increment);
-    if (rest == 0 && increment > 0) {
-      control_due_ = true;
-      return SpendControlFrames(1);
-    }
+    if (rest == 0 && increment > 0) return SpendControlFrames(1);
     StoreBig32(rest, field);
   }
   size_t taken;

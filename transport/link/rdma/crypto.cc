@@ -21,15 +21,6 @@ void Add(EVP_MAC_CTX* context, absl::string_view bytes) {
                               bytes.size()) == 1);
 }
 
-EVP_MAC_CTX* NewContext() {
-  EVP_MAC* mac = EVP_MAC_fetch(nullptr, "HMAC", nullptr);
-  HAWSER_CHECK(mac != nullptr);
-  EVP_MAC_CTX* context = EVP_MAC_CTX_new(mac);
-  EVP_MAC_free(mac);
-  HAWSER_CHECK(context != nullptr);
-  return context;
-}
-
 // The size of a key of AES-256.
 constexpr size_t kKeyBytes = 32;
 
@@ -127,8 +118,12 @@ class Encryption : public FrameProtection {
 
 }  // namespace
 
-Hmac::Hmac(const TicketKey& key, absl::string_view purpose, absl::string_view first)
-    : context_(NewContext()) {
+Hmac::Hmac(const TicketKey& key, absl::string_view purpose, absl::string_view first) {
+  EVP_MAC* const mac = EVP_MAC_fetch(nullptr, "HMAC", nullptr);
+  HAWSER_CHECK(mac != nullptr);
+  context_ = EVP_MAC_CTX_new(mac);
+  EVP_MAC_free(mac);
+  HAWSER_CHECK(context_ != nullptr);
   char digest[] = "SHA256";
   const OSSL_PARAM parameters[] = {
       OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, digest, 0),
@@ -224,14 +219,9 @@ std::unique_ptr<FrameProtection> FrameProtection::Create(RdmaSecurity security,
                                                          absl::string_view own_proof,
                                                          absl::string_view remote_proof,
                                                          uint64_t frames_per_key) {
-  switch (security) {
-    case RdmaSecurity::kMac:
-      return std::make_unique<MacProtection>(key);
-    case RdmaSecurity::kAead:
-      return std::make_unique<Encryption>(key, own_proof, remote_proof, frames_per_key);
-    default:
-      return nullptr;
-  }
+  if (security == RdmaSecurity::kMac) return std::make_unique<MacProtection>(key);
+  if (security != RdmaSecurity::kAead) return nullptr;
+  return std::make_unique<Encryption>(key, own_proof, remote_proof, frames_per_key);
 }
 
 }  // namespace hawser

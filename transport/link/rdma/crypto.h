@@ -36,7 +36,7 @@ class Hmac {
   Mac Of(absl::string_view bytes) const;
 
  private:
-  evp_mac_ctx_st* const context_;
+  evp_mac_ctx_st* context_;
 };
 
 // Returns true if `a` and `b` are equal. The time that the comparison takes does not depend on

@@ -143,8 +143,7 @@ void RdmaProvider::OnRejected(RdmaLink* link, const RdmaConnector::Event& event)
           ? absl::StrCat("the peer refuses the connection or does not listen (status ",
                          event.status, ")")
           : absl::StrCat("the peer refuses the connection: ", CloseReasonName(reason));
-  if (reason == CloseReason::kUnauthenticated) return link->DownUnauthenticated(text);
-  link->Down(text);
+  link->Down(text, reason == CloseReason::kUnauthenticated);
 }
 
 CloseReason RdmaProvider::Accept(const RdmaConnector::Event& request) {
@@ -167,7 +166,6 @@ CloseReason RdmaProvider::Accept(const RdmaConnector::Event& request) {
   SetProofs(/*dialer=*/false, asked, response, &terms);
   link->Agree(terms);
   link->deadline_ns = verbs_->NowNs() + options_.tuning.hello_timeout_ms * kMs;
-  next_deadline_ns_ = std::min(next_deadline_ns_, link->deadline_ns);
   device_calls_->Run([connector = connector_.get(), link, id = request.request,
                       response] { return connector->Accept(link->endpoint(), id, response); },
                      [this, link](const absl::Status& status) {
@@ -198,7 +196,7 @@ void RdmaProvider::OnEstablished(RdmaLink* link, const std::string& data) {
   AcceptData accept;
   if (!DecodeAccept(data, &accept) || !AcceptMacHolds(data, terms.key, request) ||
       accept.security != terms.security || !SlotBytesAllowed(accept.slot_bytes)) {
-    return link->DownUnauthenticated("the peer has not proven the ticket");
+    return link->Down("the peer has not proven the ticket", /*unauthenticated=*/true);
   }
   terms.remote_slot_bytes = accept.slot_bytes;
   SetProofs(/*dialer=*/true, request, data, &terms);

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "base/erase_if.h"
 #include "base/log.h"
 #include "transport/link/rdma/ticket_book.h"
 
@@ -108,12 +109,11 @@ RdmaListeners::State RdmaListeners::Update(bool has_devices) {
       has_devices ? PermittedHosts() : std::vector<std::string>();
   state_.absence = has_devices ? absl::StrCat("this host does not have the IP address of ", option_)
                                : std::string(kNoRdmaDevice);
-  const auto gone = std::stable_partition(
-      listeners_.begin(), listeners_.end(),
-      [&hosts](const Listener& listener) { return Contains(hosts, listener.host); });
-  std::for_each(gone, listeners_.end(),
-                [this](const Listener& listener) { verbs_->DestroyId(listener.id); });
-  listeners_.erase(gone, listeners_.end());
+  EraseIf(&listeners_, [&](const Listener& listener) {
+    if (Contains(hosts, listener.host)) return false;
+    verbs_->DestroyId(listener.id);
+    return true;
+  });
   for (const std::string& host : hosts) {
     const bool listens = std::any_of(listeners_.begin(), listeners_.end(),
                                      [&host](const Listener& l) { return l.host == host; });
@@ -154,7 +154,6 @@ absl::Status RdmaListeners::Listen(const std::string& host) {
     verbs_->DestroyId(id);
     return status;
   }
-  id->context = nullptr;
   port = PortOf(&id->route.addr.src_addr);
   listeners_.push_back({id, host});
   return absl::OkStatus();
@@ -211,8 +210,6 @@ std::vector<RdmaConnector::Event> RdmaConnector::TakeEvents() {
 
 bool RdmaConnector::Handle(rdma_cm_id* id, Event* event) {
   if (event->type == RDMA_CM_EVENT_CONNECT_REQUEST) {
-    // The new id has the context of its listener.
-    id->context = nullptr;
     event->request = id;
     event->source = HostOf(&id->route.addr.dst_addr);
     requests_.push_back(id);
@@ -350,12 +347,11 @@ void RdmaConnector::CloseRemovedDevices() {
   const bool in_use = std::any_of(removed_.begin(), removed_.end(),
                                   [this](const ibv_context* device) { return InUse(device); });
   if (removed_.empty() || in_use) return;
-  const auto is_removed = [this](const std::unique_ptr<RdmaDevice>& device) {
+  EraseIf(&devices_, [this](const std::unique_ptr<RdmaDevice>& device) {
     const bool removed = std::count(removed_.begin(), removed_.end(), device->context()) > 0;
     if (removed) host_memory_.RemoveDevice(device.get());
     return removed;
-  };
-  devices_.erase(std::remove_if(devices_.begin(), devices_.end(), is_removed), devices_.end());
+  });
   removed_.clear();
   verbs_->ForgetRemovedDevices();
 }

@@ -133,7 +133,6 @@ int RdmaDevice::Hold(const rdma_cm_id* id) {
   if (!ToSocketAddress(HostOf(&id->route.addr.src_addr), 0, &address)) return EADDRNOTAVAIL;
   id_ = verbs_->CreateId(id->channel);
   if (id_ == nullptr) return errno;
-  id_->context = nullptr;
   if (const int error = verbs_->BindAddr(id_, address.get()); error != 0) return error;
   return id_->verbs == context_ ? 0 : ENODEV;
 }

@@ -143,10 +143,7 @@ void RdmaEndpoint::OnAccepted() {
 }
 
 rdma_cm_id* RdmaEndpoint::Abandon() {
-  if (qp_ != nullptr) {
-    verbs_->DestroyQp(id_);
-    qp_ = nullptr;
-  }
+  if (std::exchange(qp_, nullptr) != nullptr) verbs_->DestroyQp(id_);
   if (queue_ != nullptr) verbs_->DestroyCq(std::exchange(queue_, nullptr));
   if (channel_ != nullptr) verbs_->DestroyCompChannel(std::exchange(channel_, nullptr));
   // The queue pair is destroyed, so the NIC no longer uses the posted slots.

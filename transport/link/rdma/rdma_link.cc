@@ -1,11 +1,15 @@
-// Starts and ends links over queue pairs.
-
 #include "transport/link/rdma/rdma_link.h"
 
 #include <algorithm>
+#include <cstring>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "base/check.h"
+#include "base/erase_if.h"
 #include "transport/link/rdma/rdma_provider.h"
+#include "transport/memory/receive_memory.h"
+#include "transport/wire/frame.h"
 
 namespace hawser {
 namespace {
@@ -13,6 +17,35 @@ namespace {
 // At least every 32nd send requests a completion. If the ring of send slots is small, the interval
 // is half of the ring.
 constexpr uint32_t kSignalIntervalMax = 32;
+
+// How many completions Poll handles before other links are polled.
+constexpr int kPollMax = 64;
+// How many frames may wait for a send slot. Credit allows fewer.
+constexpr size_t kBacklogMax = 8192;
+
+// The id of a request identifies a receive slot, or the sends before the frame number `up_to`. All
+// other fields of a failed completion are unreliable.
+uint64_t SendId(uint32_t up_to) { return uint64_t{up_to} << 1 | 1; }
+bool IsSend(uint64_t id) { return (id & 1) != 0; }
+
+const char* StatusText(ibv_wc_status status) {
+  switch (status) {
+    case IBV_WC_RETRY_EXC_ERR:
+      return "no response from the peer: its host, its NIC or the network has failed";
+    case IBV_WC_RNR_RETRY_EXC_ERR:
+      return "the peer has posted no receive request";
+    case IBV_WC_WR_FLUSH_ERR:
+      return "the peer disconnected";
+    case IBV_WC_REM_INV_REQ_ERR:
+    case IBV_WC_LOC_LEN_ERR:
+      return "a frame is larger than its slot";
+    case IBV_WC_LOC_PROT_ERR:
+    case IBV_WC_REM_ACCESS_ERR:
+      return "the memory of a request is not registered";
+    default:
+      return "an RDMA operation failed";
+  }
+}
 
 }  // namespace
 
@@ -42,8 +75,6 @@ void RdmaLink::Agree(const Terms& terms) {
                      (has_trailer() ? kFrameProtectionBytes : 0);
 }
 
-bool RdmaLink::ProofHolds(absl::string_view proof) const { return SameMac(proof, remote_proof_); }
-
 void RdmaLink::Up() {
   up_ = true;
   slots_ = endpoint_.memory()->send_slots();
@@ -63,17 +94,13 @@ void RdmaLink::Fail(std::string text) {
   failure_ = std::move(text);
 }
 
-void RdmaLink::Down(absl::string_view text) {
+void RdmaLink::Down(absl::string_view text, bool unauthenticated) {
+  unauthenticated_ = unauthenticated;
   // Frames that arrived before the failure are still in the completion queue.
   while (up_ && !over_ && !failed_ && Poll() > 0) {
   }
   Fail(std::string(text));
   TellDown();
-}
-
-void RdmaLink::DownUnauthenticated(absl::string_view text) {
-  unauthenticated_ = true;
-  Down(text);
 }
 
 void RdmaLink::TellDown() {
@@ -93,6 +120,250 @@ void RdmaLink::Release() {
     verbs_->AckCqEvents(endpoint_.queue(), std::exchange(unacknowledged_notifications_, 0));
   }
   if (spare_ != nullptr) std::exchange(spare_, nullptr)->Unref();
+}
+
+FrameBuffer RdmaLink::Allocate(size_t bytes) {
+  HAWSER_CHECK(bytes <= options_.slot_bytes);
+  if (backlog_.empty() && SendSlotFree()) return {SendSlot(send_head_ + open_slots_++), bytes};
+  backlog_buffers_.push_back(std::make_unique<char[]>(bytes + kFrameProtectionBytes));
+  return {backlog_buffers_.back().get(), bytes};
+}
+
+bool RdmaLink::CloseSlot(const char* frame, bool sends) {
+  for (uint32_t i = 0; i < open_slots_; ++i) {
+    if (SendSlot(send_head_ + i) != frame) continue;
+    const uint32_t to = sends ? 0 : open_slots_ - 1;
+    if (i != to) std::swap(SendSlot(send_head_ + i), SendSlot(send_head_ + to));
+    --open_slots_;
+    return true;
+  }
+  return false;
+}
+
+void RdmaLink::Discard(FrameBuffer frame) {
+  if (CloseSlot(frame.data, /*sends=*/false)) return;
+  EraseIf(&backlog_buffers_, [frame](const auto& buffer) { return buffer.get() == frame.data; });
+}
+
+void RdmaLink::Send(FrameBuffer frame, size_t bytes) {
+  // The type cannot be read from the frame once it is encrypted.
+  goaway_ = goaway_ || FrameTypeOf(frame.data) == FrameType::kGoaway;
+  if (protection_ != nullptr) {
+    HAWSER_CHECK(bytes + kFrameProtectionBytes <= options_.slot_bytes);
+    bytes = protection_->Protect(frame.data, bytes);
+  }
+  // Frames must not overtake those of the backlog.
+  if (backlog_.empty() && CloseSlot(frame.data, /*sends=*/true)) {
+    Enqueue(bytes);
+  } else {
+    backlog_.emplace_back(frame.data, bytes);
+    Discard(frame);
+    ++counters_.backlogged;
+    if (backlog_.size() > kBacklogMax) Fail("too many frames are waiting for a send slot");
+  }
+  blocked_ = blocked_ || !writable();
+}
+
+void RdmaLink::SendGathered(FrameBuffer frame, size_t bytes,
+                            absl::Span<const GatherSegment> segments, Hold done) {
+  HAWSER_CHECK(backlog_.empty() && segments.size() < endpoint_.segments_max() &&
+               protection_ == nullptr);
+  HAWSER_CHECK(CloseSlot(frame.data, /*sends=*/true));
+  Gathered& gathered = gathered_[send_head_ % options_.send_slots];
+  for (const GatherSegment& segment : segments) {
+    ibv_sge& place = gathered.segments[gathered.count++];
+    place.addr = reinterpret_cast<uint64_t>(segment.bytes.data());
+    place.length = static_cast<uint32_t>(segment.bytes.size());
+    place.lkey = segment.key;
+  }
+  gathered.done = done;
+  ++gathers_;
+  ++counters_.gathered;
+  Enqueue(bytes);
+  blocked_ = blocked_ || !writable();
+}
+
+void RdmaLink::ReleaseGathered(uint32_t up_to) {
+  if (gathers_ == 0) return;
+  for (uint32_t number = send_tail_; number != up_to; ++number) {
+    Gathered& gathered = gathered_[number % options_.send_slots];
+    if (gathered.count == 0) continue;
+    gathered.count = 0;
+    --gathers_;
+    gathered.done.release(gathered.done.argument);
+  }
+}
+
+void RdmaLink::Flush() {
+  while (up_ && !failed_ && send_posted_ != send_head_) {
+    PostChain(std::min(kSendChain, send_head_ - send_posted_));
+  }
+}
+
+void RdmaLink::PostChain(uint32_t count) {
+  chain_gathers_ = false;
+  for (uint32_t i = 0; i < count; ++i) PrepareSend(send_posted_ + i, i);
+  ibv_send_wr& last = send_requests_[count - 1];
+  last.next = nullptr;
+  if (chain_gathers_) {
+    last.send_flags |= IBV_SEND_SIGNALED;
+    signalled_ = send_posted_ + count;
+  }
+  // Only the last request of the chain wakes a sleeping receiver.
+  last.send_flags |= IBV_SEND_SOLICITED;
+  ibv_send_wr* bad;
+  if (const int error = PostSend(endpoint_.qp(), send_requests_.data(), &bad); error != 0) {
+    return Fail(absl::StrCat("cannot post a send: ", std::strerror(std::abs(error))));
+  }
+  send_posted_ += count;
+  ++counters_.send_doorbells;
+  counters_.frames_sent += count;
+}
+
+void RdmaLink::PrepareSend(uint32_t number, uint32_t place) {
+  const auto bytes = static_cast<uint32_t>(frame_bytes_[number % options_.send_slots]);
+  ibv_sge& segment = send_segments_[place * RdmaEndpoint::kSegmentsMax];
+  segment.addr = reinterpret_cast<uint64_t>(SendSlot(number));
+  segment.length = bytes;
+  segment.lkey = endpoint_.memory()->key();
+  ibv_send_wr& request = send_requests_[place];
+  request.wr_id = SendId(number + 1);
+  request.next = &send_requests_[(place + 1) % kSendChain];
+  request.sg_list = &segment;
+  request.num_sge = 1;
+  request.opcode = IBV_WR_SEND;
+  request.send_flags = 0;
+  const Gathered& gathered = gathered_[number % options_.send_slots];
+  if (gathered.count != 0) {
+    std::copy_n(gathered.segments.begin(), gathered.count, &segment + 1);
+    request.num_sge += static_cast<int>(gathered.count);
+    // The application waits until its memory is released, so the chain must request a completion.
+    chain_gathers_ = true;
+  } else if (bytes <= endpoint_.inline_bytes_max()) {
+    request.send_flags |= IBV_SEND_INLINE;
+    ++counters_.inlined;
+  }
+  // Close waits until GOAWAY is sent, so GOAWAY requests a completion.
+  const bool last = goaway_ && backlog_.empty() && number + 1 == send_head_;
+  if (last || number + 1 - signalled_ >= signal_interval_) {
+    request.send_flags |= IBV_SEND_SIGNALED;
+    signalled_ = number + 1;
+  }
+}
+
+int RdmaLink::Poll() {
+  if (failed_) {
+    const bool notified = events_ == nullptr;
+    TellDown();
+    return notified ? 0 : 1;
+  }
+  ibv_wc completions[kBatch];
+  int total = 0;
+  int count;
+  do {
+    count = PollCq(endpoint_.queue(), kBatch, completions);
+    if (count < 0) Fail("cannot poll the completion queue");
+    if (count > 0 && total == 0) provider_->BeforeEvents();
+    for (int i = 0; i < count; ++i) OnCompletion(completions[i]);
+    total += std::max(count, 0);
+  } while (count == kBatch && total < kPollMax && !failed_);
+  if (blocked_ && writable()) {
+    blocked_ = false;
+    if (events_ != nullptr) events_->OnLinkWritable();
+  }
+  if (closed_ && send_tail_ == send_head_ && backlog_.empty()) over_ = true;
+  if (failed_) TellDown();
+  return total;
+}
+
+void RdmaLink::OnCompletion(const ibv_wc& completion) {
+  if (IsSend(completion.wr_id)) {
+    ++counters_.send_completions;
+    if (completion.status == IBV_WC_SUCCESS) return OnSendCompleted(completion.wr_id >> 1);
+  } else {
+    auto* const slot = reinterpret_cast<ReceiveSlot*>(completion.wr_id);
+    slot->posted = false;
+    if (completion.status == IBV_WC_SUCCESS) return OnReceived(slot, completion.byte_len);
+    slot->Unref();
+  }
+  // Only the first failed completion has the reason. The following ones are flushed.
+  Fail(absl::StrCat(StatusText(completion.status), " (status ", completion.status, ", vendor ",
+                    completion.vendor_err, ")"));
+}
+
+void RdmaLink::OnSendCompleted(uint64_t up_to) {
+  ReleaseGathered(static_cast<uint32_t>(up_to));
+  send_tail_ = static_cast<uint32_t>(up_to);
+  if (backlog_.empty()) return;
+  while (!backlog_.empty() && SendSlotFree()) {
+    std::swap(SendSlot(send_head_), SendSlot(send_head_ + open_slots_));
+    Enqueue(backlog_.front().copy(SendSlot(send_head_), options_.slot_bytes));
+    backlog_.pop_front();
+  }
+  Flush();
+}
+
+void RdmaLink::OnReceived(ReceiveSlot* slot, uint32_t bytes) {
+  ++counters_.frames_received;
+  if (events_ == nullptr && !closed_) provider_->OnAccepted(this);
+  if (events_ == nullptr) return Repost(slot);
+  if (const char* const error =
+          protection_ ? protection_->Restore(slot->data(), &bytes) : nullptr) {
+    events_->OnProtocolError(error);
+    return Repost(slot);
+  }
+  if (spare_ == nullptr) spare_ = endpoint_.memory()->Take();
+  const absl::string_view frame(slot->data(), bytes);
+  if (spare_ == nullptr) {
+    DeliverCopy(frame);
+    return Repost(slot);
+  }
+  events_->OnFrame(slot, frame);
+  if (!slot->shared()) return Repost(slot);
+  // The frame is still referenced, so the spare slot is posted instead.
+  slot->Unref();
+  Repost(std::exchange(spare_, nullptr));
+}
+
+void RdmaLink::DeliverCopy(absl::string_view frame) {
+  ReceiveBlock* block = ReceiveBlock::Make(frame.size());
+  if (block == nullptr) return Fail("out of memory for a frame");
+  ++counters_.copied_out;
+  frame.copy(block->data(), frame.size());
+  events_->OnFrame(block, absl::string_view(block->data(), frame.size()));
+  block->Unref();
+}
+
+void RdmaLink::Repost(ReceiveSlot* slot) {
+  if (const int error = endpoint_.Repost(slot); error != 0) {
+    Fail(absl::StrCat("cannot post a receive: ", std::strerror(std::abs(error))));
+  }
+}
+
+void RdmaLink::Arm() {
+  // Completions of sends matter only if the user waits to write or the link is closing. Otherwise,
+  // only requests that the peer has marked as solicited wake the thread.
+  const bool all = blocked_ || closed_;
+  if (armed_ && (armed_for_all_ || !all)) return;
+  if (RequestNotify(endpoint_.queue(), /*solicited_only=*/!all) != 0) {
+    return Fail("cannot request notifications of completions");
+  }
+  armed_ = true;
+  armed_for_all_ = all;
+}
+
+int RdmaLink::OnReady(uint32_t /*events*/) {
+  // AckCqEvents takes a lock, so several notifications are acknowledged together.
+  constexpr unsigned kAcknowledgeTogether = 64;
+  ibv_cq* queue;
+  if (verbs_->GetCqEvent(endpoint_.channel(), &queue) != 0) return 0;
+  armed_ = false;
+  ++counters_.wakes;
+  provider_->OnNotified();
+  if (++unacknowledged_notifications_ == kAcknowledgeTogether) {
+    verbs_->AckCqEvents(queue, std::exchange(unacknowledged_notifications_, 0));
+  }
+  return 0;
 }
 
 }  // namespace hawser

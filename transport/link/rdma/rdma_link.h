@@ -30,7 +30,7 @@ struct RdmaCounters {
   uint64_t send_completions = 0;
   uint64_t inlined = 0;
   uint64_t gathered = 0;    // Frames whose payload was sent without a copy.
-  uint64_t backlogged = 0;  // Frames that were copied because there was no free send slot.
+  uint64_t backlogged = 0;  // Frames that were copied to wait for a free send slot.
   uint64_t copied_out = 0;  // Received frames that were copied because all spare slots were leased.
   uint64_t wakes = 0;       // Notifications of the completion channel.
 };
@@ -38,8 +38,7 @@ struct RdmaCounters {
 // Sends frames from a ring of registered slots, and receives frames into posted slots.
 //
 // Created and owned by the RdmaProvider, which opens and closes the endpoint on another thread, and
-// destroys the link after that. rdma_link.cc starts and ends links, rdma_link_datapath.cc sends and
-// receives frames.
+// destroys the link after that.
 //
 // Memory: the NIC may read the slot and the gathered payload of a frame from Flush until the
 // completion of a signalled send at or after the frame. The NIC may write to a receive slot from
@@ -75,7 +74,7 @@ class RdmaLink : public Link, public DescriptorEvents {
   PathProperties path() const override { return {endpoint_.path_mtu(), 0}; }
   uint32_t frame_bytes_max() const override { return frame_bytes_max_; }
   std::string Proof() const override { return own_proof_; }
-  bool ProofHolds(absl::string_view proof) const override;
+  bool ProofHolds(absl::string_view proof) const override { return SameMac(proof, remote_proof_); }
   bool has_trailer() const override { return protection_ != nullptr; }
   bool writable() const override {
     return up_ && send_head_ + open_slots_ - send_tail_ + kSendSlotsReserved < options_.send_slots;
@@ -127,16 +126,14 @@ class RdmaLink : public Link, public DescriptorEvents {
 
   // Handles available completions, up to a limit. Returns the number of handled completions.
   int Poll();
-  // Requests a notification for the next completion that needs attention. Returns false if the
-  // request fails. There is no notification for completions that are already in the queue, so Poll
-  // must be called once more after Arm.
-  bool Arm();
+  // Requests a notification for the next completion that needs attention. There is none for
+  // completions that are already in the queue, so Poll must be called once more after Arm.
+  void Arm();
 
   // Called when the connection has failed or the peer has closed it. Delivers the frames that have
-  // arrived, then notifies the user.
-  void Down(absl::string_view text);
-  // Does the same as Down, for a peer that has not proven its identity.
-  void DownUnauthenticated(absl::string_view text);
+  // arrived, then notifies the user. `unauthenticated` means that the peer has not proven its
+  // identity.
+  void Down(absl::string_view text, bool unauthenticated = false);
   // Marks the link as failed. The next Poll notifies the user.
   void Fail(std::string text);
   bool failed() const { return failed_; }
@@ -166,16 +163,8 @@ class RdmaLink : public Link, public DescriptorEvents {
     std::array<ibv_sge, kGatherSegmentsMax> segments;
     Hold done;
   };
-  // A copy of a frame for which there was no free send slot.
-  struct Backlogged {
-    std::unique_ptr<char[]> data;
-    size_t bytes;
-  };
 
-  // rdma_link.cc
   void TellDown();
-
-  // rdma_link_datapath.cc
   bool SendSlotFree() const { return send_head_ + open_slots_ - send_tail_ < options_.send_slots; }
   // Returns the slot of the frame `number`. The slots of the frames that are being built are those
   // of the next numbers.
@@ -183,11 +172,9 @@ class RdmaLink : public Link, public DescriptorEvents {
   // Ends the building of a frame, whose slot becomes that of the next frame to send if `sends`.
   // Returns false if the frame is not in a slot.
   bool CloseSlot(const char* frame, bool sends);
-  std::unique_ptr<char[]> TakeBacklogBuffer(const char* frame);
-  void Enqueue(size_t bytes);
+  void Enqueue(size_t bytes) { frame_bytes_[send_head_++ % options_.send_slots] = bytes; }
   void PostChain(uint32_t count);
   void PrepareSend(uint32_t number, uint32_t place);
-  void AddSegments(const Gathered& gathered, ibv_send_wr* request);
   // Releases the Holds of the frames before number `up_to`, which the NIC no longer reads.
   void ReleaseGathered(uint32_t up_to);
   void Repost(ReceiveSlot* slot);
@@ -195,9 +182,6 @@ class RdmaLink : public Link, public DescriptorEvents {
   void OnSendCompleted(uint64_t up_to);
   void OnReceived(ReceiveSlot* slot, uint32_t bytes);
   void DeliverCopy(absl::string_view frame);
-  // Restores the original frame in `slot`. Reports an error and returns false if that is
-  // impossible.
-  bool Restore(ReceiveSlot* slot, uint32_t* bytes);
 
   Verbs* const verbs_;
   RdmaProvider* const provider_;
@@ -228,8 +212,8 @@ class RdmaLink : public Link, public DescriptorEvents {
   uint32_t signalled_ = 0;    // One more than the number of the last signalled frame.
   bool blocked_ = false;      // True if the user waits for OnLinkWritable.
   bool goaway_ = false;  // True if the user has sent GOAWAY, which is the last frame of a link.
-  std::vector<uint32_t> frame_bytes_;
-  std::deque<Backlogged> backlog_;
+  std::vector<size_t> frame_bytes_;
+  std::deque<std::string> backlog_;  // Copies of frames that wait for a free send slot.
   // Returned by Allocate if there was no free slot.
   std::vector<std::unique_ptr<char[]>> backlog_buffers_;
   std::array<ibv_send_wr, kSendChain> send_requests_{};

@@ -88,8 +88,7 @@ class AddressChanges {
     address.nl_groups = RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR;
     if (socket_ < 0) return;
     if (bind(socket_, reinterpret_cast<sockaddr*>(&address), sizeof(address)) == 0) return;
-    close(socket_);
-    socket_ = -1;
+    close(std::exchange(socket_, -1));
   }
   AddressChanges(const AddressChanges&) = delete;
   AddressChanges& operator=(const AddressChanges&) = delete;

@@ -107,6 +107,7 @@ class Verbs {
 
   virtual rdma_event_channel* CreateEventChannel() = 0;
   virtual void DestroyEventChannel(rdma_event_channel* channel) = 0;
+  // The context of a new id is nullptr, and so is that of the requests to a listener.
   virtual rdma_cm_id* CreateId(rdma_event_channel* channel) = 0;
   // Destroys `id` and drops its events that were not fetched. REQUIRES: all fetched events of `id`
   // were acknowledged.
