@@ -164,6 +164,7 @@ void TransferTable::Shutdown() {
 }
 
 void TransferTable::Describe(TransportStatus* status) const {
+  status->transfers.clear();
   for (const auto& [call, transfer] : outgoing_) {
     const auto& header = transfer->header();
     status->transfers.push_back(

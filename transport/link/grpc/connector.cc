@@ -117,13 +117,9 @@ class Connector::Attempt : public DescriptorEvents {
       : poller_(poller), changed_(changed) {
     text_ = address.ToString();
     socket_ = socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (socket_ < 0 || !poller_->Watch(socket_, EPOLLOUT | EPOLLET, this).ok()) {
-      Fail(errno);
-    } else if (connect(socket_, address.get(), sizeof(address.storage)) == 0) {
-      connected_ = true;
-    } else if (errno != EINPROGRESS) {
-      Fail(errno);
-    }
+    const bool watched = socket_ >= 0 && poller_->Watch(socket_, EPOLLOUT | EPOLLET, this).ok();
+    connected_ = watched && connect(socket_, address.get(), sizeof(address.storage)) == 0;
+    if (!watched || (!connected_ && errno != EINPROGRESS)) Fail(errno);
   }
   ~Attempt() override { Close(); }
 
