@@ -30,6 +30,11 @@ THREADED_TESTS = [
     "//tests/sketches/...", "//tests/transport/link/...",
     # The simulated NIC and the nodes that use it run on one thread.
     "-//tests/transport/link/rdma/...",
+    # These parts of links start no thread and share nothing.
+    *(f"-//tests/transport/link{name}_test" for name in (
+        ":address", ":path_table", "/grpc:data_streams", "/grpc:frames_reader",
+        "/grpc:grpc_status", "/grpc:handshake_queue", "/grpc:http2_session", "/grpc:output_queue",
+        "/recording:recording", "/security:certificates", "/security:identity")),
     "//tests/transport:ownership_test", "//tests/transport:payload_pool_test",
     "//tests/transport:transport_test", "//tests/transport/calls:transport_calls_test",
     "//tests/transport/memory:message_pool_test", "//tests/transport/node/...",
