@@ -75,7 +75,7 @@ class AdminServerTest : public ::testing::Test {
                     uint64_t node, Request request = {}) {
     request.set_node(node);
     Response response;
-    return (stub_.get()->*method)(Permitted().get(), request, &response).error_code();
+    return (*stub_.*method)(Permitted().get(), request, &response).error_code();
   }
   // Calls ListStreams with a request that has an unknown field of 128 to 16383 `bytes`.
   StatusCode ListWithPadding(grpc::ClientContext* context, size_t bytes) {

@@ -267,7 +267,7 @@ TEST_F(PayloadCompressorTest, OnlyBlocksOfLast16MiBAreKept) {
   const auto compress = [this](size_t number) {
     std::string payload = absl::StrCat(number);
     payload.resize(kBlockBytesMax, 'a');
-    const std::weak_ptr<const CompressedBlock> block = compressor_.Compress(1, payload);
+    std::weak_ptr<const CompressedBlock> block = compressor_.Compress(1, payload);
     Work();
     return block;
   };

@@ -28,8 +28,9 @@ class RaftIoTest : public ScriptedServerTest {
   };
 
   RaftIoTest() {
-    for (raft_entry& entry : entries_)
+    for (raft_entry& entry : entries_) {
       entry = {1, RAFT_COMMAND, {&data_[0], data_.size()}, nullptr};
+    }
     hawser_raft_io_options_init(&c_options_);
     c_options_.cluster_id = "test";
     c_options_.grpc_only = 1;

@@ -117,8 +117,8 @@ TEST(FrameTest, LaneIsRejectedIfTypeDoesNotAllowIt) {
       frame[1] = static_cast<char>((frame[1] & ~3) | lane);
       bool allowed = lane == 3;
       if (type == FrameType::kData) allowed = lane < 3;
-      if (type == FrameType::kFragment)
-        allowed = lane == 1 || lane == 2;  // URGENT has no fragments.
+      // URGENT has no fragments.
+      if (type == FrameType::kFragment) allowed = lane == 1 || lane == 2;
       EXPECT_EQ(Decode(frame) == CloseReason::kNone, allowed) << FrameTypeName(type) << " " << lane;
     }
   }

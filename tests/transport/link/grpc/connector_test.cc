@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <cerrno>
 #include <functional>
 #include <memory>
 #include <string>
@@ -49,7 +50,7 @@ class Server {
   void BecomeBlackHole() {
     for (int i = 0; i < 4; ++i) {
       clients_.push_back(socket(address_.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK, 0));
-      connect(clients_.back(), address_.get(), bytes_);
+      EXPECT_TRUE(connect(clients_.back(), address_.get(), bytes_) == 0 || errno == EINPROGRESS);
     }
   }
 
