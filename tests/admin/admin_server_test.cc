@@ -75,7 +75,8 @@ class AdminServerTest : public ::testing::Test {
                     uint64_t node, Request request = {}) {
     request.set_node(node);
     Response response;
-    return (*stub_.*method)(Permitted().get(), request, &response).error_code();
+    const auto context = Permitted();
+    return (*stub_.*method)(&*context, request, &response).error_code();
   }
   // Calls ListStreams with a request that has an unknown field of 128 to 16383 `bytes`.
   StatusCode ListWithPadding(grpc::ClientContext* context, size_t bytes) {
