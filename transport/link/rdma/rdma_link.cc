@@ -142,7 +142,9 @@ bool RdmaLink::CloseSlot(const char* frame, bool sends) {
 
 void RdmaLink::Discard(FrameBuffer frame) {
   if (CloseSlot(frame.data, /*sends=*/false)) return;
+  const size_t buffers = backlog_buffers_.size();
   EraseIf(&backlog_buffers_, [frame](const auto& buffer) { return buffer.get() == frame.data; });
+  HAWSER_CHECK(backlog_buffers_.size() + 1 == buffers);
 }
 
 void RdmaLink::Send(FrameBuffer frame, size_t bytes) {
