@@ -8,6 +8,7 @@
 #include "absl/time/time.h"
 #include "admin/stream_proto.h"
 #include "base/clock.h"
+#include "base/erase_if.h"
 #include "base/monotonic.h"
 
 namespace hawser::admin {
@@ -67,9 +68,7 @@ bool StatusPoller::Add(std::shared_ptr<Watcher> watcher) {
 
 void StatusPoller::Remove(const Watcher* watcher) {
   MutexLock lock(&mu_);
-  watchers_.erase(std::remove_if(watchers_.begin(), watchers_.end(),
-                                 [&](const auto& each) { return each.get() == watcher; }),
-                  watchers_.end());
+  EraseIf(&watchers_, [&](const auto& each) { return each.get() == watcher; });
 }
 
 SharedSnapshot StatusPoller::newest() const {
