@@ -42,7 +42,10 @@ int main(int argc, char **argv) {
   for (int greeted = 0; greeted < 2;) {
     const char *records;
     const int64_t bytes = hawser_borrow(node, (const void **)&records, -1);
-    if (bytes < 0) return fail("cannot receive");
+    if (bytes < 0) {
+      fprintf(stderr, "cannot receive: error %d\n", (int)bytes);
+      return 1;
+    }
     for (int64_t at = 0; at < bytes; at += ((const hawser_record *)(records + at))->bytes) {
       const hawser_record *record = (const hawser_record *)(records + at);
       if (record->kind == HAWSER_CONNECTED) greet(node, self, record->node);
