@@ -8,7 +8,7 @@
 mod grpc;
 mod store;
 
-use openraft::{BasicNode, Config, Raft, ServerState, SnapshotPolicy};
+use openraft::{BasicNode, Config, Raft, SnapshotPolicy};
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
@@ -101,7 +101,8 @@ async fn send_snapshot(leader: &Raft<Types, Store>, network: &str) -> Result<[f6
 async fn lead(network: &str, contest: usize) -> Result<()> {
     let (leader, address) = start(network, 1).await?;
     leader.initialize(BTreeMap::from([(1, BasicNode::new(address))])).await?;
-    let term = leader.wait(PATIENCE).state(ServerState::Leader, "server 1 leads").await?.current_term;
+    // A new leader accepts changes of the membership when it has committed its own first entry.
+    let term = leader.wait(PATIENCE).applied_index_at_least(Some(1), "server 1 leads").await?.current_term;
     let followers = [spawn(&["follow", network, "2"])?, spawn(&["follow", network, "3"])?];
     for (id, (_, address)) in (2..).zip(&followers) {
         add_server(&leader, id, address.clone()).await?;

@@ -1,6 +1,6 @@
 //! Three servers in one process replicate 100 entries.
 
-use openraft::{Config, Raft, ServerState};
+use openraft::{Config, Raft};
 use openraft_memstore::{new_mem_store, ClientRequest, IntoMemClientRequest};
 use std::collections::BTreeSet;
 
@@ -21,7 +21,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         servers.push(raft);
     }
     servers[0].initialize(BTreeSet::from([1])).await?;
-    servers[0].wait(None).state(ServerState::Leader, "server 1 leads").await?;
+    // A new leader accepts changes of the membership when it has committed its own first entry.
+    servers[0].wait(None).applied_index_at_least(Some(1), "server 1 leads").await?;
     for id in [2, 3] {
         servers[0].add_learner(id, (), true).await?;
     }

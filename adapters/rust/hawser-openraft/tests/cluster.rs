@@ -59,7 +59,8 @@ async fn leader_and_two_servers() -> Vec<Server> {
     let servers = vec![server(1).await, server(2).await, server(3).await];
     connect(&servers);
     servers[0].raft.initialize(BTreeSet::from([1])).await.unwrap();
-    servers[0].raft.wait(PATIENCE).state(ServerState::Leader, "server 1 leads").await.unwrap();
+    // A new leader accepts changes of the membership when it has committed its own first entry.
+    servers[0].raft.wait(PATIENCE).applied_index_at_least(Some(1), "server 1 leads").await.unwrap();
     servers
 }
 
