@@ -115,6 +115,16 @@ def clang_format():
                 skip_reason=needs_version_14(program))
 
 
+def go_and_rust_formats() -> list[Step]:
+    """Returns checks of all Go and Rust files, including those that no test builds."""
+    # gofmt exits with 0 if it lists a file.
+    gofmt = ["bash", "-o", "pipefail", "-c", 'gofmt -l "$@" | { ! grep .; }', "-"]
+    rustfmt = ["rustfmt", "--check", "--edition=2021", "--config-path=adapters/rust"]
+    return [Step(name, [*command, *files_of_git(pattern)],
+                 skip_reason="" if shutil.which(name) else f"{name} is not installed")
+            for name, command, pattern in (("gofmt", gofmt, "*.go"), ("rustfmt", rustfmt, "*.rs"))]
+
+
 def python_checks():
     """Returns a linter for all Python files, and a type checker for those of the product."""
     # The distribution's packages install the checkers for this interpreter. A newer one can come
@@ -150,6 +160,7 @@ def steps_to_run(how_much):
     style = [
         Step("shellcheck", ["shellcheck", "-x", *shell_scripts()]),
         clang_format(),
+        *go_and_rust_formats(),
         *python_checks(),
     ]
     rdma_vm = Step("rdma-vm", ["tools/rdma_vm_checks.py", "--config=opt"], is_rdma_vm=True)

@@ -1,4 +1,4 @@
-"""Formats, checks and tests the Go modules of adapters/go with an installed Hawser."""
+"""Checks and tests the Go modules of adapters/go with an installed Hawser."""
 
 import os
 import pwd
@@ -50,7 +50,6 @@ class GoTest(unittest.TestCase):
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
         if download.returncode != 0:
             self.skipTest(f"Go cannot download modules: {download.stdout.strip()[-200:]}")
-        self.assertEqual("", installed.run(["gofmt", "-l", "."], cwd=directory))
         # `go test` also runs the important checks of `go vet`.
         for command in (["go", "vet", "."], ["go", "test", "."]):
             installed.run(command, cwd=directory, env=self.environment)

@@ -1,4 +1,4 @@
-"""Formats, checks and tests the crates of adapters/rust with an installed Hawser."""
+"""Checks and tests the crates of adapters/rust with an installed Hawser."""
 
 import os
 import pwd
@@ -37,10 +37,9 @@ class RustTest(unittest.TestCase):
         if fetch.returncode != 0:
             self.skipTest(f"Cargo cannot download crates: {fetch.stdout.strip()[-200:]}")
         # Cargo.lock has a version 0.10.0-alpha of openraft.
-        for command in (["fmt", "--all", "--check"],
-                        ["clippy", "--features=alpha", "--all-targets", "--", "-D", "warnings"],
-                        ["test", "--features=alpha"]):
-            installed.run(["cargo", *command], cwd=sources, env=environment)
+        # With clippy as the compiler, one build serves for its checks and for the tests.
+        installed.run(["cargo", "test", "--features=alpha"], cwd=sources, env={
+            **environment, "RUSTC_WORKSPACE_WRAPPER": "clippy-driver", "RUSTFLAGS": "-Dwarnings"})
 
 
 if __name__ == "__main__":
