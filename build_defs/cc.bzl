@@ -1,7 +1,7 @@
 """The project's C++ rules, with its warnings and the libraries that every test links."""
 
 load("@rules_cc//cc:defs.bzl", "cc_binary", "cc_library", "cc_test")
-load("//build_defs:precompiled.bzl", "PRECOMPILED_COPTS", "PRECOMPILED_DEPS")
+load("//build_defs:precompiled.bzl", "precompiled_copts", "precompiled_deps")
 
 # The warnings of this project. .bazelrc makes them errors.
 HAWSER_COPTS = [
@@ -44,8 +44,8 @@ def hawser_cc_library(name, copts = [], deps = [], **kwargs):
         copts = HAWSER_COPTS + copts + select({
             "//build_defs:opt": ["-fomit-frame-pointer"],
             "//conditions:default": [],
-        }) + PRECOMPILED_COPTS,
-        deps = deps + PRECOMPILED_DEPS,
+        }) + precompiled_copts(),
+        deps = deps + precompiled_deps(),
         **kwargs
     )
 
@@ -54,8 +54,8 @@ def hawser_cc_binary(name, copts = [], deps = [], linkopts = [], lto = False, **
     cc_binary(
         name = name,
         linkopts = linkopts + _link_options(lto),
-        copts = HAWSER_COPTS + copts + PRECOMPILED_COPTS,
-        deps = deps + PRECOMPILED_DEPS,
+        copts = HAWSER_COPTS + copts + precompiled_copts(),
+        deps = deps + precompiled_deps(),
         **kwargs
     )
 
@@ -65,8 +65,8 @@ def hawser_cc_test(name, deps = [], copts = [], linkopts = [], size = "small", *
         name = name,
         size = size,
         linkopts = linkopts + _link_options(lto = False),
-        copts = HAWSER_COPTS + copts + PRECOMPILED_COPTS,
-        deps = deps + PRECOMPILED_DEPS + [
+        copts = HAWSER_COPTS + copts + precompiled_copts(),
+        deps = deps + precompiled_deps() + [
             "//base:sanitizer_defaults",
             "@debian//:gtest_main",
         ],
@@ -86,12 +86,12 @@ def hawser_cc_fuzz_test(name, copts = [], deps = [], **kwargs):
         name = name,
         size = "small",
         linkopts = _link_options(lto = False),
-        copts = HAWSER_COPTS + copts + PRECOMPILED_COPTS,
+        copts = HAWSER_COPTS + copts + precompiled_copts(),
         args = ["tests/fuzz/corpus/" + name],
         data = native.glob(["corpus/" + name + "/**"], allow_empty = True),
         deps = deps + select({
             "//build_defs:fuzzing": [],
             "//conditions:default": ["//tests/fuzz:corpus_main"],
-        }) + PRECOMPILED_DEPS + ["//base:sanitizer_defaults"],
+        }) + precompiled_deps() + ["//base:sanitizer_defaults"],
         **kwargs
     )

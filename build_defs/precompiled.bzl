@@ -1,9 +1,12 @@
 """Headers that are compiled once for all C++ files of a build.
 
 Most of the time for compiling a file of this project is spent on reading headers of the standard
-library, Abseil and GoogleTest. --define=precompiled_headers=yes halves it. The macros in cc.bzl add
-PRECOMPILED_COPTS and PRECOMPILED_DEPS to each target. A build with precompiled headers does not
-notice if a file lacks an #include; other builds do.
+library, Abseil, protobuf and GoogleTest. Precompiled headers halve it. The macros in cc.bzl and
+proto.bzl add precompiled_copts() and precompiled_deps() to each target.
+
+--define=precompiled_headers=yes uses them for all files. --define=precompiled_headers=uninstalled
+uses them only in tests/ and bench/. A file with precompiled headers compiles even if it lacks an
+#include, so the optimized build compiles everything that is installed without them.
 """
 
 load("@bazel_tools//tools/cpp:toolchain_utils.bzl", "find_cpp_toolchain")
@@ -11,18 +14,19 @@ load("@rules_cc//cc/common:cc_common.bzl", "cc_common")
 load("@rules_cc//cc/common:cc_info.bzl", "CcInfo")
 load("//build_defs:compile_flags.bzl", "compile_flags")
 
-PRECOMPILED_COPTS = select({
-    "//build_defs:with_precompiled_headers": [
-        "-include",
-        "$(BINDIR)/build_defs/precompiled.h",
-    ],
-    "//conditions:default": [],
-})
+def _if_precompiled(values):
+    installed = native.package_name().partition("/")[0] not in ["bench", "tests"]
+    return select({
+        "//build_defs:with_precompiled_headers": values,
+        "//build_defs:with_precompiled_headers_if_uninstalled": [] if installed else values,
+        "//conditions:default": [],
+    })
 
-PRECOMPILED_DEPS = select({
-    "//build_defs:with_precompiled_headers": ["//build_defs:precompiled"],
-    "//conditions:default": [],
-})
+def precompiled_copts():
+    return _if_precompiled(["-include", "$(BINDIR)/build_defs/precompiled.h"])
+
+def precompiled_deps():
+    return _if_precompiled(["//build_defs:precompiled"])
 
 def _precompiled_headers_impl(ctx):
     # gcc and Clang use X.h.gch instead of X.h. The header is empty, so a compiler that cannot use
