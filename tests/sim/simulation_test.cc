@@ -52,6 +52,9 @@ TEST(SimulationTest, FixedSeedsPassAndCauseAllTransitions) {
 // queues. A network of 10 Mbit/s needs 20 s for them.
 TEST(SimulationTest, SeedWithFullQueuesAfterOutagesPasses) { ExpectSeedsPass(1798260327004, 1); }
 
+// A node handles the messages of other peers for 5 s while a SWITCH waits to be read.
+TEST(SimulationTest, SeedWithBusyNodeDuringSwitchPasses) { ExpectSeedsPass(3005542, 1); }
+
 TEST(SimulationTest, NewSeedsPass) {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(now).count();

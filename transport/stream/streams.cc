@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "transport/stream/link_counters.h"
 
 namespace hawser {
 
@@ -151,6 +152,11 @@ bool ReceiveStream::ExtendSwitch(int64_t deadline_ns) {
   if (state_ != ReceiveState::kHolding || before == consumed_.sequence) return false;
   switch_deadline_ns_ = deadline_ns;
   return true;
+}
+
+void ReceiveStream::Look(int64_t now_ns, int64_t deadline_ns_max) {
+  const int64_t busy_ns = now_ns - std::exchange(looked_ns_, now_ns) - SilenceClock::kLookNsMax;
+  if (busy_ns > 0) switch_deadline_ns_ = std::min(switch_deadline_ns_ + busy_ns, deadline_ns_max);
 }
 
 ReceiveStream::Route ReceiveStream::RouteOf(const Session* link) const {

@@ -6,6 +6,8 @@
 
 #include <vector>
 
+#include "base/clock.h"
+
 namespace hawser {
 namespace {
 
@@ -71,6 +73,17 @@ TEST_F(ReceiveStreamTest, SwitchIsAwaitedWhileFramesBeforeItAreConsumed) {
   EXPECT_TRUE(stream_.ExtendSwitch(1500));
   EXPECT_EQ(stream_.OnSwitch(kOne, 2, 0), CloseReason::kNone);
   EXPECT_FALSE(stream_.ExtendSwitch(2000));
+}
+
+TEST_F(ReceiveStreamTest, TimeInWhichEventLoopIsBusyPostponesSwitchDeadline) {
+  stream_.OnStart(kOne, 1, 0);
+  stream_.OnStart(kTwo, 2, 5000 * kMs);
+  stream_.Look(100 * kMs, 5100 * kMs);
+  EXPECT_EQ(stream_.switch_deadline_ns(), 5000 * kMs);
+  stream_.Look(6000 * kMs, 11000 * kMs);
+  EXPECT_EQ(stream_.switch_deadline_ns(), 10800 * kMs);
+  stream_.Look(9000 * kMs, 12000 * kMs);
+  EXPECT_EQ(stream_.switch_deadline_ns(), 12000 * kMs);
 }
 
 TEST_F(ReceiveStreamTest, UnexpectedOrDecreasingStartIsRejected) {
