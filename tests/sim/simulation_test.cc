@@ -23,7 +23,7 @@ SeedRunResult ExpectSeedsPass(uint64_t first_seed, uint64_t seeds) {
   run.first_seed = first_seed;
   run.last_seed = first_seed + seeds - 1;
   run.jobs = 2;
-  const SeedRunResult result = RunSeeds(run);
+  SeedRunResult result = RunSeeds(run);
   std::printf("%s", DescribeRun(result).c_str());
   EXPECT_EQ(result.failures, 0u) << "seed " << result.failed_seed << ": " << result.failure
                                  << "\n  " << ReplayCommand(result.failed_seed, run.planted_bug);
