@@ -366,7 +366,7 @@ class ReceiveStream {
   // Sets a later deadline if frames were consumed since the last one, because the SWITCH may wait
   // behind others. Returns false if there were none.
   bool ExtendSwitch(int64_t deadline_ns);
-  // Postpones the deadline, up to `deadline_ns_max`, by the time that SilenceClock::Look ignores.
+  // Postpones the switch deadline by the time since the last call that exceeds 100 ms, if any.
   void Look(int64_t now_ns, int64_t deadline_ns_max);
   Session* live() const { return live_; }
   Session* next() const { return next_; }
@@ -389,7 +389,7 @@ class ReceiveStream {
   uint32_t next_epoch_ = 0;  // Set in kEnded and kHolding.
   Session* next_ = nullptr;  // Set in kHolding.
   int64_t switch_deadline_ns_ = 0;
-  int64_t looked_ns_ = 0;
+  int64_t looked_ns_ = 0;         // The time of the last call of Look.
   uint32_t consumed_before_ = 0;  // The sequence number in `consumed_` at the last deadline.
   Position consumed_;
   Ring<HeldFrame> held_;
