@@ -13,6 +13,7 @@ import subprocess
 import tempfile
 import time
 from dataclasses import dataclass, field
+from typing import Optional
 
 from rdma_vm_kernel import Unavailable, cache_directory, find_command
 
@@ -23,6 +24,9 @@ _EARLY_MODULES = ("virtio_pci", "virtio_console", "9pnet_virtio", "9p", "overlay
 
 # If the guest has not started after this time, the start has failed.
 _BOOT_SECONDS_MAX = {"kvm": 20, "tcg": 120}
+# An emulated machine with several CPUs can hang for good when its kernel changes its own code, for
+# example for rdma_wire. See "Implementation" in docs/rdma_vm.md.
+_DEFAULT_CPUS = {"kvm": 2, "tcg": 1}
 PORTS_MAX = 8
 CPUS_MAX = 64
 
@@ -31,9 +35,10 @@ CPUS_MAX = 64
 class Settings:
     """The settings of a machine. The guest can write to the host's directories in `write`.
 
-    `siw` is the path of the kernel module siw, which replaces soft-RoCE if it is set.
+    `siw` is the path of the kernel module siw, which replaces soft-RoCE if it is set. If `cpus` is
+    None, the number depends on the accelerator.
     """
-    cpus: int = 2
+    cpus: Optional[int] = None
     memory_mb: int = 2048
     ports: int = 2
     timeout_s: float = 300
@@ -329,7 +334,8 @@ class _Machine:
             find_command("setpriv"), "--pdeathsig", "KILL", find_command("qemu-system-x86_64"),
             "-machine", "q35", "-accel", {"kvm": "kvm", "tcg": "tcg,thread=multi"}[self._accel],
             "-cpu", {"kvm": "host", "tcg": "max"}[self._accel],
-            "-smp", str(settings.cpus), "-m", str(settings.memory_mb),
+            "-smp", str(settings.cpus or _DEFAULT_CPUS[self._accel]),
+            "-m", str(settings.memory_mb),
             "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
             "-kernel", self._kernel.image, "-initrd", initrd, "-append",
             "console=ttyS0 quiet panic=-1 nokaslr mitigations=off" + _clock_parameters(),
@@ -353,7 +359,7 @@ def check_settings(settings):
     for option, value, least, most in (("ports", settings.ports, 1, PORTS_MAX),
                                        ("cpus", settings.cpus, 1, CPUS_MAX),
                                        ("memory-mb", settings.memory_mb, 256, 1 << 20)):
-        if not least <= value <= most:
+        if value is not None and not least <= value <= most:
             raise Unavailable(f"--{option} is {value}; it must be {least} to {most}")
     if settings.accel == "kvm" and not os.access("/dev/kvm", os.R_OK | os.W_OK):
         raise Unavailable("--accel=kvm needs /dev/kvm, which cannot be opened")

@@ -27,6 +27,22 @@ sleep 1000 &
 exit 77
 """
 
+# Each change of the queueing discipline rewrites a jump in the code that receives packets.
+CHANGES_UNDER_TRAFFIC = r"""
+exec 3< <(/usr/bin/python3 -I -S -c '
+import socket
+own = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+own.bind(("127.0.0.1", 9999))
+print(flush=True)
+while True:
+    own.sendto(b"packet", ("127.0.0.1", 9999))
+    own.recv(10)')
+read -r -u 3 || exit
+for ((i = 0; i < 200; i++)); do
+  printf 'qdisc %s dev wire1 clsact\n' add del
+done | tc -batch - && echo done
+"""
+
 
 class RunTest(unittest.TestCase):
 
@@ -65,6 +81,10 @@ class RunTest(unittest.TestCase):
         self.assertIn("rxe0/1 state ACTIVE", shared_file("links"))
         self.assertIn("rxe1/1 state ACTIVE", shared_file("links"))
         self.assertEqual("unlimited\n", shared_file("memlock"))
+
+    def test_machine_survives_changes_of_kernel_code_under_traffic(self) -> None:
+        result = self.run_vm("--timeout-s", "200", "--", "bash", "-c", CHANGES_UNDER_TRAFFIC)
+        self.assertEqual((0, b"done\n"), (result.returncode, result.stdout), result.stderr)
 
     def test_hanging_command_is_stopped(self):
         # The timeout allows the machine to start on a busy host, but not the command to finish.
