@@ -8,7 +8,7 @@ void DrainProtocol::Start(const PeerLinks& links) {
   if (state_ != DrainState::kNone) return;
   state_ = DrainState::kDraining;
   ++number_;
-  deadline_ns_ = 0;
+  timeout_.Stop();
   Notify(links);
 }
 
@@ -63,12 +63,8 @@ void DrainProtocol::SendDue(Session* link, bool nothing_left) {
 bool DrainProtocol::TryComplete(bool has_links) {
   if (!draining()) return false;
   if (has_links && !peer_is_done_) {
-    const int64_t now_ns = turn_->now_ns();
-    if (deadline_ns_ == 0) deadline_ns_ = now_ns + turn_->options().tuning.hello_timeout_ms * kMs;
-    if (now_ns < deadline_ns_) {
-      turn_->WakeAt(deadline_ns_);
-      return false;
-    }
+    if (!timeout_.running()) timeout_.Start(turn_->options().tuning.hello_timeout_ms * kMs);
+    if (!timeout_.Expired()) return false;
   }
   state_ = DrainState::kDrained;
   return true;

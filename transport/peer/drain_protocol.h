@@ -8,6 +8,7 @@
 #include "transport/peer/session.h"
 #include "transport/peer/stream_epochs.h"
 #include "transport/status.h"
+#include "transport/stream/frame_timeout.h"
 #include "transport/stream/turn.h"
 #include "transport/wire/frame_bodies.h"
 
@@ -57,11 +58,11 @@ class DrainProtocol {
 
   Turn* const turn_;
   DrainState state_ = DrainState::kNone;
-  uint32_t number_ = 0;        // The number of this node's last drain.
-  bool peer_is_done_ = false;  // The peer has nothing left to send either.
-  int64_t deadline_ns_ = 0;    // Until when to wait for the peer; 0 if this node is not done.
-  bool response_due_ = false;  // The peer's request needs a response when nothing is left.
-  uint32_t asked_number_ = 0;  // The number of the peer's drain.
+  uint32_t number_ = 0;          // The number of this node's last drain.
+  bool peer_is_done_ = false;    // The peer has nothing left to send either.
+  FrameTimeout timeout_{turn_};  // Runs once this node is done and waits for the peer.
+  bool response_due_ = false;    // The peer's request needs a response when nothing is left.
+  uint32_t asked_number_ = 0;    // The number of the peer's drain.
 };
 
 }  // namespace hawser

@@ -1,6 +1,5 @@
 #include "transport/peer/keepalive.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "absl/strings/string_view.h"
@@ -41,6 +40,7 @@ void Keepalive::SendPing() {
   ping_requested_ = false;
   ping_sent_ns_ = turn_->now_ns();
   arrivals_at_ping_ = silence_.arrivals();
+  unanswered_ = SilenceClock(ping_sent_ns_);
   turn_->WakeAt(ping_sent_ns_ + kPingLateNs);
   frames_->Flush();
 }
@@ -67,7 +67,8 @@ void Keepalive::Tick() {
   const int64_t now_ns = turn_->now_ns();
   silence_.Look(now_ns);
   const uint32_t acked = frames_->send().acked();
-  if (std::exchange(acked_seen_, acked) != acked) responded_ns_ = now_ns;
+  if (std::exchange(acked_seen_, acked) != acked) unanswered_.OnArrival();
+  unanswered_.Look(now_ns);
   if (now_ns >= next_ping_ns_) {
     next_ping_ns_ = now_ns + kPingIntervalNs;
     if (ping_sent_ns_ == 0) {
@@ -93,8 +94,7 @@ bool Keepalive::PingIsLate() const {
 }
 
 bool Keepalive::Stalled() const {
-  return ping_sent_ns_ != 0 &&
-         turn_->now_ns() - std::max(ping_sent_ns_, responded_ns_) >= kStalledNs;
+  return ping_sent_ns_ != 0 && unanswered_.silent_ns() >= kStalledNs;
 }
 
 }  // namespace hawser

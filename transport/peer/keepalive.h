@@ -71,8 +71,8 @@ class Keepalive {
   uint64_t pongs_ = 0;
   bool ping_requested_ = false;
   uint32_t arrivals_at_ping_ = 0;  // The number of arrivals before the outstanding PING.
-  int64_t responded_ns_ = 0;       // When the peer last sent a new acknowledgement.
-  uint32_t acked_seen_ = 0;        // The last acknowledgement that responded_ns_ accounts for.
+  SilenceClock unanswered_{0};     // Since the last PING or new acknowledgement.
+  uint32_t acked_seen_ = 0;        // The last acknowledgement that `unanswered_` accounts for.
   int64_t next_sign_ns_ = 0;       // When the next sign of life is due while a PING waits.
 };
 

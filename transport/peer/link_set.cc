@@ -126,7 +126,8 @@ void LinkSet::Add(Session* link) {
   dialer.Succeeded();
   if (Renews(link)) {
     links_[kRetiring] = links_[index];
-    unused_ns_ = renewal_ns_ = 0;
+    unused_.Stop();
+    renewal_ns_ = 0;
   }
   links_[index] = link;
   remote_incarnation_ = link->remote_hello().incarnation;
@@ -183,15 +184,10 @@ void LinkSet::OnRenew(Session* link, bool please_dial) {
 }
 
 void LinkSet::CloseRetiring(bool used) {
-  if (used) {
-    unused_ns_ = 0;
-    return;
-  }
-  const int64_t now_ns = turn_->now_ns();
-  if (unused_ns_ == 0) unused_ns_ = now_ns;
+  if (used) return unused_.Stop();
   // The peer may still need the link to complete a switch of its own.
-  const int64_t close_ns = unused_ns_ + turn_->options().tuning.switch_timeout_ms * kMs;
-  if (now_ns < close_ns) return turn_->WakeAt(close_ns);
+  if (!unused_.running()) unused_.Start(turn_->options().tuning.switch_timeout_ms * kMs);
+  if (!unused_.Expired()) return;
   links_[kRetiring]->Close(CloseReason::kReplaced, "a newer link has taken over");
 }
 

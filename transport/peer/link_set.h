@@ -9,6 +9,7 @@
 #include "transport/peer/session.h"
 #include "transport/peer/stream_epochs.h"
 #include "transport/stream/dialer.h"
+#include "transport/stream/frame_timeout.h"
 #include "transport/stream/turn.h"
 #include "transport/types.h"
 
@@ -114,7 +115,7 @@ class LinkSet {
   bool rdma_only_;
   Session* newcomer_ = nullptr;  // The link of a new process, while the old one is pinged.
   int64_t renewal_ns_ = 0;  // When to connect for an expiring gRPC link; 0 if the peer connects.
-  int64_t unused_ns_ = 0;   // Since when the retiring link is not used; 0 if it is.
+  FrameTimeout unused_{turn_};  // Runs while the retiring link is not used.
 
   uint64_t follow_up_ping_ = 0;  // A PING on gRPC that was sent because one on RDMA is late; or 0.
   int64_t followed_up_ns_ = 0;   // When the first such PING got its PONG; 0 before.

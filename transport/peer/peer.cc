@@ -185,8 +185,6 @@ int64_t Peer::NextDeadline() const {
   for (const Session* link : links_.links()) {
     if (link != nullptr) deadline_ns = std::min(deadline_ns, AckDeadlineNs(link));
   }
-  const ReceiveStream& receive = epochs_.receive();
-  if (receive.switching()) deadline_ns = std::min(deadline_ns, receive.switch_deadline_ns());
   const int64_t choose_ns = choice_.selection().again_ns;
   if (choose_ns != 0) deadline_ns = std::min(deadline_ns, choose_ns);
   if (links_.can_carry()) return deadline_ns;

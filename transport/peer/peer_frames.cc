@@ -169,12 +169,8 @@ void Peer::Fence() {
 }
 
 void Peer::CheckSwitchDeadline() {
-  ReceiveStream& receive = epochs_.receive();
-  const int64_t now_ns = turn_->now_ns();
-  const int64_t later_ns = now_ns + turn_->options().tuning.switch_timeout_ms * kMs;
-  receive.Look(now_ns, later_ns);
-  if (!receive.switching() || now_ns < receive.switch_deadline_ns()) return;
-  if (receive.ExtendSwitch(later_ns)) return;
+  if (!epochs_.IsSwitchOverdue()) return;
+  const ReceiveStream& receive = epochs_.receive();
   Session* const old = receive.state() == ReceiveState::kHolding ? receive.live() : nullptr;
   if (state_ == PeerState::kUp && links_.has_both_kinds()) CountFallback();
   Fence();

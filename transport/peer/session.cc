@@ -215,7 +215,7 @@ void Session::ReportClose() {
 void Session::Tick() {
   if (state_ == SessionState::kClosed) return;
   if (state_ == SessionState::kAttached) return TickAttached();
-  if (turn_->now_ns() < deadline_ns_) return turn_->WakeAt(deadline_ns_);
+  if (!timeout_.Expired()) return;
   if (state_ == SessionState::kDoubting) return Obey(shared_->FindPeer(node_)->OnWaitEnded(this));
   if (state_ == SessionState::kDeciding) {
     return Close(CloseReason::kHelloTimeout, "the peer has not completed the handshake");
@@ -225,7 +225,7 @@ void Session::Tick() {
         absl::StrCat(dialing    ? "no connection"
                      : dialed() ? "its machine responds, but not its process: no HELLO"
                                 : "no HELLO",
-                     " within ", timeout_ns_ / kMs, " ms"));
+                     " within ", timeout_.limit_ns() / kMs, " ms"));
 }
 
 void Session::TickAttached() {

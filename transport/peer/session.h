@@ -13,6 +13,7 @@
 #include "transport/peer/frame_channel.h"
 #include "transport/peer/keepalive.h"
 #include "transport/peer/node_shared.h"
+#include "transport/stream/frame_timeout.h"
 #include "transport/types.h"
 #include "transport/wire/frame.h"
 #include "transport/wire/frame_bodies.h"
@@ -133,8 +134,6 @@ class Session final : public LinkEvents {
   // Continues the handshake, or ends it.
   void Obey(Verdict verdict);
   void AcceptHello();
-  // Makes Tick act after `timeout_ns` if the state is the same.
-  void SetDeadline(int64_t timeout_ns);
   // If the peer has dialed another link, which it may use already, waits until that link is
   // attached or closed. Returns false if there is nothing to wait for.
   bool AwaitRival();
@@ -168,10 +167,9 @@ class Session final : public LinkEvents {
   SessionState state_ = SessionState::kDialing;
   CloseReason close_reason_ = CloseReason::kNone;
   std::string close_text_;
-  std::string closed_address_;  // The remote address of a closed link.
-  int64_t deadline_ns_ = 0;     // When the state must have changed; not in kAttached.
-  int64_t timeout_ns_ = 0;      // How long the state may last.
-  bool awaits_rival_ = false;   // AwaitRival was called, and has waited.
+  std::string closed_address_;   // The remote address of a closed link.
+  FrameTimeout timeout_{turn_};  // How long the state may last; not in kAttached.
+  bool awaits_rival_ = false;    // AwaitRival was called, and has waited.
   int64_t certificate_expires_s_ = 0;
   // When the expiry of the certificate must be logged.
   int64_t certificate_expires_ns_ = kNever;

@@ -18,7 +18,7 @@ constexpr int64_t kHelloShare = 4;
 
 void Session::SetLink(Link* link, bool up) {
   frames_.set_link(link);
-  SetDeadline(turn_->options().tuning.hello_timeout_ms * kMs);
+  timeout_.Start(turn_->options().tuning.hello_timeout_ms * kMs);
   if (up) SetState(SessionState::kHello);
 }
 
@@ -26,9 +26,8 @@ void Session::OnLinkUp() {
   SetState(SessionState::kHello);
   // A peer that has needed long for the connection has a long round trip or little CPU time, and
   // needs long for its HELLO as well.
-  const int64_t attempt_ns = turn_->now_ns() - (deadline_ns_ - timeout_ns_);
-  const int64_t connecting_ns = frames_.link()->earlier_attempts_ns() + attempt_ns;
-  SetDeadline(turn_->options().tuning.hello_timeout_ms * kMs + kHelloShare * connecting_ns);
+  const int64_t connecting_ns = frames_.link()->earlier_attempts_ns() + timeout_.ElapsedNs();
+  timeout_.Start(turn_->options().tuning.hello_timeout_ms * kMs + kHelloShare * connecting_ns);
   const absl::Status identity = CheckIdentity(frames_.link()->identity(), dialed_);
   if (identity.ok()) {
     SendHello();
@@ -118,7 +117,7 @@ void Session::Obey(Verdict verdict) {
       return;
     case Verdict::kWait:
       SetState(SessionState::kDoubting);
-      SetDeadline(kDoubtNs);
+      timeout_.Start(kDoubtNs);
       return;
     case Verdict::kRefuse:
       return Close(CloseReason::kTieLost, "there is another link between the two nodes");
@@ -127,18 +126,12 @@ void Session::Obey(Verdict verdict) {
   }
 }
 
-void Session::SetDeadline(int64_t timeout_ns) {
-  timeout_ns_ = timeout_ns;
-  deadline_ns_ = turn_->now_ns() + timeout_ns;
-  turn_->WakeAt(deadline_ns_);
-}
-
 void Session::AcceptHello() {
   if (!WinsTie()) return;
   SetState(SessionState::kDeciding);
   // The peer uses the link as soon as this HELLO arrives. Closing the link before the first frame
   // of the peer arrives would lose messages.
-  SetDeadline(turn_->options().peer_silent_ms * kMs);
+  timeout_.Start(turn_->options().peer_silent_ms * kMs);
   SendHello();
   frames_.AgreeOnFeatures(remote_hello_);
 }
@@ -152,14 +145,14 @@ bool Session::AwaitRival() {
   }
   awaits_rival_ = true;
   if (state_ != SessionState::kDoubting) SetState(SessionState::kDoubting);
-  SetDeadline(turn_->options().peer_silent_ms * kMs);
+  timeout_.Start(turn_->options().peer_silent_ms * kMs);
   return true;
 }
 
 void Session::EndWaitOfRival() {
   Session* const rival = shared_->sessions->FindRival(this);
   // The next Tick decides about the rival.
-  if (rival != nullptr && rival->awaits_rival_) rival->SetDeadline(0);
+  if (rival != nullptr && rival->awaits_rival_) rival->timeout_.Start(0);
 }
 
 bool Session::WinsTie() {

@@ -103,23 +103,28 @@ CloseReason StreamEpochs::OnStart(Session* link, uint32_t epoch, uint32_t fence)
     return CloseReason::kNone;
   }
   const bool after_fence = receive_.fenced();
-  const int64_t deadline_ns = turn_->now_ns() + turn_->options().tuning.switch_timeout_ms * kMs;
-  const CloseReason reason = receive_.OnStart(link, epoch, deadline_ns);
+  const CloseReason reason = receive_.OnStart(link, epoch);
   if (reason != CloseReason::kNone) return reason;
   link->role.discarding = false;
   if (after_fence) link->frames().receive().SkipToReceived();
   if (receive_.state() != ReceiveState::kLive && turn_->HasBug(PlantedBug::kSwitchIgnored)) {
-    receive_.OnSwitch(receive_.live(), epoch, 0);
+    receive_.OnSwitch(receive_.live(), epoch);
   }
-  if (receive_.switching()) turn_->WakeAt(deadline_ns);
+  if (receive_.switching()) StartSwitchTimeout();
   return CloseReason::kNone;
 }
 
 CloseReason StreamEpochs::OnSwitch(Session* link, uint32_t next_epoch) {
-  const int64_t deadline_ns = turn_->now_ns() + turn_->options().tuning.switch_timeout_ms * kMs;
-  const CloseReason reason = receive_.OnSwitch(link, next_epoch, deadline_ns);
-  if (receive_.switching()) turn_->WakeAt(receive_.switch_deadline_ns());
+  const CloseReason reason = receive_.OnSwitch(link, next_epoch);
+  if (reason == CloseReason::kNone && receive_.switching()) StartSwitchTimeout();
   return reason;
+}
+
+bool StreamEpochs::IsSwitchOverdue() {
+  if (!receive_.switching() || !switch_timeout_.Expired()) return false;
+  if (!receive_.TakeProgress()) return true;
+  StartSwitchTimeout();
+  return false;
 }
 
 // --- Sending ---

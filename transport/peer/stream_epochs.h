@@ -10,6 +10,7 @@
 #include "codec/message_codec.h"
 #include "transport/close_reason.h"
 #include "transport/peer/session.h"
+#include "transport/stream/frame_timeout.h"
 #include "transport/stream/streams.h"
 #include "transport/stream/turn.h"
 
@@ -72,6 +73,9 @@ class StreamEpochs {
   // Handle a START and a SWITCH. Return why the link must be closed, or kNone.
   CloseReason OnStart(Session* link, uint32_t epoch, uint32_t fence);
   CloseReason OnSwitch(Session* link, uint32_t next_epoch);
+  // Returns true if only one of START and SWITCH has arrived within switch_timeout_ms. Must be
+  // called whenever the timers of the node run.
+  bool IsSwitchOverdue();
   // Returns true if `fence` is the number of a FENCE that has not arrived yet. 0 is no FENCE.
   bool IsNewFence(uint32_t fence) const {
     return fence != 0 && (fence_seen_ == 0 || SequenceAfter(fence, fence_seen_));
@@ -111,6 +115,10 @@ class StreamEpochs {
   bool complete() const { return !send_.closed() && !receive_.fenced(); }
 
  private:
+  void StartSwitchTimeout() {
+    switch_timeout_.Start(turn_->options().tuning.switch_timeout_ms * kMs);
+  }
+
   NodeShared* const shared_;
   Turn* const turn_;
   SendStream send_;
@@ -126,6 +134,7 @@ class StreamEpochs {
   // Receiving.
   uint32_t fence_sent_ = 0;    // The number of this node's newest FENCE.
   uint32_t fenced_up_to_ = 0;  // The peer's newest epoch that this FENCE has ended.
+  FrameTimeout switch_timeout_{turn_};
 };
 
 }  // namespace hawser

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/check.h"
-#include "transport/stream/link_counters.h"
 
 namespace hawser {
 
@@ -108,7 +107,7 @@ void ReceiveStream::GoLive(Session* link, uint32_t epoch) {
   next_epoch_ = 0;
 }
 
-CloseReason ReceiveStream::OnStart(Session* link, uint32_t epoch, int64_t switch_deadline_ns) {
+CloseReason ReceiveStream::OnStart(Session* link, uint32_t epoch) {
   if (!SequenceAfter(epoch, epoch_)) return CloseReason::kBadEpoch;
   switch (state_) {
     case ReceiveState::kFenced:
@@ -120,7 +119,6 @@ CloseReason ReceiveStream::OnStart(Session* link, uint32_t epoch, int64_t switch
       SetState(ReceiveState::kHolding);
       next_ = link;
       next_epoch_ = epoch;
-      switch_deadline_ns_ = switch_deadline_ns;
       consumed_before_ = consumed_.sequence;
       return CloseReason::kNone;
     case ReceiveState::kEnded:
@@ -133,13 +131,11 @@ CloseReason ReceiveStream::OnStart(Session* link, uint32_t epoch, int64_t switch
   return CloseReason::kBadEpoch;
 }
 
-CloseReason ReceiveStream::OnSwitch(Session* link, uint32_t next_epoch,
-                                    int64_t switch_deadline_ns) {
+CloseReason ReceiveStream::OnSwitch(Session* link, uint32_t next_epoch) {
   if (link != live_ || !SequenceAfter(next_epoch, epoch_)) return CloseReason::kBadEpoch;
   if (state_ == ReceiveState::kLive) {
     SetState(ReceiveState::kEnded);
     next_epoch_ = next_epoch;
-    switch_deadline_ns_ = switch_deadline_ns;
     return CloseReason::kNone;
   }
   if (state_ != ReceiveState::kHolding || next_epoch != next_epoch_) return CloseReason::kBadEpoch;
@@ -147,16 +143,9 @@ CloseReason ReceiveStream::OnSwitch(Session* link, uint32_t next_epoch,
   return CloseReason::kNone;
 }
 
-bool ReceiveStream::ExtendSwitch(int64_t deadline_ns) {
+bool ReceiveStream::TakeProgress() {
   const uint32_t before = std::exchange(consumed_before_, consumed_.sequence);
-  if (state_ != ReceiveState::kHolding || before == consumed_.sequence) return false;
-  switch_deadline_ns_ = deadline_ns;
-  return true;
-}
-
-void ReceiveStream::Look(int64_t now_ns, int64_t deadline_ns_max) {
-  const int64_t busy_ns = now_ns - std::exchange(looked_ns_, now_ns) - SilenceClock::kLookNsMax;
-  if (busy_ns > 0) switch_deadline_ns_ = std::min(switch_deadline_ns_ + busy_ns, deadline_ns_max);
+  return state_ == ReceiveState::kHolding && before != consumed_.sequence;
 }
 
 ReceiveStream::Route ReceiveStream::RouteOf(const Session* link) const {

@@ -334,10 +334,10 @@ class ReceiveStream {
 
   // Handles a START that responds to the newest FENCE. Returns kNone or kBadEpoch. Afterwards the
   // state is kLive if the epoch has started, or kHolding.
-  CloseReason OnStart(Session* link, uint32_t epoch, int64_t switch_deadline_ns);
+  CloseReason OnStart(Session* link, uint32_t epoch);
   // Handles a SWITCH. Returns kNone or kBadEpoch. Afterwards the state is kEnded, or kLive if the
   // next epoch has started: then the held frames must be consumed.
-  CloseReason OnSwitch(Session* link, uint32_t next_epoch, int64_t switch_deadline_ns);
+  CloseReason OnSwitch(Session* link, uint32_t next_epoch);
 
   // Returns what to do with a frame that arrives on `link`.
   Route RouteOf(const Session* link) const;
@@ -362,12 +362,9 @@ class ReceiveStream {
   bool switching() const {
     return state_ == ReceiveState::kEnded || state_ == ReceiveState::kHolding;
   }
-  int64_t switch_deadline_ns() const { return switch_deadline_ns_; }
-  // Sets a later deadline if frames were consumed since the last one, because the SWITCH may wait
-  // behind others. Returns false if there were none.
-  bool ExtendSwitch(int64_t deadline_ns);
-  // Postpones the switch deadline by the time since the last call that exceeds 100 ms, if any.
-  void Look(int64_t now_ns, int64_t deadline_ns_max);
+  // Returns true if the SWITCH is missing and may wait behind other frames: some were consumed
+  // since the START, or since the last call.
+  bool TakeProgress();
   Session* live() const { return live_; }
   Session* next() const { return next_; }
   uint32_t epoch() const { return epoch_; }
@@ -386,11 +383,9 @@ class ReceiveStream {
   ReceiveState state_ = ReceiveState::kFenced;
   uint32_t epoch_ = 0;
   Session* live_ = nullptr;
-  uint32_t next_epoch_ = 0;  // Set in kEnded and kHolding.
-  Session* next_ = nullptr;  // Set in kHolding.
-  int64_t switch_deadline_ns_ = 0;
-  int64_t looked_ns_ = 0;         // The time of the last call of Look.
-  uint32_t consumed_before_ = 0;  // The sequence number in `consumed_` at the last deadline.
+  uint32_t next_epoch_ = 0;       // Set in kEnded and kHolding.
+  Session* next_ = nullptr;       // Set in kHolding.
+  uint32_t consumed_before_ = 0;  // The sequence number in `consumed_` for TakeProgress.
   Position consumed_;
   Ring<HeldFrame> held_;
 };

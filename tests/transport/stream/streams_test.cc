@@ -6,8 +6,6 @@
 
 #include <vector>
 
-#include "base/clock.h"
-
 namespace hawser {
 namespace {
 
@@ -26,108 +24,94 @@ class ReceiveStreamTest : public ::testing::Test {
 
 TEST_F(ReceiveStreamTest, NoFrameIsConsumedBeforeStart) {
   EXPECT_EQ(stream_.RouteOf(kOne), Route::kBadEpoch);
-  EXPECT_EQ(stream_.OnSwitch(kOne, 2, 0), CloseReason::kBadEpoch);
-  EXPECT_EQ(stream_.OnStart(kOne, 1, 0), CloseReason::kNone);
+  EXPECT_EQ(stream_.OnSwitch(kOne, 2), CloseReason::kBadEpoch);
+  EXPECT_EQ(stream_.OnStart(kOne, 1), CloseReason::kNone);
   EXPECT_EQ(stream_.RouteOf(kOne), Route::kConsume);
   EXPECT_EQ(stream_.RouteOf(kTwo), Route::kBadEpoch);
 }
 
 TEST_F(ReceiveStreamTest, EpochStartsOnNewLinkIfSwitchArrivesFirst) {
-  stream_.OnStart(kOne, 1, 0);
-  EXPECT_EQ(stream_.OnSwitch(kOne, 2, 500), CloseReason::kNone);
+  stream_.OnStart(kOne, 1);
+  EXPECT_EQ(stream_.OnSwitch(kOne, 2), CloseReason::kNone);
   EXPECT_EQ(stream_.state(), ReceiveState::kEnded);
   EXPECT_EQ(stream_.RouteOf(kOne), Route::kBadEpoch);
-  EXPECT_EQ(stream_.OnStart(kTwo, 3, 0), CloseReason::kBadEpoch);
-  EXPECT_EQ(stream_.OnStart(kTwo, 2, 0), CloseReason::kNone);
+  EXPECT_EQ(stream_.OnStart(kTwo, 3), CloseReason::kBadEpoch);
+  EXPECT_EQ(stream_.OnStart(kTwo, 2), CloseReason::kNone);
   EXPECT_EQ(stream_.RouteOf(kTwo), Route::kConsume);
   EXPECT_EQ(stream_.epoch(), 2u);
 }
 
 TEST_F(ReceiveStreamTest, FramesOfNewEpochWaitIfStartArrivesFirst) {
-  stream_.OnStart(kOne, 1, 0);
-  EXPECT_EQ(stream_.OnStart(kTwo, 2, 500), CloseReason::kNone);
+  stream_.OnStart(kOne, 1);
+  EXPECT_EQ(stream_.OnStart(kTwo, 2), CloseReason::kNone);
   EXPECT_EQ(stream_.state(), ReceiveState::kHolding);
-  EXPECT_EQ(stream_.switch_deadline_ns(), 500);
   EXPECT_EQ(stream_.next(), kTwo);
   EXPECT_EQ(stream_.RouteOf(kOne), Route::kConsume);
   EXPECT_EQ(stream_.RouteOf(kTwo), Route::kHold);
-  EXPECT_EQ(stream_.OnSwitch(kTwo, 2, 0), CloseReason::kBadEpoch);
-  EXPECT_EQ(stream_.OnSwitch(kOne, 3, 0), CloseReason::kBadEpoch);
-  EXPECT_EQ(stream_.OnSwitch(kOne, 2, 0), CloseReason::kNone);
+  EXPECT_EQ(stream_.OnSwitch(kTwo, 2), CloseReason::kBadEpoch);
+  EXPECT_EQ(stream_.OnSwitch(kOne, 3), CloseReason::kBadEpoch);
+  EXPECT_EQ(stream_.OnSwitch(kOne, 2), CloseReason::kNone);
   EXPECT_EQ(stream_.RouteOf(kTwo), Route::kConsume);
   EXPECT_EQ(stream_.RouteOf(kOne), Route::kBadEpoch);
   EXPECT_EQ(stream_.next(), nullptr);
 }
 
 TEST_F(ReceiveStreamTest, SwitchIsAwaitedWhileFramesBeforeItAreConsumed) {
-  stream_.OnStart(kOne, 1, 0);
+  stream_.OnStart(kOne, 1);
   stream_.OnConsumed(7);
-  stream_.OnStart(kTwo, 2, 500);
-  EXPECT_FALSE(stream_.ExtendSwitch(1000)) << "nothing was consumed since the START";
+  stream_.OnStart(kTwo, 2);
+  EXPECT_FALSE(stream_.TakeProgress()) << "nothing was consumed since the START";
   stream_.OnConsumed(8);
-  EXPECT_TRUE(stream_.ExtendSwitch(1000));
-  EXPECT_EQ(stream_.switch_deadline_ns(), 1000);
-  EXPECT_FALSE(stream_.ExtendSwitch(1500));
-  EXPECT_EQ(stream_.switch_deadline_ns(), 1000);
+  EXPECT_TRUE(stream_.TakeProgress());
+  EXPECT_FALSE(stream_.TakeProgress());
   stream_.OnConsumed(9);
-  EXPECT_TRUE(stream_.ExtendSwitch(1500));
-  EXPECT_EQ(stream_.OnSwitch(kOne, 2, 0), CloseReason::kNone);
-  EXPECT_FALSE(stream_.ExtendSwitch(2000));
-}
-
-TEST_F(ReceiveStreamTest, TimeInWhichEventLoopIsBusyPostponesSwitchDeadline) {
-  stream_.OnStart(kOne, 1, 0);
-  stream_.OnStart(kTwo, 2, 5000 * kMs);
-  stream_.Look(100 * kMs, 5100 * kMs);
-  EXPECT_EQ(stream_.switch_deadline_ns(), 5000 * kMs);
-  stream_.Look(6000 * kMs, 11000 * kMs);
-  EXPECT_EQ(stream_.switch_deadline_ns(), 10800 * kMs);
-  stream_.Look(9000 * kMs, 12000 * kMs);
-  EXPECT_EQ(stream_.switch_deadline_ns(), 12000 * kMs);
+  EXPECT_TRUE(stream_.TakeProgress());
+  EXPECT_EQ(stream_.OnSwitch(kOne, 2), CloseReason::kNone);
+  EXPECT_FALSE(stream_.TakeProgress());
 }
 
 TEST_F(ReceiveStreamTest, UnexpectedOrDecreasingStartIsRejected) {
-  stream_.OnStart(kOne, 5, 0);
-  EXPECT_EQ(stream_.OnStart(kOne, 6, 0), CloseReason::kBadEpoch);
-  EXPECT_EQ(stream_.OnStart(kTwo, 5, 0), CloseReason::kBadEpoch);
-  EXPECT_EQ(stream_.OnStart(kTwo, 4, 0), CloseReason::kBadEpoch);
+  stream_.OnStart(kOne, 5);
+  EXPECT_EQ(stream_.OnStart(kOne, 6), CloseReason::kBadEpoch);
+  EXPECT_EQ(stream_.OnStart(kTwo, 5), CloseReason::kBadEpoch);
+  EXPECT_EQ(stream_.OnStart(kTwo, 4), CloseReason::kBadEpoch);
 }
 
 TEST_F(ReceiveStreamTest, FenceAlsoEndsAnnouncedEpoch) {
-  stream_.OnStart(kOne, 1, 0);
+  stream_.OnStart(kOne, 1);
   stream_.OnConsumed(9);
-  stream_.OnStart(kTwo, 2, 500);
+  stream_.OnStart(kTwo, 2);
   stream_.Fence();
   EXPECT_EQ(stream_.live(), nullptr);
   EXPECT_EQ(stream_.next(), nullptr);
   EXPECT_EQ(stream_.consumed().epoch, 1u);
   EXPECT_EQ(stream_.consumed().sequence, 9u);
-  EXPECT_EQ(stream_.OnStart(kTwo, 2, 0), CloseReason::kBadEpoch);
-  EXPECT_EQ(stream_.OnStart(kTwo, 3, 0), CloseReason::kNone);
+  EXPECT_EQ(stream_.OnStart(kTwo, 2), CloseReason::kBadEpoch);
+  EXPECT_EQ(stream_.OnStart(kTwo, 3), CloseReason::kNone);
 }
 
 TEST_F(ReceiveStreamTest, FailureOfLinkMattersOnlyIfAnEpochNeedsIt) {
   EXPECT_FALSE(stream_.OnLinkGone(kOne));
-  stream_.OnStart(kOne, 1, 0);
+  stream_.OnStart(kOne, 1);
   EXPECT_FALSE(stream_.OnLinkGone(kTwo));
-  stream_.OnStart(kTwo, 2, 500);
+  stream_.OnStart(kTwo, 2);
   EXPECT_TRUE(stream_.OnLinkGone(kOne));
   EXPECT_TRUE(stream_.OnLinkGone(kTwo));
-  stream_.OnSwitch(kOne, 2, 0);
+  stream_.OnSwitch(kOne, 2);
   EXPECT_FALSE(stream_.OnLinkGone(kOne));
-  stream_.OnSwitch(kTwo, 3, 500);
+  stream_.OnSwitch(kTwo, 3);
   // Everything that the link carried before SWITCH was consumed, so its failure does not matter.
   EXPECT_FALSE(stream_.OnLinkGone(kTwo));
   EXPECT_EQ(stream_.live(), nullptr);
 }
 
 TEST_F(ReceiveStreamTest, EpochThatAnEarlierProcessHasAnnouncedIsForgotten) {
-  stream_.OnStart(kOne, 5, 0);
-  stream_.OnSwitch(kOne, 6, 500);
+  stream_.OnStart(kOne, 5);
+  stream_.OnSwitch(kOne, 6);
   stream_.Fence();
   stream_.Forget();
   stream_.Fence();
-  EXPECT_EQ(stream_.OnStart(kTwo, 1, 0), CloseReason::kNone);
+  EXPECT_EQ(stream_.OnStart(kTwo, 1), CloseReason::kNone);
 }
 
 class SendStreamTest : public ::testing::Test {
