@@ -24,7 +24,7 @@ constexpr uint64_t kSeedsMax = 1000;
 uint64_t FirstSeed(PlantedBug bug) {
   switch (bug) {
     case PlantedBug::kNoEpochFence:
-      return 171;
+      return 381;
     case PlantedBug::kAckBeforeHandler:
       return 9;
     case PlantedBug::kCreditLeaked:
