@@ -272,6 +272,7 @@ def show_failover(cluster):
         cluster.start(number)
     leader = cluster.leader()
     follower = next(n for n in cluster.processes if n != leader)
+    port = str(follower - 1)  # Port 0 has the address 10.77.0.1, which server 1 uses.
 
     def await_link(link):
         begin = time.monotonic()
@@ -286,10 +287,10 @@ def show_failover(cluster):
     with Load(cluster):
         await_link("rdma")
         say(f"cutting the wire of server {follower}")
-        subprocess.run(["rdma_wire", "cut", str(follower)], check=True)
+        subprocess.run(["rdma_wire", "cut", port], check=True)
         await_link("grpc")
         say("restoring the wire")
-        subprocess.run(["rdma_wire", "heal", str(follower)], check=True)
+        subprocess.run(["rdma_wire", "heal", port], check=True)
         await_link("rdma")
     say("all servers kept their connections and their leader"
         if cluster.leader() == leader else f"server {cluster.leader()} is the leader now")
