@@ -198,6 +198,17 @@ TEST_F(ScriptedEpochsTest, StartWithoutSwitchClosesOldLinkInTime) {
   EXPECT_EQ(grpc_->reason, CloseReason::kLinkError);
 }
 
+TEST_F(ScriptedEpochsTest, FrameBeforeMissingSwitchGivesOldLinkOneMoreTimeout) {
+  options_.tuning.switch_timeout_ms = 30;
+  OpenBoth(LinkKind::kRdma);
+  rdma_->DeliverStart(2, grpc_->fence());
+  grpc_->DeliverVote(1);
+  RunFor(59);
+  EXPECT_FALSE(grpc_->closed);
+  RunFor(1);
+  EXPECT_EQ(grpc_->reason, CloseReason::kLinkError);
+}
+
 TEST_F(ScriptedEpochsTest, LinkAfterLossBetweenSwitchAndStartBeginsWithFence) {
   ScriptedLink* const link = Open();
   link->DeliverSwitch(2);
