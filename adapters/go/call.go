@@ -49,7 +49,7 @@ func (e *CallError) Error() string {
 func (s Status) String() string {
 	names := []string{"ok", "request error", "server error", "unknown endpoint", "permission denied", "unavailable",
 		"deadline exceeded", "cancelled", "not sent"}
-	if int(s) < len(names) {
+	if s < Status(len(names)) {
 		return names[s]
 	}
 	return fmt.Sprint("status ", uint32(s))
@@ -65,14 +65,29 @@ type Call struct {
 	id   C.uint64_t
 }
 
-// Go sends a request and returns without waiting for the response. Without a timeout (0), the call can
-// wait as long as the peer is connected.
+// Go sends a request and returns without waiting for the response. Without a timeout (0), the call
+// waits as long as the peer is connected, and at most 60 s for a peer that is not. A negative
+// timeout has already passed, and one of more than 49.7 days counts as 49.7 days. A request above
+// message_bytes_max ends with NotSent.
 func (n *Node) Go(node uint64, endpoint string, request []byte, lane Lane, timeout time.Duration) *Call {
+	if err := n.checkRequest(endpoint, len(request)); err != nil {
+		return n.refusedCall(err)
+	}
 	return n.GoAppend(node, endpoint, len(request), func(to []byte) []byte { return append(to, request...) }, lane, timeout)
 }
 
 // GoAppend is like Go, but saves a copy of the request: write appends it to an empty slice that has room for bytes.
+// If bytes is negative or above 1000 MiB, the call ends with NotSent, and write is not called.
 func (n *Node) GoAppend(node uint64, endpoint string, bytes int, write func([]byte) []byte, lane Lane, timeout time.Duration) *Call {
+	if timeout < 0 {
+		return n.refusedCall(&CallError{DeadlineExceeded, "the timeout is negative"})
+	}
+	if bytes < 0 || bytes > requestRoomMax {
+		return n.refusedCall(notSentError("the size %d is negative or too large for a request", bytes))
+	}
+	if err := n.checkRequest(endpoint, 0); err != nil {
+		return n.refusedCall(err)
+	}
 	begin := int(unsafe.Sizeof(C.hawser_call{})) + padded(len(endpoint))
 	b := newBuffer(begin + padded(bytes))
 	defer b.free()
@@ -89,7 +104,7 @@ func (n *Node) GoAppend(node uint64, endpoint string, bytes int, write func([]by
 
 	header := take[C.hawser_call](b)
 	*header = C.hawser_call{
-		tag: C.uint64_t(tag), timeout_ms: C.uint32_t((timeout + time.Millisecond - 1).Milliseconds()),
+		tag: C.uint64_t(tag), timeout_ms: C.uint32_t(toMilliseconds(timeout)),
 		lane: C.uint32_t(lane), endpoint_bytes: C.uint32_t(len(endpoint)), data_bytes: C.uint32_t(len(request)),
 	}
 	header.record = C.hawser_record{kind: C.HAWSER_CALL, node: C.uint64_t(node)}
@@ -102,8 +117,21 @@ func (n *Node) GoAppend(node uint64, endpoint string, bytes int, write func([]by
 	return call
 }
 
+// refusedCall returns a call that has ended without being sent.
+func (n *Node) refusedCall(err error) *Call {
+	call := &Call{Done: make(chan struct{}), Err: err, node: n}
+	close(call.Done)
+	return call
+}
+
 // Call sends a request and waits for the response, or until ctx has ended.
 func (n *Node) Call(ctx context.Context, node uint64, endpoint string, request []byte) ([]byte, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	if n.calledByHandler() {
+		return nil, errHandlerWaits
+	}
 	var timeout time.Duration
 	if deadline, ok := ctx.Deadline(); ok {
 		if timeout = time.Until(deadline); timeout <= 0 {
@@ -122,7 +150,11 @@ func (n *Node) Call(ctx context.Context, node uint64, endpoint string, request [
 
 // Cancel ends the call with the status Cancelled, unless it has already ended. The peer may still
 // execute the call.
-func (c *Call) Cancel() { c.node.cancel(0, 0, c.id) }
+func (c *Call) Cancel() {
+	if c.id != 0 {
+		c.node.cancel(0, 0, c.id)
+	}
+}
 
 // cancel cancels a call, or all snapshots of a group to a node if the id is 0.
 func (n *Node) cancel(node, group uint64, id C.uint64_t) {
@@ -155,22 +187,38 @@ type Request struct {
 	id   C.uint64_t
 }
 
-// Respond sends the response.
-func (r *Request) Respond(response []byte) { r.end(C.HAWSER_CALL_OK, response) }
+// Respond sends the response. If that is impossible, for example because the response exceeds
+// message_bytes_max, the call ends with ServerError.
+func (r *Request) Respond(response []byte) {
+	if len(response) > r.node.bytesMax {
+		r.Fail(ServerError, "the response is larger than message_bytes_max")
+	} else if err := r.end(C.HAWSER_CALL_OK, response); err != nil {
+		r.Fail(ServerError, "the response cannot be sent: "+err.Error())
+	}
+}
 
-// Fail responds with an error, whose text has at most 256 bytes.
-func (r *Request) Fail(status Status, text string) { r.end(C.uint32_t(status), []byte(text)) }
+// Fail responds with an error, and the first 256 bytes of text. A status other than RequestError,
+// UnknownEndpoint and PermissionDenied reaches the caller as ServerError.
+func (r *Request) Fail(status Status, text string) {
+	if status != RequestError && status != UnknownEndpoint && status != PermissionDenied {
+		status = ServerError
+	}
+	if len(text) > failureTextBytesMax {
+		text = text[:failureTextBytesMax]
+	}
+	// The library refuses this only if the call already has a response, or the node has stopped.
+	_ = r.end(C.uint32_t(status), []byte(text))
+}
 
-func (r *Request) end(status C.uint32_t, data []byte) {
+func (r *Request) end(status C.uint32_t, data []byte) error {
+	if r.File != nil {
+		defer r.File.Close()
+	}
 	b := newBuffer(int(unsafe.Sizeof(C.hawser_call{})) + padded(len(data)))
 	defer b.free()
 	header := take[C.hawser_call](b)
 	*header = C.hawser_call{id: r.id, status: status, data_bytes: C.uint32_t(len(data))}
 	header.record = C.hawser_record{kind: C.HAWSER_RESPONSE}
 	b.add(data)
-	// The caller notices if the response cannot be sent.
-	_ = b.send(r.node)
-	if r.File != nil {
-		r.File.Close()
-	}
+	return b.send(r.node)
 }

@@ -24,11 +24,16 @@ type dataFile struct {
 // CallWithData sends size bytes of data and a request, and waits for the response. The data can have any size, and
 // arrive as Request.File. One call of this kind can be made to a node at a time.
 func (n *Node) CallWithData(ctx context.Context, node uint64, endpoint string, request []byte, data io.Reader, size int64) ([]byte, error) {
+	if err := n.checkRequest(endpoint, len(request)); err != nil {
+		return nil, err
+	}
 	n.mu.Lock()
 	n.lastTag++
 	number := n.lastTag
 	n.mu.Unlock()
-	if err := n.SendSnapshot(ctx, node, dataGroup, &Message{Type: 7, Index: number}, data, size); err != nil {
+	// A node receives one snapshot for each group and To at a time, so each caller has its own To.
+	m := &Message{Type: 7, To: n.id, Index: number}
+	if err := n.SendSnapshot(ctx, node, dataGroup, m, data, size); err != nil {
 		return nil, err
 	}
 	call := binary.LittleEndian.AppendUint64(nil, number)
@@ -63,9 +68,5 @@ func (n *Node) handleWithData(r *Request) {
 	}
 	name, request := r.Data[9:9+int(r.Data[8])], r.Data[9+int(r.Data[8]):]
 	r.Data = request
-	if handle := n.handler.Endpoints[string(name)]; handle != nil {
-		handle(r)
-	} else {
-		r.Fail(UnknownEndpoint, "there is no endpoint "+string(name))
-	}
+	n.handleRequest(name, r)
 }

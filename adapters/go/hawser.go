@@ -19,10 +19,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"sort"
+	"hash/fnv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unsafe"
 )
@@ -32,14 +32,17 @@ type Options struct {
 	NodeID  uint64 // Unique in the cluster, and not 0. IDOf makes an id from a name.
 	Cluster string // Nodes of other clusters are refused.
 	Listen  string // "host:port"
-	Logger  logger // A *slog.Logger. The default is slog.Default().
-	// Further options of hawser_create by name, such as tls_key_file. Received snapshots are files in
-	// snapshot_directory, which is the directory for temporary files unless it is set.
+	// A *slog.Logger. The default is slog.Default(). Lines are dropped and counted while it blocks.
+	Logger logger
+	// Further options of hawser_create by name, such as tls_key_file. Received snapshots are files
+	// in snapshot_directory, which is the directory for temporary files unless it is set. If that
+	// default is not writable, a node without Handler.Snapshot starts and refuses snapshots.
 	More map[string]string
 }
 
 // Handler receives what happens at a node. One goroutine calls the functions, one at a time, so they
-// must not block. Functions can be nil.
+// must not block. Functions can be nil. Call, CallWithData and SendSnapshot return an error on that
+// goroutine. If a function calls runtime.Goexit, the node stops.
 type Handler struct {
 	// Message handles a message. The message and its data belong to the handler.
 	Message func(from, group uint64, m *Message)
@@ -62,18 +65,24 @@ type Handler struct {
 
 // Node is a member of a cluster. All methods can be called by any goroutine.
 type Node struct {
-	c       *C.hawser_node
-	handler Handler
-	logger  logger
-	ended   chan struct{} // Closed when the event loop has ended.
+	c        *C.hawser_node
+	id       uint64
+	bytesMax int // The option message_bytes_max.
+	log      logQueue
+	tooLarge atomic.Uint64 // The number of messages that checkMessage has refused.
+	stopped  chan struct{} // Closed with mu, when all calls and snapshots have ended for good.
+	ended    chan struct{} // Closed when the event loop has ended and the node is freed.
+
+	handler       Handler      // Only the event loop uses it.
+	handling      atomic.Bool  // True while the event loop may be in a function of the handler.
+	loopGoroutine atomic.Value // The currentGoroutine of the event loop.
 
 	mu        sync.Mutex
 	lastTag   uint64
-	calls     map[uint64]*Call           // Without a response, by tag.
-	snapshots map[destination]chan error // That are being sent.
-	connected map[uint64]bool            // The connected nodes.
-	files     map[uint64]dataFile        // The data of the next call of a node.
-	stopped   bool
+	calls     map[uint64]*Call                  // Without a response, by tag.
+	snapshots map[destination]*snapshotTransfer // Without a result.
+	connected map[uint64]bool                   // The connected nodes.
+	files     map[uint64]dataFile               // The data of the next call of a node.
 }
 
 // destination identifies the group of a node.
@@ -81,16 +90,23 @@ type destination struct{ node, group uint64 }
 
 // New creates a node, which starts to listen and to connect.
 func New(options Options, handler Handler) (*Node, error) {
+	lines, err := options.lines(handler)
+	if err != nil {
+		return nil, err
+	}
 	n := &Node{
+		id:        options.NodeID,
+		bytesMax:  options.messageBytesMax(),
 		handler:   handler,
-		logger:    options.Logger,
+		log:       logQueue{to: options.Logger},
+		stopped:   make(chan struct{}),
 		ended:     make(chan struct{}),
 		calls:     map[uint64]*Call{},
-		snapshots: map[destination]chan error{},
+		snapshots: map[destination]*snapshotTransfer{},
 		connected: map[uint64]bool{},
 		files:     map[uint64]dataFile{},
 	}
-	text := C.CString(options.lines(handler))
+	text := C.CString(lines)
 	defer C.free(unsafe.Pointer(text))
 	var reason [512]C.char
 	if n.c = C.hawser_create(text, &reason[0], C.size_t(len(reason))); n.c == nil {
@@ -105,31 +121,17 @@ func New(options Options, handler Handler) (*Node, error) {
 	return n, nil
 }
 
-// lines returns the options as hawser_create expects them.
-func (o *Options) lines(handler Handler) string {
-	lines := []string{fmt.Sprintf("node_id=%d", o.NodeID), "cluster_id=" + o.Cluster, "log_records=true",
-		"snapshot_directory=" + os.TempDir()}
-	if o.Listen != "" {
-		lines = append(lines, "listen_address="+o.Listen)
-	}
-	for name, value := range o.More {
-		lines = append(lines, name+"="+value)
-	}
-	endpoints := []string{dataEndpoint}
-	for name := range handler.Endpoints {
-		endpoints = append(endpoints, name)
-	}
-	sort.Strings(endpoints)
-	return strings.Join(append(lines, "endpoints="+strings.Join(endpoints, ",")), "\n")
-}
-
 // Address returns the address at which the node listens, with the port that the kernel has chosen if
 // Options.Listen has port 0.
 func (n *Node) Address() string { return C.GoString(C.hawser_listen_address(n.c)) }
 
 // SetPeer makes a node a peer, or changes its addresses. Without addresses, only the peer connects.
 func (n *Node) SetPeer(id uint64, addresses ...string) error {
-	text := C.CString(strings.Join(addresses, ","))
+	list := strings.Join(addresses, ",")
+	if strings.Contains(list, "\x00") {
+		return fmt.Errorf("hawser: the address %.100q contains a NUL", list)
+	}
+	text := C.CString(list)
 	defer C.free(unsafe.Pointer(text))
 	var reason [512]C.char
 	if C.hawser_set_peer(n.c, C.uint64_t(id), text, &reason[0], C.size_t(len(reason))) != 0 {
@@ -145,19 +147,30 @@ func (n *Node) Connected(id uint64) bool {
 	return n.connected[id]
 }
 
-// WhileConnected returns a context that ends when a peer has not been connected for patience.
+// WhileConnected returns a context that ends when a peer has not been connected for patience, or
+// when the node stops.
 func (n *Node) WhileConnected(id uint64, patience time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(context.Background())
+	interval := patience / 4
+	if interval < time.Millisecond {
+		interval = time.Millisecond
+	}
 	go func() {
 		defer cancel()
-		for seen := time.Now(); time.Since(seen) < patience; {
+		ticker := time.NewTicker(interval)
+		defer ticker.Stop()
+		for seen := time.Now(); ; {
+			if n.Connected(id) {
+				seen = time.Now()
+			} else if time.Since(seen) >= patience {
+				return
+			}
 			select {
 			case <-ctx.Done():
 				return
-			case <-time.After(patience / 4):
-			}
-			if n.Connected(id) {
-				seen = time.Now()
+			case <-n.stopped:
+				return
+			case <-ticker.C:
 			}
 		}
 	}()
@@ -192,28 +205,19 @@ func (n *Node) Describe() []byte {
 // SetStatus adds lines such as "leader, term 4" and figures such as "commit_ms=3.5" to the status of
 // this node, which the status pages and `hawserctl cluster` show for every node.
 func (n *Node) SetStatus(lines string) {
-	text := C.CString(lines)
+	text := C.CString(strings.ReplaceAll(lines, "\x00", " ")) // A NUL would end the text.
 	defer C.free(unsafe.Pointer(text))
 	C.hawser_set_status(n.c, text)
 }
 
-// Shutdown waits until the peers have received all messages, at most for patience, and closes all connections.
-// Returns after the last call of the handler, so the handler must not call it.
-func (n *Node) Shutdown(patience time.Duration) {
-	C.hawser_stop(n.c, C.uint32_t(patience.Milliseconds()))
-	<-n.ended
-	C.hawser_destroy(n.c)
-}
-
-// Close closes all connections without waiting.
-func (n *Node) Close() error {
-	n.Shutdown(0)
-	return nil
-}
-
 // IDOf returns a node id for a name or an address. The same name has the same id at all nodes.
+// NULs at the end of the name count as padding.
 func IDOf(name string) uint64 {
-	text := C.CString(name)
-	defer C.free(unsafe.Pointer(text))
-	return uint64(C.hawser_id_of(text))
+	// This is the hash of hawser_id_of, which would ignore everything after a NUL.
+	hash := fnv.New64a()
+	hash.Write([]byte(strings.TrimRight(name, "\x00")))
+	if id := hash.Sum64(); id != 0 {
+		return id
+	}
+	return 1
 }

@@ -35,6 +35,7 @@ import (
 type poller struct {
 	file       *os.File
 	descriptor syscall.RawConn
+	records    []byte // The borrowed records that were not handled yet.
 }
 
 func newPoller(c *C.hawser_node) (*poller, error) {
@@ -53,10 +54,17 @@ func newPoller(c *C.hawser_node) (*poller, error) {
 	return p, err
 }
 
-// run is the event loop.
+// run is the event loop. It frees the node at its end.
 func (n *Node) run(p *poller) {
-	defer close(n.ended)
-	defer p.file.Close()
+	n.loopGoroutine.Store(currentGoroutine())
+	returned := false
+	defer func() {
+		// A panic of the handler ends the program, and must not wait for the node.
+		if !returned {
+			go n.stopAfterGoexit(p)
+		}
+	}()
+	n.handleBorrowed(p)
 	// While the function runs, Go's runtime remembers that the descriptor became readable again.
 	err := p.descriptor.Read(func(descriptor uintptr) bool {
 		for {
@@ -64,11 +72,8 @@ func (n *Node) run(p *poller) {
 			if r.bytes < 0 {
 				return true
 			}
-			for at := uintptr(0); at < uintptr(r.bytes); {
-				record := (*C.hawser_record)(unsafe.Add(r.first, at))
-				n.handle(record)
-				at += uintptr(record.bytes)
-			}
+			p.records = unsafe.Slice((*byte)(r.first), r.bytes)
+			n.handleBorrowed(p)
 			if r.more == 0 {
 				return false
 			}
@@ -76,26 +81,22 @@ func (n *Node) run(p *poller) {
 			runtime.Gosched()
 		}
 	})
+	returned = true
 	if err != nil {
 		panic("hawser: Go cannot watch the descriptor: " + err.Error())
 	}
-	n.fail(ErrStopped)
+	n.release(p)
 }
 
-// fail ends everything that waits for other nodes.
-func (n *Node) fail(err error) {
-	n.mu.Lock()
-	calls, snapshots := n.calls, n.snapshots
-	n.calls, n.snapshots = map[uint64]*Call{}, map[destination]chan error{}
-	n.connected, n.stopped = map[uint64]bool{}, true
-	n.mu.Unlock()
-	for _, call := range calls {
-		call.Err = err
-		close(call.Done)
+// handleBorrowed handles the records of the poller.
+func (n *Node) handleBorrowed(p *poller) {
+	for len(p.records) > 0 {
+		record := (*C.hawser_record)(unsafe.Pointer(&p.records[0]))
+		p.records = p.records[record.bytes:]
+		n.handling.Store(record.kind != C.HAWSER_RESPONSE)
+		n.handle(record)
 	}
-	for _, snapshot := range snapshots {
-		snapshot <- err
-	}
+	n.handling.Store(false)
 }
 
 // handle handles a record in memory of the library, which is valid until the next borrow.
@@ -141,7 +142,7 @@ func (n *Node) handleCall(record *C.hawser_record) {
 		if string(name) == dataEndpoint {
 			n.handleWithData(request)
 		} else {
-			n.handler.Endpoints[string(name)](request)
+			n.handleRequest(name, request)
 		}
 		return
 	}
@@ -149,6 +150,15 @@ func (n *Node) handleCall(record *C.hawser_record) {
 		n.endCall(uint64(header.tag), data, nil)
 	} else {
 		n.endCall(uint64(header.tag), nil, &CallError{Status(header.status), string(data)})
+	}
+}
+
+// handleRequest passes a request to the function of its endpoint.
+func (n *Node) handleRequest(endpoint []byte, r *Request) {
+	if handle := n.handler.Endpoints[string(endpoint)]; handle != nil {
+		handle(r)
+	} else {
+		r.Fail(UnknownEndpoint, "there is no endpoint "+string(endpoint))
 	}
 }
 
@@ -161,7 +171,7 @@ func (n *Node) handleEvent(record *C.hawser_record) {
 	case C.HAWSER_CONNECTED, C.HAWSER_DISCONNECTED:
 		connected := record.kind == C.HAWSER_CONNECTED
 		n.mu.Lock()
-		if connected {
+		if connected && !hasClosed(n.stopped) {
 			n.connected[node] = true
 		} else {
 			delete(n.connected, node)
@@ -188,6 +198,6 @@ func (n *Node) handleEvent(record *C.hawser_record) {
 			h.Refused(node, text)
 		}
 	case C.HAWSER_LOG:
-		writeLog(n.logger, uint64(event.messages), text)
+		n.log.add(uint64(event.messages), text)
 	}
 }

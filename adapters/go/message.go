@@ -160,6 +160,9 @@ func (m *Message) Size() int {
 // Send sends a message of a group to a node, and never blocks. Handler.Unreachable reports messages
 // that were lost after Send has accepted them.
 func (n *Node) Send(node, group uint64, m *Message) error {
+	if err := n.checkMessage(m); err != nil {
+		return err
+	}
 	b := newBuffer(m.Size())
 	defer b.free()
 	b.addMessage(node, group, m)
@@ -169,27 +172,51 @@ func (n *Node) Send(node, group uint64, m *Message) error {
 // SendAll sends messages of a group to the nodes in their To fields, which costs less than sending them one by
 // one. Returns nil if all were accepted, and otherwise the result of each.
 func (n *Node) SendAll(group uint64, messages []Message) []error {
-	if len(messages) == 0 {
-		return nil
+	var results []error
+	for at := 0; at < len(messages); {
+		count, refused := n.sendBatch(group, messages[at:])
+		if refused != nil {
+			if results == nil {
+				results = make([]error, len(messages))
+			}
+			copy(results[at:], refused)
+		}
+		at += count
 	}
-	bytes := 0
-	for i := range messages {
-		bytes += messages[i].Size()
+	return results
+}
+
+// sendBatchBytes limits the buffer of SendAll, because many messages can share large entries.
+const sendBatchBytes = 16 << 20
+
+// sendBatch sends the first count messages, at least one. The results are nil if all were accepted.
+func (n *Node) sendBatch(group uint64, messages []Message) (count int, results []error) {
+	if err := n.checkMessage(&messages[0]); err != nil {
+		return 1, []error{err}
+	}
+	bytes := messages[0].Size()
+	for count = 1; count < len(messages); count++ {
+		m := &messages[count]
+		if !n.fits(m) || bytes+m.Size() > sendBatchBytes {
+			break
+		}
+		bytes += m.Size()
 	}
 	b := newBuffer(bytes)
 	defer b.free()
-	for i := range messages {
+	for i := range messages[:count] {
 		b.addMessage(messages[i].To, group, &messages[i])
 	}
 	if C.hawser_send(n.c, unsafe.Pointer(&b.words[0]), C.size_t(bytes)) == 0 {
-		return nil
+		return count, nil
 	}
-	results, at := make([]error, len(messages)), 0
-	for i := range messages {
+	results = make([]error, count)
+	at := 0
+	for i := range results {
 		results[i] = errorOf((*C.hawser_record)(unsafe.Pointer(&b.words[at/8])).result)
 		at += messages[i].Size()
 	}
-	return results
+	return count, results
 }
 
 // reader reads a record, which is a copy that belongs to the message.

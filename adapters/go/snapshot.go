@@ -9,81 +9,203 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"sync/atomic"
 	"syscall"
+	"time"
 	"unsafe"
 )
+
+const (
+	// stalledReadTime is how long a SendSnapshot that has ended waits for a running Read.
+	stalledReadTime = 200 * time.Millisecond
+	// pipeWriteBytes is large, because each write can wake the thread that reads the pipe.
+	pipeWriteBytes = 256 << 10
+)
+
+var errReaderExited = errors.New("the reader has called runtime.Goexit")
 
 // SnapshotError explains why a snapshot was not received.
 type SnapshotError struct{ Text string }
 
 func (e *SnapshotError) Error() string { return "hawser: the snapshot was lost: " + e.Text }
 
-// SendSnapshot sends a MsgSnap, and size bytes of data as its content. Returns when the peer has all of
-// it. One snapshot of each group can be sent to a node at a time. The peer needs the option
+// snapshotTransfer is a snapshot of SendSnapshot, whose data the library reads from a pipe.
+type snapshotTransfer struct {
+	pipe       *os.File
+	copied     chan struct{} // Closed when the reader is not used any more.
+	unreadable chan error    // Receives the error of the reader.
+	complete   atomic.Bool   // The pipe has received all data.
+	cancelled  bool          // Guarded by Node.mu.
+	ended      chan struct{} // Closed when the library has reported the result.
+	result     error         // Valid after ended.
+}
+
+// SendSnapshot sends a MsgSnap, and size bytes of data as its content. Returns nil when the peer
+// has all of it. Returns an error when ctx ends, the node stops, data fails, or the transfer fails.
+// One snapshot of each group can be sent to a node at a time. The peer needs the option
 // snapshot_directory, and its Handler.Snapshot gets a file.
+//
+// Another goroutine reads data, and never closes it. Before SendSnapshot returns an error, it waits
+// 200 ms for a Read that is running. A Read that takes longer outlives the call; its result is
+// discarded, and no other Read follows. After an error, close data to end such a Read, and use a
+// new reader for the next attempt.
 func (n *Node) SendSnapshot(ctx context.Context, node, group uint64, m *Message, data io.Reader, size int64) error {
-	to, ended := destination{node, group}, make(chan error, 1)
-	pipe, err := n.startSnapshot(to, m, size, ended)
+	if size < 0 {
+		return fmt.Errorf("%w: the snapshot has the negative size %d", ErrMalformed, size)
+	}
+	if err := n.checkMessage(m); err != nil {
+		return err
+	}
+	if n.calledByHandler() {
+		return errHandlerWaits
+	}
+	to := destination{node, group}
+	if err := n.awaitCancelledSnapshot(ctx, to); err != nil {
+		return err
+	}
+	s, err := n.startSnapshot(to, m, size)
 	if err != nil {
 		return err
 	}
-	copied := make(chan error, 1)
-	go func() {
-		// Go's own buffer has 32 KiB, and each write can wake the thread that reads the pipe.
-		bytes, err := io.CopyBuffer(struct{ io.Writer }{pipe}, io.LimitReader(data, size), make([]byte, 256<<10))
-		if err == nil && bytes < size {
-			err = io.ErrUnexpectedEOF
-		}
-		pipe.Close() // If the data is incomplete, the transfer fails.
-		copied <- err
-	}()
+	go s.feed(data, size)
 	select {
-	case err = <-ended:
+	case <-s.ended:
+		err = s.result
+	case err = <-s.unreadable:
+		n.cancelSnapshot(to, s)
 	case <-ctx.Done():
-		n.cancel(node, group, 0)
-		<-ended
 		err = ctx.Err()
+		n.cancelSnapshot(to, s)
 	}
-	// The copy ends, because Hawser has closed the pipe. After this, data is not used any more.
-	if failed := <-copied; failed != nil && !errors.Is(failed, syscall.EPIPE) {
-		return fmt.Errorf("hawser: the data of the snapshot cannot be read: %w", failed)
-	}
+	s.pipe.Close() // Interrupts a write.
+	closesWithin(s.copied, stalledReadTime)
 	return err
 }
 
-// startSnapshot returns the pipe for the data of a snapshot, whose result is then sent to ended.
-func (n *Node) startSnapshot(to destination, m *Message, size int64, ended chan error) (*os.File, error) {
+// awaitCancelledSnapshot waits for the result of a cancelled snapshot, because the results of the
+// library only name their destination. Returns an error if ctx has ended.
+func (n *Node) awaitCancelledSnapshot(ctx context.Context, to destination) error {
+	n.mu.Lock()
+	earlier := n.snapshots[to]
+	cancelled := earlier != nil && earlier.cancelled
+	n.mu.Unlock()
+	if cancelled {
+		select {
+		case <-earlier.ended:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
+
+// startSnapshot passes a snapshot to the library, which then waits for its data.
+func (n *Node) startSnapshot(to destination, m *Message, size int64) (*snapshotTransfer, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.stopped {
+	if hasClosed(n.stopped) {
 		return nil, ErrStopped
 	}
 	if n.snapshots[to] != nil {
 		return nil, errors.New("hawser: another snapshot of the group is being sent to the node")
 	}
-	var ends [2]int
-	if err := syscall.Pipe2(ends[:], syscall.O_CLOEXEC); err != nil {
+	readEnd, pipe, err := newSnapshotPipe()
+	if err != nil {
 		return nil, fmt.Errorf("hawser: %w", err)
 	}
-	pipe, b := os.NewFile(uintptr(ends[1]), "snapshot"), newBuffer(m.Size())
+	b := newBuffer(m.Size())
 	defer b.free()
 	b.addMessage(to.node, to.group, m)
-	if C.hawser_send_snapshot_bytes(n.c, unsafe.Pointer(&b.words[0]), C.int(ends[0]), C.uint64_t(size)) != 0 {
+	record := unsafe.Pointer(&b.words[0])
+	if C.hawser_send_snapshot_bytes(n.c, record, C.int(readEnd), C.uint64_t(size)) != 0 {
 		pipe.Close()
 		return nil, ErrMalformed
 	}
-	n.snapshots[to] = ended
-	return pipe, nil
+	s := &snapshotTransfer{
+		pipe:       pipe,
+		copied:     make(chan struct{}),
+		unreadable: make(chan error, 1),
+		ended:      make(chan struct{}),
+	}
+	n.snapshots[to] = s
+	return s, nil
 }
 
+// newSnapshotPipe returns the ends of a pipe. Closing writeEnd interrupts its Write.
+func newSnapshotPipe() (readEnd int, writeEnd *os.File, err error) {
+	var ends [2]int
+	if err := syscall.Pipe2(ends[:], syscall.O_CLOEXEC); err != nil {
+		return 0, nil, err
+	}
+	if err := syscall.SetNonblock(ends[1], true); err != nil {
+		syscall.Close(ends[0])
+		syscall.Close(ends[1])
+		return 0, nil, err
+	}
+	return ends[0], os.NewFile(uintptr(ends[1]), "snapshot"), nil
+}
+
+// cancelSnapshot cancels a transfer unless it has ended, and does not wait for its result.
+func (n *Node) cancelSnapshot(to destination, s *snapshotTransfer) {
+	// Without the lock, the cancellation could reach the next snapshot to the destination.
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.snapshots[to] == s {
+		s.cancelled = true
+		n.cancel(to.node, to.group, 0)
+	}
+}
+
+// endSnapshot passes a result of the library to SendSnapshot or to Handler.SnapshotEnded.
 func (n *Node) endSnapshot(to destination, err error) {
 	n.mu.Lock()
-	ended := n.snapshots[to]
-	delete(n.snapshots, to)
+	s := n.snapshots[to]
+	// A success before the end of the data belongs to a MsgSnap of Send.
+	isTransfer := s != nil && (err != nil || s.complete.Load())
+	if isTransfer {
+		delete(n.snapshots, to)
+		s.end(err)
+	}
 	n.mu.Unlock()
-	if ended != nil {
-		ended <- err
-	} else if n.handler.SnapshotEnded != nil {
+	if !isTransfer && n.handler.SnapshotEnded != nil {
 		n.handler.SnapshotEnded(to.node, to.group, err)
 	}
+}
+
+func (s *snapshotTransfer) end(result error) {
+	s.result = result
+	close(s.ended)
+}
+
+// feed copies the data to the pipe, and reports an error of the reader.
+func (s *snapshotTransfer) feed(data io.Reader, size int64) {
+	defer close(s.copied)
+	err := errReaderExited
+	defer func() {
+		if err != nil {
+			s.unreadable <- fmt.Errorf("hawser: the data of the snapshot cannot be read: %w", err)
+		}
+	}()
+	err = s.copyToPipe(&io.LimitedReader{R: data, N: size})
+}
+
+// copyToPipe writes all of data and closes the pipe. Returns only errors of the reader: a write
+// fails if the transfer has ended, which has a result of its own.
+func (s *snapshotTransfer) copyToPipe(data *io.LimitedReader) error {
+	segment := make([]byte, pipeWriteBytes)
+	for data.N > 0 {
+		bytes, err := data.Read(segment)
+		if err == io.EOF && data.N > 0 {
+			return io.ErrUnexpectedEOF
+		}
+		// Bytes that come with an error are not sent, because they could complete the snapshot.
+		if err != nil && err != io.EOF {
+			return err
+		}
+		if _, err := s.pipe.Write(segment[:bytes]); err != nil {
+			return nil
+		}
+	}
+	s.complete.Store(true)
+	s.pipe.Close()
+	return nil
 }

@@ -1,0 +1,312 @@
+package hawser
+
+import (
+	"bytes"
+	"errors"
+	"math"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// untouched returns zeros that need no memory until they are read.
+func untouched(t *testing.T, size int) []byte {
+	t.Helper()
+	data, err := syscall.Mmap(-1, 0, size, syscall.PROT_READ,
+		syscall.MAP_PRIVATE|syscall.MAP_ANON|syscall.MAP_NORESERVE)
+	if err != nil {
+		t.Skip("the system has no address space for the data: ", err)
+	}
+	t.Cleanup(func() { syscall.Munmap(data) })
+	return data
+}
+
+// allocatedBy returns the number of bytes that Go allocates during work.
+func allocatedBy(work func()) uint64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	work()
+	runtime.ReadMemStats(&after)
+	return after.TotalAlloc - before.TotalAlloc
+}
+
+func expectStatus(t *testing.T, err error, status Status, text string) {
+	t.Helper()
+	var failed *CallError
+	if !errors.As(err, &failed) || failed.Status != status || !strings.Contains(failed.Text, text) {
+		t.Errorf("%v instead of %v with %q", err, status, text)
+	}
+}
+
+func errorOfCall(t *testing.T, call *Call) error {
+	t.Helper()
+	receive(t, call.Done)
+	return call.Err
+}
+
+// recordingPair returns a node whose peer 2 has the endpoint "put", and the requests of "put".
+func recordingPair(t *testing.T) (*Node, chan string) {
+	requests := make(chan string, 16)
+	a, _ := pair(t, Handler{Endpoints: map[string]func(*Request){"put": func(r *Request) {
+		requests <- string(r.Data)
+		r.Respond(nil)
+	}}})
+	return a, requests
+}
+
+// expectNoEarlierRequest checks that a new request is the first one that "put" receives.
+func expectNoEarlierRequest(t *testing.T, a *Node, requests chan string) {
+	t.Helper()
+	if _, err := a.Call(soon(t), 2, "put", []byte("last")); err != nil {
+		t.Fatal(err)
+	}
+	if first := receive(t, requests); first != "last" {
+		t.Errorf("the peer has executed %q", first)
+	}
+}
+
+var tooLargeSizes = []int{256<<20 + 1, 1<<32 + 16}
+
+func TestTooLargeRequestIsRefusedWithoutMemory(t *testing.T) {
+	a, requests := recordingPair(t)
+	for _, size := range tooLargeSizes {
+		huge := untouched(t, size)
+		allocated := allocatedBy(func() {
+			_, err := a.Call(soon(t), 2, "put", huge)
+			expectStatus(t, err, NotSent, "too large")
+			_, err = a.CallWithData(soon(t), 2, "put", huge, strings.NewReader("x"), 1)
+			expectStatus(t, err, NotSent, "too large")
+		})
+		if allocated > 1<<20 {
+			t.Fatalf("%d bytes were allocated", allocated)
+		}
+	}
+	expectNoEarlierRequest(t, a, requests)
+}
+
+func TestImpossibleRoomIsRefused(t *testing.T) {
+	a, requests := recordingPair(t)
+	for _, room := range []int{-1, math.MinInt, 1<<32 + 16, math.MaxInt} {
+		call := a.GoAppend(2, "put", room, func(to []byte) []byte { return to }, Normal, 0)
+		expectStatus(t, errorOfCall(t, call), NotSent, "negative or too large")
+		call.Cancel()
+	}
+	expectNoEarlierRequest(t, a, requests)
+}
+
+func TestLongEndpointNameIsNotCut(t *testing.T) {
+	a, requests := recordingPair(t)
+	name := "put" + strings.Repeat("x", 256)
+	_, err := a.CallWithData(soon(t), 2, name, nil, strings.NewReader("x"), 1)
+	expectStatus(t, err, NotSent, "259 bytes")
+	expectNoEarlierRequest(t, a, requests)
+}
+
+func TestTooLargeMessageIsRefusedWithoutMemory(t *testing.T) {
+	terms := make(chan uint64, 16)
+	a, _ := pair(t, Handler{Message: func(_, _ uint64, m *Message) { terms <- m.Term }})
+	refuse := func(m Message) {
+		m.To = 2
+		if err := a.Send(2, 0, &m); err != ErrTooLarge {
+			t.Errorf("Send: %v", err)
+		}
+		if err := a.SendSnapshot(soon(t), 2, 0, &m, strings.NewReader(""), 0); err != ErrTooLarge {
+			t.Errorf("SendSnapshot: %v", err)
+		}
+		results := a.SendAll(0, []Message{{Type: 3, To: 2, Term: 1}, m, {Type: 3, To: 2, Term: 2}})
+		if !slices.Equal(results, []error{nil, ErrTooLarge, nil}) {
+			t.Fatalf("SendAll: %v", results)
+		}
+		if first, second := receive(t, terms), receive(t, terms); first != 1 || second != 2 {
+			t.Errorf("the terms %d and %d have arrived", first, second)
+		}
+	}
+	for _, size := range tooLargeSizes {
+		huge := untouched(t, size)
+		halves := []Entry{{Data: huge[:size/2]}, {Data: huge[size/2:]}}
+		for _, m := range []Message{{Type: 3, Entries: halves}, {Type: 8, Context: huge},
+			{Type: 7, Metadata: huge}, {Type: 7, Snapshot: huge}} {
+			if allocated := allocatedBy(func() { refuse(m) }); allocated > 1<<20 {
+				t.Fatalf("%d bytes were allocated", allocated)
+			}
+		}
+	}
+}
+
+func TestOptionSetsLimitOfMessages(t *testing.T) {
+	a := create(t, 1, Handler{}, map[string]string{"message_bytes_max": " 65536\n"})
+	for size, expected := range map[int]error{65536: ErrUnknownPeer, 65537: ErrTooLarge} {
+		if err := a.Send(2, 0, &Message{Type: 8, Context: make([]byte, size)}); err != expected {
+			t.Errorf("%d bytes: %v", size, err)
+		}
+	}
+}
+
+func TestSendAllDoesNotReserveMemoryForAllMessages(t *testing.T) {
+	a := create(t, 1, Handler{}, nil)
+	entries := []Entry{{Data: make([]byte, 1<<20)}}
+	messages := make([]Message, 256)
+	for i := range messages {
+		messages[i] = Message{Type: 3, To: 5, Entries: entries}
+	}
+	var results []error
+	// The race detector makes pools drop buffers, so there can be more than one.
+	if allocated := allocatedBy(func() { results = a.SendAll(0, messages) }); allocated >= 256<<20 {
+		t.Errorf("%d bytes were allocated", allocated)
+	}
+	for i := range messages {
+		if results[i] != ErrUnknownPeer {
+			t.Fatalf("message %d: %v", i, results[i])
+		}
+	}
+}
+
+func TestNegativeSnapshotSizeIsRefused(t *testing.T) {
+	a, _ := pair(t, Handler{})
+	err := a.SendSnapshot(soon(t), 2, 0, &Message{Type: 7}, strings.NewReader(""), -1)
+	if !errors.Is(err, ErrMalformed) {
+		t.Error(err)
+	}
+}
+
+func TestFailWithEveryStatusEndsCall(t *testing.T) {
+	statuses := make(chan Status, 1)
+	a, _ := pair(t, Handler{Endpoints: map[string]func(*Request){
+		"fail": func(r *Request) { r.Fail(<-statuses, strings.Repeat("why", 1000)) },
+	}})
+	for _, status := range []Status{0, RequestError, ServerError, UnknownEndpoint, PermissionDenied,
+		Unavailable, DeadlineExceeded, Cancelled, NotSent, 9, 256, 257, math.MaxUint32} {
+		expected := ServerError
+		if status >= RequestError && status <= PermissionDenied {
+			expected = status
+		}
+		statuses <- status
+		expectStatus(t, errorOfCall(t, a.Go(2, "fail", nil, Normal, 0)), expected, "whywhy")
+	}
+}
+
+func TestTooLargeResponseEndsCall(t *testing.T) {
+	responses := make(chan []byte, 1)
+	a, _ := pair(t, Handler{Endpoints: map[string]func(*Request){
+		"get": func(r *Request) { r.Respond(<-responses) },
+	}})
+	for _, size := range tooLargeSizes {
+		responses <- untouched(t, size)
+		allocated := allocatedBy(func() {
+			err := errorOfCall(t, a.Go(2, "get", nil, Normal, 0))
+			expectStatus(t, err, ServerError, "message_bytes_max")
+		})
+		if allocated > 1<<20 {
+			t.Fatalf("%d bytes were allocated", allocated)
+		}
+	}
+}
+
+func TestNegativeTimeoutHasPassed(t *testing.T) {
+	a, requests := recordingPair(t)
+	for _, timeout := range []time.Duration{-1, -time.Hour, math.MinInt64} {
+		expectStatus(t, errorOfCall(t, a.Go(2, "put", nil, Normal, timeout)), DeadlineExceeded, "")
+	}
+	expectNoEarlierRequest(t, a, requests)
+}
+
+func TestTimeoutOfFiftyDaysIsNotShort(t *testing.T) {
+	a, _ := pair(t, Handler{Endpoints: map[string]func(*Request){"silence": func(*Request) {}}})
+	long := a.Go(2, "silence", nil, Normal, (1<<32+1)*time.Millisecond)
+	short := a.Go(2, "silence", nil, Normal, 50*time.Millisecond)
+	expectStatus(t, errorOfCall(t, short), DeadlineExceeded, "")
+	long.Cancel()
+	expectStatus(t, errorOfCall(t, long), Cancelled, "")
+}
+
+func TestNegativePatienceDoesNotWait(t *testing.T) {
+	messages, blocked := make(chan bool, 1), make(chan struct{})
+	a, _ := pair(t, Handler{Message: func(_, _ uint64, _ *Message) { messages <- true; <-blocked }})
+	defer close(blocked)
+	a.Send(2, 0, &Message{Type: 3})
+	receive(t, messages)
+	a.Send(2, 0, &Message{Type: 3}) // The peer does not acknowledge this message.
+	begin := time.Now()
+	a.Shutdown(-time.Second)
+	if waited := time.Since(begin); waited > 3*time.Second {
+		t.Errorf("Shutdown has waited for %v", waited)
+	}
+}
+
+func TestOptionThatWouldBeCutIsRefused(t *testing.T) {
+	endpoint := func(name string) Handler {
+		return Handler{Endpoints: map[string]func(*Request){name: nil}}
+	}
+	for _, c := range []struct {
+		options Options
+		handler Handler
+	}{
+		{options: Options{Cluster: "a\x00b"}},
+		{options: Options{Cluster: "a\nallow_insecure_network=true"}},
+		{options: Options{Cluster: "a", Listen: "127.0.0.1:0\x00"}},
+		{options: Options{Cluster: "a", More: map[string]string{"compression": "on\x00"}}},
+		{Options{Cluster: "a"}, endpoint("a,b")},
+		{Options{Cluster: "a"}, endpoint("a\x00b")},
+	} {
+		c.options.NodeID = 1
+		if node, err := New(c.options, c.handler); err == nil {
+			node.Close()
+			t.Errorf("%+v is accepted", c)
+		} else if !strings.Contains(err.Error(), "NUL") {
+			t.Error(err)
+		}
+	}
+	if err := create(t, 1, Handler{}, nil).SetPeer(2, "127.0.0.1:1\x002"); err == nil {
+		t.Error("an address with a NUL is accepted")
+	}
+}
+
+func TestEndpointsKeepSpacesAndCanBeNil(t *testing.T) {
+	echo := func(r *Request) { r.Respond(r.Data) }
+	a, _ := pair(t, Handler{Endpoints: map[string]func(*Request){" a": echo, "z ": echo, "n": nil}})
+	for _, name := range []string{" a", "z "} {
+		if _, err := a.Call(soon(t), 2, name, nil); err != nil {
+			t.Errorf("%q: %v", name, err)
+		}
+	}
+	_, err := a.Call(soon(t), 2, "n", nil)
+	expectStatus(t, err, UnknownEndpoint, "")
+}
+
+func TestIDDependsOnWholeName(t *testing.T) {
+	if IDOf("a\x00b") == IDOf("a\x00c") {
+		t.Error("two names have the same id")
+	}
+	// These are results of hawser_id_of.
+	for name, id := range map[string]uint64{
+		"": 0xcbf29ce484222325, "foobar": 0x85944171f73967e8, "foobar\x00": 0x85944171f73967e8} {
+		if IDOf(name) != id {
+			t.Errorf("%q has the id %x", name, IDOf(name))
+		}
+	}
+}
+
+func TestUnusableTempDirectoryStopsOnlyReceiverOfSnapshots(t *testing.T) {
+	for _, directory := range []string{"/proc", filepath.Join(t.TempDir(), "missing")} {
+		t.Setenv("TMPDIR", directory)
+		a, b := create(t, 1, Handler{}, nil), create(t, 2, Handler{}, nil)
+		if err := a.SetPeer(2, b.Address()); err != nil {
+			t.Fatal(err)
+		}
+		var lost *SnapshotError
+		err := a.SendSnapshot(soon(t), 2, 0, &Message{Type: 7}, bytes.NewReader([]byte{1}), 1)
+		if !errors.As(err, &lost) {
+			t.Errorf("a snapshot to a node without a directory: %v", err)
+		}
+	}
+	t.Setenv("TMPDIR", "/proc")
+	_, err := New(Options{NodeID: 3, Cluster: "test"},
+		Handler{Snapshot: func(_, _ uint64, _ *Message, _ string) {}})
+	if err == nil || !strings.Contains(err.Error(), "snapshot_directory") {
+		t.Errorf("a node that receives snapshots: %v", err)
+	}
+}

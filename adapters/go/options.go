@@ -1,0 +1,66 @@
+package hawser
+
+import (
+	"fmt"
+	"os"
+	"sort"
+	"strings"
+)
+
+// lineEnders are the characters that end an option of hawser_create.
+const lineEnders = "\x00\r\n"
+
+// lines returns the options as hawser_create expects them.
+func (o *Options) lines(handler Handler) (string, error) {
+	lines := []string{
+		fmt.Sprintf("node_id=%d", o.NodeID), "cluster_id=" + o.Cluster, "log_records=true"}
+	if o.Listen != "" {
+		lines = append(lines, "listen_address="+o.Listen)
+	}
+	// Without Handler.Snapshot, the node starts even if it has no place for snapshots.
+	_, hasDirectory := o.find("snapshot_directory")
+	if !hasDirectory && (handler.Snapshot != nil || canCreateTempFile()) {
+		lines = append(lines, "snapshot_directory="+os.TempDir())
+	}
+	for name, value := range o.More {
+		lines = append(lines, name+"="+value)
+	}
+	for _, line := range lines {
+		if strings.ContainsAny(strings.TrimSpace(line), lineEnders) {
+			return "", fmt.Errorf("hawser: the option %.100q contains a NUL or a line break", line)
+		}
+	}
+	endpoints := []string{dataEndpoint}
+	for name := range handler.Endpoints {
+		if strings.ContainsAny(name, lineEnders+",") {
+			return "", fmt.Errorf(
+				"hawser: the endpoint %.100q contains a comma, a NUL or a line break", name)
+		}
+		endpoints = append(endpoints, name)
+	}
+	sort.Strings(endpoints)
+	// The outer commas keep hawser_create from removing spaces that belong to a name.
+	lines = append(lines, "endpoints=,"+strings.Join(endpoints, ",")+",")
+	return strings.Join(lines, "\n"), nil
+}
+
+// find returns the value of an option in More. Ignores outer spaces, as hawser_create does.
+func (o *Options) find(option string) (value string, isSet bool) {
+	for name, value := range o.More {
+		if strings.TrimSpace(name) == option {
+			return strings.TrimSpace(value), true
+		}
+	}
+	return "", false
+}
+
+// canCreateTempFile returns true if the directory for temporary files exists and is writable.
+func canCreateTempFile() bool {
+	file, err := os.CreateTemp("", "hawser-probe-")
+	if err != nil {
+		return false
+	}
+	file.Close()
+	_ = os.Remove(file.Name())
+	return true
+}
