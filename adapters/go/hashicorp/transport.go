@@ -10,6 +10,9 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"maps"
+	"math"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,10 +42,14 @@ func New(address string, options hawser.Options) (t *Transport, err error) {
 	open, end := context.WithCancel(context.Background())
 	t = &Transport{Timeout: 10 * time.Second, address: raft.ServerAddress(address), consumer: make(chan raft.RPC), open: open, logger: cmp.Or(options.Logger, slog.Default())}
 	options.NodeID, options.Listen = hawser.IDOf(address), cmp.Or(options.Listen, address)
+	// Every server can receive snapshots, so it must not start without a directory for them.
+	more := map[string]string{"snapshot_directory": os.TempDir()}
+	maps.Copy(more, options.More)
+	options.More = more
 	t.SetHeartbeatHandler(nil)
 	appends := make(chan *hawser.Request, 1024) // Handled in order.
 	t.node, err = hawser.New(options, hawser.Handler{Endpoints: map[string]func(*hawser.Request){
-		"append":    func(r *hawser.Request) { appends <- r },
+		"append":    func(r *hawser.Request) { enqueue(appends, r) },
 		"heartbeat": func(r *hawser.Request) { go t.serve(r, &raft.AppendEntriesRequest{}, *t.heartbeat.Load()) },
 		"vote":      func(r *hawser.Request) { go t.serve(r, &raft.RequestVoteRequest{}, nil) },
 		"prevote":   func(r *hawser.Request) { go t.serve(r, &raft.RequestPreVoteRequest{}, nil) },
@@ -59,6 +66,23 @@ func New(address string, options hawser.Options) (t *Transport, err error) {
 		}
 	}()
 	return t, nil
+}
+
+// enqueue fails an append if the queue is full, because the event loop must not wait for Raft.
+func enqueue(appends chan<- *hawser.Request, r *hawser.Request) {
+	select {
+	case appends <- r:
+	default:
+		r.Fail(hawser.ServerError, "too many appends wait for Raft")
+	}
+}
+
+// log writes a line without making Raft depend on a logger that blocks or panics.
+func (t *Transport) log(level slog.Level, text string, attributes ...any) {
+	go func() {
+		defer func() { _ = recover() }()
+		t.logger.Log(context.Background(), level, text, attributes...)
+	}()
 }
 
 // serve decodes a request, passes it to handle or to the consumer, and sends the response.
@@ -85,9 +109,9 @@ func (t *Transport) peer(server raft.ServerAddress) uint64 {
 		return node.(uint64)
 	}
 	node := hawser.IDOf(string(server))
-	t.logger.Info("a server is a peer", "address", server, "peer", node, "component", "hawser")
+	t.log(slog.LevelInfo, "a server is a peer", "address", server, "peer", node, "component", "hawser")
 	if err := t.node.SetPeer(node, string(server)); err != nil {
-		t.logger.Error("calls to a server will fail", "address", server, "error", err)
+		t.log(slog.LevelError, "calls to a server will fail", "address", server, "error", err)
 	}
 	t.peers.Store(server, node)
 	return node
@@ -97,7 +121,7 @@ func (t *Transport) peer(server raft.ServerAddress) uint64 {
 func (t *Transport) start(to raft.ServerAddress, endpoint string, args, response any, lane hawser.Lane) func() error {
 	node, timeout := t.peer(to), t.Timeout
 	if !t.node.Connected(node) {
-		timeout = min(timeout, time.Second) // Raft repeats the call.
+		timeout = min(cmp.Or(timeout, time.Second), time.Second) // Raft repeats the call.
 	}
 	call := t.node.GoAppend(node, endpoint, sizeOf(args), func(to []byte) []byte { return encode(to, args) }, lane, timeout)
 	return func() error { <-call.Done; return decode(call.Response, call.Err, response) }
@@ -265,6 +289,14 @@ func (r *reader) number() uint64 {
 	return number
 }
 
+func (r *reader) logType() raft.LogType {
+	number := r.number()
+	if number > math.MaxUint8 {
+		r.err = cmp.Or(r.err, errors.New("the type of an entry is above 255"))
+	}
+	return raft.LogType(number)
+}
+
 func (r *reader) bytes() (part []byte) {
 	if size := r.number(); size > uint64(r.Len()) {
 		r.err = io.ErrUnexpectedEOF
@@ -287,7 +319,7 @@ func decode(data []byte, err error, value any) error {
 		v.ProtocolVersion, v.Term, v.PrevLogEntry, v.PrevLogTerm = raft.ProtocolVersion(r.number()), r.number(), r.number(), r.number()
 		v.LeaderCommitIndex, v.ID, v.Addr, v.Leader = r.number(), r.bytes(), r.bytes(), r.bytes()
 		for r.Len() > 0 && r.err == nil {
-			v.Entries = append(v.Entries, &raft.Log{Index: r.number(), Term: r.number(), Type: raft.LogType(r.number()),
+			v.Entries = append(v.Entries, &raft.Log{Index: r.number(), Term: r.number(), Type: r.logType(),
 				AppendedAt: time.Unix(int64(r.number()), int64(r.number())).UTC(), Data: r.bytes(), Extensions: r.bytes()})
 		}
 	case *raft.AppendEntriesResponse:
