@@ -58,6 +58,7 @@ class NuRaftReader {
     for (int shift = 0; shift < 64 && !rest_.empty(); shift += 7) {
       const auto byte = static_cast<uint8_t>(rest_.front());
       rest_.remove_prefix(1);
+      if (shift == 63 && byte > 1) break;  // The number has more than 64 bits.
       value |= uint64_t{byte & 0x7fu} << shift;
       if (byte < 0x80) return value;
     }
@@ -70,10 +71,13 @@ class NuRaftReader {
         type >= ::nuraft::request_vote_request && type <= ::nuraft::custom_notification_response;
     return static_cast<::nuraft::msg_type>(known ? type : Fail());
   }
-  // Returns the number as a type that may be negative or smaller than 64 bits.
+  // Returns the number as a type that may be negative or smaller than 64 bits. A number with more
+  // bits than the type is an error.
   template <typename T>
   T As() {
-    return static_cast<T>(Number());
+    const uint64_t value = Number();
+    const uint64_t most = ~uint64_t{0} >> (64 - 8 * sizeof(T));
+    return static_cast<T>(value <= most ? value : Fail());
   }
   ::nuraft::ptr<::nuraft::buffer> Buffer() {
     uint64_t size = Number();
@@ -148,6 +152,7 @@ inline ::nuraft::ptr<::nuraft::req_msg> DecodeNuRaftRequest(absl::string_view by
     const uint64_t timestamp = in.Number();
     const uint64_t crc = in.Number();
     const ::nuraft::ptr<::nuraft::buffer> data = in.Buffer();
+    if (crc > uint64_t{UINT32_MAX} + 1) return nullptr;
     const auto crc32 = static_cast<uint32_t>(crc - 1);
     if (check_crc && crc != 0 && data != nullptr &&
         ::nuraft::log_entry(entry_term, data).get_crc32() != crc32) {

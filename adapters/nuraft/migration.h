@@ -5,15 +5,16 @@
 // docs/nuraft.md describes the steps.
 //
 //   auto asio = std::make_shared<nuraft::asio_service>(asio_options, logger);
-//   auto transport = hawser::NuRaftMigration::Create(options, state_manager, asio, logger);
+//   auto transport =
+//       hawser::NuRaftMigration::Create(options, state_manager, asio, asio_options, logger);
 //   if (!transport.ok()) ...
 //   auto* context = new nuraft::context(state_manager, state_machine, *transport, logger,
 //                                       *transport, asio, params);
 //   auto server = nuraft::cs_new<nuraft::raft_server>(context);
 //   (*transport)->listen(server);
 
+#include <atomic>
 #include <cstdint>
-#include <cstdlib>
 #include <libnuraft/nuraft.hxx>
 #include <memory>
 #include <mutex>
@@ -23,8 +24,12 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "adapters/nuraft/asio_options.h"
+#include "adapters/nuraft/asio_probe.h"
 #include "adapters/nuraft/nuraft.h"
+#include "base/log.h"
 
 namespace hawser {
 
@@ -39,37 +44,29 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
   // The default distance between the two ports of a server.
   static constexpr int kPortDistance = 1000;
 
-  // Opens both ports. All servers need the same `port_distance`. Errors are those of
-  // NuRaftTransport::Create, InvalidArgument if `state_manager` has no endpoint of this server, and
-  // Unavailable if the port of the endpoint is used.
+  // Opens both ports. `asio_options` are the options with which `asio` was created; Hawser uses
+  // them as NuRaftTransport does. All servers need the same `port_distance`. Errors are those of
+  // NuRaftTransport::Create, InvalidArgument if `state_manager` has no endpoint of this server or
+  // `asio_options` has a check that Hawser cannot make, and Unavailable if NuRaft's port is used.
   static absl::StatusOr<std::shared_ptr<NuRaftMigration>> Create(
       Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
-      ::nuraft::ptr<::nuraft::asio_service> asio, ::nuraft::ptr<::nuraft::logger> logger,
+      ::nuraft::ptr<::nuraft::asio_service> asio,
+      const ::nuraft::asio_service::options& asio_options, ::nuraft::ptr<::nuraft::logger> logger,
       int port_distance = kPortDistance) {
-    const auto config = state_manager->load_config();
-    const auto self = config == nullptr ? nullptr : config->get_server(state_manager->server_id());
-    if (self == nullptr) {
-      return absl::InvalidArgumentError("the configuration does not contain this server");
-    }
-    const NuRaftEndpoint endpoint(NuRaftAddress(self->get_endpoint()));
-    const auto port = static_cast<uint16_t>(std::atoi(endpoint.port.c_str()));
-    const std::string address = absl::StrCat(endpoint.host, ":", port + port_distance);
-    if (options.listen_address == Options().listen_address) options.listen_address = address;
-    if (options.advertised_addresses.empty()) options.advertised_addresses = {address};
+    return Open(std::move(options), state_manager, std::move(asio), &asio_options,
+                std::move(logger), port_distance);
+  }
 
-    ::nuraft::asio_service::options ports;
-    ports.custom_resolver_ = [port_distance](const std::string& host, const std::string& service,
-                                             const auto& done) {
-      done(host, std::to_string(std::atoi(service.c_str()) + port_distance), std::error_code());
-    };
-    auto transport = NuRaftTransport::Create(std::move(options), state_manager, ports);
-    if (!transport.ok()) return transport.status();
-    ::nuraft::ptr<::nuraft::rpc_listener> listener = asio->create_rpc_listener(port, logger);
-    if (listener == nullptr) {
-      return absl::UnavailableError(absl::StrCat("port ", port, " cannot be opened"));
-    }
-    return std::shared_ptr<NuRaftMigration>(
-        new NuRaftMigration(*std::move(transport), std::move(asio), std::move(listener)));
+  // Opens both ports without knowing the options of `asio`, and logs which of them cannot be
+  // checked. Returns InvalidArgument if `asio` uses SSL and `options` has no TLS. Hawser is used
+  // only if listen finds that `asio` sends requests in plain text and without metadata.
+  [[deprecated("pass the asio_service::options after the asio_service")]] static absl::StatusOr<
+      std::shared_ptr<NuRaftMigration>>
+  Create(Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
+         ::nuraft::ptr<::nuraft::asio_service> asio, ::nuraft::ptr<::nuraft::logger> logger,
+         int port_distance = kPortDistance) {
+    return Open(std::move(options), state_manager, std::move(asio), /*known=*/nullptr,
+                std::move(logger), port_distance);
   }
 
   // Hawser's part, for Describe or an admin server.
@@ -77,7 +74,12 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
 
   void listen(::nuraft::ptr<::nuraft::raft_server>& server) override {
     listener_->listen(server);
-    hawser_->listen(server);
+    if (*use_hawser_ || ProbeAsio(*server)) {
+      hawser_->listen(server);
+      *use_hawser_ = true;
+    } else {
+      hawser_->stop();  // Other servers must not connect.
+    }
   }
   void stop() override {
     listener_->stop();
@@ -89,30 +91,38 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
   }
 
   ::nuraft::ptr<::nuraft::rpc_client> create_client(const std::string& endpoint) override {
-    return std::make_shared<Client>(hawser_, asio_, endpoint);
+    return std::make_shared<Client>(hawser_, use_hawser_, asio_, endpoint);
   }
 
  private:
   // Sends each request to one server with the transport that is connected.
   class Client final : public ::nuraft::rpc_client {
    public:
-    Client(std::shared_ptr<NuRaftTransport> hawser, ::nuraft::ptr<::nuraft::asio_service> asio,
-           std::string endpoint)
+    Client(std::shared_ptr<NuRaftTransport> hawser,
+           std::shared_ptr<const std::atomic<bool>> use_hawser,
+           ::nuraft::ptr<::nuraft::asio_service> asio, std::string endpoint)
         : hawser_(std::move(hawser)),
+          use_hawser_(std::move(use_hawser)),
           asio_(std::move(asio)),
           endpoint_(std::move(endpoint)),
           hawser_client_(hawser_->create_client(endpoint_)) {}
 
     void send(::nuraft::ptr<::nuraft::req_msg>& request, ::nuraft::rpc_handler& when_done,
               uint64_t timeout_ms) override {
-      const bool connected = hawser_->Connect(request->get_dst(), endpoint_);
-      (connected ? hawser_client_ : AsioClient())->send(request, when_done, timeout_ms);
+      const bool connected = *use_hawser_ && hawser_->Connect(request->get_dst(), endpoint_);
+      const ::nuraft::ptr<::nuraft::rpc_client> client = connected ? hawser_client_ : AsioClient();
+      if (client != nullptr) return client->send(request, when_done, timeout_ms);
+      ::nuraft::ptr<::nuraft::resp_msg> no_response;
+      auto error = std::make_shared<::nuraft::rpc_exception>(
+          absl::StrCat("the endpoint \"", endpoint_, "\" is not host:port"), request);
+      when_done(no_response, error);
     }
     uint64_t get_id() const override { return hawser_client_->get_id(); }
     bool is_abandoned() const override { return false; }
 
    private:
-    // Connections of NuRaft's transport end after an error.
+    // Returns null if the endpoint is invalid. Connections of NuRaft's transport end after an
+    // error.
     ::nuraft::ptr<::nuraft::rpc_client> AsioClient() {
       const std::lock_guard<std::mutex> lock(mu_);
       if (asio_client_ == nullptr || asio_client_->is_abandoned()) {
@@ -122,6 +132,7 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
     }
 
     const std::shared_ptr<NuRaftTransport> hawser_;
+    const std::shared_ptr<const std::atomic<bool>> use_hawser_;
     const ::nuraft::ptr<::nuraft::asio_service> asio_;
     const std::string endpoint_;
     const ::nuraft::ptr<::nuraft::rpc_client> hawser_client_;
@@ -129,14 +140,134 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
     ::nuraft::ptr<::nuraft::rpc_client> asio_client_;  // Guarded by mu_.
   };
 
+  using Resolver = decltype(::nuraft::asio_service::options::custom_resolver_);
+
   NuRaftMigration(std::shared_ptr<NuRaftTransport> hawser,
                   ::nuraft::ptr<::nuraft::asio_service> asio,
-                  ::nuraft::ptr<::nuraft::rpc_listener> listener)
-      : hawser_(std::move(hawser)), asio_(std::move(asio)), listener_(std::move(listener)) {}
+                  ::nuraft::ptr<::nuraft::rpc_listener> listener, bool use_hawser)
+      : hawser_(std::move(hawser)),
+        asio_(std::move(asio)),
+        listener_(std::move(listener)),
+        use_hawser_(std::make_shared<std::atomic<bool>>(use_hawser)) {}
+
+  // Implements Create. `known` is null if the options of `asio` are unknown.
+  static absl::StatusOr<std::shared_ptr<NuRaftMigration>> Open(
+      Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
+      ::nuraft::ptr<::nuraft::asio_service> asio, const ::nuraft::asio_service::options* known,
+      ::nuraft::ptr<::nuraft::logger> logger, int port_distance) {
+    ::nuraft::asio_service::options asio_options;
+    if (known != nullptr) asio_options = *known;
+    if (absl::Status status = Check(options, asio_options); !status.ok()) return status;
+    const absl::StatusOr<uint16_t> port = ChoosePorts(
+        state_manager.get(), asio_options.custom_resolver_ != nullptr, port_distance, &options);
+    if (!port.ok()) return port.status();
+    if (known == nullptr) asio_options.enable_ssl_ = NuRaftAsioProbe::ReportsSsl(asio.get(), *port);
+
+    asio_options.custom_resolver_ = ShiftPorts(asio_options.custom_resolver_, port_distance);
+    auto transport = NuRaftTransport::Create(std::move(options), state_manager, asio_options);
+    if (!transport.ok()) return transport.status();
+    if (known == nullptr) {
+      const LogScope scope = (*transport)->Scope();
+      Log(LogLevel::kWarning,
+          "NuRaftMigration::Create was called without the options of asio_service, so it cannot "
+          "check read_req_meta_, write_resp_meta_, read_resp_meta_, verify_sn_, custom_resolver_ "
+          "and the crc_on_ options, and Hawser does not use them; pass the options to Create");
+    } else if (absl::Status status = (*transport)->RequireMetadata(); !status.ok()) {
+      return status;
+    }
+    ::nuraft::ptr<::nuraft::rpc_listener> listener = asio->create_rpc_listener(*port, logger);
+    if (listener == nullptr) {
+      return absl::UnavailableError(absl::StrCat("port ", *port, " cannot be opened"));
+    }
+    return std::shared_ptr<NuRaftMigration>(new NuRaftMigration(
+        *std::move(transport), std::move(asio), std::move(listener), known != nullptr));
+  }
+
+  // Returns InvalidArgument if Hawser would accept servers that NuRaft's transport refuses.
+  static absl::Status Check(const Options& options, const ::nuraft::asio_service::options& asio) {
+    if (absl::Status status = NuRaftCheckOptions(options, asio); !status.ok()) return status;
+    if (asio.enable_ssl_ && asio.verify_sn_ && options.tls_identities.empty()) {
+      return absl::InvalidArgumentError(
+          "verify_sn_ is set, which Hawser cannot call; list the servers in tls_identities, or "
+          "pass options without verify_sn_ if the URIs in the certificates identify the servers");
+    }
+    return absl::OkStatus();
+  }
+
+  // Returns the port that is `distance` above `port`, or 0 if one of the two is not a port.
+  static uint16_t Shifted(const std::string& port, int64_t distance) {
+    const auto valid = [](int64_t number) { return number >= 1 && number <= UINT16_MAX; };
+    int32_t number = 0;
+    if (!absl::SimpleAtoi(port, &number) || !valid(number) || !valid(number + distance)) return 0;
+    return static_cast<uint16_t>(number + distance);
+  }
+
+  // Completes the addresses in `options`, and returns the port of NuRaft's transport. With
+  // `own_resolver`, endpoints are only names, and listen_address determines both ports.
+  static absl::StatusOr<uint16_t> ChoosePorts(::nuraft::state_mgr* state_manager, bool own_resolver,
+                                              int64_t distance, Options* options) {
+    const auto no_port = [distance](const std::string& address) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "\"", address, "\" and port_distance ", distance, " do not give ports from 1 to 65535"));
+    };
+    if (own_resolver) {
+      const uint16_t port = Shifted(NuRaftEndpoint(options->listen_address).port, -distance);
+      if (port == 0) return no_port(options->listen_address);
+      return port;
+    }
+    const auto config = state_manager->load_config();
+    const auto self = config == nullptr ? nullptr : config->get_server(state_manager->server_id());
+    if (self == nullptr) {
+      return absl::InvalidArgumentError("the configuration does not contain this server");
+    }
+    const NuRaftEndpoint endpoint(NuRaftAddress(self->get_endpoint()));
+    const uint16_t hawser_port = Shifted(endpoint.port, distance);
+    if (hawser_port == 0) return no_port(self->get_endpoint());
+    const std::string address = absl::StrCat(endpoint.host, ":", hawser_port);
+    if (options->listen_address == Options().listen_address) options->listen_address = address;
+    if (options->advertised_addresses.empty()) options->advertised_addresses = {address};
+    return Shifted(endpoint.port, 0);
+  }
+
+  // Returns a resolver that finds Hawser's port. It first asks `resolver`, unless that is null.
+  static Resolver ShiftPorts(Resolver resolver, int distance) {
+    return [resolver = std::move(resolver), distance](
+               const std::string& name, const std::string& service,
+               const ::nuraft::asio_service_custom_resolver_response& done) {
+      const auto shift = [done, distance](const std::string& host, const std::string& port,
+                                          std::error_code error) {
+        const uint16_t shifted = Shifted(port, distance);
+        if (!error && shifted == 0) error = std::make_error_code(std::errc::invalid_argument);
+        done(host, std::to_string(shifted), error);
+      };
+      if (resolver) return resolver(name, service, shift);
+      shift(name, service, std::error_code());
+    };
+  }
+
+  // Returns true if Hawser can take the place of asio_, whose options are unknown. The probe calls
+  // write_req_meta_, which may need the raft_server, so it cannot be part of Create.
+  bool ProbeAsio(const ::nuraft::raft_server& server) {
+    int32_t other = server.get_id();
+    const ::nuraft::ptr<::nuraft::cluster_config> config = server.get_config();
+    for (const auto& member : config->get_servers()) {
+      if (member->get_id() != server.get_id()) other = member->get_id();
+    }
+    const absl::Status status =
+        NuRaftAsioProbe::SendsPlainRequests(asio_.get(), server.get_id(), other);
+    if (status.ok()) return true;
+    const LogScope scope = hawser_->Scope();
+    Log(LogLevel::kError,
+        absl::StrCat("Hawser is not used, and all requests stay with asio_service, because ",
+                     status.message(), "; pass its options to NuRaftMigration::Create"));
+    return false;
+  }
 
   const std::shared_ptr<NuRaftTransport> hawser_;
   const ::nuraft::ptr<::nuraft::asio_service> asio_;
   const ::nuraft::ptr<::nuraft::rpc_listener> listener_;
+  // False while Hawser could omit something that asio_ does. Shared with the Clients.
+  const std::shared_ptr<std::atomic<bool>> use_hawser_;
 };
 
 }  // namespace hawser

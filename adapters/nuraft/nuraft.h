@@ -18,7 +18,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
-#include <exception>
+#include <functional>
 #include <libnuraft/nuraft.hxx>
 #include <memory>
 #include <mutex>
@@ -30,11 +30,13 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "adapters/nuraft/asio_options.h"
 #include "adapters/nuraft/messages.h"
 #include "adapters/nuraft/metadata.h"
 #include "adapters/nuraft/peers.h"
+#include "adapters/nuraft/pre_vote.h"
+#include "adapters/nuraft/responses.h"
 #include "adapters/nuraft/servers.h"
 #include "adapters/nuraft/timers.h"
 #include "base/log.h"
@@ -68,8 +70,9 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   static absl::StatusOr<std::shared_ptr<NuRaftTransport>> Create(
       Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
       const ::nuraft::asio_service::options& asio = {}) {
-    if (absl::Status status = Validate(options, asio); !status.ok()) return status;
+    if (absl::Status status = NuRaftCheckOptions(options, asio); !status.ok()) return status;
     options.node_id = NuRaftNode(state_manager->server_id());
+    options.checksums = options.checksums || asio.crc_on_payload_;
     options.loop_mode = LoopMode::kThread;
     // A server that returns without a configuration must be found before it elects itself.
     options.tuning.redial_delay_ms_max = std::min(options.tuning.redial_delay_ms_max, kRedialMs);
@@ -81,8 +84,12 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       if (options.advertised_addresses.empty()) options.advertised_addresses = {address};
     }
     std::shared_ptr<NuRaftTransport> made(new NuRaftTransport(options, asio));
-    auto transport = Transport::Create(made->options_, made.get());
+    // This option protects frames, but does not compare the CRCs that entries have from the log.
+    options.checksums = options.checksums || asio.crc_on_entire_message_;
+    auto transport = Transport::Create(options, made.get());
     if (!transport.ok()) return transport.status();
+    const LogScope scope = made->Scope();
+    NuRaftLogUnusedOptions(asio);
     made->transport_ = *std::move(transport);
     made->peers_.Init(made->transport_.get(), asio.custom_resolver_ != nullptr);
     if (absl::Status status = made->Init(); !status.ok()) return status;
@@ -122,7 +129,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     if (peer == nullptr) return false;
     if (resolver_) Resolve(peer);
     peers_.Release(peer);
-    return peers_.IsConnected(peer);
+    return require_metadata_ ? peers_.UsesMetadata(peer) : peers_.IsConnected(peer);
   }
 
   // Returns a client for the server at `endpoint`. It connects when the first request is sent.
@@ -131,14 +138,15 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   }
 
  private:
+  friend class NuRaftMigration;
+
   static constexpr char kEndpoint[] = "nuraft";
   // Its requests begin with the number of the group.
   static constexpr char kGroupEndpoint[] = "nuraft/group";
+  // Exists on servers whose NuRaftMigration has the metadata callbacks of the application.
+  static constexpr char kMetadataEndpoint[] = "nuraft/metadata";
   // The longest delay between attempts to connect.
   static constexpr uint32_t kRedialMs = 100;
-  // How often the peers of the transport are compared with the configuration, and how often
-  // requests to servers that are not connected are cancelled.
-  static constexpr int kRoundMs = 250;
 
   // Sends requests to one server. NuRaft creates Clients and releases a Client after an error.
   class Client final : public ::nuraft::rpc_client {
@@ -190,18 +198,6 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
         metadata_(std::make_shared<NuRaftMetadata>(asio)),
         servers_(&options_, metadata_) {}
 
-  static absl::Status Validate(const Options& options,
-                               const ::nuraft::asio_service::options& asio) {
-    if (asio.enable_ssl_ && !options.tls()) {
-      return absl::InvalidArgumentError(
-          "enable_ssl_ is set; set tls_certificate_file, tls_key_file and tls_ca_file as well");
-    }
-    if (asio.custom_resolver_ && options.listen_address == Options().listen_address) {
-      return absl::InvalidArgumentError("custom_resolver_ is set; set listen_address as well");
-    }
-    return absl::OkStatus();
-  }
-
   // Determines where this thread writes log lines.
   LogScope Scope() const { return LogScope(options_.node_id, &options_.log_sink); }
 
@@ -222,6 +218,28 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
         options));
     if (status.ok()) Tick();
     return status;
+  }
+
+  // Confirms to other servers that this one uses the metadata callbacks of its application. If
+  // there are any, stays connected only to servers that confirm the same. Must precede Start.
+  absl::Status RequireMetadata() {
+    require_metadata_ = metadata_->HasCallbacks();
+    EndpointOptions options;
+    options.provisional = true;
+    const auto confirm = [](const Caller&, absl::string_view, Lease, CallResponder responder) {
+      std::move(responder).Reply(absl::string_view());
+    };
+    return transport_->RegisterEndpoint(kMetadataEndpoint, confirm, options);
+  }
+
+  void AskForMetadata(NodeId node) {
+    const auto done = [this, node](const CallResult& result) {
+      if (result.status == CallStatus::kOk) peers_.SetUsesMetadata(node);
+      if (result.status != CallStatus::kUnknownEndpoint) return;
+      const LogScope scope = Scope();
+      peers_.Exclude(node, "its NuRaftMigration was created without the options of asio_service");
+    };
+    transport_->Call(node, kMetadataEndpoint, "", absl::InfiniteFuture(), done);
   }
 
   // Starts the transport if this has not happened yet.
@@ -266,9 +284,10 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
 
   void Tick() {
     FollowConfigurations();
-    peers_.CancelOldRequests();
+    const LogScope scope = Scope();
+    peers_.NextRound();
     ::nuraft::ptr<::nuraft::delayed_task> next = std::make_shared<NuRaftTask>([this] { Tick(); });
-    schedule(next, kRoundMs);
+    schedule(next, NuRaftPeers::kRoundMs);
   }
 
   // --- Requests of this server ---
@@ -277,7 +296,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   // and the transport continues to connect. However, NuRaft gives up adding a server after about
   // two requests, which must therefore wait until an attempt to connect has succeeded or failed.
   static int Rounds(const ::nuraft::req_msg& request) {
-    return request.get_type() == ::nuraft::join_cluster_request ? 2000 / kRoundMs : 1;
+    return request.get_type() == ::nuraft::join_cluster_request ? 2000 / NuRaftPeers::kRoundMs : 1;
   }
 
   void Send(GroupId group, NuRaftPeers::Peer* peer, const ::nuraft::ptr<::nuraft::req_msg>& request,
@@ -290,46 +309,30 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       return Finish(request, when_done, result);
     }
     if (resolver_) Resolve(peer);
+    const std::string bytes =
+        EncodeNuRaftRequest(*request, metadata_->Write(request.get(), nullptr), group);
+    std::function<void(const CallResult&)> finish = [this, request, when_done](const auto& result) {
+      Finish(request, when_done, result);
+    };
+    if (request->get_type() == ::nuraft::pre_vote_request && timeout_ms == 0) {
+      const auto params = servers_.Parameters(group);
+      if (params) finish = NuRaftLimitPreVote(*params, &peers_, peer, this, std::move(finish));
+    }
     const uint64_t number = peers_.Begin(peer, Rounds(*request));
     const CallId call = transport_->Call(
-        peer->node, group == 0 ? kEndpoint : kGroupEndpoint,
-        EncodeNuRaftRequest(*request, metadata_->Write(request.get(), nullptr), group),
-        servers_.Deadline(group, *request, timeout_ms),
-        [this, peer, number, request, when_done](const CallResult& result) {
+        peer->node, group == 0 ? kEndpoint : kGroupEndpoint, bytes,
+        NuRaftServers::Deadline(timeout_ms),
+        [this, peer, number, finish = std::move(finish)](const CallResult& result) {
           peers_.End(peer, number);
-          Finish(request, when_done, result);
+          finish(result);
         });
     peers_.SetCall(peer, number, call);
   }
 
-  static std::string ErrorText(const CallResult& result) {
-    if (result.status == CallStatus::kOk) return "the response is malformed";
-    // Only CancelOldRequests cancels calls.
-    if (result.status == CallStatus::kCancelled) return "the server cannot be reached";
-    return absl::StrCat(CallStatusName(result.status), ": ", result.text);
-  }
-
   void Finish(const ::nuraft::ptr<::nuraft::req_msg>& request,
               const ::nuraft::rpc_handler& when_done, const CallResult& result) {
-    ::nuraft::ptr<::nuraft::resp_msg> response;
-    ::nuraft::ptr<::nuraft::rpc_exception> error;
-    std::string metadata;
-    if (result.status == CallStatus::kOk) {
-      response = DecodeNuRaftResponse(result.response, &metadata);
-    }
-    try {
-      if (response == nullptr) {
-        error = ::nuraft::cs_new<::nuraft::rpc_exception>(ErrorText(result), request);
-      } else if (!metadata_->Accepts(request.get(), response.get(), metadata)) {
-        response = nullptr;
-        error = ::nuraft::cs_new<::nuraft::rpc_exception>(
-            "read_resp_meta_ has refused the response", request);
-      }
-      when_done(response, error);
-    } catch (const std::exception& exception) {
-      const LogScope scope = Scope();
-      Log(LogLevel::kError, absl::StrCat("NuRaft cannot handle a response: ", exception.what()));
-    }
+    const LogScope scope = Scope();
+    NuRaftFinish(*metadata_, request, when_done, result);
   }
 
   // --- RaftHandler ---
@@ -339,6 +342,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   void OnPeerChange(NodeId node, bool up, LinkKind link, CloseReason reason) override {
     peers_.SetConnected(node, up);
     if (!up) servers_.OnClosed(node);
+    if (up && require_metadata_) AskForMetadata(node);
   }
   // A server that was removed can be added again with the same id.
   UnknownPeerVerdict OnUnknownPeer(NodeId node, absl::Span<const std::string> addresses) override {
@@ -350,6 +354,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   const std::shared_ptr<const NuRaftMetadata> metadata_;
   std::unique_ptr<Transport> transport_;
   std::once_flag started_;
+  bool require_metadata_ = false;  // Does not change after Start.
   std::atomic<uint64_t> last_client_{0};
   NuRaftPeers peers_;
   NuRaftServers servers_;

@@ -15,6 +15,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
 #include "base/log.h"
 #include "transport/transport.h"
 
@@ -45,20 +46,26 @@ struct NuRaftEndpoint {
 // Threads: every method can be called on any thread.
 class NuRaftPeers {
  public:
+  // How often NextRound is called.
+  static constexpr int kRoundMs = 250;
+
   // A request without a response.
   struct Request {
     CallId call = 0;      // 0 until it is known.
-    int rounds_left = 0;  // How many calls of CancelOldRequests it survives without a connection.
+    int rounds_left = 0;  // How many rounds it survives without a connection.
   };
 
   // A server. Exists as long as the NuRaftPeers, whose mutex guards its members.
   struct Peer {
     NodeId node = 0;
-    std::string address;   // Empty if the server is not a peer of the transport.
-    std::string resolved;  // What the custom resolver has returned for `address`.
-    bool resolving = false;
-    int users = 0;  // The number of calls of Use without a call of Release.
+    std::string address;      // Empty if the server is not a peer of the transport.
+    std::string resolved;     // What the custom resolver has returned for `address`.
+    int resolver_rounds = 0;  // For how many rounds the resolver is not asked again.
+    int users = 0;            // The number of calls of Use without a call of Release.
     bool connected = false;
+    bool uses_metadata = false;            // True if the connected process has confirmed it.
+    int excluded_rounds = 0;               // For how many rounds the transport refuses to connect.
+    int64_t slow_rounds = 0;               // For how many rounds pre-votes have no time limit.
     std::map<uint64_t, Request> requests;  // By number.
   };
 
@@ -110,11 +117,11 @@ class NuRaftPeers {
   }
 
   // Returns the address that must be resolved before `peer` can be connected, or "" if there is
-  // none. Must be followed by a call of SetResolved.
+  // none, or if the resolver must not be asked yet. SetResolved takes the result.
   std::string BeginResolving(Peer* peer) {
     const std::lock_guard<std::mutex> lock(mu_);
-    if (peer->connected || peer->resolving) return "";
-    peer->resolving = !peer->address.empty();
+    if (peer->connected || peer->resolver_rounds > 0 || peer->address.empty()) return "";
+    peer->resolver_rounds = kResolverRounds;
     return peer->address;
   }
   // Connects to `peer` at `resolved` if its address is still `address`. `resolved` is empty if the
@@ -122,14 +129,15 @@ class NuRaftPeers {
   void SetResolved(Peer* peer, const std::string& address, const std::string& resolved,
                    const std::string& error) {
     const std::lock_guard<std::mutex> lock(mu_);
-    peer->resolving = false;
+    // The resolver can be slow, and NuRaftMigration would ask it for each request.
+    peer->resolver_rounds = std::min(peer->resolver_rounds, 1);
     if (resolved.empty() && LogThis(++resolver_errors_)) {
       Log(LogLevel::kWarning,
           absl::StrCat("custom_resolver_ cannot resolve ", address, ": ", error));
     }
     if (peer->address != address || peer->resolved == resolved || resolved.empty()) return;
     peer->resolved = resolved;
-    LogError(transport_->UpdatePeer(peer->node, {resolved}));
+    if (peer->excluded_rounds == 0) LogError(transport_->UpdatePeer(peer->node, {resolved}));
   }
 
   bool IsConnected(const Peer* peer) {
@@ -138,11 +146,47 @@ class NuRaftPeers {
   }
   void SetConnected(NodeId node, bool connected) {
     const std::lock_guard<std::mutex> lock(mu_);
-    Find(node)->connected = connected;
+    Peer* const peer = Find(node);
+    peer->connected = connected;
+    peer->uses_metadata = false;
+  }
+
+  // True if `peer` is connected, and SetUsesMetadata was called for this connection.
+  bool UsesMetadata(const Peer* peer) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    return peer->connected && peer->uses_metadata;
+  }
+  void SetUsesMetadata(NodeId node) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    Find(node)->uses_metadata = true;
+  }
+
+  // Closes the connection to `node` without losses, and refuses new ones for kExcludedRounds.
+  void Exclude(NodeId node, absl::string_view reason) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    Peer* const peer = Find(node);
+    if (peer->excluded_rounds > 0) return;
+    if (LogThis(++exclusions_)) {
+      Log(LogLevel::kWarning, absl::StrCat("Hawser is not used with server ", node, ": ", reason));
+    }
+    peer->excluded_rounds = kExcludedRounds;
+    // Only peers of the transport can be drained.
+    if (peer->address.empty()) LogError(transport_->AddPeer(node, {}));
+    LogError(transport_->DrainPeer(node));
+  }
+
+  // Makes IsSlow return true for at least `milliseconds`.
+  void SetSlow(Peer* peer, int64_t milliseconds) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    peer->slow_rounds = milliseconds / kRoundMs + 2;
+  }
+  bool IsSlow(const Peer* peer) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    return peer->connected && peer->slow_rounds > 0;
   }
 
   // Returns the number of a new request to `peer`. While there is no connection, the request
-  // survives `rounds` calls of CancelOldRequests.
+  // survives `rounds` calls of NextRound.
   uint64_t Begin(Peer* peer, int rounds) {
     const std::lock_guard<std::mutex> lock(mu_);
     peer->requests[++last_request_].rounds_left = rounds;
@@ -159,10 +203,14 @@ class NuRaftPeers {
     peer->requests.erase(request);
   }
 
-  // Cancels the requests that have waited too long for a connection.
-  void CancelOldRequests() {
+  // Counts down all time limits, and cancels the requests that have waited too long for a
+  // connection.
+  void NextRound() {
     const std::lock_guard<std::mutex> lock(mu_);
     for (auto& [node, peer] : peers_) {
+      if (peer.resolver_rounds > 0) --peer.resolver_rounds;
+      if (peer.slow_rounds > 0) --peer.slow_rounds;
+      if (peer.excluded_rounds > 0 && --peer.excluded_rounds == 0) Readmit(peer);
       if (peer.connected) continue;
       for (auto& [number, request] : peer.requests) {
         if (--request.rounds_left < 0) transport_->Cancel(request.call);
@@ -171,6 +219,10 @@ class NuRaftPeers {
   }
 
  private:
+  // How long a resolver can take before it is asked again.
+  static constexpr int kResolverRounds = 2000 / kRoundMs;
+  static constexpr int kExcludedRounds = 10000 / kRoundMs;
+
   // Requires mu_.
   Peer* Find(NodeId node) {
     Peer* peer = &peers_[node];
@@ -181,17 +233,31 @@ class NuRaftPeers {
   // Adds, changes or removes a peer of the transport. Requires mu_.
   void SetAddress(Peer* peer, const std::string& address) {
     if (peer->address == address) return;
-    std::vector<std::string> addresses;
-    if (!custom_resolver_) addresses.push_back(address);
-    if (address.empty()) {
-      LogError(transport_->RemovePeer(peer->node));
-    } else if (peer->address.empty()) {
-      LogError(transport_->AddPeer(peer->node, std::move(addresses)));
-    } else {
-      LogError(transport_->UpdatePeer(peer->node, std::move(addresses)));
-    }
+    const bool is_new = peer->address.empty();
     peer->address = address;
     peer->resolved.clear();
+    peer->resolver_rounds = 0;
+    if (peer->excluded_rounds > 0) return;  // Readmit passes the address on.
+    if (address.empty()) {
+      LogError(transport_->RemovePeer(peer->node));
+    } else if (is_new) {
+      LogError(transport_->AddPeer(peer->node, Addresses(*peer)));
+    } else {
+      LogError(transport_->UpdatePeer(peer->node, Addresses(*peer)));
+    }
+  }
+
+  // Ends the effect of Exclude. Requires mu_.
+  void Readmit(const Peer& peer) {
+    LogError(transport_->UpdatePeer(peer.node, Addresses(peer)));  // Ends the drain.
+    if (peer.address.empty()) LogError(transport_->RemovePeer(peer.node));
+  }
+
+  // Returns the addresses at which the transport connects to `peer`. Requires mu_.
+  std::vector<std::string> Addresses(const Peer& peer) const {
+    const std::string& address = custom_resolver_ ? peer.resolved : peer.address;
+    if (address.empty()) return {};
+    return {address};
   }
 
   static void LogError(const absl::Status& status) {
@@ -204,6 +270,7 @@ class NuRaftPeers {
   std::map<NodeId, Peer> peers_;
   uint64_t last_request_ = 0;
   uint64_t resolver_errors_ = 0;
+  uint64_t exclusions_ = 0;
 };
 
 }  // namespace hawser

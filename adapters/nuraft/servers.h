@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -69,15 +70,15 @@ class NuRaftServers {
     return configurations;
   }
 
-  // Returns when `request` must end. Votes end before the next election. Otherwise, NuRaft could
-  // not send new votes, and would call state_mgr::system_exit when this has happened 20 times.
-  absl::Time Deadline(GroupId group, const ::nuraft::req_msg& request, uint64_t timeout_ms) const {
-    const bool vote = request.get_type() == ::nuraft::request_vote_request ||
-                      request.get_type() == ::nuraft::pre_vote_request;
-    const ::nuraft::ptr<::nuraft::raft_server> server = vote ? Find(group).server : nullptr;
-    if (server != nullptr && timeout_ms == 0) {
-      timeout_ms = server->get_current_params().election_timeout_lower_bound_ * 3 / 4;
-    }
+  // Returns the parameters of the server of `group`, or nothing if the group has no server.
+  std::optional<::nuraft::raft_params> Parameters(GroupId group) const {
+    const ::nuraft::ptr<::nuraft::raft_server> server = Find(group).server;
+    if (server == nullptr) return std::nullopt;
+    return server->get_current_params();
+  }
+
+  // Returns when a request with NuRaft's timeout `timeout_ms` must end. 0 means no timeout.
+  static absl::Time Deadline(uint64_t timeout_ms) {
     return timeout_ms == 0 ? absl::InfiniteFuture() : absl::Now() + absl::Milliseconds(timeout_ms);
   }
 

@@ -112,6 +112,7 @@ class MemoryState final : public nuraft::state_mgr {
   nuraft::ptr<nuraft::cluster_config> load_config() override { return config_; }
   void save_config(const nuraft::cluster_config&) override {}
   void save_state(const nuraft::srv_state& state) override {
+    std::this_thread::sleep_for(std::chrono::milliseconds(save_ms));
     const std::lock_guard<std::mutex> lock(mu_);
     state_ = state.serialize();
   }
@@ -125,6 +126,8 @@ class MemoryState final : public nuraft::state_mgr {
   int server_id() override { return id_; }
   MemoryLog* log() { return log_.get(); }
   void system_exit(int code) override { ADD_FAILURE() << "NuRaft gives up with code " << code; }
+
+  std::atomic<int> save_ms{0};  // How long save_state takes.
 
  private:
   const int id_;

@@ -131,6 +131,20 @@ TEST(NuRaftMessagesTest, EveryChangedByteIsHandled) {
   }
 }
 
+TEST(NuRaftMessagesTest, NumberWithTooManyBitsIsRefused) {
+  NuRaftWriter out(16);
+  out.Number((uint64_t{1} << 32) + 1);
+  const std::string id = out.Finish("");
+  NuRaftReader id_reader(id);
+  EXPECT_EQ(0, id_reader.As<int32_t>());
+  EXPECT_FALSE(id_reader.ok());
+
+  // The size of this buffer is 2^64 + 1 bytes.
+  NuRaftReader buffer_reader("\x82\x80\x80\x80\x80\x80\x80\x80\x80\x02x");
+  EXPECT_EQ(nullptr, buffer_reader.Buffer());
+  EXPECT_FALSE(buffer_reader.ok());
+}
+
 TEST(NuRaftMessagesTest, EntryWithAnotherCrcIsRefused) {
   std::string request = Encode(*MakeRequest(nuraft::append_entries_request));
   request[request.find("data")] = 'D';

@@ -13,106 +13,23 @@
 #include <cstdio>
 #include <cstdlib>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <thread>
 #include <vector>
 
-#include "tests/adapters/nuraft/memory_state.h"
+#include "tests/adapters/nuraft/migrating_server.h"
 
 namespace hawser {
 namespace {
 
 using nuraft::buffer;
-using nuraft::ptr;
 using nuraft::ulong;
 using Clock = std::chrono::steady_clock;
-
-constexpr int kServers = 3;
-constexpr int kPort = 7180;  // Server 1 has the port after this one.
-constexpr int kElectionMsMax = 1000;
 
 int Rounds() {
   const char* const text = std::getenv("HAWSER_ROUNDS");
   return text == nullptr ? 2 : std::atoi(text);
 }
-
-// A server, which can be stopped and started with either transport.
-class Server {
- public:
-  explicit Server(int id) : state_(std::make_shared<MemoryState>(id, kServers, kPort)) {}
-
-  void Start(bool with_hawser) {
-    asio_ = std::make_shared<nuraft::asio_service>(nuraft::asio_service::options(), nullptr);
-    nuraft::raft_params params;
-    params.with_hb_interval(100).with_election_timeout_lower(400).with_election_timeout_upper(
-        kElectionMsMax);
-    params.auto_forwarding_ = false;
-    ptr<nuraft::rpc_client_factory> clients = asio_;
-    if (with_hawser) {
-      Options options;
-      options.cluster_id = "migration";
-      auto made = NuRaftMigration::Create(options, state_, asio_, nullptr);
-      ASSERT_TRUE(made.ok()) << made.status();
-      hawser_ = *made;
-      listener_ = *made;
-      clients = *made;
-    } else {
-      ptr<nuraft::logger> no_logger;
-      listener_ = asio_->create_rpc_listener(kPort + state_->server_id(), no_logger);
-      ASSERT_NE(listener_, nullptr);
-    }
-    ptr<nuraft::state_mgr> state = state_;
-    ptr<nuraft::state_machine> machine = machine_;
-    ptr<nuraft::delayed_task_scheduler> timers = asio_;
-    ptr<nuraft::logger> no_logger;
-    auto* context =
-        new nuraft::context(state, machine, listener_, no_logger, clients, timers, params);
-    const std::lock_guard<std::mutex> lock(mu_);
-    raft_ = std::make_shared<nuraft::raft_server>(context);
-    listener_->listen(raft_);
-  }
-
-  void Stop() {
-    ptr<nuraft::raft_server> raft;
-    {
-      const std::lock_guard<std::mutex> lock(mu_);
-      raft.swap(raft_);
-    }
-    raft->shutdown();
-    listener_->stop();
-    listener_->shutdown();
-    hawser_ = nullptr;
-    asio_->stop();
-    while (asio_->get_active_workers() > 0) {
-      std::this_thread::sleep_for(std::chrono::milliseconds(1));
-    }
-  }
-
-  ptr<nuraft::raft_server> raft() {
-    const std::lock_guard<std::mutex> lock(mu_);
-    return raft_;
-  }
-  MemoryMachine* machine() { return machine_.get(); }
-  // Returns how many servers are connected through Hawser.
-  int HawserPeers() {
-    int up = 0;
-    if (hawser_ == nullptr) return 0;
-    for (const PeerStatus& peer : hawser_->hawser()->transport()->Describe().peers) {
-      up += peer.state == PeerState::kUp;
-    }
-    return up;
-  }
-
- private:
-  const ptr<MemoryState> state_;
-  const ptr<MemoryMachine> machine_ = std::make_shared<MemoryMachine>();
-  ptr<nuraft::asio_service> asio_;
-  std::shared_ptr<NuRaftMigration> hawser_;  // Null if the server uses only NuRaft's transport.
-  ptr<nuraft::rpc_listener> listener_;
-  std::mutex mu_;
-  ptr<nuraft::raft_server> raft_;  // Guarded by mu_. Null while the server is stopped.
-};
 
 class NuRaftMigrationTest : public testing::Test {
  protected:
@@ -120,13 +37,6 @@ class NuRaftMigrationTest : public testing::Test {
     for (int id = 1; id <= kServers; ++id) servers_.push_back(std::make_unique<Server>(id));
   }
 
-  bool Until(const std::function<bool()>& done) {
-    const Clock::time_point end = Clock::now() + std::chrono::seconds(20);
-    while (!done() && Clock::now() < end) {
-      std::this_thread::sleep_for(std::chrono::milliseconds(2));
-    }
-    return done();
-  }
   ptr<nuraft::raft_server> Leader() {
     for (const auto& server : servers_) {
       ptr<nuraft::raft_server> raft = server->raft();
@@ -169,7 +79,7 @@ class NuRaftMigrationTest : public testing::Test {
       return false;
     }));
     server->Stop();
-    server->Start(to_hawser);
+    ASSERT_EQ(absl::OkStatus(), server->Start(to_hawser ? Kind::kMigration : Kind::kAsio));
     const ulong committed = Leader() == nullptr ? 0 : Leader()->get_committed_log_idx();
     ASSERT_TRUE(Until([&] {
       return Leader() != nullptr && server->raft()->get_committed_log_idx() >= committed;
@@ -183,7 +93,7 @@ class NuRaftMigrationTest : public testing::Test {
 };
 
 TEST_F(NuRaftMigrationTest, AllServersChangeAndChangeBackUnderLoad) {
-  for (const auto& server : servers_) server->Start(/*with_hawser=*/false);
+  for (const auto& server : servers_) ASSERT_EQ(absl::OkStatus(), server->Start(Kind::kAsio));
   ASSERT_TRUE(Until([this] { return Leader() != nullptr; }));
   std::thread writer([this] { Write(); });
   for (int round = 0; round < Rounds() && !HasFatalFailure(); ++round) {

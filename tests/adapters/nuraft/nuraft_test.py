@@ -22,7 +22,7 @@ import installed  # noqa: E402
 TESTS_OF_NURAFT = ("asio_service_test", "custom_quorum_test", "priority_based_election_test",
                    "raft_stream_mode_test", "req_resp_meta_test", "stream_transport_layer_test")
 
-# Creates a certificate for each of the servers 1 to 3, which asio_service.cc uses.
+# Creates a certificate for each of the servers 1 to 3, which the tests with SSL use.
 CERTIFICATES = """
 new="openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
 $new -x509 -subj /CN=CA -keyout ca.key -out hawser_ca.crt
@@ -70,12 +70,14 @@ class NuRaftTest(unittest.TestCase):
             ["examples/counter.cc"], "-Wall", "-Werror"))
 
     def test_adapter(self):
-        for name in ("groups_test.cc", "messages_test.cc", "migration_test.cc",
-                     "server_test.cc", "snapshot_test.cc", "transport_test.cc"):
+        installed.run(["sh", "-ec", CERTIFICATES], cwd=self.scratch)
+        for name in ("election_test.cc", "groups_test.cc", "messages_test.cc",
+                     "migration_options_test.cc", "migration_test.cc", "server_test.cc",
+                     "snapshot_test.cc", "transport_test.cc"):
             with self.subTest(name):
                 self.assertIn("PASSED", self.output_of(
                     [f"tests/adapters/nuraft/{name}"], "-Wall", "-Werror", "-I.",
-                    "-lgtest", "-lgtest_main"))
+                    "-lgtest", "-lgtest_main", timeout=180))
 
     def test_tests_of_nuraft(self):
         source = os.environ.get("HAWSER_NURAFT_SOURCE")

@@ -129,14 +129,16 @@ class NuRaftServerTest : public testing::Test {
 
   // Sends an empty append. Returns the text of the error, or "" after a response.
   std::string Append() {
-    std::promise<std::string> result;
+    const auto result = std::make_shared<std::promise<std::string>>();
     auto request =
         std::make_shared<nuraft::req_msg>(1, nuraft::append_entries_request, 1, 2, 0, 0, 0);
-    nuraft::rpc_handler done = [&](ptr<nuraft::resp_msg>&, ptr<nuraft::rpc_exception>& error) {
-      result.set_value(error == nullptr ? "" : error->what());
+    nuraft::rpc_handler done = [=](ptr<nuraft::resp_msg>&, ptr<nuraft::rpc_exception>& error) {
+      result->set_value(error == nullptr ? "" : error->what());
     };
     client_->create_client(State::Address(2))->send(request, done, /*send_timeout_ms=*/20000);
-    return result.get_future().get();
+    std::future<std::string> text = result->get_future();
+    const bool ended = text.wait_for(std::chrono::seconds(25)) == std::future_status::ready;
+    return ended ? text.get() : "the request has not ended";
   }
 
   const ptr<State> state_ = std::make_shared<State>(2);
@@ -197,6 +199,24 @@ TEST_F(NuRaftServerTest, RefusedResponseIsAnError) {
   client.read_resp_meta_ = [](const Metadata&, const std::string&) { return false; };
   Start(client, {});
   EXPECT_EQ("read_resp_meta_ has refused the response", Append());
+}
+
+TEST_F(NuRaftServerTest, ExceptionOfReadRespMetaEndsTheRequest) {
+  nuraft::asio_service::options client;
+  client.read_resp_meta_ = [](const Metadata&, const std::string&) -> bool {
+    throw std::runtime_error("no key");
+  };
+  Start(client, {});
+  EXPECT_EQ("the response cannot be read: no key", Append());
+}
+
+TEST_F(NuRaftServerTest, CrcOptionsOfAsioTurnOnChecksums) {
+  nuraft::asio_service::options client, server;
+  client.crc_on_entire_message_ = true;
+  server.crc_on_payload_ = true;
+  Start(client, server);
+  EXPECT_EQ("", Append());
+  EXPECT_TRUE(client_->transport()->Describe().peers.at(0).checksums);
 }
 
 TEST_F(NuRaftServerTest, EmptyMetadataIsNotReadIfTheApplicationSaysSo) {

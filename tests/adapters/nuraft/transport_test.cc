@@ -153,6 +153,44 @@ TEST(NuRaftTransportTest, CustomResolverDeterminesTheAddress) {
   (*transport)->shutdown();
 }
 
+TEST(NuRaftTransportTest, ResolverThatDoesNotRespondIsAskedAgain) {
+  const ptr<NuRaftTransport> other = MakeTransport(2);
+  ASSERT_NE(nullptr, other);
+  Start(other);
+  nuraft::asio_service::options asio;
+  std::atomic<int> calls{0};
+  asio.custom_resolver_ = [&](const std::string& host, const std::string& port,
+                              const nuraft::asio_service_custom_resolver_response& respond) {
+    if (++calls > 1) respond(host, port, std::error_code());
+  };
+  Options options;
+  options.cluster_id = "test";
+  options.listen_address = State::Address(1);
+  const auto transport = NuRaftTransport::Create(options, std::make_shared<State>(1), asio);
+  ASSERT_TRUE(transport.ok()) << transport.status();
+  const ptr<nuraft::rpc_client> client = (*transport)->create_client(State::Address(2));
+  std::string result;
+  for (int i = 0; i < 20 && result.find("listen") == std::string::npos; ++i) {
+    result = ResultOf(SendVote(client.get(), 2));
+  }
+  EXPECT_EQ("server_error: the server does not listen yet", result);
+  (*transport)->shutdown();
+}
+
+TEST(NuRaftTransportTest, UnusedCallbacksOfAsioAreLogged) {
+  nuraft::asio_service::options asio;
+  asio.worker_start_ = asio.worker_stop_ = [](uint32_t) {};
+  asio.corrupted_msg_handler_ = [](const auto&, const auto&) {};
+  std::string log;
+  Options options;
+  options.cluster_id = "test";
+  options.log_sink = [&](const LogLine& line) { absl::StrAppend(&log, line.text, "\n"); };
+  ASSERT_TRUE(NuRaftTransport::Create(options, std::make_shared<State>(1), asio).ok());
+  for (const std::string name : {"worker_start_", "worker_stop_", "corrupted_msg_handler_"}) {
+    EXPECT_NE(std::string::npos, log.find("Hawser does not use " + name)) << log;
+  }
+}
+
 TEST(NuRaftTransportTest, SslOfAsioNeedsCertificates) {
   nuraft::asio_service::options asio;
   asio.enable_ssl_ = true;

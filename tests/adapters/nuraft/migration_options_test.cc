@@ -1,0 +1,212 @@
+// Tests that NuRaftMigration keeps what the options of asio_service do, or refuses them.
+//
+// The tests with SSL need the certificates that nuraft_test.py creates.
+
+#include <gtest/gtest.h>
+
+#include <array>
+#include <atomic>
+#include <memory>
+#include <string>
+#include <system_error>
+
+#include "absl/strings/match.h"
+#include "tests/adapters/nuraft/migrating_server.h"
+
+namespace hawser {
+namespace {
+
+using Metadata = nuraft::asio_service::meta_cb_params;
+
+class NuRaftMigrationOptionsTest : public testing::Test {
+ protected:
+  Server* Leader() {
+    for (Server& server : servers_) {
+      const ptr<nuraft::raft_server> raft = server.raft();
+      if (raft != nullptr && raft->is_leader()) return &server;
+    }
+    return nullptr;
+  }
+
+  // Returns true when `count` more numbers are committed.
+  bool Write(int count) {
+    return Until([&] {
+      Server* const leader = Leader();
+      if (leader == nullptr) return false;
+      const ptr<nuraft::buffer> data = nuraft::buffer::alloc(sizeof(int));
+      data->put(count);
+      const auto result = leader->raft()->append_entries({data});
+      const bool ok = result->get_accepted() && result->get_result_code() == nuraft::OK;
+      return ok && --count == 0;
+    });
+  }
+
+  bool LeaderGetsHawserPeers(int count) {
+    return Until([&] {
+      Server* const leader = Leader();
+      return leader != nullptr && leader->HawserPeers() == count;
+    });
+  }
+
+  void StartAll(Kind kind) {
+    for (Server& server : servers_) ASSERT_EQ(absl::OkStatus(), server.Start(kind));
+  }
+
+  // Gives each request a secret, which is wrong on server 3.
+  void UseRequestSecrets() {
+    for (Server& server : servers_) {
+      const std::string secret = &server == &servers_[2] ? "wrong" : "right";
+      server.asio_options.write_req_meta_ = [secret](const Metadata&) { return secret; };
+      server.asio_options.read_req_meta_ = [this, secret](const Metadata&, const std::string& got) {
+        ++checks_;
+        return got == secret;
+      };
+    }
+  }
+
+  void UseResponseSecret() {
+    for (Server& server : servers_) {
+      server.asio_options.write_resp_meta_ = [](const Metadata&) { return "right"; };
+      server.asio_options.read_resp_meta_ = [this](const Metadata&, const std::string& got) {
+        ++checks_;
+        return got == "right";
+      };
+    }
+  }
+
+  // Lets NuRaft's transport use SSL, and Hawser TLS if `tls` is true.
+  void UseSsl(bool tls) {
+    for (int id = 1; id <= kServers; ++id) {
+      Server& server = servers_[id - 1];
+      server.asio_options.enable_ssl_ = true;
+      server.asio_options.server_cert_file_ = absl::StrCat("hawser", id, ".crt");
+      server.asio_options.server_key_file_ = absl::StrCat("hawser", id, ".key");
+      server.asio_options.root_cert_file_ = "hawser_ca.crt";
+      if (!tls) continue;
+      server.options.cluster_id = "nuraft";
+      server.options.tls_certificate_file = server.asio_options.server_cert_file_;
+      server.options.tls_key_file = server.asio_options.server_key_file_;
+      server.options.tls_ca_file = server.asio_options.root_cert_file_;
+    }
+  }
+
+  // Expects that the callbacks check each of 20 writes.
+  void ExpectCheckedWrites() {
+    ASSERT_TRUE(Write(20));
+    checks_ = 0;
+    ASSERT_TRUE(Write(20));
+    EXPECT_GE(checks_, 20);
+  }
+
+  static void ExpectRefusal(const absl::Status& status, const char* text) {
+    EXPECT_EQ(absl::StatusCode::kInvalidArgument, status.code());
+    EXPECT_TRUE(absl::StrContains(status.message(), text)) << status;
+  }
+  static void ExpectLogLine(Server* server, const char* text) {
+    EXPECT_TRUE(Until([&] { return absl::StrContains(server->log(), text); })) << server->log();
+  }
+
+  std::atomic<int> checks_{0};
+  std::array<Server, kServers> servers_{Server(1), Server(2), Server(3)};
+};
+
+TEST_F(NuRaftMigrationOptionsTest, ServerWithAWrongSecretGetsNoEntry) {
+  UseRequestSecrets();
+  StartAll(Kind::kMigration);
+  ASSERT_TRUE(LeaderGetsHawserPeers(2));
+  ExpectCheckedWrites();
+  EXPECT_EQ(0u, servers_[2].machine()->numbers().size());
+}
+
+TEST_F(NuRaftMigrationOptionsTest, ResponsesOverHawserAreChecked) {
+  UseResponseSecret();
+  StartAll(Kind::kMigration);
+  ASSERT_TRUE(LeaderGetsHawserPeers(2));
+  ExpectCheckedWrites();
+}
+
+TEST_F(NuRaftMigrationOptionsTest, ServerWithoutTheCallbacksInHawserIsReachedOverAsio) {
+  UseResponseSecret();
+  ASSERT_EQ(absl::OkStatus(), servers_[0].Start(Kind::kMigration));
+  ASSERT_EQ(absl::OkStatus(), servers_[1].Start(Kind::kMigrationWithoutOptions));
+  ExpectLogLine(&servers_[0], "Hawser is not used with server 2");
+  EXPECT_TRUE(Write(20));
+
+  servers_[1].Stop();
+  ASSERT_EQ(absl::OkStatus(), servers_[1].Start(Kind::kMigration));
+  EXPECT_TRUE(LeaderGetsHawserPeers(1));
+  ExpectCheckedWrites();
+}
+
+TEST_F(NuRaftMigrationOptionsTest, ResolverDeterminesBothPorts) {
+  for (int id = 1; id <= kServers; ++id) {
+    Server& server = servers_[id - 1];
+    server.asio_options.custom_resolver_ = [](const auto& host, const auto& port, auto done) {
+      done(host, std::to_string(std::stoi(port) + 20), std::error_code());
+    };
+    ExpectRefusal(server.Start(Kind::kMigration), "listen_address");
+    server.options.listen_address = absl::StrCat("127.0.0.1:", kPort + id + 20 + 1000);
+  }
+  StartAll(Kind::kMigration);
+  EXPECT_TRUE(LeaderGetsHawserPeers(2));
+  EXPECT_TRUE(Write(20));
+}
+
+TEST_F(NuRaftMigrationOptionsTest, SslWithoutTlsIsRefused) {
+  UseSsl(/*tls=*/false);
+  ExpectRefusal(servers_[0].Start(Kind::kMigration), "enable_ssl_");
+  ExpectRefusal(servers_[1].Start(Kind::kMigrationWithoutOptions), "enable_ssl_");
+}
+
+TEST_F(NuRaftMigrationOptionsTest, SslWithTlsUsesHawser) {
+  UseSsl(/*tls=*/true);
+  StartAll(Kind::kMigration);
+  EXPECT_TRUE(LeaderGetsHawserPeers(2));
+  EXPECT_TRUE(Write(20));
+}
+
+TEST_F(NuRaftMigrationOptionsTest, CheckOfSubjectNamesNeedsIdentities) {
+  UseSsl(/*tls=*/true);
+  servers_[0].asio_options.verify_sn_ = [](const std::string&) { return true; };
+  ExpectRefusal(servers_[0].Start(Kind::kMigration), "verify_sn_");
+  servers_[0].options.tls_identities = {{"2", 2}, {"3", 3}};
+  ASSERT_EQ(absl::OkStatus(), servers_[0].Start(Kind::kMigration));
+  ExpectLogLine(&servers_[0], "Hawser does not use verify_sn_");
+}
+
+TEST_F(NuRaftMigrationOptionsTest, PortOutOfRangeIsRefused) {
+  const auto asio = std::make_shared<nuraft::asio_service>();
+  Options options;
+  options.cluster_id = "migration";
+  options.listen_address = "127.0.0.1:8181";
+  for (const int port : {65536 + kPort, 65000}) {
+    const auto state = std::make_shared<MemoryState>(1, kServers, port);
+    ExpectRefusal(NuRaftMigration::Create(options, state, asio, {}, nullptr).status(), "65535");
+  }
+}
+
+TEST_F(NuRaftMigrationOptionsTest, WithoutOptionsPlainRequestsUseHawser) {
+  StartAll(Kind::kMigrationWithoutOptions);
+  EXPECT_TRUE(LeaderGetsHawserPeers(2));
+  EXPECT_TRUE(Write(20));
+  ExpectLogLine(&servers_[0], "cannot check read_req_meta_");
+}
+
+TEST_F(NuRaftMigrationOptionsTest, WithoutOptionsRequestsWithMetadataStayWithAsio) {
+  UseRequestSecrets();
+  StartAll(Kind::kMigrationWithoutOptions);
+  ExpectCheckedWrites();
+  EXPECT_EQ(0u, servers_[2].machine()->numbers().size());
+  ExpectLogLine(&servers_[0], "because it adds metadata to requests");
+}
+
+TEST_F(NuRaftMigrationOptionsTest, WithoutOptionsRequestsWithSslStayWithAsio) {
+  UseSsl(/*tls=*/true);
+  StartAll(Kind::kMigrationWithoutOptions);
+  EXPECT_TRUE(Write(20));
+  EXPECT_TRUE(LeaderGetsHawserPeers(0));
+  ExpectLogLine(&servers_[0], "because it uses SSL");
+}
+
+}  // namespace
+}  // namespace hawser
