@@ -4,7 +4,6 @@
 #include <zstd.h>
 
 #include <algorithm>
-#include <cmath>
 #include <ctime>
 #include <utility>
 
@@ -23,9 +22,6 @@ constexpr size_t kDictionaryBytes = 32 * 1024;
 constexpr size_t kSampleBytes = 256 * 1024;
 // A dictionary hardly matters for larger payloads.
 constexpr size_t kSmallBytesMax = 2048;
-constexpr uint64_t kLookBytes = 1024 * 1024;
-// How much the compressed part of small payloads may change before another dictionary is trained.
-constexpr double kExpectedChange = 0.25;
 // A new dictionary must save at least this part of what the payloads need without it.
 constexpr double kSavedMin = 0.05;
 // One of so many samples is not used for training but to test the result.
@@ -77,6 +73,33 @@ size_t SizeWith(const CompressionDictionary* dictionary, const CompressionSample
   return total;
 }
 
+// Returns a dictionary for the samples, or nullptr if it is not better than `old`, which can be
+// null.
+std::shared_ptr<const CompressionDictionary> TrainBetterThan(const CompressionDictionary* old,
+                                                             CompressionSamples samples) {
+  const CompressionSamples tested = TakeTested(&samples);
+  std::string bytes(kDictionaryBytes, '\0');
+  const size_t size =
+      ZDICT_trainFromBuffer(&bytes[0], bytes.size(), samples.bytes.data(), samples.sizes.data(),
+                            static_cast<unsigned>(samples.sizes.size()));
+  if (ZDICT_isError(size)) return nullptr;
+  bytes.resize(size);
+  const uint64_t number = old == nullptr ? 1 : old->number() + 1;
+  auto trained = std::make_shared<const CompressionDictionary>(number, std::move(bytes));
+  const auto before = static_cast<double>(SizeWith(old, tested));
+  const auto after = static_cast<double>(SizeWith(trained.get(), tested));
+  return after > before * (1 - kSavedMin) ? nullptr : trained;
+}
+
+// Returns true if the samples hardly shrink even when they are compressed together. This takes a
+// hundredth of the time of a training.
+bool AreRandom(const CompressionSamples& samples) {
+  const std::string& bytes = samples.bytes;
+  std::string output(bytes.size() - bytes.size() / 8, '\0');
+  return ZSTD_isError(
+      ZSTD_compress(&output[0], output.size(), bytes.data(), bytes.size(), kCompressionLevel));
+}
+
 }  // namespace
 
 ZstdHeaders ZstdHeadersFor(size_t content_bytes) {
@@ -100,6 +123,7 @@ bool CompressionWorker::Accept(uint64_t source, size_t bytes) {
   std::atomic<uint32_t>& skip = HabitOf(source).skip;
   if (const uint32_t left = skip.load(std::memory_order_relaxed); left > 0) {
     skip.store(left - 1, std::memory_order_relaxed);
+    if (bytes <= kSmallBytesMax) skipped_bytes_.fetch_add(bytes, std::memory_order_relaxed);
     return false;
   }
   if (waiting_bytes_.load(std::memory_order_relaxed) + bytes > kWaitingBytesMax) return false;
@@ -112,7 +136,7 @@ void CompressionWorker::Run(uint64_t source, const std::string& plain, Compresse
   const bool useless = block->bytes_.empty();
   Habit& habit = HabitOf(source);
   habit.useless = useless ? std::min(habit.useless + 1, kUselessMax) : 0;
-  // Small payloads are needed for the first dictionary, and may need it to shrink.
+  // Small payloads are needed for the next dictionary, and may need it to shrink.
   const bool needed = sampling_ && plain.size() <= kSmallBytesMax;
   if (useless && !needed) habit.skip.store(1u << habit.useless, std::memory_order_relaxed);
   const size_t compressed = useless ? plain.size() : block->bytes_.size();
@@ -138,8 +162,7 @@ void CompressionWorker::Compress(const std::string& plain, CompressedBlock* bloc
   if (std::shared_ptr<const CompressionDictionary> newest = dictionary(); newest != used_) {
     ZSTD_CCtx_refCDict(context_, newest->prepared());
     used_ = std::move(newest);
-    small_bytes_ = small_compressed_ = 0;
-    expected_part_ = 0;
+    schedule_.OnNewDictionary();
   }
   const size_t size =
       ZSTD_compress2(context_, &output_[0], output_.size(), plain.data(), plain.size());
@@ -168,35 +191,18 @@ void CompressionWorker::Sample(absl::string_view plain, size_t compressed_bytes)
     });
     return;
   }
-  small_bytes_ += plain.size();
-  small_compressed_ += compressed_bytes;
-  if (small_bytes_ < kLookBytes) return;
-  const double part = static_cast<double>(small_compressed_) / static_cast<double>(small_bytes_);
-  small_bytes_ = small_compressed_ = 0;
-  if (expected_part_ == 0) expected_part_ = part;
-  if (std::abs(part / expected_part_ - 1) < kExpectedChange) return;
-  expected_part_ = 0;
-  sampling_ = true;
+  if (random_samples_.load(std::memory_order_relaxed)) schedule_.OnRandomSamples();
+  // If the dictionary does not fit, almost all payloads are skipped.
+  const uint64_t skipped_bytes = skipped_bytes_.exchange(0, std::memory_order_relaxed);
+  sampling_ = schedule_.Add(plain.size() + skipped_bytes, compressed_bytes + skipped_bytes);
 }
 
 void CompressionWorker::Train(CompressionSamples samples) {
   const int64_t start_ns = ThreadCpuNs();
-  const CompressionSamples tested = TakeTested(&samples);
-  std::string bytes(kDictionaryBytes, '\0');
-  const size_t size =
-      ZDICT_trainFromBuffer(&bytes[0], bytes.size(), samples.bytes.data(), samples.sizes.data(),
-                            static_cast<unsigned>(samples.sizes.size()));
-  const std::shared_ptr<const CompressionDictionary> old = dictionary();
-  std::shared_ptr<const CompressionDictionary> trained;
-  if (!ZDICT_isError(size)) {
-    bytes.resize(size);
-    const uint64_t number = old == nullptr ? 1 : old->number() + 1;
-    trained = std::make_shared<const CompressionDictionary>(number, std::move(bytes));
-    const auto before = static_cast<double>(SizeWith(old.get(), tested));
-    if (static_cast<double>(SizeWith(trained.get(), tested)) > before * (1 - kSavedMin)) {
-      trained = nullptr;
-    }
-  }
+  const bool random = AreRandom(samples);
+  random_samples_.store(random, std::memory_order_relaxed);
+  std::shared_ptr<const CompressionDictionary> trained =
+      random ? nullptr : TrainBetterThan(dictionary().get(), std::move(samples));
   MutexLock lock(&mu_);
   counts_.cpu_ns += ThreadCpuNs() - start_ns;
   if (trained == nullptr) return;

@@ -15,6 +15,7 @@
 #include "absl/strings/string_view.h"
 #include "base/mutex.h"
 #include "codec/payload_compressor.h"
+#include "codec/training_schedule.h"
 
 struct ZSTD_CCtx_s;
 
@@ -95,6 +96,9 @@ class CompressionWorker : public std::enable_shared_from_this<CompressionWorker>
   std::atomic<uint64_t> awaited_{kNothing};  // The number of the first block that is awaited.
   std::atomic<bool> ready_{false};
   std::atomic<uint64_t> newest_{0};  // The number of dictionary_, or 0.
+  // The size of the small payloads that Accept has skipped and that Sample has not counted yet.
+  std::atomic<uint64_t> skipped_bytes_{0};
+  std::atomic<bool> random_samples_{false};  // True if no dictionary could shrink the last samples.
 
   // Only Run uses the following members.
   ZSTD_CCtx_s* const context_;
@@ -103,11 +107,7 @@ class CompressionWorker : public std::enable_shared_from_this<CompressionWorker>
   int64_t cpu_ns_ = 0;  // The processor time of the thread that was counted.
   CompressionSamples samples_;
   bool sampling_ = true;
-  // The size of small payloads since the last look at the dictionary, and compressed. The first
-  // look after a training determines which part is expected.
-  uint64_t small_bytes_ = 0;
-  uint64_t small_compressed_ = 0;
-  double expected_part_ = 0;
+  TrainingSchedule schedule_;
 
   mutable Mutex mu_;
   std::shared_ptr<const CompressionDictionary> dictionary_ ABSL_GUARDED_BY(mu_);

@@ -5,7 +5,6 @@
 #include <xxhash.h>
 #include <zstd.h>
 
-#include <random>
 #include <utility>
 
 #include "base/check.h"
@@ -30,38 +29,47 @@ CompressionDictionary::CompressionDictionary(uint64_t number, std::string bytes)
 
 CompressionDictionary::~CompressionDictionary() { ZSTD_freeCDict(prepared_); }
 
-PayloadCompressor::PayloadCompressor(Executor compress, Executor train, std::function<void()> wake)
+PayloadCompressor::PayloadCompressor(Executor compress, Executor train, std::function<void()> wake,
+                                     Hash hash)
     : worker_(std::make_shared<CompressionWorker>(std::move(train), std::move(wake))),
       compress_(std::move(compress)),
-      seed_(uint64_t{std::random_device()()} << 32 | std::random_device()()) {}
+      hash_(hash) {}
 
 PayloadCompressor::~PayloadCompressor() = default;
+
+uint64_t PayloadCompressor::DefaultHash(absl::string_view bytes) {
+  return XXH3_64bits(bytes.data(), bytes.size());
+}
 
 std::shared_ptr<const CompressedBlock> PayloadCompressor::Compress(uint64_t source,
                                                                    absl::string_view bytes) {
   HAWSER_CHECK(bytes.size() <= kBlockBytesMax);
   if (bytes.size() < kWorthwhileBytesMin) return nullptr;
-  const XXH128_hash_t hash = XXH3_128bits_withSeed(bytes.data(), bytes.size(), seed_);
-  const absl::uint128 key = absl::MakeUint128(hash.high64, hash.low64);
-  const auto known = blocks_.find(key);
-  if (known != blocks_.end() && !worker_->IsOutdated(*known->second)) return known->second;
+  const uint64_t hash = hash_(bytes);
+  if (const auto found = newest_.find(hash); found != newest_.end()) {
+    const Kept& candidate = *found->second;
+    if (*candidate.plain == bytes && !worker_->IsOutdated(*candidate.block)) return candidate.block;
+  }
   if (!worker_->Accept(source, bytes.size())) return nullptr;
+  auto plain = std::make_shared<const std::string>(bytes);
   auto block = std::make_shared<CompressedBlock>();
   block->number_ = ++last_number_;
-  blocks_[key] = block;
-  order_.emplace_back(key, bytes.size());
+  kept_.push_back({hash, plain, block});
+  newest_[hash] = &kept_.back();
   kept_bytes_ += bytes.size();
-  while (kept_bytes_ > kKeptBytesMax || order_.size() > kKeptBlocksMax) Forget();
-  compress_([worker = worker_, source, plain = std::string(bytes), block] {
-    worker->Run(source, plain, block.get());
+  while (kept_bytes_ > kKeptBytesMax || kept_.size() > kKeptBlocksMax) ForgetOldest();
+  compress_([worker = worker_, source, plain = std::move(plain), block] {
+    worker->Run(source, *plain, block.get());
   });
   return block;
 }
 
-void PayloadCompressor::Forget() {
-  blocks_.erase(order_.front().first);
-  kept_bytes_ -= order_.front().second;
-  order_.pop_front();
+void PayloadCompressor::ForgetOldest() {
+  const Kept& oldest = kept_.front();
+  const auto found = newest_.find(oldest.hash);
+  if (found->second == &oldest) newest_.erase(found);
+  kept_bytes_ -= oldest.plain->size();
+  kept_.pop_front();
 }
 
 bool PayloadCompressor::Await(const CompressedBlock& block) { return worker_->Await(block); }

@@ -13,7 +13,6 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/functional/any_invocable.h"
-#include "absl/numeric/int128.h"
 #include "absl/strings/string_view.h"
 
 struct ZSTD_CDict_s;
@@ -87,19 +86,22 @@ class CompressionWorker;
 // Compresses the payloads of a node.
 //
 // The blocks of the last 16 MiB of payloads are kept, so that a payload is compressed only once for
-// all peers, and a peer that is behind gets the same blocks. Payloads are recognized by a hash of
-// 128 bits with a random seed.
-// A dictionary is trained with the first 256 KiB of payloads, and again when it no longer fits.
+// all peers, and a peer that is behind gets the same blocks. A hash finds the candidate for a
+// payload, and the bytes decide, because clients can choose payloads with equal hashes.
+// A dictionary is trained with the first 256 KiB of payloads, and again from time to time.
 // Each node has one instance. Threads: loop thread only, except for `wake`.
 class PayloadCompressor {
  public:
   // Runs functions on another thread, one after the other.
   using Executor = std::function<void(absl::AnyInvocable<void() &&>)>;
 
+  using Hash = uint64_t (*)(absl::string_view bytes);
+
   // `compress` and `train` should use different threads, because training takes 0.1 s. `wake` is
   // called on the first of them, see Await. The executors must have run all functions, or dropped
-  // them, before what `wake` uses is destroyed.
-  PayloadCompressor(Executor compress, Executor train, std::function<void()> wake);
+  // them, before what `wake` uses is destroyed. Tests replace `hash` to cause collisions.
+  PayloadCompressor(Executor compress, Executor train, std::function<void()> wake,
+                    Hash hash = &DefaultHash);
   ~PayloadCompressor();
   PayloadCompressor(const PayloadCompressor&) = delete;
   PayloadCompressor& operator=(const PayloadCompressor&) = delete;
@@ -118,17 +120,25 @@ class PayloadCompressor {
   std::shared_ptr<const CompressionDictionary> dictionary() const;
   CompressorCounts counts() const;
 
+  static uint64_t DefaultHash(absl::string_view bytes);
+
  private:
-  void Forget();
+  // A recent payload. The thread that compresses it shares both pointers.
+  struct Kept {
+    uint64_t hash = 0;
+    std::shared_ptr<const std::string> plain;
+    std::shared_ptr<CompressedBlock> block;
+  };
+
+  void ForgetOldest();
 
   const std::shared_ptr<CompressionWorker> worker_;  // Functions that have not run yet share it.
   const Executor compress_;
-  const uint64_t seed_;
+  const Hash hash_;
   uint64_t last_number_ = 0;
-  absl::flat_hash_map<absl::uint128, std::shared_ptr<CompressedBlock>> blocks_;  // By hash.
-  // The hashes and sizes of the blocks, the oldest first.
-  std::deque<std::pair<absl::uint128, size_t>> order_;
-  size_t kept_bytes_ = 0;  // The plain size of all blocks.
+  std::deque<Kept> kept_;                              // The oldest first.
+  absl::flat_hash_map<uint64_t, const Kept*> newest_;  // The newest element with each hash.
+  size_t kept_bytes_ = 0;                              // The plain size of all blocks.
 };
 
 }  // namespace hawser

@@ -95,6 +95,17 @@ TEST_F(PayloadCompressorTest, EqualPayloadsAreCompressedOnce) {
   EXPECT_EQ(Expand(BodyOf(*block, payload.size())), "head" + payload);
 }
 
+TEST_F(PayloadCompressorTest, PayloadsWithEqualHashesGetTheirOwnBlocks) {
+  PayloadCompressor compressor(
+      thread_, trainer_, [] {}, [](absl::string_view) { return uint64_t{7}; });
+  for (const char letter : {'a', 'b', 'a'}) {
+    const std::string payload(500, letter);
+    const auto block = compressor.Compress(1, payload);
+    Work();
+    EXPECT_EQ(Expand(BodyOf(*block, payload.size())), "head" + payload);
+  }
+}
+
 TEST_F(PayloadCompressorTest, WakesOnlyForAwaitedBlock) {
   const auto first = compressor_.Compress(1, std::string(100, 'a'));
   const auto second = compressor_.Compress(1, std::string(100, 'b'));
