@@ -172,8 +172,10 @@ class Installation:
         self.copy(os.path.join(self.built, name), f"{self.libdir}/{name}")
 
     def shared(self, name):
-        whole = f"{name}.{self.version}"
         soname = f"{name}.{self.c_soversion if name in C_LIBRARIES else self.soversion}"
+        # Builds of one version can have different binary interfaces, whose files must not replace
+        # each other.
+        whole = f"{name if name in C_LIBRARIES else soname}.{self.version}"
         self.copy(os.path.join(self.built, name), f"{self.libdir}/{whole}", 0o755)
         for link, to in ((soname, whole), (name, soname)):
             self._place(f"{self.libdir}/{link}", lambda temporary, to=to: os.symlink(to, temporary))
