@@ -306,7 +306,9 @@ bool Http2Session::BeginFrame(absl::string_view head) {
     char* const field = &passed[Http2FrameHead::kBytes];
     const uint32_t increment = LoadBig32(field) & 0x7fffffff;
     const uint32_t rest = streams_.OnWindowUpdate(frame.stream, increment);
-    if (rest == 0 && increment > 0) return SpendControlFrames(1);
+    // The bytes that this node has sent limit the number of such frames. Some proxies send two for
+    // every 4 KiB, so they must not use up the budget.
+    if (rest == 0 && increment > 0) return true;
     StoreBig32(rest, field);
   }
   size_t taken;

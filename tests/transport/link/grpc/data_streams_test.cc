@@ -286,5 +286,27 @@ TEST_F(DataStreamsTest, CallIsSentAlsoIfSessionHasWrittenBefore) {
   EXPECT_FALSE(out_.empty());
 }
 
+// Go's reverse proxy does this.
+TEST_F(DataStreamsTest, WindowReturnedInSmallStepsIsNoFlood) {
+  ASSERT_TRUE(Receive(Opening(kWindowMax) + WindowUpdate(0, kWindowMax - 65535)));
+  constexpr uint32_t kStep = 512;
+  constexpr int kSteps = 4 * Http2Session::kControlFramesMax;
+  source_.unsent.PushCopy(std::string(size_t{kSteps} * kStep, 'x'));
+  ASSERT_EQ(SentData().size(), size_t{kSteps} * kStep);
+  for (int i = 0; i < kSteps; ++i) {
+    ASSERT_TRUE(Receive(WindowUpdate(0, kStep) + WindowUpdate(1, kStep))) << session_.error();
+  }
+}
+
+TEST_F(DataStreamsTest, WindowUpdatesBeyondSentBytesAreAFlood) {
+  ASSERT_TRUE(Receive(Opening(1000)));
+  source_.unsent.PushCopy("0123456789");
+  ASSERT_EQ(SentData().size(), 10u);
+  int accepted = 0;
+  while (accepted < 5000 && Receive(WindowUpdate(1, 1))) ++accepted;
+  EXPECT_LE(accepted, Http2Session::kControlFramesMax + 10);
+  EXPECT_EQ(session_.error(), "too many frames without data");
+}
+
 }  // namespace
 }  // namespace hawser
