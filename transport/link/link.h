@@ -46,6 +46,10 @@ struct PathProperties {
   int64_t machine_silent_ms = -1;
   // How long the last bytes have waited on their way through the network.
   int64_t queued_us = 0;
+  // The rate at which the network has last delivered bytes while there were enough of them.
+  uint64_t delivery_bytes_per_s = 0;
+  // How long bytes have waited in total because the peer did not read its socket.
+  uint64_t peer_full_us = 0;
 };
 
 // A connection to another process. Delivers complete frames in order, in both directions.

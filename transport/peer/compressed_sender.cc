@@ -45,7 +45,9 @@ void CompressedSender::Start(QueuedMessage* message) {
 
 void CompressedSender::PrepareLink(uint64_t sent_bytes) {
   if (turn_->options().compression == Compression::kAuto && network_limit_.due(turn_->now_ns())) {
-    network_limit_.Look(turn_->now_ns(), sent_bytes, frames().link()->path().queued_us);
+    const PathProperties path = frames().link()->path();
+    network_limit_.Look(turn_->now_ns(), sent_bytes,
+                        {path.queued_us, path.delivery_bytes_per_s, path.peer_full_us});
   }
   const std::shared_ptr<const CompressionDictionary> dictionary = compressor_->dictionary();
   if (dictionary != nullptr && dictionary->number() != link()->newest) SendDictionary(*dictionary);

@@ -3,29 +3,43 @@
 
 // NetworkLimit decides whether messages wait for the network.
 
+#include <algorithm>
 #include <cstdint>
 
 #include "base/clock.h"
 
 namespace hawser {
 
-// Compares how long bytes wait on their way through the network with how many there are. Does not
-// count the time that the peer needs to handle them.
+// The network is the limit if many bytes wait on their way through it, and it is saturated. Waiting
+// bytes alone prove nothing: the system of a peer that is slow to read delays its acknowledgements.
 //
 // Each FrameSender has one instance. Performs no I/O and reads no clock.
 class NetworkLimit {
  public:
+  // What the system knows about the path. See PathProperties.
+  struct Path {
+    int64_t queued_us = 0;
+    uint64_t delivery_bytes_per_s = 0;
+    uint64_t peer_full_us = 0;
+  };
+
   // Returns true if Look should be called.
   bool due(int64_t now_ns) const { return now_ns >= looked_ns_ + kLookNs; }
-  // `sent_bytes` is the size of everything that was sent so far, and `queued_us` how long the last
-  // bytes have waited.
-  void Look(int64_t now_ns, uint64_t sent_bytes, int64_t queued_us) {
-    const double elapsed_us = static_cast<double>(now_ns - looked_ns_) / 1000;
-    const auto sent = static_cast<double>(sent_bytes - sent_bytes_);
-    const double queued_bytes = sent * static_cast<double>(queued_us) / elapsed_us;
-    if (queued_us >= kQueuedUsMin && queued_bytes >= kQueuedBytesMin) until_ns_ = now_ns + kLastsNs;
+  // `sent_bytes` is the size of everything that was sent so far.
+  void Look(int64_t now_ns, uint64_t sent_bytes, const Path& path) {
+    const double elapsed_s = static_cast<double>(now_ns - looked_ns_) / 1e9;
+    const double bytes_per_s = static_cast<double>(sent_bytes - sent_bytes_) / elapsed_s;
+    const bool saturated = path.peer_full_us == peer_full_us_ &&
+                           2 * bytes_per_s >= static_cast<double>(path.delivery_bytes_per_s);
+    saturation_ = std::clamp(saturation_ + (saturated ? 1 : -1), 0, kSaturatedLooks);
+    const double queued_bytes = bytes_per_s * static_cast<double>(path.queued_us) / 1e6;
+    if (saturation_ == kSaturatedLooks && path.queued_us >= kQueuedUsMin &&
+        queued_bytes >= kQueuedBytesMin) {
+      until_ns_ = now_ns + kLastsNs;
+    }
     looked_ns_ = now_ns;
     sent_bytes_ = sent_bytes;
+    peer_full_us_ = path.peer_full_us;
   }
   // Returns true if the network was the limit in the last seconds.
   bool applies(int64_t now_ns) const { return now_ns < until_ns_; }
@@ -36,9 +50,13 @@ class NetworkLimit {
   static constexpr int64_t kQueuedUsMin = 1500;
   // With less, the time is that of delayed acknowledgements and not of a queue.
   static constexpr double kQueuedBytesMin = 16 * 1024;
+  // Single measurements of the rate vary widely.
+  static constexpr int kSaturatedLooks = 3;
 
   int64_t looked_ns_ = 0;
   uint64_t sent_bytes_ = 0;
+  uint64_t peer_full_us_ = 0;
+  int saturation_ = 0;  // Rises with each look that finds the network saturated, else falls.
   int64_t until_ns_ = 0;
 };
 

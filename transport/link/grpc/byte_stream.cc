@@ -60,6 +60,8 @@ PathProperties ByteStream::path() const {
   path.busy_us = static_cast<int64_t>(info.tcpi_busy_time - info.tcpi_rwnd_limited);
   path.machine_silent_ms = info.tcpi_last_ack_recv;
   path.queued_us = int64_t{info.tcpi_rtt} - info.tcpi_min_rtt;
+  path.delivery_bytes_per_s = info.tcpi_delivery_rate;
+  path.peer_full_us = info.tcpi_rwnd_limited;
   if (info.tcpi_delivery_rate > 0) {
     path.queued_us +=
         static_cast<int64_t>(uint64_t{info.tcpi_notsent_bytes} * 1000000 / info.tcpi_delivery_rate);

@@ -225,6 +225,8 @@ TEST(ByteStreamTest, PathIsDerivedFromCountersOfKernel) {
   EXPECT_EQ(path.queued_us, 600);
   // 50 kB take 50 ms at 1 MB/s.
   EXPECT_EQ(with_rate.queued_us, 50600);
+  EXPECT_EQ(with_rate.delivery_bytes_per_s, 1000000u);
+  EXPECT_EQ(path.peer_full_us, 4000u);
 }
 
 }  // namespace
