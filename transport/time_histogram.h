@@ -9,7 +9,7 @@
 
 namespace hawser {
 
-// Counts durations in a few hundred bytes of memory.
+// Counts durations in less than 1 KiB of memory.
 //
 // There are four buckets for each power of two, from 1 us to 16 s. A quantile is therefore at most
 // a quarter too high. Not thread-safe.
@@ -79,7 +79,7 @@ class TimeHistogram {
     return std::min(bucket, kBuckets - 1);
   }
 
-  std::array<uint32_t, kBuckets> buckets_{};
+  std::array<uint64_t, kBuckets> buckets_{};
   uint64_t count_ = 0;
   uint64_t sum_us_ = 0;
   int64_t min_us_ = 0;

@@ -52,5 +52,18 @@ TEST(TimeHistogramTest, OutOfRangeValuesAreInFirstAndLastBucket) {
   EXPECT_EQ(histogram.min_us(), 0);
 }
 
+TEST(TimeHistogramTest, BucketHoldsMoreThan32BitsOfSamples) {
+  TimeHistogram times;
+  times.Add(50'000);
+  for (int i = 0; i < 32; ++i) times.Merge(TimeHistogram(times));
+  const TimeHistogram before = times;
+  times.Add(50'000);
+  uint64_t in_buckets = 0;
+  for (int i = 0; i < TimeHistogram::kBuckets; ++i) in_buckets += times.CountIn(i);
+  EXPECT_EQ(in_buckets, (uint64_t{1} << 32) + 1);
+  EXPECT_EQ(times.QuantileUs(0.5), 50);
+  EXPECT_EQ(times.Since(before).QuantileUs(0.5), 50);
+}
+
 }  // namespace
 }  // namespace hawser

@@ -25,7 +25,7 @@ constexpr size_t kBacklogMax = 8192;
 
 // The id of a request identifies a receive slot, or the sends before the frame number `up_to`. All
 // other fields of a failed completion are unreliable.
-uint64_t SendId(uint32_t up_to) { return uint64_t{up_to} << 1 | 1; }
+uint64_t SendId(uint64_t up_to) { return up_to << 1 | 1; }
 bool IsSend(uint64_t id) { return (id & 1) != 0; }
 
 const char* StatusText(ibv_wc_status status) {
@@ -185,9 +185,9 @@ void RdmaLink::SendGathered(FrameBuffer frame, size_t bytes,
   blocked_ = blocked_ || !writable();
 }
 
-void RdmaLink::ReleaseGathered(uint32_t up_to) {
+void RdmaLink::ReleaseGathered(uint64_t up_to) {
   if (gathers_ == 0) return;
-  for (uint32_t number = send_tail_; number != up_to; ++number) {
+  for (uint64_t number = send_tail_; number != up_to; ++number) {
     Gathered& gathered = gathered_[number % options_.send_slots];
     if (gathered.count == 0) continue;
     gathered.count = 0;
@@ -198,7 +198,7 @@ void RdmaLink::ReleaseGathered(uint32_t up_to) {
 
 void RdmaLink::Flush() {
   while (up_ && !failed_ && send_posted_ != send_head_) {
-    PostChain(std::min(kSendChain, send_head_ - send_posted_));
+    PostChain(static_cast<uint32_t>(std::min<uint64_t>(kSendChain, send_head_ - send_posted_)));
   }
 }
 
@@ -222,7 +222,7 @@ void RdmaLink::PostChain(uint32_t count) {
   counters_.frames_sent += count;
 }
 
-void RdmaLink::PrepareSend(uint32_t number, uint32_t place) {
+void RdmaLink::PrepareSend(uint64_t number, uint32_t place) {
   const auto bytes = static_cast<uint32_t>(frame_bytes_[number % options_.send_slots]);
   ibv_sge& segment = send_segments_[place * RdmaEndpoint::kSegmentsMax];
   segment.addr = reinterpret_cast<uint64_t>(SendSlot(number));
@@ -294,8 +294,8 @@ void RdmaLink::OnCompletion(const ibv_wc& completion) {
 }
 
 void RdmaLink::OnSendCompleted(uint64_t up_to) {
-  ReleaseGathered(static_cast<uint32_t>(up_to));
-  send_tail_ = static_cast<uint32_t>(up_to);
+  ReleaseGathered(up_to);
+  send_tail_ = up_to;
   if (backlog_.empty()) return;
   while (!backlog_.empty() && SendSlotFree()) {
     std::swap(SendSlot(send_head_), SendSlot(send_head_ + open_slots_));

@@ -62,6 +62,9 @@ class RdmaLink : public Link, public DescriptorEvents {
   static_assert(kUngrantedSlots >= kRepostChain + 2, "HELLO and the current frame need slots, too");
   // How many send slots are reserved for control frames.
   static constexpr uint32_t kSendSlotsReserved = 4;
+  // The number of the first frame. Code that cuts a number to 32 bits fails in every test, and not
+  // after hours of use.
+  static constexpr uint64_t kFirstNumber = (uint64_t{1} << 32) - 400;
 
   // `events` is nullptr if the peer has dialed the link; see set_events.
   RdmaLink(Verbs* verbs, RdmaProvider* provider, const RdmaLinkOptions& options,
@@ -168,15 +171,15 @@ class RdmaLink : public Link, public DescriptorEvents {
   bool SendSlotFree() const { return send_head_ + open_slots_ - send_tail_ < options_.send_slots; }
   // Returns the slot of the frame `number`. The slots of the frames that are being built are those
   // of the next numbers.
-  char*& SendSlot(uint32_t number) { return slots_[number % options_.send_slots]; }
+  char*& SendSlot(uint64_t number) { return slots_[number % options_.send_slots]; }
   // Ends the building of a frame, whose slot becomes that of the next frame to send if `sends`.
   // Returns false if the frame is not in a slot.
   bool CloseSlot(const char* frame, bool sends);
   void Enqueue(size_t bytes) { frame_bytes_[send_head_++ % options_.send_slots] = bytes; }
   void PostChain(uint32_t count);
-  void PrepareSend(uint32_t number, uint32_t place);
+  void PrepareSend(uint64_t number, uint32_t place);
   // Releases the Holds of the frames before number `up_to`, which the NIC no longer reads.
-  void ReleaseGathered(uint32_t up_to);
+  void ReleaseGathered(uint64_t up_to);
   void Repost(ReceiveSlot* slot);
   void OnCompletion(const ibv_wc& completion);
   void OnSendCompleted(uint64_t up_to);
@@ -204,13 +207,13 @@ class RdmaLink : public Link, public DescriptorEvents {
   // Sending. Frames are numbered. Frames in [send_tail_, send_posted_) are in use by the NIC,
   // frames in [send_posted_, send_head_) wait for Flush.
   uint32_t signal_interval_ = 0;
-  uint32_t send_tail_ = 0;
-  uint32_t send_posted_ = 0;
-  uint32_t send_head_ = 0;
+  uint64_t send_tail_ = kFirstNumber;
+  uint64_t send_posted_ = kFirstNumber;
+  uint64_t send_head_ = kFirstNumber;
   uint32_t open_slots_ = 0;   // Number of slots in which frames are being built.
   std::vector<char*> slots_;  // The slot of each frame, by number modulo the number of slots.
-  uint32_t signalled_ = 0;    // One more than the number of the last signalled frame.
-  bool blocked_ = false;      // True if the user waits for OnLinkWritable.
+  uint64_t signalled_ = kFirstNumber;  // One more than the number of the last signalled frame.
+  bool blocked_ = false;               // True if the user waits for OnLinkWritable.
   bool goaway_ = false;  // True if the user has sent GOAWAY, which is the last frame of a link.
   std::vector<size_t> frame_bytes_;
   std::deque<std::string> backlog_;  // Copies of frames that wait for a free send slot.

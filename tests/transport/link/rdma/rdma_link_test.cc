@@ -309,5 +309,29 @@ TEST_P(RdmaLinkTest, SmallFramesAreInlinedAsFarAsCardSupportsIt) {
   }
 }
 
+// The numbers of the frames pass 2^32, which these numbers of slots do not divide.
+TEST(RdmaLinkNumbersTest, FramesKeepTheirSlotsWithAnyNumberOfSlots) {
+  for (const uint32_t slots : {100, 192, 1000}) {
+    RdmaPair pair;
+    pair.a.options.rdma_receive_slots = slots;
+    pair.b.options.rdma_receive_slots = 1000;
+    pair.Open();
+    ASSERT_TRUE(pair.Connect());
+    size_t sent = 0;
+    while (RdmaLink::kFirstNumber + sent < (uint64_t{1} << 32) + slots) {
+      for (; pair.a.user.link->writable(); ++sent) {
+        pair.a.SendUnflushed(TestFrame(FrameType::kData, Body(static_cast<int>(sent), 500)));
+      }
+      pair.a.user.link->Flush();
+      ASSERT_TRUE(pair.RunUntil(
+          [&] { return pair.b.user.frames_seen == sent && pair.a.user.link->writable(); }));
+    }
+    for (size_t i = 0; i < sent; ++i) {
+      ASSERT_EQ(pair.b.user.frames[i].substr(kFrameHeaderBytes), Body(static_cast<int>(i), 500))
+          << slots << " slots";
+    }
+  }
+}
+
 }  // namespace
 }  // namespace hawser
