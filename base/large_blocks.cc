@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdlib>
+#include <cstring>
 #include <vector>
 
 #include "base/monotonic.h"
@@ -86,6 +87,19 @@ void* AllocateBlock(size_t bytes) {
   void* const memory =
       mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   return memory == MAP_FAILED ? nullptr : memory;
+}
+
+void* GrowBlock(void* block, size_t bytes, size_t new_bytes) {
+  if (new_bytes < kLargeBlockBytesMin) return std::realloc(block, new_bytes);
+  if (bytes >= kLargeBlockBytesMin) {
+    void* const grown = mremap(block, bytes, new_bytes, MREMAP_MAYMOVE);
+    return grown == MAP_FAILED ? nullptr : grown;
+  }
+  void* const grown = AllocateBlock(new_bytes);
+  if (grown == nullptr || block == nullptr) return grown;
+  std::memcpy(grown, block, bytes);
+  std::free(block);
+  return grown;
 }
 
 void FreeBlock(void* block, size_t bytes) {

@@ -15,10 +15,16 @@ namespace hawser {
 inline constexpr size_t kLargeBlockBytesMin = size_t{1} << 20;
 // The limit for the freed large blocks that a process keeps.
 inline constexpr size_t kIdleBlockBytesMax = size_t{256} << 20;
+// How long freed large blocks should be kept for the next messages.
+inline constexpr int64_t kIdleBlockNs = int64_t{5} * 1000 * 1000 * 1000;
 
 // Returns `bytes` bytes with the alignment of malloc, or nullptr if there is no memory.
 void* AllocateBlock(size_t bytes);
-// Frees a block. `bytes` must be the argument of AllocateBlock.
+// Returns a block of `new_bytes` bytes with the content of `block`, which is null or has the
+// smaller size `bytes`. Returns nullptr and keeps `block` if there is no memory. Copies no large
+// block.
+void* GrowBlock(void* block, size_t bytes, size_t new_bytes);
+// Frees a block. `bytes` must be the size that was requested for it.
 void FreeBlock(void* block, size_t bytes);
 // Returns the blocks to the system that were freed at least `idle_ns` ago.
 void ReleaseIdleBlocks(int64_t idle_ns);

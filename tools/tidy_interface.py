@@ -12,6 +12,7 @@ if TYPE_CHECKING:
 Findings = Iterator[Tuple[str, int, str]]
 
 OPTIONS_OF_C = "adapters/c/options.cc"
+FILE_READER = "transport/content_file_reader.cc"
 
 
 def _members(header: str, struct: str) -> List[str]:
@@ -39,8 +40,11 @@ def public_functions(tree: "tidy.Tree") -> Findings:
     for path in tidy_lists.HEADERS_OF_APPLICATIONS:
         if path not in tree.files:
             continue
+        # The reader of files implements the interface that applications implement, too.
+        implementation = tree.files.get(FILE_READER, "") if path == "transport/content.h" else ""
         declared = re.findall(r"\b([A-Z][a-z]\w*|[a-z]+_\w+)\(",
                               tidy_cpp.strip_comments(tree.text(path)))
         for name in sorted(set(declared)):
-            if name not in tidy_lists.UNUSED_FUNCTIONS and not re.search(rf"\b{name}\b", users):
+            used = any(re.search(rf"\b{name}\b", text) for text in (users, implementation))
+            if name not in tidy_lists.UNUSED_FUNCTIONS and not used:
                 yield path, 1, f"{name} is used only by tests; add its first user"

@@ -70,6 +70,7 @@ CLOCK_READERS = {
 THREAD_STARTERS = {
     "adapters/nuraft/timers.h": "runs the timers of NuRaft",
     "admin/status_poller.h": "reads the transport's status without blocking the callers",
+    "base/detached_thread.cc": "sources of snapshots, which can block for any time",
     "base/one_thread.h": "work that may block, for applications and adapters",
     "base/stderr_writer.cc": "writes log lines, which can block",
     "transport/node/loop.h": "the loop thread",

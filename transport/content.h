@@ -46,6 +46,10 @@ class ContentReader {
   // Passes the next segment to `done`, now or later. Must not block. An error ends the transfer.
   // Each segment is sent in messages of its own, so segments of 100 KiB and more are the fastest.
   virtual void Read(Done done) = 0;
+
+  // Called on the thread of the event loop if the transfer ends while a Read has not called `done`.
+  // A reader that waits for its source should stop waiting, and call or destroy `done`.
+  virtual void OnTransferEnded() {}
 };
 
 // Takes the content that this node receives. Implemented by the application.

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/eventfd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -20,6 +21,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "base/detached_thread.h"
 #include "transport/content_io.h"
 
 namespace hawser {
@@ -55,30 +57,47 @@ class Buffer {
 
 // A file or a pipe that is read once, from its current offset to its end.
 //
-// Everything except for Read runs on the executor, one function at a time.
+// The private methods run one at a time: on the executor, or on the reader's own thread if the
+// source is not a file. Such a source can stall for any time, and other work shares the executor.
 class InputReader final : public ContentReader {
  public:
   // The file is opened by the first Read.
   InputReader(std::string path, CallExecutor executor)
-      : executor_(std::move(executor)), path_(std::move(path)) {}
+      : executor_(executor ? std::move(executor) : own_thread_), path_(std::move(path)) {}
   // Owns `fd`. If `bytes` is set, the content must have this size.
   InputReader(int fd, std::optional<uint64_t> bytes, CallExecutor executor)
-      : executor_(std::move(executor)), fd_(fd), bytes_(bytes) {
+      : executor_(executor ? std::move(executor) : own_thread_), fd_(fd), bytes_(bytes) {
     // Reads have an offset of their own, so that others can use the same open file.
     offset_ = std::max<off_t>(lseek(fd_, 0, SEEK_CUR), 0);
   }
-  // Closes the file on the executor, because that can take as long as reading.
+  // Closes the file on another thread, because that can take as long as reading. The application's
+  // executor may have gone by the time the reader's own thread has stopped waiting.
   ~InputReader() override {
-    if (fd_ >= 0) executor_([closer = absl::MakeCleanup([fd = fd_] { close(fd); })] {});
+    const CallExecutor& executor = is_stream() ? own_thread_ : executor_;
+    if (fd_ >= 0) executor([closer = absl::MakeCleanup([fd = fd_] { close(fd); })] {});
+    if (ended_event_ >= 0) close(ended_event_);
     for (Buffer* buffer : buffers_) Buffer::Release(buffer);
   }
 
   void Read(Done done) override {
     // `done` keeps this object.
-    executor_([this, done = std::move(done)]() mutable { std::move(done)(ReadSegment()); });
+    (is_stream() ? own_thread_ : executor_)([this, done = std::move(done)]() mutable {
+      const bool begun_before = begun_;
+      if (absl::Status begun = Begin(); !begun.ok()) return std::move(done)(std::move(begun));
+      if (is_stream() && !begun_before) return Read(std::move(done));
+      std::move(done)(ReadSegment());
+    });
+  }
+
+  void OnTransferEnded() override {
+    ended_ = true;
+    if (const int event = ended_event_; event >= 0) eventfd_write(event, 1);
   }
 
  private:
+  // Returns true if the source is known to be a pipe, a socket or a device.
+  bool is_stream() const { return begun_ && !is_file_; }
+
   absl::StatusOr<ContentSegment> ReadSegment() {
     Buffer* const buffer = FreeBuffer();
     const absl::StatusOr<size_t> count = Fill(buffer->bytes(), kSegmentBytes);
@@ -99,7 +118,6 @@ class InputReader final : public ContentReader {
   }
   // Fills `out`, except at the end of the content. Returns the number of bytes.
   absl::StatusOr<size_t> Fill(char* out, size_t size) {
-    if (absl::Status begun = Begin(); !begun.ok()) return begun;
     size_t count = 0;
     while (count < size) {
       const ssize_t more = ReadOnce(out + count, size - count);
@@ -121,11 +139,15 @@ class InputReader final : public ContentReader {
   // Opens the file, and records its state.
   absl::Status Begin() {
     if (begun_) return absl::OkStatus();
-    if (!path_.empty()) fd_ = TEMP_FAILURE_RETRY(open(path_.c_str(), O_RDONLY | O_CLOEXEC));
+    // Without O_NONBLOCK, opening a named pipe would wait for its writer.
+    constexpr int kFlags = O_RDONLY | O_CLOEXEC | O_NONBLOCK;
+    if (!path_.empty()) fd_ = TEMP_FAILURE_RETRY(open(path_.c_str(), kFlags));
     if (fd_ < 0 && !path_.empty()) return Error("open");
     if (fstat(fd_, &before_) != 0) return Error("fstat");
-    begun_ = true;
     is_file_ = S_ISREG(before_.st_mode);
+    if (!is_file_) ended_event_ = eventfd(0, EFD_CLOEXEC);
+    if (!is_file_ && ended_event_ < 0) return Error("wait for");
+    begun_ = true;
     // Files of the kernel, as in /proc, have the size 0 and more content.
     if (is_file_ && before_.st_size > 0 && !bytes_.has_value()) {
       bytes_ = static_cast<uint64_t>(std::max<off_t>(before_.st_size - offset_, 0));
@@ -136,19 +158,22 @@ class InputReader final : public ContentReader {
   }
   // Returns 0 at the end of the content, and -1 for an error.
   ssize_t ReadOnce(char* out, size_t size) {
-    while (true) {
+    while (is_file_ || AwaitStream()) {
       const ssize_t count = is_file_ ? pread(fd_, out, size, offset_) : read(fd_, out, size);
       if (count >= 0) {
         offset_ += count;
         return count;
       }
-      if (errno == EAGAIN) {  // The descriptor does not block.
-        pollfd readable = {fd_, POLLIN, 0};
-        poll(&readable, 1, -1);
-      } else if (errno != EINTR) {
-        return -1;
-      }
+      if (errno != EINTR && (errno != EAGAIN || is_file_)) break;
     }
+    return -1;
+  }
+  // Waits until the stream is readable. Returns false and sets errno if the transfer has ended.
+  bool AwaitStream() {
+    pollfd events[] = {{fd_, POLLIN, 0}, {ended_event_, POLLIN, 0}};
+    if (!ended_ && TEMP_FAILURE_RETRY(poll(events, 2, -1)) < 0) return false;
+    errno = ECANCELED;
+    return !ended_;
   }
   // Returns an error if the file was written since the first read.
   absl::Status CheckUnchanged() const {
@@ -176,7 +201,11 @@ class InputReader final : public ContentReader {
                       : absl::StrCat("file descriptor ", fd_);
   }
 
+  const CallExecutor own_thread_ = DetachedThread();
   const CallExecutor executor_;
+  // OnTransferEnded sets the first, and then makes the second readable if there is a stream.
+  std::atomic<bool> ended_{false};
+  std::atomic<int> ended_event_{-1};
   std::vector<Buffer*> buffers_;
   const std::string path_;  // Empty if the reader was created with a descriptor.
   int fd_ = -1;

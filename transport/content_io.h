@@ -38,14 +38,16 @@ using FileFinished = absl::AnyInvocable<void(ContentWriter::Done done) &&>;
 // thread of the event loop.
 std::unique_ptr<ContentWriter> WriteMemory(size_t bytes_max, ContentFinished finished);
 
-// Returns a reader of a file. All work is done on `executor`.
+// Returns a reader of a file. All work is done on `executor`. If that is empty, the reader has a
+// thread of its own, so that a disk that hangs holds up nothing else.
 //
 // The file must not change during the transfer: the transfer fails if its size or its time of
 // modification changes. To store new content at the same path, write another file and rename it.
 std::unique_ptr<ContentReader> ReadFile(std::string path, CallExecutor executor);
 
 // Returns a reader of everything from the current offset of `fd`, a file or a pipe, to its end.
-// Closes `fd`. Works like ReadFile.
+// Closes `fd`. Works like ReadFile. Pipes and sockets are always read on a thread of the reader,
+// which stops waiting for them when the transfer ends.
 //
 // The end of a pipe looks the same if its writer has died. If `bytes` is set, the transfer succeeds
 // only if exactly this number of bytes can be read.

@@ -223,6 +223,8 @@ void Transport::CountRefused(NodeId node, SendResult reason) {
   impl_->node.CountRefused(node, reason);
 }
 
+void Transport::RejectMessage() { impl_->node.RejectMessage(); }
+
 void Transport::ShareStatus(std::string status) { impl_->node.ShareStatus(std::move(status)); }
 
 CallId Transport::Call(NodeId node, absl::string_view endpoint, absl::string_view request,

@@ -146,12 +146,18 @@ class Transport {
   // SendRefusal().
   void CountRefused(NodeId node, SendResult reason);
 
+  // Inside RaftHandler::OnMessage, reports that the application has no memory for the message. The
+  // message is not acknowledged, its link is closed with CloseReason::kResourceExhausted, and the
+  // sender's OnUnreachable reports the loss. Has no effect elsewhere.
+  void RejectMessage();
+
   // --- Calls ---
   //
-  // A call waits for a connection until its deadline. It fails immediately if the peer has refused
-  // the last connection. If the link fails before the response has arrived, the call ends with
-  // kUnavailable, and it is unknown whether the call was executed. At most calls_max calls to a
-  // peer can wait for a response; further calls end with kNotSent.
+  // A call waits for a connection until its deadline, or for a minute if it has none; then it ends
+  // with kNotSent. It fails immediately if the peer has refused the last connection. If the link
+  // fails before the response has arrived, the call ends with kUnavailable, and it is unknown
+  // whether the call was executed. At most calls_max calls to a peer can wait for a response;
+  // further calls end with kNotSent.
   //
   // `done` runs exactly once, on the thread of the event loop, and not inside the method that
   // starts the call. Exception: after Stop, `done` runs inside that method.
@@ -175,7 +181,8 @@ class Transport {
   // Content has any size and is sent in segments, behind all other messages (Lane::kBulk). Neither
   // node keeps more than a few MiB of it. If the link is lost, the transfer continues with the next
   // link where it has stopped. It ends with kUnavailable if the process of `node` has ended, or if
-  // the nodes were not connected for a minute. `done` runs exactly once. Up to 64 transfers to each
+  // the nodes were not connected for a minute (kNotSent if the transfer has not started by then).
+  // A slow reader or writer does not end it. `done` runs exactly once. Up to 64 transfers to each
   // node can run at the same time.
 
   // Sends a MsgSnap without data, and its data as `content`. RaftHandler::OnSnapshot of `node`

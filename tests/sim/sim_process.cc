@@ -34,6 +34,7 @@ SimProcess::SimProcess(SimWorld* world, uint32_t number, NodeId id, const std::s
   parts.rdma_ports = world->scenario.rdma_ports;
   parts.handler = this;
   parts.planted_bug = world->scenario.planted_bug;
+  parts.counters_start = CountersStartOf(world->scenario.seed);
   node_ = std::make_unique<FakeNode>(&world->network, OptionsOf(world->scenario, id),
                                      MixBits(number + world->scenario.seed) | 1, parts);
   handler_ns_ = world->scenario.handler_us * 1000;

@@ -103,7 +103,10 @@ void WireWatch::Fail(const FrameWay& way, const FrameHeader& header, const std::
 }
 
 WireWatch::Half& WireWatch::HalfOf(uint64_t connection, const std::string& from) {
-  return halves_[{connection, from}];
+  const auto [found, added] = halves_.try_emplace({connection, from});
+  Half& half = found->second;
+  if (added) half.sent = half.received = half.units_spent = half.units_granted = counters_start_;
+  return half;
 }
 
 uint32_t WireWatch::UnitsOf(const FrameWay& way, size_t bytes) const {

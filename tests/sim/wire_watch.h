@@ -24,8 +24,9 @@ namespace hawser {
 // Each simulation has one instance. It keeps its own counts, independently of the nodes.
 class WireWatch {
  public:
-  WireWatch(const Options& options, const SimTrace* trace, Oracle* oracle)
-      : options_(options), trace_(trace), oracle_(oracle) {}
+  // Sequence numbers and credit count from `counters_start`.
+  WireWatch(const Options& options, uint32_t counters_start, const SimTrace* trace, Oracle* oracle)
+      : options_(options), counters_start_(counters_start), trace_(trace), oracle_(oracle) {}
 
   void OnSent(const FrameWay& way, absl::string_view frame);
   void OnArrived(const FrameWay& way, absl::string_view frame);
@@ -49,6 +50,7 @@ class WireWatch {
   void Fail(const FrameWay& way, const FrameHeader& header, const std::string& text);
 
   const Options options_;
+  const uint32_t counters_start_;
   const SimTrace* const trace_;
   Oracle* const oracle_;
   absl::flat_hash_map<std::pair<uint64_t, std::string>, Half> halves_;  // By connection and sender.

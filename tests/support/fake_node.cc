@@ -31,6 +31,13 @@ Options FakeOptions(NodeId id) {
   return options;
 }
 
+uint32_t CountersStartOf(uint64_t seed) {
+  if (seed % 3 != 1) return 0;
+  constexpr uint32_t kDistances[] = {1, 3, 8, 40, 300};
+  const uint32_t end = seed / 15 % 4 == 3 ? uint32_t{1} << 31 : 0;
+  return end - kDistances[seed / 3 % 5];
+}
+
 void FakeLinks::Start(LinkAcceptor* acceptor) {
   grpc_->Start(acceptor);
   if (rdma_ != nullptr) rdma_->Start(acceptor);
@@ -75,7 +82,7 @@ FakeNode::FakeNode(FakeNetwork* network, const Options& options, uint64_t incarn
                                                    options.tuning.rdma_ticket_ms)
                    : nullptr),
       links_(&grpc_, rdma_.get()),
-      compressor_(MakeCompressor(options)) {
+      compressor_(MakeCompressor(parts.payload_hash)) {
   HAWSER_CHECK(options_.Validate().ok());
   grpc_.set_clock(this);
   if (rdma_ != nullptr) rdma_->set_clock(this);
@@ -88,6 +95,7 @@ FakeNode::FakeNode(FakeNetwork* network, const Options& options, uint64_t incarn
   node_parts.clock = this;
   node_parts.incarnation = incarnation;
   node_parts.planted_bug = parts.planted_bug;
+  node_parts.counters_start = parts.counters_start;
   node_ = std::make_unique<Node>(options_, node_parts);
 }
 
@@ -138,13 +146,14 @@ CallId FakeNode::CallAppend(NodeId node, GroupId group, const MessageView& messa
   return node_->CallAppend(node, group, message, hold, DeadlineNs(deadline_ms), std::move(done));
 }
 
-std::unique_ptr<PayloadCompressor> FakeNode::MakeCompressor(const Options& options) {
-  if (options.compression == Compression::kOff) return nullptr;
+std::unique_ptr<PayloadCompressor> FakeNode::MakeCompressor(PayloadCompressor::Hash hash) {
+  if (options_.compression == Compression::kOff) return nullptr;
   const PayloadCompressor::Executor thread = [this](absl::AnyInvocable<void() &&> work) {
     if (compressions_.empty()) compressed_ns_ = NowNs() + kCompressionNs;
     compressions_.push_back(std::move(work));
   };
-  return std::make_unique<PayloadCompressor>(thread, thread, [this] { links_.Wake(); });
+  return std::make_unique<PayloadCompressor>(
+      thread, thread, [this] { links_.Wake(); }, hash);
 }
 
 void FakeNode::Turn() {

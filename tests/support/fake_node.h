@@ -84,7 +84,13 @@ struct FakeNodeParts {
   int rdma_ports = 0;
   RaftHandler* handler = nullptr;  // If nullptr, the OneThreadRaft of the node.
   PlantedBug planted_bug = PlantedBug::kNone;
+  uint32_t counters_start = 0;  // See NodeParts.
+  PayloadCompressor::Hash payload_hash = &PayloadCompressor::DefaultHash;
 };
+
+// Returns NodeParts::counters_start for a seeded test. In a third of the seeds, the numbers of
+// epochs or frames soon wrap around, or become negative as signed numbers.
+uint32_t CountersStartOf(uint64_t seed);
 
 // A Node on a FakeNetwork, driven by one thread like an application that sleeps on WaitFd.
 class FakeNode : public FakeParty, private Clock {
@@ -162,7 +168,7 @@ class FakeNode : public FakeParty, private Clock {
   int64_t NowNs() const override { return std::max(network_->now_ns(), busy_until_ns_); }
   int64_t DeadlineNs(int64_t deadline_ms) const;
   // Returns a compressor whose functions run in a later turn, or nullptr if there is none.
-  std::unique_ptr<PayloadCompressor> MakeCompressor(const Options& options);
+  std::unique_ptr<PayloadCompressor> MakeCompressor(PayloadCompressor::Hash hash);
 
   FakeNetwork* const network_;
   const Options options_;

@@ -4,11 +4,14 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <chrono>
 #include <filesystem>
 #include <functional>
+#include <future>
 #include <memory>
 #include <optional>
 #include <string>
@@ -32,11 +35,17 @@ constexpr size_t kMiB = 1 << 20;
 // Runs the work of readers and writers immediately.
 void RunNow(absl::AnyInvocable<void() &&> work) { std::move(work)(); }
 
-absl::StatusOr<ContentSegment> ReadOnce(ContentReader* reader) {
-  absl::StatusOr<ContentSegment> segment = absl::InternalError("no result");
-  reader->Read([&](absl::StatusOr<ContentSegment> result) { segment = std::move(result); });
-  return segment;
+// Starts a read, whose result can come from another thread.
+std::future<absl::StatusOr<ContentSegment>> StartRead(ContentReader* reader) {
+  std::promise<absl::StatusOr<ContentSegment>> promise;
+  auto future = promise.get_future();
+  reader->Read([promise = std::move(promise)](absl::StatusOr<ContentSegment> result) mutable {
+    promise.set_value(std::move(result));
+  });
+  return future;
 }
+
+absl::StatusOr<ContentSegment> ReadOnce(ContentReader* reader) { return StartRead(reader).get(); }
 
 // Reads everything. Calls `between` after the first segment.
 absl::StatusOr<std::string> ReadAll(
@@ -206,6 +215,27 @@ TEST_F(ReadFileTest, EmptyPipeThatDoesNotBlockIsAwaited) {
   });
   EXPECT_EQ(ReadAll(ReadDescriptor(ends[0], &RunNow)).value_or("an error"), "xxxxx");
   writer.join();
+}
+
+TEST_F(ReadFileTest, StalledPipesDoNotOccupyTheExecutor) {
+  int ends[2];
+  ASSERT_EQ(pipe2(ends, O_CLOEXEC), 0);
+  ASSERT_EQ(mkfifo(directory_.Path("no writer").c_str(), 0600), 0);
+  OneThread thread;
+  // As in a transfer, the callback keeps the reader.
+  const std::shared_ptr<ContentReader> readers[] = {
+      ReadDescriptor(ends[0], thread.executor()),
+      ReadFile(directory_.Path("no writer"), thread.executor())};
+  for (const std::shared_ptr<ContentReader>& reader : readers) {
+    const auto cancelled = std::make_shared<std::atomic<bool>>(false);
+    reader->Read([reader, cancelled](const absl::StatusOr<ContentSegment>& result) {
+      *cancelled = absl::IsCancelled(result.status());
+    });
+    EXPECT_TRUE(*ReadAll(ReadFile(path_, thread.executor())) == content_);
+    reader->OnTransferEnded();
+    EXPECT_TRUE(WaitUntil([&] { return cancelled->load(); }));
+  }
+  close(ends[1]);
 }
 
 TEST(WriteFileTest, ErrorOfTheDiskIsReportedToAllLaterCalls) {

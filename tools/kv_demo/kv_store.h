@@ -32,8 +32,8 @@ class KvStore {
   bool Restore(absl::string_view snapshot);
 
   size_t size() const { return values_.size(); }
-  // Returns a checksum of the contents. Stores with different contents have different fingerprints,
-  // except by a chance of one in billions.
+  // Returns a checksum of the contents, for people. It reveals accidental differences between
+  // stores, except by a chance of one in billions. Clients can choose values with equal checksums.
   uint64_t fingerprint() const { return fingerprint_; }
 
  private:

@@ -23,8 +23,9 @@ struct OutgoingCall {
   GroupId group = 0;
   uint64_t number = 0;  // The number that an append has in its group, from 1.
   int64_t deadline_ns = kNever;
-  bool posted = false;  // The request was sent.
-  CallDone done;        // Empty if the callback has run already. Then the response will be dropped.
+  int64_t accepted_ns = 0;  // When the CallTable has admitted the call.
+  bool posted = false;      // The request was sent.
+  CallDone done;  // Empty if the callback has run already. Then the response will be dropped.
 };
 
 // Runs `done` for a call or transfer that has ended without a response.

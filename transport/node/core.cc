@@ -9,19 +9,13 @@
 #include "transport/calls/call_message.h"
 
 namespace hawser {
-namespace {
-
-// How long the memory of large messages is kept for the next ones.
-constexpr int64_t kIdleBlockNs = 5000 * kMs;
-
-}  // namespace
 
 Core::Core(const NodeParts& parts, const Options& options, PeerDirectory* directory,
            MessagePool* messages, Endpoints* endpoints, LoopThread* loop_thread,
            TransferTable* transfers)
     : directory_(directory),
       transfers_(transfers),
-      turn_(&options, parts.clock, parts.incarnation, parts.planted_bug),
+      turn_(&options, parts.clock, parts.incarnation, parts.planted_bug, parts.counters_start),
       sessions_(&shared_) {
   static_cast<NodeParts&>(shared_) = parts;
   shared_.messages = messages;

@@ -77,6 +77,9 @@ class Node final {
     AdmissionControl* const admission = directory_.Find(node);
     if (admission != nullptr) admission->Count(reason);
   }
+  void RejectMessage() {
+    if (loop_.OnLoopThread()) core_.turn()->RejectMessage();
+  }
 
   // Sends a message through the inbox of the event loop, like Send on another thread. Tests use it
   // to simulate other threads.

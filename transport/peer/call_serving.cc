@@ -87,6 +87,11 @@ void CallTable::ResponseRouter::Answer(uint64_t call, CallStatus status, absl::s
     // No Hold is released with the lock, because its function may respond to another call.
     MutexLock lock(&mu_);
     response = calls_ == nullptr ? nullptr : Make(status, bytes, message, &hold);
+    if (response == nullptr && calls_ != nullptr) {
+      Hold none;
+      response =
+          Make(CallStatus::kServerError, "there is no memory for the response", nullptr, &none);
+    }
     if (response != nullptr && calls_->shared_->loop_thread->OnLoopThread()) {
       here = calls_;
     } else if (response != nullptr && !PassToLoop(call, response)) {

@@ -47,6 +47,7 @@ bool CallTable::Admit(QueuedMessage* message) {
     message->call = call->number = ++last_numbers_[call->group];
     appends_[{call->group, call->number}] = call.get();
   }
+  call->accepted_ns = shared_->turn->now_ns();
   deadlines_.insert({call->deadline_ns, call->id});
   shared_->turn->WakeAt(call->deadline_ns);
   const CallId id = call->id;
@@ -115,6 +116,20 @@ void CallTable::Expire() {
   while (NextDeadlineNs() <= shared_->turn->now_ns()) {
     EndEarly(deadlines_.begin()->second, CallStatus::kDeadlineExceeded,
              "no response before the deadline");
+  }
+}
+
+void CallTable::ExpireWithoutLink(int64_t down_since_ns, CloseReason reason) {
+  // The calls without a deadline are the last elements, in the order in which they were made.
+  for (auto next = deadlines_.lower_bound({kNever, 0}); next != deadlines_.end();
+       next = deadlines_.lower_bound({kNever, 0})) {
+    const OutgoingCall& call = *calls_.at(next->second);
+    const int64_t end_ns = std::max(down_since_ns, call.accepted_ns) + kNoLinkCallNs;
+    if (shared_->turn->now_ns() < end_ns) return shared_->turn->WakeAt(end_ns);
+    std::string text = absl::StrCat("there was no connection to node ", peer_->node(), " for ",
+                                    kNoLinkCallNs / (1000 * kMs), " s");
+    if (reason != CloseReason::kNone) absl::StrAppend(&text, ": ", CloseReasonName(reason));
+    EndEarly(call.id, CallStatus::kNotSent, text);
   }
 }
 

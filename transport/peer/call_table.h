@@ -25,6 +25,10 @@
 
 namespace hawser {
 
+// How long a call without a deadline waits for a link. Transfers consist of such calls, and their
+// receiver has forgotten them after this time.
+inline constexpr int64_t kNoLinkCallNs = 60000 * kMs;
+
 // Matches responses with calls, in both directions.
 //
 // The requests and responses travel as messages. The Outbox reports what becomes of them. A call of
@@ -52,6 +56,9 @@ class CallTable {
   // Ends all calls that were sent, because the link was lost.
   void EndSent();
   void Expire();
+  // Ends the calls without a deadline that have waited kNoLinkCallNs for a link. There has been no
+  // link since `down_since_ns`, because of `reason`.
+  void ExpireWithoutLink(int64_t down_since_ns, CloseReason reason);
   // Returns the earliest deadline; the maximum value if there is none.
   int64_t NextDeadlineNs() const { return deadlines_.empty() ? kNever : deadlines_.begin()->first; }
   // Ends all calls, because the peer has refused a connection. New calls end immediately until

@@ -36,9 +36,11 @@ FrameChannel::FrameChannel(Turn* turn, LinkKind kind, LinkRecorder* recorder, ui
       kind_(kind),
       recorder_(recorder),
       link_number_(link_number),
-      send_credit_(CreditUnitBytes(kind)),
-      receive_credit_(CreditUnitBytes(kind), WindowBytes(kind, turn->options())),
-      receive_(turn->options().tuning) {}
+      send_credit_(CreditUnitBytes(kind), turn->counters_start()),
+      receive_credit_(CreditUnitBytes(kind), WindowBytes(kind, turn->options()),
+                      turn->counters_start()),
+      send_(turn->counters_start()),
+      receive_(turn->options().tuning, turn->counters_start()) {}
 
 FrameChannel::~FrameChannel() {
   if (recorder_ != nullptr) recorder_->OnEnd(link_number_);
@@ -52,7 +54,7 @@ uint32_t FrameChannel::own_frame_bytes_max() const {
 bool FrameChannel::Start(const Hello& remote, uint32_t credit) {
   frame_bytes_max_ =
       std::min({own_frame_bytes_max(), remote.frame_bytes_max, link_->frame_bytes_max()});
-  if (credit < send_credit_.FirstGrantMin(frame_bytes_max_)) return false;
+  if (credit - turn_->counters_start() < send_credit_.FirstGrantMin(frame_bytes_max_)) return false;
   send_credit_.Start(credit);
   return true;
 }

@@ -62,7 +62,7 @@ ABSL_ATTRIBUTE_ALWAYS_INLINE inline CloseReason FrameReceiver::DeliverPlain(
   if (!turn_->BeforeMessage()) return CloseReason::kLocalStop;
   received_.Add(payload_bytes);
   handler_->OnMessage(node_, decoded.group, decoded.message, LeaseOn(buffer, payload_bytes));
-  return CloseReason::kNone;
+  return turn_->message_rejected() ? CloseReason::kResourceExhausted : CloseReason::kNone;
 }
 
 ABSL_ATTRIBUTE_ALWAYS_INLINE inline CloseReason FrameReceiver::Deliver(DecodedMessage* decoded,

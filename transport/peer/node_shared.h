@@ -43,6 +43,9 @@ struct NodeParts {
   const Clock* clock = SystemClock();
   uint64_t incarnation = 0;                    // Random, not 0, and different at each start.
   PlantedBug planted_bug = PlantedBug::kNone;  // Tests only.
+  // Tests only: the value from which sequence numbers, credit, epochs and fences count, so that
+  // they wrap around soon. Must be the same at all nodes.
+  uint32_t counters_start = 0;
 };
 
 // Each Core has one instance. Loop thread only, except for members that never change.
@@ -62,11 +65,6 @@ struct NodeShared : NodeParts {
   // Decides whether the node that has sent a HELLO may connect, and makes it a peer for a while if
   // it is none. Returns why it is refused, or kNone.
   std::function<CloseReason(const Hello&)> admit;
-
-  // The last numbers of epochs and fences. They increase over all peers, so that a peer that is
-  // removed and added again never uses an old number.
-  uint32_t last_epoch = 0;
-  uint32_t last_fence = 0;
 
   absl::btree_map<NodeId, std::unique_ptr<Peer>> peers;
   std::vector<Peer*> dirty;            // Peers whose Pump must run at the end of the turn.

@@ -29,7 +29,7 @@ Peer::Peer(NodeShared* shared, AdmissionControl* admission)
       turn_(shared->turn),
       handler_(shared->handler),
       admission_(admission),
-      epochs_(shared, LimitsOf(turn_->options())),
+      epochs_(turn_, &admission->epoch_numbers, LimitsOf(turn_->options())),
       calls_(shared, LimitsOf(turn_->options()), this),
       outbox_(shared, admission, &epochs_.send(), &calls_),
       links_(turn_, admission->node(), shared->incarnation ^ admission->node()),
@@ -90,7 +90,9 @@ void Peer::Enqueue(QueuedMessage* message) {
   if (message->caller != nullptr && !calls_.Admit(message)) return outbox_.Drop(message);
   outbox_.Add(message);
   sender_.OnQueued(message);
-  if (!links_.can_carry()) turn_->WakeAt(NextDeadline());
+  if (!links_.can_carry()) {
+    turn_->WakeAt(std::min(NextDeadline(), turn_->now_ns() + kNoLinkCallNs));
+  }
   MarkDirty();
 }
 
@@ -161,6 +163,7 @@ void Peer::Tick() {
 
 void Peer::TickWithoutLink() {
   const Options& options = turn_->options();
+  calls_.ExpireWithoutLink(down_since_ns_, reason_);
   outbox_.Expire(Lane::kUrgent, options.tuning.no_link_urgent_ms * kMs);
   if (admission_->state() == AdmissionControl::State::kOpen &&
       turn_->now_ns() >= down_since_ns_ + options.tuning.no_link_append_ms * kMs) {

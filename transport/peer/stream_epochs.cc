@@ -37,7 +37,7 @@ bool StreamEpochs::OnAttached(Session* link, const PeerLinks& links) {
   const bool carried = std::any_of(links.begin(), links.end(), [this](const Session* other) {
     return other != nullptr && fence_sent_ != 0 && other->role.fence_carried == fence_sent_;
   });
-  if (!carried) fence_sent_ = ++shared_->last_fence;
+  if (!carried) fence_sent_ = NextFence();
   link->role.fence_due = true;
   return true;
 }
@@ -86,8 +86,8 @@ void StreamEpochs::Fence(const PeerLinks& links) {
     const HeldFrame frame = receive_.TakeHeld();
     held_from->frames().receive_credit().OnFreed(frame.frame_bytes, /*sequenced=*/true);
   }
-  if (SequenceAfter(receive_.epoch(), fenced_up_to_)) fenced_up_to_ = receive_.epoch();
-  fence_sent_ = ++shared_->last_fence;
+  if (EpochAfter(receive_.epoch(), fenced_up_to_)) fenced_up_to_ = receive_.epoch();
+  fence_sent_ = NextFence();
   for (Session* link : links) {
     if (link == nullptr) continue;
     if (!turn_->HasBug(PlantedBug::kNoEpochFence)) link->role.discarding = link->role.started;
@@ -96,7 +96,7 @@ void StreamEpochs::Fence(const PeerLinks& links) {
 }
 
 CloseReason StreamEpochs::OnStart(Session* link, uint32_t epoch, uint32_t fence) {
-  if (fence_sent_ == 0 || SequenceAfter(fence, fence_sent_)) return CloseReason::kBadEpoch;
+  if (fence_sent_ == 0 || EpochAfter(fence, fence_sent_)) return CloseReason::kBadEpoch;
   link->role.started = true;
   if (fence != fence_sent_) {
     link->role.discarding = true;
@@ -142,7 +142,7 @@ bool StreamEpochs::CanStart(const Session* link) const {
 }
 
 void StreamEpochs::Start(Session* link, const PeerLinks& links) {
-  const uint32_t epoch = ++shared_->last_epoch;
+  const uint32_t epoch = NextEpoch();
   link->frames().SendControl(FrameType::kStart, StartBody(epoch, fence_seen_).view());
   start_due_ = false;
   for (Session* other : links) {
@@ -161,11 +161,10 @@ bool StreamEpochs::TrySwitch(Session* link) {
       !link->frames().MaySendControl(FrameType::kStart, sizeof(StartBody))) {
     return false;
   }
-  const StartBody body(++shared_->last_epoch, fence_seen_);
+  const StartBody body(NextEpoch(), fence_seen_);
   from->frames().SendControl(FrameType::kSwitch, body.view().substr(0, 4));
   link->frames().SendControl(FrameType::kStart, body.view());
-  send_.Switch(shared_->last_epoch, link, link->frames().send().sent(),
-               DecoderOf(link->remote_hello()));
+  send_.Switch(last_->epoch, link, link->frames().send().sent(), DecoderOf(link->remote_hello()));
   start_ping_ = link->keepalive().RequestPing();
   // The PONG shows that the peer has received SWITCH, even if no frame has to be acknowledged.
   switch_ping_ = from->keepalive().RequestPing();

@@ -10,6 +10,7 @@
 #include "codec/message_codec.h"
 #include "transport/close_reason.h"
 #include "transport/peer/session.h"
+#include "transport/stream/epoch_numbers.h"
 #include "transport/stream/frame_timeout.h"
 #include "transport/stream/streams.h"
 #include "transport/stream/turn.h"
@@ -28,9 +29,10 @@ using PeerLinks = std::array<Session*, 3>;
 // Each Peer has one instance. Loop thread only.
 class StreamEpochs {
  public:
-  StreamEpochs(NodeShared* shared, const CodecLimits& limits)
-      : shared_(shared),
-        turn_(shared->turn),
+  // Both pointers must outlive the object.
+  StreamEpochs(Turn* turn, EpochNumbers* last, const CodecLimits& limits)
+      : turn_(turn),
+        last_(last),
         send_(limits, turn_->transitions()),
         receive_(turn_->transitions()) {}
   StreamEpochs(const StreamEpochs&) = delete;
@@ -68,7 +70,7 @@ class StreamEpochs {
   void Fence(const PeerLinks& links);
   // Handles a request for a FENCE. Returns true if the caller must call Fence, and FenceUpTo(epoch)
   // after that.
-  bool IsFenceNeeded(uint32_t epoch) const { return SequenceAfter(epoch, fenced_up_to_); }
+  bool IsFenceNeeded(uint32_t epoch) const { return EpochAfter(epoch, fenced_up_to_); }
   void FenceUpTo(uint32_t epoch) { fenced_up_to_ = epoch; }
   // Handle a START and a SWITCH. Return why the link must be closed, or kNone.
   CloseReason OnStart(Session* link, uint32_t epoch, uint32_t fence);
@@ -77,9 +79,7 @@ class StreamEpochs {
   // called whenever the timers of the node run.
   bool IsSwitchOverdue();
   // Returns true if `fence` is the number of a FENCE that has not arrived yet. 0 is no FENCE.
-  bool IsNewFence(uint32_t fence) const {
-    return fence != 0 && (fence_seen_ == 0 || SequenceAfter(fence, fence_seen_));
-  }
+  bool IsNewFence(uint32_t fence) const { return EpochAfter(fence, fence_seen_); }
 
   // --- Sending ---
 
@@ -90,7 +90,7 @@ class StreamEpochs {
   template <typename Take>
   FenceResult OnFence(uint32_t epoch, uint32_t sequence, uint32_t fence, Take take) {
     if (!IsNewFence(fence)) return FenceResult::kRepeated;
-    if (SequenceAfter(epoch, shared_->last_epoch)) return FenceResult::kImpossible;
+    if (EpochAfter(epoch, last_->epoch)) return FenceResult::kImpossible;
     if (!send_.Settle(epoch, sequence, take)) return FenceResult::kImpossible;
     fence_seen_ = fence;
     failed_epoch_ = 0;
@@ -115,12 +115,14 @@ class StreamEpochs {
   bool complete() const { return !send_.closed() && !receive_.fenced(); }
 
  private:
+  uint32_t NextEpoch() { return EpochNumbers::Next(&last_->epoch, turn_->counters_start()); }
+  uint32_t NextFence() { return EpochNumbers::Next(&last_->fence, turn_->counters_start()); }
   void StartSwitchTimeout() {
     switch_timeout_.Start(turn_->options().tuning.switch_timeout_ms * kMs);
   }
 
-  NodeShared* const shared_;
   Turn* const turn_;
+  EpochNumbers* const last_;
   SendStream send_;
   ReceiveStream receive_;
 

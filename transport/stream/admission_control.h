@@ -11,6 +11,7 @@
 #include "transport/lane.h"
 #include "transport/options.h"
 #include "transport/send_result.h"
+#include "transport/stream/epoch_numbers.h"
 #include "transport/types.h"
 
 namespace hawser {
@@ -173,6 +174,7 @@ class AdmissionControl {
 
   // The peer, or nullptr. Loop thread only.
   Peer* peer = nullptr;
+  EpochNumbers epoch_numbers;  // Loop thread only.
 
  private:
   // What AddPeer and RemovePeer have last decided about the node.

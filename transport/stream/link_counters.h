@@ -3,6 +3,8 @@
 
 // The counters of one link: sequence numbers and acknowledgements of frames, the credit that limits
 // how much may be in flight, and how long nothing has arrived.
+//
+// Sequence numbers and credit count from `start`, which is 0 except in tests.
 
 #include <algorithm>
 #include <cstddef>
@@ -20,6 +22,8 @@ namespace hawser {
 // Each link has one instance. Invariant: acked <= sent (modulo 2^32).
 class SendSequence {
  public:
+  explicit SendSequence(uint32_t start = 0) : sent_(start), acked_(start) {}
+
   uint32_t Next() { return ++sent_; }
   // Handles an acknowledgement. Returns false if it is smaller than the last one, or larger than
   // the last number that was sent.
@@ -34,8 +38,8 @@ class SendSequence {
   uint32_t unacknowledged() const { return sent_ - acked_; }
 
  private:
-  uint32_t sent_ = 0;
-  uint32_t acked_ = 0;
+  uint32_t sent_;
+  uint32_t acked_;
 };
 
 // Checks the sequence numbers of the frames that arrive on a link, and decides when to acknowledge
@@ -44,7 +48,8 @@ class SendSequence {
 // Each link has one instance. Invariant: acked <= consumed <= received (modulo 2^32).
 class ReceiveSequence {
  public:
-  explicit ReceiveSequence(const Tuning& tuning) : tuning_(tuning) {}
+  explicit ReceiveSequence(const Tuning& tuning, uint32_t start = 0)
+      : tuning_(tuning), received_(start), consumed_(start), acked_(start) {}
 
   // Records a sequenced frame. Returns false if frames are missing or the frame is repeated.
   bool OnFrame(uint32_t sequence) { return sequence == ++received_; }
@@ -82,9 +87,9 @@ class ReceiveSequence {
 
  private:
   const Tuning& tuning_;  // Must outlive the object.
-  uint32_t received_ = 0;
-  uint32_t consumed_ = 0;
-  uint32_t acked_ = 0;
+  uint32_t received_;
+  uint32_t consumed_;
+  uint32_t acked_;
   size_t unacked_bytes_ = 0;
   int64_t oldest_ns_ = 0;
 };
@@ -110,7 +115,8 @@ inline uint32_t CreditUnits(size_t bytes, uint32_t unit_bytes) {
 class SendCredit {
  public:
   // `unit_bytes` is the number of bytes that one unit allows.
-  explicit SendCredit(uint32_t unit_bytes) : unit_bytes_(unit_bytes) {}
+  explicit SendCredit(uint32_t unit_bytes, uint32_t start = 0)
+      : unit_bytes_(unit_bytes), granted_(start), spent_(start) {}
 
   // Sets the first grant, which the peer's HELLO contains.
   void Start(uint32_t granted) {
@@ -147,8 +153,8 @@ class SendCredit {
   static constexpr uint32_t kOutstandingMax = 1u << 24;
 
   const uint32_t unit_bytes_;
-  uint32_t granted_ = 0;
-  uint32_t spent_ = 0;
+  uint32_t granted_;
+  uint32_t spent_;
   bool started_ = false;
 };
 
@@ -157,8 +163,12 @@ class SendCredit {
 // Each link has one instance. Invariant: freed + withheld <= received <= granted <= freed + window.
 class ReceiveCredit {
  public:
-  ReceiveCredit(uint32_t unit_bytes, uint32_t window_bytes)
-      : unit_bytes_(unit_bytes), window_(window_bytes / unit_bytes) {}
+  ReceiveCredit(uint32_t unit_bytes, uint32_t window_bytes, uint32_t start = 0)
+      : unit_bytes_(unit_bytes),
+        window_(window_bytes / unit_bytes),
+        received_(start),
+        freed_(start),
+        granted_(start) {}
 
   // Records a frame. Returns false if the peer has sent more than was granted.
   bool OnReceived(size_t frame_bytes) {
@@ -199,9 +209,9 @@ class ReceiveCredit {
 
   const uint32_t unit_bytes_;
   const uint32_t window_;
-  uint32_t received_ = 0;
-  uint32_t freed_ = 0;
-  uint32_t granted_ = 0;
+  uint32_t received_;
+  uint32_t freed_;
+  uint32_t granted_;
   uint32_t withheld_ = 0;
   bool sequenced_freed_ = false;
 };

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "transport/stream/epoch_numbers.h"
 
 namespace hawser {
 
@@ -108,7 +109,7 @@ void ReceiveStream::GoLive(Session* link, uint32_t epoch) {
 }
 
 CloseReason ReceiveStream::OnStart(Session* link, uint32_t epoch) {
-  if (!SequenceAfter(epoch, epoch_)) return CloseReason::kBadEpoch;
+  if (!EpochAfter(epoch, epoch_)) return CloseReason::kBadEpoch;
   switch (state_) {
     case ReceiveState::kFenced:
       GoLive(link, epoch);
@@ -132,7 +133,7 @@ CloseReason ReceiveStream::OnStart(Session* link, uint32_t epoch) {
 }
 
 CloseReason ReceiveStream::OnSwitch(Session* link, uint32_t next_epoch) {
-  if (link != live_ || !SequenceAfter(next_epoch, epoch_)) return CloseReason::kBadEpoch;
+  if (link != live_ || !EpochAfter(next_epoch, epoch_)) return CloseReason::kBadEpoch;
   if (state_ == ReceiveState::kLive) {
     SetState(ReceiveState::kEnded);
     next_epoch_ = next_epoch;

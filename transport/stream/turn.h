@@ -52,10 +52,12 @@ inline constexpr bool kHasPlantedBugs = false;
 class Turn {
  public:
   // `options` and `clock` must outlive the Turn. `seed` determines the random numbers.
-  Turn(const Options* options, const Clock* clock, uint64_t seed, PlantedBug planted_bug)
+  Turn(const Options* options, const Clock* clock, uint64_t seed, PlantedBug planted_bug,
+       uint32_t counters_start = 0)
       : options_(options),
         clock_(clock),
         planted_bug_(planted_bug),
+        counters_start_(counters_start),
         random_(static_cast<uint32_t>(seed)) {}
   Turn(const Turn&) = delete;
   Turn& operator=(const Turn&) = delete;
@@ -97,8 +99,13 @@ class Turn {
   // stop now. Then the message must not be delivered.
   bool BeforeMessage() {
     if (ABSL_PREDICT_FALSE(++messages_ >= clock_due_)) LookAtClock();
+    rejected_ = false;
     return !out_of_time_;
   }
+  // Records that the application has no memory for the message that is being delivered.
+  void RejectMessage() { rejected_ = true; }
+  // Returns true if RejectMessage was called since BeforeMessage.
+  bool message_rejected() const { return rejected_; }
   // Sets the function that acknowledges messages in the middle of a turn.
   void OnLongTurn(std::function<void()> acknowledge) { acknowledge_ = std::move(acknowledge); }
   // Delivers no message after `deadline_ns`. Any thread.
@@ -111,6 +118,8 @@ class Turn {
   // Returns true if a test has planted `bug` in this node. The compiler removes this check from
   // builds without planted bugs.
   bool HasBug(PlantedBug bug) const { return kHasPlantedBugs && planted_bug_ == bug; }
+  // Returns NodeParts::counters_start.
+  uint32_t counters_start() const { return counters_start_; }
 
  private:
   // In a turn that takes longer, messages are acknowledged before its end.
@@ -132,11 +141,13 @@ class Turn {
   const Options* const options_;
   const Clock* const clock_;
   const PlantedBug planted_bug_;
+  const uint32_t counters_start_;
   int64_t now_ns_ = 0;
   int64_t next_deadline_ns_ = kNever;
   uint32_t messages_ = 0;   // Number of messages delivered in this turn.
   uint32_t clock_due_ = 2;  // The number of the message before which the clock is read next.
   bool out_of_time_ = false;
+  bool rejected_ = false;
   std::atomic<int64_t> end_delivery_ns_{kNever};
   std::function<void()> acknowledge_ = [] {};
   std::vector<absl::AnyInvocable<void() &&>> at_end_;

@@ -39,6 +39,7 @@ ContentSource::ContentSource(std::unique_ptr<ContentReader> reader,
 }
 
 ContentSource::~ContentSource() {
+  if (reading_) reader_->OnTransferEnded();
   limits_->RemoveSource();
   for (Segment* segment : segments_) Segment::Unref(segment);
 }
@@ -86,19 +87,29 @@ void ContentSource::OnRead(const absl::Status& status, Segment* segment) {
   on_change_();
 }
 
+void ContentSource::SkipTo(uint64_t offset, absl::string_view key, absl::string_view mac) {
+  // After a lost link, the receiver repeats the key, and skipping continues.
+  if (skipped_ == nullptr) skipped_ = ContentMac::WithKey(key);
+  skip_end_ = offset;
+  skip_mac_ = std::string(mac);
+  differs_ = skipped_ == nullptr || mac.empty();
+}
+
 void ContentSource::Skip() {
   const uint64_t end = std::min(skip_end_, sent_ + kSkipBytesMax);
   for (ReadAhead(); sent_ < end; ReadAhead()) {
     Hold hold;
-    if (Take(static_cast<size_t>(end - sent_), &hold).empty()) break;
+    const absl::string_view bytes = Take(static_cast<size_t>(end - sent_), &hold);
+    if (bytes.empty()) break;
+    skipped_->Add(bytes);
     hold.release(hold.argument);
     Accept(sent_);
   }
-  differs_ = sent_ == skip_end_ ? checksum() != skip_checksum_ : all_sent();
+  differs_ = sent_ == skip_end_ ? skipped_->value() != skip_mac_ : all_sent();
 }
 
 absl::string_view ContentSource::Next(size_t bytes_max, Hold* hold) {
-  if (skipping()) Skip();
+  if (skipping() && !differs_) Skip();
   if (skipping() || differs_) return {};
   ReadAhead();
   return Take(bytes_max, hold);
@@ -135,6 +146,7 @@ bool ContentSource::Accept(uint64_t offset) {
 
 void ContentSink::Write(absl::string_view bytes, Lease lease, Done done) {
   checksum_.Add(bytes);
+  if (mac_ != nullptr) mac_->Add(bytes);
   received_ += bytes.size();
   Add({Kind::kWrite, bytes, std::move(lease), std::move(done)});
 }

@@ -10,6 +10,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <string>
 #include <utility>
 
 #include "absl/container/btree_map.h"
@@ -21,6 +22,7 @@
 #include "transport/stream/loop_thread.h"
 #include "transport/stream/turn.h"
 #include "transport/transfers/content_checksum.h"
+#include "transport/transfers/content_mac.h"
 #include "transport/types.h"
 
 namespace hawser {
@@ -181,11 +183,8 @@ class ContentSource : public std::enable_shared_from_this<ContentSource> {
     return true;
   }
   // Makes Next read the first `offset` bytes without returning them, because the receiver already
-  // has bytes with this checksum. REQUIRES: not all of them were sent.
-  void SkipTo(uint64_t offset, uint64_t checksum) {
-    skip_end_ = offset;
-    skip_checksum_ = checksum;
-  }
+  // has bytes whose ContentMac with `key` is `mac`. REQUIRES: not all of them were sent.
+  void SkipTo(uint64_t offset, absl::string_view key, absl::string_view mac);
 
   const absl::Status& status() const { return status_; }
   bool skipping() const { return sent_ < skip_end_; }
@@ -224,8 +223,9 @@ class ContentSource : public std::enable_shared_from_this<ContentSource> {
   uint64_t hashed_ = 0;
   uint64_t sent_ = 0;
   uint64_t accepted_ = 0;
-  uint64_t skip_end_ = 0;  // The bytes before this offset are not sent.
-  uint64_t skip_checksum_ = 0;
+  uint64_t skip_end_ = 0;                // The bytes before this offset are not sent.
+  std::unique_ptr<ContentMac> skipped_;  // Of the bytes that were skipped; null before SkipTo.
+  std::string skip_mac_;                 // The value that `skipped_` must have at `skip_end_`.
   bool differs_ = false;
   bool ended_ = false;    // The reader has provided everything.
   bool reading_ = false;  // A Read is outstanding.
@@ -240,8 +240,10 @@ class ContentSink : public std::enable_shared_from_this<ContentSink> {
  public:
   using Done = absl::AnyInvocable<void(const absl::Status&) &&>;
 
-  ContentSink(std::unique_ptr<ContentWriter> writer, std::shared_ptr<LoopRelay> relay)
-      : writer_(std::move(writer)), relay_(std::move(relay)) {}
+  // `mac` is needed only if another transfer may continue the content.
+  ContentSink(std::unique_ptr<ContentWriter> writer, std::shared_ptr<LoopRelay> relay,
+              std::unique_ptr<ContentMac> mac = nullptr)
+      : writer_(std::move(writer)), relay_(std::move(relay)), mac_(std::move(mac)) {}
   ContentSink(const ContentSink&) = delete;
   ContentSink& operator=(const ContentSink&) = delete;
 
@@ -256,8 +258,9 @@ class ContentSink : public std::enable_shared_from_this<ContentSink> {
   void Abort(absl::Status reason);
 
   uint64_t received() const { return received_; }
-  uint64_t checksum() const { return checksum_.value(); }
-  // Returns how many of them the writer has not taken.
+  // Returns the MAC of the received bytes, or nullptr.
+  const ContentMac* mac() const { return mac_.get(); }
+  // Returns how many received bytes the writer has not taken.
   uint64_t unwritten() const { return received_ - written_; }
   const absl::Status& status() const { return status_; }
   bool finishing() const { return finishing_; }
@@ -284,6 +287,7 @@ class ContentSink : public std::enable_shared_from_this<ContentSink> {
 
   const std::shared_ptr<ContentWriter> writer_;
   const std::shared_ptr<LoopRelay> relay_;
+  const std::unique_ptr<ContentMac> mac_;
   std::deque<Step> steps_;  // The writer works on the first one if `busy_` is true.
   ContentChecksum checksum_;
   absl::Status status_;  // The first error.

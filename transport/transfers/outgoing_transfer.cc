@@ -159,6 +159,11 @@ void OutgoingTransfer::OnResult(const TransferName& name, CallResult result) {
   // The link was lost, or the receiver expects other bytes because earlier ones were lost.
   const bool again = result.status == CallStatus::kRequestError && result.text == kOtherAttempt;
   if (result.status == CallStatus::kUnavailable || again) return Reopen();
+  // Only the first call decides that nothing of the transfer was sent.
+  const bool first = name.attempt == 1 && name.verb == TransferVerb::kHeader;
+  if (result.status == CallStatus::kNotSent && !first) {
+    return End(CallStatus::kUnavailable, result.text);
+  }
   if (result.status != CallStatus::kOk) return End(result.status, result.text);
   switch (name.verb) {
     case TransferVerb::kHeader:
@@ -195,7 +200,7 @@ void OutgoingTransfer::OnHeader(absl::string_view response) {
   const bool skips =
       source_ != nullptr && header().skips() && progress.received() > source_->sent();
   if (skips) {
-    source_->SkipTo(progress.received(), progress.checksum());
+    source_->SkipTo(progress.received(), progress.mac_key(), progress.mac());
   } else if (source_ != nullptr && !source_->Rewind(progress.received())) {
     return End(CallStatus::kServerError, "the receiver expects an impossible offset");
   }

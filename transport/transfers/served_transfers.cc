@@ -61,7 +61,10 @@ void ServedTransfer::OnHeader(uint32_t attempt, const transport::v1::TransferHea
                       responder = std::move(responder)](const absl::Status& status) mutable {
     if (!status.ok()) return std::move(responder).Fail(CallStatus::kServerError, status.message());
     progress.set_received(sink->received());
-    progress.set_checksum(sink->checksum());
+    if (sink->mac() != nullptr) {
+      progress.set_mac_key(sink->mac()->key());
+      progress.set_mac(sink->mac()->value());
+    }
     progress.set_finished(sink->finished());
     std::move(responder).Reply(progress.SerializeAsString());
   });
@@ -254,8 +257,8 @@ absl::StatusOr<std::shared_ptr<ContentSink>> TransferTable::OpenSnapshot(
   }
   const std::shared_ptr<ContentSink> received =
       earlier == nullptr ? nullptr : earlier->parts().sink;
-  if (received != nullptr && received->status().ok() && header.skips() &&
-      snapshot->state == earlier->parts().snapshot.state) {
+  if (received != nullptr && received->status().ok() && received->mac() != nullptr &&
+      header.skips() && snapshot->state == earlier->parts().snapshot.state) {
     earlier->Replace(absl::StrCat("node ", caller.node, " has sent this snapshot again"),
                      /*keep_content=*/true);
     return received;
@@ -269,7 +272,8 @@ absl::StatusOr<std::shared_ptr<ContentSink>> TransferTable::OpenSnapshot(
     earlier->Replace(absl::StrCat("node ", caller.node, " has sent another snapshot"),
                      /*keep_content=*/false);
   }
-  return std::make_shared<ContentSink>(std::move(writer), relay_);
+  return std::make_shared<ContentSink>(std::move(writer), relay_,
+                                       header.skips() ? ContentMac::WithRandomKey() : nullptr);
 }
 
 ServedTransfer* TransferTable::FindEarlier(const ServedTransfer::Snapshot& snapshot) const {

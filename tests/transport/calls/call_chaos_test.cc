@@ -31,7 +31,8 @@ constexpr int kGroups = 3;
 // A run of three nodes whose events depend on a seed.
 class Chaos {
  public:
-  explicit Chaos(uint32_t seed) : random_(seed), rdma_(seed % 2 == 0) {
+  explicit Chaos(uint32_t seed)
+      : random_(seed), rdma_(seed % 2 == 0), counters_start_(CountersStartOf(seed)) {
     for (NodeId id = 1; id <= kNodes; ++id) Begin(id);
   }
 
@@ -94,6 +95,7 @@ class Chaos {
   void Begin(NodeId id) {
     FakeNodeParts parts;
     parts.rdma_ports = rdma_ ? 1 : 0;
+    parts.counters_start = counters_start_;
     Options options = FakeOptions(id);
     options.calls_max = 100;
     options.tuning.append_queue_messages_max = 300;
@@ -266,6 +268,7 @@ class Chaos {
 
   std::mt19937 random_;
   const bool rdma_;
+  const uint32_t counters_start_;
   std::deque<CallRecord> calls_{1};
   std::map<std::tuple<NodeId, uint64_t, NodeId, GroupId>, size_t> last_answered_;
   std::vector<std::unique_ptr<TestAppend>> appends_;

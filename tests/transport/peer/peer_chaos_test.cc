@@ -25,6 +25,7 @@ constexpr int kGroups = 3;
 class Chaos {
  public:
   explicit Chaos(uint32_t seed) : random_(seed) {
+    parts_.counters_start = CountersStartOf(seed);
     for (NodeId id = 1; id <= kNodes; ++id) Begin(id);
   }
 
@@ -65,7 +66,7 @@ class Chaos {
 
   // Starts a process with node id `id`, and checks each message that it receives.
   void Begin(NodeId id) {
-    FakeNode* node = cluster_.Add(id);
+    FakeNode* node = cluster_.Add(FakeOptions(id), parts_);
     nodes_[id] = node;
     const uint64_t life = ++lives_[id];
     node->raft.on_message = [this, id, life](NodeId from, GroupId group, const MessageView& message,
@@ -146,6 +147,7 @@ class Chaos {
   std::mt19937 random_;
   HoldCounter holds_;
   std::vector<std::unique_ptr<TestAppend>> kept_;  // Referenced by the Holds.
+  FakeNodeParts parts_;
   FakeCluster cluster_;
   std::map<NodeId, FakeNode*> nodes_;
   std::map<NodeId, uint64_t> lives_;

@@ -114,5 +114,24 @@ TEST_F(PeerLeaseTest, CopiedMessagesAreUnchanged) {
   }
 }
 
+TEST(PeerRejectTest, RejectedMessageIsReportedAsLost) {
+  FakeCluster cluster;
+  FakeNode* const a = cluster.Add(1);
+  FakeNode* const b = cluster.Add(2);
+  b->raft.on_message = [b](NodeId, GroupId, const MessageView& message, Lease*) {
+    if (message.index == 1) b->node()->RejectMessage();
+  };
+  ASSERT_TRUE(cluster.Connect(a, b));
+  for (const uint64_t index : {1, 2}) a->Send(2, 0, TestAppend(index).view());
+  ASSERT_TRUE(cluster.RunUntil([&] { return a->raft.lost == 2; }));
+  EXPECT_EQ(b->raft.messages.size(), 1u) << "a message behind the gap was delivered";
+  EXPECT_EQ(a->raft.downs, std::vector<CloseReason>{CloseReason::kResourceExhausted});
+  cluster.RunFor(5000);
+  b->node()->RejectMessage();  // Has no effect outside of OnMessage.
+  ASSERT_EQ(a->Send(2, 0, TestAppend(3).view()), SendResult::kAccepted);
+  cluster.RunFor(100);
+  EXPECT_EQ(a->Describe(2).ledger.acknowledged.messages, 1u);
+}
+
 }  // namespace
 }  // namespace hawser

@@ -25,6 +25,13 @@ inline uint64_t ChecksumOf(absl::string_view bytes) {
   return checksum.value();
 }
 
+inline std::string MacOf(absl::string_view key, absl::string_view bytes) {
+  const std::unique_ptr<ContentMac> mac = ContentMac::WithKey(key);
+  if (mac == nullptr) return "the key is invalid";
+  mac->Add(bytes);
+  return mac->value();
+}
+
 inline std::string TrailerOf(uint64_t bytes, uint64_t checksum) {
   transport::v1::TransferTrailer trailer;
   trailer.set_bytes(bytes);

@@ -53,7 +53,8 @@ class TransferCallerTest : public OneTableTest {
   void RespondToHeader(absl::string_view received = "", bool finished = false) {
     TransferProgress progress;
     progress.set_received(received.size());
-    progress.set_checksum(ChecksumOf(received));
+    progress.set_mac_key("0123456789abcdef");
+    progress.set_mac(MacOf(progress.mac_key(), received));
     progress.set_finished(finished);
     progress.set_data_bytes_max(4);
     Respond(progress.SerializeAsString());

@@ -29,7 +29,11 @@ constexpr size_t kBytesMax = 3 * 1000 * 1000;
 class TransferChaos {
  public:
   TransferChaos(uint32_t seed, PlantedBug bug)
-      : random_(seed), bug_(bug), rdma_(seed % 2 == 0), pattern_(TestContent(kBytesMax)) {
+      : random_(seed),
+        bug_(bug),
+        rdma_(seed % 2 == 0),
+        counters_start_(CountersStartOf(seed)),
+        pattern_(TestContent(kBytesMax)) {
     for (NodeId id = 1; id <= kNodes; ++id) Begin(id);
   }
   ~TransferChaos() { later_.clear(); }
@@ -132,6 +136,7 @@ class TransferChaos {
   void Begin(NodeId id) {
     FakeNodeParts parts;
     parts.rdma_ports = rdma_ ? 1 : 0;
+    parts.counters_start = counters_start_;
     parts.planted_bug = bug_;
     FakeNode* const node = cluster_.Add(FakeOptions(id), parts);
     nodes_[id] = node;
@@ -243,6 +248,7 @@ class TransferChaos {
   std::mt19937 random_;
   const PlantedBug bug_;
   const bool rdma_;
+  const uint32_t counters_start_;
   const std::string pattern_;
   std::deque<Transfer> transfers_;
   int objects_ = 0;  // The number of readers and writers.

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "codec/raftpb_wire.h"
 #include "tests/transport/transfers/one_table.h"
@@ -106,12 +107,45 @@ TEST_F(TransferReceiverTest, NextAttemptLearnsWhatHasArrived) {
   BeginSnapshot();
   const TransferProgress progress = Progress("a/2/header/0", HeaderOf({}));
   EXPECT_EQ(progress.received(), 3u);
-  EXPECT_EQ(progress.checksum(), ChecksumOf("abc"));
+  EXPECT_EQ(progress.mac(), MacOf(progress.mac_key(), "abc"));
   EXPECT_FALSE(progress.finished());
   EXPECT_EQ(Call("a/2/trailer/3", TrailerOf("abc")), "");
   EXPECT_TRUE(Progress("a/3/header/0", HeaderOf({})).finished());
   EXPECT_EQ(Call("a/3/trailer/3", TrailerOf("abc")), "");
   EXPECT_EQ(application_.finishes, 1);
+}
+
+TEST_F(TransferReceiverTest, EachSnapshotHasItsOwnKey) {
+  Snap other;
+  ++other.group;
+  EXPECT_NE(Progress("a/1/header/0", HeaderOf({})).mac_key(),
+            Progress("b/1/header/0", HeaderOf(other)).mac_key());
+}
+
+// Released builds announce with field 10 that they compare a hash without a key.
+TEST_F(TransferReceiverTest, SenderThatChecksNoMacStartsAtTheBeginning) {
+  BeginSnapshot();
+  TransferHeader header = HeaderOf({});
+  header.clear_skips();
+  const std::string& response = Call("b/1/header/0", header.SerializeAsString() + "\x50\x01");
+  EXPECT_EQ(Parsed<TransferProgress>(response).received(), 0u);
+  EXPECT_EQ(Call("b/1/data/0", "abc"), "");
+  EXPECT_EQ(Call("b/1/trailer/3", TrailerOf("abc")), "");
+  EXPECT_EQ(application_.finishes, 1);
+}
+
+// Without bytes, the MAC is the AES of the IV and the counter 1.
+TEST(ContentMacTest, ValueIsGmacHoweverTheBytesAreDivided) {
+  const std::string key(16, '\0');
+  EXPECT_EQ(absl::BytesToHexString(MacOf(key, "")), "58e2fccefa7e3061367f1d57a4e7455a");
+  const std::unique_ptr<ContentMac> mac = ContentMac::WithKey(key);
+  std::string bytes;
+  for (const char* const segment : {"abc", "a segment that is longer than a block", "d"}) {
+    mac->Add(segment);
+    bytes += segment;
+    EXPECT_EQ(mac->value(), MacOf(key, bytes));
+  }
+  EXPECT_NE(mac->value(), MacOf(key, ""));
 }
 
 TEST_F(TransferReceiverTest, OtherAttemptsAndOffsetsAreRefused) {

@@ -2,12 +2,15 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <cstring>
 #include <memory>
 #include <string>
 #include <utility>
 
 #include "tests/transport/transfers/transfer_nodes.h"
 #include "transport/stream/turn.h"
+#include "transport/transfers/content_checksum.h"
 
 namespace hawser {
 namespace {
@@ -124,6 +127,29 @@ TEST_F(TransferRepeatTest, PartOfOtherContentIsDropped) {
   ASSERT_TRUE(Ends(shorter));
   EXPECT_EQ(shorter->status, CallStatus::kOk) << shorter->text;
   ExpectStored("short");
+}
+
+// XXH3 adds each word, and the product of the halves of the word XOR a public key. If these
+// products are 0, the upper halves of two words can be exchanged.
+TEST_F(TransferRepeatTest, PartOfOtherContentWithEqualChecksumIsDropped) {
+  std::string first = content_;
+  std::memcpy(&first[0], &XXH3_kSecret[0], 4);
+  std::memcpy(&first[64], &XXH3_kSecret[8], 4);
+  std::string second = first;
+  std::swap_ranges(&second[4], &second[8], &second[68]);
+  ContentChecksum checksums[2];
+  checksums[0].Add(first);
+  checksums[1].Add(second);
+  ASSERT_TRUE(first != second && checksums[0].value() == checksums[1].value());
+
+  OpenSlowly();
+  Send(a_, 5, 2, ReadMemory(first, {}));
+  AwaitHalf();
+  const TransferOutcome* const other = Send(third_, 5, 3, ReadMemory(second, {}));
+  ASSERT_TRUE(Ends(other));
+  EXPECT_EQ(other->status, CallStatus::kUnavailable);
+  ASSERT_TRUE(Ends(Send(third_, 5, 3, ReadMemory(second, {}))));
+  ExpectStored(second);
 }
 
 TEST_F(TransferRepeatTest, ShorterContentDoesNotContinueLongerOne) {

@@ -1,0 +1,136 @@
+// Tests that calls and transfers without a deadline end when their peer has gone.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "tests/support/test_messages.h"
+#include "tests/transport/transfers/transfer_nodes.h"
+
+namespace hawser {
+namespace {
+
+using ::testing::HasSubstr;
+
+// Provides nothing, and counts the calls of OnTransferEnded.
+class StalledReader : public ContentReader {
+ public:
+  explicit StalledReader(int* ended) : ended_(ended) {}
+  void Read(Done done) override { done_ = std::move(done); }
+  void OnTransferEnded() override {
+    ++*ended_;
+    done_ = nullptr;
+  }
+
+ private:
+  int* const ended_;
+  Done done_;
+};
+
+class WaitsEndTest : public TransferTest {
+ protected:
+  // Expects that the operation ends between `from_s` and `to_s` seconds from now.
+  void ExpectEnd(const TransferOutcome* outcome, int64_t from_s, int64_t to_s, CallStatus status) {
+    EXPECT_FALSE(Ends(outcome, from_s * 1000));
+    ASSERT_TRUE(Ends(outcome, (to_s - from_s) * 1000));
+    EXPECT_EQ(outcome->status, status);
+    EXPECT_THAT(outcome->text, HasSubstr("there was no connection to node 2 for 60 s"));
+  }
+  // Starts a snapshot that the receiver does not take.
+  const TransferOutcome* StartSnapshot() {
+    Open();
+    b_->raft.on_snapshot = [this](NodeId, GroupId, const MessageView&) {
+      return std::make_unique<SlowWriter>(&waiting_);
+    };
+    const TransferOutcome* const outcome = SendSnapshot(ReadMemory(content_, holds_.Next()));
+    cluster_.RunFor(100);
+    return outcome;
+  }
+  const TransferOutcome* Call(int64_t deadline_ms) {
+    TransferOutcome* const outcome = NewOutcome();
+    a_->Call(2, "unknown", "", deadline_ms, Record(outcome));
+    return outcome;
+  }
+
+  const std::string content_ = TestContent(5'000'000);
+  HoldCounter holds_;
+  int ended_ = 0;
+};
+
+TEST_F(WaitsEndTest, SnapshotToPeerThatHasDiedEndsAndReleasesItsMemory) {
+  const TransferOutcome* const outcome = StartSnapshot();
+  b_->Kill();
+  ExpectEnd(outcome, 59, 61, CallStatus::kUnavailable);
+  cluster_.RunFor(10);
+  EXPECT_EQ(holds_.released(), 1);
+  waiting_.clear();
+  ExpectNothingLeft();
+}
+
+TEST_F(WaitsEndTest, SnapshotToFrozenPeerEnds) {
+  const TransferOutcome* const outcome = StartSnapshot();
+  cluster_.Forget(b_);
+  ExpectEnd(outcome, 59, 67, CallStatus::kUnavailable);
+  waiting_.clear();
+}
+
+TEST_F(WaitsEndTest, SnapshotWithStalledSourceEndsWhenItsPeerHasDied) {
+  Open();
+  const TransferOutcome* const outcome = SendSnapshot(std::make_unique<StalledReader>(&ended_));
+  cluster_.RunFor(100);
+  b_->Kill();
+  ExpectEnd(outcome, 59, 71, CallStatus::kUnavailable);
+  EXPECT_EQ(ended_, 1);
+}
+
+TEST_F(WaitsEndTest, StalledSourceIsToldOfCancellationAndStop) {
+  Open();
+  const TransferOutcome* const cancelled = SendSnapshot(std::make_unique<StalledReader>(&ended_));
+  cluster_.RunFor(100);
+  a_->Cancel(call_);
+  ASSERT_TRUE(Ends(cancelled, 1));
+  EXPECT_EQ(ended_, 1);
+  const TransferOutcome* const stopped = SendSnapshot(std::make_unique<StalledReader>(&ended_));
+  cluster_.RunFor(100);
+  a_->Stop();
+  EXPECT_EQ(stopped->times, 1);
+  EXPECT_EQ(ended_, 2);
+}
+
+TEST_F(WaitsEndTest, EachOperationWaitsItsOwnMinuteForAbsentPeer) {
+  Open();
+  b_->Kill();
+  cluster_.RunFor(100'000);
+  const TransferOutcome* const call = Call(/*deadline_ms=*/0);
+  cluster_.RunFor(30'000);
+  const TransferOutcome* const snapshot = SendSnapshot(ReadMemory("content", {}));
+  ExpectEnd(call, 29, 31, CallStatus::kNotSent);
+  ExpectEnd(snapshot, 28, 32, CallStatus::kNotSent);
+}
+
+TEST_F(WaitsEndTest, CallToPeerWithoutAddressEnds) {
+  a_ = cluster_.Add(1);
+  a_->AddPeer(2, {});
+  a_->Start();
+  cluster_.RunFor(5000);
+  ExpectEnd(Call(/*deadline_ms=*/0), 59, 61, CallStatus::kNotSent);
+}
+
+TEST_F(WaitsEndTest, CallWithLongDeadlineWaitsForPeerThatReturns) {
+  Open();
+  b_->Kill();
+  cluster_.RunFor(1000);
+  const TransferOutcome* const call = Call(/*deadline_ms=*/300'000);
+  EXPECT_FALSE(Ends(call, 200'000));
+  b_ = cluster_.Add(2);
+  b_->AddPeer(1);
+  b_->Start();
+  ASSERT_TRUE(Ends(call));
+  EXPECT_EQ(call->status, CallStatus::kUnknownEndpoint);
+}
+
+}  // namespace
+}  // namespace hawser
