@@ -69,7 +69,8 @@ enum {
   HAWSER_UNKNOWN_CALL = 10, /* A response to a call that already has one, or that never existed. */
 };
 
-/* How a call has ended. A program can respond with the first five. */
+/* How a call has ended. A program should respond with one of the first five. If it responds with
+ * another one, the caller gets HAWSER_CALL_SERVER_ERROR with the text. */
 enum {
   HAWSER_CALL_OK = 0,
   HAWSER_CALL_REQUEST_ERROR = 1, /* The peer considers the request invalid. */
@@ -133,7 +134,8 @@ typedef struct hawser_call {
                          * needs the id of the received call. */
   uint64_t tag;         /* Any number of the caller. The response that it receives has it, too. */
   uint32_t status;      /* The status of a response: HAWSER_CALL_OK, ... */
-  uint32_t timeout_ms;  /* The time for the response to a call that is sent; 0 is no limit. */
+  uint32_t timeout_ms;  /* The time for the response to a call that is sent. With 0, the call
+                         * waits while the peer is connected, and a minute for a connection. */
   uint32_t lane;        /* The lane of a call that is sent: HAWSER_LANE_NORMAL, ... */
   uint32_t endpoint_bytes; /* At most 64. 0 except in calls. */
   uint32_t data_bytes;
@@ -155,8 +157,8 @@ typedef struct hawser_node hawser_node;
  * name=value. The names and the defaults are those of transport/options.h. Lists are separated by
  * commas. Two more options start an admin server (docs/operating.md): admin_address for hawserctl,
  * and admin_http_address for the status page. snapshot_directory is a directory for snapshots of
- * other nodes; without it, they are refused. The directory must exist, and belongs to the program:
- * the node never deletes a complete snapshot. `endpoints` are the names under which this node can
+ * other nodes; without it, they are refused. The node creates the directory if it is missing, and
+ * never deletes a complete snapshot. `endpoints` are the names under which this node can
  * be called. Returns NULL if an option is invalid, or if the address cannot be used. */
 hawser_node* hawser_create(const char* options, char* error, size_t error_bytes);
 
@@ -204,7 +206,8 @@ int64_t hawser_send(hawser_node* node, void* records, size_t bytes);
  * failure, and `text` has the reason. Returns 0, or -1 if the record is not a MsgSnap or `fd` is
  * negative.
  *
- * If the source of the snapshot fails, send a HAWSER_CANCEL before closing the pipe.
+ * If the source of the snapshot fails, send a HAWSER_CANCEL before closing the pipe. A source that
+ * stalls holds up only its own snapshot. The transfer fails if the peer is away for a minute.
  *
  * The peer needs the option snapshot_directory, where its HAWSER_SNAPSHOT_FILE has a file. */
 int hawser_send_snapshot_bytes(hawser_node* node, const void* record, int fd, uint64_t bytes);

@@ -7,12 +7,10 @@
 
 #include <cerrno>
 #include <chrono>
-#include <random>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
-#include "base/partial_file.h"
+#include "base/large_blocks.h"
 
 namespace hawser {
 namespace {
@@ -23,20 +21,6 @@ constexpr int kLateTurnsMax = 16;
 absl::Time DeadlineOf(int timeout_ms) {
   if (timeout_ms == 0) return absl::InfinitePast();
   return timeout_ms < 0 ? absl::InfiniteFuture() : absl::Now() + absl::Milliseconds(timeout_ms);
-}
-
-// Returns how the names of received snapshots begin. No other node uses this prefix, because
-// several nodes can have the same directory. Returns an error if the directory cannot be used.
-absl::StatusOr<std::string> SnapshotPrefix(const std::string& directory) {
-  if (directory.empty()) return directory;
-  const std::string prefix = absl::StrCat(directory, "/hawser-snapshot-");
-  // Creating a file also removes what a process that has died has left there.
-  PartialFile file;
-  const absl::Status created = file.Create(prefix);
-  if (created.ok()) return absl::StrCat(prefix, absl::Hex(std::random_device()()), "-");
-  return absl::InvalidArgumentError(absl::StrCat(
-      "snapshot_directory must be an existing directory in which this process can write: ",
-      created.message()));
 }
 
 }  // namespace
@@ -50,8 +34,11 @@ absl::StatusOr<std::unique_ptr<CNode>> CNode::Create(absl::string_view options) 
 }
 
 absl::Status CNode::Start(const NodeOptions& options) {
-  absl::StatusOr<std::string> snapshots = SnapshotPrefix(options.snapshot_directory);
-  if (!snapshots.ok()) return snapshots.status();
+  if (!options.snapshot_directory.empty()) {
+    absl::Status status =
+        writer_.StoreSnapshots(options.snapshot_directory, snapshot_writes_.executor());
+    if (!status.ok()) return status;
+  }
   Options transport_options = options.transport;
   transport_options.loop_mode = LoopMode::kPoll;
   if (options.log_records) {
@@ -62,7 +49,7 @@ absl::Status CNode::Start(const NodeOptions& options) {
   if (!transport.ok()) return transport.status();
   transport_ = *std::move(transport);
   writer_.SetWake([this] { transport_->Wake(); });
-  writer_.StoreSnapshots(*std::move(snapshots), snapshot_writes_.executor());
+  writer_.SetReject([this] { transport_->RejectMessage(); });
   if (absl::Status status = RegisterEndpoints(options); !status.ok()) return status;
   if (absl::Status status = transport_->Start(); !status.ok() || !options.has_admin) return status;
   absl::StatusOr<std::unique_ptr<admin::AdminServer>> admin =
@@ -124,6 +111,8 @@ void CNode::RunUntilRecord(int timeout_ms) {
   writer_.AddWhatWaited();
   while (!writer_.has_records() && !stopping_) {
     transport_->Poll(deadline);
+    // The shared library of the C interface does not share its idle blocks with the transport.
+    ReleaseIdleBlocks(kIdleBlockNs);
     writer_.AddWhatWaited();
     const bool woken = woken_.exchange(false);
     if (!woken && absl::Now() < deadline) continue;
@@ -150,6 +139,7 @@ int64_t CNode::Receive(char* buffer, size_t bytes, int timeout_ms) {
   if (receiving_.exchange(true)) return HAWSER_BUSY;
   int64_t result = 0;
   if (EnterLoop(timeout_ms)) {
+    borrowed_.Clear();
     writer_.WriteTo(buffer, buffer == nullptr ? 0 : bytes);
     RunUntilRecord(timeout_ms);
     result = writer_.EndWriting();
@@ -165,6 +155,8 @@ int64_t CNode::Borrow(const void** records, int timeout_ms) {
   if (receiving_.exchange(true)) return HAWSER_BUSY;
   int64_t result = 0;
   if (EnterLoop(timeout_ms)) {
+    // The memory of large records must not stay while the call waits.
+    borrowed_.Clear();
     RunUntilRecord(timeout_ms);
     writer_.TakeKept(&borrowed_);
     *records = borrowed_.data();

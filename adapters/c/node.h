@@ -92,8 +92,6 @@ class CNode {
   std::atomic<bool> stopped_{false};                // True if Stop has done its work.
   int ended_event_ ABSL_GUARDED_BY(loop_mu_) = -1;  // A readable descriptor, after Stop.
   std::atomic<int> descriptor_{-1};                 // -1 until the application has asked for it.
-  // Snapshots are read and written on different threads, because a read from a pipe can wait.
-  OneThread snapshot_reads_;
   OneThread snapshot_writes_;
   std::unique_ptr<Transport> transport_;
   std::unique_ptr<admin::AdminServer> admin_;

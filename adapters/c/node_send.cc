@@ -1,5 +1,7 @@
 // The methods of CNode that send messages, calls and snapshots.
 
+#include <unistd.h>
+
 #include <cstring>
 #include <utility>
 
@@ -114,8 +116,12 @@ uint16_t CNode::SendCall(CallView* call) {
     response.header.tag = tag;
     response.header.status = static_cast<uint32_t>(result.status);
     response.data = result.status == CallStatus::kOk ? result.response : result.text;
-    if (result.status != CallStatus::kNotSent) return writer_.AddCall(response);
     // A call that was not sent can end on any thread.
+    if (result.status != CallStatus::kNotSent && writer_.AddCall(response)) return;
+    if (result.status == CallStatus::kOk) {
+      response.header.status = HAWSER_CALL_UNAVAILABLE;
+      response.data = "the call was executed, but there is no memory for its response";
+    }
     std::string record(RecordBytes(response), '\0');
     WriteRecord(response, record.data());
     writer_.AddLater(std::move(record));
@@ -126,7 +132,7 @@ uint16_t CNode::SendCall(CallView* call) {
 }
 
 uint16_t CNode::SendResponse(const CallView& response) {
-  if (response.header.status > HAWSER_CALL_PERMISSION_DENIED) return HAWSER_MALFORMED;
+  if (response.header.status > HAWSER_CALL_NOT_SENT) return HAWSER_MALFORMED;
   std::optional<CallResponder> responder = open_calls_.TakeReceived(response.header.id);
   if (!responder.has_value()) return HAWSER_UNKNOWN_CALL;
   const auto status = static_cast<CallStatus>(response.header.status);
@@ -162,7 +168,10 @@ absl::Status CNode::RegisterEndpoints(const NodeOptions& options) {
       call.header.id = open_calls_.AddReceived(std::move(responder));
       call.endpoint = name;
       call.data = request;
-      writer_.AddCall(call);
+      if (writer_.AddCall(call)) return;
+      if (std::optional<CallResponder> failed = open_calls_.TakeReceived(call.header.id)) {
+        std::move(*failed).Fail(CallStatus::kServerError, "there is no memory for the request");
+      }
     };
     absl::Status status = transport_->RegisterEndpoint(name, handle, endpoint_options);
     if (!status.ok()) return status;
@@ -171,16 +180,17 @@ absl::Status CNode::RegisterEndpoints(const NodeOptions& options) {
 }
 
 int CNode::SendSnapshot(const void* record, int fd, std::optional<uint64_t> bytes) {
-  // Closes the descriptor in all cases.
-  auto content = ReadDescriptor(fd, snapshot_reads_.executor(), bytes);
-  if (record == nullptr || fd < 0) return -1;
-  hawser_record header;
-  std::memcpy(&header, record, sizeof(header));
+  if (fd < 0) return -1;
+  hawser_record header = {};
+  if (record != nullptr) std::memcpy(&header, record, sizeof(header));
   RecordReader reader;
   if (!reader.Read({static_cast<const char*>(record), header.bytes}) ||
       reader.message().type != MessageType::kSnap) {
+    close(fd);
     return -1;
   }
+  // Each source has a thread of its own, so that one that stalls holds up nothing else.
+  auto content = ReadDescriptor(fd, /*executor=*/nullptr, bytes);
   const uint64_t number = open_calls_.AddSnapshot(header.node, header.group);
   const auto done = [this, number, to = header.node,
                      group = header.group](const CallResult& result) {

@@ -5,10 +5,10 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <cstdlib>
+#include <cstring>
 #include <utility>
 
-#include "base/check.h"
+#include "base/large_blocks.h"
 
 namespace hawser {
 
@@ -19,7 +19,7 @@ namespace hawser {
 class RecordBuffer {
  public:
   RecordBuffer() = default;
-  ~RecordBuffer() { std::free(data_); }
+  ~RecordBuffer() { FreeBlock(data_, capacity_); }
   RecordBuffer(const RecordBuffer&) = delete;
   RecordBuffer& operator=(const RecordBuffer&) = delete;
 
@@ -27,17 +27,23 @@ class RecordBuffer {
   size_t size() const { return size_; }
 
   // Returns memory for `bytes` further bytes, aligned to 8 bytes if all sizes are multiples of 8.
+  // Returns nullptr and changes nothing if there is no memory.
   char* Extend(size_t bytes) {
-    if (bytes > capacity_ - size_) {
-      capacity_ = std::max(capacity_ * 2, size_ + bytes);
-      data_ = static_cast<char*>(std::realloc(data_, capacity_));
-      HAWSER_CHECK(data_ != nullptr);
-    }
+    if (bytes > capacity_ - size_ && !Grow(size_ + bytes)) return nullptr;
     size_ += bytes;
     return data_ + size_ - bytes;
   }
-  // Removes all bytes, but keeps the memory.
-  void Clear() { size_ = 0; }
+  void RemovePrefix(size_t bytes) {
+    if (bytes == 0) return;
+    size_ -= bytes;
+    std::memmove(data_, data_ + bytes, size_);
+  }
+  // Removes all bytes. Keeps the memory unless it is a large block.
+  void Clear() {
+    size_ = 0;
+    if (capacity_ < kLargeBlockBytesMin) return;
+    FreeBlock(std::exchange(data_, nullptr), std::exchange(capacity_, 0));
+  }
   void Swap(RecordBuffer* other) {
     std::swap(data_, other->data_);
     std::swap(size_, other->size_);
@@ -45,6 +51,18 @@ class RecordBuffer {
   }
 
  private:
+  bool Grow(size_t needed) {
+    // Large blocks grow without a copy. Few different sizes let the next buffer use them again.
+    constexpr size_t kStep = kLargeBlockBytesMin;
+    const size_t capacity = needed < kStep ? std::min(std::max(capacity_ * 2, needed), kStep - 1)
+                                           : (needed + kStep - 1) / kStep * kStep;
+    void* const grown = GrowBlock(data_, capacity_, capacity);
+    if (grown == nullptr) return false;
+    data_ = static_cast<char*>(grown);
+    capacity_ = capacity;
+    return true;
+  }
+
   char* data_ = nullptr;
   size_t size_ = 0;
   size_t capacity_ = 0;

@@ -2,12 +2,16 @@
 
 #include <algorithm>
 #include <cstring>
+#include <filesystem>
+#include <random>
+#include <system_error>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "adapters/c/hawser.h"
 #include "adapters/c/records.h"
 #include "base/log.h"
+#include "base/partial_file.h"
 #include "transport/content_io.h"
 #include "transport/wire/clean_text.h"
 
@@ -19,6 +23,12 @@ constexpr uint64_t kLogLinesMax = 1000;
 constexpr size_t kEventTextBytesMax = 4096;
 
 size_t SizeOf(const char* record) { return reinterpret_cast<const hawser_record*>(record)->bytes; }
+
+// Creates `path` and its parents if they are missing. Creating a file there reports a failure.
+void MakeDirectories(const std::string& path) {
+  std::error_code ignored;
+  std::filesystem::create_directories(path, ignored);
+}
 
 }  // namespace
 
@@ -63,14 +73,14 @@ int64_t RecordWriter::EndWriting() {
 
 void RecordWriter::TakeKept(RecordBuffer* records) {
   records->Clear();
-  if (kept_read_ == 0) {
-    records->Swap(&kept_);
-    return;
-  }
-  const size_t left = kept_.size() - kept_read_;
-  std::memcpy(records->Extend(left), kept_.data() + kept_read_, left);
-  kept_.Clear();
-  kept_read_ = 0;
+  kept_.RemovePrefix(std::exchange(kept_read_, 0));
+  records->Swap(&kept_);
+}
+
+bool RecordWriter::AddCall(const CallView& call) {
+  char* const out = Extend(RecordBytes(call));
+  if (out != nullptr) WriteRecord(call, out);
+  return out != nullptr;
 }
 
 void RecordWriter::AddLater(std::string record) {
@@ -96,7 +106,7 @@ void RecordWriter::AddWhatWaited() {
     records.swap(later_);
     std::swap(log_lines, log_lines_);
   }
-  for (const std::string& record : records) Add(record);
+  for (std::string& record : records) Add(std::move(record));
   if (log_lines > kLogLinesMax) {
     Add(EventRecord(HAWSER_LOG, 0, 0, static_cast<uint64_t>(LogLevel::kWarning), false,
                     absl::StrCat(log_lines - kLogLinesMax, " log lines were lost")));
@@ -113,15 +123,29 @@ void RecordWriter::SetRemoved(std::vector<NodeId> nodes) {
   removed_ = std::move(nodes);
 }
 
-void RecordWriter::StoreSnapshots(std::string prefix, CallExecutor executor) {
-  snapshot_prefix_ = std::move(prefix);
+absl::Status RecordWriter::StoreSnapshots(const std::string& directory, CallExecutor executor) {
+  MakeDirectories(directory);
+  const std::string prefix = absl::StrCat(directory, "/hawser-snapshot-");
+  // Creating a file also removes what a process that has died has left there.
+  PartialFile file;
+  if (absl::Status created = file.Create(prefix); !created.ok()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("snapshot_directory must be a directory in which this process can write: ",
+                     created.message()));
+  }
+  snapshot_directory_ = directory;
+  // Several nodes can have the same directory.
+  snapshot_prefix_ = absl::StrCat(prefix, absl::Hex(std::random_device()()), "-");
   snapshot_executor_ = std::move(executor);
+  return absl::OkStatus();
 }
 
 void RecordWriter::OnMessage(NodeId from, GroupId group, const MessageView& message,
                              Lease /*lease*/) {
   if (limited_ && kept_.size() > kLimitedBytesMax) return;
-  WriteRecord(from, group, message, Extend(RecordBytes(message)));
+  char* const out = Extend(RecordBytes(message));
+  if (out == nullptr) return reject_();
+  WriteRecord(from, group, message, out);
 }
 
 void RecordWriter::OnUnreachable(NodeId node, const LossReport& report) {
@@ -153,6 +177,8 @@ std::unique_ptr<ContentWriter> RecordWriter::OnSnapshot(NodeId from, GroupId gro
   std::string record(RecordBytes(with_path), '\0');
   WriteRecord(from, group, with_path, record.data());
   reinterpret_cast<hawser_record*>(record.data())->kind = HAWSER_SNAPSHOT_FILE;
+  // Programs that clean up old files remove an empty directory, too.
+  snapshot_executor_([directory = snapshot_directory_] { MakeDirectories(directory); });
   return WriteFile(path, snapshot_executor_,
                    [this, record = std::move(record)](ContentWriter::Done done) mutable {
                      AddLater(std::move(record));
@@ -187,8 +213,10 @@ char* RecordWriter::Extend(size_t bytes) {
   return kept_.Extend(bytes);
 }
 
-void RecordWriter::Add(const std::string& record) {
-  std::memcpy(Extend(record.size()), record.data(), record.size());
+void RecordWriter::Add(std::string record) {
+  char* const out = Extend(record.size());
+  if (out == nullptr) return AddLater(std::move(record));
+  record.copy(out, record.size());
 }
 
 }  // namespace hawser

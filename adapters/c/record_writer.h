@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "adapters/c/record_buffer.h"
 #include "adapters/c/records.h"
@@ -49,7 +50,8 @@ class RecordWriter : public RaftHandler {
   void LimitRecords() { limited_ = true; }
   static constexpr size_t kLimitedBytesMax = 16 * 1024 * 1024;
 
-  void AddCall(const CallView& call) { WriteRecord(call, Extend(RecordBytes(call))); }
+  // Adds a call or a response. Returns false if there is no memory for it.
+  bool AddCall(const CallView& call);
 
   // Adds a record at the next call of AddWhatWaited, and wakes the event loop.
   void AddLater(std::string record);
@@ -60,10 +62,13 @@ class RecordWriter : public RaftHandler {
   // Calls `wake` to wake the event loop. With nullptr, does not wake it any more.
   void SetWake(std::function<void()> wake);
 
+  // Calls `reject` inside OnMessage if there is no memory for the message.
+  void SetReject(std::function<void()> reject) { reject_ = std::move(reject); }
+
   void SetRemoved(std::vector<NodeId> nodes);
-  // Stores received snapshots in files whose paths begin with `prefix`, using `executor`. If
-  // `prefix` is empty, snapshots are refused.
-  void StoreSnapshots(std::string prefix, CallExecutor executor);
+  // Stores received snapshots in `directory`, using `executor`. Without this call, snapshots are
+  // refused. Returns an error if the directory cannot be created or written.
+  absl::Status StoreSnapshots(const std::string& directory, CallExecutor executor);
 
   void OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) override;
   void OnUnreachable(NodeId node, const LossReport& report) override;
@@ -76,9 +81,10 @@ class RecordWriter : public RaftHandler {
   bool IsRemoved(NodeId node) override;
 
  private:
-  // Returns memory for the next record.
+  // Returns memory for the next record, or nullptr if there is none.
   char* Extend(size_t bytes);
-  void Add(const std::string& record);
+  // Adds a small record. If there is no memory for it, AddWhatWaited tries again.
+  void Add(std::string record);
 
   char* out_ = nullptr;
   size_t room_ = 0;
@@ -87,8 +93,10 @@ class RecordWriter : public RaftHandler {
   RecordBuffer kept_;
   size_t kept_read_ = 0;
   bool limited_ = false;
+  std::function<void()> reject_ = [] {};
 
-  std::string snapshot_prefix_;
+  std::string snapshot_directory_;
+  std::string snapshot_prefix_;  // How the paths of received snapshots begin.
   CallExecutor snapshot_executor_;
   uint64_t snapshots_ = 0;  // How many have arrived. All are refused without a prefix.
 

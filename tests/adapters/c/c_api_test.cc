@@ -230,12 +230,12 @@ TEST(CApiOptionsTest, TextMayComeFromAnyEditor) {
 TEST(CApiOptionsTest, UnusableSnapshotDirectoryIsAnError) {
   const hawser::TestDirectory directory;
   directory.Write("file", "");
-  for (const char* const name : {"missing", "file"}) {
+  for (const char* const name : {"file/below", "file"}) {
     char error[512];
     const std::string options =
         "node_id=1\ncluster_id=test\nsnapshot_directory=" + directory.Path(name);
     EXPECT_EQ(hawser_create(options.c_str(), error, sizeof error), nullptr);
-    EXPECT_THAT(error, AllOf(HasSubstr("snapshot_directory must be an existing directory"),
+    EXPECT_THAT(error, AllOf(HasSubstr("snapshot_directory must be a directory"),
                              HasSubstr(directory.Path(name))));
   }
 }

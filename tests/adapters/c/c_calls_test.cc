@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cstdint>
 #include <cstring>
 #include <string>
@@ -70,7 +71,7 @@ class CCallsTest : public ::testing::Test {
     if (endpoint == "silence") return;
     hawser_call fields = {};
     fields.id = call.id;
-    fields.status = endpoint == "echo" ? HAWSER_CALL_OK : HAWSER_CALL_SERVER_ERROR;
+    fields.status = endpoint == "echo" ? HAWSER_CALL_OK : failure_.load();
     std::string response = CallRecord(HAWSER_RESPONSE, fields, "", DataOf(record));
     EXPECT_EQ(hawser_send(b_, &response[0], response.size()), 0);
     // There can be only one response.
@@ -101,6 +102,7 @@ class CCallsTest : public ::testing::Test {
 
   hawser_node* const a_ = CreateNode(1, "log_records=true");
   hawser_node* const b_ = CreateNode(2, "endpoints=echo,fail,silence");
+  std::atomic<uint32_t> failure_{HAWSER_CALL_SERVER_ERROR};  // The status of "fail".
   std::thread thread_;
 };
 
@@ -114,6 +116,14 @@ TEST_F(CCallsTest, CallGetsItsResponse) {
   EXPECT_EQ(Response(79, HAWSER_CALL_SERVER_ERROR), "the disk is full");
   Call("nothing", "", /*tag=*/80);
   Response(80, HAWSER_CALL_UNKNOWN_ENDPOINT);
+}
+
+TEST_F(CCallsTest, StatusThatOnlyTheTransportReportsArrivesAsServerError) {
+  for (uint32_t status = HAWSER_CALL_UNAVAILABLE; status <= HAWSER_CALL_NOT_SENT; ++status) {
+    failure_ = status;
+    Call("fail", "try later", /*tag=*/status);
+    EXPECT_EQ(Response(status, HAWSER_CALL_SERVER_ERROR), "try later");
+  }
 }
 
 TEST_F(CCallsTest, CallWithoutResponseEnds) {
@@ -164,7 +174,7 @@ TEST_F(CCallsTest, MalformedCallIsRefused) {
   EXPECT_EQ(hawser_send(a_, &wrong_lane[0], wrong_lane.size()), 1);
   EXPECT_EQ(PartOf<hawser_record>(wrong_lane).result, HAWSER_MALFORMED);
   fields = {};
-  fields.status = HAWSER_CALL_UNAVAILABLE;
+  fields.status = HAWSER_CALL_NOT_SENT + 1;
   std::string wrong_status = CallRecord(HAWSER_RESPONSE, fields, "", "");
   EXPECT_EQ(hawser_send(a_, &wrong_status[0], wrong_status.size()), 1);
   EXPECT_EQ(PartOf<hawser_record>(wrong_status).result, HAWSER_MALFORMED);

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <cstdint>
@@ -181,6 +182,49 @@ TEST_F(CSnapshotTest, MalformedRecordIsRefusedAndDescriptorIsClosed) {
     EXPECT_EQ(writer.revents, POLLERR) << "the pipe still has a reader";
     close(ends[1]);
   }
+}
+
+// Returns true when the reader has closed the pipe whose other end is `fd`.
+bool AwaitReaderGone(int fd) {
+  pollfd closed = {fd, 0, 0};
+  return poll(&closed, 1, /*timeout=*/20'000) == 1;
+}
+
+TEST_F(CSnapshotTest, StalledSourcesHoldUpNeitherOtherSnapshotsNorTheEnd) {
+  int stalled[2][2];
+  ASSERT_EQ(pipe2(stalled[0], O_CLOEXEC), 0);
+  ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, stalled[1]), 0);
+  {
+    Node sender(3, "");
+    hawser_set_peer(sender.get(), 2, hawser_listen_address(b_.get()), nullptr, 0);
+    hawser_message message = Snapshot();
+    for (const int* ends : stalled) {
+      ASSERT_EQ(write(ends[1], "part", 4), 4);
+      ASSERT_EQ(hawser_send_snapshot(sender.get(), &message, ends[0]), 0);
+      ++message.record.group;
+    }
+    ASSERT_EQ(hawser_send_snapshot(sender.get(), &message, Pipe()), 0);
+    EXPECT_TRUE(Received() == content_);
+
+    hawser_call cancel = {};
+    cancel.record = {sizeof cancel, HAWSER_CANCEL, 0, 2, Snapshot().record.group};
+    ASSERT_EQ(hawser_send(sender.get(), &cancel, sizeof cancel), 0);
+    EXPECT_THAT(sender.Await(HAWSER_UNREACHABLE), HasSubstr("cancelled"));
+    EXPECT_TRUE(AwaitReaderGone(stalled[0][1]));
+  }
+  EXPECT_TRUE(AwaitReaderGone(stalled[1][1]));
+  for (const int* ends : stalled) close(ends[1]);
+}
+
+TEST_F(CSnapshotTest, MissingDirectoryIsCreatedAtTheStartAndLater) {
+  const std::string nested = directory_.Path("state/snapshots");
+  Node receiver(3, nested);
+  EXPECT_EQ(rmdir(nested.c_str()), 0);
+  hawser_set_peer(a_.get(), 3, hawser_listen_address(receiver.get()), nullptr, 0);
+  hawser_message message = Snapshot();
+  message.record.node = 3;
+  ASSERT_EQ(hawser_send_snapshot(a_.get(), &message, Pipe()), 0);
+  EXPECT_THAT(receiver.Await(HAWSER_SNAPSHOT_FILE), HasSubstr(nested));
 }
 
 TEST_F(CSnapshotTest, NodesWithOneDirectoryUseDifferentFiles) {
