@@ -129,9 +129,6 @@ func (n *Node) Call(ctx context.Context, node uint64, endpoint string, request [
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	if n.calledByHandler() {
-		return nil, errHandlerWaits
-	}
 	var timeout time.Duration
 	if deadline, ok := ctx.Deadline(); ok {
 		if timeout = time.Until(deadline); timeout <= 0 {

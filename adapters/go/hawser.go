@@ -19,7 +19,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/fnv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -41,8 +40,8 @@ type Options struct {
 }
 
 // Handler receives what happens at a node. One goroutine calls the functions, one at a time, so they
-// must not block. Functions can be nil. Call, CallWithData and SendSnapshot return an error on that
-// goroutine. If a function calls runtime.Goexit, the node stops.
+// must not block, for example in Call. Functions can be nil. If a function calls runtime.Goexit, the
+// node stops.
 type Handler struct {
 	// Message handles a message. The message and its data belong to the handler.
 	Message func(from, group uint64, m *Message)
@@ -74,7 +73,6 @@ type Node struct {
 	ended    chan struct{} // Closed when the event loop has ended and the node is freed.
 
 	handler       Handler      // Only the event loop uses it.
-	handling      atomic.Bool  // True while the event loop may be in a function of the handler.
 	loopGoroutine atomic.Value // The currentGoroutine of the event loop.
 
 	mu        sync.Mutex
@@ -211,13 +209,9 @@ func (n *Node) SetStatus(lines string) {
 }
 
 // IDOf returns a node id for a name or an address. The same name has the same id at all nodes.
-// NULs at the end of the name count as padding.
+// A NUL ends the name, so binary names must be encoded, for example in hexadecimal.
 func IDOf(name string) uint64 {
-	// This is the hash of hawser_id_of, which would ignore everything after a NUL.
-	hash := fnv.New64a()
-	hash.Write([]byte(strings.TrimRight(name, "\x00")))
-	if id := hash.Sum64(); id != 0 {
-		return id
-	}
-	return 1
+	text := C.CString(name)
+	defer C.free(unsafe.Pointer(text))
+	return uint64(C.hawser_id_of(text))
 }

@@ -93,10 +93,8 @@ func (n *Node) handleBorrowed(p *poller) {
 	for len(p.records) > 0 {
 		record := (*C.hawser_record)(unsafe.Pointer(&p.records[0]))
 		p.records = p.records[record.bytes:]
-		n.handling.Store(record.kind != C.HAWSER_RESPONSE)
 		n.handle(record)
 	}
-	n.handling.Store(false)
 }
 
 // handle handles a record in memory of the library, which is valid until the next borrow.

@@ -56,9 +56,6 @@ func (n *Node) SendSnapshot(ctx context.Context, node, group uint64, m *Message,
 	if err := n.checkMessage(m); err != nil {
 		return err
 	}
-	if n.calledByHandler() {
-		return errHandlerWaits
-	}
 	to := destination{node, group}
 	if err := n.awaitCancelledSnapshot(ctx, to); err != nil {
 		return err

@@ -4,7 +4,6 @@ package hawser
 import "C"
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -16,10 +15,7 @@ import (
 // function of the handler does not return.
 const blockedHandlerTime = time.Second
 
-var (
-	errHandlerExited = fmt.Errorf("%w, because its handler has called runtime.Goexit", ErrStopped)
-	errHandlerWaits  = errors.New("hawser: a handler cannot wait for its own node; use a goroutine")
-)
+var errHandlerExited = fmt.Errorf("%w, because its handler has called runtime.Goexit", ErrStopped)
 
 // Shutdown waits until the peers have received all messages, at most for patience, and closes all
 // connections. Calls and snapshots that remain end with an error. Shutdown then waits for a running
@@ -91,8 +87,7 @@ func (n *Node) release(p *poller) {
 
 // calledByHandler returns true on the goroutine of the event loop, which must not wait for itself.
 func (n *Node) calledByHandler() bool {
-	// The flag saves most callers the microseconds of a stack trace.
-	return n.handling.Load() && n.loopGoroutine.Load() == currentGoroutine()
+	return n.loopGoroutine.Load() == currentGoroutine()
 }
 
 // currentGoroutine returns a text that identifies the calling goroutine, such as "goroutine 7".

@@ -60,17 +60,21 @@ func TestHandlerCanCloseItsNode(t *testing.T) {
 	}
 }
 
-func TestHandlerThatWaitsForItsNodeGetsError(t *testing.T) {
+func TestHandlerThatWaitsForItsNodeEndsWithItsContext(t *testing.T) {
 	results := make(chan error, 2)
 	node, trigger := triggered(t, func(n *Node) {
-		_, err := n.Call(context.Background(), 1, "echo", nil)
+		brief := func() context.Context {
+			ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
+			t.Cleanup(cancel)
+			return ctx
+		}
+		_, err := n.Call(brief(), 1, "echo", nil)
 		results <- err
-		m := &Message{Type: 7}
-		results <- n.SendSnapshot(context.Background(), 1, 0, m, strings.NewReader("x"), 1)
+		results <- n.SendSnapshot(brief(), 1, 0, &Message{Type: 7}, strings.NewReader("x"), 1)
 	})
 	trigger()
 	for i := 0; i < cap(results); i++ {
-		if err := receive(t, results); err == nil || !strings.Contains(err.Error(), "handler") {
+		if err := receive(t, results); !errors.Is(err, context.DeadlineExceeded) {
 			t.Error(err)
 		}
 	}
