@@ -9,11 +9,8 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io/ioutil"
 	"math/big"
 	"net/url"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -25,11 +22,13 @@ import (
 // certificates of the others that it trusts.
 //
 // Members exchange their certificates over etcd's own TLS connections, so a certificate is worth as
-// much as the connection on which it came. Each process makes a new one.
+// much as the connection on which it came. Each process makes a new one. The files that Hawser
+// reads are in memory, so the key is never on a disk.
 type identity struct {
 	cluster     types.ID
-	directory   string
 	certificate string // PEM
+
+	certificateFile, keyFile, trustedFile *memoryFile
 
 	mu      sync.Mutex
 	trusted map[string]string // PEM, by the URI in the certificate
@@ -40,11 +39,7 @@ func uriOf(cluster, id types.ID) string {
 }
 
 func newIdentity(cluster, id types.ID) (*identity, error) {
-	directory, err := ioutil.TempDir("", "hawser-etcd-")
-	if err != nil {
-		return nil, err
-	}
-	i := &identity{cluster: cluster, directory: directory, trusted: make(map[string]string)}
+	i := &identity{cluster: cluster, trusted: make(map[string]string)}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
@@ -53,11 +48,12 @@ func newIdentity(cluster, id types.ID) (*identity, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The key ends with the process, so its validity need not depend on the clock of any member.
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(time.Now().UnixNano()),
 		Subject:      pkix.Name{CommonName: id.String()},
-		NotBefore:    time.Now().Add(-time.Hour),
-		NotAfter:     time.Now().AddDate(10, 0, 0),
+		NotBefore:    time.Date(1969, time.January, 1, 0, 0, 0, 0, time.UTC),
+		NotAfter:     time.Date(2200, time.January, 1, 0, 0, 0, 0, time.UTC),
 		KeyUsage:     x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		URIs:         []*url.URL{uri},
@@ -72,24 +68,43 @@ func newIdentity(cluster, id types.ID) (*identity, error) {
 	}
 	i.certificate = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 	keyPEM := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyBytes})
-	if err = ioutil.WriteFile(i.file("certificate"), []byte(i.certificate), 0600); err != nil {
+	i.trusted[uri.String()] = i.certificate
+	if err = i.createFiles(keyPEM); err != nil {
+		i.close()
 		return nil, err
 	}
-	if err = ioutil.WriteFile(i.file("key"), keyPEM, 0600); err != nil {
-		return nil, err
-	}
-	return i, i.trust(id, []byte(i.certificate))
+	return i, nil
 }
 
-func (i *identity) file(name string) string { return filepath.Join(i.directory, name+".pem") }
+func (i *identity) createFiles(key []byte) (err error) {
+	if i.keyFile, err = newMemoryFile(key); err != nil {
+		return err
+	}
+	if i.certificateFile, err = newMemoryFile([]byte(i.certificate)); err != nil {
+		return err
+	}
+	i.trustedFile, err = newMemoryFile([]byte(i.certificate))
+	return err
+}
 
-func (i *identity) close() { os.RemoveAll(i.directory) }
+func (i *identity) close() {
+	// A request that arrives late must not replace a file whose descriptor is being closed.
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.keyFile.close()
+	i.certificateFile.close()
+	i.trustedFile.close()
+}
 
 // options returns the options with which Hawser uses this identity. It reads the file of trusted
 // certificates again when the file changes.
 func (i *identity) options() map[string]string {
-	return map[string]string{"tls_certificate_file": i.file("certificate"), "tls_key_file": i.file("key"),
-		"tls_ca_file": i.file("trusted"), "tls_reload_ms": "100"}
+	return map[string]string{
+		"tls_certificate_file": i.certificateFile.path(),
+		"tls_key_file":         i.keyFile.path(),
+		"tls_ca_file":          i.trustedFile.path(),
+		"tls_reload_ms":        "100",
+	}
 }
 
 // trustAny trusts a certificate of any member.
@@ -121,7 +136,7 @@ func (i *identity) trust(id types.ID, certificate []byte) error {
 func parseCertificate(certificate []byte) (uri, canonical string, err error) {
 	block, _ := pem.Decode(certificate)
 	if block == nil {
-		return "", "", errors.New("no certificate")
+		return "", "", errors.New("no certificate; either all members use TLS for peers, or none")
 	}
 	parsed, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {
@@ -140,13 +155,15 @@ func (i *identity) add(uri, certificate string) error {
 	if i.trusted[uri] == certificate {
 		return nil
 	}
+	all := certificate
+	for other, one := range i.trusted {
+		if other != uri {
+			all += one
+		}
+	}
+	if err := i.trustedFile.replace([]byte(all)); err != nil {
+		return err // The next request of the member repeats the write.
+	}
 	i.trusted[uri] = certificate
-	all := ""
-	for _, one := range i.trusted {
-		all += one
-	}
-	if err := ioutil.WriteFile(i.file("new"), []byte(all), 0600); err != nil {
-		return err
-	}
-	return os.Rename(i.file("new"), i.file("trusted"))
+	return nil
 }

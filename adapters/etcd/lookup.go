@@ -1,215 +1,154 @@
 package rafthttp
 
+// The request with which a member asks another one for the addresses of its Hawser.
+
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
-	"io/ioutil"
 	"net"
 	"net/http"
 	"net/url"
-	"sort"
+	"strconv"
 	"strings"
-	"sync"
-	"time"
 
 	"go.etcd.io/etcd/pkg/types"
 
-	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
 )
 
-// addressPath is requested from the peer URLs of a member. The request has the id and, with TLS, the
-// certificate of the sender. The response has the port of the member's Hawser, and its certificate.
+// addressPath is requested from the peer URLs of a member. The request has the id and, with TLS,
+// the sender's certificate. The response has the port of the member's Hawser, and its certificate.
 const addressPath = RaftPrefix + "/hawser"
+
+// addressesHeader is a header of the response that has the option advertised_addresses, if it is
+// set. Members that do not know this header use the port in the body.
+const addressesHeader = "X-Hawser-Addresses"
 
 const maxAddressBytes = 64 * 1024
 
-// peer is the state of another member. Transport.mu guards all fields except the channels.
-type peer struct {
-	urls        types.URLs // nil for a member that has connected before etcd has added it.
-	remote      bool
-	cut         bool
-	activeSince time.Time
-	sent        prometheus.Counter // Bytes.
-	received    prometheus.Counter
-	stopped     chan struct{}
-	changed     chan struct{} // Ends a wait of connect.
-	endSnapshot func()        // Cancels the last snapshot, and waits until it has ended. Can be nil.
-}
-
-// newPeer returns a peer without URLs.
-func newPeer(id types.ID) *peer {
-	return &peer{
-		remote: true, stopped: make(chan struct{}), changed: make(chan struct{}, 1),
-		sent: sentBytes.WithLabelValues(id.String()), received: receivedBytes.WithLabelValues(id.String()),
-	}
-}
-
-func (p *peer) wake() {
-	select {
-	case p.changed <- struct{}{}:
-	default:
-	}
-}
+var errWithoutHawser = errors.New("the member does not use Hawser; all members need such a build")
 
 // Handler returns the handler for requests below RaftPrefix.
 func (t *Transport) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc(addressPath, func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("X-Etcd-Cluster-ID") != t.ClusterID.String() {
-			http.Error(w, ErrClusterIDMismatch.Error(), http.StatusPreconditionFailed)
-			return
+	mux.HandleFunc(addressPath, t.serveAddress)
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		// etcd's own transport sets this header.
+		if r.Header.Get("X-Server-From") != "" {
+			t.warnOfRequest(r, "refused a member that does not use Hawser", errWithoutHawser)
 		}
-		certificate := ""
-		if t.identity != nil {
-			body, err := ioutil.ReadAll(io.LimitReader(r.Body, maxAddressBytes))
-			id, idErr := types.IDFromString(r.Header.Get("X-Server-From"))
-			if err != nil || idErr != nil || t.identity.trust(id, body) != nil {
-				http.Error(w, "invalid certificate", http.StatusBadRequest)
-				return
-			}
-			certificate = t.identity.certificate
-		}
-		_, port, _ := net.SplitHostPort(t.node.Address())
-		fmt.Fprintf(w, "%s\n%s", port, certificate)
+		http.NotFound(w, r)
 	})
 	return mux
 }
 
-// connect requests the address of a member whenever it is not connected, because it changes when the
-// member restarts. It is enough if one of two members has the address of the other.
-func (t *Transport) connect(id types.ID, p *peer) {
-	defer t.running.Done()
-	shortest := time.Duration(float64(time.Second) / float64(t.DialRetryFrequency))
-	wait := time.Duration(0)
-	for {
-		select {
-		case <-p.stopped:
-			return
-		case <-p.changed:
-			wait = 0
-		case <-time.After(wait):
-		}
-		t.mu.RLock()
-		active, urls := !p.activeSince.IsZero(), p.urls
-		t.mu.RUnlock()
-		if !active {
-			if addresses := t.addressesOf(urls); len(addresses) > 0 {
-				t.mu.RLock()
-				if t.peers[id] == p {
-					t.node.SetPeer(uint64(id), addresses...)
-				}
-				t.mu.RUnlock()
-			}
-		}
-		if wait = 2 * wait; wait < shortest {
-			wait = shortest
-		} else if wait > time.Second {
-			wait = time.Second
-		}
+func (t *Transport) serveAddress(w http.ResponseWriter, r *http.Request) {
+	if cluster := r.Header.Get("X-Etcd-Cluster-ID"); cluster != t.ClusterID.String() {
+		err := fmt.Errorf("%w: %.16q is not %q", ErrClusterIDMismatch, cluster, t.ClusterID)
+		t.warnOfRequest(r, "refused a member of another cluster", err)
+		http.Error(w, err.Error(), http.StatusPreconditionFailed)
+		return
 	}
+	if t.ctx.Err() != nil {
+		http.Error(w, "the member has stopped", http.StatusServiceUnavailable)
+		return
+	}
+	if err := t.trustSender(r); err != nil {
+		t.warnOfRequest(r, "refused the certificate of a member", err)
+		http.Error(w, "the certificate is refused: "+err.Error(), http.StatusBadRequest)
+		return
+	}
+	if len(t.advertised) > 0 {
+		w.Header().Set(addressesHeader, strings.Join(t.advertised, ","))
+	}
+	fmt.Fprintf(w, "%s\n%s", t.portFor(r), t.certificate())
 }
 
-// addressesOf returns the addresses of the Hawser of the member with these peer URLs.
-func (t *Transport) addressesOf(urls types.URLs) []string {
-	var addresses []string
-	for _, u := range urls {
-		if port, err := t.requestPort(u); err == nil {
-			addresses = append(addresses, net.JoinHostPort(hostOf(u), port))
-		}
-	}
-	return addresses
+func (t *Transport) warnOfRequest(r *http.Request, message string, err error) {
+	t.warnings.limited(message, "", zap.String("remote-address", r.RemoteAddr),
+		zap.String("remote-peer-id", fmt.Sprintf("%.16s", r.Header.Get("X-Server-From"))),
+		zap.Error(err))
 }
 
-func (t *Transport) requestPort(u url.URL) (string, error) {
-	u.Path = addressPath
-	certificate := ""
-	if t.identity != nil {
-		certificate = t.identity.certificate
+// certificate returns the certificate of this member, or "" without TLS.
+func (t *Transport) certificate() string {
+	if t.identity == nil {
+		return ""
 	}
-	request, err := http.NewRequest("POST", u.String(), strings.NewReader(certificate))
+	return t.identity.certificate
+}
+
+// trustSender trusts the certificate in a request, if this member uses TLS.
+func (t *Transport) trustSender(r *http.Request) error {
+	if t.identity == nil {
+		return nil
+	}
+	id, err := types.IDFromString(r.Header.Get("X-Server-From"))
 	if err != nil {
-		return "", err
+		return errors.New("the request has no valid member id")
+	}
+	body, err := io.ReadAll(io.LimitReader(r.Body, maxAddressBytes))
+	if err != nil {
+		return err
+	}
+	return t.identity.trust(id, body)
+}
+
+// portFor returns the port of this member's Hawser at the host to which a request was sent.
+func (t *Transport) portFor(r *http.Request) string {
+	if len(t.advertised) == 0 {
+		local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
+		return t.relays.portAt(local)
+	}
+	requested := url.URL{Host: r.Host}
+	for _, address := range t.advertised {
+		if host, port, _ := net.SplitHostPort(address); host == requested.Hostname() {
+			return port
+		}
+	}
+	_, port, _ := net.SplitHostPort(t.advertised[0])
+	return port
+}
+
+// requestAddresses returns the addresses of the Hawser of the member with this peer URL.
+func (t *Transport) requestAddresses(ctx context.Context, u url.URL) ([]string, error) {
+	u.Path = addressPath
+	request, err := http.NewRequestWithContext(ctx, "POST", u.String(),
+		strings.NewReader(t.certificate()))
+	if err != nil {
+		return nil, err
 	}
 	request.Header.Set("X-Server-From", t.ID.String())
 	request.Header.Set("X-Etcd-Cluster-ID", t.ClusterID.String())
 	response, err := t.client.Do(request)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	defer response.Body.Close()
-	body, err := ioutil.ReadAll(io.LimitReader(response.Body, maxAddressBytes))
-	if err != nil || response.StatusCode != http.StatusOK {
-		return "", fmt.Errorf("%s: %s", u.String(), response.Status)
-	}
-	parts := strings.SplitN(string(body), "\n", 2)
-	if t.identity != nil && len(parts) == 2 {
-		if err = t.identity.trustAny([]byte(parts[1])); err != nil {
-			return "", err
-		}
-	}
-	return parts[0], nil
-}
-
-// hostOf returns the host of a peer URL. URLs of unix sockets belong to this machine.
-func hostOf(u url.URL) string {
-	if strings.HasPrefix(u.Scheme, "unix") || u.Hostname() == "localhost" {
-		return "127.0.0.1"
-	}
-	return u.Hostname()
-}
-
-// etcdHosts has the hosts at which etcd listens for peers in this process.
-var etcdHosts = struct {
-	sync.Mutex
-	hosts map[string]bool
-}{hosts: make(map[string]bool)}
-
-func addHost(host string) {
-	etcdHosts.Lock()
-	defer etcdHosts.Unlock()
-	etcdHosts.hosts[host] = true
-}
-
-func hosts() []string {
-	etcdHosts.Lock()
-	defer etcdHosts.Unlock()
-	var hosts []string
-	for host := range etcdHosts.hosts {
-		hosts = append(hosts, host)
-	}
-	sort.Strings(hosts)
-	return hosts
-}
-
-// listenHost returns the IP address at which this member listens. This is one of `listening`, where
-// etcd listens for peers, and one of the peer URLs if possible. If `listening` is empty, etcd runs in
-// a program that has opened the listeners itself, and only the peer URLs are known.
-func listenHost(urls types.URLs, listening []string) string {
-	known := make(map[string]bool)
-	for _, host := range listening {
-		known[host] = true
-	}
-	if known["0.0.0.0"] || known["::"] || known[""] {
-		return anyHost()
-	}
-	for _, u := range urls {
-		host := hostOf(u)
-		if known[host] || (len(listening) == 0 && net.ParseIP(host) != nil) {
-			return host
-		}
-	}
-	if len(listening) > 0 {
-		return listening[0] // The URLs have a name, or an address that is translated on the way.
-	}
-	return anyHost()
-}
-
-// anyHost returns the address of all interfaces, with IPv6 if this machine has it.
-func anyHost() string {
-	listener, err := net.Listen("tcp6", "[::]:0")
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxAddressBytes))
 	if err != nil {
-		return "0.0.0.0"
+		return nil, err
 	}
-	listener.Close()
-	return "::"
+	if response.StatusCode == http.StatusNotFound {
+		return nil, errWithoutHawser
+	}
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("status %d: %.200s", response.StatusCode,
+			strings.TrimSpace(string(body)))
+	}
+	port, certificate, _ := strings.Cut(string(body), "\n")
+	if _, err = strconv.ParseUint(port, 10, 16); err != nil {
+		return nil, fmt.Errorf("the response has %.40q instead of a port", port)
+	}
+	if t.identity != nil {
+		if err = t.identity.trustAny([]byte(certificate)); err != nil {
+			return nil, fmt.Errorf("the certificate of the member is refused: %w", err)
+		}
+	}
+	if advertised := splitAddresses(response.Header.Get(addressesHeader)); len(advertised) > 0 {
+		return advertised, nil
+	}
+	return []string{net.JoinHostPort(hostOf(u), port)}, nil
 }

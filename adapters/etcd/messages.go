@@ -15,6 +15,7 @@ type (
 )
 
 func encodedBytes(m *message) int     { return m.Size() }
+func isSnapshot(m *message) bool      { return m.Type == raftpb.MsgSnap && snapshotOf(m) != nil }
 func snapshotIndex(m *message) uint64 { return snapshotOf(m).Metadata.Index }
 
 func encode(m interface{ Marshal() ([]byte, error) }) []byte {

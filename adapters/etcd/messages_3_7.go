@@ -19,6 +19,10 @@ type (
 func encodedBytes(m *message) int     { return proto.Size(*m) }
 func snapshotIndex(m *message) uint64 { return (*m).GetSnapshot().GetMetadata().GetIndex() }
 
+func isSnapshot(m *message) bool {
+	return (*m).GetType() == raftpb.MsgSnap && (*m).GetSnapshot() != nil
+}
+
 func encode[M proto.Message](m *M) []byte {
 	encoded, err := proto.Marshal(*m)
 	if err != nil {

@@ -80,6 +80,33 @@ def sources_for(package: dict) -> list:
         os.path.normpath(path) for path in module if not path.endswith("_test.go")]
 
 
+def changed_embed(package: dict, copies: str) -> dict:
+    """Returns the overlay with which etcd's package embed reports where it listens for peers.
+
+    The overlay is empty for a program that uses `package` without embed.
+    """
+    path = package["ImportPath"].replace("etcdserver/api/rafthttp", "embed")
+    embed = json.loads(go("list", "-e", "-json", path))
+    if not embed.get("GoFiles"):
+        return {}
+    target = os.path.join(embed["Dir"], "etcd.go")
+    with open(target, encoding="utf-8") as file:
+        text = file.read()
+    urls = ("cfg.APUrls, cfg.LPUrls" if "cfg.LPUrls" in text
+            else "cfg.AdvertisePeerUrls, cfg.ListenPeerUrls")
+    # The call gets no line of its own, so that the line numbers in etcd's log stay right.
+    text, count = re.subn(r"(?m)^func configurePeerListeners\(cfg \*Config\).*\{$",
+                          rf"\g<0> rafthttp.SetListenURLs({urls})", text)
+    if count != 1:
+        sys.exit(f"overlay.py: {target} has no function configurePeerListeners; "
+                 "this version of etcd is not supported")
+    copy = os.path.join(copies, "embed", "etcd.go")
+    os.makedirs(os.path.dirname(copy), exist_ok=True)
+    with open(copy, "w", encoding="utf-8") as file:
+        file.write(text)
+    return {target: copy}
+
+
 def overlay(others: list) -> dict:
     """Returns an overlay that replaces the files of etcd's package by those of the adapter."""
     package = find_package()
@@ -94,7 +121,7 @@ def overlay(others: list) -> dict:
     targets.update({os.path.abspath(other): os.path.abspath(other) for other in others})
     for target, path in targets.items():
         files[target] = converted(path, imports, os.path.join(copies, os.path.basename(path)))
-    return {"Replace": files}
+    return {"Replace": {**files, **changed_embed(package, copies)}}
 
 
 if __name__ == "__main__":

@@ -27,6 +27,7 @@ func (t *Transport) handler() hawser.Handler {
 			t.setActive(types.ID(node), since)
 			t.checkRemoved(node, text)
 		},
+		Endpoints: map[string]func(*hawser.Request){installedEndpoint: t.onInstalledCall},
 	}
 }
 
@@ -108,7 +109,7 @@ func (t *Transport) setActive(id types.ID, since time.Time) {
 		p = newPeer(id)
 		t.peers[id] = p
 	}
-	if since.IsZero() && p.urls == nil {
+	if since.IsZero() && len(p.routes) == 0 {
 		delete(t.peers, id)
 		return
 	}

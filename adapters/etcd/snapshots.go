@@ -10,7 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/pkg/types"
@@ -20,6 +20,29 @@ import (
 
 	"hawser"
 )
+
+// Until a snapshot has ended, etcd keeps a transaction open, so that its database only grows, and
+// does not shorten its log. These limits therefore end a snapshot that does not advance.
+var (
+	// How long the member may be without a connection.
+	snapshotAbsenceLimit = 5 * time.Second
+	// How long no byte of the database may be read.
+	snapshotStallLimit = time.Minute
+	// How long the member may need after the last byte was read, in addition to the time for writing
+	// the database at slowDiskBytesPerSecond.
+	snapshotInstallLimit = 5 * time.Minute
+)
+
+const slowDiskBytesPerSecond = 10 << 20
+
+// How often the sender of a snapshot checks the limits, and asks whether it is installed.
+const snapshotCheckInterval = 50 * time.Millisecond
+
+// snapshotJob is a snapshot that is being sent.
+type snapshotJob struct {
+	cancel context.CancelFunc
+	ended  chan struct{}
+}
 
 // SendSnapshot sends a snapshot of any size. Other messages overtake it. It ends an earlier snapshot to the member.
 func (t *Transport) SendSnapshot(m outgoingSnapshot) {
@@ -37,42 +60,154 @@ func (t *Transport) SendSnapshot(m outgoingSnapshot) {
 	}
 	defer t.mu.Unlock()
 	ctx, cancel := context.WithCancel(t.ctx)
-	endEarlier, ended := p.endSnapshot, make(chan struct{})
-	p.endSnapshot = func() { cancel(); <-ended }
+	earlier, job := p.snapshot, &snapshotJob{cancel, make(chan struct{})}
+	p.snapshot = job
 	t.running.Add(1)
 	go func() {
 		defer t.running.Done()
-		defer close(ended)
+		defer close(job.ended)
 		defer cancel()
-		if endEarlier != nil {
-			endEarlier()
+		if earlier != nil {
+			earlier.cancel()
+			<-earlier.ended
 		}
-		err := t.sendFile(ctx, &header, m)
+		err := t.sendAndCount(ctx, &header, m)
 		m.CloseWithError(err)
-		t.reportSnapshot(header.To, err)
+		t.mu.RLock()
+		replaced := p.snapshot != job
+		t.mu.RUnlock()
+		// Raft would take the result for that of the later snapshot, and replace that one as well.
+		if !replaced {
+			t.reportSnapshot(header.To, err)
+		}
 	}()
 }
 
-// sendFile returns when a member has stored the file of a snapshot.
-func (t *Transport) sendFile(ctx context.Context, header *hawser.Message, m outgoingSnapshot) error {
+// sendAndCount calls deliver, and records its result in the metrics and in the log.
+func (t *Transport) sendAndCount(ctx context.Context, header *hawser.Message,
+	m outgoingSnapshot) error {
 	id, begin := types.ID(header.To).String(), time.Now()
 	snapshotsSending.WithLabelValues(id).Inc()
 	defer snapshotsSending.WithLabelValues(id).Dec()
+	if err := t.deliver(ctx, header, m); err != nil {
+		snapshotsNotSent.WithLabelValues(id).Inc()
+		t.warnings.Warn("cannot send a snapshot", zap.String("to", id), zap.Error(err))
+		return err
+	}
+	snapshotsSent.WithLabelValues(id).Inc()
+	snapshotSendSeconds.WithLabelValues(id).Observe(time.Since(begin).Seconds())
+	return nil
+}
+
+// deliver returns when a member has installed a snapshot, or the reason why it has not.
+func (t *Transport) deliver(ctx context.Context, header *hawser.Message, m outgoingSnapshot) error {
 	encoded, size := encode(&m.Message), 8+m.TotalSize
 	header.Snapshot, header.Context = nil, binary.BigEndian.AppendUint64(nil, uint64(size))
-	file := io.MultiReader(bytes.NewReader(binary.BigEndian.AppendUint64(nil, uint64(len(encoded)))),
-		bytes.NewReader(encoded), m.ReadCloser)
-	err := t.node.SendSnapshot(ctx, header.To, 0, header, io.MultiReader(io.LimitReader(file, size-1), lastByte{file}), size)
+	prefix := binary.BigEndian.AppendUint64(nil, uint64(len(encoded)))
+	file := io.MultiReader(bytes.NewReader(prefix), bytes.NewReader(encoded), m.ReadCloser)
+	source := &countingSource{file: io.MultiReader(io.LimitReader(file, size-1), lastByte{file})}
+
+	watched, cancel := context.WithCancel(ctx)
+	exceeded := make(chan error, 1)
+	go func() {
+		exceeded <- t.watchSnapshot(watched, header.To, source, size)
+		cancel()
+	}()
+	err := t.node.SendSnapshot(watched, header.To, 0, header, source, size)
 	if err == nil {
-		snapshotsSent.WithLabelValues(id).Inc()
-		snapshotSendSeconds.WithLabelValues(id).Observe(time.Since(begin).Seconds())
-		return nil
+		err = t.awaitInstallation(watched, header.To, snapshotIndex(&m.Message))
 	}
-	snapshotsNotSent.WithLabelValues(id).Inc()
-	if t.Logger != nil {
-		t.Logger.Warn("cannot send a snapshot", zap.String("to", id), zap.Error(err))
+	cancel()
+	switch limit := <-exceeded; {
+	case err == nil:
+		return nil
+	case limit != nil:
+		return limit
+	case t.ctx.Err() != nil:
+		return errors.New("this member stops")
+	case ctx.Err() != nil:
+		return errors.New("the member was removed, or gets a later snapshot")
 	}
 	return err
+}
+
+// watchSnapshot returns the limit that a snapshot has exceeded, or nil when ctx has ended.
+func (t *Transport) watchSnapshot(ctx context.Context, to uint64, source *countingSource,
+	size int64) error {
+	connected, advanced, read := time.Now(), time.Now(), int64(0)
+	installLimit := snapshotInstallLimit + time.Duration(size/slowDiskBytesPerSecond)*time.Second
+	for sleepUnlessEnded(ctx, snapshotCheckInterval) {
+		if t.node.Connected(to) {
+			connected = time.Now()
+		}
+		if now := source.bytes.Load(); now != read {
+			advanced, read = time.Now(), now
+		}
+		switch {
+		case time.Since(connected) > snapshotAbsenceLimit:
+			return fmt.Errorf("the member has not been connected for %v", snapshotAbsenceLimit)
+		case read < size && time.Since(advanced) > snapshotStallLimit:
+			return fmt.Errorf("the transfer has stalled for %v, after %d of %d bytes",
+				snapshotStallLimit, read, size)
+		case read == size && time.Since(advanced) > installLimit:
+			return fmt.Errorf("the member has not installed the snapshot within %v", installLimit)
+		}
+	}
+	return nil
+}
+
+// awaitInstallation returns when a member has passed a snapshot that has arrived to its Raft.
+// Before that, the member would reject the next append, and get another snapshot.
+//
+// The member is asked repeatedly, because a call that waits would be lost with the connection.
+func (t *Transport) awaitInstallation(ctx context.Context, to, index uint64) error {
+	request := binary.BigEndian.AppendUint64(nil, index)
+	for missed := false; ; {
+		response, err := t.node.Call(ctx, to, installedEndpoint, request)
+		var failed *hawser.CallError
+		isCallError := errors.As(err, &failed)
+		switch {
+		case isCallError && failed.Status == hawser.UnknownEndpoint:
+			return nil // Members of earlier versions report only that they have the file.
+		case isCallError && (failed.Status == hawser.Unavailable || failed.Status == hawser.NotSent):
+			// watchSnapshot ends the wait if the member stays away.
+		case isCallError:
+			return fmt.Errorf("the member cannot install the snapshot: %s", failed.Text)
+		case err != nil:
+			return err
+		case string(response) == snapshotInstalled:
+			return nil
+		case string(response) == snapshotMissing && missed:
+			return errors.New("the member has lost the snapshot before installing it")
+		case string(response) == snapshotMissing:
+			missed = true // The first call can reach the member's handler before the file does.
+		}
+		if !sleepUnlessEnded(ctx, snapshotCheckInterval) {
+			return ctx.Err()
+		}
+	}
+}
+
+// sleepUnlessEnded returns true after `duration`, or false as soon as ctx has ended.
+func sleepUnlessEnded(ctx context.Context, duration time.Duration) bool {
+	select {
+	case <-time.After(duration):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// countingSource counts the bytes that were read from a file.
+type countingSource struct {
+	file  io.Reader
+	bytes atomic.Int64
+}
+
+func (s *countingSource) Read(out []byte) (int, error) {
+	count, err := s.file.Read(out)
+	s.bytes.Add(int64(count))
+	return count, err
 }
 
 // lastByte reads the last byte of a file, but only if the file then ends without an error.
@@ -95,70 +230,4 @@ func (t *Transport) reportSnapshot(to uint64, err error) {
 	} else {
 		t.Raft.ReportSnapshot(to, raft.SnapshotFailure)
 	}
-}
-
-func (t *Transport) onSnapshot(from, _ uint64, m *hawser.Message, path string) {
-	if _, accepted := t.sender(from); !accepted {
-		os.Remove(path)
-		return
-	}
-	t.running.Add(1)
-	go t.install(from, path, m.Context)
-}
-
-// install stores the database of a snapshot and passes the snapshot to Raft. `size` is the context of
-// the message.
-func (t *Transport) install(from uint64, path string, size []byte) {
-	defer t.running.Done()
-	defer os.Remove(path)
-	id, begin := types.ID(from).String(), time.Now()
-	inflight := snapshotsReceiving.WithLabelValues(id)
-	inflight.Inc()
-	defer inflight.Dec()
-	m, err := t.readSnapshot(path, size)
-	if err == nil {
-		err = t.Raft.Process(context.Background(), m)
-	}
-	if err == nil {
-		snapshotsReceived.WithLabelValues(id).Inc()
-		snapshotReceiveSeconds.WithLabelValues(id).Observe(time.Since(begin).Seconds())
-		return
-	}
-	snapshotsNotReceived.WithLabelValues(id).Inc()
-	if t.Logger != nil {
-		t.Logger.Warn("cannot install a snapshot", zap.String("from", id), zap.Error(err))
-	}
-}
-
-func (t *Transport) readSnapshot(path string, size []byte) (m message, err error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return m, err
-	}
-	defer file.Close()
-	info, err := file.Stat()
-	if err != nil {
-		return m, err
-	}
-	// Version 0.1 does not send the size.
-	if len(size) == 8 && binary.BigEndian.Uint64(size) != uint64(info.Size()) {
-		return m, fmt.Errorf("the snapshot has %d instead of %d bytes", info.Size(),
-			binary.BigEndian.Uint64(size))
-	}
-	var bytes uint64
-	if err = binary.Read(file, binary.BigEndian, &bytes); err != nil {
-		return m, err
-	}
-	if bytes > uint64(info.Size()) {
-		return m, errors.New("the snapshot is incomplete")
-	}
-	encoded := make([]byte, bytes)
-	if _, err = io.ReadFull(file, encoded); err != nil {
-		return m, err
-	}
-	if m, err = decode(encoded); err != nil {
-		return m, err
-	}
-	_, err = t.Snapshotter.SaveDBFrom(file, snapshotIndex(&m))
-	return m, err
 }

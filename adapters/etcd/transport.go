@@ -11,8 +11,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -89,20 +87,24 @@ type Transport struct {
 	LeaderStats *stats.LeaderStats
 	ErrorC      chan error // Receives an error if this member was removed from the cluster.
 
-	node      *hawser.Node
-	directory string // Of received snapshots.
-	messages  chan message
-	proposals chan message
-	identity  *identity // nil without TLS
-	client    *http.Client
-	ctx       context.Context // Ends with Stop.
-	cancel    context.CancelFunc
-	running   sync.WaitGroup
+	node       *hawser.Node
+	relays     *relays
+	advertised []string // The option advertised_addresses.
+	directory  string   // Of arriving snapshots. Empty unless the transport has made it.
+	messages   chan message
+	proposals  chan message
+	identity   *identity // nil without TLS
+	client     *http.Client
+	warnings   *warnings
+	ctx        context.Context // Ends with Stop.
+	cancel     context.CancelFunc
+	running    sync.WaitGroup
 
-	mu      sync.RWMutex
-	peers   map[types.ID]*peer
-	removed map[types.ID]bool
-	paused  bool
+	mu            sync.RWMutex
+	peers         map[types.ID]*peer
+	removed       map[types.ID]bool
+	installations map[uint64]*installation // The last one, by sender.
+	paused        bool
 }
 
 // Start creates the Hawser node of this member and starts to receive.
@@ -111,24 +113,21 @@ func (t *Transport) Start() error {
 	if err != nil {
 		return err
 	}
-	if !t.TLSInfo.Empty() {
-		if t.identity, err = newIdentity(t.ClusterID, t.ID); err != nil {
-			return err
-		}
-	}
+	t.warnings = newWarnings(t.Logger)
 	t.client = &http.Client{Transport: roundTripper, Timeout: 5 * time.Second}
 	t.messages, t.proposals = make(chan message, queueLength), make(chan message, queueLength)
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	if t.DialRetryFrequency == 0 {
 		t.DialRetryFrequency = rate.Every(100 * time.Millisecond)
 	}
-	// The handlers of the node wait for the lock.
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if err = t.createNode(); err != nil {
+	if err = t.open(); err != nil {
+		t.cancel()
+		if t.node != nil {
+			t.node.Close()
+		}
+		t.releaseNode()
 		return err
 	}
-	t.peers, t.removed = make(map[types.ID]*peer), make(map[types.ID]bool)
 	t.running.Add(3)
 	go t.process(t.messages)
 	go t.process(t.proposals)
@@ -136,27 +135,17 @@ func (t *Transport) Start() error {
 	return nil
 }
 
-// createNode creates the node. The environment variable HAWSER_OPTIONS can have further options, separated by
-// spaces, such as "admin_address=127.0.0.1:7101".
-func (t *Transport) createNode() (err error) {
-	if t.directory, err = os.MkdirTemp("", "hawser-snapshots-"); err != nil {
+// open creates the node, and the state that its handlers use.
+func (t *Transport) open() error {
+	// The handlers of the node wait for the lock.
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.installations = make(map[uint64]*installation)
+	if err := t.createNode(); err != nil {
 		return err
 	}
-	more := map[string]string{"allow_insecure_network": "true"}
-	if t.identity != nil {
-		more = t.identity.options()
-	}
-	more["snapshot_directory"], more["log_records"] = t.directory, "false"
-	for _, option := range strings.Fields(os.Getenv("HAWSER_OPTIONS")) {
-		name, value, _ := strings.Cut(option, "=")
-		more[name] = value
-	}
-	t.node, err = hawser.New(hawser.Options{NodeID: uint64(t.ID), Cluster: t.ClusterID.String(),
-		Listen: net.JoinHostPort(listenHost(t.URLs, hosts()), "0"), More: more}, t.handler())
-	if err != nil {
-		os.Remove(t.directory)
-	}
-	return err
+	t.peers, t.removed = make(map[types.ID]*peer), make(map[types.ID]bool)
+	return nil
 }
 
 // Stop closes all connections. Messages that were not sent yet are lost.
@@ -166,19 +155,13 @@ func (t *Transport) Stop() {
 		t.mu.Unlock()
 		return
 	}
-	for _, p := range t.peers {
-		close(p.stopped)
-	}
 	t.peers = nil
-	t.mu.Unlock()
 	t.cancel()
+	t.mu.Unlock()
 	// The wait lets a leader that stops pass on its role.
 	t.node.Shutdown(100 * time.Millisecond)
 	t.running.Wait()
-	os.RemoveAll(t.directory)
-	if t.identity != nil {
-		t.identity.close()
-	}
+	t.releaseNode()
 	t.client.CloseIdleConnections()
 }
 
@@ -232,13 +215,11 @@ func (t *Transport) add(id types.ID, urls []string, remote bool) {
 		t.peers[id] = p
 	}
 	p.remote = p.remote && remote
-	if p.urls != nil {
+	if len(p.routes) > 0 {
 		return
 	}
-	p.urls = parsed
-	t.node.SetPeer(uint64(id))
-	t.running.Add(1)
-	go t.connect(id, p)
+	t.node.SetPeer(uint64(id)) // lookUp repeats this with addresses, and logs an error.
+	t.setURLs(p, parsed)
 }
 
 // UpdatePeer changes the URLs of a member.
@@ -250,8 +231,7 @@ func (t *Transport) UpdatePeer(id types.ID, urls []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if p, ok := t.peers[id]; ok {
-		p.urls = parsed
-		p.wake()
+		t.setURLs(p, parsed)
 	}
 }
 
@@ -280,7 +260,10 @@ func (t *Transport) remove(id types.ID) {
 	if !ok {
 		return
 	}
-	close(p.stopped)
+	t.setURLs(p, nil)
+	if p.snapshot != nil {
+		p.snapshot.cancel()
+	}
 	delete(t.peers, id)
 	delete(t.LeaderStats.Followers, id.String())
 	activePeers.DeleteLabelValues(t.ID.String(), id.String())
@@ -352,7 +335,7 @@ func (t *Transport) setCut(id types.ID, cut bool) {
 
 // NewListener returns a listener for etcd's peer URLs, whose connections end when they are silent.
 func NewListener(u url.URL, tlsinfo *transport.TLSInfo) (net.Listener, error) {
-	addHost(hostOf(u))
+	addOpenedURL(u)
 	return transport.NewTimeoutListener(u.Host, u.Scheme, tlsinfo, ConnReadTimeout, ConnWriteTimeout)
 }
 

@@ -5,11 +5,13 @@ TLS. With the environment variable HAWSER_ETCD_TESTS=all, runs all of them, whic
 minutes.
 """
 
+import glob
 import json
 import os
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -20,7 +22,7 @@ import cluster  # noqa: E402
 import installed  # noqa: E402
 
 ADAPTER = os.path.abspath("adapters/etcd")
-TRANSPORT_TEST = os.path.abspath("tests/adapters/etcd/transport_test.go")
+GO_TESTS = glob.glob(os.path.abspath("tests/adapters/etcd/*_test.go"))
 PUTS = os.path.abspath("bench/etcd/puts.go")
 ETCD = "/usr/share/gocode/src/go.etcd.io/etcd"
 # The directories of etcd 3.5 are modules.
@@ -32,6 +34,20 @@ SELECTION = ("TestClusterOf3$|TestTLSClusterOf3$|TestAddMemberAfterClusterFullRo
              "TestIssue2681|TestIssue2746|TestRestartRemoved|TestSpeedyTerminate|"
              "TestNetworkPartition4Members|TestNetworkPartition5MembersLeaderInMinority|"
              "TestV3WatchRestoreSnapshotUnsync|TestMoveLeader$")
+
+
+def listening_hosts(pid):
+    """Returns the sorted hosts of the TCP sockets at which a process listens."""
+    own = {os.path.realpath(path).rpartition("/")[2] for path in glob.glob(f"/proc/{pid}/fd/*")}
+    hosts = []
+    for path in glob.glob(f"/proc/{pid}/net/tcp*"):
+        with open(path, encoding="utf-8") as file:
+            for fields in map(str.split, file):
+                if fields[3] == "0A" and f"socket:[{fields[9]}]" in own:
+                    host = fields[1].partition(":")[0]
+                    hosts.append(socket.inet_ntoa(int(host, 16).to_bytes(4, sys.byteorder))
+                                 if len(host) == 8 else host)
+    return sorted(hosts)
 
 
 class EtcdTest(unittest.TestCase):
@@ -53,7 +69,7 @@ class EtcdTest(unittest.TestCase):
             "CGO_LDFLAGS": f"-L{library} -Wl,-rpath-link,{library}", "LD_LIBRARY_PATH": library}
         cls.overlay = os.path.join(cls.scratch, "overlay.json")
         with open(cls.overlay, "w", encoding="utf-8") as file:
-            file.write(installed.run([os.path.join(ADAPTER, "overlay.py"), PUTS, TRANSPORT_TEST],
+            file.write(installed.run([os.path.join(ADAPTER, "overlay.py"), PUTS, *GO_TESTS],
                                      env=cls.environment))
 
     def build(self, name, *arguments):
@@ -64,13 +80,17 @@ class EtcdTest(unittest.TestCase):
         return program
 
     def test_adapter(self) -> None:
-        """Runs the tests in transport_test.go."""
+        """Runs the tests in the Go files of this directory."""
         package = f"{SERVER}/etcdserver/api/rafthttp"
         with open(self.overlay, encoding="utf-8") as file:
             overlay = json.load(file)
         files = overlay["Replace"]
         directory = os.path.join("/usr/share/gocode/src", package)
-        files[os.path.join(directory, "hawser_test.go")] = files[TRANSPORT_TEST]
+        tests = 0
+        for path in GO_TESTS:
+            files[os.path.join(directory, "hawser_" + os.path.basename(path))] = files[path]
+            with open(path, encoding="utf-8") as file:
+                tests += file.read().count("\nfunc Test")
         with_tests = os.path.join(self.scratch, "overlay_with_tests.json")
         with open(with_tests, "w", encoding="utf-8") as file:
             json.dump(overlay, file)
@@ -78,7 +98,7 @@ class EtcdTest(unittest.TestCase):
         installed.run(["go", "test", "-c", "-vet=off", "-overlay", with_tests, "-o", program,
                        package], env=self.environment)
         output = installed.run([program, "-test.v"], env=self.environment, cwd=self.scratch)
-        self.assertEqual(6, output.count("--- PASS"), output)
+        self.assertEqual(tests, output.count("--- PASS"), output)
 
     def test_go_vet_has_no_findings(self) -> None:
         # go vet cannot read an overlay, so the package is copied to the front of GOPATH.
@@ -87,7 +107,7 @@ class EtcdTest(unittest.TestCase):
         os.makedirs(directory)
         with open(self.overlay, encoding="utf-8") as file:
             for target, source in json.load(file)["Replace"].items():
-                if source and target != PUTS:
+                if source and target != PUTS and not target.endswith("/embed/etcd.go"):
                     shutil.copy(source, os.path.join(directory, os.path.basename(target)))
         installed.run(["go", "vet", package],
                       env={**self.environment, "GOPATH": f"{self.scratch}/vet:/usr/share/gocode"})
@@ -115,6 +135,24 @@ class EtcdTest(unittest.TestCase):
         result = json.loads(writing.communicate()[0])
         self.assertEqual(0, result["missing"], result)
         self.assertGreater(result["puts"], 100, result)
+
+    def test_etcd_listens_only_at_hosts_of_listen_peer_urls(self):
+        """The peer URL has a name, or an address that is translated on the way."""
+        program = self.build("etcd", "build", SERVER)
+        client = "http://127.0.0.2:23010"
+        for number, peer in enumerate(("http://localhost:23011", "http://127.0.0.9:23011")):
+            with subprocess.Popen(
+                    [program, "--data-dir", os.path.join(self.scratch, f"alone{number}"),
+                     "--listen-client-urls", client, "--advertise-client-urls", client,
+                     "--listen-peer-urls", "http://127.0.0.3:23011",
+                     "--initial-advertise-peer-urls", peer, "--initial-cluster", f"default={peer}"],
+                    env=self.environment) as process:
+                try:
+                    cluster.call(client, "maintenance/status")
+                    self.assertEqual(["127.0.0.2", "127.0.0.3", "127.0.0.3"],
+                                     listening_hosts(process.pid))
+                finally:
+                    process.kill()
 
     def test_integration_tests_of_etcd(self):
         program = self.build("integration_test", "test", "-c", "-vet=off",

@@ -4,13 +4,9 @@ package rafthttp
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"io"
 	"io/ioutil"
-	"net"
-	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -20,80 +16,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"go.etcd.io/etcd/etcdserver/api/snap"
-	stats "go.etcd.io/etcd/etcdserver/api/v2stats"
-	"go.etcd.io/etcd/pkg/types"
 	"go.etcd.io/etcd/raft"
 	"go.etcd.io/etcd/raft/raftpb"
 )
-
-const patience = 20 * time.Second
-
-type fakeRaft struct {
-	received chan raftpb.Message
-	reported chan raft.SnapshotStatus
-	removed  uint64 // The member that was removed.
-}
-
-func (r *fakeRaft) Process(_ context.Context, m raftpb.Message) error {
-	r.received <- m
-	return nil
-}
-func (r *fakeRaft) IsIDRemoved(id uint64) bool { return id == r.removed }
-func (r *fakeRaft) ReportUnreachable(uint64)   {}
-func (r *fakeRaft) ReportSnapshot(_ uint64, status raft.SnapshotStatus) {
-	r.reported <- status
-}
-
-type member struct {
-	*Transport
-	raft      *fakeRaft
-	directory string
-	urls      []string
-}
-
-// startMember starts a member whose peer URL has this host.
-func startMember(t *testing.T, id types.ID, host string) *member {
-	directory, err := ioutil.TempDir("", "member")
-	if err != nil {
-		t.Fatal(err)
-	}
-	listener, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
-	if err != nil {
-		t.Skipf("cannot listen at %s: %v", host, err)
-	}
-	urls := []string{"http://" + listener.Addr().String()}
-	r := &fakeRaft{received: make(chan raftpb.Message, 10), reported: make(chan raft.SnapshotStatus, 10)}
-	tr := &Transport{ID: id, ClusterID: 7, Raft: r, URLs: types.MustNewURLs(urls),
-		Snapshotter: snap.New(nil, directory), ServerStats: stats.NewServerStats("", ""),
-		LeaderStats: &stats.LeaderStats{}, ErrorC: make(chan error, 1)}
-	if err := tr.Start(); err != nil {
-		t.Fatal(err)
-	}
-	server := httptest.NewUnstartedServer(tr.Handler())
-	server.Listener.Close()
-	server.Listener = listener
-	server.Start()
-	t.Cleanup(func() { tr.Stop(); server.Close(); os.RemoveAll(directory) })
-	return &member{tr, r, directory, urls}
-}
-
-func waitUntil(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for begin := time.Now(); !done(); time.Sleep(time.Millisecond) {
-		if time.Since(begin) > patience {
-			t.Fatalf("not within %v: %s", patience, what)
-		}
-	}
-}
-
-// startPair starts two members and connects them.
-func startPair(t *testing.T, host string) (*member, *member) {
-	a, b := startMember(t, 1, host), startMember(t, 2, host)
-	a.AddPeer(2, b.urls)
-	b.AddPeer(1, a.urls)
-	waitUntil(t, "the members are connected", func() bool { return a.ActivePeers()+b.ActivePeers() == 2 })
-	return a, b
-}
 
 // failingReader returns an error instead of the rest of the database.
 type failingReader struct{}
@@ -176,27 +101,6 @@ func TestSizeOfSnapshotIsOptional(t *testing.T) {
 }
 
 func TestMembersWithIPv6URLsConnect(t *testing.T) { startPair(t, "::1") }
-
-func TestMemberListensWhereEtcdListens(t *testing.T) {
-	for _, test := range []struct {
-		url       string
-		listening []string
-		host      string
-	}{
-		{"http://10.0.0.1:2380", nil, "10.0.0.1"},
-		{"http://[2001:db8::1]:2380", nil, "2001:db8::1"},
-		{"http://localhost:2380", nil, "127.0.0.1"},
-		{"unix://localhost:1", nil, "127.0.0.1"},
-		{"http://10.0.0.1:2380", []string{"10.0.0.1", "127.0.0.1"}, "10.0.0.1"},
-		{"http://member1:2380", []string{"10.0.0.1"}, "10.0.0.1"},
-		{"http://10.0.0.1:2380", []string{"0.0.0.0"}, anyHost()},
-		{"http://member1:2380", nil, anyHost()},
-	} {
-		if host := listenHost(types.MustNewURLs([]string{test.url}), test.listening); host != test.host {
-			t.Errorf("%s, listening at %v: %s instead of %s", test.url, test.listening, host, test.host)
-		}
-	}
-}
 
 // TestRemovedMemberIsNotified connects a member that the other one never had as a peer, because it has
 // started from a snapshot that is newer than the removal.

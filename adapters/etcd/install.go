@@ -1,0 +1,165 @@
+package rafthttp
+
+// Installs the snapshots that have arrived, and reports the result to their senders.
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"time"
+
+	"go.etcd.io/etcd/pkg/types"
+
+	"go.uber.org/zap"
+
+	"hawser"
+)
+
+// installedEndpoint reports what has become of the last snapshot from the caller. The request is
+// the index of the snapshot, in 8 bytes. The call fails if the installation has failed.
+const installedEndpoint = "etcd.installed"
+
+// The responses of installedEndpoint.
+const (
+	snapshotInstalled  = "installed"
+	snapshotInstalling = "installing"
+	snapshotMissing    = "missing"
+)
+
+// installation is the state of a snapshot that has arrived. Transport.mu guards it.
+type installation struct {
+	index uint64
+	ended bool
+	err   error
+}
+
+func (t *Transport) onSnapshot(from, _ uint64, header *hawser.Message, path string) {
+	m, err := fromHawser(header)
+	if _, accepted := t.sender(from); !accepted || err != nil || !isSnapshot(&m) {
+		os.Remove(path)
+		return
+	}
+	state := &installation{index: snapshotIndex(&m)}
+	t.mu.Lock()
+	t.installations[from] = state
+	t.mu.Unlock()
+	t.running.Add(1)
+	go func() {
+		defer t.running.Done()
+		err := t.install(from, path, header.Context)
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		state.ended, state.err = true, err
+	}()
+}
+
+// onInstalledCall handles a call of installedEndpoint.
+func (t *Transport) onInstalledCall(r *hawser.Request) {
+	if len(r.Data) != 8 {
+		r.Fail(hawser.RequestError, "the request is not the index of a snapshot")
+		return
+	}
+	var state installation
+	t.mu.RLock()
+	last := t.installations[r.From]
+	if last != nil {
+		state = *last
+	}
+	t.mu.RUnlock()
+	switch {
+	case last == nil || state.index != binary.BigEndian.Uint64(r.Data):
+		r.Respond([]byte(snapshotMissing))
+	case !state.ended:
+		r.Respond([]byte(snapshotInstalling))
+	case state.err != nil:
+		r.Fail(hawser.ServerError, state.err.Error())
+	default:
+		r.Respond([]byte(snapshotInstalled))
+	}
+}
+
+// install stores the database of a snapshot and passes the snapshot to Raft. `size` is the context
+// of the message.
+func (t *Transport) install(from uint64, path string, size []byte) error {
+	id, begin := types.ID(from).String(), time.Now()
+	inflight := snapshotsReceiving.WithLabelValues(id)
+	inflight.Inc()
+	defer inflight.Dec()
+	m, err := t.readSnapshot(path, size)
+	if err == nil {
+		err = t.Raft.Process(t.ctx, m)
+	}
+	if err != nil {
+		snapshotsNotReceived.WithLabelValues(id).Inc()
+		t.warnings.Warn("cannot install a snapshot", zap.String("from", id), zap.Error(err))
+		return err
+	}
+	snapshotsReceived.WithLabelValues(id).Inc()
+	snapshotReceiveSeconds.WithLabelValues(id).Observe(time.Since(begin).Seconds())
+	return nil
+}
+
+// readSnapshot stores the database in the file of a snapshot, and deletes the file.
+func (t *Transport) readSnapshot(path string, size []byte) (m message, err error) {
+	file, err := os.Open(path)
+	os.Remove(path) // The file exists until it is closed, or the process is killed.
+	if err != nil {
+		return m, err
+	}
+	defer file.Close()
+	if t.Snapshotter == nil {
+		return m, errors.New("the transport has no Snapshotter")
+	}
+	info, err := file.Stat()
+	if err != nil {
+		return m, err
+	}
+	// Version 0.1 does not send the size.
+	if len(size) == 8 && binary.BigEndian.Uint64(size) != uint64(info.Size()) {
+		return m, fmt.Errorf("the snapshot has %d instead of %d bytes", info.Size(),
+			binary.BigEndian.Uint64(size))
+	}
+	if m, err = readSnapshotMessage(file, info.Size()); err != nil {
+		return m, err
+	}
+	_, err = t.Snapshotter.SaveDBFrom(readerUntil{t.ctx, file}, snapshotIndex(&m))
+	return m, err
+}
+
+// readSnapshotMessage reads the message at the beginning of the file of a snapshot.
+func readSnapshotMessage(file io.Reader, fileBytes int64) (m message, err error) {
+	var bytes uint64
+	if err = binary.Read(file, binary.BigEndian, &bytes); err != nil {
+		return m, err
+	}
+	// Messages of protobuf are smaller than 2 GiB.
+	if bytes > uint64(fileBytes) || bytes > math.MaxInt32 {
+		return m, fmt.Errorf("the snapshot of %d bytes announces a message of %d bytes", fileBytes,
+			bytes)
+	}
+	encoded := make([]byte, bytes)
+	if _, err = io.ReadFull(file, encoded); err != nil {
+		return m, err
+	}
+	if m, err = decode(encoded); err == nil && !isSnapshot(&m) {
+		err = errors.New("the message in the file is not a snapshot")
+	}
+	return m, err
+}
+
+// readerUntil is a reader that fails when its context has ended.
+type readerUntil struct {
+	ctx  context.Context
+	file io.Reader
+}
+
+func (r readerUntil) Read(out []byte) (int, error) {
+	if r.ctx.Err() != nil {
+		return 0, errors.New("the member stops")
+	}
+	return r.file.Read(out)
+}

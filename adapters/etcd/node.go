@@ -1,0 +1,121 @@
+package rafthttp
+
+// Creates the Hawser node of a member, and what the node needs.
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+
+	"go.etcd.io/etcd/etcdserver/api/snap"
+
+	"hawser"
+)
+
+// optionsOfEnvironment returns the options in the environment variable HAWSER_OPTIONS, which are
+// separated by spaces, such as "admin_address=127.0.0.1:7101".
+func optionsOfEnvironment() map[string]string {
+	options := make(map[string]string)
+	for _, option := range strings.Fields(os.Getenv("HAWSER_OPTIONS")) {
+		name, value, _ := strings.Cut(option, "=")
+		options[name] = value
+	}
+	return options
+}
+
+// createNode creates the node. After an error, the caller must call releaseNode.
+func (t *Transport) createNode() (err error) {
+	chosen := optionsOfEnvironment()
+	options := map[string]string{"allow_insecure_network": "true"}
+	if !t.TLSInfo.Empty() {
+		if t.identity, err = newIdentity(t.ClusterID, t.ID); err != nil {
+			return fmt.Errorf("hawser: cannot make a certificate: %w", err)
+		}
+		options = t.identity.options()
+	}
+	options["log_records"] = "false"
+	if _, ok := chosen["snapshot_directory"]; !ok {
+		if t.directory, err = makeSnapshotDirectory(t.Snapshotter); err != nil {
+			return fmt.Errorf("hawser: cannot make the directory for snapshots: %w", err)
+		}
+		options["snapshot_directory"] = t.directory
+	}
+	var hosts []string
+	if _, ok := chosen["listen_address"]; !ok {
+		if hosts, err = listenHosts(t.URLs, listenURLsOf(t.URLs)); err != nil {
+			return err
+		}
+		addListenOptions(options, hosts)
+	}
+	for name, value := range chosen {
+		options[name] = value
+	}
+	t.advertised = splitAddresses(options["advertised_addresses"])
+	t.node, err = hawser.New(
+		hawser.Options{NodeID: uint64(t.ID), Cluster: t.ClusterID.String(), More: options},
+		t.handler())
+	if err != nil {
+		return err
+	}
+	t.relays, err = startRelays(hosts, t.node.Address())
+	return err
+}
+
+// releaseNode frees what createNode has made for the node, which must have stopped.
+func (t *Transport) releaseNode() {
+	if t.relays != nil {
+		t.relays.close()
+	}
+	if t.identity != nil {
+		t.identity.close()
+	}
+	if t.directory != "" {
+		os.RemoveAll(t.directory)
+	}
+}
+
+func addListenOptions(options map[string]string, hosts []string) {
+	options["listen_address"] = net.JoinHostPort(nodeHost(hosts), "0")
+	// RDMA needs no relay, because it can listen at several hosts.
+	var addresses []string
+	for _, host := range hosts {
+		if ip := net.ParseIP(host); ip != nil && !ip.IsLoopback() {
+			addresses = append(addresses, net.JoinHostPort(host, "0"))
+		}
+	}
+	if len(addresses) > 1 {
+		options["rdma_listen_address"] = strings.Join(addresses, ",")
+	}
+}
+
+func splitAddresses(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
+}
+
+// makeSnapshotDirectory makes an empty directory for arriving snapshots, and returns its path. The
+// directory is next to that of the snapshotter, because etcd warns about unknown files in the
+// latter. Returns "" without a snapshotter, so that the node refuses files.
+func makeSnapshotDirectory(snapshotter *snap.Snapshotter) (string, error) {
+	if snapshotter == nil {
+		return "", nil
+	}
+	// No method of the snapshotter returns a path before a snapshot exists.
+	field := reflect.ValueOf(snapshotter).Elem().FieldByName("dir")
+	if field.Kind() != reflect.String || field.String() == "" {
+		return "", errors.New("etcd's directory for snapshots is unknown; " +
+			"set HAWSER_OPTIONS=snapshot_directory=PATH")
+	}
+	directory, err := filepath.Abs(field.String())
+	if err != nil {
+		return "", err
+	}
+	directory += ".hawser"
+	if err = os.RemoveAll(directory); err != nil {
+		return "", err
+	}
+	return directory, os.MkdirAll(directory, 0700)
+}

@@ -1,0 +1,194 @@
+package rafthttp
+
+// The state of another member, and the search for its addresses.
+
+import (
+	"context"
+	"encoding/json"
+	"math/rand"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/pkg/types"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+)
+
+// How long a member that responds at a peer URL may be without a connection before this is logged.
+const connectPatience = 3 * time.Second
+
+// peer is the state of another member. Transport.mu guards all fields that change.
+type peer struct {
+	id          types.ID
+	routes      []*route // Empty for a member that has connected before etcd has added it.
+	addresses   string   // What the node was given last, separated by commas.
+	remote      bool
+	cut         bool
+	activeSince time.Time
+	sent        prometheus.Counter // Bytes.
+	received    prometheus.Counter
+	snapshot    *snapshotJob // The last snapshot to the member, or nil.
+}
+
+// route is one peer URL of a member. Each has a goroutine that runs Transport.follow, so that a
+// network that has failed does not delay the others. Transport.mu guards all fields that change.
+type route struct {
+	url       url.URL
+	addresses []string      // The last response, or nil if the last request has failed.
+	current   bool          // The member has responded since its connection has last changed.
+	changed   chan struct{} // Ends a wait of follow.
+	cancel    context.CancelFunc
+}
+
+// newPeer returns a peer without URLs.
+func newPeer(id types.ID) *peer {
+	return &peer{
+		id:       id,
+		remote:   true,
+		sent:     sentBytes.WithLabelValues(id.String()),
+		received: receivedBytes.WithLabelValues(id.String()),
+	}
+}
+
+// wake makes all routes request the addresses, which change when the member restarts.
+func (p *peer) wake() {
+	for _, r := range p.routes {
+		r.current = false
+		select {
+		case r.changed <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// setURLs replaces the peer URLs of a member. Requires the lock.
+func (t *Transport) setURLs(p *peer, urls types.URLs) {
+	for _, r := range p.routes {
+		r.cancel()
+	}
+	p.routes = nil
+	for _, u := range urls {
+		ctx, cancel := context.WithCancel(t.ctx)
+		r := &route{url: u, changed: make(chan struct{}, 1), cancel: cancel}
+		p.routes = append(p.routes, r)
+		t.running.Add(1)
+		go t.follow(ctx, p, r)
+	}
+}
+
+// follow requests the addresses of a member at one URL whenever the member is not connected. It is
+// enough if one of two members has an address of the other. A connected member is asked until it
+// has responded once, so that the node knows a second network before the first one fails.
+func (t *Transport) follow(ctx context.Context, p *peer, r *route) {
+	defer t.running.Done()
+	shortest := time.Duration(float64(time.Second) / float64(t.DialRetryFrequency))
+	if shortest < time.Millisecond {
+		shortest = time.Millisecond
+	}
+	wait := time.Duration(0)
+	excused := time.Now() // When the member was last connected, or did not respond.
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.changed:
+			wait, excused = 0, time.Now()
+		case <-time.After(wait):
+		}
+		t.mu.RLock()
+		active, current := !p.activeSince.IsZero(), r.current
+		t.mu.RUnlock()
+		responds := (active && current) || t.lookUp(ctx, p, r)
+		if active || !responds {
+			excused = time.Now()
+		} else if time.Since(excused) > connectPatience {
+			t.warnNotConnected(p)
+		}
+		if wait = 2 * wait; wait < shortest {
+			wait = shortest
+		} else if wait > time.Second {
+			wait = time.Second
+		}
+	}
+}
+
+// lookUp requests the addresses of a member and passes them to the node. Returns false, and logs
+// the reason, if this fails.
+func (t *Transport) lookUp(ctx context.Context, p *peer, r *route) bool {
+	addresses, err := t.requestAddresses(ctx, r.url)
+	t.mu.Lock()
+	// The lock keeps a member that was just removed from becoming a peer of the node again.
+	if ctx.Err() != nil {
+		t.mu.Unlock()
+		return false
+	}
+	r.addresses = addresses
+	if err == nil {
+		err = t.node.SetPeer(uint64(p.id), p.nextAddresses()...)
+	}
+	if r.current = err == nil; err != nil {
+		r.addresses = nil
+	}
+	t.mu.Unlock()
+	if err != nil {
+		t.warnings.limited("cannot get the Hawser address of a member", r.url.String()+kindOf(err),
+			zap.Stringer("remote-peer-id", p.id), zap.String("url", r.url.String()), zap.Error(err))
+	}
+	return err == nil
+}
+
+// kindOf returns the same text for errors that differ only in details, such as ports and times.
+func kindOf(err error) string {
+	text := err.Error()
+	for _, kind := range []string{"connection refused", "lookup", "x509", "tls", "mismatch",
+		"certificate", "status", errWithoutHawser.Error()} {
+		if strings.Contains(text, kind) {
+			return kind
+		}
+	}
+	return ""
+}
+
+// nextAddresses returns the addresses from all URLs at which the member responds. The node begins
+// with the first address whenever it gets a list, so a list that is repeated is shuffled.
+func (p *peer) nextAddresses() []string {
+	var all []string
+	for _, r := range p.routes {
+		for _, address := range r.addresses {
+			all = appendIfNew(all, address)
+		}
+	}
+	joined := strings.Join(all, ",")
+	if joined == p.addresses {
+		rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	}
+	p.addresses = joined
+	return all
+}
+
+// warnNotConnected logs why the node is not connected to a member that responds at a peer URL.
+func (t *Transport) warnNotConnected(p *peer) {
+	var node struct {
+		Streams []struct {
+			Node      string
+			Addresses []string
+			Reason    string `json:"state_reason"`
+			Text      string `json:"state_text"`
+		}
+	}
+	if json.Unmarshal(t.node.Describe(), &node) != nil {
+		return
+	}
+	for _, stream := range node.Streams {
+		// The first attempt has no reason before it has ended.
+		if stream.Node != strconv.FormatUint(uint64(p.id), 10) || stream.Text == "" {
+			continue
+		}
+		t.warnings.limited("cannot connect to the Hawser of a member", p.id.String()+stream.Reason,
+			zap.Stringer("remote-peer-id", p.id), zap.Strings("addresses", stream.Addresses),
+			zap.String("error", stream.Reason+": "+stream.Text))
+	}
+}
