@@ -1,6 +1,6 @@
-use crate::ffi;
-use crate::node::{Core, Node, Response};
+use crate::node::{Core, Node, Response, STOPPED};
 use crate::record::Writer;
+use crate::{ffi, SendError};
 use std::fmt;
 use std::fs::File;
 use std::future::Future;
@@ -9,6 +9,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::sync::oneshot;
+
+/// The size to which the text of an error is cut.
+const TEXT_BYTES_MAX: usize = 256;
 
 /// The priority of a call. Calls of one lane to one node arrive in order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -57,6 +60,22 @@ pub struct CallError {
     pub text: String,
 }
 
+impl CallError {
+    pub(crate) fn new(status: Status, text: impl ToString) -> Self {
+        CallError { status, text: text.to_string() }
+    }
+
+    /// Returns the error of a call or a snapshot whose record was refused.
+    pub(crate) fn refused(error: SendError) -> Self {
+        let text = match error {
+            SendError::TooLarge => "the request is too large for message_bytes_max or for the memory",
+            SendError::Stopped => STOPPED,
+            _ => return CallError::new(Status::NotSent, error),
+        };
+        CallError::new(Status::NotSent, text)
+    }
+}
+
 impl fmt::Display for CallError {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         write!(f, "the call has failed ({:?}): {}", self.status, self.text)
@@ -77,9 +96,7 @@ impl Future for Call {
     fn poll(mut self: Pin<&mut Self>, context: &mut Context) -> Poll<Response> {
         Pin::new(&mut self.response).poll(context).map(|response| {
             self.id = 0;
-            response.unwrap_or_else(|_| {
-                Err(CallError { status: Status::NotSent, text: "the node has stopped".into() })
-            })
+            response.unwrap_or_else(|_| Err(CallError::new(Status::Unavailable, STOPPED)))
         })
     }
 }
@@ -96,20 +113,45 @@ impl Core {
     /// Cancels a call, or all snapshots of a group to a node if the id is 0.
     pub(crate) fn cancel(&self, node: u64, group: u64, id: u64) {
         let record = ffi::Record { kind: ffi::CANCEL, node, group, ..Default::default() };
-        let mut cancel = Writer::new(64);
-        cancel.header(ffi::CallHeader { record, id, ..Default::default() });
-        let _ = self.send::<ffi::Record>(cancel);
+        let header = ffi::CallHeader { record, id, ..Default::default() };
+        let _ = self.send_call(header, "", &[]);
+    }
+
+    /// Sends a call, a response or a cancellation, and returns the header that Hawser has completed.
+    fn send_call(
+        &self,
+        header: ffi::CallHeader,
+        endpoint: &str,
+        data: &[u8],
+    ) -> Result<ffi::CallHeader, SendError> {
+        self.send(Writer::call(header, endpoint, data)?)
+    }
+
+    /// Passes its result to a call, unless the call has ended.
+    pub(crate) fn end_call(&self, tag: u64, response: Response) {
+        let call = self.state.lock().unwrap().calls.remove(&tag);
+        if let Some(call) = call {
+            let _ = call.send(response);
+        }
     }
 }
 
+/// Converts a timeout for the C interface, in which 0 means that there is no limit.
+fn timeout_ms(timeout: Duration) -> u32 {
+    let rounded_up = timeout.as_nanos().div_ceil(1_000_000).max(1);
+    u32::try_from(rounded_up).unwrap_or(0)
+}
+
 impl Node {
-    /// Sends a request at once, and returns the future response.
+    /// Sends a request at once, and returns the future response. A timeout of 2^32 ms (49.7 days) or
+    /// more, such as [`Duration::MAX`], means that the call has no deadline.
     pub fn call(&self, node: u64, endpoint: &str, request: &[u8], lane: Lane, timeout: Duration) -> Call {
         let (ends, response) = oneshot::channel();
         let mut call = Call { core: self.core.clone(), id: 0, response };
         let tag = {
             let mut state = self.core.state.lock().unwrap();
-            if state.stopped {
+            if let Err(error) = state.check_running() {
+                let _ = ends.send(Err(error));
                 return call;
             }
             state.last_tag += 1;
@@ -117,22 +159,16 @@ impl Node {
             state.calls.insert(tag, ends);
             tag
         };
-        let mut record = Writer::new(64 + endpoint.len() + request.len() + 16);
-        record.header(ffi::CallHeader {
+        let header = ffi::CallHeader {
             record: ffi::Record { kind: ffi::CALL, node, ..Default::default() },
             tag,
-            timeout_ms: timeout.as_millis().clamp(1, u32::MAX.into()) as u32,
+            timeout_ms: timeout_ms(timeout),
             lane: lane as u32,
-            endpoint_bytes: endpoint.len() as u32,
-            data_bytes: request.len() as u32,
             ..Default::default()
-        });
-        record.bytes(endpoint.as_bytes());
-        record.bytes(request);
-        match self.core.send::<ffi::CallHeader>(record) {
+        };
+        match self.core.send_call(header, endpoint, request) {
             Ok(header) => call.id = header.id,
-            // Without a sender, the future ends with an error.
-            Err(_) => drop(self.core.state.lock().unwrap().calls.remove(&tag)),
+            Err(error) => self.core.end_call(tag, Err(CallError::refused(error))),
         }
         call
     }
@@ -158,35 +194,58 @@ impl Request {
         &self.core
     }
 
-    /// Sends the response.
+    /// Sends the response. If it is too large, the caller gets [`Status::ServerError`].
     pub fn respond(mut self, response: &[u8]) {
         self.end(0, response);
     }
 
-    /// Responds with an error. The text has at most 256 bytes.
+    /// Responds with an error, whose text is cut to 256 bytes. Only the caller's own node reports
+    /// `Unavailable`, `DeadlineExceeded`, `Cancelled` and `NotSent`, so these arrive as `ServerError`.
     pub fn fail(mut self, status: Status, text: &str) {
-        self.end(status as u32, text.as_bytes());
+        let mut bytes = text.len().min(TEXT_BYTES_MAX);
+        while !text.is_char_boundary(bytes) {
+            bytes -= 1;
+        }
+        self.end(status as u32, &text.as_bytes()[..bytes]);
     }
 
     fn end(&mut self, status: u32, data: &[u8]) {
-        let mut record = Writer::new(64 + data.len() + 8);
-        record.header(ffi::CallHeader {
+        let mut header = ffi::CallHeader {
             record: ffi::Record { kind: ffi::RESPONSE, ..Default::default() },
             id: std::mem::take(&mut self.id),
             status,
-            data_bytes: data.len() as u32,
             ..Default::default()
-        });
-        record.bytes(data);
-        // The caller notices if the response cannot be sent.
-        let _ = self.core.send::<ffi::Record>(record);
+        };
+        if let Err(error) = self.core.send_call(header, "", data) {
+            // A call whose response was refused is still open, and its caller waits.
+            header.status = Status::ServerError as u32;
+            let text = format!("the response of {} bytes cannot be sent: {error:?}", data.len());
+            let _ = self.core.send_call(header, "", text.as_bytes());
+        }
     }
 }
 
 impl Drop for Request {
     fn drop(&mut self) {
-        if self.id != 0 {
-            self.end(Status::ServerError as u32, b"the call was dropped");
+        if self.id == 0 {
+            return;
         }
+        let text = if std::thread::panicking() { "the handler has panicked" } else { "the call was dropped" };
+        self.end(Status::ServerError as u32, text.as_bytes());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn timeout_is_never_shortened() {
+        let longest = Duration::from_millis(u32::MAX.into());
+        assert_eq!(timeout_ms(Duration::ZERO), 1);
+        assert_eq!(timeout_ms(Duration::from_micros(1900)), 2);
+        assert_eq!(timeout_ms(longest), u32::MAX);
+        assert_eq!(timeout_ms(longest + Duration::from_millis(5)), 0);
+        assert_eq!(timeout_ms(Duration::MAX), 0);
     }
 }

@@ -1,39 +1,77 @@
 //! The event loop of a node, on tokio's poller.
 
 use crate::call::{CallError, Request, Status};
-use crate::node::{Core, Response};
+use crate::node::{Core, Response, STOPPED};
 use crate::record::Reader;
 use crate::snapshot::DATA_GROUP;
 use crate::{ffi, Handler, Message};
+use std::any::Any;
 use std::io;
 use std::os::fd::{AsRawFd, BorrowedFd, OwnedFd};
+use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::PathBuf;
 use std::ptr;
 use std::sync::Arc;
 use tokio::io::unix::AsyncFd;
 use tokio::io::Interest;
+use tokio::sync::watch;
 
-/// Returns a descriptor that is readable when the node has work.
-pub(crate) fn watch(core: &Arc<Core>) -> io::Result<AsyncFd<OwnedFd>> {
-    // SAFETY: the descriptor exists as long as the node. The duplicate can exist longer.
-    let own = unsafe { BorrowedFd::borrow_raw(ffi::hawser_descriptor(core.pointer())) };
-    let own = own.try_clone_to_owned()?;
-    // SAFETY: an `OwnedFd` has the same descriptor until it is dropped.
-    Ok(unsafe { AsyncFd::register_with_interest(own, Interest::READABLE) }?)
+/// The level of log lines that report errors.
+const ERROR: u8 = 2;
+
+/// Passes the records of a node to its handler. One task owns it. Dropping it stops the node, because
+/// a node without an event loop neither responds nor notices that a deadline has passed.
+pub(crate) struct EventLoop<H: Handler> {
+    core: Arc<Core>,
+    /// Readable when the node has work.
+    descriptor: AsyncFd<OwnedFd>,
+    /// None after a panic, which can leave the state of the handler half changed.
+    handler: Option<H>,
+    /// Dropped last, which ends [`crate::Node::shutdown`].
+    _ends: watch::Sender<bool>,
 }
 
-/// Runs until the node has stopped.
-pub(crate) async fn run(core: &Arc<Core>, descriptor: &AsyncFd<OwnedFd>, handler: &impl Handler) {
-    while let Ok(mut ready) = descriptor.readable().await {
-        loop {
-            match turn(core, handler) {
-                ..=-1 => return core.fail(),
-                1.. if has_work(descriptor) => tokio::task::yield_now().await,
-                _ => break,
+/// Handles the last records of a node that has lost its handler: deletes snapshots, and fails calls.
+struct NoHandler;
+
+impl Handler for NoHandler {
+    fn call(&self, request: Request) {
+        request.fail(Status::ServerError, STOPPED);
+    }
+    fn log(&self, _level: u8, _text: &str) {}
+}
+
+impl<H: Handler> EventLoop<H> {
+    pub(crate) fn new(core: Arc<Core>, handler: H, ends: watch::Sender<bool>) -> io::Result<Self> {
+        // SAFETY: the descriptor exists as long as the node. The duplicate can exist longer.
+        let own = unsafe { BorrowedFd::borrow_raw(ffi::hawser_descriptor(core.pointer())) };
+        let own = own.try_clone_to_owned()?;
+        // SAFETY: an `OwnedFd` has the same descriptor until it is dropped.
+        let descriptor = unsafe { AsyncFd::register_with_interest(own, Interest::READABLE) }?;
+        Ok(EventLoop { core, descriptor, handler: Some(handler), _ends: ends })
+    }
+
+    /// Runs until the node has stopped.
+    pub(crate) async fn run(mut self) {
+        while let Ok(mut ready) = self.descriptor.readable().await {
+            loop {
+                match turn(&self.core, &mut self.handler) {
+                    ..=-1 => return self.core.fail(STOPPED),
+                    1.. if has_work(&self.descriptor) => tokio::task::yield_now().await,
+                    _ => break,
+                }
             }
+            // An event that has arrived since `readable` is kept.
+            ready.clear_ready();
         }
-        // An event that has arrived since `readable` is kept.
-        ready.clear_ready();
+    }
+}
+
+impl<H: Handler> Drop for EventLoop<H> {
+    fn drop(&mut self) {
+        self.core.stop_because("the node has stopped, because its tokio runtime has ended");
+        // The remaining records can name files of snapshots.
+        while turn(&self.core, &mut None::<H>) > 0 {}
     }
 }
 
@@ -45,21 +83,42 @@ fn has_work(descriptor: &impl AsRawFd) -> bool {
 }
 
 /// Runs one turn. Returns the number of bytes in records, or a negative number if the node has stopped.
-fn turn(core: &Arc<Core>, handler: &impl Handler) -> i64 {
+fn turn(core: &Arc<Core>, handler: &mut Option<impl Handler>) -> i64 {
     let mut first = ptr::null();
     // SAFETY: the records are valid until the next call of this function.
     let bytes = unsafe { ffi::hawser_borrow(core.pointer(), &mut first, 0) };
-    if bytes <= 0 {
+    let Ok(length @ 1..) = usize::try_from(bytes) else {
         return bytes;
-    }
-    let mut records = unsafe { std::slice::from_raw_parts(first.cast::<u8>(), bytes as usize) };
+    };
+    let mut records = unsafe { std::slice::from_raw_parts(first.cast::<u8>(), length) };
     while !records.is_empty() {
         let header: ffi::Record = Reader::new(records).header();
         let (record, rest) = records.split_at(header.bytes as usize);
-        handle(core, handler, &header, record);
         records = rest;
+        let Some(current) = handler else {
+            handle(core, &NoHandler, &header, record);
+            continue;
+        };
+        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| handle(core, current, &header, record))) {
+            let reason =
+                format!("the node has stopped, because its handler has panicked: {}", text_of(&*panic));
+            core.stop_because(&reason);
+            log(current, ERROR, &reason);
+            *handler = None;
+        }
     }
     bytes
+}
+
+/// Returns the message of a panic.
+fn text_of(panic: &(dyn Any + Send)) -> &str {
+    let formatted = panic.downcast_ref::<String>().map(String::as_str);
+    formatted.or(panic.downcast_ref::<&str>().copied()).unwrap_or("no message")
+}
+
+/// Passes a line to the handler. A panic loses only the line, because `eprintln!` panics if a disk is full.
+fn log(handler: &impl Handler, level: u8, text: &str) {
+    let _ = catch_unwind(AssertUnwindSafe(|| handler.log(level, text)));
 }
 
 fn handle(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, record: &[u8]) {
@@ -97,10 +156,7 @@ fn handle_call(core: &Arc<Core>, handler: &impl Handler, record: &[u8]) {
             Err(CallError { status: Status::from(status), text: String::from_utf8_lossy(&data).into_owned() })
         }
     };
-    let call = core.state.lock().unwrap().calls.remove(&header.tag);
-    if let Some(call) = call {
-        let _ = call.send(response);
-    }
+    core.end_call(header.tag, response);
 }
 
 fn handle_event(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, record: &[u8]) {
@@ -131,7 +187,7 @@ fn handle_event(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, 
         ffi::SNAPSHOT_HANDLED => end_snapshot(Ok(Vec::new())),
         ffi::WRITABLE => handler.writable(header.node),
         ffi::REFUSED => handler.refused(header.node, &text),
-        ffi::LOG => handler.log(event.messages as u8, &text),
+        ffi::LOG => log(handler, u8::try_from(event.messages).unwrap_or(ERROR), &text),
         _ => {}
     }
 }

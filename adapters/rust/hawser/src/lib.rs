@@ -19,6 +19,9 @@
 //!
 //! The crate needs an installed Hawser, which pkg-config finds.
 
+// These macros block or panic if their file does not accept a line.
+#![deny(clippy::print_stderr, clippy::print_stdout)]
+
 mod call;
 mod event_loop;
 mod ffi;
@@ -26,6 +29,7 @@ mod message;
 mod node;
 mod record;
 mod snapshot;
+mod stderr;
 
 pub use call::{Call, CallError, Lane, Request, Status};
 pub use message::{Entry, Message};
@@ -33,7 +37,7 @@ pub use node::{id_of, Error, Node, Options, SendError};
 use std::path::PathBuf;
 
 /// Receives what happens at a node. One task calls the functions, one at a time, so they must not
-/// block.
+/// block. A panic in a function other than [`Handler::log`] stops the node.
 pub trait Handler: Send + Sync + 'static {
     /// Handles a message.
     fn message(&self, _from: u64, _group: u64, _message: Message) {}
@@ -54,8 +58,9 @@ pub trait Handler: Send + Sync + 'static {
     /// Reports that a node does not accept this node. If the reason begins with `peer_removed`, this
     /// node was removed from the cluster.
     fn refused(&self, _node: u64, _reason: &str) {}
-    /// Handles a log line. The levels are 0 for information, 1 for warnings and 2 for errors.
+    /// Handles a log line. The levels are 0 for information, 1 for warnings and 2 for errors. By default,
+    /// another thread writes the line to stderr, and the line is dropped if stderr does not accept it.
     fn log(&self, _level: u8, text: &str) {
-        eprintln!("hawser: {text}");
+        stderr::write_line(text);
     }
 }

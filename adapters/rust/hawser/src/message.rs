@@ -1,5 +1,5 @@
-use crate::ffi;
-use crate::record::{Reader, Writer};
+use crate::record::{length, total_bytes, Reader, Writer, PADDING_MAX};
+use crate::{ffi, SendError};
 
 /// A Raft message, with the fields and the numbers of etcd's `raftpb.Message`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -34,10 +34,18 @@ pub struct Entry {
 }
 
 impl Message {
-    pub(crate) fn write(&self, node: u64, group: u64) -> Writer {
-        let data: usize = self.entries.iter().map(|entry| entry.data.len() + 32).sum();
-        let mut record =
-            Writer::new(160 + data + self.context.len() + self.metadata.len() + self.snapshot.len());
+    /// Returns an upper bound for the size of the record of the message.
+    fn record_bytes(&self) -> Result<usize, SendError> {
+        let others = [&self.context, &self.metadata, &self.snapshot];
+        let parts = self.entries.iter().map(|entry| &entry.data).chain(others);
+        let data = total_bytes(parts.map(Vec::as_slice))?;
+        let header = size_of::<ffi::MessageHeader>() + others.len() * PADDING_MAX;
+        let entries = self.entries.len().saturating_mul(size_of::<ffi::EntryHeader>() + PADDING_MAX);
+        Ok(entries.saturating_add(header + data))
+    }
+
+    pub(crate) fn write(&self, node: u64, group: u64) -> Result<Writer, SendError> {
+        let mut record = Writer::new(self.record_bytes()?)?;
         record.header(ffi::MessageHeader {
             record: ffi::Record { kind: ffi::MESSAGE, node, group, ..Default::default() },
             kind: self.kind,
@@ -50,24 +58,24 @@ impl Message {
             commit: self.commit,
             reject_hint: self.reject_hint,
             vote: self.vote,
-            entries: self.entries.len() as u32,
-            context_bytes: self.context.len() as u32,
-            metadata_bytes: self.metadata.len() as u32,
-            snapshot_bytes: self.snapshot.len() as u32,
+            entries: length(self.entries.len())?,
+            context_bytes: length(self.context.len())?,
+            metadata_bytes: length(self.metadata.len())?,
+            snapshot_bytes: length(self.snapshot.len())?,
         });
         for entry in &self.entries {
             record.header(ffi::EntryHeader {
                 term: entry.term,
                 index: entry.index,
                 kind: entry.kind,
-                data_bytes: entry.data.len() as u32,
+                data_bytes: length(entry.data.len())?,
             });
             record.bytes(&entry.data);
         }
         record.bytes(&self.context);
         record.bytes(&self.metadata);
         record.bytes(&self.snapshot);
-        record
+        Ok(record)
     }
 
     pub(crate) fn read(record: &[u8]) -> Self {

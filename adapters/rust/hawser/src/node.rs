@@ -1,5 +1,5 @@
 use crate::call::{CallError, Status};
-use crate::event_loop;
+use crate::event_loop::EventLoop;
 use crate::message::Message;
 use crate::record::Writer;
 use crate::{ffi, Handler};
@@ -7,6 +7,7 @@ use std::collections::{HashMap, HashSet};
 use std::ffi::{c_char, CStr, CString};
 use std::fmt;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{oneshot, watch};
@@ -63,12 +64,17 @@ impl fmt::Display for SendError {
 }
 impl std::error::Error for SendError {}
 
+/// The reason for which calls fail after a shutdown or a drop.
+pub(crate) const STOPPED: &str = "the node has stopped";
+
 pub(crate) type Response = Result<Vec<u8>, CallError>;
 
 /// The part of a node that its event loop and its calls share.
 pub(crate) struct Core {
     node: *mut ffi::HawserNode,
     pub(crate) state: Mutex<State>,
+    /// True if a thread has begun to stop the node.
+    stopping: AtomicBool,
 }
 
 // SAFETY: every function of the C interface can be called on any thread at any time.
@@ -85,7 +91,18 @@ pub(crate) struct State {
     /// The number and the file of the data for the next call of a node.
     pub(crate) data: HashMap<u64, (u64, PathBuf)>,
     pub(crate) connected: HashSet<u64>,
-    pub(crate) stopped: bool,
+    /// The reason for which the node has stopped.
+    stopped: Option<String>,
+}
+
+impl State {
+    /// Returns the error for a new call or snapshot if the node has stopped.
+    pub(crate) fn check_running(&self) -> Result<(), CallError> {
+        match &self.stopped {
+            Some(reason) => Err(CallError::new(Status::NotSent, reason)),
+            None => Ok(()),
+        }
+    }
 }
 
 impl Drop for Core {
@@ -102,7 +119,7 @@ impl Core {
 
     /// Sends a record, and returns the header that Hawser has completed.
     pub(crate) fn send<T: Copy>(&self, mut record: Writer) -> Result<T, SendError> {
-        let (first, bytes) = record.finish();
+        let (first, bytes) = record.finish()?;
         // SAFETY: the record has this size.
         if unsafe { ffi::hawser_send(self.node, first.cast(), bytes) } < 0 {
             return Err(SendError::Malformed);
@@ -118,20 +135,42 @@ impl Core {
         }
     }
 
-    /// Ends everything that waits for other nodes, because the event loop has ended.
-    pub(crate) fn fail(&self) {
+    /// Ends everything that waits for other nodes, and refuses new calls. Only the first reason counts.
+    pub(crate) fn fail(&self, reason: &str) {
         let mut state = self.state.lock().unwrap();
-        state.stopped = true;
-        state.connected.clear();
+        let reason = state.stopped.get_or_insert_with(|| reason.into()).clone();
         let calls = std::mem::take(&mut state.calls).into_values();
-        for ended in calls.chain(std::mem::take(&mut state.snapshots).into_values()) {
-            let _ =
-                ended.send(Err(CallError { status: Status::NotSent, text: "the node has stopped".into() }));
+        let snapshots = std::mem::take(&mut state.snapshots).into_values();
+        let data = std::mem::take(&mut state.data).into_values();
+        drop(state);
+        for ended in calls.chain(snapshots) {
+            // The peer may have executed the call.
+            let _ = ended.send(Err(CallError::new(Status::Unavailable, &reason)));
+        }
+        for (_, path) in data {
+            let _ = std::fs::remove_file(path);
+        }
+    }
+
+    /// Ends all calls and snapshots with `reason`, and stops the node.
+    pub(crate) fn stop_because(&self, reason: &str) {
+        self.fail(reason);
+        self.stop();
+    }
+
+    /// Closes the port and all connections. Returns at once if another thread stops the node, because
+    /// that thread can wait for its whole patience.
+    fn stop(&self) {
+        if !self.stopping.swap(true, Ordering::Relaxed) {
+            // SAFETY: the node exists as long as its core.
+            unsafe { ffi::hawser_stop(self.node, 0) }
         }
     }
 }
 
-/// A member of a cluster. Clones are the same node, which stops when the last one is dropped.
+/// A member of a cluster. Clones are the same node, which stops when the last one is dropped. That drop
+/// blocks until the connections are closed; [`Node::shutdown`] does not block. The node also stops when
+/// its runtime ends or its handler panics.
 #[derive(Clone)]
 pub struct Node {
     pub(crate) core: Arc<Core>,
@@ -146,8 +185,7 @@ struct Stops {
 
 impl Drop for Stops {
     fn drop(&mut self) {
-        // SAFETY: the node exists as long as its core. The event loop ends and drops it.
-        unsafe { ffi::hawser_stop(self.core.node, 0) }
+        self.core.stop();
     }
 }
 
@@ -162,14 +200,10 @@ impl Node {
         if node.is_null() {
             return Err(error_in(&reason));
         }
-        let core = Arc::new(Core { node, state: Mutex::default() });
-        let descriptor = event_loop::watch(&core).map_err(|error| Error(error.to_string()))?;
+        let core = Arc::new(Core { node, state: Mutex::default(), stopping: AtomicBool::new(false) });
         let (ends, ended) = watch::channel(false);
-        let runs = core.clone();
-        tokio::spawn(async move {
-            event_loop::run(&runs, &descriptor, &handler).await;
-            drop(ends);
-        });
+        let event_loop = EventLoop::new(core.clone(), handler, ends);
+        tokio::spawn(event_loop.map_err(|error| Error(error.to_string()))?.run());
         Ok(Node { core: core.clone(), stops: Arc::new(Stops { core, ended }) })
     }
 
@@ -210,7 +244,8 @@ impl Node {
 
     /// Returns true if the node is connected with a peer.
     pub fn is_connected(&self, peer: u64) -> bool {
-        self.core.state.lock().unwrap().connected.contains(&peer)
+        let state = self.core.state.lock().unwrap();
+        state.stopped.is_none() && state.connected.contains(&peer)
     }
 
     /// Returns the state of the node as JSON.
@@ -236,17 +271,27 @@ impl Node {
     /// Sends a message of a group to a node, and never blocks. [`Handler::unreachable`] reports
     /// messages that were lost afterwards.
     pub fn send(&self, node: u64, group: u64, message: &Message) -> Result<(), SendError> {
-        self.core.send::<ffi::Record>(message.write(node, group)).map(|_| ())
+        self.core.send::<ffi::Record>(message.write(node, group)?).map(|_| ())
     }
 
     /// Waits until the peers have received all messages, at most for `patience`, and closes all
-    /// connections. Returns after the last call of the handler.
+    /// connections. Returns after the last call of the handler. If the future is dropped, the shutdown
+    /// continues.
     pub async fn shutdown(&self, patience: Duration) {
-        let core = self.core.clone();
-        let patience_ms = patience.as_millis().try_into().unwrap_or(u32::MAX);
-        // SAFETY: the node exists as long as its core.
-        let stop = move || unsafe { ffi::hawser_stop(core.node, patience_ms) };
-        let _ = tokio::task::spawn_blocking(stop).await;
+        if !self.core.stopping.swap(true, Ordering::Relaxed) {
+            let core = self.core.clone();
+            let patience_ms = patience.as_millis().try_into().unwrap_or(u32::MAX);
+            let stop = move |patience_ms| {
+                // SAFETY: the node exists as long as its core.
+                unsafe { ffi::hawser_stop(core.pointer(), patience_ms) }
+            };
+            let on_thread = stop.clone();
+            // With `spawn_blocking`, the end of the runtime would wait for the patience.
+            let thread = std::thread::Builder::new().name("hawser-stop".into());
+            if thread.spawn(move || on_thread(patience_ms)).is_err() {
+                stop(0);
+            }
+        }
         let _ = self.stops.ended.clone().wait_for(|ended| *ended).await;
     }
 }

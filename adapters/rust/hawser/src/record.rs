@@ -1,7 +1,26 @@
 //! Writes and reads records.
 
-use crate::ffi;
+use crate::{ffi, SendError};
 use std::mem::size_of;
+
+/// The largest value of the option `message_bytes_max`. No node accepts more bytes in one message.
+const MESSAGE_BYTES_MAX: usize = 500 << 20;
+/// The most bytes that follow a part of a record to align the next part.
+pub(crate) const PADDING_MAX: usize = 7;
+
+/// Converts a length or a count for a field of a record.
+pub(crate) fn length(length: usize) -> Result<u32, SendError> {
+    u32::try_from(length).map_err(|_| SendError::TooLarge)
+}
+
+/// Returns the total size of the parts of a message, or an error if no node accepts that size.
+pub(crate) fn total_bytes<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Result<usize, SendError> {
+    let total = parts.into_iter().map(<[u8]>::len).fold(0, usize::saturating_add);
+    if total > MESSAGE_BYTES_MAX {
+        return Err(SendError::TooLarge);
+    }
+    Ok(total)
+}
 
 /// A record that is written, aligned to 8 bytes.
 pub(crate) struct Writer {
@@ -9,8 +28,24 @@ pub(crate) struct Writer {
 }
 
 impl Writer {
-    pub(crate) fn new(bytes: usize) -> Self {
-        Writer { words: Vec::with_capacity(bytes.div_ceil(8) + 8) }
+    /// Reserves memory for a record. Fails if a record cannot have this size, or if there is no memory.
+    pub(crate) fn new(bytes: usize) -> Result<Self, SendError> {
+        length(bytes)?;
+        let mut words = Vec::new();
+        words.try_reserve_exact(bytes.div_ceil(8)).map_err(|_| SendError::TooLarge)?;
+        Ok(Writer { words })
+    }
+
+    /// Returns the record of a call, a response or a cancellation, and sets the lengths in its header.
+    pub(crate) fn call(mut header: ffi::CallHeader, endpoint: &str, data: &[u8]) -> Result<Self, SendError> {
+        let bytes = total_bytes([endpoint.as_bytes(), data])?;
+        header.endpoint_bytes = length(endpoint.len())?;
+        header.data_bytes = length(data.len())?;
+        let mut record = Writer::new(size_of::<ffi::CallHeader>() + bytes + 2 * PADDING_MAX)?;
+        record.header(header);
+        record.bytes(endpoint.as_bytes());
+        record.bytes(data);
+        Ok(record)
     }
 
     /// Appends a struct of the C interface, whose size is a multiple of 8.
@@ -34,11 +69,11 @@ impl Writer {
     }
 
     /// Sets the size in the header, and returns the first byte and the number of bytes.
-    pub(crate) fn finish(&mut self) -> (*mut u64, usize) {
+    pub(crate) fn finish(&mut self) -> Result<(*mut u64, usize), SendError> {
         let bytes = self.words.len() * 8;
         // SAFETY: each record begins with an `ffi::Record`.
-        unsafe { (*self.words.as_mut_ptr().cast::<ffi::Record>()).bytes = bytes as u32 }
-        (self.words.as_mut_ptr(), bytes)
+        unsafe { (*self.words.as_mut_ptr().cast::<ffi::Record>()).bytes = length(bytes)? }
+        Ok((self.words.as_mut_ptr(), bytes))
     }
 
     /// Returns a struct at the beginning of the record.

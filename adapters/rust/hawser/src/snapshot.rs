@@ -2,14 +2,15 @@
 
 use crate::call::{CallError, Lane, Request, Status};
 use crate::ffi;
-use crate::node::{Core, Node, Response};
+use crate::node::{Core, Node, Response, STOPPED};
+use crate::record::total_bytes;
 use crate::Message;
 use std::fs::{remove_file, File};
 use std::io;
 use std::os::fd::IntoRawFd;
 use std::path::PathBuf;
 use std::time::Duration;
-use tokio::io::{AsyncRead, BufReader};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::unix::pipe;
 use tokio::sync::oneshot;
 
@@ -22,16 +23,32 @@ const DATA_ENDPOINT: &str = "hawser.data";
 /// The bytes that are read from the source of a snapshot at a time.
 const COPY_BYTES: usize = 256 << 10;
 
-fn failed(status: Status, text: impl ToString) -> CallError {
-    CallError { status, text: text.to_string() }
-}
-
 /// The pipe of a snapshot. Dropping it cancels the snapshot, unless it has ended.
 struct Sending<'a> {
     core: &'a Core,
     to: (u64, u64),
     pipe: Option<pipe::Sender>, // None after all data.
     ended: bool,
+}
+
+impl Sending<'_> {
+    /// Copies `data` into the pipe, and closes the pipe at the end of the data. Returns Ok without closing
+    /// it if Hawser has closed the other end, because the result of the snapshot then has the reason.
+    async fn copy(&mut self, data: &mut (impl AsyncRead + Unpin)) -> io::Result<()> {
+        let mut buffer = vec![0; COPY_BYTES];
+        while let Some(pipe) = &mut self.pipe {
+            let bytes = data.read(&mut buffer).await?;
+            if bytes == 0 {
+                self.pipe = None;
+                break;
+            }
+            match pipe.write_all(&buffer[..bytes]).await {
+                Err(error) if error.kind() == io::ErrorKind::BrokenPipe => break,
+                written => written?,
+            }
+        }
+        Ok(())
+    }
 }
 
 impl Drop for Sending<'_> {
@@ -55,52 +72,42 @@ impl Node {
         message: &Message,
         data: &mut (impl AsyncRead + Unpin),
     ) -> Result<(), CallError> {
-        let (ends, mut ended) = oneshot::channel();
-        {
-            let mut state = self.core.state.lock().unwrap();
-            if state.stopped || state.snapshots.contains_key(&(node, group)) {
-                return Err(failed(Status::NotSent, "the node has stopped, or sends another snapshot"));
-            }
-            state.snapshots.insert((node, group), ends);
-        }
-        let pipe = self.start_snapshot(node, group, message).map_err(|error| {
+        let mut ended = self.core.add_snapshot((node, group)).await?;
+        let pipe = self.start_snapshot(node, group, message).inspect_err(|_| {
             self.core.state.lock().unwrap().snapshots.remove(&(node, group));
-            failed(Status::NotSent, error)
         })?;
-        let mut sending = Sending { core: &self.core, to: (node, group), pipe: None, ended: false };
-        let mut data = BufReader::with_capacity(COPY_BYTES, data);
+        let mut sending = Sending { core: &self.core, to: (node, group), pipe: Some(pipe), ended: false };
         let result = tokio::select! {
             result = &mut ended => result,
-            copied = tokio::io::copy_buf(&mut data, sending.pipe.insert(pipe)) => match copied {
-                // If the transfer has failed, Hawser closes the pipe, and the result has the reason.
-                Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-                    return Err(failed(Status::RequestError, error));
-                }
-                _ => {
-                    sending.pipe = None;
-                    ended.await
-                }
-            },
+            copied = sending.copy(data) => {
+                copied.map_err(|error| CallError::new(Status::RequestError, error))?;
+                ended.await
+            }
         };
-        sending.ended = true;
-        result.map_or_else(|_| Err(failed(Status::NotSent, "stopped")), |result| result.map(drop))
+        let result = result.unwrap_or_else(|_| Err(CallError::new(Status::Unavailable, STOPPED)));
+        // A node that has failed reports the result before Hawser ends the transfer, so it needs the
+        // cancellation. Otherwise, a cancellation could end the next snapshot of the group.
+        sending.ended = self.core.state.lock().unwrap().check_running().is_ok();
+        result.map(drop)
     }
 
-    fn start_snapshot(&self, node: u64, group: u64, message: &Message) -> io::Result<pipe::Sender> {
-        let (sender, receiver) = pipe::pipe()?;
-        let fd = receiver.into_blocking_fd()?.into_raw_fd();
-        let mut record = message.write(node, group);
-        let (first, _) = record.finish();
+    fn start_snapshot(&self, node: u64, group: u64, message: &Message) -> Result<pipe::Sender, CallError> {
+        let not_sent = |error| CallError::new(Status::NotSent, error);
+        let mut record = message.write(node, group).map_err(CallError::refused)?;
+        let (first, _) = record.finish().map_err(CallError::refused)?;
+        let (sender, receiver) = pipe::pipe().map_err(not_sent)?;
+        let fd = receiver.into_blocking_fd().map_err(not_sent)?.into_raw_fd();
         // SAFETY: the record is complete, and Hawser closes the descriptor.
         match unsafe { ffi::hawser_send_snapshot(self.core.pointer(), first.cast_const().cast(), fd) } {
             0 => Ok(sender),
-            _ => Err(io::Error::new(io::ErrorKind::InvalidInput, "the message is not a MsgSnap")),
+            _ => Err(CallError::new(Status::NotSent, "the message is not a MsgSnap")),
         }
     }
 
     /// Sends data and a request, and waits for the response. The data can have any size, and arrive as
     /// [`Request::file`]. The peer needs the option `snapshot_directory`, and `hawser.data` among its
-    /// `endpoints`. One call of this kind can be made to a node at a time.
+    /// `endpoints`. One call of this kind can be made to a node at a time. The timeout begins when the
+    /// peer has all data.
     pub async fn call_with_data(
         &self,
         node: u64,
@@ -109,20 +116,46 @@ impl Node {
         data: &mut (impl AsyncRead + Unpin),
         timeout: Duration,
     ) -> Response {
+        let Ok(length) = u8::try_from(endpoint.len()) else {
+            return Err(CallError::new(Status::NotSent, "the name of the endpoint has more than 255 bytes"));
+        };
         let number = {
             let mut state = self.core.state.lock().unwrap();
             state.last_tag += 1;
             state.last_tag
         };
+        let parts = [&number.to_le_bytes()[..], &[length], endpoint.as_bytes(), request];
+        total_bytes(parts).map_err(CallError::refused)?;
         let message = Message { kind: 7, index: number, ..Default::default() };
         self.send_snapshot(node, DATA_GROUP, &message, data).await?;
-        let length = [endpoint.len() as u8];
-        let call = [&number.to_le_bytes()[..], &length, endpoint.as_bytes(), request].concat();
-        self.call(node, DATA_ENDPOINT, &call, Lane::Normal, timeout).await
+        self.call(node, DATA_ENDPOINT, &parts.concat(), Lane::Normal, timeout).await
     }
 }
 
 impl Core {
+    /// Registers a snapshot for a node and a group, and returns the receiver of its result. First waits
+    /// for the result of an earlier snapshot whose future was dropped.
+    async fn add_snapshot(&self, to: (u64, u64)) -> Result<oneshot::Receiver<Response>, CallError> {
+        loop {
+            let (ends, ended) = oneshot::channel();
+            let earlier = {
+                let mut state = self.state.lock().unwrap();
+                state.check_running()?;
+                if state.snapshots.get(&to).is_some_and(|earlier| !earlier.is_closed()) {
+                    return Err(CallError::new(
+                        Status::NotSent,
+                        "the node sends another snapshot of this group",
+                    ));
+                }
+                state.snapshots.insert(to, ends)
+            };
+            if earlier.is_none() {
+                return Ok(ended);
+            }
+            let _ = ended.await;
+        }
+    }
+
     /// Keeps the file for the next call of a node.
     pub(crate) fn keep_data(&self, from: u64, number: u64, path: PathBuf) {
         let earlier = self.state.lock().unwrap().data.insert(from, (number, path));

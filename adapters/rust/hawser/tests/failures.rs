@@ -1,0 +1,383 @@
+//! Tests that every operation ends when a handler, a runtime or a source fails, and that nothing is sent
+//! of a request that is too large.
+
+use hawser::{CallError, Entry, Handler, Lane, Message, Node, Options, Request, SendError, Status};
+use std::future::Future;
+use std::io;
+use std::path::PathBuf;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll, Waker};
+use std::time::{Duration, Instant};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, DuplexStream, ReadBuf};
+use tokio::runtime::Runtime;
+use tokio::time::{sleep, timeout};
+
+const PATIENCE: Duration = Duration::from_secs(20);
+/// A time that no test waits for.
+const LONG: Duration = Duration::from_secs(600);
+/// A length whose lower 32 bits are the length of a small request.
+const HUGE: usize = (1 << 32) + 16;
+const STATUSES: [Status; 8] = [
+    Status::RequestError,
+    Status::ServerError,
+    Status::UnknownEndpoint,
+    Status::PermissionDenied,
+    Status::Unavailable,
+    Status::DeadlineExceeded,
+    Status::Cancelled,
+    Status::NotSent,
+];
+
+/// What a `Server` has received.
+#[derive(Default)]
+struct Received {
+    endpoints: Vec<String>,
+    held: Vec<Request>,
+    messages: usize,
+    snapshots: Vec<Vec<u8>>,
+    log: Vec<String>,
+}
+
+#[derive(Clone, Default)]
+struct Server(Arc<Mutex<Received>>);
+
+impl Server {
+    fn received(&self) -> std::sync::MutexGuard<'_, Received> {
+        self.0.lock().unwrap()
+    }
+}
+
+impl Handler for Server {
+    fn message(&self, _from: u64, _group: u64, message: Message) {
+        assert!(!message.reject, "a bug in the handler");
+        self.received().messages += 1;
+    }
+    fn snapshot(&self, _from: u64, _group: u64, _message: Message, path: PathBuf) {
+        self.received().snapshots.push(std::fs::read(&path).unwrap());
+        std::fs::remove_file(path).unwrap();
+    }
+    fn call(&self, request: Request) {
+        self.received().endpoints.push(request.endpoint.clone());
+        match request.endpoint.as_str() {
+            "hold" => self.received().held.push(request),
+            "panic" => panic!("a bug in the handler"),
+            _ => request.respond(b"ok"),
+        }
+    }
+    fn log(&self, _level: u8, text: &str) {
+        self.received().log.push(text.into());
+        panic!("the log cannot be written");
+    }
+}
+
+/// Returns the result of a future, which must end.
+async fn ended<T>(future: impl Future<Output = T>) -> T {
+    timeout(PATIENCE, future).await.expect("the operation has not ended")
+}
+
+async fn wait_until(condition: impl Fn() -> bool) {
+    let deadline = Instant::now() + PATIENCE;
+    while !condition() {
+        assert!(Instant::now() < deadline, "the condition has not become true");
+        sleep(Duration::from_millis(2)).await;
+    }
+}
+
+fn options(id: u64) -> Options {
+    Options::new(id, "test").set("endpoints", "ok,hold,panic,hawser.data")
+}
+
+/// Node 1 and node 2, which are connected, and their handlers.
+struct Pair {
+    a: Node,
+    b: Node,
+    at_a: Server,
+    at_b: Server,
+}
+
+async fn pair() -> Pair {
+    pair_on(&tokio::runtime::Handle::current()).await
+}
+
+/// Returns a pair whose node 1 runs on `runtime`.
+async fn pair_on(runtime: &tokio::runtime::Handle) -> Pair {
+    let (at_a, at_b) = (Server::default(), Server::default());
+    let a = {
+        let _entered = runtime.enter();
+        Node::new(&options(1), at_a.clone()).unwrap()
+    };
+    let b = Node::new(&options(2), at_b.clone()).unwrap();
+    b.set_peer(1, "").unwrap();
+    a.set_peer(2, &b.address()).unwrap();
+    wait_until(|| a.is_connected(2) && b.is_connected(1)).await;
+    Pair { a, b, at_a, at_b }
+}
+
+impl Pair {
+    /// Returns a call of node 1, and its request at node 2.
+    async fn open_call(&self) -> (hawser::Call, Request) {
+        let call = self.a.call(2, "hold", b"", Lane::Normal, LONG);
+        wait_until(|| !self.at_b.received().held.is_empty()).await;
+        (call, self.at_b.received().held.remove(0))
+    }
+
+    /// Checks that node 1 has stopped for `reason` while it waited for `call`, and that node 2 notices.
+    async fn expect_stopped(&self, call: hawser::Call, reason: &str) {
+        expect_error(ended(call).await, Status::Unavailable, reason);
+        expect_error(ended(self.a.call(2, "ok", b"", Lane::Normal, LONG)).await, Status::NotSent, reason);
+        let sent = ended(self.a.send_snapshot(2, 0, &snapshot(), &mut &b"data"[..])).await;
+        expect_error(sent, Status::NotSent, reason);
+        assert!(!self.a.is_connected(2));
+        wait_until(|| !self.b.is_connected(1)).await;
+        ended(self.a.shutdown(LONG)).await;
+        assert_eq!(self.a.send(2, 0, &heartbeat()), Err(SendError::Stopped));
+    }
+
+    /// Sends a snapshot, and checks that node 2 has received no other one.
+    async fn expect_only_next_snapshot(&self, group: u64) {
+        ended(self.a.send_snapshot(2, group, &snapshot(), &mut &b"whole"[..])).await.unwrap();
+        wait_until(|| !self.at_b.received().snapshots.is_empty()).await;
+        assert!(self.at_b.received().snapshots == [b"whole"]);
+    }
+}
+
+#[track_caller]
+fn expect_error<T: std::fmt::Debug>(result: Result<T, CallError>, status: Status, text: &str) {
+    let error = result.unwrap_err();
+    assert!(error.status == status && error.text.contains(text), "{error}");
+}
+
+fn heartbeat() -> Message {
+    Message { kind: 8, ..Default::default() }
+}
+
+fn snapshot() -> Message {
+    Message { kind: 7, term: 1, index: 5, ..Default::default() }
+}
+
+/// Starts a snapshot to node 2 in a task, and returns when its source has stalled.
+async fn stall_snapshot(
+    node: &Node,
+    group: u64,
+) -> (tokio::task::JoinHandle<Result<(), CallError>>, DuplexStream) {
+    let (mut writer, mut source) = tokio::io::duplex(4096);
+    let node = node.clone();
+    let task = tokio::spawn(async move { node.send_snapshot(2, group, &snapshot(), &mut source).await });
+    // The pipe to Hawser holds less, so Hawser has begun to read.
+    ended(writer.write_all(&[7; 200_000])).await.unwrap();
+    (task, writer)
+}
+
+#[tokio::test]
+async fn panic_in_call_stops_node_with_reason() {
+    let pair = pair().await;
+    let (call, _request) = pair.open_call().await;
+    let panicked = ended(pair.b.call(1, "panic", b"", Lane::Normal, LONG)).await;
+    expect_error(panicked, Status::ServerError, "the handler has panicked");
+    pair.expect_stopped(call, "a bug in the handler").await;
+    assert!(pair.at_a.received().log.iter().any(|line| line.contains("a bug in the handler")));
+}
+
+#[tokio::test]
+async fn panic_in_message_stops_node_and_its_snapshots() {
+    let pair = pair().await;
+    let (call, _request) = pair.open_call().await;
+    let (stalled, _writer) = stall_snapshot(&pair.a, 1).await;
+    pair.b.send(1, 0, &Message { reject: true, ..heartbeat() }).unwrap();
+    expect_error(ended(stalled).await.unwrap(), Status::Unavailable, "a bug in the handler");
+    pair.expect_stopped(call, "a bug in the handler").await;
+    assert!(pair.at_b.received().snapshots.is_empty());
+}
+
+#[tokio::test]
+async fn panic_in_log_does_not_stop_node() {
+    let pair = pair().await;
+    pair.at_a.received().log.clear();
+    pair.b.remove_peer(1);
+    wait_until(|| !pair.at_a.received().log.is_empty()).await;
+    pair.b.set_peer(1, "").unwrap();
+    while let Err(error) = ended(pair.a.call(2, "ok", b"", Lane::Normal, LONG)).await {
+        assert!(!error.text.contains("stopped"), "{error}");
+        sleep(Duration::from_millis(10)).await;
+    }
+}
+
+#[tokio::test]
+async fn end_of_runtime_stops_node_with_reason() {
+    let runtime = Runtime::new().unwrap();
+    let pair = pair_on(runtime.handle()).await;
+    let (call, _request) = pair.open_call().await;
+    runtime.shutdown_background();
+    pair.expect_stopped(call, "runtime has ended").await;
+}
+
+#[test]
+fn node_whose_event_loop_never_ran_stops_with_its_runtime() {
+    let idle = tokio::runtime::Builder::new_current_thread().enable_io().build().unwrap();
+    let entered = idle.enter();
+    let node = Node::new(&options(1), Server::default()).unwrap();
+    drop(entered);
+    drop(idle);
+    let mut call = node.call(2, "ok", b"", Lane::Normal, LONG);
+    let Poll::Ready(result) = Pin::new(&mut call).poll(&mut Context::from_waker(Waker::noop())) else {
+        panic!("the call waits");
+    };
+    expect_error(result, Status::NotSent, "runtime has ended");
+}
+
+#[tokio::test]
+async fn failure_with_each_status_ends_call() {
+    let pair = pair().await;
+    for (number, status) in STATUSES.into_iter().enumerate() {
+        let (call, request) = pair.open_call().await;
+        request.fail(status, "try again");
+        expect_error(ended(call).await, if number < 4 { status } else { Status::ServerError }, "try again");
+    }
+}
+
+#[tokio::test]
+async fn long_text_of_failure_is_cut_between_characters() {
+    let pair = pair().await;
+    let (call, request) = pair.open_call().await;
+    request.fail(Status::RequestError, &"€".repeat(100));
+    assert_eq!(ended(call).await.unwrap_err().text, "€".repeat(85));
+}
+
+// The zeros of the huge vectors need no memory as long as nobody copies them.
+
+#[tokio::test]
+async fn huge_response_ends_call() {
+    let pair = pair().await;
+    let (call, request) = pair.open_call().await;
+    request.respond(&vec![0; HUGE]);
+    expect_error(ended(call).await, Status::ServerError, "TooLarge");
+}
+
+#[tokio::test]
+async fn nothing_of_huge_request_or_message_is_sent() {
+    let pair = pair().await;
+    let huge = || vec![0; HUGE];
+    expect_error(pair.a.call(2, "hold", &huge(), Lane::Normal, PATIENCE).await, Status::NotSent, "too large");
+    let messages = [
+        Message {
+            kind: 3,
+            entries: vec![Entry { data: huge(), ..Default::default() }],
+            ..Default::default()
+        },
+        Message { context: huge(), ..snapshot() },
+        Message { metadata: huge(), ..snapshot() },
+        Message { snapshot: huge(), ..snapshot() },
+    ];
+    let mut data = &b"data"[..];
+    for message in messages {
+        assert_eq!(pair.a.send(2, 0, &message), Err(SendError::TooLarge));
+        expect_error(pair.a.send_snapshot(2, 0, &message, &mut data).await, Status::NotSent, "too large");
+    }
+    let result = pair.a.call_with_data(2, "ok", &huge(), &mut data, PATIENCE).await;
+    expect_error(result, Status::NotSent, "too large");
+    assert_eq!(data, b"data");
+    pair.a.call(2, "ok", b"", Lane::Bulk, PATIENCE).await.unwrap();
+    assert_eq!(pair.at_b.received().endpoints, ["ok"]);
+    assert_eq!(pair.at_b.received().messages, 0);
+    pair.expect_only_next_snapshot(0).await;
+}
+
+/// The crates refuse more than 500 MiB without asking the library.
+#[tokio::test]
+async fn no_node_accepts_messages_above_500_mib() {
+    let queues =
+        options(1).set("append_queue_bytes_max", "1000000000").set("bulk_queue_bytes_max", "1000000000");
+    let node = |bytes: u32| {
+        Node::new(&queues.clone().set("message_bytes_max", &bytes.to_string()), Server::default())
+    };
+    assert!(node(500 << 20).is_ok());
+    assert!(node((500 << 20) + 1).is_err());
+}
+
+#[tokio::test]
+async fn call_with_data_refuses_endpoint_above_255_bytes() {
+    let pair = pair().await;
+    let (longest, cut_to_ok) = ("x".repeat(255), format!("ok{}", "x".repeat(256)));
+    let result = pair.a.call_with_data(2, &cut_to_ok, b"", &mut &b"data"[..], PATIENCE).await;
+    expect_error(result, Status::NotSent, "endpoint");
+    pair.a.call_with_data(2, &longest, b"", &mut &b"data"[..], PATIENCE).await.unwrap();
+    assert_eq!(pair.at_b.received().endpoints, [longest]);
+}
+
+/// A source that fails like a connection whose other end has gone.
+struct Broken;
+
+impl AsyncRead for Broken {
+    fn poll_read(self: Pin<&mut Self>, _: &mut Context, _: &mut ReadBuf) -> Poll<io::Result<()>> {
+        Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()))
+    }
+}
+
+#[tokio::test]
+async fn snapshot_whose_source_has_broken_pipe_does_not_arrive() {
+    let pair = pair().await;
+    let mut source = AsyncReadExt::chain(&b"beginning"[..], Broken);
+    let result = ended(pair.a.send_snapshot(2, 0, &snapshot(), &mut source)).await;
+    expect_error(result, Status::RequestError, "broken pipe");
+    pair.expect_only_next_snapshot(0).await;
+}
+
+#[tokio::test]
+async fn stalled_source_does_not_hold_up_other_snapshots() {
+    let pair = pair().await;
+    let _stalled = [stall_snapshot(&pair.a, 1).await, stall_snapshot(&pair.a, 2).await];
+    let second = pair.a.send_snapshot(2, 1, &snapshot(), &mut &b"second"[..]).await;
+    expect_error(second, Status::NotSent, "another snapshot");
+    pair.expect_only_next_snapshot(3).await;
+}
+
+#[tokio::test]
+async fn snapshot_directly_after_dropped_one_arrives() {
+    let pair = pair().await;
+    let (_writer, mut source) = tokio::io::duplex(16);
+    let message = snapshot();
+    let mut dropped = Box::pin(pair.a.send_snapshot(2, 1, &message, &mut source));
+    assert!(dropped.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+    drop(dropped);
+    pair.expect_only_next_snapshot(1).await;
+}
+
+#[tokio::test]
+async fn stalled_source_does_not_hold_up_shutdown() {
+    let pair = pair().await;
+    let (stalled, _writer) = stall_snapshot(&pair.a, 1).await;
+    ended(pair.a.shutdown(Duration::from_millis(50))).await;
+    assert!(ended(stalled).await.unwrap().is_err());
+    wait_until(|| !pair.b.is_connected(1)).await;
+    assert!(pair.at_b.received().snapshots.is_empty());
+}
+
+/// A node that shuts down accepts no cancellation, and the end of the pipe must not complete the snapshot.
+#[tokio::test]
+async fn snapshot_that_is_dropped_during_shutdown_does_not_arrive() {
+    let pair = pair().await;
+    let (stalled, _writer) = stall_snapshot(&pair.a, 1).await;
+    let drop_snapshot = async {
+        wait_until(|| pair.a.send(2, 0, &heartbeat()) == Err(SendError::Stopped)).await;
+        stalled.abort();
+    };
+    ended(async { tokio::join!(pair.a.shutdown(Duration::from_secs(1)), drop_snapshot) }).await;
+    ended(pair.b.shutdown(Duration::ZERO)).await;
+    assert!(pair.at_b.received().snapshots.is_empty());
+}
+
+#[tokio::test]
+async fn stalled_source_does_not_hold_up_end_of_runtime() {
+    let runtime = Runtime::new().unwrap();
+    let Pair { a, b, at_b, .. } = pair_on(runtime.handle()).await;
+    let start = async move {
+        let stalled = stall_snapshot(&a, 1).await;
+        tokio::spawn(async move { a.shutdown(LONG).await });
+        stalled
+    };
+    let _stalled = ended(runtime.spawn(start)).await.unwrap();
+    let ends = std::thread::spawn(|| drop(runtime));
+    wait_until(|| ends.is_finished() && !b.is_connected(1)).await;
+    assert!(at_b.received().snapshots.is_empty());
+}
