@@ -24,7 +24,7 @@ mod proto {
 type Rpc<R> = Result<R, RPCError<Types>>;
 
 fn encode(value: &impl Serialize) -> Data {
-    Data { data: rmp_serde::to_vec(value).expect("the value can be encoded").into() }
+    Data { data: rmp_serde::to_vec_named(value).expect("the value can be encoded").into() }
 }
 
 fn decode<T: DeserializeOwned>(message: Data) -> T {

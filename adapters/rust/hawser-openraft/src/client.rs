@@ -1,5 +1,6 @@
 //! Sends the requests of one Raft to another one.
 
+use crate::encoding::{self, encode, take_part};
 use crate::SnapshotData;
 use futures::future::{ready, BoxFuture, Future};
 use futures::stream::{iter, BoxStream, Stream, StreamExt, TryStreamExt};
@@ -9,13 +10,10 @@ use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError
 use openraft::raft::{AppendEntriesResponse as Single, StreamAppendResult as Streamed};
 #[cfg(not(feature = "alpha"))]
 use openraft::raft::{AppendResult as Single, AppendResult as Streamed};
-use openraft::{entry::RaftEntry, network::*, raft::*, type_config::alias::*};
-use rmp_serde::{encode, to_vec};
+use openraft::{network::*, raft::*, type_config::alias::*};
 use serde::de::DeserializeOwned;
-use std::{marker::PhantomData, time::Duration};
+use std::{io, marker::PhantomData, time::Duration};
 
-/// Larger appends are split, so that the follower stores one part while the next one is sent.
-const PART_BYTES: usize = 1 << 20;
 const PARTS_IN_FLIGHT: usize = 16;
 /// The time for the response to entries or a snapshot. Hawser notices much earlier if a node is silent.
 const PATIENCE: Duration = Duration::from_secs(600);
@@ -31,25 +29,14 @@ pub struct Client<C, D> {
 type Append<C> = AppendEntriesRequest<C>;
 type Rpc<C, R> = Result<R, RPCError<C>>;
 type Later<C, R> = BoxFuture<'static, Rpc<C, R>>;
-type Encoded = Result<Vec<u8>, encode::Error>;
+type Encoded = io::Result<Vec<u8>>;
 
 fn decode<C: RaftTypeConfig, R: DeserializeOwned>(response: Result<Vec<u8>, CallError>) -> Rpc<C, R> {
     match response {
-        Ok(data) => Ok(rmp_serde::from_slice(&data).map_err(|error| NetworkError::new(&error))?),
+        Ok(data) => Ok(encoding::decode(&data).map_err(|error| NetworkError::new(&error))?),
         Err(error) if error.status == Status::Unavailable => Err(NetworkError::new(&error).into()),
         Err(error) => Err(Unreachable::new(&error).into()), // openraft waits before it tries again.
     }
-}
-
-/// Encodes the vote, the previous and the committed entry, and then entries, which it takes from `append`.
-fn take_part<C: RaftTypeConfig>(append: &mut Append<C>) -> Encoded {
-    let (mut part, mut taken) = (to_vec(&(&append.vote, &append.prev_log_id, &append.leader_commit))?, 0);
-    while taken < append.entries.len() && part.len() < PART_BYTES {
-        encode::write(&mut part, &append.entries[taken])?;
-        taken += 1;
-    }
-    append.prev_log_id = append.entries.drain(..taken).next_back().map(|entry| entry.log_id());
-    Ok(part)
 }
 
 impl<C: RaftTypeConfig, D> Client<C, D> {
@@ -61,7 +48,8 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
             _ => (Lane::Urgent, option.soft_ttl()),
         };
         let call = data.map(|data| self.node.call(self.target, endpoint, &data, lane, limit));
-        Box::pin(async { decode(call.map_err(|error| NetworkError::new(&error))?.await) })
+        // A value that cannot be encoded fails again, so openraft should wait before it tries again.
+        Box::pin(async { decode(call.map_err(|error| Unreachable::new(&error))?.await) })
     }
 }
 
@@ -93,11 +81,11 @@ impl<C: RaftTypeConfig, D: SnapshotData> RaftNetworkV2<C> for Client<C, D> {
     }
 
     async fn vote(&mut self, rpc: VoteRequest<C>, option: RPCOption) -> Rpc<C, VoteResponse<C>> {
-        self.call("vote", to_vec(&rpc), &option).await
+        self.call("vote", encode(&rpc), &option).await
     }
 
     async fn pre_vote(&mut self, rpc: VoteRequest<C>, option: RPCOption) -> Rpc<C, VoteResponse<C>> {
-        self.call("prevote", to_vec(&rpc), &option).await
+        self.call("prevote", encode(&rpc), &option).await
     }
 
     async fn transfer_leader(
@@ -105,7 +93,7 @@ impl<C: RaftTypeConfig, D: SnapshotData> RaftNetworkV2<C> for Client<C, D> {
         rpc: TransferLeaderRequest<C>,
         option: RPCOption,
     ) -> Rpc<C, TransferLeaderResponse<C>> {
-        self.call("transfer", to_vec(&rpc), &option).await
+        self.call("transfer", encode(&rpc), &option).await
     }
 
     async fn full_snapshot(
@@ -115,7 +103,7 @@ impl<C: RaftTypeConfig, D: SnapshotData> RaftNetworkV2<C> for Client<C, D> {
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<C>, StreamingError<C>> {
-        let meta = to_vec(&(vote, &snapshot.meta)).map_err(|error| NetworkError::new(&error))?;
+        let meta = encode(&(vote, &snapshot.meta)).map_err(|error| Unreachable::new(&error))?;
         let call = self.node.call_with_data(self.target, "install", &meta, &mut snapshot.snapshot, PATIENCE);
         tokio::select! {
             response = call => Ok(decode(response)?),

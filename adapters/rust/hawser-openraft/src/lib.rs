@@ -3,8 +3,11 @@
 
 // With the feature `alpha`, some results need no conversion.
 #![cfg_attr(feature = "alpha", allow(clippy::needless_question_mark, clippy::useless_conversion))]
+// These macros block or panic if their file does not accept a line.
+#![deny(clippy::print_stderr, clippy::print_stdout)]
 
 mod client;
+mod encoding;
 mod server;
 
 pub use client::Client;
@@ -79,7 +82,7 @@ impl<C: RaftTypeConfig<NodeId = u64, Node: Address>, D: SnapshotData> RaftNetwor
     async fn new_client(&mut self, target: u64, node: &C::Node) -> Client<C, D> {
         // With a wrong address, calls fail.
         if let Some(Err(error)) = node.address().map(|address| self.0.set_peer(target, address)) {
-            eprintln!("hawser: node {target}: {error}");
+            warn(&format!("node {target}: {error}"));
         }
         Client { node: self.0.clone(), target, appends: "append", types: PhantomData }
     }
@@ -87,4 +90,11 @@ impl<C: RaftTypeConfig<NodeId = u64, Node: Address>, D: SnapshotData> RaftNetwor
     async fn new_heartbeat_client(&mut self, target: u64, node: &C::Node) -> Client<C, D> {
         Client { appends: "heartbeat", ..self.new_client(target, node).await }
     }
+}
+
+/// Writes a warning to the log of the nodes. Never blocks.
+fn warn(text: &str) {
+    struct DefaultHandler;
+    impl hawser::Handler for DefaultHandler {}
+    hawser::Handler::log(&DefaultHandler, 1, text);
 }

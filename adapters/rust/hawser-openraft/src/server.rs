@@ -1,11 +1,11 @@
 //! Passes the requests of other nodes to Raft.
 
-use crate::SnapshotData;
+use crate::encoding::{decode, decode_part, encode, is_positional};
+use crate::{warn, SnapshotData};
 use futures::{channel::mpsc::unbounded, channel::mpsc::UnboundedReceiver, StreamExt};
 use hawser::{Handler, Request, Status};
 use openraft::{raft::*, storage::RaftStateMachine as Machine, Snapshot};
-use rmp_serde::{decode, from_slice, to_vec};
-use std::{collections::VecDeque, error::Error, sync::Arc, sync::OnceLock};
+use std::{collections::VecDeque, error::Error, io, sync::Arc, sync::OnceLock};
 
 pub(crate) const ENDPOINTS: &str = "append,heartbeat,vote,prevote,transfer,install,hawser.data";
 
@@ -44,20 +44,30 @@ fn respond(response: Response, request: Request) {
     }
 }
 
-fn read<C: RaftTypeConfig>(mut data: &[u8]) -> Result<AppendEntriesRequest<C>, decode::Error> {
-    let ((vote, prev_log_id, leader_commit), mut entries) = (decode::from_read(&mut data)?, Vec::new());
-    while !data.is_empty() {
-        entries.push(decode::from_read(&mut data)?);
+/// Decodes an append. Warns if a new leader sends entries without the names of their fields, because a
+/// follower cannot find out which fields that leader has skipped.
+fn read<C: RaftTypeConfig>(request: &Request, leader: &mut u64) -> io::Result<AppendEntriesRequest<C>> {
+    let append = decode_part(&request.data)?;
+    if append.entries.is_empty() || *leader == request.from {
+        return Ok(append);
     }
-    Ok(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit })
+    *leader = request.from;
+    if is_positional(&request.data, &append) {
+        warn(&format!(
+            "node {leader} sends entries without the names of their fields, so a field that serde skips \
+             shifts the others; upgrade that node, or transfer the leadership"
+        ));
+    }
+    Ok(append)
 }
 
 /// Passes appends to Raft in order. If Raft refuses one, it ends its stream, and those in the stream fail.
 async fn append<C: RaftTypeConfig>(raft: Raft<C, impl Machine<C>>, mut waiting: UnboundedReceiver<Request>) {
+    let mut leader = 0; // The last node that has sent entries.
     loop {
         let ((appends, input), mut open) = (unbounded(), VecDeque::new());
-        let encode = |result: StreamAppendResult<C>| Ok(to_vec(&result)?);
-        let results = raft.stream_append(input).map(|result| encode(result?.map_err(Into::into)));
+        let response = |result: StreamAppendResult<C>| Ok(encode(&result)?);
+        let results = raft.stream_append(input).map(|result| response(result?.map_err(Into::into)));
         let mut results = std::pin::pin!(results);
         loop {
             tokio::select! {
@@ -66,7 +76,7 @@ async fn append<C: RaftTypeConfig>(raft: Raft<C, impl Machine<C>>, mut waiting: 
                     Some((response, request)) => respond(response, request),
                     None => break,
                 },
-                request = waiting.next() => match request.map(|request| (read(&request.data), request)) {
+                request = waiting.next() => match request.map(|request| (read(&request, &mut leader), request)) {
                     Some((Ok(rpc), request)) => open.extend(appends.unbounded_send(rpc).and(Ok(request))),
                     Some((Err(error), request)) => respond(Err(error.into()), request),
                     None => return,
@@ -81,13 +91,13 @@ async fn handle<C: RaftTypeConfig>(
     request: &mut Request,
 ) -> Response {
     match (request.endpoint.as_str(), request.file.take(), &request.data) {
-        ("vote", _, data) => Ok(to_vec(&raft.vote(from_slice(data)?).await?)?),
-        ("prevote", _, data) => Ok(to_vec(&raft.pre_vote(from_slice(data)?).await?)?),
-        ("transfer", _, data) => Ok(to_vec(&raft.handle_transfer_leader(from_slice(data)?).await?)?),
+        ("vote", _, data) => Ok(encode(&raft.vote(decode(data)?).await?)?),
+        ("prevote", _, data) => Ok(encode(&raft.pre_vote(decode(data)?).await?)?),
+        ("transfer", _, data) => Ok(encode(&raft.handle_transfer_leader(decode(data)?).await?)?),
         ("install", Some(file), data) => {
-            let (vote, meta) = from_slice(data)?;
+            let (vote, meta) = decode(data)?;
             let snapshot = tokio::task::spawn_blocking(|| SnapshotData::from_file(file)).await??;
-            Ok(to_vec(&raft.install_full_snapshot(vote, Snapshot { meta, snapshot }).await?)?)
+            Ok(encode(&raft.install_full_snapshot(vote, Snapshot { meta, snapshot }).await?)?)
         }
         _ => Err("the snapshot is missing".into()),
     }
