@@ -63,7 +63,8 @@ struct Options {
 
   // Where to listen, as "host:port". With port 0, the kernel chooses a port, which
   // Transport::listen_address returns. Without TLS, the host must be a loopback address unless
-  // allow_insecure_network is set.
+  // allow_insecure_network is set. A node in several networks can have several addresses with the
+  // same port, separated by commas. The first one is its listen address.
   std::string listen_address = "127.0.0.1:0";
   // The addresses at which peers can connect to this node, at most 8. If empty, this is the listen
   // address.

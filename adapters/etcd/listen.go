@@ -100,28 +100,13 @@ func appendIfNew(list []string, text string) []string {
 	return append(list, text)
 }
 
-// networkHosts returns the hosts other than those of "localhost".
-func networkHosts(hosts []string) []string {
-	var others []string
+// listenAddressOf returns the value of the option listen_address for these hosts.
+func listenAddressOf(hosts []string) string {
+	var addresses []string
 	for _, host := range hosts {
-		if host != loopbackHost && host != "::1" {
-			others = append(others, host)
-		}
+		addresses = append(addresses, net.JoinHostPort(host, "0"))
 	}
-	return others
-}
-
-// nodeHost returns the one host at which the node of a member with these hosts listens. Relays
-// accept the connections to the other hosts. With several networks, the node listens at none of
-// them, because each relay must reach the node after the failure of any other network.
-func nodeHost(hosts []string) string {
-	switch networks := networkHosts(hosts); len(networks) {
-	case 0:
-		return hosts[0]
-	case 1:
-		return networks[0]
-	}
-	return loopbackHost
+	return strings.Join(addresses, ",")
 }
 
 // anyHost returns the address of all interfaces, with IPv6 if this machine has it.

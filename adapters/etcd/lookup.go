@@ -99,8 +99,8 @@ func (t *Transport) trustSender(r *http.Request) error {
 // portFor returns the port of this member's Hawser at the host to which a request was sent.
 func (t *Transport) portFor(r *http.Request) string {
 	if len(t.advertised) == 0 {
-		local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
-		return t.relays.portAt(local)
+		_, port, _ := net.SplitHostPort(t.node.Address())
+		return port
 	}
 	requested := url.URL{Host: r.Host}
 	for _, address := range t.advertised {

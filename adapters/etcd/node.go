@@ -5,7 +5,6 @@ package rafthttp
 import (
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -44,12 +43,12 @@ func (t *Transport) createNode() (err error) {
 		}
 		options["snapshot_directory"] = t.directory
 	}
-	var hosts []string
 	if _, ok := chosen["listen_address"]; !ok {
-		if hosts, err = listenHosts(t.URLs, listenURLsOf(t.URLs)); err != nil {
+		hosts, err := listenHosts(t.URLs, listenURLsOf(t.URLs))
+		if err != nil {
 			return err
 		}
-		addListenOptions(options, hosts)
+		options["listen_address"] = listenAddressOf(hosts)
 	}
 	for name, value := range chosen {
 		options[name] = value
@@ -58,37 +57,16 @@ func (t *Transport) createNode() (err error) {
 	t.node, err = hawser.New(
 		hawser.Options{NodeID: uint64(t.ID), Cluster: t.ClusterID.String(), More: options},
 		t.handler())
-	if err != nil {
-		return err
-	}
-	t.relays, err = startRelays(hosts, t.node.Address())
 	return err
 }
 
 // releaseNode frees what createNode has made for the node, which must have stopped.
 func (t *Transport) releaseNode() {
-	if t.relays != nil {
-		t.relays.close()
-	}
 	if t.identity != nil {
 		t.identity.close()
 	}
 	if t.directory != "" {
 		os.RemoveAll(t.directory)
-	}
-}
-
-func addListenOptions(options map[string]string, hosts []string) {
-	options["listen_address"] = net.JoinHostPort(nodeHost(hosts), "0")
-	// RDMA needs no relay, because it can listen at several hosts.
-	var addresses []string
-	for _, host := range hosts {
-		if ip := net.ParseIP(host); ip != nil && !ip.IsLoopback() {
-			addresses = append(addresses, net.JoinHostPort(host, "0"))
-		}
-	}
-	if len(addresses) > 1 {
-		options["rdma_listen_address"] = strings.Join(addresses, ",")
 	}
 }
 

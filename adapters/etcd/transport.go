@@ -88,7 +88,6 @@ type Transport struct {
 	ErrorC      chan error // Receives an error if this member was removed from the cluster.
 
 	node       *hawser.Node
-	relays     *relays
 	advertised []string // The option advertised_addresses.
 	directory  string   // Of arriving snapshots. Empty unless the transport has made it.
 	messages   chan message

@@ -28,20 +28,20 @@ func urlsOf(list string) (urls []url.URL) {
 }
 
 func TestMemberListensWhereEtcdListens(t *testing.T) {
-	for _, test := range []struct{ advertised, listening, hosts, node string }{
-		{"http://10.0.0.1:1", "", "10.0.0.1", "10.0.0.1"},
-		{"http://[2001:db8::1]:1", "", "2001:db8::1", "2001:db8::1"},
-		{"http://localhost:1", "", "127.0.0.1", "127.0.0.1"},
-		{"unix://localhost:1", "", "127.0.0.1", "127.0.0.1"},
-		{"http://member1:1 http://10.0.0.1:1", "", "10.0.0.1", "10.0.0.1"},
-		{"http://member1:1", "http://10.0.0.1:1 http://10.0.0.1:2", "10.0.0.1", "10.0.0.1"},
-		{"http://192.0.2.7:1", "http://10.0.0.1:1", "10.0.0.1", "10.0.0.1"},
-		{"http://192.0.2.7:1", "http://10.0.0.1:1 http://0.0.0.0:2", anyHost(), anyHost()},
-		{"http://member1:1", "http://localhost:1 http://10.0.0.1:1", "127.0.0.1 10.0.0.1", "10.0.0.1"},
-		{"http://member1:1", "http://10.0.0.1:1 http://10.1.0.1:1", "10.0.0.1 10.1.0.1", "127.0.0.1"},
+	for _, test := range []struct{ advertised, listening, hosts string }{
+		{"http://10.0.0.1:1", "", "10.0.0.1"},
+		{"http://[2001:db8::1]:1", "", "2001:db8::1"},
+		{"http://localhost:1", "", "127.0.0.1"},
+		{"unix://localhost:1", "", "127.0.0.1"},
+		{"http://member1:1 http://10.0.0.1:1", "", "10.0.0.1"},
+		{"http://member1:1", "http://10.0.0.1:1 http://10.0.0.1:2", "10.0.0.1"},
+		{"http://192.0.2.7:1", "http://10.0.0.1:1", "10.0.0.1"},
+		{"http://192.0.2.7:1", "http://10.0.0.1:1 http://0.0.0.0:2", anyHost()},
+		{"http://member1:1", "http://localhost:1 http://10.0.0.1:1", "127.0.0.1 10.0.0.1"},
+		{"http://member1:1", "http://10.0.0.1:1 http://10.1.0.1:1", "10.0.0.1 10.1.0.1"},
 	} {
 		hosts, err := listenHosts(urlsOf(test.advertised), urlsOf(test.listening))
-		if err != nil || strings.Join(hosts, " ") != test.hosts || nodeHost(hosts) != test.node {
+		if err != nil || strings.Join(hosts, " ") != test.hosts {
 			t.Errorf("%+v: %v, %v", test, hosts, err)
 		}
 	}

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "base/log.h"
 
 namespace hawser {
@@ -19,6 +20,8 @@ constexpr int64_t kPauseNs = 100 * kMs;
 constexpr int kBacklog = 256;
 // How many connections Accept accepts before it returns to the event loop.
 constexpr int kAcceptsMax = 8;
+// How often the kernel chooses a port for several hosts.
+constexpr int kPortAttemptsMax = 8;
 
 const char* ErrorText(int error) {
   if (error == EADDRNOTAVAIL) return "the address is not of this machine";
@@ -37,6 +40,21 @@ absl::StatusOr<Address> ParseAllowed(const Options& options, const std::string& 
   return address;
 }
 
+// Returns the addresses in listen_address, at least one.
+absl::StatusOr<std::vector<Address>> ParseListenAddresses(const Options& options) {
+  std::vector<Address> addresses;
+  for (const absl::string_view text : absl::StrSplit(options.listen_address, ',')) {
+    absl::StatusOr<Address> address = ParseAllowed(options, std::string(text));
+    if (!address.ok()) return address.status();
+    addresses.push_back(*std::move(address));
+    if (addresses.back().port != addresses.front().port) {
+      return absl::InvalidArgumentError(absl::StrCat("listen_address is ", options.listen_address,
+                                                     "; give all its hosts the same port"));
+    }
+  }
+  return addresses;
+}
+
 }  // namespace
 
 Listener::~Listener() {
@@ -47,13 +65,20 @@ Listener::~Listener() {
 }
 
 absl::StatusOr<std::unique_ptr<Listener>> Listener::Create(Poller* poller, const Address& address) {
+  std::unique_ptr<Listener> listener(new Listener(poller, address));
+  if (absl::Status status = listener->AddHost(address.host); !status.ok()) return status;
+  return listener;
+}
+
+absl::Status Listener::AddHost(const std::string& name) {
+  const Address address = {name, address_.port};
   const auto failed = [&address](absl::string_view why) {
     return absl::UnavailableError(absl::StrCat("cannot listen on ", address.ToString(), ": ", why));
   };
   std::string problem;
-  const std::vector<SocketAddress> found = LookUpHost(address.host, AF_UNSPEC, &problem);
+  const std::vector<SocketAddress> found = LookUpHost(name, AF_UNSPEC, &problem);
   if (found.empty()) return failed(problem);
-  std::unique_ptr<Listener> listener(new Listener(poller, address));
+  const size_t sockets_before = sockets_.size();
   int error = 0;
   std::vector<std::string> bound;
   for (const SocketAddress& one : found) {
@@ -61,15 +86,14 @@ absl::StatusOr<std::unique_ptr<Listener>> Listener::Create(Poller* poller, const
     const std::string host = one.ToString();
     if (std::find(bound.begin(), bound.end(), host) != bound.end()) continue;
     bound.push_back(host);
-    const int result = listener->Bind(one);
+    const int result = Bind(one);
     // An address that this machine does not have is ignored if another address can be bound. For
     // example, "localhost" also resolves to ::1 on machines without IPv6. A port that is in use is
     // always an error.
     if (result == EADDRINUSE && address.port != 0) return failed(ErrorText(result));
     if (result != 0) error = result;
   }
-  if (listener->sockets_.empty()) return failed(ErrorText(error));
-  return listener;
+  return sockets_.size() == sockets_before ? failed(ErrorText(error)) : absl::OkStatus();
 }
 
 int Listener::Bind(SocketAddress address) {
@@ -146,20 +170,36 @@ absl::StatusOr<std::unique_ptr<GrpcProvider>> GrpcProvider::Create(const Options
     provider->certificates_ = *std::move(certificates);
     provider->tls_ = provider->certificates_->current();
   }
-  absl::StatusOr<Address> address = ParseAllowed(options, options.listen_address);
-  if (!address.ok()) return address.status();
-  absl::StatusOr<std::unique_ptr<Listener>> listener = Listener::Create(poller, *address);
-  if (!listener.ok()) return listener.status();
-  provider->listener_ = *std::move(listener);
-  if (provider->listener_->only_loopback() && !IsLoopback(*address)) {
+  if (absl::Status status = provider->Listen(); !status.ok()) return status;
+  return provider;
+}
+
+absl::Status GrpcProvider::Listen() {
+  const absl::StatusOr<std::vector<Address>> addresses = ParseListenAddresses(options_);
+  if (!addresses.ok()) return addresses.status();
+  const Address& first = addresses->front();
+  absl::Status status;
+  // A port that the kernel has chosen for the first host can be in use at another one.
+  for (int attempts = first.port == 0 ? kPortAttemptsMax : 1; attempts > 0; --attempts) {
+    absl::StatusOr<std::unique_ptr<Listener>> listener = Listener::Create(poller_, first);
+    if (!listener.ok()) return listener.status();
+    listener_ = *std::move(listener);
+    status = absl::OkStatus();
+    for (size_t i = 1; i < addresses->size() && status.ok(); ++i) {
+      status = listener_->AddHost((*addresses)[i].host);
+    }
+    if (status.ok()) break;
+  }
+  if (!status.ok()) return status;
+  if (listener_->only_loopback() && !IsLoopback(first)) {
     Log(LogLevel::kWarning,
         absl::StrCat(
-            "listen_address is ", options.listen_address, ", which has only loopback ",
+            "listen_address is ", options_.listen_address, ", which has only loopback ",
             "addresses on this machine (see /etc/hosts), so other machines cannot connect; ",
             "use an IP address of this machine, or 0.0.0.0"));
   }
-  provider->listen_address_ = provider->listener_->address().ToString();
-  return provider;
+  listen_address_ = listener_->address().ToString();
+  return absl::OkStatus();
 }
 
 GrpcProvider::GrpcProvider(const Options& options, Poller* poller)

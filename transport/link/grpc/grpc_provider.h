@@ -26,7 +26,7 @@
 
 namespace hawser {
 
-// Listens on all addresses of one host name, on one port.
+// Listens on all addresses of some hosts, on one port.
 //
 // When the process has no file descriptor left, the listener pauses, because it would otherwise be
 // woken continuously for connections that it cannot accept. These connections wait in the kernel.
@@ -44,7 +44,11 @@ class Listener final : private DescriptorEvents {
   Listener(const Listener&) = delete;
   Listener& operator=(const Listener&) = delete;
 
-  // Returns the address with the port that was bound.
+  // Binds the port at another host as well. Errors are those of Create. REQUIRES: Start was not
+  // called.
+  absl::Status AddHost(const std::string& name);
+
+  // Returns the address of the first host, with the port that was bound.
   const Address& address() const { return address_; }
   // Returns true if only processes on this machine can connect.
   bool only_loopback() const { return only_loopback_; }
@@ -208,6 +212,8 @@ class GrpcProvider final : public LinkProvider, private GrpcConnectionOwner {
   // Takes ownership of `socket`, an accepted connection from `remote`.
   void OnConnection(int socket, const SocketAddress& remote);
   GrpcShared shared() { return {poller_, &resolver_, &send_memory_, &read_memory_, &options_}; }
+  // Creates the listener for options_.listen_address.
+  absl::Status Listen();
   void MakeRoom();
   int DoWork(int64_t now_ns);
   int DoHandshake(int64_t now_ns);

@@ -22,6 +22,11 @@ const std::string& AddressText(const Options& options) {
   return options.rdma_listen_address.empty() ? options.listen_address : options.rdma_listen_address;
 }
 
+absl::Status NoDeviceHas(absl::string_view loopback) {
+  return absl::UnavailableError(absl::StrCat(
+      loopback, " is a loopback address, which no RDMA device has; set rdma_listen_address"));
+}
+
 // Returns the addresses in the option, with hosts as HostOf writes them.
 absl::StatusOr<std::vector<Address>> ParsePermitted(const Options& options) {
   std::vector<Address> permitted;
@@ -29,8 +34,9 @@ absl::StatusOr<std::vector<Address>> ParsePermitted(const Options& options) {
     absl::StatusOr<Address> address = ParseAddress(text);
     if (!address.ok()) return address.status();
     if (IsLoopback(*address)) {
-      return absl::UnavailableError(absl::StrCat(
-          text, " is a loopback address, which no RDMA device has; set rdma_listen_address"));
+      // listen_address can have a loopback address in addition to those of networks.
+      if (options.rdma_listen_address.empty()) continue;
+      return NoDeviceHas(text);
     }
     SocketAddress ip;
     if (!ToSocketAddress(address->host, 0, &ip)) {
@@ -41,6 +47,7 @@ absl::StatusOr<std::vector<Address>> ParsePermitted(const Options& options) {
     const bool own_port = !options.rdma_listen_address.empty();
     permitted.push_back({HostOf(ip.get()), own_port ? address->port : uint16_t{0}});
   }
+  if (permitted.empty()) return NoDeviceHas(AddressText(options));
   return permitted;
 }
 

@@ -1,5 +1,6 @@
 // Tests that Listener accepts connections, also after the process had no file descriptor left.
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <netinet/in.h>
 #include <sys/resource.h>
@@ -123,6 +124,29 @@ TEST_F(ListenerTest, NameWithOnlyLoopbackAddressesIsLogged) {
   EXPECT_TRUE(GrpcProvider::Create(options_, poller_.get()).ok());
   SetLogSink(nullptr);
   EXPECT_EQ(logged, "");
+}
+
+TEST_F(ListenerTest, SeveralHostsShareOnePort) {
+  options_.listen_address = "127.0.1.1:0,127.0.2.1:0";
+  Start();
+  const Address first = *ParseAddress(address());
+  EXPECT_EQ(first.host, "127.0.1.1");
+  EXPECT_FALSE(RawTcp(Address{"127.0.3.1", first.port}.ToString()).connected());
+  RawTcp second(Address{"127.0.2.1", first.port}.ToString());
+  ASSERT_TRUE(second.Send(Http2CallOpening("/hawser.transport.v1.Transport/Stream")));
+  EXPECT_TRUE(PollUntil([&] { return users_.size() == 1; }));
+}
+
+TEST_F(ListenerTest, EachOfSeveralHostsIsChecked) {
+  const auto error_of = [this](const char* addresses) {
+    options_.listen_address = addresses;
+    return GrpcProvider::Create(options_, poller_.get()).status().ToString();
+  };
+  EXPECT_THAT(error_of("127.0.0.1:0,0.0.0.0:0"), testing::HasSubstr("is not loopback"));
+  EXPECT_THAT(error_of("127.0.0.1:0,127.0.0.2:7001"), testing::HasSubstr("the same port"));
+  EXPECT_THAT(error_of("127.0.0.1:0,"), testing::HasSubstr("INVALID_ARGUMENT"));
+  options_.allow_insecure_network = true;
+  EXPECT_THAT(error_of("127.0.0.1:0,192.0.2.7:0"), testing::HasSubstr("not of this machine"));
 }
 
 TEST_F(ListenerTest, PortInUseIsReported) {
