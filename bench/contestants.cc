@@ -1,5 +1,6 @@
 #include "bench/contestants.h"
 
+#include "bench/baselines/batch_stream.h"
 #include "bench/baselines/byte_stream.h"
 #include "bench/baselines/callback_stream.h"
 #include "bench/baselines/libraft_transport.h"
@@ -29,6 +30,8 @@ const std::vector<Contestant>& AllContestants() {
        MakeEtcdFollower},
       {"libraft", "C-Raft's TCP transport and libuv, on the member's thread", true, false, false,
        false, MakeLibraftLeader, MakeLibraftFollower},
+      {"grpc_batch", "gRPC stream with all ready raftpb messages in each write", false, false,
+       false, false, MakeBatchLeader, MakeBatchFollower},
       {"grpc_sync", "gRPC stream of raftpb messages, synchronous API, one thread per stream", false,
        false, false, false, MakeSyncLeader, MakeSyncFollower},
       {"grpc_sync_hint", "grpc_sync with buffer_hint while more messages are ready", false, false,

@@ -47,8 +47,8 @@ void FollowerStorage::EndMessage() {
   file_bytes_ += bytes;
 }
 
-void FollowerStorage::BeforeResponse() {
-  if (storage_ == SYNCED && fdatasync(fd_) != 0) Fail("fdatasync");
+std::string FollowerStorage::Sync() const {
+  return fdatasync(fd_) == 0 ? "" : absl::StrCat("fdatasync: ", std::strerror(errno));
 }
 
 void FollowerStorage::Fail(const char* what) {

@@ -20,7 +20,7 @@ namespace hawser::bench {
 //
 // There is one per follower process. It owns the file.
 //
-// Threads: not thread-safe.
+// Threads: not thread-safe, except that one other thread may call Sync().
 class FollowerStorage {
  public:
   explicit FollowerStorage(Storage storage);
@@ -32,8 +32,8 @@ class FollowerStorage {
   void Add(absl::string_view data);
   // Writes the data of a message to the file.
   void EndMessage();
-  // Synchronizes the file with the disk.
-  void BeforeResponse();
+  // Synchronizes the file with the disk. Returns the error, or an empty string.
+  std::string Sync() const;
 
   // Returns the first error, or an empty string.
   const std::string& error() const { return error_; }

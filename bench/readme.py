@@ -19,9 +19,10 @@ import report
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
-DEPTHS = ["--contestants=hawser,tcp,etcd,grpc_sync", "--depth=1,16,256", "--seconds=0.5",
+DEPTHS = ["--contestants=hawser,tcp,etcd,grpc_batch", "--depth=1,16,256", "--seconds=0.5",
           "--rounds=5"]
-RATES = ["--contestants=hawser,tcp,etcd,grpc_sync", "--rate=sweep", "--seconds=0.5", "--rounds=3"]
+RATES = ["--contestants=hawser,tcp,etcd,grpc_batch", "--rate=sweep", "--seconds=0.5",
+         "--rounds=3"]
 HEARTBEATS = ["--loads=idle,bulk", "--mbit=1000", "--seconds=2", "--rounds=3"]
 
 
@@ -75,7 +76,7 @@ def results_text(results):
              "| bytes per entry |",
              "|--:|---|--:|--:|--:|--:|--:|"]
     names = {"hawser": "Hawser", "tcp": "plain TCP", "etcd": "etcd's formats over TCP",
-             "grpc_sync": "gRPC stream"}
+             "grpc_batch": "gRPC stream with batches"}
     for depth in (1, 16, 256):
         for contestant, name in names.items():
             value = {metric: median(results, contestant, depth, metric)
@@ -99,7 +100,7 @@ def readme_text(results, heartbeats):
     bytes_of = {name: median(results, name, 256, "bytes_per_entry") / followers
                 for name in ("hawser", "etcd")}
     rates = {name: f"{median(results, name, 256, 'entries_per_second'):,.0f}"
-             for name in ("hawser", "tcp", "grpc_sync")}
+             for name in ("hawser", "tcp", "grpc_batch")}
     return "\n".join([
         "| measured on one machine, without RDMA | Hawser | baseline |", "|---|--:|--:|",
         f"| heartbeat round trip (p99) while snapshots fill a 1 Gbit/s link "
@@ -107,7 +108,8 @@ def readme_text(results, heartbeats):
         f"| bytes on the network for a 64-byte log entry, its response and all headers "
         f"| {bytes_of['hawser']:.0f} | {bytes_of['etcd']:.0f} in etcd's stream formats |",
         f"| 64-byte log entries that three nodes commit per second, 256 in flight "
-        f"| {rates['hawser']} | {rates['tcp']} over plain TCP, {rates['grpc_sync']} over gRPC |",
+        f"| {rates['hawser']} | {rates['tcp']} over plain TCP, "
+        f"{rates['grpc_batch']} over gRPC with batches |",
         "",
         f"Measured in {results['date'][:7]} by `tools/benchmark_readme`.", ""])
 

@@ -3,8 +3,10 @@
 
 // The follower's part of the replication logic, shared by all contestants.
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
 
 #include "absl/strings/string_view.h"
@@ -18,11 +20,11 @@ namespace hawser::bench {
 //
 // There is one per follower process.
 //
-// Threads: not thread-safe.
+// Threads: not thread-safe, except that Sync() may be called by one other thread.
 class ReplicaFollower {
  public:
   enum class Verdict {
-    // Send a MsgAppResp with last_index().
+    // Send a MsgAppResp with last_index(), after a call of Sync().
     kRespond,
     kDoNotRespond,
     // An append was lost, repeated or changed, or an entry cannot be stored. error() describes the
@@ -34,6 +36,7 @@ class ReplicaFollower {
       : entries_per_message_(static_cast<size_t>(workload.entries_per_message())),
         sizes_(workload),
         ack_every_(EffectiveAckEvery(workload)),
+        syncs_(workload.storage() == SYNCED),
         storage_(workload.storage()) {}
 
   // Begins a MsgApp whose index, that of the entry before its first one, is `previous_index`. Call
@@ -62,10 +65,19 @@ class ReplicaFollower {
     const bool responds = ++unacknowledged_ >= ack_every_;
     if (responds) {
       unacknowledged_ = 0;
-      storage_.BeforeResponse();
+      if (syncs_) unsynced_ = true;
     }
     if (!error().empty()) return Verdict::kBroken;
     return responds ? Verdict::kRespond : Verdict::kDoNotRespond;
+  }
+
+  // True if responses wait for the disk. A contestant then reads all appends that have arrived
+  // before it calls Sync(), as a Raft does.
+  bool syncs() const { return syncs_; }
+  // Synchronizes the entries with the disk if a response waits for that. Passes an error to `fail`.
+  void Sync(const std::function<void(const std::string&)>& fail) {
+    if (!syncs_ || !unsynced_.exchange(false)) return;
+    if (const std::string error = storage_.Sync(); !error.empty()) fail(error);
   }
 
   uint64_t last_index() const { return last_index_; }
@@ -78,7 +90,9 @@ class ReplicaFollower {
   const size_t entries_per_message_;
   const EntrySizes sizes_;
   const int ack_every_;
+  const bool syncs_;
   FollowerStorage storage_;
+  std::atomic<bool> unsynced_{false};
   uint64_t last_index_ = 0;
   size_t entries_ = 0;
   int unacknowledged_ = 0;

@@ -10,6 +10,7 @@
 #include "bench/baselines/grpc_server.h"
 #include "bench/baselines/naive_replicate.grpc.pb.h"
 #include "bench/baselines/raftpb_messages.h"
+#include "bench/sync_thread.h"
 #include "grpcpp/support/server_callback.h"
 
 namespace hawser::bench {
@@ -17,21 +18,27 @@ namespace {
 
 // Handles the events of the stream that the leader opened. Deletes itself when the stream is done.
 //
-// Threads: gRPC's. At most one read and one write are in progress. mu_ guards the responses that
-// wait for a write.
+// Threads: gRPC's, and that of responses_. At most one read and one write are in progress. mu_
+// guards the responses that wait for a write.
 class FollowerStream : public grpc::ServerBidiReactor<raftpb::Message, raftpb::Message> {
  public:
   FollowerStream(const FailFn& fail, uint64_t node, ReplicaFollower* follower)
-      : fail_(fail), follower_(follower), resp_(MakeAppResp(node)) {
+      : fail_(fail),
+        follower_(follower),
+        resp_(MakeAppResp(node)),
+        responses_(follower, fail, [this](uint64_t index) { Respond(index); }) {
     StartSendInitialMetadata();
     StartRead(&append_);
   }
 
   void OnReadDone(bool ok) override {
-    if (!ok) return Finish(grpc::Status::OK);
+    if (!ok) {
+      responses_.Stop();  // No write may begin after Finish.
+      return Finish(grpc::Status::OK);
+    }
     const ReplicaFollower::Verdict verdict = Receive(append_, follower_);
     if (verdict == ReplicaFollower::Verdict::kBroken) fail_(follower_->error());
-    if (verdict == ReplicaFollower::Verdict::kRespond) Respond(follower_->last_index());
+    if (verdict == ReplicaFollower::Verdict::kRespond) responses_.Respond(follower_->last_index());
     StartRead(&append_);
   }
 
@@ -79,6 +86,8 @@ class FollowerStream : public grpc::ServerBidiReactor<raftpb::Message, raftpb::M
   Mutex mu_;
   std::deque<uint64_t> unsent_ ABSL_GUARDED_BY(mu_);
   bool writing_ ABSL_GUARDED_BY(mu_) = false;
+
+  SyncThread responses_;
 };
 
 // A CallbackFollower serves the stream of its leader.

@@ -32,9 +32,10 @@ absl::StatusOr<int> GrpcServer::Start(const std::string& host) {
 
 void GrpcServer::Stop() { server_->Shutdown(std::chrono::system_clock::now()); }
 
-absl::StatusOr<std::shared_ptr<grpc::Channel>> ConnectChannel(const std::string& address) {
+absl::StatusOr<std::shared_ptr<grpc::Channel>> ConnectChannel(
+    const std::string& address, const grpc::ChannelArguments& arguments) {
   std::shared_ptr<grpc::Channel> channel =
-      grpc::CreateChannel(address, grpc::InsecureChannelCredentials());
+      grpc::CreateCustomChannel(address, grpc::InsecureChannelCredentials(), arguments);
   if (!channel->WaitForConnected(std::chrono::system_clock::now() + kConnectTimeout)) {
     return absl::UnavailableError(absl::StrCat("gRPC cannot connect to ", address));
   }

@@ -11,6 +11,7 @@
 #include "grpcpp/channel.h"
 #include "grpcpp/impl/codegen/service_type.h"
 #include "grpcpp/server.h"
+#include "grpcpp/support/channel_arguments.h"
 
 namespace hawser::bench {
 
@@ -35,7 +36,8 @@ class GrpcServer {
 };
 
 // Returns a connected channel to the follower at `address`, or an error.
-absl::StatusOr<std::shared_ptr<grpc::Channel>> ConnectChannel(const std::string& address);
+absl::StatusOr<std::shared_ptr<grpc::Channel>> ConnectChannel(
+    const std::string& address, const grpc::ChannelArguments& arguments = {});
 
 // Returns a description such as "gRPC 1.51.1, protobuf 3.21.12".
 std::string BaselineLibraryVersions();

@@ -251,7 +251,10 @@ class LibraftFollower : public FollowerSide {
 
   absl::StatusOr<int> Listen(const std::string& /*host*/) override { return node_.port(); }
   void Serve() override {
-    while (!stopping_) node_.RunOnce();
+    while (!stopping_) {
+      node_.RunOnce();
+      if (!unsynced_.empty()) SyncAndRespond();
+    }
   }
   void Stop() override {
     stopping_ = true;
@@ -262,12 +265,30 @@ class LibraftFollower : public FollowerSide {
   void OnAppend(const raft_message& message) {
     const raft_append_entries& append = message.append_entries;
     if (append.n_entries > 0 && !Store(append)) return;
+    if (!follower_.syncs()) return Respond(message.server_address, follower_.last_index());
+    leader_address_ = message.server_address;
+    unsynced_.push_back(follower_.last_index());
+  }
+
+  void SyncAndRespond() {
+    // A turn of the loop reads only some of the appends that have arrived.
+    uint64_t last_index;
+    do {
+      last_index = follower_.last_index();
+      node_.RunOnce(/*may_wait=*/false);
+    } while (!stopping_ && follower_.last_index() != last_index);
+    follower_.Sync(fail_);
+    for (const uint64_t index : unsynced_) Respond(leader_address_.c_str(), index);
+    unsynced_.clear();
+  }
+
+  void Respond(const char* leader_address, uint64_t index) {
     raft_message response{};
     response.type = RAFT_IO_APPEND_ENTRIES_RESULT;
-    response.server_id = message.server_id;
-    response.server_address = message.server_address;
+    response.server_id = kLeaderNode;
+    response.server_address = leader_address;
     response.append_entries_result.term = kTerm;
-    response.append_entries_result.last_log_index = follower_.last_index();
+    response.append_entries_result.last_log_index = index;
     node_.Send(response);
   }
 
@@ -290,6 +311,9 @@ class LibraftFollower : public FollowerSide {
 
   const FailFn fail_;
   ReplicaFollower follower_;
+  std::string leader_address_;
+  // The indexes of the responses that wait for the disk.
+  std::vector<uint64_t> unsynced_;
   std::atomic<bool> stopping_{false};
   // Must be the last data member, so that its callbacks end before the others are destroyed.
   LibraftNode node_;

@@ -10,6 +10,7 @@
 #include "bench/baselines/grpc_server.h"
 #include "bench/baselines/naive_replicate.grpc.pb.h"
 #include "bench/baselines/raftpb_messages.h"
+#include "bench/sync_thread.h"
 #include "grpcpp/client_context.h"
 #include "grpcpp/support/sync_stream.h"
 
@@ -137,12 +138,15 @@ class SyncFollower : public FollowerSide, public NaiveReplicate::Service {
     stream->SendInitialMetadata();
     raftpb::Message append;
     raftpb::Message resp = MakeAppResp(node_);
+    // A failed write ends the stream, which the next read reports.
+    SyncThread responses(&follower_, fail_, [&](uint64_t index) {
+      resp.set_index(index);
+      stream->Write(resp);
+    });
     while (stream->Read(&append)) {
       const ReplicaFollower::Verdict verdict = Receive(append, &follower_);
       if (verdict == ReplicaFollower::Verdict::kBroken) fail_(follower_.error());
-      if (verdict != ReplicaFollower::Verdict::kRespond) continue;
-      resp.set_index(follower_.last_index());
-      if (!stream->Write(resp)) break;
+      if (verdict == ReplicaFollower::Verdict::kRespond) responses.Respond(follower_.last_index());
     }
     return grpc::Status::OK;
   }

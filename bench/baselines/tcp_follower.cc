@@ -90,6 +90,7 @@ class TcpFollower : public FollowerSide {
     do {
       if (stream_->can_receive() && !stream_->Receive()) return false;
       all_read = RespondToAppends();
+      follower_.Sync(fail_);
       if (!stream_->Flush()) return false;
       // If there is no room for responses, the next event arrives when the socket becomes writable.
     } while (all_read ? stream_->can_receive() : stream_->output().has_room());

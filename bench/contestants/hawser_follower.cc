@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/notification.h"
@@ -11,11 +12,13 @@
 #include "bench/contestants/hawser_node.h"
 #include "bench/group_map.h"
 #include "bench/replica_follower.h"
+#include "bench/sync_thread.h"
 
 namespace hawser::bench {
 namespace {
 
-// A HawserFollower sends its responses from OnMessage().
+// A HawserFollower sends its responses from OnMessage(). Responses that wait for the disk are sent
+// after the turn in LoopMode::kPoll, and by a SyncThread otherwise.
 //
 // Threads: callbacks run on the transport's thread, or inside Serve() in LoopMode::kPoll.
 class HawserFollower : public FollowerSide, private RaftHandler {
@@ -24,13 +27,17 @@ class HawserFollower : public FollowerSide, private RaftHandler {
       : fail_(std::move(fail)),
         groups_(setup.workload().groups(), setup.workload().entries_per_message()),
         follower_(setup.workload()),
+        responses_(&follower_, fail_, [this](uint64_t index) { Respond(index); }),
         node_(setup, mode, link) {
     resp_.type = MessageType::kAppResp;
     resp_.to = kLeaderNode;
     resp_.from = setup.node();
     resp_.term = kTerm;
   }
-  ~HawserFollower() override { node_.Stop(); }
+  ~HawserFollower() override {
+    responses_.Stop();
+    node_.Stop();
+  }
 
   absl::StatusOr<int> Listen(const std::string& /*host*/) override {
     absl::StatusOr<int> port = node_.Listen(this);
@@ -44,7 +51,10 @@ class HawserFollower : public FollowerSide, private RaftHandler {
 
   void Serve() override {
     if (node_.polls()) {
-      node_.PollUntil([this] { return stop_.HasBeenNotified(); });
+      node_.PollUntil([this] {
+        SyncAndRespond();
+        return stop_.HasBeenNotified();
+      });
     } else {
       stop_.WaitForNotification();
     }
@@ -65,8 +75,22 @@ class HawserFollower : public FollowerSide, private RaftHandler {
     const ReplicaFollower::Verdict verdict = follower_.EndAppend();
     if (verdict == ReplicaFollower::Verdict::kBroken) fail_(follower_.error());
     if (verdict != ReplicaFollower::Verdict::kRespond) return;
-    resp_.index = groups_.IndexInGroup(follower_.last_index());
-    const SendResult result = node_.transport().Send(from, group, resp_);
+    if (!follower_.syncs()) return Send(group, follower_.last_index());
+    if (!node_.polls()) return responses_.Respond(follower_.last_index());
+    unsynced_.push_back(follower_.last_index());
+  }
+
+  void SyncAndRespond() {
+    follower_.Sync(fail_);
+    for (const uint64_t index : unsynced_) Respond(index);
+    unsynced_.clear();
+  }
+
+  void Respond(uint64_t index) { Send(groups_.GroupOf(index), index); }
+
+  void Send(GroupId group, uint64_t index) {
+    resp_.index = groups_.IndexInGroup(index);
+    const SendResult result = node_.transport().Send(kLeaderNode, group, resp_);
     if (result != SendResult::kAccepted) {
       fail_(absl::StrCat("cannot send to the leader: ", SendResultName(result)));
     }
@@ -79,6 +103,9 @@ class HawserFollower : public FollowerSide, private RaftHandler {
   const GroupMap groups_;
   ReplicaFollower follower_;
   MessageView resp_;
+  // The indexes of the responses that wait for the end of the turn.
+  std::vector<uint64_t> unsynced_;
+  SyncThread responses_;
   absl::Notification stop_;
 
   // Must be the last data member, so that its callbacks end before the others are destroyed.

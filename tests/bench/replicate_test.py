@@ -91,7 +91,7 @@ class ReplicateTest(unittest.TestCase):
         done, results, path = self.run_to_json("--entries=100", "--rounds=2", "--depth=1,16")
         contestants = {case["workload"]["contestant"] for case in results["summary"]}
         self.assertLessEqual({"tcp", "tcp_poll", "etcd", "libraft", "hawser", "hawser_poll",
-                              "grpc_sync"}, contestants)
+                              "grpc_batch", "grpc_sync"}, contestants)
         self.assertEqual(len(results["summary"]), 2 * len(contestants))
         self.assertEqual(len(results["measurements"]), 4 * len(contestants))
         self.assertEqual([m["round"] for m in results["measurements"]],
@@ -165,6 +165,30 @@ class ReplicateTest(unittest.TestCase):
                                              "--entry_bytes=64-20000", "--entries_per_message=2",
                                              f"--storage={storage}")
             self.check_measurements(results)
+
+    def test_appends_that_arrive_together_share_a_sync(self):
+        for contestant in ("hawser", "hawser_poll", "tcp", "tcp_poll", "etcd", "libraft",
+                           "grpc_batch", "grpc_sync", "grpc_sync_hint", "grpc_callback",
+                           "grpc_bytes"):
+            with self.subTest(contestant):
+                self.assertLess(self.syncs_per_entry(contestant, depth=32, entries=320), 0.5)
+                # No response is sent without a sync.
+                self.assertGreaterEqual(self.syncs_per_entry(contestant, depth=1, entries=10), 1)
+
+    def syncs_per_entry(self, contestant, depth, entries):
+        """Returns the syncs of one follower, including the warm-up, for each measured entry."""
+        log = os.path.join(tempfile.mkdtemp(dir=os.environ.get("TEST_TMPDIR")), "syncs")
+        with unittest.mock.patch.dict(os.environ, HAWSER_SYNC_LOG=log):
+            self.run_to_json(f"--contestants={contestant}", "--storage=sync", "--followers=1",
+                             f"--depth={depth}", f"--entries={entries}", "--rounds=1", "--groups=3")
+        return os.path.getsize(log) / entries
+
+    def test_grpc_batch_needs_less_cpu_time_than_single_writes(self):
+        _, results, _ = self.run_to_json("--contestants=grpc_batch,grpc_sync", "--depth=256",
+                                         "--entries=5000", "--rounds=1")
+        cpu = {case["workload"]["contestant"]: case["median"]["cpu_seconds_per_million_entries"]
+               for case in results["summary"]}
+        self.assertLess(cpu["grpc_batch"], cpu["grpc_sync"] / 3)
 
     def test_sweep_ends_when_a_contestant_cannot_follow(self):
         _, results, _ = self.run_to_json("--rate=sweep", "--entries=200", "--rounds=1",
