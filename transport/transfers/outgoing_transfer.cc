@@ -83,14 +83,16 @@ bool OutgoingTransfer::Next(const TransferWindow& window, bool may_send, Request
     request->header = header().SerializeAsString();
     return true;
   }
-  if (state_ != TransferState::kMoving) return false;
+  if (ended()) return false;
   request->name.id = id_;
   request->name.attempt = attempt_.number;
+  // The response to "header" can wait for a slow writer as well.
   if (std::exchange(life_due_, false)) {
     attempt_.life_shown = true;
     request->name.verb = TransferVerb::kAlive;
     return true;
   }
+  if (state_ != TransferState::kMoving) return false;
   if (NextToSend(window, may_send, request)) return true;
   // The reader may have failed, or provided other content, while NextToSend was reading.
   CheckContent();

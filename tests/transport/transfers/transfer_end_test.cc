@@ -196,6 +196,24 @@ TEST_F(TransferEndTest, TransferWithSlowWriterLastsForLong) {
   ExpectNothingLeft();
 }
 
+TEST_F(TransferEndTest, SlowInstallationSurvivesLostLink) {
+  Open();
+  b_->raft.on_snapshot = [this](NodeId, GroupId, const MessageView&) {
+    return WriteMemory(100, [this](std::string, ContentWriter::Done done) {
+      waiting_.push_back(std::move(done));
+    });
+  };
+  const TransferOutcome* const outcome = SendSnapshot(ReadMemory("content", {}));
+  ASSERT_TRUE(cluster_.RunUntil([&] { return !waiting_.empty(); }));
+  cluster_.network.Cut(a_->address(), b_->address());
+  EXPECT_FALSE(Ends(outcome, 200000)) << outcome->text;
+  std::move(waiting_[0])(absl::OkStatus());
+  ASSERT_TRUE(Ends(outcome));
+  EXPECT_EQ(outcome->status, CallStatus::kOk);
+  waiting_.clear();
+  ExpectNothingLeft();
+}
+
 TEST_F(TransferEndTest, RemovedPeerEndsTransfer) {
   Open();
   StoreSlowly();
