@@ -81,6 +81,11 @@ foreach(name IN ITEMS hawser raftpb c)
   target_include_directories(${target}
     PUBLIC $<BUILD_INTERFACE:${include}> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>
     PRIVATE ${hawser_tree} ${generated} ${generated}/hawser ${xxhash_headers})
+  # Threads that wait for a source or a name server can outlive their transport, so dlclose must not
+  # remove their code.
+  if(BUILD_SHARED_LIBS)
+    target_link_options(${target} PRIVATE "LINKER:-z,nodelete")
+  endif()
 endforeach()
 if(NOT HAWSER_RDMA)
   # Contains a header that takes the place of the one that needs rdma-core.

@@ -111,6 +111,12 @@ class ExportsTest(unittest.TestCase):
             self.assertEqual([] if name == "libhawser.so" else ["$ORIGIN"],
                              re.findall(r"R(?:UN)?PATH.*\[(.*)\]", dynamic))
 
+    def test_libraries_stay_loaded(self):
+        """Checks that dlclose cannot unmap the code of a thread that has not ended yet."""
+        for name in ("libhawser.so", "libhawser_admin.so", "libhawser_c.so", "libhawser_raft.so"):
+            dynamic = installed.run(["readelf", "-d", self.library(name)])
+            self.assertRegex(dynamic, r"FLAGS_1.*NODELETE", name)
+
     def test_only_the_admin_server_needs_grpc(self):
         """Checks that a program that links libhawser.so can use any version of gRPC, or none."""
         for name in ("libhawser.so", "libhawser_raft.so"):

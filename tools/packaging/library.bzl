@@ -70,6 +70,9 @@ def installed_library(
         linkopts = linkopts + (BESIDE_EACH_OTHER if libraries else []) + [
             "-Wl,--version-script=$(location %s_exports)" % name,
             "-Wl,-soname,%s.so.%s" % (name, soversion),
+            # Threads that wait for a source or a name server can outlive their transport, so
+            # dlclose must not remove their code.
+            "-Wl,-z,nodelete",
         ] + NO_UNDEFINED,
         linkshared = True,
         lto = not on_hawser,
