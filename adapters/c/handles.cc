@@ -4,6 +4,8 @@
 #include <cstddef>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
+#include "base/large_blocks.h"
 #include "base/mutex.h"
 
 namespace hawser {
@@ -55,6 +57,8 @@ hawser_node* OpenHandle(std::unique_ptr<CNode> node) {
 
 void CloseHandle(hawser_node* handle) {
   if (!IsHandle(handle) || (handle->state.fetch_and(~kOpen) & kOpen) == 0) return;
+  // No event loop may be left that would return the memory of the node's records.
+  const auto release = absl::MakeCleanup([] { ReleaseIdleBlocks(0); });
   const std::unique_ptr<CNode> node(handle->node);
   // Threads that wait inside the node return now.
   node->Stop(absl::ZeroDuration());

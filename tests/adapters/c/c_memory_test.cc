@@ -13,6 +13,7 @@
 #include <cstring>
 #include <fstream>
 #include <string>
+#include <thread>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -35,6 +36,18 @@ std::pair<size_t, size_t> MemoryOf(pid_t process) {
   std::ifstream(absl::StrCat("/proc/", process, "/statm")) >> pages >> resident;
   const auto page_bytes = static_cast<size_t>(getpagesize());
   return {pages * page_bytes, resident * page_bytes};
+}
+
+std::string LargeAppend() {
+  std::string record(sizeof(hawser_message) + sizeof(hawser_entry) + kLargeBytes, '\0');
+  hawser_message message = {};
+  message.record = {static_cast<uint32_t>(record.size()), HAWSER_MESSAGE, 0, 2, 0};
+  message.type = 3;
+  message.entries = 1;
+  const hawser_entry entry = {0, 1, 0, kLargeBytes};
+  std::memcpy(&record[0], &message, sizeof message);
+  std::memcpy(&record[sizeof message], &entry, sizeof entry);
+  return record;
 }
 
 // Runs node 2, which drops messages and responds to each call with nothing.
@@ -77,14 +90,7 @@ class CMemoryTest : public ::testing::Test {
     ASSERT_EQ(prlimit(receiver_, RLIMIT_AS, &limit, nullptr), 0);
   }
   void SendLargeAppend() {
-    std::string record(sizeof(hawser_message) + sizeof(hawser_entry) + kLargeBytes, '\0');
-    hawser_message message = {};
-    message.record = {static_cast<uint32_t>(record.size()), HAWSER_MESSAGE, 0, 2, 0};
-    message.type = 3;
-    message.entries = 1;
-    const hawser_entry entry = {0, 1, 0, kLargeBytes};
-    std::memcpy(&record[0], &message, sizeof message);
-    std::memcpy(&record[sizeof message], &entry, sizeof entry);
+    std::string record = LargeAppend();
     ASSERT_EQ(hawser_send(node_, &record[0], record.size()), 0);
   }
   // Returns the response to a request of `bytes` bytes.
@@ -135,6 +141,25 @@ TEST_F(CMemoryTest, MemoryOfLargeRecordsIsReturned) {
     hawser_borrow(node_, &records, 10);
     return MemoryOf(receiver_).second < before + kLargeBytes / 2;
   }));
+}
+
+TEST(CDestroyTest, MemoryOfLargeRecordsIsReturned) {
+  std::string record = LargeAppend();
+  const size_t before = MemoryOf(getpid()).second;
+  hawser_node* const sender = CreateNode(1);
+  hawser_node* const receiver = CreateNode(2);
+  hawser_set_peer(sender, 2, hawser_listen_address(receiver), nullptr, 0);
+  std::thread loop([&] {
+    RecordOfKind(sender, HAWSER_CONNECTED);
+    EXPECT_EQ(hawser_send(sender, &record[0], record.size()), 0);
+    RecordOfKind(sender, HAWSER_DISCONNECTED);
+  });
+  EXPECT_EQ(RecordOfKind(receiver, HAWSER_MESSAGE).size(), record.size());
+  hawser_stop(sender, 0);
+  loop.join();
+  hawser_destroy(sender);
+  hawser_destroy(receiver);
+  EXPECT_LT(MemoryOf(getpid()).second, before + kLargeBytes / 2);
 }
 
 }  // namespace
