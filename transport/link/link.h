@@ -50,6 +50,9 @@ struct PathProperties {
   uint64_t delivery_bytes_per_s = 0;
   // How long bytes have waited in total because the peer did not read its socket.
   uint64_t peer_full_us = 0;
+  // The bytes that were written, and that the peer's system has not acknowledged.
+  uint64_t undelivered_bytes = 0;
+  int64_t shortest_round_trip_us = 0;
 };
 
 // A connection to another process. Delivers complete frames in order, in both directions.

@@ -44,13 +44,18 @@ void CompressedSender::Start(QueuedMessage* message) {
 }
 
 void CompressedSender::PrepareLink(uint64_t sent_bytes) {
-  if (turn_->options().compression == Compression::kAuto && network_limit_.due(turn_->now_ns())) {
-    const PathProperties path = frames().link()->path();
-    network_limit_.Look(turn_->now_ns(), sent_bytes,
-                        {path.queued_us, path.delivery_bytes_per_s, path.peer_full_us});
-  }
+  if (turn_->options().compression == Compression::kAuto) LookAtNetwork(sent_bytes);
   const std::shared_ptr<const CompressionDictionary> dictionary = compressor_->dictionary();
   if (dictionary != nullptr && dictionary->number() != link()->newest) SendDictionary(*dictionary);
+}
+
+void CompressedSender::LookAtNetwork(uint64_t sent_bytes) {
+  const uint32_t acked = frames().send().acked();
+  if (std::exchange(acked_, acked) == acked || !network_limit_.due(turn_->now_ns())) return;
+  const PathProperties path = frames().link()->path();
+  network_limit_.Look(turn_->now_ns(), sent_bytes,
+                      {path.queued_us, path.delivery_bytes_per_s, path.peer_full_us,
+                       path.undelivered_bytes, path.shortest_round_trip_us});
 }
 
 void CompressedSender::SendDictionary(const CompressionDictionary& dictionary) {

@@ -73,6 +73,7 @@ class CompressedSender {
   bool IsActive() const;
   void Start(QueuedMessage* message);
   void PrepareLink(uint64_t sent_bytes);
+  void LookAtNetwork(uint64_t sent_bytes);
   void SendDictionary(const CompressionDictionary& dictionary);
   // Returns false if the current link accepts no compressed payloads, and then drops that of
   // `message`.
@@ -87,6 +88,7 @@ class CompressedSender {
   Outbox* const outbox_;
   SendStream* const stream_;
   NetworkLimit network_limit_;
+  uint32_t acked_ = 0;  // The last acknowledged frame at the previous call of Prepare.
   CompressionCounts counts_;
 };
 

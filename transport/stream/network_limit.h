@@ -12,6 +12,10 @@ namespace hawser {
 
 // The network is the limit if many bytes wait on their way through it, and it is saturated. Waiting
 // bytes alone prove nothing: the system of a peer that is slow to read delays its acknowledgements.
+// There are two signs of saturation, because each misses some networks:
+// - The rate is near the delivery rate. Behind a token bucket, that is the rate of a burst.
+// - When a frame from the peer arrives, more bytes are undelivered than the path holds. A frame
+//   acknowledges all that has reached the peer's system, so no delay distorts this.
 //
 // Each FrameSender has one instance. Performs no I/O and reads no clock.
 class NetworkLimit {
@@ -21,16 +25,17 @@ class NetworkLimit {
     int64_t queued_us = 0;
     uint64_t delivery_bytes_per_s = 0;
     uint64_t peer_full_us = 0;
+    uint64_t undelivered_bytes = 0;
+    int64_t shortest_round_trip_us = 0;
   };
 
-  // Returns true if Look should be called.
+  // Returns true if Look should be called when the peer acknowledges a frame.
   bool due(int64_t now_ns) const { return now_ns >= looked_ns_ + kLookNs; }
   // `sent_bytes` is the size of everything that was sent so far.
   void Look(int64_t now_ns, uint64_t sent_bytes, const Path& path) {
     const double elapsed_s = static_cast<double>(now_ns - looked_ns_) / 1e9;
     const double bytes_per_s = static_cast<double>(sent_bytes - sent_bytes_) / elapsed_s;
-    const bool saturated = path.peer_full_us == peer_full_us_ &&
-                           2 * bytes_per_s >= static_cast<double>(path.delivery_bytes_per_s);
+    const bool saturated = path.peer_full_us == peer_full_us_ && IsSaturated(bytes_per_s, path);
     saturation_ = std::clamp(saturation_ + (saturated ? 1 : -1), 0, kSaturatedLooks);
     const double queued_bytes = bytes_per_s * static_cast<double>(path.queued_us) / 1e6;
     if (saturation_ == kSaturatedLooks && path.queued_us >= kQueuedUsMin &&
@@ -52,6 +57,14 @@ class NetworkLimit {
   static constexpr double kQueuedBytesMin = 16 * 1024;
   // Single measurements of the rate vary widely.
   static constexpr int kSaturatedLooks = 3;
+  // Fewer bytes may be control frames.
+  static constexpr double kUndeliveredBytesMin = 4 * 1024;
+
+  static bool IsSaturated(double bytes_per_s, const Path& path) {
+    const double path_bytes = bytes_per_s * static_cast<double>(path.shortest_round_trip_us) / 1e6;
+    return 2 * bytes_per_s >= static_cast<double>(path.delivery_bytes_per_s) ||
+           static_cast<double>(path.undelivered_bytes) >= path_bytes + kUndeliveredBytesMin;
+  }
 
   int64_t looked_ns_ = 0;
   uint64_t sent_bytes_ = 0;

@@ -39,6 +39,21 @@ TEST(NetworkLimitTest, SlowReceiverIsNoSlowNetwork) {
   EXPECT_FALSE(Applies(30'000'000, 15'000, /*spare=*/1, /*full_us=*/4000)) << "its socket is full";
 }
 
+TEST(NetworkLimitTest, UndeliveredBytesRevealATokenBucket) {
+  const auto applies = [](uint64_t undelivered_bytes, int64_t shortest_round_trip_us) {
+    NetworkLimit limit;
+    // 20 Mbit/s, and bursts of 480 Mbit/s.
+    for (uint64_t i = 0; i < 5; ++i) {
+      limit.Look(kSecond + static_cast<int64_t>(i) * 20 * kMs, i * 50'000,
+                 {10'000, 60'000'000, 0, undelivered_bytes, shortest_round_trip_us});
+    }
+    return limit.applies(2 * kSecond);
+  };
+  EXPECT_TRUE(applies(16'000, 10));
+  EXPECT_FALSE(applies(40, 10)) << "only a control frame is on its way";
+  EXPECT_FALSE(applies(50'000, 20'000)) << "a long path holds that many bytes without a queue";
+}
+
 TEST(NetworkLimitTest, OneLowMeasurementOfTheRateIsIgnored) {
   NetworkLimit limit;
   for (uint64_t i = 0; i < 50; ++i) {

@@ -62,6 +62,11 @@ PathProperties ByteStream::path() const {
   path.queued_us = int64_t{info.tcpi_rtt} - info.tcpi_min_rtt;
   path.delivery_bytes_per_s = info.tcpi_delivery_rate;
   path.peer_full_us = info.tcpi_rwnd_limited;
+  const uint64_t sent_bytes = info.tcpi_bytes_sent - info.tcpi_bytes_retrans;
+  // The SYN counts as an acknowledged byte, but not as a sent one.
+  path.undelivered_bytes =
+      info.tcpi_notsent_bytes + sent_bytes - std::min<uint64_t>(sent_bytes, info.tcpi_bytes_acked);
+  path.shortest_round_trip_us = info.tcpi_min_rtt;
   if (info.tcpi_delivery_rate > 0) {
     path.queued_us +=
         static_cast<int64_t>(uint64_t{info.tcpi_notsent_bytes} * 1000000 / info.tcpi_delivery_rate);

@@ -213,6 +213,9 @@ TEST(ByteStreamTest, PathIsDerivedFromCountersOfKernel) {
   info.tcpi_rtt = 800;
   info.tcpi_min_rtt = 200;
   info.tcpi_notsent_bytes = 50000;
+  info.tcpi_bytes_sent = 9000;
+  info.tcpi_bytes_retrans = 1000;
+  info.tcpi_bytes_acked = 5000;
   fake_tcp_info = &info;
   const PathProperties path = stream.path();
   info.tcpi_delivery_rate = 1000000;
@@ -227,6 +230,8 @@ TEST(ByteStreamTest, PathIsDerivedFromCountersOfKernel) {
   EXPECT_EQ(with_rate.queued_us, 50600);
   EXPECT_EQ(with_rate.delivery_bytes_per_s, 1000000u);
   EXPECT_EQ(path.peer_full_us, 4000u);
+  EXPECT_EQ(path.undelivered_bytes, 53000u);
+  EXPECT_EQ(path.shortest_round_trip_us, 200);
 }
 
 }  // namespace
