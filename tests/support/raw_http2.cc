@@ -77,7 +77,10 @@ RawTcp::RawTcp(const std::string& address) : fd_(socket(AF_INET, SOCK_STREAM | S
   sockaddr_in to = {};
   to.sin_family = AF_INET;
   to.sin_port = htons(static_cast<uint16_t>(std::atoi(&address[address.rfind(':') + 1])));
-  to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  const std::string host = address.substr(0, address.rfind(':'));
+  if (host.rfind("127.", 0) != 0 || inet_pton(AF_INET, host.c_str(), &to.sin_addr) != 1) {
+    to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  }
   timeval patience = {10, 0};
   setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
   setsockopt(fd_, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));

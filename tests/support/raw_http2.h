@@ -59,7 +59,7 @@ std::string GrpcMessageHead(uint32_t length);
 // A blocking socket. Each method waits at most 10 s.
 class RawTcp {
  public:
-  // Connects to `address`, which must have the form "127.0.0.1:port".
+  // Connects to `address`, which has the form "127.x.y.z:port". Other hosts mean 127.0.0.1.
   explicit RawTcp(const std::string& address);
   ~RawTcp();
   RawTcp(const RawTcp&) = delete;

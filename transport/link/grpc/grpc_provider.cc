@@ -78,22 +78,23 @@ absl::Status Listener::AddHost(const std::string& name) {
   std::string problem;
   const std::vector<SocketAddress> found = LookUpHost(name, AF_UNSPEC, &problem);
   if (found.empty()) return failed(problem);
-  const size_t sockets_before = sockets_.size();
+  bool listens = false;
   int error = 0;
-  std::vector<std::string> bound;
   for (const SocketAddress& one : found) {
-    // The file /etc/hosts can contain an address twice.
+    // The file /etc/hosts can contain an address twice, and two hosts can have the same one.
     const std::string host = one.ToString();
-    if (std::find(bound.begin(), bound.end(), host) != bound.end()) continue;
-    bound.push_back(host);
-    const int result = Bind(one);
+    const int result = bound_.count(host) > 0 ? 0 : Bind(one);
+    if (result == 0) {
+      bound_.insert(host);
+      listens = true;
+    }
     // An address that this machine does not have is ignored if another address can be bound. For
     // example, "localhost" also resolves to ::1 on machines without IPv6. A port that is in use is
     // always an error.
     if (result == EADDRINUSE && address.port != 0) return failed(ErrorText(result));
     if (result != 0) error = result;
   }
-  return sockets_.size() == sockets_before ? failed(ErrorText(error)) : absl::OkStatus();
+  return listens ? absl::OkStatus() : failed(ErrorText(error));
 }
 
 int Listener::Bind(SocketAddress address) {

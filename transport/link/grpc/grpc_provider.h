@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -78,7 +79,8 @@ class Listener final : private DescriptorEvents {
   Poller* const poller_;
   Address address_;
   OnConnection on_connection_;
-  std::vector<int> sockets_;  // One for each IP address.
+  std::vector<int> sockets_;     // One for each IP address.
+  std::set<std::string> bound_;  // These addresses.
   bool only_loopback_ = true;
   int64_t resume_ns_ = kNever;
   uint64_t pauses_ = 0;

@@ -137,7 +137,15 @@ TEST_F(ListenerTest, SeveralHostsShareOnePort) {
   EXPECT_TRUE(PollUntil([&] { return users_.size() == 1; }));
 }
 
+TEST_F(ListenerTest, HostsMayHaveTheSameAddress) {
+  const std::string port = std::to_string(FreePort());
+  options_.listen_address = "localhost:" + port + ",127.0.0.1:" + port;
+  Start();
+  EXPECT_TRUE(RawTcp("127.0.0.1:" + port).connected());
+}
+
 TEST_F(ListenerTest, EachOfSeveralHostsIsChecked) {
+  Start();
   const auto error_of = [this](const char* addresses) {
     options_.listen_address = addresses;
     return GrpcProvider::Create(options_, poller_.get()).status().ToString();
