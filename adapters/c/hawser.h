@@ -70,7 +70,8 @@ enum {
 };
 
 /* How a call has ended. A program should respond with one of the first five. If it responds with
- * another one, the caller gets HAWSER_CALL_SERVER_ERROR with the text. */
+ * another one of these, the caller gets HAWSER_CALL_SERVER_ERROR with the text. A response with an
+ * unknown value is HAWSER_MALFORMED, and the call waits for a correct one. */
 enum {
   HAWSER_CALL_OK = 0,
   HAWSER_CALL_REQUEST_ERROR = 1, /* The peer considers the request invalid. */

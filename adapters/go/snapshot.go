@@ -43,7 +43,8 @@ type snapshotTransfer struct {
 // SendSnapshot sends a MsgSnap, and size bytes of data as its content. Returns nil when the peer
 // has all of it. Returns an error when ctx ends, the node stops, data fails, or the transfer fails.
 // One snapshot of each group can be sent to a node at a time. The peer needs the option
-// snapshot_directory, and its Handler.Snapshot gets a file.
+// snapshot_directory, and its Handler.Snapshot gets a file. Like io.CopyN, it reads nothing after
+// size bytes, and fails if there are fewer.
 //
 // Another goroutine reads data, and never closes it. Before SendSnapshot returns an error, it waits
 // 200 ms for a Read that is running. A Read that takes longer outlives the call; its result is
