@@ -140,6 +140,7 @@ TEST_F(ListenerTest, SeveralHostsShareOnePort) {
 TEST_F(ListenerTest, HostsMayHaveTheSameAddress) {
   const std::string port = std::to_string(FreePort());
   TheNames()->Set("same.test", AF_INET, {"127.0.0.1"});
+  options_.allow_insecure_network = true;
   options_.listen_address = "same.test:" + port + ",127.0.0.1:" + port;
   Start();
   EXPECT_TRUE(RawTcp("127.0.0.1:" + port).connected());
