@@ -63,10 +63,13 @@ class InputReader final : public ContentReader {
  public:
   // The file is opened by the first Read.
   InputReader(std::string path, CallExecutor executor)
-      : executor_(executor ? std::move(executor) : own_thread_), path_(std::move(path)) {}
+      : executor_(executor ? std::move(executor) : CallExecutor(own_thread_)),
+        path_(std::move(path)) {}
   // Owns `fd`. If `bytes` is set, the content must have this size.
   InputReader(int fd, std::optional<uint64_t> bytes, CallExecutor executor)
-      : executor_(executor ? std::move(executor) : own_thread_), fd_(fd), bytes_(bytes) {
+      : executor_(executor ? std::move(executor) : CallExecutor(own_thread_)),
+        fd_(fd),
+        bytes_(bytes) {
     // Reads have an offset of their own, so that others can use the same open file.
     offset_ = std::max<off_t>(lseek(fd_, 0, SEEK_CUR), 0);
   }

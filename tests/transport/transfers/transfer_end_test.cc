@@ -72,7 +72,7 @@ TEST_F(TransferEndTest, ErrorOfReaderEndsTransfer) {
 TEST_F(TransferEndTest, ErrorOfWriterEndsTransfer) {
   Open();
   b_->raft.on_snapshot = [](NodeId, GroupId, const MessageView&) {
-    return WriteMemory(1000000, [](std::string, ContentWriter::Done) {});
+    return WriteMemory(1000000, [](const std::string&, ContentWriter::Done) {});
   };
   const std::string content = TestContent(2000000);
   const TransferOutcome* const outcome = SendSnapshot(ReadMemory(content, {}));
@@ -199,7 +199,7 @@ TEST_F(TransferEndTest, TransferWithSlowWriterLastsForLong) {
 TEST_F(TransferEndTest, SlowInstallationSurvivesLostLink) {
   Open();
   b_->raft.on_snapshot = [this](NodeId, GroupId, const MessageView&) {
-    return WriteMemory(100, [this](std::string, ContentWriter::Done done) {
+    return WriteMemory(100, [this](const std::string&, ContentWriter::Done done) {
       waiting_.push_back(std::move(done));
     });
   };

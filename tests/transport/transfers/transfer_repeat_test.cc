@@ -193,7 +193,7 @@ TEST_F(TransferRepeatTest, SnapshotThatIsBeingInstalledIsNotSentAgain) {
   OpenSlowly();
   int installed = 0;
   b_->raft.on_snapshot = [&](NodeId, GroupId, const MessageView&) {
-    return WriteMemory(kBytes, [&](std::string content, ContentWriter::Done done) {
+    return WriteMemory(kBytes, [&](const std::string& content, ContentWriter::Done done) {
       EXPECT_TRUE(content == content_);
       ++installed;
       waiting_.push_back(std::move(done));
