@@ -15,6 +15,7 @@ use tokio::sync::{oneshot, watch};
 /// The options of a node, by the names of `hawser_create`.
 #[derive(Clone, Debug)]
 pub struct Options {
+    node_id: u64,
     text: String,
 }
 
@@ -24,7 +25,7 @@ impl Options {
     pub fn new(node_id: u64, cluster: &str) -> Self {
         let directory = std::env::temp_dir();
         let text = format!("log_records=true\nnode_id={node_id}\ncluster_id={cluster}");
-        Options { text }.set("snapshot_directory", &directory.to_string_lossy())
+        Options { node_id, text }.set("snapshot_directory", &directory.to_string_lossy())
     }
     /// Sets an option, such as `listen_address`, `tls_key_file`, `snapshot_directory` or `endpoints`.
     #[must_use]
@@ -72,6 +73,7 @@ pub(crate) type Response = Result<Vec<u8>, CallError>;
 /// The part of a node that its event loop and its calls share.
 pub(crate) struct Core {
     node: *mut ffi::HawserNode,
+    pub(crate) id: u64,
     pub(crate) state: Mutex<State>,
     /// True if a thread has begun to stop the node.
     stopping: AtomicBool,
@@ -200,7 +202,12 @@ impl Node {
         if node.is_null() {
             return Err(error_in(&reason));
         }
-        let core = Arc::new(Core { node, state: Mutex::default(), stopping: AtomicBool::new(false) });
+        let core = Arc::new(Core {
+            node,
+            id: options.node_id,
+            state: Mutex::default(),
+            stopping: AtomicBool::new(false),
+        });
         let (ends, ended) = watch::channel(false);
         let event_loop = EventLoop::new(core.clone(), handler, ends);
         tokio::spawn(event_loop.map_err(|error| Error(error.to_string()))?.run());

@@ -126,7 +126,8 @@ impl Node {
         };
         let parts = [&number.to_le_bytes()[..], &[length], endpoint.as_bytes(), request];
         total_bytes(parts).map_err(CallError::refused)?;
-        let message = Message { kind: 7, index: number, ..Default::default() };
+        // A node receives one snapshot for each group and `to` at a time, so each caller has its own `to`.
+        let message = Message { kind: 7, to: self.core.id, index: number, ..Default::default() };
         self.send_snapshot(node, DATA_GROUP, &message, data).await?;
         self.call(node, DATA_ENDPOINT, &parts.concat(), Lane::Normal, timeout).await
     }

@@ -305,6 +305,25 @@ async fn call_with_data_refuses_endpoint_above_255_bytes() {
     assert_eq!(pair.at_b.received().endpoints, [longest]);
 }
 
+#[tokio::test]
+async fn data_of_one_caller_does_not_end_that_of_another() {
+    let pair = pair().await;
+    let third = Node::new(&options(3), Server::default()).unwrap();
+    pair.b.set_peer(3, "").unwrap();
+    third.set_peer(2, &pair.b.address()).unwrap();
+    let (mut writer, mut source) = tokio::io::duplex(64 << 10);
+    let first = pair.a.call_with_data(2, "ok", b"", &mut source, PATIENCE);
+    let second = async {
+        // More than the sender buffers, so the receiver has opened the first transfer.
+        writer.write_all(&vec![1; 32 << 20]).await.unwrap();
+        let response = third.call_with_data(2, "ok", b"", &mut &b"other"[..], PATIENCE).await;
+        drop(writer);
+        response
+    };
+    let responses = ended(async { tokio::join!(first, second) }).await;
+    assert_eq!(responses, (Ok(b"ok".to_vec()), Ok(b"ok".to_vec())));
+}
+
 /// A source that fails like a connection whose other end has gone.
 struct Broken;
 
