@@ -38,18 +38,6 @@ std::pair<size_t, size_t> MemoryOf(pid_t process) {
   return {pages * page_bytes, resident * page_bytes};
 }
 
-std::string LargeAppend() {
-  std::string record(sizeof(hawser_message) + sizeof(hawser_entry) + kLargeBytes, '\0');
-  hawser_message message = {};
-  message.record = {static_cast<uint32_t>(record.size()), HAWSER_MESSAGE, 0, 2, 0};
-  message.type = 3;
-  message.entries = 1;
-  const hawser_entry entry = {0, 1, 0, kLargeBytes};
-  std::memcpy(&record[0], &message, sizeof message);
-  std::memcpy(&record[sizeof message], &entry, sizeof entry);
-  return record;
-}
-
 // Runs node 2, which drops messages and responds to each call with nothing.
 [[noreturn]] void RunReceiver(const std::string& sender_address) {
   prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -90,7 +78,7 @@ class CMemoryTest : public ::testing::Test {
     ASSERT_EQ(prlimit(receiver_, RLIMIT_AS, &limit, nullptr), 0);
   }
   void SendLargeAppend() {
-    std::string record = LargeAppend();
+    std::string record = AppendRecord(2, kLargeBytes);
     ASSERT_EQ(hawser_send(node_, &record[0], record.size()), 0);
   }
   // Returns the response to a request of `bytes` bytes.
@@ -144,7 +132,7 @@ TEST_F(CMemoryTest, MemoryOfLargeRecordsIsReturned) {
 }
 
 TEST(CDestroyTest, MemoryOfLargeRecordsIsReturned) {
-  std::string record = LargeAppend();
+  std::string record = AppendRecord(2, kLargeBytes);
   const size_t before = MemoryOf(getpid()).second;
   hawser_node* const sender = CreateNode(1);
   hawser_node* const receiver = CreateNode(2);

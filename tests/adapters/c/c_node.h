@@ -51,6 +51,19 @@ inline std::string RecordOfKind(hawser_node* node, int kind, int timeout_ms = kT
   return found;
 }
 
+// Returns a MsgApp for `node` with one entry of `bytes` bytes.
+inline std::string AppendRecord(uint64_t node, uint32_t bytes) {
+  std::string append(sizeof(hawser_message) + sizeof(hawser_entry) + bytes, 'x');
+  hawser_message message = {};
+  message.record = {static_cast<uint32_t>(append.size()), HAWSER_MESSAGE, 0, node, 0};
+  message.type = 3;
+  message.entries = 1;
+  const hawser_entry entry = {1, 1, 0, bytes};
+  std::memcpy(&append[0], &message, sizeof message);
+  std::memcpy(&append[sizeof message], &entry, sizeof entry);
+  return append;
+}
+
 // Returns the fixed part of a record.
 template <typename T>
 T PartOf(const std::string& record) {
