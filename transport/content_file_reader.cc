@@ -206,7 +206,7 @@ class InputReader final : public ContentReader {
 
   const CallExecutor own_thread_ = DetachedThread();
   const CallExecutor executor_;
-  // OnTransferEnded sets the first, and then makes the second readable if there is a stream.
+  // OnTransferEnded sets ended_, and then makes ended_event_ readable. Only streams have the event.
   std::atomic<bool> ended_{false};
   std::atomic<int> ended_event_{-1};
   std::vector<Buffer*> buffers_;

@@ -12,10 +12,12 @@ namespace hawser {
 
 // The network is the limit if many bytes wait on their way through it, and it is saturated. Waiting
 // bytes alone prove nothing: the system of a peer that is slow to read delays its acknowledgements.
-// There are two signs of saturation, because each misses some networks:
-// - The rate is near the delivery rate. Behind a token bucket, that is the rate of a burst.
-// - When a frame from the peer arrives, more bytes are undelivered than the path holds. A frame
-//   acknowledges all that has reached the peer's system, so no delay distorts this.
+// Either of two signs shows saturation:
+// - This node sends at least half as fast as TCP's delivery rate. This misses a network behind a
+//   token bucket, where the delivery rate stays at that of a burst.
+// - When a frame from the peer arrives, more bytes are undelivered than the path holds without a
+//   queue. The packet with the frame acknowledges all that has reached the peer's system, so
+//   delayed acknowledgements do not distort this.
 //
 // Each FrameSender has one instance. Performs no I/O and reads no clock.
 class NetworkLimit {
@@ -55,9 +57,9 @@ class NetworkLimit {
   static constexpr int64_t kQueuedUsMin = 1500;
   // With less, the time is that of delayed acknowledgements and not of a queue.
   static constexpr double kQueuedBytesMin = 16 * 1024;
-  // Single measurements of the rate vary widely.
+  // Several looks must find the network saturated, because single measurements vary widely.
   static constexpr int kSaturatedLooks = 3;
-  // Fewer bytes may be control frames.
+  // Control frames alone can leave up to this many bytes undelivered.
   static constexpr double kUndeliveredBytesMin = 4 * 1024;
 
   static bool IsSaturated(double bytes_per_s, const Path& path) {

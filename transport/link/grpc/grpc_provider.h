@@ -80,7 +80,7 @@ class Listener final : private DescriptorEvents {
   Address address_;
   OnConnection on_connection_;
   std::vector<int> sockets_;     // One for each IP address.
-  std::set<std::string> bound_;  // These addresses.
+  std::set<std::string> bound_;  // The IP addresses that have a socket.
   bool only_loopback_ = true;
   int64_t resume_ns_ = kNever;
   uint64_t pauses_ = 0;
