@@ -58,7 +58,7 @@ class Step:
     name: str
     command: list
     is_test: bool = False
-    # True if the command is tools/rdma_vm_checks.py. It runs beside the steps after it as soon as
+    # True if the command is tools/vm/checks.py. It runs beside the steps after it as soon as
     # its programs are built, because the virtual machine leaves half of a machine with two cores
     # unused.
     is_rdma_vm: bool = False
@@ -163,7 +163,7 @@ def steps_to_run(how_much):
         *go_and_rust_formats(),
         *python_checks(),
     ]
-    rdma_vm = Step("rdma-vm", ["tools/rdma_vm_checks.py", "--config=opt"], is_rdma_vm=True)
+    rdma_vm = Step("rdma-vm", ["tools/vm/checks.py", "--config=opt"], is_rdma_vm=True)
     clang_tidy = Step("clang-tidy of the last changes", ["tools/clang_tidy_changed.py"],
                       skip_reason=needs_version_14("clang-tidy"))
     if how_much == "quick":

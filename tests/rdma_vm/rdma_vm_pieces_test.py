@@ -11,10 +11,10 @@ import unittest
 from unittest import mock
 
 ROOT = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..")
-sys.path.insert(0, os.path.join(ROOT, "tools"))
-import rdma_vm_kernel  # noqa: E402
-import rdma_vm_machine  # noqa: E402
-import rdma_vm_tests  # noqa: E402
+sys.path.insert(0, os.path.join(ROOT, "tools", "vm"))
+import guest_kernel  # noqa: E402
+import machine  # noqa: E402
+import binaries  # noqa: E402
 
 
 class StreamTest(unittest.TestCase):
@@ -24,7 +24,7 @@ class StreamTest(unittest.TestCase):
 
     def feed(self, data, size):
         sink = io.BytesIO()
-        stream = rdma_vm_machine._Stream(sink, self.TOKEN)
+        stream = machine._Stream(sink, self.TOKEN)
         for start in range(0, len(data), size):
             stream.feed(data[start:start + size])
         return sink.getvalue(), stream.ended
@@ -50,17 +50,17 @@ class KernelTest(unittest.TestCase):
     def test_elf_kernel_is_extracted_from_loader(self):
         kernel = b"\x7fELF" + bytes(range(256)) * 20
         image = self.image(lzma.compress(kernel) + len(kernel).to_bytes(4, "little"))
-        self.assertEqual(kernel, rdma_vm_kernel._without_loader(image))
+        self.assertEqual(kernel, guest_kernel._without_loader(image))
 
     def test_image_that_cannot_be_unpacked_is_unchanged(self):
         for payload in (b"", b"\x28\xb5\x2f\xfd other compression", lzma.compress(b"no kernel"),
                         lzma.compress(b"\x7fELF" * 100)[:50]):
             image = self.image(payload)
-            unpacked = rdma_vm_kernel._without_loader(image)
+            unpacked = guest_kernel._without_loader(image)
             self.assertTrue(unpacked == image or unpacked.startswith(b"\x7fELF"), payload)
 
     def test_kernel_parameters_contain_clock_frequency(self):
-        parameters = rdma_vm_machine._clock_parameters()
+        parameters = machine._clock_parameters()
         khz = int(parameters.rsplit("=", 1)[1])
         self.assertTrue(100_000 < khz < 20_000_000, parameters)
 
@@ -89,10 +89,10 @@ class CasesTest(unittest.TestCase):
                     file.write(xml)
             if isinstance(code, Exception):
                 raise code
-            return rdma_vm_machine.Outcome(code, "tcg", 1.0, 2.0)
+            return machine.Outcome(code, "tcg", 1.0, 2.0)
 
-        with mock.patch("rdma_vm_machine.run", run):
-            result = rdma_vm_tests.run_binary(None, rdma_vm_machine.Settings(timeout_s=9),
+        with mock.patch("machine.run", run):
+            result = binaries.run_binary(None, machine.Settings(timeout_s=9),
                                               "/some/binary", "//a:b", self.scratch, print)
         return [(case.name, case.outcome, case.reason) for case in result.cases]
 
@@ -107,7 +107,7 @@ class CasesTest(unittest.TestCase):
         self.assertEqual([("//a:b", "failed", "exit code 137")], self.cases(137))
         self.assertEqual([("//a:b", "failed", "stopped after 9 s")], self.cases(None))
         self.assertEqual([("//a:b", "failed", "it broke")],
-                         self.cases(rdma_vm_machine.MachineFailed("it broke\nconsole")))
+                         self.cases(machine.MachineFailed("it broke\nconsole")))
 
     def test_crash_after_last_case_fails(self):
         self.assertEqual([("//a:b S.Good", "passed", ""), ("//a:b", "failed", "exit code 1")],
@@ -118,8 +118,8 @@ class CasesTest(unittest.TestCase):
         self.assertEqual([("//a:b", "failed", "exit code 137")], self.cases(137))
 
     def test_machine_that_does_not_start_is_unavailable(self):
-        with self.assertRaises(rdma_vm_kernel.Unavailable):
-            self.cases(rdma_vm_machine.NotStarted("no guest"))
+        with self.assertRaises(guest_kernel.Unavailable):
+            self.cases(machine.NotStarted("no guest"))
 
 
 class CommandLineTest(unittest.TestCase):
@@ -147,8 +147,8 @@ class CommandLineTest(unittest.TestCase):
 
     def test_invalid_settings_are_refused(self):
         try:
-            rdma_vm_kernel.require_commands()
-        except rdma_vm_kernel.Unavailable as reason:
+            guest_kernel.require_commands()
+        except guest_kernel.Unavailable as reason:
             self.skipTest(str(reason))
         self.make_cache()
         for arguments, expected in ((("--ports", "9"), "it must be 1 to 8"),
@@ -161,8 +161,8 @@ class CommandLineTest(unittest.TestCase):
 
     def test_missing_and_ambiguous_binaries_are_refused(self):
         try:
-            rdma_vm_kernel.require_commands()
-        except rdma_vm_kernel.Unavailable as reason:
+            guest_kernel.require_commands()
+        except guest_kernel.Unavailable as reason:
             self.skipTest(str(reason))
         self.make_cache()
         self.assertEqual((1, "rdma_vm: /none: no such program\n"), self.rdma_vm("test", "/none"))

@@ -15,7 +15,7 @@ import time
 from dataclasses import dataclass, field
 from typing import Optional
 
-from rdma_vm_kernel import Unavailable, cache_directory, find_command
+from guest_kernel import Unavailable, cache_directory, find_command
 
 HERE = os.path.dirname(os.path.realpath(__file__))
 
@@ -164,9 +164,9 @@ def _write_initrd(path, kernel, job):
     names = [os.path.basename(module) for module in modules]
     files = {
         "bin/busybox": read(find_command("busybox")),
-        "init": read(os.path.join(HERE, "rdma_vm_init.sh")),
-        "rdma_vm/guest.sh": read(os.path.join(HERE, "rdma_vm_guest.sh")),
-        "rdma_vm/bin/rdma_wire": read(os.path.join(HERE, "rdma_vm_wire")),
+        "init": read(os.path.join(HERE, "init.sh")),
+        "rdma_vm/guest.sh": read(os.path.join(HERE, "guest.sh")),
+        "rdma_vm/bin/rdma_wire": read(os.path.join(HERE, "rdma_wire")),
         "rdma_vm/job.sh": job.encode("utf-8", "surrogateescape"),
         "modules/order": "".join(name + "\n" for name in names).encode(),
     }

@@ -7,8 +7,10 @@ import time
 from dataclasses import dataclass, replace
 from xml.sax.saxutils import quoteattr
 
-import bazel_events
-import rdma_vm_machine
+import machine
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.realpath(__file__)), ".."))
+import bazel_events  # noqa: E402
 
 
 @dataclass
@@ -47,11 +49,11 @@ def run_binary(kernel, settings, binary, name, directory, say):
     code = None
     with open(base + ".log", "wb") as log:
         try:
-            code = rdma_vm_machine.run(kernel, replace(settings, write=[directory]), command, log,
-                                       log, say).code
+            code = machine.run(kernel, replace(settings, write=[directory]), command, log,
+                               log, say).code
             reason = (f"stopped after {settings.timeout_s:g} s" if code is None
                       else f"exit code {code}")
-        except rdma_vm_machine.MachineFailed as failure:
+        except machine.MachineFailed as failure:
             log.write(str(failure).encode())
             reason = str(failure).splitlines()[0]
     cases = bazel_events.cases_of_target(name, "PASSED" if code == 0 else reason, files)

@@ -9,7 +9,7 @@ import re
 import subprocess
 import tempfile
 
-from rdma_vm_kernel import Unavailable, cache_directory, download
+from guest_kernel import Unavailable, cache_directory, download
 
 _SOURCE = "drivers/infiniband/sw/siw"
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Builds all tests tagged "rdma-vm" and runs them in the virtual machine of tools/rdma_vm.
 
-    tools/rdma_vm_checks.py [--cases FILE] [--built FILE] [--config CONFIG] [TARGET...]
+    tools/vm/checks.py [--cases FILE] [--built FILE] [--config CONFIG] [TARGET...]
 
 tools/test runs this program as one of its steps. Writes the result of each test case to the FILE of
 --cases as a JSON list. Creates the FILE of --built when it needs Bazel no longer. If the virtual
@@ -20,9 +20,9 @@ from dataclasses import asdict
 from typing import Callable, TypeVar
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-import rdma_vm_kernel  # noqa: E402
-import rdma_vm_machine  # noqa: E402
-import rdma_vm_tests  # noqa: E402
+import guest_kernel  # noqa: E402
+import machine  # noqa: E402
+import binaries  # noqa: E402
 from bazel_events import Case  # noqa: E402
 
 _ALL_TARGETS = 'attr(tags, "\\brdma-vm\\b", kind("cc_test rule", //tests/...))'
@@ -44,7 +44,7 @@ def with_second_boot(run: Callable[[], _Result]) -> _Result:
     """Calls `run`, and once more if the guest did not boot. A test that began is not repeated."""
     try:
         return run()
-    except rdma_vm_machine.NotStarted as reason:
+    except machine.NotStarted as reason:
         say(f"booting again, because {reason}")
         return run()
 
@@ -56,25 +56,25 @@ def run_targets(targets, options, built):
     """
     quiet = ["--color=no", "--curses=no", "--show_progress_rate_limit=20"]
     bazel("build", "--keep_going", *options, *quiet, "--", *targets)
-    binaries = bazel("info", *options, "bazel-bin")[0]
+    outputs = bazel("info", *options, "bazel-bin")[0]
     if built:
         with open(built, "w", encoding="utf-8"):
             pass
-    settings = rdma_vm_machine.Settings(timeout_s=_TEST_SECONDS_MAX, ports=4)
-    kernel = rdma_vm_kernel.find_kernel(say)
+    settings = machine.Settings(timeout_s=_TEST_SECONDS_MAX, ports=4)
+    kernel = guest_kernel.find_kernel(say)
     cases = []
     with tempfile.TemporaryDirectory(prefix="hawser-rdma-vm-checks.") as scratch:
         for target in targets:
-            binary = os.path.join(binaries, target.lstrip("/").replace(":", "/"))
+            binary = os.path.join(outputs, target.lstrip("/").replace(":", "/"))
             try:
                 result = with_second_boot(functools.partial(
-                    rdma_vm_tests.run_binary, kernel, settings, binary, target, scratch, say))
-            except rdma_vm_machine.NotStarted as reason:
+                    binaries.run_binary, kernel, settings, binary, target, scratch, say))
+            except machine.NotStarted as reason:
                 if not cases:
                     raise
                 cases.append(Case(target, "failed", str(reason).splitlines()[0]))
                 continue
-            rdma_vm_tests.report(target, result)
+            binaries.report(target, result)
             cases += result.cases
     return cases
 
@@ -86,7 +86,7 @@ def main():
     parser.add_argument("--config", help="Bazel's --config; without it, the default build is used")
     parser.add_argument("targets", nargs="*", metavar="TARGET")
     arguments = parser.parse_args()
-    os.chdir(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+    os.chdir(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", ".."))
     targets = arguments.targets
     try:
         targets = targets or sorted(bazel("query", "--color=no", "--noshow_progress",
@@ -96,7 +96,7 @@ def main():
     except subprocess.CalledProcessError as failure:
         say(str(failure))
         return 1
-    except rdma_vm_kernel.Unavailable as reason:
+    except guest_kernel.Unavailable as reason:
         say(f"cannot run: {reason}")
         first = str(reason).splitlines()[0]
         cases = [Case(target, "skipped", first) for target in targets]
