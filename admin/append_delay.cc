@@ -13,7 +13,7 @@ constexpr int64_t kSlowUs = 50000;
 // The network is the cause if it was busy for at least this share of the time.
 constexpr double kBusyShare = 0.5;
 // Frames of a peer that works arrive every 100 ms. Nobody knows yet why there are none.
-constexpr int64_t kSilentMs = 500;
+constexpr int64_t kNoFramesMs = 500;
 constexpr uint64_t kBacklogBytes = 1 << 20;
 
 // Returns the median of what was added since `before`, or `waiting_ms` if that is longer.
@@ -67,7 +67,7 @@ void AppendDelay::Fill(const PeerStatus& peer, Delay* delay) const {
   delay->set_response_us(response_us);
   // A few slow appends after the start say nothing.
   if (now_ms_ - begin.time_ms < kHalfWindowMs) return;
-  if (peer.silent_ms >= kSilentMs) return;
+  if (peer.silent_ms >= kNoFramesMs) return;
   // The links may have been opened since the window began.
   const int64_t busy_us = now.busy_us < begin.busy_us ? now.busy_us : now.busy_us - begin.busy_us;
   const double busy_us_min = kBusyShare * 1000 * static_cast<double>(now_ms_ - begin.time_ms);

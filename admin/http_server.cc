@@ -115,7 +115,7 @@ std::string AuthorizationOf(absl::string_view header) {
   return colon == std::string::npos ? "" : absl::StrCat("Bearer ", pair.substr(colon + 1));
 }
 
-Caller CallerOf(MHD_Connection* connection) {
+Caller CallerOfConnection(MHD_Connection* connection) {
   Caller caller;
   caller.peer = PeerOf(connection);
   const char* const header =
@@ -253,7 +253,7 @@ HttpResponse HttpServer::Respond(MHD_Connection* connection, const std::string& 
   const LogScope log(node_, nullptr);
   // Probes have no token and no certificate, and learn nothing else.
   if (path == "/live" || path == "/ready") return handler_(path);
-  const Caller caller = CallerOf(connection);
+  const Caller caller = CallerOfConnection(connection);
   absl::Status status = permissions_->MayRead(caller);
   if (status.ok() && certificates_ == nullptr && caller.authorizations.empty() &&
       !HasLocalHost(connection)) {

@@ -39,18 +39,18 @@ bool SameDigest(absl::string_view a, absl::string_view b) {
   return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
 }
 
-absl::Status Wrong(const std::string& path, absl::string_view what) {
+absl::Status WrongFile(const std::string& path, absl::string_view what) {
   return absl::InvalidArgumentError(absl::StrCat("token file ", path, ": ", what));
 }
 
 absl::Status CheckFile(const std::string& path, const struct stat& file) {
-  if (!S_ISREG(file.st_mode)) return Wrong(path, "not a regular file");
+  if (!S_ISREG(file.st_mode)) return WrongFile(path, "not a regular file");
   if (file.st_uid != geteuid() && file.st_uid != 0) {
-    return Wrong(path, "the file must belong to the user of this process or to root");
+    return WrongFile(path, "the file must belong to the user of this process or to root");
   }
   if ((file.st_mode & kOthers) != 0) {
-    return Wrong(path, absl::StrFormat("mode %04o lets other users access it; run chmod 0600",
-                                       file.st_mode & 07777));
+    return WrongFile(path, absl::StrFormat("mode %04o lets other users access it; run chmod 0600",
+                                           file.st_mode & 07777));
   }
   return absl::OkStatus();
 }
@@ -60,23 +60,23 @@ absl::Status CheckFile(const std::string& path, const struct stat& file) {
 absl::StatusOr<std::string> ReadTokenFile(const std::string& path) {
   // The checks use the open file, so that the file cannot be replaced before it is read.
   const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-  if (fd < 0) return Wrong(path, std::strerror(errno));
+  if (fd < 0) return WrongFile(path, std::strerror(errno));
   const auto closer = absl::MakeCleanup([fd] { close(fd); });
   struct stat file;
-  if (fstat(fd, &file) != 0) return Wrong(path, std::strerror(errno));
+  if (fstat(fd, &file) != 0) return WrongFile(path, std::strerror(errno));
   if (absl::Status status = CheckFile(path, file); !status.ok()) return status;
   std::array<char, kTokenBytesMax + 2> bytes;
   const ssize_t count = read(fd, bytes.data(), bytes.size());
-  if (count < 0) return Wrong(path, std::strerror(errno));
+  if (count < 0) return WrongFile(path, std::strerror(errno));
   const absl::string_view token =
       TextIn(absl::string_view(bytes.data(), static_cast<size_t>(count)));
   if (token.size() < kTokenBytesMin || token.size() > kTokenBytesMax) {
-    return Wrong(path, absl::StrCat("the token has ", token.size(), " characters; it must have ",
-                                    kTokenBytesMin, " to ", kTokenBytesMax,
-                                    "; create one with openssl rand -hex 32"));
+    return WrongFile(path, absl::StrCat("the token has ", token.size(),
+                                        " characters; it must have ", kTokenBytesMin, " to ",
+                                        kTokenBytesMax, "; create one with openssl rand -hex 32"));
   }
   if (!std::all_of(token.begin(), token.end(), absl::ascii_isgraph)) {
-    return Wrong(path, "the token contains white space or characters that are not printable");
+    return WrongFile(path, "the token contains white space or characters that are not printable");
   }
   return std::string(token);
 }

@@ -13,7 +13,7 @@ namespace hawser {
 namespace {
 
 // How many bytes may wait for the thread. It compresses them in a few milliseconds.
-constexpr size_t kWaitingBytesMax = 1024 * 1024;
+constexpr size_t kQueuedBytesMax = 1024 * 1024;
 // After n blocks in a row that could not be compressed, 2^n blocks of the source are not tried, up
 // to this limit.
 constexpr uint32_t kUselessMax = 8;
@@ -126,7 +126,7 @@ bool CompressionWorker::Accept(uint64_t source, size_t bytes) {
     if (bytes <= kSmallBytesMax) skipped_bytes_.fetch_add(bytes, std::memory_order_relaxed);
     return false;
   }
-  if (waiting_bytes_.load(std::memory_order_relaxed) + bytes > kWaitingBytesMax) return false;
+  if (waiting_bytes_.load(std::memory_order_relaxed) + bytes > kQueuedBytesMax) return false;
   waiting_bytes_.fetch_add(bytes);
   return true;
 }

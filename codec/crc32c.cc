@@ -29,7 +29,7 @@ constexpr std::array<uint32_t, 256> MakeTable() {
 
 constexpr std::array<uint32_t, 256> kTable = MakeTable();
 
-// The processor's instructions. AddWord and AddByte update the state of a checksum, which has 32
+// The processor's instructions. AddWord and AddOctet update the state of a checksum, which has 32
 // bits.
 
 #if defined(__x86_64__)
@@ -38,7 +38,7 @@ constexpr std::array<uint32_t, 256> kTable = MakeTable();
 HAWSER_CRC32C_TARGET inline uint64_t AddWord(uint64_t state, uint64_t word) {
   return __builtin_ia32_crc32di(state, word);
 }
-HAWSER_CRC32C_TARGET inline uint64_t AddByte(uint64_t state, uint8_t byte) {
+HAWSER_CRC32C_TARGET inline uint64_t AddOctet(uint64_t state, uint8_t byte) {
   return __builtin_ia32_crc32qi(static_cast<uint32_t>(state), byte);
 }
 // With link-time optimization, the linker gold does not find what __builtin_cpu_supports needs.
@@ -54,7 +54,7 @@ bool HasInstruction() {
 HAWSER_CRC32C_TARGET inline uint64_t AddWord(uint64_t state, uint64_t word) {
   return __crc32cd(static_cast<uint32_t>(state), word);
 }
-HAWSER_CRC32C_TARGET inline uint64_t AddByte(uint64_t state, uint8_t byte) {
+HAWSER_CRC32C_TARGET inline uint64_t AddOctet(uint64_t state, uint8_t byte) {
   return __crc32cb(static_cast<uint32_t>(state), byte);
 }
 bool HasInstruction() { return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0; }
@@ -71,7 +71,7 @@ HAWSER_CRC32C_TARGET uint32_t ExtendWithInstruction(uint32_t crc, absl::string_v
     std::memcpy(&word, at, sizeof(word));
     state = AddWord(state, word);
   }
-  for (; left > 0; --left, ++at) state = AddByte(state, static_cast<uint8_t>(*at));
+  for (; left > 0; --left, ++at) state = AddOctet(state, static_cast<uint8_t>(*at));
   return ~static_cast<uint32_t>(state);
 }
 #endif

@@ -9,7 +9,7 @@
 namespace hawser {
 namespace {
 
-namespace fields = raftpb_fields;
+namespace proto = raftpb_fields;
 
 constexpr int kGroupDepthMax = 64;
 
@@ -47,14 +47,14 @@ uint32_t ReadTag(ByteReader* in) {
 // Reads the value of a field with `tag`, which is inside `depth` groups. Skips a group.
 void ReadValue(uint32_t tag, int depth, ByteReader* in, Field* field) {
   const uint32_t type = tag & 7;
-  if (type == fields::kVarint) {
+  if (type == proto::kVarint) {
     field->number = in->Varint();
-  } else if (type == fields::kBytes) {
+  } else if (type == proto::kBytes) {
     field->bytes = in->Sized();
-  } else if (type == fields::kFixed64 || type == fields::kFixed32) {
-    in->Bytes(type == fields::kFixed64 ? 8 : 4);
-  } else if (type == fields::kGroupBegin && depth < kGroupDepthMax) {
-    const uint32_t end = fields::Tag(tag >> 3, fields::kGroupEnd);
+  } else if (type == proto::kFixed64 || type == proto::kFixed32) {
+    in->Bytes(type == proto::kFixed64 ? 8 : 4);
+  } else if (type == proto::kGroupBegin && depth < kGroupDepthMax) {
+    const uint32_t end = proto::Tag(tag >> 3, proto::kGroupEnd);
     while (!in->failed() && (tag = ReadTag(in)) != end) ReadValue(tag, depth + 1, in, field);
   } else {
     in->Fail();
@@ -75,7 +75,7 @@ bool NextField(ByteReader* in, Field* field) {
 // Stores the value of a number field in `*value`, and whether it is 0 in `*zero_fields`.
 template <typename Zeros>
 void TakeNumber(const Field& field, uint64_t* value, Zeros* zero_fields) {
-  const uint32_t bit = fields::ZeroBit(field.tag);
+  const uint32_t bit = proto::ZeroBit(field.tag);
   *value = field.number;
   *zero_fields = static_cast<Zeros>(field.number == 0 ? *zero_fields | bit : *zero_fields & ~bit);
 }
@@ -99,22 +99,22 @@ bool IsEntryType(uint64_t number) {
 }
 
 bool IsKnownOfMessage(const Field& field) {
-  namespace tags = fields::message;
+  namespace tags = proto::message;
   const uint32_t tag = field.tag;
   if (tag == tags::kType) return IsMessageType(field.number);
-  return ((tag & 7) == fields::kVarint && tag >> 3 < std::size(kNumbers) && kNumbers[tag >> 3]) ||
+  return ((tag & 7) == proto::kVarint && tag >> 3 < std::size(kNumbers) && kNumbers[tag >> 3]) ||
          tag == tags::kEntries || tag == tags::kSnapshot || tag == tags::kReject ||
          tag == tags::kContext || tag == tags::kResponses;
 }
 
 bool IsKnownOfEntry(const Field& field) {
-  return (field.tag == fields::entry::kType && IsEntryType(field.number)) ||
-         field.tag == fields::entry::kTerm || field.tag == fields::entry::kIndex ||
-         field.tag == fields::entry::kData;
+  return (field.tag == proto::entry::kType && IsEntryType(field.number)) ||
+         field.tag == proto::entry::kTerm || field.tag == proto::entry::kIndex ||
+         field.tag == proto::entry::kData;
 }
 
 bool IsKnownOfSnapshot(const Field& field) {
-  return field.tag == fields::snapshot::kData || field.tag == fields::snapshot::kMetadata;
+  return field.tag == proto::snapshot::kData || field.tag == proto::snapshot::kMetadata;
 }
 
 // Returns true if `bytes` contains only complete fields for which `is_known` returns false.
@@ -130,13 +130,13 @@ bool AreUnknownFields(absl::string_view bytes, bool (*is_known)(const Field&)) {
 
 // Stores a known field that is a number or a byte string in `message`.
 void TakeScalar(const Field& field, MessageView* message) {
-  if (field.tag == fields::message::kType) {
+  if (field.tag == proto::message::kType) {
     TakeEnum(field, &message->type, &message->zero_fields);
-  } else if (field.tag == fields::message::kReject) {
+  } else if (field.tag == proto::message::kReject) {
     uint64_t number = 0;
     TakeNumber(field, &number, &message->zero_fields);
     message->reject = number != 0;
-  } else if (field.tag == fields::message::kContext) {
+  } else if (field.tag == proto::message::kContext) {
     message->context = field.bytes;
   } else {
     TakeNumber(field, &(message->*kNumbers[field.tag >> 3]), &message->zero_fields);
@@ -145,13 +145,13 @@ void TakeScalar(const Field& field, MessageView* message) {
 
 // Return the bits that zero_fields may have: those of the fields with the value 0.
 uint32_t ZerosOf(const EntryView& entry) {
-  return (entry.type == EntryType::kNormal ? fields::ZeroBit(fields::entry::kType) : 0) |
-         (entry.term == 0 ? fields::ZeroBit(fields::entry::kTerm) : 0) |
-         (entry.index == 0 ? fields::ZeroBit(fields::entry::kIndex) : 0);
+  return (entry.type == EntryType::kNormal ? proto::ZeroBit(proto::entry::kType) : 0) |
+         (entry.term == 0 ? proto::ZeroBit(proto::entry::kTerm) : 0) |
+         (entry.index == 0 ? proto::ZeroBit(proto::entry::kIndex) : 0);
 }
 uint32_t ZerosOf(const MessageView& message) {
-  uint32_t zeros = message.reject ? 0 : fields::ZeroBit(fields::message::kReject);
-  if (message.type == MessageType::kHup) zeros |= fields::ZeroBit(fields::message::kType);
+  uint32_t zeros = message.reject ? 0 : proto::ZeroBit(proto::message::kReject);
+  if (message.type == MessageType::kHup) zeros |= proto::ZeroBit(proto::message::kType);
   for (size_t number = 0; number < std::size(kNumbers); ++number) {
     if (kNumbers[number] && message.*kNumbers[number] == 0) zeros |= 1u << number;
   }
@@ -231,13 +231,13 @@ DecodeError RaftpbDecoder::DecodeEntry(absl::string_view bytes, EntryView* entry
       continue;
     }
     switch (field.tag) {
-      case fields::entry::kType:
+      case proto::entry::kType:
         TakeEnum(field, &entry->type, &entry->zero_fields);
         break;
-      case fields::entry::kTerm:
+      case proto::entry::kTerm:
         TakeNumber(field, &entry->term, &entry->zero_fields);
         break;
-      case fields::entry::kIndex:
+      case proto::entry::kIndex:
         TakeNumber(field, &entry->index, &entry->zero_fields);
         break;
       default:
@@ -259,10 +259,10 @@ DecodeError RaftpbDecoder::AddSnapshot(absl::string_view bytes, Runs* metadata, 
   Field field;
   while (NextField(&in, &field)) {
     switch (field.tag) {
-      case fields::snapshot::kData:
+      case proto::snapshot::kData:
         snapshot_.data = field.bytes;
         break;
-      case fields::snapshot::kMetadata:
+      case proto::snapshot::kMetadata:
         // Concatenating two encoded messages merges them.
         metadata->Add(field.bytes);
         break;
@@ -292,12 +292,12 @@ DecodeError RaftpbDecoder::Decode(absl::string_view bytes, MessageView* message)
   Field field;
   DecodeError error = DecodeError::kNone;
   while (error == DecodeError::kNone && NextField(&in, &field)) {
-    if (field.tag == fields::message::kEntries) {
+    if (field.tag == proto::message::kEntries) {
       error = AddEntry(field.bytes);
-    } else if (field.tag == fields::message::kSnapshot) {
+    } else if (field.tag == proto::message::kSnapshot) {
       error = AddSnapshot(field.bytes, &metadata, &snapshot_unknown);
       message->snapshot = &snapshot_;
-    } else if (field.tag == fields::message::kResponses) {
+    } else if (field.tag == proto::message::kResponses) {
       if (responses_.size() >= limits_.entries_max) error = DecodeError::kTooManyEntries;
       responses_.push_back(field.bytes);
     } else if (!IsKnownOfMessage(field)) {

@@ -5,7 +5,7 @@
 namespace hawser {
 namespace {
 
-namespace fields = raftpb_fields;
+namespace proto = raftpb_fields;
 
 // Each Walk function below visits the fields of a message once. A Writer writes them and a Sizer
 // computes their size, so the two cannot disagree.
@@ -37,7 +37,7 @@ class Writer {
 
 template <typename Out>
 void OptionalNumber(uint32_t tag, uint64_t value, uint32_t zero_fields, Out* out) {
-  if (value != 0 || (zero_fields & fields::ZeroBit(tag)) != 0) out->Number(tag, value);
+  if (value != 0 || (zero_fields & proto::ZeroBit(tag)) != 0) out->Number(tag, value);
 }
 
 template <typename Out>
@@ -49,17 +49,17 @@ void OptionalBytes(uint32_t tag, absl::string_view bytes, Out* out) {
 
 template <typename Out>
 void WalkEntry(const EntryView& entry, Out* out) {
-  OptionalNumber(fields::entry::kType, static_cast<uint64_t>(entry.type), entry.zero_fields, out);
-  OptionalNumber(fields::entry::kTerm, entry.term, entry.zero_fields, out);
-  OptionalNumber(fields::entry::kIndex, entry.index, entry.zero_fields, out);
-  OptionalBytes(fields::entry::kData, entry.data, out);
+  OptionalNumber(proto::entry::kType, static_cast<uint64_t>(entry.type), entry.zero_fields, out);
+  OptionalNumber(proto::entry::kTerm, entry.term, entry.zero_fields, out);
+  OptionalNumber(proto::entry::kIndex, entry.index, entry.zero_fields, out);
+  OptionalBytes(proto::entry::kData, entry.data, out);
   out->Raw(entry.unknown_fields);
 }
 
 template <typename Out>
 void WalkSnapshot(const SnapshotView& snapshot, Out* out) {
-  OptionalBytes(fields::snapshot::kData, snapshot.data, out);
-  OptionalBytes(fields::snapshot::kMetadata, snapshot.metadata, out);
+  OptionalBytes(proto::snapshot::kData, snapshot.data, out);
+  OptionalBytes(proto::snapshot::kMetadata, snapshot.metadata, out);
   out->Raw(snapshot.unknown_fields);
 }
 
@@ -75,27 +75,27 @@ void PutEntry(const EntryView& entry, Writer* out) { WalkEntry(entry, out); }
 template <typename Out>
 void WalkMessage(const MessageView& message, Out* out) {
   const uint32_t zeros = message.zero_fields;
-  OptionalNumber(fields::message::kType, static_cast<uint64_t>(message.type), zeros, out);
-  OptionalNumber(fields::message::kTo, message.to, zeros, out);
-  OptionalNumber(fields::message::kFrom, message.from, zeros, out);
-  OptionalNumber(fields::message::kTerm, message.term, zeros, out);
-  OptionalNumber(fields::message::kLogTerm, message.log_term, zeros, out);
-  OptionalNumber(fields::message::kIndex, message.index, zeros, out);
+  OptionalNumber(proto::message::kType, static_cast<uint64_t>(message.type), zeros, out);
+  OptionalNumber(proto::message::kTo, message.to, zeros, out);
+  OptionalNumber(proto::message::kFrom, message.from, zeros, out);
+  OptionalNumber(proto::message::kTerm, message.term, zeros, out);
+  OptionalNumber(proto::message::kLogTerm, message.log_term, zeros, out);
+  OptionalNumber(proto::message::kIndex, message.index, zeros, out);
   for (const EntryView& entry : message.entries) {
-    out->Number(fields::message::kEntries, RaftpbSize(entry));
+    out->Number(proto::message::kEntries, RaftpbSize(entry));
     PutEntry(entry, out);
   }
-  OptionalNumber(fields::message::kCommit, message.commit, zeros, out);
+  OptionalNumber(proto::message::kCommit, message.commit, zeros, out);
   if (message.snapshot != nullptr) {
-    out->Number(fields::message::kSnapshot, SnapshotSize(*message.snapshot));
+    out->Number(proto::message::kSnapshot, SnapshotSize(*message.snapshot));
     WalkSnapshot(*message.snapshot, out);
   }
-  OptionalNumber(fields::message::kReject, message.reject ? 1 : 0, zeros, out);
-  OptionalNumber(fields::message::kRejectHint, message.reject_hint, zeros, out);
-  OptionalBytes(fields::message::kContext, message.context, out);
-  OptionalNumber(fields::message::kVote, message.vote, zeros, out);
+  OptionalNumber(proto::message::kReject, message.reject ? 1 : 0, zeros, out);
+  OptionalNumber(proto::message::kRejectHint, message.reject_hint, zeros, out);
+  OptionalBytes(proto::message::kContext, message.context, out);
+  OptionalNumber(proto::message::kVote, message.vote, zeros, out);
   for (const absl::string_view response : message.responses) {
-    out->Number(fields::message::kResponses, response.size());
+    out->Number(proto::message::kResponses, response.size());
     out->Raw(response);
   }
   out->Raw(message.unknown_fields);

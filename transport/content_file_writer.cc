@@ -18,7 +18,7 @@ namespace {
 // between the event loop and the executor for each Write costs more than a copy.
 constexpr size_t kWriteBytes = 1024 * 1024;
 // If this much waits for the executor, the sender has to wait as well.
-constexpr size_t kWaitingBytesMax = 2 * kWriteBytes;
+constexpr size_t kUnwrittenBytesMax = 2 * kWriteBytes;
 
 // What a FileWriter has received, and the file to which it belongs.
 //
@@ -30,8 +30,8 @@ class ReceivedFile {
 
   ReceivedFile(std::string path, FileFinished finished)
       : path_(std::move(path)), finished_(std::move(finished)) {
-    received_.reserve(kWaitingBytesMax + kWriteBytes);
-    writing_.reserve(kWaitingBytesMax + kWriteBytes);
+    received_.reserve(kUnwrittenBytesMax + kWriteBytes);
+    writing_.reserve(kUnwrittenBytesMax + kWriteBytes);
   }
 
   // Adds content, which ends if `end` is true. Calls `done` now or later. Returns true if the
@@ -75,7 +75,7 @@ bool ReceivedFile::Add(absl::string_view bytes, bool end, Done done) {
       ended_ = end;
       must_store = !storing_ && (end || received_.size() >= kWriteBytes);
       storing_ = storing_ || must_store;
-      if (end || received_.size() > kWaitingBytesMax) waiting_ = std::exchange(done, nullptr);
+      if (end || received_.size() > kUnwrittenBytesMax) waiting_ = std::exchange(done, nullptr);
     }
   }
   if (done) std::move(done)(std::move(status));

@@ -14,7 +14,7 @@ namespace {
 
 // Content is sent in segments of this size, so that the memory of the application is needed only
 // until the last segment was accepted, and the progress is visible.
-constexpr size_t kSegmentBytes = 1024 * 1024;
+constexpr size_t kMemorySegmentBytes = 1024 * 1024;
 
 class MemoryReader final : public ContentReader {
  public:
@@ -25,7 +25,7 @@ class MemoryReader final : public ContentReader {
   void Read(Done done) override {
     ContentSegment segment;
     segment.total_bytes = total_;
-    segment.bytes = rest_.substr(0, kSegmentBytes);
+    segment.bytes = rest_.substr(0, kMemorySegmentBytes);
     rest_.remove_prefix(segment.bytes.size());
     if (memory_.use_count() != 0 && !segment.bytes.empty()) {
       segment.hold = {[](void* share) { delete static_cast<SharedMemory*>(share); },

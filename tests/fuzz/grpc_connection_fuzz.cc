@@ -204,7 +204,7 @@ class Run final : private GrpcConnectionOwner {
  public:
   explicit Run(const Plan& plan) : plan_(plan), resolver_([] {}) {
     // All runs share the read buffers, because allocating them takes longer than the rest of a run.
-    static ReadMemory* const read_memory = new ReadMemory;
+    static ReceiveMemory* const read_memory = new ReceiveMemory;
     const GrpcShared shared = {&poller_, &resolver_, &send_memory_, read_memory, &options_};
     GrpcConnectionOwner* const owner = this;
     if (plan.dials) {

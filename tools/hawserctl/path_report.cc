@@ -77,7 +77,7 @@ const admin::Link* FindLink(const admin::Stream& stream, admin::LinkKind kind) {
 // A short burst cannot measure a higher rate.
 constexpr double kGbitPerSMax = 100;
 
-std::string RateText(int64_t bytes_per_s) {
+std::string BandwidthText(int64_t bytes_per_s) {
   const double gbit_per_s = static_cast<double>(bytes_per_s) * 8 / 1e9;
   if (gbit_per_s >= kGbitPerSMax) return absl::StrCat("over ", kGbitPerSMax, " Gbit/s");
   return gbit_per_s < 0.1 ? absl::StrFormat("%.2g Mbit/s", 1000 * gbit_per_s)
@@ -94,9 +94,9 @@ std::string Direction(const admin::Diagnosis& from) {
 }
 
 // Derives findings from what one node reports.
-class Examination {
+class PathExamination {
  public:
-  Examination(const admin::Diagnosis& node, admin::PathReport* report)
+  PathExamination(const admin::Diagnosis& node, admin::PathReport* report)
       : node_(node), stream_(node.stream()), report_(report) {}
 
   void Run() {
@@ -257,7 +257,7 @@ std::vector<std::string> Cells(const admin::Diagnosis& node) {
     };
     cells.push_back(link->remote_address());
     cells.push_back(known(measured.rtt_ns(), RoundTripText(measured.rtt_ns())));
-    cells.push_back(known(measured.bytes_per_s(), RateText(measured.bytes_per_s())));
+    cells.push_back(known(measured.bytes_per_s(), BandwidthText(measured.bytes_per_s())));
     cells.push_back(known(measured.mtu(), absl::StrCat(measured.mtu(), " bytes")));
   }
   return cells;
@@ -289,7 +289,7 @@ void SetIncreases(const admin::Diagnosis& before, admin::Diagnosis* after) {
 }
 
 void AddFindings(admin::PathReport* report) {
-  for (const admin::Diagnosis& node : report->nodes()) Examination(node, report).Run();
+  for (const admin::Diagnosis& node : report->nodes()) PathExamination(node, report).Run();
   if (report->nodes_size() == 2) return;
   admin::Finding* const finding = report->add_findings();
   finding->set_kind(kNote);

@@ -18,8 +18,8 @@ constexpr absl::Duration kInterval = absl::Seconds(2);
 constexpr int kGroupsShown = 8;
 constexpr char kClearScreen[] = "\x1b[H\x1b[2J";
 
-void Print(const ToolFlags& flags, const admin::StreamList& before, const admin::StreamList& now,
-           double seconds) {
+void PrintUpdate(const ToolFlags& flags, const admin::StreamList& before,
+                 const admin::StreamList& now, double seconds) {
   if (flags.json) {
     admin::Sample sample = SampleBetween(before, now, seconds, kGroupsShown);
     sample.set_time_ms(absl::ToUnixMillis(absl::Now()));
@@ -45,7 +45,7 @@ int RunTop(const ToolFlags& flags, Arguments arguments) {
     const grpc::Status status = (**client)->ListStreams((*client)->Context().get(), {}, &now);
     if (!status.ok()) return (*client)->Report(status);
     const absl::Time now_at = absl::Now();
-    if (update > 0) Print(flags, before, now, absl::ToDoubleSeconds(now_at - before_at));
+    if (update > 0) PrintUpdate(flags, before, now, absl::ToDoubleSeconds(now_at - before_at));
     before = std::move(now);
     before_at = now_at;
   }

@@ -31,7 +31,7 @@ int64_t Quantile(const admin::Durations& before, const admin::Durations& after, 
   return 0;
 }
 
-const admin::Stream& Find(const admin::StreamList& list, uint64_t node) {
+const admin::Stream& FindStream(const admin::StreamList& list, uint64_t node) {
   for (const admin::Stream& stream : list.streams()) {
     if (stream.node() == node) return stream;
   }
@@ -108,7 +108,7 @@ admin::Sample SampleBetween(const admin::StreamList& before, const admin::Stream
                             double seconds, int groups_max) {
   admin::Sample sample;
   for (const admin::Stream& stream : after.streams()) {
-    *sample.add_streams() = SampleOf(Find(before, stream.node()), stream, seconds);
+    *sample.add_streams() = SampleOf(FindStream(before, stream.node()), stream, seconds);
   }
   AddGroups(before.node(), after.node(), seconds, groups_max, &sample);
   return sample;
@@ -124,7 +124,7 @@ std::string TopText(const admin::StreamList& before, const admin::StreamList& af
     const admin::StreamSample& rates = sample.streams(i);
     rows.push_back(
         {absl::StrCat(stream.node()), stream.state(), LinkText(stream.link()),
-         RateText(PerSecond(Find(before, stream.node()).entries_acknowledged(),
+         RateText(PerSecond(FindStream(before, stream.node()).entries_acknowledged(),
                             stream.entries_acknowledged(), seconds)),
          RateText(rates.messages_per_s()), ByteRateText(rates.sent_bytes_per_s()),
          ByteRateText(rates.received_bytes_per_s()), TimeText(rates.append_p50_us()),

@@ -23,7 +23,7 @@ namespace {
 constexpr size_t kHostBytesMax = 253;
 static_assert(offsetof(sockaddr_in, sin_port) == offsetof(sockaddr_in6, sin6_port));
 
-absl::Status Bad(absl::string_view text, absl::string_view why) {
+absl::Status BadAddress(absl::string_view text, absl::string_view why) {
   return absl::InvalidArgumentError(absl::StrCat("address \"", absl::Utf8SafeCHexEscape(text),
                                                  "\": ", why, "; use host:port or [ipv6]:port"));
 }
@@ -80,24 +80,26 @@ std::string Address::ToString() const {
 
 absl::StatusOr<Address> ParseAddress(absl::string_view text) {
   const size_t colon = text.rfind(':');
-  if (colon == absl::string_view::npos) return Bad(text, "no port");
+  if (colon == absl::string_view::npos) return BadAddress(text, "no port");
   absl::string_view host = absl::StripAsciiWhitespace(text.substr(0, colon));
   uint32_t port = 0;
   if (!absl::SimpleAtoi(text.substr(colon + 1), &port) || port > 65535) {
-    return Bad(text, "the port must be a number from 0 to 65535");
+    return BadAddress(text, "the port must be a number from 0 to 65535");
   }
   Address address;
   address.port = static_cast<uint16_t>(port);
   if (absl::ConsumePrefix(&host, "[") && absl::ConsumeSuffix(&host, "]")) {
     address.host = std::string(host);
     if (const std::string problem = ProblemOfIpv6(host); !problem.empty()) {
-      return Bad(text, problem);
+      return BadAddress(text, problem);
     }
     return address;
   }
-  if (const std::string problem = ProblemOf(host); !problem.empty()) return Bad(text, problem);
+  if (const std::string problem = ProblemOf(host); !problem.empty())
+    return BadAddress(text, problem);
   address.host = std::string(host);
-  if (!NormalizeIpv4(&address.host)) return Bad(text, "the host is not a valid IPv4 address");
+  if (!NormalizeIpv4(&address.host))
+    return BadAddress(text, "the host is not a valid IPv4 address");
   return address;
 }
 

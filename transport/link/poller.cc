@@ -21,7 +21,7 @@ constexpr int64_t kAtOnce = 0;
 // How often descriptors are polled while providers report events by other means.
 constexpr int64_t kDescriptorsNs = 200 * 1000;
 // How long closed links may take to send the flushed frames.
-constexpr int64_t kLingerNs = 200 * kMs;
+constexpr int64_t kFlushNs = 200 * kMs;
 // How often links that are still sending after Close are polled.
 constexpr int64_t kLingerLookNs = kMs;
 
@@ -200,7 +200,7 @@ void LinkPoller::Shutdown() {
     return std::any_of(providers_.begin(), providers_.end(),
                        [](const LinkProvider* provider) { return provider->Lingers(); });
   };
-  const int64_t deadline_ns = poller_->NowNs() + kLingerNs;
+  const int64_t deadline_ns = poller_->NowNs() + kFlushNs;
   for (int64_t now_ns; lingers() && (now_ns = poller_->NowNs()) < deadline_ns;) {
     if (PollProviders(now_ns) + PrepareSleep() > 0) continue;
     WaitAndDispatch(std::min(deadline_ns, now_ns + kLingerLookNs));

@@ -9,7 +9,7 @@
 namespace hawser {
 namespace {
 
-constexpr int64_t kAtOnce = 0;
+constexpr int64_t kNoWait = 0;
 
 }  // namespace
 
@@ -101,14 +101,14 @@ int Loop::WaitForLinks(int64_t deadline_ns) {
   if (spin_ns_ > 0 && deadline_ns > core_->turn()->now_ns()) {
     const int64_t spin_until_ns = std::min(deadline_ns, core_->turn()->now_ns() + spin_ns_);
     do {
-      const int events = links_->Poll(kAtOnce);
+      const int events = links_->Poll(kNoWait);
       if (events > 0) return events;
       // New messages of other threads end the polling as well.
       if (!Sleep()) return 0;
       Awake();
     } while (clock_->NowNs() < spin_until_ns);
   }
-  const int events = links_->Poll(MaySleep() ? deadline_ns : kAtOnce);
+  const int events = links_->Poll(MaySleep() ? deadline_ns : kNoWait);
   Awake();
   return events;
 }
@@ -121,7 +121,7 @@ int Loop::WaitFd() {
 }
 
 int64_t Loop::NextDeadlineNs() const {
-  return unsent_ ? kAtOnce : core_->turn()->next_deadline_ns();
+  return unsent_ ? kNoWait : core_->turn()->next_deadline_ns();
 }
 
 void Loop::RunDown() {

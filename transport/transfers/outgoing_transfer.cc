@@ -19,7 +19,7 @@ using transport::v1::TransferHeader;
 using transport::v1::TransferTrailer;
 
 template <typename Message>
-bool Parse(absl::string_view bytes, Message* message) {
+bool ParseResponse(absl::string_view bytes, Message* message) {
   return message->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
 }
 
@@ -193,7 +193,7 @@ void OutgoingTransfer::OnResult(const TransferName& name, CallResult result) {
 
 void OutgoingTransfer::OnHeader(absl::string_view response) {
   transport::v1::TransferProgress progress;
-  if (!Parse(response, &progress)) {
+  if (!ParseResponse(response, &progress)) {
     return End(CallStatus::kServerError, "the response is malformed");
   }
   if (progress.unknown()) {
@@ -224,7 +224,9 @@ void OutgoingTransfer::OnRead(CallResult result) {
 
 void OutgoingTransfer::OnTrailer(absl::string_view response) {
   TransferTrailer trailer;
-  if (!Parse(response, &trailer)) return End(CallStatus::kServerError, "the trailer is malformed");
+  if (!ParseResponse(response, &trailer)) {
+    return End(CallStatus::kServerError, "the trailer is malformed");
+  }
   sink_->Finish(trailer.bytes(), trailer.checksum(),
                 [on_change = on_change_](const absl::Status&) { on_change(); });
 }

@@ -26,7 +26,7 @@ constexpr size_t kRecordBytes = 16 * 1024;
 // How many bytes are encrypted before they are sent with one system call.
 constexpr size_t kEncryptedBytesMax = 64 * 1024;
 // Read stops when the buffer has less room, because only a part of the next record might fit.
-constexpr size_t kRoomMin = 1024;
+constexpr size_t kRecordRoomMin = 1024;
 // How many bytes one call of Read may receive from the socket. OpenSSL handles key updates without
 // returning, so that a peer that sends many of them could block all other connections.
 constexpr size_t kReceivedBytesMax = 512 * 1024;
@@ -244,7 +244,7 @@ IoResult TlsStream::Read(ReadBuffer* buffer, size_t room) {
   received_ = 0;
   size_t total = 0;
   ClearTlsErrors();
-  while (room - total >= kRoomMin || total == 0) {
+  while (room - total >= kRecordRoomMin || total == 0) {
     const size_t encrypted_before = encrypted_.size();
     size_t count = 0;
     const int result = SSL_read_ex(tls_, buffer->end(), room - total, &count);

@@ -29,7 +29,7 @@ struct GrpcShared {
   Poller* poller;
   Resolver* resolver;
   SendMemory* send_memory;
-  ReadMemory* read_memory;
+  ReceiveMemory* read_memory;
   const Options* options;
 };
 

@@ -1,7 +1,7 @@
 // The methods of GrpcConnection that open a connection.
 
+#include <linux/tcp.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <sys/epoll.h>
 
 #include <utility>

@@ -232,7 +232,7 @@ class GrpcProvider final : public LinkProvider, private GrpcConnectionOwner {
   std::shared_ptr<const CertificateBundle> tls_;    // For new connections.
   std::string listen_address_;
   SendMemory send_memory_;
-  ReadMemory read_memory_;
+  ReceiveMemory read_memory_;
   // Set by other threads when a lookup has ended.
   std::atomic<bool> resolved_{false};
   // Set by the thread that reads the certificates when they have changed.

@@ -19,7 +19,7 @@ constexpr int32_t kWindowBytes = 0x7fffffff;
 // One DATA frame can contain a whole gRPC message.
 constexpr uint32_t kFrameBytesMax = 5 + FramesReader::kMessageBytesMax;
 
-nghttp2_nv Field(absl::string_view name, absl::string_view value) {
+nghttp2_nv HeaderField(absl::string_view name, absl::string_view value) {
   const auto bytes = [](absl::string_view text) {
     return reinterpret_cast<uint8_t*>(const_cast<char*>(text.data()));
   };
@@ -57,8 +57,8 @@ ssize_t EndSource(nghttp2_session* session, int32_t stream, uint8_t*, size_t, ui
   if (nghttp2_session_check_server_session(session) != 0) {
     *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
     const std::string status = absl::StrCat(ended.grpc_status);
-    const nghttp2_nv trailers[] = {Field("grpc-status", status),
-                                   Field("grpc-message", ended.grpc_message)};
+    const nghttp2_nv trailers[] = {HeaderField("grpc-status", status),
+                                   HeaderField("grpc-message", ended.grpc_message)};
     nghttp2_submit_trailer(session, stream, trailers, ended.grpc_message.empty() ? 1 : 2);
   }
   return 0;
@@ -170,13 +170,13 @@ void Http2Session::RefillControlFrames() {
 
 int32_t Http2Session::Call(const std::string& authority, const std::string& path, bool tls,
                            Http2Source* source) {
-  const nghttp2_nv fields[] = {Field(":method", "POST"),
-                               Field(":scheme", tls ? "https" : "http"),
-                               Field(":path", path),
-                               Field(":authority", authority),
-                               Field("content-type", "application/grpc"),
-                               Field("te", "trailers"),
-                               Field("user-agent", "hawser")};
+  const nghttp2_nv fields[] = {HeaderField(":method", "POST"),
+                               HeaderField(":scheme", tls ? "https" : "http"),
+                               HeaderField(":path", path),
+                               HeaderField(":authority", authority),
+                               HeaderField("content-type", "application/grpc"),
+                               HeaderField("te", "trailers"),
+                               HeaderField("user-agent", "hawser")};
   nghttp2_data_provider provider{{}, &EndSource};
   provider.source.ptr = source;
   const int32_t stream =
@@ -188,7 +188,8 @@ int32_t Http2Session::Call(const std::string& authority, const std::string& path
 }
 
 void Http2Session::Accept(int32_t stream, Http2Source* source) {
-  const nghttp2_nv fields[] = {Field(":status", "200"), Field("content-type", "application/grpc")};
+  const nghttp2_nv fields[] = {HeaderField(":status", "200"),
+                               HeaderField("content-type", "application/grpc")};
   nghttp2_data_provider provider{{}, &EndSource};
   provider.source.ptr = source;
   streams_.Add(stream, source, nghttp2_session_get_stream_remote_close(session_, stream) == 0);
@@ -199,14 +200,15 @@ void Http2Session::Accept(int32_t stream, Http2Source* source) {
 void Http2Session::Refuse(int32_t stream, int grpc_status, absl::string_view message) {
   const std::string code = absl::StrCat(grpc_status);
   const std::string text = EncodeGrpcMessage(message);
-  const nghttp2_nv fields[] = {Field(":status", "200"), Field("content-type", "application/grpc"),
-                               Field("grpc-status", code), Field("grpc-message", text)};
+  const nghttp2_nv fields[] = {HeaderField(":status", "200"),
+                               HeaderField("content-type", "application/grpc"),
+                               HeaderField("grpc-status", code), HeaderField("grpc-message", text)};
   nghttp2_submit_response(session_, stream, fields, 4, nullptr);
   control_due_ = true;
 }
 
 void Http2Session::RefuseContentType(int32_t stream) {
-  const nghttp2_nv field = Field(":status", "415");
+  const nghttp2_nv field = HeaderField(":status", "415");
   nghttp2_submit_response(session_, stream, &field, 1, nullptr);
   control_due_ = true;
 }

@@ -1,8 +1,8 @@
 #ifndef HAWSER_TRANSPORT_LINK_GRPC_STREAM_BUFFERS_H_
 #define HAWSER_TRANSPORT_LINK_GRPC_STREAM_BUFFERS_H_
 
-// The bytes of gRPC streams. SendMemory and OutputQueue contain the bytes to send, ReadMemory and
-// ReadBuffer the received bytes, and FramesReader extracts the frames from them.
+// The bytes of gRPC streams. SendMemory and OutputQueue contain the bytes to send, ReceiveMemory
+// and ReadBuffer the received bytes, and FramesReader extracts the frames from them.
 
 #include <sys/uio.h>
 
@@ -130,7 +130,7 @@ class OutputQueue {
 // A block of memory that a connection fills from the front. A reference to any frame in the block
 // keeps the whole block allocated.
 //
-// Created by ReadMemory. Loop thread only, except that references may be released on any thread.
+// Created by ReceiveMemory. Loop thread only, except that references may be released on any thread.
 class ReadBuffer final : public ReceiveBuffer {
  public:
   static constexpr size_t kBytes = 256 * 1024;
@@ -153,7 +153,7 @@ class ReadBuffer final : public ReceiveBuffer {
   ReadBuffer* pool_next = nullptr;
 
  private:
-  friend class ReadMemory;
+  friend class ReceiveMemory;
   ReadBuffer(size_t capacity, ReturnPool<ReadBuffer>* pool) : capacity_(capacity), pool_(pool) {}
   ~ReadBuffer() override = default;
   void Free() override { pool_ == nullptr ? PoolDelete(this) : pool_->Give(this); }
@@ -165,15 +165,15 @@ class ReadBuffer final : public ReceiveBuffer {
 // Allocates and reuses ReadBuffers.
 //
 // Each GrpcProvider owns one instance. Buffers may outlive it. Loop thread only.
-class ReadMemory {
+class ReceiveMemory {
  public:
-  ReadMemory() : pool_(new ReturnPool<ReadBuffer>) {}
-  ~ReadMemory() {
+  ReceiveMemory() : pool_(new ReturnPool<ReadBuffer>) {}
+  ~ReceiveMemory() {
     if (spare_ != nullptr) spare_->Unref();
     pool_->Close();
   }
-  ReadMemory(const ReadMemory&) = delete;
-  ReadMemory& operator=(const ReadMemory&) = delete;
+  ReceiveMemory(const ReceiveMemory&) = delete;
+  ReceiveMemory& operator=(const ReceiveMemory&) = delete;
 
   // Returns an empty buffer for at least `bytes` bytes, with one reference, which the caller owns.
   ReadBuffer* Take(size_t bytes) {

@@ -14,7 +14,7 @@
 namespace hawser {
 namespace {
 
-constexpr int kBacklog = 16;
+constexpr int kListenBacklog = 16;
 constexpr size_t kListenersMax = 8;
 
 // Returns the option that determines where to listen for RDMA connections.
@@ -154,7 +154,7 @@ absl::Status RdmaListeners::Listen(const std::string& host) {
     status = absl::NotFoundError(absl::StrCat(host, " is not an address of an RDMA device"));
   } else if (error != 0) {
     status = VerbsError(absl::StrCat("bind ", host), error);
-  } else if (const int failure = verbs_->Listen(id, kBacklog); failure != 0) {
+  } else if (const int failure = verbs_->Listen(id, kListenBacklog); failure != 0) {
     status = VerbsError(absl::StrCat("listen on ", host), failure);
   }
   if (!status.ok()) {

@@ -13,7 +13,7 @@ namespace hawser {
 namespace {
 
 // How long a closed link may take to send its remaining frames.
-constexpr int64_t kLingerNs = 200 * kMs;
+constexpr int64_t kClosingNs = 200 * kMs;
 // How often the provider looks for new devices and addresses.
 constexpr int64_t kUpdateIntervalNs = 1000 * kMs;
 // How many times the provider looks for RDMA addresses after a change, because a device can use its
@@ -107,7 +107,7 @@ int RdmaProvider::PrepareSleep() {
 void RdmaProvider::Sweep(int64_t now_ns) {
   next_deadline_ns_ = kNever;
   for (const auto& link : links_) {
-    if (link->closing() && link->deadline_ns == 0) link->deadline_ns = now_ns + kLingerNs;
+    if (link->closing() && link->deadline_ns == 0) link->deadline_ns = now_ns + kClosingNs;
     if (link->deadline_ns != 0 && now_ns >= link->deadline_ns && !link->over()) {
       link->Down("timeout while establishing or closing the connection");
     }

@@ -275,7 +275,7 @@ std::vector<std::string> RealVerbs::LocalAddresses() {
   return addresses;
 }
 
-absl::StatusOr<void*> Open(const char* library, const char* package) {
+absl::StatusOr<void*> OpenLibrary(const char* library, const char* package) {
   void* handle = dlopen(library, RTLD_NOW | RTLD_GLOBAL);
   if (handle != nullptr) return handle;
   return absl::UnavailableError(
@@ -289,9 +289,9 @@ bool Find(void* handle, const char* name, Function* function) {
 }
 
 absl::StatusOr<Verbs*> Load() {
-  absl::StatusOr<void*> verbs = Open("libibverbs.so.1", "libibverbs1 and ibverbs-providers");
+  absl::StatusOr<void*> verbs = OpenLibrary("libibverbs.so.1", "libibverbs1 and ibverbs-providers");
   if (!verbs.ok()) return verbs.status();
-  absl::StatusOr<void*> cm = Open("librdmacm.so.1", "librdmacm1");
+  absl::StatusOr<void*> cm = OpenLibrary("librdmacm.so.1", "librdmacm1");
   if (!cm.ok()) return cm.status();
   Calls calls;
   std::string missing;

@@ -302,7 +302,7 @@ TEST_F(ConnectionTest, PlainTextCallFromAnotherMachineIsRefused) {
   SocketAddress remote;
   ASSERT_TRUE(ToSocketAddress("192.0.2.1", 7, &remote));
   SendMemory send_memory;
-  ReadMemory read_memory;
+  ReceiveMemory read_memory;
   RefusingOwner owner;
   GrpcConnection connection({poller_.get(), nullptr, &send_memory, &read_memory, &options_}, &owner,
                             ends[0], remote, /*tls=*/nullptr, stopped_ns_);

@@ -61,7 +61,7 @@ class Receiver {
   int copied = 0;
 
  private:
-  ReadMemory memory_;
+  ReceiveMemory memory_;
   ReadBuffer* buffer_ = nullptr;
 };
 

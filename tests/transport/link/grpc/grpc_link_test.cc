@@ -84,7 +84,7 @@ TEST_F(GrpcLinkTest, LengthOfFrameIsEncodedAsShortestVarint) {
 }
 
 TEST_F(GrpcLinkTest, OnlyBytesThatCompleteNoFrameAreReportedAsPartial) {
-  ReadMemory memory;
+  ReceiveMemory memory;
   ReadBuffer* const buffer = memory.Take(0);
   buffer->used = absl::string_view("\0\0\0\0\7\x0a\5hello", 12).copy(buffer->data(), 12);
   link_.OnData(buffer, {buffer->data(), 9});

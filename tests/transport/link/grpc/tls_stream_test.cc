@@ -82,7 +82,7 @@ class TlsStreamTest : public ::testing::Test {
     return {bytes.data(), static_cast<size_t>(count < 0 ? 0 : count)};
   }
   IoResult ReceiveAtClient() {
-    ReadMemory memory;
+    ReceiveMemory memory;
     ReadBuffer* const buffer = memory.Take(0);
     const IoResult result = client_->Read(buffer, buffer->room());
     memory.Return(buffer);
@@ -134,7 +134,7 @@ TEST_F(TlsStreamTest, KeysOfBothDirectionsChangeAfterManyRecords) {
   // The client sends the last change with its next record.
   EXPECT_EQ(key_updates_[0], 9);
   EXPECT_EQ(key_updates_[1], 9);
-  ReadMemory memory;
+  ReceiveMemory memory;
   ReadBuffer* const buffer = memory.Take(0);
   EXPECT_NE(client_->Read(buffer, buffer->room()), IoResult::kFailed) << client_->error();
   EXPECT_EQ(std::string(buffer->data(), buffer->used), "response");
