@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests each rule of tools/tidy.py with a tree that violates it and a tree that does not."""
+"""Tests each rule of tools/ci/tidy.py with a tree that violates it and a tree that does not."""
 
 import os
 import sys
@@ -7,7 +7,7 @@ import tempfile
 import unittest
 from typing import Tuple
 
-TOOLS = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..", "tools")
+TOOLS = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..", "tools", "ci")
 sys.path.insert(0, TOOLS)
 import structure  # noqa: E402
 import tidy  # noqa: E402

@@ -1,4 +1,4 @@
 #!/bin/bash
-# Runs tools/tidy.py in the source tree. Bazel runs this file through a symbolic link to the tree.
+# Runs tools/ci/tidy.py in the source tree. Bazel runs this file through a symbolic link to the tree.
 set -euo pipefail
-exec "$(dirname "$(readlink -f "$0")")/../../tools/tidy.py"
+exec "$(dirname "$(readlink -f "$0")")/../../tools/ci/tidy.py"

@@ -7,7 +7,7 @@ import sys
 import tempfile
 import unittest
 
-TOOLS = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..", "tools")
+TOOLS = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..", "tools", "ci")
 sys.path.insert(0, TOOLS)
 import bazel_events  # noqa: E402
 

@@ -127,7 +127,40 @@ class SetupTest(unittest.TestCase):
         self.assert_fails("still missing", dpkg_query="exit 0")
 
     def test_unknown_package_fails(self):
-        self.assert_fails("no package named bazel-bootstrap", apt_cache="exit 100")
+        output = self.assert_fails("apt cannot install", apt_get=(
+            'case "$*" in *install*) echo "E: Unable to locate package g++"; exit 100;; esac'))
+        self.assertIn("Unable to locate package g++", output)
+
+    def installed_for(self, *groups, **machine):
+        code, output = self.run_setup("--for", *groups, **machine)
+        self.assertEqual(0, code, output)
+        return self.apt_calls().split("-y install")[1].split()
+
+    def test_first_benchmark_needs_neither_bazel_nor_grpc(self):
+        packages = self.installed_for("first-benchmark")
+        self.assertLessEqual({"g++", "cmake", "libabsl-dev"}, set(packages))
+        self.assertFalse({"bazel-bootstrap", "libgrpc++-dev"} & set(packages))
+
+    def test_part_gets_only_its_packages_and_those_of_the_build(self):
+        packages = self.installed_for("admin")
+        self.assertLessEqual({"bazel-bootstrap", "libraft-dev", "chromium"}, set(packages))
+        self.assertFalse({"clang", "golang-go", "qemu-system-x86"} & set(packages))
+
+    def test_first_alternative_is_installed(self):
+        packages = self.installed_for("rust")
+        self.assertIn("cargo-web", packages)
+        self.assertNotIn("cargo", packages)
+
+    def test_second_alternative_is_installed_if_release_lacks_first(self):
+        packages = self.installed_for(
+            "rust", apt_cache='[[ $2 != *-web* ]] || exit 100\n' + MACHINE["apt-cache"])
+        self.assertIn("cargo", packages)
+        self.assertNotIn("cargo-web", packages)
+
+    def test_unknown_group_is_refused(self):
+        code, output = self.run_setup("--for", "cobol")
+        self.assertEqual(1, code)
+        self.assertIn("unknown group cobol", output)
 
     def test_unknown_argument_is_refused(self):
         code, output = self.run_setup("--test")

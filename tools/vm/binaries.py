@@ -9,7 +9,7 @@ from xml.sax.saxutils import quoteattr
 
 import machine
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.realpath(__file__)), ".."))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "ci"))
 import bazel_events  # noqa: E402
 
 

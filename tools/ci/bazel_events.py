@@ -12,6 +12,7 @@ class Case:
     name: str
     outcome: str
     reason: str = ""
+    seconds: float = 0
 
 
 def read_cases(path):

@@ -48,7 +48,7 @@ def needless_exceptions(tree):
     large = {f"{path}:{name}" for _, _, path, _, name in _large_classes(tree)}
     for entry in tidy_lists.LARGE_CLASSES:
         if entry not in large:
-            yield "tools/tidy_lists.py", 1, f"LARGE_CLASSES: {entry} needs no exception"
+            yield "tools/ci/tidy_lists.py", 1, f"LARGE_CLASSES: {entry} needs no exception"
 
 
 def _layer(path):

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Checks the project rules in tidy_rules.py.
 
-    tools/tidy.py [DIRECTORY]       (default: the source tree that contains this file)
+    tools/ci/tidy.py [DIRECTORY]       (default: the source tree that contains this file)
 
 Prints a line "path:line: rule: problem" for each finding, and exits with status 1 if there are any.
 Reads the files that git tracks or would add. Without git, reads all files except build outputs.
@@ -87,7 +87,7 @@ def findings(root):
 
 def main():
     here = os.path.dirname(os.path.abspath(__file__))
-    root = sys.argv[1] if len(sys.argv) > 1 else os.path.dirname(here)
+    root = sys.argv[1] if len(sys.argv) > 1 else os.path.join(here, "..", "..")
     found = findings(root)
     for rule, path, line, what in found:
         print(f"{path}:{line}: {rule}: {what}")

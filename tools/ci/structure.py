@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """Prints how much there is to read: lines, classes, interfaces, and the files on each path.
 
-    tools/structure.py [DIRECTORY]       (default: the source tree that contains this file)
+    tools/ci/structure.py [DIRECTORY]       (default: the source tree that contains this file)
 
-Needs no build. tools/tidy.py checks the limits.
+Needs no build. tools/ci/tidy.py checks the limits.
 """
 
 import os
@@ -69,7 +69,7 @@ def print_lines(tree: tidy.Tree) -> None:
 
 def main() -> None:
     here = os.path.dirname(os.path.abspath(__file__))
-    tree = tidy.Tree(sys.argv[1] if len(sys.argv) > 1 else os.path.dirname(here))
+    tree = tidy.Tree(sys.argv[1] if len(sys.argv) > 1 else os.path.join(here, "..", ".."))
     print_parts(tree)
     print_classes(tree)
     print_paths(tree)

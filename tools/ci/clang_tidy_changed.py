@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs clang-tidy on the C++ files that have changed, because all files take over 20 minutes.
 
-    tools/clang_tidy_changed.py [--since origin/main] [--files 8] [--files_max 24]
+    tools/ci/clang_tidy_changed.py [--since origin/main] [--files 8] [--files_max 24]
 
 Checks all sources that differ from a commit, and at least a number of those that changed last.
 `bazel build --config=clang-tidy //...` checks everything.
@@ -56,5 +56,5 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    os.chdir(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+    os.chdir(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", ".."))
     sys.exit(main())

@@ -138,7 +138,7 @@ def _only_in(tree, pattern, listed, what):
         code = tidy_cpp.strip_comments_and_strings(tree.text(path))
         for number, _ in _lines_matching(code, pattern):
             yield path, number, (f"{what}; this is allowed only in {', '.join(listed)} "
-                                 "(tools/tidy_lists.py)")
+                                 "(tools/ci/tidy_lists.py)")
 
 
 def string_view(tree):
@@ -212,7 +212,7 @@ def close_reasons(tree):
 
 
 def readme_commands(tree):
-    """Checks the first two commands of the README, which tools/try_fresh_debian and CI run."""
+    """Checks the first two commands of the README, which tools/ci/try_fresh_debian and CI run."""
     if "README.md" not in tree.files:
         return
     blocks = re.findall(r"^```sh\n(.*?)^```", tree.text("README.md"), re.MULTILINE | re.DOTALL)
@@ -224,17 +224,17 @@ def readme_commands(tree):
 def needless_exceptions(tree):
     for path, limit in ((p, FILE_LINES_MAX) for p in tidy_lists.LONG_FILES):
         if path not in tree.files or len(tree.text(path).splitlines()) <= limit:
-            yield "tools/tidy_lists.py", 1, f"LONG_FILES: {path} needs no exception"
+            yield "tools/ci/tidy_lists.py", 1, f"LONG_FILES: {path} needs no exception"
     for entry in tidy_lists.LONG_FUNCTIONS:
         path, _, name = entry.partition(":")
         found = tidy_cpp.functions(tree.text(path)) if path in tree.files else []
         if not any(n == name and b - a >= FUNCTION_LINES_MAX for n, a, b in found):
-            yield "tools/tidy_lists.py", 1, f"LONG_FUNCTIONS: {entry} needs no exception"
+            yield "tools/ci/tidy_lists.py", 1, f"LONG_FUNCTIONS: {entry} needs no exception"
     for listed, pattern in ((tidy_lists.CLOCK_READERS, _CLOCK),
                             (tidy_lists.THREAD_STARTERS, _THREAD)):
         for path in (entry for entry in listed if not entry.endswith("/")):
             if not re.search(pattern, tree.files.get(path, "")):
-                yield "tools/tidy_lists.py", 1, f"{path} needs no exception"
+                yield "tools/ci/tidy_lists.py", 1, f"{path} needs no exception"
     yield from tidy_structure.needless_exceptions(tree)
 
 

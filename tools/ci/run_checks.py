@@ -164,7 +164,7 @@ def steps_to_run(how_much):
         *python_checks(),
     ]
     rdma_vm = Step("rdma-vm", ["tools/vm/checks.py", "--config=opt"], is_rdma_vm=True)
-    clang_tidy = Step("clang-tidy of the last changes", ["tools/clang_tidy_changed.py"],
+    clang_tidy = Step("clang-tidy of the last changes", ["tools/ci/clang_tidy_changed.py"],
                       skip_reason=needs_version_14("clang-tidy"))
     if how_much == "quick":
         return [*style, bazel_test("tests", "--config=opt"), rdma_vm, clang_tidy]
@@ -287,7 +287,7 @@ def main():
     parser.add_argument("--list", action="store_true",
                         help="list the steps without running them")
     arguments = parser.parse_args()
-    os.chdir(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+    os.chdir(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", ".."))
     steps = steps_to_run(arguments.how_much)
     if arguments.list:
         for step in steps:
