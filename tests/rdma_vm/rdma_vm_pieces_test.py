@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """Tests the modules and the command line of tools/rdma_vm without starting a machine."""
 
+import contextlib
 import io
 import lzma
 import os
+import runpy
 import subprocess
 import sys
 import tempfile
@@ -12,9 +14,10 @@ from unittest import mock
 
 ROOT = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..")
 sys.path.insert(0, os.path.join(ROOT, "tools", "vm"))
+import binaries  # noqa: E402
 import guest_kernel  # noqa: E402
 import machine  # noqa: E402
-import binaries  # noqa: E402
+import qemu  # noqa: E402
 
 
 class StreamTest(unittest.TestCase):
@@ -60,7 +63,7 @@ class KernelTest(unittest.TestCase):
             self.assertTrue(unpacked == image or unpacked.startswith(b"\x7fELF"), payload)
 
     def test_kernel_parameters_contain_clock_frequency(self):
-        parameters = machine._clock_parameters()
+        parameters = qemu._clock_parameters()
         khz = int(parameters.rsplit("=", 1)[1])
         self.assertTrue(100_000 < khz < 20_000_000, parameters)
 
@@ -82,18 +85,17 @@ class CasesTest(unittest.TestCase):
         self.scratch = scratch.name
 
     def cases(self, code, xml=None):
-        def run(kernel, settings, command, output, errors, say):
+        def execute(command, output, errors, deadline):
             if xml is not None:
                 option = next(word for word in command if word.startswith("GTEST_OUTPUT=xml:"))
                 with open(option.split(":", 1)[1], "w", encoding="utf-8") as file:
                     file.write(xml)
             if isinstance(code, Exception):
                 raise code
-            return machine.Outcome(code, "tcg", 1.0, 2.0)
+            return code
 
-        with mock.patch("machine.run", run):
-            result = binaries.run_binary(None, machine.Settings(timeout_s=9),
-                                              "/some/binary", "//a:b", self.scratch, print)
+        result = binaries.run_binary(mock.Mock(execute=execute), "/some/binary", "//a:b",
+                                     self.scratch, 9)
         return [(case.name, case.outcome, case.reason) for case in result.cases]
 
     def test_each_case_of_result_file_is_counted(self):
@@ -122,6 +124,33 @@ class CasesTest(unittest.TestCase):
             self.cases(machine.NotStarted("no guest"))
 
 
+class MachineTest(unittest.TestCase):
+    """Tests when a machine replaces its guest. The guests are mocked."""
+
+    def boots_after(self, *responses):
+        """Runs a command, prepares the next one, and returns the number of started guests."""
+        with mock.patch("machine._Guest") as guest:
+            guest.return_value.response.return_value = "1.0"
+            guest.return_value.console.return_value = ""
+            guest.return_value.request.side_effect = responses
+            with machine.Machine(None, qemu.Settings(accel="tcg"), lambda text: None) as vm:
+                vm.prepare()
+                vm.execute(["true"], io.BytesIO(), io.BytesIO(), 0)
+                vm.prepare()
+            self.assertEqual(vm.boots, guest.return_value.close.call_count)
+            return vm.boots
+
+    def test_guest_is_kept_after_failed_command(self):
+        self.assertEqual(1, self.boots_after("1", "2.0"))
+
+    def test_guest_is_replaced_after_timeout(self):
+        self.assertEqual(2, self.boots_after(None))
+
+    def test_guest_is_replaced_if_cleanup_hangs_or_fails(self):
+        self.assertEqual(2, self.boots_after("0", None))
+        self.assertEqual(2, self.boots_after("0", machine.MachineFailed("it broke")))
+
+
 class CommandLineTest(unittest.TestCase):
 
     def setUp(self):
@@ -144,6 +173,16 @@ class CommandLineTest(unittest.TestCase):
         self.assertEqual(125, code, output)
         self.assertRegex(output, r"rdma_vm: cannot run: .*; run: ")
         self.assertFalse(os.path.exists(os.path.join(self.scratch, "cache")))
+
+    def test_failed_machine_has_own_exit_code(self):
+        main = runpy.run_path(os.path.join(ROOT, "tools", "rdma_vm"))["main"]
+        with (mock.patch("sys.argv", ["rdma_vm", "run", "true"]), mock.patch("signal.signal"),
+              mock.patch("guest_kernel.find_kernel"),
+              mock.patch("machine.run", side_effect=machine.MachineFailed("it broke\nconsole")),
+              contextlib.redirect_stderr(io.TextIOWrapper(io.BytesIO())) as errors):
+            self.assertEqual(123, main())
+        self.assertEqual(b"rdma_vm: the machine failed: it broke\nconsole\n",
+                         errors.buffer.getvalue())
 
     def test_invalid_settings_are_refused(self):
         try:

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Tests tools/rdma_vm with real machines: output, exit codes, and cleaning up."""
+"""Tests tools/rdma_vm with real machines: output, exit codes, and cleaning up.
+
+Three guests start completely. The other machines are stopped while they start.
+"""
 
 import hashlib
 import os
@@ -7,10 +10,16 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 
 ROOT = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..")
 RDMA_VM = os.path.join(ROOT, "tools", "rdma_vm")
+sys.path.insert(0, os.path.join(ROOT, "tools", "vm"))
+import binaries  # noqa: E402
+import guest_kernel  # noqa: E402
+import machine  # noqa: E402
+import qemu  # noqa: E402
 
 # Prints to stdout and stderr, writes files, leaves a process behind, and fails.
 EVERYTHING = r"""
@@ -27,20 +36,20 @@ sleep 1000 &
 exit 77
 """
 
-# Each change of the queueing discipline rewrites a jump in the code that receives packets.
-CHANGES_UNDER_TRAFFIC = r"""
-exec 3< <(/usr/bin/python3 -I -S -c '
-import socket
-own = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-own.bind(("127.0.0.1", 9999))
-print(flush=True)
-while True:
-    own.sendto(b"packet", ("127.0.0.1", 9999))
-    own.recv(10)')
-read -r -u 3 || exit
-for ((i = 0; i < 200; i++)); do
-  printf 'qdisc %s dev wire1 clsact\n' add del
-done | tc -batch - && echo done
+# Prints the state of the machine, then changes all of that state.
+SHOW_AND_CHANGE = r"""
+echo /sys/class/net/* /sys/class/infiniband/* /run/rdma_wire_* "$TEST_TMPDIR"/*
+cat /sys/class/net/rdma1/carrier /sys/class/infiniband/rxe1/ports/1/state
+printf '%s\n' rule 'neigh show 10.77.0.1 dev rdma1' | ip -batch -
+grep -hsx yes /proc/[0-9]*/comm
+echo changing
+set -e
+rdma_wire cut 1
+rdma link delete rxe0
+ip rule add pref 3 to 10.77.0.2 lookup 700
+: > "$TEST_TMPDIR/file"
+setsid yes > /dev/null &
+until [[ $(< /proc/$!/comm) == yes ]]; do :; done
 """
 
 
@@ -82,37 +91,61 @@ class RunTest(unittest.TestCase):
         self.assertIn("rxe1/1 state ACTIVE", shared_file("links"))
         self.assertEqual("unlimited\n", shared_file("memlock"))
 
-    def test_machine_survives_changes_of_kernel_code_under_traffic(self) -> None:
-        result = self.run_vm("--timeout-s", "200", "--", "bash", "-c", CHANGES_UNDER_TRAFFIC)
-        self.assertEqual((0, b"done\n"), (result.returncode, result.stdout), result.stderr)
+    def run_script(self, vm, script, timeout_s=200):
+        """Runs the script as a test. Returns the outcome, the reason and the output."""
+        path = os.path.join(self.scratch, f"test{len(os.listdir(self.scratch))}")
+        with open(path, "w", encoding="utf-8") as file:
+            file.write(f"#!/bin/bash\n{script}")
+        os.chmod(path, 0o755)
+        result = binaries.run_binary(vm, path, "test", self.scratch, timeout_s)
+        with open(result.log, encoding="utf-8") as log:
+            return result.cases[0].outcome, result.cases[0].reason, log.read()
 
-    def test_hanging_command_is_stopped(self):
-        # The timeout allows the machine to start on a busy host, but not the command to finish.
-        result = self.run_vm("--timeout-s", "45", "--", "bash", "-c", "echo begun; sleep 1000")
+    def test_tests_share_guest_until_it_crashes_or_hangs(self):
+        settings = qemu.Settings(write=[os.path.realpath(self.scratch)])
+        with machine.Machine(guest_kernel.cached_kernel(), settings, print) as vm:
+            first = self.run_script(vm, SHOW_AND_CHANGE)
+            self.assertEqual("passed", first[0], first)
+            self.assertIn("\n1\n4: ACTIVE\n", first[2])
+            self.assertEqual(first, self.run_script(vm, SHOW_AND_CHANGE))
+
+            outcome, reason, log = self.run_script(vm, "echo c > /proc/sysrq-trigger")
+            self.assertEqual(("failed", "the guest ended before the command did"),
+                             (outcome, reason))
+            self.assertIn("sysrq triggered crash", log)
+            self.assertEqual(1, vm.boots)
+
+            # The time limit begins when the guest is ready.
+            outcome, reason, log = self.run_script(vm, "echo begun; sleep 1000", timeout_s=10)
+            self.assertEqual(("failed", "stopped after 10 s"), (outcome, reason))
+            self.assertTrue(log.startswith("begun\n"), log)
+            self.assertEqual(2, vm.boots)
+
+    def test_time_limit_stops_machine(self):
+        result = self.run_vm("--timeout-s", "0.2", "--", "sleep", "1000")
         self.assertEqual(124, result.returncode, result.stderr)
-        self.assertEqual(b"begun\n", result.stdout)
-        self.assertIn(b"rdma_vm: stopped after 45 s", result.stderr)
+        self.assertIn(b"rdma_vm: stopped after 0.2 s", result.stderr)
 
-    def test_kernel_crash_is_reported(self):
-        result = self.run_vm("--", "bash", "-c", "echo begun; echo c > /proc/sysrq-trigger")
-        self.assertEqual(123, result.returncode, result.stderr)
-        self.assertIn(b"the machine failed: the guest ended before the command did", result.stderr)
-        self.assertIn(b"sysrq triggered crash", result.stderr)
+    def await_qemu(self, parent):
+        """Returns the process ID of the only child of `parent` as soon as it is QEMU."""
+        deadline = time.monotonic() + 60
+        while time.monotonic() < deadline:
+            child = subprocess.run(["ps", "-o", "pid=,comm=", "--ppid", str(parent)], text=True,
+                                   stdout=subprocess.PIPE, check=False).stdout.split()
+            if len(child) == 2 and child[1].startswith("qemu"):
+                return child[0]
+            time.sleep(0.05)
+        self.fail("QEMU did not start")
 
     def test_signal_ends_machine(self):
         for number in (signal.SIGTERM, signal.SIGKILL):
-            with subprocess.Popen(
-                    [RDMA_VM, "run", "--", "bash", "-c", "echo begun; sleep 1000"],
-                    stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                    env={**os.environ, "TMPDIR": self.scratch}) as process:
-                self.assertEqual(b"begun\n", process.stdout.readline())
-                children = subprocess.run(["ps", "-o", "pid=", "--ppid", str(process.pid)],
-                                          stdout=subprocess.PIPE, check=True).stdout.split()
-                self.assertEqual(1, len(children))
+            with subprocess.Popen([RDMA_VM, "run", "--accel", "tcg", "--", "sleep", "1000"],
+                                  stdin=subprocess.DEVNULL,
+                                  env={**os.environ, "TMPDIR": self.scratch}) as process:
+                child = self.await_qemu(process.pid)
                 process.send_signal(number)
                 process.wait(timeout=30)
-                # The machine does not hold this process's pipes, so wait for the process itself.
-                subprocess.run(["tail", "-f", "/dev/null", f"--pid={int(children[0])}"],
+                subprocess.run(["tail", "-f", "-s", "0.1", "/dev/null", f"--pid={child}"],
                                timeout=30, check=True)
 
 

@@ -7,9 +7,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cstdint>
 #include <cstring>
 #include <string>
+#include <thread>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
@@ -150,6 +152,24 @@ TEST_F(WireTest, NetemDelaysBothDirections) {
   ASSERT_TRUE(second.Send("10.77.0.1", 2));
   ASSERT_EQ(2u, first.Receive(absl::Seconds(10)));
   EXPECT_GE(absl::Now() - started, absl::Milliseconds(199));
+}
+
+// Each change of the queueing discipline rewrites a jump in the code that receives packets.
+TEST_F(WireTest, MachineSurvivesChangesOfKernelCodeUnderTraffic) {
+  PortSocket own("127.0.0.1");
+  std::atomic<bool> stop{false};
+  std::thread traffic([&] {
+    while (!stop) {
+      own.Send("127.0.0.1", 1);
+      EXPECT_EQ(1u, own.Receive(absl::Seconds(10)));
+    }
+  });
+  const ProgramResult result = RunScript(
+      "for i in {1..200}; do printf 'qdisc %s dev wire1 clsact\\n' add del; done | tc -batch -",
+      /*seconds_max=*/200);
+  stop = true;
+  traffic.join();
+  EXPECT_EQ(0, result.exit_code) << result.output;
 }
 
 }  // namespace

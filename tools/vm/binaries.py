@@ -1,10 +1,12 @@
 """Runs GoogleTest binaries in the virtual machine of tools/rdma_vm and counts the test cases."""
 
 import os
+import subprocess
 import sys
 import tempfile
 import time
 from dataclasses import dataclass, replace
+from typing import BinaryIO, Optional
 from xml.sax.saxutils import quoteattr
 
 import machine
@@ -24,10 +26,27 @@ class Result:
         return sum(1 for case in self.cases if case.outcome == outcome)
 
 
-def run_binary(kernel, settings, binary, name, directory, say):
-    """Runs the binary in a new machine, so that changes to the wire do not affect other tests.
+class Host:
+    """Takes the place of a machine.Machine for binaries that must run on the host."""
 
-    Writes BINARY.xml and BINARY.log to `directory`. The names of the cases start with `name`.
+    def prepare(self) -> bool:
+        return True
+
+    def execute(self, command: list[str], output: BinaryIO, errors: BinaryIO,
+                deadline: float) -> Optional[int]:
+        try:
+            return subprocess.run(["setpriv", "--pdeathsig", "KILL", *command], check=False,
+                                  stdin=subprocess.DEVNULL, stdout=output, stderr=errors,
+                                  timeout=deadline - time.monotonic()).returncode
+        except subprocess.TimeoutExpired:
+            return None
+
+
+def run_binary(vm, binary, name, directory, timeout_s):
+    """Runs the binary in the machine `vm`, which must be able to write to `directory`.
+
+    Writes BINARY.xml and BINARY.log to `directory`. The names of the cases start with `name`. A
+    crash of the guest and a run of more than `timeout_s` are failures of the binary.
     """
     binary = os.path.abspath(binary)
     directory = os.path.realpath(directory)
@@ -37,22 +56,24 @@ def run_binary(kernel, settings, binary, name, directory, say):
         if os.path.exists(path):
             os.remove(path)
     runfiles = binary + ".runfiles"
+    # The guest keeps files outside of `directory` in its memory, which is faster.
+    temporary = base + ".tmp" if isinstance(vm, Host) else "/tmp/rdma_vm_test"
     script = [
-        "mkdir -p /tmp/rdma_vm_test",
+        'rm -rf "$TEST_TMPDIR" && mkdir "$TEST_TMPDIR"',
         '[[ ! -d "$1.runfiles/hawser" ]] || cd "$1.runfiles/hawser"',
         'exec "$1"',
     ]
-    command = ["env", "TEST_TMPDIR=/tmp/rdma_vm_test", f"TEST_SRCDIR={runfiles}",
-               "TEST_WORKSPACE=hawser", f"GTEST_OUTPUT=xml:{files[0]}",
+    command = ["env", f"TEST_SRCDIR={runfiles}", "TEST_WORKSPACE=hawser",
+               f"TEST_TMPDIR={temporary}",
+               f"GTEST_OUTPUT=xml:{files[0]}", f"XML_OUTPUT_FILE={files[0]}",
                "bash", "-c", "\n".join(script), "bash", binary]
     started = time.monotonic()
     code = None
     with open(base + ".log", "wb") as log:
         try:
-            code = machine.run(kernel, replace(settings, write=[directory]), command, log,
-                               log, say).code
-            reason = (f"stopped after {settings.timeout_s:g} s" if code is None
-                      else f"exit code {code}")
+            vm.prepare()
+            code = vm.execute(command, log, log, time.monotonic() + timeout_s)
+            reason = f"stopped after {timeout_s:g} s" if code is None else f"exit code {code}"
         except machine.MachineFailed as failure:
             log.write(str(failure).encode())
             reason = str(failure).splitlines()[0]
@@ -63,7 +84,11 @@ def run_binary(kernel, settings, binary, name, directory, say):
             file.write(f"<testsuites><testsuite><testcase name={quoteattr(name)}>"
                        f"<failure message={quoteattr(reason)}/></testcase></testsuite>"
                        "</testsuites>\n")
-    return Result(cases, base + ".log", time.monotonic() - started)
+    seconds = time.monotonic() - started
+    for case in cases:
+        if case.name == name:
+            case.seconds = seconds
+    return Result(cases, base + ".log", seconds)
 
 
 def report(name, result):
@@ -94,8 +119,10 @@ def run(kernel, settings, binaries, directory, say):
         directory = directory or scratch
         os.makedirs(directory, exist_ok=True)
         failed = 0
-        for binary, name in zip(binaries, names):
-            result = run_binary(kernel, settings, binary, name, directory, say)
-            report(name, result)
-            failed += result.count("failed")
+        settings = replace(settings, write=[os.path.realpath(directory)])
+        with machine.Machine(kernel, settings, say) as vm:
+            for binary, name in zip(binaries, names):
+                result = run_binary(vm, binary, name, directory, settings.timeout_s)
+                report(name, result)
+                failed += result.count("failed")
     return 1 if failed else 0

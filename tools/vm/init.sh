@@ -27,4 +27,6 @@ mount -t devpts devpts /root/dev/pts
 mount -t tmpfs tmpfs /root/dev/shm
 mount -t tmpfs -o mode=0755 tmpfs /root/run
 cp -r /rdma_vm /root/run/rdma_vm
+mkdir /root/run/rdma_vm/cgroups
+mount -t cgroup2 cgroup2 /root/run/rdma_vm/cgroups
 exec switch_root /root /bin/bash /run/rdma_vm/guest.sh

@@ -22,9 +22,6 @@ TEST(DoctorTest, TextNamesUsableLink) {
 }
 
 TEST(DoctorTest, JsonNamesUsableLink) {
-  if (std::getenv("HAWSER_RDMA_VM") != nullptr) {
-    GTEST_SKIP() << "the self-test is slow in the virtual machine";
-  }
   bool rdma = false;
   const std::string text = Doctor(/*json=*/true, &rdma);
   EXPECT_NE(text.find(rdma ? "\"link\": \"rdma\"" : "\"link\": \"grpc\""), std::string::npos)

@@ -11,7 +11,7 @@ namespace {
 TEST(KvDemoRdmaTest, MessagesToFollowerMoveToGrpcAndBack) {
   if (!InRdmaVm()) GTEST_SKIP() << "there is no virtual wire; run the test with tools/rdma_vm test";
   const ProgramResult demo =
-      RunScript("tools/kv_demo/run_demo.py tools/kv_demo/kv --failover", /*seconds_max=*/400);
+      RunScript("tools/kv_demo/run_demo.py tools/kv_demo/kv --failover", /*seconds_max=*/280);
   EXPECT_EQ(demo.exit_code, 0) << demo.output;
   EXPECT_THAT(demo.output,
               ::testing::ContainsRegex("use rdma after.*use grpc after.*use rdma after"));
