@@ -9,7 +9,6 @@ from typing import Tuple
 
 TOOLS = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..", "tools", "ci")
 sys.path.insert(0, TOOLS)
-import structure  # noqa: E402
 import tidy  # noqa: E402
 import tidy_cpp  # noqa: E402
 import tidy_lists  # noqa: E402
@@ -258,11 +257,6 @@ class StructureTest(unittest.TestCase):
                 "struct X::B final : public hawser::A, private C {\n"
                 "  virtual void G() {}\n  int n = 0;\n};\n")
         self.assertEqual([("A", [], True), ("B", ["A", "C"], False)], tidy_cpp.inheritance(code))
-
-    def test_each_file_of_a_path_counts_once(self) -> None:
-        manual = ("# T\n\n## Paths\n\n### Out\n\n| file | what |\n|---|---|\n"
-                  "| `a.cc`, `b.h` | `A` |\n| `a.cc` | `B` |\n\n## Next\n\n### No path\n")
-        self.assertEqual([("Out", 2)], structure.paths(manual))
 
 
 if __name__ == "__main__":

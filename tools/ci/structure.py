@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Prints how much there is to read: lines, classes, interfaces, and the files on each path.
+"""Prints how much there is to read: lines, classes and interfaces.
 
     tools/ci/structure.py [DIRECTORY]       (default: the source tree that contains this file)
 
@@ -7,9 +7,8 @@ Needs no build. tools/ci/tidy.py checks the limits.
 """
 
 import os
-import re
 import sys
-from typing import Dict, List, Tuple
+from typing import Dict
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import tidy  # noqa: E402
@@ -43,22 +42,6 @@ def print_classes(tree: tidy.Tree) -> None:
         print(f"{methods:7}  {data:12}  {name} ({path})")
 
 
-def paths(manual: str) -> List[Tuple[str, int]]:
-    """Returns the title and the number of files of each table in the section "Paths"."""
-    section = manual.partition("\n## Paths\n")[2].partition("\n## ")[0]
-    found = []
-    for part in section.split("\n### ")[1:]:
-        cells = " ".join(re.findall(r"^\|([^|]*)\|", part, re.MULTILINE))
-        found.append((part.partition("\n")[0], len(set(re.findall(r"`(.+?)`", cells)))))
-    return found
-
-
-def print_paths(tree: tidy.Tree) -> None:
-    print("\nfiles in which data changes its form or its thread (docs/architecture.md)")
-    for title, files in paths(tree.text("docs/architecture.md")):
-        print(f"{files:5}  {title}")
-
-
 def print_lines(tree: tidy.Tree) -> None:
     """Prints the lines of C++, Python and shell files, with comments and empty lines."""
     lines: Dict[bool, int] = {True: 0, False: 0}
@@ -72,7 +55,6 @@ def main() -> None:
     tree = tidy.Tree(sys.argv[1] if len(sys.argv) > 1 else os.path.join(here, "..", ".."))
     print_parts(tree)
     print_classes(tree)
-    print_paths(tree)
     direct = [path for path in tree.files if os.path.dirname(path) == "transport"]
     print(f"\nfiles directly in transport/: {len(direct)}")
     upward = list(tidy_structure.upward_includes(tree))
