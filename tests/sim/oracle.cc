@@ -377,7 +377,9 @@ void Oracle::CheckSettled(uint32_t account_number, const PeerStatus& status) {
                       ledger.superseded.messages, " were superseded"));
   }
   const uint32_t window_units = scenario_.options.receive_window_bytes / kGrpcCreditUnitBytes;
-  if (status.link == LinkKind::kGrpc && status.credit_units_left < window_units / 2) {
+  // Each PONG grants all credit again. Only the last few control frames may still count.
+  constexpr uint32_t kUnitsInUseMax = 8;
+  if (status.link == LinkKind::kGrpc && status.credit_units_left + kUnitsInUseMax < window_units) {
     Fail(absl::StrCat(Name(account), ": the stream is idle, but has only ",
                       status.credit_units_left, " of ", window_units, " credit units"));
   }

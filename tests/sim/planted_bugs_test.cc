@@ -1,9 +1,10 @@
-// Tests that the simulation detects each planted bug within a limited number of seeds.
+// Tests that the simulation detects each planted bug with the fixed seeds of simulation_test.
 
 #include <gtest/gtest.h>
 
 #include <cstdint>
 #include <cstdio>
+#include <set>
 #include <string>
 
 #include "base/log.h"
@@ -15,49 +16,28 @@
 namespace hawser {
 namespace {
 
-// The number of seeds after which the search for a bug ends.
-constexpr uint64_t kSeedsMax = 1000;
-
-// Returns where the search for `bug` begins: at a seed that detects it, because with sanitizers a
-// seed takes more than a second. If other changes have moved the bug to another seed, the search
-// goes on until it finds that one.
-uint64_t FirstSeed(PlantedBug bug) {
-  switch (bug) {
-    case PlantedBug::kNoEpochFence:
-      return 381;
-    case PlantedBug::kAckBeforeHandler:
-      return 9;
-    case PlantedBug::kCreditLeaked:
-      return 22;
-    case PlantedBug::kLostWakeup:
-      return 5;
-    case PlantedBug::kTieWrong:
-      return 18;
-    case PlantedBug::kSlowIsDead:
-      return 9;
-    default:
-      return 1;
-  }
-}
-
 TEST(PlantedBugsTest, EveryPlantedBugIsDetected) {
   if (!kHasPlantedBugs) GTEST_SKIP() << "this build contains no planted bugs";
   SetLogSink([](const LogLine&) {});
   std::string table = BugTableHead();
+  std::set<uint64_t> detecting_seeds;
   for (int i = 1; i < kPlantedBugCount; ++i) {
-    const auto bug = static_cast<PlantedBug>(i);
-    const SeedRunResult result = SearchBug(bug, FirstSeed(bug), FirstSeed(bug) + kSeedsMax - 1);
-    table += BugTableLine(bug, result);
-    if (result.failures == 0) {
-      ADD_FAILURE() << PlantedBugName(bug) << " is not detected in " << result.seeds << " seeds";
-      continue;
-    }
-    table += "    " + ReplayCommand(result.failed_seed, bug) + "\n";
-    // The seed must pass without the bug.
-    const SimResult without = Simulation(DrawScenario(result.failed_seed), /*trace=*/false).Run();
-    EXPECT_TRUE(without.ok) << "seed " << result.failed_seed << ": " << without.failure;
+    SeedRun run;
+    run.last_seed = kLastFixedSeed;
+    run.planted_bug = static_cast<PlantedBug>(i);
+    run.until_failure = true;
+    const SeedRunResult result = RunSeeds(run);
+    table += BugTableLine(run.planted_bug, result);
+    EXPECT_GT(result.failures, 0u) << PlantedBugName(run.planted_bug) << " is not detected; make "
+                                   << "its situation more frequent in scenario.cc";
+    if (result.failures > 0) detecting_seeds.insert(result.failed_seed);
   }
   std::printf("%s", table.c_str());
+  // The seeds must pass without the bugs.
+  for (const uint64_t seed : detecting_seeds) {
+    const SimResult result = Simulation(DrawScenario(seed), /*trace=*/false).Run();
+    EXPECT_TRUE(result.ok) << result.failure << "\n  " << ReplayCommand(seed, PlantedBug::kNone);
+  }
 }
 
 }  // namespace

@@ -112,6 +112,7 @@ void DrawNetwork(SimRandom* random, Scenario* scenario) {
   scenario->actions.fill(0);
   scenario->actions[static_cast<int>(SimAction::kSend)] = 50;
   scenario->late_frames_percent = scenario->cut_frames_per_10000 = scenario->lost_dials_percent = 0;
+  scenario->late_fences_percent = 0;
   scenario->processes_stay = false;
   scenario->action_gap_us = OneOf<int64_t>(random, {3000, 10000});
   scenario->trouble_ms = OneOf<int64_t>(random, {5000, 20000});
@@ -158,10 +159,10 @@ const char* LinksText(const Scenario& scenario) {
 
 const char* SimActionName(SimAction action) {
   static const char* const kNames[kSimActionCount] = {
-      "send",  "send-outside", "cut",         "cut-frames", "stall",    "partition",
-      "delay", "refuse-dials", "pause",       "slow",       "hold",     "kill",
-      "stop",  "twin",         "remove-peer", "redial",     "pin-link", "join",
-      "drain", "outage",       "certificates"};
+      "send",  "send-outside", "cut",          "cut-frames", "stall",    "partition",
+      "delay", "refuse-dials", "pause",        "slow",       "hold",     "kill",
+      "stop",  "twin",         "remove-peer",  "redial",     "pin-link", "join",
+      "drain", "outage",       "certificates", "slow-switch"};
   return kNames[static_cast<int>(action)];
 }
 
@@ -188,6 +189,9 @@ Scenario DrawScenario(uint64_t seed) {
       OneOf<uint32_t>(&selection_random, {0, 0, 0, 1, 3});
   scenario.actions[static_cast<int>(SimAction::kCertificates)] =
       OneOf<uint32_t>(&selection_random, {0, 0, 0, 1, 3});
+  scenario.actions[static_cast<int>(SimAction::kSlowSwitch)] =
+      OneOf<uint32_t>(&selection_random, {0, 1, 3});
+  scenario.late_fences_percent = OneOf<uint32_t>(&selection_random, {0, 0, 30});
   if (random.Percent(30)) KeepProcesses(&scenario);
   DrawKinds(&random, &scenario);
   scenario.leases_percent = OneOf<uint32_t>(&random, {0, 0, 5, 50, 100});
@@ -221,9 +225,10 @@ std::string DescribeScenario(const Scenario& scenario) {
   const Options& o = scenario.options;
   absl::StrAppend(&text, "\n  frames of ", o.tuning.grpc_frame_bytes_max, " bytes, window ",
                   o.receive_window_bytes, ", leases ", o.leased_bytes_max, "; late ",
-                  scenario.late_frames_percent, "%, cut ", scenario.cut_frames_per_10000,
-                  "/10000, leases ", scenario.leases_percent, "%, holds ", scenario.holds_percent,
-                  "%, responses ", scenario.responses_percent, "%",
+                  scenario.late_frames_percent, "%, late fences ", scenario.late_fences_percent,
+                  "%, cut ", scenario.cut_frames_per_10000, "/10000, leases ",
+                  scenario.leases_percent, "%, holds ", scenario.holds_percent, "%, responses ",
+                  scenario.responses_percent, "%",
                   o.compression == Compression::kOff ? "" : ", compression");
   if (scenario.path_delivers || scenario.outages) {
     absl::StrAppend(&text, "\n  ", scenario.outages ? "outages" : "slow network", "; ",

@@ -36,8 +36,9 @@ enum class SimAction : uint8_t {
   kDrainPeer,        // A node drains a peer, and updates it later.
   kOutage,           // Nothing travels between two nodes for a while, but no connection fails.
   kCertificates,     // A node has new certificates, with which its gRPC links are replaced.
+  kSlowSwitch,       // The new link of a stream overtakes the old one, which may then fail.
 };
-inline constexpr int kSimActionCount = 21;
+inline constexpr int kSimActionCount = 22;
 
 const char* SimActionName(SimAction action);
 
@@ -60,6 +61,9 @@ struct Scenario {
   uint32_t late_frames_percent = 0;
   uint32_t cut_frames_per_10000 = 0;
   uint32_t lost_dials_percent = 0;
+  // The share of FENCE frames that are delayed. A FENCE is the first frame after the HELLOs, so its
+  // receiver connects again while it waits for the link to open.
+  uint32_t late_fences_percent = 0;
   // The share of messages whose lease is kept, of messages that are sent with a Hold, and of
   // messages to which the handler responds immediately.
   uint32_t leases_percent = 0;

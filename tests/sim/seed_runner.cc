@@ -157,25 +157,18 @@ SeedRunResult RunSeeds(const SeedRun& run) {
   return result;
 }
 
-SeedRunResult SearchBug(PlantedBug bug, uint64_t first_seed, uint64_t last_seed) {
-  SeedRun run;
-  run.planted_bug = bug;
-  run.first_seed = first_seed;
-  run.last_seed = last_seed;
-  run.until_failure = true;
-  return RunSeeds(run);
-}
-
 std::string BugTableHead() {
-  return absl::StrFormat("%-18s  %5s  %s\n", "planted bug", "seeds", "failure");
+  return absl::StrFormat("%-18s  %5s  %6s  %s\n", "planted bug", "seeds", "failed",
+                         "first failure");
 }
 
 std::string BugTableLine(PlantedBug bug, const SeedRunResult& result) {
-  if (result.failures == 0) {
-    return absl::StrFormat("%-18s  %5s  not detected in %d seeds\n", PlantedBugName(bug), "-",
-                           result.seeds);
-  }
-  return absl::StrFormat("%-18s  %5d  %s\n", PlantedBugName(bug), result.seeds, result.failure);
+  const std::string failure = result.failures == 0
+                                  ? "none"
+                                  : absl::StrCat("seed ", result.failed_seed, ": ", result.failure,
+                                                 "\n    ", ReplayCommand(result.failed_seed, bug));
+  return absl::StrFormat("%-18s  %5d  %6d  %s\n", PlantedBugName(bug), result.seeds,
+                         result.failures, failure);
 }
 
 std::string ReplayCommand(uint64_t seed, PlantedBug planted_bug) {

@@ -14,6 +14,9 @@
 
 namespace hawser {
 
+// The seeds from 1 to this one run in every test of a commit.
+inline constexpr uint64_t kLastFixedSeed = 300;
+
 struct SeedRun {
   uint64_t first_seed = 1;
   uint64_t last_seed = 1;
@@ -43,9 +46,7 @@ struct SeedRunResult {
 // Runs the seeds. Must be called before the program starts threads, because it forks.
 SeedRunResult RunSeeds(const SeedRun& run);
 
-// Runs the seeds from `first_seed` to `last_seed` with `bug`, until one fails.
-SeedRunResult SearchBug(PlantedBug bug, uint64_t first_seed, uint64_t last_seed);
-// Return the head and a line of a table with results of SearchBug.
+// Return the head and a line of a table with the results of runs with planted bugs.
 std::string BugTableHead();
 std::string BugTableLine(PlantedBug bug, const SeedRunResult& result);
 

@@ -3,7 +3,7 @@
 //   simulate --seeds=1..20000 --jobs=2
 //   simulate --seed=17 --trace
 //   simulate --bug=CreditLeaked
-//   simulate --bug=all
+//   simulate --bug=all --seeds=1..300
 
 #include <cinttypes>
 #include <cstdint>
@@ -26,8 +26,8 @@ ABSL_FLAG(std::string, seeds, "1..1000", "the seeds to run, as FIRST..LAST");
 ABSL_FLAG(uint64_t, seed, 0, "runs only this seed, without other processes");
 ABSL_FLAG(bool, trace, false, "prints all events; only with --seed");
 ABSL_FLAG(std::string, bug, "None",
-          "runs with this bug (see transport/stream/turn.h) until the simulation detects it, "
-          "at most to the last of --seeds, and prints the number of seeds; \"all\" tries each bug");
+          "runs with this bug (see transport/stream/turn.h), and prints how many of the seeds "
+          "detect it; \"all\" tries each bug");
 ABSL_FLAG(int32_t, jobs, 2, "number of processes");
 
 namespace {
@@ -56,17 +56,14 @@ int RunMany(const hawser::SeedRun& run) {
 }
 
 // Returns 0 if the simulation detects all bugs.
-int SearchBugs(const std::vector<hawser::PlantedBug>& bugs, uint64_t seeds_max) {
+int RunBugs(const std::vector<hawser::PlantedBug>& bugs, hawser::SeedRun run) {
   bool found = true;
   std::printf("%s", hawser::BugTableHead().c_str());
   for (const hawser::PlantedBug bug : bugs) {
-    const hawser::SeedRunResult result = hawser::SearchBug(bug, /*first_seed=*/1, seeds_max);
+    run.planted_bug = bug;
+    const hawser::SeedRunResult result = hawser::RunSeeds(run);
     std::printf("%s", hawser::BugTableLine(bug, result).c_str());
-    if (result.failures == 0) {
-      found = false;
-    } else {
-      std::printf("    %s\n", hawser::ReplayCommand(result.failed_seed, bug).c_str());
-    }
+    found = found && result.failures > 0;
     std::fflush(stdout);
   }
   return found ? 0 : 1;
@@ -108,7 +105,7 @@ int main(int argc, char** argv) {
       !absl::SimpleAtoi(ends.second, &run.last_seed) || run.first_seed > run.last_seed) {
     return Fail("--seeds must have the form FIRST..LAST");
   }
-  if (bugs.front() != hawser::PlantedBug::kNone) return SearchBugs(bugs, run.last_seed);
   run.jobs = absl::GetFlag(FLAGS_jobs);
+  if (bugs.front() != hawser::PlantedBug::kNone) return RunBugs(bugs, run);
   return RunMany(run);
 }

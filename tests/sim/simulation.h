@@ -62,6 +62,9 @@ class Simulation : private FakeFaults {
   void Do(SimAction action);
   void SendBurst(bool from_outside);
   void Cut();
+  void CutFrames();
+  // Moves a stream to another link while frames are held up on the old one, which may then fail.
+  void SlowSwitch();
   void Stall(bool partition);
   void Delay();
   void RefuseDials();
@@ -94,6 +97,7 @@ class Simulation : private FakeFaults {
   // Implements FakeFaults.
   bool LoseDial(const std::string& from, const std::string& to) override;
   FrameFate OnFrame(const FrameWay& way, std::string* frame) override;
+  void OnDroppedFrame(const FrameWay& way, absl::string_view frame) override;
   void OnArrival(const FrameWay& way, absl::string_view frame) override;
 
   SimWorld world_;

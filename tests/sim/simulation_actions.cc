@@ -48,12 +48,10 @@ void Simulation::Do(SimAction action) {
       return SendBurst(/*from_outside=*/true);
     case SimAction::kCut:
       return Cut();
-    case SimAction::kCutFrames: {
-      const auto way = AnyWay();
-      world_.network.CutAfterFrames(way.first, way.second, 1 + random->Below(20));
-      return Later(
-          300, [this, way] { world_.network.CutAfterFrames(way.first, way.second, UINT32_MAX); });
-    }
+    case SimAction::kCutFrames:
+      return CutFrames();
+    case SimAction::kSlowSwitch:
+      return SlowSwitch();
     case SimAction::kStall:
       return Stall(/*partition=*/false);
     case SimAction::kPartition:
@@ -144,6 +142,40 @@ void Simulation::Cut() {
   const int64_t b_notices_ns = random->Percent(50) ? 0 : random->Skewed(0, 300) * kMs;
   world_.trace.Line("cut ", a, " - ", b);
   world_.network.Cut(a, b, a_notices_ns, b_notices_ns, /*late=*/random->Percent(50));
+}
+
+void Simulation::CutFrames() {
+  const auto way = AnyWay();
+  world_.network.CutAfterFrames(way.first, way.second, 1 + world_.random.Below(20));
+  Later(300, [this, way] { world_.network.CutAfterFrames(way.first, way.second, UINT32_MAX); });
+}
+
+void Simulation::SlowSwitch() {
+  const auto [from, to] = AnyPair();
+  SimProcess* process = Find(from);
+  if (process == nullptr || !process->HasPeer(to)) return;
+  const bool on_rdma = process->node()->Describe(to).link == LinkKind::kRdma;
+  const Address a = absl::StrCat(FakeAddress(from), on_rdma ? "/rdma" : "");
+  const Address b = absl::StrCat(FakeAddress(to), on_rdma ? "/rdma" : "");
+  // Long enough to open a new link.
+  const int64_t switch_ns = (12 * world_.scenario.delay_us + world_.random.Skewed(1, 5000)) * kUs;
+  const int64_t switched_ns = world_.network.now_ns() + switch_ns;
+  world_.network.HoldUp(a, b, switched_ns + switch_ns);
+  process->SendSome(to, 3, /*from_outside=*/false);
+  if (world_.scenario.rdma_ports == 0) {
+    process->node()->ChangeCertificates();
+  } else {
+    process->PinLink(to, on_rdma ? LinkKind::kGrpc : LinkKind::kRdma);
+  }
+  world_.timers.At(switched_ns, [process, to = to] {
+    if (process->alive()) process->SendSome(to, 3, /*from_outside=*/false);
+  });
+  if (world_.random.Percent(50)) return;
+  // The last messages are then on their way on the new link.
+  world_.timers.At(switched_ns + kUs, [this, a, b] {
+    world_.trace.Line("cut ", a, " - ", b);
+    world_.network.Cut(a, b);
+  });
 }
 
 void Simulation::Stall(bool partition) {
@@ -278,10 +310,18 @@ FrameFate Simulation::OnFrame(const FrameWay& way, std::string* frame) {
   if (random->Percent(world_.scenario.late_frames_percent)) {
     fate.extra_delay_ns = random->Skewed(1, 5000) * kUs;
   }
+  const uint32_t late_fences_percent = world_.scenario.late_fences_percent;
+  if (late_fences_percent > 0 && IsFence(*frame) && random->Percent(late_fences_percent)) {
+    fate.extra_delay_ns = random->Between(1, 30) * kMs;
+  }
   if (random->Below(10000) < world_.scenario.cut_frames_per_10000) {
     fate.cut = random->Percent(50) ? FrameFate::Cut::kBefore : FrameFate::Cut::kAfter;
   }
   return fate;
+}
+
+void Simulation::OnDroppedFrame(const FrameWay& way, absl::string_view frame) {
+  wire_.OnDropped(way, frame);
 }
 
 void Simulation::OnArrival(const FrameWay& way, absl::string_view frame) {

@@ -2,7 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include <chrono>
 #include <cstdint>
 #include <cstdio>
 #include <iterator>
@@ -13,6 +12,7 @@
 #include "absl/strings/string_view.h"
 #include "base/log.h"
 #include "tests/sim/seed_runner.h"
+#include "tests/support/commit_seed.h"
 
 namespace hawser {
 namespace {
@@ -41,7 +41,7 @@ constexpr const char* kRareTransitions[] = {
 
 // The seeds must cause all transitions of the state machines except kRareTransitions.
 TEST(SimulationTest, FixedSeedsPassAndCauseAllTransitions) {
-  const SeedRunResult result = ExpectSeedsPass(1, 300);
+  const SeedRunResult result = ExpectSeedsPass(1, kLastFixedSeed);
   const std::string never_taken = result.transitions.NeverTaken();
   for (const absl::string_view line : absl::StrSplit(never_taken, '\n', absl::SkipEmpty())) {
     EXPECT_NE(absl::c_find(kRareTransitions, line), std::end(kRareTransitions)) << line;
@@ -55,13 +55,11 @@ TEST(SimulationTest, SeedWithFullQueuesAfterOutagesPasses) { ExpectSeedsPass(179
 // A node handles the messages of other peers for 5 s while a SWITCH waits to be read.
 TEST(SimulationTest, SeedWithBusyNodeDuringSwitchPasses) { ExpectSeedsPass(3005542, 1); }
 
-TEST(SimulationTest, NewSeedsPass) {
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(now).count();
-  const uint64_t first_seed = static_cast<uint64_t>(seconds) * 1000;
+TEST(SimulationTest, SeedsOfCommitPass) {
+  const uint64_t first_seed = CommitSeed();
   constexpr uint64_t kSeeds = 60;
   RecordProperty("first_seed", std::to_string(first_seed));
-  std::printf("new seeds; to run them again: bazel run //tests/sim:simulate -- --seeds=%ju..%ju\n",
+  std::printf("To run these seeds again: bazel run //tests/sim:simulate -- --seeds=%ju..%ju\n",
               static_cast<uintmax_t>(first_seed), static_cast<uintmax_t>(first_seed + kSeeds - 1));
   ExpectSeedsPass(first_seed, kSeeds);
 }

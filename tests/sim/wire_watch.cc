@@ -83,6 +83,8 @@ uint64_t NodeAt(absl::string_view address) {
 
 }  // namespace
 
+bool IsFence(absl::string_view frame) { return HeaderOf(frame).type == FrameType::kFence; }
+
 void WireWatch::OnGoaway(const FrameWay& way, const FrameHeader& header, absl::string_view frame,
                          const Half& half) {
   const CloseReason reason = ReasonOf(frame);
@@ -141,6 +143,14 @@ void WireWatch::OnSent(const FrameWay& way, absl::string_view frame) {
   } else if (header.sequence != half.sent && header.type != FrameType::kGoaway) {
     Fail(way, header, absl::StrCat("the sequence number must be ", half.sent));
   }
+}
+
+void WireWatch::OnDropped(const FrameWay& way, absl::string_view frame) {
+  const FrameHeader header = HeaderOf(frame);
+  if (header.type != FrameType::kGoaway) return;
+  // A lost tie is not checked, because only a HELLO that has travelled shows which end has dialed.
+  const CloseReason reason = ReasonOf(frame);
+  if (IsUnexpected(reason)) Fail(way, header, CloseReasonName(reason));
 }
 
 void WireWatch::OnSequenced(const FrameWay& way, const FrameHeader& header, Half* half) {

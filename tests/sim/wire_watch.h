@@ -17,6 +17,9 @@
 
 namespace hawser {
 
+// Returns true if `frame` is a FENCE.
+bool IsFence(absl::string_view frame);
+
 // Checks sequence numbers, credit and acknowledgements, which of two simultaneous links is kept,
 // and that messages use only RDMA if the policy requires it. Also fails if a node rejects a frame
 // of another one.
@@ -29,6 +32,8 @@ class WireWatch {
       : options_(options), counters_start_(counters_start), trace_(trace), oracle_(oracle) {}
 
   void OnSent(const FrameWay& way, absl::string_view frame);
+  // Checks a frame that cannot arrive: a GOAWAY shows that its sender has rejected a frame.
+  void OnDropped(const FrameWay& way, absl::string_view frame);
   void OnArrived(const FrameWay& way, absl::string_view frame);
 
  private:

@@ -173,6 +173,10 @@ void FakeLink::Travel(FakeBuffer* buffer, int64_t begins_ns, int64_t leaves_ns) 
     Break(kRetriesNs, "no response from the peer", /*late=*/true);
   }
   if (broken_ || other == nullptr || other->over_) {
+    if (network_->faults_ != nullptr) {
+      network_->faults_->OnDroppedFrame({local_address_, remote_address_, connection_},
+                                        buffer->view());
+    }
     buffer->Unref();
     return;
   }

@@ -55,6 +55,10 @@ class FakeFaults {
   // Called when `*frame` is sent. May damage or truncate it.
   virtual FrameFate OnFrame(const FrameWay& way, std::string* frame) { return {}; }
 
+  // Called instead of OnFrame when `frame` is sent on a connection that has failed, or whose other
+  // end is closed.
+  virtual void OnDroppedFrame(const FrameWay& way, absl::string_view frame) {}
+
   // Called when `frame` arrives, before the receiving link delivers it.
   virtual void OnArrival(const FrameWay& way, absl::string_view frame) {}
 };
