@@ -24,16 +24,26 @@ namespace {
 constexpr int kNodes = 3;
 constexpr int kSteps = 150;
 constexpr size_t kBytesMax = 3 * 1000 * 1000;
+constexpr uint32_t kSeeds = 200;
+
+// Returns the bytes of which all contents are a part.
+absl::string_view Pattern() {
+  static const auto* const pattern = new std::string(TestContent(kBytesMax));
+  return *pattern;
+}
+
+std::string RepeatCommand(uint32_t seed) {
+  return absl::StrCat(
+      "bazel test --config=opt //tests/transport/transfers:transfer_chaos_test "
+      "--test_filter='*ContentArrivesAndEachTransferEndsOnce/",
+      seed, "'");
+}
 
 // A run of three nodes whose events depend on a seed.
 class TransferChaos {
  public:
   TransferChaos(uint32_t seed, PlantedBug bug)
-      : random_(seed),
-        bug_(bug),
-        rdma_(seed % 2 == 0),
-        counters_start_(CountersStartOf(seed)),
-        pattern_(TestContent(kBytesMax)) {
+      : random_(seed), bug_(bug), rdma_(seed % 2 == 0), counters_start_(CountersStartOf(seed)) {
     for (NodeId id = 1; id <= kNodes; ++id) Begin(id);
   }
   ~TransferChaos() { later_.clear(); }
@@ -161,8 +171,7 @@ class TransferChaos {
   }
 
   absl::string_view AnyContent() {
-    return absl::string_view(pattern_).substr(Below(1000),
-                                              Below(4) == 0 ? Below(kBytesMax) : Below(200000));
+    return Pattern().substr(Below(1000), Below(4) == 0 ? Below(kBytesMax) : Below(200000));
   }
 
   void StartTransfer() {
@@ -187,6 +196,13 @@ class TransferChaos {
           transfer->text = std::string(result.text);
         });
     if (Below(20) == 0) nodes_[from]->Cancel(call);
+    // Some segments are lost with the link while later ones are still queued.
+    if (transfer->sent.size() > kBytesMax / 3 && Below(2) == 0) {
+      const char* const kind = rdma_ ? "/rdma" : "";
+      cluster_.network.CutAfterFrames(absl::StrCat(FakeAddress(from), kind),
+                                      absl::StrCat(FakeAddress(1 + from % kNodes), kind),
+                                      2 + Below(10));
+    }
   }
 
   void Step() {
@@ -249,7 +265,6 @@ class TransferChaos {
   const PlantedBug bug_;
   const bool rdma_;
   const uint32_t counters_start_;
-  const std::string pattern_;
   std::deque<Transfer> transfers_;
   int objects_ = 0;  // The number of readers and writers.
   int held_ = 0;     // The number of segments that the transport uses.
@@ -261,19 +276,19 @@ class TransferChaos {
 class TransferChaosTest : public ::testing::TestWithParam<uint32_t> {};
 
 TEST_P(TransferChaosTest, ContentArrivesAndEachTransferEndsOnce) {
-  EXPECT_EQ(TransferChaos(GetParam(), PlantedBug::kNone).Run(), "");
+  EXPECT_EQ(TransferChaos(GetParam(), PlantedBug::kNone).Run(), "") << RepeatCommand(GetParam());
 }
 
 // Builds with planted bugs are usually builds with sanitizers, which need ten times as long.
 INSTANTIATE_TEST_SUITE_P(Seeds, TransferChaosTest,
-                         ::testing::Range(0u, kHasPlantedBugs ? 8u : 200u));
+                         ::testing::Range(0u, kHasPlantedBugs ? 8u : kSeeds));
 
 TEST(TransferPlantedBugTest, PlantedBugsAreDetected) {
   if (!kHasPlantedBugs) GTEST_SKIP() << "this build contains no planted bugs";
   for (const PlantedBug bug :
        {PlantedBug::kTransferOffsetIgnored, PlantedBug::kTransferForgotten}) {
     std::string fault;
-    for (uint32_t seed = 0; seed < 50 && fault.empty(); ++seed) {
+    for (uint32_t seed = 0; seed < kSeeds && fault.empty(); ++seed) {
       fault = TransferChaos(seed, bug).Run();
     }
     EXPECT_NE(fault, "") << static_cast<int>(bug);
