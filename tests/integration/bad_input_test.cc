@@ -36,9 +36,26 @@ Options OptionsOf(NodeId node) {
   return options;
 }
 
+// Runs node 3, which sends appends to node 1 at `address`.
+[[noreturn]] void SendUntilKilled(const char* address) {
+  RecordingRaft raft;
+  auto node = *Transport::Create(OptionsOf(3), &raft);
+  if (!node->AddPeer(1, {address}).ok() || !node->Start().ok()) _exit(1);
+  for (uint64_t i = 0;; ++i) {
+    if (node->Send(1, 0, TestAppend(i, std::string(50000, 'v')).view()) != SendResult::kAccepted) {
+      usleep(1000);
+    }
+  }
+}
+
 // Runs node 1, which receives malformed input, and node 2, a correct peer.
 class BadInputTest : public ::testing::Test {
  protected:
+  // The process of StartVictim runs node 3 instead of a test.
+  static void SetUpTestSuite() {
+    if (const char* const address = getenv(kAddressOfNode1)) SendUntilKilled(address);
+  }
+
   void SetUp() override {
     a_ = *Transport::Create(OptionsOf(1), &raft_a_);
     b_ = *Transport::Create(OptionsOf(2), &raft_b_);
@@ -212,26 +229,13 @@ TEST_F(BadInputTest, HundredConnectionsWithoutHelloTimeOut) {
   EXPECT_LT(ResidentBytes() - resident_before, size_t{256} * 1024 * 1024);
 }
 
-// Not a test: KilledPeerIsReportedWithItsLosses runs this in another process and kills that
-// process.
-TEST(DISABLED_Victim, SendsUntilKilled) {
-  RecordingRaft raft;
-  auto node = *Transport::Create(OptionsOf(3), &raft);
-  ASSERT_TRUE(node->AddPeer(1, {getenv(kAddressOfNode1)}).ok());
-  ASSERT_TRUE(node->Start().ok());
-  for (uint64_t i = 0;; ++i) {
-    if (node->Send(1, 0, TestAppend(i, std::string(50000, 'v')).view()) != SendResult::kAccepted) {
-      usleep(1000);
-    }
-  }
-}
-
+// Runs node 3 in a new process of this program. See BadInputTest::SetUpTestSuite.
 pid_t StartVictim(const std::string& address) {
   const pid_t pid = fork();
   if (pid != 0) return pid;
   setenv(kAddressOfNode1, address.c_str(), 1);
-  execl("/proc/self/exe", "bad_input_test", "--gtest_also_run_disabled_tests",
-        "--gtest_filter=DISABLED_Victim.*", nullptr);
+  execl("/proc/self/exe", "bad_input_test",
+        "--gtest_filter=BadInputTest.KilledPeerIsReportedWithItsLosses", nullptr);
   _exit(1);
 }
 
