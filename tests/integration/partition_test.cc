@@ -22,6 +22,8 @@ namespace {
 using bench::NetPair;
 
 constexpr int kPort = 7702;
+// The peer_silent_ms of tests that need not wait as long as the default.
+constexpr uint32_t kShortSilenceMs = 2000;
 
 Options OptionsOf(NodeId node, const std::string& host) {
   Options options;
@@ -77,7 +79,13 @@ class PartitionTest : public ::testing::Test {
   void SetUp() override {
     if (net_ == nullptr) GTEST_SKIP() << "cannot create network namespaces: " << error_;
     ASSERT_TRUE(net_->Mend().ok());
-    a_ = *Transport::Create(OptionsOf(1, NetPair::kHere), &raft_);
+  }
+
+  // Starts node 1, and waits until it is connected.
+  void Connect(uint32_t peer_silent_ms = Options().peer_silent_ms) {
+    Options options = OptionsOf(1, NetPair::kHere);
+    options.peer_silent_ms = peer_silent_ms;
+    a_ = *Transport::Create(options, &raft_);
     ASSERT_TRUE(a_->AddPeer(2, {absl::StrCat(NetPair::kThere, ":", kPort)}).ok());
     ASSERT_TRUE(a_->Start().ok());
     ASSERT_TRUE(WaitUp(1));
@@ -89,17 +97,17 @@ class PartitionTest : public ::testing::Test {
   PeerStatus Peer() { return a_->Describe().peers[0]; }
 
   // Call this right after cutting the network. Expects that the loss of the connection is reported
-  // in time and that the stream works again after the network is restored.
-  void ExpectLossReportedAndRepaired() {
+  // after `silent_ms` and that the stream works again after the network is restored.
+  void ExpectLossReportedAndRepaired(uint32_t silent_ms) {
     const auto cut = std::chrono::steady_clock::now();
     ASSERT_TRUE(raft_.WaitFor([&](const Recorded& seen) { return !seen.downs.empty(); }));
     const auto silence = std::chrono::steady_clock::now() - cut;
     EXPECT_STREQ(CloseReasonName(raft_.Seen().downs[0]), "peer_silent");
     RecordProperty("noticed_after_ms",
                    std::chrono::duration_cast<std::chrono::milliseconds>(silence).count());
-    // The timeout is 5 s after the last received frame (docs/failover.md). The rest is for busy
+    // The timeout begins with the last received frame (docs/failover.md). The margin is for busy
     // machines.
-    EXPECT_LT(silence, std::chrono::seconds(8));
+    EXPECT_LT(silence, std::chrono::milliseconds(silent_ms) + std::chrono::seconds(3));
     ASSERT_TRUE(net_->Mend().ok());
     ASSERT_TRUE(WaitUp(2));
     const size_t before = raft_.MessageCount();
@@ -117,26 +125,30 @@ NetPair* PartitionTest::net_ = nullptr;
 std::string PartitionTest::error_;
 
 TEST_F(PartitionTest, CutCableIsReported) {
+  ASSERT_NO_FATAL_FAILURE(Connect());
   ASSERT_TRUE(net_->CutFromHere().ok());
   ASSERT_TRUE(net_->CutFromThere().ok());
-  ExpectLossReportedAndRepaired();
+  ExpectLossReportedAndRepaired(/*silent_ms=*/5000);
 }
 
 // Node 1 receives from node 2, but node 2 does not receive from node 1.
 TEST_F(PartitionTest, LossOfOutgoingDirectionIsReported) {
+  ASSERT_NO_FATAL_FAILURE(Connect(kShortSilenceMs));
   ASSERT_TRUE(net_->CutFromHere().ok());
-  ExpectLossReportedAndRepaired();
+  ExpectLossReportedAndRepaired(kShortSilenceMs);
 }
 
 // Node 2 receives from node 1, but node 1 does not receive from node 2.
 TEST_F(PartitionTest, LossOfIncomingDirectionIsReported) {
+  ASSERT_NO_FATAL_FAILURE(Connect(kShortSilenceMs));
   ASSERT_TRUE(net_->CutFromThere().ok());
-  ExpectLossReportedAndRepaired();
+  ExpectLossReportedAndRepaired(kShortSilenceMs);
 }
 
 // When the connection is lost under load, each message in flight must be counted either as
 // acknowledged or as lost.
 TEST_F(PartitionTest, MessagesInFlightAreAcknowledgedOrLost) {
+  ASSERT_NO_FATAL_FAILURE(Connect(kShortSilenceMs));
   const std::string data(20000, 'd');
   uint64_t index = 0;
   const auto fill = [&] {
@@ -161,6 +173,7 @@ TEST_F(PartitionTest, MessagesInFlightAreAcknowledgedOrLost) {
 
 // A congested link must not be mistaken for a silent one.
 TEST_F(PartitionTest, SlowLinkUnderLoadStaysConnected) {
+  ASSERT_NO_FATAL_FAILURE(Connect());
   ASSERT_TRUE(net_->Shape("40mbit").ok());
   const std::string data(60000, 'd');
   uint64_t index = 0;

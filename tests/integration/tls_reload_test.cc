@@ -25,6 +25,8 @@ struct Node {
     options.tuning.redial_delay_ms_max = 100;
     options.peer_silent_ms = 10000;
     options.tuning.hello_timeout_ms = hello_ms;
+    // A replaced link is closed when it has been unused for this time.
+    options.tuning.switch_timeout_ms = 2000;
     options.tuning.tls_reload_ms = 10;
     options.tuning.tls_renew_ms = renew_ms;
     Replace(set);

@@ -78,6 +78,7 @@ class MachinesTest(unittest.TestCase):
         with open(f"{self.directory}/prometheus.log", "wb") as log:
             prometheus = subprocess.Popen(
                 ["prometheus", f"--config.file={path}", "--web.listen-address=127.0.0.1:9090",
+                 "--scrape.discovery-reload-interval=100ms",
                  f"--storage.tsdb.path={self.directory}/data"], stdout=log, stderr=log)
         self.addCleanup(prometheus.wait)
         self.addCleanup(prometheus.terminate)

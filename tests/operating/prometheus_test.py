@@ -28,6 +28,8 @@ MAY_BE_EMPTY = "Empty "
 
 # Alerts about one event fire within this time.
 ALERT_PATIENCE_S = 20
+# The rules have seen an event after this time: one scrape, a recording rule and an alert rule.
+EVALUATED_S = 3
 
 
 class Prometheus:
@@ -50,6 +52,7 @@ class Prometheus:
             self.process = subprocess.Popen(
                 ["prometheus", f"--config.file={self.directory}/prometheus.yml",
                  f"--storage.tsdb.path={self.directory}/data",
+                 "--scrape.discovery-reload-interval=100ms",
                  f"--web.listen-address=127.0.0.1:{port}"], stdout=log, stderr=log)
         wait_until("Prometheus is ready", lambda: get(f"{self.url}/-/ready"))
         return self
@@ -68,6 +71,17 @@ class Prometheus:
         """Returns the names of all alerts that fire."""
         alerts = json.loads(get(f"{self.url}/api/v1/alerts"))["data"]["alerts"]
         return {alert["labels"]["alertname"] for alert in alerts if alert["state"] == "firing"}
+
+    def fired(self):
+        """Returns the names of all alerts that have fired since the start of Prometheus."""
+        return {result["metric"]["alertname"]
+                for result in self.query('ALERTS{alertstate="firing"}[1h]')} | self.firing()
+
+    def imminent(self):
+        """Returns the names of the pending alerts that would fire within ALERT_PATIENCE_S."""
+        groups = json.loads(get(f"{self.url}/api/v1/rules?type=alert"))["data"]["groups"]
+        return {rule["name"] for group in groups for rule in group["rules"]
+                if rule["state"] == "pending" and rule["duration"] <= ALERT_PATIENCE_S}
 
 
 class RulesTest(unittest.TestCase):
@@ -102,7 +116,8 @@ class PrometheusTest(unittest.TestCase):
             self.expect_no_alerts(prometheus, "restart of one server after the other")
             follower = next(n for n in (1, 2, 3) if n != cluster.leader())
             self.change(cluster, "drain", follower)
-            self.expect_no_alerts(prometheus, "drain")
+            # Some conditions become true only after 10 s. This wait covers the earlier events, too.
+            self.expect_no_alerts(prometheus, "drain", watch_s=ALERT_PATIENCE_S)
             self.change(cluster, "resume", follower)
             wait_until("the stream is up",
                        lambda: len(prometheus.query("hawser_stream_up == 1")) == 6)
@@ -110,12 +125,15 @@ class PrometheusTest(unittest.TestCase):
             wait_until("the alerts for the killed server", lambda: prometheus.firing() ==
                        {"HawserNodeMissing", "HawserMessagesLost"})
 
-    def expect_no_alerts(self, prometheus, event):
-        """Waits until every alert that `event` can cause would fire, and checks that none does."""
-        end = time.monotonic() + ALERT_PATIENCE_S
-        while time.monotonic() < end:
-            self.assertEqual(prometheus.firing(), set(), event)
-            time.sleep(0.5)
+    def expect_no_alerts(self, prometheus, event, watch_s=EVALUATED_S):
+        """Checks that no alert fires for `watch_s`, and then until no alert is about to fire."""
+        end = time.monotonic() + watch_s
+
+        def is_quiet():
+            quiet = time.monotonic() >= end and not prometheus.imminent()
+            self.assertEqual(prometheus.fired(), set(), event)
+            return quiet
+        wait_until(f"no pending alert after the {event}", is_quiet)
 
     def change(self, cluster, command, node):
         """Drains or resumes the stream from the leader to `node`."""

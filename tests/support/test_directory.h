@@ -8,8 +8,8 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
-#include <iterator>
 #include <set>
+#include <sstream>
 #include <string>
 
 namespace hawser {
@@ -31,8 +31,9 @@ class TestDirectory {
   }
   // Returns the content of a file, or an empty string if there is no such file.
   std::string Read(const std::string& name) const {
-    std::ifstream file(Path(name), std::ios::binary);
-    return {std::istreambuf_iterator<char>(file), {}};
+    std::ostringstream content;
+    content << std::ifstream(Path(name), std::ios::binary).rdbuf();
+    return content.str();
   }
   // Returns the names of all files.
   std::set<std::string> Names() const {

@@ -7,7 +7,8 @@ SERVER is the program tests/integration/libraft:libraft_server. Without --rounds
 each kind of fault once; with --rounds, it injects N random faults. Each server runs in its own
 network namespace. On machines that do not permit namespaces, all servers run on the loopback device
 and are not disconnected. With --rdma, which requires the virtual machine of docs/rdma_vm.md, the
-test uses the RDMA ports of that machine and interrupts the wire.
+test uses the RDMA ports of that machine and interrupts the wire. Without --seed, the seed follows
+from the variable HAWSER_COMMIT.
 
 After each fault the test compares the histories of all servers. They must be equal and contain
 every acknowledged word exactly once. If a word was acknowledged before another was sent, it must
@@ -28,6 +29,7 @@ import time
 from libraft_networks import SERVERS, Broken, Loopback, Router, Wire, await_that, die_with_parent
 
 WRITERS = 4
+SILENT_MS = 2000  # How soon a partition is noticed. The virtual machine has a longer time.
 PAUSE_S = 0.03  # Delay between two words of a writer. Keeps the histories short.
 # The snapshot of slow_snapshot takes about 3 s, and libraft_server has a time limit of 500 ms. The
 # snapshot is larger than the 4 MiB that the transport sends ahead.
@@ -82,7 +84,7 @@ class Cluster:
         command = self.network.wrap(number, [
             self.program, f"--id={number}", f"--addresses={','.join(self.network.addresses)}",
             f"--directory={self.directory}/{number}", f"--socket={self.socket_of(number)}",
-            *arguments])
+            f"--peer_silent_ms={SILENT_MS}", *arguments])
         with open(f"{self.directory}/{number}.log", "ab") as log:
             self.processes[number] = subprocess.Popen(command, stdout=log, stderr=log,
                                                       preexec_fn=die_with_parent)
@@ -341,7 +343,9 @@ def run(options, network, directory):
                   f"{length} words on all servers, {len(writers.acknowledged)} acknowledged",
                   flush=True)
     except Broken as broken:
-        print(f"seed {options.seed}: {broken}", file=sys.stderr)
+        flags = " ".join([*sys.argv[2:], f"--seed={options.seed}"])
+        print(f"{broken}\nTo inject the same faults again: bazel run --config=opt "
+              f"//tests/integration/libraft:libraft_cluster_test -- {flags}", file=sys.stderr)
         for n in SERVERS:
             print(f"server {n}: {cluster.status(n)}", file=sys.stderr)
             with open(f"{directory}/{n}.log", errors="replace", encoding="utf-8") as log:
@@ -358,7 +362,8 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("server")
     parser.add_argument("--rounds", type=int, default=0)
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 30))
+    commit_seed = random.Random(os.environ.get("HAWSER_COMMIT", "")).randrange(1 << 30)
+    parser.add_argument("--seed", type=int, default=commit_seed)
     parser.add_argument("--kinds", default="")
     parser.add_argument("--rdma", action="store_true")
     options = parser.parse_args()

@@ -53,7 +53,8 @@ TEST_P(PeerLineTest, BandwidthIsUsedAndHeartbeatsAreOnTime) {
   uint64_t index = 0;
   const auto run = [&](int64_t seconds) {
     for (int64_t ms = 0; ms < 1000 * seconds; ++ms) {
-      while (a->Describe(2).ledger.queued.bytes < 2000000) {
+      for (uint64_t queued = a->Describe(2).ledger.queued.bytes; queued < 2000000;
+           queued += payload.size()) {
         ASSERT_EQ(a->Send(2, 0, TestAppend(++index, payload).view()), SendResult::kAccepted);
       }
       if (ms % 100 == 0) {

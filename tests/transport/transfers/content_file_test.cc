@@ -7,11 +7,12 @@
 #include <atomic>
 #include <cstdio>
 #include <cstdlib>
+#include <cstring>
 #include <fstream>
-#include <iterator>
 #include <memory>
 #include <random>
 #include <set>
+#include <sstream>
 #include <string>
 #include <thread>
 
@@ -27,8 +28,9 @@ namespace hawser {
 namespace {
 
 std::string Contents(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  return {std::istreambuf_iterator<char>(file), {}};
+  std::ostringstream content;
+  content << std::ifstream(path, std::ios::binary).rdbuf();
+  return content.str();
 }
 
 class ContentFileTest : public ::testing::Test {
@@ -119,7 +121,11 @@ TEST_F(ContentFileTest, TransferContinuesAfterLostConnections) {
   constexpr uint64_t kBytes = 40 << 20;
   constexpr int kCuts = 20;
   std::string content(kBytes, '\0');
-  for (size_t i = 0; i < kBytes; ++i) content[i] = static_cast<char>(i * i >> 7);
+  char* const bytes = content.data();
+  for (uint64_t at = 0; at < kBytes; at += sizeof(at)) {
+    const uint64_t word = at * 0x9e3779b97f4a7c15u;
+    std::memcpy(bytes + at, &word, sizeof(word));
+  }
   std::ofstream(Path("original"), std::ios::binary) << content;
   std::mt19937 random(1);
   std::set<uint64_t> offsets;
