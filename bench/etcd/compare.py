@@ -26,13 +26,18 @@ def measure(options, program, clients):
         subprocess.run([options.puts, "-seconds", "0.5", *members.endpoints()], check=True,
                        stdout=subprocess.DEVNULL)
         before = members.cpu_seconds()
-        done = subprocess.run(
-            [options.puts, "-clients", str(clients), "-seconds", str(options.seconds),
-             *members.endpoints()], check=True, stdout=subprocess.PIPE)
-        used = members.cpu_seconds() - before
+        with subprocess.Popen(
+                [options.puts, "-pause", "-clients", str(clients), "-seconds", str(options.seconds),
+                 *members.endpoints()], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as puts:
+            # The reads that check the written values do not count as CPU time of the puts.
+            puts.stdout.readline()
+            used = members.cpu_seconds() - before
+            output = puts.communicate()[0]
+        if puts.returncode != 0:
+            sys.exit(f"{options.puts} exited with status {puts.returncode}")
     finally:
         members.close()
-    result = json.loads(done.stdout)
+    result = json.loads(output)
     if result["missing"]:
         sys.exit(f"{result['missing']} acknowledged keys are missing")
     return {"puts/s": result["puts"] / result["seconds"], "p50 µs": result["p50_us"],

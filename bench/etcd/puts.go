@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"sort"
 	"strings"
@@ -84,6 +85,7 @@ func main() {
 	clients := flag.Int("clients", 1, "number of clients, each with one put at a time")
 	seconds := flag.Float64("seconds", 5, "duration")
 	bytes := flag.Int("bytes", 256, "size of a value")
+	pause := flag.Bool("pause", false, "between the writes and the reads, print a line and wait for the end of stdin")
 	flag.Parse()
 	writers := make([]*writer, *clients)
 	for i := range writers {
@@ -108,6 +110,10 @@ func main() {
 	running.Wait()
 	var r result
 	r.Seconds = time.Since(began).Seconds()
+	if *pause {
+		fmt.Println("written")
+		io.Copy(io.Discard, os.Stdin)
+	}
 	var latencies []time.Duration
 	for _, w := range writers {
 		latencies = append(latencies, w.latencies...)
