@@ -77,7 +77,9 @@ foreach(name IN ITEMS hawser raftpb c)
   add_dependencies(${target} hawser_headers)
   target_compile_features(${target} PUBLIC cxx_std_17)
   set_target_properties(${target} PROPERTIES EXPORT_NAME ${name} POSITION_INDEPENDENT_CODE ON
-    VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION})
+    VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION} UNITY_BUILD_MODE GROUP)
+  # Without this option, gcc inlines no exported function in position-independent code.
+  target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)
   target_include_directories(${target}
     PUBLIC $<BUILD_INTERFACE:${include}> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>
     PRIVATE ${hawser_tree} ${generated} ${generated}/hawser ${xxhash_headers})
@@ -100,6 +102,19 @@ target_link_libraries(hawser
 target_link_libraries(hawser_raftpb PUBLIC hawser protobuf::libprotobuf)
 target_link_libraries(hawser_c PRIVATE hawser protobuf::libprotobuf)
 
+# Compiles the transport as two translation units, which takes a fraction of the time of single
+# files and lets the compiler inline across them. -DCMAKE_UNITY_BUILD=OFF compiles single files.
+# The links are behind a virtual interface, so their own unit costs no speed.
+if(NOT DEFINED CMAKE_UNITY_BUILD)
+  set_target_properties(hawser PROPERTIES UNITY_BUILD ON)
+endif()
+# gcc takes the files of such a unit for headers, in which unnamed namespaces would be a mistake.
+target_compile_options(hawser PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
+set(link_sources ${hawser_sources})
+list(FILTER link_sources INCLUDE REGEX "^transport/link/|\\.pb\\.cc$")
+set_source_files_properties(${hawser_sources} PROPERTIES UNITY_GROUP core)
+set_source_files_properties(${link_sources} PROPERTIES UNITY_GROUP links)
+
 install(TARGETS hawser hawser_raftpb hawser_c EXPORT hawserTargets)
 install(DIRECTORY ${include}/hawser DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
 set(package ${CMAKE_INSTALL_LIBDIR}/cmake/hawser)
@@ -110,3 +125,8 @@ install(FILES ${CMAKE_CURRENT_BINARY_DIR}/hawserConfigVersion.cmake
               tools/packaging/cmake/dependencies.cmake DESTINATION ${package})
 install(FILES tools/packaging/cmake/built_with_cmake.cmake DESTINATION ${package}
   RENAME hawserConfig.cmake)
+
+# Projects that include Hawser do not get the benchmark.
+if(CMAKE_SOURCE_DIR STREQUAL PROJECT_SOURCE_DIR)
+  add_subdirectory(bench EXCLUDE_FROM_ALL)
+endif()

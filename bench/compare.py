@@ -146,6 +146,8 @@ def read(path):
         workload = measurement.get("workload", measurement)  # Older builds have no such field.
         load = (f"{workload['rate']} entries/s" if workload.get("rate")
                 else f"depth {workload['depth']}")
+        if "overview" in workload:
+            load = workload["overview"]["name"]
         sizes = str(workload["entry_bytes"])
         most = workload.get("max_entry_bytes", workload["entry_bytes"])  # Older builds lack it.
         if most != workload["entry_bytes"]:

@@ -34,8 +34,8 @@ using FailFn = std::function<void(const std::string& why)>;
 // and then calls SendAndNotify().
 //
 // Threads: Connect(), RunPhase() and the destructor are called by the member's thread. In an open
-// loop, AppendDue() is called by a thread of its own during RunPhase(). mu_ guards the state of the
-// replication.
+// loop, AppendDue() is called by a thread of its own during RunPhase(), or by WaitUntilIdle() if
+// the workload has loop_appends. mu_ guards the state of the replication.
 class LeaderSide {
  public:
   explicit LeaderSide(FailFn fail) : fail_(std::move(fail)) {}

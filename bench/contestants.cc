@@ -1,17 +1,14 @@
 #include "bench/contestants.h"
 
-#include "bench/baselines/batch_stream.h"
-#include "bench/baselines/byte_stream.h"
-#include "bench/baselines/callback_stream.h"
-#include "bench/baselines/libraft_transport.h"
-#include "bench/baselines/sync_stream.h"
+#include "bench/baselines/library_contestants.h"
 #include "bench/baselines/tcp_contestants.h"
 #include "bench/contestants/hawser.h"
 
 namespace hawser::bench {
+namespace {
 
-const std::vector<Contestant>& AllContestants() {
-  static const auto* const contestants = new std::vector<Contestant>{
+std::vector<Contestant> ListContestants() {
+  std::vector<Contestant> contestants = {
       {"hawser", "Hawser over gRPC; the transport's thread runs the callbacks", true, true, true,
        false, MakeHawserLeader, MakeHawserFollower},
       {"hawser_poll", "Hawser over gRPC; the member's thread runs the callbacks in Poll", true,
@@ -28,19 +25,15 @@ const std::vector<Contestant>& AllContestants() {
        MakeTcpPollLeader, MakeTcpPollFollower},
       {"etcd", "tcp_poll with etcd's stream formats", true, false, true, false, MakeEtcdLeader,
        MakeEtcdFollower},
-      {"libraft", "C-Raft's TCP transport and libuv, on the member's thread", true, false, false,
-       false, MakeLibraftLeader, MakeLibraftFollower},
-      {"grpc_batch", "gRPC stream with all ready raftpb messages in each write", false, false,
-       false, false, MakeBatchLeader, MakeBatchFollower},
-      {"grpc_sync", "gRPC stream of raftpb messages, synchronous API, one thread per stream", false,
-       false, false, false, MakeSyncLeader, MakeSyncFollower},
-      {"grpc_sync_hint", "grpc_sync with buffer_hint while more messages are ready", false, false,
-       false, false, MakeSyncHintLeader, MakeSyncFollower},
-      {"grpc_callback", "gRPC stream of raftpb messages, callback API", false, false, false, false,
-       MakeCallbackLeader, MakeCallbackFollower},
-      {"grpc_bytes", "gRPC stream of bytes, not encoded or copied, one completion queue", false,
-       false, false, false, MakeByteLeader, MakeByteFollower},
   };
+  for (const Contestant& contestant : LibraryContestants()) contestants.push_back(contestant);
+  return contestants;
+}
+
+}  // namespace
+
+const std::vector<Contestant>& AllContestants() {
+  static const auto* const contestants = new std::vector<Contestant>(ListContestants());
   return *contestants;
 }
 

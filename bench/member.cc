@@ -90,7 +90,7 @@ Measurement RunPhase(const PhaseGoal& goal, const Workload& workload, LeaderSide
   const uint64_t drops_before = side->drops();
   {
     absl::optional<Pacer> pacer;
-    if (workload.rate() > 0) pacer.emplace(side);
+    if (workload.rate() > 0 && !workload.overview().loop_appends()) pacer.emplace(side);
     side->RunPhase(goal, leader);
   }
   Measurement measurement = leader->Result();

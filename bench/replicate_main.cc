@@ -24,7 +24,7 @@
 #include "absl/strings/string_view.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
-#include "bench/baselines/grpc_server.h"
+#include "bench/baselines/library_contestants.h"
 #include "bench/cluster.h"
 #include "bench/command_line.h"
 #include "bench/host.h"
@@ -33,11 +33,16 @@
 #include "bench/member_process.h"
 #include "bench/net_pair.h"
 #include "bench/network.h"
+#include "bench/overview.h"
+#include "bench/overview_report.h"
 #include "bench/replicate_options.h"
 #include "bench/report.h"
 #include "bench/summary.h"
 #include "bench/tls_files.h"
 
+ABSL_FLAG(bool, overview, false,
+          "compare Hawser, plain TCP and etcd's formats in five fixed workloads, and say which is "
+          "faster; changes the defaults of --rounds and --seconds");
 ABSL_FLAG(
     std::vector<std::string>, hosts, std::vector<std::string>({"127.0.0.1"}),
     "IP addresses of the members' machines; the first one must belong to this machine, and the "
@@ -175,44 +180,72 @@ absl::StatusOr<Measurement> Measure(const ReplicateOptions& options, const Workl
   return result;
 }
 
-// Runs all rounds and adds their measurements to `run`. Prints the header when the first one is
-// done, because the machines of other hosts are known then.
-absl::Status MeasureAll(const ReplicateOptions& options, Results* run) {
-  // The first rate of a sweep that could not be followed, for each contestant and entry size. Later
-  // rounds end with the same rate.
-  std::map<std::pair<std::string, std::string>, int> saturated;
-  for (int round = 1; round <= options.rounds; ++round) {
-    for (const Workload& workload : options.workloads) {
-      const std::pair<std::string, std::string> swept = {workload.contestant(),
-                                                         EntryBytes(workload)};
-      const auto found = saturated.find(swept);
-      if (found != saturated.end() && workload.rate() > found->second) continue;
-      std::vector<Host> hosts;
-      const absl::StatusOr<Measurement> measurement = Measure(options, workload, round, &hosts);
-      if (!measurement.ok()) {
-        return absl::Status(
-            measurement.status().code(),
-            absl::StrCat(workload.contestant(), ", ", EntryBytes(workload), " B, round ", round,
-                         ": ", measurement.status().message()));
-      }
-      if (run->hosts().empty()) {
-        run->mutable_hosts()->Assign(hosts.begin(), hosts.end());
-        run->set_optimized(std::all_of(hosts.begin(), hosts.end(),
-                                       [](const Host& host) { return host.build() == "opt"; }));
-        std::fputs(FormatHeader(*run, workload).c_str(), stdout);
-        std::fflush(stdout);
-      }
-      *run->add_measurements() = *measurement;
-      if (options.is_sweep &&
-          measurement->metrics().entries_per_second() < kSaturatedPart * workload.rate()) {
-        saturated.emplace(swept, workload.rate());
-      }
-      if (!absl::GetFlag(FLAGS_progress)) continue;
-      const size_t total = options.workloads.size() * static_cast<size_t>(options.rounds);
-      std::fputs(FormatProgress(*measurement, *run, total).c_str(), stderr);
+// The first rate of a sweep that could not be followed, for each contestant and entry size. Later
+// rounds end with the same rate.
+using SaturatedRates = std::map<std::pair<std::string, std::string>, int>;
+
+// Measures each workload once and adds the results to `run`. Prints the header when the first
+// measurement of the run is done, because the machines of other hosts are known then.
+absl::Status MeasureRound(const ReplicateOptions& options, int round, SaturatedRates* saturated,
+                          Results* run) {
+  for (const Workload& workload : options.workloads) {
+    const std::pair<std::string, std::string> swept = {workload.contestant(), EntryBytes(workload)};
+    const auto found = saturated->find(swept);
+    if (found != saturated->end() && workload.rate() > found->second) continue;
+    std::vector<Host> hosts;
+    const absl::StatusOr<Measurement> measurement = Measure(options, workload, round, &hosts);
+    if (!measurement.ok()) {
+      return absl::Status(measurement.status().code(),
+                          absl::StrCat(workload.contestant(), ", ", EntryBytes(workload),
+                                       " B, round ", round, ": ", measurement.status().message()));
     }
+    if (run->hosts().empty()) {
+      run->mutable_hosts()->Assign(hosts.begin(), hosts.end());
+      run->set_optimized(std::all_of(hosts.begin(), hosts.end(),
+                                     [](const Host& host) { return host.build() == "opt"; }));
+      std::fputs(FormatHeader(*run, workload).c_str(), stdout);
+      std::fflush(stdout);
+    }
+    *run->add_measurements() = *measurement;
+    if (options.is_sweep &&
+        measurement->metrics().entries_per_second() < kSaturatedPart * workload.rate()) {
+      saturated->emplace(swept, workload.rate());
+    }
+    if (!absl::GetFlag(FLAGS_progress) || workload.has_overview()) continue;
+    const size_t total = options.workloads.size() * static_cast<size_t>(options.rounds);
+    std::fputs(FormatProgress(*measurement, *run, total).c_str(), stderr);
   }
   return absl::OkStatus();
+}
+
+// Runs all rounds, each with the workloads of all parts, and adds the results to `run`.
+absl::Status MeasureAll(const std::vector<ReplicateOptions>& parts, Results* run) {
+  SaturatedRates saturated;
+  for (int round = 1; round <= run->rounds(); ++round) {
+    for (const ReplicateOptions& part : parts) {
+      if (absl::Status s = MeasureRound(part, round, &saturated, run); !s.ok()) return s;
+    }
+    if (absl::GetFlag(FLAGS_progress) && absl::GetFlag(FLAGS_overview)) {
+      std::fprintf(stderr, "round %d of %d is done\n", round, run->rounds());
+    }
+  }
+  for (Summary& summary : Summarize({run->measurements().begin(), run->measurements().end()})) {
+    *run->add_summary() = std::move(summary);
+  }
+  return absl::OkStatus();
+}
+
+// Returns the options of each row of --overview, or else those of the flags as the only element.
+absl::StatusOr<std::vector<ReplicateOptions>> PlanRun(const std::vector<std::string>& command,
+                                                      const ReplicateFlags& flags,
+                                                      const Machine& machine) {
+  if (absl::GetFlag(FLAGS_overview)) return PlanOverview(command, flags, machine);
+  absl::StatusOr<ReplicateOptions> options = ParseReplicateOptions(flags, machine);
+  if (!options.ok()) return options.status();
+  if (options->tls) {
+    options->cluster.credentials = IssueCredentials(options->workloads[0].followers());
+  }
+  return std::vector<ReplicateOptions>{*std::move(options)};
 }
 
 // Moves a run on 127.0.0.1 to its own network namespace, so that the loopback device counts only
@@ -262,17 +295,16 @@ int Replicate(const std::vector<std::string>& command) {
   if (flags.hosts.empty()) return PrintError("--hosts is empty");
   const absl::StatusOr<std::string> device = DeviceOf(flags.hosts[0]);
   if (!device.ok()) return PrintError(absl::StrCat("--hosts: ", device.status().message()));
-  absl::StatusOr<ReplicateOptions> options =
-      ParseReplicateOptions(flags, {AllowedCores(), HasRdmaPort(*device)});
-  if (!options.ok()) return PrintError(options.status().message());
+  const absl::StatusOr<std::vector<ReplicateOptions>> parts =
+      PlanRun(command, flags, {AllowedCores(), HasRdmaPort(*device)});
+  if (!parts.ok()) return PrintError(parts.status().message());
   JsonFile json;
   if (absl::Status s = json.Open(absl::GetFlag(FLAGS_json)); !s.ok()) {
     return PrintError(s.message());
   }
-  if (options->tls) {
-    options->cluster.credentials = IssueCredentials(options->workloads[0].followers());
-  }
 
+  const bool overview = absl::GetFlag(FLAGS_overview);
+  const ReplicateOptions& options = parts->front();
   Results run;
   run.set_schema_version(kSchemaVersion);
   run.set_benchmark("replicate");
@@ -280,17 +312,14 @@ int Replicate(const std::vector<std::string>& command) {
   run.set_date(DateNow());
   run.set_commit(WorkTreeCommit());
   run.set_libraries(BaselineLibraryVersions());
-  run.set_placement(PlacementName(options->placement));
-  run.set_tls(options->tls);
-  *run.mutable_goal() = options->goal;
-  run.set_rounds(options->rounds);
+  if (!overview) run.set_placement(PlacementName(options.placement));
+  run.set_tls(options.tls);
+  *run.mutable_goal() = options.goal;
+  run.set_rounds(options.rounds);
   run.set_reference(kReferenceContestant);
   run.set_counted_traffic(Isolate(flags.hosts));
-  if (absl::Status done = MeasureAll(*options, &run); !done.ok()) return PrintError(done.message());
-  for (Summary& summary : Summarize({run.measurements().begin(), run.measurements().end()})) {
-    *run.add_summary() = std::move(summary);
-  }
-  std::fputs(FormatTables(run).c_str(), stdout);
+  if (absl::Status done = MeasureAll(*parts, &run); !done.ok()) return PrintError(done.message());
+  std::fputs((overview ? FormatOverview(run) : FormatTables(run)).c_str(), stdout);
   if (absl::Status s = json.Write(run); !s.ok()) return PrintError(s.message());
   return 0;
 }

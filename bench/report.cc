@@ -98,14 +98,20 @@ std::string FormatHeader(const Results& run, const Workload& workload) {
                     host.memory(), "; ", host.os(), ", kernel ", host.kernel(), "\n  build      ",
                     host.build(), ", ", host.compiler(), "\n");
   }
-  absl::StrAppend(
-      &header, "  libraries  ", run.libraries(), "\n  date       ", run.date(), ", commit ",
-      run.commit(), "\n  placement  ", run.placement(), ": ", PlacementDescription(run.placement()),
-      run.tls() ? "\n  security   TLS 1.3" : "", "\n  messages   ", workload.entries_per_message(),
-      workload.entries_per_message() == 1 ? " entry" : " entries", " each, one response per ",
-      workload.ack_every() == 1 ? std::string("message")
-                                : absl::StrCat(workload.ack_every(), " messages"),
-      "\n  measured   ", GoalText(run.goal()), " after a warm-up, ", run.rounds(), " rounds\n");
+  absl::StrAppend(&header, "  libraries  ", run.libraries(), "\n  date       ", run.date(),
+                  ", commit ", run.commit(), "\n");
+  if (!workload.has_overview()) {
+    absl::StrAppend(
+        &header, "  placement  ", run.placement(), ": ", PlacementDescription(run.placement()),
+        run.tls() ? "\n  security   TLS 1.3" : "", "\n  messages   ",
+        workload.entries_per_message(), workload.entries_per_message() == 1 ? " entry" : " entries",
+        " each, one response per ",
+        workload.ack_every() == 1 ? std::string("message")
+                                  : absl::StrCat(workload.ack_every(), " messages"),
+        "\n");
+  }
+  absl::StrAppend(&header, "  measured   ", GoalText(run.goal()), " after a warm-up, ",
+                  run.rounds(), " rounds\n");
   if (!run.optimized()) {
     absl::StrAppend(&header,
                     "  WARNING    not an optimized build: the times are not valid results\n");
@@ -124,17 +130,23 @@ std::string FormatProgress(const Measurement& measurement, const Results& run, s
 std::string FormatTables(const Results& run) {
   std::string text;
   const bool has_system_calls = run.summary(0).median().has_system_calls_per_entry();
-  double foreign_cores = 0;
   for (int i = 0; i < run.summary_size();) {
     const std::string name = WorkloadName(run.summary(i).workload());
     Table table(Columns(has_system_calls));
     for (; i < run.summary_size() && WorkloadName(run.summary(i).workload()) == name; ++i) {
       table.Add(Row(run.summary(i), has_system_calls));
-      foreign_cores = std::max(foreign_cores, run.summary(i).median().foreign_cores());
     }
     absl::StrAppend(&text, "\n", name, "\n\n", table.Format());
   }
-  absl::StrAppend(&text, Legend(run));
+  return absl::StrCat(text, Legend(run), FormatWarnings(run));
+}
+
+std::string FormatWarnings(const Results& run) {
+  std::string text;
+  double foreign_cores = 0;
+  for (const Summary& summary : run.summary()) {
+    foreign_cores = std::max(foreign_cores, summary.median().foreign_cores());
+  }
   if (foreign_cores > kNoisyForeignCores) {
     absl::StrAppendFormat(&text,
                           "Other programs used up to %.1f cores during the run: the times are not "

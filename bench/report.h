@@ -22,6 +22,9 @@ std::string FormatProgress(const Measurement& measurement, const Results& run, s
 // Returns a table for each entry size and load, followed by an explanation of the columns.
 std::string FormatTables(const Results& run);
 
+// Returns a line for each reason why the times of the run are not reliable.
+std::string FormatWarnings(const Results& run);
+
 }  // namespace hawser::bench
 
 #endif  // HAWSER_BENCH_REPORT_H_

@@ -36,6 +36,8 @@ def sizes(workload):
 
 def name_of(workload):
     """Returns a name that all contestants with the same workload share."""
+    if "overview" in workload:
+        return f"{sizes(workload)}, {workload['overview']['name']}"
     if workload["rate"]:
         return f"{sizes(workload)}, {workload['rate']} entries/s"
     return f"{sizes(workload)}, depth {workload['depth']}"
@@ -108,11 +110,13 @@ def header(results):
     lines = [f"Machine: {host['cpu_model']}, {host['cores']} cores, {host['memory']}, "
              f"{host['os']}, kernel {host['kernel']}. Build: {host['build']}, "
              f"{host['compiler']}." for host in results["hosts"]]
+    layout = "the workloads of the overview" if "overview" in workload else (
+        f"placement {results['placement']}, "
+        f"{entries} {'entry' if entries == 1 else 'entries'} per message")
     lines += [
         f"{results['date']}, commit {results['commit']}. Command: `{results['command']}`.",
         f"A leader and {followers} {'follower' if followers == 1 else 'followers'}, "
-        f"placement {results['placement']}, "
-        f"{entries} {'entry' if entries == 1 else 'entries'} per message, a response to "
+        f"{layout}, a response to "
         f"{'each message' if every == 1 else f'every {every} messages'}. Followers "
         f"{stored[workload['storage']]}. {length} per measurement, medians of "
         f"{results['rounds']} rounds. Bytes are counted by {results['counted_traffic']}.",
@@ -209,7 +213,7 @@ def rate_plots(results):
     grouped = defaultdict(lambda: defaultdict(list))
     for case in results["summary"]:
         workload = case["workload"]
-        if workload["rate"]:
+        if workload["rate"] and "overview" not in workload:
             grouped[sizes(workload)][contestant(workload)].append(
                 (workload["rate"], case["median"]["p99_us"]))
     plots = []

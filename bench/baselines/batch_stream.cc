@@ -14,7 +14,7 @@
 namespace hawser::bench {
 namespace {
 
-constexpr char kMethod[] = "/hawser.bench.Batches/Stream";
+constexpr char kBatchMethod[] = "/hawser.bench.Batches/Stream";
 
 // A batch of this size is full. Its last message must also fit into gRPC's limit of 4 MiB.
 constexpr size_t kFullBatchBytes = size_t{1} << 20;
@@ -72,7 +72,7 @@ bool Parse(grpc::ByteBuffer* message, RaftBatch* batch) {
 class BatchLeader : public AsyncLeader {
  public:
   BatchLeader(const Setup& setup, FailFn fail)
-      : AsyncLeader(kMethod, TunedArguments(), std::move(fail)), sizes_(setup.workload()) {
+      : AsyncLeader(kBatchMethod, TunedArguments(), std::move(fail)), sizes_(setup.workload()) {
     for (int follower = 0; follower < setup.workload().followers(); ++follower) {
       followers_.push_back({MakeAppend(setup.workload(), follower), BatchEncoder()});
     }

@@ -12,7 +12,7 @@
 namespace hawser::bench {
 namespace {
 
-constexpr char kMethod[] = "/hawser.bench.Bytes/Stream";
+constexpr char kByteMethod[] = "/hawser.bench.Bytes/Stream";
 
 grpc::Slice IndexSlice(uint64_t index) { return grpc::Slice(&index, sizeof(index)); }
 
@@ -35,7 +35,7 @@ uint64_t IndexOf(const grpc::ByteBuffer& message, std::vector<grpc::Slice>* slic
 class ByteLeader : public AsyncLeader {
  public:
   ByteLeader(const Setup& setup, FailFn fail)
-      : AsyncLeader(kMethod, GrpcArguments(), std::move(fail)),
+      : AsyncLeader(kByteMethod, GrpcArguments(), std::move(fail)),
         workload_(setup.workload()),
         sizes_(workload_),
         payload_(sizes_.most() * static_cast<size_t>(workload_.entries_per_message()), 'x') {}

@@ -1,6 +1,7 @@
 #include "bench/baselines/epoll_set.h"
 
 #include <sys/eventfd.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -13,12 +14,15 @@ namespace hawser::bench {
 EpollSet::EpollSet(bool spin)
     : timeout_ms_(spin ? 0 : -1),
       epoll_fd_(epoll_create1(EPOLL_CLOEXEC)),
-      wake_fd_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
-  HAWSER_CHECK(epoll_fd_ >= 0 && wake_fd_ >= 0);
+      wake_fd_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
+      timer_fd_(timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK)) {
+  HAWSER_CHECK(epoll_fd_ >= 0 && wake_fd_ >= 0 && timer_fd_ >= 0);
   Add(wake_fd_, kWakeTag);
+  Add(timer_fd_, kWakeTag);
 }
 
 EpollSet::~EpollSet() {
+  close(timer_fd_);
   close(wake_fd_);
   close(epoll_fd_);
 }
@@ -42,6 +46,15 @@ absl::Span<const epoll_event> EpollSet::Wait() {
 void EpollSet::Wake() {
   const uint64_t one = 1;
   HAWSER_CHECK(write(wake_fd_, &one, sizeof(one)) == sizeof(one));
+}
+
+void EpollSet::WakeAt(int64_t time_ns) {
+  // A timeout of epoll_pwait2 would start and cancel a timer of the kernel in each wait.
+  if (time_ns == timer_ns_) return;
+  timer_ns_ = time_ns;
+  itimerspec timer = {};
+  timer.it_value = {time_ns / 1'000'000'000, time_ns % 1'000'000'000};
+  HAWSER_CHECK(timerfd_settime(timer_fd_, TFD_TIMER_ABSTIME, &timer, nullptr) == 0);
 }
 
 }  // namespace hawser::bench

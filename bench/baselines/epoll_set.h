@@ -12,12 +12,12 @@
 
 namespace hawser::bench {
 
-// An EpollSet waits for events of its sockets, or for Wake().
+// An EpollSet waits for events of its sockets, or for Wake() or WakeAt().
 //
-// Threads: one thread calls Wait(); any thread may call Wake().
+// Threads: one thread calls Wait() and WakeAt(); any thread may call Wake().
 class EpollSet {
  public:
-  // The tag of the event that Wake() causes.
+  // The tag of the event that Wake() or WakeAt() causes.
   static constexpr uint32_t kWakeTag = UINT32_MAX;
 
   // If `spin` is true, Wait() returns immediately, even without an event.
@@ -33,11 +33,15 @@ class EpollSet {
   // Waits for events and returns them. They are valid until the next call.
   absl::Span<const epoll_event> Wait();
   void Wake();
+  // Causes an event when NowNs() reaches `time_ns`, instead of at the time of an earlier call.
+  void WakeAt(int64_t time_ns);
 
  private:
   const int timeout_ms_;
   const int epoll_fd_;
   const int wake_fd_;
+  const int timer_fd_;
+  int64_t timer_ns_ = 0;
   std::array<epoll_event, 16> events_;
 };
 

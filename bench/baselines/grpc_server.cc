@@ -4,7 +4,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "bench/network.h"
-#include "google/protobuf/stubs/common.h"
 #include "grpcpp/create_channel.h"
 #include "grpcpp/grpcpp.h"
 #include "grpcpp/security/credentials.h"
@@ -40,11 +39,6 @@ absl::StatusOr<std::shared_ptr<grpc::Channel>> ConnectChannel(
     return absl::UnavailableError(absl::StrCat("gRPC cannot connect to ", address));
   }
   return channel;
-}
-
-std::string BaselineLibraryVersions() {
-  return absl::StrCat("gRPC ", grpc::Version(), ", protobuf ",
-                      google::protobuf::internal::VersionString(GOOGLE_PROTOBUF_VERSION));
 }
 
 }  // namespace hawser::bench

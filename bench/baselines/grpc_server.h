@@ -39,9 +39,6 @@ class GrpcServer {
 absl::StatusOr<std::shared_ptr<grpc::Channel>> ConnectChannel(
     const std::string& address, const grpc::ChannelArguments& arguments = {});
 
-// Returns a description such as "gRPC 1.51.1, protobuf 3.21.12".
-std::string BaselineLibraryVersions();
-
 }  // namespace hawser::bench
 
 #endif  // HAWSER_BENCH_BASELINES_GRPC_SERVER_H_

@@ -69,7 +69,9 @@ class TcpLeader : public LeaderSide {
 
   void WaitUntilIdle() override {
     if (uses_own_thread_) return LeaderSide::WaitUntilIdle();
+    const bool appends = setup_.workload().overview().loop_appends();
     for (;;) {
+      if (appends) epoll_.WakeAt(AppendDue());
       {
         MutexLock lock(&mu_);
         if (Idle()) return;

@@ -18,7 +18,7 @@ namespace hawser::bench {
 namespace {
 
 // The maximum number of bytes that one system call receives.
-constexpr size_t kReceiveBytes = size_t{256} << 10;
+constexpr size_t kTlsReadBufferBytes = size_t{256} << 10;
 // The number of encrypted bytes that are collected for one system call.
 constexpr size_t kSendBytes = size_t{256} << 10;
 // The maximum number of bytes that one call encrypts: four TLS records.
@@ -136,7 +136,7 @@ absl::StatusOr<Context> MakeContext(const TlsFiles& files) {
   // Sessions are never resumed.
   SSL_CTX_set_num_tickets(c, 0);
   SSL_CTX_set_read_ahead(c, 1);
-  SSL_CTX_set_default_read_buffer_len(c, kReceiveBytes);
+  SSL_CTX_set_default_read_buffer_len(c, kTlsReadBufferBytes);
   return context;
 }
 

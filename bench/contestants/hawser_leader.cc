@@ -8,6 +8,9 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "absl/time/time.h"
+#include "bench/clock.h"
 #include "bench/contestants/hawser.h"
 #include "bench/contestants/hawser_node.h"
 #include "bench/group_map.h"
@@ -68,7 +71,17 @@ class HawserLeader : public LeaderSide, private RaftHandler {
     return connected_ == workload_.followers();
   }
 
-  void WaitUntilIdle() override { WaitUntil(&HawserLeader::Idle); }
+  void WaitUntilIdle() override {
+    if (!workload_.overview().loop_appends()) return WaitUntil(&HawserLeader::Idle);
+    for (;;) {
+      const int64_t due_ns = AppendDue();
+      {
+        MutexLock lock(&mu_);
+        if (Idle()) return;
+      }
+      node_.transport().Poll(absl::Now() + absl::Nanoseconds(due_ns - NowNs()));
+    }
+  }
 
   void WaitUntil(bool (HawserLeader::*done)() const) {
     if (node_.polls()) {

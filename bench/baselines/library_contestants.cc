@@ -1,0 +1,36 @@
+#include "bench/baselines/library_contestants.h"
+
+#include "absl/strings/str_cat.h"
+#include "bench/baselines/batch_stream.h"
+#include "bench/baselines/byte_stream.h"
+#include "bench/baselines/callback_stream.h"
+#include "bench/baselines/libraft_transport.h"
+#include "bench/baselines/sync_stream.h"
+#include "google/protobuf/stubs/common.h"
+#include "grpcpp/grpcpp.h"
+
+namespace hawser::bench {
+
+std::vector<Contestant> LibraryContestants() {
+  return {
+      {"libraft", "C-Raft's TCP transport and libuv, on the member's thread", true, false, false,
+       false, MakeLibraftLeader, MakeLibraftFollower},
+      {"grpc_batch", "gRPC stream with all ready raftpb messages in each write", false, false,
+       false, false, MakeBatchLeader, MakeBatchFollower},
+      {"grpc_sync", "gRPC stream of raftpb messages, synchronous API, one thread per stream", false,
+       false, false, false, MakeSyncLeader, MakeSyncFollower},
+      {"grpc_sync_hint", "grpc_sync with buffer_hint while more messages are ready", false, false,
+       false, false, MakeSyncHintLeader, MakeSyncFollower},
+      {"grpc_callback", "gRPC stream of raftpb messages, callback API", false, false, false, false,
+       MakeCallbackLeader, MakeCallbackFollower},
+      {"grpc_bytes", "gRPC stream of bytes, not encoded or copied, one completion queue", false,
+       false, false, false, MakeByteLeader, MakeByteFollower},
+  };
+}
+
+std::string BaselineLibraryVersions() {
+  return absl::StrCat("gRPC ", grpc::Version(), ", protobuf ",
+                      google::protobuf::internal::VersionString(GOOGLE_PROTOBUF_VERSION));
+}
+
+}  // namespace hawser::bench

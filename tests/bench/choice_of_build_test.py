@@ -1,0 +1,69 @@
+#!/usr/bin/env python3
+"""Checks which build and which packages tools/benchmark chooses, with fake build tools."""
+
+import os
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+ROOT = os.path.realpath(os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", ".."))
+# Each fake program logs its name and its arguments.
+LOG = '#!/bin/bash\necho "$(basename "$0")" "$@" >> "$HOME/log"\n'
+FAKES = {
+    "tools/setup": LOG,
+    "bin/cmake": LOG + 'mkdir -p out/benchmark/bench && cp bin/replicate out/benchmark/bench\n',
+    "bin/bazel": LOG + 'echo "$HOME/k8-optopt/bin"\n',
+    "bin/replicate": LOG,
+    "k8-optopt/bin/bench/replicate": LOG,
+}
+
+
+class ChoiceOfBuildTest(unittest.TestCase):
+
+    def calls(self, *arguments):
+        """Returns the command lines that tools/benchmark runs."""
+        with tempfile.TemporaryDirectory() as tree:
+            for path, text in FAKES.items():
+                os.makedirs(os.path.dirname(f"{tree}/{path}"), exist_ok=True)
+                with open(f"{tree}/{path}", "w", encoding="utf-8") as file:
+                    file.write(text)
+                os.chmod(f"{tree}/{path}", 0o755)
+            shutil.copy(f"{ROOT}/tools/benchmark", f"{tree}/tools")
+            shutil.copytree(f"{ROOT}/tools/lib", f"{tree}/tools/lib")
+            subprocess.run([f"{tree}/tools/benchmark", *arguments], check=True, cwd="/",
+                           stdout=subprocess.DEVNULL,
+                           env={"HOME": tree, "PATH": f"{tree}/bin:/usr/bin:/bin"})
+            with open(f"{tree}/log", encoding="utf-8") as file:
+                return file.read().splitlines()
+
+    def check(self, line, setup, builder, passed=None):
+        with self.subTest(line):
+            first, *builds, last = self.calls(*line.split())
+            self.assertEqual(first, setup)
+            self.assertEqual({build.split()[0] for build in builds}, {builder})
+            self.assertEqual(last.split(),
+                             ["replicate", *(line if passed is None else passed).split()])
+
+    def test_no_arguments_run_the_overview_of_cmake(self):
+        self.check("", "setup --for first-benchmark", "cmake", passed="--overview")
+
+    def test_contestants_without_libraries_need_only_cmake(self):
+        for line in ("--overview --rounds=20", "--contestants=hawser,tcp --tls", "--help",
+                     "--contestants hawser_rdma,etcd", "--contestants=tcp --json=grpc_off.json"):
+            self.check(line, "setup --for first-benchmark", "cmake")
+
+    def test_flags_that_need_libraries_or_all_contestants_need_bazel(self):
+        for line in ("--rate=sweep", "--serve=127.0.0.2", "--contestants=", "--contestants=libraft",
+                     "--contestants=hawser,grpc_batch", "-contestants grpc_sync,tcp",
+                     "--contestants=hawser --admin_address=127.0.0.1:7101",
+                     "--contestants=tcp --flagfile=flags"):
+            self.check(line, "setup", "bazel")
+
+    def test_full_chooses_bazel_and_is_not_passed_on(self):
+        self.check("--full", "setup", "bazel", passed="")
+        self.check("--overview --full", "setup", "bazel", passed="--overview")
+
+
+if __name__ == "__main__":
+    unittest.main()
