@@ -4,13 +4,9 @@
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/../.."
 
-for package in g++-aarch64-linux-gnu:aarch64-linux-gnu-g++ qemu-user-static:qemu-aarch64-static; do
-  if ! command -v "${package#*:}" > /dev/null; then
-    echo "<testsuites><testsuite name=\"arm64\"><testcase name=\"crc32c\"><skipped message=\"\
-${package%:*} is not installed\"/></testcase></testsuite></testsuites>" \
-      > "${XML_OUTPUT_FILE:-/dev/stdout}"
-    exit 0
-  fi
+for package in g++-aarch64-linux-gnu:aarch64-linux-gnu-g++ qemu-user:qemu-aarch64; do
+  command -v "${package#*:}" > /dev/null ||
+    { echo "not installed: ${package%:*} (tools/setup --tests)"; exit 1; }
 done
 
 scratch=$(mktemp -d)
@@ -35,5 +31,5 @@ aarch64-linux-gnu-g++ -std=c++17 -O2 -Wall -Wextra -Werror -static -I. -idirafte
   -o "$scratch/main" codec/crc32c.cc "$scratch/main.cc"
 aarch64-linux-gnu-objdump -d "$scratch/main" | grep 'crc32cx' > /dev/null ||
   { echo "the program does not use the processor's instruction"; exit 1; }
-result=$(qemu-aarch64-static "$scratch/main")
+result=$(qemu-aarch64 "$scratch/main")
 [[ $result == e3069283 ]] || { echo "wrong checksum: $result"; exit 1; }

@@ -10,9 +10,12 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from xml.etree import ElementTree
 
 INSTALL_FILES = "tools/packaging/install_files.py"
 BUILT = os.path.dirname(os.path.abspath("tools/packaging/version.txt"))
+# A PATH with which tests use Debian's compilers, even if the machine has later ones.
+DEBIAN_FIRST = f"/usr/bin:{os.environ.get('PATH', '/bin')}"
 
 
 def run(command, **options):
@@ -46,27 +49,62 @@ def files_below(directory):
                   for parent, _, names in os.walk(directory) for name in names)
 
 
-def _why_not(tools):
+class _Result(unittest.TextTestResult):
+    """Remembers the tests that were started."""
+
+    def __init__(self, *arguments, **options):
+        super().__init__(*arguments, **options)
+        self.started = []
+
+    def startTest(self, test):
+        super().startTest(test)
+        self.started.append(test)
+
+
+def _name_of(test):
+    """Returns "Class.method", or "Class" for the result of setUpClass."""
+    test = getattr(test, "test_case", test)  # The test to which a subtest belongs.
+    return test.id().rpartition("__main__.")[2].rstrip(")")
+
+
+def _report(cases):
+    """Tells Bazel the results. `cases` maps names to lists of ("skipped" or "failure", text)."""
+    suites = ElementTree.Element("testsuites")
+    suite = ElementTree.SubElement(suites, "testsuite", name=os.path.basename(sys.argv[0]))
+    for name, outcomes in cases.items():
+        case = ElementTree.SubElement(suite, "testcase", name=name)
+        for outcome, message in outcomes:
+            ElementTree.SubElement(case, outcome, message=message)
+    ElementTree.ElementTree(suites).write(os.environ.get("XML_OUTPUT_FILE", os.devnull))
+
+
+def run_tests():
+    """Runs the tests of the main module, reports each result to Bazel, and exits."""
+    runner = unittest.TextTestRunner(resultclass=_Result, verbosity=2)
+    result = unittest.main(module="__main__", testRunner=runner, exit=False).result
+    cases = {_name_of(test): [] for test in result.started}
+    for test, reason in result.skipped:
+        cases.setdefault(_name_of(test), []).append(("skipped", reason))
+    for test, _ in result.failures + result.errors:
+        cases.setdefault(_name_of(test), []).append(("failure", "see the log of the test"))
+    _report(cases)
+    sys.exit(0 if cases and result.wasSuccessful() else 1)
+
+
+def require(*tools):
+    """Ends the program with a failure if a tool is missing."""
     missing = [tool for tool in tools if shutil.which(tool) is None]
     if missing:
-        return f"not installed: {', '.join(missing)} (tools/setup --tests)"
-    symbols = subprocess.run(["nm", "-D", os.path.join(BUILT, "libhawser.so")],
-                             stdout=subprocess.PIPE, text=True, check=True).stdout
+        sys.exit(f"not installed: {', '.join(missing)} (tools/setup --tests)")
+
+
+def main(*tools):
+    """Runs tests that need these tools and a Hawser without sanitizers."""
+    require(*tools)
+    symbols = run(["nm", "-D", os.path.join(BUILT, "libhawser.so")])
     if any(name in symbols for name in ("__asan_", "__tsan_", "__ubsan_")):
-        return "Hawser is built with sanitizers, but the test programs are not"
-    return None
-
-
-def main(*tools, why_not=lambda: None):
-    """Runs the tests, or skips them and reports why they cannot run.
-
-    The tests need these tools. `why_not` returns None, or another reason why they cannot run.
-    """
-    reason = _why_not(tools) or why_not()
-    if reason is None:
-        unittest.main(module="__main__")
-    name = os.path.basename(sys.argv[0])
-    with open(os.environ.get("XML_OUTPUT_FILE", os.devnull), "w", encoding="utf-8") as file:
-        file.write(f'<testsuites><testsuite name="{name}"><testcase name="{name}">'
-                   f'<skipped message="{reason}"/></testcase></testsuite></testsuites>\n')
-    print(reason)
+        reason = "Hawser is built with sanitizers, but the test programs are not"
+        _report({os.path.basename(sys.argv[0]): [("skipped", reason)]})
+        print(reason)
+    else:
+        run_tests()

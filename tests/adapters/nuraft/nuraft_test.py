@@ -1,12 +1,14 @@
 """Builds and runs programs that use the NuRaft adapter, with an installed Hawser.
 
-The compiler must find NuRaft (https://github.com/eBay/NuRaft), for example in /usr/local. For other
-directories, set CPLUS_INCLUDE_PATH, LIBRARY_PATH and LD_LIBRARY_PATH.
+NuRaft (https://github.com/eBay/NuRaft) is in no Debian package. HAWSER_NURAFT is the prefix of its
+installation, or its source tree with the libraries in build/. Without this variable, the tests are
+skipped unless the compiler finds NuRaft by itself.
 
 If HAWSER_NURAFT_SOURCE is the directory with the sources of the installed NuRaft, also runs
 NuRaft's own tests over Hawser, which takes about 20 minutes.
 """
 
+import glob
 import os
 import re
 import shutil
@@ -35,17 +37,32 @@ done
 """
 
 
-def why_no_nuraft():
-    done = subprocess.run(["g++", "-std=c++17", "-fsyntax-only", "-xc++", "-"], check=False,
-                          input="#include <libnuraft/nuraft.hxx>\n", text=True,
-                          stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    return None if done.returncode == 0 else "NuRaft is not installed (docs/nuraft.md)"
+def flags_for_nuraft():
+    """Returns the flags with which the compiler finds NuRaft."""
+    root = os.environ.get("HAWSER_NURAFT")
+    if not root:
+        done = subprocess.run(["g++", "-std=c++17", "-E", "-xc++", "-"], check=False,
+                              input="#include <libnuraft/nuraft.hxx>\n", text=True,
+                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        if done.returncode != 0:
+            raise unittest.SkipTest("NuRaft is in no package; set HAWSER_NURAFT (docs/nuraft.md)")
+        return []
+    libraries = [path for directory in ("lib", "lib64", "lib/*-linux-gnu", "build")
+                 for path in glob.glob(f"{glob.escape(root)}/{directory}/libnuraft.*")]
+    if not (os.path.isabs(root) and libraries and
+            os.path.exists(f"{root}/include/libnuraft/nuraft.hxx")):
+        raise AssertionError(
+            f"HAWSER_NURAFT={root} is not the absolute path of a directory with "
+            "include/libnuraft/nuraft.hxx, and with libnuraft in lib/, lib64/ or build/")
+    directory = os.path.dirname(libraries[0])
+    return ["-isystem", f"{root}/include", f"-L{directory}", f"-Wl,-rpath,{directory}"]
 
 
 class NuRaftTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
+        cls.nuraft = flags_for_nuraft()
         cls.scratch = installed.make_scratch()
         cls.prefix = installed.make_prefix(cls.scratch)
 
@@ -59,8 +76,8 @@ class NuRaftTest(unittest.TestCase):
         hawser = installed.run(["pkg-config", "--cflags", "--libs", "hawser"], env={
             **os.environ, "PKG_CONFIG_PATH": os.path.join(lib, "pkgconfig")}).split()
         program = os.path.join(self.scratch, os.path.basename(sources[0]) + ".out")
-        installed.run(["g++", "-std=c++17", *sources, "-o", program, *flags, "-lnuraft", "-lssl",
-                       "-lcrypto", "-pthread", *hawser])
+        installed.run(["g++", "-std=c++17", *sources, "-o", program, *flags, *self.nuraft,
+                       "-lnuraft", "-lssl", "-lcrypto", "-pthread", *hawser])
         path = ":".join(filter(None, [lib, os.environ.get("LD_LIBRARY_PATH")]))
         return installed.run([program], timeout=timeout, cwd=self.scratch,
                              env={**os.environ, "LD_LIBRARY_PATH": path})
@@ -98,4 +115,4 @@ class NuRaftTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    installed.main("g++", "pkg-config", why_not=why_no_nuraft)
+    installed.main("g++", "openssl", "pkg-config")
