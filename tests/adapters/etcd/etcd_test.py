@@ -30,6 +30,10 @@ MODULES = os.path.exists(f"{ETCD}/server/main.go")
 SERVER = "go.etcd.io/etcd/server" if MODULES else "go.etcd.io/etcd"
 INTEGRATION = "tests/integration" if MODULES else "integration"
 
+# Go builds faster without debug information, and without inlining in etcd and its dependencies.
+FAST_BUILD = ("-ldflags=-w", *(f"-gcflags={host}/...=-dwarf=false -l" for host in (
+    "github.com", "go.etcd.io", "go.uber.org", "golang.org", "google.golang.org")))
+
 SELECTION = ("TestClusterOf3$|TestTLSClusterOf3$|TestAddMemberAfterClusterFullRotation|"
              "TestIssue2681|TestIssue2746|TestRestartRemoved|TestSpeedyTerminate|"
              "TestNetworkPartition4Members|TestNetworkPartition5MembersLeaderInMinority|"
@@ -54,29 +58,34 @@ class EtcdTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        if shutil.which("go") is None or not os.path.isdir(ETCD):
-            raise unittest.SkipTest("golang-go or golang-etcd-server-dev is not installed "
-                                    "(tools/setup --tests)")
+        if not os.path.isdir(ETCD):
+            raise AssertionError("not installed: golang-etcd-server-dev (tools/setup --tests)")
         cls.scratch = installed.make_scratch()
         cls.addClassCleanup(shutil.rmtree, cls.scratch)
         prefix = installed.make_prefix(cls.scratch)
         library = os.path.join(prefix, "lib")
         cls.environment = {
             # etcd 3.4 needs the Go of its Debian release, and not a newer one elsewhere.
-            **os.environ, "PATH": f"/usr/bin:{os.environ['PATH']}",
+            **os.environ, "PATH": installed.DEBIAN_FIRST,
             "HOME": cls.scratch, "GOPATH": "/usr/share/gocode",
-            "GO111MODULE": "off", "CGO_CFLAGS": f"-I{prefix}/include",
-            "CGO_LDFLAGS": f"-L{library} -Wl,-rpath-link,{library}", "LD_LIBRARY_PATH": library}
+            # With CGO_CFLAGS and CGO_LDFLAGS, Go 1.19 would compile its own library again.
+            "GO111MODULE": "off", "CPATH": f"{prefix}/include", "LIBRARY_PATH": library,
+            "LD_LIBRARY_PATH": library}
         cls.overlay = os.path.join(cls.scratch, "overlay.json")
         with open(cls.overlay, "w", encoding="utf-8") as file:
             file.write(installed.run([os.path.join(ADAPTER, "overlay.py"), PUTS, *GO_TESTS],
                                      env=cls.environment))
 
+    def go(self, command, *arguments, cwd=None, **variables):
+        # With GOGC, the compilers collect garbage less often.
+        installed.run(["go", command, *FAST_BUILD, *arguments], cwd=cwd,
+                      env={**self.environment, "GOGC": "400", **variables})
+
     def build(self, name, *arguments):
         """Builds a Go program and returns its path."""
         program = os.path.join(self.scratch, name)
-        installed.run(["go", arguments[0], "-overlay", self.overlay, "-o", program, *arguments[1:]],
-                      env=self.environment, cwd=os.path.join(ETCD, INTEGRATION))
+        self.go(arguments[0], "-overlay", self.overlay, "-o", program, *arguments[1:],
+                cwd=os.path.join(ETCD, INTEGRATION))
         return program
 
     def test_adapter(self) -> None:
@@ -95,8 +104,7 @@ class EtcdTest(unittest.TestCase):
         with open(with_tests, "w", encoding="utf-8") as file:
             json.dump(overlay, file)
         program = os.path.join(self.scratch, "transport_test")
-        installed.run(["go", "test", "-c", "-vet=off", "-overlay", with_tests, "-o", program,
-                       package], env=self.environment)
+        self.go("test", "-c", "-vet=off", "-overlay", with_tests, "-o", program, package)
         output = installed.run([program, "-test.v"], env=self.environment, cwd=self.scratch)
         self.assertEqual(tests, output.count("--- PASS"), output)
 
@@ -109,8 +117,7 @@ class EtcdTest(unittest.TestCase):
             for target, source in json.load(file)["Replace"].items():
                 if source and target != PUTS and not target.endswith("/embed/etcd.go"):
                     shutil.copy(source, os.path.join(directory, os.path.basename(target)))
-        installed.run(["go", "vet", package],
-                      env={**self.environment, "GOPATH": f"{self.scratch}/vet:/usr/share/gocode"})
+        self.go("vet", package, GOPATH=f"{self.scratch}/vet:/usr/share/gocode")
 
     def test_no_acknowledged_write_is_lost(self):
         """Kills, freezes, restarts and replaces members while 16 clients write."""
@@ -174,4 +181,4 @@ class EtcdTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    installed.main("go", "gcc")
+    installed.main("/usr/bin/go", "gcc")
