@@ -1,46 +1,63 @@
-"""Checks and tests the crates of adapters/rust with an installed Hawser."""
+"""Checks and tests the crates and builds their benchmark, with an installed Hawser."""
 
 import os
 import pwd
-import re
 import shutil
-import subprocess
 import sys
 import unittest
 
 sys.path.insert(0, os.path.abspath("tests/packaging"))
 import installed  # noqa: E402
 
-NEEDED = (1, 88)
+# The same options for each command, so that Cargo builds each dependency once. Cargo.lock has a
+# version 0.10.0-alpha of openraft.
+OPTIONS = ("--locked", "--workspace", "--features=alpha")
 
 
 class RustTest(unittest.TestCase):
 
-    def test_crates(self) -> None:
-        found = re.search(r"(\d+)\.(\d+)", installed.run(["cargo", "--version"]))
-        assert found is not None
-        if tuple(map(int, found.groups())) < NEEDED:
-            self.skipTest("the crates need Rust " + ".".join(map(str, NEEDED)))
+    @classmethod
+    def setUpClass(cls) -> None:
         scratch = installed.make_scratch()
-        self.addCleanup(shutil.rmtree, scratch)
+        cls.addClassCleanup(shutil.rmtree, scratch)
         library = os.path.join(installed.make_prefix(scratch), "lib")
-        environment = {
-            "HOME": pwd.getpwuid(os.getuid()).pw_dir, **os.environ,
-            "CARGO_TARGET_DIR": os.path.join(scratch, "target"), "CARGO_PROFILE_DEV_DEBUG": "0",
+        cls.target = os.path.join(scratch, "target")
+        cls.environment = {
+            **os.environ, "PATH": installed.DEBIAN_FIRST,
+            # Cargo keeps its downloads in the home directory.
+            "HOME": pwd.getpwuid(os.getuid()).pw_dir,
+            "CARGO_TARGET_DIR": cls.target, "CARGO_PROFILE_DEV_DEBUG": "0",
             "CARGO_INCREMENTAL": "0",
+            # With clippy as the compiler, one build serves for its checks and for the tests.
+            "RUSTC_WORKSPACE_WRAPPER": "clippy-driver", "RUSTFLAGS": "-Dwarnings",
             "PKG_CONFIG_PATH": os.path.join(library, "pkgconfig"), "LD_LIBRARY_PATH": library}
-        sources = os.path.join(scratch, "rust")
-        shutil.copytree("adapters/rust", sources)
-        fetch = subprocess.run(
-            ["cargo", "fetch", "--locked"], cwd=sources, env=environment,
-            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
-        if fetch.returncode != 0:
-            self.skipTest(f"Cargo cannot download crates: {fetch.stdout.strip()[-200:]}")
-        # Cargo.lock has a version 0.10.0-alpha of openraft.
-        # With clippy as the compiler, one build serves for its checks and for the tests.
-        installed.run(["cargo", "test", "--features=alpha"], cwd=sources, env={
-            **environment, "RUSTC_WORKSPACE_WRAPPER": "clippy-driver", "RUSTFLAGS": "-Dwarnings"})
+        for directory in ("adapters/rust", "bench/openraft"):
+            shutil.copytree(directory, os.path.join(scratch, directory))
+        cls.workspace = os.path.join(scratch, "adapters/rust")
+        cls.cargo("build", "--bins", "--examples")
+
+    @classmethod
+    def cargo(cls, *arguments: str) -> str:
+        return installed.run(["cargo", *arguments, *OPTIONS], cwd=cls.workspace,
+                             env=cls.environment)
+
+    def output_of(self, program: str, *arguments: str) -> str:
+        return installed.run([os.path.join(self.target, "debug", program), *arguments],
+                             env=self.environment, timeout=120)
+
+    def test_crates(self) -> None:
+        self.assertRegex(self.cargo("test"), r"test result: ok\. [1-9]")
+
+    def test_example_of_hawser(self) -> None:
+        self.assertIn("node 2 responds hello\n", self.output_of("examples/echo"))
+
+    def test_example_of_openraft(self) -> None:
+        self.assertIn("server 3 has applied all entries\n",
+                      self.output_of("examples/three_servers"))
+
+    def test_benchmark_starts(self) -> None:
+        self.assertIn("| snapshot |", self.output_of("openraft-bench", "0"))  # No rounds.
 
 
 if __name__ == "__main__":
-    installed.main("cargo", "gcc", "pkg-config")
+    installed.main("cargo", "clippy-driver", "gcc", "pkg-config", "protoc")

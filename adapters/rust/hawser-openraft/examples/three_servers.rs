@@ -6,18 +6,21 @@ use std::collections::BTreeSet;
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let address = |id| format!("127.0.0.1:{}", 7410 + id);
+    let directory = std::env::temp_dir();
     let mut servers = Vec::new();
     for id in 1..=3 {
-        let address = |id| format!("127.0.0.1:{}", 7410 + id);
-        let options = hawser::Options::new(id, "example").set("listen_address", &address(id));
+        let (log, state_machine) = new_mem_store();
+        let options = hawser::Options::new(id, "example")
+            .set("listen_address", &address(id))
+            .set("snapshot_directory", &directory.to_string_lossy());
         let network = hawser_openraft::Network::new(options)?;
+        let raft = Raft::new(id, Config::default().into(), network.clone(), log, state_machine).await?;
+        network.serve(raft.clone());
         // The nodes of this store have no addresses. With openraft's BasicNode, this loop is not needed.
         for peer in (1..=3).filter(|peer| *peer != id) {
             network.node().set_peer(peer, &address(peer))?;
         }
-        let (log, state_machine) = new_mem_store();
-        let raft = Raft::new(id, Config::default().into(), network.clone(), log, state_machine).await?;
-        network.serve(raft.clone());
         servers.push(raft);
     }
     servers[0].initialize(BTreeSet::from([1])).await?;

@@ -1,0 +1,4 @@
+//! The tests are one program, because each program with a Raft is slow to compile.
+
+mod cluster;
+mod encoding;
