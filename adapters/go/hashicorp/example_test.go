@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"sync/atomic"
 	"time"
 
@@ -30,12 +31,17 @@ func check(err error) {
 func Example() {
 	counters, servers, members := [3]counter{}, [3]*raft.Raft{}, raft.Configuration{}
 	for i := range servers {
-		transport, err := hashicorp.New(fmt.Sprintf("127.0.0.1:%d", 7401+i), hawser.Options{Cluster: "example"})
+		address := fmt.Sprintf("127.0.0.1:%d", 7401+i)
+		config, store, snapshots := raft.DefaultConfig(), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+		config.LocalID, config.LogLevel = raft.ServerID(address), "OFF"
+		members.Servers = append(members.Servers, raft.Server{ID: config.LocalID, Address: raft.ServerAddress(address)})
+
+		transport, err := hashicorp.New(address, hawser.Options{
+			Cluster: "example",
+			More:    map[string]string{"snapshot_directory": os.TempDir()},
+		})
 		check(err)
-		config, store := raft.DefaultConfig(), raft.NewInmemStore()
-		config.LocalID, config.LogLevel = raft.ServerID(transport.LocalAddr()), "OFF"
-		members.Servers = append(members.Servers, raft.Server{ID: config.LocalID, Address: transport.LocalAddr()})
-		servers[i], err = raft.NewRaft(config, &counters[i], store, store, raft.NewInmemSnapshotStore(), transport)
+		servers[i], err = raft.NewRaft(config, &counters[i], store, store, snapshots, transport)
 		check(err)
 	}
 	check(servers[0].BootstrapCluster(members).Error())

@@ -1,58 +1,81 @@
-"""Checks and tests the Go modules of adapters/go with an installed Hawser."""
+"""Checks and tests the Go modules and builds their benchmark, with an installed Hawser.
 
+Debian's Go builds the example of docs/go.md. hashicorp/raft needs a later Go than Debian has, so
+Debian's Go downloads that release as a module, like the other dependencies.
+"""
+
+import glob
+import json
 import os
 import pwd
 import re
 import shutil
-import subprocess
 import sys
 import unittest
 
 sys.path.insert(0, os.path.abspath("tests/packaging"))
 import installed  # noqa: E402
 
-
-def newer(needed: str) -> bool:
-    """Returns true if Go is at least as new as `needed`."""
-    found = re.search(r"go(\d+)\.(\d+)", installed.run(["go", "version"]))
-    assert found is not None
-    return tuple(map(int, found.groups())) >= tuple(map(int, needed.split(".")[:2]))
+LATER_GO = "golang.org/toolchain@v0.0.1-go1.26.8.linux-{}"
+# The checksums of LATER_GO, as `go mod download -json` prints them.
+CHECKSUMS = {
+    "amd64": "h1:ZOmGe1OnfREDMIdb1Qi4G9JSuDPBLGExZMQ4nis1RXM=",
+    "arm64": "h1:sYL/O6MqS68ML0kjsQ36WoYIpJqkw60TxizWUYUKQMc=",
+}
 
 
 class GoTest(unittest.TestCase):
-    """Runs the same steps for each module."""
-
-    sources: str
-    environment: dict[str, str]
 
     @classmethod
     def setUpClass(cls) -> None:
-        scratch = installed.make_scratch()
-        cls.addClassCleanup(shutil.rmtree, scratch)
-        library = os.path.join(installed.make_prefix(scratch), "lib")
-        # The caches of Go are in the home directory. Without them, Go builds its own library first.
+        cls.scratch = installed.make_scratch()
+        cls.addClassCleanup(shutil.rmtree, cls.scratch)
+        library = os.path.join(installed.make_prefix(cls.scratch), "lib")
         cls.environment = {
-            "HOME": pwd.getpwuid(os.getuid()).pw_dir, **os.environ, "GOTOOLCHAIN": "local",
+            **os.environ, "PATH": installed.DEBIAN_FIRST, "GOTOOLCHAIN": "local",
+            # The caches of Go are in the home directory.
+            "HOME": pwd.getpwuid(os.getuid()).pw_dir,
+            # The compilers collect garbage less often.
+            "GOGC": "400",
             "PKG_CONFIG_PATH": os.path.join(library, "pkgconfig"), "LD_LIBRARY_PATH": library}
+        cls.environment.pop("GOROOT", None)
         # Go does not follow the symbolic links of Bazel.
-        cls.sources = os.path.join(scratch, "go")
+        cls.sources = os.path.join(cls.scratch, "hawser")
         for directory in ("adapters/go", "bench/hashicorp"):
             shutil.copytree(directory, os.path.join(cls.sources, directory))
+        cls.later_go = cls.download_later_go()
+
+    @classmethod
+    def download_later_go(cls) -> str:
+        """Returns the path of the program `go` of LATER_GO."""
+        def go(*arguments: str) -> str:
+            return installed.run(["go", *arguments], cwd=cls.scratch, env=cls.environment)
+
+        processor = go("env", "GOARCH").strip()
+        output = go("mod", "download", "-json", LATER_GO.format(processor))
+        module = json.loads(output[output.index("{"):])
+        if module["Sum"] != CHECKSUMS[processor]:
+            raise AssertionError(f"{module['Zip']} has the wrong checksum {module['Sum']}")
+        # The files of a module are not executable, so the programs are copied.
+        root = os.path.join(cls.scratch, "later_go")
+        for pattern in ("bin/*", "pkg/tool/*/*"):
+            for path in glob.glob(os.path.join(module["Dir"], pattern)):
+                copy = os.path.join(root, os.path.relpath(path, module["Dir"]))
+                os.makedirs(os.path.dirname(copy), exist_ok=True)
+                os.chmod(shutil.copyfile(path, copy), 0o755)
+        for name in ("VERSION", "go.env", "lib", "pkg/include", "src"):
+            os.symlink(os.path.join(module["Dir"], name), os.path.join(root, name))
+        return os.path.join(root, "bin/go")
+
+    def go(self, module: str, *arguments: str) -> str:
+        return installed.run([self.later_go, *arguments], cwd=os.path.join(self.sources, module),
+                             env=self.environment)
 
     def check(self, module: str) -> None:
-        directory = os.path.join(self.sources, module)
-        with open(os.path.join(directory, "go.mod"), encoding="utf-8") as file:
-            needed = file.read().split("\ngo ")[1].split()[0]
-        if not newer(needed):
-            self.skipTest(f"{module} needs Go {needed}")
-        download = subprocess.run(
-            ["go", "mod", "download"], cwd=directory, env=self.environment,
-            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
-        if download.returncode != 0:
-            self.skipTest(f"Go cannot download modules: {download.stdout.strip()[-200:]}")
-        # `go test` also runs the important checks of `go vet`.
-        for command in (["go", "vet", "."], ["go", "test", "."]):
-            installed.run(command, cwd=directory, env=self.environment)
+        self.go(module, "vet", "./...")
+        output = self.go(module, "test", "-vet=off", "-count=1", "-ldflags=-w", "-v", ".")
+        self.assertIn("--- PASS", output)
+        self.assertNotIn("--- SKIP", output)
 
     def test_module(self) -> None:
         self.check("adapters/go")
@@ -60,8 +83,18 @@ class GoTest(unittest.TestCase):
     def test_hashicorp(self) -> None:
         self.check("adapters/go/hashicorp")
 
-    def test_benchmark(self) -> None:
-        self.check("bench/hashicorp")
+    def test_benchmark_builds(self) -> None:
+        self.go("bench/hashicorp", "vet", ".")
+        self.go("bench/hashicorp", "build", "-ldflags=-w", ".")
+
+    def test_example_runs_with_commands_of_manual_and_go_of_debian(self) -> None:
+        with open("docs/go.md", encoding="utf-8") as file:
+            commands = re.findall(r"\n\n((?: {4}.*\n)+)", file.read())[0]
+        directory = os.path.join(self.scratch, "orders")
+        os.mkdir(directory)
+        output = installed.run(["sh", "-ec", commands.replace("/path/to/hawser", self.sources)],
+                               cwd=directory, env=self.environment, timeout=500)
+        self.assertIn("node 2 responds hello, and has a heartbeat of term 3\n", output)
 
 
 if __name__ == "__main__":
