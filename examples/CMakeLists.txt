@@ -5,8 +5,10 @@ cmake_minimum_required(VERSION 3.16)
 project(hawser_examples LANGUAGES C CXX)
 
 find_package(hawser 0.1 REQUIRED)
+add_executable(my_raft my_raft.cc)
+target_link_libraries(my_raft PRIVATE hawser::hawser)
 
-option(HAWSER_STATIC "Link Hawser's static libraries" OFF)
+option(HAWSER_STATIC "Link the programs other than my_raft with Hawser's static libraries" OFF)
 if(HAWSER_STATIC)
   set(suffix _static)
 endif()

@@ -118,11 +118,14 @@ class ExamplesTest(unittest.TestCase):
         dynamic = installed.run(["readelf", "-d", program])
         return "[libhawser" in dynamic
 
-    def check_cmake(self, name, *options):
-        build = os.path.join(self.scratch, name)
+    def check_cmake(self, *options):
+        # With one directory, only the first test compiles the programs. The others link them again.
+        build = os.path.join(self.scratch, "build")
         installed.run(["cmake", "-S", EXAMPLES, "-B", build, f"-DCMAKE_PREFIX_PATH={self.prefix}",
                        *options])
         installed.run(["cmake", "--build", build, "--parallel", "2"])
+        # Ends with an error if an option is wrong or the transport does not start.
+        self.output_of(os.path.join(build, "my_raft"))
         self.check_hello(os.path.join(build, "hello"))
         self.assertIn('Data: "command 1"', self.output_of(os.path.join(build, "two_nodes_raftpb")))
         self.check_one_server(os.path.join(build, "one_server"))
@@ -131,10 +134,10 @@ class ExamplesTest(unittest.TestCase):
                 for program in ("hello", "two_nodes_raftpb", "one_server", "member")]
 
     def test_cmake_shared(self):
-        self.assertEqual([True] * 4, self.check_cmake("shared"))
+        self.assertEqual([True] * 4, self.check_cmake("-DHAWSER_STATIC=OFF"))
 
     def test_cmake_static(self):
-        self.assertEqual([False] * 4, self.check_cmake("static", "-DHAWSER_STATIC=ON"))
+        self.assertEqual([False] * 4, self.check_cmake("-DHAWSER_STATIC=ON"))
 
     def configure(self, name, *lines, version="QUIET"):
         """Runs CMake on these lines after find_package(hawser) and returns its output."""
@@ -190,6 +193,15 @@ class ExamplesTest(unittest.TestCase):
         member = self.compile(["gcc", "-std=gnu11", "-Wall", "-Werror"],
                               os.path.join(EXAMPLES, "member.c"), "hawser-c")
         self.check_members(self.link("gcc", [member], "hawser-c"))
+
+    def test_snapshot_from_pipe_arrives_as_file(self):
+        compiled = self.compile(["gcc", "-std=gnu11", "-Wall", "-Werror"],
+                                os.path.join(EXAMPLES, "snapshot_pipe.c"), "hawser-c")
+        output = self.output_of(self.link("gcc", [compiled], "hawser-c"),
+                                os.path.join(self.scratch, "snapshots"))
+        (path,) = re.findall(r"the snapshot is in (.*)", output)
+        with open(path, encoding="utf-8") as file:
+            self.assertEqual("the state of the application\n", file.read())
 
     def write_application(self):
         directory = os.path.join(self.scratch, "app")
