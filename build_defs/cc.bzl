@@ -1,6 +1,15 @@
 """The project's C++ rules, with its warnings and the libraries that every test links."""
 
 load("@rules_cc//cc:defs.bzl", "cc_binary", "cc_library", "cc_test")
+load(
+    "//build_defs:joined.bzl",
+    "JOINED_PACKAGES",
+    "add_to_unit",
+    "if_joined",
+    "joined_file",
+    "members_of",
+    "renamed_program_test",
+)
 load("//build_defs:precompiled.bzl", "precompiled_copts", "precompiled_deps")
 
 # The warnings of this project. .bazelrc makes them errors.
@@ -24,7 +33,13 @@ def _link_options(lto):
     # Without -fno-lto, gcc optimizes each program that contains such an object again.
     return _with_lto(["-flto", "-flto-partition=one", "-O2", "-g1"] if lto else ["-fno-lto"])
 
-def hawser_cc_library(name, copts = [], deps = [], **kwargs):
+# Returns whether a target with these attributes can be compiled together with others.
+def _can_join(copts, attributes):
+    special = ["alwayslink", "linkopts", "linkstatic", "local_defines"]
+    return (native.package_name() in JOINED_PACKAGES and not copts and
+            not any([attributes.get(name) for name in special]))
+
+def hawser_cc_library(name, srcs = [], copts = [], deps = [], joined = True, **kwargs):
     """A cc_library with the project's warnings.
 
     Optimized libraries have no frame pointers: each hot function has one more register and needs
@@ -33,14 +48,21 @@ def hawser_cc_library(name, copts = [], deps = [], **kwargs):
 
     Args:
       name: name of the target.
+      srcs: sources and private headers.
       copts: additional compiler options.
       deps: dependencies.
+      joined: False if the sources must not be compiled with those of the package (joined.bzl).
       **kwargs: passed to cc_library.
     """
+    if joined and _can_join(copts, kwargs):
+        add_to_unit("joined_sources", name, srcs + kwargs.get("hdrs", []), deps)
+        srcs = if_joined([file for file in srcs if not file.endswith(".cc")], srcs)
+        deps = deps + if_joined([":joined_sources"], [])
     if native.package_name().partition("/")[0] in _LTO_DIRECTORIES:
         copts = copts + _with_lto(["-flto", "-ffat-lto-objects"])
     cc_library(
         name = name,
+        srcs = srcs,
         copts = HAWSER_COPTS + copts + select({
             "//build_defs:opt": ["-fomit-frame-pointer"],
             "//conditions:default": [],
@@ -59,18 +81,82 @@ def hawser_cc_binary(name, copts = [], deps = [], linkopts = [], lto = False, **
         **kwargs
     )
 
-def hawser_cc_test(name, deps = [], copts = [], linkopts = [], size = "small", **kwargs):
-    """A cc_test that is linked with GoogleTest's main and the sanitizer defaults."""
-    cc_test(
-        name = name,
-        size = size,
-        linkopts = linkopts + _link_options(lto = False),
-        copts = HAWSER_COPTS + copts + precompiled_copts(),
-        deps = deps + precompiled_deps() + [
-            "//base:sanitizer_defaults",
-            "@debian//:gtest_main",
-        ],
-        **kwargs
+_TEST_LIBRARIES = ["//base:sanitizer_defaults", "@debian//:gtest"]
+
+_TAGS_OF_SEPARATE_TESTS = ["counts", "manual", "optimized"]
+
+def _unique(labels):
+    return {label: True for label in labels}.keys()
+
+def hawser_cc_test(name, srcs, deps = [], copts = [], size = "small", joined = None, **kwargs):
+    """A test that is linked with GoogleTest's main and the sanitizer defaults.
+
+    Args:
+      name: name of the target.
+      srcs: sources.
+      deps: dependencies.
+      copts: additional compiler options.
+      size: the size of the test.
+      joined: whether the test is compiled with those of the package (joined.bzl). By default,
+        tests that count costs, and tests for the virtual machine, are not.
+      **kwargs: passed to the test rule.
+    """
+    if joined == None:
+        joined = not any([tag in _TAGS_OF_SEPARATE_TESTS for tag in kwargs.get("tags", [])])
+    alone = _unique(deps + _TEST_LIBRARIES + ["@debian//:gtest_main"])
+    if not (joined and srcs == [name + ".cc"] and _can_join(copts, kwargs)):
+        cc_test(
+            name = name,
+            size = size,
+            srcs = srcs,
+            linkopts = kwargs.pop("linkopts", []) + _link_options(lto = False),
+            copts = HAWSER_COPTS + copts + precompiled_copts(),
+            deps = alone + precompiled_deps(),
+            **kwargs
+        )
+        return
+    add_to_unit("joined_tests", name, srcs, deps)
+    hawser_cc_binary(
+        name = name + ".alone",
+        testonly = True,
+        srcs = srcs,
+        tags = ["manual"],
+        deps = alone,
+    )
+    program = if_joined(":joined_tests", name + ".alone")
+    renamed_program_test(name = name, size = size, program = program, **kwargs)
+
+def hawser_joined():
+    """Creates the units of joined.bzl from all targets above this call."""
+    common = {
+        "tags": ["manual"],
+        "testonly": native.package_name().startswith("tests/"),
+        "visibility": ["//visibility:private"],
+    }
+    unit = members_of("joined_sources")
+    joined_file(name = "join_sources", srcs = unit.sources, out = "joined_sources.cc", **common)
+    hawser_cc_library(
+        name = "joined_sources",
+        srcs = unit.headers + (["joined_sources.cc"] if unit.sources else []),
+        joined = False,
+        deps = unit.deps,
+        **common
+    )
+    unit = members_of("joined_tests")
+    if not unit.sources:
+        return
+    joined_file(
+        name = "join_tests",
+        srcs = unit.sources,
+        out = "joined_tests.cc",
+        own_namespaces = True,
+        **common
+    )
+    hawser_cc_binary(
+        name = "joined_tests",
+        srcs = ["joined_tests.cc"],
+        deps = _unique(unit.deps + _TEST_LIBRARIES + ["//tests/support:joined_main"]),
+        **common
     )
 
 def hawser_cc_fuzz_test(name, copts = [], deps = [], **kwargs):

@@ -33,8 +33,8 @@ PER_FILE_MAX = 2
 # A test that takes longer without a mistake is left out.
 TEST_SECONDS_MAX = 120
 # The configuration in which tools/test runs most tests. Its tests also compile fastest.
-BUILD = ["bazel", "build", "--config=asan-ubsan", "--keep_going", "--color=no",
-         "--curses=no", "--"]
+BUILD = ["bazel", "build", "--config=asan-ubsan", "--define=joined=no", "--keep_going",
+         "--color=no", "--curses=no", "--"]
 # As in .bazelrc.
 ASAN_OPTIONS = "allow_user_poisoning=0:detect_stack_use_after_return=1:strict_string_checks=1"
 

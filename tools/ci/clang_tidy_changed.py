@@ -50,7 +50,7 @@ def main() -> int:
                       f"kind('cc_.* rule', same_pkg_direct_rdeps(set({' '.join(files)})))")
     groups = ",".join("clang_tidy:" + path for path in files)
     return subprocess.run([
-        "bazel", "build", "--config=clang", f"--output_groups={groups}",
+        "bazel", "build", "--config=clang", "--define=joined=no", f"--output_groups={groups}",
         "--aspects=//build_defs:clang_tidy.bzl%clang_tidy_aspect", "--keep_going", "--color=no",
         "--curses=no", "--show_progress_rate_limit=20", "--", *rules], check=False).returncode
 

@@ -1,0 +1,130 @@
+"""Compiles the sources of a package as one file, and its tests as one program.
+
+Most of the time for compiling a C++ file is spent on headers and templates that its neighbors need,
+too. With --define=joined=yes, a package in JOINED_PACKAGES therefore has two translation units:
+
+  :joined_sources   the sources of its libraries. Each library keeps its headers and its visibility,
+                    and links this unit. Private names must be unique in the package.
+  :joined_tests     its tests, each file in a namespace of its own. Each test keeps its target and
+                    its process, in which tests/support/joined_main.cc selects its cases.
+
+The BUILD file of such a package ends with hawser_joined(). A target with `joined = False` is always
+compiled by itself. A test needs that if it replaces functions of a library, or has its own main.
+"""
+
+# base/, transport/, transport/link/ and transport/link/security/ are missing, because the other
+# shared libraries take single functions of these packages from libhawser.a. A joined object would
+# give each of them a second copy of the package's global variables.
+JOINED_PACKAGES = [
+    "adapters/c",
+    "adapters/libraft",
+    "admin",
+    "codec",
+    "tests/adapters/c",
+    "tests/adapters/libraft",
+    "tests/admin",
+    "tests/base",
+    "tests/codec",
+    "tests/integration",
+    "tests/sim",
+    "tests/support",
+    "tests/tools/hawserctl",
+    "tests/tools/streamdump",
+    "tests/transport",
+    "tests/transport/calls",
+    "tests/transport/link",
+    "tests/transport/link/grpc",
+    "tests/transport/link/rdma",
+    "tests/transport/link/security",
+    "tests/transport/node",
+    "tests/transport/peer",
+    "tests/transport/stream",
+    "tests/transport/transfers",
+    "tests/transport/wire",
+    "tools/hawserctl",
+    "tools/streamdump",
+    "transport/calls",
+    "transport/link/grpc",
+    "transport/link/rdma",
+    "transport/node",
+    "transport/peer",
+    "transport/stream",
+    "transport/transfers",
+    "transport/wire",
+]
+
+def if_joined(joined, otherwise):
+    return select({"//build_defs:joined": joined, "//conditions:default": otherwise})
+
+def add_to_unit(unit, name, files, deps):
+    """Records that the target `name` is a member of a unit, for members_of()."""
+    native.filegroup(
+        name = name + ".member",
+        testonly = True,
+        srcs = files,
+        data = deps,
+        tags = ["manual", unit],
+        visibility = ["//visibility:private"],
+    )
+
+def members_of(unit):
+    """Returns the sources and headers of a unit's members, and their dependencies outside of it."""
+    rules = [rule for rule in native.existing_rules().values() if unit in rule["tags"]]
+    own = [":" + rule["name"][:-len(".member")] for rule in rules]
+    files = {file: True for rule in rules for file in rule["srcs"]}
+    return struct(
+        sources = [file for file in files if file.endswith(".cc")],
+        headers = [file for file in files if not file.endswith(".cc")],
+        deps = {dep: True for rule in rules for dep in rule["data"] if dep not in own}.keys(),
+    )
+
+# Line directives keep the names and lines of the files in messages, sanitizer reports and __FILE__.
+_JOIN = r"""
+FNR == 1 { file++; printf "#line 1 \"%s\"\n", FILENAME }
+wrap && /^namespace [{]$/ { $0 = "namespace file_" file " { namespace {" }
+wrap && /^[}]  \/\/ namespace$/ { $0 = "}}" }
+{ print }
+"""
+
+def _joined_file_impl(ctx):
+    args = ctx.actions.args()
+    args.add_all([ctx.outputs.out, "-v", "wrap=%d" % int(ctx.attr.own_namespaces), _JOIN])
+    args.add_all(ctx.files.srcs)
+    ctx.actions.run_shell(
+        command = 'awk "${@:2}" > "$1"',
+        arguments = [args],
+        inputs = ctx.files.srcs,
+        outputs = [ctx.outputs.out],
+        mnemonic = "JoinSources",
+        use_default_shell_env = True,
+    )
+
+joined_file = rule(
+    implementation = _joined_file_impl,
+    attrs = {
+        "srcs": attr.label_list(allow_files = [".cc"]),
+        "out": attr.output(mandatory = True),
+        "own_namespaces": attr.bool(
+            doc = "Whether each file's unnamed namespace is hidden from the other files.",
+        ),
+    },
+    doc = "The concatenation of C++ files.",
+)
+
+def _renamed_program_test_impl(ctx):
+    link = ctx.actions.declare_file(ctx.label.name)
+    ctx.actions.symlink(output = link, target_file = ctx.executable.program, is_executable = True)
+    runfiles = ctx.runfiles(files = ctx.files.data)
+    for target in ctx.attr.data + [ctx.attr.program]:
+        runfiles = runfiles.merge(target[DefaultInfo].default_runfiles)
+    return [DefaultInfo(executable = link, runfiles = runfiles)]
+
+renamed_program_test = rule(
+    implementation = _renamed_program_test_impl,
+    attrs = {
+        "program": attr.label(executable = True, cfg = "target", mandatory = True),
+        "data": attr.label_list(allow_files = True),
+    },
+    test = True,
+    doc = "Runs a program under the name of the test.",
+)
