@@ -17,16 +17,33 @@ class Case:
 
 def read_cases(path):
     """Returns the cases of all test targets in the event file, or [] if the file does not exist."""
-    try:
-        with open(path, encoding="utf-8") as lines:
-            events = [json.loads(line) for line in lines if line.strip()]
-    except FileNotFoundError:
-        return []
+    events = _read_events(path)
     tests = _configured_tests(events)
     cases = []
     for label, outcome in _target_outcomes(events, tests).items():
         cases += cases_of_target(label, outcome, _result_files(events, label))
     return cases
+
+
+def read_seconds(path: str) -> dict[str, float]:
+    """Returns the time of each test target that has run: the sum of its shards."""
+    seconds: dict[str, float] = {}
+    for event in _read_events(path):
+        result = event.get("testResult")
+        if result and not result.get("cachedLocally"):
+            label = event["id"]["testResult"]["label"]
+            milliseconds = int(result.get("testAttemptDurationMillis", 0))
+            seconds[label] = seconds.get(label, 0) + milliseconds / 1000
+    return seconds
+
+
+def _read_events(path: str) -> list[dict]:
+    try:
+        with open(path, encoding="utf-8") as lines:
+            # The last line is incomplete if Bazel was killed.
+            return [json.loads(line) for line in lines if line.endswith("}\n")]
+    except FileNotFoundError:
+        return []
 
 
 def _configured_tests(events):

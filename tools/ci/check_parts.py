@@ -1,0 +1,46 @@
+#!/usr/bin/env python3
+"""Fails if a Bazel target belongs to no part of tools/test, or if no part runs a test."""
+
+import os
+import subprocess
+import sys
+
+import parts
+
+
+def lines_of(*command: str) -> set[str]:
+    return set(subprocess.run(command, check=True, stdout=subprocess.PIPE,
+                              text=True).stdout.split())
+
+
+def query(expression: str) -> set[str]:
+    return lines_of("bazel", "query", "--noshow_progress", expression)
+
+
+def problems() -> list[str]:
+    """Returns a line for each target that tools/test would not build or run."""
+    covered = "set()"
+    for pattern in parts.patterns_of(list(parts.PARTS)):
+        covered += f" - {pattern[1:]}" if pattern.startswith("-") else f" + {pattern}"
+    found = [f"{label} belongs to no part in tools/ci/parts.py"
+             for label in query(f"//... - ({covered})")]
+    # Patterns do not match tests that have the tag "manual".
+    manual = query(r'attr(tags, "\bmanual\b", tests(//...))')
+    found += [f"{label} has the tag manual, but does not run in the virtual machine"
+              for label in manual - lines_of("tools/vm/checks.py", "--list")]
+    found += [f"{label} runs only with sanitizers, but has a tag that excludes them"
+              for label in query(r'attr(tags, "\bsanitized\b", '
+                                 r'attr(tags, "\b(once|optimized)\b", tests(//...)))')]
+    return sorted(found)
+
+
+def main() -> int:
+    os.chdir(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", ".."))
+    found = problems()
+    for line in found:
+        print(line)
+    return 1 if found else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,97 @@
+"""The parts of tools/test, and the Bazel targets of each. check_parts.py finds targets without one.
+
+third_party/debian/packages.txt lists the packages of each part.
+"""
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Part:
+    """What `tools/test NAME` checks."""
+    name: str
+    subject: str
+    # Patterns of the targets that are built with optimization, and run if they are tests.
+    targets: tuple[str, ...] = ()
+    # Targets that match these patterns, but belong to another part.
+    without: tuple[str, ...] = ()
+
+
+def _below(*directories: str) -> tuple[str, ...]:
+    return tuple(f"//{directory}/..." for directory in directories)
+
+
+# Needs a compiler for another architecture.
+_ARM64_TEST = "//tests/codec:crc32c_arm64_test"
+
+PARTS = (
+    Part("core", "the transport, the codec and the simulation",
+         _below("base", "build_defs", "codec", "raftpb", "third_party", "transport", "tests/base",
+                "tests/codec", "tests/fuzz", "tests/golden", "tests/sim", "tests/support",
+                "tests/transport"),
+         without=(_ARM64_TEST,)),
+    Part("integration", "nodes with real sockets, TLS, proxies and other gRPC implementations",
+         _below("tools/streamdump", "tests/integration", "tests/tools/streamdump"),
+         without=_below("tests/integration/libraft")),
+    Part("admin", "the admin server, hawserctl, the status page and Prometheus",
+         _below("admin", "tools/flags", "tools/hawserctl", "tests/admin", "tests/operating",
+                "tests/tools/flags", "tests/tools/hawserctl")),
+    Part("c", "the C interface", _below("adapters/c", "tests/adapters/c")),
+    Part("go", "the Go modules and hashicorp/raft",
+         _below("adapters/go", "bench/hashicorp", "tests/adapters/go")),
+    Part("rust", "the crates and openraft",
+         _below("adapters/rust", "bench/openraft", "tests/adapters/rust")),
+    Part("etcd", "etcd over Hawser", _below("adapters/etcd", "bench/etcd", "tests/adapters/etcd")),
+    Part("libraft", "C-Raft over Hawser, and the key-value store",
+         _below("adapters/libraft", "tools/kv_demo", "tests/adapters/libraft",
+                "tests/integration/libraft", "tests/tools/kv_demo")),
+    Part("nuraft", "NuRaft over Hawser, with your copy of NuRaft (docs/nuraft.md)",
+         _below("adapters/nuraft", "tests/adapters/nuraft")),
+    Part("bench", "the benchmarks", _below("bench", "tests/bench")),
+    Part("packaging", "installations, examples, Debian packages, CMake and other Bazel projects",
+         (*_below("docs", "examples", "tools/packaging", "tests/packaging", "tests/sketches"),
+          "//:all", _ARM64_TEST)),
+    Part("rdma", "RDMA links in a virtual machine", _below("tests/rdma_vm")),
+    Part("asan", "the C++ tests with AddressSanitizer and UndefinedBehaviorSanitizer"),
+    Part("tsan", "the C++ tests that use threads, with ThreadSanitizer"),
+    Part("lint", "formats, linters, types, the project's rules and its scripts",
+         (*_below("tests/tidy"), "//tests/tools:all")),
+)
+
+NAMES = tuple(part.name for part in PARTS)
+
+
+def named(names: list[str]) -> list[Part]:
+    """Returns the parts with these names, in the order of PARTS."""
+    return [part for part in PARTS if part.name in names]
+
+
+def patterns_of(parts: list[Part]) -> list[str]:
+    """Returns Bazel's target patterns for the union of the parts."""
+    # A negative pattern removes targets of the patterns before it, so these parts come first.
+    patterns: list[str] = []
+    for part in sorted(parts, key=lambda part: not part.without):
+        patterns += [*part.targets, *(f"-{pattern}" for pattern in part.without)]
+    return patterns
+
+
+# The tests that run with ThreadSanitizer. Tests with a single thread cannot have data races.
+THREADED_TESTS = [
+    "//tests/admin:status_poller_test", "//tests/integration/...",
+    # The libraft adapter runs on one thread; only this test of it uses several.
+    "-//tests/integration/libraft/...",
+    "//tests/adapters/libraft:raft_io_loop_test",
+    "//tests/sketches/...", "//tests/transport/link/...",
+    # The simulated NIC and the nodes that use it run on one thread.
+    "-//tests/transport/link/rdma/...",
+    # These parts of links start no thread and share nothing.
+    *(f"-//tests/transport/link{name}_test" for name in (
+        ":address", ":path_table", "/grpc:data_streams", "/grpc:frames_reader",
+        "/grpc:grpc_status", "/grpc:handshake_queue", "/grpc:http2_session", "/grpc:output_queue",
+        "/recording:recording", "/security:certificates", "/security:identity")),
+    "//tests/transport:ownership_test", "//tests/transport:payload_pool_test",
+    "//tests/transport:transport_test", "//tests/transport/calls:transport_calls_test",
+    "//tests/transport/memory:message_pool_test", "//tests/transport/node/...",
+    "//tests/transport/stream:admission_control_test",
+    "//tests/transport/wire:fragment_joiner_test",
+]

@@ -1,0 +1,53 @@
+"""Counts the results of tools/test, and describes them."""
+
+from dataclasses import dataclass, field
+
+import skips
+from bazel_events import Case
+
+SLOWEST_SHOWN = 10
+
+
+def minutes(seconds: float) -> str:
+    return f"{int(seconds) // 60}m{int(seconds) % 60:02d}s"
+
+
+@dataclass
+class Results:
+    """The number of passed cases, lines for failed and skipped cases, and the times of tests."""
+    in_ci: bool
+    passed: int = 0
+    failed: list[str] = field(default_factory=list)
+    skipped: list[str] = field(default_factory=list)
+    seconds: dict[str, float] = field(default_factory=dict)
+
+    def add(self, step: str, cases: list[Case]) -> None:
+        for case in cases:
+            line = f"{step}: {case.name}: {case.reason}"
+            if case.outcome == "passed":
+                self.passed += 1
+            elif case.outcome != "skipped":
+                self.failed.append(line)
+            elif skips.is_allowed(step, case.name, case.reason, self.in_ci):
+                self.skipped.append(line)
+            else:
+                self.failed.append(f"{line} (a skip that is not in tools/ci/skips.py)")
+
+    def add_times(self, step: str, seconds_of_tests: dict[str, float]) -> None:
+        self.seconds.update({f"{step}: {test}": seconds
+                             for test, seconds in seconds_of_tests.items()})
+
+    def lines(self, seconds: float, left_out: list[str]) -> list[str]:
+        """Returns the end of the output. `left_out` has the names of the parts that did not run."""
+        slowest = sorted(self.seconds, key=lambda test: -self.seconds[test])[:SLOWEST_SHOWN]
+        lines = ["== the slowest tests"] if slowest else []
+        lines += [f"{self.seconds[test]:7.1f} s  {test}" for test in slowest]
+        lines.append(f"== all steps took {minutes(seconds)}")
+        if left_out:
+            lines += [f"== parts that were left out: {', '.join(left_out)}",
+                      "== tools/test PART runs one of them, and tools/test all runs all parts"]
+        lines += [f"skipped: {line}" for line in self.skipped]
+        lines += [f"FAILED: {line}" for line in self.failed]
+        lines.append(f"{self.passed} passed, {len(self.failed)} failed, "
+                     f"{len(self.skipped)} skipped")
+        return lines

@@ -1,0 +1,38 @@
+"""The tests that may be skipped, and why. Any other skip is a failure of tools/test."""
+
+import fnmatch
+from typing import NamedTuple
+
+
+class Skip(NamedTuple):
+    """Patterns as in the shell, for the name of a step, of a case, and for the case's reason."""
+    step: str
+    case: str
+    reason: str
+
+
+ALLOWED = (
+    # NuRaft is in no package. `tools/test nuraft` takes a copy that the user provides.
+    Skip("tests", "//tests/adapters/nuraft:nuraft_test*", "*NuRaft is not installed*"),
+
+    # These cases run in the other builds.
+    Skip("tests", "//tests/transport/transfers:transfer_chaos_test TransferPlantedBugTest.*",
+         "this build contains no planted bugs"),
+    Skip("?san", "//tests/transport/*", "sanitizers *"),
+
+    # Debian 13 has only later versions, which have other findings.
+    Skip("clang-format", "clang-format", "needs version 14, *"),
+    Skip("clang-tidy", "clang-tidy", "needs version 14, *"),
+)
+
+# What a container or a user without root can lack. CI must have all of it.
+ALLOWED_OUTSIDE_OF_CI = (
+    Skip("*", "*", "this machine has no IPv6"),
+    Skip("*", "*", "cannot create network namespaces*"),
+    Skip("*", "*", "cannot count *"),
+)
+
+
+def is_allowed(step: str, case: str, reason: str, in_ci: bool) -> bool:
+    allowed = ALLOWED if in_ci else ALLOWED + ALLOWED_OUTSIDE_OF_CI
+    return any(all(map(fnmatch.fnmatchcase, (step, case, reason), skip)) for skip in allowed)
