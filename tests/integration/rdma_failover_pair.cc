@@ -19,7 +19,7 @@
 namespace hawser {
 namespace {
 
-constexpr std::chrono::seconds kPatience{120};
+constexpr std::chrono::seconds kFailoverPatience{120};
 // The emulated machine is slow, so the status is polled rarely and the load is low.
 constexpr std::chrono::milliseconds kPollInterval{5};
 constexpr std::chrono::microseconds kSendInterval{4000};
@@ -146,7 +146,7 @@ void RdmaFailoverPair::Load() {
 }
 
 bool RdmaFailoverPair::Until(const std::function<bool(const PeerStatus&)>& done) {
-  const auto deadline = std::chrono::steady_clock::now() + kPatience;
+  const auto deadline = std::chrono::steady_clock::now() + kFailoverPatience;
   while (true) {
     const PeerStatus now = status();
     seen_.insert(absl::StrCat(SelectorStateName(now.selector_state), ": ",

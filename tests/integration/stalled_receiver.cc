@@ -37,7 +37,7 @@ size_t SizeOf(uint64_t append) {
 
 char LetterOf(uint64_t number) { return static_cast<char>('a' + number % 26); }
 
-int64_t SteadyNs() {
+int64_t SteadyNowNs() {
   return std::chrono::duration_cast<std::chrono::nanoseconds>(
              std::chrono::steady_clock::now().time_since_epoch())
       .count();
@@ -86,7 +86,7 @@ void StalledReceiver::Receiving::OnMessage(NodeId from, GroupId group, const Mes
     wrong += message.index != urgent;
     ++urgent;
     // The sender writes the time of sending into the term.
-    const int64_t took_ns = SteadyNs() - static_cast<int64_t>(message.term);
+    const int64_t took_ns = SteadyNowNs() - static_cast<int64_t>(message.term);
     urgent_ns_max = std::max(urgent_ns_max.load(), took_ns);
   }
   std::unique_lock<std::mutex> lock(mu_);
@@ -145,12 +145,12 @@ void StalledReceiver::Sample(Transport* from, Transport* to, bool first_half) {
 
 void StalledReceiver::SendDuringStall(Transport* from, Transport* to, double seconds) {
   const std::string content(kSnapshotBytes, 's');
-  const int64_t began_ns = SteadyNs();
+  const int64_t began_ns = SteadyNowNs();
   const int64_t end_ns = began_ns + static_cast<int64_t>(seconds * 1e9);
   int64_t urgent_ns = began_ns;
   int64_t snapshot_ns = began_ns;
   int64_t sample_ns = began_ns;
-  for (int64_t now_ns; (now_ns = SteadyNs()) < end_ns;) {
+  for (int64_t now_ns; (now_ns = SteadyNowNs()) < end_ns;) {
     if (now_ns >= urgent_ns) {
       urgent_ns = now_ns + kUrgentEveryNs;
       MessageView urgent = TestMessage(MessageType::kAppResp, urgent_);

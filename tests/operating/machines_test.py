@@ -92,7 +92,7 @@ class MachinesTest(unittest.TestCase):
 
 if __name__ == "__main__":
     if not enter_namespace():
-        print("skipped: this machine does not permit network namespaces")
+        print("skipped: cannot create network namespaces")
         sys.exit(0)
     KV, HAWSERCTL, page = (os.path.abspath(path) for path in sys.argv[1:4])
     DOCS = os.path.dirname(page)

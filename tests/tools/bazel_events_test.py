@@ -66,6 +66,12 @@ class ReadCasesTest(unittest.TestCase):
         self.target("//t:a", "PASSED", TWO_PASS)
         self.assertEqual(["passed", "passed"], self.outcomes())
 
+    def test_skip_that_script_has_only_printed_is_counted(self):
+        for number, line in enumerate(("OK (skipped=2)", "skipped: no namespaces", "OK")):
+            self.target(f"//t:{number}", "PASSED", SCRIPT.replace(
+                "</testsuite>", f"<system-out>Ran 3 tests\n{line}\n</system-out></testsuite>"))
+        self.assertEqual(["passed", "skipped", "passed", "skipped", "passed"], self.outcomes())
+
     def test_failed_case_is_counted(self):
         self.target("//t:a", "FAILED", ONE_FAILS)
         self.assertEqual(["passed", "failed"], self.outcomes())

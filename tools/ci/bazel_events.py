@@ -1,6 +1,7 @@
 """Reads the results of a `bazel test` from its build events and test.xml files."""
 
 import json
+import re
 import urllib.parse
 import xml.etree.ElementTree as ElementTree
 from dataclasses import dataclass
@@ -112,6 +113,7 @@ def cases_of_target(label, outcome, files):
         except (OSError, ElementTree.ParseError):
             continue
         cases += [_case(label, element) for element in root.iter("testcase")]
+        cases += _skips_in_output(label, root)
     ok = outcome in ("PASSED", "FLAKY")
     if not ok and not any(case.outcome == "failed" for case in cases):
         cases.append(Case(label, "failed", outcome))
@@ -120,7 +122,20 @@ def cases_of_target(label, outcome, files):
     return cases
 
 
+def _skips_in_output(label: str, root: ElementTree.Element) -> list[Case]:
+    """Returns the skips that a script has only printed. Bazel reports such a script as passed."""
+    output = "\n".join(element.text or "" for element in root.iter("system-out"))
+    return [Case(label, "skipped", line)
+            for line in re.findall(r"(?m)^(?:OK \(.*skipped=\d+.*|skipped\b.*)$", output)]
+
+
 def _case(label, element):
+    case = _outcome(label, element)
+    case.seconds = float(element.get("time") or 0)
+    return case
+
+
+def _outcome(label, element):
     name = element.get("name", "")
     group = element.get("classname", "")
     # For a test without GoogleTest, Bazel writes a test.xml with one case named like the target.

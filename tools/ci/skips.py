@@ -15,6 +15,9 @@ ALLOWED = (
     # NuRaft is in no package. `tools/test nuraft` takes a copy that the user provides.
     Skip("tests", "//tests/adapters/nuraft:nuraft_test*", "*NuRaft is not installed*"),
 
+    # The alert for lost RDMA needs Prometheus in the virtual machine, which is started by hand.
+    Skip("tests", "//tests/operating:prometheus_test", "OK (skipped=1)"),
+
     # These cases run in the other builds.
     Skip("tests", "//tests/transport/transfers:transfer_chaos_test TransferPlantedBugTest.*",
          "this build contains no planted bugs"),
@@ -28,7 +31,7 @@ ALLOWED = (
 # What a container or a user without root can lack. CI must have all of it.
 ALLOWED_OUTSIDE_OF_CI = (
     Skip("*", "*", "this machine has no IPv6"),
-    Skip("*", "*", "cannot create network namespaces*"),
+    Skip("*", "*", "*cannot create network namespaces*"),
     Skip("*", "*", "cannot count *"),
 )
 

@@ -26,7 +26,7 @@ std::string TextOf(const sockaddr* address) {
   return text;
 }
 
-uint16_t PortOf(const sockaddr* address) {
+uint16_t PortIn(const sockaddr* address) {
   return ntohs(reinterpret_cast<const sockaddr_in*>(address)->sin_port);
 }
 
@@ -159,7 +159,7 @@ int FakeNic::BindAddr(rdma_cm_id* id, const sockaddr* address) {
   const bool any = text == "0.0.0.0" || text == "127.0.0.1";
   if (!any && (!Owns(text) || !card().has_connection_manager)) return ENODEV;
   fake->local_address = text;
-  fake->port = PortOf(address) != 0 ? PortOf(address) : fabric_->next_port_++;
+  fake->port = PortIn(address) != 0 ? PortIn(address) : fabric_->next_port_++;
   for (const FakeCmId* other : ids_) {
     if (other != fake && other->listening && other->port == fake->port &&
         other->local_address == fake->local_address) {
@@ -189,7 +189,7 @@ int FakeNic::ResolveAddr(rdma_cm_id* id, const sockaddr* source, const sockaddr*
   fake->remote_address = TextOf(target);
   fake->port = fabric_->next_port_++;
   Store(fake->local_address, fake->port, &id->route.addr.src_sin);
-  Store(fake->remote_address, PortOf(target), &id->route.addr.dst_sin);
+  Store(fake->remote_address, PortIn(target), &id->route.addr.dst_sin);
   if (fabric_->FindNic(fake->remote_address) == nullptr) {
     fake->TellLater(int64_t{timeout_ms} * 1000000, RDMA_CM_EVENT_ADDR_ERROR, -ETIMEDOUT);
     return 0;
