@@ -26,6 +26,20 @@ tests:
             exp_annotations:
               summary: "a has lost messages to node 2"
               runbook_url: https://example.com/hawser/runbook.md#hawsermessageslost
+  # RDMA fails for a minute, and the stream uses gRPC in the meantime.
+  - interval: 5s
+    input_series:
+      - {series: 'hawser_stream_fallen_back{instance="a", peer="2"}', values: '0 0 1x11 0x10'}
+    alert_rule_test:
+      - {eval_time: 15s, alertname: HawserRdmaLost, exp_alerts: []}
+      - eval_time: 30s
+        alertname: HawserRdmaLost
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, peer: 2}
+            exp_annotations:
+              summary: "a sends to node 2 over gRPC, because RDMA has failed"
+              runbook_url: https://example.com/hawser/runbook.md#hawserrdmalost
+      - {eval_time: 90s, alertname: HawserRdmaLost, exp_alerts: []}
   # A drained stream is not down.
   - interval: 5s
     input_series:

@@ -1,6 +1,6 @@
-"""The parts of tools/test, and the Bazel targets of each. check_parts.py finds targets without one.
+"""The parts of tools/test, and the Bazel targets of each.
 
-third_party/debian/packages.txt lists the packages of each part.
+check_parts.py finds targets without a part. third_party/debian/packages.txt lists the packages.
 """
 
 from dataclasses import dataclass

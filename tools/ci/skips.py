@@ -16,6 +16,7 @@ ALLOWED = (
     Skip("tests", "//tests/adapters/nuraft:nuraft_test*", "*NuRaft is not installed*"),
 
     # The alert for lost RDMA needs Prometheus in the virtual machine, which is started by hand.
+    # tests/operating/alerts_test.yml checks the rule of this alert with given values.
     Skip("tests", "//tests/operating:prometheus_test", "OK (skipped=1)"),
 
     # These cases run in the other builds.
