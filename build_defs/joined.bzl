@@ -12,9 +12,9 @@ The BUILD file of such a package ends with hawser_joined(). A target with `joine
 compiled by itself. A test needs that if it replaces functions of a library, or has its own main.
 """
 
-# base/, transport/, transport/link/ and transport/link/security/ are missing, because the other
-# shared libraries take single functions of these packages from libhawser.a. A joined object would
-# give each of them a second copy of the package's global variables.
+# base, transport, transport/link, transport/link/security and transport/wire are missing, because
+# the other shared libraries take single functions of these packages from libhawser.a. A joined
+# object would give each of them a second copy of the package's global variables.
 JOINED_PACKAGES = [
     "adapters/c",
     "adapters/libraft",
@@ -54,7 +54,6 @@ JOINED_PACKAGES = [
     "transport/peer",
     "transport/stream",
     "transport/transfers",
-    "transport/wire",
 ]
 
 def if_joined(joined, otherwise):

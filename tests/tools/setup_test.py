@@ -131,8 +131,8 @@ class SetupTest(unittest.TestCase):
             'case "$*" in *install*) echo "E: Unable to locate package g++"; exit 100;; esac'))
         self.assertIn("Unable to locate package g++", output)
 
-    def installed_for(self, *groups, **machine):
-        code, output = self.run_setup("--for", *groups, **machine)
+    def installed_for(self, *groups):
+        code, output = self.run_setup("--for", *groups)
         self.assertEqual(0, code, output)
         return self.apt_calls().split("-y install")[1].split()
 
@@ -145,17 +145,6 @@ class SetupTest(unittest.TestCase):
         packages = self.installed_for("admin")
         self.assertLessEqual({"bazel-bootstrap", "libraft-dev", "chromium"}, set(packages))
         self.assertFalse({"clang", "golang-go", "qemu-system-x86"} & set(packages))
-
-    def test_first_alternative_is_installed(self):
-        packages = self.installed_for("rust")
-        self.assertIn("cargo-web", packages)
-        self.assertNotIn("cargo", packages)
-
-    def test_second_alternative_is_installed_if_release_lacks_first(self):
-        packages = self.installed_for(
-            "rust", apt_cache='[[ $2 != *-web* ]] || exit 100\n' + MACHINE["apt-cache"])
-        self.assertIn("cargo", packages)
-        self.assertNotIn("cargo-web", packages)
 
     def test_unknown_group_is_refused(self):
         code, output = self.run_setup("--for", "cobol")

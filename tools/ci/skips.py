@@ -13,7 +13,12 @@ class Skip(NamedTuple):
 
 ALLOWED = (
     # NuRaft is in no package. `tools/test nuraft` takes a copy that the user provides.
-    Skip("tests", "//tests/adapters/nuraft:nuraft_test*", "*NuRaft is not installed*"),
+    Skip("tests", "//tests/adapters/nuraft:nuraft_test *", "NuRaft is in no package; *"),
+    Skip("tests", "//tests/adapters/nuraft:nuraft_test *", "HAWSER_NURAFT_SOURCE is not set"),
+
+    # Bazel 7 and later are in no package. The variables in the reasons run these cases.
+    Skip("tests", "//tests/packaging:bazel_module_test *", "Debian has no Bazel 7 or later; *"),
+    Skip("tests", "//tests/packaging:bazel_module_test *", "downloads libraries; *"),
 
     # The alert for lost RDMA needs Prometheus in the virtual machine, which is started by hand.
     # tests/operating/alerts_test.yml checks the rule of this alert with given values.
