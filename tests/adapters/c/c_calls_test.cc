@@ -71,7 +71,7 @@ class CCallsTest : public ::testing::Test {
     if (endpoint == "silence") return;
     hawser_call fields = {};
     fields.id = call.id;
-    fields.status = endpoint == "echo" ? HAWSER_CALL_OK : failure_.load();
+    fields.status = endpoint == "echo" ? uint32_t{HAWSER_CALL_OK} : failure_.load();
     std::string response = CallRecord(HAWSER_RESPONSE, fields, "", DataOf(record));
     EXPECT_EQ(hawser_send(b_, &response[0], response.size()), 0);
     // There can be only one response.

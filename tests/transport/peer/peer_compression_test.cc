@@ -140,7 +140,9 @@ TEST_F(PeerCompressionTest, SmallPayloadsArriveWithTheDictionaryOfEachLink) {
     for (int i = 1; i <= messages; ++i) {
       ++index;
       EXPECT_EQ(a_->Send(2, 0, TestAppend(index, Record(index)).view()), SendResult::kAccepted);
-      if (i % 50 == 0) EXPECT_TRUE(Arrive(index));
+      if (i % 50 == 0) {
+        EXPECT_TRUE(Arrive(index));
+      }
     }
     const CompressionCounts after = counts();
     return 100 * (after.sent_bytes - before.sent_bytes) /

@@ -20,24 +20,24 @@ void FakeNic::TakeTime() {
   *thread_ns_ += kSlowNs;
 }
 
-namespace {
-
 // A function for a FakeThread.
-struct Task {
-  explicit Task(DeviceCalls::Work function) : work(std::move(function)) { added.store(true); }
+struct FakeTask {
+  explicit FakeTask(DeviceCalls::Work function) : work(std::move(function)) { added.store(true); }
 
   DeviceCalls::Work work;  // Empty to end the thread.
   std::atomic<bool> added{false};
 };
 
+namespace {
+
 // Runs the tasks in `*next` on a real thread, and sets `*next` to nullptr after each one.
 //
-// The accesses to `*next` do not synchronize the threads. Reading Task::added does: what happened
-// before a task was added happens before it runs. This is all that a thread with a queue
+// The accesses to `*next` do not synchronize the threads. Reading FakeTask::added does: what
+// happened before a task was added happens before it runs. This is all that a thread with a queue
 // guarantees.
-void RunTasks(std::atomic<Task*>* next) {
+void RunTasks(std::atomic<FakeTask*>* next) {
   while (true) {
-    std::unique_ptr<Task> task(next->load(std::memory_order_relaxed));
+    std::unique_ptr<FakeTask> task(next->load(std::memory_order_relaxed));
     if (task == nullptr) {
       std::this_thread::yield();
       continue;
@@ -60,7 +60,7 @@ class FakeThread final : public DeviceCalls::Thread {
   ~FakeThread() override {
     while (!tasks_.empty()) RunFirst();
     if (!thread_.joinable()) return;
-    RunOnThread(std::make_unique<Task>(nullptr));
+    RunOnThread(std::make_unique<FakeTask>(nullptr));
     thread_.join();
   }
 
@@ -68,7 +68,7 @@ class FakeThread final : public DeviceCalls::Thread {
     if (nic_->fabric_->options.real_threads && !thread_.joinable()) {
       thread_ = std::thread(RunTasks, &next_);
     }
-    tasks_.push_back(std::make_unique<Task>(std::move(work)));
+    tasks_.push_back(std::make_unique<FakeTask>(std::move(work)));
     if (tasks_.size() == 1) Schedule();
   }
   bool Wait(int64_t limit_ns) override {
@@ -95,7 +95,7 @@ class FakeThread final : public DeviceCalls::Thread {
   void RunFirst() {
     int64_t takes_ns = 0;
     int64_t* const outer_ns = std::exchange(nic_->thread_ns_, &takes_ns);
-    std::unique_ptr<Task> task = std::move(tasks_.front());
+    std::unique_ptr<FakeTask> task = std::move(tasks_.front());
     tasks_.pop_front();
     if (thread_.joinable()) {
       RunOnThread(std::move(task));
@@ -106,17 +106,17 @@ class FakeThread final : public DeviceCalls::Thread {
     free_ns_ = nic_->fabric_->now_ns() + takes_ns;
   }
   // Waits until the thread has run `task`.
-  void RunOnThread(std::unique_ptr<Task> task) {
+  void RunOnThread(std::unique_ptr<FakeTask> task) {
     next_.store(task.release(), std::memory_order_relaxed);
     while (next_.load(std::memory_order_relaxed) != nullptr) std::this_thread::yield();
   }
 
   FakeNic* const nic_;
-  std::deque<std::unique_ptr<Task>> tasks_;
+  std::deque<std::unique_ptr<FakeTask>> tasks_;
   int64_t free_ns_ = 0;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   std::thread thread_;
-  std::atomic<Task*> next_{nullptr};
+  std::atomic<FakeTask*> next_{nullptr};
 };
 
 std::unique_ptr<DeviceCalls::Thread> FakeNic::StartThread() {
