@@ -104,7 +104,7 @@ def hawser_cc_test(name, srcs, deps = [], copts = [], size = "small", joined = N
     if joined == None:
         joined = not any([tag in _TAGS_OF_SEPARATE_TESTS for tag in kwargs.get("tags", [])])
     alone = _unique(deps + _TEST_LIBRARIES + ["@debian//:gtest_main"])
-    if not (joined and srcs == [name + ".cc"] and _can_join(copts, kwargs)):
+    if not (joined and _can_join(copts, kwargs)):
         cc_test(
             name = name,
             size = size,
@@ -150,11 +150,14 @@ def hawser_joined():
         srcs = unit.sources,
         out = "joined_tests.cc",
         own_namespaces = True,
+        end = 'extern const char kTestsOfFiles[] = "%s";' % " ".join(
+            ["%s=%s" % pair for pair in unit.owners.items()],
+        ),
         **common
     )
     hawser_cc_binary(
         name = "joined_tests",
-        srcs = ["joined_tests.cc"],
+        srcs = unit.headers + ["joined_tests.cc"],
         deps = _unique(unit.deps + _TEST_LIBRARIES + ["//tests/support:joined_main"]),
         **common
     )

@@ -71,13 +71,14 @@ def add_to_unit(unit, name, files, deps):
     )
 
 def members_of(unit):
-    """Returns the sources and headers of a unit's members, and their dependencies outside of it."""
+    """Returns the files of a unit, the member of each file, and the dependencies outside of it."""
     rules = [rule for rule in native.existing_rules().values() if unit in rule["tags"]]
     own = [":" + rule["name"][:-len(".member")] for rule in rules]
     files = {file: True for rule in rules for file in rule["srcs"]}
     return struct(
         sources = [file for file in files if file.endswith(".cc")],
         headers = [file for file in files if not file.endswith(".cc")],
+        owners = {file[1:]: name[1:] for name, rule in zip(own, rules) for file in rule["srcs"]},
         deps = {dep: True for rule in rules for dep in rule["data"] if dep not in own}.keys(),
     )
 
@@ -87,11 +88,13 @@ FNR == 1 { file++; printf "#line 1 \"%s\"\n", FILENAME }
 wrap && /^namespace [{]$/ { $0 = "namespace file_" file " { namespace {" }
 wrap && /^[}]  \/\/ namespace$/ { $0 = "}}" }
 { print }
+END { if (end) print end }
 """
 
 def _joined_file_impl(ctx):
     args = ctx.actions.args()
-    args.add_all([ctx.outputs.out, "-v", "wrap=%d" % int(ctx.attr.own_namespaces), _JOIN])
+    args.add_all([ctx.outputs.out, "-v", "wrap=%d" % int(ctx.attr.own_namespaces)])
+    args.add_all(["-v", "end=" + ctx.attr.end, _JOIN])
     args.add_all(ctx.files.srcs)
     ctx.actions.run_shell(
         command = 'awk "${@:2}" > "$1"',
@@ -107,6 +110,7 @@ joined_file = rule(
     attrs = {
         "srcs": attr.label_list(allow_files = [".cc"]),
         "out": attr.output(mandatory = True),
+        "end": attr.string(doc = "A line of code that follows the files."),
         "own_namespaces": attr.bool(
             doc = "Whether each file's unnamed namespace is hidden from the other files.",
         ),

@@ -1,18 +1,25 @@
 // The main function of a program that contains the tests of several files (build_defs/joined.bzl).
-// Under the name NAME_test, the program runs only the cases of NAME_test.cc. Under any other name,
-// it runs all cases. --gtest_filter narrows either selection.
+// Under the name of a test target, the program runs only the cases in the files of this target.
+// Under the name joined_tests, it runs all cases. --gtest_filter narrows either selection.
 
 #include <iostream>
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
+// The target of each file, as in "a_test.cc=a_test b_test.cc=a_test". The build defines it.
+extern const char kTestsOfFiles[];
+
 namespace {
+
+std::string BaseName(const std::string& path) { return path.substr(path.rfind('/') + 1); }
 
 std::vector<const testing::TestInfo*> AllCases() {
   std::vector<const testing::TestInfo*> cases;
@@ -24,9 +31,11 @@ std::vector<const testing::TestInfo*> AllCases() {
   return cases;
 }
 
-// Excludes the cases of all other files. Returns a description of the problem if that would leave
-// a case that no test runs.
-std::string SelectFile(const std::string& file) {
+// Excludes the cases of all other targets. Returns a description of the problem if that would leave
+// a case that no target runs.
+std::string SelectTarget(const std::string& target) {
+  const std::map<std::string, std::string> targets =
+      absl::StrSplit(kTestsOfFiles, absl::ByAnyChar(" ="));
   std::string filter = GTEST_FLAG_GET(filter);
   if (!absl::StrContains(filter, '-')) filter += '-';
   std::set<std::string> names;
@@ -34,25 +43,25 @@ std::string SelectFile(const std::string& file) {
   for (const testing::TestInfo* test : AllCases()) {
     const std::string name = absl::StrCat(test->test_suite_name(), ".", test->name());
     if (!names.insert(name).second) return absl::StrCat("two cases have the name ", name);
-    if (!absl::EndsWith(test->file(), "_test.cc")) {
+    const auto owner = targets.find(BaseName(test->file()));
+    if (owner == targets.end()) {
       return absl::StrCat(name, " is not in the file of a test, but in ", test->file());
     }
-    const bool own = absl::EndsWith(test->file(), absl::StrCat("/", file));
+    const bool own = owner->second == target;
     found |= own;
     if (!own) absl::StrAppend(&filter, ":", name);
   }
   GTEST_FLAG_SET(filter, filter);
-  return found ? "" : absl::StrCat(file, " has no case");
+  return found ? "" : "the target has no case";
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
   testing::InitGoogleMock(&argc, argv);
-  const std::string path = argv[0];
-  const std::string name = path.substr(path.rfind('/') + 1);
+  const std::string name = BaseName(argv[0]);
   if (absl::EndsWith(name, "_test")) {
-    const std::string problem = SelectFile(name + ".cc");
+    const std::string problem = SelectTarget(name);
     if (!problem.empty()) {
       std::cerr << name << ": " << problem << "\n";
       return 1;

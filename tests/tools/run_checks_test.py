@@ -4,7 +4,6 @@
 import os
 import subprocess
 import sys
-import time
 import unittest
 
 ROOT = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..")
@@ -96,10 +95,9 @@ class ResultsTest(unittest.TestCase):
 
 class VirtualMachineStepTest(unittest.TestCase):
 
-    def outcomes(self, script, meanwhile=()):
-        """Runs the script with the list of cases as $2, and the mark of the build as $4."""
-        step = steps.Step("rdma", ["bash", "-c", script, "-"], steps.Kind.RDMA_VM,
-                          meanwhile=list(meanwhile))
+    def outcomes(self, script):
+        """Runs the script with the list of cases as $2."""
+        step = steps.Step("rdma", ["bash", "-c", script, "-"], steps.Kind.RDMA_VM)
         return [case.outcome for case in run_checks.run_step(step, Results(in_ci=True))]
 
     def test_step_without_cases_fails(self):
@@ -108,12 +106,6 @@ class VirtualMachineStepTest(unittest.TestCase):
     def test_exit_code_counts_although_cases_passed(self):
         script = """echo '[{"name": "a", "outcome": "passed"}]' > "$2"; exit 3"""
         self.assertEqual(["passed", "failed"], self.outcomes(script))
-
-    def test_build_beside_machine_ends_with_it(self):
-        started = time.monotonic()
-        script = """touch "$4"; echo '[{"name": "a", "outcome": "passed"}]' > "$2" """
-        self.assertEqual(["passed"], self.outcomes(script, meanwhile=["sleep", "200"]))
-        self.assertLess(time.monotonic() - started, 100)
 
 
 if __name__ == "__main__":

@@ -68,27 +68,9 @@ def run_bazel_test(step: Step, scratch: str, results: Results) -> list[Case]:
     return cases
 
 
-def wait_during_build(process: subprocess.Popen, build: list[str], built: str) -> Optional[int]:
-    """Waits for the process, and runs `build` from the time at which the file `built` appears."""
-    # Bazel runs one command at a time, and the process needs it until then.
-    deadline = time.monotonic() + STEP_SECONDS_MAX
-    while process.poll() is None and not os.path.exists(built) and time.monotonic() < deadline:
-        time.sleep(0.2)
-    with subprocess.Popen(build, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as builder:
-        try:
-            return wait_for(process)
-        finally:
-            end(builder)
-
-
 def run_in_vm(step: Step, scratch: str, results: Results) -> list[Case]:
     listed = os.path.join(scratch, "cases.json")
-    built = os.path.join(scratch, "built")
-    with subprocess.Popen([*step.command, "--cases", listed, "--built", built]) as process:
-        if step.meanwhile:
-            code = wait_during_build(process, step.meanwhile, built)
-        else:
-            code = wait_for(process)
+    code = run_command([*step.command, "--cases", listed])
     cases = []
     if os.path.exists(listed):
         with open(listed, encoding="utf-8") as file:

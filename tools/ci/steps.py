@@ -4,7 +4,7 @@ import enum
 import os
 import shutil
 import subprocess
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 import parts
 
@@ -30,8 +30,6 @@ class Step:
     kind: Kind = Kind.CHECK
     # Why the command cannot run on this machine, if it cannot.
     skip_reason: str = ""
-    # A build that uses an idle core until the command ends. A later step completes it.
-    meanwhile: list[str] = field(default_factory=list)
 
 
 def files_of_git(*patterns: str) -> list[str]:
@@ -111,10 +109,8 @@ def steps_of(selected: list[parts.Part]) -> list[Step]:
     if targets := parts.patterns_of(selected):
         steps.append(bazel_test("tests", "opt", targets, "--test_tag_filters=-sanitized"))
     if "rdma" in names:
+        # Runs alone, because its two machines need two cores and have real timers.
         steps.append(Step("rdma", ["tools/vm/checks.py", "--config=opt"], Kind.RDMA_VM))
-        if "asan" in names:
-            steps[-1].meanwhile = bazel("build", "asan-ubsan", ["//tests/..."], "--jobs=1",
-                                        *WITH_SANITIZERS)
     if "asan" in names:
         steps.append(bazel_test("asan", "asan-ubsan", ["//tests/..."], *WITH_SANITIZERS))
     if "tsan" in names:

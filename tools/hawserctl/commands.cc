@@ -81,9 +81,4 @@ int RunDoctor(const ToolFlags& flags, Arguments arguments) {
 
 absl::Span<const Command> Commands() { return kCommands; }
 
-int Complain(int exit_code, absl::string_view what) {
-  std::fprintf(stderr, "hawserctl: %.*s\n", static_cast<int>(what.size()), what.data());
-  return exit_code;
-}
-
 }  // namespace hawser::ctl

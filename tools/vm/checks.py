@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Builds all tests tagged "rdma-vm" and runs them in virtual machines of tools/rdma_vm.
 
-    tools/vm/checks.py [--cases FILE] [--built FILE] [--config CONFIG] [TARGET...]
+    tools/vm/checks.py [--cases FILE] [--config CONFIG] [TARGET...]
     tools/vm/checks.py --list
 
 `tools/test rdma` runs this program. The tests share two machines, which run at the same time. Tests
@@ -119,15 +119,12 @@ class TestQueue:
                 self._unavailable = reason
 
 
-def run_targets(targets: list[str], options: list[str], built: str) -> list[Case]:
-    """Builds and runs the targets. Creates the file `built`, if it has a name, after the build."""
+def run_targets(targets: list[str], options: list[str]) -> list[Case]:
+    """Builds and runs the targets."""
     on_host = tests_with("tags", "own-machine")
     # Large tests start first, so that the machines finish at about the same time.
     large = tests_with("size", "large")
     programs = build(sorted(targets, key=lambda target: target not in large), options)
-    if built:
-        with open(built, "w", encoding="utf-8"):
-            pass
     try:
         return TestQueue(programs, on_host).run()
     except guest_kernel.Unavailable as reason:
@@ -139,8 +136,6 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--cases", metavar="FILE", type=os.path.abspath,
                         help="write the result of each test case to FILE, as a JSON list")
-    parser.add_argument("--built", metavar="FILE", type=os.path.abspath,
-                        help="create FILE when Bazel is free for other commands")
     parser.add_argument("--config", help="Bazel's --config; without it, the default build is used")
     parser.add_argument("--list", action="store_true", help="only print the labels of the tests")
     parser.add_argument("targets", nargs="*", metavar="TARGET")
@@ -153,8 +148,7 @@ def main():
         if arguments.list:
             print("\n".join(targets))
             return 0
-        cases = run_targets(targets, [f"--config={arguments.config}"] if arguments.config else [],
-                            arguments.built)
+        cases = run_targets(targets, [f"--config={arguments.config}"] if arguments.config else [])
     except subprocess.CalledProcessError as failure:
         say(str(failure))
         return 1
