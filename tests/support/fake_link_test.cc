@@ -240,6 +240,7 @@ TEST_F(FakeLinkTest, FaultsApplyToEachFrameAndDial) {
   a_.Dial("b");
   Run();
   EXPECT_EQ(a_.down, "connection to b refused");
+  network_.set_faults(nullptr);
 }
 
 TEST_F(FakeLinkTest, LostDialNeverCompletes) {
@@ -251,6 +252,7 @@ TEST_F(FakeLinkTest, LostDialNeverCompletes) {
   EXPECT_FALSE(a_.up);
   EXPECT_EQ(a_.down, "");
   EXPECT_EQ(network_.connections(), 0u);
+  network_.set_faults(nullptr);
 }
 
 TEST_F(FakeLinkTest, LimitedBandwidthDelaysLaterFrames) {

@@ -218,6 +218,7 @@ TEST_F(PeerCompressionTest, DamagedFrameClosesTheLinkWithAReason) {
   Append(2, 5000);
   ASSERT_TRUE(Arrive(1));
   EXPECT_EQ(b_->raft.messages[0].data[0], Payload(2, 5000));
+  cluster_->network.set_faults(nullptr);
 }
 
 // A slow link with small frames has sent a part of a message. The next link sends it in one frame.
