@@ -97,7 +97,7 @@ void RdmaFailoverPair::Receiving::OnMessage(NodeId from, GroupId group, const Me
 
 std::unique_ptr<ContentWriter> RdmaFailoverPair::Receiving::OnSnapshot(NodeId, GroupId,
                                                                        const MessageView&) {
-  return WriteMemory(1 << 30, [this](std::string content, ContentWriter::Done done) {
+  return WriteMemory(1 << 30, [this](const std::string& content, ContentWriter::Done done) {
     snapshot_checksum = Crc32c(content);
     std::move(done)(absl::OkStatus());
   });
