@@ -145,6 +145,8 @@ std::string FormatWarnings(const Results& run) {
   std::string text;
   double foreign_cores = 0;
   for (const Summary& summary : run.summary()) {
+    // The kernel's count of busy time is too inexact for short rounds on mostly idle cores.
+    if (summary.workload().has_overview() && summary.workload().rate() > 0) continue;
     foreign_cores = std::max(foreign_cores, summary.median().foreign_cores());
   }
   if (foreign_cores > kNoisyForeignCores) {

@@ -90,6 +90,11 @@ TEST(ReportTest, TableWarnsIfOtherProgramsUsedTheCpu) {
     measurement.mutable_metrics()->set_foreign_cores(0.8);
   }
   EXPECT_THAT(FormatTables(RunOf(measurements)), HasSubstr("Other programs used up to 0.8 cores"));
+  for (Measurement& measurement : measurements) {
+    measurement.mutable_workload()->mutable_overview()->set_name("a row of the overview");
+    measurement.mutable_workload()->set_rate(10'000);
+  }
+  EXPECT_THAT(FormatWarnings(RunOf(measurements)), Not(HasSubstr("Other programs used")));
 }
 
 TEST(ReportTest, PlacementSpinReportListsContestantsThatBlock) {
