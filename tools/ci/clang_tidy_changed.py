@@ -46,8 +46,14 @@ def main() -> int:
         print("clang-tidy leaves out (see --files_max)", *left_out)
     print("clang-tidy checks", *files, flush=True)
     # Sources that no rule compiles, such as those that need NuRaft, are left out.
-    rules = output_of("bazel", "query", "--keep_going", "--noshow_progress",
-                      f"kind('cc_.* rule', same_pkg_direct_rdeps(set({' '.join(files)})))")
+    query = subprocess.run(
+        ["bazel", "query", "--keep_going", "--noshow_progress",
+         f"kind('cc_.* rule', same_pkg_direct_rdeps(set({' '.join(files)})))"],
+        check=False, stdout=subprocess.PIPE, text=True)
+    # The exit code is 3 if Bazel does not know a file, such as one that only CMake compiles.
+    if query.returncode not in (0, 3):
+        return query.returncode
+    rules = query.stdout.split()
     groups = ",".join("clang_tidy:" + path for path in files)
     return subprocess.run([
         "bazel", "build", "--config=clang", "--define=joined=no", f"--output_groups={groups}",
