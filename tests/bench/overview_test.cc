@@ -66,8 +66,9 @@ TEST(OverviewTest, RowsHaveClosedLoopsOnOneCoreAndOpenLoopsOnTwo) {
     absl::StrAppend(&text, ", ", first.entries_per_message(), " per append, follower on core ",
                     row.cluster.cores.at(1).at(0), first.overview().loop_appends() ? ", loop" : "",
                     ":");
-    for (const Workload& workload : row.workloads)
+    for (const Workload& workload : row.workloads) {
       absl::StrAppend(&text, " ", workload.contestant());
+    }
     rows.push_back(text);
   }
   EXPECT_THAT(
@@ -141,8 +142,9 @@ TEST(OverviewTest, ReportNamesTheLoadAndOtherCommandsInAtMost100Columns) {
   EXPECT_THAT(text, HasSubstr("At 10,000 entries per second"));
   EXPECT_THAT(text, HasSubstr("tools/benchmark --full"));
   EXPECT_THAT(text, HasSubstr("tools/benchmark_rdma"));
-  for (const absl::string_view line : absl::StrSplit(text, '\n'))
+  for (const absl::string_view line : absl::StrSplit(text, '\n')) {
     EXPECT_LE(line.size(), 100U) << line;
+  }
 }
 
 }  // namespace

@@ -45,7 +45,7 @@ const Tally& Of(const std::array<Tally, kLossReasonCount>& by_reason, LossReason
 
 }  // namespace
 
-void Oracle::Fail(std::string text) {
+void Oracle::Fail(const std::string& text) {
   trace_->Line("BROKEN: ", text);
   if (failure_.empty()) failure_ = absl::StrCat("at ", trace_->now_ms(), " ms: ", text);
 }
@@ -125,9 +125,10 @@ void Oracle::Release(void* argument) {
 void Oracle::OnSent(SimMessage* message, SendResult result, int64_t now_ns) {
   message->sent_ns = now_ns;
   message->accepted = result == SendResult::kAccepted;
-  if (trace_->on())
+  if (trace_->on()) {
     trace_->Line("send ", Name(*message), ", ", message->payload_bytes,
                  " bytes: ", SendResultName(result));
+  }
   if (!message->accepted) {
     ++counts_.refused;
     if (message->released) {

@@ -104,7 +104,7 @@ class Oracle {
 
   bool failed() const { return !failure_.empty(); }
   const std::string& failure() const { return failure_; }
-  void Fail(std::string text);
+  void Fail(const std::string& text);
   // Allows that messages are lost with a link, even if the network delivers everything.
   void AllowLinkLosses() { path_delivers_ = false; }
 

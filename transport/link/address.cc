@@ -95,11 +95,13 @@ absl::StatusOr<Address> ParseAddress(absl::string_view text) {
     }
     return address;
   }
-  if (const std::string problem = ProblemOf(host); !problem.empty())
+  if (const std::string problem = ProblemOf(host); !problem.empty()) {
     return BadAddress(text, problem);
+  }
   address.host = std::string(host);
-  if (!NormalizeIpv4(&address.host))
+  if (!NormalizeIpv4(&address.host)) {
     return BadAddress(text, "the host is not a valid IPv4 address");
+  }
   return address;
 }
 
