@@ -146,6 +146,11 @@ class SetupTest(unittest.TestCase):
         self.assertLessEqual({"bazel-bootstrap", "libraft-dev", "chromium"}, set(packages))
         self.assertFalse({"clang", "golang-go", "qemu-system-x86"} & set(packages))
 
+    def test_argument_after_tests_is_refused(self):
+        code, output = self.run_setup("--tests", "go")
+        self.assertEqual(1, code)
+        self.assertIn("unknown argument go", output)
+
     def test_unknown_group_is_refused(self):
         code, output = self.run_setup("--for", "cobol")
         self.assertEqual(1, code)
