@@ -20,7 +20,7 @@ ALLOWED = (
     Skip("tests", "//tests/packaging:bazel_module_test *", "Debian has no Bazel 7 or later; *"),
     Skip("tests", "//tests/packaging:bazel_module_test *", "downloads libraries; *"),
 
-    # The alert for lost RDMA needs Prometheus in the virtual machine, which is started by hand.
+    # The alert for lost RDMA needs Prometheus in the virtual machine, and no part runs it there.
     # tests/operating/alerts_test.yml checks the rule of this alert with given values.
     Skip("tests", "//tests/operating:prometheus_test", "OK (skipped=1)"),
 
