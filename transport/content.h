@@ -13,6 +13,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "absl/time/time.h"
 #include "transport/call.h"
 #include "transport/ownership.h"
 
@@ -78,6 +79,18 @@ class ContentWriter {
 struct CallContent {
   std::unique_ptr<ContentReader> sent;      // Null if this node sends no content.
   std::unique_ptr<ContentWriter> received;  // Null if this node accepts no content.
+};
+
+// Limits the time for which a call or snapshot of this node makes no progress. When a limit has
+// passed, the call ends with CallStatus::kDeadlineExceeded.
+struct ContentTimeouts {
+  // The longest time in which no content is taken by either node, for whatever reason. Progress
+  // is counted in steps of up to 120 KiB. The receiver of a CallWithContent also stops waiting for
+  // content if it hears nothing of the call for this time.
+  absl::Duration stall = absl::InfiniteDuration();
+  // Replaces `stall` from when the peer has taken all content of this node, until the call ends or
+  // content of the peer arrives. This is the time in which a snapshot is installed.
+  absl::Duration finish = absl::InfiniteDuration();
 };
 
 // Handles the calls with content to one endpoint, on the thread of the event loop. Returns a writer

@@ -29,6 +29,8 @@ namespace {
 
 // Large segments need few changes between the executor and the event loop.
 constexpr size_t kSegmentBytes = 1024 * 1024;
+// How often a reader that waits for more bytes checks whether the receiver waits as well.
+constexpr int kTakenLookMs = 20;
 
 // Memory for segments. Belongs to the reader and to the segment that uses it.
 class Buffer {
@@ -119,17 +121,18 @@ class InputReader final : public ContentReader {
     buffers_.push_back(new Buffer);
     return buffers_.back();
   }
-  // Fills `out`, except at the end of the content. Returns the number of bytes.
+  // Fills `out`, except at the end of the content or if the receiver would wait for a slow stream.
+  // Returns the number of bytes.
   absl::StatusOr<size_t> Fill(char* out, size_t size) {
     size_t count = 0;
-    while (count < size) {
+    bool ended = false;
+    while (count < size && !ended && (count == 0 || is_file_ || AwaitMore())) {
       const ssize_t more = ReadOnce(out + count, size - count);
       if (more < 0) return Error("read");
-      if (more == 0) break;
+      ended = more == 0;
       count += static_cast<size_t>(more);
     }
     read_ += count;
-    const bool ended = count < size;
     if (absl::Status checked = is_file_ ? CheckUnchanged() : absl::OkStatus(); !checked.ok()) {
       return checked;
     }
@@ -177,6 +180,17 @@ class InputReader final : public ContentReader {
     if (!ended_ && TEMP_FAILURE_RETRY(poll(events, 2, -1)) < 0) return false;
     errno = ECANCELED;
     return !ended_;
+  }
+  // Waits until the stream is readable. Returns false if it is not, and the receiver has taken all
+  // earlier segments. Only one short segment is therefore under way, which limits the buffers.
+  bool AwaitMore() {
+    pollfd events[] = {{fd_, POLLIN, 0}, {ended_event_, POLLIN, 0}};
+    while (true) {
+      const bool all_taken = std::all_of(buffers_.begin(), buffers_.end(),
+                                         [](const Buffer* buffer) { return buffer->is_free(); });
+      if (ended_ || poll(events, 2, all_taken ? 0 : kTakenLookMs) != 0) return true;
+      if (all_taken) return false;
+    }
   }
   // Returns an error if the file was written since the first read.
   absl::Status CheckUnchanged() const {

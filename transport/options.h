@@ -176,6 +176,18 @@ struct Options {
   // about them (docs/security.md).
   Compression compression = Compression::kOff;
 
+  // For applications that add peers when they need them, and never remove them. A peer that nothing
+  // has used for this time becomes idle if it is not connected: it is not dialed, and not part of
+  // the status. A connected peer becomes idle after half of provisional_peer_ms if that is longer,
+  // and its links are closed with CloseReason::kDrained. The next message or call, or a connection
+  // from the peer, makes it active again. A node that begins to send therefore needs the address
+  // of the other one. AddPeer ignores peers_max with this option. 0 means never.
+  uint32_t peer_idle_ms = 0;
+
+  // Any number that the peers can read (Transport::ApplicationVersionOf). During a rolling upgrade,
+  // it shows which messages the application of this node understands.
+  uint32_t application_version = 0;
+
   bool tls() const { return !tls_certificate_file.empty(); }
   // Returns rdma_security, or the value that applies if it is not set.
   RdmaSecurity rdma_security_or_default() const {

@@ -215,6 +215,10 @@ absl::Status Transport::PinLink(NodeId node, LinkKind link) {
 
 absl::Status Transport::MeasureLinks(NodeId node) { return impl_->node.MeasureLinks(node); }
 
+uint32_t Transport::ApplicationVersionOf(NodeId node) const {
+  return impl_->node.ApplicationVersionOf(node);
+}
+
 SendResult Transport::Send(NodeId node, GroupId group, const MessageView& message, Hold hold) {
   return impl_->node.Send(node, group, message, hold);
 }
@@ -240,16 +244,16 @@ CallId Transport::CallAppend(NodeId node, GroupId group, const MessageView& mess
 
 CallId Transport::SendSnapshot(NodeId node, GroupId group, const MessageView& message,
                                std::unique_ptr<ContentReader> content, absl::Time deadline,
-                               CallDone done) {
+                               CallDone done, ContentTimeouts timeouts) {
   return impl_->node.SendSnapshot(node, group, message, std::move(content), ToMonotonicNs(deadline),
-                                  std::move(done));
+                                  std::move(done), timeouts);
 }
 
 CallId Transport::CallWithContent(NodeId node, absl::string_view endpoint,
                                   absl::string_view request, CallContent content,
-                                  absl::Time deadline, CallDone done) {
+                                  absl::Time deadline, CallDone done, ContentTimeouts timeouts) {
   return impl_->node.CallWithContent(node, endpoint, request, std::move(content),
-                                     ToMonotonicNs(deadline), std::move(done));
+                                     ToMonotonicNs(deadline), std::move(done), timeouts);
 }
 
 void Transport::Cancel(CallId call) { impl_->node.Cancel(call); }
@@ -293,6 +297,10 @@ absl::StatusOr<std::unique_ptr<MemoryRegistration>> Transport::RegisterMemory(
 int Transport::Poll(absl::Time deadline) {
   if (impl_->options.loop_mode != LoopMode::kPoll) return -1;
   return impl_->node.Turn(ToMonotonicNs(deadline));
+}
+
+bool Transport::PollOnce() {
+  return impl_->options.loop_mode == LoopMode::kPoll && impl_->node.TurnOnce();
 }
 
 bool Transport::SendTogether(absl::FunctionRef<void()> send) {

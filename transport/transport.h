@@ -132,6 +132,10 @@ class Transport {
   // Errors: NotFound, FailedPrecondition (the transport has stopped).
   absl::Status MeasureLinks(NodeId node);
 
+  // Returns Options::application_version of `node`, or 0 if it is not connected. Takes no lock. The
+  // result changes only with a call of RaftHandler::OnPeerChange, and before that call.
+  uint32_t ApplicationVersionOf(NodeId node) const;
+
   // --- Messages ---
 
   // Sends a message of `group` to `node`. Never blocks and never throws. Allocates no memory in the
@@ -182,8 +186,8 @@ class Transport {
   // node keeps more than a few MiB of it. If the link is lost, the transfer continues with the next
   // link where it has stopped. It ends with kUnavailable if the process of `node` has ended, or if
   // the nodes were not connected for a minute (kNotSent if the transfer has not started by then).
-  // A slow reader or writer does not end it. `done` runs exactly once. Up to 64 transfers to each
-  // node can run at the same time.
+  // A slow reader or writer ends it only through `timeouts`. `done` runs exactly once. Up to 64
+  // transfers to each node can run at the same time.
 
   // Sends a MsgSnap without data, and its data as `content`. RaftHandler::OnSnapshot of `node`
   // handles it.
@@ -193,13 +197,15 @@ class Transport {
   // the new snapshot is the same, it continues where the earlier one has ended. Two snapshots are
   // the same if all fields of their messages except `from` and `term` are equal.
   CallId SendSnapshot(NodeId node, GroupId group, const MessageView& message,
-                      std::unique_ptr<ContentReader> content, absl::Time deadline, CallDone done);
+                      std::unique_ptr<ContentReader> content, absl::Time deadline, CallDone done,
+                      ContentTimeouts timeouts = {});
 
   // Calls `endpoint` of `node`, which must have been registered with RegisterContentEndpoint.
   // `content` contains what this node sends and where it writes what it receives. Both can be
   // missing, as the endpoint expects it. `request` has at most 3 KiB.
   CallId CallWithContent(NodeId node, absl::string_view endpoint, absl::string_view request,
-                         CallContent content, absl::Time deadline, CallDone done);
+                         CallContent content, absl::Time deadline, CallDone done,
+                         ContentTimeouts timeouts = {});
 
   // Handles calls with content to `endpoint` from the nodes that `options` allows. The executor in
   // `options` must be empty. Must be called before Start. Errors are those of RegisterEndpoint.
@@ -234,6 +240,11 @@ class Transport {
   // Different threads can call Poll, one at a time. Returns -1 without doing anything if another
   // thread is inside Poll, or in LoopMode::kThread.
   int Poll(absl::Time deadline);
+
+  // Like Poll without waiting, for applications that watch WaitFd. Returns true if work may be
+  // left: then call it again, because WaitFd need not become readable. After false, new work causes
+  // a new event, also in an edge-triggered event loop. Finding that out needs no system call.
+  bool PollOnce();
 
   // Calls `send`, which can call Send any number of times, and sends these messages before it
   // returns, instead of in the next Poll. Returns false without calling `send` if another thread

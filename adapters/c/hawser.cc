@@ -135,6 +135,26 @@ int hawser_send_snapshot_bytes(hawser_node* node, const void* record, int fd, ui
   return SendSnapshot(node, record, fd, bytes);
 }
 
+int hawser_call_with_content(hawser_node* handle, void* record, int fd, int64_t bytes,
+                             uint32_t stall_ms) {
+  const NodeUse node(handle);
+  auto* const call = static_cast<char*>(record);
+  uint16_t result = call == nullptr ? HAWSER_MALFORMED : HAWSER_STOPPED;
+  if (call != nullptr && node.valid()) {
+    const auto size = bytes < 0 ? std::nullopt : std::optional<uint64_t>(bytes);
+    result = node->CallWithContent(call, fd, size, stall_ms);
+  } else if (fd >= 0) {
+    close(fd);
+  }
+  if (call != nullptr) std::memcpy(call + offsetof(hawser_record, result), &result, sizeof(result));
+  return result;
+}
+
+int hawser_open_content(hawser_node* handle, uint64_t id) {
+  const NodeUse node(handle);
+  return node.valid() ? node->OpenContent(id) : -1;
+}
+
 int64_t hawser_receive(hawser_node* handle, void* buffer, size_t bytes, int timeout_ms) {
   const NodeUse node(handle);
   if (!node.valid()) return HAWSER_END;
@@ -146,6 +166,13 @@ int64_t hawser_borrow(hawser_node* handle, const void** records, int timeout_ms)
   const NodeUse node(handle);
   if (!node.valid()) return HAWSER_END;
   return node->Borrow(records, timeout_ms);
+}
+
+int64_t hawser_turn(hawser_node* handle, const void** records, int* more) {
+  if (records == nullptr || more == nullptr) return HAWSER_INVALID;
+  *more = 0;
+  const NodeUse node(handle);
+  return node.valid() ? node->Turn(records, more) : int64_t{HAWSER_END};
 }
 
 void hawser_wake(hawser_node* handle) {

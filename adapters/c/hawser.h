@@ -52,6 +52,38 @@ enum {
                                 * snapshots of `group` to `node` if `id` is 0. */
   HAWSER_LOG = 12,             /* A log line, if the option log_records is true. `messages` is the
                                 * level: 0 is information, 1 a warning, 2 an error. */
+  HAWSER_HELD_MESSAGE = 13,    /* Only for hawser_send: see HAWSER_AT_ADDRESS. */
+  HAWSER_RELEASED = 14,        /* The HAWSER_HELD_MESSAGE whose tag is `messages` is released. */
+  HAWSER_CONTENT_CALL = 15,    /* Like HAWSER_CALL, with content: see hawser_open_content. Only if
+                                * the option content_endpoints is set. */
+};
+
+/* Added to the type of an entry whose data is not in the record. The hawser_entry is followed by
+ * the address of the data, as a uint64_t. This saves copies of entries of about 16 KiB and more.
+ *
+ * Sending: a HAWSER_HELD_MESSAGE is a hawser_message that can have such entries, and ends with any
+ * uint64_t as a tag. The record itself is copied. If it is accepted, the data at the addresses must
+ * not change until HAWSER_RELEASED with the tag, which comes exactly once and before HAWSER_END.
+ *
+ * Receiving: only hawser_turn returns such entries. The data is valid as long as the record. */
+enum { HAWSER_AT_ADDRESS = 0x40000000 };
+
+/* Why a node is disconnected or refuses to connect. transport/close_reason.h has all numbers. */
+enum {
+  HAWSER_REASON_LOCAL_STOP = 1,       /* This node has stopped. */
+  HAWSER_REASON_PEER_STOP = 2,        /* The peer has stopped. */
+  HAWSER_REASON_PEER_REMOVED = 3,     /* This node was removed from the cluster for good. */
+  HAWSER_REASON_WRONG_CLUSTER = 4,    /* The two nodes have different cluster ids. */
+  HAWSER_REASON_WRONG_NODE = 5,       /* Another node responds at the address. */
+  HAWSER_REASON_UNKNOWN_PEER = 6,     /* One node is not a peer of the other one. */
+  HAWSER_REASON_OWN_ID = 7,           /* The two nodes have the same id. */
+  HAWSER_REASON_DUPLICATE_NODE = 8,   /* Another process with the same node id is running. */
+  HAWSER_REASON_VERSION_MISMATCH = 9, /* A wire version or a required feature is missing. */
+  HAWSER_REASON_LINK_ERROR = 21,      /* The network or the other process has failed. */
+  HAWSER_REASON_PEER_SILENT = 22,     /* Nothing has arrived for too long. */
+  HAWSER_REASON_UNAUTHENTICATED = 27, /* A node has not proven its identity. */
+  HAWSER_REASON_RESTARTED = 30,       /* The peer was restarted. */
+  HAWSER_REASON_DRAINED = 31,         /* The stream was drained, or was idle (peer_idle_ms). */
 };
 
 /* The results of a message that was sent. */
@@ -88,7 +120,13 @@ enum {
  * Urgent calls overtake the others. Bulk calls are for large requests that are not urgent. */
 enum { HAWSER_LANE_NORMAL = 0, HAWSER_LANE_URGENT = 1, HAWSER_LANE_BULK = 2 };
 
-/* The beginning of each record. All numbers have the byte order of the machine. */
+/* The beginning of each record. All numbers have the byte order of the machine.
+ *
+ * In a record that is received, `result` is the reason that the text has in words, or 0:
+ * - HAWSER_DISCONNECTED and HAWSER_REFUSED: HAWSER_REASON_PEER_STOP, ...
+ * - HAWSER_UNREACHABLE for hawser_send_snapshot: HAWSER_CALL_CANCELLED, ...
+ * - HAWSER_RESPONSE with HAWSER_CALL_NOT_SENT, if a message would have been refused as well:
+ *   HAWSER_UNKNOWN_PEER, HAWSER_QUEUE_BYTES, ... */
 typedef struct hawser_record {
   uint32_t bytes;  /* The size of the whole record, a multiple of 8. */
   uint16_t kind;   /* HAWSER_MESSAGE, ... */
@@ -147,7 +185,8 @@ typedef struct hawser_call {
  * bytes. */
 typedef struct hawser_event {
   hawser_record record;
-  uint64_t messages; /* HAWSER_UNREACHABLE: the number of lost messages. Can be 0. */
+  uint64_t messages; /* HAWSER_UNREACHABLE: the number of lost messages. Can be 0.
+                      * HAWSER_CONNECTED: the option application_version of the peer. */
   uint32_t snapshot; /* HAWSER_UNREACHABLE: 1 if a MsgSnap was lost. */
   uint32_t text_bytes;
 } hawser_event;
@@ -219,6 +258,36 @@ int hawser_send_snapshot_bytes(hawser_node* node, const void* record, int fd, ui
  * hawser_send_snapshot_bytes for a pipe if the size is known. */
 int hawser_send_snapshot(hawser_node* node, const void* record, int fd);
 
+/* Makes the HAWSER_CALL in `record`, with everything that can be read from `fd` as its content.
+ * `fd` is a file, a pipe or a socket, and is closed in any case. If `bytes` is not negative, the
+ * call fails unless the content has exactly this size. If the source fails, send a HAWSER_CANCEL
+ * before closing the pipe, whose end is the end of the content.
+ *
+ * Writes `id` and `result` into the record like hawser_send, and returns `result`. After
+ * HAWSER_ACCEPTED, exactly one HAWSER_RESPONSE follows, with what the program of the peer responds.
+ * Other messages overtake the content, and it continues after a lost link.
+ *
+ * The call ends with HAWSER_CALL_DEADLINE_EXCEEDED if no content has moved for `stall_ms`, whether
+ * because of the source, the network or the reader, or if there is no response `timeout_ms` after
+ * the peer has all content. 0 means no limit, except that the peer can be away for only a minute.
+ *
+ * If the endpoint is not among the content_endpoints of the peer, or the request has over 1 MiB,
+ * the content goes through a file in the peer's snapshot_directory. Only one such call to the peer
+ * can be made at a time. */
+int hawser_call_with_content(hawser_node* node, void* record, int fd, int64_t bytes,
+                             uint32_t stall_ms);
+
+/* Returns a descriptor from which the content of the HAWSER_CONTENT_CALL `id` can be read while it
+ * arrives. The program closes it. Returns -1 if there is no such call, or if it was opened before.
+ *
+ * `read` returns 0 only after the whole content with the right checksum. If the call is cancelled
+ * or its caller has gone, one `read` fails with ECONNRESET instead; do not read further. Respond
+ * with up to 1 MiB when the content is installed, or earlier to end the call without the rest.
+ *
+ * The descriptor is a socket that blocks, or a file without a name if the content went through a
+ * file. */
+int hawser_open_content(hawser_node* node, uint64_t id);
+
 /* What hawser_receive and hawser_borrow return instead of a number of bytes. */
 enum {
   HAWSER_END = -1,     /* The node has stopped, and there are no more records. */
@@ -238,6 +307,11 @@ int64_t hawser_receive(hawser_node* node, void* buffer, size_t bytes, int timeou
 /* Like hawser_receive, but stores a pointer to memory of the library in `records`. The records are
  * valid until the next call of one of the two functions. */
 int64_t hawser_borrow(hawser_node* node, const void** records, int timeout_ms);
+
+/* Like hawser_borrow with a timeout of 0, for programs that wait for hawser_descriptor. Sets
+ * `*more` to 1 if the program must call it again before it waits, and to 0 if new work causes a new
+ * event. That needs no system call. Large entries are not copied (HAWSER_AT_ADDRESS). */
+int64_t hawser_turn(hawser_node* node, const void** records, int* more);
 
 /* Makes the current or the next hawser_receive or hawser_borrow return without waiting. */
 void hawser_wake(hawser_node* node);

@@ -23,6 +23,12 @@ absl::Time DeadlineOf(int timeout_ms) {
   return timeout_ms < 0 ? absl::InfiniteFuture() : absl::Now() + absl::Milliseconds(timeout_ms);
 }
 
+size_t HeldBytes(const std::vector<Lease>& leases) {
+  size_t bytes = 0;
+  for (const Lease& lease : leases) bytes += lease.held_bytes();
+  return bytes;
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<CNode>> CNode::Create(absl::string_view options) {
@@ -39,6 +45,7 @@ absl::Status CNode::Start(const NodeOptions& options) {
         writer_.StoreSnapshots(options.snapshot_directory, snapshot_writes_.executor());
     if (!status.ok()) return status;
   }
+  lent_bytes_max_ = options.transport.leased_bytes_max / 4;
   Options transport_options = options.transport;
   transport_options.loop_mode = LoopMode::kPoll;
   if (options.log_records) {
@@ -49,7 +56,8 @@ absl::Status CNode::Start(const NodeOptions& options) {
   if (!transport.ok()) return transport.status();
   transport_ = *std::move(transport);
   writer_.SetWake([this] { transport_->Wake(); });
-  writer_.SetReject([this] { transport_->RejectMessage(); });
+  writer_.SetTransport(transport_.get());
+  content_caller_.emplace(transport_.get(), options.transport.node_id);
   if (absl::Status status = RegisterEndpoints(options); !status.ok()) return status;
   if (absl::Status status = transport_->Start(); !status.ok() || !options.has_admin) return status;
   absl::StatusOr<std::unique_ptr<admin::AdminServer>> admin =
@@ -139,7 +147,7 @@ int64_t CNode::Receive(char* buffer, size_t bytes, int timeout_ms) {
   if (receiving_.exchange(true)) return HAWSER_BUSY;
   int64_t result = 0;
   if (EnterLoop(timeout_ms)) {
-    borrowed_.Clear();
+    EndBorrowing();
     writer_.WriteTo(buffer, buffer == nullptr ? 0 : bytes);
     RunUntilRecord(timeout_ms);
     result = writer_.EndWriting();
@@ -155,17 +163,45 @@ int64_t CNode::Borrow(const void** records, int timeout_ms) {
   if (receiving_.exchange(true)) return HAWSER_BUSY;
   int64_t result = 0;
   if (EnterLoop(timeout_ms)) {
-    // The memory of large records must not stay while the call waits.
-    borrowed_.Clear();
+    EndBorrowing();
     RunUntilRecord(timeout_ms);
-    writer_.TakeKept(&borrowed_);
-    *records = borrowed_.data();
-    result = static_cast<int64_t>(borrowed_.size());
-    if (result == 0 && stopped_) result = HAWSER_END;
+    result = Lend(records);
     loop_mu_.Unlock();
   }
   receiving_ = false;
   return result;
+}
+
+int64_t CNode::Turn(const void** records, int* more) {
+  if (receiving_.exchange(true)) return HAWSER_BUSY;
+  int64_t result = 0;
+  if (EnterLoop(/*timeout_ms=*/0)) {
+    EndBorrowing();
+    writer_.LendTo(&lent_);
+    const bool due = !stopping_ && transport_->PollOnce();
+    writer_.LendTo(nullptr);
+    ReleaseIdleBlocks(kIdleBlockNs);
+    woken_ = false;
+    writer_.AddWhatWaited();
+    result = Lend(records);
+    // After the last records, HAWSER_END follows without an event.
+    *more = due || (stopping_ && result > 0) || HeldBytes(lent_) > lent_bytes_max_ ? 1 : 0;
+    loop_mu_.Unlock();
+  }
+  receiving_ = false;
+  return result;
+}
+
+void CNode::EndBorrowing() {
+  borrowed_.Clear();
+  lent_.clear();
+}
+
+int64_t CNode::Lend(const void** records) {
+  writer_.TakeKept(&borrowed_);
+  *records = borrowed_.data();
+  if (borrowed_.size() == 0 && stopped_) return HAWSER_END;
+  return static_cast<int64_t>(borrowed_.size());
 }
 
 void CNode::Wake() {

@@ -9,12 +9,15 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
+#include "adapters/c/content_caller.h"
+#include "adapters/c/content_server.h"
 #include "adapters/c/open_calls.h"
 #include "adapters/c/options.h"
 #include "adapters/c/record_buffer.h"
@@ -45,8 +48,11 @@ class CNode {
   void Stop(absl::Duration patience);
   int64_t Send(char* records, size_t bytes);
   int SendSnapshot(const void* record, int fd, std::optional<uint64_t> bytes);
+  uint16_t CallWithContent(char* record, int fd, std::optional<uint64_t> bytes, uint32_t stall_ms);
+  int OpenContent(uint64_t id) { return open_calls_.ReleaseContent(id); }
   int64_t Receive(char* buffer, size_t bytes, int timeout_ms);
   int64_t Borrow(const void** records, int timeout_ms);
+  int64_t Turn(const void** records, int* more);
   void Wake();
   int Descriptor();
 
@@ -64,6 +70,10 @@ class CNode {
   // another thread stops the node, which can take long.
   bool EnterLoop(int timeout_ms)
       ABSL_EXCLUSIVE_TRYLOCK_FUNCTION(true, loop_mu_) ABSL_NO_THREAD_SAFETY_ANALYSIS;
+  // Frees the records of the last call. Their memory must not stay while the next call waits.
+  void EndBorrowing() ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
+  // Passes all records to the application. Returns their size, or HAWSER_END.
+  int64_t Lend(const void** records) ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
   // Runs the event loop until there is a record, until Wake, or until the time has passed.
   void RunUntilRecord(int timeout_ms) ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
   // Waits until another thread has stopped the node, at most until `deadline`.
@@ -85,8 +95,13 @@ class CNode {
   CondVar stop_ended_;  // Used with loop_mu_.
   RecordWriter writer_;
   RecordBuffer borrowed_ ABSL_GUARDED_BY(loop_mu_);
+  std::vector<Lease> lent_ ABSL_GUARDED_BY(loop_mu_);  // Keeps the entries of borrowed_.
+  // If lent_ keeps more, the next turn must not wait for an event, because peers may need credit.
+  uint64_t lent_bytes_max_ = 0;
   OpenCalls open_calls_;
-  std::atomic<bool> receiving_{false};  // True if a thread is inside Receive or Borrow.
+  ContentServer content_server_{&open_calls_, &writer_};
+  std::optional<ContentCaller> content_caller_;  // Set by Start.
+  std::atomic<bool> receiving_{false};           // True if a thread is inside Receive or Borrow.
   std::atomic<bool> woken_{false};
   std::atomic<bool> stopping_{false};               // True if Stop was called.
   std::atomic<bool> stopped_{false};                // True if Stop has done its work.

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "adapters/c/content_protocol.h"
 #include "adapters/c/node.h"
 #include "transport/content_io.h"
 
@@ -14,6 +15,7 @@ namespace {
 
 static_assert(HAWSER_MALFORMED == static_cast<int>(SendResult::kMalformed), "the same numbers");
 static_assert(HAWSER_CALL_NOT_SENT == static_cast<int>(CallStatus::kNotSent), "the same numbers");
+static_assert(HAWSER_REASON_DRAINED == static_cast<int>(CloseReason::kDrained), "the same numbers");
 static_assert(sizeof(hawser_message) == 112 && sizeof(hawser_event) == 40 &&
                   sizeof(hawser_call) == 64,
               "no padding");
@@ -38,10 +40,56 @@ bool ReadLane(uint32_t number, Lane* lane) {
   }
 }
 
-// Writes a part of a record, which need not be aligned.
+// Returns a timeout of the C interface, where 0 means no limit.
+absl::Duration LimitOf(uint32_t ms) {
+  return ms == 0 ? absl::InfiniteDuration() : absl::Milliseconds(ms);
+}
+
+// Write and read a part of a record, which need not be aligned.
 template <typename T>
 void Store(const T& value, char* out) {
   std::memcpy(out, &value, sizeof(value));
+}
+
+template <typename T>
+T Load(const char* in) {
+  T value;
+  std::memcpy(&value, in, sizeof(value));
+  return value;
+}
+
+// A HAWSER_HELD_MESSAGE that the transport uses.
+struct HeldMessage {
+  // Implements Hold::release, which runs inside the event loop.
+  static void Release(void* argument) {
+    const std::unique_ptr<HeldMessage> held(static_cast<HeldMessage*>(argument));
+    held->writer->Add(
+        EventRecord(HAWSER_RELEASED, held->header.node, held->header.group, held->tag, false, ""));
+  }
+
+  RecordWriter* writer = nullptr;
+  hawser_record header = {};
+  uint64_t tag = 0;
+  RecordBuffer record;  // A copy without the tag.
+};
+
+// Sends a HAWSER_HELD_MESSAGE, whose release `writer` reports. Returns the result of the record.
+uint16_t SendHeld(absl::string_view record, RecordReader* reader, RecordWriter* writer,
+                  Transport* transport) {
+  const auto header = Load<hawser_record>(record.data());
+  const size_t message_bytes = record.size() - sizeof(uint64_t);
+  auto held = std::make_unique<HeldMessage>();
+  held->writer = writer;
+  held->header = header;
+  held->tag = Load<uint64_t>(record.data() + message_bytes);
+  char* const copy = held->record.Extend(message_bytes);
+  if (copy == nullptr) return HAWSER_QUEUE_BYTES;
+  std::memcpy(copy, record.data(), message_bytes);
+  if (!reader->Read({copy, message_bytes}, EntryData::kAtAddress)) return HAWSER_MALFORMED;
+  const Hold hold = {&HeldMessage::Release, held.release()};
+  const SendResult result = transport->Send(header.node, header.group, reader->message(), hold);
+  if (result != SendResult::kAccepted) held.reset(static_cast<HeldMessage*>(hold.argument));
+  return static_cast<uint16_t>(result);
 }
 
 }  // namespace
@@ -85,6 +133,7 @@ uint16_t CNode::SendRecord(absl::string_view record, RecordReader* reader) {
     if (!reader->Read(record)) return HAWSER_MALFORMED;
     return static_cast<uint16_t>(transport_->Send(header.node, header.group, reader->message()));
   }
+  if (header.kind == HAWSER_HELD_MESSAGE) return SendHeld(record, reader, &writer_, transport());
   CallView call;
   if (header.kind < HAWSER_CALL || header.kind > HAWSER_CANCEL || !ReadCall(record, &call)) {
     return HAWSER_MALFORMED;
@@ -110,21 +159,14 @@ uint16_t CNode::SendCall(CallView* call) {
                                   ? absl::InfiniteFuture()
                                   : absl::Now() + absl::Milliseconds(header.timeout_ms);
   const auto done = [this, node = header.record.node, tag = header.tag](const CallResult& result) {
-    CallView response;
-    response.header.record.kind = HAWSER_RESPONSE;
-    response.header.record.node = node;
-    response.header.tag = tag;
-    response.header.status = static_cast<uint32_t>(result.status);
-    response.data = result.status == CallStatus::kOk ? result.response : result.text;
+    CallView response = ResponseOf(node, tag, result);
     // A call that was not sent can end on any thread.
     if (result.status != CallStatus::kNotSent && writer_.AddCall(response)) return;
     if (result.status == CallStatus::kOk) {
       response.header.status = HAWSER_CALL_UNAVAILABLE;
       response.data = "the call was executed, but there is no memory for its response";
     }
-    std::string record(RecordBytes(response), '\0');
-    WriteRecord(response, record.data());
-    writer_.AddLater(std::move(record));
+    writer_.AddLater(CallRecord(response));
   };
   call->header.id =
       transport_->Call(header.record.node, call->endpoint, call->data, deadline, done, lane);
@@ -145,7 +187,10 @@ uint16_t CNode::SendResponse(const CallView& response) {
 }
 
 void CNode::Cancel(const CallView& cancellation) {
-  if (cancellation.header.id != 0) return transport_->Cancel(cancellation.header.id);
+  if (const CallId id = cancellation.header.id; id != 0) {
+    if (!content_caller_->Cancel(id)) transport_->Cancel(id);
+    return;
+  }
   const hawser_record& record = cancellation.header.record;
   for (const CallId call : open_calls_.SnapshotsTo(record.node, record.group)) {
     transport_->Cancel(call);
@@ -156,6 +201,7 @@ absl::Status CNode::RegisterEndpoints(const NodeOptions& options) {
   EndpointOptions endpoint_options;
   endpoint_options.provisional = true;
   for (const std::string& name : options.endpoints) {
+    if (options.takes_content && name == kFileCallEndpoint) continue;
     const auto handle = [this, name](const Caller& caller, absl::string_view request,
                                      const Lease& /*lease*/, CallResponder responder) {
       // The program could not respond before the node has stopped.
@@ -176,7 +222,32 @@ absl::Status CNode::RegisterEndpoints(const NodeOptions& options) {
     absl::Status status = transport_->RegisterEndpoint(name, handle, endpoint_options);
     if (!status.ok()) return status;
   }
-  return absl::OkStatus();
+  return options.takes_content ? content_server_.Register(options, transport_.get())
+                               : absl::OkStatus();
+}
+
+uint16_t CNode::CallWithContent(char* record, int fd, std::optional<uint64_t> bytes,
+                                uint32_t stall_ms) {
+  CallView call;
+  const auto header = Load<hawser_record>(record);
+  const bool valid = fd >= 0 && header.kind == HAWSER_CALL &&
+                     ReadCall({record, header.bytes}, &call) &&
+                     call.endpoint.size() <= kEndpointNameBytesMax;
+  if (!valid || stopping_) {
+    if (fd >= 0) close(fd);
+    return valid ? HAWSER_STOPPED : HAWSER_MALFORMED;
+  }
+  ContentCaller::Request request;
+  request.node = header.node;
+  request.endpoint = std::string(call.endpoint);
+  request.bytes = std::string(call.data);
+  request.content = ReadDescriptor(fd, /*executor=*/nullptr, bytes);
+  request.timeouts = {LimitOf(stall_ms), LimitOf(call.header.timeout_ms)};
+  request.done = [this, node = header.node, tag = call.header.tag](const CallResult& result) {
+    writer_.AddLater(CallRecord(ResponseOf(node, tag, result)));
+  };
+  Store(content_caller_->Start(std::move(request)), record + offsetof(hawser_call, id));
+  return HAWSER_ACCEPTED;
 }
 
 int CNode::SendSnapshot(const void* record, int fd, std::optional<uint64_t> bytes) {
@@ -198,7 +269,8 @@ int CNode::SendSnapshot(const void* record, int fd, std::optional<uint64_t> byte
     const bool handled = result.status == CallStatus::kOk;
     const std::string reason = absl::StrCat(CallStatusName(result.status), ": ", result.text);
     writer_.AddLater(EventRecord(handled ? HAWSER_SNAPSHOT_HANDLED : HAWSER_UNREACHABLE, to, group,
-                                 handled ? 0 : 1, !handled, handled ? "ok" : reason));
+                                 handled ? 0 : 1, !handled, handled ? "ok" : reason,
+                                 static_cast<uint16_t>(result.status)));
   };
   open_calls_.SetCall(number,
                       transport_->SendSnapshot(header.node, header.group, reader.message(),

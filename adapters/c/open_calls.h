@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "adapters/c/content_descriptor.h"
 #include "base/mutex.h"
 #include "transport/call.h"
 
@@ -21,10 +22,22 @@ namespace hawser {
 class OpenCalls {
  public:
   // Adds a call of another node, and returns its id.
-  uint64_t AddReceived(CallResponder responder) {
+  uint64_t AddReceived(CallResponder responder, ContentDescriptor content = {}) {
     MutexLock lock(&mu_);
     received_.emplace(++last_id_, std::move(responder));
+    if (!content.empty()) contents_.emplace(last_id_, std::move(content));
     return last_id_;
+  }
+  // Returns the descriptor of a call's content, which the caller then owns, or -1.
+  int ReleaseContent(uint64_t id) {
+    MutexLock lock(&mu_);
+    const auto found = contents_.find(id);
+    return found == contents_.end() ? -1 : found->second.Release();
+  }
+  // Returns how many of the received calls have content.
+  size_t content_count() {
+    MutexLock lock(&mu_);
+    return contents_.size();
   }
   // Removes a call of another node. Returns nullopt if there is no such call.
   std::optional<CallResponder> TakeReceived(uint64_t id) {
@@ -33,6 +46,7 @@ class OpenCalls {
     if (found == received_.end()) return std::nullopt;
     std::optional<CallResponder> responder(std::move(found->second));
     received_.erase(found);
+    contents_.erase(id);
     return responder;
   }
 
@@ -72,6 +86,7 @@ class OpenCalls {
   Mutex mu_;
   uint64_t last_id_ ABSL_GUARDED_BY(mu_) = 0;
   absl::flat_hash_map<uint64_t, CallResponder> received_ ABSL_GUARDED_BY(mu_);
+  absl::flat_hash_map<uint64_t, ContentDescriptor> contents_ ABSL_GUARDED_BY(mu_);
   absl::flat_hash_map<uint64_t, Snapshot> snapshots_ ABSL_GUARDED_BY(mu_);
 };
 

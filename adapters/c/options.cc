@@ -107,6 +107,8 @@ constexpr Setter kSetters[] = {
     HAWSER_OPTION(receive_window_bytes),
     HAWSER_OPTION(leased_bytes_max),
     HAWSER_OPTION(peer_silent_ms),
+    HAWSER_OPTION(peer_idle_ms),
+    HAWSER_OPTION(application_version),
     HAWSER_TUNING(grpc_frame_bytes_max),
     HAWSER_TUNING(codec_groups_max),
     HAWSER_TUNING(urgent_queue_messages_max),
@@ -137,6 +139,11 @@ constexpr Setter kSetters[] = {
     HAWSER_TUNING(rdma_flap_window_ms),
     HAWSER_TUNING(rdma_quarantine_ms),
     {"endpoints", [](absl::string_view v, NodeOptions* o) { return Parse(v, &o->endpoints); }},
+    {"content_endpoints",
+     [](absl::string_view v, NodeOptions* o) {
+       o->takes_content = true;
+       return Parse(v, &o->content_endpoints);
+     }},
     {"log_records", [](absl::string_view v, NodeOptions* o) { return Parse(v, &o->log_records); }},
     {"snapshot_directory",
      [](absl::string_view v, NodeOptions* o) { return Parse(v, &o->snapshot_directory); }},

@@ -21,6 +21,10 @@ struct NodeOptions {
   std::string snapshot_directory;
   // The names under which other nodes can call this node.
   std::vector<std::string> endpoints;
+  // The names under which other nodes can send content as a stream.
+  std::vector<std::string> content_endpoints;
+  // True if content_endpoints was set, even without a name.
+  bool takes_content = false;
   // True if log lines are records instead of text on stderr.
   bool log_records = false;
   // True if an option for the admin server was set.

@@ -24,6 +24,12 @@ constexpr size_t kEventTextBytesMax = 4096;
 
 size_t SizeOf(const char* record) { return reinterpret_cast<const hawser_record*>(record)->bytes; }
 
+bool HasLargeEntry(const MessageView& message) {
+  return std::any_of(message.entries.begin(), message.entries.end(), [](const EntryView& entry) {
+    return entry.data.size() >= kAtAddressBytesMin;
+  });
+}
+
 // Creates `path` and its parents if they are missing. Creating a file there reports a failure.
 void MakeDirectories(const std::string& path) {
   std::error_code ignored;
@@ -33,12 +39,13 @@ void MakeDirectories(const std::string& path) {
 }  // namespace
 
 std::string EventRecord(uint16_t kind, NodeId node, GroupId group, uint64_t messages, bool snapshot,
-                        absl::string_view raw_text) {
+                        absl::string_view raw_text, uint16_t reason) {
   const std::string text = CleanText(raw_text, kEventTextBytesMax);
   std::string record(sizeof(hawser_event) + (text.size() + 7) / 8 * 8, '\0');
   hawser_event event = {};
   event.record.bytes = static_cast<uint32_t>(record.size());
   event.record.kind = kind;
+  event.record.result = reason;
   event.record.node = node;
   event.record.group = group;
   event.messages = messages;
@@ -47,6 +54,29 @@ std::string EventRecord(uint16_t kind, NodeId node, GroupId group, uint64_t mess
   std::memcpy(record.data(), &event, sizeof(event));
   std::copy(text.begin(), text.end(), record.begin() + sizeof(event));
   return record;
+}
+
+std::string CallRecord(const CallView& call) {
+  std::string record(RecordBytes(call), '\0');
+  WriteRecord(call, record.data());
+  return record;
+}
+
+CallView ResponseOf(NodeId node, uint64_t tag, const CallResult& result) {
+  CallView response;
+  response.header.record.kind = HAWSER_RESPONSE;
+  response.header.record.node = node;
+  response.header.tag = tag;
+  response.header.status = static_cast<uint32_t>(result.status);
+  response.data = result.status == CallStatus::kOk ? result.response : result.text;
+  if (result.status != CallStatus::kNotSent) return response;
+  // The text of a call that was refused like a message is the name of the SendResult.
+  for (uint16_t refusal = HAWSER_UNKNOWN_PEER; refusal <= HAWSER_MALFORMED; ++refusal) {
+    if (result.text == SendResultName(static_cast<SendResult>(refusal))) {
+      response.header.record.result = refusal;
+    }
+  }
+  return response;
 }
 
 void RecordWriter::WriteTo(char* out, size_t bytes) {
@@ -140,12 +170,14 @@ absl::Status RecordWriter::StoreSnapshots(const std::string& directory, CallExec
   return absl::OkStatus();
 }
 
-void RecordWriter::OnMessage(NodeId from, GroupId group, const MessageView& message,
-                             Lease /*lease*/) {
+void RecordWriter::OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) {
   if (limited_ && kept_.size() > kLimitedBytesMax) return;
-  char* const out = Extend(RecordBytes(message));
-  if (out == nullptr) return reject_();
-  WriteRecord(from, group, message, out);
+  const bool lends = leases_ != nullptr && !lease.empty() && HasLargeEntry(message);
+  const EntryData where = lends ? EntryData::kAtAddress : EntryData::kInRecord;
+  char* const out = Extend(RecordBytes(message, where));
+  if (out == nullptr) return transport_->RejectMessage();
+  WriteRecord(from, group, message, out, where);
+  if (lends) leases_->push_back(std::move(lease));
 }
 
 void RecordWriter::OnUnreachable(NodeId node, const LossReport& report) {
@@ -169,6 +201,15 @@ std::unique_ptr<ContentWriter> RecordWriter::OnSnapshot(NodeId from, GroupId gro
     return nullptr;
   }
   const std::string path = absl::StrCat(snapshot_prefix_, from, "-", ++snapshots_);
+  // Programs that clean up old files remove an empty directory, too.
+  snapshot_executor_([directory = snapshot_directory_] { MakeDirectories(directory); });
+  if (take_diverted_ && group == diverted_group_) {
+    return WriteFile(path, snapshot_executor_,
+                     [this, from, index = message.index, path](ContentWriter::Done done) {
+                       take_diverted_(from, index, path);
+                       std::move(done)(absl::OkStatus());
+                     });
+  }
   SnapshotView file;
   if (message.snapshot != nullptr) file = *message.snapshot;
   file.data = path;
@@ -177,8 +218,6 @@ std::unique_ptr<ContentWriter> RecordWriter::OnSnapshot(NodeId from, GroupId gro
   std::string record(RecordBytes(with_path), '\0');
   WriteRecord(from, group, with_path, record.data());
   reinterpret_cast<hawser_record*>(record.data())->kind = HAWSER_SNAPSHOT_FILE;
-  // Programs that clean up old files remove an empty directory, too.
-  snapshot_executor_([directory = snapshot_directory_] { MakeDirectories(directory); });
   return WriteFile(path, snapshot_executor_,
                    [this, record = std::move(record)](ContentWriter::Done done) mutable {
                      AddLater(std::move(record));
@@ -191,13 +230,19 @@ void RecordWriter::OnWritable(NodeId node) {
 }
 
 void RecordWriter::OnPeerChange(NodeId node, bool up, LinkKind link, CloseReason reason) {
-  Add(EventRecord(up ? HAWSER_CONNECTED : HAWSER_DISCONNECTED, node, 0, 0, false,
-                  up ? LinkKindName(link) : CloseReasonName(reason)));
+  if (up) {
+    Add(EventRecord(HAWSER_CONNECTED, node, 0, transport_->ApplicationVersionOf(node), false,
+                    LinkKindName(link)));
+  } else {
+    Add(EventRecord(HAWSER_DISCONNECTED, node, 0, 0, false, CloseReasonName(reason),
+                    static_cast<uint16_t>(reason)));
+  }
 }
 
 void RecordWriter::OnRefused(NodeId node, CloseReason reason, absl::string_view text) {
   Add(EventRecord(HAWSER_REFUSED, node, 0, 0, false,
-                  absl::StrCat(CloseReasonName(reason), ": ", text)));
+                  absl::StrCat(CloseReasonName(reason), ": ", text),
+                  static_cast<uint16_t>(reason)));
 }
 
 bool RecordWriter::IsRemoved(NodeId node) {

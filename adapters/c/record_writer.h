@@ -20,12 +20,19 @@
 #include "base/mutex.h"
 #include "transport/call.h"
 #include "transport/raft_handler.h"
+#include "transport/transport.h"
 
 namespace hawser {
 
 // Returns a record with a hawser_event. Invalid UTF-8 in `text` is replaced.
 std::string EventRecord(uint16_t kind, NodeId node, GroupId group, uint64_t messages, bool snapshot,
-                        absl::string_view text);
+                        absl::string_view text, uint16_t reason = 0);
+
+// Returns the record of a call or a response.
+std::string CallRecord(const CallView& call);
+
+// Returns the HAWSER_RESPONSE for a call to `node` that has ended. It refers to `result`.
+CallView ResponseOf(NodeId node, uint64_t tag, const CallResult& result);
 
 // A RecordWriter writes a record for each callback, to the buffer of the caller of hawser_receive.
 // Records that do not fit there are kept for the next call.
@@ -48,10 +55,17 @@ class RecordWriter : public RaftHandler {
   // From now on, drops messages while more than kLimitedBytesMax wait for the next call. Raft sends
   // them again, as if this node had stopped before they arrived.
   void LimitRecords() { limited_ = true; }
+  bool limited() const { return limited_; }
   static constexpr size_t kLimitedBytesMax = 16 * 1024 * 1024;
 
   // Adds a call or a response. Returns false if there is no memory for it.
   bool AddCall(const CallView& call);
+  // Adds a small record. If there is no memory for it, AddWhatWaited tries again.
+  void Add(std::string record);
+
+  // From now on, large entries stay where they have arrived, and `leases` keeps them there. With
+  // nullptr, all entries are copied.
+  void LendTo(std::vector<Lease>* leases) { leases_ = leases; }
 
   // Adds a record at the next call of AddWhatWaited, and wakes the event loop.
   void AddLater(std::string record);
@@ -62,13 +76,19 @@ class RecordWriter : public RaftHandler {
   // Calls `wake` to wake the event loop. With nullptr, does not wake it any more.
   void SetWake(std::function<void()> wake);
 
-  // Calls `reject` inside OnMessage if there is no memory for the message.
-  void SetReject(std::function<void()> reject) { reject_ = std::move(reject); }
+  // Sets the transport whose callbacks arrive. Must be called before the transport starts.
+  void SetTransport(Transport* transport) { transport_ = transport; }
 
   void SetRemoved(std::vector<NodeId> nodes);
   // Stores received snapshots in `directory`, using `executor`. Without this call, snapshots are
   // refused. Returns an error if the directory cannot be created or written.
   absl::Status StoreSnapshots(const std::string& directory, CallExecutor executor);
+  // Passes the complete snapshots of `group` to `take`, on that executor, and adds no records.
+  using TakeSnapshot = std::function<void(NodeId from, uint64_t index, const std::string& path)>;
+  void DivertSnapshots(GroupId group, TakeSnapshot take) {
+    diverted_group_ = group;
+    take_diverted_ = std::move(take);
+  }
 
   void OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) override;
   void OnUnreachable(NodeId node, const LossReport& report) override;
@@ -83,8 +103,6 @@ class RecordWriter : public RaftHandler {
  private:
   // Returns memory for the next record, or nullptr if there is none.
   char* Extend(size_t bytes);
-  // Adds a small record. If there is no memory for it, AddWhatWaited tries again.
-  void Add(std::string record);
 
   char* out_ = nullptr;
   size_t room_ = 0;
@@ -93,12 +111,15 @@ class RecordWriter : public RaftHandler {
   RecordBuffer kept_;
   size_t kept_read_ = 0;
   bool limited_ = false;
-  std::function<void()> reject_ = [] {};
+  std::vector<Lease>* leases_ = nullptr;
+  Transport* transport_ = nullptr;
 
   std::string snapshot_directory_;
   std::string snapshot_prefix_;  // How the paths of received snapshots begin.
   CallExecutor snapshot_executor_;
-  uint64_t snapshots_ = 0;  // How many have arrived. All are refused without a prefix.
+  GroupId diverted_group_ = 0;
+  TakeSnapshot take_diverted_;  // Empty if no group is diverted.
+  uint64_t snapshots_ = 0;      // How many have arrived. All are refused without a prefix.
 
   Mutex mu_;
   std::vector<NodeId> removed_ ABSL_GUARDED_BY(mu_);

@@ -28,12 +28,60 @@ bool TakePadded(size_t bytes, absl::string_view* rest, absl::string_view* taken)
   return true;
 }
 
+bool IsAtAddress(const EntryView& entry, EntryData where) {
+  return where == EntryData::kAtAddress && entry.data.size() >= kAtAddressBytesMin;
+}
+
+// Writes an entry to `out`. Returns the end.
+char* WriteEntry(const EntryView& entry, EntryData where, char* out) {
+  hawser_entry header = {entry.term, entry.index, static_cast<uint32_t>(entry.type),
+                         static_cast<uint32_t>(entry.data.size())};
+  const uint64_t address = reinterpret_cast<uintptr_t>(entry.data.data());
+  absl::string_view data = entry.data;
+  if (IsAtAddress(entry, where)) {
+    header.type += HAWSER_AT_ADDRESS;
+    data = {reinterpret_cast<const char*>(&address), sizeof(address)};
+  }
+  std::memcpy(out, &header, sizeof(header));
+  return WritePadded(data, out + sizeof(header));
+}
+
+// Takes an address from the beginning of `rest`, and returns the `bytes` bytes there in `data`.
+bool TakeAddress(size_t bytes, absl::string_view* rest, absl::string_view* data) {
+  uint64_t address = 0;
+  if (rest->size() < sizeof(address)) return false;
+  std::memcpy(&address, rest->data(), sizeof(address));
+  rest->remove_prefix(sizeof(address));
+  if (bytes == 0) return true;
+  // NOLINTNEXTLINE(performance-no-int-to-ptr): records have no pointers.
+  *data = {reinterpret_cast<const char*>(static_cast<uintptr_t>(address)), bytes};
+  return address != 0;
+}
+
+// Takes an entry from the beginning of `rest`. Returns false if it is malformed.
+bool TakeEntry(EntryData where, absl::string_view* rest, EntryView* entry) {
+  hawser_entry header;
+  if (rest->size() < sizeof(header)) return false;
+  std::memcpy(&header, rest->data(), sizeof(header));
+  rest->remove_prefix(sizeof(header));
+  const bool at_address = where == EntryData::kAtAddress && (header.type & HAWSER_AT_ADDRESS) != 0;
+  if (at_address) header.type -= HAWSER_AT_ADDRESS;
+  if (header.type > UINT8_MAX) return false;
+  *entry = EntryView();
+  entry->term = header.term;
+  entry->index = header.index;
+  entry->type = static_cast<EntryType>(header.type);
+  return at_address ? TakeAddress(header.data_bytes, rest, &entry->data)
+                    : TakePadded(header.data_bytes, rest, &entry->data);
+}
+
 }  // namespace
 
-size_t RecordBytes(const MessageView& message) {
+size_t RecordBytes(const MessageView& message, EntryData where) {
   size_t bytes = sizeof(hawser_message) + Padded(message.context.size());
   for (const EntryView& entry : message.entries) {
-    bytes += sizeof(hawser_entry) + Padded(entry.data.size());
+    bytes += sizeof(hawser_entry);
+    bytes += IsAtAddress(entry, where) ? sizeof(uint64_t) : Padded(entry.data.size());
   }
   if (message.snapshot != nullptr) {
     bytes += Padded(message.snapshot->metadata.size()) + Padded(message.snapshot->data.size());
@@ -41,9 +89,10 @@ size_t RecordBytes(const MessageView& message) {
   return bytes;
 }
 
-void WriteRecord(NodeId node, GroupId group, const MessageView& message, char* out) {
+void WriteRecord(NodeId node, GroupId group, const MessageView& message, char* out,
+                 EntryData where) {
   hawser_message header = {};
-  header.record.bytes = static_cast<uint32_t>(RecordBytes(message));
+  header.record.bytes = static_cast<uint32_t>(RecordBytes(message, where));
   header.record.kind = HAWSER_MESSAGE;
   header.record.node = node;
   header.record.group = group;
@@ -64,18 +113,13 @@ void WriteRecord(NodeId node, GroupId group, const MessageView& message, char* o
   header.snapshot_bytes = static_cast<uint32_t>(snapshot.data.size());
   std::memcpy(out, &header, sizeof(header));
   out += sizeof(header);
-  for (const EntryView& entry : message.entries) {
-    const hawser_entry entry_header = {entry.term, entry.index, static_cast<uint32_t>(entry.type),
-                                       static_cast<uint32_t>(entry.data.size())};
-    std::memcpy(out, &entry_header, sizeof(entry_header));
-    out = WritePadded(entry.data, out + sizeof(entry_header));
-  }
+  for (const EntryView& entry : message.entries) out = WriteEntry(entry, where, out);
   out = WritePadded(message.context, out);
   out = WritePadded(snapshot.metadata, out);
   WritePadded(snapshot.data, out);
 }
 
-bool RecordReader::Read(absl::string_view record) {
+bool RecordReader::Read(absl::string_view record, EntryData where) {
   hawser_message header;
   if (record.size() < sizeof(header)) return false;
   std::memcpy(&header, record.data(), sizeof(header));
@@ -85,16 +129,7 @@ bool RecordReader::Read(absl::string_view record) {
   }
   entries_.resize(header.entries);
   for (EntryView& entry : entries_) {
-    hawser_entry entry_header;
-    if (rest.size() < sizeof(entry_header)) return false;
-    std::memcpy(&entry_header, rest.data(), sizeof(entry_header));
-    rest.remove_prefix(sizeof(entry_header));
-    if (entry_header.type > UINT8_MAX) return false;
-    entry = EntryView();
-    entry.term = entry_header.term;
-    entry.index = entry_header.index;
-    entry.type = static_cast<EntryType>(entry_header.type);
-    if (!TakePadded(entry_header.data_bytes, &rest, &entry.data)) return false;
+    if (!TakeEntry(where, &rest, &entry)) return false;
   }
   message_ = MessageView();
   if (!TakePadded(header.context_bytes, &rest, &message_.context) ||

@@ -4,6 +4,7 @@
 // Converts between the records of the C interface and MessageView. No I/O.
 
 #include <cstddef>
+#include <cstdint>
 #include <vector>
 
 #include "absl/strings/string_view.h"
@@ -13,12 +14,22 @@
 
 namespace hawser {
 
-// Returns the size of the record for `message`.
-size_t RecordBytes(const MessageView& message);
+// Where the data of an entry can be.
+enum class EntryData : uint8_t {
+  kInRecord,
+  kAtAddress,  // Also outside of the record (HAWSER_AT_ADDRESS).
+};
 
-// Writes the record for a message from `node` to `out`, which has room for RecordBytes(message)
-// bytes.
-void WriteRecord(NodeId node, GroupId group, const MessageView& message, char* out);
+// Copying a smaller entry costs less than keeping the memory in which it has arrived.
+inline constexpr size_t kAtAddressBytesMin = 16 * 1024;
+
+// Returns the size of the record for `message`.
+size_t RecordBytes(const MessageView& message, EntryData where = EntryData::kInRecord);
+
+// Writes the record for a message from `node` to `out`, which has room for
+// RecordBytes(message, where) bytes.
+void WriteRecord(NodeId node, GroupId group, const MessageView& message, char* out,
+                 EntryData where = EntryData::kInRecord);
 
 // A MessageView of a record, and the arrays to which it refers.
 //
@@ -26,7 +37,7 @@ void WriteRecord(NodeId node, GroupId group, const MessageView& message, char* o
 class RecordReader {
  public:
   // Reads a record. Returns false if it is not a valid message.
-  bool Read(absl::string_view record);
+  bool Read(absl::string_view record, EntryData where = EntryData::kInRecord);
 
   // Returns the message, which refers to the record. Valid until the next call of Read.
   const MessageView& message() const { return message_; }

@@ -77,6 +77,7 @@ def patterns_of(parts: list[Part]) -> list[str]:
 
 # The tests that run with ThreadSanitizer. Tests with a single thread cannot have data races.
 THREADED_TESTS = [
+    "//tests/adapters/c:c_content_test", "//tests/adapters/c:c_turn_test",
     "//tests/admin:status_poller_test", "//tests/integration/...",
     # The libraft adapter runs on one thread; only this test of it uses several.
     "-//tests/integration/libraft/...",

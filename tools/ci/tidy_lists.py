@@ -16,6 +16,7 @@ LONG_FUNCTIONS: Dict[str, str] = {}
 # Classes, as "path:class", that may have more methods or data members than tidy_structure.py
 # allows.
 LARGE_CLASSES = {
+    "transport/transport.h:Transport": "the public API",
     "transport/node/node.h:Node": "has all functions of Transport",
     "transport/options.h:Options": "a plain struct with all options of the application",
     "transport/peer/frame_channel.h:FrameChannel": "reads and writes each type of frame",
@@ -54,6 +55,7 @@ CLOCK_READERS = {
     "base/log.cc": "log lines have a time",
     "base/monotonic.cc": "implements the clock of the event loops",
     "transport/transport.cc": "deadlines of the application are wall-clock times",
+    "adapters/c/content_caller.cc": "timeouts are passed on as deadlines",
     "adapters/c/node.cc": "timeouts are passed on as deadlines",
     "adapters/c/node_send.cc": "timeouts are passed on as deadlines",
     "adapters/nuraft/servers.h": "timeouts are passed on as deadlines",

@@ -25,6 +25,7 @@ struct OutgoingCall {
   int64_t deadline_ns = kNever;
   int64_t accepted_ns = 0;  // When the CallTable has admitted the call.
   bool posted = false;      // The request was sent.
+  bool for_status = false;  // The endpoint is kStatusEndpoint.
   CallDone done;  // Empty if the callback has run already. Then the response will be dropped.
 };
 

@@ -257,9 +257,13 @@ class LinkWaiter {
   // Returns a file descriptor that is readable when Poll has events to handle.
   virtual int WaitFd() = 0;
 
-  // Makes WaitFd readable at `deadline_ns`, or immediately if there are events that make no other
-  // file descriptor readable. Must be called before the application waits on WaitFd.
-  virtual void PrepareWaitFd(int64_t deadline_ns) {}
+  // Makes WaitFd readable at `deadline_ns`. Must be called before the application waits on WaitFd.
+  // Returns false instead if there are events that make no file descriptor readable.
+  virtual bool PrepareWaitFd(int64_t deadline_ns) { return true; }
+
+  // Returns true if the last Poll has handled all that made WaitFd readable, so that an
+  // edge-triggered event loop gets a new event for each further one. Makes no system call.
+  virtual bool TookAllEvents() const { return true; }
 
   // Waits a short time until closed links have sent their flushed frames. Then closes all links and
   // listeners.

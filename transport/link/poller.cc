@@ -9,6 +9,7 @@
 #include <ctime>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "base/monotonic.h"
@@ -60,11 +61,16 @@ absl::Status EpollPoller::Add(int descriptor, uint32_t events, void* tag) {
 }
 
 absl::Status EpollPoller::Watch(int descriptor, uint32_t events, DescriptorEvents* user) {
-  return Add(descriptor, events, user);
+  absl::Status status = Add(descriptor, events, user);
+  if (status.ok() && (events & EPOLLET) == 0) level_triggered_.push_back(user);
+  return status;
 }
 
 void EpollPoller::Forget(int descriptor, DescriptorEvents* user) {
-  epoll_ctl(epoll_, EPOLL_CTL_DEL, descriptor, nullptr);
+  if (epoll_ctl(epoll_, EPOLL_CTL_DEL, descriptor, nullptr) == 0) {
+    const auto found = std::find(level_triggered_.begin(), level_triggered_.end(), user);
+    if (found != level_triggered_.end()) level_triggered_.erase(found);
+  }
   for (int i = first_; i < count_; ++i) {
     if (events_[i].data.ptr == user) events_[i].data.ptr = nullptr;
   }
@@ -78,7 +84,10 @@ int EpollPoller::Wait(int64_t deadline_ns) {
   // in virtual machines.
   if (deadline_ns > 0) SetTimer(deadline_ns);
   // epoll_wait fails only if a signal interrupts it.
-  count_ = std::max(epoll_wait(epoll_, events_.data(), kEventsMax, deadline_ns > 0 ? -1 : 0), 0);
+  const int found = epoll_wait(epoll_, events_.data(), kEventsMax, deadline_ns > 0 ? -1 : 0);
+  count_ = std::max(found, 0);
+  // After a Wait that can sleep, nobody relies on an edge-triggered event of descriptor().
+  found_all_ = deadline_ns == 0 && found >= 0 && found < kEventsMax;
   int ready = 0;
   for (int i = 0; i < count_; ++i) {
     const void* const tag = events_[i].data.ptr;
@@ -89,6 +98,7 @@ int EpollPoller::Wait(int64_t deadline_ns) {
       timer_ns_ = kNever;
     } else {
       ++ready;
+      found_all_ = found_all_ && !absl::c_linear_search(level_triggered_, tag);
       continue;
     }
     events_[i].data.ptr = nullptr;
@@ -160,12 +170,14 @@ int64_t LinkPoller::NextDeadlineNs() const {
 }
 
 int LinkPoller::WaitAndDispatch(int64_t deadline_ns) {
+  waited_ = true;
   if (poller_->Wait(deadline_ns) == 0) return 0;
   if (acceptor_ != nullptr) acceptor_->BeforeEvents();
   return poller_->Dispatch();
 }
 
 int LinkPoller::Poll(int64_t deadline_ns) {
+  waited_ = false;
   if (std::exchange(calm_, false) && deadline_ns > 0 && !HasWork()) {
     const int handled = WaitAndDispatch(std::min(deadline_ns, NextDeadlineNs()));
     calm_ = !poller_->interrupted();
@@ -189,10 +201,11 @@ int LinkPoller::Poll(int64_t deadline_ns) {
   }
 }
 
-void LinkPoller::PrepareWaitFd(int64_t deadline_ns) {
+bool LinkPoller::PrepareWaitFd(int64_t deadline_ns) {
   // The events that PrepareSleep handled may have produced frames to send.
-  if (HasWork() || PrepareSleep() > 0) return poller_->Wake();
+  if (HasWork() || PrepareSleep() > 0) return false;
   poller_->SetTimer(std::min(deadline_ns, NextDeadlineNs()));
+  return true;
 }
 
 void LinkPoller::Shutdown() {

@@ -60,6 +60,10 @@ class Poller {
   // Returns true if the last Wait has noticed a call of Wake, or the end of the timer.
   virtual bool interrupted() const { return true; }
 
+  // Returns true if the last Wait has found all ready descriptors, and none of them can stay ready
+  // without a new event.
+  virtual bool found_all() const { return false; }
+
   // Calls OnReady for the descriptors that Wait found ready. Returns the number of link events that
   // were handled.
   virtual int Dispatch() = 0;
@@ -95,6 +99,7 @@ class EpollPoller final : public Poller {
   int Dispatch() override;
   bool woken() const override { return was_woken_; }
   bool interrupted() const override { return interrupted_; }
+  bool found_all() const override { return found_all_; }
   void Wake() override;
   int descriptor() const override { return epoll_; }
   void SetTimer(int64_t deadline_ns) override;
@@ -115,6 +120,9 @@ class EpollPoller final : public Poller {
   int count_ = 0;
   bool was_woken_ = false;    // What woken() returns.
   bool interrupted_ = false;  // What interrupted() returns.
+  bool found_all_ = false;    // What found_all() returns.
+  // The users of descriptors that are not edge-triggered, once for each descriptor.
+  std::vector<const void*> level_triggered_;
   std::atomic<bool> woken_{false};
 };
 
@@ -134,7 +142,8 @@ class LinkPoller final : public LinkWaiter {
   int Poll(int64_t deadline_ns) override;
   void Wake() override { poller_->Wake(); }
   int WaitFd() override { return poller_->descriptor(); }
-  void PrepareWaitFd(int64_t deadline_ns) override;
+  bool PrepareWaitFd(int64_t deadline_ns) override;
+  bool TookAllEvents() const override { return waited_ && poller_->found_all(); }
   void Shutdown() override;
 
  private:
@@ -153,6 +162,7 @@ class LinkPoller final : public LinkWaiter {
   // True if the last wait was ended only by ready descriptors. A provider without work need not be
   // asked for other events then, because a timer or a wake-up would have announced them.
   bool calm_ = false;
+  bool waited_ = false;  // True if the last Poll has checked the descriptors.
 };
 
 }  // namespace hawser

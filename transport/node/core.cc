@@ -65,14 +65,19 @@ void Core::AddPeer(AdmissionControl* admission, std::vector<std::string> address
 
 void Core::RemovePeer(AdmissionControl* admission) {
   admission->Expel();
-  auto found = shared_.peers.find(admission->node());
-  if (found == shared_.peers.end()) return;
-  std::unique_ptr<Peer> peer = std::move(found->second);
-  shared_.peers.erase(found);
+  idle_.erase(admission->node());
+  if (admission->peer == nullptr) return;
   // A node that may be added again soon is refused as unknown_peer, and not as peer_removed.
   const bool left = shared_.handler->IsRemoved(admission->node());
-  sessions_.Close(admission->node(), left ? CloseReason::kPeerRemoved : CloseReason::kUnknownPeer,
-                  "the node was removed from the peers");
+  DeletePeer(admission, left ? CloseReason::kPeerRemoved : CloseReason::kUnknownPeer,
+             "the node was removed from the peers");
+}
+
+void Core::DeletePeer(AdmissionControl* admission, CloseReason reason, absl::string_view text) {
+  const auto found = shared_.peers.find(admission->node());
+  std::unique_ptr<Peer> peer = std::move(found->second);
+  shared_.peers.erase(found);
+  sessions_.Close(admission->node(), reason, text);
   sessions_.ReportCloses();
   // Releasing a Hold can cause a Send to the same node, which must not reach the removed peer.
   admission->peer = nullptr;
@@ -81,9 +86,47 @@ void Core::RemovePeer(AdmissionControl* admission) {
   removed_.push_back(std::move(peer));
 }
 
+Peer* Core::Activate(AdmissionControl* admission) {
+  if (admission->peer != nullptr) return admission->peer;
+  auto idle = idle_.extract(admission->node());
+  if (!idle.empty()) AddPeer(admission, std::move(idle.mapped()));
+  return admission->peer;
+}
+
+void Core::RetireIdle() {
+  std::vector<Peer*> unused;
+  for (const auto& [node, peer] : shared_.peers) {
+    const int64_t idle_ns = peer->IdleNs();
+    if (idle_ns <= turn_.now_ns()) {
+      unused.push_back(peer.get());
+    } else {
+      turn_.WakeAt(idle_ns);
+    }
+  }
+  for (Peer* const peer : unused) {
+    // The handler may have sent a message when an earlier peer was disconnected.
+    if (peer->IdleNs() > turn_.now_ns()) continue;
+    AdmissionControl* const admission = peer->admission();
+    if (peer->provisional_until_ns != 0) {
+      admission->Expel();
+    } else {
+      idle_[peer->node()] = peer->addresses();
+    }
+    // Messages that the handler sends while the links close pass the inbox, and activate the peer.
+    admission->peer = nullptr;
+    DeletePeer(admission, CloseReason::kDrained, "the stream is idle");
+    admission->set_connected(true);
+    admission->set_draining_there(false);
+  }
+}
+
 CloseReason Core::Admit(const Hello& hello) {
   if (shared_.handler->IsRemoved(hello.node_id)) return CloseReason::kPeerRemoved;
   if (shared_.FindPeer(hello.node_id) != nullptr) return CloseReason::kNone;
+  if (!stopped_ && idle_.contains(hello.node_id)) {
+    Activate(directory_->Find(hello.node_id));
+    return CloseReason::kNone;
+  }
   const Options& options = turn_.options();
   if (stopped_ || options.tuning.provisional_peer_ms == 0) return CloseReason::kUnknownPeer;
   if (shared_.peers.size() >= options.peers_max) return CloseReason::kResourceExhausted;
@@ -121,8 +164,7 @@ void Core::EndProvisional() {
 void Core::Enqueue(QueuedMessage* message) {
   message->accepted_ns = turn_.now_ns();
   groups_.Count(message->group, message->view);
-  Peer* const peer = message->admission->peer;
-  if (peer != nullptr) return peer->Enqueue(message);
+  if (Peer* const peer = Activate(message->admission)) return peer->Enqueue(message);
   // The peer was removed after another thread had sent the message.
   if (message->caller != nullptr) {
     turn_.AtEnd([call = std::unique_ptr<OutgoingCall>(message->caller)] {
@@ -170,6 +212,7 @@ void Core::RunTimers() {
     sessions_.ReportCloses();
     turn_.WakeAt(peer->NextDeadline());
   }
+  if (started_ && !stopped_ && turn_.options().peer_idle_ms != 0) RetireIdle();
   sessions_.DeleteClosed();
   transfers_->Tick();
   ReleaseIdleBlocks(kIdleBlockNs);

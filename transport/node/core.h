@@ -13,6 +13,8 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/flat_hash_map.h"
+#include "absl/strings/string_view.h"
 #include "base/clock.h"
 #include "base/mutex.h"
 #include "transport/calls/endpoints.h"
@@ -101,6 +103,9 @@ class Core {
 
   void AddPeer(AdmissionControl* admission, std::vector<std::string> addresses);
   void RemovePeer(AdmissionControl* admission);
+  // Returns the peer of `admission`, which becomes active if it was idle. Returns nullptr if the
+  // node is not a peer.
+  Peer* Activate(AdmissionControl* admission);
   // Queues a message that its admission has accepted.
   void Enqueue(QueuedMessage* message);
   // Counts a message that was sent without being queued.
@@ -135,7 +140,11 @@ class Core {
   CloseReason Admit(const Hello& hello);
   void RunTimers();
   void EndProvisional();
+  // Deletes the peers that have become idle, and keeps their addresses.
+  void RetireIdle();
   Peer* MakePeer(AdmissionControl* admission);
+  // Closes the links of a peer, and loses its messages.
+  void DeletePeer(AdmissionControl* admission, CloseReason reason, absl::string_view text);
 
   PeerDirectory* const directory_;
   TransferTable* const transfers_;
@@ -143,7 +152,8 @@ class Core {
   GroupLoad groups_;
   NodeShared shared_;  // Its peers use turn_ until they are deleted.
   SessionTable sessions_;
-  std::vector<std::unique_ptr<Peer>> removed_;  // Deleted at the end of the turn.
+  std::vector<std::unique_ptr<Peer>> removed_;                  // Deleted at the end of the turn.
+  absl::flat_hash_map<NodeId, std::vector<std::string>> idle_;  // The addresses of idle peers.
   bool started_ = false;
   bool stopped_ = false;
 };

@@ -36,7 +36,13 @@ void Loop::TakeInbox() {
   taking_inbox_ = false;
 }
 
-int Loop::Turn(int64_t deadline_ns) {
+bool Loop::TurnOnce() {
+  bool more = false;
+  EnterTurn(kNoWait, &more);
+  return more;
+}
+
+int Loop::EnterTurn(int64_t deadline_ns, bool* more) {
   const LogScope log(core_->turn()->options().node_id, &core_->turn()->options().log_sink);
   if (turning_.exchange(true)) return -1;
   // A thread that is here between turns leaves soon. A thread that stops the loop may take long.
@@ -47,7 +53,7 @@ int Loop::Turn(int64_t deadline_ns) {
     }
     std::this_thread::yield();
   }
-  const int events = ended() ? 0 : RunTurn(deadline_ns);
+  const int events = ended() ? 0 : RunTurn(deadline_ns, more);
   Leave();
   turning_.store(false);
   // If another thread calls Stop now, either that thread or this one runs the remaining turns.
@@ -55,7 +61,7 @@ int Loop::Turn(int64_t deadline_ns) {
   return events;
 }
 
-int Loop::RunTurn(int64_t deadline_ns) {
+int Loop::RunTurn(int64_t deadline_ns, bool* more) {
   in_turn_ = true;
   Awake();
   // Between the turns of its own thread, the event loop gets work only through the inbox.
@@ -69,7 +75,7 @@ int Loop::RunTurn(int64_t deadline_ns) {
     core_->turn()->set_now(clock_->NowNs());
     TakeInbox();
   }
-  EndTurn();
+  EndTurn(more);
   return events;
 }
 
@@ -82,13 +88,14 @@ void Loop::SendTogether(absl::FunctionRef<void()> send) {
   EndTurn();
 }
 
-void Loop::EndTurn() {
+void Loop::EndTurn(bool* more) {
   core_->FinishTurn();
   unsent_ = false;
   if (sleeps_on_fd_.load(std::memory_order_relaxed)) {
-    if (MaySleep()) {
-      links_->PrepareWaitFd(core_->turn()->next_deadline_ns());
-    } else {
+    const bool due = !MaySleep() || !links_->PrepareWaitFd(core_->turn()->next_deadline_ns());
+    if (more != nullptr) {
+      *more = due || !links_->TookAllEvents();
+    } else if (due) {
       links_->Wake();
     }
   }

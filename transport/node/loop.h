@@ -50,7 +50,10 @@ class Loop final : public LoopThread, public LinkAcceptor {
 
   // Runs a turn, which waits until `deadline_ns` if there is nothing to do. Returns the number of
   // link events, or -1 if another thread is inside Turn. LoopMode::kPoll only. Any thread.
-  int Turn(int64_t deadline_ns);
+  int Turn(int64_t deadline_ns) { return EnterTurn(deadline_ns, /*more=*/nullptr); }
+  // Runs a turn that does not wait. Returns true if work may be left that causes no new event of
+  // WaitFd. LoopMode::kPoll only. Any thread.
+  bool TurnOnce();
 
   // Runs `send`, and sends the messages that it has queued. REQUIRES: the calling thread has
   // entered between turns. Call RunDownIfStopped after Leave.
@@ -90,10 +93,12 @@ class Loop final : public LoopThread, public LinkAcceptor {
   bool MaySleep();
   int WaitForLinks(int64_t deadline_ns);
   void RunThread();
-  int RunTurn(int64_t deadline_ns);
+  // Implements Turn and TurnOnce. See EndTurn for `more`.
+  int EnterTurn(int64_t deadline_ns, bool* more);
+  int RunTurn(int64_t deadline_ns, bool* more = nullptr);
   // Sends what is due, and prepares the descriptor of WaitFd, so that it becomes readable when the
-  // next turn is due.
-  void EndTurn();
+  // next turn is due. If `more` is not null, sets it instead if the next turn is due already.
+  void EndTurn(bool* more = nullptr);
   void RunDown();
 
   const int64_t spin_ns_;

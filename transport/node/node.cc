@@ -81,8 +81,8 @@ void Node::Wake() {
 absl::Status Node::Command(NodeId node, std::function<void(Peer*)> command) {
   AdmissionControl* const admission = FindMember(node);
   if (admission == nullptr) return NotAPeer(node);
-  const bool posted = loop_.Post([admission, command = std::move(command)] {
-    if (admission->peer != nullptr) command(admission->peer);
+  const bool posted = loop_.Post([this, admission, command = std::move(command)] {
+    if (Peer* const peer = core_.Activate(admission)) command(peer);
   });
   return posted ? absl::OkStatus() : Stopped();
 }
@@ -97,7 +97,7 @@ absl::Status Node::AddPeer(NodeId node, std::vector<std::string> addresses) {
     return absl::AlreadyExistsError(
         absl::StrCat("node ", node, " is already a peer; use UpdatePeer to change its addresses"));
   }
-  if (member_count_ >= options_.peers_max) {
+  if (member_count_ >= options_.peers_max && options_.peer_idle_ms == 0) {
     return absl::ResourceExhaustedError(
         absl::StrCat("there are ", member_count_, " peers already; raise peers_max"));
   }

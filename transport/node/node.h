@@ -55,6 +55,10 @@ class Node final {
   absl::Status DrainPeer(NodeId node);
   absl::Status PinLink(NodeId node, LinkKind link);
   absl::Status MeasureLinks(NodeId node);
+  uint32_t ApplicationVersionOf(NodeId node) const {
+    const AdmissionControl* const admission = directory_.Find(node);
+    return admission == nullptr ? 0 : admission->application_version.load();
+  }
   SendResult Send(NodeId node, GroupId group, const MessageView& message, Hold hold);
   // `deadline_ns` is the maximum value if the call has no deadline.
   CallId Call(NodeId node, absl::string_view endpoint, absl::string_view request,
@@ -62,9 +66,11 @@ class Node final {
   CallId CallAppend(NodeId node, GroupId group, const MessageView& message, Hold hold,
                     int64_t deadline_ns, CallDone done);
   CallId CallWithContent(NodeId node, absl::string_view endpoint, absl::string_view request,
-                         CallContent content, int64_t deadline_ns, CallDone done);
+                         CallContent content, int64_t deadline_ns, CallDone done,
+                         ContentTimeouts timeouts = {});
   CallId SendSnapshot(NodeId node, GroupId group, const MessageView& message,
-                      std::unique_ptr<ContentReader> content, int64_t deadline_ns, CallDone done);
+                      std::unique_ptr<ContentReader> content, int64_t deadline_ns, CallDone done,
+                      ContentTimeouts timeouts = {});
   void Cancel(CallId call);
   // Implements RegisterContentEndpoint as well.
   absl::Status RegisterEndpoint(absl::string_view endpoint, Endpoints::Handler handler,
@@ -97,6 +103,8 @@ class Node final {
   int Turn(int64_t deadline_ns) {
     return state_.load() == State::kNew || loop_.InTurn() ? 0 : loop_.Turn(deadline_ns);
   }
+  // See Transport::PollOnce. LoopMode::kPoll only.
+  bool TurnOnce() { return state_.load() != State::kNew && !loop_.InTurn() && loop_.TurnOnce(); }
   int WaitFd() { return loop_.WaitFd(); }
 
   // Return the event loop and its peers, for tests that run a node step by step on one thread.

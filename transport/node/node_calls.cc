@@ -143,7 +143,8 @@ CallId Node::StartTransfer(NewTransfer transfer) {
 }
 
 CallId Node::CallWithContent(NodeId node, absl::string_view endpoint, absl::string_view request,
-                             CallContent content, int64_t deadline_ns, CallDone done) {
+                             CallContent content, int64_t deadline_ns, CallDone done,
+                             ContentTimeouts timeouts) {
   const CallId call = ++last_call_;
   if (!IsEndpointName(endpoint) || request.size() > kRequestBytesMax) {
     Refuse({}, std::move(done),
@@ -156,12 +157,12 @@ CallId Node::CallWithContent(NodeId node, absl::string_view endpoint, absl::stri
   header.set_sends(content.sent != nullptr);
   header.set_accepts(content.received != nullptr);
   return StartTransfer(
-      {call, node, std::move(header), std::move(content), deadline_ns, std::move(done)});
+      {call, node, std::move(header), std::move(content), deadline_ns, std::move(done), timeouts});
 }
 
 CallId Node::SendSnapshot(NodeId node, GroupId group, const MessageView& message,
                           std::unique_ptr<ContentReader> content, int64_t deadline_ns,
-                          CallDone done) {
+                          CallDone done, ContentTimeouts timeouts) {
   const CallId call = ++last_call_;
   const bool valid = message.type == MessageType::kSnap && IsEncodable(message);
   if (!valid || RaftpbSize(message) > kRequestBytesMax) {
@@ -174,8 +175,13 @@ CallId Node::SendSnapshot(NodeId node, GroupId group, const MessageView& message
   WriteRaftpb(message, &(*snapshot)[0]);
   header.set_group(group);
   header.set_sends(true);
-  return StartTransfer(
-      {call, node, std::move(header), {std::move(content), nullptr}, deadline_ns, std::move(done)});
+  return StartTransfer({call,
+                        node,
+                        std::move(header),
+                        {std::move(content), nullptr},
+                        deadline_ns,
+                        std::move(done),
+                        timeouts});
 }
 
 void Node::CallInBulk(NodeId node, absl::string_view name, absl::string_view request, Hold hold,

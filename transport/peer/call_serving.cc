@@ -135,6 +135,7 @@ CloseReason CallTable::ServeCall(const MessageView& message, Lane lane, Lease le
   if (!ReadCall(message, &request)) return CloseReason::kBadMessage;
   if (ServesTooMany()) return CloseReason::kCallLimit;
   ++received_;
+  if (request.endpoint == kStatusEndpoint) status_messages += 2;  // The response follows at once.
   ServedCalls::Call call;
   call.number = request.number;
   call.lane = lane;

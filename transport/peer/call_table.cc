@@ -47,6 +47,8 @@ bool CallTable::Admit(QueuedMessage* message) {
     message->call = call->number = ++last_numbers_[call->group];
     appends_[{call->group, call->number}] = call.get();
   }
+  call->for_status = !call->append && message->view.context == kStatusEndpoint;
+  if (call->for_status) ++status_messages;
   call->accepted_ns = shared_->turn->now_ns();
   deadlines_.insert({call->deadline_ns, call->id});
   shared_->turn->WakeAt(call->deadline_ns);
@@ -112,10 +114,11 @@ void CallTable::EndSent() {
   }
 }
 
-void CallTable::Expire() {
+void CallTable::Expire(absl::string_view why_no_link) {
   while (NextDeadlineNs() <= shared_->turn->now_ns()) {
-    EndEarly(deadlines_.begin()->second, CallStatus::kDeadlineExceeded,
-             "no response before the deadline");
+    std::string text = "no response before the deadline";
+    if (!why_no_link.empty()) absl::StrAppend(&text, "; there is no connection: ", why_no_link);
+    EndEarly(deadlines_.begin()->second, CallStatus::kDeadlineExceeded, text);
   }
 }
 
@@ -148,6 +151,7 @@ void CallTable::EndWithResponse(bool append, GroupId group, uint64_t number, Cal
     const auto found = calls_.find(number);
     if (found != calls_.end() && !found->second->append) call = found->second.get();
   }
+  if (call != nullptr && call->for_status) ++status_messages;
   CallDone done;
   if (call != nullptr && call->posted) done = std::move(Take(call)->done);
   if (!done) {

@@ -55,7 +55,8 @@ class CallTable {
   void OnLost(QueuedMessage* message, LossReason reason);
   // Ends all calls that were sent, because the link was lost.
   void EndSent();
-  void Expire();
+  // Ends the calls whose deadline has passed. `why_no_link` is added to the text of their error.
+  void Expire(absl::string_view why_no_link);
   // Ends the calls without a deadline that have waited kNoLinkCallNs for a link. There has been no
   // link since `down_since_ns`, because of `reason`.
   void ExpireWithoutLink(int64_t down_since_ns, CloseReason reason);
@@ -86,6 +87,9 @@ class CallTable {
   size_t waiting() const { return deadlines_.size(); }
   size_t served() const { return served_.size(); }
   void Describe(PeerStatus* status) const;
+
+  // How many requests and responses of kStatusEndpoint were accepted or received.
+  uint64_t status_messages = 0;
 
  private:
   class ResponseRouter;

@@ -13,6 +13,8 @@ namespace {
 // A thread that is refused by the admission wakes nobody, so a drain looks at the admission this
 // often.
 constexpr int64_t kDrainLookNs = 10 * kMs;
+// How often a peer that is not used is checked while it still has messages or calls.
+constexpr int64_t kIdleLookNs = 500 * kMs;
 
 CodecLimits LimitsOf(const Options& options) {
   CodecLimits limits;
@@ -43,7 +45,8 @@ Peer::Peer(NodeShared* shared, AdmissionControl* admission)
       receiver_(turn_, admission->node(), LimitsOf(turn_->options()), leases_, handler_, &calls_),
       since_ns_(turn_->now_ns()),
       settling_(turn_->now_ns()),
-      down_since_ns_(turn_->now_ns()) {
+      down_since_ns_(turn_->now_ns()),
+      used_ns_(turn_->now_ns()) {
   admission_->set_connected(true);
   admission_->set_draining_there(false);
 }
@@ -151,7 +154,7 @@ void Peer::Tick() {
   CheckSettling();
   choice_.UpdateIfDue();
   CheckSwitchDeadline();
-  calls_.Expire();
+  calls_.Expire(links_.empty() ? absl::string_view(reason_text_) : "");
   // An empty queue owes OnWritable if there was no memory for a message, or if its last message
   // left while another thread refused one.
   for (const Lane lane : kLanes) {
@@ -196,6 +199,22 @@ int64_t Peer::NextDeadline() const {
     deadline_ns = std::min(deadline_ns, down_since_ns_ + options.tuning.no_link_append_ms * kMs);
   }
   return std::min(deadline_ns, outbox_.UrgentExpiryNs(options.tuning.no_link_urgent_ms * kMs));
+}
+
+int64_t Peer::IdleNs() {
+  uint64_t uses =
+      outbox_.ledger().accepted.messages + receiver_.received().messages - calls_.status_messages;
+  for (const uint64_t refused : admission_->refused()) uses += refused;
+  if (std::exchange(uses_, uses) != uses) used_ns_ = turn_->now_ns();
+  const bool provisional = provisional_until_ns != 0;
+  // An idle peer would forget what an operator has ordered.
+  const bool ordered = drain_.state() != DrainState::kNone || choice_.pinned() != LinkKind::kNone;
+  if (ordered || (provisional && !links_.empty())) return kNever;
+  const Options& options = turn_->options();
+  // If this node is provisional for the peer, it closes the links before the peer does.
+  const uint32_t connected_ms = links_.empty() ? 0 : options.tuning.provisional_peer_ms / 2;
+  const int64_t idle_ns = used_ns_ + std::max(options.peer_idle_ms, connected_ms) * kMs;
+  return NothingLeft() ? idle_ns : std::max(idle_ns, turn_->now_ns() + kIdleLookNs);
 }
 
 // --- Drains ---

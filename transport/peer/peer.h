@@ -79,6 +79,7 @@ class Peer {
   // Decides about `link`, whose remote HELLO has arrived. After kWait, OnWaitEnded or
   // Session::OnOldProcessGone follows.
   Session::Verdict OnHello(Session* link) {
+    used_ns_ = turn_->now_ns();
     return drain_.drained() ? Session::Verdict::kDrained : links_.OnHello(link);
   }
   // Decides about `link` after it has waited long enough. Does not return kWait.
@@ -148,6 +149,12 @@ class Peer {
   void LoseAll(LossReason reason);
   // Returns withheld credit if the application keeps little enough memory. Returns false otherwise.
   bool ReleaseCredit();
+  // Returns when the peer becomes idle (Options::peer_idle_ms) unless it is used before. Uses count
+  // from the call that notices them. Calls of kStatusEndpoint are no use.
+  int64_t IdleNs();
+  const std::vector<std::string>& addresses() const {
+    return links_.dialer(LinkKind::kGrpc).addresses();
+  }
 
   NodeId node() const { return admission_->node(); }
   AdmissionControl* admission() const { return admission_; }
@@ -258,6 +265,8 @@ class Peer {
   LinkKind reported_link_ = LinkKind::kNone;  // The link that OnPeerChange has last reported.
   uint64_t fallback_at_ = 0;   // The number of connects at the last fallback: one link fails once.
   uint64_t frames_heard_ = 0;  // The number of received frames at the last TakeHeard.
+  int64_t used_ns_;            // When IdleNs has last noticed a use, or a HELLO has arrived.
+  uint64_t uses_ = 0;          // The number of uses at that time.
   PeerStatus counters_;        // Only what Describe does not compute is used.
 };
 

@@ -15,6 +15,9 @@ namespace {
 constexpr absl::string_view kVerbs[] = {"header", "data",  "trailer", "read",
                                         "result", "alive", "reset"};
 
+// A receiver waits at least this long, which limits the rate of "alive" calls.
+constexpr int64_t kStallMsMin = 500;
+
 using transport::v1::TransferHeader;
 using transport::v1::TransferTrailer;
 
@@ -48,6 +51,7 @@ OutgoingTransfer::OutgoingTransfer(uint64_t id, NewTransfer transfer, Turn* turn
       transfer_(std::move(transfer)),
       transitions_(turn->transitions()),
       on_change_(std::move(on_change)),
+      moved_ns_(since_ns),
       accepted_(transfer_.content.sent == nullptr) {
   CallContent& content = transfer_.content;
   if (content.sent != nullptr) {
@@ -57,6 +61,46 @@ OutgoingTransfer::OutgoingTransfer(uint64_t id, NewTransfer transfer, Turn* turn
     sink_ = std::make_shared<ContentSink>(std::move(content.received), relay);
   }
   transfer_.header.set_skips(!header().snapshot().empty());
+  const int64_t stall_ms = absl::ToInt64Milliseconds(transfer_.timeouts.stall);
+  if (stall_ms < kSilentNsMax / kMs) {
+    transfer_.header.set_stall_ms(static_cast<uint32_t>(std::max(stall_ms, kStallMsMin)));
+  }
+}
+
+bool OutgoingTransfer::finishing() const {
+  const bool taken =
+      source_ == nullptr || (source_->all_sent() && source_->accepted() == source_->sent());
+  return header().resumes() && (taken || accepted_) && bytes_received() == 0;
+}
+
+int64_t OutgoingTransfer::CheckProgress(int64_t now_ns) {
+  const uint64_t moved = bytes_sent() + bytes_received();
+  if (moved != moved_ || finishing() != was_finishing_) {
+    moved_ = moved;
+    moved_ns_ = now_ns;
+    was_finishing_ = finishing();
+  }
+  const ContentTimeouts& timeouts = transfer_.timeouts;
+  const int64_t limit_ns = absl::ToInt64Nanoseconds(finishing() ? timeouts.finish : timeouts.stall);
+  return moved_ns_ + std::min(std::max<int64_t>(limit_ns, 0), transfer_.deadline_ns - moved_ns_);
+}
+
+void OutgoingTransfer::Expire(int64_t now_ns) {
+  const int64_t waited_ms = (now_ns - moved_ns_) / kMs;
+  std::string text;
+  if (now_ns >= transfer_.deadline_ns) {
+    text = "the transfer is not complete at its deadline";
+  } else if (finishing()) {
+    text = absl::StrCat("the receiver has all content, but has not finished within ", waited_ms,
+                        " ms");
+  } else {
+    const bool source_stalls =
+        state_ == TransferState::kMoving && !accepted_ && source_->accepted() == source_->sent();
+    text = absl::StrCat(
+        "no content has moved for ", waited_ms, " ms, after ", moved_, " bytes: ",
+        source_stalls ? "the source provides none" : "the receiver is away or takes none");
+  }
+  End(CallStatus::kDeadlineExceeded, text);
 }
 
 void OutgoingTransfer::End(CallStatus status, absl::string_view text) {

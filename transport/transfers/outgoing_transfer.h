@@ -58,6 +58,11 @@ inline constexpr int kTransfersMax = 64;
 // "alive" call if it has made no other call for some time.
 inline constexpr int64_t kSilentNsMax = 60000 * kMs;
 
+// Returns after how long without a call the receiver of incomplete content forgets its transfer.
+inline int64_t SilentNs(const transport::v1::TransferHeader& header) {
+  return header.stall_ms() == 0 ? kSilentNsMax : std::min(kSilentNsMax, header.stall_ms() * kMs);
+}
+
 // Returns the largest amount of content in a call that a node with these options accepts.
 inline uint32_t DataBytesMax(const Options& options) {
   constexpr uint32_t kOverheadBytesMax = 4096;
@@ -71,6 +76,7 @@ struct NewTransfer {
   CallContent content;
   int64_t deadline_ns = kNever;
   CallDone done;
+  ContentTimeouts timeouts = {};
 };
 
 // How much a transfer may have under way, in each direction.
@@ -112,6 +118,11 @@ class OutgoingTransfer {
   void OnResult(const TransferName& name, CallResult result);
   // Makes Next return a call that has no effect, unless there is one already.
   void ShowLife() { life_due_ = !attempt_.life_shown; }
+  // Records the progress since the last call. Returns when the transfer exceeds its deadline or one
+  // of its ContentTimeouts.
+  int64_t CheckProgress(int64_t now_ns);
+  // Ends the transfer, because the time that CheckProgress has returned is reached.
+  void Expire(int64_t now_ns);
   // Ends the transfer, unless it has already ended.
   void End(CallStatus status, absl::string_view text);
   // Passes the outcome to the application. REQUIRES: ended().
@@ -126,7 +137,6 @@ class OutgoingTransfer {
 
   NodeId node() const { return transfer_.node; }
   const transport::v1::TransferHeader& header() const { return transfer_.header; }
-  int64_t deadline_ns() const { return transfer_.deadline_ns; }
   // Return how many bytes the receiver has accepted, how many there are in total (0 if unknown),
   // and how many this node has received.
   uint64_t bytes_sent() const { return source_ == nullptr ? 0 : source_->accepted(); }
@@ -159,6 +169,8 @@ class OutgoingTransfer {
   bool NextToSend(const TransferWindow& window, bool may_send, Request* request);
   bool NextToReceive(const TransferWindow& window, Request* request);
   void CheckContent();
+  // Returns true if ContentTimeouts::finish applies.
+  bool finishing() const;
   void OnHeader(absl::string_view response);
   void OnRead(CallResult result);
   void OnTrailer(absl::string_view response);
@@ -174,8 +186,11 @@ class OutgoingTransfer {
   std::string text_;
   uint32_t data_bytes_max_ = kTransferBytesMax;  // The largest "data" call.
   Attempt attempt_;
-  bool life_due_ = false;  // The next call must be "alive".
-  bool accepted_;          // The receiver has accepted all content of this node.
+  uint64_t moved_ = 0;          // The bytes that both nodes had taken at moved_ns_.
+  int64_t moved_ns_;            // The time of the last progress.
+  bool was_finishing_ = false;  // What finishing() was at moved_ns_.
+  bool life_due_ = false;       // The next call must be "alive".
+  bool accepted_;               // The receiver has accepted all content of this node.
 };
 
 }  // namespace hawser

@@ -194,7 +194,7 @@ void TransferTable::OnHeader(const Caller& caller, const TransferName& name,
     found = served_.emplace(key, *std::move(opened)).first;
   }
   found->second->called_ns = turn_->now_ns();
-  turn_->WakeAt(turn_->now_ns() + kSilentNsMax);
+  turn_->WakeAt(found->second->forget_ns());
   found->second->OnHeader(name.attempt, header, std::move(responder));
 }
 
@@ -209,6 +209,8 @@ absl::StatusOr<std::unique_ptr<ServedTransfer>> TransferTable::Open(const Caller
   parts.caller = caller.node;
   parts.since_ns = turn_->now_ns();
   parts.data_bytes_max = DataBytesMax(turn_->options());
+  // Another leader can continue a snapshot, so its content is kept for the longest time.
+  if (header.snapshot().empty()) parts.silent_ns = SilentNs(header);
   if (!header.snapshot().empty()) {
     parts.name = "snapshot";
     absl::StatusOr<std::shared_ptr<ContentSink>> opened =
@@ -309,7 +311,7 @@ void TransferTable::TickServed() {
   for (const ServedKey& key : keys) {
     ServedTransfer* const transfer = served_[key].get();
     if (turn_->HasBug(PlantedBug::kTransferForgotten)) transfer->called_ns = turn_->now_ns();
-    const int64_t forget_ns = transfer->called_ns + kSilentNsMax;
+    const int64_t forget_ns = transfer->forget_ns();
     if (turn_->now_ns() >= forget_ns) {
       served_.erase(key);
       continue;

@@ -13,10 +13,11 @@ namespace {
 constexpr uint64_t kCallsMax = kContentWindowBytes / kTransferBytesMax + 1;
 // The limit for the content of all transfers to a node that is sent and not accepted.
 constexpr uint64_t kWindowsBytesMax = 4 * kContentWindowBytes;
-// The caller makes an "alive" call if it has made no other call for this time.
-constexpr int64_t kAliveNs = 10000 * kMs;
 // Makes the ids of transfers unique even if the incarnations of processes are similar.
 constexpr uint64_t kIdFactor = 0x9e3779b97f4a7c15;
+
+// Returns after how long without another call the caller makes an "alive" call.
+int64_t AliveNs(const OutgoingTransfer& transfer) { return SilentNs(transfer.header()) / 6; }
 
 }  // namespace
 
@@ -39,7 +40,7 @@ void TransferTable::Start(NewTransfer transfer) {
   if (stopped_ || CountTo(outgoing->node()) >= kTransfersMax) {
     outgoing->End(CallStatus::kNotSent, stopped_ ? kStopped : "too many transfers to this node");
   }
-  turn_->WakeAt(outgoing->deadline_ns());
+  turn_->WakeAt(turn_->now_ns() + AliveNs(*outgoing));
   outgoing_.emplace(call, std::move(outgoing));
   Advance(call);
 }
@@ -73,7 +74,8 @@ void TransferTable::Advance(CallId call) {
   }
   transfer->busy = false;
   if (transfer->has_more_to_skip()) turn_->WakeAt(turn_->now_ns());
-  if (transfer->ended()) End(call);
+  if (transfer->ended()) return End(call);
+  turn_->WakeAt(transfer->CheckProgress(turn_->now_ns()));
 }
 
 void TransferTable::Call(CallId call, OutgoingTransfer* transfer,
@@ -141,12 +143,11 @@ void TransferTable::Tick() {
     if (found == outgoing_.end()) continue;
     OutgoingTransfer* const transfer = found->second.get();
     const int64_t now_ns = turn_->now_ns();
-    if (now_ns >= transfer->deadline_ns()) {
-      transfer->End(CallStatus::kDeadlineExceeded, "the transfer is not complete at its deadline");
+    if (now_ns >= transfer->CheckProgress(now_ns)) {
+      transfer->Expire(now_ns);
     } else {
-      if (now_ns >= transfer->called_ns + kAliveNs) transfer->ShowLife();
-      const int64_t alive_ns = std::max(transfer->called_ns, now_ns) + kAliveNs;
-      turn_->WakeAt(std::min(transfer->deadline_ns(), alive_ns));
+      if (now_ns >= transfer->called_ns + AliveNs(*transfer)) transfer->ShowLife();
+      turn_->WakeAt(std::max(transfer->called_ns, now_ns) + AliveNs(*transfer));
     }
     Advance(call);
   }

@@ -46,6 +46,7 @@ class ServedTransfer {
     std::shared_ptr<ContentSource> source;  // Null if this node sends no content.
     std::shared_ptr<ContentSink> sink;      // Null if this node receives no content.
     uint32_t data_bytes_max = 0;            // The largest amount of content in a received call.
+    int64_t silent_ns = kSilentNsMax;       // See SilentNs.
   };
 
   explicit ServedTransfer(Parts parts) : parts_(std::move(parts)) {}
@@ -64,6 +65,12 @@ class ServedTransfer {
   // `reason` as an error. The content that was received is lost unless `keep_content` is true.
   void Replace(const std::string& reason, bool keep_content);
   bool replaced() const { return !replaced_.empty(); }
+
+  // Returns when the transfer is forgotten unless its caller makes a call.
+  int64_t forget_ns() const {
+    const bool waits = parts_.sink != nullptr && !parts_.sink->finishing();
+    return called_ns + (waits ? parts_.silent_ns : kSilentNsMax);
+  }
 
   const Parts& parts() const { return parts_; }
   uint64_t bytes_sent() const { return parts_.source == nullptr ? 0 : parts_.source->accepted(); }

@@ -16,31 +16,12 @@
 
 namespace {
 
+using ::hawser::CallRecord;
 using ::hawser::CreateNode;
+using ::hawser::DataOf;
 using ::hawser::PartOf;
 using ::hawser::RecordOfKind;
 using ::testing::HasSubstr;
-
-std::string Padded(std::string text) { return text.append((8 - text.size() % 8) % 8, '\0'); }
-
-// Returns a record with a hawser_call.
-std::string CallRecord(uint16_t kind, const hawser_call& fields, const std::string& endpoint,
-                       const std::string& data) {
-  hawser_call call = fields;
-  call.record.kind = kind;
-  call.endpoint_bytes = static_cast<uint32_t>(endpoint.size());
-  call.data_bytes = static_cast<uint32_t>(data.size());
-  std::string record = std::string(sizeof call, '\0') + Padded(endpoint) + Padded(data);
-  call.record.bytes = static_cast<uint32_t>(record.size());
-  std::memcpy(&record[0], &call, sizeof call);
-  return record;
-}
-
-std::string DataOf(const std::string& record) {
-  const auto call = PartOf<hawser_call>(record);
-  const size_t endpoint_bytes = (call.endpoint_bytes + 7) / 8 * 8;
-  return record.substr(sizeof call + endpoint_bytes, call.data_bytes);
-}
 
 // Node 1 calls node 2, which has the endpoints "echo", "fail" and "silence" on a thread of its own.
 class CCallsTest : public ::testing::Test {

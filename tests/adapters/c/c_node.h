@@ -77,6 +77,28 @@ inline std::string TextOf(const std::string& event) {
   return event.substr(sizeof(hawser_event), PartOf<hawser_event>(event).text_bytes);
 }
 
+inline std::string Padded(std::string text) { return text.append((8 - text.size() % 8) % 8, '\0'); }
+
+// Returns a record with a hawser_call.
+inline std::string CallRecord(uint16_t kind, const hawser_call& fields, const std::string& endpoint,
+                              const std::string& data) {
+  hawser_call call = fields;
+  call.record.kind = kind;
+  call.endpoint_bytes = static_cast<uint32_t>(endpoint.size());
+  call.data_bytes = static_cast<uint32_t>(data.size());
+  std::string record = std::string(sizeof call, '\0') + Padded(endpoint) + Padded(data);
+  call.record.bytes = static_cast<uint32_t>(record.size());
+  std::memcpy(&record[0], &call, sizeof call);
+  return record;
+}
+
+// Returns the request or the response in a hawser_call.
+inline std::string DataOf(const std::string& record) {
+  const auto call = PartOf<hawser_call>(record);
+  const size_t endpoint_bytes = (call.endpoint_bytes + 7) / 8 * 8;
+  return record.substr(sizeof call + endpoint_bytes, call.data_bytes);
+}
+
 }  // namespace hawser
 
 #endif  // HAWSER_TESTS_ADAPTERS_C_C_NODE_H_

@@ -99,8 +99,8 @@ TEST(NuRaftTransportTest, RequestEndsAfterItsTimeout) {
   const ptr<NuRaftTransport> transport = MakeTransport(1);
   ASSERT_NE(nullptr, transport);
   const ptr<nuraft::rpc_client> client = transport->create_client(State::Address(2));
-  EXPECT_EQ("deadline_exceeded: no response before the deadline",
-            ResultOf(SendVote(client.get(), 2, /*timeout_ms=*/1)));
+  const std::string result = ResultOf(SendVote(client.get(), 2, /*timeout_ms=*/1));
+  EXPECT_EQ(0u, result.find("deadline_exceeded: no response before the deadline")) << result;
 }
 
 TEST(NuRaftTransportTest, RequestWithoutDestinationNeedsAKnownAddress) {

@@ -132,5 +132,64 @@ TEST_F(WaitsEndTest, CallWithLongDeadlineWaitsForPeerThatReturns) {
   EXPECT_EQ(call->status, CallStatus::kUnknownEndpoint);
 }
 
+// Node 1 sends content to node 2, whose writer takes a segment only when the test lets it.
+class ContentTimeoutsTest : public WaitsEndTest {
+ protected:
+  const TransferOutcome* Start(std::unique_ptr<ContentReader> reader) {
+    a_ = cluster_.Add(1);
+    b_ = cluster_.Add(2);
+    const ContentHandler handler = [this](const Caller&, absl::string_view) {
+      return CallContent{nullptr, std::make_unique<SlowWriter>(&waiting_)};
+    };
+    EXPECT_TRUE(b_->node()->RegisterEndpoint("slow", handler, {}).ok());
+    EXPECT_TRUE(cluster_.Connect(a_, b_));
+    TransferOutcome* const outcome = NewOutcome();
+    a_->node()->CallWithContent(2, "slow", "", {std::move(reader), nullptr}, kNever,
+                                Record(outcome), {absl::Seconds(10), absl::Seconds(100)});
+    cluster_.RunFor(100);
+    return outcome;
+  }
+  void TakeSegment() {
+    for (ContentWriter::Done& done : std::exchange(waiting_, {})) std::move(done)(absl::OkStatus());
+  }
+  void ExpectTimeout(const TransferOutcome* outcome, int64_t seconds, const std::string& text) {
+    EXPECT_FALSE(Ends(outcome, seconds * 1000 - 200));
+    ASSERT_TRUE(Ends(outcome, 400));
+    EXPECT_EQ(outcome->status, CallStatus::kDeadlineExceeded);
+    EXPECT_THAT(outcome->text, HasSubstr(text));
+    waiting_.clear();
+    ExpectNothingLeft();
+  }
+};
+
+TEST_F(ContentTimeoutsTest, SourceThatStallsEndsTheCall) {
+  ExpectTimeout(Start(std::make_unique<StalledReader>(&ended_)), 10, "the source provides none");
+}
+
+TEST_F(ContentTimeoutsTest, SlowWriterEndsTheCallOnlyWhenItStops) {
+  const TransferOutcome* const outcome = Start(ReadMemory(content_, {}));
+  for (int i = 0; i < 5; ++i) {
+    ASSERT_FALSE(Ends(outcome, 9000));
+    TakeSegment();
+  }
+  ExpectTimeout(outcome, 10, "the receiver is away or takes none");
+}
+
+TEST_F(ContentTimeoutsTest, InstallationHasItsOwnLimit) {
+  const TransferOutcome* const outcome = Start(ReadMemory("content", {}));
+  TakeSegment();
+  ExpectTimeout(outcome, 100, "has all content, but has not finished");
+}
+
+TEST_F(ContentTimeoutsTest, ReceiverForgetsACallerThatHasDied) {
+  Start(ReadMemory(content_, {}));
+  a_->Kill();
+  cluster_.RunFor(9000);
+  EXPECT_EQ(b_->Describe().transfers.size(), 1u);
+  cluster_.RunFor(1100);
+  EXPECT_TRUE(b_->Describe().transfers.empty());
+  waiting_.clear();
+}
+
 }  // namespace
 }  // namespace hawser

@@ -1,0 +1,205 @@
+#include "adapters/c/content_server.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "absl/algorithm/container.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "adapters/c/content_protocol.h"
+
+namespace hawser {
+namespace {
+
+// The maximum number of calls with content that wait for a response. Each of them has descriptors.
+constexpr size_t kContentCallsMax = 256;
+
+// Brings the response of the program to the transfer, which sends it as content. Thread-safe.
+class Outcome final : public CallResponder::Sink {
+ public:
+  void Answer(uint64_t /*call*/, CallStatus status, absl::string_view bytes,
+              const MessageView* /*message*/, Hold /*hold*/) override {
+    if (bytes.size() > kStreamedCallBytesMax) {
+      status = CallStatus::kServerError;
+      bytes = "the response to a call with content has more than 1 MiB";
+    }
+    {
+      MutexLock lock(&mu_);
+      unread_ = absl::StrCat(std::string(1, static_cast<char>(status)), bytes);
+    }
+    if (ContentReader::Done done = TakeWaiting()) Read(std::move(done));
+  }
+
+  // Passes the response to `done` as soon as there is one, and the end of the content after it.
+  void Read(ContentReader::Done done) {
+    std::string bytes;
+    {
+      MutexLock lock(&mu_);
+      if (!unread_.has_value()) {
+        waiting_ = std::move(done);
+        return;
+      }
+      bytes.swap(*unread_);
+    }
+    std::move(done)(SegmentOf(std::move(bytes)));
+  }
+
+  // Returns the argument of the Read that waits, or nullptr.
+  ContentReader::Done TakeWaiting() {
+    MutexLock lock(&mu_);
+    return std::exchange(waiting_, nullptr);
+  }
+
+ private:
+  Mutex mu_;
+  std::optional<std::string> unread_ ABSL_GUARDED_BY(mu_);
+  ContentReader::Done waiting_ ABSL_GUARDED_BY(mu_);
+};
+
+class OutcomeReader final : public ContentReader {
+ public:
+  explicit OutcomeReader(std::shared_ptr<Outcome> outcome) : outcome_(std::move(outcome)) {}
+
+  void Read(Done done) override { outcome_->Read(std::move(done)); }
+  void OnTransferEnded() override { outcome_->TakeWaiting(); }
+
+ private:
+  const std::shared_ptr<Outcome> outcome_;
+};
+
+// Collects the request at the beginning of a stream, and passes the rest to another writer.
+class RequestWriter final : public ContentWriter {
+ public:
+  // Returns the writer for the rest. Called on the thread of the event loop.
+  using Open = std::function<absl::StatusOr<std::unique_ptr<ContentWriter>>(absl::string_view)>;
+
+  RequestWriter(size_t request_bytes, Open open)
+      : missing_(request_bytes), open_(std::move(open)) {}
+
+  // Takes bytes of the request from the beginning of `bytes`, and calls `open` if it is complete.
+  absl::Status Collect(absl::string_view* bytes) {
+    const size_t count = std::min(missing_, bytes->size());
+    request_.append(bytes->data(), count);
+    bytes->remove_prefix(count);
+    missing_ -= count;
+    if (missing_ > 0 || rest_ != nullptr) return absl::OkStatus();
+    absl::StatusOr<std::unique_ptr<ContentWriter>> rest = open_(std::exchange(request_, ""));
+    if (!rest.ok()) return rest.status();
+    rest_ = *std::move(rest);
+    return absl::OkStatus();
+  }
+
+  void Write(absl::string_view bytes, Lease lease, Done done) override {
+    absl::Status collected = Collect(&bytes);
+    if (!collected.ok() || bytes.empty()) return std::move(done)(std::move(collected));
+    rest_->Write(bytes, std::move(lease), std::move(done));
+  }
+  void Finish(Done done) override {
+    if (rest_ == nullptr) return std::move(done)(absl::DataLossError("the request is incomplete"));
+    rest_->Finish(std::move(done));
+  }
+
+ private:
+  size_t missing_;
+  const Open open_;
+  std::string request_;
+  std::unique_ptr<ContentWriter> rest_;  // Null until the request is complete.
+};
+
+}  // namespace
+
+absl::Status ContentServer::Register(const NodeOptions& options, Transport* transport) {
+  EndpointOptions for_all;
+  for_all.provisional = true;
+  endpoints_ = options.endpoints;
+  for (const std::string& name : options.content_endpoints) {
+    const auto handle = [this, name](const Caller& caller, absl::string_view header) {
+      return OnStream(caller.node, name, header);
+    };
+    absl::Status status = transport->RegisterContentEndpoint(name, handle, for_all);
+    if (!status.ok()) return status;
+    endpoints_.push_back(name);
+  }
+  writer_->DivertSnapshots(kFileCallGroup,
+                           [this](NodeId from, uint64_t index, const std::string& path) {
+                             KeepFile(from, index, path);
+                           });
+  const auto handle = [this](const Caller& caller, absl::string_view request,
+                             const Lease& /*lease*/, CallResponder responder) {
+    OnFileCall(caller.node, request, std::move(responder));
+  };
+  return transport->RegisterEndpoint(kFileCallEndpoint, handle, for_all);
+}
+
+absl::StatusOr<CallContent> ContentServer::OnStream(NodeId from, const std::string& endpoint,
+                                                    absl::string_view header) {
+  size_t request_bytes = 0;
+  if (!absl::SimpleAtoi(header, &request_bytes) || request_bytes > kStreamedCallBytesMax) {
+    return absl::InvalidArgumentError("the call does not begin with the size of its request");
+  }
+  const auto outcome = std::make_shared<Outcome>();
+  const auto open =
+      [this, from, endpoint,
+       outcome](absl::string_view request) -> absl::StatusOr<std::unique_ptr<ContentWriter>> {
+    if (writer_->limited()) return absl::UnavailableError("the node is stopping");
+    if (calls_->content_count() >= kContentCallsMax) {
+      return absl::ResourceExhaustedError("too many calls with content wait for a response");
+    }
+    ContentDescriptor content;
+    absl::StatusOr<std::unique_ptr<ContentWriter>> writer = WriteToSocket(&content);
+    if (writer.ok()) AddCall(from, endpoint, request, std::move(content), {outcome, /*call=*/0});
+    return writer;
+  };
+  auto writer = std::make_unique<RequestWriter>(request_bytes, open);
+  // An empty request is complete already.
+  absl::string_view nothing = "";
+  if (absl::Status status = writer->Collect(&nothing); !status.ok()) return status;
+  return CallContent{std::make_unique<OutcomeReader>(outcome), std::move(writer)};
+}
+
+void ContentServer::KeepFile(NodeId from, uint64_t number, const std::string& path) {
+  File file = {number, ContentDescriptor::TakeFile(path)};
+  MutexLock lock(&mu_);
+  std::swap(files_[from], file);
+}
+
+ContentDescriptor ContentServer::TakeFile(NodeId from, uint64_t number) {
+  MutexLock lock(&mu_);
+  const auto found = files_.find(from);
+  if (found == files_.end() || found->second.number != number) return {};
+  return std::move(files_.extract(found).mapped().content);
+}
+
+void ContentServer::OnFileCall(NodeId from, absl::string_view bytes, CallResponder responder) {
+  FileCall call;
+  ContentDescriptor content;
+  if (DecodeFileCall(bytes, &call)) content = TakeFile(from, call.number);
+  if (content.empty()) {
+    return std::move(responder).Fail(CallStatus::kRequestError, "the data of the call is missing");
+  }
+  if (!absl::c_linear_search(endpoints_, call.endpoint)) {
+    return std::move(responder).Fail(CallStatus::kUnknownEndpoint, "there is no such endpoint");
+  }
+  if (writer_->limited()) {
+    return std::move(responder).Fail(CallStatus::kServerError, "the node is stopping");
+  }
+  AddCall(from, call.endpoint, call.request, std::move(content), std::move(responder));
+}
+
+void ContentServer::AddCall(NodeId from, absl::string_view endpoint, absl::string_view request,
+                            ContentDescriptor content, CallResponder responder) {
+  CallView call;
+  call.header.record.kind = HAWSER_CONTENT_CALL;
+  call.header.record.node = from;
+  call.header.id = calls_->AddReceived(std::move(responder), std::move(content));
+  call.endpoint = endpoint;
+  call.data = request;
+  if (writer_->AddCall(call)) return;
+  if (std::optional<CallResponder> failed = calls_->TakeReceived(call.header.id)) {
+    std::move(*failed).Fail(CallStatus::kServerError, "there is no memory for the request");
+  }
+}
+
+}  // namespace hawser

@@ -1,0 +1,276 @@
+// Tests calls with content of the C interface.
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "adapters/c/hawser.h"
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "tests/adapters/c/c_node.h"
+#include "tests/adapters/c/turning_node.h"
+#include "tests/support/test_directory.h"
+
+namespace hawser {
+namespace {
+
+using ::testing::HasSubstr;
+
+std::string Pattern(size_t bytes) {
+  std::string content(bytes, '\0');
+  for (size_t i = 0; i < bytes; ++i) content[i] = static_cast<char>(i % 251);
+  return content;
+}
+
+// Returns a file in memory.
+int FileWith(const std::string& content) {
+  const int fd = memfd_create("content", MFD_CLOEXEC);
+  EXPECT_EQ(pwrite(fd, content.data(), content.size(), 0), static_cast<ssize_t>(content.size()));
+  return fd;
+}
+
+// What was read from a descriptor until its end or an error.
+struct Content {
+  std::string bytes;
+  int error = 0;
+};
+
+// Reads and closes `fd`.
+Content ReadAll(int fd) {
+  Content content;
+  std::vector<char> buffer(64 * 1024);
+  ssize_t count = 0;
+  while ((count = read(fd, buffer.data(), buffer.size())) > 0) {
+    content.bytes.append(buffer.data(), count);
+  }
+  content.error = count < 0 ? errno : 0;
+  close(fd);
+  return content;
+}
+
+struct CallOptions {
+  std::string endpoint = "install";
+  std::string request = "request";
+  int64_t bytes = -1;
+  uint32_t stall_ms = 0;
+  uint32_t timeout_ms = 0;
+};
+
+// Node 1 calls node 2, which has the content endpoint "install" and the plain one "plain".
+class CContentTest : public ::testing::Test {
+ protected:
+  CContentTest() {
+    a_.AddPeer(b_);
+    EXPECT_NE(a_.Take(HAWSER_CONNECTED), "");
+  }
+  ~CContentTest() override { ClosePipe(); }
+
+  // Returns the id of the call.
+  static uint64_t Call(const TurningNode& from, int fd, const CallOptions& options = {}) {
+    hawser_call fields = {};
+    fields.record.node = 2;
+    fields.tag = 77;
+    fields.timeout_ms = options.timeout_ms;
+    std::string record = CallRecord(HAWSER_CALL, fields, options.endpoint, options.request);
+    EXPECT_EQ(
+        hawser_call_with_content(from.get(), record.data(), fd, options.bytes, options.stall_ms),
+        HAWSER_ACCEPTED);
+    return PartOf<hawser_call>(record).id;
+  }
+  // Returns a pipe that contains "begin", and stays open until ClosePipe.
+  int OpenPipe() {
+    int ends[2];
+    EXPECT_EQ(pipe2(ends, O_CLOEXEC), 0);
+    EXPECT_EQ(write(ends[1], "begin", 5), 5);
+    pipe_ = ends[1];
+    return ends[0];
+  }
+  void ClosePipe() {
+    if (pipe_ >= 0) close(std::exchange(pipe_, -1));
+  }
+  int Open(const std::string& call) const {
+    return hawser_open_content(b_.get(), PartOf<hawser_call>(call).id);
+  }
+  // Opens the content of the next call, and reads "begin".
+  int OpenBegun() {
+    const int fd = Open(b_.Take(HAWSER_CONTENT_CALL));
+    char begin[5];
+    EXPECT_EQ(read(fd, begin, sizeof begin), 5);
+    return fd;
+  }
+  static void Respond(const TurningNode& node, const std::string& call, const std::string& data,
+                      uint32_t status = HAWSER_CALL_OK) {
+    auto fields = PartOf<hawser_call>(call);
+    fields.status = status;
+    EXPECT_EQ(node.Send(CallRecord(HAWSER_RESPONSE, fields, "", data)), HAWSER_ACCEPTED);
+  }
+  // Returns the data of the next response.
+  static std::string ExpectResponse(TurningNode* node, uint32_t status) {
+    const std::string response = node->Take(HAWSER_RESPONSE);
+    EXPECT_EQ(PartOf<hawser_call>(response).tag, 77u);
+    std::string data = response.empty() ? "" : DataOf(response);
+    EXPECT_EQ(PartOf<hawser_call>(response).status, status) << data;
+    return data;
+  }
+
+  TestDirectory directory_;
+  TurningNode a_{1};
+  TurningNode b_{
+      2, "content_endpoints=install\nendpoints=plain\nsnapshot_directory=" + directory_.Path("")};
+  int pipe_ = -1;
+};
+
+TEST_F(CContentTest, ContentAndRequestOfAnySizeArriveAndTheResponseFollowsTheInstallation) {
+  for (const auto& [request_bytes, content_bytes] :
+       {std::pair(0, 0), {7, 1}, {300'000, 0}, {0, 9'000'001}}) {
+    CallOptions options;
+    options.request = Pattern(request_bytes);
+    const std::string content = Pattern(content_bytes);
+    Call(a_, FileWith(content), options);
+    const std::string call = b_.Take(HAWSER_CONTENT_CALL);
+    ASSERT_NE(call, "");
+    EXPECT_TRUE(DataOf(call) == options.request);
+    const Content read = ReadAll(Open(call));
+    EXPECT_EQ(read.error, 0);
+    EXPECT_TRUE(read.bytes == content);
+    EXPECT_EQ(Open(call), -1);
+    EXPECT_THAT(directory_.Names(), ::testing::IsEmpty());
+    EXPECT_EQ(a_.Take(HAWSER_RESPONSE, 0), "");
+    Respond(b_, call, options.request);
+    EXPECT_TRUE(ExpectResponse(&a_, HAWSER_CALL_OK) == options.request);
+  }
+}
+
+TEST_F(CContentTest, ReaderThatStallsHoldsUpNoOtherCall) {
+  TurningNode c(3);
+  c.AddPeer(b_);
+  const std::string content = Pattern(6'000'000);
+  std::vector<std::string> calls;
+  for (const TurningNode* from : {&a_, &a_, &c}) {
+    Call(*from, FileWith(content));
+    calls.insert(calls.begin(), b_.Take(HAWSER_CONTENT_CALL));
+  }
+  for (const std::string& call : calls) {
+    EXPECT_TRUE(ReadAll(Open(call)).bytes == content);
+    Respond(b_, call, "");
+    ExpectResponse(PartOf<hawser_record>(call).node == 1 ? &a_ : &c, HAWSER_CALL_OK);
+  }
+}
+
+TEST_F(CContentTest, EarlyResponseEndsTheCall) {
+  Call(a_, OpenPipe());
+  Respond(b_, b_.Take(HAWSER_CONTENT_CALL), "old term", HAWSER_CALL_REQUEST_ERROR);
+  EXPECT_EQ(ExpectResponse(&a_, HAWSER_CALL_REQUEST_ERROR), "old term");
+}
+
+TEST_F(CContentTest, CancelledContentIsAnErrorForTheReader) {
+  hawser_call fields = {};
+  fields.id = Call(a_, OpenPipe());
+  const int fd = OpenBegun();
+  a_.Send(CallRecord(HAWSER_CANCEL, fields, "", ""));
+  ClosePipe();
+  ExpectResponse(&a_, HAWSER_CALL_CANCELLED);
+  EXPECT_EQ(ReadAll(fd).error, ECONNRESET);
+}
+
+TEST_F(CContentTest, ContentOfAnotherSizeIsAnErrorAtBothEnds) {
+  CallOptions options;
+  options.bytes = 6;
+  Call(a_, OpenPipe(), options);
+  const int fd = OpenBegun();
+  ClosePipe();
+  EXPECT_THAT(ExpectResponse(&a_, HAWSER_CALL_CANCELLED), HasSubstr("5 instead of 6 bytes"));
+  EXPECT_EQ(ReadAll(fd).error, ECONNRESET);
+}
+
+TEST_F(CContentTest, StopOfTheReceiverIsAnErrorForTheReader) {
+  Call(a_, OpenPipe());
+  const int fd = OpenBegun();
+  b_.Stop();
+  EXPECT_EQ(ReadAll(fd).error, ECONNRESET);
+  a_.Stop();
+  ExpectResponse(&a_, HAWSER_CALL_UNAVAILABLE);
+}
+
+TEST_F(CContentTest, SourceThatStallsEndsTheCall) {
+  CallOptions options;
+  options.stall_ms = 100;
+  Call(a_, OpenPipe(), options);
+  EXPECT_THAT(ExpectResponse(&a_, HAWSER_CALL_DEADLINE_EXCEEDED),
+              HasSubstr("no content has moved"));
+}
+
+TEST_F(CContentTest, InstallationThatHangsEndsTheCall) {
+  CallOptions options;
+  options.timeout_ms = 100;
+  Call(a_, FileWith("content"), options);
+  EXPECT_THAT(ExpectResponse(&a_, HAWSER_CALL_DEADLINE_EXCEEDED), HasSubstr("has all content"));
+}
+
+TEST_F(CContentTest, ContentForPlainEndpointOrWithHugeRequestArrivesAsFileWithoutName) {
+  for (const CallOptions& options : {CallOptions{"plain"}, {"install", Pattern((1 << 20) + 1)}}) {
+    Call(a_, FileWith("content"), options);
+    const std::string call = b_.Take(HAWSER_CONTENT_CALL);
+    ASSERT_NE(call, "");
+    EXPECT_TRUE(DataOf(call) == options.request);
+    const int fd = Open(call);
+    struct stat file = {};
+    ASSERT_EQ(fstat(fd, &file), 0);
+    EXPECT_TRUE(S_ISREG(file.st_mode) && file.st_nlink == 0);
+    EXPECT_EQ(ReadAll(fd).bytes, "content");
+    Respond(b_, call, "stored");
+    EXPECT_EQ(ExpectResponse(&a_, HAWSER_CALL_OK), "stored");
+  }
+  Call(a_, FileWith("content"), {"missing"});
+  ExpectResponse(&a_, HAWSER_CALL_UNKNOWN_ENDPOINT);
+  EXPECT_THAT(directory_.Names(), ::testing::IsEmpty());
+}
+
+TEST_F(CContentTest, ProgramThatHandlesFileCallsItselfGetsOnlyRecordsThatItKnows) {
+  TurningNode old(2, "endpoints=hawser.data\nsnapshot_directory=" + directory_.Path(""));
+  TurningNode c(3);
+  c.AddPeer(old);
+  Call(c, FileWith("content"));
+  Respond(old, old.Take(HAWSER_CALL), "the data is missing", HAWSER_CALL_REQUEST_ERROR);
+  const auto file = PartOf<hawser_message>(old.Take(HAWSER_SNAPSHOT_FILE));
+  EXPECT_EQ(file.record.group, UINT64_MAX);
+  const std::string call = old.Take(HAWSER_CALL);
+  ASSERT_NE(call, "");
+  EXPECT_EQ(PartOf<uint64_t>(DataOf(call)), file.index);
+  EXPECT_EQ(DataOf(call).substr(8), "\7installrequest");
+  Respond(old, call, "stored");
+  EXPECT_EQ(ExpectResponse(&c, HAWSER_CALL_OK), "stored");
+}
+
+TEST_F(CContentTest, ProgramWithoutCallsWithContentGetsNoSnapshot) {
+  const TurningNode old(2, "snapshot_directory=" + directory_.Path(""));
+  TurningNode c(3);
+  c.AddPeer(old);
+  Call(c, FileWith("content"));
+  ExpectResponse(&c, HAWSER_CALL_UNKNOWN_ENDPOINT);
+  EXPECT_THAT(directory_.Names(), ::testing::IsEmpty());
+}
+
+TEST_F(CContentTest, WrongArgumentsAreRefusedAndTheDescriptorIsClosed) {
+  std::string call = CallRecord(HAWSER_CALL, {}, "install", "");
+  std::string message = AppendRecord(2, 8);
+  const int fd = OpenPipe();
+  EXPECT_EQ(hawser_call_with_content(a_.get(), message.data(), fd, -1, 0), HAWSER_MALFORMED);
+  pollfd closed = {pipe_, 0, 0};
+  EXPECT_EQ(poll(&closed, 1, 0), 1);
+  EXPECT_EQ(hawser_call_with_content(a_.get(), nullptr, FileWith(""), -1, 0), HAWSER_MALFORMED);
+  EXPECT_EQ(hawser_call_with_content(a_.get(), call.data(), -1, -1, 0), HAWSER_MALFORMED);
+  EXPECT_EQ(hawser_call_with_content(nullptr, call.data(), FileWith(""), -1, 0), HAWSER_STOPPED);
+  EXPECT_EQ(hawser_open_content(a_.get(), 1), -1);
+  EXPECT_EQ(hawser_open_content(nullptr, 1), -1);
+}
+
+}  // namespace
+}  // namespace hawser

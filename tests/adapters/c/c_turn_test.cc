@@ -1,0 +1,151 @@
+// Tests hawser_turn, entries at addresses, and the numbers in events.
+
+#include <atomic>
+#include <cstdint>
+#include <set>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "adapters/c/hawser.h"
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "tests/adapters/c/c_node.h"
+#include "tests/adapters/c/turning_node.h"
+
+namespace hawser {
+namespace {
+
+// Returns the only entry of a message.
+hawser_entry EntryOf(const std::string& message) {
+  return PartOf<hawser_entry>(message.substr(sizeof(hawser_message)));
+}
+
+// Returns the data of that entry. The record must still be valid.
+std::string EntryDataOf(const std::string& message) {
+  const hawser_entry entry = EntryOf(message);
+  const std::string rest = message.substr(sizeof(hawser_message) + sizeof entry);
+  if ((entry.type & HAWSER_AT_ADDRESS) == 0) return rest.substr(0, entry.data_bytes);
+  return {PartOf<const char*>(rest), entry.data_bytes};
+}
+
+void Connect(TurningNode* a, const TurningNode& b) {
+  a->AddPeer(b);
+  ASSERT_NE(a->Take(HAWSER_CONNECTED), "");
+}
+
+TEST(CTurnTest, CallsOfManyThreadsLoseNoEvent) {
+  constexpr int kThreads = 4;
+  constexpr int kCalls = 300;
+  std::atomic<const TurningNode*> server{nullptr};
+  const TurningNode b(2, "endpoints=echo", [&](const std::string& record) {
+    const auto call = PartOf<hawser_call>(record);
+    if (call.record.kind != HAWSER_CALL) return;
+    EXPECT_EQ(server.load()->Send(CallRecord(HAWSER_RESPONSE, call, "", "")), HAWSER_ACCEPTED);
+  });
+  server = &b;
+  TurningNode a(1);
+  Connect(&a, b);
+  hawser_call fields = {};
+  fields.record.node = 2;
+  std::vector<std::thread> threads;
+  threads.reserve(kThreads);
+  for (int i = 0; i < kThreads; ++i) {
+    threads.emplace_back([&] {
+      for (int call = 0; call < kCalls; ++call) {
+        a.Send(CallRecord(HAWSER_CALL, fields, "echo", std::string(call * 100, 'x')));
+        const std::string response = a.Take(HAWSER_RESPONSE);
+        ASSERT_NE(response, "");
+        ASSERT_EQ(PartOf<hawser_call>(response).status, HAWSER_CALL_OK);
+      }
+    });
+  }
+  for (std::thread& thread : threads) thread.join();
+}
+
+TEST(CTurnTest, HeldEntriesArriveUnchangedAndOnlyLargeOnesAtAnAddress) {
+  std::vector<std::string> received;
+  // The largest entry exceeds the limit for leases.
+  TurningNode b(2, "leased_bytes_max=1048576", [&](const std::string& record) {
+    if (PartOf<hawser_record>(record).kind == HAWSER_MESSAGE) {
+      received.push_back(EntryDataOf(record));
+    }
+  });
+  TurningNode a(1);
+  Connect(&a, b);
+  for (const size_t bytes : {0, 1, 16383, 16384, 3'000'001, 70'000}) {
+    const std::string data(bytes, static_cast<char>('a' + bytes % 26));
+    ASSERT_EQ(a.Send(HeldRecord(2, data, /*tag=*/bytes)), HAWSER_ACCEPTED);
+    EXPECT_EQ(EntryOf(b.Take(HAWSER_MESSAGE)).type, bytes < 16384 ? 0 : HAWSER_AT_ADDRESS);
+    EXPECT_TRUE(received.back() == data) << bytes;
+    const std::string released = a.Take(HAWSER_RELEASED);
+    ASSERT_NE(released, "");
+    EXPECT_EQ(PartOf<hawser_event>(released).messages, bytes);
+  }
+}
+
+TEST(CTurnTest, BorrowNeverReturnsAnAddress) {
+  hawser_node* const b = CreateNode(2);
+  TurningNode a(1, "no_link_append_ms=60000");
+  hawser_set_peer(a.get(), 2, hawser_listen_address(b), nullptr, 0);
+  const std::string data(100'000, 'x');
+  ASSERT_EQ(a.Send(HeldRecord(2, data, 1)), HAWSER_ACCEPTED);
+  const std::string message = RecordOfKind(b, HAWSER_MESSAGE);
+  EXPECT_EQ(EntryOf(message).type, 0u);
+  EXPECT_TRUE(EntryDataOf(message) == data);
+  a.Stop();
+  hawser_destroy(b);
+}
+
+TEST(CTurnTest, AcceptedHeldMessagesAreReleasedOnceBeforeTheEnd) {
+  TurningNode a(1, "no_link_append_ms=60000");
+  hawser_set_peer(a.get(), 2, "", nullptr, 0);
+  const std::string data(100'000, 'x');
+  for (const uint64_t tag : {1, 2, 3}) ASSERT_EQ(a.Send(HeldRecord(2, data, tag)), HAWSER_ACCEPTED);
+  EXPECT_EQ(a.Send(HeldRecord(9, data, 4)), HAWSER_UNKNOWN_PEER);
+  a.Stop();
+  std::multiset<uint64_t> tags;
+  for (std::string event; !(event = a.Take(HAWSER_RELEASED, 0)).empty();) {
+    tags.insert(PartOf<hawser_event>(event).messages);
+  }
+  EXPECT_THAT(tags, ::testing::ElementsAre(1, 2, 3));
+}
+
+TEST(CTurnTest, AddressThatIsNullOrInAPlainMessageIsMalformed) {
+  const TurningNode a(1);
+  const std::string data = "data";
+  std::string record = HeldRecord(2, data, 0);
+  record.replace(record.size() - 16, 8, 8, '\0');
+  EXPECT_EQ(a.Send(record), HAWSER_MALFORMED);
+  record = HeldRecord(2, data, 0);
+  record.resize(record.size() - 8);
+  const hawser_record plain = {static_cast<uint32_t>(record.size()), HAWSER_MESSAGE, 0, 2, 0};
+  std::memcpy(record.data(), &plain, sizeof plain);
+  EXPECT_EQ(a.Send(record), HAWSER_MALFORMED);
+  const hawser_record empty = {sizeof empty, HAWSER_HELD_MESSAGE, 0, 2, 0};
+  EXPECT_EQ(a.Send({reinterpret_cast<const char*>(&empty), sizeof empty}), HAWSER_MALFORMED);
+}
+
+TEST(CTurnTest, EventsHaveTheirReasonAsANumber) {
+  TurningNode a(1);
+  TurningNode b(2, "application_version=7");
+  a.AddPeer(b);
+  EXPECT_EQ(PartOf<hawser_event>(a.Take(HAWSER_CONNECTED)).messages, 7u);
+  EXPECT_EQ(PartOf<hawser_event>(b.Take(HAWSER_CONNECTED)).messages, 0u);
+  b.Stop();
+  EXPECT_EQ(PartOf<hawser_record>(a.Take(HAWSER_DISCONNECTED)).result, HAWSER_REASON_PEER_STOP);
+
+  const TurningNode other(3, "cluster_id=other");
+  a.AddPeer(other);
+  EXPECT_EQ(PartOf<hawser_record>(a.Take(HAWSER_REFUSED)).result, HAWSER_REASON_WRONG_CLUSTER);
+
+  hawser_call fields = {};
+  fields.record.node = 9;
+  a.Send(CallRecord(HAWSER_CALL, fields, "echo", ""));
+  const auto response = PartOf<hawser_call>(a.Take(HAWSER_RESPONSE));
+  EXPECT_EQ(response.status, HAWSER_CALL_NOT_SENT);
+  EXPECT_EQ(response.record.result, HAWSER_UNKNOWN_PEER);
+}
+
+}  // namespace
+}  // namespace hawser

@@ -1,0 +1,138 @@
+// Tests peers that become idle because nothing uses them (Options::peer_idle_ms).
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "tests/support/fake_node.h"
+#include "tests/support/test_messages.h"
+
+namespace hawser {
+namespace {
+
+using ::testing::ElementsAre;
+
+class PeerIdleTest : public ::testing::Test {
+ protected:
+  FakeNode* Add(NodeId id) {
+    Options options = FakeOptions(id);
+    options.peer_idle_ms = 5000;
+    return cluster_.Add(options);
+  }
+  static bool Active(const FakeNode* node, NodeId peer) {
+    return node->core().FindPeer(peer) != nullptr;
+  }
+  // Returns true if a vote of `from` arrives.
+  bool VoteArrives(FakeNode* from, FakeNode* to) {
+    const size_t before = to->raft.messages.size();
+    return from->Send(to->id(), 0, TestMessage(MessageType::kVote, 1)) == SendResult::kAccepted &&
+           cluster_.RunUntil([&] { return to->raft.messages.size() > before; });
+  }
+
+  FakeCluster cluster_;
+  FakeNode* const a_ = Add(1);
+  FakeNode* b_ = Add(2);
+};
+
+TEST_F(PeerIdleTest, DeadPeerDisappearsAndComesBackWithTheNextMessage) {
+  ASSERT_TRUE(cluster_.Connect(a_, b_));
+  b_->Kill();
+  cluster_.RunFor(4000);
+  EXPECT_TRUE(Active(a_, 2));
+  cluster_.RunFor(2000);
+  EXPECT_THAT(a_->Describe().peers, ::testing::IsEmpty());
+  b_ = Add(2);
+  b_->AddPeer(1, {});
+  b_->Start();
+  cluster_.RunFor(4000);
+  EXPECT_THAT(b_->raft.up, ::testing::IsEmpty());
+  ASSERT_EQ(a_->Send(2, 0, TestMessage(MessageType::kApp, 1)), SendResult::kAccepted);
+  EXPECT_TRUE(cluster_.RunUntil([&] { return b_->raft.messages.size() == 1; }));
+}
+
+TEST_F(PeerIdleTest, DeadPeerStaysWhileMessagesToItAreRefused) {
+  ASSERT_TRUE(cluster_.Connect(a_, b_));
+  b_->Kill();
+  for (int i = 0; i < 20; ++i) {
+    cluster_.RunFor(1000);
+    ASSERT_TRUE(Active(a_, 2));
+    EXPECT_EQ(a_->Send(2, 0, TestMessage(MessageType::kApp, 1)), SendResult::kNotConnected);
+  }
+}
+
+TEST_F(PeerIdleTest, CallKeepsItsPeerAndNamesWhyThereIsNoConnection) {
+  a_->AddPeer(3);
+  a_->Start();
+  std::string text;
+  a_->Call(3, "echo", "", 20000,
+           [&](const CallResult& result) { text = std::string(result.text); });
+  ASSERT_TRUE(cluster_.RunUntil([&] { return !text.empty(); }, 21000));
+  EXPECT_THAT(text, ::testing::HasSubstr("before the deadline; there is no connection: "));
+  EXPECT_TRUE(cluster_.RunUntil([&] { return !Active(a_, 3); }));
+}
+
+TEST_F(PeerIdleTest, MessagesInOneDirectionKeepBothPeers) {
+  ASSERT_TRUE(cluster_.Connect(a_, b_));
+  for (int i = 0; i < 5; ++i) {
+    cluster_.RunFor(20000);
+    ASSERT_TRUE(VoteArrives(a_, b_));
+  }
+  EXPECT_THAT(a_->raft.downs, ::testing::IsEmpty());
+}
+
+TEST_F(PeerIdleTest, StatusCallsDoNotKeepAConnectedPeer) {
+  ASSERT_TRUE(cluster_.Connect(a_, b_));
+  for (int i = 0; i < 29; ++i) {
+    a_->Call(2, kStatusEndpoint, "", 1000, [](const CallResult&) {});
+    b_->Call(1, kStatusEndpoint, "", 1000, [](const CallResult&) {});
+    cluster_.RunFor(1000);
+  }
+  EXPECT_TRUE(Active(a_, 2) && Active(b_, 1));
+  cluster_.RunFor(2000);
+  EXPECT_FALSE(Active(a_, 2) || Active(b_, 1));
+  EXPECT_THAT(a_->raft.downs, ElementsAre(CloseReason::kDrained));
+  // An idle peer is not an unknown one, which the handlers would refuse.
+  EXPECT_TRUE(VoteArrives(b_, a_));
+  EXPECT_FALSE(a_->Describe(2).provisional);
+}
+
+TEST_F(PeerIdleTest, NodeThatIsProvisionalForItsPeerClosesFirstAndCanReturn) {
+  b_->raft.unknown_peer = UnknownPeerVerdict::kUnlessRemoved;
+  a_->AddPeer(2);
+  a_->Start();
+  b_->Start();
+  ASSERT_TRUE(VoteArrives(a_, b_));
+  cluster_.RunFor(40000);
+  EXPECT_THAT(b_->raft.downs, ElementsAre(CloseReason::kDrained));
+  EXPECT_FALSE(Active(a_, 2) || Active(b_, 1));
+  EXPECT_TRUE(VoteArrives(a_, b_));
+}
+
+TEST_F(PeerIdleTest, MorePeersThanPeersMaxCanBeAdded) {
+  a_->Start();
+  for (NodeId node = 10; node < 10 + a_->options().peers_max; ++node) a_->AddPeer(node, {});
+  a_->AddPeer(2);
+  b_->AddPeer(1, {});
+  b_->Start();
+  EXPECT_TRUE(VoteArrives(a_, b_));
+  EXPECT_TRUE(cluster_.RunUntil([&] { return a_->Describe().peers.size() == 1; }));
+}
+
+TEST_F(PeerIdleTest, IdlePeerCanBeUpdatedDrainedAndRemoved) {
+  for (const NodeId node : {2, 3, 4}) a_->AddPeer(node, {});
+  a_->Start();
+  cluster_.RunFor(6000);
+  a_->UpdatePeer(2, {FakeAddress(2)});
+  a_->DrainPeer(3);
+  a_->RemovePeer(4);
+  b_->AddPeer(1, {});
+  b_->Start();
+  EXPECT_TRUE(VoteArrives(a_, b_));
+  cluster_.RunFor(60000);
+  EXPECT_TRUE(Active(a_, 3));
+  EXPECT_EQ(a_->Send(4, 0, TestMessage(MessageType::kVote, 1)), SendResult::kUnknownPeer);
+}
+
+}  // namespace
+}  // namespace hawser
