@@ -15,6 +15,8 @@ std::vector<Contestant> ListContestants() {
        true, true, false, MakeHawserPollLeader, MakeHawserPollFollower},
       {"hawser_rdma", "Hawser over RDMA; otherwise as hawser", true, false, true, true,
        MakeHawserRdmaLeader, MakeHawserRdmaFollower},
+      {"hawser_merged", "hawser with the option merge_runs", true, true, true, false,
+       MakeHawserLeader, MakeHawserFollower},
       {"hawser_zstd", "hawser with the option compression on", true, true, true, false,
        MakeHawserLeader, MakeHawserFollower, /*needs_records=*/true},
       {"hawser_auto", "hawser with the option compression auto", true, true, true, false,
@@ -23,6 +25,8 @@ std::vector<Contestant> ListContestants() {
        MakeTcpFollower},
       {"tcp_poll", "plain TCP and epoll, on the member's thread", true, true, true, false,
        MakeTcpPollLeader, MakeTcpPollFollower},
+      {"tcp_merged", "tcp, whose followers handle all appends that have arrived as one", true, true,
+       true, false, MakeTcpLeader, MakeTcpFollower},
       {"etcd", "tcp_poll with etcd's stream formats", true, false, true, false, MakeEtcdLeader,
        MakeEtcdFollower},
   };

@@ -31,7 +31,9 @@ FollowerStorage::~FollowerStorage() {
 }
 
 void FollowerStorage::Add(absl::string_view data) {
-  if (storage_ == NOT_STORED || data.size() > kMaxMessageBytes - buffered_bytes_) return;
+  if (storage_ == NOT_STORED || data.size() > kMaxMessageBytes) return;
+  // Only merged messages fill the buffer.
+  if (data.size() > kMaxMessageBytes - buffered_bytes_) EndMessage();
   std::memcpy(buffer_.get() + buffered_bytes_, data.data(), data.size());
   buffered_bytes_ += data.size();
 }

@@ -19,8 +19,8 @@ import report
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
-DEPTHS = ["--contestants=hawser,tcp,etcd,grpc_batch", "--depth=1,16,256", "--seconds=0.5",
-          "--rounds=5"]
+DEPTHS = ["--contestants=hawser,tcp,etcd,grpc_batch,hawser_merged,tcp_merged", "--depth=1,16,256",
+          "--seconds=0.5", "--rounds=5"]
 RATES = ["--contestants=hawser,tcp,etcd,grpc_batch", "--rate=sweep", "--seconds=0.5",
          "--rounds=3"]
 HEARTBEATS = ["--loads=idle,bulk", "--mbit=1000", "--seconds=2", "--rounds=3"]
@@ -76,7 +76,8 @@ def results_text(results):
              "| bytes per entry |",
              "|--:|---|--:|--:|--:|--:|--:|"]
     names = {"hawser": "Hawser", "tcp": "plain TCP", "etcd": "etcd's formats over TCP",
-             "grpc_batch": "gRPC stream with batches"}
+             "grpc_batch": "gRPC stream with batches", "hawser_merged": "Hawser with `merge_runs`",
+             "tcp_merged": "plain TCP with merged appends"}
     for depth in (1, 16, 256):
         for contestant, name in names.items():
             value = {metric: median(results, contestant, depth, metric)

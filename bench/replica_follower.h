@@ -36,11 +36,13 @@ class ReplicaFollower {
       : entries_per_message_(static_cast<size_t>(workload.entries_per_message())),
         sizes_(workload),
         ack_every_(EffectiveAckEvery(workload)),
+        merges_(MergesRuns(workload)),
         syncs_(workload.storage() == SYNCED),
         storage_(workload.storage()) {}
 
   // Begins a MsgApp whose index, that of the entry before its first one, is `previous_index`. Call
-  // OnEntry() for each of its entries, then EndAppend().
+  // OnEntry() for each of its entries, then EndAppend(). If the contestant merges runs, the append
+  // can consist of several messages.
   void BeginAppend(uint64_t previous_index) {
     entries_ = 0;
     if (previous_index != last_index_) Break("previous index", last_index_, previous_index);
@@ -60,11 +62,18 @@ class ReplicaFollower {
   void OnData(absl::string_view fragment) { storage_.Add(fragment); }
 
   Verdict EndAppend() {
-    if (entries_ != entries_per_message_) Break("entries", entries_per_message_, entries_);
+    if (entries_ == entries_per_message_) {
+      ++unacknowledged_;
+    } else if (merges_ && entries_ > 0 && entries_ % entries_per_message_ == 0) {
+      unacknowledged_ += static_cast<int>(entries_ / entries_per_message_);
+    } else {
+      Break("entries", entries_per_message_, entries_);
+    }
     storage_.EndMessage();
-    const bool responds = ++unacknowledged_ >= ack_every_;
+    const bool responds = unacknowledged_ >= ack_every_;
     if (responds) {
-      unacknowledged_ = 0;
+      // The leader expects a response at or after each multiple of ack_every.
+      unacknowledged_ = unacknowledged_ == ack_every_ ? 0 : unacknowledged_ % ack_every_;
       if (syncs_) unsynced_ = true;
     }
     if (!error().empty()) return Verdict::kBroken;
@@ -90,6 +99,7 @@ class ReplicaFollower {
   const size_t entries_per_message_;
   const EntrySizes sizes_;
   const int ack_every_;
+  const bool merges_;
   const bool syncs_;
   FollowerStorage storage_;
   std::atomic<bool> unsynced_{false};

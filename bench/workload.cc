@@ -46,6 +46,10 @@ int EffectiveAckEvery(const Workload& workload) {
                               workload.depth() / std::max(1, workload.entries_per_message())));
 }
 
+bool MergesRuns(const Workload& workload) {
+  return workload.contestant() == "hawser_merged" || workload.contestant() == "tcp_merged";
+}
+
 size_t EntrySizes::Random(uint64_t index) const {
   const uint64_t random = Mix(index);
   int octaves = 1;

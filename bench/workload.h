@@ -33,6 +33,10 @@ Workload DefaultWorkload();
 // follower waited for more messages than the leader can send, both would wait forever.
 int EffectiveAckEvery(const Workload& workload);
 
+// Returns true if the followers of the workload's contestant handle the appends that have arrived
+// together as one.
+bool MergesRuns(const Workload& workload);
+
 // An EntrySizes knows the size of each entry of a log. All members compute the same sizes.
 //
 // Small entries are more frequent than large ones: with limits of 64 and 1023 bytes, a quarter of

@@ -188,6 +188,12 @@ struct Options {
   // it shows which messages the application of this node understands.
   uint32_t application_version = 0;
 
+  // Delivers consecutive appends that have arrived together as one append, and only the last of
+  // consecutive successful responses to appends (docs/plug_in.md, "Merged runs"). Nothing waits for
+  // this, and the sender needs no option. A Raft that expects one response for each append must
+  // leave it off.
+  bool merge_runs = false;
+
   bool tls() const { return !tls_certificate_file.empty(); }
   // Returns rdma_security, or the value that applies if it is not set.
   RdmaSecurity rdma_security_or_default() const {

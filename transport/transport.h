@@ -52,7 +52,7 @@ namespace hawser {
 //
 // Guarantees (docs/architecture.md has the full list):
 // - Messages of one group that are sent to one node in one lane arrive in order, unchanged, and at
-//   most once.
+//   most once. Only a receiver that sets Options::merge_runs gets some of them merged.
 // - Every accepted message is accounted for (see Ledger), and OnUnreachable reports losses.
 // - A slow receiver causes back-pressure, not losses.
 class Transport {

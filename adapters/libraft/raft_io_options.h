@@ -11,10 +11,14 @@
 namespace hawser::libraft {
 
 struct RaftIoOptions {
-  RaftIoOptions() { transport.listen_address.clear(); }
+  RaftIoOptions() {
+    transport.listen_address.clear();
+    transport.merge_runs = true;
+  }
 
   // The options of the transport. The adapter sets node_id and loop_mode. If listen_address is
   // empty, which is the default here, the adapter sets it to the server's address in libraft.
+  // merge_runs is on by default here.
   Options transport;
   // The Raft group of this server, for processes that run several groups.
   GroupId group = 0;

@@ -42,6 +42,24 @@ size_t ReadHeader(absl::string_view bytes, FrameType type, FrameHeader* header) 
   return bytes.size() < size ? kIncompleteFrame : size;
 }
 
+// Passes the entries of the complete append at the start of `frame` to `follower`. Returns false if
+// their sizes do not match `header`.
+bool ReadEntries(const FrameHeader& header, absl::string_view frame, ReplicaFollower* follower) {
+  const char* from = frame.data() + sizeof(header);
+  size_t expected_bytes = header.entries * sizeof(EntryHeader);
+  if (header.body_bytes < expected_bytes) return false;
+  for (uint64_t i = 1; i <= header.entries; ++i) {
+    EntryHeader entry;
+    std::memcpy(&entry, from, sizeof(entry));
+    from += sizeof(entry);
+    const size_t data_begin = sizeof(header) + expected_bytes;
+    expected_bytes += entry.data_bytes;
+    if (expected_bytes > header.body_bytes) return false;
+    follower->OnEntry(header.index + i, frame.substr(data_begin, entry.data_bytes));
+  }
+  return header.body_bytes == expected_bytes;
+}
+
 class BinaryLeaderFraming final : public LeaderFraming {
  public:
   explicit BinaryLeaderFraming(const Workload& workload)
@@ -85,27 +103,25 @@ class BinaryLeaderFraming final : public LeaderFraming {
 
 class BinaryFollowerFraming final : public FollowerFraming {
  public:
+  explicit BinaryFollowerFraming(bool merges) : merges_(merges) {}
+
   size_t ReadAppend(absl::string_view bytes, ReplicaFollower* follower,
                     ReplicaFollower::Verdict* verdict) override {
     FrameHeader header;
-    const size_t size = ReadHeader(bytes, FrameType::kAppend, &header);
+    size_t size = ReadHeader(bytes, FrameType::kAppend, &header);
     if (size == kIncompleteFrame || size == kInvalidFrame) return size;
-    const char* from = bytes.data() + sizeof(header);
-    size_t expected_bytes = header.entries * sizeof(EntryHeader);
-    if (header.body_bytes < expected_bytes) return kInvalidFrame;
     follower->BeginAppend(header.index);
-    for (uint64_t i = 1; i <= header.entries; ++i) {
-      EntryHeader entry;
-      std::memcpy(&entry, from, sizeof(entry));
-      from += sizeof(entry);
-      const size_t data_begin = sizeof(header) + expected_bytes;
-      expected_bytes += entry.data_bytes;
-      if (expected_bytes > header.body_bytes) return kInvalidFrame;
-      follower->OnEntry(header.index + i, bytes.substr(data_begin, entry.data_bytes));
-    }
-    if (header.body_bytes != expected_bytes) return kInvalidFrame;
+    size_t total = 0;
+    do {
+      if (size == kInvalidFrame || !ReadEntries(header, bytes.substr(total), follower)) {
+        return kInvalidFrame;
+      }
+      total += size;
+      if (!merges_) break;
+      size = ReadHeader(bytes.substr(total), FrameType::kAppend, &header);
+    } while (size != kIncompleteFrame);
     *verdict = follower->EndAppend();
-    return size;
+    return total;
   }
 
   void WriteResponse(uint64_t index, OutputQueue* out) override {
@@ -115,6 +131,9 @@ class BinaryFollowerFraming final : public FollowerFraming {
     header.index = index;
     std::memcpy(out->Extend(sizeof(header)), &header, sizeof(header));
   }
+
+ private:
+  const bool merges_;
 };
 
 }  // namespace
@@ -124,8 +143,9 @@ std::unique_ptr<LeaderFraming> MakeBinaryLeaderFraming(const Workload& workload,
   return std::make_unique<BinaryLeaderFraming>(workload);
 }
 
-std::unique_ptr<FollowerFraming> MakeBinaryFollowerFraming(uint64_t /*node*/) {
-  return std::make_unique<BinaryFollowerFraming>();
+std::unique_ptr<FollowerFraming> MakeBinaryFollowerFraming(const Workload& workload,
+                                                           uint64_t /*node*/) {
+  return std::make_unique<BinaryFollowerFraming>(MergesRuns(workload));
 }
 
 }  // namespace hawser::bench

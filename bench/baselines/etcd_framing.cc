@@ -113,7 +113,8 @@ std::unique_ptr<LeaderFraming> MakeEtcdLeaderFraming(const Workload& workload, u
   return std::make_unique<EtcdLeaderFraming>(workload, node);
 }
 
-std::unique_ptr<FollowerFraming> MakeEtcdFollowerFraming(uint64_t node) {
+std::unique_ptr<FollowerFraming> MakeEtcdFollowerFraming(const Workload& /*workload*/,
+                                                         uint64_t node) {
   return std::make_unique<EtcdFollowerFraming>(node);
 }
 

@@ -4,7 +4,8 @@
 // Contestants tcp, tcp_poll and etcd: replication over plain TCP connections and epoll.
 //
 // tcp uses threads like contestant hawser: a separate thread receives, replicates and sends.
-// tcp_poll and etcd use threads like hawser_poll: the member's thread does everything.
+// tcp_poll and etcd use threads like hawser_poll: the member's thread does everything. tcp_merged
+// has the factories of tcp, and differs by MergesRuns().
 
 #include <memory>
 

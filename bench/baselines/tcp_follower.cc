@@ -34,7 +34,7 @@ class TcpFollower : public FollowerSide {
         uses_own_thread_(thread == FollowerThread::kOwn),
         fail_(std::move(fail)),
         epoll_(setup.workload().spin()),
-        framing_(make_framing(setup.node())),
+        framing_(make_framing(setup.workload(), setup.node())),
         follower_(setup.workload()) {}
 
   ~TcpFollower() override {

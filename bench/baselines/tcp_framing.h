@@ -38,7 +38,8 @@ class FollowerFraming {
   virtual ~FollowerFraming() = default;
 
   // Decodes the first append in `bytes`, passes it to `follower`, stores the verdict, and returns
-  // the size of the append, kIncompleteFrame or kInvalidFrame.
+  // the size of the append, kIncompleteFrame or kInvalidFrame. If the contestant merges runs, all
+  // complete appends in `bytes` count as one.
   virtual size_t ReadAppend(absl::string_view bytes, ReplicaFollower* follower,
                             ReplicaFollower::Verdict* verdict) = 0;
   virtual void WriteResponse(uint64_t index, OutputQueue* out) = 0;
@@ -47,15 +48,16 @@ class FollowerFraming {
 // Factories for the framing classes. `node` is the follower's node id.
 using MakeLeaderFraming = std::unique_ptr<LeaderFraming> (*)(const Workload& workload,
                                                              uint64_t node);
-using MakeFollowerFraming = std::unique_ptr<FollowerFraming> (*)(uint64_t node);
+using MakeFollowerFraming = std::unique_ptr<FollowerFraming> (*)(const Workload& workload,
+                                                                 uint64_t node);
 
 // The format of tcp and tcp_poll: a header with the lengths of the entries, followed by their data.
 std::unique_ptr<LeaderFraming> MakeBinaryLeaderFraming(const Workload& workload, uint64_t node);
-std::unique_ptr<FollowerFraming> MakeBinaryFollowerFraming(uint64_t node);
+std::unique_ptr<FollowerFraming> MakeBinaryFollowerFraming(const Workload& workload, uint64_t node);
 
 // The formats of etcd: appends as in its msgappv2 stream, responses as in its message stream.
 std::unique_ptr<LeaderFraming> MakeEtcdLeaderFraming(const Workload& workload, uint64_t node);
-std::unique_ptr<FollowerFraming> MakeEtcdFollowerFraming(uint64_t node);
+std::unique_ptr<FollowerFraming> MakeEtcdFollowerFraming(const Workload& workload, uint64_t node);
 
 }  // namespace hawser::bench
 

@@ -36,6 +36,7 @@ absl::StatusOr<int> HawserNode::Listen(RaftHandler* handler) {
   options.listen_address = HostPort(setup_.host(), 0);
   options.loop_mode = mode_;
   options.compression = CompressionOf(setup_.workload().contestant());
+  options.merge_runs = MergesRuns(setup_.workload());
   options.peer_silent_ms = kPeerSilentMs;
   options.link_policy = link_ == LinkKind::kGrpc ? LinkPolicy::kGrpc : LinkPolicy::kAuto;
   if (link_ == LinkKind::kRdma) options.rdma_listen_address = options.listen_address;

@@ -55,6 +55,18 @@ TEST(ReplicaFollowerTest, RespondsBeforeTheLeaderReachesItsDepth) {
   EXPECT_EQ(Append(&at_depth_4, 3, 2), Verdict::kRespond);
 }
 
+TEST(ReplicaFollowerTest, MergedAppendCountsAsItsMessages) {
+  Workload workload = MakeWorkload(16, 2, 3);
+  ReplicaFollower without_merging(workload);
+  EXPECT_EQ(Append(&without_merging, 1, 4), Verdict::kBroken);
+  workload.set_contestant("hawser_merged");
+  ReplicaFollower follower(workload);
+  EXPECT_EQ(Append(&follower, 1, 4), Verdict::kDoNotRespond);
+  EXPECT_EQ(Append(&follower, 5, 4), Verdict::kRespond);
+  EXPECT_EQ(Append(&follower, 9, 4), Verdict::kRespond);
+  EXPECT_EQ(Append(&follower, 13, 3), Verdict::kBroken);
+}
+
 TEST(ReplicaFollowerTest, LostMessageIsDetected) {
   ReplicaFollower follower(MakeWorkload(16, 1, 1));
   EXPECT_EQ(Append(&follower, 1), Verdict::kRespond);

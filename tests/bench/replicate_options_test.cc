@@ -173,7 +173,7 @@ TEST(ReplicateOptionsTest, TlsRunsAllContestantsThatSupportItByDefault) {
   const absl::StatusOr<ReplicateOptions> options = ParseReplicateOptions(flags, kMachine);
   ASSERT_TRUE(options.ok()) << options.status();
   EXPECT_TRUE(options->tls);
-  EXPECT_EQ(options->workloads.size(), 3u * 4);
+  EXPECT_EQ(options->workloads.size(), 3u * 6);
   for (const Workload& workload : options->workloads) {
     EXPECT_TRUE(FindContestant(workload.contestant())->can_tls) << workload.contestant();
   }

@@ -222,7 +222,8 @@ class ReplicateTest(unittest.TestCase):
                                              "--depth=1,64", "--entry_bytes=64,65536")
         self.check_measurements(results)
         self.assertEqual({case["workload"]["contestant"] for case in results["summary"]},
-                         {"tcp", "tcp_poll", "hawser", "hawser_poll"})
+                         {"tcp", "tcp_poll", "tcp_merged",
+                          "hawser", "hawser_poll", "hawser_merged"})
         self.assertTrue(results["tls"])
         self.assertEqual(os.listdir(directory), [], "the certificates must be removed")
 

@@ -34,11 +34,6 @@ uint64_t WindowBytes(const Options& options) {
 
 uint64_t PeerKey(uint32_t process, NodeId peer) { return uint64_t{process} << 32 | peer; }
 
-// The numbers of processes and groups are small enough for the bits that they have here.
-uint64_t StreamKey(uint32_t from, uint32_t to, GroupId group, Lane lane) {
-  return uint64_t{from} << 44 | uint64_t{to} << 24 | group << 2 | static_cast<uint64_t>(lane);
-}
-
 const Tally& Of(const std::array<Tally, kLossReasonCount>& by_reason, LossReason reason) {
   return by_reason[static_cast<int>(reason)];
 }
@@ -142,6 +137,12 @@ void Oracle::OnSent(SimMessage* message, SendResult result, int64_t now_ns) {
   account.accepted.Add(message->payload_bytes);
   ++account.groups[message->group].accepted;
   CountHeartbeat(&account, *message);
+  if (message->type == MessageType::kApp || message->type == MessageType::kAppResp) {
+    // The two types have different lanes.
+    const uint64_t stream = StreamKey(message->process, static_cast<uint32_t>(message->to_node),
+                                      message->group, message->lane);
+    message->previous = std::exchange(last_sent_[stream], message);
+  }
 }
 
 void Oracle::CountHeartbeat(SimAccount* account, const SimMessage& message) {
@@ -150,51 +151,6 @@ void Oracle::CountHeartbeat(SimAccount* account, const SimMessage& message) {
   const SimMessage*& last = account->last_heartbeat[message.term << 24 | message.group];
   if (last != nullptr && !last->delivered) ++account->superseded_max;
   last = &message;
-}
-
-SimMessage* Oracle::OnMessage(uint32_t process, NodeId node, NodeId from, GroupId group,
-                              const MessageView& view, int64_t now_ns) {
-  const uint64_t number = NumberIn(view);
-  if (number == 0 || number > messages_.size()) {
-    Fail(absl::StrCat("node ", node, " received #", number, " from ", from,
-                      ", which was never sent"));
-    return nullptr;
-  }
-  SimMessage& message = messages_[number - 1];
-  if (trace_->on()) trace_->Line("deliver ", Name(message), ", in process ", process);
-  SimViewRoom room;
-  if (!message.accepted) {
-    Fail(absl::StrCat("received ", Name(message), ", which Send did not accept"));
-  } else if (message.from_node != from || message.to_node != node || message.group != group) {
-    Fail(absl::StrCat("received ", Name(message), " as a message of group ", group, " from ", from,
-                      " to ", node));
-  } else if (view != ViewOf(message, /*own=*/false, &room)) {
-    Fail(absl::StrCat("received ", Name(message), " with different content"));
-  } else if (message.delivered) {
-    Fail(absl::StrCat("received ", Name(message), " twice"));
-  }
-  message.delivered = true;
-  uint64_t& last = last_delivered_[StreamKey(message.process, process, group, message.lane)];
-  if (number < last) Fail(absl::StrCat("received ", Name(message), " after #", last));
-  last = number;
-  ++counts_.delivered;
-  counts_.delivered_bytes += message.payload_bytes;
-  const int lane = static_cast<int>(message.lane);
-  ++counts_.delivered_in[lane];
-  counts_.longest_ns[lane] = std::max(counts_.longest_ns[lane], now_ns - message.sent_ns);
-  return &message;
-}
-
-void Oracle::OnReturned(SimMessage* message) {
-  uint32_t number = message->account;
-  do {
-    SimAccount& account = accounts_[number];
-    account.delivered.Add(message->payload_bytes);
-    SimAccount::Group& group = account.groups[message->group];
-    ++group.delivered;
-    group.snapshots_delivered += message->type == MessageType::kSnap;
-    number = account.successor;
-  } while (number != 0);
 }
 
 void Oracle::OnUnreachable(uint32_t account_number, const LossReport& report) {

@@ -69,6 +69,9 @@ struct SimCounts {
   uint64_t refused = 0;
   uint64_t delivered = 0;
   uint64_t delivered_bytes = 0;
+  // Appends and responses that were delivered as a part of a later one.
+  uint64_t merged_appends = 0;
+  uint64_t merged_responses = 0;
   // By lane: the number of messages, and the longest time from Send to the delivery.
   std::array<uint64_t, kLaneCount> delivered_in{};
   std::array<int64_t, kLaneCount> longest_ns{};
@@ -120,9 +123,9 @@ class Oracle {
 
   // --- Callbacks ---
 
-  // Returns the received message, or nullptr if it was never sent.
-  SimMessage* OnMessage(uint32_t process, NodeId node, NodeId from, GroupId group,
-                        const MessageView& view, int64_t now_ns);
+  // Returns the `originals` messages that `view` stands for, or none if they were never sent.
+  SimRun OnMessage(uint32_t process, NodeId node, NodeId from, GroupId group,
+                   const MessageView& view, uint64_t originals, int64_t now_ns);
   void OnReturned(SimMessage* message);
   void OnUnreachable(uint32_t account, const LossReport& report);
   void OnSnapshotAcknowledged(uint32_t account, GroupId group);
@@ -143,9 +146,16 @@ class Oracle {
   const SimCounts& counts() const { return counts_; }
 
  private:
+  // The numbers of processes and groups are small enough for the bits that they have here.
+  static uint64_t StreamKey(uint32_t from, uint32_t to, GroupId group, Lane lane) {
+    return uint64_t{from} << 44 | uint64_t{to} << 24 | group << 2 | static_cast<uint64_t>(lane);
+  }
   static void Release(void* argument);
   std::string Name(const SimAccount& account) const;
   std::string Name(const SimMessage& message) const;
+  // Checks that the messages of `run`, which was received as `view`, may be merged.
+  void CheckRun(const SimRun& run, const MessageView& view);
+  void OnDelivered(uint32_t process, SimMessage* message, int64_t now_ns);
   void CheckLedger(const SimAccount& account, const PeerStatus& status);
   void CheckReports(const SimAccount& account, const PeerStatus& status);
   uint64_t LeasedBytesMax() const;
@@ -159,6 +169,7 @@ class Oracle {
   std::deque<SimMessage> messages_;  // By number - 1.
   std::deque<SimAccount> accounts_;
   absl::flat_hash_map<uint64_t, uint64_t> last_delivered_;  // Message number, by stream.
+  absl::flat_hash_map<uint64_t, SimMessage*> last_sent_;    // Append or response, by stream.
   absl::flat_hash_map<uint64_t, uint32_t> closed_;          // Last account, by process and peer.
   SimCounts counts_;
 };

@@ -205,6 +205,9 @@ Scenario DrawScenario(uint64_t seed) {
   if (drawn < 15) DrawSlowPath(&network_random, &scenario);
   if (drawn >= 90) DrawOutages(&network_random, &scenario);
   if (seed % 4 < 2) scenario.options.compression = Compression::kOn;
+  scenario.options.merge_runs = seed % 5 == 3;
+  // As many entries as the largest append has, so that runs reach the limit.
+  if (seed % 10 == 3) scenario.options.message_entries_max = 16;
   return scenario;
 }
 
@@ -229,7 +232,8 @@ std::string DescribeScenario(const Scenario& scenario) {
                   "%, cut ", scenario.cut_frames_per_10000, "/10000, leases ",
                   scenario.leases_percent, "%, holds ", scenario.holds_percent, "%, responses ",
                   scenario.responses_percent, "%",
-                  o.compression == Compression::kOff ? "" : ", compression");
+                  o.compression == Compression::kOff ? "" : ", compression",
+                  o.merge_runs ? ", merged runs" : "");
   if (scenario.path_delivers || scenario.outages) {
     absl::StrAppend(&text, "\n  ", scenario.outages ? "outages" : "slow network", "; ",
                     scenario.bytes_per_second, " bytes/s, ", scenario.lost_segments_per_10000,

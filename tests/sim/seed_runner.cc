@@ -71,6 +71,8 @@ void AddUp(SimCounts* to, const SimCounts& from) {
   to->refused += from.refused;
   to->delivered += from.delivered;
   to->delivered_bytes += from.delivered_bytes;
+  to->merged_appends += from.merged_appends;
+  to->merged_responses += from.merged_responses;
   AddUp(&to->delivered_in, from.delivered_in);
   to->acknowledged += from.acknowledged;
   to->acknowledged_bytes += from.acknowledged_bytes;
@@ -192,11 +194,11 @@ std::string DescribeRun(const SeedRunResult& result) {
   std::string text = absl::StrFormat(
       "%d seeds in %.1f s (%.0f per second), %d failed; %.0f s of virtual time, %d turns\n"
       "accepted %d, delivered %d (%d bytes), refused %d, superseded %d, %d loss reports, "
-      "%d switches, %d fallbacks\nlost:",
+      "%d switches, %d fallbacks\nmerged %d appends and %d responses\nlost:",
       result.seeds, result.seconds, static_cast<double>(result.seeds) / result.seconds,
       result.failures, static_cast<double>(result.virtual_ms) / 1000, result.turns, counts.accepted,
       counts.delivered, counts.delivered_bytes, counts.refused, counts.superseded, counts.reports,
-      counts.switches, counts.fallbacks);
+      counts.switches, counts.fallbacks, counts.merged_appends, counts.merged_responses);
   for (int i = 0; i < kLossReasonCount; ++i) {
     absl::StrAppend(&text, " ", LossReasonName(static_cast<LossReason>(i)), "=", counts.lost[i]);
   }

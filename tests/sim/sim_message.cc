@@ -150,6 +150,21 @@ MessageView ViewOf(const SimMessage& message, bool own, SimViewRoom* room) {
   return view;
 }
 
+MessageView ViewOf(const SimRun& run, SimViewRoom* room) {
+  MessageView view = ViewOf(*run.back(), /*own=*/false, room);
+  if (run.size() == 1 || view.type != MessageType::kApp) return view;
+  view.index = run.front()->index;
+  view.log_term = run.front()->log_term;
+  room->entries.clear();
+  for (const SimMessage* message : run) {
+    SimViewRoom part;
+    ViewOf(*message, /*own=*/false, &part);
+    room->entries.insert(room->entries.end(), part.entries.begin(), part.entries.end());
+  }
+  view.entries = room->entries;
+  return view;
+}
+
 void FillBlock(SimMessage* message) {
   // The additional byte gives empty segments a valid address.
   message->block = std::make_unique<char[]>(message->payload_bytes + 1);

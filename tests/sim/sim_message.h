@@ -66,6 +66,10 @@ struct SimMessage {
   uint32_t snapshot_bytes = 0;
   uint64_t payload_bytes = 0;
 
+  // For appends and their responses: the one of the same type that was accepted before, for the
+  // same process, node and group.
+  SimMessage* previous = nullptr;
+
   // What has happened to the message.
   int64_t sent_ns = 0;
   bool accepted = false;
@@ -86,6 +90,12 @@ struct SimViewRoom {
 // Returns the message as it is sent and must be received. If `own` is true, the payload is in
 // `message.block`, otherwise in memory that all messages share.
 MessageView ViewOf(const SimMessage& message, bool own, SimViewRoom* room);
+
+// The messages that one delivered message stands for, in order. Several only with merge_runs.
+using SimRun = std::vector<SimMessage*>;
+
+// Returns the message as which `run` must be received.
+MessageView ViewOf(const SimRun& run, SimViewRoom* room);
 
 // Returns the number that a received message contains.
 uint64_t NumberIn(const MessageView& message);

@@ -123,6 +123,7 @@ void SimProcess::CheckAccounts() {
     const Peer* const known = node_->core().FindPeer(peer);
     if (known == nullptr) continue;
     const PeerStatus status = known->Describe({});
+    received_[peer] = status.received.messages;
     world_->oracle.Check(account, status);
     if (world_->oracle.LeasesMuch(status)) {
       world_->oracle.CheckLeases(account, status, LeasesOf(peer));
@@ -135,10 +136,11 @@ SimLeases SimProcess::LeasesOf(NodeId peer) const {
   SimLeases leases;
   absl::flat_hash_set<const ReceiveBuffer*> buffers;
   for (const auto& [number, kept] : leases_) {
-    if (kept->message->from_node != peer) continue;
+    const SimMessage& message = *kept->run.back();
+    if (message.from_node != peer) continue;
     if (kept->lease.empty() || !buffers.insert(kept->lease.buffer()).second) continue;
     ++leases.buffers;
-    if (kept->message->lane == Lane::kUrgent) leases.urgent_bytes += kept->lease.held_bytes();
+    if (message.lane == Lane::kUrgent) leases.urgent_bytes += kept->lease.held_bytes();
   }
   return leases;
 }
@@ -198,16 +200,36 @@ void SimProcess::SendSome(NodeId to, int count, bool from_outside) {
     const auto waiting = static_cast<int>(ledger.queued.messages + ledger.in_flight.messages);
     count = std::min(count, kWaitingMax - waiting);
   }
+  if (world_->scenario.options.merge_runs && world_->random.Percent(50)) {
+    return SendRun(to, count, from_outside);
+  }
   for (int i = 0; i < count; ++i) SendKind(to, DrawKind(), from_outside);
 }
 
-void SimProcess::SendKind(NodeId to, SimKind kind, bool from_outside) {
-  auto account = accounts_.find(to);
-  if (!alive() || account == accounts_.end()) return;
+void SimProcess::SendRun(NodeId to, int count, bool from_outside) {
+  if (!alive() || !HasPeer(to)) return;
   SimRandom* random = &world_->random;
-  SimMessage* message = world_->oracle.NewMessage(account->second);
+  const GroupId group = random->Below(static_cast<uint64_t>(world_->scenario.groups));
+  const bool responses = random->Percent(30);
+  constexpr SimKind kAppends[] = {SimKind::kAppendEmpty, SimKind::kAppendSmall,
+                                  SimKind::kAppendSmall, SimKind::kAppendMedium};
+  for (int i = 0; i < count; ++i) {
+    const SimKind kind = responses ? SimKind::kAppendResponse : kAppends[random->Below(4)];
+    SendInGroup(to, group, kind, from_outside);
+  }
+}
+
+void SimProcess::SendKind(NodeId to, SimKind kind, bool from_outside) {
+  if (!alive() || !HasPeer(to)) return;
+  const GroupId group = world_->random.Below(static_cast<uint64_t>(world_->scenario.groups));
+  SendInGroup(to, group, kind, from_outside);
+}
+
+void SimProcess::SendInGroup(NodeId to, GroupId group, SimKind kind, bool from_outside) {
+  SimRandom* random = &world_->random;
+  SimMessage* message = world_->oracle.NewMessage(AccountOf(to));
   message->kind = kind;
-  message->group = random->Below(static_cast<uint64_t>(world_->scenario.groups));
+  message->group = group;
   streams_[to << 32 | message->group].Draw(random, message);
   const bool with_hold = random->Percent(world_->scenario.holds_percent);
   Hold hold;
@@ -236,10 +258,16 @@ bool SimProcess::ShouldRespond() {
   return world_->troubled && world_->random.Percent(world_->scenario.responses_percent);
 }
 
+uint64_t SimProcess::OriginalsFrom(NodeId peer) {
+  if (!world_->scenario.options.merge_runs) return 1;
+  const uint64_t received = node_->core().FindPeer(peer)->Describe({}).received.messages;
+  return received - std::exchange(received_[peer], received);
+}
+
 void SimProcess::OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) {
-  SimMessage* sent =
-      world_->oracle.OnMessage(number_, id_, from, group, message, world_->network.now_ns());
-  if (sent == nullptr) return;
+  const SimRun run = world_->oracle.OnMessage(number_, id_, from, group, message,
+                                              OriginalsFrom(from), world_->network.now_ns());
+  if (run.empty()) return;
   node_->Spend(handler_ns_);
   SendDue(&in_callback_);
   if (ShouldRespond()) {
@@ -249,14 +277,14 @@ void SimProcess::OnMessage(NodeId from, GroupId group, const MessageView& messag
   }
   if (world_->troubled && (world_->random.Percent(world_->scenario.leases_percent) ||
                            world_->network.now_ns() < hold_until_ns_)) {
-    Keep(sent, message, std::move(lease));
+    Keep(run, message, std::move(lease));
   }
-  world_->oracle.OnReturned(sent);
+  for (SimMessage* sent : run) world_->oracle.OnReturned(sent);
 }
 
-void SimProcess::Keep(const SimMessage* message, const MessageView& view, Lease lease) {
+void SimProcess::Keep(const SimRun& run, const MessageView& view, Lease lease) {
   auto kept = std::make_unique<Kept>();
-  kept->message = message;
+  kept->run = run;
   kept->lease = std::move(lease);
   kept->view = view;
   kept->entries.assign(view.entries.begin(), view.entries.end());
@@ -268,7 +296,7 @@ void SimProcess::Keep(const SimMessage* message, const MessageView& view, Lease 
   const Scenario& scenario = world_->scenario;
   const int64_t lease_ms = world_->random.Skewed(scenario.lease_ms_min, scenario.lease_ms_max);
   const int64_t until_ns = std::max(hold_until_ns_, world_->network.now_ns() + lease_ms * kMs);
-  const uint64_t number = message->number;
+  const uint64_t number = run.back()->number;
   leases_[number] = std::move(kept);
   world_->timers.At(until_ns, [this, number] { ReleaseLease(number); });
 }
@@ -277,7 +305,7 @@ void SimProcess::ReleaseLease(uint64_t message_number) {
   auto found = leases_.find(message_number);
   if (found == leases_.end()) return;
   SimViewRoom room;
-  if (found->second->view != ViewOf(*found->second->message, /*own=*/false, &room)) {
+  if (found->second->view != ViewOf(found->second->run, &room)) {
     world_->oracle.Fail(
         absl::StrCat("#", message_number, " changed while node ", id_, " leased it"));
   }

@@ -110,7 +110,7 @@ class SimProcess : public RaftHandler {
  private:
   // A received message that the handler keeps.
   struct Kept {
-    const SimMessage* message = nullptr;
+    SimRun run;
     Lease lease;
     MessageView view;
     std::vector<EntryView> entries;
@@ -121,7 +121,12 @@ class SimProcess : public RaftHandler {
     int count = 0;
   };
 
-  void Keep(const SimMessage* message, const MessageView& view, Lease lease);
+  void SendInGroup(NodeId to, GroupId group, SimKind kind, bool from_outside);
+  // Sends `count` appends, or responses to appends, of one group.
+  void SendRun(NodeId to, int count, bool from_outside);
+  // Returns how many messages the one that is being delivered stands for, by the node's counter.
+  uint64_t OriginalsFrom(NodeId peer);
+  void Keep(const SimRun& run, const MessageView& view, Lease lease);
   void SendDue(std::vector<Later>* later);
   SimKind DrawKind();
   bool ShouldRespond();
@@ -140,6 +145,7 @@ class SimProcess : public RaftHandler {
   absl::btree_set<NodeId> provisional_;
   absl::btree_set<NodeId> removed_;                   // Nodes for which IsRemoved returns true.
   absl::flat_hash_map<uint64_t, SimStream> streams_;  // By peer and group.
+  absl::flat_hash_map<NodeId, uint64_t> received_;    // The node's counter for each peer.
   int64_t paused_until_ns_ = 0;
   int64_t handler_ns_ = 0;
   int64_t hold_until_ns_ = 0;

@@ -42,6 +42,8 @@ constexpr const char* kRareTransitions[] = {
 // The seeds must cause all transitions of the state machines except kRareTransitions.
 TEST(SimulationTest, FixedSeedsPassAndCauseAllTransitions) {
   const SeedRunResult result = ExpectSeedsPass(1, kLastFixedSeed);
+  EXPECT_GT(result.counts.merged_appends, 1000u);
+  EXPECT_GT(result.counts.merged_responses, 1000u);
   const std::string never_taken = result.transitions.NeverTaken();
   for (const absl::string_view line : absl::StrSplit(never_taken, '\n', absl::SkipEmpty())) {
     EXPECT_NE(absl::c_find(kRareTransitions, line), std::end(kRareTransitions)) << line;

@@ -39,10 +39,12 @@ FrameReceiver::FrameReceiver(Turn* turn, NodeId node, const CodecLimits& limits,
     : turn_(turn),
       node_(node),
       message_bytes_max_(limits.message_bytes_max),
+      merge_runs_(turn->options().merge_runs),
       leases_(std::move(leases)),
       handler_(handler),
       calls_(calls),
-      decoders_{MessageDecoder(limits), MessageDecoder(limits), MessageDecoder(limits)} {}
+      decoders_{MessageDecoder(limits), MessageDecoder(limits), MessageDecoder(limits)},
+      run_(limits) {}
 
 bool FrameReceiver::has_fragments() const {
   return std::any_of(joiners_.begin(), joiners_.end(),
@@ -58,10 +60,10 @@ CloseReason FrameReceiver::Receive(const FrameHeader& header, absl::string_view 
 }
 
 ABSL_ATTRIBUTE_ALWAYS_INLINE inline CloseReason FrameReceiver::DeliverPlain(
-    const DecodedMessage& decoded, uint64_t payload_bytes, ReceiveBuffer* buffer) {
+    const DecodedMessage& decoded, Tally originals, ReceiveBuffer* buffer) {
   if (!turn_->BeforeMessage()) return CloseReason::kLocalStop;
-  received_.Add(payload_bytes);
-  handler_->OnMessage(node_, decoded.group, decoded.message, LeaseOn(buffer, payload_bytes));
+  received_.Add(originals);
+  handler_->OnMessage(node_, decoded.group, decoded.message, LeaseOn(buffer, originals.bytes));
   return turn_->message_rejected() ? CloseReason::kResourceExhausted : CloseReason::kNone;
 }
 
@@ -69,7 +71,14 @@ ABSL_ATTRIBUTE_ALWAYS_INLINE inline CloseReason FrameReceiver::Deliver(DecodedMe
                                                                        Lane lane,
                                                                        ReceiveBuffer* buffer) {
   if (ABSL_PREDICT_FALSE(IsSpecial(decoded->message))) return DeliverSpecial(decoded, lane, buffer);
-  return DeliverPlain(*decoded, PayloadBytes(decoded->message), buffer);
+  return DeliverPlain(*decoded, {1, PayloadBytes(decoded->message)}, buffer);
+}
+
+ABSL_ATTRIBUTE_ALWAYS_INLINE inline CloseReason FrameReceiver::DeliverOrCopy(
+    DecodedMessage* decoded, Lane lane, ReceiveBuffer* buffer, bool copy_all) {
+  const bool copies = copy_all || decoders_[static_cast<int>(lane)].has_joined();
+  return copies && PayloadBytes(decoded->message) != 0 ? DeliverCopy(*decoded, lane)
+                                                       : Deliver(decoded, lane, buffer);
 }
 
 CloseReason FrameReceiver::ReceiveData(const FrameHeader& header, absl::string_view body,
@@ -78,6 +87,7 @@ CloseReason FrameReceiver::ReceiveData(const FrameHeader& header, absl::string_v
   if (joiners_[lane].busy()) return CloseReason::kBadFrame;
   MessageDecoder& decoder = decoders_[lane];
   const bool copy_all = header.lane != Lane::kUrgent && leases_->OverHalf();
+  if (merge_runs_ && header.count > 1) return ReceiveRuns(header, body, buffer, copy_all);
   DecodedMessage& decoded = decoded_;
   for (int i = 0; i < header.count; ++i) {
     if (decoder.Decode(body, &decoded) != DecodeError::kNone) return CloseReason::kBadMessage;
@@ -86,15 +96,50 @@ CloseReason FrameReceiver::ReceiveData(const FrameHeader& header, absl::string_v
     CloseReason reason;
     if (ABSL_PREDICT_TRUE(decoded.is_single_entry && !copy_all &&
                           (message.zero_fields & kCallBit) == 0)) {
-      reason = DeliverPlain(decoded, message.entries[0].data.size(), buffer);
-    } else if ((copy_all || decoder.has_joined()) && PayloadBytes(message) != 0) {
-      reason = DeliverCopy(decoded, header.lane);
+      reason = DeliverPlain(decoded, {1, message.entries[0].data.size()}, buffer);
     } else {
-      reason = Deliver(&decoded, header.lane, buffer);
+      reason = DeliverOrCopy(&decoded, header.lane, buffer, copy_all);
     }
     if (reason != CloseReason::kNone) return reason;
   }
   return body.empty() ? CloseReason::kNone : CloseReason::kBadMessage;
+}
+
+ABSL_ATTRIBUTE_NOINLINE CloseReason FrameReceiver::ReceiveRuns(const FrameHeader& header,
+                                                               absl::string_view body,
+                                                               ReceiveBuffer* buffer,
+                                                               bool copy_all) {
+  MessageDecoder& decoder = decoders_[static_cast<int>(header.lane)];
+  for (int i = 0; i < header.count; ++i) {
+    if (decoder.Decode(body, &decoded_) != DecodeError::kNone) {
+      run_.Clear();
+      return CloseReason::kBadMessage;
+    }
+    body.remove_prefix(decoded_.bytes);
+    if (!run_.empty() && run_.Continue(decoded_)) continue;
+    CloseReason reason = DeliverRun(header.lane, buffer, copy_all);
+    if (reason == CloseReason::kNone && !run_.Begin(decoded_)) {
+      reason = DeliverOrCopy(&decoded_, header.lane, buffer, copy_all);
+    }
+    if (reason != CloseReason::kNone) return reason;
+  }
+  const CloseReason reason = DeliverRun(header.lane, buffer, copy_all);
+  return reason != CloseReason::kNone || body.empty() ? reason : CloseReason::kBadMessage;
+}
+
+CloseReason FrameReceiver::DeliverRun(Lane lane, ReceiveBuffer* buffer, bool copy_all) {
+  if (run_.empty()) return CloseReason::kNone;
+  const DecodedMessage& merged = run_.Merged();
+  const Tally originals = run_.originals();
+  run_.Clear();
+  if (!copy_all || originals.bytes == 0) return DeliverPlain(merged, originals, buffer);
+  DecodedMessage copy = merged;
+  const Lease block = CopyOut(&copy.message);
+  if (block.empty()) return CloseReason::kResourceExhausted;
+  messages_copied_ += originals.messages;
+  const CloseReason reason = DeliverPlain(copy, originals, block.buffer());
+  if (block.buffer()->shared()) block.buffer()->ChargeTo(leases_);
+  return reason;
 }
 
 CloseReason FrameReceiver::ReceiveFragment(const FrameHeader& header, absl::string_view body) {
@@ -119,16 +164,21 @@ CloseReason FrameReceiver::DeliverBlock(DecodedMessage* decoded, Lane lane, Rece
   return reason;
 }
 
+Lease FrameReceiver::CopyOut(MessageView* message) {
+  ReceiveBlock* const block = ReceiveBlock::Make(PayloadBytes(*message));
+  if (block == nullptr) return Lease();
+  Lease lease(block);
+  structs_.resize(StructBytes(*message));
+  CopyContent(structs_.data(), block->data(), message);
+  return lease;
+}
+
 CloseReason FrameReceiver::DeliverCopy(const DecodedMessage& decoded, Lane lane) {
-  const uint64_t payload_bytes = PayloadBytes(decoded.message);
   DecodedMessage copy = decoded;
-  ReceiveBlock* block = ReceiveBlock::Make(payload_bytes);
-  if (block == nullptr) return CloseReason::kResourceExhausted;
-  const Lease lease(block);
-  structs_.resize(StructBytes(decoded.message));
-  CopyContent(structs_.data(), block->data(), &copy.message);
+  const Lease block = CopyOut(&copy.message);
+  if (block.empty()) return CloseReason::kResourceExhausted;
   ++messages_copied_;
-  return DeliverBlock(&copy, lane, block);
+  return DeliverBlock(&copy, lane, block.buffer());
 }
 
 ABSL_ATTRIBUTE_NOINLINE CloseReason FrameReceiver::DeliverSpecial(DecodedMessage* decoded,

@@ -16,6 +16,7 @@
 #include "transport/ownership.h"
 #include "transport/peer/call_table.h"
 #include "transport/raft_handler.h"
+#include "transport/stream/message_run.h"
 #include "transport/stream/turn.h"
 #include "transport/types.h"
 #include "transport/wire/fragment_joiner.h"
@@ -27,7 +28,8 @@ namespace hawser {
 //
 // Messages are views of the receive buffer, on which the application can keep a Lease. If leases
 // use over half of the peer's memory limit, messages are copied into blocks of their own size, so
-// that a small message does not keep a large buffer.
+// that a small message does not keep a large buffer. With Options::merge_runs, the messages of a
+// frame that form a MessageRun are delivered as one.
 // Each Peer has one instance. Loop thread only.
 class FrameReceiver {
  public:
@@ -58,20 +60,31 @@ class FrameReceiver {
 
  private:
   CloseReason ReceiveData(const FrameHeader& header, absl::string_view body, ReceiveBuffer* buffer);
+  // Like ReceiveData, but merges runs. Copies all messages with a payload if `copy_all` is true.
+  CloseReason ReceiveRuns(const FrameHeader& header, absl::string_view body, ReceiveBuffer* buffer,
+                          bool copy_all);
   CloseReason ReceiveFragment(const FrameHeader& header, absl::string_view body);
   CloseReason Deliver(DecodedMessage* decoded, Lane lane, ReceiveBuffer* buffer);
-  // Delivers a message that is not special.
-  CloseReason DeliverPlain(const DecodedMessage& decoded, uint64_t payload_bytes,
-                           ReceiveBuffer* buffer);
+  // Delivers a message that is not special. `originals` are the messages that it stands for.
+  CloseReason DeliverPlain(const DecodedMessage& decoded, Tally originals, ReceiveBuffer* buffer);
   // Delivers a message of a call, and refuses types that are never sent.
   CloseReason DeliverSpecial(DecodedMessage* decoded, Lane lane, ReceiveBuffer* buffer);
   // Delivers a message that lies in `block` alone.
   CloseReason DeliverBlock(DecodedMessage* decoded, Lane lane, ReceiveBuffer* block);
+  // Copies the content of `*message` to a block of its own, to which the message then refers.
+  // Returns an empty Lease if there is no memory.
+  Lease CopyOut(MessageView* message);
   CloseReason DeliverCopy(const DecodedMessage& decoded, Lane lane);
+  // Delivers a message of a frame, or a copy if `copy_all` is true or the message needs one.
+  CloseReason DeliverOrCopy(DecodedMessage* decoded, Lane lane, ReceiveBuffer* buffer,
+                            bool copy_all);
+  // Delivers the messages in `run_` as one, and clears it. Does nothing if it is empty.
+  CloseReason DeliverRun(Lane lane, ReceiveBuffer* buffer, bool copy_all);
 
   Turn* const turn_;
   const NodeId node_;
   const uint64_t message_bytes_max_;
+  const bool merge_runs_;
   const std::shared_ptr<LeaseAccount> leases_;
   RaftHandler* const handler_;
   CallTable* const calls_;
@@ -79,6 +92,7 @@ class FrameReceiver {
   std::array<FragmentJoiner, kLaneCount> joiners_;   // By lane.
   DecodedMessage decoded_;                           // The message that is being delivered.
   std::vector<char> structs_;                        // The entries of a message that is copied.
+  MessageRun run_;                                   // Empty between frames.
   Tally received_;
   uint64_t messages_copied_ = 0;
 };

@@ -237,6 +237,28 @@ TEST_F(RaftIoTest, MessageOfUnknownServerHasItsAddress) {
   EXPECT_EQ(received_[0].address, options.listen_address);
 }
 
+// libraft 0.22 takes the index of the first new entry of an append for that of a change of members.
+TEST_F(RaftIoTest, AppendsThatArriveTogetherAreMergedExceptChangesOfMembers) {
+  Start();
+  EntryView entry;
+  entry.data = "12345678";
+  MessageView append;
+  append.type = MessageType::kApp;
+  append.from = 2;
+  append.term = append.log_term = entry.term = 1;
+  append.entries = absl::MakeConstSpan(&entry, 1);
+  for (entry.index = 1; entry.index <= 6; ++entry.index) {
+    append.index = entry.index - 1;
+    entry.type = static_cast<EntryType>(entry.index == 4 ? RAFT_CHANGE - RAFT_COMMAND : 0);
+    ASSERT_EQ(peer_->Send(1, 0, append), SendResult::kAccepted);
+  }
+  ASSERT_TRUE(RunUntil([&] { return StreamTo(2).received.messages == 6; }));
+  std::vector<unsigned> entries;
+  entries.reserve(received_.size());
+  for (const Received& each : received_) entries.push_back(each.message.append_entries.n_entries);
+  EXPECT_EQ(entries, (std::vector<unsigned>{3, 1, 2}));
+}
+
 // A heartbeat overtakes the snapshot, and the follower rejects it.
 TEST_F(RaftIoTest, RejectionOfHeartbeatIsNotTakenForRejectionOfSnapshot) {
   Start();

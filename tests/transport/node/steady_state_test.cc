@@ -36,7 +36,8 @@ class SetClock final : public Clock {
 // A node that is driven by calls of Turn, with one link to one peer.
 class PlainNode {
  public:
-  PlainNode(NodeId id, const Clock* clock) : node_(OptionsOf(id), PartsOf(id, clock)) {}
+  PlainNode(NodeId id, const Clock* clock, bool merge_runs)
+      : node_(OptionsOf(id, merge_runs), PartsOf(id, clock)) {}
 
   // Only one of the two nodes may connect, because a PlainProvider has one link.
   void Start(NodeId peer, std::vector<std::string> addresses) {
@@ -56,11 +57,12 @@ class PlainNode {
   PlainProvider provider;
 
  private:
-  static Options OptionsOf(NodeId id) {
+  static Options OptionsOf(NodeId id, bool merge_runs) {
     Options options;
     options.node_id = id;
     options.cluster_id = "test";
     options.loop_mode = LoopMode::kPoll;
+    options.merge_runs = merge_runs;
     return options;
   }
   NodeParts PartsOf(NodeId id, const Clock* clock) {
@@ -79,7 +81,8 @@ class PlainNode {
 
 class SteadyStateTest : public ::testing::Test {
  protected:
-  SteadyStateTest() : a_(1, &clock_), b_(2, &clock_) {
+  explicit SteadyStateTest(bool merge_runs = false)
+      : a_(1, &clock_, merge_runs), b_(2, &clock_, merge_runs) {
     a_.provider.other = &b_.provider;
     b_.provider.other = &a_.provider;
     b_.Start(1, {});
@@ -139,6 +142,27 @@ TEST_F(SteadyStateTest, MessagesCauseNoAllocationsAndNoLocks) {
   EXPECT_EQ(costs.locks, 0u);
   EXPECT_EQ(a_.raft.outages + b_.raft.outages, 0u);
   EXPECT_EQ(holds_.released(), 7000);
+}
+
+class MergingSteadyStateTest : public SteadyStateTest {
+ protected:
+  MergingSteadyStateTest() : SteadyStateTest(/*merge_runs=*/true) {}
+};
+
+TEST_F(MergingSteadyStateTest, RunsCauseNoAllocationsAndNoLocks) {
+  if (!CountsCosts()) GTEST_SKIP() << "sanitizers replace the allocator and the locks";
+  entry_.term = append_.log_term = 7;
+  entry_.data = data_;
+  append_.entries = absl::MakeConstSpan(&entry_, 1);
+  uint64_t index = 0;
+  for (int i = 0; i < 2000; ++i) Round(index += 2);
+  const uint64_t before = b_.raft.messages;
+  CountCosts(true);
+  for (int i = 0; i < 1000; ++i) Round(index += 2);
+  const Costs costs = TakeCosts();
+  EXPECT_EQ(b_.raft.messages - before, 2000u) << "one append and one heartbeat in each round";
+  EXPECT_EQ(costs.allocations, 0u);
+  EXPECT_EQ(costs.locks, 0u);
 }
 
 // Verifies the counters with one allocation and one lock.

@@ -1,0 +1,109 @@
+#ifndef HAWSER_TRANSPORT_STREAM_MESSAGE_RUN_H_
+#define HAWSER_TRANSPORT_STREAM_MESSAGE_RUN_H_
+
+// MessageRun merges consecutive appends, or responses to appends (Options::merge_runs).
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "absl/base/optimization.h"
+#include "codec/message_codec.h"
+#include "codec/message_view.h"
+#include "transport/types.h"
+
+namespace hawser {
+
+// Collects consecutive messages that a Raft can handle as one message.
+//
+// A run consists of appends that continue each other, or of successful responses whose indexes do
+// not fall. Its messages have the same group, sender, receiver and term, and no other fields than
+// those that a run can represent. The run refers to the data of their entries, but not to their
+// arrays. It allocates memory only for a run that is longer than all earlier ones.
+// Each FrameReceiver has one instance. Not thread-safe.
+class MessageRun {
+ public:
+  // A run has at most as many entries and encoded bytes as `limits` allow for one message.
+  explicit MessageRun(const CodecLimits& limits)
+      : entries_max_(limits.entries_max), bytes_max_(limits.message_bytes_max) {}
+
+  bool empty() const { return originals_.messages == 0; }
+
+  // Begins the run with `first`. Returns false if `first` cannot be a part of any run. REQUIRES:
+  // empty().
+  bool Begin(const DecodedMessage& first);
+  // Adds `next` to the run. Returns false and changes nothing if `next` does not continue the run.
+  // REQUIRES: !empty().
+  bool Continue(const DecodedMessage& next);
+
+  // Returns the message that stands for the run. It is valid until the next call of Begin or
+  // Continue. REQUIRES: !empty().
+  const DecodedMessage& Merged() {
+    merged_.message.entries = entries_;
+    return merged_;
+  }
+  // Returns the number and the payload of the messages in the run.
+  Tally originals() const { return originals_; }
+
+  void Clear() { originals_ = {}; }
+
+ private:
+  // Returns true if a run can represent all fields of `message`.
+  static bool IsMergeable(const MessageView& message);
+  bool ContinuesAppends(const DecodedMessage& next) const;
+  // Adds the entries of `decoded`, and counts the message.
+  void Add(const DecodedMessage& decoded);
+
+  const size_t entries_max_;
+  const size_t bytes_max_;
+  DecodedMessage merged_;
+  std::vector<EntryView> entries_;
+  // The index and the term at which the next append must begin.
+  uint64_t last_index_ = 0;
+  uint64_t last_term_ = 0;
+  Tally originals_;
+};
+
+inline bool MessageRun::ContinuesAppends(const DecodedMessage& next) const {
+  const MessageView& append = next.message;
+  return append.index == last_index_ && append.log_term == last_term_ &&
+         entries_.size() + append.entries.size() <= entries_max_ &&
+         merged_.bytes + next.bytes <= bytes_max_;
+}
+
+inline void MessageRun::Add(const DecodedMessage& decoded) {
+  ++originals_.messages;
+  for (const EntryView& entry : decoded.message.entries) {
+    entries_.push_back(entry);
+    last_index_ = entry.index;
+    last_term_ = entry.term;
+    originals_.bytes += entry.data.size();
+  }
+}
+
+inline bool MessageRun::Continue(const DecodedMessage& next) {
+  MessageView& run = merged_.message;
+  const MessageView& message = next.message;
+  // Equal zero_fields exclude calls, and keep a field from being both 0 and not 0.
+  if (next.group != merged_.group || message.type != run.type || message.term != run.term ||
+      message.from != run.from || message.to != run.to || message.zero_fields != run.zero_fields ||
+      message.commit < run.commit) {
+    return false;
+  }
+  // The decoder has predicted all other fields of a single entry.
+  if (ABSL_PREDICT_FALSE(!next.is_single_entry) && !IsMergeable(message)) return false;
+  if (run.type == MessageType::kApp) {
+    if (!ContinuesAppends(next)) return false;
+    merged_.bytes += next.bytes;
+  } else {
+    if (message.index < run.index || message.log_term != run.log_term) return false;
+    run.index = message.index;
+  }
+  run.commit = message.commit;
+  Add(next);
+  return true;
+}
+
+}  // namespace hawser
+
+#endif  // HAWSER_TRANSPORT_STREAM_MESSAGE_RUN_H_
