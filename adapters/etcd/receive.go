@@ -1,7 +1,6 @@
 package rafthttp
 
 import (
-	"strings"
 	"time"
 
 	"go.etcd.io/etcd/pkg/types"
@@ -18,14 +17,13 @@ func (t *Transport) handler() hawser.Handler {
 		Snapshot:      t.onSnapshot,
 		SnapshotEnded: func(node, _ uint64, err error) { t.reportSnapshot(node, err) },
 		Unreachable:   func(node, _ uint64) { t.Raft.ReportUnreachable(node) },
-		Refused:       t.checkRemoved,
-		Connected: func(node uint64, connected bool, text string) {
+		Closed:        t.checkRemoved,
+		Connected: func(node uint64, connected bool, _ string) {
 			var since time.Time
 			if connected {
 				since = time.Now()
 			}
 			t.setActive(types.ID(node), since)
-			t.checkRemoved(node, text)
 		},
 		Endpoints: map[string]func(*hawser.Request){installedEndpoint: t.onInstalledCall},
 	}
@@ -78,9 +76,9 @@ func (t *Transport) onMessage(from, _ uint64, received *hawser.Message) {
 }
 
 // checkRemoved tells etcd if the reason for which a peer closes or refuses says that this member was removed.
-func (t *Transport) checkRemoved(node uint64, reason string) {
+func (t *Transport) checkRemoved(node uint64, reason hawser.Reason) {
 	// A peer that this member has removed is not a peer any more.
-	if p, _ := t.sender(node); p != nil && strings.HasPrefix(reason, "peer_removed") {
+	if p, _ := t.sender(node); p != nil && reason == hawser.ReasonPeerRemoved {
 		select {
 		case t.ErrorC <- errMemberRemoved:
 		default: // The first error is enough.

@@ -40,7 +40,13 @@ const (
 type CallError struct {
 	Status Status
 	Text   string
+
+	refusal error
 }
+
+// Unwrap returns the error of Send, such as ErrUnknownPeer, if the call was not sent for that
+// reason. Otherwise, it returns nil.
+func (e *CallError) Unwrap() error { return e.refusal }
 
 func (e *CallError) Error() string {
 	return fmt.Sprintf("hawser: the call failed (%v): %s", e.Status, e.Text)
@@ -80,7 +86,7 @@ func (n *Node) Go(node uint64, endpoint string, request []byte, lane Lane, timeo
 // If bytes is negative or above 1000 MiB, the call ends with NotSent, and write is not called.
 func (n *Node) GoAppend(node uint64, endpoint string, bytes int, write func([]byte) []byte, lane Lane, timeout time.Duration) *Call {
 	if timeout < 0 {
-		return n.refusedCall(&CallError{DeadlineExceeded, "the timeout is negative"})
+		return n.refusedCall(errNegativeTimeout())
 	}
 	if bytes < 0 || bytes > requestRoomMax {
 		return n.refusedCall(notSentError("the size %d is negative or too large for a request", bytes))
@@ -88,33 +94,50 @@ func (n *Node) GoAppend(node uint64, endpoint string, bytes int, write func([]by
 	if err := n.checkRequest(endpoint, 0); err != nil {
 		return n.refusedCall(err)
 	}
-	begin := int(unsafe.Sizeof(C.hawser_call{})) + padded(len(endpoint))
+	begin := requestOffset(endpoint)
 	b := newBuffer(begin + padded(bytes))
 	defer b.free()
 	request := write(b.bytes()[begin : begin : begin+bytes])
 	if len(request) > bytes {
 		return n.Go(node, endpoint, request, lane, timeout)
 	}
-	call := &Call{Done: make(chan struct{}), node: n}
-	n.mu.Lock()
-	n.lastTag++
-	tag := n.lastTag
-	n.calls[tag] = call
-	n.mu.Unlock()
-
-	header := take[C.hawser_call](b)
-	*header = C.hawser_call{
-		tag: C.uint64_t(tag), timeout_ms: C.uint32_t(toMilliseconds(timeout)),
-		lane: C.uint32_t(lane), endpoint_bytes: C.uint32_t(len(endpoint)), data_bytes: C.uint32_t(len(request)),
-	}
-	header.record = C.hawser_record{kind: C.HAWSER_CALL, node: C.uint64_t(node)}
-	b.add([]byte(endpoint))
-	b.add(request) // Does not copy what is already in its place.
+	call, tag := n.newCall()
+	header := b.addCall(node, tag, endpoint, request, lane, timeout)
 	if err := b.send(n); err != nil {
 		n.endCall(tag, nil, err)
 	}
 	call.id = header.id
 	return call
+}
+
+// newCall returns a call that waits for the response with the tag.
+func (n *Node) newCall() (call *Call, tag uint64) {
+	call = &Call{Done: make(chan struct{}), node: n}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.lastTag++
+	n.calls[n.lastTag] = call
+	return call, n.lastTag
+}
+
+// requestOffset returns where the request begins in the record of a call.
+func requestOffset(endpoint string) int {
+	return int(unsafe.Sizeof(C.hawser_call{})) + padded(len(endpoint))
+}
+
+// addCall writes a call into an empty buffer.
+func (b *buffer) addCall(node, tag uint64, endpoint string, request []byte, lane Lane,
+	timeout time.Duration) *C.hawser_call {
+	header := take[C.hawser_call](b)
+	*header = C.hawser_call{
+		tag: C.uint64_t(tag), timeout_ms: C.uint32_t(toMilliseconds(timeout)), lane: C.uint32_t(lane),
+		endpoint_bytes: C.uint32_t(len(endpoint)), data_bytes: C.uint32_t(len(request)),
+	}
+	b.add([]byte(endpoint))
+	b.add(request) // Does not copy what is already in its place.
+	header.record = C.hawser_record{
+		bytes: C.uint32_t(b.used), kind: C.HAWSER_CALL, node: C.uint64_t(node)}
+	return header
 }
 
 // refusedCall returns a call that has ended without being sent.
@@ -178,7 +201,7 @@ func (n *Node) endCall(tag uint64, response []byte, err error) {
 type Request struct {
 	From uint64
 	Data []byte
-	File io.ReadCloser // What CallWithData has sent, or nil. Respond and Fail close it.
+	File io.ReadCloser // The content of the call, or nil. Respond and Fail close it.
 
 	node *Node
 	id   C.uint64_t

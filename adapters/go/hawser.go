@@ -55,11 +55,17 @@ type Handler struct {
 	Writable func(node uint64)
 	// Connected reports that a node is connected or disconnected, and its link or the reason.
 	Connected func(node uint64, connected bool, text string)
-	// Refused reports that a node does not accept this node. If the reason begins with
-	// "peer_removed", this node was removed from the cluster.
+	// Refused reports that a node does not accept this node, and the reason in words.
 	Refused func(node uint64, reason string)
-	// Endpoints handle the calls of other nodes, by name.
+	// Closed follows Refused and each report of a disconnected node, with the reason as a code.
+	Closed func(node uint64, reason Reason)
+	// Endpoints handle the calls of other nodes, by name. If a call has content, Request.File is a
+	// complete file.
 	Endpoints map[string]func(*Request)
+	// ContentEndpoints handle calls with content, by name, as soon as the request has arrived.
+	// Another goroutine must read Request.File, which returns io.EOF only after the whole content.
+	// A name cannot be in Endpoints as well.
+	ContentEndpoints map[string]func(*Request)
 }
 
 // Node is a member of a cluster. All methods can be called by any goroutine.
@@ -68,6 +74,7 @@ type Node struct {
 	id       uint64
 	bytesMax int // The option message_bytes_max.
 	log      logQueue
+	held     heldMessages
 	tooLarge atomic.Uint64 // The number of messages that checkMessage has refused.
 	stopped  chan struct{} // Closed with mu, when all calls and snapshots have ended for good.
 	ended    chan struct{} // Closed when the event loop has ended and the node is freed.
@@ -80,7 +87,6 @@ type Node struct {
 	calls     map[uint64]*Call                  // Without a response, by tag.
 	snapshots map[destination]*snapshotTransfer // Without a result.
 	connected map[uint64]bool                   // The connected nodes.
-	files     map[uint64]dataFile               // The data of the next call of a node.
 }
 
 // destination identifies the group of a node.
@@ -102,7 +108,6 @@ func New(options Options, handler Handler) (*Node, error) {
 		calls:     map[uint64]*Call{},
 		snapshots: map[destination]*snapshotTransfer{},
 		connected: map[uint64]bool{},
-		files:     map[uint64]dataFile{},
 	}
 	text := C.CString(lines)
 	defer C.free(unsafe.Pointer(text))

@@ -213,7 +213,7 @@ func TestDataArrivesBeforeItsCall(t *testing.T) {
 		t.Errorf("%q, %v", response, err)
 	}
 	var failed *CallError
-	if _, err = a.Call(soon(t), 2, dataEndpoint, nil); !errors.As(err, &failed) || failed.Status != RequestError {
+	if _, err = a.Call(soon(t), 2, "hawser.data", nil); !errors.As(err, &failed) || failed.Status != RequestError {
 		t.Errorf("a call without data: %v", err)
 	}
 }
@@ -252,5 +252,21 @@ func (w writer) Write(line []byte) (int, error) { w(line); return len(line), nil
 func TestUnusableOptionsAreExplained(t *testing.T) {
 	if _, err := New(Options{Cluster: "test"}, Handler{}); err == nil || !strings.Contains(err.Error(), "node_id") {
 		t.Errorf("without an id: %v", err)
+	}
+}
+
+func TestReasonsArriveAsCodes(t *testing.T) {
+	reasons := make(chan Reason, 64)
+	a := create(t, 1, Handler{Closed: func(_ uint64, reason Reason) { reasons <- reason }}, nil)
+	if _, err := a.Call(soon(t), 2, "echo", nil); !errors.Is(err, ErrUnknownPeer) {
+		t.Errorf("a call to an unknown node: %v", err)
+	}
+	b := create(t, 2, Handler{}, nil)
+	b.SetRemoved([]uint64{1})
+	if err := a.SetPeer(2, b.Address()); err != nil {
+		t.Fatal(err)
+	}
+	if reason := receive(t, reasons); reason != ReasonPeerRemoved {
+		t.Error(reason)
 	}
 }

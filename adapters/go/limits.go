@@ -78,7 +78,11 @@ func (n *Node) checkRequest(endpoint string, bytes int) error {
 }
 
 func notSentError(format string, values ...any) error {
-	return &CallError{NotSent, fmt.Sprintf(format, values...)}
+	return &CallError{Status: NotSent, Text: fmt.Sprintf(format, values...)}
+}
+
+func errNegativeTimeout() error {
+	return &CallError{Status: DeadlineExceeded, Text: "the timeout is negative"}
 }
 
 // toMilliseconds rounds a duration up, and limits it to the range from 0 to 49.7 days.

@@ -1,6 +1,5 @@
 package hawser
 
-// #include <poll.h>
 // #include "hawser/adapters/c/hawser.h"
 //
 // typedef struct {
@@ -9,15 +8,10 @@ package hawser
 //   int more;
 // } records;
 //
-// /* Returns its results by value, so that Go needs no memory for them. `more` shows whether the
-//    node has more work now, which saves a second call that finds nothing. */
-// static records borrow(hawser_node *node, int descriptor) {
+// /* Returns the results of hawser_turn by value, so that Go needs no memory for them. */
+// static records turn(hawser_node *node) {
 //   records r = {0, 0, 0};
-//   r.bytes = hawser_borrow(node, &r.first, 0);
-//   if (r.bytes > 0) {
-//     struct pollfd p = {descriptor, POLLIN, 0};
-//     r.more = poll(&p, 1, 0) != 0;
-//   }
+//   r.bytes = hawser_turn(node, &r.first, &r.more);
 //   return r;
 // }
 import "C"
@@ -66,9 +60,9 @@ func (n *Node) run(p *poller) {
 	}()
 	n.handleBorrowed(p)
 	// While the function runs, Go's runtime remembers that the descriptor became readable again.
-	err := p.descriptor.Read(func(descriptor uintptr) bool {
+	err := p.descriptor.Read(func(uintptr) bool {
 		for {
-			r := C.borrow(n.c, C.int(descriptor))
+			r := C.turn(n.c)
 			if r.bytes < 0 {
 				return true
 			}
@@ -97,7 +91,7 @@ func (n *Node) handleBorrowed(p *poller) {
 	}
 }
 
-// handle handles a record in memory of the library, which is valid until the next borrow.
+// handle handles a record in memory of the library, which is valid until the next turn.
 func (n *Node) handle(record *C.hawser_record) {
 	node, group := uint64(record.node), uint64(record.group)
 	switch record.kind {
@@ -109,14 +103,12 @@ func (n *Node) handle(record *C.hawser_record) {
 		m := readMessage(copied(record))
 		path := string(m.Snapshot)
 		m.Snapshot = nil
-		if group == dataGroup {
-			n.keepData(node, m.Index, path)
-		} else if n.handler.Snapshot != nil {
+		if n.handler.Snapshot != nil {
 			n.handler.Snapshot(node, group, m, path)
 		} else {
 			_ = os.Remove(path)
 		}
-	case C.HAWSER_CALL, C.HAWSER_RESPONSE:
+	case C.HAWSER_CALL, C.HAWSER_CONTENT_CALL, C.HAWSER_RESPONSE:
 		n.handleCall(record)
 	default:
 		n.handleEvent(record)
@@ -135,20 +127,25 @@ func (n *Node) handleCall(record *C.hawser_record) {
 	name := unsafe.Slice((*byte)(unsafe.Add(unsafe.Pointer(header), unsafe.Sizeof(*header))), header.endpoint_bytes)
 	data := append([]byte(nil), unsafe.Slice((*byte)(unsafe.Add(unsafe.Pointer(header),
 		int(unsafe.Sizeof(*header))+padded(len(name)))), header.data_bytes)...)
-	if record.kind == C.HAWSER_CALL {
-		request := &Request{From: uint64(record.node), Data: data, node: n, id: header.id}
-		if string(name) == dataEndpoint {
-			n.handleWithData(request)
-		} else {
-			n.handleRequest(name, request)
-		}
+	if record.kind == C.HAWSER_RESPONSE {
+		n.handleResponse(header, data)
 		return
 	}
+	request := &Request{From: uint64(record.node), Data: data, node: n, id: header.id}
+	if record.kind == C.HAWSER_CONTENT_CALL {
+		n.handleContentCall(name, request)
+	} else {
+		n.handleRequest(name, request)
+	}
+}
+
+func (n *Node) handleResponse(header *C.hawser_call, data []byte) {
 	if header.status == C.HAWSER_CALL_OK {
 		n.endCall(uint64(header.tag), data, nil)
-	} else {
-		n.endCall(uint64(header.tag), nil, &CallError{Status(header.status), string(data)})
+		return
 	}
+	n.endCall(uint64(header.tag), nil, &CallError{
+		Status: Status(header.status), Text: string(data), refusal: errorOf(header.record.result)})
 }
 
 // handleRequest passes a request to the function of its endpoint.
@@ -178,6 +175,9 @@ func (n *Node) handleEvent(record *C.hawser_record) {
 		if h.Connected != nil {
 			h.Connected(node, connected, text)
 		}
+		if !connected && h.Closed != nil {
+			h.Closed(node, Reason(record.result))
+		}
 	case C.HAWSER_UNREACHABLE:
 		if event.snapshot != 0 {
 			n.endSnapshot(destination{node, group}, &SnapshotError{text})
@@ -195,6 +195,11 @@ func (n *Node) handleEvent(record *C.hawser_record) {
 		if h.Refused != nil {
 			h.Refused(node, text)
 		}
+		if h.Closed != nil {
+			h.Closed(node, Reason(record.result))
+		}
+	case C.HAWSER_RELEASED:
+		n.held.release(uint64(event.messages))
 	case C.HAWSER_LOG:
 		n.log.add(uint64(event.messages), text)
 	}

@@ -121,6 +121,16 @@ func (b *buffer) send(n *Node) error {
 
 func (b *buffer) addMessage(node, group uint64, m *Message) {
 	begin := b.used
+	header := b.addMessageHeader(node, group, m)
+	for i := range m.Entries {
+		b.addEntryHeader(&m.Entries[i])
+		b.add(m.Entries[i].Data)
+	}
+	b.addMessageEnd(m)
+	header.record.bytes = C.uint32_t(b.used - begin)
+}
+
+func (b *buffer) addMessageHeader(node, group uint64, m *Message) *C.hawser_message {
 	header := take[C.hawser_message](b)
 	*header = C.hawser_message{
 		_type: C.uint32_t(m.Type), to: C.uint64_t(m.To), from: C.uint64_t(m.From),
@@ -135,16 +145,21 @@ func (b *buffer) addMessage(node, group uint64, m *Message) {
 	if m.Reject {
 		header.reject = 1
 	}
-	for i := range m.Entries {
-		e := &m.Entries[i]
-		*take[C.hawser_entry](b) = C.hawser_entry{term: C.uint64_t(e.Term), index: C.uint64_t(e.Index),
-			_type: C.uint32_t(e.Type), data_bytes: C.uint32_t(len(e.Data))}
-		b.add(e.Data)
-	}
+	return header
+}
+
+func (b *buffer) addEntryHeader(e *Entry) *C.hawser_entry {
+	header := take[C.hawser_entry](b)
+	*header = C.hawser_entry{term: C.uint64_t(e.Term), index: C.uint64_t(e.Index),
+		_type: C.uint32_t(e.Type), data_bytes: C.uint32_t(len(e.Data))}
+	return header
+}
+
+// addMessageEnd adds what follows the entries.
+func (b *buffer) addMessageEnd(m *Message) {
 	b.add(m.Context)
 	b.add(m.Metadata)
 	b.add(m.Snapshot)
-	header.record.bytes = C.uint32_t(b.used - begin)
 }
 
 // Size returns the bytes of the message before it is encoded for the network.
@@ -240,6 +255,27 @@ func (r *reader) data(bytes C.uint32_t) []byte {
 	return r.record[begin:end:end]
 }
 
+// dataAtAddress returns a copy of data of which the record has only the address.
+func (r *reader) dataAtAddress(bytes C.uint32_t) []byte {
+	first := *(**byte)(unsafe.Pointer(next[uint64](r)))
+	borrowed := unsafe.Slice(first, bytes)
+	data := make([]byte, len(borrowed))
+	copy(data, borrowed)
+	return data
+}
+
+func (r *reader) entry() Entry {
+	header := next[C.hawser_entry](r)
+	e := Entry{Term: uint64(header.term), Index: uint64(header.index),
+		Type: uint32(header._type &^ C.HAWSER_AT_ADDRESS)}
+	if header._type&C.HAWSER_AT_ADDRESS != 0 {
+		e.Data = r.dataAtAddress(header.data_bytes)
+	} else {
+		e.Data = r.data(header.data_bytes)
+	}
+	return e
+}
+
 func readMessage(record []byte) *Message {
 	r := &reader{record: record}
 	header := next[C.hawser_message](r)
@@ -253,9 +289,7 @@ func readMessage(record []byte) *Message {
 		m.Entries = make([]Entry, header.entries)
 	}
 	for i := range m.Entries {
-		e := next[C.hawser_entry](r)
-		m.Entries[i] = Entry{Term: uint64(e.term), Index: uint64(e.index), Type: uint32(e._type),
-			Data: r.data(e.data_bytes)}
+		m.Entries[i] = r.entry()
 	}
 	m.Context = r.data(header.context_bytes)
 	m.Metadata = r.data(header.metadata_bytes)

@@ -30,18 +30,31 @@ func (o *Options) lines(handler Handler) (string, error) {
 			return "", fmt.Errorf("hawser: the option %.100q contains a NUL or a line break", line)
 		}
 	}
-	endpoints := []string{dataEndpoint}
-	for name := range handler.Endpoints {
+	endpoints, err := endpointList(handler.Endpoints)
+	if err != nil {
+		return "", err
+	}
+	contentEndpoints, err := endpointList(handler.ContentEndpoints)
+	if err != nil {
+		return "", err
+	}
+	lines = append(lines, "endpoints="+endpoints, "content_endpoints="+contentEndpoints)
+	return strings.Join(lines, "\n"), nil
+}
+
+// endpointList returns the names of endpoints as the value of an option.
+func endpointList(endpoints map[string]func(*Request)) (string, error) {
+	var names []string
+	for name := range endpoints {
 		if strings.ContainsAny(name, lineEnders+",") {
 			return "", fmt.Errorf(
 				"hawser: the endpoint %.100q contains a comma, a NUL or a line break", name)
 		}
-		endpoints = append(endpoints, name)
+		names = append(names, name)
 	}
-	sort.Strings(endpoints)
+	sort.Strings(names)
 	// The outer commas keep hawser_create from removing spaces that belong to a name.
-	lines = append(lines, "endpoints=,"+strings.Join(endpoints, ",")+",")
-	return strings.Join(lines, "\n"), nil
+	return "," + strings.Join(names, ",") + ",", nil
 }
 
 // find returns the value of an option in More. Ignores outer spaces, as hawser_create does.

@@ -8,21 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"sync/atomic"
-	"syscall"
-	"time"
 	"unsafe"
 )
-
-const (
-	// stalledReadTime is how long a SendSnapshot that has ended waits for a running Read.
-	stalledReadTime = 200 * time.Millisecond
-	// pipeWriteBytes is large, because each write can wake the thread that reads the pipe.
-	pipeWriteBytes = 256 << 10
-)
-
-var errReaderExited = errors.New("the reader has called runtime.Goexit")
 
 // SnapshotError explains why a snapshot was not received.
 type SnapshotError struct{ Text string }
@@ -31,13 +18,10 @@ func (e *SnapshotError) Error() string { return "hawser: the snapshot was lost: 
 
 // snapshotTransfer is a snapshot of SendSnapshot, whose data the library reads from a pipe.
 type snapshotTransfer struct {
-	pipe       *os.File
-	copied     chan struct{} // Closed when the reader is not used any more.
-	unreadable chan error    // Receives the error of the reader.
-	complete   atomic.Bool   // The pipe has received all data.
-	cancelled  bool          // Guarded by Node.mu.
-	ended      chan struct{} // Closed when the library has reported the result.
-	result     error         // Valid after ended.
+	*pipeSource
+	cancelled bool          // Guarded by Node.mu.
+	ended     chan struct{} // Closed when the library has reported the result.
+	result    error         // Valid after ended.
 }
 
 // SendSnapshot sends a MsgSnap, and size bytes of data as its content. Returns nil when the peer
@@ -75,8 +59,7 @@ func (n *Node) SendSnapshot(ctx context.Context, node, group uint64, m *Message,
 		err = ctx.Err()
 		n.cancelSnapshot(to, s)
 	}
-	s.pipe.Close() // Interrupts a write.
-	closesWithin(s.copied, stalledReadTime)
+	s.stop()
 	return err
 }
 
@@ -106,40 +89,21 @@ func (n *Node) startSnapshot(to destination, m *Message, size int64) (*snapshotT
 	if n.snapshots[to] != nil {
 		return nil, errors.New("hawser: another snapshot of the group is being sent to the node")
 	}
-	readEnd, pipe, err := newSnapshotPipe()
+	source, readEnd, err := newPipeSource()
 	if err != nil {
-		return nil, fmt.Errorf("hawser: %w", err)
+		return nil, err
 	}
 	b := newBuffer(m.Size())
 	defer b.free()
 	b.addMessage(to.node, to.group, m)
 	record := unsafe.Pointer(&b.words[0])
 	if C.hawser_send_snapshot_bytes(n.c, record, C.int(readEnd), C.uint64_t(size)) != 0 {
-		pipe.Close()
+		source.pipe.Close()
 		return nil, ErrMalformed
 	}
-	s := &snapshotTransfer{
-		pipe:       pipe,
-		copied:     make(chan struct{}),
-		unreadable: make(chan error, 1),
-		ended:      make(chan struct{}),
-	}
+	s := &snapshotTransfer{pipeSource: source, ended: make(chan struct{})}
 	n.snapshots[to] = s
 	return s, nil
-}
-
-// newSnapshotPipe returns the ends of a pipe. Closing writeEnd interrupts its Write.
-func newSnapshotPipe() (readEnd int, writeEnd *os.File, err error) {
-	var ends [2]int
-	if err := syscall.Pipe2(ends[:], syscall.O_CLOEXEC); err != nil {
-		return 0, nil, err
-	}
-	if err := syscall.SetNonblock(ends[1], true); err != nil {
-		syscall.Close(ends[0])
-		syscall.Close(ends[1])
-		return 0, nil, err
-	}
-	return ends[0], os.NewFile(uintptr(ends[1]), "snapshot"), nil
 }
 
 // cancelSnapshot cancels a transfer unless it has ended, and does not wait for its result.
@@ -172,38 +136,4 @@ func (n *Node) endSnapshot(to destination, err error) {
 func (s *snapshotTransfer) end(result error) {
 	s.result = result
 	close(s.ended)
-}
-
-// feed copies the data to the pipe, and reports an error of the reader.
-func (s *snapshotTransfer) feed(data io.Reader, size int64) {
-	defer close(s.copied)
-	err := errReaderExited
-	defer func() {
-		if err != nil {
-			s.unreadable <- fmt.Errorf("hawser: the data of the snapshot cannot be read: %w", err)
-		}
-	}()
-	err = s.copyToPipe(&io.LimitedReader{R: data, N: size})
-}
-
-// copyToPipe writes all of data and closes the pipe. Returns only errors of the reader: a write
-// fails if the transfer has ended, which has a result of its own.
-func (s *snapshotTransfer) copyToPipe(data *io.LimitedReader) error {
-	segment := make([]byte, pipeWriteBytes)
-	for data.N > 0 {
-		bytes, err := data.Read(segment)
-		if err == io.EOF && data.N > 0 {
-			return io.ErrUnexpectedEOF
-		}
-		// Bytes that come with an error are not sent, because they could complete the snapshot.
-		if err != nil && err != io.EOF {
-			return err
-		}
-		if _, err := s.pipe.Write(segment[:bytes]); err != nil {
-			return nil
-		}
-	}
-	s.complete.Store(true)
-	s.pipe.Close()
-	return nil
 }

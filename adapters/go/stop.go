@@ -5,7 +5,6 @@ import "C"
 
 import (
 	"fmt"
-	"os"
 	"runtime"
 	"strings"
 	"time"
@@ -78,9 +77,6 @@ func (n *Node) release(p *poller) {
 	n.fail(ErrStopped)
 	p.file.Close()
 	C.hawser_destroy(n.c)
-	for _, data := range n.files {
-		_ = os.Remove(data.path)
-	}
 	n.log.flush()
 	close(n.ended)
 }

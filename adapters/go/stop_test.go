@@ -146,7 +146,8 @@ func TestCloseRemovesDataWithoutCall(t *testing.T) {
 	if err := a.SetPeer(2, b.Address()); err != nil {
 		t.Fatal(err)
 	}
-	err := a.SendSnapshot(soon(t), 2, dataGroup, &Message{Type: 7}, strings.NewReader("x"), 1)
+	const groupOfData = 1<<64 - 1
+	err := a.SendSnapshot(soon(t), 2, groupOfData, &Message{Type: 7}, strings.NewReader("x"), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
