@@ -37,7 +37,8 @@ type ContentTimeouts struct {
 // be made to a node at a time.
 func (n *Node) CallWithContent(ctx context.Context, node uint64, endpoint string, request []byte,
 	content io.Reader, timeouts ContentTimeouts) ([]byte, error) {
-	return n.callWithContent(ctx, &contentCall{node, endpoint, request, unknownSize, timeouts}, content)
+	call := &contentCall{node, endpoint, request, unknownSize, timeouts}
+	return n.callWithContent(ctx, call, content)
 }
 
 // CallWithData is CallWithContent without timeouts, for exactly size bytes. Like io.CopyN, it reads
@@ -47,7 +48,8 @@ func (n *Node) CallWithData(ctx context.Context, node uint64, endpoint string, r
 	if size < 0 {
 		return nil, fmt.Errorf("%w: the data has the negative size %d", ErrMalformed, size)
 	}
-	return n.callWithContent(ctx, &contentCall{node, endpoint, request, size, ContentTimeouts{}}, data)
+	call := &contentCall{node, endpoint, request, size, ContentTimeouts{}}
+	return n.callWithContent(ctx, call, data)
 }
 
 // contentCall has the arguments of hawser_call_with_content.

@@ -213,7 +213,8 @@ func TestDataArrivesBeforeItsCall(t *testing.T) {
 		t.Errorf("%q, %v", response, err)
 	}
 	var failed *CallError
-	if _, err = a.Call(soon(t), 2, "hawser.data", nil); !errors.As(err, &failed) || failed.Status != RequestError {
+	_, err = a.Call(soon(t), 2, "hawser.data", nil)
+	if !errors.As(err, &failed) || failed.Status != RequestError {
 		t.Errorf("a call without data: %v", err)
 	}
 }

@@ -1,7 +1,9 @@
 // This program compares hashicorp/raft over Hawser with hashicorp/raft over its own TCP transport. Each run has
 // a new cluster of three processes.
 //
-//	go run . [-rounds ROUNDS] [-contest NAME]
+//	go run -tags bolt . [-rounds ROUNDS] [-contest NAME]
+//
+// Without the tag, it leaves out the contests with raft-boltdb.
 package main
 
 import (
@@ -11,26 +13,47 @@ import (
 	"io"
 	"log"
 	"math"
+	"net"
 	"os"
 	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 type contest struct {
-	name                    string
-	clients, bytes, entries int // 0 clients is a snapshot.
+	name      string
+	clients   int // 0 is a snapshot.
+	bytes     int // 0 is VerifyLeader instead of an entry.
+	requests  int
+	roundTrip time.Duration
+	onDisk    bool
 }
 
 var contests = []contest{
-	{"1 client", 1, 128, 4000},
-	{"16 clients", 16, 128, 24000},
-	{"64 clients", 64, 128, 64000},
-	{"1 MiB, 1 client", 1, 1 << 20, 128},
-	{"1 MiB, 64 clients", 64, 1 << 20, 256},
-	{"snapshot", 0, 0, 0},
+	{"1 client", 1, 128, 4000, 0, false},
+	{"16 clients", 16, 128, 24000, 0, false},
+	{"64 clients", 64, 128, 64000, 0, false},
+	{"1 MiB, 1 client", 1, 1 << 20, 128, 0, false},
+	{"1 MiB, 64 clients", 64, 1 << 20, 256, 0, false},
+	{"snapshot", 0, 0, 0, 0, false},
+	{"VerifyLeader, 1 client", 1, 0, 8000, 0, false},
+	{"1 ms, raft-boltdb, 16 clients", 16, 128, 3000, time.Millisecond, true},
+	{"10 ms, raft-boltdb, 16 clients", 16, 128, 1000, 10 * time.Millisecond, true},
+	{"10 ms, raft-boltdb, 64 clients", 64, 128, 4000, 10 * time.Millisecond, true},
+	{"10 ms, raft-boltdb, 512 clients", 512, 128, 12000, 10 * time.Millisecond, true},
+	{"10 ms, 1 MiB, 16 clients", 16, 1 << 20, 192, 10 * time.Millisecond, false},
 }
+
+// The transports. deepTCP is hashicorp's TCP transport with 128 appends in flight instead of 2.
+const (
+	overHawser = "hawser"
+	overTCP    = "tcp"
+	deepTCP    = "deep"
+)
+
+var transports = []string{overHawser, overTCP, deepTCP}
 
 func must[T any](value T, err error) T {
 	check(err)
@@ -56,7 +79,9 @@ func spawn(arguments ...string) (string, func()) {
 	}
 }
 
+// median ignores values that are NaN.
 func median(values []float64) float64 {
+	values = slices.DeleteFunc(slices.Clone(values), math.IsNaN)
 	if len(values) == 0 {
 		return math.NaN()
 	}
@@ -64,34 +89,35 @@ func median(values []float64) float64 {
 	return values[len(values)/2]
 }
 
-// compare runs a contest with both transports in turn, and prints a row of the table.
+// result is what one run has measured. Its figures are NaN if the leader was lost.
+type result struct{ rate, microseconds float64 }
+
+func run(transport string, number int) (r result) {
+	line, end := spawn("lead", transport, strconv.Itoa(number))
+	end()
+	must(fmt.Sscan(line, &r.rate, &r.microseconds))
+	return r
+}
+
+// compare runs a contest with all transports in turn, and prints a row of the table.
 func compare(number, rounds int) {
-	var figures [2][3][]float64 // Rates and times, each of Hawser, of TCP, and their ratios.
-	var lost [2]int
+	rates, times, ratios := map[string][]float64{}, map[string][]float64{}, map[string][]float64{}
 	for round := range rounds {
-		var lines [2][]string
-		for _, which := range []int{round % 2, 1 - round%2} {
-			line, end := spawn("lead", []string{"hawser", "tcp"}[which], strconv.Itoa(number))
-			end()
-			if line == "lost" {
-				lost[which]++
-				continue
-			}
-			lines[which] = strings.Fields(line)
-			for i, text := range lines[which] {
-				figures[i][which] = append(figures[i][which], must(strconv.ParseFloat(text, 64)))
-			}
+		results := map[string]result{}
+		for i := range transports {
+			transport := transports[(round+i)%len(transports)]
+			results[transport] = run(transport, number)
 		}
-		for i := range min(len(lines[0]), len(lines[1])) {
-			ours, other := figures[i][0], figures[i][1]
-			figures[i][2] = append(figures[i][2], ours[len(ours)-1]/other[len(other)-1])
+		for transport, r := range results {
+			rates[transport] = append(rates[transport], r.rate)
+			times[transport] = append(times[transport], r.microseconds)
+			ratios[transport] = append(ratios[transport], r.rate/results[overTCP].rate)
 		}
 	}
-	fmt.Printf("| %s |", contests[number].name)
-	for _, figure := range figures {
-		fmt.Printf(" %.0f | %.0f | %.2f |", median(figure[0]), median(figure[1]), median(figure[2]))
-	}
-	fmt.Printf(" %d | %d |\n", lost[0], lost[1])
+	fmt.Printf("| %s | %.0f | %.0f | %.2f | %.2f | %.0f | %.0f |\n", contests[number].name,
+		median(rates[overHawser]), median(rates[overTCP]),
+		median(ratios[overHawser]), median(ratios[deepTCP]),
+		median(times[overHawser]), median(times[overTCP]))
 }
 
 func main() {
@@ -100,17 +126,22 @@ func main() {
 	flag.Parse()
 	switch flag.Arg(0) {
 	case "lead":
-		lead(flag.Arg(1), contests[must(strconv.Atoi(flag.Arg(2)))])
+		lead(flag.Arg(1), must(strconv.Atoi(flag.Arg(2))))
 	case "follow":
-		s := start(flag.Arg(1))
+		s := start(flag.Arg(1), contests[must(strconv.Atoi(flag.Arg(2)))])
 		defer s.remove()
 		fmt.Println(s.address)
 		must(io.Copy(io.Discard, os.Stdin))
+	case "relay":
+		listener := must(net.Listen("tcp", "127.0.0.1:0"))
+		go relay(listener, flag.Arg(1), must(time.ParseDuration(flag.Arg(2))))
+		fmt.Println(listener.Addr())
+		must(io.Copy(io.Discard, os.Stdin))
 	default:
-		fmt.Println("| contest | per s: Hawser | TCP | ratio | µs: Hawser | TCP | ratio | leader lost: Hawser | TCP |")
-		fmt.Println("|---|--:|--:|--:|--:|--:|--:|--:|--:|")
-		for number, contest := range contests {
-			if strings.Contains(contest.name, *only) {
+		fmt.Println("| contest | per s: Hawser | TCP | ratio | ratio of deep TCP | µs: Hawser | TCP |")
+		fmt.Println("|---|--:|--:|--:|--:|--:|--:|")
+		for number, c := range contests {
+			if strings.Contains(c.name, *only) && (!c.onDisk || openDiskLog != nil) {
 				compare(number, *rounds)
 			}
 		}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
+	"net"
 	"sync/atomic"
 	"time"
 
@@ -36,10 +36,7 @@ func Example() {
 		config.LocalID, config.LogLevel = raft.ServerID(address), "OFF"
 		members.Servers = append(members.Servers, raft.Server{ID: config.LocalID, Address: raft.ServerAddress(address)})
 
-		transport, err := hashicorp.New(address, hawser.Options{
-			Cluster: "example",
-			More:    map[string]string{"snapshot_directory": os.TempDir()},
-		})
+		transport, err := hashicorp.New(address, hawser.Options{Cluster: "example"})
 		check(err)
 		servers[i], err = raft.NewRaft(config, &counters[i], store, store, snapshots, transport)
 		check(err)
@@ -59,4 +56,16 @@ func Example() {
 	// server 1 has applied 100 entries
 	// server 2 has applied 100 entries
 	// server 3 has applied 100 entries
+}
+
+// A server keeps its TCP transport, and has Hawser at another port of the same host.
+func ExampleNewBeside() {
+	tcp, err := raft.NewTCPTransport("127.0.0.1:8300", nil, 3, 10*time.Second, io.Discard)
+	check(err)
+	transport, err := hashicorp.NewBeside(tcp, func(address raft.ServerAddress) string {
+		host, _, _ := net.SplitHostPort(string(address))
+		return net.JoinHostPort(host, "8301")
+	}, hawser.Options{Cluster: "example"})
+	check(err)
+	defer transport.Close()
 }

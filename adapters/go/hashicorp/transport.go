@@ -1,20 +1,16 @@
 // Package hashicorp lets hashicorp/raft use Hawser. example_test.go is a complete program.
+//
+// Appends travel as Hawser's messages: pipeline.go and stream.go are the leader's side, inbox.go
+// is the follower's side, and messages.go has their format. All other requests are calls
+// (calls.go, snapshots.go). routes.go finds the node behind an address.
 package hashicorp
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
-	"encoding/json"
 	"errors"
-	"io"
 	"log/slog"
-	"maps"
-	"math"
-	"os"
-	"sync"
-	"sync/atomic"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -22,58 +18,129 @@ import (
 	"hawser"
 )
 
-// Transport is a raft.Transport.
+// Transport is a raft.Transport. Set its fields before Raft starts.
 type Transport struct {
-	Timeout time.Duration // For the response to a request, 10 s by default. Set it before Raft starts.
+	// Timeout limits the wait for the response to a request. The default is 10 s.
+	Timeout time.Duration
+	// ServerAddressProvider, if set, overrides the addresses of Raft's configuration. If it fails
+	// for a server, the address of the configuration is used.
+	ServerAddressProvider raft.ServerAddressProvider
 
-	address   raft.ServerAddress
-	node      *hawser.Node
-	logger    *slog.Logger
-	peers     sync.Map // The ids of the peers, by address.
-	heartbeat atomic.Pointer[func(raft.RPC)]
-	consumer  chan raft.RPC
-	open      context.Context // Ends with Close.
-	close     func()
+	address    string // At which the other servers reach the node.
+	node       *hawser.Node
+	logger     *slog.Logger
+	beside     *beside // Nil unless NewBeside has created the transport.
+	routes     routes
+	inbox      inbox
+	heartbeats heartbeats
+	snapshots  arrivingSnapshots
+
+	consumer    chan raft.RPC
+	appendCalls chan *hawser.Request // Of servers that do not send appends as messages.
+	open        context.Context      // Ends with Close.
+	close       context.CancelFunc
 }
 
-// New creates a transport for the server that the others reach at address ("host:port"). The id of its
-// node is hawser.IDOf(address). Without options.Listen, it listens at this address.
-func New(address string, options hawser.Options) (t *Transport, err error) {
-	open, end := context.WithCancel(context.Background())
-	t = &Transport{Timeout: 10 * time.Second, address: raft.ServerAddress(address), consumer: make(chan raft.RPC), open: open, logger: cmp.Or(options.Logger, slog.Default())}
-	options.NodeID, options.Listen = hawser.IDOf(address), cmp.Or(options.Listen, address)
-	// Every server can receive snapshots, so it must not start without a directory for them.
-	more := map[string]string{"snapshot_directory": os.TempDir()}
-	maps.Copy(more, options.More)
-	options.More = more
-	t.SetHeartbeatHandler(nil)
-	appends := make(chan *hawser.Request, 1024) // Handled in order.
-	t.node, err = hawser.New(options, hawser.Handler{Endpoints: map[string]func(*hawser.Request){
-		"append":    func(r *hawser.Request) { enqueue(appends, r) },
-		"heartbeat": func(r *hawser.Request) { go t.serve(r, &raft.AppendEntriesRequest{}, *t.heartbeat.Load()) },
-		"vote":      func(r *hawser.Request) { go t.serve(r, &raft.RequestVoteRequest{}, nil) },
-		"prevote":   func(r *hawser.Request) { go t.serve(r, &raft.RequestPreVoteRequest{}, nil) },
-		"timeout":   func(r *hawser.Request) { go t.serve(r, &raft.TimeoutNowRequest{}, nil) },
-		"install":   func(r *hawser.Request) { go t.serve(r, &raft.InstallSnapshotRequest{}, nil) },
-	}})
-	t.close = sync.OnceFunc(func() { end(); _ = t.node.Close(); close(appends) })
-	if err != nil {
+var (
+	_ raft.Transport   = (*Transport)(nil)
+	_ raft.WithPreVote = (*Transport)(nil)
+	_ raft.WithClose   = (*Transport)(nil)
+)
+
+const (
+	// consumerRequestsMax lets the event loop pass on a request while Raft handles another one.
+	consumerRequestsMax = 16
+	// peerIdleMs makes the node forget removed servers, of which Raft tells a transport nothing.
+	peerIdleMs = "5000"
+)
+
+// New creates a transport for the server that the others reach at address ("host:port"). Without
+// options.Listen, it listens at this address. With port 0, it chooses a port, which LocalAddr
+// returns. The id of its node is the one that its certificate names, and without TLS
+// hawser.IDOf(address). options.NodeID is ignored.
+func New(address string, options hawser.Options) (*Transport, error) {
+	options.Listen = cmp.Or(options.Listen, address)
+	if !hasPort0(address) {
+		return start(address, options)
+	}
+	return startAtFreePort(address, options)
+}
+
+// start creates a transport at an address whose port is known.
+func start(address string, options hawser.Options) (*Transport, error) {
+	var err error
+	if options.More, err = withDefaults(options.More); err != nil {
 		return nil, err
 	}
-	go func() {
-		for r := range appends {
-			t.serve(r, &raft.AppendEntriesRequest{}, nil)
-		}
-	}()
+	options.NodeID = cmp.Or(nodeOfCertificate(&options), hawser.IDOf(address))
+	t := &Transport{
+		Timeout:     10 * time.Second,
+		address:     address,
+		logger:      cmp.Or(options.Logger, slog.Default()),
+		consumer:    make(chan raft.RPC, consumerRequestsMax),
+		appendCalls: make(chan *hawser.Request, appendCallsMax),
+	}
+	t.open, t.close = context.WithCancel(context.Background())
+	t.routes.init(t)
+	t.inbox.init(t)
+	t.heartbeats.init(t)
+
+	// The event loop starts inside hawser.New, but must not use t.node before it is set.
+	started := make(chan struct{})
+	defer close(started)
+	t.node, err = hawser.New(options, hawser.Handler{
+		Endpoints:        t.endpoints(),
+		ContentEndpoints: map[string]func(*hawser.Request){snapshotEndpoint: t.receiveSnapshot},
+		Message: func(from, _ uint64, m *hawser.Message) {
+			<-started
+			t.onMessage(from, m)
+		},
+		Connected:   t.onConnected,
+		Unreachable: t.onUnreachable,
+	})
+	if err != nil {
+		t.close()
+		return nil, err
+	}
+	go t.inbox.sendResponses()
+	go t.serveAppendCalls()
 	return t, nil
 }
 
-// enqueue fails an append if the queue is full, because the event loop must not wait for Raft.
-func enqueue(appends chan<- *hawser.Request, r *hawser.Request) {
-	select {
-	case appends <- r:
-	default:
-		r.Fail(hawser.ServerError, "too many appends wait for Raft")
+// withDefaults returns a copy of options, with the values that the transport needs.
+func withDefaults(options map[string]string) (map[string]string, error) {
+	more := map[string]string{"peer_idle_ms": peerIdleMs}
+	for name, value := range options {
+		more[strings.TrimSpace(name)] = strings.TrimSpace(value)
+	}
+	if cmp.Or(more["merge_runs"], "false") != "false" {
+		return nil, errors.New("hawser: remove the option merge_runs; this transport joins appends")
+	}
+	return more, nil
+}
+
+func (t *Transport) onMessage(from uint64, m *hawser.Message) {
+	switch m.Type {
+	case msgApp:
+		t.inbox.receive(from, m)
+	case msgAppResp:
+		if s := t.routes.streamTo(from); s != nil && s.number == m.To {
+			s.receive(m)
+		}
+	}
+}
+
+func (t *Transport) onConnected(node uint64, connected bool, _ string) {
+	t.snapshots.setConnected(node, connected)
+	if !connected {
+		t.routes.lose(node, errConnectionLost)
+		t.inbox.forget(node)
+	}
+}
+
+func (t *Transport) onUnreachable(node, group uint64) {
+	if group == appendGroup {
+		t.routes.lose(node, errConnectionLost)
 	}
 }
 
@@ -85,249 +152,57 @@ func (t *Transport) log(level slog.Level, text string, attributes ...any) {
 	}()
 }
 
-// serve decodes a request, passes it to handle or to the consumer, and sends the response.
-func (t *Transport) serve(r *hawser.Request, command any, handle func(raft.RPC)) {
-	responses := make(chan raft.RPCResponse, 1)
-	rpc := raft.RPC{Command: command, Reader: r.File, RespChan: responses}
-	if err := decode(r.Data, nil, command); err != nil {
-		rpc.Respond(nil, err)
-	} else if handle != nil {
-		handle(rpc)
-	} else {
-		_ = pass(t.open, t.consumer, rpc)
+// Close ends all requests and closes all connections. Raft calls it when it shuts down.
+func (t *Transport) Close() error {
+	t.close()
+	err := t.node.Close()
+	t.routes.loseAll(raft.ErrTransportShutdown)
+	if t.beside != nil {
+		err = errors.Join(err, t.beside.close())
 	}
-	if response, ok := take(t.open, responses); !ok || response.Error != nil {
-		r.Fail(hawser.ServerError, cmp.Or(response.Error, raft.ErrTransportShutdown).Error())
-	} else {
-		r.Respond(encode(make([]byte, 0, 128), response.Response))
+	return err
+}
+
+// Consumer implements raft.Transport.
+func (t *Transport) Consumer() <-chan raft.RPC { return t.consumer }
+
+// LocalAddr implements raft.Transport.
+func (t *Transport) LocalAddr() raft.ServerAddress {
+	if t.beside != nil {
+		return t.beside.old.LocalAddr()
+	}
+	return raft.ServerAddress(t.address)
+}
+
+// EncodePeer implements raft.Transport.
+func (t *Transport) EncodePeer(id raft.ServerID, address raft.ServerAddress) []byte {
+	if t.beside != nil {
+		return t.beside.old.EncodePeer(id, address)
+	}
+	return []byte(t.providedAddress(id, address))
+}
+
+// DecodePeer implements raft.Transport.
+func (t *Transport) DecodePeer(encoded []byte) raft.ServerAddress {
+	if t.beside != nil {
+		return t.beside.old.DecodePeer(encoded)
+	}
+	return raft.ServerAddress(encoded)
+}
+
+// SetHeartbeatHandler implements raft.Transport.
+func (t *Transport) SetHeartbeatHandler(handle func(raft.RPC)) {
+	t.heartbeats.handle.Store(&handle)
+	if t.beside != nil {
+		t.beside.old.SetHeartbeatHandler(handle)
 	}
 }
 
-// peer returns the node of a server, and makes it a peer.
-func (t *Transport) peer(server raft.ServerAddress) uint64 {
-	if node, known := t.peers.Load(server); known {
-		return node.(uint64)
-	}
-	node := hawser.IDOf(string(server))
-	t.log(slog.LevelInfo, "a server is a peer", "address", server, "peer", node, "component", "hawser")
-	if err := t.node.SetPeer(node, string(server)); err != nil {
-		t.log(slog.LevelError, "calls to a server will fail", "address", server, "error", err)
-	}
-	t.peers.Store(server, node)
-	return node
-}
-
-// start sends a request. Returns a function that waits for the response.
-func (t *Transport) start(to raft.ServerAddress, endpoint string, args, response any, lane hawser.Lane) func() error {
-	node, timeout := t.peer(to), t.Timeout
-	if !t.node.Connected(node) {
-		timeout = min(cmp.Or(timeout, time.Second), time.Second) // Raft repeats the call.
-	}
-	call := t.node.GoAppend(node, endpoint, sizeOf(args), func(to []byte) []byte { return encode(to, args) }, lane, timeout)
-	return func() error { <-call.Done; return decode(call.Response, call.Err, response) }
-}
-
-// startAppend sends the entries in parts of about 4 MiB, one after the other, because it is slow to get new
-// memory for large requests. It ends at the first part that fails, and does not wait for the last one. Only
-// the last part can make response a success, because Raft reads the responses of a pipeline without their errors.
-func (t *Transport) startAppend(to raft.ServerAddress, rest raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) func() error {
-	for count := 1 + len(rest.Entries)*(4<<20)/sizeOf(&rest); len(rest.Entries) > count; {
-		part, last, ofPart := rest, rest.Entries[count-1], raft.AppendEntriesResponse{}
-		part.Entries, part.LeaderCommitIndex = rest.Entries[:count], 0
-		rest.Entries, rest.PrevLogEntry, rest.PrevLogTerm = rest.Entries[count:], last.Index, last.Term
-		if err := t.start(to, "append", &part, &ofPart, hawser.Normal)(); err != nil || !ofPart.Success {
-			return func() error { *response = ofPart; return err }
+func (t *Transport) providedAddress(id raft.ServerID, usual raft.ServerAddress) raft.ServerAddress {
+	if t.ServerAddressProvider != nil {
+		if address, err := t.ServerAddressProvider.ServerAddr(id); err == nil {
+			return address
 		}
 	}
-	return t.start(to, "append", &rest, response, hawser.Normal)
-}
-
-// The methods of raft.Transport, raft.WithPreVote and raft.WithClose.
-
-func (t *Transport) Close() error                                            { t.close(); return nil }
-func (t *Transport) Consumer() <-chan raft.RPC                               { return t.consumer }
-func (t *Transport) LocalAddr() raft.ServerAddress                           { return t.address }
-func (t *Transport) EncodePeer(_ raft.ServerID, a raft.ServerAddress) []byte { return []byte(a) }
-func (t *Transport) DecodePeer(address []byte) raft.ServerAddress            { return raft.ServerAddress(address) }
-func (t *Transport) SetHeartbeatHandler(handle func(raft.RPC))               { t.heartbeat.Store(&handle) }
-
-func (t *Transport) AppendEntries(_ raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) error {
-	if args.PrevLogEntry == 0 && args.PrevLogTerm == 0 && len(args.Entries) == 0 && args.LeaderCommitIndex == 0 {
-		return t.start(to, "heartbeat", args, response, hawser.Urgent)()
-	}
-	return t.startAppend(to, *args, response)()
-}
-
-func (t *Transport) RequestVote(_ raft.ServerID, to raft.ServerAddress, args *raft.RequestVoteRequest, response *raft.RequestVoteResponse) error {
-	return t.start(to, "vote", args, response, hawser.Urgent)()
-}
-
-func (t *Transport) RequestPreVote(_ raft.ServerID, to raft.ServerAddress, args *raft.RequestPreVoteRequest, response *raft.RequestPreVoteResponse) error {
-	return t.start(to, "prevote", args, response, hawser.Urgent)()
-}
-
-func (t *Transport) TimeoutNow(_ raft.ServerID, to raft.ServerAddress, args *raft.TimeoutNowRequest, response *raft.TimeoutNowResponse) error {
-	return t.start(to, "timeout", args, response, hawser.Urgent)()
-}
-
-func (t *Transport) InstallSnapshot(_ raft.ServerID, to raft.ServerAddress, args *raft.InstallSnapshotRequest, response *raft.InstallSnapshotResponse, data io.Reader) error {
-	ctx, cancel := t.node.WhileConnected(t.peer(to), 2*time.Second)
-	defer cancel()
-	encoded, err := t.node.CallWithData(ctx, t.peer(to), "install", encode(nil, args), data, args.Size)
-	return decode(encoded, err, response)
-}
-
-// pipeline sends an append while the response to the earlier one is missing. More of them would be smaller and not
-// faster, because Raft collects the entries that arrive meanwhile.
-type pipeline struct {
-	transport *Transport
-	to        raft.ServerAddress
-	started   chan *future
-	ended     chan raft.AppendFuture
-	open      context.Context
-	close     context.CancelFunc
-}
-
-type future struct {
-	start    time.Time
-	request  *raft.AppendEntriesRequest
-	response *raft.AppendEntriesResponse
-	wait     func() error
-}
-
-func (f *future) Start() time.Time                      { return f.start }
-func (f *future) Request() *raft.AppendEntriesRequest   { return f.request }
-func (f *future) Response() *raft.AppendEntriesResponse { return f.response }
-func (f *future) Error() error                          { return f.wait() }
-func (p *pipeline) Consumer() <-chan raft.AppendFuture  { return p.ended }
-func (p *pipeline) Close() error                        { p.close(); return nil }
-
-func (t *Transport) AppendEntriesPipeline(_ raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
-	open, end := context.WithCancel(t.open)
-	// Raft reads no further responses after an append has failed, but can still send some appends.
-	p := &pipeline{t, to, make(chan *future), make(chan raft.AppendFuture, 64), open, end}
-	go func() {
-		for f, ok := take(open, p.started); ok; f, ok = take(open, p.started) {
-			_ = f.Error() // Waits for the response.
-			_ = pass(open, p.ended, raft.AppendFuture(f))
-		}
-	}()
-	return p, nil
-}
-
-func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	f := &future{time.Now(), args, response, sync.OnceValue(p.transport.startAppend(p.to, *args, response))}
-	return f, pass(p.open, p.started, f)
-}
-
-// pass sends a value to a channel, unless the context ends first.
-func pass[T any](ctx context.Context, to chan T, value T) error {
-	select {
-	case to <- value:
-		return nil
-	case <-ctx.Done():
-		return raft.ErrPipelineShutdown
-	}
-}
-
-// take receives a value from a channel. Returns false if the context ends first.
-func take[T any](ctx context.Context, from chan T) (value T, ok bool) {
-	select {
-	case value, ok = <-from:
-	case <-ctx.Done():
-	}
-	return value, ok
-}
-
-// sizeOf returns the bytes that suffice for most requests with these entries.
-func sizeOf(args any) (bytes int) {
-	if request, ok := args.(*raft.AppendEntriesRequest); ok {
-		for _, entry := range request.Entries {
-			bytes += 64 + len(entry.Data) + len(entry.Extensions)
-		}
-	}
-	return 512 + bytes
-}
-
-func put(to []byte, numbers []uint64, parts ...[]byte) []byte {
-	for _, number := range numbers {
-		to = binary.AppendUvarint(to, number)
-	}
-	for _, part := range parts {
-		to = append(binary.AppendUvarint(to, uint64(len(part))), part...)
-	}
-	return to
-}
-
-var flag = map[bool]uint64{true: 1}
-
-// encode appends a value. Appends and their responses consist of varints, and of bytes that follow their length,
-// which is much faster than reflection. Everything else is JSON.
-func encode(to []byte, value any) []byte {
-	switch v := value.(type) {
-	case *raft.AppendEntriesRequest:
-		to = put(to, []uint64{uint64(v.ProtocolVersion), v.Term, v.PrevLogEntry, v.PrevLogTerm, v.LeaderCommitIndex}, v.ID, v.Addr, v.Leader)
-		for _, e := range v.Entries {
-			to = put(to, []uint64{e.Index, e.Term, uint64(e.Type), uint64(e.AppendedAt.Unix()), uint64(e.AppendedAt.Nanosecond())}, e.Data, e.Extensions)
-		}
-		return to
-	case *raft.AppendEntriesResponse:
-		return put(to, []uint64{uint64(v.ProtocolVersion), v.Term, v.LastLog, flag[v.Success], flag[v.NoRetryBackoff]}, v.ID, v.Addr)
-	}
-	text, _ := json.Marshal(value) // Raft's types have nothing that JSON refuses.
-	return append(to, text...)
-}
-
-type reader struct {
-	bytes.Buffer
-	err error
-}
-
-func (r *reader) number() uint64 {
-	number, err := binary.ReadUvarint(&r.Buffer)
-	r.err = cmp.Or(r.err, err)
-	return number
-}
-
-func (r *reader) logType() raft.LogType {
-	number := r.number()
-	if number > math.MaxUint8 {
-		r.err = cmp.Or(r.err, errors.New("the type of an entry is above 255"))
-	}
-	return raft.LogType(number)
-}
-
-func (r *reader) bytes() (part []byte) {
-	if size := r.number(); size > uint64(r.Len()) {
-		r.err = io.ErrUnexpectedEOF
-	} else if size > 0 {
-		part = r.Next(int(size))[:size:size]
-	}
-	return part
-}
-
-// decode reads a value, which then points into data. Returns the error of the other Raft or of the call instead.
-func decode(data []byte, err error, value any) error {
-	if failed, ok := err.(*hawser.CallError); ok && failed.Status == hawser.ServerError {
-		return errors.New(failed.Text)
-	} else if err != nil {
-		return err
-	}
-	r := reader{Buffer: *bytes.NewBuffer(data)}
-	switch v := value.(type) {
-	case *raft.AppendEntriesRequest:
-		v.ProtocolVersion, v.Term, v.PrevLogEntry, v.PrevLogTerm = raft.ProtocolVersion(r.number()), r.number(), r.number(), r.number()
-		v.LeaderCommitIndex, v.ID, v.Addr, v.Leader = r.number(), r.bytes(), r.bytes(), r.bytes()
-		for r.Len() > 0 && r.err == nil {
-			v.Entries = append(v.Entries, &raft.Log{Index: r.number(), Term: r.number(), Type: r.logType(),
-				AppendedAt: time.Unix(int64(r.number()), int64(r.number())).UTC(), Data: r.bytes(), Extensions: r.bytes()})
-		}
-	case *raft.AppendEntriesResponse:
-		v.ProtocolVersion, v.Term, v.LastLog = raft.ProtocolVersion(r.number()), r.number(), r.number()
-		v.Success, v.NoRetryBackoff, v.ID, v.Addr = r.number() == 1, r.number() == 1, r.bytes(), r.bytes()
-		v.Success = v.Success && r.err == nil
-	default:
-		return json.Unmarshal(data, value)
-	}
-	return r.err
+	return usual
 }

@@ -1,9 +1,11 @@
 package hashicorp
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"log/slog"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -54,18 +56,15 @@ func TestBrokenLoggerDoesNotStopRequests(t *testing.T) {
 }
 
 func TestRequestToMissingServerEndsWithEveryTimeout(t *testing.T) {
-	transport := newTransport(t).(*Transport)
-	defer transport.Close()
+	transport := newTransport(t)
 	for _, transport.Timeout = range []time.Duration{0, -time.Second} {
 		expectError(t, func() error { return requestVoteOfMissingServer(transport) })
 	}
 }
 
 func TestAppendsThatRaftDoesNotTakeLeaveEventLoopRunning(t *testing.T) {
-	leader, follower := newTransport(t).(*Transport), newTransport(t).(*Transport)
-	defer leader.Close()
-	defer follower.Close()
-	node, request := leader.peer(follower.LocalAddr()), encode(nil, &raft.AppendEntriesRequest{})
+	leader, follower := newTransport(t), newTransport(t)
+	node, request := connect(t, leader, follower).node, encode(nil, &raft.AppendEntriesRequest{})
 	for range 1100 {
 		leader.node.Go(node, "append", request, hawser.Normal, 0)
 	}
@@ -78,17 +77,66 @@ func TestAppendsThatRaftDoesNotTakeLeaveEventLoopRunning(t *testing.T) {
 	}
 }
 
-func TestEntryTypeAbove255IsRefused(t *testing.T) {
-	data := put(encode(nil, &raft.AppendEntriesRequest{}), []uint64{1, 1, 256, 0, 0}, nil, nil)
-	if decode(data, nil, &raft.AppendEntriesRequest{}) == nil {
-		t.Error("the entry is accepted as a command")
+func TestSnapshotToMissingServerFails(t *testing.T) {
+	t.Parallel()
+	transport := newTransport(t)
+	expectError(t, func() error {
+		return transport.InstallSnapshot("", "127.0.0.1:1", &raft.InstallSnapshotRequest{Size: 5},
+			&raft.InstallSnapshotResponse{}, bytes.NewReader(make([]byte, 5)))
+	})
+}
+
+func TestOptionMergeRunsIsRefused(t *testing.T) {
+	_, err := New("127.0.0.1:0", testOptions(t, "merge_runs=true"))
+	if err == nil || !strings.Contains(err.Error(), "merge_runs") {
+		t.Error(err)
 	}
 }
 
-func TestServerWithoutPlaceForSnapshotsDoesNotStart(t *testing.T) {
-	t.Setenv("TMPDIR", "/proc")
-	_, err := New("127.0.0.1:0", hawser.Options{Cluster: "test"})
-	if err == nil || !strings.Contains(err.Error(), "snapshot_directory") {
-		t.Error(err)
+func sendHeartbeat(from, to *Transport, term uint64) error {
+	return from.AppendEntries("", to.LocalAddr(), &raft.AppendEntriesRequest{Term: term},
+		&raft.AppendEntriesResponse{})
+}
+
+func isOnEventLoop() bool {
+	trace := make([]byte, 8192)
+	return bytes.Contains(trace[:runtime.Stack(trace, false)], []byte("hawser.(*Node).run("))
+}
+
+func TestOnlyRepeatedHeartbeatIsHandledOnEventLoop(t *testing.T) {
+	leader, follower := newPair(t)
+	onLoop := make(chan bool, 1)
+	follower.SetHeartbeatHandler(func(rpc raft.RPC) {
+		onLoop <- isOnEventLoop()
+		rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
+	})
+	for term := uint64(1); term <= 3; term++ {
+		must(t, sendHeartbeat(leader, follower, term))
+		if <-onLoop {
+			t.Error("the event loop waits while Raft writes the term", term)
+		}
+		until(t, "the event loop handles a repetition", func() bool {
+			must(t, sendHeartbeat(leader, follower, term))
+			return <-onLoop
+		})
 	}
+}
+
+func TestHeartbeatHandlerCanRespondAfterItHasReturned(t *testing.T) {
+	leader, follower := newPair(t)
+	returned := make(chan raft.RPC, 1)
+	wasOnLoop := false
+	follower.SetHeartbeatHandler(func(rpc raft.RPC) {
+		wasOnLoop = isOnEventLoop()
+		returned <- rpc
+	})
+	until(t, "the event loop handles a repetition", func() bool {
+		ended := inBackground(func() error { return sendHeartbeat(leader, follower, 1) })
+		rpc := receive(t, returned)
+		// The response to another call shows that the event loop has gone on.
+		<-leader.node.Go(connect(t, leader, follower).node, helloEndpoint, nil, 0, patience).Done
+		rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
+		must(t, receive(t, ended))
+		return wasOnLoop
+	})
 }

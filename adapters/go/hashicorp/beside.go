@@ -1,0 +1,91 @@
+package hashicorp
+
+import (
+	"errors"
+
+	"github.com/hashicorp/raft"
+
+	"hawser"
+)
+
+// NewBeside creates a transport with which a running cluster moves to Hawser, or back, one server
+// after the other. It uses Hawser for the servers that are connected with it, and old for the
+// others. Closing the transport closes old.
+//
+// resolve gets an address of Raft's configuration, and returns the address of that server's Hawser,
+// whether the server has one yet or not. If it returns the same address, old is not used for the
+// server. resolve is called for each request, on any goroutine.
+func NewBeside(old raft.Transport, resolve func(raft.ServerAddress) string,
+	options hawser.Options) (*Transport, error) {
+	t, err := New(resolve(old.LocalAddr()), options)
+	if err != nil {
+		return nil, err
+	}
+	t.beside = &beside{old: old, resolve: resolve}
+	go t.forwardOldRequests()
+	return t, nil
+}
+
+// beside has the arguments of NewBeside.
+type beside struct {
+	old     raft.Transport
+	resolve func(raft.ServerAddress) string
+}
+
+// forwardOldRequests passes the requests that the old transport receives to Raft, until Close.
+func (t *Transport) forwardOldRequests() {
+	requests := t.beside.old.Consumer()
+	for {
+		select {
+		case rpc, ok := <-requests:
+			if !ok {
+				return
+			}
+			t.deliver(rpc)
+		case <-t.open.Done():
+			return
+		}
+	}
+}
+
+func (b *beside) close() error {
+	if old, ok := b.old.(raft.WithClose); ok {
+		return old.Close()
+	}
+	return nil
+}
+
+func (b *beside) requestPreVote(id raft.ServerID, to raft.ServerAddress,
+	request *raft.RequestPreVoteRequest, response *raft.RequestPreVoteResponse) error {
+	if old, ok := b.old.(raft.WithPreVote); ok {
+		return old.RequestPreVote(id, to, request, response)
+	}
+	// Raft recognizes a server without pre-vote by this text.
+	return errors.New("unexpected command")
+}
+
+// oldPipeline is a pipeline of the old transport. It fails when Hawser has connected with the
+// server, so that Raft opens another one.
+type oldPipeline struct {
+	raft.AppendPipeline
+	transport *Transport
+	id        raft.ServerID
+	to        raft.ServerAddress
+}
+
+func (t *Transport) openOldPipeline(id raft.ServerID, to raft.ServerAddress,
+) (raft.AppendPipeline, error) {
+	pipeline, err := t.beside.old.AppendEntriesPipeline(id, to)
+	if err != nil {
+		return nil, err
+	}
+	return &oldPipeline{AppendPipeline: pipeline, transport: t, id: id, to: to}, nil
+}
+
+func (p *oldPipeline) AppendEntries(request *raft.AppendEntriesRequest,
+	response *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	if _, err := p.transport.connect(p.id, p.to); err == nil {
+		return nil, errors.New("hawser: the server is connected, so replication moves to Hawser")
+	}
+	return p.AppendPipeline.AppendEntries(request, response)
+}

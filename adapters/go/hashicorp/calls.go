@@ -1,0 +1,159 @@
+package hashicorp
+
+// Requests as Hawser's calls, at both ends.
+
+import (
+	"errors"
+
+	"github.com/hashicorp/raft"
+
+	"hawser"
+)
+
+// The names of the endpoints are sent on the wire and must not change.
+const (
+	helloEndpoint      = "hello" // Responds with the address of the server.
+	appendEndpoint     = "append"
+	heartbeatEndpoint  = "heartbeat"
+	voteEndpoint       = "vote"
+	preVoteEndpoint    = "prevote"
+	timeoutNowEndpoint = "timeout"
+	snapshotEndpoint   = "install"
+)
+
+const (
+	// appendCallsMax limits the appends that have arrived as calls and wait for Raft.
+	appendCallsMax = 1024
+	// callPartBytes is the size of the parts of an append that is sent as calls.
+	callPartBytes = 4 << 20
+)
+
+// call sends a request and waits for the response.
+func (c *connection) call(endpoint string, lane hawser.Lane, request, response any) error {
+	write := func(to []byte) []byte { return encode(to, request) }
+	t := c.transport
+	call := t.node.GoAppend(c.node, endpoint, roomFor(request), write, lane, t.Timeout)
+	<-call.Done
+	if hasStatus(call.Err, hawser.NotSent) {
+		t.routes.lose(c.node, call.Err)
+	}
+	if call.Err != nil {
+		return errorOfRaft(call.Err)
+	}
+	// After the loss of the link, the response can be that of another server.
+	if err := c.err(); err != nil {
+		return err
+	}
+	return decode(call.Response, response)
+}
+
+// appendWithCalls sends an append to a server that does not take messages. Returns the result of
+// the last part, or of the first one that is not a success.
+func (c *connection) appendWithCalls(request *raft.AppendEntriesRequest,
+	response *raft.AppendEntriesResponse) error {
+	for rest := *request; ; {
+		part, isLast := cutPart(&rest, callPartBytes)
+		var result raft.AppendEntriesResponse
+		if err := c.call(appendEndpoint, hawser.Normal, &part, &result); err != nil {
+			return err
+		}
+		if isLast || !result.Success {
+			*response = result
+			return nil
+		}
+	}
+}
+
+func hasStatus(err error, status hawser.Status) bool {
+	failed, ok := err.(*hawser.CallError)
+	return ok && failed.Status == status
+}
+
+// errorOfRaft returns an error of the other server with its own text, which Raft examines.
+func errorOfRaft(err error) error {
+	if hasStatus(err, hawser.ServerError) {
+		return errors.New(err.(*hawser.CallError).Text)
+	}
+	return err
+}
+
+// endpoints returns the functions that the event loop calls for requests. They must not block.
+func (t *Transport) endpoints() map[string]func(*hawser.Request) {
+	return map[string]func(*hawser.Request){
+		helloEndpoint:      func(r *hawser.Request) { r.Respond([]byte(t.address)) },
+		appendEndpoint:     t.enqueueAppendCall,
+		heartbeatEndpoint:  t.heartbeats.receive,
+		voteEndpoint:       endpointFor[raft.RequestVoteRequest](t),
+		preVoteEndpoint:    endpointFor[raft.RequestPreVoteRequest](t),
+		timeoutNowEndpoint: endpointFor[raft.TimeoutNowRequest](t),
+	}
+}
+
+// endpointFor returns an endpoint for a kind of request whose order does not matter.
+func endpointFor[Command any](t *Transport) func(*hawser.Request) {
+	return func(r *hawser.Request) {
+		t.heartbeats.expectChange()
+		t.snapshots.dropInterrupted()
+		go t.serve(r, new(Command), t.deliver)
+	}
+}
+
+func (t *Transport) enqueueAppendCall(r *hawser.Request) {
+	select {
+	case t.appendCalls <- r:
+	default:
+		r.Fail(hawser.ServerError, errInboxFull.Error())
+	}
+}
+
+// serveAppendCalls passes the appends that arrive as calls to Raft in their order, until Close.
+func (t *Transport) serveAppendCalls() {
+	for {
+		select {
+		case r := <-t.appendCalls:
+			t.serve(r, &raft.AppendEntriesRequest{}, t.deliver)
+		case <-t.open.Done():
+			return
+		}
+	}
+}
+
+// serve decodes a request into command, passes it to handle, and sends and returns the result.
+func (t *Transport) serve(r *hawser.Request, command any, handle func(raft.RPC)) raft.RPCResponse {
+	results := make(chan raft.RPCResponse, 1)
+	rpc := raft.RPC{Command: command, Reader: r.File, RespChan: results}
+	if err := decode(r.Data, command); err != nil {
+		rpc.Respond(nil, err)
+	} else {
+		handle(rpc)
+	}
+	result := t.await(results)
+	respond(r, result)
+	return result
+}
+
+// deliver waits until the consumer has room for a request, or until Close.
+func (t *Transport) deliver(rpc raft.RPC) {
+	select {
+	case t.consumer <- rpc:
+	case <-t.open.Done():
+	}
+}
+
+// await waits for Raft's response to a request, or until Close.
+func (t *Transport) await(results <-chan raft.RPCResponse) raft.RPCResponse {
+	select {
+	case result := <-results:
+		return result
+	case <-t.open.Done():
+		return raft.RPCResponse{Error: raft.ErrTransportShutdown}
+	}
+}
+
+func respond(r *hawser.Request, result raft.RPCResponse) {
+	if result.Error != nil {
+		r.Fail(hawser.ServerError, result.Error.Error())
+	} else {
+		r.Respond(encode(make([]byte, 0, 128), result.Response))
+	}
+}

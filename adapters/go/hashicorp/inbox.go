@@ -1,0 +1,222 @@
+package hashicorp
+
+import (
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/hashicorp/raft"
+
+	"hawser"
+)
+
+const (
+	// A batch that has reached one of these limits gets no further appends.
+	batchEntriesMax = 1024
+	batchBytesMax   = flightBytesMax
+	// inboxBytesMax limits what waits for Raft. One leader alone stays far below it.
+	inboxBytesMax = 4 * flightBytesMax
+)
+
+var (
+	errInboxFull     = errors.New("too many appends wait for Raft")
+	errUnknownStream = errors.New("hawser: the beginning of the stream of appends was lost")
+)
+
+// inbox has the appends that arrive as messages, and gives Raft one request at a time. It joins the
+// appends that arrive meanwhile, so that they need one write to the log. Otherwise, a deep pipeline
+// would cost an fsync for each small append. A transport has one inbox.
+type inbox struct {
+	transport *Transport
+	origins   map[uint64]*origin    // By node. Only the event loop uses it.
+	results   chan raft.RPCResponse // Gets Raft's response to current.
+
+	mu           sync.Mutex
+	current      *batch // Raft has it.
+	waiting      []*batch
+	waitingBytes int
+}
+
+// origin is the stream of a leader, for as long as its appends have the same header.
+type origin struct {
+	node      uint64
+	stream    uint64
+	header    *appendHeader
+	responded *raft.RPCHeader // Of the last whole response. Only sendResponses uses it.
+}
+
+// batch is a request to Raft that consists of consecutive appends.
+type batch struct {
+	request raft.AppendEntriesRequest
+	origin  *origin
+	appends uint64
+	bytes   int
+	end     uint64 // The index at which the last append ends.
+	endTerm uint64
+}
+
+func (in *inbox) init(t *Transport) {
+	in.transport = t
+	in.origins = map[uint64]*origin{}
+	in.results = make(chan raft.RPCResponse, 1)
+}
+
+// receive handles a MsgApp on the goroutine of the event loop.
+func (in *inbox) receive(node uint64, m *hawser.Message) {
+	if err := in.add(node, m); err != nil {
+		in.forget(node)
+		failure := hawser.Message{Type: msgAppResp, To: m.From, Term: m.Term}
+		putOutcome(&failure, outcome{err: err})
+		in.send(node, &failure)
+	}
+}
+
+// forget ends the stream of a node, on the goroutine of the event loop.
+func (in *inbox) forget(node uint64) { delete(in.origins, node) }
+
+func (in *inbox) add(node uint64, m *hawser.Message) error {
+	header, entries, err := decodeAppend(m)
+	if err != nil {
+		return err
+	}
+	from := in.originOf(node, m.From, header)
+	if from == nil {
+		return errUnknownStream
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.waitingBytes >= inboxBytesMax {
+		return errInboxFull
+	}
+	if len(in.waiting) == 0 || !in.waiting[len(in.waiting)-1].canJoin(from, m) {
+		in.waiting = append(in.waiting, newBatch(from, m))
+	}
+	in.waitingBytes += in.waiting[len(in.waiting)-1].join(entries, m.Commit)
+	in.passOn()
+	return nil
+}
+
+// originOf returns the origin of an append, or nil if its stream has not sent a header.
+func (in *inbox) originOf(node, stream uint64, header *appendHeader) *origin {
+	known := in.origins[node]
+	isKnown := known != nil && known.stream == stream
+	if isKnown && (header == nil || header.equals(known.header)) {
+		return known
+	}
+	if header == nil {
+		return nil
+	}
+	if !isKnown {
+		in.dropAppendsOf(node)
+	}
+	in.origins[node] = &origin{node: node, stream: stream, header: header}
+	return in.origins[node]
+}
+
+// dropAppendsOf drops the waiting appends of a node. With a new stream, it has given them up.
+func (in *inbox) dropAppendsOf(node uint64) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.waiting = slices.DeleteFunc(in.waiting, func(b *batch) bool { return b.origin.node == node })
+	in.waitingBytes = 0
+	for _, b := range in.waiting {
+		in.waitingBytes += b.bytes
+	}
+}
+
+// passOn gives Raft the next batch unless it has one. Requires the lock, and never blocks.
+func (in *inbox) passOn() {
+	if in.current != nil || len(in.waiting) == 0 {
+		return
+	}
+	in.current = in.waiting[0]
+	in.waiting = slices.Delete(in.waiting, 0, 1)
+	in.waitingBytes -= in.current.bytes
+	rpc := raft.RPC{Command: &in.current.request, RespChan: in.results}
+	select {
+	case in.transport.consumer <- rpc:
+	default:
+		go in.transport.deliver(rpc)
+	}
+}
+
+// sendResponses sends one MsgAppResp for each batch, until Close.
+func (in *inbox) sendResponses() {
+	for in.transport.open.Err() == nil {
+		result := in.transport.await(in.results)
+		in.mu.Lock()
+		handled := in.current
+		in.current = nil
+		in.passOn()
+		in.mu.Unlock()
+		if handled != nil {
+			response := handled.responseFor(result)
+			in.send(handled.origin.node, &response)
+		}
+	}
+}
+
+// send ignores errors, because the leader notices that a response is missing.
+func (in *inbox) send(node uint64, response *hawser.Message) {
+	_ = in.transport.node.Send(node, appendGroup, response)
+}
+
+// newBatch returns an empty batch that begins where an append begins.
+func newBatch(from *origin, m *hawser.Message) *batch {
+	return &batch{
+		request: raft.AppendEntriesRequest{
+			RPCHeader:    from.header.RPCHeader,
+			Leader:       from.header.leader,
+			Term:         m.Term,
+			PrevLogEntry: m.Index,
+			PrevLogTerm:  m.LogTerm,
+		},
+		origin: from,
+	}
+}
+
+// canJoin returns true if an append continues the batch, and the batch is not full.
+func (b *batch) canJoin(from *origin, m *hawser.Message) bool {
+	return from == b.origin && m.Term == b.request.Term &&
+		m.Index == b.end && m.LogTerm == b.endTerm &&
+		len(b.request.Entries) < batchEntriesMax && b.bytes < batchBytesMax
+}
+
+// join adds an append, and returns its size.
+func (b *batch) join(entries []raft.Log, commit uint64) int {
+	bytes := entryOverheadBytes
+	b.request.Entries = slices.Grow(b.request.Entries, len(entries))
+	for i := range entries {
+		b.request.Entries = append(b.request.Entries, &entries[i])
+		bytes += sizeOfEntry(&entries[i])
+	}
+	b.request.LeaderCommitIndex = max(b.request.LeaderCommitIndex, commit)
+	b.end, b.endTerm = endOf(&b.request)
+	b.appends++
+	b.bytes += bytes
+	return bytes
+}
+
+// responseFor returns the MsgAppResp for Raft's result. It leaves out a response that the leader
+// can restore.
+func (b *batch) responseFor(result raft.RPCResponse) hawser.Message {
+	o := outcome{appends: b.appends, err: result.Error}
+	response, _ := result.Response.(*raft.AppendEntriesResponse)
+	switch {
+	case o.err != nil:
+	case response == nil:
+		o.err = errors.New("the result of the append has no response")
+	case !b.isUsual(response):
+		o.response = response
+		b.origin.responded = &response.RPCHeader
+	}
+	m := hawser.Message{Type: msgAppResp, To: b.origin.stream, Term: b.request.Term, Index: b.end}
+	putOutcome(&m, o)
+	return m
+}
+
+func (b *batch) isUsual(response *raft.AppendEntriesResponse) bool {
+	return response.Success && !response.NoRetryBackoff &&
+		response.Term == b.request.Term && response.LastLog == b.request.PrevLogEntry &&
+		b.origin.responded != nil && sameHeader(b.origin.responded, &response.RPCHeader)
+}

@@ -1,0 +1,129 @@
+package hashicorp
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+const (
+	depthMin = 2
+	depthMax = 128
+	// depthStep is the response time for which one more append may be in flight. More appends on a
+	// short link would be smaller and not faster, because Raft collects entries while it waits.
+	depthStep = 250 * time.Microsecond
+	// responseTimePeriod is how long a short response time counts, at least.
+	responseTimePeriod = 10 * time.Second
+	// unreadFuturesMax limits the responses that wait for Raft, which stops reading after a failure.
+	unreadFuturesMax = 1024
+)
+
+// pipeline is a raft.AppendPipeline. It sends appends on a stream, and makes Raft wait while that
+// has enough of them in flight.
+type pipeline struct {
+	stream *stream
+	ended  chan raft.AppendFuture
+	closed atomic.Bool
+}
+
+func newPipeline(s *stream) *pipeline {
+	return &pipeline{stream: s, ended: make(chan raft.AppendFuture, unreadFuturesMax+depthMax)}
+}
+
+func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest,
+	response *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	if p.closed.Load() {
+		return nil, raft.ErrPipelineShutdown
+	}
+	if len(p.ended) >= unreadFuturesMax {
+		return nil, errors.New("hawser: nobody reads the responses of the pipeline")
+	}
+	f := newFuture(request, response, p.ended)
+	p.stream.send(f)
+	// The wait follows the append, so that the next one has all entries that arrive meanwhile.
+	if err := p.stream.awaitRoom(&p.closed); err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.ended }
+
+func (p *pipeline) Close() error {
+	p.closed.Store(true)
+	p.stream.wake()
+	return nil
+}
+
+// future is a raft.AppendFuture.
+type future struct {
+	start    time.Time
+	request  *raft.AppendEntriesRequest
+	response *raft.AppendEntriesResponse
+	consumer chan<- raft.AppendFuture // Gets the future at its end. Can be nil.
+	pending  sync.WaitGroup
+
+	// The lock of the stream guards these fields.
+	hasEnded bool
+	err      error
+}
+
+func newFuture(request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse,
+	consumer chan<- raft.AppendFuture) *future {
+	f := &future{start: time.Now(), request: request, response: response, consumer: consumer}
+	f.pending.Add(1)
+	return f
+}
+
+func (f *future) Start() time.Time                      { return f.start }
+func (f *future) Request() *raft.AppendEntriesRequest   { return f.request }
+func (f *future) Response() *raft.AppendEntriesResponse { return f.response }
+
+func (f *future) Error() error {
+	f.pending.Wait()
+	return f.err
+}
+
+// end sets the result unless there is one, and never blocks. Raft reads the responses of a pipeline
+// without their errors, so the response must not be a success if there is an error.
+func (f *future) end(response raft.AppendEntriesResponse, err error) {
+	if f.hasEnded {
+		return
+	}
+	f.hasEnded = true
+	*f.response = response
+	f.err = err
+	f.pending.Done()
+	select {
+	case f.consumer <- f:
+	default:
+	}
+}
+
+// responseTimes knows the shortest recent time from an append to its response. That is the time of
+// the network and of one write at the follower, without the wait behind other appends.
+type responseTimes struct {
+	shortest       time.Duration // Of the current period.
+	shortestBefore time.Duration
+	periodStart    time.Time
+}
+
+func (r *responseTimes) add(took time.Duration, now time.Time) {
+	switch {
+	case r.periodStart.IsZero():
+		*r = responseTimes{shortest: took, shortestBefore: took, periodStart: now}
+	case now.Sub(r.periodStart) > responseTimePeriod:
+		*r = responseTimes{shortest: took, shortestBefore: r.shortest, periodStart: now}
+	default:
+		r.shortest = min(r.shortest, took)
+	}
+}
+
+// depth returns how many appends should be in flight.
+func (r *responseTimes) depth() int {
+	steps := min(r.shortest, r.shortestBefore) / depthStep
+	return int(min(max(steps+1, depthMin), depthMax))
+}

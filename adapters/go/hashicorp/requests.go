@@ -1,0 +1,120 @@
+package hashicorp
+
+// The methods of raft.Transport that make requests. Each one finds the connection to the server,
+// or uses the old transport of NewBeside.
+
+import (
+	"errors"
+	"io"
+
+	"github.com/hashicorp/raft"
+
+	"hawser"
+)
+
+// errUseOldTransport is the result of connect for a server that only the old transport reaches.
+var errUseOldTransport = errors.New("hawser: the server is not connected")
+
+// connect returns the connection to a server. Waits for it unless there is an old transport.
+func (t *Transport) connect(id raft.ServerID, to raft.ServerAddress) (*connection, error) {
+	to = t.providedAddress(id, to)
+	address := string(to)
+	if t.beside != nil {
+		address = t.beside.resolve(to)
+	}
+	r := t.routes.find(address, t.Timeout)
+	if t.beside != nil && address != string(to) && !r.isUsable() {
+		return nil, errUseOldTransport
+	}
+	<-r.done
+	return r.connection, r.err
+}
+
+// AppendEntriesPipeline implements raft.Transport.
+func (t *Transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress,
+) (raft.AppendPipeline, error) {
+	c, err := t.connect(id, to)
+	switch {
+	case err == errUseOldTransport:
+		return t.openOldPipeline(id, to)
+	case err != nil:
+		return nil, err
+	case !c.takesMessages.Load():
+		return nil, raft.ErrPipelineReplicationNotSupported
+	}
+	return newPipeline(c.openStream()), nil
+}
+
+// AppendEntries implements raft.Transport.
+func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
+	request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) error {
+	c, err := t.connect(id, to)
+	switch {
+	case err == errUseOldTransport:
+		return t.beside.old.AppendEntries(id, to, request, response)
+	case err != nil:
+		return err
+	case isHeartbeat(request):
+		return c.call(heartbeatEndpoint, hawser.Urgent, request, response)
+	case !c.takesMessages.Load():
+		return c.appendWithCalls(request, response)
+	}
+	f := newFuture(request, response, nil)
+	c.openStream().send(f)
+	return f.Error()
+}
+
+// RequestVote implements raft.Transport.
+func (t *Transport) RequestVote(id raft.ServerID, to raft.ServerAddress,
+	request *raft.RequestVoteRequest, response *raft.RequestVoteResponse) error {
+	t.heartbeats.expectChange()
+	c, err := t.connect(id, to)
+	switch {
+	case err == errUseOldTransport:
+		return t.beside.old.RequestVote(id, to, request, response)
+	case err != nil:
+		return err
+	}
+	return c.call(voteEndpoint, hawser.Urgent, request, response)
+}
+
+// RequestPreVote implements raft.WithPreVote.
+func (t *Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress,
+	request *raft.RequestPreVoteRequest, response *raft.RequestPreVoteResponse) error {
+	t.heartbeats.expectChange()
+	c, err := t.connect(id, to)
+	switch {
+	case err == errUseOldTransport:
+		return t.beside.requestPreVote(id, to, request, response)
+	case err != nil:
+		return err
+	}
+	return c.call(preVoteEndpoint, hawser.Urgent, request, response)
+}
+
+// TimeoutNow implements raft.Transport.
+func (t *Transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress,
+	request *raft.TimeoutNowRequest, response *raft.TimeoutNowResponse) error {
+	c, err := t.connect(id, to)
+	switch {
+	case err == errUseOldTransport:
+		return t.beside.old.TimeoutNow(id, to, request, response)
+	case err != nil:
+		return err
+	}
+	return c.call(timeoutNowEndpoint, hawser.Urgent, request, response)
+}
+
+// InstallSnapshot implements raft.Transport.
+func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress,
+	request *raft.InstallSnapshotRequest, response *raft.InstallSnapshotResponse,
+	data io.Reader) error {
+	c, err := t.connect(id, to)
+	switch {
+	case err == errUseOldTransport:
+		return t.beside.old.InstallSnapshot(id, to, request, response, data)
+	case err != nil:
+		return err
+	}
+	return c.installSnapshot(request, response, data)
+}

@@ -1,0 +1,264 @@
+package hashicorp
+
+// Raft names a server by an address, and Hawser by a node id. The id is usually hawser.IDOf of the
+// address. It is another one if the server spells its address differently, or has moved with its
+// certificate. The attempt to connect is then refused, and the refusal names the node that is
+// there.
+//
+// A route ends with its connection, because another server can be at the address afterwards. Raft
+// would count the responses of that server twice.
+
+import (
+	"errors"
+	"log/slog"
+	"regexp"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"hawser"
+)
+
+const (
+	// connectTime limits the wait for a connection. Raft repeats its request.
+	connectTime = time.Second
+	// searchAttempts is more than 1, because the loss of an earlier connection can be reported
+	// during a search.
+	searchAttempts = 3
+)
+
+var errConnectionLost = errors.New("hawser: the connection to the server was lost")
+
+// otherNode matches the refusals that name the node at an address, without and with TLS.
+var otherNode = regexp.MustCompile(
+	`wrong_node: .*?node (\d+) of cluster|the certificate is of node (\d+),`)
+
+// routes knows the nodes behind the addresses. A transport has one. Any goroutine can use it.
+type routes struct {
+	transport *Transport
+
+	mu          sync.Mutex
+	byAddress   map[string]*route      // Those that are usable, or are being searched.
+	connections map[uint64]*connection // By node.
+}
+
+// route is the result of the search for the node at an address.
+type route struct {
+	done       chan struct{} // Closed when one of the other fields is set.
+	connection *connection
+	err        error
+}
+
+// connection is a node from the time at which it was found until its link is lost.
+type connection struct {
+	transport     *Transport
+	node          uint64
+	takesMessages atomic.Bool // False if the node accepts appends only as calls.
+
+	mu     sync.Mutex
+	stream *stream
+	lost   error
+}
+
+func (r *routes) init(t *Transport) {
+	r.transport = t
+	r.byAddress = map[string]*route{}
+	r.connections = map[uint64]*connection{}
+}
+
+// isUsable returns true if the search has ended with success.
+func (r *route) isUsable() bool {
+	select {
+	case <-r.done:
+		return r.err == nil
+	default:
+		return false
+	}
+}
+
+// find returns the route to an address. Starts a search if there is none, and does not wait for it.
+func (r *routes) find(address string, timeout time.Duration) *route {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	found := r.byAddress[address]
+	if found == nil {
+		found = &route{done: make(chan struct{})}
+		r.byAddress[address] = found
+		go r.complete(found, address, timeout)
+	}
+	return found
+}
+
+// complete searches the node of a route. A failure is not remembered.
+func (r *routes) complete(found *route, address string, timeout time.Duration) {
+	var c *connection
+	err := errConnectionLost
+	for attempt := 0; attempt < searchAttempts && err == errConnectionLost; attempt++ {
+		c, err = r.search(address, timeout)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	defer close(found.done)
+	if err == nil {
+		err = c.err()
+	}
+	if err != nil {
+		found.err = err
+		delete(r.byAddress, address)
+		return
+	}
+	found.connection = c
+	r.transport.log(slog.LevelInfo, "a server is a peer",
+		"address", address, "peer", c.node, "component", "hawser")
+}
+
+// search returns a connection to the node at an address.
+func (r *routes) search(address string, timeout time.Duration) (*connection, error) {
+	// The node with the usual id can have moved, and be connected from its new address. It must
+	// then keep that address, and an id that no node has must provoke the refusal.
+	for _, guess := range []uint64{hawser.IDOf(address), hawser.IDOf("who is at " + address)} {
+		if r.hasRouteTo(guess) {
+			continue
+		}
+		c, ownAddress, err := r.greet(guess, address, timeout)
+		if node := refusingNode(err); node != 0 {
+			// Without an address, the peer becomes idle. A removed one could not connect later.
+			_ = r.transport.node.SetPeer(guess)
+			c, _, err = r.greet(node, address, timeout)
+			return c, err
+		}
+		if err != nil || ownAddress == address {
+			return c, err
+		}
+	}
+	return nil, errors.New("hawser: the node at " + address + " is unknown")
+}
+
+// greet makes a node a peer, and asks for the address that it has for itself.
+func (r *routes) greet(node uint64, address string, timeout time.Duration,
+) (c *connection, ownAddress string, err error) {
+	if err := r.transport.node.SetPeer(node, address); err != nil {
+		return nil, "", err
+	}
+	if !r.transport.node.Connected(node) && (timeout == 0 || timeout > connectTime) {
+		timeout = connectTime
+	}
+	c = r.connectionTo(node)
+	call := r.transport.node.Go(node, helloEndpoint, nil, hawser.Urgent, timeout)
+	<-call.Done
+	switch {
+	case hasStatus(call.Err, hawser.UnknownEndpoint):
+		// A server without this endpoint always has the id of its own address.
+		return c, address, c.err()
+	case call.Err != nil:
+		r.lose(node, call.Err)
+		return nil, "", call.Err
+	}
+	c.takesMessages.Store(true)
+	return c, string(call.Response), c.err()
+}
+
+// refusingNode returns the node that was found instead of the one that was called, or 0.
+func refusingNode(err error) uint64 {
+	if !hasStatus(err, hawser.NotSent) {
+		return 0
+	}
+	match := otherNode.FindStringSubmatch(err.Error())
+	if match == nil {
+		return 0
+	}
+	return parseNode(match[1] + match[2])
+}
+
+func (r *routes) hasRouteTo(node uint64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.addressesOf(node)) > 0
+}
+
+// addressesOf returns the addresses of the routes to a node. Requires the lock.
+func (r *routes) addressesOf(node uint64) (addresses []string) {
+	for address, route := range r.byAddress {
+		if route.connection != nil && route.connection.node == node {
+			addresses = append(addresses, address)
+		}
+	}
+	return addresses
+}
+
+func (r *routes) connectionTo(node uint64) *connection {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.connections[node] == nil {
+		r.connections[node] = &connection{transport: r.transport, node: node}
+	}
+	return r.connections[node]
+}
+
+// streamTo returns the latest stream to a node, or nil.
+func (r *routes) streamTo(node uint64) *stream {
+	r.mu.Lock()
+	c := r.connections[node]
+	r.mu.Unlock()
+	if c == nil {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.stream
+}
+
+// lose ends the connection to a node and its routes.
+func (r *routes) lose(node uint64, reason error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.remove(node, reason)
+}
+
+func (r *routes) loseAll(reason error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for node := range r.connections {
+		r.remove(node, reason)
+	}
+}
+
+// remove is lose for a caller that has the lock.
+func (r *routes) remove(node uint64, reason error) {
+	for _, address := range r.addressesOf(node) {
+		delete(r.byAddress, address)
+	}
+	if c := r.connections[node]; c != nil {
+		delete(r.connections, node)
+		c.end(reason)
+	}
+}
+
+// openStream returns the stream for appends, which is a new one if the last one has failed.
+func (c *connection) openStream() *stream {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.stream == nil || c.stream.hasFailed() {
+		c.stream = newStream(c.transport.node, c.node, c.transport.Timeout)
+		if c.lost != nil {
+			c.stream.abort(c.lost)
+		}
+	}
+	return c.stream
+}
+
+// err returns why the connection has ended, or nil.
+func (c *connection) err() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.lost
+}
+
+func (c *connection) end(reason error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lost = reason
+	if c.stream != nil {
+		c.stream.abort(reason)
+	}
+}

@@ -1,0 +1,102 @@
+package hashicorp
+
+// A snapshot is the content of a call, which the follower's Raft reads while it arrives.
+
+import (
+	"context"
+	"io"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"hawser"
+)
+
+// snapshotTimeouts returns the limits for a snapshot. The time for the installation grows with the
+// size, as in raft.NetworkTransport.
+func snapshotTimeouts(timeout time.Duration, size int64) hawser.ContentTimeouts {
+	times := func(factor int64) time.Duration {
+		if timeout > 0 && factor > math.MaxInt64/int64(timeout) {
+			return math.MaxInt64
+		}
+		return timeout * time.Duration(factor)
+	}
+	return hawser.ContentTimeouts{
+		Stall:    times(2),
+		Response: times(max(2, size/raft.DefaultTimeoutScale)),
+	}
+}
+
+// installSnapshot sends a snapshot, and waits until the server has installed it. There can be fewer
+// bytes than the request announces, for example if the program compresses them.
+func (c *connection) installSnapshot(request *raft.InstallSnapshotRequest,
+	response *raft.InstallSnapshotResponse, data io.Reader) error {
+	t := c.transport
+	encoded, err := t.node.CallWithContent(context.Background(), c.node, snapshotEndpoint,
+		encode(nil, request), io.LimitReader(data, request.Size),
+		snapshotTimeouts(t.Timeout, request.Size))
+	if err != nil {
+		return errorOfRaft(err)
+	}
+	return decode(encoded, response)
+}
+
+// receiveSnapshot handles a call on the goroutine of the event loop.
+func (t *Transport) receiveSnapshot(r *hawser.Request) {
+	t.heartbeats.expectChange()
+	t.snapshots.dropInterrupted()
+	t.snapshots.add(r)
+	go func() {
+		defer t.snapshots.remove(r)
+		t.serve(r, &raft.InstallSnapshotRequest{}, t.deliver)
+	}()
+}
+
+// arrivingSnapshots has the snapshots without a response. A transport has one.
+//
+// A snapshot continues after a lost link. But Raft neither votes nor appends while it reads one, so
+// it must not wait for a leader that is gone while another server needs it.
+type arrivingSnapshots struct {
+	mu            sync.Mutex
+	isInterrupted map[*hawser.Request]bool // True while the sender is not connected.
+}
+
+func (a *arrivingSnapshots) add(r *hawser.Request) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.isInterrupted == nil {
+		a.isInterrupted = map[*hawser.Request]bool{}
+	}
+	a.isInterrupted[r] = false
+}
+
+func (a *arrivingSnapshots) remove(r *hawser.Request) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.isInterrupted, r)
+}
+
+func (a *arrivingSnapshots) setConnected(node uint64, connected bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for r := range a.isInterrupted {
+		if r.From == node {
+			a.isInterrupted[r] = !connected
+		}
+	}
+}
+
+// dropInterrupted makes the readers of the interrupted snapshots fail. It is called for requests of
+// other servers.
+func (a *arrivingSnapshots) dropInterrupted() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for r, isInterrupted := range a.isInterrupted {
+		if isInterrupted {
+			delete(a.isInterrupted, r)
+			go r.File.Close() // Closing a file can wait for the disk.
+		}
+	}
+}

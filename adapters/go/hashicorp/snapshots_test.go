@@ -1,0 +1,92 @@
+package hashicorp
+
+import (
+	"errors"
+	"io"
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"hawser"
+)
+
+func installInBackground(from, to *Transport, size int64, data io.Reader) <-chan error {
+	return inBackground(func() error {
+		var response raft.InstallSnapshotResponse
+		err := from.InstallSnapshot("", to.LocalAddr(), &raft.InstallSnapshotRequest{Size: size},
+			&response, data)
+		if err == nil && !response.Success {
+			return errors.New("the response is no success")
+		}
+		return err
+	})
+}
+
+func TestSnapshotNeedsNoDirectoryAndHasAtMostItsSize(t *testing.T) {
+	t.Setenv("TMPDIR", "/proc")
+	follower, err := New("127.0.0.1:0", hawser.Options{Cluster: "test"})
+	must(t, err)
+	defer follower.Close()
+	leader, err := New("127.0.0.1:0", hawser.Options{Cluster: "test"})
+	must(t, err)
+	defer leader.Close()
+	connect(t, leader, follower)
+	for size, expected := range map[int64]string{0: "", 2: "st", 5: "state", 5000: "state"} {
+		ended := installInBackground(leader, follower, size, strings.NewReader("state"))
+		rpc := receive(t, follower.Consumer())
+		got, err := io.ReadAll(rpc.Reader)
+		if string(got) != expected || rpc.Command.(*raft.InstallSnapshotRequest).Size != size {
+			t.Errorf("%+v has the data %q", rpc.Command, got)
+		}
+		rpc.Respond(&raft.InstallSnapshotResponse{Success: true}, err)
+		must(t, receive(t, ended))
+	}
+}
+
+func TestRequestOfOtherServerEndsSnapshotOnlyIfItsSenderIsGone(t *testing.T) {
+	leader, follower := newPair(t)
+	candidate := newTransport(t)
+	data, writer := io.Pipe()
+	defer writer.Close()
+	installInBackground(leader, follower, 1000, data)
+	snapshot := receive(t, follower.Consumer())
+	grantVotes(t, follower, 1)
+	voterAt(t, candidate, "", follower.LocalAddr())
+	go writer.Write([]byte("x"))
+	_, err := io.ReadFull(snapshot.Reader, make([]byte, 1))
+	must(t, err)
+
+	// A leader that stops would end the snapshot itself, unlike one that is killed.
+	follower.onConnected(hawser.IDOf(leader.address), false, "")
+	ended := inBackground(func() error { _, err := io.ReadAll(snapshot.Reader); return err })
+	voterAt(t, candidate, "", follower.LocalAddr())
+	if receive(t, ended) == nil {
+		t.Error("the snapshot has a clean end")
+	}
+}
+
+func TestStalledSnapshotFailsAtBothEnds(t *testing.T) {
+	t.Parallel()
+	leader, follower := newPair(t)
+	leader.Timeout = 500 * time.Millisecond
+	data, writer := io.Pipe()
+	defer writer.Close()
+	ended := installInBackground(leader, follower, 1000, data)
+	_, err := io.ReadAll(receive(t, follower.Consumer()).Reader)
+	if sent := receive(t, ended); err != hawser.ErrContentBroken ||
+		!hasStatus(sent, hawser.DeadlineExceeded) {
+		t.Error(err, sent)
+	}
+}
+
+func TestTimeForInstallationGrowsWithSizeWithoutOverflow(t *testing.T) {
+	for size, expected := range map[int64]time.Duration{
+		1: 2 * time.Second, 1 << 20: 4 * time.Second, math.MaxInt64: math.MaxInt64} {
+		if got := snapshotTimeouts(time.Second, size).Response; got != expected {
+			t.Errorf("%d bytes have %v", size, got)
+		}
+	}
+}
