@@ -37,6 +37,8 @@ func (t *Transport) createNode() (err error) {
 		options = t.identity.options()
 	}
 	options["log_records"] = "false"
+	// Raft accepts appends of any length, and a response confirms all entries up to its index.
+	options["merge_runs"] = "true"
 	if _, ok := chosen["snapshot_directory"]; !ok {
 		if t.directory, err = makeSnapshotDirectory(t.Snapshotter); err != nil {
 			return fmt.Errorf("hawser: cannot make the directory for snapshots: %w", err)

@@ -100,6 +100,24 @@ func TestSizeOfSnapshotIsOptional(t *testing.T) {
 	}
 }
 
+func TestConsecutiveAppendsReachRaftAsOne(t *testing.T) {
+	a, b := startPair(t, "127.0.0.1")
+	var appends []raftpb.Message
+	for index := uint64(0); index < 3; index++ {
+		appends = append(appends, raftpb.Message{Type: raftpb.MsgApp, From: 1, To: 2, Term: 1,
+			LogTerm: 1, Index: index, Commit: index, Entries: []raftpb.Entry{{Term: 1, Index: index + 1}}})
+	}
+	// Only the appends of one frame are merged, and a frame can end between them.
+	waitUntil(t, "Raft gets one append with all entries", func() bool {
+		a.Send(appends)
+		var m raftpb.Message
+		for entries := 0; entries < len(appends); entries += len(m.Entries) {
+			m = <-b.raft.received
+		}
+		return m.Index == 0 && m.Commit == 2 && len(m.Entries) == len(appends)
+	})
+}
+
 func TestMembersWithIPv6URLsConnect(t *testing.T) { startPair(t, "::1") }
 
 // TestRemovedMemberIsNotified connects a member that the other one never had as a peer, because it has
