@@ -184,10 +184,6 @@ struct Options {
   // of the other one. AddPeer ignores peers_max with this option. 0 means never.
   uint32_t peer_idle_ms = 0;
 
-  // Any number that the peers can read (Transport::ApplicationVersionOf). During a rolling upgrade,
-  // it shows which messages the application of this node understands.
-  uint32_t application_version = 0;
-
   // Delivers consecutive appends that have arrived together as one append, and only the last of
   // consecutive successful responses to appends (docs/plug_in.md, "Merged runs"). Nothing waits for
   // this, and the sender needs no option. A Raft that expects one response for each append must

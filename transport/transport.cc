@@ -215,10 +215,6 @@ absl::Status Transport::PinLink(NodeId node, LinkKind link) {
 
 absl::Status Transport::MeasureLinks(NodeId node) { return impl_->node.MeasureLinks(node); }
 
-uint32_t Transport::ApplicationVersionOf(NodeId node) const {
-  return impl_->node.ApplicationVersionOf(node);
-}
-
 SendResult Transport::Send(NodeId node, GroupId group, const MessageView& message, Hold hold) {
   return impl_->node.Send(node, group, message, hold);
 }

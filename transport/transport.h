@@ -132,10 +132,6 @@ class Transport {
   // Errors: NotFound, FailedPrecondition (the transport has stopped).
   absl::Status MeasureLinks(NodeId node);
 
-  // Returns Options::application_version of `node`, or 0 if it is not connected. Takes no lock. The
-  // result changes only with a call of RaftHandler::OnPeerChange, and before that call.
-  uint32_t ApplicationVersionOf(NodeId node) const;
-
   // --- Messages ---
 
   // Sends a message of `group` to `node`. Never blocks and never throws. Allocates no memory in the

@@ -185,8 +185,7 @@ typedef struct hawser_call {
  * bytes. */
 typedef struct hawser_event {
   hawser_record record;
-  uint64_t messages; /* HAWSER_UNREACHABLE: the number of lost messages. Can be 0.
-                      * HAWSER_CONNECTED: the option application_version of the peer. */
+  uint64_t messages; /* HAWSER_UNREACHABLE: the number of lost messages. Can be 0. */
   uint32_t snapshot; /* HAWSER_UNREACHABLE: 1 if a MsgSnap was lost. */
   uint32_t text_bytes;
 } hawser_event;

@@ -56,7 +56,7 @@ absl::Status CNode::Start(const NodeOptions& options) {
   if (!transport.ok()) return transport.status();
   transport_ = *std::move(transport);
   writer_.SetWake([this] { transport_->Wake(); });
-  writer_.SetTransport(transport_.get());
+  writer_.SetReject([this] { transport_->RejectMessage(); });
   content_caller_.emplace(transport_.get(), options.transport.node_id);
   if (absl::Status status = RegisterEndpoints(options); !status.ok()) return status;
   if (absl::Status status = transport_->Start(); !status.ok() || !options.has_admin) return status;

@@ -175,7 +175,7 @@ void RecordWriter::OnMessage(NodeId from, GroupId group, const MessageView& mess
   const bool lends = leases_ != nullptr && !lease.empty() && HasLargeEntry(message);
   const EntryData where = lends ? EntryData::kAtAddress : EntryData::kInRecord;
   char* const out = Extend(RecordBytes(message, where));
-  if (out == nullptr) return transport_->RejectMessage();
+  if (out == nullptr) return reject_();
   WriteRecord(from, group, message, out, where);
   if (lends) leases_->push_back(std::move(lease));
 }
@@ -230,13 +230,9 @@ void RecordWriter::OnWritable(NodeId node) {
 }
 
 void RecordWriter::OnPeerChange(NodeId node, bool up, LinkKind link, CloseReason reason) {
-  if (up) {
-    Add(EventRecord(HAWSER_CONNECTED, node, 0, transport_->ApplicationVersionOf(node), false,
-                    LinkKindName(link)));
-  } else {
-    Add(EventRecord(HAWSER_DISCONNECTED, node, 0, 0, false, CloseReasonName(reason),
-                    static_cast<uint16_t>(reason)));
-  }
+  if (up) return Add(EventRecord(HAWSER_CONNECTED, node, 0, 0, false, LinkKindName(link)));
+  Add(EventRecord(HAWSER_DISCONNECTED, node, 0, 0, false, CloseReasonName(reason),
+                  static_cast<uint16_t>(reason)));
 }
 
 void RecordWriter::OnRefused(NodeId node, CloseReason reason, absl::string_view text) {

@@ -20,7 +20,6 @@
 #include "base/mutex.h"
 #include "transport/call.h"
 #include "transport/raft_handler.h"
-#include "transport/transport.h"
 
 namespace hawser {
 
@@ -76,8 +75,8 @@ class RecordWriter : public RaftHandler {
   // Calls `wake` to wake the event loop. With nullptr, does not wake it any more.
   void SetWake(std::function<void()> wake);
 
-  // Sets the transport whose callbacks arrive. Must be called before the transport starts.
-  void SetTransport(Transport* transport) { transport_ = transport; }
+  // Calls `reject` inside OnMessage if there is no memory for the message.
+  void SetReject(std::function<void()> reject) { reject_ = std::move(reject); }
 
   void SetRemoved(std::vector<NodeId> nodes);
   // Stores received snapshots in `directory`, using `executor`. Without this call, snapshots are
@@ -112,7 +111,7 @@ class RecordWriter : public RaftHandler {
   size_t kept_read_ = 0;
   bool limited_ = false;
   std::vector<Lease>* leases_ = nullptr;
-  Transport* transport_ = nullptr;
+  std::function<void()> reject_ = [] {};
 
   std::string snapshot_directory_;
   std::string snapshot_prefix_;  // How the paths of received snapshots begin.

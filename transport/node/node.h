@@ -55,10 +55,6 @@ class Node final {
   absl::Status DrainPeer(NodeId node);
   absl::Status PinLink(NodeId node, LinkKind link);
   absl::Status MeasureLinks(NodeId node);
-  uint32_t ApplicationVersionOf(NodeId node) const {
-    const AdmissionControl* const admission = directory_.Find(node);
-    return admission == nullptr ? 0 : admission->application_version.load();
-  }
   SendResult Send(NodeId node, GroupId group, const MessageView& message, Hold hold);
   // `deadline_ns` is the maximum value if the call has no deadline.
   CallId Call(NodeId node, absl::string_view endpoint, absl::string_view request,

@@ -145,7 +145,6 @@ void Peer::Attach(Session* link) {
   const Hello& hello = link->remote_hello();
   if (hello.incarnation != links_.remote_incarnation()) OnOtherProcess();
   links_.Add(link);
-  admission_->application_version = hello.application_version;
   settling_.OnArrival();
   if (!calls_.TakeLimits(hello)) outbox_.LoseCalls(LossReason::kOverPeerLimit);
   ++counters_.connects;
@@ -207,7 +206,6 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
 }
 
 void Peer::OnAllLinksGone() {
-  admission_->application_version = 0;
   if (!epochs_.receive().fenced()) Fence();
   // Includes responses that were sent in part.
   outbox_.LoseResponses();

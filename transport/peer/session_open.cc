@@ -55,7 +55,6 @@ void Session::SendHello() {
   hello.message_entries_max = options.message_entries_max;
   hello.codec_groups_max = options.tuning.codec_groups_max;
   hello.calls_max = options.calls_max;
-  hello.application_version = options.application_version;
   hello.receive_unit_bytes =
       kind() == LinkKind::kRdma ? options.rdma_slot_bytes : kGrpcCreditUnitBytes;
   hello.rdma_proof = frames_.link()->Proof();

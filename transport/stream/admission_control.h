@@ -175,8 +175,6 @@ class AdmissionControl {
   // The peer, or nullptr. Loop thread only.
   Peer* peer = nullptr;
   EpochNumbers epoch_numbers;  // Loop thread only.
-  // The number in the HELLO of the peer; 0 without a link. Any thread.
-  std::atomic<uint32_t> application_version{0};
 
  private:
   // What AddPeer and RemovePeer have last decided about the node.

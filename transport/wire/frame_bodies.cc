@@ -126,7 +126,6 @@ std::string EncodeHello(const Hello& hello) {
   proto.set_message_entries_max(hello.message_entries_max);
   proto.set_codec_groups_max(hello.codec_groups_max);
   proto.set_calls_max(hello.calls_max);
-  proto.set_application_version(hello.application_version);
   proto.set_receive_unit_bytes(hello.receive_unit_bytes);
   proto.set_rdma_proof(hello.rdma_proof);
   return proto.SerializeAsString();
@@ -159,7 +158,6 @@ CloseReason DecodeHello(absl::string_view body, Hello* hello) {
   hello->codec_groups_max =
       proto.codec_groups_max() == 0 ? kDefaultCodecGroupsMax : proto.codec_groups_max();
   hello->calls_max = proto.calls_max() == 0 ? kDefaultCallsMax : proto.calls_max();
-  hello->application_version = proto.application_version();
   hello->receive_unit_bytes = proto.receive_unit_bytes();
   hello->rdma_proof = proto.rdma_proof();
   return CloseReason::kNone;

@@ -64,7 +64,6 @@ struct Hello {
   uint32_t calls_max = 0;
   uint32_t receive_unit_bytes = 0;
   std::string rdma_proof;
-  uint32_t application_version = 0;
 };
 
 // Return the features that a node with these options offers, and those that it requires of its

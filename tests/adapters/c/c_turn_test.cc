@@ -128,10 +128,9 @@ TEST(CTurnTest, AddressThatIsNullOrInAPlainMessageIsMalformed) {
 
 TEST(CTurnTest, EventsHaveTheirReasonAsANumber) {
   TurningNode a(1);
-  TurningNode b(2, "application_version=7");
-  a.AddPeer(b);
-  EXPECT_EQ(PartOf<hawser_event>(a.Take(HAWSER_CONNECTED)).messages, 7u);
-  EXPECT_EQ(PartOf<hawser_event>(b.Take(HAWSER_CONNECTED)).messages, 0u);
+  TurningNode b(2);
+  Connect(&a, b);
+  ASSERT_NE(b.Take(HAWSER_CONNECTED), "");
   b.Stop();
   EXPECT_EQ(PartOf<hawser_record>(a.Take(HAWSER_DISCONNECTED)).result, HAWSER_REASON_PEER_STOP);
 

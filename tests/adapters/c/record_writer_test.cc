@@ -53,12 +53,6 @@ TEST(RecordWriterTest, MessagesOfStoppingNodeAreLimited) {
 
 TEST(RecordWriterTest, EachCallbackBecomesARecord) {
   RecordWriter writer;
-  Options options;
-  options.node_id = 1;
-  options.cluster_id = "test";
-  const auto transport = Transport::Create(options, &writer);
-  ASSERT_TRUE(transport.ok());
-  writer.SetTransport(transport->get());
   LossReport report;
   writer.OnUnreachable(2, report);
   const GroupLoss losses[] = {{7, 30, false}, {8, 1, true}};
