@@ -1,6 +1,7 @@
 #include "adapters/c/content_caller.h"
 
-#include <algorithm>
+#include <functional>
+#include <limits>
 #include <optional>
 #include <random>
 #include <utility>
@@ -12,6 +13,9 @@
 
 namespace hawser {
 namespace {
+
+// The id of calls that end before they have made a call of the transport.
+constexpr CallId kEndedCall = std::numeric_limits<CallId>::max();
 
 // Provides a prefix, and then the content of a reader that can outlive this one.
 class PrefixedReader final : public ContentReader {
@@ -61,9 +65,12 @@ class ContentCaller::Call : public std::enable_shared_from_this<Call> {
   Call(ContentCaller* caller, Request request)
       : caller_(caller), transport_(caller->transport_), request_(std::move(request)) {}
 
-  // Returns the id of the first call of the transport.
+  // Returns the id of the first call of the transport, or kEndedCall.
   CallId Start() {
-    return request_.bytes.size() <= kStreamedCallBytesMax ? Stream() : AskForFile();
+    const bool fits = request_.bytes.size() <= kStreamedCallBytesMax &&
+                      !request_.endpoint.empty() &&
+                      request_.endpoint.size() <= kEndpointNameBytesMax;
+    return fits ? Stream() : AskForFile();
   }
 
   void Cancel() {
@@ -115,18 +122,15 @@ class ContentCaller::Call : public std::enable_shared_from_this<Call> {
   // Makes a call that fails in any case. A program without kFileCallEndpoint must not get the
   // content, because it would pass the snapshot to its Raft.
   CallId AskForFile() {
+    has_file_ = caller_->BeginFile(request_.node);
+    // A receiver can drop the file of another call for each call of kFileCallEndpoint.
+    if (!has_file_) return Refuse("other content is on its way to the node through a file");
     return Track(transport_->Call(request_.node, kFileCallEndpoint, "",
                                   absl::Now() + request_.timeouts.stall, Then(&Call::SendFile)));
   }
   void SendFile(CallResult result) {
     if (result.status == CallStatus::kOk) result.status = CallStatus::kUnknownEndpoint;
     if (result.status != CallStatus::kRequestError) return End(std::move(result));
-    has_file_ = caller_->BeginFile(request_.node);
-    if (!has_file_) {
-      result.status = CallStatus::kNotSent;
-      result.text = "other content is on its way to the node through a file";
-      return End(std::move(result));
-    }
     MessageView message;
     message.type = MessageType::kSnap;
     // A node receives one snapshot for each group and replica at a time.
@@ -144,6 +148,14 @@ class ContentCaller::Call : public std::enable_shared_from_this<Call> {
                            absl::Now() + request_.timeouts.finish, Then(&Call::End)));
   }
 
+  // Ends the call. Returns an id that cancels nothing.
+  CallId Refuse(absl::string_view reason) {
+    CallResult result;
+    result.status = CallStatus::kNotSent;
+    result.text = reason;
+    End(std::move(result));
+    return kEndedCall;
+  }
   void End(CallResult result) {
     if (has_file_) caller_->EndFile(request_.node);
     request_.content.reset();

@@ -32,7 +32,7 @@ class ContentCaller {
   // `transport` belongs to the node `own_id`.
   ContentCaller(Transport* transport, NodeId own_id);
 
-  // Starts a call, and returns its id, which no other call of the transport has.
+  // Starts a call, and returns its id, which no other open call has.
   CallId Start(Request request);
   // Cancels a call of Start. Returns false if there is no such call.
   bool Cancel(CallId id);

@@ -22,6 +22,7 @@ inline constexpr size_t kStreamedCallBytesMax = 1024 * 1024;
 // Content that goes through a file is a snapshot of this group, and a call of this endpoint.
 inline constexpr GroupId kFileCallGroup = std::numeric_limits<GroupId>::max();
 inline constexpr char kFileCallEndpoint[] = "hawser.data";
+inline constexpr size_t kFileCallNameBytesMax = 255;
 
 // The request of a call of kFileCallEndpoint.
 struct FileCall {
@@ -30,7 +31,7 @@ struct FileCall {
   absl::string_view request;
 };
 
-// REQUIRES: the name of the endpoint has at most 255 bytes.
+// REQUIRES: the name of the endpoint has at most kFileCallNameBytesMax bytes.
 inline std::string EncodeFileCall(const FileCall& call) {
   std::string bytes;
   for (int shift = 0; shift < 64; shift += 8) bytes += static_cast<char>(call.number >> shift);

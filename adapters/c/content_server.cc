@@ -179,7 +179,8 @@ void ContentServer::OnFileCall(NodeId from, absl::string_view bytes, CallRespond
   if (content.empty()) {
     return std::move(responder).Fail(CallStatus::kRequestError, "the data of the call is missing");
   }
-  if (!absl::c_linear_search(endpoints_, call.endpoint)) {
+  const bool takes_all = absl::c_linear_search(endpoints_, kFileCallEndpoint);
+  if (!takes_all && !absl::c_linear_search(endpoints_, call.endpoint)) {
     return std::move(responder).Fail(CallStatus::kUnknownEndpoint, "there is no such endpoint");
   }
   if (writer_->limited()) {

@@ -232,7 +232,7 @@ uint16_t CNode::CallWithContent(char* record, int fd, std::optional<uint64_t> by
   const auto header = Load<hawser_record>(record);
   const bool valid = fd >= 0 && header.kind == HAWSER_CALL &&
                      ReadCall({record, header.bytes}, &call) &&
-                     call.endpoint.size() <= kEndpointNameBytesMax;
+                     call.endpoint.size() <= kFileCallNameBytesMax;
   if (!valid || stopping_) {
     if (fd >= 0) close(fd);
     return valid ? HAWSER_STOPPED : HAWSER_MALFORMED;

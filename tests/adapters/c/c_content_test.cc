@@ -233,6 +233,32 @@ TEST_F(CContentTest, ContentForPlainEndpointOrWithHugeRequestArrivesAsFileWithou
   EXPECT_THAT(directory_.Names(), ::testing::IsEmpty());
 }
 
+TEST_F(CContentTest, ProgramThatListsTheEndpointForFilesGetsCallsWithAnyName) {
+  TurningNode all(
+      2, "content_endpoints=\nendpoints=hawser.data\nsnapshot_directory=" + directory_.Path(""));
+  TurningNode c(3);
+  c.AddPeer(all);
+  for (const std::string& name : {std::string(), std::string("other"), std::string(255, 'n')}) {
+    Call(c, FileWith("content"), {name});
+    const std::string call = all.Take(HAWSER_CONTENT_CALL);
+    ASSERT_NE(call, "");
+    EXPECT_EQ(call.substr(sizeof(hawser_call), PartOf<hawser_call>(call).endpoint_bytes), name);
+    Respond(all, call, "stored");
+    EXPECT_EQ(ExpectResponse(&c, HAWSER_CALL_OK), "stored");
+  }
+}
+
+TEST_F(CContentTest, SecondCallThroughAFileFailsAndLeavesTheFirstAlone) {
+  const std::string huge = Pattern((1 << 20) + 1);
+  Call(a_, OpenPipe(), {"install", huge});
+  for (const CallOptions& options : {CallOptions{"plain"}, {"install", huge}}) {
+    Call(a_, FileWith("content"), options);
+    EXPECT_THAT(ExpectResponse(&a_, HAWSER_CALL_NOT_SENT), HasSubstr("other content"));
+  }
+  ClosePipe();
+  EXPECT_EQ(ReadAll(Open(b_.Take(HAWSER_CONTENT_CALL))).bytes, "begin");
+}
+
 TEST_F(CContentTest, ProgramThatHandlesFileCallsItselfGetsOnlyRecordsThatItKnows) {
   TurningNode old(2, "endpoints=hawser.data\nsnapshot_directory=" + directory_.Path(""));
   TurningNode c(3);
