@@ -190,6 +190,12 @@ struct Options {
   // leave it off.
   bool merge_runs = false;
 
+  // The queueing delay that appends and content may cause before this node sends less of them at a
+  // time. Heartbeats can wait 4/3 of it. Slow or long links get up to 15 ms in any case. Use about
+  // 10 ms if the event loops of the nodes often wait that long for a thread, as in a busy Go
+  // program: such a wait looks like a queue, and reduces the rate of large entries.
+  uint32_t queue_delay_us = 750;
+
   bool tls() const { return !tls_certificate_file.empty(); }
   // Returns rdma_security, or the value that applies if it is not set.
   RdmaSecurity rdma_security_or_default() const {

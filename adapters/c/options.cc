@@ -109,6 +109,7 @@ constexpr Setter kSetters[] = {
     HAWSER_OPTION(leased_bytes_max),
     HAWSER_OPTION(peer_silent_ms),
     HAWSER_OPTION(peer_idle_ms),
+    HAWSER_OPTION(queue_delay_us),
     HAWSER_TUNING(grpc_frame_bytes_max),
     HAWSER_TUNING(codec_groups_max),
     HAWSER_TUNING(urgent_queue_messages_max),

@@ -40,6 +40,7 @@ FrameChannel::FrameChannel(Turn* turn, LinkKind kind, LinkRecorder* recorder, ui
       receive_credit_(CreditUnitBytes(kind), WindowBytes(kind, turn->options()),
                       turn->counters_start()),
       send_(turn->counters_start()),
+      window_(int64_t{turn->options().queue_delay_us} * 1000),
       receive_(turn->options().tuning, turn->counters_start()) {}
 
 FrameChannel::~FrameChannel() {

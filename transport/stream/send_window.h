@@ -16,8 +16,8 @@ namespace hawser {
 // the peer's handler.
 //
 // The queueing delay is the time until a frame is acknowledged, minus the shortest round trip of
-// the last 10 s. The accepted delay is the time to send 160 KiB, and between 0.75 and 15 ms. The
-// window changes once per round trip:
+// the last 10 s. The accepted delay is the time to send 160 KiB, and between
+// Options::queue_delay_us and 15 ms. The window changes once per round trip:
 // - The window grows if the delay is accepted and the window limited what was sent. It doubles
 //   until the first delay is measured, and grows by an eighth after that.
 // - The window shrinks by a quarter if the delay is over 4/3 of the accepted one, and by half if it
@@ -31,6 +31,10 @@ class SendWindow {
  public:
   static constexpr size_t kStartBytes = 256 * 1024;
   static constexpr size_t kFloorBytes = 32 * 1024;
+
+  // Accepts a delay of `accepted_ns_min` on every path, because programs and networks cause short
+  // delays even if nothing is queued.
+  explicit SendWindow(int64_t accepted_ns_min) : accepted_ns_min_(accepted_ns_min) {}
 
   // Records that a frame of the APPEND or BULK lane was sent. Measures one frame at a time, and
   // stops measuring after kRoundsMax round trips in which the window was not the limit.
@@ -73,8 +77,6 @@ class SendWindow {
   // The accepted delay is the time to send this many bytes: a frame, which takes that long even if
   // nothing is queued, and some more, so that the network always has something to send.
   static constexpr int64_t kAcceptedBytes = 160 * 1024;
-  // Programs and networks cause delays of this length even if nothing is queued.
-  static constexpr int64_t kAcceptedNsMin = kMs * 3 / 4;
   static constexpr int64_t kJitterPart = 8;
   // On slow networks, the peer acknowledges every 5 ms.
   static constexpr int64_t kAcceptedNsMax = 15 * kMs;
@@ -119,11 +121,12 @@ class SendWindow {
   // Returns the longest queueing delay with which the window may grow.
   int64_t AcceptedDelayNs(int64_t round_trip_ns) const {
     const int64_t send_ns = kAcceptedBytes * round_trip_ns / static_cast<int64_t>(bytes_);
-    const int64_t jitter_ns = std::max(kAcceptedNsMin, shortest_ns() / kJitterPart);
+    const int64_t jitter_ns = std::max(accepted_ns_min_, shortest_ns() / kJitterPart);
     return std::min(std::max(send_ns, jitter_ns), kAcceptedNsMax);
   }
   int64_t shortest_ns() const { return std::min(shortest_ns_, shortest_before_ns_); }
 
+  int64_t accepted_ns_min_;
   size_t bytes_ = kStartBytes;
   size_t frame_bytes_max_ = kStartBytes / 2;
   size_t write_bytes_max_ = kWriteBytesMin;

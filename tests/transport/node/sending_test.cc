@@ -98,7 +98,7 @@ TEST_F(SendingTest, UnsentBytesOfTheSystemAreLimitedOnceToHalfAWrite) {
     AppendFromOtherThread(i);
     cluster_.RunFor(10);
   }
-  EXPECT_EQ(links_.probe.unsent_limits, std::vector<size_t>{SendWindow().write_bytes_max() / 2});
+  EXPECT_EQ(links_.probe.unsent_limits, std::vector<size_t>{SendWindow(kMs).write_bytes_max() / 2});
 }
 
 TEST_F(SendingTest, WindowGrowsOnALongPathWithoutQueues) {

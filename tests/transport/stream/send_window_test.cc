@@ -15,7 +15,7 @@ class SendWindowTest : public ::testing::Test {
     window_.OnAck(sequence_, now_ns_);
   }
 
-  SendWindow window_;
+  SendWindow window_{kMs * 3 / 4};
   uint32_t sequence_ = 0xfffffffe;  // Overflows during the tests.
   int64_t now_ns_ = 1000 * kMs;
 };
@@ -58,6 +58,17 @@ TEST_F(SendWindowTest, FastNetworkMayQueueForShorterTime) {
   for (int i = 0; i < 5; ++i) RoundTrip(1);
   const size_t before = window_.bytes();
   RoundTrip(3);
+  EXPECT_EQ(window_.bytes(), before - before / 4);
+}
+
+TEST_F(SendWindowTest, WindowOfFastNetworkFollowsTheChosenDelay) {
+  window_ = SendWindow(10 * kMs);
+  window_.OnPong(kMs);
+  for (int i = 0; i < 5; ++i) RoundTrip(1);
+  const size_t before = window_.bytes();
+  RoundTrip(14);
+  EXPECT_EQ(window_.bytes(), before);
+  RoundTrip(15);
   EXPECT_EQ(window_.bytes(), before - before / 4);
 }
 
