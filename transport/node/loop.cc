@@ -10,6 +10,8 @@ namespace hawser {
 namespace {
 
 constexpr int64_t kNoWait = 0;
+// How often a thread that sends its own messages goes on with those of other threads.
+constexpr int kLateRoundsMax = 4;
 
 }  // namespace
 
@@ -75,6 +77,7 @@ int Loop::RunTurn(int64_t deadline_ns, bool* more) {
     core_->turn()->set_now(clock_->NowNs());
     TakeInbox();
   }
+  core_->FinishTurn();
   EndTurn(more);
   return events;
 }
@@ -85,11 +88,17 @@ void Loop::SendTogether(absl::FunctionRef<void()> send) {
   Awake();
   TakeInbox();
   send();
-  EndTurn();
+  core_->FinishTurn();
+  // Sending what other threads have left during a write is cheaper than waking a thread for it.
+  for (int round = 0; round < kLateRoundsMax && InboxWaits(); ++round) {
+    core_->turn()->set_now(clock_->NowNs());
+    TakeInbox();
+    core_->FinishTurn();
+  }
+  EndTurn(/*more=*/nullptr);
 }
 
 void Loop::EndTurn(bool* more) {
-  core_->FinishTurn();
   unsent_ = false;
   if (sleeps_on_fd_.load(std::memory_order_relaxed)) {
     const bool due = !MaySleep() || !links_->PrepareWaitFd(core_->turn()->next_deadline_ns());

@@ -96,9 +96,9 @@ class Loop final : public LoopThread, public LinkAcceptor {
   // Implements Turn and TurnOnce. See EndTurn for `more`.
   int EnterTurn(int64_t deadline_ns, bool* more);
   int RunTurn(int64_t deadline_ns, bool* more = nullptr);
-  // Sends what is due, and prepares the descriptor of WaitFd, so that it becomes readable when the
-  // next turn is due. If `more` is not null, sets it instead if the next turn is due already.
-  void EndTurn(bool* more = nullptr);
+  // Prepares the descriptor of WaitFd, so that it becomes readable when the next turn is due. If
+  // `more` is not null, sets it instead if the next turn is due already. Follows Core::FinishTurn.
+  void EndTurn(bool* more);
   void RunDown();
 
   const int64_t spin_ns_;

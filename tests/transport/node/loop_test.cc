@@ -106,14 +106,27 @@ TEST_F(LoopTest, SendTogetherSendsWaitingAndNewMessagesInOneWriteWithoutAWake) {
   EXPECT_EQ(links_.wakes, 0);
 }
 
-TEST_F(LoopTest, MessageOfOtherThreadDuringSendTogetherWakesTheDescriptorAfterwards) {
+TEST_F(LoopTest, MessageOfOtherThreadDuringSendTogetherIsTakenWithoutAWake) {
   Open();
   EXPECT_TRUE(a_->SendTogether([&] {
     Append(1);
     EXPECT_EQ(WakesOfOtherThread(), 0);
-    EXPECT_EQ(links_.wakes, 0);
   }));
+  EXPECT_EQ(Status().ledger.accepted.messages, 2u);
+  EXPECT_EQ(links_.wakes, 0);
+  EXPECT_TRUE(Arrive(2));
+}
+
+TEST_F(LoopTest, SendTogetherReturnsAndWakesTheDescriptorIfNewWorkKeepsComing) {
+  Open();
+  int commands = 0;
+  std::function<void()> repeat = [&] {
+    if (++commands < 10) InNextCommand(repeat);
+  };
+  EXPECT_TRUE(a_->SendTogether([&] { InNextCommand(repeat); }));
+  EXPECT_EQ(commands, 4);
   EXPECT_EQ(links_.wakes, 1);
+  EXPECT_TRUE(cluster_.RunUntil([&] { return commands == 10; }));
 }
 
 TEST_F(LoopTest, StopInsideSendTogetherIsCompleteWhenSendTogetherReturns) {
