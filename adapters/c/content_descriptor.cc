@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <sys/socket.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -15,6 +16,9 @@ namespace {
 
 // A large buffer lets the event loop write most segments itself. The kernel can grant less.
 constexpr int kSocketBufferBytes = 1024 * 1024;
+// The kernel wakes a writer only when three quarters of the buffer are free. A writer tries again
+// after this time, so that the caller sees the progress of a slow reader.
+constexpr timeval kRetryInterval = {0, 50'000};
 
 // Writes to one of two connected sockets, which has received one byte.
 //
@@ -51,7 +55,7 @@ class SocketWriter final : public ContentWriter {
         *bytes = {};
       } else if (errno == EAGAIN && flags == MSG_DONTWAIT) {
         break;
-      } else if (errno != EINTR) {
+      } else if (errno != EINTR && errno != EAGAIN) {
         return absl::ErrnoToStatus(errno, "cannot pass content to the program");
       }
     }
@@ -89,6 +93,7 @@ absl::StatusOr<std::unique_ptr<ContentWriter>> WriteToSocket(ContentDescriptor* 
     return absl::ErrnoToStatus(errno, "cannot prepare the socket for the content");
   }
   setsockopt(ends[1], SOL_SOCKET, SO_SNDBUF, &kSocketBufferBytes, sizeof(kSocketBufferBytes));
+  setsockopt(ends[1], SOL_SOCKET, SO_SNDTIMEO, &kRetryInterval, sizeof(kRetryInterval));
   return std::make_unique<SocketWriter>(std::move(written));
 }
 

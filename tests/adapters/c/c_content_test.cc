@@ -1,14 +1,18 @@
 // Tests calls with content of the C interface.
 
 #include <fcntl.h>
+#include <netinet/in.h>
 #include <poll.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "adapters/c/hawser.h"
@@ -17,6 +21,7 @@
 #include "tests/adapters/c/c_node.h"
 #include "tests/adapters/c/turning_node.h"
 #include "tests/support/test_directory.h"
+#include "tests/support/wait_until.h"
 
 namespace hawser {
 namespace {
@@ -53,6 +58,20 @@ Content ReadAll(int fd) {
   content.error = count < 0 ? errno : 0;
   close(fd);
   return content;
+}
+
+// Ends the TCP connections that this process has made to `node`.
+void CutConnectionsTo(const TurningNode& node) {
+  const std::string address = hawser_listen_address(node.get());
+  const int port = std::stoi(address.substr(address.rfind(':') + 1));
+  for (int fd = 0; fd < 1024; ++fd) {
+    sockaddr_in peer = {};
+    socklen_t size = sizeof peer;
+    if (getpeername(fd, reinterpret_cast<sockaddr*>(&peer), &size) == 0 &&
+        peer.sin_family == AF_INET && ntohs(peer.sin_port) == port) {
+      shutdown(fd, SHUT_RDWR);
+    }
+  }
 }
 
 struct CallOptions {
@@ -162,6 +181,53 @@ TEST_F(CContentTest, ReaderThatStallsHoldsUpNoOtherCall) {
     Respond(b_, call, "");
     ExpectResponse(PartOf<hawser_record>(call).node == 1 ? &a_ : &c, HAWSER_CALL_OK);
   }
+}
+
+TEST_F(CContentTest, CallerSeesSmallStepsOfASlowReader) {
+  Call(a_, FileWith(Pattern(8'000'000)));
+  const int fd = Open(b_.Take(HAWSER_CONTENT_CALL));
+  int buffered = 0;
+  ASSERT_TRUE(WaitUntil([&] { return ioctl(fd, FIONREAD, &buffered) == 0 && buffered > 0; }));
+  std::vector<char> step(128 * 1024);
+  // The socket is filled again after each step, and not only when it is nearly empty.
+  for (int i = 0; i < 8; ++i) {
+    const int full = buffered;
+    ASSERT_GT(read(fd, step.data(), step.size()), 0);
+    ASSERT_TRUE(WaitUntil([&] {
+      return ioctl(fd, FIONREAD, &buffered) == 0 && buffered > full - 64 * 1024;
+    })) << i;
+  }
+  close(fd);
+}
+
+TEST_F(CContentTest, SameCallContinuesAfterEachLostLink) {
+  const std::string content = Pattern(24'000'000);
+  Call(a_, FileWith(content));
+  const std::string call = b_.Take(HAWSER_CONTENT_CALL);
+  const int fd = Open(call);
+  std::string begin;
+  std::vector<char> step(6'000'000);
+  for (int i = 0; i < 2; ++i) {
+    ASSERT_EQ(recv(fd, step.data(), step.size(), MSG_WAITALL), static_cast<ssize_t>(step.size()));
+    begin.append(step.data(), step.size());
+    CutConnectionsTo(b_);
+    ASSERT_NE(a_.Take(HAWSER_DISCONNECTED), "");
+  }
+  const Content rest = ReadAll(fd);
+  EXPECT_EQ(rest.error, 0);
+  EXPECT_TRUE(begin + rest.bytes == content);
+  Respond(b_, call, "stored");
+  EXPECT_EQ(ExpectResponse(&a_, HAWSER_CALL_OK), "stored");
+  EXPECT_EQ(b_.Take(HAWSER_CONTENT_CALL, 0), "");
+}
+
+TEST_F(CContentTest, ResponseArrivesIfTheLinkIsLostDuringTheInstallation) {
+  Call(a_, FileWith("content"));
+  const std::string call = b_.Take(HAWSER_CONTENT_CALL);
+  EXPECT_EQ(ReadAll(Open(call)).bytes, "content");
+  CutConnectionsTo(b_);
+  Respond(b_, call, "stored");
+  EXPECT_EQ(ExpectResponse(&a_, HAWSER_CALL_OK), "stored");
 }
 
 TEST_F(CContentTest, EarlyResponseEndsTheCall) {
