@@ -65,6 +65,8 @@ struct NodeShared : NodeParts {
   // Decides whether the node that has sent a HELLO may connect, and makes it a peer for a while if
   // it is none. Returns why it is refused, or kNone.
   std::function<CloseReason(const Hello&)> admit;
+  // Called when the process of a peer has said that it stops, or was replaced by another one.
+  std::function<void(NodeId)> on_process_ended;
 
   absl::btree_map<NodeId, std::unique_ptr<Peer>> peers;
   std::vector<Peer*> dirty;            // Peers whose Pump must run at the end of the turn.

@@ -169,6 +169,7 @@ void Peer::OnOtherProcess() {
   outbox_.LoseBehindGap();
   if (!epochs_.receive().fenced()) Fence();
   epochs_.OnOtherProcess();
+  if (links_.remote_incarnation() != 0) shared_->on_process_ended(node());
 }
 
 void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text) {
@@ -197,6 +198,7 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
   if (kind == LinkKind::kGrpc && !retiring) choice_.OnGrpcGone();
   if (links_.empty()) {
     OnAllLinksGone();
+    if (reason == CloseReason::kPeerStop) shared_->on_process_ended(node());
     SetState(PeerState::kIdle, reason, text);
   } else if ((was_up || !links_.can_carry()) && !drain_.drained() && !epochs_.complete()) {
     CountFallback();

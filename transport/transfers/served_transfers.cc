@@ -305,6 +305,14 @@ void TransferTable::AdvanceServed(const ServedKey& key) {
   transfer->busy = false;
 }
 
+void TransferTable::OnCallerEnded(NodeId caller) {
+  for (const auto& [key, transfer] : served_) {
+    if (key.first != caller) continue;
+    transfer->OnCallerEnded();
+    turn_->WakeAt(turn_->now_ns());
+  }
+}
+
 void TransferTable::TickServed() {
   std::vector<ServedKey> keys;
   for (const auto& [key, transfer] : served_) keys.push_back(key);

@@ -66,6 +66,11 @@ class ServedTransfer {
   void Replace(const std::string& reason, bool keep_content);
   bool replaced() const { return !replaced_.empty(); }
 
+  // Stops waiting for more content, because the process of the caller has ended. Another leader can
+  // continue a snapshot, so that one still waits.
+  void OnCallerEnded() {
+    if (parts_.snapshot.state.empty()) parts_.silent_ns = 0;
+  }
   // Returns when the transfer is forgotten unless its caller makes a call.
   int64_t forget_ns() const {
     const bool waits = parts_.sink != nullptr && !parts_.sink->finishing();
@@ -119,6 +124,8 @@ class TransferTable {
   // Handles a call of another node's transfer.
   void Serve(const Caller& caller, absl::string_view name, absl::string_view request, Lease lease,
              CallResponder responder);
+  // Makes the next Tick forget the calls whose content can no longer come from `caller`.
+  void OnCallerEnded(NodeId caller);
   // Ends transfers whose deadline has passed, forgets those whose caller has gone, and continues
   // those that had to wait because of a rate limit. Must be called when timers run.
   void Tick();

@@ -181,6 +181,25 @@ TEST_F(ContentTimeoutsTest, InstallationHasItsOwnLimit) {
   ExpectTimeout(outcome, 100, "has all content, but has not finished");
 }
 
+TEST_F(ContentTimeoutsTest, ReceiverForgetsACallerThatHasStoppedAtOnce) {
+  Start(ReadMemory(content_, {}));
+  a_->Stop();
+  cluster_.RunFor(100);
+  EXPECT_TRUE(b_->Describe().transfers.empty());
+  waiting_.clear();
+}
+
+TEST_F(ContentTimeoutsTest, ReceiverForgetsACallerWhenItsSuccessorConnects) {
+  Start(ReadMemory(content_, {}));
+  a_->Kill();
+  a_ = cluster_.Add(1);
+  a_->AddPeer(2);
+  a_->Start();
+  cluster_.RunFor(2000);
+  EXPECT_TRUE(b_->Describe().transfers.empty());
+  waiting_.clear();
+}
+
 TEST_F(ContentTimeoutsTest, ReceiverForgetsACallerThatHasDied) {
   Start(ReadMemory(content_, {}));
   a_->Kill();
