@@ -4,6 +4,7 @@ use crate::{ffi, SendError};
 use std::fmt;
 use std::fs::File;
 use std::future::Future;
+use std::os::unix::net::UnixStream;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -86,7 +87,7 @@ impl std::error::Error for CallError {}
 /// The future response to a call. Cancels the call if it is dropped.
 pub struct Call {
     core: Arc<Core>,
-    id: u64, // 0 if the call has ended.
+    pub(crate) id: u64, // 0 if the call has ended.
     response: oneshot::Receiver<Response>,
 }
 
@@ -137,7 +138,7 @@ impl Core {
 }
 
 /// Converts a timeout for the C interface, in which 0 means that there is no limit.
-fn timeout_ms(timeout: Duration) -> u32 {
+pub(crate) fn timeout_ms(timeout: Duration) -> u32 {
     let rounded_up = timeout.as_nanos().div_ceil(1_000_000).max(1);
     u32::try_from(rounded_up).unwrap_or(0)
 }
@@ -146,6 +147,17 @@ impl Node {
     /// Sends a request at once, and returns the future response. A timeout of 2^32 ms (49.7 days) or
     /// more, such as [`Duration::MAX`], means that the call has no deadline.
     pub fn call(&self, node: u64, endpoint: &str, request: &[u8], lane: Lane, timeout: Duration) -> Call {
+        self.start_call(node, lane, timeout, |header| self.core.send_call(header, endpoint, request))
+    }
+
+    /// Registers a call, and passes its header to `send`, which returns the one that Hawser has completed.
+    pub(crate) fn start_call(
+        &self,
+        node: u64,
+        lane: Lane,
+        timeout: Duration,
+        send: impl FnOnce(ffi::CallHeader) -> Result<ffi::CallHeader, SendError>,
+    ) -> Call {
         let (ends, response) = oneshot::channel();
         let mut call = Call { core: self.core.clone(), id: 0, response };
         let tag = {
@@ -154,8 +166,7 @@ impl Node {
                 let _ = ends.send(Err(error));
                 return call;
             }
-            state.last_tag += 1;
-            let tag = state.last_tag;
+            let tag = state.new_tag();
             state.calls.insert(tag, ends);
             tag
         };
@@ -166,7 +177,7 @@ impl Node {
             lane: lane as u32,
             ..Default::default()
         };
-        match self.core.send_call(header, endpoint, request) {
+        match send(header) {
             Ok(header) => call.id = header.id,
             Err(error) => self.core.end_call(tag, Err(CallError::refused(error))),
         }
@@ -179,19 +190,17 @@ pub struct Request {
     pub from: u64,
     pub endpoint: String,
     pub data: Vec<u8>,
-    /// What [`Node::call_with_data`] has sent.
+    /// The content of the call, if it has gone through a file: see [`Node::call_with_content`].
     pub file: Option<File>,
-    core: Arc<Core>,
-    id: u64, // 0 if there was a response.
+    /// The content of the call, if it arrives as a stream.
+    pub(crate) socket: Option<UnixStream>,
+    pub(crate) core: Arc<Core>,
+    pub(crate) id: u64, // 0 if there was a response.
 }
 
 impl Request {
     pub(crate) fn new(core: Arc<Core>, header: &ffi::CallHeader, endpoint: String, data: Vec<u8>) -> Self {
-        Request { from: header.record.node, endpoint, data, file: None, core, id: header.id }
-    }
-
-    pub(crate) fn core(&self) -> &Core {
-        &self.core
+        Request { from: header.record.node, endpoint, data, file: None, socket: None, core, id: header.id }
     }
 
     /// Sends the response. If it is too large, the caller gets [`Status::ServerError`].

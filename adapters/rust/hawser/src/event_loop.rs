@@ -3,11 +3,10 @@
 use crate::call::{CallError, Request, Status};
 use crate::node::{Core, Response, STOPPED};
 use crate::record::Reader;
-use crate::snapshot::DATA_GROUP;
-use crate::{ffi, Handler, Message};
+use crate::{ffi, Entry, Handler, Message};
 use std::any::Any;
 use std::io;
-use std::os::fd::{AsRawFd, BorrowedFd, OwnedFd};
+use std::os::fd::{BorrowedFd, OwnedFd};
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::PathBuf;
 use std::ptr;
@@ -56,9 +55,9 @@ impl<H: Handler> EventLoop<H> {
         while let Ok(mut ready) = self.descriptor.readable().await {
             loop {
                 match turn(&self.core, &mut self.handler) {
-                    ..=-1 => return self.core.fail(STOPPED),
-                    1.. if has_work(&self.descriptor) => tokio::task::yield_now().await,
-                    _ => break,
+                    Next::Turn => tokio::task::yield_now().await,
+                    Next::Wait => break,
+                    Next::End => return self.core.fail(STOPPED),
                 }
             }
             // An event that has arrived since `readable` is kept.
@@ -71,26 +70,38 @@ impl<H: Handler> Drop for EventLoop<H> {
     fn drop(&mut self) {
         self.core.stop_because("the node has stopped, because its tokio runtime has ended");
         // The remaining records can name files of snapshots.
-        while turn(&self.core, &mut None::<H>) > 0 {}
+        while turn(&self.core, &mut None::<H>) == Next::Turn {}
     }
 }
 
-/// Returns true if the descriptor is still readable. This costs less than a turn that finds nothing.
-fn has_work(descriptor: &impl AsRawFd) -> bool {
-    let mut watched = libc::pollfd { fd: descriptor.as_raw_fd(), events: libc::POLLIN, revents: 0 };
-    // SAFETY: there is one `pollfd`.
-    unsafe { libc::poll(&mut watched, 1, 0) != 0 }
+/// What the event loop does after a turn.
+#[derive(PartialEq)]
+enum Next {
+    Turn,
+    Wait,
+    End,
 }
 
-/// Runs one turn. Returns the number of bytes in records, or a negative number if the node has stopped.
-fn turn(core: &Arc<Core>, handler: &mut Option<impl Handler>) -> i64 {
-    let mut first = ptr::null();
-    // SAFETY: the records are valid until the next call of this function.
-    let bytes = unsafe { ffi::hawser_borrow(core.pointer(), &mut first, 0) };
-    let Ok(length @ 1..) = usize::try_from(bytes) else {
-        return bytes;
+fn turn(core: &Arc<Core>, handler: &mut Option<impl Handler>) -> Next {
+    let (mut first, mut more) = (ptr::null(), 0);
+    // SAFETY: the node exists as long as its core.
+    let bytes = unsafe { ffi::hawser_turn(core.pointer(), &mut first, &mut more) };
+    let Ok(bytes) = usize::try_from(bytes) else {
+        return Next::End;
     };
-    let mut records = unsafe { std::slice::from_raw_parts(first.cast::<u8>(), length) };
+    if bytes > 0 {
+        // SAFETY: the records are valid until the next turn.
+        handle_all(core, handler, unsafe { std::slice::from_raw_parts(first.cast(), bytes) });
+    }
+    if more != 0 {
+        Next::Turn
+    } else {
+        Next::Wait
+    }
+}
+
+/// Passes records to the handler. If the handler panics, stops the node and drops the handler.
+fn handle_all(core: &Arc<Core>, handler: &mut Option<impl Handler>, mut records: &[u8]) {
     while !records.is_empty() {
         let header: ffi::Record = Reader::new(records).header();
         let (record, rest) = records.split_at(header.bytes as usize);
@@ -107,7 +118,6 @@ fn turn(core: &Arc<Core>, handler: &mut Option<impl Handler>) -> i64 {
             *handler = None;
         }
     }
-    bytes
 }
 
 /// Returns the message of a panic.
@@ -123,18 +133,18 @@ fn log(handler: &impl Handler, level: u8, text: &str) {
 
 fn handle(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, record: &[u8]) {
     match header.kind {
-        ffi::MESSAGE => handler.message(header.node, header.group, Message::read(record)),
-        ffi::SNAPSHOT_FILE => {
-            let mut message = Message::read(record);
-            let path =
-                PathBuf::from(String::from_utf8_lossy(&std::mem::take(&mut message.snapshot)).into_owned());
-            if header.group == DATA_GROUP {
-                core.keep_data(header.node, message.index, path);
-            } else {
-                handler.snapshot(header.node, header.group, message, path);
-            }
+        ffi::MESSAGE => {
+            let (message, entries) = Message::read(record);
+            handler.borrowed_message(header.node, header.group, message, entries);
         }
-        ffi::CALL | ffi::RESPONSE => handle_call(core, handler, record),
+        ffi::SNAPSHOT_FILE => {
+            let (mut message, entries) = Message::read(record);
+            message.entries = entries.map(Entry::from).collect();
+            let path = std::mem::take(&mut message.snapshot);
+            let path = PathBuf::from(String::from_utf8_lossy(&path).into_owned());
+            handler.snapshot(header.node, header.group, message, path);
+        }
+        ffi::CALL | ffi::CONTENT_CALL | ffi::RESPONSE => handle_call(core, handler, record),
         _ => handle_event(core, handler, header, record),
     }
 }
@@ -144,11 +154,14 @@ fn handle_call(core: &Arc<Core>, handler: &impl Handler, record: &[u8]) {
     let header: ffi::CallHeader = reader.header();
     let endpoint = String::from_utf8_lossy(reader.bytes(header.endpoint_bytes)).into_owned();
     let data = reader.bytes(header.data_bytes).to_vec();
-    if header.record.kind == ffi::CALL {
-        if let Some(request) = Request::new(core.clone(), &header, endpoint, data).with_data() {
-            handler.call(request);
+    if header.record.kind != ffi::RESPONSE {
+        let mut request = Request::new(core.clone(), &header, endpoint, data);
+        if header.record.kind == ffi::CONTENT_CALL {
+            if let Err(error) = request.open_content() {
+                return request.fail(Status::ServerError, &error.to_string());
+            }
         }
-        return;
+        return handler.call(request);
     }
     let response = match header.status {
         0 => Ok(data),
@@ -176,7 +189,7 @@ fn handle_event(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, 
         }
         ffi::DISCONNECTED => {
             core.state.lock().unwrap().connected.remove(&header.node);
-            handler.connected(header.node, false, &text);
+            handler.disconnected(header.node, header.result.into(), &text);
         }
         ffi::UNREACHABLE => {
             if event.snapshot != 0 {
@@ -186,7 +199,8 @@ fn handle_event(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, 
         }
         ffi::SNAPSHOT_HANDLED => end_snapshot(Ok(Vec::new())),
         ffi::WRITABLE => handler.writable(header.node),
-        ffi::REFUSED => handler.refused(header.node, &text),
+        ffi::REFUSED => handler.refused_because(header.node, header.result.into(), &text),
+        ffi::RELEASED => core.release(event.messages),
         ffi::LOG => log(handler, u8::try_from(event.messages).unwrap_or(ERROR), &text),
         _ => {}
     }

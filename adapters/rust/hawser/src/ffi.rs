@@ -21,6 +21,11 @@ pub const CALL: u16 = 9;
 pub const RESPONSE: u16 = 10;
 pub const CANCEL: u16 = 11;
 pub const LOG: u16 = 12;
+pub const HELD_MESSAGE: u16 = 13;
+pub const RELEASED: u16 = 14;
+pub const CONTENT_CALL: u16 = 15;
+
+pub const AT_ADDRESS: u32 = 0x4000_0000;
 
 #[repr(C)]
 #[derive(Clone, Copy, Default)]
@@ -105,7 +110,15 @@ extern "C" {
     pub fn hawser_set_status(node: *mut HawserNode, text: *const c_char);
     pub fn hawser_send(node: *mut HawserNode, records: *mut c_void, bytes: usize) -> i64;
     pub fn hawser_send_snapshot(node: *mut HawserNode, record: *const c_void, fd: c_int) -> c_int;
+    pub fn hawser_call_with_content(
+        node: *mut HawserNode,
+        record: *mut c_void,
+        fd: c_int,
+        bytes: i64,
+        stall_ms: u32,
+    ) -> c_int;
+    pub fn hawser_open_content(node: *mut HawserNode, id: u64) -> c_int;
     pub fn hawser_id_of(name: *const c_char) -> u64;
-    pub fn hawser_borrow(node: *mut HawserNode, records: *mut *const c_void, timeout_ms: c_int) -> i64;
+    pub fn hawser_turn(node: *mut HawserNode, records: *mut *const c_void, more: *mut c_int) -> i64;
     pub fn hawser_descriptor(node: *mut HawserNode) -> c_int;
 }

@@ -23,17 +23,23 @@
 #![deny(clippy::print_stderr, clippy::print_stdout)]
 
 mod call;
+mod content;
 mod event_loop;
 mod ffi;
 mod message;
 mod node;
+mod reason;
 mod record;
+mod sender;
 mod snapshot;
 mod stderr;
 
 pub use call::{Call, CallError, Lane, Request, Status};
-pub use message::{Entry, Message};
+pub use content::Content;
+pub use message::{BorrowedEntry, Entries, Entry, Message};
 pub use node::{id_of, Error, Node, Options, SendError};
+pub use reason::Reason;
+pub use sender::Sender;
 use std::path::PathBuf;
 
 /// Receives what happens at a node. One task calls the functions, one at a time, so they must not
@@ -41,6 +47,11 @@ use std::path::PathBuf;
 pub trait Handler: Send + Sync + 'static {
     /// Handles a message.
     fn message(&self, _from: u64, _group: u64, _message: Message) {}
+    /// Handles a message whose entries are not in `message`, but still in the memory of the node. By
+    /// default, copies them into the message and calls [`Handler::message`].
+    fn borrowed_message(&self, from: u64, group: u64, message: Message, entries: Entries) {
+        self.message(from, group, Message { entries: entries.map(Entry::from).collect(), ..message });
+    }
     /// Handles a complete snapshot. The file belongs to the handler.
     fn snapshot(&self, _from: u64, _group: u64, _message: Message, path: PathBuf) {
         let _ = std::fs::remove_file(path);
@@ -55,9 +66,17 @@ pub trait Handler: Send + Sync + 'static {
     fn writable(&self, _node: u64) {}
     /// Reports that a node is connected or disconnected, and its link or the reason.
     fn connected(&self, _node: u64, _connected: bool, _text: &str) {}
-    /// Reports that a node does not accept this node. If the reason begins with `peer_removed`, this
-    /// node was removed from the cluster.
+    /// Reports that a node is disconnected. By default, calls [`Handler::connected`].
+    fn disconnected(&self, node: u64, _reason: Reason, text: &str) {
+        self.connected(node, false, text);
+    }
+    /// Reports that a node does not accept this node, with the reason as text.
     fn refused(&self, _node: u64, _reason: &str) {}
+    /// Reports that a node does not accept this node. With [`Reason::PeerRemoved`], this node should shut
+    /// down. By default, calls [`Handler::refused`].
+    fn refused_because(&self, node: u64, _reason: Reason, text: &str) {
+        self.refused(node, text);
+    }
     /// Handles a log line. The levels are 0 for information, 1 for warnings and 2 for errors. By default,
     /// another thread writes the line to stderr, and the line is dropped if stderr does not accept it.
     fn log(&self, _level: u8, text: &str) {

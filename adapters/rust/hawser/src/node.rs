@@ -1,12 +1,11 @@
 use crate::call::{CallError, Status};
 use crate::event_loop::EventLoop;
-use crate::message::Message;
+use crate::message::{Entry, Message};
 use crate::record::Writer;
 use crate::{ffi, Handler};
 use std::collections::{HashMap, HashSet};
 use std::ffi::{c_char, CStr, CString};
 use std::fmt;
-use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -15,7 +14,6 @@ use tokio::sync::{oneshot, watch};
 /// The options of a node, by the names of `hawser_create`.
 #[derive(Clone, Debug)]
 pub struct Options {
-    node_id: u64,
     text: String,
 }
 
@@ -24,14 +22,20 @@ impl Options {
     /// are files in `snapshot_directory`, which is the directory for temporary files unless it is set.
     pub fn new(node_id: u64, cluster: &str) -> Self {
         let directory = std::env::temp_dir();
-        let text = format!("log_records=true\nnode_id={node_id}\ncluster_id={cluster}");
-        Options { node_id, text }.set("snapshot_directory", &directory.to_string_lossy())
+        // Only a node with the option content_endpoints accepts calls with content.
+        let text = format!("log_records=true\ncontent_endpoints=\nnode_id={node_id}\ncluster_id={cluster}");
+        Options { text }.set("snapshot_directory", &directory.to_string_lossy())
     }
     /// Sets an option, such as `listen_address`, `tls_key_file`, `snapshot_directory` or `endpoints`.
     #[must_use]
     pub fn set(mut self, name: &str, value: &str) -> Self {
         self.text += &format!("\n{name}={value}");
         self
+    }
+    /// Returns the last value to which an option was set.
+    pub fn get(&self, name: &str) -> Option<&str> {
+        let mut options = self.text.lines().filter_map(|line| line.split_once('='));
+        options.rfind(|(each, _)| each.trim() == name).map(|(_, value)| value.trim())
     }
 }
 
@@ -73,7 +77,6 @@ pub(crate) type Response = Result<Vec<u8>, CallError>;
 /// The part of a node that its event loop and its calls share.
 pub(crate) struct Core {
     node: *mut ffi::HawserNode,
-    pub(crate) id: u64,
     pub(crate) state: Mutex<State>,
     /// True if a thread has begun to stop the node.
     stopping: AtomicBool,
@@ -85,19 +88,25 @@ unsafe impl Sync for Core {}
 
 #[derive(Default)]
 pub(crate) struct State {
-    pub(crate) last_tag: u64,
+    last_tag: u64,
     /// The calls without a response, by tag.
     pub(crate) calls: HashMap<u64, oneshot::Sender<Response>>,
     /// The snapshots that are being sent, by node and group.
     pub(crate) snapshots: HashMap<(u64, u64), oneshot::Sender<Response>>,
-    /// The number and the file of the data for the next call of a node.
-    pub(crate) data: HashMap<u64, (u64, PathBuf)>,
+    /// The entries whose addresses Hawser has, by tag.
+    pub(crate) held: HashMap<u64, Vec<Entry>>,
     pub(crate) connected: HashSet<u64>,
     /// The reason for which the node has stopped.
     stopped: Option<String>,
 }
 
 impl State {
+    /// Returns a number that no other call or held message has.
+    pub(crate) fn new_tag(&mut self) -> u64 {
+        self.last_tag += 1;
+        self.last_tag
+    }
+
     /// Returns the error for a new call or snapshot if the node has stopped.
     pub(crate) fn check_running(&self) -> Result<(), CallError> {
         match &self.stopped {
@@ -126,15 +135,7 @@ impl Core {
         if unsafe { ffi::hawser_send(self.node, first.cast(), bytes) } < 0 {
             return Err(SendError::Malformed);
         }
-        match record.first::<ffi::Record>().result {
-            0 => Ok(record.first()),
-            1 => Err(SendError::UnknownPeer),
-            2 => Err(SendError::NotConnected),
-            3 | 4 => Err(SendError::QueueFull),
-            5 | 6 => Err(SendError::Stopped),
-            8 => Err(SendError::TooLarge),
-            _ => Err(SendError::Malformed),
-        }
+        record.result().map(|()| record.first())
     }
 
     /// Ends everything that waits for other nodes, and refuses new calls. Only the first reason counts.
@@ -143,14 +144,10 @@ impl Core {
         let reason = state.stopped.get_or_insert_with(|| reason.into()).clone();
         let calls = std::mem::take(&mut state.calls).into_values();
         let snapshots = std::mem::take(&mut state.snapshots).into_values();
-        let data = std::mem::take(&mut state.data).into_values();
         drop(state);
         for ended in calls.chain(snapshots) {
             // The peer may have executed the call.
             let _ = ended.send(Err(CallError::new(Status::Unavailable, &reason)));
-        }
-        for (_, path) in data {
-            let _ = std::fs::remove_file(path);
         }
     }
 
@@ -202,12 +199,7 @@ impl Node {
         if node.is_null() {
             return Err(error_in(&reason));
         }
-        let core = Arc::new(Core {
-            node,
-            id: options.node_id,
-            state: Mutex::default(),
-            stopping: AtomicBool::new(false),
-        });
+        let core = Arc::new(Core { node, state: Mutex::default(), stopping: AtomicBool::new(false) });
         let (ends, ended) = watch::channel(false);
         let event_loop = EventLoop::new(core.clone(), handler, ends);
         tokio::spawn(event_loop.map_err(|error| Error(error.to_string()))?.run());
@@ -278,7 +270,7 @@ impl Node {
     /// Sends a message of a group to a node, and never blocks. [`Handler::unreachable`] reports
     /// messages that were lost afterwards.
     pub fn send(&self, node: u64, group: u64, message: &Message) -> Result<(), SendError> {
-        self.core.send::<ffi::Record>(message.write(node, group)?).map(|_| ())
+        self.core.send_copy(node, group, message)
     }
 
     /// Waits until the peers have received all messages, at most for `patience`, and closes all

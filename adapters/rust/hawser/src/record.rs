@@ -76,6 +76,19 @@ impl Writer {
         Ok((self.words.as_mut_ptr(), bytes))
     }
 
+    /// Returns the result that Hawser has written into the record.
+    pub(crate) fn result(&self) -> Result<(), SendError> {
+        match self.first::<ffi::Record>().result {
+            0 => Ok(()),
+            1 => Err(SendError::UnknownPeer),
+            2 => Err(SendError::NotConnected),
+            3 | 4 => Err(SendError::QueueFull),
+            5 | 6 => Err(SendError::Stopped),
+            8 => Err(SendError::TooLarge),
+            _ => Err(SendError::Malformed),
+        }
+    }
+
     /// Returns a struct at the beginning of the record.
     pub(crate) fn first<T: Copy>(&self) -> T {
         assert!(self.words.len() * 8 >= size_of::<T>());
@@ -85,6 +98,7 @@ impl Writer {
 }
 
 /// The part of a record that was not read yet.
+#[derive(Clone)]
 pub(crate) struct Reader<'a> {
     rest: &'a [u8],
 }

@@ -1,39 +1,68 @@
-//! Sends snapshots, and calls with data.
+//! Sends snapshots, and calls with content. Hawser reads both from a pipe.
 
-use crate::call::{CallError, Lane, Request, Status};
-use crate::ffi;
+use crate::call::{timeout_ms, CallError, Lane, Status};
 use crate::node::{Core, Node, Response, STOPPED};
-use crate::record::total_bytes;
-use crate::Message;
-use std::fs::{remove_file, File};
+use crate::record::Writer;
+use crate::{ffi, Message};
+use std::future::Future;
 use std::io;
-use std::os::fd::IntoRawFd;
-use std::path::PathBuf;
+use std::os::fd::{IntoRawFd, OwnedFd};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::unix::pipe;
 use tokio::sync::oneshot;
 
-/// A call with data consists of a snapshot of this group, whose index is a number, and a call of
-/// `DATA_ENDPOINT`. The request has the number (8 bytes), the length of the name of the endpoint
-/// (1 byte), the name, and the request.
-pub(crate) const DATA_GROUP: u64 = u64::MAX;
-const DATA_ENDPOINT: &str = "hawser.data";
-
-/// The bytes that are read from the source of a snapshot at a time.
+/// The bytes that are read from the source of a transfer at a time.
 const COPY_BYTES: usize = 256 << 10;
+/// The longest name of an endpoint for content that goes through a file.
+const ENDPOINT_BYTES_MAX: usize = 255;
 
-/// The pipe of a snapshot. Dropping it cancels the snapshot, unless it has ended.
+/// What a `Sending` cancels.
+enum Transfer {
+    Snapshot { node: u64, group: u64 },
+    Call { id: u64 },
+}
+
+/// The pipe of a transfer. Dropping it cancels the transfer, unless it has ended.
 struct Sending<'a> {
     core: &'a Core,
-    to: (u64, u64),
+    transfer: Option<Transfer>, // None after its end.
     pipe: Option<pipe::Sender>, // None after all data.
-    ended: bool,
+}
+
+/// Returns the end of a pipe for this crate, and the end for Hawser.
+fn open_pipe() -> Result<(pipe::Sender, OwnedFd), CallError> {
+    let not_sent = |error| CallError::new(Status::NotSent, error);
+    let (sender, receiver) = pipe::pipe().map_err(not_sent)?;
+    Ok((sender, receiver.into_blocking_fd().map_err(not_sent)?))
 }
 
 impl Sending<'_> {
+    /// Provides `data` until the transfer has a result, and returns it.
+    async fn run(
+        mut self,
+        data: &mut (impl AsyncRead + Unpin),
+        mut result: impl Future<Output = Response> + Unpin,
+    ) -> Response {
+        let result = tokio::select! {
+            // A transfer that was refused must not consume its source.
+            biased;
+            result = &mut result => result,
+            copied = self.copy(data) => {
+                copied.map_err(|error| CallError::new(Status::RequestError, error))?;
+                result.await
+            }
+        };
+        // A node that has failed reports the result before Hawser ends the transfer, so it needs the
+        // cancellation. Otherwise, a cancellation could end the next snapshot of the group.
+        if self.core.state.lock().unwrap().check_running().is_ok() {
+            self.transfer = None;
+        }
+        result
+    }
+
     /// Copies `data` into the pipe, and closes the pipe at the end of the data. Returns Ok without closing
-    /// it if Hawser has closed the other end, because the result of the snapshot then has the reason.
+    /// it if Hawser has closed the other end, because the result of the transfer then has the reason.
     async fn copy(&mut self, data: &mut (impl AsyncRead + Unpin)) -> io::Result<()> {
         let mut buffer = vec![0; COPY_BYTES];
         while let Some(pipe) = &mut self.pipe {
@@ -52,11 +81,13 @@ impl Sending<'_> {
 }
 
 impl Drop for Sending<'_> {
-    // Runs before the pipe is closed, whose end would otherwise look like the end of the snapshot. The
+    // Runs before the pipe is closed, whose end would otherwise look like the end of the content. A
     // snapshot stays in `State::snapshots` until its result arrives, so that no later one gets this result.
     fn drop(&mut self) {
-        if !self.ended {
-            self.core.cancel(self.to.0, self.to.1, 0);
+        match self.transfer {
+            Some(Transfer::Snapshot { node, group }) => self.core.cancel(node, group, 0),
+            Some(Transfer::Call { id }) => self.core.cancel(0, 0, id),
+            None => {}
         }
     }
 }
@@ -72,31 +103,24 @@ impl Node {
         message: &Message,
         data: &mut (impl AsyncRead + Unpin),
     ) -> Result<(), CallError> {
-        let mut ended = self.core.add_snapshot((node, group)).await?;
+        let ended = self.core.add_snapshot((node, group)).await?;
         let pipe = self.start_snapshot(node, group, message).inspect_err(|_| {
             self.core.state.lock().unwrap().snapshots.remove(&(node, group));
         })?;
-        let mut sending = Sending { core: &self.core, to: (node, group), pipe: Some(pipe), ended: false };
-        let result = tokio::select! {
-            result = &mut ended => result,
-            copied = sending.copy(data) => {
-                copied.map_err(|error| CallError::new(Status::RequestError, error))?;
-                ended.await
-            }
-        };
-        let result = result.unwrap_or_else(|_| Err(CallError::new(Status::Unavailable, STOPPED)));
-        // A node that has failed reports the result before Hawser ends the transfer, so it needs the
-        // cancellation. Otherwise, a cancellation could end the next snapshot of the group.
-        sending.ended = self.core.state.lock().unwrap().check_running().is_ok();
-        result.map(drop)
+        let transfer = Some(Transfer::Snapshot { node, group });
+        let result =
+            async { ended.await.unwrap_or_else(|_| Err(CallError::new(Status::Unavailable, STOPPED))) };
+        Sending { core: &self.core, transfer, pipe: Some(pipe) }
+            .run(data, std::pin::pin!(result))
+            .await
+            .map(drop)
     }
 
     fn start_snapshot(&self, node: u64, group: u64, message: &Message) -> Result<pipe::Sender, CallError> {
-        let not_sent = |error| CallError::new(Status::NotSent, error);
-        let mut record = message.write(node, group).map_err(CallError::refused)?;
+        let mut record = message.write(node, group, None).map_err(CallError::refused)?;
         let (first, _) = record.finish().map_err(CallError::refused)?;
-        let (sender, receiver) = pipe::pipe().map_err(not_sent)?;
-        let fd = receiver.into_blocking_fd().map_err(not_sent)?.into_raw_fd();
+        let (sender, receiver) = open_pipe()?;
+        let fd = receiver.into_raw_fd();
         // SAFETY: the record is complete, and Hawser closes the descriptor.
         match unsafe { ffi::hawser_send_snapshot(self.core.pointer(), first.cast_const().cast(), fd) } {
             0 => Ok(sender),
@@ -104,10 +128,41 @@ impl Node {
         }
     }
 
-    /// Sends data and a request, and waits for the response. The data can have any size, and arrive as
-    /// [`Request::file`]. The peer needs the option `snapshot_directory`, and `hawser.data` among its
-    /// `endpoints`. One call of this kind can be made to a node at a time. The timeout begins when the
-    /// peer has all data.
+    /// Sends a request and content of any size, and waits for the response. Other messages overtake the
+    /// content, and it continues after a lost link. If the future is dropped, the call is cancelled.
+    ///
+    /// The call fails if no content has moved for `stall`, or if there is no response `timeout` after the
+    /// peer has all of it.
+    ///
+    /// If the endpoint is among the peer's `content_endpoints`, the peer reads the content while it arrives
+    /// ([`crate::Request::take_content`]). If it is among its `endpoints`, the content first goes to a file
+    /// in its `snapshot_directory`, and only one such call to the peer can be made at a time.
+    pub async fn call_with_content(
+        &self,
+        node: u64,
+        endpoint: &str,
+        request: &[u8],
+        content: &mut (impl AsyncRead + Unpin),
+        stall: Duration,
+        timeout: Duration,
+    ) -> Response {
+        if endpoint.len() > ENDPOINT_BYTES_MAX {
+            return Err(CallError::new(Status::NotSent, "the name of the endpoint has more than 255 bytes"));
+        }
+        let (pipe, receiver) = open_pipe()?;
+        let call = self.start_call(node, Lane::Bulk, timeout, |header| {
+            let mut record = Writer::call(header, endpoint, request)?;
+            let (first, _) = record.finish()?;
+            let (node, fd) = (self.core.pointer(), receiver.into_raw_fd());
+            // SAFETY: the record is complete, and Hawser closes the descriptor.
+            unsafe { ffi::hawser_call_with_content(node, first.cast(), fd, -1, timeout_ms(stall)) };
+            record.result().map(|()| record.first())
+        });
+        let transfer = (call.id != 0).then_some(Transfer::Call { id: call.id });
+        Sending { core: &self.core, transfer, pipe: Some(pipe) }.run(content, call).await
+    }
+
+    /// Calls [`Node::call_with_content`] with `timeout` as both limits.
     pub async fn call_with_data(
         &self,
         node: u64,
@@ -116,20 +171,7 @@ impl Node {
         data: &mut (impl AsyncRead + Unpin),
         timeout: Duration,
     ) -> Response {
-        let Ok(length) = u8::try_from(endpoint.len()) else {
-            return Err(CallError::new(Status::NotSent, "the name of the endpoint has more than 255 bytes"));
-        };
-        let number = {
-            let mut state = self.core.state.lock().unwrap();
-            state.last_tag += 1;
-            state.last_tag
-        };
-        let parts = [&number.to_le_bytes()[..], &[length], endpoint.as_bytes(), request];
-        total_bytes(parts).map_err(CallError::refused)?;
-        // A node receives one snapshot for each group and `to` at a time, so each caller has its own `to`.
-        let message = Message { kind: 7, to: self.core.id, index: number, ..Default::default() };
-        self.send_snapshot(node, DATA_GROUP, &message, data).await?;
-        self.call(node, DATA_ENDPOINT, &parts.concat(), Lane::Normal, timeout).await
+        self.call_with_content(node, endpoint, request, data, timeout, timeout).await
     }
 }
 
@@ -155,46 +197,5 @@ impl Core {
             }
             let _ = ended.await;
         }
-    }
-
-    /// Keeps the file for the next call of a node.
-    pub(crate) fn keep_data(&self, from: u64, number: u64, path: PathBuf) {
-        let earlier = self.state.lock().unwrap().data.insert(from, (number, path));
-        if let Some((_, path)) = earlier {
-            let _ = remove_file(path);
-        }
-    }
-
-    /// Returns the data for a call of a node.
-    fn take_data(&self, from: u64, number: u64) -> Option<File> {
-        let (kept, path) = self.state.lock().unwrap().data.remove(&from)?;
-        let file = File::open(&path);
-        let _ = remove_file(path); // The file exists until it is closed.
-        file.ok().filter(|_| kept == number)
-    }
-}
-
-impl Request {
-    /// Finds the data, the endpoint and the request of a call with data. Returns None after it has
-    /// refused a malformed call. Does not change other calls.
-    pub(crate) fn with_data(mut self) -> Option<Self> {
-        if self.endpoint != DATA_ENDPOINT {
-            return Some(self);
-        }
-        let parts = self.data.split_first_chunk::<8>().and_then(|(number, rest)| {
-            let (length, rest) = rest.split_first()?;
-            let (name, request) = rest.split_at_checked(usize::from(*length))?;
-            let name = String::from_utf8_lossy(name).into_owned();
-            Some((u64::from_le_bytes(*number), name, request.to_vec()))
-        });
-        if let Some((number, name, request)) = parts {
-            self.file = self.core().take_data(self.from, number);
-            (self.endpoint, self.data) = (name, request);
-        }
-        if self.file.is_some() {
-            return Some(self);
-        }
-        self.fail(Status::RequestError, "the data of the call is missing");
-        None
     }
 }

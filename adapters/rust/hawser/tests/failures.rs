@@ -1,7 +1,7 @@
 //! Tests that every operation ends when a handler, a runtime or a source fails, and that nothing is sent
 //! of a request that is too large.
 
-use hawser::{CallError, Entry, Handler, Lane, Message, Node, Options, Request, SendError, Status};
+use hawser::{CallError, Entry, Handler, Lane, Message, Node, Options, Reason, Request, SendError, Status};
 use std::future::Future;
 use std::io;
 use std::path::PathBuf;
@@ -11,6 +11,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, DuplexStream, ReadBuf};
 use tokio::runtime::Runtime;
+use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -37,6 +38,7 @@ struct Received {
     messages: usize,
     snapshots: Vec<Vec<u8>>,
     log: Vec<String>,
+    reasons: Vec<Reason>,
 }
 
 #[derive(Clone, Default)]
@@ -60,10 +62,16 @@ impl Handler for Server {
     fn call(&self, request: Request) {
         self.received().endpoints.push(request.endpoint.clone());
         match request.endpoint.as_str() {
-            "hold" => self.received().held.push(request),
+            "hold" | "stream" => self.received().held.push(request),
             "panic" => panic!("a bug in the handler"),
             _ => request.respond(b"ok"),
         }
+    }
+    fn disconnected(&self, _node: u64, reason: Reason, _text: &str) {
+        self.received().reasons.push(reason);
+    }
+    fn refused_because(&self, _node: u64, reason: Reason, _text: &str) {
+        self.received().reasons.push(reason);
     }
     fn log(&self, _level: u8, text: &str) {
         self.received().log.push(text.into());
@@ -85,7 +93,7 @@ async fn wait_until(condition: impl Fn() -> bool) {
 }
 
 fn options(id: u64) -> Options {
-    Options::new(id, "test").set("endpoints", "ok,hold,panic,hawser.data")
+    Options::new(id, "test").set("endpoints", "ok,hold,panic,hawser.data").set("content_endpoints", "stream")
 }
 
 /// Node 1 and node 2, which are connected, and their handlers.
@@ -118,8 +126,19 @@ impl Pair {
     /// Returns a call of node 1, and its request at node 2.
     async fn open_call(&self) -> (hawser::Call, Request) {
         let call = self.a.call(2, "hold", b"", Lane::Normal, LONG);
+        (call, self.next_request().await)
+    }
+
+    async fn next_request(&self) -> Request {
         wait_until(|| !self.at_b.received().held.is_empty()).await;
-        (call, self.at_b.received().held.remove(0))
+        self.at_b.received().held.remove(0)
+    }
+
+    /// Starts a call with content in a task. Returns the task, the source and the request at node 2.
+    async fn open_stream(&self) -> (JoinHandle<Result<Vec<u8>, CallError>>, DuplexStream, Request) {
+        let ((writer, mut source), a) = (tokio::io::duplex(4096), self.a.clone());
+        let call = async move { a.call_with_content(2, "stream", b"request", &mut source, LONG, LONG).await };
+        (tokio::spawn(call), writer, self.next_request().await)
     }
 
     /// Checks that node 1 has stopped for `reason` while it waited for `call`, and that node 2 notices.
@@ -157,10 +176,7 @@ fn snapshot() -> Message {
 }
 
 /// Starts a snapshot to node 2 in a task, and returns when its source has stalled.
-async fn stall_snapshot(
-    node: &Node,
-    group: u64,
-) -> (tokio::task::JoinHandle<Result<(), CallError>>, DuplexStream) {
+async fn stall_snapshot(node: &Node, group: u64) -> (JoinHandle<Result<(), CallError>>, DuplexStream) {
     let (mut writer, mut source) = tokio::io::duplex(4096);
     let node = node.clone();
     let task = tokio::spawn(async move { node.send_snapshot(2, group, &snapshot(), &mut source).await });
@@ -322,6 +338,83 @@ async fn data_of_one_caller_does_not_end_that_of_another() {
     };
     let responses = ended(async { tokio::join!(first, second) }).await;
     assert_eq!(responses, (Ok(b"ok".to_vec()), Ok(b"ok".to_vec())));
+}
+
+#[tokio::test]
+async fn content_is_read_while_it_arrives_and_response_follows() {
+    let pair = pair().await;
+    let (call, mut writer, mut request) = pair.open_stream().await;
+    assert_eq!(request.data, b"request");
+    let mut content = request.take_content().unwrap();
+    writer.write_all(&[7]).await.unwrap();
+    assert_eq!(ended(content.read_u8()).await.unwrap(), 7);
+    drop(writer);
+    assert_eq!(ended(content.read(&mut [0])).await.unwrap(), 0);
+    assert!(request.take_content().is_err());
+    request.respond(b"installed");
+    assert_eq!(ended(call).await.unwrap().unwrap(), b"installed");
+}
+
+#[tokio::test]
+async fn content_of_dropped_call_never_looks_complete() {
+    let pair = pair().await;
+    let (call, mut writer, mut request) = pair.open_stream().await;
+    let mut content = request.take_content().unwrap();
+    writer.write_all(b"beginning").await.unwrap();
+    call.abort();
+    for _ in 0..2 {
+        let error = ended(content.read_to_end(&mut Vec::new())).await.unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::ConnectionReset);
+    }
+}
+
+#[tokio::test]
+async fn content_of_node_whose_handler_panics_never_looks_complete() {
+    let pair = pair().await;
+    let (call, _writer, mut request) = pair.open_stream().await;
+    let mut content = request.take_content().unwrap();
+    pair.b.send(1, 0, &Message { reject: true, ..heartbeat() }).unwrap();
+    expect_error(ended(call).await.unwrap(), Status::Unavailable, "a bug in the handler");
+    wait_until(|| !pair.b.is_connected(1)).await;
+    ended(pair.b.shutdown(Duration::ZERO)).await;
+    assert!(ended(content.read_to_end(&mut Vec::new())).await.is_err());
+}
+
+#[tokio::test]
+async fn content_that_has_gone_through_file_is_read_like_stream() {
+    let pair = pair().await;
+    let mut source = &b"data"[..];
+    let receive = async {
+        let (mut request, mut content) = (pair.next_request().await, Vec::new());
+        assert!(request.file.is_some());
+        request.take_content().unwrap().read_to_end(&mut content).await.unwrap();
+        request.respond(&content);
+    };
+    let (response, ()) = tokio::join!(pair.a.call_with_data(2, "hold", b"", &mut source, PATIENCE), receive);
+    assert_eq!(response.unwrap(), b"data");
+}
+
+#[tokio::test]
+async fn content_without_progress_ends_call() {
+    let pair = pair().await;
+    let ((_writer, mut stalled), limit) = (tokio::io::duplex(16), Duration::from_millis(100));
+    for endpoint in ["stream", "ok"] {
+        let result = ended(pair.a.call_with_content(2, endpoint, b"", &mut stalled, limit, LONG)).await;
+        expect_error(result, Status::DeadlineExceeded, "");
+    }
+    pair.at_b.received().held.clear();
+    ended(pair.b.shutdown(Duration::ZERO)).await;
+    assert!(ended(pair.a.call_with_data(2, "ok", b"", &mut &b"data"[..], limit)).await.is_err());
+}
+
+#[tokio::test]
+async fn handler_gets_reasons_as_codes() {
+    let (stopped, removed) = (pair().await, pair().await);
+    ended(stopped.b.shutdown(PATIENCE)).await;
+    wait_until(|| stopped.at_a.received().reasons.contains(&Reason::PeerStop)).await;
+    removed.b.set_removed(&[1]);
+    removed.b.remove_peer(1);
+    wait_until(|| removed.at_a.received().reasons.contains(&Reason::PeerRemoved)).await;
 }
 
 /// A source that fails like a connection whose other end has gone.

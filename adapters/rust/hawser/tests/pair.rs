@@ -83,6 +83,33 @@ async fn message_arrives_unchanged() {
 }
 
 #[tokio::test]
+async fn large_entries_arrive_unchanged_without_copies() {
+    let mut pair = pair("large");
+    let entry = |(index, bytes): (u8, usize)| Entry {
+        index: index.into(),
+        kind: 1,
+        data: vec![index; bytes],
+        term: 3,
+    };
+    for first in 0..20 {
+        let entries = (first..).zip([5, 100_001, 0, 20_000, 1 << 20]).map(entry).collect();
+        let sent = Message { kind: 3, entries, context: b"after".to_vec(), ..Default::default() };
+        pair.a.sender().send(2, 7, sent.clone()).unwrap();
+        assert!(timeout(PATIENCE, pair.messages.recv()).await.unwrap() == Some(sent.clone()));
+        assert_eq!(pair.a.sender().send(5, 7, sent), Err(SendError::UnknownPeer));
+    }
+}
+
+#[tokio::test]
+async fn entry_whose_kind_would_make_it_an_address_is_refused() {
+    let pair = pair("kind");
+    let forged = Entry { kind: 0x4000_0000, data: vec![1; 8], ..Default::default() };
+    let large = Entry { data: vec![0; 1 << 20], ..Default::default() };
+    let message = Message { kind: 3, entries: vec![forged, large], ..Default::default() };
+    assert_eq!(pair.a.sender().send(2, 7, message), Err(SendError::Malformed));
+}
+
+#[tokio::test]
 async fn call_returns_response_or_error() {
     let pair = pair("call");
     for request in [vec![], b"hello".to_vec(), vec![7; 3 << 20]] {

@@ -1,0 +1,44 @@
+//! Sends messages, with or without a copy of their entries.
+
+use crate::node::{Core, Node};
+use crate::{ffi, Entry, Message, SendError};
+use std::sync::Arc;
+
+/// Sends the messages of a node. Unlike a [`Node`], it does not keep the node running, so a handler can
+/// have one.
+#[derive(Clone)]
+pub struct Sender(Arc<Core>);
+
+impl Node {
+    /// Returns a sender for this node.
+    pub fn sender(&self) -> Sender {
+        Sender(self.core.clone())
+    }
+}
+
+impl Sender {
+    /// Sends a message like [`Node::send`], but does not copy its large entries.
+    pub fn send(&self, node: u64, group: u64, message: Message) -> Result<(), SendError> {
+        let core = &self.0;
+        if !message.entries.iter().any(Entry::is_large) {
+            return core.send_copy(node, group, &message);
+        }
+        let tag = core.state.lock().unwrap().new_tag();
+        let record = message.write(node, group, Some(tag))?;
+        // Moving the entries does not move their data, whose addresses are in the record.
+        core.state.lock().unwrap().held.insert(tag, message.entries);
+        core.send::<ffi::Record>(record).map(drop).inspect_err(|_| core.release(tag))
+    }
+}
+
+impl Core {
+    pub(crate) fn send_copy(&self, node: u64, group: u64, message: &Message) -> Result<(), SendError> {
+        self.send::<ffi::Record>(message.write(node, group, None)?).map(drop)
+    }
+
+    /// Frees the entries of a held message.
+    pub(crate) fn release(&self, tag: u64) {
+        let entries = self.state.lock().unwrap().held.remove(&tag);
+        drop(entries); // After the lock is released.
+    }
+}
