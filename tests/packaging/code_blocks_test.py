@@ -13,7 +13,8 @@ SOURCES = {
     "docs/c_api.md": ("examples/snapshot_pipe.c",),
     "docs/go.md": ("adapters/go/examples/echo/main.go", "adapters/go/hashicorp/example_test.go"),
     "docs/rust.md": ("adapters/rust/hawser/examples/echo.rs",
-                     "adapters/rust/hawser-openraft/examples/three_servers.rs"),
+                     "adapters/rust/hawser-openraft/examples/three_servers.rs",
+                     "adapters/rust/hawser-openraft/tests/network/programs.rs"),
 }
 # The languages of fenced blocks that have commands or their output.
 NOT_CODE = ("sh", "console", "text")

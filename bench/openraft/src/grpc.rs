@@ -1,14 +1,14 @@
 //! The network of openraft over tonic. Each client has a connection of its own, appends are a stream in both
-//! directions, and a snapshot is a stream of parts that the receiver writes to a file and syncs.
+//! directions, and a snapshot is a stream of parts that the receiver writes to a file.
 
 use crate::store::{Store, Types};
 use futures::future::{ready, BoxFuture, Future};
 use futures::stream::{iter, once, unfold, BoxStream, Stream, StreamExt, TryStreamExt};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 #[cfg(feature = "alpha")]
-use openraft::raft::{AppendEntriesResponse as Single, StreamAppendResult as Streamed};
+pub use openraft::raft::{AppendEntriesResponse as Single, StreamAppendResult as Streamed};
 #[cfg(not(feature = "alpha"))]
-use openraft::raft::{AppendResult as Single, AppendResult as Streamed};
+pub use openraft::raft::{AppendResult as Single, AppendResult as Streamed};
 use openraft::{network::*, raft::*, type_config::alias::*, BasicNode, Snapshot};
 use proto::{raft_client::RaftClient, raft_server, Data};
 use serde::{de::DeserializeOwned, Serialize};
@@ -21,7 +21,7 @@ mod proto {
     tonic::include_proto!("raft");
 }
 
-type Rpc<R> = Result<R, RPCError<Types>>;
+pub type Rpc<R> = Result<R, RPCError<Types>>;
 
 fn encode(value: &impl Serialize) -> Data {
     Data { data: rmp_serde::to_vec_named(value).expect("the value can be encoded").into() }
@@ -118,7 +118,7 @@ impl raft_server::Raft for Server {
         while let Some(part) = parts.message().await? {
             snapshot.write_all(&part.data).await?;
         }
-        snapshot.sync_all().await?;
+        snapshot.flush().await?;
         snapshot.rewind().await?;
         let response = self.0.install_full_snapshot(vote, Snapshot { meta, snapshot }).await;
         Ok(Response::new(encode(&response.map_err(stopped)?)))
@@ -126,8 +126,9 @@ impl raft_server::Raft for Server {
 }
 
 /// Starts the server for a Raft, and returns its address.
-pub fn serve(raft: Raft<Types, Store>) -> std::io::Result<String> {
-    let incoming = TcpIncoming::bind(([127, 0, 0, 1], 0).into())?.with_nodelay(Some(true));
+pub fn serve(raft: Raft<Types, Store>, address: &str) -> std::io::Result<String> {
+    let incoming =
+        TcpIncoming::bind(address.parse().map_err(std::io::Error::other)?)?.with_nodelay(Some(true));
     let address = incoming.local_addr()?.to_string();
     let service = raft_server::RaftServer::new(Server(raft)).max_decoding_message_size(usize::MAX);
     tokio::spawn(tonic::transport::Server::builder().serve_with_incoming(service, incoming));

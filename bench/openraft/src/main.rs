@@ -1,4 +1,5 @@
-//! Compares openraft over Hawser with openraft over tonic. Each run has a new cluster of three processes.
+//! Compares openraft over Hawser with openraft over tonic, as it is usually written and with appends that
+//! are paced like Hawser's. Each run has a new cluster of three processes.
 //!
 //!     openraft-bench [ROUNDS [CONTEST]]
 
@@ -6,6 +7,7 @@
 #![cfg_attr(feature = "alpha", allow(clippy::needless_question_mark))]
 
 mod grpc;
+mod paced;
 mod store;
 
 use openraft::{BasicNode, Config, Raft, SnapshotPolicy};
@@ -26,6 +28,7 @@ const CONTESTS: [(&str, usize, usize, usize); 6] = [
     ("1 MiB, 64 clients", 64, 1 << 20, 256),
     ("snapshot", 0, 0, 0),
 ];
+const NETWORKS: [&str; 3] = ["hawser", "tonic", "paced"];
 const PATIENCE: Option<Duration> = Some(Duration::from_secs(60));
 
 /// Starts a Raft with openraft's default timeouts. Returns it and its address.
@@ -33,9 +36,10 @@ async fn start(network: &str, id: u64) -> Result<(Raft<Types, Store>, String)> {
     let snapshot_policy = SnapshotPolicy::Never;
     let config = Config { snapshot_policy, max_in_snapshot_log_to_keep: 0, ..Default::default() }.into();
     let store = Store::default();
-    if network == "tonic" {
-        let raft = Raft::new(id, config, grpc::Network, store.clone(), store).await?;
-        return Ok((raft.clone(), grpc::serve(raft)?));
+    if network != "hawser" {
+        let network = paced::Network { is_paced: network == "paced" };
+        let raft = Raft::new(id, config, network, store.clone(), store).await?;
+        return Ok((raft.clone(), grpc::serve(raft, "127.0.0.1:0")?));
     }
     let network = hawser_openraft::Network::new(hawser::Options::new(id, "bench"))?;
     let raft = Raft::new(id, config, network.clone(), store.clone(), store).await?;
@@ -126,26 +130,28 @@ fn median(mut values: Vec<f64>) -> f64 {
     values.get(values.len() / 2).copied().unwrap_or(f64::NAN)
 }
 
-/// Runs a contest with both networks in turn, and prints a row of the table.
+/// Runs a contest with each network in turn, and prints a row of the table.
 fn compare(contest: usize, rounds: usize) -> Result<()> {
-    let mut runs = Vec::new();
+    // The rate and the time of each network in each round, or None if the leader was lost.
+    let mut runs: Vec<[Option<[f64; 2]>; NETWORKS.len()]> = Vec::new();
     for round in 0..rounds {
-        let mut pair = [vec![], vec![]];
-        for which in [round % 2, 1 - round % 2] {
-            let (mut leader, line) = spawn(&["lead", ["hawser", "tonic"][which], &contest.to_string()])?;
+        let mut run = [None; NETWORKS.len()];
+        for which in (0..NETWORKS.len()).map(|turn| (round + turn) % NETWORKS.len()) {
+            let (mut leader, line) = spawn(&["lead", NETWORKS[which], &contest.to_string()])?;
             leader.wait()?;
-            pair[which] = line.split(' ').flat_map(str::parse::<f64>).collect();
+            run[which] = Vec::from_iter(line.split(' ').flat_map(str::parse)).try_into().ok();
         }
-        runs.push(pair);
+        runs.push(run);
     }
-    print!("| {} |", CONTESTS[contest].0);
-    for figure in 0..2 {
-        let of = |which: usize| median(runs.iter().flat_map(|run| run[which].get(figure).copied()).collect());
-        let ratios = runs.iter().flat_map(|[ours, other]| Some(ours.get(figure)? / other.get(figure)?));
-        print!(" {:.0} | {:.0} | {:.2} |", of(0), of(1), median(ratios.collect()));
-    }
-    let lost = |which: usize| runs.iter().filter(|run| run[which].is_empty()).count();
-    println!(" {} | {} |", lost(0), lost(1));
+    let of = |which: usize, figure: usize| {
+        median(runs.iter().filter_map(|run| Some(run[which]?[figure])).collect())
+    };
+    let ratio_to_tonic =
+        |which: usize| median(runs.iter().filter_map(|run| Some(run[which]?[0] / run[1]?[0])).collect());
+    let lost = |which: usize| runs.iter().filter(|run| run[which].is_none()).count();
+    print!("| {} | {:.0} | {:.0} |", CONTESTS[contest].0, of(0, 0), of(1, 0));
+    print!(" {:.2} | {:.2} |", ratio_to_tonic(0), ratio_to_tonic(2));
+    println!(" {:.0} | {:.0} | {}, {}, {} |", of(0, 1), of(1, 1), lost(0), lost(1), lost(2));
     Ok(())
 }
 
@@ -162,8 +168,9 @@ async fn main() -> Result<()> {
         }
         ref rest => {
             let rounds = rest.first().map_or(Ok(7), |rounds| rounds.parse())?;
-            println!("| contest | per s: Hawser | tonic | ratio | µs: Hawser | tonic | ratio | leader lost: Hawser | tonic |");
-            println!("|---|--:|--:|--:|--:|--:|--:|--:|--:|");
+            print!("| workload | per s: Hawser | tonic | Hawser / tonic | paced tonic / tonic |");
+            println!(" µs: Hawser | tonic | leaders lost: Hawser, tonic, paced |");
+            println!("|---|--:|--:|--:|--:|--:|--:|--:|");
             let chosen = |contest: &usize| CONTESTS[*contest].0.contains(rest.get(1).unwrap_or(&""));
             (0..CONTESTS.len()).filter(chosen).try_for_each(|contest| compare(contest, rounds))
         }

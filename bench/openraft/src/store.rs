@@ -136,6 +136,7 @@ impl RaftStateMachine<Types> for Store {
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMetaOf<Types>, file: File) -> Result<()> {
+        file.sync_all().await?;
         let file = file.into_std().await;
         assert_eq!(file.metadata()?.len(), (SNAPSHOT_MIB << 20) as u64);
         let mut state = self.0.lock().unwrap();

@@ -1,9 +1,12 @@
 //! Sends the requests of one Raft to another one.
 
-use crate::encoding::{self, encode, take_part};
+use crate::encoding::{self, encode, take_part, PART_BYTES};
+use crate::endpoint::{Endpoint, HELLO};
+use crate::inbox::Inboxes;
+use crate::pipeline::Pipeline;
 use crate::SnapshotData;
-use futures::future::{ready, BoxFuture, Future};
-use futures::stream::{iter, BoxStream, Stream, StreamExt, TryStreamExt};
+use futures::future::{poll_fn, ready, BoxFuture, Future};
+use futures::stream::{empty, iter, once, BoxStream, Stream, StreamExt, TryStreamExt};
 use hawser::{CallError, Lane, Status};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 #[cfg(feature = "alpha")]
@@ -14,42 +17,116 @@ use openraft::{network::*, raft::*, type_config::alias::*};
 use serde::de::DeserializeOwned;
 use std::{io, marker::PhantomData, time::Duration};
 
-const PARTS_IN_FLIGHT: usize = 16;
+/// The most bytes of entries that wait for a response.
+pub(crate) const PARTS_BYTES_MAX: usize = 16 * PART_BYTES;
 /// The time for the response to entries or a snapshot. Hawser notices much earlier if a node is silent.
-const PATIENCE: Duration = Duration::from_secs(600);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(600);
+/// The time after which a snapshot that does not move fails.
+const SNAPSHOT_STALL: Duration = Duration::from_secs(60);
 
 /// Sends requests to one node.
 pub struct Client<C, D> {
     pub(crate) node: hawser::Node,
+    pub(crate) inboxes: Inboxes,
     pub(crate) target: u64,
-    pub(crate) appends: &'static str, // The endpoint for them.
+    pub(crate) group: u64,
+    /// `Append`, or `Heartbeat` in the clients that openraft uses only for heartbeats.
+    pub(crate) appends: Endpoint,
     pub(crate) types: PhantomData<fn(C, D)>,
 }
 
+pub(crate) type Rpc<C, R> = Result<R, RPCError<C>>;
 type Append<C> = AppendEntriesRequest<C>;
-type Rpc<C, R> = Result<R, RPCError<C>>;
+type Results<'s, C> = BoxStream<'s, Rpc<C, StreamAppendResult<C>>>;
 type Later<C, R> = BoxFuture<'static, Rpc<C, R>>;
 type Encoded = io::Result<Vec<u8>>;
 
-fn decode<C: RaftTypeConfig, R: DeserializeOwned>(response: Result<Vec<u8>, CallError>) -> Rpc<C, R> {
-    match response {
-        Ok(data) => Ok(encoding::decode(&data).map_err(|error| NetworkError::new(&error))?),
-        Err(error) if error.status == Status::Unavailable => Err(NetworkError::new(&error).into()),
-        Err(error) => Err(Unreachable::new(&error).into()), // openraft waits before it tries again.
+fn rpc_error<C: RaftTypeConfig>(error: CallError) -> RPCError<C> {
+    match error.status {
+        Status::Unavailable => NetworkError::new(&error).into(),
+        _ => Unreachable::new(&error).into(), // openraft waits before it tries again.
     }
 }
 
+fn decode<C: RaftTypeConfig, R: DeserializeOwned>(response: Result<Vec<u8>, CallError>) -> Rpc<C, R> {
+    Ok(encoding::decode(&response.map_err(rpc_error)?).map_err(|error| NetworkError::new(&error))?)
+}
+
 impl<C: RaftTypeConfig, D> Client<C, D> {
-    /// Sends a request at once. `option` limits all requests except appends to a node that is connected.
-    fn call<R: DeserializeOwned>(&self, endpoint: &str, data: Encoded, option: &RPCOption) -> Later<C, R> {
+    /// Returns the time for an append. The limit of openraft is that of a heartbeat, which is too short for
+    /// a follower that writes to its disk.
+    fn limit_of_append(&self, option: &RPCOption) -> Duration {
+        if self.node.is_connected(self.target) {
+            PATIENCE
+        } else {
+            option.soft_ttl()
+        }
+    }
+
+    /// Sends a request at once.
+    fn call<R: DeserializeOwned>(
+        &self,
+        endpoint: Endpoint,
+        data: Encoded,
+        option: &RPCOption,
+    ) -> Later<C, R> {
         let (lane, limit) = match endpoint {
-            "append" if self.node.is_connected(self.target) => (Lane::Normal, PATIENCE),
-            "append" => (Lane::Normal, option.soft_ttl()),
+            Endpoint::Append => (Lane::Normal, self.limit_of_append(option)),
             _ => (Lane::Urgent, option.soft_ttl()),
         };
-        let call = data.map(|data| self.node.call(self.target, endpoint, &data, lane, limit));
+        let call = data.map(|mut data| {
+            let name = endpoint.address(self.group, &mut data);
+            self.node.call(self.target, name, &data, lane, limit)
+        });
         // A value that cannot be encoded fails again, so openraft should wait before it tries again.
         Box::pin(async { decode(call.map_err(|error| Unreachable::new(&error))?.await) })
+    }
+
+    /// Sends each part of each append as a call.
+    fn send_as_calls(&self, input: BoxStream<'static, Append<C>>, option: RPCOption) -> Results<'_, C> {
+        let parts = input.map(Some).flat_map(|mut rest| {
+            iter(std::iter::from_fn(move || {
+                let part = take_part(rest.as_mut()?);
+                rest.take_if(|rest| rest.entries.is_empty() || part.is_err());
+                Some(part)
+            }))
+        });
+        let calls = parts.map(move |part| self.call(self.appends, part, &option));
+        calls.buffered(PARTS_BYTES_MAX / PART_BYTES).boxed()
+    }
+
+    /// Waits for the connection, and returns true if the node accepts appends as messages.
+    async fn ask_for_messages(&self, option: &RPCOption) -> Rpc<C, bool> {
+        match self.node.call(self.target, HELLO, &[], Lane::Urgent, self.limit_of_append(option)).await {
+            Ok(_) => Ok(true),
+            Err(error) if error.status == Status::UnknownEndpoint => Ok(false),
+            Err(error) => Err(rpc_error(error)),
+        }
+    }
+
+    /// Sends appends as messages if the node accepts that, and as calls otherwise.
+    async fn replicate(
+        &self,
+        mut input: BoxStream<'static, Append<C>>,
+        option: RPCOption,
+    ) -> Rpc<C, Results<'_, C>> {
+        // openraft backs off inside its stream. After an error before the first append, it would not wait.
+        let Some(first) = input.next().await else {
+            return Ok(empty().boxed());
+        };
+        let input = once(ready(first)).chain(input);
+        let inbox = self.inboxes.open(self.target);
+        let takes_messages = match inbox.takes_messages() {
+            Some(known) => known,
+            None => self.ask_for_messages(&option).await.inspect(|takes| inbox.set_takes_messages(*takes))?,
+        };
+        if takes_messages {
+            let pipeline = Pipeline::new(self.node.sender(), (self.target, self.group), inbox, input.boxed());
+            return Ok(pipeline.results().boxed());
+        }
+        // The node may come back with a version that accepts messages, which the next stream finds out.
+        let lost = poll_fn(move |context| inbox.poll(context));
+        Ok(self.send_as_calls(input.take_until(lost).boxed(), option))
     }
 }
 
@@ -69,23 +146,19 @@ impl<C: RaftTypeConfig, D: SnapshotData> RaftNetworkV2<C> for Client<C, D> {
         input: S,
         option: RPCOption,
     ) -> BoxFuture<'s, Rpc<C, BoxStream<'s, Rpc<C, Streamed<C>>>>> {
-        let parts = input.map(Some).flat_map(|mut rest| {
-            iter(std::iter::from_fn(move || {
-                let part = take_part(rest.as_mut()?);
-                rest.take_if(|rest| rest.entries.is_empty() || part.is_err());
-                Some(part)
-            }))
-        });
-        let results = parts.map(move |part| self.call(self.appends, part, &option)).buffered(PARTS_IN_FLIGHT);
+        let results = match self.appends {
+            Endpoint::Heartbeat => self.send_as_calls(input.boxed(), option),
+            _ => once(self.replicate(input.boxed(), option)).try_flatten().boxed(),
+        };
         Box::pin(ready(Ok(results.map_ok(|result: StreamAppendResult<C>| Ok(result?)).boxed())))
     }
 
     async fn vote(&mut self, rpc: VoteRequest<C>, option: RPCOption) -> Rpc<C, VoteResponse<C>> {
-        self.call("vote", encode(&rpc), &option).await
+        self.call(Endpoint::Vote, encode(&rpc), &option).await
     }
 
     async fn pre_vote(&mut self, rpc: VoteRequest<C>, option: RPCOption) -> Rpc<C, VoteResponse<C>> {
-        self.call("prevote", encode(&rpc), &option).await
+        self.call(Endpoint::PreVote, encode(&rpc), &option).await
     }
 
     async fn transfer_leader(
@@ -93,7 +166,7 @@ impl<C: RaftTypeConfig, D: SnapshotData> RaftNetworkV2<C> for Client<C, D> {
         rpc: TransferLeaderRequest<C>,
         option: RPCOption,
     ) -> Rpc<C, TransferLeaderResponse<C>> {
-        self.call("transfer", encode(&rpc), &option).await
+        self.call(Endpoint::Transfer, encode(&rpc), &option).await
     }
 
     async fn full_snapshot(
@@ -103,8 +176,9 @@ impl<C: RaftTypeConfig, D: SnapshotData> RaftNetworkV2<C> for Client<C, D> {
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<C>, StreamingError<C>> {
-        let meta = encode(&(vote, &snapshot.meta)).map_err(|error| Unreachable::new(&error))?;
-        let call = self.node.call_with_data(self.target, "install", &meta, &mut snapshot.snapshot, PATIENCE);
+        let mut meta = encode(&(vote, &snapshot.meta)).map_err(|error| Unreachable::new(&error))?;
+        let (name, data) = (Endpoint::Install.address(self.group, &mut meta), &mut snapshot.snapshot);
+        let call = self.node.call_with_content(self.target, name, &meta, data, SNAPSHOT_STALL, PATIENCE);
         tokio::select! {
             response = call => Ok(decode(response)?),
             closed = cancel => Err(closed.into()),

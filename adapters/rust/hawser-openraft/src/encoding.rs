@@ -12,7 +12,7 @@ use std::io::{self, Write};
 use std::panic::{catch_unwind, AssertUnwindSafe};
 
 /// Larger appends are split, so that the follower stores one part while the next one is sent.
-const PART_BYTES: usize = 1 << 20;
+pub(crate) const PART_BYTES: usize = 1 << 20;
 /// The largest value of the option `message_bytes_max`.
 const MESSAGE_BYTES_MAX: usize = 500 << 20;
 
@@ -56,8 +56,17 @@ fn write(bytes: &mut Vec<u8>, value: &impl Serialize) -> io::Result<()> {
 
 /// Takes a value from the beginning of `bytes`.
 fn read<T: DeserializeOwned>(bytes: &mut &[u8]) -> io::Result<T> {
-    // A panic in a `Deserialize` of the application must not end the task that handles all appends.
-    match catch_unwind(AssertUnwindSafe(|| rmp_serde::from_read(bytes))) {
+    guarded(|| rmp_serde::from_read(bytes))
+}
+
+/// Decodes the value at the beginning of `bytes`. Unlike `read`, it does not copy strings into a buffer first.
+pub(crate) fn decode_first<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
+    guarded(|| rmp_serde::from_slice(bytes))
+}
+
+/// Runs `decode`. A panic in a `Deserialize` of the application must not stop the node.
+fn guarded<T>(decode: impl FnOnce() -> Result<T, rmp_serde::decode::Error>) -> io::Result<T> {
+    match catch_unwind(AssertUnwindSafe(decode)) {
         Ok(Ok(value)) => Ok(value),
         Ok(Err(error)) => Err(io::Error::other(format!("a value cannot be decoded: {error}"))),
         Err(_) => Err(io::Error::other("a value cannot be decoded: its Deserialize has panicked")),
@@ -80,7 +89,7 @@ pub(crate) fn decode<T: DeserializeOwned>(mut bytes: &[u8]) -> io::Result<T> {
 }
 
 /// Encodes the vote, the previous entry and the committed entry, with which each part of an append begins.
-fn encode_header<C: RaftTypeConfig>(append: &AppendEntriesRequest<C>) -> io::Result<Vec<u8>> {
+pub(crate) fn encode_header<C: RaftTypeConfig>(append: &AppendEntriesRequest<C>) -> io::Result<Vec<u8>> {
     encode(&(&append.vote, &append.prev_log_id, &append.leader_commit))
 }
 

@@ -8,12 +8,20 @@
 
 mod client;
 mod encoding;
+mod endpoint;
+mod follower;
+mod inbox;
+mod message;
+mod network;
+mod pace;
+mod pipeline;
+mod router;
 mod server;
+mod snapshot_data;
 
 pub use client::Client;
-use openraft::{storage::RaftStateMachine, Raft, RaftNetworkFactory, RaftTypeConfig};
-use std::sync::{Arc, OnceLock};
-use std::{fs::File, io, marker::PhantomData};
+pub use network::Network;
+pub use snapshot_data::SnapshotData;
 
 /// A node of openraft, which can have an address.
 pub trait Address {
@@ -30,71 +38,11 @@ impl Address for openraft::BasicNode {
     }
 }
 
-/// The data of a snapshot, which is sent from its current position to its end.
-pub trait SnapshotData: tokio::io::AsyncRead + Unpin + Send + Sized + 'static {
-    /// Takes a complete snapshot that was received. The file has no name. This function can block.
-    fn from_file(file: File) -> io::Result<Self>;
-}
+/// Refuses calls, and writes the log to stderr.
+struct DefaultHandler;
+impl hawser::Handler for DefaultHandler {}
 
-impl SnapshotData for tokio::fs::File {
-    fn from_file(file: File) -> io::Result<Self> {
-        Ok(file.into())
-    }
-}
-
-impl SnapshotData for io::Cursor<Vec<u8>> {
-    fn from_file(mut file: File) -> io::Result<Self> {
-        let mut data = Vec::new();
-        io::Read::read_to_end(&mut file, &mut data).map(|_| io::Cursor::new(data))
-    }
-}
-
-/// The network of one node, whose snapshots have the type `D`. Clones are the same node.
-pub struct Network<D>(hawser::Node, Arc<OnceLock<server::Serve>>, PhantomData<fn(D)>);
-
-impl<D> Clone for Network<D> {
-    fn clone(&self) -> Self {
-        Network(self.0.clone(), self.1.clone(), PhantomData)
-    }
-}
-
-impl<D: SnapshotData> Network<D> {
-    /// Creates a node, which starts to listen. Requests fail until [`Network::serve`] is called.
-    pub fn new(options: hawser::Options) -> Result<Self, hawser::Error> {
-        let (serve, options) = (Arc::new(OnceLock::new()), options.set("endpoints", server::ENDPOINTS));
-        Ok(Network(hawser::Node::new(&options, server::Server(serve.clone()))?, serve, PhantomData))
-    }
-
-    /// Passes the requests of other nodes to `raft`. Only the first call has an effect.
-    pub fn serve<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData = D>>(&self, raft: Raft<C, M>) {
-        self.1.get_or_init(|| server::serve(raft));
-    }
-
-    /// Returns the node, for example to shut it down.
-    pub fn node(&self) -> &hawser::Node {
-        &self.0
-    }
-}
-
-impl<C: RaftTypeConfig<NodeId = u64, Node: Address>, D: SnapshotData> RaftNetworkFactory<C> for Network<D> {
-    type Network = Client<C, D>;
-
-    async fn new_client(&mut self, target: u64, node: &C::Node) -> Client<C, D> {
-        // With a wrong address, calls fail.
-        if let Some(Err(error)) = node.address().map(|address| self.0.set_peer(target, address)) {
-            warn(&format!("node {target}: {error}"));
-        }
-        Client { node: self.0.clone(), target, appends: "append", types: PhantomData }
-    }
-
-    async fn new_heartbeat_client(&mut self, target: u64, node: &C::Node) -> Client<C, D> {
-        Client { appends: "heartbeat", ..self.new_client(target, node).await }
-    }
-}
-
-/// Writes a warning to the log of the nodes. Never blocks.
+/// Writes a warning to stderr. Never blocks.
 fn warn(text: &str) {
-    struct DefaultHandler;
-    impl hawser::Handler for DefaultHandler {}
     hawser::Handler::log(&DefaultHandler, 1, text);
 }

@@ -1,104 +1,120 @@
-//! Passes the requests of other nodes to Raft.
+//! Passes the requests of other nodes to one Raft.
 
 use crate::encoding::{decode, decode_part, encode, is_positional};
+use crate::endpoint::Endpoint;
+use crate::follower::{append, Follower, Reply};
+use crate::message::{index_of, read_append, term_of, Origin, Outcome};
 use crate::{warn, SnapshotData};
-use futures::{channel::mpsc::unbounded, channel::mpsc::UnboundedReceiver, StreamExt};
-use hawser::{Handler, Request, Status};
-use openraft::{raft::*, storage::RaftStateMachine as Machine, Snapshot};
-use std::{collections::VecDeque, error::Error, io, sync::Arc, sync::OnceLock};
+use futures::future::{ready, FutureExt};
+use hawser::{Entries, Message, Request, Status};
+use openraft::raft::AppendEntriesRequest as Append;
+use openraft::type_config::alias::{SnapshotMetaOf, VoteOf};
+use openraft::{storage::RaftStateMachine, Raft, RaftTypeConfig, Snapshot};
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::{error::Error, io, sync::Arc};
 
-pub(crate) const ENDPOINTS: &str = "append,heartbeat,vote,prevote,transfer,install,hawser.data";
-
-pub(crate) type Serve = Box<dyn Fn(Request) + Send + Sync>;
 type Response = Result<Vec<u8>, Box<dyn Error + Send + Sync>>;
 
-/// Handles requests as soon as there is a Raft. Until then, they fail because they are dropped.
-pub(crate) struct Server(pub(crate) Arc<OnceLock<Serve>>);
-
-impl Handler for Server {
-    fn call(&self, request: Request) {
-        self.0.get().map(|serve| serve(request)).unwrap_or_default()
-    }
+/// A [`Server`] without its types, which can differ between the groups of a node.
+pub(crate) trait Serve: Send + Sync {
+    fn call(self: Arc<Self>, endpoint: Endpoint, request: Request);
+    fn message(&self, origin: Origin, message: &Message, entries: Entries);
 }
 
-pub(crate) fn serve<C: RaftTypeConfig>(raft: Raft<C, impl Machine<C, SnapshotData: SnapshotData>>) -> Serve {
-    let [appends, heartbeats] = [(); 2].map(|()| {
-        let (requests, waiting) = unbounded();
-        tokio::spawn(append(raft.clone(), waiting));
-        requests
-    });
-    Box::new(move |mut request| match request.endpoint.as_str() {
-        "append" => drop(appends.unbounded_send(request)),
-        "heartbeat" => drop(heartbeats.unbounded_send(request)),
-        _ => {
-            let raft = raft.clone();
-            tokio::spawn(async move { respond(handle(raft, &mut request).await, request) });
+pub(crate) struct Server<C: RaftTypeConfig, M: RaftStateMachine<C>> {
+    raft: Raft<C, M>,
+    group: u64,
+    sender: hawser::Sender,
+    snapshot_directory: PathBuf,
+    follower: Follower<C>,
+    /// The last node that has sent entries in a call.
+    calling_leader: AtomicU64,
+}
+
+impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serve for Server<C, M> {
+    fn call(self: Arc<Self>, endpoint: Endpoint, mut request: Request) {
+        if endpoint == Endpoint::Append {
+            let data = std::mem::take(&mut request.data);
+            let decoded = decode_part(&data).inspect(|append| self.check_names(request.from, &data, append));
+            return self.start_append(decoded, data.len(), Reply::Call(request));
         }
-    })
-}
-
-fn respond(response: Response, request: Request) {
-    match response {
-        Ok(response) => request.respond(&response),
-        Err(error) => request.fail(Status::ServerError, &error.to_string()),
-    }
-}
-
-/// Decodes an append. Warns if a new leader sends entries without the names of their fields, because a
-/// follower cannot find out which fields that leader has skipped.
-fn read<C: RaftTypeConfig>(request: &Request, leader: &mut u64) -> io::Result<AppendEntriesRequest<C>> {
-    let append = decode_part(&request.data)?;
-    if append.entries.is_empty() || *leader == request.from {
-        return Ok(append);
-    }
-    *leader = request.from;
-    if is_positional(&request.data, &append) {
-        warn(&format!(
-            "node {leader} sends entries without the names of their fields, so a field that serde skips \
-             shifts the others; upgrade that node, or transfer the leadership"
-        ));
-    }
-    Ok(append)
-}
-
-/// Passes appends to Raft in order. If Raft refuses one, it ends its stream, and those in the stream fail.
-async fn append<C: RaftTypeConfig>(raft: Raft<C, impl Machine<C>>, mut waiting: UnboundedReceiver<Request>) {
-    let mut leader = 0; // The last node that has sent entries.
-    loop {
-        let ((appends, input), mut open) = (unbounded(), VecDeque::new());
-        let response = |result: StreamAppendResult<C>| Ok(encode(&result)?);
-        let results = raft.stream_append(input).map(|result| response(result?.map_err(Into::into)));
-        let mut results = std::pin::pin!(results);
-        loop {
-            tokio::select! {
-                biased;
-                response = results.next() => match response.zip(open.pop_front()) {
-                    Some((response, request)) => respond(response, request),
-                    None => break,
-                },
-                request = waiting.next() => match request.map(|request| (read(&request, &mut leader), request)) {
-                    Some((Ok(rpc), request)) => open.extend(appends.unbounded_send(rpc).and(Ok(request))),
-                    Some((Err(error), request)) => respond(Err(error.into()), request),
-                    None => return,
-                },
+        tokio::spawn(async move {
+            match self.handle(endpoint, &mut request).await {
+                Ok(response) => request.respond(&response),
+                Err(error) => request.fail(Status::ServerError, &error.to_string()),
             }
-        }
+        });
+    }
+
+    fn message(&self, origin: Origin, message: &Message, entries: Entries) {
+        let bytes = entries.clone().map(|entry| entry.data.len()).sum();
+        self.start_append(read_append(message, entries), bytes, Reply::Message(origin));
     }
 }
 
-async fn handle<C: RaftTypeConfig>(
-    raft: Raft<C, impl Machine<C, SnapshotData: SnapshotData>>,
-    request: &mut Request,
-) -> Response {
-    match (request.endpoint.as_str(), request.file.take(), &request.data) {
-        ("vote", _, data) => Ok(encode(&raft.vote(decode(data)?).await?)?),
-        ("prevote", _, data) => Ok(encode(&raft.pre_vote(decode(data)?).await?)?),
-        ("transfer", _, data) => Ok(encode(&raft.handle_transfer_leader(decode(data)?).await?)?),
-        ("install", Some(file), data) => {
-            let (vote, meta) = decode(data)?;
-            let snapshot = tokio::task::spawn_blocking(|| SnapshotData::from_file(file)).await??;
-            Ok(encode(&raft.install_full_snapshot(vote, Snapshot { meta, snapshot }).await?)?)
+impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Server<C, M> {
+    pub(crate) fn new(
+        raft: Raft<C, M>,
+        group: u64,
+        sender: hawser::Sender,
+        snapshot_directory: PathBuf,
+    ) -> Self {
+        let follower = Follower::new(sender.clone());
+        Server { raft, group, sender, snapshot_directory, follower, calling_leader: AtomicU64::new(0) }
+    }
+
+    fn start_append(&self, decoded: io::Result<Append<C>>, bytes: usize, reply: Reply) {
+        let appended = match decoded {
+            Ok(decoded) => append(self.raft.clone(), decoded).boxed(),
+            Err(error) => ready(Err(error.to_string())).boxed(),
+        };
+        self.follower.start(appended, bytes, reply);
+    }
+
+    /// Warns if a new leader sends entries without the names of their fields, because a follower cannot find
+    /// out which fields that leader has skipped.
+    fn check_names(&self, leader: u64, part: &[u8], append: &Append<C>) {
+        if append.entries.is_empty() || self.calling_leader.swap(leader, Ordering::Relaxed) == leader {
+            return;
         }
-        _ => Err("the snapshot is missing".into()),
+        if is_positional(part, append) {
+            warn(&format!(
+                "node {leader} sends entries without the names of their fields, so a field that serde skips \
+                 shifts the others; upgrade that node, or transfer the leadership"
+            ));
+        }
+    }
+
+    async fn handle(&self, endpoint: Endpoint, request: &mut Request) -> Response {
+        let (raft, data) = (&self.raft, &request.data);
+        Ok(match endpoint {
+            Endpoint::Append | Endpoint::Heartbeat => {
+                encode(&append(raft.clone(), decode_part(data)?).await?)?
+            }
+            Endpoint::Vote => encode(&raft.vote(decode(data)?).await?)?,
+            Endpoint::PreVote => encode(&raft.pre_vote(decode(data)?).await?)?,
+            Endpoint::Transfer => encode(&raft.handle_transfer_leader(decode(data)?).await?)?,
+            Endpoint::Install => self.install(request).await?,
+        })
+    }
+
+    /// Receives a snapshot, and returns Raft's response after the installation.
+    async fn install(&self, request: &mut Request) -> Response {
+        let (vote, meta): (VoteOf<C>, SnapshotMetaOf<C>) = decode(&request.data)?;
+        let snapshot = match request.file.take() {
+            Some(file) => tokio::task::spawn_blocking(|| SnapshotData::from_file(file)).await??,
+            None => M::SnapshotData::from_stream(request.take_content()?, &self.snapshot_directory).await?,
+        };
+        let stored = Outcome::Stored(index_of::<C>(&meta.last_log_id));
+        let response = self.raft.install_full_snapshot(vote.clone(), Snapshot { meta, snapshot }).await?;
+        if response.vote == vote {
+            // No stream reads this response. Without it, the leader's status would show this node as
+            // behind until the next append.
+            let origin =
+                Origin { node: request.from, group: self.group, stream: 0, term: term_of::<C>(&vote) };
+            let _ = origin.respond(&self.sender, &stored);
+        }
+        Ok(encode(&response)?)
     }
 }

@@ -10,34 +10,47 @@ use std::io::Cursor;
 use std::sync::Arc;
 use std::time::Duration;
 
-const PATIENCE: Option<Duration> = Some(Duration::from_secs(30));
+pub const PATIENCE: Option<Duration> = Some(Duration::from_secs(30));
 
-struct Server {
-    id: u64,
-    raft: Raft<TypeConfig, Arc<MemStateMachine>>,
+pub type MemRaft = Raft<TypeConfig, Arc<MemStateMachine>>;
+type Network = hawser_openraft::Network<Cursor<Vec<u8>>>;
+
+pub struct Server {
+    pub id: u64,
+    pub raft: MemRaft,
     state_machine: Arc<MemStateMachine>,
-    network: hawser_openraft::Network<Cursor<Vec<u8>>>,
+    pub network: Network,
 }
 
-async fn server(id: u64) -> Server {
-    let options = Options::new(id, "test").set("message_bytes_max", "2097152");
-    let network = hawser_openraft::Network::new(options).unwrap();
-    let config = Config {
+pub fn config() -> Config {
+    Config {
         heartbeat_interval: 200,
         election_timeout_min: 3000,
         election_timeout_max: 4000,
         max_in_snapshot_log_to_keep: 0,
         purge_batch_size: 1,
         ..Default::default()
-    };
+    }
+}
+
+pub async fn start(id: u64, network: Network, config: Config) -> Server {
     let (log, state_machine) = new_mem_store();
     let raft = Raft::new(id, Arc::new(config), network.clone(), log, state_machine.clone()).await.unwrap();
     network.serve(raft.clone());
     Server { id, raft, state_machine, network }
 }
 
+pub async fn server_with(id: u64, config: Config) -> Server {
+    let options = Options::new(id, "test").set("message_bytes_max", "2097152");
+    start(id, Network::new(options).unwrap(), config).await
+}
+
+pub async fn server(id: u64) -> Server {
+    server_with(id, config()).await
+}
+
 /// Introduces the servers to each other, because the nodes of the store have no addresses.
-fn connect(servers: &[Server]) {
+pub fn connect(servers: &[Server]) {
     for a in servers {
         for b in servers.iter().filter(|b| b.id != a.id) {
             a.network.node().set_peer(b.id, &b.network.node().address()).unwrap();
@@ -45,7 +58,7 @@ fn connect(servers: &[Server]) {
     }
 }
 
-async fn write(leader: &Server, count: u64) -> u64 {
+pub async fn write(leader: &Server, count: u64) -> u64 {
     let mut last = 0;
     for serial in 0..count {
         let request = ClientRequest::make_request("client", serial);
@@ -73,7 +86,15 @@ async fn cluster() -> Vec<Server> {
     servers
 }
 
-async fn expect_applied(server: &Server, last: u64) {
+/// Makes a snapshot, and waits until the entries up to `last` are deleted.
+pub async fn purge_log(server: &Server, last: u64) {
+    server.raft.trigger().snapshot().await.unwrap();
+    let purged =
+        |metrics: &openraft::RaftMetrics<TypeConfig>| metrics.purged.is_some_and(|log| log.index >= last);
+    server.raft.wait(PATIENCE).metrics(purged, "the log was purged").await.unwrap();
+}
+
+pub async fn expect_applied(server: &Server, last: u64) {
     server.raft.wait(PATIENCE).applied_index_at_least(Some(last), "all entries").await.unwrap();
     assert!(server.state_machine.get_state_machine().await.client_status.contains_key("client"));
 }
@@ -96,10 +117,7 @@ async fn servers_replicate_and_change_their_leader() {
 async fn new_server_gets_snapshot() {
     let servers = leader_and_two_servers().await;
     let last = write(&servers[0], 100).await;
-    servers[0].raft.trigger().snapshot().await.unwrap();
-    let purged =
-        |metrics: &openraft::RaftMetrics<TypeConfig>| metrics.purged.is_some_and(|log| log.index >= last);
-    servers[0].raft.wait(PATIENCE).metrics(purged, "the log was purged").await.unwrap();
+    purge_log(&servers[0], last).await;
     servers[0].raft.add_learner(2, (), false).await.unwrap();
     expect_applied(&servers[1], last).await;
 }

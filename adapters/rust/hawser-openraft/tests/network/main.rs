@@ -1,4 +1,6 @@
 //! The tests are one program, because each program with a Raft is slow to compile.
 
+mod appends;
 mod cluster;
 mod encoding;
+mod programs;

@@ -1,0 +1,182 @@
+//! Passes appends to Raft in the order of their arrival, and responds in the same order.
+//!
+//! The event loop of the node gives each append to Raft itself, so a task is only woken for the result.
+//! Each append is a request of its own, so one that Raft refuses does not affect those of another leader.
+
+use crate::encoding::encode;
+use crate::message::{index_of, Origin, Outcome};
+use futures::future::{maybe_done, poll_fn, BoxFuture, FutureExt, MaybeDone};
+use futures::task::AtomicWaker;
+use hawser::{Request, SendError, Status};
+use openraft::raft::{AppendEntriesRequest as Append, StreamAppendError, StreamAppendResult};
+use openraft::{storage::RaftStateMachine, Raft, RaftTypeConfig};
+use std::collections::VecDeque;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex};
+use std::task::{ready, Context, Poll, Wake, Waker};
+use std::time::Duration;
+
+/// Further appends fail while this many, or this many bytes, wait for Raft. One stream has far fewer, but
+/// a leader whose connection is lost again and again begins new ones.
+const WAITING_MAX: usize = 4096;
+const WAITING_BYTES_MAX: usize = 256 << 20;
+
+/// What Raft has responded to an append, or why it has not.
+pub(crate) type Appended<C> = Result<StreamAppendResult<C>, String>;
+
+/// Passes one append to Raft.
+pub(crate) async fn append<C: RaftTypeConfig>(
+    raft: Raft<C, impl RaftStateMachine<C>>,
+    append: Append<C>,
+) -> Appended<C> {
+    #[cfg(feature = "alpha")]
+    let (previous, last) = {
+        let last = append.entries.last().map(openraft::entry::RaftEntry::log_id);
+        (append.prev_log_id.clone(), last.or_else(|| append.prev_log_id.clone()))
+    };
+    let response = raft.append_entries(append).await.map_err(|error| error.to_string())?;
+    #[cfg(feature = "alpha")]
+    let response = response.into_stream_result(previous, last);
+    Ok(response.map_err(Into::into))
+}
+
+/// Where the result of an append goes.
+pub(crate) enum Reply {
+    Call(Request),
+    Message(Origin),
+}
+
+impl Reply {
+    async fn send<C: RaftTypeConfig>(self, sender: &hawser::Sender, appended: Appended<C>) {
+        let encoded = |result| encode(&result).map_err(|error| error.to_string());
+        match self {
+            Reply::Call(request) => match appended.and_then(encoded) {
+                Ok(response) => request.respond(&response),
+                Err(text) => request.fail(Status::ServerError, &text),
+            },
+            Reply::Message(origin) => {
+                let outcome = match appended {
+                    Ok(Ok(last)) => Outcome::Stored(index_of::<C>(&last)),
+                    other => other.and_then(encoded).map_or_else(Outcome::Failed, Outcome::Refused),
+                };
+                // The leader learns of the other errors, because they mean that the connection is lost.
+                while origin.respond(sender, &outcome) == Err(SendError::QueueFull) {
+                    tokio::time::sleep(Duration::from_millis(10)).await;
+                }
+            }
+        }
+    }
+
+    /// Responds ahead of the appends that wait.
+    fn fail(self, sender: &hawser::Sender, text: &str) {
+        match self {
+            Reply::Call(request) => request.fail(Status::ServerError, text),
+            Reply::Message(origin) => drop(origin.respond(sender, &Outcome::Failed(text.into()))),
+        }
+    }
+}
+
+struct Waiting<C: RaftTypeConfig> {
+    appended: MaybeDone<BoxFuture<'static, Appended<C>>>,
+    reply: Reply,
+    bytes: usize,
+}
+
+struct Queue<C: RaftTypeConfig> {
+    waiting: VecDeque<Waiting<C>>,
+    bytes: usize,
+    closed: bool,
+}
+
+/// Wakes the task that responds.
+#[derive(Default)]
+struct Signal(AtomicWaker);
+
+impl Wake for Signal {
+    fn wake(self: Arc<Self>) {
+        self.0.wake();
+    }
+    fn wake_by_ref(self: &Arc<Self>) {
+        self.0.wake();
+    }
+}
+
+/// The appends that one Raft receives. Its task ends after the last response when this is dropped.
+pub(crate) struct Follower<C: RaftTypeConfig> {
+    queue: Arc<Mutex<Queue<C>>>,
+    task: Waker,
+    sender: hawser::Sender,
+}
+
+impl<C: RaftTypeConfig> Follower<C> {
+    pub(crate) fn new(sender: hawser::Sender) -> Self {
+        let queue = Arc::new(Mutex::new(Queue { waiting: VecDeque::new(), bytes: 0, closed: false }));
+        let signal = Arc::new(Signal::default());
+        tokio::spawn(respond_in_order(queue.clone(), signal.clone(), sender.clone()));
+        Follower { queue, task: signal.into(), sender }
+    }
+
+    /// Starts `appended`, which passes an append of this size to Raft, and sends its result to `reply`.
+    pub(crate) fn start(&self, appended: BoxFuture<'static, Appended<C>>, bytes: usize, reply: Reply) {
+        let mut queue = self.queue.lock().unwrap();
+        if queue.waiting.len() >= WAITING_MAX || queue.bytes >= WAITING_BYTES_MAX {
+            drop(queue);
+            return reply.fail(&self.sender, "too many appends wait for the follower's log");
+        }
+        let mut appended = maybe_done(appended);
+        // The first poll puts the append into Raft's channel, which tokio's budget must not postpone.
+        let first_poll =
+            tokio::task::unconstrained(&mut appended).poll_unpin(&mut Context::from_waker(&self.task));
+        if first_poll.is_ready() {
+            self.task.wake_by_ref();
+        }
+        queue.bytes += bytes;
+        queue.waiting.push_back(Waiting { appended, reply, bytes });
+    }
+}
+
+impl<C: RaftTypeConfig> Drop for Follower<C> {
+    fn drop(&mut self) {
+        self.queue.lock().unwrap_or_else(|poisoned| poisoned.into_inner()).closed = true;
+        self.task.wake_by_ref();
+    }
+}
+
+impl<C: RaftTypeConfig> Queue<C> {
+    /// Returns the result of the oldest append, or None if the queue is closed and empty.
+    fn poll_oldest(&mut self, context: &mut Context) -> Poll<Option<(Appended<C>, Reply)>> {
+        match self.waiting.front_mut() {
+            Some(oldest) => ready!(oldest.appended.poll_unpin(context)),
+            None if self.closed => {}
+            None => return Poll::Pending,
+        }
+        Poll::Ready(self.waiting.pop_front().and_then(|mut oldest| {
+            self.bytes -= oldest.bytes;
+            Some((Pin::new(&mut oldest.appended).take_output()?, oldest.reply))
+        }))
+    }
+}
+
+async fn respond_in_order<C: RaftTypeConfig>(
+    queue: Arc<Mutex<Queue<C>>>,
+    signal: Arc<Signal>,
+    sender: hawser::Sender,
+) {
+    let mut next = |context: &mut Context| {
+        signal.0.register(context.waker());
+        queue.lock().unwrap().poll_oldest(context)
+    };
+    let mut confirmed = None;
+    while let Some((mut appended, reply)) = poll_fn(&mut next).await {
+        // While Raft's channel is full, an append can overtake the one before it. Its conflict would name
+        // an entry that was just confirmed, which a leader takes for a lost log and answers with a panic.
+        match &appended {
+            Ok(Ok(last)) => confirmed = last.clone(),
+            Ok(Err(StreamAppendError::Conflict(id))) if confirmed.take_if(|last| last == id).is_some() => {
+                appended = Err("an append has overtaken another one; raise api_channel_size".into());
+            }
+            _ => {}
+        }
+        reply.send(&sender, appended).await;
+    }
+}

@@ -1,0 +1,121 @@
+//! Brings responses and losses from the event loop to the streams of appends that they concern.
+
+use crate::message::Outcome;
+use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::task::{Context, Poll, Waker};
+
+/// The inboxes of all streams of appends that a node sends.
+#[derive(Clone)]
+pub(crate) struct Inboxes(Arc<Mutex<State>>);
+
+struct State {
+    last_stream: u64,
+    streams: HashMap<u64, Unread>,
+    /// Whether a node accepts appends as messages. This is known only while its connection lasts, because
+    /// the node can be replaced with another version.
+    takes_messages: HashMap<u64, bool>,
+}
+
+/// What a stream has not read yet.
+#[derive(Default)]
+struct Unread {
+    node: u64,
+    /// The last confirmed index, which includes the earlier ones.
+    stored: Option<u64>,
+    /// The first other outcome, which ends the stream.
+    end: Option<Outcome>,
+    waker: Option<Waker>,
+}
+
+impl Unread {
+    fn add(&mut self, outcome: Outcome) -> Option<Waker> {
+        match outcome {
+            _ if self.end.is_some() => {}
+            Outcome::Stored(index) => self.stored = Some(index),
+            end => self.end = Some(end),
+        }
+        self.waker.take()
+    }
+}
+
+impl Inboxes {
+    pub(crate) fn new() -> Self {
+        // A leader can restart and keep its term. Responses to its earlier process must find no stream.
+        let last_stream = RandomState::new().hash_one(()) >> 2;
+        let state = State { last_stream, streams: HashMap::new(), takes_messages: HashMap::new() };
+        Inboxes(Arc::new(Mutex::new(state)))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap()
+    }
+
+    /// Returns the inbox of a new stream to a node.
+    pub(crate) fn open(&self, node: u64) -> Inbox {
+        let mut state = self.lock();
+        state.last_stream += 1;
+        let stream = state.last_stream;
+        state.streams.insert(stream, Unread { node, ..Default::default() });
+        Inbox { all: self.clone(), node, stream }
+    }
+
+    /// Passes a response of a node to a stream, unless the stream has ended.
+    pub(crate) fn deliver(&self, node: u64, stream: u64, outcome: Outcome) {
+        let mut state = self.lock();
+        let unread = state.streams.get_mut(&stream).filter(|unread| unread.node == node);
+        let waker = unread.and_then(|unread| unread.add(outcome));
+        drop(state);
+        waker.into_iter().for_each(Waker::wake);
+    }
+
+    /// Ends the streams to the nodes for which `is_lost` is true.
+    pub(crate) fn lose(&self, is_lost: impl Fn(u64) -> bool) {
+        let mut state = self.lock();
+        state.takes_messages.retain(|node, _| !is_lost(*node));
+        let lost = state.streams.values_mut().filter(|unread| is_lost(unread.node));
+        let wakers: Vec<_> = lost.filter_map(|unread| unread.add(Outcome::Lost)).collect();
+        drop(state);
+        wakers.into_iter().for_each(Waker::wake);
+    }
+}
+
+/// The inbox of one stream. Responses that arrive after it is dropped are ignored.
+pub(crate) struct Inbox {
+    all: Inboxes,
+    node: u64,
+    pub(crate) stream: u64,
+}
+
+impl Inbox {
+    /// Returns whether the node accepts appends as messages, or None if it must be asked.
+    pub(crate) fn takes_messages(&self) -> Option<bool> {
+        self.all.lock().takes_messages.get(&self.node).copied()
+    }
+
+    /// Remembers what the node has responded, unless the connection was lost since the inbox was opened.
+    pub(crate) fn set_takes_messages(&self, takes: bool) {
+        let mut state = self.all.lock();
+        if state.streams[&self.stream].end.is_none() {
+            state.takes_messages.insert(self.node, takes);
+        }
+    }
+
+    pub(crate) fn poll(&self, context: &mut Context) -> Poll<Outcome> {
+        let mut state = self.all.lock();
+        let unread = state.streams.get_mut(&self.stream).expect("the inbox is open");
+        if let Some(outcome) = unread.stored.take().map(Outcome::Stored).or_else(|| unread.end.take()) {
+            return Poll::Ready(outcome);
+        }
+        unread.waker = Some(context.waker().clone());
+        Poll::Pending
+    }
+}
+
+impl Drop for Inbox {
+    fn drop(&mut self) {
+        let unread = self.all.lock().streams.remove(&self.stream);
+        drop(unread); // After the lock is released, because a waker can own a task.
+    }
+}

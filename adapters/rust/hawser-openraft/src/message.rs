@@ -1,0 +1,176 @@
+//! Translates appends and their results to MsgApp and MsgAppResp, which Hawser's codec, its compression
+//! and its status pages understand.
+//!
+//! | field of MsgApp | value |
+//! |---|---|
+//! | `from`, `term` | the node id and the term of the leader's vote |
+//! | `to` | the number of the stream of appends, which the response has as `from` |
+//! | `index`, `commit` | the previous and the committed entry; openraft's index 0 is 1, and None is 0 |
+//! | `entries` | the encoded entries, which contain their log ids |
+//! | `context` | the encoded vote and both log ids, unless the other fields express them exactly |
+//!
+//! `log_term` and the terms of the entries are always `term`, so that the codec can omit them. A message
+//! does not depend on earlier ones, so the loss of one cannot change the meaning of another.
+
+use crate::encoding::{decode, decode_first, encode, encode_header, PART_BYTES};
+use hawser::{Entries, Entry, Message};
+use openraft::type_config::alias::{LogIdOf, VoteOf};
+use openraft::vote::{RaftLeaderId, RaftTerm, RaftVote};
+use openraft::{entry::RaftEntry, raft::AppendEntriesRequest as Append, LogId, RaftTypeConfig};
+use serde::{de::DeserializeOwned, Serialize};
+use std::io;
+
+pub(crate) const MSG_APP: u32 = 3;
+pub(crate) const MSG_APP_RESP: u32 = 4;
+
+/// The most entries in one message. This is far below the default of `message_entries_max`.
+const PART_ENTRIES_MAX: usize = 4096;
+
+/// Returns the index of an entry in messages.
+pub(crate) fn index_of<C: RaftTypeConfig>(id: &Option<LogIdOf<C>>) -> u64 {
+    id.as_ref().map_or(0, |id| id.index() + 1)
+}
+
+/// Returns the term of a vote in messages.
+pub(crate) fn term_of<C: RaftTypeConfig>(vote: &VoteOf<C>) -> u64 {
+    vote.leader_id().term().as_u64().unwrap_or(0)
+}
+
+/// Converts between `u64` and the types of terms and node ids, which have only serde's traits for that.
+fn convert<T: DeserializeOwned>(number: &impl Serialize) -> Option<T> {
+    let mut bytes = [0; 16];
+    rmp_serde::encode::write(&mut &mut bytes[..], number).ok()?;
+    decode_first(&bytes).ok()
+}
+
+/// Returns the append without entries that `message` expresses if it has no context.
+fn implied<C: RaftTypeConfig>(message: &Message) -> Option<Append<C>> {
+    let leader = C::LeaderId::new(convert(&message.term)?, convert(&message.from)?);
+    let id = |index: u64| Some(LogId::new(leader.to_committed(), index.checked_sub(1)?));
+    let (prev_log_id, leader_commit) = (id(message.index), id(message.commit));
+    Some(Append {
+        vote: VoteOf::<C>::from_leader_id(leader, true),
+        prev_log_id,
+        leader_commit,
+        entries: vec![],
+    })
+}
+
+/// Returns a MsgApp with the first entries of `append`, and removes these entries from it. Afterwards,
+/// `append.prev_log_id` is the last entry that the follower has if it accepts the message.
+pub(crate) fn take_message<C: RaftTypeConfig>(stream: u64, append: &mut Append<C>) -> io::Result<Message> {
+    let term = term_of::<C>(&append.vote);
+    let mut message = Message {
+        kind: MSG_APP,
+        from: convert(append.vote.leader_id().node_id()).unwrap_or(0),
+        to: stream,
+        term,
+        log_term: term,
+        index: index_of::<C>(&append.prev_log_id),
+        commit: index_of::<C>(&append.leader_commit),
+        ..Default::default()
+    };
+    let is_exact = implied::<C>(&message).is_some_and(|implied| {
+        implied.vote == append.vote
+            && implied.prev_log_id == append.prev_log_id
+            && implied.leader_commit == append.leader_commit
+    });
+    if !is_exact {
+        message.context = encode_header(append)?;
+    }
+    let mut bytes = 0;
+    for entry in append.entries.iter().take(PART_ENTRIES_MAX) {
+        let data = encode(entry)?;
+        bytes += data.len();
+        message.entries.push(Entry { term, index: entry.index() + 1, kind: 0, data });
+        if bytes >= PART_BYTES {
+            break;
+        }
+    }
+    if let Some(last) = append.entries.drain(..message.entries.len()).next_back() {
+        append.prev_log_id = Some(last.log_id());
+    }
+    Ok(message)
+}
+
+/// Returns the append in a MsgApp.
+pub(crate) fn read_append<C: RaftTypeConfig>(message: &Message, entries: Entries) -> io::Result<Append<C>> {
+    let mut append = if message.context.is_empty() {
+        implied(message).ok_or_else(|| io::Error::other("the append has no valid vote"))?
+    } else {
+        let (vote, prev_log_id, leader_commit) = decode(&message.context)?;
+        Append { vote, prev_log_id, leader_commit, entries: vec![] }
+    };
+    append.entries.reserve_exact(entries.len());
+    for entry in entries {
+        append.entries.push(decode_first(entry.data)?);
+    }
+    Ok(append)
+}
+
+/// What a MsgAppResp reports.
+#[derive(Debug, PartialEq)]
+pub(crate) enum Outcome {
+    /// The follower has stored all entries up to this index.
+    Stored(u64),
+    /// Raft has refused the append, with this encoded `StreamAppendResult`.
+    Refused(Vec<u8>),
+    /// The append has not reached Raft, or Raft has stopped.
+    Failed(String),
+    /// Appends or responses of the stream may have been lost.
+    Lost,
+}
+
+/// The values of `reject_hint`.
+const REFUSED: u64 = 1;
+const FAILED: u64 = 2;
+const LOST: u64 = 3;
+
+impl Outcome {
+    /// Returns the outcome in a MsgAppResp.
+    pub(crate) fn read(message: Message) -> Self {
+        match (message.reject, message.reject_hint) {
+            (false, _) => Outcome::Stored(message.index),
+            (true, REFUSED) => Outcome::Refused(message.context),
+            (true, LOST) => Outcome::Lost,
+            (true, _) => Outcome::Failed(String::from_utf8_lossy(&message.context).into_owned()),
+        }
+    }
+}
+
+/// Where a MsgApp has come from, and so where its response goes.
+#[derive(Clone, Copy)]
+pub(crate) struct Origin {
+    pub(crate) node: u64,
+    pub(crate) group: u64,
+    pub(crate) stream: u64,
+    pub(crate) term: u64,
+}
+
+impl Origin {
+    /// Sends a MsgAppResp.
+    pub(crate) fn respond(
+        &self,
+        sender: &hawser::Sender,
+        outcome: &Outcome,
+    ) -> Result<(), hawser::SendError> {
+        let (index, reject_hint, context) = match outcome {
+            Outcome::Stored(index) => (*index, 0, Vec::new()),
+            Outcome::Refused(result) => (0, REFUSED, result.clone()),
+            Outcome::Failed(text) => (0, FAILED, text.chars().take(256).collect::<String>().into_bytes()),
+            Outcome::Lost => (0, LOST, Vec::new()),
+        };
+        let message = Message {
+            kind: MSG_APP_RESP,
+            from: self.stream,
+            to: self.node,
+            term: self.term,
+            reject: reject_hint != 0,
+            index,
+            reject_hint,
+            context,
+            ..Default::default()
+        };
+        sender.send(self.node, self.group, message)
+    }
+}

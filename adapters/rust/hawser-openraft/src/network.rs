@@ -1,0 +1,121 @@
+//! The network that a program gives to openraft.
+
+use crate::client::Client;
+use crate::endpoint::Endpoint;
+use crate::inbox::Inboxes;
+use crate::router::{Router, Shared};
+use crate::server::Server;
+use crate::{warn, Address, DefaultHandler, SnapshotData};
+use hawser::{Error, Handler, Node, Options};
+use openraft::{storage::RaftStateMachine, Raft, RaftNetworkFactory, RaftTypeConfig};
+use std::marker::PhantomData;
+use std::sync::Arc;
+
+/// The options that differ from Hawser's defaults, unless the program sets them.
+const DEFAULTS: [(&str, &str); 2] = [
+    // openraft does not report that it has stopped using a node.
+    ("peer_idle_ms", "5000"),
+    ("merge_runs", "true"),
+];
+
+/// The network of one Raft, whose snapshots have the type `D`. Clones are the same network.
+pub struct Network<D> {
+    node: Node,
+    shared: Arc<Shared>,
+    group: u64,
+    snapshots: PhantomData<fn(D)>,
+}
+
+impl<D> Clone for Network<D> {
+    fn clone(&self) -> Self {
+        self.group(self.group)
+    }
+}
+
+impl<D> Network<D> {
+    /// Returns the network of another Raft on the same node. All Rafts share the connections. A Raft
+    /// reaches those of the same group on the other nodes. A new network belongs to group 0.
+    pub fn group<E>(&self, group: u64) -> Network<E> {
+        Network { node: self.node.clone(), shared: self.shared.clone(), group, snapshots: PhantomData }
+    }
+}
+
+impl<D: SnapshotData> Network<D> {
+    /// Creates a node, which starts to listen. Requests fail until [`Network::serve`] is called.
+    pub fn new(options: Options) -> Result<Self, Error> {
+        Self::with_handler(options.set("endpoints", ""), DefaultHandler)
+    }
+
+    /// Like [`Network::new`], but passes the calls to the `endpoints` and `content_endpoints` in `options`,
+    /// the events and the log of the node to `handler`. Make calls with [`Network::node`].
+    ///
+    /// The names `append`, `heartbeat`, `vote`, `prevote`, `transfer` and `install`, names that begin with
+    /// `openraft.`, and messages of the kinds MsgApp and MsgAppResp belong to the network.
+    pub fn with_handler(mut options: Options, handler: impl Handler) -> Result<Self, Error> {
+        for (name, value) in DEFAULTS {
+            if options.get(name).is_none() {
+                options = options.set(name, value);
+            }
+        }
+        options = add_names(options, "endpoints", Endpoint::names_without_content());
+        options = add_names(options, "content_endpoints", Endpoint::Install.names());
+        let shared = Arc::new(Shared {
+            servers: Default::default(),
+            inboxes: Inboxes::new(),
+            sender: Default::default(),
+            snapshot_directory: options.get("snapshot_directory").unwrap_or_default().into(),
+        });
+        let node = Node::new(&options, Router::new(shared.clone(), handler))?;
+        shared.sender.get_or_init(|| node.sender());
+        Ok(Network { node, shared, group: 0, snapshots: PhantomData })
+    }
+
+    /// Passes the requests of other nodes to `raft`. Has no effect while the group has another Raft.
+    pub fn serve<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData = D>>(&self, raft: Raft<C, M>) {
+        let directory = self.shared.snapshot_directory.clone();
+        let server = Arc::new(Server::new(raft, self.group, self.node.sender(), directory));
+        self.shared.servers.lock().unwrap().entry(self.group).or_insert(server);
+    }
+
+    /// Forgets the Raft of this group. Requests to it fail until [`Network::serve`] is called again.
+    pub fn stop_serving(&self) {
+        let server = self.shared.servers.lock().unwrap().remove(&self.group);
+        drop(server); // After the lock is released.
+    }
+
+    /// Returns the node, for example to make calls or to shut it down.
+    pub fn node(&self) -> &Node {
+        &self.node
+    }
+
+    fn client<C>(&self, target: u64, node: &impl Address, appends: Endpoint) -> Client<C, D> {
+        // With a wrong address, calls fail.
+        if let Some(Err(error)) = node.address().map(|address| self.node.set_peer(target, address)) {
+            warn(&format!("node {target}: {error}"));
+        }
+        let (node, inboxes) = (self.node.clone(), self.shared.inboxes.clone());
+        Client { node, inboxes, target, group: self.group, appends, types: PhantomData }
+    }
+}
+
+/// Adds names to an option that is a list.
+fn add_names(options: Options, option: &str, names: impl IntoIterator<Item = &'static str>) -> Options {
+    let mut list = Vec::from_iter(options.get(option).filter(|list| !list.is_empty()));
+    for name in names {
+        list.push(name);
+    }
+    let list = list.join(",");
+    options.set(option, &list)
+}
+
+impl<C: RaftTypeConfig<NodeId = u64, Node: Address>, D: SnapshotData> RaftNetworkFactory<C> for Network<D> {
+    type Network = Client<C, D>;
+
+    async fn new_client(&mut self, target: u64, node: &C::Node) -> Client<C, D> {
+        self.client(target, node, Endpoint::Append)
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, node: &C::Node) -> Client<C, D> {
+        self.client(target, node, Endpoint::Heartbeat)
+    }
+}

@@ -1,0 +1,112 @@
+//! Tests what a program adds to a network: calls of its own, further Rafts, and its type of snapshots.
+
+use crate::cluster::{
+    config, connect, expect_applied, purge_log, server, start, write, MemRaft, Server, PATIENCE,
+};
+use hawser::{Handler, Lane, Node, Options, Request, Status};
+use hawser_openraft::{Network, SnapshotData};
+use openraft_memstore::{ClientRequest, IntoMemClientRequest};
+use std::collections::BTreeSet;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tokio::io::AsyncReadExt;
+
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+#[derive(Clone, Default)]
+struct Writes(Arc<OnceLock<MemRaft>>);
+
+impl Handler for Writes {
+    fn call(&self, request: Request) {
+        let (Some(raft), Ok(write)) = (self.0.get().cloned(), serde_json::from_slice(&request.data)) else {
+            return request.fail(Status::ServerError, "the write cannot be handled");
+        };
+        tokio::spawn(async move {
+            match raft.client_write(write).await {
+                Ok(written) => request.respond(&written.log_id.index.to_le_bytes()),
+                Err(error) => request.fail(Status::ServerError, &error.to_string()),
+            }
+        });
+    }
+}
+
+/// Makes `leader` the only voter, and waits until it accepts changes of the membership.
+async fn lead(leader: &Server) {
+    leader.raft.initialize(BTreeSet::from([leader.id])).await.unwrap();
+    leader.raft.wait(PATIENCE).applied_index_at_least(Some(1), "the server leads").await.unwrap();
+}
+
+#[tokio::test]
+async fn follower_forwards_write_to_leader() -> Result<(), Box<dyn std::error::Error>> {
+    let (options, writes) = (Options::new(1, "test"), Writes::default());
+    let network = Network::with_handler(options.set("endpoints", "write"), writes.clone())?;
+    let servers = [start(1, network, config()).await, server(2).await];
+    writes.0.get_or_init(|| servers[0].raft.clone());
+    connect(&servers);
+    lead(&servers[0]).await;
+    servers[0].raft.add_learner(2, (), true).await?;
+    let Server { raft, network, .. } = &servers[1];
+    raft.wait(PATIENCE).current_leader(1, "server 2 follows").await?;
+    let write = serde_json::to_vec(&ClientRequest::make_request("client", 1))?;
+    let leader = raft.current_leader().await.ok_or("there is no leader")?;
+    let response = network.node().call(leader, "write", &write, Lane::Normal, TIMEOUT).await?;
+    expect_applied(&servers[1], u64::from_le_bytes(response[..].try_into()?)).await;
+    Ok(())
+}
+
+#[tokio::test]
+async fn program_cannot_take_endpoint_of_network() {
+    for name in ["vote", "install"] {
+        let options = Options::new(1, "test").set("endpoints", name);
+        assert!(Network::<tokio::fs::File>::with_handler(options, Writes::default()).is_err());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rafts_of_one_node_have_their_own_leaders_logs_and_snapshots() {
+    let first = [server(1).await, server(2).await];
+    connect(&first);
+    let second = [
+        start(1, first[0].network.group(7), config()).await,
+        start(2, first[1].network.group(7), config()).await,
+    ];
+    let replicate = async |leader: &Server, follower: &Server, writes| {
+        lead(leader).await;
+        purge_log(leader, write(leader, writes).await).await;
+        leader.raft.add_learner(follower.id, (), true).await.unwrap();
+        leader.raft.change_membership([1, 2], false).await.unwrap();
+        let last = write(leader, writes).await;
+        expect_applied(follower, last).await;
+        leader.raft.trigger().transfer_leader(follower.id).await.unwrap();
+        expect_applied(follower, last + 1).await;
+        assert_eq!(write(follower, 1).await, last + 2);
+    };
+    tokio::join!(replicate(&first[0], &first[1], 10), replicate(&second[1], &second[0], 30));
+}
+
+/// Receives the content of each call as a snapshot, and responds with its length.
+struct Snapshots(std::path::PathBuf);
+
+impl Handler for Snapshots {
+    fn call(&self, mut request: Request) {
+        let (content, directory) = (request.take_content().unwrap(), self.0.clone());
+        tokio::spawn(async move {
+            let (mut file, mut data) =
+                (tokio::fs::File::from_stream(content, &directory).await.unwrap(), vec![]);
+            file.read_to_end(&mut data).await.unwrap();
+            request.respond(&[u8::from(data.len() == 3 << 20 && data.iter().all(|byte| *byte == 7))]);
+        });
+    }
+}
+
+#[tokio::test]
+async fn snapshot_becomes_file_without_name_in_directory_that_was_missing() {
+    let parent = tempfile::tempdir().unwrap();
+    let directory = parent.path().join("snapshots");
+    let options = |id| Options::new(id, "test").set("content_endpoints", "snapshot");
+    let [a, b] = [1, 2].map(|id| Node::new(&options(id), Snapshots(directory.clone())).unwrap());
+    a.set_peer(2, &b.address()).unwrap();
+    let response = a.call_with_data(2, "snapshot", b"", &mut &vec![7; 3 << 20][..], TIMEOUT).await;
+    assert_eq!(response.unwrap(), [1]);
+    assert_eq!(std::fs::read_dir(directory).unwrap().count(), 0);
+}
