@@ -44,6 +44,12 @@ def make_prefix(scratch):
     return moved
 
 
+def run_situations(prefix, member):
+    """Runs the short form of docs/situations.md with a member program."""
+    print(run([sys.executable, "tests/situations/run.py", prefix, member, "--short"],
+              env={**os.environ, "TMPDIR": os.environ.get("TEST_TMPDIR", "")}))
+
+
 def files_below(directory):
     return sorted(os.path.relpath(os.path.join(parent, name), directory)
                   for parent, _, names in os.walk(directory) for name in names)

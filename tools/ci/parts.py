@@ -44,7 +44,7 @@ PARTS = (
     Part("etcd", "etcd over Hawser", _below("adapters/etcd", "bench/etcd", "tests/adapters/etcd")),
     Part("libraft", "C-Raft over Hawser, and the key-value store",
          _below("adapters/libraft", "tools/kv_demo", "tests/adapters/libraft",
-                "tests/integration/libraft", "tests/tools/kv_demo")),
+                "tests/integration/libraft", "tests/situations", "tests/tools/kv_demo")),
     Part("nuraft", "NuRaft over Hawser, with your copy of NuRaft (docs/nuraft.md)",
          _below("adapters/nuraft", "tests/adapters/nuraft")),
     Part("bench", "the benchmarks", _below("bench", "tests/bench")),

@@ -24,6 +24,7 @@ import installed  # noqa: E402
 ADAPTER = os.path.abspath("adapters/etcd")
 GO_TESTS = glob.glob(os.path.abspath("tests/adapters/etcd/*_test.go"))
 PUTS = os.path.abspath("bench/etcd/puts.go")
+MEMBER = glob.glob(os.path.abspath("tests/situations/etcd/*.go"))
 ETCD = "/usr/share/gocode/src/go.etcd.io/etcd"
 # The directories of etcd 3.5 are modules.
 MODULES = os.path.exists(f"{ETCD}/server/main.go")
@@ -62,7 +63,7 @@ class EtcdTest(unittest.TestCase):
             raise AssertionError("not installed: golang-etcd-server-dev (tools/setup --tests)")
         cls.scratch = installed.make_scratch()
         cls.addClassCleanup(shutil.rmtree, cls.scratch)
-        prefix = installed.make_prefix(cls.scratch)
+        prefix = cls.prefix = installed.make_prefix(cls.scratch)
         library = os.path.join(prefix, "lib")
         cls.environment = {
             # etcd 3.4 needs the Go of its Debian release, and not a newer one elsewhere.
@@ -73,7 +74,7 @@ class EtcdTest(unittest.TestCase):
             "LD_LIBRARY_PATH": library}
         cls.overlay = os.path.join(cls.scratch, "overlay.json")
         with open(cls.overlay, "w", encoding="utf-8") as file:
-            file.write(installed.run([os.path.join(ADAPTER, "overlay.py"), PUTS, *GO_TESTS],
+            file.write(installed.run([f"{ADAPTER}/overlay.py", PUTS, *MEMBER, *GO_TESTS],
                                      env=cls.environment))
 
     def go(self, command, *arguments, cwd=None, **variables):
@@ -115,7 +116,7 @@ class EtcdTest(unittest.TestCase):
         os.makedirs(directory)
         with open(self.overlay, encoding="utf-8") as file:
             for target, source in json.load(file)["Replace"].items():
-                if source and target != PUTS and not target.endswith("/embed/etcd.go"):
+                if source and os.path.basename(os.path.dirname(target)) == "rafthttp":
                     shutil.copy(source, os.path.join(directory, os.path.basename(target)))
         self.go("vet", package, GOPATH=f"{self.scratch}/vet:/usr/share/gocode")
 
@@ -142,6 +143,9 @@ class EtcdTest(unittest.TestCase):
         result = json.loads(writing.communicate()[0])
         self.assertEqual(0, result["missing"], result)
         self.assertGreater(result["puts"], 100, result)
+
+    def test_situations(self):
+        installed.run_situations(self.prefix, self.build("member", "build", *MEMBER))
 
     def test_etcd_listens_only_at_hosts_of_listen_peer_urls(self):
         """The peer URL has a name, or an address that is translated on the way."""

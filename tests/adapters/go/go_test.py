@@ -30,7 +30,8 @@ class GoTest(unittest.TestCase):
     def setUpClass(cls) -> None:
         cls.scratch = installed.make_scratch()
         cls.addClassCleanup(shutil.rmtree, cls.scratch)
-        library = os.path.join(installed.make_prefix(cls.scratch), "lib")
+        cls.prefix = installed.make_prefix(cls.scratch)
+        library = os.path.join(cls.prefix, "lib")
         cls.environment = {
             **os.environ, "PATH": installed.DEBIAN_FIRST, "GOTOOLCHAIN": "local",
             # The caches of Go are in the home directory.
@@ -41,7 +42,7 @@ class GoTest(unittest.TestCase):
         cls.environment.pop("GOROOT", None)
         # Go does not follow the symbolic links of Bazel.
         cls.sources = os.path.join(cls.scratch, "hawser")
-        for directory in ("adapters/go", "bench/hashicorp"):
+        for directory in ("adapters/go", "bench/hashicorp", "tests/situations/hashicorp"):
             shutil.copytree(directory, os.path.join(cls.sources, directory))
         cls.later_go = cls.download_later_go()
 
@@ -86,6 +87,12 @@ class GoTest(unittest.TestCase):
     def test_benchmark_builds(self) -> None:
         self.go("bench/hashicorp", "vet", ".")
         self.go("bench/hashicorp", "build", "-ldflags=-w", ".")
+
+    def test_situations(self) -> None:
+        member = os.path.join(self.scratch, "member")
+        self.go("tests/situations/hashicorp", "vet", ".")
+        self.go("tests/situations/hashicorp", "build", "-ldflags=-w", "-o", member, ".")
+        installed.run_situations(self.prefix, member)
 
     def test_example_runs_with_commands_of_manual_and_go_of_debian(self) -> None:
         with open("docs/go.md", encoding="utf-8") as file:

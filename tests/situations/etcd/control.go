@@ -1,0 +1,1 @@
+../hashicorp/control.go

@@ -1,0 +1,219 @@
+// This is the member program for etcd. See docs/situations.md. Its import paths are those of
+// etcd 3.4, which adapters/etcd/overlay.py changes for other versions.
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/etcd/clientv3"
+	"go.etcd.io/etcd/embed"
+	"go.etcd.io/etcd/etcdserver/api/v3client"
+)
+
+const (
+	requestTimeout = 10 * time.Second
+	retryPause     = 200 * time.Millisecond
+	entryPrefix    = "entry/"
+	ballastPrefix  = "ballast/"
+	never          = 1 << 60
+)
+
+var errNotStarted = errors.New("etcd has not started")
+
+type running struct {
+	*embed.Etcd
+	client *clientv3.Client
+}
+
+type server struct {
+	logFile string
+	etcd    atomic.Pointer[running] // Nil until the cluster knows a member that joins.
+}
+
+func urlOf(address string) string { return "http://" + address }
+
+// configOf uses a file, whose keys are the same in all versions of etcd.
+func (s *server) configOf(c commandLine) *embed.Config {
+	var members []string
+	for id, address := range c.members {
+		members = append(members, id+"="+urlOf(address))
+	}
+	state := "existing"
+	if c.mode == "found" {
+		state = "new"
+	}
+	path := filepath.Join(c.directory, "config.json")
+	check(os.WriteFile(path, must(json.Marshal(map[string]any{
+		"name":                        c.id,
+		"data-dir":                    c.directory,
+		"listen-peer-urls":            urlOf(c.address),
+		"initial-advertise-peer-urls": urlOf(c.address),
+		"initial-cluster":             strings.Join(members, ","),
+		"initial-cluster-state":       state,
+		"strict-reconfig-check":       false,
+		"pre-vote":                    true,
+		"snapshot-count":              1 << 30,
+		"unsafe-no-fsync":             true, // No situation ends the kernel.
+		"logger":                      "zap",
+		"log-outputs":                 []string{"stderr", s.logFile},
+	})), 0o600))
+	return must(embed.ConfigFromFile(path))
+}
+
+func (s *server) start(c commandLine) {
+	etcd, err := embed.StartEtcd(s.configOf(c))
+	for ; err != nil && c.mode == "join"; etcd, err = embed.StartEtcd(s.configOf(c)) {
+		log.Print(err)
+		time.Sleep(retryPause)
+	}
+	check(err)
+	s.etcd.Store(&running{etcd, v3client.New(etcd.Server)})
+}
+
+// call runs a request with a time limit.
+func (s *server) call(request func(context.Context, *running) error) error {
+	etcd := s.etcd.Load()
+	if etcd == nil {
+		return errNotStarted
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	defer cancel()
+	return request(ctx, etcd)
+}
+
+func (s *server) status() (bool, uint64, uint64) {
+	etcd := s.etcd.Load()
+	if etcd == nil {
+		return false, 0, 0
+	}
+	return etcd.Server.Leader() == etcd.Server.ID(), etcd.Server.Term(), etcd.Server.AppliedIndex()
+}
+
+// local returns the numbers of the values that this member has, in the order of their writing.
+func (s *server) local(prefix string) (numbers []uint64, err error) {
+	err = s.call(func(ctx context.Context, etcd *running) error {
+		response, err := etcd.client.Get(ctx, prefix, clientv3.WithPrefix(),
+			clientv3.WithSerializable(),
+			clientv3.WithSort(clientv3.SortByModRevision, clientv3.SortAscend))
+		if err != nil {
+			return err
+		}
+		for _, pair := range response.Kvs {
+			numbers = append(numbers, numberOf(pair.Value))
+		}
+		return nil
+	})
+	return numbers, err
+}
+
+func (s *server) history() ([]uint64, error) {
+	ballast, err := s.local(ballastPrefix)
+	if err != nil {
+		return nil, err
+	}
+	for _, number := range ballast {
+		if number == 0 {
+			log.Fatal("a snapshot was damaged")
+		}
+	}
+	return s.local(entryPrefix)
+}
+
+func (s *server) put(prefix string, number uint64, value []byte) error {
+	return s.call(func(ctx context.Context, etcd *running) error {
+		_, err := etcd.client.Put(ctx, fmt.Sprint(prefix, number), string(value))
+		return err
+	})
+}
+
+func (s *server) write(number uint64, entry []byte) error {
+	return s.put(entryPrefix, number, entry)
+}
+
+func (s *server) add(_, address string) error {
+	return s.call(func(ctx context.Context, etcd *running) error {
+		for _, member := range etcd.Server.Cluster().Members() {
+			if member.PeerURLs[0] == urlOf(address) {
+				return nil // An earlier attempt has succeeded.
+			}
+		}
+		_, err := etcd.client.MemberAdd(ctx, []string{urlOf(address)})
+		return err
+	})
+}
+
+// idOf returns the id that etcd has given to a member, or 0.
+func (r *running) idOf(name string) uint64 {
+	for _, member := range r.Server.Cluster().Members() {
+		if member.Name == name {
+			return uint64(member.ID)
+		}
+	}
+	return 0
+}
+
+func (s *server) move(name, address string) error {
+	return s.call(func(ctx context.Context, etcd *running) error {
+		_, err := etcd.client.MemberUpdate(ctx, etcd.idOf(name), []string{urlOf(address)})
+		return err
+	})
+}
+
+func (s *server) remove(name string) error {
+	return s.call(func(ctx context.Context, etcd *running) (err error) {
+		if id := etcd.idOf(name); id != 0 {
+			_, err = etcd.client.MemberRemove(ctx, id)
+		}
+		return err
+	})
+}
+
+// snapshot changes options of the running server, because etcd has no function for this. Only
+// etcd's log shows whether the entries were dropped, which it omits for 30 s after sending a snapshot.
+func (s *server) snapshot(ballastMiB uint64) error {
+	ballast, err := s.local(ballastPrefix)
+	for number := uint64(len(ballast)) + 1; err == nil && number <= ballastMiB; number++ {
+		err = s.put(ballastPrefix, number, entryOf(number, mib))
+	}
+	if err != nil {
+		return err
+	}
+	compactions := func() int {
+		return bytes.Count(must(os.ReadFile(s.logFile)), []byte("compacted Raft logs"))
+	}
+	config := &s.etcd.Load().Server.Cfg
+	config.SnapshotCatchUpEntries = 1
+	before := compactions()
+	config.SnapshotCount = 1
+	time.Sleep(retryPause)
+	config.SnapshotCount = never
+	time.Sleep(retryPause)
+	if compactions() == before {
+		return errors.New("etcd has kept its log")
+	}
+	return nil
+}
+
+func (s *server) slowDisk(uint64) error { return errUnsupported }
+
+func main() {
+	c := parseCommandLine()
+	// The build of this program decides which transport it has.
+	check(os.Setenv("HAWSER_OPTIONS", "admin_address="+adminAddress))
+	s := &server{logFile: filepath.Join(c.directory, "log")}
+	go s.start(c)
+	serve(s)
+	if etcd := s.etcd.Load(); etcd != nil {
+		etcd.Server.Stop() // Close would wait until a member that has just started has a leader.
+	}
+}

@@ -1,0 +1,169 @@
+package main
+
+// This file has what the member programs in Go share: the command line, the control protocol, and
+// the format of entries. It must compile with Go 1.19. See docs/situations.md.
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"strconv"
+	"strings"
+	"sync/atomic"
+)
+
+const (
+	mib          = 1 << 20
+	numberBytes  = 8
+	fillerPeriod = 251
+	adminAddress = "127.0.0.1:7101"
+)
+
+var errUnsupported = errors.New("unsupported")
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
+
+type commandLine struct {
+	transport, id, address, directory, mode string
+	members                                 map[string]string // Addresses by id.
+}
+
+func parseCommandLine() commandLine {
+	words := os.Args[1:]
+	if len(words) < 5 {
+		log.Fatal("usage: member hawser|own ID ADDRESS DIRECTORY MODE ID=ADDRESS...")
+	}
+	members := map[string]string{}
+	for _, member := range words[5:] {
+		id, address, _ := strings.Cut(member, "=")
+		members[id] = address
+	}
+	return commandLine{words[0], words[1], words[2], words[3], words[4], members}
+}
+
+// member executes the requests of the driver. Its methods are called concurrently.
+type member interface {
+	status() (leads bool, term, applied uint64)
+	history() ([]uint64, error)
+	write(number uint64, entry []byte) error
+	add(id, address string) error
+	move(id, address string) error
+	remove(id string) error
+	snapshot(ballastMiB uint64) error
+	slowDisk(msPerEntry uint64) error
+}
+
+// serve responds to requests until the input ends.
+func serve(m member) {
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		words := strings.Fields(lines.Text())
+		go func() {
+			values, err := execute(m, words[1], words[2:])
+			switch err {
+			case nil:
+				fmt.Println(words[0], "ok", strings.Trim(fmt.Sprint(values), "[]"))
+			case errUnsupported:
+				fmt.Println(words[0], "unsupported")
+			default:
+				fmt.Printf("%s error %q\n", words[0], err)
+			}
+		}()
+	}
+}
+
+func execute(m member, command string, arguments []string) ([]uint64, error) {
+	number := func(position int) uint64 {
+		return must(strconv.ParseUint(arguments[position], 10, 64))
+	}
+	switch command {
+	case "status":
+		leads, term, applied := m.status()
+		if leads {
+			return []uint64{1, term, applied}, nil
+		}
+		return []uint64{0, term, applied}, nil
+	case "history":
+		return m.history()
+	case "write":
+		return nil, writeAll(m, number(0), number(1), number(2), number(3))
+	case "add":
+		return nil, m.add(arguments[0], arguments[1])
+	case "move":
+		return nil, m.move(arguments[0], arguments[1])
+	case "remove":
+		return nil, m.remove(arguments[0])
+	case "snapshot":
+		return nil, m.snapshot(number(0))
+	case "disk":
+		return nil, m.slowDisk(number(0))
+	case "trim":
+		debug.FreeOSMemory()
+		return []uint64{uint64(runtime.NumGoroutine())}, nil
+	}
+	return nil, errUnsupported
+}
+
+// writeAll writes entries with concurrent clients, and returns the first error.
+func writeAll(m member, first, count, size, clients uint64) error {
+	var started atomic.Uint64
+	client := func() error {
+		for i := started.Add(1) - 1; i < count; i = started.Add(1) - 1 {
+			if err := m.write(first+i, entryOf(first+i, size)); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	results := make(chan error, clients)
+	for i := uint64(0); i < clients; i++ {
+		go func() { results <- client() }()
+	}
+	for i := uint64(0); i < clients; i++ {
+		if err := <-results; err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var filler = func() []byte {
+	pattern := make([]byte, mib+fillerPeriod)
+	for i := range pattern {
+		pattern[i] = byte(i % fillerPeriod)
+	}
+	return pattern
+}()
+
+func entryOf(number, size uint64) []byte {
+	entry := make([]byte, size)
+	binary.LittleEndian.PutUint64(entry, number)
+	copy(entry[numberBytes:], filler[number%fillerPeriod:])
+	return entry
+}
+
+// numberOf returns the number of an entry, or 0 if its bytes are wrong.
+func numberOf(entry []byte) uint64 {
+	if len(entry) < numberBytes {
+		return 0
+	}
+	number := binary.LittleEndian.Uint64(entry)
+	if !bytes.HasPrefix(filler[number%fillerPeriod:], entry[numberBytes:]) {
+		return 0
+	}
+	return number
+}

@@ -1,0 +1,94 @@
+package main
+
+import (
+	"bytes"
+	"encoding/binary"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-msgpack/v2/codec"
+	"github.com/hashicorp/raft"
+)
+
+// store is hashicorp's store in memory, with a journal that survives the process. It does not sync,
+// because no situation ends the kernel.
+type store struct {
+	*raft.InmemStore
+	journal    *os.File
+	msPerEntry atomic.Uint64
+}
+
+// change is a record of the journal, which follows its length. It sets one group of fields.
+type change struct {
+	Entries []*raft.Log
+
+	DeleteFrom, DeleteTo uint64
+
+	Key, Value []byte
+
+	NumberKey []byte
+	Number    uint64
+}
+
+var msgpack codec.MsgpackHandle
+
+func openStore(path string) *store {
+	s := &store{
+		InmemStore: raft.NewInmemStore(),
+		journal:    must(os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)),
+	}
+	journal := must(os.ReadFile(path))
+	rest := journal
+	for len(rest) >= numberBytes {
+		end := numberBytes + binary.LittleEndian.Uint64(rest)
+		if end > uint64(len(rest)) {
+			break // The process was killed while it wrote this record.
+		}
+		var c change
+		check(codec.NewDecoderBytes(bytes.Clone(rest[numberBytes:end]), &msgpack).Decode(&c))
+		check(s.apply(c))
+		rest = rest[end:]
+	}
+	check(s.journal.Truncate(int64(len(journal) - len(rest))))
+	return s
+}
+
+func (s *store) apply(c change) error {
+	switch {
+	case c.DeleteTo != 0:
+		return s.InmemStore.DeleteRange(c.DeleteFrom, c.DeleteTo)
+	case c.Key != nil:
+		return s.InmemStore.Set(c.Key, c.Value)
+	case c.NumberKey != nil:
+		return s.InmemStore.SetUint64(c.NumberKey, c.Number)
+	}
+	return s.InmemStore.StoreLogs(c.Entries)
+}
+
+func (s *store) record(c change) error {
+	var encoded []byte
+	check(codec.NewEncoderBytes(&encoded, &msgpack).Encode(c))
+	length := binary.LittleEndian.AppendUint64(nil, uint64(len(encoded)))
+	must(s.journal.Write(append(length, encoded...)))
+	return s.apply(c)
+}
+
+func (s *store) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*raft.Log{entry}) }
+
+func (s *store) StoreLogs(entries []*raft.Log) error {
+	for range entries {
+		time.Sleep(time.Duration(s.msPerEntry.Load()) * time.Millisecond)
+	}
+	return s.record(change{Entries: entries})
+}
+
+func (s *store) DeleteRange(from, to uint64) error {
+	return s.record(change{DeleteFrom: from, DeleteTo: to})
+}
+
+func (s *store) Set(key, value []byte) error { return s.record(change{Key: key, Value: value}) }
+
+func (s *store) SetUint64(key []byte, number uint64) error {
+	return s.record(change{NumberKey: key, Number: number})
+}

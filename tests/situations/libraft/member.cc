@@ -1,0 +1,335 @@
+// The member program for C-Raft. See docs/situations.md.
+
+#include "tests/situations/member.h"
+
+#include <malloc.h>
+
+#include <csignal>
+#include <functional>
+#include <limits>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "hawser/adapters/libraft/raft_io.h"
+#include "hawser/admin/admin_server.h"
+#include "tests/situations/libraft/slow_disk.h"
+
+namespace hawser::situations {
+namespace {
+
+constexpr unsigned kElectionMs = 1000;
+// libraft waits this long before it sends an interrupted snapshot again. Its default is 30 s.
+constexpr unsigned kInstallSnapshotMs = 5000;
+constexpr unsigned kNever = std::numeric_limits<unsigned>::max();
+constexpr unsigned kTrailingEntries = 2;
+constexpr uint64_t kSnapshotPollMs = 10;
+
+void Finish(const Request& request, int status) {
+  if (status == 0) return request.Succeed();
+  request.Fail(raft_strerror(status));
+}
+
+// Executes one request `write`. Lives until its last proposal has ended, and then responds.
+class Load : public std::enable_shared_from_this<Load> {
+ public:
+  Load(raft* server, const Request& request)
+      : server_(server),
+        request_(request),
+        next_(request.number(0)),
+        end_(next_ + request.number(1)),
+        bytes_(request.number(2)) {}
+  ~Load() { Finish(request_, status_); }
+
+  // Proposes the next entry, and another one when that is committed.
+  void Propose() {
+    if (next_ == end_ || status_ != 0) return;
+    const raft_buffer buffer{raft_malloc(bytes_), bytes_};
+    FillEntry(next_++, buffer.base, bytes_);
+    auto* const proposal = new Proposal{{}, shared_from_this()};
+    proposal->request.data = proposal;
+    status_ = raft_apply(server_, &proposal->request, &buffer, 1, &OnEnd);
+    if (status_ == 0) return;
+    raft_free(buffer.base);
+    delete proposal;
+  }
+
+ private:
+  struct Proposal {
+    struct raft_apply request;
+    std::shared_ptr<Load> load;
+  };
+
+  static void OnEnd(struct raft_apply* request, int status, void*) {
+    const std::unique_ptr<Proposal> proposal(static_cast<Proposal*>(request->data));
+    if (status != 0) proposal->load->status_ = status;
+    proposal->load->Propose();
+  }
+
+  raft* const server_;
+  const Request request_;
+  uint64_t next_;
+  const uint64_t end_;
+  const size_t bytes_;
+  int status_ = 0;
+};
+
+// Starts a change of the configuration with `start`, and passes its result to `done`.
+void Change(const std::function<int(raft_change*, raft_change_cb)>& start,
+            std::function<void(int)> done) {
+  struct Pending {
+    raft_change request;
+    std::function<void(int)> done;
+  };
+  const raft_change_cb on_end = [](raft_change* request, int status) {
+    const std::unique_ptr<Pending> pending(static_cast<Pending*>(request->data));
+    pending->done(status);
+  };
+  auto* const pending = new Pending{{}, std::move(done)};
+  pending->request.data = pending;
+  if (const int status = start(&pending->request, on_end); status != 0) {
+    on_end(&pending->request, status);
+  }
+}
+
+// The server with its state machine. There is one per process, on the thread of the loop.
+class Member {
+ public:
+  explicit Member(CommandLine command_line) : command_line_(std::move(command_line)) {}
+
+  // Returns when the input has ended and the server is closed.
+  void Run() {
+    OpenIo();
+    OpenRaft();
+    uv_timer_init(loop_, &snapshot_timer_);
+    snapshot_timer_.data = this;
+    ReadRequests();
+    uv_run(loop_, UV_RUN_DEFAULT);
+  }
+
+ private:
+  template <typename Owner>
+  static Member* Of(Owner* owner) {
+    return static_cast<Member*>(owner->data);
+  }
+
+  void OpenIo();
+  void OpenRaft();
+  void Bootstrap();
+  void ReadRequests();
+  void OnInput(const char* bytes, size_t count);
+  void Handle(const Request& request);
+  void Add(const Request& request);
+  void Remove(const Request& request);
+  void Snapshot(const Request& request);
+  void Trim(const Request& request);
+  void Close();
+
+  static int Apply(raft_fsm* fsm, const raft_buffer* entry, void** result);
+  static int TakeSnapshot(raft_fsm* fsm, raft_buffer** buffers, unsigned* count);
+  static int Restore(raft_fsm* fsm, raft_buffer* snapshot);
+
+  const CommandLine command_line_;
+  uv_loop_t* const loop_ = uv_default_loop();
+  uv_pipe_t input_{};
+  std::string unread_;
+  raft_uv_transport tcp_{};
+  raft_io io_{};
+  raft_fsm fsm_{};
+  raft raft_{};
+  SlowDisk disk_;
+  std::unique_ptr<admin::AdminServer> admin_;
+  std::vector<uint64_t> history_;
+  uv_timer_t snapshot_timer_{};
+  std::optional<Request> snapshot_request_;
+  raft_index snapshot_index_min_ = 0;
+  size_t ballast_mib_ = 0;
+};
+
+void Member::OpenIo() {
+  const char* const directory = command_line_.directory.c_str();
+  if (command_line_.over_hawser) {
+    libraft::RaftIoOptions options;
+    options.transport.cluster_id = "situations";
+    options.transport.allow_insecure_network = true;
+    if (libraft::InitRaftIo(&io_, loop_, directory, options) != 0) Die(io_.errmsg);
+    disk_.Install(libraft::DiskOf(&io_), loop_);
+  } else {
+    libraft::SetVersion(&tcp_);
+    raft_uv_tcp_init(&tcp_, loop_);
+    if (raft_uv_init(&io_, loop_, directory, &tcp_) != 0) Die(io_.errmsg);
+    disk_.Install(&io_, loop_);
+  }
+}
+
+void Member::OpenRaft() {
+  fsm_.version = 1;
+  fsm_.data = this;
+  fsm_.apply = &Apply;
+  fsm_.snapshot = &TakeSnapshot;
+  fsm_.restore = &Restore;
+  if (raft_init(&raft_, &io_, &fsm_, command_line_.id, command_line_.address.c_str()) != 0) {
+    Die(raft_errmsg(&raft_));
+  }
+  raft_.data = this;
+  raft_set_pre_vote(&raft_, true);
+  raft_set_election_timeout(&raft_, kElectionMs);
+  raft_set_install_snapshot_timeout(&raft_, kInstallSnapshotMs);
+  raft_set_snapshot_threshold(&raft_, kNever);
+  raft_set_snapshot_trailing(&raft_, kTrailingEntries);
+  if (command_line_.founds) Bootstrap();
+  if (raft_start(&raft_) != 0) Die(raft_errmsg(&raft_));
+  if (!command_line_.over_hawser) return;
+  admin::AdminOptions options;
+  options.listen_address = kAdminAddress;
+  admin_ = admin::AdminServer::Start(libraft::TransportOf(&io_), options).value();
+}
+
+void Member::Bootstrap() {
+  raft_configuration configuration;
+  raft_configuration_init(&configuration);
+  for (const auto& [id, address] : command_line_.members) {
+    raft_configuration_add(&configuration, id, address.c_str(), RAFT_VOTER);
+  }
+  if (raft_bootstrap(&raft_, &configuration) != 0) Die(io_.errmsg);
+  raft_configuration_close(&configuration);
+}
+
+void Member::ReadRequests() {
+  const auto provide = [](uv_handle_t*, size_t, uv_buf_t* buffer) {
+    static char bytes[4096];
+    *buffer = uv_buf_init(bytes, sizeof bytes);
+  };
+  const auto on_read = [](uv_stream_t* input, ssize_t count, const uv_buf_t* buffer) {
+    if (count < 0) return Of(input)->Close();
+    Of(input)->OnInput(buffer->base, static_cast<size_t>(count));
+  };
+  uv_pipe_init(loop_, &input_, 0);
+  input_.data = this;
+  uv_pipe_open(&input_, 0);
+  uv_read_start(reinterpret_cast<uv_stream_t*>(&input_), provide, on_read);
+}
+
+void Member::OnInput(const char* bytes, size_t count) {
+  unread_.append(bytes, count);
+  for (size_t end; (end = unread_.find('\n')) != std::string::npos; unread_.erase(0, end + 1)) {
+    Handle(Request(unread_.substr(0, end)));
+  }
+}
+
+void Member::Handle(const Request& request) {
+  const std::string& command = request.command();
+  if (command == "status") {
+    request.Succeed({raft_state(&raft_) == RAFT_LEADER, raft_.current_term, history_.size()});
+  } else if (command == "history") {
+    request.Succeed(history_);
+  } else if (command == "write") {
+    const auto load = std::make_shared<Load>(&raft_, request);
+    for (uint64_t clients = request.number(3); clients > 0; --clients) load->Propose();
+  } else if (command == "add") {
+    Add(request);
+  } else if (command == "remove") {
+    Remove(request);
+  } else if (command == "snapshot") {
+    Snapshot(request);
+  } else if (command == "disk") {
+    disk_.SetDelay(request.number(0));
+    request.Succeed();
+  } else if (command == "trim") {
+    Trim(request);
+  } else {
+    request.Refuse();
+  }
+}
+
+void Member::Add(const Request& request) {
+  const raft_id id = request.number(0);
+  const auto add = [&](raft_change* change, raft_change_cb done) {
+    return raft_add(&raft_, change, id, request.text(1).c_str(), done);
+  };
+  const auto promote = [this, id](raft_change* change, raft_change_cb done) {
+    return raft_assign(&raft_, change, id, RAFT_VOTER, done);
+  };
+  // The two errors mean that an earlier attempt has succeeded.
+  Change(add, [promote, request](int added) {
+    if (added != 0 && added != RAFT_DUPLICATEID) return Finish(request, added);
+    Change(promote,
+           [request](int status) { Finish(request, status == RAFT_BADROLE ? 0 : status); });
+  });
+}
+
+void Member::Remove(const Request& request) {
+  const auto remove = [&](raft_change* change, raft_change_cb done) {
+    return raft_remove(&raft_, change, request.number(0), done);
+  };
+  Change(remove, [request](int status) { Finish(request, status == RAFT_BADID ? 0 : status); });
+}
+
+// libraft has no function for this. It takes a snapshot when it applies the next entry.
+void Member::Snapshot(const Request& request) {
+  if (snapshot_request_) snapshot_request_->Fail("another request has replaced this one");
+  snapshot_request_ = request;
+  snapshot_index_min_ = raft_last_applied(&raft_) + 1;
+  ballast_mib_ = request.number(0);
+  raft_set_snapshot_threshold(&raft_, 1);
+  const auto poll = [](uv_timer_t* timer) {
+    Member* const self = Of(timer);
+    if (libraft::SnapshotIndexOf(self->raft_) < self->snapshot_index_min_) return;
+    if (libraft::HandlesSnapshot(self->raft_)) return;
+    uv_timer_stop(timer);
+    std::exchange(self->snapshot_request_, std::nullopt)->Succeed();
+  };
+  uv_timer_start(&snapshot_timer_, poll, kSnapshotPollMs, kSnapshotPollMs);
+}
+
+void Member::Trim(const Request& request) {
+  malloc_trim(0);
+  uint64_t handles = 0;
+  const auto count = [](uv_handle_t*, void* sum) { ++*static_cast<uint64_t*>(sum); };
+  uv_walk(loop_, count, &handles);
+  request.Succeed({handles});
+}
+
+void Member::Close() {
+  uv_close(reinterpret_cast<uv_handle_t*>(&input_), nullptr);
+  uv_close(reinterpret_cast<uv_handle_t*>(&snapshot_timer_), nullptr);
+  admin_.reset();
+  disk_.Close();
+  raft_close(&raft_, [](raft* closed) {
+    if (Of(closed)->command_line_.over_hawser) libraft::CloseRaftIo(&Of(closed)->io_);
+  });
+}
+
+int Member::Apply(raft_fsm* fsm, const raft_buffer* entry, void** result) {
+  *result = nullptr;
+  Of(fsm)->history_.push_back(NumberOf(entry->base, entry->len));
+  return 0;
+}
+
+int Member::TakeSnapshot(raft_fsm* fsm, raft_buffer** buffers, unsigned* count) {
+  Member* const self = Of(fsm);
+  if (raft_last_applied(&self->raft_) >= self->snapshot_index_min_) {
+    raft_set_snapshot_threshold(&self->raft_, kNever);
+  }
+  const std::string snapshot = EncodeSnapshot(self->history_, self->ballast_mib_);
+  *count = 1;
+  *buffers = static_cast<raft_buffer*>(raft_malloc(sizeof(raft_buffer)));
+  **buffers = {raft_malloc(snapshot.size()), snapshot.size()};
+  std::memcpy((*buffers)->base, snapshot.data(), snapshot.size());
+  return 0;
+}
+
+int Member::Restore(raft_fsm* fsm, raft_buffer* snapshot) {
+  Of(fsm)->history_ = DecodeSnapshot(static_cast<const char*>(snapshot->base), snapshot->len);
+  raft_free(snapshot->base);
+  return 0;
+}
+
+}  // namespace
+}  // namespace hawser::situations
+
+int main(int argc, char** argv) {
+  std::signal(SIGPIPE, SIG_IGN);
+  hawser::situations::Member({argc, argv}).Run();
+  return 0;
+}

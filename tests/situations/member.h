@@ -1,0 +1,133 @@
+#ifndef HAWSER_TESTS_SITUATIONS_MEMBER_H_
+#define HAWSER_TESTS_SITUATIONS_MEMBER_H_
+
+// What the member programs in C++ share: the command line, the control protocol, and the formats
+// of entries and snapshots. See docs/situations.md.
+
+#include <cstdint>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <map>
+#include <sstream>
+#include <string>
+#include <vector>
+
+namespace hawser::situations {
+
+constexpr size_t kMiB = 1 << 20;
+constexpr char kAdminAddress[] = "127.0.0.1:7101";
+
+[[noreturn]] inline void Die(const std::string& reason) {
+  std::fprintf(stderr, "%s\n", reason.c_str());
+  std::_Exit(1);
+}
+
+struct CommandLine {
+  CommandLine(int argc, char** argv) {
+    if (argc < 6) Die("usage: member hawser|own ID ADDRESS DIRECTORY MODE ID=ADDRESS...");
+    over_hawser = std::strcmp(argv[1], "hawser") == 0;
+    id = std::stoi(argv[2]);
+    address = argv[3];
+    directory = argv[4];
+    founds = std::strcmp(argv[5], "found") == 0;
+    joins = std::strcmp(argv[5], "join") == 0;
+    for (int i = 6; i < argc; ++i) {
+      const std::string member = argv[i];
+      members[std::stoi(member)] = member.substr(member.find('=') + 1);
+    }
+  }
+
+  bool over_hawser;
+  int id;
+  std::string address;
+  std::string directory;
+  bool founds;
+  bool joins;
+  std::map<int, std::string> members;
+};
+
+// A line of the driver. Each gets one response, from any thread.
+class Request {
+ public:
+  explicit Request(const std::string& line) {
+    std::istringstream words(line);
+    words >> tag_ >> command_;
+    for (std::string word; words >> word;) arguments_.push_back(word);
+  }
+
+  const std::string& command() const { return command_; }
+  const std::string& text(size_t position) const { return arguments_.at(position); }
+  uint64_t number(size_t position) const { return std::stoull(text(position)); }
+
+  void Succeed(const std::vector<uint64_t>& values = {}) const {
+    std::string response = "ok";
+    for (const uint64_t value : values) response += " " + std::to_string(value);
+    Respond(response);
+  }
+  void Fail(const std::string& reason) const { Respond("error " + reason); }
+  void Refuse() const { Respond("unsupported"); }
+
+ private:
+  void Respond(const std::string& response) const {
+    std::printf("%s %s\n", tag_.c_str(), response.c_str());
+    std::fflush(stdout);
+  }
+
+  std::string tag_;
+  std::string command_;
+  std::vector<std::string> arguments_;
+};
+
+// Returns the 1 MiB that follow `number` in its entry.
+inline const char* FillerOf(uint64_t number) {
+  constexpr size_t kPeriod = 251;
+  static const std::string pattern = [] {
+    std::string bytes(kMiB + kPeriod, '\0');
+    for (size_t i = 0; i < bytes.size(); ++i) bytes[i] = static_cast<char>(i % kPeriod);
+    return bytes;
+  }();
+  return pattern.data() + number % kPeriod;
+}
+
+inline void FillEntry(uint64_t number, void* entry, size_t bytes) {
+  std::memcpy(entry, &number, sizeof number);
+  std::memcpy(static_cast<char*>(entry) + sizeof number, FillerOf(number), bytes - sizeof number);
+}
+
+// Returns the number of an entry, or 0 if its bytes are wrong.
+inline uint64_t NumberOf(const void* entry, size_t bytes) {
+  uint64_t number = 0;
+  if (bytes < sizeof number || bytes > kMiB) return 0;
+  std::memcpy(&number, entry, sizeof number);
+  const char* const filler = static_cast<const char*>(entry) + sizeof number;
+  return std::memcmp(filler, FillerOf(number), bytes - sizeof number) == 0 ? number : 0;
+}
+
+inline std::string EncodeSnapshot(const std::vector<uint64_t>& history, size_t ballast_mib) {
+  const uint64_t count = history.size();
+  std::string snapshot(reinterpret_cast<const char*>(&count), sizeof count);
+  snapshot.append(reinterpret_cast<const char*>(history.data()), count * sizeof count);
+  const size_t start = snapshot.size();
+  snapshot.resize(start + ballast_mib * kMiB);
+  for (size_t i = 0; i < ballast_mib; ++i) FillEntry(i + 1, &snapshot[start + i * kMiB], kMiB);
+  return snapshot;
+}
+
+// Returns the history in a snapshot. Ends the process if the snapshot is damaged.
+inline std::vector<uint64_t> DecodeSnapshot(const char* snapshot, size_t bytes) {
+  uint64_t count = 0;
+  if (bytes >= sizeof count) std::memcpy(&count, snapshot, sizeof count);
+  const size_t start = (count + 1) * sizeof count;
+  if (count > bytes || start > bytes || (bytes - start) % kMiB != 0) Die("a snapshot is cut");
+  for (size_t i = 0; start + i * kMiB < bytes; ++i) {
+    if (NumberOf(snapshot + start + i * kMiB, kMiB) != i + 1) Die("a snapshot has wrong bytes");
+  }
+  std::vector<uint64_t> history(count);
+  std::memcpy(history.data(), snapshot + sizeof count, count * sizeof count);
+  return history;
+}
+
+}  // namespace hawser::situations
+
+#endif  // HAWSER_TESTS_SITUATIONS_MEMBER_H_

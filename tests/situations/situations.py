@@ -1,0 +1,170 @@
+"""The situations. Each begins and ends with three running members, and can return a remark."""
+
+import time
+from contextlib import suppress
+from functools import partial
+from typing import Callable, ContextManager
+
+import faults
+import operator_view
+from cluster import LONG_TIMEOUT_S, Cluster
+from faults import MIB
+from member import Member, Program, Unsupported
+from network import Host
+from waiting import NotYet
+
+# Longer than the election timeouts, Hawser's peer_silent_ms, and the 10 s of hashicorp/raft.
+OUTAGE_S = 12
+
+Situation = Callable[[Cluster], str | None]
+Fault = Callable[[Cluster, Member], ContextManager[None]]
+Role = Callable[[Cluster], Member]
+
+
+def steady(cluster: Cluster) -> str | None:
+    """Writes entries of several sizes without a fault."""
+    for count, entry_bytes, clients in ((100, 128, 1), (400, 128, 16), (2, MIB, 2)):
+        cluster.write(count, entry_bytes, clients)
+    return operator_view.check_short_form(cluster) if cluster.is_observable() else None
+
+
+def outage(fault: Fault, role: Role, seconds: float, cluster: Cluster) -> None:
+    """Takes a member away. Writes must continue without it."""
+    with fault(cluster, role(cluster)):
+        time.sleep(seconds)
+        cluster.await_writes()
+
+
+def slow_link(cluster: Cluster) -> None:
+    """A follower must get large entries while its link is slow."""
+    with faults.slow_link(cluster, cluster.follower()):
+        cluster.write(32, 64 << 10, 8)
+        cluster.write(2, MIB, 2)
+        cluster.check_histories()
+
+
+def slow_follower(cluster: Cluster) -> str | None:
+    """A follower falls behind, which hawserctl must show."""
+    follower = cluster.follower()
+    with faults.slow_disk(cluster, follower):
+        cluster.write(800, 2048, 16)
+        if cluster.is_observable():
+            return operator_view.check_distance(cluster, follower)
+        time.sleep(OUTAGE_S)
+    return None
+
+
+def _add(cluster: Cluster, host: Host) -> None:
+    member = cluster.new_member(host)
+    member.start("join", [*cluster.members, member])
+    cluster.ask_leader("add", member.number, host.address)
+    cluster.members.append(member)
+    cluster.await_writes()
+    cluster.check_histories()
+
+
+def _remove(cluster: Cluster, member: Member) -> None:
+    cluster.ask_leader("remove", member.number)
+    cluster.members.remove(member)
+    cluster.await_writes()
+
+
+def added_and_removed(role: Role, cluster: Cluster) -> None:
+    """A fourth member joins at a new address. Another one is removed while it runs."""
+    leaving = role(cluster)
+    _add(cluster, cluster.new_host())
+    _remove(cluster, leaving)
+    leaving.shut_down()
+
+
+def replaced(cluster: Cluster) -> None:
+    """A member dies. One with another id and without data takes its address."""
+    dead = cluster.follower()
+    dead.kill()
+    _remove(cluster, dead)
+    faults.drop_logs(cluster, 1)
+    _add(cluster, dead.host)
+
+
+def renamed(cluster: Cluster) -> None:
+    """A member keeps its id and its data, and gets another address."""
+    member = cluster.follower()
+    member.shut_down()
+    member.host = cluster.new_host()
+    try:
+        cluster.ask_leader("move", member.number, member.host.address)
+        cluster.restart(member)
+    except Unsupported:
+        cluster.ask_leader("remove", member.number)
+        cluster.restart(member)
+        cluster.ask_leader("add", member.number, member.host.address)
+
+
+def snapshot_with(fault: Fault | None, at_sender: bool, seconds: float, cluster: Cluster) -> str:
+    """A snapshot over a slow link meets a fault. It, or another one, must arrive."""
+    receiver = cluster.follower()
+    before = receiver.host.received_bytes()
+    with faults.receiving_snapshot(cluster, receiver):
+        if fault:
+            with fault(cluster, cluster.leader() if at_sender else receiver):
+                time.sleep(seconds)
+        cluster.check_histories()
+    received_mib = (receiver.host.received_bytes() - before) / MIB
+    return f"{received_mib:.0f} MiB received"
+
+
+def shutdown_during(fault: Fault, of_leader: bool, cluster: Cluster) -> str:
+    """The leader or a follower shuts down while entries or a snapshot wait for this follower."""
+    follower, leader = cluster.follower(), cluster.leader()
+    member = leader if of_leader else follower
+    with fault(cluster, follower):
+        with suppress(NotYet):  # The leadership can have changed.
+            cluster.write_at(leader, 64, 64 << 10, 16, LONG_TIMEOUT_S)
+        begin = time.monotonic()
+        member.shut_down()
+        seconds = time.monotonic() - begin
+    cluster.restart(member)
+    return f"shut down in {seconds:.1f} s"
+
+
+def other_version(other: Program, cluster: Cluster) -> None:
+    """All members change to another program and back. Each needs a snapshot when it returns."""
+    for program in (other, cluster.program):
+        leader = cluster.leader()
+        for member in sorted(cluster.members, key=lambda member: member is leader):
+            member.shut_down()
+            faults.drop_logs(cluster, faults.SNAPSHOT_MIB)
+            member.program = program
+            cluster.restart(member)
+            cluster.write(200, 128, 8)
+            cluster.write(2, MIB, 2)
+            cluster.check_histories()
+
+
+def by_name(other: Program | None) -> dict[str, Situation]:
+    """Returns all situations. `other` is a member program of another version of Hawser."""
+    found: dict[str, Situation] = {
+        "steady": steady, "slow_link": slow_link, "slow_follower": slow_follower,
+        "replaced": replaced, "renamed": renamed,
+        "snapshot_slow": partial(snapshot_with, None, False, 0)}
+    outages: dict[str, tuple[Fault, float]] = {
+        "killed": (faults.killed, 0), "frozen": (faults.frozen, OUTAGE_S),
+        "cut": (faults.cut, OUTAGE_S)}
+    for name, role in (("follower", Cluster.follower), ("leader", Cluster.leader)):
+        found[f"{name}_removed"] = partial(added_and_removed, role)
+        for kind, (fault, seconds) in outages.items():
+            found[f"{name}_{kind}"] = partial(outage, fault, role, seconds)
+    for kind, (fault, seconds) in outages.items():
+        found[f"snapshot_receiver_{kind}"] = partial(snapshot_with, fault, False, seconds)
+        found[f"snapshot_sender_{kind}"] = partial(snapshot_with, fault, True, seconds)
+    troubles: dict[str, Fault] = {
+        "killed": faults.killed, "frozen": faults.frozen, "cut": faults.cut,
+        "slow_link": faults.slow_link, "slow_disk": faults.slow_disk,
+        "snapshot": faults.receiving_snapshot, "stalled_snapshot": faults.stalled_snapshot}
+    for kind, fault in troubles.items():
+        found[f"shutdown_leader_{kind}"] = partial(shutdown_during, fault, True)
+        if kind not in ("killed", "frozen"):
+            found[f"shutdown_follower_{kind}"] = partial(shutdown_during, fault, False)
+    if other:
+        found["other_version"] = partial(other_version, other)
+    return found

@@ -1,0 +1,42 @@
+"""Waits for conditions, with a deadline."""
+
+import time
+from typing import Callable, TypeVar
+
+PATIENCE_S = 60
+REMARKABLE_S = 8
+
+T = TypeVar("T")
+
+
+class Broken(Exception):
+    """A check has failed."""
+
+
+class NotYet(Exception):
+    """A condition is not met, but can be met later. The text states what was seen instead."""
+
+
+def until(what: str, look: Callable[[], T]) -> T:
+    """Calls `look` until it does not raise NotYet, and returns its result. Prints long waits."""
+    begin = time.monotonic()
+    pause_s = 0.02
+    seen = ""
+    while True:
+        try:
+            result = look()
+            if (waited_s := time.monotonic() - begin) > REMARKABLE_S:
+                print(f"    waited {waited_s:.0f} s for {what}{seen}", flush=True)
+            return result
+        except NotYet as not_yet:
+            seen = f": {not_yet}"
+            if time.monotonic() - begin > PATIENCE_S:
+                raise Broken(f"waited {PATIENCE_S} s for {what}{seen}") from None
+        time.sleep(pause_s)
+        pause_s = min(pause_s * 1.3, 0.5)
+
+
+def expect(condition: object, otherwise: str) -> None:
+    """Raises NotYet with the text `otherwise` unless the condition is true."""
+    if not condition:
+        raise NotYet(otherwise)
