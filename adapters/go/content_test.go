@@ -66,9 +66,7 @@ func TestInterruptedContentNeverEndsCleanly(t *testing.T) {
 		defer cancel()
 		content, writer := io.Pipe()
 		defer writer.Close()
-		// The receiver waits for a caller that has gone, which could connect again.
-		timeouts := map[string]ContentTimeouts{"caller": {Stall: time.Second}}[cause]
-		ended := putInBackground(ctx, a, content, timeouts)
+		ended := putInBackground(ctx, a, content, ContentTimeouts{})
 		r := receive(t, requests)
 		map[string]func(){
 			"source":   func() { writer.CloseWithError(errBroken) },

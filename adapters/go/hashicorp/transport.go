@@ -52,6 +52,8 @@ const (
 	consumerRequestsMax = 16
 	// peerIdleMs makes the node forget removed servers, of which Raft tells a transport nothing.
 	peerIdleMs = "5000"
+	// queueDelayUs keeps the send window open while Go's runtime lets an event loop wait.
+	queueDelayUs = "10000"
 )
 
 // New creates a transport for the server that the others reach at address ("host:port"). Without
@@ -109,7 +111,7 @@ func start(address string, options hawser.Options) (*Transport, error) {
 
 // withDefaults returns a copy of options, with the values that the transport needs.
 func withDefaults(options map[string]string) (map[string]string, error) {
-	more := map[string]string{"peer_idle_ms": peerIdleMs}
+	more := map[string]string{"peer_idle_ms": peerIdleMs, "queue_delay_us": queueDelayUs}
 	for name, value := range options {
 		more[strings.TrimSpace(name)] = strings.TrimSpace(value)
 	}
