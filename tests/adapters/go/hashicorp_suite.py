@@ -39,7 +39,8 @@ def build(scratch: pathlib.Path) -> None:
     shutil.copytree(HERE / "suite", copy, dirs_exist_ok=True)
     run(copy, "go", "mod", "edit", "-require=hawser@v0.0.0", f"-replace=hawser={MODULE}",
         "-require=hawser/hashicorp@v0.0.0", f"-replace=hawser/hashicorp={MODULE}/hashicorp")
-    run(copy, "go", "test", "-mod=mod", "-c", "-o", str(scratch / "real"))
+    # The adapter requires a later Go, whose vet has findings in hashicorp's code.
+    run(copy, "go", "test", "-mod=mod", "-vet=off", "-c", "-o", str(scratch / "real"))
 
 
 def passes(scratch: pathlib.Path, test: str, transport: str, log: pathlib.Path) -> bool:
