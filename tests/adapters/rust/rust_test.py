@@ -20,7 +20,8 @@ class RustTest(unittest.TestCase):
     def setUpClass(cls) -> None:
         scratch = installed.make_scratch()
         cls.addClassCleanup(shutil.rmtree, scratch)
-        library = os.path.join(installed.make_prefix(scratch), "lib")
+        cls.prefix = installed.make_prefix(scratch)
+        library = os.path.join(cls.prefix, "lib")
         cls.target = os.path.join(scratch, "target")
         cls.environment = {
             **os.environ, "PATH": installed.DEBIAN_FIRST,
@@ -31,7 +32,7 @@ class RustTest(unittest.TestCase):
             # With clippy as the compiler, one build serves for its checks and for the tests.
             "RUSTC_WORKSPACE_WRAPPER": "clippy-driver", "RUSTFLAGS": "-Dwarnings",
             "PKG_CONFIG_PATH": os.path.join(library, "pkgconfig"), "LD_LIBRARY_PATH": library}
-        for directory in ("adapters/rust", "bench/openraft"):
+        for directory in ("adapters/rust", "bench/openraft", "tests/situations/openraft"):
             shutil.copytree(directory, os.path.join(scratch, directory))
         cls.workspace = os.path.join(scratch, "adapters/rust")
         cls.cargo("build", "--bins", "--examples")
@@ -57,6 +58,9 @@ class RustTest(unittest.TestCase):
 
     def test_benchmark_starts(self) -> None:
         self.assertIn("| snapshot |", self.output_of("openraft-bench", "0"))  # No rounds.
+
+    def test_situations(self) -> None:
+        installed.run_situations(self.prefix, os.path.join(self.target, "debug/openraft-member"))
 
 
 if __name__ == "__main__":

@@ -1,0 +1,51 @@
+//! The formats of entries and snapshots.
+
+use std::io::{self, Read, Write};
+use std::sync::LazyLock;
+
+const MIB: usize = 1 << 20;
+const FILLER_PERIOD: usize = 251;
+
+/// Returns the bytes that follow `number` in its entry.
+fn filler_of(number: u64) -> &'static [u8] {
+    static PATTERN: LazyLock<Vec<u8>> =
+        LazyLock::new(|| Vec::from_iter((0..=u8::MAX).take(FILLER_PERIOD)).repeat(MIB / FILLER_PERIOD + 2));
+    &PATTERN[number as usize % FILLER_PERIOD..]
+}
+
+pub fn entry_of(number: u64, bytes: usize) -> Vec<u8> {
+    [&number.to_le_bytes(), &filler_of(number)[..bytes - size_of::<u64>()]].concat()
+}
+
+/// Returns the number of an entry, or 0 if its bytes are wrong.
+pub fn number_of(entry: &[u8]) -> u64 {
+    let Some((number, filler)) = entry.split_first_chunk() else { return 0 };
+    let number = u64::from_le_bytes(*number);
+    if filler_of(number).starts_with(filler) {
+        number
+    } else {
+        0
+    }
+}
+
+pub fn encode_snapshot(history: &[u64], ballast_mib: u64) -> io::Result<Vec<u8>> {
+    let mut snapshot = rmp_serde::to_vec(&(history, ballast_mib)).map_err(io::Error::other)?;
+    for number in 1..=ballast_mib {
+        snapshot.write_all(&entry_of(number, MIB))?;
+    }
+    Ok(snapshot)
+}
+
+/// Returns the history in a snapshot, or an error if the snapshot is damaged.
+pub fn decode_snapshot(mut snapshot: &[u8]) -> io::Result<Vec<u64>> {
+    let (history, ballast_mib): (Vec<u64>, u64) =
+        rmp_serde::from_read(&mut snapshot).map_err(io::Error::other)?;
+    let mut ballast = vec![0; MIB];
+    for number in 1..=ballast_mib {
+        snapshot.read_exact(&mut ballast)?;
+        if number_of(&ballast) != number {
+            return Err(io::Error::other(format!("MiB {number} of a snapshot is damaged")));
+        }
+    }
+    Ok(history)
+}

@@ -1,0 +1,276 @@
+//! A log in memory with a journal that survives the process, and a state machine that records the
+//! numbers of its entries. Nothing is synced, because no situation ends the kernel.
+
+use crate::entries::{decode_snapshot, encode_snapshot, number_of};
+use futures::{Stream, TryStreamExt};
+use openraft::storage::*;
+use openraft::type_config::alias::*;
+use openraft::{entry::RaftEntry, EntryPayload, StoredMembership};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, VecDeque};
+use std::fmt::{self, Debug};
+use std::fs;
+use std::io::{Error, Result, Write};
+use std::ops::RangeBounds;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+use tokio::fs::File;
+use tokio::io::AsyncReadExt;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Command(pub bytes::Bytes);
+
+impl fmt::Display for Command {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        write!(f, "{} bytes", self.0.len())
+    }
+}
+
+openraft::declare_raft_types!(pub Types: D = Command, R = ());
+
+/// A record of the journal.
+#[derive(Serialize, Deserialize)]
+enum Change {
+    Vote(VoteOf<Types>),
+    Append(Vec<EntryOf<Types>>),
+    TruncateFrom(u64),
+    Purge(LogIdOf<Types>),
+    Snapshot(SnapshotMetaOf<Types>),
+}
+
+/// An append whose end was not reported yet.
+struct Flush {
+    first: u64,
+    entries: usize,
+    flushed: IOFlushed<Types>,
+}
+
+#[derive(Default)]
+pub struct State {
+    pub history: Vec<u64>,
+    pub ballast_mib: u64,
+    pub delay_per_entry: Duration,
+    applied: SnapshotMetaOf<Types>,
+    vote: Option<VoteOf<Types>>,
+    entries: BTreeMap<u64, EntryOf<Types>>,
+    purged: Option<LogIdOf<Types>>,
+    snapshot: Option<SnapshotMetaOf<Types>>,
+    flushes: VecDeque<Flush>,
+}
+
+impl State {
+    /// Returns how many entries are applied and stored. openraft does not wait for its log to apply them.
+    pub fn applied_and_stored(&self) -> u64 {
+        let next = self.applied.last_log_id.map_or(0, |last| last.index + 1);
+        let unstored = self.flushes.front().map_or(0, |flush| next.saturating_sub(flush.first));
+        (self.history.len() as u64).saturating_sub(unstored)
+    }
+
+    fn apply(&mut self, change: Change) {
+        match change {
+            Change::Vote(vote) => self.vote = Some(vote),
+            Change::Append(all) => self.entries.extend(all.into_iter().map(|one| (one.index(), one))),
+            Change::TruncateFrom(index) => drop(self.entries.split_off(&index)),
+            Change::Purge(last) => {
+                self.entries = self.entries.split_off(&(last.index + 1));
+                self.purged = Some(last);
+            }
+            Change::Snapshot(meta) => self.snapshot = Some(meta),
+        }
+    }
+}
+
+#[derive(Clone)]
+pub struct Store {
+    directory: PathBuf,
+    journal: Arc<fs::File>,
+    state: Arc<Mutex<State>>,
+}
+
+impl Store {
+    pub fn open(directory: &Path) -> Result<Self> {
+        let path = directory.join("journal");
+        let journal = fs::OpenOptions::new().create(true).append(true).open(&path)?;
+        let store = Store { directory: directory.into(), journal: journal.into(), state: Arc::default() };
+        let records = fs::read(path)?;
+        let (mut rest, mut whole_bytes) = (&records[..], 0);
+        // The process can have been killed while it wrote the last record.
+        while let Ok(change) = rmp_serde::from_read(&mut rest) {
+            store.state().apply(change);
+            whole_bytes = records.len() - rest.len();
+        }
+        store.journal.set_len(whole_bytes as u64)?;
+        let snapshot = store.state().snapshot.clone();
+        if let Some(meta) = snapshot {
+            store.restore(&meta, &fs::read(store.path_of(&meta))?)?;
+        }
+        Ok(store)
+    }
+
+    pub fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().expect("no thread has panicked")
+    }
+
+    fn record(&self, change: Change) -> Result<()> {
+        let mut state = self.state();
+        (&*self.journal).write_all(&rmp_serde::to_vec(&change).map_err(Error::other)?)?;
+        state.apply(change);
+        Ok(())
+    }
+
+    /// Reports the ends of appends, as slowly as the driver has requested, until none is left.
+    async fn flush_in_order(self) {
+        loop {
+            let entries = self.state().flushes[0].entries;
+            for _ in 0..entries {
+                let delay = self.state().delay_per_entry;
+                if !delay.is_zero() {
+                    tokio::time::sleep(delay).await;
+                }
+            }
+            let mut state = self.state();
+            state.flushes.pop_front().expect("only this task removes it").flushed.io_completed(Ok(()));
+            if state.flushes.is_empty() {
+                return;
+            }
+        }
+    }
+
+    fn path_of(&self, meta: &SnapshotMetaOf<Types>) -> PathBuf {
+        self.directory.join(format!("snapshot-{}", meta.last_log_id.map_or(0, |last| last.index)))
+    }
+
+    fn save_snapshot(&self, meta: &SnapshotMetaOf<Types>, snapshot: &[u8]) -> Result<()> {
+        let unfinished = self.path_of(meta).with_extension("new");
+        fs::write(&unfinished, snapshot)?;
+        fs::rename(unfinished, self.path_of(meta))?;
+        self.record(Change::Snapshot(meta.clone()))
+    }
+
+    fn restore(&self, meta: &SnapshotMetaOf<Types>, snapshot: &[u8]) -> Result<()> {
+        let mut state = self.state();
+        state.history = decode_snapshot(snapshot)?;
+        state.applied = meta.clone();
+        Ok(())
+    }
+}
+
+impl RaftLogReader<Types> for Store {
+    async fn try_get_log_entries<R>(&mut self, range: R) -> Result<Vec<EntryOf<Types>>>
+    where
+        R: RangeBounds<u64> + Clone + Debug + Send,
+    {
+        Ok(self.state().entries.range(range).map(|(_, entry)| entry.clone()).collect())
+    }
+
+    async fn read_vote(&mut self) -> Result<Option<VoteOf<Types>>> {
+        Ok(self.state().vote)
+    }
+}
+
+impl RaftLogStorage<Types> for Store {
+    type LogReader = Self;
+
+    async fn get_log_state(&mut self) -> Result<LogState<Types>> {
+        let state = self.state();
+        let last = state.entries.last_key_value().map(|(_, entry)| entry.log_id);
+        Ok(LogState { last_purged_log_id: state.purged, last_log_id: last.or(state.purged) })
+    }
+
+    async fn get_log_reader(&mut self) -> Self {
+        self.clone()
+    }
+
+    async fn save_vote(&mut self, vote: &VoteOf<Types>) -> Result<()> {
+        // openraft requires that writes end in their order.
+        while !self.state().flushes.is_empty() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        self.record(Change::Vote(*vote))
+    }
+
+    async fn append<I>(&mut self, entries: I, flushed: IOFlushed<Types>) -> Result<()>
+    where
+        I: IntoIterator<Item = EntryOf<Types>, IntoIter: Send> + Send,
+    {
+        let entries = Vec::from_iter(entries);
+        let first = entries.first().map_or(u64::MAX, RaftEntry::index);
+        let flush = Flush { first, entries: entries.len(), flushed };
+        self.record(Change::Append(entries))?;
+        let mut state = self.state();
+        state.flushes.push_back(flush);
+        if state.flushes.len() == 1 {
+            tokio::spawn(self.clone().flush_in_order());
+        }
+        Ok(())
+    }
+
+    async fn truncate_after(&mut self, last: Option<LogIdOf<Types>>) -> Result<()> {
+        self.record(Change::TruncateFrom(last.map_or(0, |last| last.index + 1)))
+    }
+
+    async fn purge(&mut self, last: LogIdOf<Types>) -> Result<()> {
+        self.record(Change::Purge(last))
+    }
+}
+
+impl RaftSnapshotBuilder<Types> for Store {
+    type SnapshotData = File;
+
+    async fn build_snapshot(&mut self) -> Result<SnapshotOf<Types, File>> {
+        let (meta, snapshot) = {
+            let state = self.state();
+            (state.applied.clone(), encode_snapshot(&state.history, state.ballast_mib)?)
+        };
+        self.save_snapshot(&meta, &snapshot)?;
+        Ok(Snapshot { snapshot: File::open(self.path_of(&meta)).await?, meta })
+    }
+}
+
+impl RaftStateMachine<Types> for Store {
+    type SnapshotData = File;
+    type SnapshotBuilder = Self;
+
+    async fn applied_state(&mut self) -> Result<(Option<LogIdOf<Types>>, StoredMembershipOf<Types>)> {
+        let applied = self.state().applied.clone();
+        Ok((applied.last_log_id, applied.last_membership))
+    }
+
+    async fn apply<S>(&mut self, mut entries: S) -> Result<()>
+    where
+        S: Stream<Item = Result<EntryResponder<Types>>> + Unpin + Send,
+    {
+        while let Some((entry, responder)) = entries.try_next().await? {
+            let mut state = self.state();
+            state.applied.last_log_id = Some(entry.log_id);
+            match entry.payload {
+                EntryPayload::Normal(command) => state.history.push(number_of(&command.0)),
+                EntryPayload::Membership(members) => {
+                    state.applied.last_membership = StoredMembership::new(Some(entry.log_id), members);
+                }
+                EntryPayload::Blank => {}
+            }
+            if let Some(responder) = responder {
+                responder.send(());
+            }
+        }
+        Ok(())
+    }
+
+    async fn get_snapshot_builder(&mut self) -> Self {
+        self.clone()
+    }
+
+    async fn install_snapshot(&mut self, meta: &SnapshotMetaOf<Types>, mut file: File) -> Result<()> {
+        let mut snapshot = Vec::new();
+        file.read_to_end(&mut snapshot).await?;
+        self.restore(meta, &snapshot)?;
+        self.save_snapshot(meta, &snapshot)
+    }
+
+    async fn get_current_snapshot(&mut self) -> Result<Option<SnapshotOf<Types, File>>> {
+        let Some(meta) = self.state().snapshot.clone() else { return Ok(None) };
+        Ok(Some(Snapshot { snapshot: File::open(self.path_of(&meta)).await?, meta }))
+    }
+}
