@@ -188,13 +188,13 @@ TEST_F(CContentTest, CallerSeesSmallStepsOfASlowReader) {
   const int fd = Open(b_.Take(HAWSER_CONTENT_CALL));
   int buffered = 0;
   ASSERT_TRUE(WaitUntil([&] { return ioctl(fd, FIONREAD, &buffered) == 0 && buffered > 0; }));
-  std::vector<char> step(128 * 1024);
+  std::vector<char> step(256 * 1024);
   // The socket is filled again after each step, and not only when it is nearly empty.
   for (int i = 0; i < 8; ++i) {
     const int full = buffered;
     ASSERT_GT(read(fd, step.data(), step.size()), 0);
     ASSERT_TRUE(WaitUntil([&] {
-      return ioctl(fd, FIONREAD, &buffered) == 0 && buffered > full - 64 * 1024;
+      return ioctl(fd, FIONREAD, &buffered) == 0 && buffered > full - 128 * 1024;
     })) << i;
   }
   close(fd);
