@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/partial_file.h"
 #include "transport/content_io.h"
+#include "transport/send_result.h"
 #include "transport/wire/clean_text.h"
 
 namespace hawser {

@@ -68,7 +68,7 @@ inline std::string AppendRecord(uint64_t node, uint32_t bytes) {
 template <typename T>
 T PartOf(const std::string& record) {
   T part = {};
-  std::memcpy(&part, record.data(), record.size() < sizeof part ? record.size() : sizeof part);
+  record.copy(reinterpret_cast<char*>(&part), sizeof part);
   return part;
 }
 
