@@ -7,6 +7,7 @@
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "admin/health.h"
 
 namespace hawser::admin {
@@ -36,6 +37,21 @@ std::string VerdictOf(std::vector<uint32_t> reach, uint32_t members, uint32_t ne
                       spare == 1 ? "." : "s.");
 }
 
+// Returns the first sentence about a cluster in which the distances of the members `unknown` are
+// not known, so that nobody knows how many failures it survives.
+std::string UnknownVerdictOf(const std::vector<uint64_t>& unknown, uint32_t working,
+                             uint32_t members) {
+  const bool one = unknown.size() == 1;
+  return absl::StrCat(working, " of ", members, " nodes respond, but it is not known how far ",
+                      one ? "node " : "nodes ", absl::StrJoin(unknown, ", "), one ? " is" : " are",
+                      " behind.");
+}
+
+// Returns true if `a` has lasted longer than `b`, or as long and only `a` is known.
+bool IsWorse(const Behind& a, const Behind& b) {
+  return a.age_ms() != b.age_ms() ? a.age_ms() > b.age_ms() : b.unknown() && !a.unknown();
+}
+
 // Builds a Cluster, one member at a time.
 class ClusterBuilder {
  public:
@@ -63,8 +79,14 @@ class ClusterBuilder {
         std::count_if(members_.begin(), members_.end(),
                       [](const Member& member) { return member.state() == kUp; })));
     cluster.set_healthy(cluster.working() >= cluster.needed());
-    cluster.add_findings(
-        VerdictOf(FindReach(), static_cast<uint32_t>(members_.size()), cluster.needed()));
+    const auto members = static_cast<uint32_t>(members_.size());
+    const std::string verdict = VerdictOf(FindReach(), members, cluster.needed());
+    const std::vector<uint64_t> unknown = MarkUnknownDistances();
+    // The verdict about a cluster that has lost all of its spare members is bad news in any case.
+    const bool is_bad = cluster.working() < members && cluster.working() <= cluster.needed();
+    cluster.add_findings(unknown.empty() || is_bad
+                             ? verdict
+                             : UnknownVerdictOf(unknown, cluster.working(), members));
     for (Member& member : members_) {
       AddSlowLeader(cluster.needed(), &member);
       if (!member.problem().empty()) {
@@ -103,14 +125,24 @@ class ClusterBuilder {
     return reach;
   }
 
+  // Marks and returns the members that respond and do not lead, and whose distance no leader knows.
+  std::vector<uint64_t> MarkUnknownDistances() {
+    std::vector<uint64_t> unknown;
+    for (Member& member : members_) {
+      const bool follows = member.state() == kUp && !member.report().leads() && members_.size() > 1;
+      if (!follows || (member.has_behind() && !member.behind().unknown())) continue;
+      member.mutable_behind()->set_unknown(true);
+      unknown.push_back(member.node());
+    }
+    return unknown;
+  }
+
   // Sets how far the member is behind. If there are several leaders, the worst view counts.
   void AddLeadersView(Member* member) const {
     for (const auto& [node, report] : reports_) {
       for (const Follower& follower : report.followers()) {
         if (!report.leads() || follower.node() != member->node()) continue;
-        if (member->has_behind() && member->behind().age_ms() >= follower.behind().age_ms()) {
-          continue;
-        }
+        if (member->has_behind() && !IsWorse(follower.behind(), member->behind())) continue;
         *member->mutable_behind() = follower.behind();
         *member->mutable_delay() = follower.delay();
       }
@@ -214,6 +246,10 @@ Cluster ClusterOf(const StreamList& list, const NodeReports& reports, absl::Time
     builder.Add(stream.node(), expires_s, &stream);
   }
   return builder.Build();
+}
+
+bool HasUnknownDistance(const Member& member) {
+  return member.state() == kUp && !member.report().leads() && member.behind().unknown();
 }
 
 bool IsFound(const Problem& problem, const Cluster& cluster) {

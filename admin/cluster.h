@@ -21,6 +21,9 @@ NodeReport ReportOf(const StreamList& list);
 // Returns the state of each member, and a verdict. `list` has the streams of this node.
 Cluster ClusterOf(const StreamList& list, const NodeReports& reports, absl::Time now);
 
+// Returns true if `member` responds and does not lead, and no leader knows how far it is behind.
+bool HasUnknownDistance(const Member& member);
+
 // Returns true if `problem` is about the state of a member whose problem `cluster` contains.
 bool IsFound(const Problem& problem, const Cluster& cluster);
 

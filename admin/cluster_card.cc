@@ -64,14 +64,21 @@ std::string RoleCell(const NodeReport& report) {
   return Cell("Role", !text.empty() ? text : report.leads() ? "leader" : "-", figures);
 }
 
+// Returns the state of `member`, which has no color if it is neither known to be good nor bad.
+std::string StateBadge(const Member& member) {
+  if (member.problem().empty() && HasUnknownDistance(member)) {
+    return absl::StrCat("<span class=badge>", EscapeHtml(member.state()), "</span>");
+  }
+  return Badge(member.state() == "up" && member.problem().empty(), member.state());
+}
+
 std::string MemberRow(const Member& member, const StreamList& list) {
   const std::string problem =
       member.problem().empty()
           ? ""
           : absl::StrCat("<small class=bad>", EscapeHtml(member.problem()), "</small>");
   return absl::StrCat("<tr>", NodeCell(member, list), "<td class=text data-label=State><div>",
-                      Badge(member.state() == "up" && member.problem().empty(), member.state()),
-                      problem, "</div></td>", RoleCell(member.report()),
+                      StateBadge(member), problem, "</div></td>", RoleCell(member.report()),
                       BehindCell(member.behind()), DelayCell(member.delay()), "</tr>\n");
 }
 
@@ -91,6 +98,11 @@ std::string Banner(const StreamList& list, const std::vector<Problem>& problems)
     absl::StrAppend(&items, "<li>", EscapeHtml(problem.text), "</li>");
   }
   const std::string verdict = cluster.findings().empty() ? "" : cluster.findings(0);
+  if (items.empty() &&
+      std::any_of(cluster.members().begin(), cluster.members().end(), &HasUnknownDistance)) {
+    return absl::StrCat("<div class=banner id=health><b>", EscapeHtml(verdict),
+                        "</b> This node sees no problem.</div>\n");
+  }
   return absl::StrCat(
       "<div class=\"banner ", items.empty() ? "good" : "bad", "\" id=health><b>",
       EscapeHtml(verdict), "</b> ",

@@ -75,6 +75,8 @@ std::string DrainText(const Stream& stream) {
   return absl::StrCat("is drained here; \"hawserctl resume ", stream.node(), "\" ends this");
 }
 
+bool HasDistance(const Behind& behind) { return !behind.unknown() || behind.entries() > 0; }
+
 bool IsBehind(const Behind& behind) { return behind.age_ms() >= kBehindMs; }
 
 std::string SlowText(const Behind& behind, const Delay& delay) {

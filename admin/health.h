@@ -50,6 +50,9 @@ std::string SlowText(const Behind& behind, const Delay& delay);
 std::string SlowLeaderText(const Application& application, const std::vector<Delay>& delays,
                            size_t needed);
 
+// Returns true if the figures in `behind` mean something: the distance is known, or the follower is
+// known to lack entries.
+bool HasDistance(const Behind& behind);
 // Returns true if the follower is so far behind that it cannot take part in a majority.
 bool IsBehind(const Behind& behind);
 // Returns true if a certificate has expired or expires within a week.

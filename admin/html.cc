@@ -39,7 +39,7 @@ std::string ByteRateText(double per_s) {
 std::string CountOfText(double count) { return CountText(static_cast<uint64_t>(count)); }
 
 std::string BehindCell(const Behind& behind) {
-  if (behind.age_ms() < kBehindMsMin) return Cell("Behind", "-");
+  if (behind.age_ms() < kBehindMsMin) return Cell("Behind", behind.unknown() ? "unknown" : "-");
   return Cell("Behind",
               absl::StrCat(behind.entries(), behind.entries() == 1 ? " entry" : " entries"),
               absl::StrCat(BytesText(behind.bytes()), ", ", AgeText(behind.age_ms())));

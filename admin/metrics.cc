@@ -7,6 +7,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
+#include "admin/health.h"
 #include "transport/ledger.h"
 #include "transport/send_result.h"
 
@@ -130,14 +131,19 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
      [](const Stream& stream, Emit emit) { emit("", D(stream.fallbacks())); }},
     {"hawser_behind_entries", kGauge, nullptr,
      "Entries of the leader's log that the follower does not have, in the 32 busiest groups. "
-     "Always "
-     "0 with NuRaft.",
-     [](const Stream& stream, Emit emit) { emit("", D(stream.behind().entries())); }},
+     "Missing if this node does not know the distance.",
+     [](const Stream& stream, Emit emit) {
+       if (HasDistance(stream.behind())) emit("", D(stream.behind().entries()));
+     }},
     {"hawser_behind_bytes", kGauge, nullptr, "The estimated size of these entries.",
-     [](const Stream& stream, Emit emit) { emit("", D(stream.behind().bytes())); }},
+     [](const Stream& stream, Emit emit) {
+       if (HasDistance(stream.behind())) emit("", D(stream.behind().bytes()));
+     }},
     {"hawser_behind_seconds", kGauge, nullptr,
      "How long the follower has lacked the first of these entries.",
-     [](const Stream& stream, Emit emit) { emit("", D(stream.behind().age_ms()) / 1000); }},
+     [](const Stream& stream, Emit emit) {
+       if (HasDistance(stream.behind())) emit("", D(stream.behind().age_ms()) / 1000);
+     }},
     {"hawser_append_seconds", kGauge, "until",
      "Median time from Send until the handler of the follower has returned, and until its Raft has "
      "responded.",

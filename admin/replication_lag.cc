@@ -4,12 +4,15 @@
 #include <iterator>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 
 namespace hawser::admin {
 namespace {
 
 constexpr size_t kEndsMax = 128;
+// A leader sends an append within this time to a follower that is behind and has connected.
+constexpr int64_t kFirstAppendMs = 5000;
 // The maximum size of TransportStatus::busiest_groups.
 constexpr size_t kGroupsMax = 32;
 
@@ -23,7 +26,10 @@ const LogStatus* FindLog(const PeerStatus& peer, GroupId group) {
 
 bool GetsSnapshot(const TransportStatus& status, NodeId peer) {
   return std::any_of(status.transfers.begin(), status.transfers.end(), [peer](const auto& each) {
-    return each.node == peer && each.call != 0 && each.name == "snapshot";
+    // The adapters for hashicorp/raft and openraft send snapshots as calls with content.
+    const bool is_snapshot =
+        each.name == "snapshot" || each.name == "install" || absl::EndsWith(each.name, ".install");
+    return each.node == peer && each.call != 0 && is_snapshot;
   });
 }
 
@@ -70,9 +76,12 @@ void ReplicationLag::UpdateLog(const TransportStatus& status, GroupId group, Log
     }
     newest.received_term = std::max(newest.received_term, each->received_term);
     newest.received_index = std::max(newest.received_index, each->received_index);
+    newest.confirmed_index = std::max(newest.confirmed_index, each->confirmed_index);
   }
   const uint64_t term = std::max({log->term, newest.sent_term, newest.received_term});
-  const bool leads = newest.sent_term != 0 && newest.sent_term == term;
+  // An idle leader may have sent no append since its connections were replaced.
+  const bool leads =
+      newest.sent_term == 0 ? log->leads && term == log->term : newest.sent_term == term;
   if (!leads || term != log->term) log->ends.clear();
   log->term = term;
   log->leads = leads;
@@ -85,11 +94,22 @@ void ReplicationLag::UpdateLog(const TransportStatus& status, GroupId group, Log
       log->followers[peer.node] = 0;  // It has lost its log.
     } else if (peer.state != PeerState::kUp) {
       log->followers.emplace(peer.node, leads ? log->last() : newest.received_index);
+    } else if (leads && each != nullptr && each->sent_index != 0 && newest.confirmed_index != 0) {
+      // Other followers confirm entries. This one lacks at least the last one that it was sent.
+      log->followers.emplace(peer.node, each->sent_index - 1);
     } else if (!leads || (each != nullptr && each->sent_index != 0 && each->received_term == 0)) {
       // A peer that has received entries may never respond with messages of Raft.
       log->followers.erase(peer.node);
+    } else if (each == nullptr && peer.since_ms >= kFirstAppendMs && Lacks(*log, peer.node)) {
+      // The peer gets the entries that it has missed as calls.
+      log->followers.erase(peer.node);
     }
   }
+}
+
+bool ReplicationLag::Lacks(const Log& log, NodeId node) {
+  const auto found = log.followers.find(node);
+  return found != log.followers.end() && found->second < log.last();
 }
 
 void ReplicationLag::AddEnd(uint64_t index, Log* log) const {
@@ -129,6 +149,7 @@ void ReplicationLag::Fill(const PeerStatus& peer, Behind* behind) const {
     if (entries > most) behind->set_group(group);
     most = std::max(most, entries);
   }
+  behind->set_unknown(!known);
   if (known || peer.entries_waiting == 0) return;
   // The peer does not respond with messages of Raft.
   const int append = static_cast<int>(hawser::Lane::kAppend);
@@ -146,8 +167,7 @@ std::string ReplicationLag::Note() const {
   const bool known = std::any_of(logs_.begin(), logs_.end(),
                                  [](const auto& entry) { return entry.second.term != 0; });
   if (!known) {
-    return "It is not known how far followers are behind: Raft has sent no appends as messages "
-           "(NuRaft sends them as calls).";
+    return "It is not known how far followers are behind: Raft has sent no appends as MsgApp.";
   }
   return logs_.size() < kGroupsMax ? ""
                                    : absl::StrCat("How far followers are behind covers only the ",

@@ -26,7 +26,8 @@ class ReplicationLag {
  public:
   // Must be called with each status of the node, in order. `now_ms` is a monotonic time.
   void Update(const TransportStatus& status, int64_t now_ms);
-  // Fills in how far `peer`, which must be part of the last status, is behind.
+  // Fills in how far `peer`, which must be part of the last status, is behind, or that this is
+  // unknown.
   void Fill(const PeerStatus& peer, Behind* behind) const;
   // Returns true if this node leads at least one group.
   bool leads() const;
@@ -58,6 +59,8 @@ class ReplicationLag {
   };
 
   void UpdateLog(const TransportStatus& status, GroupId group, Log* log) const;
+  // Returns true if the last index that is known of the follower `node` is before the end of `log`.
+  static bool Lacks(const Log& log, NodeId node);
   void AddEnd(uint64_t index, Log* log) const;
   // Measures the average size of the entries that were sent since the last call.
   void UpdateEntryBytes(const TransportStatus& status);

@@ -49,6 +49,31 @@ TEST_F(ClusterTest, HealthyClusterSurvivesOneFailure) {
   EXPECT_EQ(cluster.findings(0), "3 of 3 nodes work. Writes continue after 1 more failure.");
 }
 
+TEST_F(ClusterTest, UnknownDistanceIsNamedInsteadOfTheFailuresThatTheClusterSurvives) {
+  reports_[2].mutable_followers(1)->mutable_behind()->set_unknown(true);
+  const Cluster cluster = Judge();
+  EXPECT_EQ(cluster.findings(0),
+            "3 of 3 nodes respond, but it is not known how far node 3 is behind.");
+  EXPECT_FALSE(HasUnknownDistance(cluster.members(0)));
+  EXPECT_FALSE(HasUnknownDistance(cluster.members(1)));
+  EXPECT_TRUE(HasUnknownDistance(cluster.members(2)));
+}
+
+TEST_F(ClusterTest, NoDistanceIsKnownWithoutLeader) {
+  reports_.erase(2);
+  EXPECT_EQ(Judge().findings(0),
+            "3 of 3 nodes respond, but it is not known how far nodes 1, 2, 3 are behind.");
+}
+
+TEST_F(ClusterTest, DistanceIsKnownIfOneOfSeveralLeadersKnowsIt) {
+  list_.mutable_node()->set_leads(true);
+  for (const bool first_knows : {false, true}) {
+    list_.mutable_streams(1)->mutable_behind()->set_unknown(!first_knows);
+    reports_[2].mutable_followers(1)->mutable_behind()->set_unknown(first_knows);
+    EXPECT_FALSE(HasUnknownDistance(Judge().members(2))) << first_knows;
+  }
+}
+
 TEST_F(ClusterTest, LostNodeHasItsReason) {
   Lose(1, "Connection refused");
   const Cluster cluster = Judge();
@@ -142,6 +167,7 @@ TEST_F(ClusterTest, CutBetweenTwoOtherNodesLeavesNoSpareNode) {
     Stream* const stream = list_.add_streams();
     stream->set_node(node);
     stream->set_state("up");
+    reports_[2].add_followers()->set_node(node);
   }
   EXPECT_EQ(Judge().findings(0), "5 of 5 nodes work. Writes continue after 2 more failures.");
 }

@@ -1,12 +1,10 @@
-// Tests how far followers are behind, and what slows them down.
+// Tests how far followers are behind.
 
 #include <gtest/gtest.h>
 
 #include <string>
 
-#include "admin/append_delay.h"
 #include "admin/replication_lag.h"
-#include "base/clock.h"
 
 namespace hawser::admin {
 namespace {
@@ -98,9 +96,20 @@ TEST(ReplicationLagTest, FollowerWithoutLogLacksEverything) {
   EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).entries(), 0u);
 }
 
+TEST(ReplicationLagTest, CallsWithContentAreSnapshotsOnlyAtTheEndpointsOfTheAdapters) {
+  const auto is_snapshot = [](const char* name) {
+    TransportStatus status;
+    status.transfers.push_back({2, /*call=*/9, name, 0, 0, 0, 0});
+    return GetsSnapshot(status, 2);
+  };
+  EXPECT_TRUE(is_snapshot("install"));
+  EXPECT_TRUE(is_snapshot("group.install"));
+  EXPECT_FALSE(is_snapshot("uninstall"));
+}
+
 TEST(ReplicationLagTest, PeerWithoutMessagesOfRaftDoesNotFallBehindForEver) {
   Leader leader;
-  leader.log(0) = {kGroup, /*sent_term=*/7, 1000, /*received_term=*/0, 0, 0};
+  leader.log(0) = leader.log(1) = {kGroup, /*sent_term=*/7, 1000, /*received_term=*/0, 0, 0};
   leader.status.peers[0].state = PeerState::kIdle;
   ReplicationLag lag;
   lag.Update(leader.status, 0);
@@ -108,6 +117,60 @@ TEST(ReplicationLagTest, PeerWithoutMessagesOfRaftDoesNotFallBehindForEver) {
   leader.log(0).sent_index = leader.log(1).sent_index = 5000;
   lag.Update(leader.status, 1000);
   EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).entries(), 0u);
+  EXPECT_TRUE(BehindOf(lag, leader.status.peers[0]).unknown());
+}
+
+TEST(ReplicationLagTest, FollowerThatConfirmsNothingWhileOthersDoIsBehind) {
+  Leader leader;
+  leader.log(0).confirmed_index = leader.log(0).received_term = 0;
+  ReplicationLag lag;
+  lag.Update(leader.status, 0);
+  leader.log(1).sent_index = leader.log(1).confirmed_index = 1300;
+  lag.Update(leader.status, 11000);
+  const Behind behind = BehindOf(lag, leader.status.peers[0]);
+  EXPECT_FALSE(behind.unknown());
+  EXPECT_EQ(behind.entries(), 301u);
+  EXPECT_EQ(behind.age_ms(), 11000);
+}
+
+TEST(ReplicationLagTest, DistanceOfFollowerThatGetsNoAppendsIsUnknown) {
+  Leader leader;
+  leader.status.peers[0].logs.clear();
+  ReplicationLag lag;
+  lag.Update(leader.status, 0);
+  EXPECT_TRUE(BehindOf(lag, leader.status.peers[0]).unknown());
+  EXPECT_FALSE(BehindOf(lag, leader.status.peers[1]).unknown());
+}
+
+TEST(ReplicationLagTest, FollowerThatGetsNoAppendsIsBehindOnlyWhileItIsDisconnected) {
+  Leader leader;
+  PeerStatus& peer = leader.status.peers[0];
+  peer.logs.clear();
+  peer.state = PeerState::kIdle;
+  ReplicationLag lag;
+  lag.Update(leader.status, 0);
+  leader.log(1).sent_index = leader.log(1).confirmed_index = 1300;
+  lag.Update(leader.status, 1000);
+  EXPECT_EQ(BehindOf(lag, peer).entries(), 300u);
+  peer.state = PeerState::kUp;
+  peer.since_ms = 5000;
+  lag.Update(leader.status, 7000);
+  EXPECT_EQ(BehindOf(lag, peer).entries(), 0u);
+  EXPECT_TRUE(BehindOf(lag, peer).unknown());
+}
+
+TEST(ReplicationLagTest, IdleLeaderLeadsOnNewConnectionsUntilItSeesALaterTerm) {
+  Leader leader;
+  ReplicationLag lag;
+  lag.Update(leader.status, 0);
+  leader.log(0) = leader.log(1) = {kGroup, /*sent_term=*/0, 0, /*received_term=*/7, 0, 0};
+  lag.Update(leader.status, 1000);
+  EXPECT_TRUE(lag.leads());
+  EXPECT_FALSE(BehindOf(lag, leader.status.peers[0]).unknown());
+  leader.log(1).received_term = 8;
+  lag.Update(leader.status, 2000);
+  EXPECT_FALSE(lag.leads());
+  EXPECT_TRUE(BehindOf(lag, leader.status.peers[0]).unknown());
 }
 
 TEST(ReplicationLagTest, NoteSaysWhatIsNotCovered) {
@@ -235,110 +298,11 @@ TEST(ReplicationLagTest, WaitingAppendsCountOnlyIfRaftDoesNotRespond) {
   lag.Update(leader.status, 0);
   EXPECT_EQ(BehindOf(lag, peer).entries(), 50u);
   leader.log(0).confirmed_index = leader.log(0).received_term = 0;
+  leader.log(1).confirmed_index = leader.log(1).received_term = 0;
   lag.Update(leader.status, 1000);
   EXPECT_EQ(BehindOf(lag, peer).entries(), 12u);
   EXPECT_EQ(BehindOf(lag, peer).age_ms(), 700);
   EXPECT_EQ(BehindOf(lag, peer).bytes(), 1200u);
-}
-
-// Returns the cause after `seconds` if each append is handled after `handled_ms` and has its
-// response after `response_ms`, while bytes are on their way for `busy_ms` of each second.
-std::string CauseOf(int64_t handled_ms, int64_t response_ms, int64_t busy_ms, int seconds = 12) {
-  Leader leader;
-  PeerStatus& peer = leader.status.peers[0];
-  AppendDelay delays;
-  for (int second = 0; second < seconds; ++second) {
-    delays.Update(leader.status, 1000 * second);
-    peer.links[0].append_times.Add(handled_ms * kMs);
-    peer.links[0].busy_us += 1000 * busy_ms;
-    peer.response_times.Add(response_ms * kMs);
-  }
-  Delay delay;
-  delays.Fill(peer, &delay);
-  EXPECT_GE(delay.response_us(), 1000 * response_ms);
-  return delay.cause();
-}
-
-TEST(AppendDelayTest, CauseIsWhereTheTimeIsSpent) {
-  EXPECT_EQ(CauseOf(1, 4, 20), "");
-  EXPECT_EQ(CauseOf(1, 62, 20), "disk");
-  EXPECT_EQ(CauseOf(3000, 3100, 990), "network");
-  EXPECT_EQ(CauseOf(200, 210, 50), "handler");
-}
-
-TEST(AppendDelayTest, SlowAppendsOfTheFirstSecondsHaveNoCause) {
-  EXPECT_EQ(CauseOf(1, 62, 20, /*seconds=*/5), "");
-  EXPECT_EQ(CauseOf(1, 62, 20, /*seconds=*/6), "disk");
-}
-
-TEST(AppendDelayTest, SnapshotOnBusyNetworkIsNotBlamedOnTheDisk) {
-  for (const int64_t waiting_ms : {0, 9000}) {
-    Leader leader;
-    PeerStatus& peer = leader.status.peers[0];
-    auto& snapshot = leader.status.transfers.emplace_back();
-    snapshot.node = peer.node;
-    snapshot.call = 1;
-    snapshot.name = "snapshot";
-    AppendDelay delays;
-    delays.Update(leader.status, 0);
-    peer.response_waiting_ms = waiting_ms;
-    peer.links[0].busy_us = 8000000;
-    delays.Update(leader.status, 9000);
-    Delay delay;
-    delays.Fill(peer, &delay);
-    EXPECT_EQ(delay.cause(), "network") << waiting_ms;
-  }
-}
-
-TEST(AppendDelayTest, BacklogOfAppendsIsBlamedOnlyOnBusyNetwork) {
-  for (const int64_t busy_us : {100000, 8000000}) {
-    Leader leader;
-    PeerStatus& peer = leader.status.peers[0];
-    AppendDelay delays;
-    delays.Update(leader.status, 0);
-    peer.queued[static_cast<int>(hawser::Lane::kAppend)].bytes = 8 << 20;
-    peer.response_waiting_ms = 9000;
-    peer.links[0].busy_us = busy_us;
-    delays.Update(leader.status, 9000);
-    Delay delay;
-    delays.Fill(peer, &delay);
-    EXPECT_EQ(delay.cause(), busy_us == 100000 ? "disk" : "network");
-  }
-}
-
-TEST(AppendDelayTest, AppendWithoutResponseCountsWhileItWaits) {
-  Leader leader;
-  AppendDelay delays;
-  delays.Update(leader.status, 0);
-  leader.status.peers[0].response_waiting_ms = 9000;
-  delays.Update(leader.status, 9000);
-  Delay delay;
-  delays.Fill(leader.status.peers[0], &delay);
-  EXPECT_EQ(delay.response_us(), 9000000);
-  EXPECT_EQ(delay.cause(), "disk");
-  // A peer that sends nothing at all has another problem.
-  leader.status.peers[0].silent_ms = 700;
-  delay.clear_cause();
-  delays.Fill(leader.status.peers[0], &delay);
-  EXPECT_EQ(delay.cause(), "");
-}
-
-TEST(AppendDelayTest, DelayCoversTheLastFiveToTenSeconds) {
-  Leader leader;
-  PeerStatus& peer = leader.status.peers[0];
-  AppendDelay delays;
-  // The handler is slow for a minute, and then fast.
-  for (int second = 0; second < 80; ++second) {
-    const int64_t time_ms = second < 60 ? 200 : 2;
-    peer.links[0].append_times.Add(time_ms * kMs);
-    peer.response_times.Add(time_ms * kMs);
-    delays.Update(leader.status, 1000 * second);
-    if (second < 5 || (second >= 60 && second < 70)) continue;
-    Delay delay;
-    delays.Fill(peer, &delay);
-    EXPECT_EQ(delay.cause(), second < 60 ? "handler" : "") << second;
-    EXPECT_NEAR(delay.handled_us(), 1000 * time_ms, 250 * time_ms) << second;
-  }
 }
 
 }  // namespace

@@ -9,6 +9,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "admin/cluster.h"
 
 namespace hawser::admin {
 namespace {
@@ -65,6 +66,25 @@ TEST_F(StatusPageTest, HealthIsForProbes) {
   EXPECT_EQ(Get("/health").body, "peer 2 has not been connected for 65s\n");
   list_.mutable_streams(0)->set_drain("drained");
   EXPECT_EQ(Get("/health").status, 200);
+}
+
+TEST_F(StatusPageTest, UnknownDistanceHasNoMetricsAndIsNotShownAsHealthy) {
+  const auto judge = [this] {
+    *list_.mutable_cluster() = ClusterOf(list_, {{list_.node().node(), ReportOf(list_)}}, {});
+    return Get("/").body;
+  };
+  list_.mutable_node()->set_leads(true);
+  EXPECT_TRUE(absl::StrContains(judge(), "This node is healthy."));
+  EXPECT_TRUE(absl::StrContains(Get("/metrics").body, "\nhawser_behind_entries{peer=\"2\"} 0"));
+  list_.mutable_streams(0)->mutable_behind()->set_unknown(true);
+  const std::string page = judge();
+  EXPECT_TRUE(absl::StrContains(page, "it is not known how far node 2 is behind"));
+  EXPECT_FALSE(absl::StrContains(page, "healthy"));
+  EXPECT_FALSE(absl::StrContains(page, "banner good"));
+  EXPECT_FALSE(absl::StrContains(Get("/metrics").body, "\nhawser_behind_"));
+  // Appends that have not arrived are evidence.
+  list_.mutable_streams(0)->mutable_behind()->set_entries(12);
+  EXPECT_TRUE(absl::StrContains(Get("/metrics").body, "\nhawser_behind_entries{peer=\"2\"} 12"));
 }
 
 TEST_F(StatusPageTest, ForgottenDrainIsAProblem) {

@@ -33,6 +33,8 @@ std::string MemberText(const admin::Member& member, const NodeResponse& response
   if (!role.empty()) absl::StrAppend(&text, ", ", role);
   if (member.behind().entries() > 0) {
     absl::StrAppend(&text, ", ", member.behind().entries(), " entries behind");
+  } else if (admin::HasUnknownDistance(member)) {
+    absl::StrAppend(&text, ", distance unknown");
   }
   if (member.delay().response_us() > 0) {
     absl::StrAppend(&text, ", responds to appends in ", DurationText(member.delay().response_us()));
@@ -51,11 +53,14 @@ admin::Cluster JudgeCluster(uint64_t first, const Responses& responses, absl::Ti
   for (const admin::Member& member : list.cluster().members()) {
     if (member.has_report()) reports[member.node()] = member.report();
   }
-  // Nodes of earlier versions send no reports to their peers.
   for (const auto& [node, response] : responses) {
-    if (response.error.empty() && reports.count(node) == 0) {
-      reports[node] = admin::ReportOf(response.list);
-    }
+    if (!response.error.empty()) continue;
+    const admin::NodeReport own = admin::ReportOf(response.list);
+    // Nodes of earlier versions send no reports to their peers.
+    admin::NodeReport& report = reports.emplace(node, own).first->second;
+    // A report is some seconds old, so it can be from before an election.
+    report.set_leads(own.leads());
+    *report.mutable_followers() = own.followers();
   }
   admin::Cluster cluster = admin::ClusterOf(list, reports, now);
   const auto add = [&cluster](const std::string& text) {

@@ -97,7 +97,7 @@ std::string ByteRateText(double per_second) { return BytesText(static_cast<uint6
 std::string TimeText(int64_t us) { return us == 0 ? "-" : DurationText(us); }
 
 std::string BehindText(const admin::Behind& behind) {
-  if (behind.entries() == 0) return "-";
+  if (behind.entries() == 0) return behind.unknown() ? "?" : "-";
   return absl::StrCat(behind.entries(), " (", BytesText(behind.bytes()), ", ",
                       AgeText(behind.age_ms()), ")");
 }

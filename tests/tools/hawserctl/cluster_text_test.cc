@@ -33,13 +33,30 @@ Responses ThreeNodes(uint64_t down) {
 }
 
 TEST(ClusterTextTest, VerdictCountsNodesOfEarlierVersions) {
-  const Responses all = ThreeNodes(0);
+  Responses all = ThreeNodes(0);
+  all[1].list.mutable_node()->set_leads(true);
   const admin::Cluster healthy = JudgeCluster(1, all, kNow);
   EXPECT_TRUE(healthy.healthy());
   EXPECT_EQ(healthy.working(), 3u);
   const std::string text = ClusterText(healthy, all);
   EXPECT_TRUE(absl::StartsWith(text, "3 of 3 nodes work.")) << text;
   EXPECT_TRUE(absl::StrContains(text, "\nnode 2 (10.0.0.2:7101): up\n")) << text;
+}
+
+TEST(ClusterTextTest, NodesAreNotSaidToWorkWithoutLeader) {
+  const Responses all = ThreeNodes(0);
+  const std::string text = ClusterText(JudgeCluster(1, all, kNow), all);
+  EXPECT_TRUE(absl::StartsWith(text, "3 of 3 nodes respond, but it is not known")) << text;
+  EXPECT_TRUE(absl::StrContains(text, "\nnode 2 (10.0.0.2:7101): up, distance unknown\n")) << text;
+}
+
+TEST(ClusterTextTest, LeaderIsKnownBeforeItsReportHasArrived) {
+  Responses responses = ThreeNodes(0);
+  responses[2].list.mutable_node()->set_leads(true);
+  admin::Member* const before = responses[1].list.mutable_cluster()->add_members();
+  before->set_node(2);
+  before->mutable_report()->set_node(2);
+  EXPECT_TRUE(absl::StartsWith(JudgeCluster(1, responses, kNow).findings(0), "3 of 3 nodes work."));
 }
 
 TEST(ClusterTextTest, DeadNodeHasReasonAndIsMentionedOnce) {

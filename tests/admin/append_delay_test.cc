@@ -1,0 +1,126 @@
+// Tests what is named as the cause of a slow follower.
+
+#include "admin/append_delay.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "base/clock.h"
+
+namespace hawser::admin {
+namespace {
+
+// A node with the connected follower 2.
+struct Leader {
+  Leader() {
+    PeerStatus& peer = status.peers.emplace_back();
+    peer.node = 2;
+    peer.state = PeerState::kUp;
+  }
+
+  TransportStatus status;
+};
+
+// Returns the cause after `seconds` if each append is handled after `handled_ms` and has its
+// response after `response_ms`, while bytes are on their way for `busy_ms` of each second.
+std::string CauseOf(int64_t handled_ms, int64_t response_ms, int64_t busy_ms, int seconds = 12) {
+  Leader leader;
+  PeerStatus& peer = leader.status.peers[0];
+  AppendDelay delays;
+  for (int second = 0; second < seconds; ++second) {
+    delays.Update(leader.status, 1000 * second);
+    peer.links[0].append_times.Add(handled_ms * kMs);
+    peer.links[0].busy_us += 1000 * busy_ms;
+    peer.response_times.Add(response_ms * kMs);
+  }
+  Delay delay;
+  delays.Fill(peer, &delay);
+  EXPECT_GE(delay.response_us(), 1000 * response_ms);
+  return delay.cause();
+}
+
+TEST(AppendDelayTest, CauseIsWhereTheTimeIsSpent) {
+  EXPECT_EQ(CauseOf(1, 4, 20), "");
+  EXPECT_EQ(CauseOf(1, 62, 20), "disk");
+  EXPECT_EQ(CauseOf(3000, 3100, 990), "network");
+  EXPECT_EQ(CauseOf(200, 210, 50), "handler");
+}
+
+TEST(AppendDelayTest, SlowAppendsOfTheFirstSecondsHaveNoCause) {
+  EXPECT_EQ(CauseOf(1, 62, 20, /*seconds=*/5), "");
+  EXPECT_EQ(CauseOf(1, 62, 20, /*seconds=*/6), "disk");
+}
+
+TEST(AppendDelayTest, SnapshotOnBusyNetworkIsNotBlamedOnTheDisk) {
+  for (const int64_t waiting_ms : {0, 9000}) {
+    Leader leader;
+    PeerStatus& peer = leader.status.peers[0];
+    auto& snapshot = leader.status.transfers.emplace_back();
+    snapshot.node = peer.node;
+    snapshot.call = 1;
+    snapshot.name = "snapshot";
+    AppendDelay delays;
+    delays.Update(leader.status, 0);
+    peer.response_waiting_ms = waiting_ms;
+    peer.links[0].busy_us = 8000000;
+    delays.Update(leader.status, 9000);
+    Delay delay;
+    delays.Fill(peer, &delay);
+    EXPECT_EQ(delay.cause(), "network") << waiting_ms;
+  }
+}
+
+TEST(AppendDelayTest, BacklogOfAppendsIsBlamedOnlyOnBusyNetwork) {
+  for (const int64_t busy_us : {100000, 8000000}) {
+    Leader leader;
+    PeerStatus& peer = leader.status.peers[0];
+    AppendDelay delays;
+    delays.Update(leader.status, 0);
+    peer.queued[static_cast<int>(hawser::Lane::kAppend)].bytes = 8 << 20;
+    peer.response_waiting_ms = 9000;
+    peer.links[0].busy_us = busy_us;
+    delays.Update(leader.status, 9000);
+    Delay delay;
+    delays.Fill(peer, &delay);
+    EXPECT_EQ(delay.cause(), busy_us == 100000 ? "disk" : "network");
+  }
+}
+
+TEST(AppendDelayTest, AppendWithoutResponseCountsWhileItWaits) {
+  Leader leader;
+  AppendDelay delays;
+  delays.Update(leader.status, 0);
+  leader.status.peers[0].response_waiting_ms = 9000;
+  delays.Update(leader.status, 9000);
+  Delay delay;
+  delays.Fill(leader.status.peers[0], &delay);
+  EXPECT_EQ(delay.response_us(), 9000000);
+  EXPECT_EQ(delay.cause(), "disk");
+  // A peer that sends nothing at all has another problem.
+  leader.status.peers[0].silent_ms = 700;
+  delay.clear_cause();
+  delays.Fill(leader.status.peers[0], &delay);
+  EXPECT_EQ(delay.cause(), "");
+}
+
+TEST(AppendDelayTest, DelayCoversTheLastFiveToTenSeconds) {
+  Leader leader;
+  PeerStatus& peer = leader.status.peers[0];
+  AppendDelay delays;
+  // The handler is slow for a minute, and then fast.
+  for (int second = 0; second < 80; ++second) {
+    const int64_t time_ms = second < 60 ? 200 : 2;
+    peer.links[0].append_times.Add(time_ms * kMs);
+    peer.response_times.Add(time_ms * kMs);
+    delays.Update(leader.status, 1000 * second);
+    if (second < 5 || (second >= 60 && second < 70)) continue;
+    Delay delay;
+    delays.Fill(peer, &delay);
+    EXPECT_EQ(delay.cause(), second < 60 ? "handler" : "") << second;
+    EXPECT_NEAR(delay.handled_us(), 1000 * time_ms, 250 * time_ms) << second;
+  }
+}
+
+}  // namespace
+}  // namespace hawser::admin
