@@ -31,12 +31,14 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
+#include "adapters/nuraft/appends.h"
 #include "adapters/nuraft/asio_options.h"
-#include "adapters/nuraft/messages.h"
+#include "adapters/nuraft/calls.h"
 #include "adapters/nuraft/metadata.h"
 #include "adapters/nuraft/peers.h"
 #include "adapters/nuraft/pre_vote.h"
 #include "adapters/nuraft/responses.h"
+#include "adapters/nuraft/routes.h"
 #include "adapters/nuraft/servers.h"
 #include "adapters/nuraft/timers.h"
 #include "base/log.h"
@@ -52,8 +54,8 @@ namespace hawser {
 // which owns a Transport, and keeps each raft_server alive from listen to shutdown.
 //
 // Threads: every method can be called on any thread. Without ForGroup, NuRaft handles appends,
-// votes and client requests on the thread of the Transport. Requests that can take long, such as
-// snapshots, are handled on a second thread. A third thread runs the timers.
+// votes and client requests on the thread of the Transport, unless its log store is slow. Requests
+// that can take long, such as snapshots, and the timers have threads of their own.
 class NuRaftTransport final : public ::nuraft::rpc_client_factory,
                               public ::nuraft::rpc_listener,
                               public NuRaftTimers,
@@ -140,9 +142,6 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
  private:
   friend class NuRaftMigration;
 
-  static constexpr char kEndpoint[] = "nuraft";
-  // Its requests begin with the number of the group.
-  static constexpr char kGroupEndpoint[] = "nuraft/group";
   // Exists on servers whose NuRaftMigration has the metadata callbacks of the application.
   static constexpr char kMetadataEndpoint[] = "nuraft/metadata";
   // The longest delay between attempts to connect.
@@ -163,7 +162,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     // Sends `request`. `when_done` is called once, with a response or an exception.
     void send(::nuraft::ptr<::nuraft::req_msg>& request, ::nuraft::rpc_handler& when_done,
               uint64_t timeout_ms) override {
-      owner_->Send(group_, PeerFor(*request), request, when_done, timeout_ms);
+      owner_->Send(group_, PeerFor(*request), routes_, request, when_done, timeout_ms);
     }
 
     uint64_t get_id() const override { return id_; }
@@ -188,6 +187,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     const GroupId group_;
     const std::string address_;
     const uint64_t id_;
+    const std::shared_ptr<NuRaftRoutes> routes_ = std::make_shared<NuRaftRoutes>();
     std::mutex mu_;
     NuRaftPeers::Peer* peer_ = nullptr;  // Null before the first request. Guarded by mu_.
   };
@@ -202,34 +202,35 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   LogScope Scope() const { return LogScope(options_.node_id, &options_.log_sink); }
 
   absl::Status Init() {
-    EndpointOptions options;
-    options.provisional = true;  // Servers that are about to add this server can call it.
-    absl::Status status = transport_->RegisterEndpoint(
-        kEndpoint,
-        [this](const Caller& caller, absl::string_view request, Lease, CallResponder responder) {
-          servers_.OnRequest(/*group=*/0, caller, request, std::move(responder));
-        },
-        options);
-    status.Update(transport_->RegisterEndpoint(
-        kGroupEndpoint,
-        [this](const Caller& caller, absl::string_view request, Lease, CallResponder responder) {
-          servers_.OnGroupRequest(caller, request, std::move(responder));
-        },
-        options));
+    absl::Status status = servers_.RegisterEndpoints(transport_.get());
+    status.Update(Confirm(kNuRaftAppendsEndpoint));
     if (status.ok()) Tick();
     return status;
+  }
+
+  // Registers an endpoint whose existence confirms something to other servers.
+  absl::Status Confirm(absl::string_view endpoint) {
+    EndpointOptions options;
+    options.provisional = true;
+    const auto confirm = [](const Caller&, absl::string_view, Lease, CallResponder responder) {
+      std::move(responder).Reply(absl::string_view());
+    };
+    return transport_->RegisterEndpoint(endpoint, confirm, options);
   }
 
   // Confirms to other servers that this one uses the metadata callbacks of its application. If
   // there are any, stays connected only to servers that confirm the same. Must precede Start.
   absl::Status RequireMetadata() {
     require_metadata_ = metadata_->HasCallbacks();
-    EndpointOptions options;
-    options.provisional = true;
-    const auto confirm = [](const Caller&, absl::string_view, Lease, CallResponder responder) {
-      std::move(responder).Reply(absl::string_view());
+    return Confirm(kMetadataEndpoint);
+  }
+
+  // Finds out whether `node` understands appends that are messages. Earlier versions do not.
+  void AskForAppends(NodeId node) {
+    const auto done = [this, node](const CallResult& result) {
+      peers_.SetTakesAppends(node, result.status == CallStatus::kOk);
     };
-    return transport_->RegisterEndpoint(kMetadataEndpoint, confirm, options);
+    transport_->Call(node, kNuRaftAppendsEndpoint, "", absl::InfiniteFuture(), done, Lane::kUrgent);
   }
 
   void AskForMetadata(NodeId node) {
@@ -292,56 +293,52 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
 
   // --- Requests of this server ---
 
-  // Returns how many rounds `request` can wait for a connection. NuRaft sends most requests again,
-  // and the transport continues to connect. However, NuRaft gives up adding a server after about
-  // two requests, which must therefore wait until an attempt to connect has succeeded or failed.
-  static int Rounds(const ::nuraft::req_msg& request) {
-    return request.get_type() == ::nuraft::join_cluster_request ? 2000 / NuRaftPeers::kRoundMs : 1;
-  }
-
-  void Send(GroupId group, NuRaftPeers::Peer* peer, const ::nuraft::ptr<::nuraft::req_msg>& request,
-            const ::nuraft::rpc_handler& when_done, uint64_t timeout_ms) {
+  void Send(GroupId group, NuRaftPeers::Peer* peer, const std::shared_ptr<NuRaftRoutes>& routes,
+            const ::nuraft::ptr<::nuraft::req_msg>& request, const ::nuraft::rpc_handler& when_done,
+            uint64_t timeout_ms) {
     Start();
+    std::function<void(const CallResult&)> finish = [this, request, when_done](const auto& result) {
+      const LogScope scope = Scope();
+      NuRaftFinish(*metadata_, request, when_done, result);
+    };
     if (peer == nullptr) {
       CallResult result;
       result.status = CallStatus::kNotSent;
       result.text = "no server has this address";
-      return Finish(request, when_done, result);
+      return finish(result);
     }
     if (resolver_) Resolve(peer);
-    const std::string bytes =
-        EncodeNuRaftRequest(*request, metadata_->Write(request.get(), nullptr), group);
-    std::function<void(const CallResult&)> finish = [this, request, when_done](const auto& result) {
-      Finish(request, when_done, result);
-    };
+    const NuRaftCall call = {peer->node,
+                             group,
+                             peers_.TakesAppends(peer),
+                             request.get(),
+                             metadata_->Write(request.get(), nullptr),
+                             NuRaftServers::Deadline(timeout_ms)};
     if (request->get_type() == ::nuraft::pre_vote_request && timeout_ms == 0) {
       const auto params = servers_.Parameters(group);
       if (params) finish = NuRaftLimitPreVote(*params, &peers_, peer, this, std::move(finish));
     }
-    const uint64_t number = peers_.Begin(peer, Rounds(*request));
-    const CallId call = transport_->Call(
-        peer->node, group == 0 ? kEndpoint : kGroupEndpoint, bytes,
-        NuRaftServers::Deadline(timeout_ms),
-        [this, peer, number, finish = std::move(finish)](const CallResult& result) {
-          peers_.End(peer, number);
-          finish(result);
-        });
-    peers_.SetCall(peer, number, call);
-  }
-
-  void Finish(const ::nuraft::ptr<::nuraft::req_msg>& request,
-              const ::nuraft::rpc_handler& when_done, const CallResult& result) {
-    const LogScope scope = Scope();
-    NuRaftFinish(*metadata_, request, when_done, result);
+    const uint64_t number = peers_.Begin(peer, request->get_type());
+    auto done = [this, peer, number, finish = std::move(finish)](const CallResult& result) {
+      peers_.End(peer, number);
+      finish(result);
+    };
+    peers_.SetCall(peer, number,
+                   NuRaftStartCall(transport_.get(), options_, routes, call, std::move(done)));
   }
 
   // --- RaftHandler ---
 
   void OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) override {}
+  void OnCallAppend(NodeId from, GroupId group, const MessageView& message, Lease lease,
+                    CallResponder responder) override {
+    servers_.OnAppend(group, from, message, std::move(responder));
+  }
   void OnUnreachable(NodeId node, const LossReport& report) override {}
   void OnPeerChange(NodeId node, bool up, LinkKind link, CloseReason reason) override {
     peers_.SetConnected(node, up);
     if (!up) servers_.OnClosed(node);
+    if (up) AskForAppends(node);
     if (up && require_metadata_) AskForMetadata(node);
   }
   // A server that was removed can be added again with the same id.

@@ -64,6 +64,7 @@ class NuRaftPeers {
     int users = 0;            // The number of calls of Use without a call of Release.
     bool connected = false;
     bool uses_metadata = false;            // True if the connected process has confirmed it.
+    bool takes_appends = false;            // True if the connected process has confirmed it.
     int excluded_rounds = 0;               // For how many rounds the transport refuses to connect.
     int64_t slow_rounds = 0;               // For how many rounds pre-votes have no time limit.
     std::map<uint64_t, Request> requests;  // By number.
@@ -149,6 +150,17 @@ class NuRaftPeers {
     Peer* const peer = Find(node);
     peer->connected = connected;
     peer->uses_metadata = false;
+    if (!connected) peer->takes_appends = false;
+  }
+
+  // True if the process that is connected understands the format of appends.h.
+  bool TakesAppends(const Peer* peer) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    return peer->takes_appends;
+  }
+  void SetTakesAppends(NodeId node, bool takes_appends) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    Find(node)->takes_appends = takes_appends;
   }
 
   // True if `peer` is connected, and SetUsesMetadata was called for this connection.
@@ -185,9 +197,12 @@ class NuRaftPeers {
     return peer->connected && peer->slow_rounds > 0;
   }
 
-  // Returns the number of a new request to `peer`. While there is no connection, the request
-  // survives `rounds` calls of NextRound.
-  uint64_t Begin(Peer* peer, int rounds) {
+  // Returns the number of a new request to `peer`. Its `type` determines how many rounds it can
+  // wait for a connection. NuRaft sends most requests again, and the transport continues to
+  // connect. However, NuRaft gives up adding a server after about two requests, which must
+  // therefore wait until an attempt to connect has succeeded or failed.
+  uint64_t Begin(Peer* peer, ::nuraft::msg_type type) {
+    const int rounds = type == ::nuraft::join_cluster_request ? 2000 / kRoundMs : 1;
     const std::lock_guard<std::mutex> lock(mu_);
     peer->requests[++last_request_].rounds_left = rounds;
     return last_request_;

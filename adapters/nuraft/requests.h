@@ -3,6 +3,8 @@
 
 // Passes requests of other servers to NuRaft, and sends its responses.
 
+#include <atomic>
+#include <chrono>
 #include <exception>
 #include <libnuraft/nuraft.hxx>
 #include <libnuraft/raft_server_handler.hxx>
@@ -13,6 +15,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "adapters/nuraft/appends.h"
 #include "adapters/nuraft/messages.h"
 #include "adapters/nuraft/metadata.h"
 #include "adapters/nuraft/peers.h"
@@ -26,18 +29,20 @@ namespace hawser {
 
 // Handles the requests of other servers. Each raft_server has one instance.
 //
-// Threads: OnRequest and OnClosed must be called on the thread of the transport. Requests that can
-// take long are handled on a thread of this object.
+// Threads: OnRequest, OnAppend and OnClosed must be called on the thread of the transport. Requests
+// that can take long are handled on a thread of this object. While the log store is slow, appends
+// and votes are handled on another one, so that the transport continues to work.
 class NuRaftRequests final : private ::nuraft::raft_server_handler {
  public:
   // `options` must outlive this object. With `share`, other raft_servers use the same transport.
-  // Appends and votes then have a thread of their own as well, because the log store can wait for
-  // its disk.
+  // Appends and votes then always have their own thread, so that no group waits for the disk of
+  // another one.
   NuRaftRequests(const Options* options, std::shared_ptr<const NuRaftMetadata> metadata, bool share)
       : options_(*options),
         metadata_(std::move(metadata)),
+        share_(share),
         worker_(std::make_unique<OneThread>()),
-        appends_(share ? std::make_unique<OneThread>() : nullptr) {}
+        appends_(std::make_unique<OneThread>()) {}
 
   // Ends the threads after all requests that were received have been handled. No request must be
   // received after this.
@@ -46,35 +51,25 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
     worker_.reset();
   }
 
-  // Handles a request. `server` is null before listen and after shutdown.
-  void OnRequest(const ::nuraft::ptr<::nuraft::raft_server>& server, const Caller& caller,
+  // Handles a request in the format of messages.h. `server` is null before listen and after
+  // shutdown.
+  void OnRequest(const ::nuraft::ptr<::nuraft::raft_server>& server, NodeId from,
                  absl::string_view bytes, CallResponder responder) {
     std::string metadata;
-    const Request request = DecodeNuRaftRequest(bytes, options_.checksums, &metadata);
-    if (request == nullptr) {
-      return std::move(responder).Fail(CallStatus::kRequestError, "the request is malformed");
-    }
-    if (request->get_src() != 0 && NuRaftNode(request->get_src()) != caller.node) {
-      return std::move(responder).Fail(CallStatus::kPermissionDenied,
-                                       "the request names another server as its source");
-    }
-    if (server == nullptr) {
-      return std::move(responder).Fail(CallStatus::kServerError, "the server does not listen yet");
-    }
-    Try([&] {
-      sessions_.OnRequest(server.get(), caller.node, request->get_type());
-      if (!metadata_->Accepts(request.get(), /*response=*/nullptr, metadata)) {
-        std::move(responder).Fail(CallStatus::kPermissionDenied,
-                                  "read_req_meta_ has refused the request");
-      } else if (IsFast(request->get_type()) && appends_ == nullptr) {
-        Handle(server, request, std::move(responder));
-      } else {
-        OneThread* const thread = IsFast(request->get_type()) ? appends_.get() : worker_.get();
-        thread->executor()([this, server, request, responder = std::move(responder)]() mutable {
-          Try([&] { Handle(server, request, std::move(responder)); });
-        });
-      }
-    });
+    Request request = DecodeNuRaftRequest(bytes, options_.checksums, &metadata);
+    Receive(server, from, metadata, {std::move(request), std::move(responder), false});
+  }
+  // Handles a MsgApp in the format of appends.h. `server` may be null.
+  void OnAppend(const ::nuraft::ptr<::nuraft::raft_server>& server, NodeId from,
+                const MessageView& append, CallResponder responder) {
+    std::string metadata;
+    Request request = DecodeNuRaftAppend(append, options_.checksums, &metadata);
+    Receive(server, from, metadata, {std::move(request), std::move(responder), true});
+  }
+
+  // Ends a request to a group that has no raft_server.
+  static void FailWithoutServer(CallResponder responder) {
+    std::move(responder).Fail(CallStatus::kServerError, "the server does not listen yet");
   }
 
   // Must be called when the connection to `node` is closed. `server` may be null.
@@ -85,6 +80,22 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
  private:
   using Request = ::nuraft::ptr<::nuraft::req_msg>;
   using Response = ::nuraft::ptr<::nuraft::resp_msg>;
+
+  // A request that needs a response.
+  struct OpenRequest {
+    void Fail(CallStatus status, absl::string_view text) {
+      std::move(responder).Fail(status, text);
+    }
+
+    Request request;  // Null if it is malformed.
+    CallResponder responder;
+    bool is_message;  // True if the request was a MsgApp.
+  };
+
+  // The log store is slow if an append takes this long, and until so many appends in a row have
+  // been faster. The two context switches for another thread cost about a hundredth of this time.
+  static constexpr std::chrono::milliseconds kSlowAppend{10};
+  static constexpr int kFastAppendsMin = 16;
 
   // Returns true if NuRaft handles such requests without waiting for disks or other servers,
   // provided that its log store does.
@@ -107,59 +118,109 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
     Log(LogLevel::kError, absl::StrCat("NuRaft cannot handle a request: ", exception.what()));
   }
 
-  void Handle(const ::nuraft::ptr<::nuraft::raft_server>& server, const Request& request,
-              CallResponder responder) {
+  // Checks a request, and passes it to the thread that must handle it.
+  void Receive(const ::nuraft::ptr<::nuraft::raft_server>& server, NodeId from,
+               const std::string& metadata, OpenRequest open) {
+    ::nuraft::req_msg* const request = open.request.get();
+    if (request == nullptr) return open.Fail(CallStatus::kRequestError, "the request is malformed");
+    if (request->get_src() != 0 && NuRaftNode(request->get_src()) != from) {
+      return open.Fail(CallStatus::kPermissionDenied,
+                       "the request names another server as its source");
+    }
+    if (server == nullptr) return FailWithoutServer(std::move(open.responder));
+    Try([&] {
+      sessions_.OnRequest(server.get(), from, request->get_type());
+      if (!metadata_->Accepts(request, /*response=*/nullptr, metadata)) {
+        open.Fail(CallStatus::kPermissionDenied, "read_req_meta_ has refused the request");
+      } else if (!IsFast(request->get_type())) {
+        worker_->executor()([this, server, open = std::move(open)]() mutable {
+          Try([&] { Handle(server, std::move(open)); });
+        });
+      } else if (share_ || waiting_ > 0 || fast_appends_due_ > 0) {
+        ++waiting_;
+        appends_->executor()([this, server, open = std::move(open)]() mutable {
+          Try([&] { Handle(server, std::move(open)); });
+          --waiting_;
+        });
+      } else {
+        Handle(server, std::move(open));
+      }
+    });
+  }
+
+  // Lets NuRaft handle `request`, and notes whether its log store was slow.
+  Response Process(::nuraft::raft_server* server, ::nuraft::req_msg* request) {
+    if (request->get_type() != ::nuraft::append_entries_request || request->log_entries().empty()) {
+      return process_req(server, *request);
+    }
+    const auto begin = std::chrono::steady_clock::now();
+    Response response = process_req(server, *request);
+    if (std::chrono::steady_clock::now() - begin >= kSlowAppend) {
+      fast_appends_due_ = kFastAppendsMin;
+    } else if (fast_appends_due_ > 0) {
+      --fast_appends_due_;
+    }
+    return response;
+  }
+
+  void Handle(const ::nuraft::ptr<::nuraft::raft_server>& server, OpenRequest open) {
     Response response;
     try {
-      response = process_req(server.get(), *request);
+      response = Process(server.get(), open.request.get());
     } catch (const std::exception& exception) {
       LogException(exception);
-      return std::move(responder).Fail(CallStatus::kServerError, exception.what());
+      return open.Fail(CallStatus::kServerError, exception.what());
     }
     if (response == nullptr) {
-      std::move(responder).Fail(CallStatus::kServerError, "NuRaft has refused the request");
+      open.Fail(CallStatus::kServerError, "NuRaft has refused the request");
     } else if (response->has_async_cb()) {
-      RespondWhenCommitted(metadata_, request, response, std::move(responder));
+      RespondWhenCommitted(metadata_, response, std::move(open));
     } else if (response->has_cb()) {
-      worker_->executor()([this, request, response, responder = std::move(responder)]() mutable {
+      worker_->executor()([this, response, open = std::move(open)]() mutable {
         Try([&] {
           response = response->call_cb(response);  // Waits until the request is committed.
-          Respond(*metadata_, request, response, std::move(responder));
+          Respond(*metadata_, response, std::move(open));
         });
       });
     } else {
-      Respond(*metadata_, request, response, std::move(responder));
+      Respond(*metadata_, response, std::move(open));
     }
   }
 
-  static void Respond(const NuRaftMetadata& metadata, const Request& request,
-                      const Response& response, CallResponder responder) {
-    std::move(responder).Reply(
-        EncodeNuRaftResponse(*response, metadata.Write(request.get(), response.get())));
+  static void Respond(const NuRaftMetadata& callbacks, const Response& response, OpenRequest open) {
+    const std::string metadata = callbacks.Write(open.request.get(), response.get());
+    if (!open.is_message) {
+      return std::move(open.responder).Reply(EncodeNuRaftResponse(*response, metadata));
+    }
+    std::string context;
+    std::move(open.responder)
+        .Reply(EncodeNuRaftAppendResponse(*open.request, *response, metadata, &context));
   }
 
   // NuRaft can commit the request when this object does not exist any more.
   static void RespondWhenCommitted(const std::shared_ptr<const NuRaftMetadata>& metadata,
-                                   const Request& request, const Response& response,
-                                   CallResponder responder) {
+                                   const Response& response, OpenRequest open) {
     using Result = ::nuraft::cmd_result<::nuraft::ptr<::nuraft::buffer>>;
-    const auto shared = std::make_shared<CallResponder>(std::move(responder));
+    const auto shared = std::make_shared<OpenRequest>(std::move(open));
     const ::nuraft::ptr<Result> result = response->call_async_cb();
     response->set_async_cb(nullptr);  // `response` must not own `result`, which will own `respond`.
-    const Result::handler_type2 respond = [metadata, request, response, shared](
+    const Result::handler_type2 respond = [metadata, response, shared](
                                               Result& committed, ::nuraft::ptr<std::exception>&) {
       response->set_ctx(committed.get());
       response->set_result_code(committed.get_result_code());
-      Respond(*metadata, request, response, std::move(*shared));
+      Respond(*metadata, response, std::move(*shared));
     };
     result->when_ready(respond);
   }
 
   const Options& options_;
   const std::shared_ptr<const NuRaftMetadata> metadata_;
+  const bool share_;
   NuRaftSessions sessions_;
+  std::atomic<int> waiting_{0};           // The requests that appends_ has not finished.
+  std::atomic<int> fast_appends_due_{0};  // Positive while the log store counts as slow.
   std::unique_ptr<OneThread> worker_;
-  std::unique_ptr<OneThread> appends_;  // Null if the thread of the transport handles appends.
+  std::unique_ptr<OneThread> appends_;  // Its thread starts with its first request.
 };
 
 }  // namespace hawser

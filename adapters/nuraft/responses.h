@@ -8,6 +8,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "adapters/nuraft/appends.h"
 #include "adapters/nuraft/messages.h"
 #include "adapters/nuraft/metadata.h"
 #include "base/log.h"
@@ -32,7 +33,8 @@ inline void NuRaftFinish(const NuRaftMetadata& callbacks,
   try {
     std::string metadata;
     if (result.status == CallStatus::kOk) {
-      response = DecodeNuRaftResponse(result.response, &metadata);
+      response = result.message != nullptr ? DecodeNuRaftAppendResponse(*result.message, &metadata)
+                                           : DecodeNuRaftResponse(result.response, &metadata);
     }
     if (response == nullptr) {
       why = NuRaftErrorText(result);

@@ -12,14 +12,17 @@
 #include <utility>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "adapters/nuraft/calls.h"
 #include "adapters/nuraft/messages.h"
 #include "adapters/nuraft/metadata.h"
 #include "adapters/nuraft/requests.h"
 #include "transport/call.h"
 #include "transport/options.h"
+#include "transport/transport.h"
 #include "transport/types.h"
 
 namespace hawser {
@@ -27,7 +30,7 @@ namespace hawser {
 // Knows the raft_server of each Raft group, from listen to shutdown, and passes requests to it.
 // Group 0 is that of the NuRaftTransport itself. Each NuRaftTransport owns one instance.
 //
-// Threads: OnRequest, OnGroupRequest and OnClosed must be called on the thread of the transport.
+// Threads: OnAppend and OnClosed must be called on the thread of the transport.
 // Every other method can be called on any thread.
 class NuRaftServers {
  public:
@@ -82,20 +85,32 @@ class NuRaftServers {
     return timeout_ms == 0 ? absl::InfiniteFuture() : absl::Now() + absl::Milliseconds(timeout_ms);
   }
 
-  // Handles a request to the server of `group`.
-  void OnRequest(GroupId group, const Caller& caller, absl::string_view request,
-                 CallResponder responder) {
-    const Member member = Find(group);
-    if (member.requests == nullptr) {
-      return std::move(responder).Fail(CallStatus::kServerError, "the server does not listen yet");
-    }
-    member.requests->OnRequest(member.server, caller, request, std::move(responder));
+  // Makes `transport`, which must have stopped before this object is destroyed, pass on requests.
+  absl::Status RegisterEndpoints(Transport* transport) {
+    EndpointOptions options;
+    options.provisional = true;  // Servers that are about to add this server can call it.
+    absl::Status status = transport->RegisterEndpoint(
+        kNuRaftEndpoint,
+        [this](const Caller& caller, absl::string_view request, Lease, CallResponder responder) {
+          OnRequest(/*group=*/0, caller.node, request, std::move(responder));
+        },
+        options);
+    status.Update(transport->RegisterEndpoint(
+        kNuRaftGroupEndpoint,
+        [this](const Caller& caller, absl::string_view request, Lease, CallResponder responder) {
+          NuRaftReader in(request);
+          const GroupId group = in.Number();
+          OnRequest(group, caller.node, in.rest(), std::move(responder));
+        },
+        options));
+    return status;
   }
-  // Handles a request that begins with the number of its group.
-  void OnGroupRequest(const Caller& caller, absl::string_view request, CallResponder responder) {
-    NuRaftReader in(request);
-    const GroupId group = in.Number();
-    OnRequest(group, caller, in.rest(), std::move(responder));
+
+  // Handles a MsgApp to the server of `group`.
+  void OnAppend(GroupId group, NodeId from, const MessageView& append, CallResponder responder) {
+    const Member member = Find(group);
+    if (member.requests == nullptr) return NuRaftRequests::FailWithoutServer(std::move(responder));
+    member.requests->OnAppend(member.server, from, append, std::move(responder));
   }
   // Must be called when the connection to `node` is closed.
   void OnClosed(NodeId node) {
@@ -107,6 +122,13 @@ class NuRaftServers {
     ::nuraft::ptr<::nuraft::raft_server> server;
     std::shared_ptr<NuRaftRequests> requests;
   };
+
+  // Handles a request to the server of `group`.
+  void OnRequest(GroupId group, NodeId from, absl::string_view request, CallResponder responder) {
+    const Member member = Find(group);
+    if (member.requests == nullptr) return NuRaftRequests::FailWithoutServer(std::move(responder));
+    member.requests->OnRequest(member.server, from, request, std::move(responder));
+  }
 
   // Returns an empty Member if the group never had a server.
   Member Find(GroupId group) const {

@@ -58,6 +58,7 @@ CLOCK_READERS = {
     "adapters/c/content_caller.cc": "timeouts are passed on as deadlines",
     "adapters/c/node.cc": "timeouts are passed on as deadlines",
     "adapters/c/node_send.cc": "timeouts are passed on as deadlines",
+    "adapters/nuraft/requests.h": "measures how slow the log store is",
     "adapters/nuraft/servers.h": "timeouts are passed on as deadlines",
     "transport/link/grpc/grpc_connection_open.cc": "certificates expire at wall-clock times",
     "transport/link/security/certificate_files.cc": "certificates expire at wall-clock times",

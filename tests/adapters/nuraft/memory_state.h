@@ -63,7 +63,7 @@ class MemoryLog final : public nuraft::log_store {
     return Size();
   }
   void write_at(nuraft::ulong index, nuraft::ptr<nuraft::log_entry>& entry) override {
-    while (disk_hangs) std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    for (; disk_hangs; ++hung_ms) std::this_thread::sleep_for(std::chrono::milliseconds(1));
     const std::lock_guard<std::mutex> lock(mu_);
     entries_.resize(index - 1);
     entries_.push_back(entry);
@@ -89,6 +89,7 @@ class MemoryLog final : public nuraft::log_store {
   bool compact(nuraft::ulong) override { return false; }
 
   std::atomic<bool> disk_hangs{false};  // While it is true, writes do not end.
+  std::atomic<int> hung_ms{0};          // At least so long have writes waited for that.
 
  private:
   nuraft::ulong Size() const {

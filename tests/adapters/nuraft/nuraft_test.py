@@ -88,7 +88,7 @@ class NuRaftTest(unittest.TestCase):
 
     def test_adapter(self):
         installed.run(["sh", "-ec", CERTIFICATES], cwd=self.scratch)
-        for name in ("election_test.cc", "groups_test.cc", "messages_test.cc",
+        for name in ("appends_test.cc", "election_test.cc", "groups_test.cc", "messages_test.cc",
                      "migration_options_test.cc", "migration_test.cc", "server_test.cc",
                      "snapshot_test.cc", "transport_test.cc"):
             with self.subTest(name):

@@ -1,0 +1,77 @@
+#ifndef HAWSER_ADAPTERS_NURAFT_CALLS_H_
+#define HAWSER_ADAPTERS_NURAFT_CALLS_H_
+
+// Sends the requests of NuRaft as calls of the transport.
+
+#include <cstddef>
+#include <libnuraft/nuraft.hxx>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "absl/strings/string_view.h"
+#include "absl/time/time.h"
+#include "adapters/nuraft/appends.h"
+#include "adapters/nuraft/messages.h"
+#include "adapters/nuraft/routes.h"
+#include "transport/transport.h"
+
+namespace hawser {
+
+// Receives requests in the format of messages.h.
+inline constexpr char kNuRaftEndpoint[] = "nuraft";
+// Receives the same requests after the number of their Raft group.
+inline constexpr char kNuRaftGroupEndpoint[] = "nuraft/group";
+
+// A request of NuRaft, and where it goes.
+struct NuRaftCall {
+  NodeId node = 0;
+  GroupId group = 0;
+  bool takes_appends = false;  // True if the node understands the format of appends.h.
+  ::nuraft::req_msg* request = nullptr;
+  std::string metadata;
+  absl::Time deadline;
+};
+
+// Returns true if `call` is an append whose MsgApp is within the limits of `options`. Other calls
+// have no limit for their entries, and need fewer bytes in the worst case.
+inline bool NuRaftFitsMessage(const NuRaftCall& call, const Options& options) {
+  // More than the codec needs for a message or an entry without its data.
+  constexpr size_t kMessageOverheadBytes = 512;
+  constexpr size_t kEntryOverheadBytes = 64;
+  if (call.request->get_type() != ::nuraft::append_entries_request) return false;
+  const size_t entries = call.request->log_entries().size();
+  const size_t bytes = kMessageOverheadBytes + call.metadata.size() +
+                       entries * kEntryOverheadBytes + NuRaftAppend::DataBytes(*call.request);
+  return entries <= options.message_entries_max && bytes <= options.message_bytes_max;
+}
+
+// Starts `call` on the route that `routes` chooses. `options` are those of `transport`. Calls
+// `done` with a CallResult when the call has ended.
+template <typename Done>
+CallId NuRaftStartCall(Transport* transport, const Options& options,
+                       const std::shared_ptr<NuRaftRoutes>& routes, const NuRaftCall& call,
+                       Done done) {
+  const bool as_message = call.takes_appends && NuRaftFitsMessage(call, options);
+  const NuRaftRoute route = routes->Begin(*call.request, call.metadata.size(), as_message);
+  auto end = [routes, route, done = std::move(done)](const CallResult& result) {
+    routes->End(route);
+    done(result);
+  };
+  if (route == NuRaftRoute::kAppend) {
+    auto* const append = new NuRaftAppend(*call.request, call.metadata);
+    const Hold hold = {[](void* held) { delete static_cast<NuRaftAppend*>(held); }, append};
+    // Another thread can release the Hold before CallAppend returns.
+    const MessageView message = append->message();
+    return transport->CallAppend(call.node, call.group, message, hold, call.deadline,
+                                 std::move(end));
+  }
+  return transport->Call(call.node, call.group == 0 ? kNuRaftEndpoint : kNuRaftGroupEndpoint,
+                         EncodeNuRaftRequest(*call.request, call.metadata, call.group),
+                         call.deadline, std::move(end),
+                         route == NuRaftRoute::kUrgentCall ? Lane::kUrgent : Lane::kAppend);
+}
+
+}  // namespace hawser
+
+#endif  // HAWSER_ADAPTERS_NURAFT_CALLS_H_
