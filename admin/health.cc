@@ -28,6 +28,8 @@ std::string CauseText(const std::string& cause) {
 }
 
 void AddProblemsOf(const Stream& stream, absl::Time now, std::vector<Problem>* problems) {
+  // A node that is not a member, such as one that was removed, may leave at any time.
+  if (stream.provisional() && !Responds(stream)) return;
   const std::string peer = absl::StrCat("peer ", stream.node());
   const auto add = [&](Problem::About about, const std::string& text) {
     if (!text.empty()) problems->push_back({about, stream.node(), absl::StrCat(peer, " ", text)});

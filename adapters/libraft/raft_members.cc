@@ -45,7 +45,7 @@ std::vector<MemberChange> RaftMembers::Update(raft_id self, const raft_configura
 bool RaftMembers::Learn(NodeId node, const char* address) {
   const auto [entry, added] = members_.try_emplace(node);
   if (added) entry->second.address = address;
-  return added;
+  return added && !IsRemoved(node);
 }
 
 const char* RaftMembers::AddressOf(NodeId node) const {

@@ -37,7 +37,8 @@ class RaftMembers {
                                    bool committed);
 
   // Remembers `node`, which libraft sends to or which has connected but may not be in the
-  // configuration. Returns true if `node` was not known before.
+  // configuration. Returns true if `node` must become a peer: it was not known before, and was not
+  // removed. A removed server that is a member again connects by itself.
   bool Learn(NodeId node, const char* address);
 
   // Returns true if `node` was removed and no later configuration contains it.

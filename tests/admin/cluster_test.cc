@@ -86,6 +86,14 @@ TEST_F(ClusterTest, LostNodeHasItsReason) {
   EXPECT_EQ(Judge().findings(0), "1 of 3 nodes work, and writes need 2.");
 }
 
+TEST_F(ClusterTest, LostNodeThatIsNoMemberIsNoProblem) {
+  Lose(1, "Connection refused");
+  EXPECT_EQ(ProblemsOf(list_, absl::FromUnixSeconds(kNowS)).size(), 1u);
+  list_.mutable_streams(1)->set_provisional(true);
+  EXPECT_TRUE(ProblemsOf(list_, absl::FromUnixSeconds(kNowS)).empty());
+  EXPECT_TRUE(Judge().healthy());
+}
+
 TEST_F(ClusterTest, LostNodeIsNotCalledTheLeader) {
   EXPECT_TRUE(Judge().members(1).report().leads());
   Lose(0, "Connection refused");

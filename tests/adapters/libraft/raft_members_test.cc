@@ -68,6 +68,15 @@ TEST(RaftMembersTest, RemovedServerIsRememberedUntilConfiguredAgain) {
   EXPECT_FALSE(members.IsRemoved(3));
 }
 
+TEST(RaftMembersTest, MessageToRemovedServerDoesNotMakeItAPeerAgain) {
+  RaftMembers members;
+  members.Update(1, Configuration({1, 2, 3}).get(), true);
+  members.Update(1, Configuration({1, 2}).get(), true);
+  EXPECT_FALSE(members.Learn(3, "host3"));
+  EXPECT_STREQ(members.AddressOf(3), "host3");
+  EXPECT_EQ(Text(members.Update(1, Configuration({1, 2, 3}).get(), false)), "+3@host3 ");
+}
+
 // A server that joins a cluster has an empty configuration and must respond to all servers.
 TEST(RaftMembersTest, EmptyConfigurationRemovesNoPeer) {
   RaftMembers members;
