@@ -29,6 +29,9 @@ SYNCED_LOG = """
             fwrite(entry->get_buf().data_begin(), 1, entry->get_buf().size(), file);
         }
         if (fflush(file) != 0 || fdatasync(fileno(file)) != 0) abort();
+        // Gets one byte for each sync, and is never synced itself.
+        static FILE* const syncs = fopen(getenv("SYNCS"), "w");
+        if (write(fileno(syncs), ".", 1) != 1) abort();
     }
 """
 
@@ -51,15 +54,16 @@ def build(source: pathlib.Path, directory: pathlib.Path) -> None:
                        cwd=directory, check=True)
 
 
-def run(program: pathlib.Path, synced: bool, clients: int, seconds: int) -> tuple[float, float]:
-    """Returns the requests per second, and the median latency in microseconds."""
+def run(program: pathlib.Path, synced: bool, clients: int, seconds: int) -> tuple[float, ...]:
+    """Returns the requests per second, the median latency in µs, and the syncs per request."""
     with contextlib.ExitStack() as stack:
         directory = stack.enter_context(tempfile.TemporaryDirectory(dir=program.parent))
 
         def start(server: int, *arguments: object) -> subprocess.Popen:
+            files = {"SYNCED_LOG": f"{server}.data", "SYNCS": f"{server}.syncs"} if synced else {}
             process = stack.enter_context(subprocess.Popen(
                 ["stdbuf", "-oL", *map(str, (program, server, ADDRESSES[server - 1], *arguments))],
-                env={**os.environ, **({"SYNCED_LOG": f"{server}.data"} if synced else {})},
+                env={**os.environ, **files},
                 cwd=directory, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True))
             stack.callback(process.kill)
             return process
@@ -70,8 +74,9 @@ def run(program: pathlib.Path, synced: bool, clients: int, seconds: int) -> tupl
         output = start(1, seconds, 1_000_000, clients, 256, *ADDRESSES[1:]).communicate(
             timeout=seconds + 60)[0]
         percentiles = next(pathlib.Path(directory).glob("raft_latency_*")).read_text().splitlines()
-    requests = re.findall(rf"\d+/{seconds}\s+(\d+)", output)[-1]
-    return int(requests) / seconds, float(percentiles[50].split()[1])
+        syncs = sum(file.stat().st_size for file in pathlib.Path(directory).glob("*.syncs"))
+    requests = int(re.findall(rf"\d+/{seconds}\s+(\d+)", output)[-1])
+    return requests / seconds, float(percentiles[50].split()[1]), syncs / requests
 
 
 def main() -> None:
@@ -83,8 +88,9 @@ def main() -> None:
     arguments = parser.parse_args()
     if not (arguments.build / "hawser").exists():
         build(arguments.source.resolve(), arguments.build)
-    print("| log | clients | per s: Hawser | asio | ratio | µs: Hawser | asio | ratio |")
-    print("|---|--:|--:|--:|--:|--:|--:|--:|")
+    print("| log | clients | per s: Hawser | asio | ratio | µs: Hawser | asio | ratio "
+          "| syncs per request: Hawser | asio |")
+    print("|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|")
     for synced, clients in ((False, 1), (False, 16), (True, 1), (True, 16)):
         pairs = [[run(arguments.build.resolve() / name, synced, clients, arguments.seconds)
                   for name in ("hawser", "asio")] for _ in range(arguments.rounds)]
@@ -94,7 +100,8 @@ def main() -> None:
             ratio = statistics.median(a / b for a, b in zip(ours, other))
             medians = (statistics.median(values) for values in (ours, other))
             print(*(f" {median:.0f} |" for median in medians), f" {ratio:.2f} |", sep="", end="")
-        print(flush=True)
+        syncs = (statistics.median(pair[which][2] for pair in pairs) for which in (0, 1))
+        print(*(f" {median:.2f} |" for median in syncs), sep="", flush=True)
 
 
 if __name__ == "__main__":
