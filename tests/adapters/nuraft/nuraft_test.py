@@ -96,6 +96,16 @@ class NuRaftTest(unittest.TestCase):
                     [f"tests/adapters/nuraft/{name}"], "-Wall", "-Werror", "-I.",
                     "-lgtest", "-lgtest_main", timeout=180))
 
+    def test_situations(self):
+        member, lib = f"{self.scratch}/member", f"{self.prefix}/lib"
+        environment = {**os.environ, "PKG_CONFIG_PATH": f"{lib}/pkgconfig"}
+        hawser = installed.run(["pkg-config", "--cflags", "--libs", "hawser-admin"],
+                               env=environment).split()
+        installed.run(["g++", "-std=c++17", "-I.", "tests/situations/nuraft/member.cc", "-o",
+                       member, *self.nuraft, "-lnuraft", "-lssl", "-lcrypto", "-pthread", *hawser,
+                       f"-Wl,-rpath-link,{lib}"])
+        installed.run_situations(self.prefix, member)
+
     def test_tests_of_nuraft(self):
         source = os.environ.get("HAWSER_NURAFT_SOURCE")
         if source is None:

@@ -1,0 +1,182 @@
+// The member program for NuRaft. See docs/situations.md.
+
+#include "tests/situations/member.h"
+
+#include <malloc.h>
+
+#include <csignal>
+#include <future>
+#include <iostream>
+#include <list>
+
+#include "hawser/adapters/nuraft/nuraft.h"
+#include "hawser/admin/admin_server.h"
+#include "tests/situations/nuraft/machine.h"
+#include "tests/situations/nuraft/storage.h"
+
+namespace hawser::situations {
+namespace {
+
+// Writes NuRaft's warnings and errors to stderr.
+class Logger final : public nuraft::logger {
+ public:
+  int get_level() override { return 3; }
+  void put_details(int, const char*, const char*, size_t, const std::string& line) override {
+    std::fprintf(stderr, "%s\n", line.c_str());
+  }
+};
+
+nuraft::raft_params Parameters() {
+  nuraft::raft_params parameters;
+  parameters.heart_beat_interval_ = 200;
+  parameters.election_timeout_lower_bound_ = 1000;
+  parameters.election_timeout_upper_bound_ = 2000;
+  parameters.client_req_timeout_ = 10000;
+  parameters.reserved_log_items_ = 2;
+  parameters.log_sync_stop_gap_ = 0;
+  parameters.snapshot_distance_ = 1 << 30;
+  return parameters;
+}
+
+// The server with its transport. There is one per process. Handle is thread-safe.
+class Member {
+ public:
+  explicit Member(const CommandLine& command_line)
+      : state_(cs_new<FileState>(command_line)), machine_(cs_new<Machine>(command_line.directory)) {
+    nuraft::raft_server::init_options options;
+    options.skip_initial_election_timeout_ = command_line.joins;
+    if (command_line.over_hawser) {
+      StartOverHawser(command_line.address, options);
+    } else {
+      const int port = std::stoi(command_line.address.substr(command_line.address.find(':') + 1));
+      server_ = launcher_.init(machine_, state_, logger_, port, {}, Parameters(), options);
+    }
+    if (server_ == nullptr) Die("cannot listen");
+  }
+
+  void Handle(const Request& request);
+
+  void ShutDown() {
+    state_->log().ms_per_entry = 0;
+    if (transport_ == nullptr) {
+      if (!launcher_.shutdown()) Die("NuRaft's threads have not ended");
+      return;
+    }
+    admin_.reset();
+    server_->shutdown();
+    transport_->shutdown();
+  }
+
+ private:
+  void StartOverHawser(const std::string& address, const nuraft::raft_server::init_options& init);
+  void Write(const Request& request);
+  bool WriteOne(uint64_t number, size_t bytes);
+  void ChangeMember(const Request& request, bool add);
+
+  const ptr<FileState> state_;
+  const ptr<Machine> machine_;
+  const ptr<nuraft::logger> logger_ = cs_new<Logger>();
+  nuraft::raft_launcher launcher_;
+  ptr<NuRaftTransport> transport_;
+  std::unique_ptr<admin::AdminServer> admin_;
+  ptr<nuraft::raft_server> server_;
+};
+
+void Member::StartOverHawser(const std::string& address,
+                             const nuraft::raft_server::init_options& init) {
+  Options options;
+  options.cluster_id = "situations";
+  options.listen_address = address;
+  options.allow_insecure_network = true;
+  transport_ = NuRaftTransport::Create(options, state_).value();
+  auto* const context = new nuraft::context(state_, machine_, transport_, logger_, transport_,
+                                            transport_, Parameters());
+  server_ = cs_new<nuraft::raft_server>(context, init);
+  transport_->listen(server_);
+  admin::AdminOptions admin_options;
+  admin_options.listen_address = kAdminAddress;
+  admin_ = admin::AdminServer::Start(transport_->transport(), admin_options).value();
+}
+
+void Member::Handle(const Request& request) {
+  const std::string& command = request.command();
+  if (command == "status") {
+    request.Succeed({server_->is_leader(), server_->get_term(), machine_->history().size()});
+  } else if (command == "history") {
+    request.Succeed(machine_->history());
+  } else if (command == "write") {
+    Write(request);
+  } else if (command == "add" || command == "remove") {
+    ChangeMember(request, command == "add");
+  } else if (command == "snapshot") {
+    machine_->ballast_mib = request.number(0);
+    nuraft::raft_server::create_snapshot_options options;
+    options.serialize_commit_ = true;
+    server_->create_snapshot(options) != 0 ? request.Succeed() : request.Fail("no snapshot");
+  } else if (command == "disk") {
+    state_->log().ms_per_entry = request.number(0);
+    request.Succeed();
+  } else if (command == "trim") {
+    malloc_trim(0);
+    request.Succeed({0});
+  } else {
+    request.Refuse();
+  }
+}
+
+void Member::Write(const Request& request) {
+  std::atomic<uint64_t> next{request.number(0)};
+  std::atomic<bool> failed{false};
+  const uint64_t end = next + request.number(1);
+  const size_t bytes = request.number(2);
+  std::vector<std::thread> clients(request.number(3));
+  for (std::thread& client : clients) {
+    client = std::thread([&] {
+      for (uint64_t number; !failed && (number = next++) < end;) {
+        if (!WriteOne(number, bytes)) failed = true;
+      }
+    });
+  }
+  for (std::thread& client : clients) client.join();
+  failed ? request.Fail("an entry was not committed") : request.Succeed();
+}
+
+bool Member::WriteOne(uint64_t number, size_t bytes) {
+  const ptr<buffer> entry = buffer::alloc(bytes);
+  FillEntry(number, entry->data_begin(), bytes);
+  const auto result = server_->append_entries({entry});
+  return result->get_accepted() && result->get_result_code() == nuraft::cmd_result_code::OK;
+}
+
+// NuRaft does not report the end of a change, so this succeeds when the driver repeats it.
+void Member::ChangeMember(const Request& request, bool add) {
+  const int id = static_cast<int>(request.number(0));
+  if ((server_->get_srv_config(id) != nullptr) == add) return request.Succeed();
+  if (add) {
+    server_->add_srv(nuraft::srv_config(id, request.text(1)));
+  } else if (id == server_->get_id()) {
+    server_->yield_leadership();  // A leader cannot remove itself.
+  } else {
+    server_->remove_srv(id);
+  }
+  request.Fail("the configuration has not changed");
+}
+
+}  // namespace
+}  // namespace hawser::situations
+
+int main(int argc, char** argv) {
+  using hawser::situations::Member;
+  using hawser::situations::Request;
+  std::signal(SIGPIPE, SIG_IGN);
+  Member member({argc, argv});
+  std::list<std::future<void>> running;
+  for (std::string line; std::getline(std::cin, line);) {
+    running.remove_if([](const std::future<void>& request) {
+      return request.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
+    });
+    running.push_back(std::async(std::launch::async, &Member::Handle, &member, Request(line)));
+  }
+  member.ShutDown();
+  return 0;
+}

@@ -1,0 +1,185 @@
+#ifndef HAWSER_TESTS_SITUATIONS_NURAFT_STORAGE_H_
+#define HAWSER_TESTS_SITUATIONS_NURAFT_STORAGE_H_
+
+// The log and the state of a NuRaft server, in files that survive the process. Nothing is synced,
+// because no situation ends the kernel. All classes are thread-safe.
+
+#include <atomic>
+#include <chrono>
+#include <deque>
+#include <filesystem>
+#include <fstream>
+#include <libnuraft/nuraft.hxx>
+#include <mutex>
+#include <thread>
+
+#include "tests/situations/member.h"
+
+namespace hawser::situations {
+
+using nuraft::buffer;
+using nuraft::cs_new;
+using nuraft::log_entry;
+using nuraft::ptr;
+using nuraft::ulong;
+using Path = std::filesystem::path;
+
+inline void SaveFile(const Path& path, const void* bytes, size_t count) {
+  const Path unfinished = path.string() + ".new";
+  std::ofstream(unfinished).write(static_cast<const char*>(bytes), count);
+  std::filesystem::rename(unfinished, path);
+}
+
+inline void SaveFile(const Path& path, const buffer& content) {
+  SaveFile(path, content.data_begin(), content.size());
+}
+
+// Returns nullptr if the file does not exist.
+inline ptr<buffer> LoadFile(const Path& path) {
+  if (!std::filesystem::exists(path)) return nullptr;
+  ptr<buffer> content = buffer::alloc(std::filesystem::file_size(path));
+  std::ifstream(path).read(reinterpret_cast<char*>(content->data_begin()), content->size());
+  return content;
+}
+
+// Has a file for each entry, and a copy in memory.
+class FileLog final : public nuraft::log_store {
+ public:
+  explicit FileLog(Path directory) : directory_(std::move(directory)) {
+    if (const ptr<buffer> start = LoadFile(directory_ / "start")) start_ = start->get_ulong();
+    while (const ptr<buffer> entry = LoadFile(PathOf(next_slot()))) {
+      entries_.push_back(log_entry::deserialize(*entry));
+    }
+  }
+
+  ulong next_slot() const override {
+    const Lock lock(mu_);
+    return start_ + entries_.size();
+  }
+  ulong start_index() const override {
+    const Lock lock(mu_);
+    return start_;
+  }
+  ptr<log_entry> last_entry() const override { return CopyOf(next_slot() - 1); }
+  ptr<log_entry> entry_at(ulong index) override { return CopyOf(index); }
+  ulong term_at(ulong index) override {
+    const Lock lock(mu_);
+    return Has(index) ? entries_[index - start_]->get_term() : 0;
+  }
+
+  ptr<std::vector<ptr<log_entry>>> log_entries(ulong start, ulong end) override {
+    const Lock lock(mu_);
+    auto entries = cs_new<std::vector<ptr<log_entry>>>();
+    for (ulong index = start; index < end; ++index) {
+      if (!Has(index)) return nullptr;
+      entries->push_back(CopyOf(index));
+    }
+    return entries;
+  }
+
+  ulong append(ptr<log_entry>& entry) override {
+    const ulong index = next_slot();
+    write_at(index, entry);
+    return index;
+  }
+
+  void write_at(ulong index, ptr<log_entry>& entry) override {
+    std::this_thread::sleep_for(std::chrono::milliseconds(ms_per_entry));
+    const Lock lock(mu_);
+    for (; next_slot() > index; entries_.pop_back())
+      std::filesystem::remove(PathOf(next_slot() - 1));
+    const ptr<buffer> serialized = entry->serialize();
+    entry->get_buf().pos(0);
+    SaveFile(PathOf(index), *serialized);
+    entries_.push_back(log_entry::deserialize(*serialized));
+  }
+
+  bool compact(ulong last_index) override {
+    const Lock lock(mu_);
+    if (last_index < start_) return true;
+    const ulong new_start = last_index + 1;
+    SaveFile(directory_ / "start", &new_start, sizeof new_start);
+    for (; !entries_.empty() && start_ < new_start; entries_.pop_front()) {
+      std::filesystem::remove(PathOf(start_++));
+    }
+    start_ = new_start;
+    return true;
+  }
+
+  bool flush() override { return true; }
+  // NuRaft packs entries only if log_sync_stop_gap_ is not 0.
+  ptr<buffer> pack(ulong, nuraft::int32) override { Die("NuRaft has called pack"); }
+  void apply_pack(ulong, buffer&) override { Die("NuRaft has called apply_pack"); }
+
+  std::atomic<uint64_t> ms_per_entry{0};
+
+ private:
+  using Lock = std::lock_guard<std::recursive_mutex>;
+
+  Path PathOf(ulong index) const { return directory_ / std::to_string(index); }
+  bool Has(ulong index) const { return index >= start_ && index < next_slot(); }
+
+  // NuRaft changes the position in the buffer of an entry.
+  ptr<log_entry> CopyOf(ulong index) const {
+    const Lock lock(mu_);
+    if (!Has(index)) return cs_new<log_entry>(0, buffer::alloc(sizeof(ulong)));
+    const ptr<log_entry>& entry = entries_[index - start_];
+    return cs_new<log_entry>(entry->get_term(), buffer::clone(entry->get_buf()),
+                             entry->get_val_type());
+  }
+
+  const Path directory_;
+  mutable std::recursive_mutex mu_;
+  ulong start_ = 1;
+  std::deque<ptr<log_entry>> entries_;
+};
+
+class FileState final : public nuraft::state_mgr {
+ public:
+  explicit FileState(const CommandLine& command_line)
+      : id_(command_line.id), directory_(command_line.directory) {
+    if (std::filesystem::exists(directory_ / "config")) return;
+    nuraft::cluster_config config;
+    for (const auto& [id, address] : command_line.members) {
+      if (!command_line.founds && id != id_) continue;
+      config.get_servers().push_back(cs_new<nuraft::srv_config>(id, address));
+    }
+    save_config(config);
+  }
+
+  ptr<nuraft::cluster_config> load_config() override {
+    const std::lock_guard<std::mutex> lock(mu_);
+    return nuraft::cluster_config::deserialize(*LoadFile(directory_ / "config"));
+  }
+  void save_config(const nuraft::cluster_config& config) override {
+    const std::lock_guard<std::mutex> lock(mu_);
+    SaveFile(directory_ / "config", *config.serialize());
+  }
+  ptr<nuraft::srv_state> read_state() override {
+    const std::lock_guard<std::mutex> lock(mu_);
+    const ptr<buffer> state = LoadFile(directory_ / "state");
+    return state ? nuraft::srv_state::deserialize(*state) : nullptr;
+  }
+  void save_state(const nuraft::srv_state& state) override {
+    const std::lock_guard<std::mutex> lock(mu_);
+    SaveFile(directory_ / "state", *state.serialize());
+  }
+  ptr<nuraft::log_store> load_log_store() override { return log_; }
+  int server_id() override { return id_; }
+  // NuRaft passes 0 when the server was removed.
+  void system_exit(int code) override {
+    if (code != 0) Die("NuRaft gives up with code " + std::to_string(code));
+  }
+
+  FileLog& log() { return *log_; }
+
+ private:
+  const int id_;
+  const Path directory_;
+  const ptr<FileLog> log_ = cs_new<FileLog>(directory_);
+  std::mutex mu_;
+};
+
+}  // namespace hawser::situations
+
+#endif  // HAWSER_TESTS_SITUATIONS_NURAFT_STORAGE_H_
