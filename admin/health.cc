@@ -118,7 +118,7 @@ bool ExpiresSoon(int64_t expires_s, absl::Time now) {
 }
 
 std::string ProgressText(const Transfer& transfer) {
-  const std::string sent = BytesText(transfer.bytes_sent());
+  std::string sent = BytesText(transfer.bytes_sent());
   if (transfer.bytes_total() == 0) return sent;
   return absl::StrCat(sent, " of ", BytesText(transfer.bytes_total()), " (",
                       100 * transfer.bytes_sent() / transfer.bytes_total(), "%)");

@@ -97,19 +97,19 @@ void ReplicationLag::UpdateLog(const TransportStatus& status, GroupId group, Log
     } else if (leads && each != nullptr && each->sent_index != 0 && newest.confirmed_index != 0) {
       // Other followers confirm entries. This one lacks at least the last one that it was sent.
       log->followers.emplace(peer.node, each->sent_index - 1);
-    } else if (!leads || (each != nullptr && each->sent_index != 0 && each->received_term == 0)) {
-      // A peer that has received entries may never respond with messages of Raft.
-      log->followers.erase(peer.node);
-    } else if (each == nullptr && peer.since_ms >= kFirstAppendMs && Lacks(*log, peer.node)) {
-      // The peer gets the entries that it has missed as calls.
+    } else if (!leads || UsesNoMessages(peer, each, *log)) {
       log->followers.erase(peer.node);
     }
   }
 }
 
-bool ReplicationLag::Lacks(const Log& log, NodeId node) {
-  const auto found = log.followers.find(node);
-  return found != log.followers.end() && found->second < log.last();
+bool ReplicationLag::UsesNoMessages(const PeerStatus& peer, const LogStatus* seen, const Log& log) {
+  // A peer that has received entries may never respond with messages of Raft.
+  if (seen != nullptr) return seen->sent_index != 0 && seen->received_term == 0;
+  // A peer may get the entries that it has missed as calls.
+  const auto found = log.followers.find(peer.node);
+  const bool lacks_entries = found != log.followers.end() && found->second < log.last();
+  return lacks_entries && peer.since_ms >= kFirstAppendMs;
 }
 
 void ReplicationLag::AddEnd(uint64_t index, Log* log) const {
@@ -123,7 +123,7 @@ void ReplicationLag::AddEnd(uint64_t index, Log* log) const {
   log->ends = std::move(fewer);
 }
 
-uint64_t ReplicationLag::BytesAfter(uint64_t index, std::deque<End>::const_iterator next,
+uint64_t ReplicationLag::BytesAfter(uint64_t index, const std::deque<End>::const_iterator& next,
                                     const Log& log) const {
   const uint64_t later = log.ends.back().bytes - next->bytes;
   const uint64_t entries = next->index - index;

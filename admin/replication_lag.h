@@ -59,13 +59,15 @@ class ReplicationLag {
   };
 
   void UpdateLog(const TransportStatus& status, GroupId group, Log* log) const;
-  // Returns true if the last index that is known of the follower `node` is before the end of `log`.
-  static bool Lacks(const Log& log, NodeId node);
+  // Returns true if messages do not show what the connected follower `peer` has of `log`. `seen` is
+  // what its connection knows about this log, or nullptr.
+  static bool UsesNoMessages(const PeerStatus& peer, const LogStatus* seen, const Log& log);
   void AddEnd(uint64_t index, Log* log) const;
   // Measures the average size of the entries that were sent since the last call.
   void UpdateEntryBytes(const TransportStatus& status);
   // Returns the estimated size of the entries after `index`. `next` is the first End after `index`.
-  uint64_t BytesAfter(uint64_t index, std::deque<End>::const_iterator next, const Log& log) const;
+  uint64_t BytesAfter(uint64_t index, const std::deque<End>::const_iterator& next,
+                      const Log& log) const;
 
   int64_t now_ms_ = 0;
   uint64_t entry_bytes_ = 0;  // The average size of the entries that are being sent.
