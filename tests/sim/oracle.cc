@@ -70,7 +70,7 @@ uint32_t Oracle::OpenAccount(uint32_t process, NodeId from, NodeId to) {
   return account.number;
 }
 
-void Oracle::CloseAccount(uint32_t account_number, const PeerStatus* last) {
+void Oracle::CloseAccount(uint32_t account_number, const PeerAccounts* last) {
   SimAccount& account = accounts_[account_number];
   if (last != nullptr) {
     account.ledger = last->ledger;
@@ -190,7 +190,7 @@ void Oracle::OnSnapshotAcknowledged(uint32_t account_number, GroupId group_id) {
   }
 }
 
-void Oracle::CheckLedger(const SimAccount& account, const PeerStatus& status) {
+void Oracle::CheckLedger(const SimAccount& account, const PeerAccounts& status) {
   const Ledger& ledger = status.ledger;
   if (!ledger.Balanced()) Fail(absl::StrCat(Name(account), ": the ledger is not balanced"));
   const Tally seen = ledger.accepted + status.handed_over;
@@ -223,7 +223,7 @@ void Oracle::CheckLedger(const SimAccount& account, const PeerStatus& status) {
   }
 }
 
-void Oracle::CheckReports(const SimAccount& account, const PeerStatus& status) {
+void Oracle::CheckReports(const SimAccount& account, const PeerAccounts& status) {
   // All losses must be reported before the next epoch begins.
   const bool must_be_reported =
       status.state == PeerState::kUp ||
@@ -239,7 +239,7 @@ void Oracle::CheckReports(const SimAccount& account, const PeerStatus& status) {
   }
 }
 
-void Oracle::CheckMemory(const SimAccount& account, const PeerStatus& status) {
+void Oracle::CheckMemory(const SimAccount& account, const PeerAccounts& status) {
   const Options& options = scenario_.options;
   const uint64_t held_max = 2 * WindowFrames(options);
   if (status.frames_held > held_max) {
@@ -270,11 +270,11 @@ uint64_t Oracle::LeasedBytesMax() const {
          2 * kSimMessageBytesMax;
 }
 
-bool Oracle::LeasesMuch(const PeerStatus& status) const {
+bool Oracle::LeasesMuch(const PeerAccounts& status) const {
   return status.leased_bytes > LeasedBytesMax();
 }
 
-void Oracle::CheckLeases(uint32_t account_number, const PeerStatus& status,
+void Oracle::CheckLeases(uint32_t account_number, const PeerAccounts& status,
                          const SimLeases& leases) {
   const SimAccount& account = accounts_[account_number];
   // Urgent messages are not limited. Messages that were copied have a header.
@@ -286,7 +286,7 @@ void Oracle::CheckLeases(uint32_t account_number, const PeerStatus& status,
                     leases.urgent_bytes, " of them urgent, but the limit is ", bytes_max));
 }
 
-void Oracle::Check(uint32_t account_number, const PeerStatus& status) {
+void Oracle::Check(uint32_t account_number, const PeerAccounts& status) {
   SimAccount& account = accounts_[account_number];
   CheckLedger(account, status);
   CheckReports(account, status);

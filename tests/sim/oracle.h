@@ -17,6 +17,7 @@
 #include "transport/ledger.h"
 #include "transport/options.h"
 #include "transport/ownership.h"
+#include "transport/peer/peer_accounts.h"
 #include "transport/status.h"
 #include "transport/transport.h"
 
@@ -115,7 +116,7 @@ class Oracle {
 
   uint32_t OpenAccount(uint32_t process, NodeId from, NodeId to);
   // `last` is the last status if the process has stopped, or nullptr if the peer was removed.
-  void CloseAccount(uint32_t account, const PeerStatus* last);
+  void CloseAccount(uint32_t account, const PeerAccounts* last);
   // Creates a message before it is sent. The caller sets its contents.
   SimMessage* NewMessage(uint32_t account);
   Hold HoldOf(SimMessage* message);
@@ -133,10 +134,10 @@ class Oracle {
   // --- States ---
 
   // Must be called after each turn of the process.
-  void Check(uint32_t account, const PeerStatus& status);
+  void Check(uint32_t account, const PeerAccounts& status);
   // Returns true if so much memory is leased that CheckLeases must be called.
-  bool LeasesMuch(const PeerStatus& status) const;
-  void CheckLeases(uint32_t account, const PeerStatus& status, const SimLeases& leases);
+  bool LeasesMuch(const PeerAccounts& status) const;
+  void CheckLeases(uint32_t account, const PeerAccounts& status, const SimLeases& leases);
   // Must be called when no messages are queued or in flight.
   void CheckSettled(uint32_t account, const PeerStatus& status);
   // Must be called when all processes have ended.
@@ -156,10 +157,10 @@ class Oracle {
   // Checks that the messages of `run`, which was received as `view`, may be merged.
   void CheckRun(const SimRun& run, const MessageView& view);
   void OnDelivered(uint32_t process, SimMessage* message, int64_t now_ns);
-  void CheckLedger(const SimAccount& account, const PeerStatus& status);
-  void CheckReports(const SimAccount& account, const PeerStatus& status);
+  void CheckLedger(const SimAccount& account, const PeerAccounts& status);
+  void CheckReports(const SimAccount& account, const PeerAccounts& status);
   uint64_t LeasedBytesMax() const;
-  void CheckMemory(const SimAccount& account, const PeerStatus& status);
+  void CheckMemory(const SimAccount& account, const PeerAccounts& status);
   void CountHeartbeat(SimAccount* account, const SimMessage& message);
 
   const Scenario& scenario_;

@@ -61,7 +61,7 @@ void SimProcess::End(bool kill) {
       world_->oracle.CloseAccount(account, nullptr);
       continue;
     }
-    const PeerStatus status = known->Describe({});
+    const PeerAccounts status = known->Accounts();
     world_->oracle.CloseAccount(account, &status);
   }
   accounts_.clear();
@@ -122,7 +122,7 @@ void SimProcess::CheckAccounts() {
   for (const auto& [peer, account] : accounts_) {
     const Peer* const known = node_->core().FindPeer(peer);
     if (known == nullptr) continue;
-    const PeerStatus status = known->Describe({});
+    const PeerAccounts status = known->Accounts();
     received_[peer] = status.received.messages;
     world_->oracle.Check(account, status);
     if (world_->oracle.LeasesMuch(status)) {
@@ -196,7 +196,7 @@ SimKind SimProcess::DrawKind() {
 void SimProcess::SendSome(NodeId to, int count, bool from_outside) {
   if (world_->scenario.handler_us >= kSlowHandlerUs) {
     const Peer* const known = node_->core().FindPeer(to);
-    const Ledger ledger = known == nullptr ? Ledger() : known->Describe({}).ledger;
+    const Ledger ledger = known == nullptr ? Ledger() : known->Accounts().ledger;
     const auto waiting = static_cast<int>(ledger.queued.messages + ledger.in_flight.messages);
     count = std::min(count, kWaitingMax - waiting);
   }
@@ -260,7 +260,7 @@ bool SimProcess::ShouldRespond() {
 
 uint64_t SimProcess::OriginalsFrom(NodeId peer) {
   if (!world_->scenario.options.merge_runs) return 1;
-  const uint64_t received = node_->core().FindPeer(peer)->Describe({}).received.messages;
+  const uint64_t received = node_->core().FindPeer(peer)->Accounts().received.messages;
   return received - std::exchange(received_[peer], received);
 }
 

@@ -21,6 +21,7 @@
 #include "transport/peer/link_set.h"
 #include "transport/peer/node_shared.h"
 #include "transport/peer/outbox.h"
+#include "transport/peer/peer_accounts.h"
 #include "transport/peer/session.h"
 #include "transport/peer/stream_epochs.h"
 #include "transport/status.h"
@@ -167,6 +168,7 @@ class Peer {
 
   // The result has the logs of `groups`.
   PeerStatus Describe(absl::Span<const GroupStatus> groups) const;
+  PeerAccounts Accounts() const;
   void CheckInvariants() const;
 
   // When a node that is not a peer yet is disconnected unless it sends a message; 0 for peers.
@@ -192,6 +194,8 @@ class Peer {
 
   // peer_status.cc
   // `rdma` is the RDMA link, or nullptr.
+  // Returns the link that carries messages or is about to, or nullptr.
+  const Session* CurrentLink() const;
   std::vector<RdmaPathStatus> DescribePaths(const Session* rdma) const;
 
   // peer_links.cc

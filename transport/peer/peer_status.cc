@@ -1,6 +1,7 @@
 // The methods of Peer that describe its state.
 
 #include <algorithm>
+#include <string>
 #include <utility>
 
 #include "base/check.h"
@@ -67,21 +68,62 @@ Tally HandedOver(Tally entered, Tally queued) {
   return {entered.messages - queued.messages, entered.bytes - queued.bytes};
 }
 
+void FillAccounts(const PeerAccounts& accounts, PeerStatus* status) {
+  status->state = accounts.state;
+  status->reason_text = std::string(accounts.reason_text);
+  status->incarnation = accounts.incarnation;
+  status->send_epoch = accounts.send_epoch;
+  status->ledger = accounts.ledger;
+  status->received = accounts.received;
+  status->handed_over = accounts.handed_over;
+  status->queued = accounts.queued;
+  status->credit_units_left = accounts.credit_units_left;
+  status->leased_bytes = accounts.leased_bytes;
+  status->frames_held = accounts.frames_held;
+  status->switches = accounts.switches;
+  status->fallbacks = accounts.fallbacks;
+}
+
 }  // namespace
+
+const Session* Peer::CurrentLink() const {
+  return epochs_.sending() != nullptr ? epochs_.sending() : choice_.link();
+}
+
+PeerAccounts Peer::Accounts() const {
+  PeerAccounts accounts;
+  accounts.state = state_;
+  accounts.reason_text = reason_text_;
+  accounts.incarnation = links_.remote_incarnation();
+  accounts.send_epoch = epochs_.send().current().number;
+  accounts.ledger = outbox_.ledger();
+  accounts.received = receiver_.received();
+  for (int i = 0; i < kLaneCount; ++i) {
+    const Lane lane = static_cast<Lane>(i);
+    accounts.queued[i] = outbox_.queued(lane);
+    accounts.handed_over.Add(HandedOver(admission_->entered(lane), accounts.queued[i]));
+  }
+  const Session* const link = CurrentLink();
+  accounts.credit_units_left = link == nullptr ? 0 : link->frames().credit_units_left();
+  accounts.leased_bytes = leases_->bytes();
+  accounts.frames_held = epochs_.receive().held_count();
+  accounts.switches = counters_.switches;
+  accounts.fallbacks = counters_.fallbacks;
+  return accounts;
+}
 
 PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
   PeerStatus status = counters_;
+  FillAccounts(Accounts(), &status);
   status.node = node();
   status.provisional = provisional_until_ns != 0;
   status.addresses = links_.dialer(LinkKind::kGrpc).addresses();
-  status.state = state_;
   status.reason = reason_;
-  status.reason_text = reason_text_;
   status.drain = drain_.state();
   status.draining_there = admission_->draining_there();
   status.since_ms = (turn_->now_ns() - since_ns_) / kMs;
   if (!links_.can_carry()) status.down_ms = (turn_->now_ns() - down_since_ns_) / kMs;
-  const Session* const link = epochs_.sending() != nullptr ? epochs_.sending() : choice_.link();
+  const Session* const link = CurrentLink();
   status.link = link == nullptr ? LinkKind::kNone : link->kind();
   status.pinned = choice_.pinned();
   const LinkSelection& selection = choice_.selection();
@@ -93,13 +135,8 @@ PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
   if (rdma == nullptr || !rdma->keepalive().HasPong(1)) status.rdma_text = choice_.rdma_text();
   status.rdma_paths = DescribePaths(rdma);
   status.checksums = link != nullptr && link->frames().trailer_bytes() > 0;
-  status.incarnation = links_.remote_incarnation();
   const SendStream& send = epochs_.send();
-  status.send_epoch = send.current().number;
-  status.received = receiver_.received();
   status.receive_epoch = epochs_.receive().epoch();
-  status.frames_held = epochs_.receive().held_count();
-  status.ledger = outbox_.ledger();
   status.entries_waiting = outbox_.entries().waiting;
   status.entries_acknowledged = outbox_.entries().acknowledged;
   status.append_waiting_ms = append_timer_.waiting_ns(turn_->now_ns()) / kMs;
@@ -108,12 +145,10 @@ PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
   status.logs = DescribeLogs(groups, send, receiver_);
   for (int i = 0; i < kLaneCount; ++i) {
     const Lane lane = static_cast<Lane>(i);
-    status.queued[i] = outbox_.queued(lane);
     status.in_flight[i] = send.in_flight(lane);
     status.unacknowledged_frame_bytes[i] = send.unacked_bytes(lane);
     AddCounters(send.encoder(lane).counters(), &status.codec_sent);
     AddCounters(receiver_.decoder(lane).counters(), &status.codec_received);
-    status.handed_over.Add(HandedOver(admission_->entered(lane), status.queued[i]));
   }
   status.frames_sent = sender_.frames_sent();
   status.frame_bytes_sent = sender_.bytes_sent();
@@ -121,7 +156,6 @@ PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
   status.refused = admission_->refused();
   status.compression = sender_.compressed().counts();
   calls_.Describe(&status);
-  status.leased_bytes = leases_->bytes();
   for (int i = 0; i < kLinkStatusCount; ++i) {
     status.links[i].kind = LinkSet::KindOf(i);
     status.links[i].measured = meter_.result(i);
@@ -135,7 +169,6 @@ PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
     status.stalled = status.stalled || attached->keepalive().Stalled();
     if (i < kLinkStatusCount) FillLink(*attached, &status.links[i]);
   }
-  status.credit_units_left = link == nullptr ? 0 : link->frames().credit_units_left();
   status.rtt_us = link == nullptr ? 0 : link->keepalive().rtt_ns() / 1000;
   return status;
 }
