@@ -41,12 +41,13 @@ type CallError struct {
 	Status Status
 	Text   string
 
-	refusal error
+	cause error
 }
 
 // Unwrap returns the error of Send, such as ErrUnknownPeer, if the call was not sent for that
-// reason. Otherwise, it returns nil.
-func (e *CallError) Unwrap() error { return e.refusal }
+// reason, and a SnapshotError if the data of CallWithData may not have arrived. Otherwise, it
+// returns nil.
+func (e *CallError) Unwrap() error { return e.cause }
 
 func (e *CallError) Error() string {
 	return fmt.Sprintf("hawser: the call failed (%v): %s", e.Status, e.Text)

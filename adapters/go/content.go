@@ -42,14 +42,20 @@ func (n *Node) CallWithContent(ctx context.Context, node uint64, endpoint string
 }
 
 // CallWithData is CallWithContent without timeouts, for exactly size bytes. Like io.CopyN, it reads
-// nothing after them, and fails if there are fewer.
+// nothing after them, and fails if there are fewer. If the transfer fails, the CallError wraps a
+// SnapshotError.
 func (n *Node) CallWithData(ctx context.Context, node uint64, endpoint string, request []byte,
 	data io.Reader, size int64) ([]byte, error) {
 	if size < 0 {
 		return nil, fmt.Errorf("%w: the data has the negative size %d", ErrMalformed, size)
 	}
 	call := &contentCall{node, endpoint, request, size, ContentTimeouts{}}
-	return n.callWithContent(ctx, call, data)
+	response, err := n.callWithContent(ctx, call, data)
+	var failed *CallError
+	if errors.As(err, &failed) && failed.cause == nil && failed.Status >= Unavailable {
+		failed.cause = &SnapshotError{failed.Text}
+	}
+	return response, err
 }
 
 // contentCall has the arguments of hawser_call_with_content.

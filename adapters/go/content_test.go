@@ -118,3 +118,19 @@ func TestCallWithDataFailsUnlessDataHasItsSize(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedTransferOfCallWithDataWrapsSnapshotError(t *testing.T) {
+	a, _, requests := contentPair(t)
+	data, writer := io.Pipe()
+	defer writer.Close()
+	ended := inBackground(func() error {
+		_, err := a.CallWithData(soon(t), 2, "put", nil, data, 1)
+		return err
+	})
+	defer receive(t, requests).Respond(nil)
+	a.RemovePeer(2)
+	var lost *SnapshotError
+	if err := receive(t, ended); !errors.As(err, &lost) {
+		t.Error(err)
+	}
+}

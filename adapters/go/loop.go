@@ -145,7 +145,7 @@ func (n *Node) handleResponse(header *C.hawser_call, data []byte) {
 		return
 	}
 	n.endCall(uint64(header.tag), nil, &CallError{
-		Status: Status(header.status), Text: string(data), refusal: errorOf(header.record.result)})
+		Status: Status(header.status), Text: string(data), cause: errorOf(header.record.result)})
 }
 
 // handleRequest passes a request to the function of its endpoint.
