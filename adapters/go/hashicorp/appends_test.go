@@ -192,6 +192,20 @@ func TestAppendsFailWhenEitherEndCloses(t *testing.T) {
 	}
 }
 
+// Raft's goroutine would wait for ever if its response to a second request had no room.
+func TestRaftGetsNoFurtherAppendAfterClose(t *testing.T) {
+	leader, follower := newPair(t)
+	startAppends(t, connect(t, leader, follower), appendOf(1, 1), appendOf(2, 1))
+	rpc := receive(t, follower.Consumer())
+	follower.Close()
+	accept(rpc)
+	select {
+	case rpc := <-follower.Consumer():
+		t.Errorf("Raft gets %+v", rpc.Command)
+	case <-time.After(50 * time.Millisecond):
+	}
+}
+
 func TestNewStreamReplacesAppendsThatWait(t *testing.T) {
 	leader, follower := newPair(t)
 	c := connect(t, leader, follower)

@@ -41,6 +41,7 @@ func (t *Transport) forwardOldRequests() {
 			if !ok {
 				return
 			}
+			t.snapshots.dropInterrupted()
 			t.deliver(rpc)
 		case <-t.open.Done():
 			return

@@ -94,7 +94,11 @@ func endpointFor[Command any](t *Transport) func(*hawser.Request) {
 	return func(r *hawser.Request) {
 		t.heartbeats.expectChange()
 		t.snapshots.dropInterrupted()
-		go t.serve(r, new(Command), t.deliver)
+		go func() {
+			t.serve(r, new(Command), t.deliver)
+			// A heartbeat can have been accepted before Raft has handled the request.
+			t.heartbeats.expectChange()
+		}()
 	}
 }
 

@@ -45,10 +45,10 @@ func isHeartbeat(request *raft.AppendEntriesRequest) bool {
 
 // receive handles a call on the goroutine of the event loop.
 func (h *heartbeats) receive(r *hawser.Request) {
+	h.transport.snapshots.dropInterrupted()
 	handle := *h.handle.Load()
 	request := h.repeated(r.Data)
 	if handle == nil || request == nil {
-		h.transport.snapshots.dropInterrupted()
 		go h.serve(r, handle)
 		return
 	}

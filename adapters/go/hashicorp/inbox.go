@@ -90,6 +90,7 @@ func (in *inbox) add(node uint64, m *hawser.Message) error {
 	}
 	if len(in.waiting) == 0 || !in.waiting[len(in.waiting)-1].canJoin(from, m) {
 		in.waiting = append(in.waiting, newBatch(from, m))
+		in.waitingBytes += from.header.size()
 	}
 	in.waitingBytes += in.waiting[len(in.waiting)-1].join(entries, m.Commit)
 	in.passOn()
@@ -142,8 +143,12 @@ func (in *inbox) passOn() {
 
 // sendResponses sends one MsgAppResp for each batch, until Close.
 func (in *inbox) sendResponses() {
-	for in.transport.open.Err() == nil {
+	for {
 		result := in.transport.await(in.results)
+		if in.transport.open.Err() != nil {
+			// Raft must get no further batch, because it would wait for room for its response.
+			return
+		}
 		in.mu.Lock()
 		handled := in.current
 		in.current = nil
@@ -172,6 +177,7 @@ func newBatch(from *origin, m *hawser.Message) *batch {
 			PrevLogTerm:  m.LogTerm,
 		},
 		origin: from,
+		bytes:  from.header.size(),
 	}
 }
 

@@ -67,6 +67,8 @@ func (h *appendHeader) equals(other *appendHeader) bool {
 		bytes.Equal(h.leader, other.leader)
 }
 
+func (h *appendHeader) size() int { return len(h.ID) + len(h.Addr) + len(h.leader) }
+
 // appendEncoder makes the messages of one stream. Each message is valid until the next one.
 type appendEncoder struct {
 	header  *appendHeader // The last one that was sent.

@@ -42,6 +42,9 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 	case !c.takesMessages.Load():
 		return nil, raft.ErrPipelineReplicationNotSupported
 	}
+	if err := c.checkServer(id); err != nil {
+		return nil, err
+	}
 	return newPipeline(c.openStream()), nil
 }
 
@@ -54,6 +57,13 @@ func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 		return t.beside.old.AppendEntries(id, to, request, response)
 	case err != nil:
 		return err
+	}
+	return c.checkResponse(id, &response.RPCHeader, c.appendEntries(request, response))
+}
+
+func (c *connection) appendEntries(request *raft.AppendEntriesRequest,
+	response *raft.AppendEntriesResponse) error {
+	switch {
 	case isHeartbeat(request):
 		return c.call(heartbeatEndpoint, hawser.Urgent, request, response)
 	case !c.takesMessages.Load():
@@ -75,7 +85,8 @@ func (t *Transport) RequestVote(id raft.ServerID, to raft.ServerAddress,
 	case err != nil:
 		return err
 	}
-	return c.call(voteEndpoint, hawser.Urgent, request, response)
+	err = c.call(voteEndpoint, hawser.Urgent, request, response)
+	return c.checkResponse(id, &response.RPCHeader, err)
 }
 
 // RequestPreVote implements raft.WithPreVote.
@@ -89,7 +100,8 @@ func (t *Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress,
 	case err != nil:
 		return err
 	}
-	return c.call(preVoteEndpoint, hawser.Urgent, request, response)
+	err = c.call(preVoteEndpoint, hawser.Urgent, request, response)
+	return c.checkResponse(id, &response.RPCHeader, err)
 }
 
 // TimeoutNow implements raft.Transport.
@@ -116,5 +128,5 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress,
 	case err != nil:
 		return err
 	}
-	return c.installSnapshot(request, response, data)
+	return c.checkResponse(id, &response.RPCHeader, c.installSnapshot(request, response, data))
 }

@@ -6,15 +6,19 @@ package hashicorp
 // there.
 //
 // A route ends with its connection, because another server can be at the address afterwards. Raft
-// would count the responses of that server twice.
+// would count the responses of that server twice. For the same reason, a node that was found
+// instead of the usual one must respond with the ServerID that Raft expects.
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"regexp"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"hawser"
 )
@@ -53,7 +57,9 @@ type route struct {
 type connection struct {
 	transport     *Transport
 	node          uint64
-	takesMessages atomic.Bool // False if the node accepts appends only as calls.
+	takesMessages atomic.Bool                   // False if the node accepts appends only as calls.
+	isUnusual     atomic.Bool                   // The node is at an address from which its id is not derived.
+	responder     atomic.Pointer[raft.ServerID] // Of the last response, if the node is unusual.
 
 	mu     sync.Mutex
 	stream *stream
@@ -106,6 +112,9 @@ func (r *routes) complete(found *route, address string, timeout time.Duration) {
 		found.err = err
 		delete(r.byAddress, address)
 		return
+	}
+	if c.node != hawser.IDOf(address) {
+		c.isUnusual.Store(true)
 	}
 	found.connection = c
 	r.transport.log(slog.LevelInfo, "a server is a peer",
@@ -245,6 +254,30 @@ func (c *connection) openStream() *stream {
 		}
 	}
 	return c.stream
+}
+
+// checkResponse returns err, or else an error if a response is not that of the server id.
+func (c *connection) checkResponse(id raft.ServerID, response *raft.RPCHeader, err error) error {
+	if err != nil || !c.isUnusual.Load() {
+		return err
+	}
+	responder := raft.ServerID(response.ID)
+	c.responder.Store(&responder)
+	return c.checkServer(id)
+}
+
+// checkServer returns an error unless the node is the usual one, or has responded as the server id.
+func (c *connection) checkServer(id raft.ServerID) error {
+	responder := c.responder.Load()
+	switch {
+	case !c.isUnusual.Load() || id == "":
+		return nil
+	case responder == nil:
+		return fmt.Errorf("hawser: the server at the address of %q has not responded yet", id)
+	case *responder != id && *responder != "":
+		return fmt.Errorf("hawser: the server %.100q is at the address of %q", *responder, id)
+	}
+	return nil
 }
 
 // err returns why the connection has ended, or nil.
