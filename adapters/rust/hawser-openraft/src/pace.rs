@@ -96,7 +96,7 @@ impl<C: RaftTypeConfig> Pace<C> {
     }
 
     /// Adds the appends that are ready to `held`. Returns Pending if it has room for more.
-    fn collect(&mut self, context: &mut Context) -> Poll<()> {
+    pub(crate) fn collect(&mut self, context: &mut Context) -> Poll<()> {
         let enough = if self.last_was_large || self.busy == 0 { 1 } else { MERGED_ENTRIES_MAX };
         while self.entries() < enough && self.separate.is_none() {
             let Some(mut next) = std::task::ready!(self.input.poll_next_unpin(context)) else {

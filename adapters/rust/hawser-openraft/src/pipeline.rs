@@ -100,6 +100,8 @@ impl<C: RaftTypeConfig> Pipeline<C> {
                 None => break,
             }
         }
+        // The input can be in the middle of a read, with a lock of the log that the leader needs.
+        let _ = self.pace.collect(context);
         Poll::Pending
     }
 

@@ -136,6 +136,24 @@ async fn response_to_earlier_stream_confirms_nothing() {
 }
 
 #[tokio::test]
+async fn full_window_does_not_leave_read_of_log_unfinished() {
+    let (mut client, mut follower) = played_follower().await;
+    let log = std::sync::Arc::new(tokio::sync::Mutex::new(()));
+    let writing = log.lock().await;
+    let reading = log.clone().lock_owned().map(|_| append(9000..9001, None));
+    let appends = iter((0..256).map(|n| append(10 * n..10 * n + 3, None))).chain(reading.into_stream());
+    let mut results = client.stream_append(appends.boxed(), RPCOption::new(PATIENCE)).await.unwrap();
+    for _ in 0..256 {
+        follower.receive(&mut results).await;
+    }
+    drop(writing);
+    tokio::select! {
+        result = results.next() => panic!("a result without a response: {result:?}"),
+        _ = ended(log.lock()) => {}
+    }
+}
+
+#[tokio::test]
 async fn lost_connection_ends_stream() {
     let (mut client, mut follower) = played_follower().await;
     let mut results = send(&mut client, vec![append(5..7, None)]).await;
