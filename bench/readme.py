@@ -106,8 +106,8 @@ def readme_text(results, heartbeats):
         "| measured on one machine, without RDMA | Hawser | baseline |", "|---|--:|--:|",
         f"| heartbeat round trip (p99) while snapshots fill a 1 Gbit/s link "
         f"| {ours['p99 ms']} ms | {fifo['p99 ms']} ms over one gRPC stream |",
-        f"| bytes on the network for a 64-byte log entry, its response and all headers "
-        f"| {bytes_of['hawser']:.0f} | {bytes_of['etcd']:.0f} in etcd's stream formats |",
+        f"| bytes on the network for a 64-byte log entry to one follower, its response and all "
+        f"headers | {bytes_of['hawser']:.0f} | {bytes_of['etcd']:.0f} in etcd's stream formats |",
         f"| 64-byte log entries that three nodes commit per second, 256 in flight "
         f"| {rates['hawser']} | {rates['tcp']} over plain TCP, "
         f"{rates['grpc_batch']} over gRPC with batches |",
