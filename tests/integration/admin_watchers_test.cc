@@ -65,12 +65,11 @@ TEST(AdminWatchersTest, ManyWatchersCostOneQueryPerInterval) {
   admin::AdminOptions options;
   options.interval_ms = kIntervalMs;
   options.watchers_max = kWatchers;
+  options.watcher_stalled_ms = 600000;  // Watchers that do not read must keep their places.
   AdminPair pair(options);
-  std::vector<std::unique_ptr<Watcher>> watchers;
-  for (int i = 0; i < kWatchers; ++i) {
-    watchers.push_back(std::make_unique<Watcher>(pair));
-    ASSERT_TRUE(watchers.back()->Read());
-  }
+  std::vector<std::unique_ptr<Watcher>> watchers(kWatchers);
+  for (auto& watcher : watchers) watcher = std::make_unique<Watcher>(pair);
+  for (const auto& watcher : watchers) ASSERT_TRUE(watcher->Read());
   // One more watcher exceeds watchers_max.
   Watcher late(pair);
   EXPECT_FALSE(late.Read());
