@@ -114,6 +114,16 @@ class SteadyStateTest : public ::testing::Test {
     for (int i = 0; i < 4; ++i) Turns();
   }
 
+  // Runs rounds until all buffers have their size. Returns the index of the last round.
+  uint64_t WarmUp() {
+    entry_.term = append_.log_term = 7;
+    entry_.data = data_;
+    append_.entries = absl::MakeConstSpan(&entry_, 1);
+    uint64_t index = 0;
+    for (int i = 0; i < 2000; ++i) Round(index += 2);
+    return index;
+  }
+
   const std::string data_ = std::string(64, 'x');
   EntryView entry_;
   MessageView append_ = TestMessage(MessageType::kApp);
@@ -128,11 +138,7 @@ class SteadyStateTest : public ::testing::Test {
 
 TEST_F(SteadyStateTest, MessagesCauseNoAllocationsAndNoLocks) {
   if (!CountsCosts()) GTEST_SKIP() << "sanitizers replace the allocator and the locks";
-  entry_.term = append_.log_term = 7;
-  entry_.data = data_;
-  append_.entries = absl::MakeConstSpan(&entry_, 1);
-  uint64_t index = 0;
-  for (int i = 0; i < 2000; ++i) Round(index += 2);
+  uint64_t index = WarmUp();
   const uint64_t before = a_.raft.messages + b_.raft.messages;
   CountCosts(true);
   for (int i = 0; i < 5000; ++i) Round(index += 2);
@@ -151,11 +157,7 @@ class MergingSteadyStateTest : public SteadyStateTest {
 
 TEST_F(MergingSteadyStateTest, RunsCauseNoAllocationsAndNoLocks) {
   if (!CountsCosts()) GTEST_SKIP() << "sanitizers replace the allocator and the locks";
-  entry_.term = append_.log_term = 7;
-  entry_.data = data_;
-  append_.entries = absl::MakeConstSpan(&entry_, 1);
-  uint64_t index = 0;
-  for (int i = 0; i < 2000; ++i) Round(index += 2);
+  uint64_t index = WarmUp();
   const uint64_t before = b_.raft.messages;
   CountCosts(true);
   for (int i = 0; i < 1000; ++i) Round(index += 2);
