@@ -158,6 +158,9 @@ TEST_F(PartitionTest, MessagesInFlightAreAcknowledgedOrLost) {
   ASSERT_TRUE(raft_.WaitFor([&](const Recorded& seen) { return seen.messages.size() > 100; }));
   ASSERT_TRUE(net_->CutFromThere().ok());
   ASSERT_TRUE(raft_.WaitFor([&](const Recorded& seen) { return seen.unreachable == 1; }));
+  // Later responses can belong to appends that were reported as lost: TCP still delivers them when
+  // the network is back.
+  const size_t responses = raft_.MessageCount();
   ASSERT_TRUE(net_->Mend().ok());
   ASSERT_TRUE(WaitUp(2));
   a_->Stop(absl::Seconds(10));
@@ -168,7 +171,7 @@ TEST_F(PartitionTest, MessagesInFlightAreAcknowledgedOrLost) {
   EXPECT_EQ(peer.ledger.lost_total().messages, seen.lost);
   EXPECT_GT(seen.lost, 0u);
   // Messages that got a response must be counted as acknowledged.
-  EXPECT_GE(peer.ledger.acknowledged.messages, seen.messages.size());
+  EXPECT_GE(peer.ledger.acknowledged.messages, responses);
 }
 
 // A congested link must not be mistaken for a silent one.
