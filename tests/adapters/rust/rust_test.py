@@ -4,6 +4,7 @@ import os
 import pwd
 import shutil
 import sys
+import tomllib
 import unittest
 
 sys.path.insert(0, os.path.abspath("tests/packaging"))
@@ -58,6 +59,21 @@ class RustTest(unittest.TestCase):
 
     def test_benchmark_starts(self) -> None:
         self.assertIn("| snapshot |", self.output_of("openraft-bench", "0"))  # No rounds.
+
+    def test_benchmark_has_the_dependencies_with_which_it_is_compiled_here(self) -> None:
+        def read(path: str) -> dict:
+            with open(path, "rb") as file:
+                return tomllib.load(file)
+
+        benchmark, workspace = (
+            {(each["name"], each["version"]) for each in read(f"{directory}/Cargo.lock")["package"]}
+            for directory in ("bench/openraft", "adapters/rust"))
+        self.assertEqual(benchmark - workspace, {("openraft-bench", "0.0.0")})
+        benchmark, member = (
+            {name: {**needed, "path": ""} if isinstance(needed, dict) else needed
+             for name, needed in read(f"{directory}/Cargo.toml")["dependencies"].items()}
+            for directory in ("bench/openraft", "tests/situations/openraft"))
+        self.assertEqual(benchmark, member)
 
     def test_situations(self) -> None:
         installed.run_situations(self.prefix, os.path.join(self.target, "debug/openraft-member"))
