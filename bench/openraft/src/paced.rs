@@ -1,5 +1,6 @@
 //! The network over tonic, whose appends can be paced and merged like those of Hawser's adapter.
 
+#[allow(dead_code)] // Only the adapter looks into its input.
 #[path = "../../../adapters/rust/hawser-openraft/src/pace.rs"]
 mod pace;
 

@@ -1,12 +1,15 @@
 //! Sends the requests of one Raft to another one.
 
-use crate::encoding::{self, encode, take_part, PART_BYTES};
+use crate::encoding::{self, encode, take_part};
 use crate::endpoint::{Endpoint, HELLO};
-use crate::inbox::Inboxes;
+use crate::inbox::Accepts;
+use crate::outlet::Outlet;
 use crate::pipeline::Pipeline;
+use crate::router::Shared;
+use crate::source::Source;
 use crate::SnapshotData;
-use futures::future::{poll_fn, ready, BoxFuture, Future};
-use futures::stream::{empty, iter, once, BoxStream, Stream, StreamExt, TryStreamExt};
+use futures::future::{ready, BoxFuture, Future};
+use futures::stream::{empty, once, BoxStream, Stream, StreamExt, TryStreamExt};
 use hawser::{CallError, Lane, Status};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 #[cfg(feature = "alpha")]
@@ -15,10 +18,8 @@ use openraft::raft::{AppendEntriesResponse as Single, StreamAppendResult as Stre
 use openraft::raft::{AppendResult as Single, AppendResult as Streamed};
 use openraft::{network::*, raft::*, type_config::alias::*};
 use serde::de::DeserializeOwned;
-use std::{io, marker::PhantomData, time::Duration};
+use std::{io, marker::PhantomData, sync::Arc, time::Duration};
 
-/// The most bytes of entries that wait for a response.
-pub(crate) const PARTS_BYTES_MAX: usize = 16 * PART_BYTES;
 /// The time for the response to entries or a snapshot. Hawser notices much earlier if a node is silent.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(600);
 /// The time after which a snapshot that does not move fails.
@@ -27,7 +28,7 @@ const SNAPSHOT_STALL: Duration = Duration::from_secs(60);
 /// Sends requests to one node.
 pub struct Client<C, D> {
     pub(crate) node: hawser::Node,
-    pub(crate) inboxes: Inboxes,
+    pub(crate) shared: Arc<Shared>,
     pub(crate) target: u64,
     pub(crate) group: u64,
     /// `Append`, or `Heartbeat` in the clients that openraft uses only for heartbeats.
@@ -82,24 +83,16 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
         Box::pin(async { decode(call.map_err(|error| Unreachable::new(&error))?.await) })
     }
 
-    /// Sends each part of each append as a call.
-    fn send_as_calls(&self, input: BoxStream<'static, Append<C>>, option: RPCOption) -> Results<'_, C> {
-        let parts = input.map(Some).flat_map(|mut rest| {
-            iter(std::iter::from_fn(move || {
-                let part = take_part(rest.as_mut()?);
-                rest.take_if(|rest| rest.entries.is_empty() || part.is_err());
-                Some(part)
-            }))
-        });
-        let calls = parts.map(move |part| self.call(self.appends, part, &option));
-        calls.buffered(PARTS_BYTES_MAX / PART_BYTES).boxed()
+    /// Sends the first entries of an append at once.
+    fn call_append(&self, mut append: Append<C>, option: &RPCOption) -> Later<C, StreamAppendResult<C>> {
+        self.call(self.appends, take_part(&mut append, self.shared.limits), option)
     }
 
-    /// Waits for the connection, and returns true if the node accepts appends as messages.
-    async fn ask_for_messages(&self, option: &RPCOption) -> Rpc<C, bool> {
+    /// Waits for the connection, and returns how the node accepts appends.
+    async fn say_hello(&self, option: &RPCOption) -> Rpc<C, Accepts> {
         match self.node.call(self.target, HELLO, &[], Lane::Urgent, self.limit_of_append(option)).await {
-            Ok(_) => Ok(true),
-            Err(error) if error.status == Status::UnknownEndpoint => Ok(false),
+            Ok(response) => Ok(Accepts::Messages(self.shared.limits.with_those_of_peer(&response))),
+            Err(error) if error.status == Status::UnknownEndpoint => Ok(Accepts::Calls),
             Err(error) => Err(rpc_error(error)),
         }
     }
@@ -115,26 +108,22 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
             return Ok(empty().boxed());
         };
         let input = once(ready(first)).chain(input);
-        let inbox = self.inboxes.open(self.target);
-        let takes_messages = match inbox.takes_messages() {
+        let inbox = self.shared.inboxes.open(self.target);
+        let accepts = match inbox.accepts() {
             Some(known) => known,
-            None => self.ask_for_messages(&option).await.inspect(|takes| inbox.set_takes_messages(*takes))?,
+            None => self.say_hello(&option).await.inspect(|accepts| inbox.set_accepts(*accepts))?,
         };
-        if takes_messages {
-            let pipeline = Pipeline::new(self.node.sender(), (self.target, self.group), inbox, input.boxed());
-            return Ok(pipeline.results().boxed());
-        }
-        // The node may come back with a version that accepts messages, which the next stream finds out.
-        let lost = poll_fn(move |context| inbox.poll(context));
-        Ok(self.send_as_calls(input.take_until(lost).boxed(), option))
+        let log_ends = self.shared.server(self.group).ok().map(|server| server.log_ends());
+        let source = Source::new(input.boxed(), log_ends);
+        Ok(Pipeline::new(source, Outlet::new(self, inbox, accepts)).results().boxed())
     }
 }
 
 impl<C: RaftTypeConfig, D: SnapshotData> RaftNetworkV2<C> for Client<C, D> {
     type SnapshotData = D;
 
-    async fn append_entries(&mut self, mut rpc: Append<C>, option: RPCOption) -> Rpc<C, Single<C>> {
-        let result: StreamAppendResult<C> = self.call(self.appends, take_part(&mut rpc), &option).await?;
+    async fn append_entries(&mut self, rpc: Append<C>, option: RPCOption) -> Rpc<C, Single<C>> {
+        let result = self.call_append(rpc, &option).await?;
         #[cfg(feature = "alpha")]
         return Ok(result.map_or_else(|error| Err(error).into(), Single::PartialSuccess));
         #[cfg(not(feature = "alpha"))]
@@ -147,7 +136,7 @@ impl<C: RaftTypeConfig, D: SnapshotData> RaftNetworkV2<C> for Client<C, D> {
         option: RPCOption,
     ) -> BoxFuture<'s, Rpc<C, BoxStream<'s, Rpc<C, Streamed<C>>>>> {
         let results = match self.appends {
-            Endpoint::Heartbeat => self.send_as_calls(input.boxed(), option),
+            Endpoint::Heartbeat => input.then(move |heartbeat| self.call_append(heartbeat, &option)).boxed(),
             _ => once(self.replicate(input.boxed(), option)).try_flatten().boxed(),
         };
         Box::pin(ready(Ok(results.map_ok(|result: StreamAppendResult<C>| Ok(result?)).boxed())))

@@ -4,6 +4,7 @@
 //! skips shifts the others. Maps and arrays are both read, because a cluster can have members that write
 //! arrays. Those members read maps, too.
 
+use crate::limits::{Limits, MESSAGE_OVERHEAD};
 use openraft::entry::RaftEntry;
 use openraft::raft::AppendEntriesRequest;
 use openraft::RaftTypeConfig;
@@ -94,15 +95,31 @@ pub(crate) fn encode_header<C: RaftTypeConfig>(append: &AppendEntriesRequest<C>)
 }
 
 /// Encodes the header and the first entries of `append`, and removes these entries from it.
-pub(crate) fn take_part<C: RaftTypeConfig>(append: &mut AppendEntriesRequest<C>) -> io::Result<Vec<u8>> {
+pub(crate) fn take_part<C: RaftTypeConfig>(
+    append: &mut AppendEntriesRequest<C>,
+    limits: Limits,
+) -> io::Result<Vec<u8>> {
     let mut part = encode_header(append)?;
     let mut taken = 0;
     while taken < append.entries.len() && part.len() < PART_BYTES {
+        let before = part.len();
         write(&mut part, &append.entries[taken])?;
+        if taken > 0 && part.len() + MESSAGE_OVERHEAD > limits.bytes {
+            part.truncate(before);
+            break;
+        }
         taken += 1;
     }
-    append.prev_log_id = append.entries.drain(..taken).next_back().map(|entry| entry.log_id());
+    remove_entries(append, taken);
     Ok(part)
+}
+
+/// Removes the first entries of `append`. Afterwards, `append.prev_log_id` is the last entry that the
+/// follower has if it accepts them.
+pub(crate) fn remove_entries<C: RaftTypeConfig>(append: &mut AppendEntriesRequest<C>, count: usize) {
+    if let Some(last) = append.entries.drain(..count).next_back() {
+        append.prev_log_id = Some(last.log_id());
+    }
 }
 
 /// Decodes a part of an append.
@@ -185,6 +202,6 @@ mod tests {
         let mut append = decode_part::<TypeConfig>(&positional).unwrap();
         assert_eq!(append.vote, vote);
         assert!(is_positional(&positional, &append));
-        assert!(!is_positional(&take_part(&mut append).unwrap(), &append));
+        assert!(!is_positional(&take_part(&mut append, Limits::NONE).unwrap(), &append));
     }
 }

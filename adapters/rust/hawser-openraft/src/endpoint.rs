@@ -5,10 +5,11 @@
 
 use hawser::Request;
 
-/// Finds out whether a node accepts appends as messages. A node that does not has no such endpoint.
+/// Finds out whether a node accepts appends as messages, and their limits. A node that does not has no
+/// such endpoint.
 pub(crate) const HELLO: &str = "openraft.hello";
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Endpoint {
     Append,
     Heartbeat,

@@ -13,7 +13,7 @@ use openraft::{storage::RaftStateMachine, Raft, RaftTypeConfig};
 use std::collections::VecDeque;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
-use std::task::{ready, Context, Poll, Wake, Waker};
+use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
 /// Further appends fail while this many, or this many bytes, wait for Raft. One stream has far fewer, but
@@ -66,14 +66,6 @@ impl Reply {
             }
         }
     }
-
-    /// Responds ahead of the appends that wait.
-    fn fail(self, sender: &hawser::Sender, text: &str) {
-        match self {
-            Reply::Call(request) => request.fail(Status::ServerError, text),
-            Reply::Message(origin) => drop(origin.respond(sender, &Outcome::Failed(text.into()))),
-        }
-    }
 }
 
 struct Waiting<C: RaftTypeConfig> {
@@ -105,24 +97,28 @@ impl Wake for Signal {
 pub(crate) struct Follower<C: RaftTypeConfig> {
     queue: Arc<Mutex<Queue<C>>>,
     task: Waker,
-    sender: hawser::Sender,
 }
 
 impl<C: RaftTypeConfig> Follower<C> {
     pub(crate) fn new(sender: hawser::Sender) -> Self {
         let queue = Arc::new(Mutex::new(Queue { waiting: VecDeque::new(), bytes: 0, closed: false }));
         let signal = Arc::new(Signal::default());
-        tokio::spawn(respond_in_order(queue.clone(), signal.clone(), sender.clone()));
-        Follower { queue, task: signal.into(), sender }
+        tokio::spawn(respond_in_order(queue.clone(), signal.clone(), sender));
+        Follower { queue, task: signal.into() }
+    }
+
+    /// Returns an error if no further append can wait.
+    pub(crate) fn check_room(&self) -> Result<(), String> {
+        let queue = self.queue.lock().unwrap();
+        if queue.waiting.len() >= WAITING_MAX || queue.bytes >= WAITING_BYTES_MAX {
+            return Err("too many appends wait for the follower's log".into());
+        }
+        Ok(())
     }
 
     /// Starts `appended`, which passes an append of this size to Raft, and sends its result to `reply`.
     pub(crate) fn start(&self, appended: BoxFuture<'static, Appended<C>>, bytes: usize, reply: Reply) {
         let mut queue = self.queue.lock().unwrap();
-        if queue.waiting.len() >= WAITING_MAX || queue.bytes >= WAITING_BYTES_MAX {
-            drop(queue);
-            return reply.fail(&self.sender, "too many appends wait for the follower's log");
-        }
         let mut appended = maybe_done(appended);
         // The first poll puts the append into Raft's channel, which tokio's budget must not postpone.
         let first_poll =
@@ -145,10 +141,17 @@ impl<C: RaftTypeConfig> Drop for Follower<C> {
 impl<C: RaftTypeConfig> Queue<C> {
     /// Returns the result of the oldest append, or None if the queue is closed and empty.
     fn poll_oldest(&mut self, context: &mut Context) -> Poll<Option<(Appended<C>, Reply)>> {
-        match self.waiting.front_mut() {
-            Some(oldest) => ready!(oldest.appended.poll_unpin(context)),
+        match self.waiting.front_mut().map(|oldest| oldest.appended.poll_unpin(context)) {
+            Some(Poll::Ready(())) => {}
             None if self.closed => {}
-            None => return Poll::Pending,
+            _ => {
+                // A later append can have a place in Raft's channel, or the duty to report why Raft has
+                // stopped, for which the oldest one waits.
+                for later in self.waiting.iter_mut().skip(1) {
+                    let _ = later.appended.poll_unpin(context);
+                }
+                return Poll::Pending;
+            }
         }
         Poll::Ready(self.waiting.pop_front().and_then(|mut oldest| {
             self.bytes -= oldest.bytes;
@@ -178,5 +181,27 @@ async fn respond_in_order<C: RaftTypeConfig>(
             _ => {}
         }
         reply.send(&sender, appended).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use openraft_memstore::TypeConfig;
+    use tokio::sync::oneshot;
+
+    /// After a fatal error, the append that notices it first finds out the reason for all others.
+    #[tokio::test]
+    async fn oldest_append_ends_if_it_waits_for_later_one() {
+        let node = hawser::Node::new(&hawser::Options::new(1, "test"), crate::DefaultHandler).unwrap();
+        let follower = Follower::<TypeConfig>::new(node.sender());
+        let [(stop, stopped), (report, reported), (end, ended)] = [(); 3].map(|()| oneshot::channel());
+        for (cause, effect) in [(reported, end), (stopped, report)] {
+            let appended = cause.map(|_| effect.send(())).map(|_| Err("Raft has stopped".into()));
+            let origin = Origin { node: 2, group: 0, stream: 1, term: 1 };
+            follower.start(appended.boxed(), 0, Reply::Message(origin));
+        }
+        stop.send(()).unwrap();
+        tokio::time::timeout(Duration::from_secs(10), ended).await.unwrap().unwrap();
     }
 }

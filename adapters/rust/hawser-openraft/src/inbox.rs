@@ -1,10 +1,18 @@
 //! Brings responses and losses from the event loop to the streams of appends that they concern.
 
+use crate::limits::Limits;
 use crate::message::Outcome;
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
+
+/// How a node accepts appends.
+#[derive(Clone, Copy)]
+pub(crate) enum Accepts {
+    Messages(Limits),
+    Calls,
+}
 
 /// The inboxes of all streams of appends that a node sends.
 #[derive(Clone)]
@@ -13,9 +21,9 @@ pub(crate) struct Inboxes(Arc<Mutex<State>>);
 struct State {
     last_stream: u64,
     streams: HashMap<u64, Unread>,
-    /// Whether a node accepts appends as messages. This is known only while its connection lasts, because
-    /// the node can be replaced with another version.
-    takes_messages: HashMap<u64, bool>,
+    /// Known only while the connection to a node lasts, because the node can restart with another version
+    /// or other options.
+    accepts: HashMap<u64, Accepts>,
 }
 
 /// What a stream has not read yet.
@@ -44,7 +52,7 @@ impl Inboxes {
     pub(crate) fn new() -> Self {
         // A leader can restart and keep its term. Responses to its earlier process must find no stream.
         let last_stream = RandomState::new().hash_one(()) >> 2;
-        let state = State { last_stream, streams: HashMap::new(), takes_messages: HashMap::new() };
+        let state = State { last_stream, streams: HashMap::new(), accepts: HashMap::new() };
         Inboxes(Arc::new(Mutex::new(state)))
     }
 
@@ -73,7 +81,7 @@ impl Inboxes {
     /// Ends the streams to the nodes for which `is_lost` is true.
     pub(crate) fn lose(&self, is_lost: impl Fn(u64) -> bool) {
         let mut state = self.lock();
-        state.takes_messages.retain(|node, _| !is_lost(*node));
+        state.accepts.retain(|node, _| !is_lost(*node));
         let lost = state.streams.values_mut().filter(|unread| is_lost(unread.node));
         let wakers: Vec<_> = lost.filter_map(|unread| unread.add(Outcome::Lost)).collect();
         drop(state);
@@ -89,16 +97,16 @@ pub(crate) struct Inbox {
 }
 
 impl Inbox {
-    /// Returns whether the node accepts appends as messages, or None if it must be asked.
-    pub(crate) fn takes_messages(&self) -> Option<bool> {
-        self.all.lock().takes_messages.get(&self.node).copied()
+    /// Returns how the node accepts appends, or None if it must be asked.
+    pub(crate) fn accepts(&self) -> Option<Accepts> {
+        self.all.lock().accepts.get(&self.node).copied()
     }
 
     /// Remembers what the node has responded, unless the connection was lost since the inbox was opened.
-    pub(crate) fn set_takes_messages(&self, takes: bool) {
+    pub(crate) fn set_accepts(&self, accepts: Accepts) {
         let mut state = self.all.lock();
         if state.streams[&self.stream].end.is_none() {
-            state.takes_messages.insert(self.node, takes);
+            state.accepts.insert(self.node, accepts);
         }
     }
 

@@ -11,13 +11,16 @@ mod encoding;
 mod endpoint;
 mod follower;
 mod inbox;
+mod limits;
 mod message;
 mod network;
+mod outlet;
 mod pace;
 mod pipeline;
 mod router;
 mod server;
 mod snapshot_data;
+mod source;
 
 pub use client::Client;
 pub use network::Network;

@@ -12,7 +12,8 @@
 //! `log_term` and the terms of the entries are always `term`, so that the codec can omit them. A message
 //! does not depend on earlier ones, so the loss of one cannot change the meaning of another.
 
-use crate::encoding::{decode, decode_first, encode, encode_header, PART_BYTES};
+use crate::encoding::{decode, decode_first, encode, encode_header, remove_entries, PART_BYTES};
+use crate::limits::{Limits, ENTRY_OVERHEAD, MESSAGE_OVERHEAD};
 use hawser::{Entries, Entry, Message};
 use openraft::type_config::alias::{LogIdOf, VoteOf};
 use openraft::vote::{RaftLeaderId, RaftTerm, RaftVote};
@@ -22,9 +23,6 @@ use std::io;
 
 pub(crate) const MSG_APP: u32 = 3;
 pub(crate) const MSG_APP_RESP: u32 = 4;
-
-/// The most entries in one message. This is far below the default of `message_entries_max`.
-const PART_ENTRIES_MAX: usize = 4096;
 
 /// Returns the index of an entry in messages.
 pub(crate) fn index_of<C: RaftTypeConfig>(id: &Option<LogIdOf<C>>) -> u64 {
@@ -56,9 +54,12 @@ fn implied<C: RaftTypeConfig>(message: &Message) -> Option<Append<C>> {
     })
 }
 
-/// Returns a MsgApp with the first entries of `append`, and removes these entries from it. Afterwards,
-/// `append.prev_log_id` is the last entry that the follower has if it accepts the message.
-pub(crate) fn take_message<C: RaftTypeConfig>(stream: u64, append: &mut Append<C>) -> io::Result<Message> {
+/// Returns a MsgApp with the first entries of `append`, and removes these entries from it.
+pub(crate) fn take_message<C: RaftTypeConfig>(
+    stream: u64,
+    append: &mut Append<C>,
+    limits: Limits,
+) -> io::Result<Message> {
     let term = term_of::<C>(&append.vote);
     let mut message = Message {
         kind: MSG_APP,
@@ -78,18 +79,26 @@ pub(crate) fn take_message<C: RaftTypeConfig>(stream: u64, append: &mut Append<C
     if !is_exact {
         message.context = encode_header(append)?;
     }
-    let mut bytes = 0;
-    for entry in append.entries.iter().take(PART_ENTRIES_MAX) {
+    let mut bytes = MESSAGE_OVERHEAD + message.context.len();
+    message.entries.reserve_exact(append.entries.len().min(limits.entries));
+    for entry in append.entries.iter().take(limits.entries) {
         let data = encode(entry)?;
-        bytes += data.len();
+        bytes += ENTRY_OVERHEAD + data.len();
+        if bytes > limits.bytes && !message.entries.is_empty() {
+            break;
+        }
+        if data.len() > limits.bytes {
+            let (index, max) = (entry.index(), limits.bytes);
+            return Err(io::Error::other(format!(
+                "entry {index} exceeds message_bytes_max ({max}) of a node"
+            )));
+        }
         message.entries.push(Entry { term, index: entry.index() + 1, kind: 0, data });
         if bytes >= PART_BYTES {
             break;
         }
     }
-    if let Some(last) = append.entries.drain(..message.entries.len()).next_back() {
-        append.prev_log_id = Some(last.log_id());
-    }
+    remove_entries(append, message.entries.len());
     Ok(message)
 }
 

@@ -3,6 +3,7 @@
 use crate::client::Client;
 use crate::endpoint::Endpoint;
 use crate::inbox::Inboxes;
+use crate::limits::Limits;
 use crate::router::{Router, Shared};
 use crate::server::Server;
 use crate::{warn, Address, DefaultHandler, SnapshotData};
@@ -62,6 +63,7 @@ impl<D: SnapshotData> Network<D> {
         let shared = Arc::new(Shared {
             servers: Default::default(),
             inboxes: Inboxes::new(),
+            limits: Limits::of(&options),
             sender: Default::default(),
             snapshot_directory: options.get("snapshot_directory").unwrap_or_default().into(),
         });
@@ -93,8 +95,8 @@ impl<D: SnapshotData> Network<D> {
         if let Some(Err(error)) = node.address().map(|address| self.node.set_peer(target, address)) {
             warn(&format!("node {target}: {error}"));
         }
-        let (node, inboxes) = (self.node.clone(), self.shared.inboxes.clone());
-        Client { node, inboxes, target, group: self.group, appends, types: PhantomData }
+        let (node, shared) = (self.node.clone(), self.shared.clone());
+        Client { node, shared, target, group: self.group, appends, types: PhantomData }
     }
 }
 

@@ -2,12 +2,12 @@
 //!
 //! openraft makes an append of whatever is in its log when its stream is polled, and one without entries
 //! for each commit. Each append costs two writes and wakes two processes, so a network that polls at once
-//! spends its time on many small appends. Nothing waits longer than the next tick of the runtime's clock.
+//! spends its time on many small appends. No entry waits longer than the next tick of the runtime's clock.
 //!
 //! The benchmark uses this file for tonic as well, so it must not depend on the rest of the crate.
 
 use futures::future::{BoxFuture, FutureExt};
-use futures::stream::{BoxStream, Fuse, StreamExt};
+use futures::stream::{Fuse, Stream, StreamExt};
 use openraft::type_config::TypeConfigExt;
 use openraft::{entry::RaftEntry, raft::AppendEntriesRequest as Append, RaftTypeConfig};
 use std::mem::take;
@@ -30,8 +30,10 @@ const BUSY_ENTRIES: usize = 3;
 const BUSY_APPENDS: usize = 8;
 
 /// The appends of one stream, merged and paced.
-pub(crate) struct Pace<C: RaftTypeConfig> {
-    input: Fuse<BoxStream<'static, Append<C>>>,
+pub(crate) struct Pace<C: RaftTypeConfig, S> {
+    input: Fuse<S>,
+    /// If false, only appends without entries are merged with others.
+    pub(crate) merges_entries: bool,
     /// The append that is being collected.
     held: Option<Append<C>>,
     /// An append that does not continue `held`, and is therefore sent after it.
@@ -48,10 +50,11 @@ pub(crate) struct Pace<C: RaftTypeConfig> {
     waits_for_tick: bool,
 }
 
-impl<C: RaftTypeConfig> Pace<C> {
-    pub(crate) fn new(input: BoxStream<'static, Append<C>>) -> Self {
+impl<C: RaftTypeConfig, S: Stream<Item = Append<C>> + Unpin> Pace<C, S> {
+    pub(crate) fn new(input: S) -> Self {
         Pace {
             input: input.fuse(),
+            merges_entries: true,
             held: None,
             separate: None,
             grown: false,
@@ -61,6 +64,10 @@ impl<C: RaftTypeConfig> Pace<C> {
             tick: None,
             waits_for_tick: false,
         }
+    }
+
+    pub(crate) fn input(&mut self) -> &mut S {
+        self.input.get_mut()
     }
 
     /// Records the size of an append that was sent.
@@ -79,6 +86,7 @@ impl<C: RaftTypeConfig> Pace<C> {
         if self.collect(context).is_pending() {
             match &self.held {
                 None => return Poll::Pending,
+                Some(held) if held.entries.is_empty() && open > 0 => return Poll::Pending,
                 Some(_) if has_waited => {}
                 // A commit travels with the next entries if they come soon.
                 Some(held) if held.entries.is_empty() => return self.wait_for_tick(context),
@@ -97,7 +105,8 @@ impl<C: RaftTypeConfig> Pace<C> {
 
     /// Adds the appends that are ready to `held`. Returns Pending if it has room for more.
     pub(crate) fn collect(&mut self, context: &mut Context) -> Poll<()> {
-        let enough = if self.last_was_large || self.busy == 0 { 1 } else { MERGED_ENTRIES_MAX };
+        let merges = self.merges_entries && !self.last_was_large && self.busy > 0;
+        let enough = if merges { MERGED_ENTRIES_MAX } else { 1 };
         while self.entries() < enough && self.separate.is_none() {
             let Some(mut next) = std::task::ready!(self.input.poll_next_unpin(context)) else {
                 break;

@@ -1,12 +1,13 @@
-//! Sends a stream of appends as messages, inside the task of openraft that polls the results.
+//! Sends a stream of appends, inside the task of openraft that polls the results.
 
-use crate::client::{Rpc, PARTS_BYTES_MAX, PATIENCE};
-use crate::encoding::decode;
-use crate::inbox::Inbox;
-use crate::message::{index_of, take_message, Outcome};
+use crate::client::{Rpc, PATIENCE};
+use crate::encoding::{decode, PART_BYTES};
+use crate::message::{index_of, Outcome};
+use crate::outlet::Outlet;
 use crate::pace::Pace;
+use crate::source::Source;
 use futures::future::{BoxFuture, FutureExt};
-use futures::stream::{poll_fn, BoxStream, Stream};
+use futures::stream::{poll_fn, Stream};
 use openraft::errors::{NetworkError, RPCError, Unreachable};
 use openraft::raft::{AppendEntriesRequest as Append, StreamAppendResult};
 use openraft::type_config::{alias::LogIdOf, TypeConfigExt};
@@ -14,50 +15,44 @@ use openraft::{AnyError, RaftTypeConfig};
 use std::collections::VecDeque;
 use std::task::{ready, Context, Poll};
 
-/// The most messages that wait for a response. They are sent at least a millisecond apart unless they are
-/// large, so this limits only links whose round trip is longer than a quarter of a second.
-const PARTS_MAX: usize = 256;
+/// The most bytes of entries that wait for a response.
+const PARTS_BYTES_MAX: usize = 16 * PART_BYTES;
 
 type Response<C> = Rpc<C, StreamAppendResult<C>>;
 
-/// A message without a response.
+/// A message or a call without a response.
 struct Part<C: RaftTypeConfig> {
-    /// The end of the follower's log if it accepts the message.
+    /// The end of the follower's log if it accepts the part.
     last: Option<LogIdOf<C>>,
     bytes: usize,
+    /// True if openraft would take the confirmation for that of a later append: see [`crate::source`].
+    is_repeated: bool,
 }
 
 /// One stream of appends at the leader. A result can cover several appends, and an append can have several
 /// results, because openraft reads a result as the last entry that the follower has.
 pub(crate) struct Pipeline<C: RaftTypeConfig> {
-    sender: hawser::Sender,
-    target: u64,
-    group: u64,
-    inbox: Inbox,
-    pace: Pace<C>,
-    /// The rest of an append that needs several messages.
+    outlet: Outlet,
+    pace: Pace<C, Source<C>>,
+    /// The rest of an append that needs several parts, or an append that must wait for the open parts.
     unsent: Option<Append<C>>,
+    /// Each part ends behind the one before it, so an index identifies the part that a response confirms.
     open: VecDeque<Part<C>>,
     open_bytes: usize,
     /// Ends once in each period of half the patience.
     period: BoxFuture<'static, ()>,
-    /// The periods that have ended while a message was open and the follower has not responded.
+    /// The periods that have ended while a part was open and the follower has not responded.
     silent_periods: u32,
 }
 
 impl<C: RaftTypeConfig> Pipeline<C> {
-    pub(crate) fn new(
-        sender: hawser::Sender,
-        (target, group): (u64, u64),
-        inbox: Inbox,
-        input: BoxStream<'static, Append<C>>,
-    ) -> Self {
+    pub(crate) fn new(source: Source<C>, outlet: Outlet) -> Self {
+        let mut pace = Pace::new(source);
+        // A merged append could exceed a limit of the follower that no append of openraft exceeds.
+        pace.merges_entries = outlet.knows_limits();
         Pipeline {
-            sender,
-            target,
-            group,
-            inbox,
-            pace: Pace::new(input),
+            outlet,
+            pace,
             unsent: None,
             open: VecDeque::new(),
             open_bytes: 0,
@@ -80,24 +75,36 @@ impl<C: RaftTypeConfig> Pipeline<C> {
     }
 
     fn poll(&mut self, context: &mut Context) -> Poll<Option<Response<C>>> {
-        while let Poll::Ready(outcome) = self.inbox.poll(context) {
-            if let Some(response) = self.handle(outcome) {
-                return Poll::Ready(Some(response));
+        loop {
+            while let Poll::Ready(outcome) = self.outlet.poll::<C>(context) {
+                if let Some(response) = self.handle(outcome) {
+                    return Poll::Ready(Some(response));
+                }
+            }
+            if self.has_waited_too_long(context) {
+                return Poll::Ready(Some(Err(unreachable("the follower has not responded for 10 minutes"))));
+            }
+            let next = self.poll_sendable(context);
+            if let (true, Some(last)) = (self.pace.input().take_repeated(), self.open.back_mut()) {
+                last.is_repeated = true;
+            }
+            let Some(append) = ready!(next) else {
+                return if self.open.is_empty() { Poll::Ready(None) } else { Poll::Pending };
+            };
+            if let Err(error) = self.send_part(append) {
+                return Poll::Ready(Some(Err(error)));
             }
         }
-        if self.has_waited_too_long(context) {
-            return Poll::Ready(Some(Err(unreachable("the follower has not responded for 10 minutes"))));
-        }
-        while self.open.len() < PARTS_MAX && self.open_bytes < PARTS_BYTES_MAX {
-            let next = match self.unsent.take() {
-                Some(rest) => Some(rest),
-                None => ready!(self.pace.poll(context, self.open.len())),
-            };
-            match next.map(|append| self.send_part(append)) {
-                Some(Ok(())) => {}
-                Some(Err(error)) => return Poll::Ready(Some(Err(error))),
-                None if self.open.is_empty() => return Poll::Ready(None),
-                None => break,
+    }
+
+    /// Returns the next append when it can be sent, or None at the end.
+    fn poll_sendable(&mut self, context: &mut Context) -> Poll<Option<Append<C>>> {
+        if self.open.len() < self.outlet.parts_max() && self.open_bytes < PARTS_BYTES_MAX {
+            if self.unsent.is_none() {
+                self.unsent = ready!(self.pace.poll(context, self.open.len()));
+            }
+            if self.unsent.as_ref().is_none_or(|next| !next.entries.is_empty() || self.open.is_empty()) {
+                return Poll::Ready(self.unsent.take());
             }
         }
         // The input can be in the middle of a read, with a lock of the log that the leader needs.
@@ -107,21 +114,21 @@ impl<C: RaftTypeConfig> Pipeline<C> {
 
     /// Sends the first entries of an append, and keeps the others as `unsent`.
     fn send_part(&mut self, mut append: Append<C>) -> Rpc<C, ()> {
-        // A message that cannot be encoded or is refused fails again, so openraft should wait.
-        let message = take_message(self.inbox.stream, &mut append).map_err(unreachable)?;
-        let bytes = message.entries.iter().map(|entry| entry.data.len()).sum();
-        self.sender.send(self.target, self.group, message).map_err(unreachable)?;
+        // A part that cannot be encoded or is refused fails again, so openraft should wait.
+        let bytes = self.outlet.send(&mut append).map_err(unreachable)?;
+        let last = append.prev_log_id.clone();
         self.pace.sent(bytes);
-        self.open.push_back(Part { last: append.prev_log_id.clone(), bytes });
+        self.pace.input().sent(index_of::<C>(&last));
+        self.open.push_back(Part { last, bytes, is_repeated: false });
         self.open_bytes += bytes;
         self.unsent = (!append.entries.is_empty()).then_some(append);
         Ok(())
     }
 
-    /// Returns the result for openraft, or None if the outcome has no news.
+    /// Returns the result for openraft, or None if the outcome has no news that it can have yet.
     fn handle(&mut self, outcome: Outcome) -> Option<Response<C>> {
         Some(match outcome {
-            Outcome::Stored(index) => Ok(Ok(self.confirm(index)?.last)),
+            Outcome::Stored(index) => Ok(Ok(self.confirm(index).filter(|part| !part.is_repeated)?.last)),
             Outcome::Refused(result) => decode(&result).map_err(unreachable),
             Outcome::Failed(text) => Err(unreachable(text)),
             Outcome::Lost => Err(NetworkError::new(&AnyError::error("messages were lost")).into()),
@@ -130,14 +137,13 @@ impl<C: RaftTypeConfig> Pipeline<C> {
 
     /// Removes the parts up to the one that ends at `index`, and returns that one.
     fn confirm(&mut self, index: u64) -> Option<Part<C>> {
-        let count = 1 + self.open.iter().position(|part| index_of::<C>(&part.last) == index)?;
-        // Parts without entries end at the same index. Responses to them can be merged, too.
-        let same = self.open.range(count..).take_while(|part| part.last == self.open[count - 1].last).count();
+        let position = self.open.iter().position(|part| index_of::<C>(&part.last) == index)?;
         self.silent_periods = 0;
-        self.open.drain(..count + same).inspect(|part| self.open_bytes -= part.bytes).last()
+        self.pace.input().confirmed(index);
+        self.open.drain(..=position).inspect(|part| self.open_bytes -= part.bytes).last()
     }
 
-    /// Returns true if a message has had no response for the patience, or for half as long again.
+    /// Returns true if a part has had no response for the patience, or for half as long again.
     fn has_waited_too_long(&mut self, context: &mut Context) -> bool {
         while self.period.poll_unpin(context).is_ready() {
             self.period = C::sleep(PATIENCE / 2).boxed();

@@ -2,6 +2,7 @@
 
 use crate::endpoint::{Endpoint, HELLO};
 use crate::inbox::Inboxes;
+use crate::limits::Limits;
 use crate::message::{Origin, Outcome, MSG_APP, MSG_APP_RESP};
 use crate::server::Serve;
 use hawser::{Entries, Handler, Message, Reason, Request, Status};
@@ -14,17 +15,37 @@ pub(crate) struct Shared {
     /// The Raft of each group.
     pub(crate) servers: Mutex<HashMap<u64, Arc<dyn Serve>>>,
     pub(crate) inboxes: Inboxes,
+    pub(crate) limits: Limits,
     /// Set as soon as the node exists.
     pub(crate) sender: OnceLock<hawser::Sender>,
     pub(crate) snapshot_directory: PathBuf,
+}
+
+impl Shared {
+    pub(crate) fn server(&self, group: u64) -> Result<Arc<dyn Serve>, String> {
+        let server = self.servers.lock().unwrap().get(&group).cloned();
+        server.ok_or_else(|| format!("the node serves no Raft of group {group}"))
+    }
+
+    /// Returns true if Hawser has accepted the response.
+    fn respond(&self, origin: Origin, outcome: &Outcome) -> bool {
+        self.sender.get().is_some_and(|sender| origin.respond(sender, outcome).is_ok())
+    }
+}
+
+/// The last stream of appends that a group has received from a node.
+struct Received {
+    origin: Origin,
+    /// True if the leader may wait for a response that does not come, and has not been notified.
+    is_broken: bool,
 }
 
 /// The handler of a node.
 pub(crate) struct Router<H> {
     shared: Arc<Shared>,
     program: H,
-    /// The last stream that this node has received from each connected node, by node and group.
-    received: Mutex<HashMap<(u64, u64), Origin>>,
+    /// By node and group.
+    received: Mutex<HashMap<(u64, u64), Received>>,
 }
 
 impl<H> Router<H> {
@@ -32,22 +53,47 @@ impl<H> Router<H> {
         Router { shared, program, received: Mutex::default() }
     }
 
-    fn server(&self, group: u64) -> Result<Arc<dyn Serve>, String> {
-        let server = self.shared.servers.lock().unwrap().get(&group).cloned();
-        server.ok_or_else(|| format!("the node serves no Raft of group {group}"))
-    }
-
-    fn end_stream(&self, origin: Origin, outcome: Outcome) {
-        if let Some(sender) = self.shared.sender.get() {
-            let _ = origin.respond(sender, &outcome);
+    fn on_append(&self, origin: Origin, message: &Message, entries: Entries) {
+        let server = match self.shared.server(origin.group) {
+            Ok(server) => server,
+            Err(text) => return self.fail_stream(origin, text),
+        };
+        let mut received = self.received.lock().unwrap();
+        received.entry((origin.node, origin.group)).or_insert(Received { origin, is_broken: false }).origin =
+            origin;
+        drop(received);
+        if let Err(text) = server.message(origin, message, entries) {
+            self.fail_stream(origin, text);
         }
     }
 
-    fn on_append(&self, origin: Origin, message: &Message, entries: Entries) {
-        self.received.lock().unwrap().insert((origin.node, origin.group), origin);
-        match self.server(origin.group) {
-            Ok(server) => server.message(origin, message, entries),
-            Err(text) => self.end_stream(origin, Outcome::Failed(text)),
+    fn fail_stream(&self, origin: Origin, text: String) {
+        if !self.shared.respond(origin, &Outcome::Failed(text)) {
+            self.mark_broken(origin);
+        }
+    }
+
+    fn mark_broken(&self, origin: Origin) {
+        let received = Received { origin, is_broken: true };
+        self.received.lock().unwrap().insert((origin.node, origin.group), received);
+    }
+
+    /// Marks all streams from a node as broken.
+    fn lose_responses(&self, node: u64) {
+        let mut received = self.received.lock().unwrap();
+        received.values_mut().filter(|each| each.origin.node == node).for_each(|each| each.is_broken = true);
+    }
+
+    /// Notifies a node of its broken streams. Those whose notice is refused stay broken.
+    fn notify_broken(&self, node: u64) {
+        let mut broken = Vec::new();
+        for each in self.received.lock().unwrap().values_mut().filter(|each| each.origin.node == node) {
+            broken.extend(std::mem::take(&mut each.is_broken).then_some(each.origin));
+        }
+        for origin in broken {
+            if !self.shared.respond(origin, &Outcome::Lost) {
+                self.mark_broken(origin);
+            }
         }
     }
 }
@@ -67,14 +113,14 @@ impl<H: Handler> Handler for Router<H> {
     fn call(&self, mut request: Request) {
         if request.endpoint == HELLO {
             return match self.shared.sender.get() {
-                Some(_) => request.respond(&[]),
+                Some(_) => request.respond(&self.shared.limits.encode()),
                 None => request.fail(Status::ServerError, "the node is starting"),
             };
         }
         let Some(endpoint) = Endpoint::named(&request.endpoint) else {
             return self.program.call(request);
         };
-        match endpoint.take_group(&mut request).map(|group| self.server(group)) {
+        match endpoint.take_group(&mut request).map(|group| self.shared.server(group)) {
             Some(Ok(server)) => server.call(endpoint, request),
             Some(Err(text)) => request.fail(Status::ServerError, &text),
             None => request.fail(Status::RequestError, "the request has no group"),
@@ -85,16 +131,17 @@ impl<H: Handler> Handler for Router<H> {
         // The streams of the other groups can have lost responses, which only the other node is told.
         self.shared.inboxes.lose(|each| each == node);
         // If another link has taken over, the leader does not know that responses to it were lost.
-        let received = self.received.lock().unwrap().remove(&(node, group));
-        if let Some(origin) = received {
-            self.end_stream(origin, Outcome::Lost);
+        let origin = self.received.lock().unwrap().get(&(node, group)).map(|last| last.origin);
+        if let Some(origin) = origin.filter(|origin| !self.shared.respond(*origin, &Outcome::Lost)) {
+            self.mark_broken(origin);
         }
         self.program.unreachable(node, group);
     }
 
     fn disconnected(&self, node: u64, reason: Reason, text: &str) {
         self.shared.inboxes.lose(|each| each == node);
-        self.received.lock().unwrap().retain(|(each, _), _| *each != node);
+        // The leader can replace its connection without having seen that the last one has ended.
+        self.lose_responses(node);
         self.program.disconnected(node, reason, text);
     }
 
@@ -103,10 +150,12 @@ impl<H: Handler> Handler for Router<H> {
     }
 
     fn writable(&self, node: u64) {
+        self.notify_broken(node);
         self.program.writable(node);
     }
 
     fn connected(&self, node: u64, connected: bool, text: &str) {
+        self.notify_broken(node);
         self.program.connected(node, connected, text);
     }
 
@@ -123,5 +172,48 @@ impl<H> Drop for Router<H> {
     // The node has stopped, so no response can come.
     fn drop(&mut self) {
         self.shared.inboxes.lose(|_| true);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::DefaultHandler;
+    use hawser::{Node, Options};
+    use std::time::Duration;
+    use tokio::sync::mpsc::{unbounded_channel, UnboundedSender};
+
+    struct Leader(UnboundedSender<(u64, Outcome)>);
+
+    impl Handler for Leader {
+        fn message(&self, _from: u64, _group: u64, message: Message) {
+            self.0.send((message.from, Outcome::read(message))).unwrap();
+        }
+    }
+
+    #[tokio::test]
+    async fn notice_of_lost_responses_is_repeated_if_it_is_refused_or_lost() {
+        let (sender, mut notices) = unbounded_channel();
+        let leader = Node::new(&Options::new(1, "test"), Leader(sender)).unwrap();
+        let follower = Node::new(&Options::new(2, "test"), DefaultHandler).unwrap();
+        let shared = Shared {
+            servers: Mutex::default(),
+            inboxes: Inboxes::new(),
+            limits: Limits::NONE,
+            sender: follower.sender().into(),
+            snapshot_directory: PathBuf::new(),
+        };
+        let router = Router::new(shared.into(), DefaultHandler);
+        let origin = Origin { node: 1, group: 0, stream: 7, term: 1 };
+        router.received.lock().unwrap().insert((1, 0), Received { origin, is_broken: false });
+        router.unreachable(1, 0); // The leader is no peer yet.
+        let patience = Duration::from_secs(30);
+        follower.set_peer(1, &leader.address()).unwrap();
+        follower.call(1, "none", b"", hawser::Lane::Normal, patience).await.unwrap_err();
+        router.connected(1, true, "");
+        router.unreachable(1, 0);
+        for _ in 0..2 {
+            assert_eq!(tokio::time::timeout(patience, notices.recv()).await, Ok(Some((7, Outcome::Lost))));
+        }
     }
 }

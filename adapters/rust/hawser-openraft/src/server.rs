@@ -4,22 +4,35 @@ use crate::encoding::{decode, decode_part, encode, is_positional};
 use crate::endpoint::Endpoint;
 use crate::follower::{append, Follower, Reply};
 use crate::message::{index_of, read_append, term_of, Origin, Outcome};
+use crate::source::{log_ends, LogEnds};
 use crate::{warn, SnapshotData};
 use futures::future::{ready, FutureExt};
 use hawser::{Entries, Message, Request, Status};
 use openraft::raft::AppendEntriesRequest as Append;
 use openraft::type_config::alias::{SnapshotMetaOf, VoteOf};
 use openraft::{storage::RaftStateMachine, Raft, RaftTypeConfig, Snapshot};
+use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::{error::Error, io, sync::Arc};
+use std::sync::{Arc, Mutex};
+use std::{error::Error, io};
+use tokio::sync::oneshot;
+
+/// How many heartbeats of one node wait for Raft, and likewise votes and snapshots. A node sends the next one
+/// when it has given up the last one, so a further one ends the oldest. Otherwise, a stalled log would use
+/// up `calls_max`.
+const WAITING_MAX: usize = 2;
 
 type Response = Result<Vec<u8>, Box<dyn Error + Send + Sync>>;
+/// Ends a request that waits for Raft when it is dropped.
+type Waiting = oneshot::Sender<()>;
 
 /// A [`Server`] without its types, which can differ between the groups of a node.
 pub(crate) trait Serve: Send + Sync {
     fn call(self: Arc<Self>, endpoint: Endpoint, request: Request);
-    fn message(&self, origin: Origin, message: &Message, entries: Entries);
+    /// Returns an error if the append does not get a response.
+    fn message(&self, origin: Origin, message: &Message, entries: Entries) -> Result<(), String>;
+    fn log_ends(&self) -> LogEnds;
 }
 
 pub(crate) struct Server<C: RaftTypeConfig, M: RaftStateMachine<C>> {
@@ -30,26 +43,43 @@ pub(crate) struct Server<C: RaftTypeConfig, M: RaftStateMachine<C>> {
     follower: Follower<C>,
     /// The last node that has sent entries in a call.
     calling_leader: AtomicU64,
+    /// The requests that wait for Raft, by node and endpoint.
+    waiting: Mutex<HashMap<(u64, Endpoint), Vec<Waiting>>>,
 }
 
 impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serve for Server<C, M> {
     fn call(self: Arc<Self>, endpoint: Endpoint, mut request: Request) {
         if endpoint == Endpoint::Append {
+            if let Err(text) = self.follower.check_room() {
+                return request.fail(Status::ServerError, &text);
+            }
             let data = std::mem::take(&mut request.data);
             let decoded = decode_part(&data).inspect(|append| self.check_names(request.from, &data, append));
             return self.start_append(decoded, data.len(), Reply::Call(request));
         }
+        let replaced = self.add_waiting(request.from, endpoint);
         tokio::spawn(async move {
-            match self.handle(endpoint, &mut request).await {
+            let response = tokio::select! {
+                biased;
+                response = self.handle(endpoint, &mut request) => response,
+                _ = replaced => Err("later requests have replaced this one".into()),
+            };
+            match response {
                 Ok(response) => request.respond(&response),
                 Err(error) => request.fail(Status::ServerError, &error.to_string()),
             }
         });
     }
 
-    fn message(&self, origin: Origin, message: &Message, entries: Entries) {
+    fn message(&self, origin: Origin, message: &Message, entries: Entries) -> Result<(), String> {
+        self.follower.check_room()?;
         let bytes = entries.clone().map(|entry| entry.data.len()).sum();
         self.start_append(read_append(message, entries), bytes, Reply::Message(origin));
+        Ok(())
+    }
+
+    fn log_ends(&self) -> LogEnds {
+        log_ends(&self.raft)
     }
 }
 
@@ -61,7 +91,24 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
         snapshot_directory: PathBuf,
     ) -> Self {
         let follower = Follower::new(sender.clone());
-        Server { raft, group, sender, snapshot_directory, follower, calling_leader: AtomicU64::new(0) }
+        let (calling_leader, waiting) = Default::default();
+        Server { raft, group, sender, snapshot_directory, follower, calling_leader, waiting }
+    }
+
+    /// Registers a request, and returns a future that ends when later requests have replaced it.
+    fn add_waiting(&self, node: u64, endpoint: Endpoint) -> oneshot::Receiver<()> {
+        let (ends, replaced) = oneshot::channel();
+        let mut all = self.waiting.lock().unwrap();
+        all.retain(|_, waiting| {
+            waiting.retain(|request| !request.is_closed());
+            !waiting.is_empty()
+        });
+        let waiting = all.entry((node, endpoint)).or_default();
+        if waiting.len() == WAITING_MAX {
+            waiting.remove(0);
+        }
+        waiting.push(ends);
+        replaced
     }
 
     fn start_append(&self, decoded: io::Result<Append<C>>, bytes: usize, reply: Reply) {

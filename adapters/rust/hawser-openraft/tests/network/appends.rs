@@ -1,16 +1,20 @@
 //! Tests streams of appends against a plain node that plays the follower, and against a real follower.
 
-use crate::cluster::{server, server_with, Server};
+use crate::cluster::{config, server, server_with, start, Server};
 use futures::channel::mpsc as input;
 use futures::stream::{iter, BoxStream};
 use futures::{FutureExt, StreamExt};
-use hawser::{Handler, Message, Node, Options, Request};
+use hawser::{Handler, Lane, Message, Node, Options, Request};
 use openraft::errors::RPCError;
 use openraft::network::{RPCOption, RaftNetworkV2};
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult, VoteRequest};
+use openraft::raft::{
+    AppendEntriesRequest, StreamAppendError, StreamAppendResult, VoteRequest, VoteResponse,
+};
 use openraft::type_config::alias::{EntryOf, LogIdOf};
-use openraft::{Config, EntryPayload, RaftNetworkFactory, Vote};
-use openraft_memstore::TypeConfig;
+use openraft::type_config::TypeConfigExt;
+use openraft::{Config, EntryPayload, Raft, RaftMetrics, RaftNetworkFactory, Vote};
+use openraft_memstore::{new_mem_store, ClientRequest, IntoMemClientRequest, TypeConfig};
+use std::collections::BTreeSet;
 use std::future::Future;
 use std::time::Duration;
 use tokio::sync::mpsc::{unbounded_channel, UnboundedReceiver, UnboundedSender};
@@ -53,43 +57,74 @@ async fn send(client: &mut Client, appends: Vec<Append>) -> Results<'_> {
     client.stream_append(iter(appends), RPCOption::new(PATIENCE)).await.unwrap()
 }
 
-/// Passes on messages, and confirms each call.
-struct Forward(UnboundedSender<Message>);
+/// Passes on messages and calls with appends, and grants votes.
+struct Forward(UnboundedSender<Message>, UnboundedSender<Request>);
 
 impl Handler for Forward {
     fn message(&self, _from: u64, _group: u64, message: Message) {
-        self.0.send(message).unwrap();
+        let _ = self.0.send(message);
     }
     fn call(&self, request: Request) {
         match request.endpoint.as_str() {
-            "append" => {
-                request.respond(&rmp_serde::to_vec(&StreamAppendResult::<TypeConfig>::Ok(None)).unwrap())
+            "append" => drop(self.1.send(request)),
+            "vote" | "prevote" => {
+                let asked: VoteRequest<TypeConfig> = rmp_serde::from_slice(&request.data).unwrap();
+                let granted = VoteResponse::<TypeConfig>::new(asked.vote, None, true);
+                request.respond(&rmp_serde::to_vec(&granted).unwrap());
             }
             _ => request.respond(&[]),
         }
     }
 }
 
-/// Node 2, which is a peer of a network with the id 1.
+/// A peer of a network with the id 1.
 struct Played {
     node: Node,
     messages: UnboundedReceiver<Message>,
+    calls: UnboundedReceiver<Request>,
+}
+
+/// Responds to a call with an append.
+fn confirm_call(request: Request, last: Option<LogIdOf<TypeConfig>>) {
+    request.respond(&rmp_serde::to_vec(&StreamAppendResult::<TypeConfig>::Ok(last)).unwrap());
+}
+
+/// Polls `results`, which must have no result, until something arrives.
+async fn receive<T>(arrived: &mut UnboundedReceiver<T>, results: &mut Results<'_>) -> T {
+    tokio::select! {
+        biased;
+        result = results.next() => panic!("a result without a response: {result:?}"),
+        next = ended(arrived.recv()) => next.unwrap(),
+    }
 }
 
 impl Played {
-    fn new(network: &Network, endpoints: &str) -> Self {
-        let (forward, messages) = unbounded_channel();
-        let node = Node::new(&Options::new(2, "test").set("endpoints", endpoints), Forward(forward)).unwrap();
-        network.node().set_peer(2, &node.address()).unwrap();
-        Played { node, messages }
+    fn new(network: &Network, id: u64, endpoints: &str) -> Self {
+        let ((to_messages, messages), (to_calls, calls)) = (unbounded_channel(), unbounded_channel());
+        let options = Options::new(id, "test").set("endpoints", endpoints);
+        let node = Node::new(&options, Forward(to_messages, to_calls)).unwrap();
+        network.node().set_peer(id, &node.address()).unwrap();
+        Played { node, messages, calls }
     }
 
-    /// Polls `results`, which must have no result, until a message arrives.
-    async fn receive(&mut self, results: &mut Results<'_>) -> Message {
-        tokio::select! {
-            result = results.next() => panic!("a result without a response: {result:?}"),
-            message = ended(self.messages.recv()) => message.unwrap(),
+    /// Returns when the network has everything that this node has sent.
+    async fn flush(&self) {
+        self.node.call(1, "openraft.hello", b"", Lane::Normal, PATIENCE).await.unwrap();
+    }
+
+    /// Confirms appends until one has the entry with this index of openraft, and returns that one.
+    async fn confirm_before(&mut self, index: u64) -> Message {
+        loop {
+            let message = ended(self.messages.recv()).await.unwrap();
+            if message.entries.iter().any(|entry| entry.index == index + 1) {
+                return message;
+            }
+            self.confirm(&message);
         }
+    }
+
+    async fn receive(&mut self, results: &mut Results<'_>) -> Message {
+        receive(&mut self.messages, results).await
     }
 
     fn confirm(&self, append: &Message) {
@@ -101,7 +136,7 @@ impl Played {
 
 async fn played_follower() -> (Client, Played) {
     let network = Network::new(Options::new(1, "test")).unwrap();
-    (client_of(&network, 2).await, Played::new(&network, "openraft.hello"))
+    (client_of(&network, 2).await, Played::new(&network, 2, "openraft.hello"))
 }
 
 #[tokio::test]
@@ -178,31 +213,97 @@ async fn appends_are_merged_only_if_they_continue_each_other() {
 }
 
 #[tokio::test]
-async fn commit_and_further_appends_are_sent_without_any_response() {
+async fn further_appends_are_sent_without_any_response() {
     let (mut client, mut follower) = played_follower().await;
     let (appends, waiting) = input::unbounded();
     let mut results = client.stream_append(waiting, RPCOption::new(PATIENCE)).await.unwrap();
     for index in 1..6 {
         appends.unbounded_send(append(index..index + 1, Some(index - 1))).unwrap();
         assert_eq!(follower.receive(&mut results).await.entries.len(), 1);
-        appends.unbounded_send(append(index + 1..index + 1, Some(index))).unwrap();
-        assert_eq!(follower.receive(&mut results).await.commit, index + 1);
     }
+}
+
+/// openraft would take the result for a sign of life at the time of the later append.
+#[tokio::test]
+async fn response_does_not_confirm_later_append_without_entries() {
+    let (mut client, mut follower) = played_follower().await;
+    let (appends, waiting) = input::unbounded();
+    let mut results = client.stream_append(waiting, RPCOption::new(PATIENCE)).await.unwrap();
+    appends.unbounded_send(append(5..7, None)).unwrap();
+    let mut message = follower.receive(&mut results).await;
+    for commit in [4, 5] {
+        appends.unbounded_send(append(7..7, Some(commit))).unwrap();
+        // A full pipeline takes the append only at the next tick.
+        assert!(tokio::time::timeout(Duration::from_millis(5), results.next()).await.is_err());
+        assert!(results.next().now_or_never().is_none());
+        follower.confirm(&message);
+        follower.flush().await;
+        message = follower.receive(&mut results).await;
+        assert_eq!((message.entries.len(), message.commit), (0, commit + 1));
+    }
+    follower.confirm(&message);
+    assert_eq!(ended(results.next()).await, Some(Ok(Ok(Some(id(6))))));
+}
+
+#[tokio::test]
+async fn response_of_old_follower_does_not_confirm_later_append_without_entries() {
+    let network = Network::new(Options::new(1, "test")).unwrap();
+    let (mut client, mut old) = (client_of(&network, 2).await, Played::new(&network, 2, "append"));
+    let (appends, waiting) = input::unbounded();
+    let mut results = client.stream_append(waiting, RPCOption::new(PATIENCE)).await.unwrap();
+    appends.unbounded_send(append(5..7, None)).unwrap();
+    let first = receive(&mut old.calls, &mut results).await;
+    appends.unbounded_send(append(7..7, Some(4))).unwrap();
+    assert!(tokio::time::timeout(Duration::from_millis(5), results.next()).await.is_err());
+    assert!(results.next().now_or_never().is_none());
+    confirm_call(first, Some(id(6)));
+    old.flush().await;
+    confirm_call(receive(&mut old.calls, &mut results).await, Some(id(6)));
+    assert_eq!(ended(results.next()).await, Some(Ok(Ok(Some(id(6))))));
+}
+
+/// Reads are allowed by the time at which a quorum has last acknowledged the leader.
+#[tokio::test]
+async fn late_responses_commit_but_do_not_show_that_leader_still_leads() {
+    let network = Network::new(Options::new(1, "test")).unwrap();
+    let mut followers = [2, 3].map(|id| Played::new(&network, id, "openraft.hello,vote,prevote"));
+    let leader = start(1, network, Config { enable_heartbeat: false, ..config() }).await.raft;
+    leader.initialize(BTreeSet::from([1, 2, 3])).await.unwrap();
+    let wait = leader.wait(Some(PATIENCE));
+    let stored_by = |id, index| {
+        move |metrics: &RaftMetrics<TypeConfig>| {
+            metrics.replication.as_ref().and_then(|all| all[&id]).is_some_and(|last| last.index == index)
+        }
+    };
+    for (id, follower) in (2..).zip(&mut followers) {
+        let first = follower.confirm_before(1).await;
+        follower.confirm(&first);
+        wait.metrics(stored_by(id, 1), "the follower has the leader's first entry").await.unwrap();
+    }
+    leader.client_write_ff(ClientRequest::make_request("client", 1), None).await.unwrap();
+    let appends = [followers[0].confirm_before(2).await, followers[1].confirm_before(2).await];
+    let received = TypeConfig::now();
+    followers[0].confirm(&appends[0]);
+    wait.applied_index_at_least(Some(2), "the entry is committed").await.unwrap();
+    followers[1].confirm(&appends[1]);
+    let metrics = wait.metrics(stored_by(3, 2), "the second response has arrived").await.unwrap();
+    assert!(metrics.last_quorum_acked.unwrap().into_inner() <= received);
 }
 
 #[tokio::test]
 async fn old_follower_gets_calls_and_after_its_upgrade_messages() {
     let network = Network::new(Options::new(1, "test")).unwrap();
-    let (mut client, old) = (client_of(&network, 2).await, Played::new(&network, "append"));
+    let (mut client, mut old) = (client_of(&network, 2).await, Played::new(&network, 2, "append"));
     let (appends, waiting) = input::unbounded();
     let mut results = client.stream_append(waiting, RPCOption::new(PATIENCE)).await.unwrap();
     appends.unbounded_send(append(0..0, None)).unwrap();
+    confirm_call(receive(&mut old.calls, &mut results).await, None);
     assert_eq!(ended(results.next()).await, Some(Ok(Ok(None))));
     assert!(old.messages.is_empty());
     old.node.shutdown(Duration::ZERO).await;
-    assert_eq!(ended(results.next()).await, None);
+    assert!(matches!(ended(results.next()).await, Some(Err(RPCError::Network(_)))));
     drop(results);
-    let mut upgraded = Played::new(&network, "append,openraft.hello");
+    let mut upgraded = Played::new(&network, 2, "append,openraft.hello");
     ended(async {
         // A late report of the outage can end another stream.
         loop {
@@ -225,6 +326,51 @@ async fn client_for(follower: &Server, id: u64) -> Client {
 
 async fn last_result(client: &mut Client, appends: Vec<Append>) -> StreamAppendResult<TypeConfig> {
     ended(send(client, appends).await.collect::<Vec<_>>()).await.pop().unwrap().unwrap()
+}
+
+#[tokio::test]
+async fn appends_fit_small_limits_of_either_member() {
+    let mut large = append(0..100, None);
+    for entry in &mut large.entries {
+        let request = ClientRequest { client: "client".into(), serial: 0, status: "x".repeat(1500) };
+        entry.payload = EntryPayload::Normal(request);
+    }
+    for (option, value) in [("message_entries_max", "3"), ("message_bytes_max", "65536")] {
+        for strict in [1, 2] {
+            let [leader, follower] = [1, 2].map(|id| {
+                let options = Options::new(id, "test");
+                Network::new(if id == strict { options.set(option, value) } else { options }).unwrap()
+            });
+            leader.node().set_peer(2, &follower.node().address()).unwrap();
+            let _follower = start(2, follower, config()).await;
+            let last = last_result(&mut client_of(&leader, 2).await, vec![large.clone()]).await;
+            assert_eq!(last, Ok(Some(id(99))), "{option} at node {strict}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn heartbeats_to_stalled_raft_leave_room_for_other_calls() {
+    let [mut leader, follower] =
+        [1, 2].map(|id| Network::new(Options::new(id, "test").set("calls_max", "8")).unwrap());
+    leader.node().set_peer(2, &follower.node().address()).unwrap();
+    // The Raft is stalled, because its runtime does not run after the start.
+    let network = follower.clone();
+    let stalled = tokio::task::spawn_blocking(move || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let (log, machine) = new_mem_store();
+        (runtime.block_on(Raft::new(2, config().into(), network, log, machine)).unwrap(), runtime)
+    });
+    let (raft, runtime) = stalled.await.unwrap();
+    let runtime = std::mem::ManuallyDrop::new(runtime);
+    follower.serve(raft);
+    let mut client = RaftNetworkFactory::<TypeConfig>::new_heartbeat_client(&mut leader, 2, &()).await;
+    for _ in 0..40 {
+        let mut results = send(&mut client, vec![append(0..0, None)]).await;
+        assert!(results.next().now_or_never().is_none());
+        leader.node().call(2, "openraft.hello", b"", Lane::Urgent, PATIENCE).await.unwrap();
+    }
+    std::mem::ManuallyDrop::into_inner(runtime).shutdown_background();
 }
 
 #[tokio::test]
@@ -296,7 +442,7 @@ async fn stream_to_unknown_node_does_not_fail_before_its_first_append() {
     let (appends, waiting) = input::unbounded();
     let mut results = client.stream_append(waiting, RPCOption::new(PATIENCE)).await.unwrap();
     assert!(results.next().now_or_never().is_none());
-    assert!(network.node().call(9, "any", b"", hawser::Lane::Urgent, PATIENCE).await.is_err());
+    assert!(network.node().call(9, "any", b"", Lane::Urgent, PATIENCE).await.is_err());
     assert!(results.next().now_or_never().is_none());
     appends.unbounded_send(append(0..1, None)).unwrap();
     assert!(matches!(ended(results.next()).await, Some(Err(RPCError::Unreachable(_)))));

@@ -1,0 +1,41 @@
+//! The sizes of the messages that two nodes accept.
+
+use crate::encoding::{decode, encode};
+use hawser::Options;
+
+/// The most entries in one message. This is far below the default of `message_entries_max`.
+const PART_ENTRIES_MAX: usize = 4096;
+/// Upper bounds for what Hawser adds to the bytes of a message or a call, and to those of an entry, before
+/// it compares them with `message_bytes_max`.
+pub(crate) const MESSAGE_OVERHEAD: usize = 512;
+pub(crate) const ENTRY_OVERHEAD: usize = 48;
+
+/// The options `message_entries_max` and `message_bytes_max`, as far as they limit the parts of appends.
+#[derive(Clone, Copy)]
+pub(crate) struct Limits {
+    pub(crate) entries: usize,
+    pub(crate) bytes: usize,
+}
+
+impl Limits {
+    pub(crate) const NONE: Limits = Limits { entries: PART_ENTRIES_MAX, bytes: usize::MAX };
+
+    pub(crate) fn of(options: &Options) -> Self {
+        let number = |name| options.get(name).and_then(|value| value.parse().ok()).unwrap_or(usize::MAX);
+        Limits::NONE.min(number("message_entries_max"), number("message_bytes_max"))
+    }
+
+    fn min(self, entries: usize, bytes: usize) -> Self {
+        Limits { entries: self.entries.min(entries).max(1), bytes: self.bytes.min(bytes) }
+    }
+
+    /// Returns the response to [`crate::endpoint::HELLO`].
+    pub(crate) fn encode(self) -> Vec<u8> {
+        encode(&(self.entries, self.bytes)).unwrap_or_default()
+    }
+
+    /// Returns the limits that hold for both nodes. A response without limits adds none.
+    pub(crate) fn with_those_of_peer(self, response: &[u8]) -> Self {
+        decode(response).map_or(self, |(entries, bytes)| self.min(entries, bytes))
+    }
+}

@@ -1,0 +1,94 @@
+//! Takes appends from openraft, and avoids those without entries while entries have no response.
+//!
+//! openraft reads the result "the follower has entry N" as the response to every append that it has made
+//! and that ends at N, and so as proof that the follower still followed when the last of them was made.
+//! Reads and leases rely on that time. If an append without entries was taken after the one that ends at
+//! N was sent, N can therefore be reported only after another round trip.
+
+use crate::message::index_of;
+use futures::stream::{unfold, BoxStream, Stream, StreamExt};
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::{raft::AppendEntriesRequest as Append, storage::RaftStateMachine, Raft, RaftTypeConfig};
+use std::pin::Pin;
+use std::task::{ready, Context, Poll};
+
+/// The index of the last entry in the log of a Raft, as in messages: at once, and after each change.
+pub(crate) type LogEnds = BoxStream<'static, u64>;
+
+pub(crate) fn log_ends<C: RaftTypeConfig>(raft: &Raft<C, impl RaftStateMachine<C>>) -> LogEnds {
+    let ends = unfold((raft.data_metrics(), false), |(mut metrics, has_begun)| async move {
+        if has_begun {
+            metrics.changed().await.ok()?;
+        }
+        let end = index_of::<C>(&metrics.borrow_and_update().last_log);
+        Some((end, (metrics, true)))
+    });
+    ends.boxed()
+}
+
+/// The appends of one stream. All indexes are those of messages.
+pub(crate) struct Source<C: RaftTypeConfig> {
+    appends: BoxStream<'static, Append<C>>,
+    /// None if the Raft is not known. Appends are then taken whenever openraft has one.
+    log_ends: Option<LogEnds>,
+    log_end: u64,
+    /// The last entry that was taken.
+    taken: u64,
+    /// The last entry that the follower has confirmed.
+    confirmed: u64,
+    /// The end of the last part that was sent.
+    sent: Option<u64>,
+    /// True if an append without entries was taken at `sent`.
+    repeated: bool,
+}
+
+impl<C: RaftTypeConfig> Source<C> {
+    pub(crate) fn new(appends: BoxStream<'static, Append<C>>, log_ends: Option<LogEnds>) -> Self {
+        Source { appends, log_ends, log_end: 0, taken: 0, confirmed: 0, sent: None, repeated: false }
+    }
+
+    /// Records that a part which ends at `index` is sent.
+    pub(crate) fn sent(&mut self, index: u64) {
+        self.sent = Some(index);
+    }
+
+    pub(crate) fn confirmed(&mut self, index: u64) {
+        self.confirmed = index;
+    }
+
+    /// Returns true once if an append without entries was made after the last part, and ends where it ends.
+    pub(crate) fn take_repeated(&mut self) -> bool {
+        std::mem::take(&mut self.repeated)
+    }
+
+    /// Waits until all entries are confirmed, or the log has further ones. This stays true until the next
+    /// append is taken, so a read of the log that has begun is always finished.
+    fn poll_needed(&mut self, context: &mut Context) -> Poll<()> {
+        while self.confirmed < self.taken && self.log_end <= self.taken {
+            let Some(log_ends) = &mut self.log_ends else { break };
+            match ready!(log_ends.poll_next_unpin(context)) {
+                Some(end) => self.log_end = end,
+                None => self.log_ends = None,
+            }
+        }
+        Poll::Ready(())
+    }
+}
+
+impl<C: RaftTypeConfig> Stream for Source<C> {
+    type Item = Append<C>;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context) -> Poll<Option<Append<C>>> {
+        ready!(self.poll_needed(context));
+        let append = ready!(self.appends.poll_next_unpin(context));
+        if let Some(append) = &append {
+            let previous = index_of::<C>(&append.prev_log_id);
+            if append.entries.is_empty() {
+                self.repeated |= self.sent == Some(previous);
+            } else {
+                self.taken = previous + append.entries.len() as u64;
+            }
+        }
+        Poll::Ready(append)
+    }
+}
