@@ -176,12 +176,12 @@ struct Options {
   // about them (docs/security.md).
   Compression compression = Compression::kOff;
 
-  // For applications that add peers when they need them, and never remove them. A peer that nothing
-  // has used for this time becomes idle if it is not connected: it is not dialed, and not part of
-  // the status. A connected peer becomes idle after half of provisional_peer_ms if that is longer,
-  // and its links are closed with CloseReason::kDrained. The next message or call, or a connection
-  // from the peer, makes it active again. A node that begins to send therefore needs the address
-  // of the other one. AddPeer ignores peers_max with this option. 0 means never.
+  // A peer from Transport::SetPeerOnDemand that nothing has used for this time becomes idle if it
+  // is not connected: it is not dialed, and not part of the status. A connected peer becomes idle
+  // after half of provisional_peer_ms if that is longer, and its links are closed with
+  // CloseReason::kDrained. The next message or call, or a connection from the peer, makes it active
+  // again. A node that has connected without being a peer is forgotten if it is neither connected
+  // nor used for this time. With 0, no peer becomes idle, and all count for peers_max.
   uint32_t peer_idle_ms = 0;
 
   // Delivers consecutive appends that have arrived together as one append, and only the last of

@@ -200,6 +200,11 @@ absl::Status Transport::AddPeer(NodeId node, std::vector<std::string> addresses)
   return status.ok() ? impl_->node.AddPeer(node, std::move(addresses)) : status;
 }
 
+absl::Status Transport::SetPeerOnDemand(NodeId node, std::vector<std::string> addresses) {
+  const absl::Status status = CheckAddresses(impl_->options, addresses);
+  return status.ok() ? impl_->node.SetPeerOnDemand(node, std::move(addresses)) : status;
+}
+
 absl::Status Transport::UpdatePeer(NodeId node, std::vector<std::string> addresses) {
   const absl::Status status = CheckAddresses(impl_->options, addresses);
   return status.ok() ? impl_->node.UpdatePeer(node, std::move(addresses)) : status;

@@ -97,6 +97,13 @@ class Transport {
   // ResourceExhausted (there are peers_max peers), FailedPrecondition (the transport has stopped).
   absl::Status AddPeer(NodeId node, std::vector<std::string> addresses);
 
+  // For Rafts that pass an address with each request, and never report that a server has left.
+  // Like AddPeer, but the peer becomes idle while nothing uses it (Options::peer_idle_ms), and does
+  // not count for peers_max. Like UpdatePeer if `node` is a peer. A peer for which AddPeer was
+  // called, before or afterwards, never becomes idle.
+  // Errors: those of AddPeer, except AlreadyExists.
+  absl::Status SetPeerOnDemand(NodeId node, std::vector<std::string> addresses);
+
   // Changes the addresses of `node`, and ends a drain (see DrainPeer). Does not interrupt an
   // existing connection.
   // Errors: NotFound, InvalidArgument, FailedPrecondition (the transport has stopped).

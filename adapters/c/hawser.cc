@@ -48,6 +48,10 @@ int ReturnError(const absl::Status& status, char* error, size_t error_bytes) {
   return status.ok() ? 0 : -1;
 }
 
+std::vector<std::string> SplitAddresses(const char* addresses) {
+  return absl::StrSplit(absl::NullSafeStringView(addresses), ',', absl::SkipEmpty());
+}
+
 // Marks all messages as refused, because there is no node that could send them.
 int64_t RefuseAll(char* records, size_t bytes) {
   int64_t refused = 0;
@@ -101,11 +105,18 @@ int hawser_set_peer(hawser_node* handle, uint64_t peer, const char* addresses, c
                     size_t error_bytes) {
   const NodeUse node(handle);
   if (!node.valid()) return ReturnError(absl::NotFoundError(kNoNode), error, error_bytes);
-  const std::vector<std::string> list =
-      absl::StrSplit(absl::NullSafeStringView(addresses), ',', absl::SkipEmpty());
+  const std::vector<std::string> list = SplitAddresses(addresses);
   absl::Status status = node->transport()->AddPeer(peer, list);
   if (absl::IsAlreadyExists(status)) status = node->transport()->UpdatePeer(peer, list);
   return ReturnError(status, error, error_bytes);
+}
+
+int hawser_set_peer_on_demand(hawser_node* handle, uint64_t peer, const char* addresses,
+                              char* error, size_t error_bytes) {
+  const NodeUse node(handle);
+  if (!node.valid()) return ReturnError(absl::NotFoundError(kNoNode), error, error_bytes);
+  return ReturnError(node->transport()->SetPeerOnDemand(peer, SplitAddresses(addresses)), error,
+                     error_bytes);
 }
 
 int hawser_remove_peer(hawser_node* handle, uint64_t peer) {

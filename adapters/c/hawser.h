@@ -221,6 +221,11 @@ const char* hawser_listen_address(hawser_node* node);
 int hawser_set_peer(hawser_node* node, uint64_t peer, const char* addresses, char* error,
                     size_t error_bytes);
 
+/* The same for a peer that becomes idle while nothing uses it (the option peer_idle_ms), unless
+ * hawser_set_peer is called for it as well. */
+int hawser_set_peer_on_demand(hawser_node* node, uint64_t peer, const char* addresses, char* error,
+                              size_t error_bytes);
+
 /* Closes the stream to `peer` and forgets the peer. It can be added again. Returns 0, or -1 if
  * there is no such peer. */
 int hawser_remove_peer(hawser_node* node, uint64_t peer);

@@ -130,6 +130,16 @@ func (n *Node) Address() string { return C.GoString(C.hawser_listen_address(n.c)
 
 // SetPeer makes a node a peer, or changes its addresses. Without addresses, only the peer connects.
 func (n *Node) SetPeer(id uint64, addresses ...string) error {
+	return n.setPeer(id, addresses, false)
+}
+
+// SetPeerOnDemand is SetPeer for a peer that becomes idle while nothing uses it (the option
+// peer_idle_ms), unless SetPeer is called for it as well.
+func (n *Node) SetPeerOnDemand(id uint64, addresses ...string) error {
+	return n.setPeer(id, addresses, true)
+}
+
+func (n *Node) setPeer(id uint64, addresses []string, onDemand bool) error {
 	list := strings.Join(addresses, ",")
 	if strings.Contains(list, "\x00") {
 		return fmt.Errorf("hawser: the address %.100q contains a NUL", list)
@@ -137,7 +147,13 @@ func (n *Node) SetPeer(id uint64, addresses ...string) error {
 	text := C.CString(list)
 	defer C.free(unsafe.Pointer(text))
 	var reason [512]C.char
-	if C.hawser_set_peer(n.c, C.uint64_t(id), text, &reason[0], C.size_t(len(reason))) != 0 {
+	var result C.int
+	if size := C.size_t(len(reason)); onDemand {
+		result = C.hawser_set_peer_on_demand(n.c, C.uint64_t(id), text, &reason[0], size)
+	} else {
+		result = C.hawser_set_peer(n.c, C.uint64_t(id), text, &reason[0], size)
+	}
+	if result != 0 {
 		return errors.New("hawser: " + C.GoString(&reason[0]))
 	}
 	return nil

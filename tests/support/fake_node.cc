@@ -124,6 +124,10 @@ void FakeNode::AddPeer(NodeId node, std::vector<std::string> addresses) {
   HAWSER_CHECK(node_->AddPeer(node, std::move(addresses)).ok());
 }
 
+void FakeNode::SetPeerOnDemand(NodeId node, std::vector<std::string> addresses) {
+  HAWSER_CHECK(node_->SetPeerOnDemand(node, std::move(addresses)).ok());
+}
+
 void FakeNode::UpdatePeer(NodeId node, std::vector<std::string> addresses) {
   HAWSER_CHECK(node_->UpdatePeer(node, std::move(addresses)).ok());
 }

@@ -110,6 +110,8 @@ class FakeNode : public FakeParty, private Clock {
   // Call the methods of Node. Commands must succeed.
   void AddPeer(NodeId node) { AddPeer(node, {FakeAddress(node)}); }
   void AddPeer(NodeId node, std::vector<std::string> addresses);
+  void SetPeerOnDemand(NodeId node) { SetPeerOnDemand(node, {FakeAddress(node)}); }
+  void SetPeerOnDemand(NodeId node, std::vector<std::string> addresses);
   void UpdatePeer(NodeId node, std::vector<std::string> addresses);
   void RemovePeer(NodeId node);
   void DrainPeer(NodeId node);

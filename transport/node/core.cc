@@ -53,7 +53,8 @@ Peer* Core::MakePeer(AdmissionControl* admission) {
   return peer.get();
 }
 
-void Core::AddPeer(AdmissionControl* admission, std::vector<std::string> addresses) {
+void Core::AddPeer(AdmissionControl* admission, std::vector<std::string> addresses,
+                   bool on_demand) {
   Peer* peer = shared_.FindPeer(admission->node());
   if (peer == nullptr) {
     peer = MakePeer(admission);
@@ -61,6 +62,7 @@ void Core::AddPeer(AdmissionControl* admission, std::vector<std::string> address
     HAWSER_CHECK(peer->provisional_until_ns != 0);
     peer->provisional_until_ns = 0;
   }
+  peer->on_demand = on_demand;
   peer->set_addresses(std::move(addresses));
 }
 
@@ -90,7 +92,7 @@ void Core::DeletePeer(AdmissionControl* admission, CloseReason reason, absl::str
 Peer* Core::Activate(AdmissionControl* admission) {
   if (admission->peer != nullptr) return admission->peer;
   auto idle = idle_.extract(admission->node());
-  if (!idle.empty()) AddPeer(admission, std::move(idle.mapped()));
+  if (!idle.empty()) AddPeer(admission, std::move(idle.mapped()), /*on_demand=*/true);
   return admission->peer;
 }
 

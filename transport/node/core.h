@@ -101,7 +101,7 @@ class Core {
 
   // --- Commands of the application ---
 
-  void AddPeer(AdmissionControl* admission, std::vector<std::string> addresses);
+  void AddPeer(AdmissionControl* admission, std::vector<std::string> addresses, bool on_demand);
   void RemovePeer(AdmissionControl* admission);
   // Returns the peer of `admission`, which becomes active if it was idle. Returns nullptr if the
   // node is not a peer.

@@ -88,31 +88,52 @@ absl::Status Node::Command(NodeId node, std::function<void(Peer*)> command) {
 }
 
 absl::Status Node::AddPeer(NodeId node, std::vector<std::string> addresses) {
+  MutexLock lock(&mu_);
+  if (permanent_.contains(node)) {
+    return absl::AlreadyExistsError(
+        absl::StrCat("node ", node, " is already a peer; use UpdatePeer to change its addresses"));
+  }
+  return SetPeer(node, std::move(addresses), /*on_demand=*/false);
+}
+
+absl::Status Node::SetPeerOnDemand(NodeId node, std::vector<std::string> addresses) {
+  MutexLock lock(&mu_);
+  if (permanent_.contains(node)) return SetAddresses(node, std::move(addresses));
+  return SetPeer(node, std::move(addresses), /*on_demand=*/options_.peer_idle_ms != 0);
+}
+
+absl::Status Node::SetPeer(NodeId node, std::vector<std::string> addresses, bool on_demand) {
   if (node == 0) return absl::InvalidArgumentError("node 0 cannot be a peer: ids start at 1");
   if (node == options_.node_id) {
     return absl::InvalidArgumentError(absl::StrCat("node ", node, " is this node itself"));
   }
-  MutexLock lock(&mu_);
-  if (FindMember(node) != nullptr) {
-    return absl::AlreadyExistsError(
-        absl::StrCat("node ", node, " is already a peer; use UpdatePeer to change its addresses"));
-  }
-  if (member_count_ >= options_.peers_max && options_.peer_idle_ms == 0) {
+  if (!on_demand && permanent_.size() >= options_.peers_max) {
     return absl::ResourceExhaustedError(
-        absl::StrCat("there are ", member_count_, " peers already; raise peers_max"));
+        absl::StrCat("there are ", permanent_.size(), " peers already; raise peers_max"));
   }
-  AdmissionControl* admission = directory_.FindOrAdd(node);
-  auto command = [this, admission, addresses = std::move(addresses)]() mutable {
-    core_.AddPeer(admission, std::move(addresses));
-  };
-  if (!loop_.Post(std::move(command))) return Stopped();
-  admission->Open();
-  ++member_count_;
+  AdmissionControl* admission = FindMember(node);
+  if (admission == nullptr) {
+    admission = directory_.FindOrAdd(node);
+    auto command = [this, admission, addresses = std::move(addresses), on_demand]() mutable {
+      core_.AddPeer(admission, std::move(addresses), on_demand);
+    };
+    if (!loop_.Post(std::move(command))) return Stopped();
+    admission->Open();
+  } else {
+    absl::Status status = SetAddresses(node, std::move(addresses));
+    status.Update(Command(node, [on_demand](Peer* peer) { peer->on_demand = on_demand; }));
+    if (!status.ok()) return status;
+  }
+  if (!on_demand) permanent_.insert(node);
   return absl::OkStatus();
 }
 
 absl::Status Node::UpdatePeer(NodeId node, std::vector<std::string> addresses) {
   MutexLock lock(&mu_);
+  return SetAddresses(node, std::move(addresses));
+}
+
+absl::Status Node::SetAddresses(NodeId node, std::vector<std::string> addresses) {
   if (AdmissionControl* const admission = FindMember(node)) admission->Resume();
   return Command(node, [addresses = std::move(addresses)](Peer* peer) {
     peer->Resume();
@@ -130,7 +151,7 @@ absl::Status Node::RemovePeer(NodeId node) {
   MutexLock lock(&mu_);
   AdmissionControl* const admission = FindMember(node);
   if (admission == nullptr) return NotAPeer(node);
-  --member_count_;
+  permanent_.erase(node);
   admission->Remove();
   return loop_.Post([this, admission] { core_.RemovePeer(admission); }) ? absl::OkStatus()
                                                                         : Stopped();

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/container/flat_hash_set.h"
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
@@ -50,6 +51,7 @@ class Node final {
   absl::Status Start();
   void Stop(int64_t deadline_ns);
   absl::Status AddPeer(NodeId node, std::vector<std::string> addresses);
+  absl::Status SetPeerOnDemand(NodeId node, std::vector<std::string> addresses);
   absl::Status UpdatePeer(NodeId node, std::vector<std::string> addresses);
   absl::Status RemovePeer(NodeId node);
   absl::Status DrainPeer(NodeId node);
@@ -159,6 +161,11 @@ class Node final {
   }
   // Runs `command` for the peer `node` on the loop thread.
   absl::Status Command(NodeId node, std::function<void(Peer*)> command);
+  // Adds `node`, or changes it if it is a peer on demand.
+  absl::Status SetPeer(NodeId node, std::vector<std::string> addresses, bool on_demand)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  absl::Status SetAddresses(NodeId node, std::vector<std::string> addresses)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
 
   // Returns kAccepted, or why `message` cannot be sent to any node.
   SendResult Check(const MessageView& message, size_t size_bound);
@@ -213,7 +220,7 @@ class Node final {
 
   Mutex stop_mu_;  // Held by Stop, so that a second caller waits for the first.
   Mutex mu_;
-  size_t member_count_ ABSL_GUARDED_BY(mu_) = 0;
+  absl::flat_hash_set<NodeId> permanent_ ABSL_GUARDED_BY(mu_);  // Peers that never become idle.
   TransportStatus last_status_ ABSL_GUARDED_BY(mu_);
 };
 

@@ -209,7 +209,7 @@ int64_t Peer::IdleNs() {
   const bool provisional = provisional_until_ns != 0;
   // An idle peer would forget what an operator has ordered.
   const bool ordered = drain_.state() != DrainState::kNone || choice_.pinned() != LinkKind::kNone;
-  if (ordered || (provisional && !links_.empty())) return kNever;
+  if (ordered || (provisional ? !links_.empty() : !on_demand)) return kNever;
   const Options& options = turn_->options();
   // If this node is provisional for the peer, it closes the links before the peer does.
   const uint32_t connected_ms = links_.empty() ? 0 : options.tuning.provisional_peer_ms / 2;

@@ -173,6 +173,7 @@ class Peer {
 
   // When a node that is not a peer yet is disconnected unless it sends a message; 0 for peers.
   int64_t provisional_until_ns = 0;
+  bool on_demand = false;  // True if the peer can become idle.
   // Returns true if the node has sent a message since the last call.
   bool TakeHeard() {
     return std::exchange(frames_heard_, counters_.frames_received) != counters_.frames_received;

@@ -132,7 +132,7 @@ func (r *routes) search(address string, timeout time.Duration) (*connection, err
 		c, ownAddress, err := r.greet(guess, address, timeout)
 		if node := refusingNode(err); node != 0 {
 			// Without an address, the peer becomes idle. A removed one could not connect later.
-			_ = r.transport.node.SetPeer(guess)
+			_ = r.transport.node.SetPeerOnDemand(guess)
 			c, _, err = r.greet(node, address, timeout)
 			return c, err
 		}
@@ -146,7 +146,7 @@ func (r *routes) search(address string, timeout time.Duration) (*connection, err
 // greet makes a node a peer, and asks for the address that it has for itself.
 func (r *routes) greet(node uint64, address string, timeout time.Duration,
 ) (c *connection, ownAddress string, err error) {
-	if err := r.transport.node.SetPeer(node, address); err != nil {
+	if err := r.transport.node.SetPeerOnDemand(node, address); err != nil {
 		return nil, "", err
 	}
 	if !r.transport.node.Connected(node) && (timeout == 0 || timeout > connectTime) {

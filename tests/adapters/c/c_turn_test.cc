@@ -146,5 +146,18 @@ TEST(CTurnTest, EventsHaveTheirReasonAsANumber) {
   EXPECT_EQ(response.record.result, HAWSER_UNKNOWN_PEER);
 }
 
+TEST(CTurnTest, OnlyPeersOnDemandCanExceedPeersMax) {
+  TurningNode a(1, "peers_max=1\npeer_idle_ms=5000");
+  const TurningNode b(2);
+  char error[200];
+  EXPECT_EQ(hawser_set_peer(a.get(), 3, "", error, sizeof error), 0);
+  EXPECT_EQ(hawser_set_peer_on_demand(a.get(), 2, hawser_listen_address(b.get()), nullptr, 0), 0);
+  EXPECT_NE(a.Take(HAWSER_CONNECTED), "");
+  EXPECT_EQ(hawser_set_peer(a.get(), 2, "", error, sizeof error), -1);
+  EXPECT_THAT(error, ::testing::HasSubstr("peers_max"));
+  EXPECT_EQ(hawser_set_peer_on_demand(a.get(), 4, "no port", error, sizeof error), -1);
+  EXPECT_THAT(error, ::testing::HasSubstr("no port"));
+}
+
 }  // namespace
 }  // namespace hawser

@@ -23,6 +23,13 @@ class PeerIdleTest : public ::testing::Test {
   static bool Active(const FakeNode* node, NodeId peer) {
     return node->core().FindPeer(peer) != nullptr;
   }
+  bool Connect() {
+    a_->SetPeerOnDemand(2);
+    b_->SetPeerOnDemand(1);
+    a_->Start();
+    b_->Start();
+    return cluster_.RunUntil([&] { return !a_->raft.up.empty() && !b_->raft.up.empty(); });
+  }
   // Returns true if a vote of `from` arrives.
   bool VoteArrives(FakeNode* from, FakeNode* to) {
     const size_t before = to->raft.messages.size();
@@ -36,14 +43,14 @@ class PeerIdleTest : public ::testing::Test {
 };
 
 TEST_F(PeerIdleTest, DeadPeerDisappearsAndComesBackWithTheNextMessage) {
-  ASSERT_TRUE(cluster_.Connect(a_, b_));
+  ASSERT_TRUE(Connect());
   b_->Kill();
   cluster_.RunFor(4000);
   EXPECT_TRUE(Active(a_, 2));
   cluster_.RunFor(2000);
   EXPECT_THAT(a_->Describe().peers, ::testing::IsEmpty());
   b_ = Add(2);
-  b_->AddPeer(1, {});
+  b_->SetPeerOnDemand(1, {});
   b_->Start();
   cluster_.RunFor(4000);
   EXPECT_THAT(b_->raft.up, ::testing::IsEmpty());
@@ -52,7 +59,7 @@ TEST_F(PeerIdleTest, DeadPeerDisappearsAndComesBackWithTheNextMessage) {
 }
 
 TEST_F(PeerIdleTest, DeadPeerStaysWhileMessagesToItAreRefused) {
-  ASSERT_TRUE(cluster_.Connect(a_, b_));
+  ASSERT_TRUE(Connect());
   b_->Kill();
   for (int i = 0; i < 20; ++i) {
     cluster_.RunFor(1000);
@@ -62,7 +69,7 @@ TEST_F(PeerIdleTest, DeadPeerStaysWhileMessagesToItAreRefused) {
 }
 
 TEST_F(PeerIdleTest, CallKeepsItsPeerAndNamesWhyThereIsNoConnection) {
-  a_->AddPeer(3);
+  a_->SetPeerOnDemand(3);
   a_->Start();
   std::string text;
   a_->Call(3, "echo", "", 20000,
@@ -73,7 +80,7 @@ TEST_F(PeerIdleTest, CallKeepsItsPeerAndNamesWhyThereIsNoConnection) {
 }
 
 TEST_F(PeerIdleTest, MessagesInOneDirectionKeepBothPeers) {
-  ASSERT_TRUE(cluster_.Connect(a_, b_));
+  ASSERT_TRUE(Connect());
   for (int i = 0; i < 5; ++i) {
     cluster_.RunFor(20000);
     ASSERT_TRUE(VoteArrives(a_, b_));
@@ -82,7 +89,7 @@ TEST_F(PeerIdleTest, MessagesInOneDirectionKeepBothPeers) {
 }
 
 TEST_F(PeerIdleTest, StatusCallsDoNotKeepAConnectedPeer) {
-  ASSERT_TRUE(cluster_.Connect(a_, b_));
+  ASSERT_TRUE(Connect());
   for (int i = 0; i < 29; ++i) {
     a_->Call(2, kStatusEndpoint, "", 1000, [](const CallResult&) {});
     b_->Call(1, kStatusEndpoint, "", 1000, [](const CallResult&) {});
@@ -99,7 +106,7 @@ TEST_F(PeerIdleTest, StatusCallsDoNotKeepAConnectedPeer) {
 
 TEST_F(PeerIdleTest, NodeThatIsProvisionalForItsPeerClosesFirstAndCanReturn) {
   b_->raft.unknown_peer = UnknownPeerVerdict::kUnlessRemoved;
-  a_->AddPeer(2);
+  a_->SetPeerOnDemand(2);
   a_->Start();
   b_->Start();
   ASSERT_TRUE(VoteArrives(a_, b_));
@@ -111,27 +118,64 @@ TEST_F(PeerIdleTest, NodeThatIsProvisionalForItsPeerClosesFirstAndCanReturn) {
 
 TEST_F(PeerIdleTest, MorePeersThanPeersMaxCanBeAdded) {
   a_->Start();
-  for (NodeId node = 10; node < 10 + a_->options().peers_max; ++node) a_->AddPeer(node, {});
-  a_->AddPeer(2);
-  b_->AddPeer(1, {});
+  for (NodeId node = 10; node < 10 + a_->options().peers_max; ++node) a_->SetPeerOnDemand(node, {});
+  a_->SetPeerOnDemand(2);
+  b_->SetPeerOnDemand(1, {});
   b_->Start();
   EXPECT_TRUE(VoteArrives(a_, b_));
   EXPECT_TRUE(cluster_.RunUntil([&] { return a_->Describe().peers.size() == 1; }));
 }
 
 TEST_F(PeerIdleTest, IdlePeerCanBeUpdatedDrainedAndRemoved) {
-  for (const NodeId node : {2, 3, 4}) a_->AddPeer(node, {});
+  for (const NodeId node : {2, 3, 4}) a_->SetPeerOnDemand(node, {});
   a_->Start();
   cluster_.RunFor(6000);
   a_->UpdatePeer(2, {FakeAddress(2)});
   a_->DrainPeer(3);
   a_->RemovePeer(4);
-  b_->AddPeer(1, {});
+  b_->SetPeerOnDemand(1, {});
   b_->Start();
   EXPECT_TRUE(VoteArrives(a_, b_));
   cluster_.RunFor(60000);
   EXPECT_TRUE(Active(a_, 3));
   EXPECT_EQ(a_->Send(4, 0, TestMessage(MessageType::kVote, 1)), SendResult::kUnknownPeer);
+}
+
+TEST_F(PeerIdleTest, PeerFromAddPeerStaysConnectedForANodeWithoutItsAddress) {
+  a_->AddPeer(2);
+  b_->AddPeer(1, {});
+  a_->Start();
+  b_->Start();
+  cluster_.RunFor(100000);
+  EXPECT_TRUE(VoteArrives(b_, a_));
+  EXPECT_THAT(a_->raft.downs, ::testing::IsEmpty());
+}
+
+TEST_F(PeerIdleTest, PeerFromAddPeerIsDialedAgainAfterItHasClosedTheIdleStream) {
+  a_->AddPeer(2);
+  b_->SetPeerOnDemand(1, {});
+  a_->Start();
+  b_->Start();
+  ASSERT_TRUE(cluster_.RunUntil([&] { return !b_->raft.downs.empty(); }, 40000));
+  EXPECT_TRUE(cluster_.RunUntil([&] { return b_->raft.up.size() == 2; }));
+}
+
+TEST_F(PeerIdleTest, AddPeerMakesAPeerPermanentInEitherOrder) {
+  a_->SetPeerOnDemand(3);
+  a_->AddPeer(4);
+  a_->SetPeerOnDemand(4);
+  a_->SetPeerOnDemand(5);
+  a_->Start();
+  cluster_.RunFor(6000);
+  ASSERT_FALSE(Active(a_, 3));
+  a_->AddPeer(3);
+  cluster_.RunFor(60000);
+  EXPECT_TRUE(Active(a_, 3) && Active(a_, 4));
+  EXPECT_FALSE(Active(a_, 5));
+  a_->RemovePeer(4);
+  a_->SetPeerOnDemand(4);
+  cluster_.RunFor(6000);
+  EXPECT_FALSE(Active(a_, 4));
 }
 
 }  // namespace

@@ -92,7 +92,8 @@ impl<D: SnapshotData> Network<D> {
 
     fn client<C>(&self, target: u64, node: &impl Address, appends: Endpoint) -> Client<C, D> {
         // With a wrong address, calls fail.
-        if let Some(Err(error)) = node.address().map(|address| self.node.set_peer(target, address)) {
+        if let Some(Err(error)) = node.address().map(|address| self.node.set_peer_on_demand(target, address))
+        {
             warn(&format!("node {target}: {error}"));
         }
         let (node, shared) = (self.node.clone(), self.shared.clone());

@@ -92,12 +92,22 @@ pub struct EventHeader {
 const _: () = assert!(size_of::<Record>() == 24 && size_of::<MessageHeader>() == 112);
 const _: () = assert!(size_of::<CallHeader>() == 64 && size_of::<EventHeader>() == 40);
 
+/// `hawser_set_peer` or `hawser_set_peer_on_demand`.
+pub type SetPeer = unsafe extern "C" fn(*mut HawserNode, u64, *const c_char, *mut c_char, usize) -> c_int;
+
 extern "C" {
     pub fn hawser_create(options: *const c_char, error: *mut c_char, bytes: usize) -> *mut HawserNode;
     pub fn hawser_stop(node: *mut HawserNode, patience_ms: u32);
     pub fn hawser_destroy(node: *mut HawserNode);
     pub fn hawser_listen_address(node: *mut HawserNode) -> *const c_char;
     pub fn hawser_set_peer(
+        node: *mut HawserNode,
+        peer: u64,
+        addresses: *const c_char,
+        error: *mut c_char,
+        bytes: usize,
+    ) -> c_int;
+    pub fn hawser_set_peer_on_demand(
         node: *mut HawserNode,
         peer: u64,
         addresses: *const c_char,

@@ -217,12 +217,20 @@ impl Node {
     /// Makes a node a peer, or changes its addresses: `host:port`, separated by commas. Without
     /// addresses, only the peer connects.
     pub fn set_peer(&self, peer: u64, addresses: &str) -> Result<(), Error> {
+        self.set_peer_with(ffi::hawser_set_peer, peer, addresses)
+    }
+
+    /// Like [`Node::set_peer`], for a peer that becomes idle while nothing uses it (the option
+    /// `peer_idle_ms`), unless `set_peer` is called for it as well.
+    pub fn set_peer_on_demand(&self, peer: u64, addresses: &str) -> Result<(), Error> {
+        self.set_peer_with(ffi::hawser_set_peer_on_demand, peer, addresses)
+    }
+
+    fn set_peer_with(&self, set: ffi::SetPeer, peer: u64, addresses: &str) -> Result<(), Error> {
         let text = CString::new(addresses).map_err(|_| Error("an address contains a 0".into()))?;
         let mut reason = [0; 512];
         // SAFETY: the buffer has this size.
-        match unsafe {
-            ffi::hawser_set_peer(self.core.node, peer, text.as_ptr(), reason.as_mut_ptr(), reason.len())
-        } {
+        match unsafe { set(self.core.node, peer, text.as_ptr(), reason.as_mut_ptr(), reason.len()) } {
             0 => Ok(()),
             _ => Err(error_in(&reason)),
         }

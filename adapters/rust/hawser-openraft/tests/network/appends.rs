@@ -452,7 +452,7 @@ async fn stream_to_unknown_node_does_not_fail_before_its_first_append() {
 async fn member_is_reachable_after_many_others() {
     let (network, member) = (Network::new(Options::new(1, "test")).unwrap(), server(500).await);
     for gone in 2..200 {
-        network.node().set_peer(gone, "").unwrap();
+        network.node().set_peer_on_demand(gone, "").unwrap();
     }
     network.node().set_peer(500, &member.network.node().address()).unwrap();
     let request = VoteRequest::new(Vote::new(1, 1), None);
