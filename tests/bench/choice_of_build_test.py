@@ -21,7 +21,7 @@ FAKES = {
 
 class ChoiceOfBuildTest(unittest.TestCase):
 
-    def calls(self, *arguments):
+    def calls(self, *arguments, code=0):
         """Returns the command lines that tools/benchmark runs."""
         with tempfile.TemporaryDirectory() as tree:
             for path, text in FAKES.items():
@@ -31,10 +31,15 @@ class ChoiceOfBuildTest(unittest.TestCase):
                 os.chmod(f"{tree}/{path}", 0o755)
             shutil.copy(f"{ROOT}/tools/benchmark", f"{tree}/tools")
             shutil.copytree(f"{ROOT}/tools/lib", f"{tree}/tools/lib")
-            subprocess.run([f"{tree}/tools/benchmark", *arguments], check=True, cwd="/",
-                           stdout=subprocess.DEVNULL,
-                           env={"HOME": tree, "PATH": f"{tree}/bin:/usr/bin:/bin"})
-            with open(f"{tree}/log", encoding="utf-8") as file:
+            os.mkdir(f"{tree}/bench")
+            shutil.copy(f"{ROOT}/bench/replicate_main.cc", f"{tree}/bench")
+            result = subprocess.run([f"{tree}/tools/benchmark", *arguments], check=False, cwd="/",
+                                    capture_output=True, text=True,
+                                    env={"HOME": tree, "PATH": f"{tree}/bin:/usr/bin:/bin"})
+            self.output = result.stdout + result.stderr
+            self.assertEqual(result.returncode, code, self.output)
+            with open(f"{tree}/log", "a+", encoding="utf-8") as file:
+                file.seek(0)
                 return file.read().splitlines()
 
     def check(self, line, setup, builder, passed=None):
@@ -49,7 +54,7 @@ class ChoiceOfBuildTest(unittest.TestCase):
         self.check("", "setup --for first-benchmark", "cmake", passed="--overview")
 
     def test_contestants_without_libraries_need_only_cmake(self):
-        for line in ("--overview --rounds=20", "--contestants=hawser,tcp --tls", "--help",
+        for line in ("--overview --rounds=20", "--contestants=hawser,tcp --tls", "--helpfull",
                      "--contestants hawser_rdma,etcd", "--contestants=tcp --json=grpc_off.json"):
             self.check(line, "setup --for first-benchmark", "cmake")
 
@@ -59,6 +64,15 @@ class ChoiceOfBuildTest(unittest.TestCase):
                      "--contestants=hawser --admin_address=127.0.0.1:7101",
                      "--contestants=tcp --flagfile=flags"):
             self.check(line, "setup", "bazel")
+
+    def test_help_lists_the_flags_without_a_build(self):
+        self.assertEqual(self.calls("--help"), [])
+        for flag in ("--overview", "--hosts", "--timeout_seconds"):
+            self.assertIn(f" {flag}", self.output)
+
+    def test_unknown_flag_is_refused_before_a_build(self):
+        self.assertEqual(self.calls("--noprogress", "--round=3", code=1), [])
+        self.assertIn("unknown flag --round", self.output)
 
     def test_full_chooses_bazel_and_is_not_passed_on(self):
         self.check("--full", "setup", "bazel", passed="")

@@ -12,6 +12,7 @@ import os
 import subprocess
 import sys
 import tempfile
+import textwrap
 import time
 from typing import Optional
 
@@ -137,7 +138,7 @@ def main() -> int:
         for part in selected:
             print(f"part {part.name}: {part.subject}")
         for step in steps:
-            print(f"{step.name}: {' '.join(step.command)[:160]}")
+            print(f"{step.name}: {textwrap.shorten(' '.join(step.command), 160)}")
         return 0
     started = time.monotonic()
     try:
