@@ -23,8 +23,24 @@
 
 namespace hawser {
 
-// Exists on servers that understand this format.
+// Exists on servers that understand this format, and responds with their limits.
 inline constexpr char kNuRaftAppendsEndpoint[] = "nuraft/appends";
+
+inline std::string EncodeNuRaftLimits(NuRaftLimits limits) {
+  NuRaftWriter writer(0);
+  writer.Number(limits.entries_max);
+  writer.Number(limits.bytes_max);
+  return writer.Finish("");
+}
+
+// Returns limits that allow no MsgApp if `bytes` are malformed.
+inline NuRaftLimits DecodeNuRaftLimits(absl::string_view bytes) {
+  NuRaftReader reader(bytes);
+  NuRaftLimits limits;
+  limits.entries_max = reader.Number();
+  limits.bytes_max = reader.Number();
+  return limits;
+}
 
 // What precedes NuRaft's bytes in the data of an entry. Its size is fixed, so that entries of equal
 // size need one length for all of them. Numbers are little-endian.

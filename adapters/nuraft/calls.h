@@ -3,7 +3,9 @@
 
 // Sends the requests of NuRaft as calls of the transport.
 
+#include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <libnuraft/nuraft.hxx>
 #include <memory>
 #include <string>
@@ -13,6 +15,7 @@
 #include "absl/time/time.h"
 #include "adapters/nuraft/appends.h"
 #include "adapters/nuraft/messages.h"
+#include "adapters/nuraft/peers.h"
 #include "adapters/nuraft/routes.h"
 #include "transport/transport.h"
 
@@ -27,14 +30,14 @@ inline constexpr char kNuRaftGroupEndpoint[] = "nuraft/group";
 struct NuRaftCall {
   NodeId node = 0;
   GroupId group = 0;
-  bool takes_appends = false;  // True if the node understands the format of appends.h.
+  NuRaftLimits limits;  // Those of the node.
   ::nuraft::req_msg* request = nullptr;
   std::string metadata;
   absl::Time deadline;
 };
 
-// Returns true if `call` is an append whose MsgApp is within the limits of `options`. Other calls
-// have no limit for their entries, and need fewer bytes in the worst case.
+// Returns true if `call` is an append whose MsgApp is within the limits of `options` and of its
+// node. Other calls have no limit for their entries, and need fewer bytes in the worst case.
 inline bool NuRaftFitsMessage(const NuRaftCall& call, const Options& options) {
   // More than the codec needs for a message or an entry without its data.
   constexpr size_t kMessageOverheadBytes = 512;
@@ -43,7 +46,8 @@ inline bool NuRaftFitsMessage(const NuRaftCall& call, const Options& options) {
   const size_t entries = call.request->log_entries().size();
   const size_t bytes = kMessageOverheadBytes + call.metadata.size() +
                        entries * kEntryOverheadBytes + NuRaftAppend::DataBytes(*call.request);
-  return entries <= options.message_entries_max && bytes <= options.message_bytes_max;
+  return entries <= std::min<uint64_t>(options.message_entries_max, call.limits.entries_max) &&
+         bytes <= std::min<uint64_t>(options.message_bytes_max, call.limits.bytes_max);
 }
 
 // Starts `call` on the route that `routes` chooses. `options` are those of `transport`. Calls
@@ -52,7 +56,7 @@ template <typename Done>
 CallId NuRaftStartCall(Transport* transport, const Options& options,
                        const std::shared_ptr<NuRaftRoutes>& routes, const NuRaftCall& call,
                        Done done) {
-  const bool as_message = call.takes_appends && NuRaftFitsMessage(call, options);
+  const bool as_message = NuRaftFitsMessage(call, options);
   const NuRaftRoute route = routes->Begin(*call.request, call.metadata.size(), as_message);
   auto end = [routes, route, done = std::move(done)](const CallResult& result) {
     routes->End(route);

@@ -203,17 +203,19 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
 
   absl::Status Init() {
     absl::Status status = servers_.RegisterEndpoints(transport_.get());
-    status.Update(Confirm(kNuRaftAppendsEndpoint));
+    const NuRaftLimits limits = {options_.message_entries_max, options_.message_bytes_max};
+    status.Update(Confirm(kNuRaftAppendsEndpoint, EncodeNuRaftLimits(limits)));
     if (status.ok()) Tick();
     return status;
   }
 
   // Registers an endpoint whose existence confirms something to other servers.
-  absl::Status Confirm(absl::string_view endpoint) {
+  absl::Status Confirm(absl::string_view endpoint, std::string response = "") {
     EndpointOptions options;
     options.provisional = true;
-    const auto confirm = [](const Caller&, absl::string_view, Lease, CallResponder responder) {
-      std::move(responder).Reply(absl::string_view());
+    const auto confirm = [response = std::move(response)](const Caller&, absl::string_view, Lease,
+                                                          CallResponder responder) {
+      std::move(responder).Reply(absl::string_view(response));
     };
     return transport_->RegisterEndpoint(endpoint, confirm, options);
   }
@@ -225,10 +227,11 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     return Confirm(kMetadataEndpoint);
   }
 
-  // Finds out whether `node` understands appends that are messages. Earlier versions do not.
+  // Finds out which appends `node` accepts as messages. Earlier versions accept none.
   void AskForAppends(NodeId node) {
     const auto done = [this, node](const CallResult& result) {
-      peers_.SetTakesAppends(node, result.status == CallStatus::kOk);
+      if (result.status != CallStatus::kOk) return;
+      peers_.SetLimits(node, DecodeNuRaftLimits(result.response));
     };
     transport_->Call(node, kNuRaftAppendsEndpoint, "", absl::InfiniteFuture(), done, Lane::kUrgent);
   }
@@ -310,7 +313,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     if (resolver_) Resolve(peer);
     const NuRaftCall call = {peer->node,
                              group,
-                             peers_.TakesAppends(peer),
+                             peers_.Limits(peer),
                              request.get(),
                              metadata_->Write(request.get(), nullptr),
                              NuRaftServers::Deadline(timeout_ms)};

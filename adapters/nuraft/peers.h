@@ -40,6 +40,12 @@ struct NuRaftEndpoint {
   std::string port;
 };
 
+// The largest MsgApp that a server accepts: none if it does not understand appends.h.
+struct NuRaftLimits {
+  uint64_t entries_max = 0;
+  uint64_t bytes_max = 0;
+};
+
 // The other servers to which one NuRaftTransport connects, and the requests to them that have no
 // response yet. Each NuRaftTransport owns one instance.
 //
@@ -64,7 +70,7 @@ class NuRaftPeers {
     int users = 0;            // The number of calls of Use without a call of Release.
     bool connected = false;
     bool uses_metadata = false;            // True if the connected process has confirmed it.
-    bool takes_appends = false;            // True if the connected process has confirmed it.
+    NuRaftLimits limits;                   // What the connected process has confirmed.
     int excluded_rounds = 0;               // For how many rounds the transport refuses to connect.
     int64_t slow_rounds = 0;               // For how many rounds pre-votes have no time limit.
     std::map<uint64_t, Request> requests;  // By number.
@@ -150,17 +156,17 @@ class NuRaftPeers {
     Peer* const peer = Find(node);
     peer->connected = connected;
     peer->uses_metadata = false;
-    if (!connected) peer->takes_appends = false;
+    if (!connected) peer->limits = {};
   }
 
-  // True if the process that is connected understands the format of appends.h.
-  bool TakesAppends(const Peer* peer) {
+  // Returns the limits of the process that is connected.
+  NuRaftLimits Limits(const Peer* peer) {
     const std::lock_guard<std::mutex> lock(mu_);
-    return peer->takes_appends;
+    return peer->limits;
   }
-  void SetTakesAppends(NodeId node, bool takes_appends) {
+  void SetLimits(NodeId node, NuRaftLimits limits) {
     const std::lock_guard<std::mutex> lock(mu_);
-    Find(node)->takes_appends = takes_appends;
+    Find(node)->limits = limits;
   }
 
   // True if `peer` is connected, and SetUsesMetadata was called for this connection.

@@ -118,6 +118,11 @@ TEST(NuRaftAppendsTest, AppendOverTheLimitsOfAMessageDoesNotFit) {
   call.request = request.get();
   Options options;
   options.message_entries_max = 3;
+  for (const NuRaftLimits limits : {NuRaftLimits{}, {2, 1 << 20}, {3, 100}}) {
+    call.limits = DecodeNuRaftLimits(EncodeNuRaftLimits(limits));
+    EXPECT_FALSE(NuRaftFitsMessage(call, options));
+  }
+  call.limits = DecodeNuRaftLimits(EncodeNuRaftLimits({3, 1 << 20}));
   EXPECT_TRUE(NuRaftFitsMessage(call, options));
   call.metadata.resize(options.message_bytes_max = 65536);
   EXPECT_FALSE(NuRaftFitsMessage(call, options));

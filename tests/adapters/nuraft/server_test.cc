@@ -85,8 +85,8 @@ class NuRaftServerTest : public testing::Test {
     if (server_ != nullptr) server_->shutdown();
   }
 
-  static ptr<NuRaftTransport> MakeTransport(int id, const nuraft::asio_service::options& asio) {
-    Options options;
+  static ptr<NuRaftTransport> MakeTransport(int id, const nuraft::asio_service::options& asio,
+                                            Options options = {}) {
     options.cluster_id = "test";
     auto made = NuRaftTransport::Create(options, std::make_shared<State>(id), asio);
     EXPECT_TRUE(made.ok()) << made.status();
@@ -104,7 +104,7 @@ class NuRaftServerTest : public testing::Test {
   }
 
   void StartServer(const nuraft::asio_service::options& server, const nuraft::raft_params& params) {
-    server_ = MakeTransport(2, server);
+    server_ = MakeTransport(2, server, server_options_);
     ASSERT_NE(nullptr, server_);
     nuraft::raft_server::init_options options;
     options.raft_callback_ = [this](nuraft::cb_func::Type type, nuraft::cb_func::Param* param) {
@@ -127,11 +127,14 @@ class NuRaftServerTest : public testing::Test {
     server_->listen(raft_);
   }
 
-  // Sends an empty append. Returns the text of the error, or "" after a response.
-  std::string Append() {
+  // Sends an append. Returns the text of the error, or "" after a response.
+  std::string Append(int entries = 0) {
     const auto result = std::make_shared<std::promise<std::string>>();
     auto request =
         std::make_shared<nuraft::req_msg>(1, nuraft::append_entries_request, 1, 2, 0, 0, 0);
+    for (int i = 0; i < entries; ++i) {
+      request->log_entries().push_back(std::make_shared<log_entry>(1, nuraft::buffer::alloc(8)));
+    }
     nuraft::rpc_handler done = [=](ptr<nuraft::resp_msg>&, ptr<nuraft::rpc_exception>& error) {
       result->set_value(error == nullptr ? "" : error->what());
     };
@@ -142,6 +145,7 @@ class NuRaftServerTest : public testing::Test {
   }
 
   const ptr<State> state_ = std::make_shared<State>(2);
+  Options server_options_;
   ptr<NuRaftTransport> client_;
   ptr<NuRaftTransport> server_;
   ptr<nuraft::raft_server> raft_;
@@ -174,6 +178,13 @@ TEST_F(NuRaftServerTest, MetadataTravelsWithRequestsAndResponses) {
   };
   Start(client, server);
   EXPECT_EQ("", Append());
+}
+
+TEST_F(NuRaftServerTest, AppendWithMoreEntriesThanTheReceiversLimitArrives) {
+  server_options_.message_entries_max = 2;
+  Start({}, {});
+  // The first appends can leave before the sender knows that the receiver takes messages.
+  for (const int entries : {0, 0, 2, 3}) EXPECT_EQ("", Append(entries)) << entries;
 }
 
 TEST_F(NuRaftServerTest, RefusedRequestIsNotHandled) {
