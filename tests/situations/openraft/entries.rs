@@ -8,25 +8,18 @@ const FILLER_PERIOD: usize = 251;
 
 /// Returns the bytes that follow `number` in its entry.
 fn filler_of(number: u64) -> &'static [u8] {
-    static PATTERN: LazyLock<Vec<u8>> = LazyLock::new(|| {
-        Vec::from_iter((0..=u8::MAX).take(FILLER_PERIOD)).repeat(MIB / FILLER_PERIOD + 2)
-    });
+    static PATTERN: LazyLock<Vec<u8>> =
+        LazyLock::new(|| Vec::from_iter((0..=u8::MAX).take(FILLER_PERIOD)).repeat(MIB / FILLER_PERIOD + 2));
     &PATTERN[number as usize % FILLER_PERIOD..]
 }
 
 pub fn entry_of(number: u64, bytes: usize) -> Vec<u8> {
-    [
-        &number.to_le_bytes(),
-        &filler_of(number)[..bytes - size_of::<u64>()],
-    ]
-    .concat()
+    [&number.to_le_bytes(), &filler_of(number)[..bytes - size_of::<u64>()]].concat()
 }
 
 /// Returns the number of an entry, or 0 if its bytes are wrong.
 pub fn number_of(entry: &[u8]) -> u64 {
-    let Some((number, filler)) = entry.split_first_chunk() else {
-        return 0;
-    };
+    let Some((number, filler)) = entry.split_first_chunk() else { return 0 };
     let number = u64::from_le_bytes(*number);
     if filler_of(number).starts_with(filler) {
         number
@@ -51,9 +44,7 @@ pub fn decode_snapshot(mut snapshot: &[u8]) -> io::Result<Vec<u64>> {
     for number in 1..=ballast_mib {
         snapshot.read_exact(&mut ballast)?;
         if number_of(&ballast) != number {
-            return Err(io::Error::other(format!(
-                "MiB {number} of a snapshot is damaged"
-            )));
+            return Err(io::Error::other(format!("MiB {number} of a snapshot is damaged")));
         }
     }
     Ok(history)

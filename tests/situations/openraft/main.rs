@@ -49,25 +49,16 @@ impl Member {
         let member = if transport == "own" {
             let raft = Raft::new(id, config(), grpc::Network, store.clone(), store.clone()).await?;
             grpc::serve(raft.clone(), address)?;
-            Member {
-                raft,
-                store,
-                node: None,
-            }
+            Member { raft, store, node: None }
         } else {
             let options = hawser::Options::new(id, "situations")
                 .set("listen_address", address)
                 .set("allow_insecure_network", "true")
                 .set("admin_address", "127.0.0.1:7101");
             let network = hawser_openraft::Network::new(options)?;
-            let raft =
-                Raft::new(id, config(), network.clone(), store.clone(), store.clone()).await?;
+            let raft = Raft::new(id, config(), network.clone(), store.clone(), store.clone()).await?;
             network.serve(raft.clone());
-            Member {
-                raft,
-                store,
-                node: Some(network.node().clone()),
-            }
+            Member { raft, store, node: Some(network.node().clone()) }
         };
         // One founder is enough, and the first one need not win against the others.
         if mode == "found" && members[0].starts_with(&format!("{id}=")) {
@@ -83,9 +74,7 @@ impl Member {
     async fn respond(self, line: String) {
         let words = Vec::from_iter(line.split(' '));
         let response = match self.execute(&words[1..]).await {
-            Ok(values) => values
-                .iter()
-                .fold("ok".to_string(), |text, value| text + &format!(" {value}")),
+            Ok(values) => values.iter().fold("ok".to_string(), |text, value| text + &format!(" {value}")),
             Err(error) => format!("error {:?}", error.to_string()),
         };
         println!("{} {response}", words[0]);
@@ -97,29 +86,17 @@ impl Member {
             ["history"] => return Ok(self.store.state().history.clone()),
             ["trim"] => return Ok(vec![Handle::current().metrics().num_alive_tasks() as u64]),
             ["write", first, count, bytes, clients] => {
-                self.write(
-                    first.parse()?,
-                    count.parse()?,
-                    bytes.parse()?,
-                    clients.parse()?,
-                )
-                .await?
+                self.write(first.parse()?, count.parse()?, bytes.parse()?, clients.parse()?).await?
             }
             ["add", id, address] => {
-                self.raft
-                    .add_learner(id.parse()?, BasicNode::new(address), true)
-                    .await?;
-                self.change(ChangeMembers::AddVoterIds(BTreeSet::from([id.parse()?])))
-                    .await?
+                self.raft.add_learner(id.parse()?, BasicNode::new(address), true).await?;
+                self.change(ChangeMembers::AddVoterIds(BTreeSet::from([id.parse()?]))).await?
             }
             ["move", id, address] => {
                 let nodes = BTreeMap::from([(id.parse()?, BasicNode::new(address))]);
                 self.change(ChangeMembers::SetNodes(nodes)).await?
             }
-            ["remove", id] => {
-                self.change(ChangeMembers::RemoveVoters(BTreeSet::from([id.parse()?])))
-                    .await?
-            }
+            ["remove", id] => self.change(ChangeMembers::RemoveVoters(BTreeSet::from([id.parse()?]))).await?,
             ["snapshot", ballast_mib] => self.snapshot(ballast_mib.parse()?).await?,
             ["disk", ms] => self.store.state().delay_per_entry = Duration::from_millis(ms.parse()?),
             _ => return Err("unknown request".into()),
@@ -131,11 +108,7 @@ impl Member {
         let metrics = self.raft.metrics().borrow_watched().clone();
         metrics.running_state?;
         let applied = self.store.state().applied_and_stored();
-        Ok(vec![
-            metrics.state.is_leader().into(),
-            metrics.current_term,
-            applied,
-        ])
+        Ok(vec![metrics.state.is_leader().into(), metrics.current_term, applied])
     }
 
     async fn write(&self, first: u64, count: u64, bytes: usize, clients: usize) -> Result<()> {
@@ -143,16 +116,12 @@ impl Member {
             let raft = self.raft.clone();
             tokio::spawn(async move {
                 for number in (first..first + count).skip(offset).step_by(clients) {
-                    raft.client_write(Command(entries::entry_of(number, bytes).into()))
-                        .await?;
+                    raft.client_write(Command(entries::entry_of(number, bytes).into())).await?;
                 }
                 Result::Ok(())
             })
         };
-        futures::future::try_join_all((0..clients).map(client))
-            .await?
-            .into_iter()
-            .collect()
+        futures::future::try_join_all((0..clients).map(client)).await?.into_iter().collect()
     }
 
     async fn change(&self, change: ChangeMembers<u64, BasicNode>) -> Result<()> {
@@ -164,10 +133,7 @@ impl Member {
         self.store.state().ballast_mib = ballast_mib;
         let applied = self.raft.metrics().borrow_watched().last_applied;
         self.raft.trigger().snapshot().await?;
-        self.raft
-            .wait(PATIENCE)
-            .metrics(|metrics| metrics.purged >= applied, "a shorter log")
-            .await?;
+        self.raft.wait(PATIENCE).metrics(|metrics| metrics.purged >= applied, "a shorter log").await?;
         Ok(())
     }
 

@@ -63,19 +63,14 @@ impl State {
     /// Returns how many entries are applied and stored. openraft does not wait for its log to apply them.
     pub fn applied_and_stored(&self) -> u64 {
         let next = self.applied.last_log_id.map_or(0, |last| last.index + 1);
-        let unstored = self
-            .flushes
-            .front()
-            .map_or(0, |flush| next.saturating_sub(flush.first));
+        let unstored = self.flushes.front().map_or(0, |flush| next.saturating_sub(flush.first));
         (self.history.len() as u64).saturating_sub(unstored)
     }
 
     fn apply(&mut self, change: Change) {
         match change {
             Change::Vote(vote) => self.vote = Some(vote),
-            Change::Append(all) => self
-                .entries
-                .extend(all.into_iter().map(|one| (one.index(), one))),
+            Change::Append(all) => self.entries.extend(all.into_iter().map(|one| (one.index(), one))),
             Change::TruncateFrom(index) => drop(self.entries.split_off(&index)),
             Change::Purge(last) => {
                 self.entries = self.entries.split_off(&(last.index + 1));
@@ -96,15 +91,8 @@ pub struct Store {
 impl Store {
     pub fn open(directory: &Path) -> Result<Self> {
         let path = directory.join("journal");
-        let journal = fs::OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(&path)?;
-        let store = Store {
-            directory: directory.into(),
-            journal: journal.into(),
-            state: Arc::default(),
-        };
+        let journal = fs::OpenOptions::new().create(true).append(true).open(&path)?;
+        let store = Store { directory: directory.into(), journal: journal.into(), state: Arc::default() };
         let records = fs::read(path)?;
         let (mut rest, mut whole_bytes) = (&records[..], 0);
         // The process can have been killed while it wrote the last record.
@@ -142,12 +130,7 @@ impl Store {
                 }
             }
             let mut state = self.state();
-            state
-                .flushes
-                .pop_front()
-                .expect("only this task removes it")
-                .flushed
-                .io_completed(Ok(()));
+            state.flushes.pop_front().expect("only this task removes it").flushed.io_completed(Ok(()));
             if state.flushes.is_empty() {
                 return;
             }
@@ -155,10 +138,7 @@ impl Store {
     }
 
     fn path_of(&self, meta: &SnapshotMetaOf<Types>) -> PathBuf {
-        self.directory.join(format!(
-            "snapshot-{}",
-            meta.last_log_id.map_or(0, |last| last.index)
-        ))
+        self.directory.join(format!("snapshot-{}", meta.last_log_id.map_or(0, |last| last.index)))
     }
 
     fn save_snapshot(&self, meta: &SnapshotMetaOf<Types>, snapshot: &[u8]) -> Result<()> {
@@ -181,12 +161,7 @@ impl RaftLogReader<Types> for Store {
     where
         R: RangeBounds<u64> + Clone + Debug + Send,
     {
-        Ok(self
-            .state()
-            .entries
-            .range(range)
-            .map(|(_, entry)| entry.clone())
-            .collect())
+        Ok(self.state().entries.range(range).map(|(_, entry)| entry.clone()).collect())
     }
 
     async fn read_vote(&mut self) -> Result<Option<VoteOf<Types>>> {
@@ -199,14 +174,8 @@ impl RaftLogStorage<Types> for Store {
 
     async fn get_log_state(&mut self) -> Result<LogState<Types>> {
         let state = self.state();
-        let last = state
-            .entries
-            .last_key_value()
-            .map(|(_, entry)| entry.log_id);
-        Ok(LogState {
-            last_purged_log_id: state.purged,
-            last_log_id: last.or(state.purged),
-        })
+        let last = state.entries.last_key_value().map(|(_, entry)| entry.log_id);
+        Ok(LogState { last_purged_log_id: state.purged, last_log_id: last.or(state.purged) })
     }
 
     async fn get_log_reader(&mut self) -> Self {
@@ -227,11 +196,7 @@ impl RaftLogStorage<Types> for Store {
     {
         let entries = Vec::from_iter(entries);
         let first = entries.first().map_or(u64::MAX, RaftEntry::index);
-        let flush = Flush {
-            first,
-            entries: entries.len(),
-            flushed,
-        };
+        let flush = Flush { first, entries: entries.len(), flushed };
         self.record(Change::Append(entries))?;
         let mut state = self.state();
         state.flushes.push_back(flush);
@@ -256,16 +221,10 @@ impl RaftSnapshotBuilder<Types> for Store {
     async fn build_snapshot(&mut self) -> Result<SnapshotOf<Types, File>> {
         let (meta, snapshot) = {
             let state = self.state();
-            (
-                state.applied.clone(),
-                encode_snapshot(&state.history, state.ballast_mib)?,
-            )
+            (state.applied.clone(), encode_snapshot(&state.history, state.ballast_mib)?)
         };
         self.save_snapshot(&meta, &snapshot)?;
-        Ok(Snapshot {
-            snapshot: File::open(self.path_of(&meta)).await?,
-            meta,
-        })
+        Ok(Snapshot { snapshot: File::open(self.path_of(&meta)).await?, meta })
     }
 }
 
@@ -273,9 +232,7 @@ impl RaftStateMachine<Types> for Store {
     type SnapshotData = File;
     type SnapshotBuilder = Self;
 
-    async fn applied_state(
-        &mut self,
-    ) -> Result<(Option<LogIdOf<Types>>, StoredMembershipOf<Types>)> {
+    async fn applied_state(&mut self) -> Result<(Option<LogIdOf<Types>>, StoredMembershipOf<Types>)> {
         let applied = self.state().applied.clone();
         Ok((applied.last_log_id, applied.last_membership))
     }
@@ -290,8 +247,7 @@ impl RaftStateMachine<Types> for Store {
             match entry.payload {
                 EntryPayload::Normal(command) => state.history.push(number_of(&command.0)),
                 EntryPayload::Membership(members) => {
-                    state.applied.last_membership =
-                        StoredMembership::new(Some(entry.log_id), members);
+                    state.applied.last_membership = StoredMembership::new(Some(entry.log_id), members);
                 }
                 EntryPayload::Blank => {}
             }
@@ -306,11 +262,7 @@ impl RaftStateMachine<Types> for Store {
         self.clone()
     }
 
-    async fn install_snapshot(
-        &mut self,
-        meta: &SnapshotMetaOf<Types>,
-        mut file: File,
-    ) -> Result<()> {
+    async fn install_snapshot(&mut self, meta: &SnapshotMetaOf<Types>, mut file: File) -> Result<()> {
         let mut snapshot = Vec::new();
         file.read_to_end(&mut snapshot).await?;
         self.restore(meta, &snapshot)?;
@@ -318,12 +270,7 @@ impl RaftStateMachine<Types> for Store {
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<SnapshotOf<Types, File>>> {
-        let Some(meta) = self.state().snapshot.clone() else {
-            return Ok(None);
-        };
-        Ok(Some(Snapshot {
-            snapshot: File::open(self.path_of(&meta)).await?,
-            meta,
-        }))
+        let Some(meta) = self.state().snapshot.clone() else { return Ok(None) };
+        Ok(Some(Snapshot { snapshot: File::open(self.path_of(&meta)).await?, meta }))
     }
 }
