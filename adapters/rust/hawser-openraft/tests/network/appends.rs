@@ -458,3 +458,22 @@ async fn member_is_reachable_after_many_others() {
     let request = VoteRequest::new(Vote::new(1, 1), None);
     client_of(&network, 500).await.vote(request, RPCOption::new(PATIENCE)).await.unwrap();
 }
+
+#[tokio::test]
+async fn peer_without_address_of_node_reaches_it_after_other_peers_have_become_idle() {
+    let options = |id| Options::new(id, "test").set("peer_idle_ms", "100").set("provisional_peer_ms", "200");
+    let [dialing, dialed, unused] = [1, 2, 3].map(|id| Network::new(options(id)).unwrap());
+    dialing.node().set_peer(2, &dialed.node().address()).unwrap();
+    dialed.node().set_peer(1, "").unwrap();
+    dialing.node().set_peer_on_demand(3, &unused.node().address()).unwrap();
+    for id in [2, 3] {
+        dialing.node().call(id, "openraft.hello", b"", Lane::Normal, PATIENCE).await.unwrap();
+    }
+    ended(async {
+        while dialing.node().is_connected(3) {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    })
+    .await;
+    dialed.node().call(1, "openraft.hello", b"", Lane::Normal, PATIENCE).await.unwrap();
+}
