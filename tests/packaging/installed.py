@@ -5,6 +5,7 @@ reinstallation and a moved prefix.
 """
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -48,6 +49,16 @@ def run_situations(prefix, member):
     """Runs the short form of docs/situations.md with a member program."""
     print(run([sys.executable, "tests/situations/run.py", prefix, member, "--short"],
               env={**os.environ, "TMPDIR": os.environ.get("TEST_TMPDIR", "")}))
+
+
+def run_contests(raft, prefix, member, *arguments):
+    """Runs the short form of the contests of docs/situations.md, which must give numbers."""
+    output = run([sys.executable, "tests/situations/compare.py", raft, prefix, member, "--short",
+                  *arguments], env={**os.environ, "TMPDIR": os.environ.get("TEST_TMPDIR", "")})
+    print(output)
+    for contest in ("4 clients", "compression"):
+        if not re.search(rf"^\| {contest}( \| [\d.]+){{4,}} \|$", output, re.MULTILINE):
+            raise AssertionError(f"the contest {contest} has given no numbers")
 
 
 def files_below(directory):

@@ -3,10 +3,11 @@
 import random
 import threading
 from pathlib import Path
+from typing import Callable
 
 from history import Writes
 from member import Member, Program
-from network import Host
+from network import AnyHost, Host
 from waiting import NotYet, expect, until
 
 MEMBERS = 3
@@ -16,26 +17,36 @@ CLIENT_ENTRY_BYTES = 64
 CLIENT_TIMEOUT_S = 1
 # For requests that wait for other members.
 LONG_TIMEOUT_S = 20
+LOG_LINES = 12
 
 
 class Cluster:
     """Owns the hosts, the members and the threads of the clients."""
 
-    def __init__(self, program: Program, directory: Path) -> None:
+    def __init__(self, program: Program, directory: Path,
+                 make_host: Callable[[int], AnyHost] = Host) -> None:
         self.program = program
         self.writes = Writes()
         self.members: list[Member] = []  # Those in the configuration of the Raft.
         self.created: list[Member] = []
-        self._hosts: list[Host] = []
+        self._hosts: list[AnyHost] = []
+        self._make_host = make_host
         self._directory = directory
         self._closing = threading.Event()
 
+    def start(self, count: int) -> None:
+        """Starts the first members. Member 1 comes last, because it can ask for votes at once."""
+        self.members = [self.new_member(self.new_host()) for _ in range(count)]
+        for member in self.members[1:]:
+            member.start("found", self.members)
+        for member in self.members[1:]:
+            until(f"the start of {member}", member.status)
+        self.members[0].start("found", self.members)
+        self.leader()
+
     def found(self) -> None:
         """Starts the first members and the clients."""
-        self.members = [self.new_member(self.new_host()) for _ in range(MEMBERS)]
-        for member in self.members:
-            member.start("found", self.members)
-        self.leader()
+        self.start(MEMBERS)
         for _ in range(CLIENTS):
             threading.Thread(target=self._run_client, daemon=True).start()
         self.await_writes()
@@ -47,15 +58,21 @@ class Cluster:
         for host in self._hosts:
             host.close()
 
+    def print_logs(self) -> None:
+        for member in self.created:
+            if member.log.exists():
+                lines = member.log.read_text(errors="replace").splitlines()[-LOG_LINES:]
+                print(*(f"    {member}: {line[:300]}" for line in lines), sep="\n")
+
     def is_observable(self) -> bool:
         """True if hawserctl can show the cluster."""
         return self.program.transport == "hawser"
 
-    def new_host(self) -> Host:
-        self._hosts.append(Host(len(self._hosts) + 1))
+    def new_host(self) -> AnyHost:
+        self._hosts.append(self._make_host(len(self._hosts) + 1))
         return self._hosts[-1]
 
-    def new_member(self, host: Host) -> Member:
+    def new_member(self, host: AnyHost) -> Member:
         self.created.append(Member(len(self.created) + 1, host, self.program, self._directory))
         return self.created[-1]
 

@@ -5,6 +5,7 @@ from typing import Iterator
 
 from cluster import LONG_TIMEOUT_S, Cluster
 from member import Member, Unsupported
+from network import Host
 from waiting import expect, until
 
 MIB = 1 << 20
@@ -12,6 +13,11 @@ MIB = 1 << 20
 SNAPSHOT_MIB = 8
 SNAPSHOT_RATE = "24mbit"
 SLOW_DISK_MS = 40
+
+
+def _namespace(member: Member) -> Host:
+    assert isinstance(member.host, Host), "a member on loopback has no link of its own"
+    return member.host
 
 
 @contextmanager
@@ -30,18 +36,18 @@ def frozen(_: Cluster, member: Member) -> Iterator[None]:
 
 @contextmanager
 def cut(_: Cluster, member: Member) -> Iterator[None]:
-    member.host.set_cut(True)
+    _namespace(member).set_cut(True)
     try:
         yield
     finally:  # The rules of the router outlast the cluster.
-        member.host.set_cut(False)
+        _namespace(member).set_cut(False)
 
 
 @contextmanager
 def slow_link(_: Cluster, member: Member, rate: str = "8mbit") -> Iterator[None]:
-    member.host.limit_rate(rate)
+    _namespace(member).limit_rate(rate)
     yield
-    member.host.remove_limit()
+    _namespace(member).remove_limit()
 
 
 @contextmanager
@@ -73,12 +79,12 @@ def receiving_snapshot(cluster: Cluster, member: Member) -> Iterator[None]:
     with killed(cluster, member):
         cluster.write(200, 64, 8)  # More than an append has that waits for the connection.
         drop_logs(cluster, SNAPSHOT_MIB)
-        member.host.limit_rate(SNAPSHOT_RATE)
+        _namespace(member).limit_rate(SNAPSHOT_RATE)
         before = member.host.received_bytes()
     until("the beginning of a snapshot", lambda: expect(
         member.host.received_bytes() > before + 2 * MIB, f"{member} has not received it"))
     yield
-    member.host.remove_limit()
+    _namespace(member).remove_limit()
 
 
 @contextmanager

@@ -22,6 +22,7 @@ class LibraftTest(unittest.TestCase):
         installed.run(["g++", "-std=c++17", "-Wall", "-I.", "tests/situations/libraft/member.cc",
                        "-o", member, *flags.split()], env=environment)
         installed.run_situations(prefix, member)
+        installed.run_contests("libraft", prefix, member)
 
 
 if __name__ == "__main__":

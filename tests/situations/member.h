@@ -4,11 +4,13 @@
 // What the member programs in C++ share: the command line, the control protocol, and the formats
 // of entries and snapshots. See docs/situations.md.
 
+#include <chrono>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
 #include <map>
+#include <optional>
 #include <sstream>
 #include <string>
 #include <vector>
@@ -16,11 +18,16 @@
 namespace hawser::situations {
 
 constexpr size_t kMiB = 1 << 20;
-constexpr char kAdminAddress[] = "127.0.0.1:7101";
+constexpr int kAdminPortOffset = 100;
 
 [[noreturn]] inline void Die(const std::string& reason) {
   std::fprintf(stderr, "%s\n", reason.c_str());
   std::_Exit(1);
+}
+
+inline std::string FromEnvironment(const char* name) {
+  const char* const value = std::getenv(name);
+  return value == nullptr ? "" : value;
 }
 
 struct CommandLine {
@@ -38,6 +45,13 @@ struct CommandLine {
     }
   }
 
+  int port() const { return std::stoi(address.substr(address.find(':') + 1)); }
+  std::string admin_address() const {
+    return "127.0.0.1:" + std::to_string(port() + kAdminPortOffset);
+  }
+  // True if the member is measured. It does not check the bytes of entries then.
+  bool is_measured() const { return !log.empty(); }
+
   bool over_hawser;
   int id;
   std::string address;
@@ -45,6 +59,8 @@ struct CommandLine {
   bool founds;
   bool joins;
   std::map<int, std::string> members;
+  std::string log = FromEnvironment("MEMBER_LOG");
+  bool compresses = FromEnvironment("MEMBER_COMPRESSION") == "on";
 };
 
 // A line of the driver. Each gets one response, from any thread.
@@ -77,6 +93,47 @@ class Request {
   std::string tag_;
   std::string command_;
   std::vector<std::string> arguments_;
+};
+
+// The numbers and times of a request `write` or `load`. A `load` ends after a time, and responds
+// with the times of its entries. Not thread-safe.
+class Workload {
+ public:
+  struct Entry {
+    uint64_t number;
+    uint64_t begin_us;
+  };
+
+  explicit Workload(const Request& request)
+      : is_load_(request.command() == "load"),
+        next_(is_load_ ? 1 : request.number(0)),
+        end_(next_ + request.number(1)),
+        end_us_(is_load_ ? request.number(0) * 1000 : UINT64_MAX) {}
+
+  // Returns the next entry to write, or nothing at the end.
+  std::optional<Entry> Begin() {
+    const uint64_t now_us = NowUs();
+    if (next_ == end_ || now_us >= end_us_) return std::nullopt;
+    return Entry{next_++, now_us};
+  }
+
+  void End(const Entry& entry) {
+    if (is_load_) times_us_.insert(times_us_.end(), {entry.begin_us, NowUs()});
+  }
+
+  const std::vector<uint64_t>& response() const { return times_us_; }
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  uint64_t NowUs() const { return (Clock::now() - begin_) / std::chrono::microseconds(1); }
+
+  const Clock::time_point begin_ = Clock::now();
+  const bool is_load_;
+  uint64_t next_;
+  const uint64_t end_;
+  const uint64_t end_us_;
+  std::vector<uint64_t> times_us_;
 };
 
 // Returns the 1 MiB that follow `number` in its entry.

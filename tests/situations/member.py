@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
-from network import Host
+from network import AnyHost
 from waiting import Broken, NotYet
 
 # hashicorp/raft waits for its running requests, and a snapshot that stalls ends after 20 s.
@@ -28,6 +28,8 @@ class Program:
     prefix: Path
     path: Path
     transport: str
+    log: str = ""  # "memory" or "disk" for a member that is measured.
+    compression: str = "off"
 
 
 class Status(NamedTuple):
@@ -82,7 +84,7 @@ class Process:
 class Member:
     """A member with its id, host and data. It can be started repeatedly."""
 
-    def __init__(self, number: int, host: Host, program: Program, parent: Path) -> None:
+    def __init__(self, number: int, host: AnyHost, program: Program, parent: Path) -> None:
         self.number = number
         self.host = host
         self.program = program
@@ -103,13 +105,19 @@ class Member:
             str(self.directory), mode, *(f"{each.number}={each.host.address}" for each in members))
         libraries = [str(self.program.prefix / "lib"), os.environ.get("LD_LIBRARY_PATH", "")]
         environment = {**os.environ, "TMPDIR": str(self.temporary),
-                       "LD_LIBRARY_PATH": ":".join(filter(None, libraries))}
+                       "LD_LIBRARY_PATH": ":".join(filter(None, libraries)),
+                       "MEMBER_LOG": self.program.log,
+                       "MEMBER_COMPRESSION": self.program.compression}
         self.process = Process(command, environment, self.log)
 
     @property
     def pid(self) -> int:
         assert self.process
         return self.process.popen.pid
+
+    def cpu_seconds(self) -> float:
+        fields = Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
     def request(self, *words: object, timeout_s: float = 5) -> list[int]:
         """Returns the numbers in the response. Raises NotYet if the request has failed."""

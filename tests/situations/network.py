@@ -3,10 +3,17 @@
 import os
 import subprocess
 import sys
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from typing import Callable, Iterator
 
-from waiting import expect, until
+from waiting import Broken, expect, until
 
 RAFT_PORT = 7001
+# The admin server of a member listens on loopback, at its port for the Raft plus this number.
+ADMIN_PORT_OFFSET = 100
+# The device that delays packets, and the routing table that leads to it.
+DELAY_DEVICE, DELAY_TABLE = "slow", "78"
 
 
 def enter_own_namespace() -> None:
@@ -14,6 +21,7 @@ def enter_own_namespace() -> None:
     if os.environ.get("HAWSER_OWN_NETWORK"):
         with open("/proc/sys/net/ipv4/ip_forward", "w", encoding="ascii") as forward:
             forward.write("1")
+        _run("ip", "link", "set", "lo", "up")
         return
     os.environ["PATH"] += ":/usr/sbin"  # For tc.
     probe = ("ip link add near type veth peer name far && unshare -n true && "
@@ -30,11 +38,35 @@ def _run(*command: str) -> None:
     subprocess.run(command, check=True)
 
 
+def _received_bytes(pid: int, device: str) -> int:
+    with open(f"/proc/{pid}/net/dev", encoding="ascii") as devices:
+        return next(int(line.split()[1]) for line in devices if line.split()[0] == f"{device}:")
+
+
+class LoopbackHost:
+    """A port on the loopback device of the driver."""
+
+    def __init__(self, number: int) -> None:
+        self.address = f"127.0.0.1:{RAFT_PORT + number}"
+        self.admin_address = f"127.0.0.1:{RAFT_PORT + number + ADMIN_PORT_OFFSET}"
+
+    def inside(self, *command: str) -> list[str]:
+        return list(command)
+
+    def received_bytes(self) -> int:
+        """Returns what all hosts have received."""
+        return _received_bytes(os.getpid(), "lo")
+
+    def close(self) -> None:
+        pass
+
+
 class Host:
     """A network namespace with one address, and its link to the router."""
 
     def __init__(self, number: int) -> None:
         self.address = f"10.78.{number}.1:{RAFT_PORT}"
+        self.admin_address = f"127.0.0.1:{RAFT_PORT + ADMIN_PORT_OFFSET}"
         self._subnet = f"10.78.{number}"
         self._port = f"port{number}"
         # Keeps the namespace alive while no member runs in it. Ends with its input.
@@ -62,18 +94,58 @@ class Host:
             _run("ip", "rule", "add" if cut else "delete", direction, f"{self._subnet}.1",
                  "blackhole")
 
-    def limit_rate(self, rate: str) -> None:
+    def limit_rate(self, rate: str, burst: str = "16kb") -> None:
         """Limits the rate at which this host receives, for example to "2mbit"."""
         _run("tc", "qdisc", "add", "dev", self._port, "root", "tbf", "rate", rate,
-             "burst", "16kb", "latency", "100ms")
+             "burst", burst, "latency", "100ms")
 
     def remove_limit(self) -> None:
         _run("tc", "qdisc", "delete", "dev", self._port, "root")
 
     def received_bytes(self) -> int:
-        with open(f"/proc/{self._holder.pid}/net/dev", encoding="ascii") as devices:
-            return next(int(line.split()[1]) for line in devices if line.split()[0] == "eth:")
+        return _received_bytes(self._holder.pid, "eth")
 
     def close(self) -> None:
         _run("ip", "link", "delete", self._port)
         self._holder.communicate()
+
+
+AnyHost = Host | LoopbackHost
+
+
+@contextmanager
+def _delayed(seconds: float) -> Iterator[None]:
+    """Lets the router delay each packet."""
+    program = Path(__file__).with_name("delay.py")
+    command = [sys.executable, str(program), DELAY_DEVICE, str(seconds)]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        if not (process.stdout and process.stdout.readline()):
+            raise Broken("cannot delay packets, which needs access to /dev/net/tun")
+        # Packets go to the device, unless they come from it. The route ends with the device.
+        _run("sh", "-ec", f"""
+            echo 0 | tee /proc/sys/net/ipv4/conf/*/rp_filter > /dev/null
+            ip link set dev {DELAY_DEVICE} txqueuelen 30000 up
+            ip route add default dev {DELAY_DEVICE} table {DELAY_TABLE}
+            ip rule add preference 1 iif {DELAY_DEVICE} table main
+            ip rule add preference 2 table {DELAY_TABLE}""")
+        try:
+            yield
+        finally:
+            _run("sh", "-ec", "ip rule delete preference 1; ip rule delete preference 2")
+
+
+@contextmanager
+def hosts(round_trip_ms: float, mbit: int) -> Iterator[Callable[[int], AnyHost]]:
+    """Yields a function that makes hosts with such links. Without both, the hosts use loopback."""
+    def make(number: int) -> AnyHost:
+        if not round_trip_ms and not mbit:
+            return LoopbackHost(number)
+        host = Host(number)
+        if mbit:
+            host.limit_rate(f"{mbit}mbit", burst="96kb")  # A smaller one splits the packets of TCP.
+        return host
+
+    with ExitStack() as stack:
+        if round_trip_ms:
+            stack.enter_context(_delayed(round_trip_ms / 2000))
+        yield make

@@ -1,8 +1,9 @@
-"""Checks that hawserctl shows what the members themselves report."""
+"""Reads what hawserctl shows, and checks it against what the members themselves report."""
 
 import json
 import re
 import subprocess
+from collections import Counter
 from typing import Any
 
 from cluster import Cluster
@@ -19,8 +20,8 @@ SLOWNESS = re.compile("to store an entry|responds to appends after")
 def _hawserctl(member: Member, command: str) -> tuple[int, Any]:
     """Returns the exit code and the output of hawserctl on the host of a member."""
     program = str(member.program.prefix / "bin/hawserctl")
-    done = subprocess.run(member.host.inside(program, "--json", command), capture_output=True,
-                          check=False, text=True)
+    words = member.host.inside(program, f"--address={member.host.admin_address}", "--json", command)
+    done = subprocess.run(words, capture_output=True, check=False, text=True)
     if not done.stdout:
         raise NotYet(f"hawserctl {command} at {member}: {done.stderr}")
     return done.returncode, json.loads(done.stdout)
@@ -68,16 +69,40 @@ def check_distance(cluster: Cluster, follower: Member) -> str:
     return until("the slow follower in hawserctl", look)
 
 
+def _streams(member: Member) -> Any:
+    return until("hawserctl", lambda: _hawserctl(member, "streams"))[1]
+
+
+def appends_in_short_form(*members: Member) -> tuple[int, int]:
+    """Returns how many appends the members have sent in a short form, and in any form."""
+    kinds = [kind for member in members for stream in _streams(member)["streams"]
+             for kind in stream.get("sent", {}).get("kinds", []) if kind["type"] == "MsgApp"]
+    return (sum(int(kind.get("predicted", 0)) for kind in kinds),
+            sum(int(kind["messages"]) for kind in kinds))
+
+
+def compression(member: Member) -> tuple[int, float]:
+    """Returns the compressor's CPU time in µs, and the share of messages that were compressed."""
+    view = _streams(member)
+    counts = [stream.get("compression", {}) for stream in view["streams"]]
+    messages, plain = (sum(int(each.get(name, 0)) for each in counts)
+                       for name in ("messages", "messages_plain"))
+    return int(view["node"].get("compression_cpu_us", 0)), 1 - plain / messages if messages else 0
+
+
+def round_trips(member: Member) -> Counter[int]:
+    """Returns how many PINGs of a member have needed up to each number of microseconds."""
+    counts: Counter[int] = Counter()
+    for stream in _streams(member)["streams"]:
+        for link in stream.get("links", []):
+            for bucket in link.get("rtt", {}).get("buckets", []):
+                counts[int(bucket["upper_us"])] += int(bucket["count"])
+    return counts
+
+
 def check_short_form(cluster: Cluster) -> str:
     """Checks that nearly all appends of the members have the short form of the codec."""
-    appends = short = 0
-    for member in cluster.members:
-        _, view = until("hawserctl", lambda: _hawserctl(member, "streams"))
-        for stream in view["streams"]:
-            for kind in stream.get("sent", {}).get("kinds", []):
-                if kind["type"] == "MsgApp":
-                    appends += int(kind["messages"])
-                    short += int(kind.get("predicted", 0))
+    short, appends = appends_in_short_form(*cluster.members)
     seen = f"{short} of {appends} appends in a short form"
     if short <= SHORT_FORM_SHARE_MIN * appends:
         raise Broken(f"only {seen}")

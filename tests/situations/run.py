@@ -20,7 +20,6 @@ from member import Program
 from waiting import Broken
 
 SHORT_FORM = ("steady", "leader_killed", "replaced", "slow_follower")
-LOG_LINES = 12
 
 
 class Run:
@@ -46,12 +45,6 @@ class Run:
         leaks.check(cluster, self._at_first)
         return remark or ""
 
-    def print_logs(self) -> None:
-        for member in self.cluster.created:
-            if member.log.exists():
-                lines = member.log.read_text(errors="replace").splitlines()[-LOG_LINES:]
-                print(*(f"    {member}: {line[:300]}" for line in lines), sep="\n")
-
     def close(self, keep_files: bool) -> None:
         self.cluster.close()
         if keep_files:
@@ -73,7 +66,7 @@ def run_all(program: Program, chosen: list[tuple[str, situations.Situation]], ke
             except Broken as broken:
                 failures += 1
                 print(f"FAILED {name:35} {time.monotonic() - begin:5.1f} s  {broken}")
-                run.print_logs()
+                run.cluster.print_logs()
                 failed, run = run, Run(program)
                 failed.close(keep)
                 sys.stdout.flush()

@@ -10,7 +10,7 @@ import operator_view
 from cluster import LONG_TIMEOUT_S, Cluster
 from faults import MIB
 from member import Member, Program, Unsupported
-from network import Host
+from network import AnyHost
 from waiting import NotYet
 
 # Longer than the election timeouts, Hawser's peer_silent_ms, and the 10 s of hashicorp/raft.
@@ -54,7 +54,7 @@ def slow_follower(cluster: Cluster) -> str | None:
     return None
 
 
-def _add(cluster: Cluster, host: Host) -> None:
+def _add(cluster: Cluster, host: AnyHost) -> None:
     member = cluster.new_member(host)
     member.start("join", [*cluster.members, member])
     cluster.ask_leader("add", member.number, host.address)

@@ -145,7 +145,9 @@ class EtcdTest(unittest.TestCase):
         self.assertGreater(result["puts"], 100, result)
 
     def test_situations(self):
-        installed.run_situations(self.prefix, self.build("member", "build", *MEMBER))
+        member = self.build("member", "build", *MEMBER)
+        installed.run_situations(self.prefix, member)
+        installed.run_contests("etcd", self.prefix, member, "--transports=hawser")
 
     def test_etcd_listens_only_at_hosts_of_listen_peer_urls(self):
         """The peer URL has a name, or an address that is translated on the way."""

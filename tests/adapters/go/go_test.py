@@ -93,6 +93,7 @@ class GoTest(unittest.TestCase):
         self.go("tests/situations/hashicorp", "vet", ".")
         self.go("tests/situations/hashicorp", "build", "-ldflags=-w", "-o", member, ".")
         installed.run_situations(self.prefix, member)
+        installed.run_contests("hashicorp", self.prefix, member)
 
     def test_example_runs_with_commands_of_manual_and_go_of_debian(self) -> None:
         with open("docs/go.md", encoding="utf-8") as file:

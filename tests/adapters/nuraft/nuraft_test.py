@@ -105,6 +105,7 @@ class NuRaftTest(unittest.TestCase):
                        member, *self.nuraft, "-lnuraft", "-lssl", "-lcrypto", "-pthread", *hawser,
                        f"-Wl,-rpath-link,{lib}"])
         installed.run_situations(self.prefix, member)
+        installed.run_contests("nuraft", self.prefix, member)
 
     def test_tests_of_nuraft(self):
         source = os.environ.get("HAWSER_NURAFT_SOURCE")

@@ -33,7 +33,7 @@ class RustTest(unittest.TestCase):
             # With clippy as the compiler, one build serves for its checks and for the tests.
             "RUSTC_WORKSPACE_WRAPPER": "clippy-driver", "RUSTFLAGS": "-Dwarnings",
             "PKG_CONFIG_PATH": os.path.join(library, "pkgconfig"), "LD_LIBRARY_PATH": library}
-        for directory in ("adapters/rust", "bench/openraft", "tests/situations/openraft"):
+        for directory in ("adapters/rust", "bench/openraft", "tests/situations"):
             shutil.copytree(directory, os.path.join(scratch, directory))
         cls.workspace = os.path.join(scratch, "adapters/rust")
         cls.cargo("build", "--bins", "--examples")
@@ -76,7 +76,9 @@ class RustTest(unittest.TestCase):
         self.assertEqual(benchmark, member)
 
     def test_situations(self) -> None:
-        installed.run_situations(self.prefix, os.path.join(self.target, "debug/openraft-member"))
+        member = os.path.join(self.target, "debug/openraft-member")
+        installed.run_situations(self.prefix, member)
+        installed.run_contests("openraft", self.prefix, member)
 
 
 if __name__ == "__main__":

@@ -26,6 +26,8 @@ const (
 	entryPrefix    = "entry/"
 	ballastPrefix  = "ballast/"
 	never          = 1 << 60
+
+	clientPortOffset = 200
 )
 
 var errNotStarted = errors.New("etcd has not started")
@@ -58,12 +60,14 @@ func (s *server) configOf(c commandLine) *embed.Config {
 		"data-dir":                    c.directory,
 		"listen-peer-urls":            urlOf(c.address),
 		"initial-advertise-peer-urls": urlOf(c.address),
+		"listen-client-urls":          urlOf(c.localAddress(clientPortOffset)),
+		"advertise-client-urls":       urlOf(c.localAddress(clientPortOffset)),
 		"initial-cluster":             strings.Join(members, ","),
 		"initial-cluster-state":       state,
 		"strict-reconfig-check":       false,
 		"pre-vote":                    true,
 		"snapshot-count":              1 << 30,
-		"unsafe-no-fsync":             true, // No situation ends the kernel.
+		"unsafe-no-fsync":             !isMeasured, // No situation ends the kernel.
 		"logger":                      "zap",
 		"log-outputs":                 []string{"stderr", s.logFile},
 	})), 0o600))
@@ -140,6 +144,14 @@ func (s *server) write(number uint64, entry []byte) error {
 	return s.put(entryPrefix, number, entry)
 }
 
+// verify reads a key, for which the leader sends heartbeats and waits for a majority.
+func (s *server) verify() error {
+	return s.call(func(ctx context.Context, etcd *running) error {
+		_, err := etcd.client.Get(ctx, "absent")
+		return err
+	})
+}
+
 func (s *server) add(_, address string) error {
 	return s.call(func(ctx context.Context, etcd *running) error {
 		for _, member := range etcd.Server.Cluster().Members() {
@@ -209,7 +221,11 @@ func (s *server) slowDisk(uint64) error { return errUnsupported }
 func main() {
 	c := parseCommandLine()
 	// The build of this program decides which transport it has.
-	check(os.Setenv("HAWSER_OPTIONS", "admin_address="+adminAddress))
+	var options []string
+	for name, value := range c.hawserOptions() {
+		options = append(options, name+"="+value)
+	}
+	check(os.Setenv("HAWSER_OPTIONS", strings.Join(options, " ")))
 	s := &server{logFile: filepath.Join(c.directory, "log")}
 	go s.start(c)
 	serve(s)

@@ -10,19 +10,25 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"net"
 	"os"
 	"runtime"
 	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 )
 
 const (
 	mib          = 1 << 20
 	numberBytes  = 8
 	fillerPeriod = 251
-	adminAddress = "127.0.0.1:7101"
+
+	adminPortOffset = 100
+	// loadKeys is how many keys a request "load" overwrites in a Raft that has keys.
+	loadKeys = 1024
+	forever  = 1 << 40 // In milliseconds.
 )
 
 var errUnsupported = errors.New("unsupported")
@@ -56,11 +62,37 @@ func parseCommandLine() commandLine {
 	return commandLine{words[0], words[1], words[2], words[3], words[4], members}
 }
 
+var (
+	// logKind is "memory" or "disk" if the member is measured. It does not check bytes then.
+	logKind    = os.Getenv("MEMBER_LOG")
+	isMeasured = logKind != ""
+)
+
+// localAddress returns a loopback address whose port has an offset from that of the Raft.
+func (c commandLine) localAddress(offset int) string {
+	_, port, err := net.SplitHostPort(c.address)
+	check(err)
+	return fmt.Sprint("127.0.0.1:", must(strconv.Atoi(port))+offset)
+}
+
+// hawserOptions returns the options that all members have.
+func (c commandLine) hawserOptions() map[string]string {
+	options := map[string]string{
+		"allow_insecure_network": "true",
+		"admin_address":          c.localAddress(adminPortOffset),
+	}
+	if os.Getenv("MEMBER_COMPRESSION") == "on" {
+		options["compression"] = "on"
+	}
+	return options
+}
+
 // member executes the requests of the driver. Its methods are called concurrently.
 type member interface {
 	status() (leads bool, term, applied uint64)
 	history() ([]uint64, error)
 	write(number uint64, entry []byte) error
+	verify() error
 	add(id, address string) error
 	move(id, address string) error
 	remove(id string) error
@@ -100,7 +132,18 @@ func execute(m member, command string, arguments []string) ([]uint64, error) {
 	case "history":
 		return m.history()
 	case "write":
-		return nil, writeAll(m, number(0), number(1), number(2), number(3))
+		first, size := number(0), number(2)
+		_, err := repeat(forever, number(1), number(3), func(i uint64) error {
+			return m.write(first+i, entryOf(first+i, size))
+		})
+		return nil, err
+	case "load":
+		entry := entryOf(1, number(2))
+		return repeat(number(0), number(1), number(3), func(i uint64) error {
+			return m.write(i%loadKeys, entry)
+		})
+	case "verify":
+		return repeat(number(0), number(1), number(2), func(uint64) error { return m.verify() })
 	case "add":
 		return nil, m.add(arguments[0], arguments[1])
 	case "move":
@@ -118,27 +161,42 @@ func execute(m member, command string, arguments []string) ([]uint64, error) {
 	return nil, errUnsupported
 }
 
-// writeAll writes entries with concurrent clients, and returns the first error.
-func writeAll(m member, first, count, size, clients uint64) error {
+// repeat calls operation with concurrent clients, count times or until the milliseconds have passed.
+// It returns the microseconds at which each call has begun and ended, or the first error.
+func repeat(milliseconds, count, clients uint64, operation func(uint64) error) ([]uint64, error) {
+	start := time.Now()
+	now := func() uint64 { return uint64(time.Since(start).Microseconds()) }
 	var started atomic.Uint64
-	client := func() error {
-		for i := started.Add(1) - 1; i < count; i = started.Add(1) - 1 {
-			if err := m.write(first+i, entryOf(first+i, size)); err != nil {
+	times := make([][]uint64, clients)
+	client := func(own *[]uint64) error {
+		for begin := now(); begin < milliseconds*1000; {
+			i := started.Add(1) - 1
+			if i >= count {
+				break
+			}
+			if err := operation(i); err != nil {
 				return err
 			}
+			end := now()
+			*own = append(*own, begin, end)
+			begin = end
 		}
 		return nil
 	}
 	results := make(chan error, clients)
-	for i := uint64(0); i < clients; i++ {
-		go func() { results <- client() }()
+	for i := range times {
+		go func(own *[]uint64) { results <- client(own) }(&times[i])
 	}
-	for i := uint64(0); i < clients; i++ {
+	for range times {
 		if err := <-results; err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	var all []uint64
+	for _, own := range times {
+		all = append(all, own...)
+	}
+	return all, nil
 }
 
 var filler = func() []byte {

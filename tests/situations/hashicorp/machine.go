@@ -24,9 +24,13 @@ func (m *machine) numbers() []uint64 {
 }
 
 func (m *machine) Apply(entry *raft.Log) any {
+	var number uint64
+	if !isMeasured {
+		number = numberOf(entry.Data)
+	}
 	m.mutex.Lock()
 	defer m.mutex.Unlock()
-	m.history = append(m.history, numberOf(entry.Data))
+	m.history = append(m.history, number)
 	return nil
 }
 
@@ -41,7 +45,7 @@ func (m *machine) Restore(source io.ReadCloser) error {
 	history := make([]uint64, count)
 	check(binary.Read(source, binary.LittleEndian, history))
 	ballast := make([]byte, mib)
-	for number := uint64(1); ; number++ {
+	for number := uint64(1); !isMeasured; number++ {
 		_, err := io.ReadFull(source, ballast)
 		if err == io.EOF {
 			break

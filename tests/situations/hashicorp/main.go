@@ -2,6 +2,7 @@
 package main
 
 import (
+	"log"
 	"maps"
 	"os"
 	"path/filepath"
@@ -14,22 +15,55 @@ import (
 	"hawser/hashicorp"
 )
 
-const requestTimeout = 10 * time.Second
+const (
+	requestTimeout = 10 * time.Second
+	// deepPipeline is how many appends the transport "tuned" has in flight. The default is 2.
+	deepPipeline = 128
+)
+
+// openDiskLog is nil unless the program is built with bolt.go.
+var openDiskLog func(directory string) raft.LogStore
 
 type server struct {
 	raft    *raft.Raft
 	machine *machine
-	store   *store
+	store   *store // Nil if the member is measured.
 }
 
 func newTransport(c commandLine) raft.Transport {
-	if c.transport == "own" {
-		return must(raft.NewTCPTransport(c.address, nil, 3, requestTimeout, os.Stderr))
+	if c.transport == "hawser" {
+		options := hawser.Options{Cluster: "situations", More: c.hawserOptions()}
+		return must(hashicorp.New(c.address, options))
 	}
-	return must(hashicorp.New(c.address, hawser.Options{
-		Cluster: "situations",
-		More:    map[string]string{"allow_insecure_network": "true", "admin_address": adminAddress},
-	}))
+	config := &raft.NetworkTransportConfig{MaxPool: 3, Timeout: requestTimeout}
+	if c.transport == "tuned" {
+		config.MaxRPCsInFlight = deepPipeline
+	}
+	return must(raft.NewTCPTransportWithConfig(c.address, nil, config))
+}
+
+func (s *server) openStores(directory string) (raft.LogStore, raft.StableStore) {
+	switch logKind {
+	case "memory":
+		return raft.NewInmemStore(), raft.NewInmemStore()
+	case "disk":
+		if openDiskLog == nil {
+			log.Fatal("a log on disk needs a member that is built with -tags bolt")
+		}
+		return openDiskLog(directory), raft.NewInmemStore()
+	}
+	s.store = openStore(filepath.Join(directory, "journal"))
+	return s.store, s.store
+}
+
+// campaign ends the wait for the first election, which Raft does when its timeout becomes shorter.
+func (s *server) campaign() {
+	usual := s.raft.ReloadableConfig()
+	shorter := usual
+	shorter.HeartbeatTimeout = raft.DefaultConfig().LeaderLeaseTimeout
+	check(s.raft.ReloadConfig(shorter))
+	time.Sleep(10 * time.Millisecond)
+	check(s.raft.ReloadConfig(usual))
 }
 
 func start(c commandLine) *server {
@@ -38,7 +72,8 @@ func start(c commandLine) *server {
 	config.LogLevel = "INFO"
 	config.TrailingLogs = 0
 	config.SnapshotInterval = 24 * time.Hour
-	s := &server{machine: &machine{}, store: openStore(filepath.Join(c.directory, "journal"))}
+	s := &server{machine: &machine{}}
+	logs, stable := s.openStores(c.directory)
 	snapshots := must(raft.NewFileSnapshotStore(c.directory, 1, os.Stderr))
 	transport := newTransport(c)
 	if c.mode == "found" {
@@ -47,9 +82,12 @@ func start(c commandLine) *server {
 			founder := raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(c.members[id])}
 			founders.Servers = append(founders.Servers, founder)
 		}
-		check(raft.BootstrapCluster(config, s.store, s.store, snapshots, transport, founders))
+		check(raft.BootstrapCluster(config, logs, stable, snapshots, transport, founders))
 	}
-	s.raft = must(raft.NewRaft(config, s.machine, s.store, s.store, snapshots, transport))
+	s.raft = must(raft.NewRaft(config, s.machine, logs, stable, snapshots, transport))
+	if isMeasured && c.id == "1" {
+		s.campaign()
+	}
 	return s
 }
 
@@ -62,6 +100,8 @@ func (s *server) history() ([]uint64, error) { return s.machine.numbers(), nil }
 func (s *server) write(_ uint64, entry []byte) error {
 	return s.raft.Apply(entry, requestTimeout).Error()
 }
+
+func (s *server) verify() error { return s.raft.VerifyLeader().Error() }
 
 func (s *server) add(id, address string) error {
 	return s.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(address), 0, requestTimeout).Error()
@@ -79,7 +119,9 @@ func (s *server) snapshot(ballastMiB uint64) error {
 }
 
 func (s *server) slowDisk(msPerEntry uint64) error {
-	s.store.msPerEntry.Store(msPerEntry)
+	if s.store != nil {
+		s.store.msPerEntry.Store(msPerEntry)
+	}
 	return nil
 }
 

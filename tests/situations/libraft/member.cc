@@ -13,6 +13,7 @@
 
 #include "hawser/adapters/libraft/raft_io.h"
 #include "hawser/admin/admin_server.h"
+#include "tests/situations/libraft/memory_log.h"
 #include "tests/situations/libraft/slow_disk.h"
 
 namespace hawser::situations {
@@ -30,23 +31,20 @@ void Finish(const Request& request, int status) {
   request.Fail(raft_strerror(status));
 }
 
-// Executes one request `write`. Lives until its last proposal has ended, and then responds.
+// Executes a request `write` or `load`. Lives until its last proposal has ended, and then responds.
 class Load : public std::enable_shared_from_this<Load> {
  public:
   Load(raft* server, const Request& request)
-      : server_(server),
-        request_(request),
-        next_(request.number(0)),
-        end_(next_ + request.number(1)),
-        bytes_(request.number(2)) {}
-  ~Load() { Finish(request_, status_); }
+      : server_(server), request_(request), workload_(request), bytes_(request.number(2)) {}
+  ~Load() { status_ == 0 ? request_.Succeed(workload_.response()) : Finish(request_, status_); }
 
   // Proposes the next entry, and another one when that is committed.
   void Propose() {
-    if (next_ == end_ || status_ != 0) return;
+    const std::optional<Workload::Entry> entry = workload_.Begin();
+    if (!entry || status_ != 0) return;
     const raft_buffer buffer{raft_malloc(bytes_), bytes_};
-    FillEntry(next_++, buffer.base, bytes_);
-    auto* const proposal = new Proposal{{}, shared_from_this()};
+    FillEntry(entry->number, buffer.base, bytes_);
+    auto* const proposal = new Proposal{{}, *entry, shared_from_this()};
     proposal->request.data = proposal;
     status_ = raft_apply(server_, &proposal->request, &buffer, 1, &OnEnd);
     if (status_ == 0) return;
@@ -57,19 +55,20 @@ class Load : public std::enable_shared_from_this<Load> {
  private:
   struct Proposal {
     struct raft_apply request;
+    Workload::Entry entry;
     std::shared_ptr<Load> load;
   };
 
   static void OnEnd(struct raft_apply* request, int status, void*) {
     const std::unique_ptr<Proposal> proposal(static_cast<Proposal*>(request->data));
     if (status != 0) proposal->load->status_ = status;
+    proposal->load->workload_.End(proposal->entry);
     proposal->load->Propose();
   }
 
   raft* const server_;
   const Request request_;
-  uint64_t next_;
-  const uint64_t end_;
+  Workload workload_;
   const size_t bytes_;
   int status_ = 0;
 };
@@ -138,6 +137,7 @@ class Member {
   raft_fsm fsm_{};
   raft raft_{};
   SlowDisk disk_;
+  MemoryLog memory_log_;
   std::unique_ptr<admin::AdminServer> admin_;
   std::vector<uint64_t> history_;
   uv_timer_t snapshot_timer_{};
@@ -148,18 +148,21 @@ class Member {
 
 void Member::OpenIo() {
   const char* const directory = command_line_.directory.c_str();
+  raft_io* disk = &io_;
   if (command_line_.over_hawser) {
     libraft::RaftIoOptions options;
     options.transport.cluster_id = "situations";
     options.transport.allow_insecure_network = true;
+    if (command_line_.compresses) options.transport.compression = Compression::kOn;
     if (libraft::InitRaftIo(&io_, loop_, directory, options) != 0) Die(io_.errmsg);
-    disk_.Install(libraft::DiskOf(&io_), loop_);
+    disk = libraft::DiskOf(&io_);
   } else {
     libraft::SetVersion(&tcp_);
     raft_uv_tcp_init(&tcp_, loop_);
     if (raft_uv_init(&io_, loop_, directory, &tcp_) != 0) Die(io_.errmsg);
-    disk_.Install(&io_, loop_);
   }
+  disk_.Install(disk, loop_);
+  if (command_line_.log == "memory") memory_log_.Install(disk, loop_);
 }
 
 void Member::OpenRaft() {
@@ -181,7 +184,7 @@ void Member::OpenRaft() {
   if (raft_start(&raft_) != 0) Die(raft_errmsg(&raft_));
   if (!command_line_.over_hawser) return;
   admin::AdminOptions options;
-  options.listen_address = kAdminAddress;
+  options.listen_address = command_line_.admin_address();
   admin_ = admin::AdminServer::Start(libraft::TransportOf(&io_), options).value();
 }
 
@@ -223,7 +226,7 @@ void Member::Handle(const Request& request) {
     request.Succeed({raft_state(&raft_) == RAFT_LEADER, raft_.current_term, history_.size()});
   } else if (command == "history") {
     request.Succeed(history_);
-  } else if (command == "write") {
+  } else if (command == "write" || command == "load") {
     const auto load = std::make_shared<Load>(&raft_, request);
     for (uint64_t clients = request.number(3); clients > 0; --clients) load->Propose();
   } else if (command == "add") {
@@ -295,6 +298,7 @@ void Member::Close() {
   uv_close(reinterpret_cast<uv_handle_t*>(&snapshot_timer_), nullptr);
   admin_.reset();
   disk_.Close();
+  memory_log_.Close();
   raft_close(&raft_, [](raft* closed) {
     if (Of(closed)->command_line_.over_hawser) libraft::CloseRaftIo(&Of(closed)->io_);
   });
@@ -302,7 +306,9 @@ void Member::Close() {
 
 int Member::Apply(raft_fsm* fsm, const raft_buffer* entry, void** result) {
   *result = nullptr;
-  Of(fsm)->history_.push_back(NumberOf(entry->base, entry->len));
+  Member* const self = Of(fsm);
+  const bool is_measured = self->command_line_.is_measured();
+  self->history_.push_back(is_measured ? 0 : NumberOf(entry->base, entry->len));
   return 0;
 }
 

@@ -12,7 +12,8 @@ namespace hawser::situations {
 // Keeps its last snapshot in memory and in files, and sends it in objects of 1 MiB. Thread-safe.
 class Machine final : public nuraft::state_machine {
  public:
-  explicit Machine(Path directory) : directory_(std::move(directory)) {
+  explicit Machine(const CommandLine& command_line)
+      : directory_(command_line.directory), is_measured_(command_line.is_measured()) {
     const ptr<buffer> description = LoadFile(directory_ / "snapshot");
     if (description == nullptr) return;
     const ptr<nuraft::snapshot> snapshot = nuraft::snapshot::deserialize(*description);
@@ -28,7 +29,7 @@ class Machine final : public nuraft::state_machine {
 
   ptr<buffer> commit(ulong index, buffer& entry) override {
     const Lock lock(mu_);
-    history_.push_back(NumberOf(entry.data_begin(), entry.size()));
+    history_.push_back(is_measured_ ? 0 : NumberOf(entry.data_begin(), entry.size()));
     committed_ = index;
     return nullptr;
   }
@@ -102,6 +103,7 @@ class Machine final : public nuraft::state_machine {
   }
 
   const Path directory_;
+  const bool is_measured_;
   std::atomic<ulong> committed_{0};
   std::mutex mu_;
   std::vector<uint64_t> history_;

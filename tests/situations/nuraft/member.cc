@@ -42,13 +42,13 @@ nuraft::raft_params Parameters() {
 class Member {
  public:
   explicit Member(const CommandLine& command_line)
-      : state_(cs_new<FileState>(command_line)), machine_(cs_new<Machine>(command_line.directory)) {
+      : state_(cs_new<FileState>(command_line)), machine_(cs_new<Machine>(command_line)) {
     nuraft::raft_server::init_options options;
     options.skip_initial_election_timeout_ = command_line.joins;
     if (command_line.over_hawser) {
-      StartOverHawser(command_line.address, options);
+      StartOverHawser(command_line, options);
     } else {
-      const int port = std::stoi(command_line.address.substr(command_line.address.find(':') + 1));
+      const int port = command_line.port();
       server_ = launcher_.init(machine_, state_, logger_, port, {}, Parameters(), options);
     }
     if (server_ == nullptr) Die("cannot listen");
@@ -68,7 +68,8 @@ class Member {
   }
 
  private:
-  void StartOverHawser(const std::string& address, const nuraft::raft_server::init_options& init);
+  void StartOverHawser(const CommandLine& command_line,
+                       const nuraft::raft_server::init_options& init);
   void Write(const Request& request);
   bool WriteOne(uint64_t number, size_t bytes);
   void ChangeMember(const Request& request, bool add);
@@ -82,19 +83,20 @@ class Member {
   ptr<nuraft::raft_server> server_;
 };
 
-void Member::StartOverHawser(const std::string& address,
+void Member::StartOverHawser(const CommandLine& command_line,
                              const nuraft::raft_server::init_options& init) {
   Options options;
   options.cluster_id = "situations";
-  options.listen_address = address;
+  options.listen_address = command_line.address;
   options.allow_insecure_network = true;
+  if (command_line.compresses) options.compression = Compression::kOn;
   transport_ = NuRaftTransport::Create(options, state_).value();
   auto* const context = new nuraft::context(state_, machine_, transport_, logger_, transport_,
                                             transport_, Parameters());
   server_ = cs_new<nuraft::raft_server>(context, init);
   transport_->listen(server_);
   admin::AdminOptions admin_options;
-  admin_options.listen_address = kAdminAddress;
+  admin_options.listen_address = command_line.admin_address();
   admin_ = admin::AdminServer::Start(transport_->transport(), admin_options).value();
 }
 
@@ -104,7 +106,7 @@ void Member::Handle(const Request& request) {
     request.Succeed({server_->is_leader(), server_->get_term(), machine_->history().size()});
   } else if (command == "history") {
     request.Succeed(machine_->history());
-  } else if (command == "write") {
+  } else if (command == "write" || command == "load") {
     Write(request);
   } else if (command == "add" || command == "remove") {
     ChangeMember(request, command == "add");
@@ -116,6 +118,8 @@ void Member::Handle(const Request& request) {
   } else if (command == "disk") {
     state_->log().ms_per_entry = request.number(0);
     request.Succeed();
+  } else if (command == "syncs") {
+    request.Succeed({state_->log().syncs});
   } else if (command == "trim") {
     malloc_trim(0);
     request.Succeed({0});
@@ -125,20 +129,25 @@ void Member::Handle(const Request& request) {
 }
 
 void Member::Write(const Request& request) {
-  std::atomic<uint64_t> next{request.number(0)};
-  std::atomic<bool> failed{false};
-  const uint64_t end = next + request.number(1);
+  std::mutex mu;  // Guards the next two.
+  Workload workload(request);
+  bool failed = false;
   const size_t bytes = request.number(2);
   std::vector<std::thread> clients(request.number(3));
   for (std::thread& client : clients) {
     client = std::thread([&] {
-      for (uint64_t number; !failed && (number = next++) < end;) {
-        if (!WriteOne(number, bytes)) failed = true;
+      std::unique_lock<std::mutex> lock(mu);
+      for (std::optional<Workload::Entry> entry; !failed && (entry = workload.Begin());) {
+        lock.unlock();
+        const bool committed = WriteOne(entry->number, bytes);
+        lock.lock();
+        workload.End(*entry);
+        if (!committed) failed = true;
       }
     });
   }
   for (std::thread& client : clients) client.join();
-  failed ? request.Fail("an entry was not committed") : request.Succeed();
+  failed ? request.Fail("an entry was not committed") : request.Succeed(workload.response());
 }
 
 bool Member::WriteOne(uint64_t number, size_t bytes) {

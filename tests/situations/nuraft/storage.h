@@ -1,8 +1,10 @@
 #ifndef HAWSER_TESTS_SITUATIONS_NURAFT_STORAGE_H_
 #define HAWSER_TESTS_SITUATIONS_NURAFT_STORAGE_H_
 
-// The log and the state of a NuRaft server, in files that survive the process. Nothing is synced,
-// because no situation ends the kernel. All classes are thread-safe.
+// The log and the state of a NuRaft server, in files that survive the process. Only a measured log
+// on disk is synced, because no situation ends the kernel. All classes are thread-safe.
+
+#include <unistd.h>
 
 #include <atomic>
 #include <chrono>
@@ -42,10 +44,13 @@ inline ptr<buffer> LoadFile(const Path& path) {
   return content;
 }
 
-// Has a file for each entry, and a copy in memory.
+// Has the entries in memory, and a file for each. A measured log is never read again, and has at
+// most one file.
 class FileLog final : public nuraft::log_store {
  public:
-  explicit FileLog(Path directory) : directory_(std::move(directory)) {
+  explicit FileLog(const CommandLine& command_line)
+      : directory_(command_line.directory), is_measured_(command_line.is_measured()) {
+    if (command_line.log == "disk") synced_.reset(std::fopen((directory_ / "log").c_str(), "w"));
     if (const ptr<buffer> start = LoadFile(directory_ / "start")) start_ = start->get_ulong();
     while (const ptr<buffer> entry = LoadFile(PathOf(next_slot()))) {
       entries_.push_back(log_entry::deserialize(*entry));
@@ -88,10 +93,21 @@ class FileLog final : public nuraft::log_store {
     const Lock lock(mu_);
     for (; next_slot() > index; entries_.pop_back())
       std::filesystem::remove(PathOf(next_slot() - 1));
-    const ptr<buffer> serialized = entry->serialize();
+    if (!is_measured_) SaveFile(PathOf(index), *entry->serialize());
     entry->get_buf().pos(0);
-    SaveFile(PathOf(index), *serialized);
-    entries_.push_back(log_entry::deserialize(*serialized));
+    entries_.push_back(CopyOf(*entry));
+  }
+
+  void end_of_append_batch(ulong start, ulong count) override {
+    if (synced_ == nullptr) return;
+    for (ulong index = start; index < start + count; ++index) {
+      const ptr<log_entry> entry = CopyOf(index);
+      std::fwrite(entry->get_buf().data_begin(), 1, entry->get_buf().size(), synced_.get());
+    }
+    if (std::fflush(synced_.get()) != 0 || fdatasync(fileno(synced_.get())) != 0) {
+      Die("cannot write the log");
+    }
+    ++syncs;
   }
 
   bool compact(ulong last_index) override {
@@ -112,6 +128,7 @@ class FileLog final : public nuraft::log_store {
   void apply_pack(ulong, buffer&) override { Die("NuRaft has called apply_pack"); }
 
   std::atomic<uint64_t> ms_per_entry{0};
+  std::atomic<uint64_t> syncs{0};
 
  private:
   using Lock = std::lock_guard<std::recursive_mutex>;
@@ -120,15 +137,19 @@ class FileLog final : public nuraft::log_store {
   bool Has(ulong index) const { return index >= start_ && index < next_slot(); }
 
   // NuRaft changes the position in the buffer of an entry.
+  static ptr<log_entry> CopyOf(const log_entry& entry) {
+    return cs_new<log_entry>(entry.get_term(), buffer::clone(entry.get_buf()),
+                             entry.get_val_type());
+  }
   ptr<log_entry> CopyOf(ulong index) const {
     const Lock lock(mu_);
     if (!Has(index)) return cs_new<log_entry>(0, buffer::alloc(sizeof(ulong)));
-    const ptr<log_entry>& entry = entries_[index - start_];
-    return cs_new<log_entry>(entry->get_term(), buffer::clone(entry->get_buf()),
-                             entry->get_val_type());
+    return CopyOf(*entries_[index - start_]);
   }
 
   const Path directory_;
+  const bool is_measured_;
+  std::unique_ptr<FILE, int (*)(FILE*)> synced_{nullptr, &std::fclose};
   mutable std::recursive_mutex mu_;
   ulong start_ = 1;
   std::deque<ptr<log_entry>> entries_;
@@ -137,7 +158,9 @@ class FileLog final : public nuraft::log_store {
 class FileState final : public nuraft::state_mgr {
  public:
   explicit FileState(const CommandLine& command_line)
-      : id_(command_line.id), directory_(command_line.directory) {
+      : id_(command_line.id),
+        directory_(command_line.directory),
+        log_(cs_new<FileLog>(command_line)) {
     if (std::filesystem::exists(directory_ / "config")) return;
     nuraft::cluster_config config;
     for (const auto& [id, address] : command_line.members) {
@@ -176,7 +199,7 @@ class FileState final : public nuraft::state_mgr {
  private:
   const int id_;
   const Path directory_;
-  const ptr<FileLog> log_ = cs_new<FileLog>(directory_);
+  const ptr<FileLog> log_;
   std::mutex mu_;
 };
 

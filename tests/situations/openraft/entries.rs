@@ -1,6 +1,6 @@
 //! The formats of entries and snapshots.
 
-use std::io::{self, Read, Write};
+use std::io::{self, BufReader, Read, Write};
 use std::sync::LazyLock;
 
 const MIB: usize = 1 << 20;
@@ -28,18 +28,19 @@ pub fn number_of(entry: &[u8]) -> u64 {
     }
 }
 
-pub fn encode_snapshot(history: &[u64], ballast_mib: u64) -> io::Result<Vec<u8>> {
-    let mut snapshot = rmp_serde::to_vec(&(history, ballast_mib)).map_err(io::Error::other)?;
-    for number in 1..=ballast_mib {
-        snapshot.write_all(&entry_of(number, MIB))?;
-    }
-    Ok(snapshot)
+pub fn write_snapshot(mut snapshot: impl Write, history: &[u64], ballast_mib: u64) -> io::Result<()> {
+    snapshot.write_all(&rmp_serde::to_vec(&(history, ballast_mib)).map_err(io::Error::other)?)?;
+    (1..=ballast_mib).try_for_each(|number| snapshot.write_all(&entry_of(number, MIB)))
 }
 
 /// Returns the history in a snapshot, or an error if the snapshot is damaged.
-pub fn decode_snapshot(mut snapshot: &[u8]) -> io::Result<Vec<u64>> {
+pub fn read_snapshot(snapshot: impl Read, checks_ballast: bool) -> io::Result<Vec<u64>> {
+    let mut snapshot = BufReader::new(snapshot);
     let (history, ballast_mib): (Vec<u64>, u64) =
         rmp_serde::from_read(&mut snapshot).map_err(io::Error::other)?;
+    if !checks_ballast {
+        return Ok(history);
+    }
     let mut ballast = vec![0; MIB];
     for number in 1..=ballast_mib {
         snapshot.read_exact(&mut ballast)?;

@@ -6,19 +6,24 @@
 mod entries;
 #[path = "../../../bench/openraft/src/grpc.rs"]
 mod grpc;
+#[path = "../../../bench/openraft/src/paced.rs"]
+mod paced;
 mod store;
 
 use openraft::async_runtime::WatchReceiver;
-use openraft::{BasicNode, ChangeMembers, Config, Raft, SnapshotPolicy};
+use openraft::{BasicNode, ChangeMembers, Config, Raft, ReadPolicy, SnapshotPolicy};
 use std::collections::{BTreeMap, BTreeSet};
+use std::future::Future;
+use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
-use store::{Command, Store, Types};
+use std::time::{Duration, Instant};
+use store::{Command, Log, Store, Types};
 use tokio::runtime::{Handle, Runtime};
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 const PATIENCE: Option<Duration> = Some(Duration::from_secs(20));
+const ADMIN_PORT_OFFSET: u16 = 100;
 
 #[derive(Clone)]
 struct Member {
@@ -27,17 +32,52 @@ struct Member {
     node: Option<hawser::Node>,
 }
 
-/// The default timeouts of openraft, 150 to 300 ms, are too short for a busy machine.
-fn config() -> Arc<Config> {
+fn config(log: Log) -> Arc<Config> {
+    let usual = Config {
+        snapshot_policy: SnapshotPolicy::Never,
+        max_in_snapshot_log_to_keep: 0,
+        ..Default::default()
+    };
+    if log.is_measured() {
+        return Arc::new(usual);
+    }
+    // The default timeouts of openraft, 150 to 300 ms, are too short for a busy machine.
     Arc::new(Config {
         heartbeat_interval: 200,
         election_timeout_min: 1000,
         election_timeout_max: 1500,
         enable_pre_vote: Some(true),
-        snapshot_policy: SnapshotPolicy::Never,
-        max_in_snapshot_log_to_keep: 0,
-        ..Default::default()
+        ..usual
     })
+}
+
+/// Runs `operation` with concurrent clients, `count` times or until `limit` has passed. Returns the
+/// microseconds at which each one has begun and ended.
+async fn repeat<F: Future<Output = Result<()>> + Send>(
+    limit: Duration,
+    count: u64,
+    clients: usize,
+    operation: impl Fn(u64) -> F + Clone + Send + 'static,
+) -> Result<Vec<u64>> {
+    let start = Instant::now();
+    let client = |offset| {
+        let operation = operation.clone();
+        tokio::spawn(async move {
+            let (mut times, mut begin) = (Vec::new(), start.elapsed());
+            for number in (0..count).skip(offset).step_by(clients) {
+                if begin >= limit {
+                    break;
+                }
+                operation(number).await?;
+                let end = start.elapsed();
+                times.extend([begin, end].map(|time| time.as_micros() as u64));
+                begin = end;
+            }
+            Result::Ok(times)
+        })
+    };
+    let times = futures::future::try_join_all((0..clients).map(client)).await?;
+    Ok(times.into_iter().collect::<Result<Vec<_>>>()?.concat())
 }
 
 impl Member {
@@ -45,18 +85,22 @@ impl Member {
         let [transport, id, address, directory, mode, members @ ..] = arguments else {
             return Err("usage: member hawser|own ID ADDRESS DIRECTORY MODE ID=ADDRESS...".into());
         };
-        let (id, store) = (id.parse()?, Store::open(directory.as_ref())?);
-        let member = if transport == "own" {
-            let raft = Raft::new(id, config(), grpc::Network, store.clone(), store.clone()).await?;
+        let log = Log::from_environment();
+        let (id, store) = (id.parse()?, Store::open(directory.as_ref(), log)?);
+        let member = if transport != "hawser" {
+            let network = paced::Network { is_paced: transport == "tuned" };
+            let raft = Raft::new(id, config(log), network, store.clone(), store.clone()).await?;
             grpc::serve(raft.clone(), address)?;
             Member { raft, store, node: None }
         } else {
+            let admin_port = address.parse::<SocketAddr>()?.port() + ADMIN_PORT_OFFSET;
             let options = hawser::Options::new(id, "situations")
                 .set("listen_address", address)
                 .set("allow_insecure_network", "true")
-                .set("admin_address", "127.0.0.1:7101");
+                .set("compression", &std::env::var("MEMBER_COMPRESSION").unwrap_or("off".into()))
+                .set("admin_address", &format!("127.0.0.1:{admin_port}"));
             let network = hawser_openraft::Network::new(options)?;
-            let raft = Raft::new(id, config(), network.clone(), store.clone(), store.clone()).await?;
+            let raft = Raft::new(id, config(log), network.clone(), store.clone(), store.clone()).await?;
             network.serve(raft.clone());
             Member { raft, store, node: Some(network.node().clone()) }
         };
@@ -85,11 +129,26 @@ impl Member {
             ["status"] => return self.status(),
             ["history"] => return Ok(self.store.state().history.clone()),
             ["trim"] => return Ok(vec![Handle::current().metrics().num_alive_tasks() as u64]),
+            ["syncs"] => return Ok(vec![self.store.state().syncs]),
             ["write", first, count, bytes, clients] => {
-                self.write(first.parse()?, count.parse()?, bytes.parse()?, clients.parse()?).await?
+                let (first, bytes): (u64, _) = (first.parse()?, bytes.parse()?);
+                let entry = move |number| Command(entries::entry_of(first + number, bytes).into());
+                self.write(Duration::MAX, count.parse()?, clients.parse()?, entry).await?;
+            }
+            ["load", ms, count, bytes, clients] => {
+                let entry = Command(entries::entry_of(1, bytes.parse()?).into());
+                let limit = Duration::from_millis(ms.parse()?);
+                return self.write(limit, count.parse()?, clients.parse()?, move |_| entry.clone()).await;
+            }
+            ["verify", ms, count, clients] => {
+                return self
+                    .verify(Duration::from_millis(ms.parse()?), count.parse()?, clients.parse()?)
+                    .await
             }
             ["add", id, address] => {
-                self.raft.add_learner(id.parse()?, BasicNode::new(address), true).await?;
+                // A measured member votes at once, so that `verify` waits for it.
+                let waits = !self.store.log.is_measured();
+                self.raft.add_learner(id.parse()?, BasicNode::new(address), waits).await?;
                 self.change(ChangeMembers::AddVoterIds(BTreeSet::from([id.parse()?]))).await?
             }
             ["move", id, address] => {
@@ -111,17 +170,28 @@ impl Member {
         Ok(vec![metrics.state.is_leader().into(), metrics.current_term, applied])
     }
 
-    async fn write(&self, first: u64, count: u64, bytes: usize, clients: usize) -> Result<()> {
-        let client = |offset| {
-            let raft = self.raft.clone();
-            tokio::spawn(async move {
-                for number in (first..first + count).skip(offset).step_by(clients) {
-                    raft.client_write(Command(entries::entry_of(number, bytes).into())).await?;
-                }
-                Result::Ok(())
-            })
+    async fn write(
+        &self,
+        limit: Duration,
+        count: u64,
+        clients: usize,
+        entry_of: impl Fn(u64) -> Command + Clone + Send + 'static,
+    ) -> Result<Vec<u64>> {
+        let raft = self.raft.clone();
+        let write = move |number| {
+            let (raft, entry) = (raft.clone(), entry_of(number));
+            async move { Ok(raft.client_write(entry).await.map(drop)?) }
         };
-        futures::future::try_join_all((0..clients).map(client)).await?.into_iter().collect()
+        repeat(limit, count, clients, write).await
+    }
+
+    async fn verify(&self, limit: Duration, count: u64, clients: usize) -> Result<Vec<u64>> {
+        let raft = self.raft.clone();
+        let verify = move |_| {
+            let raft = raft.clone();
+            async move { Ok(raft.get_read_linearizer(ReadPolicy::ReadIndex).await.map(drop)?) }
+        };
+        repeat(limit, count, clients, verify).await
     }
 
     async fn change(&self, change: ChangeMembers<u64, BasicNode>) -> Result<()> {

@@ -1,7 +1,7 @@
 //! A log in memory with a journal that survives the process, and a state machine that records the
-//! numbers of its entries. Nothing is synced, because no situation ends the kernel.
+//! numbers of its entries.
 
-use crate::entries::{decode_snapshot, encode_snapshot, number_of};
+use crate::entries::{number_of, read_snapshot, write_snapshot};
 use futures::{Stream, TryStreamExt};
 use openraft::storage::*;
 use openraft::type_config::alias::*;
@@ -10,13 +10,13 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::{self, Debug};
 use std::fs;
-use std::io::{Error, Result, Write};
+use std::io::{copy, Error, Result, Write};
 use std::ops::RangeBounds;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::fs::File;
-use tokio::io::AsyncReadExt;
+use tokio::task::spawn_blocking;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Command(pub bytes::Bytes);
@@ -28,6 +28,30 @@ impl fmt::Display for Command {
 }
 
 openraft::declare_raft_types!(pub Types: D = Command, R = ());
+
+/// How the log is stored.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Log {
+    /// The journal is not synced, because no situation ends the kernel.
+    Unsynced,
+    Memory,
+    Disk,
+}
+
+impl Log {
+    pub fn from_environment() -> Self {
+        match std::env::var("MEMBER_LOG").as_deref() {
+            Ok("memory") => Log::Memory,
+            Ok("disk") => Log::Disk,
+            _ => Log::Unsynced,
+        }
+    }
+
+    /// True if the member is measured. It does not check bytes then, and is never restarted.
+    pub fn is_measured(self) -> bool {
+        self != Log::Unsynced
+    }
+}
 
 /// A record of the journal.
 #[derive(Serialize, Deserialize)]
@@ -51,6 +75,7 @@ pub struct State {
     pub history: Vec<u64>,
     pub ballast_mib: u64,
     pub delay_per_entry: Duration,
+    pub syncs: u64,
     applied: SnapshotMetaOf<Types>,
     vote: Option<VoteOf<Types>>,
     entries: BTreeMap<u64, EntryOf<Types>>,
@@ -83,16 +108,18 @@ impl State {
 
 #[derive(Clone)]
 pub struct Store {
+    pub log: Log,
     directory: PathBuf,
     journal: Arc<fs::File>,
     state: Arc<Mutex<State>>,
 }
 
 impl Store {
-    pub fn open(directory: &Path) -> Result<Self> {
+    pub fn open(directory: &Path, log: Log) -> Result<Self> {
         let path = directory.join("journal");
         let journal = fs::OpenOptions::new().create(true).append(true).open(&path)?;
-        let store = Store { directory: directory.into(), journal: journal.into(), state: Arc::default() };
+        let store =
+            Store { log, directory: directory.into(), journal: journal.into(), state: Arc::default() };
         let records = fs::read(path)?;
         let (mut rest, mut whole_bytes) = (&records[..], 0);
         // The process can have been killed while it wrote the last record.
@@ -103,7 +130,7 @@ impl Store {
         store.journal.set_len(whole_bytes as u64)?;
         let snapshot = store.state().snapshot.clone();
         if let Some(meta) = snapshot {
-            store.restore(&meta, &fs::read(store.path_of(&meta))?)?;
+            store.restore(&meta, &fs::File::open(store.path_of(&meta))?)?;
         }
         Ok(store)
     }
@@ -114,7 +141,9 @@ impl Store {
 
     fn record(&self, change: Change) -> Result<()> {
         let mut state = self.state();
-        (&*self.journal).write_all(&rmp_serde::to_vec(&change).map_err(Error::other)?)?;
+        if self.log != Log::Memory {
+            (&*self.journal).write_all(&rmp_serde::to_vec(&change).map_err(Error::other)?)?;
+        }
         state.apply(change);
         Ok(())
     }
@@ -137,22 +166,52 @@ impl Store {
         }
     }
 
+    /// Syncs the journal once for all appends that wait, and reports their ends, until none is left.
+    fn sync_in_groups(self) {
+        let mut waiting = self.state().flushes.len();
+        while waiting > 0 {
+            self.journal.sync_data().expect("the disk works");
+            let mut state = self.state();
+            state.syncs += 1;
+            state.flushes.drain(..waiting).for_each(|flush| flush.flushed.io_completed(Ok(())));
+            waiting = state.flushes.len();
+        }
+    }
+
     fn path_of(&self, meta: &SnapshotMetaOf<Types>) -> PathBuf {
         self.directory.join(format!("snapshot-{}", meta.last_log_id.map_or(0, |last| last.index)))
     }
 
-    fn save_snapshot(&self, meta: &SnapshotMetaOf<Types>, snapshot: &[u8]) -> Result<()> {
+    fn save_snapshot(
+        &self,
+        meta: &SnapshotMetaOf<Types>,
+        write: impl FnOnce(&mut fs::File) -> Result<()>,
+    ) -> Result<()> {
         let unfinished = self.path_of(meta).with_extension("new");
-        fs::write(&unfinished, snapshot)?;
+        let mut file = fs::File::create(&unfinished)?;
+        write(&mut file)?;
+        if self.log.is_measured() {
+            file.sync_all()?; // Otherwise the disk would be busy with it during the measurement.
+        }
         fs::rename(unfinished, self.path_of(meta))?;
         self.record(Change::Snapshot(meta.clone()))
     }
 
-    fn restore(&self, meta: &SnapshotMetaOf<Types>, snapshot: &[u8]) -> Result<()> {
+    fn restore(&self, meta: &SnapshotMetaOf<Types>, snapshot: &fs::File) -> Result<()> {
+        let history = read_snapshot(snapshot, !self.log.is_measured())?;
         let mut state = self.state();
-        state.history = decode_snapshot(snapshot)?;
+        state.history = history;
         state.applied = meta.clone();
         Ok(())
+    }
+
+    fn install(&self, meta: &SnapshotMetaOf<Types>, mut received: fs::File) -> Result<()> {
+        if self.log.is_measured() {
+            received.sync_all()?;
+            return self.restore(meta, &received);
+        }
+        self.save_snapshot(meta, |file| copy(&mut received, file).map(drop))?;
+        self.restore(meta, &fs::File::open(self.path_of(meta))?)
     }
 }
 
@@ -198,10 +257,18 @@ impl RaftLogStorage<Types> for Store {
         let first = entries.first().map_or(u64::MAX, RaftEntry::index);
         let flush = Flush { first, entries: entries.len(), flushed };
         self.record(Change::Append(entries))?;
+        if self.log == Log::Memory {
+            flush.flushed.io_completed(Ok(()));
+            return Ok(());
+        }
         let mut state = self.state();
         state.flushes.push_back(flush);
         if state.flushes.len() == 1 {
-            tokio::spawn(self.clone().flush_in_order());
+            let store = self.clone();
+            match self.log {
+                Log::Disk => spawn_blocking(|| store.sync_in_groups()),
+                _ => tokio::spawn(store.flush_in_order()),
+            };
         }
         Ok(())
     }
@@ -219,11 +286,15 @@ impl RaftSnapshotBuilder<Types> for Store {
     type SnapshotData = File;
 
     async fn build_snapshot(&mut self) -> Result<SnapshotOf<Types, File>> {
-        let (meta, snapshot) = {
+        let (meta, history, ballast_mib) = {
             let state = self.state();
-            (state.applied.clone(), encode_snapshot(&state.history, state.ballast_mib)?)
+            (state.applied.clone(), state.history.clone(), state.ballast_mib)
         };
-        self.save_snapshot(&meta, &snapshot)?;
+        let (store, saved) = (self.clone(), meta.clone());
+        spawn_blocking(move || {
+            store.save_snapshot(&saved, |file| write_snapshot(file, &history, ballast_mib))
+        })
+        .await??;
         Ok(Snapshot { snapshot: File::open(self.path_of(&meta)).await?, meta })
     }
 }
@@ -245,6 +316,7 @@ impl RaftStateMachine<Types> for Store {
             let mut state = self.state();
             state.applied.last_log_id = Some(entry.log_id);
             match entry.payload {
+                EntryPayload::Normal(_) if self.log.is_measured() => state.history.push(0),
                 EntryPayload::Normal(command) => state.history.push(number_of(&command.0)),
                 EntryPayload::Membership(members) => {
                     state.applied.last_membership = StoredMembership::new(Some(entry.log_id), members);
@@ -262,11 +334,9 @@ impl RaftStateMachine<Types> for Store {
         self.clone()
     }
 
-    async fn install_snapshot(&mut self, meta: &SnapshotMetaOf<Types>, mut file: File) -> Result<()> {
-        let mut snapshot = Vec::new();
-        file.read_to_end(&mut snapshot).await?;
-        self.restore(meta, &snapshot)?;
-        self.save_snapshot(meta, &snapshot)
+    async fn install_snapshot(&mut self, meta: &SnapshotMetaOf<Types>, file: File) -> Result<()> {
+        let (store, meta, file) = (self.clone(), meta.clone(), file.into_std().await);
+        spawn_blocking(move || store.install(&meta, file)).await?
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<SnapshotOf<Types, File>>> {

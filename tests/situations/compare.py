@@ -1,0 +1,164 @@
+#!/usr/bin/env python3
+"""Compares a Raft over Hawser with the same Raft over its own transport. See docs/situations.md."""
+
+import argparse
+import fnmatch
+import json
+import os
+import signal
+import sys
+from dataclasses import asdict
+from functools import partial
+from pathlib import Path
+
+import contests
+import measurements
+import network
+import results
+from contests import Contest, Raft
+from member import Program, Unsupported
+from results import Column, median, ratio
+from waiting import Broken, NotYet, until
+
+SHORT_FORM = (Contest("4 clients", clients=4), Contest("compression", "compression", 4, 8192))
+SHORT_FORM_S = 0.1
+
+
+def columns_by_kinds(raft: Raft) -> dict[tuple[str, ...], list[Column]]:
+    """Returns the columns of each table, by the kinds of its contests."""
+    def both(title: str, figure: str, digits: int = 0) -> list[Column]:
+        return [median(f"{title}: Hawser", "hawser", figure, digits),
+                median(raft.own, "own", figure, digits)]
+
+    names = {"hawser": "Hawser", "own": raft.own, **({"tuned": raft.tuned} if raft.tuned else {})}
+    lost = results.leaders_lost(f"leaders lost: {', '.join(names.values())}", list(names))
+    return {
+        ("writes", "verify", "snapshot"): [
+            *both("per s", "per_s"), ratio("ratio", "hawser", "per_s"),
+            results.ratio_range("range", "hawser", "per_s"),
+            ratio(f"ratio of {raft.tuned}", "tuned", "per_s"),
+            *both("µs", "p50_us"), ratio("ratio", "hawser", "p50_us"),
+            *both("CPU µs", "cpu_us"), *both("syncs", "syncs", 2),
+            median("short form, %", "hawser", "short_percent", 1), lost],
+        ("compression",): [
+            median("CPU µs per entry: 2 followers", "hawser", "cpu_us_2", 1),
+            median("4 followers", "hawser", "cpu_us_4", 1), median("ratio", "hawser", "growth", 2),
+            median("compressed, %: 2 followers", "hawser", "compressed_percent_2"),
+            median("4 followers", "hawser", "compressed_percent_4"), lost],
+        ("heartbeats",): [
+            *both("Mbit/s", "mbit"), median("PING, ms: p50", "hawser", "ping_p50_ms", 1),
+            median("longest", "hawser", "ping_max_ms", 1),
+            *both("verify, p50 ms", "verify_p50_ms", 1), *both("p99 ms", "verify_p99_ms", 1), lost]}
+
+
+def transports_of(raft: Raft, contest: Contest) -> list[str]:
+    if contest.kind == "compression":
+        return ["hawser"]
+    if contest.kind == "heartbeats":
+        return ["hawser", "own"] if raft.can_verify else ["hawser"]
+    return ["hawser", "own", "tuned"] if raft.tuned else ["hawser", "own"]
+
+
+def run_contest(arguments: argparse.Namespace, contest: Contest) -> list[results.Round]:
+    raft = contests.RAFTS[arguments.raft]
+
+    def measure(transport: str) -> results.Figures | None:
+        path = arguments.member if transport == "hawser" else arguments.own or arguments.member
+        setup = measurements.Setup(raft, Program(arguments.prefix, path, transport), contest,
+                                   arguments.seconds, arguments.directory)
+        run = partial(measurements.BY_KIND[contest.kind], setup)
+        try:
+            figures = until("a run without an election", run) if arguments.short else run()
+        except NotYet as lost:
+            print(f"{contest.name}, {transport}: the leader was lost ({lost})", file=sys.stderr)
+            return None
+        shown = ", ".join(f"{name} {value:.6g}" for name, value in figures.items())
+        print(f"{contest.name}, {transport}: {shown}", file=sys.stderr)
+        return figures
+
+    transports = [each for each in transports_of(raft, contest) if each in arguments.transports]
+    return results.interleave(transports, arguments.rounds, measure) if transports else []
+
+
+def parse_arguments() -> argparse.Namespace:
+    def path(text: str) -> Path:
+        return Path(text).absolute()
+
+    def contest(text: str) -> Contest:
+        try:
+            parsed = contests.parse(text)
+        except ValueError as error:
+            raise argparse.ArgumentTypeError(str(error)) from None
+        if parsed.kind not in measurements.BY_KIND:
+            raise argparse.ArgumentTypeError(f"kind is one of {', '.join(measurements.BY_KIND)}")
+        if parsed.kind == "snapshot" and parsed.snapshot_mib < 1:
+            raise argparse.ArgumentTypeError("a snapshot needs snapshot_mib")
+        return parsed
+
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("raft", choices=contests.RAFTS)
+    parser.add_argument("prefix", type=path, help="the directory in which Hawser is installed")
+    parser.add_argument("member", type=path, help="the member program")
+    parser.add_argument("names", nargs="*", default=["*"],
+                        help="contests, or patterns such as '1 MiB*'; by default all")
+    parser.add_argument("--own", type=path, metavar="MEMBER",
+                        help="the member program for the Raft's own transport; etcd needs it")
+    parser.add_argument("--without", action="append", default=[], metavar="PATTERN",
+                        help="leave out these contests")
+    parser.add_argument("--contest", type=contest, action="append", metavar="NAME=VALUE,...",
+                        help="run another contest, such as clients=8,log=disk,round_trip_ms=2")
+    parser.add_argument("--short", action="store_true", help="run the contests of CI")
+    parser.add_argument("--transports", nargs="+", choices=("hawser", "own", "tuned"),
+                        default=["hawser", "own", "tuned"])
+    parser.add_argument("--rounds", type=int, default=5, help="runs of each transport")
+    parser.add_argument("--seconds", type=float, default=1, help="the duration of a run")
+    parser.add_argument("--directory", type=path, default=os.environ.get("TMPDIR") or "/var/tmp",
+                        help="for logs and snapshots; it should be on a disk")
+    parser.add_argument("--json", type=path, metavar="FILE", help="write the figures of all runs")
+    arguments = parser.parse_intermixed_args()
+    if arguments.raft == "etcd" and not arguments.own and arguments.transports != ["hawser"]:
+        parser.error("the build of etcd's member decides its transport, so --own is needed")
+    if arguments.seconds <= 0:
+        parser.error("--seconds must be more than 0")
+    if arguments.short:
+        arguments.contest, arguments.rounds, arguments.seconds = SHORT_FORM, 1, SHORT_FORM_S
+    return arguments
+
+
+def choose_contests(arguments: argparse.Namespace) -> list[Contest]:
+    def matches(contest: Contest, patterns: list[str]) -> bool:
+        return any(fnmatch.fnmatchcase(contest.name, pattern) for pattern in patterns)
+
+    known = arguments.contest or contests.RAFTS[arguments.raft].contests
+    chosen = [contest for contest in known
+              if matches(contest, arguments.names) and not matches(contest, arguments.without)]
+    if not chosen:
+        sys.exit(f"no contest matches; there are: {'; '.join(each.name for each in known)}")
+    return chosen
+
+
+def main() -> int:
+    arguments = parse_arguments()
+    chosen = choose_contests(arguments)
+    network.enter_own_namespace()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # Removes the files.
+    done: dict[Contest, list[results.Round]] = {}
+    try:
+        for contest in chosen:
+            try:
+                done[contest] = run_contest(arguments, contest)
+            except (Broken, Unsupported) as error:
+                print(f"FAILED {contest.name}: {error!r}", file=sys.stderr)
+    except KeyboardInterrupt:
+        print("interrupted", file=sys.stderr)
+    for kinds, columns in columns_by_kinds(contests.RAFTS[arguments.raft]).items():
+        if rows := {contest.name: done[contest] for contest in done if contest.kind in kinds}:
+            print(results.table(columns, rows))
+    if arguments.json:
+        runs = [{**asdict(contest), "rounds": rounds} for contest, rounds in done.items()]
+        arguments.json.write_text(json.dumps(runs, indent=1) + "\n")
+    return 0 if len(done) == len(set(chosen)) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,73 @@
+"""Tests the parts of compare.py that decide whether its figures are right."""
+
+import os
+import socket
+import threading
+import time
+import unittest
+
+import contests
+import delay
+import results
+
+
+class ResultsTest(unittest.TestCase):
+
+    def test_each_round_begins_with_next_transport(self):
+        order = []
+        results.interleave(["a", "b", "c"], 3, order.append)
+        self.assertEqual("".join(order), "abcbcacab")
+
+    def test_rate_counts_all_requests_of_few_clients(self):
+        figures = results.figures_of_times([0, 100, 100, 400, 0, 500], clients=2)
+        self.assertEqual((figures["per_s"], figures["p50_us"]), (6000, 300))
+
+    def test_rate_of_many_clients_ends_when_last_request_begins(self):
+        figures = results.figures_of_times([0, 1000] * 100 + [1000, 50000] * 100, clients=100)
+        self.assertEqual(figures["per_s"], 100000)
+
+    def test_table_has_ratios_within_rounds_and_counts_lost_leaders(self):
+        rounds = [{"hawser": ours and {"rate": ours}, "own": {"rate": own}}
+                  for ours, own in ((10, 5), (20, 40), (90, 30), (None, 35), (None, 36))]
+        columns = [results.median("ours", "hawser", "rate"), results.median("own", "own", "rate"),
+                   results.ratio("ratio", "hawser", "rate"),
+                   results.ratio("without values", "tuned", "rate"),
+                   results.leaders_lost("lost", ["hawser", "own", "tuned"])]
+        self.assertEqual(results.table(columns, {"row": rounds}).splitlines(), [
+            "| contest | ours | own | ratio | lost |", "|---|--:|--:|--:|--:|",
+            "| row | 20 | 35 | 2.00 | 2, 0, 0 |"])
+
+
+class ContestsTest(unittest.TestCase):
+
+    def test_text_sets_fields(self):
+        contest = contests.parse("clients=8,log=disk,round_trip_ms=0.5")
+        self.assertEqual((contest.clients, contest.log, contest.round_trip_ms), (8, "disk", 0.5))
+
+    def test_wrong_text_is_refused(self):
+        for text in ("client=8", "clients", "clients=0", "log=tape", "entry_bytes=4"):
+            with self.subTest(text), self.assertRaises(ValueError):
+                contests.parse(text)
+
+
+class DelayTest(unittest.TestCase):
+
+    def test_packets_return_in_order_and_not_early(self):
+        near, device = socket.socketpair(type=socket.SOCK_DGRAM)
+        near.settimeout(60)
+        device.setblocking(False)
+        stop, stopper = os.pipe()
+        echo = threading.Thread(target=delay.echo_late, args=(device.fileno(), 0.05, stop))
+        echo.start()
+        for cleanup in (near.close, device.close, echo.join, lambda: os.close(stopper)):
+            self.addCleanup(cleanup)
+        packets, begin = [b"first", b"large" * 10000, b"last"], time.monotonic()
+        for packet in packets:
+            near.send(packet)
+        self.assertEqual(near.recv(1 << 16), packets[0])
+        self.assertGreaterEqual(time.monotonic() - begin, 0.05)
+        self.assertEqual([near.recv(1 << 16) for _ in packets[1:]], packets[1:])
+
+
+if __name__ == "__main__":
+    unittest.main()

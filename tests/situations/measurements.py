@@ -1,0 +1,211 @@
+"""Runs a contest once, in a new cluster, and returns its figures."""
+
+import math
+import tempfile
+import time
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Callable, Iterator
+
+import network
+import operator_view
+from cluster import LONG_TIMEOUT_S, MEMBERS, Cluster
+from contests import MIB, Contest, Raft
+from member import Member, Program, Unsupported
+from results import Figures, figures_of_times, quantile
+from waiting import PATIENCE_S, Broken, NotYet, expect, until
+
+# No log is shortened during a measurement.
+LOG_BYTES_MAX = 256 * MIB
+WARM_UP_SHARE = 0.15
+COMPRESSED_ENTRIES_PER_S = 2000
+HEARTBEAT_PAUSE_S = 0.01
+POLL_S = 0.005
+
+
+@dataclass(frozen=True)
+class Setup:
+    raft: Raft
+    program: Program
+    contest: Contest
+    seconds: float
+    directory: Path
+
+
+@contextmanager
+def _cluster(setup: Setup, members: int = MEMBERS) -> Iterator[Cluster]:
+    """Yields a cluster whose members are connected. Raises NotYet if it changes its leader."""
+    contest = setup.contest
+    in_tmpfs = contest.log == "memory" and setup.raft.log_is_always_in_files
+    with ExitStack() as stack:
+        directory = stack.enter_context(tempfile.TemporaryDirectory(
+            prefix="contest_", dir="/dev/shm" if in_tmpfs else setup.directory))
+        make_host = stack.enter_context(network.hosts(contest.round_trip_ms, contest.mbit))
+        cluster = Cluster(replace(setup.program, log=contest.log), Path(directory), make_host)
+        stack.callback(cluster.close)
+        try:
+            cluster.start(members)
+            cluster.write(1, contest.entry_bytes, 1)
+            _await_entries(cluster)
+            term = cluster.leader().status().term
+            yield cluster
+            expect(cluster.current_leader().status().term == term, "there was an election")
+        except Broken:
+            cluster.print_logs()
+            raise
+
+
+def _await_entries(cluster: Cluster) -> None:
+    applied = cluster.leader().status().applied
+    for member in cluster.members:
+        until(f"the entries at {member}",
+              lambda: expect(member.status().applied >= applied, "it is behind"))
+
+
+def _load(setup: Setup, leader: Member, seconds: float, share: float = 1) -> list[int]:
+    """Returns the microseconds at which each request has begun and ended, in pairs."""
+    contest = setup.contest
+    limits = math.ceil(seconds * share * 1000), int(LOG_BYTES_MAX * share) // contest.entry_bytes
+    if contest.kind == "verify":
+        return leader.request("verify", *limits, contest.clients, timeout_s=PATIENCE_S + seconds)
+    return leader.request("load", *limits, contest.entry_bytes, contest.clients,
+                          timeout_s=PATIENCE_S + seconds)
+
+
+def _costs(cluster: Cluster) -> Figures:
+    costs = {"cpu_us": sum(member.cpu_seconds() for member in cluster.members) * 1e6}
+    if cluster.program.log == "disk":
+        with suppress(Unsupported):
+            costs["syncs"] = sum(member.request("syncs")[0] for member in cluster.members)
+    return costs
+
+
+def requests(setup: Setup) -> Figures:
+    """Measures writes or verifications of the leadership, with the costs of one."""
+    with _cluster(setup) as cluster:
+        leader = cluster.leader()
+        _load(setup, leader, setup.seconds, WARM_UP_SHARE)
+        before = _costs(cluster)
+        times_us = _load(setup, leader, setup.seconds)
+        count = len(times_us) / 2
+        figures = {name: (cost - before[name]) / count for name, cost in _costs(cluster).items()}
+        if cluster.is_observable() and setup.contest.kind == "writes":
+            short, appends = operator_view.appends_in_short_form(leader)
+            figures["short_percent"] = 100 * short / appends
+    return figures | figures_of_times(times_us, setup.contest.clients)
+
+
+def _take_snapshot(cluster: Cluster, leader: Member, mib: int) -> None:
+    """Lets the leader drop its log. Some Rafts do that only while they apply entries."""
+    cluster.write_at(leader, 100, 64, 8, LONG_TIMEOUT_S)  # More than a Raft keeps of its log.
+    with ThreadPoolExecutor() as pool:
+        taken = pool.submit(lambda: until(
+            "a snapshot", lambda: leader.request("snapshot", mib, timeout_s=LONG_TIMEOUT_S)))
+        while not taken.done():
+            cluster.write_at(leader, 1, 64, 1, LONG_TIMEOUT_S)
+            time.sleep(HEARTBEAT_PAUSE_S)
+        taken.result()
+
+
+def _poll(what: str, is_met: Callable[[], bool]) -> float:
+    """Returns the time at which a condition is met, more exactly than `until` would."""
+    deadline = time.monotonic() + PATIENCE_S
+    while not is_met():
+        if time.monotonic() > deadline:
+            raise Broken(f"waited {PATIENCE_S} s for {what}")
+        time.sleep(POLL_S)
+    return time.monotonic()
+
+
+@contextmanager
+def _new_member(cluster: Cluster, mib: int) -> Iterator[tuple[Member, Future[float]]]:
+    """Yields a member that has begun to receive a snapshot, and the time at which it has it."""
+    leader = cluster.leader()
+    _take_snapshot(cluster, leader, mib)
+    applied = leader.status().applied
+    member = cluster.new_member(cluster.new_host())
+    member.start("join", [*cluster.members, member])
+    until(f"the start of {member}", member.status)
+    before = member.host.received_bytes()
+    with ThreadPoolExecutor() as pool:
+        pool.submit(cluster.ask_leader, "add", member.number, member.host.address)
+        # The Rafts need different times to connect, and to notice that a snapshot is needed.
+        _poll("a snapshot", lambda: member.host.received_bytes() > before + MIB // 8)
+        yield member, pool.submit(_poll, "the end of a snapshot", lambda: _has(member, applied))
+
+
+def _has(member: Member, applied: int) -> bool:
+    with suppress(NotYet):
+        return member.status().applied >= applied
+    return False
+
+
+def snapshot(setup: Setup) -> Figures:
+    """Measures the time from the first bytes of a snapshot until a new member has installed it."""
+    mib = setup.contest.snapshot_mib
+    with _cluster(setup) as cluster, _new_member(cluster, mib) as (_, installed):
+        begin = time.monotonic()
+        seconds = installed.result() - begin
+    return {"per_s": mib / seconds, "p50_us": seconds * 1e6}
+
+
+def compression(setup: Setup) -> Figures:
+    """Measures the CPU time in which the leader compresses the same entries for its followers."""
+    contest, figures = setup.contest, {}
+    count = math.ceil(COMPRESSED_ENTRIES_PER_S * setup.seconds)
+    compressing = replace(setup, program=replace(setup.program, compression="on"))
+    for followers in (2, 4):
+        with _cluster(compressing, followers + 1) as cluster:
+            leader = cluster.leader()
+            cluster.write_at(leader, count, contest.entry_bytes, contest.clients, PATIENCE_S)
+            _await_entries(cluster)
+            cpu_us, share = operator_view.compression(leader)
+        figures[f"cpu_us_{followers}"] = cpu_us / count
+        figures[f"compressed_percent_{followers}"] = 100 * share
+    return figures | {"growth": figures["cpu_us_4"] / max(figures["cpu_us_2"], 1e-9)}
+
+
+def _watch_heartbeats(setup: Setup, leader: Member, follower: Member,
+                      is_over: Callable[[], bool]) -> Figures:
+    """Measures round trips, and the rate of the link to a follower, until the traffic is over."""
+    is_hawser = setup.program.transport == "hawser"
+    pings_before = operator_view.round_trips(leader) if is_hawser else None
+    begin = end = time.monotonic()
+    first = last = follower.host.received_bytes()
+    verified_us = []
+    while not is_over():
+        if setup.raft.can_verify:
+            begin_us, end_us = leader.request("verify", 1000, 1, 1, timeout_s=LONG_TIMEOUT_S)
+            verified_us.append(end_us - begin_us)
+        time.sleep(HEARTBEAT_PAUSE_S)
+        end, last = time.monotonic(), follower.host.received_bytes()
+    figures = {"mbit": (last - first) * 8e-6 / max(end - begin, 1e-9),
+               "verify_p50_ms": quantile(verified_us, 0.5) / 1000,
+               "verify_p99_ms": quantile(verified_us, 0.99) / 1000}
+    if pings_before is not None:
+        pings_us = list((operator_view.round_trips(leader) - pings_before).elements())
+        figures["ping_p50_ms"] = quantile(pings_us, 0.5) / 1000
+        figures["ping_max_ms"] = quantile(pings_us, 1) / 1000
+    return {name: value for name, value in figures.items() if not math.isnan(value)}
+
+
+def heartbeats(setup: Setup) -> Figures:
+    """Measures heartbeats to the only follower, while entries or a snapshot fill its link."""
+    if mib := setup.contest.snapshot_mib:
+        with _cluster(setup, 1) as cluster, _new_member(cluster, mib) as (member, installed):
+            end = member.host.received_bytes() + 0.9 * mib * MIB
+            return _watch_heartbeats(setup, cluster.members[0], member,
+                                     lambda: installed.done() or member.host.received_bytes() > end)
+    with _cluster(setup, 2) as cluster, ThreadPoolExecutor() as pool:
+        leader, follower = cluster.leader(), cluster.follower()
+        load = pool.submit(_load, setup, leader, 2 * setup.seconds)
+        figures = _watch_heartbeats(setup, leader, follower, load.done)
+        load.result()
+    return figures
+
+
+BY_KIND: dict[str, Callable[[Setup], Figures]] = {
+    "writes": requests, "verify": requests, "snapshot": snapshot, "compression": compression,
+    "heartbeats": heartbeats}
