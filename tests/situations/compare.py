@@ -20,7 +20,9 @@ from member import Program, Unsupported
 from results import Column, median, ratio
 from waiting import Broken, NotYet, until
 
-SHORT_FORM = (Contest("4 clients", clients=4), Contest("compression", "compression", 4, 8192))
+# Five members on a busy machine need the log and the long timeouts of the situations.
+SHORT_FORM = (Contest("4 clients", clients=4),
+              Contest("compression", "compression", clients=4, entry_bytes=8192, log=""))
 SHORT_FORM_S = 0.1
 
 

@@ -89,6 +89,7 @@ def requests(setup: Setup) -> Figures:
         _load(setup, leader, setup.seconds, WARM_UP_SHARE)
         before = _costs(cluster)
         times_us = _load(setup, leader, setup.seconds)
+        expect(times_us, "no client has started in time")
         count = len(times_us) / 2
         figures = {name: (cost - before[name]) / count for name, cost in _costs(cluster).items()}
         if cluster.is_observable() and setup.contest.kind == "writes":
