@@ -2,7 +2,6 @@
 #define HAWSER_TRANSPORT_LINK_RDMA_RDMA_CONNECTOR_H_
 
 // RdmaConnector makes all calls of the connection manager, and opens and closes RDMA devices.
-// RdmaListeners accepts connections at the RDMA addresses of the host.
 
 #include <cstdint>
 #include <map>
@@ -16,73 +15,11 @@
 #include "transport/link/address.h"
 #include "transport/link/rdma/rdma_device.h"
 #include "transport/link/rdma/rdma_endpoint.h"
+#include "transport/link/rdma/rdma_listeners.h"
 #include "transport/link/rdma/verbs.h"
 #include "transport/options.h"
 
 namespace hawser {
-
-// Listens on every RDMA address that the options permit, while it exists.
-//
-// Devices and their addresses can come and go at any time. Update finds out what has changed. An
-// address that returns gets the same port as before.
-//
-// Each RdmaConnector owns one instance, which owns the event channel of the connection manager.
-class RdmaListeners {
- public:
-  // REQUIRES: CheckOptions has succeeded. `verbs` must outlive the object.
-  RdmaListeners(const Options& options, Verbs* verbs);
-  ~RdmaListeners() { Close(); }
-  RdmaListeners(const RdmaListeners&) = delete;
-  RdmaListeners& operator=(const RdmaListeners&) = delete;
-
-  // Where this node accepts connections.
-  struct State {
-    std::vector<std::string> addresses;  // With their ports.
-    std::string absence;                 // Why there are no addresses.
-    int descriptor = -1;   // Readable when there are events; -1 until there was a device.
-    bool complete = true;  // False after an error that may not last.
-  };
-
-  // Returns an error if no RDMA device could ever be used with `options`.
-  static absl::Status CheckOptions(const Options& options);
-
-  // Starts to listen on addresses that have appeared, and stops on those that have disappeared.
-  State Update(bool has_devices);
-  // Returns true if a listener is bound to `device`.
-  bool Uses(const ibv_context* device) const;
-  // Destroys the listener `id`, whose device was removed. Does nothing if `id` is not a listener.
-  void Remove(const rdma_cm_id* id);
-
-  // Destroys the listeners and the event channel. All other ids of the channel must have been
-  // destroyed.
-  void Close();
-
-  // Returns nullptr until the host has an RDMA device. Does not change after that.
-  rdma_event_channel* channel() const { return channel_; }
-
- private:
-  struct Listener {
-    rdma_cm_id* id = nullptr;
-    std::string host;
-  };
-
-  // Returns the IP addresses of the host on which the options permit to listen. Adds their ports to
-  // ports_.
-  std::vector<std::string> PermittedHosts();
-  // Listens on `host`. Returns NotFound if it is not an address of an RDMA device.
-  absl::Status Listen(const std::string& host);
-  // Updates state_.addresses after listeners_ has changed.
-  void ListAddresses();
-
-  const std::string option_;              // The addresses where to listen, as the user wrote them.
-  const std::vector<Address> permitted_;  // The same addresses. Their hosts can be wildcards.
-  const uint8_t traffic_class_;
-  Verbs* const verbs_;
-  rdma_event_channel* channel_ = nullptr;
-  std::vector<Listener> listeners_;
-  State state_;
-  std::map<std::string, uint16_t> ports_;  // The last port of each address.
-};
 
 // Connects the endpoints of links.
 //
