@@ -18,6 +18,7 @@ import threading
 import time
 
 ELECTION_PATIENCE_S = 30
+LOG_LINES = 40
 
 
 def say(text):
@@ -79,6 +80,13 @@ class Cluster:
     def kill_all(self):
         for number in list(self.processes):
             self.end(number, signal.SIGKILL)
+
+    def print_logs(self) -> None:
+        """Prints the last lines of the log of each server that was started."""
+        for number in sorted(self.processes):
+            with open(f"{self.directory}/{number}.log", errors="replace") as log:
+                for line in log.readlines()[-LOG_LINES:]:
+                    print(f"server {number}: {line.rstrip()}", file=sys.stderr)
 
     def client(self, *words):
         """Runs the program as a client. Returns its exit code and output."""
@@ -328,7 +336,12 @@ def main():
             drive(cluster, arguments.puts)
             catch_up_by_snapshot(cluster, 2 * arguments.puts + 2, arguments.snapshot_mib)
     except RuntimeError as error:
-        print(f"demo: error: {error}; logs are in {directory}", file=sys.stderr)
+        if arguments.failover and not arguments.directory:
+            # The temporary directory ends with the virtual machine.
+            cluster.print_logs()
+            print(f"demo: error: {error}; the logs end with the lines above", file=sys.stderr)
+        else:
+            print(f"demo: error: {error}; logs are in {directory}", file=sys.stderr)
         return 1
     finally:
         cluster.kill_all()
