@@ -166,8 +166,11 @@ std::string StateCard(const Stream& stream) {
       "</td></tr><tr><td>Link</td>", Cell("", LinkName(stream.link()), stream.link_reason()),
       "</tr>");
   if (!stream.rdma_text().empty()) {
-    absl::StrAppend(&rows, "<tr><td>Why there is no RDMA link</td><td class=text>",
-                    EscapeHtml(stream.rdma_text()), "</td></tr>");
+    const bool has_rdma =
+        std::any_of(stream.links().begin(), stream.links().end(),
+                    [](const Link& l) { return l.kind() == LINK_RDMA && l.up(); });
+    absl::StrAppend(&rows, "<tr><td>", has_rdma ? "RDMA link" : "Why there is no RDMA link",
+                    "</td><td class=text>", EscapeHtml(stream.rdma_text()), "</td></tr>");
   }
   if (const Compression& counts = stream.compression(); counts.payload_bytes() > 0) {
     absl::StrAppend(&rows, "<tr><td>Compression</td>",

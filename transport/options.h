@@ -118,7 +118,8 @@ struct Options {
   uint32_t rdma_slot_bytes = 8 * 1024;
   // The number of receive slots for each peer. The transport also allocates an eighth as many spare
   // slots, which replace slots that leases hold, and a quarter as many send slots. All slots are
-  // registered memory, by default 2.75 MiB for each peer.
+  // registered memory, by default 2.75 MiB for each peer. Links get fewer slots, down to 64, if
+  // the process may lock too little memory.
   uint32_t rdma_receive_slots = 256;
   // The size of the part of payload_pool() that RDMA links can send without copying it. Each device
   // registers this memory when the application calls payload_pool() for the first time.

@@ -150,7 +150,7 @@ struct PeerStatus {
   // The state of the choice between the links, its reason (see LinkReasonText) and its age.
   SelectorState selector_state = SelectorState::kConnecting;
   LinkReason link_reason = LinkReason::kNoLink;
-  std::string rdma_text;  // Why there is no RDMA link; empty if unknown.
+  std::string rdma_text;  // Why there is no RDMA link, or why it is smaller; empty if unknown.
   // The paths for RDMA links, in the order in which they are tried. Only the node with the lower id
   // makes RDMA links and knows which paths have failed.
   std::vector<RdmaPathStatus> rdma_paths;

@@ -275,9 +275,10 @@ PayloadPool* Transport::payload_pool() {
     if (impl_->links.rdma == nullptr || impl_->options.rdma_pool_bytes == 0) return;
     const absl::Span<char> arena = pool->MakeArena(impl_->options.rdma_pool_bytes);
     if (arena.empty()) return;
-    const absl::Status status = impl_->links.rdma->host_memory()->Add(arena).status();
+    const absl::Status status = impl_->links.rdma->host_memory()->AddIfRoom(arena);
     // The pool can be used nevertheless: RDMA links copy unregistered memory.
     if (!status.ok()) {
+      const LogScope log(impl_->options.node_id, &impl_->options.log_sink);
       Log(LogLevel::kWarning,
           absl::StrCat("rdma: payload_pool is not registered: ", status.message()));
     }

@@ -17,6 +17,7 @@ namespace {
 // The memory that one link registers with default options: 256 receive slots, 32 spare slots and
 // 64 send slots.
 constexpr uint64_t kLinkBytes = (256 + 32 + 64) * 8192;
+constexpr uint64_t kLinkBytesMin = kLinkBytes / 4;
 constexpr char kRaiseLimit[] = "ulimit -l unlimited    # in a systemd unit: LimitMEMLOCK=infinity";
 constexpr char kShowDevices[] =
     "docker run --device=/dev/infiniband ...    # in a systemd unit: PrivateDevices=no";
@@ -224,18 +225,18 @@ class Examination {
       return Good("this process can lock any amount of memory; a service has a limit of its own");
     }
     const double have_mib = facts_.locked_bytes_max / kMiB;
-    if (facts_.locked_bytes_max < kLinkBytes) {
+    if (facts_.locked_bytes_max < kLinkBytesMin) {
       return Bad(
           absl::StrFormat("this process can lock %.2f MiB of memory; one link needs %.2f MiB",
-                          have_mib, kLinkBytes / kMiB),
+                          have_mib, kLinkBytesMin / kMiB),
           kRaiseLimit);
     }
     // While a link is replaced, a peer has two.
-    Note(
-        absl::StrFormat("this process can lock %.2f MiB of memory; with default options, each peer "
-                        "needs up to %.2f MiB, and payload_pool() 4 MiB",
-                        have_mib, 2 * kLinkBytes / kMiB),
-        kRaiseLimit);
+    Note(absl::StrFormat(
+             "this process can lock %.2f MiB of memory; with default options, each peer "
+             "needs up to %.2f MiB, and payload_pool() 4 MiB; with less, links get smaller",
+             have_mib, 2 * kLinkBytes / kMiB),
+         kRaiseLimit);
   }
 
   const HostFacts& facts_;

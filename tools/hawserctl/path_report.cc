@@ -137,7 +137,10 @@ class PathExamination {
   }
 
   void Choice() {
-    if (stream_.link() == admin::LINK_RDMA) return Add(kOk, "RDMA is used", "");
+    if (stream_.link() == admin::LINK_RDMA) {
+      if (stream_.rdma_text().empty()) return Add(kOk, "RDMA is used", "");
+      return Add(kNote, absl::StrCat("RDMA is used, but ", stream_.rdma_text()), "");
+    }
     const std::string& reason = stream_.link_reason();
     std::string text = absl::StrCat("gRPC is used: ", reason);
     const auto* known = std::find_if(

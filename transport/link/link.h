@@ -83,6 +83,10 @@ class Link {
   // Returns the size of the largest frame that the link can send.
   virtual uint32_t frame_bytes_max() const { return UINT32_MAX; }
 
+  // Returns the number of slots in which an RDMA link receives frames, which can be lower than
+  // Options::rdma_receive_slots. Valid when the link is up. The default is for other links.
+  virtual uint32_t receive_slots() const { return 0; }
+
   // Proof returns the bytes that HELLO must contain to prove that its sender has made this
   // connection. ProofHolds returns true if the bytes in the HELLO of the peer prove this. The
   // defaults are for links that need no proof.

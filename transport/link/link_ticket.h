@@ -5,11 +5,13 @@
 // bootstrap" in docs/wire_format.md.
 
 #include <array>
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
 #include "transport/close_reason.h"
 #include "transport/options.h"
 #include "transport/types.h"
@@ -53,6 +55,8 @@ struct Ticket {
   uint32_t ttl_ms = 0;
   std::vector<std::string> addresses;
   RdmaSecurity security = RdmaSecurity::kUnset;
+  // The MTU at each address. Entries are 0 or missing where the MTU is unknown.
+  std::vector<uint32_t> mtus = {};
 };
 
 // The response if there is no ticket.
@@ -61,6 +65,13 @@ struct TicketRefusal {
   CloseReason reason = CloseReason::kNone;
   std::string text;
 };
+
+// Explains to people why a link has `slots` receive slots instead of `wanted`.
+inline std::string SmallerLinkText(uint32_t slots, uint32_t wanted) {
+  return absl::StrCat("the link has ", slots, " receive slots instead of ", wanted,
+                      ", because this process may lock too little memory; raise the limit of "
+                      "locked memory (ulimit -l)");
+}
 
 // Creates and uses tickets. Implemented by providers whose links are opened with tickets. Loop
 // thread only.
@@ -88,6 +99,9 @@ class LinkTickets {
   // Revokes all tickets of the node `dialer`. Called when the link on which it has requested them
   // is closed.
   virtual void Void(NodeId dialer) = 0;
+
+  // Sets the number of peers of this node, whose links share the memory that it may lock.
+  virtual void set_peers(size_t peers) {}
 
  protected:
   virtual ~LinkTickets() = default;

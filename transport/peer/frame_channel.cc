@@ -52,6 +52,11 @@ uint32_t FrameChannel::own_frame_bytes_max() const {
   return kind_ == LinkKind::kRdma ? options.rdma_slot_bytes : options.tuning.grpc_frame_bytes_max;
 }
 
+void FrameChannel::FitCreditToLink() {
+  const uint32_t slots = link_->receive_slots();
+  if (slots != 0) receive_credit_.set_window_units(slots - kRdmaUngrantedSlots);
+}
+
 bool FrameChannel::Start(const Hello& remote, uint32_t credit) {
   frame_bytes_max_ =
       std::min({own_frame_bytes_max(), remote.frame_bytes_max, link_->frame_bytes_max()});

@@ -65,6 +65,9 @@ class FrameChannel {
 
   // Starts the checksums of received frames with the peer's HELLO frame.
   void OnHelloFrame(absl::string_view frame) { receive_seed_ = ChecksumSeed(frame); }
+  // Limits the credit of the peer to the slots that the link has. Must be called before HELLO is
+  // sent.
+  void FitCreditToLink();
   // Accepts the limits and the credit of the peer's HELLO. Other frames may be sent afterwards.
   // Returns false if the credit is too small.
   bool Start(const Hello& remote, uint32_t credit);

@@ -127,6 +127,7 @@ void LinkChoice::RequestTicket() {
                              absl::StrJoin(paths_.own(), ", "), " and ",
                              absl::StrJoin(paths_.remote(), ", ")));
   }
+  shared_->rdma->set_peers(shared_->peers.size());
   absl::StatusOr<TicketRequest> request =
       shared_->rdma->Ask(*path, epochs_->send().current().number);
   if (!request.ok()) return Fail(request.status().message());
@@ -194,6 +195,7 @@ void LinkChoice::OnRequest(Session* grpc, const TicketRequest& request) {
     refusal.text = "the node with the lower id makes RDMA connections";
   } else {
     const TicketParties parties = {peer_, links_->remote_incarnation(), own, shared_->incarnation};
+    shared_->rdma->set_peers(shared_->peers.size());
     refusal.reason = shared_->rdma->Issue(parties, request, &ticket, &refusal.text);
   }
   if (refusal.reason != CloseReason::kNone) {

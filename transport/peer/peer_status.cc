@@ -68,6 +68,13 @@ Tally HandedOver(Tally entered, Tally queued) {
   return {entered.messages - queued.messages, entered.bytes - queued.bytes};
 }
 
+// Returns why the RDMA link is smaller than the options say, or "" if it is not.
+std::string DescribeSize(const Session& rdma, const Options& options) {
+  const uint32_t slots = rdma.frames().link()->receive_slots();
+  const bool smaller = slots != 0 && slots < options.rdma_receive_slots;
+  return smaller ? SmallerLinkText(slots, options.rdma_receive_slots) : "";
+}
+
 void FillAccounts(const PeerAccounts& accounts, PeerStatus* status) {
   status->state = accounts.state;
   status->reason_text = std::string(accounts.reason_text);
@@ -132,7 +139,8 @@ PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
   const int64_t selected_ns = selection.since_ns == 0 ? down_since_ns_ : selection.since_ns;
   status.selector_since_ms = (turn_->now_ns() - selected_ns) / kMs;
   const Session* const rdma = links_.link(LinkKind::kRdma);
-  if (rdma == nullptr || !rdma->keepalive().HasPong(1)) status.rdma_text = choice_.rdma_text();
+  const bool has_rdma = rdma != nullptr && rdma->keepalive().HasPong(1);
+  status.rdma_text = has_rdma ? DescribeSize(*rdma, turn_->options()) : choice_.rdma_text();
   status.rdma_paths = DescribePaths(rdma);
   status.checksums = link != nullptr && link->frames().trailer_bytes() > 0;
   const SendStream& send = epochs_.send();

@@ -58,6 +58,7 @@ void Session::SendHello() {
   hello.receive_unit_bytes =
       kind() == LinkKind::kRdma ? options.rdma_slot_bytes : kGrpcCreditUnitBytes;
   hello.rdma_proof = frames_.link()->Proof();
+  frames_.FitCreditToLink();
   frames_.SendControl(FrameType::kHello, EncodeHello(hello));
   frames_.Flush();
 }

@@ -170,6 +170,9 @@ class ReceiveCredit {
         freed_(start),
         granted_(start) {}
 
+  // Replaces the window. REQUIRES: nothing was granted yet.
+  void set_window_units(uint32_t units) { window_ = units; }
+
   // Records a frame. Returns false if the peer has sent more than was granted.
   bool OnReceived(size_t frame_bytes) {
     received_ += UnitsOf(frame_bytes);
@@ -208,7 +211,7 @@ class ReceiveCredit {
   uint32_t UnitsOf(size_t frame_bytes) const { return CreditUnits(frame_bytes, unit_bytes_); }
 
   const uint32_t unit_bytes_;
-  const uint32_t window_;
+  uint32_t window_;
   uint32_t received_;
   uint32_t freed_;
   uint32_t granted_;

@@ -70,6 +70,7 @@ bool ReadTicket(const transport::v1::RdmaTicket& proto, Ticket* ticket) {
   ticket->ttl_ms = proto.ttl_ms();
   ticket->security = FromProto(proto.security());
   ticket->addresses = CleanAddresses(proto.addresses());
+  ticket->mtus.assign(proto.mtus().begin(), proto.mtus().end());
   return AddressesAllowed(proto.addresses()) && proto.ttl_ms() <= kTtlMsMax &&
          proto.security() >= 0 && Take(proto.key(), &ticket->key);
 }
@@ -227,6 +228,7 @@ std::string EncodeTicket(const Ticket& ticket) {
   out->set_ttl_ms(ticket.ttl_ms);
   for (const std::string& address : ticket.addresses) out->add_addresses(address);
   out->set_security(ToProto(ticket.security));
+  for (const uint32_t mtu : ticket.mtus) out->add_mtus(mtu);
   return proto.SerializeAsString();
 }
 

@@ -175,7 +175,7 @@ TEST(DoctorReportTest, OneUsablePortIsEnough) {
 TEST(DoctorReportTest, LockedMemory) {
   HostFacts facts = GoodHost();
   facts.locked_bytes_max = 64 * 1024;
-  ExpectFirstBad(facts, "this process can lock 0.06 MiB of memory; one link needs 2.75 MiB",
+  ExpectFirstBad(facts, "this process can lock 0.06 MiB of memory; one link needs 0.69 MiB",
                  "ulimit -l unlimited    # in a systemd unit: LimitMEMLOCK=infinity");
   facts.ignores_lock_limit = true;
   EXPECT_TRUE(Diagnose(facts).rdma);
@@ -185,7 +185,7 @@ TEST(DoctorReportTest, LockedMemory) {
   EXPECT_TRUE(report.rdma);
   EXPECT_EQ(report.findings.back().text,
             "this process can lock 8.00 MiB of memory; with default options, each peer needs up to "
-            "5.50 MiB, and payload_pool() 4 MiB");
+            "5.50 MiB, and payload_pool() 4 MiB; with less, links get smaller");
 }
 
 TEST(DoctorReportTest, FailedSelfTestMeansRdmaCannotBeUsed) {

@@ -73,10 +73,10 @@ TEST(FrameBodiesTest, EveryFieldOfTheExchangeOfATicketArrives) {
   EXPECT_EQ(asked.kind, Control::Kind::kTicketRequest);
   EXPECT_EQ(request_fields(asked.ticket_request), request_fields(request));
 
-  const Ticket ticket = {1, 2, {3, 4}, 5, {"10.1.0.6:7"}, RdmaSecurity::kAead};
+  const Ticket ticket = {1, 2, {3, 4}, 5, {"10.1.0.6:7"}, RdmaSecurity::kAead, {1024}};
   const Control issued = Decoded(EncodeTicket(ticket));
   const auto ticket_fields = [](const Ticket& t) {
-    return std::tie(t.request_id, t.id, t.key, t.ttl_ms, t.addresses, t.security);
+    return std::tie(t.request_id, t.id, t.key, t.ttl_ms, t.addresses, t.security, t.mtus);
   };
   EXPECT_EQ(issued.kind, Control::Kind::kTicket);
   EXPECT_EQ(ticket_fields(issued.ticket), ticket_fields(ticket));

@@ -52,6 +52,7 @@ CloseReason RdmaProvider::Issue(const TicketParties& parties, const TicketReques
   const CloseReason reason = book_.Issue(parties, request, security, verbs_->NowNs(), ticket);
   if (reason != CloseReason::kNone) *text = "cannot issue a ticket for this request";
   ticket->addresses = listening_.addresses;
+  ticket->mtus = listening_.mtus;
   return reason;
 }
 
@@ -59,14 +60,15 @@ Link* RdmaProvider::Redeem(const TicketParties& parties, const TicketRequest& re
                            const Ticket& ticket, LinkEvents* events) {
   const bool allowed = ticket.security >= options_.rdma_security_or_default();
   const std::string& name = request.target_address;
-  const bool listed =
-      std::find(ticket.addresses.begin(), ticket.addresses.end(), name) != ticket.addresses.end();
+  const auto place = static_cast<size_t>(
+      std::find(ticket.addresses.begin(), ticket.addresses.end(), name) - ticket.addresses.begin());
+  const bool listed = place < ticket.addresses.size();
   const absl::StatusOr<Address> address = ParseAddress(name);
-  SocketAddress source;
-  SocketAddress target;
+  RdmaConnector::Destination to;
+  if (place < ticket.mtus.size()) to.mtu = ticket.mtus[place];
   if (!allowed || !listed || !address.ok() || address->port == 0 ||
-      !ToSocketAddress(address->host, address->port, &target) ||
-      !ToSocketAddress(request.source_address, 0, &source) || listening_.descriptor < 0) {
+      !ToSocketAddress(address->host, address->port, &to.target) ||
+      !ToSocketAddress(request.source_address, 0, &to.source) || listening_.descriptor < 0) {
     return nullptr;
   }
   links_.push_back(
@@ -82,10 +84,9 @@ Link* RdmaProvider::Redeem(const TicketParties& parties, const TicketRequest& re
   ConnectProof proof = {parties.acceptor, parties.acceptor_incarnation, request.nonce};
   ParseIp(request.source_address, &proof.source_address);
   dialing.request = EncodeConnect(data, ticket.key, proof);
+  to.private_data = dialing.request;
   device_calls_->Run(
-      [connector = connector_.get(), link, source, target, request = dialing.request] {
-        return connector->Dial(link->endpoint(), source, target, request);
-      },
+      [connector = connector_.get(), link, to] { return connector->Dial(link->endpoint(), to); },
       [link](const absl::Status& status) {
         if (!status.ok() && !link->over()) link->Down(status.message());
       });
@@ -100,7 +101,7 @@ void RdmaProvider::OnEvent(const RdmaConnector::Event& event) {
       connector->Reject(request, reason);
     });
   }
-  if (event.type == RDMA_CM_EVENT_DEVICE_REMOVAL) {
+  if (event.type == RDMA_CM_EVENT_DEVICE_REMOVAL || event.type == RDMA_CM_EVENT_ADDR_CHANGE) {
     // The listeners of the device are gone, even if the host has not changed since the last update.
     ++host_stamp_;
     next_update_ns_ = 0;

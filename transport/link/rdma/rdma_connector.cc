@@ -24,7 +24,11 @@ constexpr size_t kEventsMax = 64;
 }  // namespace
 
 RdmaConnector::RdmaConnector(const Options& options, Verbs* verbs)
-    : options_(options), verbs_(verbs), host_memory_(verbs), listeners_(options, verbs) {}
+    : options_(options),
+      verbs_(verbs),
+      budget_(options, verbs),
+      host_memory_(verbs, &budget_),
+      listeners_(options, verbs) {}
 
 std::vector<RdmaConnector::Event> RdmaConnector::TakeEvents() {
   std::vector<Event> events;
@@ -58,10 +62,12 @@ bool RdmaConnector::Handle(rdma_cm_id* id, Event* event) {
     OnDeviceRemoved(id);
     return true;
   }
-  if (event->endpoint == nullptr) return false;
+  if (event->endpoint == nullptr) {
+    return event->type == RDMA_CM_EVENT_ADDR_CHANGE && listeners_.Remove(id);
+  }
   absl::Status status;
   if (event->type == RDMA_CM_EVENT_ADDR_RESOLVED) {
-    status = ResolveRoute(id);
+    status = ResolveRoute(event->endpoint);
   } else if (event->type == RDMA_CM_EVENT_ROUTE_RESOLVED) {
     status = Connect(event->endpoint);
   } else {
@@ -81,13 +87,17 @@ void RdmaConnector::OnDeviceRemoved(const rdma_cm_id* id) {
   Log(LogLevel::kWarning, "rdma: a device was removed");
 }
 
-absl::Status RdmaConnector::Dial(RdmaEndpoint* endpoint, const SocketAddress& source,
-                                 const SocketAddress& target, std::string private_data) {
+absl::Status RdmaConnector::Dial(RdmaEndpoint* endpoint, const Destination& destination) {
+  endpoints_[endpoint].destination = destination;
+  return ResolveAddress(endpoint);
+}
+
+absl::Status RdmaConnector::ResolveAddress(RdmaEndpoint* endpoint) {
   rdma_cm_id* const id = verbs_->CreateId(listeners_.channel());
   if (id == nullptr) return VerbsError("create a connection id", errno);
   endpoint->Adopt(id);
-  endpoints_[endpoint] = std::move(private_data);
-  const int error = verbs_->ResolveAddr(id, source.get(), target.get(), kResolveMs);
+  const Destination& to = endpoints_[endpoint].destination;
+  const int error = verbs_->ResolveAddr(id, to.source.get(), to.target.get(), kResolveMs);
   return error == 0 ? absl::OkStatus() : VerbsError("resolve the address", error);
 }
 
@@ -100,8 +110,13 @@ void RdmaConnector::SetOptions(rdma_cm_id* id) {
   if (traffic_class != 0) verbs_->SetOption(id, RDMA_OPTION_ID_TOS, traffic_class);
 }
 
-absl::Status RdmaConnector::ResolveRoute(rdma_cm_id* id) {
+absl::Status RdmaConnector::ResolveRoute(RdmaEndpoint* endpoint) {
+  rdma_cm_id* const id = endpoint->id();
   SetOptions(id);
+  if (const std::optional<ibv_sa_path_rec>& route = endpoints_[endpoint].route) {
+    const int error = verbs_->SetRoute(id, *route);
+    return error == 0 ? absl::OkStatus() : VerbsError("use the smaller MTU of the peer", error);
+  }
   const int error = verbs_->ResolveRoute(id, kResolveMs);
   return error == 0 ? absl::OkStatus() : VerbsError("resolve the route", error);
 }
@@ -115,11 +130,47 @@ rdma_conn_param RdmaConnector::Parameters(const std::string& data) const {
   return parameters;
 }
 
+bool RdmaConnector::LowerMtu(const rdma_cm_id* id, Connection* connection) const {
+  // With RoCE, both ends use the MTU of the interface that connects. iWARP has no such route.
+  const uint32_t mtu = connection->destination.mtu;
+  if (connection->route.has_value() || id->route.num_paths == 0 || mtu == 0) return false;
+  ibv_sa_path_rec route = *id->route.path_rec;
+  while (route.mtu > IBV_MTU_256 && MtuBytes(route.mtu) > mtu) --route.mtu;
+  if (route.mtu == id->route.path_rec->mtu) return false;
+  connection->route = route;
+  return true;
+}
+
+absl::Status RdmaConnector::Open(RdmaEndpoint* endpoint, RdmaDevice* device) {
+  absl::Status status = endpoint->Open(device, budget_.SlotsOfNextLink());
+  const uint32_t slots = endpoint->options().receive_slots;
+  if (status.ok() && slots < options_.rdma_receive_slots) {
+    Log(LogLevel::kWarning,
+        absl::StrCat("rdma: ", SmallerLinkText(slots, options_.rdma_receive_slots)));
+  }
+  return status;
+}
+
+void RdmaConnector::CountLinks() {
+  size_t links = 0;
+  for (const auto& [endpoint, connection] : endpoints_) links += endpoint->qp() != nullptr ? 1 : 0;
+  budget_.set_links(links);
+}
+
 absl::Status RdmaConnector::Connect(RdmaEndpoint* endpoint) {
+  Connection& connection = endpoints_[endpoint];
+  if (LowerMtu(endpoint->id(), &connection)) {
+    // The route of an id cannot be changed, so the steps are repeated with another id.
+    rdma_cm_id* const first = endpoint->Abandon();
+    absl::Status status = ResolveAddress(endpoint);
+    verbs_->DestroyId(first);
+    return status;
+  }
   const absl::StatusOr<RdmaDevice*> device = DeviceOf(endpoint->id());
   if (!device.ok()) return device.status();
-  if (absl::Status status = endpoint->Open(*device); !status.ok()) return status;
-  rdma_conn_param parameters = Parameters(endpoints_[endpoint]);
+  if (absl::Status status = Open(endpoint, *device); !status.ok()) return status;
+  CountLinks();
+  rdma_conn_param parameters = Parameters(connection.destination.private_data);
   const int error = verbs_->Connect(endpoint->id(), &parameters);
   return error == 0 ? absl::OkStatus() : VerbsError("connect", error);
 }
@@ -131,7 +182,7 @@ absl::Status RdmaConnector::Accept(RdmaEndpoint* endpoint, rdma_cm_id* request,
   if (status.ok()) {
     SetOptions(request);
     endpoint->Adopt(request);
-    status = endpoint->Open(*device);
+    status = Open(endpoint, *device);
     rdma_conn_param parameters = Parameters(response);
     const int error = status.ok() ? verbs_->Accept(request, &parameters) : 0;
     if (error != 0) status = VerbsError("accept", error);
@@ -142,7 +193,8 @@ absl::Status RdmaConnector::Accept(RdmaEndpoint* endpoint, rdma_cm_id* request,
     return status;
   }
   requests_.erase(std::find(requests_.begin(), requests_.end(), request));
-  endpoints_.emplace(endpoint, "");
+  endpoints_.emplace(endpoint, Connection());
+  CountLinks();
   endpoint->OnAccepted();
   return status;
 }
@@ -158,6 +210,7 @@ void RdmaConnector::Reject(rdma_cm_id* request, CloseReason reason) {
 void RdmaConnector::Close(RdmaEndpoint* endpoint) {
   endpoint->Close();
   endpoints_.erase(endpoint);
+  CountLinks();
   CloseRemovedDevices();
 }
 
@@ -195,7 +248,7 @@ void RdmaConnector::CloseRemovedDevices() {
 }
 
 void RdmaConnector::CloseAll() {
-  for (const auto& [endpoint, data] : endpoints_) endpoint->Close();
+  for (const auto& [endpoint, connection] : endpoints_) endpoint->Close();
   endpoints_.clear();
   for (rdma_cm_id* const request : requests_) verbs_->DestroyId(request);
   requests_.clear();

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "transport/close_reason.h"
 #include "transport/link/address.h"
+#include "transport/link/rdma/lock_budget.h"
 #include "transport/link/rdma/rdma_device.h"
 #include "transport/link/rdma/rdma_endpoint.h"
 #include "transport/link/rdma/rdma_listeners.h"
@@ -38,6 +40,14 @@ class RdmaConnector {
     std::string failure;  // Why this node cannot continue to connect, or empty.
   };
 
+  // What is needed to connect to a peer.
+  struct Destination {
+    SocketAddress source;
+    SocketAddress target;
+    uint32_t mtu = 0;  // Of the peer's port; 0 if unknown.
+    std::string private_data;
+  };
+
   RdmaConnector(const Options& options, Verbs* verbs);
   ~RdmaConnector() { CloseAll(); }
   RdmaConnector(const RdmaConnector&) = delete;
@@ -45,6 +55,8 @@ class RdmaConnector {
 
   // Returns the memory whose payloads links send without a copy. May be used on any thread.
   HostMemory* host_memory() { return &host_memory_; }
+  // Sets the number of peers that share the locked memory. May be called on any thread.
+  void set_peers(size_t peers) { budget_.set_peers(peers); }
 
   // See RdmaListeners::Update.
   RdmaListeners::State UpdateListeners(bool has_devices) { return listeners_.Update(has_devices); }
@@ -53,8 +65,7 @@ class RdmaConnector {
   std::vector<Event> TakeEvents();
 
   // Starts to connect `endpoint`. The result is an event.
-  absl::Status Dial(RdmaEndpoint* endpoint, const SocketAddress& source,
-                    const SocketAddress& target, std::string private_data);
+  absl::Status Dial(RdmaEndpoint* endpoint, const Destination& destination);
   // Accepts or rejects a connect request. Rejects it if there is an error.
   absl::Status Accept(RdmaEndpoint* endpoint, rdma_cm_id* request, const std::string& response);
   void Reject(rdma_cm_id* request, CloseReason reason);
@@ -65,11 +76,23 @@ class RdmaConnector {
   void CloseAll();
 
  private:
+  struct Connection {
+    Destination destination;               // Empty if the peer has dialed.
+    std::optional<ibv_sa_path_rec> route;  // Set if the kernel's route has too large an MTU.
+  };
+
   // Handles what concerns only the libraries. Returns true if the provider must know the event.
   bool Handle(rdma_cm_id* id, Event* event);
   void OnDeviceRemoved(const rdma_cm_id* id);
-  absl::Status ResolveRoute(rdma_cm_id* id);
+  // The steps of Dial. Each step except the last ends with an event.
+  absl::Status ResolveAddress(RdmaEndpoint* endpoint);
+  absl::Status ResolveRoute(RdmaEndpoint* endpoint);
   absl::Status Connect(RdmaEndpoint* endpoint);
+  // Lowers the MTU of the route to that of the peer, if necessary. Returns true if it has done so.
+  bool LowerMtu(const rdma_cm_id* id, Connection* connection) const;
+  // Opens `endpoint` with its share of the locked memory.
+  absl::Status Open(RdmaEndpoint* endpoint, RdmaDevice* device);
+  void CountLinks();
   // Sets the options that must be set before a connection is made.
   void SetOptions(rdma_cm_id* id);
   rdma_conn_param Parameters(const std::string& data) const;
@@ -80,11 +103,11 @@ class RdmaConnector {
 
   const Options options_;
   Verbs* const verbs_;
+  LockBudget budget_;
   HostMemory host_memory_;
   RdmaListeners listeners_;
   std::vector<std::unique_ptr<RdmaDevice>> devices_;
-  std::map<RdmaEndpoint*, std::string>
-      endpoints_;                      // With the private data for their connect requests.
+  std::map<RdmaEndpoint*, Connection> endpoints_;
   std::vector<rdma_cm_id*> requests_;  // Neither accepted nor rejected yet.
   std::vector<ibv_context*> removed_;
 };

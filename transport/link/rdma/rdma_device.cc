@@ -32,32 +32,32 @@ HostMemory::~HostMemory() {
   HAWSER_CHECK(devices_.empty());
 }
 
-absl::StatusOr<int> HostMemory::Add(absl::Span<char> memory) {
+absl::StatusOr<int> HostMemory::AddRegion(Region region) {
   MutexLock lock(&mu_);
-  const auto free = std::find_if(memory_.begin(), memory_.end(),
-                                 [](absl::Span<char> region) { return region.empty(); });
-  if (free == memory_.end()) {
+  const auto free = std::find_if(regions_.begin(), regions_.end(),
+                                 [](const Region& other) { return other.memory.empty(); });
+  if (free == regions_.end()) {
     return absl::ResourceExhaustedError(
         absl::StrCat("the maximum of ", kHostRegionsMax, " registered memory regions is reached"));
   }
-  const int place = static_cast<int>(free - memory_.begin());
-  *free = memory;
-  int error = 0;
+  const int place = static_cast<int>(free - regions_.begin());
+  *free = region;
+  absl::Status error;
   bool known = devices_.empty();
   for (Device& device : devices_) {
-    const int failed = Register(&device, place);
-    known = known || failed == 0;
-    if (failed != 0) error = failed;
+    const absl::Status status = Register(&device, place);
+    known = known || status.ok();
+    error.Update(status);
   }
   if (known) return place;
   *free = {};
-  return VerbsError(kRegisterMemory, error);
+  return error;
 }
 
 void HostMemory::Remove(int place) {
   MutexLock lock(&mu_);
   for (Device& device : devices_) Unregister(&device, place);
-  memory_[place] = {};
+  regions_[place] = {};
 }
 
 bool HostMemory::Registered(int place) const {
@@ -71,13 +71,13 @@ void HostMemory::AddDevice(RdmaDevice* device) {
   devices_.emplace_back();
   devices_.back().device = device;
   for (int place = 0; place < kHostRegionsMax; ++place) {
-    if (memory_[place].empty()) continue;
-    const int error = Register(&devices_.back(), place);
-    if (error == 0) continue;
+    if (regions_[place].memory.empty()) continue;
+    const absl::Status status = Register(&devices_.back(), place);
+    if (status.ok()) continue;
     // Links also work without this region. They copy the payloads that it contains.
     Log(LogLevel::kWarning,
-        absl::StrCat("rdma: payloads in a region of ", memory_[place].size(),
-                     " bytes will be copied: ", VerbsError(kRegisterMemory, error).message()));
+        absl::StrCat("rdma: payloads in a region of ", regions_[place].memory.size(),
+                     " bytes will be copied: ", status.message()));
   }
 }
 
@@ -90,13 +90,18 @@ void HostMemory::RemoveDevice(RdmaDevice* device) {
   devices_.erase(found);
 }
 
-int HostMemory::Register(Device* device, int place) {
-  const absl::Span<char> memory = memory_[place];
+absl::Status HostMemory::Register(Device* device, int place) {
+  const absl::Span<char> memory = regions_[place].memory;
+  if (regions_[place].after_links && !budget_->HasRoomFor(memory.size())) {
+    return absl::ResourceExhaustedError(
+        "links need the memory that this process may lock; raise the limit of locked memory "
+        "(ulimit -l), or lower rdma_pool_bytes");
+  }
   ibv_mr* region = verbs_->RegMr(device->device->pd(), memory.data(), memory.size(), kReadOnly);
-  if (region == nullptr) return errno;
+  if (region == nullptr) return VerbsError(kRegisterMemory, errno);
   device->regions[place] = region;
   device->device->host_regions()->Set(place, memory, region->lkey);
-  return 0;
+  return absl::OkStatus();
 }
 
 void HostMemory::Unregister(Device* device, int place) {
@@ -107,10 +112,10 @@ void HostMemory::Unregister(Device* device, int place) {
 }
 
 absl::Status VerbsError(absl::string_view name, int error) {
-  const bool locked = name == kRegisterMemory && (error == ENOMEM || error == EAGAIN);
-  return absl::ResourceExhaustedError(absl::StrCat(
-      "cannot ", name, ": ", std::strerror(error),
-      locked ? "; raise the limit of locked memory (ulimit -l), or lower rdma_receive_slots" : ""));
+  const bool locked = name == kRegisterMemory && IsOverLockLimit(error);
+  return absl::ResourceExhaustedError(
+      absl::StrCat("cannot ", name, ": ", std::strerror(error),
+                   locked ? "; raise the limit of locked memory (ulimit -l)" : ""));
 }
 
 absl::StatusOr<std::unique_ptr<RdmaDevice>> RdmaDevice::Open(Verbs* verbs, const rdma_cm_id* id) {

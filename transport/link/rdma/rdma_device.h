@@ -7,6 +7,7 @@
 
 #include <array>
 #include <atomic>
+#include <cerrno>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -16,6 +17,7 @@
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
 #include "base/mutex.h"
+#include "transport/link/rdma/lock_budget.h"
 #include "transport/link/rdma/verbs.h"
 
 namespace hawser {
@@ -72,14 +74,16 @@ class HostRegions {
 // Each RdmaProvider owns one instance. Threads: any.
 class HostMemory {
  public:
-  explicit HostMemory(Verbs* verbs) : verbs_(verbs) {}
+  HostMemory(Verbs* verbs, const LockBudget* budget) : verbs_(verbs), budget_(budget) {}
   ~HostMemory();
   HostMemory(const HostMemory&) = delete;
   HostMemory& operator=(const HostMemory&) = delete;
 
   // Registers `memory` and returns its place, which Remove takes. Returns an error if there are
   // devices and none of them can register the memory.
-  absl::StatusOr<int> Add(absl::Span<char> memory);
+  absl::StatusOr<int> Add(absl::Span<char> memory) { return AddRegion({memory, false}); }
+  // Registers `memory` like Add, but only if this leaves enough locked memory for links.
+  absl::Status AddIfRoom(absl::Span<char> memory) { return AddRegion({memory, true}).status(); }
   // Unregisters the region at `place`. REQUIRES: the Holds of all payloads in the region were
   // released, so that no link reads the region any more.
   void Remove(int place);
@@ -96,13 +100,19 @@ class HostMemory {
     std::array<ibv_mr*, kHostRegionsMax> regions{};  // nullptr if not registered.
   };
 
-  // Returns 0 or an errno.
-  int Register(Device* device, int place) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  struct Region {
+    absl::Span<char> memory;  // Empty if the place is not in use.
+    bool after_links = false;
+  };
+
+  absl::StatusOr<int> AddRegion(Region region);
+  absl::Status Register(Device* device, int place) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void Unregister(Device* device, int place) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
 
   Verbs* const verbs_;
+  const LockBudget* const budget_;
   mutable Mutex mu_;
-  std::array<absl::Span<char>, kHostRegionsMax> memory_ ABSL_GUARDED_BY(mu_);
+  std::array<Region, kHostRegionsMax> regions_ ABSL_GUARDED_BY(mu_);
   std::vector<Device> devices_ ABSL_GUARDED_BY(mu_);
 };
 
@@ -149,6 +159,11 @@ class RdmaDevice {
 };
 
 inline constexpr char kRegisterMemory[] = "register memory";
+
+// Returns true if the limit of locked memory can have caused this errno of a registration.
+inline bool IsOverLockLimit(int error) {
+  return error == ENOMEM || error == EAGAIN || error == EPERM;
+}
 
 // Returns an error with the text "cannot NAME: description of the errno", followed by a remedy if
 // one is known.

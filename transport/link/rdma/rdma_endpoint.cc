@@ -49,15 +49,14 @@ SlotMemory::~SlotMemory() {
 
 RdmaEndpoint::~RdmaEndpoint() { HAWSER_CHECK(id_ == nullptr && memory_ == nullptr); }
 
-absl::Status RdmaEndpoint::Open(RdmaDevice* device) {
+absl::Status RdmaEndpoint::Open(RdmaDevice* device, uint32_t receive_slots) {
   device_ = device;
   if (options_.receive_slots > device->requests_max()) {
     return absl::InvalidArgumentError(absl::StrCat("rdma_receive_slots is ", options_.receive_slots,
                                                    ", but ", device->name(), " supports at most ",
                                                    device->requests_max()));
   }
-  memory_ = std::make_unique<SlotMemory>(verbs_);
-  if (const int error = memory_->Register(device->pd(), options_); error != 0) {
+  if (const int error = RegisterSlots(receive_slots); error != 0) {
     return VerbsError(kRegisterMemory, error);
   }
   channel_ = verbs_->CreateCompChannel(device->context());
@@ -70,6 +69,16 @@ absl::Status RdmaEndpoint::Open(RdmaDevice* device) {
   }
   if (const int error = PostAllReceives(); error != 0) return VerbsError("post receives", error);
   return absl::OkStatus();
+}
+
+int RdmaEndpoint::RegisterSlots(uint32_t receive_slots) {
+  // Other threads can lock memory at the same time, and not every limit is known.
+  for (uint32_t slots = receive_slots;; slots = std::max(slots / 2, LockBudget::kSlotsMin)) {
+    options_ = RdmaLinkOptions(options_.slot_bytes, slots);
+    memory_ = std::make_unique<SlotMemory>(verbs_);
+    const int error = memory_->Register(device_->pd(), options_);
+    if (!IsOverLockLimit(error) || slots <= LockBudget::kSlotsMin) return error;
+  }
 }
 
 int RdmaEndpoint::CreateQueuePair() {
@@ -136,9 +145,8 @@ void RdmaEndpoint::OnAccepted() {
   // Errors are ignored. With the default timer, senders would wait longer in a case that credit
   // prevents.
   verbs_->ModifyQp(qp_, &attributes, IBV_QP_MIN_RNR_TIMER);
-  // IBV_MTU_256 is 1, IBV_MTU_512 is 2, and so on.
   if (verbs_->QueryQp(qp_, &attributes, IBV_QP_PATH_MTU) == 0) {
-    path_mtu_ = 128u << attributes.path_mtu;
+    path_mtu_ = MtuBytes(attributes.path_mtu);
   }
 }
 

@@ -24,12 +24,13 @@ namespace hawser {
 // The sizes of the memory of a link.
 struct RdmaLinkOptions {
   explicit RdmaLinkOptions(const Options& options)
-      : slot_bytes(options.rdma_slot_bytes), receive_slots(options.rdma_receive_slots) {}
+      : RdmaLinkOptions(options.rdma_slot_bytes, options.rdma_receive_slots) {}
+  RdmaLinkOptions(uint32_t bytes, uint32_t slots) : slot_bytes(bytes), receive_slots(slots) {}
 
-  const uint32_t slot_bytes;
-  const uint32_t receive_slots;  // Number of posted slots; the peer is granted fewer.
-  const uint32_t spare_slots = receive_slots / 8;  // Number of slots that replace leased ones.
-  const uint32_t send_slots = receive_slots / 4;
+  uint32_t slot_bytes;
+  uint32_t receive_slots;                    // Number of posted slots; the peer is granted fewer.
+  uint32_t spare_slots = receive_slots / 8;  // Number of slots that replace leased ones.
+  uint32_t send_slots = receive_slots / 4;
 };
 
 // A slot for one received frame. References to the frame may outlive the link.
@@ -59,7 +60,7 @@ class ReceiveSlot final : public ReceiveBuffer {
 // The region is registered until the SlotMemory is destroyed. The queue pair must be destroyed
 // before that, so that the NIC cannot write to memory that is used for something else. The memory
 // itself is freed when the last reference to a slot is released. The memory shares no pages with
-// the heap, because registered pages are missing in a child process after a fork.
+// the heap, because old kernels hide registered pages from a child process.
 //
 // Each RdmaLink owns one instance. Loop thread only, except that references to slots may be
 // released on any thread.
@@ -116,9 +117,9 @@ class RdmaEndpoint {
   }
   // Destroys everything except the connection, and returns its ownership to the caller.
   rdma_cm_id* Abandon();
-  // Creates the objects on `device` and posts the receive slots. After an error, Close frees what
-  // was created.
-  absl::Status Open(RdmaDevice* device);
+  // Creates the objects on `device` and posts `receive_slots` slots, or fewer if so many cannot be
+  // registered. After an error, Close frees what was created.
+  absl::Status Open(RdmaDevice* device, uint32_t receive_slots);
   // Must be called when this node has accepted the connection, or the peer has.
   void OnAccepted();
   // Disconnects and destroys everything. The NIC uses no memory of the link afterwards.
@@ -127,6 +128,8 @@ class RdmaEndpoint {
 
   // --- Loop thread ---
 
+  // Returns the sizes that Open has chosen.
+  const RdmaLinkOptions& options() const { return options_; }
   RdmaDevice* device() const { return device_; }
   ibv_qp* qp() const { return qp_; }
   ibv_cq* queue() const { return queue_; }
@@ -142,13 +145,14 @@ class RdmaEndpoint {
   int Repost(ReceiveSlot* slot);
 
  private:
+  int RegisterSlots(uint32_t receive_slots);
   int CreateQueuePair();
   int PostAllReceives();
   // Posts the requests that wait for others.
   int PostReposts();
 
   Verbs* const verbs_;
-  const RdmaLinkOptions options_;
+  RdmaLinkOptions options_;
   RdmaDevice* device_ = nullptr;
   rdma_cm_id* id_ = nullptr;
   ibv_qp* qp_ = nullptr;

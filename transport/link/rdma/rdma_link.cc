@@ -58,11 +58,7 @@ RdmaLink::RdmaLink(Verbs* verbs, RdmaProvider* provider, const RdmaLinkOptions& 
       events_(events),
       frame_bytes_max_(options.slot_bytes),
       endpoint_(verbs, options),
-      signal_interval_(std::min(kSignalIntervalMax, options.send_slots / 2)),
-      counters_(*provider->mutable_counters()) {
-  frame_bytes_.resize(options.send_slots);
-  gathered_.resize(options.send_slots);
-}
+      counters_(*provider->mutable_counters()) {}
 
 void RdmaLink::Agree(const Terms& terms) {
   identity_.required = true;
@@ -77,6 +73,10 @@ void RdmaLink::Agree(const Terms& terms) {
 
 void RdmaLink::Up() {
   up_ = true;
+  options_ = endpoint_.options();
+  signal_interval_ = std::min(kSignalIntervalMax, options_.send_slots / 2);
+  frame_bytes_.resize(options_.send_slots);
+  gathered_.resize(options_.send_slots);
   slots_ = endpoint_.memory()->send_slots();
 }
 

@@ -76,6 +76,7 @@ class RdmaLink : public Link, public DescriptorEvents {
   const LinkIdentity& identity() const override { return identity_; }
   PathProperties path() const override { return {endpoint_.path_mtu(), 0}; }
   uint32_t frame_bytes_max() const override { return frame_bytes_max_; }
+  uint32_t receive_slots() const override { return options_.receive_slots; }
   std::string Proof() const override { return own_proof_; }
   bool ProofHolds(absl::string_view proof) const override { return SameMac(proof, remote_proof_); }
   bool has_trailer() const override { return protection_ != nullptr; }
@@ -188,7 +189,7 @@ class RdmaLink : public Link, public DescriptorEvents {
 
   Verbs* const verbs_;
   RdmaProvider* const provider_;
-  const RdmaLinkOptions options_;
+  RdmaLinkOptions options_;  // From Up on, those of the endpoint.
   const std::string remote_address_;
   LinkEvents* events_;  // nullptr if the link has no user (any more).
   LinkIdentity identity_;

@@ -78,17 +78,35 @@ RdmaListeners::RdmaListeners(const Options& options, Verbs* verbs)
       traffic_class_(static_cast<uint8_t>(options.rdma_traffic_class)),
       verbs_(verbs) {}
 
-std::vector<std::string> RdmaListeners::PermittedHosts() {
-  std::vector<std::string> hosts;
-  for (const std::string& host : verbs_->LocalAddresses()) {
-    const auto permitted =
-        std::find_if(permitted_.begin(), permitted_.end(),
-                     [&host](const Address& p) { return IsWildcard(p.host) || p.host == host; });
+std::vector<LocalAddress> RdmaListeners::PermittedAddresses() {
+  std::vector<LocalAddress> addresses;
+  for (const LocalAddress& local : verbs_->LocalAddresses()) {
+    const auto permitted = std::find_if(
+        permitted_.begin(), permitted_.end(),
+        [&local](const Address& p) { return IsWildcard(p.host) || p.host == local.host; });
     if (permitted == permitted_.end()) continue;
-    hosts.push_back(host);
-    ports_.emplace(host, permitted->port);
+    addresses.push_back(local);
+    ports_.emplace(local.host, permitted->port);
   }
-  return hosts;
+  return addresses;
+}
+
+bool RdmaListeners::IsCurrent(const Listener& listener,
+                              const std::vector<LocalAddress>& addresses) {
+  const LocalAddress& own = listener.address;
+  const auto found = std::find_if(addresses.begin(), addresses.end(),
+                                  [&own](const LocalAddress& now) { return now.host == own.host; });
+  if (found == addresses.end() || found->interface != own.interface) return false;
+  if (!found->obstacle.empty()) return true;
+  // A bond keeps its interface when another device becomes active. Binding shows which one it is.
+  rdma_cm_id* const probe = verbs_->CreateId(channel_);
+  if (probe == nullptr) return true;
+  SocketAddress address;
+  const bool moved =
+      ToSocketAddress(own.host, 0, &address) && verbs_->BindAddr(probe, address.get()) == 0 &&
+      (probe->verbs != listener.id->verbs || probe->port_num != listener.id->port_num);
+  verbs_->DestroyId(probe);
+  return !moved;
 }
 
 RdmaListeners::State RdmaListeners::Update(bool has_devices) {
@@ -103,24 +121,29 @@ RdmaListeners::State RdmaListeners::Update(bool has_devices) {
     }
     state_.descriptor = channel_->fd;
   }
-  const std::vector<std::string> hosts =
-      has_devices ? PermittedHosts() : std::vector<std::string>();
+  const std::vector<LocalAddress> addresses =
+      has_devices ? PermittedAddresses() : std::vector<LocalAddress>();
   state_.absence = has_devices ? absl::StrCat("this host does not have the IP address of ", option_)
                                : std::string(kNoRdmaDevice);
   EraseIf(&listeners_, [&](const Listener& listener) {
-    if (Contains(hosts, listener.host)) return false;
+    if (IsCurrent(listener, addresses)) return false;
     verbs_->DestroyId(listener.id);
     return true;
   });
-  for (const std::string& host : hosts) {
-    const bool listens = std::any_of(listeners_.begin(), listeners_.end(),
-                                     [&host](const Listener& l) { return l.host == host; });
+  bool explained = false;  // True if the reason says more than that an address has no device.
+  for (const LocalAddress& local : addresses) {
+    const bool listens =
+        std::any_of(listeners_.begin(), listeners_.end(),
+                    [&local](const Listener& l) { return l.address.host == local.host; });
     if (listens || listeners_.size() == kListenersMax) continue;
-    const absl::Status status = Listen(host);
-    if (status.ok()) continue;
+    const absl::Status status = Listen(local);
+    if (status.ok() || (explained && absl::IsNotFound(status))) continue;
     state_.absence = std::string(status.message());
-    state_.complete = state_.complete && absl::IsNotFound(status);
+    explained = !absl::IsNotFound(status);
+    if (explained && !absl::IsPermissionDenied(status)) state_.complete = false;
   }
+  // Permissions change without a notification. A node that has another device does not wait for it.
+  if (explained && listeners_.empty()) state_.complete = false;
   ListAddresses();
   return state_;
 }
@@ -130,7 +153,11 @@ bool RdmaListeners::Uses(const ibv_context* device) const {
                      [device](const Listener& listener) { return listener.id->verbs == device; });
 }
 
-absl::Status RdmaListeners::Listen(const std::string& host) {
+absl::Status RdmaListeners::Listen(const LocalAddress& local) {
+  if (!local.obstacle.empty()) {
+    return absl::PermissionDeniedError(local.obstacle + "; hawserctl doctor names the remedy");
+  }
+  const std::string& host = local.host;
   uint16_t& port = ports_[host];
   SocketAddress address;
   if (!ToSocketAddress(host, port, &address)) {
@@ -153,23 +180,33 @@ absl::Status RdmaListeners::Listen(const std::string& host) {
     return status;
   }
   port = PortOf(&id->route.addr.src_addr);
-  listeners_.push_back({id, host});
+  listeners_.push_back({id, local});
   return absl::OkStatus();
 }
 
-void RdmaListeners::Remove(const rdma_cm_id* id) {
+bool RdmaListeners::Remove(const rdma_cm_id* id) {
   const auto found = std::find_if(listeners_.begin(), listeners_.end(),
                                   [id](const Listener& listener) { return listener.id == id; });
-  if (found == listeners_.end()) return;
+  if (found == listeners_.end()) return false;
   verbs_->DestroyId(found->id);
   listeners_.erase(found);
   ListAddresses();
+  return true;
+}
+
+uint32_t RdmaListeners::MtuOf(const Listener& listener) {
+  ibv_port_attr port{};
+  const int error = verbs_->QueryPort(listener.id->verbs, listener.id->port_num, &port);
+  return error == 0 ? MtuBytes(port.active_mtu) : 0;
 }
 
 void RdmaListeners::ListAddresses() {
   const std::vector<std::string> before = std::exchange(state_.addresses, {});
+  state_.mtus.clear();
   for (const Listener& listener : listeners_) {
-    state_.addresses.push_back(Address{listener.host, ports_[listener.host]}.ToString());
+    const std::string& host = listener.address.host;
+    state_.addresses.push_back(Address{host, ports_[host]}.ToString());
+    state_.mtus.push_back(MtuOf(listener));
   }
   for (const std::string& address : state_.addresses) {
     if (!Contains(before, address)) {

@@ -18,7 +18,8 @@ namespace hawser {
 // Listens on every RDMA address that the options permit, while it exists.
 //
 // Devices and their addresses can come and go at any time. Update finds out what has changed. An
-// address that returns gets the same port as before.
+// address that returns gets the same port as before. The kernel ties a listener to the device and
+// the interface that have its address, so a listener is made again when the address moves.
 //
 // Each RdmaConnector owns one instance, which owns the event channel of the connection manager.
 class RdmaListeners {
@@ -32,6 +33,7 @@ class RdmaListeners {
   // Where this node accepts connections.
   struct State {
     std::vector<std::string> addresses;  // With their ports.
+    std::vector<uint32_t> mtus;          // Of the port of each address; 0 if unknown.
     std::string absence;                 // Why there are no addresses.
     int descriptor = -1;   // Readable when there are events; -1 until there was a device.
     bool complete = true;  // False after an error that may not last.
@@ -44,8 +46,9 @@ class RdmaListeners {
   State Update(bool has_devices);
   // Returns true if a listener is bound to `device`.
   bool Uses(const ibv_context* device) const;
-  // Destroys the listener `id`, whose device was removed. Does nothing if `id` is not a listener.
-  void Remove(const rdma_cm_id* id);
+  // Destroys the listener `id`, whose device was removed or has lost the address. Returns false if
+  // `id` is not a listener.
+  bool Remove(const rdma_cm_id* id);
 
   // Destroys the listeners and the event channel. All other ids of the channel must have been
   // destroyed.
@@ -57,15 +60,19 @@ class RdmaListeners {
  private:
   struct Listener {
     rdma_cm_id* id = nullptr;
-    std::string host;
+    LocalAddress address;
   };
 
   // Returns the IP addresses of the host on which the options permit to listen. Adds their ports to
   // ports_.
-  std::vector<std::string> PermittedHosts();
-  // Listens on `host`. Returns NotFound if it is not an address of an RDMA device.
-  absl::Status Listen(const std::string& host);
-  // Updates state_.addresses after listeners_ has changed.
+  std::vector<LocalAddress> PermittedAddresses();
+  // Returns true if the address of `listener` is one of `addresses`, and has not moved.
+  bool IsCurrent(const Listener& listener, const std::vector<LocalAddress>& addresses);
+  // Listens on `local`. Returns NotFound if it is not an address of an RDMA device, and
+  // PermissionDenied if its device cannot be opened.
+  absl::Status Listen(const LocalAddress& local);
+  uint32_t MtuOf(const Listener& listener);
+  // Updates state_.addresses and state_.mtus after listeners_ has changed.
   void ListAddresses();
 
   const std::string option_;              // The addresses where to listen, as the user wrote them.

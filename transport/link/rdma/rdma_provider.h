@@ -71,6 +71,7 @@ class RdmaProvider : public LinkProvider, public LinkTickets, private Descriptor
   CloseReason Issue(const TicketParties& parties, const TicketRequest& request, Ticket* ticket,
                     std::string* text) override;
   void Void(NodeId dialer) override { book_.Void(dialer); }
+  void set_peers(size_t peers) override { connector_->set_peers(peers); }
 
   // Returns the memory whose payloads links send without a copy.
   HostMemory* host_memory() { return host_memory_; }

@@ -3,21 +3,20 @@
 #include <dirent.h>
 #include <dlfcn.h>
 #include <fcntl.h>
-#include <ifaddrs.h>
 #include <linux/netlink.h>
 #include <linux/rtnetlink.h>
-#include <net/if.h>
 #include <netinet/in.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
 
+#include "absl/base/call_once.h"
 #include "absl/strings/str_cat.h"
 #include "base/monotonic.h"
 #include "base/one_thread.h"
-#include "transport/link/address.h"
 
 namespace hawser {
 namespace {
@@ -61,6 +60,10 @@ struct Calls {
   ibv_mr* (*reg_mr)(ibv_pd* pd, void* memory, size_t bytes, int access) = nullptr;
   // nullptr in versions before 28, which do not support relaxed ordering.
   decltype(&::ibv_reg_mr_iova2) reg_mr_iova2 = nullptr;
+  // ibv_query_port, which is a macro as well. Links can be made without it.
+  int (*query_port)(ibv_context* device, uint8_t port, ibv_port_attr* attributes) = nullptr;
+  // nullptr in versions before 35.
+  decltype(&::ibv_is_fork_initialized) fork_status = nullptr;
 };
 
 int SetNonBlocking(int fd) {
@@ -128,6 +131,7 @@ class RealVerbs : public Verbs {
 
   rdma_event_channel* CreateEventChannel() override {
     if (!MayOpenConnectionManager()) return nullptr;
+    absl::call_once(fork_once_, [this] { PrepareFork(); });
     rdma_event_channel* channel = CreateWithVerbs(calls_.rdma_create_event_channel);
     if (channel == nullptr || SetNonBlocking(channel->fd) == 0) return channel;
     calls_.rdma_destroy_event_channel(channel);
@@ -155,6 +159,7 @@ class RealVerbs : public Verbs {
   int ResolveRoute(rdma_cm_id* id, int timeout_ms) override {
     return CallVerbs(calls_.rdma_resolve_route, id, timeout_ms);
   }
+  int SetRoute(rdma_cm_id* id, const ibv_sa_path_rec& route) override;
   int SetOption(rdma_cm_id* id, int option, uint8_t value) override {
     return CallVerbs(calls_.rdma_set_option, id, RDMA_OPTION_ID, option, &value, sizeof(value));
   }
@@ -179,6 +184,10 @@ class RealVerbs : public Verbs {
 
   int QueryDevice(ibv_context* device, ibv_device_attr* attributes) override {
     return CallVerbs(calls_.ibv_query_device, device, attributes);
+  }
+  int QueryPort(ibv_context* device, uint8_t port, ibv_port_attr* attributes) override {
+    if (calls_.query_port == nullptr) return ENOSYS;
+    return CallVerbs(calls_.query_port, device, port, attributes);
   }
 
   ibv_pd* AllocPd(ibv_context* device) override {
@@ -234,14 +243,28 @@ class RealVerbs : public Verbs {
       calls_.rdma_free_devices(devices);
     }
   }
-  std::vector<std::string> LocalAddresses() override;
+  std::vector<LocalAddress> LocalAddresses() override { return ListLocalAddresses(); }
+  uint64_t LockableBytes() override {
+    rlimit limit{};
+    const bool limited = getrlimit(RLIMIT_MEMLOCK, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
+    return LockableBytesWithin(limited ? limit.rlim_cur : kNoLockLimit);
+  }
   int64_t NowNs() override { return MonotonicNs(); }
   std::unique_ptr<DeviceCalls::Thread> StartThread() override {
     return std::make_unique<RealThread>();
   }
 
  private:
+  // In kernels before 5.12, a fork can move registered pages away from the NIC. ibv_fork_init
+  // prevents this by hiding these pages from the child, together with all other data in them, and
+  // for all users of the library. Later kernels copy the pages instead.
+  void PrepareFork() const {
+    if (calls_.fork_status != nullptr && calls_.fork_status() == IBV_FORK_UNNEEDED) return;
+    calls_.ibv_fork_init();
+  }
+
   const Calls calls_;
+  absl::once_flag fork_once_;
   AddressChanges address_changes_;
   std::atomic<uint32_t> next_vector_{static_cast<uint32_t>(getpid())};
 };
@@ -259,20 +282,27 @@ uint64_t RealVerbs::HostStamp() {
   return stamp == 0 ? 0 : stamp + address_changes_.Count();
 }
 
-std::vector<std::string> RealVerbs::LocalAddresses() {
-  std::vector<std::string> addresses;
-  ifaddrs* list = nullptr;
-  if (getifaddrs(&list) != 0) return addresses;
-  for (const ifaddrs* entry = list; entry != nullptr; entry = entry->ifa_next) {
-    const sockaddr* const address = entry->ifa_addr;
-    if (address == nullptr || (entry->ifa_flags & IFF_LOOPBACK) != 0) continue;
-    const bool usable_ipv6 =
-        address->sa_family == AF_INET6 &&
-        !IN6_IS_ADDR_LINKLOCAL(&reinterpret_cast<const sockaddr_in6*>(address)->sin6_addr);
-    if (address->sa_family == AF_INET || usable_ipv6) addresses.push_back(HostOf(address));
-  }
-  freeifaddrs(list);
-  return addresses;
+int RealVerbs::SetRoute(rdma_cm_id* id, const ibv_sa_path_rec& route) {
+  // Precedes a value that must be used as it is, and is not a bound.
+  constexpr uint8_t kExactly = 2 << 6;
+  ibv_path_data data{};
+  data.flags = IBV_PATH_FLAG_GMP | IBV_PATH_FLAG_PRIMARY | IBV_PATH_FLAG_BIDIRECTIONAL;
+  ibv_path_record& path = data.path;
+  path.dgid = route.dgid;
+  path.sgid = route.sgid;
+  path.dlid = route.dlid;
+  path.slid = route.slid;
+  path.flowlabel_hoplimit = htonl(ntohl(route.flow_label) << 8 | route.hop_limit);
+  path.tclass = route.traffic_class;
+  path.reversible_numpath = IBV_PATH_RECORD_REVERSIBLE | 1;
+  path.pkey = route.pkey;
+  path.qosclass_sl = htons(route.sl);
+  path.mtu = kExactly | route.mtu;
+  path.rate = kExactly | route.rate;
+  path.packetlifetime = kExactly | route.packet_life_time;
+  path.preference = route.preference;
+  return CallVerbs(calls_.rdma_set_option, id, RDMA_OPTION_IB, RDMA_OPTION_IB_PATH, &data,
+                   sizeof(data));
 }
 
 absl::StatusOr<void*> OpenLibrary(const char* library, const char* package) {
@@ -304,16 +334,30 @@ absl::StatusOr<Verbs*> Load() {
 #undef HAWSER_FIND
   if (!Find(*verbs, "ibv_reg_mr", &calls.reg_mr)) missing = "ibv_reg_mr";
   Find(*verbs, "ibv_reg_mr_iova2", &calls.reg_mr_iova2);
+  Find(*verbs, "ibv_query_port", &calls.query_port);
+  Find(*verbs, "ibv_is_fork_initialized", &calls.fork_status);
   if (!missing.empty()) {
     return absl::UnavailableError(
         absl::StrCat("the installed RDMA libraries are too old: they have no function ", missing));
   }
-  // Without this call, a fork of the process could move registered pages away from the NIC.
-  calls.ibv_fork_init();
   return new RealVerbs(calls);
 }
 
 }  // namespace
+
+DeviceCalls::DeviceCalls(std::unique_ptr<Thread> thread, std::function<void()> wake)
+    : log_sink_([this](const LogLine& line) {
+        Add([level = line.level, text = std::string(line.text)] { Log(level, text); });
+      }),
+      wake_(std::move(wake)),
+      thread_(std::move(thread)) {}
+
+void DeviceCalls::Run(Work call) {
+  thread_->Run([this, call = std::move(call)]() mutable {
+    const LogScope log(/*node=*/0, &log_sink_);
+    std::move(call)();
+  });
+}
 
 void DeviceCalls::Add(Work done) {
   MutexLock lock(&mu_);

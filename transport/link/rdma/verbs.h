@@ -20,12 +20,15 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
+#include "base/log.h"
 #include "base/mutex.h"
+#include "transport/link/rdma/local_host.h"
 
 namespace hawser {
 
 // Runs functions, one after the other, on another thread, and hands over their results to the loop
-// thread.
+// thread. Their log lines are results, too, so that the sink of a node is not used after it has
+// stopped.
 //
 // Each RdmaProvider has one instance. Loop thread only.
 class DeviceCalls {
@@ -42,24 +45,23 @@ class DeviceCalls {
   };
 
   // Calls `wake` on the other thread when there are results.
-  DeviceCalls(std::unique_ptr<Thread> thread, std::function<void()> wake)
-      : wake_(std::move(wake)), thread_(std::move(thread)) {}
+  DeviceCalls(std::unique_ptr<Thread> thread, std::function<void()> wake);
   DeviceCalls(const DeviceCalls&) = delete;
   DeviceCalls& operator=(const DeviceCalls&) = delete;
 
   // Runs `call` on the other thread.
-  void Run(Work call) { thread_->Run(std::move(call)); }
+  void Run(Work call);
   // Runs `call` on the other thread, and then `done` with its result, if any, in TakeResults.
   template <typename Call, typename Done>
   void Run(Call call, Done done) {
     using Result = std::invoke_result_t<Call>;
     // The result is added by a function of its own, so that tests can let time pass before it.
     if constexpr (std::is_void_v<Result>) {
-      thread_->Run(std::move(call));
+      Run(std::move(call));
       thread_->Run([this, done = std::move(done)]() mutable { Add(std::move(done)); });
     } else {
       auto result = std::make_shared<Result>();
-      thread_->Run([call = std::move(call), result]() mutable { *result = call(); });
+      Run([call = std::move(call), result]() mutable { *result = call(); });
       thread_->Run([this, result, done = std::move(done)]() mutable {
         Add([result, done = std::move(done)]() mutable { done(std::move(*result)); });
       });
@@ -79,6 +81,7 @@ class DeviceCalls {
   void Add(Work done);
   std::vector<Work> Exchange();
 
+  const LogSink log_sink_;  // Of the other thread.
   std::atomic<bool> has_results_{false};
   Mutex mu_;
   std::function<void()> wake_ ABSL_GUARDED_BY(mu_);
@@ -117,6 +120,8 @@ class Verbs {
   virtual int ResolveAddr(rdma_cm_id* id, const sockaddr* source, const sockaddr* target,
                           int timeout_ms) = 0;
   virtual int ResolveRoute(rdma_cm_id* id, int timeout_ms) = 0;
+  // Takes the place of ResolveRoute, with a route that is known.
+  virtual int SetRoute(rdma_cm_id* id, const ibv_sa_path_rec& route) = 0;
   // Sets an option of a connection or of a listener that has one byte:
   // RDMA_OPTION_ID_ACK_TIMEOUT or RDMA_OPTION_ID_TOS.
   virtual int SetOption(rdma_cm_id* id, int option, uint8_t value) = 0;
@@ -132,6 +137,7 @@ class Verbs {
   // --- Devices, their memory and completions ---
 
   virtual int QueryDevice(ibv_context* device, ibv_device_attr* attributes) = 0;
+  virtual int QueryPort(ibv_context* device, uint8_t port, ibv_port_attr* attributes) = 0;
   virtual ibv_pd* AllocPd(ibv_context* device) = 0;
   virtual int DeallocPd(ibv_pd* pd) = 0;
   virtual ibv_mr* RegMr(ibv_pd* pd, void* memory, size_t bytes, int access) = 0;
@@ -153,12 +159,17 @@ class Verbs {
   // Releases what the libraries still keep of devices that were removed. All objects on these
   // devices must have been destroyed.
   virtual void ForgetRemovedDevices() = 0;
-  // Returns the IP addresses of this host, without loopback and link-local IPv6 addresses.
-  virtual std::vector<std::string> LocalAddresses() = 0;
+  // See ListLocalAddresses.
+  virtual std::vector<LocalAddress> LocalAddresses() = 0;
+  // Returns how many more bytes this process may register, or kNoLockLimit.
+  virtual uint64_t LockableBytes() = 0;
   virtual int64_t NowNs() = 0;
   // Returns a thread for the other methods, most of which can block.
   virtual std::unique_ptr<DeviceCalls::Thread> StartThread() = 0;
 };
+
+// Returns the size of the largest packet. IBV_MTU_256 is 1, IBV_MTU_512 is 2, and so on.
+constexpr uint32_t MtuBytes(int mtu) { return 128u << mtu; }
 
 // Calls a function of the libraries. Returns 0 or a positive errno. A failed function returns -1
 // and sets errno, or returns the errno itself, which is negative in some drivers. Returns EINVAL if

@@ -128,7 +128,7 @@ void FakeNic::ForgetRemovedDevices() {
 std::vector<std::string> FakeNic::Addresses() const {
   std::vector<std::string> addresses;
   for (const auto& device : devices_) {
-    if (!device->removed) addresses.push_back(device->address);
+    if (!device->removed && !device->address.empty()) addresses.push_back(device->address);
   }
   return addresses;
 }
@@ -198,6 +198,12 @@ int FakeNic::QueryDevice(ibv_context* device, ibv_device_attr* attributes) {
   return 0;
 }
 
+int FakeNic::QueryPort(ibv_context* device, uint8_t port, ibv_port_attr* attributes) {
+  TakeTime();
+  attributes->active_mtu = DeviceOf(device)->mtu;
+  return 0;
+}
+
 ibv_pd* FakeNic::AllocPd(ibv_context* device) {
   if (SlowCallFails()) return nullptr;
   ++counters_.pds;
@@ -218,6 +224,10 @@ int FakeNic::DeallocPd(ibv_pd* pd) {
 
 ibv_mr* FakeNic::RegMr(ibv_pd* pd, void* memory, size_t bytes, int access) {
   if (SlowCallFails()) return nullptr;
+  if (bytes > lock_limit - counters_.registered_bytes) {
+    errno = ENOMEM;
+    return nullptr;
+  }
   auto region = std::make_unique<ibv_mr>();
   region->context = pd->context;
   region->pd = pd;

@@ -162,6 +162,14 @@ class FakeNic : public Verbs {
   // nothing, and each of its ids gets an event.
   void Unplug(const std::string& address);
   void Plug(const std::string& address);
+  // Moves `address` to a new device, as a bond does. The old device stays without an address. If
+  // `notify`, the ids of the address get RDMA_CM_EVENT_ADDR_CHANGE. Otherwise, HostStamp changes.
+  void Move(const std::string& address, bool notify);
+  // Makes the interface of `address` again, on the same device.
+  void RemakeInterface(const std::string& address);
+  // Sets the MTU of the device with `address`. A connection has the MTU of the device that dials,
+  // and loses packets that are too large for one of its devices.
+  void SetMtu(const std::string& address, ibv_mtu mtu);
   // Returns true if `descriptor` reports the asynchronous events of a device. It belongs to all
   // users of the device in this process, so links must not watch it.
   bool IsShared(int descriptor) const;
@@ -189,6 +197,10 @@ class FakeNic : public Verbs {
   // Tests use this to exclude the simulation from measurements. May be nullptr.
   void (*inside)(bool) = nullptr;
 
+  // How many bytes may be registered, and whether LockableBytes knows this limit.
+  uint64_t lock_limit = kNoLockLimit;
+  bool lock_limit_known = true;
+
   // Verbs.
   rdma_event_channel* CreateEventChannel() override;
   void DestroyEventChannel(rdma_event_channel* channel) override;
@@ -199,6 +211,7 @@ class FakeNic : public Verbs {
   int ResolveAddr(rdma_cm_id* id, const sockaddr* source, const sockaddr* target,
                   int timeout_ms) override;
   int ResolveRoute(rdma_cm_id* id, int timeout_ms) override;
+  int SetRoute(rdma_cm_id* id, const ibv_sa_path_rec& route) override;
   int SetOption(rdma_cm_id* id, int option, uint8_t value) override;
   int CreateQp(rdma_cm_id* id, ibv_pd* pd, ibv_qp_init_attr* attributes) override;
   void DestroyQp(rdma_cm_id* id) override;
@@ -209,6 +222,7 @@ class FakeNic : public Verbs {
   int GetCmEvent(rdma_event_channel* channel, rdma_cm_event** event) override;
   void AckCmEvent(rdma_cm_event* event) override;
   int QueryDevice(ibv_context* device, ibv_device_attr* attributes) override;
+  int QueryPort(ibv_context* device, uint8_t port, ibv_port_attr* attributes) override;
   ibv_pd* AllocPd(ibv_context* device) override;
   int DeallocPd(ibv_pd* pd) override;
   ibv_mr* RegMr(ibv_pd* pd, void* memory, size_t bytes, int access) override;
@@ -224,10 +238,8 @@ class FakeNic : public Verbs {
   uint64_t HostStamp() override { return Addresses().empty() ? 0 : address_changes_; }
   // Aborts the test if objects of a removed device are left.
   void ForgetRemovedDevices() override;
-  std::vector<std::string> LocalAddresses() override {
-    TakeTime();
-    return Addresses();
-  }
+  std::vector<LocalAddress> LocalAddresses() override;
+  uint64_t LockableBytes() override;
   int64_t NowNs() override { return fabric_->now_ns(); }
   // The functions run in events of the fabric. A slow call delays the following functions.
   std::unique_ptr<DeviceCalls::Thread> StartThread() override;
@@ -249,7 +261,9 @@ class FakeNic : public Verbs {
   static int OpRequestNotify(ibv_cq* queue, int solicited_only);
 
   struct Device {
-    std::string address;
+    std::string address;  // Empty if it has moved to another device.
+    uint32_t interface = 1;
+    ibv_mtu mtu = IBV_MTU_4096;
     bool removed = false;
     int pds = 0;  // Protection domains that were not deallocated.
     ibv_device device{};

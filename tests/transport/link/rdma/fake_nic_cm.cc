@@ -169,6 +169,7 @@ int FakeNic::BindAddr(rdma_cm_id* id, const sockaddr* address) {
   Store(text, fake->port, &id->route.addr.src_sin);
   // Binding also succeeds for addresses that belong to no device, but `verbs` is then nullptr.
   id->verbs = any ? nullptr : &FindDevice(text)->context;
+  if (!any) fake->interface = FindDevice(text)->interface;
   fake->bound = true;
   return 0;
 }
@@ -196,12 +197,6 @@ int FakeNic::ResolveAddr(rdma_cm_id* id, const sockaddr* source, const sockaddr*
   }
   id->verbs = &device->context;
   fake->TellLater(0, RDMA_CM_EVENT_ADDR_RESOLVED);
-  return 0;
-}
-
-int FakeNic::ResolveRoute(rdma_cm_id* id, int timeout_ms) {
-  if (SlowCallFails()) return ENOMEM;
-  FakeOf(id)->TellLater(0, RDMA_CM_EVENT_ROUTE_RESOLVED);
   return 0;
 }
 
@@ -284,7 +279,10 @@ int FakeNic::Connect(rdma_cm_id* id, rdma_conn_param* parameters) {
     for (FakeCmId* candidate : target == nullptr ? std::vector<FakeCmId*>() : target->ids_) {
       if (candidate->listening && candidate->port == port &&
           candidate->local_address == dialer->remote_address) {
-        listener = candidate;
+        const Device* const device = target->FindDevice(dialer->remote_address);
+        const bool current =
+            candidate->id.verbs == &device->context && candidate->interface == device->interface;
+        if (current) listener = candidate;
       }
     }
     if (listener == nullptr) {
@@ -300,6 +298,7 @@ int FakeNic::Connect(rdma_cm_id* id, rdma_conn_param* parameters) {
     accepted->local_address = dialer->remote_address;
     accepted->remote_address = dialer->local_address;
     accepted->port = port;
+    accepted->route = dialer->route;
     Store(accepted->local_address, port, &accepted->id.route.addr.src_sin);
     Store(accepted->remote_address, dialer->port, &accepted->id.route.addr.dst_sin);
     accepted->other = dialer;

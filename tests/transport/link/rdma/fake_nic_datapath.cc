@@ -145,7 +145,7 @@ void FakeQp::Leave() {
   const std::weak_ptr<bool> here = alive;
   const size_t bytes_max = fabric()->options.frame_bytes_max;
   if (peer == nullptr || peer->in_error || (bytes_max != 0 && data.size() > bytes_max) ||
-      fabric()->IsCut(id->local_address, id->remote_address)) {
+      id->ExceedsMtu(data.size()) || fabric()->IsCut(id->local_address, id->remote_address)) {
     // The sends behind this one wait for it.
     leaving = true;
     if (!nic->card().obeys_ack_timeout) return;
@@ -297,7 +297,7 @@ int FakeNic::ModifyQp(ibv_qp* qp, ibv_qp_attr* attributes, int mask) {
 int FakeNic::QueryQp(ibv_qp* qp, ibv_qp_attr* attributes, int mask) {
   TakeTime();
   if (mask != IBV_QP_PATH_MTU) return EINVAL;
-  attributes->path_mtu = IBV_MTU_4096;
+  attributes->path_mtu = static_cast<ibv_mtu>(FakeOf(qp)->id->route.mtu);
   return 0;
 }
 

@@ -131,6 +131,8 @@ struct FakeCmId {
   std::string local_address;
   std::string remote_address;
   uint16_t port = 0;
+  uint32_t interface = 0;  // To which the id was bound.
+  ibv_sa_path_rec route{};
   uint8_t ack_timeout = 19;
   uint8_t traffic_class = 0;
   bool bound = false;
@@ -148,6 +150,8 @@ struct FakeCmId {
   // Calls Notify after `delay_ns`, unless the id was destroyed before.
   void TellLater(int64_t delay_ns, rdma_cm_event_type type, int status = 0,
                  const std::string& data = "");
+  // Returns true if a frame of `bytes` bytes has packets that are too large for the peer's device.
+  bool ExceedsMtu(size_t bytes) const;
   // Ends the connection and notifies the peer.
   void HangUp();
 };

@@ -15,7 +15,11 @@ namespace {
 
 class HostMemoryTest : public ::testing::Test {
  protected:
-  HostMemoryTest() : nic_(fabric_.AddNic({"10.0.0.1"})), memory_(nic_), data_(10000, 'x') {}
+  HostMemoryTest()
+      : nic_(fabric_.AddNic({"10.0.0.1"})),
+        budget_(Options(), nic_),
+        memory_(nic_, &budget_),
+        data_(10000, 'x') {}
   ~HostMemoryTest() override { Close(); }
 
   // Opens a device, which refuses the first region if `refuses`.
@@ -47,6 +51,7 @@ class HostMemoryTest : public ::testing::Test {
 
   FakeFabric fabric_;
   FakeNic* const nic_;
+  LockBudget budget_;
   HostMemory memory_;
   rdma_event_channel* channel_ = nullptr;
   rdma_cm_id* id_ = nullptr;

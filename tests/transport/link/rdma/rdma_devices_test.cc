@@ -27,10 +27,11 @@ class ScriptedNic final : public FakeNic {
   explicit ScriptedNic(FakeFabric* fabric) : FakeNic(fabric, {kHostA}) {}
 
   uint64_t HostStamp() override { return stamp; }
-  std::vector<std::string> LocalAddresses() override {
+  std::vector<LocalAddress> LocalAddresses() override {
     ++looks;
-    const std::vector<std::string> all = FakeNic::LocalAddresses();
-    return has_address ? all : std::vector<std::string>();
+    std::vector<LocalAddress> all = FakeNic::LocalAddresses();
+    for (LocalAddress& address : all) address.obstacle = obstacle;
+    return has_address ? all : std::vector<LocalAddress>();
   }
   rdma_event_channel* CreateEventChannel() override {
     errno = EMFILE;
@@ -73,6 +74,7 @@ class ScriptedNic final : public FakeNic {
   bool has_address = true;
   bool has_descriptors = true;
   int bind_error = 0;
+  std::string obstacle;
 
   int looks = 0;
   int queue_pair_attempts = 0;
@@ -188,6 +190,36 @@ TEST_F(RdmaDevicesTest, ListeningIsRetriedUntilErrorsHaveEnded) {
   const int looks = nic_->looks;
   RunMs(5000);
   EXPECT_EQ(nic_->looks, looks);
+}
+
+TEST_F(RdmaDevicesTest, DeviceThatMayNotBeOpenedIsNamedAndUsedOncePermitted) {
+  nic_->obstacle = "cannot open uverbs0";
+  // Binding would wait for the device.
+  nic_->bind_error = EIO;
+  pair_.Open();
+  RunMs(8000);
+  EXPECT_EQ(absence(), "cannot open uverbs0; hawserctl doctor names the remedy");
+  nic_->obstacle.clear();
+  nic_->bind_error = 0;
+  RunMs(1100);
+  EXPECT_TRUE(pair_.a.Listens());
+}
+
+TEST_F(RdmaDevicesTest, LinesOfOtherThreadAreLoggedByLoopAndNotAfterShutdown) {
+  pair_.a.Open();
+  pair_.fabric.RunFor(kMs);
+  EXPECT_EQ(log_, Lines());
+  pair_.a.Poll(0);
+  EXPECT_EQ(log_, Lines{"info rdma: accepts connections at 10.0.0.1:7001"});
+
+  log_.clear();
+  nic_->Unplug(kHostA);
+  nic_->SlowCall(1);
+  pair_.a.Poll(0);
+  pair_.a.provider->Shutdown();
+  EXPECT_TRUE(pair_.NothingLeft());
+  EXPECT_EQ(log_,
+            Lines{"error rdma: a device does not respond; its links are closed when it does"});
 }
 
 // A driver that is reloaded leaves the same devices and addresses as before.

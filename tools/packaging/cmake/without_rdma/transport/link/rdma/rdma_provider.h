@@ -25,6 +25,7 @@ inline absl::StatusOr<Verbs*> LoadVerbs() {
 class HostMemory {
  public:
   absl::StatusOr<int> Add(absl::Span<char> memory) { return LoadVerbs().status(); }
+  absl::Status AddIfRoom(absl::Span<char> memory) { return LoadVerbs().status(); }
   void Remove(int place) {}
   bool Registered(int place) const { return false; }
 };
