@@ -21,9 +21,6 @@ void Add(EVP_MAC_CTX* context, absl::string_view bytes) {
                               bytes.size()) == 1);
 }
 
-// The size of a key of AES-256.
-constexpr size_t kKeyBytes = 32;
-
 // Fills `output` with HKDF-SHA-256. OpenSSL's functions can fail only if there is no memory, in
 // which case the process ends.
 void Derive(TicketKey* secret, std::string* salt, absl::Span<unsigned char> output) {
@@ -159,23 +156,15 @@ bool RandomBytes(absl::Span<uint8_t> bytes) {
 }
 
 FrameCipher::FrameCipher(const TicketKey& key, absl::string_view proof, uint64_t frames_per_key)
-    : frames_per_key_(frames_per_key), proof_(proof), secret_(key), context_(EVP_CIPHER_CTX_new()) {
-  EVP_CIPHER* cipher = EVP_CIPHER_fetch(nullptr, "AES-256-GCM", nullptr);
-  HAWSER_CHECK(context_ != nullptr && cipher != nullptr);
-  HAWSER_CHECK(EVP_EncryptInit_ex2(context_, cipher, nullptr, nullptr, nullptr) == 1);
-  EVP_CIPHER_free(cipher);
-}
+    : frames_per_key_(frames_per_key), proof_(proof), secret_(key) {}
 
-FrameCipher::~FrameCipher() {
-  OPENSSL_cleanse(secret_.data(), secret_.size());
-  EVP_CIPHER_CTX_free(context_);
-}
+FrameCipher::~FrameCipher() { OPENSSL_cleanse(secret_.data(), secret_.size()); }
 
 void FrameCipher::NextKey() {
-  std::array<unsigned char, kKeyBytes + sizeof(Nonce) + sizeof(TicketKey)> derived;
+  std::array<unsigned char, AesGcm::kKeyBytes + sizeof(Nonce) + sizeof(TicketKey)> derived;
   Derive(&secret_, &proof_, absl::MakeSpan(derived));
-  HAWSER_CHECK(EVP_EncryptInit_ex2(context_, nullptr, derived.data(), nullptr, nullptr) == 1);
-  const auto iv = derived.begin() + kKeyBytes;
+  cipher_.SetKey(derived.data());
+  const auto iv = derived.begin() + AesGcm::kKeyBytes;
   std::copy_n(iv, iv_.size(), iv_.begin());
   std::copy_n(iv + iv_.size(), secret_.size(), secret_.begin());
   OPENSSL_cleanse(derived.data(), derived.size());
@@ -191,27 +180,12 @@ FrameCipher::Nonce FrameCipher::NextNonce() {
 }
 
 void FrameCipher::Encrypt(char* frame, size_t bytes) {
-  const Nonce nonce = NextNonce();
-  int written = 0;
-  // GCM writes as many bytes as it reads, so there is nothing left for EVP_EncryptFinal_ex to
-  // write.
-  HAWSER_CHECK(EVP_EncryptInit_ex2(context_, nullptr, nullptr, nonce.data(), nullptr) == 1 &&
-               EVP_EncryptUpdate(context_, Unsigned(frame), &written, Unsigned(frame),
-                                 static_cast<int>(bytes)) == 1 &&
-               EVP_EncryptFinal_ex(context_, Unsigned(frame) + bytes, &written) == 1 &&
-               EVP_CIPHER_CTX_ctrl(context_, EVP_CTRL_AEAD_GET_TAG, kTagBytes, frame + bytes) == 1);
+  cipher_.Encrypt(NextNonce(), Unsigned(frame), bytes);
 }
 
 bool FrameCipher::Decrypt(char* frame, size_t bytes) {
   const Nonce nonce = NextNonce();
-  if (bytes <= kTagBytes) return false;
-  bytes -= kTagBytes;
-  int written = 0;
-  HAWSER_CHECK(EVP_DecryptInit_ex2(context_, nullptr, nullptr, nonce.data(), nullptr) == 1 &&
-               EVP_DecryptUpdate(context_, Unsigned(frame), &written, Unsigned(frame),
-                                 static_cast<int>(bytes)) == 1 &&
-               EVP_CIPHER_CTX_ctrl(context_, EVP_CTRL_AEAD_SET_TAG, kTagBytes, frame + bytes) == 1);
-  return EVP_DecryptFinal_ex(context_, Unsigned(frame) + bytes, &written) == 1;
+  return bytes > kTagBytes && cipher_.Decrypt(nonce, Unsigned(frame), bytes - kTagBytes);
 }
 
 std::unique_ptr<FrameProtection> FrameProtection::Create(RdmaSecurity security,

@@ -12,9 +12,9 @@
 
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
+#include "transport/link/rdma/aes_gcm.h"
 #include "transport/options.h"
 
-struct evp_cipher_ctx_st;
 struct evp_mac_ctx_st;
 
 namespace hawser {
@@ -56,7 +56,7 @@ bool RandomBytes(absl::Span<uint8_t> bytes);
 // only decrypt. It allocates memory only when it derives a key. Not thread-safe.
 class FrameCipher {
  public:
-  static constexpr size_t kTagBytes = 16;
+  static constexpr size_t kTagBytes = AesGcm::kTagBytes;
 
   // The number of frames that are encrypted with one key. RFC 8446, section 5.5, limits a key of
   // AES-GCM to 2^24.5 records of 2^14 bytes, based on "Limits on Authenticated Encryption Use in
@@ -79,7 +79,7 @@ class FrameCipher {
   bool Decrypt(char* frame, size_t bytes);
 
  private:
-  using Nonce = std::array<unsigned char, 12>;
+  using Nonce = AesGcm::Nonce;
 
   // Replaces the key, the IV and the secret by the ones that are derived from the secret.
   void NextKey();
@@ -91,7 +91,7 @@ class FrameCipher {
   TicketKey secret_;  // The key of the ticket, or the secret that was derived from the last one.
   Nonce iv_{};
   uint64_t frames_ = 0;
-  evp_cipher_ctx_st* const context_;
+  AesGcm cipher_;
 };
 
 // How many bytes a protected frame can be larger than the original one.

@@ -54,6 +54,18 @@ TEST(FrameCipherTest, FramesAreDecryptedWithEveryKey) {
   }
 }
 
+TEST(FrameCipherTest, ChangeOfAnyByteIsDetected) {
+  FrameCipher sender(Key(), kProof);
+  FrameCipher receiver(Key(), kProof);
+  const std::string frame(40, 'x');
+  for (size_t i = 0; i < frame.size() + FrameCipher::kTagBytes; ++i) {
+    ASSERT_EQ(Decrypt(&receiver, Encrypt(&sender, frame)), frame);
+    std::string changed = Encrypt(&sender, frame);
+    changed[i] ^= 1;
+    EXPECT_EQ(Decrypt(&receiver, changed), "refused") << i;
+  }
+}
+
 TEST(FrameCipherTest, SkippedFrameIsDetected) {
   FrameCipher sender(Key(), kProof);
   Encrypt(&sender, "first");
