@@ -220,6 +220,19 @@ TEST_F(RdmaFailuresTest, PathThatDropsLargePacketsCarriesMessagesOnlyAfterRepair
   EXPECT_TRUE(GetsResponses(100, 3000));
 }
 
+TEST_F(RdmaFailuresTest, RdmaReturnsAfterMtuOfAcceptorWasLowered) {
+  Run("ip link set rdma1 mtu 1500");
+  const uint64_t disconnects = Status().disconnects;
+  // The link fails with this message, which can be lost.
+  const TestAppend append(sent_++, std::string(3000, 'x'));
+  EXPECT_EQ(a_->Send(2, 0, append.view()), SendResult::kAccepted);
+  EXPECT_TRUE(WaitUntil([&] { return Status().disconnects > disconnects; }));
+  EXPECT_TRUE(ReachesRdma()) << Status().rdma_text;
+  EXPECT_TRUE(GetsResponses(20, 3000));
+  EXPECT_EQ(Status().link, LinkKind::kRdma);
+  Run("ip link set rdma1 mtu 4200");
+}
+
 // The queue pair retransmits lost packets. The transport must only notice a delay.
 TEST_F(RdmaFailuresTest, PacketLossDoesNotDisconnect) {
   Run("rdma_wire netem 1 loss 1%");

@@ -194,6 +194,9 @@ TEST_F(RdmaTrafficTest, ForkedChildDoesNotAffectTraffic) {
   Open(OptionsOf(1), OptionsOf(2));
   SendMixed(500);
   std::vector<char> heap(1 << 20, 'p');
+  // The child also writes to this memory, and to the rest of its pages.
+  const auto registration = a_->RegisterMemory(absl::MakeSpan(&heap[100], 8192));
+  ASSERT_TRUE(registration.ok() && (*registration)->registered());
   int go[2];
   ASSERT_EQ(pipe(go), 0);
   const pid_t child = fork();
