@@ -14,6 +14,7 @@ use openraft::type_config::{alias::LogIdOf, TypeConfigExt};
 use openraft::{AnyError, RaftTypeConfig};
 use std::collections::VecDeque;
 use std::task::{ready, Context, Poll};
+use std::time::Instant;
 
 /// The most bytes of entries that wait for a response.
 const PARTS_BYTES_MAX: usize = 16 * PART_BYTES;
@@ -25,6 +26,7 @@ struct Part<C: RaftTypeConfig> {
     /// The end of the follower's log if it accepts the part.
     last: Option<LogIdOf<C>>,
     bytes: usize,
+    sent: Instant,
     /// True if openraft would take the confirmation for that of a later append: see [`crate::source`].
     is_repeated: bool,
 }
@@ -39,6 +41,8 @@ pub(crate) struct Pipeline<C: RaftTypeConfig> {
     /// Each part ends behind the one before it, so an index identifies the part that a response confirms.
     open: VecDeque<Part<C>>,
     open_bytes: usize,
+    /// The last confirmed part, if it is repeated. It can be reported when any later part is confirmed.
+    withheld: Option<Part<C>>,
     /// Ends once in each period of half the patience.
     period: BoxFuture<'static, ()>,
     /// The periods that have ended while a part was open and the follower has not responded.
@@ -56,6 +60,7 @@ impl<C: RaftTypeConfig> Pipeline<C> {
             unsent: None,
             open: VecDeque::new(),
             open_bytes: 0,
+            withheld: None,
             period: C::sleep(PATIENCE / 2).boxed(),
             silent_periods: 0,
         }
@@ -119,7 +124,7 @@ impl<C: RaftTypeConfig> Pipeline<C> {
         let last = append.prev_log_id.clone();
         self.pace.sent(bytes);
         self.pace.input().sent(index_of::<C>(&last));
-        self.open.push_back(Part { last, bytes, is_repeated: false });
+        self.open.push_back(Part { last, bytes, sent: Instant::now(), is_repeated: false });
         self.open_bytes += bytes;
         self.unsent = (!append.entries.is_empty()).then_some(append);
         Ok(())
@@ -128,19 +133,28 @@ impl<C: RaftTypeConfig> Pipeline<C> {
     /// Returns the result for openraft, or None if the outcome has no news that it can have yet.
     fn handle(&mut self, outcome: Outcome) -> Option<Response<C>> {
         Some(match outcome {
-            Outcome::Stored(index) => Ok(Ok(self.confirm(index).filter(|part| !part.is_repeated)?.last)),
+            Outcome::Stored(index) => Ok(Ok(self.confirm(index)?.last)),
             Outcome::Refused(result) => decode(&result).map_err(unreachable),
             Outcome::Failed(text) => Err(unreachable(text)),
             Outcome::Lost => Err(NetworkError::new(&AnyError::error("messages were lost")).into()),
         })
     }
 
-    /// Removes the parts up to the one that ends at `index`, and returns that one.
+    /// Removes the parts up to the one that ends at `index`, and returns the last one that can be reported.
     fn confirm(&mut self, index: u64) -> Option<Part<C>> {
         let position = self.open.iter().position(|part| index_of::<C>(&part.last) == index)?;
         self.silent_periods = 0;
-        self.pace.input().confirmed(index);
-        self.open.drain(..=position).inspect(|part| self.open_bytes -= part.bytes).last()
+        let mut parts = self.open.drain(..=position).inspect(|part| self.open_bytes -= part.bytes);
+        let last = parts.next_back()?;
+        let earlier = parts.last().or(self.withheld.take());
+        self.pace.input().confirmed(index, last.sent.elapsed());
+        if !last.is_repeated {
+            return Some(last);
+        }
+        // A follower that always responds after the commit must still be seen to make progress.
+        let earlier = earlier.filter(|earlier| earlier.last != last.last);
+        self.withheld = Some(last);
+        earlier
     }
 
     /// Returns true if a part has had no response for the patience, or for half as long again.

@@ -1,4 +1,4 @@
-//! Takes appends from openraft, and avoids those without entries while entries have no response.
+//! Takes appends from openraft, and avoids those without entries while a slow follower stores entries.
 //!
 //! openraft reads the result "the follower has entry N" as the response to every append that it has made
 //! and that ends at N, and so as proof that the follower still followed when the last of them was made.
@@ -11,6 +11,10 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::{raft::AppendEntriesRequest as Append, storage::RaftStateMachine, Raft, RaftTypeConfig};
 use std::pin::Pin;
 use std::task::{ready, Context, Poll};
+use std::time::Duration;
+
+/// With a shorter response time, another round trip costs less than being woken by each change of the metrics.
+const SLOW_RESPONSE: Duration = Duration::from_millis(4);
 
 /// The index of the last entry in the log of a Raft, as in messages: at once, and after each change.
 pub(crate) type LogEnds = BoxStream<'static, u64>;
@@ -32,7 +36,9 @@ pub(crate) struct Source<C: RaftTypeConfig> {
     /// None if the Raft is not known. Appends are then taken whenever openraft has one.
     log_ends: Option<LogEnds>,
     log_end: u64,
-    /// The last entry that was taken.
+    /// False if the last response has come within [`SLOW_RESPONSE`].
+    is_slow: bool,
+    /// The last entry that was taken, or 0 if the follower was not slow then.
     taken: u64,
     /// The last entry that the follower has confirmed.
     confirmed: u64,
@@ -44,7 +50,16 @@ pub(crate) struct Source<C: RaftTypeConfig> {
 
 impl<C: RaftTypeConfig> Source<C> {
     pub(crate) fn new(appends: BoxStream<'static, Append<C>>, log_ends: Option<LogEnds>) -> Self {
-        Source { appends, log_ends, log_end: 0, taken: 0, confirmed: 0, sent: None, repeated: false }
+        Source {
+            appends,
+            log_ends,
+            log_end: 0,
+            is_slow: true,
+            taken: 0,
+            confirmed: 0,
+            sent: None,
+            repeated: false,
+        }
     }
 
     /// Records that a part which ends at `index` is sent.
@@ -52,7 +67,9 @@ impl<C: RaftTypeConfig> Source<C> {
         self.sent = Some(index);
     }
 
-    pub(crate) fn confirmed(&mut self, index: u64) {
+    /// Records that the part which ends at `index` is confirmed.
+    pub(crate) fn confirmed(&mut self, index: u64, response_time: Duration) {
+        self.is_slow = response_time >= SLOW_RESPONSE;
         self.confirmed = index;
     }
 
@@ -86,7 +103,7 @@ impl<C: RaftTypeConfig> Stream for Source<C> {
             if append.entries.is_empty() {
                 self.repeated |= self.sent == Some(previous);
             } else {
-                self.taken = previous + append.entries.len() as u64;
+                self.taken = if self.is_slow { previous + append.entries.len() as u64 } else { 0 };
             }
         }
         Poll::Ready(append)

@@ -112,10 +112,11 @@ impl Played {
         self.node.call(1, "openraft.hello", b"", Lane::Normal, PATIENCE).await.unwrap();
     }
 
-    /// Confirms appends until one has the entry with this index of openraft, and returns that one.
+    /// Confirms appends slowly until one has the entry with this index of openraft, and returns that one.
     async fn confirm_before(&mut self, index: u64) -> Message {
         loop {
             let message = ended(self.messages.recv()).await.unwrap();
+            tokio::time::sleep(Duration::from_millis(5)).await;
             if message.entries.iter().any(|entry| entry.index == index + 1) {
                 return message;
             }
@@ -243,6 +244,25 @@ async fn response_does_not_confirm_later_append_without_entries() {
     }
     follower.confirm(&message);
     assert_eq!(ended(results.next()).await, Some(Ok(Ok(Some(id(6))))));
+}
+
+#[tokio::test]
+async fn follower_that_always_responds_after_commit_makes_progress() {
+    let (mut client, mut follower) = played_follower().await;
+    let (appends, waiting) = input::unbounded();
+    let mut results = client.stream_append(waiting, RPCOption::new(PATIENCE)).await.unwrap();
+    for index in 1..5 {
+        appends.unbounded_send(append(index..index + 1, Some(index - 1))).unwrap();
+        let message = follower.receive(&mut results).await;
+        assert_eq!(message.entries.len(), 1);
+        appends.unbounded_send(append(index + 1..index + 1, Some(index))).unwrap();
+        assert!(results.next().now_or_never().is_none());
+        follower.confirm(&message);
+        follower.flush().await;
+        if index > 1 {
+            assert_eq!(ended(results.next()).await, Some(Ok(Ok(Some(id(index - 1))))));
+        }
+    }
 }
 
 #[tokio::test]
