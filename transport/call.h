@@ -46,6 +46,9 @@ struct CallResult {
   const MessageView* message = nullptr;
   // Keeps the data of `response` and `message` valid.
   Lease lease;
+  // If the call was not sent because another node of the cluster is at the peer's address: that
+  // node, as its certificate or its refusal names it. Otherwise 0.
+  NodeId other_node = 0;
 };
 
 // Called exactly once for each call, even if the call was not sent. Runs on the thread of the event

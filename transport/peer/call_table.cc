@@ -87,9 +87,14 @@ std::unique_ptr<OutgoingCall> CallTable::Take(OutgoingCall* call) {
 void CallTable::End(CallDone done, CallStatus status, absl::string_view text) {
   if (!done) return;
   ++ended_[static_cast<int>(status)];
-  shared_->turn->AtEnd([done = std::move(done), status, text = std::string(text)]() mutable {
-    EndCall(std::move(done), status, text);
-  });
+  CallResult result;
+  result.status = status;
+  if (status == CallStatus::kNotSent && !refusal_.empty()) result.other_node = other_node_;
+  shared_->turn->AtEnd(
+      [done = std::move(done), result = std::move(result), text = std::string(text)]() mutable {
+        result.text = text;
+        std::move(done)(std::move(result));
+      });
   peer_->MarkDirty();
 }
 
@@ -136,8 +141,9 @@ void CallTable::ExpireWithoutLink(int64_t down_since_ns, CloseReason reason) {
   }
 }
 
-void CallTable::OnRefused(CloseReason reason, absl::string_view text) {
+void CallTable::OnRefused(CloseReason reason, absl::string_view text, NodeId other_node) {
   EndSent();
+  other_node_ = other_node;
   refusal_ = absl::StrCat("the peer refused the connection: ", CloseReasonName(reason), ": ", text);
   while (waiting() > 0) EndEarly(deadlines_.begin()->second, CallStatus::kNotSent, refusal_);
 }

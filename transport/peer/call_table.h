@@ -64,8 +64,8 @@ class CallTable {
   int64_t NextDeadlineNs() const { return deadlines_.empty() ? kNever : deadlines_.begin()->first; }
   // Ends all calls, because the peer has refused a connection. New calls end immediately until
   // TakeLimits or ForgetRefusal. The messages of calls that were not sent must be dropped.
-  // REQUIRES: there is no link.
-  void OnRefused(CloseReason reason, absl::string_view text);
+  // `other_node` is CallResult::other_node. REQUIRES: there is no link.
+  void OnRefused(CloseReason reason, absl::string_view text, NodeId other_node);
   void ForgetRefusal() { refusal_.clear(); }
   // Cancels a call. Returns false if there is no such call, or it has ended.
   bool Cancel(CallId call) { return EndEarly(call, CallStatus::kCancelled, "cancelled"); }
@@ -126,7 +126,8 @@ class CallTable {
   absl::flat_hash_map<GroupId, uint64_t> last_numbers_;
   // The deadlines of calls whose callback has not run.
   absl::btree_set<std::pair<int64_t, CallId>> deadlines_;
-  std::string refusal_;  // Why the peer has refused the last connection; empty if it has not.
+  std::string refusal_;    // Why the peer has refused the last connection; empty if it has not.
+  NodeId other_node_ = 0;  // Valid while there is a refusal.
 
   ServedCalls served_;
   uint64_t responses_queued_ = 0;

@@ -84,7 +84,7 @@ void Peer::OnOpenFailed(const Session* link, CloseReason reason, absl::string_vi
   if (!links_.empty()) return;
   SetState(PeerState::kIdle, reason, text);
   if (!IsRefusal(reason)) return;
-  calls_.OnRefused(reason, text);
+  calls_.OnRefused(reason, text, link->other_node());
   // The callers know that their calls are not executed.
   outbox_.LoseCalls(LossReason::kExpired);
 }

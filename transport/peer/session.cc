@@ -128,9 +128,11 @@ CloseReason Session::OnControlFrame(const FrameHeader& header, absl::string_view
 void Session::OnGoaway(absl::string_view body) {
   CloseReason reason = CloseReason::kLinkError;
   std::string text;
-  if (!DecodeGoaway(body, &reason, &text)) {
+  NodeId sender = 0;
+  if (!DecodeGoaway(body, &reason, &text, &sender)) {
     return Close(CloseReason::kBadFrame, "the GOAWAY is malformed");
   }
+  if (reason == CloseReason::kWrongNode && sender != dialed_) other_node_ = sender;
   // If an open link ends with unknown_peer, the application of the other node may add this node
   // again soon. Only a refused connection counts as a refusal then.
   if (IsRefusal(reason) && (peer_ == nullptr || reason != CloseReason::kUnknownPeer) &&
@@ -186,7 +188,9 @@ void Session::Close(CloseReason reason, absl::string_view text) {
   if (link == nullptr) return;
   closed_address_ = link->remote_address();
   if (up) {
-    frames_.SendControl(FrameType::kGoaway, EncodeGoaway(ReasonForPeer(reason), text));
+    const bool names_itself = reason == CloseReason::kWrongNode && !dialed();
+    const NodeId sender = names_itself ? turn_->options().node_id : 0;
+    frames_.SendControl(FrameType::kGoaway, EncodeGoaway(ReasonForPeer(reason), text, sender));
     frames_.Flush();
   }
   link->set_close_reason(ReasonForPeer(reason), text);

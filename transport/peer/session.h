@@ -111,6 +111,8 @@ class Session final : public LinkEvents {
   bool attached() const { return state_ == SessionState::kAttached; }
   // Returns the node at the other end, or 0 if it is not known yet.
   NodeId node() const { return node_; }
+  // Returns the node that was found at the address instead of the dialed one, or 0.
+  NodeId other_node() const { return other_node_; }
   // Returns true if this node made the connection.
   bool dialed() const { return dialed_ != 0; }
   LinkKind kind() const { return frames_.kind(); }
@@ -160,6 +162,7 @@ class Session final : public LinkEvents {
   Turn* const turn_;
   const NodeId dialed_;
   NodeId node_;
+  NodeId other_node_ = 0;
   FrameChannel frames_;
   Keepalive keepalive_;
   Hello remote_hello_;

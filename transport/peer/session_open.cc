@@ -32,6 +32,7 @@ void Session::OnLinkUp() {
   if (identity.ok()) {
     SendHello();
   } else {
+    other_node_ = frames_.link()->identity().node;
     End(CloseReason::kUnauthenticated, identity.message());
   }
 }

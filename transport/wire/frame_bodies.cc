@@ -190,20 +190,22 @@ CloseReason CheckHello(const Hello& hello, const Options& options, NodeId dialed
   return CloseReason::kNone;
 }
 
-std::string EncodeGoaway(CloseReason reason, absl::string_view text) {
+std::string EncodeGoaway(CloseReason reason, absl::string_view text, NodeId sender) {
   transport::v1::Goaway proto;
   proto.set_reason(static_cast<uint32_t>(reason));
   proto.set_text(CleanText(text));
+  proto.set_node_id(sender);
   return proto.SerializeAsString();
 }
 
-bool DecodeGoaway(absl::string_view body, CloseReason* reason, std::string* text) {
+bool DecodeGoaway(absl::string_view body, CloseReason* reason, std::string* text, NodeId* sender) {
   transport::v1::Goaway proto;
   if (body.size() > kHelloBytesMax || !Parse(body, &proto)) return false;
   const bool sent = proto.reason() > static_cast<uint32_t>(CloseReason::kLocalStop) &&
                     proto.reason() < kCloseReasonCount;
   *reason = sent ? static_cast<CloseReason>(proto.reason()) : CloseReason::kLinkError;
   *text = CleanText(proto.text());
+  if (sender != nullptr) *sender = proto.node_id();
   return true;
 }
 

@@ -85,11 +85,13 @@ void NameWildcards(absl::string_view remote_address, std::vector<std::string>* a
 // node to which this node has connected; 0 if the other node has connected.
 CloseReason CheckHello(const Hello& hello, const Options& options, NodeId dialed);
 
-std::string EncodeGoaway(CloseReason reason, absl::string_view text);
+// Encodes the body of a GOAWAY. `sender` is 0 unless the receiver has expected another node.
+std::string EncodeGoaway(CloseReason reason, absl::string_view text, NodeId sender = 0);
 
 // Decodes the body of a GOAWAY. Returns false if it is malformed. A reason that is unknown or must
 // not be sent becomes kLinkError.
-bool DecodeGoaway(absl::string_view body, CloseReason* reason, std::string* text);
+bool DecodeGoaway(absl::string_view body, CloseReason* reason, std::string* text,
+                  NodeId* sender = nullptr);
 
 // Encodes the request to fence `epoch`, because its link has failed.
 std::string EncodeFenceRequest(uint32_t epoch);
