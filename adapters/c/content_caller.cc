@@ -115,7 +115,7 @@ class ContentCaller::Call : public std::enable_shared_from_this<Call> {
     if (outcome_.has_value()) return End(OutcomeIn(*outcome_));
     const bool no_stream =
         result.status == CallStatus::kUnknownEndpoint || result.status == CallStatus::kRequestError;
-    if (accepted_ || !no_stream) return End(std::move(result));
+    if (accepted_ || !no_stream) return Lose(std::move(result));
     AskForFile();
   }
 
@@ -130,7 +130,8 @@ class ContentCaller::Call : public std::enable_shared_from_this<Call> {
   }
   void SendFile(CallResult result) {
     if (result.status == CallStatus::kOk) result.status = CallStatus::kUnknownEndpoint;
-    if (result.status != CallStatus::kRequestError) return End(std::move(result));
+    if (result.status == CallStatus::kUnknownEndpoint) return End(std::move(result));
+    if (result.status != CallStatus::kRequestError) return Lose(std::move(result));
     MessageView message;
     message.type = MessageType::kSnap;
     // A node receives one snapshot for each group and replica at a time.
@@ -142,7 +143,7 @@ class ContentCaller::Call : public std::enable_shared_from_this<Call> {
                                    request_.timeouts));
   }
   void CallWithFile(CallResult result) {
-    if (result.status != CallStatus::kOk) return End(std::move(result));
+    if (result.status != CallStatus::kOk) return Lose(std::move(result));
     Track(transport_->Call(request_.node, kFileCallEndpoint,
                            EncodeFileCall({file_, request_.endpoint, request_.bytes}),
                            absl::Now() + request_.timeouts.finish, Then(&Call::End)));
@@ -156,10 +157,15 @@ class ContentCaller::Call : public std::enable_shared_from_this<Call> {
     End(std::move(result));
     return kEndedCall;
   }
+  // Ends the call with an error of the transfer.
+  void Lose(CallResult result) {
+    content_lost_ = true;
+    End(std::move(result));
+  }
   void End(CallResult result) {
     if (has_file_) caller_->EndFile(request_.node);
     request_.content.reset();
-    std::move(request_.done)(std::move(result));
+    std::move(request_.done)(result, content_lost_);
   }
 
   ContentCaller* const caller_;
@@ -171,6 +177,7 @@ class ContentCaller::Call : public std::enable_shared_from_this<Call> {
   std::optional<std::string> outcome_;  // The content of the peer, once it is complete.
   bool has_file_ = false;               // BeginFile has returned true.
   uint64_t file_ = 0;                   // The number of the file.
+  bool content_lost_ = false;
 };
 
 ContentCaller::ContentCaller(Transport* transport, NodeId own_id)

@@ -26,7 +26,9 @@ class ContentCaller {
     std::string bytes;
     std::shared_ptr<ContentReader> content;
     ContentTimeouts timeouts;
-    CallDone done;  // Runs on any thread, with the response of the peer's program.
+    // Runs on any thread, with the response of the peer's program or an error. `content_lost` is
+    // true if the error is that of the transfer.
+    absl::AnyInvocable<void(const CallResult& result, bool content_lost) &&> done;
   };
 
   // `transport` belongs to the node `own_id`.

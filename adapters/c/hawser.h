@@ -99,6 +99,7 @@ enum {
   HAWSER_TOO_LARGE = 8,
   HAWSER_MALFORMED = 9,
   HAWSER_UNKNOWN_CALL = 10, /* A response to a call that already has one, or that never existed. */
+  HAWSER_CONTENT_LOST = 11, /* Only in a received response: see hawser_call_with_content. */
 };
 
 /* How a call has ended. A program should respond with one of the first five. If it responds with
@@ -168,7 +169,9 @@ typedef struct hawser_entry {
  * by the data: the request, the response, or the text of an error. Each of them is padded to a
  * multiple of 8 bytes. */
 typedef struct hawser_call {
-  hawser_record record; /* `group` is only used by cancellations. */
+  hawser_record record; /* `group` is used by cancellations. In a response with
+                         * HAWSER_CALL_NOT_SENT, it is the node that was found at the address
+                         * instead of the peer, or 0. */
   uint64_t id;          /* Identifies the call. hawser_send writes it into a call. A response
                          * needs the id of the received call. */
   uint64_t tag;         /* Any number of the caller. The response that it receives has it, too. */
@@ -269,6 +272,7 @@ int hawser_send_snapshot(hawser_node* node, const void* record, int fd);
  *
  * Writes `id` and `result` into the record like hawser_send, and returns `result`. After
  * HAWSER_ACCEPTED, exactly one HAWSER_RESPONSE follows, with what the program of the peer responds.
+ * If the transfer of the content fails instead, `result` of the response is HAWSER_CONTENT_LOST.
  * Other messages overtake the content, and it continues after a lost link.
  *
  * The call ends with HAWSER_CALL_DEADLINE_EXCEEDED if no content has moved for `stall_ms`, whether
@@ -314,7 +318,8 @@ int64_t hawser_borrow(hawser_node* node, const void** records, int timeout_ms);
 
 /* Like hawser_borrow with a timeout of 0, for programs that wait for hawser_descriptor. Sets
  * `*more` to 1 if the program must call it again before it waits, and to 0 if new work causes a new
- * event. That needs no system call. Large entries are not copied (HAWSER_AT_ADDRESS). */
+ * event. That needs no system call. Large entries are not copied (HAWSER_AT_ADDRESS). While another
+ * thread writes to the network in hawser_send, returns 0 at once, and a new event follows. */
 int64_t hawser_turn(hawser_node* node, const void** records, int* more);
 
 /* Makes the current or the next hawser_receive or hawser_borrow return without waiting. */

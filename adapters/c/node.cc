@@ -29,6 +29,12 @@ size_t HeldBytes(const std::vector<Lease>& leases) {
   return bytes;
 }
 
+// Returns true if the application has asked for the node's descriptor, and that is readable.
+bool HasMoreWork(int descriptor) {
+  pollfd polled = {descriptor, POLLIN, 0};
+  return descriptor >= 0 && poll(&polled, 1, 0) > 0;
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<CNode>> CNode::Create(absl::string_view options) {
@@ -105,6 +111,13 @@ bool CNode::EnterLoop(int timeout_ms) {
   return true;
 }
 
+bool CNode::EnterTurn() {
+  if (loop_mu_.TryLock()) return true;
+  if (stopping_ || !missed_turn_.Record()) return EnterLoop(/*timeout_ms=*/0);
+  // The sender can have left before it could see the record.
+  return loop_mu_.TryLock();
+}
+
 void CNode::WaitUntilStopped(absl::Time deadline) {
   while (!stopped_) {
     const absl::Duration left = deadline - absl::Now();
@@ -125,17 +138,12 @@ void CNode::RunUntilRecord(int timeout_ms) {
     const bool woken = woken_.exchange(false);
     if (!woken && absl::Now() < deadline) continue;
     // An edge-triggered event loop gets no event for work that is left here.
-    if (writer_.has_records() || !HasMoreWork()) return;
+    if (writer_.has_records() || !HasMoreWork(descriptor_)) return;
     if (woken || ++late_turns == kLateTurnsMax) return transport_->Wake();
   }
   if (writer_.has_records()) return;
   WaitUntilStopped(deadline);
   writer_.AddWhatWaited();
-}
-
-bool CNode::HasMoreWork() const {
-  pollfd descriptor = {descriptor_.load(), POLLIN, 0};
-  return descriptor.fd >= 0 && poll(&descriptor, 1, 0) > 0;
 }
 
 void CNode::WakeForRecords() {
@@ -175,7 +183,7 @@ int64_t CNode::Borrow(const void** records, int timeout_ms) {
 int64_t CNode::Turn(const void** records, int* more) {
   if (receiving_.exchange(true)) return HAWSER_BUSY;
   int64_t result = 0;
-  if (EnterLoop(/*timeout_ms=*/0)) {
+  if (EnterTurn()) {
     EndBorrowing();
     writer_.LendTo(&lent_);
     const bool due = !stopping_ && transport_->PollOnce();
@@ -210,8 +218,9 @@ void CNode::Wake() {
 }
 
 int CNode::Descriptor() {
-  descriptor_ = transport_->WaitFd();
-  return descriptor_;
+  const int descriptor = transport_->WaitFd();
+  if (descriptor_.exchange(descriptor) < 0) missed_turn_.AttachTo(descriptor);
+  return descriptor;
 }
 
 }  // namespace hawser

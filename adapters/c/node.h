@@ -18,6 +18,7 @@
 #include "absl/time/time.h"
 #include "adapters/c/content_caller.h"
 #include "adapters/c/content_server.h"
+#include "adapters/c/missed_turn.h"
 #include "adapters/c/open_calls.h"
 #include "adapters/c/options.h"
 #include "adapters/c/record_buffer.h"
@@ -70,6 +71,9 @@ class CNode {
   // another thread stops the node, which can take long.
   bool EnterLoop(int timeout_ms)
       ABSL_EXCLUSIVE_TRYLOCK_FUNCTION(true, loop_mu_) ABSL_NO_THREAD_SAFETY_ANALYSIS;
+  // Like EnterLoop(0), but returns false instead of waiting for a thread that sends. That thread
+  // then causes a new event.
+  bool EnterTurn() ABSL_EXCLUSIVE_TRYLOCK_FUNCTION(true, loop_mu_) ABSL_NO_THREAD_SAFETY_ANALYSIS;
   // Frees the records of the last call. Their memory must not stay while the next call waits.
   void EndBorrowing() ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
   // Passes all records to the application. Returns their size, or HAWSER_END.
@@ -80,8 +84,6 @@ class CNode {
   void WaitUntilStopped(absl::Time deadline) ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
   // Makes the descriptor readable for good. REQUIRES: nothing polls the transport any more.
   void KeepDescriptorReadable() ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
-  // Returns true if the application waits for the descriptor and the descriptor is readable.
-  bool HasMoreWork() const;
   // Makes the descriptor readable if there are records that no call has returned yet.
   void WakeForRecords() ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
 
@@ -107,6 +109,7 @@ class CNode {
   std::atomic<bool> stopped_{false};                // True if Stop has done its work.
   int ended_event_ ABSL_GUARDED_BY(loop_mu_) = -1;  // A readable descriptor, after Stop.
   std::atomic<int> descriptor_{-1};                 // -1 until the application has asked for it.
+  MissedTurn missed_turn_;
   OneThread snapshot_writes_;
   std::unique_ptr<Transport> transport_;
   std::unique_ptr<admin::AdminServer> admin_;

@@ -121,6 +121,7 @@ int64_t CNode::Send(char* records, size_t bytes) {
     transport_->SendTogether(send);
     WakeForRecords();
     loop_mu_.Unlock();
+    missed_turn_.Repeat();
   }
   send();
   return refused;
@@ -243,8 +244,11 @@ uint16_t CNode::CallWithContent(char* record, int fd, std::optional<uint64_t> by
   request.bytes = std::string(call.data);
   request.content = ReadDescriptor(fd, /*executor=*/nullptr, bytes);
   request.timeouts = {LimitOf(stall_ms), LimitOf(call.header.timeout_ms)};
-  request.done = [this, node = header.node, tag = call.header.tag](const CallResult& result) {
-    writer_.AddLater(CallRecord(ResponseOf(node, tag, result)));
+  request.done = [this, node = header.node, tag = call.header.tag](const CallResult& result,
+                                                                   bool content_lost) {
+    CallView response = ResponseOf(node, tag, result);
+    if (content_lost) response.header.record.result = HAWSER_CONTENT_LOST;
+    writer_.AddLater(CallRecord(response));
   };
   Store(content_caller_->Start(std::move(request)), record + offsetof(hawser_call, id));
   return HAWSER_ACCEPTED;

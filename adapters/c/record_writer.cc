@@ -71,6 +71,7 @@ CallView ResponseOf(NodeId node, uint64_t tag, const CallResult& result) {
   response.header.status = static_cast<uint32_t>(result.status);
   response.data = result.status == CallStatus::kOk ? result.response : result.text;
   if (result.status != CallStatus::kNotSent) return response;
+  response.header.record.group = result.other_node;
   // The text of a call that was refused like a message is the name of the SendResult.
   for (uint16_t refusal = HAWSER_UNKNOWN_PEER; refusal <= HAWSER_MALFORMED; ++refusal) {
     if (result.text == SendResultName(static_cast<SendResult>(refusal))) {

@@ -341,6 +341,21 @@ TEST_F(CContentTest, ProgramThatHandlesFileCallsItselfGetsOnlyRecordsThatItKnows
   EXPECT_EQ(ExpectResponse(&c, HAWSER_CALL_OK), "stored");
 }
 
+TEST_F(CContentTest, OnlyFailedTransferIsReportedAsLostContent) {
+  const auto result_of = [](TurningNode* node) {
+    return PartOf<hawser_record>(node->Take(HAWSER_RESPONSE)).result;
+  };
+  for (const char* endpoint : {"install", "plain"}) {
+    Call(a_, FileWith("content"), {endpoint});
+    Respond(b_, b_.Take(HAWSER_CONTENT_CALL), "broken", HAWSER_CALL_SERVER_ERROR);
+    EXPECT_EQ(result_of(&a_), 0) << endpoint;
+  }
+  for (const char* endpoint : {"install", "plain"}) {
+    Call(a_, FileWith("content"), {endpoint, "request", /*bytes=*/8});
+    EXPECT_EQ(result_of(&a_), HAWSER_CONTENT_LOST) << endpoint;
+  }
+}
+
 TEST_F(CContentTest, ProgramWithoutCallsWithContentGetsNoSnapshot) {
   const TurningNode old(2, "snapshot_directory=" + directory_.Path(""));
   TurningNode c(3);

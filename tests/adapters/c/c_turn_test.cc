@@ -1,6 +1,12 @@
 // Tests hawser_turn, entries at addresses, and the numbers in events.
 
+#include <sched.h>
+#include <sys/epoll.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
 #include <atomic>
+#include <csignal>
 #include <cstdint>
 #include <set>
 #include <string>
@@ -157,6 +163,76 @@ TEST(CTurnTest, OnlyPeersOnDemandCanExceedPeersMax) {
   EXPECT_THAT(error, ::testing::HasSubstr("peers_max"));
   EXPECT_EQ(hawser_set_peer_on_demand(a.get(), 4, "no port", error, sizeof error), -1);
   EXPECT_THAT(error, ::testing::HasSubstr("no port"));
+}
+
+TEST(CTurnTest, CallToAddressOfAnotherNodeNamesThatNode) {
+  TurningNode a(1);
+  const TurningNode b(2);
+  ASSERT_EQ(hawser_set_peer(a.get(), 3, hawser_listen_address(b.get()), nullptr, 0), 0);
+  hawser_call fields = {};
+  fields.record.node = 3;
+  a.Send(CallRecord(HAWSER_CALL, fields, "echo", ""));
+  const auto response = PartOf<hawser_call>(a.Take(HAWSER_RESPONSE));
+  EXPECT_EQ(response.status, HAWSER_CALL_NOT_SENT);
+  EXPECT_EQ(response.record.group, 2u);
+}
+
+// Memory whose first writer stops in a signal handler until Continue. One can exist at a time.
+class StoppingPage {
+ public:
+  explicit StoppingPage(const std::string& content) {
+    page = mmap(nullptr, kBytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    content.copy(static_cast<char*>(page.load()), kBytes);
+    mprotect(page, kBytes, PROT_READ);
+    has_writer = continues = false;
+    struct sigaction action = {};
+    action.sa_handler = [](int) {
+      has_writer = true;
+      while (!continues) sched_yield();
+      mprotect(page, kBytes, PROT_READ | PROT_WRITE);
+    };
+    sigaction(SIGSEGV, &action, &earlier_);
+  }
+  ~StoppingPage() {
+    sigaction(SIGSEGV, &earlier_, nullptr);
+    munmap(page, kBytes);
+  }
+  StoppingPage(const StoppingPage&) = delete;
+  StoppingPage& operator=(const StoppingPage&) = delete;
+
+  static void Continue() { continues = true; }
+
+  static inline std::atomic<void*> page{nullptr};
+  static inline std::atomic<bool> has_writer{false};
+
+ private:
+  static constexpr size_t kBytes = 4096;
+  static inline std::atomic<bool> continues{false};
+  struct sigaction earlier_ = {};
+};
+
+TEST(CTurnTest, TurnDoesNotWaitForSenderAndGetsAnotherEvent) {
+  hawser_node* const node = CreateNode(1, "");
+  const int epoll = epoll_create1(EPOLL_CLOEXEC);
+  epoll_event event = {};
+  event.events = EPOLLIN | EPOLLET;
+  ASSERT_EQ(epoll_ctl(epoll, EPOLL_CTL_ADD, hawser_descriptor(node), &event), 0);
+  ASSERT_EQ(epoll_wait(epoll, &event, 1, kTimeoutMs), 1);
+
+  // The sender writes the result of the record while it is inside the event loop.
+  const std::string record = CallRecord(HAWSER_RESPONSE, {}, "", "");
+  const StoppingPage memory(record);
+  std::thread sender([&] { hawser_send(node, StoppingPage::page, record.size()); });
+  while (!StoppingPage::has_writer) std::this_thread::yield();
+  const void* records = nullptr;
+  int more = 1;
+  EXPECT_EQ(hawser_turn(node, &records, &more), 0);
+  EXPECT_EQ(more, 0);
+  StoppingPage::Continue();
+  sender.join();
+  EXPECT_EQ(epoll_wait(epoll, &event, 1, 0), 1);
+  close(epoll);
+  hawser_destroy(node);
 }
 
 }  // namespace
