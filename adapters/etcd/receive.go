@@ -54,12 +54,24 @@ func (t *Transport) sender(from uint64) (*peer, bool) {
 
 func (t *Transport) onMessage(from, _ uint64, received *hawser.Message) {
 	p, accepted := t.sender(from)
-	m, err := fromHawser(received)
-	if !accepted || err != nil {
+	if !accepted {
 		return
 	}
 	if p != nil {
 		p.received.Add(float64(received.Size()))
+	}
+	first, second := t.committed.split(received)
+	t.enqueue(from, first)
+	if second != nil {
+		t.enqueue(from, second)
+	}
+}
+
+// enqueue passes a message to the goroutine that calls Raft.
+func (t *Transport) enqueue(from uint64, received *hawser.Message) {
+	m, err := fromHawser(received)
+	if err != nil {
+		return
 	}
 	if received.Type != uint32(raftpb.MsgProp) {
 		select {

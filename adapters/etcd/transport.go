@@ -92,7 +92,8 @@ type Transport struct {
 	directory  string   // Of arriving snapshots. Empty unless the transport has made it.
 	messages   chan message
 	proposals  chan message
-	identity   *identity // nil without TLS
+	committed  commitBound // Only the event loop uses it.
+	identity   *identity   // nil without TLS
 	client     *http.Client
 	warnings   *warnings
 	ctx        context.Context // Ends with Stop.

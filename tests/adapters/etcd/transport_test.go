@@ -118,6 +118,46 @@ func TestConsecutiveAppendsReachRaftAsOne(t *testing.T) {
 	})
 }
 
+// appendOf returns an append of term 2 with the entries after index, up to last.
+func appendOf(index, last, commit uint64) raftpb.Message {
+	m := raftpb.Message{Type: raftpb.MsgApp, From: 1, To: 2, Term: 2, LogTerm: 2, Index: index,
+		Commit: commit}
+	for ; index < last; index++ {
+		m.Entries = append(m.Entries, raftpb.Entry{Term: 2, Index: index + 1})
+	}
+	return m
+}
+
+func TestRaftAcceptsRunThatBeginsBelowItsCommitIndex(t *testing.T) {
+	heartbeat := raftpb.Message{Type: raftpb.MsgHeartbeat, From: 1, To: 2, Term: 2, Commit: 14}
+	for name, earlier := range map[string][]raftpb.Message{
+		"append":    {appendOf(10, 14, 12)},
+		"heartbeat": {appendOf(10, 14, 10), heartbeat},
+		"lagging":   {appendOf(10, 14, 99)},
+	} {
+		storage := raft.NewMemoryStorage()
+		check(t, storage.ApplySnapshot(raftpb.Snapshot{Metadata: raftpb.SnapshotMetadata{
+			Index: 10, Term: 2, ConfState: raftpb.ConfState{Voters: []uint64{1, 2}}}}))
+		follower, err := raft.NewRawNode(&raft.Config{ID: 2, ElectionTick: 10, HeartbeatTick: 1,
+			Storage: storage, MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 8})
+		check(t, err)
+		b := startMember(t, 2, "127.0.0.1")
+		// The run has what the leader has sent again, and two new entries.
+		for _, m := range append(earlier, appendOf(11, 16, 14)) {
+			received := toHawser(&m)
+			b.onMessage(1, 0, &received)
+		}
+		vote := toHawser(&raftpb.Message{Type: raftpb.MsgVote}) // Marks the end.
+		b.onMessage(1, 0, &vote)
+		for m := <-b.raft.received; m.Type != raftpb.MsgVote; m = <-b.raft.received {
+			check(t, follower.Step(m))
+		}
+		if stored := follower.Ready().Entries; len(stored) != 6 {
+			t.Errorf("%s: the follower has the entries %v", name, stored)
+		}
+	}
+}
+
 func TestMembersWithIPv6URLsConnect(t *testing.T) { startPair(t, "::1") }
 
 // TestRemovedMemberIsNotified connects a member that the other one never had as a peer, because it has

@@ -1,0 +1,49 @@
+package rafthttp
+
+import (
+	"go.etcd.io/etcd/raft/raftpb"
+
+	"hawser"
+)
+
+// commitBound is the highest index that the received messages can have made Raft commit.
+//
+// Raft ignores a whole append that begins below its commit index. After the leader has gone back,
+// for example because of a full queue, a merged run can begin with entries that are committed and
+// go on with new ones. The follower would get these only after the next append or heartbeat.
+type commitBound uint64
+
+// split returns a message, or two appends if it goes across the bound. The second one is nil
+// otherwise. It must see all received messages in their order.
+func (b *commitBound) split(m *hawser.Message) (first, second *hawser.Message) {
+	bound, end := uint64(*b), m.Index+uint64(len(m.Entries))
+	switch raftpb.MessageType(m.Type) {
+	case raftpb.MsgHeartbeat:
+		b.raise(m.Commit)
+		return m, nil
+	case raftpb.MsgApp:
+		if m.Commit < end {
+			b.raise(m.Commit)
+		} else {
+			b.raise(end)
+		}
+	default:
+		return m, nil
+	}
+	if bound <= m.Index || bound >= end {
+		return m, nil
+	}
+	count := bound - m.Index
+	below, above := *m, *m
+	below.Entries = m.Entries[:count]
+	above.Entries = m.Entries[count:]
+	above.Index = bound
+	above.LogTerm = m.Entries[count-1].Term
+	return &below, &above
+}
+
+func (b *commitBound) raise(index uint64) {
+	if index > uint64(*b) {
+		*b = commitBound(index)
+	}
+}
