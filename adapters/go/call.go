@@ -40,14 +40,7 @@ const (
 type CallError struct {
 	Status Status
 	Text   string
-
-	cause error
 }
-
-// Unwrap returns the error of Send, such as ErrUnknownPeer, if the call was not sent for that
-// reason, and a SnapshotError if the data of CallWithData may not have arrived. Otherwise, it
-// returns nil.
-func (e *CallError) Unwrap() error { return e.cause }
 
 func (e *CallError) Error() string {
 	return fmt.Sprintf("hawser: the call failed (%v): %s", e.Status, e.Text)
@@ -67,9 +60,16 @@ type Call struct {
 	Done     chan struct{} // Closed when the call has ended.
 	Response []byte        // Valid after Done.
 	Err      error         // Valid after Done.
+	// Refusal is the error of Send, such as ErrUnknownPeer, if the call was not sent for that
+	// reason. Valid after Done.
+	Refusal error
+	// OtherNode is the node that was found at the peer's address, if the call was not sent for that
+	// reason, and otherwise 0. Valid after Done.
+	OtherNode uint64
 
-	node *Node
-	id   C.uint64_t
+	node        *Node
+	id          C.uint64_t
+	contentLost bool // Err is the error of the transfer of the content.
 }
 
 // Go sends a request and returns without waiting for the response. Without a timeout (0), the call
@@ -105,7 +105,7 @@ func (n *Node) GoAppend(node uint64, endpoint string, bytes int, write func([]by
 	call, tag := n.newCall()
 	header := b.addCall(node, tag, endpoint, request, lane, timeout)
 	if err := b.send(n); err != nil {
-		n.endCall(tag, nil, err)
+		n.failCall(tag, err)
 	}
 	call.id = header.id
 	return call
@@ -187,13 +187,18 @@ func (n *Node) cancel(node, group uint64, id C.uint64_t) {
 	_ = b.send(n)
 }
 
-func (n *Node) endCall(tag uint64, response []byte, err error) {
+// takeCall returns the call that the caller must end, or nil if it has ended.
+func (n *Node) takeCall(tag uint64) *Call {
 	n.mu.Lock()
+	defer n.mu.Unlock()
 	call := n.calls[tag]
 	delete(n.calls, tag)
-	n.mu.Unlock()
-	if call != nil {
-		call.Response, call.Err = response, err
+	return call
+}
+
+func (n *Node) failCall(tag uint64, err error) {
+	if call := n.takeCall(tag); call != nil {
+		call.Err = err
 		close(call.Done)
 	}
 }

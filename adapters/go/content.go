@@ -6,9 +6,9 @@ import "C"
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
+	"strings"
 	"syscall"
 	"time"
 	"unsafe"
@@ -37,25 +37,33 @@ type ContentTimeouts struct {
 // be made to a node at a time.
 func (n *Node) CallWithContent(ctx context.Context, node uint64, endpoint string, request []byte,
 	content io.Reader, timeouts ContentTimeouts) ([]byte, error) {
-	call := &contentCall{node, endpoint, request, unknownSize, timeouts}
-	return n.callWithContent(ctx, call, content)
+	call, err := n.callWithContent(ctx, &contentCall{node, endpoint, request, unknownSize, timeouts},
+		content)
+	if err != nil {
+		return nil, err
+	}
+	return call.Response, call.Err
 }
 
 // CallWithData is CallWithContent without timeouts, for exactly size bytes. Like io.CopyN, it reads
-// nothing after them, and fails if there are fewer. If the transfer fails, the CallError wraps a
-// SnapshotError.
+// nothing after them, and fails if there are fewer. If the transfer of the data fails, the error is
+// a *SnapshotError instead of a *CallError.
 func (n *Node) CallWithData(ctx context.Context, node uint64, endpoint string, request []byte,
 	data io.Reader, size int64) ([]byte, error) {
 	if size < 0 {
-		return nil, fmt.Errorf("%w: the data has the negative size %d", ErrMalformed, size)
+		return nil, errNegativeSize(size)
 	}
-	call := &contentCall{node, endpoint, request, size, ContentTimeouts{}}
-	response, err := n.callWithContent(ctx, call, data)
-	var failed *CallError
-	if errors.As(err, &failed) && failed.cause == nil && failed.Status >= Unavailable {
-		failed.cause = &SnapshotError{failed.Text}
+	call, err := n.callWithContent(ctx, &contentCall{node, endpoint, request, size, ContentTimeouts{}},
+		data)
+	if err != nil {
+		return nil, err
 	}
-	return response, err
+	if failed, ok := call.Err.(*CallError); ok && call.contentLost {
+		// The text has the form that the library gives to the error of a snapshot.
+		status := strings.ReplaceAll(failed.Status.String(), " ", "_")
+		return nil, &SnapshotError{status + ": " + failed.Text}
+	}
+	return call.Response, call.Err
 }
 
 // contentCall has the arguments of hawser_call_with_content.
@@ -67,8 +75,9 @@ type contentCall struct {
 	timeouts ContentTimeouts
 }
 
+// callWithContent returns a call that has ended, or the reason for which it has given up the call.
 func (n *Node) callWithContent(ctx context.Context, c *contentCall, content io.Reader,
-) ([]byte, error) {
+) (*Call, error) {
 	if err := n.checkRequest(c.endpoint, len(c.request)); err != nil {
 		return nil, err
 	}
@@ -87,7 +96,7 @@ func (n *Node) callWithContent(ctx context.Context, c *contentCall, content io.R
 	defer source.stop()
 	select {
 	case <-call.Done:
-		return call.Response, call.Err
+		return call, nil
 	case err = <-source.unreadable:
 	case <-ctx.Done():
 		err = ctx.Err()
@@ -105,7 +114,7 @@ func (n *Node) startContentCall(c *contentCall, descriptor int) *Call {
 	result := C.hawser_call_with_content(n.c, unsafe.Pointer(header), C.int(descriptor),
 		C.int64_t(c.size), C.uint32_t(toMilliseconds(c.timeouts.Stall)))
 	if err := errorOf(C.uint16_t(result)); err != nil {
-		n.endCall(tag, nil, err)
+		n.failCall(tag, err)
 	}
 	call.id = header.id
 	return call

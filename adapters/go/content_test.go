@@ -111,15 +111,13 @@ func TestCallWithContentEndsWithEachTimeout(t *testing.T) {
 
 func TestCallWithDataFailsUnlessDataHasItsSize(t *testing.T) {
 	a, _, _ := contentPair(t)
-	for size, expected := range map[int64]error{-1: ErrMalformed, 2: io.ErrUnexpectedEOF} {
-		_, err := a.CallWithData(soon(t), 2, "put", nil, strings.NewReader("x"), size)
-		if !errors.Is(err, expected) {
-			t.Errorf("size %d: %v", size, err)
-		}
+	_, err := a.CallWithData(soon(t), 2, "put", nil, strings.NewReader("x"), 2)
+	if !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Error(err)
 	}
 }
 
-func TestFailedTransferOfCallWithDataWrapsSnapshotError(t *testing.T) {
+func TestFailedTransferOfCallWithDataIsSnapshotError(t *testing.T) {
 	a, _, requests := contentPair(t)
 	data, writer := io.Pipe()
 	defer writer.Close()
@@ -129,8 +127,8 @@ func TestFailedTransferOfCallWithDataWrapsSnapshotError(t *testing.T) {
 	})
 	defer receive(t, requests).Respond(nil)
 	a.RemovePeer(2)
-	var lost *SnapshotError
-	if err := receive(t, ended); !errors.As(err, &lost) {
+	err := receive(t, ended)
+	if _, isLost := err.(*SnapshotError); !isLost {
 		t.Error(err)
 	}
 }

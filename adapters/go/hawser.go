@@ -82,7 +82,11 @@ type Node struct {
 	handler       Handler      // Only the event loop uses it.
 	loopGoroutine atomic.Value // The currentGoroutine of the event loop.
 
-	mu        sync.Mutex
+	// Keeps the cancellation of a snapshot from reaching the next one. The event loop never waits
+	// for it.
+	cancelling sync.Mutex
+
+	mu        sync.Mutex // Never held during a call of the library.
 	lastTag   uint64
 	calls     map[uint64]*Call                  // Without a response, by tag.
 	snapshots map[destination]*snapshotTransfer // Without a result.

@@ -259,8 +259,9 @@ func TestUnusableOptionsAreExplained(t *testing.T) {
 func TestReasonsArriveAsCodes(t *testing.T) {
 	reasons := make(chan Reason, 64)
 	a := create(t, 1, Handler{Closed: func(_ uint64, reason Reason) { reasons <- reason }}, nil)
-	if _, err := a.Call(soon(t), 2, "echo", nil); !errors.Is(err, ErrUnknownPeer) {
-		t.Errorf("a call to an unknown node: %v", err)
+	call := a.Go(2, "echo", nil, Normal, patience)
+	if err := errorOfCall(t, call); call.Refusal != ErrUnknownPeer {
+		t.Errorf("a call to an unknown node: %v, %v", err, call.Refusal)
 	}
 	b := create(t, 2, Handler{}, nil)
 	b.SetRemoved([]uint64{1})
@@ -269,5 +270,19 @@ func TestReasonsArriveAsCodes(t *testing.T) {
 	}
 	if reason := receive(t, reasons); reason != ReasonPeerRemoved {
 		t.Error(reason)
+	}
+}
+
+func TestCallToAddressOfAnotherNodeNamesThatNode(t *testing.T) {
+	a, b := pair(t, Handler{})
+	if err := a.SetPeer(3, b.Address()); err != nil {
+		t.Fatal(err)
+	}
+	// The second call ends without another attempt to connect.
+	for i := 0; i < 2; i++ {
+		call := a.Go(3, "echo", nil, Normal, patience)
+		if err := errorOfCall(t, call); call.OtherNode != 2 {
+			t.Errorf("node %d: %v", call.OtherNode, err)
+		}
 	}
 }

@@ -81,6 +81,10 @@ func notSentError(format string, values ...any) error {
 	return &CallError{Status: NotSent, Text: fmt.Sprintf(format, values...)}
 }
 
+func errNegativeSize(size int64) error {
+	return &SnapshotError{fmt.Sprintf("not_sent: the size %d is negative", size)}
+}
+
 func errNegativeTimeout() error {
 	return &CallError{Status: DeadlineExceeded, Text: "the timeout is negative"}
 }

@@ -168,7 +168,7 @@ func TestSendAllDoesNotReserveMemoryForAllMessages(t *testing.T) {
 func TestNegativeSnapshotSizeIsRefused(t *testing.T) {
 	a, _ := pair(t, Handler{})
 	err := a.SendSnapshot(soon(t), 2, 0, &Message{Type: 7}, strings.NewReader(""), -1)
-	if !errors.Is(err, ErrMalformed) {
+	if lost, ok := err.(*SnapshotError); !ok || !strings.Contains(lost.Text, "negative") {
 		t.Error(err)
 	}
 }

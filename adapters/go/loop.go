@@ -140,12 +140,21 @@ func (n *Node) handleCall(record *C.hawser_record) {
 }
 
 func (n *Node) handleResponse(header *C.hawser_call, data []byte) {
-	if header.status == C.HAWSER_CALL_OK {
-		n.endCall(uint64(header.tag), data, nil)
+	call := n.takeCall(uint64(header.tag))
+	if call == nil {
 		return
 	}
-	n.endCall(uint64(header.tag), nil, &CallError{
-		Status: Status(header.status), Text: string(data), cause: errorOf(header.record.result)})
+	defer close(call.Done)
+	if header.status == C.HAWSER_CALL_OK {
+		call.Response = data
+		return
+	}
+	call.Err = &CallError{Status: Status(header.status), Text: string(data)}
+	call.OtherNode = uint64(header.record.group)
+	call.contentLost = header.record.result == C.HAWSER_CONTENT_LOST
+	if !call.contentLost {
+		call.Refusal = errorOf(header.record.result)
+	}
 }
 
 // handleRequest passes a request to the function of its endpoint.

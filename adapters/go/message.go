@@ -6,6 +6,7 @@ import "C"
 import (
 	"errors"
 	"sync"
+	"syscall"
 	"unsafe"
 )
 
@@ -255,11 +256,20 @@ func (r *reader) data(bytes C.uint32_t) []byte {
 	return r.record[begin:end:end]
 }
 
+const (
+	populatedBytesMin    = 256 << 10
+	madvisePopulateWrite = 23 // MADV_POPULATE_WRITE of Linux 5.14.
+)
+
 // dataAtAddress returns a copy of data of which the record has only the address.
 func (r *reader) dataAtAddress(bytes C.uint32_t) []byte {
 	first := *(**byte)(unsafe.Pointer(next[uint64](r)))
 	borrowed := unsafe.Slice(first, bytes)
 	data := make([]byte, len(borrowed))
+	if len(data) >= populatedBytesMin {
+		// Without this call, which older kernels refuse, the copy causes a fault for each new page.
+		_ = syscall.Madvise(data, madvisePopulateWrite)
+	}
 	copy(data, borrowed)
 	return data
 }

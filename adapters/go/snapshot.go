@@ -6,8 +6,8 @@ import "C"
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
+	"syscall"
 	"unsafe"
 )
 
@@ -36,7 +36,7 @@ type snapshotTransfer struct {
 // new reader for the next attempt.
 func (n *Node) SendSnapshot(ctx context.Context, node, group uint64, m *Message, data io.Reader, size int64) error {
 	if size < 0 {
-		return fmt.Errorf("%w: the snapshot has the negative size %d", ErrMalformed, size)
+		return errNegativeSize(size)
 	}
 	if err := n.checkMessage(m); err != nil {
 		return err
@@ -81,16 +81,14 @@ func (n *Node) awaitCancelledSnapshot(ctx context.Context, to destination) error
 
 // startSnapshot passes a snapshot to the library, which then waits for its data.
 func (n *Node) startSnapshot(to destination, m *Message, size int64) (*snapshotTransfer, error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if hasClosed(n.stopped) {
-		return nil, ErrStopped
-	}
-	if n.snapshots[to] != nil {
-		return nil, errors.New("hawser: another snapshot of the group is being sent to the node")
-	}
 	source, readEnd, err := newPipeSource()
 	if err != nil {
+		return nil, err
+	}
+	s := &snapshotTransfer{pipeSource: source, ended: make(chan struct{})}
+	if err := n.addSnapshot(to, s); err != nil {
+		source.pipe.Close()
+		syscall.Close(readEnd)
 		return nil, err
 	}
 	b := newBuffer(m.Size())
@@ -99,20 +97,47 @@ func (n *Node) startSnapshot(to destination, m *Message, size int64) (*snapshotT
 	record := unsafe.Pointer(&b.words[0])
 	if C.hawser_send_snapshot_bytes(n.c, record, C.int(readEnd), C.uint64_t(size)) != 0 {
 		source.pipe.Close()
-		return nil, ErrMalformed
+		return nil, n.withdrawSnapshot(to, s)
 	}
-	s := &snapshotTransfer{pipeSource: source, ended: make(chan struct{})}
-	n.snapshots[to] = s
 	return s, nil
+}
+
+// addSnapshot makes a transfer the one that gets the next result for its destination.
+func (n *Node) addSnapshot(to destination, s *snapshotTransfer) error {
+	n.cancelling.Lock()
+	defer n.cancelling.Unlock()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if hasClosed(n.stopped) {
+		return ErrStopped
+	}
+	if n.snapshots[to] != nil {
+		return errors.New("hawser: another snapshot of the group is being sent to the node")
+	}
+	n.snapshots[to] = s
+	return nil
+}
+
+// withdrawSnapshot removes a transfer that the library has refused, and returns the reason.
+func (n *Node) withdrawSnapshot(to destination, s *snapshotTransfer) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.snapshots[to] != s {
+		return s.result // The node has stopped meanwhile.
+	}
+	delete(n.snapshots, to)
+	return ErrMalformed
 }
 
 // cancelSnapshot cancels a transfer unless it has ended, and does not wait for its result.
 func (n *Node) cancelSnapshot(to destination, s *snapshotTransfer) {
-	// Without the lock, the cancellation could reach the next snapshot to the destination.
+	n.cancelling.Lock()
+	defer n.cancelling.Unlock()
 	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.snapshots[to] == s {
-		s.cancelled = true
+	s.cancelled = true
+	isRunning := n.snapshots[to] == s
+	n.mu.Unlock()
+	if isRunning {
 		n.cancel(to.node, to.group, 0)
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -162,12 +162,29 @@ func TestAppendIsSuccessOnlyIfAllItsPartsAre(t *testing.T) {
 	}
 }
 
+func TestLowLimitsForMessagesAtOneServerDoNotStopAppends(t *testing.T) {
+	limited := newTransport(t, "message_entries_max=1", "message_bytes_max=65536")
+	usual := newTransport(t)
+	for leader, follower := range map[*Transport]*Transport{limited: usual, usual: limited} {
+		request := appendOf(1, slices.Repeat([]int{1000}, 100)...)
+		f := startAppends(t, connect(t, leader, follower), request)[0]
+		for entries := 0; entries < len(request.Entries); {
+			rpc := receive(t, follower.Consumer())
+			entries += len(rpc.Command.(*raft.AppendEntriesRequest).Entries)
+			accept(rpc)
+		}
+		if err := resultOf(t, f); err != nil || !f.response.Success {
+			t.Errorf("%+v, %v", f.response, err)
+		}
+	}
+}
+
 func TestLateResponseDoesNotConfirmNextAppend(t *testing.T) {
 	leader, follower := newPair(t)
 	c := connect(t, leader, follower)
 	leader.Timeout = 50 * time.Millisecond
 	err := resultOf(t, startAppends(t, c, appendOf(1, 1))[0])
-	if !errors.Is(err, os.ErrDeadlineExceeded) {
+	if !hasStatus(err, hawser.DeadlineExceeded) {
 		t.Fatal(err)
 	}
 	leader.Timeout = patience
@@ -252,14 +269,30 @@ func TestDepthFollowsShortestRecentResponseTime(t *testing.T) {
 		depth       int
 	}{
 		{0, 10 * time.Millisecond, 41},
-		{0, time.Microsecond, depthMin},
-		{responseTimePeriod + 1, time.Second, depthMin},
+		{0, time.Microsecond, 1},
+		{responseTimePeriod + 1, time.Second, 1},
 		{responseTimePeriod + 1, time.Second, depthMax},
 	} {
 		now = now.Add(step.later)
 		if times.add(step.took, now); times.depth() != step.depth {
 			t.Errorf("%+v: the depth is %d", step, times.depth())
 		}
+	}
+}
+
+func TestResponseToAppendWithoutEntriesDoesNotSetDepth(t *testing.T) {
+	leader, follower := newPair(t)
+	c := connect(t, leader, follower)
+	for entries, request := range []*raft.AppendEntriesRequest{appendOf(1), appendOf(1, 1)} {
+		f := startAppends(t, c, request)[0]
+		accept(receive(t, follower.Consumer()))
+		must(t, resultOf(t, f))
+		s := c.openStream()
+		s.mu.Lock()
+		if isMeasured := s.times.shortest > 0; isMeasured != (entries > 0) {
+			t.Errorf("%d entries: %+v", entries, s.times)
+		}
+		s.mu.Unlock()
 	}
 }
 

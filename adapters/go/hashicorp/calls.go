@@ -4,6 +4,7 @@ package hashicorp
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/hashicorp/raft"
 
@@ -12,7 +13,7 @@ import (
 
 // The names of the endpoints are sent on the wire and must not change.
 const (
-	helloEndpoint      = "hello" // Responds with the address of the server.
+	helloEndpoint      = "hello" // Responds with the server's size of parts, and its address.
 	appendEndpoint     = "append"
 	heartbeatEndpoint  = "heartbeat"
 	voteEndpoint       = "vote"
@@ -69,6 +70,15 @@ func hasStatus(err error, status hawser.Status) bool {
 	return ok && failed.Status == status
 }
 
+// notSent returns the error of a request that was not sent for a reason of the node.
+func notSent(reason error) error {
+	if reason == hawser.ErrStopped {
+		return reason
+	}
+	return &hawser.CallError{
+		Status: hawser.NotSent, Text: strings.TrimPrefix(reason.Error(), "hawser: ")}
+}
+
 // errorOfRaft returns an error of the other server with its own text, which Raft examines.
 func errorOfRaft(err error) error {
 	if hasStatus(err, hawser.ServerError) {
@@ -80,13 +90,17 @@ func errorOfRaft(err error) error {
 // endpoints returns the functions that the event loop calls for requests. They must not block.
 func (t *Transport) endpoints() map[string]func(*hawser.Request) {
 	return map[string]func(*hawser.Request){
-		helloEndpoint:      func(r *hawser.Request) { r.Respond([]byte(t.address)) },
+		helloEndpoint:      t.greetBack,
 		appendEndpoint:     t.enqueueAppendCall,
 		heartbeatEndpoint:  t.heartbeats.receive,
 		voteEndpoint:       endpointFor[raft.RequestVoteRequest](t),
 		preVoteEndpoint:    endpointFor[raft.RequestPreVoteRequest](t),
 		timeoutNowEndpoint: endpointFor[raft.TimeoutNowRequest](t),
 	}
+}
+
+func (t *Transport) greetBack(r *hawser.Request) {
+	r.Respond(putBytes(putNumbers(nil, uint64(t.partBytes)), []byte(t.address)))
 }
 
 // endpointFor returns an endpoint for a kind of request whose order does not matter.

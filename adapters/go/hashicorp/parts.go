@@ -3,10 +3,23 @@ package hashicorp
 // Large appends are sent in parts, so that the follower stores one part while the next one travels,
 // and so that no message exceeds Hawser's limit.
 
-import "github.com/hashicorp/raft"
+import (
+	"strconv"
+
+	"github.com/hashicorp/raft"
+)
 
 // entryOverheadBytes is more than the fields of an entry need, in memory and when they are encoded.
 const entryOverheadBytes = 128
+
+// partBytesFor returns the size of parts that fit into the messages of a node with these options.
+func partBytesFor(options map[string]string) int {
+	limit, err := strconv.Atoi(options["message_bytes_max"])
+	if err != nil {
+		return partBytesMax
+	}
+	return min(limit/2, partBytesMax) // The rest is for the header.
+}
 
 func sizeOfEntry(entry *raft.Log) int {
 	return entryOverheadBytes + len(entry.Data) + len(entry.Extensions)

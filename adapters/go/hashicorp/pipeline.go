@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	depthMin = 2
-	depthMax = 128
+	depthAtFirst = 2 // Until a response time is known.
+	depthMax     = 128
 	// depthStep is the response time for which one more append may be in flight. More appends on a
 	// short link would be smaller and not faster, because Raft collects entries while it waits.
 	depthStep = 250 * time.Microsecond
@@ -24,13 +24,15 @@ const (
 // pipeline is a raft.AppendPipeline. It sends appends on a stream, and makes Raft wait while that
 // has enough of them in flight.
 type pipeline struct {
-	stream *stream
-	ended  chan raft.AppendFuture
-	closed atomic.Bool
+	transport *Transport
+	stream    *stream
+	ended     chan raft.AppendFuture
+	closed    atomic.Bool
 }
 
-func newPipeline(s *stream) *pipeline {
-	return &pipeline{stream: s, ended: make(chan raft.AppendFuture, unreadFuturesMax+depthMax)}
+func newPipeline(t *Transport, s *stream) *pipeline {
+	ended := make(chan raft.AppendFuture, unreadFuturesMax+depthMax)
+	return &pipeline{transport: t, stream: s, ended: ended}
 }
 
 func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest,
@@ -45,6 +47,9 @@ func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest,
 	p.stream.send(f)
 	// The wait follows the append, so that the next one has all entries that arrive meanwhile.
 	if err := p.stream.awaitRoom(&p.closed); err != nil {
+		if p.transport.open.Err() != nil {
+			return nil, raft.ErrPipelineShutdown
+		}
 		return nil, err
 	}
 	return f, nil
@@ -124,6 +129,9 @@ func (r *responseTimes) add(took time.Duration, now time.Time) {
 
 // depth returns how many appends should be in flight.
 func (r *responseTimes) depth() int {
+	if r.periodStart.IsZero() {
+		return depthAtFirst
+	}
 	steps := min(r.shortest, r.shortestBefore) / depthStep
-	return int(min(max(steps+1, depthMin), depthMax))
+	return int(min(steps+1, depthMax))
 }

@@ -17,6 +17,9 @@ var errUseOldTransport = errors.New("hawser: the server is not connected")
 
 // connect returns the connection to a server. Waits for it unless there is an old transport.
 func (t *Transport) connect(id raft.ServerID, to raft.ServerAddress) (*connection, error) {
+	if t.open.Err() != nil {
+		return nil, hawser.ErrStopped
+	}
 	to = t.providedAddress(id, to)
 	address := string(to)
 	if t.beside != nil {
@@ -45,7 +48,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 	if err := c.checkServer(id); err != nil {
 		return nil, err
 	}
-	return newPipeline(c.openStream()), nil
+	return newPipeline(t, c.openStream()), nil
 }
 
 // AppendEntries implements raft.Transport.
@@ -126,7 +129,7 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress,
 	case err == errUseOldTransport:
 		return t.beside.old.InstallSnapshot(id, to, request, response, data)
 	case err != nil:
-		return err
+		return errorOfSnapshot(err)
 	}
 	return c.checkResponse(id, &response.RPCHeader, c.installSnapshot(request, response, data))
 }

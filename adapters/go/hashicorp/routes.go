@@ -2,7 +2,7 @@ package hashicorp
 
 // Raft names a server by an address, and Hawser by a node id. The id is usually hawser.IDOf of the
 // address. It is another one if the server spells its address differently, or has moved with its
-// certificate. The attempt to connect is then refused, and the refusal names the node that is
+// certificate. The attempt to connect is then refused, and the call names the node that is
 // there.
 //
 // A route ends with its connection, because another server can be at the address afterwards. Raft
@@ -13,7 +13,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"regexp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,11 +30,14 @@ const (
 	searchAttempts = 3
 )
 
-var errConnectionLost = errors.New("hawser: the connection to the server was lost")
+var errConnectionLost error = &hawser.CallError{
+	Status: hawser.Unavailable, Text: "the connection to the server was lost"}
 
-// otherNode matches the refusals that name the node at an address, without and with TLS.
-var otherNode = regexp.MustCompile(
-	`wrong_node: .*?node (\d+) of cluster|the certificate is of node (\d+),`)
+// otherNodeError is the error of a call that has found another node than the one that it wanted.
+type otherNodeError struct {
+	error
+	node uint64
+}
 
 // routes knows the nodes behind the addresses. A transport has one. Any goroutine can use it.
 type routes struct {
@@ -58,6 +60,7 @@ type connection struct {
 	transport     *Transport
 	node          uint64
 	takesMessages atomic.Bool                   // False if the node accepts appends only as calls.
+	partBytes     atomic.Int64                  // Of the parts that both nodes accept.
 	isUnusual     atomic.Bool                   // The node is at an address from which its id is not derived.
 	responder     atomic.Pointer[raft.ServerID] // Of the last response, if the node is unusual.
 
@@ -130,24 +133,27 @@ func (r *routes) search(address string, timeout time.Duration) (*connection, err
 			continue
 		}
 		c, ownAddress, err := r.greet(guess, address, timeout)
-		if node := refusingNode(err); node != 0 {
+		if other, ok := err.(otherNodeError); ok {
 			// Without an address, the peer becomes idle. A removed one could not connect later.
 			_ = r.transport.node.SetPeerOnDemand(guess)
-			c, _, err = r.greet(node, address, timeout)
+			c, _, err = r.greet(other.node, address, timeout)
+			if other, ok := err.(otherNodeError); ok {
+				err = other.error
+			}
 			return c, err
 		}
 		if err != nil || ownAddress == address {
 			return c, err
 		}
 	}
-	return nil, errors.New("hawser: the node at " + address + " is unknown")
+	return nil, notSent(errors.New("the node at " + address + " is unknown"))
 }
 
 // greet makes a node a peer, and asks for the address that it has for itself.
 func (r *routes) greet(node uint64, address string, timeout time.Duration,
 ) (c *connection, ownAddress string, err error) {
 	if err := r.transport.node.SetPeerOnDemand(node, address); err != nil {
-		return nil, "", err
+		return nil, "", notSent(err)
 	}
 	if !r.transport.node.Connected(node) && (timeout == 0 || timeout > connectTime) {
 		timeout = connectTime
@@ -161,22 +167,20 @@ func (r *routes) greet(node uint64, address string, timeout time.Duration,
 		return c, address, c.err()
 	case call.Err != nil:
 		r.lose(node, call.Err)
+		if call.OtherNode != 0 {
+			return nil, "", otherNodeError{call.Err, call.OtherNode}
+		}
 		return nil, "", call.Err
 	}
+	hello := reader{rest: call.Response}
+	partBytes := min(hello.number(), uint64(r.transport.partBytes))
+	ownAddress = string(hello.bytes())
+	if hello.err != nil {
+		return nil, "", errMalformed
+	}
+	c.partBytes.Store(int64(partBytes))
 	c.takesMessages.Store(true)
-	return c, string(call.Response), c.err()
-}
-
-// refusingNode returns the node that was found instead of the one that was called, or 0.
-func refusingNode(err error) uint64 {
-	if !hasStatus(err, hawser.NotSent) {
-		return 0
-	}
-	match := otherNode.FindStringSubmatch(err.Error())
-	if match == nil {
-		return 0
-	}
-	return parseNode(match[1] + match[2])
+	return c, ownAddress, c.err()
 }
 
 func (r *routes) hasRouteTo(node uint64) bool {
@@ -248,7 +252,7 @@ func (c *connection) openStream() *stream {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stream == nil || c.stream.hasFailed() {
-		c.stream = newStream(c.transport.node, c.node, c.transport.Timeout)
+		c.stream = newStream(c.transport.node, c.node, int(c.partBytes.Load()), c.transport.Timeout)
 		if c.lost != nil {
 			c.stream.abort(c.lost)
 		}

@@ -38,9 +38,18 @@ func (c *connection) installSnapshot(request *raft.InstallSnapshotRequest,
 		encode(nil, request), io.LimitReader(data, request.Size),
 		snapshotTimeouts(t.Timeout, request.Size))
 	if err != nil {
-		return errorOfRaft(err)
+		return errorOfSnapshot(err)
 	}
 	return decode(encoded, response)
+}
+
+// errorOfSnapshot returns a *hawser.SnapshotError unless the error is one of the other server, of
+// the reader, or of a transport that is closed.
+func errorOfSnapshot(err error) error {
+	if failed, ok := err.(*hawser.CallError); ok && failed.Status >= hawser.Unavailable {
+		return &hawser.SnapshotError{Text: failed.Status.String() + ": " + failed.Text}
+	}
+	return errorOfRaft(err)
 }
 
 // receiveSnapshot handles a call on the goroutine of the event loop.

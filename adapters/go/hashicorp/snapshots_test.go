@@ -76,8 +76,9 @@ func TestStalledSnapshotFailsAtBothEnds(t *testing.T) {
 	defer writer.Close()
 	ended := installInBackground(leader, follower, 1000, data)
 	_, err := io.ReadAll(receive(t, follower.Consumer()).Reader)
-	if sent := receive(t, ended); err != hawser.ErrContentBroken ||
-		!hasStatus(sent, hawser.DeadlineExceeded) {
+	sent := receive(t, ended)
+	lost, isLost := sent.(*hawser.SnapshotError)
+	if err != hawser.ErrContentBroken || !isLost || !strings.Contains(lost.Text, "deadline exceeded") {
 		t.Error(err, sent)
 	}
 }

@@ -1,10 +1,7 @@
 package hashicorp
 
 import (
-	"errors"
-	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,18 +18,21 @@ const (
 )
 
 var (
-	errResponseLost = errors.New("hawser: the response to an append was lost")
-	errNoResponse   = fmt.Errorf("hawser: an append has no response: %w", os.ErrDeadlineExceeded)
+	errResponseLost = &hawser.CallError{
+		Status: hawser.Unavailable, Text: "the response to an append was lost"}
+	errNoResponse = &hawser.CallError{
+		Status: hawser.DeadlineExceeded, Text: "an append has no response"}
 )
 
 // stream sends appends to one node, which responds to them in the same order. After a loss or a
 // timeout, all its appends fail, and the connection starts another stream. Any goroutine can use
 // it.
 type stream struct {
-	node    *hawser.Node
-	peer    uint64
-	number  uint64 // Distinguishes the responses from those to earlier streams and processes.
-	timeout time.Duration
+	node      *hawser.Node
+	peer      uint64
+	number    uint64 // Distinguishes the responses from those to earlier streams and processes.
+	partBytes int
+	timeout   time.Duration
 
 	sending sync.Mutex // Keeps the messages in the order of flight.
 	encoder appendEncoder
@@ -57,8 +57,9 @@ type sentPart struct {
 	sent           time.Time
 }
 
-func newStream(node *hawser.Node, peer uint64, timeout time.Duration) *stream {
-	s := &stream{node: node, peer: peer, number: rand.Uint64() | 1, timeout: timeout}
+func newStream(node *hawser.Node, peer uint64, partBytes int, timeout time.Duration) *stream {
+	s := &stream{
+		node: node, peer: peer, number: rand.Uint64() | 1, partBytes: partBytes, timeout: timeout}
 	s.room.L = &s.mu
 	return s
 }
@@ -70,14 +71,14 @@ func (s *stream) send(f *future) {
 	defer s.sending.Unlock()
 	for rest, isLast := *f.request, false; !isLast; {
 		var part raft.AppendEntriesRequest
-		part, isLast = cutPart(&rest, partBytesMax)
+		part, isLast = cutPart(&rest, s.partBytes)
 		if !s.addToFlight(f, &part, isLast) {
 			return
 		}
 		err := s.node.SendHeld(s.peer, appendGroup, s.encoder.encode(s.number, &part))
 		s.encoder.release()
 		if err != nil {
-			s.abort(err)
+			s.abort(notSent(err))
 		}
 	}
 }
@@ -156,7 +157,8 @@ func (s *stream) receive(m *hawser.Message) {
 		}
 	}
 	s.progress = time.Now()
-	if !m.Reject { // A rejection needs no write.
+	// A rejection and an append without entries need no write.
+	if !m.Reject && m.Index != parts[0].previous {
 		s.times.add(s.progress.Sub(parts[len(parts)-1].sent), s.progress)
 	}
 	s.flight = slices.Delete(s.flight, 0, len(parts))

@@ -27,6 +27,7 @@ type Transport struct {
 	ServerAddressProvider raft.ServerAddressProvider
 
 	address    string // At which the other servers reach the node.
+	partBytes  int    // The size of the parts of appends that the node can send and receive.
 	node       *hawser.Node
 	logger     *slog.Logger
 	beside     *beside // Nil unless NewBeside has created the transport.
@@ -56,6 +57,9 @@ const (
 	queueDelayUs = "10000"
 )
 
+// errClosed ends the appends that are in flight during Close.
+var errClosed = &hawser.CallError{Status: hawser.Unavailable, Text: "the transport was closed"}
+
 // New creates a transport for the server that the others reach at address ("host:port"). Without
 // options.Listen, it listens at this address. With port 0, it chooses a port, which LocalAddr
 // returns. The id of its node is the one that its certificate names, and without TLS
@@ -78,6 +82,7 @@ func start(address string, options hawser.Options) (*Transport, error) {
 	t := &Transport{
 		Timeout:     10 * time.Second,
 		address:     address,
+		partBytes:   partBytesFor(options.More),
 		logger:      cmp.Or(options.Logger, slog.Default()),
 		consumer:    make(chan raft.RPC, consumerRequestsMax),
 		appendCalls: make(chan *hawser.Request, appendCallsMax),
@@ -118,6 +123,8 @@ func withDefaults(options map[string]string) (map[string]string, error) {
 	if cmp.Or(more["merge_runs"], "false") != "false" {
 		return nil, errors.New("hawser: remove the option merge_runs; this transport joins appends")
 	}
+	// Raft chooses the entries of an append, and would repeat one that is refused.
+	delete(more, "message_entries_max")
 	return more, nil
 }
 
@@ -158,7 +165,7 @@ func (t *Transport) log(level slog.Level, text string, attributes ...any) {
 func (t *Transport) Close() error {
 	t.close()
 	err := t.node.Close()
-	t.routes.loseAll(raft.ErrTransportShutdown)
+	t.routes.loseAll(errClosed)
 	if t.beside != nil {
 		err = errors.Join(err, t.beside.close())
 	}
