@@ -119,4 +119,7 @@ func TestNewServerGetsSnapshot(t *testing.T) {
 	until(t, "the new server has all entries", func() bool { return len(late.fsm.Logs()) == 1000 })
 	// Raft records the snapshot after the state machine has taken it.
 	until(t, "the entries have arrived in a snapshot", func() bool { return late.Stats()["last_snapshot_index"] != "0" })
+	// Without the response to the snapshot, the leader's Shutdown would wait for the closed server.
+	apply(t, servers[0], 1)
+	until(t, "appends follow the snapshot", func() bool { return len(late.fsm.Logs()) == 1001 })
 }
