@@ -50,6 +50,7 @@ bool CallTable::Admit(QueuedMessage* message) {
   call->for_status = !call->append && message->view.context == kStatusEndpoint;
   if (call->for_status) ++status_messages;
   call->accepted_ns = shared_->turn->now_ns();
+  if (!call->done) ++ended_in_queue_;
   deadlines_.insert({call->deadline_ns, call->id});
   shared_->turn->WakeAt(call->deadline_ns);
   const CallId id = call->id;
@@ -61,6 +62,7 @@ void CallTable::OnSent(QueuedMessage* message) {
   if (message->role == CallRole::kResponse) {
     --responses_queued_;
   } else {
+    if (!message->caller->done) --ended_in_queue_;
     std::exchange(message->caller, nullptr)->posted = true;
   }
 }
@@ -81,6 +83,7 @@ std::unique_ptr<OutgoingCall> CallTable::Take(OutgoingCall* call) {
   calls_.erase(found);
   if (taken->append) appends_.erase({taken->group, taken->number});
   if (taken->done) deadlines_.erase({taken->deadline_ns, taken->id});
+  if (!taken->done && !taken->posted) --ended_in_queue_;
   return taken;
 }
 
@@ -102,6 +105,7 @@ bool CallTable::EndEarly(CallId id, CallStatus status, absl::string_view text) {
   const auto found = calls_.find(id);
   if (found == calls_.end() || !found->second->done) return false;
   deadlines_.erase({found->second->deadline_ns, id});
+  if (!found->second->posted) ++ended_in_queue_;
   End(std::exchange(found->second->done, nullptr), status, text);
   return true;
 }

@@ -60,6 +60,8 @@ class CallTable {
   // Ends the calls without a deadline that have waited kNoLinkCallNs for a link. There has been no
   // link since `down_since_ns`, because of `reason`.
   void ExpireWithoutLink(int64_t down_since_ns, CloseReason reason);
+  // Returns true if the request of a call that has ended is still queued.
+  bool has_ended_in_queue() const { return ended_in_queue_ > 0; }
   // Returns the earliest deadline; the maximum value if there is none.
   int64_t NextDeadlineNs() const { return deadlines_.empty() ? kNever : deadlines_.begin()->first; }
   // Ends all calls, because the peer has refused a connection. New calls end immediately until
@@ -138,6 +140,7 @@ class CallTable {
   std::array<uint64_t, kCallStatusCount> ended_{};  // By CallStatus.
   uint64_t received_ = 0;
   uint64_t late_ = 0;
+  size_t ended_in_queue_ = 0;  // The calls that have no `done` and are not posted.
 };
 
 }  // namespace hawser

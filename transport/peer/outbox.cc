@@ -106,12 +106,12 @@ void Outbox::Lose(QueuedMessage* message, LossReason reason) {
 }
 
 template <typename Which>
-void Outbox::LoseIf(Lane lane, Which which, LossReason reason) {
+void Outbox::LoseIf(Lane lane, Which which, LossReason reason, int64_t accepted_until_ns) {
   const QueuedMessage* const partly_sent =
       stream_->fragments(lane).left > 0 ? queue_.front(lane) : nullptr;
   queue_.RemoveIf(
       lane, [&](const QueuedMessage& message) { return &message != partly_sent && which(message); },
-      [&](QueuedMessage* message) { Lose(message, reason); });
+      [&](QueuedMessage* message) { Lose(message, reason); }, accepted_until_ns);
 }
 
 void Outbox::LoseAllQueued(LossReason reason) {
@@ -148,7 +148,10 @@ void Outbox::Expire(Lane lane, int64_t waited_ns) {
     return message.caller != nullptr ? !message.caller->done
                                      : message.accepted_ns <= accepted_until_ns;
   };
-  LoseIf(lane, which, LossReason::kExpired);
+  // The queue can have a heartbeat of every group, and each one causes a tick when it expires. But
+  // a call that has ended must not be sent, however young it is.
+  LoseIf(lane, which, LossReason::kExpired,
+         calls_->has_ended_in_queue() ? kNever : accepted_until_ns);
 }
 
 int64_t Outbox::UrgentExpiryNs(int64_t waited_ns) const {

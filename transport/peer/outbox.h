@@ -119,7 +119,7 @@ class Outbox {
 
   void AddLoss(GroupId group, Tally messages, bool snapshot, LossReason reason);
   template <typename Which>
-  void LoseIf(Lane lane, Which which, LossReason reason);
+  void LoseIf(Lane lane, Which which, LossReason reason, int64_t accepted_until_ns = kNever);
   void Lose(QueuedMessage* message, LossReason reason);
 
   NodeShared* const shared_;

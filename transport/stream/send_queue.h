@@ -5,6 +5,7 @@
 
 #include <array>
 #include <cstdint>
+#include <limits>
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
@@ -57,14 +58,16 @@ class SendQueue {
   }
 
   // Removes every message of `lane` for which `is_out(message)` is true. Then calls `take(message)`
-  // for each of them, in order.
+  // for each of them, in order. Ends at the first message that was accepted after `until_ns`.
   template <typename IsOut, typename Take>
-  void RemoveIf(Lane lane, IsOut is_out, Take take) {
+  void RemoveIf(Lane lane, IsOut is_out, Take take,
+                int64_t until_ns = std::numeric_limits<int64_t>::max()) {
     // All messages are removed before the first call of `take`, which may queue or replace other
     // messages.
     QueuedMessage* out = nullptr;
     QueuedMessage** end = &out;
     for (QueuedMessage* message = front(lane); message != nullptr;) {
+      if (message->accepted_ns > until_ns) break;
       QueuedMessage* next = message->next;
       if (is_out(*message)) {
         Remove(message);

@@ -132,6 +132,21 @@ TEST_F(SendingTest, OnlyTheNewestUrgentMessageOfAGroupAndTypeFollowsAnOutage) {
   EXPECT_EQ(b_->raft.messages[1].index, 4u);
 }
 
+TEST_F(SendingTest, CallThatEndsDuringAnOutageIsNotSentAfterIt) {
+  Open();
+  cluster_.network.RefuseDials(FakeAddress(2), true);
+  cluster_.network.Cut(FakeAddress(1), FakeAddress(2));
+  cluster_.RunFor(1);
+  a_->Send(2, 0, TestMessage(MessageType::kVote, 1), {});
+  a_->Call(
+      2, "echo", "", /*deadline_ms=*/5, [](const CallResult&) {}, Lane::kUrgent);
+  cluster_.RunFor(10);
+  cluster_.network.RefuseDials(FakeAddress(2), false);
+  ASSERT_TRUE(Arrive(1));
+  cluster_.RunFor(10);
+  EXPECT_EQ(b_->Describe(1).calls_received, 0u);
+}
+
 TEST_F(SendingTest, FirstMessageOverTheOwnLimitIsLogged) {
   options_.message_bytes_max = 64 * 1024;
   Open();

@@ -63,6 +63,21 @@ TEST_F(SendQueueTest, RemoveIfKeepsOrderOfRemainingMessages) {
   EXPECT_EQ(PopAll(Lane::kAppend), (std::vector<GroupId>{2, 3, 4}));
 }
 
+TEST_F(SendQueueTest, RemoveIfDoesNotLookAtYoungerMessages) {
+  for (int i = 1; i <= 1000; ++i) {
+    QueuedMessage* const message = Message(i);
+    message->accepted_ns = i;
+    queue_.Push(message);
+  }
+  int looks = 0;
+  queue_.RemoveIf(
+      Lane::kAppend, [&](const QueuedMessage&) { return ++looks != 2; }, [](QueuedMessage*) {},
+      /*until_ns=*/3);
+  EXPECT_EQ(looks, 3);
+  EXPECT_EQ(queue_.Pop(Lane::kAppend)->group, 2u);
+  EXPECT_EQ(queue_.Pop(Lane::kAppend)->group, 4u);
+}
+
 TEST_F(SendQueueTest, NewerHeartbeatReplacesOlderOne) {
   const auto heartbeat = [&](GroupId group, uint64_t term, absl::string_view context) {
     QueuedMessage* message = Message(group, Lane::kUrgent, 0);
