@@ -1,6 +1,7 @@
 #include "transport/memory/message_pool.h"
 
 #include <cstring>
+#include <limits>
 #include <memory>
 #include <new>
 #include <utility>
@@ -64,12 +65,36 @@ void MessagePool::Free(QueuedMessage* message) {
 }
 
 MessagePool::~MessagePool() {
-  for (FreeLists* const lists : {&free_, &loop_free_}) {
-    for (QueuedMessage* list : *lists) {
-      while (list != nullptr) Free(std::exchange(list, list->next));
-    }
+  // After two periods, all memory is unneeded.
+  for (int period = 0; period <= 2; ++period) {
+    FreeUnneeded(std::numeric_limits<int>::max());
+    Age();
   }
   ReleaseIdleBlocks(/*idle_ns=*/0);
+}
+
+int MessagePool::Trim(int64_t now_ns) {
+  const int freed = FreeUnneeded(kTrimmedMax);
+  if (freed > 0 || now_ns < next_period_ns_) return freed;
+  next_period_ns_ = now_ns + kTrimNs;
+  Age();
+  return FreeUnneeded(kTrimmedMax);
+}
+
+void MessagePool::Age() {
+  MutexLock lock(&mu_);
+  for (int i = 0; i < kKeptClasses; ++i) {
+    unneeded_[i] = free_[i].Age();
+    unneeded_[kKeptClasses + i] = loop_free_[i].Age();
+  }
+}
+
+int MessagePool::FreeUnneeded(int count_max) {
+  int freed = 0;
+  for (QueuedMessage*& list : unneeded_) {
+    for (; list != nullptr && freed < count_max; ++freed) Free(std::exchange(list, list->next));
+  }
+  return freed;
 }
 
 QueuedMessage* MessagePool::Make(const MessageView& message, Hold hold, bool on_loop_thread) {
@@ -80,10 +105,10 @@ QueuedMessage* MessagePool::Make(const MessageView& message, Hold hold, bool on_
   while ((kSmallestBytes << size_class) < sizeof(QueuedMessage) + room) ++size_class;
   void* memory = nullptr;
   if (size_class < kKeptClasses && on_loop_thread) {
-    memory = TakeFrom(loop_free_, size_class);
+    memory = loop_free_[size_class].Take();
   } else if (size_class < kKeptClasses) {
     MutexLock lock(&mu_);
-    memory = TakeFrom(free_, size_class);
+    memory = free_[size_class].Take();
   }
   if (memory == nullptr) memory = AllocateBlock(kSmallestBytes << size_class);
   if (memory == nullptr) return nullptr;
@@ -101,12 +126,9 @@ void MessagePool::Release(QueuedMessage* message) {
   delete std::exchange(message->compressed, nullptr);
   if (!message->hold.empty()) message->hold.release(message->hold.argument);
   if (message->size_class >= kKeptClasses) return Free(message);
-  if (message->of_loop_thread) {
-    message->next = std::exchange(loop_free_[message->size_class], message);
-    return;
-  }
+  if (message->of_loop_thread) return loop_free_[message->size_class].Put(message);
   MutexLock lock(&mu_);
-  message->next = std::exchange(free_[message->size_class], message);
+  free_[message->size_class].Put(message);
 }
 
 }  // namespace hawser

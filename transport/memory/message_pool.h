@@ -86,9 +86,9 @@ void CopyContent(char* structs, char* payload, MessageView* message);
 // there is no Hold.
 //
 // Each node has one instance. The sizes of the allocations are powers of two. The pool keeps
-// those of up to 1 MiB for reuse, and FreeBlock keeps larger ones for a while. Make can be called
-// on any thread. Release can be called on any thread until the loop thread has the message, and
-// then only there.
+// those of up to 1 MiB for reuse until Trim frees them, and FreeBlock keeps larger ones for a
+// while. Make can be called on any thread. Release can be called on any thread until the loop
+// thread has the message, and then only there.
 class MessagePool {
  public:
   MessagePool() = default;
@@ -107,27 +107,46 @@ class MessagePool {
   }
   // Frees a message and releases its Hold, as soon as no link reads the payload.
   void Release(QueuedMessage* message);
+  // Frees a limited part of the memory that was not needed for one or two kTrimNs. Returns how many
+  // allocations it has freed. Loop thread only.
+  int Trim(int64_t now_ns);
+
+  static constexpr int64_t kTrimNs = 2'000'000'000;
+  static constexpr int kTrimmedMax = 4096;
 
  private:
   static constexpr size_t kSmallestBytes = 512;
   static constexpr int kKeptClasses = 12;  // Up to 512 B << 11 = 1 MiB.
 
-  // Memory for reuse, by size class and linked by `next`.
-  using FreeLists = QueuedMessage* [kKeptClasses];
+  // Memory for reuse, linked by `next`.
+  struct FreeList {
+    QueuedMessage* Take() {
+      QueuedMessage*& list = recent != nullptr ? recent : old;
+      return list == nullptr ? nullptr : std::exchange(list, list->next);
+    }
+    void Put(QueuedMessage* message) { message->next = std::exchange(recent, message); }
+    // Begins a period of Trim, and returns what was not needed in the last one.
+    QueuedMessage* Age() { return std::exchange(old, std::exchange(recent, nullptr)); }
 
-  static QueuedMessage* TakeFrom(FreeLists& lists, int size_class) {
-    QueuedMessage* const taken = lists[size_class];
-    if (taken != nullptr) lists[size_class] = taken->next;
-    return taken;
-  }
+    QueuedMessage* recent = nullptr;  // Released in this period.
+    QueuedMessage* old = nullptr;     // Released in the period before.
+  };
+
+  // Moves what was not needed for a period to unneeded_, which must be empty.
+  void Age();
+  // Frees up to `count_max` allocations of unneeded_, and returns their number.
+  int FreeUnneeded(int count_max);
   static void Free(QueuedMessage* message);
   static void Unpin(void* message) {
     static_cast<QueuedMessage*>(message)->pool->Release(static_cast<QueuedMessage*>(message));
   }
 
   Mutex mu_;
-  FreeLists free_ ABSL_GUARDED_BY(mu_) = {};
-  FreeLists loop_free_ = {};  // Used only by the loop thread.
+  FreeList free_[kKeptClasses] ABSL_GUARDED_BY(mu_);  // By size class.
+  // Only the loop thread uses the members below.
+  FreeList loop_free_[kKeptClasses];
+  QueuedMessage* unneeded_[2 * kKeptClasses] = {};  // A list for each FreeList.
+  int64_t next_period_ns_ = 0;
 };
 
 }  // namespace hawser

@@ -218,6 +218,9 @@ void Core::RunTimers() {
   if (started_ && !stopped_ && turn_.options().peer_idle_ms != 0) RetireIdle();
   sessions_.DeleteClosed();
   transfers_->Tick();
+  if (shared_.messages->Trim(turn_.now_ns()) == MessagePool::kTrimmedMax) {
+    turn_.WakeAt(turn_.now_ns() + kMs);
+  }
   ReleaseIdleBlocks(kIdleBlockNs);
 }
 

@@ -195,5 +195,22 @@ TEST_F(MessagePoolTest, RareFieldsOutliveTheOriginal) {
   pool_.Release(queued);
 }
 
+TEST_F(MessagePoolTest, TrimFreesWhatABurstHasLeftInStepsAndKeepsWhatIsUsed) {
+  constexpr int64_t kPeriod = MessagePool::kTrimNs;
+  const MessageView message = TestMessage(MessageType::kHeartbeat);
+  int64_t now_ns = 0;
+  for (const bool on_loop_thread : {false, true}) {
+    std::vector<QueuedMessage*> burst(MessagePool::kTrimmedMax + 11);
+    for (QueuedMessage*& each : burst) each = pool_.Make(message, Hold(), on_loop_thread);
+    for (QueuedMessage* const each : burst) pool_.Release(each);
+    EXPECT_EQ(pool_.Trim(now_ns += kPeriod), 0);
+    pool_.Release(pool_.Make(message, Hold(), on_loop_thread));
+    EXPECT_EQ(pool_.Trim(now_ns + kPeriod - 1), 0);
+    EXPECT_EQ(pool_.Trim(now_ns += kPeriod), MessagePool::kTrimmedMax);
+    EXPECT_EQ(pool_.Trim(now_ns), 10);
+    EXPECT_EQ(pool_.Trim(now_ns += kPeriod), 1);
+  }
+}
+
 }  // namespace
 }  // namespace hawser
