@@ -4,6 +4,7 @@
 // AppendTimer and ResponseTimer measure how long appends take.
 
 #include <cstdint>
+#include <optional>
 
 #include "codec/message_codec.h"
 #include "transport/peer/session.h"
@@ -46,46 +47,71 @@ class AppendTimer {
 
 // Measures one append at a time, from Send until the Raft of the peer has responded to it.
 //
+// A group may never respond, for example because the peer has deleted its replica. So while the
+// measured append waits for long, a later one of another group is measured as well, and its
+// response ends both measurements.
 // Each Peer has one instance. Loop thread only.
 class ResponseTimer {
  public:
   // Records that an append with entries, which was accepted at `accepted_ns`, is sent. `append` is
-  // the state of its group. Measures the append if no other one is being measured.
+  // the state of its group.
   void OnSent(const SlotState& append, int64_t accepted_ns) {
-    if (waits_) return;
-    waits_ = true;
-    group_ = append.group;
-    term_ = append.term;
-    index_ = append.index;
-    accepted_ns_ = accepted_ns;
+    const Append sent = {append.group, append.term, append.index, accepted_ns};
+    if (!first_ || (first_is_unknown_ && sent.group != first_->group)) {
+      Cancel();
+      first_ = sent;
+    } else if (sent.group != first_->group &&
+               accepted_ns - later_.value_or(*first_).accepted_ns >= kLaterNs) {
+      later_ = sent;
+    }
   }
   // Must be called when a frame with responses was received, if waits() is true. Returns the time
-  // that the measured append has taken, or -1 if the peer has not responded to it.
+  // that a measured append has taken, or -1 if the peer has not responded to any.
   int64_t OnResponses(const MessageDecoder& responses, int64_t now_ns) {
-    const SlotState* const last = responses.StateOf(group_);
-    if (last == nullptr || last->term < term_) return -1;
+    const SlotState* const last = responses.StateOf(first_->group);
+    first_is_unknown_ = last == nullptr;
+    int64_t took_ns = -1;
+    if (Confirms(last, *first_)) {
+      took_ns = now_ns - first_->accepted_ns;
+    } else if (later_ && Confirms(responses.StateOf(later_->group), *later_)) {
+      took_ns = now_ns - later_->accepted_ns;
+    }
     // In a later term, the peer may never respond.
-    if (last->term > term_) waits_ = false;
-    if (!waits_ || last->rejected || last->index < index_) return -1;
-    waits_ = false;
-    return now_ns - accepted_ns_;
+    if (took_ns >= 0 || (last != nullptr && last->term > first_->term)) Cancel();
+    return took_ns;
   }
   // Ends the measurement, because the append is lost.
-  void Cancel() { waits_ = false; }
+  void Cancel() { *this = ResponseTimer(); }
 
-  bool waits() const { return waits_; }
+  bool waits() const { return first_.has_value(); }
   // Returns how long the measured append has waited. Returns 0 if there is none, or if the peer
   // does not respond to appends with messages of Raft.
   int64_t waiting_ns(const MessageDecoder& responses, int64_t now_ns) const {
-    return waits_ && responses.ConfirmedIndex(group_) != 0 ? now_ns - accepted_ns_ : 0;
+    return first_ && responses.ConfirmedIndex(first_->group) != 0 ? now_ns - first_->accepted_ns
+                                                                  : 0;
   }
 
  private:
-  bool waits_ = false;
-  GroupId group_ = 0;
-  uint64_t term_ = 0;
-  uint64_t index_ = 0;
-  int64_t accepted_ns_ = 0;
+  struct Append {
+    GroupId group;
+    uint64_t term;
+    uint64_t index;
+    int64_t accepted_ns;
+  };
+
+  // Groups overtake each other all the time. Two measurements at once would favor the faster group.
+  static constexpr int64_t kLaterNs = 500'000'000;
+
+  // Returns true if `last`, which can be null, is the state after a response to `append`.
+  static bool Confirms(const SlotState* last, const Append& append) {
+    return last != nullptr && last->term == append.term && !last->rejected &&
+           last->index >= append.index;
+  }
+
+  std::optional<Append> first_;
+  std::optional<Append> later_;
+  // True if responses have arrived, but none of the group of first_. It may have no slot for them.
+  bool first_is_unknown_ = false;
 };
 
 }  // namespace hawser

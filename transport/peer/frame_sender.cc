@@ -134,8 +134,8 @@ void FrameSender::StartTimers(Lane lane, uint32_t sequence, int64_t accepted_ns)
   const SlotState* const last = stream_->writer(lane).encoder().last();
   if (last != nullptr) {
     // Heartbeats, and other messages that follow an append, say nothing about entries.
-    if (last->last_count == 0 || last->index == newest_index_) return;
-    newest_index_ = last->index;
+    const std::pair<GroupId, uint64_t> entry = {last->group, last->index};
+    if (last->last_count == 0 || std::exchange(newest_entry_, entry) == entry) return;
     response_timer_->OnSent(*last, accepted_ns);
   }
   append_timer_->OnSent(stream_->current().link, sequence, accepted_ns);

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 
 #include "absl/base/attributes.h"
 #include "absl/base/optimization.h"
@@ -149,7 +150,7 @@ class FrameSender {
   SendStream* const stream_;
   AppendTimer* const append_timer_;
   ResponseTimer* const response_timer_;
-  uint64_t newest_index_ = 0;  // The index of the last entry of Raft in a frame.
+  std::pair<GroupId, uint64_t> newest_entry_;  // The group and index of the last entry in a frame.
   uint64_t frames_sent_ = 0;
   uint64_t bytes_sent_ = 0;
   uint64_t bytes_before_ = 0;  // The value of bytes_sent_ at the end of the last SendAll.
