@@ -24,7 +24,9 @@ enum class NuRaftRoute : uint8_t {
 //
 // NuRaft's heartbeat is an append that contains nothing new. It must not overtake earlier appends,
 // because the follower would reject it, which ends NuRaft's stream mode. So a request is urgent
-// only while no request in the other lane is open. Each client has one instance.
+// only while no request in the other lane is open. Responses must keep their order as well. A
+// MsgAppResp is urgent, so an append is a message only while no kCall is open. Each client has one
+// instance.
 //
 // Threads: every method can be called on any thread.
 class NuRaftRoutes {
@@ -36,6 +38,7 @@ class NuRaftRoutes {
     const bool is_append = type == ::nuraft::append_entries_request;
     const size_t entries = request.log_entries().size();
     const std::lock_guard<std::mutex> lock(mu_);
+    as_message = as_message && is_append && calls_ == 0;
     bool urgent = type == ::nuraft::request_vote_request || type == ::nuraft::pre_vote_request;
     if (is_append) {
       // The first MsgApp is never a heartbeat: its response shows where the follower is.
@@ -48,13 +51,16 @@ class NuRaftRoutes {
       return NuRaftRoute::kUrgentCall;
     }
     ++not_urgent_;
-    return is_append && as_message ? NuRaftRoute::kAppend : NuRaftRoute::kCall;
+    if (as_message) return NuRaftRoute::kAppend;
+    ++calls_;
+    return NuRaftRoute::kCall;
   }
 
   // Records that a request for which Begin has returned `route` has ended.
   void End(NuRaftRoute route) {
     const std::lock_guard<std::mutex> lock(mu_);
     if (route != NuRaftRoute::kUrgentCall) --not_urgent_;
+    if (route == NuRaftRoute::kCall) --calls_;
   }
 
  private:
@@ -67,6 +73,7 @@ class NuRaftRoutes {
   std::mutex mu_;  // Guards the members below.
   std::optional<Progress> last_append_;
   size_t not_urgent_ = 0;  // The open requests in the lane for appends.
+  size_t calls_ = 0;       // Those of them with the route kCall.
 };
 
 }  // namespace hawser

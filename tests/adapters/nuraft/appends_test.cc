@@ -174,6 +174,13 @@ TEST_F(NuRaftRoutesTest, HeartbeatDoesNotOvertakeAnOpenAppend) {
   EXPECT_EQ(NuRaftRoute::kUrgentCall, RouteOf(MakeAppend(12, 0)));
 }
 
+TEST_F(NuRaftRoutesTest, ResponseDoesNotOvertakeThatOfAnOpenCall) {
+  const NuRaftRoute open = routes_.Begin(*MakeAppend(10, 2), 0, /*as_message=*/false);
+  EXPECT_EQ(NuRaftRoute::kCall, RouteOf(MakeAppend(12, 2)));
+  routes_.End(open);
+  EXPECT_EQ(NuRaftRoute::kAppend, RouteOf(MakeAppend(14, 2)));
+}
+
 constexpr int kPort = 7200;
 
 Options TestOptions() {
