@@ -163,6 +163,15 @@ constexpr Setter kSetters[] = {
 #undef HAWSER_OPTION
 #undef HAWSER_TUNING
 
+// Gives an admin server the TLS files of its node if its addresses do not allow plain text.
+void SecureAdminServer(const Options& node, admin::AdminOptions* admin) {
+  if (!node.tls() || admin->Validate().ok()) return;
+  admin->tls_certificate_file = node.tls_certificate_file;
+  admin->tls_key_file = node.tls_key_file;
+  admin->tls_ca_file = node.tls_ca_file;
+  admin->tls_identities = node.tls_identities;
+}
+
 }  // namespace
 
 absl::Status ParseNodeOptions(absl::string_view text, NodeOptions* options) {
@@ -184,6 +193,7 @@ absl::Status ParseNodeOptions(absl::string_view text, NodeOptions* options) {
           absl::StrCat("option ", option.first, " cannot have the value '", option.second, "'"));
     }
   }
+  SecureAdminServer(options->transport, &options->admin);
   return absl::OkStatus();
 }
 

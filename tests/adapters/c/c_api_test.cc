@@ -266,6 +266,19 @@ TEST(CApiOptionsTest, IdentitiesAndCompressionAreParsed) {
   }
 }
 
+TEST(CApiOptionsTest, AdminServerGetsTlsFilesOfTheNodeUnlessItIsOnLoopback) {
+  const std::string tls = "tls_certificate_file=c\ntls_key_file=k\ntls_ca_file=a\n";
+  hawser::NodeOptions local;
+  ASSERT_TRUE(ParseNodeOptions(tls + "admin_address=127.0.0.1:7101", &local).ok());
+  EXPECT_FALSE(local.admin.tls());
+  for (const char* const name : {"admin_address", "admin_http_address"}) {
+    hawser::NodeOptions options;
+    ASSERT_TRUE(ParseNodeOptions(tls + name + "=192.0.2.1:7101", &options).ok());
+    EXPECT_EQ(options.admin.tls_key_file, "k");
+    EXPECT_TRUE(options.admin.Validate().ok()) << name;
+  }
+}
+
 TEST(CApiOptionsTest, InvalidAdminAddressIsAnError) {
   char error[256] = "";
   EXPECT_EQ(hawser_create("node_id=1\ncluster_id=test\nadmin_address=127.0.0.1:99999", error,
