@@ -109,7 +109,8 @@ class ClusterSurvey {
       Expect(member.node(), member.report().admin_address());
     }
     for (const admin::Stream& stream : response.list.streams()) {
-      if (stream.provisional()) continue;
+      // A follower need not have its leader as a peer.
+      if (stream.provisional() && !admin::Responds(stream)) continue;
       for (const std::string& address : stream.addresses()) {
         Expect(stream.node(), PeerServerAt(address, given_[0]));
       }

@@ -1,6 +1,7 @@
 #include "tools/hawserctl/cluster_text.h"
 
 #include <algorithm>
+#include <set>
 
 #include "absl/strings/str_cat.h"
 #include "admin/cluster.h"
@@ -45,9 +46,41 @@ std::string MemberText(const admin::Member& member, const NodeResponse& response
   return absl::StrCat(text, "\n");
 }
 
+std::set<uint64_t> MembersOf(const admin::StreamList& list) {
+  std::set<uint64_t> members = {list.node().node()};
+  for (const admin::Stream& stream : list.streams()) {
+    if (!stream.provisional()) members.insert(stream.node());
+  }
+  return members;
+}
+
+// Returns the node whose peers count as the members. With some Rafts, a follower has only the peers
+// to which it has sent a request.
+uint64_t NodeThatKnowsMembers(uint64_t first, const Responses& responses) {
+  const admin::StreamList& list = responses.at(first).list;
+  if (list.node().leads()) return first;
+  for (const auto& [node, response] : responses) {
+    if (response.list.node().leads() && MembersOf(response.list) != MembersOf(list)) return node;
+  }
+  return first;
+}
+
+// Returns a node that talks to the node of `list` without being its peer, if no member is known to
+// lead. Otherwise returns 0.
+uint64_t UnknownLeaderOf(const admin::StreamList& list, const admin::Cluster& cluster) {
+  for (const admin::Member& member : cluster.members()) {
+    if (member.report().leads()) return 0;
+  }
+  for (const admin::Stream& stream : list.streams()) {
+    if (stream.provisional() && admin::Responds(stream)) return stream.node();
+  }
+  return 0;
+}
+
 }  // namespace
 
 admin::Cluster JudgeCluster(uint64_t first, const Responses& responses, absl::Time now) {
+  first = NodeThatKnowsMembers(first, responses);
   const admin::StreamList& list = responses.at(first).list;
   admin::NodeReports reports;
   for (const admin::Member& member : list.cluster().members()) {
@@ -67,6 +100,10 @@ admin::Cluster JudgeCluster(uint64_t first, const Responses& responses, absl::Ti
     cluster.add_findings(text);
     cluster.set_healthy(false);
   };
+  if (const uint64_t leader = UnknownLeaderOf(list, cluster); leader != 0) {
+    add(absl::StrCat("Node ", first, " does not know all members. Add the admin server of node ",
+                     leader, ", which may lead, to --address."));
+  }
   for (const auto& [node, response] : responses) {
     for (const admin::Problem& problem : admin::FindProblems(response.list, now)) {
       if (IsNews(node, problem, cluster)) add(absl::StrCat("Node ", node, ": ", problem.text, "."));

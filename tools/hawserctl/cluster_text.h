@@ -20,8 +20,9 @@ struct NodeResponse {
 };
 using Responses = std::map<uint64_t, NodeResponse>;  // By node.
 
-// Returns the state of the cluster as the node `first`, which must have responded, sees it. Adds
-// the problems that only other nodes have to the findings.
+// Returns the state of the cluster as the node `first`, which must have responded, sees it, or as
+// the leader does if it has other peers. Adds the problems that only other nodes have to the
+// findings.
 admin::Cluster JudgeCluster(uint64_t first, const Responses& responses, absl::Time now);
 
 // Returns the findings, and a line for each member.

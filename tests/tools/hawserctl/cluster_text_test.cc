@@ -59,6 +59,30 @@ TEST(ClusterTextTest, LeaderIsKnownBeforeItsReportHasArrived) {
   EXPECT_TRUE(absl::StartsWith(JudgeCluster(1, responses, kNow).findings(0), "3 of 3 nodes work."));
 }
 
+// Node 2 leads, node 3 is down, and node 1 has no peers.
+Responses FollowerWithoutPeers() {
+  Responses responses = ThreeNodes(3);
+  responses[2].list.mutable_node()->set_leads(true);
+  responses[1].list.mutable_streams()->RemoveLast();
+  responses[1].list.mutable_streams(0)->set_provisional(true);
+  return responses;
+}
+
+TEST(ClusterTextTest, MembersAreThoseOfTheLeaderIfTheFirstNodeHasOthers) {
+  const admin::Cluster cluster = JudgeCluster(1, FollowerWithoutPeers(), kNow);
+  EXPECT_FALSE(cluster.healthy());
+  EXPECT_EQ(cluster.findings(0), "2 of 3 nodes work. One more failure stops writes.");
+}
+
+TEST(ClusterTextTest, FollowerWithoutPeersIsNotHealthyIfItsLeaderCannotBeAsked) {
+  Responses responses = FollowerWithoutPeers();
+  responses.erase(3);
+  responses[2] = {"10.0.0.2:7101", "Connection refused", {}};
+  const admin::Cluster cluster = JudgeCluster(1, responses, kNow);
+  EXPECT_FALSE(cluster.healthy());
+  EXPECT_TRUE(absl::StrContains(ClusterText(cluster, responses), "admin server of node 2"));
+}
+
 TEST(ClusterTextTest, DeadNodeHasReasonAndIsMentionedOnce) {
   const Responses responses = ThreeNodes(3);
   const admin::Cluster cluster = JudgeCluster(1, responses, kNow);
