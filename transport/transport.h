@@ -100,7 +100,8 @@ class Transport {
   // For Rafts that pass an address with each request, and never report that a server has left.
   // Like AddPeer, but the peer becomes idle while nothing uses it (Options::peer_idle_ms), and does
   // not count for peers_max. Like UpdatePeer if `node` is a peer. A peer for which AddPeer was
-  // called, before or afterwards, never becomes idle.
+  // called, before or afterwards, never becomes idle. Any other one that is not connected
+  // becomes idle at once when its addresses are taken away.
   // Errors: those of AddPeer, except AlreadyExists.
   absl::Status SetPeerOnDemand(NodeId node, std::vector<std::string> addresses);
 

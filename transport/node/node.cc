@@ -120,8 +120,12 @@ absl::Status Node::SetPeer(NodeId node, std::vector<std::string> addresses, bool
     if (!loop_.Post(std::move(command))) return Stopped();
     admission->Open();
   } else {
+    const bool is_gone = addresses.empty();
     absl::Status status = SetAddresses(node, std::move(addresses));
-    status.Update(Command(node, [on_demand](Peer* peer) { peer->on_demand = on_demand; }));
+    status.Update(Command(node, [on_demand, is_gone](Peer* peer) {
+      peer->on_demand = on_demand;
+      if (is_gone) peer->ForgetUse();
+    }));
     if (!status.ok()) return status;
   }
   if (!on_demand) permanent_.insert(node);

@@ -217,6 +217,13 @@ int64_t Peer::IdleNs() {
   return NothingLeft() ? idle_ns : std::max(idle_ns, turn_->now_ns() + kIdleLookNs);
 }
 
+void Peer::ForgetUse() {
+  if (!links_.empty()) return;
+  IdleNs();  // Notices the uses until now.
+  used_ns_ = turn_->now_ns() - turn_->options().peer_idle_ms * kMs;
+  turn_->WakeAt(turn_->now_ns());
+}
+
 // --- Drains ---
 
 void Peer::CheckDrain() {

@@ -153,6 +153,8 @@ class Peer {
   // Returns when the peer becomes idle (Options::peer_idle_ms) unless it is used before. Uses count
   // from the call that notices them. Calls of kStatusEndpoint are no use.
   int64_t IdleNs();
+  // Lets a peer without links become idle as soon as nothing is left to do.
+  void ForgetUse();
   const std::vector<std::string>& addresses() const {
     return links_.dialer(LinkKind::kGrpc).addresses();
   }

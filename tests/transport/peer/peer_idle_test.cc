@@ -160,6 +160,17 @@ TEST_F(PeerIdleTest, PeerFromAddPeerIsDialedAgainAfterItHasClosedTheIdleStream) 
   EXPECT_TRUE(cluster_.RunUntil([&] { return b_->raft.up.size() == 2; }));
 }
 
+TEST_F(PeerIdleTest, PeerThatLosesItsAddressesIsIdleAtOnceUnlessItIsConnected) {
+  ASSERT_TRUE(Connect());
+  a_->SetPeerOnDemand(3);
+  a_->Call(3, "echo", "", 10, [](const CallResult&) {});
+  cluster_.RunFor(20);
+  for (const NodeId node : {2, 3}) a_->SetPeerOnDemand(node, {});
+  cluster_.RunFor(1);
+  EXPECT_TRUE(Active(a_, 2));
+  EXPECT_FALSE(Active(a_, 3));
+}
+
 TEST_F(PeerIdleTest, AddPeerMakesAPeerPermanentInEitherOrder) {
   a_->SetPeerOnDemand(3);
   a_->AddPeer(4);
