@@ -85,23 +85,26 @@ std::vector<LocalAddress> ListLocalAddresses() {
 
 std::map<std::string, std::string> InterfacesWithClosedDevice(const std::string& root) {
   std::map<std::string, std::string> reasons;
+  std::vector<std::string> usable;
   const std::string files = root + "/sys/class/infiniband_verbs/";
   for (const std::string& name : NamesIn(files)) {
     const std::string device = KernelText(absl::StrCat(files, name, "/ibdev"));
     if (device.empty()) continue;
     const std::string path = "/dev/infiniband/" + name;
+    const std::vector<std::string> interfaces =
+        InterfacesOn(absl::StrCat(root, "/sys/class/infiniband/", device));
     const int file = open((root + path).c_str(), O_RDWR | O_CLOEXEC);
     if (file >= 0) {
       close(file);
+      usable.insert(usable.end(), interfaces.begin(), interfaces.end());
       continue;
     }
     const char* const error = std::strerror(errno);
     const std::string reason = absl::StrCat("cannot open ", path, " of ", device, ": ", error);
-    for (const std::string& interface :
-         InterfacesOn(absl::StrCat(root, "/sys/class/infiniband/", device))) {
-      reasons[interface] = reason;
-    }
+    for (const std::string& interface : interfaces) reasons[interface] = reason;
   }
+  // A container also sees the devices of others, whose interfaces can have the names of its own.
+  for (const std::string& interface : usable) reasons.erase(interface);
   return reasons;
 }
 

@@ -30,6 +30,7 @@ TEST_F(LocalHostTest, OnlyInterfacesOfDeviceThatCannotBeOpenedHaveReason) {
   Write("/sys/class/infiniband_verbs/uverbs1/ibdev", "mlx5_1\n");
   Write("/sys/class/infiniband/mlx5_0/ports/1/gid_attrs/ndevs/0", "eth0\n");
   Write("/sys/class/infiniband/mlx5_1/ports/1/gid_attrs/ndevs/2", "eth1.7\n");
+  Write("/sys/class/infiniband/mlx5_1/ports/1/gid_attrs/ndevs/0", "eth0\n");  // In another pod.
   Write("/sys/class/infiniband/mlx5_1/device/net/ib1/mtu", "2044\n");
   Write("/dev/infiniband/uverbs0", "");
   const std::string reason =
