@@ -46,6 +46,7 @@ type routes struct {
 	mu          sync.Mutex
 	byAddress   map[string]*route      // Those that are usable, or are being searched.
 	connections map[uint64]*connection // By node.
+	lastNodes   map[string]uint64      // By address, if the node was not the usual one.
 }
 
 // route is the result of the search for the node at an address.
@@ -73,6 +74,7 @@ func (r *routes) init(t *Transport) {
 	r.transport = t
 	r.byAddress = map[string]*route{}
 	r.connections = map[uint64]*connection{}
+	r.lastNodes = map[string]uint64{}
 }
 
 // isUsable returns true if the search has ended with success.
@@ -111,6 +113,9 @@ func (r *routes) complete(found *route, address string, timeout time.Duration) {
 	if err == nil {
 		err = c.err()
 	}
+	if err == nil || hasStatus(err, hawser.NotSent) {
+		delete(r.lastNodes, address) // Some node has responded, or refused the connection.
+	}
 	if err != nil {
 		found.err = err
 		delete(r.byAddress, address)
@@ -118,17 +123,31 @@ func (r *routes) complete(found *route, address string, timeout time.Duration) {
 	}
 	if c.node != hawser.IDOf(address) {
 		c.isUnusual.Store(true)
+		r.lastNodes[address] = c.node
 	}
 	found.connection = c
 	r.transport.log(slog.LevelInfo, "a server is a peer",
 		"address", address, "peer", c.node, "component", "hawser")
 }
 
-// search returns a connection to the node at an address.
-func (r *routes) search(address string, timeout time.Duration) (*connection, error) {
+// guesses returns the ids with which a search tries to connect to an address.
+func (r *routes) guesses(address string) []uint64 {
 	// The node with the usual id can have moved, and be connected from its new address. It must
 	// then keep that address, and an id that no node has must provoke the refusal.
-	for _, guess := range []uint64{hawser.IDOf(address), hawser.IDOf("who is at " + address)} {
+	guesses := []uint64{hawser.IDOf(address), hawser.IDOf("who is at " + address)}
+	r.mu.Lock()
+	last, found := r.lastNodes[address]
+	r.mu.Unlock()
+	if found && !r.transport.node.Connected(last) {
+		// A server that is down keeps its id and its distance in the status.
+		return append([]uint64{last}, guesses...)
+	}
+	return guesses
+}
+
+// search returns a connection to the node at an address.
+func (r *routes) search(address string, timeout time.Duration) (*connection, error) {
+	for _, guess := range r.guesses(address) {
 		if r.hasRouteTo(guess) {
 			continue
 		}

@@ -181,6 +181,25 @@ func TestServersKeepTheirCertificatesWhenOneTakesAddressOfOther(t *testing.T) {
 	}
 }
 
+func TestServerThatIsDownKeepsTheIDOfItsCertificate(t *testing.T) {
+	ca := newAuthority(t)
+	leader := newTransport(t, ca.issue("hawser://test/1")...)
+	server := newTransport(t, ca.issue("hawser://test/3")...)
+	grantVotes(t, server, 3)
+	address := server.LocalAddr()
+	voterAt(t, leader, "", address)
+	server.Close()
+	until(t, "the server cannot be reached", func() bool {
+		_, err := leader.connect("", address)
+		return err != nil
+	})
+	_, _ = leader.connect("", address)
+	status := string(leader.node.Describe())
+	if strings.Contains(status, fmt.Sprint(hawser.IDOf(string(address)))) {
+		t.Error("the status has a node that does not exist: ", status)
+	}
+}
+
 func TestServerOfOtherClusterOrAuthorityIsNotFound(t *testing.T) {
 	options := testOptions(t)
 	options.Cluster = "other"
