@@ -94,7 +94,8 @@ def requests(setup: Setup) -> Figures:
         figures = {name: (cost - before[name]) / count for name, cost in _costs(cluster).items()}
         if cluster.is_observable() and setup.contest.kind == "writes":
             short, appends = operator_view.appends_in_short_form(leader)
-            figures["short_percent"] = 100 * short / appends
+            # Some adapters of version 0.1 send no MsgApp.
+            figures["short_percent"] = 100 * short / max(appends, 1)
     return figures | figures_of_times(times_us, setup.contest.clients)
 
 
