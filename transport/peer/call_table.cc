@@ -131,18 +131,22 @@ void CallTable::Expire(absl::string_view why_no_link) {
   }
 }
 
-void CallTable::ExpireWithoutLink(int64_t down_since_ns, CloseReason reason) {
+bool CallTable::ExpireWithoutLink(int64_t down_since_ns, CloseReason reason) {
   // The calls without a deadline are the last elements, in the order in which they were made.
   for (auto next = deadlines_.lower_bound({kNever, 0}); next != deadlines_.end();
        next = deadlines_.lower_bound({kNever, 0})) {
     const OutgoingCall& call = *calls_.at(next->second);
     const int64_t end_ns = std::max(down_since_ns, call.accepted_ns) + kNoLinkCallNs;
-    if (shared_->turn->now_ns() < end_ns) return shared_->turn->WakeAt(end_ns);
+    if (shared_->turn->now_ns() < end_ns) {
+      shared_->turn->WakeAt(end_ns);
+      break;
+    }
     std::string text = absl::StrCat("there was no connection to node ", peer_->node(), " for ",
                                     kNoLinkCallNs / (1000 * kMs), " s");
     if (reason != CloseReason::kNone) absl::StrAppend(&text, ": ", CloseReasonName(reason));
     EndEarly(call.id, CallStatus::kNotSent, text);
   }
+  return ended_in_queue_ > 0;
 }
 
 void CallTable::OnRefused(CloseReason reason, absl::string_view text, NodeId other_node) {

@@ -58,10 +58,9 @@ class CallTable {
   // Ends the calls whose deadline has passed. `why_no_link` is added to the text of their error.
   void Expire(absl::string_view why_no_link);
   // Ends the calls without a deadline that have waited kNoLinkCallNs for a link. There has been no
-  // link since `down_since_ns`, because of `reason`.
-  void ExpireWithoutLink(int64_t down_since_ns, CloseReason reason);
-  // Returns true if the request of a call that has ended is still queued.
-  bool has_ended_in_queue() const { return ended_in_queue_ > 0; }
+  // link since `down_since_ns`, because of `reason`. Returns true if the request of any call that
+  // has ended is still queued.
+  bool ExpireWithoutLink(int64_t down_since_ns, CloseReason reason);
   // Returns the earliest deadline; the maximum value if there is none.
   int64_t NextDeadlineNs() const { return deadlines_.empty() ? kNever : deadlines_.begin()->first; }
   // Ends all calls, because the peer has refused a connection. New calls end immediately until

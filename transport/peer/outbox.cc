@@ -142,7 +142,7 @@ void Outbox::LoseBehindGap() {
   LoseIf(Lane::kAppend, which, LossReason::kBehindGap);
 }
 
-void Outbox::Expire(Lane lane, int64_t waited_ns) {
+void Outbox::Expire(Lane lane, int64_t waited_ns, bool has_ended_calls) {
   const int64_t accepted_until_ns = shared_->turn->now_ns() - waited_ns;
   const auto which = [=](const QueuedMessage& message) {
     return message.caller != nullptr ? !message.caller->done
@@ -150,8 +150,7 @@ void Outbox::Expire(Lane lane, int64_t waited_ns) {
   };
   // The queue can have a heartbeat of every group, and each one causes a tick when it expires. But
   // a call that has ended must not be sent, however young it is.
-  LoseIf(lane, which, LossReason::kExpired,
-         calls_->has_ended_in_queue() ? kNever : accepted_until_ns);
+  LoseIf(lane, which, LossReason::kExpired, has_ended_calls ? kNever : accepted_until_ns);
 }
 
 int64_t Outbox::UrgentExpiryNs(int64_t waited_ns) const {

@@ -81,8 +81,8 @@ class Outbox {
   // Loses appends that the peer might reject because an earlier message of their group is lost.
   void LoseBehindGap();
   // Loses messages of `lane` that have waited for `waited_ns` or longer. Messages of calls are lost
-  // when their callers no longer wait.
-  void Expire(Lane lane, int64_t waited_ns);
+  // when their callers no longer wait; `has_ended_calls` must be true if there are such.
+  void Expire(Lane lane, int64_t waited_ns, bool has_ended_calls);
   // Returns when the oldest urgent message that is not part of a call will have waited for
   // `waited_ns`; the maximum value if there is none.
   int64_t UrgentExpiryNs(int64_t waited_ns) const;

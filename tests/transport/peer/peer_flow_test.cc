@@ -113,51 +113,6 @@ TEST_F(PeerFlowTest, StatusHasTheLogsAndTheTimeOfResponses) {
   EXPECT_EQ(log().confirmed_index, 6u);
 }
 
-class PeerResponseTimeTest : public PeerFlowTest {
- protected:
-  void SetUp() override {
-    Open();
-    b_->raft.on_message = [this](NodeId from, GroupId group, const MessageView& append, Lease*) {
-      if (group <= silent_up_to_) return;
-      b_->Send(from, group, TestMessage(MessageType::kAppResp, append.index + 1));
-    };
-  }
-  // Sends the next append of `group`, and lets `ms` pass.
-  void Append(GroupId group, int ms) {
-    ASSERT_EQ(SendAppend(++last_index_[group], 10, group), SendResult::kAccepted);
-    cluster_.RunFor(ms);
-  }
-
-  GroupId silent_up_to_ = 0;  // The peer does not respond for groups up to this one.
-  uint64_t last_index_[4] = {};
-};
-
-TEST_F(PeerResponseTimeTest, GroupsThatStopRespondingDoNotMakeThePeerSlow) {
-  for (const GroupId group : {1, 2, 3}) Append(group, 10);
-  silent_up_to_ = 2;
-  Append(1, 600);
-  Append(2, 600);
-  EXPECT_NEAR(a_->Describe(2).response_waiting_ms, 1200, 100);
-  Append(3, 10);
-  EXPECT_EQ(a_->Describe(2).response_waiting_ms, 0);
-  EXPECT_EQ(a_->Describe(2).response_times.count(), 4u);
-  EXPECT_LT(a_->Describe(2).response_times.max_us(), 10000);
-}
-
-TEST_F(PeerResponseTimeTest, PeerThatRespondsForNoGroupIsSlow) {
-  for (const GroupId group : {1, 2, 3}) Append(group, 10);
-  silent_up_to_ = 3;
-  for (const GroupId group : {1, 2, 3, 1}) Append(group, 600);
-  EXPECT_NEAR(a_->Describe(2).response_waiting_ms, 2400, 100);
-}
-
-TEST_F(PeerResponseTimeTest, GroupWithoutKnownResponsesDoesNotEndTheMeasurements) {
-  silent_up_to_ = 1;
-  Append(1, 10);
-  for (int i = 0; i < 5; ++i) Append(2, 10);
-  EXPECT_EQ(a_->Describe(2).response_times.count(), 4u);
-}
-
 TEST_F(PeerFlowTest, ResponseContainsTheAcknowledgement) {
   Open();
   const uint64_t acks_before = b_->Describe(1).ack_frames_sent;

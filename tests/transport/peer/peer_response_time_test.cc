@@ -1,0 +1,63 @@
+// Tests how long the Raft of a peer takes to respond, if only some of its groups respond.
+
+#include <gtest/gtest.h>
+
+#include <cstdint>
+
+#include "tests/support/fake_node.h"
+#include "tests/support/test_messages.h"
+
+namespace hawser {
+namespace {
+
+class PeerResponseTimeTest : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    ASSERT_TRUE(cluster_.Connect(a_, b_));
+    cluster_.RunFor(20);
+    b_->raft.on_message = [this](NodeId from, GroupId group, const MessageView& append, Lease*) {
+      if (group <= silent_up_to_) return;
+      b_->Send(from, group, TestMessage(MessageType::kAppResp, append.index + 1));
+    };
+  }
+  // Sends the next append of `group`, and lets `ms` pass.
+  void Append(GroupId group, int ms) {
+    ASSERT_EQ(a_->Send(2, group, TestAppend(++last_index_[group]).view()), SendResult::kAccepted);
+    cluster_.RunFor(ms);
+  }
+
+  FakeCluster cluster_;
+  FakeNode* const a_ = cluster_.Add(FakeOptions(1));
+  FakeNode* const b_ = cluster_.Add(FakeOptions(2));
+  GroupId silent_up_to_ = 0;  // The peer does not respond for groups up to this one.
+  uint64_t last_index_[4] = {};
+};
+
+TEST_F(PeerResponseTimeTest, GroupsThatStopRespondingDoNotMakeThePeerSlow) {
+  for (const GroupId group : {1, 2, 3}) Append(group, 10);
+  silent_up_to_ = 2;
+  Append(1, 600);
+  Append(2, 600);
+  EXPECT_NEAR(a_->Describe(2).response_waiting_ms, 1200, 100);
+  Append(3, 10);
+  EXPECT_EQ(a_->Describe(2).response_waiting_ms, 0);
+  EXPECT_EQ(a_->Describe(2).response_times.count(), 4u);
+  EXPECT_LT(a_->Describe(2).response_times.max_us(), 10000);
+}
+
+TEST_F(PeerResponseTimeTest, PeerThatRespondsForNoGroupIsSlow) {
+  for (const GroupId group : {1, 2, 3}) Append(group, 10);
+  silent_up_to_ = 3;
+  for (const GroupId group : {1, 2, 3, 1}) Append(group, 600);
+  EXPECT_NEAR(a_->Describe(2).response_waiting_ms, 2400, 100);
+}
+
+TEST_F(PeerResponseTimeTest, GroupWithoutKnownResponsesDoesNotEndTheMeasurements) {
+  silent_up_to_ = 1;
+  Append(1, 10);
+  for (int i = 0; i < 5; ++i) Append(2, 10);
+  EXPECT_EQ(a_->Describe(2).response_times.count(), 4u);
+}
+
+}  // namespace
+}  // namespace hawser
