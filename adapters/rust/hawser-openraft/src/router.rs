@@ -33,6 +33,9 @@ impl Shared {
     }
 }
 
+/// With this many known streams, a refused notice to a group without a Raft is not repeated.
+const STREAMS_MAX: usize = 1 << 17;
+
 /// The last stream of appends that a group has received from a node.
 struct Received {
     origin: Origin,
@@ -56,6 +59,11 @@ impl<H> Router<H> {
     fn on_append(&self, origin: Origin, message: &Message, entries: Entries) {
         let server = match self.shared.server(origin.group) {
             Ok(server) => server,
+            // The other node chooses the group, so only a limited number is remembered.
+            Err(text) if self.received.lock().unwrap().len() >= STREAMS_MAX => {
+                self.shared.respond(origin, &Outcome::Failed(text));
+                return;
+            }
             Err(text) => return self.fail_stream(origin, text),
         };
         let mut received = self.received.lock().unwrap();
