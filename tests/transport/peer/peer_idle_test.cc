@@ -163,7 +163,8 @@ TEST_F(PeerIdleTest, PeerFromAddPeerIsDialedAgainAfterItHasClosedTheIdleStream) 
 TEST_F(PeerIdleTest, PeerThatLosesItsAddressesIsIdleAtOnceUnlessItIsConnected) {
   ASSERT_TRUE(Connect());
   a_->SetPeerOnDemand(3);
-  a_->Call(3, "echo", "", 10, [](const CallResult&) {});
+  a_->Call(
+      3, "echo", "", 10, [](const CallResult&) {}, Lane::kUrgent);
   cluster_.RunFor(20);
   for (const NodeId node : {2, 3}) a_->SetPeerOnDemand(node, {});
   cluster_.RunFor(1);
