@@ -31,7 +31,6 @@ void WatchCall::OnSnapshot(const SharedSnapshot& snapshot) {
   MutexLock lock(&mu_);
   if (ended_) return;
   if (!writing_) return Write(*snapshot);
-  ++skipped_;
   if (stalled_ || MonotonicNs() - write_began_ns_ < stalled_ns_) return;
   // Finish cannot send a status while a write is pending. TryCancel leads to OnCancel.
   stalled_ = true;
@@ -41,6 +40,7 @@ void WatchCall::OnSnapshot(const SharedSnapshot& snapshot) {
 void WatchCall::Write(const Snapshot& snapshot) {
   if (snapshot.number <= seen_) return;
   const bool first = seen_ == 0;
+  if (!first) skipped_ += snapshot.number - seen_ - 1;
   update_.Clear();
   std::set<uint64_t> now;
   for (size_t i = 0; i < snapshot.changed.size(); ++i) {

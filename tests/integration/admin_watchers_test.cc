@@ -121,7 +121,7 @@ TEST(AdminWatchersTest, SlowWatcherGetsNewestUpdate) {
     skipped += slow.update().skipped();
     ++reads;
   }
-  EXPECT_LT(reads, last - first);
+  EXPECT_EQ(reads + skipped, last - first);
 }
 
 TEST(AdminWatchersTest, StalledWatcherIsDisconnected) {
