@@ -82,11 +82,11 @@ int MessagePool::Trim(int64_t now_ns) {
 }
 
 void MessagePool::Age() {
+  for (int i = 0; i < kKeptClasses; ++i) unneeded_[i] = loop_free_[i].Age();
+  if (free_periods_.load(std::memory_order_relaxed) == 0) return;
   MutexLock lock(&mu_);
-  for (int i = 0; i < kKeptClasses; ++i) {
-    unneeded_[i] = free_[i].Age();
-    unneeded_[kKeptClasses + i] = loop_free_[i].Age();
-  }
+  free_periods_.fetch_sub(1, std::memory_order_relaxed);
+  for (int i = 0; i < kKeptClasses; ++i) unneeded_[kKeptClasses + i] = free_[i].Age();
 }
 
 int MessagePool::FreeUnneeded(int count_max) {
@@ -129,6 +129,7 @@ void MessagePool::Release(QueuedMessage* message) {
   if (message->of_loop_thread) return loop_free_[message->size_class].Put(message);
   MutexLock lock(&mu_);
   free_[message->size_class].Put(message);
+  free_periods_.store(2, std::memory_order_relaxed);
 }
 
 }  // namespace hawser

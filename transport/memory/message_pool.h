@@ -3,6 +3,7 @@
 
 // Memory for messages that wait to be sent.
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <utility>
@@ -143,6 +144,9 @@ class MessagePool {
 
   Mutex mu_;
   FreeList free_[kKeptClasses] ABSL_GUARDED_BY(mu_);  // By size class.
+  // In how many periods free_ is empty. Changed under mu_, and read without it, so that the loop
+  // thread takes no lock while no other thread sends.
+  std::atomic<int> free_periods_{0};
   // Only the loop thread uses the members below.
   FreeList loop_free_[kKeptClasses];
   QueuedMessage* unneeded_[2 * kKeptClasses] = {};  // A list for each FreeList.
