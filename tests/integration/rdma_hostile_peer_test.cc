@@ -72,6 +72,13 @@ class RdmaHostilePeerTest : public RdmaFixture {
     ASSERT_TRUE(ReadUntil(FrameType::kStart, &frame));
     SendFrame(FrameType::kStart, StartBody(1, fence));
     ASSERT_TRUE(WaitUntil([&] { return OnlyPeer(b_.get()).state == PeerState::kUp; }));
+    // Another thread makes the listeners. Until the node announces them, tickets have no address.
+    while (hello_.rdma_addresses.empty()) {
+      Control control;
+      ASSERT_TRUE(ReadUntil(FrameType::kControl, &frame));
+      ASSERT_TRUE(DecodeControl(frame.body, &control));
+      hello_.rdma_addresses = control.rdma_addresses;
+    }
   }
   // Requests a ticket and sets `private_data_` to valid private data for it.
   void RequestTicket() {
