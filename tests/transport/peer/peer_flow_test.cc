@@ -208,7 +208,8 @@ TEST_F(PeerFlowTest, MessageLargerThanTheWindowArrives) {
   Options narrow = FakeOptions(2);
   narrow.receive_window_bytes = 512 * 1024;
   Open(FakeOptions(1), narrow);
-  const std::string payload(20000000, 'z');
+  constexpr size_t kPayloadBytes = 20000000;
+  const std::string payload(kPayloadBytes, 'z');
   ASSERT_EQ(a_->Send(2, 0, TestAppend(1, payload).view()), SendResult::kAccepted);
   ASSERT_TRUE(cluster_.RunUntil([&] { return Acknowledged(1); }));
   EXPECT_EQ(b_->raft.messages[0].data[0], payload);
