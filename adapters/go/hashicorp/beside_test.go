@@ -8,6 +8,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// anyPort is at a host that other tests and outgoing connections do not use. So they cannot take
+// the port of a server that is stopped.
+const anyPort = "127.0.0.2:0"
+
 // secondPorts has the address of the Hawser of each server.
 type secondPorts struct{ sync.Map }
 
@@ -23,7 +27,7 @@ func (p *secondPorts) newTCP(t *testing.T, address raft.ServerAddress) *raft.Net
 	tcp, err := raft.NewTCPTransport(string(address), nil, 3, patience, io.Discard)
 	must(t, err)
 	t.Cleanup(func() { tcp.Close() })
-	free := newTransport(t)
+	free := newTransportAt(t, anyPort)
 	free.Close()
 	p.LoadOrStore(tcp.LocalAddr(), free.address)
 	return tcp
@@ -51,11 +55,12 @@ func hasStoredOverHawser(leader *Transport, follower raft.ServerAddress) bool {
 func TestFollowerMovesFromTCPToHawserAndBack(t *testing.T) {
 	t.Parallel()
 	var ports secondPorts
-	transport := ports.newBeside(t, "127.0.0.1:0")
+	transport := ports.newBeside(t, anyPort)
 	leader := formCluster(t, newServerWith(t, transport))[0]
-	var follower raft.Transport = ports.newTCP(t, "127.0.0.1:0")
+	var follower raft.Transport = ports.newTCP(t, anyPort)
 	address := follower.LocalAddr()
 	must(t, leader.AddNonvoter(raft.ServerID(address), address, 0, patience).Error())
+	entries := 0
 	for step, usesHawser := range []bool{false, true, false} {
 		if usesHawser {
 			follower = ports.newBeside(t, address)
@@ -63,11 +68,13 @@ func TestFollowerMovesFromTCPToHawserAndBack(t *testing.T) {
 			follower = ports.newTCP(t, address)
 		}
 		s := newServerWith(t, follower)
-		apply(t, leader, 10)
-		until(t, "the follower has all entries", func() bool {
-			return len(s.fsm.Logs()) == 10*(step+1)
-		})
+		// TCP can deliver any number of entries before Hawser has connected.
 		until(t, "the appends use the right transport", func() bool {
+			apply(t, leader, 10)
+			entries += 10
+			until(t, "the follower has all entries", func() bool {
+				return len(s.fsm.Logs()) == entries
+			})
 			return hasStoredOverHawser(transport, address) == usesHawser
 		})
 		must(t, s.Shutdown().Error())
@@ -76,8 +83,8 @@ func TestFollowerMovesFromTCPToHawserAndBack(t *testing.T) {
 
 func TestServerBesideTCPTalksWithServersThatHaveOnlyOneTransport(t *testing.T) {
 	var ports secondPorts
-	both := ports.newBeside(t, "127.0.0.1:0")
-	onlyTCP, onlyHawser := ports.newTCP(t, "127.0.0.1:0"), newTransport(t)
+	both := ports.newBeside(t, anyPort)
+	onlyTCP, onlyHawser := ports.newTCP(t, anyPort), newTransport(t)
 	grantVotes(t, both, 1)
 	grantVotes(t, onlyTCP, 2)
 	grantVotes(t, onlyHawser, 3)
