@@ -89,8 +89,8 @@ struct Options {
   LinkPolicy link_policy = LinkPolicy::kAuto;
   RdmaSecurity rdma_security = RdmaSecurity::kUnset;
   // How long the event loop polls for work before it sleeps. Polling saves the time of a wake-up,
-  // but needs a core of its own: use some tens of microseconds if there is a free core, and 0
-  // otherwise.
+  // but needs a core of its own. If there is a free core, use more than the usual time between two
+  // messages, and otherwise 0. See "Polling and sleeping" in docs/rdma.md.
   uint32_t spin_us = 0;
   // Adds a CRC-32C to each frame if the peer has set this option too. Detects errors that the
   // checks of the network miss, and errors in the memory of the machines. Costs 4 bytes and one

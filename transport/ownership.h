@@ -29,10 +29,11 @@ class ReceiveAccount {
 // the structs: the MessageView, its array of entries and its snapshot. With an empty Hold, which is
 // the default, Send copies the bytes as well.
 //
-// Small payloads are copied into a frame, and their Holds are released then. Payloads of 4 KiB and
-// more can be sent without a copy. gRPC links need the bytes until the socket has accepted them, or
-// with TLS until they are encrypted. RDMA links need them until the NIC has sent them, and can only
-// do this with registered memory (payload_pool.h).
+// Small payloads are copied into a frame. Their Holds are released when the event loop ends its
+// next turn, which can be the one that handles the acknowledgement. Payloads of 4 KiB and more can
+// be sent without a copy. gRPC links need the bytes until the socket has accepted them, or with TLS
+// until they are encrypted. RDMA links need them until the NIC has sent them, and can only do this
+// with registered memory (payload_pool.h).
 //
 // The Holds of lost messages are released before OnUnreachable reports the loss. If a link that has
 // failed or was closed may still read the bytes, their Holds are released up to 200 ms later. An

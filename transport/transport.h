@@ -248,6 +248,8 @@ class Transport {
   // Like Poll without waiting, for applications that watch WaitFd. Returns true if work may be
   // left: then call it again, because WaitFd need not become readable. After false, new work causes
   // a new event, also in an edge-triggered event loop. Finding that out needs no system call.
+  // Also returns true while the transport polls (Options::spin_us, RDMA), which can go on as long
+  // as the traffic does. So let the other work of the thread run between two calls.
   bool PollOnce();
 
   // Calls `send`, which can call Send any number of times, and sends these messages before it

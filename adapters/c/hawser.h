@@ -319,7 +319,8 @@ int64_t hawser_borrow(hawser_node* node, const void** records, int timeout_ms);
 /* Like hawser_borrow with a timeout of 0, for programs that wait for hawser_descriptor. Sets
  * `*more` to 1 if the program must call it again before it waits, and to 0 if new work causes a new
  * event. That needs no system call. Large entries are not copied (HAWSER_AT_ADDRESS). While another
- * thread writes to the network in hawser_send, returns 0 at once, and a new event follows. */
+ * thread writes to the network in hawser_send, returns 0 at once, and a new event follows. `*more`
+ * is also 1 while the node polls (spin_us, RDMA), so let other work run between two calls. */
 int64_t hawser_turn(hawser_node* node, const void** records, int* more);
 
 /* Makes the current or the next hawser_receive or hawser_borrow return without waiting. */

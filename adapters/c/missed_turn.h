@@ -43,8 +43,17 @@ class MissedTurn {
   // Requests an event from the next Repeat. Returns false if there can be no event.
   bool Record() {
     if (event_ < 0) return false;
+    misses_in_a_row_.fetch_add(1, std::memory_order_relaxed);
     missed_.exchange(true);
     return true;
+  }
+
+  // Records that the receiving thread has entered the loop.
+  void OnEntered() { misses_in_a_row_.store(0, std::memory_order_relaxed); }
+
+  // Returns true if senders must stay out of the loop, because they would keep all turns out.
+  bool HasPriority() const {
+    return misses_in_a_row_.load(std::memory_order_relaxed) >= kMissesInARowMax;
   }
 
   // Causes an event if a turn was missed. The caller must have left the loop.
@@ -53,8 +62,11 @@ class MissedTurn {
   }
 
  private:
+  static constexpr int kMissesInARowMax = 2;
+
   std::atomic<int> event_{-1};
   std::atomic<bool> missed_{false};
+  std::atomic<int> misses_in_a_row_{0};
 };
 
 }  // namespace hawser

@@ -155,7 +155,7 @@ int64_t CNode::Receive(char* buffer, size_t bytes, int timeout_ms) {
   if (receiving_.exchange(true)) return HAWSER_BUSY;
   int64_t result = 0;
   if (EnterLoop(timeout_ms)) {
-    EndBorrowing();
+    BeginReceiving();
     writer_.WriteTo(buffer, buffer == nullptr ? 0 : bytes);
     RunUntilRecord(timeout_ms);
     result = writer_.EndWriting();
@@ -171,7 +171,7 @@ int64_t CNode::Borrow(const void** records, int timeout_ms) {
   if (receiving_.exchange(true)) return HAWSER_BUSY;
   int64_t result = 0;
   if (EnterLoop(timeout_ms)) {
-    EndBorrowing();
+    BeginReceiving();
     RunUntilRecord(timeout_ms);
     result = Lend(records);
     loop_mu_.Unlock();
@@ -184,7 +184,7 @@ int64_t CNode::Turn(const void** records, int* more) {
   if (receiving_.exchange(true)) return HAWSER_BUSY;
   int64_t result = 0;
   if (EnterTurn()) {
-    EndBorrowing();
+    BeginReceiving();
     writer_.LendTo(&lent_);
     const bool due = !stopping_ && transport_->PollOnce();
     writer_.LendTo(nullptr);
@@ -200,7 +200,8 @@ int64_t CNode::Turn(const void** records, int* more) {
   return result;
 }
 
-void CNode::EndBorrowing() {
+void CNode::BeginReceiving() {
+  missed_turn_.OnEntered();
   borrowed_.Clear();
   lent_.clear();
 }

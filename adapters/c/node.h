@@ -74,8 +74,9 @@ class CNode {
   // Like EnterLoop(0), but returns false instead of waiting for a thread that sends. That thread
   // then causes a new event.
   bool EnterTurn() ABSL_EXCLUSIVE_TRYLOCK_FUNCTION(true, loop_mu_) ABSL_NO_THREAD_SAFETY_ANALYSIS;
-  // Frees the records of the last call. Their memory must not stay while the next call waits.
-  void EndBorrowing() ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
+  // Frees the records of the last call, whose memory must not stay while the next call waits, and
+  // ends the priority of missed turns.
+  void BeginReceiving() ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
   // Passes all records to the application. Returns their size, or HAWSER_END.
   int64_t Lend(const void** records) ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
   // Runs the event loop until there is a record, until Wake, or until the time has passed.

@@ -117,7 +117,7 @@ int64_t CNode::Send(char* records, size_t bytes) {
   // Another thread can run the event loop while large messages are copied.
   if (bytes >= kSlowCopyBytes) send();
   // Messages are sent at once, unless another thread runs the event loop and sends them.
-  if (loop_mu_.TryLock()) {
+  if (!missed_turn_.HasPriority() && loop_mu_.TryLock()) {
     transport_->SendTogether(send);
     WakeForRecords();
     loop_mu_.Unlock();

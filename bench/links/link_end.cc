@@ -178,7 +178,11 @@ void LinkEnd::Pump() {
 
 void LinkEnd::Turn() {
   Pump();
-  link_poller_->Poll(case_.waiting == Waiting::kSpin ? kAtOnce : kNever);
+  if (const int64_t now_ns = NowNs(); now_ns < link_poller_->SpinUntilNs()) {
+    link_poller_->PollMemory(now_ns);
+  } else {
+    link_poller_->Poll(case_.waiting == Waiting::kSpin ? kAtOnce : kNever);
+  }
 }
 
 RdmaCounters LinkEnd::counters() const {

@@ -14,6 +14,7 @@
 #include <thread>
 #include <vector>
 
+#include "tests/integration/threads_fixture.h"
 #include "tests/support/recording_raft.h"
 #include "tests/support/test_messages.h"
 #include "transport/transport.h"
@@ -21,25 +22,7 @@
 namespace hawser {
 namespace {
 
-constexpr int kThreads = 4;
 constexpr int kMessages = 3000;  // Per thread.
-
-Options OptionsOf(NodeId node, LoopMode mode) {
-  Options options;
-  options.node_id = node;
-  options.cluster_id = "test";
-  options.loop_mode = mode;
-  options.tuning.redial_delay_ms_max = 100;
-  options.peer_silent_ms = 10000;  // The threads compete for cores.
-  return options;
-}
-
-// Runs `body` on `threads` threads, which get the numbers 0, 1, ..., and waits for them.
-void RunThreads(int threads, const std::function<void(int)>& body) {
-  std::vector<std::thread> running;
-  for (int i = 0; i < threads; ++i) running.emplace_back([&body, i] { body(i); });
-  for (std::thread& thread : running) thread.join();
-}
 
 TEST(StartTest, DescribeMayRunWhileTransportStarts) {
   for (int i = 0; i < 20; ++i) {
@@ -76,42 +59,6 @@ int SendAll(Transport* transport, GroupId group, int count, HoldCounter* holds) 
   }
   return count;
 }
-
-// Runs node 1, on which many threads send, and node 2.
-class ThreadsTest : public ::testing::Test {
- protected:
-  void Open(LoopMode mode) {
-    a_ = *Transport::Create(OptionsOf(1, mode), &raft_a_);
-    b_ = *Transport::Create(OptionsOf(2, LoopMode::kThread), &raft_b_);
-    ASSERT_TRUE(a_->AddPeer(2, {b_->listen_address()}).ok());
-    ASSERT_TRUE(b_->AddPeer(1, {a_->listen_address()}).ok());
-    ASSERT_TRUE(a_->Start().ok());
-    ASSERT_TRUE(b_->Start().ok());
-  }
-
-  // Runs the event loop of node 1 until the nodes are connected.
-  void PollUntilUp() {
-    const absl::Time deadline = absl::Now() + absl::Seconds(20);
-    while (raft_a_.Seen().up.empty() && absl::Now() < deadline) a_->Poll(deadline);
-  }
-
-  Ledger LedgerOfA() { return a_->Describe().peers[0].ledger; }
-
-  // Expects that the messages of each group have arrived in order and only once.
-  void ExpectInOrder() {
-    std::vector<uint64_t> next(kThreads);
-    const Recorded seen = raft_b_.Seen();
-    for (const ReceivedMessage& message : seen.messages) {
-      ASSERT_EQ(message.index, next[message.group]++) << "group " << message.group;
-    }
-  }
-
-  RecordingRaft raft_a_;
-  RecordingRaft raft_b_;
-  HoldCounter holds_;
-  std::unique_ptr<Transport> a_;
-  std::unique_ptr<Transport> b_;
-};
 
 TEST_F(ThreadsTest, MessagesOfEachThreadArriveInOrder) {
   Open(LoopMode::kThread);

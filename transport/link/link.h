@@ -192,6 +192,11 @@ class LinkAcceptor {
   // Called before the first event of each Poll, to update the time.
   virtual void BeforeEvents() = 0;
 
+  // Called around each wait that can sleep. The waiter uses no link or provider in between. If
+  // BeforeSleep returns false, the wait does not sleep, and AfterSleep is not called.
+  virtual bool BeforeSleep() { return true; }
+  virtual void AfterSleep() {}
+
   // Called when a connection was closed before it became a link, because the other node has
   // violated the protocol, has not proven its identity, or was silent for too long.
   virtual void OnRefused(CloseReason reason) {}
@@ -229,8 +234,11 @@ class LinkProvider {
   // Returns true if PollOnce would handle events now.
   virtual bool HasWork() const { return false; }
 
-  // Returns true if the event loop should poll for the next event instead of sleeping.
-  virtual bool SpinsOn(int64_t now_ns) const { return false; }
+  // Returns true if there are links whose events are announced only after PrepareSleep.
+  virtual bool HasPolledLinks() const { return false; }
+
+  // Returns until when the event loop should poll for the next event instead of sleeping.
+  virtual int64_t SpinUntilNs() const { return 0; }
 
   // Requests notifications through file descriptors. Returns the number of events that it has
   // handled. The caller must not sleep unless this is 0.
@@ -255,8 +263,18 @@ class LinkWaiter {
   // (monotonic clock) or until Wake is called. Returns the number of events.
   virtual int Poll(int64_t deadline_ns) = 0;
 
+  // Like Poll without a wait, for a caller that will poll again soon. Checks descriptors seldom,
+  // and so usually makes no system call.
+  virtual int PollMemory(int64_t now_ns) { return Poll(/*deadline_ns=*/0); }
+
+  // Returns until when polling is likely to be faster than sleeping.
+  virtual int64_t SpinUntilNs() const { return 0; }
+
   // Ends the wait of the current call of Poll, or of the next one. Any thread.
   virtual void Wake() = 0;
+
+  // Returns true if Wake was called, and the last poll has noticed that or none has yet.
+  virtual bool woken() const { return false; }
 
   // Returns a file descriptor that is readable when Poll has events to handle.
   virtual int WaitFd() = 0;

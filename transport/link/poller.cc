@@ -156,9 +156,17 @@ bool LinkPoller::HasWork() const {
                      [](const LinkProvider* provider) { return provider->HasWork(); });
 }
 
-bool LinkPoller::SpinsOn(int64_t now_ns) const {
+bool LinkPoller::HasPolledLinks() const {
   return std::any_of(providers_.begin(), providers_.end(),
-                     [now_ns](const LinkProvider* provider) { return provider->SpinsOn(now_ns); });
+                     [](const LinkProvider* provider) { return provider->HasPolledLinks(); });
+}
+
+int64_t LinkPoller::SpinUntilNs() const {
+  int64_t until_ns = 0;
+  for (const LinkProvider* provider : providers_) {
+    until_ns = std::max(until_ns, provider->SpinUntilNs());
+  }
+  return until_ns;
 }
 
 int64_t LinkPoller::NextDeadlineNs() const {
@@ -171,39 +179,51 @@ int64_t LinkPoller::NextDeadlineNs() const {
 
 int LinkPoller::WaitAndDispatch(int64_t deadline_ns) {
   waited_ = true;
-  if (poller_->Wait(deadline_ns) == 0) return 0;
+  if (deadline_ns != kAtOnce && acceptor_ != nullptr && !acceptor_->BeforeSleep()) {
+    deadline_ns = kAtOnce;
+  }
+  const int ready = poller_->Wait(deadline_ns);
+  if (deadline_ns != kAtOnce && acceptor_ != nullptr) acceptor_->AfterSleep();
+  if (ready == 0) return 0;
   if (acceptor_ != nullptr) acceptor_->BeforeEvents();
   return poller_->Dispatch();
 }
 
 int LinkPoller::Poll(int64_t deadline_ns) {
   waited_ = false;
-  if (std::exchange(calm_, false) && deadline_ns > 0 && !HasWork()) {
+  if (std::exchange(calm_, false) && deadline_ns > 0 && !HasWork() && !HasPolledLinks()) {
     const int handled = WaitAndDispatch(std::min(deadline_ns, NextDeadlineNs()));
     calm_ = !poller_->interrupted();
     if (handled > 0 || poller_->interrupted()) return handled;
   }
-  while (true) {
-    const int64_t now_ns = poller_->NowNs();
-    int handled = PollProviders(now_ns);
-    const bool spins = SpinsOn(now_ns);
-    if ((handled > 0 || spins) && now_ns - last_wait_ns_ < kDescriptorsNs) {
-      if (handled > 0 || now_ns >= deadline_ns) return handled;
-      continue;
-    }
-    if (handled == 0 && !spins && now_ns < deadline_ns) handled = PrepareSleep();
-    const bool at_once = handled > 0 || spins || HasWork();
-    handled += WaitAndDispatch(at_once ? kAtOnce : std::min(deadline_ns, NextDeadlineNs()));
-    last_wait_ns_ = poller_->NowNs();
-    calm_ = providers_.size() == 1 && !spins && !poller_->interrupted();
-    const bool goes_on = HasWork() || (spins && now_ns < deadline_ns);
-    if (handled > 0 || !goes_on || poller_->woken()) return handled;
+  int64_t now_ns = poller_->NowNs();
+  int handled = PollProviders(now_ns);
+  if (handled > 0 && now_ns < deadline_ns && now_ns - last_wait_ns_ < kDescriptorsNs) {
+    return handled;
   }
+  while (true) {
+    if (handled == 0 && now_ns < deadline_ns) handled = PrepareSleep();
+    const bool at_once = handled > 0 || HasWork();
+    handled += WaitAndDispatch(at_once ? kAtOnce : std::min(deadline_ns, NextDeadlineNs()));
+    last_wait_ns_ = now_ns = poller_->NowNs();
+    calm_ = !poller_->interrupted();
+    if (handled > 0 || !HasWork() || poller_->woken()) return handled;
+    handled = PollProviders(now_ns);
+    if (handled > 0 || now_ns >= deadline_ns) return handled;
+  }
+}
+
+int LinkPoller::PollMemory(int64_t now_ns) {
+  waited_ = calm_ = false;
+  const int handled = PollProviders(now_ns);
+  if (now_ns - last_wait_ns_ < kDescriptorsNs) return handled;
+  last_wait_ns_ = now_ns;
+  return handled + WaitAndDispatch(kAtOnce);
 }
 
 bool LinkPoller::PrepareWaitFd(int64_t deadline_ns) {
   // The events that PrepareSleep handled may have produced frames to send.
-  if (HasWork() || PrepareSleep() > 0) return false;
+  if (PrepareSleep() > 0 || HasWork()) return false;
   poller_->SetTimer(std::min(deadline_ns, NextDeadlineNs()));
   return true;
 }

@@ -57,6 +57,9 @@ class Poller {
   // Returns true if Wake was called before or during the last Wait.
   virtual bool woken() const = 0;
 
+  // Returns true if Wake was called, and no Wait has noticed that yet. Makes no system call.
+  virtual bool wake_pending() const { return false; }
+
   // Returns true if the last Wait has noticed a call of Wake, or the end of the timer.
   virtual bool interrupted() const { return true; }
 
@@ -98,6 +101,7 @@ class EpollPoller final : public Poller {
   int Wait(int64_t deadline_ns) override;
   int Dispatch() override;
   bool woken() const override { return was_woken_; }
+  bool wake_pending() const override { return woken_.load(std::memory_order_relaxed); }
   bool interrupted() const override { return interrupted_; }
   bool found_all() const override { return found_all_; }
   void Wake() override;
@@ -128,8 +132,8 @@ class EpollPoller final : public Poller {
 
 // First asks each provider for events that no descriptor reports, then waits for descriptors.
 //
-// Polls without sleeping as long as SpinsOn of a provider returns true, and then checks the
-// descriptors at least every 200 us.
+// A Poll whose deadline has passed always checks the descriptors. Other calls that have found
+// events in memory, and PollMemory, check them every 200 us.
 //
 // Each transport has one instance. Threads: see LinkWaiter.
 class LinkPoller final : public LinkWaiter {
@@ -140,7 +144,10 @@ class LinkPoller final : public LinkWaiter {
 
   void Start(LinkAcceptor* acceptor) override;
   int Poll(int64_t deadline_ns) override;
+  int PollMemory(int64_t now_ns) override;
+  int64_t SpinUntilNs() const override;
   void Wake() override { poller_->Wake(); }
+  bool woken() const override { return poller_->wake_pending() || (waited_ && poller_->woken()); }
   int WaitFd() override { return poller_->descriptor(); }
   bool PrepareWaitFd(int64_t deadline_ns) override;
   bool TookAllEvents() const override { return waited_ && poller_->found_all(); }
@@ -150,7 +157,7 @@ class LinkPoller final : public LinkWaiter {
   int PollProviders(int64_t now_ns);
   int PrepareSleep();
   bool HasWork() const;
-  bool SpinsOn(int64_t now_ns) const;
+  bool HasPolledLinks() const;
   int64_t NextDeadlineNs() const;
   // Waits for ready descriptors and handles their events. Returns the number of events.
   int WaitAndDispatch(int64_t deadline_ns);
@@ -159,8 +166,8 @@ class LinkPoller final : public LinkWaiter {
   const std::vector<LinkProvider*> providers_;
   LinkAcceptor* acceptor_ = nullptr;
   int64_t last_wait_ns_ = 0;
-  // True if the last wait was ended only by ready descriptors. A provider without work need not be
-  // asked for other events then, because a timer or a wake-up would have announced them.
+  // True if the last wait was ended only by ready descriptors. A provider without work or polled
+  // links need not be asked for other events then: a timer or a wake-up would have announced them.
   bool calm_ = false;
   bool waited_ = false;  // True if the last Poll has checked the descriptors.
 };

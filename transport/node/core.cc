@@ -229,6 +229,11 @@ bool Core::IsQuiet() const {
                      [](const auto& entry) { return entry.second->quiet(); });
 }
 
+bool Core::HasPeerOnGrpc() const {
+  return std::any_of(shared_.peers.begin(), shared_.peers.end(),
+                     [](const auto& entry) { return entry.second->UsesGrpc(); });
+}
+
 void Core::Shutdown() {
   stopped_ = true;
   transfers_->Shutdown();

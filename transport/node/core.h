@@ -124,6 +124,10 @@ class Core {
   void CountRefused(CloseReason reason) { sessions_.CountRefused(reason); }
   // Returns true if no message is queued or in flight.
   bool IsQuiet() const;
+  // Returns true if the messages of a peer travel over gRPC.
+  bool HasPeerOnGrpc() const;
+  // Returns true if a gRPC link has an event that no descriptor reports, such as a failed write.
+  bool GrpcHasWork() const { return shared_.grpc->HasWork(); }
   void Shutdown();
 
   void Describe(TransportStatus* status) const;

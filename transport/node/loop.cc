@@ -1,6 +1,7 @@
 #include "transport/node/loop.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "base/check.h"
@@ -17,10 +18,10 @@ constexpr int kLateRoundsMax = 4;
 
 Loop::Loop(const Options& options, Core* core, LinkWaiter* links, const Clock* clock)
     : LoopThread(links),
-      spin_ns_(int64_t{options.spin_us} * 1000),
       mode_(options.loop_mode),
       core_(core),
-      clock_(clock) {}
+      clock_(clock),
+      spinner_(options, core, links, this, clock) {}
 
 Loop::~Loop() { HAWSER_CHECK(!thread_.joinable()); }
 
@@ -33,6 +34,7 @@ void Loop::Start() {
 void Loop::TakeInbox() {
   QueuedMessage* message = TakeMessages();
   taking_inbox_ = message != nullptr;
+  if (taking_inbox_) spinner_.Restart();
   for (Command& command : TakeCommands()) std::move(command)();
   while (message != nullptr) core_->Enqueue(std::exchange(message, message->next));
   taking_inbox_ = false;
@@ -72,10 +74,15 @@ int Loop::RunTurn(int64_t deadline_ns, bool* more) {
     TakeInbox();
     core_->FinishTurn();
   }
-  const int events = WaitForLinks(std::min(deadline_ns, core_->turn()->next_deadline_ns()));
+  if (unsent_ || deadline_ns > core_->turn()->now_ns()) spinner_.Restart();
+  const bool returns_soon = more != nullptr || !sleeps_on_fd_.load(std::memory_order_relaxed);
+  const int events =
+      WaitForLinks(std::min(deadline_ns, core_->turn()->next_deadline_ns()), returns_soon);
   if (events == 0) {
     core_->turn()->set_now(clock_->NowNs());
     TakeInbox();
+  } else {
+    spinner_.Restart();
   }
   core_->FinishTurn();
   EndTurn(more);
@@ -98,10 +105,29 @@ void Loop::SendTogether(absl::FunctionRef<void()> send) {
   EndTurn(/*more=*/nullptr);
 }
 
+bool Loop::WriteDuringSleep(AdmissionControl* admission, Lane lane, GroupId group,
+                            const MessageView& message, Hold hold) {
+  if (!loan_.TryBorrow()) return false;
+  const LogScope log(core_->turn()->options().node_id, &core_->turn()->options().log_sink);
+  // The message must not overtake those of the inbox.
+  bool written = admission->open() && !InboxWaits() && admission->peer->IsIdleOnGrpc();
+  if (written) {
+    core_->turn()->set_now(clock_->NowNs());
+    written = admission->peer->Write(lane, group, message, hold);
+  }
+  if (written) core_->OnSent(group, message);
+  const bool due = written && core_->GrpcHasWork();
+  loan_.Return();
+  if (due) links_->Wake();
+  return written;
+}
+
 void Loop::EndTurn(bool* more) {
   unsent_ = false;
   if (sleeps_on_fd_.load(std::memory_order_relaxed)) {
-    const bool due = !MaySleep() || !links_->PrepareWaitFd(core_->turn()->next_deadline_ns());
+    const bool spins = more != nullptr && spinner_.IsActive();
+    const bool due =
+        spins || !MaySleep() || !links_->PrepareWaitFd(core_->turn()->next_deadline_ns());
     if (more != nullptr) {
       *more = due || !links_->TookAllEvents();
     } else if (due) {
@@ -113,16 +139,9 @@ void Loop::EndTurn(bool* more) {
 
 bool Loop::MaySleep() { return Sleep() || core_->turn()->HasBug(PlantedBug::kLostWakeup); }
 
-int Loop::WaitForLinks(int64_t deadline_ns) {
-  if (spin_ns_ > 0 && deadline_ns > core_->turn()->now_ns()) {
-    const int64_t spin_until_ns = std::min(deadline_ns, core_->turn()->now_ns() + spin_ns_);
-    do {
-      const int events = links_->Poll(kNoWait);
-      if (events > 0) return events;
-      // New messages of other threads end the polling as well.
-      if (!Sleep()) return 0;
-      Awake();
-    } while (clock_->NowNs() < spin_until_ns);
+int Loop::WaitForLinks(int64_t deadline_ns, bool returns_soon) {
+  if (returns_soon || deadline_ns > core_->turn()->now_ns()) {
+    if (const std::optional<int> events = spinner_.Spin(deadline_ns)) return *events;
   }
   const int events = links_->Poll(MaySleep() ? deadline_ns : kNoWait);
   Awake();

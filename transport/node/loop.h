@@ -12,6 +12,8 @@
 #include "base/mutex.h"
 #include "transport/link/link.h"
 #include "transport/node/core.h"
+#include "transport/node/loan.h"
+#include "transport/node/spinner.h"
 #include "transport/options.h"
 #include "transport/stream/loop_thread.h"
 
@@ -58,6 +60,10 @@ class Loop final : public LoopThread, public LinkAcceptor {
   // Runs `send`, and sends the messages that it has queued. REQUIRES: the calling thread has
   // entered between turns. Call RunDownIfStopped after Leave.
   void SendTogether(absl::FunctionRef<void()> send);
+  // Writes a message that was checked on the calling thread, and returns true, if that saves the
+  // loop's own thread a wake-up. Runs no callback. Must not be called on the loop thread.
+  bool WriteDuringSleep(AdmissionControl* admission, Lane lane, GroupId group,
+                        const MessageView& message, Hold hold);
   // Closes everything if Stop was called. If another thread is the loop thread, that thread does
   // it.
   void RunDownIfStopped();
@@ -86,28 +92,43 @@ class Loop final : public LoopThread, public LinkAcceptor {
     Awake();
     core_->turn()->set_now(clock_->NowNs());
   }
+  bool BeforeSleep() override {
+    // An event that has led to nothing, such as a late notification, has withdrawn the
+    // announcement.
+    if (!MaySleep()) return false;
+    if (mode_ == LoopMode::kThread) loan_.Offer();
+    return true;
+  }
+  void AfterSleep() override {
+    if (mode_ == LoopMode::kThread) loan_.TakeBack();
+  }
   void OnRefused(CloseReason reason) override { core_->CountRefused(reason); }
   void TakeInbox();
   // Announces that the loop will wait. Returns false if it must not, because there are new
   // messages.
   bool MaySleep();
-  int WaitForLinks(int64_t deadline_ns);
+  // Polls the links for as long as that pays, and then sleeps until `deadline_ns`. Returns the
+  // number of events. `returns_soon` means that the application can be asked for another turn
+  // without an event of WaitFd.
+  int WaitForLinks(int64_t deadline_ns, bool returns_soon);
   void RunThread();
   // Implements Turn and TurnOnce. See EndTurn for `more`.
   int EnterTurn(int64_t deadline_ns, bool* more);
   int RunTurn(int64_t deadline_ns, bool* more = nullptr);
   // Prepares the descriptor of WaitFd, so that it becomes readable when the next turn is due. If
-  // `more` is not null, sets it instead if the next turn is due already. Follows Core::FinishTurn.
+  // `more` is not null, sets it instead if the next turn is due already, or if the loop polls.
+  // Follows Core::FinishTurn.
   void EndTurn(bool* more);
   void RunDown();
 
-  const int64_t spin_ns_;
   const LoopMode mode_;
   Core* const core_;
   const Clock* const clock_;
+  Spinner spinner_;
   std::atomic<bool> turning_{false};           // True if a thread is inside Turn.
   std::atomic<int64_t> stop_deadline_ns_{-1};  // -1 if Stop was not called.
   std::atomic<bool> ended_{false};
+  Loan loan_;
   Mutex mu_;
   CondVar ended_changed_;  // Used with mu_.
   std::thread thread_;

@@ -236,6 +236,9 @@ ABSL_ATTRIBUTE_NOINLINE SendResult Node::SendChecked(NodeId node, GroupId group,
   const SendResult checked = Check(message, size_bound);
   if (checked != SendResult::kAccepted) return checked;
   const Lane lane = LaneOf(message.type, size_bound);
+  if (way == Way::kInbox && loop_.WriteDuringSleep(admission, lane, group, message, hold)) {
+    return SendResult::kAccepted;
+  }
   return way == Way::kDirect && admission->peer->SendNow(lane, group, message, hold)
              ? OnSent(group, message)
              : Queue(admission, {group, lane}, message, hold, way != Way::kInbox);

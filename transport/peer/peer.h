@@ -56,6 +56,12 @@ class Peer {
     MarkBusy();
     return true;
   }
+  // Returns true if the stream is settled on gRPC, and nothing waits or is in flight. While the
+  // peer has messages to acknowledge, further ones are better collected into one write.
+  bool IsIdleOnGrpc() const { return reported_link_ == LinkKind::kGrpc && !links_due_ && quiet(); }
+  // Like SendNow, but also writes the message to the link. Runs no callback of the application:
+  // the next Pump releases `hold`. REQUIRES: IsIdleOnGrpc().
+  bool Write(Lane lane, GroupId group, const MessageView& message, Hold hold);
   // Queues a message that the admission has accepted.
   void Enqueue(QueuedMessage* message);
   // Queues a response to a call of the peer.
@@ -161,6 +167,12 @@ class Peer {
 
   NodeId node() const { return admission_->node(); }
   AdmissionControl* admission() const { return admission_; }
+  // Returns true if messages of either direction travel over gRPC.
+  bool UsesGrpc() const {
+    const Session* const receiving = epochs_.receive().live();
+    return reported_link_ == LinkKind::kGrpc ||
+           (receiving != nullptr && receiving->kind() == LinkKind::kGrpc);
+  }
   // Returns the peer as a caller of this node's endpoints.
   Caller AsCaller() const { return {node(), provisional_until_ns != 0}; }
   // Returns true if no message waits to be sent or acknowledged, and no call for its response.

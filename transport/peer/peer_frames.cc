@@ -30,6 +30,13 @@ void Peer::Pump() {
   if (links_due) CheckDrain();
 }
 
+bool Peer::Write(Lane lane, GroupId group, const MessageView& message, Hold hold) {
+  if (!SendNow(lane, group, message, hold)) return false;
+  sender_.CloseFrames();
+  epochs_.sending()->frames().Flush();
+  return true;
+}
+
 void Peer::PumpLinks() {
   for (Session* link : links_.links()) {
     if (link != nullptr && (link->role.due() || drain_.response_due())) SendDue(link);

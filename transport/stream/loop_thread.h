@@ -22,7 +22,8 @@ namespace hawser {
 //
 // Each node has one instance, the base of its Loop. One thread at a time is the loop thread. In
 // LoopMode::kThread, this is the Loop's own thread. In LoopMode::kPoll, it is the thread inside
-// Loop::Turn, or between TryEnter and Leave.
+// Loop::Turn, or between TryEnter and Leave. While the Loop's own thread sleeps, a thread inside
+// Loop::WriteDuringSleep may use what other comments reserve for the loop thread.
 // No message is missed when the event loop goes to sleep: the loop first sets `sleeping_` and then
 // checks for messages, while other threads first add a message and then check `sleeping_`.
 class LoopThread {
@@ -73,7 +74,10 @@ class LoopThread {
   }
   // Records that the loop thread has queued a message, possibly outside of a turn.
   void set_unsent() {
-    if (!in_turn_ && !unsent_ && sleeps_on_fd_.load(std::memory_order_relaxed)) links_->Wake();
+    if (!in_turn_ && !unsent_ && sleeps_on_fd_.load(std::memory_order_relaxed) &&
+        sleeping_.load(std::memory_order_relaxed)) {
+      links_->Wake();
+    }
     unsent_ = true;
   }
 

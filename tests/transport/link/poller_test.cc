@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <poll.h>
+#include <sys/eventfd.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -152,18 +153,21 @@ TEST_F(PollerTest, CreateWithoutFreeDescriptorReturnsErrorThatNamesLimit) {
   EXPECT_NE(poller.status().message().find("ulimit -n"), absl::string_view::npos);
 }
 
-// A provider that has nothing but a timer.
+// A provider without descriptors.
 struct TimerProvider : LinkProvider {
   const std::string& listen_address() const override { return address; }
   void Start(LinkAcceptor* /*acceptor*/) override {}
   Link* Dial(const std::string& /*address*/, LinkEvents* /*events*/) override { return nullptr; }
   void Shutdown() override {}
   int64_t NextDeadlineNs() const override { return deadline_ns; }
+  bool HasPolledLinks() const override { return has_polled_links; }
   int PollOnce(int64_t /*now_ns*/) override {
     ++polls;
-    return 0;
+    return events;
   }
 
+  bool has_polled_links = false;
+  int events = 0;  // Of each poll.
   int polls = 0;
   std::string address;
   int64_t deadline_ns = kNever;
@@ -210,8 +214,37 @@ struct CountingAcceptor : LinkAcceptor {
   LinkEvents* OnAccepted(Link* /*link*/) override { return nullptr; }
   void BeforeEvents() override { ++announced; }
 
+  bool BeforeSleep() override { return ++sleeps <= sleeps_max; }
+  void AfterSleep() override { ++wakes; }
+
   int announced = 0;
+  int sleeps = 0;
+  int sleeps_max = 1;
+  int wakes = 0;
 };
+
+// The acceptor is awake after the first event, and may have got work without a call of Wake.
+TEST_F(PollerTest, AcceptorIsAskedAgainBeforeSleepThatFollowsEventWithoutWork) {
+  struct Notified : TimerProvider, DescriptorEvents {
+    int OnReady(uint32_t /*events*/) override {
+      polls = 0;
+      return 0;
+    }
+    bool HasWork() const override { return polls == 0; }
+  } provider;
+  const int channel = eventfd(1, EFD_CLOEXEC);
+  ASSERT_TRUE(poller_->Watch(channel, EPOLLIN | EPOLLET, &provider).ok());
+  CountingAcceptor acceptor;
+  LinkPoller links(poller_.get(), {&provider});
+  links.Start(&acceptor);
+  const int64_t deadline_ns = poller_->NowNs() + 60000 * kMs;
+  EXPECT_EQ(links.Poll(deadline_ns), 0);
+  EXPECT_LT(poller_->NowNs(), deadline_ns);
+  EXPECT_EQ(acceptor.sleeps, 2);
+  EXPECT_EQ(acceptor.wakes, 1);
+  poller_->Forget(channel, &provider);
+  close(channel);
+}
 
 TEST_F(PollerTest, AcceptorIsCalledBeforeEventOfDescriptor) {
   CountingAcceptor acceptor;
@@ -223,18 +256,56 @@ TEST_F(PollerTest, AcceptorIsCalledBeforeEventOfDescriptor) {
   EXPECT_EQ(links.Poll(kNever), 1);
 }
 
-// A second provider can have events that neither a timer nor a wake-up announces.
-TEST_F(PollerTest, BusyDescriptorSparesPollsOfProviderOnlyIfThereIsNoOther) {
+// Polled links can have events that neither a timer nor a wake-up announces.
+TEST_F(PollerTest, BusyDescriptorSparesPollsOfProvidersUnlessOneHasPolledLinks) {
   Watched watched(poller_.get());
   watched.Write();
-  TimerProvider only;
   TimerProvider first;
   TimerProvider second;
-  LinkPoller one(poller_.get(), {&only});
-  LinkPoller two(poller_.get(), {&first, &second});
-  for (int i = 0; i < 5; ++i) EXPECT_EQ(one.Poll(kNever) + two.Poll(kNever), 2);
-  EXPECT_EQ(only.polls, 1);
-  EXPECT_EQ(second.polls, 5);
+  LinkPoller links(poller_.get(), {&first, &second});
+  for (int i = 0; i < 5; ++i) EXPECT_EQ(links.Poll(kNever), 1);
+  EXPECT_EQ(second.polls, 1);
+  second.has_polled_links = true;
+  for (int i = 0; i < 5; ++i) EXPECT_EQ(links.Poll(kNever), 1);
+  EXPECT_EQ(second.polls, 6);
+}
+
+TEST_F(PollerTest, PollMemoryChecksDescriptorsEvery200Microseconds) {
+  Watched watched(poller_.get());
+  watched.Write();
+  TimerProvider provider;
+  LinkPoller links(poller_.get(), {&provider});
+  for (int64_t us = 1000; us < 2000; ++us) links.PollMemory(us * 1000);
+  EXPECT_EQ(provider.polls, 1000);
+  EXPECT_EQ(watched.calls, 5);
+  EXPECT_FALSE(links.TookAllEvents());
+}
+
+TEST_F(PollerTest, WakeIsVisibleBeforeAndAfterPollMemoryHasTakenItsEvent) {
+  LinkPoller links(poller_.get(), {});
+  links.PollMemory(kMs);
+  EXPECT_FALSE(links.woken());
+  links.Wake();
+  links.PollMemory(kMs);
+  EXPECT_TRUE(Readable());
+  EXPECT_TRUE(links.woken());
+  links.PollMemory(2 * kMs);
+  EXPECT_FALSE(Readable());
+  EXPECT_TRUE(links.woken());
+  links.PollMemory(2 * kMs);
+  EXPECT_FALSE(links.woken());
+}
+
+// Otherwise, the next Wake would cause no event for an edge-triggered event loop.
+TEST_F(PollerTest, PollWithoutWaitTakesTheEventOfWakeAlthoughProviderIsBusy) {
+  TimerProvider provider;
+  provider.events = 1;
+  LinkPoller links(poller_.get(), {&provider});
+  for (int i = 0; i < 100; ++i) {
+    links.Wake();
+    EXPECT_EQ(links.Poll(/*deadline_ns=*/0), 1);
+    ASSERT_FALSE(Readable());
+  }
 }
 
 }  // namespace

@@ -157,6 +157,43 @@ TEST_F(LoopTest, MessageOfOtherThreadEndsSpinningWithoutAWake) {
   EXPECT_EQ(links_.probe.writes.size(), 1u);
 }
 
+TEST_F(LoopTest, MessageOfOtherThreadEndsSpinningThatTheLinksWant) {
+  Open();
+  links_.spin_until_ns = now_ns() + 500000;
+  const auto send_in_third = [&](size_t poll) {
+    if (poll != 3) return;
+    EXPECT_EQ(WakesOfOtherThread(), 0);
+  };
+  EXPECT_EQ(PollsOfTurn(send_in_third).size(), 3u);
+  EXPECT_EQ(links_.probe.writes.size(), 1u);
+}
+
+TEST_F(LoopTest, WakeEndsSpinningAndNoWaitFollows) {
+  options_.spin_us = 500;
+  Open();
+  const auto wake_in_second = [&](size_t poll) {
+    if (poll == 2) a_->Wake();
+  };
+  EXPECT_EQ(PollsOfTurn(wake_in_second), (std::vector<int64_t>{0, 0, 0}));
+}
+
+TEST_F(LoopTest, TurnOnceAsksForMoreTurnsUntilSpinUsAfterTheLastMessage) {
+  options_.spin_us = 30;
+  Open();
+  Stall(true);
+  EXPECT_FALSE(a_->TurnOnce());
+  for (int message = 1; message <= 2; ++message) {
+    Append(message);
+    EXPECT_EQ(links_.wakes, 1) << "only the first message finds the loop asleep";
+    EXPECT_TRUE(a_->TurnOnce());
+    Advance(29000);
+    EXPECT_TRUE(a_->TurnOnce());
+  }
+  Advance(1000);
+  EXPECT_FALSE(a_->TurnOnce());
+  EXPECT_EQ(WakesOfOtherThread(), 1);
+}
+
 TEST_F(LoopTest, ReceivedMessageEndsSpinning) {
   options_.spin_us = 500;
   Open();

@@ -92,12 +92,15 @@ class ProbedLinks final : public LinkProvider, public LinkWaiter {
     if (on_poll) on_poll(deadline_ns);
     return provider.Poll(deadline_ns);
   }
+  int64_t SpinUntilNs() const override { return spin_until_ns; }
   void Wake() override { ++wakes; }
+  bool woken() const override { return wakes > 0; }
   int WaitFd() override { return 0; }
   void Shutdown() override { provider.Shutdown(); }
 
   FakeProvider provider;
   LinkProbe probe;
+  int64_t spin_until_ns = 0;
   std::atomic<int> wakes{0};                         // Since the last call of Turn.
   std::function<void(int64_t deadline_ns)> on_poll;  // Runs where the event loop would wait.
 

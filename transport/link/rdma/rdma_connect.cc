@@ -184,7 +184,9 @@ CloseReason RdmaProvider::Accept(const RdmaConnector::Event& request) {
 }
 
 void RdmaProvider::Use(RdmaLink* link) {
-  const absl::Status status = poller_->Watch(link->endpoint()->channel()->fd, EPOLLIN, link);
+  // Each notification is an edge. A level would have to be checked again after it was read.
+  const absl::Status status =
+      poller_->Watch(link->endpoint()->channel()->fd, EPOLLIN | EPOLLET, link);
   // A link whose notifications are not reported would be found by PINGs only.
   if (!status.ok()) return link->Down(status.message());
   link->watched = true;

@@ -18,8 +18,9 @@ namespace {
 // is half of the ring.
 constexpr uint32_t kSignalIntervalMax = 32;
 
-// How many completions Poll handles before other links are polled.
+// How many completions Poll handles, and for how long, before other links are polled.
 constexpr int kPollMax = 64;
+constexpr int64_t kPollNs = 5 * kMs;
 // How many frames may wait for a send slot. Credit allows fewer.
 constexpr size_t kBacklogMax = 8192;
 
@@ -58,6 +59,7 @@ RdmaLink::RdmaLink(Verbs* verbs, RdmaProvider* provider, const RdmaLinkOptions& 
       events_(events),
       frame_bytes_max_(options.slot_bytes),
       endpoint_(verbs, options),
+      spin_(provider->spin_ns_max()),
       counters_(*provider->mutable_counters()) {}
 
 void RdmaLink::Agree(const Terms& terms) {
@@ -149,7 +151,9 @@ void RdmaLink::Discard(FrameBuffer frame) {
 
 void RdmaLink::Send(FrameBuffer frame, size_t bytes) {
   // The type cannot be read from the frame once it is encrypted.
-  goaway_ = goaway_ || FrameTypeOf(frame.data) == FrameType::kGoaway;
+  const FrameType type = FrameTypeOf(frame.data);
+  goaway_ = goaway_ || type == FrameType::kGoaway;
+  has_messages_ = has_messages_ || type == FrameType::kData;
   if (protection_ != nullptr) {
     HAWSER_CHECK(bytes + kFrameProtectionBytes <= options_.slot_bytes);
     bytes = protection_->Protect(frame.data, bytes);
@@ -181,6 +185,7 @@ void RdmaLink::SendGathered(FrameBuffer frame, size_t bytes,
   gathered.done = done;
   ++gathers_;
   ++counters_.gathered;
+  has_messages_ = true;
   Enqueue(bytes);
   blocked_ = blocked_ || !writable();
 }
@@ -200,6 +205,7 @@ void RdmaLink::Flush() {
   while (up_ && !failed_ && send_posted_ != send_head_) {
     PostChain(static_cast<uint32_t>(std::min<uint64_t>(kSendChain, send_head_ - send_posted_)));
   }
+  if (std::exchange(has_messages_, false)) spin_.OnSent([this] { return verbs_->NowNs(); });
 }
 
 void RdmaLink::PostChain(uint32_t count) {
@@ -259,22 +265,36 @@ int RdmaLink::Poll() {
     TellDown();
     return notified ? 0 : 1;
   }
-  ibv_wc completions[kBatch];
-  int total = 0;
-  int count;
-  do {
-    count = PollCq(endpoint_.queue(), kBatch, completions);
-    if (count < 0) Fail("cannot poll the completion queue");
-    if (count > 0 && total == 0) provider_->BeforeEvents();
-    for (int i = 0; i < count; ++i) OnCompletion(completions[i]);
-    total += std::max(count, 0);
-  } while (count == kBatch && total < kPollMax && !failed_);
+  const int total = HandleCompletions();
   if (blocked_ && writable()) {
     blocked_ = false;
     if (events_ != nullptr) events_->OnLinkWritable();
   }
   if (closed_ && send_tail_ == send_head_ && backlog_.empty()) over_ = true;
   if (failed_) TellDown();
+  return total;
+}
+
+int RdmaLink::HandleCompletions() {
+  int total = 0;
+  int64_t end_ns = kNever;
+  do {
+    if (next_completion_ == fetched_) {
+      const int count = PollCq(endpoint_.queue(), kBatch, completions_.data());
+      if (count < 0) Fail("cannot poll the completion queue");
+      if (count <= 0) break;
+      next_completion_ = 0;
+      fetched_ = count;
+    }
+    if (total == 0) provider_->BeforeEvents();
+    // A slow handler must not keep the loop from the sockets, whose peers wait for a PONG.
+    if (total == 0 && fetched_ > 1) end_ns = verbs_->NowNs() + kPollNs;
+    while (next_completion_ < fetched_) {
+      OnCompletion(completions_[next_completion_++]);
+      ++total;
+      if (end_ns != kNever && !failed_ && verbs_->NowNs() >= end_ns) return total;
+    }
+  } while (fetched_ == kBatch && total < kPollMax && !failed_);
   return total;
 }
 
@@ -307,6 +327,7 @@ void RdmaLink::OnSendCompleted(uint64_t up_to) {
 
 void RdmaLink::OnReceived(ReceiveSlot* slot, uint32_t bytes) {
   ++counters_.frames_received;
+  spin_.OnReceived([this] { return verbs_->NowNs(); });
   if (events_ == nullptr && !closed_) provider_->OnAccepted(this);
   if (events_ == nullptr) return Repost(slot);
   if (const char* const error =
@@ -350,6 +371,7 @@ void RdmaLink::Arm() {
   if (RequestNotify(endpoint_.queue(), /*solicited_only=*/!all) != 0) {
     return Fail("cannot request notifications of completions");
   }
+  armed_twice_ = armed_twice_ || armed_;
   armed_ = true;
   armed_for_all_ = all;
 }
@@ -358,13 +380,16 @@ int RdmaLink::OnReady(uint32_t /*events*/) {
   // AckCqEvents takes a lock, so several notifications are acknowledged together.
   constexpr unsigned kAcknowledgeTogether = 64;
   ibv_cq* queue;
-  if (verbs_->GetCqEvent(endpoint_.channel(), &queue) != 0) return 0;
-  armed_ = false;
-  ++counters_.wakes;
-  provider_->OnNotified();
-  if (++unacknowledged_notifications_ == kAcknowledgeTogether) {
-    verbs_->AckCqEvents(queue, std::exchange(unacknowledged_notifications_, 0));
+  while (verbs_->GetCqEvent(endpoint_.channel(), &queue) == 0) {
+    armed_ = false;
+    ++counters_.wakes;
+    provider_->OnNotified();
+    if (++unacknowledged_notifications_ == kAcknowledgeTogether) {
+      verbs_->AckCqEvents(queue, std::exchange(unacknowledged_notifications_, 0));
+    }
+    if (!armed_twice_) break;
   }
+  armed_twice_ = false;
   return 0;
 }
 

@@ -15,6 +15,7 @@
 #include "transport/link/poller.h"
 #include "transport/link/rdma/crypto.h"
 #include "transport/link/rdma/rdma_endpoint.h"
+#include "transport/link/rdma/spin.h"
 #include "transport/link/rdma/verbs.h"
 #include "transport/options.h"
 
@@ -128,8 +129,11 @@ class RdmaLink : public Link, public DescriptorEvents {
 
   // --- For the provider: running ---
 
-  // Handles available completions, up to a limit. Returns the number of handled completions.
+  // Handles available completions, up to limits for their number and time. Returns the number of
+  // handled completions.
   int Poll();
+  // Returns until when polling is likely to find the response to what was sent.
+  int64_t spin_until_ns() const { return spin_.until_ns(); }
   // Requests a notification for the next completion that needs attention. There is none for
   // completions that are already in the queue, so Poll must be called once more after Arm.
   void Arm();
@@ -182,6 +186,8 @@ class RdmaLink : public Link, public DescriptorEvents {
   // Releases the Holds of the frames before number `up_to`, which the NIC no longer reads.
   void ReleaseGathered(uint64_t up_to);
   void Repost(ReceiveSlot* slot);
+  // Implements Poll for a link that has not failed.
+  int HandleCompletions();
   void OnCompletion(const ibv_wc& completion);
   void OnSendCompleted(uint64_t up_to);
   void OnReceived(ReceiveSlot* slot, uint32_t bytes);
@@ -225,12 +231,18 @@ class RdmaLink : public Link, public DescriptorEvents {
   uint32_t gathers_ = 0;            // Number of frames whose Hold must still be released.
   bool chain_gathers_ = false;      // True if the current chain has a frame with a Hold.
   std::vector<Gathered> gathered_;  // Indexed by slot.
+  bool has_messages_ = false;       // True if the frames that wait for Flush contain messages.
+  ResponseSpin spin_;
 
   // Receiving.
+  std::array<ibv_wc, kBatch> completions_;
+  int next_completion_ = 0;  // completions_[next_completion_, fetched_) were not handled yet.
+  int fetched_ = 0;
   ReceiveSlot* spare_ = nullptr;
   unsigned unacknowledged_notifications_ = 0;
   bool armed_ = false;
   bool armed_for_all_ = false;
+  bool armed_twice_ = false;  // True if OnReady must read more than one notification.
 
   std::unique_ptr<FrameProtection> protection_;  // nullptr if frames are not protected.
 

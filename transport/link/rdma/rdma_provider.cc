@@ -72,7 +72,7 @@ int RdmaProvider::PollOnce(int64_t now_ns) {
     if (link->up() || link->failed()) handled += link->Poll();
     over = over || (link->over() && !link->released) || (link->closing() && link->deadline_ns == 0);
   }
-  if (handled > 0) UpdateSpin(now_ns);
+  if (handled > 0) spin_.OnCompletions(now_ns);
   if (device_calls_->has_results()) {
     handled += device_calls_->TakeResults();
     over = true;
@@ -81,17 +81,15 @@ int RdmaProvider::PollOnce(int64_t now_ns) {
   return handled;
 }
 
-void RdmaProvider::UpdateSpin(int64_t now_ns) {
-  // Spinning is worthwhile if the next event is expected soon. The limit of `gap_ns` prevents that
-  // a long pause influences the average for long.
-  const int64_t gap_ns = std::min(now_ns - last_work_ns_, 4 * spin_ns_max_);
-  work_gap_ns_ += (gap_ns - work_gap_ns_) / 8;
-  last_work_ns_ = now_ns;
-  spin_ns_ = 2 * work_gap_ns_ <= spin_ns_max_ ? 2 * work_gap_ns_ : 0;
+int64_t RdmaProvider::SpinUntilNs() const {
+  int64_t until_ns = spin_.until_ns();
+  for (const auto& link : links_) until_ns = std::max(until_ns, link->spin_until_ns());
+  return until_ns;
 }
 
 int RdmaProvider::PrepareSleep() {
   int handled = 0;
+  notified_ = false;
   for (size_t i = 0; i < links_.size(); ++i) {
     RdmaLink* const link = links_[i].get();
     if (!link->up()) continue;
@@ -100,7 +98,7 @@ int RdmaProvider::PrepareSleep() {
     handled += link->Poll();
     if (link->over()) handled = std::max(handled, 1);
   }
-  if (handled > 0) UpdateSpin(verbs_->NowNs());
+  if (handled > 0) spin_.OnCompletions(verbs_->NowNs());
   return handled;
 }
 

@@ -15,6 +15,7 @@
 #include "transport/link/rdma/rdma_connector.h"
 #include "transport/link/rdma/rdma_device.h"
 #include "transport/link/rdma/rdma_link.h"
+#include "transport/link/rdma/spin.h"
 #include "transport/link/rdma/ticket_book.h"
 #include "transport/link/rdma/verbs.h"
 #include "transport/options.h"
@@ -29,8 +30,8 @@ namespace hawser {
 // The RdmaConnector makes the calls that can block, on a thread of its own. The loop thread polls
 // the completion queues and makes all decisions.
 //
-// After an event, SpinsOn returns true for a time that depends on how frequent events are. After
-// that, PrepareSleep requests notifications from all completion queues, and the poller sleeps.
+// The event loop polls until SpinUntilNs (spin.h has the rules). After that, PrepareSleep requests
+// notifications from all completion queues, and the poller sleeps.
 //
 // rdma_connect.cc connects, and rdma_provider.cc does everything else.
 //
@@ -57,7 +58,8 @@ class RdmaProvider : public LinkProvider, public LinkTickets, private Descriptor
   void Shutdown() override;
   int PollOnce(int64_t now_ns) override;
   bool HasWork() const override { return notified_ || device_calls_->has_results(); }
-  bool SpinsOn(int64_t now_ns) const override { return now_ns - last_work_ns_ < spin_ns_; }
+  bool HasPolledLinks() const override { return !links_.empty(); }
+  int64_t SpinUntilNs() const override;
   int PrepareSleep() override;
   int64_t NextDeadlineNs() const override { return next_deadline_ns_; }
   bool Lingers() const override;
@@ -82,6 +84,7 @@ class RdmaProvider : public LinkProvider, public LinkTickets, private Descriptor
   void BeforeEvents() { acceptor_->BeforeEvents(); }
   // Must be called when a link has received a notification, so that it is polled.
   void OnNotified() { notified_ = true; }
+  int64_t spin_ns_max() const { return spin_ns_max_; }
   RdmaCounters* mutable_counters() { return &counters_; }
   // Finds the user of a link that the peer has dialed. Does nothing if the link has one.
   void OnAccepted(RdmaLink* link);
@@ -104,8 +107,6 @@ class RdmaProvider : public LinkProvider, public LinkTickets, private Descriptor
   void Destroy(RdmaLink* link);
   // Looks for changes of the host's devices and addresses, if this is due.
   void UpdateListeners(int64_t now_ns);
-  // Updates how long to spin, based on the average time between events.
-  void UpdateSpin(int64_t now_ns);
   // Keeps everything that the calls use for the rest of the process.
   void AbandonCalls();
 
@@ -139,9 +140,7 @@ class RdmaProvider : public LinkProvider, public LinkTickets, private Descriptor
   bool updating_ = false;
   int64_t next_update_ns_ = 0;
 
-  int64_t last_work_ns_ = 0;
-  int64_t work_gap_ns_ = 0;  // The moving average of the time between events.
-  int64_t spin_ns_ = 0;      // How long to spin after the last event.
+  TrafficSpin spin_{spin_ns_max_};
   int64_t next_deadline_ns_ = 0;
 
   RdmaCounters counters_;

@@ -247,6 +247,41 @@ TEST_F(RdmaPollingTest, NotificationIsRequestedOnlyIfMoreEventsMatter) {
   EXPECT_EQ(sender().notifications, 1u) << "completed sends wake a blocked sender";
 }
 
+TEST_F(RdmaPollingTest, ChannelIsEmptyAfterOneEventAlthoughItHadTwoNotifications) {
+  pair_.a.provider->PrepareSleep();
+  pair_.b.Send(Data());
+  pair_.fabric.RunFor(kMs);
+  while (link_->writable()) pair_.a.Send(Data());
+  pair_.a.provider->PrepareSleep();
+  pair_.fabric.RunFor(kMs);
+  ASSERT_EQ(sender().notifications, 2u);
+  ASSERT_EQ(pair_.a.poller->Wait(0), 1);
+  pair_.a.poller->Dispatch();
+  EXPECT_EQ(pair_.a.poller->Wait(0), 0);
+}
+
+TEST_F(RdmaPollingTest, SlowHandlerEndsThePollAndLaterPollsContinueInOrder) {
+  const std::vector<std::string> sent = Overfill();
+  pair_.fabric.RunFor(kMs);
+  pair_.b.user.on_frame = [this](absl::string_view) { pair_.fabric.RunFor(3 * kMs); };
+  EXPECT_EQ(pair_.b.provider->PollOnce(pair_.fabric.now_ns()), 2);
+  EXPECT_EQ(pair_.b.provider->PrepareSleep(), 2) << "the loop must not sleep";
+  pair_.b.user.on_frame = [this](absl::string_view) { pair_.fabric.RunFor(5 * kMs); };
+  for (int i = 0; i < 40; ++i) ASSERT_EQ(pair_.b.provider->PollOnce(pair_.fabric.now_ns()), 1) << i;
+  pair_.b.user.on_frame = nullptr;
+  EXPECT_TRUE(pair_.RunUntil([&] { return pair_.b.user.frames_seen == sent.size(); }));
+  EXPECT_EQ(pair_.b.user.frames, sent);
+}
+
+TEST_F(RdmaPollingTest, LinkWithFetchedCompletionsLeavesNothingBehind) {
+  SendSingly(1);
+  Overfill();
+  pair_.fabric.RunFor(kMs);
+  pair_.b.user.on_frame = [this](absl::string_view) { pair_.fabric.RunFor(10 * kMs); };
+  EXPECT_EQ(pair_.b.provider->PollOnce(pair_.fabric.now_ns()), 1);
+  EXPECT_TRUE(pair_.NothingLeft());
+}
+
 TEST_F(RdmaPollingTest, LinkFailsIfNotificationCannotBeRequested) {
   pair_.a.nic->FailCall(1);
   EXPECT_EQ(pair_.a.provider->PrepareSleep(), 1);
@@ -293,7 +328,7 @@ class RdmaSpinTest : public ::testing::TestWithParam<bool> {
     }
   }
   bool SpinsAfter(int64_t us) const {
-    return pair_.b.provider->SpinsOn(pair_.fabric.now_ns() + us * kUs);
+    return pair_.b.provider->SpinUntilNs() > pair_.fabric.now_ns() + us * kUs;
   }
 
   RdmaPair pair_;
@@ -307,6 +342,17 @@ TEST_P(RdmaSpinTest, LoopSpinsForTwiceTheAverageGapWithinLimit) {
     EXPECT_FALSE(SpinsAfter(2 * gap_us + 1)) << gap_us;
   }
   Receive(80, 26);
+  EXPECT_FALSE(SpinsAfter(0));
+}
+
+TEST_P(RdmaSpinTest, LoopSpinsAfterSendingMessagesUntilTheNextFrame) {
+  Receive(20, 1000);
+  pair_.b.Send(TestFrame(FrameType::kPing, ""));
+  EXPECT_FALSE(SpinsAfter(0)) << "an idle node stays idle";
+  pair_.b.Send(Data());
+  EXPECT_TRUE(SpinsAfter(49));
+  EXPECT_FALSE(SpinsAfter(51));
+  Receive(1, 10);
   EXPECT_FALSE(SpinsAfter(0));
 }
 

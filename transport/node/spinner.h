@@ -1,0 +1,72 @@
+#ifndef HAWSER_TRANSPORT_NODE_SPINNER_H_
+#define HAWSER_TRANSPORT_NODE_SPINNER_H_
+
+// Spinner is the only place in which an event loop polls instead of sleeping.
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+
+#include "base/clock.h"
+#include "transport/link/link.h"
+#include "transport/node/core.h"
+#include "transport/options.h"
+#include "transport/stream/loop_thread.h"
+
+namespace hawser {
+
+// Watches the links and the inbox for Options::spin_us, and for as long as the links expect an
+// event. The loop does not announce a sleep meanwhile, so other threads need no system call for
+// their messages.
+//
+// Each Loop has one instance. Loop thread only.
+class Spinner {
+ public:
+  // All pointers must outlive the Spinner.
+  Spinner(const Options& options, Core* core, LinkWaiter* links, const LoopThread* inbox,
+          const Clock* clock)
+      : spin_ns_(int64_t{options.spin_us} * 1000),
+        core_(core),
+        links_(links),
+        inbox_(inbox),
+        clock_(clock) {}
+
+  // Lets Options::spin_us begin at the time of the turn.
+  void Restart() {
+    if (spin_ns_ > 0) until_ns_ = core_->turn()->now_ns() + spin_ns_;
+  }
+
+  // Returns true if the loop should poll at the time of the turn.
+  bool IsActive() const { return core_->turn()->now_ns() < UntilNs(); }
+
+  // Polls until there is work, Wake is called, or `deadline_ns` has passed, and returns the number
+  // of events. Returns nothing if the time for polling ends first.
+  std::optional<int> Spin(int64_t deadline_ns) {
+    const int64_t until_ns = UntilNs();
+    int64_t now_ns = core_->turn()->now_ns();
+    const bool polls_sockets = now_ns < until_ns && core_->HasPeerOnGrpc();
+    for (; now_ns < until_ns; now_ns = clock_->NowNs()) {
+      const int events = polls_sockets ? links_->Poll(kNoWait) : links_->PollMemory(now_ns);
+      if (events > 0 || inbox_->InboxWaits() || now_ns >= deadline_ns) return events;
+      // Wake must end only one turn, so its event is taken.
+      if (links_->woken()) return links_->Poll(kNoWait);
+    }
+    return std::nullopt;
+  }
+
+ private:
+  static constexpr int64_t kNoWait = 0;
+
+  int64_t UntilNs() const { return std::max(until_ns_, links_->SpinUntilNs()); }
+
+  const int64_t spin_ns_;
+  Core* const core_;
+  LinkWaiter* const links_;
+  const LoopThread* const inbox_;
+  const Clock* const clock_;
+  int64_t until_ns_ = 0;  // When Options::spin_us ends.
+};
+
+}  // namespace hawser
+
+#endif  // HAWSER_TRANSPORT_NODE_SPINNER_H_
