@@ -33,7 +33,7 @@ def columns_by_kinds(raft: Raft) -> dict[tuple[str, ...], list[Column]]:
                 median(raft.own, "own", figure, digits)]
 
     names = {"hawser": "Hawser", "own": raft.own, **({"tuned": raft.tuned} if raft.tuned else {})}
-    lost = results.leaders_lost(f"leaders lost: {', '.join(names.values())}", list(names))
+    lost = results.failed_runs(f"failed runs: {', '.join(names.values())}", list(names))
     return {
         ("writes", "verify", "snapshot"): [
             *both("per s", "per_s"), ratio("ratio", "hawser", "per_s"),
@@ -72,7 +72,7 @@ def run_contest(arguments: argparse.Namespace, contest: Contest) -> list[results
         try:
             figures = until("a run without an election", run) if arguments.short else run()
         except NotYet as lost:
-            print(f"{contest.name}, {transport}: the leader was lost ({lost})", file=sys.stderr)
+            print(f"{contest.name}, {transport}: the run has failed ({lost})", file=sys.stderr)
             return None
         shown = ", ".join(f"{name} {value:.6g}" for name, value in figures.items())
         print(f"{contest.name}, {transport}: {shown}", file=sys.stderr)

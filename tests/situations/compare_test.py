@@ -22,17 +22,20 @@ class ResultsTest(unittest.TestCase):
         figures = results.figures_of_times([0, 100, 100, 400, 0, 500], clients=2)
         self.assertEqual((figures["per_s"], figures["p50_us"]), (6000, 300))
 
+    def test_p99_of_few_values_is_the_largest(self):
+        self.assertEqual([results.quantile([7, 1], share) for share in (0.5, 0.99, 1)], [1, 7, 7])
+
     def test_rate_of_many_clients_ends_when_last_request_begins(self):
         figures = results.figures_of_times([0, 1000] * 100 + [1000, 50000] * 100, clients=100)
         self.assertEqual(figures["per_s"], 100000)
 
-    def test_table_has_ratios_within_rounds_and_counts_lost_leaders(self):
+    def test_table_has_ratios_within_rounds_and_counts_failed_runs(self):
         rounds = [{"hawser": ours and {"rate": ours}, "own": {"rate": own}}
                   for ours, own in ((10, 5), (20, 40), (90, 30), (None, 35), (None, 36))]
         columns = [results.median("ours", "hawser", "rate"), results.median("own", "own", "rate"),
                    results.ratio("ratio", "hawser", "rate"),
                    results.ratio("without values", "tuned", "rate"),
-                   results.leaders_lost("lost", ["hawser", "own", "tuned"])]
+                   results.failed_runs("lost", ["hawser", "own", "tuned"])]
         self.assertEqual(results.table(columns, {"row": rounds}).splitlines(), [
             "| contest | ours | own | ratio | lost |", "|---|--:|--:|--:|--:|",
             "| row | 20 | 35 | 2.00 | 2, 0, 0 |"])

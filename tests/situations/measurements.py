@@ -3,6 +3,7 @@
 import math
 import tempfile
 import time
+from collections import Counter
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
@@ -75,6 +76,7 @@ def _load(setup: Setup, leader: Member, seconds: float, share: float = 1) -> lis
 
 
 def _costs(cluster: Cluster) -> Figures:
+    _await_entries(cluster)  # The work of the slower follower counts, too.
     costs = {"cpu_us": sum(member.cpu_seconds() for member in cluster.members) * 1e6}
     if cluster.program.log == "disk":
         with suppress(Unsupported):
@@ -169,11 +171,13 @@ def compression(setup: Setup) -> Figures:
     return figures | {"growth": figures["cpu_us_4"] / max(figures["cpu_us_2"], 1e-9)}
 
 
-def _watch_heartbeats(setup: Setup, leader: Member, follower: Member,
+def _pings(setup: Setup, leader: Member) -> Counter[int]:
+    return operator_view.round_trips(leader) if setup.program.transport == "hawser" else Counter()
+
+
+def _watch_heartbeats(setup: Setup, leader: Member, follower: Member, pings_before: Counter[int],
                       is_over: Callable[[], bool]) -> Figures:
     """Measures round trips, and the rate of the link to a follower, until the traffic is over."""
-    is_hawser = setup.program.transport == "hawser"
-    pings_before = operator_view.round_trips(leader) if is_hawser else None
     begin = end = time.monotonic()
     first = last = follower.host.received_bytes()
     verified_us = []
@@ -186,10 +190,9 @@ def _watch_heartbeats(setup: Setup, leader: Member, follower: Member,
     figures = {"mbit": (last - first) * 8e-6 / max(end - begin, 1e-9),
                "verify_p50_ms": quantile(verified_us, 0.5) / 1000,
                "verify_p99_ms": quantile(verified_us, 0.99) / 1000}
-    if pings_before is not None:
-        pings_us = list((operator_view.round_trips(leader) - pings_before).elements())
-        figures["ping_p50_ms"] = quantile(pings_us, 0.5) / 1000
-        figures["ping_max_ms"] = quantile(pings_us, 1) / 1000
+    pings_us = list((_pings(setup, leader) - pings_before).elements())
+    figures["ping_p50_ms"] = quantile(pings_us, 0.5) / 1000
+    figures["ping_max_ms"] = quantile(pings_us, 1) / 1000
     return {name: value for name, value in figures.items() if not math.isnan(value)}
 
 
@@ -198,12 +201,14 @@ def heartbeats(setup: Setup) -> Figures:
     if mib := setup.contest.snapshot_mib:
         with _cluster(setup, 1) as cluster, _new_member(cluster, mib) as (member, installed):
             end = member.host.received_bytes() + 0.9 * mib * MIB
-            return _watch_heartbeats(setup, cluster.members[0], member,
+            leader = cluster.members[0]
+            return _watch_heartbeats(setup, leader, member, _pings(setup, leader),
                                      lambda: installed.done() or member.host.received_bytes() > end)
     with _cluster(setup, 2) as cluster, ThreadPoolExecutor() as pool:
         leader, follower = cluster.leader(), cluster.follower()
+        pings = _pings(setup, leader)
         load = pool.submit(_load, setup, leader, 2 * setup.seconds)
-        figures = _watch_heartbeats(setup, leader, follower, load.done)
+        figures = _watch_heartbeats(setup, leader, follower, pings, load.done)
         load.result()
     return figures
 

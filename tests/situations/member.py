@@ -1,11 +1,13 @@
 """Runs the process of one member, and speaks the control protocol of docs/situations.md."""
 
 import concurrent.futures
+import ctypes
 import itertools
 import os
 import signal
 import subprocess
 import threading
+import time
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -116,8 +118,11 @@ class Member:
         return self.process.popen.pid
 
     def cpu_seconds(self) -> float:
-        fields = Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+        # The times in /proc have steps of 10 ms.
+        clock = ctypes.c_int()
+        if error := ctypes.CDLL(None).clock_getcpuclockid(self.pid, ctypes.byref(clock)):
+            raise OSError(error, os.strerror(error))
+        return time.clock_gettime(clock.value)
 
     def request(self, *words: object, timeout_s: float = 5) -> list[int]:
         """Returns the numbers in the response. Raises NotYet if the request has failed."""

@@ -10,12 +10,13 @@ from typing import Callable, Iterable
 CLIENTS_IN_ONE_APPEND = 64
 
 Figures = dict[str, float]
-# The figures of each transport. They are None if the run has lost its leader.
+# The figures of each transport. They are None if the run has failed, mostly by an election.
 Round = dict[str, Figures | None]
 
 
 def quantile(values: list[int], share: float) -> float:
-    return sorted(values)[int(share * (len(values) - 1))] if values else math.nan
+    """Returns the smallest value that at least `share` of the values do not exceed."""
+    return sorted(values)[math.ceil(share * len(values)) - 1] if values else math.nan
 
 
 def figures_of_times(times_us: list[int], clients: int) -> Figures:
@@ -76,7 +77,7 @@ def ratio_range(title: str, transport: str, figure: str) -> Column:
     return Column(title, cell)
 
 
-def leaders_lost(title: str, transports: list[str]) -> Column:
+def failed_runs(title: str, transports: list[str]) -> Column:
     def cell(rounds: list[Round]) -> str:
         lost = [sum(each.get(transport, {}) is None for each in rounds) for transport in transports]
         return ", ".join(map(str, lost)) if any(lost) else ""
