@@ -1,0 +1,87 @@
+#!/usr/bin/env python3
+"""Tests that the generated tables of the manual are current, and that they follow the code."""
+
+import os
+import sys
+import unittest
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.realpath(__file__)), "../../tools/ci"))
+import reference_metrics  # noqa: E402
+import reference_options  # noqa: E402
+import references  # noqa: E402
+
+read = references.read_source
+
+
+def page_after_change(page: str, path: str, pattern: str, new: str) -> str:
+    """Returns the page that results if a text in a file is replaced."""
+    def read_changed(name: str) -> str:
+        return read(name).replace(pattern, new, 1) if name == path else read(name)
+    if pattern not in read(path):
+        raise AssertionError(f"{path} does not contain {pattern}")
+    return references.current_page(page, read_changed)
+
+
+class ReferencesTest(unittest.TestCase):
+
+    def test_pages_are_current(self) -> None:
+        for path in references.SECTIONS:
+            with self.subTest(path):
+                self.assertEqual(read(path).splitlines(),
+                                 references.current_page(path, read).splitlines(),
+                                 "run tools/ci/references.py")
+
+    def test_metrics_are_those_of_a_node(self) -> None:
+        # whole_output_test compares this file with the metrics of a node. Each line has a name,
+        # labels with their values, a type ("count" for histograms), and numbers.
+        exported = set()
+        for line in read("tests/admin/expected/metrics.txt").splitlines():
+            name, *words = line.split()
+            end = next(i for i, word in enumerate(words) if "=" not in word)
+            kind = "histogram" if words[end] == "count" else words[end]
+            exported.add((name, kind, tuple(word.split("=")[0] for word in words[:end])))
+        documented = reference_metrics.metrics_of(read("admin/metrics.cc"))
+        self.assertEqual(exported, {metric[:3] for metric in documented})
+
+    def test_each_checked_option_has_limits(self) -> None:
+        rows = [line.split(" | ") for line in read("docs/options.md").splitlines()]
+        limited = {row[0].split("`")[1] for row in rows
+                   if len(row) == 4 and row[0].startswith("| `") and row[2]}
+        checks = read("transport/options.cc") + read("admin/admin_options.cc")
+        for path, struct in (("transport/options.h", "Options"), ("transport/tuning.h", "Tuning"),
+                             ("admin/admin_options.h", "AdminOptions")):
+            for option in reference_options.options_of(read(path), struct):
+                if f'"{option.name}",' in checks and option.type.startswith("uint"):
+                    self.assertIn(option.name, limited)
+
+    def test_new_option_gets_a_row(self) -> None:
+        page = page_after_change(
+            "docs/options.md", "transport/options.h", "struct Options {\n",
+            "struct Options {\n  // Limits other_size\n  // (docs/rdma.md).\n"
+            "  uint32_t new_bytes = 3 * 1024;\n")
+        self.assertIn("| `new_bytes`<br>only in C++ | 3 KiB |  | Limits `other_size` "
+                      "([rdma.md](rdma.md)). |\n", page)
+
+    def test_unreadable_option_is_an_error(self) -> None:
+        with self.assertRaisesRegex(ValueError, "no option"):
+            page_after_change("docs/options.md", "transport/options.h", "struct Options {\n",
+                              "struct Options {\n  int first, second;\n")
+
+    def test_unreadable_metric_is_an_error(self) -> None:
+        with self.assertRaisesRegex(ValueError, "hawser_new"):
+            reference_metrics.metrics_of(read("admin/metrics.cc") + 'Add("hawser_new");')
+
+    def test_numbers_and_units(self) -> None:
+        header = "inline constexpr uint32_t kUnit = 8 * 1024;"
+        for expression, name, text in (("32 * kUnit", "window_bytes", "256 KiB"),
+                                       ("uint64_t{1} << 50", "bytes_per_s_max", "1 PiB/s"),
+                                       ("1000", "size_bytes", "1000 bytes"),
+                                       ("750", "delay_us", "750 µs"),
+                                       ("1 << 20", "entries_max", "1048576")):
+            value = reference_options.number(expression, header)
+            self.assertEqual(text, reference_options.with_unit(value, name))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,62 @@
+"""Makes the README's table of Rafts from the tables of bench/RESULTS.md."""
+
+from typing import Callable, Optional
+
+Rows = dict[str, dict[str, str]]
+
+# For each Raft, the number of clients that counts as many, and its workload with a disk.
+_RAFTS = {
+    "hashicorp/raft": (64, "1 ms, raft-boltdb, 16 clients"),
+    "etcd": (100, "1 ms, disk, 16 clients"),
+    "openraft": (64, "1 ms, disk, 16 clients"),
+    "NuRaft": (16, "1 ms, disk, 16 clients"),
+    "C-Raft": (64, "1 ms, disk, 16 clients"),
+}
+
+_HEAD = ("| Raft | 1 client, log in memory | many clients, log in memory | 16 clients, log on "
+         "disk, round trip of 1 ms | snapshot | median heartbeat round while entries fill "
+         "100 Mbit/s |\n|---|--:|--:|--:|--:|--:|\n")
+
+
+def _rows(page: str, heading: str) -> Rows:
+    """Returns the rows of the table under a heading by their first cell."""
+    section = page.partition(f"# {heading}\n")[2].partition("\n#")[0]
+    lines = [[cell.strip() for cell in line.split("|")[1:-1]]
+             for line in section.splitlines() if line.startswith("|")]
+    if not lines:
+        raise ValueError(f'bench/RESULTS.md has no table under "{heading}"')
+    # A column "own" belongs to the column before it.
+    head = lines[0]
+    names = [head[i - 1].replace("Hawser", "own") if name == "own" else name
+             for i, name in enumerate(head)]
+    return {cells[0]: dict(zip(names, cells)) for cells in lines[2:]}
+
+
+def _ratio(row: Optional[dict[str, str]]) -> str:
+    if row is None:
+        return "-"
+    least, most = (float(end) for end in row["range of the ratio"].split(" to "))
+    if least <= 1 <= most:
+        return f"≈ {row['ratio']}"
+    return f"**{row['ratio']}**" if most < 1 else row["ratio"]
+
+
+def _heartbeat(row: dict[str, str]) -> str:
+    ours, own = row["verify, p50 ms: Hawser"], row["verify, p50 ms: own"]
+    if not own:
+        return "-"
+    return (f"**{ours} ms**" if float(ours) > float(own) else f"{ours} ms") + f" instead of {own}"
+
+
+def table(read: Callable[[str], str]) -> str:
+    page = read("bench/RESULTS.md")
+    rates = _rows(page, "Are other Rafts faster over Hawser?")
+    heartbeats = _rows(page, "Heartbeats of the five Rafts on a full link")
+    text = _HEAD
+    for raft, (many, on_disk) in _RAFTS.items():
+        cells = (raft, _ratio(rates.get(f"{raft}: 1 client")),
+                 f"{_ratio(rates[f'{raft}: {many} clients'])} with {many}",
+                 _ratio(rates[f"{raft}: {on_disk}"]), _ratio(rates.get(f"{raft}: snapshot")),
+                 _heartbeat(heartbeats[f"{raft}: 100 Mbit/s, 1 MiB"]))
+        text += f"| {' | '.join(cells)} |\n"
+    return text

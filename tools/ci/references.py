@@ -1,0 +1,61 @@
+#!/usr/bin/env python3
+"""Writes the tables of the manual that follow from other files.
+
+    tools/ci/references.py
+
+These are the options in docs/options.md, the metrics in docs/metrics.md, and the README's table of
+Rafts, which repeats values of bench/RESULTS.md. Each table stands between the comments
+<!-- NAME: begin --> and <!-- NAME: end -->. tests/tidy/references_test.py fails if one is outdated.
+"""
+
+import os
+import re
+from typing import Callable
+
+import reference_metrics
+import reference_options
+import reference_rafts
+
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
+
+# Returns the text of a file of the source tree.
+Read = Callable[[str], str]
+
+# The sections of each page, and the functions that return their text.
+SECTIONS: dict[str, dict[str, Callable[[Read], str]]] = {
+    "README.md": {"rafts": reference_rafts.table},
+    "docs/metrics.md": {"metrics": reference_metrics.tables},
+    "docs/options.md": {"options": reference_options.transport_tables,
+                        "c": reference_options.c_table,
+                        "tuning": reference_options.tuning_tables,
+                        "admin": reference_options.admin_tables},
+}
+
+
+def read_source(path: str) -> str:
+    with open(os.path.join(ROOT, path), encoding="utf-8") as file:
+        return file.read()
+
+
+def current_page(path: str, read: Read) -> str:
+    """Returns a page with all of its sections generated again."""
+    page = read(path)
+    for name, generate in SECTIONS[path].items():
+        section = re.search(f"<!-- {name}: begin -->\n(.*?)<!-- {name}: end -->", page, re.DOTALL)
+        if not section:
+            raise ValueError(f"{path} has no section {name}")
+        page = page[:section.start(1)] + generate(read) + page[section.end(1):]
+    return page
+
+
+def main() -> None:
+    for path in SECTIONS:
+        page = current_page(path, read_source)
+        if page != read_source(path):
+            with open(os.path.join(ROOT, path), "w", encoding="utf-8") as file:
+                file.write(page)
+            print("wrote", path)
+
+
+if __name__ == "__main__":
+    main()
