@@ -1,0 +1,24 @@
+#ifndef HAWSER_BENCH_CARD_COUNTS_H_
+#define HAWSER_BENCH_CARD_COUNTS_H_
+
+// Adds to the counts that ReadCounts returns.
+
+namespace hawser::card {
+
+enum Counter {
+  kWorkRequests,
+  kDoorbells,
+  kPolls,
+  kArms,
+  kNotifications,
+  kSystemCalls,
+  kClockReads,
+  kCounters,
+};
+
+// Adds 1 to a counter. Thread-safe.
+void Count(Counter counter);
+
+}  // namespace hawser::card
+
+#endif  // HAWSER_BENCH_CARD_COUNTS_H_

@@ -1,0 +1,203 @@
+#include <algorithm>
+#include <atomic>
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+#include "bench/card/card.h"
+#include "bench/card/counts.h"
+#include "bench/card/fabric.h"
+#include "bench/card/queues.h"
+
+namespace hawser::card {
+namespace {
+
+// How long a card repeats a frame that is lost.
+constexpr int64_t kRetriesNs = 500'000'000;
+
+bool IsDue(int64_t due_ns) { return due_ns == 0 || due_ns <= NowNs(); }
+
+size_t BytesOf(const ibv_send_wr& request) {
+  size_t bytes = 0;
+  for (int i = 0; i < request.num_sge; ++i) bytes += request.sg_list[i].length;
+  return bytes;
+}
+
+bool IsValid(const ibv_send_wr& request, const ibv_qp_cap& limits) {
+  const bool inlined = (request.send_flags & IBV_SEND_INLINE) != 0;
+  return request.opcode == IBV_WR_SEND &&
+         static_cast<uint32_t>(request.num_sge) <= limits.max_send_sge &&
+         BytesOf(request) <= (inlined ? limits.max_inline_data : Inbox::kFrameBytesMax);
+}
+
+}  // namespace
+
+QueuePair::QueuePair(const ibv_qp_init_attr& attributes)
+    : ibv_qp{},
+      queue_(static_cast<CompletionQueue*>(attributes.send_cq)),
+      limits_(attributes.cap),
+      receives_(attributes.cap.max_recv_wr) {
+  static std::atomic<uint32_t> pairs{0};
+  context = Device();
+  qp_context = attributes.qp_context;
+  send_cq = recv_cq = queue_;
+  qp_num = ++pairs;
+  qp_type = IBV_QPT_RC;
+}
+
+QueuePair::~QueuePair() {
+  queue_->Remove(this);
+  if (inbox_.is_open()) inbox_.closed() = true;
+}
+
+bool QueuePair::Open() {
+  if (!inbox_.Create(limits_.max_recv_wr)) return false;
+  queue_->Add(this);
+  return true;
+}
+
+std::array<int, QueuePair::kDescriptors> QueuePair::Descriptors() const {
+  return {inbox_.fd(), queue_->notifier().memory_fd(), queue_->notifier().channel_fd()};
+}
+
+bool QueuePair::Connect(std::array<Descriptor, kDescriptors> peer) {
+  const std::lock_guard<std::mutex> lock(queue_->pairs_mutex());
+  return peer_notifier_.Open(std::move(peer[1]), std::move(peer[2])) &&
+         peer_inbox_.Open(std::move(peer[0]));
+}
+
+void QueuePair::Disconnect() {
+  const std::lock_guard<std::mutex> lock(queue_->pairs_mutex());
+  Fail();
+}
+
+void QueuePair::Fail() {
+  if (std::exchange(failed_, true)) return;
+  inbox_.closed() = true;
+  if (received_ != receives_posted_) queue_->notifier().Notify(/*solicited=*/true, 0);
+}
+
+int QueuePair::PostSends(ibv_send_wr* requests, ibv_send_wr** bad) {
+  Count(kDoorbells);
+  const std::lock_guard<std::mutex> lock(queue_->pairs_mutex());
+  const int64_t delay_ns = std::min(Fabric::Get()->switches().delay_ns.load(), kDelayNsMax);
+  const int64_t due_ns = delay_ns == 0 ? 0 : NowNs() + delay_ns;
+  for (ibv_send_wr* request = requests; request != nullptr; request = request->next) {
+    *bad = request;
+    if (!peer_inbox_.is_open() || !IsValid(*request, limits_)) return EINVAL;
+    if (sends_posted_ - sends_completed_ == limits_.max_send_wr) return ENOMEM;
+    Count(kWorkRequests);
+    ++sends_posted_;
+    const ibv_wc_status status = Transmit(*request, due_ns);
+    const bool succeeded = status == IBV_WC_SUCCESS;
+    if (status == IBV_WC_RESP_TIMEOUT_ERR) continue;
+    if (succeeded && (request->send_flags & IBV_SEND_SIGNALED) == 0) continue;
+    // The acknowledgement takes as long as the frame.
+    send_completions_.push_back({request->wr_id, status, due_ns + delay_ns, sends_posted_});
+    queue_->notifier().Notify(/*solicited=*/!succeeded, due_ns + delay_ns);
+    if (!succeeded) Fail();
+  }
+  return 0;
+}
+
+ibv_wc_status QueuePair::Transmit(const ibv_send_wr& request, int64_t due_ns) {
+  if (failed_) return IBV_WC_WR_FLUSH_ERR;
+  if (lost_ns_ == 0 && (Fabric::Get()->switches().cut != 0 || peer_inbox_.closed())) {
+    lost_ns_ = NowNs();
+  }
+  if (lost_ns_ != 0) {
+    return IsDue(lost_ns_ + kRetriesNs) ? IBV_WC_RETRY_EXC_ERR : IBV_WC_RESP_TIMEOUT_ERR;
+  }
+  if (transmitted_ == peer_posted_) peer_posted_ = peer_inbox_.posted().load();
+  // A real card would try again, but credit must prevent this case.
+  if (transmitted_ == peer_posted_) return IBV_WC_RNR_RETRY_EXC_ERR;
+
+  const size_t bytes = BytesOf(request);
+  const bool solicited = (request.send_flags & IBV_SEND_SOLICITED) != 0;
+  char* data = peer_inbox_.DataOf(transmitted_, bytes);
+  for (int i = 0; i < request.num_sge; ++i) {
+    const ibv_sge& segment = request.sg_list[i];
+    std::memcpy(data, reinterpret_cast<const void*>(segment.addr), segment.length);
+    data += segment.length;
+  }
+  Inbox::Cell& cell = peer_inbox_.CellOf(transmitted_);
+  cell.due_ns = due_ns;
+  cell.bytes = static_cast<uint32_t>(bytes);
+  cell.solicited = solicited;
+  // This store and the peer's Arm are sequentially consistent: either Notify sees that the queue is
+  // armed, or the peer sees the frame after it has armed the queue.
+  cell.frames.store(++transmitted_);
+  peer_notifier_.Notify(solicited, due_ns);
+  return IBV_WC_SUCCESS;
+}
+
+int QueuePair::PostReceives(ibv_recv_wr* requests, ibv_recv_wr** bad) {
+  const std::lock_guard<std::mutex> lock(queue_->pairs_mutex());
+  for (ibv_recv_wr* request = requests; request != nullptr; request = request->next) {
+    *bad = request;
+    if (request->num_sge != 1) return EINVAL;
+    if (receives_posted_ - received_ == receives_.size()) return ENOMEM;
+    const ibv_sge& segment = *request->sg_list;
+    receives_[receives_posted_ % receives_.size()] = {
+        request->wr_id, reinterpret_cast<char*>(segment.addr), segment.length};
+    inbox_.posted().store(++receives_posted_, std::memory_order_release);
+    if (failed_) queue_->notifier().Notify(/*solicited=*/true, 0);
+  }
+  return 0;
+}
+
+int QueuePair::Poll(int count, ibv_wc* completions) {
+  int found = 0;
+  while (found < count && PollSend(&completions[found])) ++found;
+  while (found < count && PollReceive(&completions[found])) ++found;
+  for (int i = 0; i < found; ++i) completions[i].qp_num = qp_num;
+  return found;
+}
+
+bool QueuePair::PollSend(ibv_wc* completion) {
+  if (send_completions_.empty()) return false;
+  const SendCompletion& send = send_completions_.front();
+  if (!failed_ && !IsDue(send.due_ns)) return false;
+  *completion = {};
+  completion->wr_id = send.id;
+  completion->status = send.status;
+  completion->opcode = IBV_WC_SEND;
+  sends_completed_ = send.sends;
+  send_completions_.pop_front();
+  return true;
+}
+
+bool QueuePair::PollReceive(ibv_wc* completion) {
+  if (received_ == receives_posted_) return false;
+  const Inbox::Cell* const cell = inbox_.Find(received_);
+  if (!failed_ && (cell == nullptr || !IsDue(cell->due_ns))) return false;
+  const Receive& receive = receives_[received_ % receives_.size()];
+  *completion = {};
+  completion->wr_id = receive.id;
+  completion->opcode = IBV_WC_RECV;
+  if (cell == nullptr || flushes_) {
+    completion->status = IBV_WC_WR_FLUSH_ERR;
+  } else if (cell->bytes > receive.bytes) {
+    completion->status = IBV_WC_LOC_LEN_ERR;
+    Fail();
+  } else {
+    std::memcpy(receive.data, inbox_.DataOf(received_, cell->bytes), cell->bytes);
+    completion->byte_len = cell->bytes;
+  }
+  flushes_ = completion->status != IBV_WC_SUCCESS;
+  ++received_;
+  return true;
+}
+
+void QueuePair::NotifyOfDelayed() {
+  for (const SendCompletion& send : send_completions_) {
+    if (!IsDue(send.due_ns)) queue_->notifier().Notify(/*solicited=*/false, send.due_ns);
+  }
+  for (uint64_t frame = received_; frame != receives_posted_; ++frame) {
+    const Inbox::Cell* const cell = inbox_.Find(frame);
+    if (cell == nullptr) return;
+    if (!IsDue(cell->due_ns)) queue_->notifier().Notify(cell->solicited, cell->due_ns);
+  }
+}
+
+}  // namespace hawser::card
