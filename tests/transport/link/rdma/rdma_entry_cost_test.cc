@@ -1,5 +1,5 @@
 // Limits what an append with one entry costs over RDMA, for entries of 64 bytes to 1 MiB. Prints
-// the table in docs/rdma.md:
+// the table in docs/rdma_internals.md:
 //
 //   HAWSER_ALL_SIZES=1 GLIBC_TUNABLES=glibc.cpu.x86_rep_movsb_threshold=1000000000
 //   bazel test --config=opt --test_output=all --test_env=HAWSER_ALL_SIZES --test_env=GLIBC_TUNABLES
