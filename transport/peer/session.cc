@@ -140,8 +140,7 @@ void Session::OnGoaway(absl::string_view body) {
     shared_->handler->OnRefused(node_, reason, text);
   }
   // The peer has closed the link, so it receives no GOAWAY.
-  Link* const link = frames_.link();
-  frames_.set_link(nullptr);
+  Link* const link = ReleaseLink();
   Close(reason, absl::StrCat("the peer closed the link: ", text));
   link->Close();
 }
@@ -164,12 +163,12 @@ void Session::OnLinkExpiring() {
 }
 
 void Session::OnLinkDown(absl::string_view text) {
-  frames_.set_link(nullptr);
+  ReleaseLink();
   End(CloseReason::kLinkError, text);
 }
 
 void Session::OnLinkUnauthenticated(absl::string_view text) {
-  frames_.set_link(nullptr);
+  ReleaseLink();
   End(CloseReason::kUnauthenticated, text);
 }
 
@@ -186,7 +185,6 @@ void Session::Close(CloseReason reason, absl::string_view text) {
   shared_->sessions->OnClosed(this);
   Link* const link = frames_.link();
   if (link == nullptr) return;
-  closed_address_ = link->remote_address();
   if (up) {
     const bool names_itself = reason == CloseReason::kWrongNode && !dialed();
     const NodeId sender = names_itself ? turn_->options().node_id : 0;
@@ -194,8 +192,14 @@ void Session::Close(CloseReason reason, absl::string_view text) {
     frames_.Flush();
   }
   link->set_close_reason(ReasonForPeer(reason), text);
-  link->Close();
+  ReleaseLink()->Close();
+}
+
+Link* Session::ReleaseLink() {
+  Link* const link = frames_.link();
+  if (link != nullptr) closed_address_ = link->remote_address();
   frames_.set_link(nullptr);
+  return link;
 }
 
 void Session::ReportClose() {

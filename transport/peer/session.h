@@ -156,6 +156,8 @@ class Session final : public LinkEvents {
   void OnGoaway(absl::string_view body);
   // Closes the session because of an event of the link, and notifies the peer.
   void End(CloseReason reason, absl::string_view text);
+  // Stops using the link, whose address is kept for the log. Returns the link, which can be null.
+  Link* ReleaseLink();
   void TickAttached();
 
   NodeShared* const shared_;

@@ -139,6 +139,13 @@ TEST_F(ScriptedOpenTest, RepeatedRefusalIsLoggedOnceWithAddress) {
   EXPECT_EQ(Logged("refused a connection from 192.0.2.1:50000, node 9: unknown_peer"), 1);
 }
 
+TEST_F(ScriptedOpenTest, RefusalByTheOtherNodeIsLoggedWithAddress) {
+  StartNode();
+  Connect()->Deliver(FrameType::kGoaway, EncodeGoaway(CloseReason::kUnauthenticated, "no", 0));
+  Settle();
+  EXPECT_EQ(Logged("refused a connection from 192.0.2.1:50000"), 1);
+}
+
 TEST_F(ScriptedOpenTest, NewestOfTwoWaitingProcessesReplacesSilentOne) {
   ScriptedLink* const old = Open();
   old->responds = false;
