@@ -101,8 +101,11 @@ admin::Cluster JudgeCluster(uint64_t first, const Responses& responses, absl::Ti
     cluster.set_healthy(false);
   };
   if (const uint64_t leader = UnknownLeaderOf(list, cluster); leader != 0) {
-    add(absl::StrCat("Node ", first, " does not know all members. Add the admin server of node ",
-                     leader, ", which may lead, to --address."));
+    // A verdict that counts only the known members would be false.
+    *cluster.mutable_findings(0) =
+        absl::StrCat("Node ", first, " does not know all members. Add the admin server of node ",
+                     leader, ", which may lead, to --address.");
+    cluster.set_healthy(false);
   }
   for (const auto& [node, response] : responses) {
     for (const admin::Problem& problem : admin::FindProblems(response.list, now)) {

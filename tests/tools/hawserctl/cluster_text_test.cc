@@ -81,6 +81,7 @@ TEST(ClusterTextTest, FollowerWithoutPeersIsNotHealthyIfItsLeaderCannotBeAsked) 
   const admin::Cluster cluster = JudgeCluster(1, responses, kNow);
   EXPECT_FALSE(cluster.healthy());
   EXPECT_TRUE(absl::StrContains(ClusterText(cluster, responses), "admin server of node 2"));
+  EXPECT_FALSE(absl::StrContains(ClusterText(cluster, responses), "1 of 1"));
 }
 
 TEST(ClusterTextTest, DeadNodeHasReasonAndIsMentionedOnce) {
