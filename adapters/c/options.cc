@@ -71,6 +71,10 @@ struct Setter {
 #name,                                                                                       \
         [](absl::string_view v, NodeOptions * o) { return Parse(v, &o->transport.tuning.name); } \
   }
+#define HAWSER_ADMIN(name)                                                               \
+  {                                                                                      \
+#name, [](absl::string_view v, NodeOptions * o) { return Parse(v, &o->admin.name); } \
+  }
 #define HAWSER_OPTION(name)                                                                  \
   {                                                                                          \
 #name, [](absl::string_view v, NodeOptions * o) { return Parse(v, &o->transport.name); } \
@@ -158,13 +162,20 @@ constexpr Setter kSetters[] = {
        o->has_admin = true;
        return Parse(v, &o->admin.http_address);
      }},
+    HAWSER_ADMIN(change_token_file),
+    HAWSER_ADMIN(changers),
+    HAWSER_ADMIN(read_token_file),
+    HAWSER_ADMIN(readers),
 };
 
+#undef HAWSER_ADMIN
 #undef HAWSER_OPTION
 #undef HAWSER_TUNING
 
-// Gives an admin server the TLS files of its node if its addresses do not allow plain text.
+// Gives an admin server the TLS files of its node if its addresses or permissions need TLS. Without
+// such files, plain text is allowed where the node allows it.
 void SecureAdminServer(const Options& node, admin::AdminOptions* admin) {
+  admin->allow_insecure_network = !node.tls() && node.allow_insecure_network;
   if (!node.tls() || admin->Validate().ok()) return;
   admin->tls_certificate_file = node.tls_certificate_file;
   admin->tls_key_file = node.tls_key_file;

@@ -279,6 +279,32 @@ TEST(CApiOptionsTest, AdminServerGetsTlsFilesOfTheNodeUnlessItIsOnLoopback) {
   }
 }
 
+TEST(CApiOptionsTest, AdminServerGetsPermissionsAndTheTlsThatTheyNeed) {
+  hawser::NodeOptions options;
+  ASSERT_TRUE(ParseNodeOptions("tls_certificate_file=c\ntls_key_file=k\ntls_ca_file=a\n"
+                               "admin_address=127.0.0.1:7101\nchangers=x,y\nreaders=z\n"
+                               "change_token_file=change\nread_token_file=read",
+                               &options)
+                  .ok());
+  EXPECT_TRUE(options.admin.tls());
+  EXPECT_THAT(options.admin.changers, ::testing::ElementsAre("x", "y"));
+  EXPECT_THAT(options.admin.readers, ::testing::ElementsAre("z"));
+  EXPECT_EQ(options.admin.change_token_file, "change");
+  EXPECT_EQ(options.admin.read_token_file, "read");
+}
+
+TEST(CApiOptionsTest, AdminServerUsesPlainTextOnNetworkOnlyIfAllowedAndWithoutTlsFiles) {
+  const auto admin_of = [](const std::string& more) {
+    hawser::NodeOptions options;
+    EXPECT_TRUE(ParseNodeOptions("admin_address=192.0.2.1:7101\n" + more, &options).ok());
+    return options.admin;
+  };
+  const std::string allowed = "allow_insecure_network=true\n";
+  EXPECT_FALSE(admin_of("").Validate().ok());
+  EXPECT_TRUE(admin_of(allowed).Validate().ok());
+  EXPECT_TRUE(admin_of(allowed + "tls_certificate_file=c\ntls_key_file=k\ntls_ca_file=a").tls());
+}
+
 TEST(CApiOptionsTest, InvalidAdminAddressIsAnError) {
   char error[256] = "";
   EXPECT_EQ(hawser_create("node_id=1\ncluster_id=test\nadmin_address=127.0.0.1:99999", error,
