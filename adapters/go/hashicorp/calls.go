@@ -13,7 +13,7 @@ import (
 
 // The names of the endpoints are sent on the wire and must not change.
 const (
-	helloEndpoint      = "hello" // Responds with the server's size of parts, and its address.
+	helloEndpoint      = "hello" // Has the caller's address. See greetBack.
 	appendEndpoint     = "append"
 	heartbeatEndpoint  = "heartbeat"
 	voteEndpoint       = "vote"
@@ -99,7 +99,9 @@ func (t *Transport) endpoints() map[string]func(*hawser.Request) {
 	}
 }
 
+// greetBack responds with the server's size of parts, and its address.
 func (t *Transport) greetBack(r *hawser.Request) {
+	t.routes.remember(r.From, string(r.Data))
 	r.Respond(putBytes(putNumbers(nil, uint64(t.partBytes)), []byte(t.address)))
 }
 

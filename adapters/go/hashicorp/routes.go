@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -130,6 +131,18 @@ func (r *routes) complete(found *route, address string, timeout time.Duration) {
 		"address", address, "peer", c.node, "component", "hawser")
 }
 
+// remember records the address that a node has for itself. A follower that becomes the leader then
+// knows the id of its former leader, although it may never reach it.
+func (r *routes) remember(node uint64, address string) {
+	if address == "" || node == hawser.IDOf(address) {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.lastNodes, func(_ string, last uint64) bool { return last == node })
+	r.lastNodes[address] = node
+}
+
 // guesses returns the ids with which a search tries to connect to an address.
 func (r *routes) guesses(address string) []uint64 {
 	// The node with the usual id can have moved, and be connected from its new address. It must
@@ -178,7 +191,7 @@ func (r *routes) greet(node uint64, address string, timeout time.Duration,
 		timeout = connectTime
 	}
 	c = r.connectionTo(node)
-	call := r.transport.node.Go(node, helloEndpoint, nil, hawser.Urgent, timeout)
+	call := r.transport.node.Go(node, helloEndpoint, []byte(r.transport.address), hawser.Urgent, timeout)
 	<-call.Done
 	switch {
 	case hasStatus(call.Err, hawser.UnknownEndpoint):

@@ -200,6 +200,23 @@ func TestServerThatIsDownKeepsTheIDOfItsCertificate(t *testing.T) {
 	}
 }
 
+func TestFormerLeaderThatIsDownKeepsTheIDOfItsCertificate(t *testing.T) {
+	ca := newAuthority(t)
+	leader := newTransport(t, ca.issue("hawser://test/1")...)
+	follower := newTransport(t, ca.issue("hawser://test/3")...)
+	connect(t, leader, follower)
+	address := leader.LocalAddr()
+	leader.Close()
+	until(t, "the leader is gone", func() bool { return !follower.node.Connected(1) })
+	if _, err := follower.connect("", address); err == nil {
+		t.Fatal("a closed transport was reached")
+	}
+	status := string(follower.node.Describe())
+	if strings.Contains(status, fmt.Sprint(hawser.IDOf(string(address)))) {
+		t.Error("the status has a node that does not exist: ", status)
+	}
+}
+
 func TestServerOfOtherClusterOrAuthorityIsNotFound(t *testing.T) {
 	options := testOptions(t)
 	options.Cluster = "other"
