@@ -39,8 +39,10 @@ void SetDelay(uint32_t ns);
 // without notice. A queue pair that has lost a frame fails with a send half a second later.
 void SetCut(bool cut);
 
-// While timers are held, a timerfd that is set does not expire, so that a lost wake-up stops the
-// node instead of delaying it. Releasing them starts the held timers of the calling process only.
+// While timers are held, they cannot wake a process that sleeps, so a lost wake-up stops a node
+// instead of delaying it. A timerfd that is set to a time of CLOCK_MONOTONIC then expires only when
+// a thread of its process has read that time, or a later one, from the clock. Ending the hold
+// starts the held timers of the calling process only.
 void HoldTimers(bool hold);
 
 // --- Counts ---

@@ -14,6 +14,7 @@
 
 #include "bench/card/card.h"
 #include "bench/card/interpose.h"
+#include "bench/card/timers.h"
 
 namespace hawser::card {
 namespace {
@@ -70,7 +71,9 @@ int64_t NowNs() {
 
 extern "C" int clock_gettime(clockid_t clock, timespec* time) noexcept {
   hawser::card::Count(hawser::card::kClockReads);
-  return HAWSER_NEXT(clock_gettime)(clock, time);
+  const int result = HAWSER_NEXT(clock_gettime)(clock, time);
+  if (result == 0 && clock == CLOCK_MONOTONIC) hawser::card::ReleaseDueTimers(*time);
+  return result;
 }
 
 // Defines a function that counts a system call and makes it.

@@ -147,6 +147,7 @@ class CardTest : public ::testing::Test {
   CardTest() {
     SetCut(false);
     SetDelay(0);
+    HoldTimers(false);
     sockaddr_in address = {AF_INET, 0, {inet_addr(kAddress)}, {}};
     EXPECT_EQ(rdma_bind_addr(listener_, reinterpret_cast<sockaddr*>(&address)), 0);
     EXPECT_EQ(rdma_listen(listener_, 1), 0);
@@ -289,13 +290,46 @@ TEST_F(CardTest, CountsHaveTheCallsOfTheProgramButNotThoseOfTheCard) {
   EXPECT_EQ(counts.clock_reads, 1u);
 }
 
-TEST_F(CardTest, HeldTimerExpiresOnlyAfterItsRelease) {
+// Returns a timerfd that is due at this time.
+int TimerAt(int64_t ns) {
   const int timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
-  const itimerspec past = {{}, {0, 1}};
+  const itimerspec time = {{}, {ns / 1'000'000'000, ns % 1'000'000'000}};
+  EXPECT_EQ(timerfd_settime(timer, TFD_TIMER_ABSTIME, &time, nullptr), 0);
+  return timer;
+}
+
+// Holds the timers, and returns one that is due by now but was not when it was set.
+int OverdueTimer() {
   HoldTimers(true);
-  EXPECT_EQ(timerfd_settime(timer, TFD_TIMER_ABSTIME, &past, nullptr), 0);
-  EXPECT_FALSE(IsReadable(timer, /*timeout_ms=*/20));
+  for (int ms = 10;; ms *= 2) {
+    const int64_t due_ns = NowNs() + int64_t{ms} * 1'000'000;
+    const int timer = TimerAt(due_ns);
+    if (NowNs() < due_ns) {
+      EXPECT_FALSE(IsReadable(timer, 2 * ms));
+      return timer;
+    }
+    close(timer);
+  }
+}
+
+TEST_F(CardTest, HeldTimerExpiresWhenTheClockIsRead) {
+  const int timer = OverdueTimer();
+  timespec now;
+  clock_gettime(CLOCK_MONOTONIC, &now);
+  EXPECT_TRUE(IsReadable(timer, kPatienceMs));
+  close(timer);
+}
+
+TEST_F(CardTest, HeldTimerExpiresWhenTheHoldEnds) {
+  const int timer = OverdueTimer();
   HoldTimers(false);
+  EXPECT_TRUE(IsReadable(timer, kPatienceMs));
+  close(timer);
+}
+
+TEST_F(CardTest, TimerInThePastIsNotHeld) {
+  HoldTimers(true);
+  const int timer = TimerAt(1);
   EXPECT_TRUE(IsReadable(timer, kPatienceMs));
   close(timer);
 }
