@@ -12,8 +12,7 @@
 #include "bench/card/fabric.h"
 #include "bench/card/queues.h"
 
-// The header hides these functions behind macros.
-#undef ibv_query_port
+// The header hides this function behind a macro.
 #undef ibv_reg_mr
 
 namespace hawser::card {
@@ -70,8 +69,9 @@ int ibv_query_device(ibv_context* context, ibv_device_attr* device_attr) {
   return 0;
 }
 
-int ibv_query_port(ibv_context* context, uint8_t port_num, _compat_ibv_port_attr* port_attr) {
-  auto* const port = reinterpret_cast<ibv_port_attr*>(port_attr);
+// The header declares this function with another type than that with which it is called.
+int QueryPort(ibv_context* context, uint8_t number, ibv_port_attr* port) __asm__("ibv_query_port");
+int QueryPort(ibv_context* context, uint8_t number, ibv_port_attr* port) {
   port->state = IBV_PORT_ACTIVE;
   port->max_mtu = port->active_mtu = IBV_MTU_4096;
   return 0;

@@ -170,7 +170,7 @@ class Leader : public RaftHandler {
   }
 
   void OnUnreachable(NodeId node, const LossReport& report) override {
-    if (done_) return;
+    if (done_ || !board_->connected) return;
     std::cerr << "the leader has lost its connection to node " << node << "\n";
     std::_Exit(1);
   }
