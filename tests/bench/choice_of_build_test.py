@@ -12,9 +12,10 @@ ROOT = os.path.realpath(os.path.join(os.path.dirname(os.path.realpath(__file__))
 LOG = '#!/bin/bash\necho "$(basename "$0")" "$@" >> "$HOME/log"\n'
 FAKES = {
     "tools/setup": LOG,
-    "bin/cmake": LOG + 'mkdir -p out/benchmark/bench && cp bin/replicate out/benchmark/bench\n',
+    "bin/cmake": LOG + 'mkdir -p out/benchmark/bench && cp bin/* out/benchmark/bench\n',
     "bin/bazel": LOG + 'echo "$HOME/k8-optopt/bin"\n',
     "bin/replicate": LOG,
+    "bin/card_commit": LOG,
     "k8-optopt/bin/bench/replicate": LOG,
 }
 
@@ -31,7 +32,8 @@ class ChoiceOfBuildTest(unittest.TestCase):
                 os.chmod(f"{tree}/{path}", 0o755)
             shutil.copy(f"{ROOT}/tools/benchmark", f"{tree}/tools")
             shutil.copytree(f"{ROOT}/tools/lib", f"{tree}/tools/lib")
-            os.mkdir(f"{tree}/bench")
+            os.makedirs(f"{tree}/bench/card/commit")
+            shutil.copy(f"{ROOT}/bench/card/commit/main.cc", f"{tree}/bench/card/commit")
             shutil.copy(f"{ROOT}/bench/replicate_main.cc", f"{tree}/bench")
             result = subprocess.run([f"{tree}/tools/benchmark", *arguments], check=False, cwd="/",
                                     capture_output=True, text=True,
@@ -73,6 +75,14 @@ class ChoiceOfBuildTest(unittest.TestCase):
     def test_unknown_flag_is_refused_before_a_build(self):
         self.assertEqual(self.calls("--noprogress", "--round=3", code=1), [])
         self.assertIn("unknown flag --round", self.output)
+
+    def test_card_has_its_own_program_and_flags(self) -> None:
+        calls = self.calls("--counts", "--card")
+        self.assertEqual(calls[0], "setup --for first-benchmark")
+        self.assertRegex(calls[-2], "^cmake .* --target card_commit$")
+        self.assertEqual(calls[-1], "card_commit --counts")
+        self.assertEqual(self.calls("--card", "--overview", code=1), [])
+        self.assertEqual(self.calls("--card", "--full", code=1), [])
 
     def test_full_chooses_bazel_and_is_not_passed_on(self):
         self.check("--full", "setup", "bazel", passed="")

@@ -42,6 +42,11 @@ class FirstBenchmarkTest(unittest.TestCase):
         report = self.run_program(sys.executable, f"{ROOT}/bench/report.py", "results.json")
         self.assertEqual(report.count("Costs per entry"), rows, report)
 
+    def test_card_is_built_and_carries_commits(self) -> None:
+        output = self.run_program(f"{ROOT}/tools/benchmark", "--card", "--rounds=1",
+                                  "--seconds=0.01", "--cases=loop=poll")
+        self.assertRegex(output, r"\| loop=poll +\| +[\d.]+ \|")
+
 
 if __name__ == "__main__":
     unittest.main()
