@@ -82,6 +82,7 @@ THREADED_TESTS = [
     # The libraft adapter runs on one thread; only this test of it uses several.
     "-//tests/integration/libraft/...",
     "//tests/adapters/libraft:raft_io_loop_test",
+    "//tests/bench/card:sweep_test",
     "//tests/sketches/...", "//tests/transport/link/...",
     # The simulated NIC and the nodes that use it run on one thread.
     "-//tests/transport/link/rdma/...",
