@@ -9,6 +9,8 @@
 
 #include <cerrno>
 #include <cstring>
+#include <new>
+#include <utility>
 
 #include "bench/card/card.h"
 #include "bench/card/fabric.h"
@@ -52,7 +54,12 @@ int access(const char* path, int mode) noexcept {
 int getifaddrs(ifaddrs** list) noexcept {
   const int result = HAWSER_NEXT(getifaddrs)(list);
   if (result != 0 || Fabric::Get() == nullptr) return result;
-  auto* const first = new Interface{};
+  auto* const first = new (std::nothrow) Interface{};
+  if (first == nullptr) {
+    HAWSER_NEXT(freeifaddrs)(*list);
+    errno = ENOMEM;
+    return -1;
+  }
   first->address.sin_family = AF_INET;
   inet_pton(AF_INET, kAddress, &first->address.sin_addr);
   first->entry.ifa_next = *list;

@@ -29,6 +29,12 @@ constexpr NodeId kFirstFollower = 2;
 constexpr size_t kCommitsMax = 1 << 20;
 constexpr double kWarmUpShare = 0.2;
 
+// Runs the event loop until the process is killed. No other thread wakes up meanwhile.
+[[noreturn]] void RunForever(Node* node, LoopKind loop) {
+  while (loop == LoopKind::kThread) pause();
+  while (true) node->Turn();
+}
+
 class CountingFollower : public Follower {
  public:
   void Start(const Case& what, LoopKind loop, uint32_t number, Board* board) {
@@ -65,7 +71,8 @@ class Leader : public RaftHandler {
 
   void Run(const std::vector<int>& sender_cores) {
     Connect();
-    if (case_.other_thread && !case_.idle) {
+    if (case_.idle) RunForever(&node_, case_.loop);
+    if (case_.other_thread) {
       std::thread sender([&] {
         bench::BindToCores(sender_cores);
         SendFromOtherThread();
@@ -73,7 +80,7 @@ class Leader : public RaftHandler {
       while (!done_) node_.Turn();
       sender.join();
     } else {
-      while (!board_->connected || case_.idle) node_.Turn();
+      while (!board_->connected) node_.Turn();
       SendFromLoop();
     }
     Summarize();
@@ -196,8 +203,9 @@ class Leader : public RaftHandler {
 
 void RunFollower(const Case& what, uint32_t number, Board* board) {
   CountingFollower follower;
-  follower.Start(what, what.follower_loop.value_or(what.loop), number, board);
-  while (true) follower.node().Turn();
+  const LoopKind loop = what.follower_loop.value_or(what.loop);
+  follower.Start(what, loop, number, board);
+  RunForever(&follower.node(), loop);
 }
 
 void RunLeader(const Case& what, double seconds, const std::vector<int>& sender_cores,

@@ -206,7 +206,7 @@ std::vector<std::string> FollowerOptionLines(const Polling& polling) {
 
 absl::Status Sweep(LoopKind kind, const Polling& polling, const std::string& follower_address) {
   SetDelay(polling.delay_ns);
-  const absl::Status status = Leader(kind, polling).Run(follower_address);
+  absl::Status status = Leader(kind, polling).Run(follower_address);
   if (status.ok()) return status;
   return {status.code(), absl::StrCat(status.message(), " (spin_us=", polling.spin_us,
                                       ", rdma_spin_us_max=", polling.rdma_spin_us_max, ")")};
