@@ -51,6 +51,13 @@ def run_situations(prefix, member):
               env={**os.environ, "TMPDIR": os.environ.get("TEST_TMPDIR", "")}))
 
 
+def run_card_cut(prefix: str, member: str) -> None:
+    """Runs the situation card_cut of docs/situations.md with a member program."""
+    print(run([sys.executable, "tests/situations/run.py", prefix, member, "card_cut",
+               "--card=bench/card/libhawser_card.so"],
+              env={**os.environ, "TMPDIR": os.environ.get("TEST_TMPDIR", "")}))
+
+
 def run_contests(raft, prefix, member, *arguments):
     """Runs the short form of the contests of docs/situations.md, which must give numbers."""
     output = run([sys.executable, "tests/situations/compare.py", raft, prefix, member, "--short",

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
+from card import Card
 from network import AnyHost
 from waiting import Broken, NotYet
 
@@ -32,6 +33,7 @@ class Program:
     transport: str
     log: str = ""  # "memory" or "disk" for a member that is measured.
     compression: str = "off"
+    card: Card | None = None
 
 
 class Status(NamedTuple):
@@ -109,7 +111,8 @@ class Member:
         environment = {**os.environ, "TMPDIR": str(self.temporary),
                        "LD_LIBRARY_PATH": ":".join(filter(None, libraries)),
                        "MEMBER_LOG": self.program.log,
-                       "MEMBER_COMPRESSION": self.program.compression}
+                       "MEMBER_COMPRESSION": self.program.compression,
+                       **(self.program.card.environment() if self.program.card else {})}
         self.process = Process(command, environment, self.log)
 
     @property

@@ -73,6 +73,25 @@ def _streams(member: Member) -> Any:
     return until("hawserctl", lambda: _hawserctl(member, "streams"))[1]
 
 
+def await_link(cluster: Cluster, link: str) -> None:
+    """Waits until the leader and its followers send to each other on "LINK_RDMA" or "LINK_GRPC"."""
+    nodes = {member: until("hawserctl", lambda: _node_of(member)) for member in cluster.members}
+
+    def check(member: Member, peer: Member) -> None:
+        streams = _streams(member).get("streams", [])
+        stream: Any = next((each for each in streams if each["node"] == nodes[peer]), {})
+        expect(stream.get("link") == link,
+               f"{member} sends to {peer} on {stream.get('link')}: {stream.get('link_reason')}")
+
+    def look() -> None:
+        leader = cluster.current_leader()
+        for follower in set(cluster.members) - {leader}:
+            check(leader, follower)
+            check(follower, leader)
+
+    until(f"messages on {link}", look)
+
+
 def appends_in_short_form(*members: Member) -> tuple[int, int]:
     """Returns how many appends the members have sent in a short form, and in any form."""
     kinds = [kind for member in members for stream in _streams(member)["streams"]

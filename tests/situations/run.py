@@ -15,6 +15,7 @@ import leaks
 import network
 import operator_view
 import situations
+from card import Card
 from cluster import Cluster
 from member import Program
 from waiting import Broken
@@ -36,6 +37,8 @@ class Run:
         if not self._at_first:
             cluster.found()
             cluster.check_histories()
+            if cluster.program.card:  # Its links have descriptors.
+                operator_view.await_link(cluster, "LINK_RDMA")
             self._at_first = leaks.most_resources(cluster)
         remark = situation(cluster)
         cluster.await_writes()
@@ -88,6 +91,8 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--transport", choices=("hawser", "own"), default="hawser")
     parser.add_argument("--other", nargs=2, type=path, metavar=("PREFIX", "MEMBER"),
                         help="another version of Hawser, for the situation other_version")
+    parser.add_argument("--card", type=path, metavar="LIBRARY",
+                        help="libhawser_card.so, for RDMA in shared memory and for card_cut")
     parser.add_argument("--rounds", type=int, default=1, help="how often to run the situations")
     parser.add_argument("--seed", type=int, default=0, help="chooses among the followers")
     parser.add_argument("--keep", action="store_true", help="keep the files of a failed cluster")
@@ -96,19 +101,20 @@ def parse_arguments() -> argparse.Namespace:
 
 def main() -> int:
     arguments = parse_arguments()
+    network.enter_own_namespace()
     other = Program(arguments.other[0], arguments.other[1], "hawser") if arguments.other else None
-    known = situations.by_name(other)
+    card = Card(arguments.card) if arguments.card else None
+    known = situations.by_name(other, card)
     names: list[str] = []
     for pattern in SHORT_FORM if arguments.short else arguments.names:
         matching = fnmatch.filter(known, pattern)
         if not matching:
             sys.exit(f"no situation matches {pattern}; there are: {', '.join(known)}")
         names += matching
-    network.enter_own_namespace()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # Removes the files.
     random.seed(arguments.seed)
     chosen = [(name, known[name]) for name in names] * arguments.rounds
-    program = Program(arguments.prefix, arguments.member, arguments.transport)
+    program = Program(arguments.prefix, arguments.member, arguments.transport, card=card)
     failures = run_all(program, chosen, arguments.keep)
     print(f"{len(chosen) - failures} passed, {failures} failed")
     return 1 if failures else 0

@@ -7,11 +7,12 @@ from typing import Callable, ContextManager
 
 import faults
 import operator_view
+from card import Card
 from cluster import LONG_TIMEOUT_S, Cluster
 from faults import MIB
 from member import Member, Program, Unsupported
 from network import AnyHost
-from waiting import NotYet
+from waiting import NotYet, expect, until
 
 # Longer than the election timeouts, Hawser's peer_silent_ms, and the 10 s of hashicorp/raft.
 OUTAGE_S = 12
@@ -141,7 +142,31 @@ def other_version(other: Program, cluster: Cluster) -> None:
             cluster.check_histories()
 
 
-def by_name(other: Program | None) -> dict[str, Situation]:
+def _commit_on(link: str, cluster: Cluster) -> None:
+    """Waits until entries reach all members, and only gRPC has sent them through the network."""
+    count, entry_bytes = 32, 32 << 10
+
+    def look() -> None:
+        before = sum(member.host.received_bytes() for member in cluster.members)
+        cluster.write(count, entry_bytes, 4)
+        cluster.check_histories()
+        received = sum(member.host.received_bytes() for member in cluster.members) - before
+        expect((received >= count * entry_bytes) == (link == "LINK_GRPC"),
+               f"the network has carried {received} bytes")
+
+    operator_view.await_link(cluster, link)
+    until(f"commits on {link}", look)
+
+
+def card_cut(card: Card, cluster: Cluster) -> None:
+    """Commits move from RDMA to gRPC when the card is cut, and return when it is repaired."""
+    _commit_on("LINK_RDMA", cluster)
+    with card.cut():
+        _commit_on("LINK_GRPC", cluster)
+    _commit_on("LINK_RDMA", cluster)
+
+
+def by_name(other: Program | None, card: Card | None) -> dict[str, Situation]:
     """Returns all situations. `other` is a member program of another version of Hawser."""
     found: dict[str, Situation] = {
         "steady": steady, "slow_link": slow_link, "slow_follower": slow_follower,
@@ -167,4 +192,6 @@ def by_name(other: Program | None) -> dict[str, Situation]:
             found[f"shutdown_follower_{kind}"] = partial(shutdown_during, fault, False)
     if other:
         found["other_version"] = partial(other_version, other)
+    if card:
+        found["card_cut"] = partial(card_cut, card)
     return found

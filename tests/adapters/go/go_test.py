@@ -42,7 +42,8 @@ class GoTest(unittest.TestCase):
         cls.environment.pop("GOROOT", None)
         # Go does not follow the symbolic links of Bazel.
         cls.sources = os.path.join(cls.scratch, "hawser")
-        for directory in ("adapters/go", "bench/hashicorp", "tests/situations/hashicorp"):
+        for directory in ("adapters/go", "bench/hashicorp", "tests/bench/card/go",
+                          "tests/situations/hashicorp"):
             shutil.copytree(directory, os.path.join(cls.sources, directory))
         cls.later_go = cls.download_later_go()
 
@@ -88,11 +89,18 @@ class GoTest(unittest.TestCase):
         self.go("bench/hashicorp", "vet", ".")
         self.go("bench/hashicorp", "build", "-ldflags=-w", ".")
 
+    def test_no_message_on_the_card_waits_for_a_timer(self) -> None:
+        follower = os.path.join(self.scratch, "follower")
+        self.go("tests/bench/card/go", "vet", ".")
+        self.go("tests/bench/card/go", "build", "-ldflags=-w", "-o", follower, ".")
+        installed.run(["tests/bench/card/sweep_program", follower], env=self.environment)
+
     def test_situations(self) -> None:
         member = os.path.join(self.scratch, "member")
         self.go("tests/situations/hashicorp", "vet", ".")
         self.go("tests/situations/hashicorp", "build", "-ldflags=-w", "-o", member, ".")
         installed.run_situations(self.prefix, member)
+        installed.run_card_cut(self.prefix, member)
         installed.run_contests("hashicorp", self.prefix, member)
 
     def test_example_runs_with_commands_of_manual_and_go_of_debian(self) -> None:

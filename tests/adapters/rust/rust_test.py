@@ -35,6 +35,8 @@ class RustTest(unittest.TestCase):
             "PKG_CONFIG_PATH": os.path.join(library, "pkgconfig"), "LD_LIBRARY_PATH": library}
         for directory in ("adapters/rust", "bench/openraft", "tests/situations"):
             shutil.copytree(directory, os.path.join(scratch, directory))
+        os.makedirs(os.path.join(scratch, "tests/bench/card"))
+        shutil.copy("tests/bench/card/follower.rs", os.path.join(scratch, "tests/bench/card"))
         cls.workspace = os.path.join(scratch, "adapters/rust")
         cls.cargo("build", "--bins", "--examples")
 
@@ -75,9 +77,14 @@ class RustTest(unittest.TestCase):
             for directory in ("bench/openraft", "tests/situations/openraft"))
         self.assertEqual(benchmark, member)
 
+    def test_no_message_on_the_card_waits_for_a_timer(self) -> None:
+        follower = os.path.join(self.target, "debug/card-follower")
+        installed.run(["tests/bench/card/sweep_program", follower], env=self.environment)
+
     def test_situations(self) -> None:
         member = os.path.join(self.target, "debug/openraft-member")
         installed.run_situations(self.prefix, member)
+        installed.run_card_cut(self.prefix, member)
         installed.run_contests("openraft", self.prefix, member)
 
 
