@@ -50,10 +50,11 @@ std::vector<Row> UsualRows() {
       {"Poll in a loop", "loop=busy,follower_loop=thread,spin_us=200"},
       {"Poll in a loop, 100 us between commits",
        "loop=busy,follower_loop=thread,spin_us=200,gap_us=100"},
-      {"descriptor, 100 us between commits", "loop=level,gap_us=100"},
-      {"descriptor, 100 us between commits, gRPC", "loop=level,gap_us=100,grpc"},
-      {"descriptor, 100 us between commits, 2 followers", "loop=level,gap_us=100,followers=2"},
+      {"descriptor and PollOnce, 100 us between commits", "loop=edge,gap_us=100"},
+      {"the same over gRPC", "loop=edge,gap_us=100,grpc"},
+      {"the same with 2 followers on the card", "loop=edge,gap_us=100,followers=2"},
       {"two idle nodes", "idle"},
+      {"descriptor and Poll, which sleeps for the response", "loop=level,gap_us=100"},
   };
 }
 

@@ -17,7 +17,7 @@ class CommitTest(unittest.TestCase):
     def test_usual_cases_give_a_table_and_sentences(self) -> None:
         output = self.output()
         self.assertIn("This is not the latency of RDMA.", output)
-        self.assertEqual(len(re.findall(r"(\| +[\d.]+ ){3}\|\n", output)), 8, output)
+        self.assertEqual(len(re.findall(r"(\| +[\d.]+ ){3}\|\n", output)), 9, output)
         self.assertEqual(len(re.findall(r" [\d.]+ times ", output)), 4, output)
         self.assertRegex(output, r"Two idle nodes use [\d.]+ % of a core")
 
