@@ -175,8 +175,9 @@ constexpr Setter kSetters[] = {
 // Gives an admin server the TLS files of its node if its addresses or permissions need TLS. Without
 // such files, plain text is allowed where the node allows it.
 void SecureAdminServer(const Options& node, admin::AdminOptions* admin) {
+  if (admin->Validate().ok()) return;
   admin->allow_insecure_network = !node.tls() && node.allow_insecure_network;
-  if (!node.tls() || admin->Validate().ok()) return;
+  if (!node.tls()) return;
   admin->tls_certificate_file = node.tls_certificate_file;
   admin->tls_key_file = node.tls_key_file;
   admin->tls_ca_file = node.tls_ca_file;
