@@ -64,7 +64,7 @@ class FakeLinks : public LinkProvider, public LinkWaiter {
 
   void Crash();
   FakeProvider* First() const;
-  bool woken() const { return woken_; }
+  bool woken() const override { return woken_; }
   void Awake() { woken_ = false; }
 
   // Called after the loop has announced that it will sleep, and before it does. Simulates what
