@@ -29,7 +29,7 @@ namespace hawser::bench {
 class LinkEnd : private LinkEvents, private LinkAcceptor {
  public:
   explicit LinkEnd(const LinkCase& c) : case_(c) {}
-  ~LinkEnd();
+  ~LinkEnd() override;
 
   // Establish the link: one process calls Dial(), the other one Accept(). Both block for at most 20
   // s.
