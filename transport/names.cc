@@ -4,6 +4,7 @@
 
 #include "transport/call.h"
 #include "transport/close_reason.h"
+#include "transport/election.h"
 #include "transport/lane.h"
 #include "transport/ledger.h"
 #include "transport/link_reason.h"
@@ -19,6 +20,8 @@ constexpr const char* kLinkKinds[] = {"none", "grpc", "rdma", "fake"};
 constexpr const char* kLaneNames[kLaneCount] = {"urgent", "append", "bulk"};
 constexpr const char* kPeerStates[] = {"idle", "connecting", "settling", "up"};
 constexpr const char* kDrainStates[] = {"", "draining", "drained"};
+constexpr const char* kEvidenceNames[kEvidenceCount] = {"heard", "silent", "refused", "stopped",
+                                                        "restarted"};
 constexpr const char* kSelectorStates[kSelectorStateCount] = {
     "connecting", "on_grpc", "probing_rdma", "on_rdma", "draining", "backing_off", "quarantined"};
 constexpr const char* kSendResults[] = {
@@ -97,6 +100,7 @@ const char* LinkKindName(LinkKind kind) { return NameIn(kLinkKinds, kind); }
 const char* LaneName(Lane lane) { return NameIn(kLaneNames, lane); }
 const char* PeerStateName(PeerState state) { return NameIn(kPeerStates, state); }
 const char* DrainStateName(DrainState state) { return NameIn(kDrainStates, state); }
+const char* EvidenceName(Evidence evidence) { return NameIn(kEvidenceNames, evidence); }
 const char* SelectorStateName(SelectorState state) { return NameIn(kSelectorStates, state); }
 const char* SendResultName(SendResult result) { return NameIn(kSendResults, result); }
 const char* LossReasonName(LossReason reason) { return NameIn(kLossReasons, reason); }

@@ -80,6 +80,7 @@ absl::Status ValidateLimits(const Options& o) {
       {"provisional_peer_ms", o.tuning.provisional_peer_ms, 0, 3600000, "ms"},
       {"switch_timeout_ms", o.tuning.switch_timeout_ms, 10, 60000, "ms"},
       {"peer_silent_ms", o.peer_silent_ms, 20, 600000, "ms"},
+      {"peer_suspect_ms", o.peer_suspect_ms, 300, 600000, "ms"},
       {"urgent_queue_bytes_max", o.tuning.urgent_queue_bytes_max, 64 * kKiB, kTiB, "bytes"},
       {"append_queue_bytes_max", o.append_queue_bytes_max, 64 * kKiB, kTiB, "bytes"},
       {"bulk_queue_bytes_max", o.bulk_queue_bytes_max, 64 * kKiB, kTiB, "bytes"},
@@ -174,6 +175,15 @@ absl::Status Options::Validate() const {
   if (absl::Status status = ValidateLimits(*this); !status.ok()) return status;
   if (absl::Status status = ValidateRelations(*this); !status.ok()) return status;
   return ValidateTls(*this);
+}
+
+absl::Status Options::ValidateLease(uint64_t lease_ms) const {
+  // The margin is for clocks with different rates, and for leaders that check their lease late.
+  const uint64_t lease_ms_max = uint64_t{peer_suspect_ms} * 5 / 6;
+  if (fast_election == FastElection::kOff || lease_ms <= lease_ms_max) return absl::OkStatus();
+  return Invalid("peer_suspect_ms is ", peer_suspect_ms, " ms, so fast_election could replace a ",
+                 "leader within its lease of ", lease_ms, " ms; set peer_suspect_ms to at least ",
+                 "1.2 times the lease, or shorten the lease to ", lease_ms_max, " ms");
 }
 
 }  // namespace hawser

@@ -50,6 +50,13 @@ enum class Compression : uint8_t {
   kOn,    // Always, except on RDMA links.
 };
 
+// Whether evidence about the leader's process starts elections (docs/elections.md).
+enum class FastElection : uint8_t {
+  kOff,
+  kOn,      // A stop, a restart and silence count. Safe behind proxies and sidecars.
+  kDirect,  // A refused connection counts too. Only the machine of the peer may refuse one.
+};
+
 struct Options {
   // --- Identity ---
 
@@ -197,6 +204,16 @@ struct Options {
   // program: such a wait looks like a queue, and reduces the rate of large entries.
   uint32_t queue_delay_us = 750;
 
+  // Replaces a leader as soon as a majority of the voters has evidence that it has gone, instead of
+  // after an election timeout (docs/elections.md). Only nodes that set this option take part.
+  // Reads from a lease stay safe if the rates of the clocks differ by at most 5 %, and a node id
+  // belongs to one process at a time. Use kOn behind a sidecar, a proxy, a port mapping or a
+  // firewall that rejects: kDirect would take their refusal for the end of the leader.
+  FastElection fast_election = FastElection::kOff;
+  // With fast_election, a peer counts as gone after this silence. Must be at least 1.2 times the
+  // lease of the Raft's leader. A leader that pauses for 100 ms less than this can be replaced.
+  uint32_t peer_suspect_ms = 600;
+
   bool tls() const { return !tls_certificate_file.empty(); }
   // Returns rdma_security, or the value that applies if it is not set.
   RdmaSecurity rdma_security_or_default() const {
@@ -207,6 +224,9 @@ struct Options {
   // Returns InvalidArgument if an option is invalid. The message names the option and its value,
   // and explains how to correct it.
   absl::Status Validate() const;
+  // Returns InvalidArgument if fast_election could replace a silent leader within its lease, which
+  // lasts `lease_ms` after a majority has heard it.
+  absl::Status ValidateLease(uint64_t lease_ms) const;
 };
 
 // The maximum number of addresses that a node announces to its peers.

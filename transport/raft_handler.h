@@ -13,6 +13,7 @@
 #include "transport/call.h"
 #include "transport/close_reason.h"
 #include "transport/content.h"
+#include "transport/election.h"
 #include "transport/ledger.h"
 #include "transport/ownership.h"
 #include "transport/types.h"
@@ -99,6 +100,19 @@ class RaftHandler {
                             CallResponder responder) {
     std::move(responder).Fail(CallStatus::kRequestError, "this node does not support CallAppend");
   }
+
+  // Reports evidence about the process `incarnation` of `node`, if Options::fast_election is set.
+  // Evidence follows the last message of that process, and kHeard precedes its next one. kRestarted
+  // precedes kHeard and the messages of the new process. A reset connection is no evidence.
+  //
+  // Unless `evidence` is kHeard, each voter whose leader is `node` should forget that leader, so
+  // that it grants votes, and then call Transport::ReportLostLeader.
+  virtual void OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation) {}
+
+  // Reports that a majority of the voters of `group` has lost the leader of `term`, and that it is
+  // the turn of this node. The Raft should start an election with a pre-vote now, unless it has a
+  // later term or has heard a leader since Transport::ReportLostLeader.
+  virtual void OnCampaign(GroupId group, uint64_t term) {}
 };
 
 }  // namespace hawser

@@ -11,6 +11,7 @@
 #include "codec/message_view.h"
 #include "transport/call.h"
 #include "transport/close_reason.h"
+#include "transport/election.h"
 #include "transport/lane.h"
 #include "transport/ledger.h"
 #include "transport/link_reason.h"
@@ -266,6 +267,7 @@ struct TransportStatus {
   std::vector<GroupStatus> busiest_groups;
   // The processor time that compressing payloads has taken, for all peers together.
   int64_t compression_cpu_us = 0;
+  ElectionStatus elections;
 };
 
 }  // namespace hawser

@@ -269,6 +269,14 @@ absl::Status Transport::RegisterContentEndpoint(absl::string_view endpoint, Cont
   return impl_->node.RegisterEndpoint(endpoint, std::move(handler), std::move(options));
 }
 
+void Transport::ReportLostLeader(LostLeader lost) { impl_->node.ReportLostLeader(std::move(lost)); }
+
+void Transport::ReportLeader(GroupId group, NodeId leader, uint64_t term) {
+  impl_->node.ReportLeader(group, leader, term);
+}
+
+void Transport::Resign() { impl_->node.Resign(); }
+
 PayloadPool* Transport::payload_pool() {
   PayloadPool* const pool = &impl_->payload_pool;
   absl::call_once(impl_->payload_pool_once, [this, pool] {

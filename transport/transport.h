@@ -31,6 +31,7 @@
 #include "codec/message_view.h"
 #include "transport/call.h"
 #include "transport/content.h"
+#include "transport/election.h"
 #include "transport/lane.h"
 #include "transport/options.h"
 #include "transport/ownership.h"
@@ -223,6 +224,24 @@ class Transport {
   // Errors: FailedPrecondition, AlreadyExists, InvalidArgument (the name is invalid).
   absl::Status RegisterEndpoint(absl::string_view endpoint, EndpointHandler handler,
                                 EndpointOptions options = {});
+
+  // --- Fast elections (docs/elections.md). Without Options::fast_election, nothing happens. ---
+
+  // Notifies the other voters, which must be connected peers, that this voter has forgotten its
+  // leader after RaftHandler::OnEvidence. When a majority has done so, the voter with the best log
+  // gets OnCampaign; the others follow one by one until ReportLeader. The report ends after 5 s, or
+  // when the evidence is taken back. Another call for the same term updates the log and the voters.
+  // Has no effect if this node is no voter, or has no such evidence.
+  void ReportLostLeader(LostLeader lost);
+
+  // Reports that `group` has a leader again, which can be the old one or this node. Ends the report
+  // of ReportLostLeader, if there is one. If `term` is later than that of the lost leader, the log
+  // and the status show the election. With 0 as `leader`, only ends the report.
+  void ReportLeader(GroupId group, NodeId leader, uint64_t term);
+
+  // Promises that this process leads no group, serves no reads from a lease, and will do neither
+  // again. Call it after the Raft has ended, and before Stop: peers then get Evidence::kStopped.
+  void Resign();
 
   // --- Memory ---
 

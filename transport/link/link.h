@@ -179,6 +179,9 @@ class LinkEvents {
   // Called instead of OnLinkDown if one of the two nodes has refused the certificate of the other.
   virtual void OnLinkUnauthenticated(absl::string_view text) { OnLinkDown(text); }
 
+  // Called instead of OnLinkDown if each IP address of the dialed host has refused the connection.
+  virtual void OnLinkRefused(absl::string_view text) { OnLinkDown(text); }
+
  protected:
   virtual ~LinkEvents() = default;
 };

@@ -25,6 +25,12 @@ Core::Core(const NodeParts& parts, const Options& options, PeerDirectory* direct
   shared_.sessions = &sessions_;
   shared_.admit = [this](const Hello& hello) { return Admit(hello); };
   shared_.on_process_ended = [this](NodeId node) { transfers_->OnCallerEnded(node); };
+  shared_.on_finding = [this](NodeId node, const Finding& finding) {
+    elections_.OnFinding(node, finding);
+  };
+  shared_.on_report = [this](NodeId from, const VoterReport& report) {
+    elections_.OnReport(from, report);
+  };
   if (options.link_policy == LinkPolicy::kGrpc) {
     shared_.rdma_obstacle = LinkReason::kGrpcOnly;
     shared_.rdma = nullptr;
@@ -188,8 +194,8 @@ void Core::Cancel(CallId call) {
 
 // --- Turns ---
 
-void Core::FinishTurn() {
-  if (turn_.now_ns() >= turn_.next_deadline_ns()) RunTimers();
+void Core::FinishTurn(bool has_read) {
+  if (turn_.now_ns() >= turn_.next_deadline_ns()) RunTimers(has_read);
   turn_.RunWorkAtEnd();
   if (shared_.compressor != nullptr && shared_.compressor->TakeReady()) {
     for (const auto& [node, peer] : shared_.peers) peer->MarkBusy();
@@ -206,18 +212,20 @@ void Core::FinishTurn() {
   removed_.clear();
 }
 
-void Core::RunTimers() {
+void Core::RunTimers(bool has_read) {
   turn_.ClearDeadline();
   sessions_.Tick();
   if (started_ && !stopped_) EndProvisional();
   for (const auto& [node, peer] : shared_.peers) {
     if (started_ && !stopped_) peer->Tick();
+    if (has_read) peer->MeasureSilence();
     sessions_.ReportCloses();
     turn_.WakeAt(peer->NextDeadline());
   }
   if (started_ && !stopped_ && turn_.options().peer_idle_ms != 0) RetireIdle();
   sessions_.DeleteClosed();
   transfers_->Tick();
+  elections_.Tick();
   if (shared_.messages->Trim(turn_.now_ns()) == MessagePool::kTrimmedMax) {
     turn_.WakeAt(turn_.now_ns() + kMs);
   }
@@ -255,6 +263,7 @@ void Core::Describe(TransportStatus* status) const {
     status->peers.push_back(peer->Describe(status->busiest_groups));
   }
   transfers_->Describe(status);
+  status->elections = elections_.status();
   if (shared_.compressor != nullptr) {
     status->compression_cpu_us = shared_.compressor->counts().cpu_ns / 1000;
   }

@@ -20,6 +20,7 @@
 #include "transport/calls/endpoints.h"
 #include "transport/link/link.h"
 #include "transport/memory/message_pool.h"
+#include "transport/node/elections.h"
 #include "transport/options.h"
 #include "transport/peer/node_shared.h"
 #include "transport/peer/peer.h"
@@ -111,13 +112,16 @@ class Core {
   // Counts a message that was sent without being queued.
   void OnSent(GroupId group, const MessageView& message) { groups_.Count(group, message); }
   void Cancel(CallId call);
+  Elections* elections() { return &elections_; }
+  void Resign() { shared_.resigned = true; }
 
   // --- Turns ---
 
   // Returns the Turn, whose time the event loop must set before links report events.
   Turn* turn() { return &turn_; }
   // Runs timers and sends everything that is due. Must be called at the end of each turn.
-  void FinishTurn();
+  // `has_read` means that the links were just read, so that the silence of peers can be measured.
+  void FinishTurn(bool has_read = false);
   // Handles a connection that another node has made. Returns nullptr if it is refused.
   LinkEvents* OnAccepted(Link* link) { return stopped_ ? nullptr : sessions_.Accept(link); }
   // Counts a connection that has ended before it became a link.
@@ -142,7 +146,7 @@ class Core {
  private:
   // Implements NodeShared::admit.
   CloseReason Admit(const Hello& hello);
-  void RunTimers();
+  void RunTimers(bool has_read);
   void EndProvisional();
   // Deletes the peers that have become idle, and keeps their addresses.
   void RetireIdle();
@@ -156,6 +160,7 @@ class Core {
   GroupLoad groups_;
   NodeShared shared_;  // Its peers use turn_ until they are deleted.
   SessionTable sessions_;
+  Elections elections_{&shared_};
   std::vector<std::unique_ptr<Peer>> removed_;                  // Deleted at the end of the turn.
   absl::flat_hash_map<NodeId, std::vector<std::string>> idle_;  // The addresses of idle peers.
   bool started_ = false;

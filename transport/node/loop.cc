@@ -84,7 +84,7 @@ int Loop::RunTurn(int64_t deadline_ns, bool* more) {
   } else {
     spinner_.Restart();
   }
-  core_->FinishTurn();
+  core_->FinishTurn(/*has_read=*/true);
   EndTurn(more);
   return events;
 }

@@ -180,6 +180,20 @@ absl::Status Node::MeasureLinks(NodeId node) {
   return Command(node, [](Peer* peer) { peer->Measure(); });
 }
 
+void Node::ReportLostLeader(LostLeader lost) {
+  loop_.Post([this, lost = std::move(lost)]() mutable {
+    core_.elections()->ReportLostLeader(std::move(lost));
+  });
+}
+
+void Node::ReportLeader(GroupId group, NodeId leader, uint64_t term) {
+  loop_.Post([this, group, leader, term] { core_.elections()->ReportLeader(group, leader, term); });
+}
+
+void Node::Resign() {
+  loop_.Post([this] { core_.Resign(); });
+}
+
 void Node::LogTooLarge(const MessageView& message, size_t size_bound) {
   const uint64_t count = ++too_large_;
   if (!LogThis(count)) return;

@@ -74,6 +74,9 @@ class Node final {
   absl::Status RegisterEndpoint(absl::string_view endpoint, Endpoints::Handler handler,
                                 EndpointOptions options);
   TransportStatus Describe();
+  void ReportLostLeader(LostLeader lost);
+  void ReportLeader(GroupId group, NodeId leader, uint64_t term);
+  void Resign();
   void ShareStatus(std::string status) {
     loop_.Post([this, status = std::move(status)] { endpoints_.set_status(status); });
   }

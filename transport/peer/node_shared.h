@@ -20,6 +20,7 @@
 #include "transport/link_reason.h"
 #include "transport/memory/message_pool.h"
 #include "transport/raft_handler.h"
+#include "transport/stream/liveness.h"
 #include "transport/stream/loop_thread.h"
 #include "transport/stream/turn.h"
 #include "transport/types.h"
@@ -67,10 +68,14 @@ struct NodeShared : NodeParts {
   std::function<CloseReason(const Hello&)> admit;
   // Called when the process of a peer has said that it stops, or was replaced by another one.
   std::function<void(NodeId)> on_process_ended;
+  // Called with new evidence about a peer, and with each report of another voter.
+  std::function<void(NodeId, const Finding&)> on_finding;
+  std::function<void(NodeId, const VoterReport&)> on_report;
 
   absl::btree_map<NodeId, std::unique_ptr<Peer>> peers;
   std::vector<Peer*> dirty;            // Peers whose Pump must run at the end of the turn.
   std::vector<Peer*> awaiting_leases;  // Peers with credit that Peer::ReleaseCredit must release.
+  bool resigned = false;               // True after Transport::Resign.
 };
 
 }  // namespace hawser

@@ -186,8 +186,8 @@ void Peer::TickWithoutLink() {
 }
 
 int64_t Peer::NextDeadline() const {
-  int64_t deadline_ns =
-      std::min({calls_.NextDeadlineNs(), DialNs(LinkKind::kGrpc), DialNs(LinkKind::kRdma)});
+  int64_t deadline_ns = std::min({calls_.NextDeadlineNs(), DialNs(LinkKind::kGrpc),
+                                  DialNs(LinkKind::kRdma), liveness_.NextLookNs()});
   for (const Session* link : links_.links()) {
     if (link != nullptr) deadline_ns = std::min(deadline_ns, AckDeadlineNs(link));
   }

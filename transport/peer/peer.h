@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -27,6 +28,7 @@
 #include "transport/status.h"
 #include "transport/stream/admission_control.h"
 #include "transport/stream/link_counters.h"
+#include "transport/stream/liveness.h"
 #include "transport/wire/frame.h"
 #include "transport/wire/frame_bodies.h"
 
@@ -87,6 +89,7 @@ class Peer {
   // Session::OnOldProcessGone follows.
   Session::Verdict OnHello(Session* link) {
     used_ns_ = turn_->now_ns();
+    NoteReached(link);
     return drain_.drained() ? Session::Verdict::kDrained : links_.OnHello(link);
   }
   // Decides about `link` after it has waited long enough. Does not return kWait.
@@ -124,6 +127,21 @@ class Peer {
   CloseReason OnSwitch(Session* link, uint32_t next_epoch);
   void OnControl(Session* link, const Control& control);
   void OnPong(Session* link);
+
+  // --- Evidence and elections ---
+
+  // Must be called before anything that has arrived on an attached link is handled.
+  void OnArrival() {
+    if (liveness_.watches()) Hear();
+  }
+  // Handles a GOAWAY that says that the transport of the peer has stopped.
+  void OnGoodbye(bool resigned) { liveness_.OnGoodbye(resigned); }
+  // Must be called when timers run after the links were read.
+  void MeasureSilence();
+  // Implements Succession::RoundTrip.
+  std::optional<int64_t> VoterRoundTripNs() const;
+  // Sends as many of the reports as there is credit for.
+  void SendReports(absl::Span<const VoterReport> reports);
 
   // --- Commands of the application ---
 
@@ -226,6 +244,14 @@ class Peer {
   // Handles that no link is left on which messages may travel.
   void OnDisconnected();
 
+  // peer_evidence.cc
+  void Report(const std::optional<Finding>& finding);
+  void Hear();
+  // Collects evidence about the process of `link`, which is about to be added.
+  void WatchProcess(const Session* link);
+  // Records that the addresses of the peer lead to its process, if the HELLO of `link` shows that.
+  void NoteReached(const Session* link);
+
   // peer_frames.cc
   // Does what is due on the links, except for messages.
   void PumpLinks();
@@ -264,6 +290,7 @@ class Peer {
   LinkChoice choice_;
   LinkMeter meter_;
   DrainProtocol drain_;
+  Liveness liveness_;
   AppendTimer append_timer_;
   ResponseTimer response_timer_;
   FrameSender sender_;

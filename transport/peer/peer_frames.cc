@@ -28,6 +28,7 @@ void Peer::Pump() {
     turn_->WakeAt(AckDeadlineNs(link));
   }
   if (links_due) CheckDrain();
+  if (liveness_.has_arrival()) MeasureSilence();
 }
 
 bool Peer::Write(Lane lane, GroupId group, const MessageView& message, Hold hold) {

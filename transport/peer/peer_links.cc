@@ -35,6 +35,7 @@ std::string ExplainEnd(const Session* link, CloseReason reason, absl::string_vie
 // --- Connecting ---
 
 void Peer::set_addresses(std::vector<std::string> addresses) {
+  liveness_.OnAddressesSet(/*changed=*/addresses != this->addresses());
   links_.dialer(LinkKind::kGrpc).set_addresses(std::move(addresses), turn_->now_ns());
   calls_.ForgetRefusal();
   turn_->WakeAt(turn_->now_ns());
@@ -42,7 +43,10 @@ void Peer::set_addresses(std::vector<std::string> addresses) {
 
 int64_t Peer::DialNs(LinkKind kind) const {
   if (drain_.drained()) return kNever;
-  if (kind == LinkKind::kGrpc) return links_.GrpcDialNs();
+  if (kind == LinkKind::kGrpc) {
+    const bool probes = state_ == PeerState::kUp && liveness_.NeedsProbe(addresses().size());
+    return probes ? links_.dialer(kind).DueNs() : links_.GrpcDialNs();
+  }
   // Making a queue pair blocks the thread for milliseconds, so the epochs are settled first.
   const bool wanted =
       choice_.selection().make_rdma && (links_.rdma_only() || state_ != PeerState::kSettling);
@@ -71,6 +75,8 @@ void Peer::OnOpenFailed(const Session* link, CloseReason reason, absl::string_vi
     UpdateChoice(/*rdma_not_made=*/true);
   } else {
     dialer.Retry(turn_->now_ns(), IsSlow(reason));
+    const bool refused = link->refused() && dialer.tried_current_address();
+    Report(liveness_.OnDialFailed(refused, addresses().size()));
   }
   turn_->WakeAt(turn_->now_ns());
   if (!links_.empty() && !rdma) return;
@@ -126,6 +132,9 @@ void Peer::OnControl(Session* link, const Control& control) {
       }
       return;
     }
+    case Control::Kind::kVoterReports:
+      for (const VoterReport& report : control.reports) shared_->on_report(node(), report);
+      return;
     default:
       choice_.OnControl(link, control);
   }
@@ -144,6 +153,7 @@ void Peer::CloseReplacedBy(Session* link) {
 void Peer::Attach(Session* link) {
   const Hello& hello = link->remote_hello();
   if (hello.incarnation != links_.remote_incarnation()) OnOtherProcess();
+  WatchProcess(link);
   links_.Add(link);
   settling_.OnArrival();
   if (!calls_.TakeLimits(hello)) outbox_.LoseCalls(LossReason::kOverPeerLimit);
@@ -188,6 +198,10 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
     choice_.OnRdmaGone(reason, text);
   } else if (!retiring) {
     links_.dialer(kind).Schedule(turn_->now_ns(), IsSlow(reason));
+    // Only a new connection can tell a reset from the end of the process.
+    if (liveness_.watches() && reason == CloseReason::kLinkError) {
+      links_.dialer(kind).Hurry(turn_->now_ns());
+    }
   }
   turn_->WakeAt(turn_->now_ns());
   if (epochs_.OnLinkGone(link, links_.links())) Fence();
@@ -205,6 +219,9 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
     SetState(PeerState::kSettling, reason, text);
   }
   if (could_carry && !links_.can_carry()) OnDisconnected();
+  if (!links_.empty()) return;
+  if (turn_->HasBug(PlantedBug::kResetCounts)) liveness_.OnGoodbye(/*resigned=*/true);
+  Report(liveness_.OnLastLinkGone(reason, turn_->now_ns()));
 }
 
 void Peer::OnAllLinksGone() {

@@ -23,6 +23,7 @@ Session::Session(NodeShared* shared, LinkKind kind, NodeId dialed, uint64_t link
     : shared_(shared),
       turn_(shared->turn),
       dialed_(dialed),
+      opened_ns_(turn_->now_ns()),
       node_(dialed),
       frames_(turn_, kind, shared->recorder, link_number),
       keepalive_(turn_, &frames_) {}
@@ -53,10 +54,16 @@ void Session::OnFrame(ReceiveBuffer* buffer, absl::string_view frame) {
   shared_->sessions->ReportCloses();
 }
 
+void Session::OnPartialFrame() {
+  keepalive_.OnArrival();
+  if (attached()) peer_->OnArrival();
+}
+
 CloseReason Session::DispatchAttached(const FrameHeader& header, absl::string_view body,
                                       absl::string_view frame, ReceiveBuffer* buffer) {
   CloseReason reason = frames_.AcceptCredit(header, frame.size());
   if (reason != CloseReason::kNone) return reason;
+  peer_->OnArrival();
   // The frame can grant credit, acknowledge frames, or need an acknowledgement.
   peer_->MarkBusy();
   if (IsSequenced(header.type)) return peer_->OnSequenced(this, header, body, frame, buffer);
@@ -129,10 +136,12 @@ void Session::OnGoaway(absl::string_view body) {
   CloseReason reason = CloseReason::kLinkError;
   std::string text;
   NodeId sender = 0;
-  if (!DecodeGoaway(body, &reason, &text, &sender)) {
+  bool resigned = false;
+  if (!DecodeGoaway(body, &reason, &text, &sender, &resigned)) {
     return Close(CloseReason::kBadFrame, "the GOAWAY is malformed");
   }
   if (reason == CloseReason::kWrongNode && sender != dialed_) other_node_ = sender;
+  if (reason == CloseReason::kPeerStop && peer_ != nullptr) peer_->OnGoodbye(resigned);
   // If an open link ends with unknown_peer, the application of the other node may add this node
   // again soon. Only a refused connection counts as a refusal then.
   if (IsRefusal(reason) && (peer_ == nullptr || reason != CloseReason::kUnknownPeer) &&
@@ -172,6 +181,11 @@ void Session::OnLinkUnauthenticated(absl::string_view text) {
   End(CloseReason::kUnauthenticated, text);
 }
 
+void Session::OnLinkRefused(absl::string_view text) {
+  refused_ = true;
+  OnLinkDown(text);
+}
+
 // --- Closing ---
 
 void Session::Close(CloseReason reason, absl::string_view text) {
@@ -188,7 +202,9 @@ void Session::Close(CloseReason reason, absl::string_view text) {
   if (up) {
     const bool names_itself = reason == CloseReason::kWrongNode && !dialed();
     const NodeId sender = names_itself ? turn_->options().node_id : 0;
-    frames_.SendControl(FrameType::kGoaway, EncodeGoaway(ReasonForPeer(reason), text, sender));
+    const bool resigned = reason == CloseReason::kLocalStop && shared_->resigned;
+    frames_.SendControl(FrameType::kGoaway,
+                        EncodeGoaway(ReasonForPeer(reason), text, sender, resigned));
     frames_.Flush();
   }
   link->set_close_reason(ReasonForPeer(reason), text);

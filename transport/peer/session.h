@@ -99,12 +99,13 @@ class Session final : public LinkEvents {
   // Implements LinkEvents.
   void OnLinkUp() override;
   void OnFrame(ReceiveBuffer* buffer, absl::string_view frame) override;
-  void OnPartialFrame() override { keepalive_.OnArrival(); }
+  void OnPartialFrame() override;
   void OnProtocolError(absl::string_view what) override { End(CloseReason::kBadFrame, what); }
   void OnLinkWritable() override;
   void OnLinkExpiring() override;
   void OnLinkDown(absl::string_view text) override;
   void OnLinkUnauthenticated(absl::string_view text) override;
+  void OnLinkRefused(absl::string_view text) override;
 
   SessionState state() const { return state_; }
   // Returns true if the link belongs to a peer and is not closed.
@@ -115,6 +116,9 @@ class Session final : public LinkEvents {
   NodeId other_node() const { return other_node_; }
   // Returns true if this node made the connection.
   bool dialed() const { return dialed_ != 0; }
+  // Returns true if the session has ended because nothing listens at the dialed address.
+  bool refused() const { return refused_; }
+  int64_t opened_ns() const { return opened_ns_; }
   LinkKind kind() const { return frames_.kind(); }
   const std::string& remote_address() const;
   const Hello& remote_hello() const { return remote_hello_; }
@@ -163,8 +167,10 @@ class Session final : public LinkEvents {
   NodeShared* const shared_;
   Turn* const turn_;
   const NodeId dialed_;
+  const int64_t opened_ns_;
   NodeId node_;
   NodeId other_node_ = 0;
+  bool refused_ = false;
   FrameChannel frames_;
   Keepalive keepalive_;
   Hello remote_hello_;

@@ -31,6 +31,7 @@ class Dialer {
 
   // Replaces the addresses. The first attempt starts at `at_ns`.
   void set_addresses(std::vector<std::string> addresses, int64_t at_ns) {
+    tried_current_ = false;
     addresses_ = std::move(addresses);
     next_address_ = 0;
     delay_ns_ = delay_ns_min_;
@@ -47,8 +48,11 @@ class Dialer {
   // Returns the address for an attempt that starts now.
   const std::string& NextAddress(int64_t now_ns) {
     tried_ns_ = now_ns;
+    tried_current_ = true;
     return addresses_[next_address_++ % addresses_.size()];
   }
+  // Returns true if the addresses were not set since the last attempt has started.
+  bool tried_current_address() const { return tried_current_; }
 
   // The link of the attempt that has not ended, or nullptr.
   Session* attempt() const { return attempt_; }
@@ -67,6 +71,13 @@ class Dialer {
   void Retry(int64_t now_ns, bool slowly) {
     Schedule(tried_ns_, slowly);
     at_ns_ = std::max(at_ns_, now_ns);
+  }
+  // Schedules the next attempt at once, and further ones after short delays, because a process that
+  // is dying can still accept a connection. Links that keep failing get the usual delay.
+  void Hurry(int64_t now_ns) {
+    at_ns_ = std::max(now_ns, hurried_ns_ + delay_ns_min_);
+    hurried_ns_ = at_ns_;
+    delay_ns_ = kMs;
   }
   // Schedules the next attempt at `at_ns`, independently of the delay.
   void Postpone(int64_t at_ns) { at_ns_ = at_ns; }
@@ -95,6 +106,8 @@ class Dialer {
   size_t next_address_ = 0;
   int64_t at_ns_ = 0;
   int64_t tried_ns_ = 0;
+  bool tried_current_ = false;
+  int64_t hurried_ns_ = 0;
   uint64_t failures_ = 0;
   Session* attempt_ = nullptr;
 };

@@ -33,6 +33,9 @@ enum class PlantedBug : uint8_t {
                         // it.
   kTieWrong,            // If both nodes connect at the same time, each one keeps its own link.
   kSlowIsDead,          // A link is closed if a PING has no response within 350 ms.
+  // The simulation of elections finds the following bugs.
+  kResetCounts,       // A link that fails counts as the end of the peer's process.
+  kOneVoterSuffices,  // A voter campaigns as soon as it has lost the leader itself.
   // The simulation in tests/transport/transfers finds the following bugs.
   kTransferOffsetIgnored,  // Content is written wherever the receiver is.
   kTransferForgotten,      // The receiver keeps the transfers of callers that have gone.

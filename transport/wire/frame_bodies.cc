@@ -100,6 +100,7 @@ void ReadDrain(const transport::v1::Drain& proto, Control* control) {
 uint64_t FeaturesOffered(const Options& options) {
   return kFeaturesOffered | (options.checksums ? kFeatureChecksum : 0) |
          (options.compression == Compression::kOff ? 0 : kFeatureCompression) |
+         (options.fast_election == FastElection::kOff ? 0 : kFeatureElections) |
          (options.link_policy == LinkPolicy::kGrpc ? 0 : kFeatureRdmaOnly);
 }
 
@@ -190,15 +191,17 @@ CloseReason CheckHello(const Hello& hello, const Options& options, NodeId dialed
   return CloseReason::kNone;
 }
 
-std::string EncodeGoaway(CloseReason reason, absl::string_view text, NodeId sender) {
+std::string EncodeGoaway(CloseReason reason, absl::string_view text, NodeId sender, bool resigned) {
   transport::v1::Goaway proto;
   proto.set_reason(static_cast<uint32_t>(reason));
   proto.set_text(CleanText(text));
   proto.set_node_id(sender);
+  proto.set_resigned(resigned);
   return proto.SerializeAsString();
 }
 
-bool DecodeGoaway(absl::string_view body, CloseReason* reason, std::string* text, NodeId* sender) {
+bool DecodeGoaway(absl::string_view body, CloseReason* reason, std::string* text, NodeId* sender,
+                  bool* resigned) {
   transport::v1::Goaway proto;
   if (body.size() > kHelloBytesMax || !Parse(body, &proto)) return false;
   const bool sent = proto.reason() > static_cast<uint32_t>(CloseReason::kLocalStop) &&
@@ -206,6 +209,7 @@ bool DecodeGoaway(absl::string_view body, CloseReason* reason, std::string* text
   *reason = sent ? static_cast<CloseReason>(proto.reason()) : CloseReason::kLinkError;
   *text = CleanText(proto.text());
   if (sender != nullptr) *sender = proto.node_id();
+  if (resigned != nullptr) *resigned = proto.resigned();
   return true;
 }
 
@@ -257,6 +261,20 @@ std::string EncodeDictionary(const DictionaryPart& dictionary) {
   out->set_bytes(dictionary.bytes);
   out->set_offset(dictionary.offset);
   out->set_part(dictionary.part);
+  return proto.SerializeAsString();
+}
+
+std::string EncodeVoterReports(absl::Span<const VoterReport> reports) {
+  transport::v1::Control proto;
+  for (const VoterReport& report : reports) {
+    auto* out = proto.mutable_voter_reports()->add_reports();
+    out->set_group(report.group);
+    out->set_term(report.term);
+    out->set_last_log_term(report.last_log_term);
+    out->set_last_log_index(report.last_log_index);
+    out->set_campaigned(report.campaigned);
+    out->set_withdrawn(report.withdrawn);
+  }
   return proto.SerializeAsString();
 }
 
@@ -319,6 +337,13 @@ bool DecodeControl(absl::string_view body, Control* control) {
     control->kind = Control::Kind::kDictionary;
     control->dictionary = {dictionary.id(), dictionary.bytes(), dictionary.offset(),
                            dictionary.part()};
+  } else if (proto.has_voter_reports()) {
+    control->kind = Control::Kind::kVoterReports;
+    for (const auto& report : proto.voter_reports().reports()) {
+      control->reports.push_back({report.group(), report.term(), report.last_log_term(),
+                                  report.last_log_index(), report.campaigned(),
+                                  report.withdrawn()});
+    }
   }
   return true;
 }

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "absl/types/span.h"
 #include "transport/close_reason.h"
 #include "transport/link/link_ticket.h"
 #include "transport/options.h"
@@ -32,6 +33,8 @@ inline constexpr uint64_t kFeatureRdmaOnly = 1u << 5;
 inline constexpr uint64_t kFeatureCompression = 1u << 6;
 // Hawser's own message types have other numbers than those that etcd may use one day.
 inline constexpr uint64_t kFeatureOwnTypes = 1u << 7;
+// The node has Options::fast_election.
+inline constexpr uint64_t kFeatureElections = 1u << 8;
 
 // The features that this version always offers, and those that it always requires.
 inline constexpr uint64_t kFeaturesOffered = kFeaturePredicted | kFeatureCalls | kFeatureOwnTypes;
@@ -86,12 +89,14 @@ void NameWildcards(absl::string_view remote_address, std::vector<std::string>* a
 CloseReason CheckHello(const Hello& hello, const Options& options, NodeId dialed);
 
 // Encodes the body of a GOAWAY. `sender` is 0 unless the receiver has expected another node.
-std::string EncodeGoaway(CloseReason reason, absl::string_view text, NodeId sender = 0);
+// `resigned` is the promise of Transport::Resign.
+std::string EncodeGoaway(CloseReason reason, absl::string_view text, NodeId sender = 0,
+                         bool resigned = false);
 
 // Decodes the body of a GOAWAY. Returns false if it is malformed. A reason that is unknown or must
 // not be sent becomes kLinkError.
 bool DecodeGoaway(absl::string_view body, CloseReason* reason, std::string* text,
-                  NodeId* sender = nullptr);
+                  NodeId* sender = nullptr, bool* resigned = nullptr);
 
 // Encodes the request to fence `epoch`, because its link has failed.
 std::string EncodeFenceRequest(uint32_t epoch);
@@ -131,6 +136,19 @@ struct DictionaryPart {
 };
 std::string EncodeDictionary(const DictionaryPart& dictionary);
 
+// What a voter that has lost the leader of `term` reports to the other voters of `group`.
+struct VoterReport {
+  GroupId group = 0;
+  uint64_t term = 0;
+  uint64_t last_log_term = 0;
+  uint64_t last_log_index = 0;
+  bool campaigned = false;
+  bool withdrawn = false;
+};
+// The number of reports that always fit into a CONTROL frame.
+inline constexpr size_t kVoterReportsMax = 80;
+std::string EncodeVoterReports(absl::Span<const VoterReport> reports);
+
 struct Control {
   enum class Kind : uint8_t {
     kUnknown,
@@ -142,6 +160,7 @@ struct Control {
     kDrain,
     kRdmaAddresses,
     kDictionary,
+    kVoterReports,
   };
 
   Kind kind = Kind::kUnknown;
@@ -154,6 +173,7 @@ struct Control {
   TicketRefusal refusal;
   std::vector<std::string> rdma_addresses;  // Set for kRdmaAddresses.
   DictionaryPart dictionary;                // Set for kDictionary.
+  std::vector<VoterReport> reports;         // Set for kVoterReports.
 };
 
 // Decodes the body of a CONTROL frame. Returns false if the body or a field of a ticket is

@@ -137,6 +137,7 @@ class Connector::Attempt : public DescriptorEvents {
   }
 
   bool connected() const { return connected_; }
+  bool refused() const { return refused_; }
   // Returns why the attempt failed, or an empty string if it did not fail.
   const std::string& error() const { return error_; }
   // Returns the address.
@@ -148,6 +149,7 @@ class Connector::Attempt : public DescriptorEvents {
 
  private:
   void Fail(int error) {
+    refused_ = error == ECONNREFUSED;
     error_ = absl::StrCat("cannot connect to ", text_, ": ", std::strerror(error));
     Close();
   }
@@ -159,6 +161,7 @@ class Connector::Attempt : public DescriptorEvents {
   const std::function<void()>& changed_;
   int socket_ = -1;
   bool connected_ = false;
+  bool refused_ = false;
   std::string text_;
   std::string error_;
 };
@@ -243,6 +246,7 @@ bool Connector::Collect() {
   EraseIf(&attempts_, [this](const std::unique_ptr<Attempt>& attempt) {
     if (attempt->error().empty()) return false;
     error_ = attempt->error();
+    if (attempt->refused()) ++refusals_;
     // After a failed attempt, the next one starts immediately.
     next_attempt_ns_ = 0;
     return true;

@@ -92,6 +92,11 @@ class Connector {
   int TakeSocket();
   // Returns why the last attempt or lookup failed.
   const std::string& error() const { return error_; }
+  // Returns true if the addresses of the host are known, and each has refused the connection.
+  bool AllRefused() const {
+    return resolved_.count(Resolver::Family::kAll) != 0 && refusals_ != 0 &&
+           refusals_ == found_.size();
+  }
   // Returns what has not happened yet, for an error text. REQUIRES: Advance has returned
   // kConnecting.
   std::string Obstacle() const;
@@ -123,6 +128,7 @@ class Connector {
   std::vector<std::unique_ptr<Attempt>> attempts_;
   int64_t next_attempt_ns_ = 0;
   int connected_ = -1;
+  size_t refusals_ = 0;
   std::string error_;
 };
 

@@ -258,7 +258,8 @@ void GrpcConnection::ReportFailure() {
   http2_.reset();
   out_.Clear();
   for (const std::unique_ptr<GrpcLink>& link : links_) link->DropUnsent();
-  for (size_t i = 0; i < links_.size(); ++i) links_[i]->Down(failure_reason_, failure_);
+  const bool refused = connector_ != nullptr && connector_->AllRefused();
+  for (size_t i = 0; i < links_.size(); ++i) links_[i]->Down(failure_reason_, failure_, refused);
   // A client that connects and closes the connection itself was not refused.
   if (accepted_ && !counted && failure_reason_ != CloseReason::kLinkError) {
     owner_->OnRefused(failure_reason_, remote_address_, failure_);

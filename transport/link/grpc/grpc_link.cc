@@ -75,7 +75,7 @@ void GrpcLink::OnWritable() {
   if (events_ != nullptr) events_->OnLinkWritable();
 }
 
-void GrpcLink::Down(CloseReason reason, absl::string_view text) {
+void GrpcLink::Down(CloseReason reason, absl::string_view text, bool refused) {
   up_ = false;
   // The user closes the link in OnProtocolError, which resets events_.
   if (events_ != nullptr && reason == CloseReason::kBadFrame) events_->OnProtocolError(text);
@@ -84,6 +84,8 @@ void GrpcLink::Down(CloseReason reason, absl::string_view text) {
   if (events == nullptr) return;
   if (reason == CloseReason::kUnauthenticated) {
     events->OnLinkUnauthenticated(text);
+  } else if (refused) {
+    events->OnLinkRefused(text);
   } else {
     events->OnLinkDown(text);
   }

@@ -122,7 +122,8 @@ class GrpcLink final : public Link {
 
   // Called when the stream has ended. Notifies the user, unless the user has closed the link.
   // `reason` is kUnauthenticated, kBadFrame if the peer violated the protocol, or kLinkError.
-  void Down(CloseReason reason, absl::string_view text);
+  // `refused` means that nothing listens at the dialed address.
+  void Down(CloseReason reason, absl::string_view text, bool refused = false);
 
  private:
   // Records that a frame is no longer being built.

@@ -1,0 +1,67 @@
+#ifndef HAWSER_TRANSPORT_ELECTION_H_
+#define HAWSER_TRANSPORT_ELECTION_H_
+
+// The values with which a Raft replaces its leader early (docs/elections.md).
+
+#include <array>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "transport/types.h"
+
+namespace hawser {
+
+// What this node has found out about a process of a peer. Every value except kHeard allows a voter
+// to forget a leader in that process. The C interface has the same numbers.
+enum class Evidence : uint8_t {
+  kHeard = 0,      // The process has connected for the first time, or responds again.
+  kSilent = 1,     // Nothing has arrived on any link for Options::peer_suspect_ms.
+  kRefused = 2,    // The links have ended, and all addresses refuse (FastElection::kDirect).
+  kStopped = 3,    // The process has stopped its transport after Transport::Resign.
+  kRestarted = 4,  // The process has gone, and another one has connected in its place.
+};
+
+inline constexpr int kEvidenceCount = 5;
+
+// Returns the name that logs, metrics and documentation use, for example "refused".
+const char* EvidenceName(Evidence evidence);
+
+// The state of a voter that has forgotten its leader because of evidence.
+struct LostLeader {
+  GroupId group = 0;
+  NodeId leader = 0;
+  uint64_t incarnation = 0;  // The process that the evidence was about.
+  uint64_t term = 0;         // The term in which `leader` has led.
+  // The last entry in the log of this voter.
+  uint64_t last_log_term = 0;
+  uint64_t last_log_index = 0;
+  // The nodes of all voters of the group, including this node and a leader that votes.
+  std::vector<NodeId> voters;
+};
+
+// An election that has followed a call of Transport::ReportLostLeader.
+struct Election {
+  GroupId group = 0;
+  NodeId old_leader = 0;
+  NodeId new_leader = 0;
+  uint64_t term = 0;  // The term of the new leader.
+  Evidence evidence = Evidence::kHeard;
+  // How long writes have paused, as far as this node knows: from the end of the old leader's links,
+  // or from its last sign of life if it was silent, until Transport::ReportLeader.
+  int64_t pause_us = 0;
+};
+
+// Returns the sentence with which logs and events describe `election`.
+std::string ElectionText(const Election& election);
+
+// The elections of all groups since the transport was created.
+struct ElectionStatus {
+  std::array<uint64_t, kEvidenceCount> count{};    // By Evidence.
+  std::array<int64_t, kEvidenceCount> pause_us{};  // The sum of the pauses, by Evidence.
+  Election last;                                   // Has no leaders before the first election.
+};
+
+}  // namespace hawser
+
+#endif  // HAWSER_TRANSPORT_ELECTION_H_

@@ -1,0 +1,103 @@
+#include "transport/stream/succession.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+namespace hawser {
+namespace {
+
+// How long a majority waits for the other voters, which may have better logs, and how long a
+// candidate has until the next one campaigns. Both grow with the round-trip time.
+constexpr int64_t kLateVoterNs = 20 * kMs;
+constexpr int64_t kCandidateNs = 150 * kMs;
+constexpr int64_t kLateVoterRoundTrips = 2;
+constexpr int64_t kCandidateRoundTrips = 4;
+// A longer round trip is the trace of a pause.
+constexpr int64_t kVoterRoundTripNsMax = 150 * kMs;
+
+// Returns the number by which voters with equal logs are ordered. Spreads the leaders of many
+// groups over the nodes. Must be the same in all versions ("Elections" in docs/wire_format.md).
+uint64_t TieBreaker(GroupId group, NodeId node) {
+  if (group == 0) return node;
+  constexpr uint64_t kOdd = 0x9e3779b97f4a7c15u;
+  const uint64_t mixed = (group * kOdd ^ node) * kOdd;
+  return (mixed ^ mixed >> 32) * kOdd;
+}
+
+}  // namespace
+
+Succession::Succession(NodeId self, LostLeader lost) : self_(self) { Update(std::move(lost)); }
+
+void Succession::Update(LostLeader lost) {
+  lost_ = std::move(lost);
+  std::vector<NodeId>& voters = lost_.voters;
+  std::sort(voters.begin(), voters.end());
+  voters.erase(std::unique(voters.begin(), voters.end()), voters.end());
+  std::vector<Witness> witnesses;
+  for (const NodeId voter : voters) {
+    if (voter == self_) continue;
+    const Witness* const known = FindWitness(voter);
+    witnesses.push_back(known != nullptr ? *known : Witness{voter, {}, 0});
+  }
+  witnesses_ = std::move(witnesses);
+}
+
+Succession::Witness* Succession::FindWitness(NodeId node) {
+  const auto found = std::find_if(witnesses_.begin(), witnesses_.end(),
+                                  [node](const Witness& each) { return each.node == node; });
+  return found == witnesses_.end() ? nullptr : &*found;
+}
+
+VoterReport Succession::report() const {
+  VoterReport report;
+  report.group = lost_.group;
+  report.term = lost_.term;
+  report.last_log_term = lost_.last_log_term;
+  report.last_log_index = lost_.last_log_index;
+  report.campaigned = campaigned_;
+  return report;
+}
+
+bool Succession::OnReport(NodeId from, const VoterReport& report, int64_t now_ns) {
+  Witness* const witness = FindWitness(from);
+  if (witness == nullptr || report.term != lost_.term) return false;
+  const bool was_valid = now_ns < witness->valid_until_ns;
+  witness->report = report;
+  witness->valid_until_ns = report.withdrawn ? 0 : now_ns + kValidNs;
+  return !was_valid && !report.withdrawn;
+}
+
+bool Succession::Precedes(const Witness& witness) const {
+  const auto own_log = std::tie(lost_.last_log_term, lost_.last_log_index);
+  const auto its_log = std::tie(witness.report.last_log_term, witness.report.last_log_index);
+  if (own_log != its_log) return its_log > own_log;
+  return TieBreaker(lost_.group, witness.node) < TieBreaker(lost_.group, self_);
+}
+
+int64_t Succession::CampaignNs(int64_t now_ns, RoundTrip round_trip) {
+  size_t have_lost = 1;
+  int64_t ahead = 0;
+  int64_t rtt_ns = 0;
+  bool awaits_voter = false;
+  for (const Witness& witness : witnesses_) {
+    const bool valid = now_ns < witness.valid_until_ns;
+    if (valid) ++have_lost;
+    if (witness.report.campaigned || (valid && Precedes(witness))) ++ahead;
+    const std::optional<int64_t> witness_ns = round_trip(witness.node);
+    if (!witness_ns.has_value() || witness.node == lost_.leader) continue;
+    rtt_ns = std::clamp(*witness_ns, rtt_ns, kVoterRoundTripNsMax);
+    awaits_voter = awaits_voter || !valid;
+  }
+  if (2 * have_lost <= lost_.voters.size()) {
+    majority_ns_ = kNever;
+    return kNever;
+  }
+  had_majority_ = true;
+  majority_ns_ = std::min(majority_ns_, now_ns);
+  if (campaigned_) return kNever;
+  const int64_t wait_ns = awaits_voter ? kLateVoterNs + kLateVoterRoundTrips * rtt_ns : 0;
+  return majority_ns_ + wait_ns + ahead * (kCandidateNs + kCandidateRoundTrips * rtt_ns);
+}
+
+}  // namespace hawser
