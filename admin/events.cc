@@ -104,6 +104,15 @@ void FindPeerEvents(const PeerStatus& before, const PeerStatus& after, EventList
   if (after.draining_there && !before.draining_there) events->Add("draining", "by the peer", false);
 }
 
+// Adds one event for all elections between two states, with the text of the last one.
+void FindElections(const ElectionStatus& before, const ElectionStatus& after, EventList* events) {
+  uint64_t count = 0;
+  for (int i = 0; i < kEvidenceCount; ++i) count += after.count[i] - before.count[i];
+  if (count == 0) return;
+  const bool planned = after.last.evidence == Evidence::kStopped;
+  events->Add("election", ElectionText(after.last), /*problem=*/!planned, count);
+}
+
 const PeerStatus* Find(const TransportStatus& status, NodeId node) {
   const auto found = std::find_if(status.peers.begin(), status.peers.end(),
                                   [node](const PeerStatus& peer) { return peer.node == node; });
@@ -141,6 +150,7 @@ std::vector<Event> FindEvents(const TransportStatus& before, const TransportStat
     }
   }
   EventList node(0, now_ms, &events);
+  FindElections(before.elections, after.elections, &node);
   for (int i = 0; i < kCloseReasonCount; ++i) {
     const uint64_t count = after.refused[i] - before.refused[i];
     const auto reason = static_cast<CloseReason>(i);

@@ -8,6 +8,8 @@
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "admin/health.h"
+#include "admin/metric_histogram.h"
+#include "transport/election.h"
 #include "transport/ledger.h"
 #include "transport/send_result.h"
 
@@ -37,6 +39,19 @@ constexpr MetricType kGauge = MetricType::Gauge;
 template <typename Number>
 double D(Number number) {
   return static_cast<double>(number);
+}
+
+// Returns the elections of `node` for all evidence that can cause one, so that Prometheus has a
+// value before the first election.
+std::vector<ElectionCount> AllElections(const Node& node) {
+  std::vector<ElectionCount> all;
+  for (int i = static_cast<int>(Evidence::kSilent); i < kEvidenceCount; ++i) {
+    all.emplace_back().set_evidence(EvidenceName(static_cast<Evidence>(i)));
+    for (const ElectionCount& each : node.elections()) {
+      if (each.evidence() == all.back().evidence()) all.back() = each;
+    }
+  }
+  return all;
 }
 
 constexpr FigureOf<Node> kNodeFigures[] = {
@@ -69,6 +84,19 @@ constexpr FigureOf<Node> kNodeFigures[] = {
      [](const Node& node, Emit emit) { emit("", D(node.compression_cpu_us()) / 1e6); }},
     {"hawser_leads", kGauge, nullptr, "1 if the node leads at least one Raft group.",
      [](const Node& node, Emit emit) { emit("", node.leads() ? 1 : 0); }},
+    {"hawser_elections_total", kCounter, "evidence",
+     "Fast elections in which this node has taken part, by its evidence about the old leader.",
+     [](const Node& node, Emit emit) {
+       for (const ElectionCount& each : AllElections(node)) emit(each.evidence(), D(each.count()));
+     }},
+    {"hawser_election_pause_seconds_total", kCounter, "evidence",
+     "How long writes have paused for fast elections: from the loss of the old leader until this "
+     "node knew the new one.",
+     [](const Node& node, Emit emit) {
+       for (const ElectionCount& each : AllElections(node)) {
+         emit(each.evidence(), D(each.pause_us()) / 1e6);
+       }
+     }},
     {"hawser_application", kGauge, "name", "Figures of the application (AdminServer::SetStatus).",
      [](const Node& node, Emit emit) {
        for (const Figure& each : node.application().figures()) emit(each.name(), each.value());
@@ -270,27 +298,6 @@ constexpr DurationFigure kDurationFigures[] = {
      &Link::append_times},
     {"hawser_round_trip_seconds", "Round-trip time of pings.", &Link::rtt},
 };
-
-// The shortest and the longest bucket of the histograms: 16 us and 17 s. Each one is twice as long
-// as the one before it.
-constexpr int kFirstPower = 4;
-constexpr int kLastPower = 24;
-
-ClientMetric::Histogram HistogramOf(const Durations& durations) {
-  ClientMetric::Histogram histogram;
-  histogram.sample_count = durations.count();
-  histogram.sample_sum = D(durations.sum_us()) / 1e6;
-  uint64_t count = 0;
-  int next = 0;
-  for (int power = kFirstPower; power <= kLastPower; ++power) {
-    const int64_t end_us = int64_t{1} << power;
-    while (next < durations.buckets_size() && durations.buckets(next).upper_us() < end_us) {
-      count += durations.buckets(next++).count();
-    }
-    histogram.bucket.push_back({count, D(end_us) / 1e6});
-  }
-  return histogram;
-}
 
 // Adds the values of one figure for one subject.
 template <typename Subject>

@@ -198,6 +198,13 @@ void FillNode(const TransportStatus& status, Node* node) {
   for (const TransferStatus& transfer : status.transfers) {
     FillTransfer(transfer, node->add_transfers());
   }
+  for (int i = 0; i < kEvidenceCount; ++i) {
+    if (status.elections.count[i] == 0) continue;
+    ElectionCount* const elections = node->add_elections();
+    elections->set_evidence(EvidenceName(static_cast<Evidence>(i)));
+    elections->set_count(status.elections.count[i]);
+    elections->set_pause_us(status.elections.pause_us[i]);
+  }
   for (const GroupStatus& from : status.busiest_groups) {
     Group* const group = node->add_groups();
     group->set_group(from.group);

@@ -80,6 +80,20 @@ TEST(EventsTest, ShortOutageBetweenTwoStatesIsFound) {
   EXPECT_EQ(Texts(FindEvents(before, after, kNowMs)), (Expected{"2! disconnected", "2 connected"}));
 }
 
+TEST(EventsTest, ElectionsAreOneEventWithEvidenceAndPause) {
+  const TransportStatus before = HealthyNode();
+  TransportStatus after = before;
+  after.elections.count[static_cast<int>(Evidence::kSilent)] = 3;
+  after.elections.last = {0, 2, 3, 8, Evidence::kSilent, 612000};
+  const std::vector<Event> events = FindEvents(before, after, kNowMs);
+  ASSERT_EQ(Texts(events), (Expected{"0! election"}));
+  EXPECT_EQ(events[0].count(), 3u);
+  EXPECT_EQ(events[0].why(),
+            "node 3 is the new leader of group 0 in term 8; evidence about node 2: silent; writes "
+            "have paused for 612 ms");
+  EXPECT_TRUE(FindEvents(after, after, kNowMs).empty());
+}
+
 TEST(EventsTest, FallbackToGrpcAndReturnAreFound) {
   const TransportStatus before = HealthyNode();
   TransportStatus after = before;

@@ -142,6 +142,8 @@ TransportStatus ANode(int samples) {
   status.transfers = {{2, 108, "snapshot", 109000, 110000, 111000, 440000}};
   status.busiest_groups = {{7, 640 * n, 64000 * n}, {8, 1280 * n, 12800 * n}};
   status.compression_cpu_us = 112000;
+  status.elections.count[static_cast<int>(Evidence::kRefused)] = 113;
+  status.elections.pause_us[static_cast<int>(Evidence::kRefused)] = 114000;
   return status;
 }
 
