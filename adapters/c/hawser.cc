@@ -166,6 +166,33 @@ int hawser_open_content(hawser_node* handle, uint64_t id) {
   return node.valid() ? node->OpenContent(id) : -1;
 }
 
+int hawser_check_fast_election(hawser_node* handle, uint64_t lease_ms, char* error,
+                               size_t error_bytes) {
+  const NodeUse node(handle);
+  if (!node.valid()) return ReturnError(absl::NotFoundError(kNoNode), error, error_bytes);
+  if (ReturnError(node->options().ValidateLease(lease_ms), error, error_bytes) != 0) return -1;
+  return node->options().fast_election == hawser::FastElection::kOff ? 0 : 1;
+}
+
+void hawser_report_lost_leader(hawser_node* handle, const hawser_lost_leader* lost,
+                               const uint64_t* voters, size_t count) {
+  const NodeUse node(handle);
+  if (!node.valid() || lost == nullptr || voters == nullptr) return;
+  node->transport()->ReportLostLeader({lost->group, lost->leader, lost->incarnation, lost->term,
+                                       lost->last_log_term, lost->last_log_index,
+                                       std::vector<uint64_t>(voters, voters + count)});
+}
+
+void hawser_report_leader(hawser_node* handle, uint64_t group, uint64_t leader, uint64_t term) {
+  const NodeUse node(handle);
+  if (node.valid()) node->transport()->ReportLeader(group, leader, term);
+}
+
+void hawser_resign(hawser_node* handle) {
+  const NodeUse node(handle);
+  if (node.valid()) node->transport()->Resign();
+}
+
 int64_t hawser_receive(hawser_node* handle, void* buffer, size_t bytes, int timeout_ms) {
   const NodeUse node(handle);
   if (!node.valid()) return HAWSER_END;

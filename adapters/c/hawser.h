@@ -56,6 +56,11 @@ enum {
   HAWSER_RELEASED = 14,        /* The HAWSER_HELD_MESSAGE whose tag is `messages` is released. */
   HAWSER_CONTENT_CALL = 15,    /* Like HAWSER_CALL, with content: see hawser_open_content. Only if
                                 * the option content_endpoints is set. */
+  HAWSER_EVIDENCE = 16,        /* Evidence about a process of `node`, if fast_election is set.
+                                * `result` is HAWSER_EVIDENCE_SILENT, ..., `text` has its name, and
+                                * `messages` is the incarnation of the process. */
+  HAWSER_CAMPAIGN = 17,        /* A majority of `group` has lost the leader of the term `messages`,
+                                * and this node should start an election. `node` is 0. */
 };
 
 /* Added to the type of an entry whose data is not in the record. The hawser_entry is followed by
@@ -84,6 +89,16 @@ enum {
   HAWSER_REASON_UNAUTHENTICATED = 27, /* A node has not proven its identity. */
   HAWSER_REASON_RESTARTED = 30,       /* The peer was restarted. */
   HAWSER_REASON_DRAINED = 31,         /* The stream was drained, or was idle (peer_idle_ms). */
+};
+
+/* What is known about a process of a peer. Every value except the first allows a voter to forget a
+ * leader in that process. Evidence follows the last message of the process. */
+enum {
+  HAWSER_EVIDENCE_HEARD = 0,     /* It has connected for the first time, or responds again. */
+  HAWSER_EVIDENCE_SILENT = 1,    /* Nothing has arrived for peer_suspect_ms. */
+  HAWSER_EVIDENCE_REFUSED = 2,   /* All its addresses refuse connections (fast_election=direct). */
+  HAWSER_EVIDENCE_STOPPED = 3,   /* It has stopped after hawser_resign. */
+  HAWSER_EVIDENCE_RESTARTED = 4, /* It has gone, and another one has connected in its place. */
 };
 
 /* The results of a message that was sent. */
@@ -295,6 +310,36 @@ int hawser_call_with_content(hawser_node* node, void* record, int fd, int64_t by
  * The descriptor is a socket that blocks, or a file without a name if the content went through a
  * file. */
 int hawser_open_content(hawser_node* node, uint64_t id);
+
+/* The state of a voter that has forgotten its leader because of a HAWSER_EVIDENCE. */
+typedef struct hawser_lost_leader {
+  uint64_t group;
+  uint64_t leader;        /* The node that the evidence was about. */
+  uint64_t incarnation;   /* The process that the evidence was about. */
+  uint64_t term;          /* The term in which the node has led. */
+  uint64_t last_log_term; /* The last entry in the log of this voter. */
+  uint64_t last_log_index;
+} hawser_lost_leader;
+
+/* Checks the options against the lease of the Raft's leader, which is 0 if there is none. Returns 0
+ * if fast_election is off, 1 if it is on and safe, and -1 if peer_suspect_ms is too short. */
+int hawser_check_fast_election(hawser_node* node, uint64_t lease_ms, char* error,
+                               size_t error_bytes);
+
+/* Notifies the other voters, which must be connected peers, that this voter has forgotten its
+ * leader. `voters` are the nodes of all voters of the group. When a majority has reported the same,
+ * the voter with the best log gets HAWSER_CAMPAIGN. docs/elections.md has the rules. Has no effect
+ * if `lost` or `voters` is NULL. */
+void hawser_report_lost_leader(hawser_node* node, const hawser_lost_leader* lost,
+                               const uint64_t* voters, size_t count);
+
+/* Ends that report, because `leader` leads `group` in `term`. The log and the status show the
+ * election if the term is new. With 0 as `leader`, only ends the report. */
+void hawser_report_leader(hawser_node* node, uint64_t group, uint64_t leader, uint64_t term);
+
+/* Promises that this process leads no group, and never will again. Call it after the Raft has
+ * ended, and before hawser_stop: peers then get HAWSER_EVIDENCE_STOPPED. */
+void hawser_resign(hawser_node* node);
 
 /* What hawser_receive and hawser_borrow return instead of a number of bytes. */
 enum {

@@ -35,6 +35,19 @@ bool HasMoreWork(int descriptor) {
   return descriptor >= 0 && poll(&polled, 1, 0) > 0;
 }
 
+// Makes the descriptor of `transport` readable until the returned descriptor is closed.
+// REQUIRES: nothing polls the transport any more.
+int KeepDescriptorReadable(Transport* transport) {
+  // Transport::Wake is not sufficient. It causes no event if it was called before and nobody has
+  // polled since, but an edge-triggered event loop may already have had that event.
+  const int ended = eventfd(1, EFD_CLOEXEC);
+  epoll_event event = {};
+  event.events = EPOLLIN;
+  const int descriptor = transport->WaitFd();
+  if (epoll_ctl(descriptor, EPOLL_CTL_ADD, ended, &event) != 0) transport->Wake();
+  return ended;
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<CNode>> CNode::Create(absl::string_view options) {
@@ -52,13 +65,12 @@ absl::Status CNode::Start(const NodeOptions& options) {
     if (!status.ok()) return status;
   }
   lent_bytes_max_ = options.transport.leased_bytes_max / 4;
-  Options transport_options = options.transport;
-  transport_options.loop_mode = LoopMode::kPoll;
+  options_ = options.transport;
+  options_.loop_mode = LoopMode::kPoll;
   if (options.log_records) {
-    transport_options.log_sink = [this](const LogLine& line) { writer_.AddLogLine(line); };
+    options_.log_sink = [this](const LogLine& line) { writer_.AddLogLine(line); };
   }
-  absl::StatusOr<std::unique_ptr<Transport>> transport =
-      Transport::Create(transport_options, &writer_);
+  absl::StatusOr<std::unique_ptr<Transport>> transport = Transport::Create(options_, &writer_);
   if (!transport.ok()) return transport.status();
   transport_ = *std::move(transport);
   writer_.SetWake([this] { transport_->Wake(); });
@@ -90,18 +102,8 @@ void CNode::Stop(absl::Duration patience) {
   writer_.LimitRecords();
   transport_->Stop(patience);
   // From now on, calls wait for the lock. Before, a call could use up the event and return 0.
-  if (!stopped_.exchange(true)) KeepDescriptorReadable();
+  if (!stopped_.exchange(true)) ended_event_ = KeepDescriptorReadable(transport_.get());
   stop_ended_.NotifyAll();
-}
-
-void CNode::KeepDescriptorReadable() {
-  // Transport::Wake is not sufficient. It causes no event if it was called before and nobody has
-  // polled since, but an edge-triggered event loop may already have had that event.
-  ended_event_ = eventfd(1, EFD_CLOEXEC);
-  epoll_event event = {};
-  event.events = EPOLLIN;
-  const int descriptor = transport_->WaitFd();
-  if (epoll_ctl(descriptor, EPOLL_CTL_ADD, ended_event_, &event) != 0) transport_->Wake();
 }
 
 bool CNode::EnterLoop(int timeout_ms) {

@@ -58,6 +58,7 @@ class CNode {
   int Descriptor();
 
   Transport* transport() { return transport_.get(); }
+  const Options& options() const { return options_; }
   RecordWriter* writer() { return &writer_; }
   // Returns the admin server, or nullptr if there is none.
   admin::AdminServer* admin() { return admin_.get(); }
@@ -83,8 +84,6 @@ class CNode {
   void RunUntilRecord(int timeout_ms) ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
   // Waits until another thread has stopped the node, at most until `deadline`.
   void WaitUntilStopped(absl::Time deadline) ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
-  // Makes the descriptor readable for good. REQUIRES: nothing polls the transport any more.
-  void KeepDescriptorReadable() ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
   // Makes the descriptor readable if there are records that no call has returned yet.
   void WakeForRecords() ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
 
@@ -94,6 +93,7 @@ class CNode {
   uint16_t SendResponse(const CallView& response);
   void Cancel(const CallView& cancellation);
 
+  Options options_;  // Set by Start.
   Mutex loop_mu_;
   CondVar stop_ended_;  // Used with loop_mu_.
   RecordWriter writer_;

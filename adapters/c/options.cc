@@ -61,6 +61,13 @@ bool Parse(absl::string_view value, Compression* out) {
   return value == "on" || value == "auto" || value == "off";
 }
 
+bool Parse(absl::string_view value, FastElection* out) {
+  *out = value == "on"       ? FastElection::kOn
+         : value == "direct" ? FastElection::kDirect
+                             : FastElection::kOff;
+  return value == "on" || value == "direct" || value == "off";
+}
+
 struct Setter {
   const char* name;
   bool (*set)(absl::string_view value, NodeOptions* options);
@@ -114,6 +121,8 @@ constexpr Setter kSetters[] = {
     HAWSER_OPTION(peer_silent_ms),
     HAWSER_OPTION(peer_idle_ms),
     HAWSER_OPTION(queue_delay_us),
+    HAWSER_OPTION(fast_election),
+    HAWSER_OPTION(peer_suspect_ms),
     HAWSER_TUNING(grpc_frame_bytes_max),
     HAWSER_TUNING(codec_groups_max),
     HAWSER_TUNING(urgent_queue_messages_max),

@@ -243,6 +243,15 @@ void RecordWriter::OnRefused(NodeId node, CloseReason reason, absl::string_view 
                   static_cast<uint16_t>(reason)));
 }
 
+void RecordWriter::OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation) {
+  Add(EventRecord(HAWSER_EVIDENCE, node, 0, incarnation, false, EvidenceName(evidence),
+                  static_cast<uint16_t>(evidence)));
+}
+
+void RecordWriter::OnCampaign(GroupId group, uint64_t term) {
+  Add(EventRecord(HAWSER_CAMPAIGN, 0, group, term, false, ""));
+}
+
 bool RecordWriter::IsRemoved(NodeId node) {
   MutexLock lock(&mu_);
   return std::find(removed_.begin(), removed_.end(), node) != removed_.end();

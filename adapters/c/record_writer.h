@@ -98,6 +98,8 @@ class RecordWriter : public RaftHandler {
   void OnPeerChange(NodeId node, bool up, LinkKind link, CloseReason reason) override;
   void OnRefused(NodeId node, CloseReason reason, absl::string_view text) override;
   bool IsRemoved(NodeId node) override;
+  void OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation) override;
+  void OnCampaign(GroupId group, uint64_t term) override;
 
  private:
   // Returns memory for the next record, or nullptr if there is none.

@@ -7,6 +7,7 @@ from typing import Dict
 
 # Files that may be longer than FILE_LINES_MAX.
 LONG_FILES = {
+    "adapters/c/hawser.h": "the whole C interface, from which bindings are made",
     "tests/integration/BUILD.bazel": "a list of many small targets",
 }
 
