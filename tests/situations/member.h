@@ -4,7 +4,12 @@
 // What the member programs in C++ share: the command line, the control protocol, and the formats
 // of entries and snapshots. See docs/situations.md.
 
+#include <fcntl.h>
+#include <pthread.h>
+#include <unistd.h>
+
 #include <chrono>
+#include <csignal>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -14,6 +19,8 @@
 #include <sstream>
 #include <string>
 #include <vector>
+
+#include "hawser/transport/options.h"
 
 namespace hawser::situations {
 
@@ -45,12 +52,33 @@ struct CommandLine {
     }
   }
 
-  int port() const { return std::stoi(address.substr(address.find(':') + 1)); }
+  static int PortOf(const std::string& text) { return std::stoi(text.substr(text.find(':') + 1)); }
+  int port() const { return PortOf(address); }
+  // Returns where the member listens. If that is not `address`, a proxy listens there.
+  const std::string& listen_address() const { return listen.empty() ? address : listen; }
+  int listen_port() const { return PortOf(listen_address()); }
   std::string admin_address() const {
     return "127.0.0.1:" + std::to_string(port() + kAdminPortOffset);
   }
   // True if the member is measured. It does not check the bytes of entries then.
-  bool is_measured() const { return !log.empty(); }
+  bool is_measured() const { return !log.empty() && !is_durable(); }
+  // True if the member syncs its log, can be restarted, and has the default timeouts of its Raft.
+  bool is_durable() const { return log == "durable"; }
+
+  // Sets the options of Hawser that the command line and the environment choose.
+  void Configure(Options* options) const {
+    options->cluster_id = "situations";
+    options->listen_address = listen_address();
+    if (!listen.empty()) options->advertised_addresses = {address};
+    options->allow_insecure_network = tls.empty();
+    if (compresses) options->compression = Compression::kOn;
+    if (fast_election == "on") options->fast_election = FastElection::kOn;
+    if (fast_election == "direct") options->fast_election = FastElection::kDirect;
+    if (tls.empty()) return;
+    options->tls_ca_file = tls + "/ca.pem";
+    options->tls_certificate_file = tls + "/cert.pem";
+    options->tls_key_file = tls + "/key.pem";
+  }
 
   bool over_hawser;
   int id;
@@ -61,6 +89,38 @@ struct CommandLine {
   std::map<int, std::string> members;
   std::string log = FromEnvironment("MEMBER_LOG");
   bool compresses = FromEnvironment("MEMBER_COMPRESSION") == "on";
+  std::string fast_election = FromEnvironment("MEMBER_FAST_ELECTION");
+  std::string tls = FromEnvironment("MEMBER_TLS");  // A directory with PEM files.
+  std::string listen = FromEnvironment("MEMBER_LISTEN");
+};
+
+// Lets SIGTERM end the standard input, for a member that reads it with blocking calls.
+class PlannedStop {
+ public:
+  // Must be called on the thread that reads the input.
+  static void Install() {
+    reader_ = pthread_self();
+    empty_input_ = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    std::signal(SIGTERM, &OnSignal);
+  }
+
+  // True if the input has ended because of SIGTERM.
+  static bool requested() { return requested_ != 0; }
+
+ private:
+  // The read that the signal has interrupted starts again, and finds the empty input.
+  static void OnSignal(int number) {
+    if (pthread_equal(pthread_self(), reader_) == 0) {
+      pthread_kill(reader_, number);
+      return;
+    }
+    requested_ = 1;
+    dup2(empty_input_, STDIN_FILENO);
+  }
+
+  static inline pthread_t reader_;
+  static inline int empty_input_ = -1;
+  static inline volatile std::sig_atomic_t requested_ = 0;
 };
 
 // A line of the driver. Each gets one response, from any thread.
