@@ -66,6 +66,13 @@ type Handler struct {
 	// Another goroutine must read Request.File, which returns io.EOF only after the whole content.
 	// A name cannot be in Endpoints as well.
 	ContentEndpoints map[string]func(*Request)
+	// Evidence reports what is known about the process incarnation of a node, if the option
+	// fast_election is set. Evidence of a loss follows the last message of that process. A voter
+	// whose leader is lost should forget it, and then call Node.ReportLostLeader.
+	Evidence func(node uint64, evidence Evidence, incarnation uint64)
+	// Campaign reports that a majority of a group has lost the leader of a term. Raft should start
+	// an election now, unless it has a later term or has heard a leader since its report.
+	Campaign func(group, term uint64)
 }
 
 // Node is a member of a cluster. All methods can be called by any goroutine.

@@ -207,6 +207,14 @@ func (n *Node) handleEvent(record *C.hawser_record) {
 		if h.Closed != nil {
 			h.Closed(node, Reason(record.result))
 		}
+	case C.HAWSER_EVIDENCE:
+		if h.Evidence != nil {
+			h.Evidence(node, Evidence(record.result), uint64(event.messages))
+		}
+	case C.HAWSER_CAMPAIGN:
+		if h.Campaign != nil {
+			h.Campaign(group, uint64(event.messages))
+		}
 	case C.HAWSER_RELEASED:
 		n.held.release(uint64(event.messages))
 	case C.HAWSER_LOG:
