@@ -15,8 +15,14 @@ import (
 // resolve gets an address of Raft's configuration, and returns the address of that server's Hawser,
 // whether the server has one yet or not. If it returns the same address, old is not used for the
 // server. resolve is called for each request, on any goroutine.
+//
+// NewBeside refuses the option fast_election.
 func NewBeside(old raft.Transport, resolve func(raft.ServerAddress) string,
 	options hawser.Options) (*Transport, error) {
+	if hasFastElection(options.More) {
+		return nil, errors.New("hawser: remove the option fast_election until the server uses New; " +
+			"a leader can keep its lease over the old transport")
+	}
 	t, err := New(resolve(old.LocalAddr()), options)
 	if err != nil {
 		return nil, err

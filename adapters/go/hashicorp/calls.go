@@ -107,11 +107,15 @@ func (t *Transport) greetBack(r *hawser.Request) {
 
 // endpointFor returns an endpoint for a kind of request whose order does not matter.
 func endpointFor[Command any](t *Transport) func(*hawser.Request) {
+	handle := t.deliver
+	if t.elections != nil {
+		handle = t.elections.handle
+	}
 	return func(r *hawser.Request) {
 		t.heartbeats.expectChange()
 		t.snapshots.dropInterrupted()
 		go func() {
-			t.serve(r, new(Command), t.deliver)
+			t.serve(r, new(Command), handle)
 			// A heartbeat can have been accepted before Raft has handled the request.
 			t.heartbeats.expectChange()
 		}()
@@ -131,11 +135,24 @@ func (t *Transport) serveAppendCalls() {
 	for {
 		select {
 		case r := <-t.appendCalls:
-			t.serve(r, &raft.AppendEntriesRequest{}, t.deliver)
+			if sender, ok := t.admit(r); ok {
+				request := &raft.AppendEntriesRequest{}
+				result := t.serve(r, request, t.deliver)
+				t.elections.finish(sender, leaderTerm(request, result))
+			}
 		case <-t.open.Done():
 			return
 		}
 	}
+}
+
+// admit is elections.admit for a call. It returns false if the call has failed.
+func (t *Transport) admit(r *hawser.Request) (sender *process, ok bool) {
+	sender, err := t.elections.admit(r.From)
+	if err != nil {
+		r.Fail(hawser.ServerError, err.Error())
+	}
+	return sender, err == nil
 }
 
 // serve decodes a request into command, passes it to handle, and sends and returns the result.

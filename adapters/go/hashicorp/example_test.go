@@ -69,3 +69,19 @@ func ExampleNewBeside() {
 	check(err)
 	defer transport.Close()
 }
+
+// A server replaces its leader as soon as a majority has evidence that it has gone.
+func ExampleTransport_Attach() {
+	config := raft.DefaultConfig()
+	config.LocalID = "first"
+	store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+
+	options := hawser.Options{Cluster: "example", More: map[string]string{"fast_election": "on"}}
+	transport, err := hashicorp.New("127.0.0.1:8300", options)
+	check(err)
+	server, err := raft.NewRaft(config, &counter{}, store, store, snapshots, transport)
+	check(err)
+	check(transport.Attach(server, config))
+
+	check(server.Shutdown().Error())
+}

@@ -49,6 +49,7 @@ type origin struct {
 type batch struct {
 	request raft.AppendEntriesRequest
 	origin  *origin
+	sender  *process // The result of elections.admit.
 	appends uint64
 	bytes   int
 	end     uint64 // The index at which the last append ends.
@@ -89,7 +90,11 @@ func (in *inbox) add(node uint64, m *hawser.Message) error {
 		return errInboxFull
 	}
 	if len(in.waiting) == 0 || !in.waiting[len(in.waiting)-1].canJoin(from, m) {
-		in.waiting = append(in.waiting, newBatch(from, m))
+		b := newBatch(from, m)
+		if b.sender, err = in.transport.elections.admit(node); err != nil {
+			return err
+		}
+		in.waiting = append(in.waiting, b)
 		in.waitingBytes += from.header.size()
 	}
 	in.waitingBytes += in.waiting[len(in.waiting)-1].join(entries, m.Commit)
@@ -118,11 +123,13 @@ func (in *inbox) originOf(node, stream uint64, header *appendHeader) *origin {
 func (in *inbox) dropAppendsOf(node uint64) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.waiting = slices.DeleteFunc(in.waiting, func(b *batch) bool { return b.origin.node == node })
-	in.waitingBytes = 0
 	for _, b := range in.waiting {
-		in.waitingBytes += b.bytes
+		if b.origin.node == node {
+			in.waitingBytes -= b.bytes
+			in.transport.elections.finish(b.sender, 0)
+		}
 	}
+	in.waiting = slices.DeleteFunc(in.waiting, func(b *batch) bool { return b.origin.node == node })
 }
 
 // passOn gives Raft the next batch unless it has one. Requires the lock, and never blocks.
@@ -157,6 +164,7 @@ func (in *inbox) sendResponses() {
 		if handled != nil {
 			response := handled.responseFor(result)
 			in.send(handled.origin.node, &response)
+			in.transport.elections.finish(handled.sender, leaderTerm(&handled.request, result))
 		}
 	}
 }

@@ -44,6 +44,7 @@ func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest,
 		return nil, errors.New("hawser: nobody reads the responses of the pipeline")
 	}
 	f := newFuture(request, response, p.ended)
+	f.hidesLoss = p.transport.elections != nil
 	p.stream.send(f)
 	// The wait follows the append, so that the next one has all entries that arrive meanwhile.
 	if err := p.stream.awaitRoom(&p.closed); err != nil {
@@ -70,6 +71,9 @@ type future struct {
 	response *raft.AppendEntriesResponse
 	consumer chan<- raft.AppendFuture // Gets the future at its end. Can be nil.
 	pending  sync.WaitGroup
+	// hidesLoss keeps the future from the consumer if no response has arrived. Raft renews its lease
+	// with each future that it reads. It learns of the loss from its next append instead.
+	hidesLoss bool
 
 	// The lock of the stream guards these fields.
 	hasEnded bool
@@ -106,6 +110,14 @@ func (f *future) end(response raft.AppendEntriesResponse, err error) {
 	case f.consumer <- f:
 	default:
 	}
+}
+
+// lose ends a future whose stream has failed.
+func (f *future) lose(reason error) {
+	if f.hidesLoss {
+		f.consumer = nil
+	}
+	f.end(raft.AppendEntriesResponse{}, reason)
 }
 
 // responseTimes knows the shortest recent time from an append to its response. That is the time of

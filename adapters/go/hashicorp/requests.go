@@ -88,7 +88,7 @@ func (t *Transport) RequestVote(id raft.ServerID, to raft.ServerAddress,
 	case err != nil:
 		return err
 	}
-	err = c.call(voteEndpoint, hawser.Urgent, request, response)
+	err = c.call(voteEndpoint, hawser.Urgent, t.elections.outgoing(request), response)
 	return c.checkResponse(id, &response.RPCHeader, err)
 }
 

@@ -54,12 +54,17 @@ func errorOfSnapshot(err error) error {
 
 // receiveSnapshot handles a call on the goroutine of the event loop.
 func (t *Transport) receiveSnapshot(r *hawser.Request) {
+	sender, ok := t.admit(r)
+	if !ok {
+		return
+	}
 	t.heartbeats.expectChange()
 	t.snapshots.dropInterrupted()
 	t.snapshots.add(r)
 	go func() {
 		defer t.snapshots.remove(r)
 		t.serve(r, &raft.InstallSnapshotRequest{}, t.deliver)
+		t.elections.finish(sender, 0)
 	}()
 }
 
@@ -104,8 +109,24 @@ func (a *arrivingSnapshots) dropInterrupted() {
 	defer a.mu.Unlock()
 	for r, isInterrupted := range a.isInterrupted {
 		if isInterrupted {
-			delete(a.isInterrupted, r)
-			go r.File.Close() // Closing a file can wait for the disk.
+			a.drop(r)
 		}
 	}
+}
+
+// dropFrom makes the readers of the snapshots of a node fail.
+func (a *arrivingSnapshots) dropFrom(node uint64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for r := range a.isInterrupted {
+		if r.From == node {
+			a.drop(r)
+		}
+	}
+}
+
+// drop requires the lock.
+func (a *arrivingSnapshots) drop(r *hawser.Request) {
+	delete(a.isInterrupted, r)
+	go r.File.Close() // Closing a file can wait for the disk.
 }

@@ -91,7 +91,7 @@ func (s *stream) addToFlight(f *future, part *raft.AppendEntriesRequest, isLast 
 		s.room.Wait()
 	}
 	if s.err != nil {
-		f.end(raft.AppendEntriesResponse{}, s.err)
+		f.lose(s.err)
 	}
 	if f.hasEnded {
 		return false
@@ -213,7 +213,7 @@ func (s *stream) fail(reason error) {
 	}
 	s.err = reason
 	for _, part := range s.flight {
-		part.future.end(raft.AppendEntriesResponse{}, reason)
+		part.future.lose(reason)
 	}
 	s.flight = nil
 	s.flightBytes = 0

@@ -2,7 +2,8 @@
 //
 // Appends travel as Hawser's messages: pipeline.go and stream.go are the leader's side, inbox.go
 // is the follower's side, and messages.go has their format. All other requests are calls
-// (calls.go, snapshots.go). routes.go finds the node behind an address.
+// (calls.go, snapshots.go). routes.go finds the node behind an address. attach.go, elections.go and
+// voters.go implement the option fast_election.
 package hashicorp
 
 import (
@@ -11,6 +12,7 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -29,12 +31,16 @@ type Transport struct {
 	address    string // At which the other servers reach the node.
 	partBytes  int    // The size of the parts of appends that the node can send and receive.
 	node       *hawser.Node
+	nodeID     uint64
 	logger     *slog.Logger
 	beside     *beside // Nil unless NewBeside has created the transport.
 	routes     routes
 	inbox      inbox
 	heartbeats heartbeats
 	snapshots  arrivingSnapshots
+
+	elections *elections                   // Nil without the option fast_election.
+	raft      atomic.Pointer[attachedRaft] // Nil before Attach, and without that option.
 
 	consumer    chan raft.RPC
 	appendCalls chan *hawser.Request // Of servers that do not send appends as messages.
@@ -63,7 +69,7 @@ var errClosed = &hawser.CallError{Status: hawser.Unavailable, Text: "the transpo
 // New creates a transport for the server that the others reach at address ("host:port"). Without
 // options.Listen, it listens at this address. With port 0, it chooses a port, which LocalAddr
 // returns. The id of its node is the one that its certificate names, and without TLS
-// hawser.IDOf(address). options.NodeID is ignored.
+// hawser.IDOf(address). options.NodeID is ignored. The option fast_election also needs Attach.
 func New(address string, options hawser.Options) (*Transport, error) {
 	options.Listen = cmp.Or(options.Listen, address)
 	if !hasPort0(address) {
@@ -82,6 +88,7 @@ func start(address string, options hawser.Options) (*Transport, error) {
 	t := &Transport{
 		Timeout:     10 * time.Second,
 		address:     address,
+		nodeID:      options.NodeID,
 		partBytes:   partBytesFor(options.More),
 		logger:      cmp.Or(options.Logger, slog.Default()),
 		consumer:    make(chan raft.RPC, consumerRequestsMax),
@@ -91,6 +98,9 @@ func start(address string, options hawser.Options) (*Transport, error) {
 	t.routes.init(t)
 	t.inbox.init(t)
 	t.heartbeats.init(t)
+	if hasFastElection(options.More) {
+		t.elections = newElections(t)
+	}
 
 	// The event loop starts inside hawser.New, but must not use t.node before it is set.
 	started := make(chan struct{})
@@ -104,6 +114,8 @@ func start(address string, options hawser.Options) (*Transport, error) {
 		},
 		Connected:   t.onConnected,
 		Unreachable: t.onUnreachable,
+		Evidence:    t.onEvidence,
+		Campaign:    t.elections.onCampaign,
 	})
 	if err != nil {
 		t.close()
@@ -153,6 +165,15 @@ func (t *Transport) onUnreachable(node, group uint64) {
 	}
 }
 
+// onEvidence is called only with the option fast_election.
+func (t *Transport) onEvidence(node uint64, evidence hawser.Evidence, incarnation uint64) {
+	if evidence != hawser.EvidenceHeard && evidence != hawser.EvidenceSilent {
+		// Raft cannot vote while it waits for the rest of a snapshot, which will never arrive.
+		t.snapshots.dropFrom(node)
+	}
+	t.elections.onEvidence(node, evidence, incarnation)
+}
+
 // log writes a line without making Raft depend on a logger that blocks or panics.
 func (t *Transport) log(level slog.Level, text string, attributes ...any) {
 	go func() {
@@ -163,6 +184,9 @@ func (t *Transport) log(level slog.Level, text string, attributes ...any) {
 
 // Close ends all requests and closes all connections. Raft calls it when it shuts down.
 func (t *Transport) Close() error {
+	if r := t.raft.Load(); r != nil && r.State() == raft.Shutdown {
+		t.node.Resign()
+	}
 	t.close()
 	err := t.node.Close()
 	t.routes.loseAll(errClosed)
@@ -202,6 +226,9 @@ func (t *Transport) DecodePeer(encoded []byte) raft.ServerAddress {
 // SetHeartbeatHandler implements raft.Transport.
 func (t *Transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.heartbeats.handle.Store(&handle)
+	if t.elections != nil {
+		go t.remindOfAttach() // raft.NewRaft sets the handler just before it returns.
+	}
 	if t.beside != nil {
 		t.beside.old.SetHeartbeatHandler(handle)
 	}

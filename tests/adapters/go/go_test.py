@@ -85,6 +85,12 @@ class GoTest(unittest.TestCase):
     def test_hashicorp(self) -> None:
         self.check("adapters/go/hashicorp")
 
+    def test_fast_elections_with_latest_hashicorp(self) -> None:
+        # The adapter's module selects the oldest supported version, and the member's the latest.
+        output = self.go("tests/situations/hashicorp", "test", "-vet=off", "-count=1",
+                         "-ldflags=-w", "-v", "-run=^TestFastElection", "hawser/hashicorp")
+        self.assertIn("--- PASS", output)
+
     def test_benchmark_builds(self) -> None:
         self.go("bench/hashicorp", "vet", ".")
         self.go("bench/hashicorp", "build", "-ldflags=-w", ".")

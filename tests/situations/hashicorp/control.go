@@ -12,11 +12,14 @@ import (
 	"log"
 	"net"
 	"os"
+	"os/signal"
+	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -65,8 +68,23 @@ func parseCommandLine() commandLine {
 var (
 	// logKind is "memory" or "disk" if the member is measured. It does not check bytes then.
 	logKind    = os.Getenv("MEMBER_LOG")
-	isMeasured = logKind != ""
+	isDurable  = logKind == "durable"
+	isMeasured = logKind != "" && !isDurable
+
+	// tlsDirectory is empty unless the members use mutual TLS.
+	tlsDirectory = os.Getenv("MEMBER_TLS")
 )
+
+// tlsFile returns the path of the file "ca", "cert" or "key".
+func tlsFile(name string) string { return filepath.Join(tlsDirectory, name+".pem") }
+
+// listenAddress differs from the address of the member if that belongs to a proxy.
+func (c commandLine) listenAddress() string {
+	if address := os.Getenv("MEMBER_LISTEN"); address != "" {
+		return address
+	}
+	return c.address
+}
 
 // localAddress returns a loopback address whose port has an offset from that of the Raft.
 func (c commandLine) localAddress(offset int) string {
@@ -84,6 +102,15 @@ func (c commandLine) hawserOptions() map[string]string {
 	if os.Getenv("MEMBER_COMPRESSION") == "on" {
 		options["compression"] = "on"
 	}
+	if mode := os.Getenv("MEMBER_FAST_ELECTION"); mode != "" {
+		options["fast_election"] = mode
+	}
+	if tlsDirectory != "" {
+		delete(options, "allow_insecure_network")
+		options["tls_ca_file"] = tlsFile("ca")
+		options["tls_certificate_file"] = tlsFile("cert")
+		options["tls_key_file"] = tlsFile("key")
+	}
 	return options
 }
 
@@ -92,6 +119,7 @@ type member interface {
 	status() (leads bool, term, applied uint64)
 	history() ([]uint64, error)
 	write(number uint64, entry []byte) error
+	read() (uint64, error) // Returns the number of the last entry, from the leader's lease.
 	verify() error
 	add(id, address string) error
 	move(id, address string) error
@@ -100,8 +128,24 @@ type member interface {
 	slowDisk(msPerEntry uint64) error
 }
 
-// serve responds to requests until the input ends.
-func serve(m member) {
+// serve responds to requests. It returns false when the input ends, and true at SIGTERM.
+func serve(m member) (isPlannedStop bool) {
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGTERM)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		serveInput(m)
+	}()
+	select {
+	case <-signals:
+		return true
+	case <-ended:
+		return false
+	}
+}
+
+func serveInput(m member) {
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		words := strings.Fields(lines.Text())
 		go func() {
@@ -137,6 +181,9 @@ func execute(m member, command string, arguments []string) ([]uint64, error) {
 			return m.write(first+i, entryOf(first+i, size))
 		})
 		return nil, err
+	case "read":
+		last, err := m.read()
+		return []uint64{last}, err
 	case "load":
 		entry := entryOf(1, number(2))
 		return repeat(number(0), number(1), number(3), func(i uint64) error {

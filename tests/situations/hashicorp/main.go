@@ -4,6 +4,7 @@ package main
 import (
 	"log"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -28,18 +29,24 @@ type server struct {
 	raft    *raft.Raft
 	machine *machine
 	store   *store // Nil if the member is measured.
+	lease   *lease // Never valid if the member is measured.
 }
 
-func newTransport(c commandLine) raft.Transport {
+func newTransport(c commandLine) transport {
 	if c.transport == "hawser" {
-		options := hawser.Options{Cluster: "situations", More: c.hawserOptions()}
+		options := hawser.Options{Cluster: "situations", Listen: c.listenAddress(), More: c.hawserOptions()}
 		return must(hashicorp.New(c.address, options))
 	}
 	config := &raft.NetworkTransportConfig{MaxPool: 3, Timeout: requestTimeout}
 	if c.transport == "tuned" {
 		config.MaxRPCsInFlight = deepPipeline
 	}
-	return must(raft.NewTCPTransportWithConfig(c.address, nil, config))
+	advertised := must(net.ResolveTCPAddr("tcp", c.address))
+	if tlsDirectory != "" {
+		config.Stream = newTLSLayer(c.listenAddress(), advertised)
+		return raft.NewNetworkTransportWithConfig(config)
+	}
+	return must(raft.NewTCPTransportWithConfig(c.listenAddress(), advertised, config))
 }
 
 func (s *server) openStores(directory string) (raft.LogStore, raft.StableStore) {
@@ -76,6 +83,14 @@ func start(c commandLine) *server {
 	logs, stable := s.openStores(c.directory)
 	snapshots := must(raft.NewFileSnapshotStore(c.directory, 1, os.Stderr))
 	transport := newTransport(c)
+	s.lease = newLease(transport, config)
+	if !isMeasured {
+		transport = s.lease
+	}
+	if isDurable && must(raft.HasExistingState(logs, stable, snapshots)) {
+		// A restarted Raft votes at once, although its last process may have renewed a lease.
+		time.Sleep(config.LeaderLeaseTimeout)
+	}
 	if c.mode == "found" {
 		var founders raft.Configuration
 		for _, id := range slices.Sorted(maps.Keys(c.members)) {
@@ -85,7 +100,12 @@ func start(c commandLine) *server {
 		check(raft.BootstrapCluster(config, logs, stable, snapshots, transport, founders))
 	}
 	s.raft = must(raft.NewRaft(config, s.machine, logs, stable, snapshots, transport))
-	if isMeasured && c.id == "1" {
+	if overHawser, ok := s.lease.transport.(*hashicorp.Transport); ok {
+		check(overHawser.Attach(s.raft, config))
+	}
+	if !isMeasured {
+		go s.lease.watch(s.raft)
+	} else if c.id == "1" {
 		s.campaign()
 	}
 	return s
@@ -99,6 +119,17 @@ func (s *server) history() ([]uint64, error) { return s.machine.numbers(), nil }
 
 func (s *server) write(_ uint64, entry []byte) error {
 	return s.raft.Apply(entry, requestTimeout).Error()
+}
+
+func (s *server) read() (uint64, error) {
+	if !s.lease.isValid(s.raft) {
+		return 0, raft.ErrNotLeader
+	}
+	numbers := s.machine.numbers()
+	if len(numbers) == 0 {
+		return 0, nil
+	}
+	return numbers[len(numbers)-1], nil
 }
 
 func (s *server) verify() error { return s.raft.VerifyLeader().Error() }
@@ -125,9 +156,20 @@ func (s *server) slowDisk(msPerEntry uint64) error {
 	return nil
 }
 
+// handOver transfers the leadership, if the server has it.
+func (s *server) handOver() {
+	s.lease.giveUp()
+	if err := s.raft.LeadershipTransfer().Error(); err != nil && err != raft.ErrNotLeader {
+		log.Print("the leadership was not transferred: ", err)
+	}
+}
+
 func main() {
 	s := start(parseCommandLine())
-	serve(s)
+	isPlannedStop := serve(s)
 	check(s.slowDisk(0))
+	if isPlannedStop {
+		s.handOver()
+	}
 	check(s.raft.Shutdown().Error())
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// store is hashicorp's store in memory, with a journal that survives the process. It does not sync,
-// because no situation ends the kernel.
+// store is hashicorp's store in memory, with a journal that survives the process. It syncs only with
+// MEMBER_LOG=durable, because no situation ends the kernel.
 type store struct {
 	*raft.InmemStore
 	journal    *os.File
@@ -71,6 +71,9 @@ func (s *store) record(c change) error {
 	check(codec.NewEncoderBytes(&encoded, &msgpack).Encode(c))
 	length := binary.LittleEndian.AppendUint64(nil, uint64(len(encoded)))
 	must(s.journal.Write(append(length, encoded...)))
+	if isDurable {
+		check(s.journal.Sync())
+	}
 	return s.apply(c)
 }
 

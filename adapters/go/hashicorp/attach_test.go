@@ -1,0 +1,199 @@
+package hashicorp
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// longLease outlasts a test.
+const longLease = 5 * time.Minute
+
+// logText collects the lines of a logger.
+type logText struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (l *logText) Write(line []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(line)
+}
+
+func (l *logText) await(t *testing.T, text string) {
+	t.Helper()
+	until(t, "the log has "+text, func() bool {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return strings.Contains(l.text.String(), text)
+	})
+}
+
+// voter is a server with fast_election, whose own timers never start an election.
+type voter struct {
+	*raft.Raft
+	transport *Transport
+	config    *raft.Config
+	store     *slowStore
+	log       logText
+}
+
+func idOf(t *Transport) raft.ServerID { return raft.ServerID(t.address) }
+
+// newVoter returns a voter without a Raft.
+func newVoter(t *testing.T, lease time.Duration) *voter {
+	v := &voter{config: raft.DefaultConfig(), store: &slowStore{InmemStore: raft.NewInmemStore()}}
+	suspect := fmt.Sprint("peer_suspect_ms=", lease.Milliseconds()*6/5)
+	options := testOptions(t, "fast_election=on", suspect)
+	options.Logger = slog.New(slog.NewTextHandler(&v.log, nil))
+	var err error
+	v.transport, err = New("127.0.0.1:0", options)
+	must(t, err)
+	v.transport.Timeout = longLease
+	t.Cleanup(func() { v.transport.Close() })
+	v.config.LocalID = idOf(v.transport)
+	v.config.LogLevel = "OFF"
+	v.config.LeaderLeaseTimeout = lease
+	v.config.HeartbeatTimeout = time.Hour
+	v.config.ElectionTimeout = time.Hour
+	return v
+}
+
+// startRaft starts a Raft in term 1, and does not attach it.
+func (v *voter) startRaft(t *testing.T, members ...*Transport) {
+	var founders raft.Configuration
+	for _, member := range members {
+		server := raft.Server{ID: idOf(member), Address: member.LocalAddr()}
+		founders.Servers = append(founders.Servers, server)
+	}
+	snapshots := raft.NewInmemSnapshotStore()
+	must(t, raft.BootstrapCluster(v.config, v.store, v.store, snapshots, v.transport, founders))
+	var err error
+	v.Raft, err = raft.NewRaft(v.config, &raft.MockFSM{}, v.store, v.store, snapshots, v.transport)
+	must(t, err)
+	t.Cleanup(func() { must(t, v.Shutdown().Error()) })
+}
+
+func (v *voter) start(t *testing.T, members ...*Transport) {
+	v.startRaft(t, members...)
+	must(t, v.transport.Attach(v.Raft, v.config))
+	for _, member := range members {
+		until(t, "the voters are connected", func() bool {
+			return member == v.transport || v.transport.routes.hasRouteTo(member.nodeID)
+		})
+	}
+}
+
+func expectErrorWith(t *testing.T, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Fatalf("the error is %v, which lacks %q", err, text)
+	}
+}
+
+func TestFastElectionRefusesUnsafeSettings(t *testing.T) {
+	t.Parallel()
+	v := newVoter(t, time.Second)
+	v.startRaft(t, v.transport)
+	config := *v.config
+	config.LeaderLeaseTimeout += time.Millisecond
+	expectErrorWith(t, v.transport.Attach(v.Raft, &config), "LeaderLeaseTimeout")
+	config.PreVoteDisabled = true
+	expectErrorWith(t, v.transport.Attach(v.Raft, &config), "PreVoteDisabled")
+	must(t, newTransport(t, "fast_election=off").Attach(v.Raft, &config))
+	expectErrorWith(t, v.transport.Attach(nil, v.config), "raft.NewRaft")
+	must(t, v.transport.Attach(v.Raft, v.config))
+	expectErrorWith(t, v.transport.Attach(v.Raft, v.config), "already")
+
+	_, old := raft.NewInmemTransport("")
+	resolve := func(raft.ServerAddress) string { return "127.0.0.1:0" }
+	_, err := NewBeside(old, resolve, testOptions(t, "fast_election=on"))
+	expectErrorWith(t, err, "old transport")
+}
+
+func TestFastElectionWithoutAttachIsLogged(t *testing.T) {
+	t.Parallel()
+	v := newVoter(t, longLease)
+	v.startRaft(t, v.transport)
+	v.log.await(t, "call Transport.Attach")
+}
+
+// expectSuccessor checks that one of two followers wins term 3 after the fault that lose causes. On
+// a machine that stalls, both can campaign. Only timers would end that, so lose is called again.
+func expectSuccessor(t *testing.T, evidence string, lose func() (a, b *voter)) {
+	for range 5 {
+		a, b := lose()
+		isSplit := false
+		until(t, "the election has ended", func() bool {
+			isSplit = a.State() == raft.Candidate && b.State() == raft.Candidate
+			return isSplit || a.Leader() == b.transport.LocalAddr() ||
+				b.Leader() == a.transport.LocalAddr()
+		})
+		if isSplit {
+			continue
+		}
+		for _, v := range []*voter{a, b} {
+			v.log.await(t, "evidence: "+evidence)
+			if term := v.CurrentTerm(); term != 3 {
+				t.Errorf("the term is %d", term)
+			}
+			if v.State() == raft.Leader {
+				v.log.await(t, fmt.Sprint(v.transport.nodeID, " is the new leader"))
+			}
+		}
+		return
+	}
+	t.Fatal("the votes are always split")
+}
+
+func newVoters(t *testing.T, lease time.Duration) (leader, a, b *voter) {
+	leader, a, b = newVoter(t, lease), newVoter(t, lease), newVoter(t, lease)
+	for _, v := range []*voter{leader, a, b} {
+		v.start(t, leader.transport, a.transport, b.transport)
+	}
+	return leader, a, b
+}
+
+func TestFastElectionFollowsShutdownOfLeader(t *testing.T) {
+	t.Parallel()
+	expectSuccessor(t, "stopped", func() (a, b *voter) {
+		leader, a, b := newVoters(t, longLease)
+		must(t, leader.timeoutFrom(a.transport))
+		until(t, "both follow", func() bool { return a.LastIndex() == 2 && b.LastIndex() == 2 })
+		// The election must not wait for a request to a server that never responds.
+		mute := newTransport(t)
+		must(t, leader.AddNonvoter(idOf(mute), mute.LocalAddr(), 0, patience).Error())
+		receive(t, mute.Consumer())
+		until(t, "both have the entry", func() bool { return a.LastIndex() == b.LastIndex() })
+		leader.Shutdown()
+		return a, b
+	})
+}
+
+func TestFastElectionWaitsForSilenceIfRaftOutlivesTransport(t *testing.T) {
+	t.Parallel()
+	expectSuccessor(t, "silent", func() (a, b *voter) {
+		leader, a, b := newVoters(t, 500*time.Millisecond)
+		must(t, a.appendFrom(leader.transport))
+		must(t, b.appendFrom(leader.transport))
+		must(t, leader.transport.Close())
+		return a, b
+	})
+}
+
+func TestFastElectionCountsVotersWithoutNodeOfTheirOwn(t *testing.T) {
+	nodes := voterNodes{"a": 1, "b": 1}.of([]raft.Server{{ID: "a"}, {ID: "b"}, {ID: "c"}, {ID: "d"}})
+	distinct := map[uint64]bool{}
+	for _, node := range nodes {
+		distinct[node] = true
+	}
+	if len(distinct) != 4 || !distinct[1] {
+		t.Errorf("the nodes are %v", nodes)
+	}
+}
