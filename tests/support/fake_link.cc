@@ -113,12 +113,15 @@ void FakeLink::HangUp(const char* text) {
   other->Schedule(last_arrival_ns_, EventKind::kHungUp, text);
 }
 
-void FakeLink::Down(absl::string_view text) {
+void FakeLink::Down(absl::string_view text, bool refused) {
   if (over_) return;
   over_ = broken_ = true;
   std::shared_ptr<FakeLink> self = shared_from_this();
   provider_->Forget(this);
-  if (LinkEvents* events = std::exchange(events_, nullptr)) events->OnLinkDown(text);
+  LinkEvents* const events = std::exchange(events_, nullptr);
+  if (events == nullptr) return;
+  if (refused) return events->OnLinkRefused(text);
+  events->OnLinkDown(text);
 }
 
 void FakeLink::Schedule(int64_t at_ns, EventKind kind, const char* text) {

@@ -107,7 +107,7 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
   void HungUp(const char* text) {
     if (!broken_) Down(text);
   }
-  void Down(absl::string_view text);
+  void Down(absl::string_view text, bool refused = false);
 
   FakeLink* other() const { return other_.lock().get(); }
   bool over() const { return over_; }

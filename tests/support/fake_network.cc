@@ -237,7 +237,8 @@ void FakeProvider::Handle(const Event& event) {
       return event.link->Up();
     case EventKind::kRefused:
       return event.link->Down(
-          absl::StrCat("connection to ", event.link->remote_address(), " refused"));
+          absl::StrCat("connection to ", event.link->remote_address(), " refused"),
+          /*refused=*/true);
     case EventKind::kFrame:
       return event.link->Arrive(event.buffer, event.cut);
     case EventKind::kPart:

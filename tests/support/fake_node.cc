@@ -72,6 +72,7 @@ FakeNode::FakeNode(FakeNetwork* network, const Options& options, uint64_t incarn
                    const FakeNodeParts& parts)
     : network_(network),
       options_(PollingOptions(options)),
+      clock_(this, parts.clock_percent),
       grpc_(network, parts.address.empty() ? FakeAddress(options.node_id) : parts.address),
       rdma_(parts.rdma_ports > 0
                 ? std::make_unique<FakeProvider>(
@@ -92,7 +93,7 @@ FakeNode::FakeNode(FakeNetwork* network, const Options& options, uint64_t incarn
   node_parts.grpc = &links_;
   node_parts.rdma = tickets_.get();
   node_parts.compressor = compressor_.get();
-  node_parts.clock = this;
+  node_parts.clock = &clock_;
   node_parts.incarnation = incarnation;
   node_parts.planted_bug = parts.planted_bug;
   node_parts.counters_start = parts.counters_start;
@@ -137,7 +138,7 @@ void FakeNode::RemovePeer(NodeId node) { HAWSER_CHECK(node_->RemovePeer(node).ok
 void FakeNode::DrainPeer(NodeId node) { HAWSER_CHECK(node_->DrainPeer(node).ok()); }
 
 int64_t FakeNode::DeadlineNs(int64_t deadline_ms) const {
-  return deadline_ms == 0 ? kNever : network_->now_ns() + deadline_ms * kMs;
+  return deadline_ms == 0 ? kNever : clock_.FromNetworkNs(network_->now_ns()) + deadline_ms * kMs;
 }
 
 CallId FakeNode::Call(NodeId node, absl::string_view endpoint, absl::string_view request,
@@ -171,9 +172,9 @@ void FakeNode::Turn() {
 
 int64_t FakeNode::NextTurnNs() const {
   if (!running_) return kNever;
-  int64_t next_ns = links_.woken()
-                        ? network_->now_ns()
-                        : std::min(node_->loop().NextDeadlineNs(), links_.First()->NextEventNs());
+  int64_t next_ns = links_.woken() ? network_->now_ns()
+                                   : std::min(clock_.ToNetworkNs(node_->loop().NextDeadlineNs()),
+                                              links_.First()->NextEventNs());
   if (!compressions_.empty()) next_ns = std::min(next_ns, compressed_ns_);
   return std::max(next_ns, busy_until_ns_);
 }

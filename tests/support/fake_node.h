@@ -77,6 +77,24 @@ class FakeLinks : public LinkProvider, public LinkWaiter {
   bool woken_ = false;
 };
 
+// The clock of a machine, which can be faster than that of the network.
+class FakeMachineClock final : public Clock {
+ public:
+  // `percent` is the rate of this clock, at least 100.
+  FakeMachineClock(const Clock* network, int percent) : network_(network), percent_(percent) {}
+
+  int64_t NowNs() const override { return FromNetworkNs(network_->NowNs()); }
+  int64_t FromNetworkNs(int64_t ns) const { return ns * percent_ / 100; }
+  // Returns the first time of the network at which this clock shows `ns` or more.
+  int64_t ToNetworkNs(int64_t ns) const {
+    return percent_ == 100 || ns == kNever ? ns : (ns * 100 + percent_ - 1) / percent_;
+  }
+
+ private:
+  const Clock* const network_;
+  const int percent_;
+};
+
 // How a FakeNode differs from the default.
 struct FakeNodeParts {
   std::string address;  // If empty, FakeAddress of the node.
@@ -85,6 +103,7 @@ struct FakeNodeParts {
   RaftHandler* handler = nullptr;  // If nullptr, the OneThreadRaft of the node.
   PlantedBug planted_bug = PlantedBug::kNone;
   uint32_t counters_start = 0;  // See NodeParts.
+  int clock_percent = 100;      // See FakeMachineClock.
   PayloadCompressor::Hash payload_hash = &PayloadCompressor::DefaultHash;
 };
 
@@ -159,6 +178,7 @@ class FakeNode : public FakeParty, private Clock {
   Core& core() const { return node_->core(); }
   Node* node() const { return node_.get(); }
   FakeLinks& links() { return links_; }
+  const FakeMachineClock& clock() const { return clock_; }
 
   OneThreadRaft raft;
 
@@ -174,6 +194,7 @@ class FakeNode : public FakeParty, private Clock {
 
   FakeNetwork* const network_;
   const Options options_;
+  const FakeMachineClock clock_;
   FakeProvider grpc_;
   std::unique_ptr<FakeProvider> rdma_;    // nullptr if the node has no RDMA.
   std::unique_ptr<FakeTickets> tickets_;  // nullptr if the node has no RDMA.

@@ -136,6 +136,7 @@ TEST_F(ConnectorTest, NextAddressIsTriedImmediatelyAfterRefusal) {
   Dial("refuse.test", good.port());
   ASSERT_TRUE(Await(Connector::State::kConnected));
   EXPECT_EQ(ConnectedTo(), "127.0.0.9");
+  EXPECT_FALSE(connector_->AllRefused());
 }
 
 TEST_F(ConnectorTest, ErrorNamesLastAddressIfAllRefuse) {
@@ -145,6 +146,7 @@ TEST_F(ConnectorTest, ErrorNamesLastAddressIfAllRefuse) {
   ASSERT_TRUE(Await(Connector::State::kFailed));
   EXPECT_EQ(connector_->error(),
             "cannot connect to 127.0.0.3:" + std::to_string(port) + ": Connection refused");
+  EXPECT_TRUE(connector_->AllRefused());
 }
 
 TEST_F(ConnectorTest, NameWithoutAddressesFails) {
@@ -152,6 +154,7 @@ TEST_F(ConnectorTest, NameWithoutAddressesFails) {
   ASSERT_TRUE(Await(Connector::State::kFailed));
   EXPECT_NE(connector_->error().find("cannot resolve nobody.test"), std::string::npos)
       << connector_->error();
+  EXPECT_FALSE(connector_->AllRefused());
 }
 
 TEST_F(ConnectorTest, Ipv6AndIpv4AddressesAreTriedAlternately) {
@@ -280,6 +283,7 @@ TEST_F(ConnectorTest, IpAddressThatKernelRefusesFailsAtOnceWithoutLookup) {
   EXPECT_EQ(connector_->host_name(), "");
   EXPECT_EQ(connector_->Advance(now_ns_), Connector::State::kFailed);
   EXPECT_EQ(connector_->error(), "cannot connect to 127.255.255.255:1: Network is unreachable");
+  EXPECT_FALSE(connector_->AllRefused());
 }
 
 TEST_F(ConnectorTest, LackOfDescriptorsIsNamedAsReason) {

@@ -1,0 +1,168 @@
+// Tests which voter campaigns after the leader was lost, and when.
+
+#include <gtest/gtest.h>
+
+#include <cstdint>
+#include <vector>
+
+#include "tests/transport/node/election_cluster.h"
+#include "transport/wire/frame_bodies.h"
+
+namespace hawser {
+namespace {
+
+class ElectionsTest : public ElectionCluster {
+ protected:
+  static constexpr uint64_t kTerm = 7;
+  using Nodes = std::vector<NodeId>;
+
+  void OpenAndKillLeader(NodeId count) {
+    Open(count, FastElection::kDirect);
+    nodes_[kLeader]->Kill();
+    cluster_.RunFor(1);
+  }
+  LostLeader LostAt(NodeId id, uint64_t last_index = 100) {
+    return {0, kLeader, voters_[id].lost_incarnation, kTerm, kTerm, last_index, ids_};
+  }
+  void Report(NodeId id, const LostLeader& lost) { nodes_[id]->node()->ReportLostLeader(lost); }
+  void Report(NodeId id, uint64_t last_index = 100) { Report(id, LostAt(id, last_index)); }
+  // Returns the node of each campaign in the next `ms` milliseconds.
+  Nodes Candidates(int64_t ms) {
+    cluster_.RunFor(ms);
+    Nodes candidates;
+    for (auto& [id, voter] : voters_) {
+      candidates.insert(candidates.end(), voter.campaigns.size(), id);
+      voter.campaigns.clear();
+    }
+    return candidates;
+  }
+};
+
+TEST_F(ElectionsTest, VotersCampaignOnceEachByLogAndThenById) {
+  OpenAndKillLeader(5);
+  LostLeader older = LostAt(2, 500);
+  older.last_log_term = kTerm - 1;
+  Report(2, older);
+  Report(3);
+  Report(4);
+  Report(5, 101);
+  EXPECT_EQ(Candidates(1), Nodes{5});
+  EXPECT_EQ(Candidates(140), Nodes{});
+  EXPECT_EQ(Candidates(20), Nodes{3});
+  EXPECT_EQ(Candidates(150), Nodes{4});
+  EXPECT_EQ(Candidates(70000), Nodes{2});
+}
+
+TEST_F(ElectionsTest, HalfOfTheVotersIsNoMajority) {
+  OpenAndKillLeader(4);
+  Report(2);
+  Report(3);
+  EXPECT_EQ(Candidates(1050), Nodes{});
+  Report(4, 101);
+  EXPECT_EQ(Candidates(1), Nodes{4});
+}
+
+TEST_F(ElectionsTest, LateVoterWithBetterLogDoesNotSplitTheVotes) {
+  OpenAndKillLeader(5);
+  for (const NodeId id : {2, 3, 4}) Report(id);
+  EXPECT_EQ(Candidates(19), Nodes{});
+  EXPECT_EQ(Candidates(2), Nodes{2});
+  Report(5, 101);
+  EXPECT_EQ(Candidates(140), Nodes{});
+}
+
+TEST_F(ElectionsTest, DeadVoterIsNotAwaited) {
+  OpenAndKillLeader(5);
+  nodes_[5]->Kill();
+  for (const NodeId id : {2, 3, 4}) Report(id);
+  EXPECT_EQ(Candidates(1), Nodes{2});
+}
+
+TEST_F(ElectionsTest, ReportWithoutOwnEvidenceIsIgnored) {
+  Open(3, FastElection::kOn);
+  Stall(2, true);
+  cluster_.RunFor(700);
+  Report(2);
+  Report(3, LostAt(2));
+  EXPECT_EQ(Candidates(1000), Nodes{});
+}
+
+TEST_F(ElectionsTest, ReportsOfOtherTermsAndOfNonVotersDoNotCount) {
+  OpenAndKillLeader(4);
+  LostLeader lost = LostAt(2);
+  lost.voters = {1, 2, 2, 3};
+  Report(2, lost);
+  --lost.term;
+  Report(3, lost);
+  Report(4);
+  EXPECT_EQ(Candidates(1000), Nodes{});
+}
+
+TEST_F(ElectionsTest, VoterThatHearsTheLeaderAgainWithdrawsItsReport) {
+  Open(5, FastElection::kOn);
+  for (const NodeId id : {2, 3, 4}) Stall(id, true);
+  cluster_.RunFor(700);
+  Report(2);
+  Report(3);
+  cluster_.RunFor(10);
+  Stall(3, false);
+  cluster_.RunFor(1);
+  Report(4);
+  EXPECT_EQ(Candidates(1000), Nodes{});
+}
+
+TEST_F(ElectionsTest, ReportsThatAreLostWithALinkAreRepeated) {
+  OpenAndKillLeader(3);
+  cluster_.network.Cut(FakeAddress(2), FakeAddress(3), 5 * kMs, 5 * kMs);
+  Report(2);
+  Report(3);
+  EXPECT_EQ(Candidates(110), Nodes{2});
+}
+
+TEST_F(ElectionsTest, NewLeaderEndsTheTurnsAndIsCountedWithItsPause) {
+  OpenAndKillLeader(3);
+  Report(2);
+  Report(3);
+  EXPECT_EQ(Candidates(4), Nodes{2});
+  nodes_[2]->node()->ReportLeader(0, 2, kTerm + 1);
+  EXPECT_EQ(Candidates(3), Nodes{});
+  nodes_[3]->node()->ReportLeader(0, 2, kTerm + 1);
+  EXPECT_EQ(Candidates(1000), Nodes{});
+  const ElectionStatus status = nodes_[3]->Describe().elections;
+  EXPECT_EQ(status.count[static_cast<int>(Evidence::kRefused)], 1u);
+  EXPECT_EQ(status.pause_us[static_cast<int>(Evidence::kRefused)], 8000);
+  EXPECT_EQ(ElectionText(status.last),
+            "node 2 is the new leader of group 0 in term 8; evidence about node 1: refused; writes "
+            "have paused for 8 ms");
+}
+
+TEST_F(ElectionsTest, VoterThatWasAloneCountsNoElection) {
+  OpenAndKillLeader(3);
+  Report(2);
+  cluster_.RunFor(1000);
+  nodes_[2]->node()->ReportLeader(0, 3, kTerm + 1);
+  cluster_.Settle();
+  EXPECT_EQ(nodes_[2]->Describe().elections.last.new_leader, 0u);
+}
+
+TEST_F(ElectionsTest, LeadersOfManyGroupsAreSpread) {
+  OpenAndKillLeader(3);
+  LostLeader lost = LostAt(2);
+  for (lost.group = 1; lost.group <= 3000; ++lost.group) {
+    Report(2, lost);
+    Report(3, lost);
+  }
+  cluster_.RunFor(5);
+  EXPECT_EQ(voters_[2].campaigns.size() + voters_[3].campaigns.size(), 3000u);
+  EXPECT_GT(voters_[2].campaigns.size(), 1400u);
+  EXPECT_GT(voters_[3].campaigns.size(), 1400u);
+}
+
+TEST_F(ElectionsTest, LargestBatchOfReportsFitsIntoAControlFrame) {
+  const VoterReport largest = {UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX, true, true};
+  const std::vector<VoterReport> reports(kVoterReportsMax, largest);
+  EXPECT_LE(EncodeVoterReports(reports).size(), kHelloBytesMax);
+}
+
+}  // namespace
+}  // namespace hawser
