@@ -14,6 +14,7 @@
 #include "tests/sim/scenario.h"
 #include "tests/sim/sim_message.h"
 #include "tests/sim/sim_trace.h"
+#include "transport/election.h"
 #include "transport/ledger.h"
 #include "transport/options.h"
 #include "transport/ownership.h"
@@ -83,6 +84,7 @@ struct SimCounts {
   std::array<uint64_t, kLossReasonCount> lost{};
   uint64_t switches = 0;
   uint64_t fallbacks = 0;
+  std::array<uint64_t, kEvidenceCount> elections{};  // As all nodes have counted them.
   // The largest values for a single peer.
   uint64_t leased_bytes_max = 0;
   uint64_t queued_bytes_max = 0;

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <cstdio>
 #include <cstring>
 #include <new>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "base/check.h"
+#include "tests/sim/election_simulation.h"
 
 namespace hawser {
 namespace {
@@ -81,6 +83,7 @@ void AddUp(SimCounts* to, const SimCounts& from) {
   AddUp(&to->lost, from.lost);
   to->switches += from.switches;
   to->fallbacks += from.fallbacks;
+  AddUp(&to->elections, from.elections);
 }
 
 void Work(const SeedRun& run, SharedState* shared, JobReport* report) {
@@ -88,9 +91,7 @@ void Work(const SeedRun& run, SharedState* shared, JobReport* report) {
     const uint64_t seed = shared->next_seed.fetch_add(1);
     if (seed > run.last_seed) return;
     report->current_seed.store(seed);
-    Scenario scenario = DrawScenario(seed);
-    scenario.planted_bug = run.planted_bug;
-    const SimResult result = Simulation(scenario, /*trace=*/false).Run();
+    const SimResult result = RunSeed(run.kind, seed, run.planted_bug, /*trace=*/false);
     report->current_seed.store(0);
     ++report->seeds;
     AddUp(&report->counts, result.counts);
@@ -112,7 +113,47 @@ pid_t StartJob(const SeedRun& run, SharedState* shared, JobReport* report) {
   _exit(0);
 }
 
+std::string DescribeStreams(const SeedRunResult& result) {
+  const SimCounts& counts = result.counts;
+  std::string text = absl::StrFormat(
+      "accepted %d, delivered %d (%d bytes), refused %d, superseded %d, %d loss reports, "
+      "%d switches, %d fallbacks\nmerged %d appends and %d responses\nlost:",
+      counts.accepted, counts.delivered, counts.delivered_bytes, counts.refused, counts.superseded,
+      counts.reports, counts.switches, counts.fallbacks, counts.merged_appends,
+      counts.merged_responses);
+  for (int i = 0; i < kLossReasonCount; ++i) {
+    absl::StrAppend(&text, " ", LossReasonName(static_cast<LossReason>(i)), "=", counts.lost[i]);
+  }
+  absl::StrAppend(&text, "\nactions:");
+  for (int i = 0; i < kSimActionCount; ++i) {
+    absl::StrAppend(&text, " ", SimActionName(static_cast<SimAction>(i)), "=", result.actions[i]);
+  }
+  absl::StrAppend(&text, "\n", result.transitions.Text());
+  return text;
+}
+
+std::string DescribeElections(const SimCounts& counts) {
+  std::string text = "voters in fast elections:";
+  for (int i = static_cast<int>(Evidence::kSilent); i < kEvidenceCount; ++i) {
+    absl::StrAppend(&text, " ", EvidenceName(static_cast<Evidence>(i)), "=", counts.elections[i]);
+  }
+  return text + "\n";
+}
+
 }  // namespace
+
+SeedKind KindFor(PlantedBug bug) {
+  const bool elects = bug == PlantedBug::kResetCounts || bug == PlantedBug::kOneVoterSuffices;
+  return elects ? SeedKind::kElections : SeedKind::kStreams;
+}
+
+SimResult RunSeed(SeedKind kind, uint64_t seed, PlantedBug planted_bug, bool trace) {
+  if (kind == SeedKind::kElections) return SimulateElections(seed, planted_bug, trace);
+  Scenario scenario = DrawScenario(seed);
+  scenario.planted_bug = planted_bug;
+  if (trace) std::printf("%s\n", DescribeScenario(scenario).c_str());
+  return Simulation(scenario, trace).Run();
+}
 
 SeedRunResult RunSeeds(const SeedRun& run) {
   const auto begin = std::chrono::steady_clock::now();
@@ -165,17 +206,19 @@ std::string BugTableHead() {
 }
 
 std::string BugTableLine(PlantedBug bug, const SeedRunResult& result) {
-  const std::string failure = result.failures == 0
-                                  ? "none"
-                                  : absl::StrCat("seed ", result.failed_seed, ": ", result.failure,
-                                                 "\n    ", ReplayCommand(result.failed_seed, bug));
+  const std::string failure =
+      result.failures == 0
+          ? "none"
+          : absl::StrCat("seed ", result.failed_seed, ": ", result.failure, "\n    ",
+                         ReplayCommand(KindFor(bug), result.failed_seed, bug));
   return absl::StrFormat("%-18s  %5d  %6d  %s\n", PlantedBugName(bug), result.seeds,
                          result.failures, failure);
 }
 
-std::string ReplayCommand(uint64_t seed, PlantedBug planted_bug) {
+std::string ReplayCommand(SeedKind kind, uint64_t seed, PlantedBug planted_bug) {
   if (planted_bug == PlantedBug::kNone) {
-    return absl::StrCat("bazel run //tests/sim:simulate -- --seed=", seed, " --trace");
+    return absl::StrCat("bazel run //tests/sim:simulate -- --seed=", seed,
+                        kind == SeedKind::kElections ? " --elections" : "", " --trace");
   }
   return absl::StrCat("bazel run --config=planted-bugs //tests/sim:simulate -- --seed=", seed,
                       " --bug=", PlantedBugName(planted_bug), " --trace");
@@ -185,28 +228,16 @@ const char* PlantedBugName(PlantedBug bug) {
   static const char* const kNames[kPlantedBugCount] = {
       "None",         "NoEpochFence",  "PredictorNotReset",  "AckBeforeHandler",
       "CreditLeaked", "SwitchIgnored", "HeartbeatUncounted", "LostWakeup",
-      "TieWrong",     "SlowIsDead"};
+      "TieWrong",     "SlowIsDead",    "ResetCounts",        "OneVoterSuffices"};
   return kNames[static_cast<int>(bug)];
 }
 
-std::string DescribeRun(const SeedRunResult& result) {
-  const SimCounts& counts = result.counts;
+std::string DescribeRun(SeedKind kind, const SeedRunResult& result) {
   std::string text = absl::StrFormat(
-      "%d seeds in %.1f s (%.0f per second), %d failed; %.0f s of virtual time, %d turns\n"
-      "accepted %d, delivered %d (%d bytes), refused %d, superseded %d, %d loss reports, "
-      "%d switches, %d fallbacks\nmerged %d appends and %d responses\nlost:",
+      "%d seeds in %.1f s (%.0f per second), %d failed; %.0f s of virtual time, %d turns\n",
       result.seeds, result.seconds, static_cast<double>(result.seeds) / result.seconds,
-      result.failures, static_cast<double>(result.virtual_ms) / 1000, result.turns, counts.accepted,
-      counts.delivered, counts.delivered_bytes, counts.refused, counts.superseded, counts.reports,
-      counts.switches, counts.fallbacks, counts.merged_appends, counts.merged_responses);
-  for (int i = 0; i < kLossReasonCount; ++i) {
-    absl::StrAppend(&text, " ", LossReasonName(static_cast<LossReason>(i)), "=", counts.lost[i]);
-  }
-  absl::StrAppend(&text, "\nactions:");
-  for (int i = 0; i < kSimActionCount; ++i) {
-    absl::StrAppend(&text, " ", SimActionName(static_cast<SimAction>(i)), "=", result.actions[i]);
-  }
-  absl::StrAppend(&text, "\n", result.transitions.Text());
+      result.failures, static_cast<double>(result.virtual_ms) / 1000, result.turns);
+  text += kind == SeedKind::kElections ? DescribeElections(result.counts) : DescribeStreams(result);
   if (result.failures > 0) {
     absl::StrAppend(&text, "failed: ", absl::StrJoin(result.failed_seeds, " "), "\n");
   }

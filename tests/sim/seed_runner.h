@@ -17,7 +17,11 @@ namespace hawser {
 // The seeds from 1 to this one run in every test of a commit.
 inline constexpr uint64_t kLastFixedSeed = 300;
 
+// What a seed simulates.
+enum class SeedKind : uint8_t { kStreams, kElections };
+
 struct SeedRun {
+  SeedKind kind = SeedKind::kStreams;
   uint64_t first_seed = 1;
   uint64_t last_seed = 1;
   int jobs = 1;
@@ -43,6 +47,12 @@ struct SeedRunResult {
   uint64_t virtual_ms = 0;
 };
 
+// Returns the simulation that detects `bug`.
+SeedKind KindFor(PlantedBug bug);
+
+// Runs one seed in this process.
+SimResult RunSeed(SeedKind kind, uint64_t seed, PlantedBug planted_bug, bool trace);
+
 // Runs the seeds. Must be called before the program starts threads, because it forks.
 SeedRunResult RunSeeds(const SeedRun& run);
 
@@ -51,14 +61,14 @@ std::string BugTableHead();
 std::string BugTableLine(PlantedBug bug, const SeedRunResult& result);
 
 // Returns the command that shows what happens in `seed`.
-std::string ReplayCommand(uint64_t seed, PlantedBug planted_bug);
+std::string ReplayCommand(SeedKind kind, uint64_t seed, PlantedBug planted_bug);
 
 // Returns the name of a bug for command lines: the name in PlantedBug without the k.
 const char* PlantedBugName(PlantedBug bug);
-inline constexpr int kPlantedBugCount = 10;
+inline constexpr int kPlantedBugCount = 12;
 
 // Returns a summary for humans.
-std::string DescribeRun(const SeedRunResult& result);
+std::string DescribeRun(SeedKind kind, const SeedRunResult& result);
 
 }  // namespace hawser
 

@@ -1,6 +1,7 @@
 // Runs the simulation with many seeds, or shows what happens with one seed.
 //
 //   simulate --seeds=1..20000 --jobs=2
+//   simulate --elections --seeds=1..20000
 //   simulate --seed=17 --trace
 //   simulate --bug=CreditLeaked
 //   simulate --bug=all --seeds=1..300
@@ -24,6 +25,7 @@
 
 ABSL_FLAG(std::string, seeds, "1..1000", "the seeds to run, as FIRST..LAST");
 ABSL_FLAG(uint64_t, seed, 0, "runs only this seed, without other processes");
+ABSL_FLAG(bool, elections, false, "simulates fast elections instead of streams under load");
 ABSL_FLAG(bool, trace, false, "prints all events; only with --seed");
 ABSL_FLAG(std::string, bug, "None",
           "runs with this bug (see transport/stream/turn.h), and prints how many of the seeds "
@@ -37,21 +39,18 @@ int Fail(const std::string& text) {
   return 2;
 }
 
-int RunOne(uint64_t seed, hawser::PlantedBug bug, bool trace) {
-  hawser::Scenario scenario = hawser::DrawScenario(seed);
-  scenario.planted_bug = bug;
-  if (trace) std::printf("%s\n", hawser::DescribeScenario(scenario).c_str());
-  const hawser::SimResult result = hawser::Simulation(scenario, trace).Run();
+int RunOne(hawser::SeedKind kind, uint64_t seed, hawser::PlantedBug bug, bool trace) {
+  const hawser::SimResult result = hawser::RunSeed(kind, seed, bug, trace);
   std::printf("seed %" PRIu64 ": %s\n", seed, result.ok ? "ok" : result.failure.c_str());
   return result.ok ? 0 : 1;
 }
 
 int RunMany(const hawser::SeedRun& run) {
   const hawser::SeedRunResult result = hawser::RunSeeds(run);
-  std::printf("%s", hawser::DescribeRun(result).c_str());
+  std::printf("%s", hawser::DescribeRun(run.kind, result).c_str());
   if (result.failures == 0) return 0;
   std::printf("seed %" PRIu64 " failed: %s\n  %s\n", result.failed_seed, result.failure.c_str(),
-              hawser::ReplayCommand(result.failed_seed, run.planted_bug).c_str());
+              hawser::ReplayCommand(run.kind, result.failed_seed, run.planted_bug).c_str());
   return 1;
 }
 
@@ -61,6 +60,7 @@ int RunBugs(const std::vector<hawser::PlantedBug>& bugs, hawser::SeedRun run) {
   std::printf("%s", hawser::BugTableHead().c_str());
   for (const hawser::PlantedBug bug : bugs) {
     run.planted_bug = bug;
+    run.kind = hawser::KindFor(bug);
     const hawser::SeedRunResult result = hawser::RunSeeds(run);
     std::printf("%s", hawser::BugTableLine(bug, result).c_str());
     found = found && result.failures > 0;
@@ -96,9 +96,13 @@ int main(int argc, char** argv) {
   if (bugs.front() != hawser::PlantedBug::kNone && !hawser::kHasPlantedBugs) {
     return Fail("this build contains no planted bugs; build with --config=planted-bugs");
   }
-  if (const uint64_t seed = absl::GetFlag(FLAGS_seed)) return RunOne(seed, bugs.front(), trace);
-
   hawser::SeedRun run;
+  run.kind =
+      absl::GetFlag(FLAGS_elections) ? hawser::SeedKind::kElections : hawser::KindFor(bugs.front());
+  if (const uint64_t seed = absl::GetFlag(FLAGS_seed)) {
+    return RunOne(run.kind, seed, bugs.front(), trace);
+  }
+
   const std::pair<std::string, std::string> ends =
       absl::StrSplit(absl::GetFlag(FLAGS_seeds), absl::MaxSplits("..", 1));
   if (!absl::SimpleAtoi(ends.first, &run.first_seed) ||

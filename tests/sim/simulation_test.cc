@@ -17,16 +17,19 @@
 namespace hawser {
 namespace {
 
-SeedRunResult ExpectSeedsPass(uint64_t first_seed, uint64_t seeds) {
+SeedRunResult ExpectSeedsPass(uint64_t first_seed, uint64_t seeds,
+                              SeedKind kind = SeedKind::kStreams) {
   SetLogSink([](const LogLine&) {});
   SeedRun run;
+  run.kind = kind;
   run.first_seed = first_seed;
   run.last_seed = first_seed + seeds - 1;
   run.jobs = 2;
   SeedRunResult result = RunSeeds(run);
-  std::printf("%s", DescribeRun(result).c_str());
+  std::printf("%s", DescribeRun(kind, result).c_str());
   EXPECT_EQ(result.failures, 0u) << "seed " << result.failed_seed << ": " << result.failure
-                                 << "\n  " << ReplayCommand(result.failed_seed, run.planted_bug);
+                                 << "\n  "
+                                 << ReplayCommand(kind, result.failed_seed, run.planted_bug);
   EXPECT_EQ(result.seeds, seeds);
   return result;
 }
@@ -64,6 +67,17 @@ TEST(SimulationTest, SeedsOfCommitPass) {
   std::printf("To run these seeds again: bazel run //tests/sim:simulate -- --seeds=%ju..%ju\n",
               static_cast<uintmax_t>(first_seed), static_cast<uintmax_t>(first_seed + kSeeds - 1));
   ExpectSeedsPass(first_seed, kSeeds);
+}
+
+TEST(SimulationTest, FixedSeedsOfElectionsPassAndUseAllEvidence) {
+  const SeedRunResult result = ExpectSeedsPass(1, kLastFixedSeed, SeedKind::kElections);
+  for (int i = static_cast<int>(Evidence::kSilent); i < kEvidenceCount; ++i) {
+    EXPECT_GT(result.counts.elections[i], 20u) << EvidenceName(static_cast<Evidence>(i));
+  }
+}
+
+TEST(SimulationTest, SeedsOfCommitPassElections) {
+  ExpectSeedsPass(CommitSeed(), 60, SeedKind::kElections);
 }
 
 }  // namespace
