@@ -34,9 +34,10 @@ class Cluster:
         self._directory = directory
         self._closing = threading.Event()
 
-    def start(self, count: int) -> None:
+    def start(self, count: int, last_program: Program | None = None) -> None:
         """Starts the first members. Member 1 comes last, because it can ask for votes at once."""
         self.members = [self.new_member(self.new_host()) for _ in range(count)]
+        self.members[-1].program = last_program or self.program
         for member in self.members[1:]:
             member.start("found", self.members)
         for member in self.members[1:]:
@@ -47,6 +48,9 @@ class Cluster:
     def found(self) -> None:
         """Starts the first members and the clients."""
         self.start(MEMBERS)
+        self.start_clients()
+
+    def start_clients(self) -> None:
         for _ in range(CLIENTS):
             threading.Thread(target=self._run_client, daemon=True).start()
         self.await_writes()
@@ -111,6 +115,34 @@ class Cluster:
         numbers = self.writes.begin(count)
         member.request("write", numbers[0], count, entry_bytes, clients, timeout_s=timeout_s)
         self.writes.acknowledge(numbers)
+
+    def begin_write(self, member: Member, on_success: Callable[[], None] = lambda: None) -> None:
+        """Writes a small entry without waiting. Another thread calls `on_success`."""
+        numbers = self.writes.begin(1)
+
+        def acknowledge(_: list[int]) -> None:
+            self.writes.acknowledge(numbers)
+            on_success()
+
+        member.send("write", numbers[0], 1, CLIENT_ENTRY_BYTES, 1, on_success=acknowledge)
+
+    def settle(self) -> tuple[Member, int]:
+        """Waits until all members have a new entry of one leader. Returns it and its term."""
+        goals: dict[int, int] = {}  # By term: what the leader has applied after the new entry.
+
+        def look() -> tuple[Member, int]:
+            leader = self.current_leader()
+            term = leader.status().term
+            if term not in goals:
+                self.write_at(leader, 1, CLIENT_ENTRY_BYTES, 1, LONG_TIMEOUT_S)
+                goals[term] = leader.status().applied
+            for member in self.members:
+                status = member.status()
+                expect(status.term == term and status.applied >= goals[term],
+                       f"{member} has {status}, and the leader {goals[term]} in term {term}")
+            return leader, term
+
+        return until("all members to follow one leader", look)
 
     def await_writes(self, count: int = 10) -> None:
         """Waits until the clients have received `count` more acknowledgements."""

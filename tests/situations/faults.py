@@ -1,11 +1,12 @@
 """The faults of one member. Each lasts for a `with` block, after which the member runs."""
 
+import signal
 from contextlib import contextmanager
-from typing import Iterator
+from typing import Callable, ContextManager, Iterator
 
 from cluster import LONG_TIMEOUT_S, Cluster
 from member import Member, Unsupported
-from network import Host
+from network import BOTH_DIRECTIONS, Host
 from waiting import expect, until
 
 MIB = 1 << 20
@@ -14,8 +15,10 @@ SNAPSHOT_MIB = 8
 SNAPSHOT_RATE = "24mbit"
 SLOW_DISK_MS = 40
 
+Fault = Callable[[Cluster, Member], ContextManager[None]]
 
-def _namespace(member: Member) -> Host:
+
+def namespace(member: Member) -> Host:
     assert isinstance(member.host, Host), "a member on loopback has no link of its own"
     return member.host
 
@@ -28,6 +31,14 @@ def killed(cluster: Cluster, member: Member) -> Iterator[None]:
 
 
 @contextmanager
+def terminated(cluster: Cluster, member: Member) -> Iterator[None]:
+    member.send_signal(signal.SIGTERM)
+    yield
+    member.await_end()
+    cluster.restart(member)
+
+
+@contextmanager
 def frozen(_: Cluster, member: Member) -> Iterator[None]:
     member.set_frozen(True)
     yield
@@ -35,19 +46,28 @@ def frozen(_: Cluster, member: Member) -> Iterator[None]:
 
 
 @contextmanager
-def cut(_: Cluster, member: Member) -> Iterator[None]:
-    _namespace(member).set_cut(True)
+def cut(_: Cluster, member: Member,
+        directions: tuple[str, ...] = BOTH_DIRECTIONS) -> Iterator[None]:
+    namespace(member).set_cut(True, directions)
     try:
         yield
     finally:  # The rules of the router outlast the cluster.
-        _namespace(member).set_cut(False)
+        namespace(member).set_cut(False, directions)
+
+
+def deaf(cluster: Cluster, member: Member) -> ContextManager[None]:
+    return cut(cluster, member, ("to",))
+
+
+def mute(cluster: Cluster, member: Member) -> ContextManager[None]:
+    return cut(cluster, member, ("from",))
 
 
 @contextmanager
 def slow_link(_: Cluster, member: Member, rate: str = "8mbit") -> Iterator[None]:
-    _namespace(member).limit_rate(rate)
+    namespace(member).limit_rate(rate)
     yield
-    _namespace(member).remove_limit()
+    namespace(member).remove_limit()
 
 
 @contextmanager
@@ -74,17 +94,18 @@ def drop_logs(cluster: Cluster, snapshot_mib: int) -> None:
 
 
 @contextmanager
-def receiving_snapshot(cluster: Cluster, member: Member) -> Iterator[None]:
+def receiving_snapshot(cluster: Cluster, member: Member,
+                       snapshot_mib: int = SNAPSHOT_MIB) -> Iterator[None]:
     """Restarts a member behind a slow link, and waits until it has a part of a snapshot."""
     with killed(cluster, member):
         cluster.write(200, 64, 8)  # More than an append has that waits for the connection.
-        drop_logs(cluster, SNAPSHOT_MIB)
-        _namespace(member).limit_rate(SNAPSHOT_RATE)
+        drop_logs(cluster, snapshot_mib)
+        namespace(member).limit_rate(SNAPSHOT_RATE)
         before = member.host.received_bytes()
     until("the beginning of a snapshot", lambda: expect(
         member.host.received_bytes() > before + 2 * MIB, f"{member} has not received it"))
     yield
-    _namespace(member).remove_limit()
+    namespace(member).remove_limit()
 
 
 @contextmanager

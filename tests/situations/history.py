@@ -36,6 +36,12 @@ class Writes:
     def acknowledged_count(self) -> int:
         return len(self._acknowledged_at)
 
+    def times(self) -> dict[int, tuple[float, float | None]]:
+        """Returns when each number was sent, and when it was acknowledged."""
+        with self._lock:
+            return {number: (self._sent_at[number], self._acknowledged_at.get(number))
+                    for number in range(1, len(self._sent_at))}
+
     def check(self, history: list[int], required: set[int]) -> None:
         """Raises Broken if a history is wrong, and NotYet if it lacks a required number."""
         numbers = set(history)

@@ -1,9 +1,9 @@
 """Runs the process of one member, and speaks the control protocol of docs/situations.md."""
 
-import concurrent.futures
 import ctypes
 import itertools
 import os
+import queue
 import signal
 import subprocess
 import threading
@@ -11,14 +11,18 @@ import time
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import NamedTuple
+from typing import Callable, NamedTuple
 
 from card import Card
+from certificates import Authority
 from network import AnyHost
 from waiting import Broken, NotYet
 
 # hashicorp/raft waits for its running requests, and a snapshot that stalls ends after 20 s.
 SHUTDOWN_S = 30
+ENDED = ["error", "the process has ended"]
+
+OnResponse = Callable[[list[str]], None]
 
 
 class Unsupported(Exception):
@@ -31,9 +35,11 @@ class Program:
     prefix: Path
     path: Path
     transport: str
-    log: str = ""  # "memory" or "disk" for a member that is measured.
+    log: str = ""  # "memory" or "disk" for a member that is measured, or "durable".
     compression: str = "off"
     card: Card | None = None
+    fast_election: str = "off"
+    authority: Authority | None = None  # Turns TLS on.
 
 
 class Status(NamedTuple):
@@ -57,32 +63,39 @@ class Process:
         self.popen.stdout.close()
         os.set_blocking(self.input.fileno(), False)  # A frozen member does not read.
         self._tags = itertools.count()
-        self._open: dict[str, concurrent.futures.Future[list[str]]] = {}
+        self._open: dict[str, OnResponse] = {}
         threading.Thread(target=self._read_responses, daemon=True).start()
+
+    def send(self, line: str, on_response: OnResponse) -> None:
+        """Sends a request without waiting. Calls `on_response` at most once, on any thread."""
+        tag = str(next(self._tags))
+        self._open[tag] = on_response
+        try:
+            self.input.write(f"{tag} {line}\n".encode())
+        except (OSError, ValueError):
+            self._finish(tag, ENDED)
 
     def request(self, line: str, timeout_s: float) -> list[str]:
         """Returns the words of the response, which are those of an error if there is none."""
-        tag = str(next(self._tags))
-        response = self._open[tag] = concurrent.futures.Future()
+        response: queue.SimpleQueue[list[str]] = queue.SimpleQueue()
+        self.send(line, response.put)
         try:
-            self.input.write(f"{tag} {line}\n".encode())
-            return response.result(timeout_s)
-        except concurrent.futures.TimeoutError:
+            return response.get(timeout=timeout_s)
+        except queue.Empty:
             return ["error", f"no response within {timeout_s} s"]
-        except (OSError, ValueError):
-            return ["error", "the process has ended"]
-        finally:
-            del self._open[tag]
+
+    def _finish(self, tag: str, words: list[str]) -> None:
+        if on_response := self._open.pop(tag, None):
+            on_response(words)
 
     def _read_responses(self) -> None:
         with self._output:
             for line in self._output:
                 tag, *words = line.split()
-                if line.endswith("\n") and (response := self._open.get(tag)):
-                    response.set_result(words)
-        for response in list(self._open.values()):
-            if not response.done():
-                response.set_result(["error", "the process has ended"])
+                if line.endswith("\n"):
+                    self._finish(tag, words)
+        for tag in list(self._open):
+            self._finish(tag, ENDED)
 
 
 class Member:
@@ -95,12 +108,19 @@ class Member:
         self.directory = parent / str(number)
         self.temporary = parent / f"{number}.tmp"
         self.log = parent / f"{number}.log"
+        self.certificates = parent / f"{number}.tls"
         self.process: Process | None = None
         self.directory.mkdir()
         self.temporary.mkdir()
+        self.certify()
 
     def __str__(self) -> str:
         return f"member {self.number}"
+
+    def certify(self) -> None:
+        """Gives a member that uses TLS a new key and a new certificate."""
+        if self.program.authority:
+            self.program.authority.issue(self.certificates, self.number, self.host.ip)
 
     def start(self, mode: str, members: "list[Member]") -> None:
         """Starts the process. `mode` is "found", "join" or "restart"."""
@@ -113,6 +133,12 @@ class Member:
                        "MEMBER_LOG": self.program.log,
                        "MEMBER_COMPRESSION": self.program.compression,
                        **(self.program.card.environment() if self.program.card else {})}
+        if self.program.fast_election != "off":
+            environment["MEMBER_FAST_ELECTION"] = self.program.fast_election
+        if self.program.authority:
+            environment["MEMBER_TLS"] = str(self.certificates)
+        if self.host.listen_address != self.host.address:
+            environment["MEMBER_LISTEN"] = self.host.listen_address
         self.process = Process(command, environment, self.log)
 
     @property
@@ -140,15 +166,27 @@ class Member:
             raise NotYet(f"{self}, {line}: {' '.join(values)}")
         return list(map(int, values))
 
+    def send(self, *words: object, on_success: Callable[[list[int]], None]) -> None:
+        """Sends a request without waiting. Another thread gets the numbers in the response."""
+        def on_response(response: list[str]) -> None:
+            if response[0] == "ok":
+                on_success(list(map(int, response[1:])))
+
+        if process := self.process:
+            process.send(" ".join(map(str, words)), on_response)
+
     def status(self) -> Status:
         if self.process and (code := self.process.popen.poll()) is not None:
             raise Broken(f"{self} has ended by itself, with the exit code {code}")
         leads, term, applied = self.request("status")
         return Status(bool(leads), term, applied)
 
-    def set_frozen(self, frozen: bool) -> None:
+    def send_signal(self, number: int) -> None:
         if self.process:
-            self.process.popen.send_signal(signal.SIGSTOP if frozen else signal.SIGCONT)
+            self.process.popen.send_signal(number)
+
+    def set_frozen(self, frozen: bool) -> None:
+        self.send_signal(signal.SIGSTOP if frozen else signal.SIGCONT)
 
     def kill(self) -> None:
         process, self.process = self.process, None
@@ -161,6 +199,11 @@ class Member:
         """Closes the input of the process, which must then end in time and without an error."""
         assert self.process
         self.process.input.close()
+        self.await_end()
+
+    def await_end(self) -> None:
+        """Waits for a process that shuts down. Raises Broken if it is late or reports an error."""
+        assert self.process
         try:
             code = self.process.popen.wait(SHUTDOWN_S)
         except subprocess.TimeoutExpired:
@@ -168,6 +211,7 @@ class Member:
             with suppress(subprocess.TimeoutExpired):
                 self.process.popen.wait(1)
             raise Broken(f"{self} has not shut down within {SHUTDOWN_S} s") from None
+        self.process.input.close()
         self.process = None
         if code != 0:
             raise Broken(f"{self} has shut down with the exit code {code}")

@@ -1,5 +1,6 @@
 """Gives each member a network namespace. The namespace of the driver routes between them."""
 
+import ctypes
 import os
 import subprocess
 import sys
@@ -14,14 +15,16 @@ RAFT_PORT = 7001
 ADMIN_PORT_OFFSET = 100
 # The device that delays packets, and the routing table that leads to it.
 DELAY_DEVICE, DELAY_TABLE = "slow", "78"
+# The packets of a host that a cut drops.
+BOTH_DIRECTIONS = ("from", "to")
+CLONE_NEWNET = 0x40000000
+TCP_ESTABLISHED = "01"
 
 
 def enter_own_namespace() -> None:
     """Restarts this program in a network namespace from which no other machine is reachable."""
     if os.environ.get("HAWSER_OWN_NETWORK"):
-        with open("/proc/sys/net/ipv4/ip_forward", "w", encoding="ascii") as forward:
-            forward.write("1")
-        _run("ip", "link", "set", "lo", "up")
+        _become_router()
         return
     os.environ["PATH"] += ":/usr/sbin"  # For tc.
     probe = ("ip link add near type veth peer name far && unshare -n true && "
@@ -32,6 +35,21 @@ def enter_own_namespace() -> None:
             os.environ["HAWSER_OWN_NETWORK"] = "1"
             os.execvp(unshare[0], [*unshare, sys.executable, *sys.argv])
     sys.exit("cannot create network namespaces: install iproute2, and permit `unshare -r -n`")
+
+
+def enter_further_namespace() -> None:
+    """Gives a child process of the driver a router of its own. It must have only one thread."""
+    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) != 0:
+        raise Broken(f"cannot create a network namespace: {os.strerror(ctypes.get_errno())}")
+    _become_router()
+
+
+def _become_router() -> None:
+    # With rp_filter, a cut in one direction would drop the packets of both.
+    settings = {"ip_forward": "1", "conf/all/rp_filter": "0", "conf/default/rp_filter": "0"}
+    for name, value in settings.items():
+        Path("/proc/sys/net/ipv4", name).write_text(value, encoding="ascii")
+    _run("ip", "link", "set", "lo", "up")
 
 
 def _run(*command: str) -> None:
@@ -47,7 +65,9 @@ class LoopbackHost:
     """A port on the loopback device of the driver."""
 
     def __init__(self, number: int) -> None:
-        self.address = f"127.0.0.1:{RAFT_PORT + number}"
+        self.ip = "127.0.0.1"
+        self.address = f"{self.ip}:{RAFT_PORT + number}"
+        self.listen_address = self.address
         self.admin_address = f"127.0.0.1:{RAFT_PORT + number + ADMIN_PORT_OFFSET}"
 
     def inside(self, *command: str) -> list[str]:
@@ -65,7 +85,9 @@ class Host:
     """A network namespace with one address, and its link to the router."""
 
     def __init__(self, number: int) -> None:
-        self.address = f"10.78.{number}.1:{RAFT_PORT}"
+        self.ip = f"10.78.{number}.1"
+        self.address = f"{self.ip}:{RAFT_PORT}"
+        self.listen_address = self.address
         self.admin_address = f"127.0.0.1:{RAFT_PORT + ADMIN_PORT_OFFSET}"
         self._subnet = f"10.78.{number}"
         self._port = f"port{number}"
@@ -88,11 +110,20 @@ class Host:
         """Returns a command that runs `command` on this host."""
         return ["nsenter", "-t", str(self._holder.pid), "-n", *command]
 
-    def set_cut(self, cut: bool) -> None:
+    def set_cut(self, cut: bool, directions: tuple[str, ...] = BOTH_DIRECTIONS) -> None:
         """Makes the router drop the packets from and to this host, without reporting it."""
-        for direction in ("from", "to"):
-            _run("ip", "rule", "add" if cut else "delete", direction, f"{self._subnet}.1",
-                 "blackhole")
+        for direction in directions:
+            _run("ip", "rule", "add" if cut else "delete", direction, self.ip, "blackhole")
+
+    def connections(self) -> dict[tuple[str, str], int]:
+        """Returns the ends of each TCP connection, and how often it has repeated a lost segment."""
+        found = {}
+        for table in Path(f"/proc/{self._holder.pid}/net").glob("tcp*"):
+            for line in table.read_text(encoding="ascii").splitlines()[1:]:
+                _, local, remote, state, _, _, retransmissions, *_ = line.split()
+                if state == TCP_ESTABLISHED:
+                    found[local, remote] = int(retransmissions, 16)
+        return found
 
     def limit_rate(self, rate: str, burst: str = "16kb") -> None:
         """Limits the rate at which this host receives, for example to "2mbit"."""

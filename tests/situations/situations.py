@@ -3,13 +3,13 @@
 import time
 from contextlib import suppress
 from functools import partial
-from typing import Callable, ContextManager
+from typing import Callable
 
 import faults
 import operator_view
 from card import Card
 from cluster import LONG_TIMEOUT_S, Cluster
-from faults import MIB
+from faults import MIB, Fault
 from member import Member, Program, Unsupported
 from network import AnyHost
 from waiting import NotYet, expect, until
@@ -18,7 +18,6 @@ from waiting import NotYet, expect, until
 OUTAGE_S = 12
 
 Situation = Callable[[Cluster], str | None]
-Fault = Callable[[Cluster, Member], ContextManager[None]]
 Role = Callable[[Cluster], Member]
 
 

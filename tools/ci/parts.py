@@ -23,6 +23,8 @@ def _below(*directories: str) -> tuple[str, ...]:
 
 # Needs a compiler for another architecture.
 _ARM64_TEST = "//tests/codec:crc32c_arm64_test"
+# Needs Go, unlike the other tests of its directory.
+_PORCUPINE_TEST = "//tests/situations:porcupine_test"
 
 PARTS = (
     Part("core", "the transport, the codec and the simulation",
@@ -38,13 +40,14 @@ PARTS = (
                 "tests/tools/flags", "tests/tools/hawserctl")),
     Part("c", "the C interface", _below("adapters/c", "tests/adapters/c")),
     Part("go", "the Go modules and hashicorp/raft",
-         _below("adapters/go", "bench/hashicorp", "tests/adapters/go")),
+         (*_below("adapters/go", "bench/hashicorp", "tests/adapters/go"), _PORCUPINE_TEST)),
     Part("rust", "the crates and openraft",
          _below("adapters/rust", "bench/openraft", "tests/adapters/rust")),
     Part("etcd", "etcd over Hawser", _below("adapters/etcd", "bench/etcd", "tests/adapters/etcd")),
     Part("libraft", "C-Raft over Hawser, and the key-value store",
          _below("adapters/libraft", "tools/kv_demo", "tests/adapters/libraft",
-                "tests/integration/libraft", "tests/situations", "tests/tools/kv_demo")),
+                "tests/integration/libraft", "tests/situations", "tests/tools/kv_demo"),
+         without=(_PORCUPINE_TEST,)),
     Part("nuraft", "NuRaft over Hawser, with your copy of NuRaft (docs/nuraft.md)",
          _below("adapters/nuraft", "tests/adapters/nuraft")),
     Part("bench", "the benchmarks", _below("bench", "tests/bench")),

@@ -1,0 +1,204 @@
+#!/usr/bin/env python3
+"""Measures and checks the fast elections of one Raft. See docs/situations.md."""
+
+import argparse
+import io
+import itertools
+import os
+import sys
+import tempfile
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Iterable
+
+import contests
+import lease_reads
+import living_leader
+import network
+import pauses
+import side_by_side
+from card import Card
+from lease_reads import Verdict
+from member import Program
+from pause_table import Cell, Pause, Table
+from setups import Setup
+from side_by_side import Job
+
+# Porcupine's memory grows with the square of the length of a history.
+FAULTS_PER_HISTORY = 50
+# For the command `reads`: the value of the option, and whether the members are behind proxies.
+NETWORKS = {"on": ("on", True), "direct": ("direct", False), "unsafe": ("direct", True)}
+
+
+def _chosen(names: list[str], known: Iterable[str]) -> list[str]:
+    if unknown := set(names).difference(known):
+        sys.exit(f"cannot run {', '.join(sorted(unknown))}; there are: {', '.join(known)}")
+    return names or list(known)
+
+
+def _setup(arguments: argparse.Namespace, members: int, proxies: bool = False) -> Setup:
+    program = Program(arguments.prefix, arguments.member, "hawser")
+    return Setup(program, members, proxies, keep_files=arguments.keep)
+
+
+def _other_program(arguments: argparse.Namespace) -> Program:
+    prefix, member = arguments.other or (arguments.prefix, arguments.member)
+    return Program(prefix, member, "hawser")
+
+
+def _setup_of_cell(arguments: argparse.Namespace, cell: Cell) -> Setup:
+    setup = _setup(arguments, cell.members, pauses.KINDS[cell.fault].proxies)
+    own = Program(arguments.prefix, arguments.own or arguments.member, "own")
+    other = _other_program(arguments)
+    return {"fast": setup.with_safe_option(),
+            "off": setup,
+            "own": replace(setup, program=own),
+            "mixed": replace(setup.with_safe_option(), other=other),
+            "other": replace(setup, program=other)}[cell.variant]
+
+
+def _measure(arguments: argparse.Namespace, variants: list[str]) -> tuple[Table, list[str]]:
+    """Prints a table of pauses. Returns it, and the cells that have failed."""
+    count = arguments.faults or 50
+    kinds = _chosen(arguments.names, pauses.KINDS)
+    combinations = itertools.product(kinds, arguments.members or (3, 5), variants)
+    cells = {str(cell): cell for cell in map(Cell._make, combinations)}
+    table = Table(arguments.raft, cells.values(), count)
+    jobs: dict[str, Job[Pause]] = {
+        name: partial(pauses.measure, name, _setup_of_cell(arguments, cell),
+                      pauses.KINDS[cell.fault], count) for name, cell in cells.items()}
+
+    def record(name: str, pause: Pause) -> None:
+        table.pauses[cells[name]].append(pause)
+
+    failed = side_by_side.run(jobs, arguments.jobs or 12, arguments.seed, record)
+    print(table.as_markdown())
+    if arguments.json:
+        arguments.json.write_text(table.as_json())
+    return table, failed
+
+
+def run_pauses(arguments: argparse.Namespace) -> list[str]:
+    variants = _chosen(arguments.variants.split(","), ("fast", "own", "off"))
+    if arguments.raft == "etcd" and "own" in variants and not arguments.own:
+        sys.exit("etcd's own transport needs --own, a member that is built without the overlay")
+    return _measure(arguments, variants)[1]
+
+
+def run_mixed(arguments: argparse.Namespace) -> list[str]:
+    table, failed = _measure(arguments, ["mixed", "other"])
+    return failed + [f"{cell} is slower" for cell in table.slower_than("other")]
+
+
+def run_living(arguments: argparse.Namespace) -> list[str]:
+    known = list(living_leader.DISTURBANCES)
+    if not arguments.card:
+        known.remove("card")
+    if arguments.raft == "etcd":  # Its adapter makes Hawser's certificates, which never change.
+        known.remove("certificates")
+    jobs: dict[str, Job[str]] = {}
+    for name, members in itertools.product(_chosen(arguments.names, known),
+                                           arguments.members or (3,)):
+        setup = _setup(arguments, members)
+        if name == "card":
+            setup = replace(setup, program=replace(setup.program, card=Card(arguments.card)))
+        jobs[f"{name}, {members} members"] = partial(
+            living_leader.check, name, setup, arguments.faults or 1000, arguments.attempts)
+    return side_by_side.run(jobs, arguments.jobs or 2, arguments.seed,
+                            lambda name, seen: print(f"ok     {name}: {seen}"))
+
+
+def _history_jobs(arguments: argparse.Namespace, variant: str) -> dict[str, Job[Verdict]]:
+    """Returns the clusters that share the faults of one variant. Their sizes alternate."""
+    option, proxies = NETWORKS[variant]
+    total = arguments.faults or (FAULTS_PER_HISTORY if variant == "unsafe" else 500)
+    sizes = itertools.cycle(arguments.members or (3, 5))
+    jobs: dict[str, Job[Verdict]] = {}
+    for done in range(0, total, FAULTS_PER_HISTORY):
+        setup = _setup(arguments, next(sizes), proxies).with_option(option)
+        if arguments.other:
+            setup = replace(setup, other=_other_program(arguments))
+        name = f"{variant} {len(jobs) + 1}, {setup.members} members"
+        count = min(FAULTS_PER_HISTORY, total - done)
+        jobs[name] = partial(lease_reads.check, name, setup, count, arguments.checker)
+    return jobs
+
+
+def run_reads(arguments: argparse.Namespace) -> list[str]:
+    if arguments.raft not in ("hashicorp", "etcd") or not arguments.checker:
+        sys.exit("the command reads needs --checker, and the member of hashicorp or etcd")
+    by_variant = {variant: _history_jobs(arguments, variant)
+                  for variant in _chosen(arguments.names, NETWORKS)}
+    jobs = {name: job for each in by_variant.values() for name, job in each.items()}
+    unsafe = by_variant.get("unsafe", {})
+    rejected: dict[str, Verdict] = {}
+
+    def record(name: str, verdict: Verdict) -> None:
+        print(f"{name}: {'' if verdict.is_linearizable else 'NOT '}linearizable; {verdict.text}")
+        if not verdict.is_linearizable:
+            rejected[name] = verdict
+
+    failed = side_by_side.run(jobs, arguments.jobs or 4, arguments.seed, record)
+    failed += [f"{name} is not linearizable" for name in rejected if name not in unsafe]
+    if unsafe and not any(rejected[name].stale_reads for name in unsafe if name in rejected):
+        failed.append("the check has found no stale read of the unsafe variant")
+    return failed
+
+
+# Each command returns what has failed.
+COMMANDS = {"pauses": run_pauses, "living": run_living, "reads": run_reads, "mixed": run_mixed}
+
+
+def parse_arguments() -> argparse.Namespace:
+    def path(text: str) -> Path:
+        return Path(text).absolute()
+
+    def positive(text: str) -> int:
+        if int(text) < 1:
+            raise ValueError(text)
+        return int(text)
+
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("command", choices=COMMANDS)
+    parser.add_argument("raft", choices=contests.RAFTS)
+    parser.add_argument("prefix", type=path, help="the directory in which Hawser is installed")
+    parser.add_argument("member", type=path, help="the member program")
+    parser.add_argument("names", nargs="*", default=[], help="cases of the command; by default all")
+    parser.add_argument("--faults", type=positive, help="the number of faults for each case")
+    parser.add_argument("--members", type=int, choices=(3, 5), action="append",
+                        help="the size of the clusters; can be repeated")
+    parser.add_argument("--jobs", type=positive, help="how many clusters run side by side")
+    parser.add_argument("--variants", default="fast,own", help="pauses: some of fast,own,off")
+    parser.add_argument("--own", type=path, metavar="MEMBER",
+                        help="pauses: another program for the Raft's own transport")
+    parser.add_argument("--json", type=path, help="pauses, mixed: a file for each single pause")
+    parser.add_argument("--other", nargs=2, type=path, metavar=("PREFIX", "MEMBER"),
+                        help="mixed, reads: the version of a member without the option")
+    parser.add_argument("--card", type=path, metavar="LIBRARY", help="living: libhawser_card.so")
+    parser.add_argument("--attempts", type=positive, default=1,
+                        help="living: how often to try a case, on a machine that stalls")
+    parser.add_argument("--checker", type=path, help="reads: the program of porcupine/")
+    parser.add_argument("--directory", type=path, help="a directory on the disk for the logs",
+                        default=os.environ.get("TMPDIR") or "/var/tmp")
+    parser.add_argument("--seed", type=int, default=0, help="chooses the faults and their times")
+    parser.add_argument("--keep", action="store_true", help="keep the files of all clusters")
+    return parser.parse_intermixed_args()
+
+
+def main() -> int:
+    arguments = parse_arguments()
+    for program in (arguments.member, arguments.own, arguments.checker):
+        if program and not os.access(program, os.X_OK):
+            sys.exit(f"{program} is not a program")
+    network.enter_own_namespace()
+    tempfile.tempdir = str(arguments.directory)
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(line_buffering=True)  # Several processes print.
+    failed = COMMANDS[arguments.command](arguments)
+    print(f"\nFAILED or incomplete: {'; '.join(failed)}" if failed else "\npassed")
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
