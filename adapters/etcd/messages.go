@@ -4,6 +4,7 @@ package rafthttp
 
 import (
 	"go.etcd.io/etcd/etcdserver/api/snap"
+	"go.etcd.io/etcd/raft"
 	"go.etcd.io/etcd/raft/raftpb"
 
 	"hawser"
@@ -13,6 +14,8 @@ type (
 	message          = raftpb.Message
 	outgoingSnapshot = snap.Message
 )
+
+func termOf(status raft.Status) uint64 { return status.Term }
 
 func encodedBytes(m *message) int     { return m.Size() }
 func isSnapshot(m *message) bool      { return m.Type == raftpb.MsgSnap && snapshotOf(m) != nil }

@@ -4,6 +4,7 @@ package rafthttp
 
 import (
 	"go.etcd.io/etcd/etcdserver/api/snap"
+	"go.etcd.io/etcd/raft"
 	"go.etcd.io/etcd/raft/raftpb"
 
 	"google.golang.org/protobuf/proto"
@@ -15,6 +16,8 @@ type (
 	message          = *raftpb.Message
 	outgoingSnapshot = *snap.Message
 )
+
+func termOf(status raft.Status) uint64 { return status.GetTerm() }
 
 func encodedBytes(m *message) int     { return proto.Size(*m) }
 func snapshotIndex(m *message) uint64 { return (*m).GetSnapshot().GetMetadata().GetIndex() }

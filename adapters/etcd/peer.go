@@ -27,6 +27,7 @@ type peer struct {
 	addresses   string   // What the node was given last, separated by commas.
 	remote      bool
 	cut         bool
+	lost        bool // True if the last evidence about the member was a loss.
 	activeSince time.Time
 	sent        prometheus.Counter // Bytes.
 	received    prometheus.Counter

@@ -1,6 +1,7 @@
 package rafthttp
 
 import (
+	"context"
 	"time"
 
 	"go.etcd.io/etcd/pkg/types"
@@ -18,6 +19,8 @@ func (t *Transport) handler() hawser.Handler {
 		SnapshotEnded: func(node, _ uint64, err error) { t.reportSnapshot(node, err) },
 		Unreachable:   func(node, _ uint64) { t.Raft.ReportUnreachable(node) },
 		Closed:        t.checkRemoved,
+		Evidence:      t.onEvidence,
+		Campaign:      t.onCampaign,
 		Connected: func(node uint64, connected bool, _ string) {
 			var since time.Time
 			if connected {
@@ -29,18 +32,26 @@ func (t *Transport) handler() hawser.Handler {
 	}
 }
 
+// stepFunc is a function that gives a message to Raft.
+type stepFunc func(context.Context, message) error
+
 // process passes messages to Raft. Raft may wait for the disk, and proposals may wait for a leader.
-func (t *Transport) process(queue chan message) {
+func (t *Transport) process(queue chan message, step stepFunc) {
 	defer t.running.Done()
 	for {
 		select {
 		case m := <-queue:
-			if err := t.Raft.Process(t.ctx, m); err != nil && t.Logger != nil && t.ctx.Err() == nil {
-				t.Logger.Debug("Raft refused a message", zap.String("type", m.Type.String()), zap.Error(err))
-			}
+			t.pass(m, step)
 		case <-t.ctx.Done():
 			return
 		}
+	}
+}
+
+// pass gives a message to Raft, and logs a refusal.
+func (t *Transport) pass(m message, step stepFunc) {
+	if err := step(t.ctx, m); err != nil && t.Logger != nil && t.ctx.Err() == nil {
+		t.Logger.Debug("Raft refused a message", zap.String("type", m.Type.String()), zap.Error(err))
 	}
 }
 
@@ -69,6 +80,10 @@ func (t *Transport) onMessage(from, _ uint64, received *hawser.Message) {
 
 // enqueue passes a message to the goroutine that calls Raft.
 func (t *Transport) enqueue(from uint64, received *hawser.Message) {
+	if t.voter != nil && received.Type != uint32(raftpb.MsgProp) {
+		t.voter.enqueue(voterInput{message: received})
+		return
+	}
 	m, err := fromHawser(received)
 	if err != nil {
 		return

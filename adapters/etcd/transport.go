@@ -94,6 +94,7 @@ type Transport struct {
 	proposals  chan message
 	committed  commitBound // Only the event loop uses it.
 	identity   *identity   // nil without TLS
+	voter      *voter      // nil without fast_election
 	client     *http.Client
 	warnings   *warnings
 	ctx        context.Context // Ends with Stop.
@@ -129,19 +130,27 @@ func (t *Transport) Start() error {
 		return err
 	}
 	t.running.Add(3)
-	go t.process(t.messages)
-	go t.process(t.proposals)
+	if t.voter == nil {
+		go t.process(t.messages, t.Raft.Process)
+		go t.process(t.proposals, t.Raft.Process)
+	} else {
+		go t.voter.run()
+		go t.process(t.proposals, t.voter.propose)
+	}
 	go t.observeRoundTrips()
 	return nil
 }
 
 // open creates the node, and the state that its handlers use.
-func (t *Transport) open() error {
+func (t *Transport) open() (err error) {
 	// The handlers of the node wait for the lock.
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.installations = make(map[uint64]*installation)
-	if err := t.createNode(); err != nil {
+	if err = t.createNode(); err != nil {
+		return err
+	}
+	if t.voter, err = newVoter(t); err != nil {
 		return err
 	}
 	t.peers, t.removed = make(map[types.ID]*peer), make(map[types.ID]bool)
@@ -158,6 +167,9 @@ func (t *Transport) Stop() {
 	t.peers = nil
 	t.cancel()
 	t.mu.Unlock()
+	if t.voter != nil && t.voter.raft.hasEnded() {
+		t.node.Resign()
+	}
 	// The wait lets a leader that stops pass on its role.
 	t.node.Shutdown(100 * time.Millisecond)
 	t.running.Wait()
@@ -173,6 +185,10 @@ func (t *Transport) Send(msgs []message) {
 		m := toHawser(&msgs[i])
 		p := t.peers[types.ID(m.To)]
 		if p == nil || p.cut || t.paused {
+			continue
+		}
+		if t.voter != nil && m.Type == uint32(raftpb.MsgProp) && (p.lost || p.activeSince.IsZero()) {
+			t.voter.keepUnsent(m)
 			continue
 		}
 		if m.Type == uint32(raftpb.MsgApp) && !p.remote {
@@ -284,11 +300,12 @@ func (t *Transport) disconnect(id types.ID) {
 	t.node.RemovePeer(uint64(id))
 }
 
-// ActiveSince returns when the member was connected, or the zero time if it is not.
+// ActiveSince returns when the member was connected, or the zero time if it is not. With
+// fast_election, a silent member does not count, so that a leader that stops chooses another successor.
 func (t *Transport) ActiveSince(id types.ID) time.Time {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	if p, ok := t.peers[id]; ok {
+	if p, ok := t.peers[id]; ok && !p.lost {
 		return p.activeSince
 	}
 	return time.Time{}

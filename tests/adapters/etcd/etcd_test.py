@@ -24,6 +24,7 @@ import installed  # noqa: E402
 ADAPTER = os.path.abspath("adapters/etcd")
 GO_TESTS = glob.glob(os.path.abspath("tests/adapters/etcd/*_test.go"))
 PUTS = os.path.abspath("bench/etcd/puts.go")
+ELECTIONS = os.path.abspath("tests/adapters/etcd/elections.py")
 MEMBER = glob.glob(os.path.abspath("tests/situations/etcd/*.go"))
 ETCD = "/usr/share/gocode/src/go.etcd.io/etcd"
 # The directories of etcd 3.5 are modules.
@@ -143,6 +144,10 @@ class EtcdTest(unittest.TestCase):
         result = json.loads(writing.communicate()[0])
         self.assertEqual(0, result["missing"], result)
         self.assertGreater(result["puts"], 100, result)
+
+    def test_fast_elections(self) -> None:
+        installed.run([sys.executable, ELECTIONS, self.build("etcd", "build", SERVER)],
+                      env=self.environment)
 
     def test_situations(self):
         member = self.build("member", "build", *MEMBER)

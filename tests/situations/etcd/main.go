@@ -9,8 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -30,19 +32,64 @@ const (
 	clientPortOffset = 200
 )
 
-var errNotStarted = errors.New("etcd has not started")
+var (
+	errNotStarted = errors.New("etcd has not started")
+	errNotLeader  = errors.New("the member does not lead")
+)
 
 type running struct {
 	*embed.Etcd
 	client *clientv3.Client
 }
 
+func (r *running) leads() bool { return r.Server.Leader() == r.Server.ID() }
+
 type server struct {
+	lease   lease
 	logFile string
 	etcd    atomic.Pointer[running] // Nil until the cluster knows a member that joins.
 }
 
-func urlOf(address string) string { return "http://" + address }
+// urlOf returns the peer URL of an address.
+func urlOf(address string) string {
+	if tlsDirectory != "" {
+		return "https://" + address
+	}
+	return "http://" + address
+}
+
+func peerSecurity() map[string]any {
+	if tlsDirectory == "" {
+		return nil
+	}
+	return map[string]any{
+		"trusted-ca-file":  tlsFile("ca"),
+		"cert-file":        tlsFile("cert"),
+		"key-file":         tlsFile("key"),
+		"client-cert-auth": true,
+	}
+}
+
+func withNextPort(address string) string {
+	host, port, err := net.SplitHostPort(address)
+	check(err)
+	return net.JoinHostPort(host, strconv.Itoa(must(strconv.Atoi(port))+1))
+}
+
+// hawserEnvironment returns the value of HAWSER_OPTIONS.
+func hawserEnvironment(c commandLine) string {
+	var options []string
+	for name, value := range c.hawserOptions() {
+		if !strings.HasPrefix(name, "tls_") { // The adapter makes its own certificates.
+			options = append(options, name+"="+value)
+		}
+	}
+	if c.listenAddress() != c.address {
+		options = append(options, "listen_address="+withNextPort(c.listenAddress()),
+			"advertised_addresses="+withNextPort(c.address))
+	}
+	return strings.Join(options, " ")
+}
 
 // configOf uses a file, whose keys are the same in all versions of etcd.
 func (s *server) configOf(c commandLine) *embed.Config {
@@ -56,25 +103,30 @@ func (s *server) configOf(c commandLine) *embed.Config {
 	}
 	path := filepath.Join(c.directory, "config.json")
 	check(os.WriteFile(path, must(json.Marshal(map[string]any{
-		"name":                        c.id,
-		"data-dir":                    c.directory,
-		"listen-peer-urls":            urlOf(c.address),
-		"initial-advertise-peer-urls": urlOf(c.address),
-		"listen-client-urls":          urlOf(c.localAddress(clientPortOffset)),
-		"advertise-client-urls":       urlOf(c.localAddress(clientPortOffset)),
-		"initial-cluster":             strings.Join(members, ","),
-		"initial-cluster-state":       state,
-		"strict-reconfig-check":       false,
-		"pre-vote":                    true,
-		"snapshot-count":              1 << 30,
-		"unsafe-no-fsync":             !isMeasured, // No situation ends the kernel.
-		"logger":                      "zap",
-		"log-outputs":                 []string{"stderr", s.logFile},
+		"name":                          c.id,
+		"data-dir":                      c.directory,
+		"listen-peer-urls":              urlOf(c.listenAddress()),
+		"initial-advertise-peer-urls":   urlOf(c.address),
+		"listen-client-urls":            "http://" + c.localAddress(clientPortOffset),
+		"advertise-client-urls":         "http://" + c.localAddress(clientPortOffset),
+		"initial-cluster":               strings.Join(members, ","),
+		"initial-cluster-state":         state,
+		"strict-reconfig-check":         false,
+		"pre-vote":                      true,
+		"snapshot-count":                1 << 30,
+		"unsafe-no-fsync":               logKind == "", // No situation ends the kernel.
+		"peer-transport-security":       peerSecurity(),
+		"initial-election-tick-advance": !isDurable, // It could end a lease early.
+		"logger":                        "zap",
+		"log-outputs":                   []string{"stderr", s.logFile},
 	})), 0o600))
 	return must(embed.ConfigFromFile(path))
 }
 
 func (s *server) start(c commandLine) {
+	if _, err := os.Stat(s.logFile); err == nil && isDurable {
+		time.Sleep(leaseTime) // After a restart, Raft votes although it may just have renewed a lease.
+	}
 	etcd, err := embed.StartEtcd(s.configOf(c))
 	for ; err != nil && c.mode == "join"; etcd, err = embed.StartEtcd(s.configOf(c)) {
 		log.Print(err)
@@ -82,6 +134,9 @@ func (s *server) start(c commandLine) {
 	}
 	check(err)
 	s.etcd.Store(&running{etcd, v3client.New(etcd.Server)})
+	if isDurable {
+		go s.renewLease(s.etcd.Load())
+	}
 }
 
 // call runs a request with a time limit.
@@ -100,7 +155,7 @@ func (s *server) status() (bool, uint64, uint64) {
 	if etcd == nil {
 		return false, 0, 0
 	}
-	return etcd.Server.Leader() == etcd.Server.ID(), etcd.Server.Term(), etcd.Server.AppliedIndex()
+	return etcd.leads(), etcd.Server.Term(), etcd.Server.AppliedIndex()
 }
 
 // local returns the numbers of the values that this member has, in the order of their writing.
@@ -141,7 +196,18 @@ func (s *server) put(prefix string, number uint64, value []byte) error {
 }
 
 func (s *server) write(number uint64, entry []byte) error {
-	return s.put(entryPrefix, number, entry)
+	if !isDurable {
+		return s.put(entryPrefix, number, entry)
+	}
+	return s.call(func(ctx context.Context, etcd *running) error {
+		if !etcd.leads() {
+			return errNotLeader
+		}
+		_, err := etcd.client.Txn(ctx).Then(
+			clientv3.OpPut(fmt.Sprint(entryPrefix, number), string(entry)),
+			clientv3.OpPut(lastKey, string(entry[:numberBytes]))).Commit()
+		return err
+	})
 }
 
 // verify reads a key, for which the leader sends heartbeats and waits for a majority.
@@ -221,14 +287,11 @@ func (s *server) slowDisk(uint64) error { return errUnsupported }
 func main() {
 	c := parseCommandLine()
 	// The build of this program decides which transport it has.
-	var options []string
-	for name, value := range c.hawserOptions() {
-		options = append(options, name+"="+value)
-	}
-	check(os.Setenv("HAWSER_OPTIONS", strings.Join(options, " ")))
+	check(os.Setenv("HAWSER_OPTIONS", hawserEnvironment(c)))
 	s := &server{logFile: filepath.Join(c.directory, "log")}
 	go s.start(c)
 	serve(s)
+	s.lease.abandoned.Store(true)
 	if etcd := s.etcd.Load(); etcd != nil {
 		etcd.Server.Stop() // Close would wait until a member that has just started has a leader.
 	}

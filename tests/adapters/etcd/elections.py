@@ -1,0 +1,137 @@
+#!/usr/bin/env python3
+"""Checks fast elections with an etcd of any version that was built over Hawser.
+
+    tests/adapters/etcd/elections.py PROGRAM
+
+The election timeout is longer than the wait for a new leader, so Raft's timers cannot help.
+"""
+
+import json
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.request
+from typing import Callable
+
+FIRST_PORT = 23020
+LONGEST_TIMEOUT_MS = 50000
+PATIENCE_SECONDS = 40
+PUT = {"key": "YQ==", "value": "Yg=="}
+
+
+def url_of(number: int, offset: int) -> str:
+    return f"http://127.0.0.1:{FIRST_PORT + 2 * number + offset}"
+
+
+class Member:
+    """One of three members, which can be started again with its data."""
+
+    process: subprocess.Popen
+
+    def __init__(self, program: str, directory: str, number: int) -> None:
+        self.log = pathlib.Path(directory, f"{number}.log")
+        self.client, peer = url_of(number, 0), url_of(number, 1)
+        self.command = [
+            program, f"--name={number}", f"--data-dir={directory}/{number}", "--logger=zap",
+            f"--listen-client-urls={self.client}", f"--advertise-client-urls={self.client}",
+            f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
+            "--initial-cluster=" + ",".join(f"{each}={url_of(each, 1)}" for each in range(3)),
+            "--pre-vote", "--unsafe-no-fsync", "--initial-election-tick-advance=false",
+            f"--election-timeout={LONGEST_TIMEOUT_MS}"]
+
+    def start(self, *flags: str) -> None:
+        with self.log.open("ab") as log:
+            self.process = subprocess.Popen(
+                [*self.command, *flags], stdout=log, stderr=log,
+                env={**os.environ, "HAWSER_OPTIONS": "fast_election=direct"})
+
+    def call(self, method: str, arguments: dict) -> dict:
+        """Returns the response of etcd, which is empty after a failure."""
+        try:
+            with urllib.request.urlopen(f"{self.client}/v3/{method}",
+                                        json.dumps(arguments).encode(), timeout=1) as response:
+                return json.load(response)
+        except OSError:
+            return {}
+
+    def leads(self) -> bool:
+        status = self.call("maintenance/status", {})
+        return bool(status) and status.get("leader") == status["header"]["member_id"]
+
+
+def wait_until(what: str, done: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while not done():
+        if time.monotonic() > deadline:
+            raise AssertionError(f"not within {PATIENCE_SECONDS} s: {what}")
+        time.sleep(0.02)
+
+
+def wait_for_leader(members: list[Member]) -> Member:
+    """Returns the leader after each of the members has accepted a write."""
+    leaders: list[Member] = []
+
+    def serves() -> bool:
+        leaders[:] = filter(Member.leads, members)
+        return len(leaders) == 1 and all(member.call("kv/put", PUT) for member in members)
+
+    wait_until("the members have a leader and accept writes", serves)
+    return leaders[0]
+
+
+def check_faults(members: list[Member]) -> None:
+    # Only the first process has a short timeout. It becomes the leader, and hands over at its end.
+    wait_for_leader(members)
+    members[0].process.terminate()
+    members[0].process.wait(PATIENCE_SECONDS)
+    members[0].start()
+    for fault in (signal.SIGKILL, signal.SIGSTOP):
+        leader = wait_for_leader(members)
+        leader.process.send_signal(fault)
+        wait_for_leader([member for member in members if member is not leader])
+        if fault == signal.SIGSTOP:
+            leader.process.send_signal(signal.SIGCONT)
+        else:
+            leader.process.wait()
+            leader.start()
+    wait_for_leader(members)
+    wait_until("an election is logged", lambda: any(
+        b"silent; writes have paused" in member.log.read_bytes() for member in members))
+
+
+def check_elections(program: str, directory: str) -> None:
+    members = [Member(program, directory, number) for number in range(3)]
+    members[0].start("--election-timeout=2000")
+    for member in members[1:]:
+        member.start()
+    try:
+        check_faults(members)
+    except (AssertionError, subprocess.TimeoutExpired):
+        for member in members:
+            print(member.log.name, member.log.read_text(errors="replace")[-8000:], file=sys.stderr)
+        raise
+    finally:
+        for member in members:
+            member.process.kill()
+            member.process.wait()
+
+
+def check_refusal_without_pre_vote(program: str, directory: str) -> None:
+    member = Member(program, directory, 0)
+    member.start("--pre-vote=false")
+    try:
+        code = member.process.wait(PATIENCE_SECONDS)
+    finally:
+        member.process.kill()
+    log = member.log.read_text(errors="replace")
+    assert code == 1 and "fast_election needs pre-vote" in log, log
+
+
+if __name__ == "__main__":
+    for check in (check_elections, check_refusal_without_pre_vote):
+        with tempfile.TemporaryDirectory() as scratch:
+            check(sys.argv[1], scratch)

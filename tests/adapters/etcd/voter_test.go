@@ -1,0 +1,243 @@
+package rafthttp
+
+// A real Raft with fast_election as member 1. The tests play the members 2 and 3.
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"go.etcd.io/etcd/raft"
+	"go.etcd.io/etcd/raft/raftpb"
+
+	"hawser"
+)
+
+const (
+	oldLeader, otherVoter = 2, 3
+	oldTerm               = 5
+	oldProcess            = 77
+)
+
+// smallServer has the fields of etcd's server that the adapter reads. Its Raft gets no ticks.
+type smallServer struct {
+	fakeRaft
+	r struct {
+		raft.Node
+		raftStorage *raft.MemoryStorage
+	}
+	Cfg struct {
+		ElectionTicks int
+		TickMs        uint
+		PreVote       bool
+	}
+}
+
+func (s *smallServer) Process(ctx context.Context, m raftpb.Message) error { return s.r.Step(ctx, m) }
+
+func newSmallServer(t *testing.T) *smallServer {
+	s := &smallServer{}
+	s.Cfg.ElectionTicks = 10
+	s.Cfg.TickMs = 3600 * 1000
+	s.Cfg.PreVote = true
+	s.r.raftStorage = raft.NewMemoryStorage()
+	check(t, s.r.raftStorage.ApplySnapshot(raftpb.Snapshot{Metadata: raftpb.SnapshotMetadata{
+		Index: 1, Term: 1, ConfState: raftpb.ConfState{Voters: []uint64{1, oldLeader, otherVoter}}}}))
+	s.r.Node = raft.RestartNode(&raft.Config{ID: 1, ElectionTick: s.Cfg.ElectionTicks, HeartbeatTick: 1,
+		Storage: s.r.raftStorage, MaxInflightMsgs: 16, CheckQuorum: true, PreVote: true})
+	t.Cleanup(s.r.Stop)
+	return s
+}
+
+// startFollower starts a member that follows oldLeader.
+func startFollower(t *testing.T) *member {
+	t.Setenv("HAWSER_OPTIONS", "fast_election=on")
+	m := newMember(t, 1, loopbackHost)
+	m.Raft = newSmallServer(t)
+	m.start(t).receive(raftpb.MsgHeartbeat, oldLeader, oldTerm)
+	return m
+}
+
+// receive passes a message from a member whose log has only the first entry.
+func (m *member) receive(kind raftpb.MessageType, from, term uint64, entries ...hawser.Entry) {
+	m.onMessage(from, 0, &hawser.Message{Type: uint32(kind), From: from, To: 1, Term: term,
+		LogTerm: 1, Index: 1, Entries: entries})
+}
+
+// settled returns the status of Raft after all inputs of the voter.
+func (m *member) settled() raft.Status {
+	status := make(chan raft.Status)
+	m.voter.enqueue(voterInput{run: func() { status <- m.voter.raft.Status() }})
+	return <-status
+}
+
+func (m *member) loseLeader() { m.onEvidence(oldLeader, hawser.EvidenceSilent, oldProcess) }
+
+func (m *member) winElection(t *testing.T) {
+	m.loseLeader()
+	m.onCampaign(0, oldTerm)
+	m.receive(raftpb.MsgPreVoteResp, otherVoter, oldTerm+1)
+	m.receive(raftpb.MsgVoteResp, otherVoter, oldTerm+1)
+	if status := m.settled(); status.RaftState != raft.StateLeader {
+		t.Fatal(status)
+	}
+}
+
+// expectForwarded waits until Raft forwards a proposal to otherVoter.
+func (m *member) expectForwarded(t *testing.T, data string) {
+	waitUntil(t, "the proposal is forwarded", func() bool {
+		select {
+		case ready := <-m.voter.raft.Ready():
+			check(t, m.voter.raft.storage.Append(ready.Entries))
+			m.voter.raft.Advance()
+			for _, sent := range ready.Messages {
+				if sent.Type == raftpb.MsgProp && sent.To == otherVoter {
+					return string(sent.Entries[0].Data) == data
+				}
+			}
+		default:
+		}
+		return false
+	})
+}
+
+func TestVoterVotesAndCampaignsOnlyWhileItsLeaderIsLost(t *testing.T) {
+	type event = func(*member)
+	evidence := func(node uint64, kind hawser.Evidence, process uint64) event {
+		return func(m *member) { m.onEvidence(node, kind, process) }
+	}
+	heartbeat := func(from, term uint64) event {
+		return func(m *member) { m.receive(raftpb.MsgHeartbeat, from, term) }
+	}
+	loss := (*member).loseLeader
+	for name, each := range map[string]struct {
+		lost   bool
+		events []event
+	}{
+		"no evidence":      {false, nil},
+		"silent follower":  {false, []event{evidence(otherVoter, hawser.EvidenceSilent, oldProcess)}},
+		"silent leader":    {true, []event{loss}},
+		"heard again":      {false, []event{loss, evidence(oldLeader, hawser.EvidenceHeard, oldProcess)}},
+		"new process":      {true, []event{loss, evidence(oldLeader, hawser.EvidenceHeard, oldProcess+1)}},
+		"old leader":       {false, []event{loss, heartbeat(oldLeader, oldTerm)}},
+		"new leader":       {false, []event{loss, heartbeat(otherVoter, oldTerm+1)}},
+		"outdated leader":  {true, []event{loss, heartbeat(otherVoter, oldTerm-1)}},
+		"leader by itself": {false, []event{func(m *member) { m.winElection(t) }, loss}},
+	} {
+		asked, candidate := startFollower(t), startFollower(t)
+		for _, happen := range each.events {
+			happen(asked)
+			happen(candidate)
+		}
+		asked.receive(raftpb.MsgVote, otherVoter, oldTerm+2)
+		if status := asked.settled(); (status.Term == oldTerm+2) != each.lost {
+			t.Errorf("%s: after a vote request: %v", name, status)
+		}
+		candidate.onCampaign(0, oldTerm)
+		if status := candidate.settled(); (status.RaftState == raft.StatePreCandidate) != each.lost {
+			t.Errorf("%s: after its turn: %v", name, status)
+		}
+	}
+}
+
+func TestCandidateDoesNotAskVotersToIgnoreTheirLeader(t *testing.T) {
+	m := startFollower(t)
+	m.winElection(t)
+	plain := 0
+	for _, sent := range (<-m.voter.raft.Ready()).Messages {
+		if (sent.Type == raftpb.MsgPreVote || sent.Type == raftpb.MsgVote) && len(sent.Context) == 0 {
+			plain++
+		}
+	}
+	if plain != 4 {
+		t.Fatalf("%d of 4 requests have no context", plain)
+	}
+}
+
+func TestLogEndCountsUnstoredEntriesButNoRejectedOnes(t *testing.T) {
+	log := logEnd{storage: newSmallServer(t).r.raftStorage}
+	for _, each := range []struct{ term, previousTerm, previous, lastTerm, last uint64 }{
+		{5, 4, 1, 1, 1}, // A conflict.
+		{5, 1, 1, 5, 2},
+		{5, 5, 2, 5, 3},
+		{5, 5, 4, 5, 3}, // A gap.
+		{5, 1, 1, 5, 3}, // A repetition.
+		{6, 1, 1, 6, 2}, // A new leader shortens the log.
+	} {
+		log.onAppend(&hawser.Message{Term: each.term, LogTerm: each.previousTerm, Index: each.previous,
+			Entries: []hawser.Entry{{Term: each.term, Index: each.previous + 1}}})
+		if term, index := log.last(); term != each.lastTerm || index != each.last {
+			t.Fatalf("%+v: term %d, index %d", each, term, index)
+		}
+	}
+}
+
+func TestProposalForDisconnectedLeaderGoesToTheNextOne(t *testing.T) {
+	m := startFollower(t)
+	m.AddPeer(oldLeader, newMember(t, oldLeader, loopbackHost).urls)
+	m.settled()
+	m.Send([]raftpb.Message{{Type: raftpb.MsgProp, From: 1, To: oldLeader,
+		Entries: []raftpb.Entry{{Data: []byte("put")}}}})
+	m.receive(raftpb.MsgHeartbeat, otherVoter, oldTerm+1)
+	m.expectForwarded(t, "put")
+}
+
+// refusalWatcher reports the first proposal that Raft refuses.
+type refusalWatcher struct {
+	raft.Node
+	refused chan error
+}
+
+func (w refusalWatcher) Propose(ctx context.Context, data []byte) error {
+	err := w.Node.Propose(ctx, data)
+	if err != nil && len(w.refused) == 0 {
+		w.refused <- err
+	}
+	return err
+}
+
+func TestProposalDuringTransferGoesToTheNextLeader(t *testing.T) {
+	m := startFollower(t)
+	m.winElection(t)
+	watcher := refusalWatcher{m.voter.raft.Node, make(chan error, 1)}
+	m.voter.raft.Node = watcher
+	watcher.TransferLeadership(m.ctx, 1, otherVoter)
+	m.receive(raftpb.MsgProp, oldLeader, 0, hawser.Entry{Data: []byte("put")})
+	waitUntil(t, "Raft refuses the proposal", func() bool { return len(watcher.refused) > 0 })
+	m.receive(raftpb.MsgHeartbeat, otherVoter, oldTerm+2)
+	m.expectForwarded(t, "put")
+}
+
+func TestLeaderStepsDownOnlyWithoutResponsesOfMajority(t *testing.T) {
+	m := startFollower(t)
+	m.winElection(t)
+	tick := voterInput{run: m.voter.quorum.onTick}
+	for round := 0; round < 5; round++ {
+		m.receive(raftpb.MsgHeartbeatResp, otherVoter, oldTerm+1)
+		for i := 1; i < m.voter.quorum.limit; i++ {
+			m.voter.enqueue(tick)
+		}
+	}
+	if status := m.settled(); status.RaftState != raft.StateLeader {
+		t.Fatal(status)
+	}
+	m.voter.enqueue(tick)
+	waitUntil(t, "the leader steps down", func() bool { return m.settled().Lead == raft.None })
+}
+
+func TestRaftHasEndedOnlyAfterStop(t *testing.T) {
+	r := startFollower(t).voter.raft
+	before := r.hasEnded()
+	r.Stop()
+	if before || !r.hasEnded() {
+		t.Fatalf("hasEnded is %v before Stop, and %v after it", before, r.hasEnded())
+	}
+}
+
+func TestFastElectionIsRefusedForUnknownServer(t *testing.T) {
+	t.Setenv("HAWSER_OPTIONS", "fast_election=on")
+	err := newMember(t, 1, loopbackHost).Start()
+	if err == nil || !strings.Contains(err.Error(), "has no field r.Node") {
+		t.Fatal(err)
+	}
+}
