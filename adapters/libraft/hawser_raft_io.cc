@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <string>
 
+#include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "adapters/libraft/raft_io.h"
+#include "adapters/libraft/raft_network.h"
 
 using hawser::libraft::RaftIoOptions;
 
@@ -49,6 +51,29 @@ void hawser_raft_io_options_init(struct hawser_raft_io_options* options) {
 int hawser_raft_io_init(struct raft_io* io, struct uv_loop_s* loop, const char* directory,
                         const struct hawser_raft_io_options* options) {
   return hawser::libraft::InitRaftIo(io, loop, directory, OptionsOf(*options));
+}
+
+int hawser_raft_io_set_fast_election(struct raft_io* io, const char* fast_election,
+                                     uint32_t peer_suspect_ms) {
+  if (hawser::libraft::TransportOf(io) != nullptr) {
+    CopyText("fast_election must be set before raft_init", io->errmsg);
+    return RAFT_INVALID;
+  }
+  hawser::Options* const options = hawser::libraft::NetworkOf(io)->transport_options();
+  const std::string value = StringOf(fast_election);
+  if (value == "off") {
+    options->fast_election = hawser::FastElection::kOff;
+  } else if (value == "on") {
+    options->fast_election = hawser::FastElection::kOn;
+  } else if (value == "direct") {
+    options->fast_election = hawser::FastElection::kDirect;
+  } else {
+    CopyText(absl::StrCat("fast_election is \"", value, "\"; use off, on or direct"), io->errmsg);
+    return RAFT_INVALID;
+  }
+  options->peer_suspect_ms =
+      peer_suspect_ms != 0 ? peer_suspect_ms : hawser::Options().peer_suspect_ms;
+  return 0;
 }
 
 void hawser_raft_io_close(struct raft_io* io) { hawser::libraft::CloseRaftIo(io); }

@@ -50,6 +50,13 @@ void hawser_raft_io_options_init(struct hawser_raft_io_options* options);
 int hawser_raft_io_init(struct raft_io* io, struct uv_loop_s* loop, const char* directory,
                         const struct hawser_raft_io_options* options);
 
+/* Sets the options fast_election ("off", "on" or "direct") and peer_suspect_ms (0: the default),
+ * with which a leader that has gone is replaced early; see docs/elections.md. Call it before
+ * raft_init. Unless the value is "off", raft_start fails without raft_set_pre_vote. Returns 0, or
+ * RAFT_INVALID with a description in io->errmsg. */
+int hawser_raft_io_set_fast_election(struct raft_io* io, const char* fast_election,
+                                     uint32_t peer_suspect_ms);
+
 /* Frees the resources of `io`. Call it inside or after the callback of raft_close, or right after
  * raft_init if that failed. */
 void hawser_raft_io_close(struct raft_io* io);

@@ -82,10 +82,12 @@ class RaftIo {
   bool network_closed_ = false;
 };
 
-void SetErrorMessage(raft_io* io, absl::string_view message) {
-  const size_t length = std::min(message.size(), sizeof(io->errmsg) - 1);
-  message.copy(io->errmsg, length);
-  io->errmsg[length] = '\0';
+// Sets the error message of a raft or a raft_io.
+template <typename Owner>
+void SetErrorMessage(Owner* owner, absl::string_view message) {
+  const size_t length = std::min(message.size(), sizeof(owner->errmsg) - 1);
+  message.copy(owner->errmsg, length);
+  owner->errmsg[length] = '\0';
 }
 
 int RaftIo::InitDisk(const char* directory) {
@@ -143,12 +145,17 @@ void RaftIo::BeforeSleep() {
 #endif
   if (close_callback_ == nullptr && network_.HasWork()) network_.TurnBeforeSleep();
   // Turn runs callbacks of libraft, which may have called Close.
+  if (close_callback_ == nullptr) network_.leader_watch()->Advance(network_.transport(), tick_);
   if (close_callback_ != nullptr) ContinueClosing();
 }
 
 int RaftIo::Start(unsigned msecs, raft_io_tick_cb tick, raft_io_recv_cb receive) {
   tick_ = tick;
-  if (absl::Status status = network_.Start(receive); !status.ok()) return Fail(status);
+  if (absl::Status status = network_.Start(receive); !status.ok()) {
+    // raft_start does not copy the message of the raft_io.
+    SetErrorMessage(static_cast<raft*>(outer_->data), status.message());
+    return Fail(status);
+  }
   if (const int status = WatchTransport(); status != 0) return status;
   const auto on_tick = [](raft_io* disk) {
     RaftIo* const self = OwnerOf(disk);
@@ -268,6 +275,8 @@ void CloseRaftIo(raft_io* io) {
 
 raft_io* DiskOf(raft_io* io) { return RaftIo::Of(io)->disk(); }
 
-Transport* TransportOf(raft_io* io) { return RaftIo::Of(io)->network()->transport(); }
+RaftNetwork* NetworkOf(raft_io* io) { return RaftIo::Of(io)->network(); }
+
+Transport* TransportOf(raft_io* io) { return NetworkOf(io)->transport(); }
 
 }  // namespace hawser::libraft

@@ -18,7 +18,7 @@ struct RaftIoOptions {
 
   // The options of the transport. The adapter sets node_id and loop_mode. If listen_address is
   // empty, which is the default here, the adapter sets it to the server's address in libraft.
-  // merge_runs is on by default here.
+  // merge_runs is on by default here. With fast_election, raft_start fails unless pre-vote is on.
   Options transport;
   // The Raft group of this server, for processes that run several groups.
   GroupId group = 0;

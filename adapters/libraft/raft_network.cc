@@ -29,14 +29,37 @@ const char* KindOf(const raft_message& message) {
   }
 }
 
+// Returns true if `server` leads and sends appends to `node` without waiting for responses.
+bool Pipelines(const raft& server, NodeId node) {
+#ifdef HAWSER_LIBRAFT_0_22
+  return true;  // This version ignores the status of a send, for which the result is needed.
+#else
+  const raft_progress* const progress = ProgressOf(server, node);
+  return progress != nullptr && progress->state == kPipelineState;
+#endif
+}
+
+// Returns true if `server` waits until `node` has installed the snapshot that ends with `index`.
+bool AwaitsSnapshot(const raft& server, const SnapshotSender& sender, NodeId node,
+                    raft_index index) {
+#ifdef HAWSER_LIBRAFT_0_22
+  return sender.IsSending(node);
+#else
+  const raft_progress* const progress = ProgressOf(server, node);
+  return progress != nullptr && progress->state == kSnapshotState &&
+         progress->snapshot_index == index;
+#endif
+}
+
 }  // namespace
 
 RaftNetwork::RaftNetwork(raft_io* io, const RaftIoOptions& options)
     : io_(io),
       options_(options),
-      requests_([this](NodeId node) { return Pipelines(node); }),
+      requests_([this](NodeId node) { return Pipelines(*server(), node); }),
       snapshot_sender_(io, &requests_),
-      snapshot_installer_(io, &members_) {
+      snapshot_installer_(io, &members_),
+      leader_watch_(io, options.group) {
   options_.transport.loop_mode = LoopMode::kPoll;
   // Limits the entries to half of a message, which leaves room for its other fields.
   options_.append_bytes_max =
@@ -55,6 +78,11 @@ absl::Status RaftNetwork::Open(raft_id id, const char* address) {
 }
 
 absl::Status RaftNetwork::Start(raft_io_recv_cb receive) {
+  if (options_.transport.fast_election != FastElection::kOff && !server()->pre_vote) {
+    return absl::InvalidArgumentError(
+        "fast_election needs pre-vote, so that a candidate cannot depose a leader that works; "
+        "call raft_set_pre_vote before raft_start");
+  }
   UpdateMembers();
   receive_ = receive;
   return transport_->Start();
@@ -149,25 +177,6 @@ void RaftNetwork::Refuse(SendRequest* request, const raft_message& message, absl
   requests_.Finish(request, RAFT_NOCONNECTION);
 }
 
-bool RaftNetwork::Pipelines(NodeId node) const {
-#ifdef HAWSER_LIBRAFT_0_22
-  return true;  // This version ignores the status of a send, for which the result is needed.
-#else
-  const raft_progress* const progress = ProgressOf(*server(), node);
-  return progress != nullptr && progress->state == kPipelineState;
-#endif
-}
-
-bool RaftNetwork::AwaitsSnapshot(NodeId node, raft_index index) const {
-#ifdef HAWSER_LIBRAFT_0_22
-  return snapshot_sender_.IsSending(node);
-#else
-  const raft_progress* const progress = ProgressOf(*server(), node);
-  return progress != nullptr && progress->state == kSnapshotState &&
-         progress->snapshot_index == index;
-#endif
-}
-
 void RaftNetwork::AddPeer(NodeId node, const char* address) {
   absl::Status status = transport_->AddPeer(node, {address});
   if (absl::IsAlreadyExists(status)) status = transport_->UpdatePeer(node, {address});
@@ -221,6 +230,7 @@ void RaftNetwork::TurnBeforeSleep() {
 
 void RaftNetwork::Close() {
   if (transport_ == nullptr) return;
+  transport_->Resign();  // raft_close has ended libraft.
   transport_->Stop(absl::ZeroDuration());
   requests_.Cancel();
   while (requests_.Fire()) {
@@ -251,7 +261,11 @@ void RaftNetwork::OnMessage(NodeId from, GroupId group, const MessageView& view,
     OwnedRaftMessage snapshot(new raft_message(message));
     return snapshot_installer_.Add(std::move(snapshot), [](const absl::Status&) {});
   }
-  if (message.type == RAFT_IO_APPEND_ENTRIES_RESULT) AmendRejection(&message);
+  if (message.type == RAFT_IO_APPEND_ENTRIES_RESULT &&
+      message.append_entries_result.rejected != 0) {
+    AmendRejection(&message);
+    return leader_watch_.PassRejection(receive_, &message);
+  }
   receive_(io_, &message);
 }
 
@@ -269,7 +283,7 @@ std::unique_ptr<ContentWriter> RaftNetwork::OnSnapshot(NodeId from, GroupId grou
 // follower cannot install the snapshot, the callback of the snapshot reports an error.
 void RaftNetwork::AmendRejection(raft_message* message) const {
   raft_append_entries_result& result = message->append_entries_result;
-  if (result.rejected != 0 && AwaitsSnapshot(message->server_id, result.rejected)) {
+  if (AwaitsSnapshot(*server(), snapshot_sender_, message->server_id, result.rejected)) {
     ++result.rejected;
   }
 }
@@ -292,5 +306,11 @@ UnknownPeerVerdict RaftNetwork::OnUnknownPeer(NodeId node,
   if (!addresses.empty()) members_.Learn(node, addresses[0].c_str());
   return UnknownPeerVerdict::kProvisional;
 }
+
+void RaftNetwork::OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation) {
+  leader_watch_.OnEvidence(node, evidence, incarnation);
+}
+
+void RaftNetwork::OnCampaign(GroupId group, uint64_t term) { leader_watch_.OnCampaign(term); }
 
 }  // namespace hawser::libraft

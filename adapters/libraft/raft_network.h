@@ -8,6 +8,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
+#include "adapters/libraft/leader_watch.h"
 #include "adapters/libraft/libraft.h"
 #include "adapters/libraft/raft_io_options.h"
 #include "adapters/libraft/raft_members.h"
@@ -59,6 +60,9 @@ class RaftNetwork final : public RaftHandler {
 
   // Returns nullptr before Open and after Close.
   Transport* transport() { return transport_.get(); }
+  LeaderWatch* leader_watch() { return &leader_watch_; }
+  // Returns the options of the transport, which can be changed until Open.
+  Options* transport_options() { return &options_.transport; }
 
  private:
   // RaftHandler:
@@ -68,6 +72,8 @@ class RaftNetwork final : public RaftHandler {
                                             const MessageView& view) override;
   bool IsRemoved(NodeId node) override;
   UnknownPeerVerdict OnUnknownPeer(NodeId node, absl::Span<const std::string> addresses) override;
+  void OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation) override;
+  void OnCampaign(GroupId group, uint64_t term) override;
 
   raft* server() const { return static_cast<raft*>(io_->data); }
   void SendAppend(SendRequest* request, const raft_message& message);
@@ -80,10 +86,6 @@ class RaftNetwork final : public RaftHandler {
   // Passes `view` to the transport. If the receiver is not a peer, adds it first.
   SendResult Pass(const raft_message& message, const MessageView& view, Hold hold);
   void AddPeer(NodeId node, const char* address);
-  // Returns true if libraft leads and sends appends to `node` without waiting for responses.
-  bool Pipelines(NodeId node) const;
-  // Returns true if libraft waits until `node` has installed the snapshot that ends with `index`.
-  bool AwaitsSnapshot(NodeId node, raft_index index) const;
   // Completes `request` with RAFT_NOCONNECTION. Logs `why` at a limited rate.
   void Refuse(SendRequest* request, const raft_message& message, absl::string_view why);
   // Changes a rejection that libraft would mistake for the rejection of a snapshot.
@@ -97,6 +99,7 @@ class RaftNetwork final : public RaftHandler {
   ViewParts parts_;
   SnapshotSender snapshot_sender_;
   SnapshotInstaller snapshot_installer_;
+  LeaderWatch leader_watch_;
   bool sent_ = false;
   // The index of the last entry that was passed to the transport for each server.
   absl::flat_hash_map<NodeId, raft_index> sent_until_;
@@ -105,6 +108,9 @@ class RaftNetwork final : public RaftHandler {
   uint64_t malformed_ = 0;
   std::unique_ptr<Transport> transport_;
 };
+
+// Returns the network of a raft_io that InitRaftIo has initialized.
+RaftNetwork* NetworkOf(raft_io* io);
 
 }  // namespace hawser::libraft
 

@@ -2,6 +2,7 @@
 """Runs three libraft servers over Hawser as processes and injects faults while clients write.
 
     libraft_cluster_test.py SERVER [--rounds=N] [--seed=S] [--kinds=KIND,...] [--rdma]
+                            [--fast_election]
 
 SERVER is the program tests/integration/libraft:libraft_server. Without --rounds, the test injects
 each kind of fault once; with --rounds, it injects N random faults. Each server runs in its own
@@ -65,8 +66,9 @@ class Line:
 class Cluster:
     """The server processes, each with a directory and a socket."""
 
-    def __init__(self, program, directory, network):
+    def __init__(self, program, directory, network, flags):
         self.program = program
+        self.flags = flags
         self.directory = directory
         self.network = network
         self.processes = {}
@@ -84,7 +86,7 @@ class Cluster:
         command = self.network.wrap(number, [
             self.program, f"--id={number}", f"--addresses={','.join(self.network.addresses)}",
             f"--directory={self.directory}/{number}", f"--socket={self.socket_of(number)}",
-            f"--peer_silent_ms={SILENT_MS}", *arguments])
+            f"--peer_silent_ms={SILENT_MS}", *self.flags, *arguments])
         with open(f"{self.directory}/{number}.log", "ab") as log:
             self.processes[number] = subprocess.Popen(command, stdout=log, stderr=log,
                                                       preexec_fn=die_with_parent)
@@ -325,7 +327,8 @@ class Faults:
 
 def run(options, network, directory):
     started = time.monotonic()
-    cluster = Cluster(options.server, directory, network)
+    flags = ["--fast_election"] if options.fast_election else []
+    cluster = Cluster(options.server, directory, network, flags)
     writers = Writers(cluster)
     faults = Faults(cluster, writers)
     checker = Checker(cluster, writers)
@@ -366,6 +369,7 @@ def main():
     parser.add_argument("--seed", type=int, default=commit_seed)
     parser.add_argument("--kinds", default="")
     parser.add_argument("--rdma", action="store_true")
+    parser.add_argument("--fast_election", action="store_true")
     options = parser.parse_args()
     options.server = os.path.abspath(options.server)
     random.seed(options.seed)

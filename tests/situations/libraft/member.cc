@@ -38,9 +38,12 @@ class Load : public std::enable_shared_from_this<Load> {
       : server_(server), request_(request), workload_(request), bytes_(request.number(2)) {}
   ~Load() { status_ == 0 ? request_.Succeed(workload_.response()) : Finish(request_, status_); }
 
+  static inline bool refused = false;  // True while the member hands over its leadership.
+
   // Proposes the next entry, and another one when that is committed.
   void Propose() {
     const std::optional<Workload::Entry> entry = workload_.Begin();
+    if (entry && refused) status_ = RAFT_SHUTDOWN;
     if (!entry || status_ != 0) return;
     const raft_buffer buffer{raft_malloc(bytes_), bytes_};
     FillEntry(entry->number, buffer.base, bytes_);
@@ -96,13 +99,17 @@ class Member {
  public:
   explicit Member(CommandLine command_line) : command_line_(std::move(command_line)) {}
 
-  // Returns when the input has ended and the server is closed.
+  // Returns when the server is closed, after the end of the input or SIGTERM.
   void Run() {
     OpenIo();
     OpenRaft();
     uv_timer_init(loop_, &snapshot_timer_);
     snapshot_timer_.data = this;
     ReadRequests();
+    uv_signal_init(loop_, &terminate_);
+    terminate_.data = this;
+    const auto on_signal = [](uv_signal_t* signal, int) { Of(signal)->HandOver(); };
+    uv_signal_start(&terminate_, on_signal, SIGTERM);
     uv_run(loop_, UV_RUN_DEFAULT);
   }
 
@@ -122,6 +129,9 @@ class Member {
   void Remove(const Request& request);
   void Snapshot(const Request& request);
   void Trim(const Request& request);
+  void HandOver();
+  // Closes the input, and then the server, outside of the callbacks of libraft.
+  void Stop();
   void Close();
 
   static int Apply(raft_fsm* fsm, const raft_buffer* entry, void** result);
@@ -131,6 +141,9 @@ class Member {
   const CommandLine command_line_;
   uv_loop_t* const loop_ = uv_default_loop();
   uv_pipe_t input_{};
+  uv_signal_t terminate_{};
+  struct raft_barrier barrier_ = {};
+  struct raft_transfer transfer_ = {};
   std::string unread_;
   raft_uv_transport tcp_{};
   raft_io io_{};
@@ -151,14 +164,13 @@ void Member::OpenIo() {
   raft_io* disk = &io_;
   if (command_line_.over_hawser) {
     libraft::RaftIoOptions options;
-    options.transport.cluster_id = "situations";
-    options.transport.allow_insecure_network = true;
-    if (command_line_.compresses) options.transport.compression = Compression::kOn;
+    command_line_.Configure(&options.transport);
     if (libraft::InitRaftIo(&io_, loop_, directory, options) != 0) Die(io_.errmsg);
     disk = libraft::DiskOf(&io_);
   } else {
     libraft::SetVersion(&tcp_);
     raft_uv_tcp_init(&tcp_, loop_);
+    raft_uv_tcp_set_bind_address(&tcp_, command_line_.listen_address().c_str());
     if (raft_uv_init(&io_, loop_, directory, &tcp_) != 0) Die(io_.errmsg);
   }
   disk_.Install(disk, loop_);
@@ -204,7 +216,7 @@ void Member::ReadRequests() {
     *buffer = uv_buf_init(bytes, sizeof bytes);
   };
   const auto on_read = [](uv_stream_t* input, ssize_t count, const uv_buf_t* buffer) {
-    if (count < 0) return Of(input)->Close();
+    if (count < 0) return Of(input)->Stop();
     Of(input)->OnInput(buffer->base, static_cast<size_t>(count));
   };
   uv_pipe_init(loop_, &input_, 0);
@@ -293,8 +305,27 @@ void Member::Trim(const Request& request) {
   request.Succeed({handles});
 }
 
+// A follower ignores a transfer while it lacks entries, so a barrier completes them first.
+void Member::HandOver() {
+  if (std::exchange(Load::refused, true)) return;
+  barrier_.data = this;
+  transfer_.data = this;
+  const auto on_barrier = [](struct raft_barrier* barrier, int status) {
+    Member* const self = Of(barrier);
+    const auto on_transfer = [](struct raft_transfer* transfer) { Of(transfer)->Stop(); };
+    if (status == 0) status = raft_transfer(&self->raft_, &self->transfer_, 0, on_transfer);
+    if (status != 0) self->Stop();
+  };
+  if (raft_barrier(&raft_, &barrier_, on_barrier) != 0) Stop();
+}
+
+void Member::Stop() {
+  auto* const input = reinterpret_cast<uv_handle_t*>(&input_);
+  if (uv_is_closing(input) == 0) uv_close(input, [](uv_handle_t* closed) { Of(closed)->Close(); });
+}
+
 void Member::Close() {
-  uv_close(reinterpret_cast<uv_handle_t*>(&input_), nullptr);
+  uv_close(reinterpret_cast<uv_handle_t*>(&terminate_), nullptr);
   uv_close(reinterpret_cast<uv_handle_t*>(&snapshot_timer_), nullptr);
   admin_.reset();
   disk_.Close();
