@@ -16,7 +16,7 @@ namespace hawser::kv {
 absl::StatusOr<std::string> AskServer(const std::string& address, absl::string_view line,
                                       absl::Duration patience);
 
-// Sends a line to one server after the other and follows redirects until the leader responds.
+// Finds the leader and sends it a line, again after each failure and each change of the leader.
 // Returns DeadlineExceeded if that takes longer than `patience`.
 absl::StatusOr<std::string> AskLeader(const std::vector<std::string>& addresses,
                                       absl::string_view line, absl::Duration patience);

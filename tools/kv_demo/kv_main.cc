@@ -26,6 +26,11 @@ ABSL_FLAG(
 ABSL_FLAG(bool, grpc_only, false, "serve: do not use RDMA");
 ABSL_FLAG(bool, compression, false,
           "serve: compress the traffic to servers that have this flag, too");
+ABSL_FLAG(std::string, fast_election, "off",
+          "serve: replace a leader that has gone without an election timeout: off, on (safe behind "
+          "proxies) or direct (a refused connection counts, too)");
+ABSL_FLAG(uint32_t, peer_suspect_ms, hawser::Options().peer_suspect_ms,
+          "serve: with --fast_election, the silence after which the leader counts as gone");
 ABSL_FLAG(std::string, rdma_address, "",
           "serve: IP:port for RDMA connections; default: the RDMA device with the address of the "
           "server");
@@ -82,6 +87,15 @@ void SetNetwork(Options* options) {
   options->tls_ca_file = absl::GetFlag(FLAGS_tls_ca_file);
 }
 
+// Returns false if --fast_election has an unknown value.
+bool SetElection(Options* options) {
+  const std::string value = absl::GetFlag(FLAGS_fast_election);
+  if (value == "on") options->fast_election = FastElection::kOn;
+  if (value == "direct") options->fast_election = FastElection::kDirect;
+  options->peer_suspect_ms = absl::GetFlag(FLAGS_peer_suspect_ms);
+  return value == "off" || options->fast_election != FastElection::kOff;
+}
+
 void SetAdmin(admin::AdminOptions* options) {
   options->listen_address = absl::GetFlag(FLAGS_admin_address);
   options->http_address = absl::GetFlag(FLAGS_http_address);
@@ -102,6 +116,7 @@ int Serve(const std::map<raft_id, KvServerOptions::Member>& members) {
   options.snapshot_entries = absl::GetFlag(FLAGS_snapshot_entries);
   SetNetwork(&options.io.transport);
   SetAdmin(&options.admin);
+  if (!SetElection(&options.io.transport)) return Fail("--fast_election must be off, on or direct");
   if (members.count(options.id) == 0) return Fail("--id is not in --servers");
   if (options.admin.listen_address.empty() && !options.admin.http_address.empty()) {
     return Fail("--http_address needs --admin_address");

@@ -10,7 +10,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_split.h"
-#include "absl/time/clock.h"
 #include "tools/kv_demo/kv.pb.h"
 #include "transport/typed_call.h"
 
@@ -19,10 +18,6 @@ namespace {
 
 constexpr size_t kLineBytesMax = 2 * 1024 * 1024;
 constexpr int kBacklog = 128;
-
-// The endpoint to which followers forward puts, and the time limit of these calls.
-constexpr char kPutEndpoint[] = "put";
-constexpr absl::Duration kForwardPatience = absl::Seconds(5);
 
 constexpr const char* kRoles[] = {"unavailable", "follower", "candidate", "leader"};
 
@@ -101,6 +96,12 @@ absl::Status KvServer::Run() {
   if (absl::Status status = OpenRaft(); !status.ok()) return status;
   if (absl::Status status = OpenAdmin(); !status.ok()) return status;
   if (absl::Status status = Listen(); !status.ok()) return status;
+  uv_check_init(&loop_, &leader_check_);
+  leader_check_.data = this;
+  uv_check_start(&leader_check_, [](uv_check_t* check) {
+    auto* const self = static_cast<KvServer*>(check->data);
+    self->forwarder_.SetLeader(libraft::TransportOf(&self->io_), self->Leader());
+  });
   uv_run(&loop_, UV_RUN_DEFAULT);
   uv_loop_close(&loop_);
   return absl::OkStatus();
@@ -153,15 +154,19 @@ absl::Status KvServer::Listen() {
     uv_signal_init(&loop_, handle);
     handle->data = this;
     uv_signal_start(
-        handle, [](uv_signal_t* h, int) { static_cast<KvServer*>(h->data)->Close(); }, number);
+        handle, [](uv_signal_t* h, int) { static_cast<KvServer*>(h->data)->Stop(); }, number);
   }
   return absl::OkStatus();
 }
 
-void KvServer::Close() {
+void KvServer::Stop() {
   if (std::exchange(closing_, true)) return;
-  for (uv_handle_t* handle :
-       {Base(&listener_), Base(&interrupt_), Base(&terminate_), Base(&report_timer_)}) {
+  handover_ = std::make_unique<Handover>(&loop_, &raft_, [this] { Close(); });
+}
+
+void KvServer::Close() {
+  for (uv_handle_t* handle : {Base(&listener_), Base(&interrupt_), Base(&terminate_),
+                              Base(&report_timer_), Base(&leader_check_)}) {
     uv_close(handle, nullptr);
   }
   admin_.reset();  // The transport ends with raft_close.
@@ -263,16 +268,8 @@ void KvServer::StartPut(Client* client, absl::string_view key, absl::string_view
 void KvServer::Forward(Client* client, const std::string& command) {
   const raft_id leader = Leader();
   if (leader == 0 || closing_) return Reply(client, "unavailable");
-  Put put;
-  put.ParseFromString(command);
-  CallTyped<PutDone>(
-      libraft::TransportOf(&io_), leader, kPutEndpoint, put, absl::Now() + kForwardPatience,
-      [client](CallStatus status, absl::string_view text, const PutDone& done) {
-        if (status == CallStatus::kNotSent) return Reply(client, "unavailable");
-        Reply(client, status == CallStatus::kOk
-                          ? absl::StrCat("ok ", done.index())
-                          : absl::StrCat("failed ", CallStatusName(status), ": ", text));
-      });
+  forwarder_.Forward(libraft::TransportOf(&io_), leader, command,
+                     [client](const std::string& response) { Reply(client, response); });
 }
 
 absl::Status KvServer::ServePuts() {

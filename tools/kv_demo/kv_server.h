@@ -11,7 +11,9 @@
 #include "absl/status/status.h"
 #include "adapters/libraft/raft_io.h"
 #include "admin/admin_server.h"
+#include "tools/kv_demo/handover.h"
 #include "tools/kv_demo/kv_store.h"
+#include "tools/kv_demo/put_forwarder.h"
 #include "transport/time_histogram.h"
 
 namespace hawser::kv {
@@ -53,7 +55,7 @@ class KvServer {
   KvServer(const KvServer&) = delete;
   KvServer& operator=(const KvServer&) = delete;
 
-  // Runs until SIGINT or SIGTERM.
+  // Runs until SIGINT or SIGTERM. A leader then hands over its leadership before it ends.
   absl::Status Run();
 
  private:
@@ -71,6 +73,7 @@ class KvServer {
   absl::Status Bootstrap();
   absl::Status OpenAdmin();
   absl::Status Listen();
+  void Stop();
   void Close();
 
   void OnConnection();
@@ -115,7 +118,10 @@ class KvServer {
   TimeHistogram reported_commit_times_;  // Those that the last ReportStatus has considered.
   KvStore store_;
   std::unique_ptr<Snapshot> snapshot_;  // The one that libraft takes; null if there is none.
-  bool closing_ = false;
+  PutForwarder forwarder_;
+  uv_check_t leader_check_{};  // Passes the leader to `forwarder_` in each turn of the loop.
+  std::unique_ptr<Handover> handover_;
+  bool closing_ = false;  // A signal has arrived, and the server refuses requests.
 };
 
 }  // namespace hawser::kv

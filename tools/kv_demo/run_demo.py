@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the demo: starts three servers, writes keys, kills the leader, deletes the data of a
-follower, and checks that no acknowledged write is lost. tools/demo builds the program and runs this
-script.
+follower, and checks that no acknowledged write is lost. Then kills the leader of a cluster with
+--fast_election. tools/demo builds the program and runs this script.
 """
 
 import argparse
@@ -118,7 +118,7 @@ class Cluster:
             for number in numbers:
                 if self.ask(number, f"put {key} {value}").startswith("ok "):
                     return
-            time.sleep(0.05)
+            time.sleep(0.005)
         raise RuntimeError(f"no server acknowledged the put of {key}")
 
     def leader(self):
@@ -155,7 +155,33 @@ def check_values(cluster, keys):
             raise RuntimeError(f"the response to get key{key} is {response!r}")
 
 
+def kill_leader(cluster: Cluster, leader: int, key: int) -> float:
+    """Returns the milliseconds from the signal until the put of `key` is acknowledged."""
+    say(f"killing the leader, server {leader} (SIGKILL)")
+    killed_at = time.monotonic()
+    cluster.end(leader, signal.SIGKILL)
+    cluster.put(f"key{key}", f"v{key}")
+    pause_ms = 1000 * (time.monotonic() - killed_at)
+    say(f"server {cluster.leader()} is the new leader; the next put was acknowledged after "
+        f"{pause_ms:.0f} ms")
+    return pause_ms
+
+
+def show_fast_election(cluster: Cluster, puts: int, usual_pause_ms: float) -> None:
+    say("starting three new servers with --fast_election=direct")
+    for number in (1, 2, 3):
+        cluster.start(number, "--fast_election=direct")
+    for key in range(puts):
+        cluster.put(f"key{key}", f"v{key}")
+    cluster.await_alike(puts)
+    pause_ms = kill_leader(cluster, cluster.leader(), puts)
+    check_values(cluster, puts + 1)
+    say(f"writes paused for {usual_pause_ms:.0f} ms without --fast_election, and for "
+        f"{pause_ms:.0f} ms with it")
+
+
 def drive(cluster, puts):
+    """Kills the leader and restarts all servers. Returns the result of kill_leader."""
     say("starting three servers")
     for number in (1, 2, 3):
         cluster.start(number)
@@ -173,12 +199,7 @@ def drive(cluster, puts):
     say(f"{puts} more puts were acknowledged")
     cluster.show()
 
-    say(f"killing the leader, server {leader} (SIGKILL)")
-    cluster.end(leader, signal.SIGKILL)
-    killed_at = time.monotonic()
-    cluster.put(f"key{puts}", f"v{puts}")
-    say(f"server {cluster.leader()} is the new leader; the next put was acknowledged after "
-        f"{time.monotonic() - killed_at:.2f} s")
+    pause_ms = kill_leader(cluster, leader, puts)
     for key in range(puts + 1, 2 * puts):
         cluster.put(f"key{key}", f"v{key}")
     check_values(cluster, 2 * puts)
@@ -202,6 +223,7 @@ def drive(cluster, puts):
     cluster.await_alike(2 * puts + 2)
     say(f"found all {2 * puts} acknowledged puts after the restart")
     cluster.show()
+    return pause_ms
 
 
 def catch_up_by_snapshot(cluster, keys, mib):
@@ -333,8 +355,11 @@ def main():
         elif arguments.failover:
             show_failover(cluster)
         else:
-            drive(cluster, arguments.puts)
+            pause_ms = drive(cluster, arguments.puts)
             catch_up_by_snapshot(cluster, 2 * arguments.puts + 2, arguments.snapshot_mib)
+            cluster.kill_all()
+            cluster = Cluster(arguments.program, f"{directory}/fast_election", flags)
+            show_fast_election(cluster, arguments.puts, pause_ms)
     except RuntimeError as error:
         if arguments.failover and not arguments.directory:
             # The temporary directory ends with the virtual machine.

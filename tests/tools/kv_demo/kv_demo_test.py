@@ -21,6 +21,7 @@ class KvDemoTest(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stdout)
         self.assertIn("no acknowledged put was lost", done.stdout)
         self.assertIn("up, grpc (", done.stdout)
+        self.assertRegex(done.stdout, r"paused for \d+ ms without --fast_election, and for \d+ ms")
 
 
 if __name__ == "__main__":
