@@ -4,10 +4,14 @@
 // Compares the options of NuRaft's own transport with those of Hawser. docs/nuraft.md has a table
 // of all options.
 
+#include <algorithm>
+#include <cstdint>
 #include <libnuraft/nuraft.hxx>
+#include <string>
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "adapters/nuraft/peers.h"
 #include "base/log.h"
 #include "transport/options.h"
 
@@ -24,6 +28,26 @@ inline absl::Status NuRaftCheckOptions(const Options& options,
     return absl::InvalidArgumentError("custom_resolver_ is set; set listen_address as well");
   }
   return absl::OkStatus();
+}
+
+// Returns `options` with the values that follow from NuRaft's configuration and from `asio`.
+inline Options NuRaftCompleteOptions(Options options, ::nuraft::state_mgr* state_manager,
+                                     const ::nuraft::asio_service::options& asio) {
+  // The longest delay between attempts to connect.
+  constexpr uint32_t kRedialMs = 100;
+  options.node_id = NuRaftNode(state_manager->server_id());
+  options.checksums = options.checksums || asio.crc_on_payload_;
+  options.loop_mode = LoopMode::kThread;
+  // A server that returns without a configuration must be found before it elects itself.
+  options.tuning.redial_delay_ms_max = std::min(options.tuning.redial_delay_ms_max, kRedialMs);
+  const auto config = state_manager->load_config();
+  const auto self = config == nullptr ? nullptr : config->get_server(state_manager->server_id());
+  if (self != nullptr && !asio.custom_resolver_) {
+    const std::string address = NuRaftAddress(self->get_endpoint());
+    if (options.listen_address == Options().listen_address) options.listen_address = address;
+    if (options.advertised_addresses.empty()) options.advertised_addresses = {address};
+  }
+  return options;
 }
 
 // Logs a warning for each callback or object in `asio` that Hawser does not use.

@@ -46,8 +46,9 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
 
   // Opens both ports. `asio_options` are the options with which `asio` was created; Hawser uses
   // them as NuRaftTransport does. All servers need the same `port_distance`. Errors are those of
-  // NuRaftTransport::Create, InvalidArgument if `state_manager` has no endpoint of this server or
-  // `asio_options` has a check that Hawser cannot make, and Unavailable if NuRaft's port is used.
+  // NuRaftTransport::Create, InvalidArgument if `state_manager` has no endpoint of this server,
+  // fast_election is set or `asio_options` has a check that Hawser cannot make, and Unavailable if
+  // NuRaft's port is used.
   static absl::StatusOr<std::shared_ptr<NuRaftMigration>> Create(
       Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
       ::nuraft::ptr<::nuraft::asio_service> asio,
@@ -183,9 +184,15 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
         *std::move(transport), std::move(asio), std::move(listener), known != nullptr));
   }
 
-  // Returns InvalidArgument if Hawser would accept servers that NuRaft's transport refuses.
+  // Returns InvalidArgument if Hawser would accept servers that NuRaft's transport refuses, or
+  // would draw conclusions about a leader that can also use NuRaft's transport.
   static absl::Status Check(const Options& options, const ::nuraft::asio_service::options& asio) {
     if (absl::Status status = NuRaftCheckOptions(options, asio); !status.ok()) return status;
+    if (options.fast_election != FastElection::kOff) {
+      return absl::InvalidArgumentError(
+          "fast_election is set, but with NuRaftMigration a leader that Hawser has lost can "
+          "continue over NuRaft's transport; turn it off, or use NuRaftTransport");
+    }
     if (asio.enable_ssl_ && asio.verify_sn_ && options.tls_identities.empty()) {
       return absl::InvalidArgumentError(
           "verify_sn_ is set, which Hawser cannot call; list the servers in tls_identities, or "

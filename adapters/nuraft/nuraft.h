@@ -15,7 +15,6 @@
 //   server->shutdown();
 //   (*transport)->shutdown();
 
-#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -29,11 +28,11 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/string_view.h"
 #include "absl/time/time.h"
 #include "adapters/nuraft/appends.h"
 #include "adapters/nuraft/asio_options.h"
 #include "adapters/nuraft/calls.h"
+#include "adapters/nuraft/lease.h"
 #include "adapters/nuraft/metadata.h"
 #include "adapters/nuraft/peers.h"
 #include "adapters/nuraft/pre_vote.h"
@@ -73,18 +72,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
       const ::nuraft::asio_service::options& asio = {}) {
     if (absl::Status status = NuRaftCheckOptions(options, asio); !status.ok()) return status;
-    options.node_id = NuRaftNode(state_manager->server_id());
-    options.checksums = options.checksums || asio.crc_on_payload_;
-    options.loop_mode = LoopMode::kThread;
-    // A server that returns without a configuration must be found before it elects itself.
-    options.tuning.redial_delay_ms_max = std::min(options.tuning.redial_delay_ms_max, kRedialMs);
-    const auto config = state_manager->load_config();
-    const auto self = config == nullptr ? nullptr : config->get_server(state_manager->server_id());
-    if (self != nullptr && !asio.custom_resolver_) {
-      const std::string address = NuRaftAddress(self->get_endpoint());
-      if (options.listen_address == Options().listen_address) options.listen_address = address;
-      if (options.advertised_addresses.empty()) options.advertised_addresses = {address};
-    }
+    options = NuRaftCompleteOptions(std::move(options), state_manager.get(), asio);
     std::shared_ptr<NuRaftTransport> made(new NuRaftTransport(options, asio));
     // This option protects frames, but does not compare the CRCs that entries have from the log.
     options.checksums = options.checksums || asio.crc_on_entire_message_;
@@ -106,7 +94,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   Transport* transport() { return transport_.get(); }
 
   // Connects to the servers in the configuration of `server`, and passes requests to it.
-  void listen(::nuraft::ptr<::nuraft::raft_server>& server) override { Listen(0, server); }
+  void listen(::nuraft::ptr<::nuraft::raft_server>& server) override { Listen(0, server, this); }
 
   // Closes all connections. Requests that have no response yet end with an error. Must not be
   // called by a callback of NuRaft.
@@ -144,8 +132,6 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
 
   // Exists on servers whose NuRaftMigration has the metadata callbacks of the application.
   static constexpr char kMetadataEndpoint[] = "nuraft/metadata";
-  // The longest delay between attempts to connect.
-  static constexpr uint32_t kRedialMs = 100;
 
   // Sends requests to one server. NuRaft creates Clients and releases a Client after an error.
   class Client final : public ::nuraft::rpc_client {
@@ -202,29 +188,18 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   LogScope Scope() const { return LogScope(options_.node_id, &options_.log_sink); }
 
   absl::Status Init() {
-    absl::Status status = servers_.RegisterEndpoints(transport_.get());
+    absl::Status status = servers_.Init(transport_.get());
     const NuRaftLimits limits = {options_.message_entries_max, options_.message_bytes_max};
-    status.Update(Confirm(kNuRaftAppendsEndpoint, EncodeNuRaftLimits(limits)));
+    status.Update(servers_.Confirm(kNuRaftAppendsEndpoint, EncodeNuRaftLimits(limits)));
     if (status.ok()) Tick();
     return status;
-  }
-
-  // Registers an endpoint whose existence confirms something to other servers.
-  absl::Status Confirm(absl::string_view endpoint, std::string response = "") {
-    EndpointOptions options;
-    options.provisional = true;
-    const auto confirm = [response = std::move(response)](const Caller&, absl::string_view, Lease,
-                                                          CallResponder responder) {
-      std::move(responder).Reply(absl::string_view(response));
-    };
-    return transport_->RegisterEndpoint(endpoint, confirm, options);
   }
 
   // Confirms to other servers that this one uses the metadata callbacks of its application. If
   // there are any, stays connected only to servers that confirm the same. Must precede Start.
   absl::Status RequireMetadata() {
     require_metadata_ = metadata_->HasCallbacks();
-    return Confirm(kMetadataEndpoint);
+    return servers_.Confirm(kMetadataEndpoint);
   }
 
   // Finds out which appends `node` accepts as messages. Earlier versions accept none.
@@ -252,13 +227,15 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   }
 
   void Stop() {
+    servers_.ResignIfEnded();
     if (transport_ != nullptr) transport_->Stop(absl::ZeroDuration());
     StopTimers();
     servers_.FinishRequests();
   }
 
-  void Listen(GroupId group, const ::nuraft::ptr<::nuraft::raft_server>& server) {
-    servers_.Set(group, server);
+  void Listen(GroupId group, const ::nuraft::ptr<::nuraft::raft_server>& server,
+              NuRaftTimers* timers) {
+    servers_.Set(group, server, timers);
     FollowConfigurations();
     Start();
   }
@@ -266,6 +243,9 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   void FollowConfigurations() {
     const LogScope scope = Scope();
     peers_.Follow(servers_.Configurations(), options_.node_id);
+    if (!resolver_ || options_.fast_election == FastElection::kOff) return;
+    // Followers send no requests to each other, but fast elections need their connections.
+    for (NuRaftPeers::Peer* const peer : peers_.All()) Resolve(peer);
   }
 
   // Asks the resolver of the application for the address of `peer` if there is no connection.
@@ -311,6 +291,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       return finish(result);
     }
     if (resolver_) Resolve(peer);
+    servers_.OnSend(group, *request);
     const NuRaftCall call = {peer->node,
                              group,
                              peers_.Limits(peer),
@@ -344,6 +325,10 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     if (up) AskForAppends(node);
     if (up && require_metadata_) AskForMetadata(node);
   }
+  void OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation) override {
+    servers_.OnEvidence(node, evidence, incarnation);
+  }
+  void OnCampaign(GroupId group, uint64_t term) override { servers_.OnCampaign(group, term); }
   // A server that was removed can be added again with the same id.
   UnknownPeerVerdict OnUnknownPeer(NodeId node, absl::Span<const std::string> addresses) override {
     return UnknownPeerVerdict::kProvisional;
@@ -372,13 +357,13 @@ class NuRaftTransport::Group final : public ::nuraft::rpc_client_factory,
       : owner_(std::move(owner)), group_(group) {}
 
   void listen(::nuraft::ptr<::nuraft::raft_server>& server) override {
-    owner_->Listen(group_, server);
+    owner_->Listen(group_, server, this);
   }
   // Releases the raft_server. The other groups of the process continue. Must not be called by a
   // callback of NuRaft.
   void shutdown() override {
     StopTimers();
-    owner_->servers_.Set(group_, nullptr);
+    owner_->servers_.Set(group_, /*server=*/nullptr, this);
   }
   void stop() override { shutdown(); }
 

@@ -123,6 +123,15 @@ class NuRaftPeers {
     }
   }
 
+  // Returns all servers that have ever been peers.
+  std::vector<Peer*> All() {
+    const std::lock_guard<std::mutex> lock(mu_);
+    std::vector<Peer*> all;
+    all.reserve(peers_.size());
+    for (auto& [node, peer] : peers_) all.push_back(&peer);
+    return all;
+  }
+
   // Returns the address that must be resolved before `peer` can be connected, or "" if there is
   // none, or if the resolver must not be asked yet. SetResolved takes the result.
   std::string BeginResolving(Peer* peer) {

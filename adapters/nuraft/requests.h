@@ -12,6 +12,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
@@ -20,6 +21,7 @@
 #include "adapters/nuraft/metadata.h"
 #include "adapters/nuraft/peers.h"
 #include "adapters/nuraft/sessions.h"
+#include "adapters/nuraft/voter.h"
 #include "base/log.h"
 #include "base/one_thread.h"
 #include "transport/call.h"
@@ -52,19 +54,21 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
   }
 
   // Handles a request in the format of messages.h. `server` is null before listen and after
-  // shutdown.
-  void OnRequest(const ::nuraft::ptr<::nuraft::raft_server>& server, NodeId from,
-                 absl::string_view bytes, CallResponder responder) {
+  // shutdown. `voter` is null without fast elections.
+  void OnRequest(const ::nuraft::ptr<::nuraft::raft_server>& server,
+                 const std::shared_ptr<NuRaftVoter>& voter, NodeId from, absl::string_view bytes,
+                 CallResponder responder) {
     std::string metadata;
     Request request = DecodeNuRaftRequest(bytes, options_.checksums, &metadata);
-    Receive(server, from, metadata, {std::move(request), std::move(responder), false});
+    Receive(server, from, metadata, {std::move(request), std::move(responder), false, voter});
   }
-  // Handles a MsgApp in the format of appends.h. `server` may be null.
-  void OnAppend(const ::nuraft::ptr<::nuraft::raft_server>& server, NodeId from,
-                const MessageView& append, CallResponder responder) {
+  // Handles a MsgApp in the format of appends.h. `server` and `voter` may be null.
+  void OnAppend(const ::nuraft::ptr<::nuraft::raft_server>& server,
+                const std::shared_ptr<NuRaftVoter>& voter, NodeId from, const MessageView& append,
+                CallResponder responder) {
     std::string metadata;
     Request request = DecodeNuRaftAppend(append, options_.checksums, &metadata);
-    Receive(server, from, metadata, {std::move(request), std::move(responder), true});
+    Receive(server, from, metadata, {std::move(request), std::move(responder), true, voter});
   }
 
   // Ends a request to a group that has no raft_server.
@@ -89,7 +93,9 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
 
     Request request;  // Null if it is malformed.
     CallResponder responder;
-    bool is_message;  // True if the request was a MsgApp.
+    bool is_message;                     // True if the request was a MsgApp.
+    std::shared_ptr<NuRaftVoter> voter;  // Null without fast elections, and after Handle.
+    bool from_leader = false;            // The result of NuRaftVoter::OnReceived.
   };
 
   // The log store is slow if an append takes this long, and until so many appends in a row have
@@ -131,8 +137,10 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
     Try([&] {
       sessions_.OnRequest(server.get(), from, request->get_type());
       if (!metadata_->Accepts(request, /*response=*/nullptr, metadata)) {
-        open.Fail(CallStatus::kPermissionDenied, "read_req_meta_ has refused the request");
-      } else if (!IsFast(request->get_type())) {
+        return open.Fail(CallStatus::kPermissionDenied, "read_req_meta_ has refused the request");
+      }
+      open.from_leader = open.voter != nullptr && open.voter->OnReceived(*request);
+      if (!IsFast(request->get_type())) {
         worker_->executor()([this, server, open = std::move(open)]() mutable {
           Try([&] { Handle(server, std::move(open)); });
         });
@@ -164,8 +172,16 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
   }
 
   void Handle(const ::nuraft::ptr<::nuraft::raft_server>& server, OpenRequest open) {
+    // NuRaft can keep `open`, which must not keep NuRaft alive in turn.
+    const std::shared_ptr<NuRaftVoter> voter = std::move(open.voter);
+    const absl::Cleanup handled = [&voter, from_leader = open.from_leader] {
+      if (from_leader) voter->OnHandled();
+    };
     Response response;
     try {
+      if (voter != nullptr && !voter->Admit(open.request.get(), open.from_leader)) {
+        return open.Fail(CallStatus::kServerError, "the leader has returned since the pre-vote");
+      }
       response = Process(server.get(), open.request.get());
     } catch (const std::exception& exception) {
       LogException(exception);

@@ -3,12 +3,14 @@
 
 // The raft_servers of a process that share a transport.
 
+#include <algorithm>
 #include <cstdint>
 #include <libnuraft/nuraft.hxx>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -17,10 +19,14 @@
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "adapters/nuraft/calls.h"
+#include "adapters/nuraft/internals.h"
 #include "adapters/nuraft/messages.h"
 #include "adapters/nuraft/metadata.h"
 #include "adapters/nuraft/requests.h"
+#include "adapters/nuraft/timers.h"
+#include "adapters/nuraft/voter.h"
 #include "transport/call.h"
+#include "transport/election.h"
 #include "transport/options.h"
 #include "transport/transport.h"
 #include "transport/types.h"
@@ -30,7 +36,7 @@ namespace hawser {
 // Knows the raft_server of each Raft group, from listen to shutdown, and passes requests to it.
 // Group 0 is that of the NuRaftTransport itself. Each NuRaftTransport owns one instance.
 //
-// Threads: OnAppend and OnClosed must be called on the thread of the transport.
+// Threads: OnAppend, OnClosed and OnEvidence must be called on the thread of the transport.
 // Every other method can be called on any thread.
 class NuRaftServers {
  public:
@@ -38,13 +44,21 @@ class NuRaftServers {
   NuRaftServers(const Options* options, std::shared_ptr<const NuRaftMetadata> metadata)
       : options_(*options), metadata_(std::move(metadata)) {}
 
-  // Sets the server of `group`. Null removes it.
-  void Set(GroupId group, ::nuraft::ptr<::nuraft::raft_server> server) {
+  // Sets the server of `group`. Null removes it. Uses `timers` until the server is removed.
+  void Set(GroupId group, ::nuraft::ptr<::nuraft::raft_server> server, NuRaftTimers* timers) {
+    std::shared_ptr<NuRaftVoter> voter;
+    if (server != nullptr && elects_fast()) {
+      voter = std::make_shared<NuRaftVoter>(&options_, transport_, group, server, timers);
+      voter->CheckLease();
+      Remember(server);
+    }
     const std::lock_guard<std::mutex> lock(mu_);
     Member* const member = &members_[group];
     if (member->requests == nullptr) {
       member->requests = std::make_shared<NuRaftRequests>(&options_, metadata_, group != 0);
     }
+    if (member->voter != nullptr) member->voter->Detach();
+    member->voter.swap(voter);
     member->server.swap(server);
   }
   // Removes all servers.
@@ -86,7 +100,9 @@ class NuRaftServers {
   }
 
   // Makes `transport`, which must have stopped before this object is destroyed, pass on requests.
-  absl::Status RegisterEndpoints(Transport* transport) {
+  // Must precede Set.
+  absl::Status Init(Transport* transport) {
+    transport_ = transport;
     EndpointOptions options;
     options.provisional = true;  // Servers that are about to add this server can call it.
     absl::Status status = transport->RegisterEndpoint(
@@ -106,28 +122,79 @@ class NuRaftServers {
     return status;
   }
 
+  // Registers an endpoint whose existence confirms something to other servers.
+  absl::Status Confirm(absl::string_view endpoint, std::string response = "") {
+    EndpointOptions options;
+    options.provisional = true;
+    const auto confirm = [response = std::move(response)](const Caller&, absl::string_view, Lease,
+                                                          CallResponder responder) {
+      std::move(responder).Reply(absl::string_view(response));
+    };
+    return transport_->RegisterEndpoint(endpoint, confirm, options);
+  }
+
   // Handles a MsgApp to the server of `group`.
   void OnAppend(GroupId group, NodeId from, const MessageView& append, CallResponder responder) {
     const Member member = Find(group);
     if (member.requests == nullptr) return NuRaftRequests::FailWithoutServer(std::move(responder));
-    member.requests->OnAppend(member.server, from, append, std::move(responder));
+    member.requests->OnAppend(member.server, member.voter, from, append, std::move(responder));
   }
   // Must be called when the connection to `node` is closed.
   void OnClosed(NodeId node) {
     for (const Member& member : Members()) member.requests->OnClosed(member.server, node);
   }
 
+  // --- Fast elections ---
+
+  // Must be called for each request that the server of `group` sends.
+  void OnSend(GroupId group, const ::nuraft::req_msg& request) {
+    if (!elects_fast() || request.get_type() != ::nuraft::append_entries_request) return;
+    if (const auto voter = Find(group).voter) voter->OnLeads(request.get_term());
+  }
+  void OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation) {
+    for (const Member& member : Members()) {
+      if (member.voter != nullptr) member.voter->OnEvidence(node, evidence, incarnation);
+    }
+  }
+  void OnCampaign(GroupId group, uint64_t term) {
+    if (const auto voter = Find(group).voter) voter->OnCampaign(term);
+  }
+  // Promises the peers that this process leads nothing, if all of its raft_servers have ended.
+  void ResignIfEnded() {
+    std::unique_lock<std::mutex> lock(mu_);
+    const std::vector<WeakServer> servers = listened_;
+    lock.unlock();
+    for (const WeakServer& weak : servers) {
+      const ::nuraft::ptr<::nuraft::raft_server> server = weak.lock();
+      if (server != nullptr && !NuRaftInternals::HasEnded(*server)) return;
+    }
+    if (!servers.empty()) transport_->Resign();
+  }
+
  private:
+  using WeakServer = std::weak_ptr<::nuraft::raft_server>;
+
   struct Member {
     ::nuraft::ptr<::nuraft::raft_server> server;
     std::shared_ptr<NuRaftRequests> requests;
+    std::shared_ptr<NuRaftVoter> voter;  // Null without a server, or without fast elections.
   };
+
+  bool elects_fast() const { return options_.fast_election != FastElection::kOff; }
+
+  // Adds `server` to listened_, and drops the servers that were destroyed.
+  void Remember(WeakServer server) {
+    const auto is_gone = [](const WeakServer& each) { return each.expired(); };
+    const std::lock_guard<std::mutex> lock(mu_);
+    listened_.erase(std::remove_if(listened_.begin(), listened_.end(), is_gone), listened_.end());
+    listened_.push_back(std::move(server));
+  }
 
   // Handles a request to the server of `group`.
   void OnRequest(GroupId group, NodeId from, absl::string_view request, CallResponder responder) {
     const Member member = Find(group);
     if (member.requests == nullptr) return NuRaftRequests::FailWithoutServer(std::move(responder));
-    member.requests->OnRequest(member.server, from, request, std::move(responder));
+    member.requests->OnRequest(member.server, member.voter, from, request, std::move(responder));
   }
 
   // Returns an empty Member if the group never had a server.
@@ -145,8 +212,11 @@ class NuRaftServers {
 
   const Options& options_;
   const std::shared_ptr<const NuRaftMetadata> metadata_;
+  Transport* transport_ = nullptr;
   mutable std::mutex mu_;
   std::map<GroupId, Member> members_;  // Guarded by mu_.
+  // The servers that have had a voter. A server can outlive its connector. Guarded by mu_.
+  std::vector<WeakServer> listened_;
 };
 
 }  // namespace hawser

@@ -61,6 +61,7 @@ CLOCK_READERS = {
     "adapters/c/node_send.cc": "timeouts are passed on as deadlines",
     "adapters/nuraft/requests.h": "measures how slow the log store is",
     "adapters/nuraft/servers.h": "timeouts are passed on as deadlines",
+    "adapters/nuraft/voter.h": "a lease of NuRaft counts from the last response",
     "transport/link/grpc/grpc_connection_open.cc": "certificates expire at wall-clock times",
     "transport/link/security/certificate_files.cc": "certificates expire at wall-clock times",
     "bench/": "measures time",

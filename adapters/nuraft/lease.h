@@ -1,0 +1,41 @@
+#ifndef HAWSER_ADAPTERS_NURAFT_LEASE_H_
+#define HAWSER_ADAPTERS_NURAFT_LEASE_H_
+
+// Compares the expiry of NuRaft's leadership with the options for fast elections.
+
+#include <cstdint>
+#include <libnuraft/nuraft.hxx>
+
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "transport/options.h"
+
+namespace hawser {
+
+// Returns how long a leader can lead after the last responses of a quorum, or 0 if that is no
+// lease. NuRaft promises that leaders do not overlap only if the leadership expires no later than
+// an election can begin. The expiry is checked once in each heartbeat interval.
+inline int64_t NuRaftLeaseMs(const ::nuraft::raft_params& params) {
+  const int64_t heartbeat_ms = params.heart_beat_interval_;
+  int64_t expiry_ms = params.leadership_expiry_;
+  if (expiry_ms == 0) {
+    expiry_ms = heartbeat_ms * ::nuraft::raft_server::get_raft_limits().leadership_limit_;
+  }
+  if (expiry_ms < 0 || expiry_ms > params.election_timeout_lower_bound_) return 0;
+  return expiry_ms + heartbeat_ms;
+}
+
+// Returns InvalidArgument if Options::fast_election could replace a leader with `params` within
+// its lease. A server with such parameters does not take part in fast elections.
+inline absl::Status NuRaftCheckFastElection(const Options& options,
+                                            const ::nuraft::raft_params& params) {
+  absl::Status status = options.ValidateLease(NuRaftLeaseMs(params));
+  if (status.ok()) return status;
+  return absl::InvalidArgumentError(absl::StrCat(
+      status.message(), " (the lease is leadership_expiry_ plus heart_beat_interval_; if no read ",
+      "relies on it, set leadership_expiry_ above election_timeout_lower_bound_)"));
+}
+
+}  // namespace hawser
+
+#endif  // HAWSER_ADAPTERS_NURAFT_LEASE_H_
