@@ -4,6 +4,7 @@
 
 #include <malloc.h>
 
+#include <algorithm>
 #include <csignal>
 #include <future>
 #include <iostream>
@@ -26,16 +27,29 @@ class Logger final : public nuraft::logger {
   }
 };
 
-nuraft::raft_params Parameters() {
+nuraft::raft_params Parameters(const CommandLine& command_line) {
   nuraft::raft_params parameters;
-  parameters.heart_beat_interval_ = 200;
-  parameters.election_timeout_lower_bound_ = 1000;
-  parameters.election_timeout_upper_bound_ = 2000;
+  if (!command_line.is_durable()) {
+    parameters.heart_beat_interval_ = 200;
+    parameters.election_timeout_lower_bound_ = 1000;
+    parameters.election_timeout_upper_bound_ = 2000;
+  }
   parameters.client_req_timeout_ = 10000;
   parameters.reserved_log_items_ = 2;
   parameters.log_sync_stop_gap_ = 0;
   parameters.snapshot_distance_ = 1 << 30;
   return parameters;
+}
+
+// NuRaft's transport checks only the certificates of the servers to which it connects.
+nuraft::asio_service::options AsioOptions(const CommandLine& command_line) {
+  nuraft::asio_service::options options;
+  if (command_line.tls.empty()) return options;
+  options.enable_ssl_ = true;
+  options.root_cert_file_ = command_line.tls + "/ca.pem";
+  options.server_cert_file_ = command_line.tls + "/cert.pem";
+  options.server_key_file_ = command_line.tls + "/key.pem";
+  return options;
 }
 
 // The server with its transport. There is one per process. Handle is thread-safe.
@@ -48,13 +62,15 @@ class Member {
     if (command_line.over_hawser) {
       StartOverHawser(command_line, options);
     } else {
-      const int port = command_line.port();
-      server_ = launcher_.init(machine_, state_, logger_, port, {}, Parameters(), options);
+      server_ = launcher_.init(machine_, state_, logger_, command_line.listen_port(),
+                               AsioOptions(command_line), Parameters(command_line), options);
     }
     if (server_ == nullptr) Die("cannot listen");
   }
 
   void Handle(const Request& request);
+  // Passes the leadership to the follower with the best log, and waits until another server leads.
+  void HandOver();
 
   void ShutDown() {
     state_->log().ms_per_entry = 0;
@@ -86,13 +102,13 @@ class Member {
 void Member::StartOverHawser(const CommandLine& command_line,
                              const nuraft::raft_server::init_options& init) {
   Options options;
-  options.cluster_id = "situations";
-  options.listen_address = command_line.address;
-  options.allow_insecure_network = true;
-  if (command_line.compresses) options.compression = Compression::kOn;
+  command_line.Configure(&options);
+  const nuraft::raft_params parameters = Parameters(command_line);
+  const absl::Status status = NuRaftCheckFastElection(options, parameters);
+  if (!status.ok()) Die(status.ToString());
   transport_ = NuRaftTransport::Create(options, state_).value();
   auto* const context = new nuraft::context(state_, machine_, transport_, logger_, transport_,
-                                            transport_, Parameters());
+                                            transport_, parameters);
   server_ = cs_new<nuraft::raft_server>(context, init);
   transport_->listen(server_);
   admin::AdminOptions admin_options;
@@ -125,6 +141,23 @@ void Member::Handle(const Request& request) {
     request.Succeed({0});
   } else {
     request.Refuse();
+  }
+}
+
+void Member::HandOver() {
+  using Follower = nuraft::raft_server::peer_info;
+  const std::vector<Follower> followers = server_->get_peer_info_all();  // Empty unless it leads.
+  if (followers.empty()) return;
+  const auto is_worse = [](const Follower& a, const Follower& b) {
+    if (a.last_log_idx_ != b.last_log_idx_) return a.last_log_idx_ < b.last_log_idx_;
+    return a.last_succ_resp_us_ > b.last_succ_resp_us_;
+  };
+  const int successor = std::max_element(followers.begin(), followers.end(), is_worse)->id_;
+  server_->yield_leadership(/*immediate_yield=*/false, successor);
+  const int limit_ms = server_->get_current_params().election_timeout_upper_bound_;
+  for (int waited_ms = 0; waited_ms < limit_ms; ++waited_ms) {
+    if (!server_->is_leader() && server_->is_leader_alive()) return;
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
   }
 }
 
@@ -176,8 +209,10 @@ void Member::ChangeMember(const Request& request, bool add) {
 
 int main(int argc, char** argv) {
   using hawser::situations::Member;
+  using hawser::situations::PlannedStop;
   using hawser::situations::Request;
   std::signal(SIGPIPE, SIG_IGN);
+  PlannedStop::Install();
   Member member({argc, argv});
   std::list<std::future<void>> running;
   for (std::string line; std::getline(std::cin, line);) {
@@ -186,6 +221,7 @@ int main(int argc, char** argv) {
     });
     running.push_back(std::async(std::launch::async, &Member::Handle, &member, Request(line)));
   }
+  if (PlannedStop::requested()) member.HandOver();
   member.ShutDown();
   return 0;
 }

@@ -1,8 +1,9 @@
 #ifndef HAWSER_TESTS_SITUATIONS_NURAFT_STORAGE_H_
 #define HAWSER_TESTS_SITUATIONS_NURAFT_STORAGE_H_
 
-// The log and the state of a NuRaft server, in files that survive the process. Only a measured log
-// on disk is synced, because no situation ends the kernel. All classes are thread-safe.
+// The log and the state of a NuRaft server, in files that survive the process. No situation ends
+// the kernel, so only what costs time in a measurement is synced: a measured log on disk, and the
+// log, the term and the vote of a durable member. All classes except Journal are thread-safe.
 
 #include <unistd.h>
 
@@ -11,9 +12,12 @@
 #include <deque>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <libnuraft/nuraft.hxx>
 #include <mutex>
+#include <optional>
 #include <thread>
+#include <utility>
 
 #include "tests/situations/member.h"
 
@@ -36,6 +40,10 @@ inline void SaveFile(const Path& path, const buffer& content) {
   SaveFile(path, content.data_begin(), content.size());
 }
 
+inline void SyncFile(FILE* file) {
+  if (std::fflush(file) != 0 || fdatasync(fileno(file)) != 0) Die("cannot sync a file");
+}
+
 // Returns nullptr if the file does not exist.
 inline ptr<buffer> LoadFile(const Path& path) {
   if (!std::filesystem::exists(path)) return nullptr;
@@ -44,8 +52,50 @@ inline ptr<buffer> LoadFile(const Path& path) {
   return content;
 }
 
+// A file to which numbered records are appended. Never shrinks.
+class Journal {
+ public:
+  // Calls `replay` for each record in the file, and removes an incomplete record at its end.
+  Journal(const Path& path, const std::function<void(ulong number, buffer& record)>& replay)
+      : file_(std::fopen(path.c_str(), "a"), &std::fclose) {
+    if (file_ == nullptr) Die("cannot open " + path.string());
+    std::ifstream in(path);
+    size_t complete_bytes = 0;
+    for (Header header; in.read(reinterpret_cast<char*>(&header), sizeof header);) {
+      const ptr<buffer> record = buffer::alloc(header.bytes);
+      if (!in.read(reinterpret_cast<char*>(record->data_begin()), header.bytes)) break;
+      replay(header.number, *record);
+      complete_bytes += sizeof header + header.bytes;
+    }
+    std::filesystem::resize_file(path, complete_bytes);
+  }
+
+  void Append(ulong number, const buffer& record) {
+    const Header header = {number, record.size()};
+    std::fwrite(&header, sizeof header, 1, file_.get());
+    std::fwrite(record.data_begin(), 1, record.size(), file_.get());
+    has_unsynced_ = true;
+  }
+
+  // Returns false if there was nothing to sync.
+  bool Sync() {
+    if (!std::exchange(has_unsynced_, false)) return false;
+    SyncFile(file_.get());
+    return true;
+  }
+
+ private:
+  struct Header {
+    ulong number = 0;
+    size_t bytes = 0;
+  };
+
+  const std::unique_ptr<FILE, int (*)(FILE*)> file_;
+  bool has_unsynced_ = false;
+};
+
 // Has the entries in memory, and a file for each. A measured log is never read again, and has at
-// most one file.
+// most one file. A durable log is a Journal.
 class FileLog final : public nuraft::log_store {
  public:
   explicit FileLog(const CommandLine& command_line)
@@ -55,6 +105,11 @@ class FileLog final : public nuraft::log_store {
     while (const ptr<buffer> entry = LoadFile(PathOf(next_slot()))) {
       entries_.push_back(log_entry::deserialize(*entry));
     }
+    if (!command_line.is_durable()) return;
+    journal_.emplace(directory_ / "entries", [this](ulong index, buffer& entry) {
+      entries_.resize(index < start_ ? 0 : index - start_);
+      if (index >= start_) entries_.push_back(log_entry::deserialize(entry));
+    });
   }
 
   ulong next_slot() const override {
@@ -93,20 +148,23 @@ class FileLog final : public nuraft::log_store {
     const Lock lock(mu_);
     for (; next_slot() > index; entries_.pop_back())
       std::filesystem::remove(PathOf(next_slot() - 1));
-    if (!is_measured_) SaveFile(PathOf(index), *entry->serialize());
+    if (journal_.has_value()) {
+      journal_->Append(index, *entry->serialize());
+    } else if (!is_measured_) {
+      SaveFile(PathOf(index), *entry->serialize());
+    }
     entry->get_buf().pos(0);
     entries_.push_back(CopyOf(*entry));
   }
 
   void end_of_append_batch(ulong start, ulong count) override {
+    flush();
     if (synced_ == nullptr) return;
     for (ulong index = start; index < start + count; ++index) {
       const ptr<log_entry> entry = CopyOf(index);
       std::fwrite(entry->get_buf().data_begin(), 1, entry->get_buf().size(), synced_.get());
     }
-    if (std::fflush(synced_.get()) != 0 || fdatasync(fileno(synced_.get())) != 0) {
-      Die("cannot write the log");
-    }
+    SyncFile(synced_.get());
     ++syncs;
   }
 
@@ -122,7 +180,13 @@ class FileLog final : public nuraft::log_store {
     return true;
   }
 
-  bool flush() override { return true; }
+  bool flush() override {
+    if (!journal_.has_value()) return true;
+    const Lock lock(mu_);
+    if (journal_->Sync()) ++syncs;
+    return true;
+  }
+
   // NuRaft packs entries only if log_sync_stop_gap_ is not 0.
   ptr<buffer> pack(ulong, nuraft::int32) override { Die("NuRaft has called pack"); }
   void apply_pack(ulong, buffer&) override { Die("NuRaft has called apply_pack"); }
@@ -151,6 +215,7 @@ class FileLog final : public nuraft::log_store {
   const bool is_measured_;
   std::unique_ptr<FILE, int (*)(FILE*)> synced_{nullptr, &std::fclose};
   mutable std::recursive_mutex mu_;
+  std::optional<Journal> journal_;
   ulong start_ = 1;
   std::deque<ptr<log_entry>> entries_;
 };
@@ -161,6 +226,10 @@ class FileState final : public nuraft::state_mgr {
       : id_(command_line.id),
         directory_(command_line.directory),
         log_(cs_new<FileLog>(command_line)) {
+    if (command_line.is_durable()) {
+      states_.emplace(directory_ / "states",
+                      [this](ulong, buffer& state) { last_state_ = buffer::clone(state); });
+    }
     if (std::filesystem::exists(directory_ / "config")) return;
     nuraft::cluster_config config;
     for (const auto& [id, address] : command_line.members) {
@@ -180,12 +249,16 @@ class FileState final : public nuraft::state_mgr {
   }
   ptr<nuraft::srv_state> read_state() override {
     const std::lock_guard<std::mutex> lock(mu_);
-    const ptr<buffer> state = LoadFile(directory_ / "state");
+    const ptr<buffer> state =
+        last_state_ ? buffer::clone(*last_state_) : LoadFile(directory_ / "state");
     return state ? nuraft::srv_state::deserialize(*state) : nullptr;
   }
   void save_state(const nuraft::srv_state& state) override {
     const std::lock_guard<std::mutex> lock(mu_);
-    SaveFile(directory_ / "state", *state.serialize());
+    if (!states_.has_value()) return SaveFile(directory_ / "state", *state.serialize());
+    last_state_ = state.serialize();
+    states_->Append(state.get_term(), *last_state_);
+    states_->Sync();
   }
   ptr<nuraft::log_store> load_log_store() override { return log_; }
   int server_id() override { return id_; }
@@ -201,6 +274,8 @@ class FileState final : public nuraft::state_mgr {
   const Path directory_;
   const ptr<FileLog> log_;
   std::mutex mu_;
+  std::optional<Journal> states_;  // Only a durable member has it.
+  ptr<buffer> last_state_;         // The last record of states_.
 };
 
 }  // namespace hawser::situations
