@@ -152,13 +152,17 @@ class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
     timers_->schedule(task, static_cast<int32_t>(delay_ms));
   }
 
+  // Returns the time since the last response to a leader. Requires mu_.
+  int64_t SinceResponseMs() const {
+    return (std::chrono::steady_clock::now() - responded_) / std::chrono::milliseconds(1);
+  }
+
   // Returns how long the last response can still count for the leader's lease, with the margin of
   // Options::ValidateLease. NuRaft counts from the arrival of a response, which a slow log store
   // delays. Requires mu_.
   int64_t LeaseLeftMs() const {
     const int64_t lease_ms = NuRaftLeaseMs(server_->get_current_params()) * 6 / 5;
-    return lease_ms -
-           (std::chrono::steady_clock::now() - responded_) / std::chrono::milliseconds(1);
+    return lease_ms - SinceResponseMs();
   }
 
   // True if the server has lost its leader, but has renewed the lease since. NuRaft asks for a live
@@ -166,7 +170,9 @@ class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
   bool HasRenewedLease() {
     const std::lock_guard<std::mutex> lock(mu_);
     if (regained_term_ != server_->get_term() || !server_->is_leader_alive()) return false;
-    return LeaseLeftMs() > 0;
+    // After this time, NuRaft grants pre-votes without any evidence.
+    const int64_t timeout_ms = server_->get_current_params().election_timeout_lower_bound_;
+    return LeaseLeftMs() > 0 && SinceResponseMs() < timeout_ms;
   }
 
   // Returns the report about the leader of `term`, without the log, if it is time to forget that

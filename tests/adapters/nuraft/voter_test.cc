@@ -199,6 +199,17 @@ TEST_F(NuRaftVoterTest, VoterThatRenewsTheLeaseAfterItsPreVoteRefusesTheVote) {
   EXPECT_TRUE(GrantsVote());
 }
 
+TEST_F(NuRaftVoterTest, RenewedLeaseDoesNotDelayAnElectionByTheTimers) {
+  params_.with_hb_interval(190).with_election_timeout_lower(200);
+  params_.leadership_expiry_ = 200;
+  Start();
+  Lose(Evidence::kRefused);
+  EXPECT_TRUE(Heartbeat());
+  const auto timeout = std::chrono::steady_clock::now() + std::chrono::milliseconds(200);
+  EXPECT_TRUE(Until([&] { return std::chrono::steady_clock::now() > timeout && GrantsPreVote(); }));
+  EXPECT_TRUE(GrantsVote());
+}
+
 TEST_F(NuRaftVoterTest, LeaseThatBecomesTooLongLeavesElectionsToTheTimers) {
   Start();
   params_.leadership_expiry_ = kNeverMs;
