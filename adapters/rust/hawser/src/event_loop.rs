@@ -3,7 +3,7 @@
 use crate::call::{CallError, Request, Status};
 use crate::node::{Core, Response, STOPPED};
 use crate::record::Reader;
-use crate::{ffi, Entry, Handler, Message};
+use crate::{ffi, Entry, Evidence, Handler, Message};
 use std::any::Any;
 use std::io;
 use std::os::fd::{BorrowedFd, OwnedFd};
@@ -200,6 +200,12 @@ fn handle_event(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, 
         ffi::SNAPSHOT_HANDLED => end_snapshot(Ok(Vec::new())),
         ffi::WRITABLE => handler.writable(header.node),
         ffi::REFUSED => handler.refused_because(header.node, header.result.into(), &text),
+        ffi::EVIDENCE => {
+            if let Some(evidence) = Evidence::from_number(header.result) {
+                handler.evidence(header.node, evidence, event.messages);
+            }
+        }
+        ffi::CAMPAIGN => handler.campaign(header.group, event.messages),
         ffi::RELEASED => core.release(event.messages),
         ffi::LOG => log(handler, u8::try_from(event.messages).unwrap_or(ERROR), &text),
         _ => {}

@@ -24,6 +24,8 @@ pub const LOG: u16 = 12;
 pub const HELD_MESSAGE: u16 = 13;
 pub const RELEASED: u16 = 14;
 pub const CONTENT_CALL: u16 = 15;
+pub const EVIDENCE: u16 = 16;
+pub const CAMPAIGN: u16 = 17;
 
 pub const AT_ADDRESS: u32 = 0x4000_0000;
 
@@ -89,6 +91,16 @@ pub struct EventHeader {
     pub text_bytes: u32,
 }
 
+#[repr(C)]
+pub struct LostLeader {
+    pub group: u64,
+    pub leader: u64,
+    pub incarnation: u64,
+    pub term: u64,
+    pub last_log_term: u64,
+    pub last_log_index: u64,
+}
+
 const _: () = assert!(size_of::<Record>() == 24 && size_of::<MessageHeader>() == 112);
 const _: () = assert!(size_of::<CallHeader>() == 64 && size_of::<EventHeader>() == 40);
 
@@ -128,6 +140,20 @@ extern "C" {
         stall_ms: u32,
     ) -> c_int;
     pub fn hawser_open_content(node: *mut HawserNode, id: u64) -> c_int;
+    pub fn hawser_check_fast_election(
+        node: *mut HawserNode,
+        lease_ms: u64,
+        error: *mut c_char,
+        bytes: usize,
+    ) -> c_int;
+    pub fn hawser_report_lost_leader(
+        node: *mut HawserNode,
+        lost: *const LostLeader,
+        voters: *const u64,
+        count: usize,
+    );
+    pub fn hawser_report_leader(node: *mut HawserNode, group: u64, leader: u64, term: u64);
+    pub fn hawser_resign(node: *mut HawserNode);
     pub fn hawser_id_of(name: *const c_char) -> u64;
     pub fn hawser_turn(node: *mut HawserNode, records: *mut *const c_void, more: *mut c_int) -> i64;
     pub fn hawser_descriptor(node: *mut HawserNode) -> c_int;

@@ -24,6 +24,7 @@
 
 mod call;
 mod content;
+mod election;
 mod event_loop;
 mod ffi;
 mod message;
@@ -36,6 +37,7 @@ mod stderr;
 
 pub use call::{Call, CallError, Lane, Request, Status};
 pub use content::Content;
+pub use election::{Evidence, LostLeader};
 pub use message::{BorrowedEntry, Entries, Entry, Message};
 pub use node::{id_of, Error, Node, Options, SendError};
 pub use reason::Reason;
@@ -77,6 +79,13 @@ pub trait Handler: Send + Sync + 'static {
     fn refused_because(&self, node: u64, _reason: Reason, text: &str) {
         self.refused(node, text);
     }
+    /// Reports evidence about the process `incarnation` of a node, if the option `fast_election` is on.
+    /// Evidence follows the last message of that process. Unless it is [`Evidence::Heard`], each voter whose
+    /// leader is that node should become willing to vote, and then call [`Sender::report_lost_leader`].
+    fn evidence(&self, _node: u64, _evidence: Evidence, _incarnation: u64) {}
+    /// Reports that a majority of a group has lost the leader of `term`. The Raft should start an election
+    /// now, unless it has a later term or has heard a leader since [`Sender::report_lost_leader`].
+    fn campaign(&self, _group: u64, _term: u64) {}
     /// Handles a log line. The levels are 0 for information, 1 for warnings and 2 for errors. By default,
     /// another thread writes the line to stderr, and the line is dropped if stderr does not accept it.
     fn log(&self, _level: u8, text: &str) {

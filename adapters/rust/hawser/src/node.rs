@@ -303,7 +303,7 @@ impl Node {
     }
 }
 
-fn error_in(reason: &[c_char]) -> Error {
+pub(crate) fn error_in(reason: &[c_char]) -> Error {
     // SAFETY: Hawser ends each text with a 0.
     Error(unsafe { CStr::from_ptr(reason.as_ptr()) }.to_string_lossy().into_owned())
 }

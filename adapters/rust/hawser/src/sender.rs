@@ -7,7 +7,7 @@ use std::sync::Arc;
 /// Sends the messages of a node. Unlike a [`Node`], it does not keep the node running, so a handler can
 /// have one.
 #[derive(Clone)]
-pub struct Sender(Arc<Core>);
+pub struct Sender(pub(crate) Arc<Core>);
 
 impl Node {
     /// Returns a sender for this node.
