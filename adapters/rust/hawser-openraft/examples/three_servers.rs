@@ -16,7 +16,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
             .set("snapshot_directory", &directory.to_string_lossy());
         let network = hawser_openraft::Network::new(options)?;
         let raft = Raft::new(id, Config::default().into(), network.clone(), log, state_machine).await?;
-        network.serve(raft.clone());
+        network.try_serve(raft.clone())?;
         // The nodes of this store have no addresses. With openraft's BasicNode, this loop is not needed.
         for peer in (1..=3).filter(|peer| *peer != id) {
             network.node().set_peer(peer, &address(peer))?;

@@ -7,9 +7,11 @@
 #![deny(clippy::print_stderr, clippy::print_stdout)]
 
 mod client;
+mod elections;
 mod encoding;
 mod endpoint;
 mod follower;
+mod handover;
 mod inbox;
 mod limits;
 mod message;
@@ -21,8 +23,10 @@ mod router;
 mod server;
 mod snapshot_data;
 mod source;
+mod voter;
 
 pub use client::Client;
+pub use elections::ServeError;
 pub use network::Network;
 pub use snapshot_data::SnapshotData;
 
@@ -38,6 +42,14 @@ impl Address for () {}
 impl Address for openraft::BasicNode {
     fn address(&self) -> Option<&str> {
         Some(&self.addr)
+    }
+}
+
+/// Passes the address of a member to the node, if it has one.
+fn set_address(node: &hawser::Node, id: u64, member: &impl Address) {
+    // With a wrong address, calls fail.
+    if let Some(Err(error)) = member.address().map(|address| node.set_peer_on_demand(id, address)) {
+        warn(&format!("node {id}: {error}"));
     }
 }
 

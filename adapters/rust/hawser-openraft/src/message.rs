@@ -35,7 +35,7 @@ pub(crate) fn term_of<C: RaftTypeConfig>(vote: &VoteOf<C>) -> u64 {
 }
 
 /// Converts between `u64` and the types of terms and node ids, which have only serde's traits for that.
-fn convert<T: DeserializeOwned>(number: &impl Serialize) -> Option<T> {
+pub(crate) fn convert<T: DeserializeOwned>(number: &impl Serialize) -> Option<T> {
     let mut bytes = [0; 16];
     rmp_serde::encode::write(&mut &mut bytes[..], number).ok()?;
     decode_first(&bytes).ok()

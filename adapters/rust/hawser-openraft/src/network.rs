@@ -1,16 +1,20 @@
 //! The network that a program gives to openraft.
 
 use crate::client::Client;
+use crate::elections::{self, Elections, ServeError, Task};
 use crate::endpoint::Endpoint;
 use crate::inbox::Inboxes;
 use crate::limits::Limits;
 use crate::router::{Router, Shared};
 use crate::server::Server;
-use crate::{warn, Address, DefaultHandler, SnapshotData};
+use crate::voter::Voter;
+use crate::{set_address, Address, DefaultHandler, SnapshotData};
+use futures::future::join_all;
 use hawser::{Error, Handler, Node, Options};
 use openraft::{storage::RaftStateMachine, Raft, RaftNetworkFactory, RaftTypeConfig};
 use std::marker::PhantomData;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The options that differ from Hawser's defaults, unless the program sets them.
 const DEFAULTS: [(&str, &str); 2] = [
@@ -23,6 +27,8 @@ const DEFAULTS: [(&str, &str); 2] = [
 pub struct Network<D> {
     node: Node,
     shared: Arc<Shared>,
+    /// None without the option `fast_election`.
+    elections: Option<Arc<Elections>>,
     group: u64,
     snapshots: PhantomData<fn(D)>,
 }
@@ -37,7 +43,13 @@ impl<D> Network<D> {
     /// Returns the network of another Raft on the same node. All Rafts share the connections. A Raft
     /// reaches those of the same group on the other nodes. A new network belongs to group 0.
     pub fn group<E>(&self, group: u64) -> Network<E> {
-        Network { node: self.node.clone(), shared: self.shared.clone(), group, snapshots: PhantomData }
+        Network {
+            node: self.node.clone(),
+            shared: self.shared.clone(),
+            elections: self.elections.clone(),
+            group,
+            snapshots: PhantomData,
+        }
     }
 }
 
@@ -69,20 +81,75 @@ impl<D: SnapshotData> Network<D> {
         });
         let node = Node::new(&options, Router::new(shared.clone(), handler))?;
         shared.sender.get_or_init(|| node.sender());
-        Ok(Network { node, shared, group: 0, snapshots: PhantomData })
+        let elections = node.check_fast_election(Duration::ZERO)?.then(Arc::default);
+        Ok(Network { node, shared, elections, group: 0, snapshots: PhantomData })
     }
 
     /// Passes the requests of other nodes to `raft`. Has no effect while the group has another Raft.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the option `fast_election` is on, which needs [`Network::try_serve`].
     pub fn serve<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData = D>>(&self, raft: Raft<C, M>) {
+        assert!(self.elections.is_none(), "with fast_election, call Network::try_serve instead of serve");
+        self.add_server(raft, None);
+    }
+
+    /// Like [`Network::serve`], with or without the option `fast_election`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the option is on, and the settings of `raft` contradict it. Shut `raft` down then.
+    pub fn try_serve<C, M>(&self, raft: Raft<C, M>) -> Result<(), ServeError>
+    where
+        C: RaftTypeConfig<NodeId = u64, Node: Address>,
+        M: RaftStateMachine<C, SnapshotData = D>,
+    {
+        let Some(elections) = self.elections.clone() else {
+            self.add_server(raft, None);
+            return Ok(());
+        };
+        elections::check(&self.node, raft.config())?;
+        let voter = Arc::new(Voter::new(raft.clone(), self.group, self.node.sender()));
+        let watcher = elections.watch(self.node.clone(), &raft, voter.clone());
+        self.add_server(raft, Some((voter, watcher)));
+        Ok(())
+    }
+
+    fn add_server<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData = D>>(
+        &self,
+        raft: Raft<C, M>,
+        voter: Option<(Arc<Voter<C, M>>, Task)>,
+    ) {
         let directory = self.shared.snapshot_directory.clone();
-        let server = Arc::new(Server::new(raft, self.group, self.node.sender(), directory));
+        let server = Arc::new(Server::new(raft, self.group, self.node.sender(), directory, voter));
         self.shared.servers.lock().unwrap().entry(self.group).or_insert(server);
     }
 
     /// Forgets the Raft of this group. Requests to it fail until [`Network::serve`] is called again.
     pub fn stop_serving(&self) {
         let server = self.shared.servers.lock().unwrap().remove(&self.group);
-        drop(server); // After the lock is released.
+        // The server is dropped after the lock is released.
+        let has_ended = server.is_some_and(|server| server.has_ended());
+        if let Some(elections) = self.elections.as_ref().filter(|_| has_ended) {
+            elections.may_lead.lock().unwrap().remove(&self.group);
+        }
+    }
+
+    /// Stops the Rafts of all groups and the node. Leaders hand over their leadership first. The handover
+    /// and [`Node::shutdown`] each take at most `patience`. Create no further Raft on this node.
+    ///
+    /// With `fast_election`, the node [resigns](Node::resign), unless a Raft that is not served may lead.
+    pub async fn shutdown(&self, patience: Duration) {
+        let servers = self.shared.all_servers();
+        join_all(servers.values().map(|server| server.shutdown(&self.node, patience))).await;
+        if let Some(elections) = &self.elections {
+            let has_ended = |group: &u64| servers.get(group).is_some_and(|server| server.has_ended());
+            if elections.may_lead.lock().unwrap().iter().all(has_ended) {
+                self.node.resign();
+            }
+        }
+        self.node.shutdown(patience).await;
     }
 
     /// Returns the node, for example to make calls or to shut it down.
@@ -91,10 +158,9 @@ impl<D: SnapshotData> Network<D> {
     }
 
     fn client<C>(&self, target: u64, node: &impl Address, appends: Endpoint) -> Client<C, D> {
-        // With a wrong address, calls fail.
-        if let Some(Err(error)) = node.address().map(|address| self.node.set_peer_on_demand(target, address))
-        {
-            warn(&format!("node {target}: {error}"));
+        set_address(&self.node, target, node);
+        if let Some(elections) = &self.elections {
+            elections.may_lead.lock().unwrap().insert(self.group);
         }
         let (node, shared) = (self.node.clone(), self.shared.clone());
         Client { node, shared, target, group: self.group, appends, types: PhantomData }

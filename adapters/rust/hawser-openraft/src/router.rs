@@ -5,7 +5,7 @@ use crate::inbox::Inboxes;
 use crate::limits::Limits;
 use crate::message::{Origin, Outcome, MSG_APP, MSG_APP_RESP};
 use crate::server::Serve;
-use hawser::{Entries, Handler, Message, Reason, Request, Status};
+use hawser::{Entries, Evidence, Handler, Message, Reason, Request, Status};
 use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -25,6 +25,11 @@ impl Shared {
     pub(crate) fn server(&self, group: u64) -> Result<Arc<dyn Serve>, String> {
         let server = self.servers.lock().unwrap().get(&group).cloned();
         server.ok_or_else(|| format!("the node serves no Raft of group {group}"))
+    }
+
+    /// Returns the Raft of each group.
+    pub(crate) fn all_servers(&self) -> HashMap<u64, Arc<dyn Serve>> {
+        self.servers.lock().unwrap().clone()
     }
 
     /// Returns true if Hawser has accepted the response.
@@ -169,6 +174,20 @@ impl<H: Handler> Handler for Router<H> {
 
     fn refused_because(&self, node: u64, reason: Reason, text: &str) {
         self.program.refused_because(node, reason, text);
+    }
+
+    fn evidence(&self, node: u64, evidence: Evidence, incarnation: u64) {
+        for server in self.shared.all_servers().values() {
+            server.evidence(node, evidence, incarnation);
+        }
+        self.program.evidence(node, evidence, incarnation);
+    }
+
+    fn campaign(&self, group: u64, term: u64) {
+        match self.shared.server(group) {
+            Ok(server) => server.campaign(term),
+            Err(_) => self.program.campaign(group, term),
+        }
     }
 
     fn log(&self, level: u8, text: &str) {

@@ -1,13 +1,17 @@
 //! Passes the requests of other nodes to one Raft.
 
+use crate::elections::Task;
 use crate::encoding::{decode, decode_part, encode, is_positional};
 use crate::endpoint::Endpoint;
-use crate::follower::{append, Follower, Reply};
+use crate::follower::{append, Appended, Follower, Reply};
+use crate::handover::hand_over;
 use crate::message::{index_of, read_append, term_of, Origin, Outcome};
 use crate::source::{log_ends, LogEnds};
+use crate::voter::{spawn_in_order, Voter};
 use crate::{warn, SnapshotData};
-use futures::future::{ready, FutureExt};
-use hawser::{Entries, Message, Request, Status};
+use futures::future::{ready, BoxFuture, FutureExt};
+use hawser::{Entries, Evidence, Message, Node, Request, Status};
+use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::AppendEntriesRequest as Append;
 use openraft::type_config::alias::{SnapshotMetaOf, VoteOf};
 use openraft::{storage::RaftStateMachine, Raft, RaftTypeConfig, Snapshot};
@@ -15,6 +19,7 @@ use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use std::{error::Error, io};
 use tokio::sync::oneshot;
 
@@ -33,6 +38,11 @@ pub(crate) trait Serve: Send + Sync {
     /// Returns an error if the append does not get a response.
     fn message(&self, origin: Origin, message: &Message, entries: Entries) -> Result<(), String>;
     fn log_ends(&self) -> LogEnds;
+    fn evidence(&self, node: u64, evidence: Evidence, incarnation: u64);
+    fn campaign(&self, term: u64);
+    /// Hands over the leadership, at most for `patience`, and shuts Raft down.
+    fn shutdown<'a>(&'a self, node: &'a Node, patience: Duration) -> BoxFuture<'a, ()>;
+    fn has_ended(&self) -> bool;
 }
 
 pub(crate) struct Server<C: RaftTypeConfig, M: RaftStateMachine<C>> {
@@ -45,6 +55,10 @@ pub(crate) struct Server<C: RaftTypeConfig, M: RaftStateMachine<C>> {
     calling_leader: AtomicU64,
     /// The requests that wait for Raft, by node and endpoint.
     waiting: Mutex<HashMap<(u64, Endpoint), Vec<Waiting>>>,
+    /// None without the option `fast_election`.
+    voter: Option<Arc<Voter<C, M>>>,
+    /// Watches Raft for the voter.
+    _watcher: Option<Task>,
 }
 
 impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serve for Server<C, M> {
@@ -58,7 +72,9 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
             return self.start_append(decoded, data.len(), Reply::Call(request));
         }
         let replaced = self.add_waiting(request.from, endpoint);
-        tokio::spawn(async move {
+        // Evidence about a leader must not overtake its last heartbeat.
+        let is_ordered = self.voter.is_some() && endpoint == Endpoint::Heartbeat;
+        let respond = async move {
             let response = tokio::select! {
                 biased;
                 response = self.handle(endpoint, &mut request) => response,
@@ -68,7 +84,12 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
                 Ok(response) => request.respond(&response),
                 Err(error) => request.fail(Status::ServerError, &error.to_string()),
             }
-        });
+        };
+        if is_ordered {
+            spawn_in_order(respond);
+        } else {
+            tokio::spawn(respond);
+        }
     }
 
     fn message(&self, origin: Origin, message: &Message, entries: Entries) -> Result<(), String> {
@@ -81,6 +102,31 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
     fn log_ends(&self) -> LogEnds {
         log_ends(&self.raft)
     }
+
+    fn evidence(&self, node: u64, evidence: Evidence, incarnation: u64) {
+        if let Some(voter) = self.voter.clone() {
+            spawn_in_order(async move { voter.weigh(node, evidence, incarnation).await });
+        }
+    }
+
+    fn campaign(&self, term: u64) {
+        if let Some(voter) = self.voter.clone() {
+            spawn_in_order(async move { voter.campaign(term).await });
+        }
+    }
+
+    fn shutdown<'a>(&'a self, node: &'a Node, patience: Duration) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let _ = tokio::time::timeout(patience, hand_over(&self.raft, node)).await;
+            if let Err(error) = self.raft.shutdown().await {
+                warn(&format!("the Raft of group {} has not shut down: {error}", self.group));
+            }
+        })
+    }
+
+    fn has_ended(&self) -> bool {
+        self.raft.metrics().borrow_watched().running_state.is_err()
+    }
 }
 
 impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Server<C, M> {
@@ -89,10 +135,12 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
         group: u64,
         sender: hawser::Sender,
         snapshot_directory: PathBuf,
+        voter: Option<(Arc<Voter<C, M>>, Task)>,
     ) -> Self {
+        let (voter, _watcher) = voter.unzip();
         let follower = Follower::new(sender.clone());
         let (calling_leader, waiting) = Default::default();
-        Server { raft, group, sender, snapshot_directory, follower, calling_leader, waiting }
+        Server { raft, group, sender, snapshot_directory, follower, calling_leader, waiting, voter, _watcher }
     }
 
     /// Registers a request, and returns a future that ends when later requests have replaced it.
@@ -111,9 +159,20 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
         replaced
     }
 
+    /// Returns a future that passes an append or a heartbeat to Raft.
+    fn append(&self, request: Append<C>) -> BoxFuture<'static, Appended<C>> {
+        let raft = self.raft.clone();
+        match self.voter.clone() {
+            Some(voter) => {
+                async move { voter.follow(request.vote.clone(), append(raft, request)).await }.boxed()
+            }
+            None => append(raft, request).boxed(),
+        }
+    }
+
     fn start_append(&self, decoded: io::Result<Append<C>>, bytes: usize, reply: Reply) {
         let appended = match decoded {
-            Ok(decoded) => append(self.raft.clone(), decoded).boxed(),
+            Ok(decoded) => self.append(decoded),
             Err(error) => ready(Err(error.to_string())).boxed(),
         };
         self.follower.start(appended, bytes, reply);
@@ -136,10 +195,11 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
     async fn handle(&self, endpoint: Endpoint, request: &mut Request) -> Response {
         let (raft, data) = (&self.raft, &request.data);
         Ok(match endpoint {
-            Endpoint::Append | Endpoint::Heartbeat => {
-                encode(&append(raft.clone(), decode_part(data)?).await?)?
-            }
-            Endpoint::Vote => encode(&raft.vote(decode(data)?).await?)?,
+            Endpoint::Append | Endpoint::Heartbeat => encode(&self.append(decode_part(data)?).await?)?,
+            Endpoint::Vote => match &self.voter {
+                Some(voter) => encode(&voter.vote(decode(data)?).await?)?,
+                None => encode(&raft.vote(decode(data)?).await?)?,
+            },
             Endpoint::PreVote => encode(&raft.pre_vote(decode(data)?).await?)?,
             Endpoint::Transfer => encode(&raft.handle_transfer_leader(decode(data)?).await?)?,
             Endpoint::Install => self.install(request).await?,
@@ -149,6 +209,9 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
     /// Receives a snapshot, and returns Raft's response after the installation.
     async fn install(&self, request: &mut Request) -> Response {
         let (vote, meta): (VoteOf<C>, SnapshotMetaOf<C>) = decode(&request.data)?;
+        if let Some(voter) = &self.voter {
+            voter.hear(vote.clone()).await;
+        }
         let snapshot = match request.file.take() {
             Some(file) => tokio::task::spawn_blocking(|| SnapshotData::from_file(file)).await??,
             None => M::SnapshotData::from_stream(request.take_content()?, &self.snapshot_directory).await?,

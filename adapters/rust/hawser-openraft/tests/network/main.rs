@@ -2,5 +2,6 @@
 
 mod appends;
 mod cluster;
+mod elections;
 mod encoding;
 mod programs;
