@@ -74,6 +74,18 @@ impl RaftNetworkV2<Types> for Client {
         Ok(decode(self.0.vote(encode(&vote)).await.map_err(unreachable)?.into_inner()))
     }
 
+    async fn pre_vote(&mut self, vote: VoteRequest<Types>, _option: RPCOption) -> Rpc<VoteResponse<Types>> {
+        Ok(decode(self.0.pre_vote(encode(&vote)).await.map_err(unreachable)?.into_inner()))
+    }
+
+    async fn transfer_leader(
+        &mut self,
+        request: TransferLeaderRequest<Types>,
+        _option: RPCOption,
+    ) -> Rpc<TransferLeaderResponse<Types>> {
+        Ok(decode(self.0.transfer(encode(&request)).await.map_err(unreachable)?.into_inner()))
+    }
+
     async fn full_snapshot(
         &mut self,
         vote: VoteOf<Types>,
@@ -109,6 +121,16 @@ impl raft_server::Raft for Server {
 
     async fn vote(&self, request: Request<Data>) -> Result<Response<Data>, Status> {
         Ok(Response::new(encode(&self.0.vote(decode(request.into_inner())).await.map_err(stopped)?)))
+    }
+
+    async fn pre_vote(&self, request: Request<Data>) -> Result<Response<Data>, Status> {
+        let response = self.0.pre_vote(decode(request.into_inner())).await;
+        Ok(Response::new(encode(&response.map_err(stopped)?)))
+    }
+
+    async fn transfer(&self, request: Request<Data>) -> Result<Response<Data>, Status> {
+        let response = self.0.handle_transfer_leader(decode(request.into_inner())).await;
+        Ok(Response::new(encode(&response.map_err(stopped)?)))
     }
 
     async fn install(&self, request: Request<Streaming<Data>>) -> Result<Response<Data>, Status> {

@@ -94,6 +94,18 @@ impl RaftNetworkV2<Types> for Client {
         RaftNetworkV2::vote(&mut self.grpc, vote, option).await
     }
 
+    async fn pre_vote(&mut self, vote: VoteRequest<Types>, option: RPCOption) -> Rpc<VoteResponse<Types>> {
+        RaftNetworkV2::pre_vote(&mut self.grpc, vote, option).await
+    }
+
+    async fn transfer_leader(
+        &mut self,
+        request: TransferLeaderRequest<Types>,
+        option: RPCOption,
+    ) -> Rpc<TransferLeaderResponse<Types>> {
+        RaftNetworkV2::transfer_leader(&mut self.grpc, request, option).await
+    }
+
     async fn full_snapshot(
         &mut self,
         vote: VoteOf<Types>,

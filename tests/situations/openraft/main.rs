@@ -8,47 +8,30 @@ mod entries;
 mod grpc;
 #[path = "../../../bench/openraft/src/paced.rs"]
 mod paced;
+mod settings;
 mod store;
 
 use openraft::async_runtime::WatchReceiver;
-use openraft::{BasicNode, ChangeMembers, Config, Raft, ReadPolicy, SnapshotPolicy};
+use openraft::{BasicNode, ChangeMembers, Raft, RaftMetrics, ReadPolicy};
+use settings::{config, listen_address, options};
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
-use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 use store::{Command, Log, Store, Types};
-use tokio::runtime::{Handle, Runtime};
+use tokio::runtime::Handle;
+use tokio::signal::unix::{signal, SignalKind};
+use tokio::sync::oneshot;
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 const PATIENCE: Option<Duration> = Some(Duration::from_secs(20));
-const ADMIN_PORT_OFFSET: u16 = 100;
+const STOP_PATIENCE: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
 struct Member {
     raft: Raft<Types, Store>,
     store: Store,
-    node: Option<hawser::Node>,
-}
-
-fn config(log: Log) -> Arc<Config> {
-    let usual = Config {
-        snapshot_policy: SnapshotPolicy::Never,
-        max_in_snapshot_log_to_keep: 0,
-        ..Default::default()
-    };
-    if log.is_measured() {
-        return Arc::new(usual);
-    }
-    // The default timeouts of openraft, 150 to 300 ms, are too short for a busy machine.
-    Arc::new(Config {
-        heartbeat_interval: 200,
-        election_timeout_min: 1000,
-        election_timeout_max: 1500,
-        enable_pre_vote: Some(true),
-        ..usual
-    })
+    network: Option<hawser_openraft::Network<tokio::fs::File>>,
 }
 
 /// Runs `operation` with concurrent clients, `count` times or until `limit` has passed. Returns the
@@ -90,19 +73,16 @@ impl Member {
         let member = if transport != "hawser" {
             let network = paced::Network { is_paced: transport == "tuned" };
             let raft = Raft::new(id, config(log), network, store.clone(), store.clone()).await?;
-            grpc::serve(raft.clone(), address)?;
-            Member { raft, store, node: None }
+            grpc::serve(raft.clone(), &listen_address(address))?;
+            Member { raft, store, network: None }
         } else {
-            let admin_port = address.parse::<SocketAddr>()?.port() + ADMIN_PORT_OFFSET;
-            let options = hawser::Options::new(id, "situations")
-                .set("listen_address", address)
-                .set("allow_insecure_network", "true")
-                .set("compression", &std::env::var("MEMBER_COMPRESSION").unwrap_or("off".into()))
-                .set("admin_address", &format!("127.0.0.1:{admin_port}"));
-            let network = hawser_openraft::Network::new(options)?;
+            let network = hawser_openraft::Network::new(options(id, address, log)?)?;
             let raft = Raft::new(id, config(log), network.clone(), store.clone(), store.clone()).await?;
+            #[cfg(feature = "old-adapter")]
             network.serve(raft.clone());
-            Member { raft, store, node: Some(network.node().clone()) }
+            #[cfg(not(feature = "old-adapter"))]
+            network.try_serve(raft.clone())?;
+            Member { raft, store, network: Some(network) }
         };
         // One founder is enough, and the first one need not win against the others.
         if mode == "found" && members[0].starts_with(&format!("{id}=")) {
@@ -210,18 +190,55 @@ impl Member {
     async fn shut_down(self) -> Result<()> {
         self.store.state().delay_per_entry = Duration::ZERO;
         self.raft.shutdown().await?;
-        if let Some(node) = self.node {
-            node.shutdown(Duration::from_secs(1)).await;
+        if let Some(network) = self.network {
+            network.node().shutdown(STOP_PATIENCE).await;
         }
         Ok(())
     }
+
+    /// Hands over the leadership, and shuts down.
+    async fn stop_as_planned(self) -> Result<()> {
+        #[cfg(not(feature = "old-adapter"))]
+        if let Some(network) = &self.network {
+            network.shutdown(STOP_PATIENCE).await;
+            return Ok(());
+        }
+        if let Err(error) = self.hand_over().await {
+            eprintln!("the leadership was not handed over: {error}");
+        }
+        self.shut_down().await
+    }
+
+    async fn hand_over(&self) -> Result<()> {
+        let metrics = self.raft.metrics().borrow_watched().clone();
+        let Some(stored) = &metrics.replication else { return Ok(()) };
+        let others = metrics.membership_config.voter_ids().filter(|id| *id != metrics.id);
+        let successor = others.max_by_key(|id| stored.get(id)).ok_or("there is no other voter")?;
+        self.raft.trigger().transfer_leader(successor).await?;
+        let is_replaced = |now: &RaftMetrics<Types>| now.current_leader.is_some_and(|id| id != now.id);
+        self.raft.wait(Some(STOP_PATIENCE)).metrics(is_replaced, "another leader").await?;
+        Ok(())
+    }
+
+    /// Responds to requests until stdin ends.
+    async fn serve_stdin(self) -> Result<()> {
+        let runtime = Handle::current();
+        let (ends, ended) = oneshot::channel();
+        // With `spawn_blocking`, the end of the runtime would wait for stdin.
+        std::thread::spawn(move || {
+            let respond = |line| drop(runtime.spawn(self.clone().respond(line)));
+            ends.send(std::io::stdin().lines().try_for_each(|line| line.map(respond)))
+        });
+        Ok(ended.await??)
+    }
 }
 
-fn main() -> Result<()> {
-    let runtime = Runtime::new()?;
-    let member = runtime.block_on(Member::start(&Vec::from_iter(std::env::args().skip(1))))?;
-    for line in std::io::stdin().lines() {
-        runtime.spawn(member.clone().respond(line?));
+#[tokio::main]
+async fn main() -> Result<()> {
+    let mut sigterm = signal(SignalKind::terminate())?;
+    let member = Member::start(&Vec::from_iter(std::env::args().skip(1))).await?;
+    tokio::select! {
+        served = member.clone().serve_stdin() => served.and(member.shut_down().await),
+        _ = sigterm.recv() => member.stop_as_planned().await,
     }
-    runtime.block_on(member.shut_down())
 }

@@ -36,6 +36,8 @@ pub enum Log {
     Unsynced,
     Memory,
     Disk,
+    /// The journal is synced, also for votes, and the member can be restarted.
+    Durable,
 }
 
 impl Log {
@@ -43,13 +45,14 @@ impl Log {
         match std::env::var("MEMBER_LOG").as_deref() {
             Ok("memory") => Log::Memory,
             Ok("disk") => Log::Disk,
+            Ok("durable") => Log::Durable,
             _ => Log::Unsynced,
         }
     }
 
     /// True if the member is measured. It does not check bytes then, and is never restarted.
     pub fn is_measured(self) -> bool {
-        self != Log::Unsynced
+        matches!(self, Log::Memory | Log::Disk)
     }
 }
 
@@ -190,7 +193,7 @@ impl Store {
         let unfinished = self.path_of(meta).with_extension("new");
         let mut file = fs::File::create(&unfinished)?;
         write(&mut file)?;
-        if self.log.is_measured() {
+        if self.log != Log::Unsynced {
             file.sync_all()?; // Otherwise the disk would be busy with it during the measurement.
         }
         fs::rename(unfinished, self.path_of(meta))?;
@@ -246,7 +249,12 @@ impl RaftLogStorage<Types> for Store {
         while !self.state().flushes.is_empty() {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
-        self.record(Change::Vote(*vote))
+        self.record(Change::Vote(*vote))?;
+        if self.log == Log::Durable {
+            let journal = self.journal.clone();
+            spawn_blocking(move || journal.sync_data()).await??;
+        }
+        Ok(())
     }
 
     async fn append<I>(&mut self, entries: I, flushed: IOFlushed<Types>) -> Result<()>
@@ -266,7 +274,7 @@ impl RaftLogStorage<Types> for Store {
         if state.flushes.len() == 1 {
             let store = self.clone();
             match self.log {
-                Log::Disk => spawn_blocking(|| store.sync_in_groups()),
+                Log::Disk | Log::Durable => spawn_blocking(|| store.sync_in_groups()),
                 _ => tokio::spawn(store.flush_in_order()),
             };
         }

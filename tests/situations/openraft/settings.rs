@@ -1,0 +1,67 @@
+//! The settings of openraft and Hawser, which depend on the variables in docs/situations.md.
+
+use crate::store::Log;
+use crate::Result;
+use openraft::{Config, SnapshotPolicy};
+use std::env;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+const ADMIN_PORT_OFFSET: u16 = 100;
+
+pub fn config(log: Log) -> Arc<Config> {
+    let usual = Config {
+        snapshot_policy: SnapshotPolicy::Never,
+        max_in_snapshot_log_to_keep: 0,
+        ..Default::default()
+    };
+    if log.is_measured() {
+        let enable_pre_vote = env::var("MEMBER_FAST_ELECTION").is_ok().then_some(true);
+        return Arc::new(Config { enable_pre_vote, ..usual });
+    }
+    if log == Log::Durable {
+        // The longest lease that the default of peer_suspect_ms permits. A follower waits for the lease and
+        // an election timeout, so about a second, as in the other Rafts.
+        return Arc::new(Config {
+            heartbeat_interval: 100,
+            election_timeout_min: 400,
+            election_timeout_max: 500,
+            enable_pre_vote: Some(true),
+            ..usual
+        });
+    }
+    // The default timeouts of openraft, 150 to 300 ms, are too short for a busy machine.
+    Arc::new(Config {
+        heartbeat_interval: 200,
+        election_timeout_min: 1000,
+        election_timeout_max: 1500,
+        enable_pre_vote: Some(true),
+        ..usual
+    })
+}
+
+pub fn listen_address(address: &str) -> String {
+    env::var("MEMBER_LISTEN").unwrap_or(address.into())
+}
+
+pub fn options(id: u64, address: &str, log: Log) -> Result<hawser::Options> {
+    let admin_port = address.parse::<SocketAddr>()?.port() + ADMIN_PORT_OFFSET;
+    let mut options = hawser::Options::new(id, "situations")
+        .set("listen_address", &listen_address(address))
+        .set("compression", &env::var("MEMBER_COMPRESSION").unwrap_or("off".into()))
+        .set("admin_address", &format!("127.0.0.1:{admin_port}"));
+    if let Ok(value) = env::var("MEMBER_FAST_ELECTION") {
+        options = options.set("fast_election", &value);
+        if log == Log::Unsynced {
+            let suspect_ms = config(log).election_timeout_max * 6 / 5;
+            options = options.set("peer_suspect_ms", &suspect_ms.to_string());
+        }
+    }
+    Ok(match env::var("MEMBER_TLS") {
+        Ok(directory) => options
+            .set("tls_ca_file", &format!("{directory}/ca.pem"))
+            .set("tls_certificate_file", &format!("{directory}/cert.pem"))
+            .set("tls_key_file", &format!("{directory}/key.pem")),
+        Err(_) => options.set("allow_insecure_network", "true"),
+    })
+}
