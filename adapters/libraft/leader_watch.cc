@@ -38,7 +38,7 @@ raft_term LastLogTermOf(const raft& server) {
 
 // Returns true if `server` is a voter that has stored all entries and snapshots that it has
 // received. Before that, libraft 0.22 does not campaign. libraft 0.15 would ignore a configuration
-// in those entries as a candidate, and would confirm them to the next leader as a follower.
+// in those entries as a candidate, and would confirm them to server 0 as a follower.
 bool IsReadyToElect(raft* server) {
   return server->state != RAFT_UNAVAILABLE && server->last_stored >= raft_last_index(server) &&
          absl::c_linear_search(VotersOf(*server), server->id);

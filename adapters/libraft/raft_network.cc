@@ -98,6 +98,10 @@ void RaftNetwork::Send(raft_io_send* request, const raft_message& message,
     SendAppend(opened, message);
   } else if (message.type == RAFT_IO_INSTALL_SNAPSHOT) {
     SendSnapshot(opened, message);
+  } else if (message.type == RAFT_IO_APPEND_ENTRIES_RESULT) {
+    raft_message limited = message;
+    matched_log_.Limit(*server(), &limited.append_entries_result);
+    SendSmall(opened, limited);
   } else {
     SendSmall(opened, message);
   }
@@ -191,7 +195,9 @@ void RaftNetwork::BeforeTick() {
   const LogScope log(options_.transport.node_id, &options_.transport.log_sink);
   UpdateMembers();
   snapshot_sender_.RestartTimeLimits(transport_.get());
+  matched_log_.set_receives_snapshot(true);
   snapshot_installer_.Advance(receive_);
+  matched_log_.set_receives_snapshot(false);
 }
 
 void RaftNetwork::UpdateMembers() {
@@ -266,6 +272,7 @@ void RaftNetwork::OnMessage(NodeId from, GroupId group, const MessageView& view,
     AmendRejection(&message);
     return leader_watch_.PassRejection(receive_, &message);
   }
+  if (message.type == RAFT_IO_APPEND_ENTRIES) matched_log_.OnAppend(message.append_entries);
   receive_(io_, &message);
 }
 

@@ -10,6 +10,7 @@
 #include "absl/status/status.h"
 #include "adapters/libraft/leader_watch.h"
 #include "adapters/libraft/libraft.h"
+#include "adapters/libraft/matched_log.h"
 #include "adapters/libraft/raft_io_options.h"
 #include "adapters/libraft/raft_members.h"
 #include "adapters/libraft/raft_messages.h"
@@ -100,6 +101,7 @@ class RaftNetwork final : public RaftHandler {
   SnapshotSender snapshot_sender_;
   SnapshotInstaller snapshot_installer_;
   LeaderWatch leader_watch_;
+  MatchedLog matched_log_;
   bool sent_ = false;
   // The index of the last entry that was passed to the transport for each server.
   absl::flat_hash_map<NodeId, raft_index> sent_until_;

@@ -1,6 +1,7 @@
 // Tests fast elections with the real libraft, and so the fields of it that the adapter changes.
 
 #include <array>
+#include <functional>
 #include <memory>
 #include <set>
 #include <string>
@@ -214,6 +215,76 @@ TEST_F(LeaderWatchTest, FollowersWithoutOptionKeepClosedLeader) {
   ASSERT_TRUE(loop_.RunUntil([&] { return !Connected(followers_[0], leader_); }));
   ExpectNoCampaign();
   EXPECT_EQ(followers_[0]->leader(), leader_->id());
+}
+
+// Collects the indexes that a follower confirms.
+struct Confirmations : RaftHandler {
+  void OnMessage(NodeId, GroupId, const MessageView& view, Lease) override {
+    if (!view.reject) indexes.push_back(view.index);
+  }
+  void OnUnreachable(NodeId, const LossReport&) override {}
+  std::vector<uint64_t> indexes;
+};
+
+// Sends server 1 an append with no or one entry. The entry at `index` has the term 1.
+void SendAppendAfter(Transport* leader, uint64_t index, uint64_t term, size_t entries) {
+  EntryView entry;
+  entry.term = term;
+  entry.index = index + 1;
+  entry.data = "12345678";
+  MessageView view;
+  view.type = MessageType::kApp;
+  view.from = 2;
+  view.to = 1;
+  view.term = term;
+  view.index = index;
+  view.log_term = index == 0 ? 0 : 1;
+  view.entries = {&entry, entries};
+  EXPECT_EQ(leader->Send(1, 0, view), SendResult::kAccepted);
+}
+
+// A majority of five can elect without a voter that still writes an entry of the old leader. A
+// plain transport plays both leaders.
+TEST(NewLeaderTest, FollowerDoesNotConfirmEntryOfOldLeader) {
+  TestLoop loop;
+  RaftNode::Settings settings;
+  settings.io.transport.cluster_id = "test";
+  settings.io.transport.merge_runs = false;
+  RaftNode follower(&loop, 1, settings);
+  follower.Start();
+  Confirmations confirmations;
+  Options options;
+  options.node_id = 2;
+  options.cluster_id = "test";
+  options.loop_mode = LoopMode::kPoll;
+  const std::unique_ptr<Transport> leader = *Transport::Create(options, &confirmations);
+  ASSERT_TRUE(leader->AddPeer(1, {follower.address()}).ok() && leader->Start().ok());
+  const auto await = [&](const std::function<bool()>& done) {
+    EXPECT_TRUE(loop.RunUntil([&] {
+      leader->Poll(absl::InfinitePast());
+      return done();
+    }));
+  };
+  const auto await_count = [&](size_t count) {
+    await([&] { return confirmations.indexes.size() >= count; });
+  };
+  await([&] { return leader->Describe().peers[0].state == PeerState::kUp; });
+
+  SendAppendAfter(leader.get(), /*index=*/0, /*term=*/1, /*entries=*/1);
+  await_count(1);
+  {
+    const HeldWrite write(&follower);
+    SendAppendAfter(leader.get(), /*index=*/1, /*term=*/1, /*entries=*/1);
+    await([&] { return write.written(); });
+    SendAppendAfter(leader.get(), /*index=*/1, /*term=*/2, /*entries=*/0);
+    await_count(2);
+  }
+  SendAppendAfter(leader.get(), /*index=*/7, /*term=*/2, /*entries=*/0);  // Rejected.
+  SendAppendAfter(leader.get(), /*index=*/1, /*term=*/2, /*entries=*/0);
+  await_count(4);
+  SendAppendAfter(leader.get(), /*index=*/1, /*term=*/2, /*entries=*/1);
+  await_count(5);
+  EXPECT_THAT(confirmations.indexes, testing::ElementsAre(1, 1, 1, 1, 2));
 }
 
 // Sets the option through the C interface.
