@@ -6,6 +6,7 @@ package rafthttp
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"time"
 
@@ -16,23 +17,13 @@ import (
 	"hawser"
 )
 
-const (
-	// How long a proposal stays unsent at most. etcd's own limit for a request is longer.
-	unsentPatience = 5 * time.Second
-	// The pause before a proposal that Raft has refused is repeated.
-	proposalPause = 2 * time.Millisecond
-)
+// The pause before a proposal that Raft has refused is repeated.
+const proposalPause = 2 * time.Millisecond
 
-// unsentProposal is a proposal that Raft has addressed to a leader that is lost or not connected.
-type unsentProposal struct {
-	message hawser.Message
-	since   time.Time
-}
-
-// keepUnsent keeps a proposal until there is a leader. Any goroutine may call it.
+// keepUnsent keeps a write whose leader is lost or not connected. Any goroutine may call it.
 func (v *voter) keepUnsent(m hawser.Message) {
 	select {
-	case v.unsent <- unsentProposal{m, time.Now()}:
+	case v.unsent <- m:
 	default:
 		sentFailures.WithLabelValues(types.ID(m.To).String()).Inc()
 	}
@@ -41,14 +32,14 @@ func (v *voter) keepUnsent(m hawser.Message) {
 // proposeUnsent returns the unsent proposals to Raft, which passes them to its present leader.
 func (v *voter) proposeUnsent() {
 	for count := len(v.unsent); count > 0; count-- {
-		proposal := <-v.unsent
-		m := &proposal.message
-		if time.Since(proposal.since) > unsentPatience {
+		m := <-v.unsent
+		// A client that has given up may have written a newer value elsewhere.
+		if !v.raft.isAwaited(requestIDOf(m.Entries[0].Data)) {
 			sentFailures.WithLabelValues(types.ID(m.To).String()).Inc()
 			continue
 		}
 		m.To = uint64(v.transport.ID)
-		v.transport.enqueue(m.From, m)
+		v.transport.enqueue(m.From, &m)
 	}
 }
 
@@ -57,8 +48,7 @@ func (v *voter) proposeUnsent() {
 func (v *voter) propose(ctx context.Context, proposal message) error {
 	server := v.transport.Raft
 	m := toHawser(&proposal)
-	isWrite := len(m.Entries) == 1 && m.Entries[0].Type == uint32(raftpb.EntryNormal)
-	if !isWrite || m.To != uint64(v.transport.ID) || server.IsIDRemoved(m.From) {
+	if !isWrite(&m) || m.To != uint64(v.transport.ID) || server.IsIDRemoved(m.From) {
 		return server.Process(ctx, proposal)
 	}
 	for {
@@ -69,4 +59,37 @@ func (v *voter) propose(ctx context.Context, proposal message) error {
 		}
 		time.Sleep(proposalPause)
 	}
+}
+
+// isWrite returns true if a proposal has one entry, which does not change the members.
+func isWrite(m *hawser.Message) bool {
+	return len(m.Entries) == 1 && m.Entries[0].Type == uint32(raftpb.EntryNormal)
+}
+
+// requestIDOf returns header.ID of an encoded InternalRaftRequest, or 0 for other data. The package
+// of that message and its library for protobuf depend on the version of etcd.
+func requestIDOf(data []byte) uint64 {
+	const (
+		typeMask, typeBytes = 7, 2
+		headerTag           = 100<<3 | typeBytes
+		idTag               = 1 << 3
+	)
+	next := func() uint64 {
+		number, size := binary.Uvarint(data)
+		if size > 0 {
+			data = data[size:]
+		}
+		return number
+	}
+	for tag := next(); tag&typeMask == typeBytes; tag = next() {
+		size := next()
+		if tag == headerTag && next() == idTag {
+			return next()
+		}
+		if size > uint64(len(data)) {
+			break
+		}
+		data = data[size:]
+	}
+	return 0
 }

@@ -18,20 +18,27 @@ import (
 type serverRaft struct {
 	raft.Node
 	storage       *raft.MemoryStorage
+	server        Raft
 	tick          time.Duration
 	electionTicks int
+}
+
+// waitingRequests has the requests to an etcd server whose clients wait for the result.
+type waitingRequests interface {
+	IsRegistered(id uint64) bool
 }
 
 // raftOf returns the Raft of an *etcdserver.EtcdServer, or why it cannot have fast elections.
 func raftOf(server Raft) (*serverRaft, error) {
 	var (
-		r       serverRaft
+		r       = serverRaft{server: server}
 		preVote bool
 		tickMs  uint
 	)
 	for _, err := range []error{
 		readField(server, "r.Node", &r.Node),
 		readField(server, "r.raftStorage", &r.storage),
+		readField(server, "w", new(waitingRequests)),
 		readField(server, "Cfg.ElectionTicks", &r.electionTicks),
 		readField(server, "Cfg.TickMs", &tickMs),
 		readField(server, "Cfg.PreVote", &preVote),
@@ -61,11 +68,19 @@ func readField[T any](object any, path string, out *T) error {
 		}
 		value = value.FieldByName(name)
 	}
-	if !value.CanAddr() || value.Type() != wanted {
+	if !value.CanAddr() || !value.Type().AssignableTo(wanted) {
 		return missing
 	}
-	*out = *(*T)(unsafe.Pointer(value.UnsafeAddr()))
+	readable := reflect.NewAt(value.Type(), unsafe.Pointer(value.UnsafeAddr()))
+	reflect.ValueOf(out).Elem().Set(readable.Elem())
 	return nil
+}
+
+// isAwaited returns true if a client of this server waits for the request with an id. The server
+// sets its field after the start of the transport, but before Raft sends anything.
+func (r *serverRaft) isAwaited(id uint64) bool {
+	var waiting waitingRequests
+	return readField(r.server, "w", &waiting) == nil && waiting != nil && waiting.IsRegistered(id)
 }
 
 // hasEnded returns true if the Raft has stopped for good.

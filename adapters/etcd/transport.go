@@ -187,7 +187,8 @@ func (t *Transport) Send(msgs []message) {
 		if p == nil || p.cut || t.paused {
 			continue
 		}
-		if t.voter != nil && m.Type == uint32(raftpb.MsgProp) && (p.lost || p.activeSince.IsZero()) {
+		if t.voter != nil && m.Type == uint32(raftpb.MsgProp) && isWrite(&m) &&
+			(p.lost || p.activeSince.IsZero()) {
 			t.voter.keepUnsent(m)
 			continue
 		}

@@ -23,7 +23,7 @@ type voter struct {
 	transport *Transport
 	raft      *serverRaft
 	inputs    chan voterInput
-	unsent    chan unsentProposal
+	unsent    chan hawser.Message
 
 	// Only the goroutine of run uses the other fields.
 	log          logEnd
@@ -54,7 +54,7 @@ func newVoter(t *Transport) (*voter, error) {
 		transport: t,
 		raft:      r,
 		inputs:    make(chan voterInput, queueLength),
-		unsent:    make(chan unsentProposal, queueLength),
+		unsent:    make(chan hawser.Message, queueLength),
 		log:       logEnd{storage: r.storage},
 		quorum:    newQuorumCheck(r, t.node),
 	}, nil

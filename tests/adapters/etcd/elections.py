@@ -6,6 +6,7 @@
 The election timeout is longer than the wait for a new leader, so Raft's timers cannot help.
 """
 
+import concurrent.futures
 import json
 import os
 import pathlib
@@ -49,14 +50,18 @@ class Member:
                 [*self.command, *flags], stdout=log, stderr=log,
                 env={**os.environ, "HAWSER_OPTIONS": "fast_election=direct"})
 
-    def call(self, method: str, arguments: dict) -> dict:
+    def call(self, method: str, arguments: dict, seconds: float = 1) -> dict:
         """Returns the response of etcd, which is empty after a failure."""
         try:
             with urllib.request.urlopen(f"{self.client}/v3/{method}",
-                                        json.dumps(arguments).encode(), timeout=1) as response:
+                                        json.dumps(arguments).encode(), seconds) as response:
                 return json.load(response)
         except OSError:
             return {}
+
+    def has_pending_writes(self, count: int) -> bool:
+        with urllib.request.urlopen(f"{self.client}/metrics", timeout=PATIENCE_SECONDS) as response:
+            return f"etcd_server_proposals_pending {count}\n".encode() in response.read()
 
     def leads(self) -> bool:
         status = self.call("maintenance/status", {})
@@ -103,6 +108,23 @@ def check_faults(members: list[Member]) -> None:
         b"silent; writes have paused" in member.log.read_bytes() for member in members))
 
 
+def check_unsent_writes(members: list[Member]) -> None:
+    """A follower keeps a write while it has no leader, and no majority to elect one."""
+    leader = wait_for_leader(members)
+    follower, frozen = (member for member in members if member is not leader)
+    frozen.process.send_signal(signal.SIGSTOP)
+    logged = follower.log.stat().st_size
+    leader.process.kill()
+    wait_until("the leader is lost",
+               lambda: b"has lost its leader" in follower.log.read_bytes()[logged:])
+    wait_until("earlier writes have ended", lambda: follower.has_pending_writes(0))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        write = pool.submit(follower.call, "kv/put", PUT, PATIENCE_SECONDS)
+        wait_until("Raft has the write", lambda: follower.has_pending_writes(1))
+        frozen.process.send_signal(signal.SIGCONT)
+        assert write.result(), "the write has not reached the new leader"
+
+
 def check_elections(program: str, directory: str) -> None:
     members = [Member(program, directory, number) for number in range(3)]
     members[0].start("--election-timeout=2000")
@@ -110,6 +132,7 @@ def check_elections(program: str, directory: str) -> None:
         member.start()
     try:
         check_faults(members)
+        check_unsent_writes(members)
     except (AssertionError, subprocess.TimeoutExpired):
         for member in members:
             print(member.log.name, member.log.read_text(errors="replace")[-8000:], file=sys.stderr)

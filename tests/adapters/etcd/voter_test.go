@@ -19,9 +19,15 @@ const (
 	oldProcess            = 77
 )
 
+// oneRequest has a waiting client only for the request with the id 1.
+type oneRequest struct{}
+
+func (oneRequest) IsRegistered(id uint64) bool { return id == 1 }
+
 // smallServer has the fields of etcd's server that the adapter reads. Its Raft gets no ticks.
 type smallServer struct {
 	fakeRaft
+	w oneRequest
 	r struct {
 		raft.Node
 		raftStorage *raft.MemoryStorage
@@ -92,7 +98,10 @@ func (m *member) expectForwarded(t *testing.T, data string) {
 			m.voter.raft.Advance()
 			for _, sent := range ready.Messages {
 				if sent.Type == raftpb.MsgProp && sent.To == otherVoter {
-					return string(sent.Entries[0].Data) == data
+					if string(sent.Entries[0].Data) != data {
+						t.Fatalf("%q is forwarded", sent.Entries[0].Data)
+					}
+					return true
 				}
 			}
 		default:
@@ -172,14 +181,17 @@ func TestLogEndCountsUnstoredEntriesButNoRejectedOnes(t *testing.T) {
 	}
 }
 
-func TestProposalForDisconnectedLeaderGoesToTheNextOne(t *testing.T) {
+func TestProposalForDisconnectedLeaderGoesToTheNextOneIfItsClientWaits(t *testing.T) {
 	m := startFollower(t)
 	m.AddPeer(oldLeader, newMember(t, oldLeader, loopbackHost).urls)
 	m.settled()
-	m.Send([]raftpb.Message{{Type: raftpb.MsgProp, From: 1, To: oldLeader,
-		Entries: []raftpb.Entry{{Data: []byte("put")}}}})
+	const put = "\x22\x03\x0a\x01a\xa2\x06\x02\x08" // A put of the key "a", up to its id.
+	for _, data := range []string{put + "\x02", put, put[:3], "", put + "\x01"} {
+		m.Send([]raftpb.Message{{Type: raftpb.MsgProp, From: 1, To: oldLeader,
+			Entries: []raftpb.Entry{{Data: []byte(data)}}}})
+	}
 	m.receive(raftpb.MsgHeartbeat, otherVoter, oldTerm+1)
-	m.expectForwarded(t, "put")
+	m.expectForwarded(t, put+"\x01")
 }
 
 // refusalWatcher reports the first proposal that Raft refuses.
