@@ -110,11 +110,17 @@ int64_t Resolver::AvoidedNs(const std::string& host, const SocketAddress& addres
   return recent ? found->second : 0;
 }
 
+bool Resolver::HasMoved(const Address& target, const std::vector<std::string>& ips) const {
+  const auto found = accepted_at_.find(target.ToString());
+  return found != accepted_at_.end() &&
+         std::find(ips.begin(), ips.end(), found->second) == ips.end();
+}
+
 // Connects one socket to one address. Owns the socket until TakeSocket is called.
 class Connector::Attempt : public DescriptorEvents {
  public:
   Attempt(Poller* poller, const SocketAddress& address, const std::function<void()>& changed)
-      : poller_(poller), changed_(changed) {
+      : poller_(poller), changed_(changed), ip_(HostOf(address.get())) {
     text_ = address.ToString();
     socket_ = socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     const bool watched = socket_ >= 0 && poller_->Watch(socket_, EPOLLOUT | EPOLLET, this).ok();
@@ -142,6 +148,7 @@ class Connector::Attempt : public DescriptorEvents {
   const std::string& error() const { return error_; }
   // Returns the address.
   const std::string& text() const { return text_; }
+  const std::string& ip() const { return ip_; }
   int TakeSocket() {
     poller_->Forget(socket_, this);
     return std::exchange(socket_, -1);
@@ -159,6 +166,7 @@ class Connector::Attempt : public DescriptorEvents {
 
   Poller* const poller_;
   const std::function<void()>& changed_;
+  const std::string ip_;
   int socket_ = -1;
   bool connected_ = false;
   bool refused_ = false;
@@ -240,6 +248,7 @@ bool Connector::Collect() {
   for (const std::unique_ptr<Attempt>& attempt : attempts_) {
     if (!attempt->connected()) continue;
     connected_ = attempt->TakeSocket();
+    if (is_name_) resolver_->OnAccepted(target_, attempt->ip());
     attempts_.clear();
     return true;
   }
@@ -273,6 +282,11 @@ Connector::State Connector::Advance(int64_t now_ns) {
     next_attempt_ns_ = resolving && now_ns < separately_ns ? separately_ns : kNever;
   }
   return !untried_.empty() || resolving || !attempts_.empty() ? State::kConnecting : State::kFailed;
+}
+
+bool Connector::AllRefused() const {
+  const bool knows_all = resolved_.count(Family::kAll) != 0 && !found_.empty();
+  return knows_all && refusals_ == found_.size() && !resolver_->HasMoved(target_, found_);
 }
 
 std::string Connector::Obstacle() const {

@@ -56,11 +56,19 @@ class Resolver {
   // Returns when Avoid was last called for the address, or 0 if this was long ago.
   int64_t AvoidedNs(const std::string& host, const SocketAddress& address, int64_t now_ns) const;
 
+  // Records the IP address at which a connection to `target` was accepted.
+  void OnAccepted(const Address& target, std::string ip) {
+    accepted_at_[target.ToString()] = std::move(ip);
+  }
+  // Returns true if the last connection to `target` was accepted at an IP address other than `ips`.
+  bool HasMoved(const Address& target, const std::vector<std::string>& ips) const;
+
  private:
   struct Shared;
 
   const std::shared_ptr<Shared> shared_;
   std::map<std::pair<std::string, std::string>, int64_t> avoided_ns_;  // By host and address.
+  std::map<std::string, std::string> accepted_at_;                     // By host and port.
 };
 
 // Tries the addresses one after the other, in the order that the system prefers, but alternating
@@ -93,10 +101,8 @@ class Connector {
   // Returns why the last attempt or lookup failed.
   const std::string& error() const { return error_; }
   // Returns true if the addresses of the host are known, and each has refused the connection.
-  bool AllRefused() const {
-    return resolved_.count(Resolver::Family::kAll) != 0 && refusals_ != 0 &&
-           refusals_ == found_.size();
-  }
+  // Returns false if the name has moved, because the peer may still run at its earlier address.
+  bool AllRefused() const;
   // Returns what has not happened yet, for an error text. REQUIRES: Advance has returned
   // kConnecting.
   std::string Obstacle() const;

@@ -149,6 +149,25 @@ TEST_F(ConnectorTest, ErrorNamesLastAddressIfAllRefuse) {
   EXPECT_TRUE(connector_->AllRefused());
 }
 
+TEST_F(ConnectorTest, RefusalCountsOnlyWhereTheNameHasLastAccepted) {
+  auto server = std::make_unique<Server>("127.0.0.2", 0);
+  const uint16_t port = server->port();
+  const auto dial_at = [&](const std::string& ip) {
+    TheNames()->Set("moving.test", AF_INET, {ip});
+    now_ns_ += 2000 * kMs;
+    Dial("moving.test", port);
+  };
+  dial_at("127.0.0.2");
+  ASSERT_TRUE(Await(Connector::State::kConnected));
+  dial_at("127.0.0.3");
+  ASSERT_TRUE(Await(Connector::State::kFailed));
+  EXPECT_FALSE(connector_->AllRefused());
+  server.reset();
+  dial_at("127.0.0.2");
+  ASSERT_TRUE(Await(Connector::State::kFailed));
+  EXPECT_TRUE(connector_->AllRefused());
+}
+
 TEST_F(ConnectorTest, NameWithoutAddressesFails) {
   Dial("nobody.test", 1);
   ASSERT_TRUE(Await(Connector::State::kFailed));
