@@ -231,7 +231,7 @@ class Transport {
   // leader after RaftHandler::OnEvidence. When a majority has done so, the voter with the best log
   // gets OnCampaign; the others follow one by one until ReportLeader. The report ends after 5 s, or
   // when the evidence is taken back. Another call for the same term updates the log and the voters.
-  // Has no effect if this node is no voter, or has no such evidence.
+  // Has no effect if this node is no voter or has no such evidence, or if a voter lacks the option.
   void ReportLostLeader(LostLeader lost);
 
   // Reports that `group` has a leader again, which can be the old one or this node. Ends the report

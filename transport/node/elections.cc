@@ -41,11 +41,25 @@ void Elections::OnReport(NodeId from, const VoterReport& report) {
   Schedule(&found->second, now_ns());
 }
 
+bool Elections::AllVotersTakePart(const LostLeader& lost, Loss* loss) const {
+  for (const NodeId voter : lost.voters) {
+    const Peer* const peer = shared_->FindPeer(voter);
+    if (peer == nullptr || !peer->lacks_fast_election()) continue;
+    if (!std::exchange(loss->logged, true)) {
+      Log(LogLevel::kWarning,
+          absl::StrCat("group ", lost.group, " has no fast election, because node ", voter,
+                       " lacks the option fast_election"));
+    }
+    return false;
+  }
+  return true;
+}
+
 void Elections::ReportLostLeader(LostLeader lost) {
   const NodeId self = shared_->turn->options().node_id;
   const auto loss = losses_.find(lost.leader);
   if (loss == losses_.end() || loss->second.finding.incarnation != lost.incarnation ||
-      !absl::c_linear_search(lost.voters, self)) {
+      !absl::c_linear_search(lost.voters, self) || !AllVotersTakePart(lost, &loss->second)) {
     return;
   }
   if (shared_->turn->HasBug(PlantedBug::kOneVoterSuffices)) lost.voters = {self};

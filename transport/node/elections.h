@@ -61,6 +61,9 @@ class Elections {
     int64_t due_ns = kNever;  // The key in `due_`.
   };
 
+  // Returns false, and logs why, if a voter is known to lack the option. Its Raft may rely on the
+  // time between two leaders, for example to store the entries of the old one.
+  bool AllVotersTakePart(const LostLeader& lost, Loss* loss) const;
   // Does what is due in a group.
   void Advance(Vacancy* vacancy);
   int64_t CampaignNs(Vacancy* vacancy);

@@ -138,6 +138,10 @@ class Peer {
   void OnGoodbye(bool resigned) { liveness_.OnGoodbye(resigned); }
   // Must be called when timers run after the links were read.
   void MeasureSilence();
+  // Returns true if the last process of the peer has connected without Options::fast_election.
+  bool lacks_fast_election() const {
+    return links_.remote_incarnation() != 0 && !liveness_.watches();
+  }
   // Implements Succession::RoundTrip.
   std::optional<int64_t> VoterRoundTripNs() const;
   // Sends as many of the reports as there is credit for.

@@ -22,6 +22,10 @@ void Peer::WatchProcess(const Session* link) {
     Report(Finding{Evidence::kHeard, hello.incarnation, turn_->now_ns()});
   }
   NoteReached(link);
+  // The attempts that have failed while the peer was away must not delay the probe.
+  if (liveness_.NeedsProbe(addresses().size())) {
+    links_.dialer(LinkKind::kGrpc).Postpone(turn_->now_ns());
+  }
   OnArrival();
 }
 

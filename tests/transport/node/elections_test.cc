@@ -78,6 +78,15 @@ TEST_F(ElectionsTest, DeadVoterIsNotAwaited) {
   EXPECT_EQ(Candidates(1), Nodes{2});
 }
 
+TEST_F(ElectionsTest, VoterWithoutTheOptionLeavesTheElectionToTheTimers) {
+  OpenAndKillLeader(5);
+  nodes_[5]->Kill();
+  Start(5, FastElection::kOff);
+  cluster_.RunFor(10);
+  for (const NodeId id : {2, 3, 4}) Report(id);
+  EXPECT_EQ(Candidates(1000), Nodes{});
+}
+
 TEST_F(ElectionsTest, ReportWithoutOwnEvidenceIsIgnored) {
   Open(3, FastElection::kOn);
   Stall(2, true);

@@ -30,6 +30,16 @@ TEST_F(EvidenceTest, KilledProcessOnDirectNetworkRefusesAtOnce) {
   EXPECT_EQ(After(10000), Events{"refused"});
 }
 
+TEST_F(EvidenceTest, ProcessThatHasJustReturnedRefusesAtOnce) {
+  Open(2, FastElection::kDirect);
+  nodes_[kLeader]->Kill();
+  cluster_.RunFor(10000);
+  Start(kLeader, FastElection::kDirect);
+  cluster_.RunFor(2);
+  nodes_[kLeader]->Kill();
+  EXPECT_EQ(After(1), (Events{"refused", "restarted", "heard", "refused"}));
+}
+
 TEST_F(EvidenceTest, KilledProcessBehindProxyIsSilentExactlyAtTheLimit) {
   Open(2, FastElection::kOn);
   SendFromLeader();
