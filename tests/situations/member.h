@@ -72,8 +72,10 @@ struct CommandLine {
     if (!listen.empty()) options->advertised_addresses = {address};
     options->allow_insecure_network = tls.empty();
     if (compresses) options->compression = Compression::kOn;
+#if __has_include("hawser/transport/election.h")  // Members are also built with other versions.
     if (fast_election == "on") options->fast_election = FastElection::kOn;
     if (fast_election == "direct") options->fast_election = FastElection::kDirect;
+#endif
     if (tls.empty()) return;
     options->tls_ca_file = tls + "/ca.pem";
     options->tls_certificate_file = tls + "/cert.pem";

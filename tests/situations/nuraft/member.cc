@@ -104,8 +104,10 @@ void Member::StartOverHawser(const CommandLine& command_line,
   Options options;
   command_line.Configure(&options);
   const nuraft::raft_params parameters = Parameters(command_line);
+#if __has_include("hawser/transport/election.h")  // Members are also built with other versions.
   const absl::Status status = NuRaftCheckFastElection(options, parameters);
   if (!status.ok()) Die(status.ToString());
+#endif
   transport_ = NuRaftTransport::Create(options, state_).value();
   auto* const context = new nuraft::context(state_, machine_, transport_, logger_, transport_,
                                             transport_, parameters);
