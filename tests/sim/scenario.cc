@@ -205,6 +205,8 @@ Scenario DrawScenario(uint64_t seed) {
   if (drawn < 15) DrawSlowPath(&network_random, &scenario);
   if (drawn >= 90) DrawOutages(&network_random, &scenario);
   if (seed % 4 < 2) scenario.options.compression = Compression::kOn;
+  // Makes nodes connect more often, and sooner.
+  if (seed % 7 == 2) scenario.options.fast_election = FastElection::kDirect;
   scenario.options.merge_runs = seed % 5 == 3;
   // As many entries as the largest append has, so that runs reach the limit.
   if (seed % 10 == 3) scenario.options.message_entries_max = 16;
@@ -233,7 +235,8 @@ std::string DescribeScenario(const Scenario& scenario) {
                   scenario.leases_percent, "%, holds ", scenario.holds_percent, "%, responses ",
                   scenario.responses_percent, "%",
                   o.compression == Compression::kOff ? "" : ", compression",
-                  o.merge_runs ? ", merged runs" : "");
+                  o.merge_runs ? ", merged runs" : "",
+                  o.fast_election == FastElection::kOff ? "" : ", fast_election");
   if (scenario.path_delivers || scenario.outages) {
     absl::StrAppend(&text, "\n  ", scenario.outages ? "outages" : "slow network", "; ",
                     scenario.bytes_per_second, " bytes/s, ", scenario.lost_segments_per_10000,
