@@ -100,7 +100,11 @@ func start(c commandLine) *server {
 		check(raft.BootstrapCluster(config, logs, stable, snapshots, transport, founders))
 	}
 	s.raft = must(raft.NewRaft(config, s.machine, logs, stable, snapshots, transport))
-	if overHawser, ok := s.lease.transport.(*hashicorp.Transport); ok {
+	// Neither Raft's own transport nor older versions of the adapter have Attach.
+	type attacher interface {
+		Attach(*raft.Raft, *raft.Config) error
+	}
+	if overHawser, ok := s.lease.transport.(attacher); ok {
 		check(overHawser.Attach(s.raft, config))
 	}
 	if !isMeasured {
