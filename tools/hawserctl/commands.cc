@@ -17,9 +17,9 @@ constexpr Command kCommands[] = {
     {"top", "", "shows rates, latencies and the busiest groups every 2 seconds",
      "Latencies are those of the last 2 seconds. --updates=N exits after N updates.\n", &RunTop},
     {"events", "[NODE]", "prints what has happened in the last hour, with times in UTC",
-     "Connections, disconnections, moves between gRPC and RDMA, lost messages, refused messages "
-     "and\n"
-     "refused connections. Equal events within a minute are printed once, with their number.\n",
+     "Connections, disconnections, moves between gRPC and RDMA, lost messages, refused messages,\n"
+     "refused connections, and fast elections. Equal events within a minute are printed once,\n"
+     "with their number.\n",
      &RunEvents},
     {"health", "", "reports the problems of the node; exits with 1 if there are any",
      "Suitable for probes. A peer that is not connected, a stream that uses gRPC because RDMA has\n"
