@@ -112,7 +112,7 @@ def run_living(arguments: argparse.Namespace) -> list[str]:
 def _history_jobs(arguments: argparse.Namespace, variant: str) -> dict[str, Job[Verdict]]:
     """Returns the clusters that share the faults of one variant. Their sizes alternate."""
     option, proxies = NETWORKS[variant]
-    total = arguments.faults or (FAULTS_PER_HISTORY if variant == "unsafe" else 500)
+    total = arguments.faults or (150 if variant == "unsafe" else 500)
     sizes = itertools.cycle(arguments.members or (3, 5))
     jobs: dict[str, Job[Verdict]] = {}
     for done in range(0, total, FAULTS_PER_HISTORY):
@@ -139,7 +139,7 @@ def run_reads(arguments: argparse.Namespace) -> list[str]:
         if not verdict.is_linearizable:
             rejected[name] = verdict
 
-    failed = side_by_side.run(jobs, arguments.jobs or 4, arguments.seed, record)
+    failed = side_by_side.run(jobs, arguments.jobs or 3, arguments.seed, record)
     failed += [f"{name} is not linearizable" for name in rejected if name not in unsafe]
     if unsafe and not any(rejected[name].stale_reads for name in unsafe if name in rejected):
         failed.append("the check has found no stale read of the unsafe variant")

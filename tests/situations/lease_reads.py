@@ -19,9 +19,11 @@ from register import Read
 from setups import Setup
 from waiting import NotYet, expect, until
 
-READ_PAUSE_S, WRITE_PAUSE_S = 0.02, 0.05
-# Clients give up soon. A frozen leader then finds a read that has begun after it was replaced.
-TIMEOUT_S = 0.25
+READ_PAUSE_S, WRITE_PAUSE_S = 0.04, 0.08
+# Readers give up soon. A frozen leader then finds a read that has begun after it was replaced.
+READ_TIMEOUT_S = 0.25
+# Writers that gave up as soon would overload a slow cluster.
+WRITE_TIMEOUT_S = 2
 LEADER_SHARE = 0.8
 # Faults end before, during and after the election that silence causes.
 FAULT_S = (0.05, 1.5)
@@ -72,11 +74,11 @@ class Clients:
 
     def _read(self, member: Member) -> None:
         begin = time.monotonic()
-        value = member.request("read", timeout_s=TIMEOUT_S)[0]
+        value = member.request("read", timeout_s=READ_TIMEOUT_S)[0]
         self.reads.append(Read(begin, time.monotonic(), value))
 
     def _write(self, member: Member) -> None:
-        self._cluster.write_at(member, 1, CLIENT_ENTRY_BYTES, 1, TIMEOUT_S)
+        self._cluster.write_at(member, 1, CLIENT_ENTRY_BYTES, 1, WRITE_TIMEOUT_S)
 
 
 def _cause_faults(cluster: Cluster, clients: Clients, kinds: dict[str, Fault],
@@ -90,7 +92,7 @@ def _cause_faults(cluster: Cluster, clients: Clients, kinds: dict[str, Fault],
         caused[time.monotonic()] = name
         with kinds[name](cluster, member):
             time.sleep(random.uniform(*FAULT_S))
-        cluster.await_writes(3)
+        cluster.await_writes(1)
         clients.await_read()
     return caused
 

@@ -76,7 +76,8 @@ def _appends(cluster: Cluster, _: int) -> str:
     with ExitStack() as stack:
         for follower in before:
             stack.enter_context(faults.slow_link(cluster, follower, FILL_RATE))
-        return until("full links", fill)
+        remark = until("full links", fill)
+    return remark
 
 
 def _snapshot(cluster: Cluster, _: int) -> str:

@@ -26,6 +26,8 @@ WRITES_PER_S = 15
 # The last write begins at most this long before the fault, so the followers' logs can differ.
 IN_FLIGHT_S = 0.002
 QUIET_S = 0.15
+# A member that has restarted trusts a refusal only after it has reached that address itself.
+PROBE_S = 0.5
 
 # All clusters share this lock, so that none starts a process while another measures a short pause.
 # A cluster holds it for about QUIET_S at most.
@@ -89,15 +91,15 @@ def _write_for_a_while(cluster: Cluster, leader: Member) -> None:
         time.sleep(min(left_s, random.expovariate(WRITES_PER_S)))
 
 
-def _can_be_short(kind: Kind, leader: Member) -> bool:
-    is_noticed = kind.signal == signal.SIGKILL and leader.program.fast_election == "direct"
-    return is_noticed or kind.signal == signal.SIGTERM
+def _relies_on_refusal(kind: Kind, leader: Member) -> bool:
+    return kind.signal == signal.SIGKILL and leader.program.fast_election == "direct"
 
 
 def _fail(cluster: Cluster, kind: Kind, leader: Member, term: int) -> Pause | None:
     """Causes a fault and returns its pause. Returns None if `leader` no longer leads `term`."""
+    is_short = kind.signal == signal.SIGTERM or _relies_on_refusal(kind, leader)
     with ExitStack() as stack:
-        if is_short := _can_be_short(kind, leader):
+        if is_short:
             stack.enter_context(_quiet)
         status = until(f"the status of {leader}", leader.status)
         if not status.leads or status.term != term:
@@ -145,6 +147,8 @@ def measure_one(cluster: Cluster, kind: Kind) -> Pause:
     """Lets the leader of a complete cluster fail and return."""
     def attempt() -> Pause:
         leader, term = cluster.settle()
+        if _relies_on_refusal(kind, leader):
+            time.sleep(PROBE_S)
         _write_for_a_while(cluster, leader)
         pause = _fail(cluster, kind, leader, term)
         if not pause:
