@@ -158,8 +158,27 @@ func (r *routes) guesses(address string) []uint64 {
 	return guesses
 }
 
+// resume returns a connection to the node that was last found at an address, if that node is
+// connected again and still has the address. That saves a refused connection after a reset.
+func (r *routes) resume(address string) *connection {
+	r.mu.Lock()
+	last, found := r.lastNodes[address]
+	r.mu.Unlock()
+	if !found || !r.transport.node.Connected(last) || r.hasRouteTo(last) {
+		return nil
+	}
+	c, ownAddress, err := r.ask(last, "", connectTime)
+	if err != nil || ownAddress != address || r.transport.node.SetPeerOnDemand(last, address) != nil {
+		return nil
+	}
+	return c
+}
+
 // search returns a connection to the node at an address.
 func (r *routes) search(address string, timeout time.Duration) (*connection, error) {
+	if c := r.resume(address); c != nil {
+		return c, nil
+	}
 	for _, guess := range r.guesses(address) {
 		if r.hasRouteTo(guess) {
 			continue
@@ -190,6 +209,13 @@ func (r *routes) greet(node uint64, address string, timeout time.Duration,
 	if !r.transport.node.Connected(node) && (timeout == 0 || timeout > connectTime) {
 		timeout = connectTime
 	}
+	return r.ask(node, address, timeout)
+}
+
+// ask asks a peer for the address that it has for itself. The result for a server that cannot be
+// asked is `address`.
+func (r *routes) ask(node uint64, address string, timeout time.Duration,
+) (c *connection, ownAddress string, err error) {
 	c = r.connectionTo(node)
 	call := r.transport.node.Go(node, helloEndpoint, []byte(r.transport.address), hawser.Urgent, timeout)
 	<-call.Done

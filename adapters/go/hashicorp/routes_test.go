@@ -217,6 +217,22 @@ func TestFormerLeaderThatIsDownKeepsTheIDOfItsCertificate(t *testing.T) {
 	}
 }
 
+func TestKnownServerThatIsConnectedIsFoundWithoutRefusal(t *testing.T) {
+	ca := newAuthority(t)
+	leader := newTransport(t, ca.issue("hawser://test/1")...)
+	follower := newTransport(t, ca.issue("hawser://test/3")...)
+	connect(t, leader, follower)
+	address := leader.LocalAddr()
+	for range 2 {
+		connectTo(t, follower, address)
+		follower.routes.lose(1, errConnectionLost)
+	}
+	status := string(follower.node.Describe())
+	if strings.Contains(status, fmt.Sprint(hawser.IDOf(string(address)))) {
+		t.Error("another node was tried: ", status)
+	}
+}
+
 func TestServerOfOtherClusterOrAuthorityIsNotFound(t *testing.T) {
 	options := testOptions(t)
 	options.Cluster = "other"
