@@ -19,15 +19,13 @@ from waiting import PATIENCE_S, Broken, NotYet, expect, until
 
 # The interval between two attempts is this share of the pause so far, but has a minimum.
 POLL_SHARE = 0.03
-SHORT_POLL_S, LONG_POLL_S = 0.001, 0.01
+SHORT_POLL_S, LONG_POLL_S = 0.003, 0.01
 # How long a client writes before a fault. The range covers whole periods of the Rafts' ticks.
 LEAD_S = (0.1, 0.4)
 WRITES_PER_S = 15
 # The last write begins at most this long before the fault, so the followers' logs can differ.
 IN_FLIGHT_S = 0.002
 QUIET_S = 0.15
-# A member that has restarted trusts a refusal only after it has reached that address itself.
-PROBE_S = 0.5
 
 # All clusters share this lock, so that none starts a process while another measures a short pause.
 # A cluster holds it for about QUIET_S at most.
@@ -147,8 +145,6 @@ def measure_one(cluster: Cluster, kind: Kind) -> Pause:
     """Lets the leader of a complete cluster fail and return."""
     def attempt() -> Pause:
         leader, term = cluster.settle()
-        if _relies_on_refusal(kind, leader):
-            time.sleep(PROBE_S)
         _write_for_a_while(cluster, leader)
         pause = _fail(cluster, kind, leader, term)
         if not pause:
