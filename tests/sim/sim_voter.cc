@@ -128,8 +128,9 @@ void SimVoter::OnMessage(NodeId from, GroupId group, const MessageView& message,
 }
 
 void SimVoter::OnHeartbeat(NodeId from, const MessageView& heartbeat) {
-  if (heartbeat.term < machine_->term)
+  if (heartbeat.term < machine_->term) {
     return Send(from, MessageType::kHeartbeatResp, machine_->term);
+  }
   Follow(heartbeat.term);
   SetLeader(from);
   machine_->last_entry = {heartbeat.log_term, heartbeat.index};
