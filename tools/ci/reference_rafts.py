@@ -15,7 +15,8 @@ _RAFTS = {
 
 _HEAD = ("| Raft | 1 client, log in memory | many clients, log in memory | 16 clients, log on "
          "disk, round trip of 1 ms | snapshot | median heartbeat round while entries fill "
-         "100 Mbit/s |\n|---|--:|--:|--:|--:|--:|\n")
+         "100 Mbit/s | median pause after `kill -9` of the leader, with `fast_election=direct` |\n"
+         "|---|--:|--:|--:|--:|--:|--:|\n")
 
 
 def _rows(page: str, heading: str) -> Rows:
@@ -48,15 +49,22 @@ def _heartbeat(row: dict[str, str]) -> str:
     return (f"**{ours} ms**" if float(ours) > float(own) else f"{ours} ms") + f" instead of {own}"
 
 
+def _pause(row: dict[str, str]) -> str:
+    ours, own = (row[f"3 members: {transport}"].split()[0] for transport in ("Hawser", "own"))
+    return f"{ours} ms instead of {own}"
+
+
 def table(read: Callable[[str], str]) -> str:
     page = read("bench/RESULTS.md")
     rates = _rows(page, "Are other Rafts faster over Hawser?")
     heartbeats = _rows(page, "Heartbeats of the five Rafts on a full link")
+    pauses = _rows(page, "How long writes pause when the leader fails")
     text = _HEAD
     for raft, (many, on_disk) in _RAFTS.items():
         cells = (raft, _ratio(rates.get(f"{raft}: 1 client")),
                  f"{_ratio(rates[f'{raft}: {many} clients'])} with {many}",
                  _ratio(rates[f"{raft}: {on_disk}"]), _ratio(rates.get(f"{raft}: snapshot")),
-                 _heartbeat(heartbeats[f"{raft}: 100 Mbit/s, 1 MiB"]))
+                 _heartbeat(heartbeats[f"{raft}: 100 Mbit/s, 1 MiB"]),
+                 _pause(pauses[f"{raft}: `kill -9`"]))
         text += f"| {' | '.join(cells)} |\n"
     return text
