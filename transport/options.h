@@ -205,7 +205,7 @@ struct Options {
   uint32_t queue_delay_us = 750;
 
   // Replaces a leader as soon as a majority of the voters has evidence that it has gone, instead of
-  // after an election timeout (docs/elections.md). Only nodes that set this option take part.
+  // after an election timeout (docs/elections.md). All voters must set this option.
   // Reads from a lease stay safe if the rates of the clocks differ by at most 5 %, and a node id
   // belongs to one process at a time. Use kOn behind a sidecar, a proxy, a port mapping or a
   // firewall that rejects: kDirect would take their refusal for the end of the leader.
