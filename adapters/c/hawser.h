@@ -153,7 +153,8 @@ typedef struct hawser_record {
 
 /* A Raft message, with the fields and the numbers of etcd's raftpb.Message. It is followed by the
  * entries, the context, the metadata of the snapshot (a raftpb.SnapshotMetadata, or any bytes) and
- * the data of the snapshot. Each of them is padded to a multiple of 8 bytes. */
+ * the data of the snapshot. Each of them is padded to a multiple of 8 bytes. The rest of the record
+ * has the fields that raftpb lacks, if there are any: see hawser_fields. */
 typedef struct hawser_message {
   hawser_record record;
   uint32_t type; /* 3 is MsgApp, 4 MsgAppResp, 5 MsgVote, ... */
@@ -179,6 +180,22 @@ typedef struct hawser_entry {
   uint32_t type; /* 0 is a normal entry, 1 EntryConfChange, 2 EntryConfChangeV2. */
   uint32_t data_bytes;
 } hawser_entry;
+
+/* The owners of a hawser_fields that are not entries. */
+enum { HAWSER_OF_SNAPSHOT = 0x7ffffffe, HAWSER_OF_MESSAGE = 0x7fffffff };
+
+/* Fields that etcd's raftpb lacks, such as the context of an entry in raft-rs. It is followed by
+ * the fields in the wire format of protobuf, padded to a multiple of 8 bytes. They arrive byte for
+ * byte.
+ *
+ * After the data of the snapshot, a message has one hawser_fields for each entry, snapshot or
+ * message with such fields, in ascending order of `owner`. In a HAWSER_HELD_MESSAGE, the tag
+ * follows them. A program that does not need them can ignore them. A record is HAWSER_MALFORMED if
+ * a field is incomplete, or if raftpb has a field with the same number and wire type. */
+typedef struct hawser_fields {
+  uint32_t owner; /* The position of an entry in the record, from 0, or HAWSER_OF_SNAPSHOT, ... */
+  uint32_t bytes; /* Not 0. */
+} hawser_fields;
 
 /* A call, the response to a call, or a cancellation. It is followed by the name of the endpoint and
  * by the data: the request, the response, or the text of an error. Each of them is padded to a

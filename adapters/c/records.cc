@@ -75,16 +75,43 @@ bool TakeEntry(EntryData where, absl::string_view* rest, EntryView* entry) {
                     : TakePadded(header.data_bytes, rest, &entry->data);
 }
 
+// Returns the size of a hawser_fields with `fields`, or 0 if there are none.
+size_t FieldsBytes(absl::string_view fields) {
+  return fields.empty() ? 0 : sizeof(hawser_fields) + Padded(fields.size());
+}
+
+// Writes FieldsBytes(fields) bytes to `out`. Returns the end.
+char* WriteFields(uint32_t owner, absl::string_view fields, char* out) {
+  if (fields.empty()) return out;
+  const hawser_fields header = {owner, static_cast<uint32_t>(fields.size())};
+  std::memcpy(out, &header, sizeof(header));
+  return WritePadded(fields, out + sizeof(header));
+}
+
+// Writes the unknown fields of `message` and of its parts to `out`.
+void WriteAllFields(const MessageView& message, char* out) {
+  uint32_t position = 0;
+  for (const EntryView& entry : message.entries) {
+    out = WriteFields(position++, entry.unknown_fields, out);
+  }
+  if (message.snapshot != nullptr) {
+    out = WriteFields(HAWSER_OF_SNAPSHOT, message.snapshot->unknown_fields, out);
+  }
+  WriteFields(HAWSER_OF_MESSAGE, message.unknown_fields, out);
+}
+
 }  // namespace
 
 size_t RecordBytes(const MessageView& message, EntryData where) {
-  size_t bytes = sizeof(hawser_message) + Padded(message.context.size());
+  size_t bytes =
+      sizeof(hawser_message) + Padded(message.context.size()) + FieldsBytes(message.unknown_fields);
   for (const EntryView& entry : message.entries) {
-    bytes += sizeof(hawser_entry);
+    bytes += sizeof(hawser_entry) + FieldsBytes(entry.unknown_fields);
     bytes += IsAtAddress(entry, where) ? sizeof(uint64_t) : Padded(entry.data.size());
   }
   if (message.snapshot != nullptr) {
-    bytes += Padded(message.snapshot->metadata.size()) + Padded(message.snapshot->data.size());
+    bytes += Padded(message.snapshot->metadata.size()) + Padded(message.snapshot->data.size()) +
+             FieldsBytes(message.snapshot->unknown_fields);
   }
   return bytes;
 }
@@ -111,12 +138,40 @@ void WriteRecord(NodeId node, GroupId group, const MessageView& message, char* o
   const SnapshotView snapshot = message.snapshot == nullptr ? SnapshotView() : *message.snapshot;
   header.metadata_bytes = static_cast<uint32_t>(snapshot.metadata.size());
   header.snapshot_bytes = static_cast<uint32_t>(snapshot.data.size());
+  const char* const end = out + header.record.bytes;
   std::memcpy(out, &header, sizeof(header));
   out += sizeof(header);
   for (const EntryView& entry : message.entries) out = WriteEntry(entry, where, out);
   out = WritePadded(message.context, out);
   out = WritePadded(snapshot.metadata, out);
-  WritePadded(snapshot.data, out);
+  out = WritePadded(snapshot.data, out);
+  if (out != end) WriteAllFields(message, out);
+}
+
+bool RecordReader::ReadFields(absl::string_view rest) {
+  for (uint64_t owner_min = 0; !rest.empty();) {
+    hawser_fields header;
+    if (rest.size() < sizeof(header)) return false;
+    std::memcpy(&header, rest.data(), sizeof(header));
+    rest.remove_prefix(sizeof(header));
+    absl::string_view fields;
+    if (header.owner < owner_min || header.bytes == 0 ||
+        !TakePadded(header.bytes, &rest, &fields)) {
+      return false;
+    }
+    if (header.owner < entries_.size()) {
+      entries_[header.owner].unknown_fields = fields;
+    } else if (header.owner == HAWSER_OF_SNAPSHOT) {
+      snapshot_.unknown_fields = fields;
+      message_.snapshot = &snapshot_;
+    } else if (header.owner == HAWSER_OF_MESSAGE) {
+      message_.unknown_fields = fields;
+    } else {
+      return false;
+    }
+    owner_min = uint64_t{header.owner} + 1;
+  }
+  return true;
 }
 
 bool RecordReader::Read(absl::string_view record, EntryData where) {
@@ -132,9 +187,10 @@ bool RecordReader::Read(absl::string_view record, EntryData where) {
     if (!TakeEntry(where, &rest, &entry)) return false;
   }
   message_ = MessageView();
+  snapshot_.unknown_fields = absl::string_view();
   if (!TakePadded(header.context_bytes, &rest, &message_.context) ||
       !TakePadded(header.metadata_bytes, &rest, &snapshot_.metadata) ||
-      !TakePadded(header.snapshot_bytes, &rest, &snapshot_.data) || !rest.empty()) {
+      !TakePadded(header.snapshot_bytes, &rest, &snapshot_.data)) {
     return false;
   }
   message_.type = static_cast<MessageType>(header.type);
@@ -149,7 +205,7 @@ bool RecordReader::Read(absl::string_view record, EntryData where) {
   message_.vote = header.vote;
   message_.entries = entries_;
   if (header.metadata_bytes > 0 || header.snapshot_bytes > 0) message_.snapshot = &snapshot_;
-  return true;
+  return rest.empty() || ReadFields(rest);
 }
 
 size_t RecordBytes(const CallView& call) {

@@ -43,6 +43,9 @@ class RecordReader {
   const MessageView& message() const { return message_; }
 
  private:
+  // Reads the hawser_fields at the end of a record. Returns false if they are malformed.
+  bool ReadFields(absl::string_view rest);
+
   MessageView message_;
   std::vector<EntryView> entries_;
   SnapshotView snapshot_;

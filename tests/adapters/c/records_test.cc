@@ -1,5 +1,6 @@
 #include "adapters/c/records.h"
 
+#include <cstdint>
 #include <cstring>
 #include <random>
 #include <string>
@@ -60,10 +61,59 @@ TEST(RecordsTest, MessageWithoutOptionalPartsIsUnchanged) {
   EXPECT_TRUE(reader.message() == message);
 }
 
+// Returns a hawser_fields with `bytes` bytes, followed by 8 bytes.
+std::string FieldsOf(uint32_t owner, uint32_t bytes = 2) {
+  const hawser_fields header = {owner, bytes};
+  return std::string(reinterpret_cast<const char*>(&header), sizeof(header)) +
+         std::string("\xa0\x06\0\0\0\0\0\0", 8);
+}
+
+// Programs that do not know hawser_fields find everything else where it has always been.
+TEST(RecordsTest, UnknownFieldsFollowAllOtherParts) {
+  std::vector<EntryView> entries(3);
+  entries[1].data = "data";
+  SnapshotView snapshot;
+  snapshot.data = "state";
+  MessageView message;
+  message.entries = entries;
+  message.context = "context";
+  message.snapshot = &snapshot;
+  const std::string without = RecordOf(message);
+  entries[1].unknown_fields = snapshot.unknown_fields = message.unknown_fields = "\xa0\x06";
+  const std::string with = RecordOf(message);
+  constexpr size_t kSizeBytes = sizeof(hawser_record::bytes);
+  EXPECT_EQ(with.substr(kSizeBytes), without.substr(kSizeBytes) + FieldsOf(1) +
+                                         FieldsOf(HAWSER_OF_SNAPSHOT) +
+                                         FieldsOf(HAWSER_OF_MESSAGE));
+  RecordReader reader;
+  ASSERT_TRUE(reader.Read(with));
+  EXPECT_TRUE(reader.message() == message);
+  ASSERT_TRUE(reader.Read(without));
+  EXPECT_EQ(RecordOf(reader.message()), without) << "the reader has kept earlier fields";
+}
+
+TEST(RecordsTest, MalformedFieldsAreRefused) {
+  const std::vector<EntryView> entries(2);
+  MessageView message;
+  message.entries = entries;
+  const std::string record = RecordOf(message);
+  RecordReader reader;
+  EXPECT_TRUE(reader.Read(record + FieldsOf(0) + FieldsOf(1)));
+  EXPECT_FALSE(reader.Read(record + FieldsOf(1) + FieldsOf(0)));
+  EXPECT_FALSE(reader.Read(record + FieldsOf(1) + FieldsOf(1)));
+  EXPECT_FALSE(reader.Read(record + FieldsOf(2)));
+  EXPECT_FALSE(reader.Read(record + FieldsOf(UINT32_MAX)));
+  EXPECT_FALSE(reader.Read(record + FieldsOf(0, 9)));
+  EXPECT_FALSE(reader.Read(record + FieldsOf(0, UINT32_MAX)));
+  EXPECT_FALSE(reader.Read(record + FieldsOf(0, 0).substr(0, sizeof(hawser_fields))));
+  EXPECT_FALSE(reader.Read(record + FieldsOf(0).substr(0, 4)));
+}
+
 // The records come from another language, where a mistake must not read foreign memory.
 TEST(RecordsTest, DamagedRecordIsRefusedOrStaysInItsBounds) {
   EntryView entry;
   entry.data = "some data of an entry";
+  entry.unknown_fields = "its fields";
   MessageView message;
   message.entries = {&entry, 1};
   message.context = "context";
@@ -79,10 +129,11 @@ TEST(RecordsTest, DamagedRecordIsRefusedOrStaysInItsBounds) {
     damaged.shrink_to_fit();
     if (!reader.Read(damaged)) continue;
     for (const EntryView& read : reader.message().entries) {
-      ASSERT_GE(read.data.size(), 0u);
-      if (read.data.empty()) continue;
-      ASSERT_GE(read.data.data(), damaged.data());
-      ASSERT_LE(read.data.data() + read.data.size(), damaged.data() + damaged.size());
+      for (const absl::string_view part : {read.data, read.unknown_fields}) {
+        if (part.empty()) continue;
+        ASSERT_GE(part.data(), damaged.data());
+        ASSERT_LE(part.data() + part.size(), damaged.data() + damaged.size());
+      }
     }
   }
 }
