@@ -189,7 +189,7 @@ IoResult TlsStream::FailedTls(const char* call, int result) {
   const unsigned long error = ERR_peek_error();  // NOLINT(google-runtime-int)
   ERR_clear_error();
   if (error == 0 || (eof_ && ERR_GET_REASON(error) == SSL_R_UNEXPECTED_EOF_WHILE_READING)) {
-    return eof_ ? IoResult::kClosed : Fail(absl::StrCat("cannot receive: ", std::strerror(errno)));
+    return eof_ ? IoResult::kClosed : Break(absl::StrCat("cannot receive: ", std::strerror(errno)));
   }
   const char* const reason = ERR_reason_error_string(error);
   const int64_t verified = SSL_get_verify_result(tls_);
@@ -200,10 +200,10 @@ IoResult TlsStream::FailedTls(const char* call, int result) {
       SSL_is_init_finished(tls_) == 0 || ERR_GET_REASON(error) >= SSL_AD_REASON_OFFSET;
   const int code = ERR_GET_REASON(error);
   const bool plain = code == SSL_R_WRONG_VERSION_NUMBER || code == SSL_R_HTTP_REQUEST;
-  return Fail(absl::StrCat(call, ": ", reason == nullptr ? "TLS error" : reason,
-                           plain ? " (the other program does not use TLS)" : "",
-                           refused ? ": " : "",
-                           refused ? X509_verify_cert_error_string(verified) : ""));
+  return Break(absl::StrCat(call, ": ", reason == nullptr ? "TLS error" : reason,
+                            plain ? " (the other program does not use TLS)" : "",
+                            refused ? ": " : "",
+                            refused ? X509_verify_cert_error_string(verified) : ""));
 }
 
 IoResult TlsStream::Handshake() {
@@ -213,7 +213,7 @@ IoResult TlsStream::Handshake() {
   const int result = SSL_do_handshake(tls_);
   IoResult handshake = result == 1 ? IoResult::kDone : FailedTls("TLS handshake failed", result);
   if (handshake == IoResult::kDone && !server_ && !SpeaksHttp2()) {
-    handshake = Fail("the server has not selected HTTP/2 (ALPN): another program uses this port");
+    handshake = Break("the server has not selected HTTP/2 (ALPN): another program uses this port");
   }
   // A server may close the connection instead of reporting why it refuses a certificate.
   if (handshake == IoResult::kClosed) unauthenticated_ = !server_ && received_total_ > 0;
@@ -239,7 +239,7 @@ void TlsStream::Finish() {
 
 IoResult TlsStream::Read(ReadBuffer* buffer, size_t room) {
   // OpenSSL reports an error only once.
-  if (!error().empty()) return IoResult::kFailed;
+  if (broken_) return IoResult::kFailed;
   drained_ = false;
   received_ = 0;
   size_t total = 0;
@@ -251,7 +251,7 @@ IoResult TlsStream::Read(ReadBuffer* buffer, size_t room) {
     // OpenSSL produces bytes while it reads only to respond to a key update.
     response_bytes_ += encrypted_.size() - encrypted_before;
     if (response_bytes_ > kResponseBytesMax + received_total_ / kBytesPerResponseByte) {
-      return Fail("the peer requests new keys too often");
+      return Break("the peer requests new keys too often");
     }
     if (result == 1) {
       buffer->used += count;
@@ -314,7 +314,7 @@ IoResult TlsStream::Write(OutputQueue* queue) {
     if (const IoResult flushed = Flush(); flushed != IoResult::kDone) return flushed;
     if (queue->empty()) return IoResult::kDone;
     while (!queue->empty() && encrypted_.size() < kEncryptedBytesMax) {
-      if (!Encrypt(queue)) return Fail("TLS encryption failed");
+      if (!Encrypt(queue)) return Break("TLS encryption failed");
     }
   }
 }

@@ -114,6 +114,11 @@ class TlsStream final : public ByteStream {
   bool Encrypt(OutputQueue* queue);
   void CountRecord();
   IoResult Flush();
+  // Like Fail, for an error after which nothing must be read.
+  IoResult Break(std::string error) {
+    broken_ = true;
+    return Fail(std::move(error));
+  }
   // Converts `result` <= 0 of an OpenSSL call to an IoResult. Sets error() if it is kFailed; `call`
   // is the start of the error text.
   IoResult FailedTls(const char* call, int result);
@@ -130,6 +135,7 @@ class TlsStream final : public ByteStream {
   uint64_t records_ = 0;         // Number of records sent since the last change of the keys.
   uint64_t records_per_key_ = 1 << 23;
   bool eof_ = false;
+  bool broken_ = false;  // True after an error of TLS. Bytes can still be read after a failed send.
 };
 
 }  // namespace hawser

@@ -62,7 +62,7 @@ int GrpcConnection::OnReady(uint32_t events) {
     return 0;
   }
   if (state_ != State::kOpen || failed_) return 0;
-  if ((events & EPOLLOUT) != 0 && blocked_) {
+  if ((events & EPOLLOUT) != 0 && blocked_ && write_error_.empty()) {
     blocked_ = false;
     Write();
     for (size_t i = 0; i < links_.size(); ++i) links_[i]->OnUnblocked();
@@ -110,6 +110,7 @@ void GrpcConnection::Read() {
                              goaway_.empty() ? "" : ": ", goaway_,
                              refused_perhaps ? " (or it refused our certificate)" : ""));
   }
+  if (!write_error_.empty() && bytes.empty()) return Fail(CloseReason::kLinkError, write_error_);
   // The end of the stream causes no event of its own if bytes arrived before it.
   read_due_ = result == IoResult::kDone || peer_ended_;
   if (read_due_ || http2_->write_due()) owner_->AddWork(this);
@@ -221,10 +222,18 @@ void GrpcConnection::Write() {
   if (blocked_ || failed_) return;
   if (!http2_->Write()) return Fail(CloseReason::kLinkError, "the HTTP/2 session cannot send");
   const IoResult result = stream_->Write(&out_);
-  if (result == IoResult::kFailed) return Fail(CloseReason::kLinkError, stream_->error());
+  if (result == IoResult::kFailed) return OnWriteFailed();
   blocked_ = result == IoResult::kBlocked;
   // Writing the last frame of a stream produces an event.
   if (http2_->has_events()) owner_->AddWork(this);
+}
+
+void GrpcConnection::OnWriteFailed() {
+  write_error_ = stream_->error();
+  blocked_ = true;
+  peer_ended_ = true;
+  read_due_ = true;
+  owner_->AddWork(this);
 }
 
 void GrpcConnection::OnClosed(GrpcLink* link) {

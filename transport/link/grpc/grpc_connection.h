@@ -175,6 +175,9 @@ class GrpcConnection final : public DescriptorEvents, private GrpcStreamOwner {
 
   // Sends the output of the HTTP/2 session.
   void Write();
+  // Makes the connection fail as soon as the bytes that have arrived are handled. They can contain
+  // the reason for which the peer has closed it.
+  void OnWriteFailed();
   // Calls Fail with the error of the HTTP/2 session.
   void FailSession();
   void ReportFailure();
@@ -205,6 +208,8 @@ class GrpcConnection final : public DescriptorEvents, private GrpcStreamOwner {
   CloseReason status_reason_ = CloseReason::kLinkError;
   std::string status_text_;  // The error in the gRPC or HTTP status that the peer sent.
   std::string goaway_;       // The error in the HTTP/2 GOAWAY frame that the peer sent.
+
+  std::string write_error_;  // Why nothing can be sent any more; empty if a write can succeed.
 
   bool failed_ = false;  // True if the connection has failed; Work notifies the users.
   CloseReason failure_reason_ = CloseReason::kNone;

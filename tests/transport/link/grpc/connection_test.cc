@@ -94,6 +94,16 @@ TEST_F(ConnectionTest, EndOfConnectionThatArrivesWithFrameIsNoticed) {
   EXPECT_EQ(users_[0]->down, "the peer closed the connection");
 }
 
+TEST_F(ConnectionTest, FrameThatHasArrivedIsDeliveredAfterWriteHasFailed) {
+  auto client = Call();
+  client->Send(Hello());
+  ASSERT_TRUE(AwaitDelivery(client->descriptor()));
+  client.reset();
+  ASSERT_TRUE(SendUntilUnwritable(*users_.at(0)));
+  ASSERT_TRUE(PollUntil([&] { return !users_[0]->down.empty(); }));
+  EXPECT_EQ(users_[0]->frames, std::vector<std::string>{"hello"});
+}
+
 TEST_F(ConnectionTest, ViolationOfHttp2IsProtocolError) {
   const auto client = Call();
   client->Send(Http2Frame{kHttp2Ping, 0, 3, "12345678"}.ToBytes());

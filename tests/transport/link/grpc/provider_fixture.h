@@ -5,7 +5,9 @@
 // users that record their events. In StoppedClockFixture, the test also controls the time.
 
 #include <gtest/gtest.h>
+#include <linux/sockios.h>
 #include <poll.h>
+#include <sys/ioctl.h>
 
 #include <functional>
 #include <memory>
@@ -189,6 +191,31 @@ class StoppedClockFixture : public ProviderFixture {
       if (poller_->Wait(end_ns) > 0) poller_->Dispatch();
     } while (!poller_->woken() && poller_->NowNs() < end_ns);
     return poller_->woken();
+  }
+
+  // Waits until the provider's kernel has all bytes of the other end, `socket`. Returns false after
+  // 10 s. The provider is not polled.
+  bool AwaitDelivery(int socket) {
+    return Repeat([socket] {
+      int bytes = 0;
+      return ioctl(socket, SIOCOUTQ, &bytes) == 0 && bytes == 0;
+    });
+  }
+  // Sends frames until a write finds that the other end has closed the connection. Returns false
+  // after 10 s. The provider is not polled.
+  bool SendUntilUnwritable(const LinkUser& user) {
+    return Repeat([&] {
+      user.Send("x");
+      return !user.link->writable();
+    });
+  }
+  bool Repeat(const std::function<bool()>& done) {
+    const int64_t end_ns = poller_->NowNs() + 10000 * kMs;
+    while (!done()) {
+      if (poller_->NowNs() >= end_ns) return false;
+      poll(nullptr, 0, /*timeout=*/1);
+    }
+    return true;
   }
 
   static bool Has(int descriptor, int16_t events) {

@@ -85,6 +85,17 @@ class TlsConnectionTest : public StoppedClockFixture {
   const RawServer server_{"127.0.0.1", 0};
 };
 
+TEST_F(TlsConnectionTest, FrameThatHasArrivedIsDeliveredAfterWriteHasFailed) {
+  auto client = Call();
+  Settle();
+  ASSERT_TRUE(Write(client->tls, Http2Data(GrpcMessageHead(7) + "\x0a\x05hello")));
+  ASSERT_TRUE(AwaitDelivery(client->tcp.descriptor()));
+  client.reset();
+  ASSERT_TRUE(SendUntilUnwritable(*users_.at(0)));
+  ASSERT_TRUE(PollUntil([&] { return !users_[0]->down.empty(); }));
+  EXPECT_EQ(users_[0]->frames, std::vector<std::string>{"hello"});
+}
+
 TEST_F(TlsConnectionTest, IdentityHasNodeAndValidityOfCertificate) {
   const absl::Time before = absl::Now() - absl::Seconds(2);
   context_ = CheckCertificates(ca_.IssueNode(3))->tls;
