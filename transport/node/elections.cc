@@ -22,20 +22,22 @@ constexpr int kAdvancesMax = 1024;
 
 void Elections::OnFinding(NodeId node, const Finding& finding) {
   const auto loss = losses_.find(node);
+  const bool known =
+      loss != losses_.end() && loss->second.finding.incarnation == finding.incarnation;
   if (finding.evidence != Evidence::kHeard) {
-    losses_[node] = {finding};
-  } else if (loss != losses_.end() && loss->second.finding.incarnation == finding.incarnation) {
+    losses_[node] = {finding, known ? loss->second.taken_back : std::make_shared<bool>(false)};
+  } else if (known) {
+    *loss->second.taken_back = true;
     losses_.erase(loss);
-    for (auto& [group, vacancy] : vacancies_) {
-      if (vacancy.finding.incarnation == finding.incarnation) Withdraw(&vacancy);
-    }
+    sweep_ = 0;
+    Sweep();
   }
   shared_->handler->OnEvidence(node, finding.evidence, finding.incarnation);
 }
 
 void Elections::OnReport(NodeId from, const VoterReport& report) {
   const auto found = vacancies_.find(report.group);
-  if (found == vacancies_.end() || found->second.withdrawn) return;
+  if (found == vacancies_.end() || !found->second.is_open()) return;
   Succession& succession = found->second.succession;
   if (succession.OnReport(from, report, now_ns())) unsent_[from].push_back(succession.report());
   Schedule(&found->second, now_ns());
@@ -65,7 +67,7 @@ void Elections::ReportLostLeader(LostLeader lost) {
   if (shared_->turn->HasBug(PlantedBug::kOneVoterSuffices)) lost.voters = {self};
   const GroupId group = lost.group;
   auto found = vacancies_.find(group);
-  if (found != vacancies_.end() && !found->second.withdrawn &&
+  if (found != vacancies_.end() && found->second.is_open() &&
       found->second.finding.incarnation == lost.incarnation &&
       found->second.succession.lost().term == lost.term) {
     found->second.succession.Update(std::move(lost));
@@ -78,7 +80,8 @@ void Elections::ReportLostLeader(LostLeader lost) {
                        lost.term, "; evidence: ", EvidenceName(finding.evidence)));
     }
     Erase(group);
-    Vacancy vacancy = {Succession(self, std::move(lost)), finding, logs, now_ns()};
+    Vacancy vacancy = {Succession(self, std::move(lost)), finding, loss->second.taken_back, logs,
+                       now_ns()};
     found = vacancies_.emplace(group, std::move(vacancy)).first;
   }
   Broadcast(&found->second);
@@ -109,6 +112,7 @@ void Elections::Count(const Vacancy& vacancy, NodeId leader, uint64_t term) {
 }
 
 void Elections::Tick() {
+  if (sweep_.has_value()) Sweep();
   for (int i = 0; i < kAdvancesMax && !due_.empty() && due_.begin()->first <= now_ns(); ++i) {
     Advance(&vacancies_.at(due_.begin()->second));
   }
@@ -129,7 +133,7 @@ int64_t Elections::CampaignNs(Vacancy* vacancy) {
 void Elections::Advance(Vacancy* vacancy) {
   const LostLeader& lost = vacancy->succession.lost();
   if (vacancy->withdrawn) return Erase(lost.group);
-  if (now_ns() >= vacancy->since_ns + kReportedNs) return Withdraw(vacancy);
+  if (*vacancy->taken_back || now_ns() >= vacancy->since_ns + kReportedNs) return Withdraw(vacancy);
   const int64_t campaign_ns = CampaignNs(vacancy);
   if (now_ns() < campaign_ns) {
     if (now_ns() >= vacancy->repeat_ns) Broadcast(vacancy);
@@ -150,6 +154,16 @@ void Elections::Withdraw(Vacancy* vacancy) {
   if (std::exchange(vacancy->withdrawn, true)) return;
   Broadcast(vacancy);
   Schedule(vacancy, vacancy->since_ns + kVacantNsMax);
+  shared_->turn->WakeAt(now_ns());
+}
+
+void Elections::Sweep() {
+  auto next = vacancies_.lower_bound(*sweep_);
+  for (int i = 0; i < kAdvancesMax && next != vacancies_.end(); ++i, ++next) {
+    if (*next->second.taken_back) Withdraw(&next->second);
+  }
+  if (next == vacancies_.end()) return sweep_.reset();
+  sweep_ = next->first;
   shared_->turn->WakeAt(now_ns());
 }
 

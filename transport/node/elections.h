@@ -5,6 +5,8 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -48,12 +50,16 @@ class Elections {
   // The newest evidence against a process of a node.
   struct Loss {
     Finding finding;
+    std::shared_ptr<bool> taken_back;  // Becomes true if the process is heard again.
     bool logged = false;  // Only the first group that loses its leader in this way is logged.
   };
   // A group without a leader.
   struct Vacancy {
+    bool is_open() const { return !withdrawn && !*taken_back; }
+
     Succession succession;
     Finding finding;
+    std::shared_ptr<const bool> taken_back;  // That of the Loss.
     bool logs;
     int64_t since_ns;
     bool withdrawn = false;   // True if the vacancy is only kept to count its election.
@@ -68,6 +74,8 @@ class Elections {
   void Advance(Vacancy* vacancy);
   int64_t CampaignNs(Vacancy* vacancy);
   void Withdraw(Vacancy* vacancy);
+  // Withdraws the next vacancies from `sweep_` on if their evidence was taken back.
+  void Sweep();
   // Queues the report of this voter for all others.
   void Broadcast(Vacancy* vacancy);
   void Schedule(Vacancy* vacancy, int64_t due_ns);
@@ -80,6 +88,7 @@ class Elections {
   std::map<GroupId, Vacancy> vacancies_;
   std::set<std::pair<int64_t, GroupId>> due_;          // When each vacancy must advance.
   std::map<NodeId, std::vector<VoterReport>> unsent_;  // By receiver.
+  std::optional<GroupId> sweep_;
   ElectionStatus status_;
 };
 

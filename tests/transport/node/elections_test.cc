@@ -71,6 +71,27 @@ TEST_F(ElectionsTest, LateVoterWithBetterLogDoesNotSplitTheVotes) {
   EXPECT_EQ(Candidates(140), Nodes{});
 }
 
+TEST_F(ElectionsTest, LeaderThatIsHeardAgainWithdrawsTheReportsOfThousandsOfGroups) {
+  constexpr GroupId kGroups = 3000;
+  const auto report_all = [&](NodeId id) {
+    LostLeader lost = LostAt(id);
+    for (lost.group = 0; lost.group < kGroups; ++lost.group) Report(id, lost);
+  };
+  Open(3, FastElection::kOn);
+  for (const NodeId id : {2, 3}) Stall(id, true);
+  cluster_.RunFor(700);
+  report_all(2);
+  EXPECT_EQ(Candidates(10), Nodes{});
+  Stall(2, false);
+  cluster_.RunFor(1);
+  report_all(3);
+  EXPECT_EQ(Candidates(300), Nodes{});
+  Stall(2, true);
+  cluster_.RunFor(700);
+  report_all(2);
+  EXPECT_EQ(Candidates(10).size(), kGroups);
+}
+
 TEST_F(ElectionsTest, DeadVoterIsNotAwaited) {
   OpenAndKillLeader(5);
   nodes_[5]->Kill();
