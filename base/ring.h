@@ -1,8 +1,9 @@
 #ifndef HAWSER_BASE_RING_H_
 #define HAWSER_BASE_RING_H_
 
-// Ring<T>: a first-in-first-out queue that allocates memory only to increase its capacity.
+// Ring<T>: a first-in-first-out queue that allocates memory only to change its capacity.
 
+#include <algorithm>
 #include <cstddef>
 #include <utility>
 #include <vector>
@@ -50,17 +51,27 @@ class Ring {
     --tail_;
   }
 
+  size_t capacity() const { return capacity_; }
+  // Frees the memory that is not needed for `count` values, nor for those in the ring.
+  void ShrinkTo(size_t count) {
+    size_t capacity = kCapacityMin;
+    while (capacity < std::max(count, size())) capacity *= 2;
+    if (capacity < capacity_) Resize(capacity);
+  }
+
  private:
+  static constexpr size_t kCapacityMin = 16;
+
   T* Next() {
-    if (size() == capacity_) Grow();
+    if (size() == capacity_) Resize(std::max(kCapacityMin, capacity_ * 2));
     return &slots_[tail_++ & mask_];
   }
 
-  void Grow() {
-    std::vector<T> larger(capacity_ == 0 ? 16 : capacity_ * 2);
+  void Resize(size_t capacity) {
+    std::vector<T> slots(capacity);
     const size_t count = size();
-    for (size_t i = 0; i < count; ++i) larger[i] = std::move(slots_[(head_ + i) & mask_]);
-    slots_ = std::move(larger);
+    for (size_t i = 0; i < count; ++i) slots[i] = std::move(slots_[(head_ + i) & mask_]);
+    slots_ = std::move(slots);
     capacity_ = slots_.size();
     mask_ = capacity_ - 1;
     head_ = 0;

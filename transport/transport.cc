@@ -224,6 +224,10 @@ SendResult Transport::Send(NodeId node, GroupId group, const MessageView& messag
   return impl_->node.Send(node, group, message, hold);
 }
 
+size_t Transport::SendBatch(absl::Span<BatchMessage> messages) {
+  return impl_->node.SendBatch(messages);
+}
+
 void Transport::CountRefused(NodeId node, SendResult reason) {
   impl_->node.CountRefused(node, reason);
 }

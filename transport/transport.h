@@ -17,6 +17,7 @@
 // docs/plug_in.md explains how to connect a Raft implementation to this API. docs/architecture.md
 // describes how a message travels from Send to the handler of the receiver.
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -29,6 +30,7 @@
 #include "absl/time/time.h"
 #include "absl/types/span.h"
 #include "codec/message_view.h"
+#include "transport/batch.h"
 #include "transport/call.h"
 #include "transport/content.h"
 #include "transport/election.h"
@@ -149,6 +151,11 @@ class Transport {
   // kAccepted means that the message was queued. Messages that are lost afterwards are reported by
   // RaftHandler::OnUnreachable. `hold` determines who owns the bytes of the message (see Hold).
   SendResult Send(NodeId node, GroupId group, const MessageView& message, Hold hold = {});
+
+  // Like Send for each of `messages` in turn, which can be for any groups and nodes. Sets each
+  // result, and returns how many messages were refused. The event loop gets them together, so
+  // they share frames and writes, and need one wake-up (docs/many_groups.md).
+  size_t SendBatch(absl::Span<BatchMessage> messages);
 
   // Counts a message to `node` that the application has refused itself, for example because its own
   // queue is full, like one that Send has refused (PeerStatus::refused). `reason` must be one of

@@ -31,6 +31,19 @@ TEST(RingTest, ValuesKeepTheirOrderWhenRingGrowsAndWraps) {
   EXPECT_TRUE(ring.empty());
 }
 
+TEST(RingTest, ShrinkingKeepsTheValuesAndRoomForTheCount) {
+  Ring<int> ring;
+  for (int i = 0; i < 1000; ++i) ring.push_back(i);
+  while (ring.size() > 20) ring.pop_front();
+  ring.ShrinkTo(100);
+  EXPECT_EQ(ring.capacity(), 128u);
+  ring.ShrinkTo(0);
+  EXPECT_EQ(ring.capacity(), 32u);
+  ring.ShrinkTo(1000);
+  EXPECT_EQ(ring.capacity(), 32u);
+  for (int i = 0; i < 20; ++i) EXPECT_EQ(ring[i], 980 + i);
+}
+
 TEST(RingDeathTest, AccessToEmptyRingAborts) {
   Ring<int> ring;
   EXPECT_DEATH(ring.front(), "");

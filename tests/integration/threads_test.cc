@@ -60,6 +60,25 @@ int SendAll(Transport* transport, GroupId group, int count, HoldCounter* holds) 
   return count;
 }
 
+TEST_F(ThreadsTest, BatchesOfEachThreadArriveInOrderBeforeStopReturns) {
+  Open(LoopMode::kThread);
+  ASSERT_TRUE(raft_a_.WaitFor([&](const Recorded& seen) { return seen.up.size() == 1; }));
+  RunThreads(kThreads, [&](int thread) {
+    std::vector<BatchMessage> batch;
+    for (int i = 0; i < kMessages; ++i) {
+      const auto group = static_cast<GroupId>(thread);
+      batch.push_back({2, group, TestMessage(MessageType::kApp, i), holds_.Next()});
+      if (i % 1500 != 1499) continue;
+      EXPECT_EQ(a_->SendBatch(absl::MakeSpan(batch)), 0u);
+      batch.clear();
+    }
+  });
+  a_->Stop(absl::Seconds(60));
+  EXPECT_EQ(raft_b_.MessageCount(), size_t{kThreads} * kMessages);
+  EXPECT_EQ(holds_.released(), kThreads * kMessages);
+  ExpectInOrder();
+}
+
 TEST_F(ThreadsTest, MessagesOfEachThreadArriveInOrder) {
   Open(LoopMode::kThread);
   ASSERT_TRUE(raft_a_.WaitFor([&](const Recorded& seen) { return seen.up.size() == 1; }));

@@ -17,15 +17,18 @@
 
 namespace hawser {
 
+struct QueuedMessage;
+
 struct OutgoingCall {
   CallId id = 0;
   bool append = false;
   GroupId group = 0;
   uint64_t number = 0;  // The number that an append has in its group, from 1.
   int64_t deadline_ns = kNever;
-  int64_t accepted_ns = 0;  // When the CallTable has admitted the call.
-  bool posted = false;      // The request was sent.
-  bool for_status = false;  // The endpoint is kStatusEndpoint.
+  int64_t accepted_ns = 0;           // When the CallTable has admitted the call.
+  QueuedMessage* request = nullptr;  // Valid from then on, until the request is sent or lost.
+  bool posted = false;               // The request was sent.
+  bool for_status = false;           // The endpoint is kStatusEndpoint.
   CallDone done;  // Empty if the callback has run already. Then the response will be dropped.
 };
 

@@ -1,15 +1,32 @@
 #include "transport/memory/message_pool.h"
 
+#include <malloc.h>
+
 #include <cstring>
 #include <limits>
 #include <memory>
 #include <new>
 #include <utility>
 
+#include "base/detached_thread.h"
 #include "base/large_blocks.h"
 #include "transport/memory/compressed_payload.h"
 
 namespace hawser {
+namespace {
+
+// After this many bytes were trimmed, it is worthwhile to return them to the system.
+constexpr size_t kTrimmedBytesMin = size_t{2} << 20;
+
+// Makes malloc return its free pages to the system. By itself, glibc keeps all of them below the
+// last block that is in use. This can take milliseconds, so the event loop must not wait for it.
+void ReturnFreePages() {
+#ifdef __GLIBC__
+  DetachedThread()([] { malloc_trim(0); });
+#endif
+}
+
+}  // namespace
 
 size_t StructBytes(const MessageView& message) {
   return message.entries.size() * sizeof(EntryView) +
@@ -60,57 +77,89 @@ uint64_t PayloadBytesOfAny(const MessageView& message) {
   return bytes;
 }
 
-void MessagePool::Free(QueuedMessage* message) {
-  FreeBlock(message, kSmallestBytes << message->size_class);
-}
+void MessagePool::Free(QueuedMessage* message) { FreeBlock(message, BytesOf(message->size_class)); }
 
 MessagePool::~MessagePool() {
+  ShareReleased();
   // After two periods, all memory is unneeded.
-  for (int period = 0; period <= 2; ++period) {
-    FreeUnneeded(std::numeric_limits<int>::max());
-    Age();
-  }
+  Age();
+  Age();
+  FreeUnneeded(std::numeric_limits<int>::max());
   ReleaseIdleBlocks(/*idle_ns=*/0);
 }
 
 int MessagePool::Trim(int64_t now_ns) {
+  ShareReleased();
+  if (unneeded_.empty() && now_ns >= next_period_ns_) {
+    next_period_ns_ = now_ns + kTrimNs;
+    Age();
+  }
   const int freed = FreeUnneeded(kTrimmedMax);
-  if (freed > 0 || now_ns < next_period_ns_) return freed;
-  next_period_ns_ = now_ns + kTrimNs;
-  Age();
-  return FreeUnneeded(kTrimmedMax);
+  if (unneeded_.empty() && std::exchange(trimmed_bytes_, 0) >= kTrimmedBytesMin) ReturnFreePages();
+  return freed;
+}
+
+void MessagePool::Share() {
+  has_released_ = false;
+  MutexLock lock(&mu_);
+  size_t bytes = 0;
+  for (int i = 0; i < kKeptClasses; ++i) {
+    if (released_[i].empty()) continue;
+    bytes += released_[i].size() * BytesOf(i);
+    shared_free_[i].recent.Prepend(&released_[i]);
+  }
+  loop_bytes_ -= bytes;
+  shared_bytes_.fetch_add(bytes, std::memory_order_relaxed);
 }
 
 void MessagePool::Age() {
-  for (int i = 0; i < kKeptClasses; ++i) unneeded_[i] = loop_free_[i].Age();
-  if (free_periods_.load(std::memory_order_relaxed) == 0) return;
+  for (FreeList& list : loop_free_) list.Age(&unneeded_);
+  if (shared_bytes_.load(std::memory_order_relaxed) == 0) return;
   MutexLock lock(&mu_);
-  free_periods_.fetch_sub(1, std::memory_order_relaxed);
-  for (int i = 0; i < kKeptClasses; ++i) unneeded_[kKeptClasses + i] = free_[i].Age();
+  size_t bytes = 0;
+  for (int i = 0; i < kKeptClasses; ++i) {
+    bytes += shared_free_[i].old.size() * BytesOf(i);
+    shared_free_[i].Age(&unneeded_);
+  }
+  loop_bytes_ += bytes;
+  shared_bytes_.fetch_sub(bytes, std::memory_order_relaxed);
 }
 
 int MessagePool::FreeUnneeded(int count_max) {
   int freed = 0;
-  for (QueuedMessage*& list : unneeded_) {
-    for (; list != nullptr && freed < count_max; ++freed) Free(std::exchange(list, list->next));
+  for (; !unneeded_.empty() && freed < count_max; ++freed) {
+    QueuedMessage* const message = unneeded_.Pop();
+    loop_bytes_ -= BytesOf(message->size_class);
+    trimmed_bytes_ += BytesOf(message->size_class);
+    Free(message);
   }
   return freed;
 }
 
+void* MessagePool::TakeKept(int size_class, bool on_loop_thread) {
+  if (size_class >= kKeptClasses) return nullptr;
+  if (on_loop_thread) {
+    void* const memory = loop_free_[size_class].Take();
+    if (memory != nullptr) loop_bytes_ -= BytesOf(size_class);
+    return memory;
+  }
+  MutexLock lock(&mu_);
+  void* const memory = shared_free_[size_class].Take();
+  if (memory == nullptr) return nullptr;
+  const size_t bytes = shared_bytes_.load(std::memory_order_relaxed);
+  shared_bytes_.store(bytes - BytesOf(size_class), std::memory_order_relaxed);
+  return memory;
+}
+
 QueuedMessage* MessagePool::Make(const MessageView& message, Hold hold, bool on_loop_thread) {
+  static_assert(sizeof(QueuedMessage) <= kSmallestBytes, "a heartbeat needs the smallest size");
   const uint64_t payload_bytes = PayloadBytes(message);
   const size_t struct_bytes = StructBytes(message);
   const size_t room = struct_bytes + (hold.empty() ? payload_bytes : 0);
   int size_class = 0;
-  while ((kSmallestBytes << size_class) < sizeof(QueuedMessage) + room) ++size_class;
-  void* memory = nullptr;
-  if (size_class < kKeptClasses && on_loop_thread) {
-    memory = loop_free_[size_class].Take();
-  } else if (size_class < kKeptClasses) {
-    MutexLock lock(&mu_);
-    memory = free_[size_class].Take();
-  }
-  if (memory == nullptr) memory = AllocateBlock(kSmallestBytes << size_class);
+  while (BytesOf(size_class) < sizeof(QueuedMessage) + room) ++size_class;
+  void* memory = TakeKept(size_class, on_loop_thread);
+  if (memory == nullptr) memory = AllocateBlock(BytesOf(size_class));
   if (memory == nullptr) return nullptr;
   auto* const queued = new (memory) QueuedMessage(message, hold, payload_bytes);
   queued->pool = this;
@@ -125,11 +174,20 @@ void MessagePool::Release(QueuedMessage* message) {
   if (--message->users != 0) return;
   delete std::exchange(message->compressed, nullptr);
   if (!message->hold.empty()) message->hold.release(message->hold.argument);
-  if (message->size_class >= kKeptClasses) return Free(message);
-  if (message->of_loop_thread) return loop_free_[message->size_class].Put(message);
-  MutexLock lock(&mu_);
-  free_[message->size_class].Put(message);
-  free_periods_.store(2, std::memory_order_relaxed);
+  const size_t bytes = BytesOf(message->size_class);
+  const size_t kept_bytes = loop_bytes_ + shared_bytes_.load(std::memory_order_relaxed);
+  if (message->size_class >= kKeptClasses || kept_bytes + bytes > kKeptBytesMax) {
+    return Free(message);
+  }
+  loop_bytes_ += bytes;
+  if (message->of_loop_thread) return loop_free_[message->size_class].recent.PushFront(message);
+  released_[message->size_class].PushFront(message);
+  has_released_ = true;
+}
+
+void MessagePool::Discard(QueuedMessage* message) {
+  if (!message->hold.empty()) message->hold.release(message->hold.argument);
+  Free(message);
 }
 
 }  // namespace hawser

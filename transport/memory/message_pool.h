@@ -3,11 +3,12 @@
 
 // Memory for messages that wait to be sent.
 
+#include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <utility>
 
+#include "base/linked_list.h"
 #include "base/mutex.h"
 #include "codec/message_view.h"
 #include "transport/lane.h"
@@ -40,6 +41,12 @@ struct QueuedMessage {
       : view(message), hold(message_hold), payload_bytes(bytes) {}
 
   QueuedMessage* next = nullptr;
+  Lane lane = Lane::kUrgent;
+  CallRole role = CallRole::kNone;
+  uint8_t size_class = 0;
+  bool of_loop_thread = false;  // Make was called on the loop thread.
+  // The number of its users: the queue, and each frame whose link reads the payload in place.
+  uint32_t users = 1;
   QueuedMessage* previous = nullptr;      // Set while the message is in a SendQueue.
   AdmissionControl* admission = nullptr;  // Tells Core::Enqueue the peer.
   MessageView view;
@@ -47,8 +54,6 @@ struct QueuedMessage {
   GroupId group = 0;
   uint64_t payload_bytes = 0;
   int64_t accepted_ns = 0;
-  Lane lane = Lane::kUrgent;
-  CallRole role = CallRole::kNone;
   // The number of the call that is sent with the message; 0 if there is none. Used for CallAppend
   // and for responses that are Raft messages.
   uint64_t call = 0;
@@ -56,12 +61,10 @@ struct QueuedMessage {
   OutgoingCall* caller = nullptr;
   // The compressed payload, which the message owns, or nullptr.
   CompressedPayload* compressed = nullptr;
-  // The number of its users: the queue, and each frame whose link reads the payload in place.
-  uint32_t users = 1;
   MessagePool* pool = nullptr;
-  uint8_t size_class = 0;
-  bool of_loop_thread = false;  // Make was called on the loop thread.
 };
+
+using MessageList = LinkedList<QueuedMessage>;
 
 // Returns the number of payload bytes: the data of entries, the context, the snapshot, nested
 // messages and unknown fields.
@@ -87,9 +90,9 @@ void CopyContent(char* structs, char* payload, MessageView* message);
 // there is no Hold.
 //
 // Each node has one instance. The sizes of the allocations are powers of two. The pool keeps
-// those of up to 1 MiB for reuse until Trim frees them, and FreeBlock keeps larger ones for a
-// while. Make can be called on any thread. Release can be called on any thread until the loop
-// thread has the message, and then only there.
+// those of up to 1 MiB for reuse until Trim frees them, kKeptBytesMax in all. FreeBlock keeps
+// larger ones for a while. Make and Discard can be called on any thread, the other methods on the
+// loop thread.
 class MessagePool {
  public:
   MessagePool() = default;
@@ -108,32 +111,43 @@ class MessagePool {
   }
   // Frees a message and releases its Hold, as soon as no link reads the payload.
   void Release(QueuedMessage* message);
+  // Like Release, for a message that the loop thread never had.
+  static void Discard(QueuedMessage* message);
+  // Lets other threads use the memory of their released messages again. This takes one lock for all
+  // messages of a turn.
+  void ShareReleased() {
+    if (has_released_) Share();
+  }
   // Frees a limited part of the memory that was not needed for one or two kTrimNs. Returns how many
-  // allocations it has freed. Loop thread only.
+  // allocations it has freed.
   int Trim(int64_t now_ns);
 
   static constexpr int64_t kTrimNs = 2'000'000'000;
   static constexpr int kTrimmedMax = 4096;
+  static constexpr size_t kKeptBytesMax = size_t{64} << 20;
 
  private:
-  static constexpr size_t kSmallestBytes = 512;
-  static constexpr int kKeptClasses = 12;  // Up to 512 B << 11 = 1 MiB.
+  static constexpr size_t kSmallestBytes = 256;  // Enough for a heartbeat or a vote.
+  static constexpr int kKeptClasses = 13;        // Up to 256 B << 12 = 1 MiB.
 
-  // Memory for reuse, linked by `next`.
+  // Memory of one size for reuse.
   struct FreeList {
-    QueuedMessage* Take() {
-      QueuedMessage*& list = recent != nullptr ? recent : old;
-      return list == nullptr ? nullptr : std::exchange(list, list->next);
+    QueuedMessage* Take() { return recent.empty() ? old.Pop() : recent.Pop(); }
+    // Begins a period of Trim, and moves what was not needed in the last one to `unneeded`.
+    void Age(MessageList* unneeded) {
+      unneeded->Append(&old);
+      old.Append(&recent);
     }
-    void Put(QueuedMessage* message) { message->next = std::exchange(recent, message); }
-    // Begins a period of Trim, and returns what was not needed in the last one.
-    QueuedMessage* Age() { return std::exchange(old, std::exchange(recent, nullptr)); }
 
-    QueuedMessage* recent = nullptr;  // Released in this period.
-    QueuedMessage* old = nullptr;     // Released in the period before.
+    MessageList recent;  // Released in this period.
+    MessageList old;     // Released in the period before.
   };
 
-  // Moves what was not needed for a period to unneeded_, which must be empty.
+  static size_t BytesOf(int size_class) { return kSmallestBytes << size_class; }
+  // Returns memory that was kept for reuse, or nullptr.
+  void* TakeKept(int size_class, bool on_loop_thread);
+  void Share();
+  // Moves what was not needed for a period to unneeded_.
   void Age();
   // Frees up to `count_max` allocations of unneeded_, and returns their number.
   int FreeUnneeded(int count_max);
@@ -142,14 +156,19 @@ class MessagePool {
     static_cast<QueuedMessage*>(message)->pool->Release(static_cast<QueuedMessage*>(message));
   }
 
+  // All arrays are by size class.
   Mutex mu_;
-  FreeList free_[kKeptClasses] ABSL_GUARDED_BY(mu_);  // By size class.
-  // In how many periods free_ is empty. Changed under mu_, and read without it, so that the loop
-  // thread takes no lock while no other thread sends.
-  std::atomic<int> free_periods_{0};
+  std::array<FreeList, kKeptClasses> shared_free_ ABSL_GUARDED_BY(mu_);
+  // The size of shared_free_. Changed under mu_, and read without it, so that the loop thread takes
+  // no lock while no other thread sends.
+  std::atomic<size_t> shared_bytes_{0};
   // Only the loop thread uses the members below.
-  FreeList loop_free_[kKeptClasses];
-  QueuedMessage* unneeded_[2 * kKeptClasses] = {};  // A list for each FreeList.
+  std::array<FreeList, kKeptClasses> loop_free_;
+  std::array<MessageList, kKeptClasses> released_;  // For shared_free_.
+  bool has_released_ = false;
+  MessageList unneeded_;
+  size_t loop_bytes_ = 0;     // The size of loop_free_, released_ and unneeded_.
+  size_t trimmed_bytes_ = 0;  // What Trim has freed, and malloc may still keep.
   int64_t next_period_ns_ = 0;
 };
 

@@ -210,6 +210,7 @@ void Core::FinishTurn(bool has_read) {
   }
   shared_.dirty.clear();
   removed_.clear();
+  shared_.messages->ShareReleased();
 }
 
 void Core::RunTimers(bool has_read) {
@@ -226,6 +227,14 @@ void Core::RunTimers(bool has_read) {
   sessions_.DeleteClosed();
   transfers_->Tick();
   elections_.Tick();
+  TrimMemory();
+}
+
+void Core::TrimMemory() {
+  if (turn_.now_ns() >= trim_ns_) {
+    trim_ns_ = turn_.now_ns() + MessagePool::kTrimNs;
+    for (const auto& [node, peer] : shared_.peers) peer->Trim();
+  }
   if (shared_.messages->Trim(turn_.now_ns()) == MessagePool::kTrimmedMax) {
     turn_.WakeAt(turn_.now_ns() + kMs);
   }

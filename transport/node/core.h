@@ -147,6 +147,8 @@ class Core {
   // Implements NodeShared::admit.
   CloseReason Admit(const Hello& hello);
   void RunTimers(bool has_read);
+  // Frees the memory that a burst has left.
+  void TrimMemory();
   void EndProvisional();
   // Deletes the peers that have become idle, and keeps their addresses.
   void RetireIdle();
@@ -163,6 +165,7 @@ class Core {
   Elections elections_{&shared_};
   std::vector<std::unique_ptr<Peer>> removed_;                  // Deleted at the end of the turn.
   absl::flat_hash_map<NodeId, std::vector<std::string>> idle_;  // The addresses of idle peers.
+  int64_t trim_ns_ = 0;                                         // When the peers are trimmed next.
   bool started_ = false;
   bool stopped_ = false;
 };

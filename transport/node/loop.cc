@@ -16,10 +16,12 @@ constexpr int kLateRoundsMax = 4;
 
 }  // namespace
 
-Loop::Loop(const Options& options, Core* core, LinkWaiter* links, const Clock* clock)
+Loop::Loop(const Options& options, Core* core, Backlog* backlog, LinkWaiter* links,
+           const Clock* clock)
     : LoopThread(links),
       mode_(options.loop_mode),
       core_(core),
+      backlog_(backlog),
       clock_(clock),
       spinner_(options, core, links, this, clock) {}
 
@@ -32,12 +34,14 @@ void Loop::Start() {
 }
 
 void Loop::TakeInbox() {
-  QueuedMessage* message = TakeMessages();
-  taking_inbox_ = message != nullptr;
-  if (taking_inbox_) spinner_.Restart();
-  for (Command& command : TakeCommands()) std::move(command)();
-  while (message != nullptr) core_->Enqueue(std::exchange(message, message->next));
-  taking_inbox_ = false;
+  backlog_->Take(this);
+  if (backlog_->empty()) return;
+  if (backlog_->has_messages()) {
+    has_backlog_ = true;
+    spinner_.Restart();
+  }
+  backlog_->Step([this](QueuedMessage* message) { core_->Enqueue(message); });
+  has_backlog_ = !backlog_->empty();
 }
 
 bool Loop::TurnOnce() {
@@ -161,10 +165,16 @@ int64_t Loop::NextDeadlineNs() const {
 
 void Loop::RunDown() {
   const int64_t deadline_ns = stop_deadline_ns_.load();
+  const auto empty_inbox = [this] {
+    in_turn_ = true;
+    core_->turn()->set_now(clock_->NowNs());
+    while (InboxWaits()) TakeInbox();
+  };
+  // Stop also waits for the messages that no peer has yet.
+  empty_inbox();
+  unsent_ = true;
   while (!core_->IsQuiet() && clock_->NowNs() < deadline_ns) RunTurn(deadline_ns);
-  in_turn_ = true;
-  core_->turn()->set_now(clock_->NowNs());
-  TakeInbox();
+  empty_inbox();
   core_->Shutdown();
   links_->Shutdown();
   in_turn_ = false;

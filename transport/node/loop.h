@@ -15,6 +15,7 @@
 #include "transport/node/loan.h"
 #include "transport/node/spinner.h"
 #include "transport/options.h"
+#include "transport/stream/backlog.h"
 #include "transport/stream/loop_thread.h"
 
 namespace hawser {
@@ -27,7 +28,7 @@ namespace hawser {
 class Loop final : public LoopThread, public LinkAcceptor {
  public:
   // All pointers must outlive the Loop, except that it does not use `core` in its destructor.
-  Loop(const Options& options, Core* core, LinkWaiter* links, const Clock* clock);
+  Loop(const Options& options, Core* core, Backlog* backlog, LinkWaiter* links, const Clock* clock);
   ~Loop() override;
 
   // Makes the calling thread the loop thread until it calls Leave. Returns false if there is
@@ -103,6 +104,7 @@ class Loop final : public LoopThread, public LinkAcceptor {
     if (mode_ == LoopMode::kThread) loan_.TakeBack();
   }
   void OnRefused(CloseReason reason) override { core_->CountRefused(reason); }
+  // Handles a limited part of the messages and commands of other threads.
   void TakeInbox();
   // Announces that the loop will wait. Returns false if it must not, because there are new
   // messages.
@@ -123,6 +125,7 @@ class Loop final : public LoopThread, public LinkAcceptor {
 
   const LoopMode mode_;
   Core* const core_;
+  Backlog* const backlog_;
   const Clock* const clock_;
   Spinner spinner_;
   std::atomic<bool> turning_{false};           // True if a thread is inside Turn.

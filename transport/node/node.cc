@@ -32,7 +32,8 @@ Node::Node(const Options& options, const NodeParts& parts)
       clock_(parts.clock),
       links_(parts.links),
       directory_(options_),
-      loop_(options_, &core_, links_, clock_),
+      backlog_(options_.tuning),
+      loop_(options_, &core_, &backlog_, links_, clock_),
       endpoints_(clock_,
                  [this](const Caller& caller, absl::string_view name, absl::string_view request,
                         Lease lease, CallResponder responder) {
@@ -265,6 +266,9 @@ SendResult Node::Queue(AdmissionControl* admission, const Sending& sending,
   if (entered != SendResult::kAccepted) return entered;
   // The message must not overtake those of other threads, nor the command that adds its peer.
   const bool here = on_loop_thread && admission->peer != nullptr && !loop_.InboxWaits();
+  if (!here && sending.kind != AdmissionControl::Kind::kTransfer && backlog_.IsFull(sending.lane)) {
+    return admission->Refuse(sending.lane, payload_bytes, SendResult::kQueueMessages);
+  }
   QueuedMessage* const queued = messages_.Make(message, hold, on_loop_thread);
   if (queued == nullptr) {
     return admission->Refuse(sending.lane, payload_bytes, SendResult::kQueueBytes);
@@ -277,6 +281,8 @@ SendResult Node::Queue(AdmissionControl* admission, const Sending& sending,
   if (here) {
     core_.Enqueue(queued);
     loop_.set_unsent();
+  } else if (sending.batch != nullptr) {
+    sending.batch->PushFront(queued);
   } else {
     loop_.Submit(queued);
   }

@@ -4,6 +4,7 @@
 // Node is one member of a cluster: a Transport without its sockets, NICs and clock.
 
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -14,9 +15,11 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
+#include "absl/types/span.h"
 #include "base/clock.h"
 #include "base/mutex.h"
 #include "codec/message_codec.h"
+#include "transport/batch.h"
 #include "transport/call.h"
 #include "transport/calls/endpoints.h"
 #include "transport/memory/message_pool.h"
@@ -26,6 +29,7 @@
 #include "transport/send_result.h"
 #include "transport/status.h"
 #include "transport/stream/admission_control.h"
+#include "transport/stream/backlog.h"
 #include "transport/transfers/transfer_table.h"
 
 namespace hawser {
@@ -58,6 +62,7 @@ class Node final {
   absl::Status PinLink(NodeId node, LinkKind link);
   absl::Status MeasureLinks(NodeId node);
   SendResult Send(NodeId node, GroupId group, const MessageView& message, Hold hold);
+  size_t SendBatch(absl::Span<BatchMessage> messages);
   // `deadline_ns` is the maximum value if the call has no deadline.
   CallId Call(NodeId node, absl::string_view endpoint, absl::string_view request,
               int64_t deadline_ns, CallDone done, Lane lane);
@@ -126,6 +131,7 @@ class Node final {
     CallRole role = CallRole::kNone;
     AdmissionControl::Kind kind = AdmissionControl::Kind::kMessage;
     OutgoingCall* caller = nullptr;
+    MessageList* batch = nullptr;  // Collects messages for the inbox, the newest first.
   };
 
   // Counts the threads that use the event loop, so that Stop can wait for them.
@@ -179,6 +185,10 @@ class Node final {
   SendResult SendFromOutside(NodeId node, GroupId group, const MessageView& message, Hold hold);
   SendResult SendChecked(NodeId node, GroupId group, const MessageView& message, Hold hold,
                          Way way);
+  // Implements SendBatch for so few messages that the event loop and Stop can wait for them.
+  void SendPart(absl::Span<BatchMessage> messages);
+  // Checks a message for the inbox, and adds a copy of it to `batch`.
+  SendResult AddToBatch(const BatchMessage& message, MessageList* batch);
   // Records a message that was sent without being queued.
   SendResult OnSent(GroupId group, const MessageView& message) {
     core_.OnSent(group, message);
@@ -210,6 +220,7 @@ class Node final {
   LinkWaiter* const links_;
   PeerDirectory directory_;
   MessagePool messages_;
+  Backlog backlog_;
   Loop loop_;
   Endpoints endpoints_;
   Core core_;

@@ -121,8 +121,8 @@ void Node::Cancel(CallId call) {
   loop_.Post([this, call] {
     // A transfer must end before its reader reports the end of a pipe that the caller closes next.
     core_.Cancel(call);
-    // The message of a call may still be in the inbox, which is handled before the next command.
-    loop_.Post([this, call] { core_.Cancel(call); });
+    // The message of a call may still be in the inbox, which is taken before the next command.
+    loop_.Post([this, call] { backlog_.RunAfterMessages([this, call] { core_.Cancel(call); }); });
   });
 }
 

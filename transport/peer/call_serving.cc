@@ -96,7 +96,7 @@ void CallTable::ResponseRouter::Answer(uint64_t call, CallStatus status, absl::s
       here = calls_;
     } else if (response != nullptr && !PassToLoop(call, response)) {
       if (hold.empty()) hold = std::exchange(response->hold, {});
-      calls_->shared_->messages->Release(response);
+      MessagePool::Discard(response);
     } else if (response == nullptr && calls_ != nullptr) {
       // The call ends at its deadline.
       Log(LogLevel::kError, "there is no memory for the response to a call");

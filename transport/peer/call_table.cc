@@ -20,21 +20,18 @@ void CallTable::Describe(PeerStatus* status) const {
 bool CallTable::TakeLimits(const Hello& hello) {
   constexpr uint64_t kForCalls = kFeatureCalls | kFeaturePredicted;
   remote_calls_max_ = (hello.features & kForCalls) == kForCalls ? hello.calls_max : 0;
+  calls_max_ = std::min(shared_->turn->options().calls_max, remote_calls_max_);
   remote_message_bytes_max_ = hello.message_bytes_max;
   refusal_.clear();
-  return calls_.size() <= CallsMax();
+  return calls_.size() <= calls_max_;
 }
 
 // --- Calls of this node ---
 
-size_t CallTable::CallsMax() const {
-  return std::min(shared_->turn->options().calls_max, remote_calls_max_);
-}
-
 bool CallTable::Admit(QueuedMessage* message) {
   std::unique_ptr<OutgoingCall> call(message->caller);
   std::string refusal = refusal_;
-  if (refusal.empty() && calls_.size() >= CallsMax()) {
+  if (refusal.empty() && calls_.size() >= calls_max_) {
     refusal = remote_calls_max_ == 0 ? "the peer does not support calls"
                                      : absl::StrCat(calls_.size(), " calls wait for a response");
   }
@@ -50,6 +47,7 @@ bool CallTable::Admit(QueuedMessage* message) {
   call->for_status = !call->append && message->view.context == kStatusEndpoint;
   if (call->for_status) ++status_messages;
   call->accepted_ns = shared_->turn->now_ns();
+  call->request = message;
   if (!call->done) ++ended_in_queue_;
   deadlines_.insert({call->deadline_ns, call->id});
   shared_->turn->WakeAt(call->deadline_ns);
@@ -131,7 +129,7 @@ void CallTable::Expire(absl::string_view why_no_link) {
   }
 }
 
-bool CallTable::ExpireWithoutLink(int64_t down_since_ns, CloseReason reason) {
+void CallTable::ExpireWithoutLink(int64_t down_since_ns, CloseReason reason) {
   // The calls without a deadline are the last elements, in the order in which they were made.
   for (auto next = deadlines_.lower_bound({kNever, 0}); next != deadlines_.end();
        next = deadlines_.lower_bound({kNever, 0})) {
@@ -146,7 +144,19 @@ bool CallTable::ExpireWithoutLink(int64_t down_since_ns, CloseReason reason) {
     if (reason != CloseReason::kNone) absl::StrAppend(&text, ": ", CloseReasonName(reason));
     EndEarly(call.id, CallStatus::kNotSent, text);
   }
-  return ended_in_queue_ > 0;
+}
+
+std::vector<QueuedMessage*> CallTable::AbandonedRequests(Lane lane) const {
+  std::vector<QueuedMessage*> requests;
+  if (ended_in_queue_ == 0) return requests;
+  for (const auto& [id, call] : calls_) {
+    if (call->done || call->posted || call->request->lane != lane) continue;
+    requests.push_back(call->request);
+  }
+  std::sort(requests.begin(), requests.end(), [](const QueuedMessage* a, const QueuedMessage* b) {
+    return a->caller->id < b->caller->id;
+  });
+  return requests;
 }
 
 void CallTable::OnRefused(CloseReason reason, absl::string_view text, NodeId other_node) {

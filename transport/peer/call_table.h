@@ -9,6 +9,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/container/btree_set.h"
 #include "absl/container/flat_hash_map.h"
@@ -58,9 +59,10 @@ class CallTable {
   // Ends the calls whose deadline has passed. `why_no_link` is added to the text of their error.
   void Expire(absl::string_view why_no_link);
   // Ends the calls without a deadline that have waited kNoLinkCallNs for a link. There has been no
-  // link since `down_since_ns`, because of `reason`. Returns true if the request of any call that
-  // has ended is still queued.
-  bool ExpireWithoutLink(int64_t down_since_ns, CloseReason reason);
+  // link since `down_since_ns`, because of `reason`.
+  void ExpireWithoutLink(int64_t down_since_ns, CloseReason reason);
+  // Returns the queued requests in `lane` whose calls have ended, the oldest first.
+  std::vector<QueuedMessage*> AbandonedRequests(Lane lane) const;
   // Returns the earliest deadline; the maximum value if there is none.
   int64_t NextDeadlineNs() const { return deadlines_.empty() ? kNever : deadlines_.begin()->first; }
   // Ends all calls, because the peer has refused a connection. New calls end immediately until
@@ -95,7 +97,6 @@ class CallTable {
  private:
   class ResponseRouter;
 
-  size_t CallsMax() const;
   // Makes `done` run at the end of the turn, unless it is empty.
   void End(CallDone done, CallStatus status, absl::string_view text);
   // Ends a call without removing it. Returns false if there is no such call, or it has ended.
@@ -132,6 +133,7 @@ class CallTable {
 
   ServedCalls served_;
   uint64_t responses_queued_ = 0;
+  size_t calls_max_ = shared_->turn->options().calls_max;  // The lower limit of the two nodes.
   // The limits in the peer's last HELLO.
   uint32_t remote_calls_max_ = std::numeric_limits<uint32_t>::max();
   uint32_t remote_message_bytes_max_ = std::numeric_limits<uint32_t>::max();

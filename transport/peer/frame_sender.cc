@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "base/little_endian.h"
@@ -21,6 +20,9 @@ constexpr size_t kFrameBytes = 16 * 1024;
 // How many bytes are sent without queueing in a turn. Later messages are queued, where urgent ones
 // can overtake the others.
 constexpr size_t kUnqueuedBytesMax = 64 * 1024;
+// How many queued messages of a lane are sent in a turn, so that other peers do not wait for a long
+// queue. Must not be less than what a turn takes from the inbox.
+constexpr uint64_t kDequeuedMax = 8192;
 // The smallest fragment that is worth a frame, except for the last one.
 constexpr size_t kFragmentBytesMin = 8 * 1024;
 
@@ -190,8 +192,13 @@ void FrameSender::TakeBack() {
 void FrameSender::SendAll(bool switching) {
   CloseFrames();
   compressed_.Prepare(bytes_sent_);
-  const auto end = absl::MakeCleanup([this] { bytes_before_ = bytes_sent_; });
-  if (outbox_->empty() || !frames().writable()) return;
+  if (!outbox_->empty() && frames().writable()) SendQueued(switching);
+  bytes_before_ = bytes_sent_;
+  // A deferred message is sent in the same turn.
+  if (!deferred()) dequeued_ = {};
+}
+
+void FrameSender::SendQueued(bool switching) {
   // A message that was deferred starts this write, even if there are urgent messages again.
   bool first_in_write = std::exchange(deferred_, false);
   size_t write_bytes_max = frames().LimitWrites();
@@ -217,8 +224,10 @@ void FrameSender::SendLane(Lane lane, bool switching, size_t write_bytes_max,
     return lane == Lane::kUrgent || !switching || stream_->fragments(lane).left > 0 ||
            !stream_->fragmenting();
   };
+  uint64_t& dequeued = dequeued_[static_cast<int>(lane)];
   while (outbox_->front(lane) != nullptr && frames().writable() && may_start() &&
          HasSendable(lane)) {
+    if (dequeued >= kDequeuedMax) return turn_->WakeAt(turn_->now_ns());
     const QueuedMessage& first = *outbox_->front(lane);
     const bool compressed = compressed_.IsCompressed(outbox_->front(lane));
     const size_t whole =
@@ -235,6 +244,7 @@ void FrameSender::SendLane(Lane lane, bool switching, size_t write_bytes_max,
     const size_t room =
         RoomFor(lane, bytes, std::min(left, fragments || compressed ? left : kFrameBytes));
     if (room == 0 || (compressed && compressed_.Awaits(first))) return;
+    const uint64_t in_flight = outbox_->ledger().in_flight.messages;
     if (compressed) {
       SendCompressed(lane, room, fragments);
     } else if (fragments) {
@@ -242,6 +252,7 @@ void FrameSender::SendLane(Lane lane, bool switching, size_t write_bytes_max,
     } else {
       SendWhole(lane, room);
     }
+    dequeued += outbox_->ledger().in_flight.messages - in_flight;
     *first_in_write = *first_in_write && !too_large;
   }
 }

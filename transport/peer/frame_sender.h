@@ -3,6 +3,7 @@
 
 // FrameSender puts messages into frames.
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <utility>
@@ -74,7 +75,7 @@ class FrameSender {
   }
   // Completes the open frames and sends queued messages, without flushing the link. `switching`
   // means that the stream will move to another link: then no message starts that needs several
-  // frames. REQUIRES: an epoch is open.
+  // frames. Leaves a long queue to the next turns. REQUIRES: an epoch is open.
   void SendAll(bool switching);
   // Queues the messages of the open frames again, so that the next link carries them. REQUIRES: the
   // epoch will end, and nothing is sent before.
@@ -130,6 +131,7 @@ class FrameSender {
 
   // Returns true if the peer would refuse a queued message.
   bool ExceedsPeerLimits(const QueuedMessage& message) const;
+  void SendQueued(bool switching);
   void SendLane(Lane lane, bool switching, size_t write_bytes_max, bool* first_in_write);
   // Returns true if `lane` has a message to send. Loses messages that the peer would refuse.
   bool HasSendable(Lane lane);
@@ -155,6 +157,7 @@ class FrameSender {
   uint64_t bytes_sent_ = 0;
   uint64_t bytes_before_ = 0;  // The value of bytes_sent_ at the end of the last SendAll.
   bool deferred_ = false;
+  std::array<uint64_t, kLaneCount> dequeued_{};  // The queued messages that this turn has sent.
   CompressedSender compressed_;
 };
 

@@ -1,15 +1,27 @@
 #include "transport/peer/outbox.h"
 
+#include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "absl/container/flat_hash_map.h"
 
 namespace hawser {
 namespace {
 
+// How many messages of a lane expire in one turn.
+constexpr size_t kExpiredMax = 4096;
+// Urgent messages expire in this many steps, so that not each of them needs a timer.
+constexpr int64_t kExpirySteps = 16;
+
 // Returns `entries`, or 0 for calls, whose requests and responses have the form of an entry.
 uint64_t RaftEntries(MessageType type, uint64_t entries) {
   return type == kCallType || type == kCallResponseType ? 0 : entries;
+}
+
+// Returns the message of `lane` of which some fragments were sent, or nullptr.
+const QueuedMessage* PartlySent(const SendStream& stream, const SendQueue& queue, Lane lane) {
+  return stream.fragments(lane).left > 0 ? queue.front(lane) : nullptr;
 }
 
 }  // namespace
@@ -106,12 +118,11 @@ void Outbox::Lose(QueuedMessage* message, LossReason reason) {
 }
 
 template <typename Which>
-void Outbox::LoseIf(Lane lane, Which which, LossReason reason, int64_t accepted_until_ns) {
-  const QueuedMessage* const partly_sent =
-      stream_->fragments(lane).left > 0 ? queue_.front(lane) : nullptr;
+void Outbox::LoseIf(Lane lane, Which which, LossReason reason) {
+  const QueuedMessage* const partly_sent = PartlySent(*stream_, queue_, lane);
   queue_.RemoveIf(
       lane, [&](const QueuedMessage& message) { return &message != partly_sent && which(message); },
-      [&](QueuedMessage* message) { Lose(message, reason); }, accepted_until_ns);
+      [&](QueuedMessage* message) { Lose(message, reason); });
 }
 
 void Outbox::LoseAllQueued(LossReason reason) {
@@ -142,21 +153,31 @@ void Outbox::LoseBehindGap() {
   LoseIf(Lane::kAppend, which, LossReason::kBehindGap);
 }
 
-void Outbox::Expire(Lane lane, int64_t waited_ns, bool has_ended_calls) {
-  const int64_t accepted_until_ns = shared_->turn->now_ns() - waited_ns;
-  const auto which = [=](const QueuedMessage& message) {
-    return message.caller != nullptr ? !message.caller->done
-                                     : message.accepted_ns <= accepted_until_ns;
+bool Outbox::Expire(Lane lane, int64_t waited_ns) {
+  const QueuedMessage* const partly_sent = PartlySent(*stream_, queue_, lane);
+  // A call that has ended must not be sent, however young it is.
+  std::vector<QueuedMessage*> abandoned = calls_->AbandonedRequests(lane);
+  abandoned.erase(std::remove(abandoned.begin(), abandoned.end(), partly_sent), abandoned.end());
+  for (QueuedMessage* const request : abandoned) queue_.Remove(request);
+  for (QueuedMessage* const request : abandoned) Lose(request, LossReason::kExpired);
+  const int64_t now_ns = shared_->turn->now_ns();
+  const auto is_out = [=](const QueuedMessage& message) {
+    return message.caller == nullptr && &message != partly_sent;
   };
-  // The queue can have a heartbeat of every group, and each one causes a tick when it expires. But
-  // a call that has ended must not be sent, however young it is.
-  LoseIf(lane, which, LossReason::kExpired, has_ended_calls ? kNever : accepted_until_ns);
+  const auto lose = [&](QueuedMessage* message) {
+    if (lane == Lane::kUrgent) urgent_expired_ns_ = now_ns;
+    Lose(message, LossReason::kExpired);
+  };
+  const bool complete = queue_.RemoveIf(lane, is_out, lose, now_ns - waited_ns, kExpiredMax);
+  if (!complete) shared_->turn->WakeAt(now_ns);
+  return complete;
 }
 
 int64_t Outbox::UrgentExpiryNs(int64_t waited_ns) const {
   const QueuedMessage* message = queue_.front(Lane::kUrgent);
   while (message != nullptr && message->caller != nullptr) message = message->next;
-  return message == nullptr ? kNever : message->accepted_ns + waited_ns;
+  if (message == nullptr) return kNever;
+  return std::max(message->accepted_ns + waited_ns, urgent_expired_ns_ + waited_ns / kExpirySteps);
 }
 
 void Outbox::KeepNewestUrgent() {
@@ -176,8 +197,8 @@ void Outbox::KeepNewestUrgent() {
   LoseIf(Lane::kUrgent, which, LossReason::kExpired);
 }
 
-void Outbox::ReportLosses() {
-  if (!outage_.open) return;
+bool Outbox::ReportLosses() {
+  if (!outage_.open) return false;
   // The Holds of lost messages are released before the loss is reported.
   ReleaseDropped();
   const Outage outage = std::exchange(outage_, Outage());
@@ -187,6 +208,7 @@ void Outbox::ReportLosses() {
   report.by_reason = outage.by_reason;
   report.groups = groups;
   shared_->handler->OnUnreachable(admission_->node(), report);
+  return true;
 }
 
 }  // namespace hawser

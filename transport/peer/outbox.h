@@ -81,19 +81,20 @@ class Outbox {
   // Loses appends that the peer might reject because an earlier message of their group is lost.
   void LoseBehindGap();
   // Loses messages of `lane` that have waited for `waited_ns` or longer. Messages of calls are lost
-  // when their callers no longer wait; `has_ended_calls` must be true if there are such.
-  void Expire(Lane lane, int64_t waited_ns, bool has_ended_calls);
-  // Returns when the oldest urgent message that is not part of a call will have waited for
-  // `waited_ns`; the maximum value if there is none.
+  // when their callers no longer wait. Returns false if it leaves some to the next turn, which it
+  // requests.
+  bool Expire(Lane lane, int64_t waited_ns);
+  // Returns when to call Expire for the oldest urgent message that is not part of a call; the
+  // maximum value if there is none.
   int64_t UrgentExpiryNs(int64_t waited_ns) const;
   // Keeps only the newest urgent message of each group and type.
   void KeepNewestUrgent();
 
   // Makes the next ReportLosses report an outage even if nothing is lost.
   void OpenOutage() { outage_.open = true; }
-  bool has_outage() const { return outage_.open; }
-  // Calls OnUnreachable with all losses since the last report, if there were any.
-  void ReportLosses();
+  // Calls OnUnreachable with all losses since the last report. Returns false if there is nothing to
+  // report.
+  bool ReportLosses();
 
   // Records that messages have left the queue of `lane`, which can make OnWritable due.
   void Left(Lane lane, Tally tally) {
@@ -103,6 +104,9 @@ class Outbox {
   void ReportWritable() {
     if (std::exchange(writable_due_, false)) shared_->handler->OnWritable(admission_->node());
   }
+
+  // Frees memory if most of it was not needed since the last call.
+  void Trim() { queue_.Trim(); }
 
   bool empty() const { return queue_.empty(); }
   Tally queued(Lane lane) const { return queue_.tally(lane); }
@@ -119,7 +123,7 @@ class Outbox {
 
   void AddLoss(GroupId group, Tally messages, bool snapshot, LossReason reason);
   template <typename Which>
-  void LoseIf(Lane lane, Which which, LossReason reason, int64_t accepted_until_ns = kNever);
+  void LoseIf(Lane lane, Which which, LossReason reason);
   void Lose(QueuedMessage* message, LossReason reason);
 
   NodeShared* const shared_;
@@ -133,6 +137,7 @@ class Outbox {
   QueuedMessage* dropped_ = nullptr;  // A list, linked by `next`.
   std::vector<Hold> copied_;          // The Holds of payloads that were copied into a frame.
   bool writable_due_ = false;
+  int64_t urgent_expired_ns_ = 0;  // When Expire has last lost an urgent message.
 };
 
 }  // namespace hawser

@@ -166,8 +166,8 @@ void Peer::Tick() {
 
 void Peer::TickWithoutLink() {
   const Options& options = turn_->options();
-  const bool has_ended_calls = calls_.ExpireWithoutLink(down_since_ns_, reason_);
-  outbox_.Expire(Lane::kUrgent, options.tuning.no_link_urgent_ms * kMs, has_ended_calls);
+  calls_.ExpireWithoutLink(down_since_ns_, reason_);
+  outbox_.Expire(Lane::kUrgent, options.tuning.no_link_urgent_ms * kMs);
   if (admission_->state() == AdmissionControl::State::kOpen &&
       turn_->now_ns() >= down_since_ns_ + options.tuning.no_link_append_ms * kMs) {
     admission_->set_connected(false);
@@ -175,13 +175,9 @@ void Peer::TickWithoutLink() {
     outbox_.LoseBehindGap();
   }
   if (admission_->state() == AdmissionControl::State::kNotConnected) {
-    outbox_.Expire(Lane::kAppend, 0, has_ended_calls);
-    outbox_.Expire(Lane::kBulk, 0, has_ended_calls);
+    const bool expired = outbox_.Expire(Lane::kAppend, 0) && outbox_.Expire(Lane::kBulk, 0);
     // Further losses are reported when the peer is connected again.
-    if (!outage_reported_ && outbox_.has_outage()) {
-      outage_reported_ = true;
-      outbox_.ReportLosses();
-    }
+    if (expired && !outage_reported_) outage_reported_ = outbox_.ReportLosses();
   }
 }
 

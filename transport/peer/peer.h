@@ -176,6 +176,11 @@ class Peer {
 
   // Loses all messages without a report.
   void LoseAll(LossReason reason);
+  // Frees memory if most of it was not needed since the last call.
+  void Trim() {
+    outbox_.Trim();
+    epochs_.send().Trim();
+  }
   // Returns withheld credit if the application keeps little enough memory. Returns false otherwise.
   bool ReleaseCredit();
   // Returns when the peer becomes idle (Options::peer_idle_ms) unless it is used before. Uses count

@@ -5,13 +5,16 @@
 
 #include <pthread.h>
 
+#include <array>
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "base/mutex.h"
+#include "transport/lane.h"
 #include "transport/link/link.h"
 #include "transport/memory/message_pool.h"
 
@@ -41,11 +44,13 @@ class LoopThread {
   bool OnLoopThread() const { return ThisThread() == thread_id_.load(std::memory_order_relaxed); }
 
   // Passes a message to the loop thread.
-  void Submit(QueuedMessage* message) {
+  void Submit(QueuedMessage* message) { Submit(message, message); }
+  // Passes the messages from `newest` to `oldest`, which are linked by `next`, to the loop thread.
+  void Submit(QueuedMessage* newest, QueuedMessage* oldest) {
     QueuedMessage* head = messages_.load(std::memory_order_relaxed);
     do {
-      message->next = head;
-    } while (!messages_.compare_exchange_weak(head, message));
+      oldest->next = head;
+    } while (!messages_.compare_exchange_weak(head, newest));
     if (sleeping_.load()) links_->Wake();
   }
 
@@ -69,7 +74,7 @@ class LoopThread {
   // Returns true if messages or commands of other threads were not handled yet. A message that is
   // sent now must wait behind them.
   bool InboxWaits() const {
-    return taking_inbox_ || messages_.load(std::memory_order_relaxed) != nullptr ||
+    return has_backlog_ || messages_.load(std::memory_order_relaxed) != nullptr ||
            has_commands_.load(std::memory_order_relaxed);
   }
   // Records that the loop thread has queued a message, possibly outside of a turn.
@@ -79,6 +84,27 @@ class LoopThread {
       links_->Wake();
     }
     unsent_ = true;
+  }
+
+  // Moves all messages to the lists of their lanes, which must be empty, and returns their number.
+  // The messages of each thread are in the order of the calls of Submit. Call TakeMessages before
+  // TakeCommands, so that no command is missed that was posted before one of the messages.
+  size_t TakeMessages(std::array<MessageList, kLaneCount>* lanes) {
+    if (messages_.load(std::memory_order_relaxed) == nullptr) return 0;
+    size_t count = 0;
+    for (QueuedMessage* newest = messages_.exchange(nullptr); newest != nullptr; ++count) {
+      QueuedMessage* const message = std::exchange(newest, newest->next);
+      (*lanes)[static_cast<int>(message->lane)].PushFront(message);
+    }
+    return count;
+  }
+  std::vector<Command> TakeCommands() {
+    std::vector<Command> commands;
+    if (!has_commands_.load()) return commands;
+    MutexLock lock(&mu_);
+    commands.swap(commands_);
+    has_commands_.store(false);
+    return commands;
   }
 
  protected:
@@ -91,33 +117,10 @@ class LoopThread {
 #endif
   }
 
-  // Returns all messages, linked by `next`, or nullptr. The messages of each thread are in the
-  // order of the calls of Submit. Call TakeMessages before TakeCommands, but handle the commands
-  // first: a command that adds a peer was posted before the messages to that peer.
-  QueuedMessage* TakeMessages() {
-    if (messages_.load(std::memory_order_relaxed) == nullptr) return nullptr;
-    QueuedMessage* newest_first = messages_.exchange(nullptr);
-    QueuedMessage* oldest_first = nullptr;
-    while (newest_first != nullptr) {
-      QueuedMessage* next = newest_first->next;
-      newest_first->next = oldest_first;
-      oldest_first = newest_first;
-      newest_first = next;
-    }
-    return oldest_first;
-  }
-  std::vector<Command> TakeCommands() {
-    std::vector<Command> commands;
-    if (!has_commands_.load()) return commands;
-    MutexLock lock(&mu_);
-    commands.swap(commands_);
-    has_commands_.store(false);
-    return commands;
-  }
-
   // Must be called before the event loop waits. Returns false if there are messages or commands.
   // Then the loop must not wait.
   bool Sleep() {
+    if (has_backlog_) return false;
     sleeping_.store(true);
     if (messages_.load() == nullptr && !has_commands_.load()) return true;
     sleeping_.store(false);
@@ -131,7 +134,7 @@ class LoopThread {
                                            // Loop::WaitFd.
   // The following members are only used on the loop thread.
   bool in_turn_ = false;
-  bool taking_inbox_ = false;
+  bool has_backlog_ = false;  // True if something was taken from the inbox, and not handled yet.
   bool unsent_ = false;
 
  private:

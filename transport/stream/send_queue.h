@@ -3,7 +3,9 @@
 
 // SendQueue contains the messages that wait to be sent.
 
+#include <algorithm>
 #include <array>
+#include <cstddef>
 #include <cstdint>
 #include <limits>
 #include <utility>
@@ -30,7 +32,9 @@ class SendQueue {
     (list.head == nullptr ? list.head : list.tail->next) = message;
     list.tail = message;
     list.tally.Add(message->payload_bytes);
-    if (IsReplaceable(*message)) heartbeats_[message->group] = message;
+    if (!IsReplaceable(*message)) return;
+    heartbeats_[message->group] = message;
+    heartbeats_peak_ = std::max(heartbeats_peak_, heartbeats_.size());
   }
 
   // Removes and returns the queued heartbeat that `newer` replaces, or returns nullptr if there is
@@ -59,14 +63,17 @@ class SendQueue {
 
   // Removes every message of `lane` for which `is_out(message)` is true. Then calls `take(message)`
   // for each of them, in order. Ends at the first message that was accepted after `until_ns`.
+  // Returns false if it has ended earlier, because it has removed `count_max` messages.
   template <typename IsOut, typename Take>
-  void RemoveIf(Lane lane, IsOut is_out, Take take,
-                int64_t until_ns = std::numeric_limits<int64_t>::max()) {
+  bool RemoveIf(Lane lane, IsOut is_out, Take take,
+                int64_t until_ns = std::numeric_limits<int64_t>::max(),
+                size_t count_max = std::numeric_limits<size_t>::max()) {
     // All messages are removed before the first call of `take`, which may queue or replace other
     // messages.
     QueuedMessage* out = nullptr;
     QueuedMessage** end = &out;
-    for (QueuedMessage* message = front(lane); message != nullptr;) {
+    size_t count = 0;
+    for (QueuedMessage* message = front(lane); message != nullptr && count < count_max;) {
       if (message->accepted_ns > until_ns) break;
       QueuedMessage* next = message->next;
       if (is_out(*message)) {
@@ -74,10 +81,27 @@ class SendQueue {
         *end = message;
         message->next = nullptr;
         end = &message->next;
+        ++count;
       }
       message = next;
     }
     while (out != nullptr) take(std::exchange(out, out->next));
+    return count < count_max;
+  }
+
+  // Removes a message that is in the queue.
+  void Remove(QueuedMessage* message) {
+    List& list = lists_[static_cast<int>(message->lane)];
+    (message->previous == nullptr ? list.head : message->previous->next) = message->next;
+    (message->next == nullptr ? list.tail : message->next->previous) = message->previous;
+    list.tally.Subtract(message->payload_bytes);
+    ForgetHeartbeat(*message);
+  }
+
+  // Frees memory if most of it was not needed since the last call.
+  void Trim() {
+    const size_t peak = std::exchange(heartbeats_peak_, heartbeats_.size());
+    if (heartbeats_.capacity() > std::max(kKeptHeartbeats, 4 * peak)) heartbeats_.rehash(0);
   }
 
   Tally tally(Lane lane) const { return lists_[static_cast<int>(lane)].tally; }
@@ -89,6 +113,8 @@ class SendQueue {
   }
 
  private:
+  static constexpr size_t kKeptHeartbeats = 256;
+
   struct List {
     QueuedMessage* head = nullptr;
     QueuedMessage* tail = nullptr;
@@ -100,14 +126,6 @@ class SendQueue {
            message.view.context.empty();
   }
 
-  void Remove(QueuedMessage* message) {
-    List& list = lists_[static_cast<int>(message->lane)];
-    (message->previous == nullptr ? list.head : message->previous->next) = message->next;
-    (message->next == nullptr ? list.tail : message->next->previous) = message->previous;
-    list.tally.Subtract(message->payload_bytes);
-    ForgetHeartbeat(*message);
-  }
-
   void ForgetHeartbeat(const QueuedMessage& message) {
     if (!IsReplaceable(message)) return;
     auto found = heartbeats_.find(message.group);
@@ -116,6 +134,7 @@ class SendQueue {
 
   std::array<List, kLaneCount> lists_;
   absl::flat_hash_map<GroupId, QueuedMessage*> heartbeats_;
+  size_t heartbeats_peak_ = 0;  // The largest size of heartbeats_ since the last Trim.
 };
 
 }  // namespace hawser

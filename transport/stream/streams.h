@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <utility>
 
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
@@ -17,6 +18,7 @@
 #include "transport/memory/message_pool.h"
 #include "transport/ownership.h"
 #include "transport/stream/frame_writer.h"
+#include "transport/stream/in_flight_lane.h"
 #include "transport/stream/transitions.h"
 #include "transport/types.h"
 #include "transport/wire/frame.h"
@@ -24,98 +26,6 @@
 namespace hawser {
 
 class Session;
-
-// Consecutive messages that have the same group, type and role, and end in the same frame.
-struct InFlightMessages {
-  GroupId group = 0;
-  uint32_t last_sequence = 0;  // The number of the frame.
-  uint32_t frame_bytes = 0;    // The size of the frame if these are its last messages, otherwise 0.
-  MessageType type = MessageType::kHup;
-  CallRole role = CallRole::kNone;
-  Tally tally;
-  uint64_t entries = 0;
-};
-
-// Contains what was sent in one lane and is not acknowledged.
-//
-// A message is in flight as soon as it is encoded. Its frame gets a number when it is complete.
-// Each epoch has one instance for each lane. Loop thread only.
-// Invariant: the numbers of complete frames increase from front to back.
-class InFlightLane {
- public:
-  // Adds a message that ends in the next frame.
-  void AddMessage(GroupId group, MessageType type, CallRole role, uint64_t payload_bytes,
-                  uint64_t entries) {
-    if (open_.group != group || open_.type != type || open_.role != role) EndRun();
-    open_.group = group;
-    open_.type = type;
-    open_.role = role;
-    open_.tally.Add(payload_bytes);
-    open_.entries += entries;
-  }
-  // Adds a frame. All messages since the last frame end in it, or none if it contains a fragment.
-  void AddFrame(uint32_t sequence, uint32_t frame_bytes) {
-    for (; ended_ > 0; --ended_) runs_[runs_.size() - ended_].last_sequence = sequence;
-    open_.last_sequence = sequence;
-    open_.frame_bytes = frame_bytes;
-    runs_.push_back(open_);
-    open_ = InFlightMessages();
-    frame_bytes_ += frame_bytes;
-  }
-
-  // Removes the messages since the last frame.
-  void DropOpen() {
-    for (; ended_ > 0; --ended_) runs_.pop_back();
-    open_ = InFlightMessages();
-  }
-
-  // Removes everything up to the sequence number `ack`, and calls `take(messages)` for all messages
-  // that were added together.
-  template <typename Take>
-  void Acknowledge(uint32_t ack, Take take) {
-    while (runs_.size() > ended_ && !SequenceAfter(runs_.front().last_sequence, ack)) {
-      TakeFront(take);
-    }
-  }
-
-  // Removes everything, and calls `take` like Acknowledge.
-  template <typename Take>
-  void Drain(Take take) {
-    EndRun();
-    ended_ = 0;
-    while (!runs_.empty()) TakeFront(take);
-  }
-
-  bool empty() const { return runs_.empty() && open_.tally.messages == 0; }
-  // Returns the size of all complete frames.
-  uint64_t frame_bytes() const { return frame_bytes_; }
-  Tally tally() const {
-    Tally tally = open_.tally;
-    for (size_t i = 0; i < runs_.size(); ++i) tally = tally + runs_[i].tally;
-    return tally;
-  }
-
- private:
-  // Ends the newest run, whose frame is not complete.
-  void EndRun() {
-    if (open_.tally.messages == 0) return;
-    runs_.push_back(open_);
-    open_ = InFlightMessages();
-    ++ended_;
-  }
-  template <typename Take>
-  void TakeFront(Take take) {
-    const InFlightMessages run = runs_.front();
-    runs_.pop_front();
-    frame_bytes_ -= run.frame_bytes;
-    if (run.tally.messages != 0) take(run);
-  }
-
-  Ring<InFlightMessages> runs_;
-  size_t ended_ = 0;       // The number of runs at the end of `runs_` whose frame is not complete.
-  InFlightMessages open_;  // The newest messages. Empty if their frame is complete.
-  uint64_t frame_bytes_ = 0;
-};
 
 // The state of the sending direction. See "Epochs" in docs/wire_format.md.
 enum class SendState : uint8_t {
@@ -259,6 +169,12 @@ class SendStream {
     for (FrameWriter& writer : writers_) writer.Drop();
     for (Epoch* epoch : {&previous_, &current_}) {
       for (InFlightLane& lane : epoch->in_flight) lane.Drain(take);
+    }
+  }
+
+  void Trim() {
+    for (Epoch* epoch : {&previous_, &current_}) {
+      for (InFlightLane& lane : epoch->in_flight) lane.Trim();
     }
   }
 

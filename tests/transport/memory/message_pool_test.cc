@@ -131,6 +131,7 @@ TEST_F(MessagePoolTest, FreedMessageIsReused) {
   for (const bool on_loop_thread : {false, true}) {
     QueuedMessage* first = pool_.Make(append.view(), Hold(), on_loop_thread);
     pool_.Release(first);
+    pool_.ShareReleased();
     // The loop thread has messages of its own.
     QueuedMessage* other = pool_.Make(append.view(), Hold(), !on_loop_thread);
     QueuedMessage* second = pool_.Make(append.view(), Hold(), on_loop_thread);
@@ -193,6 +194,26 @@ TEST_F(MessagePoolTest, RareFieldsOutliveTheOriginal) {
   EXPECT_EQ(queued->view.snapshot->unknown_fields, "text");
   EXPECT_EQ(queued->view.responses[0], "text");
   pool_.Release(queued);
+}
+
+TEST_F(MessagePoolTest, AllSizesTogetherKeepLimitedMemory) {
+  // Each burst has another size of copies, and is as large as the limit.
+  constexpr size_t kFirstBytes = size_t{1} << 20;
+  for (const size_t bytes : {kFirstBytes, kFirstBytes / 2}) {
+    const TestAppend append(1, std::string(bytes * 3 / 4, 'b'));
+    std::vector<QueuedMessage*> burst(MessagePool::kKeptBytesMax / bytes);
+    for (QueuedMessage*& each : burst) each = pool_.Make(append.view(), Hold());
+    for (QueuedMessage* const each : burst) pool_.Release(each);
+    pool_.ShareReleased();
+  }
+  EXPECT_EQ(pool_.Trim(MessagePool::kTrimNs), 0);
+  EXPECT_EQ(pool_.Trim(2 * MessagePool::kTrimNs), MessagePool::kKeptBytesMax / kFirstBytes);
+}
+
+TEST_F(MessagePoolTest, DiscardReleasesTheHold) {
+  HoldCounter holds;
+  MessagePool::Discard(pool_.Make(TestAppend(1).view(), holds.Next()));
+  EXPECT_EQ(holds.released(), 1);
 }
 
 TEST_F(MessagePoolTest, TrimFreesWhatABurstHasLeftInStepsAndKeepsWhatIsUsed) {

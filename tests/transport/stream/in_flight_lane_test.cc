@@ -1,10 +1,10 @@
 // Tests the frames and messages that wait to be acknowledged.
 
+#include "transport/stream/in_flight_lane.h"
+
 #include <gtest/gtest.h>
 
 #include <vector>
-
-#include "transport/stream/streams.h"
 
 namespace hawser {
 namespace {

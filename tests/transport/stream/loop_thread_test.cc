@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <atomic>
 #include <deque>
 #include <thread>
@@ -35,17 +36,14 @@ class Thread : public LoopThread {
   using LoopThread::Awake;
   using LoopThread::LoopThread;
   using LoopThread::Sleep;
-  using LoopThread::TakeCommands;
-  using LoopThread::TakeMessages;
 };
 
 class LoopThreadTest : public ::testing::Test {
  protected:
   std::vector<GroupId> TakeGroups() {
     std::vector<GroupId> groups;
-    for (QueuedMessage* m = loop_.TakeMessages(); m != nullptr; m = m->next) {
-      groups.push_back(m->group);
-    }
+    loop_.TakeMessages(&lanes_);
+    while (const QueuedMessage* const message = lanes_[0].Pop()) groups.push_back(message->group);
     return groups;
   }
   void RunCommands() {
@@ -54,6 +52,7 @@ class LoopThreadTest : public ::testing::Test {
 
   Waiter links_;
   Thread loop_{&links_};
+  std::array<MessageList, kLaneCount> lanes_;
 };
 
 TEST_F(LoopThreadTest, MessagesAreTakenInOrder) {
@@ -85,7 +84,7 @@ TEST_F(LoopThreadTest, SleepFailsIfThereIsWorkAndNewWorkWakesTheLoop) {
   EXPECT_TRUE(links_.TakeWoken());
   loop_.Awake();
   EXPECT_FALSE(loop_.Sleep());
-  loop_.TakeMessages();
+  TakeGroups();
   ASSERT_TRUE(loop_.Sleep());
   EXPECT_TRUE(loop_.Post([] {}));
   EXPECT_TRUE(links_.TakeWoken());
@@ -116,11 +115,10 @@ TEST_F(LoopThreadTest, NoWakeUpIsLost) {
       while (!links_.TakeWoken()) std::this_thread::yield();
     }
     loop_.Awake();
-    QueuedMessage* message = loop_.TakeMessages();
-    while (message != nullptr) {
+    loop_.TakeMessages(&lanes_);
+    while (const QueuedMessage* const message = lanes_[0].Pop()) {
       ASSERT_EQ(message->payload_bytes, next[message->group]++);
       ++taken;
-      message = message->next;
     }
   }
   for (std::thread& sender : senders) sender.join();

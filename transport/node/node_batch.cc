@@ -1,0 +1,63 @@
+// The methods of Node that send batches of messages.
+
+#include <cstddef>
+
+#include "absl/algorithm/container.h"
+#include "transport/node/node.h"
+
+namespace hawser {
+namespace {
+
+// The event loop sends one part of a large batch while the next one is copied.
+constexpr size_t kBatchPartMessages = 1024;
+
+// Returns how many bytes of the payloads must be copied.
+uint64_t CopiedBytes(absl::Span<const BatchMessage> messages) {
+  uint64_t bytes = 0;
+  for (const BatchMessage& each : messages) {
+    if (each.hold.empty()) bytes += PayloadBytes(each.message);
+  }
+  return bytes;
+}
+
+}  // namespace
+
+size_t Node::SendBatch(absl::Span<BatchMessage> messages) {
+  for (size_t at = 0; at < messages.size(); at += kBatchPartMessages) {
+    SendPart(messages.subspan(at, kBatchPartMessages));
+  }
+  return absl::c_count_if(
+      messages, [](const BatchMessage& each) { return each.result != SendResult::kAccepted; });
+}
+
+void Node::SendPart(absl::Span<BatchMessage> messages) {
+  Visit visit(this);
+  if (state_.load() != State::kRunning) {
+    for (BatchMessage& each : messages) each.result = SendResult::kStopped;
+    return;
+  }
+  const bool may_enter =
+      options_.loop_mode == LoopMode::kPoll && CopiedBytes(messages) < kSlowCopyBytes;
+  if (may_enter ? visit.OnLoop() : loop_.OnLoopThread()) {
+    for (BatchMessage& each : messages) {
+      each.result = SendHere(each.node, each.group, each.message, each.hold);
+    }
+    return;
+  }
+  MessageList batch;
+  for (BatchMessage& each : messages) each.result = AddToBatch(each, &batch);
+  if (!batch.empty()) loop_.Submit(batch.front(), batch.back());
+}
+
+SendResult Node::AddToBatch(const BatchMessage& message, MessageList* batch) {
+  AdmissionControl* const admission = directory_.Find(message.node);
+  if (admission == nullptr) return SendResult::kUnknownPeer;
+  const size_t size_bound = MessageEncoder::SizeBound(message.message);
+  const SendResult checked = Check(message.message, size_bound);
+  if (checked != SendResult::kAccepted) return checked;
+  Sending sending = {message.group, LaneOf(message.message.type, size_bound)};
+  sending.batch = batch;
+  return Queue(admission, sending, message.message, message.hold, /*on_loop_thread=*/false);
+}
+
+}  // namespace hawser
