@@ -1,6 +1,6 @@
 use crate::node::{Core, Node, Response, STOPPED};
 use crate::record::Writer;
-use crate::{ffi, SendError};
+use crate::{ffi, Refusal, SendError};
 use std::fmt;
 use std::fs::File;
 use std::future::Future;
@@ -67,11 +67,11 @@ impl CallError {
     }
 
     /// Returns the error of a call or a snapshot whose record was refused.
-    pub(crate) fn refused(error: SendError) -> Self {
+    pub(crate) fn refused(error: Refusal) -> Self {
         let text = match error {
-            SendError::TooLarge => "the request is too large for message_bytes_max or for the memory",
-            SendError::Stopped => STOPPED,
-            _ => return CallError::new(Status::NotSent, error),
+            Refusal::TooLarge => "the request is too large for message_bytes_max or for the memory",
+            Refusal::Stopped => STOPPED,
+            _ => return CallError::new(Status::NotSent, SendError::from(error)),
         };
         CallError::new(Status::NotSent, text)
     }
@@ -124,7 +124,7 @@ impl Core {
         header: ffi::CallHeader,
         endpoint: &str,
         data: &[u8],
-    ) -> Result<ffi::CallHeader, SendError> {
+    ) -> Result<ffi::CallHeader, Refusal> {
         self.send(Writer::call(header, endpoint, data)?)
     }
 
@@ -156,7 +156,7 @@ impl Node {
         node: u64,
         lane: Lane,
         timeout: Duration,
-        send: impl FnOnce(ffi::CallHeader) -> Result<ffi::CallHeader, SendError>,
+        send: impl FnOnce(ffi::CallHeader) -> Result<ffi::CallHeader, Refusal>,
     ) -> Call {
         let (ends, response) = oneshot::channel();
         let mut call = Call { core: self.core.clone(), id: 0, response };

@@ -3,10 +3,12 @@
 use crate::call::{CallError, Request, Status};
 use crate::node::{Core, Response, STOPPED};
 use crate::record::Reader;
-use crate::{ffi, Entry, Evidence, Handler, Message};
+use crate::{ffi, Evidence, Handler, MessageView};
 use std::any::Any;
+use std::ffi::OsStr;
 use std::io;
 use std::os::fd::{BorrowedFd, OwnedFd};
+use std::os::unix::ffi::OsStrExt;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::PathBuf;
 use std::ptr;
@@ -134,15 +136,13 @@ fn log(handler: &impl Handler, level: u8, text: &str) {
 fn handle(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, record: &[u8]) {
     match header.kind {
         ffi::MESSAGE => {
-            let (message, entries) = Message::read(record);
-            handler.borrowed_message(header.node, header.group, message, entries);
+            let (message, entries) = MessageView::read(record);
+            handler.message_view(header.node, header.group, message, entries);
         }
         ffi::SNAPSHOT_FILE => {
-            let (mut message, entries) = Message::read(record);
-            message.entries = entries.map(Entry::from).collect();
-            let path = std::mem::take(&mut message.snapshot);
-            let path = PathBuf::from(String::from_utf8_lossy(&path).into_owned());
-            handler.snapshot(header.node, header.group, message, path);
+            let (mut message, entries) = MessageView::read(record);
+            let path = PathBuf::from(OsStr::from_bytes(std::mem::take(&mut message.snapshot)));
+            handler.snapshot_view(header.node, header.group, message, entries, path);
         }
         ffi::CALL | ffi::CONTENT_CALL | ffi::RESPONSE => handle_call(core, handler, record),
         _ => handle_event(core, handler, header, record),

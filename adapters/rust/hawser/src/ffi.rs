@@ -29,6 +29,11 @@ pub const CAMPAIGN: u16 = 17;
 
 pub const AT_ADDRESS: u32 = 0x4000_0000;
 
+pub const OF_SNAPSHOT: u32 = 0x7fff_fffe;
+pub const OF_MESSAGE: u32 = 0x7fff_ffff;
+
+pub const MALFORMED: u16 = 9;
+
 #[repr(C)]
 #[derive(Clone, Copy, Default)]
 pub struct Record {
@@ -66,6 +71,13 @@ pub struct EntryHeader {
     pub index: u64,
     pub kind: u32,
     pub data_bytes: u32,
+}
+
+#[repr(C)]
+#[derive(Clone, Copy, Default)]
+pub struct FieldsHeader {
+    pub owner: u32,
+    pub bytes: u32,
 }
 
 #[repr(C)]

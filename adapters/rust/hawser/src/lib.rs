@@ -22,6 +22,7 @@
 // These macros block or panic if their file does not accept a line.
 #![deny(clippy::print_stderr, clippy::print_stdout)]
 
+mod batch;
 mod call;
 mod content;
 mod election;
@@ -31,17 +32,23 @@ mod message;
 mod node;
 mod reason;
 mod record;
+mod refusal;
 mod sender;
 mod snapshot;
 mod stderr;
+mod view;
 
+pub use batch::{Batch, Outcome, Outcomes};
 pub use call::{Call, CallError, Lane, Request, Status};
 pub use content::Content;
 pub use election::{Evidence, LostLeader};
 pub use message::{BorrowedEntry, Entries, Entry, Message};
-pub use node::{id_of, Error, Node, Options, SendError};
+pub use node::{id_of, Error, Node, Options};
 pub use reason::Reason;
+pub use refusal::{Refusal, SendError};
 pub use sender::Sender;
+pub use view::{EntryView, EntryViews, EntryWriter, MessageView};
+
 use std::path::PathBuf;
 
 /// Receives what happens at a node. One task calls the functions, one at a time, so they must not
@@ -54,9 +61,20 @@ pub trait Handler: Send + Sync + 'static {
     fn borrowed_message(&self, from: u64, group: u64, message: Message, entries: Entries) {
         self.message(from, group, Message { entries: entries.map(Entry::from).collect(), ..message });
     }
+    /// Handles a message with all its fields, for which nothing was allocated or copied. By default, drops
+    /// the unknown fields and calls [`Handler::borrowed_message`].
+    fn message_view(&self, from: u64, group: u64, message: MessageView, entries: EntryViews) {
+        self.borrowed_message(from, group, Message::from_view(&message), Entries(entries));
+    }
     /// Handles a complete snapshot. The file belongs to the handler.
     fn snapshot(&self, _from: u64, _group: u64, _message: Message, path: PathBuf) {
         let _ = std::fs::remove_file(path);
+    }
+    /// Handles a complete snapshot with all fields of its message. The file belongs to the handler. By
+    /// default, drops the unknown fields and calls [`Handler::snapshot`].
+    fn snapshot_view(&self, from: u64, group: u64, message: MessageView, entries: EntryViews, path: PathBuf) {
+        let entries = Entries(entries).map(Entry::from).collect();
+        self.snapshot(from, group, Message { entries, ..Message::from_view(&message) }, path);
     }
     /// Handles a call of another node.
     fn call(&self, request: Request) {

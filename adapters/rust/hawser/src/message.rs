@@ -1,10 +1,11 @@
-use crate::record::{length, total_bytes, Reader, Writer, PADDING_MAX};
-use crate::{ffi, SendError};
+use crate::record::{length, total_bytes, Writer, PADDING_MAX};
+use crate::{ffi, EntryView, EntryViews, MessageView, Refusal};
 
 /// The size from which an entry of a held message is not copied.
 const HELD_BYTES_MIN: usize = 32 << 10;
 
-/// A Raft message, with the fields and the numbers of etcd's `raftpb.Message`.
+/// A Raft message, with the fields and the numbers of etcd's `raftpb.Message`. A [`MessageView`] can have
+/// further fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Message {
     /// 3 is MsgApp, 4 MsgAppResp, 5 MsgVote, ...
@@ -41,6 +42,16 @@ impl Entry {
     pub(crate) fn is_large(&self) -> bool {
         self.data.len() >= HELD_BYTES_MIN
     }
+
+    pub(crate) fn view(&self) -> EntryView<'_> {
+        EntryView {
+            term: self.term,
+            index: self.index,
+            kind: self.kind,
+            data: &self.data,
+            unknown_fields: &[],
+        }
+    }
 }
 
 /// An entry of a received message, whose data is in the memory of the node.
@@ -60,57 +71,49 @@ impl From<BorrowedEntry<'_>> for Entry {
 }
 
 /// The entries of a received message.
-#[derive(Clone)]
-pub struct Entries<'a> {
-    reader: Reader<'a>,
-    left: u32,
-}
+#[derive(Clone, Debug)]
+pub struct Entries<'a>(pub(crate) EntryViews<'a>);
 
 impl<'a> Iterator for Entries<'a> {
     type Item = BorrowedEntry<'a>;
 
     fn next(&mut self) -> Option<BorrowedEntry<'a>> {
-        self.left = self.left.checked_sub(1)?;
-        let header: ffi::EntryHeader = self.reader.header();
-        let data = if header.kind & ffi::AT_ADDRESS == 0 {
-            self.reader.bytes(header.data_bytes)
-        } else {
-            let address: u64 = self.reader.header();
-            // SAFETY: Hawser has written the record, and keeps the data as long as the record.
-            unsafe { std::slice::from_raw_parts(address as *const u8, header.data_bytes as usize) }
-        };
-        let kind = header.kind & !ffi::AT_ADDRESS;
-        Some(BorrowedEntry { term: header.term, index: header.index, kind, data })
+        let EntryView { term, index, kind, data, .. } = self.0.next()?;
+        Some(BorrowedEntry { term, index, kind, data })
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
-        (self.left as usize, Some(self.left as usize))
+        self.0.size_hint()
     }
 }
 
 impl ExactSizeIterator for Entries<'_> {}
 
 impl Message {
-    /// Returns an upper bound for the size of the record, without the entries that are `at_address`.
-    fn record_bytes(&self, at_address: impl Fn(&Entry) -> bool) -> Result<usize, SendError> {
-        let others = [&self.context, &self.metadata, &self.snapshot];
-        let parts = self.entries.iter().map(|entry| &entry.data).chain(others);
-        let data = total_bytes(parts.map(Vec::as_slice))?;
-        let outside: usize = self.entries.iter().filter(|e| at_address(e)).map(|e| e.data.len()).sum();
-        let header = size_of::<ffi::MessageHeader>() + others.len() * PADDING_MAX + size_of::<u64>();
-        let entries = self.entries.len().saturating_mul(size_of::<ffi::EntryHeader>() + size_of::<u64>());
-        Ok(entries.saturating_add(header + data - outside))
+    /// Returns a copy of a view, without entries and unknown fields.
+    pub(crate) fn from_view(view: &MessageView) -> Self {
+        Message {
+            kind: view.kind,
+            reject: view.reject,
+            to: view.to,
+            from: view.from,
+            term: view.term,
+            log_term: view.log_term,
+            index: view.index,
+            commit: view.commit,
+            reject_hint: view.reject_hint,
+            vote: view.vote,
+            entries: Vec::new(),
+            context: view.context.to_vec(),
+            metadata: view.metadata.to_vec(),
+            snapshot: view.snapshot.to_vec(),
+        }
     }
 
-    /// Returns the record of the message. With a tag, it has only the addresses of the large entries.
-    pub(crate) fn write(&self, node: u64, group: u64, tag: Option<u64>) -> Result<Writer, SendError> {
-        let at_address = |entry: &Entry| tag.is_some() && entry.is_large();
-        let kind = if tag.is_some() { ffi::HELD_MESSAGE } else { ffi::MESSAGE };
-        let mut record = Writer::new(self.record_bytes(at_address)?)?;
-        record.header(ffi::MessageHeader {
-            record: ffi::Record { kind, node, group, ..Default::default() },
+    pub(crate) fn view(&self) -> MessageView<'_> {
+        MessageView {
             kind: self.kind,
-            reject: self.reject.into(),
+            reject: self.reject,
             to: self.to,
             from: self.from,
             term: self.term,
@@ -119,19 +122,42 @@ impl Message {
             commit: self.commit,
             reject_hint: self.reject_hint,
             vote: self.vote,
-            entries: length(self.entries.len())?,
-            context_bytes: length(self.context.len())?,
-            metadata_bytes: length(self.metadata.len())?,
-            snapshot_bytes: length(self.snapshot.len())?,
-        });
+            context: &self.context,
+            metadata: &self.metadata,
+            snapshot: &self.snapshot,
+            unknown_fields: &[],
+            snapshot_unknown_fields: &[],
+        }
+    }
+
+    /// Returns the total size of the byte strings, or an error if no node accepts that size.
+    pub(crate) fn data_bytes(&self) -> Result<usize, Refusal> {
+        let others = [&self.context, &self.metadata, &self.snapshot];
+        total_bytes(self.entries.iter().map(|entry| &entry.data).chain(others).map(Vec::as_slice))
+    }
+
+    /// Returns an upper bound for the size of the record, without the entries that are `at_address`.
+    fn record_bytes(&self, at_address: impl Fn(&Entry) -> bool) -> Result<usize, Refusal> {
+        let data = self.data_bytes()?;
+        let outside: usize = self.entries.iter().filter(|e| at_address(e)).map(|e| e.data.len()).sum();
+        // Three byte strings and a tag can follow the entries.
+        let header = size_of::<ffi::MessageHeader>() + 3 * PADDING_MAX + size_of::<u64>();
+        let entries = self.entries.len().saturating_mul(size_of::<ffi::EntryHeader>() + size_of::<u64>());
+        Ok(entries.saturating_add(header + data - outside))
+    }
+
+    /// Returns the record of the message. With a tag, it has only the addresses of the large entries.
+    pub(crate) fn write(&self, node: u64, group: u64, tag: Option<u64>) -> Result<Writer, Refusal> {
+        let at_address = |entry: &Entry| tag.is_some() && entry.is_large();
+        let mut record = Writer::new(self.record_bytes(at_address)?)?;
+        let mut header = self.view().header(node, group)?;
+        header.entries = length(self.entries.len())?;
+        if tag.is_some() {
+            header.record.kind = ffi::HELD_MESSAGE;
+        }
+        record.header(header);
         for entry in &self.entries {
-            // Hawser would take the data of such an entry for an address.
-            if entry.kind & ffi::AT_ADDRESS != 0 {
-                return Err(SendError::Malformed);
-            }
-            let data_bytes = length(entry.data.len())?;
-            let header =
-                ffi::EntryHeader { term: entry.term, index: entry.index, kind: entry.kind, data_bytes };
+            let header = entry.view().header()?;
             if at_address(entry) {
                 record.header(ffi::EntryHeader { kind: entry.kind | ffi::AT_ADDRESS, ..header });
                 record.header(entry.data.as_ptr() as u64);
@@ -147,32 +173,5 @@ impl Message {
             record.header(tag);
         }
         Ok(record)
-    }
-
-    /// Returns the message in a record that Hawser has written, and its entries apart from it.
-    pub(crate) fn read(record: &[u8]) -> (Self, Entries<'_>) {
-        let mut reader = Reader::new(record);
-        let header: ffi::MessageHeader = reader.header();
-        let entries = Entries { reader, left: header.entries };
-        let mut skipped = entries.clone();
-        skipped.by_ref().for_each(drop);
-        let mut reader = skipped.reader;
-        let message = Message {
-            entries: Vec::new(),
-            kind: header.kind,
-            reject: header.reject != 0,
-            to: header.to,
-            from: header.from,
-            term: header.term,
-            log_term: header.log_term,
-            index: header.index,
-            commit: header.commit,
-            reject_hint: header.reject_hint,
-            vote: header.vote,
-            context: reader.bytes(header.context_bytes).to_vec(),
-            metadata: reader.bytes(header.metadata_bytes).to_vec(),
-            snapshot: reader.bytes(header.snapshot_bytes).to_vec(),
-        };
-        (message, entries)
     }
 }

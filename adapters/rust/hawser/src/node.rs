@@ -2,7 +2,7 @@ use crate::call::{CallError, Status};
 use crate::event_loop::EventLoop;
 use crate::message::{Entry, Message};
 use crate::record::Writer;
-use crate::{ffi, Handler};
+use crate::{ffi, Handler, Refusal, SendError};
 use std::collections::{HashMap, HashSet};
 use std::ffi::{c_char, CStr, CString};
 use std::fmt;
@@ -49,25 +49,6 @@ impl fmt::Display for Error {
     }
 }
 impl std::error::Error for Error {}
-
-/// The reason for which a message was refused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SendError {
-    UnknownPeer,
-    NotConnected,
-    /// [`Handler::writable`] follows.
-    QueueFull,
-    Stopped,
-    TooLarge,
-    Malformed,
-}
-
-impl fmt::Display for SendError {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        write!(f, "the message was refused: {self:?}")
-    }
-}
-impl std::error::Error for SendError {}
 
 /// The reason for which calls fail after a shutdown or a drop.
 pub(crate) const STOPPED: &str = "the node has stopped";
@@ -129,11 +110,11 @@ impl Core {
     }
 
     /// Sends a record, and returns the header that Hawser has completed.
-    pub(crate) fn send<T: Copy>(&self, mut record: Writer) -> Result<T, SendError> {
+    pub(crate) fn send<T: Copy>(&self, mut record: Writer) -> Result<T, Refusal> {
         let (first, bytes) = record.finish()?;
         // SAFETY: the record has this size.
         if unsafe { ffi::hawser_send(self.node, first.cast(), bytes) } < 0 {
-            return Err(SendError::Malformed);
+            return Err(Refusal::Malformed);
         }
         record.result().map(|()| record.first())
     }
@@ -278,7 +259,7 @@ impl Node {
     /// Sends a message of a group to a node, and never blocks. [`Handler::unreachable`] reports
     /// messages that were lost afterwards.
     pub fn send(&self, node: u64, group: u64, message: &Message) -> Result<(), SendError> {
-        self.core.send_copy(node, group, message)
+        Ok(self.core.send_copy(node, group, message)?)
     }
 
     /// Waits until the peers have received all messages, at most for `patience`, and closes all

@@ -1,43 +1,46 @@
 //! Writes and reads records.
 
-use crate::{ffi, SendError};
+use crate::{ffi, Refusal};
 use std::mem::size_of;
 
 /// The largest value of the option `message_bytes_max`. No node accepts more bytes in one message.
-const MESSAGE_BYTES_MAX: usize = 500 << 20;
+pub(crate) const MESSAGE_BYTES_MAX: usize = 500 << 20;
+/// The largest value of the option `message_entries_max`.
+pub(crate) const ENTRIES_MAX: u32 = 1 << 20;
 /// The most bytes that follow a part of a record to align the next part.
 pub(crate) const PADDING_MAX: usize = 7;
 
 /// Converts a length or a count for a field of a record.
-pub(crate) fn length(length: usize) -> Result<u32, SendError> {
-    u32::try_from(length).map_err(|_| SendError::TooLarge)
+pub(crate) fn length(length: usize) -> Result<u32, Refusal> {
+    u32::try_from(length).map_err(|_| Refusal::TooLarge)
 }
 
 /// Returns the total size of the parts of a message, or an error if no node accepts that size.
-pub(crate) fn total_bytes<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Result<usize, SendError> {
+pub(crate) fn total_bytes<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Result<usize, Refusal> {
     let total = parts.into_iter().map(<[u8]>::len).fold(0, usize::saturating_add);
     if total > MESSAGE_BYTES_MAX {
-        return Err(SendError::TooLarge);
+        return Err(Refusal::TooLarge);
     }
     Ok(total)
 }
 
-/// A record that is written, aligned to 8 bytes.
+/// Records that are written, aligned to 8 bytes.
+#[derive(Default)]
 pub(crate) struct Writer {
     words: Vec<u64>,
 }
 
 impl Writer {
     /// Reserves memory for a record. Fails if a record cannot have this size, or if there is no memory.
-    pub(crate) fn new(bytes: usize) -> Result<Self, SendError> {
+    pub(crate) fn new(bytes: usize) -> Result<Self, Refusal> {
         length(bytes)?;
         let mut words = Vec::new();
-        words.try_reserve_exact(bytes.div_ceil(8)).map_err(|_| SendError::TooLarge)?;
+        words.try_reserve_exact(bytes.div_ceil(8)).map_err(|_| Refusal::TooLarge)?;
         Ok(Writer { words })
     }
 
     /// Returns the record of a call, a response or a cancellation, and sets the lengths in its header.
-    pub(crate) fn call(mut header: ffi::CallHeader, endpoint: &str, data: &[u8]) -> Result<Self, SendError> {
+    pub(crate) fn call(mut header: ffi::CallHeader, endpoint: &str, data: &[u8]) -> Result<Self, Refusal> {
         let bytes = total_bytes([endpoint.as_bytes(), data])?;
         header.endpoint_bytes = length(endpoint.len())?;
         header.data_bytes = length(data.len())?;
@@ -46,6 +49,43 @@ impl Writer {
         record.bytes(endpoint.as_bytes());
         record.bytes(data);
         Ok(record)
+    }
+
+    /// Reserves memory for further bytes and their padding. Fails if there is no memory.
+    pub(crate) fn reserve(&mut self, bytes: usize) -> Result<(), Refusal> {
+        self.words.try_reserve(bytes.div_ceil(8)).map_err(|_| Refusal::TooLarge)
+    }
+
+    /// Returns the number of bytes that were written.
+    pub(crate) fn len(&self) -> usize {
+        self.words.len() * 8
+    }
+
+    pub(crate) fn as_bytes(&self) -> &[u8] {
+        // SAFETY: the words have this size, and all their bytes are initialized.
+        unsafe { std::slice::from_raw_parts(self.words.as_ptr().cast(), self.len()) }
+    }
+
+    pub(crate) fn as_mut_ptr(&mut self) -> *mut u64 {
+        self.words.as_mut_ptr()
+    }
+
+    /// Keeps only the first `bytes` bytes, which are a multiple of 8.
+    pub(crate) fn truncate(&mut self, bytes: usize) {
+        self.words.truncate(bytes / 8);
+    }
+
+    /// Removes all bytes, and frees the memory beyond `kept_bytes`.
+    pub(crate) fn clear(&mut self, kept_bytes: usize) {
+        self.words.clear();
+        self.words.shrink_to(kept_bytes / 8);
+    }
+
+    /// Overwrites the struct that begins at the byte `at`.
+    pub(crate) fn replace<T: Copy>(&mut self, at: usize, header: T) {
+        let words = &mut self.words[at / 8..][..size_of::<T>() / 8];
+        // SAFETY: the words have the size of a `T`, which is a multiple of 8.
+        unsafe { words.as_mut_ptr().cast::<T>().write(header) }
     }
 
     /// Appends a struct of the C interface, whose size is a multiple of 8.
@@ -68,8 +108,8 @@ impl Writer {
         }
     }
 
-    /// Sets the size in the header, and returns the first byte and the number of bytes.
-    pub(crate) fn finish(&mut self) -> Result<(*mut u64, usize), SendError> {
+    /// Sets the size in the header of the only record, and returns the first byte and the number of bytes.
+    pub(crate) fn finish(&mut self) -> Result<(*mut u64, usize), Refusal> {
         let bytes = self.words.len() * 8;
         // SAFETY: each record begins with an `ffi::Record`.
         unsafe { (*self.words.as_mut_ptr().cast::<ffi::Record>()).bytes = length(bytes)? }
@@ -77,16 +117,8 @@ impl Writer {
     }
 
     /// Returns the result that Hawser has written into the record.
-    pub(crate) fn result(&self) -> Result<(), SendError> {
-        match self.first::<ffi::Record>().result {
-            0 => Ok(()),
-            1 => Err(SendError::UnknownPeer),
-            2 => Err(SendError::NotConnected),
-            3 | 4 => Err(SendError::QueueFull),
-            5 | 6 => Err(SendError::Stopped),
-            8 => Err(SendError::TooLarge),
-            _ => Err(SendError::Malformed),
-        }
+    pub(crate) fn result(&self) -> Result<(), Refusal> {
+        Refusal::check(self.first::<ffi::Record>().result)
     }
 
     /// Returns a struct at the beginning of the record.
@@ -106,6 +138,10 @@ pub(crate) struct Reader<'a> {
 impl<'a> Reader<'a> {
     pub(crate) fn new(record: &'a [u8]) -> Self {
         Reader { rest: record }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.rest.is_empty()
     }
 
     pub(crate) fn header<T: Copy>(&mut self) -> T {

@@ -1,7 +1,7 @@
 //! Sends messages, with or without a copy of their entries.
 
 use crate::node::{Core, Node};
-use crate::{ffi, Entry, Message, SendError};
+use crate::{ffi, Entry, Message, Refusal, SendError};
 use std::sync::Arc;
 
 /// Sends the messages of a node. Unlike a [`Node`], it does not keep the node running, so a handler can
@@ -21,18 +21,19 @@ impl Sender {
     pub fn send(&self, node: u64, group: u64, message: Message) -> Result<(), SendError> {
         let core = &self.0;
         if !message.entries.iter().any(Entry::is_large) {
-            return core.send_copy(node, group, &message);
+            return Ok(core.send_copy(node, group, &message)?);
         }
         let tag = core.state.lock().unwrap().new_tag();
         let record = message.write(node, group, Some(tag))?;
         // Moving the entries does not move their data, whose addresses are in the record.
         core.state.lock().unwrap().held.insert(tag, message.entries);
-        core.send::<ffi::Record>(record).map(drop).inspect_err(|_| core.release(tag))
+        core.send::<ffi::Record>(record).inspect_err(|_| core.release(tag))?;
+        Ok(())
     }
 }
 
 impl Core {
-    pub(crate) fn send_copy(&self, node: u64, group: u64, message: &Message) -> Result<(), SendError> {
+    pub(crate) fn send_copy(&self, node: u64, group: u64, message: &Message) -> Result<(), Refusal> {
         self.send::<ffi::Record>(message.write(node, group, None)?).map(drop)
     }
 

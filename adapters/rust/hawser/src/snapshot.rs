@@ -3,7 +3,7 @@
 use crate::call::{timeout_ms, CallError, Lane, Status};
 use crate::node::{Core, Node, Response, STOPPED};
 use crate::record::Writer;
-use crate::{ffi, Message};
+use crate::{ffi, Message, MessageView};
 use std::future::Future;
 use std::io;
 use std::os::fd::{IntoRawFd, OwnedFd};
@@ -103,8 +103,34 @@ impl Node {
         message: &Message,
         data: &mut (impl AsyncRead + Unpin),
     ) -> Result<(), CallError> {
+        let record = message.write(node, group, None).map_err(CallError::refused)?;
+        self.send_snapshot_record(node, group, record, data).await
+    }
+
+    /// Like [`Node::send_snapshot`], for a MsgSnap that can have unknown fields.
+    pub async fn send_snapshot_view(
+        &self,
+        node: u64,
+        group: u64,
+        message: &MessageView<'_>,
+        data: &mut (impl AsyncRead + Unpin),
+    ) -> Result<(), CallError> {
+        let mut record = Writer::default();
+        message
+            .write(node, group, |_| {}, &mut record, &mut Writer::default())
+            .map_err(CallError::refused)?;
+        self.send_snapshot_record(node, group, record, data).await
+    }
+
+    async fn send_snapshot_record(
+        &self,
+        node: u64,
+        group: u64,
+        record: Writer,
+        data: &mut (impl AsyncRead + Unpin),
+    ) -> Result<(), CallError> {
         let ended = self.core.add_snapshot((node, group)).await?;
-        let pipe = self.start_snapshot(node, group, message).inspect_err(|_| {
+        let pipe = self.start_snapshot(record).inspect_err(|_| {
             self.core.state.lock().unwrap().snapshots.remove(&(node, group));
         })?;
         let transfer = Some(Transfer::Snapshot { node, group });
@@ -116,15 +142,14 @@ impl Node {
             .map(drop)
     }
 
-    fn start_snapshot(&self, node: u64, group: u64, message: &Message) -> Result<pipe::Sender, CallError> {
-        let mut record = message.write(node, group, None).map_err(CallError::refused)?;
+    fn start_snapshot(&self, mut record: Writer) -> Result<pipe::Sender, CallError> {
         let (first, _) = record.finish().map_err(CallError::refused)?;
         let (sender, receiver) = open_pipe()?;
         let fd = receiver.into_raw_fd();
         // SAFETY: the record is complete, and Hawser closes the descriptor.
         match unsafe { ffi::hawser_send_snapshot(self.core.pointer(), first.cast_const().cast(), fd) } {
             0 => Ok(sender),
-            _ => Err(CallError::new(Status::NotSent, "the message is not a MsgSnap")),
+            _ => Err(CallError::new(Status::NotSent, "the message is not a MsgSnap, or is malformed")),
         }
     }
 
