@@ -111,7 +111,7 @@ Row MeasureOverload(GroupCluster* cluster, double /*groups*/) {
     return counts;
   };
   double capacity = 0;
-  for (double rate = 600'000; true; rate *= 1.5) {
+  for (double rate = 200'000; true; rate *= 1.5) {
     const GroupCounts counts = offer(rate);
     const double delivered = counts.responses / counts.seconds;
     capacity = std::max(capacity, delivered);
