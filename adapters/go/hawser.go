@@ -73,6 +73,10 @@ type Handler struct {
 	// Campaign reports that a majority of a group has lost the leader of a term. Raft should start
 	// an election now, unless it has a later term or has heard a leader since its report.
 	Campaign func(group, term uint64)
+	// Envelope handles a message with its unknown fields. If it is set, Message is not called.
+	Envelope func(e *Envelope)
+	// SnapshotEnvelope handles a snapshot with its unknown fields. If it is set, Snapshot is not called.
+	SnapshotEnvelope func(e *Envelope, path string)
 }
 
 // Node is a member of a cluster. All methods can be called by any goroutine.

@@ -21,7 +21,7 @@ func (n *Node) SendHeld(node, group uint64, m *Message) error {
 	if saved == 0 {
 		return n.Send(node, group, m)
 	}
-	if err := n.checkMessage(m); err != nil {
+	if err := n.checkMessage(parcelOf(node, group, m)); err != nil {
 		return err
 	}
 	b := newBuffer(m.Size() - saved + 8)

@@ -36,22 +36,25 @@ func (o *Options) messageBytesMax() int {
 }
 
 // dataBytes returns the sum of the lengths of all byte slices in the message.
-func (m *Message) dataBytes() uint64 {
+func (p parcel) dataBytes() uint64 {
+	m := p.message
 	bytes := uint64(len(m.Context)) + uint64(len(m.Metadata)) + uint64(len(m.Snapshot))
 	for i := range m.Entries {
 		bytes += uint64(len(m.Entries[i].Data))
 	}
+	p.unknown.each(func(_ uint32, fields []byte) { bytes += uint64(len(fields)) })
 	return bytes
 }
 
 // fits returns false for a message that is certainly too large. The library has the exact limits.
-func (n *Node) fits(m *Message) bool {
-	return len(m.Entries) <= highestEntriesMax && m.dataBytes() <= uint64(n.bytesMax)
+func (n *Node) fits(p parcel) bool {
+	return len(p.message.Entries) <= highestEntriesMax && len(p.unknown.Entries) <= highestEntriesMax &&
+		p.dataBytes() <= uint64(n.bytesMax)
 }
 
 // checkMessage logs and returns ErrTooLarge if a message does not fit.
-func (n *Node) checkMessage(m *Message) error {
-	if n.fits(m) {
+func (n *Node) checkMessage(p parcel) error {
+	if n.fits(p) {
 		return nil
 	}
 	// Raft sends such a message repeatedly, so only powers of two are logged.
@@ -59,7 +62,7 @@ func (n *Node) checkMessage(m *Message) error {
 		n.log.add(logLevelWarning, fmt.Sprintf(
 			"a message with %d entries and %d bytes is refused (%d so far): it exceeds "+
 				"message_bytes_max (%d) or message_entries_max",
-			len(m.Entries), m.dataBytes(), count, n.bytesMax))
+			len(p.message.Entries), p.dataBytes(), count, n.bytesMax))
 	}
 	return ErrTooLarge
 }

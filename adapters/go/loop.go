@@ -93,25 +93,33 @@ func (n *Node) handleBorrowed(p *poller) {
 
 // handle handles a record in memory of the library, which is valid until the next turn.
 func (n *Node) handle(record *C.hawser_record) {
-	node, group := uint64(record.node), uint64(record.group)
 	switch record.kind {
 	case C.HAWSER_MESSAGE:
-		if n.handler.Message != nil {
-			n.handler.Message(node, group, readMessage(copied(record)))
+		if n.handler.Envelope != nil {
+			n.handler.Envelope(readEnvelope(record))
+		} else if n.handler.Message != nil {
+			n.handler.Message(uint64(record.node), uint64(record.group), readMessage(record))
 		}
 	case C.HAWSER_SNAPSHOT_FILE:
-		m := readMessage(copied(record))
-		path := string(m.Snapshot)
-		m.Snapshot = nil
-		if n.handler.Snapshot != nil {
-			n.handler.Snapshot(node, group, m, path)
-		} else {
-			_ = os.Remove(path)
-		}
+		n.handleSnapshot(readEnvelope(record))
 	case C.HAWSER_CALL, C.HAWSER_CONTENT_CALL, C.HAWSER_RESPONSE:
 		n.handleCall(record)
 	default:
 		n.handleEvent(record)
+	}
+}
+
+// handleSnapshot handles a snapshot whose data is the path of its file.
+func (n *Node) handleSnapshot(e *Envelope) {
+	path := string(e.Message.Snapshot)
+	e.Message.Snapshot = nil
+	switch {
+	case n.handler.SnapshotEnvelope != nil:
+		n.handler.SnapshotEnvelope(e, path)
+	case n.handler.Snapshot != nil:
+		n.handler.Snapshot(e.Node, e.Group, &e.Message, path)
+	default:
+		_ = os.Remove(path)
 	}
 }
 

@@ -5,12 +5,14 @@ import "C"
 
 import (
 	"errors"
+	"math/bits"
 	"sync"
 	"syscall"
 	"unsafe"
 )
 
-// Message is a Raft message, with the fields and the numbers of etcd's raftpb.Message.
+// Message is a Raft message, with the fields and the numbers of etcd's raftpb.Message. An Envelope
+// can have further fields.
 type Message struct {
 	Type       uint32 // 3 is MsgApp, 4 MsgAppResp, 5 MsgVote, ...
 	Reject     bool
@@ -70,14 +72,15 @@ type buffer struct {
 	used  int // Bytes.
 }
 
-// Large buffers have a pool of their own, so that small records do not keep them from being collected.
-var smallBuffers, largeBuffers sync.Pool
+// smallBufferBytesMax is the size up to which buffers share a pool.
+const smallBufferBytesMax = 64 << 10
+
+// bufferPools has a pool for each power of two, so that smaller records do not keep the buffer of a
+// burst from being collected.
+var bufferPools [bits.UintSize]sync.Pool
 
 func poolFor(bytes int) *sync.Pool {
-	if bytes <= 64<<10 {
-		return &smallBuffers
-	}
-	return &largeBuffers
+	return &bufferPools[bits.Len(uint(bytes-1)/smallBufferBytesMax)]
 }
 
 // newBuffer returns a buffer for records. The caller returns it with free.
@@ -120,14 +123,15 @@ func (b *buffer) send(n *Node) error {
 	return errorOf(record.result)
 }
 
-func (b *buffer) addMessage(node, group uint64, m *Message) {
-	begin := b.used
-	header := b.addMessageHeader(node, group, m)
+func (b *buffer) addMessage(p parcel) {
+	begin, m := b.used, p.message
+	header := b.addMessageHeader(p.node, p.group, m)
 	for i := range m.Entries {
 		b.addEntryHeader(&m.Entries[i])
 		b.add(m.Entries[i].Data)
 	}
 	b.addMessageEnd(m)
+	b.addUnknownFields(p.unknown)
 	header.record.bytes = C.uint32_t(b.used - begin)
 }
 
@@ -176,63 +180,14 @@ func (m *Message) Size() int {
 // Send sends a message of a group to a node, and never blocks. Handler.Unreachable reports messages
 // that were lost after Send has accepted them.
 func (n *Node) Send(node, group uint64, m *Message) error {
-	if err := n.checkMessage(m); err != nil {
+	p := parcelOf(node, group, m)
+	if err := n.checkMessage(p); err != nil {
 		return err
 	}
 	b := newBuffer(m.Size())
 	defer b.free()
-	b.addMessage(node, group, m)
+	b.addMessage(p)
 	return b.send(n)
-}
-
-// SendAll sends messages of a group to the nodes in their To fields, which costs less than sending them one by
-// one. Returns nil if all were accepted, and otherwise the result of each.
-func (n *Node) SendAll(group uint64, messages []Message) []error {
-	var results []error
-	for at := 0; at < len(messages); {
-		count, refused := n.sendBatch(group, messages[at:])
-		if refused != nil {
-			if results == nil {
-				results = make([]error, len(messages))
-			}
-			copy(results[at:], refused)
-		}
-		at += count
-	}
-	return results
-}
-
-// sendBatchBytes limits the buffer of SendAll, because many messages can share large entries.
-const sendBatchBytes = 16 << 20
-
-// sendBatch sends the first count messages, at least one. The results are nil if all were accepted.
-func (n *Node) sendBatch(group uint64, messages []Message) (count int, results []error) {
-	if err := n.checkMessage(&messages[0]); err != nil {
-		return 1, []error{err}
-	}
-	bytes := messages[0].Size()
-	for count = 1; count < len(messages); count++ {
-		m := &messages[count]
-		if !n.fits(m) || bytes+m.Size() > sendBatchBytes {
-			break
-		}
-		bytes += m.Size()
-	}
-	b := newBuffer(bytes)
-	defer b.free()
-	for i := range messages[:count] {
-		b.addMessage(messages[i].To, group, &messages[i])
-	}
-	if C.hawser_send(n.c, unsafe.Pointer(&b.words[0]), C.size_t(bytes)) == 0 {
-		return count, nil
-	}
-	results = make([]error, count)
-	at := 0
-	for i := range results {
-		results[i] = errorOf((*C.hawser_record)(unsafe.Pointer(&b.words[at/8])).result)
-		at += messages[i].Size()
-	}
-	return count, results
 }
 
 // reader reads a record, which is a copy that belongs to the message.
@@ -286,10 +241,18 @@ func (r *reader) entry() Entry {
 	return e
 }
 
-func readMessage(record []byte) *Message {
-	r := &reader{record: record}
+// readMessage returns a copy of the message in a record of the library, without unknown fields.
+func readMessage(record *C.hawser_record) *Message {
+	m := new(Message)
+	r := reader{record: copied(record)}
+	r.message(m)
+	return m
+}
+
+// message reads everything before the unknown fields.
+func (r *reader) message(m *Message) {
 	header := next[C.hawser_message](r)
-	m := &Message{
+	*m = Message{
 		Type: uint32(header._type), Reject: header.reject != 0, To: uint64(header.to),
 		From: uint64(header.from), Term: uint64(header.term), LogTerm: uint64(header.log_term),
 		Index: uint64(header.index), Commit: uint64(header.commit),
@@ -304,5 +267,4 @@ func readMessage(record []byte) *Message {
 	m.Context = r.data(header.context_bytes)
 	m.Metadata = r.data(header.metadata_bytes)
 	m.Snapshot = r.data(header.snapshot_bytes)
-	return m
 }

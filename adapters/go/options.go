@@ -19,7 +19,8 @@ func (o *Options) lines(handler Handler) (string, error) {
 	}
 	// Without Handler.Snapshot, the node starts even if it has no place for snapshots.
 	_, hasDirectory := o.find("snapshot_directory")
-	if !hasDirectory && (handler.Snapshot != nil || canCreateTempFile()) {
+	takesSnapshots := handler.Snapshot != nil || handler.SnapshotEnvelope != nil
+	if !hasDirectory && (takesSnapshots || canCreateTempFile()) {
 		lines = append(lines, "snapshot_directory="+os.TempDir())
 	}
 	for name, value := range o.More {

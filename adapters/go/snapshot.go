@@ -35,17 +35,26 @@ type snapshotTransfer struct {
 // discarded, and no other Read follows. After an error, close data to end such a Read, and use a
 // new reader for the next attempt.
 func (n *Node) SendSnapshot(ctx context.Context, node, group uint64, m *Message, data io.Reader, size int64) error {
+	return n.sendSnapshot(ctx, parcelOf(node, group, m), data, size)
+}
+
+// SendSnapshotEnvelope is SendSnapshot for a MsgSnap that can have unknown fields.
+func (n *Node) SendSnapshotEnvelope(ctx context.Context, e *Envelope, data io.Reader, size int64) error {
+	return n.sendSnapshot(ctx, e.parcel(), data, size)
+}
+
+func (n *Node) sendSnapshot(ctx context.Context, p parcel, data io.Reader, size int64) error {
 	if size < 0 {
 		return errNegativeSize(size)
 	}
-	if err := n.checkMessage(m); err != nil {
+	if err := n.checkMessage(p); err != nil {
 		return err
 	}
-	to := destination{node, group}
+	to := p.destination
 	if err := n.awaitCancelledSnapshot(ctx, to); err != nil {
 		return err
 	}
-	s, err := n.startSnapshot(to, m, size)
+	s, err := n.startSnapshot(p, size)
 	if err != nil {
 		return err
 	}
@@ -80,24 +89,24 @@ func (n *Node) awaitCancelledSnapshot(ctx context.Context, to destination) error
 }
 
 // startSnapshot passes a snapshot to the library, which then waits for its data.
-func (n *Node) startSnapshot(to destination, m *Message, size int64) (*snapshotTransfer, error) {
+func (n *Node) startSnapshot(p parcel, size int64) (*snapshotTransfer, error) {
 	source, readEnd, err := newPipeSource()
 	if err != nil {
 		return nil, err
 	}
 	s := &snapshotTransfer{pipeSource: source, ended: make(chan struct{})}
-	if err := n.addSnapshot(to, s); err != nil {
+	if err := n.addSnapshot(p.destination, s); err != nil {
 		source.pipe.Close()
 		syscall.Close(readEnd)
 		return nil, err
 	}
-	b := newBuffer(m.Size())
+	b := newBuffer(p.size())
 	defer b.free()
-	b.addMessage(to.node, to.group, m)
+	b.addMessage(p)
 	record := unsafe.Pointer(&b.words[0])
 	if C.hawser_send_snapshot_bytes(n.c, record, C.int(readEnd), C.uint64_t(size)) != 0 {
 		source.pipe.Close()
-		return nil, n.withdrawSnapshot(to, s)
+		return nil, n.withdrawSnapshot(p.destination, s)
 	}
 	return s, nil
 }
