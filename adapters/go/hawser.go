@@ -5,7 +5,7 @@
 //	node, err := hawser.New(hawser.Options{NodeID: 1, Cluster: "orders", Listen: "127.0.0.1:7001"},
 //		hawser.Handler{Message: func(from, group uint64, m *hawser.Message) { ... }})
 //	node.SetPeer(2, "127.0.0.1:7002")
-//	node.Send(2, 0, &hawser.Message{Type: 8, To: 2, From: 1, Term: 3})
+//	node.Send(2, 0, &hawser.Message{Type: hawser.MsgHeartbeat, To: 2, From: 1, Term: 3})
 //
 // The package needs an installed Hawser, which pkg-config finds.
 package hawser

@@ -14,7 +14,7 @@ import (
 // Message is a Raft message, with the fields and the numbers of etcd's raftpb.Message. An Envelope
 // can have further fields.
 type Message struct {
-	Type       uint32 // 3 is MsgApp, 4 MsgAppResp, 5 MsgVote, ...
+	Type       uint32 // MsgApp, MsgHeartbeat, ...
 	Reject     bool
 	To         uint64 // The replica, which can differ from the node.
 	From       uint64
@@ -34,7 +34,7 @@ type Message struct {
 type Entry struct {
 	Term  uint64
 	Index uint64
-	Type  uint32 // 0 is a normal entry.
+	Type  uint32 // EntryNormal, EntryConfChange, ...
 	Data  []byte
 }
 

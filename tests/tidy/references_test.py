@@ -2,6 +2,7 @@
 """Tests that the generated tables of the manual are current, and that they follow the code."""
 
 import os
+import re
 import sys
 import unittest
 
@@ -43,6 +44,15 @@ class ReferencesTest(unittest.TestCase):
             exported.add((name, kind, tuple(word.split("=")[0] for word in words[:end])))
         documented = reference_metrics.metrics_of(read("admin/metrics.cc"))
         self.assertEqual(exported, {metric[:3] for metric in documented})
+
+    def test_go_and_rust_name_the_message_types_that_can_be_sent(self) -> None:
+        header = read("codec/message_view.h")
+        types = header.partition("enum class MessageType")[2].partition("};")[0]
+        local = re.findall(r"bit\(MessageType::k(\w+)\)", header)
+        expected = [each for each in re.findall(r"k(\w+) = (\d+)", types) if each[0] not in local]
+        self.assertEqual(expected, re.findall(r"Msg(\w+) += (\d+)", read("adapters/go/types.go")))
+        self.assertEqual(expected, re.findall(r"`Msg(\w+)`\.\n.* = (\d+);",
+                                              read("adapters/rust/hawser/src/kinds.rs")))
 
     def test_each_checked_option_has_limits(self) -> None:
         rows = [line.split(" | ") for line in read("docs/options.md").splitlines()]

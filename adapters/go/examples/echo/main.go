@@ -32,6 +32,6 @@ func main() {
 
 	response, err := one.Call(context.Background(), 2, "echo", []byte("hello")) // Waits for a connection.
 	check(err)
-	check(one.Send(2, 0, &hawser.Message{Type: 8, To: 2, From: 1, Term: 3})) // 8 is etcd's MsgHeartbeat.
+	check(one.Send(2, 0, &hawser.Message{Type: hawser.MsgHeartbeat, To: 2, From: 1, Term: 3}))
 	fmt.Printf("node 2 responds %s, and has a heartbeat of term %d\n", response, <-terms)
 }

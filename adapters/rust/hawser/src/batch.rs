@@ -16,9 +16,12 @@ const KEPT_BYTES_MAX: usize = 1 << 20;
 ///
 /// ```no_run
 /// # fn example(sender: hawser::Sender, report_unreachable: fn(u64, u64)) {
-/// let mut batch = hawser::Batch::new();
+/// use hawser::{Batch, Message};
+///
+/// let heartbeat = Message { kind: Message::HEARTBEAT, to: 2, from: 1, term: 3, ..Default::default() };
+/// let mut batch = Batch::new();
 /// for group in 1..=10_000 {
-///     batch.push(2, group, &hawser::Message { kind: 8, to: 2, from: 1, term: 3, ..Default::default() });
+///     batch.push(2, group, &heartbeat);
 /// }
 /// for refused in sender.send_batch(&mut batch).filter(|outcome| outcome.result.is_err()) {
 ///     report_unreachable(refused.node, refused.group);
@@ -70,9 +73,9 @@ impl Batch {
     /// Adds a copy of a message of a group to a node, with the entries that the function adds.
     ///
     /// ```
-    /// use hawser::{Batch, EntryView, MessageView};
+    /// use hawser::{Batch, EntryView, Message, MessageView};
     ///
-    /// let append = MessageView { kind: 3, to: 2, from: 1, term: 3, index: 9, ..Default::default() };
+    /// let append = MessageView { kind: Message::APPEND, term: 3, index: 9, ..Default::default() };
     /// // Field 6 with two bytes: the context of an entry in raft-rs.
     /// let entry = EntryView { term: 3, index: 10, unknown_fields: b"\x32\x02id", ..Default::default() };
     /// Batch::new().push_view(2, 7, &append, |entries| entries.push(entry));

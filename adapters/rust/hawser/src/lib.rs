@@ -13,7 +13,8 @@
 //! let options = hawser::Options::new(1, "orders").set("listen_address", "127.0.0.1:7001");
 //! let node = hawser::Node::new(&options, MyRaft)?;
 //! node.set_peer(2, "127.0.0.1:7002")?;
-//! node.send(2, 0, &hawser::Message { kind: 8, to: 2, from: 1, term: 3, ..Default::default() })?;
+//! let kind = hawser::Message::HEARTBEAT;
+//! node.send(2, 0, &hawser::Message { kind, to: 2, from: 1, term: 3, ..Default::default() })?;
 //! # Ok(()) }
 //! ```
 //!
@@ -28,6 +29,7 @@ mod content;
 mod election;
 mod event_loop;
 mod ffi;
+mod kinds;
 mod message;
 mod node;
 mod reason;

@@ -8,7 +8,7 @@ const HELD_BYTES_MIN: usize = 32 << 10;
 /// further fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Message {
-    /// 3 is MsgApp, 4 MsgAppResp, 5 MsgVote, ...
+    /// [`Message::APPEND`], [`Message::HEARTBEAT`], ...
     pub kind: u32,
     pub reject: bool,
     /// The replica, which can differ from the node.
@@ -32,7 +32,7 @@ pub struct Message {
 pub struct Entry {
     pub term: u64,
     pub index: u64,
-    /// 0 is a normal entry.
+    /// [`Entry::NORMAL`], [`Entry::CONF_CHANGE`], ...
     pub kind: u32,
     pub data: Vec<u8>,
 }
@@ -59,7 +59,7 @@ impl Entry {
 pub struct BorrowedEntry<'a> {
     pub term: u64,
     pub index: u64,
-    /// 0 is a normal entry.
+    /// [`Entry::NORMAL`], [`Entry::CONF_CHANGE`], ...
     pub kind: u32,
     pub data: &'a [u8],
 }

@@ -11,7 +11,7 @@ use std::fmt;
 /// incomplete, or has the number and the wire type of a field of etcd's `raftpb`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MessageView<'a> {
-    /// 3 is MsgApp, 4 MsgAppResp, 5 MsgVote, ...
+    /// [`crate::Message::APPEND`], [`crate::Message::HEARTBEAT`], ...
     pub kind: u32,
     pub reject: bool,
     /// The replica, which can differ from the node.
@@ -38,7 +38,7 @@ pub struct MessageView<'a> {
 pub struct EntryView<'a> {
     pub term: u64,
     pub index: u64,
-    /// 0 is a normal entry.
+    /// [`crate::Entry::NORMAL`], [`crate::Entry::CONF_CHANGE`], ...
     pub kind: u32,
     pub data: &'a [u8],
     /// Further fields of the entry, such as `context` of raft-rs.
