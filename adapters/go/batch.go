@@ -17,9 +17,13 @@ func (n *Node) SendBatch(batch []Envelope) []error {
 
 // SendAll is SendBatch for messages of one group to the nodes in their To fields.
 func (n *Node) SendAll(group uint64, messages []Message) []error {
-	return n.sendParcels(len(messages), func(i int) parcel {
+	results := n.sendParcels(len(messages), func(i int) parcel {
 		return parcelOf(messages[i].To, group, &messages[i])
 	})
+	for i, err := range results {
+		results[i] = drainedAsStopped(err)
+	}
+	return results
 }
 
 // batchResults has the results of a batch, and needs no memory until a message is refused.

@@ -60,8 +60,8 @@ type Call struct {
 	Done     chan struct{} // Closed when the call has ended.
 	Response []byte        // Valid after Done.
 	Err      error         // Valid after Done.
-	// Refusal is the error of Send, such as ErrUnknownPeer, if the call was not sent for that
-	// reason. Valid after Done.
+	// Refusal is the error of SendEnvelope, such as ErrUnknownPeer, if the call was not sent for
+	// that reason. Valid after Done.
 	Refusal error
 	// OtherNode is the node that was found at the peer's address, if the call was not sent for that
 	// reason, and otherwise 0. Valid after Done.

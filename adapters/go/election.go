@@ -6,7 +6,6 @@ package hawser
 import "C"
 
 import (
-	"errors"
 	"fmt"
 	"time"
 )
@@ -58,7 +57,7 @@ func (n *Node) CheckFastElection(lease time.Duration) (bool, error) {
 	case hasClosed(n.stopped):
 		return false, ErrStopped
 	case result < 0:
-		return false, errors.New("hawser: " + C.GoString(&reason[0]))
+		return false, &setupError{ErrOptions, C.GoString(&reason[0])}
 	}
 	return result > 0, nil
 }

@@ -17,8 +17,6 @@ import "C"
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -128,7 +126,7 @@ func New(options Options, handler Handler) (*Node, error) {
 	defer C.free(unsafe.Pointer(text))
 	var reason [512]C.char
 	if n.c = C.hawser_create(text, &reason[0], C.size_t(len(reason))); n.c == nil {
-		return nil, errors.New("hawser: " + C.GoString(&reason[0]))
+		return nil, creationError(C.GoString(&reason[0]))
 	}
 	poller, err := newPoller(n.c)
 	if err != nil {
@@ -157,7 +155,7 @@ func (n *Node) SetPeerOnDemand(id uint64, addresses ...string) error {
 func (n *Node) setPeer(id uint64, addresses []string, onDemand bool) error {
 	list := strings.Join(addresses, ",")
 	if strings.Contains(list, "\x00") {
-		return fmt.Errorf("hawser: the address %.100q contains a NUL", list)
+		return setupErrorf(ErrPeer, "the address %.100q contains a NUL", list)
 	}
 	text := C.CString(list)
 	defer C.free(unsafe.Pointer(text))
@@ -169,7 +167,7 @@ func (n *Node) setPeer(id uint64, addresses []string, onDemand bool) error {
 		result = C.hawser_set_peer(n.c, C.uint64_t(id), text, &reason[0], size)
 	}
 	if result != 0 {
-		return errors.New("hawser: " + C.GoString(&reason[0]))
+		return &setupError{ErrPeer, C.GoString(&reason[0])}
 	}
 	return nil
 }

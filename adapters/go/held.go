@@ -46,7 +46,7 @@ func (n *Node) SendHeld(node, group uint64, m *Message) error {
 	if err != nil {
 		n.held.release(tag)
 	}
-	return err
+	return drainedAsStopped(err)
 }
 
 // bytesSavedByHolding returns how much smaller the record is with addresses of the large entries.

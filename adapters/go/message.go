@@ -4,7 +4,6 @@ package hawser
 import "C"
 
 import (
-	"errors"
 	"math/bits"
 	"sync"
 	"syscall"
@@ -36,34 +35,6 @@ type Entry struct {
 	Index uint64
 	Type  uint32 // EntryNormal, EntryConfChange, ...
 	Data  []byte
-}
-
-// The reasons for which Send refuses a message.
-var (
-	ErrUnknownPeer  = errors.New("hawser: the node is not a peer")
-	ErrNotConnected = errors.New("hawser: the node is not connected")
-	ErrQueueFull    = errors.New("hawser: the queue to the node is full")
-	ErrStopped      = errors.New("hawser: the node has stopped")
-	ErrTooLarge     = errors.New("hawser: the message is too large")
-	ErrMalformed    = errors.New("hawser: the message is malformed")
-)
-
-func errorOf(result C.uint16_t) error {
-	switch result {
-	case C.HAWSER_ACCEPTED:
-		return nil
-	case C.HAWSER_UNKNOWN_PEER:
-		return ErrUnknownPeer
-	case C.HAWSER_NOT_CONNECTED:
-		return ErrNotConnected
-	case C.HAWSER_QUEUE_MESSAGES, C.HAWSER_QUEUE_BYTES:
-		return ErrQueueFull
-	case C.HAWSER_DRAINING, C.HAWSER_STOPPED:
-		return ErrStopped
-	case C.HAWSER_TOO_LARGE:
-		return ErrTooLarge
-	}
-	return ErrMalformed
 }
 
 // buffer has records, aligned to 8 bytes.
@@ -180,11 +151,17 @@ func (m *Message) Size() int {
 // Send sends a message of a group to a node, and never blocks. Handler.Unreachable reports messages
 // that were lost after Send has accepted them.
 func (n *Node) Send(node, group uint64, m *Message) error {
-	p := parcelOf(node, group, m)
+	return drainedAsStopped(n.send(parcelOf(node, group, m)))
+}
+
+// SendEnvelope is Send for a message that can have unknown fields. It reports ErrDrained.
+func (n *Node) SendEnvelope(e *Envelope) error { return n.send(e.parcel()) }
+
+func (n *Node) send(p parcel) error {
 	if err := n.checkMessage(p); err != nil {
 		return err
 	}
-	b := newBuffer(m.Size())
+	b := newBuffer(p.size())
 	defer b.free()
 	b.addMessage(p)
 	return b.send(n)

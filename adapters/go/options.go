@@ -28,7 +28,7 @@ func (o *Options) lines(handler Handler) (string, error) {
 	}
 	for _, line := range lines {
 		if strings.ContainsAny(strings.TrimSpace(line), lineEnders) {
-			return "", fmt.Errorf("hawser: the option %.100q contains a NUL or a line break", line)
+			return "", setupErrorf(ErrOptions, "the option %.100q contains a NUL or a line break", line)
 		}
 	}
 	endpoints, err := endpointList(handler.Endpoints)
@@ -48,8 +48,8 @@ func endpointList(endpoints map[string]func(*Request)) (string, error) {
 	var names []string
 	for name := range endpoints {
 		if strings.ContainsAny(name, lineEnders+",") {
-			return "", fmt.Errorf(
-				"hawser: the endpoint %.100q contains a comma, a NUL or a line break", name)
+			return "", setupErrorf(ErrOptions,
+				"the endpoint %.100q contains a comma, a NUL or a line break", name)
 		}
 		names = append(names, name)
 	}

@@ -1,7 +1,6 @@
 //! The evidence and the reports with which a Raft replaces its leader early (docs/elections.md).
 
-use crate::node::error_in;
-use crate::{ffi, Error, Node, Sender};
+use crate::{ffi, Error, ErrorKind, Node, Sender};
 use std::time::Duration;
 
 /// What a node has found out about a process of a peer. Every value except [`Evidence::Heard`] allows a
@@ -67,7 +66,7 @@ impl Node {
         match unsafe { ffi::hawser_check_fast_election(node, lease_ms, reason.as_mut_ptr(), reason.len()) } {
             0 => Ok(false),
             1 => Ok(true),
-            _ => Err(error_in(&reason)),
+            _ => Err(Error::from_c(ErrorKind::Options, &reason)),
         }
     }
 

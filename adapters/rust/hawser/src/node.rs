@@ -2,10 +2,9 @@ use crate::call::{CallError, Status};
 use crate::event_loop::EventLoop;
 use crate::message::{Entry, Message};
 use crate::record::Writer;
-use crate::{ffi, Handler, Refusal, SendError};
+use crate::{ffi, Error, ErrorKind, Handler, Refusal, SendError};
 use std::collections::{HashMap, HashSet};
-use std::ffi::{c_char, CStr, CString};
-use std::fmt;
+use std::ffi::{CStr, CString};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -38,17 +37,6 @@ impl Options {
         options.rfind(|(each, _)| each.trim() == name).map(|(_, value)| value.trim())
     }
 }
-
-/// Explains why an option or an address cannot be used.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Error(String);
-
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-impl std::error::Error for Error {}
 
 /// The reason for which calls fail after a shutdown or a drop.
 pub(crate) const STOPPED: &str = "the node has stopped";
@@ -173,17 +161,18 @@ impl Node {
     /// Creates a node, which starts to listen and to connect. Must be called inside a tokio runtime
     /// with I/O.
     pub fn new(options: &Options, handler: impl Handler) -> Result<Self, Error> {
-        let text = CString::new(options.text.as_str()).map_err(|_| Error("an option contains a 0".into()))?;
+        let text = CString::new(options.text.as_str())
+            .map_err(|_| Error::new(ErrorKind::Options, "an option contains a 0"))?;
         let mut reason = [0; 512];
         // SAFETY: the buffer has this size.
         let node = unsafe { ffi::hawser_create(text.as_ptr(), reason.as_mut_ptr(), reason.len()) };
         if node.is_null() {
-            return Err(error_in(&reason));
+            return Err(Error::of_creation(&reason));
         }
         let core = Arc::new(Core { node, state: Mutex::default(), stopping: AtomicBool::new(false) });
         let (ends, ended) = watch::channel(false);
         let event_loop = EventLoop::new(core.clone(), handler, ends);
-        tokio::spawn(event_loop.map_err(|error| Error(error.to_string()))?.run());
+        tokio::spawn(event_loop.map_err(|error| Error::new(ErrorKind::System, error))?.run());
         Ok(Node { core: core.clone(), stops: Arc::new(Stops { core, ended }) })
     }
 
@@ -208,12 +197,13 @@ impl Node {
     }
 
     fn set_peer_with(&self, set: ffi::SetPeer, peer: u64, addresses: &str) -> Result<(), Error> {
-        let text = CString::new(addresses).map_err(|_| Error("an address contains a 0".into()))?;
+        let text =
+            CString::new(addresses).map_err(|_| Error::new(ErrorKind::Peer, "an address contains a 0"))?;
         let mut reason = [0; 512];
         // SAFETY: the buffer has this size.
         match unsafe { set(self.core.node, peer, text.as_ptr(), reason.as_mut_ptr(), reason.len()) } {
             0 => Ok(()),
-            _ => Err(error_in(&reason)),
+            _ => Err(Error::from_c(ErrorKind::Peer, &reason)),
         }
     }
 
@@ -259,7 +249,12 @@ impl Node {
     /// Sends a message of a group to a node, and never blocks. [`Handler::unreachable`] reports
     /// messages that were lost afterwards.
     pub fn send(&self, node: u64, group: u64, message: &Message) -> Result<(), SendError> {
-        Ok(self.core.send_copy(node, group, message)?)
+        Ok(self.try_send(node, group, message)?)
+    }
+
+    /// Like [`Node::send`], but tells a drained peer from a node that has stopped.
+    pub fn try_send(&self, node: u64, group: u64, message: &Message) -> Result<(), Refusal> {
+        self.core.send_copy(node, group, message)
     }
 
     /// Waits until the peers have received all messages, at most for `patience`, and closes all
@@ -282,11 +277,6 @@ impl Node {
         }
         let _ = self.stops.ended.clone().wait_for(|ended| *ended).await;
     }
-}
-
-pub(crate) fn error_in(reason: &[c_char]) -> Error {
-    // SAFETY: Hawser ends each text with a 0.
-    Error(unsafe { CStr::from_ptr(reason.as_ptr()) }.to_string_lossy().into_owned())
 }
 
 /// Returns a node id for a name or an address. The same name has the same id at all nodes. A name ends

@@ -1,0 +1,66 @@
+package hawser
+
+import (
+	"errors"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func expectError(t *testing.T, err, kind error, text string) {
+	t.Helper()
+	if !errors.Is(err, kind) || !strings.Contains(err.Error(), text) {
+		t.Errorf("%v instead of %q with %q", err, kind, text)
+	}
+}
+
+func TestErrorsOfSetupHaveKinds(t *testing.T) {
+	node := create(t, 1, Handler{}, nil)
+	_, err := New(Options{NodeID: 2, Cluster: "test", Listen: node.Address()}, Handler{})
+	expectError(t, err, ErrListen, node.Address())
+	_, err = New(Options{NodeID: 2, Cluster: "no spaces"}, Handler{})
+	expectError(t, err, ErrOptions, "cluster_id")
+	_, err = New(Options{NodeID: 2, Cluster: "test\nnode_id=3"}, Handler{})
+	expectError(t, err, ErrOptions, "line break")
+	expectError(t, node.SetPeer(2, "no port"), ErrPeer, "no port")
+}
+
+func TestDrainedPeerHasErrorOfItsOwn(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.51.1:0")
+	must(t, err)
+	listener.Close()
+	admin, token := listener.Addr().String(), filepath.Join(t.TempDir(), "token")
+	must(t, os.WriteFile(token, []byte("0123456789abcdef"), 0o600))
+	from := create(t, 1, Handler{}, map[string]string{"admin_address": admin, "change_token_file": token})
+	connect(t, from, 2, Handler{})
+	prefix, err := exec.Command("pkg-config", "--variable=prefix", "hawser-c").Output()
+	must(t, err)
+	drain := exec.Command(strings.TrimSpace(string(prefix))+"/bin/hawserctl", "--address="+admin,
+		"--token_file="+token, "--timeout_seconds=60", "drain", "2")
+	if output, err := drain.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+
+	e := Envelope{Node: 2, Message: Message{Type: MsgApp, To: 2, Entries: []Entry{{Data: make([]byte, 1<<20)}}}}
+	call := from.Go(2, "none", nil, Normal, patience)
+	receive(t, call.Done)
+	for _, err := range []error{from.SendEnvelope(&e), from.SendBatch([]Envelope{e})[0], call.Refusal} {
+		expectError(t, err, ErrDrained, "drained")
+	}
+	for _, err := range []error{
+		from.Send(2, 0, &e.Message), from.SendHeld(2, 0, &e.Message), from.SendAll(0, []Message{e.Message})[0]} {
+		if err != ErrStopped {
+			t.Errorf("%v instead of ErrStopped", err)
+		}
+	}
+}

@@ -1,0 +1,86 @@
+//! Tests the options, the errors and the log of a node.
+
+use hawser::{ErrorKind, Handler, Lane, Message, Node, Options, Refusal, SendError, Status};
+use std::fs::Permissions;
+use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+struct Quiet;
+impl Handler for Quiet {}
+
+fn options(id: u64) -> Options {
+    Options::new(id, "test")
+}
+
+fn expect_error<T>(result: Result<T, hawser::Error>, kind: ErrorKind, text: &str) {
+    let error = result.err().expect("there is no error");
+    assert!(error.kind() == kind && error.to_string().contains(text), "{error:?}");
+}
+
+/// Makes `to` a peer of `from`, and waits until it responds.
+async fn connect(from: &Node, id: u64, to: &Node) {
+    from.set_peer(id, &to.address()).unwrap();
+    let error = from.call(id, "none", b"", Lane::Normal, PATIENCE).await.unwrap_err();
+    assert_eq!(error.status, Status::UnknownEndpoint, "{error}");
+}
+
+/// Runs a program, and returns its output.
+async fn run(program: &str, arguments: &str) -> String {
+    let mut command = Command::new(program);
+    command.args(arguments.split(' '));
+    let output = tokio::task::spawn_blocking(move || command.output()).await.unwrap().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+/// A directory that is removed when it is dropped.
+struct Directory(PathBuf);
+
+impl Directory {
+    fn new(test: &str) -> Self {
+        let path = std::env::temp_dir().join(format!("hawser-{test}-{}", std::process::id()));
+        std::fs::create_dir_all(&path).unwrap();
+        Directory(path)
+    }
+
+    fn file(&self, name: &str) -> String {
+        self.0.join(name).to_str().unwrap().into()
+    }
+}
+
+impl Drop for Directory {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_dir_all(&self.0);
+    }
+}
+
+#[tokio::test]
+async fn errors_have_kinds() {
+    let node = Node::new(&options(1), Quiet).unwrap();
+    let same_port = options(2).set("listen_address", &node.address());
+    expect_error(Node::new(&same_port, Quiet), ErrorKind::Listen, &node.address());
+    expect_error(Node::new(&Options::new(2, "no spaces"), Quiet), ErrorKind::Options, "cluster_id");
+    expect_error(node.set_peer(2, "no port"), ErrorKind::Peer, "no port");
+}
+
+#[tokio::test]
+async fn drained_peer_has_refusal_of_its_own() {
+    let admin = TcpListener::bind("127.0.51.2:0").unwrap().local_addr().unwrap().to_string();
+    let directory = Directory::new("drained");
+    let token = directory.file("token");
+    std::fs::write(&token, "0123456789abcdef").unwrap();
+    std::fs::set_permissions(&token, Permissions::from_mode(0o600)).unwrap();
+    let with_admin = options(1).set("admin_address", &admin).set("change_token_file", &token);
+    let (from, to) = (Node::new(&with_admin, Quiet).unwrap(), Node::new(&options(2), Quiet).unwrap());
+    connect(&from, 2, &to).await;
+    let hawserctl = format!("{}/bin/hawserctl", run("pkg-config", "--variable=prefix hawser-c").await.trim());
+    run(&hawserctl, &format!("--address={admin} --token_file={token} --timeout_seconds=60 drain 2")).await;
+    let heartbeat = Message { kind: Message::HEARTBEAT, ..Default::default() };
+    assert_eq!(from.try_send(2, 0, &heartbeat), Err(Refusal::Drained));
+    assert_eq!(from.send(2, 0, &heartbeat), Err(SendError::Stopped));
+}
