@@ -157,7 +157,7 @@ def _other_names(option: Option, read: Read) -> str:
     if field := re.search(rf'"{option.name}=(?:%d",|" ?\+) ?o\.(\w+)',
                           read("adapters/go/options.go")):
         text += f"<br>Go: `{field[1]}`"
-    if re.search(rf"\\n{option.name}=\{{\w+\}}", read("adapters/rust/hawser/src/node.rs")):
+    if re.search(rf'\.set\("{option.name}", ', read("adapters/rust/hawser/src/options.rs")):
         text += "<br>Rust: `Options::new`"
     return text
 

@@ -2,41 +2,13 @@ use crate::call::{CallError, Status};
 use crate::event_loop::EventLoop;
 use crate::message::{Entry, Message};
 use crate::record::Writer;
-use crate::{ffi, Error, ErrorKind, Handler, Refusal, SendError};
+use crate::{ffi, Error, ErrorKind, Handler, Options, Refusal, SendError};
 use std::collections::{HashMap, HashSet};
 use std::ffi::{CStr, CString};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{oneshot, watch};
-
-/// The options of a node, by the names of `hawser_create`.
-#[derive(Clone, Debug)]
-pub struct Options {
-    text: String,
-}
-
-impl Options {
-    /// Returns the options for a node, whose id is unique in the cluster and not 0. Received snapshots
-    /// are files in `snapshot_directory`, which is the directory for temporary files unless it is set.
-    pub fn new(node_id: u64, cluster: &str) -> Self {
-        let directory = std::env::temp_dir();
-        // Only a node with the option content_endpoints accepts calls with content.
-        let text = format!("log_records=true\ncontent_endpoints=\nnode_id={node_id}\ncluster_id={cluster}");
-        Options { text }.set("snapshot_directory", &directory.to_string_lossy())
-    }
-    /// Sets an option, such as `listen_address`, `tls_key_file`, `snapshot_directory` or `endpoints`.
-    #[must_use]
-    pub fn set(mut self, name: &str, value: &str) -> Self {
-        self.text += &format!("\n{name}={value}");
-        self
-    }
-    /// Returns the last value to which an option was set.
-    pub fn get(&self, name: &str) -> Option<&str> {
-        let mut options = self.text.lines().filter_map(|line| line.split_once('='));
-        options.rfind(|(each, _)| each.trim() == name).map(|(_, value)| value.trim())
-    }
-}
 
 /// The reason for which calls fail after a shutdown or a drop.
 pub(crate) const STOPPED: &str = "the node has stopped";
@@ -161,8 +133,7 @@ impl Node {
     /// Creates a node, which starts to listen and to connect. Must be called inside a tokio runtime
     /// with I/O.
     pub fn new(options: &Options, handler: impl Handler) -> Result<Self, Error> {
-        let text = CString::new(options.text.as_str())
-            .map_err(|_| Error::new(ErrorKind::Options, "an option contains a 0"))?;
+        let text = options.to_c()?;
         let mut reason = [0; 512];
         // SAFETY: the buffer has this size.
         let node = unsafe { ffi::hawser_create(text.as_ptr(), reason.as_mut_ptr(), reason.len()) };

@@ -84,3 +84,18 @@ async fn drained_peer_has_refusal_of_its_own() {
     assert_eq!(from.try_send(2, 0, &heartbeat), Err(Refusal::Drained));
     assert_eq!(from.send(2, 0, &heartbeat), Err(SendError::Stopped));
 }
+
+#[tokio::test]
+async fn line_break_sets_no_other_option() {
+    for hostile in [
+        options(1).set("endpoints", "echo\nallow_insecure_network=true"),
+        options(1).set("endpoints", "\rallow_insecure_network=true"),
+        options(1).set("allow_insecure_network=true\nendpoints", "echo"),
+        Options::new(1, "test\nallow_insecure_network=true"),
+    ] {
+        assert_eq!(hostile.get("allow_insecure_network"), None);
+        expect_error(Node::new(&hostile, Quiet), ErrorKind::Options, "line break");
+    }
+    // A value that was read from a file can end with a line break.
+    Node::new(&Options::new(1, "test\n").set("peers_max", "3\r\n"), Quiet).unwrap();
+}

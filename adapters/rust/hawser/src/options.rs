@@ -1,0 +1,60 @@
+//! The options of a node.
+
+use crate::{Error, ErrorKind};
+use std::ffi::CString;
+
+/// The options of a node. [`crate::Node::new`] checks them.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// A line `name=value` for each option.
+    text: String,
+    /// Describes the first value that cannot be passed to `hawser_create`.
+    problem: Option<String>,
+}
+
+impl Options {
+    /// Returns the options for a node, whose id is unique in the cluster and not 0. Received snapshots
+    /// are files in `snapshot_directory`, which is the directory for temporary files unless it is set.
+    #[must_use]
+    pub fn new(node_id: u64, cluster: &str) -> Self {
+        // Only a node with the option content_endpoints accepts calls with content.
+        Options { text: "log_records=true\ncontent_endpoints=".into(), problem: None }
+            .set("node_id", &node_id.to_string())
+            .set("cluster_id", cluster)
+            .set("snapshot_directory", &std::env::temp_dir().to_string_lossy())
+    }
+
+    /// Sets an option by its name in docs/options.md. A line break inside the name or the value makes
+    /// [`crate::Node::new`] fail.
+    #[must_use]
+    pub fn set(mut self, name: &str, value: &str) -> Self {
+        let line = format!("{name}={value}");
+        let line = line.trim_ascii();
+        if line.contains(['\r', '\n']) {
+            return self.refuse(name, "contains a line break");
+        }
+        self.text.push('\n');
+        self.text.push_str(line);
+        self
+    }
+
+    /// Returns the last value to which an option was set.
+    #[must_use]
+    pub fn get(&self, name: &str) -> Option<&str> {
+        let mut options = self.text.lines().filter_map(|line| line.split_once('='));
+        options.rfind(|(each, _)| each.trim() == name).map(|(_, value)| value.trim())
+    }
+
+    fn refuse(mut self, name: &str, problem: &str) -> Self {
+        self.problem.get_or_insert_with(|| format!("the option {name:?} {problem}"));
+        self
+    }
+
+    /// Returns the options as `hawser_create` expects them.
+    pub(crate) fn to_c(&self) -> Result<CString, Error> {
+        if let Some(problem) = &self.problem {
+            return Err(Error::new(ErrorKind::Options, problem));
+        }
+        CString::new(self.text.as_str()).map_err(|_| Error::new(ErrorKind::Options, "an option contains a 0"))
+    }
+}
