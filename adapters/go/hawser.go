@@ -24,7 +24,10 @@ import (
 	"unsafe"
 )
 
-// Options are the options of a node.
+// Options are the options of a node. New checks them.
+//
+// Each option of docs/options.md has a field or a method, except for those of the section Tuning,
+// which More sets. A method returns a copy. Durations are rounded up to the unit of their option.
 type Options struct {
 	NodeID  uint64 // Unique in the cluster, and not 0. IDOf makes an id from a name.
 	Cluster string // Nodes of other clusters are refused.

@@ -4,11 +4,46 @@ import (
 	"fmt"
 	"os"
 	"sort"
+	"strconv"
 	"strings"
+	"time"
 )
 
 // lineEnders are the characters that end an option of hawser_create.
 const lineEnders = "\x00\r\n"
+
+// with returns a copy of the options with one more in More. The original map does not change.
+func (o Options) with(option, value string) Options {
+	more := map[string]string{option: value}
+	for name, value := range o.More {
+		if strings.TrimSpace(name) != option {
+			more[name] = value
+		}
+	}
+	o.More = more
+	return o
+}
+
+// withDuration rounds away from 0, so that a short duration does not switch its option off and a
+// negative one is refused.
+func (o Options) withDuration(option string, value, unit time.Duration) Options {
+	units := int64(value / unit)
+	if rest := value % unit; rest > 0 {
+		units++
+	} else if rest < 0 {
+		units--
+	}
+	return o.with(option, strconv.FormatInt(units, 10))
+}
+
+func (o Options) withIdentities(option string, nodes map[string]uint64) Options {
+	var items []string
+	for name, node := range nodes {
+		items = append(items, fmt.Sprintf("%s:%d", name, node))
+	}
+	sort.Strings(items)
+	return o.with(option, strings.Join(items, ","))
+}
 
 // lines returns the options as hawser_create expects them.
 func (o *Options) lines(handler Handler) (string, error) {

@@ -2,12 +2,14 @@ package hawser
 
 import (
 	"errors"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 func must(t *testing.T, err error) {
@@ -62,5 +64,27 @@ func TestDrainedPeerHasErrorOfItsOwn(t *testing.T) {
 		if err != ErrStopped {
 			t.Errorf("%v instead of ErrStopped", err)
 		}
+	}
+}
+
+func TestTypedOptionsAreAcceptedAndDoNotChangeOriginal(t *testing.T) {
+	original := Options{NodeID: 1, Cluster: "test", More: map[string]string{" peers_max ": "9"}}
+	options := original.WithPeersMax(3).WithChecksums(true).WithCompression(CompressionAuto).
+		WithLinkPolicy(LinkPolicyGRPC).WithPeerSilent(3*time.Second+1).WithQueueDelay(time.Millisecond).
+		WithAdvertisedAddresses("127.0.0.1:1", "127.0.0.1:2")
+	expected := map[string]string{"peers_max": "3", "checksums": "true", "compression": "auto",
+		"link_policy": "grpc", "peer_silent_ms": "3001", "queue_delay_us": "1000",
+		"advertised_addresses": "127.0.0.1:1,127.0.0.1:2"}
+	if !maps.Equal(options.More, expected) || len(original.More) != 1 {
+		t.Errorf("%v from %v", options.More, original.More)
+	}
+	node, err := New(options, Handler{})
+	must(t, err)
+	node.Close()
+	_, err = New(options.WithPeerIdle(-1), Handler{})
+	expectError(t, err, ErrOptions, "peer_idle_ms")
+	more := options.WithTLSIdentities(map[string]uint64{"spiffe://b": 2, "a": 1}).More
+	if more["tls_identities"] != "a:1,spiffe://b:2" {
+		t.Errorf("%v", more)
 	}
 }

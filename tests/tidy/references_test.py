@@ -27,7 +27,7 @@ def page_after_change(page: str, path: str, pattern: str, new: str) -> str:
 class ReferencesTest(unittest.TestCase):
 
     def test_pages_are_current(self) -> None:
-        for path in references.SECTIONS:
+        for path in (*references.SECTIONS, *references.FILES):
             with self.subTest(path):
                 self.assertEqual(read(path).splitlines(),
                                  references.current_page(path, read).splitlines(),
@@ -53,6 +53,16 @@ class ReferencesTest(unittest.TestCase):
         self.assertEqual(expected, re.findall(r"Msg(\w+) += (\d+)", read("adapters/go/types.go")))
         self.assertEqual(expected, re.findall(r"`Msg(\w+)`\.\n.* = (\d+);",
                                               read("adapters/rust/hawser/src/kinds.rs")))
+
+    def test_each_option_of_c_is_typed_in_go_and_rust(self) -> None:
+        setters = read("adapters/c/options.cc").partition("kSetters[]")[2]
+        in_c = set(re.findall(r'(?:HAWSER_OPTION\(|HAWSER_ADMIN\(|\{")(\w+)', setters))
+        in_go = re.findall(r'o\.with\w*\("(\w+)"', read("adapters/go/options_typed.go"))
+        in_rust = re.findall(r'self\.set\w*\("(\w+)"',
+                             read("adapters/rust/hawser/src/typed_options.rs"))
+        # The packages set these from arguments, and Go from fields of Options and Handler.
+        self.assertEqual(in_c, {*in_rust, "node_id", "cluster_id", "log_records"})
+        self.assertEqual(set(in_rust), {*in_go, "listen_address", "endpoints", "content_endpoints"})
 
     def test_each_checked_option_has_limits(self) -> None:
         rows = [line.split(" | ") for line in read("docs/options.md").splitlines()]

@@ -111,7 +111,7 @@ def _markdown(comment: str) -> str:
     return re.sub(words, code, comment).replace("|", r"\|").replace("*", r"\*")
 
 
-def _enum_of(option: Option, header: str) -> tuple[str, list[tuple[str, str]]]:
+def enum_of(option: Option, header: str) -> tuple[str, list[tuple[str, str]]]:
     """Returns the comment of an option's enum, and each value with its comment."""
     found = re.search(rf"((?://.*\n)+)enum class {option.type} : \w+ {{\n((?:  .*\n)+)}};", header)
     if not found:
@@ -120,7 +120,7 @@ def _enum_of(option: Option, header: str) -> tuple[str, list[tuple[str, str]]]:
     return comment, re.findall(r"^  (k\w+),(?: *// (.*))?$", found[2], re.MULTILINE)
 
 
-def _value_in_c(value: str, option: Option, setters: str) -> str:
+def value_in_c(value: str, option: Option, setters: str) -> str:
     """Returns the text for a value of an enum in the C interface, or "" if it has none."""
     text = re.sub(r"(?<=[a-z])(?=[A-Z])", "_", value[1:]).lower()
     parser = setters.partition(f"{option.type}* out) {{")[2].partition("\n}")[0]
@@ -171,7 +171,7 @@ def _tables(options: list[Option], limits: dict[str, str], read: Read, in_c: boo
             section, described = option.section, ""
             text += (f"\n### {section}\n\n| option | default | limits | meaning |\n"
                      "|---|---|---|---|\n")
-        enum_comment, values = _enum_of(option, header)
+        enum_comment, values = enum_of(option, header)
         meaning = _markdown(option.comment or enum_comment)
         if meaning:
             described = option.name
@@ -180,7 +180,7 @@ def _tables(options: list[Option], limits: dict[str, str], read: Read, in_c: boo
         else:
             raise ValueError(f"the option {option.name} has no comment")
         for value, comment in values:
-            name_in_c = _value_in_c(value, option, read(_SETTERS))
+            name_in_c = value_in_c(value, option, read(_SETTERS))
             meaning += f"<br>`{value}`" + (f" (`{name_in_c}`)" if name_in_c else "")
             meaning += f": {_markdown(comment)}" if comment else ""
         names = f"`{option.name}`" + (_other_names(option, read) if in_c else "")
@@ -206,10 +206,15 @@ def admin_tables(read: Read) -> str:
     return _tables(options, limits, read, in_c=False)
 
 
-def c_table(read: Read) -> str:
-    text = "| option | default | meaning |\n|---|---|---|\n"
-    for name in re.findall(r'^    \{"(\w+)",', read(_SETTERS), re.MULTILINE):
+def only_in_c(read: Read) -> dict[str, tuple[str, str]]:
+    """Returns the default and the meaning of each option that the C++ API does not have."""
+    names = re.findall(r'^    \{"(\w+)",', read(_SETTERS), re.MULTILINE)
+    for name in names:
         if name not in _ONLY_IN_C:
             raise ValueError(f"describe the option {name} in tools/ci/reference_options.py")
-        text += f"| `{name}` | {' | '.join(_ONLY_IN_C[name])} |\n"
-    return text
+    return {name: _ONLY_IN_C[name] for name in names}
+
+
+def c_table(read: Read) -> str:
+    rows = (f"| `{name}` | {' | '.join(cells)} |\n" for name, cells in only_in_c(read).items())
+    return "| option | default | meaning |\n|---|---|---|\n" + "".join(rows)

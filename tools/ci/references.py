@@ -1,17 +1,19 @@
 #!/usr/bin/env python3
-"""Writes the tables of the manual that follow from other files.
+"""Writes the tables of the manual and the source files that follow from other files.
 
     tools/ci/references.py
 
 These are the options in docs/options.md, the metrics in docs/metrics.md, and the README's table of
 Rafts, which repeats values of bench/RESULTS.md. Each table stands between the comments
-<!-- NAME: begin --> and <!-- NAME: end -->. tests/tidy/references_test.py fails if one is outdated.
+<!-- NAME: begin --> and <!-- NAME: end -->. The source files are the typed options of Go and Rust.
+tests/tidy/references_test.py fails if one of them is outdated.
 """
 
 import os
 import re
 from typing import Callable
 
+import reference_bindings
 import reference_metrics
 import reference_options
 import reference_rafts
@@ -31,6 +33,12 @@ SECTIONS: dict[str, dict[str, Callable[[Read], str]]] = {
                         "admin": reference_options.admin_tables},
 }
 
+# The files that are generated as a whole.
+FILES: dict[str, Callable[[Read], str]] = {
+    "adapters/go/options_typed.go": reference_bindings.go_file,
+    "adapters/rust/hawser/src/typed_options.rs": reference_bindings.rust_file,
+}
+
 
 def read_source(path: str) -> str:
     with open(os.path.join(ROOT, path), encoding="utf-8") as file:
@@ -38,7 +46,9 @@ def read_source(path: str) -> str:
 
 
 def current_page(path: str, read: Read) -> str:
-    """Returns a page with all of its sections generated again."""
+    """Returns a file, or a page with all of its sections, generated again."""
+    if path in FILES:
+        return FILES[path](read)
     page = read(path)
     for name, generate in SECTIONS[path].items():
         section = re.search(f"<!-- {name}: begin -->\n(.*?)<!-- {name}: end -->", page, re.DOTALL)
@@ -49,7 +59,7 @@ def current_page(path: str, read: Read) -> str:
 
 
 def main() -> None:
-    for path in SECTIONS:
+    for path in (*SECTIONS, *FILES):
         page = current_page(path, read_source)
         if page != read_source(path):
             with open(os.path.join(ROOT, path), "w", encoding="utf-8") as file:

@@ -15,9 +15,9 @@ impl hawser::Handler for MyRaft {
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let options = |id| hawser::Options::new(id, "orders").set("listen_address", "127.0.0.1:0");
+    let options = |id| hawser::Options::new(id, "orders").listen_address("127.0.0.1:0");
     let one = hawser::Node::new(&options(1), MyRaft)?;
-    let two = hawser::Node::new(&options(2).set("endpoints", "echo"), MyRaft)?;
+    let two = hawser::Node::new(&options(2).endpoints(["echo"]), MyRaft)?;
     one.set_peer(2, &two.address())?;
     two.set_peer(1, &one.address())?;
     let response = one.call(2, "echo", b"hello", hawser::Lane::Normal, Duration::from_secs(30)).await?;

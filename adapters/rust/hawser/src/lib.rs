@@ -10,7 +10,7 @@
 //!     }
 //! }
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
-//! let options = hawser::Options::new(1, "orders").set("listen_address", "127.0.0.1:7001");
+//! let options = hawser::Options::new(1, "orders").listen_address("127.0.0.1:7001");
 //! let node = hawser::Node::new(&options, MyRaft)?;
 //! node.set_peer(2, "127.0.0.1:7002")?;
 //! let kind = hawser::Message::HEARTBEAT;
@@ -40,6 +40,7 @@ mod refusal;
 mod sender;
 mod snapshot;
 mod stderr;
+mod typed_options;
 mod view;
 
 pub use batch::{Batch, Outcome, Outcomes};
@@ -53,6 +54,7 @@ pub use options::Options;
 pub use reason::Reason;
 pub use refusal::{Refusal, SendError};
 pub use sender::Sender;
+pub use typed_options::*;
 pub use view::{EntryView, EntryViews, EntryWriter, MessageView};
 
 use std::path::PathBuf;

@@ -2,8 +2,21 @@
 
 use crate::{Error, ErrorKind};
 use std::ffi::CString;
+use std::path::Path;
+use std::time::Duration;
 
 /// The options of a node. [`crate::Node::new`] checks them.
+///
+/// Each option of docs/options.md has a method, except for those of the section Tuning, which
+/// [`Options::set`] sets. Durations are rounded up to the unit of their option.
+///
+/// ```
+/// let options = hawser::Options::new(1, "orders")
+///     .listen_address("127.0.0.1:7001")
+///     .compression(hawser::Compression::Auto)
+///     .peer_silent(std::time::Duration::from_secs(3));
+/// assert_eq!(options.get("peer_silent_ms"), Some("3000"));
+/// ```
 #[derive(Clone, Debug)]
 pub struct Options {
     /// A line `name=value` for each option.
@@ -43,6 +56,33 @@ impl Options {
     pub fn get(&self, name: &str) -> Option<&str> {
         let mut options = self.text.lines().filter_map(|line| line.split_once('='));
         options.rfind(|(each, _)| each.trim() == name).map(|(_, value)| value.trim())
+    }
+
+    pub(crate) fn set_path(self, name: &str, path: &Path) -> Self {
+        match path.to_str() {
+            Some(path) => self.set(name, path),
+            None => self.refuse(name, "is not UTF-8"),
+        }
+    }
+
+    pub(crate) fn set_duration(self, name: &str, value: Duration, unit: Duration) -> Self {
+        self.set(name, &value.as_nanos().div_ceil(unit.as_nanos()).to_string())
+    }
+
+    pub(crate) fn set_list(self, name: &str, items: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        let items: Vec<String> = items.into_iter().map(|item| item.as_ref().into()).collect();
+        if items.iter().any(|item| item.contains(',')) {
+            return self.refuse(name, "has an item with a comma");
+        }
+        self.set(name, &items.join(","))
+    }
+
+    pub(crate) fn set_identities(
+        self,
+        name: &str,
+        nodes: impl IntoIterator<Item = (impl AsRef<str>, u64)>,
+    ) -> Self {
+        self.set_list(name, nodes.into_iter().map(|(identity, node)| format!("{}:{node}", identity.as_ref())))
     }
 
     fn refuse(mut self, name: &str, problem: &str) -> Self {

@@ -1,8 +1,10 @@
 //! Tests the options, the errors and the log of a node.
 
 use hawser::{ErrorKind, Handler, Lane, Message, Node, Options, Refusal, SendError, Status};
+use std::ffi::OsStr;
 use std::fs::Permissions;
 use std::net::TcpListener;
+use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::Command;
@@ -98,4 +100,32 @@ async fn line_break_sets_no_other_option() {
     }
     // A value that was read from a file can end with a line break.
     Node::new(&Options::new(1, "test\n").set("peers_max", "3\r\n"), Quiet).unwrap();
+}
+
+#[tokio::test]
+async fn typed_options_are_accepted() {
+    let typed = options(1)
+        .peers_max(3)
+        .checksums(true)
+        .rdma_security(hawser::RdmaSecurity::TrustFabric)
+        .peer_silent(Duration::new(3, 1))
+        .queue_delay(Duration::from_millis(1))
+        .endpoints(["a", "b"]);
+    let names = ["peers_max", "checksums", "rdma_security", "peer_silent_ms", "queue_delay_us", "endpoints"];
+    let values = ["3", "true", "trust_fabric", "3001", "1000", "a,b"];
+    assert_eq!(names.map(|name| typed.get(name)), values.map(Some));
+    Node::new(&typed, Quiet).unwrap();
+    let identities = typed.tls_identities([("a", 1), ("spiffe://b", 2)]);
+    assert_eq!(identities.get("tls_identities"), Some("a:1,spiffe://b:2"));
+}
+
+#[tokio::test]
+async fn typed_option_that_has_no_text_is_refused() {
+    for (wrong, text) in [
+        (options(1).peer_idle(Duration::MAX), "peer_idle_ms"),
+        (options(1).endpoints(["a,b"]), "comma"),
+        (options(1).snapshot_directory(OsStr::from_bytes(b"\xff")), "UTF-8"),
+    ] {
+        expect_error(Node::new(&wrong, Quiet), ErrorKind::Options, text);
+    }
 }
