@@ -87,6 +87,7 @@ type Node struct {
 	bytesMax int // The option message_bytes_max.
 	log      logQueue
 	held     heldMessages
+	pemFiles pemFiles
 	tooLarge atomic.Uint64 // The number of messages that checkMessage has refused.
 	stopped  chan struct{} // Closed with mu, when all calls and snapshots have ended for good.
 	ended    chan struct{} // Closed when the event loop has ended and the node is freed.
@@ -110,10 +111,6 @@ type destination struct{ node, group uint64 }
 
 // New creates a node, which starts to listen and to connect.
 func New(options Options, handler Handler) (*Node, error) {
-	lines, err := options.lines(handler)
-	if err != nil {
-		return nil, err
-	}
 	n := &Node{
 		id:        options.NodeID,
 		bytesMax:  options.messageBytesMax(),
@@ -125,19 +122,36 @@ func New(options Options, handler Handler) (*Node, error) {
 		snapshots: map[destination]*snapshotTransfer{},
 		connected: map[uint64]bool{},
 	}
+	if err := n.start(options); err != nil {
+		n.pemFiles.close()
+		return nil, err
+	}
+	return n, nil
+}
+
+// start creates the node of the library, and starts its event loop.
+func (n *Node) start(options Options) error {
+	options, err := n.pemFiles.open(options)
+	if err != nil {
+		return err
+	}
+	lines, err := options.lines(n.handler)
+	if err != nil {
+		return err
+	}
 	text := C.CString(lines)
 	defer C.free(unsafe.Pointer(text))
 	var reason [512]C.char
 	if n.c = C.hawser_create(text, &reason[0], C.size_t(len(reason))); n.c == nil {
-		return nil, creationError(C.GoString(&reason[0]))
+		return creationError(C.GoString(&reason[0]))
 	}
 	poller, err := newPoller(n.c)
 	if err != nil {
 		C.hawser_destroy(n.c)
-		return nil, err
+		return err
 	}
 	go n.run(poller)
-	return n, nil
+	return nil
 }
 
 // Address returns the address at which the node listens, with the port that the kernel has chosen if

@@ -77,6 +77,7 @@ func (n *Node) release(p *poller) {
 	n.fail(ErrStopped)
 	p.file.Close()
 	C.hawser_destroy(n.c)
+	n.pemFiles.close()
 	n.log.flush()
 	close(n.ended)
 }

@@ -54,7 +54,7 @@ func startAtFreePort(address string, options hawser.Options) (t *Transport, err 
 // nodeOfCertificate returns the node that the certificate of this server names, or 0. hawser.New
 // checks the certificate, and reports what is wrong with it.
 func nodeOfCertificate(options *hawser.Options) uint64 {
-	certificate := readCertificate(options.More["tls_certificate_file"])
+	certificate := readCertificate(options)
 	if certificate == nil {
 		return 0
 	}
@@ -74,9 +74,12 @@ func nodeOfCertificate(options *hawser.Options) uint64 {
 	return 0
 }
 
-// readCertificate returns the first certificate of a PEM file, or nil.
-func readCertificate(path string) *x509.Certificate {
-	text, _ := os.ReadFile(path)
+// readCertificate returns the first certificate of this server, from memory or from its file, or nil.
+func readCertificate(options *hawser.Options) *x509.Certificate {
+	text := []byte(options.More["tls_certificate"])
+	if len(text) == 0 {
+		text, _ = os.ReadFile(options.More["tls_certificate_file"])
+	}
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "CERTIFICATE" {
 			certificate, _ := x509.ParseCertificate(block.Bytes)

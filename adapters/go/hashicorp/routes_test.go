@@ -154,6 +154,23 @@ func (a *authority) issue(name string) []string {
 		"tls_key_file=" + a.write("PRIVATE KEY", encodedKey), "tls_identities=spiffe://test/b:77"}
 }
 
+func TestNodeIDComesFromCertificateInMemory(t *testing.T) {
+	ca := newAuthority(t)
+	var inMemory []string
+	for _, option := range ca.issue("hawser://test/5") {
+		if name, path, isFile := strings.Cut(option, "_file="); isFile {
+			content, err := os.ReadFile(path)
+			must(t, err)
+			inMemory = append(inMemory, name+"="+string(content))
+		}
+	}
+	server, leader := newTransport(t, inMemory...), newTransport(t, ca.issue("hawser://test/6")...)
+	grantVotes(t, server, 5)
+	if voterAt(t, leader, "", server.LocalAddr()) != 5 {
+		t.Error("the wrong server responds")
+	}
+}
+
 func TestServersKeepTheirCertificatesWhenOneTakesAddressOfOther(t *testing.T) {
 	ca, free := newAuthority(t), newTransport(t)
 	free.Close()

@@ -25,6 +25,7 @@
 
 mod batch;
 mod call;
+mod certificates;
 mod content;
 mod election;
 mod error;
@@ -45,6 +46,7 @@ mod view;
 
 pub use batch::{Batch, Outcome, Outcomes};
 pub use call::{Call, CallError, Lane, Request, Status};
+pub use certificates::Certificates;
 pub use content::Content;
 pub use election::{Evidence, LostLeader};
 pub use error::{Error, ErrorKind};

@@ -1,4 +1,5 @@
 use crate::call::{CallError, Status};
+use crate::certificates::PemFiles;
 use crate::event_loop::EventLoop;
 use crate::message::{Entry, Message};
 use crate::record::Writer;
@@ -21,6 +22,7 @@ pub(crate) struct Core {
     pub(crate) state: Mutex<State>,
     /// True if a thread has begun to stop the node.
     stopping: AtomicBool,
+    pub(crate) pem_files: Option<PemFiles>,
 }
 
 // SAFETY: every function of the C interface can be called on any thread at any time.
@@ -133,14 +135,15 @@ impl Node {
     /// Creates a node, which starts to listen and to connect. Must be called inside a tokio runtime
     /// with I/O.
     pub fn new(options: &Options, handler: impl Handler) -> Result<Self, Error> {
-        let text = options.to_c()?;
+        let (text, pem_files) = options.open()?;
         let mut reason = [0; 512];
         // SAFETY: the buffer has this size.
         let node = unsafe { ffi::hawser_create(text.as_ptr(), reason.as_mut_ptr(), reason.len()) };
         if node.is_null() {
             return Err(Error::of_creation(&reason));
         }
-        let core = Arc::new(Core { node, state: Mutex::default(), stopping: AtomicBool::new(false) });
+        let core =
+            Arc::new(Core { node, state: Mutex::default(), stopping: AtomicBool::new(false), pem_files });
         let (ends, ended) = watch::channel(false);
         let event_loop = EventLoop::new(core.clone(), handler, ends);
         tokio::spawn(event_loop.map_err(|error| Error::new(ErrorKind::System, error))?.run());

@@ -1,6 +1,7 @@
 //! The options of a node.
 
-use crate::{Error, ErrorKind};
+use crate::certificates::PemFiles;
+use crate::{Certificates, Error, ErrorKind};
 use std::ffi::CString;
 use std::path::Path;
 use std::time::Duration;
@@ -23,6 +24,7 @@ pub struct Options {
     text: String,
     /// Describes the first value that cannot be passed to `hawser_create`.
     problem: Option<String>,
+    certificates: Option<Certificates>,
 }
 
 impl Options {
@@ -31,7 +33,7 @@ impl Options {
     #[must_use]
     pub fn new(node_id: u64, cluster: &str) -> Self {
         // Only a node with the option content_endpoints accepts calls with content.
-        Options { text: "log_records=true\ncontent_endpoints=".into(), problem: None }
+        Options { text: "log_records=true\ncontent_endpoints=".into(), problem: None, certificates: None }
             .set("node_id", &node_id.to_string())
             .set("cluster_id", cluster)
             .set("snapshot_directory", &std::env::temp_dir().to_string_lossy())
@@ -48,6 +50,13 @@ impl Options {
         }
         self.text.push('\n');
         self.text.push_str(line);
+        self
+    }
+
+    /// Turns on TLS with certificates from memory, instead of the TLS files. Nothing is written to a disk.
+    #[must_use]
+    pub fn certificates(mut self, certificates: Certificates) -> Self {
+        self.certificates = Some(certificates);
         self
     }
 
@@ -90,8 +99,16 @@ impl Options {
         self
     }
 
-    /// Returns the options as `hawser_create` expects them.
-    pub(crate) fn to_c(&self) -> Result<CString, Error> {
+    /// Returns the options as `hawser_create` expects them, and the files that must outlive the node.
+    pub(crate) fn open(&self) -> Result<(CString, Option<PemFiles>), Error> {
+        let Some(certificates) = &self.certificates else {
+            return Ok((self.to_c()?, None));
+        };
+        let (files, options) = PemFiles::open(certificates, self.clone())?;
+        Ok((options.to_c()?, Some(files)))
+    }
+
+    fn to_c(&self) -> Result<CString, Error> {
         if let Some(problem) = &self.problem {
             return Err(Error::new(ErrorKind::Options, problem));
         }

@@ -1,6 +1,6 @@
 //! Tests the options, the errors and the log of a node.
 
-use hawser::{ErrorKind, Handler, Lane, Message, Node, Options, Refusal, SendError, Status};
+use hawser::{Certificates, ErrorKind, Handler, Lane, Message, Node, Options, Refusal, SendError, Status};
 use std::ffi::OsStr;
 use std::fs::Permissions;
 use std::net::TcpListener;
@@ -8,7 +8,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -128,4 +128,47 @@ async fn typed_option_that_has_no_text_is_refused() {
     ] {
         expect_error(Node::new(&wrong, Quiet), ErrorKind::Options, text);
     }
+}
+
+/// Returns certificates of a new CA for the nodes 1 and 2.
+async fn issue_certificates() -> [Certificates; 2] {
+    let directory = Directory::new("certificates");
+    let [ca, ca_key, key] = ["ca", "ca_key", "key"].map(|name| directory.file(name));
+    let request = "req -x509 -newkey ed25519 -nodes -days 30";
+    run("openssl", &format!("{request} -subj /CN=CA -keyout {ca_key} -out {ca}")).await;
+    let mut issued = Vec::new();
+    for id in 1..=2 {
+        let names = format!("-subj /CN=node -addext subjectAltName=URI:hawser://test/{id}");
+        let signed = format!("-addext basicConstraints=CA:FALSE -CA {ca} -CAkey {ca_key}");
+        let certificate = run("openssl", &format!("{request} {names} {signed} -keyout {key}")).await;
+        let [key, ca] = [&key, &ca].map(|path| std::fs::read(path).unwrap());
+        issued.push(Certificates::from_pem(certificate, key, ca));
+    }
+    issued.try_into().unwrap()
+}
+
+async fn wait_until(condition: impl Fn() -> bool) {
+    let deadline = Instant::now() + PATIENCE;
+    while !condition() {
+        assert!(Instant::now() < deadline, "the condition is not met");
+        tokio::time::sleep(Duration::from_millis(2)).await;
+    }
+}
+
+#[tokio::test]
+async fn certificates_come_from_memory_and_can_be_replaced() {
+    let ([old_1, old_2], [current_1, current_2]) = (issue_certificates().await, issue_certificates().await);
+    let with = |id, certificates| {
+        options(id).set("tls_reload_ms", "10").set("redial_delay_ms_max", "50").certificates(certificates)
+    };
+    assert!(format!("{:?}", with(1, old_1.clone())).contains("Certificates { .. }"));
+    expect_error(Node::new(&with(1, old_2), Quiet), ErrorKind::Options, "it is of node 2");
+    let one = Node::new(&with(1, old_1), Quiet).unwrap();
+    let two = Node::new(&with(2, current_2), Quiet).unwrap();
+    // The nodes can connect only when they have the same CA.
+    one.set_certificates(&current_1).unwrap();
+    one.set_peer(2, &two.address()).unwrap();
+    wait_until(|| one.is_connected(2)).await;
+    let plain = Node::new(&options(1), Quiet).unwrap();
+    expect_error(plain.set_certificates(&current_1), ErrorKind::Options, "Options::certificates");
 }
