@@ -32,6 +32,7 @@ mod error;
 mod event_loop;
 mod ffi;
 mod kinds;
+mod logging;
 mod message;
 mod node;
 mod options;
@@ -40,7 +41,6 @@ mod record;
 mod refusal;
 mod sender;
 mod snapshot;
-mod stderr;
 mod typed_options;
 mod view;
 
@@ -115,8 +115,9 @@ pub trait Handler: Send + Sync + 'static {
     /// now, unless it has a later term or has heard a leader since [`Sender::report_lost_leader`].
     fn campaign(&self, _group: u64, _term: u64) {}
     /// Handles a log line. The levels are 0 for information, 1 for warnings and 2 for errors. By default,
-    /// another thread writes the line to stderr, and the line is dropped if stderr does not accept it.
-    fn log(&self, _level: u8, text: &str) {
-        stderr::write_line(text);
+    /// another thread passes the line to the crate [`log`] with the target `hawser`, or writes it to stderr if
+    /// the program has no logger.
+    fn log(&self, level: u8, text: &str) {
+        logging::enqueue_line(level, text);
     }
 }

@@ -8,6 +8,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::Command;
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -171,4 +172,35 @@ async fn certificates_come_from_memory_and_can_be_replaced() {
     wait_until(|| one.is_connected(2)).await;
     let plain = Node::new(&options(1), Quiet).unwrap();
     expect_error(plain.set_certificates(&current_1), ErrorKind::Options, "Options::certificates");
+}
+
+/// Keeps the lines with the target `hawser`, and panics at the line "panic".
+struct Logger(Mutex<Vec<(log::Level, String)>>);
+
+impl log::Log for Logger {
+    fn enabled(&self, metadata: &log::Metadata) -> bool {
+        metadata.target() == "hawser"
+    }
+    fn log(&self, record: &log::Record) {
+        let text = record.args().to_string();
+        assert_ne!(text, "panic");
+        if self.enabled(record.metadata()) {
+            self.0.lock().unwrap().push((record.level(), text));
+        }
+    }
+    fn flush(&self) {}
+}
+
+#[tokio::test]
+async fn logger_of_program_gets_lines_also_after_its_panic() {
+    static LOGGER: Logger = Logger(Mutex::new(Vec::new()));
+    log::set_logger(&LOGGER).unwrap();
+    log::set_max_level(log::LevelFilter::Info);
+    for (level, text) in [(0, "news"), (2, "panic"), (2, "failure")] {
+        Quiet.log(level, text);
+    }
+    use log::Level::{Error, Info, Warn};
+    for (level, text) in [(Info, "news"), (Warn, "1 log lines were dropped"), (Error, "failure")] {
+        wait_until(|| LOGGER.0.lock().unwrap().contains(&(level, text.into()))).await;
+    }
 }
