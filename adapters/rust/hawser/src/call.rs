@@ -85,10 +85,17 @@ impl fmt::Display for CallError {
 impl std::error::Error for CallError {}
 
 /// The future response to a call. Cancels the call if it is dropped.
+#[must_use = "dropping a call cancels it"]
 pub struct Call {
     core: Arc<Core>,
     pub(crate) id: u64, // 0 if the call has ended.
     response: oneshot::Receiver<Response>,
+}
+
+impl fmt::Debug for Call {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.debug_struct("Call").field("id", &self.id).finish_non_exhaustive()
+    }
 }
 
 impl Future for Call {
@@ -146,6 +153,18 @@ pub(crate) fn timeout_ms(timeout: Duration) -> u32 {
 impl Node {
     /// Sends a request at once, and returns the future response. A timeout of 2^32 ms (49.7 days) or
     /// more, such as [`Duration::MAX`], means that the call has no deadline.
+    ///
+    /// ```no_run
+    /// # async fn example(node: hawser::Node) {
+    /// use hawser::{Lane, Status};
+    ///
+    /// match node.call(2, "write", b"key=value", Lane::Normal, std::time::Duration::from_secs(5)).await {
+    ///     Ok(response) => println!("{response:?}"),
+    ///     Err(error) if error.status == Status::NotSent => println!("nothing was written: {error}"),
+    ///     Err(error) => println!("the value may have been written: {error}"),
+    /// }
+    /// # }
+    /// ```
     pub fn call(&self, node: u64, endpoint: &str, request: &[u8], lane: Lane, timeout: Duration) -> Call {
         self.start_call(node, lane, timeout, |header| self.core.send_call(header, endpoint, request))
     }
@@ -231,6 +250,16 @@ impl Request {
             let text = format!("the response of {} bytes cannot be sent: {error:?}", data.len());
             let _ = self.core.send_call(header, "", text.as_bytes());
         }
+    }
+}
+
+impl fmt::Debug for Request {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.debug_struct("Request")
+            .field("from", &self.from)
+            .field("endpoint", &self.endpoint)
+            .field("bytes", &self.data.len())
+            .finish_non_exhaustive()
     }
 }
 

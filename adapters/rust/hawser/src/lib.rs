@@ -22,6 +22,7 @@
 
 // These macros block or panic if their file does not accept a line.
 #![deny(clippy::print_stderr, clippy::print_stdout)]
+#![warn(missing_debug_implementations)]
 
 mod batch;
 mod call;

@@ -6,6 +6,7 @@ use crate::record::Writer;
 use crate::{ffi, Error, ErrorKind, Handler, Options, Refusal, SendError};
 use std::collections::{HashMap, HashSet};
 use std::ffi::{CStr, CString};
+use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -119,6 +120,12 @@ pub struct Node {
     stops: Arc<Stops>,
 }
 
+impl fmt::Debug for Node {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.debug_struct("Node").field("address", &self.address()).finish_non_exhaustive()
+    }
+}
+
 /// Stops the node when it is dropped.
 struct Stops {
     core: Arc<Core>,
@@ -152,6 +159,7 @@ impl Node {
 
     /// Returns the address at which the node listens, with the port that the kernel has chosen if
     /// `listen_address` has port 0.
+    #[must_use]
     pub fn address(&self) -> String {
         // SAFETY: the text exists as long as the node.
         let text = unsafe { CStr::from_ptr(ffi::hawser_listen_address(self.core.node)) };
@@ -195,12 +203,14 @@ impl Node {
     }
 
     /// Returns true if the node is connected with a peer.
+    #[must_use]
     pub fn is_connected(&self, peer: u64) -> bool {
         let state = self.core.state.lock().unwrap();
         state.stopped.is_none() && state.connected.contains(&peer)
     }
 
     /// Returns the state of the node as JSON.
+    #[must_use]
     pub fn describe(&self) -> String {
         let mut text = vec![0u8; 16384];
         loop {
@@ -255,6 +265,7 @@ impl Node {
 
 /// Returns a node id for a name or an address. The same name has the same id at all nodes. A name ends
 /// at the first 0.
+#[must_use]
 pub fn id_of(name: &str) -> u64 {
     // SAFETY: the text ends with a 0.
     unsafe { ffi::hawser_id_of(terminated(name).as_ptr().cast()) }

@@ -2,6 +2,7 @@
 
 use crate::node::{Core, Node};
 use crate::{ffi, Entry, Message, Refusal, SendError};
+use std::fmt;
 use std::sync::Arc;
 
 /// Sends the messages of a node. Unlike a [`Node`], it does not keep the node running, so a handler can
@@ -9,8 +10,15 @@ use std::sync::Arc;
 #[derive(Clone)]
 pub struct Sender(pub(crate) Arc<Core>);
 
+impl fmt::Debug for Sender {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.debug_struct("Sender").finish_non_exhaustive()
+    }
+}
+
 impl Node {
     /// Returns a sender for this node.
+    #[must_use]
     pub fn sender(&self) -> Sender {
         Sender(self.core.clone())
     }
