@@ -134,9 +134,10 @@ struct Options {
 
   // --- Sizes ---
 
-  // The size of the largest encoded message. Send refuses larger messages, and receiving one closes
-  // the link. The default holds 100 entries of 2 MiB, because some Raft implementations send as
-  // much in one append to a follower that is behind.
+  // The size of the largest message. A message counts with its payload, 224 bytes, and 42 more for
+  // each entry, although its encoding is usually shorter. Send refuses larger messages, and
+  // receiving one closes the link. The default holds 100 entries of 2 MiB, because some Raft
+  // implementations send as much in one append to a follower that is behind.
   uint32_t message_bytes_max = 256 * 1024 * 1024;
   // The maximum number of entries in one append.
   uint32_t message_entries_max = 65536;
@@ -167,7 +168,8 @@ struct Options {
 
   // If nothing arrives from a peer on any link for this time, the peer is reported as disconnected.
   // After a fifth of this time without frames on the gRPC link, a second connection is tried
-  // (docs/failover.md).
+  // (docs/failover.md). An idle peer sends a frame every 100 ms, so values below 300 count as 300,
+  // with a warning in the log.
   uint32_t peer_silent_ms = 5000;
 
   // Values that are right for almost every application. They can change with each version.

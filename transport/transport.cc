@@ -125,6 +125,18 @@ absl::StatusOr<Links> MakeLinks(const Options& options) {
   return links;
 }
 
+// Returns the options that are in effect. An idle peer sends a PING only every 100 ms, and would
+// often be taken for silent with a shorter limit.
+Options WithSilenceFloor(Options options) {
+  constexpr uint32_t kSilentMsMin = 300;
+  if (options.peer_silent_ms >= kSilentMsMin) return options;
+  Log(LogLevel::kWarning,
+      absl::StrCat("peer_silent_ms is ", options.peer_silent_ms, " ms, but ", kSilentMsMin,
+                   " ms are used, because an idle peer sends a frame only every 100 ms"));
+  options.peer_silent_ms = kSilentMsMin;
+  return options;
+}
+
 std::vector<LinkProvider*> ProvidersOf(const Links& links) {
   std::vector<LinkProvider*> providers = {links.grpc.get()};
   if (links.rdma != nullptr) providers.push_back(links.rdma.get());
@@ -183,7 +195,7 @@ absl::StatusOr<std::unique_ptr<Transport>> Transport::Create(const Options& opti
   absl::StatusOr<Links> links = MakeLinks(options);
   if (!links.ok()) return links.status();
   return std::unique_ptr<Transport>(
-      new Transport(std::make_unique<Impl>(options, handler, *std::move(links))));
+      new Transport(std::make_unique<Impl>(WithSilenceFloor(options), handler, *std::move(links))));
 }
 
 Transport::Transport(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}

@@ -183,9 +183,15 @@ void RecordWriter::OnMessage(NodeId from, GroupId group, const MessageView& mess
 }
 
 void RecordWriter::OnUnreachable(NodeId node, const LossReport& report) {
-  if (report.groups.empty()) Add(EventRecord(HAWSER_UNREACHABLE, node, 0, 0, false, ""));
+  // Other losses pass with the outage. This one repeats until an option is changed.
+  const bool too_large =
+      report.by_reason[static_cast<int>(LossReason::kOverPeerLimit)].messages > 0;
+  const absl::string_view text = too_large ? "over_peer_limit: a message exceeds message_bytes_max "
+                                             "or message_entries_max of the peer"
+                                           : "";
+  if (report.groups.empty()) Add(EventRecord(HAWSER_UNREACHABLE, node, 0, 0, false, text));
   for (const GroupLoss& loss : report.groups) {
-    Add(EventRecord(HAWSER_UNREACHABLE, node, loss.group, loss.messages, loss.snapshot, ""));
+    Add(EventRecord(HAWSER_UNREACHABLE, node, loss.group, loss.messages, loss.snapshot, text));
   }
 }
 

@@ -54,6 +54,32 @@ class TransportTest : public ::testing::Test {
   std::unique_ptr<Transport> transport_;
 };
 
+TEST_F(TransportTest, SilenceLimitBelowThePingsIsRaisedWithAWarning) {
+  std::string log;
+  Options options = GoodOptions();
+  options.peer_silent_ms = 20;
+  options.link_policy = LinkPolicy::kGrpc;
+  options.log_sink = [&log](const LogLine& line) {
+    log.append(line.text.data(), line.text.size());
+  };
+  EXPECT_TRUE(Transport::Create(options, &raft_).ok());
+  EXPECT_NE(log.find("peer_silent_ms is 20 ms, but 300 ms are used"), std::string::npos) << log;
+}
+
+// The comment of message_bytes_max has these numbers.
+TEST_F(TransportTest, MessageCountsWithItsPayloadAndAFixedOverhead) {
+  Options options = GoodOptions();
+  options.message_bytes_max = 100000;
+  Create(options);
+  ASSERT_TRUE(transport_->AddPeer(2, {kNobody}).ok());
+  ASSERT_TRUE(transport_->Start().ok());
+  const auto send = [&](size_t bytes) {
+    return transport_->Send(2, 0, TestAppend(1, std::string(bytes, 'x')).view());
+  };
+  EXPECT_NE(send(100000 - 224 - 42), SendResult::kTooLarge);
+  EXPECT_EQ(send(100000 - 224 - 42 + 1), SendResult::kTooLarge);
+}
+
 TEST_F(TransportTest, InvalidOptionsAreRejected) {
   const auto create = [&](void (*change)(Options*)) {
     Options options = GoodOptions();

@@ -100,6 +100,11 @@ void Session::OnHello(const FrameHeader& header, absl::string_view body) {
                      "; node ", turn_->options().node_id, " has version ", kWireVersion,
                      " and requires 0x", absl::Hex(FeaturesRequired(turn_->options()))));
   }
+  if (reason == CloseReason::kResourceExhausted) {
+    return Close(reason, absl::StrCat("node ", turn_->options().node_id, " has no room for node ",
+                                      remote_hello_.node_id, ": its peers_max is ",
+                                      turn_->options().peers_max, "; raise it, or remove peers"));
+  }
   if (reason != CloseReason::kNone) {
     return Close(reason,
                  absl::StrCat("node ", turn_->options().node_id, " of cluster \"",

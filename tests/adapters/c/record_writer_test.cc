@@ -51,6 +51,19 @@ TEST(RecordWriterTest, MessagesOfStoppingNodeAreLimited) {
   EXPECT_LT(limited, kLimit + 2 * data.size());
 }
 
+TEST(RecordWriterTest, MessageOverThePeersLimitIsReportedWithTheOptions) {
+  RecordWriter writer;
+  LossReport report;
+  const GroupLoss losses[] = {{7, 1, false}};
+  report.groups = losses;
+  report.by_reason[static_cast<int>(LossReason::kOverPeerLimit)] = {1, 2000000};
+  writer.OnUnreachable(3, report);
+  const std::vector<Event> expected = {
+      {HAWSER_UNREACHABLE, 3, 7, 1, 0,
+       "over_peer_limit: a message exceeds message_bytes_max or message_entries_max of the peer"}};
+  EXPECT_EQ(TakeEvents(&writer), expected);
+}
+
 TEST(RecordWriterTest, EachCallbackBecomesARecord) {
   RecordWriter writer;
   LossReport report;

@@ -80,6 +80,9 @@ TEST_F(PeerAdmissionTest, UnknownNodeIsRefusedIfPeerTableIsFull) {
   ASSERT_TRUE(cluster_.RunUntil([&] {
     return a_->Describe().refused[static_cast<int>(CloseReason::kResourceExhausted)] > 0;
   }));
+  EXPECT_TRUE(cluster_.RunUntil([&] {
+    return b_->Describe(1).reason_text.find("its peers_max is 1") != std::string::npos;
+  })) << b_->Describe(1).reason_text;
 }
 
 // Two processes have the same node id. The second one is refused, and the first one is not
