@@ -15,6 +15,10 @@ constexpr double kBusyShare = 0.5;
 // Frames of a peer that works arrive every 100 ms. Nobody knows yet why there are none.
 constexpr int64_t kNoFramesMs = 500;
 constexpr uint64_t kBacklogBytes = 1 << 20;
+// A path loses packets if it needs this share of retransmissions. TCP causes some losses itself
+// while it finds out how fast it may send.
+constexpr double kLossShare = 0.02;
+constexpr uint64_t kLossSegmentsMin = 8;
 
 // Returns the median of what was added since `before`, or `waiting_ms` if that is longer.
 int64_t MedianUs(const TimeHistogram& now, const TimeHistogram& before, int64_t waiting_ms) {
@@ -28,7 +32,10 @@ AppendDelay::Totals AppendDelay::TotalsOf(const PeerStatus& peer, int64_t now_ms
   totals.time_ms = now_ms;
   for (const LinkStatus& link : peer.links) {
     totals.handled.Merge(link.append_times);
+    totals.round_trips.Merge(link.rtt);
     totals.busy_us += link.busy_us;
+    totals.segments += link.segments_sent;
+    totals.retransmitted += link.segments_retransmitted;
   }
   totals.responses = peer.response_times;
   return totals;
@@ -56,6 +63,25 @@ void AppendDelay::Update(const TransportStatus& status, int64_t now_ms) {
   windows_ = std::move(windows);
 }
 
+bool AppendDelay::FillPacketLoss(const Totals& begin, const Totals& now, Delay* delay) {
+  // The link may have been opened since the window began.
+  const bool reopened = now.segments < begin.segments;
+  const uint64_t segments = now.segments - (reopened ? 0 : begin.segments);
+  const uint64_t retransmitted =
+      now.retransmitted - (reopened ? 0 : std::min(begin.retransmitted, now.retransmitted));
+  if (segments == 0) return false;
+  const double share = static_cast<double>(retransmitted) / static_cast<double>(segments);
+  delay->set_retransmitted_share(std::min(share, 1.0));
+  if (share < kLossShare || retransmitted < kLossSegmentsMin) return false;
+  // Most segments arrive at once, so the medians do not show what a loss costs.
+  const int64_t delayed_us =
+      std::max({now.handled.Since(begin.handled).QuantileUs(0.99), delay->handled_us(),
+                now.round_trips.Since(begin.round_trips).QuantileUs(0.99)});
+  // A disk can be even slower.
+  return delayed_us >= kSlowUs &&
+         now.responses.Since(begin.responses).QuantileUs(0.5) <= 2 * delayed_us;
+}
+
 void AppendDelay::Fill(const PeerStatus& peer, Delay* delay) const {
   const auto found = windows_.find(peer.node);
   if (found == windows_.end()) return;
@@ -65,8 +91,10 @@ void AppendDelay::Fill(const PeerStatus& peer, Delay* delay) const {
   const int64_t response_us = MedianUs(now.responses, begin.responses, peer.response_waiting_ms);
   delay->set_handled_us(handled_us);
   delay->set_response_us(response_us);
+  const bool loses = peer.link != hawser::LinkKind::kRdma && FillPacketLoss(begin, now, delay);
   // A few slow appends after the start say nothing.
   if (now_ms_ - begin.time_ms < kHalfWindowMs) return;
+  if (loses) return delay->set_cause("packet_loss");
   if (peer.silent_ms >= kNoFramesMs) return;
   // The links may have been opened since the window began.
   const int64_t busy_us = now.busy_us < begin.busy_us ? now.busy_us : now.busy_us - begin.busy_us;

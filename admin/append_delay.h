@@ -13,7 +13,7 @@
 namespace hawser::admin {
 
 // Compares when the handler of a follower has returned with when its Raft has responded, and finds
-// out whether the network was busy meanwhile.
+// out whether the network was busy or has lost packets meanwhile.
 //
 // Each StatusPoller has one instance. Performs no I/O and reads no clock.
 class AppendDelay {
@@ -29,7 +29,10 @@ class AppendDelay {
     int64_t time_ms = 0;
     TimeHistogram handled;
     TimeHistogram responses;
+    TimeHistogram round_trips;
     int64_t busy_us = 0;
+    uint64_t segments = 0;
+    uint64_t retransmitted = 0;
   };
   struct Window {
     Totals begin;
@@ -38,6 +41,8 @@ class AppendDelay {
   };
 
   static Totals TotalsOf(const PeerStatus& peer, int64_t now_ms);
+  // Sets the share of retransmitted segments. Returns true if they explain the times in `delay`.
+  static bool FillPacketLoss(const Totals& begin, const Totals& now, Delay* delay);
 
   int64_t now_ms_ = 0;
   absl::flat_hash_map<NodeId, Window> windows_;

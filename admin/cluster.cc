@@ -142,9 +142,14 @@ class ClusterBuilder {
     for (const auto& [node, report] : reports_) {
       for (const Follower& follower : report.followers()) {
         if (!report.leads() || follower.node() != member->node()) continue;
-        if (member->has_behind() && !IsWorse(follower.behind(), member->behind())) continue;
-        *member->mutable_behind() = follower.behind();
-        *member->mutable_delay() = follower.delay();
+        const bool worse = !member->has_behind() || IsWorse(follower.behind(), member->behind());
+        if (worse) *member->mutable_behind() = follower.behind();
+        // Only one of the paths to the member may be slow, or lose packets.
+        const bool has_cause = !follower.delay().cause().empty();
+        const bool had_cause = !member->delay().cause().empty();
+        if (has_cause == had_cause ? worse : has_cause) {
+          *member->mutable_delay() = follower.delay();
+        }
       }
     }
   }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
 #include "base/units_text.h"
 
 namespace hawser::admin {
@@ -20,7 +21,12 @@ constexpr int64_t kDrainForgottenMs = 600000;
 constexpr int64_t kSlowNetworkUs = 1000000;
 
 // Returns the end of a sentence about a slow follower.
-std::string CauseText(const std::string& cause) {
+std::string CauseText(const Delay& delay) {
+  const std::string& cause = delay.cause();
+  if (cause == "packet_loss") {
+    return absl::StrFormat("the path to it loses packets, and TCP retransmits %.0f %% of them",
+                           100 * delay.retransmitted_share());
+  }
   if (cause == "network") return "the network to it is slow";
   if (cause == "handler") return "its handler of messages is slow";
   if (cause == "disk") return "its disk or its Raft is slow";
@@ -82,12 +88,15 @@ bool HasDistance(const Behind& behind) { return !behind.unknown() || behind.entr
 bool IsBehind(const Behind& behind) { return behind.age_ms() >= kBehindMs; }
 
 std::string SlowText(const Behind& behind, const Delay& delay) {
-  const std::string cause = CauseText(delay.cause());
+  const std::string cause = CauseText(delay);
   if (IsBehind(behind)) {
-    return absl::StrCat("is ", behind.entries(), " entries (", BytesText(behind.bytes()),
-                        ") behind for ", AgeText(behind.age_ms()), cause.empty() ? "" : ": ",
-                        cause);
+    return absl::StrCat(
+        "is ", behind.entries(), " entries (", BytesText(behind.bytes()), ") behind for ",
+        AgeText(behind.age_ms()),
+        behind.group() == 0 ? "" : absl::StrCat(", furthest in group ", behind.group()),
+        cause.empty() ? "" : ": ", cause);
   }
+  if (delay.cause() == "packet_loss") return absl::StrCat("gets messages late: ", cause);
   const std::string time = DurationText(delay.response_us());
   if (delay.cause() == "disk") return absl::StrCat("takes ", time, " to store an entry: ", cause);
   if (cause.empty() || delay.response_us() < kSlowNetworkUs) return "";
@@ -102,6 +111,8 @@ std::string SlowLeaderText(const Application& application, const std::vector<Del
   if (commit == application.figures().end() || commit->value() < kSlowCommitMs) return "";
   std::vector<int64_t> responses_us;
   for (const Delay& delay : delays) {
+    // The median hides the appends that wait for a retransmission.
+    if (delay.cause() == "packet_loss") continue;
     if (delay.response_us() > 0) responses_us.push_back(delay.response_us());
   }
   if (responses_us.size() < needed) return "";

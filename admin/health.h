@@ -26,6 +26,7 @@ struct Problem {
 // - a peer is not connected or does not respond, unless its stream was drained
 // - a stream was drained 10 minutes ago, and not resumed
 // - a follower, which can be this node, is behind for 10 s or more, or its disk is slow
+// - the path to a peer loses so many packets that messages are late
 // - this node leads, and its own disk is slow
 // - a stream uses gRPC because RDMA has failed
 // - a certificate has expired or expires within a week

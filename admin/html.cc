@@ -42,12 +42,15 @@ std::string BehindCell(const Behind& behind) {
   if (behind.age_ms() < kBehindMsMin) return Cell("Behind", behind.unknown() ? "unknown" : "-");
   return Cell("Behind",
               absl::StrCat(behind.entries(), behind.entries() == 1 ? " entry" : " entries"),
-              absl::StrCat(BytesText(behind.bytes()), ", ", AgeText(behind.age_ms())));
+              absl::StrCat(BytesText(behind.bytes()), ", ", AgeText(behind.age_ms()),
+                           behind.group() == 0 ? "" : absl::StrCat(", group ", behind.group())));
 }
 
 std::string DelayCell(const Delay& delay) {
   return Cell("Response", UsText(static_cast<double>(delay.response_us())),
-              delay.cause().empty() ? "" : absl::StrCat("slow: ", delay.cause()));
+              delay.cause().empty()
+                  ? ""
+                  : absl::StrCat("slow: ", absl::StrReplaceAll(delay.cause(), {{"_", " "}})));
 }
 
 }  // namespace hawser::admin

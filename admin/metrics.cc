@@ -104,12 +104,12 @@ constexpr FigureOf<Node> kNodeFigures[] = {
     {"hawser_transfers", kGauge, nullptr, "Snapshots and calls with content that are running.",
      [](const Node& node, Emit emit) { emit("", node.transfers_size()); }},
     {"hawser_group_messages_total", kCounter, "group",
-     "Messages that were sent in the busiest Raft groups, estimated from one in 64.",
+     "Messages that a Raft group has sent since it has been among the busiest.",
      [](const Node& node, Emit emit) {
        for (const Group& each : node.groups()) emit(absl::StrCat(each.group()), D(each.messages()));
      }},
     {"hawser_group_bytes_total", kCounter, "group",
-     "Payload bytes that were sent in the busiest Raft groups, estimated from one message in 64.",
+     "Payload bytes that a Raft group has sent since it has been among the busiest.",
      [](const Node& node, Emit emit) {
        for (const Group& each : node.groups()) emit(absl::StrCat(each.group()), D(each.bytes()));
      }},
@@ -158,7 +158,7 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
      "Failures of a link after which the other kind of link was used.",
      [](const Stream& stream, Emit emit) { emit("", D(stream.fallbacks())); }},
     {"hawser_behind_entries", kGauge, nullptr,
-     "Entries of the leader's log that the follower does not have, in the 32 busiest groups. "
+     "Entries of the leader's log that the follower does not have, in all Raft groups. "
      "Missing if this node does not know the distance.",
      [](const Stream& stream, Emit emit) {
        if (HasDistance(stream.behind())) emit("", D(stream.behind().entries()));
@@ -181,12 +181,22 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
      }},
     {"hawser_append_slow", kGauge, "cause",
      "1 for what takes most of the time if a response to an append takes 50 ms or more, or if a "
-     "backlog waits for the network.",
+     "backlog waits for the network. packet_loss: retransmissions delay some messages by 50 ms.",
      [](const Stream& stream, Emit emit) {
-       for (const char* cause : {"network", "handler", "disk"}) {
+       for (const char* cause : {"network", "handler", "disk", "packet_loss"}) {
          emit(cause, stream.delay().cause() == cause ? 1 : 0);
        }
      }},
+    {"hawser_tcp_segments_total", kCounter, "kind",
+     "TCP segments of the current connection: all with data, and those that repeat a lost one.",
+     [](const Stream& stream, Emit emit) {
+       if (stream.links().empty()) return;
+       emit("sent", D(stream.links(0).segments_sent()));
+       emit("retransmitted", D(stream.links(0).segments_retransmitted()));
+     }},
+    {"hawser_peer_lacks_fast_election", kGauge, nullptr,
+     "1 if this node has the option fast_election, and the peer does not.",
+     [](const Stream& stream, Emit emit) { emit("", stream.lacks_fast_election() ? 1 : 0); }},
     {"hawser_entries_acknowledged_total", kCounter, nullptr, "Entries that were acknowledged.",
      [](const Stream& stream, Emit emit) { emit("", D(stream.entries_acknowledged())); }},
     {"hawser_messages_accepted_total", kCounter, nullptr, "Messages that Send has accepted.",

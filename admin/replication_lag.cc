@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "absl/strings/match.h"
-#include "absl/strings/str_cat.h"
 
 namespace hawser::admin {
 namespace {
@@ -13,13 +12,16 @@ namespace {
 constexpr size_t kEndsMax = 128;
 // A leader sends an append within this time to a follower that is behind and has connected.
 constexpr int64_t kFirstAppendMs = 5000;
-// The maximum size of TransportStatus::busiest_groups.
-constexpr size_t kGroupsMax = 32;
 
 const LogStatus* FindLog(const PeerStatus& peer, GroupId group) {
   const auto found = std::find_if(peer.logs.begin(), peer.logs.end(),
                                   [group](const LogStatus& log) { return log.group == group; });
   return found == peer.logs.end() ? nullptr : &*found;
+}
+
+bool HasAppends(const PeerStatus& peer) {
+  const int append = static_cast<int>(MessageType::kApp);
+  return peer.codec_sent[append].bytes + peer.codec_received[append].bytes > 0;
 }
 
 }  // namespace
@@ -36,6 +38,10 @@ bool GetsSnapshot(const TransportStatus& status, NodeId peer) {
 void ReplicationLag::Update(const TransportStatus& status, int64_t now_ms) {
   now_ms_ = now_ms;
   UpdateEntryBytes(status);
+  leads_others_ = status.other_groups_led > 0;
+  has_appends_ = std::any_of(status.peers.begin(), status.peers.end(), &HasAppends);
+  incomplete_ = std::any_of(status.peers.begin(), status.peers.end(),
+                            [](const PeerStatus& peer) { return peer.other_logs.incomplete; });
   absl::flat_hash_map<GroupId, Log> logs;
   for (const GroupStatus& group : status.busiest_groups) {
     Log& log = logs[group.group];
@@ -88,6 +94,10 @@ void ReplicationLag::UpdateLog(const TransportStatus& status, GroupId group, Log
   if (leads && newest.sent_index > log->last()) AddEnd(newest.sent_index, log);
   for (const PeerStatus& peer : status.peers) {
     const LogStatus* const each = FindLog(peer, group);
+    if (each != nullptr && each->left && !GetsSnapshot(status, peer.node)) {
+      log->followers.erase(peer.node);
+      continue;
+    }
     if (leads && each != nullptr && each->confirmed_index != 0) {
       log->followers[peer.node] = each->confirmed_index;
     } else if (leads && each != nullptr && GetsSnapshot(status, peer.node)) {
@@ -133,8 +143,12 @@ uint64_t ReplicationLag::BytesAfter(uint64_t index, const std::deque<End>::const
 }
 
 void ReplicationLag::Fill(const PeerStatus& peer, Behind* behind) const {
-  uint64_t most = 0;
-  bool known = false;
+  const OtherLogs& others = peer.other_logs;
+  behind->set_entries(others.entries);
+  behind->set_bytes(others.entries * entry_bytes_);
+  behind->set_age_ms(others.age_ms);
+  GroupDistance furthest = others.furthest;
+  bool known = others.groups > 0;
   for (const auto& [group, log] : logs_) {
     const auto follower = log.followers.find(peer.node);
     if (!log.leads || follower == log.followers.end()) continue;
@@ -142,13 +156,14 @@ void ReplicationLag::Fill(const PeerStatus& peer, Behind* behind) const {
     const auto missing = std::find_if(log.ends.begin(), log.ends.end(),
                                       [&](const End& end) { return end.index > follower->second; });
     if (missing == log.ends.end()) continue;
-    const uint64_t entries = log.last() - follower->second;
-    behind->set_entries(behind->entries() + entries);
+    const GroupDistance distance = {group, log.last() - follower->second,
+                                    now_ms_ - missing->time_ms};
+    behind->set_entries(behind->entries() + distance.entries);
     behind->set_bytes(behind->bytes() + BytesAfter(follower->second, missing, log));
-    behind->set_age_ms(std::max(behind->age_ms(), now_ms_ - missing->time_ms));
-    if (entries > most) behind->set_group(group);
-    most = std::max(most, entries);
+    behind->set_age_ms(std::max(behind->age_ms(), distance.age_ms));
+    if (distance.IsFurtherThan(furthest)) furthest = distance;
   }
+  behind->set_group(furthest.group);
   behind->set_unknown(!known);
   if (known || peer.entries_waiting == 0) return;
   // The peer does not respond with messages of Raft.
@@ -159,19 +174,19 @@ void ReplicationLag::Fill(const PeerStatus& peer, Behind* behind) const {
 }
 
 bool ReplicationLag::leads() const {
-  return std::any_of(logs_.begin(), logs_.end(),
-                     [](const auto& entry) { return entry.second.leads; });
+  return leads_others_ || std::any_of(logs_.begin(), logs_.end(),
+                                      [](const auto& entry) { return entry.second.leads; });
 }
 
 std::string ReplicationLag::Note() const {
-  const bool known = std::any_of(logs_.begin(), logs_.end(),
-                                 [](const auto& entry) { return entry.second.term != 0; });
+  const bool known = has_appends_ || std::any_of(logs_.begin(), logs_.end(), [](const auto& entry) {
+                       return entry.second.term != 0;
+                     });
   if (!known) {
     return "It is not known how far followers are behind: Raft has sent no appends as MsgApp.";
   }
-  return logs_.size() < kGroupsMax ? ""
-                                   : absl::StrCat("How far followers are behind covers only the ",
-                                                  kGroupsMax, " busiest Raft groups.");
+  if (!incomplete_ || !leads()) return "";
+  return "How far followers are behind may not cover all Raft groups; raise codec_groups_max.";
 }
 
 }  // namespace hawser::admin

@@ -16,8 +16,8 @@ namespace hawser::admin {
 // Returns true if the node sends a snapshot to `peer`.
 bool GetsSnapshot(const TransportStatus& status, NodeId peer);
 
-// Compares the logs of this node and its peers, in the Raft groups of TransportStatus that this
-// node leads.
+// Compares the logs of this node and its peers in the busiest Raft groups that this node leads, and
+// adds what the transport has found in the others.
 //
 // The end of the log is the last entry that this node has sent to any follower. The end of a
 // follower's log is the last entry that the follower has confirmed, also after its connection was
@@ -70,7 +70,10 @@ class ReplicationLag {
                       const Log& log) const;
 
   int64_t now_ms_ = 0;
-  uint64_t entry_bytes_ = 0;  // The average size of the entries that are being sent.
+  uint64_t entry_bytes_ = 0;   // The average size of the entries that are being sent.
+  bool leads_others_ = false;  // True if this node leads a group that is not among the busiest.
+  bool has_appends_ = false;   // True if any append has travelled as MsgApp.
+  bool incomplete_ = false;    // See OtherLogs.
   absl::flat_hash_map<NodeId, Sent> sent_;
   absl::flat_hash_map<GroupId, Log> logs_;
 };

@@ -44,8 +44,10 @@ std::string StreamRow(const Stream& stream, const History& history, int64_t now_
           "State",
           absl::StrCat(Badge(Responds(stream) && !stream.stalled(), state), "<small>for ",
                        AgeText(std::max(stream.state_age_ms(), stream.down_ms())), "</small>")),
-      Cell("Link", LinkName(stream.link()), stream.link_reason()), BehindCell(stream.behind()),
-      DelayCell(stream.delay()),
+      Cell("Link", LinkName(stream.link()),
+           absl::StrCat(stream.link_reason(),
+                        stream.lacks_fast_election() ? "; the peer lacks fast_election" : "")),
+      BehindCell(stream.behind()), DelayCell(stream.delay()),
       PlotCell(history, stream.node(), now_ms, "response p99 in the last 10 minutes",
                &ResponseP99Us),
       Cell("Messages", RateText(newest.messages_per_s()), ByteRateText(newest.sent_bytes_per_s())),
@@ -171,6 +173,11 @@ std::string StateCard(const Stream& stream) {
                     [](const Link& l) { return l.kind() == LINK_RDMA && l.up(); });
     absl::StrAppend(&rows, "<tr><td>", has_rdma ? "RDMA link" : "Why there is no RDMA link",
                     "</td><td class=text>", EscapeHtml(stream.rdma_text()), "</td></tr>");
+  }
+  if (stream.lacks_fast_election()) {
+    rows +=
+        "<tr><td>Fast elections</td><td class=text>off wherever the peer votes: it lacks the "
+        "option fast_election</td></tr>";
   }
   if (const Compression& counts = stream.compression(); counts.payload_bytes() > 0) {
     absl::StrAppend(&rows, "<tr><td>Compression</td>",

@@ -63,6 +63,8 @@ void FillLink(const LinkStatus& from, Link* to) {
   to->set_frames_unacknowledged(from.frames_unacknowledged);
   to->set_credit_units_left(from.credit_units_left);
   to->set_certificate_expires_s(from.certificate_expires_s);
+  to->set_segments_sent(from.segments_sent);
+  to->set_segments_retransmitted(from.segments_retransmitted);
   FillDurations(from.rtt, to->mutable_rtt());
   to->mutable_rtt()->set_last_us(from.rtt_us);
   FillDurations(from.append_times, to->mutable_append_times());
@@ -256,6 +258,7 @@ void FillStream(const PeerStatus& peer, Stream* stream) {
   FillCalls(peer, stream->mutable_calls());
   stream->set_messages_copied_out(peer.messages_copied_out);
   stream->set_stalled(peer.stalled);
+  stream->set_lacks_fast_election(peer.lacks_fast_election);
   // Without RDMA, or if an operator has chosen gRPC, the state is kOnGrpc.
   stream->set_fallen_back(peer.state == PeerState::kUp && peer.link == hawser::LinkKind::kGrpc &&
                           peer.fallbacks > 0 && peer.selector_state != SelectorState::kOnGrpc);

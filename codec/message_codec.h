@@ -139,6 +139,9 @@ class MessageEncoder {
   const SlotState* last() const { return current_; }
   // Returns the state of `group`, or nullptr if there was no message of it, or it has no slot.
   const SlotState* StateOf(uint64_t group) const { return index_.StateOf(group); }
+  const SlotTable& slots() const { return slots_; }
+  // Returns how many groups can have a slot in this epoch.
+  uint32_t groups_max() const { return groups_max_; }
 
  private:
   friend class MessageDecoder;
@@ -258,6 +261,7 @@ class MessageDecoder {
   // Returns the last entry that `group` has at the sender, according to its last response to an
   // append. Returns 0 if there was no response.
   uint64_t ConfirmedIndex(uint64_t group) const;
+  const SlotTable& slots() const { return slots_; }
 
  private:
   // The slot that a message uses, if any.

@@ -54,6 +54,7 @@ class SlotTable {
   uint32_t size() const { return size_; }
   // REQUIRES: slot < size().
   SlotState* Get(uint32_t slot) { return &chunks_[slot / kChunk][slot % kChunk]; }
+  const SlotState* Get(uint32_t slot) const { return &chunks_[slot / kChunk][slot % kChunk]; }
   // Loads the slot into the processor cache.
   void Prefetch(uint32_t slot) const {
     const SlotState* const state = &chunks_[slot / kChunk][slot % kChunk];

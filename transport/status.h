@@ -83,6 +83,10 @@ struct LinkStatus {
   // How long sent bytes were on their way through the network since the link was opened. Does not
   // include the time in which the peer had no room for more. 0 for RDMA.
   int64_t busy_us = 0;
+  // The TCP segments with data that were sent since the link was opened, and those of them that
+  // have repeated a lost one. 0 for RDMA.
+  uint64_t segments_sent = 0;
+  uint64_t segments_retransmitted = 0;
 };
 
 inline constexpr int kLinkStatusCount = 2;
@@ -115,6 +119,34 @@ struct LogStatus {
   uint64_t received_index = 0;
   // The last entry that the peer has, according to its last response (MsgAppResp).
   uint64_t confirmed_index = 0;
+  // True if the peer lacks entries, but Raft no longer sends it messages of this group: its replica
+  // was moved or deleted.
+  bool left = false;
+};
+
+// How far a follower is behind in one Raft group.
+struct GroupDistance {
+  GroupId group = 0;
+  uint64_t entries = 0;
+  int64_t age_ms = 0;  // How long the follower has lacked one of these entries.
+
+  // Returns true if this distance has more entries. One that has lasted for 2 s is greater than any
+  // that has not, because a busy group always has many entries on their way.
+  bool IsFurtherThan(const GroupDistance& other) const {
+    const bool lasts = age_ms >= 2000;
+    return lasts != (other.age_ms >= 2000) ? lasts : entries > other.entries;
+  }
+};
+
+// How far a peer is behind in the groups that this node leads, except for those in
+// TransportStatus::busiest_groups. Describe starts to compare them, which takes seconds with
+// 100,000 groups, and returns the last result.
+struct OtherLogs {
+  uint64_t groups = 0;   // The groups in which the distance is known.
+  uint64_t entries = 0;  // The sum of the distances.
+  int64_t age_ms = 0;    // The longest GroupDistance::age_ms.
+  GroupDistance furthest;
+  bool incomplete = false;  // True if groups may be missing, because of codec_groups_max.
 };
 
 // The payloads that were sent while Options::compression was in effect.
@@ -221,6 +253,11 @@ struct PeerStatus {
   int64_t silent_ms = 0;
 
   CompressionCounts compression;
+
+  OtherLogs other_logs;
+  // True if this node has Options::fast_election, and the peer does not. No group in which the peer
+  // votes has fast elections.
+  bool lacks_fast_election = false;
 };
 
 // The state of one endpoint. The counters start when the transport is created.
@@ -244,7 +281,8 @@ struct TransferStatus {
   uint64_t bytes_total = 0;     // The size of this node's content; 0 if unknown.
 };
 
-// The messages of a Raft group that this node has sent to all peers, estimated from one in 64.
+// The messages of a Raft group that this node has sent to all peers since the group has been among
+// TransportStatus::busiest_groups.
 struct GroupStatus {
   GroupId group = 0;
   uint64_t messages = 0;
@@ -263,11 +301,14 @@ struct TransportStatus {
   std::vector<PeerStatus> peers;
   std::vector<EndpointStatus> endpoints;
   std::vector<TransferStatus> transfers;
-  // Up to 32 groups, the busiest first. The counters start when the transport is created.
+  // Up to 32 groups, the busiest first. If there have been more, only groups that have had about
+  // 1/256 of the messages or more, so none if many groups have the same load.
   std::vector<GroupStatus> busiest_groups;
   // The processor time that compressing payloads has taken, for all peers together.
   int64_t compression_cpu_us = 0;
   ElectionStatus elections;
+  // The groups that this node leads and that are not among busiest_groups. See OtherLogs.
+  uint64_t other_groups_led = 0;
 };
 
 }  // namespace hawser

@@ -88,7 +88,7 @@ groups:
       # Has the limits of hawserctl health: a response over a long distance takes some 100 ms.
       - alert: HawserFollowerSlow
         expr: >-
-          max without (cause) (hawser_append_slow) == 1 and on (instance, peer) (
+          max without (cause) (hawser_append_slow{cause!="packet_loss"}) == 1 and on (instance, peer) (
             hawser_append_slow{cause="disk"} == 1 or hawser_append_seconds >= 1 or hawser_behind_seconds >= 10)
         for: 10s
         labels: {severity: warning}
@@ -98,6 +98,13 @@ groups:
             {{- range printf "hawser_append_slow{instance=%q, peer=%q} == 1" $labels.instance $labels.peer | query -}}
             : its {{ .Labels.cause }} is slow{{ end }}
           runbook_url: https://example.com/hawser/runbook.md#hawserfollowerslow
+      - alert: HawserPacketLoss
+        expr: hawser_append_slow{cause="packet_loss"} == 1
+        for: 15s
+        labels: {severity: warning}
+        annotations:
+          summary: "The path from {{ $labels.instance }} to node {{ $labels.peer }} loses packets"
+          runbook_url: https://example.com/hawser/runbook.md#hawserpacketloss
       # Needs the figure commit_ms of AdminServer::SetStatus.
       - alert: HawserLeaderSlow
         expr: >-

@@ -122,5 +122,54 @@ TEST(AppendDelayTest, DelayCoversTheLastFiveToTenSeconds) {
   }
 }
 
+// Lets one second pass, in which `lost` of 100 appends wait 220 ms for a retransmission.
+void SendWithLoss(int lost, int64_t disk_ms, PeerStatus* peer) {
+  peer->links[0].segments_sent += 100;
+  peer->links[0].segments_retransmitted += lost;
+  for (int i = 0; i < 100; ++i) {
+    const int64_t network_ms = i < lost ? 220 : 1;
+    peer->links[0].append_times.Add(network_ms * kMs);
+    peer->response_times.Add((network_ms + disk_ms) * kMs);
+  }
+}
+
+TEST(AppendDelayTest, PacketLossIsTheCauseWhileItLasts) {
+  Leader leader;
+  PeerStatus& peer = leader.status.peers[0];
+  // A response is being retransmitted, which looks like a slow disk.
+  peer.response_waiting_ms = 200;
+  AppendDelay delays;
+  for (int second = 0; second < 40; ++second) {
+    SendWithLoss(second < 20 ? 10 : 0, /*disk_ms=*/1, &peer);
+    if (second == 20) peer.response_waiting_ms = 0;
+    delays.Update(leader.status, 1000 * second);
+    if (second < 5 || (second >= 20 && second < 30)) continue;
+    Delay delay;
+    delays.Fill(peer, &delay);
+    EXPECT_EQ(delay.cause(), second < 20 ? "packet_loss" : "") << second;
+    EXPECT_DOUBLE_EQ(delay.retransmitted_share(), second < 20 ? 0.1 : 0) << second;
+  }
+}
+
+TEST(AppendDelayTest, PacketLossIsNotTheCauseIfItIsRareOrElsewhereOrTheDiskIsWorse) {
+  const auto cause_of = [](int lost, int64_t disk_ms, hawser::LinkKind link) {
+    Leader leader;
+    PeerStatus& peer = leader.status.peers[0];
+    peer.link = link;
+    AppendDelay delays;
+    for (int second = 0; second < 10; ++second) {
+      SendWithLoss(lost, disk_ms, &peer);
+      delays.Update(leader.status, 1000 * second);
+    }
+    Delay delay;
+    delays.Fill(peer, &delay);
+    return delay.cause();
+  };
+  EXPECT_EQ(cause_of(10, 1, hawser::LinkKind::kGrpc), "packet_loss");
+  EXPECT_EQ(cause_of(1, 1, hawser::LinkKind::kGrpc), "");
+  EXPECT_EQ(cause_of(10, 1, hawser::LinkKind::kRdma), "");
+  EXPECT_EQ(cause_of(10, 2000, hawser::LinkKind::kGrpc), "disk");
+}
+
 }  // namespace
 }  // namespace hawser::admin

@@ -204,6 +204,18 @@ TEST_F(ClusterTest, SlowDiskOfTheLeaderIsFound) {
       "disk or Raft is slow.");
 }
 
+TEST_F(ClusterTest, PathThatLosesPacketsIsNamedIfOneOfSeveralLeadersSeesIt) {
+  list_.mutable_node()->set_leads(true);
+  Delay* const delay = list_.mutable_streams(1)->mutable_delay();
+  delay->set_cause("packet_loss");
+  delay->set_retransmitted_share(0.104);
+  reports_[2].mutable_followers(1)->mutable_behind()->set_age_ms(100);
+  const Cluster cluster = Judge();
+  EXPECT_FALSE(cluster.healthy());
+  EXPECT_EQ(cluster.members(2).problem(),
+            "gets messages late: the path to it loses packets, and TCP retransmits 10 % of them");
+}
+
 TEST_F(ClusterTest, CertificateThatExpiresFirstIsNamed) {
   constexpr int64_t kDayS = 86400;
   list_.mutable_node()->set_certificate_expires_s(kNowS + 40 * kDayS);

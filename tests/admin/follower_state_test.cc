@@ -178,11 +178,9 @@ TEST(ReplicationLagTest, NoteSaysWhatIsNotCovered) {
   ReplicationLag lag;
   lag.Update(leader.status, 0);
   EXPECT_EQ(lag.Note(), "");
-  for (GroupId group = 100; leader.status.busiest_groups.size() < 32; ++group) {
-    leader.status.busiest_groups.push_back({group, 64, 6400});
-  }
+  leader.status.peers[1].other_logs.incomplete = true;
   lag.Update(leader.status, 1000);
-  EXPECT_EQ(lag.Note(), "How far followers are behind covers only the 32 busiest Raft groups.");
+  EXPECT_NE(lag.Note().find("raise codec_groups_max"), std::string::npos);
   lag.Update(TransportStatus(), 2000);
   EXPECT_EQ(lag.Note().find("It is not known how far followers are behind"), 0u);
 }
@@ -303,6 +301,44 @@ TEST(ReplicationLagTest, WaitingAppendsCountOnlyIfRaftDoesNotRespond) {
   EXPECT_EQ(BehindOf(lag, peer).entries(), 12u);
   EXPECT_EQ(BehindOf(lag, peer).age_ms(), 700);
   EXPECT_EQ(BehindOf(lag, peer).bytes(), 1200u);
+}
+
+TEST(ReplicationLagTest, GroupsThatAreNotBusyAreAdded) {
+  Leader leader;
+  leader.log(0).confirmed_index = 900;
+  PeerStatus& peer = leader.status.peers[0];
+  peer.other_logs = {/*groups=*/5000, /*entries=*/30, /*age_ms=*/12000, {4711, 20, 12000}};
+  ReplicationLag lag;
+  lag.Update(leader.status, 0);
+  EXPECT_EQ(BehindOf(lag, peer).entries(), 130u);
+  EXPECT_EQ(BehindOf(lag, peer).age_ms(), 12000);
+  // The entries of the busy group are on their way, until they are late.
+  EXPECT_EQ(BehindOf(lag, peer).group(), 4711u);
+  lag.Update(leader.status, 3000);
+  EXPECT_EQ(BehindOf(lag, peer).group(), kGroup);
+}
+
+TEST(ReplicationLagTest, NodeWithoutBusyGroupsLeadsAndKnowsDistances) {
+  TransportStatus status;
+  status.other_groups_led = 5000;
+  PeerStatus& peer = status.peers.emplace_back();
+  peer.other_logs.groups = 5000;
+  peer.codec_sent[static_cast<int>(MessageType::kApp)].bytes = 100000;
+  ReplicationLag lag;
+  lag.Update(status, 0);
+  EXPECT_TRUE(lag.leads());
+  EXPECT_FALSE(BehindOf(lag, peer).unknown());
+  EXPECT_EQ(lag.Note(), "");
+}
+
+TEST(ReplicationLagTest, ReplicaThatHasLeftIsNotBehind) {
+  Leader leader;
+  leader.log(0).confirmed_index = 900;
+  ReplicationLag lag;
+  lag.Update(leader.status, 0);
+  leader.log(0).left = true;
+  lag.Update(leader.status, 20000);
+  EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).entries(), 0u);
 }
 
 }  // namespace

@@ -39,7 +39,7 @@ void ExpectFilled(const google::protobuf::Message& message) {
 
 TEST(StreamProtoTest, EveryFieldOfAStreamIsFilled) {
   PeerStatus peer = APeer();
-  peer.provisional = peer.checksums = peer.stalled = true;
+  peer.provisional = peer.checksums = peer.stalled = peer.lacks_fast_election = true;
   peer.reason = CloseReason::kLinkError;
   peer.reason_text = "words";
   peer.pinned = hawser::LinkKind::kGrpc;

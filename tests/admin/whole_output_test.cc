@@ -38,6 +38,8 @@ LinkStatus ALink(hawser::LinkKind kind, const std::string& address, int n) {
   link.credit_units_left = base + 3;
   link.certificate_expires_s = 1800000000;
   link.measured = {hawser::LinkMeasurement::State::kDone, base + 4, base + 5, 1500, 6};
+  link.segments_sent = base + 700;
+  link.segments_retransmitted = base + 8;
   for (int i = 0; i < n; ++i) {
     link.rtt.Add(int64_t{1000} * base);
     for (const int64_t factor : {2000, 2000, 9000}) link.append_times.Add(factor * base);
@@ -102,7 +104,7 @@ PeerStatus APeerThatIsUp(int n) {
   peer.link_reason = LinkReason::kPinned;
   peer.rdma_paths = {{"10.1.0.1", "10.1.0.2:18515", true, "the cable was cut", 92000}};
   peer.selector_since_ms = 93000;
-  peer.checksums = true;
+  peer.checksums = peer.lacks_fast_election = true;
   peer.incarnation = 94;
   peer.send_epoch = 95;
   peer.receive_epoch = 96;
@@ -159,7 +161,7 @@ void AddFindings(StreamList* list) {
            behind_note: "a note")pb",
       list->mutable_node()));
   ASSERT_TRUE(google::protobuf::TextFormat::MergeFromString(
-      R"pb(behind { entries: 122 bytes: 123000 age_ms: 1240 }
+      R"pb(behind { entries: 122 bytes: 123000 age_ms: 1240 group: 129 }
            delay { handled_us: 125 response_us: 126000 cause: "disk" }
            failures: 127
            outages: 128)pb",

@@ -160,6 +160,21 @@ tests:
             exp_annotations:
               summary: "Node 2 responds slowly to appends of a: its disk is slow"
               runbook_url: https://example.com/hawser/runbook.md#hawserfollowerslow
+  # The path to node 2 loses packets.
+  - interval: 5s
+    input_series:
+      - {series: 'hawser_append_slow{instance="a", peer="2", cause="packet_loss"}', values: '1x40'}
+      - {series: 'hawser_append_slow{instance="a", peer="2", cause="disk"}', values: '0x40'}
+      - {series: 'hawser_append_seconds{instance="a", peer="2", until="response"}', values: '1.5x40'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: HawserFollowerSlow, exp_alerts: []}
+      - eval_time: 2m
+        alertname: HawserPacketLoss
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, peer: 2, cause: packet_loss}
+            exp_annotations:
+              summary: "The path from a to node 2 loses packets"
+              runbook_url: https://example.com/hawser/runbook.md#hawserpacketloss
   # Node 2 drains its streams, stops, and does not return.
   - interval: 15s
     input_series:

@@ -34,6 +34,9 @@ std::string MemberText(const admin::Member& member, const NodeResponse& response
   if (!role.empty()) absl::StrAppend(&text, ", ", role);
   if (member.behind().entries() > 0) {
     absl::StrAppend(&text, ", ", member.behind().entries(), " entries behind");
+    if (member.behind().group() != 0) {
+      absl::StrAppend(&text, " (group ", member.behind().group(), ")");
+    }
   } else if (admin::HasUnknownDistance(member)) {
     absl::StrAppend(&text, ", distance unknown");
   }

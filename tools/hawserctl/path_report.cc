@@ -178,10 +178,11 @@ class PathExamination {
     }
     if (slow.empty()) return;
     Add(kBad, absl::StrCat("the peer ", slow),
-        cause == "network"   ? "compare the bandwidth above with SENT/S in: hawserctl top"
-        : cause == "disk"    ? absl::StrCat("iostat -x 1", node)
-        : cause == "handler" ? absl::StrCat("top -H -p PID", node)
-                             : "hawserctl health    # names the cause if this lasts");
+        cause == "network"       ? "compare the bandwidth above with SENT/S in: hawserctl top"
+        : cause == "packet_loss" ? "ip -s link    # on both machines; then look at the switches"
+        : cause == "disk"        ? absl::StrCat("iostat -x 1", node)
+        : cause == "handler"     ? absl::StrCat("top -H -p PID", node)
+                                 : "hawserctl health    # names the cause if this lasts");
   }
 
   // Explains why the peer has not responded to the large frames of a measurement.

@@ -54,7 +54,7 @@ std::string StateText(const admin::Stream& stream) {
   return absl::StrCat(StateName(stream), why);
 }
 
-// Returns the pin and the drain of a stream in brackets, or an empty string.
+// Returns the pin, the drain and a missing option of a stream in brackets, or an empty string.
 std::string WishText(const admin::Stream& stream) {
   std::string text;
   if (stream.pinned() != admin::LINK_NONE) {
@@ -62,6 +62,7 @@ std::string WishText(const admin::Stream& stream) {
   }
   if (!stream.drain().empty()) absl::StrAppend(&text, " [", stream.drain(), "]");
   if (stream.drain().empty() && stream.draining_there()) text += " [drained by the peer]";
+  if (stream.lacks_fast_election()) text += " [the peer lacks fast_election]";
   return text;
 }
 
@@ -103,6 +104,10 @@ void AppendLinks(const admin::Stream& stream, std::string* text) {
   }
   absl::StrAppend(text, Table(rows));
   for (const admin::Link& link : stream.links()) {
+    if (link.segments_retransmitted() > 0) {
+      absl::StrAppend(text, "TCP has retransmitted ", link.segments_retransmitted(), " of ",
+                      link.segments_sent(), " segments\n");
+    }
     if (link.certificate_expires_s() == 0) continue;
     absl::StrAppend(text, "certificate of the peer on ", LinkText(link.kind()), " ",
                     admin::ExpiryText(link.certificate_expires_s(), absl::Now()), "\n");

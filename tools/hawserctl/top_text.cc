@@ -99,7 +99,8 @@ std::string TimeText(int64_t us) { return us == 0 ? "-" : DurationText(us); }
 std::string BehindText(const admin::Behind& behind) {
   if (behind.entries() == 0) return behind.unknown() ? "?" : "-";
   return absl::StrCat(behind.entries(), " (", BytesText(behind.bytes()), ", ",
-                      AgeText(behind.age_ms()), ")");
+                      AgeText(behind.age_ms()),
+                      behind.group() == 0 ? "" : absl::StrCat(", group ", behind.group()), ")");
 }
 
 }  // namespace

@@ -53,6 +53,9 @@ struct PathProperties {
   // The bytes that were written, and that the peer's system has not acknowledged.
   uint64_t undelivered_bytes = 0;
   int64_t shortest_round_trip_us = 0;
+  // See LinkStatus.
+  uint64_t segments_sent = 0;
+  uint64_t segments_retransmitted = 0;
 };
 
 // A connection to another process. Delivers complete frames in order, in both directions.

@@ -172,7 +172,6 @@ void Core::EndProvisional() {
 
 void Core::Enqueue(QueuedMessage* message) {
   message->accepted_ns = turn_.now_ns();
-  groups_.Count(message->group, message->view);
   if (Peer* const peer = Activate(message->admission)) return peer->Enqueue(message);
   // The peer was removed after another thread had sent the message.
   if (message->caller != nullptr) {
@@ -227,6 +226,7 @@ void Core::RunTimers(bool has_read) {
   sessions_.DeleteClosed();
   transfers_->Tick();
   elections_.Tick();
+  log_sweep_.Tick();
   TrimMemory();
 }
 
@@ -260,14 +260,16 @@ void Core::Shutdown() {
   turn_.RunWorkAtEnd();
 }
 
-void Core::Describe(TransportStatus* status) const {
+void Core::Describe(TransportStatus* status) {
   status->node = turn_.options().node_id;
   status->cluster_id = turn_.options().cluster_id;
   status->incarnation = shared_.incarnation;
   status->listen_address = shared_.grpc->listen_address();
   status->refused = sessions_.refused();
   status->endpoints = shared_.endpoints->Describe();
-  status->busiest_groups = groups_.Busiest();
+  status->busiest_groups = shared_.groups.Busiest();
+  if (started_ && !stopped_) log_sweep_.OnDescribe(status->busiest_groups);
+  status->other_groups_led = log_sweep_.groups_led();
   for (const auto& [node, peer] : shared_.peers) {
     status->peers.push_back(peer->Describe(status->busiest_groups));
   }

@@ -21,6 +21,7 @@
 #include "transport/link/link.h"
 #include "transport/memory/message_pool.h"
 #include "transport/node/elections.h"
+#include "transport/node/log_sweep.h"
 #include "transport/options.h"
 #include "transport/peer/node_shared.h"
 #include "transport/peer/peer.h"
@@ -28,7 +29,6 @@
 #include "transport/raft_handler.h"
 #include "transport/status.h"
 #include "transport/stream/admission_control.h"
-#include "transport/stream/group_load.h"
 #include "transport/stream/turn.h"
 #include "transport/transfers/transfer_table.h"
 #include "transport/types.h"
@@ -109,8 +109,6 @@ class Core {
   Peer* Activate(AdmissionControl* admission);
   // Queues a message that its admission has accepted.
   void Enqueue(QueuedMessage* message);
-  // Counts a message that was sent without being queued.
-  void OnSent(GroupId group, const MessageView& message) { groups_.Count(group, message); }
   void Cancel(CallId call);
   Elections* elections() { return &elections_; }
   void Resign() { shared_.resigned = true; }
@@ -134,7 +132,8 @@ class Core {
   bool GrpcHasWork() const { return shared_.grpc->HasWork(); }
   void Shutdown();
 
-  void Describe(TransportStatus* status) const;
+  // Changes nothing before Start and after Shutdown, when several threads may call it.
+  void Describe(TransportStatus* status);
   void CheckInvariants() const {
     for (const auto& [node, peer] : shared_.peers) peer->CheckInvariants();
   }
@@ -159,10 +158,10 @@ class Core {
   PeerDirectory* const directory_;
   TransferTable* const transfers_;
   Turn turn_;
-  GroupLoad groups_;
   NodeShared shared_;  // Its peers use turn_ until they are deleted.
   SessionTable sessions_;
   Elections elections_{&shared_};
+  LogSweep log_sweep_{&shared_};
   std::vector<std::unique_ptr<Peer>> removed_;                  // Deleted at the end of the turn.
   absl::flat_hash_map<NodeId, std::vector<std::string>> idle_;  // The addresses of idle peers.
   int64_t trim_ns_ = 0;                                         // When the peers are trimmed next.

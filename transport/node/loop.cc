@@ -119,7 +119,6 @@ bool Loop::WriteDuringSleep(AdmissionControl* admission, Lane lane, GroupId grou
     core_->turn()->set_now(clock_->NowNs());
     written = admission->peer->Write(lane, group, message, hold);
   }
-  if (written) core_->OnSent(group, message);
   const bool due = written && core_->GrpcHasWork();
   loan_.Return();
   if (due) links_->Wake();

@@ -237,7 +237,7 @@ SendResult Node::SendHere(NodeId node, GroupId group, const MessageView& message
   const bool direct = admission != nullptr && admission->open() && !loop_.InboxWaits() &&
                       state_.load(std::memory_order_relaxed) == State::kRunning;
   return direct && admission->peer->SendPredicted(group, message, hold)
-             ? OnSent(group, message)
+             ? OnSent()
              : SendChecked(node, group, message, hold, direct ? Way::kDirect : Way::kQueue);
 }
 
@@ -255,7 +255,7 @@ ABSL_ATTRIBUTE_NOINLINE SendResult Node::SendChecked(NodeId node, GroupId group,
     return SendResult::kAccepted;
   }
   return way == Way::kDirect && admission->peer->SendNow(lane, group, message, hold)
-             ? OnSent(group, message)
+             ? OnSent()
              : Queue(admission, {group, lane}, message, hold, way != Way::kInbox);
 }
 

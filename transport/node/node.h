@@ -190,8 +190,7 @@ class Node final {
   // Checks a message for the inbox, and adds a copy of it to `batch`.
   SendResult AddToBatch(const BatchMessage& message, MessageList* batch);
   // Records a message that was sent without being queued.
-  SendResult OnSent(GroupId group, const MessageView& message) {
-    core_.OnSent(group, message);
+  SendResult OnSent() {
     loop_.set_unsent();
     return SendResult::kAccepted;
   }

@@ -47,10 +47,10 @@ class AppendTimer {
 
 // Measures one append at a time, from Send until the Raft of the peer has responded to it.
 //
-// A group may never respond, for example because the peer has deleted its replica. So while the
-// measured append waits for long, a later one of another group is measured as well, and its
-// response ends both measurements.
-// Each Peer has one instance. Loop thread only.
+// A group may never respond, for example because the peer has deleted its replica. So a later
+// append of another group is watched as well. Its response shows that the peer is not slow, and
+// ends both measurements if the first one has lasted for long. Each Peer has one instance. Loop
+// thread only.
 class ResponseTimer {
  public:
   // Records that an append with entries, which was accepted at `accepted_ns`, is sent. `append` is
@@ -60,9 +60,11 @@ class ResponseTimer {
     if (!first_ || (first_is_unknown_ && sent.group != first_->group)) {
       Cancel();
       first_ = sent;
+      waiting_since_ns_ = accepted_ns;
     } else if (sent.group != first_->group &&
-               accepted_ns - later_.value_or(*first_).accepted_ns >= kLaterNs) {
+               (!later_ || accepted_ns - later_->accepted_ns >= kLaterNs)) {
       later_ = sent;
+      if (!waiting_since_ns_) waiting_since_ns_ = accepted_ns;
     }
   }
   // Must be called when a frame with responses was received, if waits() is true. Returns the time
@@ -74,7 +76,10 @@ class ResponseTimer {
     if (Confirms(last, *first_)) {
       took_ns = now_ns - first_->accepted_ns;
     } else if (later_ && Confirms(responses.StateOf(later_->group), *later_)) {
-      took_ns = now_ns - later_->accepted_ns;
+      const int64_t later_ns = later_->accepted_ns;
+      if (later_ns - first_->accepted_ns >= kLaterNs) took_ns = now_ns - later_ns;
+      later_.reset();
+      waiting_since_ns_.reset();
     }
     // In a later term, the peer may never respond.
     if (took_ns >= 0 || (last != nullptr && last->term > first_->term)) Cancel();
@@ -82,13 +87,17 @@ class ResponseTimer {
   }
   // Ends the measurement, because the append is lost.
   void Cancel() { *this = ResponseTimer(); }
+  // Ends the measurement if it waits for `group`, which will not respond.
+  void Cancel(GroupId group) {
+    if (first_ && first_->group == group) Cancel();
+  }
 
   bool waits() const { return first_.has_value(); }
-  // Returns how long the measured append has waited. Returns 0 if there is none, or if the peer
-  // does not respond to appends with messages of Raft.
+  // Returns how long the peer has responded to none of the watched appends. Returns 0 if there is
+  // none, or if the peer does not respond to appends with messages of Raft.
   int64_t waiting_ns(const MessageDecoder& responses, int64_t now_ns) const {
-    return first_ && responses.ConfirmedIndex(first_->group) != 0 ? now_ns - first_->accepted_ns
-                                                                  : 0;
+    if (!first_ || !waiting_since_ns_ || responses.ConfirmedIndex(first_->group) == 0) return 0;
+    return now_ns - *waiting_since_ns_;
   }
 
  private:
@@ -110,6 +119,8 @@ class ResponseTimer {
 
   std::optional<Append> first_;
   std::optional<Append> later_;
+  std::optional<int64_t>
+      waiting_since_ns_;  // Empty from the response to later_ until the next one.
   // True if responses have arrived, but none of the group of first_. It may have no slot for them.
   bool first_is_unknown_ = false;
 };

@@ -144,6 +144,11 @@ void FrameSender::StartTimers(Lane lane, uint32_t sequence, int64_t accepted_ns)
 }
 
 void FrameSender::CountFrame(const FrameHeader& header, size_t bytes) {
+  stream_->in_flight_lane(header.lane)->ForEachOpenRun([this](const InFlightMessages& run) {
+    if (static_cast<int>(run.type) >= kMessageTypeCount) return;  // Calls belong to no group.
+    groups_->Count(run.group, run.tally);
+    logs_->OnSent(run.group);
+  });
   stream_->AddFrame(header.lane, header.sequence, static_cast<uint32_t>(bytes));
   if (header.lane != Lane::kUrgent) frames().window().OnSent(header.sequence, turn_->now_ns());
   ++frames_sent_;

@@ -16,8 +16,10 @@
 #include "transport/memory/message_pool.h"
 #include "transport/peer/append_timer.h"
 #include "transport/peer/compressed_sender.h"
+#include "transport/peer/follower_logs.h"
 #include "transport/peer/outbox.h"
 #include "transport/peer/session.h"
+#include "transport/stream/group_load.h"
 #include "transport/stream/streams.h"
 #include "transport/stream/turn.h"
 #include "transport/wire/frame.h"
@@ -38,14 +40,17 @@ inline constexpr size_t kSegmentsBytesMin = 4096;
 class FrameSender {
  public:
   // `compressor` is nullptr if payloads are never compressed. The timers measure the appends that
-  // are sent.
+  // are sent. `groups` and `logs` are notified of the messages of Raft in each frame.
   FrameSender(Turn* turn, PayloadCompressor* compressor, Outbox* outbox, SendStream* stream,
-              AppendTimer* append_timer, ResponseTimer* response_timer)
+              AppendTimer* append_timer, ResponseTimer* response_timer, GroupLoad* groups,
+              FollowerLogs* logs)
       : turn_(turn),
         outbox_(outbox),
         stream_(stream),
         append_timer_(append_timer),
         response_timer_(response_timer),
+        groups_(groups),
+        logs_(logs),
         compressed_(turn, compressor, outbox, stream) {}
   FrameSender(const FrameSender&) = delete;
   FrameSender& operator=(const FrameSender&) = delete;
@@ -152,6 +157,8 @@ class FrameSender {
   SendStream* const stream_;
   AppendTimer* const append_timer_;
   ResponseTimer* const response_timer_;
+  GroupLoad* const groups_;
+  FollowerLogs* const logs_;
   std::pair<GroupId, uint64_t> newest_entry_;  // The group and index of the last entry in a frame.
   uint64_t frames_sent_ = 0;
   uint64_t bytes_sent_ = 0;

@@ -20,6 +20,7 @@
 #include "transport/link_reason.h"
 #include "transport/memory/message_pool.h"
 #include "transport/raft_handler.h"
+#include "transport/stream/group_load.h"
 #include "transport/stream/liveness.h"
 #include "transport/stream/loop_thread.h"
 #include "transport/stream/turn.h"
@@ -76,6 +77,7 @@ struct NodeShared : NodeParts {
   std::vector<Peer*> dirty;            // Peers whose Pump must run at the end of the turn.
   std::vector<Peer*> awaiting_leases;  // Peers with credit that Peer::ReleaseCredit must release.
   bool resigned = false;               // True after Transport::Resign.
+  GroupLoad groups;
 };
 
 }  // namespace hawser

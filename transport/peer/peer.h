@@ -15,6 +15,7 @@
 #include "transport/memory/receive_memory.h"
 #include "transport/peer/call_table.h"
 #include "transport/peer/drain_protocol.h"
+#include "transport/peer/follower_logs.h"
 #include "transport/peer/frame_receiver.h"
 #include "transport/peer/frame_sender.h"
 #include "transport/peer/link_choice.h"
@@ -207,6 +208,8 @@ class Peer {
     return outbox_.empty() && outbox_.ledger().in_flight.messages == 0 && calls_.waiting() == 0;
   }
 
+  // Returns the logs of the peer, ready to be compared in this turn.
+  FollowerLogs* PrepareLogs();
   // The result has the logs of `groups`.
   PeerStatus Describe(absl::Span<const GroupStatus> groups) const;
   PeerAccounts Accounts() const;
@@ -302,6 +305,7 @@ class Peer {
   Liveness liveness_;
   AppendTimer append_timer_;
   ResponseTimer response_timer_;
+  FollowerLogs logs_;
   FrameSender sender_;
   const std::shared_ptr<LeaseAccount> leases_;
   FrameReceiver receiver_;

@@ -10,6 +10,9 @@
 namespace hawser {
 namespace {
 
+// If an append has waited so long for its acknowledgement, later messages may not have been sent.
+constexpr int64_t kCongestedNs = 1000 * kMs;
+
 void AddCounters(const CodecCounters& counters, std::array<CodecTally, kWireTypeCount>* tallies) {
   for (size_t type = 0; type < tallies->size(); ++type) {
     const CodecCounters::Kind& kind = counters.kinds[type];
@@ -30,35 +33,11 @@ void FillLink(const Session& link, LinkStatus* status) {
   status->credit_units_left = link.frames().credit_units_left();
   status->certificate_expires_s = link.certificate_expires_s();
   // Asking a NIC takes too long.
-  if (link.kind() == LinkKind::kGrpc) status->busy_us = link.frames().link()->path().busy_us;
-}
-
-// Returns what the codec knows about the log of `group`.
-LogStatus DescribeLog(GroupId group, const SendStream& send, const FrameReceiver& receiver) {
-  LogStatus log;
-  log.group = group;
-  if (const SlotState* const sent = send.encoder(Lane::kAppend).StateOf(group)) {
-    log.sent_term = sent->term;
-    log.sent_index = sent->index;
-  }
-  for (const Lane lane : {Lane::kUrgent, Lane::kAppend}) {
-    const SlotState* const received = receiver.decoder(lane).StateOf(group);
-    if (received == nullptr) continue;
-    log.received_term = std::max(log.received_term, received->term);
-    if (lane == Lane::kAppend) log.received_index = received->index;
-  }
-  log.confirmed_index = receiver.decoder(Lane::kUrgent).ConfirmedIndex(group);
-  return log;
-}
-
-std::vector<LogStatus> DescribeLogs(absl::Span<const GroupStatus> groups, const SendStream& send,
-                                    const FrameReceiver& receiver) {
-  std::vector<LogStatus> logs;
-  for (const GroupStatus& group : groups) {
-    const LogStatus log = DescribeLog(group.group, send, receiver);
-    if (log.sent_term + log.received_term != 0) logs.push_back(log);
-  }
-  return logs;
+  if (link.kind() != LinkKind::kGrpc) return;
+  const PathProperties path = link.frames().link()->path();
+  status->busy_us = path.busy_us;
+  status->segments_sent = path.segments_sent;
+  status->segments_retransmitted = path.segments_retransmitted;
 }
 
 // Returns the messages that other threads have sent and that are not queued yet.
@@ -119,6 +98,12 @@ PeerAccounts Peer::Accounts() const {
   return accounts;
 }
 
+FollowerLogs* Peer::PrepareLogs() {
+  logs_.Prepare(/*reachable=*/state_ == PeerState::kUp &&
+                append_timer_.waiting_ns(turn_->now_ns()) < kCongestedNs);
+  return &logs_;
+}
+
 PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
   PeerStatus status = counters_;
   FillAccounts(Accounts(), &status);
@@ -150,7 +135,10 @@ PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
   status.append_waiting_ms = append_timer_.waiting_ns(turn_->now_ns()) / kMs;
   status.response_waiting_ms =
       response_timer_.waiting_ns(receiver_.decoder(Lane::kUrgent), turn_->now_ns()) / kMs;
-  status.logs = DescribeLogs(groups, send, receiver_);
+  status.logs = logs_.Describe(groups);
+  status.other_logs = logs_.other_logs();
+  status.lacks_fast_election =
+      turn_->options().fast_election != FastElection::kOff && lacks_fast_election();
   for (int i = 0; i < kLaneCount; ++i) {
     const Lane lane = static_cast<Lane>(i);
     status.in_flight[i] = send.in_flight(lane);

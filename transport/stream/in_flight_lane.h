@@ -55,6 +55,12 @@ class InFlightLane {
     peak_ = std::max(peak_, runs_.size());
   }
 
+  // Calls `visit(messages)` for the messages since the last frame.
+  template <typename Visit>
+  void ForEachOpenRun(Visit visit) const {
+    for (size_t left = ended_; left > 0; --left) visit(runs_[runs_.size() - left]);
+    if (open_.tally.messages != 0) visit(open_);
+  }
   // Removes the messages since the last frame.
   void DropOpen() {
     for (; ended_ > 0; --ended_) runs_.pop_back();

@@ -166,5 +166,15 @@ TEST_F(EvidenceTest, NodeWithoutTheOptionGetsNoEvidence) {
   EXPECT_EQ(After(10000), Events{});
 }
 
+TEST_F(EvidenceTest, StatusNamesThePeerThatLacksFastElection) {
+  Open(3, FastElection::kOn);
+  nodes_[3]->Kill();
+  Start(3, FastElection::kOff);
+  cluster_.RunFor(3000);
+  EXPECT_TRUE(nodes_[2]->Describe(3).lacks_fast_election);
+  EXPECT_FALSE(nodes_[2]->Describe(kLeader).lacks_fast_election);
+  EXPECT_FALSE(nodes_[3]->Describe(2).lacks_fast_election);
+}
+
 }  // namespace
 }  // namespace hawser

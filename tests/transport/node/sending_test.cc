@@ -113,10 +113,10 @@ TEST_F(SendingTest, WindowGrowsOnALongPathWithoutQueues) {
 TEST_F(SendingTest, QueuedMessagesCountForTheBusiestGroups) {
   Open();
   for (int i = 0; i < 640; ++i) AppendFromOtherThread(i);
-  cluster_.Settle();
+  cluster_.RunFor(100);
   const std::vector<GroupStatus> groups = a_->Describe().busiest_groups;
   ASSERT_EQ(groups.size(), 1u);
-  EXPECT_NEAR(static_cast<double>(groups[0].messages), 640, 320);
+  EXPECT_EQ(groups[0].messages, 640u);
 }
 
 TEST_F(SendingTest, OnlyTheNewestUrgentMessageOfAGroupAndTypeFollowsAnOutage) {

@@ -45,6 +45,17 @@ TEST_F(PeerResponseTimeTest, GroupsThatStopRespondingDoNotMakeThePeerSlow) {
   EXPECT_LT(a_->Describe(2).response_times.max_us(), 10000);
 }
 
+TEST_F(PeerResponseTimeTest, PeerWaitsOnlySinceItHasStoppedRespondingForOtherGroups) {
+  for (const GroupId group : {1, 2, 3}) Append(group, 10);
+  silent_up_to_ = 1;
+  Append(1, 10);
+  Append(2, 300);
+  EXPECT_EQ(a_->Describe(2).response_waiting_ms, 0);
+  silent_up_to_ = 3;
+  for (const GroupId group : {2, 3, 2}) Append(group, 600);
+  EXPECT_NEAR(a_->Describe(2).response_waiting_ms, 1800, 100);
+}
+
 TEST_F(PeerResponseTimeTest, PeerThatRespondsForNoGroupIsSlow) {
   for (const GroupId group : {1, 2, 3}) Append(group, 10);
   silent_up_to_ = 3;

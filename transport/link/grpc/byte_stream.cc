@@ -57,6 +57,11 @@ PathProperties ByteStream::path() const {
   PathProperties path;
   path.mtu = info.tcpi_pmtu;
   path.retransmissions = info.tcpi_total_retrans;
+  path.segments_sent = info.tcpi_data_segs_out;
+  // TCP also repeats segments that are only late, for example because the receiver is busy. The
+  // receiver reports such duplicates.
+  path.segments_retransmitted =
+      info.tcpi_total_retrans - std::min(info.tcpi_total_retrans, info.tcpi_dsack_dups);
   path.busy_us = static_cast<int64_t>(info.tcpi_busy_time - info.tcpi_rwnd_limited);
   path.machine_silent_ms = info.tcpi_last_ack_recv;
   path.queued_us = int64_t{info.tcpi_rtt} - info.tcpi_min_rtt;

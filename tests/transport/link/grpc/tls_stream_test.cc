@@ -207,6 +207,8 @@ TEST(ByteStreamTest, PathIsDerivedFromCountersOfKernel) {
   tcp_info info{};
   info.tcpi_pmtu = 1500;
   info.tcpi_total_retrans = 7;
+  info.tcpi_dsack_dups = 2;
+  info.tcpi_data_segs_out = 60;
   info.tcpi_busy_time = 9000;
   info.tcpi_rwnd_limited = 4000;
   info.tcpi_last_ack_recv = 30;
@@ -223,6 +225,8 @@ TEST(ByteStreamTest, PathIsDerivedFromCountersOfKernel) {
   fake_tcp_info = nullptr;
   EXPECT_EQ(path.mtu, 1500u);
   EXPECT_EQ(path.retransmissions, 7u);
+  EXPECT_EQ(path.segments_sent, 60u);
+  EXPECT_EQ(path.segments_retransmitted, 5u);
   EXPECT_EQ(path.busy_us, 5000);
   EXPECT_EQ(path.machine_silent_ms, 30);
   EXPECT_EQ(path.queued_us, 600);

@@ -1,0 +1,191 @@
+#include "transport/peer/follower_logs.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace hawser {
+namespace {
+
+// A follower has left its group after this time without messages. Heartbeats are more frequent.
+constexpr int64_t kLeftNs = 6000 * kMs;
+// Some leaders send nothing while they wait for a response, but not for so long.
+constexpr int64_t kLeftWithoutResponseNs = 60000 * kMs;
+
+uint64_t MessagesOfType(const CodecCounters& counters, MessageType type) {
+  const CodecCounters::Kind& kind = counters.kinds[static_cast<int>(type)];
+  return kind.predicted + kind.missed;
+}
+
+}  // namespace
+
+void FollowerLogs::NoteMessage(GroupId group) {
+  if (Lag* const lag = lags_.Find(group)) {
+    lag->message_ns = turn_->now_ns();
+    lag->left = false;
+  }
+}
+
+void FollowerLogs::Prepare(bool reachable) {
+  reachable_ = reachable;
+  const uint64_t messages =
+      MessagesOfType(send_->encoder(Lane::kAppend).counters(), MessageType::kApp) +
+      MessagesOfType(send_->encoder(Lane::kUrgent).counters(), MessageType::kHeartbeat);
+  if (std::exchange(leader_messages_, messages) != messages) leader_message_ns_ = prepared_ns_;
+  prepared_ns_ = turn_->now_ns();
+}
+
+void FollowerLogs::Look(absl::Span<const GroupStatus> busiest, LogEnds* ends) {
+  for (const GroupStatus& group : busiest) {
+    const SlotState* const sent = send_->encoder(Lane::kAppend).StateOf(group.group);
+    if (sent != nullptr) Compare(*sent, ends);
+  }
+}
+
+template <typename Visit>
+bool FollowerLogs::WalkSlots(Lane lane, size_t* budget, Visit visit) {
+  const SlotTable& slots = send_->encoder(lane).slots();
+  for (; next_slot_ < slots.size(); ++next_slot_, --*budget) {
+    if (*budget == 0) return false;
+    visit(*slots.Get(next_slot_));
+  }
+  next_slot_ = 0;
+  return true;
+}
+
+bool FollowerLogs::Sweep(const GroupLoad& load, LogEnds* ends, size_t* budget) {
+  const auto compare = [&](const SlotState& sent) {
+    if (!load.IsListed(sent.group)) AddToSweep(sent.group, Compare(sent, ends));
+  };
+  // A former leader responds in the term of its successor, which may never have been its follower.
+  const auto see_term = [&](const SlotState& sent) {
+    LogEnd* const end = ends->Find(sent.group);
+    if (end == nullptr) return;
+    end->SeeTerm(sent.term);
+    end->seen_ns = turn_->now_ns();
+  };
+  if (phase_ == Phase::kAppends) {
+    if (!WalkSlots(Lane::kAppend, budget, compare)) return false;
+    found_.incomplete =
+        IsFull(send_->encoder(Lane::kAppend).slots()) || IsFull(responses().slots());
+    other_logs_ = std::exchange(found_, OtherLogs());
+    watched_ = std::exchange(next_watched_, Filter());
+    phase_ = Phase::kTerms;
+  }
+  if (phase_ == Phase::kTerms) {
+    if (!ends->empty() && !WalkSlots(Lane::kUrgent, budget, see_term)) return false;
+    phase_ = Phase::kLags;
+  }
+  if (!lags_.Prune(turn_->now_ns(), budget, [](GroupId, const Lag&) {})) return false;
+  phase_ = Phase::kAppends;
+  return true;
+}
+
+FollowerLogs::Distance FollowerLogs::Compare(const SlotState& sent, LogEnds* ends) {
+  if (sent.term == 0) return {};  // The slot has had no append.
+  const GroupId group = sent.group;
+  const int64_t now_ns = turn_->now_ns();
+  LogEnd* const end = ends->FindOrAdd(group);
+  end->SeeAppend(sent.term, sent.index);
+  end->SeeTerm(ReceivedTerm(group));
+  end->seen_ns = now_ns;
+  if (!end->leads) response_timer_->Cancel(group);
+  const uint64_t confirmed = responses().ConfirmedIndex(group);
+  // Without a confirmation, it is unknown what the peer has, unless it would have sent one.
+  const bool known =
+      end->leads &&
+      (confirmed != 0 || (MessagesOfType(responses().counters(), MessageType::kAppResp) != 0 &&
+                          !IsFull(responses().slots())));
+  if (!known || confirmed >= end->index) {
+    lags_.Erase(group);
+    return {known};
+  }
+
+  Lag* const lag = lags_.FindOrAdd(group);
+  if (confirmed != 0 || lag->seen_ns == 0) {
+    lag->base_index = confirmed != 0 ? confirmed : sent.index;
+    lag->unanswered = confirmed != 0 ? 0 : std::min<uint64_t>(sent.index, sent.last_count);
+  }
+  // A peer that sends other messages of the group may have confirmed before the slot was opened.
+  const bool talks = responses().StateOf(group) != nullptr;
+  const uint64_t has_index = lag->base_index - (talks ? 0 : lag->unanswered);
+  lag->seen_ns = now_ns;
+  const bool moved = sent.index != lag->sent_index || has_index != lag->has_index;
+  // OnSent has not noticed the messages of a group that was not watched.
+  if (moved || !lag->watched) {
+    lag->message_ns = now_ns;
+    lag->left = false;
+  }
+  lag->watched = !moved;
+  lag->sent_index = sent.index;
+  lag->has_index = has_index;
+  if (has_index >= lag->lacks_index) {
+    lag->lacks_index = end->index;
+    lag->lacks_ns = now_ns;
+  }
+  if (has_index >= end->index) {
+    lag->watched = false;
+    return {};
+  }
+  const int64_t member_ns = CheckMembership(group, confirmed != 0 && confirmed < sent.index, lag);
+  if (lag->left) return {};
+  return {true, end->index - has_index, std::max<int64_t>(member_ns - lag->lacks_ns, 0) / kMs};
+}
+
+int64_t FollowerLogs::CheckMembership(GroupId group, bool owes_response, Lag* lag) {
+  const int64_t now_ns = turn_->now_ns();
+  if (!lag->watched) return now_ns;
+  watched_.set(BitOf(group));
+  next_watched_.set(BitOf(group));
+  if (!reachable_ && !lag->left) lag->message_ns = now_ns;
+  // If the peer gets nothing of any group, the leader may wait for its response.
+  const bool may_wait = owes_response && leader_message_ns_ <= lag->message_ns;
+  lag->left = now_ns - lag->message_ns >= (may_wait ? kLeftWithoutResponseNs : kLeftNs);
+  if (lag->left) response_timer_->Cancel(group);
+  return may_wait ? now_ns : lag->message_ns;
+}
+
+void FollowerLogs::AddToSweep(GroupId group, const Distance& distance) {
+  if (!distance.known) return;
+  ++found_.groups;
+  found_.entries += distance.entries;
+  found_.age_ms = std::max(found_.age_ms, distance.age_ms);
+  const GroupDistance candidate = {group, distance.entries, distance.age_ms};
+  if (candidate.IsFurtherThan(found_.furthest)) found_.furthest = candidate;
+}
+
+uint64_t FollowerLogs::ReceivedTerm(GroupId group) const {
+  uint64_t term = 0;
+  for (const Lane lane : {Lane::kUrgent, Lane::kAppend}) {
+    const SlotState* const received = receiver_->decoder(lane).StateOf(group);
+    if (received != nullptr) term = std::max(term, received->term);
+  }
+  return term;
+}
+
+bool FollowerLogs::IsFull(const SlotTable& slots) const {
+  return slots.size() >= send_->encoder(Lane::kAppend).groups_max();
+}
+
+std::vector<LogStatus> FollowerLogs::Describe(absl::Span<const GroupStatus> busiest) const {
+  std::vector<LogStatus> logs;
+  for (const GroupStatus& group : busiest) {
+    LogStatus log;
+    log.group = group.group;
+    if (const SlotState* const sent = send_->encoder(Lane::kAppend).StateOf(log.group)) {
+      log.sent_term = sent->term;
+      log.sent_index = sent->index;
+    }
+    log.received_term = ReceivedTerm(log.group);
+    if (log.sent_term + log.received_term == 0) continue;
+    if (const SlotState* const received = receiver_->decoder(Lane::kAppend).StateOf(log.group)) {
+      log.received_index = received->index;
+    }
+    log.confirmed_index = responses().ConfirmedIndex(log.group);
+    const Lag* const lag = lags_.Find(log.group);
+    log.left = lag != nullptr && lag->left;
+    logs.push_back(log);
+  }
+  return logs;
+}
+
+}  // namespace hawser

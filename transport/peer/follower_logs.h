@@ -1,0 +1,126 @@
+#ifndef HAWSER_TRANSPORT_PEER_FOLLOWER_LOGS_H_
+#define HAWSER_TRANSPORT_PEER_FOLLOWER_LOGS_H_
+
+// FollowerLogs finds the groups in which a peer is behind, and those that it has left.
+
+#include <bitset>
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "absl/base/optimization.h"
+#include "absl/types/span.h"
+#include "codec/message_codec.h"
+#include "transport/peer/append_timer.h"
+#include "transport/peer/frame_receiver.h"
+#include "transport/status.h"
+#include "transport/stream/group_load.h"
+#include "transport/stream/log_ends.h"
+#include "transport/stream/streams.h"
+#include "transport/stream/turn.h"
+#include "transport/types.h"
+
+namespace hawser {
+
+// Compares what the codec knows about the logs of a peer with the ends of these logs.
+//
+// Messages only update the slots of the codec, as they must anyway. Sweep reads the slots, a few at
+// a time. Raft does not tell its transport that a replica was moved or deleted, but a leader keeps
+// sending messages to each of its followers. So a follower that lacks entries has left its group if
+// it could get messages of the group, and gets none.
+// Each Peer has one instance. Loop thread only.
+class FollowerLogs {
+ public:
+  // Measurements of `response_timer` are ended if no response will come.
+  FollowerLogs(const Turn* turn, const SendStream* send, const FrameReceiver* receiver,
+               ResponseTimer* response_timer)
+      : turn_(turn), send_(send), receiver_(receiver), response_timer_(response_timer) {}
+  FollowerLogs(const FollowerLogs&) = delete;
+  FollowerLogs& operator=(const FollowerLogs&) = delete;
+
+  // Records that messages of `group` are sent to the peer.
+  void OnSent(GroupId group) {
+    if (ABSL_PREDICT_FALSE(watched_[BitOf(group)])) NoteMessage(group);
+  }
+
+  // Must be called before Look and Sweep in the same turn. `reachable` means that the messages for
+  // the peer are sent and arrive.
+  void Prepare(bool reachable);
+  // Compares the logs of the busiest groups.
+  void Look(absl::Span<const GroupStatus> busiest, LogEnds* ends);
+  // Continues to compare the logs of the groups that `load` does not list. Each slot costs 1 of
+  // `*budget`. Returns true if all were compared; the next call then starts again.
+  bool Sweep(const GroupLoad& load, LogEnds* ends, size_t* budget);
+
+  std::vector<LogStatus> Describe(absl::Span<const GroupStatus> busiest) const;
+  // Returns the result of the last complete sweep.
+  const OtherLogs& other_logs() const { return other_logs_; }
+
+ private:
+  // A group in which the peer lacks entries, or has confirmed none.
+  struct Lag {
+    // The last confirmed entry. Without one, the end and the size of the first append that was
+    // seen.
+    uint64_t base_index = 0;
+    uint64_t unanswered = 0;
+    uint64_t sent_index = 0;
+    uint64_t has_index = 0;  // The last entry that the peer has.
+    // An entry that the peer lacks, and since when the log has had it.
+    uint64_t lacks_index = 0;
+    int64_t lacks_ns = 0;
+    int64_t message_ns = 0;  // No message of the group was sent to the peer after this time.
+    int64_t seen_ns = 0;
+    bool watched = false;  // True if nothing has changed between two looks. OnSent then notices.
+    bool left = false;
+  };
+  // How far the peer is behind in one group.
+  struct Distance {
+    bool known = false;
+    uint64_t entries = 0;
+    int64_t age_ms = 0;
+  };
+  enum class Phase : uint8_t { kAppends, kTerms, kLags };
+
+  static constexpr int kFilterBits = 12;
+  using Filter = std::bitset<size_t{1} << kFilterBits>;
+
+  static size_t BitOf(GroupId group) { return group * 0x9e3779b97f4a7c15u >> (64 - kFilterBits); }
+  void NoteMessage(GroupId group);
+
+  // Calls `visit` for the next slots of the encoder of `lane`. Returns true after the last one.
+  template <typename Visit>
+  bool WalkSlots(Lane lane, size_t* budget, Visit visit);
+  // Updates `ends` and `lags_` for the group whose last append is `sent`.
+  Distance Compare(const SlotState& sent, LogEnds* ends);
+  // Decides whether the peer has left `group`, in which it lacks entries. Returns until when it is
+  // known to have been a member.
+  int64_t CheckMembership(GroupId group, bool owes_response, Lag* lag);
+  void AddToSweep(GroupId group, const Distance& distance);
+  // Returns the highest term in the messages of the peer.
+  uint64_t ReceivedTerm(GroupId group) const;
+  // Returns true if a group may lack a slot in `slots`.
+  bool IsFull(const SlotTable& slots) const;
+  const MessageDecoder& responses() const { return receiver_->decoder(Lane::kUrgent); }
+
+  const Turn* const turn_;
+  const SendStream* const send_;
+  const FrameReceiver* const receiver_;
+  ResponseTimer* const response_timer_;
+  GroupTree<Lag> lags_;
+  bool reachable_ = false;
+  // The number of appends and heartbeats at the last Prepare, and the time of that call.
+  uint64_t leader_messages_ = 0;
+  int64_t prepared_ns_ = 0;
+  int64_t leader_message_ns_ = 0;  // An append or a heartbeat was sent after this time.
+  Phase phase_ = Phase::kAppends;
+  uint32_t next_slot_ = 0;
+  OtherLogs found_;  // By the current sweep.
+  OtherLogs other_logs_;
+  // Have the bits of all watched groups, and of those that the current sweep has seen.
+  Filter watched_;
+  Filter next_watched_;
+};
+
+}  // namespace hawser
+
+#endif  // HAWSER_TRANSPORT_PEER_FOLLOWER_LOGS_H_
