@@ -2,6 +2,9 @@
 
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "base/log.h"
+
 namespace hawser::kv {
 namespace {
 
@@ -24,7 +27,8 @@ raft_index MatchIndexOf(const raft& leader, unsigned position) {
 Handover::Handover(uv_loop_t* loop, raft* server, std::function<void()> done)
     : server_(server),
       done_(std::move(done)),
-      deadline_ms_(uv_now(loop) + server->election_timeout) {
+      begin_ms_(uv_now(loop)),
+      has_led_(raft_state(server) == RAFT_LEADER) {
   uv_timer_init(loop, &timer_);
   timer_.data = this;
   Schedule();
@@ -39,11 +43,29 @@ void Handover::Schedule() {
 void Handover::Continue() {
   if (Advance()) return;
   uv_close(reinterpret_cast<uv_handle_t*>(&timer_), nullptr);
+  if (has_led_) LogResult();
   done_();
 }
 
+void Handover::LogResult() const {
+  raft_id leader = 0;
+  const char* address = nullptr;
+  raft_leader(server_, &leader, &address);
+  const LogSink usual_sink;
+  const LogScope scope(server_->id, &usual_sink);
+  if (leader != 0 && leader != server_->id) {
+    Log(LogLevel::kInfo,
+        absl::StrCat("the leadership was handed over to server ", leader, " in term ",
+                     server_->current_term, ", which took ", ElapsedMs(), " ms"));
+    return;
+  }
+  Log(LogLevel::kWarning,
+      absl::StrCat("the leader stops without a successor after ", ElapsedMs(), " ms: ",
+                   ReachesMajority() ? "no voter has taken over" : "no majority is connected"));
+}
+
 bool Handover::Advance() {
-  if (uv_now(timer_.loop) >= deadline_ms_ || !ReachesMajority()) return false;
+  if (ElapsedMs() >= server_->election_timeout || !ReachesMajority()) return false;
   if (server_->transfer != nullptr) return true;  // The successor may need this server's vote.
   if (raft_state(server_) != RAFT_LEADER || transfer_.data != nullptr) return false;
   if (barrier_.data == nullptr) {

@@ -30,13 +30,17 @@ class Handover {
   void Continue();
   // Starts the next request to libraft if it is due. Returns false if the handover has ended.
   bool Advance();
+  // Logs the successor, or why there is none.
+  void LogResult() const;
+  uint64_t ElapsedMs() const { return uv_now(timer_.loop) - begin_ms_; }
   bool ReachesMajority() const;
   // Returns a voter that has stored the whole log, or 0.
   raft_id Successor() const;
 
   raft* const server_;
   const std::function<void()> done_;
-  const uint64_t deadline_ms_;
+  const uint64_t begin_ms_;
+  const bool has_led_;
   uv_timer_t timer_{};
   // The `data` of a request is null until the request is made.
   struct raft_barrier barrier_ = {};

@@ -12,6 +12,7 @@ import sys
 import tempfile
 import threading
 import unittest
+from pathlib import Path
 
 DEMO = ""
 KV = ""
@@ -39,10 +40,23 @@ class KvFailoverTest(unittest.TestCase):
             cluster.processes[frozen].send_signal(signal.SIGSTOP)
             self.assertEqual(cluster.end(leader, signal.SIGTERM), 0)
             # Without a handover, the only server that runs cannot begin a term.
-            if term_of(cluster, follower) > term:
+            has_new_term = term_of(cluster, follower) > term
+            if f"was handed over to server {follower} in term" in log_of(cluster, leader):
+                self.assertTrue(has_new_term)
                 self.assertEqual(cluster.end(follower, signal.SIGTERM), 0)
                 return
         self.fail("the leader has ended without a successor")
+
+    def test_leader_logs_that_it_has_no_successor(self):
+        # A leader without followers steps down after a second, which a busy machine can need.
+        for _ in range(3):
+            cluster, leader, followers = self.start()
+            for follower in followers:
+                cluster.end(follower, signal.SIGKILL)
+            self.assertEqual(cluster.end(leader, signal.SIGTERM), 0)
+            if "the leader stops without a successor" in log_of(cluster, leader):
+                return
+        self.fail(log_of(cluster, leader))
 
     def test_forwarded_put_ends_when_frozen_leader_is_lost(self):
         cluster, leader, followers = self.start("--fast_election=on")
@@ -94,6 +108,10 @@ class KvFailoverTest(unittest.TestCase):
                               capture_output=True, check=False)
         self.assertEqual(done.returncode, 1)
         self.assertIn(b"off, on or direct", done.stderr)
+
+
+def log_of(cluster, number):
+    return Path(cluster.directory, f"{number}.log").read_text(errors="replace")
 
 
 def term_of(cluster, number):
