@@ -41,9 +41,10 @@ class NuRaftAsioProbe {
     const auto client = asio->create_client(absl::StrCat("127.0.0.1:", port));
     auto request = std::make_shared<::nuraft::req_msg>(0, ::nuraft::append_entries_request, source,
                                                        destination, 0, 0, 0);
-    ::nuraft::rpc_handler ignore = [](auto& response, auto& error) {};
+    // NuRaft holds no reference to a client during its SSL handshake, which outlasts this call.
+    ::nuraft::rpc_handler keep_client = [client](auto& response, auto& error) {};
     try {
-      client->send(request, ignore, kPatienceMs);
+      client->send(request, keep_client, kPatienceMs);
     } catch (const std::exception& exception) {
       return absl::UnavailableError(absl::StrCat("its resolver has failed: ", exception.what()));
     }
