@@ -5,6 +5,8 @@
 
 #include <cstdint>
 #include <libnuraft/nuraft.hxx>
+#include <stdexcept>
+#include <string>
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
@@ -26,7 +28,7 @@ inline int64_t NuRaftLeaseMs(const ::nuraft::raft_params& params) {
 }
 
 // Returns InvalidArgument if Options::fast_election could replace a leader with `params` within
-// its lease. A server with such parameters does not take part in fast elections.
+// its lease. NuRaftTransport::listen refuses a server with such parameters.
 inline absl::Status NuRaftCheckFastElection(const Options& options,
                                             const ::nuraft::raft_params& params) {
   absl::Status status = options.ValidateLease(NuRaftLeaseMs(params));
@@ -34,6 +36,16 @@ inline absl::Status NuRaftCheckFastElection(const Options& options,
   return absl::InvalidArgumentError(absl::StrCat(
       status.message(), " (the lease is leadership_expiry_ plus heart_beat_interval_; if no read ",
       "relies on it, set leadership_expiry_ above election_timeout_lower_bound_)"));
+}
+
+// Shuts `server` down and throws std::invalid_argument if NuRaftCheckFastElection fails for it,
+// because NuRaft's listen has no result. The server could otherwise become a leader that the others
+// replace within its lease.
+inline void NuRaftRefuseLongLease(const Options& options, ::nuraft::raft_server* server) {
+  const absl::Status status = NuRaftCheckFastElection(options, server->get_current_params());
+  if (status.ok()) return;
+  server->shutdown();
+  throw std::invalid_argument(std::string(status.message()));
 }
 
 }  // namespace hawser

@@ -93,7 +93,8 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   // The transport, for Describe, PinLink or an admin server.
   Transport* transport() { return transport_.get(); }
 
-  // Connects to the servers in the configuration of `server`, and passes requests to it.
+  // Connects to the servers in the configuration of `server`, and passes requests to it. If
+  // NuRaftCheckFastElection fails for `server`, shuts it down and throws std::invalid_argument.
   void listen(::nuraft::ptr<::nuraft::raft_server>& server) override { Listen(0, server, this); }
 
   // Closes all connections. Requests that have no response yet end with an error. Must not be
@@ -235,6 +236,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
 
   void Listen(GroupId group, const ::nuraft::ptr<::nuraft::raft_server>& server,
               NuRaftTimers* timers) {
+    if (server != nullptr) NuRaftRefuseLongLease(options_, server.get());
     servers_.Set(group, server, timers);
     FollowConfigurations();
     Start();

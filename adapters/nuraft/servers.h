@@ -49,7 +49,6 @@ class NuRaftServers {
     std::shared_ptr<NuRaftVoter> voter;
     if (server != nullptr && elects_fast()) {
       voter = std::make_shared<NuRaftVoter>(&options_, transport_, group, server, timers);
-      voter->CheckLease();
       Remember(server);
     }
     const std::lock_guard<std::mutex> lock(mu_);

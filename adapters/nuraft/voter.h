@@ -43,16 +43,6 @@ class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
         server_(std::move(server)),
         timers_(timers) {}
 
-  // Returns false, and logs the reason, if the server's lease is too long for fast elections.
-  bool CheckLease() const {
-    const absl::Status status = NuRaftCheckFastElection(options_, server_->get_current_params());
-    if (status.ok()) return true;
-    const LogScope scope(options_.node_id, &options_.log_sink);
-    Log(LogLevel::kError,
-        absl::StrCat("group ", group_, " does not use fast_election: ", status.message()));
-    return false;
-  }
-
   // Withdraws the server from fast elections.
   void Detach() {
     const std::lock_guard<std::mutex> lock(mu_);
@@ -126,6 +116,16 @@ class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
 
   static bool Votes(const ::nuraft::srv_config& server) {
     return !server.is_learner() && !server.is_new_joiner();
+  }
+
+  // Returns false, and logs the reason, if update_params has made the lease too long.
+  bool CheckLease() const {
+    const absl::Status status = NuRaftCheckFastElection(options_, server_->get_current_params());
+    if (status.ok()) return true;
+    const LogScope scope(options_.node_id, &options_.log_sink);
+    Log(LogLevel::kError,
+        absl::StrCat("group ", group_, " does not use fast_election: ", status.message()));
+    return false;
   }
 
   // True if the response to `request` can renew the lease of the latest leader. Requires mu_.

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <deque>
 #include <memory>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
@@ -198,6 +199,26 @@ TEST_F(NuRaftFastElectionTest, LeaseEndsAlthoughFailedRequestsDelayTheHeartbeats
   process(2).Stop();
   process(3).Stop();
   EXPECT_TRUE(Until([&] { return !process(1).rafts[0]->is_leader(); }));
+}
+
+TEST_F(NuRaftFastElectionTest, ListenRefusesTooLongLease) {
+  params_.leadership_expiry_ = options_.peer_suspect_ms;
+  const ptr<NuRaftTransport> transport = NuRaftTransport::Create(options_, NewState(1)).value();
+  const auto refusal = [this](const auto& connector) -> std::string {
+    try {
+      NewServer(1, connector)->shutdown();
+    } catch (const std::invalid_argument& error) {
+      return error.what();
+    }
+    return "";
+  };
+  const ptr<NuRaftTransport::Group> group = transport->ForGroup(1);
+  EXPECT_TRUE(absl::StrContains(refusal(transport), "leadership_expiry_"));
+  EXPECT_TRUE(absl::StrContains(refusal(group), "leadership_expiry_"));
+  params_.leadership_expiry_ /= 2;
+  EXPECT_EQ("", refusal(transport));
+  group->shutdown();
+  transport->shutdown();
 }
 
 TEST(NuRaftMigrationTest, FastElectionIsRefused) {
