@@ -14,17 +14,21 @@ import (
 )
 
 const (
-	// attachTime is how long after raft.NewRaft a missing call of Attach is logged.
+	// attachTime is how long after raft.NewRaft a server follows a leader without Attach.
 	attachTime = time.Second
-	// attachReminderTime is the interval at which that line is repeated.
+	// attachReminderTime is the interval at which a missing call of Attach is logged.
 	attachReminderTime = time.Minute
 	// votersTime is the interval at which the configuration is read. Raft notifies only the
 	// observers of a leader about its changes.
 	votersTime = 100 * time.Millisecond
 )
 
-// Attach gives the transport its Raft, which the option fast_election needs. Call it once, after
-// raft.NewRaft, with the same config. Without the option, Attach does nothing.
+var errNotAttached = errors.New("hawser: fast_election is set, but Raft's lease and pre-vote are " +
+	"not checked; call Transport.Attach after raft.NewRaft")
+
+// Attach gives the transport its Raft, which the option fast_election needs. Call it once, directly
+// after raft.NewRaft, with the same config. Until then, the requests of that Raft fail, and after a
+// second also those of its leader. Without the option, Attach does nothing.
 //
 // Attach returns an error if config disables the pre-vote, or if its LeaderLeaseTimeout is too long
 // for the option peer_suspect_ms. Shut the Raft down in that case.
@@ -64,20 +68,26 @@ func hasFastElection(options map[string]string) bool {
 	return false
 }
 
-// remindOfAttach logs an error repeatedly, until Attach has succeeded or until Close.
-func (t *Transport) remindOfAttach() {
+// lacksAttach returns true if fast_election is set and Attach has not succeeded. Such a server must
+// not lead, because the others could replace it within its lease. A transport cannot make
+// raft.NewRaft fail.
+func (t *Transport) lacksAttach() bool { return t.elections != nil && t.raft.Load() == nil }
+
+// demandAttach logs an error repeatedly, until Attach has succeeded or until Close. The server then
+// follows no leader either, so that a rolling change of the option fails at its first server.
+func (t *Transport) demandAttach() {
 	for wait := attachTime; ; wait = attachReminderTime {
 		select {
 		case <-time.After(wait):
 		case <-t.open.Done():
 			return
 		}
-		if t.raft.Load() != nil {
+		if !t.lacksAttach() {
 			return
 		}
-		t.log(slog.LevelError, "fast_election is set, but this server takes no part in fast "+
-			"elections and its lease is not checked; call Transport.Attach after raft.NewRaft",
-			"component", "hawser")
+		t.elections.isAttachLate.Store(true)
+		t.log(slog.LevelError, "the server neither leads nor follows",
+			"error", errNotAttached, "component", "hawser")
 	}
 }
 

@@ -117,11 +117,22 @@ func TestFastElectionRefusesUnsafeSettings(t *testing.T) {
 	expectErrorWith(t, err, "old transport")
 }
 
-func TestFastElectionWithoutAttachIsLogged(t *testing.T) {
+func TestFastElectionWithoutAttachNeitherLeadsNorFollows(t *testing.T) {
 	t.Parallel()
-	v := newVoter(t, longLease)
-	v.startRaft(t, v.transport)
-	v.log.await(t, "call Transport.Attach")
+	const reason = "call Transport.Attach"
+	v, other := newVoter(t, longLease), newVoter(t, longLease)
+	v.startRaft(t, v.transport, other.transport)
+	other.start(t, v.transport, other.transport)
+	request := &raft.RequestVoteRequest{RPCHeader: headerFrom(v.transport), Term: 2}
+	err := v.transport.RequestVote("", other.transport.LocalAddr(), request, &raft.RequestVoteResponse{})
+	expectErrorWith(t, err, reason)
+	expectErrorWith(t, other.appendFrom(v.transport), reason)
+	v.log.await(t, reason)
+	expectErrorWith(t, v.appendFrom(other.transport), reason)
+
+	must(t, v.transport.Attach(v.Raft, v.config))
+	must(t, v.appendFrom(other.transport))
+	must(t, other.appendFrom(v.transport))
 }
 
 // expectSuccessor checks that one of two followers wins term 3 after the fault that lose causes. On

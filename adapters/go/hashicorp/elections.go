@@ -14,6 +14,7 @@ import (
 	"errors"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -27,7 +28,8 @@ var errElecting = errors.New("the server has lost its leader, and takes part in 
 // is set, and otherwise nil, with which the methods for requests change nothing. Any goroutine can
 // use it. Nothing waits for Raft's main loop with the lock.
 type elections struct {
-	transport *Transport
+	transport    *Transport
+	isAttachLate atomic.Bool // attachTime has passed without Attach.
 
 	mu        sync.Mutex
 	processes map[uint64]*process // The latest one of each node.
@@ -63,6 +65,9 @@ func newElections(t *Transport) *elections {
 func (e *elections) admit(node uint64) (*process, error) {
 	if e == nil {
 		return nil, nil
+	}
+	if e.isAttachLate.Load() && e.transport.lacksAttach() {
+		return nil, errNotAttached
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()

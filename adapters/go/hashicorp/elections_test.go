@@ -252,7 +252,9 @@ func TestFastElectionEndsSnapshotOfLeaderThatHasGone(t *testing.T) {
 
 func TestFastElectionLostAppendRenewsNoLease(t *testing.T) {
 	t.Parallel()
-	leader, follower := newTransport(t, "fast_election=on"), newTransport(t)
+	v := newVoter(t, longLease)
+	v.start(t, v.transport)
+	leader, follower := v.transport, newTransport(t)
 	connect(t, leader, follower)
 	pipeline, err := leader.AppendEntriesPipeline("", follower.LocalAddr())
 	must(t, err)

@@ -20,6 +20,9 @@ func (t *Transport) connect(id raft.ServerID, to raft.ServerAddress) (*connectio
 	if t.open.Err() != nil {
 		return nil, hawser.ErrStopped
 	}
+	if t.lacksAttach() {
+		return nil, errNotAttached
+	}
 	to = t.providedAddress(id, to)
 	address := string(to)
 	if t.beside != nil {

@@ -227,7 +227,7 @@ func (t *Transport) DecodePeer(encoded []byte) raft.ServerAddress {
 func (t *Transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.heartbeats.handle.Store(&handle)
 	if t.elections != nil {
-		go t.remindOfAttach() // raft.NewRaft sets the handler just before it returns.
+		go t.demandAttach() // raft.NewRaft sets the handler just before it returns.
 	}
 	if t.beside != nil {
 		t.beside.old.SetHeartbeatHandler(handle)
