@@ -29,6 +29,10 @@ from side_by_side import Job
 FAULTS_PER_HISTORY = 50
 # For the command `reads`: the value of the option, and whether the members are behind proxies.
 NETWORKS = {"on": ("on", True), "direct": ("direct", False), "unsafe": ("direct", True)}
+# The Rafts whose members accept --election-ms.
+ADJUSTABLE_RAFTS = ("nuraft", "libraft")
+# For the command `living`. NuRaft's default timers end before Hawser has evidence of silence.
+NURAFT_ELECTION_MS = 5000
 
 
 def _chosen(names: list[str], known: Iterable[str]) -> list[str]:
@@ -38,18 +42,19 @@ def _chosen(names: list[str], known: Iterable[str]) -> list[str]:
 
 
 def _setup(arguments: argparse.Namespace, members: int, proxies: bool = False) -> Setup:
-    program = Program(arguments.prefix, arguments.member, "hawser")
+    program = Program(arguments.prefix, arguments.member, "hawser",
+                      election_ms=arguments.election_ms)
     return Setup(program, members, proxies, keep_files=arguments.keep)
 
 
 def _other_program(arguments: argparse.Namespace) -> Program:
     prefix, member = arguments.other or (arguments.prefix, arguments.member)
-    return Program(prefix, member, "hawser")
+    return Program(prefix, member, "hawser", election_ms=arguments.election_ms)
 
 
 def _setup_of_cell(arguments: argparse.Namespace, cell: Cell) -> Setup:
     setup = _setup(arguments, cell.members, pauses.KINDS[cell.fault].proxies)
-    own = Program(arguments.prefix, arguments.own or arguments.member, "own")
+    own = replace(setup.program, path=arguments.own or arguments.member, transport="own")
     other = _other_program(arguments)
     return {"fast": setup.with_safe_option(),
             "off": setup,
@@ -95,8 +100,11 @@ def run_living(arguments: argparse.Namespace) -> list[str]:
     known = list(living_leader.DISTURBANCES)
     if not arguments.card:
         known.remove("card")
-    if arguments.raft == "etcd":  # Its adapter makes Hawser's certificates, which never change.
-        known.remove("certificates")
+    if arguments.raft == "etcd":
+        known.remove("certificates")  # Its adapter makes Hawser's certificates, which never change.
+        known.remove("entry_32_mib")  # etcd 3.4 cannot restart with an entry of 10 MiB in its log.
+    if arguments.raft == "nuraft" and not arguments.election_ms:
+        arguments.election_ms = NURAFT_ELECTION_MS
     jobs: dict[str, Job[str]] = {}
     for name, members in itertools.product(_chosen(arguments.names, known),
                                            arguments.members or (3,)):
@@ -169,6 +177,8 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--members", type=int, choices=(3, 5), action="append",
                         help="the size of the clusters; can be repeated")
     parser.add_argument("--jobs", type=positive, help="how many clusters run side by side")
+    parser.add_argument("--election-ms", type=positive,
+                        help="NuRaft, C-Raft: the shortest election timeout, if not the default")
     parser.add_argument("--variants", default="fast,own", help="pauses: some of fast,own,off")
     parser.add_argument("--own", type=path, metavar="MEMBER",
                         help="pauses: another program for the Raft's own transport")
@@ -191,6 +201,8 @@ def main() -> int:
     for program in (arguments.member, arguments.own, arguments.checker):
         if program and not os.access(program, os.X_OK):
             sys.exit(f"{program} is not a program")
+    if arguments.election_ms and arguments.raft not in ADJUSTABLE_RAFTS:
+        sys.exit(f"--election-ms applies only to {' and '.join(ADJUSTABLE_RAFTS)}")
     network.enter_own_namespace()
     tempfile.tempdir = str(arguments.directory)
     if isinstance(sys.stdout, io.TextIOWrapper):

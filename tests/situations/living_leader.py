@@ -61,17 +61,20 @@ def _pauses(cluster: Cluster, count: int) -> str:
     return f"{rounds} pauses"
 
 
-def _appends(cluster: Cluster, _: int) -> str:
+def _appends(entries: int, cluster: Cluster, _: int) -> str:
+    entry_bytes = FILL_MIB * MIB // entries
     leader = cluster.leader()
     before = {member: member.host.received_bytes() for member in set(cluster.members) - {leader}}
 
     def fill() -> str:
+        result = "not acknowledged"
         with suppress(NotYet):  # The Raft can give up a write, or its leadership.
-            cluster.write_at(cluster.leader(), FILL_MIB, MIB, FILL_MIB, LONG_TIMEOUT_S)
+            cluster.write_at(cluster.leader(), entries, entry_bytes, entries, LONG_TIMEOUT_S)
+            result = "acknowledged"
         cluster.settle()
         mib = max(member.host.received_bytes() - count for member, count in before.items()) // MIB
         expect(mib >= FILL_MIB, f"the followers have received only {mib} MiB")
-        return f"{mib} MiB for a follower"
+        return f"{mib} MiB for a follower, {result}"
 
     with ExitStack() as stack:
         for follower in before:
@@ -115,7 +118,9 @@ DISTURBANCES = {
     "follower_deaf": Disturbance(partial(_follower_cut, faults.deaf), silences_leader=True),
     "follower_mute": Disturbance(partial(_follower_cut, faults.mute), silences_leader=True),
     "pauses": Disturbance(_pauses),
-    "appends": Disturbance(_appends),
+    "appends": Disturbance(partial(_appends, FILL_MIB)),
+    "entries_8_mib": Disturbance(partial(_appends, FILL_MIB // 8)),
+    "entry_32_mib": Disturbance(partial(_appends, 1)),
     "snapshot": Disturbance(_snapshot),
     "certificates": Disturbance(_certificates),
     "card": Disturbance(_card),

@@ -8,6 +8,7 @@
 #include <pthread.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <csignal>
 #include <cstdint>
@@ -64,6 +65,12 @@ struct CommandLine {
   bool is_measured() const { return !log.empty() && !is_durable(); }
   // True if the member syncs its log, can be restarted, and has the default timeouts of its Raft.
   bool is_durable() const { return log == "durable"; }
+  // Returns the shortest election timeout that the driver has chosen instead, if any.
+  static std::optional<int> election_ms() {
+    const std::string text = FromEnvironment("MEMBER_ELECTION_MS");
+    if (text.empty()) return std::nullopt;
+    return std::stoi(text);
+  }
 
   // Sets the options of Hawser that the command line and the environment choose.
   void Configure(Options* options) const {
@@ -198,7 +205,7 @@ class Workload {
   std::vector<uint64_t> times_us_;
 };
 
-// Returns the 1 MiB that follow `number` in its entry.
+// Returns the 1 MiB that follow `number` in its entry. They repeat in a larger entry.
 inline const char* FillerOf(uint64_t number) {
   constexpr size_t kPeriod = 251;
   static const std::string pattern = [] {
@@ -211,16 +218,21 @@ inline const char* FillerOf(uint64_t number) {
 
 inline void FillEntry(uint64_t number, void* entry, size_t bytes) {
   std::memcpy(entry, &number, sizeof number);
-  std::memcpy(static_cast<char*>(entry) + sizeof number, FillerOf(number), bytes - sizeof number);
+  for (size_t at = sizeof number; at < bytes; at += kMiB) {
+    std::memcpy(static_cast<char*>(entry) + at, FillerOf(number), std::min(kMiB, bytes - at));
+  }
 }
 
 // Returns the number of an entry, or 0 if its bytes are wrong.
 inline uint64_t NumberOf(const void* entry, size_t bytes) {
   uint64_t number = 0;
-  if (bytes < sizeof number || bytes > kMiB) return 0;
+  if (bytes < sizeof number) return 0;
   std::memcpy(&number, entry, sizeof number);
-  const char* const filler = static_cast<const char*>(entry) + sizeof number;
-  return std::memcmp(filler, FillerOf(number), bytes - sizeof number) == 0 ? number : 0;
+  for (size_t at = sizeof number; at < bytes; at += kMiB) {
+    const char* const filler = static_cast<const char*>(entry) + at;
+    if (std::memcmp(filler, FillerOf(number), std::min(kMiB, bytes - at)) != 0) return 0;
+  }
+  return number;
 }
 
 inline std::string EncodeSnapshot(const std::vector<uint64_t>& history, size_t ballast_mib) {

@@ -40,6 +40,7 @@ class Program:
     card: Card | None = None
     fast_election: str = "off"
     authority: Authority | None = None  # Turns TLS on.
+    election_ms: int | None = None  # Replaces the shortest election timeout of the Raft.
 
 
 class Status(NamedTuple):
@@ -135,6 +136,8 @@ class Member:
                        **(self.program.card.environment() if self.program.card else {})}
         if self.program.fast_election != "off":
             environment["MEMBER_FAST_ELECTION"] = self.program.fast_election
+        if self.program.election_ms:
+            environment["MEMBER_ELECTION_MS"] = str(self.program.election_ms)
         if self.program.authority:
             environment["MEMBER_TLS"] = str(self.certificates)
         if self.host.listen_address != self.host.address:

@@ -30,6 +30,7 @@ const (
 	never          = 1 << 60
 
 	clientPortOffset = 200
+	requestBytesMax  = 9 * mib // The default is 1.5 MiB.
 )
 
 var (
@@ -113,6 +114,7 @@ func (s *server) configOf(c commandLine) *embed.Config {
 		"initial-cluster-state":         state,
 		"strict-reconfig-check":         false,
 		"pre-vote":                      true,
+		"max-request-bytes":             requestBytesMax,
 		"snapshot-count":                1 << 30,
 		"unsafe-no-fsync":               logKind == "", // No situation ends the kernel.
 		"peer-transport-security":       peerSecurity(),

@@ -254,10 +254,15 @@ var filler = func() []byte {
 	return pattern
 }()
 
+// fillerOf returns the 1 MiB that follow number in its entry. They repeat in a larger entry.
+func fillerOf(number uint64) []byte { return filler[number%fillerPeriod:][:mib] }
+
 func entryOf(number, size uint64) []byte {
 	entry := make([]byte, size)
 	binary.LittleEndian.PutUint64(entry, number)
-	copy(entry[numberBytes:], filler[number%fillerPeriod:])
+	for at := numberBytes; at < len(entry); at += mib {
+		copy(entry[at:], fillerOf(number))
+	}
 	return entry
 }
 
@@ -267,8 +272,14 @@ func numberOf(entry []byte) uint64 {
 		return 0
 	}
 	number := binary.LittleEndian.Uint64(entry)
-	if !bytes.HasPrefix(filler[number%fillerPeriod:], entry[numberBytes:]) {
-		return 0
+	for at := numberBytes; at < len(entry); at += mib {
+		part := entry[at:]
+		if len(part) > mib {
+			part = part[:mib]
+		}
+		if !bytes.HasPrefix(fillerOf(number), part) {
+			return 0
+		}
 	}
 	return number
 }

@@ -19,7 +19,7 @@
 namespace hawser::situations {
 namespace {
 
-constexpr unsigned kElectionMs = 1000;
+constexpr int kElectionMs = 1000;
 // libraft waits this long before it sends an interrupted snapshot again. Its default is 30 s.
 constexpr unsigned kInstallSnapshotMs = 5000;
 constexpr unsigned kNever = std::numeric_limits<unsigned>::max();
@@ -188,7 +188,8 @@ void Member::OpenRaft() {
   }
   raft_.data = this;
   raft_set_pre_vote(&raft_, true);
-  raft_set_election_timeout(&raft_, kElectionMs);
+  const int election_ms = CommandLine::election_ms().value_or(kElectionMs);
+  raft_set_election_timeout(&raft_, static_cast<unsigned>(election_ms));
   raft_set_install_snapshot_timeout(&raft_, kInstallSnapshotMs);
   raft_set_snapshot_threshold(&raft_, kNever);
   raft_set_snapshot_trailing(&raft_, kTrailingEntries);

@@ -9,6 +9,7 @@
 #include <future>
 #include <iostream>
 #include <list>
+#include <optional>
 
 #include "hawser/adapters/nuraft/nuraft.h"
 #include "hawser/admin/admin_server.h"
@@ -33,6 +34,12 @@ nuraft::raft_params Parameters(const CommandLine& command_line) {
     parameters.heart_beat_interval_ = 200;
     parameters.election_timeout_lower_bound_ = 1000;
     parameters.election_timeout_upper_bound_ = 2000;
+  }
+  if (const std::optional<int> election_ms = CommandLine::election_ms()) {
+    parameters.election_timeout_lower_bound_ = *election_ms;
+    parameters.election_timeout_upper_bound_ = 2 * *election_ms;
+    // As with NuRaft's defaults, the leadership expires too late to be a lease.
+    parameters.leadership_expiry_ = 5 * *election_ms;
   }
   parameters.client_req_timeout_ = 10000;
   parameters.reserved_log_items_ = 2;
@@ -103,14 +110,9 @@ void Member::StartOverHawser(const CommandLine& command_line,
                              const nuraft::raft_server::init_options& init) {
   Options options;
   command_line.Configure(&options);
-  const nuraft::raft_params parameters = Parameters(command_line);
-#if __has_include("hawser/transport/election.h")  // Members are also built with other versions.
-  const absl::Status status = NuRaftCheckFastElection(options, parameters);
-  if (!status.ok()) Die(status.ToString());
-#endif
   transport_ = NuRaftTransport::Create(options, state_).value();
   auto* const context = new nuraft::context(state_, machine_, transport_, logger_, transport_,
-                                            transport_, parameters);
+                                            transport_, Parameters(command_line));
   server_ = cs_new<nuraft::raft_server>(context, init);
   transport_->listen(server_);
   admin::AdminOptions admin_options;

@@ -6,22 +6,27 @@ use std::sync::LazyLock;
 const MIB: usize = 1 << 20;
 const FILLER_PERIOD: usize = 251;
 
-/// Returns the bytes that follow `number` in its entry.
+/// Returns the 1 MiB that follow `number` in its entry. They repeat in a larger entry.
 fn filler_of(number: u64) -> &'static [u8] {
     static PATTERN: LazyLock<Vec<u8>> =
         LazyLock::new(|| Vec::from_iter((0..=u8::MAX).take(FILLER_PERIOD)).repeat(MIB / FILLER_PERIOD + 2));
-    &PATTERN[number as usize % FILLER_PERIOD..]
+    &PATTERN[number as usize % FILLER_PERIOD..][..MIB]
 }
 
 pub fn entry_of(number: u64, bytes: usize) -> Vec<u8> {
-    [&number.to_le_bytes(), &filler_of(number)[..bytes - size_of::<u64>()]].concat()
+    let mut entry = Vec::with_capacity(bytes);
+    entry.extend(number.to_le_bytes());
+    while entry.len() < bytes {
+        entry.extend_from_slice(&filler_of(number)[..MIB.min(bytes - entry.len())]);
+    }
+    entry
 }
 
 /// Returns the number of an entry, or 0 if its bytes are wrong.
 pub fn number_of(entry: &[u8]) -> u64 {
     let Some((number, filler)) = entry.split_first_chunk() else { return 0 };
     let number = u64::from_le_bytes(*number);
-    if filler_of(number).starts_with(filler) {
+    if filler.chunks(MIB).all(|part| filler_of(number).starts_with(part)) {
         number
     } else {
         0
