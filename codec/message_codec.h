@@ -24,6 +24,7 @@
 #include "codec/raftpb_wire.h"
 #include "codec/record.h"
 #include "codec/short_form.h"
+#include "codec/slot_reuse.h"
 #include "codec/slot_table.h"
 #include "codec/varint.h"
 
@@ -71,6 +72,8 @@ struct DecoderAbilities {
   uint32_t groups_max = kSlotsMax;  // It keeps the state of at most so many groups.
   bool own_types = false;           // It knows the numbers of Hawser's own types (record_fields.h).
   bool short_forms = true;          // It knows other forms than WHOLE.
+  // It knows the short forms for raft-rs, slots that change their group, and pages of slots.
+  bool extended = false;
 };
 
 // Encodes the messages of one epoch, direction and lane.
@@ -141,23 +144,25 @@ class MessageEncoder {
   const SlotState* StateOf(uint64_t group) const { return index_.StateOf(group); }
   const SlotTable& slots() const { return slots_; }
   // Returns how many groups can have a slot in this epoch.
-  uint32_t groups_max() const { return groups_max_; }
+  uint32_t groups_max() const { return decoder_.groups_max; }
 
  private:
   friend class MessageDecoder;
 
   // The maximum size of a record without entries and byte strings: tag, slot, length, checksum,
-  // group, and all other numbers in the header.
+  // group, and all other numbers in the header. The numbers leave room for the prefix of a page.
   static constexpr size_t kRecordBytesMax =
       1 + kSlotBytes + kVarintBytesMax + 4 + kVarintBytesMax + 3 + 19 * kVarintBytesMax + 4;
   static constexpr size_t kEntryBytesMax = 2 + 4 * kVarintBytesMax;
 
   // The slot that a message will use, if any.
   struct Target {
-    SlotState* state = nullptr;
+    SlotState* state = nullptr;  // Null if the group has no slot yet.
     uint32_t slot = 0;
-    bool named = false;  // The slot is not the current one (GROUP).
-    bool none = false;   // The message uses no slot and opens none.
+    bool named = false;  // The message has the number of the slot (GROUP).
+    bool opens = false;  // The group gets a new slot, or the named slot of another group (EXTRA).
+
+    bool has_slot() const { return state != nullptr || opens; }
   };
 
   template <bool kNamed, bool kWideForm, bool kExtraForm>
@@ -174,11 +179,9 @@ class MessageEncoder {
   size_t EncodeOneWide(const MessageView& message, char* out, size_t capacity);
   size_t EncodeResponse(const MessageView& message, char* out, size_t capacity);
   size_t EncodeAny(uint64_t group, const MessageView& message, char* out, size_t capacity);
-  Target TargetOf(uint64_t group, MessageType type);
+  // Changes nothing, because the message may not fit.
+  Target TargetOf(uint64_t group, MessageType type) const;
   bool PredictsCall(const Target& target, uint64_t call) const;
-  bool Opens(const Target& target) const {
-    return target.state == nullptr && !target.none && slots_.size() < groups_max_;
-  }
   size_t EncodeRecord(uint64_t group, const MessageView& message, uint64_t call,
                       const Target& target, char* out, size_t capacity);
   size_t WriteShortHead(const ShortPlan& plan, const Target& target, const MessageView& message,
@@ -188,11 +191,11 @@ class MessageEncoder {
   // Updates the state after a message was encoded in `bytes` bytes.
   void Advance(uint64_t group, const MessageView& message, const Target& target, bool predicted,
                size_t bytes);
+  // Gives `group` the slot that `target` opens, and returns the slot.
+  SlotState* OpenSlot(uint64_t group, const Target& target);
 
   const CodecLimits limits_;
-  uint32_t groups_max_;     // The limit of the current epoch.
-  bool own_types_ = false;  // See DecoderAbilities.
-  bool short_forms_ = true;
+  DecoderAbilities decoder_;  // Those of the current epoch, with the lower limit of both ends.
   uint64_t messages_ = 0;
   SlotState* current_ = nullptr;
   uint32_t current_slot_ = 0;
@@ -201,6 +204,7 @@ class MessageEncoder {
   absl::flat_hash_map<uint32_t, uint64_t> last_calls_;  // The last call number of each slot.
   std::string head_;
   CodecCounters counters_;
+  SlotReuse reuse_;
 
   // The state at the last Mark().
   bool marked_ = false;
@@ -282,8 +286,11 @@ class MessageDecoder {
   DecodeError DecodeAny(absl::string_view bytes, DecodedMessage* out);
   // Each of these functions decodes the message at the start of `*bytes` and removes it.
   DecodeError DecodeWhole(uint8_t tag, absl::string_view* bytes, DecodedMessage* out);
-  DecodeError DecodeRecord(uint8_t tag, absl::string_view* bytes, DecodedMessage* out);
-  DecodeError DecodeShort(uint8_t tag, absl::string_view* bytes, DecodedMessage* out);
+  // `page` is the first slot of the page to which a slot number refers.
+  DecodeError DecodeRecord(uint8_t tag, uint32_t page, absl::string_view* bytes,
+                           DecodedMessage* out);
+  DecodeError DecodeShort(uint8_t tag, uint32_t page, absl::string_view* bytes,
+                          DecodedMessage* out);
   // Each of these functions reads what follows the checksum of a short form from `*bytes` and
   // removes it.
   DecodeError DecodeAppend(uint8_t tag, uint64_t fields, const SlotState& state,
@@ -292,9 +299,11 @@ class MessageDecoder {
                                    absl::string_view* bytes, MessageView* message);
   static DecodeError ReadContext(size_t size, absl::string_view* bytes, MessageView* message);
   // Finds the slot and the header of a record and verifies the checksum.
-  DecodeError CheckRecord(uint8_t tag, absl::string_view bytes, Target* target,
+  DecodeError CheckRecord(uint8_t tag, uint32_t page, absl::string_view bytes, Target* target,
                           absl::string_view* head);
-  DecodeError FindTarget(uint8_t tag, absl::string_view bytes, Target* target);
+  DecodeError FindTarget(uint8_t tag, uint32_t page, absl::string_view bytes, Target* target);
+  // Gives `group` a new slot, or the slot in `target` if there is one.
+  void OpenSlot(uint64_t group, Target* target);
   EntryView* EntriesFor(size_t count);
 
   static constexpr uint64_t kNoMessage = ~uint64_t{0};
@@ -325,7 +334,7 @@ inline void MessageDecoder::PrefetchNext(absl::string_view rest) const {
   if (rest.size() > kSlotBytes && (static_cast<uint8_t>(rest[0]) & kGroup) != 0) {
     uint16_t slot;
     std::memcpy(&slot, rest.data() + 1, sizeof(slot));
-    const uint32_t number = slot & (kSlotsMax - 1);
+    const uint32_t number = slot % kPageSlots;
     if (number < slots_.size()) slots_.Prefetch(number);
   }
 }

@@ -41,6 +41,26 @@ void PlaceEntries(const EntryView& first, const AppendShape& shape, const char* 
   }
 }
 
+// Gives `entries` their unknown fields, which are contiguous and start at `fields`.
+void PlaceEntryFields(const AppendShape& shape, const char* fields, EntryView* entries) {
+  for (size_t i = 0; i < shape.count; ++i) {
+    const auto length = static_cast<uint8_t>(shape.field_lengths[i]);
+    if (length != 0) entries[i].unknown_fields = absl::string_view(fields, length);
+    fields += length;
+  }
+}
+
+// Removes the prefix of a page from `*bytes`. Returns the first slot of the page in `page`, and the
+// tag after the prefix in `tag`.
+DecodeError TakePagePrefix(absl::string_view* bytes, uint32_t* page, uint8_t* tag) {
+  *page = FirstSlotOfPage(*tag);
+  bytes->remove_prefix(1);
+  if (bytes->empty()) return DecodeError::kTruncated;
+  *tag = static_cast<uint8_t>(bytes->front());
+  const bool names_slot = (*tag & kGroup) != 0 && FormOf(*tag) != Form::kWhole;
+  return IsSealedTag(*tag) && names_slot ? DecodeError::kNone : DecodeError::kBadTag;
+}
+
 // Makes `*data`, unless it is absent, refer to the next bytes of `*bytes`, and removes them.
 void Place(absl::string_view* bytes, absl::string_view* data) {
   if (data->data() == nullptr) return;
@@ -58,7 +78,8 @@ EntryView* MessageDecoder::EntriesFor(size_t count) {
   return entries_.get();
 }
 
-DecodeError MessageDecoder::FindTarget(uint8_t tag, absl::string_view bytes, Target* target) {
+DecodeError MessageDecoder::FindTarget(uint8_t tag, uint32_t page, absl::string_view bytes,
+                                       Target* target) {
   if ((tag & kGroup) == 0) {
     target->state = current_;
     target->slot = current_slot_;
@@ -67,7 +88,7 @@ DecodeError MessageDecoder::FindTarget(uint8_t tag, absl::string_view bytes, Tar
   uint16_t slot = 0;
   if (bytes.size() < 1 + sizeof(slot)) return DecodeError::kTruncated;
   std::memcpy(&slot, bytes.data() + 1, sizeof(slot));
-  target->slot = slot & (kSlotsMax - 1);
+  target->slot = page + slot % kPageSlots;
   if (!IsSealedSlot(slot) || target->slot >= slots_.size()) return DecodeError::kBadSlot;
   target->state = slots_.Get(target->slot);
   return DecodeError::kNone;
@@ -80,8 +101,9 @@ DecodeError MessageDecoder::DecodeAppend(uint8_t tag, uint64_t fields, const Slo
   if (error != DecodeError::kNone) return error;
   bytes->remove_prefix(shape.lengths_bytes);
   if (shape.count > limits_.entries_max) return DecodeError::kTooManyEntries;
-  if (shape.total > limits_.message_bytes_max) return DecodeError::kTooLarge;
-  if (shape.total > bytes->size()) return DecodeError::kTruncated;
+  const uint64_t total = shape.fields_total + shape.total;
+  if (total > limits_.message_bytes_max) return DecodeError::kTooLarge;
+  if (total > bytes->size()) return DecodeError::kTruncated;
   message->type = MessageType::kApp;
   message->log_term = state.term;
   message->index = state.index;
@@ -92,9 +114,12 @@ DecodeError MessageDecoder::DecodeAppend(uint8_t tag, uint64_t fields, const Slo
   first.zero_fields = state.entry_zeros;
   EntryView* const entries = EntriesFor(shape.count);
   message->entries = absl::MakeConstSpan(entries, shape.count);
-  PlaceEntries(first, shape, bytes->data(), entries);
-  bytes->remove_prefix(static_cast<size_t>(shape.total));
-  return DecodeError::kNone;
+  const char* const entry_fields = bytes->data();
+  PlaceEntries(first, shape, entry_fields + shape.fields_total, entries);
+  bytes->remove_prefix(static_cast<size_t>(total));
+  if (shape.fields_total == 0) return DecodeError::kNone;
+  PlaceEntryFields(shape, entry_fields, entries);
+  return IsOnTheWire(*message) ? DecodeError::kNone : DecodeError::kBadRaftpb;
 }
 
 // Reads the context after the checksum of a short form. The context has its own checksum.
@@ -121,6 +146,15 @@ DecodeError MessageDecoder::DecodeControl(uint8_t tag, uint64_t fields, const Sl
       message->type = MessageType::kHeartbeat;
       message->commit = state.commit + cursor.Signed(width);
       break;
+    case Form::kAppendResponseWithCommit:
+      message->type = MessageType::kAppResp;
+      message->index = state.index + cursor.Signed(width);
+      message->commit = state.commit + cursor.Signed(width);
+      break;
+    case Form::kHeartbeatResponseWithCommit:
+      message->type = MessageType::kHeartbeatResp;
+      message->commit = state.commit + cursor.Signed(width);
+      break;
     default:
       message->type = MessageType::kHeartbeatResp;
   }
@@ -128,12 +162,12 @@ DecodeError MessageDecoder::DecodeControl(uint8_t tag, uint64_t fields, const Sl
                              : DecodeError::kNone;
 }
 
-DecodeError MessageDecoder::DecodeShort(uint8_t tag, absl::string_view* bytes,
+DecodeError MessageDecoder::DecodeShort(uint8_t tag, uint32_t page, absl::string_view* bytes,
                                         DecodedMessage* out) {
   const size_t fields_bytes = kFieldsBytes[tag & 0x3f];
   if (fields_bytes == 0) return DecodeError::kReservedForm;
   Target target;
-  const DecodeError found = FindTarget(tag, *bytes, &target);
+  const DecodeError found = FindTarget(tag, page, *bytes, &target);
   if (found != DecodeError::kNone) return found;
   const size_t slot_bytes = (tag & kGroup) != 0 ? kSlotBytes : 0;
   const size_t check_at = fields_bytes + slot_bytes;
@@ -150,53 +184,56 @@ DecodeError MessageDecoder::DecodeShort(uint8_t tag, absl::string_view* bytes,
   MessageView& message = out->message;
   FillPredicted(*state, &message);
   bytes->remove_prefix(check_at + 1);
-  const DecodeError error = FormOf(tag) < Form::kAppendResponse
+  const Form form = FormOf(tag);
+  const DecodeError error = form < Form::kAppendResponse || HasEntryFields(form)
                                 ? DecodeAppend(tag, fields, *state, bytes, &message)
                                 : DecodeControl(tag, fields, *state, bytes, &message);
   if (error != DecodeError::kNone) return error;
   out->group = state->group;
   ++messages_;
   UpdateSlot(message, state);
+  if (HasResponseCommit(form)) state->commit = message.commit;
   current_ = state;
   current_slot_ = target.slot;
   return DecodeError::kNone;
 }
 
-DecodeError MessageDecoder::DecodeRecord(uint8_t tag, absl::string_view* bytes,
+DecodeError MessageDecoder::DecodeRecord(uint8_t tag, uint32_t page, absl::string_view* bytes,
                                          DecodedMessage* out) {
   const SlotState empty;
   Target target;
   absl::string_view head;
-  DecodeError error = CheckRecord(tag, *bytes, &target, &head);
+  DecodeError error = CheckRecord(tag, page, *bytes, &target, &head);
   if (error != DecodeError::kNone) return error;
   ByteReader in(head);
-  out->group = target.state != nullptr ? target.state->group : in.Varint();
+  const bool opens = (tag & kExtra) != 0;
+  const bool predicts = target.state != nullptr && !opens;
+  out->group = predicts ? target.state->group : in.Varint();
   if (in.failed()) return DecodeError::kBadHead;
-  error = ReadRecordHead(&in, target.state != nullptr ? *target.state : empty, limits_.entries_max,
+  error = ReadRecordHead(&in, predicts ? *target.state : empty, limits_.entries_max,
                          limits_.message_bytes_max, &record_, &out->message);
   if (error != DecodeError::kNone) return error;
   if (!IsOnTheWire(out->message)) return DecodeError::kBadRaftpb;
-  if ((tag & kExtra) != 0 && slots_.size() >= limits_.groups_max) {
+  if (opens && target.state == nullptr && slots_.size() >= limits_.groups_max) {
     return DecodeError::kTooManyGroups;
   }
   bytes->remove_prefix(static_cast<size_t>(head.data() + head.size() - bytes->data()));
   if (record_.payload_bytes > bytes->size()) return DecodeError::kTruncated;
   Place(bytes, &record_.snapshot.data);
   for (EntryView& entry : record_.entries) Place(bytes, &entry.data);
-  if ((tag & kExtra) != 0) {
-    target.slot = slots_.size();
-    target.state = slots_.Open(out->group);
-    index_.Add(out->group, target.slot);
-  }
+  if (opens) OpenSlot(out->group, &target);
   ++messages_;
   record_has_slot_ = target.state != nullptr;
   if (target.state != nullptr) {
     UpdateSlot(out->message, target.state);
+    if (record_.stores_commit) target.state->commit = out->message.commit;
     if (out->message.type == MessageType::kAppResp && out->message.reject) {
       reject_hints_[out->group] = out->message.reject_hint;
     }
     current_ = target.state;
     current_slot_ = target.slot;
+  } else if (static_cast<int>(out->message.type) < kMessageTypeCount) {
+    slots_.NoteMissingGroup();
   }
   return DecodeError::kNone;
 }
@@ -204,13 +241,18 @@ DecodeError MessageDecoder::DecodeRecord(uint8_t tag, absl::string_view* bytes,
 DecodeError MessageDecoder::DecodeAny(absl::string_view bytes, DecodedMessage* out) {
   out->is_single_entry = false;
   if (bytes.empty()) return DecodeError::kTruncated;
-  const uint8_t tag = static_cast<uint8_t>(bytes[0]);
+  uint8_t tag = static_cast<uint8_t>(bytes[0]);
   if (!IsSealedTag(tag)) return DecodeError::kBadTag;
-  const Form form = FormOf(tag);
   absl::string_view rest = bytes;
+  uint32_t page = 0;
+  if (IsPagePrefix(tag)) {
+    const DecodeError taken = TakePagePrefix(&rest, &page, &tag);
+    if (taken != DecodeError::kNone) return taken;
+  }
+  const Form form = FormOf(tag);
   const DecodeError error = form == Form::kWhole    ? DecodeWhole(tag, &rest, out)
-                            : form == Form::kRecord ? DecodeRecord(tag, &rest, out)
-                                                    : DecodeShort(tag, &rest, out);
+                            : form == Form::kRecord ? DecodeRecord(tag, page, &rest, out)
+                                                    : DecodeShort(tag, page, &rest, out);
   if (error != DecodeError::kNone) return error;
   out->bytes = bytes.size() - rest.size();
   counters_.Count(out->message, /*predicted=*/form > Form::kRecord, out->bytes);

@@ -93,7 +93,7 @@ ABSL_ATTRIBUTE_NOINLINE DecodeError MessageDecoder::DecodeOneNamed(uint64_t word
                                                                    DecodedMessage* out) {
   const uint8_t tag = static_cast<uint8_t>(word);
   const uint16_t sealed = static_cast<uint16_t>(word >> 8);
-  const uint32_t number = sealed & (kSlotsMax - 1);
+  const uint32_t number = sealed % kPageSlots;
   const bool wide = (tag & kWide) != 0;
   if (!IsSealedSlot(sealed) || number >= slots_.size() ||
       (wide && bytes.size() < sizeof(word) + kSlotBytes)) {

@@ -56,13 +56,13 @@ uint64_t MessageDecoder::TakeCall(MessageView* message) {
   return last = received != 0 ? received : last + 1;
 }
 
-DecodeError MessageDecoder::CheckRecord(uint8_t tag, absl::string_view bytes, Target* target,
-                                        absl::string_view* head) {
+DecodeError MessageDecoder::CheckRecord(uint8_t tag, uint32_t page, absl::string_view bytes,
+                                        Target* target, absl::string_view* head) {
   const bool named = (tag & kGroup) != 0;
   const bool fresh = (tag & (kWide | kExtra)) != 0;
-  if (named + ((tag & kWide) != 0) + ((tag & kExtra) != 0) > 1) return DecodeError::kBadHead;
-  if (!fresh) {
-    const DecodeError found = FindTarget(tag, bytes, target);
+  if ((tag & kWide) != 0 && (tag & (kGroup | kExtra)) != 0) return DecodeError::kBadHead;
+  if (named || !fresh) {
+    const DecodeError found = FindTarget(tag, page, bytes, target);
     if (found != DecodeError::kNone) return found;
   }
   ByteReader in(bytes);
@@ -73,10 +73,24 @@ DecodeError MessageDecoder::CheckRecord(uint8_t tag, absl::string_view bytes, Ta
   if (head_bytes > limits_.message_bytes_max) return DecodeError::kTooLarge;
   *head = in.Bytes(head_bytes);
   if (in.failed()) return DecodeError::kTruncated;
-  const uint64_t state_sum = fresh ? messages_ : StateSum(messages_, *target->state, target->slot);
+  const uint64_t state_sum =
+      StateSum(messages_, fresh ? SlotState() : *target->state, target->slot);
   return SameCheck(MessageCheck(state_sum, bytes.substr(0, before), *head), check)
              ? DecodeError::kNone
              : DecodeError::kBadCheck;
+}
+
+void MessageDecoder::OpenSlot(uint64_t group, Target* target) {
+  if (target->state != nullptr) {
+    slots_.NoteMissingGroup();
+    reject_hints_.erase(target->state->group);
+    index_.Reassign(target->slot, group);
+    slots_.Reopen(target->slot, group);
+    return;
+  }
+  target->slot = slots_.size();
+  target->state = slots_.Open(group);
+  index_.Add(group, target->slot);
 }
 
 DecodeError MessageDecoder::DecodeWhole(uint8_t tag, absl::string_view* bytes,

@@ -179,9 +179,11 @@ ABSL_ATTRIBUTE_NOINLINE size_t MessageEncoder::CountAndCopy(const MessageView& m
 ABSL_ATTRIBUTE_NOINLINE size_t MessageEncoder::EncodeOneNamed(uint64_t group,
                                                               const MessageView& message, char* out,
                                                               size_t capacity) {
-  const uint32_t number = index_.Find(group);
-  if (number == GroupIndex::kNotFound) return 0;
-  SlotState* const slot = slots_.Get(number);
+  const auto [number, slot] = index_.Lookup(group);
+  // EncodeAny() handles the other pages, and groups without a slot.
+  static_assert(GroupIndex::kNotFound >= kPageSlots, "one comparison excludes both cases");
+  if (number >= kPageSlots) return 0;
+  if (ABSL_PREDICT_FALSE(reuse_.started())) reuse_.OnUsed(current_slot_, messages_);
   return IsNarrow(message.entries[0].data.size())
              ? EncodeOne<true, false>(slot, number, message, out, capacity)
              : EncodeOne<true, true>(slot, number, message, out, capacity);

@@ -18,9 +18,9 @@ namespace hawser {
 
 // Appends the header of `message`, from its type on, to `head`. `slot` predicts some fields; it is
 // empty if the message has no slot. `call` is the number of the message's call, or 0. `own_types`
-// is that of DecoderAbilities.
+// and `extended` are those of DecoderAbilities.
 void AppendRecordHead(const MessageView& message, const SlotState& slot, uint64_t call,
-                      bool own_types, std::string* head);
+                      bool own_types, bool extended, std::string* head);
 
 // Returns the total size of snapshot data and entry data.
 size_t RecordPayloadBytes(const MessageView& message);
@@ -38,6 +38,8 @@ struct RecordScratch {
   size_t payload_bytes = 0;
   // The number of the message's call, or 0.
   uint64_t call = 0;
+  // True if the message is a response whose commit index must be stored in its slot.
+  bool stores_commit = false;
 };
 
 // Reads the header of a record, from its type to its end.

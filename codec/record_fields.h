@@ -32,7 +32,8 @@ inline constexpr uint32_t kUnknown = 1 << 11;
 inline constexpr uint32_t kResponses = 1 << 12;
 inline constexpr uint32_t kSnapshot = 1 << 13;
 inline constexpr uint32_t kEntries = 1 << 14;
-inline constexpr uint32_t kReserved = 1 << 15;
+// Not a field: the message is a response whose commit index is stored in its slot.
+inline constexpr uint32_t kStoresCommit = 1 << 15;
 
 inline constexpr uint8_t kSnapshotData = 1;
 inline constexpr uint8_t kSnapshotMetadata = 2;

@@ -149,12 +149,13 @@ DecodeError HeadReader::Read(const SlotState& slot) {
   if (type >= kMessageTypeCount + fields::kOwnTypesShift) type -= fields::kOwnTypesShift;
   scratch_->call = of_call ? in_->Varint() : 0;
   const uint16_t mask = in_->U16();
-  if (type >= kWireTypeCount || (of_call && (scratch_->call == 0 || type >= kMessageTypeCount)) ||
-      (mask & fields::kReserved) != 0) {
+  if (type >= kWireTypeCount || (of_call && (scratch_->call == 0 || type >= kMessageTypeCount))) {
     return DecodeError::kBadHead;
   }
   message_->type = static_cast<MessageType>(type);
   ReadNumbers(mask, slot);
+  scratch_->stores_commit = (mask & fields::kStoresCommit) != 0;
+  if (scratch_->stores_commit && !IsResponseWithCommit(*message_)) Refuse(DecodeError::kBadHead);
   if ((mask & fields::kContext) != 0) message_->context = in_->Sized();
   if ((mask & fields::kUnknown) != 0) message_->unknown_fields = in_->Sized();
   if ((mask & fields::kResponses) != 0) ReadResponses();

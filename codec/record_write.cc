@@ -81,7 +81,7 @@ void AddEntries(const MessageView& message, std::string* head) {
   AddVarint(message.entries.size(), head);
   const uint8_t zeros = message.entries[0].zero_fields;
   const EntryRun run = LookAtEntries(message, zeros);
-  if (!run.regular || (zeros & ~fields::kEntryZeroFields) != 0) {
+  if (!run.regular || run.has_fields || (zeros & ~fields::kEntryZeroFields) != 0) {
     AddByte(0, head);
     AddIrregularEntries(message, head);
     return;
@@ -99,8 +99,9 @@ void AddEntries(const MessageView& message, std::string* head) {
 }  // namespace
 
 void AppendRecordHead(const MessageView& message, const SlotState& slot, uint64_t call,
-                      bool own_types, std::string* head) {
-  const uint32_t mask = MaskOf(message, slot);
+                      bool own_types, bool extended, std::string* head) {
+  const bool stores_commit = extended && IsResponseWithCommit(message);
+  const uint32_t mask = MaskOf(message, slot) | (stores_commit ? fields::kStoresCommit : 0);
   const auto type = static_cast<unsigned>(message.type);
   const bool shifted = own_types && type >= kMessageTypeCount;
   AddByte((shifted ? type + fields::kOwnTypesShift : type) | (call != 0 ? fields::kOfCall : 0),

@@ -1,6 +1,9 @@
 #include "codec/short_form.h"
 
+#include <initializer_list>
 #include <limits>
+
+#include "absl/base/attributes.h"
 
 namespace hawser {
 namespace {
@@ -18,6 +21,7 @@ class Fields {
     plan->fields = 0;
     plan->fields_bytes = 1;
     plan->length_bytes = 0;
+    plan->entry_fields_bytes = 0;
   }
 
   void Add(uint64_t value, unsigned bytes) {
@@ -87,31 +91,72 @@ bool PlanAppendEntries(const MessageView& message, uint64_t delta, const EntryRu
   return true;
 }
 
-bool PlanAppend(const MessageView& message, const SlotState& slot, ShortPlan* plan) {
+// Chooses the form of an append whose entries have unknown fields. Returns false if none fits.
+bool PlanEntriesWithFields(const MessageView& message, uint64_t delta, const EntryRun& run,
+                           ShortPlan* plan) {
+  const size_t count = message.entries.size();
+  size_t fields_total = 0;
+  for (const EntryView& entry : message.entries) {
+    if (entry.unknown_fields.size() > kEntryFieldsBytesMax) return false;
+    fields_total += entry.unknown_fields.size();
+  }
+  const size_t total = run.total + fields_total;
+  if (count > kMixedEntriesMax || !FitsSigned<int16_t>(delta) || run.longest > 0xffff ||
+      total > 0xffffff) {
+    return false;
+  }
+  const bool extra = delta == 0;
+  const bool wide = !FitsSigned<int8_t>(delta) || run.longest > 0xff || total > 0xffff;
+  const uint8_t width = wide ? 2 : 1;
+  Fields fields(plan);
+  fields.Add(delta, extra ? 0 : width);
+  if (count == 1) {
+    plan->tag = TagOf(Form::kOneWithFields, wide, extra);
+    plan->entry_fields_bytes = fields_total;
+    fields.Add(run.total, width);
+    fields.Add(fields_total, 1);
+    return true;
+  }
+  plan->tag = TagOf(Form::kMixedWithFields, wide, extra);
+  plan->length_bytes = width;
+  plan->entry_fields_bytes = count + fields_total;
+  fields.Add(count - 1, 1);
+  fields.Add(total, wide ? 3 : 2);
+  return true;
+}
+
+bool PlanAppend(const MessageView& message, const SlotState& slot, bool extended, ShortPlan* plan) {
   if (((message.log_term ^ message.term) | (message.index ^ slot.index)) != 0 ||
       message.context.data() != nullptr) {
     return false;
   }
   const EntryRun run = LookAtEntries(message, slot.entry_zeros);
+  if (!run.regular) return false;
   plan->data_bytes = run.total;
-  return run.regular &&
-         PlanAppendEntries(message, message.commit - slot.commit - slot.last_count, run, plan);
+  const uint64_t delta = message.commit - slot.commit - slot.last_count;
+  if (run.has_fields) return extended && PlanEntriesWithFields(message, delta, run, plan);
+  return PlanAppendEntries(message, delta, run, plan);
 }
 
-// Chooses the encoding of a response or a heartbeat, which has `delta_fields` signed fields (0 or
-// 1) and possibly a context.
-bool PlanControl(Form form, uint64_t delta, unsigned delta_fields, const MessageView& message,
-                 ShortPlan* plan) {
-  const bool context = message.context.data() != nullptr;
-  const bool wide = !FitsSigned<int8_t>(delta);
-  if (!FitsSigned<int16_t>(delta) || message.context.size() > kContextBytesMax ||
-      !message.entries.empty() || message.log_term != 0) {
+// Chooses the encoding of a response or a heartbeat, which has the signed fields `deltas` and
+// possibly a context. Inlining removes the loops.
+ABSL_ATTRIBUTE_ALWAYS_INLINE inline bool PlanControl(Form form,
+                                                     std::initializer_list<uint64_t> deltas,
+                                                     const MessageView& message, ShortPlan* plan) {
+  if (message.context.size() > kContextBytesMax || !message.entries.empty() ||
+      message.log_term != 0) {
     return false;
   }
+  bool wide = false;
+  for (const uint64_t delta : deltas) {
+    if (!FitsSigned<int16_t>(delta)) return false;
+    wide = wide || !FitsSigned<int8_t>(delta);
+  }
+  const bool context = message.context.data() != nullptr;
   Fields fields(plan);
   plan->data_bytes = 0;
   plan->tag = TagOf(form, wide, context);
-  fields.Add(delta, delta_fields * (wide ? 2 : 1));
+  for (const uint64_t delta : deltas) fields.Add(delta, wide ? 2 : 1);
   fields.Add(message.context.size(), context ? 1 : 0);
   return true;
 }
@@ -127,6 +172,7 @@ EntryRun LookAtEntries(const MessageView& message, uint8_t entry_zeros) {
   const size_t first = message.entries[0].data.size();
   uint64_t wrong = 0;
   uint64_t uneven = 0;
+  size_t fields = 0;
   uint64_t index = message.index;
   size_t total = 0;
   size_t longest = 0;
@@ -135,33 +181,38 @@ EntryRun LookAtEntries(const MessageView& message, uint8_t entry_zeros) {
     ++index;
     wrong |= (entry.term ^ message.term) | (entry.index ^ index) |
              static_cast<uint64_t>(static_cast<uint8_t>(entry.type)) |
-             static_cast<uint64_t>(entry.zero_fields ^ entry_zeros) | entry.unknown_fields.size() |
+             static_cast<uint64_t>(entry.zero_fields ^ entry_zeros) |
              static_cast<uint64_t>(entry.data.data() == nullptr);
     uneven |= size ^ first;
+    fields |= entry.unknown_fields.size();
     total += size;
     longest = size > longest ? size : longest;
   }
   run.regular = wrong == 0;
+  run.has_fields = fields != 0;
   run.one_length = uneven == 0;
   run.total = total;
   run.longest = longest;
   return run;
 }
 
-bool PlanShort(const MessageView& message, const SlotState& slot, ShortPlan* plan) {
+bool PlanShort(const MessageView& message, const SlotState& slot, bool extended, ShortPlan* plan) {
   if (!SameParties(message, slot) || !NothingElse(message)) return false;
+  const uint64_t index = message.index - slot.index;
+  const uint64_t commit = message.commit - slot.commit;
   switch (message.type) {
     case MessageType::kApp:
-      return PlanAppend(message, slot, plan);
+      return PlanAppend(message, slot, extended, plan);
     case MessageType::kAppResp:
-      return message.commit == 0 &&
-             PlanControl(Form::kAppendResponse, message.index - slot.index, 1, message, plan);
+      if (message.commit == 0) return PlanControl(Form::kAppendResponse, {index}, message, plan);
+      return extended &&
+             PlanControl(Form::kAppendResponseWithCommit, {index, commit}, message, plan);
     case MessageType::kHeartbeat:
-      return message.index == 0 &&
-             PlanControl(Form::kHeartbeat, message.commit - slot.commit, 1, message, plan);
+      return message.index == 0 && PlanControl(Form::kHeartbeat, {commit}, message, plan);
     case MessageType::kHeartbeatResp:
-      return (message.index | message.commit) == 0 &&
-             PlanControl(Form::kHeartbeatResponse, 0, 0, message, plan);
+      if (message.index != 0) return false;
+      if (message.commit == 0) return PlanControl(Form::kHeartbeatResponse, {}, message, plan);
+      return extended && PlanControl(Form::kHeartbeatResponseWithCommit, {commit}, message, plan);
     default:
       return false;
   }

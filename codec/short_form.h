@@ -15,6 +15,7 @@ namespace hawser {
 
 inline constexpr size_t kContextBytesMax = 255;
 inline constexpr size_t kMixedEntriesMax = 256;
+inline constexpr size_t kEntryFieldsBytesMax = 255;
 
 // The encoding of a message in a short form.
 struct ShortPlan {
@@ -22,18 +23,21 @@ struct ShortPlan {
   uint8_t tag = 0;
   // The size of tag and fields, 1 to 8 bytes.
   uint8_t fields_bytes = 0;
-  // The size of each length in the form MIXED, or 0.
+  // The size of each length in the forms MIXED and MIXED_WITH_FIELDS, or 0.
   uint8_t length_bytes = 0;
   // The tag and the fields as one little-endian number. The byte of the tag is 0.
   uint64_t fields = 0;
   // The total size of the entries' data.
   size_t data_bytes = 0;
+  // The total size of the entries' unknown fields, and of their lengths after the checksum.
+  size_t entry_fields_bytes = 0;
 };
 
 // The properties of a message's entries that determine their encoding.
 struct EntryRun {
-  // True if all entries are as predicted except for their data.
+  // True if all entries are as predicted except for their data and their unknown fields.
   bool regular = false;
+  bool has_fields = false;  // An entry has unknown fields.
   bool one_length = false;
   size_t longest = 0;
   size_t total = 0;
@@ -42,8 +46,9 @@ struct EntryRun {
 // Examines the entries of `message`. Regular entries have the zero_fields `entry_zeros`.
 EntryRun LookAtEntries(const MessageView& message, uint8_t entry_zeros);
 
-// Returns true and fills in `plan` if `message` fits a short form of `slot`.
-bool PlanShort(const MessageView& message, const SlotState& slot, ShortPlan* plan);
+// Returns true and fills in `plan` if `message` fits a short form of `slot`. `extended` is that
+// of DecoderAbilities.
+bool PlanShort(const MessageView& message, const SlotState& slot, bool extended, ShortPlan* plan);
 
 // Returns the size of tag and fields for each form and its flags (index: tag & 0x3f). 0 means that
 // the tag is not a short form.
@@ -67,7 +72,11 @@ constexpr std::array<uint8_t, 64> MakeFieldsBytes() {
       case Form::kMany:
         size = 1 + commit + 2 * width;
         break;
+      case Form::kOneWithFields:
+        size = 1 + commit + width + 1;
+        break;
       case Form::kMixed:
+      case Form::kMixedWithFields:
         size = 1 + commit + 1 + (wide ? 3 : 2);
         break;
       case Form::kFewTwo:
@@ -78,7 +87,11 @@ constexpr std::array<uint8_t, 64> MakeFieldsBytes() {
         break;
       case Form::kAppendResponse:
       case Form::kHeartbeat:
+      case Form::kHeartbeatResponseWithCommit:
         size = 1 + width + (extra ? 1 : 0);
+        break;
+      case Form::kAppendResponseWithCommit:
+        size = 1 + 2 * width + (extra ? 1 : 0);
         break;
       case Form::kHeartbeatResponse:
         size = wide ? 0 : 1 + (extra ? 1 : 0);

@@ -1,6 +1,28 @@
 #include "codec/short_form_read.h"
 
 namespace hawser {
+namespace {
+
+// Reads the lengths after the checksum, which must add up to `total`.
+DecodeError ReadMixedLengths(Form form, uint64_t total, absl::string_view behind,
+                             AppendShape* shape) {
+  const size_t data_lengths_bytes = shape->count * shape->width;
+  shape->lengths_bytes = data_lengths_bytes + (HasEntryFields(form) ? shape->count : 0);
+  if (behind.size() < shape->lengths_bytes) return DecodeError::kTruncated;
+  shape->lengths = behind.data();
+  uint64_t sum = 0;
+  for (size_t at = 0; at < shape->count; ++at) sum += shape->LengthOf(at);
+  shape->total = sum;
+  if (HasEntryFields(form)) {
+    shape->field_lengths = behind.data() + data_lengths_bytes;
+    for (size_t at = 0; at < shape->count; ++at) {
+      shape->fields_total += static_cast<uint8_t>(shape->field_lengths[at]);
+    }
+  }
+  return sum + shape->fields_total == total ? DecodeError::kNone : DecodeError::kBadCheck;
+}
+
+}  // namespace
 
 DecodeError ReadAppendShape(uint8_t tag, uint64_t fields, absl::string_view behind,
                             AppendShape* shape) {
@@ -22,17 +44,18 @@ DecodeError ReadAppendShape(uint8_t tag, uint64_t fields, absl::string_view behi
     case Form::kMany:
       shape->count = 1 + static_cast<size_t>(cursor.Unsigned(width));
       break;
-    case Form::kMixed: {
+    case Form::kOneWithFields:
+      shape->count = 1;
+      shape->total = shape->one_length = static_cast<size_t>(cursor.Unsigned(width));
+      shape->fields_total = static_cast<size_t>(cursor.Unsigned(1));
+      shape->few[0] = static_cast<char>(shape->fields_total);
+      shape->field_lengths = shape->few;
+      return DecodeError::kNone;
+    case Form::kMixed:
+    case Form::kMixedWithFields:
       shape->count = 1 + static_cast<size_t>(cursor.Unsigned(1));
-      shape->total = cursor.Unsigned(wide ? 3 : 2);
-      shape->lengths = behind.data();
       shape->width = width;
-      shape->lengths_bytes = shape->count * width;
-      if (behind.size() < shape->lengths_bytes) return DecodeError::kTruncated;
-      uint64_t sum = 0;
-      for (size_t at = 0; at < shape->count; ++at) sum += shape->LengthOf(at);
-      return sum == shape->total ? DecodeError::kNone : DecodeError::kBadCheck;
-    }
+      return ReadMixedLengths(form, cursor.Unsigned(wide ? 3 : 2), behind, shape);
     default:
       shape->count = (form == Form::kFewTwo ? 2 : 4) + (wide ? 1 : 0);
       for (size_t at = 0; at < shape->count; ++at) {

@@ -16,8 +16,6 @@
 
 namespace hawser {
 
-inline Form FormOf(uint8_t tag) { return static_cast<Form>(tag & kFormMask); }
-
 // Returns the first 8 bytes of `bytes` as a little-endian number. Missing bytes count as 0.
 inline uint64_t LoadWord(absl::string_view bytes) {
   uint64_t word = 0;
@@ -88,6 +86,9 @@ struct AppendShape {
   unsigned width = 1;
   // The size of the lengths that follow the checksum.
   size_t lengths_bytes = 0;
+  // The length of each entry's unknown fields, or null if the form has none, and their total.
+  const char* field_lengths = nullptr;
+  size_t fields_total = 0;
   char few[8];
 
   size_t LengthOf(size_t at) const {

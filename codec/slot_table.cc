@@ -42,23 +42,42 @@ void UpdateSlot(const MessageView& message, SlotState* slot) {
 
 SlotState* SlotTable::Open(uint64_t group) {
   if (size_ / kChunk == chunks_.size()) chunks_.emplace_back(new SlotState[kChunk]);
-  SlotState* const slot = Get(size_++);
-  *slot = SlotState();
-  slot->group = group;
-  return slot;
+  return Reopen(size_++, group);
+}
+
+SlotState* SlotTable::Reopen(uint32_t slot, uint64_t group) {
+  SlotState* const state = Get(slot);
+  *state = SlotState();
+  state->group = group;
+  return state;
 }
 
 void SlotTable::Clear() {
   if (chunks_.size() > 1) chunks_.resize(1);
   size_ = 0;
+  misses_groups_ = false;
+}
+
+void GroupIndex::SetCell(size_t at, uint32_t cell) {
+  std::memcpy(memory_.get() + kCellBytes * at, &cell, kCellBytes);
 }
 
 void GroupIndex::Place(uint64_t group, uint32_t slot) {
   const Hash hash = HashOf(group);
   size_t at = hash.home & mask_;
   while (Cell(at) != 0) at = (at + 1) & mask_;
-  const uint32_t cell = hash.mark << kSlotBits | slot;
-  std::memcpy(memory_.get() + kCellBytes * at, &cell, kCellBytes);
+  SetCell(at, hash.mark << kSlotBits | slot);
+}
+
+void GroupIndex::FreeCell(size_t at) {
+  for (size_t next = (at + 1) & mask_; Cell(next) != 0; next = (next + 1) & mask_) {
+    const size_t home = HashOf(slots_->Get(Cell(next) % kSlotsMax)->group).home;
+    // A cell must not move to a place before its home.
+    if (((next - home) & mask_) < ((next - at) & mask_)) continue;
+    SetCell(at, Cell(next));
+    at = next;
+  }
+  SetCell(at, 0);
 }
 
 void GroupIndex::Resize(size_t cells) {
@@ -72,6 +91,16 @@ void GroupIndex::Add(uint64_t group, uint32_t slot) {
   if ((used_ + 1) * 4 > (mask_ + 1) * 3) Resize(std::max(kCellsMin, 2 * (mask_ + 1)));
   Place(group, slot);
   ++used_;
+}
+
+void GroupIndex::Reassign(uint32_t slot, uint64_t group) {
+  const size_t home = HashOf(slots_->Get(slot)->group).home;
+  for (size_t at = home & mask_; Cell(at) != 0; at = (at + 1) & mask_) {
+    if (Cell(at) % kSlotsMax != slot) continue;
+    FreeCell(at);
+    Place(group, slot);
+    return;
+  }
 }
 
 void GroupIndex::Clear() {

@@ -35,6 +35,13 @@ static_assert(sizeof(SlotState) <= 56, "a group may use at most 56 bytes");
 // Updates `slot` after `message` was encoded or decoded.
 void UpdateSlot(const MessageView& message, SlotState* slot);
 
+// Returns true if `message` is a response with a commit index, as raft-rs sends them. The extended
+// encodings of such a response store the commit index in its slot.
+inline bool IsResponseWithCommit(const MessageView& message) {
+  return message.commit != 0 &&
+         (message.type == MessageType::kAppResp || message.type == MessageType::kHeartbeatResp);
+}
+
 // Returns a sum of the state that must be equal at both ends before a message.
 inline uint64_t StateSum(uint64_t messages, const SlotState& state, uint32_t slot) {
   return messages + state.index + state.commit + state.term + (uint64_t{slot} << 48);
@@ -63,15 +70,23 @@ class SlotTable {
   }
   // Opens the next slot for `group` and returns it. All other fields are 0.
   SlotState* Open(uint64_t group);
+  // Empties the open slot `slot`, gives it to `group`, and returns it.
+  SlotState* Reopen(uint32_t slot, uint64_t group);
   // Closes all slots from number `size` on.
   void Truncate(uint32_t size) { size_ = size; }
   void Clear();
+
+  // Records that a group has lost its slot, or has sent a message without one. Only decoders do so.
+  void NoteMissingGroup() { misses_groups_ = true; }
+  // Returns true if a group without a slot may nevertheless have sent messages since Clear().
+  bool misses_groups() const { return misses_groups_; }
 
  private:
   static constexpr uint32_t kChunk = 32;
 
   std::vector<std::unique_ptr<SlotState[]>> chunks_;
   uint32_t size_ = 0;
+  bool misses_groups_ = false;
 };
 
 // Finds the slot of a group in an open-addressing hash table, at most three quarters of which are
@@ -86,29 +101,35 @@ class GroupIndex {
 
   explicit GroupIndex(SlotTable* slots) : slots_(slots) {}
 
-  uint32_t Find(uint64_t group) const {
+  // The slot of a group and its state, or kNotFound and null.
+  struct Found {
+    uint32_t slot = kNotFound;
+    SlotState* state = nullptr;
+  };
+  Found Lookup(uint64_t group) const {
     const Hash hash = HashOf(group);
     for (size_t at = hash.home;; ++at) {
       const uint32_t cell = Cell(at & mask_);
-      if (cell == 0) return kNotFound;
-      if (cell >> kSlotBits == hash.mark && slots_->Get(cell % kSlotsMax)->group == group) {
-        return cell % kSlotsMax;
-      }
+      if (cell == 0) return {};
+      if (cell >> kSlotBits != hash.mark) continue;
+      SlotState* const state = slots_->Get(cell % kSlotsMax);
+      if (state->group == group) return {cell % kSlotsMax, state};
     }
   }
+  uint32_t Find(uint64_t group) const { return Lookup(group).slot; }
   // Returns the state of `group`, or nullptr if it has no slot.
-  const SlotState* StateOf(uint64_t group) const {
-    const uint32_t slot = Find(group);
-    return slot == kNotFound ? nullptr : slots_->Get(slot);
-  }
+  const SlotState* StateOf(uint64_t group) const { return Lookup(group).state; }
   // REQUIRES: Find(group) == kNotFound.
   void Add(uint64_t group, uint32_t slot);
+  // Makes `slot` the slot of `group` instead of the group that it still has in the SlotTable. Does
+  // nothing if `slot` was not added. REQUIRES: Find(group) == kNotFound.
+  void Reassign(uint32_t slot, uint64_t group);
   void Clear();
 
  private:
   // A cell is a mark followed by a slot number in the low bits. A free cell is 0.
   static constexpr size_t kCellBytes = 3;
-  static constexpr unsigned kSlotBits = 15;
+  static constexpr unsigned kSlotBits = 17;
   static constexpr uint32_t kCellMask = (1 << (8 * kCellBytes)) - 1;
   // A cell is read as four bytes.
   static constexpr size_t kBytesBehind = 1;
@@ -121,14 +142,17 @@ class GroupIndex {
   };
   static Hash HashOf(uint64_t group) {
     const uint64_t hash = group * 0x9e3779b97f4a7c15u;
-    return {static_cast<size_t>(hash >> 38), static_cast<uint32_t>(hash >> 55) | 1};
+    return {static_cast<size_t>(hash >> 38), static_cast<uint32_t>(hash >> 57) | 1};
   }
   uint32_t Cell(size_t at) const {
     uint32_t cell;
     std::memcpy(&cell, cells_ + kCellBytes * at, sizeof(cell));
     return cell & kCellMask;
   }
+  void SetCell(size_t at, uint32_t cell);
   void Place(uint64_t group, uint32_t slot);
+  // Frees the cell `at`, and moves later cells so that Find() still reaches them.
+  void FreeCell(size_t at);
   void Resize(size_t cells);
 
   SlotTable* const slots_;

@@ -48,7 +48,7 @@ absl::Status ValidateLimits(const Options& o) {
       {"rdma_ticket_ms", o.tuning.rdma_ticket_ms, 100, 60000, "ms"},
       {"message_bytes_max", o.message_bytes_max, 64 * kKiB, 500 * kMiB, "bytes"},
       {"message_entries_max", o.message_entries_max, 1, 1 << 20, "entries"},
-      {"codec_groups_max", o.tuning.codec_groups_max, 1, 32768, "groups"},
+      {"codec_groups_max", o.tuning.codec_groups_max, 1, 131072, "groups"},
       {"calls_max", o.calls_max, 1, 65536, "calls"},
       {"content_bytes_per_s_max", o.content_bytes_per_s_max, 0, uint64_t{1} << 50, "bytes/s"},
       {"peer_content_bytes_per_s_max", o.peer_content_bytes_per_s_max, 0, uint64_t{1} << 50,

@@ -15,9 +15,10 @@ struct Tuning {
   // of 64 KiB, but is small enough that urgent messages do not wait long behind a frame.
   uint32_t grpc_frame_bytes_max = 128 * 1024;
   // The maximum number of groups that use the short forms of the codec, for each peer, lane and
-  // direction. Each group needs 56 bytes, and 4 more for sending. Messages of further groups are
+  // direction. Each group that has sent needs about 64 bytes. Beyond 32768 groups or this limit,
+  // new groups take the place of those that have long been silent. Messages of further groups are
   // encoded in full.
-  uint32_t codec_groups_max = 16384;
+  uint32_t codec_groups_max = 131072;
   // The maximum number of queued messages for each lane of a peer, and the maximum payload of the
   // urgent ones. Send refuses further messages. The urgent and the append queue must hold one
   // message of every group that shares the stream. Send also refuses messages of a lane while four

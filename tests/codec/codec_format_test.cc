@@ -17,6 +17,8 @@
 #include "absl/strings/strip.h"
 #include "codec/message_codec.h"
 #include "gtest/gtest.h"
+#include "tests/codec/codec_test_util.h"
+#include "tests/support/raft_rs_messages.h"
 
 namespace hawser {
 namespace {
@@ -56,7 +58,12 @@ void SetField(absl::string_view name, const std::string& value, Example* example
       entry.term = message.term;
       entry.index = message.index + 1 + example->entries.size();
       entry.type = static_cast<EntryType>(parts.size() > 1 ? Number(parts[1]) : 0);
-      entry.data = Data(parts[0], example);
+      const std::vector<absl::string_view> bytes = absl::StrSplit(parts[0], '+');
+      entry.data = Data(bytes[0], example);
+      if (bytes.size() > 1) {
+        const absl::string_view context = Data(bytes[1], example);
+        entry.unknown_fields = example->data.emplace_back(EntryContextField(context));
+      }
       example->entries.push_back(entry);
     }
     message.entries = example->entries;
@@ -115,6 +122,7 @@ TEST(CodecFormatTest, ExamplesInDocumentationMatchEncoder) {
   std::ifstream page(kPage);
   ASSERT_TRUE(page) << kPage;
   MessageEncoder encoder;
+  encoder.Reset(ExtendedDecoder());
   MessageDecoder decoder;
   std::string expected;
   std::string line;

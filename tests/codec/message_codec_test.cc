@@ -372,7 +372,7 @@ TEST(MessageCodecTest, InvalidTagIsRejected) {
   EXPECT_EQ(decoder.Decode("", &decoded), DecodeError::kTruncated);
   EXPECT_EQ(decoder.Decode(absl::string_view("\0", 1), &decoded), DecodeError::kBadTag);
   EXPECT_EQ(decoder.Decode("\xff", &decoded), DecodeError::kBadTag);
-  EXPECT_EQ(decoder.Decode("\x0d", &decoded), DecodeError::kReservedForm);
+  EXPECT_EQ(decoder.Decode("\x9b", &decoded), DecodeError::kReservedForm);
 }
 
 }  // namespace

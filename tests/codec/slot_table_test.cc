@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <random>
+#include <utility>
 #include <vector>
 
 namespace hawser {
@@ -44,6 +46,24 @@ TEST(GroupIndexTest, GroupsWithEqualLowBitsAreFound) {
   for (unsigned shift : {16, 32, 48}) {
     for (uint64_t i = 0; i < numbers.size(); ++i) numbers[i] = i << shift | 5;
     ExpectEachFound(numbers);
+  }
+}
+
+TEST(GroupIndexTest, ReassignedSlotsAreFoundUnderTheirNewGroups) {
+  // Three quarters of the cells are used, so many groups are not in their first cell.
+  std::vector<uint64_t> numbers(48);
+  std::mt19937_64 random(1);
+  Groups groups;
+  for (uint64_t& group : numbers) groups.Add(group = random());
+  for (int round = 0; round < 2000; ++round) {
+    const auto changed = static_cast<uint32_t>(random() % numbers.size());
+    const uint64_t gone = std::exchange(numbers[changed], random());
+    groups.index.Reassign(changed, numbers[changed]);
+    groups.slots.Reopen(changed, numbers[changed]);
+    ASSERT_EQ(groups.index.Find(gone), GroupIndex::kNotFound);
+    for (uint32_t slot = 0; slot < numbers.size(); ++slot) {
+      ASSERT_EQ(groups.index.Find(numbers[slot]), slot);
+    }
   }
 }
 

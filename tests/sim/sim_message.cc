@@ -205,6 +205,8 @@ void SimStream::Draw(SimRandom* random, SimMessage* message) {
     message->index = next_index_;
     next_index_ += message->entries;
   }
+  // In every other term, responses have a commit index, like those of raft-rs.
+  if (message->type == MessageType::kAppResp && term_ % 2 == 0) message->commit = message->number;
   if (message->type == MessageType::kVote) message->log_term = log_term_;
   if (message->kind == SimKind::kAppendResponse) message->reject = random->Below(10) == 0;
   message->has_context = message->kind == SimKind::kHeartbeatWithContext ||

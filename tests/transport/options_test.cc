@@ -60,7 +60,7 @@ const std::vector<Limit>& Limits() {
       Row("rdma_ticket_ms", &Tuning::rdma_ticket_ms, 100, 60000, "ms"),
       Row("message_bytes_max", &Options::message_bytes_max, 64 * kKiB, 500 * kMiB, "bytes"),
       Row("message_entries_max", &Options::message_entries_max, 1, 1 << 20, "entries"),
-      Row("codec_groups_max", &Tuning::codec_groups_max, 1, 32768, "groups"),
+      Row("codec_groups_max", &Tuning::codec_groups_max, 1, 131072, "groups"),
       Row("queue_delay_us", &Options::queue_delay_us, 100, 15000, "microseconds"),
       Row("peers_max", &Options::peers_max, 1, 4096, "peers"),
       Row("urgent_queue_messages_max", &Tuning::urgent_queue_messages_max, 1, 1 << 20, "messages"),

@@ -94,7 +94,7 @@ FollowerLogs::Distance FollowerLogs::Compare(const SlotState& sent, LogEnds* end
   const bool known =
       end->leads &&
       (confirmed != 0 || (MessagesOfType(responses().counters(), MessageType::kAppResp) != 0 &&
-                          !IsFull(responses().slots())));
+                          !IsFull(responses().slots()) && !responses().slots().misses_groups()));
   if (!known || confirmed >= end->index) {
     lags_.Erase(group);
     return {known};

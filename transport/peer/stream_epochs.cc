@@ -22,7 +22,7 @@ struct StartBody {
 
 DecoderAbilities DecoderOf(const Hello& hello) {
   return {hello.codec_groups_max, (hello.features & kFeatureOwnTypes) != 0,
-          (hello.features & kFeaturePredicted) != 0};
+          (hello.features & kFeaturePredicted) != 0, (hello.features & kFeatureExtendedCodec) != 0};
 }
 
 }  // namespace

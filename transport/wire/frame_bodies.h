@@ -35,9 +35,12 @@ inline constexpr uint64_t kFeatureCompression = 1u << 6;
 inline constexpr uint64_t kFeatureOwnTypes = 1u << 7;
 // The node has Options::fast_election.
 inline constexpr uint64_t kFeatureElections = 1u << 8;
+// The codec has short forms for raft-rs, uses slots again, and has more than one page of them.
+inline constexpr uint64_t kFeatureExtendedCodec = 1u << 9;
 
 // The features that this version always offers, and those that it always requires.
-inline constexpr uint64_t kFeaturesOffered = kFeaturePredicted | kFeatureCalls | kFeatureOwnTypes;
+inline constexpr uint64_t kFeaturesOffered =
+    kFeaturePredicted | kFeatureCalls | kFeatureOwnTypes | kFeatureExtendedCodec;
 inline constexpr uint64_t kFeaturesRequired = 0;
 
 // Returns true if a node may send this list of addresses: at most kAddressesMax, with at most 256
