@@ -33,7 +33,8 @@ class RustTest(unittest.TestCase):
             # With clippy as the compiler, one build serves for its checks and for the tests.
             "RUSTC_WORKSPACE_WRAPPER": "clippy-driver", "RUSTFLAGS": "-Dwarnings",
             "PKG_CONFIG_PATH": os.path.join(library, "pkgconfig"), "LD_LIBRARY_PATH": library}
-        for directory in ("adapters/rust", "bench/openraft", "tests/situations"):
+        for directory in ("adapters/rust", "bench/openraft", "examples/many_groups",
+                          "tests/situations"):
             shutil.copytree(directory, os.path.join(scratch, directory))
         os.makedirs(os.path.join(scratch, "tests/bench/card"))
         shutil.copy("tests/bench/card/follower.rs", os.path.join(scratch, "tests/bench/card"))

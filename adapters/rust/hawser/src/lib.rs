@@ -37,6 +37,8 @@ mod logging;
 mod message;
 mod node;
 mod options;
+#[cfg(feature = "raft-rs")]
+pub mod raft_rs;
 mod reason;
 mod record;
 mod refusal;

@@ -1,0 +1,8 @@
+//! Starts clusters of nodes on this machine, and is their client.
+
+pub mod bench;
+mod client;
+mod cluster;
+mod connection;
+mod operations;
+pub mod tour;

@@ -1,0 +1,90 @@
+//! Runs many groups of raft-rs on a few nodes. Each group replicates a counter (docs/many_groups.md).
+//!
+//! `server` is a node, `network` connects it with the other nodes, and `driver` starts a cluster and is
+//! its client.
+
+mod driver;
+mod network;
+mod protocol;
+mod server;
+
+use std::process::ExitCode;
+
+type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
+
+const USAGE: &str = "\
+usage: many-groups tour [--groups 100] [--tick-ms 1000] [--network hawser|grpc]
+           creates, moves and deletes groups while a client writes, and kills and freezes nodes
+       many-groups bench [--groups 10000] [--tick-ms 1000] [--rounds 5] [--seconds 3] [--memory]
+           compares Hawser with gRPC; with --memory, the nodes write no log file
+       many-groups node --id ID --nodes ADDRESS,... [--tick-ms 1000] [--network hawser|grpc] [--wal FILE]
+           runs the node ID, from 1, until its standard input ends; clients use the port after its own";
+
+fn main() -> ExitCode {
+    match run(pico_args::Arguments::from_env()) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("many-groups: {error}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn run(mut arguments: pico_args::Arguments) -> Result<()> {
+    let command = arguments.subcommand()?;
+    let tick_ms = positive(&mut arguments, "--tick-ms", 1000)?;
+    match command.as_deref() {
+        Some("node") => {
+            let options = server::Options {
+                id: arguments.value_from_str("--id")?,
+                nodes: arguments.value_from_fn("--nodes", |all| all.split(',').map(str::parse).collect())?,
+                network: arguments.opt_value_from_str("--network")?.unwrap_or_default(),
+                wal: arguments.opt_value_from_str("--wal")?,
+                tick_ms,
+            };
+            reject_rest(arguments)?;
+            exit_at_end_of_input();
+            server::run(&options)
+        }
+        Some("tour") => {
+            let groups = positive(&mut arguments, "--groups", 100)?;
+            let network = arguments.opt_value_from_str("--network")?.unwrap_or_default();
+            reject_rest(arguments)?;
+            driver::tour::run(groups, network, tick_ms)
+        }
+        Some("bench") => {
+            let options = driver::bench::Options {
+                groups: positive(&mut arguments, "--groups", 10_000)?,
+                rounds: positive(&mut arguments, "--rounds", 5)?,
+                seconds: positive(&mut arguments, "--seconds", 3)?,
+                durable: !arguments.contains("--memory"),
+                tick_ms,
+            };
+            reject_rest(arguments)?;
+            driver::bench::run(&options)
+        }
+        _ => Err(format!("a command is needed\n{USAGE}").into()),
+    }
+}
+
+fn positive(arguments: &mut pico_args::Arguments, flag: &'static str, default: u64) -> Result<u64> {
+    match arguments.opt_value_from_str(flag)? {
+        Some(0) => Err(format!("{flag} must be at least 1").into()),
+        value => Ok(value.unwrap_or(default)),
+    }
+}
+
+fn reject_rest(arguments: pico_args::Arguments) -> Result<()> {
+    match arguments.finish().first() {
+        Some(unknown) => Err(format!("unknown argument {unknown:?}\n{USAGE}").into()),
+        None => Ok(()),
+    }
+}
+
+/// Ensures that a node does not outlive the program that has started it.
+fn exit_at_end_of_input() {
+    std::thread::spawn(|| {
+        let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
+        std::process::exit(0);
+    });
+}

@@ -1,0 +1,59 @@
+//! Connects a node with the other nodes. The id of a replica is the id of its node.
+
+mod grpc;
+mod grpc_codec;
+mod hawser;
+
+use crate::server::{Inbox, Options};
+use ::hawser::LostLeader;
+use raft::prelude::Message;
+use std::fmt;
+use std::str::FromStr;
+
+/// The sending side of a network. The receiving side puts events into the inbox of the server.
+pub trait Network {
+    /// Queues a message until the next flush.
+    fn send(&mut self, group: u64, message: Message);
+    /// Sends the queued messages without blocking. Returns the node and the group of each refused one.
+    fn flush(&mut self) -> Vec<(u64, u64)>;
+    /// Reports that a voter has forgotten its leader because of evidence.
+    fn report_lost_leader(&mut self, _lost: &LostLeader) {}
+    /// Reports that such a voter has a leader again, or that it has gone.
+    fn report_leader(&mut self, _group: u64, _leader: Option<u64>, _term: u64) {}
+}
+
+#[derive(Clone, Copy, Default)]
+pub enum Kind {
+    #[default]
+    Hawser,
+    Grpc,
+}
+
+/// Listens and connects. Must be called inside a tokio runtime.
+pub fn start(options: &Options, inbox: Inbox) -> crate::Result<Box<dyn Network>> {
+    Ok(match options.network {
+        Kind::Hawser => Box::new(hawser::Hawser::start(options, inbox)?),
+        Kind::Grpc => Box::new(grpc::Grpc::start(options, inbox)?),
+    })
+}
+
+impl FromStr for Kind {
+    type Err = &'static str;
+
+    fn from_str(name: &str) -> Result<Self, Self::Err> {
+        match name {
+            "hawser" => Ok(Self::Hawser),
+            "grpc" => Ok(Self::Grpc),
+            _ => Err("the network is hawser or grpc"),
+        }
+    }
+}
+
+impl fmt::Display for Kind {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str(match self {
+            Self::Hawser => "hawser",
+            Self::Grpc => "grpc",
+        })
+    }
+}

@@ -1,0 +1,44 @@
+//! Runs the program with few groups. It checks each write itself, and each of its waits has a deadline.
+
+use std::process::Command;
+
+/// Returns the standard output of the program, or its standard error if it has failed.
+fn run(arguments: &str) -> Result<String, String> {
+    let output = Command::new(env!("CARGO_BIN_EXE_many-groups")).args(arguments.split(' ')).output().unwrap();
+    let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
+    if output.status.success() {
+        Ok(text(&output.stdout))
+    } else {
+        Err(text(&output.stdout) + &text(&output.stderr))
+    }
+}
+
+#[test]
+fn groups_are_created_moved_and_deleted_and_survive_failures() {
+    let output = run("tour --groups 24 --tick-ms 100").unwrap_or_else(|error| panic!("{error}"));
+    // No request wakes a follower, so only evidence can have replaced the leaders on node 1.
+    assert!(output.contains("all groups sleep"), "{output}");
+    assert!(output.contains("kill node 1 while no client writes: 18 groups have committed"), "{output}");
+    assert!(output.contains("kill all nodes and restart them: 18 groups have committed"), "{output}");
+    assert!(output.ends_with("and none was lost\n"), "{output}");
+}
+
+#[test]
+fn benchmark_runs_over_both_networks() {
+    let output = run("bench --groups 12 --tick-ms 100 --rounds 1 --seconds 1 --memory");
+    let output = output.unwrap_or_else(|error| panic!("{error}"));
+    assert!(output.contains("| commits/s |"), "{output}");
+}
+
+#[test]
+fn invalid_arguments_are_explained() {
+    for (arguments, reason) in [
+        ("tour --groups 0", "--groups must be at least 1"),
+        ("tour --network tcp", "the network is hawser or grpc"),
+        ("bench --group 5", "unknown argument \"--group\""),
+        ("dance", "usage:"),
+    ] {
+        let error = run(arguments).unwrap_err();
+        assert!(error.contains(reason), "{error}");
+    }
+}
