@@ -25,9 +25,10 @@ var (
 // The kinds of errors of New, SetPeer and CheckFastElection, for errors.Is. The text of such an error
 // says what to change.
 var (
-	ErrOptions = errors.New("hawser: the node cannot work with these options")
-	ErrListen  = errors.New("hawser: the node cannot listen")
-	ErrPeer    = errors.New("hawser: the peer cannot be set")
+	ErrOptions       = errors.New("hawser: the node cannot work with these options")
+	ErrListen        = errors.New("hawser: the node cannot listen")
+	ErrPeer          = errors.New("hawser: the peer cannot be set")
+	ErrLibraryTooOld = errors.New("hawser: the library is too old for this package")
 )
 
 // setupError has a text of its own, and wraps its kind.

@@ -145,6 +145,10 @@ func (n *Node) start(options Options) error {
 	if n.c = C.hawser_create(text, &reason[0], C.size_t(len(reason))); n.c == nil {
 		return creationError(C.GoString(&reason[0]))
 	}
+	if err := n.checkLibrary(); err != nil {
+		C.hawser_destroy(n.c)
+		return err
+	}
 	poller, err := newPoller(n.c)
 	if err != nil {
 		C.hawser_destroy(n.c)

@@ -33,6 +33,7 @@ mod error;
 mod event_loop;
 mod ffi;
 mod kinds;
+mod library;
 mod logging;
 mod message;
 mod node;

@@ -3,7 +3,7 @@ use crate::certificates::PemFiles;
 use crate::event_loop::EventLoop;
 use crate::message::{Entry, Message};
 use crate::record::Writer;
-use crate::{ffi, Error, ErrorKind, Handler, Options, Refusal, SendError};
+use crate::{ffi, library, Error, ErrorKind, Handler, Options, Refusal, SendError};
 use std::collections::{HashMap, HashSet};
 use std::ffi::{CStr, CString};
 use std::fmt;
@@ -151,6 +151,7 @@ impl Node {
         }
         let core =
             Arc::new(Core { node, state: Mutex::default(), stopping: AtomicBool::new(false), pem_files });
+        library::check(&core)?;
         let (ends, ended) = watch::channel(false);
         let event_loop = EventLoop::new(core.clone(), handler, ends);
         tokio::spawn(event_loop.map_err(|error| Error::new(ErrorKind::System, error))?.run());
