@@ -114,7 +114,7 @@ func (o Options) WithRDMAReceiveSlots(value uint32) Options {
 	return o.with("rdma_receive_slots", strconv.FormatUint(uint64(value), 10))
 }
 
-// WithMessageBytesMax sets message_bytes_max. The size of the largest encoded message.
+// WithMessageBytesMax sets message_bytes_max. The size of the largest message.
 func (o Options) WithMessageBytesMax(value uint32) Options {
 	return o.with("message_bytes_max", strconv.FormatUint(uint64(value), 10))
 }

@@ -188,7 +188,7 @@ impl Options {
         self.set("rdma_receive_slots", &value.to_string())
     }
 
-    /// Sets `message_bytes_max`. The size of the largest encoded message.
+    /// Sets `message_bytes_max`. The size of the largest message.
     #[must_use]
     pub fn message_bytes_max(self, value: u32) -> Self {
         self.set("message_bytes_max", &value.to_string())
