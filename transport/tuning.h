@@ -20,12 +20,12 @@ struct Tuning {
   // encoded in full.
   uint32_t codec_groups_max = 131072;
   // The maximum number of queued messages for each lane of a peer, and the maximum payload of the
-  // urgent ones. Send refuses further messages. The urgent and the append queue must hold one
-  // message of every group that shares the stream. Send also refuses messages of a lane while four
-  // times its limit wait for the event loop, to all peers together.
+  // urgent ones. Send refuses further messages. Each queue must hold one message of every group
+  // that shares the stream. Send also refuses messages of a lane while four times its limit wait
+  // for the event loop, to all peers together.
   uint32_t urgent_queue_messages_max = 131072;
   uint32_t append_queue_messages_max = 131072;
-  uint32_t bulk_queue_messages_max = 16;
+  uint32_t bulk_queue_messages_max = 131072;
   uint64_t urgent_queue_bytes_max = 4 * 1024 * 1024;
 
   // --- Acknowledgements ---

@@ -18,9 +18,7 @@ impl Hawser {
         // `direct` is safe behind a proxy too, because no leader of this program reads from a lease.
         let settings = hawser::Options::new(options.id, "many-groups")
             .set("listen_address", &options.address().to_string())
-            .set("fast_election", "direct")
-            // The default is for a few large snapshots. Here, all groups can send a tiny one at once.
-            .set("bulk_queue_messages_max", "131072");
+            .set("fast_election", "direct");
         let received = Arc::new(Received::default());
         let node = hawser::Node::new(&settings, Handler(received.clone()))?;
         for (peer, address) in options.peers() {
