@@ -124,19 +124,20 @@ merged_archive = rule(
     doc = "An archive of the project's objects that `deps` need and `without` does not.",
 )
 
-def exported_symbols(name, archive, headers):
+def exported_symbols(name, archive, headers, private = []):
     """Creates name.lds, a version script for the linker that exports what the headers declare.
 
     Args:
       name: name of the genrule.
       archive: the merged_archive from which the shared library is built.
       headers: the public_headers of the library.
+      private: symbols that are exported as well, for Hawser's other libraries.
     """
     native.genrule(
         name = name,
         srcs = [archive, headers],
         outs = [name + ".lds"],
         cmd = "$(location //tools/packaging:public_symbols) " +
-              "$(location %s) $(location %s) > $@" % (archive, headers),
+              "$(location %s) $(location %s) %s > $@" % (archive, headers, " ".join(private)),
         tools = ["//tools/packaging:public_symbols"],
     )

@@ -233,7 +233,7 @@ size_t hawser_describe(hawser_node* handle, char* text, size_t bytes) {
 
 void hawser_set_status(hawser_node* handle, const char* text) {
   const NodeUse node(handle);
-  if (node.valid() && text != nullptr && node->admin() != nullptr) node->admin()->SetStatus(text);
+  if (node.valid() && text != nullptr) node->SetStatus(text);
 }
 
 uint64_t hawser_id_of(const char* name) {

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/time/clock.h"
+#include "adapters/c/find_admin.h"
 #include "base/large_blocks.h"
 
 namespace hawser {
@@ -78,14 +79,24 @@ absl::Status CNode::Start(const NodeOptions& options) {
   content_caller_.emplace(transport_.get(), options.transport.node_id);
   if (absl::Status status = RegisterEndpoints(options); !status.ok()) return status;
   if (absl::Status status = transport_->Start(); !status.ok() || !options.has_admin) return status;
-  absl::StatusOr<std::unique_ptr<admin::AdminServer>> admin =
-      admin::AdminServer::Start(transport_.get(), options.admin);
-  if (!admin.ok()) {
-    return absl::Status(admin.status().code(),
-                        "admin server: " + std::string(admin.status().message()));
-  }
-  admin_ = *std::move(admin);
+  absl::Status status = StartAdmin(options.admin);
+  if (status.ok()) return status;
+  return absl::Status(status.code(), "admin server: " + std::string(status.message()));
+}
+
+absl::Status CNode::StartAdmin(const admin::AdminOptions& options) {
+  const absl::StatusOr<const admin::AdminModule*> found = FindAdminModule();
+  if (!found.ok()) return found.status();
+  admin_module_ = *found;
+  absl::StatusOr<admin::AdminModule::Server> server =
+      admin_module_->start(transport_.get(), options);
+  if (!server.ok()) return server.status();
+  admin_ = *std::move(server);
   return absl::OkStatus();
+}
+
+void CNode::SetStatus(absl::string_view text) {
+  if (admin_ != nullptr) admin_module_->set_status(admin_.get(), text);
 }
 
 CNode::~CNode() {

@@ -24,7 +24,7 @@
 #include "adapters/c/record_buffer.h"
 #include "adapters/c/record_writer.h"
 #include "adapters/c/records.h"
-#include "admin/admin_server.h"
+#include "admin/admin_module.h"
 #include "base/mutex.h"
 #include "base/one_thread.h"
 #include "transport/transport.h"
@@ -56,16 +56,16 @@ class CNode {
   int64_t Turn(const void** records, int* more);
   void Wake();
   int Descriptor();
+  void SetStatus(absl::string_view text);
 
   Transport* transport() { return transport_.get(); }
   const Options& options() const { return options_; }
   RecordWriter* writer() { return &writer_; }
-  // Returns the admin server, or nullptr if there is none.
-  admin::AdminServer* admin() { return admin_.get(); }
 
  private:
   CNode() = default;
   absl::Status Start(const NodeOptions& options);
+  absl::Status StartAdmin(const admin::AdminOptions& options);
   absl::Status RegisterEndpoints(const NodeOptions& options);
 
   // Prepares the calling thread to run the event loop. Returns false if `timeout_ms` is 0 and
@@ -113,7 +113,8 @@ class CNode {
   MissedTurn missed_turn_;
   OneThread snapshot_writes_;
   std::unique_ptr<Transport> transport_;
-  std::unique_ptr<admin::AdminServer> admin_;
+  const admin::AdminModule* admin_module_ = nullptr;
+  admin::AdminModule::Server admin_{nullptr, nullptr};  // nullptr without an admin address.
 };
 
 }  // namespace hawser

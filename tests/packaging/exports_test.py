@@ -77,11 +77,12 @@ class ExportsTest(unittest.TestCase):
     def library(self, name):
         return os.path.join(self.prefix, "lib", name)
 
-    def check(self, library, directory, without=()):
+    def check(self, library, directory, without=(), private=()):
         headers = [header for header in self.headers if re.match(directory, header)]
         declared = declared_symbols(self.include, headers, self.scratch)
         if without:
             declared -= declared_symbols(self.include, without, self.scratch)
+        declared.update(private)
         exported = exported_symbols(self.library(library))
         self.assertGreater(len(declared), 5)
         self.assertEqual(set(), declared - exported, "declared, but not exported")
@@ -92,7 +93,8 @@ class ExportsTest(unittest.TestCase):
         self.check("libhawser.so", r"hawser/(base|codec|transport(?!/raftpb_))")
 
     def test_admin(self):
-        self.check("libhawser_admin.so", "hawser/admin", ["hawser/transport/transport.h"])
+        self.check("libhawser_admin.so", "hawser/admin", ["hawser/transport/transport.h"],
+                   private=["hawser_private_admin_module"])
 
     def test_raft(self):
         self.check("libhawser_raft.so", "hawser/adapters/libraft", ["hawser/transport/transport.h"])
@@ -119,7 +121,7 @@ class ExportsTest(unittest.TestCase):
 
     def test_only_the_admin_server_needs_grpc(self):
         """Checks that a program that links libhawser.so can use any version of gRPC, or none."""
-        for name in ("libhawser.so", "libhawser_raft.so"):
+        for name in ("libhawser.so", "libhawser_c.so", "libhawser_raft.so"):
             dynamic = installed.run(["readelf", "-d", self.library(name)])
             self.assertNotRegex(dynamic, r"NEEDED.*\[lib(grpc|gpr)", name)
         dynamic = installed.run(["readelf", "-d", self.library("libhawser_admin.so")])

@@ -53,7 +53,7 @@ def packages(soversion: str, c_soversion: str, version: str, libdir: str) -> lis
         Package("hawser-tools", "hawserctl, alert rules and a dashboard for Hawser",
                 ["bin/*", "share/hawser/*"], section="admin"),
         Package(library, "transport for Raft messages over RDMA and gRPC",
-                [f"{libdir}/libhawser{part}.so.*" for part in ("", "_admin")],
+                [f"{libdir}/libhawser{part}.so.*" for part in ("", "_admin", "_status")],
                 recommends=["libibverbs1", "librdmacm1"]),
         Package(c_library, "transport for Raft messages: C interface and C-Raft adapter",
                 [f"{libdir}/libhawser_*.so.*"], depends=[f"{library} {same}"]),

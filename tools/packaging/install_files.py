@@ -171,13 +171,15 @@ class Installation:
     def archive(self, name):
         self.copy(os.path.join(self.built, name), f"{self.libdir}/{name}")
 
-    def shared(self, name):
+    def shared(self, name, public=True):
+        """Installs a shared library. Programs can be linked only with a `public` one."""
         soname = f"{name}.{self.c_soversion if name in C_LIBRARIES else self.soversion}"
         # Builds of one version can have different binary interfaces, whose files must not replace
         # each other.
         whole = f"{name if name in C_LIBRARIES else soname}.{self.version}"
         self.copy(os.path.join(self.built, name), f"{self.libdir}/{whole}", 0o755)
-        for link, to in ((soname, whole), (name, soname)):
+        links = {soname: whole, name: soname} if public else {soname: whole}
+        for link, to in links.items():
             self._place(f"{self.libdir}/{link}", lambda temporary, to=to: os.symlink(to, temporary))
 
     def pkg_config(self):
@@ -239,6 +241,7 @@ def install(built, root, libdir):
         installation.archive(archive)
     for library in ("libhawser.so", "libhawser_admin.so", "libhawser_c.so", "libhawser_raft.so"):
         installation.shared(library)
+    installation.shared("libhawser_status.so", public=False)
     installation.pkg_config()
     installation.cmake()
     installation.documentation()

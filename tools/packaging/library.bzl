@@ -18,7 +18,7 @@ ON_HAWSER = [
     ":libhawser.a",
 ]
 
-ON_ADMIN = [":libhawser_admin.so"]
+ON_STATUS = [":libhawser_status.so"]
 
 # The libraries are installed in the same directory.
 BESIDE_EACH_OTHER = [
@@ -26,55 +26,65 @@ BESIDE_EACH_OTHER = [
     "-Wl,-rpath,'$$ORIGIN'",
 ]
 
-def installed_library(
-        name,
-        parts,
-        headers,
-        deps,
-        on_hawser = False,
-        on_admin = False,
-        soversion = HAWSER_SOVERSION):
-    """Creates NAME.a from `parts`, and NAME.so, which exports only what the headers declare.
+def whole_archive(name, deps, without = []):
+    """Creates an input of a shared library: the objects that `deps` need and `without` does not."""
+    merged_archive(name = name + "_archive", archive = name + ".a", without = without, deps = deps)
+    native.filegroup(name = name, srcs = [name + "_archive"], output_group = "whole")
 
-    Args:
-      name: the name of the library with "lib", without extension.
-      parts: targets that the library consists of, together with their dependencies.
-      headers: the public_headers of the library.
-      deps: the libraries with which the shared library is linked.
-      on_hawser: whether to link to libhawser.so and to leave out what it contains.
-      on_admin: the same for libhawser_admin.so.
-      soversion: the number of the binary interface.
-    """
-    libraries = (ON_HAWSER if on_hawser else []) + (ON_ADMIN if on_admin else [])
+def shared_library(name, srcs, exports, deps, libraries = [], soversion = HAWSER_SOVERSION):
+    """Creates NAME.so from the whole archives `srcs`, with the version script `exports`."""
     linkopts = ["$(location %s)" % library for library in libraries]
-    merged_archive(
-        name = name + "_archive",
-        archive = name + ".a",
-        without = (["//transport"] if on_hawser else []) + (["//admin"] if on_admin else []),
-        deps = parts,
-    )
-    native.filegroup(
-        name = name + "_whole",
-        srcs = [name + "_archive"],
-        output_group = "whole",
-    )
-    exported_symbols(
-        name = name + "_exports",
-        archive = name + ".a",
-        headers = headers,
-    )
     hawser_cc_binary(
         name = name + ".so",
-        srcs = [name + "_whole"],
-        additional_linker_inputs = [name + "_exports"] + libraries,
+        srcs = srcs,
+        additional_linker_inputs = [exports] + libraries,
         linkopts = linkopts + (BESIDE_EACH_OTHER if libraries else []) + [
-            "-Wl,--version-script=$(location %s_exports)" % name,
+            "-Wl,--version-script=$(location %s)" % exports,
             "-Wl,-soname,%s.so.%s" % (name, soversion),
             # Threads that wait for a source or a name server can outlive their transport, so
             # dlclose must not remove their code.
             "-Wl,-z,nodelete",
         ] + NO_UNDEFINED,
         linkshared = True,
-        lto = not on_hawser,
+        lto = name == "libhawser",
         deps = deps,
+    )
+
+def installed_library(
+        name,
+        parts,
+        headers,
+        without = [],
+        only_static = [],
+        only_shared = [],
+        private_exports = [],
+        **kwargs):
+    """Creates NAME.a from `parts`, and NAME.so, which exports only what the headers declare.
+
+    Args:
+      name: the name of the library with "lib", without extension.
+      parts: targets that the library consists of, together with their dependencies.
+      headers: the public_headers of the library.
+      without: targets that other libraries contain, together with their dependencies.
+      only_static: like `without`, but only for the shared library.
+      only_shared: whole archives that only the shared library contains.
+      private_exports: symbols that are exported for Hawser's other libraries.
+      **kwargs: `deps`, `libraries` of Hawser and `soversion` of the shared library.
+    """
+    merged_archive(name = name + "_archive", archive = name + ".a", without = without, deps = parts)
+    if only_static:
+        whole_archive(name = name + "_whole", without = without + only_static, deps = parts)
+    else:
+        native.filegroup(name = name + "_whole", srcs = [name + "_archive"], output_group = "whole")
+    exported_symbols(
+        name = name + "_exports",
+        archive = name + ".a",
+        headers = headers,
+        private = private_exports,
+    )
+    shared_library(
+        name = name,
+        srcs = [name + "_whole"] + only_shared,
+        exports = name + "_exports",
+        **kwargs
     )

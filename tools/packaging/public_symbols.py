@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Writes a version script for the linker that exports only what public headers declare.
 
-    public_symbols.py ARCHIVE HEADER_DIRECTORY
+    public_symbols.py ARCHIVE HEADER_DIRECTORY [OTHER_SYMBOL...]
 
 build_defs/packaging.bzl runs this program. The script lists the symbols of the archive whose class
 is defined or whose function is declared in one of the headers. It does not list inline functions
@@ -90,7 +90,7 @@ def demangle(symbols):
                           stdout=subprocess.PIPE, text=True).stdout.splitlines()
 
 
-def main(archive, directory):
+def main(archive, directory, *others):
     declared = Declared()
     for parent, _, names in os.walk(directory, followlinks=True):
         for name in names:
@@ -101,7 +101,7 @@ def main(archive, directory):
     if not public:
         sys.exit(f"{archive} defines no function that the headers in {directory} declare")
     print("{\n  global:")
-    for symbol in public:
+    for symbol in [*public, *others]:
         print(f"    {symbol};")
     print("  local: *;\n};")
 

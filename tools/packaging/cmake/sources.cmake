@@ -17,8 +17,8 @@ if(DEFINED HAWSER_RDMA AND NOT HAWSER_RDMA)
 endif()
 
 file(GLOB hawser_c_sources RELATIVE "${hawser_tree}" "${hawser_tree}/adapters/c/*.cc")
-list(APPEND hawser_c_sources admin/admin_options.cc admin/status_json.cc admin/stream_proto.cc
-  tools/packaging/cmake/without_admin/admin_server.cc)
+list(FILTER hawser_c_sources EXCLUDE REGEX "/find_admin_(linked|loaded)")
+list(APPEND hawser_c_sources admin/admin_options.cc admin/status_json.cc admin/stream_proto.cc)
 
 if(CMAKE_SCRIPT_MODE_FILE STREQUAL CMAKE_CURRENT_LIST_FILE)
   foreach(source IN LISTS hawser_sources hawser_raftpb_sources hawser_c_sources)
