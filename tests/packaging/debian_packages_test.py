@@ -10,55 +10,93 @@ import installed
 MAKE = "tools/packaging/debian_packages.py"
 
 
+def field_of(package: str, name: str) -> str:
+    return installed.run(["dpkg-deb", "--field", package, name])
+
+
 class DebianPackagesTest(unittest.TestCase):
 
-    def setUp(self) -> None:
-        self.scratch = installed.make_scratch()
-        self.addCleanup(shutil.rmtree, self.scratch)
-        self.root = os.path.join(self.scratch, "root")
-        os.makedirs(os.path.join(self.root, "var/lib/dpkg/updates"))
-        os.makedirs(os.path.join(self.root, "var/lib/dpkg/info"))
-        open(os.path.join(self.root, "var/lib/dpkg/status"), "w", encoding="utf-8").close()
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.scratch = installed.make_scratch()
+        cls.addClassCleanup(shutil.rmtree, cls.scratch)
+        with open(f"{installed.BUILT}/version.txt", encoding="utf-8") as file:
+            cls.version, cls.soversion, cls.c_soversion = file.read().split()
+        cls.library = f"libhawser{cls.soversion}"
+        cls.packages = cls.make(installed.BUILT, "20270101")
 
-    def make(self, build: str) -> list[str]:
-        out = os.path.join(self.scratch, build)
+    @classmethod
+    def make(cls, built: str, build: str) -> dict[str, str]:
+        """Makes all packages, and returns their paths by their names."""
+        out = os.path.join(cls.scratch, build)
         os.mkdir(out)
         # Compression takes most of the time.
-        installed.run([MAKE, "--built", installed.BUILT, "--out", out, "--build", build],
+        installed.run([MAKE, "--built", built, "--out", out, "--build", build],
                       env={**os.environ, "DPKG_DEB_COMPRESSOR_TYPE": "none"})
-        return glob.glob(f"{out}/*.deb")
+        return {name.partition("_")[0]: os.path.join(out, name) for name in os.listdir(out)}
 
-    def install(self, packages: list[str]) -> dict[str, str]:
-        """Installs the packages and returns the versions of all installed ones."""
+    def make_earlier(self) -> dict[str, str]:
+        """Makes the packages of an earlier commit with another binary interface."""
+        built = os.path.join(self.scratch, "built")
+        os.mkdir(built)
+        for name in set(os.listdir(installed.BUILT)) - {"version.txt"}:
+            os.symlink(os.path.join(installed.BUILT, name), os.path.join(built, name))
+        with open(f"{built}/version.txt", "w", encoding="utf-8") as file:
+            file.write(f"{self.version} 1 {self.c_soversion}\n")
+        return self.make(built, "20261231")
+
+    def install(self, root: str, packages: dict[str, str]) -> dict[str, str]:
+        """Installs the packages below `root`, and returns the versions of all installed ones."""
+        for directory in ("updates", "info"):
+            os.makedirs(f"{root}/var/lib/dpkg/{directory}", exist_ok=True)
+        open(f"{root}/var/lib/dpkg/status", "a", encoding="utf-8").close()
         # The dependencies are not installed in the directory.
-        installed.run(["dpkg", f"--root={self.root}", "--force-depends", "--force-not-root",
-                       f"--log={self.scratch}/log", "--install", *packages])
-        listed = installed.run(["dpkg-query", f"--admindir={self.root}/var/lib/dpkg", "-W", "-f",
+        installed.run(["dpkg", f"--root={root}", "--force-depends", "--force-not-root",
+                       f"--log={self.scratch}/log", "--install", *packages.values()])
+        listed = installed.run(["dpkg-query", f"--admindir={root}/var/lib/dpkg", "-W", "-f",
                                 "${Package} ${Version}\n"])
         return dict(line.split() for line in listed.splitlines())
 
-    def test_later_packages_replace_earlier_ones(self) -> None:
-        earlier = self.install(self.make("20261231"))
-        self.assertRegex(" ".join(sorted(earlier)),
-                         r"^hawser-tools libhawser-c0\.1 libhawser-dev libhawser\d+$")
-        later = self.install(self.make("20270101"))
-        self.assertEqual(set(earlier), set(later))
-        for name, version in later.items():
-            installed.run(["dpkg", "--compare-versions", version, "gt", earlier[name]])
-        usr = os.path.join(self.root, "usr")
-        self.assertIn("0.1", installed.run([f"{usr}/bin/hawserctl", "--version"]))
+    def check_installation(self, usr: str) -> None:
+        self.assertIn(self.version, installed.run([f"{usr}/bin/hawserctl", "--version"]))
         for name in ("alerts.yml", "dashboard.json", "runbook.md"):
             self.assertTrue(os.path.exists(f"{usr}/share/hawser/{name}"), name)
         with open(f"{usr}/share/hawser/runbook.md", encoding="utf-8") as runbook:
             self.assertNotIn("](../", runbook.read())
         (pc,) = glob.glob(f"{usr}/lib/*/pkgconfig/hawser.pc")
         flags = installed.run(["pkg-config", "--cflags", "--libs", "hawser"], env={
-            **os.environ, "PKG_CONFIG_PATH": os.path.dirname(pc)}).split()
+            **os.environ, "PKG_CONFIG_PATH": os.path.dirname(pc)})
+        self.assertNotIn("rpath", flags)
         program = os.path.join(self.scratch, "hello")
-        installed.run(["g++", "-std=c++17", "examples/hello.cc", "-o", program, *flags])
+        installed.run(["g++", "-std=c++17", "examples/hello.cc", "-o", program, *flags.split()])
         self.assertIn('node 1 sent "hello"\n', installed.run([program], env={
             **os.environ, "LD_LIBRARY_PATH": os.path.dirname(os.path.dirname(pc))}))
 
+    def test_later_packages_replace_earlier_ones_and_keep_their_library(self) -> None:
+        root = os.path.join(self.scratch, "root")
+        earlier = self.install(root, self.make_earlier())
+        self.assertEqual({"hawser-tools", "libhawser-c0.1", "libhawser-dev", "libhawser1"},
+                         set(earlier))
+        later = self.install(root, self.packages)
+        self.assertEqual({*earlier, self.library}, set(later))
+        for name in set(earlier) - {"libhawser1"}:
+            installed.run(["dpkg", "--compare-versions", later[name], "gt", earlier[name]])
+        self.assertEqual("", installed.run(["dpkg", f"--root={root}", "--verify"]))
+        self.check_installation(os.path.join(root, "usr"))
+
+    def test_packages_depend_on_what_their_libraries_need(self) -> None:
+        for needed in ("libabsl", "libgrpc", "libnghttp2", "libprotobuf", "libssl"):
+            self.assertIn(needed, field_of(self.packages[self.library], "Depends"))
+        c_library = self.packages["libhawser-c0.1"]
+        self.assertIn(f"{self.library} (= ", field_of(c_library, "Depends"))
+        self.assertNotRegex(field_of(c_library, "Depends"), "libraft|libuv")
+        self.assertIn("libraft", field_of(c_library, "Suggests"))
+
+    def test_lintian_has_no_errors_and_no_warnings(self) -> None:
+        """Lintian also checks shlibs, the trigger for ldconfig and the copyright files."""
+        installed.run(["lintian", "--allow-root", "--no-cfg", "--fail-on=error,warning",
+                       *self.packages.values()], env={**os.environ, "HOME": self.scratch})
+
 
 if __name__ == "__main__":
-    installed.main("dpkg-deb", "dpkg-shlibdeps", "g++", "pkg-config")
+    installed.main("dpkg-deb", "dpkg-shlibdeps", "g++", "lintian", "pkg-config")

@@ -18,8 +18,10 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import textwrap
 from dataclasses import dataclass, field
 
+import debian_files
 import install_files
 
 HEADER_PACKAGES = ["libabsl-dev"]
@@ -28,82 +30,136 @@ STATIC_PACKAGES = ["libgnutls28-dev", "libgrpc++-dev", "libmicrohttpd-dev", "lib
                    "libprotobuf-dev", "libraft-dev", "libssl-dev", "libuv1-dev", "libzstd-dev",
                    "prometheus-cpp-dev"]
 OPERATING = "docs/operating"
+ABOUT = ("Hawser is a transport for Raft implementations. Each pair of members shares one stream, "
+         "which uses RDMA where both have it, and gRPC otherwise.")
+# A program that uses the adapter for C-Raft links libraft and libuv itself. Other programs must not
+# need them.
+OPTIONAL_LIBRARY = "libhawser_raft.so"
 
 
 @dataclass
 class Package:
     """A package, and the patterns of the paths below /usr that it contains."""
     name: str
-    description: str
+    summary: str
+    contents: str
     paths: list[str]
     section: str = "libs"
     depends: list[str] = field(default_factory=list)
     recommends: list[str] = field(default_factory=list)
 
 
+@dataclass(frozen=True)
+class Stage:
+    """An installation below `usr`, whose files are distributed to the packages."""
+    usr: str
+    libdir: str
+    version: str  # Of the packages.
+
+
 def run(*command: str, cwd: str | None = None) -> str:
     return subprocess.run(command, cwd=cwd, stdout=subprocess.PIPE, text=True, check=True).stdout
 
 
-def packages(soversion: str, c_soversion: str, version: str, libdir: str) -> list[Package]:
+def write(root: str, path: str, content: str | bytes) -> None:
+    os.makedirs(os.path.dirname(os.path.join(root, path)), exist_ok=True)
+    with open(os.path.join(root, path), "wb") as file:
+        file.write(content.encode() if isinstance(content, str) else content)
+
+
+def packages(soversion: str, c_soversion: str, stage: Stage) -> list[Package]:
     """Returns the packages. A path belongs to the first package with a pattern that matches it."""
     library, c_library = f"libhawser{soversion}", f"libhawser-c{c_soversion}"
-    same = f"(= {version})"
+    same = f"(= {stage.version})"
     return [
         Package("hawser-tools", "hawserctl, alert rules and a dashboard for Hawser",
-                ["bin/*", "share/hawser/*"], section="admin"),
+                "the tools with which operators inspect and change the streams of a cluster",
+                ["bin/*", "share/hawser/*", "share/man/*"], section="admin"),
         Package(library, "transport for Raft messages over RDMA and gRPC",
-                [f"{libdir}/libhawser{part}.so.*" for part in ("", "_admin", "_status")],
+                "the shared libraries of the transport and of its admin server",
+                [f"{stage.libdir}/libhawser{part}.so.*" for part in ("", "_admin", "_status")],
                 recommends=["libibverbs1", "librdmacm1"]),
         Package(c_library, "transport for Raft messages: C interface and C-Raft adapter",
-                [f"{libdir}/libhawser_*.so.*"], depends=[f"{library} {same}"]),
-        Package("libhawser-dev", "transport for Raft messages: files for developers", ["*"],
-                section="libdevel",
+                "the shared libraries for programs in C, Go and Rust",
+                [f"{stage.libdir}/libhawser_*.so.*"], depends=[f"{library} {same}"]),
+        Package("libhawser-dev", "transport for Raft messages: files for developers",
+                "the headers, the static libraries, the files for CMake and pkg-config, and the "
+                "documentation", ["*"], section="libdevel",
                 depends=[f"{library} {same}", f"{c_library} {same}", *HEADER_PACKAGES],
                 recommends=STATIC_PACKAGES),
     ]
 
 
-def shared_library_packages(files: list[str], libdir: str) -> list[str]:
-    """Returns the dependencies that programs and shared libraries need, as in a control file."""
-    if not files:
-        return []
+def is_binary(stage: Stage, path: str) -> bool:
+    """Returns true for programs and shared libraries, but not for links to them."""
+    return (bool(re.search(r"^bin/|\.so\.[\d.]+$", path))
+            and not os.path.islink(os.path.join(stage.usr, path)))
+
+
+def relations(stage: Stage, binaries: list[str]) -> dict[str, str]:
+    """Returns the fields Depends and Suggests with the libraries that the binaries need."""
+    if not binaries:
+        return {}
+    arguments = []
+    for path in binaries:
+        arguments += ["-dSuggests" if OPTIONAL_LIBRARY in path else "-dDepends",
+                      f"-e{os.path.join(stage.usr, path)}"]
     with tempfile.TemporaryDirectory() as scratch:
-        os.mkdir(os.path.join(scratch, "debian"))
-        with open(os.path.join(scratch, "debian/control"), "w", encoding="utf-8") as file:
-            file.write("Source: hawser\n\nPackage: hawser\nArchitecture: any\n")
+        write(scratch, "debian/control", "Source: hawser\n\nPackage: hawser\nArchitecture: any\n")
         # Hawser's own libraries belong to no installed package.
-        found = run("dpkg-shlibdeps", "-O", "--ignore-missing-info", f"-l{libdir}", *files,
-                    cwd=scratch)
-    return found.strip().partition("=")[2].split(", ")
+        found = run("dpkg-shlibdeps", "-O", "--ignore-missing-info",
+                    f"-l{os.path.join(stage.usr, stage.libdir)}", *arguments, cwd=scratch)
+    return dict(re.findall(r"^shlibs:(\w+)=(.*)$", found, re.MULTILINE))
 
 
-def make(package: Package, files: list[str], usr: str, libdir: str, version: str,
-         out: str) -> str:
-    """Makes a package with `files`, which are paths below `usr`. Returns its path."""
-    architecture = run("dpkg", "--print-architecture").strip()
+def control(package: Package, stage: Stage, binaries: list[str], size: int) -> dict[str, str]:
+    """Returns the fields of the control file. The package has `size` bytes."""
+    needed = relations(stage, binaries)
+    paragraphs = [textwrap.fill(text, 78, initial_indent=" ", subsequent_indent=" ")
+                  for text in (ABOUT, f"This package contains {package.contents}.")]
+    return {
+        "Package": package.name, "Source": "hawser", "Version": stage.version,
+        "Architecture": run("dpkg", "--print-architecture").strip(),
+        "Section": package.section, "Priority": "optional",
+        "Maintainer": debian_files.maintainer(), "Installed-Size": str(size // 1024 + 1),
+        "Depends": ", ".join(filter(None, [*package.depends, needed.get("Depends")])),
+        "Recommends": ", ".join(package.recommends), "Suggests": needed.get("Suggests", ""),
+        "Description": package.summary + "\n" + "\n .\n".join(paragraphs),
+    }
+
+
+def fill(root: str, package: Package, stage: Stage, files: list[str]) -> list[str]:
+    """Writes the contents of a package below `root`, and returns their paths."""
+    for path in files:
+        target = os.path.join(root, "usr", path)
+        os.makedirs(os.path.dirname(target), exist_ok=True)
+        shutil.copy2(os.path.join(stage.usr, path), target, follow_symlinks=False)
+        if is_binary(stage, path):
+            run("strip", "--strip-unneeded", "--remove-section=.comment", target)
+            os.chmod(target, 0o755 if path.startswith("bin/") else 0o644)
+    documents = f"usr/share/doc/{package.name}"
+    write(root, f"{documents}/copyright", debian_files.COPYRIGHT)
+    write(root, f"{documents}/changelog.gz", debian_files.changelog(stage.version))
+    return [*(f"usr/{path}" for path in files), f"{documents}/copyright",
+            f"{documents}/changelog.gz"]
+
+
+def make(package: Package, stage: Stage, files: list[str], out: str) -> str:
+    """Makes a package with `files`, which are paths in the stage. Returns its path."""
+    binaries = [path for path in files if is_binary(stage, path)]
+    sonames = [os.path.basename(path) for path in files if ".so." in path and path not in binaries]
     with tempfile.TemporaryDirectory() as root:
         os.chmod(root, 0o755)
-        for path in files:
-            target = os.path.join(root, "usr", path)
-            os.makedirs(os.path.dirname(target), exist_ok=True)
-            shutil.copy2(os.path.join(usr, path), target, follow_symlinks=False)
-        binaries = [os.path.join(usr, path) for path in files
-                    if re.search(r"^bin/|\.so\.\d+\.\d+\.\d+$", path)
-                    and not os.path.islink(os.path.join(usr, path))]
-        depends = package.depends + shared_library_packages(binaries, os.path.join(usr, libdir))
-        size = sum(os.lstat(os.path.join(usr, path)).st_size for path in files)
-        fields = {
-            "Package": package.name, "Version": version, "Architecture": architecture,
-            "Section": package.section, "Priority": "optional",
-            "Maintainer": "The authors of Hawser <hawser@localhost>",
-            "Installed-Size": str(size // 1024 + 1), "Depends": ", ".join(depends),
-            "Recommends": ", ".join(package.recommends), "Description": package.description,
-        }
-        os.mkdir(os.path.join(root, "DEBIAN"))
-        with open(os.path.join(root, "DEBIAN/control"), "w", encoding="utf-8") as file:
-            file.writelines(f"{name}: {value}\n" for name, value in fields.items() if value)
-        path = os.path.join(out, f"{package.name}_{version}_{architecture}.deb")
+        paths = fill(root, package, stage, files)
+        size = sum(os.lstat(os.path.join(root, path)).st_size for path in paths)
+        fields = control(package, stage, binaries, size)
+        write(root, "DEBIAN/control",
+              "".join(f"{name}: {value}\n" for name, value in fields.items() if value))
+        write(root, "DEBIAN/md5sums", debian_files.md5sums(root, paths))
+        if sonames:
+            write(root, "DEBIAN/shlibs", debian_files.shlibs(sonames, package.name, stage.version))
+            write(root, "DEBIAN/triggers", debian_files.TRIGGERS)
+        path = os.path.join(out, f"{package.name}_{stage.version}_{fields['Architecture']}.deb")
         run("dpkg-deb", "--build", "--root-owner-group", root, path)
     return path
 
@@ -127,23 +183,34 @@ def install_operating_files(installation: install_files.Installation) -> None:
         installation.write(f"share/hawser/{name}", text)
 
 
+def write_manual_page(stage: Stage) -> str:
+    """Writes the manual page of hawserctl, and returns its path in the stage."""
+    # The exit code of --help depends on the version of Abseil.
+    text = subprocess.run([os.path.join(stage.usr, "bin/hawserctl"), "--help"], check=False,
+                          stdout=subprocess.PIPE, text=True).stdout
+    if not text:
+        sys.exit("error: hawserctl --help prints nothing")
+    path = "share/man/man1/hawserctl.1.gz"
+    write(stage.usr, path, debian_files.manual_page(text, stage.version))
+    return path
+
+
 def make_all(built: str, out: str, build: str) -> list[str]:
     """Makes all packages in the directory `out` and returns their paths."""
     libdir = "lib/" + run("gcc", "-print-multiarch").strip()
-    with tempfile.TemporaryDirectory() as stage:
-        usr = os.path.join(stage, "usr")
-        installation = install_files.install(built, usr, libdir)
+    with tempfile.TemporaryDirectory() as destdir:
+        installation = install_files.install(built, "/usr", libdir, destdir)
         install_operating_files(installation)
+        stage = Stage(installation.root, libdir, debian_version(installation.version, build))
         # dpkg knows which files are installed.
-        os.remove(os.path.join(usr, libdir, "cmake/hawser/files.txt"))
         left = [path for path in installation.installed if not path.endswith("/files.txt")]
-        version = debian_version(installation.version, build)
+        left.append(write_manual_page(stage))
         made = []
-        for package in packages(installation.soversion, installation.c_soversion, version, libdir):
+        for package in packages(installation.soversion, installation.c_soversion, stage):
             files = [path for path in left
                      if any(fnmatch.fnmatch(path, pattern) for pattern in package.paths)]
             left = [path for path in left if path not in files]
-            made.append(make(package, files, usr, libdir, version, out))
+            made.append(make(package, stage, files, out))
     return made
 
 
@@ -155,6 +222,7 @@ def main() -> int:
     arguments = parser.parse_args()
     if shutil.which("dpkg-shlibdeps") is None:
         sys.exit("error: dpkg-shlibdeps not found; run: apt-get install dpkg-dev")
+    os.umask(0o022)  # The modes of new files and directories become those in the packages.
     for path in make_all(arguments.built, arguments.out, arguments.build):
         print(f"made {path}")
     return 0

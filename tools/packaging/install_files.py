@@ -15,6 +15,8 @@ import re
 import shutil
 import sys
 
+import pkg_config
+
 HERE = os.path.dirname(os.path.abspath(__file__))
 SOURCES = os.path.dirname(os.path.dirname(HERE))
 
@@ -23,68 +25,6 @@ DOCUMENTS = {
     "README.md": "", "LICENSE": "", "CHANGELOG.md": "", "docs/*.md": "", "docs/*.svg": "",
     "docs/operating/*": "operating",
     "docs/sketches/*": "examples/sketches", "examples/*": "examples",
-}
-
-# The Abseil libraries that the public headers use.
-ABSL = ("absl_any_invocable absl_core_headers absl_span absl_status absl_statusor absl_strings "
-        "absl_time")
-
-# The packages for pkg-config. Packages of shared libraries do not list the libraries that only
-# Hawser itself needs, because pkg-config --cflags fails if a package of Requires.private is not
-# installed.
-PACKAGES = {
-    "hawser": {
-        "Description": "A transport for Raft messages, over RDMA and gRPC",
-        "Requires": ABSL,
-        "Libs": "-L${libdir} -lhawser",
-    },
-    "hawser-static": {
-        "Description": "A transport for Raft messages, over RDMA and gRPC: the static library",
-        "Requires": f"{ABSL} absl_flat_hash_map libnghttp2 libzstd protobuf libssl "
-                    "libcrypto",
-        "Libs": "${libdir}/libhawser.a -ldl -pthread",
-    },
-    "hawser-admin": {
-        "Description": "The admin server of Hawser",
-        "Requires": "hawser",
-        "Libs": "-L${libdir} -lhawser_admin",
-    },
-    "hawser-admin-static": {
-        "Description": "The admin server of Hawser: the static library",
-        "Requires": "hawser-static grpc++ protobuf gnutls libmicrohttpd prometheus-cpp-core",
-        "Libs": "${libdir}/libhawser_admin.a",
-    },
-    "hawser-c": {
-        "Description": "Hawser for C, Go, Rust, Java and other languages",
-        "Requires.private": "hawser-admin",
-        "Libs": "-L${libdir} -lhawser_c",
-    },
-    "hawser-c-static": {
-        "Description": "Hawser for C, Go, Rust, Java and other languages: the static library",
-        "Requires": "hawser-admin-static",
-        "Libs": "${libdir}/libhawser_c.a -lstdc++ -lm",
-    },
-    "hawser-raft": {
-        "Description": "C-Raft over Hawser, for C",
-        "Requires": "raft libuv",
-        "Requires.private": "hawser",
-        "Libs": "-L${libdir} -lhawser_raft",
-    },
-    "hawser-raft-static": {
-        "Description": "C-Raft over Hawser, for C: the static library",
-        "Requires": "hawser-static raft libuv",
-        "Libs": "${libdir}/libhawser_raft.a -lstdc++ -lm",
-    },
-    "hawser-raftpb": {
-        "Description": "Hawser for programs that use hawser.raftpb messages",
-        "Requires": "hawser protobuf",
-        "Libs": "${libdir}/libhawser_raftpb.a",
-    },
-    "hawser-raftpb-static": {
-        "Description": "Hawser for programs that use hawser.raftpb messages: the static library",
-        "Requires": "hawser-static protobuf",
-        "Libs": "${libdir}/libhawser_raftpb.a",
-    },
 }
 
 
@@ -182,16 +122,11 @@ class Installation:
         for link, to in links.items():
             self._place(f"{self.libdir}/{link}", lambda temporary, to=to: os.symlink(to, temporary))
 
-    def pkg_config(self):
-        directory = f"{self.libdir}/pkgconfig"
-        for name, fields in PACKAGES.items():
-            lines = [f"prefix=${{pcfiledir}}/{path_to_prefix(directory)}",
-                     "includedir=${prefix}/include",
-                     f"libdir=${{prefix}}/{self.libdir}", "",
-                     f"Name: {name}", f"Version: {self.version}",
-                     *(f"{key}: {value}" for key, value in fields.items()),
-                     "Cflags: -I${includedir}"]
-            self.write(f"{directory}/{name}.pc", "\n".join(lines) + "\n")
+    def pkg_config(self, prefix: str) -> None:
+        layout = pkg_config.Layout(self.version, prefix, os.path.join(prefix, self.libdir),
+                                   os.path.join(prefix, "include"))
+        for name, text in pkg_config.files(layout).items():
+            self.write(f"{self.libdir}/pkgconfig/{name}", text)
 
     def cmake(self):
         directory = f"{self.libdir}/cmake/hawser"
@@ -230,8 +165,8 @@ class Installation:
                 os.remove(os.path.join(self.root, gone))
 
 
-def install(built, root, libdir):
-    installation = Installation(built, root, libdir)
+def install(built, prefix, libdir, destdir=""):
+    installation = Installation(built, destdir + prefix, libdir)
     for headers in ("admin_headers", "c_headers", "hawser_headers", "nuraft_headers",
                     "raft_headers", "raftpb_headers"):
         installation.headers(headers)
@@ -242,7 +177,7 @@ def install(built, root, libdir):
     for library in ("libhawser.so", "libhawser_admin.so", "libhawser_c.so", "libhawser_raft.so"):
         installation.shared(library)
     installation.shared("libhawser_status.so", public=False)
-    installation.pkg_config()
+    installation.pkg_config(os.path.normpath(prefix))
     installation.cmake()
     installation.documentation()
     installation.finish()
@@ -261,9 +196,8 @@ def main():
         parser.error("--libdir must be a directory below the prefix, such as lib/x86_64-linux-gnu")
     if not os.path.isabs(arguments.prefix):
         parser.error("--prefix must be absolute")
-    root = arguments.destdir + arguments.prefix
-    done = install(arguments.built, root, libdir)
-    print(f"installed {len(done.installed)} files of hawser {done.version} in {root}")
+    done = install(arguments.built, arguments.prefix, libdir, arguments.destdir)
+    print(f"installed {len(done.installed)} files of hawser {done.version} in {done.root}")
 
 
 if __name__ == "__main__":
