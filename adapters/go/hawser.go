@@ -7,10 +7,12 @@
 //	node.SetPeer(2, "127.0.0.1:7002")
 //	node.Send(2, 0, &hawser.Message{Type: hawser.MsgHeartbeat, To: 2, From: 1, Term: 3})
 //
-// The package needs an installed Hawser, which pkg-config finds.
+// The package needs cgo and an installed Hawser, which pkg-config finds. The build tag hawser_static
+// links Hawser's static libraries.
 package hawser
 
-// #cgo pkg-config: hawser-c
+// #cgo !hawser_static pkg-config: hawser-c
+// #cgo hawser_static pkg-config: hawser-c-static
 // #include <stdlib.h>
 // #include "hawser/adapters/c/hawser.h"
 import "C"

@@ -114,9 +114,16 @@ class GoTest(unittest.TestCase):
             commands = re.findall(r"\n\n((?: {4}.*\n)+)", file.read())[0]
         directory = os.path.join(self.scratch, "orders")
         os.mkdir(directory)
+        # The program finds the library by itself.
+        environment = {**self.environment, "LD_LIBRARY_PATH": ""}
+        expected = "node 2 responds hello, and has a heartbeat of term 3\n"
         output = installed.run(["sh", "-ec", commands.replace("/path/to/hawser", self.sources)],
-                               cwd=directory, env=self.environment, timeout=500)
-        self.assertIn("node 2 responds hello, and has a heartbeat of term 3\n", output)
+                               cwd=directory, env=environment, timeout=500)
+        self.assertIn(expected, output)
+        installed.run(["go", "build", "-tags=hawser_static", "-ldflags=-w"], cwd=directory,
+                      env=environment)
+        self.assertNotIn("[libhawser", installed.run(["readelf", "-d", f"{directory}/orders"]))
+        self.assertIn(expected, installed.run([f"{directory}/orders"], env={}, timeout=120))
 
 
 if __name__ == "__main__":
