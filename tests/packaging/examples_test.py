@@ -162,8 +162,9 @@ class ExamplesTest(unittest.TestCase):
             self.assertTrue(location.startswith(self.prefix) and os.path.exists(location), location)
 
     def test_cmake_versions(self):
-        wanted = {"0.1": "1", "0.1.0": "1", "0": "1", "0.2": "0", "0.0": "1", "0.1.99": "0",
-                  "1": "0", "0.1 COMPONENTS raft": "1", "0.1 COMPONENTS rdma": "0"}
+        wanted = {"0.1": "1", "0.1.0": "1", "0": "1", "0.2": "1", "0.0": "1", "0.2.99": "0",
+                  "1": "0", "0.1...0.2": "1", "0.1...<0.2": "0", "0...0.1": "0", "0.1...<1": "1",
+                  "0.1 COMPONENTS raft": "1", "0.1 COMPONENTS rdma": "0"}
         output = self.configure("versions", *(
             f"unset(hawser_DIR CACHE)\nfind_package(hawser {version} QUIET)\n"
             f'message(STATUS "wanted {version}: ${{hawser_FOUND}}")' for version in wanted))

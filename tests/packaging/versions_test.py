@@ -1,0 +1,32 @@
+"""Checks that the packages and pages that name the version of Hawser agree with version.bzl."""
+
+import re
+import unittest
+
+
+def read(path: str) -> str:
+    with open(path, encoding="utf-8") as file:
+        return file.read()
+
+
+def defined(name: str) -> str:
+    return re.search(rf'^{name} = "(.*)"', read("tools/packaging/version.bzl"), re.MULTILINE)[1]
+
+
+class VersionsTest(unittest.TestCase):
+
+    def check(self, name: str, path: str, pattern: str) -> None:
+        self.assertEqual({defined(name)}, set(re.findall(pattern, read(path))), path)
+
+    def test_version(self) -> None:
+        self.check("HAWSER_VERSION", "README.md", r"This is version ([\d.]+)\.")
+        self.check("HAWSER_VERSION", "CHANGELOG.md", r"(?s)^.*?\n## Version (\S+)")
+        self.check("HAWSER_VERSION", "adapters/rust/Cargo.toml", r'\nversion = "(.*)"')
+
+    def test_numbers_of_the_binary_interfaces(self) -> None:
+        self.check("HAWSER_SOVERSION", "docs/packaging.md", r"`libhawser(\d+)`")
+        self.check("HAWSER_C_SOVERSION", "docs/packaging.md", r"`libhawser-c([\d.]+)`")
+
+
+if __name__ == "__main__":
+    unittest.main()
