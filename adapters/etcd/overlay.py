@@ -55,8 +55,7 @@ def converted(path: str, imports: dict, copy: str) -> str:
                      text)
     changed = re.sub(r'\t"hawser"\n|\bhawser\.(?=[A-Z])', "", changed)
     changed = re.sub(r"(?m)^package hawser$", "package rafthttp", changed)
-    changed = changed.replace("!hawser_static pkg-config: hawser-c",
-                              "!hawser_static LDFLAGS: -lhawser_c")
+    changed = changed.replace("#cgo pkg-config: hawser-c\n", "#cgo LDFLAGS: -lhawser_c\n")
     if changed == text:
         return path
     os.makedirs(os.path.dirname(copy), exist_ok=True)

@@ -11,8 +11,6 @@
 // links Hawser's static libraries.
 package hawser
 
-// #cgo !hawser_static pkg-config: hawser-c
-// #cgo hawser_static pkg-config: hawser-c-static
 // #include <stdlib.h>
 // #include "hawser/adapters/c/hawser.h"
 import "C"
