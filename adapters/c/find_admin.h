@@ -12,6 +12,12 @@
 
 namespace hawser {
 
+// An admin server, and the functions with which it was started.
+struct RunningAdmin {
+  const admin::AdminModule* module = nullptr;
+  admin::AdminModule::Server server{nullptr, nullptr};
+};
+
 // Returns the functions of the admin server, which stay valid until the process ends. Thread-safe.
 absl::StatusOr<const admin::AdminModule*> FindAdminModule();
 

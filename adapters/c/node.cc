@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "absl/time/clock.h"
-#include "adapters/c/find_admin.h"
 #include "base/large_blocks.h"
 
 namespace hawser {
@@ -49,6 +48,16 @@ int KeepDescriptorReadable(Transport* transport) {
   return ended;
 }
 
+absl::Status StartAdmin(Transport* transport, const admin::AdminOptions& options,
+                        RunningAdmin* running) {
+  const absl::StatusOr<const admin::AdminModule*> found = FindAdminModule();
+  if (!found.ok()) return found.status();
+  absl::StatusOr<admin::AdminModule::Server> server = (*found)->start(transport, options);
+  if (!server.ok()) return server.status();
+  *running = {*found, *std::move(server)};
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<CNode>> CNode::Create(absl::string_view options) {
@@ -79,24 +88,13 @@ absl::Status CNode::Start(const NodeOptions& options) {
   content_caller_.emplace(transport_.get(), options.transport.node_id);
   if (absl::Status status = RegisterEndpoints(options); !status.ok()) return status;
   if (absl::Status status = transport_->Start(); !status.ok() || !options.has_admin) return status;
-  absl::Status status = StartAdmin(options.admin);
+  absl::Status status = StartAdmin(transport_.get(), options.admin, &admin_);
   if (status.ok()) return status;
   return absl::Status(status.code(), "admin server: " + std::string(status.message()));
 }
 
-absl::Status CNode::StartAdmin(const admin::AdminOptions& options) {
-  const absl::StatusOr<const admin::AdminModule*> found = FindAdminModule();
-  if (!found.ok()) return found.status();
-  admin_module_ = *found;
-  absl::StatusOr<admin::AdminModule::Server> server =
-      admin_module_->start(transport_.get(), options);
-  if (!server.ok()) return server.status();
-  admin_ = *std::move(server);
-  return absl::OkStatus();
-}
-
 void CNode::SetStatus(absl::string_view text) {
-  if (admin_ != nullptr) admin_module_->set_status(admin_.get(), text);
+  if (admin_.server != nullptr) admin_.module->set_status(admin_.server.get(), text);
 }
 
 CNode::~CNode() {

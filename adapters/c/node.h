@@ -18,13 +18,13 @@
 #include "absl/time/time.h"
 #include "adapters/c/content_caller.h"
 #include "adapters/c/content_server.h"
+#include "adapters/c/find_admin.h"
 #include "adapters/c/missed_turn.h"
 #include "adapters/c/open_calls.h"
 #include "adapters/c/options.h"
 #include "adapters/c/record_buffer.h"
 #include "adapters/c/record_writer.h"
 #include "adapters/c/records.h"
-#include "admin/admin_module.h"
 #include "base/mutex.h"
 #include "base/one_thread.h"
 #include "transport/transport.h"
@@ -65,7 +65,6 @@ class CNode {
  private:
   CNode() = default;
   absl::Status Start(const NodeOptions& options);
-  absl::Status StartAdmin(const admin::AdminOptions& options);
   absl::Status RegisterEndpoints(const NodeOptions& options);
 
   // Prepares the calling thread to run the event loop. Returns false if `timeout_ms` is 0 and
@@ -113,8 +112,7 @@ class CNode {
   MissedTurn missed_turn_;
   OneThread snapshot_writes_;
   std::unique_ptr<Transport> transport_;
-  const admin::AdminModule* admin_module_ = nullptr;
-  admin::AdminModule::Server admin_{nullptr, nullptr};  // nullptr without an admin address.
+  RunningAdmin admin_;  // Has no server without an admin address.
 };
 
 }  // namespace hawser
