@@ -26,13 +26,14 @@ class DebianPackagesTest(unittest.TestCase):
         cls.packages = cls.make(installed.BUILT, "20270101")
 
     @classmethod
-    def make(cls, built: str, build: str) -> dict[str, str]:
+    def make(cls, built: str, build: str, **variables: str) -> dict[str, str]:
         """Makes all packages, and returns their paths by their names."""
         out = os.path.join(cls.scratch, build)
         os.mkdir(out)
-        # Compression takes most of the time.
+        # The usual compression would take most of the time.
+        quick = {"DPKG_DEB_COMPRESSOR_TYPE": "gzip", "DPKG_DEB_COMPRESSOR_LEVEL": "1"}
         installed.run([MAKE, "--built", built, "--out", out, "--build", build],
-                      env={**os.environ, "DPKG_DEB_COMPRESSOR_TYPE": "none"})
+                      env={**os.environ, **quick, **variables})
         return {name.partition("_")[0]: os.path.join(out, name) for name in os.listdir(out)}
 
     def make_earlier(self) -> dict[str, str]:
@@ -43,7 +44,10 @@ class DebianPackagesTest(unittest.TestCase):
             os.symlink(os.path.join(installed.BUILT, name), os.path.join(built, name))
         with open(f"{built}/version.txt", "w", encoding="utf-8") as file:
             file.write(f"{self.version} 1 {self.c_soversion}\n")
-        return self.make(built, "20261231")
+        # The libraries still need each other by their real SONAMEs.
+        for name in ("libhawser.so", "libhawser_status.so"):
+            os.symlink(name, f"{built}/{name}.{self.soversion}")
+        return self.make(built, "20261231", LD_LIBRARY_PATH=built)
 
     def install(self, root: str, packages: dict[str, str]) -> dict[str, str]:
         """Installs the packages below `root`, and returns the versions of all installed ones."""

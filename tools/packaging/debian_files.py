@@ -12,7 +12,7 @@ Format: https://www.debian.org/doc/packaging-manuals/copyright-format/1.0/
 Upstream-Name: Hawser
 
 Files: *
-Copyright: The authors of Hawser
+Copyright: 2026 The authors of Hawser
 License: Apache-2.0
  Hawser is licensed under the Apache License, Version 2.0. On Debian, its full
  text is in the file /usr/share/common-licenses/Apache-2.0.
