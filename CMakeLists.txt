@@ -1,132 +1,152 @@
-# Builds the transport for projects that use CMake, with FetchContent, add_subdirectory, or an
-# installation that find_package finds (docs/packaging.md). Bazel builds and tests everything else.
+# Builds Hawser for projects that use CMake, with FetchContent, add_subdirectory, or an installation
+# that find_package or pkg-config finds (docs/packaging.md). Bazel builds and runs the tests.
 #
-#   hawser::hawser   the transport: "hawser/transport/transport.h"
+#   hawser::hawser   the transport, and the adapter for NuRaft: "hawser/transport/transport.h"
 #   hawser::raftpb   the transport with hawser.raftpb messages: "hawser/transport/raftpb_transport.h"
-#   hawser::c        the C interface without the admin server: "hawser/adapters/c/hawser.h"
+#   hawser::c        the C interface: "hawser/adapters/c/hawser.h"
+#   hawser::admin    the admin server, with HAWSER_ADMIN: "hawser/admin/admin_server.h"
+#   hawserctl        the program, with HAWSER_ADMIN
+#   hawser::raft     C-Raft's adapter, with HAWSER_LIBRAFT: "hawser/adapters/libraft/raft_io.h"
 cmake_minimum_required(VERSION 3.18)
 
-file(STRINGS tools/packaging/version.bzl version REGEX "^HAWSER_VERSION")
-string(REGEX REPLACE ".*\"(.*)\"" "\\1" version "${version}")
-project(hawser VERSION ${version} LANGUAGES CXX)
+file(READ tools/packaging/version.bzl versions)
+foreach(name IN ITEMS HAWSER_VERSION HAWSER_SOVERSION HAWSER_C_SOVERSION)
+  string(REGEX REPLACE ".*\n${name} = \"([^\"]*)\".*" "\\1" ${name} "${versions}")
+endforeach()
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS tools/packaging/version.bzl)
+project(hawser VERSION ${HAWSER_VERSION} LANGUAGES CXX)
 
-include(GNUInstallDirs)
-include(tools/packaging/cmake/dependencies.cmake)
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-
-find_path(xxhash_headers xxhash.h REQUIRED)
-find_path(rdma_headers rdma/rdma_cma.h)
-if(rdma_headers)
-  set(found_rdma ON)
-endif()
-option(HAWSER_RDMA "Build RDMA links, which need the headers of rdma-core" ${found_rdma})
-if(NOT HAWSER_RDMA)
-  message(STATUS "hawser: building without RDMA")
-endif()
 set(hawser_tree ${CMAKE_CURRENT_SOURCE_DIR})
+string(COMPARE EQUAL "${CMAKE_SOURCE_DIR}" "${hawser_tree}" hawser_is_top_level)
+include(tools/packaging/cmake/options.cmake)
 include(tools/packaging/cmake/sources.cmake)
+include(tools/packaging/cmake/rules.cmake)
 
-# hawser_generate(VARIABLE PREFIX PROTO...): generates C++ code and appends the sources to VARIABLE.
-# protobuf registers the files below PREFIX, and the code includes them by the same path.
-set(generated ${CMAKE_CURRENT_BINARY_DIR}/generated)
-file(MAKE_DIRECTORY ${generated}/hawser)
-function(hawser_generate variable prefix)
-  foreach(proto IN LISTS ARGN)
-    string(REPLACE .proto .pb code ${generated}/${prefix}${proto})
-    add_custom_command(
-      OUTPUT ${code}.cc ${code}.h
-      COMMAND protobuf::protoc --proto_path=${prefix}=${hawser_tree} --cpp_out=${generated}
-              ${prefix}${proto}
-      DEPENDS ${hawser_tree}/${proto} VERBATIM)
-    list(APPEND ${variable} ${code}.cc)
-  endforeach()
-  set(${variable} ${${variable}} PARENT_SCOPE)
-endfunction()
 hawser_generate(hawser_sources hawser/ transport/wire/wire.proto)
 hawser_generate(hawser_raftpb_sources "" raftpb/hawser_raftpb.proto)
-hawser_generate(hawser_c_sources hawser/ admin/stream.proto admin/admin.proto)
 
-# Copies the public headers, and the headers that they include, to a directory in which all paths
-# begin with hawser/.
-set(include ${CMAKE_CURRENT_BINARY_DIR}/include)
-set(c_header ${include}/hawser/adapters/c/hawser.h)
-file(MAKE_DIRECTORY ${include})
-file(GLOB_RECURSE headers RELATIVE ${hawser_tree} CONFIGURE_DEPENDS
-  base/*.h codec/*.h transport/*.h adapters/c/hawser.h)
-set(public_headers base/log.h transport/content_io.h transport/raftpb_transport.h
-  transport/transport.h transport/typed_call.h adapters/c/hawser.h)
-set(raftpb_header ${generated}/raftpb/hawser_raftpb.pb.h)
-list(TRANSFORM headers PREPEND --header= OUTPUT_VARIABLE header_arguments)
-list(TRANSFORM public_headers PREPEND --root= OUTPUT_VARIABLE root_arguments)
-add_custom_command(
-  OUTPUT ${c_header}
-  COMMAND Python3::Interpreter tools/packaging/stage_headers.py --out ${include}
-          --generated ${generated} ${root_arguments} ${header_arguments} --header=${raftpb_header}
-  DEPENDS ${headers} ${raftpb_header} WORKING_DIRECTORY ${hawser_tree} VERBATIM)
-add_custom_target(hawser_headers DEPENDS ${c_header})
+# The files directly in transport/ are the public API.
+file(GLOB public_headers RELATIVE ${hawser_tree} transport/*.h adapters/nuraft/*.h)
+list(APPEND public_headers adapters/c/hawser.h base/log.h)
+if(hawser_with_admin)
+  list(APPEND public_headers admin/admin_server.h)
+endif()
+if(hawser_with_libraft)
+  list(APPEND public_headers adapters/libraft/hawser_raft_io.h adapters/libraft/raft_io.h)
+endif()
+hawser_stage_headers(${public_headers})
 
-foreach(name IN ITEMS hawser raftpb c)
-  set(target hawser_${name})
-  set(sources ${hawser_${name}_sources})
-  if(name STREQUAL hawser)
-    set(target hawser)
-    set(sources ${hawser_sources})
-  endif()
-  add_library(${target} ${sources})
-  add_library(hawser::${name} ALIAS ${target})
-  add_dependencies(${target} hawser_headers)
-  target_compile_features(${target} PUBLIC cxx_std_17)
-  set_target_properties(${target} PROPERTIES EXPORT_NAME ${name} POSITION_INDEPENDENT_CODE ON
-    VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION} UNITY_BUILD_MODE GROUP)
-  # Without this option, gcc inlines no exported function in position-independent code.
-  target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)
-  target_include_directories(${target}
-    PUBLIC $<BUILD_INTERFACE:${include}> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>
-    PRIVATE ${hawser_tree} ${generated} ${generated}/hawser ${xxhash_headers})
-  # Threads that wait for a source or a name server can outlive their transport, so dlclose must not
-  # remove their code.
-  if(BUILD_SHARED_LIBS)
-    target_link_options(${target} PRIVATE "LINKER:-z,nodelete")
-  endif()
-endforeach()
+# The transport. The links are behind a virtual interface, so their own unit costs no speed.
+
+hawser_library(hawser hawser ${HAWSER_SOVERSION} ${hawser_sources})
+set(link_sources ${hawser_sources})
+list(FILTER link_sources INCLUDE REGEX "^transport/link/|\\.pb\\.cc$")
+hawser_join(core ${hawser_sources})
+hawser_join(links ${link_sources})
 if(NOT HAWSER_RDMA)
   # Contains a header that takes the place of the one that needs rdma-core.
   target_include_directories(hawser BEFORE PRIVATE tools/packaging/cmake/without_rdma)
 endif()
+set(private_absl absl::btree absl::cleanup absl::flat_hash_map absl::flat_hash_set
+  absl::function_ref absl::str_format)
+target_compile_features(hawser PUBLIC cxx_std_17)
 target_link_libraries(hawser
   PUBLIC absl::any_invocable absl::core_headers absl::span absl::status absl::statusor
          absl::strings absl::time
-  PRIVATE absl::btree absl::cleanup absl::flat_hash_map absl::flat_hash_set absl::function_ref
-          protobuf::libprotobuf OpenSSL::SSL OpenSSL::Crypto PkgConfig::NGHTTP2 PkgConfig::ZSTD
-          Threads::Threads ${CMAKE_DL_LIBS})
+  PRIVATE ${private_absl} protobuf::libprotobuf OpenSSL::SSL OpenSSL::Crypto
+          PkgConfig::HAWSER_NGHTTP2 PkgConfig::HAWSER_ZSTD Threads::Threads ${CMAKE_DL_LIBS})
+
+# The messages belong to the application's protobuf, so this library is always static.
+hawser_library(hawser_raftpb raftpb ${HAWSER_SOVERSION} STATIC ${hawser_raftpb_sources})
 target_link_libraries(hawser_raftpb PUBLIC hawser protobuf::libprotobuf)
-target_link_libraries(hawser_c PRIVATE hawser protobuf::libprotobuf)
 
-# Compiles the transport as two translation units, which takes a fraction of the time of single
-# files and lets the compiler inline across them. -DCMAKE_UNITY_BUILD=OFF compiles single files.
-# The links are behind a virtual interface, so their own unit costs no speed.
-if(NOT DEFINED CMAKE_UNITY_BUILD)
-  set_target_properties(hawser PROPERTIES UNITY_BUILD ON)
+# What the admin server and the C interface both need. protobuf allows the messages only once in a
+# process, so shared libraries take them from libhawser_status.so.
+
+hawser_glob(admin_protos admin/*.proto)
+set(message_sources "")
+hawser_generate(message_sources hawser/ ${admin_protos})
+add_library(hawser_messages OBJECT ${message_sources})
+add_library(hawser_describe OBJECT ${hawser_describe_sources})
+hawser_join(describe ${hawser_describe_sources})
+foreach(target IN ITEMS hawser_messages hawser_describe)
+  hawser_compile(${target})
+  target_link_libraries(${target} PRIVATE absl::strings protobuf::libprotobuf)
+endforeach()
+add_dependencies(hawser_describe hawser_messages)
+set(status_objects $<TARGET_OBJECTS:hawser_describe>)
+set(status_libraries protobuf::libprotobuf)
+if(BUILD_SHARED_LIBS AND hawser_with_admin)
+  hawser_library(hawser_status private_status ${HAWSER_SOVERSION} $<TARGET_OBJECTS:hawser_messages>)
+  set(VERSION ${PROJECT_VERSION})
+  configure_file(tools/packaging/status_exports.lds.in status_exports.lds @ONLY)
+  target_link_options(hawser_status PRIVATE
+    "LINKER:--version-script=${CMAKE_CURRENT_BINARY_DIR}/status_exports.lds")
+  target_link_libraries(hawser_status PRIVATE protobuf::libprotobuf)
+  list(APPEND status_libraries hawser_status)
+else()
+  list(APPEND status_objects $<TARGET_OBJECTS:hawser_messages>)
 endif()
-# gcc takes the files of such a unit for headers, in which unnamed namespaces would be a mistake.
-target_compile_options(hawser PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
-set(link_sources ${hawser_sources})
-list(FILTER link_sources INCLUDE REGEX "^transport/link/|\\.pb\\.cc$")
-set_source_files_properties(${hawser_sources} PROPERTIES UNITY_GROUP core)
-set_source_files_properties(${link_sources} PROPERTIES UNITY_GROUP links)
 
-install(TARGETS hawser hawser_raftpb hawser_c EXPORT hawserTargets)
-install(DIRECTORY ${include}/hawser DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
-set(package ${CMAKE_INSTALL_LIBDIR}/cmake/hawser)
-install(EXPORT hawserTargets NAMESPACE hawser:: DESTINATION ${package})
-set(VERSION ${PROJECT_VERSION})
-configure_file(tools/packaging/cmake/hawserConfigVersion.cmake.in hawserConfigVersion.cmake @ONLY)
-install(FILES ${CMAKE_CURRENT_BINARY_DIR}/hawserConfigVersion.cmake
-              tools/packaging/cmake/dependencies.cmake DESTINATION ${package})
-install(FILES tools/packaging/cmake/built_with_cmake.cmake DESTINATION ${package}
-  RENAME hawserConfig.cmake)
+# The admin server and hawserctl. Files that Bazel does not join with the others of their package
+# have a unit of their own.
+
+if(hawser_with_admin)
+  hawser_generate_service(hawser_admin_sources admin/admin.proto)
+  hawser_library(hawser_admin admin ${HAWSER_SOVERSION} ${hawser_admin_sources} ${status_objects})
+  add_dependencies(hawser_admin hawser_messages)
+  set(server_sources ${hawser_admin_sources})
+  list(FILTER server_sources INCLUDE REGEX "/(admin[_.][^/]*|watch_call\\.cc)$")
+  hawser_join(pages ${hawser_admin_sources})
+  hawser_join(server ${server_sources})
+  target_link_libraries(hawser_admin PUBLIC hawser
+    PRIVATE ${status_libraries} ${private_absl} gRPC::grpc++ OpenSSL::SSL OpenSSL::Crypto
+            PkgConfig::HAWSER_GNUTLS PkgConfig::HAWSER_MICROHTTPD PkgConfig::HAWSER_PROMETHEUS
+            Threads::Threads)
+
+  hawser_generate(hawserctl_sources "" tools/hawserctl/report.proto)
+  add_executable(hawserctl ${hawserctl_sources})
+  hawser_compile(hawserctl)
+  set(other_sources ${hawserctl_sources})
+  list(FILTER other_sources INCLUDE REGEX "/(commands|doctor_.*|old_names|.*_main|.*_flags)\\.cc$")
+  hawser_join(commands ${hawserctl_sources})
+  hawser_join(others ${other_sources})
+  target_compile_definitions(hawserctl PRIVATE HAWSER_VERSION="${PROJECT_VERSION}")
+  target_link_libraries(hawserctl PRIVATE hawser_admin ${status_libraries} ${private_absl}
+    absl::flags absl::flags_parse absl::flags_usage gRPC::grpc++ ${CMAKE_DL_LIBS})
+endif()
+
+# The C interface. adapters/c/find_admin.h describes how it reaches the admin server.
+
+hawser_library(hawser_c c ${HAWSER_C_SOVERSION} ${hawser_c_sources})
+hawser_join(c ${hawser_c_sources})
+add_dependencies(hawser_c hawser_messages)
+target_link_libraries(hawser_c PRIVATE hawser ${status_libraries} ${private_absl} Threads::Threads)
+if(NOT hawser_with_admin)
+  target_sources(hawser_c PRIVATE adapters/c/find_admin_absent.cc ${status_objects})
+elseif(BUILD_SHARED_LIBS)
+  target_sources(hawser_c PRIVATE adapters/c/find_admin_loaded.cc ${status_objects})
+  set_source_files_properties(adapters/c/find_admin_loaded.cc PROPERTIES
+    COMPILE_DEFINITIONS HAWSER_SOVERSION="${HAWSER_SOVERSION}")
+  target_link_libraries(hawser_c PRIVATE ${CMAKE_DL_LIBS})
+  add_dependencies(hawser_c hawser_admin)
+else()
+  target_sources(hawser_c PRIVATE adapters/c/find_admin_linked.cc)
+  target_link_libraries(hawser_c PRIVATE hawser_admin)
+endif()
+
+if(hawser_with_libraft)
+  hawser_library(hawser_raft raft ${HAWSER_C_SOVERSION} ${hawser_raft_sources})
+  hawser_join(raft ${hawser_raft_sources})
+  target_link_libraries(hawser_raft PUBLIC PkgConfig::HAWSER_RAFT PkgConfig::HAWSER_UV
+    PRIVATE hawser ${private_absl} Threads::Threads)
+endif()
+
+if(HAWSER_INSTALL)
+  include(tools/packaging/cmake/install.cmake)
+endif()
 
 # Projects that include Hawser do not get the benchmark.
-if(CMAKE_SOURCE_DIR STREQUAL PROJECT_SOURCE_DIR)
+if(hawser_is_top_level)
   add_subdirectory(bench EXCLUDE_FROM_ALL)
 endif()

@@ -1,15 +1,10 @@
 # Builds the replication benchmark for tools/benchmark, without the admin server and without the
 # contestants that need gRPC's library or C-Raft. `bazel build //bench:replicate` has all of them.
 
-set(hawser_tree ${hawser_SOURCE_DIR})
-include(${hawser_tree}/tools/packaging/cmake/dependencies.cmake)
-
 file(GLOB sources CONFIGURE_DEPENDS *.cc contestants/*.cc baselines/*_framing.cc baselines/tcp_*.cc)
 list(APPEND sources baselines/epoll_set.cc baselines/msgapp_v2.cc baselines/tls_stream.cc
   ${hawser_tree}/tools/packaging/cmake/without_admin/admin_server.cc
   ${hawser_tree}/tools/packaging/cmake/without_libraries/library_contestants.cc)
-set(generated ${CMAKE_CURRENT_BINARY_DIR}/generated)
-file(MAKE_DIRECTORY ${generated})
 hawser_generate(proto_source "" bench/replicate.proto)
 # Without a target of its own, protoc and the compiler would wait until the library is linked.
 add_custom_target(replicate_proto DEPENDS ${proto_source})
@@ -18,7 +13,7 @@ add_custom_target(replicate_proto DEPENDS ${proto_source})
 add_executable(replicate ${sources} ${proto_source})
 add_dependencies(replicate replicate_proto)
 set_target_properties(replicate PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
-target_include_directories(replicate PRIVATE ${hawser_tree} ${generated})
+target_include_directories(replicate PRIVATE ${hawser_tree} ${hawser_generated})
 target_link_libraries(replicate PRIVATE hawser::hawser absl::flags absl::flags_parse
   absl::flags_usage absl::str_format absl::synchronization protobuf::libprotobuf OpenSSL::SSL
   OpenSSL::Crypto Threads::Threads)

@@ -74,8 +74,13 @@ class FetchContentTest(ProjectTest):
     def test_project_builds_and_runs(self) -> None:
         self.make_project("CMake")
         run("cmake", "-S", ".", "-B", "build", cwd=self.directory)
-        run("cmake", "--build", "build", "--parallel", "2", "--target", "hello", cwd=self.directory)
+        run("cmake", "--build", "build", "--parallel", "2", cwd=self.directory)
         self.check_program("build/hello")
+        # The project builds only what it uses, and installs nothing of Hawser.
+        self.assertEqual(["libhawser.a"], [name for name in os.listdir(
+            os.path.join(self.directory, "build/_deps/hawser-build")) if name.startswith("libh")])
+        run("cmake", "--install", "build", "--prefix", "prefix", cwd=self.directory)
+        self.assertEqual([], installed.files_below(os.path.join(self.directory, "prefix")))
 
 
 class BazelWorkspaceTest(ProjectTest):

@@ -1,23 +1,76 @@
 # Finds the libraries that Hawser needs, unless the project has them already. CMakeLists.txt includes
 # this file, and so does the package that it installs.
+#
+# Each function hawser_find_*(VARIABLE) sets VARIABLE to the Debian packages of the libraries that
+# it has not found. It sets no other variable of the caller.
 
-if(NOT TARGET absl::strings)
-  find_package(absl CONFIG REQUIRED)
-endif()
-if(NOT TARGET protobuf::libprotobuf)
-  find_package(protobuf CONFIG QUIET)  # protobuf 22 and later
-  if(NOT protobuf_FOUND)
-    find_package(Protobuf REQUIRED)
+# _hawser_package(TARGET DEBIAN_PACKAGE ARGUMENT...): calls find_package unless TARGET exists.
+macro(_hawser_package target package)
+  if(NOT TARGET ${target})
+    find_package(${ARGN} QUIET)
   endif()
-endif()
-if(NOT TARGET OpenSSL::SSL)
-  find_package(OpenSSL REQUIRED)
-endif()
-find_package(PkgConfig REQUIRED)
-if(NOT TARGET PkgConfig::NGHTTP2)
-  pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET GLOBAL libnghttp2)
-endif()
-if(NOT TARGET PkgConfig::ZSTD)
-  pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET GLOBAL libzstd)
-endif()
-find_package(Threads REQUIRED)
+  if(NOT TARGET ${target})
+    list(APPEND missing ${package})
+  endif()
+endmacro()
+
+# _hawser_module(NAME DEBIAN_PACKAGE MODULE): creates PkgConfig::HAWSER_NAME with pkg-config.
+macro(_hawser_module name package module)
+  if(PKG_CONFIG_FOUND AND NOT TARGET PkgConfig::HAWSER_${name})
+    pkg_check_modules(HAWSER_${name} QUIET IMPORTED_TARGET ${module})
+  endif()
+  if(NOT TARGET PkgConfig::HAWSER_${name})
+    list(APPEND missing ${package})
+  endif()
+endmacro()
+
+function(hawser_find_transport_libraries variable)
+  set(missing "")
+  find_package(PkgConfig QUIET)
+  if(NOT PKG_CONFIG_FOUND)
+    list(APPEND missing pkgconf)
+  endif()
+  _hawser_package(Threads::Threads libc6-dev Threads)
+  _hawser_package(absl::strings libabsl-dev absl CONFIG)
+  if(NOT TARGET protobuf::libprotobuf)
+    find_package(protobuf CONFIG QUIET)  # protobuf 22 and later
+  endif()
+  _hawser_package(protobuf::libprotobuf libprotobuf-dev Protobuf)
+  _hawser_package(OpenSSL::SSL libssl-dev OpenSSL)
+  _hawser_module(NGHTTP2 libnghttp2-dev libnghttp2)
+  _hawser_module(ZSTD libzstd-dev libzstd)
+  set(${variable} "${missing}" PARENT_SCOPE)
+endfunction()
+
+function(hawser_find_admin_libraries variable)
+  set(missing "")
+  find_package(PkgConfig QUIET)
+  # The package of gRPC ends the configuration if its plug-ins are not installed.
+  find_program(HAWSER_GRPC_PLUGIN grpc_cpp_plugin)
+  mark_as_advanced(HAWSER_GRPC_PLUGIN)
+  if(TARGET gRPC::grpc++ OR HAWSER_GRPC_PLUGIN)
+    _hawser_package(gRPC::grpc++ libgrpc++-dev gRPC CONFIG)
+  else()
+    list(APPEND missing libgrpc++-dev protobuf-compiler-grpc)
+  endif()
+  _hawser_module(GNUTLS libgnutls28-dev gnutls)
+  _hawser_module(MICROHTTPD libmicrohttpd-dev libmicrohttpd)
+  _hawser_module(PROMETHEUS prometheus-cpp-dev prometheus-cpp-core)
+  set(${variable} "${missing}" PARENT_SCOPE)
+endfunction()
+
+function(hawser_find_libraft_libraries variable)
+  set(missing "")
+  find_package(PkgConfig QUIET)
+  _hawser_module(RAFT libraft-dev raft)
+  _hawser_module(UV libuv1-dev libuv)
+  set(${variable} "${missing}" PARENT_SCOPE)
+endfunction()
+
+# hawser_describe_missing(VARIABLE SUBJECT PACKAGE...): sets VARIABLE to a text for the user.
+function(hawser_describe_missing variable subject)
+  list(JOIN ARGN " " packages)
+  # CMake does not wrap a line that begins with a space.
+  set(${variable} "${subject} needs packages that were not found. On Debian, run:
+ apt install ${packages}" PARENT_SCOPE)
+endfunction()

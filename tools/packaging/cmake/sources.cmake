@@ -1,5 +1,4 @@
-# Finds the sources of each library in the directory `hawser_tree`: hawser_sources,
-# hawser_raftpb_sources and hawser_c_sources. With `cmake -P`, prints them.
+# Finds the sources of each library in the directory `hawser_tree`. With `cmake -P`, prints them.
 #
 # If HAWSER_RDMA is off, hawser_sources contains no file that needs the headers of rdma-core.
 
@@ -7,8 +6,17 @@ if(NOT DEFINED hawser_tree)
   get_filename_component(hawser_tree "${CMAKE_CURRENT_LIST_DIR}/../../.." ABSOLUTE)
 endif()
 
-file(GLOB_RECURSE hawser_sources RELATIVE "${hawser_tree}"
-  "${hawser_tree}/base/*.cc" "${hawser_tree}/codec/*.cc" "${hawser_tree}/transport/*.cc")
+# hawser_glob(VARIABLE PATTERN...): finds files in the tree. A build notices new ones.
+function(hawser_glob variable)
+  list(TRANSFORM ARGN PREPEND "${hawser_tree}/" OUTPUT_VARIABLE patterns)
+  if(NOT CMAKE_SCRIPT_MODE_FILE)
+    list(PREPEND patterns CONFIGURE_DEPENDS)
+  endif()
+  file(GLOB_RECURSE files RELATIVE "${hawser_tree}" ${patterns})
+  set(${variable} ${files} PARENT_SCOPE)
+endfunction()
+
+hawser_glob(hawser_sources base/*.cc codec/*.cc transport/*.cc)
 set(hawser_raftpb_sources codec/raftpb_convert.cc transport/raftpb_transport.cc)
 # The first file sets options for sanitizers, which are for tests.
 list(REMOVE_ITEM hawser_sources base/sanitizer_defaults.cc ${hawser_raftpb_sources})
@@ -16,12 +24,20 @@ if(DEFINED HAWSER_RDMA AND NOT HAWSER_RDMA)
   list(FILTER hawser_sources EXCLUDE REGEX "^transport/link/rdma/")
 endif()
 
-file(GLOB hawser_c_sources RELATIVE "${hawser_tree}" "${hawser_tree}/adapters/c/*.cc")
-list(FILTER hawser_c_sources EXCLUDE REGEX "/find_admin_(linked|loaded)")
-list(APPEND hawser_c_sources admin/admin_options.cc admin/status_json.cc admin/stream_proto.cc)
+# What both the admin server and the C interface need: //admin:status_json.
+set(hawser_describe_sources admin/admin_options.cc admin/status_json.cc admin/stream_proto.cc)
+hawser_glob(hawser_admin_sources admin/*.cc)
+list(REMOVE_ITEM hawser_admin_sources ${hawser_describe_sources})
+
+hawser_glob(hawser_c_sources adapters/c/*.cc)
+list(FILTER hawser_c_sources EXCLUDE REGEX "/find_admin_")
+hawser_glob(hawser_raft_sources adapters/libraft/*.cc)
+hawser_glob(hawserctl_sources tools/flags/*.cc tools/hawserctl/*.cc)
 
 if(CMAKE_SCRIPT_MODE_FILE STREQUAL CMAKE_CURRENT_LIST_FILE)
-  foreach(source IN LISTS hawser_sources hawser_raftpb_sources hawser_c_sources)
+  foreach(source IN LISTS hawser_sources hawser_raftpb_sources hawser_describe_sources
+                          hawser_admin_sources hawser_c_sources hawser_raft_sources
+                          hawserctl_sources)
     message("${source}")
   endforeach()
 endif()

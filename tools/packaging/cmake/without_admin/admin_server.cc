@@ -1,4 +1,4 @@
-// Takes the place of admin/admin_server.cc in builds without the admin server.
+// Takes the place of admin/admin_server.cc in the benchmark that CMake builds.
 
 #include "admin/admin_server.h"
 
@@ -14,8 +14,7 @@ class AdminServer::Impl {
 absl::StatusOr<std::unique_ptr<AdminServer>> AdminServer::Start(Transport* transport,
                                                                 const AdminOptions& options) {
   return absl::UnimplementedError(
-      "Hawser was built without the admin server; build it with tools/install to use admin_address "
-      "and admin_http_address");
+      "the benchmark was built without the admin server; run tools/benchmark --full");
 }
 
 AdminServer::~AdminServer() = default;
