@@ -18,7 +18,7 @@
 //! # Ok(()) }
 //! ```
 //!
-//! The crate needs an installed Hawser, which pkg-config finds.
+//! The crate `hawser-sys` links an installed Hawser, or builds it from the sources.
 
 // These macros block or panic if their file does not accept a line.
 #![deny(clippy::print_stderr, clippy::print_stdout)]
@@ -31,7 +31,6 @@ mod content;
 mod election;
 mod error;
 mod event_loop;
-mod ffi;
 mod kinds;
 mod library;
 mod logging;
@@ -63,6 +62,7 @@ pub use sender::Sender;
 pub use typed_options::*;
 pub use view::{EntryView, EntryViews, EntryWriter, MessageView};
 
+use hawser_sys as ffi;
 use std::path::PathBuf;
 
 /// Receives what happens at a node. One task calls the functions, one at a time, so they must not

@@ -1,6 +1,6 @@
-//! The functions and structs of hawser.h. Its comments describe them.
-
-#![allow(missing_docs)]
+//! The functions and structs of hawser.h that the crate `hawser` uses. The header's comments describe them.
+//!
+//! The build script links an installed Hawser, or builds it from the sources (docs/rust.md).
 
 use std::ffi::{c_char, c_int, c_void};
 
