@@ -132,6 +132,7 @@ Row MeasureChurn(GroupCluster* cluster, double groups) {
     cluster->ReplaceGroups();
     SleepSeconds(kRoundSeconds * Seconds());
   }
+  SleepSeconds(5 * Seconds());
   const GroupCounts after = Watch(cluster);
   const double bytes_before = before.bytes / before.responses;
   const double bytes_after = after.bytes / after.responses;

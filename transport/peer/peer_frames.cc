@@ -82,6 +82,8 @@ int64_t Peer::AckDeadlineNs(const Session* link) const {
 void Peer::TryStart() {
   Session* const link = choice_.link();
   if (!epochs_.CanStart(link)) return;
+  // The link can return when only a part of the appends has expired.
+  if (admission_->state() == AdmissionControl::State::kNotConnected) outbox_.LoseBehindGap();
   // Messages have piled up without a link, and newer ones have made some of them superfluous.
   outbox_.KeepNewestUrgent();
   // The application must hear of the losses before anything of the next epoch is sent.
