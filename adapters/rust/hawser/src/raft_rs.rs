@@ -22,6 +22,7 @@
 //! ```
 
 use crate::{Batch, EntryView, EntryViews, MessageView};
+use bytes::Bytes;
 use protobuf::{CodedOutputStream, Message as _, ProtobufEnum, ProtobufError, ProtobufResult};
 use raft_proto::eraftpb::{Entry, Message, Snapshot};
 use std::fmt;
@@ -165,9 +166,22 @@ impl std::error::Error for DecodeError {}
 ///
 /// Fails if raft-rs lacks the type of the message or of an entry, or cannot parse a field.
 pub fn decode(view: MessageView, entries: EntryViews) -> Result<Message, DecodeError> {
+    decode_with(view, entries, Bytes::copy_from_slice)
+}
+
+/// Like [`decode`], but `copy` copies the data of each entry, so that small entries can share an allocation.
+///
+/// # Errors
+///
+/// Fails like [`decode`].
+pub fn decode_with(
+    view: MessageView,
+    entries: EntryViews,
+    mut copy: impl FnMut(&[u8]) -> Bytes,
+) -> Result<Message, DecodeError> {
     let mut decoded = Vec::with_capacity(entries.len());
     for entry in entries {
-        decoded.push(decode_entry(entry)?);
+        decoded.push(decode_entry(entry, copy(entry.data))?);
     }
     let mut message = Message {
         msg_type: decode_type(view.kind, "message")?,
@@ -193,12 +207,12 @@ pub fn decode(view: MessageView, entries: EntryViews) -> Result<Message, DecodeE
     Ok(message)
 }
 
-fn decode_entry(view: EntryView) -> Result<Entry, DecodeError> {
+fn decode_entry(view: EntryView, data: Bytes) -> Result<Entry, DecodeError> {
     let mut entry = Entry {
         entry_type: decode_type(view.kind, "entry")?,
         term: view.term,
         index: view.index,
-        data: view.data.to_vec().into(),
+        data,
         ..Default::default()
     };
     merge(&mut entry, view.unknown_fields)?;

@@ -2,10 +2,14 @@
 
 use super::Network;
 use crate::server::{Event, Inbox, Options};
+use bytes::{Bytes, BytesMut};
 use hawser::{raft_rs, Batch, EntryViews, Evidence, LostLeader, MessageView};
 use raft::prelude::Message;
 use std::sync::{Arc, Mutex};
 use tokio::sync::Notify;
+
+/// Received entries share blocks of this size. A block is freed with its last entry.
+const BLOCK_BYTES: usize = 16 << 10;
 
 pub struct Hawser {
     node: hawser::Node,
@@ -20,7 +24,8 @@ impl Hawser {
             .set("listen_address", &options.address().to_string())
             .set("fast_election", "direct");
         let received = Arc::new(Received::default());
-        let node = hawser::Node::new(&settings, Handler(received.clone()))?;
+        let node =
+            hawser::Node::new(&settings, Handler { received: received.clone(), block: Mutex::default() })?;
         for (peer, address) in options.peers() {
             node.set_peer(peer, &address.to_string())?;
         }
@@ -64,11 +69,16 @@ impl Received {
         events.push(event);
     }
 
+    fn take(&self) -> Vec<Event> {
+        let mut events = self.events.lock().unwrap();
+        let next = Vec::with_capacity(events.len());
+        std::mem::replace(&mut events, next)
+    }
+
     async fn forward(&self, inbox: Inbox) {
         loop {
             self.has_events.notified().await;
-            let events = std::mem::take(&mut *self.events.lock().unwrap());
-            if inbox.send(events).is_err() {
+            if inbox.send(self.take()).is_err() {
                 return;
             }
         }
@@ -76,28 +86,43 @@ impl Received {
 }
 
 /// Puts messages and evidence into the same queue, so that no old heartbeat restores a lost leader.
-struct Handler(Arc<Received>);
+struct Handler {
+    received: Arc<Received>,
+    /// The free part of the current block.
+    block: Mutex<BytesMut>,
+}
+
+impl Handler {
+    fn copy_into_block(&self, data: &[u8]) -> Bytes {
+        let mut block = self.block.lock().unwrap();
+        if block.capacity() < data.len() {
+            *block = BytesMut::with_capacity(BLOCK_BYTES.max(data.len()));
+        }
+        block.extend_from_slice(data);
+        block.split().freeze()
+    }
+}
 
 impl hawser::Handler for Handler {
     fn message_view(&self, from: u64, group: u64, message: MessageView, entries: EntryViews) {
-        match raft_rs::decode(message, entries) {
-            Ok(message) => self.0.push(Event::Message { group, message }),
+        match raft_rs::decode_with(message, entries, |data| self.copy_into_block(data)) {
+            Ok(message) => self.received.push(Event::Message { group, message }),
             Err(error) => self.log(2, &format!("node {from}, group {group}: {error}")),
         }
     }
 
     fn unreachable(&self, node: u64, group: u64) {
-        self.0.push(Event::Unreachable { node, group });
+        self.received.push(Event::Unreachable { node, group });
     }
 
     fn evidence(&self, node: u64, evidence: Evidence, incarnation: u64) {
-        self.0.push(match evidence {
+        self.received.push(match evidence {
             Evidence::Heard => Event::Heard { node },
             _ => Event::Gone { node, incarnation },
         });
     }
 
     fn campaign(&self, group: u64, term: u64) {
-        self.0.push(Event::Campaign { group, term });
+        self.received.push(Event::Campaign { group, term });
     }
 }
