@@ -7,7 +7,7 @@
 namespace hawser {
 namespace {
 
-constexpr uint32_t kSampleEvery = 128;
+constexpr uint32_t kGroupSampleEvery = 128;
 // A window has about 32,768 messages.
 constexpr uint32_t kWindowSamples = 256;
 constexpr size_t kCountersMax = 2 * kWindowSamples;
@@ -42,7 +42,7 @@ void GroupLoad::Sample(GroupId group, Tally sent) {
   }
   while (until_sample_ <= 0) {
     // A fixed distance would always find the same groups if an application sends in a fixed order.
-    until_sample_ += 1 + static_cast<int64_t>(random_() % (2 * kSampleEvery - 1));
+    until_sample_ += 1 + static_cast<int64_t>(random_() % (2 * kGroupSampleEvery - 1));
     if (++samples_ == kWindowSamples) EndWindow();
   }
 }
