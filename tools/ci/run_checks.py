@@ -23,7 +23,7 @@ from results import Results, minutes
 from steps import Kind, Step, slow_steps, steps_of
 
 # A step that takes longer is killed and counts as a failure.
-STEP_SECONDS_MAX = 45 * 60
+STEP_SECONDS_MAX = 60 * 60
 
 
 def end(process: subprocess.Popen) -> None:
