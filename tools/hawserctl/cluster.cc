@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -35,6 +36,7 @@ class ClusterSurvey {
       const NodeResponse response = Ask(address, flags_.tls_server_name);
       if (response.error.empty()) {
         if (first_ == 0) first_ = response.list.node().node();
+        cluster_ids_.insert(response.list.node().cluster_id());
         Add(response.list.node().node(), response);
       } else {
         failures.push_back(absl::StrCat(address, ": ", response.error));
@@ -57,6 +59,8 @@ class ClusterSurvey {
   // The first node that has responded.
   uint64_t first() const { return first_; }
   const Responses& responses() const { return responses_; }
+  // The clusters of the given servers that have responded.
+  const std::set<std::string>& cluster_ids() const { return cluster_ids_; }
 
  private:
   // Asks the first node again if another one has not responded. It may have noticed a failure while
@@ -127,6 +131,7 @@ class ClusterSurvey {
   const std::vector<std::string> given_;  // The addresses in --address.
   uint64_t first_ = 0;
   Responses responses_;
+  std::set<std::string> cluster_ids_;
   // The addresses at which the admin servers of other nodes may listen.
   std::map<uint64_t, std::vector<std::string>> unasked_;
 };
@@ -154,6 +159,11 @@ int RunCluster(const ToolFlags& flags, Arguments arguments) {
   if (!arguments.empty()) return Complain(kExitUsage, "cluster takes no arguments");
   ClusterSurvey survey(flags);
   if (!survey.Run()) return kExitUnreachable;
+  if (survey.cluster_ids().size() > 1) {
+    return Complain(kExitUsage, absl::StrCat("--address has nodes of several clusters: ",
+                                             absl::StrJoin(survey.cluster_ids(), ", "),
+                                             "; run the command once for each cluster"));
+  }
   const admin::Cluster cluster = JudgeCluster(survey.first(), survey.responses(), absl::Now());
   if (flags.json) {
     PrintJson(cluster, /*compact=*/false);

@@ -97,6 +97,20 @@ TEST_F(HawserctlTest, AllCommandsPrintJson) {
   }
 }
 
+TEST_F(HawserctlTest, ClusterRefusesAddressesOfSeveralClusters) {
+  RecordingRaft raft;
+  Options options;
+  options.node_id = 1;
+  options.cluster_id = "other";
+  const auto transport = *Transport::Create(options, &raft);
+  ASSERT_TRUE(transport->Start().ok());
+  const auto other = admin::AdminServer::Start(transport.get(), WithToken());
+  ASSERT_TRUE(other.ok()) << other.status();
+  Expect(RunAt(absl::StrCat("--address=", pair_.admin->listen_address(), ",",
+                            (*other)->listen_address(), " cluster")),
+         2, "several clusters: other, test");
+}
+
 TEST_F(HawserctlTest, PeerThatDoesNotExistIsAnError) {
   Expect(Run("watch 2 9 --updates=1"), 1, "node 9 is not a peer");
   Expect(Run("events 9"), 1, "node 9 is not a peer");
