@@ -142,11 +142,12 @@ impl Replica {
     }
 
     fn apply(&mut self, entry: &Entry, outputs: &mut Outputs) -> Result<()> {
-        self.node.mut_store().apply(entry);
         if entry.entry_type == EntryType::EntryConfChange {
             let members = self.node.apply_conf_change(&ConfChange::parse_from_bytes(&entry.data)?)?;
             self.node.mut_store().conf_state = members;
         }
+        // apply_conf_change can make a snapshot, which must not have this index with the old members.
+        self.node.mut_store().apply(entry);
         if let Some(&(_, ticket)) = self.writes.front().filter(|(index, _)| *index == entry.index) {
             self.writes.pop_front();
             outputs.clients.respond(ticket, Response::Done(self.node.store().counter));

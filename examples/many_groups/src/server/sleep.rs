@@ -1,8 +1,9 @@
 //! Lets an idle group sleep: its replicas do not tick, so they send no heartbeats and miss none.
 //!
 //! The leader decides. When all members that are alive have its whole log, it sends a last heartbeat,
-//! which makes the followers sleep too. A request, a message, a lost message or evidence about a member
-//! wakes a replica. Raft's safety does not depend on ticks, so a mistake here can only delay a group.
+//! which makes the followers sleep too. A request to the leader, a message, a lost message or evidence
+//! about a member wakes a replica. Raft's safety does not depend on ticks, so a mistake here can only
+//! delay a group.
 
 use super::replica::Replica;
 use crate::network::Network;
