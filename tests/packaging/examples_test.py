@@ -234,7 +234,7 @@ class ExamplesTest(unittest.TestCase):
 
     def test_documentation_is_installed(self):
         files = installed.files_below(os.path.join(self.prefix, "share/doc/hawser"))
-        for path in ("README.md", "LICENSE", "CHANGELOG.md", "operating.md", "failover.svg",
+        for path in ("README.md", "LICENSE", "CHANGELOG.md", "operating.md", "stream.svg",
                      "examples/hello.cc", "examples/member.c"):
             self.assertIn(path, files)
 

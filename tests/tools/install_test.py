@@ -99,7 +99,7 @@ class DocumentationTest(unittest.TestCase):
         self.root = os.path.join(scratch.name, "share/doc/hawser")
 
     def test_documents_and_examples_are_installed(self):
-        for path in ("README.md", "LICENSE", "CHANGELOG.md", "operating.md", "failover.svg",
+        for path in ("README.md", "LICENSE", "CHANGELOG.md", "operating.md", "stream.svg",
                      "examples/CMakeLists.txt", "examples/member.c",
                      "operating/alerts.yml", "operating/runbook.md", "operating/dashboard.json",
                      "operating/status_page_light.png"):

@@ -1,4 +1,4 @@
-"""Makes the README's table of Rafts from the tables of bench/RESULTS.md."""
+"""Makes the README's tables of Rafts from the tables of bench/RESULTS.md."""
 
 from typing import Callable, Optional
 
@@ -67,4 +67,17 @@ def table(read: Callable[[str], str]) -> str:
                  _heartbeat(heartbeats[f"{raft}: 100 Mbit/s, 1 MiB"]),
                  _pause(pauses[f"{raft}: `kill -9`"]))
         text += f"| {' | '.join(cells)} |\n"
+    return text
+
+
+def many_groups(read: Callable[[str], str]) -> str:
+    """Returns the column for 10,000 groups of the table of raft-rs."""
+    rows = _rows(read("bench/RESULTS.md"), "How does raft-rs run with many groups?")
+    text = ("| 10,000 groups of raft-rs on three nodes | Hawser | a gRPC stream with batches |\n"
+            "|---|--:|--:|\n")
+    for name, row in rows.items():
+        values = [cell.split(" / ") for head, cell in row.items() if head.startswith("10,000 ")]
+        if [len(pair) for pair in values] != [2]:
+            raise ValueError(f'bench/RESULTS.md: "{name}" has no two values for 10,000 groups')
+        text += f"| {name} | {' | '.join(values[0])} |\n"
     return text

@@ -25,7 +25,7 @@ Read = Callable[[str], str]
 
 # The sections of each page, and the functions that return their text.
 SECTIONS: dict[str, dict[str, Callable[[Read], str]]] = {
-    "README.md": {"rafts": reference_rafts.table},
+    "README.md": {"rafts": reference_rafts.table, "groups": reference_rafts.many_groups},
     "docs/metrics.md": {"metrics": reference_metrics.tables},
     "docs/options.md": {"options": reference_options.transport_tables,
                         "c": reference_options.c_table,
