@@ -13,10 +13,15 @@ _RAFTS = {
     "C-Raft": (64, "1 ms, disk, 16 clients"),
 }
 
-_HEAD = ("| Raft | 1 client, log in memory | many clients, log in memory | 16 clients, log on "
-         "disk, round trip of 1 ms | snapshot | median heartbeat round while entries fill "
-         "100 Mbit/s | median pause after `kill -9` of the leader, with `fast_election=direct` |\n"
-         "|---|--:|--:|--:|--:|--:|--:|\n")
+_LABELS = (
+    "rate with 1 client, log in memory",
+    "rate with many clients, log in memory",
+    "rate with 16 clients, log on disk, round trip of 1 ms",
+    "rate of a snapshot",
+    "median ms for a round of heartbeats while entries fill 100 Mbit/s (own transport)",
+    "median ms without writes after `kill -9` of the leader, with `fast_election=direct` "
+    "(own transport)",
+)
 
 
 def _rows(page: str, heading: str) -> Rows:
@@ -46,12 +51,12 @@ def _heartbeat(row: dict[str, str]) -> str:
     ours, own = row["verify, p50 ms: Hawser"], row["verify, p50 ms: own"]
     if not own:
         return "-"
-    return (f"**{ours} ms**" if float(ours) > float(own) else f"{ours} ms") + f" instead of {own}"
+    return (f"**{ours}**" if float(ours) > float(own) else ours) + f" ({own})"
 
 
 def _pause(row: dict[str, str]) -> str:
     ours, own = (row[f"3 members: {transport}"].split()[0] for transport in ("Hawser", "own"))
-    return f"{ours} ms instead of {own}"
+    return f"{ours} ({own})"
 
 
 def table(read: Callable[[str], str]) -> str:
@@ -59,14 +64,16 @@ def table(read: Callable[[str], str]) -> str:
     rates = _rows(page, "Are other Rafts faster over Hawser?")
     heartbeats = _rows(page, "Heartbeats of the five Rafts on a full link")
     pauses = _rows(page, "How long writes pause when the leader fails")
-    text = _HEAD
-    for raft, (many, on_disk) in _RAFTS.items():
-        cells = (raft, _ratio(rates.get(f"{raft}: 1 client")),
-                 f"{_ratio(rates[f'{raft}: {many} clients'])} with {many}",
-                 _ratio(rates[f"{raft}: {on_disk}"]), _ratio(rates.get(f"{raft}: snapshot")),
-                 _heartbeat(heartbeats[f"{raft}: 100 Mbit/s, 1 MiB"]),
-                 _pause(pauses[f"{raft}: `kill -9`"]))
-        text += f"| {' | '.join(cells)} |\n"
+    columns = [(_ratio(rates.get(f"{raft}: 1 client")),
+                _ratio(rates[f"{raft}: {many} clients"]),
+                _ratio(rates[f"{raft}: {on_disk}"]), _ratio(rates.get(f"{raft}: snapshot")),
+                _heartbeat(heartbeats[f"{raft}: 100 Mbit/s, 1 MiB"]),
+                _pause(pauses[f"{raft}: `kill -9`"]))
+               for raft, (many, on_disk) in _RAFTS.items()]
+    text = f"| | {' | '.join(_RAFTS)} |\n|---|{'--:|' * len(_RAFTS)}\n"
+    for label, cells in zip(_LABELS, zip(*columns)):
+        # A cell must not be broken into lines, however narrow its column is.
+        text += f"| {label} | {' | '.join(cell.replace(' ', '&nbsp;') for cell in cells)} |\n"
     return text
 
 
