@@ -17,7 +17,7 @@ enum class DecodeError : uint8_t {
   kBadCheck,        // Wrong checksum: the bytes are damaged, or the two ends differ in state.
   kBadHead,         // A record header has invalid lengths, counts or flags.
   kBadRaftpb,       // Not a valid raftpb message, entry or unknown field.
-  kBadSlot,         // A slot number has a wrong parity bit, or the slot is not open.
+  kBadSlot,         // Wrong parity bit, a slot that is not open, or a second slot for a group.
   kTooManyGroups,   // More slots than the limit.
   kTooManyEntries,  // More entries or nested responses than the limit.
   kTooLarge,        // A length above the limit for one message.

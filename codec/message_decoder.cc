@@ -214,6 +214,7 @@ DecodeError MessageDecoder::DecodeRecord(uint8_t tag, uint32_t page, absl::strin
                          limits_.message_bytes_max, &record_, &out->message);
   if (error != DecodeError::kNone) return error;
   if (!IsOnTheWire(out->message)) return DecodeError::kBadRaftpb;
+  if (opens && index_.Find(out->group) != GroupIndex::kNotFound) return DecodeError::kBadSlot;
   if (opens && target.state == nullptr && slots_.size() >= limits_.groups_max) {
     return DecodeError::kTooManyGroups;
   }

@@ -207,6 +207,17 @@ TEST(SlotPagesTest, GroupsThatHaveGoneDoNotMakeTheTableGrow) {
   EXPECT_EQ(lane.GroupsWithSlot(kPageSlots + 1000), kPageSlots);
 }
 
+// Each further slot of the group would make the search for it longer.
+TEST(SlotReuseTest, SecondSlotForAGroupIsRejected) {
+  GroupsLane lane(8);
+  lane.Rounds(5, 1, 1);
+  // The checksum does not cover the groups of earlier messages.
+  GroupsLane other(8);
+  other.Rounds(6, 1, 1);
+  const size_t size = other.encoder.Encode(5, MessageOfGroup(5), other.bytes, sizeof(other.bytes));
+  EXPECT_EQ(lane.decoder.Decode({other.bytes, size}, &lane.decoded), DecodeError::kBadSlot);
+}
+
 TEST(SlotPagesTest, PrefixNeedsAMessageThatNamesAnOpenSlot) {
   const auto decode = [](const std::string& behind_prefix) {
     GroupsLane lane(kSlotsMax);
