@@ -49,8 +49,7 @@ class InFlightLane {
     for (; ended_ > 0; --ended_) runs_[runs_.size() - ended_].last_sequence = sequence;
     open_.last_sequence = sequence;
     open_.frame_bytes = frame_bytes;
-    runs_.push_back(open_);
-    open_ = InFlightMessages();
+    PushOpen();
     frame_bytes_ += frame_bytes;
     peak_ = std::max(peak_, runs_.size());
   }
@@ -63,7 +62,10 @@ class InFlightLane {
   }
   // Removes the messages since the last frame.
   void DropOpen() {
-    for (; ended_ > 0; --ended_) runs_.pop_back();
+    for (; ended_ > 0; --ended_) {
+      runs_tally_.Subtract(runs_[runs_.size() - 1].tally);
+      runs_.pop_back();
+    }
     open_ = InFlightMessages();
   }
 
@@ -90,31 +92,33 @@ class InFlightLane {
   bool empty() const { return runs_.empty() && open_.tally.messages == 0; }
   // Returns the size of all complete frames.
   uint64_t frame_bytes() const { return frame_bytes_; }
-  Tally tally() const {
-    Tally tally = open_.tally;
-    for (size_t i = 0; i < runs_.size(); ++i) tally = tally + runs_[i].tally;
-    return tally;
-  }
+  Tally tally() const { return runs_tally_ + open_.tally; }
 
  private:
   static constexpr size_t kKeptRuns = 256;
 
+  void PushOpen() {
+    runs_tally_.Add(open_.tally);
+    runs_.push_back(open_);
+    open_ = InFlightMessages();
+  }
   // Ends the newest run, whose frame is not complete.
   void EndRun() {
     if (open_.tally.messages == 0) return;
-    runs_.push_back(open_);
-    open_ = InFlightMessages();
+    PushOpen();
     ++ended_;
   }
   template <typename Take>
   void TakeFront(Take take) {
     const InFlightMessages run = runs_.front();
     runs_.pop_front();
+    runs_tally_.Subtract(run.tally);
     frame_bytes_ -= run.frame_bytes;
     if (run.tally.messages != 0) take(run);
   }
 
   Ring<InFlightMessages> runs_;
+  Tally runs_tally_;       // The sum of `runs_`.
   size_t ended_ = 0;       // The number of runs at the end of `runs_` whose frame is not complete.
   InFlightMessages open_;  // The newest messages. Empty if their frame is complete.
   uint64_t frame_bytes_ = 0;

@@ -53,6 +53,14 @@ TEST_F(InFlightLaneTest, FragmentedMessageIsRemovedWithItsLastFrame) {
   EXPECT_EQ(Acknowledge(3), 1u);
 }
 
+TEST_F(InFlightLaneTest, TallyHasTheOpenFrameUntilItIsDropped) {
+  Frame(1, 2);
+  for (GroupId group = 1; group <= 3; ++group) Message(group);
+  EXPECT_EQ(lane_.tally(), (Tally{5, 50}));
+  lane_.DropOpen();
+  EXPECT_EQ(lane_.tally(), (Tally{2, 20}));
+}
+
 TEST_F(InFlightLaneTest, SequenceNumbersMayOverflow) {
   Frame(0xffffffff, 1);
   Frame(0, 1);
