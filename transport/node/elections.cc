@@ -25,9 +25,9 @@ void Elections::OnFinding(NodeId node, const Finding& finding) {
   const bool known =
       loss != losses_.end() && loss->second.finding.incarnation == finding.incarnation;
   if (finding.evidence != Evidence::kHeard) {
-    losses_[node] = {finding, known ? loss->second.taken_back : std::make_shared<bool>(false)};
+    losses_[node] = {finding, known ? loss->second.absence : std::make_shared<Absence>()};
   } else if (known) {
-    *loss->second.taken_back = true;
+    loss->second.absence->taken_back = true;
     losses_.erase(loss);
     sweep_ = 0;
     Sweep();
@@ -80,7 +80,8 @@ void Elections::ReportLostLeader(LostLeader lost) {
                        lost.term, "; evidence: ", EvidenceName(finding.evidence)));
     }
     Erase(group);
-    Vacancy vacancy = {Succession(self, std::move(lost)), finding, loss->second.taken_back, logs,
+    ++loss->second.absence->groups;
+    Vacancy vacancy = {Succession(self, std::move(lost)), finding, loss->second.absence, logs,
                        now_ns()};
     found = vacancies_.emplace(group, std::move(vacancy)).first;
   }
@@ -124,7 +125,7 @@ void Elections::Tick() {
 }
 
 int64_t Elections::CampaignNs(Vacancy* vacancy) {
-  return vacancy->succession.CampaignNs(now_ns(), [this](NodeId voter) {
+  return vacancy->succession.CampaignNs(now_ns(), vacancy->absence->groups, [this](NodeId voter) {
     const Peer* const peer = shared_->FindPeer(voter);
     return peer == nullptr ? std::nullopt : peer->VoterRoundTripNs();
   });
@@ -133,7 +134,8 @@ int64_t Elections::CampaignNs(Vacancy* vacancy) {
 void Elections::Advance(Vacancy* vacancy) {
   const LostLeader& lost = vacancy->succession.lost();
   if (vacancy->withdrawn) return Erase(lost.group);
-  if (*vacancy->taken_back || now_ns() >= vacancy->since_ns + kReportedNs) return Withdraw(vacancy);
+  if (vacancy->absence->taken_back || now_ns() >= vacancy->since_ns + kReportedNs)
+    return Withdraw(vacancy);
   const int64_t campaign_ns = CampaignNs(vacancy);
   if (now_ns() < campaign_ns) {
     if (now_ns() >= vacancy->repeat_ns) Broadcast(vacancy);
@@ -160,7 +162,7 @@ void Elections::Withdraw(Vacancy* vacancy) {
 void Elections::Sweep() {
   auto next = vacancies_.lower_bound(*sweep_);
   for (int i = 0; i < kAdvancesMax && next != vacancies_.end(); ++i, ++next) {
-    if (*next->second.taken_back) Withdraw(&next->second);
+    if (next->second.absence->taken_back) Withdraw(&next->second);
   }
   if (next == vacancies_.end()) return sweep_.reset();
   sweep_ = next->first;

@@ -47,19 +47,24 @@ class Elections {
   const ElectionStatus& status() const { return status_; }
 
  private:
+  // What the groups that have lost the same process have in common.
+  struct Absence {
+    bool taken_back = false;  // Becomes true if the process is heard again.
+    int64_t groups = 0;       // How many vacancies it has caused.
+  };
   // The newest evidence against a process of a node.
   struct Loss {
     Finding finding;
-    std::shared_ptr<bool> taken_back;  // Becomes true if the process is heard again.
+    std::shared_ptr<Absence> absence;
     bool logged = false;  // Only the first group that loses its leader in this way is logged.
   };
   // A group without a leader.
   struct Vacancy {
-    bool is_open() const { return !withdrawn && !*taken_back; }
+    bool is_open() const { return !withdrawn && !absence->taken_back; }
 
     Succession succession;
     Finding finding;
-    std::shared_ptr<const bool> taken_back;  // That of the Loss.
+    std::shared_ptr<const Absence> absence;  // That of the Loss.
     bool logs;
     int64_t since_ns;
     bool withdrawn = false;   // True if the vacancy is only kept to count its election.

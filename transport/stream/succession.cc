@@ -13,6 +13,9 @@ constexpr int64_t kLateVoterNs = 20 * kMs;
 constexpr int64_t kCandidateNs = 150 * kMs;
 constexpr int64_t kLateVoterRoundTrips = 2;
 constexpr int64_t kCandidateRoundTrips = 4;
+// A candidate campaigns in many groups at once, and its first election may end with its last one.
+constexpr int64_t kCandidateGroupNs = 50'000;
+constexpr int64_t kCandidateGroupsNsMax = 2000 * kMs;
 // A longer round trip is the trace of a pause.
 constexpr int64_t kVoterRoundTripNsMax = 150 * kMs;
 
@@ -75,7 +78,7 @@ bool Succession::Precedes(const Witness& witness) const {
   return TieBreaker(lost_.group, witness.node) < TieBreaker(lost_.group, self_);
 }
 
-int64_t Succession::CampaignNs(int64_t now_ns, RoundTrip round_trip) {
+int64_t Succession::CampaignNs(int64_t now_ns, int64_t groups, RoundTrip round_trip) {
   size_t have_lost = 1;
   int64_t ahead = 0;
   int64_t rtt_ns = 0;
@@ -97,7 +100,9 @@ int64_t Succession::CampaignNs(int64_t now_ns, RoundTrip round_trip) {
   majority_ns_ = std::min(majority_ns_, now_ns);
   if (campaigned_) return kNever;
   const int64_t wait_ns = awaits_voter ? kLateVoterNs + kLateVoterRoundTrips * rtt_ns : 0;
-  return majority_ns_ + wait_ns + ahead * (kCandidateNs + kCandidateRoundTrips * rtt_ns);
+  const int64_t candidate_ns = kCandidateNs + kCandidateRoundTrips * rtt_ns +
+                               std::min(groups * kCandidateGroupNs, kCandidateGroupsNsMax);
+  return majority_ns_ + wait_ns + ahead * candidate_ns;
 }
 
 }  // namespace hawser

@@ -37,7 +37,8 @@ class Succession {
   // Handles a report of `from`. Returns true if `from` may lack the report of this voter.
   bool OnReport(NodeId from, const VoterReport& report, int64_t now_ns);
   // Returns when this voter campaigns unless the reports change; kNever if it does not.
-  int64_t CampaignNs(int64_t now_ns, RoundTrip round_trip);
+  // `groups` is the number of groups in which this node has lost the same leader.
+  int64_t CampaignNs(int64_t now_ns, int64_t groups, RoundTrip round_trip);
   void OnCampaign() { campaigned_ = true; }
 
   const LostLeader& lost() const { return lost_; }

@@ -92,6 +92,17 @@ TEST_F(ElectionsTest, LeaderThatIsHeardAgainWithdrawsTheReportsOfThousandsOfGrou
   EXPECT_EQ(Candidates(10).size(), kGroups);
 }
 
+TEST_F(ElectionsTest, CandidateOfManyGroupsHasMoreTime) {
+  constexpr GroupId kGroups = 4000;
+  OpenAndKillLeader(3);
+  for (const NodeId id : {2, 3}) {
+    LostLeader lost = LostAt(id, /*last_index=*/id);
+    for (lost.group = 0; lost.group < kGroups; ++lost.group) Report(id, lost);
+  }
+  EXPECT_EQ(Candidates(340), Nodes(kGroups, 3));
+  EXPECT_EQ(Candidates(30), Nodes(kGroups, 2));
+}
+
 TEST_F(ElectionsTest, DeadVoterIsNotAwaited) {
   OpenAndKillLeader(5);
   nodes_[5]->Kill();

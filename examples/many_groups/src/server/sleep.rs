@@ -10,7 +10,7 @@ use crate::network::Network;
 use fxhash::FxHashSet;
 use hawser::LostLeader;
 use raft::prelude::{Message, MessageType};
-use raft::{StateRole, INVALID_ID};
+use raft::INVALID_ID;
 
 /// The context of the last heartbeat.
 const SLEEP: &[u8] = b"z";
@@ -68,9 +68,6 @@ impl Replica {
     pub fn on_message(&mut self, message: Message, network: &mut dyn Network) {
         let (kind, from, term) = (message.msg_type, message.from, message.term);
         let is_last_heartbeat = kind == MessageType::MsgHeartbeat && message.context == SLEEP;
-        if kind == MessageType::MsgRequestPreVote {
-            self.yield_to_rival(&message);
-        }
         // raft-rs rejects responses of replicas that were removed.
         let _ = self.node.step(message);
         let raft = &self.node.raft;
@@ -81,18 +78,6 @@ impl Replica {
         }
         if self.node.raft.leader_id != INVALID_ID {
             self.end_report(network);
-        }
-    }
-
-    /// Ends the pre-vote of one of two voters that campaign at once, so that they do not split the vote.
-    /// With many groups, the first voter can be so busy that the turn of the second one comes.
-    fn yield_to_rival(&mut self, pre_vote: &Message) {
-        let raft = &mut self.node.raft;
-        let is_rival = raft.state == StateRole::PreCandidate
-            && pre_vote.term == raft.term + 1
-            && raft.raft_log.is_up_to_date(pre_vote.index, pre_vote.log_term);
-        if is_rival && (pre_vote.from ^ self.group) < (raft.id ^ self.group) {
-            raft.become_follower(raft.term, INVALID_ID);
         }
     }
 
