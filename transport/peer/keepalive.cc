@@ -10,7 +10,7 @@ namespace {
 
 // Grants of credit travel on PINGs if nothing else is sent. See "No deadlock" in
 // docs/wire_format.md.
-constexpr int64_t kPingIntervalNs = 100 * kMs;
+constexpr int64_t kPingIntervalNs = Turn::kBeatNs;
 constexpr int64_t kPingLateNs = 100 * kMs;
 // Must be much less than Options::peer_silent_ms.
 constexpr int64_t kBusyIntervalNs = 500 * kMs;
@@ -28,7 +28,8 @@ void Keepalive::SendSignOfLife() {
   const int64_t interval_ns = frames_->credit_units_left() <= kScarceUnits ? kScarceIntervalNs
                               : PeerIsBusy()                               ? kBusyIntervalNs
                                                                            : kPingIntervalNs;
-  next_sign_ns_ = turn_->now_ns() + interval_ns;
+  // Tick runs a little after each beat. It must not find this time still ahead, and skip the sign.
+  next_sign_ns_ = turn_->BeatAfter(turn_->now_ns() + interval_ns - Turn::kBeatNs);
   if (frames_->SendControl(FrameType::kAck, "")) frames_->Flush();
 }
 
@@ -70,7 +71,7 @@ void Keepalive::Tick() {
   if (std::exchange(acked_seen_, acked) != acked) unanswered_.OnArrival();
   unanswered_.Look(now_ns);
   if (now_ns >= next_ping_ns_) {
-    next_ping_ns_ = now_ns + kPingIntervalNs;
+    next_ping_ns_ = turn_->BeatAfter(now_ns);
     if (ping_sent_ns_ == 0) {
       SendPing();
     } else if (now_ns >= next_sign_ns_) {
@@ -78,6 +79,8 @@ void Keepalive::Tick() {
     }
   }
   turn_->WakeAt(next_ping_ns_);
+  // A PING that has left after its beat becomes late only after the next one.
+  if (ping_sent_ns_ != 0 && waiting_ns() < kPingLateNs) turn_->WakeAt(ping_sent_ns_ + kPingLateNs);
 }
 
 void Keepalive::ShowLife() {

@@ -185,6 +185,10 @@ void Peer::TickWithoutLink() {
 int64_t Peer::NextDeadline() const {
   int64_t deadline_ns = std::min({calls_.NextDeadlineNs(), DialNs(LinkKind::kGrpc),
                                   DialNs(LinkKind::kRdma), liveness_.NextLookNs()});
+  // A look that is early saves a wake-up.
+  if (liveness_.alive()) {
+    deadline_ns = std::min(deadline_ns, turn_->BeatAfter(liveness_.looked_ns()));
+  }
   for (const Session* link : links_.links()) {
     if (link != nullptr) deadline_ns = std::min(deadline_ns, AckDeadlineNs(link));
   }

@@ -47,6 +47,7 @@ class Liveness {
   // Measures the silence. Unless has_arrival(), the links must have been read since the last call.
   std::optional<Finding> Look(int64_t now_ns);
   int64_t NextLookNs() const;
+  int64_t looked_ns() const { return looked_ns_; }
 
   // --- Ends ---
 

@@ -54,6 +54,9 @@ inline constexpr bool kHasPlantedBugs = false;
 // tests and the simulation control the time. Loop thread only, except for EndDeliveryAt.
 class Turn {
  public:
+  // The interval of the timers that run for every link, see BeatAfter.
+  static constexpr int64_t kBeatNs = 100 * kMs;
+
   // `options` and `clock` must outlive the Turn. `seed` determines the random numbers.
   Turn(const Options* options, const Clock* clock, uint64_t seed, PlantedBug planted_bug,
        uint32_t counters_start = 0)
@@ -61,6 +64,7 @@ class Turn {
         clock_(clock),
         planted_bug_(planted_bug),
         counters_start_(counters_start),
+        beat_phase_ns_(static_cast<int64_t>(seed % kBeatNs)),
         random_(static_cast<uint32_t>(seed)) {}
   Turn(const Turn&) = delete;
   Turn& operator=(const Turn&) = delete;
@@ -80,6 +84,11 @@ class Turn {
     if (deadline_ns < next_deadline_ns_) next_deadline_ns_ = deadline_ns;
   }
   int64_t next_deadline_ns() const { return next_deadline_ns_; }
+  // Returns the first beat after `time_ns`. The periodic timers of all links use the same beats, so
+  // that a node wakes up once for them, however many peers it has. Each node has its own beats.
+  int64_t BeatAfter(int64_t time_ns) const {
+    return time_ns + kBeatNs - (time_ns + beat_phase_ns_) % kBeatNs;
+  }
   // Runs `work` at the end of the turn, for example a callback of the application that must not run
   // inside the function that has caused it.
   void AtEnd(absl::AnyInvocable<void() &&> work) {
@@ -145,6 +154,7 @@ class Turn {
   const Clock* const clock_;
   const PlantedBug planted_bug_;
   const uint32_t counters_start_;
+  const int64_t beat_phase_ns_;
   int64_t now_ns_ = 0;
   int64_t next_deadline_ns_ = kNever;
   uint32_t messages_ = 0;   // Number of messages delivered in this turn.

@@ -137,8 +137,21 @@ TEST_F(ScriptedLivenessTest, SilentRdmaIsClosedTenMillisecondsAfterTwoPongsOnGrp
   const int64_t late_ns = now_ns() + 100 * kMs;
   RunFor(150);
   EXPECT_EQ(rdma_->reason, CloseReason::kPeerSilent);
-  EXPECT_EQ(grpc_->Count(FrameType::kPing, late_ns), 2u);
-  EXPECT_EQ(rdma_->closed_ns, late_ns + 2 * grpc_->pong_delay_ns + 10 * kMs);
+  // The two PINGs follow the regular one, which leaves at the same beat as those on RDMA.
+  EXPECT_EQ(grpc_->Count(FrameType::kPing, late_ns), 3u);
+  EXPECT_EQ(rdma_->closed_ns, late_ns + 3 * grpc_->pong_delay_ns + 10 * kMs);
+}
+
+TEST_F(ScriptedLivenessTest, PingThatLeavesAfterItsBeatIsLateAfterTheSameTime) {
+  OpenBoth(LinkKind::kGrpc);
+  AwaitPing(rdma_);
+  RunFor(90);
+  rdma_->responds = false;
+  Pause(30);
+  const int64_t late_ns = now_ns() + 100 * kMs;
+  RunFor(150);
+  EXPECT_EQ(rdma_->reason, CloseReason::kPeerSilent);
+  EXPECT_NEAR(rdma_->closed_ns, late_ns + 10 * kMs, kMs);
 }
 
 TEST_F(ScriptedLivenessTest, RdmaWhosePongsAreSlightlyLateStays) {
