@@ -265,11 +265,14 @@ void FrameSender::SendLane(Lane lane, bool switching, size_t write_bytes_max,
 bool FrameSender::HasSendable(Lane lane) {
   QueuedMessage* message;
   while ((message = outbox_->front(lane)) != nullptr && stream_->fragments(lane).left == 0) {
-    const bool abandoned = IsAbandoned(*message);
-    if (!abandoned && !ExceedsPeerLimits(*message)) break;
-    if (!abandoned) LogOverPeerLimit(*message, outbox_->ledger(), remote());
-    outbox_->LoseFront(lane, abandoned ? LossReason::kExpired : LossReason::kOverPeerLimit);
-    outbox_->LoseBehindGap();
+    if (IsAbandoned(*message)) {
+      outbox_->LoseFront(lane, LossReason::kExpired);
+      continue;
+    }
+    if (!ExceedsPeerLimits(*message)) break;
+    LogOverPeerLimit(*message, outbox_->ledger(), remote());
+    outbox_->LoseOverLimit(lane,
+                           [this](const QueuedMessage& each) { return ExceedsPeerLimits(each); });
     outbox_->ReportLosses();
   }
   return message != nullptr;

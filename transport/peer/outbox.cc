@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "absl/container/flat_hash_set.h"
 
 namespace hawser {
 namespace {
@@ -89,10 +90,10 @@ void Outbox::Acknowledge(const InFlightMessages& messages) {
 
 // --- Losses ---
 
-void Outbox::AddLoss(GroupId group, Tally messages, bool snapshot, LossReason reason) {
-  outage_.open = true;
-  outage_.by_reason[static_cast<int>(reason)].Add(messages);
-  GroupLoss& loss = outage_.groups[group];
+void Outbox::Outage::Add(GroupId group, Tally messages, bool snapshot, LossReason reason) {
+  open = true;
+  by_reason[static_cast<int>(reason)].Add(messages);
+  GroupLoss& loss = groups[group];
   loss.group = group;
   loss.messages += messages.messages;
   loss.snapshot = loss.snapshot || snapshot;
@@ -102,7 +103,7 @@ void Outbox::LoseInFlight(const InFlightMessages& messages, LossReason reason) {
   ledger_.LoseInFlight(messages.tally, reason);
   entries_.waiting -= RaftEntries(messages.type, messages.entries);
   if (IsUntold(messages.role)) return;
-  AddLoss(messages.group, messages.tally, messages.type == MessageType::kSnap, reason);
+  outage_.Add(messages.group, messages.tally, messages.type == MessageType::kSnap, reason);
 }
 
 void Outbox::Lose(QueuedMessage* message, LossReason reason) {
@@ -110,7 +111,7 @@ void Outbox::Lose(QueuedMessage* message, LossReason reason) {
   ledger_.LoseQueued(message->payload_bytes, reason);
   entries_.waiting -= RaftEntries(message->view.type, message->view.entries.size());
   if (!IsUntold(message->role)) {
-    AddLoss(message->group, tally, message->view.type == MessageType::kSnap, reason);
+    outage_.Add(message->group, tally, message->view.type == MessageType::kSnap, reason);
   }
   if (message->role != CallRole::kNone) calls_->OnLost(message, reason);
   Left(message->lane, tally);
@@ -151,6 +152,20 @@ void Outbox::LoseBehindGap() {
     return !IsUntold(message.role) && outage_.groups.contains(message.group);
   };
   LoseIf(Lane::kAppend, which, LossReason::kBehindGap);
+}
+
+void Outbox::LoseOverLimit(Lane lane, absl::FunctionRef<bool(const QueuedMessage&)> exceeds) {
+  absl::flat_hash_set<GroupId> gaps;
+  const auto is_out = [&](const QueuedMessage& message) {
+    const bool is_append = lane == Lane::kAppend && !IsUntold(message.role);
+    if (!exceeds(message)) return is_append && gaps.contains(message.group);
+    if (is_append) gaps.insert(message.group);
+    return true;
+  };
+  queue_.RemoveIf(lane, is_out, [&](QueuedMessage* message) {
+    Lose(message, exceeds(*message) ? LossReason::kOverPeerLimit : LossReason::kBehindGap);
+  });
+  if (lane != Lane::kAppend) LoseBehindGap();
 }
 
 bool Outbox::Expire(Lane lane, int64_t waited_ns) {

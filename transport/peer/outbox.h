@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/functional/function_ref.h"
 #include "transport/ledger.h"
 #include "transport/memory/message_pool.h"
 #include "transport/peer/call_table.h"
@@ -80,6 +81,9 @@ class Outbox {
   void LoseResponses();
   // Loses appends that the peer might reject because an earlier message of their group is lost.
   void LoseBehindGap();
+  // Loses all messages of `lane` that exceed the limits of the peer, and the appends behind them,
+  // in one pass. REQUIRES: no message of `lane` is partly sent.
+  void LoseOverLimit(Lane lane, absl::FunctionRef<bool(const QueuedMessage&)> exceeds);
   // Loses messages of `lane` that have waited for `waited_ns` or longer. Messages of calls are lost
   // when their callers no longer wait. Returns false if it leaves some to the next turn, which it
   // requests.
@@ -116,12 +120,13 @@ class Outbox {
  private:
   // The losses that were not reported yet.
   struct Outage {
+    void Add(GroupId group, Tally messages, bool snapshot, LossReason reason);
+
     bool open = false;  // Must be reported, even if no message was lost.
     std::array<Tally, kLossReasonCount> by_reason;
     absl::btree_map<GroupId, GroupLoss> groups;
   };
 
-  void AddLoss(GroupId group, Tally messages, bool snapshot, LossReason reason);
   template <typename Which>
   void LoseIf(Lane lane, Which which, LossReason reason);
   void Lose(QueuedMessage* message, LossReason reason);

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -37,15 +38,18 @@ class ManyGroupsTest : public ::testing::Test {
   // A turn takes from the inbox before and after it waits for the links.
   static constexpr uint64_t kTurnMessages = 2 * Backlog::kStepMessages;
 
-  void Open() {
-    a_ = cluster_.Add(options_);
+  void StartPeer() {
     FakeNodeParts parts;
     parts.handler = &receiver_;
-    b_ = cluster_.Add(FakeOptions(2), parts);
-    a_->AddPeer(2);
+    b_ = cluster_.Add(peer_options_, parts);
     b_->AddPeer(1);
-    a_->Start();
     b_->Start();
+  }
+  void Open() {
+    a_ = cluster_.Add(options_);
+    a_->AddPeer(2);
+    a_->Start();
+    StartPeer();
     ASSERT_TRUE(cluster_.RunUntil([&] { return !a_->raft.up.empty(); }));
     cluster_.RunFor(20);
   }
@@ -88,6 +92,7 @@ class ManyGroupsTest : public ::testing::Test {
   }
 
   Options options_ = FakeOptions(1);
+  Options peer_options_ = FakeOptions(2);
   HoldCounter holds_;
   CountingRaft receiver_;
   FakeCluster cluster_;
@@ -188,6 +193,70 @@ TEST_F(ManyGroupsTest, MessagesToADeadPeerExpireInSeveralTurnsAndAreReportedToge
   EXPECT_LE(LargestStep(lost, 2 * kGroups), kTurnMessages);
   ASSERT_EQ(a_->raft.reports.size(), 1u);
   EXPECT_EQ(a_->raft.reports[0].groups.size(), kGroups);
+}
+
+TEST_F(ManyGroupsTest, NoAppendFollowsTheExpiredOnesIfTheLinkReturnsBetweenTheirTurns) {
+  constexpr uint64_t kAppends = 8 * kTurnMessages;
+  Open();
+  KillPeer();
+  // Each turn in which appends expire takes 40 ms.
+  const Hold slow = {[](void* node) { static_cast<FakeNode*>(node)->Spend(10000); }, a_};
+  std::vector<EntryView> entries(1);
+  entries[0].data = "entry";
+  MessageView append = TestMessage(MessageType::kApp);
+  append.entries = entries;
+  for (uint64_t i = 0; i < kAppends; ++i) {
+    ASSERT_EQ(a_->SendFromOtherThread(2, 0, append, slow), SendResult::kAccepted);
+  }
+  ASSERT_TRUE(cluster_.RunUntil([&] { return ledger().lost_total().messages > 0; }));
+  StartPeer();
+  ASSERT_TRUE(cluster_.RunUntil([&] { return a_->raft.up.size() == 2; }));
+  cluster_.RunFor(20);
+  EXPECT_EQ(receiver_.messages, 0u);
+  EXPECT_EQ(ledger().lost_total().messages, kAppends);
+  EXPECT_GT(ledger().lost[static_cast<int>(LossReason::kBehindGap)].messages, 0u);
+}
+
+TEST_F(ManyGroupsTest, AppendsOverThePeersLimitAreLostTogetherWithThoseBehindThem) {
+  constexpr GroupId kGroups = 1000;
+  peer_options_.message_entries_max = 1;
+  Open();
+  const std::vector<EntryView> entries(2);
+  MessageView large = TestMessage(MessageType::kApp);
+  large.entries = entries;
+  for (GroupId group = 0; group < kGroups; ++group) {
+    for (const MessageView& message :
+         {TestMessage(MessageType::kApp), large, TestMessage(MessageType::kApp)}) {
+      ASSERT_EQ(a_->SendFromOtherThread(2, group, message), SendResult::kAccepted);
+    }
+  }
+  ASSERT_TRUE(Arrive(kGroups));
+  ASSERT_EQ(a_->raft.reports.size(), 1u);
+  EXPECT_EQ(a_->raft.reports[0].messages(LossReason::kOverPeerLimit), kGroups);
+  EXPECT_EQ(a_->raft.reports[0].messages(LossReason::kBehindGap), kGroups);
+  EXPECT_EQ(receiver_.appends, kGroups);
+}
+
+TEST_F(ManyGroupsTest, IdleNodeRunsItsTimersTogetherForAllPeers) {
+  options_.fast_election = peer_options_.fast_election = FastElection::kOn;
+  Open();
+  for (NodeId id = 3; id <= 12; ++id) {
+    Options options = FakeOptions(id);
+    options.fast_election = FastElection::kOn;
+    FakeNode* const peer = cluster_.Add(options);
+    a_->AddPeer(id);
+    peer->AddPeer(1);
+    peer->Start();
+    cluster_.RunFor(7);
+  }
+  cluster_.RunFor(2000);
+  std::set<int64_t> deadlines;
+  for (int ms = 0; ms < 1000; ++ms) {
+    cluster_.RunFor(1);
+    deadlines.insert(a_->core().turn()->next_deadline_ns());
+  }
+  EXPECT_EQ(a_->raft.up.size(), 11u);
+  EXPECT_LE(deadlines.size(), 11u);
 }
 
 TEST_F(ManyGroupsTest, HeartbeatsToADeadPeerShareTheirTimers) {
