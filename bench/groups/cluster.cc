@@ -76,7 +76,12 @@ bool RunFollowers(NodeId first, NodeId last, const std::string& leader_address) 
 
 // Returns a message of the leader. An append has the empty entry with which a term begins.
 MessageView MessageOf(MessageType type) {
-  static const EntryView entry = {kTerm, kIndex + 1};
+  static const EntryView entry = [] {
+    EntryView empty;
+    empty.term = kTerm;
+    empty.index = kIndex + 1;
+    return empty;
+  }();
   MessageView message;
   message.type = type;
   message.from = kLeader;
@@ -144,7 +149,8 @@ void GroupCluster::OnPeerChange(NodeId, bool up, LinkKind, CloseReason) {
 }
 
 uint64_t GroupCluster::Send(MessageType type, uint64_t first, uint64_t end) {
-  const BatchMessage model = {0, 0, MessageOf(type), {}};
+  BatchMessage model = {0, 0, MessageOf(type), {}};
+  model.message.context = context_;
   std::vector<BatchMessage> batch(std::min(kBatchMessages, end - first), model);
   const GroupId first_group = first_group_;
   uint64_t refused = 0;

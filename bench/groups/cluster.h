@@ -41,6 +41,9 @@ class GroupCluster : private RaftHandler {
   // Makes a thread send `rate` heartbeats in a second, to all groups in turn, until StopHeartbeats.
   void StartHeartbeats(double rate);
   void StopHeartbeats();
+  // Gives all heartbeats a context, as for ReadIndex, so that none replaces an unsent one.
+  // REQUIRES: heartbeats are stopped.
+  void AddContext() { context_ = "read"; }
   // Sends a message of each group to its followers at once. Returns how many were refused.
   uint64_t SendToAll(MessageType type);
   // Sends an append of each group, slowly enough that no queue builds up.
@@ -69,6 +72,7 @@ class GroupCluster : private RaftHandler {
   const uint64_t groups_;
   const int peers_;
   std::vector<pid_t> children_;
+  absl::string_view context_;
   std::atomic<GroupId> first_group_{1};
   std::atomic<int> connected_{0};
   std::atomic<clockid_t> loop_clock_{0};

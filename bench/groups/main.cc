@@ -102,7 +102,9 @@ Row MeasureElection(GroupCluster* cluster, double groups) {
 }
 
 // The capacity is the highest rate that is delivered when the offered one grows by half each time.
-Row MeasureOverload(GroupCluster* cluster, double /*groups*/) {
+Row MeasureOverload(GroupCluster* cluster, double groups) {
+  // With fewer groups, heartbeats replace each other before the event loop is at its limit.
+  if (groups < 10'000) cluster->AddContext();
   const auto offer = [cluster](double rate) {
     cluster->StartHeartbeats(rate);
     const GroupCounts counts = Watch(cluster);
