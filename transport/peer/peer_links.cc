@@ -82,7 +82,13 @@ void Peer::OnOpenFailed(const Session* link, CloseReason reason, absl::string_vi
   if (!links_.empty() && !rdma) return;
   // Two nodes often connect to each other at the same time, and need only one of the links.
   const uint64_t failures = IsIntended(reason) ? 0 : dialer.CountFailure();
-  if (failures > 0 && LogThis(failures)) {
+  // An application can dial a peer on demand to learn which node is at an address. Another node is
+  // then a fault only if the address stays.
+  const bool found = on_demand && link->other_node() != 0;
+  if (found && failures == 1) {
+    Log(LogLevel::kInfo,
+        absl::StrCat("peer ", node(), ": node ", link->other_node(), " is at its address"));
+  } else if (failures > 0 && LogThis(found ? failures - 1 : failures)) {
     Log(LogLevel::kWarning,
         absl::StrCat("peer ", node(), ": cannot connect over ", LinkKindName(link->kind()), " (",
                      failures, " times): ", CloseReasonName(reason), ": ", text));

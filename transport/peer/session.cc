@@ -199,15 +199,19 @@ void Session::Close(CloseReason reason, absl::string_view text) {
   shared_->sessions->OnClosed(this);
   Link* const link = frames_.link();
   if (link == nullptr) return;
+  // An application can dial a peer on demand to learn which node is at an address. It then connects
+  // again with that id, so the other node has nothing to report.
+  const Peer* const wanted = other_node_ == 0 ? nullptr : shared_->FindPeer(node_);
+  const bool searches = wanted != nullptr && wanted->on_demand;
+  const CloseReason sent = searches ? CloseReason::kReplaced : ReasonForPeer(reason);
   if (up) {
     const bool names_itself = reason == CloseReason::kWrongNode && !dialed();
     const NodeId sender = names_itself ? turn_->options().node_id : 0;
     const bool resigned = reason == CloseReason::kLocalStop && shared_->resigned;
-    frames_.SendControl(FrameType::kGoaway,
-                        EncodeGoaway(ReasonForPeer(reason), text, sender, resigned));
+    frames_.SendControl(FrameType::kGoaway, EncodeGoaway(sent, text, sender, resigned));
     frames_.Flush();
   }
-  link->set_close_reason(ReasonForPeer(reason), text);
+  link->set_close_reason(sent, text);
   ReleaseLink()->Close();
 }
 

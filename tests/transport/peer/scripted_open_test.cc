@@ -38,6 +38,13 @@ class ScriptedOpenTest : public ScriptedPeerTest {
       Settle();
     }
   }
+  // Completes the node's next attempt to connect at a server with the certificate of node 7.
+  ScriptedLink* DialReachesNode7() {
+    EXPECT_TRUE(RunUntil([&] { return !network_.dials.back()->closed; }));
+    network_.dials.back()->proven.required = true;
+    network_.dials.back()->proven.node = 7;
+    return CompleteDial();
+  }
   void Call() {
     node_->Call(
         peer_, "work", "", kNever, [this](CallResult result) { ended_.push_back(result.status); },
@@ -269,6 +276,25 @@ TEST_F(ScriptedOpenTest, SuccessfulConnectionResetsDelayBetweenAttempts) {
   const size_t dials = network_.dials.size();
   RunFor(options_.tuning.redial_delay_ms_min);
   EXPECT_EQ(network_.dials.size(), dials + 1);
+}
+
+TEST_F(ScriptedOpenTest, OtherNodeAtAddressOfPeerIsReportedOnBothSides) {
+  StartNode({kPeerAddress});
+  EXPECT_EQ(DialReachesNode7()->reason, CloseReason::kUnauthenticated);
+  EXPECT_EQ(Logged("(1 times): unauthenticated: the certificate is of node 7"), 1);
+}
+
+TEST_F(ScriptedOpenTest, OtherNodeAtAddressOfPeerOnDemandIsAFailureOnlyIfTheAddressStays) {
+  options_.peer_idle_ms = 5000;
+  StartNode();
+  ASSERT_TRUE(node_->SetPeerOnDemand(3, {kPeerAddress}).ok());
+  ASSERT_TRUE(RunUntil([&] { return !network_.dials.empty(); }));
+  EXPECT_EQ(DialReachesNode7()->reason, CloseReason::kReplaced);
+  EXPECT_EQ(log_, std::vector<std::string>{"peer 3: node 7 is at its address"});
+  DialReachesNode7();
+  DialReachesNode7();
+  EXPECT_EQ(Logged("cannot connect"), 1);
+  EXPECT_EQ(Logged("(2 times): unauthenticated: the certificate is of node 7"), 1);
 }
 
 TEST_F(ScriptedOpenTest, CallsFailAfterRefusalUntilPeerIsUpdated) {
