@@ -15,6 +15,7 @@
 #include "admin/status_page.h"
 #include "admin/status_poller.h"
 #include "admin/tls_credentials.h"
+#include "base/cluster_log.h"
 #include "base/monotonic.h"
 #include "base/mutex.h"
 #include "transport/link/address.h"
@@ -30,10 +31,12 @@ constexpr int kHandshakeMs = 5000;
 constexpr int kKeepaliveMs = 10000;
 constexpr int kKeepaliveTimeoutMs = 5000;
 
-Options CertificateOptions(const TransportStatus& node, const AdminOptions& options) {
+Options CertificateOptions(const TransportStatus& node, const AdminOptions& options,
+                           const LogSink& log_sink) {
   Options certificates;
   certificates.node_id = node.node;
   certificates.cluster_id = node.cluster_id;
+  certificates.log_sink = log_sink;
   certificates.tls_certificate_file = options.tls_certificate_file;
   certificates.tls_key_file = options.tls_key_file;
   certificates.tls_ca_file = options.tls_ca_file;
@@ -75,17 +78,18 @@ HttpResponse Readiness(const Snapshot& newest) {
 
 class AdminServer::Impl {
  public:
-  // `node` is the id of this node.
-  Impl(Transport* transport, NodeId node, const AdminOptions& options,
+  // `status` is that of `transport`.
+  Impl(Transport* transport, const TransportStatus& status, const AdminOptions& options,
        std::unique_ptr<Permissions> permissions)
-      : node_(node),
+      : node_(status.node),
+        log_sink_(ClusterLogSink(status.node, status.cluster_id, nullptr)),
         options_(options),
         permissions_(std::move(permissions)),
         exchange_(transport),
         poller_([transport] { return transport->Describe(); },
                 {options.interval_ms, options.watchers_max, options.waiting_calls_max},
                 [this](StreamList* list) { exchange_.Update(MonotonicNs(), absl::Now(), list); }),
-        service_(node, permissions_.get(), &poller_,
+        service_(node_, &log_sink_, permissions_.get(), &poller_,
                  {[transport](NodeId node, hawser::LinkKind link) {
                     return transport->PinLink(node, link);
                   },
@@ -112,7 +116,7 @@ class AdminServer::Impl {
     credentials_ = grpc::InsecureServerCredentials();
     if (options_.tls()) {
       absl::StatusOr<std::shared_ptr<CertificateFiles>> files =
-          CertificateFiles::Open(CertificateOptions(node, options_));
+          CertificateFiles::Open(CertificateOptions(node, options_, log_sink_));
       if (!files.ok()) return files.status();
       certificates_ = *std::move(files);
       credentials_ = MakeServerCredentials(certificates_.get());
@@ -191,8 +195,8 @@ class AdminServer::Impl {
 
   absl::Status ListenForHttp() {
     absl::StatusOr<std::unique_ptr<HttpServer>> http =
-        HttpServer::Start(options_.http_address, node_, permissions_.get(), certificates_.get(),
-                          [this](const std::string& path) -> HttpResponse {
+        HttpServer::Start(options_.http_address, node_, &log_sink_, permissions_.get(),
+                          certificates_.get(), [this](const std::string& path) -> HttpResponse {
                             if (path == "/live") return {200, "text/plain", "live\n"};
                             const SharedSnapshot newest = NewestSnapshot();
                             if (newest == nullptr) return {503, "text/plain", "busy\n"};
@@ -205,6 +209,7 @@ class AdminServer::Impl {
   }
 
   const NodeId node_;
+  const LogSink log_sink_;
   const AdminOptions options_;
   const std::unique_ptr<Permissions> permissions_;
   std::unique_ptr<HttpServer> http_;                      // nullptr without http_address.
@@ -223,7 +228,7 @@ absl::StatusOr<std::unique_ptr<AdminServer>> AdminServer::Start(Transport* trans
   absl::StatusOr<std::unique_ptr<Permissions>> permissions = Permissions::Create(options);
   if (!permissions.ok()) return permissions.status();
   const TransportStatus node = transport->Describe();
-  auto impl = std::make_unique<Impl>(transport, node.node, options, *std::move(permissions));
+  auto impl = std::make_unique<Impl>(transport, node, options, *std::move(permissions));
   if (absl::Status status = impl->Listen(node); !status.ok()) return status;
   return std::unique_ptr<AdminServer>(new AdminServer(std::move(impl)));
 }

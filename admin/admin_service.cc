@@ -68,16 +68,17 @@ const Stream* FindStream(const Snapshot& snapshot, uint64_t node) {
 
 }  // namespace
 
-AdminService::AdminService(NodeId node, const Permissions* permissions, StatusPoller* poller,
-                           Changes changes, uint32_t stalled_ms)
+AdminService::AdminService(NodeId node, const LogSink* log_sink, const Permissions* permissions,
+                           StatusPoller* poller, Changes changes, uint32_t stalled_ms)
     : node_(node),
+      log_sink_(log_sink),
       permissions_(permissions),
       poller_(poller),
       changes_(std::move(changes)),
       stalled_ms_(stalled_ms) {}
 
 void AdminService::WriteLog(LogLevel level, const std::string& text) const {
-  const LogScope scope(node_, nullptr);
+  const LogScope scope(node_, log_sink_);
   Log(level, text);
 }
 

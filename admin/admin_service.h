@@ -33,9 +33,9 @@ class AdminService : public Admin::CallbackService {
     std::function<absl::Status(NodeId)> measure;
   };
 
-  // `node` is the id of this node. `permissions` and `poller` must outlive the service.
-  AdminService(NodeId node, const Permissions* permissions, StatusPoller* poller, Changes changes,
-               uint32_t stalled_ms);
+  // `node` is the id of this node. All pointers must outlive the service.
+  AdminService(NodeId node, const LogSink* log_sink, const Permissions* permissions,
+               StatusPoller* poller, Changes changes, uint32_t stalled_ms);
 
   // Returns the number of calls that were refused because the caller had no permission.
   uint64_t refused() const { return refused_.load(); }
@@ -83,6 +83,7 @@ class AdminService : public Admin::CallbackService {
   void WriteLog(LogLevel level, const std::string& text) const;
 
   const NodeId node_;
+  const LogSink* const log_sink_;
   const Permissions* const permissions_;
   StatusPoller* const poller_;
   const Changes changes_;

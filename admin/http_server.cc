@@ -172,7 +172,7 @@ void IgnoreLog(void*, const char*, va_list) {}
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Start(const std::string& address,
-                                                              NodeId node,
+                                                              NodeId node, const LogSink* log_sink,
                                                               const Permissions* permissions,
                                                               const CertificateFiles* certificates,
                                                               Handler handler) {
@@ -185,7 +185,7 @@ absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Start(const std::string&
   }
   parsed->port = PortOf(socket);
   std::unique_ptr<HttpServer> server(
-      new HttpServer(node, permissions, certificates, std::move(handler)));
+      new HttpServer(node, log_sink, permissions, certificates, std::move(handler)));
   server->address_ = parsed->ToString();
   server->daemon_ = server->Run(socket);
   if (server->daemon_ != nullptr) return server;
@@ -235,7 +235,7 @@ MHD_Daemon* HttpServer::Run(int socket) {
 }
 
 void HttpServer::Reload() {
-  const LogScope log(node_, nullptr);
+  const LogScope log(node_, log_sink_);
   if (daemon_ == nullptr) return;
   // A daemon keeps its certificate, so a new one takes over the socket.
   const int socket = MHD_quiesce_daemon(daemon_);
@@ -250,7 +250,7 @@ void HttpServer::Reload() {
 }
 
 HttpResponse HttpServer::Respond(MHD_Connection* connection, const std::string& path) {
-  const LogScope log(node_, nullptr);
+  const LogScope log(node_, log_sink_);
   // Probes have no token and no certificate, and learn nothing else.
   if (path == "/live" || path == "/ready") return handler_(path);
   const Caller caller = CallerOfConnection(connection);

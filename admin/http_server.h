@@ -11,6 +11,7 @@
 
 #include "absl/status/statusor.h"
 #include "admin/permissions.h"
+#include "base/log.h"
 #include "transport/link/security/certificate_files.h"
 
 struct MHD_Connection;
@@ -37,10 +38,11 @@ class HttpServer {
   // Returns the page at `path`. Runs on the thread of the server.
   using Handler = std::function<HttpResponse(const std::string& path)>;
 
-  // Listens on `address` ("host:port"). `node` is the id of this node, for log lines.
+  // Listens on `address` ("host:port"). Log lines name `node` and go to `log_sink`.
   // `certificates` is nullptr without TLS. All pointers must outlive the server. Returns
   // Unavailable if the server cannot listen there.
   static absl::StatusOr<std::unique_ptr<HttpServer>> Start(const std::string& address, NodeId node,
+                                                           const LogSink* log_sink,
                                                            const Permissions* permissions,
                                                            const CertificateFiles* certificates,
                                                            Handler handler);
@@ -57,9 +59,10 @@ class HttpServer {
   uint64_t refused() const { return refused_.load(); }
 
  private:
-  HttpServer(NodeId node, const Permissions* permissions, const CertificateFiles* certificates,
-             Handler handler)
+  HttpServer(NodeId node, const LogSink* log_sink, const Permissions* permissions,
+             const CertificateFiles* certificates, Handler handler)
       : node_(node),
+        log_sink_(log_sink),
         permissions_(permissions),
         certificates_(certificates),
         handler_(std::move(handler)) {}
@@ -69,6 +72,7 @@ class HttpServer {
   HttpResponse Respond(MHD_Connection* connection, const std::string& path);
 
   const NodeId node_;
+  const LogSink* const log_sink_;
   const Permissions* const permissions_;
   const CertificateFiles* const certificates_;
   const Handler handler_;

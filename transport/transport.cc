@@ -8,6 +8,7 @@
 #include "absl/base/call_once.h"
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
+#include "base/cluster_log.h"
 #include "base/log.h"
 #include "base/monotonic.h"
 #include "base/one_thread.h"
@@ -190,12 +191,14 @@ struct Transport::Impl {
 absl::StatusOr<std::unique_ptr<Transport>> Transport::Create(const Options& options,
                                                              RaftHandler* handler) {
   HAWSER_CHECK(handler != nullptr);
-  const LogScope log(options.node_id, &options.log_sink);
-  if (absl::Status status = CheckOptions(options); !status.ok()) return status;
-  absl::StatusOr<Links> links = MakeLinks(options);
+  Options own = options;
+  own.log_sink = ClusterLogSink(options.node_id, options.cluster_id, options.log_sink);
+  const LogScope log(own.node_id, &own.log_sink);
+  if (absl::Status status = CheckOptions(own); !status.ok()) return status;
+  absl::StatusOr<Links> links = MakeLinks(own);
   if (!links.ok()) return links.status();
   return std::unique_ptr<Transport>(
-      new Transport(std::make_unique<Impl>(WithSilenceFloor(options), handler, *std::move(links))));
+      new Transport(std::make_unique<Impl>(WithSilenceFloor(own), handler, *std::move(links))));
 }
 
 Transport::Transport(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}

@@ -109,6 +109,22 @@ TEST_F(AdminServerTest, OnlyChangesThatSucceedAreLogged) {
              "info admin: CALLER started to drain node 2", "info admin: CALLER resumed node 2"}));
 }
 
+TEST_F(AdminServerTest, LinesNameTheClusterIfAnotherOneHasTheSameNode) {
+  RecordingRaft raft;
+  Options options;
+  options.node_id = 1;
+  options.cluster_id = "other";
+  const auto other = Transport::Create(options, &raft);
+  ASSERT_TRUE(other.ok()) << other.status();
+  EXPECT_EQ(Change(&Admin::Stub::ReleaseStream, 2), StatusCode::OK);
+  RawTcp connection(pair_.admin->http_address());
+  ASSERT_TRUE(connection.Send("GET / HTTP/1.0\r\n\r\n"));
+  ASSERT_TRUE(connection.WaitClosed());
+  ASSERT_EQ(log_.lines().size(), 2u);
+  EXPECT_EQ(log_.lines()[0], "info admin: CALLER released node 2 (cluster test)");
+  EXPECT_TRUE(absl::EndsWith(log_.lines()[1], "permits it (cluster test)")) << log_.lines()[1];
+}
+
 TEST_F(AdminServerTest, FirstRefusedCallAndEveryHundredthAfterItAreLogged) {
   for (size_t calls = 1; calls <= 101; ++calls) {
     History history;

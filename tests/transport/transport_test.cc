@@ -66,6 +66,30 @@ TEST_F(TransportTest, SilenceLimitBelowThePingsIsRaisedWithAWarning) {
   EXPECT_NE(log.find("peer_silent_ms is 20 ms, but 300 ms are used"), std::string::npos) << log;
 }
 
+TEST_F(TransportTest, LogNamesTheClusterWhileAnotherOneHasTheSameNode) {
+  // Creates and destroys a transport, and returns what follows the text of its warning.
+  const auto suffix_of = [this](NodeId node, const std::string& cluster) {
+    std::string log;
+    Options options;
+    options.node_id = node;
+    options.cluster_id = cluster;
+    options.peer_silent_ms = 20;
+    options.link_policy = LinkPolicy::kGrpc;
+    options.log_sink = [&log](const LogLine& line) { log = std::string(line.text); };
+    EXPECT_TRUE(Transport::Create(options, &raft_).ok());
+    const std::string end = "every 100 ms";
+    return log.substr(log.find(end) + end.size());
+  };
+  Options options = GoodOptions();
+  options.node_id = 41;
+  Create(options);
+  EXPECT_EQ(suffix_of(41, "orders"), " (cluster orders)");
+  EXPECT_EQ(suffix_of(41, "test"), "");
+  EXPECT_EQ(suffix_of(42, "orders"), "");
+  transport_.reset();
+  EXPECT_EQ(suffix_of(41, "orders"), "");
+}
+
 // The comment of message_bytes_max has these numbers.
 TEST_F(TransportTest, MessageCountsWithItsPayloadAndAFixedOverhead) {
   Options options = GoodOptions();
