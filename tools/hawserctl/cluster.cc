@@ -6,8 +6,10 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
@@ -31,7 +33,6 @@ class ClusterSurvey {
   // Asks the given servers, and then the nodes that these name. Returns false and prints the
   // reasons if no given server responds.
   bool Run() {
-    std::vector<std::string> failures;
     for (const std::string& address : given_) {
       const NodeResponse response = Ask(address, flags_.tls_server_name);
       if (response.error.empty()) {
@@ -39,18 +40,17 @@ class ClusterSurvey {
         cluster_ids_.insert(response.list.node().cluster_id());
         Add(response.list.node().node(), response);
       } else {
-        failures.push_back(absl::StrCat(address, ": ", response.error));
+        failures_.push_back(absl::StrCat(address, ": ", response.error));
       }
     }
     if (responses_.empty()) {
-      Complain(kExitUnreachable,
-               absl::StrCat("no response from an admin server at ", absl::StrJoin(failures, "; ")));
+      Complain(kExitUnreachable, absl::StrCat("no response from an admin server at ",
+                                              absl::StrJoin(failures_, "; ")));
       return false;
     }
     while (!unasked_.empty()) {
-      const auto [node, addresses] = *unasked_.begin();
-      unasked_.erase(unasked_.begin());
-      if (responses_.count(node) == 0) Add(node, AskPeer(node, addresses));
+      const uint64_t node = unasked_.extract(unasked_.begin()).value();
+      if (responses_.count(node) == 0) Add(node, AskPeer(node));
     }
     Refresh();
     return true;
@@ -61,6 +61,19 @@ class ClusterSurvey {
   const Responses& responses() const { return responses_; }
   // The clusters of the given servers that have responded.
   const std::set<std::string>& cluster_ids() const { return cluster_ids_; }
+
+  // Returns a line for each given server that has not responded, if it can be that of a node whose
+  // address is not known.
+  std::string FailuresText() const {
+    const bool all_known =
+        absl::c_none_of(responses_, [](const auto& entry) { return entry.second.address.empty(); });
+    if (all_known) return "";
+    std::string text;
+    for (const std::string& failure : failures_) {
+      absl::StrAppend(&text, "no response from an admin server at ", failure, "\n");
+    }
+    return text;
+  }
 
  private:
   // Asks the first node again if another one has not responded. It may have noticed a failure while
@@ -91,23 +104,34 @@ class ClusterSurvey {
     return response;
   }
 
-  // Asks the server of a peer at each address where it may listen.
-  NodeResponse AskPeer(uint64_t node, const std::vector<std::string>& addresses) const {
-    NodeResponse response;
-    response.error = "its address is not known";
-    for (const std::string& address : addresses) {
-      response = Ask(address, ServerNameOf(flags_.tls_server_name, node));
-      const uint64_t other = response.list.node().node();
-      if (response.error.empty() && other == node) break;
-      if (!response.error.empty()) continue;
-      response.error = absl::StrCat("this is the one of node ", other);
-      response.list.Clear();
+  // Asks the server of a peer at each address where it may listen. If the server does not respond,
+  // returns the failure at the first address that cannot be that of another node.
+  NodeResponse AskPeer(uint64_t node) const {
+    const std::string& cluster_id = responses_.at(first_).list.node().cluster_id();
+    NodeResponse failure;
+    failure.error = "it was not found";
+    for (const std::string& address : expected_.at(node)) {
+      NodeResponse response = Ask(address, ServerNameOf(flags_.tls_server_name, node));
+      if (response.error.empty()) {
+        const admin::Node& found = response.list.node();
+        if (found.node() == node && found.cluster_id() == cluster_id) return response;
+      } else if (failure.address.empty() && !IsExpectedOfAnother(node, address)) {
+        failure = std::move(response);
+      }
     }
-    return response;
+    return failure;
+  }
+
+  // Returns true if the server of a node other than `node` listens at `address`, or may do so.
+  bool IsExpectedOfAnother(uint64_t node, const std::string& address) const {
+    return absl::c_any_of(expected_, [&](const auto& entry) {
+      return entry.first != node && absl::c_linear_search(entry.second, address);
+    });
   }
 
   void Add(uint64_t node, const NodeResponse& response) {
     responses_[node] = response;
+    Expect(node, response.address);
     // The nodes of a cluster report to each other where their admin servers listen.
     for (const admin::Member& member : response.list.cluster().members()) {
       Expect(member.node(), member.report().admin_address());
@@ -116,14 +140,15 @@ class ClusterSurvey {
       // A follower need not have its leader as a peer.
       if (stream.provisional() && !admin::Responds(stream)) continue;
       for (const std::string& address : stream.addresses()) {
-        Expect(stream.node(), PeerServerAt(address, given_[0]));
+        Expect(stream.node(), PeerServerAt(address, responses_.at(first_).address));
       }
     }
   }
 
   void Expect(uint64_t node, const std::string& address) {
-    std::vector<std::string>& addresses = unasked_[node];
-    const bool known = std::find(addresses.begin(), addresses.end(), address) != addresses.end();
+    unasked_.insert(node);
+    std::vector<std::string>& addresses = expected_[node];
+    const bool known = absl::c_linear_search(addresses, address);
     if (!address.empty() && !known) addresses.push_back(address);
   }
 
@@ -132,8 +157,10 @@ class ClusterSurvey {
   uint64_t first_ = 0;
   Responses responses_;
   std::set<std::string> cluster_ids_;
-  // The addresses at which the admin servers of other nodes may listen.
-  std::map<uint64_t, std::vector<std::string>> unasked_;
+  std::vector<std::string> failures_;  // The given servers that have not responded, and why.
+  // The addresses at which the admin server of each node may listen.
+  std::map<uint64_t, std::vector<std::string>> expected_;
+  std::set<uint64_t> unasked_;  // The nodes that responses have named and Run has not handled.
 };
 
 }  // namespace
@@ -169,6 +196,7 @@ int RunCluster(const ToolFlags& flags, Arguments arguments) {
     PrintJson(cluster, /*compact=*/false);
   } else {
     std::fputs(ClusterText(cluster, survey.responses()).c_str(), stdout);
+    std::fputs(survey.FailuresText().c_str(), stdout);
   }
   return cluster.healthy() ? kExitOk : kExitFailed;
 }

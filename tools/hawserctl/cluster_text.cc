@@ -28,8 +28,8 @@ bool IsNews(uint64_t node, const admin::Problem& problem, const admin::Cluster& 
 }
 
 std::string MemberText(const admin::Member& member, const NodeResponse& response) {
-  std::string text =
-      absl::StrCat("node ", member.node(), " (", response.address, "): ", member.state());
+  const std::string address = response.address.empty() ? "address unknown" : response.address;
+  std::string text = absl::StrCat("node ", member.node(), " (", address, "): ", member.state());
   const std::string& role = member.report().application().text();
   if (!role.empty()) absl::StrAppend(&text, ", ", role);
   if (member.behind().entries() > 0) {

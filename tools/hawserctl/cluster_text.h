@@ -14,7 +14,7 @@ namespace hawser::ctl {
 
 // The response of a node's admin server, or the reason why there is none.
 struct NodeResponse {
-  std::string address;
+  std::string address;  // Empty if the server was not found.
   std::string error;
   admin::StreamList list;  // Empty if there is an error.
 };

@@ -66,7 +66,8 @@ bool FindPeer(const std::vector<std::string>& given, const Side& near, Side* far
   for (const std::string& address : PeerServers(given, near.before.stream())) {
     far->flags.address = address;
     if (far->Diagnose(/*measure=*/true, &far->before).ok() &&
-        far->before.node().node() == near.peer) {
+        far->before.node().node() == near.peer &&
+        far->before.node().cluster_id() == near.before.node().cluster_id()) {
       return true;
     }
   }

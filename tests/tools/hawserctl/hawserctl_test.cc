@@ -111,6 +111,37 @@ TEST_F(HawserctlTest, ClusterRefusesAddressesOfSeveralClusters) {
          2, "several clusters: other, test");
 }
 
+TEST_F(HawserctlTest, ClusterDoesNotShowANodeWithTheAddressOfAnotherOne) {
+  // Node 2 has no admin server, and its host is that of node 1.
+  const std::string own = pair_.admin->listen_address();
+  const std::string text = RunAt(absl::StrCat("--address=127.0.0.1:1,", own, " cluster")).output;
+  EXPECT_TRUE(absl::StrContains(text, "\nnode 2 (address unknown): ")) << text;
+  EXPECT_TRUE(absl::StrContains(text, "\nno response from an admin server at 127.0.0.1:1: "))
+      << text;
+}
+
+TEST_F(HawserctlTest, NodeOfAnotherClusterIsNotTakenForThePeer) {
+  RecordingRaft raft;
+  Options options;
+  options.node_id = 2;
+  options.cluster_id = "other";
+  const auto transport = *Transport::Create(options, &raft);
+  ASSERT_TRUE(transport->AddPeer(1, {}).ok());
+  ASSERT_TRUE(transport->Start().ok());
+  // The server listens where hawserctl expects that of node 2.
+  ASSERT_TRUE(pair_.a->UpdatePeer(2, {pair_.b->listen_address(), "127.0.0.2:1"}).ok());
+  const std::string own = pair_.admin->listen_address();
+  admin::AdminOptions admin_options = WithToken();
+  admin_options.listen_address = absl::StrCat("127.0.0.2", own.substr(own.rfind(':')));
+  const auto other = admin::AdminServer::Start(transport.get(), admin_options);
+  ASSERT_TRUE(other.ok()) << other.status();
+  for (const auto& [command, text] : {std::pair{"cluster", "\nnode 2 (address unknown): "},
+                                      {"doctor 2", "the admin server of the peer was not found"}}) {
+    const std::string output = Run(command).output;
+    EXPECT_TRUE(absl::StrContains(output, text)) << output;
+  }
+}
+
 TEST_F(HawserctlTest, PeerThatDoesNotExistIsAnError) {
   Expect(Run("watch 2 9 --updates=1"), 1, "node 9 is not a peer");
   Expect(Run("events 9"), 1, "node 9 is not a peer");
