@@ -18,8 +18,8 @@ struct AdminOptions {
   // "host:port". With port 0 the kernel chooses the port; AdminServer::listen_address returns it.
   // Without TLS the host must be a loopback address, unless allow_insecure_network is set.
   std::string listen_address = "127.0.0.1:0";
-  // "host:port" of the status page, of /metrics for Prometheus and of /health for probes. Empty: no
-  // HTTP server. TLS, permissions and the rule for addresses are the same as for listen_address.
+  // "host:port" of the status page, of /metrics, /health, /live and /ready. Empty: no HTTP server.
+  // TLS, permissions and the rule for addresses are the same as for listen_address.
   std::string http_address;
   // Allows plain text on addresses that are not loopback addresses.
   bool allow_insecure_network = false;
@@ -51,8 +51,8 @@ struct AdminOptions {
 
   // --- Limits ---
 
-  // The shortest time between two reads of the transport's status. The status is read only while
-  // there are watchers or waiting calls.
+  // The shortest time between two reads of the transport's status. Without watchers or waiting
+  // calls, the status is read once a second.
   uint32_t interval_ms = 200;
   // The largest number of concurrent watchers.
   uint32_t watchers_max = 256;

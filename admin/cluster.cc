@@ -177,6 +177,8 @@ class ClusterBuilder {
     }
     member->set_problem(down.empty() ? drained : down);
     member->set_state(down.empty() ? kDrained : kDown);
+    // The leader still knows how fast the member has responded before it was lost.
+    member->clear_delay();
     // The last report of the member may still call it the leader.
     if (!member->has_report()) return;
     member->mutable_report()->clear_application();

@@ -63,6 +63,15 @@ bool Responds(const Stream& stream) {
   return stream.state() == "up" && stream.silent_ms() < kSilentMs;
 }
 
+std::string StateWord(const Stream& stream) {
+  if (stream.state() != "idle") return stream.state();
+  return stream.drain().empty() && !stream.draining_there() ? "down" : "drained";
+}
+
+int64_t StateAgeMs(const Stream& stream) {
+  return std::max(stream.state_age_ms(), stream.down_ms());
+}
+
 std::string DownText(const Stream& stream) {
   if (Responds(stream) || !stream.drain().empty() || stream.draining_there()) return "";
   if (stream.state() == "up") {

@@ -36,6 +36,12 @@ std::vector<std::string> ProblemsOf(const StreamList& list, absl::Time now);
 
 // Returns true if the peer is connected, and not silent for longer than busy nodes are.
 bool Responds(const Stream& stream);
+// Returns the state of `stream` for an operator. A stream without a link is "down" or "drained",
+// because its state "idle" would suggest a peer that works and has nothing to do.
+std::string StateWord(const Stream& stream);
+// Returns for how long the peer has been connected or disconnected. Attempts to connect do not
+// restart this time.
+int64_t StateAgeMs(const Stream& stream);
 
 // The following functions return a text that follows the name of a node, or "" if there is no such
 // problem.

@@ -80,7 +80,7 @@ constexpr FigureOf<Node> kNodeFigures[] = {
        for (const Endpoint& each : node.endpoints()) emit(each.name(), D(each.slow()));
      }},
     {"hawser_compression_cpu_seconds_total", kCounter, nullptr,
-     "Processor time that compressing payloads has taken.",
+     "CPU time that compressing payloads has taken.",
      [](const Node& node, Emit emit) { emit("", D(node.compression_cpu_us()) / 1e6); }},
     {"hawser_leads", kGauge, nullptr, "1 if the node leads at least one Raft group.",
      [](const Node& node, Emit emit) { emit("", node.leads() ? 1 : 0); }},
@@ -97,7 +97,7 @@ constexpr FigureOf<Node> kNodeFigures[] = {
          emit(each.evidence(), D(each.pause_us()) / 1e6);
        }
      }},
-    {"hawser_application", kGauge, "name", "Figures of the application (AdminServer::SetStatus).",
+    {"hawser_application", kGauge, "name", "Metrics of the application (AdminServer::SetStatus).",
      [](const Node& node, Emit emit) {
        for (const Figure& each : node.application().figures()) emit(each.name(), each.value());
      }},

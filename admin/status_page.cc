@@ -27,23 +27,33 @@ std::string LinkName(LinkKind kind) {
   return kind == LINK_RDMA ? "RDMA" : kind == LINK_GRPC ? "gRPC" : "-";
 }
 
+// The state of a stream, and how long it has lasted.
+struct ShownState {
+  std::string name;
+  std::string age;
+};
+
+ShownState ShownStateOf(const Stream& stream) {
+  const std::string age = absl::StrCat("for ", AgeText(StateAgeMs(stream)));
+  const bool up = stream.state() == "up";
+  // The status does not say when a stall or a drain has begun.
+  const std::string other_age = up ? absl::StrCat("connected ", age) : age;
+  if (stream.stalled()) return {"stalled", other_age};
+  if (up && !Responds(stream)) return {"silent", absl::StrCat("for ", AgeText(stream.silent_ms()))};
+  if (!stream.drain().empty()) return {stream.drain(), other_age};
+  if (stream.draining_there()) return {"drained by the peer", other_age};
+  return {StateWord(stream), age};
+}
+
 std::string StreamRow(const Stream& stream, const History& history, int64_t now_ms) {
   const StreamSample newest = NewestOf(history, stream.node());
-  const std::string drain =
-      stream.drain().empty() && stream.draining_there() ? "drained by the peer" : stream.drain();
-  const bool silent = stream.state() == "up" && !Responds(stream);
-  const std::string state = stream.stalled() ? "stalled"
-                            : silent         ? "silent"
-                            : !drain.empty() ? drain
-                                             : stream.state();
+  const ShownState state = ShownStateOf(stream);
   return absl::StrCat(
       "<tr>",
       HtmlCell("", absl::StrCat("<b><a href=\"/peer/", stream.node(), "\">Peer ", stream.node(),
                                 "</a></b>")),
-      HtmlCell(
-          "State",
-          absl::StrCat(Badge(Responds(stream) && !stream.stalled(), state), "<small>for ",
-                       AgeText(std::max(stream.state_age_ms(), stream.down_ms())), "</small>")),
+      HtmlCell("State", absl::StrCat(Badge(Responds(stream) && !stream.stalled(), state.name),
+                                     "<small>", state.age, "</small>")),
       Cell("Link", LinkName(stream.link()),
            absl::StrCat(stream.link_reason(),
                         stream.lacks_fast_election() ? "; the peer lacks fast_election" : "")),
@@ -158,9 +168,9 @@ std::string StateCard(const Stream& stream) {
   const auto reason = [](const std::string& name, const std::string& text) {
     return name.empty() || name == "none" ? "-" : absl::StrCat(name, ": ", text);
   };
+  const ShownState state = ShownStateOf(stream);
   std::string rows = absl::StrCat(
-      "<tr><td>State</td>",
-      Cell("", stream.state(), absl::StrCat("for ", AgeText(stream.state_age_ms()))),
+      "<tr><td>State</td>", Cell("", state.name, state.age),
       "</tr><tr><td>Why the last connection ended</td><td class=text>",
       EscapeHtml(reason(stream.down_reason(), stream.down_text())),
       "</td></tr><tr><td>Why there is no connection now</td><td class=text>",

@@ -49,6 +49,13 @@ TEST_F(ClusterTest, HealthyClusterSurvivesOneFailure) {
   EXPECT_EQ(cluster.findings(0), "3 of 3 nodes work. Writes continue after 1 more failure.");
 }
 
+TEST_F(ClusterTest, MemberThatIsDownHasNoResponseTime) {
+  reports_[2].mutable_followers(1)->mutable_delay()->set_response_us(4000);
+  EXPECT_EQ(Judge().members(2).delay().response_us(), 4000);
+  Lose(1, "Connection refused");
+  EXPECT_EQ(Judge().members(2).delay().response_us(), 0);
+}
+
 TEST_F(ClusterTest, UnknownDistanceIsNamedInsteadOfTheFailuresThatTheClusterSurvives) {
   reports_[2].mutable_followers(1)->mutable_behind()->set_unknown(true);
   const Cluster cluster = Judge();

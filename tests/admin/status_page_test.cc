@@ -58,6 +58,24 @@ TEST_F(StatusPageTest, TextsOfPeersAreEscaped) {
   }
 }
 
+TEST_F(StatusPageTest, PagesShowSinceWhenAPeerIsSilentOrDown) {
+  const auto expect = [this](const std::string& state, const std::string& age) {
+    const std::string small = absl::StrCat("<small>for ", age, "</small>");
+    EXPECT_TRUE(absl::StrContains(Get("/").body, absl::StrCat(">", state, "</span>", small)));
+    EXPECT_TRUE(absl::StrContains(Get("/peer/2").body, absl::StrCat(">", state, small)));
+  };
+  Stream* const stream = list_.mutable_streams(0);
+  stream->set_state_age_ms(90000);
+  expect("up", "90s");
+  stream->set_silent_ms(3000);
+  expect("silent", "3s");
+  // Each attempt to connect restarts the age of the state.
+  stream->set_state("idle");
+  stream->set_state_age_ms(100);
+  stream->set_down_ms(65000);
+  expect("down", "65s");
+}
+
 TEST_F(StatusPageTest, HealthIsForProbes) {
   EXPECT_EQ(Get("/health").status, 200);
   list_.mutable_streams(0)->set_state("connecting");

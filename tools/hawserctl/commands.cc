@@ -11,7 +11,9 @@ namespace {
 constexpr Command kCommands[] = {
     {"streams", "", "lists all streams of the node",
      "Each line shows the peer, the state of the stream, its link and the reason for this link,\n"
-     "queued and in-flight messages, round-trip times, savings of the codec, and losses.\n",
+     "queued and in-flight messages, round-trip times, savings of the codec, and losses.\n"
+     "SAVED compares the encoded messages with raftpb. UP/FALL counts the moves from gRPC to RDMA\n"
+     "and the fallbacks after a link has failed.\n",
      &RunStreams},
     {"stream", "NODE", "shows all details of the stream to one peer", "", &RunStream},
     {"top", "", "shows rates, latencies and the busiest groups every 2 seconds",
@@ -22,15 +24,15 @@ constexpr Command kCommands[] = {
      "with their number.\n",
      &RunEvents},
     {"health", "", "reports the problems of the node; exits with 1 if there are any",
-     "Suitable for probes. A peer that is not connected, a stream that uses gRPC because RDMA has\n"
-     "failed, and a certificate that expires within a week are problems.\n",
+     "A peer that is not connected, a stream that uses gRPC because RDMA has failed,\n"
+     "and a certificate that expires within a week are problems.\n",
      &RunHealth},
     {"cluster", "", "reports the problems of all nodes; exits with 1 if there are any",
      "Asks the servers in --address, which can be a list with commas, and then the peers that "
      "they\n"
-     "name, on the same host as their streams and with the port of the first address.\n",
+     "name, on the same host as their streams and with the port of the first that responds.\n",
      &RunCluster},
-    {"metrics", "", "prints all figures in the text format of Prometheus", "", &RunMetrics},
+    {"metrics", "", "prints all metrics in the text format of Prometheus", "", &RunMetrics},
     {"watch", "[NODE...]", "prints changes of the streams until it is interrupted",
      "Prints all streams first, then a line for each change of link, state, reason, epoch or\n"
      "losses. --counters prints all streams at each interval; --updates=N exits after N updates.\n",

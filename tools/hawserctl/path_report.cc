@@ -247,7 +247,7 @@ class PathExamination {
 // Returns the cells of one direction, in the order of kRows.
 std::vector<std::string> Cells(const admin::Diagnosis& node) {
   const admin::Stream& stream = node.stream();
-  std::vector<std::string> cells = {Direction(node), stream.state(), LinkText(stream.link()),
+  std::vector<std::string> cells = {Direction(node), StateName(stream), LinkText(stream.link()),
                                     stream.link_reason()};
   for (const admin::LinkKind kind : {admin::LINK_GRPC, admin::LINK_RDMA}) {
     const admin::Link* const link = FindLink(stream, kind);

@@ -10,6 +10,7 @@
 #include "absl/time/time.h"
 #include "admin/health.h"
 #include "base/units_text.h"
+#include "transport/close_reason.h"
 
 namespace hawser::ctl {
 namespace {
@@ -41,9 +42,14 @@ std::string SavedText(const admin::Traffic& traffic) {
                                        static_cast<double>(traffic.raftpb_bytes()));
 }
 
-std::string StateName(const admin::Stream& stream) {
-  const bool silent = stream.state() == "up" && !admin::Responds(stream);
-  return absl::StrCat(stream.state(), stream.stalled() ? ", stalled" : silent ? ", silent" : "");
+// Returns true if nothing is wrong when a connection ends with the reason `name`, as when two nodes
+// connect to each other at the same time.
+bool IsIntendedReason(const std::string& name) {
+  for (int i = 0; i < kCloseReasonCount; ++i) {
+    const auto reason = static_cast<CloseReason>(i);
+    if (name == CloseReasonName(reason)) return IsIntended(reason);
+  }
+  return false;
 }
 
 std::string StateText(const admin::Stream& stream) {
@@ -188,6 +194,13 @@ std::string LinkText(admin::LinkKind kind) {
   return kind == admin::LINK_RDMA ? "rdma" : "-";
 }
 
+std::string StateName(const admin::Stream& stream) {
+  const bool silent = stream.state() == "up" && !admin::Responds(stream);
+  return absl::StrCat(admin::StateWord(stream), stream.stalled() ? ", stalled"
+                                                : silent         ? ", silent"
+                                                                 : "");
+}
+
 std::string StreamsText(const admin::StreamList& list, size_t columns) {
   std::string text = absl::StrCat("node ", list.node().node(), " of ", list.node().cluster_id(),
                                   ", listening on ", list.node().listen_address(), "\n");
@@ -196,6 +209,7 @@ std::string StreamsText(const admin::StreamList& list, size_t columns) {
                     admin::ExpiryText(list.node().certificate_expires_s(), absl::Now()), "\n");
   }
   for (const admin::ReasonCount& refused : list.node().refused()) {
+    if (IsIntendedReason(refused.reason())) continue;
     absl::StrAppend(&text, "connections refused, ", refused.reason(), ": ", refused.count(), "\n");
   }
   std::vector<std::vector<std::string>> rows = {{"NODE", "STATE", "LINK", "SINCE", "QUEUED",
@@ -225,7 +239,7 @@ std::string StreamText(const admin::Stream& stream) {
       "stream to node ", stream.node(), stream.provisional() ? " (provisional)" : "",
       ", dialed at ",
       stream.addresses().empty() ? "no address" : absl::StrJoin(stream.addresses(), ", "), "\n",
-      "state: ", StateText(stream), ", for ", AgeText(stream.state_age_ms()), "\n");
+      "state: ", StateText(stream), ", for ", AgeText(admin::StateAgeMs(stream)), "\n");
   absl::StrAppend(&text, "link: ", LinkText(stream.link()), ", ", stream.link_state(), " for ",
                   AgeText(stream.link_age_ms()), ": ", stream.link_reason(), WishText(stream),
                   "\n");

@@ -15,6 +15,9 @@ namespace hawser::ctl {
 // Returns "grpc", "rdma", or "-" if there is no link.
 std::string LinkText(admin::LinkKind kind);
 
+// Returns the state of a stream for a table, such as "up", "up, silent" or "down".
+std::string StateName(const admin::Stream& stream);
+
 // Returns a table with a line for each stream, and the state of the node.
 std::string StreamsText(const admin::StreamList& list, size_t columns = 0);
 

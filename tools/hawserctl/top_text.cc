@@ -124,7 +124,7 @@ std::string TopText(const admin::StreamList& before, const admin::StreamList& af
     const admin::Stream& stream = after.streams(i);
     const admin::StreamSample& rates = sample.streams(i);
     rows.push_back(
-        {absl::StrCat(stream.node()), stream.state(), LinkText(stream.link()),
+        {absl::StrCat(stream.node()), StateName(stream), LinkText(stream.link()),
          RateText(PerSecond(FindStream(before, stream.node()).entries_acknowledged(),
                             stream.entries_acknowledged(), seconds)),
          RateText(rates.messages_per_s()), ByteRateText(rates.sent_bytes_per_s()),

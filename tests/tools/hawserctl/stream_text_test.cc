@@ -83,9 +83,42 @@ TEST(StreamTextTest, DisconnectedStreamHasReason) {
   lost->set_reason("link_lost");
   lost->mutable_tally()->set_messages(3);
   const std::string text = StreamText(stream);
-  EXPECT_TRUE(absl::StrContains(text, "idle (link_error: connection refused), for 90s")) << text;
+  EXPECT_TRUE(absl::StrContains(text, "drained (link_error: connection refused), for 90s")) << text;
   EXPECT_TRUE(absl::StrContains(text, "[pinned to rdma] [drained]")) << text;
   EXPECT_TRUE(absl::StrContains(text, "lost link_lost: 3 (0 B)")) << text;
+}
+
+TEST(StreamTextTest, DeadPeerIsDownAndNotIdle) {
+  admin::StreamList list;
+  admin::Stream* const stream = list.add_streams();
+  stream->set_node(2);
+  stream->set_state("idle");
+  stream->set_state_age_ms(100);
+  stream->set_down_ms(65000);
+  for (const std::string& text : {StreamsText(list), TopText(list, list, 2, 8, 0)}) {
+    EXPECT_TRUE(absl::StrContains(text, "\n2     down ")) << text;
+  }
+  EXPECT_TRUE(absl::StrContains(StreamText(*stream), "state: down, for 65s\n"));
+  EXPECT_TRUE(absl::StrContains(ChangeText(*stream), "  down  "));
+}
+
+TEST(StreamTextTest, TopShowsThatAPeerIsSilent) {
+  admin::StreamList list;
+  *list.add_streams() = AStream();
+  list.mutable_streams(0)->set_silent_ms(3000);
+  EXPECT_TRUE(absl::StrContains(TopText(list, list, 2, 8, 0), "\n2     up, silent "));
+}
+
+TEST(StreamTextTest, ConnectionsThatLostATieAreNotListedAsRefused) {
+  admin::StreamList list;
+  for (const char* reason : {"tie_lost", "wrong_cluster"}) {
+    admin::ReasonCount* const refused = list.mutable_node()->add_refused();
+    refused->set_reason(reason);
+    refused->set_count(2);
+  }
+  const std::string text = StreamsText(list);
+  EXPECT_TRUE(absl::StrContains(text, "connections refused, wrong_cluster: 2\n")) << text;
+  EXPECT_FALSE(absl::StrContains(text, "tie_lost")) << text;
 }
 
 TEST(StreamTextTest, CallsArePrintedIfThereAreAny) {
