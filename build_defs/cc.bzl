@@ -71,18 +71,36 @@ def hawser_cc_library(name, srcs = [], copts = [], deps = [], joined = True, **k
         **kwargs
     )
 
-def hawser_cc_binary(name, copts = [], deps = [], linkopts = [], lto = False, **kwargs):
-    """A cc_binary with the project's warnings. With `lto`, the linker optimizes the transport."""
+def hawser_cc_binary(
+        name,
+        copts = [],
+        deps = [],
+        linkopts = [],
+        lto = False,
+        optimize = True,
+        **kwargs):
+    """A cc_binary with the project's warnings.
+
+    Args:
+      name: name of the target.
+      copts: additional compiler options.
+      deps: dependencies.
+      linkopts: additional linker options.
+      lto: True if the linker optimizes the transport.
+      optimize: False if --config=opt optimizes only the dependencies.
+      **kwargs: passed to cc_binary.
+    """
     cc_binary(
         name = name,
         linkopts = linkopts + _link_options(lto),
-        copts = HAWSER_COPTS + copts + precompiled_copts(),
-        deps = deps + precompiled_deps(),
+        copts = HAWSER_COPTS + copts + precompiled_copts(optimize),
+        deps = deps + precompiled_deps(optimize),
         **kwargs
     )
 
 _TEST_LIBRARIES = ["//base:sanitizer_defaults", "@debian//:gtest"]
 
+# Tests that count costs, and tests for the virtual machine. --config=opt optimizes no other tests.
 _TAGS_OF_SEPARATE_TESTS = ["counts", "manual", "optimized"]
 
 def _unique(labels):
@@ -101,8 +119,9 @@ def hawser_cc_test(name, srcs, deps = [], copts = [], size = "small", joined = N
         tests that count costs, and tests for the virtual machine, are not.
       **kwargs: passed to the test rule.
     """
+    separate = any([tag in _TAGS_OF_SEPARATE_TESTS for tag in kwargs.get("tags", [])])
     if joined == None:
-        joined = not any([tag in _TAGS_OF_SEPARATE_TESTS for tag in kwargs.get("tags", [])])
+        joined = not separate
     alone = _unique(deps + _TEST_LIBRARIES + ["@debian//:gtest_main"])
     if not (joined and _can_join(copts, kwargs)):
         cc_test(
@@ -110,8 +129,8 @@ def hawser_cc_test(name, srcs, deps = [], copts = [], size = "small", joined = N
             size = size,
             srcs = srcs,
             linkopts = kwargs.pop("linkopts", []) + _link_options(lto = False),
-            copts = HAWSER_COPTS + copts + precompiled_copts(),
-            deps = alone + precompiled_deps(),
+            copts = HAWSER_COPTS + copts + precompiled_copts(optimize = separate),
+            deps = alone + precompiled_deps(optimize = separate),
             **kwargs
         )
         return
@@ -158,6 +177,7 @@ def hawser_joined():
     hawser_cc_binary(
         name = "joined_tests",
         srcs = unit.headers + ["joined_tests.cc"],
+        optimize = False,
         deps = _unique(unit.deps + _TEST_LIBRARIES + ["//tests/support:joined_main"]),
         **common
     )
