@@ -90,14 +90,24 @@ class HeadersTest(unittest.TestCase):
 
 class StageHeadersTest(unittest.TestCase):
 
-    def test_included_header_without_a_target_is_refused(self):
+    def stage(self, text: str) -> str:
+        """Returns what becomes of a header with this text."""
         scratch = installed.make_scratch()
         header = os.path.join(scratch, "a.h")
         with open(header, "w", encoding="utf-8") as file:
-            file.write('#include "codec/b.h"\n')
+            file.write(text)
+        installed.run(["tools/packaging/stage_headers.py", "--out", scratch, "--generated",
+                       scratch, "--header", header, "--root", header])
+        with open(os.path.join(scratch, "hawser/a.h"), encoding="utf-8") as file:
+            return file.read()
+
+    def test_included_header_without_a_target_is_refused(self):
         with self.assertRaisesRegex(AssertionError, "codec/b.h"):
-            installed.run(["tools/packaging/stage_headers.py", "--out", scratch, "--generated",
-                           scratch, "--header", header, "--root", header])
+            self.stage('#include "codec/b.h"\n')
+
+    def test_includes_of_libraries_are_kept(self):
+        text = '#include "absl/types/span.h"\n#include "google/protobuf/runtime_version.h"\n'
+        self.assertEqual(text, self.stage(text))
 
 
 if __name__ == "__main__":

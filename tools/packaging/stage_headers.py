@@ -11,6 +11,8 @@ import re
 import sys
 
 _INCLUDE = re.compile(r'^([ \t]*#[ \t]*include[ \t]*)"([^"]+)"', re.MULTILINE)
+# Libraries whose headers are included with quotes. Generated code does that since protobuf 22.
+_LIBRARIES = ("absl/", "google/protobuf/")
 
 
 class Headers:
@@ -46,7 +48,7 @@ class Headers:
             for match in _INCLUDE.finditer(self.text(path)):
                 if match[2] in self._files:
                     waiting.append(match[2])
-                elif not match[2].startswith("absl/"):
+                elif not match[2].startswith(_LIBRARIES):
                     sys.exit(f"{path} includes {match[2]}, which is not a header of any target")
         return found
 
