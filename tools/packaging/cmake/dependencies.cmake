@@ -24,6 +24,23 @@ macro(_hawser_module name package module)
   endif()
 endmacro()
 
+# gRPC's package asks pkg-config a dozen times for RE2. Before version 1.9, pkgconf follows every path
+# through RE2's dependencies in Abseil, which takes seconds each time. A shared RE2 needs none of them.
+macro(_hawser_find_grpc)
+  find_library(HAWSER_SHARED_RE2 libre2.so)
+  mark_as_advanced(HAWSER_SHARED_RE2)
+  if(HAWSER_SHARED_RE2 AND PKG_CONFIG_VERSION_STRING VERSION_LESS 1.9 AND NOT RE2_FOUND
+     AND NOT DEFINED ENV{PKG_CONFIG_MAXIMUM_TRAVERSE_DEPTH})
+    set(ENV{PKG_CONFIG_MAXIMUM_TRAVERSE_DEPTH} 2)
+    _hawser_package(gRPC::grpc++ libgrpc++-dev gRPC CONFIG)
+    unset(ENV{PKG_CONFIG_MAXIMUM_TRAVERSE_DEPTH})
+    # A project that asks for RE2 itself gets the complete answer.
+    unset(RE2_FOUND CACHE)
+  else()
+    _hawser_package(gRPC::grpc++ libgrpc++-dev gRPC CONFIG)
+  endif()
+endmacro()
+
 function(hawser_find_transport_libraries variable)
   set(missing "")
   find_package(PkgConfig QUIET)
@@ -49,7 +66,7 @@ function(hawser_find_admin_libraries variable)
   find_program(HAWSER_GRPC_PLUGIN grpc_cpp_plugin)
   mark_as_advanced(HAWSER_GRPC_PLUGIN)
   if(TARGET gRPC::grpc++ OR HAWSER_GRPC_PLUGIN)
-    _hawser_package(gRPC::grpc++ libgrpc++-dev gRPC CONFIG)
+    _hawser_find_grpc()
   else()
     list(APPEND missing libgrpc++-dev protobuf-compiler-grpc)
   endif()
