@@ -32,8 +32,10 @@ class DebianPackagesTest(unittest.TestCase):
         os.mkdir(out)
         # The usual compression would take most of the time.
         quick = {"DPKG_DEB_COMPRESSOR_TYPE": "gzip", "DPKG_DEB_COMPRESSOR_LEVEL": "1"}
-        installed.run([MAKE, "--built", built, "--out", out, "--build", build],
-                      env={**os.environ, **quick, **variables})
+        output = installed.run([MAKE, "--built", built, "--out", out, "--build", build],
+                               env={**os.environ, **quick, **variables})
+        if "$ORIGIN" in output:
+            raise AssertionError(f"dpkg-shlibdeps cannot follow the libraries:\n{output}")
         return {name.partition("_")[0]: os.path.join(out, name) for name in os.listdir(out)}
 
     def make_earlier(self) -> dict[str, str]:

@@ -106,8 +106,9 @@ def relations(stage: Stage, binaries: list[str]) -> dict[str, str]:
                       f"-e{os.path.join(stage.usr, path)}"]
     with tempfile.TemporaryDirectory() as scratch:
         write(scratch, "debian/control", "Source: hawser\n\nPackage: hawser\nArchitecture: any\n")
-        # Hawser's own libraries belong to no installed package.
-        found = run("dpkg-shlibdeps", "-O", "--ignore-missing-info",
+        # Hawser's own libraries belong to no installed package. The one warning that is left on is
+        # for symbols that no library has.
+        found = run("dpkg-shlibdeps", "-O", "--ignore-missing-info", "--warnings=1",
                     f"-l{os.path.join(stage.usr, stage.libdir)}", *arguments, cwd=scratch)
     return dict(re.findall(r"^shlibs:(\w+)=(.*)$", found, re.MULTILINE))
 
@@ -201,6 +202,8 @@ def make_all(built: str, out: str, build: str) -> list[str]:
     with tempfile.TemporaryDirectory() as destdir:
         installation = install_files.install(built, "/usr", libdir, destdir)
         install_operating_files(installation)
+        # Shows dpkg-shlibdeps where the root is, which it must know to follow $ORIGIN.
+        os.mkdir(os.path.join(destdir, "DEBIAN"))
         stage = Stage(installation.root, libdir, debian_version(installation.version, build))
         # dpkg knows which files are installed.
         left = [path for path in installation.installed if not path.endswith("/files.txt")]
