@@ -31,6 +31,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* The version of this header, as major * 10000 + minor * 100 + patch. Version 0.1 lacks it. */
+#define HAWSER_VERSION_NUMBER 200
+
 #ifdef __cplusplus
 extern "C" {
 #endif

@@ -143,6 +143,9 @@ func (n *Node) start(options Options) error {
 	defer C.free(unsafe.Pointer(text))
 	var reason [512]C.char
 	if n.c = C.hawser_create(text, &reason[0], C.size_t(len(reason))); n.c == nil {
+		if err := checkLibraryWithoutNode(); err != nil {
+			return err
+		}
 		return creationError(C.GoString(&reason[0]))
 	}
 	if err := n.checkLibrary(); err != nil {

@@ -23,6 +23,11 @@ class VersionsTest(unittest.TestCase):
         self.check("HAWSER_VERSION", "CHANGELOG.md", r"(?s)^.*?\n## Version (\S+)")
         self.check("HAWSER_VERSION", "adapters/rust/Cargo.toml", r'\nversion = "(.*)"')
 
+    def test_version_number_of_the_c_header(self) -> None:
+        major, minor, patch = map(int, defined("HAWSER_VERSION").split("."))
+        self.assertIn(f"#define HAWSER_VERSION_NUMBER {major * 10000 + minor * 100 + patch}\n",
+                      read("adapters/c/hawser.h"))
+
     def test_numbers_of_the_binary_interfaces(self) -> None:
         self.check("HAWSER_SOVERSION", "docs/packaging.md", r"`libhawser(\d+)`")
         self.check("HAWSER_C_SOVERSION", "docs/packaging.md", r"`libhawser-c([\d.]+)`")

@@ -2,7 +2,6 @@ package hashicorp_test
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"sync/atomic"
@@ -27,35 +26,18 @@ func check(err error) {
 	}
 }
 
-// Three servers in one process replicate 100 entries.
-func Example() {
-	counters, servers, members := [3]counter{}, [3]*raft.Raft{}, raft.Configuration{}
-	for i := range servers {
-		address := fmt.Sprintf("127.0.0.1:%d", 7401+i)
-		config, store, snapshots := raft.DefaultConfig(), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
-		config.LocalID, config.LogLevel = raft.ServerID(address), "OFF"
-		members.Servers = append(members.Servers, raft.Server{ID: config.LocalID, Address: raft.ServerAddress(address)})
+// A server uses Hawser instead of a TCP transport. examples/three_servers is a complete program.
+func ExampleNew() {
+	config := raft.DefaultConfig()
+	config.LocalID = "first"
+	store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 
-		transport, err := hashicorp.New(address, hawser.Options{Cluster: "example"})
-		check(err)
-		servers[i], err = raft.NewRaft(config, &counters[i], store, store, snapshots, transport)
-		check(err)
-	}
-	check(servers[0].BootstrapCluster(members).Error())
-	<-servers[0].LeaderCh()
-	for range 100 {
-		check(servers[0].Apply([]byte("entry"), time.Second).Error())
-	}
-	for i := range counters {
-		for counters[i].Load() < 100 { // The followers learn later than the leader what is committed.
-			time.Sleep(time.Millisecond)
-		}
-		fmt.Printf("server %d has applied %d entries\n", i+1, counters[i].Load())
-	}
-	// Output:
-	// server 1 has applied 100 entries
-	// server 2 has applied 100 entries
-	// server 3 has applied 100 entries
+	transport, err := hashicorp.New("127.0.0.1:8300", hawser.Options{Cluster: "example"})
+	check(err)
+	server, err := raft.NewRaft(config, &counter{}, store, store, snapshots, transport)
+	check(err)
+
+	check(server.Shutdown().Error())
 }
 
 // A server keeps its TCP transport, and has Hawser at another port of the same host.

@@ -1,4 +1,4 @@
-// Package hashicorp lets hashicorp/raft use Hawser. example_test.go is a complete program.
+// Package hashicorp lets hashicorp/raft use Hawser. examples/three_servers is a complete program.
 //
 // Appends travel as Hawser's messages: pipeline.go and stream.go are the leader's side, inbox.go
 // is the follower's side, and messages.go has their format. All other requests are calls

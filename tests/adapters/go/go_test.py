@@ -109,21 +109,47 @@ class GoTest(unittest.TestCase):
         installed.run_card_cut(self.prefix, member)
         installed.run_contests("hashicorp", self.prefix, member)
 
-    def test_example_runs_with_commands_of_manual_and_go_of_debian(self) -> None:
+    def run_commands_of_manual(self, example: str, go: str) -> tuple[str, str]:
+        """Runs the block of docs/go.md that copies an example. Returns its directory and output."""
         with open("docs/go.md", encoding="utf-8") as file:
-            commands = re.findall(r"\n\n((?: {4}.*\n)+)", file.read())[0]
-        directory = os.path.join(self.scratch, "orders")
+            (commands,) = [block for block in re.findall(r"\n\n((?: {4}.*\n)+)", file.read())
+                           if f"examples/{example}/" in block]
+        directory = os.path.join(self.scratch, example)
         os.mkdir(directory)
         # The program finds the library by itself.
-        environment = {**self.environment, "LD_LIBRARY_PATH": ""}
+        environment = {**self.environment, "LD_LIBRARY_PATH": "",
+                       "PATH": f"{os.path.dirname(go)}:{installed.DEBIAN_FIRST}"}
+        return directory, installed.run(
+            ["sh", "-ec", commands.replace("/path/to/hawser", self.sources)],
+            cwd=directory, env=environment, timeout=500)
+
+    def test_example_runs_with_commands_of_manual_and_go_of_debian(self) -> None:
+        directory, output = self.run_commands_of_manual("echo", "/usr/bin/go")
         expected = "node 2 responds hello, and has a heartbeat of term 3\n"
-        output = installed.run(["sh", "-ec", commands.replace("/path/to/hawser", self.sources)],
-                               cwd=directory, env=environment, timeout=500)
         self.assertIn(expected, output)
+        program = os.path.join(directory, "orders")
+        installed.run(["go", "build", "-ldflags=-w"], cwd=directory, env=self.environment)
+        installed.check_old_library_is_named(self, program, self.scratch)
         installed.run(["go", "build", "-tags=hawser_static", "-ldflags=-w"], cwd=directory,
-                      env=environment)
-        self.assertNotIn("[libhawser", installed.run(["readelf", "-d", f"{directory}/orders"]))
-        self.assertIn(expected, installed.run([f"{directory}/orders"], env={}, timeout=120))
+                      env=self.environment)
+        self.assertNotIn("[libhawser", installed.run(["readelf", "-d", program]))
+        self.assertIn(expected, installed.run([program], env={}, timeout=120))
+
+    def test_three_servers_run_with_commands_of_manual(self) -> None:
+        _, output = self.run_commands_of_manual("three_servers", self.later_go)
+        self.assertIn("server 3 has applied 100 entries\n", output)
+
+    def test_old_header_is_named(self) -> None:
+        # Go's build cache does not notice another header, but it does notice another directory.
+        module = shutil.copytree("adapters/go", os.path.join(self.scratch, "with_old_header"))
+        # The directory of a package comes first in the search for headers. This one is as good as
+        # that of version 0.1, because it lacks names that the package uses.
+        os.makedirs(f"{module}/hawser/adapters/c")
+        with open(f"{module}/hawser/adapters/c/hawser.h", "w", encoding="utf-8") as file:
+            file.write("enum { HAWSER_MESSAGE = 1 };\n")
+        for go in ("go", self.later_go):
+            with self.assertRaisesRegex(AssertionError, "the installed Hawser is too old"):
+                installed.run([go, "build"], cwd=module, env=self.environment)
 
 
 if __name__ == "__main__":

@@ -56,6 +56,10 @@ class RustTest(unittest.TestCase):
     def test_example_of_hawser(self) -> None:
         self.assertIn("node 2 responds hello\n", self.output_of("examples/echo"))
 
+    def test_old_library_is_named(self) -> None:
+        installed.check_old_library_is_named(
+            self, os.path.join(self.target, "debug/examples/echo"), self.target)
+
     def test_example_of_openraft(self) -> None:
         self.assertIn("server 3 has applied all entries\n",
                       self.output_of("examples/three_servers"))

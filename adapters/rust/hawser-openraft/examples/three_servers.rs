@@ -1,4 +1,4 @@
-//! Three servers in one process replicate 100 entries.
+//! Three servers in one process replicate 100 entries. With `--stay`, they have admin servers and keep running.
 
 use openraft::{Config, Raft};
 use openraft_memstore::{new_mem_store, ClientRequest, IntoMemClientRequest};
@@ -6,14 +6,15 @@ use std::collections::BTreeSet;
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let stay = std::env::args().any(|argument| argument == "--stay");
     let address = |id| format!("127.0.0.1:{}", 7410 + id);
-    let directory = std::env::temp_dir();
     let mut servers = Vec::new();
     for id in 1..=3 {
         let (log, state_machine) = new_mem_store();
-        let options = hawser::Options::new(id, "example")
-            .set("listen_address", &address(id))
-            .set("snapshot_directory", &directory.to_string_lossy());
+        let mut options = hawser::Options::new(id, "example").listen_address(&address(id));
+        if stay {
+            options = options.admin_address(&address(100 + id)).admin_http_address(&address(200 + id));
+        }
         let network = hawser_openraft::Network::new(options)?;
         let raft = Raft::new(id, Config::default().into(), network.clone(), log, state_machine).await?;
         network.try_serve(raft.clone())?;
@@ -38,6 +39,11 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     for (id, server) in (1..).zip(&servers) {
         server.wait(None).applied_index_at_least(last, "all entries").await?;
         println!("server {id} has applied all entries");
+    }
+    if stay {
+        println!("status page: http://{}/", address(201));
+        println!("hawserctl --address={},{},{} cluster", address(101), address(102), address(103));
+        std::future::pending::<()>().await;
     }
     Ok(())
 }

@@ -2,6 +2,8 @@
 //!
 //! The build script links an installed Hawser, or builds it from the sources (docs/rust.md).
 
+mod late;
+
 use std::ffi::{c_char, c_int, c_void};
 
 #[repr(C)]
@@ -131,6 +133,18 @@ extern "C" {
         error: *mut c_char,
         bytes: usize,
     ) -> c_int;
+    pub fn hawser_remove_peer(node: *mut HawserNode, peer: u64) -> c_int;
+    pub fn hawser_set_removed(node: *mut HawserNode, nodes: *const u64, count: usize);
+    pub fn hawser_describe(node: *mut HawserNode, text: *mut c_char, bytes: usize) -> usize;
+    pub fn hawser_set_status(node: *mut HawserNode, text: *const c_char);
+    pub fn hawser_send(node: *mut HawserNode, records: *mut c_void, bytes: usize) -> i64;
+    pub fn hawser_send_snapshot(node: *mut HawserNode, record: *const c_void, fd: c_int) -> c_int;
+    pub fn hawser_id_of(name: *const c_char) -> u64;
+    pub fn hawser_descriptor(node: *mut HawserNode) -> c_int;
+}
+
+// Version 0.1 lacks these functions.
+late::functions! {
     pub fn hawser_set_peer_on_demand(
         node: *mut HawserNode,
         peer: u64,
@@ -138,12 +152,6 @@ extern "C" {
         error: *mut c_char,
         bytes: usize,
     ) -> c_int;
-    pub fn hawser_remove_peer(node: *mut HawserNode, peer: u64) -> c_int;
-    pub fn hawser_set_removed(node: *mut HawserNode, nodes: *const u64, count: usize);
-    pub fn hawser_describe(node: *mut HawserNode, text: *mut c_char, bytes: usize) -> usize;
-    pub fn hawser_set_status(node: *mut HawserNode, text: *const c_char);
-    pub fn hawser_send(node: *mut HawserNode, records: *mut c_void, bytes: usize) -> i64;
-    pub fn hawser_send_snapshot(node: *mut HawserNode, record: *const c_void, fd: c_int) -> c_int;
     pub fn hawser_call_with_content(
         node: *mut HawserNode,
         record: *mut c_void,
@@ -166,7 +174,5 @@ extern "C" {
     );
     pub fn hawser_report_leader(node: *mut HawserNode, group: u64, leader: u64, term: u64);
     pub fn hawser_resign(node: *mut HawserNode);
-    pub fn hawser_id_of(name: *const c_char) -> u64;
     pub fn hawser_turn(node: *mut HawserNode, records: *mut *const c_void, more: *mut c_int) -> i64;
-    pub fn hawser_descriptor(node: *mut HawserNode) -> c_int;
 }

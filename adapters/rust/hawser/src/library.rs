@@ -22,6 +22,12 @@ pub(crate) fn check(core: &Core) -> Result<(), Error> {
     Err(Error::new(ErrorKind::LibraryTooOld, text))
 }
 
+/// Is `check` for a library that has refused to create a node. An old one does that if it does not know an
+/// option.
+pub(crate) fn check_without_node() -> Result<(), Error> {
+    Core::new(c"node_id=1\ncluster_id=probe\nlink_policy=grpc", None).map_or(Ok(()), |core| check(&core))
+}
+
 /// Returns the file of the library that the process has loaded.
 fn path() -> String {
     let mappings = std::fs::read_to_string("/proc/self/maps").unwrap_or_default();

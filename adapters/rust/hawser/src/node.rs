@@ -68,6 +68,17 @@ impl Drop for Core {
 }
 
 impl Core {
+    /// Creates a node of the library from the text of its options.
+    pub(crate) fn new(options: &CStr, pem_files: Option<PemFiles>) -> Result<Self, Error> {
+        let mut reason = [0; 512];
+        // SAFETY: the buffer has this size.
+        let node = unsafe { ffi::hawser_create(options.as_ptr(), reason.as_mut_ptr(), reason.len()) };
+        if node.is_null() {
+            return Err(Error::of_creation(&reason));
+        }
+        Ok(Core { node, state: Mutex::default(), stopping: AtomicBool::new(false), pem_files })
+    }
+
     pub(crate) fn pointer(&self) -> *mut ffi::HawserNode {
         self.node
     }
@@ -143,14 +154,9 @@ impl Node {
     /// with I/O.
     pub fn new(options: &Options, handler: impl Handler) -> Result<Self, Error> {
         let (text, pem_files) = options.open()?;
-        let mut reason = [0; 512];
-        // SAFETY: the buffer has this size.
-        let node = unsafe { ffi::hawser_create(text.as_ptr(), reason.as_mut_ptr(), reason.len()) };
-        if node.is_null() {
-            return Err(Error::of_creation(&reason));
-        }
-        let core =
-            Arc::new(Core { node, state: Mutex::default(), stopping: AtomicBool::new(false), pem_files });
+        let core = Core::new(&text, pem_files)
+            .map_err(|error| library::check_without_node().err().unwrap_or(error))?;
+        let core = Arc::new(core);
         library::check(&core)?;
         let (ends, ended) = watch::channel(false);
         let event_loop = EventLoop::new(core.clone(), handler, ends);
