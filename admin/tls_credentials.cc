@@ -7,6 +7,7 @@
 #include <grpcpp/security/tls_credentials_options.h>
 
 #include <string>
+#include <type_traits>
 #include <vector>
 
 #include "base/check.h"
@@ -14,19 +15,33 @@
 namespace hawser {
 namespace {
 
+// Owns credentials of gRPC's C interface. In later versions of gRPC, the base class does that.
+template <typename Base, bool = std::is_abstract_v<Base>>
+class OwningCredentials : public Base {
+ public:
+  explicit OwningCredentials(grpc_server_credentials* credentials) : Base(credentials) {}
+};
+
+template <typename Base>
+class OwningCredentials<Base, true> : public Base {
+ public:
+  explicit OwningCredentials(grpc_server_credentials* credentials) : credentials_(credentials) {}
+  ~OwningCredentials() override { grpc_server_credentials_release(credentials_); }
+
+ private:
+  int AddPortToServer(const std::string& address, grpc_server* server) override {
+    return grpc_server_add_http2_port(server, address.c_str(), credentials_);
+  }
+
+  grpc_server_credentials* const credentials_;
+};
+
 // Server credentials that read the certificates again at each handshake. gRPC's C++ credentials
 // cannot replace the CA, so this class uses gRPC's C interface.
-class ReloadingServerCredentials : public grpc::ServerCredentials {
+class ReloadingServerCredentials : public OwningCredentials<grpc::ServerCredentials> {
  public:
-  explicit ReloadingServerCredentials(const CertificateFiles* files) : files_(files) {
-    grpc_ssl_server_credentials_options* options =
-        grpc_ssl_server_credentials_create_options_using_config_fetcher(
-            GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY, &Fetch, this);
-    // Takes ownership of the options.
-    credentials_ = grpc_ssl_server_credentials_create_with_options(options);
-    HAWSER_CHECK(credentials_ != nullptr);
-  }
-  ~ReloadingServerCredentials() override { grpc_server_credentials_release(credentials_); }
+  explicit ReloadingServerCredentials(const CertificateFiles* files)
+      : OwningCredentials(CreateWithFetcher(this)), files_(files) {}
 
   void SetAuthMetadataProcessor(const std::shared_ptr<grpc::AuthMetadataProcessor>&) override {
     // Callers are authenticated by connection, not by call.
@@ -34,8 +49,14 @@ class ReloadingServerCredentials : public grpc::ServerCredentials {
   }
 
  private:
-  int AddPortToServer(const std::string& address, grpc_server* server) override {
-    return grpc_server_add_http2_port(server, address.c_str(), credentials_);
+  static grpc_server_credentials* CreateWithFetcher(ReloadingServerCredentials* self) {
+    grpc_ssl_server_credentials_options* options =
+        grpc_ssl_server_credentials_create_options_using_config_fetcher(
+            GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY, &Fetch, self);
+    // Takes ownership of the options.
+    grpc_server_credentials* credentials = grpc_ssl_server_credentials_create_with_options(options);
+    HAWSER_CHECK(credentials != nullptr);
+    return credentials;
   }
 
   // Called by gRPC before each handshake. Calls do not overlap.
@@ -52,7 +73,6 @@ class ReloadingServerCredentials : public grpc::ServerCredentials {
   }
 
   const CertificateFiles* const files_;
-  grpc_server_credentials* credentials_;
   std::shared_ptr<const CertificateBundle> fetched_;
 };
 
