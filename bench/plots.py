@@ -1,4 +1,4 @@
-"""Draws the plots of bench/report.py as SVG."""
+"""Draws the plots of bench/report.py and of the manual as SVG."""
 
 import html
 import math
@@ -17,7 +17,7 @@ STYLE = """
 """
 
 WIDTH, HEIGHT = 900, 320
-LEFT, RIGHT, TOP, BOTTOM = 64, 150, 28, 44
+LEFT, RIGHT, TOP, BOTTOM = 64, 210, 28, 44
 
 
 def short(value):
@@ -91,3 +91,13 @@ class Plot:
 
     def __str__(self):
         return "".join(self.parts) + "</svg>\n"
+
+
+def by_rate(title: str, curves: dict[str, list[tuple[int, float]]]) -> Plot:
+    """Plots curves of points (entries per second, us), which have at least two different rates."""
+    rates = sorted({rate for curve in curves.values() for rate, _ in curve})
+    width = math.log(rates[-1] / rates[0])
+    place = {rate: math.log(rate / rates[0]) / width for rate in rates}
+    return Plot(title,
+                {name: [(place[rate], us) for rate, us in curve] for name, curve in curves.items()},
+                [(place[rate], count(rate)) for rate in rates], "entries per second")

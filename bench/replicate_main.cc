@@ -1,7 +1,7 @@
 // bench/replicate: measures how fast a leader replicates entries to a majority over Hawser, TCP and
 // gRPC.
 //
-//     bazel run -c opt //bench:replicate
+//     bazel run --config=opt //bench:replicate
 //
 // See docs/benchmarking.md for what is measured and how to read the results.
 
@@ -283,7 +283,7 @@ int Replicate(const std::vector<std::string>& command) {
   if (!IsOptimizedBuild() && !absl::GetFlag(FLAGS_allow_debug_build)) {
     return PrintError(
         "this is not an optimized build, so its times would not be valid results: build with "
-        "'bazel run -c opt //bench:replicate' or use --allow_debug_build");
+        "'bazel run --config=opt //bench:replicate' or use --allow_debug_build");
   }
   ReplicateFlags flags = ReadFlags();
   std::unique_ptr<NetPair> line;

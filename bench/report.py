@@ -17,7 +17,7 @@ import statistics
 import sys
 from collections import defaultdict
 
-from plots import Plot, count, short
+from plots import Plot, by_rate, short
 
 PERCENTILES = [0, 25, 50, 75, 90, 95, 99, 99.5, 99.9, 99.95, 99.99]
 
@@ -216,18 +216,9 @@ def rate_plots(results):
         if workload["rate"] and "overview" not in workload:
             grouped[sizes(workload)][contestant(workload)].append(
                 (workload["rate"], case["median"]["p99_us"]))
-    plots = []
-    for entry_size, curves in grouped.items():
-        rates = sorted({rate for curve in curves.values() for rate, _ in curve})
-        if len(rates) < 2:
-            continue
-        width = math.log(rates[-1] / rates[0])
-        place = {rate: math.log(rate / rates[0]) / width for rate in rates}
-        plots.append(str(Plot(
-            f"Time until a majority has an entry of {entry_size} (p99)",
-            {name: [(place[rate], us) for rate, us in curve] for name, curve in curves.items()},
-            [(place[rate], count(rate)) for rate in rates], "entries per second")))
-    return plots
+    return [str(by_rate(f"Time until a majority has an entry of {entry_size} (p99)", curves))
+            for entry_size, curves in grouped.items()
+            if len({rate for curve in curves.values() for rate, _ in curve}) > 1]
 
 
 STYLE = """

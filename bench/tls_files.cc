@@ -1,6 +1,7 @@
 #include "bench/tls_files.h"
 
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -19,7 +20,9 @@ constexpr long kValidSeconds = 365L * 24 * 3600;
 
 absl::StatusOr<std::string> MakeFile(const std::string& content) {
   const int fd = memfd_create("credentials", MFD_CLOEXEC);
-  if (fd < 0 || write(fd, content.data(), content.size()) != static_cast<ssize_t>(content.size())) {
+  // The transport warns of a key that everybody may read.
+  if (fd < 0 || fchmod(fd, S_IRUSR | S_IWUSR) != 0 ||
+      write(fd, content.data(), content.size()) != static_cast<ssize_t>(content.size())) {
     return absl::ErrnoToStatus(errno, "cannot create a file in memory");
   }
   return absl::StrCat("/proc/self/fd/", fd);

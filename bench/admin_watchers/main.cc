@@ -1,6 +1,6 @@
 // bench/admin_watchers: measures how much 200 watchers of the admin server slow down the data path.
 //
-//     bazel run -c opt //bench/admin_watchers
+//     bazel run --config=opt //bench/admin_watchers
 //
 // The two nodes run in this process. The watchers run in a second process; half of them stop
 // reading after their first update. Rounds with and without watchers alternate, and the result is

@@ -1,7 +1,8 @@
 // bench/link_pingpong: measures latency and throughput of a single link, over RDMA and over gRPC,
 // between two processes. See docs/benchmarking.md for what is measured and how to read the results.
 //
-//     bazel run -c opt //bench:link_pingpong -- --link=rdma,grpc --addresses=10.77.0.1,10.77.0.2
+//     bazel run --config=opt //bench:link_pingpong -- --link=rdma,grpc
+//         --addresses=10.77.0.1,10.77.0.2
 
 #include <unistd.h>
 
@@ -187,7 +188,7 @@ int Main(const std::vector<std::string>& command) {
   if (!IsOptimizedBuild() && !absl::GetFlag(FLAGS_allow_debug_build)) {
     ExitWithError(
         "this is not an optimized build, so its times would not be valid results: build with "
-        "'bazel run -c opt //bench:link_pingpong' or use --allow_debug_build");
+        "'bazel run --config=opt //bench:link_pingpong' or use --allow_debug_build");
   }
   JsonFile json;
   if (absl::Status s = json.Open(absl::GetFlag(FLAGS_json)); !s.ok()) ExitWithError(s.message());

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Tests that the generated tables of the manual are current, and that they follow the code."""
 
+import json
 import os
 import re
 import sys
@@ -82,6 +83,24 @@ class ReferencesTest(unittest.TestCase):
             "  uint32_t new_bytes = 3 * 1024;\n")
         self.assertIn("| `new_bytes`<br>only in C++ | 3 KiB |  | Limits `other_size` "
                       "([rdma.md](rdma.md)). |\n", page)
+
+    def test_stored_results_reach_tables_and_plot(self) -> None:
+        results = json.loads(read("bench/results.json"))
+        for case in results["depths"]["cases"]:
+            case["entries_per_second"] = 1234567 if case["contestant"] == "hawser" else 2469134
+        for case in results["rates"]["cases"]:
+            case["entries_per_second"] = min(case["rate"], 2000)
+
+        def changed(page: str) -> str:
+            return page_after_change(page, "bench/results.json", read("bench/results.json"),
+                                     json.dumps(results))
+        self.assertIn("| 1,234,567 | 2,469,134 over plain TCP", changed("README.md"))
+        self.assertIn("| 1,234,567 | 0.50 |", changed("bench/RESULTS.md"))
+        plot = changed("docs/replication.svg")
+        self.assertIn(">gRPC stream with batches<", plot)
+        # Only the rates of 1,000 and 2,000 are left, at which the transports have kept up.
+        self.assertEqual([2] * 4, [len(points.split())
+                                   for points in re.findall(r'points="(.*?)"', plot)])
 
     def test_unreadable_option_is_an_error(self) -> None:
         with self.assertRaisesRegex(ValueError, "no option"):

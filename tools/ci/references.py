@@ -3,9 +3,10 @@
 
     tools/ci/references.py
 
-These are the options in docs/options.md, the metrics in docs/metrics.md, and the README's table of
-Rafts, which repeats values of bench/RESULTS.md. Each table stands between the comments
-<!-- NAME: begin --> and <!-- NAME: end -->. The source files are the typed options of Go and Rust.
+These are the options in docs/options.md, the metrics in docs/metrics.md, the tables and the plot of
+bench/results.json, and the README's tables that repeat values of bench/RESULTS.md. Each table
+stands between the comments <!-- NAME: begin --> and <!-- NAME: end -->. The source files are the
+typed options of Go and Rust.
 tests/tidy/references_test.py fails if one of them is outdated.
 """
 
@@ -13,6 +14,7 @@ import os
 import re
 from typing import Callable
 
+import reference_benchmarks
 import reference_bindings
 import reference_metrics
 import reference_options
@@ -25,7 +27,16 @@ Read = Callable[[str], str]
 
 # The sections of each page, and the functions that return their text.
 SECTIONS: dict[str, dict[str, Callable[[Read], str]]] = {
-    "README.md": {"rafts": reference_rafts.table, "groups": reference_rafts.many_groups},
+    "bench/RESULTS.md": {"machine": reference_benchmarks.machine,
+                         "depths": reference_benchmarks.commits("depths"),
+                         "rates": reference_benchmarks.plot_command,
+                         "large": reference_benchmarks.commits("large"),
+                         "tls": reference_benchmarks.commits("tls"),
+                         "heartbeats": reference_benchmarks.heartbeats},
+    "README.md": {"score": reference_benchmarks.score,
+                  "rafts": reference_rafts.table,
+                  "groups": reference_rafts.many_groups,
+                  "benchmark": reference_benchmarks.headlines},
     "docs/metrics.md": {"metrics": reference_metrics.tables},
     "docs/options.md": {"options": reference_options.transport_tables,
                         "c": reference_options.c_table,
@@ -37,6 +48,7 @@ SECTIONS: dict[str, dict[str, Callable[[Read], str]]] = {
 FILES: dict[str, Callable[[Read], str]] = {
     "adapters/go/options_typed.go": reference_bindings.go_file,
     "adapters/rust/hawser/src/typed_options.rs": reference_bindings.rust_file,
+    "docs/replication.svg": reference_benchmarks.plot,
 }
 
 
