@@ -12,6 +12,7 @@ namespace {
 // docs/wire_format.md.
 constexpr int64_t kPingIntervalNs = Turn::kBeatNs;
 constexpr int64_t kPingLateNs = 100 * kMs;
+constexpr int kSkippedPingsMax = 9;
 // Must be much less than Options::peer_silent_ms.
 constexpr int64_t kBusyIntervalNs = 500 * kMs;
 constexpr int64_t kBusyNs = 1000 * kMs;
@@ -39,6 +40,7 @@ void Keepalive::SendPing() {
   if (!frames_->SendControl(FrameType::kPing, absl::string_view(body, sizeof(body)))) return;
   ++pings_sent_;
   ping_requested_ = false;
+  skipped_pings_ = 0;
   ping_sent_ns_ = turn_->now_ns();
   arrivals_at_ping_ = silence_.arrivals();
   unanswered_ = SilenceClock(ping_sent_ns_);
@@ -64,20 +66,27 @@ bool Keepalive::OnPong(uint64_t timestamp) {
   return true;
 }
 
+void Keepalive::OnBeat() {
+  next_ping_ns_ = turn_->BeatAfter(turn_->now_ns());
+  const uint32_t frames = frames_->send().sent() + frames_->receive().received();
+  const bool idle = std::exchange(frames_at_beat_, frames) == frames;
+  const bool skips = std::exchange(skips_ping_, false) && idle;
+  if (ping_sent_ns_ != 0) {
+    if (turn_->now_ns() >= next_sign_ns_) SendSignOfLife();
+  } else if (skips && skipped_pings_ < kSkippedPingsMax) {
+    ++skipped_pings_;
+  } else {
+    SendPing();
+  }
+}
+
 void Keepalive::Tick() {
   const int64_t now_ns = turn_->now_ns();
   silence_.Look(now_ns);
   const uint32_t acked = frames_->send().acked();
   if (std::exchange(acked_seen_, acked) != acked) unanswered_.OnArrival();
   unanswered_.Look(now_ns);
-  if (now_ns >= next_ping_ns_) {
-    next_ping_ns_ = turn_->BeatAfter(now_ns);
-    if (ping_sent_ns_ == 0) {
-      SendPing();
-    } else if (now_ns >= next_sign_ns_) {
-      SendSignOfLife();
-    }
-  }
+  if (now_ns >= next_ping_ns_) OnBeat();
   turn_->WakeAt(next_ping_ns_);
   // A PING that has left after its beat becomes late only after the next one.
   if (ping_sent_ns_ != 0 && waiting_ns() < kPingLateNs) turn_->WakeAt(ping_sent_ns_ + kPingLateNs);

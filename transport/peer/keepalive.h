@@ -18,6 +18,9 @@ namespace hawser {
 // 1 s or longer, ACKs are sent every 500 ms, because the peer returns the credit that they cost
 // only after it has handled everything before them.
 //
+// A PING and its PONG show both nodes that the other one is alive. On an idle link, one of the nodes
+// can therefore leave the PINGs to the other, which saves both a third of their wake-ups.
+//
 // Each Session has one instance. Loop thread only.
 class Keepalive {
  public:
@@ -33,6 +36,9 @@ class Keepalive {
   void Tick();
   // Handles a PONG. Returns false if the PONG does not respond to the outstanding PING.
   bool OnPong(uint64_t timestamp);
+  // Lets a PONG that was just sent replace the next regular PING, if the link stays idle. A PING is
+  // still sent once in a second, to measure the round trip. Only one node of a link may call this.
+  void SkipPing() { skips_ping_ = true; }
   // Sends an ACK if one is due, or if none was sent for some time. For turns that take long.
   void ShowLife();
 
@@ -58,6 +64,8 @@ class Keepalive {
 
  private:
   void SendPing();
+  // Sends the regular PING, or the ACK that replaces it.
+  void OnBeat();
   // Sends an ACK, and determines when the next one is due.
   void SendSignOfLife();
 
@@ -74,6 +82,9 @@ class Keepalive {
   SilenceClock unanswered_{0};     // Since the last PING or new acknowledgement.
   uint32_t acked_seen_ = 0;        // The last acknowledgement that `unanswered_` accounts for.
   int64_t next_sign_ns_ = 0;       // When the next sign of life is due while a PING waits.
+  bool skips_ping_ = false;
+  int skipped_pings_ = 0;        // Since the last PING.
+  uint32_t frames_at_beat_ = 0;  // The sequenced frames in both directions until the last beat.
 };
 
 }  // namespace hawser

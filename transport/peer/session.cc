@@ -106,8 +106,7 @@ CloseReason Session::OnControlFrame(const FrameHeader& header, absl::string_view
       }
       return CloseReason::kNone;
     case FrameType::kPing:
-      frames_.SendControl(FrameType::kPong, body);
-      frames_.Flush();
+      OnPing(body);
       return CloseReason::kNone;
     case FrameType::kGoaway:
       OnGoaway(body);
@@ -130,6 +129,13 @@ CloseReason Session::OnControlFrame(const FrameHeader& header, absl::string_view
     default:
       return CloseReason::kBadFrame;
   }
+}
+
+void Session::OnPing(absl::string_view body) {
+  if (!frames_.SendControl(FrameType::kPong, body)) return;
+  frames_.Flush();
+  // Both nodes need their own PINGs on RDMA, because a late one starts the fallback to gRPC.
+  if (kind() == LinkKind::kGrpc && turn_->options().node_id > node_) keepalive_.SkipPing();
 }
 
 void Session::OnGoaway(absl::string_view body) {

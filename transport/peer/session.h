@@ -157,6 +157,7 @@ class Session final : public LinkEvents {
   CloseReason DispatchAttached(const FrameHeader& header, absl::string_view body,
                                absl::string_view frame, ReceiveBuffer* buffer);
   CloseReason OnControlFrame(const FrameHeader& header, absl::string_view body);
+  void OnPing(absl::string_view body);
   void OnGoaway(absl::string_view body);
   // Closes the session because of an event of the link, and notifies the peer.
   void End(CloseReason reason, absl::string_view text);

@@ -368,6 +368,8 @@ TEST_F(PeerFlowTest, RoundTripTimeIsMeasured) {
   cluster_.network.SetDelay(FakeAddress(1), FakeAddress(2), 3 * kMs);
   cluster_.RunFor(300);
   EXPECT_EQ(a_->Describe(2).rtt_us, 3050u);
+  // On an idle link, the node with the higher id measures once in a second.
+  cluster_.RunFor(800);
   EXPECT_EQ(b_->Describe(1).rtt_us, 3050u);
 }
 

@@ -30,6 +30,18 @@ class ScriptedLivenessTest : public ScriptedPeerTest {
     }
     return bursts;
   }
+  // Sends a PING on `link` every 100 ms for 3 s, and returns how many PINGs the node sends there.
+  size_t PingsBesideThoseOfPeer(ScriptedLink* link, bool with_messages = false) {
+    AwaitPing(link);
+    const size_t before = link->Count(FrameType::kPing);
+    for (int i = 0; i < 30; ++i) {
+      RunFor(50);
+      link->Deliver(FrameType::kPing, "12345678");
+      if (with_messages) link->DeliverVote(i);
+      RunFor(50);
+    }
+    return link->Count(FrameType::kPing) - before;
+  }
   // Opens a link that stays silent until the node closes it, and returns the explanation.
   std::string ExplanationOfSilence(int64_t machine_silent_ms) {
     ScriptedLink* const link = Open();
@@ -51,6 +63,28 @@ TEST_F(ScriptedLivenessTest, AcksFollowUnansweredPingAndBecomeRarerAfterOneSecon
   EXPECT_EQ(link->Count(FrameType::kAck), 10u);
   RunFor(2000);
   EXPECT_EQ(link->Count(FrameType::kAck), 14u);
+}
+
+TEST_F(ScriptedLivenessTest, HigherIdLeavesPingsOfIdleLinkToPeerUntilTheyStop) {
+  ScriptedLink* const link = Open();
+  EXPECT_EQ(PingsBesideThoseOfPeer(link), 3u);
+  const size_t before = link->Count(FrameType::kPing);
+  RunFor(1000);
+  EXPECT_EQ(link->Count(FrameType::kPing), before + 10);
+}
+
+TEST_F(ScriptedLivenessTest, LowerIdSendsAllPings) {
+  peer_ = 3;
+  EXPECT_EQ(PingsBesideThoseOfPeer(Open()), 30u);
+}
+
+TEST_F(ScriptedLivenessTest, LinkWithMessagesHasAllPings) {
+  EXPECT_EQ(PingsBesideThoseOfPeer(Open(), /*with_messages=*/true), 30u);
+}
+
+TEST_F(ScriptedLivenessTest, RdmaLinkHasAllPings) {
+  OpenBoth(LinkKind::kGrpc);
+  EXPECT_EQ(PingsBesideThoseOfPeer(rdma_), 30u);
 }
 
 TEST_F(ScriptedLivenessTest, AcksLeaveWhileSlowHandlerRuns) {
