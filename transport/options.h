@@ -181,9 +181,9 @@ struct Options {
   uint32_t rdma_traffic_class = 0;
 
   // Compresses the entries of appends and the content of snapshots on gRPC links, on a separate
-  // thread and once for all peers (docs/production.md). Receiving them takes the event loop's
-  // thread 1.3 ms for each MiB. With TLS, the sizes of compressed payloads can reveal something
-  // about them (docs/security.md).
+  // thread and once for all peers (docs/production.md). The receiver expands them on the event
+  // loop's thread. With TLS, the sizes of compressed payloads can reveal something about them
+  // (docs/security.md).
   Compression compression = Compression::kOff;
 
   // A peer from Transport::SetPeerOnDemand that nothing has used for this time becomes idle if it
