@@ -40,7 +40,6 @@ bool IsAbandoned(const QueuedMessage& message) {
 
 void LogOverPeerLimit(const QueuedMessage& message, const Ledger& ledger, const Hello& remote) {
   const uint64_t before = ledger.lost[static_cast<int>(LossReason::kOverPeerLimit)].messages;
-  if (!LogThis(before + 1)) return;
   Log(LogLevel::kWarning,
       absl::StrCat("peer ", remote.node_id, ": a message with ", message.view.entries.size(),
                    " entries and ", message.payload_bytes, " payload bytes is lost (", before + 1,
@@ -270,7 +269,7 @@ bool FrameSender::HasSendable(Lane lane) {
       continue;
     }
     if (!ExceedsPeerLimits(*message)) break;
-    LogOverPeerLimit(*message, outbox_->ledger(), remote());
+    if (LogThis(++over_limit_passes_)) LogOverPeerLimit(*message, outbox_->ledger(), remote());
     outbox_->LoseOverLimit(lane,
                            [this](const QueuedMessage& each) { return ExceedsPeerLimits(each); });
     outbox_->ReportLosses();

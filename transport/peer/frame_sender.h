@@ -166,6 +166,7 @@ class FrameSender {
   bool deferred_ = false;
   std::array<uint64_t, kLaneCount> dequeued_{};  // The queued messages that this turn has sent.
   CompressedSender compressed_;
+  uint64_t over_limit_passes_ = 0;  // How often messages over the peer's limits were removed.
 };
 
 }  // namespace hawser
