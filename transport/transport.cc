@@ -103,8 +103,12 @@ void AddRdma(const Options& options, Links* links) {
       verbs.ok() ? RdmaProvider::Create(options, *verbs, links->poller.get()) : verbs.status();
   if (rdma.ok()) {
     links->rdma = *std::move(rdma);
-  } else {
-    links->rdma_absent = std::string(rdma.status().message());
+    return;
+  }
+  links->rdma_absent = std::string(rdma.status().message());
+  if (!options.rdma_listen_address.empty() && options.link_policy == LinkPolicy::kAuto) {
+    Log(LogLevel::kWarning,
+        absl::StrCat("rdma_listen_address is set, but only gRPC is used: ", links->rdma_absent));
   }
 }
 

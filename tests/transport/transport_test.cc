@@ -138,6 +138,17 @@ TEST_F(TransportTest, UnavailableRdmaIsRejectedWithTheReason) {
              {"link_policy is rdma", "cannot use RDMA"});
 }
 
+TEST_F(TransportTest, UnusableRdmaAddressIsLogged) {
+  std::string log;
+  Options options = GoodOptions();
+  options.link_policy = LinkPolicy::kAuto;
+  options.loop_mode = LoopMode::kPoll;
+  options.rdma_listen_address = "mlx5_0";
+  options.log_sink = [&log](const LogLine& line) { log += std::string(line.text); };
+  EXPECT_TRUE(Transport::Create(options, &raft_).ok());
+  EXPECT_NE(log.find("rdma_listen_address is set, but only gRPC is used: "), std::string::npos);
+}
+
 TEST_F(TransportTest, PortInUseIsRejected) {
   Create();
   Options options = GoodOptions();

@@ -349,7 +349,7 @@ std::string ReportText(const Report& report, const SelfTest& test) {
   }
   if (report.rdma) {
     absl::StrAppend(&text, "RDMA can be used. Set listen_address or rdma_listen_address to ",
-                    absl::StrJoin(report.addresses, " or "), ".\n");
+                    absl::StrJoin(report.addresses, " or "), ", with a port.\n");
     return text;
   }
   const Finding* const why = FirstBad(report);

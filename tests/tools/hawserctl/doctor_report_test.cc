@@ -81,7 +81,7 @@ TEST(DoctorReportTest, HealthyMachineCanUseRdma) {
             "  grpc  minimum 40.0 us, median 55.0 us\n"
             "  rdma  minimum 4.0 us, median 6.0 us\n"
             "RDMA can be used. Set listen_address or rdma_listen_address to 10.0.0.1 or "
-            "fd00::1.\n");
+            "fd00::1, with a port.\n");
 }
 
 TEST(DoctorReportTest, MissingDeviceIsReportedWithSoftRoceCommand) {

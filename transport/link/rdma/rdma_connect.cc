@@ -139,11 +139,13 @@ void RdmaProvider::OnEvent(const RdmaConnector::Event& event) {
 
 void RdmaProvider::OnRejected(RdmaLink* link, const RdmaConnector::Event& event) {
   const CloseReason reason = DecodeReject(event.data);
-  const std::string text =
-      reason == CloseReason::kNone
-          ? absl::StrCat("the peer refuses the connection or does not listen (status ",
-                         event.status, ")")
-          : absl::StrCat("the peer refuses the connection: ", CloseReasonName(reason));
+  std::string text = reason == CloseReason::kNone
+                         ? absl::StrCat("the peer refuses the connection or does not listen ",
+                                        "(status ", event.status, ")")
+                         : absl::StrCat("the peer refuses the connection: ", CloseReasonName(reason));
+  if (reason == CloseReason::kResourceExhausted) {
+    text += "; its log has the cause, usually its limit of locked memory (ulimit -l)";
+  }
   link->Down(text, reason == CloseReason::kUnauthenticated);
 }
 
@@ -175,12 +177,18 @@ CloseReason RdmaProvider::Accept(const RdmaConnector::Event& request) {
                        // before the event of the connection manager, which is repeated only after 4
                        // s if it was lost.
                        if (status.ok()) return Use(link);
-                       Log(LogLevel::kWarning,
-                           absl::StrCat("rdma: cannot accept a link from node ",
-                                        link->identity().node, ": ", status.message()));
-                       link->Down(status.message());
+                       OnAcceptFailed(link, status);
                      });
   return CloseReason::kNone;
+}
+
+void RdmaProvider::OnAcceptFailed(RdmaLink* link, const absl::Status& status) {
+  if (LogThis(++failed_accepts_)) {
+    Log(LogLevel::kWarning,
+        absl::StrCat("rdma: cannot accept a link from node ", link->identity().node, " (",
+                     failed_accepts_, " times): ", status.message()));
+  }
+  link->Down(status.message());
 }
 
 void RdmaProvider::Use(RdmaLink* link) {

@@ -27,22 +27,25 @@ absl::Status NoDeviceHas(absl::string_view loopback) {
       loopback, " is a loopback address, which no RDMA device has; set rdma_listen_address"));
 }
 
+absl::Status NoIpAddress(absl::string_view text) {
+  return absl::InvalidArgumentError(
+      absl::StrCat("\"", text, "\" is not an IP address with a port; set rdma_listen_address to ",
+                   "one, for example to 10.1.0.1:0"));
+}
+
 // Returns the addresses in the option, with hosts as HostOf writes them.
 absl::StatusOr<std::vector<Address>> ParsePermitted(const Options& options) {
   std::vector<Address> permitted;
   for (const absl::string_view text : absl::StrSplit(AddressText(options), ',')) {
     absl::StatusOr<Address> address = ParseAddress(text);
-    if (!address.ok()) return address.status();
+    if (!address.ok()) return NoIpAddress(text);
     if (IsLoopback(*address)) {
       // listen_address can have a loopback address in addition to those of networks.
       if (options.rdma_listen_address.empty()) continue;
       return NoDeviceHas(text);
     }
     SocketAddress ip;
-    if (!ToSocketAddress(address->host, 0, &ip)) {
-      return absl::InvalidArgumentError(absl::StrCat(
-          "\"", address->host, "\" is not an IP address; set rdma_listen_address to one"));
-    }
+    if (!ToSocketAddress(address->host, 0, &ip)) return NoIpAddress(text);
     // The port of listen_address belongs to gRPC.
     const bool own_port = !options.rdma_listen_address.empty();
     permitted.push_back({HostOf(ip.get()), own_port ? address->port : uint16_t{0}});

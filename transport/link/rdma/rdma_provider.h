@@ -112,6 +112,7 @@ class RdmaProvider : public LinkProvider, public LinkTickets, private Descriptor
 
   // rdma_connect.cc
   void OnEvent(const RdmaConnector::Event& event);
+  void OnAcceptFailed(RdmaLink* link, const absl::Status& status);
   void OnRejected(RdmaLink* link, const RdmaConnector::Event& event);
   // Accepts the connect request and returns kNone, or returns why it must be rejected.
   CloseReason Accept(const RdmaConnector::Event& event);
@@ -144,6 +145,7 @@ class RdmaProvider : public LinkProvider, public LinkTickets, private Descriptor
   int64_t next_deadline_ns_ = 0;
 
   RdmaCounters counters_;
+  uint64_t failed_accepts_ = 0;
 };
 
 }  // namespace hawser

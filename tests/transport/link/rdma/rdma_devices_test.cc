@@ -340,7 +340,9 @@ TEST_F(RdmaDevicesTest, AcceptorWithoutResourcesRejectsRequest) {
   pair_.Open();
   ASSERT_TRUE(pair_.Dial());
   pair_.RunFor(5000);
-  EXPECT_EQ(pair_.a.user.down_text, "the peer refuses the connection: resource_exhausted");
+  EXPECT_EQ(pair_.a.user.down_text,
+            "the peer refuses the connection: resource_exhausted; its log has the cause, usually "
+            "its limit of locked memory (ulimit -l)");
   EXPECT_EQ(pair_.b.provider->links(), 0u);
   EXPECT_TRUE(absl::StartsWith(log_.back(), "warning rdma: cannot accept a link from node 1"));
 }

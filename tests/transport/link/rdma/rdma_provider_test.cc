@@ -203,8 +203,12 @@ TEST_P(RdmaProviderTest, PlainTextRequiresInsecureNetworkOption) {
   EXPECT_FALSE(RdmaProvider::Create(options, nic, &poller).ok());
   options.rdma_listen_address = "10.0.0.1:0";
   EXPECT_TRUE(RdmaProvider::Create(options, nic, &poller).ok());
-  options.rdma_listen_address = "10.0.0.1:0,nonsense";
-  EXPECT_FALSE(RdmaProvider::Create(options, nic, &poller).ok());
+  for (const std::string wrong : {"mlx5_0", "10.0.0.2", "card.example:0"}) {
+    options.rdma_listen_address = "10.0.0.1:0," + wrong;
+    EXPECT_EQ(RdmaProvider::Create(options, nic, &poller).status().message(),
+              "\"" + wrong + "\" is not an IP address with a port; set rdma_listen_address to " +
+                  "one, for example to 10.1.0.1:0");
+  }
 }
 
 TEST_P(RdmaProviderTest, OnlyExistingAddressesOfOptionAreUsed) {
