@@ -210,10 +210,12 @@ class ClusterBuilder {
       }
     }
     if (first == nullptr) return;
-    cluster->add_findings(absl::StrCat("The certificate of node ", first->node(), " ",
-                                       ExpiryText(first->certificate_expires_s(), now_),
-                                       ", before all others."));
-    if (ExpiresSoon(first->certificate_expires_s(), now_)) cluster->set_healthy(false);
+    const bool soon = ExpiresSoon(first->certificate_expires_s(), now_);
+    cluster->add_findings(absl::StrCat(
+        "The certificate of node ", first->node(), " ",
+        ExpiryText(first->certificate_expires_s(), now_), ", before all others.",
+        soon ? " Replace it: less than a week is left, which counts as a problem." : ""));
+    if (soon) cluster->set_healthy(false);
   }
 
   const NodeReports& reports_;

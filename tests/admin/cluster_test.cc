@@ -233,7 +233,11 @@ TEST_F(ClusterTest, CertificateThatExpiresFirstIsNamed) {
   EXPECT_EQ(cluster.findings(1),
             "The certificate of node 3 expires 2023-12-14 22:13 UTC, before all others.");
   link->set_certificate_expires_s(kNowS + 3 * kDayS);
-  EXPECT_FALSE(Judge().healthy());
+  cluster = Judge();
+  EXPECT_FALSE(cluster.healthy());
+  EXPECT_EQ(cluster.findings(1),
+            "The certificate of node 3 expires 2023-11-17 22:13 UTC, before all others. Replace "
+            "it: less than a week is left, which counts as a problem.");
 }
 
 TEST_F(ClusterTest, LostNodeHasNoStatusOfItsApplication) {

@@ -24,6 +24,8 @@ namespace {
 
 namespace tls = grpc::experimental;
 
+constexpr char kOnlyFirst[] = "; this command asks only the first server, so try --address=";
+
 // Checks that the server's certificate has a given name, so that no other server gets the token.
 class NameVerifier : public tls::ExternalCertificateVerifier {
  public:
@@ -80,7 +82,9 @@ absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> Credentials(const Tool
 absl::StatusOr<std::unique_ptr<Client>> Client::Create(const ToolFlags& flags) {
   std::unique_ptr<Client> client(new Client(flags));
   // Only some commands use more than one server.
-  client->flags_.address = flags.address.substr(0, flags.address.find(','));
+  const size_t comma = flags.address.find(',');
+  client->flags_.address = flags.address.substr(0, comma);
+  if (comma != std::string::npos) client->other_addresses_ = flags.address.substr(comma + 1);
   if (!flags.token_file.empty()) {
     const absl::StatusOr<std::string> token = ReadWholeFile(flags.token_file);
     if (!token.ok()) return token.status();
@@ -127,7 +131,8 @@ int Client::Report(const grpc::Status& status) const {
     case grpc::StatusCode::DEADLINE_EXCEEDED:
       return Complain(kExitUnreachable,
                       absl::StrCat("no response from an admin server at ", flags_.address, ": ",
-                                   CauseOf(status, !flags_.tls_ca_file.empty())));
+                                   CauseOf(status, !flags_.tls_ca_file.empty()),
+                                   other_addresses_.empty() ? "" : kOnlyFirst, other_addresses_));
     case grpc::StatusCode::UNAUTHENTICATED:
       return Complain(kExitForbidden, absl::StrCat(status.error_message(),
                                                    token_.empty() ? "; set --token_file" : ""));

@@ -37,6 +37,7 @@ class Client {
   explicit Client(const ToolFlags& flags) : flags_(flags) {}
 
   ToolFlags flags_;
+  std::string other_addresses_;  // Those in --address after the first one.
   std::string token_;
   std::unique_ptr<Stub> stub_;
 };

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "admin/cluster.h"
 #include "admin/health.h"
@@ -32,6 +33,7 @@ std::string MemberText(const admin::Member& member, const NodeResponse& response
   std::string text = absl::StrCat("node ", member.node(), " (", address, "): ", member.state());
   const std::string& role = member.report().application().text();
   if (!role.empty()) absl::StrAppend(&text, ", ", role);
+  if (member.report().leads() && !absl::StrContains(role, "lead")) text += ", leader";
   if (member.behind().entries() > 0) {
     absl::StrAppend(&text, ", ", member.behind().entries(), " entries behind");
     if (member.behind().group() != 0) {
@@ -131,6 +133,9 @@ std::string ClusterText(const admin::Cluster& cluster, const Responses& response
   for (const admin::Member& member : cluster.members()) {
     const auto response = responses.find(member.node());
     if (response != responses.end()) absl::StrAppend(&text, MemberText(member, response->second));
+  }
+  if (cluster.members_size() == 1) {
+    text += "This node has no peers. If it should have some, add their servers to --address.\n";
   }
   return text;
 }

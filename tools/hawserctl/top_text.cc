@@ -103,6 +103,18 @@ std::string BehindText(const admin::Behind& behind) {
                       behind.group() == 0 ? "" : absl::StrCat(", group ", behind.group()), ")");
 }
 
+// Returns where the distances of the followers are shown, or "" unless another node leads.
+std::string LeaderNote(const admin::StreamList& list) {
+  if (list.node().leads()) return "";
+  for (const admin::Member& member : list.cluster().members()) {
+    if (!member.report().leads()) continue;
+    const std::string& address = member.report().admin_address();
+    return absl::StrCat("node ", member.node(), " leads, and knows how far followers are behind",
+                        address.empty() ? "" : ": --address=", address);
+  }
+  return "";
+}
+
 }  // namespace
 
 admin::Sample SampleBetween(const admin::StreamList& before, const admin::StreamList& after,
@@ -139,6 +151,7 @@ std::string TopText(const admin::StreamList& before, const admin::StreamList& af
                    {"RECEIVED/S", "MESSAGES/S", "SENT/S", "P99", "LOST", "RTT P50", "LINK"}));
   std::vector<std::string> notes = admin::ProblemsOf(after, absl::Now());
   if (!after.node().behind_note().empty()) notes.push_back(after.node().behind_note());
+  if (std::string note = LeaderNote(after); !note.empty()) notes.push_back(std::move(note));
   for (const std::string& note : notes) text += FittingTable({{note}}, columns, {});
   if (sample.groups().empty()) return text;
   Rows groups = {{"GROUP", "MESSAGES/S", "PAYLOAD/S"}};

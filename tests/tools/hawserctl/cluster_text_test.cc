@@ -40,7 +40,15 @@ TEST(ClusterTextTest, VerdictCountsNodesOfEarlierVersions) {
   EXPECT_EQ(healthy.working(), 3u);
   const std::string text = ClusterText(healthy, all);
   EXPECT_TRUE(absl::StartsWith(text, "3 of 3 nodes work.")) << text;
+  EXPECT_TRUE(absl::StrContains(text, "\nnode 1 (10.0.0.1:7101): up, leader\n")) << text;
   EXPECT_TRUE(absl::StrContains(text, "\nnode 2 (10.0.0.2:7101): up\n")) << text;
+  EXPECT_FALSE(absl::StrContains(text, "no peers")) << text;
+}
+
+TEST(ClusterTextTest, NodeWithoutPeersIsNotTakenForTheWholeCluster) {
+  Responses alone = {{1, ThreeNodes(0)[1]}};
+  alone[1].list.clear_streams();
+  EXPECT_TRUE(absl::StrContains(ClusterText(JudgeCluster(1, alone, kNow), alone), "has no peers"));
 }
 
 TEST(ClusterTextTest, NodesAreNotSaidToWorkWithoutLeader) {

@@ -234,6 +234,8 @@ TEST_F(HawserctlTest, OutputThatCannotBeWrittenIsAnError) {
 TEST_F(HawserctlTest, MissingServerIsReported) {
   Expect(RunAt("--address=127.0.0.1:1 --timeout_seconds=2 streams"), 3,
          "no response from an admin server");
+  Expect(RunAt("--address=127.0.0.1:1,127.0.0.1:2 --timeout_seconds=2 streams"), 3,
+         "only the first server, so try --address=127.0.0.1:2\n");
   // The transport's port for peers does not serve the admin service.
   const Outcome peers =
       RunAt(absl::StrCat("--address=", pair_.b->listen_address(), " --timeout_seconds=5 streams"));

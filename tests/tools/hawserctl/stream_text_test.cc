@@ -109,6 +109,19 @@ TEST(StreamTextTest, TopShowsThatAPeerIsSilent) {
   EXPECT_TRUE(absl::StrContains(TopText(list, list, 2, 8, 0), "\n2     up, silent "));
 }
 
+TEST(StreamTextTest, TopOfFollowerNamesLeader) {
+  admin::StreamList list;
+  admin::Member* const leader = list.mutable_cluster()->add_members();
+  leader->set_node(2);
+  leader->mutable_report()->set_leads(true);
+  leader->mutable_report()->set_admin_address("10.0.0.2:7101");
+  EXPECT_TRUE(absl::StrContains(
+      TopText(list, list, 2, 8, 0),
+      "\nnode 2 leads, and knows how far followers are behind: --address=10.0.0.2:7101\n"));
+  list.mutable_node()->set_leads(true);
+  EXPECT_FALSE(absl::StrContains(TopText(list, list, 2, 8, 0), "leads"));
+}
+
 TEST(StreamTextTest, ConnectionsThatLostATieAreNotListedAsRefused) {
   admin::StreamList list;
   for (const char* reason : {"tie_lost", "wrong_cluster"}) {
