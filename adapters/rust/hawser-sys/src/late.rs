@@ -29,7 +29,8 @@ macro_rules! functions {
 
 pub(crate) use functions;
 
-/// Returns the address of a function of the library. Panics if there is none.
+/// Returns the address of a function of the library. Ends the program if there is none, as the loader would.
+/// The crate `hawser` rejects such a library before it calls one of these functions.
 #[cfg(hawser_shared)]
 pub(crate) fn find(name: &str) -> *mut std::ffi::c_void {
     let terminated = format!("{name}\0");
