@@ -20,6 +20,11 @@ License: Apache-2.0
 
 TRIGGERS = "activate-noawait ldconfig\n"
 
+PRIVATE_LIBRARY_OVERRIDE = """\
+# Only Hawser's other libraries link libhawser_status.
+lacks-unversioned-link-to-shared-library *libhawser_status.so*
+"""
+
 
 def maintainer() -> str:
     """Returns the person that Debian's tools would name. The default address is not a real one."""

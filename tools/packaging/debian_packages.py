@@ -47,6 +47,7 @@ class Package:
     section: str = "libs"
     depends: list[str] = field(default_factory=list)
     recommends: list[str] = field(default_factory=list)
+    lintian_overrides: str = ""
 
 
 @dataclass(frozen=True)
@@ -78,7 +79,8 @@ def packages(soversion: str, c_soversion: str, stage: Stage) -> list[Package]:
         Package(library, "transport for Raft messages over RDMA and gRPC",
                 "the shared libraries of the transport and of its admin server",
                 [f"{stage.libdir}/libhawser{part}.so.*" for part in ("", "_admin", "_status")],
-                recommends=["libibverbs1", "librdmacm1"]),
+                recommends=["libibverbs1", "librdmacm1"],
+                lintian_overrides=debian_files.PRIVATE_LIBRARY_OVERRIDE),
         Package(c_library, "transport for Raft messages: C interface and C-Raft adapter",
                 "the shared libraries for programs in C, Go and Rust",
                 [f"{stage.libdir}/libhawser_*.so.*"], depends=[f"{library} {same}"]),
@@ -138,11 +140,14 @@ def fill(root: str, package: Package, stage: Stage, files: list[str]) -> list[st
         if is_binary(stage, path):
             run("strip", "--strip-unneeded", "--remove-section=.comment", target)
             os.chmod(target, 0o755 if path.startswith("bin/") else 0o644)
-    documents = f"usr/share/doc/{package.name}"
-    write(root, f"{documents}/copyright", debian_files.COPYRIGHT)
-    write(root, f"{documents}/changelog.gz", debian_files.changelog(stage.version))
-    return [*(f"usr/{path}" for path in files), f"{documents}/copyright",
-            f"{documents}/changelog.gz"]
+    documents: dict[str, str | bytes] = {
+        f"usr/share/doc/{package.name}/copyright": debian_files.COPYRIGHT,
+        f"usr/share/doc/{package.name}/changelog.gz": debian_files.changelog(stage.version)}
+    if package.lintian_overrides:
+        documents[f"usr/share/lintian/overrides/{package.name}"] = package.lintian_overrides
+    for path, content in documents.items():
+        write(root, path, content)
+    return [*(f"usr/{path}" for path in files), *documents]
 
 
 def make(package: Package, stage: Stage, files: list[str], out: str) -> str:
