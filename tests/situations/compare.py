@@ -40,7 +40,7 @@ def columns_by_kinds(raft: Raft) -> dict[tuple[str, ...], list[Column]]:
             results.ratio_range("range", "hawser", "per_s"),
             ratio(f"ratio of {raft.tuned}", "tuned", "per_s"),
             *both("µs", "p50_us"), ratio("ratio", "hawser", "p50_us"),
-            *both("CPU µs", "cpu_us"), *both("syncs", "syncs", 2),
+            *both("CPU µs", "cpu_us"), *both("bytes", "bytes"), *both("syncs", "syncs", 2),
             median("short form, %", "hawser", "short_percent", 1), lost],
         ("compression",): [
             median("CPU µs per entry: 2 followers", "hawser", "cpu_us_2", 1),

@@ -77,7 +77,8 @@ def _load(setup: Setup, leader: Member, seconds: float, share: float = 1) -> lis
 
 def _costs(cluster: Cluster) -> Figures:
     _await_entries(cluster)  # The work of the slower follower counts, too.
-    costs = {"cpu_us": sum(member.cpu_seconds() for member in cluster.members) * 1e6}
+    costs = {"cpu_us": sum(member.cpu_seconds() for member in cluster.members) * 1e6,
+             "bytes": network.received_bytes([member.host for member in cluster.members])}
     if cluster.program.log == "disk":
         with suppress(Unsupported):
             costs["syncs"] = sum(member.request("syncs")[0] for member in cluster.members)

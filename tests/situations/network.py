@@ -144,6 +144,13 @@ class Host:
 AnyHost = Host | LoopbackHost
 
 
+def received_bytes(all_hosts: list[AnyHost]) -> int:
+    """Returns the bytes of all packets that the hosts have received, with their headers."""
+    if isinstance(all_hosts[0], LoopbackHost):
+        return all_hosts[0].received_bytes()
+    return sum(host.received_bytes() for host in all_hosts)
+
+
 @contextmanager
 def _delayed(seconds: float) -> Iterator[None]:
     """Lets the router delay each packet."""
