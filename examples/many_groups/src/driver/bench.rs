@@ -39,10 +39,15 @@ pub fn run(options: &Options) -> Result<()> {
             samples[column].push(sample);
         }
     }
-    println!("\n| {} groups, medians | Hawser | gRPC | Hawser / gRPC |\n|---|--:|--:|--:|", options.groups);
+    println!("\n| {} groups, medians | Hawser | gRPC | Hawser / gRPC | range |", options.groups);
+    println!("|---|--:|--:|--:|--:|");
     for (row, name) in METRICS.iter().enumerate() {
         let [hawser, grpc] = samples.each_ref().map(|all| median(all.iter().map(|sample| sample[row])));
-        println!("| {name} | {hawser:.1} | {grpc:.1} | {:.2} |", hawser / grpc);
+        // The two runs of a round are next to each other in time, so their ratio has less noise.
+        let ratios = || samples[0].iter().zip(&samples[1]).map(|(hawser, grpc)| hawser[row] / grpc[row]);
+        let (least, most) = (ratios().fold(f64::MAX, f64::min), ratios().fold(0.0, f64::max));
+        let ratio = median(ratios());
+        println!("| {name} | {hawser:.1} | {grpc:.1} | {ratio:.3} | {least:.3} to {most:.3} |");
     }
     println!("\nNo acknowledged write was lost.");
     Ok(())
