@@ -18,7 +18,7 @@ namespace hawser {
 // 1 s or longer, ACKs are sent every 500 ms, because the peer returns the credit that they cost
 // only after it has handled everything before them.
 //
-// A PING and its PONG show both nodes that the other one is alive. On an idle link, one of the nodes
+// A PING and its PONG show both nodes that the other one is alive. On an idle link, one node
 // can therefore leave the PINGs to the other, which saves both a third of their wake-ups.
 //
 // Each Session has one instance. Loop thread only.
