@@ -139,10 +139,11 @@ void RdmaProvider::OnEvent(const RdmaConnector::Event& event) {
 
 void RdmaProvider::OnRejected(RdmaLink* link, const RdmaConnector::Event& event) {
   const CloseReason reason = DecodeReject(event.data);
-  std::string text = reason == CloseReason::kNone
-                         ? absl::StrCat("the peer refuses the connection or does not listen ",
-                                        "(status ", event.status, ")")
-                         : absl::StrCat("the peer refuses the connection: ", CloseReasonName(reason));
+  std::string text =
+      reason == CloseReason::kNone
+          ? absl::StrCat("the peer refuses the connection or does not listen ", "(status ",
+                         event.status, ")")
+          : absl::StrCat("the peer refuses the connection: ", CloseReasonName(reason));
   if (reason == CloseReason::kResourceExhausted) {
     text += "; its log has the cause, usually its limit of locked memory (ulimit -l)";
   }
