@@ -35,7 +35,7 @@ class NameVerifier : public tls::ExternalCertificateVerifier {
               std::function<void(grpc::Status)> /*callback*/, grpc::Status* status) override {
     std::vector<grpc::string_ref> names = request->uri_names();
     for (const grpc::string_ref& name : request->dns_names()) names.push_back(name);
-    const bool found = std::any_of(names.begin(), names.end(), [this](grpc::string_ref name) {
+    const bool found = std::any_of(names.begin(), names.end(), [this](const auto& name) {
       return IsNameOf(name_, {name.data(), name.size()});
     });
     *status = found ? grpc::Status::OK
