@@ -4,6 +4,7 @@
 #include <google/protobuf/util/json_util.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -47,12 +48,14 @@ class Examination {
   }
 
  private:
-  void Good(std::string text) { report_.findings.push_back({Finding::Kind::kGood, text, ""}); }
+  void Good(std::string text) {
+    report_.findings.push_back({Finding::Kind::kGood, std::move(text), ""});
+  }
   void Note(std::string text, std::string command) {
-    report_.findings.push_back({Finding::Kind::kNote, text, command});
+    report_.findings.push_back({Finding::Kind::kNote, std::move(text), std::move(command)});
   }
   void Bad(std::string text, std::string command) {
-    report_.findings.push_back({Finding::Kind::kBad, text, command});
+    report_.findings.push_back({Finding::Kind::kBad, std::move(text), std::move(command)});
   }
 
   KernelModule::State StateOf(const std::string& name) const {
