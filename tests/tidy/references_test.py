@@ -102,6 +102,34 @@ class ReferencesTest(unittest.TestCase):
         self.assertEqual([2] * 4, [len(points.split())
                                    for points in re.findall(r'points="(.*?)"', plot)])
 
+    def test_printed_tables_reach_results_and_readme(self) -> None:
+        path = "bench/results/rates_nuraft.txt"
+        row = re.findall(r"\| 16 clients \|(?:[^|]*\|){4}", read(path))[0]
+        new = "| 16 clients | 12345 | 24690 | 0.50 | 0.40 to 0.60 |"
+        self.assertIn("| NuRaft: 16 clients | 12,345 | 24,690 | 0.50 | 0.40 to 0.60 |",
+                      page_after_change("bench/RESULTS.md", path, row, new))
+        self.assertRegex(page_after_change("README.md", path, row, new),
+                         r"rate with many clients.* \| \*\*0\.50\*\* \|")
+
+    def test_each_table_of_results_is_generated(self) -> None:
+        by_hand = re.sub(r"<!-- (\w+): begin -->.*?<!-- \1: end -->", "", read("bench/RESULTS.md"),
+                         flags=re.DOTALL)
+        self.assertEqual([], re.findall(r"^\|.*", by_hand, re.MULTILINE))
+
+    def test_each_stored_result_is_used(self) -> None:
+        used = set()
+
+        def read_noting(path: str) -> str:
+            used.add(path)
+            return read(path)
+        references.current_page("bench/RESULTS.md", read_noting)
+        for name in os.listdir(os.path.join(references.ROOT, "bench/results")):
+            self.assertIn(f"bench/results/{name}", used)
+
+    def test_missing_result_is_an_error(self) -> None:
+        with self.assertRaisesRegex(ValueError, "run bench/rerun.py card"):
+            page_after_change("bench/RESULTS.md", "bench/results/card.txt", "date: ", "")
+
     def test_unreadable_option_is_an_error(self) -> None:
         with self.assertRaisesRegex(ValueError, "no option"):
             page_after_change("docs/options.md", "transport/options.h", "struct Options {\n",

@@ -3,10 +3,10 @@
 
     tools/ci/references.py
 
-These are the options in docs/options.md, the metrics in docs/metrics.md, the tables and the plot of
-bench/results.json, and the README's tables that repeat values of bench/RESULTS.md. Each table
-stands between the comments <!-- NAME: begin --> and <!-- NAME: end -->. The source files are the
-typed options of Go and Rust.
+These are the options in docs/options.md, the metrics in docs/metrics.md, and the tables and the
+plot of the stored results in bench/results.json and bench/results. Each table stands between the
+comments <!-- NAME: begin --> and <!-- NAME: end -->. The source files are the typed options of Go
+and Rust.
 tests/tidy/references_test.py fails if one of them is outdated.
 """
 
@@ -16,6 +16,8 @@ from typing import Callable
 
 import reference_benchmarks
 import reference_bindings
+import reference_features
+import reference_groups
 import reference_metrics
 import reference_options
 import reference_rafts
@@ -32,10 +34,24 @@ SECTIONS: dict[str, dict[str, Callable[[Read], str]]] = {
                          "rates": reference_benchmarks.plot_command,
                          "large": reference_benchmarks.commits("large"),
                          "tls": reference_benchmarks.commits("tls"),
-                         "heartbeats": reference_benchmarks.heartbeats},
+                         "heartbeats": reference_benchmarks.heartbeats,
+                         "codec": reference_features.codec,
+                         "compression": reference_features.compression,
+                         "compression_heartbeats": reference_features.compression_heartbeats,
+                         "libraft": reference_features.libraft,
+                         "card": reference_features.card,
+                         "snapshots": reference_features.snapshots,
+                         "raft_rates": reference_rafts.rates,
+                         "followers": reference_rafts.followers,
+                         "raft_heartbeats": reference_rafts.heartbeats,
+                         "pauses": reference_rafts.pauses,
+                         "groups": reference_groups.costs,
+                         "churn": reference_groups.churn,
+                         "overload": reference_groups.overload,
+                         "raft_rs": reference_groups.raft_rs},
     "README.md": {"score": reference_benchmarks.score,
-                  "rafts": reference_rafts.table,
-                  "groups": reference_rafts.many_groups,
+                  "rafts": reference_rafts.summary,
+                  "groups": reference_groups.summary,
                   "benchmark": reference_benchmarks.headlines},
     "docs/metrics.md": {"metrics": reference_metrics.tables},
     "docs/options.md": {"options": reference_options.transport_tables,

@@ -1,0 +1,68 @@
+#!/usr/bin/env python3
+"""Repeats stored measurements, and replaces their results.
+
+    bench/rerun.py NAME...     # names of files in bench/results, without .txt
+
+Each file begins with its commands. This program runs them in the root of the source tree, and
+writes the date, the version, the machine and the tables that they have printed below them.
+tools/ci/references.py then makes the tables of bench/RESULTS.md from the files. The commands for
+Rafts need the variables PREFIX and MEMBERS of docs/benchmarking.md.
+"""
+
+import datetime
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+ROOT = pathlib.Path(__file__).resolve().parents[1]
+DIRECTORY = ROOT / "bench/results"
+
+
+def _find(pattern: str, path: pathlib.Path) -> str:
+    found = re.search(pattern, path.read_text(encoding="utf-8"), re.MULTILINE)
+    return found[1] if found else "unknown"
+
+
+def version() -> str:
+    return _find(r'^HAWSER_VERSION = "(.*)"', ROOT / "tools/packaging/version.bzl")
+
+
+def machine() -> str:
+    processor = _find(r"^model name\s*: (.*)", pathlib.Path("/proc/cpuinfo"))
+    return f"{len(os.sched_getaffinity(0))} cores of {processor}"
+
+
+def tables_of(output: str) -> str:
+    """Returns the tables of a program's output, with an empty line before each."""
+    return "".join(f"\n{table}" for table in re.findall(r"(?:^\|.*\n)+", output, re.MULTILINE))
+
+
+def rerun(path: pathlib.Path) -> bool:
+    """Runs the commands of a file. Returns false and leaves the file unchanged if one fails."""
+    commands = re.findall(r"^command: (.*)", path.read_text(encoding="utf-8"), re.MULTILINE)
+    run = subprocess.run(["bash", "-euxc", "\n".join(commands)], cwd=ROOT, text=True,
+                         stdout=subprocess.PIPE, check=False)
+    print(run.stdout, flush=True)
+    tables = tables_of(run.stdout)
+    if run.returncode != 0 or not tables:
+        print(f"{path.name} is unchanged: its commands have failed", file=sys.stderr)
+        return False
+    head = [*(f"command: {command}" for command in commands), f"date: {datetime.date.today()}",
+            f"version: {version()}", f"machine: {machine()}"]
+    path.write_text("\n".join([*head, tables]), encoding="utf-8")
+    return True
+
+
+def main() -> int:
+    known = sorted(path.stem for path in DIRECTORY.glob("*.txt"))
+    names = sys.argv[1:]
+    if not names or not set(names) <= set(known):
+        sys.exit(f"{__doc__}\nNames: {' '.join(known)}")
+    failed = [name for name in names if not rerun(DIRECTORY / f"{name}.txt")]
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,86 @@
+"""Reads the files of bench/results, which bench/rerun.py writes, and formats tables of them."""
+
+import re
+from typing import Callable, Iterable, NamedTuple, Sequence
+
+Read = Callable[[str], str]
+Row = dict[str, str]
+
+# In the tables of tests/situations, a column with such a title belongs to the column before it.
+_OWN_TRANSPORTS = ("TCP", "rafthttp", "tonic", "asio", "libuv")
+_COLUMNS_MAX = 120
+# A table ends at a line that is no row, or at the titles of the next one.
+_TABLE = re.compile(r"^\|.*\n\|[-:|]+\n(?:\|.*\n(?!\|[-:|]+\n))*", re.MULTILINE)
+
+
+class Stored(NamedTuple):
+    commands: list[str]
+    date: str
+    origin: str  # The version and the machine.
+    tables: list[list[Row]]
+
+
+def _rows(table: str) -> list[Row]:
+    """Returns the rows of a table. Of columns with the same title, the first one counts."""
+    head, _, *lines = ([cell.strip() for cell in line.split("|")[1:-1]]
+                       for line in table.splitlines())
+    titles = [head[i - 1].replace("Hawser", "own") if title in _OWN_TRANSPORTS else title
+              for i, title in enumerate(head)]
+    return [{title: cells[titles.index(title)] for title in titles} for cells in lines]
+
+
+def load(read: Read, name: str) -> Stored:
+    text = read(f"bench/results/{name}.txt")
+    fields = dict(re.findall(r"^(date|version|machine): (.*)", text, re.MULTILINE))
+    if len(fields) != 3:
+        raise ValueError(f"bench/results/{name}.txt has no result; run bench/rerun.py {name}")
+    return Stored(re.findall(r"^command: (.*)", text, re.MULTILINE), fields["date"],
+                  f"with version {fields['version']}, on {fields['machine']}",
+                  [_rows(table) for table in _TABLE.findall(text)])
+
+
+def first_cell(row: Row) -> str:
+    return next(iter(row.values()))
+
+
+def find(rows: list[Row], *cells: str) -> Row:
+    """Returns the row that begins with these cells."""
+    for row in rows:
+        if tuple(row.values())[:len(cells)] == cells:
+            return row
+    raise ValueError(f"a stored result has no row {', '.join(cells)}")
+
+
+def whole(number: "str | float") -> str:
+    """Returns a number without decimals, and with commas."""
+    return f"{float(number):,.0f}"
+
+
+def ratio(numerator: str, denominator: str) -> str:
+    return f"{float(numerator) / float(denominator):.2f}"
+
+
+def table(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    """Returns a table in Markdown with names in its first column, and numbers in the others."""
+    head, *lines = (f"| {' | '.join(cells)} |\n" for cells in (titles, *rows))
+    return f"{head}|---|{'--:|' * (len(titles) - 1)}\n{''.join(lines)}"
+
+
+def _indented(command: str) -> str:
+    """Returns a command as lines of a block of code, which are broken only before flags."""
+    first, *flags = re.split(r" (?=--\w)", command)
+    lines = [f"    {first}"]
+    for flag in flags:
+        if len(lines[-1]) + len(flag) < _COLUMNS_MAX:
+            lines[-1] += f" {flag}"
+        else:
+            lines.append(f"        {flag}")
+    return " \\\n".join(lines) + "\n"
+
+
+def footer(*results: Stored) -> str:
+    """Returns when and where results were measured, and their commands."""
+    dates = " and ".join(sorted({result.date for result in results}))
+    origins = ", and ".join(dict.fromkeys(result.origin for result in results))
+    commands = dict.fromkeys(command for result in results for command in result.commands)
+    return f"\nMeasured on {dates} {origins}:\n\n{''.join(map(_indented, commands))}"
