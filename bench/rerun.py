@@ -16,22 +16,16 @@ import re
 import subprocess
 import sys
 
+import readme
+
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 DIRECTORY = ROOT / "bench/results"
 
 
-def _find(pattern: str, path: pathlib.Path) -> str:
-    found = re.search(pattern, path.read_text(encoding="utf-8"), re.MULTILINE)
-    return found[1] if found else "unknown"
-
-
-def version() -> str:
-    return _find(r'^HAWSER_VERSION = "(.*)"', ROOT / "tools/packaging/version.bzl")
-
-
 def machine() -> str:
-    processor = _find(r"^model name\s*: (.*)", pathlib.Path("/proc/cpuinfo"))
-    return f"{len(os.sched_getaffinity(0))} cores of {processor}"
+    cpuinfo = pathlib.Path("/proc/cpuinfo").read_text(encoding="utf-8")
+    model = re.search(r"^model name\s*: (.*)", cpuinfo, re.MULTILINE)
+    return f"{len(os.sched_getaffinity(0))} cores of {model[1] if model else 'unknown'}"
 
 
 def tables_of(output: str) -> str:
@@ -50,7 +44,7 @@ def rerun(path: pathlib.Path) -> bool:
         print(f"{path.name} is unchanged: its commands have failed", file=sys.stderr)
         return False
     head = [*(f"command: {command}" for command in commands), f"date: {datetime.date.today()}",
-            f"version: {version()}", f"machine: {machine()}"]
+            f"version: {readme.version()}", f"machine: {machine()}"]
     path.write_text("\n".join([*head, tables]), encoding="utf-8")
     return True
 

@@ -4,13 +4,13 @@ import json
 import os
 import re
 import sys
-import textwrap
 from typing import Any, Callable
+
+from stored_results import Read, code_block
 
 sys.path.append(os.path.join(os.path.dirname(os.path.realpath(__file__)), "../../bench"))
 import plots  # noqa: E402
 
-Read = Callable[[str], str]
 Record = dict[str, Any]
 
 _TRANSPORTS = {
@@ -43,9 +43,7 @@ def _row(*cells: str) -> str:
 
 def _command(target: str, run: Record) -> str:
     """Returns the command of a run as an indented block, with an empty line before it."""
-    lines = textwrap.wrap(f"bazel run --config=opt {target} -- {run['flags']}", 120,
-                          initial_indent=" " * 4, subsequent_indent=" " * 8, break_on_hyphens=False)
-    return "\n" + " \\\n".join(lines) + "\n"
+    return "\n" + code_block(f"bazel run --config=opt {target} -- {run['flags']}")
 
 
 def machine(read: Read) -> str:

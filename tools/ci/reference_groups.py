@@ -1,18 +1,9 @@
 """Makes the tables about many groups in bench/RESULTS.md and the README from stored results."""
 
-from stored_results import Read, find, footer, load, table, whole
+from stored_results import Read, Row, find, first_cell, footer, load, table, whole
 
 _GROUPS = ("1000", "10000", "100000")
 _PEERS = ("2", "12", "120")
-
-# The rows that the example prints, and those of the manual.
-_RAFT_RS = {
-    "commits/s": "commits/s",
-    "CPU time of all nodes for a commit, µs": "CPU time of all nodes for a commit, µs",
-    "CPU time of all nodes while idle, ms/s": "CPU time of all nodes while idle, ms/s",
-    "from kill -9 until each group has committed a write, ms":
-        "from `kill -9` until each group has committed a write, ms",
-}
 
 
 def _rounded(number: str) -> str:
@@ -54,27 +45,36 @@ def overload(read: Read) -> str:
          for groups in _GROUPS)) + footer(result)
 
 
+def _label(row: Row) -> str:
+    return first_cell(row).replace("kill -9", "`kill -9`")
+
+
+def _both(row: Row) -> list[str]:
+    return [_rounded(row["Hawser"]), _rounded(row["gRPC"])]
+
+
+def _ratio_with_range(row: Row) -> str:
+    least, most = (f"{float(end):.2f}" for end in row["range"].split(" to "))
+    ends = least if least == most else f"{least} to {most}"
+    return f"{float(row['Hawser / gRPC']):.2f} ({ends})"
+
+
 def raft_rs(read: Read) -> str:
     results = [load(read, f"raft_rs_{groups}") for groups in _GROUPS]
-    rows = []
-    for name, words in _RAFT_RS.items():
-        found = [find(result.tables[0], name) for result in results]
-        rows.append([words, *(f"{_rounded(row['Hawser'])} / {_rounded(row['gRPC'])}"
-                              for row in found)])
-    rates = [find(result.tables[0], "commits/s") for result in results]
+
+    def rows_named(name: str) -> list[Row]:
+        return [find(result.tables[0], name) for result in results]
+
+    rows = [[_label(row), *(" / ".join(_both(each)) for each in rows_named(first_cell(row)))]
+            for row in results[0].tables[0]]
     rows.insert(1, ["ratio of the commits/s within a round: median (range)",
-                    *(f"{float(row['Hawser / gRPC']):.2f} ("
-                      + " to ".join(dict.fromkeys(f"{float(end):.2f}"
-                                                  for end in row["range"].split(" to "))) + ")"
-                      for row in rates)])
+                    *map(_ratio_with_range, rows_named("commits/s"))])
     return table(("Hawser / gRPC", *(f"{whole(groups)} groups" for groups in _GROUPS)),
                  rows) + footer(*results)
 
 
 def summary(read: Read) -> str:
     """Returns the README's table of raft-rs."""
-    rows = load(read, "raft_rs_10000").tables[0]
     return table(
         ("10,000 groups of raft-rs on three nodes", "Hawser", "a gRPC stream with batches"),
-        ([words, *(_rounded(find(rows, name)[network]) for network in ("Hawser", "gRPC"))]
-         for name, words in _RAFT_RS.items()))
+        ([_label(row), *_both(row)] for row in load(read, "raft_rs_10000").tables[0]))

@@ -66,7 +66,7 @@ def table(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     return f"{head}|---|{'--:|' * (len(titles) - 1)}\n{''.join(lines)}"
 
 
-def _indented(command: str) -> str:
+def code_block(command: str) -> str:
     """Returns a command as lines of a block of code, which are broken only before flags."""
     first, *flags = re.split(r" (?=--\w)", command)
     lines = [f"    {first}"]
@@ -83,4 +83,4 @@ def footer(*results: Stored) -> str:
     dates = " and ".join(sorted({result.date for result in results}))
     origins = ", and ".join(dict.fromkeys(result.origin for result in results))
     commands = dict.fromkeys(command for result in results for command in result.commands)
-    return f"\nMeasured on {dates} {origins}:\n\n{''.join(map(_indented, commands))}"
+    return f"\nMeasured on {dates} {origins}:\n\n{''.join(map(code_block, commands))}"
