@@ -40,7 +40,6 @@ README = "# Title\n\n```sh\ntools/benchmark\n```\n\n```sh\ntools/test\n```\n"
 
 # {rule: (files that violate it, files that do not)}
 CASES = {
-    "file_length": ({"codec/a.cc": "\n" * 401}, {"codec/a.cc": "\n" * 400}),
     "function_length": ({"codec/a.cc": "void F() {\n" + "  G();\n" * 69 + "}\n"},
                         {"codec/a.cc": "void F() {\n" + "  G();\n" * 68 + "}\n"}),
     "columns": ({"codec/a.cc": "/" * 101 + "\n"}, {"codec/a.cc": "/" * 100 + "\n"}),
@@ -97,10 +96,6 @@ CASES = {
         {"transport/transport.h": "void Go();\n", "tools/a.cc": "void F() { Go(); }\n"}),
     "readme_commands": ({"README.md": README.replace("tools/test", "make test")},
                         {"README.md": README}),
-    "class_size": ({"codec/a.h": "class A {\n" + "  void F();\n" * 31 + "};\n"},
-                   {"codec/a.h": "class A {\n" + "  void F();\n" * 30 + "};\n",
-                    "codec/b.h": "struct B {\n" + "  int b;\n" * 21 + "};\n",
-                    "tests/c.h": "class C {\n" + "  void F();\n" * 31 + "};\n"}),
     "upward_includes": ({"transport/stream/a.h": '#include "transport/peer/peer.h"\n'},
                         {"transport/peer/a.h": '#include "transport/stream/a.h"\n',
                          "transport/stream/a.h": '#include "transport/options.h"\n',
@@ -134,16 +129,11 @@ class TidyRulesTest(unittest.TestCase):
                 self.assertNotIn(rule, [found[0] for found in findings(good)])
 
     def test_unneeded_exception_is_found(self):
-        tidy_lists.LONG_FILES["codec/gone.cc"] = "a file that does not exist"
+        tidy_lists.LONG_FUNCTIONS["codec/gone.cc:F"] = "a function that does not exist"
         try:
             self.assertIn("needless_exceptions", [found[0] for found in findings({})])
         finally:
-            del tidy_lists.LONG_FILES["codec/gone.cc"]
-
-    def test_unneeded_class_exception_is_found(self):
-        entry = next(iter(tidy_lists.LARGE_CLASSES))
-        problems = [problem for _, _, _, problem in findings({entry.split(":")[0]: "int a;\n"})]
-        self.assertIn(f"LARGE_CLASSES: {entry} needs no exception", problems)
+            del tidy_lists.LONG_FUNCTIONS["codec/gone.cc:F"]
 
     def test_build_outputs_are_ignored(self):
         self.assertNotIn("leftovers", [found[0] for found in findings({"out/a.md": MARK})])

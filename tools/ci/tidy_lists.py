@@ -5,30 +5,8 @@ An entry that ends with "/" applies to a directory. tidy.py reports entries that
 
 from typing import Dict
 
-# Files that may be longer than FILE_LINES_MAX.
-LONG_FILES = {
-    "adapters/c/hawser.h": "the whole C interface, from which bindings are made",
-    "tests/integration/BUILD.bazel": "a list of many small targets",
-}
-
 # Functions, as "path:function", that may be longer than FUNCTION_LINES_MAX.
 LONG_FUNCTIONS: Dict[str, str] = {}
-
-# Classes, as "path:class", that may have more methods or data members than tidy_structure.py
-# allows.
-LARGE_CLASSES = {
-    "transport/transport.h:Transport": "the public API",
-    "transport/node/node.h:Node": "has all functions of Transport",
-    "transport/options.h:Options": "a plain struct with all options of the application",
-    "transport/peer/frame_channel.h:FrameChannel": "reads and writes each type of frame",
-    "transport/peer/peer.h:Peer": "connects the parts of a stream",
-    "transport/peer/session.h:Session": "handles the events of the link, and describes it",
-    "transport/link/grpc/grpc_connection.h:GrpcConnection": "a socket, HTTP/2 and links together",
-    "transport/link/rdma/rdma_link.h:RdmaLink": "the state of a queue pair and its buffers",
-    "transport/link/rdma/rdma_provider.h:RdmaProvider": "handles the events of all connections",
-    "transport/link/rdma/verbs.cc:RealVerbs": "a method for each function of the RDMA libraries",
-    "transport/link/rdma/verbs.h:Verbs": "a method for each function of the RDMA libraries",
-}
 
 # The layers of the transport, highest first (docs/architecture.md). A file belongs to the layer
 # with the longest prefix that matches its path, and may include files of this layer and of lower

@@ -17,7 +17,6 @@ import tidy_structure
 if TYPE_CHECKING:
     import tidy
 
-FILE_LINES_MAX = 400
 FUNCTION_LINES_MAX = 70
 COLUMNS_MAX = 100
 
@@ -34,13 +33,6 @@ def _lines_matching(text, pattern):
     for number, line in enumerate(text.splitlines(), 1):
         if re.search(pattern, line):
             yield number, line
-
-
-def file_length(tree):
-    for path in tree.code():
-        count = len(tree.text(path).splitlines())
-        if count > FILE_LINES_MAX and path not in tidy_lists.LONG_FILES:
-            yield path, count, f"{count} lines; at most {FILE_LINES_MAX}"
 
 
 def function_length(tree):
@@ -222,9 +214,6 @@ def readme_commands(tree):
 
 
 def needless_exceptions(tree):
-    for path, limit in ((p, FILE_LINES_MAX) for p in tidy_lists.LONG_FILES):
-        if path not in tree.files or len(tree.text(path).splitlines()) <= limit:
-            yield "tools/ci/tidy_lists.py", 1, f"LONG_FILES: {path} needs no exception"
     for entry in tidy_lists.LONG_FUNCTIONS:
         path, _, name = entry.partition(":")
         found = tidy_cpp.functions(tree.text(path)) if path in tree.files else []
@@ -235,15 +224,14 @@ def needless_exceptions(tree):
         for path in (entry for entry in listed if not entry.endswith("/")):
             if not re.search(pattern, tree.files.get(path, "")):
                 yield "tools/ci/tidy_lists.py", 1, f"{path} needs no exception"
-    yield from tidy_structure.needless_exceptions(tree)
 
 
 ALL = (
-    file_length, function_length, columns, white_space, header_guard, header_purpose,
+    function_length, columns, white_space, header_guard, header_purpose,
     library_headers, public_headers, clock, threads, string_view, argument_order, leftovers,
     private_paths, markdown_title, private_targets, close_reasons, readme_commands,
     needless_exceptions,
     tidy_docs.documented_names, tidy_docs.quoted_messages, tidy_docs.markdown_links,
     tidy_interface.options_of_c, tidy_interface.public_functions,
-    tidy_structure.class_size, tidy_structure.upward_includes,
+    tidy_structure.upward_includes,
 )

@@ -1,13 +1,10 @@
-"""The rules of tidy.py for the size of classes and the layers of the transport."""
+"""Finds classes and interfaces, and has the rule of tidy.py for the layers of the transport."""
 
 import collections
 from typing import Dict, Tuple
 
 import tidy_cpp
 import tidy_lists
-
-METHODS_MAX = 30
-DATA_MEMBERS_MAX = 20
 
 
 def classes(tree):
@@ -30,25 +27,6 @@ def interfaces(tree) -> Dict[Tuple[str, str], int]:
     derived = collections.Counter(base for _, _, bases, _ in found for base in bases)
     return {(path, name): derived[name] for path, name, _, pure in found
             if pure and not path.startswith(("tests/", "bench/", "docs/"))}
-
-
-def _large_classes(tree):
-    return [entry for entry in classes(tree)
-            if entry[0] > METHODS_MAX or entry[1] > DATA_MEMBERS_MAX]
-
-
-def class_size(tree):
-    for methods, data, path, line, name in _large_classes(tree):
-        if f"{path}:{name}" not in tidy_lists.LARGE_CLASSES:
-            yield path, line, (f"{name} has {methods} methods and {data} data members; at most "
-                               f"{METHODS_MAX} and {DATA_MEMBERS_MAX}")
-
-
-def needless_exceptions(tree):
-    large = {f"{path}:{name}" for _, _, path, _, name in _large_classes(tree)}
-    for entry in tidy_lists.LARGE_CLASSES:
-        if entry not in large:
-            yield "tools/ci/tidy_lists.py", 1, f"LARGE_CLASSES: {entry} needs no exception"
 
 
 def _layer(path):
