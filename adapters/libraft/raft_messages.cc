@@ -43,6 +43,16 @@ void* CopyOf(absl::string_view bytes) {
   return copy;
 }
 
+// Returns the commit index of `append`, but at most the index of its last entry.
+//
+// libraft 0.15 always sends its log up to the end, and a follower relies on that: it commits all
+// that it has stored up to the commit index. After the end of an append that was cut, the follower
+// can have entries of an earlier leader. Both ends apply this limit, because the other one may be
+// an earlier version of Hawser.
+uint64_t CommitWithin(const MessageView& append) {
+  return std::min<uint64_t>(append.commit, append.index + append.entries.size());
+}
+
 absl::Status ViewAppend(const raft_append_entries& in, unsigned entry_count, ViewParts* parts,
                         MessageView* out) {
   out->type = MessageType::kApp;
@@ -64,6 +74,7 @@ absl::Status ViewAppend(const raft_append_entries& in, unsigned entry_count, Vie
     view.data = BytesOf(entry.buf);
   }
   out->entries = parts->entries;
+  out->commit = CommitWithin(*out);
   return absl::OkStatus();
 }
 
@@ -273,7 +284,7 @@ absl::Status RaftMessageOfView(const MessageView& view, const char* address,
       message->append_entries.term = view.term;
       message->append_entries.prev_log_index = view.index;
       message->append_entries.prev_log_term = view.log_term;
-      message->append_entries.leader_commit = view.commit;
+      message->append_entries.leader_commit = CommitWithin(view);
       return CopyEntries(view, &message->append_entries);
     case MessageType::kAppResp:
       message->type = RAFT_IO_APPEND_ENTRIES_RESULT;

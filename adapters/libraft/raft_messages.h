@@ -30,8 +30,8 @@ struct ViewParts {
 unsigned EntriesWithin(const raft_append_entries& append, size_t bytes_max, unsigned entries_max);
 
 // Sets `view` to `message`, sent by server `from`. If `message` is an append, the view has only the
-// first `entry_count` entries. The view refers to memory of `message` and `parts`, which must
-// outlive it.
+// first `entry_count` entries, and commits nothing after them. The view refers to memory of
+// `message` and `parts`, which must outlive it.
 // Errors: InvalidArgument (libraft does not create such messages), ResourceExhausted.
 absl::Status ViewOfRaftMessage(raft_id from, const raft_message& message, unsigned entry_count,
                                ViewParts* parts, MessageView* view);
@@ -39,7 +39,7 @@ absl::Status ViewOfRaftMessage(raft_id from, const raft_message& message, unsign
 // Sets `message` to the content of `view`, which was received from a server at `address`. `address`
 // must outlive `message`. Entries, snapshot and configuration are copied into memory from
 // raft_malloc; pass `message` to libraft, which frees them, or to FreeRaftMessage. If there is an
-// error, nothing is allocated.
+// error, nothing is allocated. An append commits nothing after its last entry.
 // Errors: InvalidArgument (not a message of libraft), ResourceExhausted.
 absl::Status RaftMessageOfView(const MessageView& view, const char* address, raft_message* message);
 

@@ -1,5 +1,6 @@
 #include "adapters/libraft/raft_messages.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <cstring>
 #include <deque>
@@ -32,7 +33,6 @@ class RaftMessageMaker {
         message.append_entries.term = Number();
         message.append_entries.prev_log_index = Number();
         message.append_entries.prev_log_term = Number();
-        message.append_entries.leader_commit = Number();
         Fill(&message.append_entries);
         break;
       case RAFT_IO_APPEND_ENTRIES_RESULT:
@@ -92,6 +92,7 @@ class RaftMessageMaker {
     }
     append->entries = entries_.empty() ? nullptr : entries_.data();
     append->n_entries = static_cast<unsigned>(entries_.size());
+    append->leader_commit = std::min<uint64_t>(Number(), append->prev_log_index + entries_.size());
   }
 
   raft_configuration Configuration() {
@@ -271,6 +272,30 @@ TEST(RaftMessagesTest, LargeAppendsAreCutBetweenEntries) {
   ASSERT_TRUE(ViewOfRaftMessage(kSender, message, 2, &parts, &view).ok());
   EXPECT_EQ(view.entries.size(), 2u);
   EXPECT_EQ(view.entries[1].index, 12u);
+}
+
+TEST(RaftMessagesTest, CommitIndexIsLimitedToTheLastEntryAtBothEnds) {
+  raft_entry entries[4] = {};
+  for (raft_entry& entry : entries) entry.type = RAFT_COMMAND;
+  raft_message sent{};
+  sent.type = RAFT_IO_APPEND_ENTRIES;
+  sent.append_entries = Append(10, entries, 4);
+  ViewParts parts;
+  for (uint64_t commit = 9; commit <= 14; ++commit) {
+    for (unsigned count = 0; count <= 4; ++count) {
+      SCOPED_TRACE(absl::StrCat(count, " entries, commit index ", commit));
+      const uint64_t expected = std::min<uint64_t>(commit, 10 + count);
+      sent.append_entries.leader_commit = commit;
+      MessageView view;
+      ASSERT_TRUE(ViewOfRaftMessage(kSender, sent, count, &parts, &view).ok());
+      EXPECT_EQ(view.commit, expected);
+      view.commit = commit;  // As earlier versions send it.
+      raft_message received{};
+      ASSERT_TRUE(RaftMessageOfView(view, kAddress, &received).ok());
+      EXPECT_EQ(received.append_entries.leader_commit, expected);
+      FreeRaftMessage(&received);
+    }
+  }
 }
 
 // libraft does not validate messages, so the adapter must refuse malformed ones from a peer.
