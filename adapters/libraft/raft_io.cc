@@ -1,11 +1,15 @@
 #include "adapters/libraft/raft_io.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <memory>
+#include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "adapters/libraft/raft_network.h"
+#include "base/log.h"
 
 namespace hawser::libraft {
 namespace {
@@ -60,6 +64,7 @@ class RaftIo {
   };
 
   int Fail(const absl::Status& status);
+  int CheckLengths(const raft_entry* entries, unsigned n);
   int WatchTransport();
   void BeforeSleep();
   void ContinueClosing();
@@ -68,6 +73,8 @@ class RaftIo {
   raft_io* const outer_;
   uv_loop_t* const loop_;
   Disk disk_{};
+  decltype(raft_io::append) unchecked_append_ = nullptr;  // The function of raft_uv.
+  uint64_t refused_appends_ = 0;
   // raft_uv requires a transport; this one does nothing.
   raft_uv_transport no_transport_{};
   RaftNetwork network_;
@@ -100,7 +107,35 @@ int RaftIo::InitDisk(const char* directory) {
   };
   SetVersion(&no_transport_);
   disk_.owner = this;
-  return raft_uv_init(&disk_.io, loop_, directory, &no_transport_);
+  const int status = raft_uv_init(&disk_.io, loop_, directory, &no_transport_);
+  if (status != 0) return status;
+  // The check is a part of the disk, so it does not apply if the application replaces the log.
+  unchecked_append_ = disk_.io.append;
+  disk_.io.append = [](raft_io* disk, raft_io_append* request, const raft_entry* entries,
+                       unsigned n, raft_io_append_cb callback) {
+    RaftIo* const self = OwnerOf(disk);
+    const int checked = self->CheckLengths(entries, n);
+    return checked != 0 ? checked : self->unchecked_append_(disk, request, entries, n, callback);
+  };
+  return 0;
+}
+
+// Returns RAFT_INVALID if raft_uv cannot store one of the entries. raft_uv 0.15 would write it
+// without the padding that it expects when it reads the segment. A leader stores an entry before it
+// sends it, so raft_apply fails. A follower stops.
+int RaftIo::CheckLengths(const raft_entry* entries, unsigned n) {
+  const raft_entry* const odd = std::find_if(
+      entries, entries + n, [](const raft_entry& entry) { return entry.buf.len % 8 != 0; });
+  if (odd == entries + n) return 0;
+  const std::string why = absl::StrCat("cannot store an entry of ", odd->buf.len,
+                                       " bytes: pad entries to a multiple of 8 bytes");
+  SetErrorMessage(disk(), why);
+  if (LogThis(++refused_appends_)) {
+    const Options* const options = network_.transport_options();
+    const LogScope log(options->node_id, &options->log_sink);
+    Log(LogLevel::kError, absl::StrCat("libraft: ", why));
+  }
+  return RAFT_INVALID;
 }
 
 int RaftIo::ForwardStatus(int status) {

@@ -37,6 +37,30 @@ TEST_F(RaftClusterTest, CommandsSurviveRestartOfAllServers) {
   ExpectAllApplied();
 }
 
+#ifndef HAWSER_LIBRAFT_0_22  // A leader of libraft 0.22 cannot continue after the refusal.
+TEST_F(RaftClusterTest, CommandOfOddLengthIsRefusedAndTheLogStaysReadable) {
+  MakeCluster({});
+  RaftNode* leader = AwaitLeader();
+  ASSERT_NE(leader, nullptr);
+  Commit(leader, 3);
+  const raft_index last_index = raft_last_index(leader->server());
+  static struct raft_apply request;  // libraft keeps it if it accepts the command.
+  const raft_buffer buffer = {raft_calloc(1, 13), 13};
+  ASSERT_EQ(raft_apply(leader->server(), &request, &buffer, 1, nullptr), RAFT_INVALID);
+  raft_free(buffer.base);
+  EXPECT_NE(std::string(raft_errmsg(leader->server())).find("13 bytes"), std::string::npos);
+  EXPECT_EQ(raft_last_index(leader->server()), last_index);
+  Commit(leader, 3);
+  ExpectAllApplied();
+  for (RaftNode* node : All()) node->Stop();
+  for (RaftNode* node : All()) node->Start();
+  leader = AwaitLeader();
+  ASSERT_NE(leader, nullptr);
+  Commit(leader, 1);
+  ExpectAllApplied();
+}
+#endif
+
 // libraft fails if two disk writes are canceled, so the adapter must wait for outstanding writes.
 // The leader is not started again, because libraft 0.15 would count the entries that only it has as
 // replicated by the next leader.

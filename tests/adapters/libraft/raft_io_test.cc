@@ -107,6 +107,37 @@ TEST_F(RaftIoTest, TruncatedEntriesAreNotLoaded) {
   EXPECT_EQ(Load().entries, 2u);
 }
 
+TEST_F(RaftIoTest, AppendWithOddLengthInAnyEntryIsNotStored) {
+  Open();
+  Load();
+  int status = kPending;
+  raft_io_append request = {&status, nullptr};
+  for (size_t bytes = 1; bytes < 8; ++bytes) {
+    raft_entry entries[3] = {entries_[0], entries_[1], entries_[2]};
+    entries[bytes % 3].buf.len = 16 + bytes;
+    const int result = io_.append(&io_, &request, entries, 3, &StoreStatus<raft_io_append>);
+    if (result == 0) Await(&status);
+    ASSERT_EQ(result, RAFT_INVALID);
+  }
+  EXPECT_TRUE(Logged("cannot store an entry of 17 bytes"));
+  entries_[1].buf.len = 0;
+  Store(3);
+  Close();
+  Open();
+  EXPECT_EQ(Load().entries, 3u);
+}
+
+TEST_F(RaftIoTest, LogOfTheApplicationGetsEntriesOfAnyLength) {
+  Open();
+  DiskOf(&io_)->append = [](raft_io*, raft_io_append* request, const raft_entry*, unsigned,
+                            raft_io_append_cb callback) {
+    callback(request, 0);
+    return 0;
+  };
+  entries_[0].buf.len = 13;
+  Store(1);
+}
+
 TEST_F(RaftIoTest, StoredSnapshotIsReadAgain) {
   Open();
   Load();
