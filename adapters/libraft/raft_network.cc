@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "adapters/libraft/follower_progress.h"
@@ -49,6 +50,25 @@ bool AwaitsSnapshot(const raft& server, const SnapshotSender& sender, NodeId nod
   return progress != nullptr && progress->state == kSnapshotState &&
          progress->snapshot_index == index;
 #endif
+}
+
+// Returns true if libraft may free one of the first `count` entries before the callback of its
+// send. Entries that were loaded at the start share the memory of their segment, their batch.
+// libraft frees a batch that its log no longer refers to, even if a send still does.
+bool SharesBatch(const raft_append_entries& append, unsigned count) {
+  return std::any_of(append.entries, append.entries + count,
+                     [](const raft_entry& entry) { return entry.batch != nullptr; });
+}
+
+// Copies the data of `entries` to `owner`, and makes `entries` refer to the copy.
+void MoveToCopy(std::vector<EntryView>* entries, SendRequest* owner) {
+  for (const EntryView& entry : *entries) owner->held_bytes += entry.data.size();
+  owner->copy = std::make_unique<char[]>(owner->held_bytes);
+  char* at = owner->copy.get();
+  for (EntryView& entry : *entries) {
+    entry.data = absl::string_view(at, entry.data.copy(at, entry.data.size()));
+    at += entry.data.size();
+  }
 }
 
 }  // namespace
@@ -126,11 +146,21 @@ void RaftNetwork::SendAppend(SendRequest* request, const raft_message& message) 
   const absl::Status shown =
       ViewOfRaftMessage(options_.transport.node_id, message, count, &parts_, &view);
   if (!shown.ok()) return Refuse(request, message, shown.message());
-  const SendResult result = Pass(message, view, requests_.HoldOf(request));
-  if (result != SendResult::kAccepted) return Refuse(request, message, SendResultName(result));
+  SendRequest* lender = request;
+  if (SharesBatch(append, count)) {
+    lender = requests_.Open(/*request=*/nullptr, /*callback=*/nullptr, request->node);
+    MoveToCopy(&parts_.entries, lender);
+  }
+  const SendResult result = Pass(message, view, requests_.HoldOf(lender));
+  if (result != SendResult::kAccepted) {
+    if (lender != request) requests_.Finish(lender, 0);
+    return Refuse(request, message, SendResultName(result));
+  }
   // Reports an error for an append that was cut: libraft then probes and sends the rest again.
   if (count < append.n_entries) request->status = RAFT_NOCONNECTION;
-  requests_.Held(request);
+  requests_.Held(lender);
+  // libraft frees a batch twice if two sends refer to it when the log no longer does.
+  if (lender != request) requests_.Finish(request, request->status);
   sent_until = append.prev_log_index + count;
 }
 

@@ -18,7 +18,7 @@ SendRequest* SendRequests::Open(raft_io_send* request, raft_io_send_cb callback,
     spare_.pop_back();
     *made = SendRequest();
   }
-  request->cb = callback;
+  if (request != nullptr) request->cb = callback;
   made->owner = this;
   made->request = callback == nullptr ? nullptr : request;
   made->node = node;
@@ -66,6 +66,7 @@ bool SendRequests::Fire() {
     if (status != 0 && request->append && !pipelines_(request->node)) status = 0;
     if (canceled_) status = RAFT_CANCELED;
     raft_io_send* const done = request->request;
+    request->copy.reset();
     spare_.push_back(request);
     if (done != nullptr) done->cb(done, status);
   }

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -17,7 +18,7 @@ namespace hawser::libraft {
 
 class SendRequests;
 
-// One call of raft_io::send.
+// One call of raft_io::send, or the owner of a copy of its entries.
 struct SendRequest {
   SendRequests* owner = nullptr;
   raft_io_send* request = nullptr;  // Null if there is no callback.
@@ -31,6 +32,7 @@ struct SendRequest {
   bool snapshot = false;
   bool released = false;  // Hawser has released the Hold.
   bool settled = false;
+  std::unique_ptr<char[]> copy;  // The lent bytes, if they are not libraft's.
 };
 
 // Keeps send requests until their callbacks are due, and runs the callbacks in Fire.
@@ -54,7 +56,8 @@ class SendRequests {
   ~SendRequests();
 
   // Returns a new request to `node`, which is completed by Finish or by the release of its Hold. If
-  // `callback` is null, as for a leadership transfer, `request` is not used after this call.
+  // `callback` is null, as for a leadership transfer, `request` is not used after this call, and
+  // may be null.
   SendRequest* Open(raft_io_send* request, raft_io_send_cb callback, NodeId node);
 
   // Completes `request`. The next Fire runs its callback with `status`.

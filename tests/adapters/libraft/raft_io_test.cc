@@ -199,6 +199,27 @@ TEST_F(RaftIoTest, AppendIsRefusedAndCountedWhileTheQueueIsFull) {
   EXPECT_EQ(Await(Send(Append(1))), 0);
 }
 
+// libraft can free the entries that it has loaded from the disk before the callback of a send.
+TEST_F(RaftIoTest, EntriesOfBatchAreNotLentAndStillFillTheQueue) {
+  const std::string original = std::string(300'000, 'a') + std::string(300'000, 'b');
+  std::string batch = original;
+  entries_[0] = {1, RAFT_COMMAND, {&batch[0], 300'000}, &batch[0]};
+  entries_[1] = {1, RAFT_COMMAND, {&batch[300'000], 300'000}, &batch[0]};
+  options_.append_queue_bytes_max = 1'000'000;
+  Start();
+  Lead(kPipelineState);
+  const int* const statuses[] = {Send(Append(2)), Send(Append(2))};
+  batch.assign(batch.size(), '#');
+  EXPECT_EQ(Await(statuses[0]), 0);
+  EXPECT_EQ(Await(statuses[1]), RAFT_NOCONNECTION);
+  ASSERT_TRUE(RunUntil([&] { return !peer_raft_.messages.empty(); }));
+  const std::vector<std::string>& data = peer_raft_.messages[0].data;
+  ASSERT_EQ(data.size(), 2u);
+  EXPECT_TRUE(data[0] + data[1] == original);
+  bool accepted = false;
+  EXPECT_TRUE(RunUntil([&] { return accepted = accepted || Await(Send(Append(2))) == 0; }));
+}
+
 TEST_F(RaftIoTest, ReceiverOutsideTheConfigurationBecomesPeer) {
   Start();
   raft_message message = Message(RAFT_IO_REQUEST_VOTE_RESULT);
