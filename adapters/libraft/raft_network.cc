@@ -113,6 +113,9 @@ void RaftNetwork::Send(raft_io_send* request, const raft_message& message,
   SendRequest* const opened = requests_.Open(request, callback, message.server_id);
   if (transport_ == nullptr) {
     requests_.Finish(opened, RAFT_CANCELED);
+  } else if (message.server_address == nullptr) {
+    // A follower of libraft 0.15 reports the end of a write even if it knows no leader any more.
+    requests_.Finish(opened, RAFT_NOCONNECTION);
   } else if (message.type == RAFT_IO_APPEND_ENTRIES) {
     opened->append = true;
     SendAppend(opened, message);

@@ -236,6 +236,15 @@ TEST_F(RaftIoTest, ReceiverOutsideTheConfigurationBecomesPeer) {
   EXPECT_FALSE(Logged("to server 8"));
 }
 
+// A write of a follower can end after an election, while the follower knows no leader.
+TEST_F(RaftIoTest, ResultForNoLeaderIsDropped) {
+  Start();
+  raft_message message = Message(RAFT_IO_APPEND_ENTRIES_RESULT);
+  message.server_id = 0;
+  message.server_address = nullptr;
+  EXPECT_EQ(Await(Send(message)), RAFT_NOCONNECTION);
+}
+
 TEST_F(RaftIoTest, PeersFollowTheConfigurationBeforeEachTick) {
   Start();
   Configure({address_, peer_->listen_address(), kNobody});
