@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <cstdint>
 #include <exception>
 #include <libnuraft/nuraft.hxx>
 #include <libnuraft/raft_server_handler.hxx>
@@ -20,12 +21,14 @@
 #include "adapters/nuraft/messages.h"
 #include "adapters/nuraft/metadata.h"
 #include "adapters/nuraft/peers.h"
+#include "adapters/nuraft/refusals.h"
 #include "adapters/nuraft/sessions.h"
 #include "adapters/nuraft/voter.h"
 #include "base/log.h"
 #include "base/one_thread.h"
 #include "transport/call.h"
 #include "transport/options.h"
+#include "transport/transport.h"
 
 namespace hawser {
 
@@ -36,13 +39,15 @@ namespace hawser {
 // and votes are handled on another one, so that the transport continues to work.
 class NuRaftRequests final : private ::nuraft::raft_server_handler {
  public:
-  // `options` must outlive this object. With `share`, other raft_servers use the same transport.
-  // Appends and votes then always have their own thread, so that no group waits for the disk of
-  // another one.
-  NuRaftRequests(const Options* options, std::shared_ptr<const NuRaftMetadata> metadata, bool share)
+  // `options` and `transport` must outlive this object. With `share`, other raft_servers use the
+  // same transport. Appends and votes then always have their own thread, so that no group waits for
+  // the disk of another one.
+  NuRaftRequests(const Options* options, Transport* transport,
+                 std::shared_ptr<const NuRaftMetadata> metadata, bool share)
       : options_(*options),
         metadata_(std::move(metadata)),
         share_(share),
+        refusals_(transport),
         worker_(std::make_unique<OneThread>()),
         appends_(std::make_unique<OneThread>()) {}
 
@@ -96,6 +101,8 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
     bool is_message;                     // True if the request was a MsgApp.
     std::shared_ptr<NuRaftVoter> voter;  // Null without fast elections, and after Handle.
     bool from_leader = false;            // The result of NuRaftVoter::OnReceived.
+    NodeId from = 0;
+    uint64_t append_number = 0;  // 0 if the request is not an append.
   };
 
   // The log store is slow if an append takes this long, and until so many appends in a row have
@@ -134,6 +141,10 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
                        "the request names another server as its source");
     }
     if (server == nullptr) return FailWithoutServer(std::move(open.responder));
+    open.from = from;
+    if (request->get_type() == ::nuraft::append_entries_request) {
+      open.append_number = refusals_.OnReceived();
+    }
     Try([&] {
       sessions_.OnRequest(server.get(), from, request->get_type());
       if (!metadata_->Accepts(request, /*response=*/nullptr, metadata)) {
@@ -177,6 +188,10 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
     const absl::Cleanup handled = [&voter, from_leader = open.from_leader] {
       if (from_leader) voter->OnHandled();
     };
+    const bool is_append = open.append_number != 0;
+    if (is_append && refusals_.Covers(open.from, open.append_number)) {
+      return open.Fail(CallStatus::kServerError, "NuRaft has refused an earlier append");
+    }
     Response response;
     try {
       if (voter != nullptr && !voter->Admit(open.request.get(), open.from_leader)) {
@@ -188,6 +203,7 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
       return open.Fail(CallStatus::kServerError, exception.what());
     }
     if (response == nullptr) {
+      if (is_append) refusals_.OnRefused(open.from);
       open.Fail(CallStatus::kServerError, "NuRaft has refused the request");
     } else if (response->has_async_cb()) {
       RespondWhenCommitted(metadata_, response, std::move(open));
@@ -232,6 +248,7 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
   const Options& options_;
   const std::shared_ptr<const NuRaftMetadata> metadata_;
   const bool share_;
+  NuRaftRefusals refusals_;
   NuRaftSessions sessions_;
   std::atomic<int> waiting_{0};           // The requests that appends_ has not finished.
   std::atomic<int> fast_appends_due_{0};  // Positive while the log store counts as slow.

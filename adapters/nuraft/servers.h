@@ -54,7 +54,8 @@ class NuRaftServers {
     const std::lock_guard<std::mutex> lock(mu_);
     Member* const member = &members_[group];
     if (member->requests == nullptr) {
-      member->requests = std::make_shared<NuRaftRequests>(&options_, metadata_, group != 0);
+      member->requests =
+          std::make_shared<NuRaftRequests>(&options_, transport_, metadata_, group != 0);
     }
     if (member->voter != nullptr) member->voter->Detach();
     member->voter.swap(voter);

@@ -10,6 +10,7 @@
 #include <mutex>
 #include <stdexcept>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "hawser/adapters/nuraft/nuraft.h"
@@ -127,8 +128,10 @@ class NuRaftServerTest : public testing::Test {
     server_->listen(raft_);
   }
 
-  // Sends an append. Returns the text of the error, or "" after a response.
-  std::string Append(int entries = 0) {
+  ptr<nuraft::rpc_client> NewClient() { return client_->create_client(State::Address(2)); }
+
+  // Sends an append. The result is the text of the error, or "" after a response.
+  static std::future<std::string> BeginAppend(nuraft::rpc_client* client, int entries = 0) {
     const auto result = std::make_shared<std::promise<std::string>>();
     auto request =
         std::make_shared<nuraft::req_msg>(1, nuraft::append_entries_request, 1, 2, 0, 0, 0);
@@ -138,10 +141,21 @@ class NuRaftServerTest : public testing::Test {
     nuraft::rpc_handler done = [=](ptr<nuraft::resp_msg>&, ptr<nuraft::rpc_exception>& error) {
       result->set_value(error == nullptr ? "" : error->what());
     };
-    client_->create_client(State::Address(2))->send(request, done, /*send_timeout_ms=*/20000);
-    std::future<std::string> text = result->get_future();
+    client->send(request, done, /*send_timeout_ms=*/20000);
+    return result->get_future();
+  }
+  static std::string ResultOf(std::future<std::string> text) {
     const bool ended = text.wait_for(std::chrono::seconds(25)) == std::future_status::ready;
     return ended ? text.get() : "the request has not ended";
+  }
+  std::string Append(int entries = 0) { return ResultOf(BeginAppend(NewClient().get(), entries)); }
+  // Sends appends until one has a response.
+  bool AppendSucceedsSoon() {
+    const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(20);
+    while (std::chrono::steady_clock::now() < end) {
+      if (Append().empty()) return true;
+    }
+    return false;
   }
 
   const ptr<State> state_ = std::make_shared<State>(2);
@@ -195,6 +209,33 @@ TEST_F(NuRaftServerTest, RefusedRequestIsNotHandled) {
   Start({}, server);
   EXPECT_EQ("permission_denied: read_req_meta_ has refused the request", Append());
   EXPECT_EQ(-1, raft_->get_leader());
+}
+
+// The leader may have excluded a follower whose appends were delayed.
+TEST_F(NuRaftServerTest, AppendsBehindALateOneDoNotRestoreFullConsensus) {
+  std::mutex network;
+  nuraft::asio_service::options server;
+  server.read_req_meta_ = [&](const Metadata&, const std::string&) {
+    const std::lock_guard<std::mutex> lock(network);
+    return true;
+  };
+  nuraft::raft_params params;
+  params.with_hb_interval(100).with_election_timeout_lower(100000);
+  params.with_election_timeout_upper(100000).use_full_consensus_among_healthy_members_ = true;
+  client_ = MakeTransport(1, {});
+  StartServer(server, params);
+  ASSERT_TRUE(AppendSucceedsSoon());
+  const ptr<nuraft::rpc_client> client = NewClient();
+  std::vector<std::future<std::string>> results(3);
+  {
+    const std::lock_guard<std::mutex> lock(network);
+    for (auto& result : results) result = BeginAppend(client.get());
+    // NuRaft's limit for the time between two appends is two heartbeats.
+    std::this_thread::sleep_for(std::chrono::milliseconds(3 * params.heart_beat_interval_));
+  }
+  for (auto& result : results) EXPECT_NE("", ResultOf(std::move(result)));
+  EXPECT_FALSE(raft_->is_part_of_full_consensus());
+  EXPECT_TRUE(AppendSucceedsSoon());
 }
 
 TEST_F(NuRaftServerTest, ExceptionIsReportedToTheSender) {
