@@ -21,6 +21,7 @@
 #include <libnuraft/nuraft.hxx>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <system_error>
 #include <utility>
@@ -149,7 +150,12 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     // Sends `request`. `when_done` is called once, with a response or an exception.
     void send(::nuraft::ptr<::nuraft::req_msg>& request, ::nuraft::rpc_handler& when_done,
               uint64_t timeout_ms) override {
-      owner_->Send(group_, PeerFor(*request), routes_, request, when_done, timeout_ms);
+      NuRaftPeers::Peer* const peer = PeerFor(*request);
+      if (peer == nullptr) return owner_->Refuse(request, when_done, "no server has this address");
+      if (FollowsLoss(peer, *request)) {
+        return owner_->Refuse(request, when_done, "the connection was lost after the last append");
+      }
+      owner_->Send(group_, peer, routes_, request, when_done, timeout_ms);
     }
 
     uint64_t get_id() const override { return id_; }
@@ -170,13 +176,30 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       return peer_;
     }
 
+    // Returns true if `request` is an append, and the connection was lost since the previous one of
+    // its term. The follower may have restarted with another log, and only an error makes a leader
+    // forget how far that log matched (raft_server::request_append_entries).
+    bool FollowsLoss(const NuRaftPeers::Peer* peer, const ::nuraft::req_msg& request) {
+      if (request.get_type() != ::nuraft::append_entries_request) return false;
+      const std::lock_guard<std::mutex> lock(mu_);
+      const LastAppend now = {request.get_term(), owner_->peers_.Losses(peer)};
+      const std::optional<LastAppend> last = std::exchange(last_append_, now);
+      return last.has_value() && last->term == now.term && last->losses != now.losses;
+    }
+
+    struct LastAppend {
+      uint64_t term;
+      uint64_t losses;
+    };
+
     const std::shared_ptr<NuRaftTransport> owner_;
     const GroupId group_;
     const std::string address_;
     const uint64_t id_;
     const std::shared_ptr<NuRaftRoutes> routes_ = std::make_shared<NuRaftRoutes>();
     std::mutex mu_;
-    NuRaftPeers::Peer* peer_ = nullptr;  // Null before the first request. Guarded by mu_.
+    NuRaftPeers::Peer* peer_ = nullptr;      // Null before the first request. Guarded by mu_.
+    std::optional<LastAppend> last_append_;  // Guarded by mu_.
   };
 
   NuRaftTransport(Options options, const ::nuraft::asio_service::options& asio)
@@ -278,6 +301,17 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
 
   // --- Requests of this server ---
 
+  // Ends `request` with an error, without sending it.
+  void Refuse(const ::nuraft::ptr<::nuraft::req_msg>& request,
+              const ::nuraft::rpc_handler& when_done, const char* why) {
+    Start();
+    CallResult result;
+    result.status = CallStatus::kNotSent;
+    result.text = why;
+    const LogScope scope = Scope();
+    NuRaftFinish(*metadata_, request, when_done, result);
+  }
+
   void Send(GroupId group, NuRaftPeers::Peer* peer, const std::shared_ptr<NuRaftRoutes>& routes,
             const ::nuraft::ptr<::nuraft::req_msg>& request, const ::nuraft::rpc_handler& when_done,
             uint64_t timeout_ms) {
@@ -286,12 +320,6 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       const LogScope scope = Scope();
       NuRaftFinish(*metadata_, request, when_done, result);
     };
-    if (peer == nullptr) {
-      CallResult result;
-      result.status = CallStatus::kNotSent;
-      result.text = "no server has this address";
-      return finish(result);
-    }
     if (resolver_) Resolve(peer);
     servers_.OnSend(group, *request);
     const NuRaftCall call = {peer->node,

@@ -69,6 +69,7 @@ class NuRaftPeers {
     int resolver_rounds = 0;  // For how many rounds the resolver is not asked again.
     int users = 0;            // The number of calls of Use without a call of Release.
     bool connected = false;
+    uint64_t losses = 0;                   // How often a connection has ended.
     bool uses_metadata = false;            // True if the connected process has confirmed it.
     NuRaftLimits limits;                   // What the connected process has confirmed.
     int excluded_rounds = 0;               // For how many rounds the transport refuses to connect.
@@ -163,9 +164,16 @@ class NuRaftPeers {
   void SetConnected(NodeId node, bool connected) {
     const std::lock_guard<std::mutex> lock(mu_);
     Peer* const peer = Find(node);
+    if (peer->connected && !connected) ++peer->losses;
     peer->connected = connected;
     peer->uses_metadata = false;
     if (!connected) peer->limits = {};
+  }
+
+  // Returns how often a connection to `peer` has ended.
+  uint64_t Losses(const Peer* peer) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    return peer->losses;
   }
 
   // Returns the limits of the process that is connected.

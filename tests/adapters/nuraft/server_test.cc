@@ -238,6 +238,22 @@ TEST_F(NuRaftServerTest, AppendsBehindALateOneDoNotRestoreFullConsensus) {
   EXPECT_TRUE(AppendSucceedsSoon());
 }
 
+// A leader forgets how far the log of a follower matched only after an error.
+TEST_F(NuRaftServerTest, RestartBetweenTwoAppendsIsReportedOnce) {
+  Start({}, {});
+  ASSERT_TRUE(AppendSucceedsSoon());
+  const ptr<nuraft::rpc_client> client = NewClient();
+  EXPECT_EQ("", ResultOf(BeginAppend(client.get())));
+  const nuraft::raft_params params = raft_->get_current_params();
+  raft_->shutdown();
+  server_->shutdown();
+  StartServer({}, params);
+  ASSERT_TRUE(AppendSucceedsSoon());
+  EXPECT_EQ("not_sent: the connection was lost after the last append",
+            ResultOf(BeginAppend(client.get())));
+  EXPECT_EQ("", ResultOf(BeginAppend(client.get())));
+}
+
 TEST_F(NuRaftServerTest, ExceptionIsReportedToTheSender) {
   Start({}, {});
   state_->disk_is_full = true;
