@@ -8,6 +8,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "transport/content_io.h"
+#include "transport/memory/checked_hold.h"
 
 namespace hawser {
 namespace {
@@ -68,6 +69,7 @@ class MemoryWriter final : public ContentWriter {
 }  // namespace
 
 std::unique_ptr<ContentReader> ReadMemory(absl::string_view bytes, Hold hold) {
+  if (!hold.empty() && HoldsAreChecked()) hold = CheckedHold(bytes, hold);
   return std::make_unique<MemoryReader>(bytes, hold);
 }
 

@@ -113,6 +113,11 @@ class RaftHandler {
   // the turn of this node. The Raft should start an election with a pre-vote now, unless it has a
   // later term or has heard a leader since Transport::ReportLostLeader.
   virtual void OnCampaign(GroupId group, uint64_t term) {}
+
+  // Reports that `from` continues an incomplete snapshot, usually after a change of the leader. The
+  // rest of the content goes to the writer that OnSnapshot has returned. `message` replaces the
+  // MsgSnap of that call, from which it differs only in `from` and `term`.
+  virtual void OnSnapshotResumed(NodeId from, GroupId group, const MessageView& message) {}
 };
 
 }  // namespace hawser

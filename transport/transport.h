@@ -150,6 +150,8 @@ class Transport {
   //
   // kAccepted means that the message was queued. Messages that are lost afterwards are reported by
   // RaftHandler::OnUnreachable. `hold` determines who owns the bytes of the message (see Hold).
+  // If the environment has HAWSER_CHECK_HOLDS=1 when the transport is created, the process aborts
+  // when memory has changed before its Hold is released. This check is meant for tests.
   SendResult Send(NodeId node, GroupId group, const MessageView& message, Hold hold = {});
 
   // Like Send for each of `messages` in turn, which can be for any groups and nodes. Sets each
@@ -206,8 +208,9 @@ class Transport {
   //
   // `node` receives one snapshot at a time for each group and message.to. While it has one, it
   // refuses a snapshot with a lower term. Otherwise the earlier transfer ends with kServerError. If
-  // the new snapshot is the same, it continues where the earlier one has ended. Two snapshots are
-  // the same if all fields of their messages except `from` and `term` are equal.
+  // the new snapshot is the same, it continues where the earlier one has ended
+  // (RaftHandler::OnSnapshotResumed). Two snapshots are the same if all fields of their messages
+  // except `from` and `term` are equal. If their contents differ, the new transfer fails once.
   CallId SendSnapshot(NodeId node, GroupId group, const MessageView& message,
                       std::unique_ptr<ContentReader> content, absl::Time deadline, CallDone done,
                       ContentTimeouts timeouts = {});

@@ -1,7 +1,6 @@
 #include "adapters/c/content_caller.h"
 
 #include <functional>
-#include <limits>
 #include <optional>
 #include <random>
 #include <utility>
@@ -13,9 +12,6 @@
 
 namespace hawser {
 namespace {
-
-// The id of calls that end before they have made a call of the transport.
-constexpr CallId kEndedCall = std::numeric_limits<CallId>::max();
 
 // Provides a prefix, and then the content of a reader that can outlive this one.
 class PrefixedReader final : public ContentReader {
@@ -58,15 +54,21 @@ CallResult OutcomeIn(absl::string_view content) {
 
 // One call of the program, which consists of one call of the transport after the other.
 //
-// The callbacks of these calls own it. Cancel can be called on any thread. The other methods run
-// one at a time.
+// The callbacks of these calls own it. Cancel and Confirm can be called on any thread. The other
+// methods run one at a time.
 class ContentCaller::Call : public std::enable_shared_from_this<Call> {
  public:
-  Call(ContentCaller* caller, Request request)
-      : caller_(caller), transport_(caller->transport_), request_(std::move(request)) {}
+  Call(ContentCaller* caller, CallId id, Request request)
+      : caller_(caller),
+        transport_(caller->transport_),
+        id_(id),
+        confirmed_(std::exchange(request.confirmed, nullptr)),
+        request_(std::move(request)) {}
 
-  // Returns the id of the first call of the transport, or kEndedCall.
-  CallId Start() {
+  void Start() {
+    if (request_.snapshot != nullptr) {
+      return SendSnapshot(request_.group, *request_.snapshot, &Call::OnSnapshotEnded);
+    }
     const bool fits = request_.bytes.size() <= kStreamedCallBytesMax &&
                       !request_.endpoint.empty() &&
                       request_.endpoint.size() <= kEndpointNameBytesMax;
@@ -78,6 +80,12 @@ class ContentCaller::Call : public std::enable_shared_from_this<Call> {
     transport_->Cancel(current_);
   }
 
+  bool Confirm(uint64_t bytes) {
+    const std::shared_ptr<ConfirmedReader> reader = confirmed_.lock();
+    if (reader != nullptr) reader->Confirm(bytes);
+    return reader != nullptr;
+  }
+
  private:
   // Returns a callback that calls `step`.
   CallDone Then(void (Call::*step)(CallResult)) {
@@ -85,16 +93,25 @@ class ContentCaller::Call : public std::enable_shared_from_this<Call> {
       (self.get()->*step)(std::move(result));
     };
   }
-  // Records the call that Cancel must end, and returns it. A later call, which has a higher id, can
-  // be recorded first.
-  CallId Track(CallId call) {
+  // Records the call that Cancel must end. A later call, which has a higher id, can be recorded
+  // first.
+  void Track(CallId call) {
     for (CallId seen = current_; seen < call && !current_.compare_exchange_weak(seen, call);) {
     }
     if (cancelled_) transport_->Cancel(call);
-    return call;
   }
 
-  CallId Stream() {
+  void SendSnapshot(GroupId group, const MessageView& message, void (Call::*next)(CallResult)) {
+    Track(transport_->SendSnapshot(request_.node, group, message,
+                                   std::make_unique<PrefixedReader>("", request_.content),
+                                   absl::InfiniteFuture(), Then(next), request_.timeouts));
+  }
+  void OnSnapshotEnded(CallResult result) {
+    content_lost_ = result.status != CallStatus::kOk;
+    End(std::move(result));
+  }
+
+  void Stream() {
     CallContent content;
     // The transport reads only after the peer has accepted the call, and not after the call's end.
     content.sent = std::make_unique<PrefixedReader>(request_.bytes, request_.content,
@@ -107,7 +124,7 @@ class ContentCaller::Call : public std::enable_shared_from_this<Call> {
                       self->Cancel();
                       std::move(done)(absl::OkStatus());
                     });
-    return Track(transport_->CallWithContent(
+    Track(transport_->CallWithContent(
         request_.node, request_.endpoint, absl::StrCat(request_.bytes.size()), std::move(content),
         absl::InfiniteFuture(), Then(&Call::OnStreamEnded), request_.timeouts));
   }
@@ -121,12 +138,12 @@ class ContentCaller::Call : public std::enable_shared_from_this<Call> {
 
   // Makes a call that fails in any case. A program without kFileCallEndpoint must not get the
   // content, because it would pass the snapshot to its Raft.
-  CallId AskForFile() {
+  void AskForFile() {
     has_file_ = caller_->BeginFile(request_.node);
     // A receiver can drop the file of another call for each call of kFileCallEndpoint.
     if (!has_file_) return Refuse("other content is on its way to the node through a file");
-    return Track(transport_->Call(request_.node, kFileCallEndpoint, "",
-                                  absl::Now() + request_.timeouts.stall, Then(&Call::SendFile)));
+    Track(transport_->Call(request_.node, kFileCallEndpoint, "",
+                           absl::Now() + request_.timeouts.stall, Then(&Call::SendFile)));
   }
   void SendFile(CallResult result) {
     if (result.status == CallStatus::kOk) result.status = CallStatus::kUnknownEndpoint;
@@ -137,10 +154,7 @@ class ContentCaller::Call : public std::enable_shared_from_this<Call> {
     // A node receives one snapshot for each group and replica at a time.
     message.to = caller_->own_id_;
     message.index = file_ = ++caller_->last_file_;
-    Track(transport_->SendSnapshot(request_.node, kFileCallGroup, message,
-                                   std::make_unique<PrefixedReader>("", request_.content),
-                                   absl::InfiniteFuture(), Then(&Call::CallWithFile),
-                                   request_.timeouts));
+    SendSnapshot(kFileCallGroup, message, &Call::CallWithFile);
   }
   void CallWithFile(CallResult result) {
     if (result.status != CallStatus::kOk) return Lose(std::move(result));
@@ -149,13 +163,11 @@ class ContentCaller::Call : public std::enable_shared_from_this<Call> {
                            absl::Now() + request_.timeouts.finish, Then(&Call::End)));
   }
 
-  // Ends the call. Returns an id that cancels nothing.
-  CallId Refuse(absl::string_view reason) {
+  void Refuse(absl::string_view reason) {
     CallResult result;
     result.status = CallStatus::kNotSent;
     result.text = reason;
     End(std::move(result));
-    return kEndedCall;
   }
   // Ends the call with an error of the transfer.
   void Lose(CallResult result) {
@@ -164,12 +176,15 @@ class ContentCaller::Call : public std::enable_shared_from_this<Call> {
   }
   void End(CallResult result) {
     if (has_file_) caller_->EndFile(request_.node);
+    caller_->Forget(id_);
     request_.content.reset();
     std::move(request_.done)(result, content_lost_);
   }
 
   ContentCaller* const caller_;
   Transport* const transport_;
+  const CallId id_;
+  const std::weak_ptr<ConfirmedReader> confirmed_;
   Request request_;
   std::atomic<CallId> current_{0};
   std::atomic<bool> cancelled_{false};
@@ -183,24 +198,35 @@ class ContentCaller::Call : public std::enable_shared_from_this<Call> {
 ContentCaller::ContentCaller(Transport* transport, NodeId own_id)
     : transport_(transport), own_id_(own_id), last_file_(uint64_t{std::random_device()()} << 30) {}
 
-CallId ContentCaller::Start(Request request) {
-  const auto call = std::make_shared<Call>(this, std::move(request));
-  const CallId id = call->Start();
-  MutexLock lock(&mu_);
-  absl::erase_if(calls_, [](const auto& entry) { return entry.second.expired(); });
-  calls_[id] = call;
-  return id;
+void ContentCaller::Start(CallId id, Request request) {
+  const auto call = std::make_shared<Call>(this, id, std::move(request));
+  {
+    MutexLock lock(&mu_);
+    calls_[id] = call;
+  }
+  call->Start();
+}
+
+bool ContentCaller::Confirm(CallId id, uint64_t bytes) {
+  const std::shared_ptr<Call> call = Find(id);
+  return call != nullptr && call->Confirm(bytes);
 }
 
 bool ContentCaller::Cancel(CallId id) {
-  std::shared_ptr<Call> call;
-  {
-    MutexLock lock(&mu_);
-    const auto found = calls_.find(id);
-    if (found != calls_.end()) call = found->second.lock();
-  }
+  const std::shared_ptr<Call> call = Find(id);
   if (call != nullptr) call->Cancel();
   return call != nullptr;
+}
+
+std::shared_ptr<ContentCaller::Call> ContentCaller::Find(CallId id) {
+  MutexLock lock(&mu_);
+  const auto found = calls_.find(id);
+  return found == calls_.end() ? nullptr : found->second.lock();
+}
+
+void ContentCaller::Forget(CallId id) {
+  MutexLock lock(&mu_);
+  calls_.erase(id);
 }
 
 bool ContentCaller::BeginFile(NodeId node) {

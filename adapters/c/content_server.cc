@@ -60,13 +60,17 @@ class Outcome final : public CallResponder::Sink {
 
 class OutcomeReader final : public ContentReader {
  public:
-  explicit OutcomeReader(std::shared_ptr<Outcome> outcome) : outcome_(std::move(outcome)) {}
+  OutcomeReader(std::shared_ptr<Outcome> outcome, std::shared_ptr<ContentEnd> end)
+      : outcome_(std::move(outcome)), end_(std::move(end)) {}
+  // Ends with the transfer, whereas the writer of the content can still wait for the program.
+  ~OutcomeReader() override { end_->Fail(); }
 
   void Read(Done done) override { outcome_->Read(std::move(done)); }
   void OnTransferEnded() override { outcome_->TakeWaiting(); }
 
  private:
   const std::shared_ptr<Outcome> outcome_;
+  const std::shared_ptr<ContentEnd> end_;
 };
 
 // Collects the request at the beginning of a stream, and passes the rest to another writer.
@@ -140,15 +144,16 @@ absl::StatusOr<CallContent> ContentServer::OnStream(NodeId from, const std::stri
     return absl::InvalidArgumentError("the call does not begin with the size of its request");
   }
   const auto outcome = std::make_shared<Outcome>();
+  const auto end = std::make_shared<ContentEnd>();
   const auto open =
-      [this, from, endpoint,
+      [this, from, endpoint, end,
        outcome](absl::string_view request) -> absl::StatusOr<std::unique_ptr<ContentWriter>> {
     if (writer_->limited()) return absl::UnavailableError("the node is stopping");
     if (calls_->content_count() >= kContentCallsMax) {
       return absl::ResourceExhaustedError("too many calls with content wait for a response");
     }
     ContentDescriptor content;
-    absl::StatusOr<std::unique_ptr<ContentWriter>> writer = WriteToSocket(&content);
+    absl::StatusOr<std::unique_ptr<ContentWriter>> writer = WriteToSocket(end, &content);
     if (writer.ok()) AddCall(from, endpoint, request, std::move(content), {outcome, /*call=*/0});
     return writer;
   };
@@ -156,7 +161,7 @@ absl::StatusOr<CallContent> ContentServer::OnStream(NodeId from, const std::stri
   // An empty request is complete already.
   absl::string_view nothing = "";
   if (absl::Status status = writer->Collect(&nothing); !status.ok()) return status;
-  return CallContent{std::make_unique<OutcomeReader>(outcome), std::move(writer)};
+  return CallContent{std::make_unique<OutcomeReader>(outcome, end), std::move(writer)};
 }
 
 void ContentServer::KeepFile(NodeId from, uint64_t number, const std::string& path) {

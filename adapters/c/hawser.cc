@@ -74,6 +74,23 @@ int SendSnapshot(hawser_node* handle, const void* record, int fd, std::optional<
   return -1;
 }
 
+// Calls `start(node, record)` if there are both, and closes `fd` otherwise. Writes the result into
+// the record, and returns it.
+template <typename Start>
+int StartTransfer(hawser_node* handle, void* record, int fd, Start start) {
+  const NodeUse node(handle);
+  auto* const bytes = static_cast<char*>(record);
+  uint16_t result = bytes == nullptr ? HAWSER_MALFORMED : HAWSER_STOPPED;
+  if (bytes != nullptr && node.valid()) {
+    result = start(node, bytes);
+  } else if (fd >= 0) {
+    close(fd);
+  }
+  if (bytes == nullptr) return result;
+  std::memcpy(bytes + offsetof(hawser_record, result), &result, sizeof(result));
+  return result;
+}
+
 }  // namespace
 
 hawser_node* hawser_create(const char* options, char* error, size_t error_bytes) {
@@ -148,22 +165,32 @@ int hawser_send_snapshot_bytes(hawser_node* node, const void* record, int fd, ui
 
 int hawser_call_with_content(hawser_node* handle, void* record, int fd, int64_t bytes,
                              uint32_t stall_ms) {
+  const auto size = bytes < 0 ? std::nullopt : std::optional<uint64_t>(bytes);
+  return StartTransfer(handle, record, fd, [&](const NodeUse& node, char* call) {
+    return node->CallWithContent(call, fd, size, stall_ms);
+  });
+}
+
+int hawser_start_content(hawser_node* handle, void* record, int fd, uint32_t stall_ms,
+                         uint64_t* id) {
+  return StartTransfer(handle, record, fd, [&](const NodeUse& node, char* transfer) {
+    return node->StartContent(transfer, fd, stall_ms, id);
+  });
+}
+
+int hawser_finish_content(hawser_node* handle, uint64_t id, uint64_t bytes) {
   const NodeUse node(handle);
-  auto* const call = static_cast<char*>(record);
-  uint16_t result = call == nullptr ? HAWSER_MALFORMED : HAWSER_STOPPED;
-  if (call != nullptr && node.valid()) {
-    const auto size = bytes < 0 ? std::nullopt : std::optional<uint64_t>(bytes);
-    result = node->CallWithContent(call, fd, size, stall_ms);
-  } else if (fd >= 0) {
-    close(fd);
-  }
-  if (call != nullptr) std::memcpy(call + offsetof(hawser_record, result), &result, sizeof(result));
-  return result;
+  return node.valid() && node->FinishContent(id, bytes) ? 0 : -1;
 }
 
 int hawser_open_content(hawser_node* handle, uint64_t id) {
   const NodeUse node(handle);
   return node.valid() ? node->OpenContent(id) : -1;
+}
+
+int hawser_content_complete(hawser_node* handle, uint64_t id, uint64_t bytes) {
+  const NodeUse node(handle);
+  return node.valid() && node->ContentComplete(id, bytes) ? 1 : 0;
 }
 
 int hawser_check_fast_election(hawser_node* handle, uint64_t lease_ms, char* error,

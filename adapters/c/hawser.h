@@ -32,7 +32,7 @@
 #include <stdint.h>
 
 /* The version of this header, as major * 10000 + minor * 100 + patch. Version 0.1 lacks it. */
-#define HAWSER_VERSION_NUMBER 200
+#define HAWSER_VERSION_NUMBER 201
 
 #ifdef __cplusplus
 extern "C" {
@@ -51,8 +51,8 @@ enum {
                                 * data of the snapshot. Delete the file when it is not needed. */
   HAWSER_CALL = 9,             /* A hawser_call with a request, which needs a response. */
   HAWSER_RESPONSE = 10,        /* A hawser_call with the response to a request, or its failure. */
-  HAWSER_CANCEL = 11,          /* A hawser_call, only for hawser_send: cancels the call `id`, or the
-                                * snapshots of `group` to `node` if `id` is 0. */
+  HAWSER_CANCEL = 11,          /* A hawser_call, only for hawser_send: cancels the call or transfer
+                                * `id`, or all snapshots of `group` to `node` if `id` is 0. */
   HAWSER_LOG = 12,             /* A log line, if the option log_records is true. `messages` is the
                                 * level: 0 is information, 1 a warning, 2 an error. */
   HAWSER_HELD_MESSAGE = 13,    /* Only for hawser_send: see HAWSER_AT_ADDRESS. */
@@ -72,6 +72,7 @@ enum {
  * Sending: a HAWSER_HELD_MESSAGE is a hawser_message that can have such entries, and ends with any
  * uint64_t as a tag. The record itself is copied. If it is accepted, the data at the addresses must
  * not change until HAWSER_RELEASED with the tag, which comes exactly once and before HAWSER_END.
+ * With HAWSER_CHECK_HOLDS=1 in the environment of hawser_create, a change aborts the process.
  *
  * Receiving: only hawser_turn returns such entries. The data is valid as long as the record. */
 enum { HAWSER_AT_ADDRESS = 0x40000000 };
@@ -117,7 +118,7 @@ enum {
   HAWSER_TOO_LARGE = 8,
   HAWSER_MALFORMED = 9,
   HAWSER_UNKNOWN_CALL = 10, /* A response to a call that already has one, or that never existed. */
-  HAWSER_CONTENT_LOST = 11, /* Only in a received response: see hawser_call_with_content. */
+  HAWSER_CONTENT_LOST = 11, /* Only in a response: the content of the call has failed. */
 };
 
 /* How a call has ended. A program should respond with one of the first five. If it responds with
@@ -294,16 +295,16 @@ int64_t hawser_send(hawser_node* node, void* records, size_t bytes);
  * The peer needs the option snapshot_directory, where its HAWSER_SNAPSHOT_FILE has a file. */
 int hawser_send_snapshot_bytes(hawser_node* node, const void* record, int fd, uint64_t bytes);
 
-/* Like hawser_send_snapshot_bytes, but sends everything that can be read from `fd`. The end of a
- * pipe is the end of the snapshot. If the writer of the pipe dies or has an error, the peer
- * therefore gets an incomplete snapshot, and HAWSER_SNAPSHOT_HANDLED reports success. Use
- * hawser_send_snapshot_bytes for a pipe if the size is known. */
+/* Deprecated: use hawser_start_content. Like hawser_send_snapshot_bytes, but sends everything that
+ * can be read from `fd`. If the writer of a pipe dies or has an error, the peer therefore gets an
+ * incomplete snapshot, and HAWSER_SNAPSHOT_HANDLED reports success. Logs a warning if `fd` is a
+ * pipe or a socket. */
 int hawser_send_snapshot(hawser_node* node, const void* record, int fd);
 
 /* Makes the HAWSER_CALL in `record`, with everything that can be read from `fd` as its content.
  * `fd` is a file, a pipe or a socket, and is closed in any case. If `bytes` is not negative, the
- * call fails unless the content has exactly this size. If the source fails, send a HAWSER_CANCEL
- * before closing the pipe, whose end is the end of the content.
+ * call fails unless the content has exactly this size. Otherwise, the end of a pipe is the end of
+ * the content even if its writer has died, and a warning is logged: use hawser_start_content.
  *
  * Writes `id` and `result` into the record like hawser_send, and returns `result`. After
  * HAWSER_ACCEPTED, exactly one HAWSER_RESPONSE follows, with what the program of the peer responds.
@@ -320,16 +321,49 @@ int hawser_send_snapshot(hawser_node* node, const void* record, int fd);
 int hawser_call_with_content(hawser_node* node, void* record, int fd, int64_t bytes,
                              uint32_t stall_ms);
 
+/* Starts a transfer whose content is read from `fd`, which is a file, a pipe or a socket, and is
+ * closed in any case. `record` is a HAWSER_CALL, or a HAWSER_MESSAGE with a MsgSnap without data.
+ * The end of `fd` proves nothing: the receiver gets the content as complete only after
+ * hawser_finish_content. A file must not change until the transfer has ended.
+ *
+ * Writes `result` into the record and returns it. After HAWSER_ACCEPTED, `*id` names the transfer,
+ * and exactly one HAWSER_RESPONSE with that id ends it, for a snapshot too: no
+ * HAWSER_SNAPSHOT_HANDLED, and no HAWSER_UNREACHABLE with `snapshot`, is reported for it. Another
+ * thread can receive the response before this function has returned. If the transfer fails,
+ * `result` of the response is HAWSER_CONTENT_LOST. A HAWSER_CANCEL with the id cancels exactly this
+ * transfer.
+ *
+ * A call arrives and ends as described for hawser_call_with_content, which also explains
+ * `stall_ms`. A snapshot arrives as a HAWSER_SNAPSHOT_FILE, and its response has no tag and no
+ * data except the text of an error. */
+int hawser_start_content(hawser_node* node, void* record, int fd, uint32_t stall_ms, uint64_t* id);
+
+/* Confirms that the content of the transfer `id` has exactly `bytes` bytes. The writer can call it
+ * before, while or after writing, and at once for a file; `fd` must still end. The transfer fails
+ * if `fd` has another length, or if `fd` ends and neither this confirmation nor a cancellation
+ * follows within `stall_ms` (a minute if that is 0). Only the first confirmation counts. Returns 0,
+ * or -1 if there is no such transfer, or if it has ended. */
+int hawser_finish_content(hawser_node* node, uint64_t id, uint64_t bytes);
+
 /* Returns a descriptor from which the content of the HAWSER_CONTENT_CALL `id` can be read while it
  * arrives. The program closes it. Returns -1 if there is no such call, or if it was opened before.
  *
- * `read` returns 0 only after the whole content with the right checksum. If the call is cancelled
- * or its caller has gone, one `read` fails with ECONNRESET instead; do not read further. Respond
- * with up to 1 MiB when the content is installed, or earlier to end the call without the rest.
+ * At the end of the descriptor, ask hawser_content_complete before using the content. If the call
+ * is cancelled or its caller has gone, one `read` fails with ECONNRESET, but later ones return 0,
+ * and `recv` with MSG_WAITALL can hide the error.
+ *
+ * Respond with up to 1 MiB when the content is installed, or earlier to end the call without the
+ * rest. If the content has failed, a response with HAWSER_CALL_OK is refused with
+ * HAWSER_CONTENT_LOST, and the call needs no other response.
  *
  * The descriptor is a socket that blocks, or a file without a name if the content went through a
  * file. */
 int hawser_open_content(hawser_node* node, uint64_t id);
+
+/* Returns 1 if the source of the HAWSER_CONTENT_CALL `id` has finished with exactly `bytes` bytes
+ * and the checksum is right, otherwise 0. Call it with the number of bytes that were read, after
+ * `read` has returned 0 and before responding. Never blocks. */
+int hawser_content_complete(hawser_node* node, uint64_t id, uint64_t bytes);
 
 /* The state of a voter that has forgotten its leader because of a HAWSER_EVIDENCE. */
 typedef struct hawser_lost_leader {

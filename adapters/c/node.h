@@ -50,7 +50,12 @@ class CNode {
   int64_t Send(char* records, size_t bytes);
   int SendSnapshot(const void* record, int fd, std::optional<uint64_t> bytes);
   uint16_t CallWithContent(char* record, int fd, std::optional<uint64_t> bytes, uint32_t stall_ms);
+  uint16_t StartContent(char* record, int fd, uint32_t stall_ms, uint64_t* id);
+  bool FinishContent(uint64_t id, uint64_t bytes) { return content_caller_->Confirm(id, bytes); }
   int OpenContent(uint64_t id) { return open_calls_.ReleaseContent(id); }
+  bool ContentComplete(uint64_t id, uint64_t bytes) {
+    return open_calls_.IsContentComplete(id, bytes);
+  }
   int64_t Receive(char* buffer, size_t bytes, int timeout_ms);
   int64_t Borrow(const void** records, int timeout_ms);
   int64_t Turn(const void** records, int* more);
@@ -92,6 +97,9 @@ class CNode {
   uint16_t SendResponse(const CallView& response);
   void Cancel(const CallView& cancellation);
 
+  // Logs a warning if the end of `fd` does not prove that the content is complete.
+  void WarnOfPipe(int fd, absl::string_view function);
+
   Options options_;  // Set by Start.
   Mutex loop_mu_;
   CondVar stop_ended_;  // Used with loop_mu_.
@@ -109,6 +117,7 @@ class CNode {
   std::atomic<bool> stopped_{false};                // True if Stop has done its work.
   int ended_event_ ABSL_GUARDED_BY(loop_mu_) = -1;  // A readable descriptor, after Stop.
   std::atomic<int> descriptor_{-1};                 // -1 until the application has asked for it.
+  std::atomic<uint64_t> unconfirmed_pipes_{0};      // See WarnOfPipe.
   MissedTurn missed_turn_;
   OneThread snapshot_writes_;
   std::unique_ptr<Transport> transport_;

@@ -1,5 +1,6 @@
 // The methods of CNode that send messages, calls and snapshots.
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cstring>
@@ -8,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "adapters/c/content_protocol.h"
 #include "adapters/c/node.h"
+#include "base/log.h"
 #include "transport/content_io.h"
 
 namespace hawser {
@@ -56,6 +58,39 @@ T Load(const char* in) {
   T value;
   std::memcpy(&value, in, sizeof(value));
   return value;
+}
+
+// Read the record of a transfer. Return false if it is malformed, or of another kind.
+bool ReadContentCall(const char* record, CallView* call) {
+  const auto header = Load<hawser_record>(record);
+  return header.kind == HAWSER_CALL && ReadCall({record, header.bytes}, call) &&
+         call->endpoint.size() <= kFileCallNameBytesMax;
+}
+
+bool ReadSnapshotWithoutData(const char* record, RecordReader* reader) {
+  const auto header = Load<hawser_record>(record);
+  if (header.kind != HAWSER_MESSAGE || !reader->Read({record, header.bytes})) return false;
+  const MessageView& message = reader->message();
+  return message.type == MessageType::kSnap &&
+         (message.snapshot == nullptr || message.snapshot->data.empty());
+}
+
+// Returns a transfer without its content, whose end `writer` reports with `response_id`.
+ContentCaller::Request RequestOf(NodeId node, const CallView& call, uint32_t stall_ms,
+                                 uint64_t response_id, RecordWriter* writer) {
+  ContentCaller::Request request;
+  request.node = node;
+  request.endpoint = std::string(call.endpoint);
+  request.bytes = std::string(call.data);
+  request.timeouts = {LimitOf(stall_ms), LimitOf(call.header.timeout_ms)};
+  request.done = [writer, node, response_id, tag = call.header.tag](const CallResult& result,
+                                                                    bool content_lost) {
+    CallView response = ResponseOf(node, tag, result);
+    response.header.id = response_id;
+    if (content_lost) response.header.record.result = HAWSER_CONTENT_LOST;
+    writer->AddLater(CallRecord(response));
+  };
+  return request;
 }
 
 // A HAWSER_HELD_MESSAGE that the transport uses.
@@ -176,9 +211,14 @@ uint16_t CNode::SendCall(CallView* call) {
 
 uint16_t CNode::SendResponse(const CallView& response) {
   if (response.header.status > HAWSER_CALL_NOT_SENT) return HAWSER_MALFORMED;
+  const bool content_failed = open_calls_.HasContentFailed(response.header.id);
   std::optional<CallResponder> responder = open_calls_.TakeReceived(response.header.id);
   if (!responder.has_value()) return HAWSER_UNKNOWN_CALL;
   const auto status = static_cast<CallStatus>(response.header.status);
+  if (status == CallStatus::kOk && content_failed) {
+    std::move(*responder).Fail(CallStatus::kServerError, "the content of the call has failed");
+    return HAWSER_CONTENT_LOST;
+  }
   if (status == CallStatus::kOk) {
     std::move(*responder).Reply(response.data);
   } else {
@@ -188,13 +228,13 @@ uint16_t CNode::SendResponse(const CallView& response) {
 }
 
 void CNode::Cancel(const CallView& cancellation) {
-  if (const CallId id = cancellation.header.id; id != 0) {
+  const hawser_call& header = cancellation.header;
+  const auto cancel = [this](CallId id) {
     if (!content_caller_->Cancel(id)) transport_->Cancel(id);
-    return;
-  }
-  const hawser_record& record = cancellation.header.record;
-  for (const CallId call : open_calls_.SnapshotsTo(record.node, record.group)) {
-    transport_->Cancel(call);
+  };
+  if (header.id != 0) return cancel(header.id);
+  for (const CallId id : open_calls_.SnapshotsTo(header.record.node, header.record.group)) {
+    cancel(id);
   }
 }
 
@@ -227,30 +267,61 @@ absl::Status CNode::RegisterEndpoints(const NodeOptions& options) {
                                : absl::OkStatus();
 }
 
+void CNode::WarnOfPipe(int fd, absl::string_view function) {
+  struct stat state = {};
+  if (fstat(fd, &state) != 0 || S_ISREG(state.st_mode) || !LogThis(++unconfirmed_pipes_)) return;
+  const LogScope log(options_.node_id, &options_.log_sink);
+  Log(LogLevel::kWarning,
+      absl::StrCat(function, " reads a pipe or a socket of unknown size; if its writer dies, the ",
+                   "peer takes a part of the content for all of it; use hawser_start_content"));
+}
+
 uint16_t CNode::CallWithContent(char* record, int fd, std::optional<uint64_t> bytes,
                                 uint32_t stall_ms) {
   CallView call;
-  const auto header = Load<hawser_record>(record);
-  const bool valid = fd >= 0 && header.kind == HAWSER_CALL &&
-                     ReadCall({record, header.bytes}, &call) &&
-                     call.endpoint.size() <= kFileCallNameBytesMax;
+  const bool valid = fd >= 0 && ReadContentCall(record, &call);
   if (!valid || stopping_) {
     if (fd >= 0) close(fd);
     return valid ? HAWSER_STOPPED : HAWSER_MALFORMED;
   }
-  ContentCaller::Request request;
-  request.node = header.node;
-  request.endpoint = std::string(call.endpoint);
-  request.bytes = std::string(call.data);
+  if (!bytes.has_value()) WarnOfPipe(fd, "hawser_call_with_content");
+  ContentCaller::Request request =
+      RequestOf(call.header.record.node, call, stall_ms, /*response_id=*/0, &writer_);
   request.content = ReadDescriptor(fd, /*executor=*/nullptr, bytes);
-  request.timeouts = {LimitOf(stall_ms), LimitOf(call.header.timeout_ms)};
-  request.done = [this, node = header.node, tag = call.header.tag](const CallResult& result,
-                                                                   bool content_lost) {
-    CallView response = ResponseOf(node, tag, result);
-    if (content_lost) response.header.record.result = HAWSER_CONTENT_LOST;
-    writer_.AddLater(CallRecord(response));
-  };
-  Store(content_caller_->Start(std::move(request)), record + offsetof(hawser_call, id));
+  const CallId id = content_caller_->NewId();
+  Store(id, record + offsetof(hawser_call, id));
+  content_caller_->Start(id, std::move(request));
+  return HAWSER_ACCEPTED;
+}
+
+uint16_t CNode::StartContent(char* record, int fd, uint32_t stall_ms, uint64_t* id) {
+  CallView call;
+  RecordReader reader;
+  const bool is_snapshot = ReadSnapshotWithoutData(record, &reader);
+  const bool valid = fd >= 0 && id != nullptr && (is_snapshot || ReadContentCall(record, &call));
+  if (!valid || stopping_) {
+    if (fd >= 0) close(fd);
+    return valid ? HAWSER_STOPPED : HAWSER_MALFORMED;
+  }
+  const auto header = Load<hawser_record>(record);
+  const CallId transfer = *id = content_caller_->NewId();
+  ContentCaller::Request request = RequestOf(header.node, call, stall_ms, transfer, &writer_);
+  request.content = request.confirmed =
+      std::make_shared<ConfirmedReader>(fd, stall_ms == 0 ? absl::Minutes(1) : LimitOf(stall_ms));
+  if (is_snapshot) {
+    request.snapshot = &reader.message();
+    request.group = header.group;
+    const uint64_t number = open_calls_.AddSnapshot(header.node, header.group);
+    open_calls_.SetCall(number, transfer);
+    request.done = [this, number, report = std::move(request.done)](const CallResult& result,
+                                                                    bool content_lost) mutable {
+      open_calls_.RemoveSnapshot(number);
+      std::move(report)(result, content_lost);
+    };
+  } else {
+    Store(transfer, record + offsetof(hawser_call, id));
+  }
+  content_caller_->Start(transfer, std::move(request));
   return HAWSER_ACCEPTED;
 }
 
@@ -264,6 +335,7 @@ int CNode::SendSnapshot(const void* record, int fd, std::optional<uint64_t> byte
     close(fd);
     return -1;
   }
+  if (!bytes.has_value()) WarnOfPipe(fd, "hawser_send_snapshot");
   // Each source has a thread of its own, so that one that stalls holds up nothing else.
   auto content = ReadDescriptor(fd, /*executor=*/nullptr, bytes);
   const uint64_t number = open_calls_.AddSnapshot(header.node, header.group);

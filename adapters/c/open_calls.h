@@ -34,6 +34,18 @@ class OpenCalls {
     const auto found = contents_.find(id);
     return found == contents_.end() ? -1 : found->second.Release();
   }
+  // Returns true if the call has content that is complete with exactly `bytes` bytes.
+  bool IsContentComplete(uint64_t id, uint64_t bytes) {
+    MutexLock lock(&mu_);
+    const auto found = contents_.find(id);
+    return found != contents_.end() && found->second.end().IsComplete(bytes);
+  }
+  // Returns true if the call has content that will never be complete.
+  bool HasContentFailed(uint64_t id) {
+    MutexLock lock(&mu_);
+    const auto found = contents_.find(id);
+    return found != contents_.end() && found->second.end().failed();
+  }
   // Returns how many of the received calls have content.
   size_t content_count() {
     MutexLock lock(&mu_);

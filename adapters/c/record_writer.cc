@@ -31,6 +31,15 @@ bool HasLargeEntry(const MessageView& message) {
   });
 }
 
+// Returns bytes that are equal for equal snapshots, whichever node sends them.
+std::string SnapshotKey(GroupId group, MessageView message) {
+  message.from = 0;
+  message.term = 0;
+  std::string key(RecordBytes(message), '\0');
+  WriteRecord(/*node=*/0, group, message, key.data());
+  return key;
+}
+
 // Creates `path` and its parents if they are missing. Creating a file there reports a failure.
 void MakeDirectories(const std::string& path) {
   std::error_code ignored;
@@ -223,14 +232,27 @@ std::unique_ptr<ContentWriter> RecordWriter::OnSnapshot(NodeId from, GroupId gro
   file.data = path;
   MessageView with_path = message;
   with_path.snapshot = &file;
-  std::string record(RecordBytes(with_path), '\0');
-  WriteRecord(from, group, with_path, record.data());
-  reinterpret_cast<hawser_record*>(record.data())->kind = HAWSER_SNAPSHOT_FILE;
-  return WriteFile(path, snapshot_executor_,
-                   [this, record = std::move(record)](ContentWriter::Done done) mutable {
-                     AddLater(std::move(record));
-                     std::move(done)(absl::OkStatus());
-                   });
+  const auto record = std::make_shared<std::string>(RecordBytes(with_path), '\0');
+  WriteRecord(from, group, with_path, record->data());
+  reinterpret_cast<hawser_record*>(record->data())->kind = HAWSER_SNAPSHOT_FILE;
+  absl::erase_if(snapshot_records_, [](const auto& entry) { return entry.second.expired(); });
+  snapshot_records_[SnapshotKey(group, message)] = record;
+  return WriteFile(path, snapshot_executor_, [this, record](ContentWriter::Done done) {
+    AddLater(*record);
+    std::move(done)(absl::OkStatus());
+  });
+}
+
+void RecordWriter::OnSnapshotResumed(NodeId from, GroupId group, const MessageView& message) {
+  const auto found = snapshot_records_.find(SnapshotKey(group, message));
+  if (found == snapshot_records_.end()) return;
+  // The executor reads the record only when the content is complete.
+  if (const std::shared_ptr<std::string> record = found->second.lock()) {
+    auto* const header = reinterpret_cast<hawser_message*>(record->data());
+    header->record.node = from;
+    header->from = message.from;
+    header->term = message.term;
+  }
 }
 
 void RecordWriter::OnWritable(NodeId node) {

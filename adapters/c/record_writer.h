@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "adapters/c/record_buffer.h"
@@ -94,6 +95,7 @@ class RecordWriter : public RaftHandler {
   void OnSnapshotAcknowledged(NodeId node, GroupId group) override;
   std::unique_ptr<ContentWriter> OnSnapshot(NodeId from, GroupId group,
                                             const MessageView& message) override;
+  void OnSnapshotResumed(NodeId from, GroupId group, const MessageView& message) override;
   void OnWritable(NodeId node) override;
   void OnPeerChange(NodeId node, bool up, LinkKind link, CloseReason reason) override;
   void OnRefused(NodeId node, CloseReason reason, absl::string_view text) override;
@@ -121,6 +123,8 @@ class RecordWriter : public RaftHandler {
   GroupId diverted_group_ = 0;
   TakeSnapshot take_diverted_;  // Empty if no group is diverted.
   uint64_t snapshots_ = 0;      // How many have arrived. All are refused without a prefix.
+  // The HAWSER_SNAPSHOT_FILE of each snapshot that is being received, by its SnapshotKey.
+  absl::flat_hash_map<std::string, std::weak_ptr<std::string>> snapshot_records_;
 
   Mutex mu_;
   std::vector<NodeId> removed_ ABSL_GUARDED_BY(mu_);

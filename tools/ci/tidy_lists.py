@@ -21,7 +21,8 @@ LAYERS = (
     ("transport/link/",),
     ("transport/wire/", "transport/memory/"),
     # Plain values, which all layers use.
-    ("transport/", "transport/link/address.", "transport/link/link_ticket."),
+    ("transport/", "transport/link/address.", "transport/link/link_ticket.",
+     "transport/memory/checked_hold."),
     ("codec/", "raftpb/"),
     ("base/",),
 )
@@ -34,6 +35,7 @@ CLOCK_READERS = {
     "base/log.cc": "log lines have a time",
     "base/monotonic.cc": "implements the clock of the event loops",
     "transport/transport.cc": "deadlines of the application are wall-clock times",
+    "adapters/c/confirmed_reader.cc": "limits the wait for a confirmation",
     "adapters/c/content_caller.cc": "timeouts are passed on as deadlines",
     "adapters/c/node.cc": "timeouts are passed on as deadlines",
     "adapters/c/node_send.cc": "timeouts are passed on as deadlines",

@@ -80,6 +80,7 @@ uint64_t PayloadBytesOfAny(const MessageView& message) {
 void MessagePool::Free(QueuedMessage* message) { FreeBlock(message, BytesOf(message->size_class)); }
 
 MessagePool::~MessagePool() {
+  ReleaseHolds();
   ShareReleased();
   // After two periods, all memory is unneeded.
   Age();
@@ -173,7 +174,7 @@ QueuedMessage* MessagePool::Make(const MessageView& message, Hold hold, bool on_
 void MessagePool::Release(QueuedMessage* message) {
   if (--message->users != 0) return;
   delete std::exchange(message->compressed, nullptr);
-  if (!message->hold.empty()) message->hold.release(message->hold.argument);
+  ReleaseLater(message->hold);
   const size_t bytes = BytesOf(message->size_class);
   const size_t kept_bytes = loop_bytes_ + shared_bytes_.load(std::memory_order_relaxed);
   if (message->size_class >= kKeptClasses || kept_bytes + bytes > kKeptBytesMax) {
@@ -183,6 +184,15 @@ void MessagePool::Release(QueuedMessage* message) {
   if (message->of_loop_thread) return loop_free_[message->size_class].recent.PushFront(message);
   released_[message->size_class].PushFront(message);
   has_released_ = true;
+}
+
+void MessagePool::ReleaseHolds() {
+  const size_t count = due_holds_.size();
+  for (size_t i = 0; i < count; ++i) {
+    const Hold hold = due_holds_[i];
+    hold.release(hold.argument);
+  }
+  due_holds_.erase(due_holds_.begin(), due_holds_.begin() + static_cast<ptrdiff_t>(count));
 }
 
 void MessagePool::Discard(QueuedMessage* message) {

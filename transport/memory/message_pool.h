@@ -7,6 +7,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <vector>
 
 #include "base/linked_list.h"
 #include "base/mutex.h"
@@ -91,8 +92,9 @@ void CopyContent(char* structs, char* payload, MessageView* message);
 //
 // Each node has one instance. The sizes of the allocations are powers of two. The pool keeps
 // those of up to 1 MiB for reuse until Trim frees them, kKeptBytesMax in all. FreeBlock keeps
-// larger ones for a while. Make and Discard can be called on any thread, the other methods on the
-// loop thread.
+// larger ones for a while. Queues and links free messages in the middle of their work, so the Holds
+// of the application wait for ReleaseHolds. Make and Discard can be called on any thread, the other
+// methods on the loop thread.
 class MessagePool {
  public:
   MessagePool() = default;
@@ -109,9 +111,21 @@ class MessagePool {
     ++message->users;
     return {&MessagePool::Unpin, message};
   }
-  // Frees a message and releases its Hold, as soon as no link reads the payload.
+  // Frees a message and makes its Hold due, as soon as no link reads the payload.
   void Release(QueuedMessage* message);
-  // Like Release, for a message that the loop thread never had.
+  // Makes `hold` due, unless it is empty.
+  void ReleaseLater(Hold hold) {
+    if (hold.empty()) return;
+    // push_back would read both fields at once from the stack, and stall until they are written.
+    Hold& due = due_holds_.emplace_back();
+    due.release = hold.release;
+    due.argument = hold.argument;
+  }
+  bool has_due_holds() const { return !due_holds_.empty(); }
+  // Releases the Holds that are due, but not those that become due in the meantime. REQUIRES: the
+  // application may call every method of the transport now.
+  void ReleaseHolds();
+  // Frees a message that the loop thread never had, and releases its Hold.
   static void Discard(QueuedMessage* message);
   // Lets other threads use the memory of their released messages again. This takes one lock for all
   // messages of a turn.
@@ -166,6 +180,7 @@ class MessagePool {
   std::array<FreeList, kKeptClasses> loop_free_;
   std::array<MessageList, kKeptClasses> released_;  // For shared_free_.
   bool has_released_ = false;
+  std::vector<Hold> due_holds_;
   MessageList unneeded_;
   size_t loop_bytes_ = 0;     // The size of loop_free_, released_ and unneeded_.
   size_t trimmed_bytes_ = 0;  // What Trim has freed, and malloc may still keep.

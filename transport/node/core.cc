@@ -88,7 +88,6 @@ void Core::DeletePeer(AdmissionControl* admission, CloseReason reason, absl::str
   shared_.peers.erase(found);
   sessions_.Close(admission->node(), reason, text);
   sessions_.ReportCloses();
-  // Releasing a Hold can cause a Send to the same node, which must not reach the removed peer.
   admission->peer = nullptr;
   peer->LoseAll(LossReason::kPeerRemoved);
   EraseIf(&shared_.awaiting_leases, [&](const Peer* waiting) { return waiting == peer.get(); });
@@ -202,14 +201,21 @@ void Core::FinishTurn(bool has_read) {
   if (!shared_.awaiting_leases.empty()) {
     EraseIf(&shared_.awaiting_leases, [](Peer* peer) { return peer->ReleaseCredit(); });
   }
+  ReleaseAndSend();
+  // The functions of Holds can send messages with Holds without end. The next turn continues.
+  if (has_due_holds()) ReleaseAndSend();
+  removed_.clear();
+  shared_.messages->ShareReleased();
+}
+
+inline void Core::ReleaseAndSend() {
+  if (has_due_holds()) shared_.messages->ReleaseHolds();
   for (size_t i = 0; i < shared_.dirty.size(); ++i) {
     shared_.dirty[i]->dirty = false;
     shared_.dirty[i]->Pump();
     sessions_.ReportCloses();
   }
   shared_.dirty.clear();
-  removed_.clear();
-  shared_.messages->ShareReleased();
 }
 
 void Core::RunTimers(bool has_read) {
@@ -257,6 +263,7 @@ void Core::Shutdown() {
   for (const auto& [node, peer] : shared_.peers) peer->LoseAll(LossReason::kStopped);
   sessions_.CloseAll(CloseReason::kLocalStop, "the transport has stopped");
   sessions_.ReportCloses();
+  ReleaseAllHolds();
   turn_.RunWorkAtEnd();
 }
 

@@ -130,7 +130,13 @@ class Core {
   bool HasPeerOnGrpc() const;
   // Returns true if a gRPC link has an event that no descriptor reports, such as a failed write.
   bool GrpcHasWork() const { return shared_.grpc->HasWork(); }
+  // Returns true if FinishTurn has Holds to release.
+  bool has_due_holds() const { return shared_.messages->has_due_holds(); }
   void Shutdown();
+  // Releases Holds until none is due. REQUIRES: no message is accepted any more.
+  void ReleaseAllHolds() {
+    while (has_due_holds()) shared_.messages->ReleaseHolds();
+  }
 
   // Changes nothing before Start and after Shutdown, when several threads may call it.
   void Describe(TransportStatus* status);
@@ -146,6 +152,8 @@ class Core {
   // Implements NodeShared::admit.
   CloseReason Admit(const Hello& hello);
   void RunTimers(bool has_read);
+  // Releases the Holds that are due, and lets the peers send.
+  void ReleaseAndSend();
   // Frees the memory that a burst has left.
   void TrimMemory();
   void EndProvisional();

@@ -140,7 +140,9 @@ void Loop::EndTurn(bool* more) {
   in_turn_ = false;
 }
 
-bool Loop::MaySleep() { return Sleep() || core_->turn()->HasBug(PlantedBug::kLostWakeup); }
+bool Loop::MaySleep() {
+  return !core_->has_due_holds() && (Sleep() || core_->turn()->HasBug(PlantedBug::kLostWakeup));
+}
 
 int Loop::WaitForLinks(int64_t deadline_ns, bool returns_soon) {
   if (returns_soon || deadline_ns > core_->turn()->now_ns()) {
@@ -176,6 +178,7 @@ void Loop::RunDown() {
   empty_inbox();
   core_->Shutdown();
   links_->Shutdown();
+  core_->ReleaseAllHolds();
   in_turn_ = false;
   MutexLock lock(&mu_);
   ended_.store(true);
@@ -183,7 +186,9 @@ void Loop::RunDown() {
 }
 
 void Loop::RunDownIfStopped() {
-  if (stop_deadline_ns_.load() < 0 || !TryEnter()) return;
+  if (stop_deadline_ns_.load() < 0) return;
+  AwaitVisitors();
+  if (!TryEnter()) return;
   const LogScope log(core_->turn()->options().node_id, &core_->turn()->options().log_sink);
   if (!ended()) RunDown();
   Leave();
@@ -204,6 +209,7 @@ void Loop::RunThread() {
   const LogScope log(core_->turn()->options().node_id, &core_->turn()->options().log_sink);
   thread_id_.store(ThisThread());
   while (stop_deadline_ns_.load() < 0) RunTurn(kNever);
+  AwaitVisitors();
   RunDown();
   // A thread that starts later can have the same id, and must not count as the loop thread.
   Leave();

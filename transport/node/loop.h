@@ -45,6 +45,15 @@ class Loop final : public LoopThread, public LinkAcceptor {
     return true;
   }
 
+  // Count a thread that may call TryEnter or Submit, and for which the loop must therefore wait
+  // before it ends. Any thread.
+  void BeginVisit() { visitors_.fetch_add(1); }
+  void EndVisit() { visitors_.fetch_sub(1); }
+  // Waits until all visits have ended. Visitors never wait for the loop, so they leave soon.
+  void AwaitVisitors() const {
+    while (visitors_.load() != 0) std::this_thread::yield();
+  }
+
   // Returns true on the loop thread inside a turn. Any thread.
   bool InTurn() const { return OnLoopThread() && in_turn_; }
 
@@ -66,7 +75,7 @@ class Loop final : public LoopThread, public LinkAcceptor {
   bool WriteDuringSleep(AdmissionControl* admission, Lane lane, GroupId group,
                         const MessageView& message, Hold hold);
   // Closes everything if Stop was called. If another thread is the loop thread, that thread does
-  // it.
+  // it. REQUIRES: the calling thread is no visitor.
   void RunDownIfStopped();
 
   // Returns when Turn must be called even if there are no link events.
@@ -78,7 +87,7 @@ class Loop final : public LoopThread, public LinkAcceptor {
 
   // Runs the event loop until all messages are acknowledged or `deadline_ns` has passed, and then
   // closes everything. If another thread is inside a turn, that thread does the work. REQUIRES: the
-  // calling thread is not inside a turn, and no thread calls TryEnter or Submit any more.
+  // calling thread is not inside a turn, and visits that begin from now on do nothing.
   void Stop(int64_t deadline_ns);
   // Makes the event loop stop like Stop, but after the current turn.
   void StopAtEndOfTurn(int64_t deadline_ns) {
@@ -107,7 +116,7 @@ class Loop final : public LoopThread, public LinkAcceptor {
   // Handles a limited part of the messages and commands of other threads.
   void TakeInbox();
   // Announces that the loop will wait. Returns false if it must not, because there are new
-  // messages.
+  // messages, or Holds to release.
   bool MaySleep();
   // Polls the links for as long as that pays, and then sleeps until `deadline_ns`. Returns the
   // number of events. `returns_soon` means that the application can be asked for another turn
@@ -135,6 +144,7 @@ class Loop final : public LoopThread, public LinkAcceptor {
   Mutex mu_;
   CondVar ended_changed_;  // Used with mu_.
   std::thread thread_;
+  std::atomic<int> visitors_{0};  // Away from the members above, because each Send changes it.
 };
 
 }  // namespace hawser

@@ -3,14 +3,15 @@
 #include <algorithm>
 #include <chrono>
 #include <future>
-#include <thread>
 #include <utility>
 
 #include "absl/base/attributes.h"
+#include "absl/base/optimization.h"
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
 #include "base/monotonic.h"
 #include "codec/raftpb_wire.h"
+#include "transport/memory/checked_hold.h"
 
 namespace hawser {
 namespace {
@@ -54,7 +55,7 @@ absl::Status Node::Start() {
     return absl::FailedPreconditionError("Start can only be called once, and not after Stop");
   }
   // Before the start, Describe reads the state on the thread that calls it.
-  while (visitors_.load() != 0) std::this_thread::yield();
+  loop_.AwaitVisitors();
   loop_.Start();
   return absl::OkStatus();
 }
@@ -67,10 +68,6 @@ void Node::Stop(int64_t deadline_ns) {
     return;
   }
   MutexLock lock(&stop_mu_);
-  if (before != State::kStopped) {
-    // Threads that use the event loop never wait inside, so they leave soon.
-    while (visitors_.load() != 0) std::this_thread::yield();
-  }
   loop_.Stop(deadline_ns);
 }
 
@@ -218,8 +215,21 @@ SendResult Node::Check(const MessageView& message, size_t size_bound) {
 }
 
 SendResult Node::Send(NodeId node, GroupId group, const MessageView& message, Hold hold) {
+  if (ABSL_PREDICT_FALSE(core_.turn()->checks_holds())) {
+    return SendWithHoldCheck(node, group, message, hold);
+  }
   return loop_.OnLoopThread() ? SendHere(node, group, message, hold)
                               : SendFromOutside(node, group, message, hold);
+}
+
+ABSL_ATTRIBUTE_NOINLINE SendResult Node::SendWithHoldCheck(NodeId node, GroupId group,
+                                                           const MessageView& message, Hold hold) {
+  const bool checks = NeedsCheck(message, hold);
+  if (checks) hold = CheckedHold(message, hold);
+  const SendResult result = loop_.OnLoopThread() ? SendHere(node, group, message, hold)
+                                                 : SendFromOutside(node, group, message, hold);
+  if (checks && result != SendResult::kAccepted) DropCheck(hold);
+  return result;
 }
 
 ABSL_ATTRIBUTE_NOINLINE SendResult Node::SendFromOutside(NodeId node, GroupId group,

@@ -134,13 +134,16 @@ class Node final {
     MessageList* batch = nullptr;  // Collects messages for the inbox, the newest first.
   };
 
-  // Counts the threads that use the event loop, so that Stop can wait for them.
+  // Makes the end of the event loop wait for the calling thread, which must check the state next.
+  // A thread that comes after Stop is not counted, so that any number of them cannot delay the end.
   class Visit {
    public:
-    explicit Visit(Node* node) : node_(node) { node_->visitors_.fetch_add(1); }
+    explicit Visit(Node* node) : node_(node), counted_(node->state_.load() != State::kStopped) {
+      if (counted_) node_->loop_.BeginVisit();
+    }
     ~Visit() {
       if (entered_) node_->loop_.Leave();
-      node_->visitors_.fetch_sub(1);
+      if (counted_) node_->loop_.EndVisit();
     }
     Visit(const Visit&) = delete;
     Visit& operator=(const Visit&) = delete;
@@ -157,6 +160,7 @@ class Node final {
 
    private:
     Node* const node_;
+    const bool counted_;
     bool entered_ = false;
   };
 
@@ -176,9 +180,16 @@ class Node final {
   absl::Status SetAddresses(NodeId node, std::vector<std::string> addresses)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
 
+  // Returns true if `hold` must be replaced by a CheckedHold.
+  bool NeedsCheck(const MessageView& message, Hold hold) {
+    return core_.turn()->checks_holds() && !hold.empty() && limits_.Allow(message);
+  }
   // Returns kAccepted, or why `message` cannot be sent to any node.
   SendResult Check(const MessageView& message, size_t size_bound);
   void LogTooLarge(const MessageView& message, size_t size_bound);
+  // Implement Send and SendBatch with HAWSER_CHECK_HOLDS.
+  SendResult SendWithHoldCheck(NodeId node, GroupId group, const MessageView& message, Hold hold);
+  void SendPartWithHoldChecks(absl::Span<BatchMessage> messages);
   // Implements Send on the loop thread. Sends the message without queueing it if possible.
   SendResult SendHere(NodeId node, GroupId group, const MessageView& message, Hold hold);
   // Implement Send on other threads, and for messages that the peer cannot predict.
@@ -228,8 +239,6 @@ class Node final {
   std::atomic<State> state_{State::kNew};
   std::atomic<CallId> last_call_{0};
   std::atomic<uint64_t> too_large_{0};  // The number of messages that were refused as kTooLarge.
-  std::atomic<int> visitors_{0};        // The number of threads that use the event loop (see
-                                        // Visit).
 
   Mutex stop_mu_;  // Held by Stop, so that a second caller waits for the first.
   Mutex mu_;

@@ -1,8 +1,10 @@
 // The methods of Node that send batches of messages.
 
 #include <cstddef>
+#include <vector>
 
 #include "absl/algorithm/container.h"
+#include "transport/memory/checked_hold.h"
 #include "transport/node/node.h"
 
 namespace hawser {
@@ -24,10 +26,24 @@ uint64_t CopiedBytes(absl::Span<const BatchMessage> messages) {
 
 size_t Node::SendBatch(absl::Span<BatchMessage> messages) {
   for (size_t at = 0; at < messages.size(); at += kBatchPartMessages) {
-    SendPart(messages.subspan(at, kBatchPartMessages));
+    const absl::Span<BatchMessage> part = messages.subspan(at, kBatchPartMessages);
+    core_.turn()->checks_holds() ? SendPartWithHoldChecks(part) : SendPart(part);
   }
   return absl::c_count_if(
       messages, [](const BatchMessage& each) { return each.result != SendResult::kAccepted; });
+}
+
+void Node::SendPartWithHoldChecks(absl::Span<BatchMessage> messages) {
+  std::vector<BatchMessage> checked(messages.begin(), messages.end());
+  for (BatchMessage& each : checked) {
+    if (NeedsCheck(each.message, each.hold)) each.hold = CheckedHold(each.message, each.hold);
+  }
+  SendPart(absl::MakeSpan(checked));
+  for (size_t i = 0; i < messages.size(); ++i) {
+    messages[i].result = checked[i].result;
+    const bool refused = checked[i].result != SendResult::kAccepted;
+    if (refused && NeedsCheck(messages[i].message, messages[i].hold)) DropCheck(checked[i].hold);
+  }
 }
 
 void Node::SendPart(absl::Span<BatchMessage> messages) {

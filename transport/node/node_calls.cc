@@ -8,6 +8,7 @@
 
 #include "codec/raftpb_wire.h"
 #include "transport/calls/call_message.h"
+#include "transport/memory/checked_hold.h"
 #include "transport/node/node.h"
 
 namespace hawser {
@@ -103,6 +104,7 @@ CallId Node::CallAppend(NodeId node, GroupId group, const MessageView& message, 
     Refuse(hold, std::move(done), SendResultName(checked));
     return ++last_call_;
   }
+  if (NeedsCheck(message, hold)) hold = CheckedHold(message, hold);
   MessageView of_call = message;
   of_call.zero_fields |= kCallBit;
   return StartCall(node, {group, Lane::kAppend, CallRole::kAppend, AdmissionControl::Kind::kCall},
@@ -113,7 +115,9 @@ void Node::Cancel(CallId call) {
   if (call == 0) return;
   {
     Visit visit(this);
-    if (state_.load() == State::kRunning && visit.OnLoop() && !loop_.InboxWaits()) {
+    // Inside a command, a later command of the backlog can be the one that starts the call.
+    if (state_.load() == State::kRunning && visit.OnLoop() && !loop_.InboxWaits() &&
+        backlog_.empty()) {
       core_.Cancel(call);
       return loop_.set_unsent();
     }

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mutex.h"
 #include "codec/raftpb_wire.h"
+#include "transport/memory/checked_hold.h"
 #include "transport/peer/call_table.h"
 #include "transport/peer/peer.h"
 
@@ -74,6 +75,7 @@ QueuedMessage* CallTable::ResponseRouter::Make(CallStatus status, absl::string_v
     response.bytes = "the response is larger than message_bytes_max";
     return messages->Make(ViewOf(response, &entry), {});
   }
+  if (calls_->shared_->turn->checks_holds() && !hold->empty()) *hold = CheckedHold(bytes, *hold);
   QueuedMessage* const made = messages->Make(ViewOf(response, &entry), *hold);
   if (made != nullptr) *hold = {};
   return made;

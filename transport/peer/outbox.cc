@@ -57,16 +57,6 @@ void Outbox::TakeBack(Lane lane, const DecodedMessage& message) {
   queue_.Push(queued);
 }
 
-void Outbox::ReleaseDropped() {
-  while (dropped_ != nullptr) shared_->messages->Release(std::exchange(dropped_, dropped_->next));
-  while (!copied_.empty()) {
-    // Releasing a Hold can send other messages.
-    const Hold hold = copied_.back();
-    copied_.pop_back();
-    hold.release(hold.argument);
-  }
-}
-
 void Outbox::Sent(Lane lane, Tally tally) {
   ledger_.Post(tally);
   Left(lane, tally);
@@ -130,7 +120,6 @@ void Outbox::LoseAllQueued(LossReason reason) {
   for (const Lane lane : kLanes) {
     while (queue_.front(lane) != nullptr) LoseFront(lane, reason);
   }
-  ReleaseDropped();
   outage_ = Outage();
 }
 
@@ -215,7 +204,7 @@ void Outbox::KeepNewestUrgent() {
 bool Outbox::ReportLosses() {
   if (!outage_.open) return false;
   // The Holds of lost messages are released before the loss is reported.
-  ReleaseDropped();
+  shared_->messages->ReleaseHolds();
   const Outage outage = std::exchange(outage_, Outage());
   std::vector<GroupLoss> groups;
   for (const auto& entry : outage.groups) groups.push_back(entry.second);

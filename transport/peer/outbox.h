@@ -5,7 +5,6 @@
 
 #include <array>
 #include <cstdint>
-#include <vector>
 
 #include "absl/container/btree_map.h"
 #include "absl/functional/function_ref.h"
@@ -42,26 +41,20 @@ class Outbox {
 
   // Queues a message that the admission has accepted. Drops a queued heartbeat that it replaces.
   void Add(QueuedMessage* message);
-  // Records a message that was encoded without being queued. ReleaseDropped releases `hold`.
+  // Records a message that was encoded without being queued, and makes `hold` due.
   void AddSent(uint64_t payload_bytes, uint64_t entries, Hold hold) {
     ledger_.accepted.Add(payload_bytes);
     ledger_.in_flight.Add(payload_bytes);
     entries_.waiting += entries;
-    if (hold.empty()) return;
-    // push_back would read both fields at once from the stack, and stall until they are written.
-    Hold& copy = copied_.emplace_back();
-    copy.release = hold.release;
-    copy.argument = hold.argument;
+    if (!hold.empty()) shared_->messages->ReleaseLater(hold);
   }
   // Queues a copy of a message that AddSent has recorded, because its frame is not sent.
   void TakeBack(Lane lane, const DecodedMessage& message);
-  // Releases a message that was never queued. Its Hold is released by ReleaseDropped.
+  // Releases a message that is not in the queue.
   void Drop(QueuedMessage* message) {
     Left(message->lane, {1, message->payload_bytes});
-    message->next = std::exchange(dropped_, message);
+    shared_->messages->Release(message);
   }
-  // Releases what is no longer needed since a call of Send, inside which no Hold may be released.
-  void ReleaseDropped();
 
   QueuedMessage* front(Lane lane) const { return queue_.front(lane); }
   // Records that the first messages of `lane` are in flight, and releases them. `tally` is their
@@ -139,8 +132,6 @@ class Outbox {
   Ledger ledger_;
   EntryCounts entries_;
   Outage outage_;
-  QueuedMessage* dropped_ = nullptr;  // A list, linked by `next`.
-  std::vector<Hold> copied_;          // The Holds of payloads that were copied into a frame.
   bool writable_due_ = false;
   int64_t urgent_expired_ns_ = 0;  // When Expire has last lost an urgent message.
 };

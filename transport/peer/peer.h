@@ -63,7 +63,7 @@ class Peer {
   // peer has messages to acknowledge, further ones are better collected into one write.
   bool IsIdleOnGrpc() const { return reported_link_ == LinkKind::kGrpc && !links_due_ && quiet(); }
   // Like SendNow, but also writes the message to the link. Runs no callback of the application:
-  // the next Pump releases `hold`. REQUIRES: IsIdleOnGrpc().
+  // the next turn releases `hold`. REQUIRES: IsIdleOnGrpc().
   bool Write(Lane lane, GroupId group, const MessageView& message, Hold hold);
   // Queues a message that the admission has accepted.
   void Enqueue(QueuedMessage* message);

@@ -10,7 +10,6 @@ namespace hawser {
 // --- Sending ---
 
 void Peer::Pump() {
-  outbox_.ReleaseDropped();
   outbox_.ReportWritable();
   const bool links_due = std::exchange(links_due_, false);
   if (links_due) PumpLinks();

@@ -14,6 +14,7 @@
 #include "absl/base/optimization.h"
 #include "absl/functional/any_invocable.h"
 #include "base/clock.h"
+#include "transport/memory/checked_hold.h"
 #include "transport/options.h"
 #include "transport/stream/transitions.h"
 
@@ -70,6 +71,8 @@ class Turn {
   Turn& operator=(const Turn&) = delete;
 
   const Options& options() const { return *options_; }
+  // Returns true if the Holds of the application must be replaced by a CheckedHold. Any thread.
+  bool checks_holds() const { return checks_holds_; }
 
   int64_t now_ns() const { return now_ns_; }
   // Starts a turn at `now_ns`, or updates its time.
@@ -153,6 +156,7 @@ class Turn {
   const Options* const options_;
   const Clock* const clock_;
   const PlantedBug planted_bug_;
+  const bool checks_holds_ = HoldsAreChecked();
   const uint32_t counters_start_;
   const int64_t beat_phase_ns_;
   int64_t now_ns_ = 0;

@@ -2,6 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
+#include "transport/memory/checked_hold.h"
 
 namespace hawser {
 namespace {
@@ -47,11 +48,13 @@ ContentSource::~ContentSource() {
 ContentReader::Done ContentSource::MakeDone() {
   // The function keeps the reader, which may use another thread, until the read has ended.
   return CalledOnce<absl::StatusOr<ContentSegment>>(
-      [reader = reader_, relay = relay_,
+      [reader = reader_, relay = relay_, checks = limits_->checks_holds(),
        self = weak_from_this()](absl::StatusOr<ContentSegment> result) {
         std::unique_ptr<Segment, void (*)(void*)> segment(nullptr, &Segment::Unref);
         if (result.ok()) {
-          segment.reset(new Segment{result->bytes, result->hold, result->total_bytes});
+          Hold& hold = result->hold;
+          if (checks && !hold.empty()) hold = CheckedHold(result->bytes, hold);
+          segment.reset(new Segment{result->bytes, hold, result->total_bytes});
         }
         relay->Run([self, status = result.status(), segment = std::move(segment)]() mutable {
           const std::shared_ptr<ContentSource> source = self.lock();
@@ -112,7 +115,7 @@ absl::string_view ContentSource::Next(size_t bytes_max, Hold* hold) {
   if (skipping() && !differs_) Skip();
   if (skipping() || differs_) return {};
   ReadAhead();
-  return Take(bytes_max, hold);
+  return differs() ? absl::string_view() : Take(bytes_max, hold);
 }
 
 absl::string_view ContentSource::Take(size_t bytes_max, Hold* hold) {
@@ -138,13 +141,18 @@ bool ContentSource::Accept(uint64_t offset) {
   accepted_ = std::max(accepted_, offset);
   while (!segments_.empty() &&
          segments_.front()->begin + segments_.front()->bytes.size() <= accepted_) {
-    Segment::Unref(segments_.front());
+    Segment* const accepted = segments_.front();
     segments_.pop_front();
+    // The function of the Hold can provide the next segment.
+    Segment::Unref(accepted);
   }
   return true;
 }
 
 void ContentSink::Write(absl::string_view bytes, Lease lease, Done done) {
+  if (finishing_) {
+    return std::move(done)(absl::DataLossError("the receiver has finished shorter content"));
+  }
   checksum_.Add(bytes);
   if (mac_ != nullptr) mac_->Add(bytes);
   received_ += bytes.size();

@@ -122,6 +122,7 @@ class ContentLimits {
   ContentLimits(const ContentLimits&) = delete;
   ContentLimits& operator=(const ContentLimits&) = delete;
 
+  bool checks_holds() const { return turn_->checks_holds(); }
   // Must be called when a transfer begins or ends to send content.
   void AddSource() { ++sources_; }
   void RemoveSource() { --sources_; }
@@ -185,13 +186,15 @@ class ContentSource : public std::enable_shared_from_this<ContentSource> {
   // Makes Next read the first `offset` bytes without returning them, because the receiver already
   // has bytes whose ContentMac with `key` is `mac`. REQUIRES: not all of them were sent.
   void SkipTo(uint64_t offset, absl::string_view key, absl::string_view mac);
+  // Records that the receiver has finished content of `bytes` bytes. Longer content differs.
+  void LimitTo(uint64_t bytes) { bytes_max_ = bytes; }
 
   const absl::Status& status() const { return status_; }
   bool skipping() const { return sent_ < skip_end_; }
   // Returns true if Next must be called again soon, because it has skipped much at once.
   bool has_more_to_skip() const { return skipping() && sent_ < read_; }
-  // Returns true if the bytes that were skipped are not those that the receiver has.
-  bool differs() const { return differs_; }
+  // Returns true if this content cannot continue the content that the receiver has.
+  bool differs() const { return differs_ || read_ > bytes_max_; }
   uint64_t sent() const { return sent_; }
   uint64_t accepted() const { return accepted_; }
   // Returns the size of the complete content, or 0 if it is not known yet.
@@ -226,6 +229,7 @@ class ContentSource : public std::enable_shared_from_this<ContentSource> {
   uint64_t skip_end_ = 0;                // The bytes before this offset are not sent.
   std::unique_ptr<ContentMac> skipped_;  // Of the bytes that were skipped; null before SkipTo.
   std::string skip_mac_;                 // The value that `skipped_` must have at `skip_end_`.
+  uint64_t bytes_max_ = UINT64_MAX;      // See LimitTo.
   bool differs_ = false;
   bool ended_ = false;    // The reader has provided everything.
   bool reading_ = false;  // A Read is outstanding.
@@ -247,7 +251,8 @@ class ContentSink : public std::enable_shared_from_this<ContentSink> {
   ContentSink(const ContentSink&) = delete;
   ContentSink& operator=(const ContentSink&) = delete;
 
-  // Adds the next bytes. Calls `done` when the writer has taken them.
+  // Adds the next bytes. Calls `done` when the writer has taken them, or with an error if Finish
+  // was called before.
   void Write(absl::string_view bytes, Lease lease, Done done);
   // Ends the content, which must have `bytes` bytes and this checksum. Calls `done` when the writer
   // has finished. Further calls only compare the size and the checksum.

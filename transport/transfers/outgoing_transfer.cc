@@ -174,7 +174,8 @@ bool OutgoingTransfer::NextToSend(const TransferWindow& window, bool may_send, R
       return true;
     }
   }
-  if (!source_->all_sent() || source_->differs()) return false;
+  // The reader may have cancelled the transfer instead of reporting an error.
+  if (!source_->all_sent() || source_->differs() || ended()) return false;
   attempt_.trailer_sent = true;
   TransferTrailer trailer;
   trailer.set_bytes(source_->sent());
@@ -250,9 +251,15 @@ void OutgoingTransfer::OnHeader(absl::string_view response) {
   } else if (source_ != nullptr && !source_->Rewind(progress.received())) {
     return End(CallStatus::kServerError, "the receiver expects an impossible offset");
   }
+  // Rewind releases Holds, whose functions can cancel the transfer.
+  if (ended()) return;
   transfer_.header.set_resumes(true);
   data_bytes_max_ = std::min(data_bytes_max_, std::max(progress.data_bytes_max(), uint32_t{1}));
-  accepted_ = accepted_ || (progress.finished() && !skips);
+  if (source_ != nullptr && progress.finished()) {
+    // The receiver may have finished the content of an earlier transfer of this snapshot.
+    source_->LimitTo(progress.received());
+    accepted_ = accepted_ || (!skips && source_->all_sent());
+  }
   SetState(TransferState::kMoving);
 }
 

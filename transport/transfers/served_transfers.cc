@@ -155,11 +155,11 @@ void TransferTable::Serve(const Caller& caller, absl::string_view call, absl::st
     return OnHeader(caller, name, request, std::move(responder));
   }
   const ServedKey key(caller.node, name.id);
-  const auto found = served_.find(key);
   if (name.verb == TransferVerb::kReset) {
-    if (found != served_.end()) served_.erase(found);
+    Forget(key);
     return std::move(responder).Reply("");
   }
+  const auto found = served_.find(key);
   if (found == served_.end()) return RefuseAttempt(std::move(responder));
   ServedTransfer* const transfer = found->second.get();
   transfer->called_ns = turn_->now_ns();
@@ -263,6 +263,7 @@ absl::StatusOr<std::shared_ptr<ContentSink>> TransferTable::OpenSnapshot(
       header.skips() && snapshot->state == earlier->parts().snapshot.state) {
     earlier->Replace(absl::StrCat("node ", caller.node, " has sent this snapshot again"),
                      /*keep_content=*/true);
+    if (!received->finishing()) handler_->OnSnapshotResumed(caller.node, header.group(), message);
     return received;
   }
   std::unique_ptr<ContentWriter> writer =
@@ -321,7 +322,7 @@ void TransferTable::TickServed() {
     if (turn_->HasBug(PlantedBug::kTransferForgotten)) transfer->called_ns = turn_->now_ns();
     const int64_t forget_ns = transfer->forget_ns();
     if (turn_->now_ns() >= forget_ns) {
-      served_.erase(key);
+      Forget(key);
       continue;
     }
     turn_->WakeAt(forget_ns);

@@ -90,22 +90,24 @@ void TransferTable::Call(CallId call, OutgoingTransfer* transfer,
                   const auto found = outgoing_.find(call);
                   if (found == outgoing_.end()) return;
                   // If the call was refused, this function may run inside Advance.
-                  const bool was_busy = std::exchange(found->second->busy, true);
-                  found->second->OnResult(name, std::move(result));
-                  found->second->busy = was_busy;
+                  OutgoingTransfer* const called = found->second.get();
+                  const bool was_busy = std::exchange(called->busy, true);
+                  called->OnResult(name, std::move(result));
+                  called->busy = was_busy;
                   Advance(call);
                 });
 }
 
 void TransferTable::End(CallId call) {
   const auto found = outgoing_.find(call);
-  const std::unique_ptr<OutgoingTransfer> transfer = std::move(found->second);
+  std::unique_ptr<OutgoingTransfer> transfer = std::move(found->second);
   outgoing_.erase(found);
   if (!stopped_) {
     if (transfer->ResetName().attempt != 0) Reset(transfer->node(), transfer->ResetName());
     if (!transfer->header().snapshot().empty()) Report(*transfer);
   }
-  transfer->ReportEnd();
+  // Neither `done` nor the destructors of the reader and the writer may run inside Cancel.
+  turn_->AtEnd([transfer = std::move(transfer)] { transfer->ReportEnd(); });
 }
 
 void TransferTable::Report(const OutgoingTransfer& transfer) {
@@ -156,7 +158,7 @@ void TransferTable::Tick() {
 
 void TransferTable::Shutdown() {
   stopped_ = true;
-  served_.clear();
+  while (!served_.empty()) Forget(served_.begin()->first);
   while (!outgoing_.empty()) {
     const CallId call = outgoing_.begin()->first;
     outgoing_.begin()->second->End(CallStatus::kUnavailable, kStopped);

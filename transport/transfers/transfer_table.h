@@ -163,6 +163,8 @@ class TransferTable {
   ServedTransfer* FindEarlier(const ServedTransfer::Snapshot& snapshot) const;
   // Responds to the calls that request content.
   void AdvanceServed(const ServedKey& key);
+  // Destroys a transfer, and thereby runs code of the application, after it has left the table.
+  void Forget(ServedKey key) { served_.extract(key); }
   void TickServed();
 
   Turn* const turn_;
