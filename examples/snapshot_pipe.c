@@ -2,7 +2,6 @@
  *     snapshot_pipe DIRECTORY */
 #define _GNU_SOURCE
 #include <fcntl.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -27,29 +26,23 @@ static hawser_node *create(int id, const char *directory) {
   return node;
 }
 
-static void *write_snapshot(void *argument) {
-  const int fd = (int)(intptr_t)argument;
-  if (write(fd, kState, sizeof kState - 1) < 0) perror("write");
-  close(fd);
-  return NULL;
-}
-
-static void send_snapshot(hawser_node *node, uint64_t bytes) {
-  const hawser_message message = {
+static void send_snapshot(hawser_node *node) {
+  hawser_message message = {
       .record = {.bytes = sizeof message, .kind = HAWSER_MESSAGE, .node = 2},
       .type = 7, /* MsgSnap */
       .to = 2,
       .from = 1,
       .term = 1};
-  pthread_t writer;
 
   int ends[2];
+  uint64_t id;
   if (pipe2(ends, O_CLOEXEC) != 0) fail("cannot create a pipe");
-  /* The thread writes the snapshot to ends[1] and closes it, also after an error. */
-  if (pthread_create(&writer, NULL, write_snapshot, (void *)(intptr_t)ends[1]) != 0) fail("no thread");
   /* Hawser closes ends[0]. */
-  if (hawser_send_snapshot_bytes(node, &message, ends[0], bytes) != 0) fail("not a snapshot");
-  pthread_detach(writer);
+  if (hawser_start_content(node, &message, ends[0], 0, &id) != HAWSER_ACCEPTED) fail("refused");
+  /* A snapshot that does not fit into the pipe is written on a thread of its own. */
+  const ssize_t bytes = write(ends[1], kState, sizeof kState - 1);
+  close(ends[1]);
+  if (bytes == sizeof kState - 1) hawser_finish_content(node, id, (uint64_t)bytes);
 }
 
 /* Runs the event loop of a node once. Returns 1 if a record has the kind `wanted`. */
@@ -61,7 +54,10 @@ static int handle_records(hawser_node *node, int wanted) {
   for (int64_t at = 0; at < bytes; at += ((const hawser_record *)(records + at))->bytes) {
     const hawser_record *record = (const hawser_record *)(records + at);
     found |= record->kind == wanted;
-    if (record->kind == HAWSER_UNREACHABLE) fail("the connection or the snapshot is lost");
+    if (record->kind == HAWSER_UNREACHABLE) fail("the connection is lost");
+    if (record->kind == HAWSER_RESPONSE && ((const hawser_call *)record)->status != HAWSER_CALL_OK) {
+      fail("the snapshot has failed");
+    }
     if (record->kind != HAWSER_SNAPSHOT_FILE) continue;
     /* The message has no entries, context or metadata, so the path follows it directly. */
     const hawser_message *message = (const hawser_message *)record;
@@ -77,9 +73,9 @@ int main(int argc, char **argv) {
   if (hawser_set_peer(one, 2, hawser_listen_address(two), error, sizeof error) != 0) fail(error);
   if (hawser_set_peer(two, 1, hawser_listen_address(one), error, sizeof error) != 0) fail(error);
   while (!handle_records(one, HAWSER_CONNECTED)) handle_records(two, 0);
-  send_snapshot(one, sizeof kState - 1);
+  send_snapshot(one);
   for (int handled = 0, received = 0; !handled || !received;) {
-    handled |= handle_records(one, HAWSER_SNAPSHOT_HANDLED);
+    handled |= handle_records(one, HAWSER_RESPONSE);
     received |= handle_records(two, HAWSER_SNAPSHOT_FILE);
   }
   hawser_destroy(one);
