@@ -25,6 +25,7 @@
 #include "base/check.h"
 #include "tests/integration/api_program_content.h"
 #include "tests/integration/api_program_faults.h"
+#include "tests/integration/api_program_threads.h"
 #include "transport/content_io.h"
 
 namespace hawser {
@@ -48,15 +49,21 @@ std::vector<uint32_t> Seeds() {
   return seeds;
 }
 
-class ApiProgramTest : public ::testing::TestWithParam<uint32_t> {};
+class ApiProgramTest : public ::testing::TestWithParam<uint32_t> {
+ protected:
+  // A program that uses released memory ends the process, so the command is printed before.
+  ApiProgramTest() {
+    std::printf(
+        "To run only this program: bazel test --config=opt --test_env=HAWSER_SEEDS=%u "
+        "//tests/integration:api_program_test\n",
+        GetParam());
+    std::fflush(stdout);
+  }
+};
+
+TEST_P(ApiProgramTest, ThreadsAndCallbacksMayCallEveryMethod) { RunThreadedProgram(GetParam()); }
 
 TEST_P(ApiProgramTest, MemoryFilesAndCallbacksAreUsedAsPromised) {
-  // A program that uses released memory ends the process, so the command is printed before.
-  std::printf(
-      "To run only this program: bazel test --config=opt --test_env=HAWSER_SEEDS=%u "
-      "//tests/integration:api_program_test\n",
-      GetParam());
-  std::fflush(stdout);
   const std::string directory = MakeDirectory();
   ApiProgram(GetParam(), directory).Run();
   std::filesystem::remove_all(directory);

@@ -72,6 +72,23 @@ TEST(DirectedTest, AllDeliveredMessagesAreAcknowledgedDespiteLinkFailures) {
   EXPECT_EQ(counts.acknowledged + counts.superseded + LostTotal(counts), counts.accepted);
 }
 
+TEST(DirectedTest, MessagesThatTheFunctionsOfHoldsSendKeepTheirOrder) {
+  for (uint64_t seed = 1; seed <= 8; ++seed) {
+    Scenario scenario = WithoutFaults(seed);
+    SendAllKinds(&scenario);
+    Weight(&scenario, SimAction::kSend) = 20;
+    Weight(&scenario, SimAction::kCut) = seed % 2;
+    if (seed % 4 < 2) scenario.options.compression = Compression::kOn;
+    scenario.options.tuning.redial_delay_ms_max = 100;
+    scenario.holds_percent = 90;
+    scenario.sending_holds_percent = 80;
+    scenario.trouble_ms = 500;
+    const SimResult result = Simulation(scenario, /*trace=*/false).Run();
+    ASSERT_TRUE(result.ok) << "seed " << seed << ": " << result.failure;
+    EXPECT_GT(result.counts.delivered, 100u);
+  }
+}
+
 // Prints the largest amounts of memory.
 void PrintMemory(const SimResult& result) {
   std::printf(

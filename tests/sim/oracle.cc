@@ -115,6 +115,7 @@ void Oracle::Release(void* argument) {
   }
   message->released = true;
   std::memset(message->block.get(), 0xdd, message->payload_bytes + 1);
+  if (message->on_release) message->on_release();
 }
 
 void Oracle::OnSent(SimMessage* message, SendResult result, int64_t now_ns) {

@@ -69,6 +69,7 @@ struct Scenario {
   uint32_t leases_percent = 0;
   uint32_t holds_percent = 0;
   uint32_t responses_percent = 0;
+  uint32_t sending_holds_percent = 0;  // The share of Holds whose function sends another message.
   int64_t lease_ms_min = 0;
   int64_t lease_ms_max = 200;
   int64_t pause_ms_min = 1;

@@ -4,6 +4,7 @@
 // Messages of a simulation. Each message contains a number, from which all of its bytes follow.
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -79,6 +80,7 @@ struct SimMessage {
   bool released_twice = false;
   // The payload of a message with a Hold. Overwritten when the Hold is released.
   std::unique_ptr<char[]> block;
+  std::function<void()> on_release;  // Can be empty.
 };
 
 // The memory to which the MessageView of a SimMessage refers.

@@ -234,6 +234,12 @@ void SimProcess::SendInGroup(NodeId to, GroupId group, SimKind kind, bool from_o
   const bool with_hold = random->Percent(world_->scenario.holds_percent);
   Hold hold;
   if (with_hold) hold = world_->oracle.HoldOf(message);
+  const uint32_t sending_percent = world_->scenario.sending_holds_percent;
+  if (with_hold && sending_percent != 0 && random->Percent(sending_percent)) {
+    message->on_release = [this, to] {
+      if (world_->troubled) SendKind(to, DrawKind(), /*from_outside=*/false);
+    };
+  }
   SimViewRoom room;
   const MessageView view = ViewOf(*message, with_hold, &room);
   const SendResult result = from_outside

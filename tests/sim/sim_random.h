@@ -36,6 +36,12 @@ class SimRandom {
     const uint64_t cut = span >> Below(static_cast<uint64_t>(bits) + 1);
     return first + static_cast<int64_t>(Below(cut + 1));
   }
+  // Returns a size of at most 2^`bits_max` + 32. Half of the sizes are close to a power of two.
+  uint32_t Size(int bits_max) {
+    const int64_t power = int64_t{1} << Between(0, bits_max);
+    const int64_t size = Percent(50) ? Between(0, power) : power + Between(-32, 32);
+    return static_cast<uint32_t>(size < 0 ? 0 : size);
+  }
 
  private:
   uint64_t state_;

@@ -4,11 +4,15 @@
 #include <pthread.h>
 
 #include <cstddef>
+#include <cstdlib>
 #include <utility>
 
 #include "absl/base/config.h"
 
 namespace {
+
+// Checking Holds allocates memory and reads each payload, which must not be counted.
+[[maybe_unused]] const int holds_unchecked = setenv("HAWSER_CHECK_HOLDS", "0", /*replace=*/1);
 
 bool counting = false;
 hawser::Costs counted;

@@ -42,6 +42,7 @@ struct ReceivedReport {
 // The recorded callbacks.
 struct Recorded {
   std::vector<ReceivedMessage> messages;
+  std::vector<ReceivedMessage> resumed;  // The arguments of OnSnapshotResumed.
   std::vector<NodeId> up;
   std::vector<CloseReason> downs;
   std::vector<CloseReason> refusals;
@@ -84,6 +85,11 @@ class RecordingRaft : public RaftHandler, protected Recorded {
   std::unique_ptr<ContentWriter> OnSnapshot(NodeId from, GroupId group,
                                             const MessageView& message) override {
     return on_snapshot ? on_snapshot(from, group, message) : nullptr;
+  }
+  void OnSnapshotResumed(NodeId from, GroupId group, const MessageView& message) override {
+    Changed([&] {
+      resumed.push_back({from, group, message.type, message.term, message.index, {}, ""});
+    });
   }
 
   // These functions run on the loop thread. They must be set before the transport starts, or before

@@ -7,9 +7,11 @@
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <csignal>
 #include <cstdint>
 #include <string>
 #include <utility>
@@ -102,6 +104,57 @@ class CContentTest : public ::testing::Test {
         hawser_call_with_content(from.get(), record.data(), fd, options.bytes, options.stall_ms),
         HAWSER_ACCEPTED);
     return PartOf<hawser_call>(record).id;
+  }
+  // Calls hawser_start_content, and returns the id.
+  static uint64_t Start(const TurningNode& from, std::string record, int fd,
+                        uint32_t stall_ms = 0) {
+    uint64_t id = 0;
+    EXPECT_EQ(hawser_start_content(from.get(), record.data(), fd, stall_ms, &id), HAWSER_ACCEPTED);
+    return id;
+  }
+  static std::string CallOf(const std::string& endpoint) {
+    hawser_call fields = {};
+    fields.record.node = 2;
+    fields.tag = 77;
+    return CallRecord(HAWSER_CALL, fields, endpoint, "request");
+  }
+  // Returns a MsgSnap for the replica `to` on node 2. Its `from` is its term.
+  static std::string SnapshotOf(uint64_t to, uint64_t term = 1) {
+    hawser_message message = {};
+    message.record = {sizeof message, HAWSER_MESSAGE, 0, 2, 5};
+    message.type = 7;
+    message.to = to;
+    message.from = message.term = term;
+    return {reinterpret_cast<const char*>(&message), sizeof message};
+  }
+  // Returns a record for each way in which content travels.
+  static std::vector<std::string> AllWays() {
+    return {CallOf("install"), CallOf("plain"), SnapshotOf(2)};
+  }
+  // Expects the response that ends the transfer `id` of node 1, and returns its data.
+  std::string ExpectEnd(uint64_t id, bool successful) {
+    const std::string record = a_.Take(HAWSER_RESPONSE);
+    const auto response = PartOf<hawser_call>(record);
+    EXPECT_EQ(response.id, id);
+    EXPECT_EQ(response.status == HAWSER_CALL_OK, successful);
+    EXPECT_EQ(response.record.result, successful ? 0 : HAWSER_CONTENT_LOST);
+    EXPECT_EQ(hawser_finish_content(a_.get(), id, 5), -1);
+    return record.empty() ? "" : DataOf(record);
+  }
+  // Expects that node 2 has got no content as complete.
+  void ExpectNothingComplete() {
+    for (std::string call; !(call = b_.Take(HAWSER_CONTENT_CALL, 0)).empty();) {
+      EXPECT_FALSE(IsComplete(call, ReadAll(Open(call)).bytes.size()));
+    }
+    EXPECT_EQ(b_.Take(HAWSER_SNAPSHOT_FILE, 0), "");
+  }
+  bool IsComplete(const std::string& call, uint64_t bytes) const {
+    return hawser_content_complete(b_.get(), PartOf<hawser_call>(call).id, bytes) == 1;
+  }
+  void Cancel(uint64_t id) const {
+    hawser_call fields = {};
+    fields.id = id;
+    a_.Send(CallRecord(HAWSER_CANCEL, fields, "", ""));
   }
   // Returns a pipe that contains "begin", and stays open until ClosePipe.
   int OpenPipe() {
@@ -377,6 +430,152 @@ TEST_F(CContentTest, WrongArgumentsAreRefusedAndTheDescriptorIsClosed) {
   EXPECT_EQ(hawser_call_with_content(nullptr, call.data(), FileWith(""), -1, 0), HAWSER_STOPPED);
   EXPECT_EQ(hawser_open_content(a_.get(), 1), -1);
   EXPECT_EQ(hawser_open_content(nullptr, 1), -1);
+}
+
+TEST_F(CContentTest, ConfirmedCallIsCompleteWithExactlyItsSize) {
+  for (const char* endpoint : {"install", "plain"}) {
+    for (const size_t bytes : {0, 1, 5'000'001}) {
+      const uint64_t id = Start(a_, CallOf(endpoint), FileWith(Pattern(bytes)));
+      EXPECT_EQ(hawser_finish_content(a_.get(), id, bytes), 0);
+      const std::string call = b_.Take(HAWSER_CONTENT_CALL);
+      EXPECT_TRUE(ReadAll(Open(call)).bytes == Pattern(bytes));
+      EXPECT_TRUE(IsComplete(call, bytes));
+      EXPECT_FALSE(IsComplete(call, bytes - 1) || IsComplete(call, bytes + 1));
+      Respond(b_, call, "stored");
+      EXPECT_EQ(ExpectEnd(id, true), "stored");
+    }
+  }
+}
+
+TEST_F(CContentTest, ConfirmationMayFollowTheEndOfThePipe) {
+  const uint64_t id = Start(a_, CallOf("install"), OpenPipe());
+  ClosePipe();
+  const std::string call = b_.Take(HAWSER_CONTENT_CALL);
+  const int fd = Open(call);
+  char begin[5];
+  EXPECT_EQ(read(fd, begin, sizeof begin), 5);
+  EXPECT_FALSE(IsComplete(call, 5));
+  EXPECT_EQ(hawser_finish_content(a_.get(), id, 5), 0);
+  EXPECT_EQ(ReadAll(fd).error, 0);
+  EXPECT_TRUE(IsComplete(call, 5));
+}
+
+TEST_F(CContentTest, ContentWhoseWriterDiesIsNotComplete) {
+  for (const std::string& record : AllWays()) {
+    const uint64_t id = Start(a_, record, OpenPipe(), /*stall_ms=*/200);
+    ClosePipe();
+    ExpectEnd(id, false);
+    ExpectNothingComplete();
+  }
+}
+
+TEST_F(CContentTest, ContentOfAnotherSizeThanConfirmedIsNotComplete) {
+  for (const std::string& record : AllWays()) {
+    for (const uint64_t bytes : {0, 4, 6}) {
+      const uint64_t id = Start(a_, record, OpenPipe());
+      EXPECT_EQ(hawser_finish_content(a_.get(), id, bytes), 0);
+      ClosePipe();
+      EXPECT_THAT(ExpectEnd(id, false), HasSubstr("5 instead of"));
+      ExpectNothingComplete();
+    }
+  }
+}
+
+TEST_F(CContentTest, EachSnapshotOfAGroupHasItsOwnResponseAndCancellation) {
+  const uint64_t cancelled = Start(a_, SnapshotOf(2), FileWith("never confirmed"));
+  const uint64_t confirmed = Start(a_, SnapshotOf(3), FileWith("content"));
+  Cancel(cancelled);
+  ExpectEnd(cancelled, false);
+  EXPECT_EQ(hawser_finish_content(a_.get(), confirmed, 7), 0);
+  ExpectEnd(confirmed, true);
+  const std::string file = b_.Take(HAWSER_SNAPSHOT_FILE);
+  ASSERT_NE(file, "");
+  EXPECT_EQ(PartOf<hawser_message>(file).to, 3u);
+  const std::string path = file.substr(sizeof(hawser_message));
+  EXPECT_EQ(ReadAll(open(path.c_str(), O_RDONLY | O_CLOEXEC)).bytes, "content");
+  EXPECT_EQ(a_.Take(HAWSER_SNAPSHOT_HANDLED, 0), "");
+  EXPECT_EQ(a_.Take(HAWSER_UNREACHABLE, 0), "");
+}
+
+TEST_F(CContentTest, ResumedSnapshotNamesTheSenderThatHasCompletedIt) {
+  Start(a_, SnapshotOf(2, /*term=*/1), OpenPipe());
+  ASSERT_TRUE(WaitUntil([&] {
+    std::string state(100'000, '\0');
+    hawser_describe(b_.get(), state.data(), state.size());
+    return state.find("\"snapshot\"") != std::string::npos;
+  }));
+  TurningNode c(3);
+  c.AddPeer(b_);
+  hawser_finish_content(c.get(), Start(c, SnapshotOf(2, /*term=*/3), FileWith("begin, end")), 10);
+  const auto file = PartOf<hawser_message>(b_.Take(HAWSER_SNAPSHOT_FILE));
+  EXPECT_EQ(file.record.node, 3u);
+  EXPECT_EQ(file.from, 3u);
+  EXPECT_EQ(file.term, 3u);
+}
+
+TEST_F(CContentTest, CancelledContentIsNotCompleteAndGetsNoSuccessAlthoughItsErrorIsHidden) {
+  const uint64_t id = Start(a_, CallOf("install"), OpenPipe());
+  const std::string call = b_.Take(HAWSER_CONTENT_CALL);
+  const int fd = Open(call);
+  char bytes[100];
+  ASSERT_EQ(recv(fd, bytes, sizeof bytes, MSG_PEEK), 5);
+  Cancel(id);
+  EXPECT_EQ(recv(fd, bytes, sizeof bytes, MSG_WAITALL), 5);
+  EXPECT_EQ(ReadAll(fd).bytes, "");
+  EXPECT_FALSE(IsComplete(call, 5));
+  EXPECT_EQ(b_.Send(CallRecord(HAWSER_RESPONSE, PartOf<hawser_call>(call), "", "stored")),
+            HAWSER_CONTENT_LOST);
+}
+
+TEST_F(CContentTest, CancelledContentIsAnErrorForTheReaderWhileAChildProcessLives) {
+  const uint64_t id = Call(a_, OpenPipe());
+  const int fd = OpenBegun();
+  const pid_t child = fork();
+  if (child == 0) _exit(static_cast<int>(sleep(2 * kTimeoutMs / 1000)));
+  Cancel(id);
+  pollfd ended = {fd, POLLIN, 0};
+  EXPECT_EQ(poll(&ended, 1, kTimeoutMs), 1);
+  kill(child, SIGKILL);
+  waitpid(child, nullptr, 0);
+  EXPECT_EQ(ReadAll(fd).error, ECONNRESET);
+}
+
+TEST_F(CContentTest, PipeOfUnknownSizeIsLogged) {
+  for (const bool snapshot : {false, true}) {
+    TurningNode c(3, "log_records=true");
+    Call(c, FileWith("content"));
+    if (snapshot) {
+      hawser_send_snapshot(c.get(), SnapshotOf(2).data(), OpenPipe());
+    } else {
+      Call(c, OpenPipe());
+    }
+    ClosePipe();
+    std::string line;
+    do {
+      line = c.Take(HAWSER_LOG);
+      ASSERT_NE(line, "");
+    } while (TextOf(line).find("use hawser_start_content") == std::string::npos);
+    EXPECT_THAT(TextOf(line), HasSubstr(snapshot ? "send_snapshot" : "call_with_content"));
+  }
+}
+
+TEST_F(CContentTest, WrongArgumentsOfConfirmedContentAreRefused) {
+  std::string call = CallOf("install");
+  std::string append = AppendRecord(2, 8);
+  uint64_t id = 0;
+  EXPECT_EQ(hawser_start_content(a_.get(), append.data(), OpenPipe(), 0, &id), HAWSER_MALFORMED);
+  EXPECT_EQ(PartOf<hawser_record>(append).result, HAWSER_MALFORMED);
+  pollfd closed = {pipe_, 0, 0};
+  EXPECT_EQ(poll(&closed, 1, 0), 1);
+  EXPECT_EQ(hawser_start_content(a_.get(), nullptr, FileWith(""), 0, &id), HAWSER_MALFORMED);
+  EXPECT_EQ(hawser_start_content(a_.get(), call.data(), -1, 0, &id), HAWSER_MALFORMED);
+  EXPECT_EQ(hawser_start_content(a_.get(), call.data(), FileWith(""), 0, nullptr),
+            HAWSER_MALFORMED);
+  EXPECT_EQ(hawser_start_content(nullptr, call.data(), FileWith(""), 0, &id), HAWSER_STOPPED);
+  EXPECT_EQ(hawser_finish_content(a_.get(), Call(a_, FileWith("")), 0), -1);
+  EXPECT_EQ(hawser_finish_content(nullptr, 1, 0), -1);
+  EXPECT_EQ(hawser_content_complete(a_.get(), 1, 0), 0);
+  EXPECT_EQ(hawser_content_complete(nullptr, 1, 0), 0);
 }
 
 }  // namespace

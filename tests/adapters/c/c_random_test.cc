@@ -44,6 +44,7 @@ std::array<std::atomic<hawser_node*>, 4> nodes;
 // How many records of each kind have arrived, and the id of the last call among them.
 std::array<std::atomic<uint64_t>, HAWSER_LOG + 1> arrived;
 std::atomic<uint64_t> last_call;
+std::atomic<uint64_t> last_transfer;
 
 // Returns an id of a node, or 0.
 uint64_t RandomId(SimRandom* random) { return random->Below(nodes.size() + 1); }
@@ -199,9 +200,16 @@ void Receive(hawser_node* node, SimRandom* random) {
 
 void SendSnapshot(hawser_node* node, SimRandom* random) {
   constexpr const char* kPaths[] = {"/dev/null", "/dev/zero", "/", "/proc/self/exe"};
-  const std::string record = WithSize(RandomMessage(random->Percent(90) ? 7 : 3, random));
+  std::string record = WithSize(RandomMessage(random->Percent(90) ? 7 : 3, random));
   const int fd = random->Percent(20) ? -1 : open(OneOf(kPaths, random), O_RDONLY | O_CLOEXEC);
-  hawser_send_snapshot_bytes(node, record.data(), fd, random->Percent(50) ? 0 : RandomSize(random));
+  const uint64_t bytes = random->Percent(50) ? 0 : RandomSize(random);
+  if (random->Percent(50)) return void(hawser_send_snapshot_bytes(node, record.data(), fd, bytes));
+  if (random->Percent(30)) record = WithSize(RandomCall(random));
+  uint64_t id = last_transfer;
+  hawser_start_content(node, record.data(), fd, static_cast<uint32_t>(random->Below(50)), &id);
+  hawser_finish_content(node, id, bytes);
+  hawser_content_complete(node, last_call, bytes);
+  last_transfer = id;
 }
 
 void Look(hawser_node* node, SimRandom* random) {

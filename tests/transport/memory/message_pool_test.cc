@@ -121,8 +121,9 @@ TEST_F(MessagePoolTest, WithAHoldOnlyTheStructsAreCopied) {
     EXPECT_EQ(static_cast<const void*>(entry.data.data()), data.data());
   }
   EXPECT_EQ(queued->payload_bytes, 5000u);
-  EXPECT_EQ(holds.released(), 0);
   pool_.Release(queued);
+  EXPECT_EQ(holds.released(), 0);
+  pool_.ReleaseHolds();
   EXPECT_EQ(holds.released(), 1);
 }
 
@@ -157,8 +158,10 @@ TEST_F(MessagePoolTest, PinnedPayloadStaysUntilTheLinkHasReadIt) {
   const Hold pins[] = {MessagePool::Pin(queued), MessagePool::Pin(queued)};
   pins[0].release(pins[0].argument);
   pool_.Release(queued);
-  EXPECT_EQ(holds.released(), 0);
+  EXPECT_FALSE(pool_.has_due_holds());
   pins[1].release(pins[1].argument);
+  EXPECT_EQ(holds.released(), 0);
+  pool_.ReleaseHolds();
   EXPECT_EQ(holds.released(), 1);
 }
 

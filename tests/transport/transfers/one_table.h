@@ -128,7 +128,10 @@ class OneTableTest : public ::testing::Test, private LoopThread, private Clock {
     turn_.set_now(1000000 * kMs);
     Open();
   }
-  void TearDown() override { table_->Shutdown(); }
+  void TearDown() override {
+    table_->Shutdown();
+    turn_.RunWorkAtEnd();
+  }
 
   // Replaces the table with one that has the current options.
   void Open() {
@@ -147,6 +150,7 @@ class OneTableTest : public ::testing::Test, private LoopThread, private Clock {
       turn_.set_now(std::max(turn_.now_ns(), turn_.next_deadline_ns()));
       turn_.ClearDeadline();
       table_->Tick();
+      turn_.RunWorkAtEnd();
     }
     turn_.set_now(until_ns);
   }
@@ -166,6 +170,9 @@ class OneTableTest : public ::testing::Test, private LoopThread, private Clock {
     if (sent) content.sent = std::make_unique<TestReader>(&application_);
     if (received) content.received = std::make_unique<TestWriter>(&application_);
     return content;
+  }
+  std::shared_ptr<LoopRelay> Relay() {
+    return std::make_shared<LoopRelay>(static_cast<LoopThread*>(this));
   }
   const TransportStatus& Describe() {
     status_.peers.resize(1);

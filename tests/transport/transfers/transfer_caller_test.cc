@@ -62,7 +62,9 @@ class TransferCallerTest : public OneTableTest {
   void LoseLink() {
     for (size_t left = calls_.size(); left > 0; --left) Respond("", CallStatus::kUnavailable);
   }
+  // Ends the turn, and returns the status of the call if it has ended.
   std::string Outcome(CallId call) {
+    turn_.RunWorkAtEnd();
     return ended_.count(call) == 0 ? "" : CallStatusName(ended_[call]);
   }
   void ExpectEnded(CallId call, CallStatus status) {
@@ -188,6 +190,7 @@ TEST_F(TransferCallerTest, TransfersShare64MiBForReadingAhead) {
   for (int i = 0; i < 32; ++i) RespondToHeader();
   EXPECT_EQ(application_.reads, 64);
   for (CallId call = 1; call <= 32; ++call) table_->Cancel(call);
+  turn_.RunWorkAtEnd();
   calls_.clear();
   application_.reads = 0;
   StartSnapshot();
@@ -242,6 +245,28 @@ TEST_F(TransferCallerTest, NoCallIsMadeAfterShutdown) {
   ExpectEnded(call, CallStatus::kUnavailable);
   ExpectEnded(StartSnapshot(), CallStatus::kNotSent);
   EXPECT_EQ(OpenCalls(), "1/header/0");
+}
+
+TEST_F(TransferCallerTest, NoCodeOfTheApplicationRunsInsideCancel) {
+  const CallId call = StartDownload();
+  RespondToHeader();
+  ASSERT_TRUE(table_->Cancel(call));
+  EXPECT_TRUE(ended_.empty());
+  EXPECT_EQ(application_.writers, 1);
+  ExpectEnded(call, CallStatus::kCancelled);
+  EXPECT_EQ(application_.writers, 0);
+}
+
+// Receivers of earlier versions would add the rest to the content that they have finished.
+TEST_F(TransferCallerTest, ContentThatIsLongerThanFinishedOneIsNotSent) {
+  for (const absl::string_view finished : {"", "0123"}) {
+    const CallId call = StartSnapshot();
+    RespondToHeader(finished, /*finished=*/true);
+    Provide("0123456789");
+    ExpectEnded(call, CallStatus::kUnavailable);
+    EXPECT_EQ(OpenCalls(), "1/reset/0");
+    Respond();
+  }
 }
 
 }  // namespace

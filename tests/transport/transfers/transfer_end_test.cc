@@ -226,5 +226,13 @@ TEST_F(TransferEndTest, RemovedPeerEndsTransfer) {
   EXPECT_TRUE(a_->Describe().transfers.empty());
 }
 
+TEST_F(TransferEndTest, CancelInsideDoneOfRefusedCallEndsTransferThatHasNotStarted) {
+  Open();
+  a_->Call(2, /*endpoint=*/"", "", 0, [this](CallResult) { a_->Cancel(call_); });
+  const TransferOutcome* const outcome = SendSnapshot(ReadMemory("content", {}));
+  ASSERT_TRUE(Ends(outcome));
+  EXPECT_EQ(outcome->status, CallStatus::kCancelled);
+}
+
 }  // namespace
 }  // namespace hawser

@@ -290,5 +290,16 @@ TEST_F(TransferReceiverTest, ShutdownDestroysWriters) {
   EXPECT_EQ(application_.writers, 0);
 }
 
+TEST_F(TransferReceiverTest, WriterGetsNothingAfterFinish) {
+  const auto sink = std::make_shared<ContentSink>(Content(false, true).received, Relay());
+  sink->Write("0123", {}, [](const absl::Status& status) { EXPECT_TRUE(status.ok()); });
+  sink->Finish(4, ChecksumOf("0123"), [](const absl::Status& status) { EXPECT_TRUE(status.ok()); });
+  absl::Status late;
+  sink->Write("45", {}, [&](const absl::Status& status) { late = status; });
+  EXPECT_TRUE(absl::IsDataLoss(late));
+  EXPECT_EQ(application_.written, "0123");
+  EXPECT_EQ(sink->received(), 4u);
+}
+
 }  // namespace
 }  // namespace hawser

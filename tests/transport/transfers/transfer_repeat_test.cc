@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "tests/transport/transfers/transfer_nodes.h"
 #include "transport/stream/turn.h"
@@ -111,6 +112,41 @@ TEST_F(TransferRepeatTest, NextLeaderContinuesEqualSnapshot) {
   EXPECT_EQ(first->text, "node 3 has sent this snapshot again");
   EXPECT_LE(BytesSent(third_), kBytes * 6 / 10);
   ExpectStored(content_);
+  const std::vector<ReceivedMessage> resumed = b_->raft.Seen().resumed;
+  ASSERT_EQ(resumed.size(), 1u);
+  EXPECT_EQ(resumed[0].from, 3u);
+  EXPECT_EQ(resumed[0].group, 7u);
+  EXPECT_EQ(resumed[0].term, 3u);
+}
+
+TEST_F(TransferRepeatTest, LongerContentFailsOnceIfShorterOneIsBeingInstalled) {
+  Open();
+  b_->raft.on_snapshot = [this](NodeId, GroupId, const MessageView&) {
+    return WriteMemory(kBytes, [this](std::string content, ContentWriter::Done done) {
+      snapshots_.push_back(std::move(content));
+      waiting_.push_back(std::move(done));
+    });
+  };
+  const auto install = [this] {
+    ASSERT_TRUE(cluster_.RunUntil([this] { return !waiting_.empty(); }));
+    for (auto& done : std::exchange(waiting_, {})) std::move(done)(absl::OkStatus());
+  };
+  uint64_t index = 0;
+  for (const auto& [shorter, longer] : {std::pair(0, 1), {100000, 150000}, {1 << 20, 6 << 20}}) {
+    const absl::string_view content = absl::string_view(content_).substr(0, longer);
+    Send(a_, ++index, 2, ReadMemory(content.substr(0, shorter), {}));
+    ASSERT_TRUE(cluster_.RunUntil([this] { return !waiting_.empty(); }));
+    const TransferOutcome* const second = Send(a_, index, 2, ReadMemory(content, {}));
+    cluster_.RunFor(100);
+    install();
+    ASSERT_TRUE(Ends(second));
+    EXPECT_EQ(second->status, CallStatus::kUnavailable) << second->text;
+    const TransferOutcome* const third = Send(a_, index, 2, ReadMemory(content, {}));
+    install();
+    ASSERT_TRUE(Ends(third));
+    EXPECT_EQ(third->status, CallStatus::kOk) << third->text;
+    EXPECT_TRUE(snapshots_.back() == content);
+  }
 }
 
 TEST_F(TransferRepeatTest, PartOfOtherContentIsDropped) {
