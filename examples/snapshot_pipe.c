@@ -55,7 +55,7 @@ static int handle_records(hawser_node *node, int wanted) {
     const hawser_record *record = (const hawser_record *)(records + at);
     found |= record->kind == wanted;
     if (record->kind == HAWSER_UNREACHABLE) fail("the connection is lost");
-    if (record->kind == HAWSER_RESPONSE && ((const hawser_call *)record)->status != HAWSER_CALL_OK) {
+    if (record->kind == HAWSER_RESPONSE && record->result == HAWSER_CONTENT_LOST) {
       fail("the snapshot has failed");
     }
     if (record->kind != HAWSER_SNAPSHOT_FILE) continue;

@@ -449,16 +449,17 @@ std::unique_ptr<ContentReader> ActingNode::Reader(const TransferPlan& plan, bool
 }
 
 std::unique_ptr<ContentWriter> ActingNode::Writer(const TransferPlan& plan) {
-  return WriteMemory(kTestContentBytesMax, [=](std::string content, ContentWriter::Done done) {
-    EXPECT_TRUE(content == TestContent(plan.content, content.size())) << "content has changed";
-    program_->stored.Add(plan, content.size());
-    OnCallback();
-    if (dice.Percent(50)) return std::move(done)(absl::OkStatus());
-    program_->work.executor()([done = std::move(done)]() mutable {
-      absl::SleepFor(absl::Microseconds(dice.Below(3000)));
-      std::move(done)(absl::OkStatus());
-    });
-  });
+  return WriteMemory(
+      kTestContentBytesMax, [=](const std::string& content, ContentWriter::Done done) {
+        EXPECT_TRUE(content == TestContent(plan.content, content.size())) << "content has changed";
+        program_->stored.Add(plan, content.size());
+        OnCallback();
+        if (dice.Percent(50)) return std::move(done)(absl::OkStatus());
+        program_->work.executor()([done = std::move(done)]() mutable {
+          absl::SleepFor(absl::Microseconds(dice.Below(3000)));
+          std::move(done)(absl::OkStatus());
+        });
+      });
 }
 
 CallDone ActingNode::Done(std::function<void(const CallResult&)> check) {

@@ -134,14 +134,15 @@ class HoldCheckDeathTest : public CallbacksTest {
   HoldCheckDeathTest() {
     GTEST_FLAG_SET(death_test_style, "threadsafe");
     raft_b_.on_snapshot = [](NodeId, GroupId, const MessageView&) {
-      return WriteMemory(
-          1000, [](std::string, ContentWriter::Done done) { std::move(done)(absl::OkStatus()); });
+      return WriteMemory(1000, [](const std::string&, ContentWriter::Done done) {
+        std::move(done)(absl::OkStatus());
+      });
     };
   }
 
   // Runs `lend` inside a callback, and waits for the release.
   void RunInCallback(const std::function<void()>& lend, const char* check = "1") {
-    setenv("HAWSER_CHECK_HOLDS", check, /*replace=*/1);
+    setenv("HAWSER_CHECK_HOLDS", check, 1);
     raft_a_.on_message = [&](NodeId, GroupId, const MessageView&, Lease*) { lend(); };
     Connect();
     Trigger();

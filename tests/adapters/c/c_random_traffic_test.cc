@@ -166,7 +166,7 @@ void TrafficNode::SendMessages() {
     const hawser_entry entry = {1, message.index + 1, held ? uint32_t{HAWSER_AT_ADDRESS} : 0,
                                 static_cast<uint32_t>(data->size())};
     const std::string rest =
-        AsBytes(entry) + (held ? AsBytes(data->data()) + AsBytes(data) : Padded(*data));
+        AsBytes(entry) + (held ? AsBytes(data->data()) + AsBytes<void*>(data) : Padded(*data));
     const auto kind = static_cast<uint16_t>(held ? HAWSER_HELD_MESSAGE : HAWSER_MESSAGE);
     message.record = {static_cast<uint32_t>(sizeof message + rest.size()), kind, 0, peer_, 0};
     records += AsBytes(message) + rest;
@@ -178,7 +178,7 @@ void TrafficNode::SendMessages() {
                 [this](const char* at, const hawser_record& record) {
                   accepted_ += record.result == HAWSER_ACCEPTED;
                   if (record.result == HAWSER_ACCEPTED || record.kind == HAWSER_MESSAGE) return;
-                  delete PartOf<std::string*>({at + record.bytes - 8, 8});
+                  delete static_cast<std::string*>(PartOf<void*>({at + record.bytes - 8, 8}));
                   --open_;
                 });
 }
@@ -260,7 +260,7 @@ void TrafficNode::Handle(const std::string& record) {
       node_.Send(CallRecord(HAWSER_RESPONSE, PartOf<hawser_call>(record), "", DataOf(record)));
       return;
     case HAWSER_RELEASED: {
-      auto* const data = PartOf<std::string*>(AsBytes(PartOf<hawser_event>(record).messages));
+      auto* const data = reinterpret_cast<std::string*>(PartOf<hawser_event>(record).messages);
       explicit_bzero(data->data(), data->size());
       delete data;
       --open_;
