@@ -238,7 +238,7 @@ func TestNewStreamReplacesAppendsThatWait(t *testing.T) {
 func TestInboxRefusesAppendsAboveItsLimit(t *testing.T) {
 	var in inbox
 	in.init(&Transport{consumer: make(chan raft.RPC, 1)})
-	m := new(appendEncoder).encode(1, appendOf(1, 1<<20))
+	m, _ := new(appendEncoder).encode(1, appendOf(1, 1<<20))
 	accepted := 0
 	for accepted < 1000 && in.add(1, m) == nil {
 		accepted++

@@ -101,19 +101,20 @@ func TestBytesOnWireStayTheSame(t *testing.T) {
 	check(encode(nil, smallAppend()), "0304060205016101620163"+"0704000102016400"+"0804010304000165")
 	check(encode(nil, response), "030406000101610162")
 	check(rejection.Context, "0200"+"030406000101610162")
-	check(encoder.encode(1, smallAppend()).Context,
-		"03016101620163"+"0002ca9a3b00000000"+"010103040165")
-	check(encoder.encode(1, smallAppend()).Entries[0].Data, "0002ca9a3b00000000"+"64")
+	first, _ := encoder.encode(1, smallAppend())
+	check(first.Context, "03016101620163"+"0002ca9a3b00000000"+"010103040165")
+	second, _ := encoder.encode(1, smallAppend())
+	check(second.Entries[0].Data, "0002ca9a3b00000000"+"64")
 }
 
 func TestMessageWithoutItsLastByteIsRefused(t *testing.T) {
 	var encoder appendEncoder
-	first := encoder.encode(1, smallAppend())
+	first, _ := encoder.encode(1, smallAppend())
 	first.Context = first.Context[:len(first.Context)-1]
 	if _, _, err := decodeAppend(first); err == nil {
 		t.Error("the context is accepted")
 	}
-	second := encoder.encode(1, smallAppend())
+	second, _ := encoder.encode(1, smallAppend())
 	second.Entries[1].Data = second.Entries[1].Data[:len(second.Entries[1].Data)-1]
 	if _, _, err := decodeAppend(second); err == nil {
 		t.Error("the entry is accepted")

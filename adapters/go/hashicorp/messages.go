@@ -73,10 +73,13 @@ func (h *appendHeader) size() int { return len(h.ID) + len(h.Addr) + len(h.leade
 type appendEncoder struct {
 	header  *appendHeader // The last one that was sent.
 	message hawser.Message
-	memory  []byte // Of the context, or of the data of the entries.
+	memory  []byte // Of the context, or of the data of the entries. It is reused, so never lent.
 }
 
-func (e *appendEncoder) encode(stream uint64, request *raft.AppendEntriesRequest) *hawser.Message {
+// encode returns the message for an append. Its entries can be lent if the data of each one is
+// Raft's own, which never changes. Otherwise, the data of each one is in the encoder's memory.
+func (e *appendEncoder) encode(stream uint64, request *raft.AppendEntriesRequest,
+) (m *hawser.Message, canLend bool) {
 	e.message = hawser.Message{
 		Type:    msgApp,
 		From:    stream,
@@ -98,10 +101,10 @@ func (e *appendEncoder) encode(stream uint64, request *raft.AppendEntriesRequest
 	}
 	if needsContext {
 		e.putContext(request.Entries)
-	} else {
-		e.putDetailsBeforeData(request.Entries)
+		return &e.message, true
 	}
-	return &e.message
+	e.putDetailsBeforeData(request.Entries)
+	return &e.message, false
 }
 
 func (e *appendEncoder) putContext(entries []*raft.Log) {

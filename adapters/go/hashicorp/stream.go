@@ -75,12 +75,20 @@ func (s *stream) send(f *future) {
 		if !s.addToFlight(f, &part, isLast) {
 			return
 		}
-		err := s.node.SendHeld(s.peer, appendGroup, s.encoder.encode(s.number, &part))
-		s.encoder.release()
-		if err != nil {
+		if err := s.sendPart(&part); err != nil {
 			s.abort(notSent(err))
 		}
 	}
+}
+
+// sendPart passes a part to the node. Requires the lock sending.
+func (s *stream) sendPart(part *raft.AppendEntriesRequest) error {
+	m, canLend := s.encoder.encode(s.number, part)
+	defer s.encoder.release()
+	if canLend {
+		return s.node.SendHeld(s.peer, appendGroup, m)
+	}
+	return s.node.Send(s.peer, appendGroup, m)
 }
 
 // addToFlight waits until a part can be sent. Returns false if its future has ended instead.
