@@ -1,9 +1,11 @@
 package hashicorp
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -11,9 +13,11 @@ import (
 )
 
 const (
-	// A batch that has reached one of these limits gets no further appends.
+	// batchEntriesMax is the highest MaxAppendEntries that Raft accepts.
 	batchEntriesMax = 1024
-	batchBytesMax   = flightBytesMax
+	// A batch that has reached batchBytesMax gets no further appends. With a higher value, it would
+	// wait for parts that the leader sends only after a response.
+	batchBytesMax = flightBytesMax
 	// inboxBytesMax limits what waits for Raft. One leader alone stays far below it.
 	inboxBytesMax = 4 * flightBytesMax
 )
@@ -35,6 +39,7 @@ type inbox struct {
 	current      *batch // Raft has it.
 	waiting      []*batch
 	waitingBytes int
+	foreign      foreignEntries
 }
 
 // origin is the stream of a leader, for as long as its appends have the same header.
@@ -54,6 +59,10 @@ type batch struct {
 	bytes   int
 	end     uint64 // The index at which the last append ends.
 	endTerm uint64
+
+	leaderCommit uint64      // Above that of request while the last append lacks parts.
+	restTimer    *time.Timer // Ends the wait for these parts. Nil before the wait.
+	isOverdue    bool        // restTimer has expired.
 }
 
 func (in *inbox) init(t *Transport) {
@@ -73,7 +82,17 @@ func (in *inbox) receive(node uint64, m *hawser.Message) {
 }
 
 // forget ends the stream of a node, on the goroutine of the event loop.
-func (in *inbox) forget(node uint64) { delete(in.origins, node) }
+func (in *inbox) forget(node uint64) {
+	delete(in.origins, node)
+	in.dropUnfinishedOf(node)
+}
+
+// dropUnfinishedOf drops the batches that wait for parts from a node that is gone or silent. An
+// election would wait for them. If the node goes on, its next append is rejected or finds a response
+// missing, and Raft repeats them.
+func (in *inbox) dropUnfinishedOf(node uint64) {
+	in.drop(func(b *batch) bool { return b.origin.node == node && b.needsRest() })
+}
 
 func (in *inbox) add(node uint64, m *hawser.Message) error {
 	header, entries, err := decodeAppend(m)
@@ -97,7 +116,7 @@ func (in *inbox) add(node uint64, m *hawser.Message) error {
 		in.waiting = append(in.waiting, b)
 		in.waitingBytes += from.header.size()
 	}
-	in.waitingBytes += in.waiting[len(in.waiting)-1].join(entries, m.Commit)
+	in.waitingBytes += in.waiting[len(in.waiting)-1].join(entries, m)
 	in.passOn()
 	return nil
 }
@@ -121,15 +140,20 @@ func (in *inbox) originOf(node, stream uint64, header *appendHeader) *origin {
 
 // dropAppendsOf drops the waiting appends of a node. With a new stream, it has given them up.
 func (in *inbox) dropAppendsOf(node uint64) {
+	in.drop(func(b *batch) bool { return b.origin.node == node })
+}
+
+func (in *inbox) drop(isUnwanted func(*batch) bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for _, b := range in.waiting {
-		if b.origin.node == node {
+		if isUnwanted(b) {
 			in.waitingBytes -= b.bytes
+			b.stopTimer()
 			in.transport.elections.finish(b.sender, 0)
 		}
 	}
-	in.waiting = slices.DeleteFunc(in.waiting, func(b *batch) bool { return b.origin.node == node })
+	in.waiting = slices.DeleteFunc(in.waiting, isUnwanted)
 }
 
 // passOn gives Raft the next batch unless it has one. Requires the lock, and never blocks.
@@ -137,7 +161,16 @@ func (in *inbox) passOn() {
 	if in.current != nil || len(in.waiting) == 0 {
 		return
 	}
-	in.current = in.waiting[0]
+	next := in.waiting[0]
+	if !in.foreign.canFollow(next.request.Term, next.end) {
+		next.request.LeaderCommitIndex = next.leaderCommit
+	}
+	if len(in.waiting) == 1 && next.needsRest() {
+		in.limitWait(next)
+		return
+	}
+	next.stopTimer()
+	in.current = next
 	in.waiting = slices.Delete(in.waiting, 0, 1)
 	in.waitingBytes -= in.current.bytes
 	rpc := raft.RPC{Command: &in.current.request, RespChan: in.results}
@@ -146,6 +179,22 @@ func (in *inbox) passOn() {
 	default:
 		go in.transport.deliver(rpc)
 	}
+}
+
+// limitWait makes a batch go to Raft without its other parts if they take so long that the leader
+// could give up, and repeat the append with the same result. Requires the lock.
+func (in *inbox) limitWait(b *batch) {
+	if b.restTimer != nil {
+		return
+	}
+	b.restTimer = time.AfterFunc(cmp.Or(in.transport.Timeout, defaultTimeout)/2, func() {
+		in.mu.Lock()
+		defer in.mu.Unlock()
+		b.isOverdue = true
+		if in.transport.open.Err() == nil {
+			in.passOn()
+		}
+	})
 }
 
 // sendResponses sends one MsgAppResp for each batch, until Close.
@@ -159,6 +208,9 @@ func (in *inbox) sendResponses() {
 		in.mu.Lock()
 		handled := in.current
 		in.current = nil
+		if handled != nil {
+			in.foreign.learn(&handled.request, result)
+		}
 		in.passOn()
 		in.mu.Unlock()
 		if handled != nil {
@@ -189,22 +241,34 @@ func newBatch(from *origin, m *hawser.Message) *batch {
 	}
 }
 
-// canJoin returns true if an append continues the batch, and the batch is not full.
+// canJoin returns true if an append continues the batch, and the batch has room for it.
 func (b *batch) canJoin(from *origin, m *hawser.Message) bool {
 	return from == b.origin && m.Term == b.request.Term &&
 		m.Index == b.end && m.LogTerm == b.endTerm &&
-		len(b.request.Entries) < batchEntriesMax && b.bytes < batchBytesMax
+		len(b.request.Entries)+len(m.Entries) <= batchEntriesMax && b.bytes < batchBytesMax
+}
+
+// needsRest returns true if the batch should wait for the parts that have the leader's commit index.
+func (b *batch) needsRest() bool {
+	return b.request.LeaderCommitIndex < b.leaderCommit && b.bytes < batchBytesMax && !b.isOverdue
+}
+
+func (b *batch) stopTimer() {
+	if b.restTimer != nil {
+		b.restTimer.Stop()
+	}
 }
 
 // join adds an append, and returns its size.
-func (b *batch) join(entries []raft.Log, commit uint64) int {
+func (b *batch) join(entries []raft.Log, m *hawser.Message) int {
 	bytes := entryOverheadBytes
 	b.request.Entries = slices.Grow(b.request.Entries, len(entries))
 	for i := range entries {
 		b.request.Entries = append(b.request.Entries, &entries[i])
 		bytes += sizeOfEntry(&entries[i])
 	}
-	b.request.LeaderCommitIndex = max(b.request.LeaderCommitIndex, commit)
+	b.request.LeaderCommitIndex = max(b.request.LeaderCommitIndex, m.Commit)
+	b.leaderCommit = max(b.leaderCommit, leaderCommitOf(m))
 	b.end, b.endTerm = endOf(&b.request)
 	b.appends++
 	b.bytes += bytes

@@ -7,7 +7,9 @@ package hashicorp
 // MsgApp: From is the number of the stream. A message with a context has no short form, so usually
 // the data of each entry begins with the entry's details: its type, time and extensions. The first
 // message of a stream, one with another header, and one with a large entry, which must not be
-// copied, have a context instead. It has the header, followed by the details of each entry.
+// copied, have a context instead. It has the header, followed by the details of each entry. If
+// Commit is lowered, because the message is a part of an append, RejectHint has the leader's commit
+// index. Version 0.2.0 neither sets nor reads it.
 //
 // MsgAppResp: To is the number of the stream, and Index is the end of the last append to which it
 // responds. Without a context, it reports the success of one append, with the same header as the

@@ -1,12 +1,16 @@
 package hashicorp
 
 // Large appends are sent in parts, so that the follower stores one part while the next one travels,
-// and so that no message exceeds Hawser's limit.
+// and so that no message exceeds Hawser's limit. A part has a commit index of at most its own end,
+// which is safe with any follower. Programs read that field to learn how far they are behind, so the
+// follower's inbox restores it, or joins the parts again where that would not be safe.
 
 import (
 	"strconv"
 
 	"github.com/hashicorp/raft"
+
+	"hawser"
 )
 
 // entryOverheadBytes is more than the fields of an entry need, in memory and when they are encoded.
@@ -53,6 +57,41 @@ func cutPart(rest *raft.AppendEntriesRequest, bytesMax int,
 		return part, false
 	}
 	return part, true
+}
+
+// markLowered adds the leader's commit index to the message of a part that has a lower one.
+func markLowered(m *hawser.Message, leaderCommit uint64) {
+	if m.Commit < leaderCommit {
+		m.RejectHint = leaderCommit
+	}
+}
+
+// leaderCommitOf returns the commit index of the append that a message is, or is a part of.
+func leaderCommitOf(m *hawser.Message) uint64 { return max(m.Commit, m.RejectHint) }
+
+// foreignEntries knows up to which index the follower's log can have entries that it has not
+// received from the leader of a term. Raft commits up to the end of its log, not of the append, so
+// a part can have the leader's commit index only if no such entry follows it.
+type foreignEntries struct {
+	term uint64
+	last uint64
+}
+
+// learn evaluates the result of a request that Raft's main loop has handled. LastLog is the end of
+// the log before that request. Afterwards, Raft takes no entries from leaders of earlier terms.
+func (f *foreignEntries) learn(request *raft.AppendEntriesRequest, result raft.RPCResponse) {
+	if result.Error != nil || leaderTerm(request, result) == 0 {
+		return
+	}
+	last := result.Response.(*raft.AppendEntriesResponse).LastLog
+	if request.Term != f.term || last < f.last {
+		*f = foreignEntries{term: request.Term, last: last}
+	}
+}
+
+// canFollow returns false if it is certain that no foreign entry follows an index.
+func (f *foreignEntries) canFollow(term, index uint64) bool {
+	return term != f.term || index < f.last
 }
 
 // endOf returns the index and the term at which an append ends.

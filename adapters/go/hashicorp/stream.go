@@ -75,16 +75,17 @@ func (s *stream) send(f *future) {
 		if !s.addToFlight(f, &part, isLast) {
 			return
 		}
-		if err := s.sendPart(&part); err != nil {
+		if err := s.sendPart(&part, f.request.LeaderCommitIndex); err != nil {
 			s.abort(notSent(err))
 		}
 	}
 }
 
 // sendPart passes a part to the node. Requires the lock sending.
-func (s *stream) sendPart(part *raft.AppendEntriesRequest) error {
+func (s *stream) sendPart(part *raft.AppendEntriesRequest, leaderCommit uint64) error {
 	m, canLend := s.encoder.encode(s.number, part)
 	defer s.encoder.release()
+	markLowered(m, leaderCommit)
 	if canLend {
 		return s.node.SendHeld(s.peer, appendGroup, m)
 	}

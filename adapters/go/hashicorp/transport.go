@@ -55,6 +55,7 @@ var (
 )
 
 const (
+	defaultTimeout = 10 * time.Second
 	// consumerRequestsMax lets the event loop pass on a request while Raft handles another one.
 	consumerRequestsMax = 16
 	// peerIdleMs makes the node forget removed servers, of which Raft tells a transport nothing.
@@ -86,7 +87,7 @@ func start(address string, options hawser.Options) (*Transport, error) {
 	}
 	options.NodeID = cmp.Or(nodeOfCertificate(&options), hawser.IDOf(address))
 	t := &Transport{
-		Timeout:     10 * time.Second,
+		Timeout:     defaultTimeout,
 		address:     address,
 		nodeID:      options.NodeID,
 		partBytes:   partBytesFor(options.More),
@@ -170,6 +171,9 @@ func (t *Transport) onEvidence(node uint64, evidence hawser.Evidence, incarnatio
 	if evidence != hawser.EvidenceHeard && evidence != hawser.EvidenceSilent {
 		// Raft cannot vote while it waits for the rest of a snapshot, which will never arrive.
 		t.snapshots.dropFrom(node)
+	}
+	if evidence != hawser.EvidenceHeard {
+		t.inbox.dropUnfinishedOf(node)
 	}
 	t.elections.onEvidence(node, evidence, incarnation)
 }
