@@ -295,13 +295,13 @@ func (e *elections) campaign(r *attachedRaft) {
 	t := e.transport
 	t.heartbeats.expectChange()
 	timeout := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: r.protocol}}
-	t.deliver(raft.RPC{Command: timeout, RespChan: make(chan raft.RPCResponse, 1)})
-	// Raft responds to TimeoutNow before it begins the new term, but takes its next request only
-	// afterwards. It rejects a request without a header, with no other effect.
-	begun := make(chan raft.RPCResponse, 1)
-	t.deliver(raft.RPC{Command: struct{}{}, RespChan: begun})
+	results := make(chan raft.RPCResponse, 1)
+	t.deliver(raft.RPC{Command: timeout, RespChan: results})
 	go func() {
-		t.await(begun)
+		// Raft responds to TimeoutNow before it begins the new term. Its main loop handles
+		// VerifyLeader only afterwards, and a candidate refuses it with no other effect.
+		t.await(results)
+		_ = r.VerifyLeader().Error()
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		e.isCampaigning = false
