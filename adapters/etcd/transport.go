@@ -177,7 +177,7 @@ func (t *Transport) Stop() {
 	t.client.CloseIdleConnections()
 }
 
-// Send sends messages to the members in their To fields.
+// Send sends messages to the members in their To fields. It lends no entry: all are copied.
 func (t *Transport) Send(msgs []message) {
 	accepted := make([]hawser.Message, 0, len(msgs))
 	t.mu.RLock()

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"io/ioutil"
+	"math/rand"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -116,6 +117,29 @@ func TestConsecutiveAppendsReachRaftAsOne(t *testing.T) {
 		}
 		return m.Index == 0 && m.Commit == 2 && len(m.Entries) == len(appends)
 	})
+}
+
+func TestEntriesOfAllSizesAreCopiedBySend(t *testing.T) {
+	a, b := startPair(t, "127.0.0.1")
+	for bits := 0; bits <= 18; bits++ {
+		var expected [][]byte
+		buffer := make([]byte, 1<<bits+16)
+		for size := len(buffer); size > 0 && len(expected) < 32; size-- {
+			rand.Read(buffer)
+			expected = append(expected, append([]byte(nil), buffer[:size]...))
+			m := appendOf(uint64(len(expected)), uint64(len(expected)+1), 0)
+			m.Entries[0].Data = buffer[:size]
+			a.Send([]raftpb.Message{m})
+		}
+		for len(expected) > 0 {
+			for _, entry := range (<-b.raft.received).Entries {
+				if !bytes.Equal(entry.Data, expected[0]) {
+					t.Fatalf("an entry of %d bytes has changed", len(expected[0]))
+				}
+				expected = expected[1:]
+			}
+		}
+	}
 }
 
 // appendOf returns an append of term 2 with the entries after index, up to last.

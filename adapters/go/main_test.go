@@ -1,0 +1,11 @@
+package hawser
+
+import (
+	"os"
+	"testing"
+)
+
+func TestMain(m *testing.M) {
+	os.Setenv("HAWSER_CHECK_HOLDS", "1") // The library aborts if lent memory changes.
+	m.Run()
+}
