@@ -88,8 +88,8 @@ func (in *inbox) forget(node uint64) {
 }
 
 // dropUnfinishedOf drops the batches that wait for parts from a node that is gone or silent. An
-// election would wait for them. If the node goes on, its next append is rejected or finds a response
-// missing, and Raft repeats them.
+// election would wait for them. If the node goes on, its next append is rejected or finds a
+// response missing, and Raft repeats them.
 func (in *inbox) dropUnfinishedOf(node uint64) {
 	in.drop(func(b *batch) bool { return b.origin.node == node && b.needsRest() })
 }
@@ -248,7 +248,7 @@ func (b *batch) canJoin(from *origin, m *hawser.Message) bool {
 		len(b.request.Entries)+len(m.Entries) <= batchEntriesMax && b.bytes < batchBytesMax
 }
 
-// needsRest returns true if the batch should wait for the parts that have the leader's commit index.
+// needsRest returns true if the batch should wait for the part with the leader's commit index.
 func (b *batch) needsRest() bool {
 	return b.request.LeaderCommitIndex < b.leaderCommit && b.bytes < batchBytesMax && !b.isOverdue
 }

@@ -2,8 +2,8 @@ package hashicorp
 
 // Large appends are sent in parts, so that the follower stores one part while the next one travels,
 // and so that no message exceeds Hawser's limit. A part has a commit index of at most its own end,
-// which is safe with any follower. Programs read that field to learn how far they are behind, so the
-// follower's inbox restores it, or joins the parts again where that would not be safe.
+// which is safe with any follower. Programs read that field to learn how far they are behind, so
+// the follower's inbox restores it, or joins the parts again where that would not be safe.
 
 import (
 	"strconv"

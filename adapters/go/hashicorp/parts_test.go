@@ -63,7 +63,7 @@ func TestPartsAreJoinedWhileEntriesOfAnotherLeaderCanFollowThem(t *testing.T) {
 		request.Term = step.term
 		got := replicate(t, leader, follower, request, step.lastLog)
 		if len(got) != 1 || got[0].LeaderCommitIndex != farAhead {
-			t.Errorf("%+v: %d requests, with the commit index %d", step, len(got), got[0].LeaderCommitIndex)
+			t.Errorf("%+v: %d requests, commit index %d", step, len(got), got[0].LeaderCommitIndex)
 		}
 	}
 }
