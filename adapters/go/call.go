@@ -173,17 +173,17 @@ func (n *Node) Call(ctx context.Context, node uint64, endpoint string, request [
 // execute the call.
 func (c *Call) Cancel() {
 	if c.id != 0 {
-		c.node.cancel(0, 0, c.id)
+		c.node.cancel(c.id)
 	}
 }
 
-// cancel cancels a call, or all snapshots of a group to a node if the id is 0.
-func (n *Node) cancel(node, group uint64, id C.uint64_t) {
+// cancel cancels a call or a transfer.
+func (n *Node) cancel(id C.uint64_t) {
 	b := newBuffer(int(unsafe.Sizeof(C.hawser_call{})))
 	defer b.free()
 	header := take[C.hawser_call](b)
 	*header = C.hawser_call{id: id}
-	header.record = C.hawser_record{kind: C.HAWSER_CANCEL, node: C.uint64_t(node), group: C.uint64_t(group)}
+	header.record = C.hawser_record{kind: C.HAWSER_CANCEL}
 	_ = b.send(n)
 }
 

@@ -8,10 +8,8 @@ import (
 	"errors"
 	"io"
 	"os"
-	"strings"
 	"syscall"
 	"time"
-	"unsafe"
 )
 
 // ErrContentBroken is the error of Request.File if the rest of the content will not arrive.
@@ -59,14 +57,12 @@ func (n *Node) CallWithData(ctx context.Context, node uint64, endpoint string, r
 		return nil, err
 	}
 	if failed, ok := call.Err.(*CallError); ok && call.contentLost {
-		// The text has the form that the library gives to the error of a snapshot.
-		status := strings.ReplaceAll(failed.Status.String(), " ", "_")
-		return nil, &SnapshotError{status + ": " + failed.Text}
+		return nil, snapshotErrorOf(failed.Status, failed.Text)
 	}
 	return call.Response, call.Err
 }
 
-// contentCall has the arguments of hawser_call_with_content.
+// contentCall has the arguments of a call with content.
 type contentCall struct {
 	node     uint64
 	endpoint string
@@ -87,37 +83,24 @@ func (n *Node) callWithContent(ctx context.Context, c *contentCall, content io.R
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	source, readEnd, err := newPipeSource()
+	source, err := newPipeSource(n)
 	if err != nil {
 		return nil, err
 	}
-	call := n.startContentCall(c, readEnd)
-	go source.feed(content, c.size)
-	defer source.stop()
-	select {
-	case <-call.Done:
-		return call, nil
-	case err = <-source.unreadable:
-	case <-ctx.Done():
-		err = ctx.Err()
-	}
-	call.Cancel()
-	return nil, err
-}
-
-// startContentCall passes a call to the library, which reads its content from a descriptor.
-func (n *Node) startContentCall(c *contentCall, descriptor int) *Call {
-	b := newBuffer(requestOffset(c.endpoint) + padded(len(c.request)))
-	defer b.free()
 	call, tag := n.newCall()
-	header := b.addCall(c.node, tag, c.endpoint, c.request, Bulk, c.timeouts.Response)
-	result := C.hawser_call_with_content(n.c, unsafe.Pointer(header), C.int(descriptor),
-		C.int64_t(c.size), C.uint32_t(toMilliseconds(c.timeouts.Stall)))
-	if err := errorOf(C.uint16_t(result)); err != nil {
+	b := newBuffer(requestOffset(c.endpoint) + padded(len(c.request)))
+	b.addCall(c.node, tag, c.endpoint, c.request, Bulk, c.timeouts.Response)
+	err = source.start(b, c.timeouts.Stall)
+	b.free()
+	if err != nil {
 		n.failCall(tag, err)
+		<-call.Done
+		return call, nil
 	}
-	call.id = header.id
-	return call
+	if err := source.run(ctx, content, c.size, call.Done); err != nil {
+		return nil, err
+	}
+	return call, nil
 }
 
 // handleContentCall passes a request with content to the function of its endpoint.
@@ -129,13 +112,12 @@ func (n *Node) handleContentCall(endpoint []byte, r *Request) {
 	}
 	handle := n.handler.ContentEndpoints[string(endpoint)]
 	if handle == nil {
-		r.File = os.NewFile(uintptr(descriptor), "content")
-		n.handleRequest(endpoint, r)
+		n.handleFileCall(endpoint, r, os.NewFile(uintptr(descriptor), "content"))
 		return
 	}
 	// Closing the file interrupts a Read only if the descriptor does not block.
 	err := syscall.SetNonblock(descriptor, true)
-	r.File = &contentReader{file: os.NewFile(uintptr(descriptor), "content")}
+	r.File = &contentReader{request: r, file: os.NewFile(uintptr(descriptor), "content")}
 	if err != nil {
 		r.Fail(ServerError, "the content cannot be opened: "+err.Error())
 		return
@@ -143,17 +125,36 @@ func (n *Node) handleContentCall(endpoint []byte, r *Request) {
 	handle(r)
 }
 
-// contentReader reads the descriptor of hawser_open_content, which reports an error only once.
+// handleFileCall passes a request whose content is a file to the function of its endpoint.
+func (n *Node) handleFileCall(endpoint []byte, r *Request, file *os.File) {
+	r.File = file
+	if info, err := file.Stat(); err != nil || !r.isComplete(info.Size()) {
+		r.Fail(ServerError, "the content is incomplete")
+		return
+	}
+	n.handleRequest(endpoint, r)
+}
+
+// isComplete returns true if the source of the content has finished with exactly this size.
+func (r *Request) isComplete(bytes int64) bool {
+	return C.hawser_content_complete(r.node.c, r.id, C.uint64_t(bytes)) == 1
+}
+
+// contentReader reads the descriptor of hawser_open_content, whose end proves nothing.
 type contentReader struct {
-	file *os.File
-	err  error
+	request *Request
+	file    *os.File
+	total   int64
+	err     error
 }
 
 func (r *contentReader) Read(to []byte) (bytes int, err error) {
-	if r.err == nil {
-		bytes, r.err = r.file.Read(to)
+	if r.err != nil {
+		return 0, r.err
 	}
-	if errors.Is(r.err, syscall.ECONNRESET) {
+	bytes, r.err = r.file.Read(to)
+	r.total += int64(bytes)
+	if errors.Is(r.err, syscall.ECONNRESET) || (r.err == io.EOF && !r.request.isComplete(r.total)) {
 		r.err = ErrContentBroken
 	}
 	return bytes, r.err

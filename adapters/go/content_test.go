@@ -132,3 +132,21 @@ func TestFailedTransferOfCallWithDataIsSnapshotError(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestEndOfDescriptorIsNotEndOfContent(t *testing.T) {
+	a, _, requests := contentPair(t)
+	content, writer := io.Pipe()
+	ended := putInBackground(soon(t), a, content, ContentTimeouts{})
+	r := receive(t, requests)
+	writer.CloseWithError(errBroken)
+	receive(t, ended)
+	// This takes the error that the descriptor reports only once.
+	receive(t, inBackground(func() error {
+		_, err := io.Copy(io.Discard, r.File.(*contentReader).file)
+		return err
+	}))
+	if err := readToEnd(t, r); err != ErrContentBroken {
+		t.Error(err)
+	}
+	r.Fail(ServerError, "incomplete")
+}

@@ -94,16 +94,17 @@ type Node struct {
 
 	handler       Handler      // Only the event loop uses it.
 	loopGoroutine atomic.Value // The currentGoroutine of the event loop.
+	droppedFields sync.Once    // Logs that the handler has not got the unknown fields of a message.
 
-	// Keeps the cancellation of a snapshot from reaching the next one. The event loop never waits
-	// for it.
-	cancelling sync.Mutex
+	// Held from the start of a snapshot until it is in snapshots, where its result must find it.
+	startingSnapshot sync.Mutex
 
 	mu        sync.Mutex // Never held during a call of the library.
 	lastTag   uint64
-	calls     map[uint64]*Call                  // Without a response, by tag.
-	snapshots map[destination]*snapshotTransfer // Without a result.
-	connected map[uint64]bool                   // The connected nodes.
+	calls     map[uint64]*Call             // Without a response, by tag.
+	snapshots map[uint64]*snapshotTransfer // Without a result, by id.
+	sendingTo map[destination]bool         // Of the calls of SendSnapshot that are running.
+	connected map[uint64]bool              // The connected nodes.
 }
 
 // destination identifies the group of a node.
@@ -111,6 +112,9 @@ type destination struct{ node, group uint64 }
 
 // New creates a node, which starts to listen and to connect.
 func New(options Options, handler Handler) (*Node, error) {
+	if err := checkLibrary(); err != nil {
+		return nil, err
+	}
 	n := &Node{
 		id:        options.NodeID,
 		bytesMax:  options.messageBytesMax(),
@@ -119,7 +123,8 @@ func New(options Options, handler Handler) (*Node, error) {
 		stopped:   make(chan struct{}),
 		ended:     make(chan struct{}),
 		calls:     map[uint64]*Call{},
-		snapshots: map[destination]*snapshotTransfer{},
+		snapshots: map[uint64]*snapshotTransfer{},
+		sendingTo: map[destination]bool{},
 		connected: map[uint64]bool{},
 	}
 	if err := n.start(options); err != nil {
@@ -143,14 +148,7 @@ func (n *Node) start(options Options) error {
 	defer C.free(unsafe.Pointer(text))
 	var reason [512]C.char
 	if n.c = C.hawser_create(text, &reason[0], C.size_t(len(reason))); n.c == nil {
-		if err := checkLibraryWithoutNode(); err != nil {
-			return err
-		}
 		return creationError(C.GoString(&reason[0]))
-	}
-	if err := n.checkLibrary(); err != nil {
-		C.hawser_destroy(n.c)
-		return err
 	}
 	poller, err := newPoller(n.c)
 	if err != nil {

@@ -1,42 +1,32 @@
 package hawser
 
-// #include <stdlib.h>
-// #include "hawser/adapters/c/hawser.h"
+// #cgo LDFLAGS: -ldl
+// #define _GNU_SOURCE
+// #include <dlfcn.h>
+//
+// /* The loader finds neither function in a program that has the static libraries. */
+// static int library_is_too_old(void) {
+//   return dlsym(RTLD_DEFAULT, "hawser_create") && !dlsym(RTLD_DEFAULT, "hawser_start_content");
+// }
 import "C"
 
 import (
 	"os"
 	"regexp"
-	"unsafe"
 )
 
 // libraryVersionMin is the first version of the library that has all that this package uses.
-const libraryVersionMin = "0.2.0"
+const libraryVersionMin = "0.2.1"
 
-// checkLibrary returns an error if the library does not know unknown fields, which it would drop from
-// received messages. All versions have the same SONAME, so the loader accepts such a library.
-func (n *Node) checkLibrary() error {
-	// No node has the id 0. A library that can read the record therefore reports an unknown peer.
-	probe := Envelope{Message: Message{Type: MsgHeartbeat}, Unknown: UnknownFields{Message: []byte{0x78, 1}}}
-	if n.SendEnvelope(&probe) != ErrMalformed {
+// checkLibrary returns an error if the library lacks functions that this package calls. All
+// versions have the same SONAME, so the loader accepts such a library.
+func checkLibrary() error {
+	if C.library_is_too_old() == 0 {
 		return nil
 	}
-	return setupErrorf(ErrLibraryTooOld, "the library %s is too old for this package; install Hawser %s or later",
+	return setupErrorf(ErrLibraryTooOld,
+		"the library %s is too old for this package; install Hawser %s or later",
 		libraryPath(), libraryVersionMin)
-}
-
-// checkLibraryWithoutNode is checkLibrary for a library that has refused to create a node. An old one
-// does that if it does not know an option.
-func checkLibraryWithoutNode() error {
-	options := C.CString("node_id=1\ncluster_id=probe\nlink_policy=grpc")
-	defer C.free(unsafe.Pointer(options))
-	var reason [512]C.char
-	probe := &Node{bytesMax: defaultMessageBytesMax}
-	if probe.c = C.hawser_create(options, &reason[0], C.size_t(len(reason))); probe.c == nil {
-		return nil
-	}
-	defer C.hawser_destroy(probe.c)
-	return probe.checkLibrary()
 }
 
 // libraryPath returns the file of the library that the process has loaded.

@@ -148,6 +148,10 @@ func (n *Node) handleCall(record *C.hawser_record) {
 }
 
 func (n *Node) handleResponse(header *C.hawser_call, data []byte) {
+	if header.tag == 0 { // Each call has a tag.
+		n.endSnapshot(uint64(header.id), Status(header.status), string(data))
+		return
+	}
 	call := n.takeCall(uint64(header.tag))
 	if call == nil {
 		return
@@ -196,14 +200,16 @@ func (n *Node) handleEvent(record *C.hawser_record) {
 			h.Closed(node, Reason(record.result))
 		}
 	case C.HAWSER_UNREACHABLE:
-		if event.snapshot != 0 {
-			n.endSnapshot(destination{node, group}, &SnapshotError{text})
+		if event.snapshot != 0 && h.SnapshotEnded != nil {
+			h.SnapshotEnded(node, group, &SnapshotError{text})
 		}
 		if h.Unreachable != nil {
 			h.Unreachable(node, group)
 		}
 	case C.HAWSER_SNAPSHOT_HANDLED:
-		n.endSnapshot(destination{node, group}, nil)
+		if h.SnapshotEnded != nil {
+			h.SnapshotEnded(node, group, nil)
+		}
 	case C.HAWSER_WRITABLE:
 		if h.Writable != nil {
 			h.Writable(node)

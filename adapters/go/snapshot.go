@@ -7,8 +7,7 @@ import (
 	"context"
 	"errors"
 	"io"
-	"syscall"
-	"unsafe"
+	"strings"
 )
 
 // SnapshotError explains why a snapshot was not received.
@@ -16,12 +15,16 @@ type SnapshotError struct{ Text string }
 
 func (e *SnapshotError) Error() string { return "hawser: the snapshot was lost: " + e.Text }
 
-// snapshotTransfer is a snapshot of SendSnapshot, whose data the library reads from a pipe.
+// snapshotErrorOf returns an error with the form of text that the library gives to a lost MsgSnap.
+func snapshotErrorOf(status Status, text string) error {
+	return &SnapshotError{strings.ReplaceAll(status.String(), " ", "_") + ": " + text}
+}
+
+// snapshotTransfer is a snapshot of SendSnapshot that the library has accepted.
 type snapshotTransfer struct {
-	*pipeSource
-	cancelled bool          // Guarded by Node.mu.
-	ended     chan struct{} // Closed when the library has reported the result.
-	result    error         // Valid after ended.
+	destination
+	ended  chan struct{} // Closed when the library has reported the result.
+	result error         // Valid after ended.
 }
 
 // SendSnapshot sends a MsgSnap, and size bytes of data as its content. Returns nil when the peer
@@ -50,120 +53,88 @@ func (n *Node) sendSnapshot(ctx context.Context, p parcel, data io.Reader, size 
 	if err := n.checkMessage(p); err != nil {
 		return err
 	}
-	to := p.destination
-	if err := n.awaitCancelledSnapshot(ctx, to); err != nil {
+	if err := ctx.Err(); err != nil {
 		return err
 	}
-	s, err := n.startSnapshot(p, size)
+	if err := n.reserveDestination(p.destination); err != nil {
+		return err
+	}
+	defer n.releaseDestination(p.destination)
+	source, err := newPipeSource(n)
 	if err != nil {
 		return err
 	}
-	go s.feed(data, size)
-	select {
-	case <-s.ended:
-		err = s.result
-	case err = <-s.unreadable:
-		n.cancelSnapshot(to, s)
-	case <-ctx.Done():
-		err = ctx.Err()
-		n.cancelSnapshot(to, s)
-	}
-	s.stop()
-	return err
-}
-
-// awaitCancelledSnapshot waits for the result of a cancelled snapshot, because the results of the
-// library only name their destination. Returns an error if ctx has ended.
-func (n *Node) awaitCancelledSnapshot(ctx context.Context, to destination) error {
-	n.mu.Lock()
-	earlier := n.snapshots[to]
-	cancelled := earlier != nil && earlier.cancelled
-	n.mu.Unlock()
-	if cancelled {
-		select {
-		case <-earlier.ended:
-		case <-ctx.Done():
-		}
-	}
-	return ctx.Err()
-}
-
-// startSnapshot passes a snapshot to the library, which then waits for its data.
-func (n *Node) startSnapshot(p parcel, size int64) (*snapshotTransfer, error) {
-	source, readEnd, err := newPipeSource()
+	s, err := n.startSnapshot(p, source)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	s := &snapshotTransfer{pipeSource: source, ended: make(chan struct{})}
-	if err := n.addSnapshot(p.destination, s); err != nil {
-		source.pipe.Close()
-		syscall.Close(readEnd)
-		return nil, err
+	if err := source.run(ctx, data, size, s.ended); err != nil {
+		return err
 	}
-	b := newBuffer(p.size())
-	defer b.free()
-	b.addMessage(p)
-	record := unsafe.Pointer(&b.words[0])
-	if C.hawser_send_snapshot_bytes(n.c, record, C.int(readEnd), C.uint64_t(size)) != 0 {
-		source.pipe.Close()
-		return nil, n.withdrawSnapshot(p.destination, s)
-	}
-	return s, nil
+	return s.result
 }
 
-// addSnapshot makes a transfer the one that gets the next result for its destination.
-func (n *Node) addSnapshot(to destination, s *snapshotTransfer) error {
-	n.cancelling.Lock()
-	defer n.cancelling.Unlock()
+// reserveDestination keeps a second snapshot from replacing the one that a peer is receiving.
+func (n *Node) reserveDestination(to destination) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if hasClosed(n.stopped) {
 		return ErrStopped
 	}
-	if n.snapshots[to] != nil {
+	if n.sendingTo[to] {
 		return errors.New("hawser: another snapshot of the group is being sent to the node")
 	}
-	n.snapshots[to] = s
+	n.sendingTo[to] = true
 	return nil
 }
 
-// withdrawSnapshot removes a transfer that the library has refused, and returns the reason.
-func (n *Node) withdrawSnapshot(to destination, s *snapshotTransfer) error {
+func (n *Node) releaseDestination(to destination) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.snapshots[to] != s {
-		return s.result // The node has stopped meanwhile.
-	}
-	delete(n.snapshots, to)
-	return ErrMalformed
+	delete(n.sendingTo, to)
 }
 
-// cancelSnapshot cancels a transfer unless it has ended, and does not wait for its result.
-func (n *Node) cancelSnapshot(to destination, s *snapshotTransfer) {
-	n.cancelling.Lock()
-	defer n.cancelling.Unlock()
-	n.mu.Lock()
-	s.cancelled = true
-	isRunning := n.snapshots[to] == s
-	n.mu.Unlock()
-	if isRunning {
-		n.cancel(to.node, to.group, 0)
+// startSnapshot passes a snapshot to the library, which then waits for its data.
+func (n *Node) startSnapshot(p parcel, source *pipeSource) (*snapshotTransfer, error) {
+	header := *p.message
+	header.Snapshot = nil // The data takes its place.
+	p.message = &header
+	b := newBuffer(p.size())
+	defer b.free()
+	b.addMessage(p)
+	n.startingSnapshot.Lock()
+	defer n.startingSnapshot.Unlock()
+	if err := source.start(b, 0); err != nil {
+		return nil, err
 	}
+	s := &snapshotTransfer{destination: p.destination, ended: make(chan struct{})}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if hasClosed(n.stopped) {
+		s.end(ErrStopped)
+	} else {
+		n.snapshots[uint64(source.id)] = s
+	}
+	return s, nil
 }
 
-// endSnapshot passes a result of the library to SendSnapshot or to Handler.SnapshotEnded.
-func (n *Node) endSnapshot(to destination, err error) {
+// endSnapshot passes a response of the library to the SendSnapshot that it names.
+func (n *Node) endSnapshot(id uint64, status Status, text string) {
+	n.startingSnapshot.Lock()
 	n.mu.Lock()
-	s := n.snapshots[to]
-	// A success before the end of the data belongs to a MsgSnap of Send.
-	isTransfer := s != nil && (err != nil || s.complete.Load())
-	if isTransfer {
-		delete(n.snapshots, to)
-		s.end(err)
-	}
+	s := n.snapshots[id]
+	delete(n.snapshots, id)
 	n.mu.Unlock()
-	if !isTransfer && n.handler.SnapshotEnded != nil {
-		n.handler.SnapshotEnded(to.node, to.group, err)
+	n.startingSnapshot.Unlock()
+	switch {
+	case s == nil: // The node has stopped.
+	case status == C.HAWSER_CALL_OK:
+		s.end(nil)
+	default:
+		s.end(snapshotErrorOf(status, text))
+		if n.handler.Unreachable != nil {
+			n.handler.Unreachable(s.node, s.group)
+		}
 	}
 }
 

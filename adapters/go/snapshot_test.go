@@ -177,3 +177,38 @@ func TestTwoNodesSendDataToThirdAtOnce(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestLostSnapshotOfSendDoesNotEndSendSnapshot(t *testing.T) {
+	results := make(chan error, 1)
+	a := create(t, 1, Handler{SnapshotEnded: func(_, _ uint64, err error) { results <- err }}, nil)
+	must(t, a.SetPeer(2))
+	must(t, a.Send(2, 0, &Message{Type: MsgSnap})) // It expires, because the peer is away.
+	data, writer := io.Pipe()
+	ended := sendInBackground(soon(t), a, data, 1)
+	select {
+	case err := <-ended:
+		t.Fatal("SendSnapshot has the result of Send: ", err)
+	case err := <-results:
+		if err == nil {
+			t.Fatal("the snapshot of Send has arrived")
+		}
+	case <-time.After(patience):
+		t.Fatal("the snapshot of Send has no result")
+	}
+	must(t, a.SetPeer(2, create(t, 2, Handler{}, nil).Address()))
+	go writer.Write([]byte("x"))
+	must(t, receive(t, ended))
+}
+
+func TestFailedSendSnapshotMakesItsGroupUnreachable(t *testing.T) {
+	groups := make(chan uint64, 1)
+	a := create(t, 1, Handler{
+		Unreachable:   func(_, group uint64) { groups <- group },
+		SnapshotEnded: func(_, _ uint64, err error) { t.Error("SnapshotEnded is called: ", err) },
+	}, nil)
+	err := a.SendSnapshot(soon(t), 2, 9, &Message{Type: MsgSnap}, strings.NewReader("x"), 1)
+	lost, ok := err.(*SnapshotError)
+	if !ok || !strings.HasPrefix(lost.Text, "not_sent: ") || receive(t, groups) != 9 {
+		t.Error(err)
+	}
+}

@@ -65,7 +65,7 @@ func (n *Node) fail(err error) {
 		snapshot.end(err)
 	}
 	n.calls = map[uint64]*Call{}
-	n.snapshots = map[destination]*snapshotTransfer{}
+	n.snapshots = map[uint64]*snapshotTransfer{}
 	n.connected = map[uint64]bool{}
 	if !hasClosed(n.stopped) {
 		close(n.stopped)
