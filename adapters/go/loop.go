@@ -98,7 +98,11 @@ func (n *Node) handle(record *C.hawser_record) {
 		if n.handler.Envelope != nil {
 			n.handler.Envelope(readEnvelope(record))
 		} else if n.handler.Message != nil {
-			n.handler.Message(uint64(record.node), uint64(record.group), readMessage(record))
+			m, hasUnknownFields := readMessage(record)
+			if hasUnknownFields {
+				n.logDroppedFields(uint64(record.node), "Message", "Envelope")
+			}
+			n.handler.Message(uint64(record.node), uint64(record.group), m)
 		}
 	case C.HAWSER_SNAPSHOT_FILE:
 		n.handleSnapshot(readEnvelope(record))
@@ -117,10 +121,21 @@ func (n *Node) handleSnapshot(e *Envelope) {
 	case n.handler.SnapshotEnvelope != nil:
 		n.handler.SnapshotEnvelope(e, path)
 	case n.handler.Snapshot != nil:
+		if len(e.Unknown.Message)+len(e.Unknown.Snapshot)+len(e.Unknown.Entries) > 0 {
+			n.logDroppedFields(e.Node, "Snapshot", "SnapshotEnvelope")
+		}
 		n.handler.Snapshot(e.Node, e.Group, &e.Message, path)
 	default:
 		_ = os.Remove(path)
 	}
+}
+
+// logDroppedFields logs the first message whose unknown fields the handler does not get.
+func (n *Node) logDroppedFields(from uint64, used, needed string) {
+	n.droppedFields.Do(func() {
+		n.log.add(logLevelWarning, fmt.Sprintf("Handler.%s drops the unknown fields of a message "+
+			"of node %d; set Handler.%s to get them (this is logged once)", used, from, needed))
+	})
 }
 
 // copied returns a copy of a record. Its words are aligned like the fields of the record.

@@ -219,11 +219,11 @@ func (r *reader) entry() Entry {
 }
 
 // readMessage returns a copy of the message in a record of the library, without unknown fields.
-func readMessage(record *C.hawser_record) *Message {
-	m := new(Message)
+func readMessage(record *C.hawser_record) (m *Message, hasUnknownFields bool) {
+	m = new(Message)
 	r := reader{record: copied(record)}
 	r.message(m)
-	return m
+	return m, r.used < len(r.record)
 }
 
 // message reads everything before the unknown fields.
