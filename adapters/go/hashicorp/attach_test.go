@@ -65,6 +65,33 @@ func newVoter(t *testing.T, lease time.Duration) *voter {
 	return v
 }
 
+// watchedTransport passes the requests on like a program that reads them.
+type watchedTransport struct {
+	*Transport
+	requests chan raft.RPC
+}
+
+func (w watchedTransport) Consumer() <-chan raft.RPC { return w.requests }
+
+// watched returns a transport that accepts only the types of requests that Raft sends.
+func watched(t *testing.T, transport *Transport) raft.Transport {
+	w := watchedTransport{transport, make(chan raft.RPC, consumerRequestsMax)}
+	go func() {
+		for {
+			select {
+			case rpc := <-transport.Consumer():
+				if _, ok := rpc.Command.(raft.WithRPCHeader); !ok {
+					t.Errorf("the consumer gets a %T", rpc.Command)
+				}
+				w.requests <- rpc
+			case <-transport.open.Done():
+				return
+			}
+		}
+	}()
+	return w
+}
+
 // startRaft starts a Raft in term 1, and does not attach it.
 func (v *voter) startRaft(t *testing.T, members ...*Transport) {
 	var founders raft.Configuration
@@ -75,7 +102,8 @@ func (v *voter) startRaft(t *testing.T, members ...*Transport) {
 	snapshots := raft.NewInmemSnapshotStore()
 	must(t, raft.BootstrapCluster(v.config, v.store, v.store, snapshots, v.transport, founders))
 	var err error
-	v.Raft, err = raft.NewRaft(v.config, &raft.MockFSM{}, v.store, v.store, snapshots, v.transport)
+	transport := watched(t, v.transport)
+	v.Raft, err = raft.NewRaft(v.config, &raft.MockFSM{}, v.store, v.store, snapshots, transport)
 	must(t, err)
 	t.Cleanup(func() { must(t, v.Shutdown().Error()) })
 }
