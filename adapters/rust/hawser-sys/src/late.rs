@@ -29,13 +29,23 @@ macro_rules! functions {
 
 pub(crate) use functions;
 
+/// Returns true if the library has the function `name` of this crate. A static library has all of them.
+#[must_use]
+pub fn library_has(name: &str) -> bool {
+    !cfg!(hawser_shared) || !address_of(name).is_null()
+}
+
+fn address_of(name: &str) -> *mut std::ffi::c_void {
+    let terminated = format!("{name}\0");
+    // SAFETY: the name ends with a 0.
+    unsafe { libc::dlsym(libc::RTLD_DEFAULT, terminated.as_ptr().cast()) }
+}
+
 /// Returns the address of a function of the library. Ends the program if there is none, as the loader would.
 /// The crate `hawser` rejects such a library before it calls one of these functions.
 #[cfg(hawser_shared)]
 pub(crate) fn find(name: &str) -> *mut std::ffi::c_void {
-    let terminated = format!("{name}\0");
-    // SAFETY: the name ends with a 0.
-    let address = unsafe { libc::dlsym(libc::RTLD_DEFAULT, terminated.as_ptr().cast()) };
+    let address = address_of(name);
     let version = env!("CARGO_PKG_VERSION");
     assert!(!address.is_null(), "libhawser_c is too old to have {name}; install Hawser {version} or later");
     address

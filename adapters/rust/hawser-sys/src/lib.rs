@@ -4,6 +4,8 @@
 
 mod late;
 
+pub use late::library_has;
+
 use std::ffi::{c_char, c_int, c_void};
 
 #[repr(C)]
@@ -143,7 +145,7 @@ extern "C" {
     pub fn hawser_descriptor(node: *mut HawserNode) -> c_int;
 }
 
-// Version 0.1 lacks these functions.
+// Versions before 0.2.1 lack some or all of these functions.
 late::functions! {
     pub fn hawser_set_peer_on_demand(
         node: *mut HawserNode,
@@ -160,6 +162,15 @@ late::functions! {
         stall_ms: u32,
     ) -> c_int;
     pub fn hawser_open_content(node: *mut HawserNode, id: u64) -> c_int;
+    pub fn hawser_start_content(
+        node: *mut HawserNode,
+        record: *mut c_void,
+        fd: c_int,
+        stall_ms: u32,
+        id: *mut u64,
+    ) -> c_int;
+    pub fn hawser_finish_content(node: *mut HawserNode, id: u64, bytes: u64) -> c_int;
+    pub fn hawser_content_complete(node: *mut HawserNode, id: u64, bytes: u64) -> c_int;
     pub fn hawser_check_fast_election(
         node: *mut HawserNode,
         lease_ms: u64,

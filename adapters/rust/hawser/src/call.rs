@@ -92,6 +92,12 @@ pub struct Call {
     response: oneshot::Receiver<Response>,
 }
 
+impl Call {
+    pub(crate) fn new(core: Arc<Core>, id: u64, response: oneshot::Receiver<Response>) -> Self {
+        Call { core, id, response }
+    }
+}
+
 impl fmt::Debug for Call {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         f.debug_struct("Call").field("id", &self.id).finish_non_exhaustive()
@@ -112,15 +118,15 @@ impl Future for Call {
 impl Drop for Call {
     fn drop(&mut self) {
         if self.id != 0 {
-            self.core.cancel(0, 0, self.id);
+            self.core.cancel(self.id);
         }
     }
 }
 
 impl Core {
-    /// Cancels a call, or all snapshots of a group to a node if the id is 0.
-    pub(crate) fn cancel(&self, node: u64, group: u64, id: u64) {
-        let record = ffi::Record { kind: ffi::CANCEL, node, group, ..Default::default() };
+    /// Cancels a call or a transfer.
+    fn cancel(&self, id: u64) {
+        let record = ffi::Record { kind: ffi::CANCEL, ..Default::default() };
         let header = ffi::CallHeader { record, id, ..Default::default() };
         let _ = self.send_call(header, "", &[]);
     }
@@ -166,19 +172,19 @@ impl Node {
     /// # }
     /// ```
     pub fn call(&self, node: u64, endpoint: &str, request: &[u8], lane: Lane, timeout: Duration) -> Call {
-        self.start_call(node, lane, timeout, |header| self.core.send_call(header, endpoint, request))
+        self.start_call(node, lane, timeout, |header| Ok(self.core.send_call(header, endpoint, request)?.id))
     }
 
-    /// Registers a call, and passes its header to `send`, which returns the one that Hawser has completed.
+    /// Registers a call, and passes its header to `send`, which returns the id of the call.
     pub(crate) fn start_call(
         &self,
         node: u64,
         lane: Lane,
         timeout: Duration,
-        send: impl FnOnce(ffi::CallHeader) -> Result<ffi::CallHeader, Refusal>,
+        send: impl FnOnce(ffi::CallHeader) -> Result<u64, Refusal>,
     ) -> Call {
         let (ends, response) = oneshot::channel();
-        let mut call = Call { core: self.core.clone(), id: 0, response };
+        let mut call = Call::new(self.core.clone(), 0, response);
         let tag = {
             let mut state = self.core.state.lock().unwrap();
             if let Err(error) = state.check_running() {
@@ -197,7 +203,7 @@ impl Node {
             ..Default::default()
         };
         match send(header) {
-            Ok(header) => call.id = header.id,
+            Ok(id) => call.id = id,
             Err(error) => self.core.end_call(tag, Err(CallError::refused(error))),
         }
         call

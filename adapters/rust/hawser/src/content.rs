@@ -1,6 +1,7 @@
 //! Receives the content of calls.
 
-use crate::{ffi, Request};
+use crate::node::Core;
+use crate::{ffi, Request, Sender};
 use std::fs::File;
 use std::io;
 use std::os::fd::{FromRawFd, OwnedFd};
@@ -10,31 +11,68 @@ use std::task::{ready, Context, Poll};
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::net::UnixStream;
 
-/// The content of a call, which can be read while it arrives. It ends only after all bytes have arrived
-/// with the right checksum. If the call is cancelled or its caller has gone, reading fails.
+const INCOMPLETE: &str = "the content is incomplete: the call has ended, or its caller has gone";
+
+/// The content of a call, which can be read while it arrives. It ends only after its source has finished,
+/// and all bytes have arrived with the right checksum. Otherwise, reading fails. Read it to its end before
+/// responding, because the response ends the call.
 #[derive(Debug)]
 pub struct Content(Source);
 
 #[derive(Debug)]
 enum Source {
-    Socket(UnixStream),
+    Stream(Stream),
     File(tokio::fs::File),
-    /// A socket reports its error once, and afterwards an end that would look like complete content.
+    Complete,
     Broken,
+}
+
+#[derive(Debug)]
+struct Stream {
+    socket: UnixStream,
+    node: Sender,
+    call: u64,
+    read_bytes: u64,
+}
+
+impl Stream {
+    /// Reads into a buffer that has room. Returns what replaces the stream if it has ended.
+    fn poll_read(&mut self, context: &mut Context, to: &mut ReadBuf) -> Poll<Option<Source>> {
+        let room = to.remaining();
+        let result = ready!(Pin::new(&mut self.socket).poll_read(context, to));
+        let bytes = room - to.remaining();
+        self.read_bytes += bytes as u64;
+        Poll::Ready(match result {
+            Ok(()) if bytes > 0 => None,
+            Ok(()) if self.node.0.is_complete(self.call, self.read_bytes) => Some(Source::Complete),
+            _ => Some(Source::Broken),
+        })
+    }
 }
 
 impl AsyncRead for Content {
     fn poll_read(mut self: Pin<&mut Self>, context: &mut Context, to: &mut ReadBuf) -> Poll<io::Result<()>> {
         match &mut self.0 {
             Source::File(file) => return Pin::new(file).poll_read(context, to),
-            Source::Socket(socket) => match ready!(Pin::new(socket).poll_read(context, to)) {
-                Ok(()) => return Poll::Ready(Ok(())),
-                Err(_) => self.0 = Source::Broken,
-            },
-            Source::Broken => {}
+            Source::Stream(stream) if to.remaining() > 0 => {
+                if let Some(end) = ready!(stream.poll_read(context, to)) {
+                    self.0 = end;
+                }
+            }
+            _ => {}
         }
-        let text = "the content is incomplete: the call was cancelled, or its caller has gone";
-        Poll::Ready(Err(io::Error::new(io::ErrorKind::ConnectionReset, text)))
+        Poll::Ready(match self.0 {
+            Source::Broken => Err(io::Error::new(io::ErrorKind::ConnectionReset, INCOMPLETE)),
+            _ => Ok(()),
+        })
+    }
+}
+
+impl Core {
+    /// Returns true if the source of a received call has finished with this size, and the checksum is right.
+    fn is_complete(&self, call: u64, bytes: u64) -> bool {
+        // SAFETY: the node exists as long as its core.
+        unsafe { ffi::hawser_content_complete(self.pointer(), call, bytes) == 1 }
     }
 }
 
@@ -47,7 +85,8 @@ impl Request {
         }
         let socket = self.socket.take().ok_or_else(|| io::Error::other("the call has no content"))?;
         socket.set_nonblocking(true)?;
-        Ok(Content(Source::Socket(UnixStream::from_std(socket)?)))
+        let (socket, node) = (UnixStream::from_std(socket)?, Sender(self.core.clone()));
+        Ok(Content(Source::Stream(Stream { socket, node, call: self.id, read_bytes: 0 })))
     }
 
     /// Sets `file` or `socket` for a call with content.
@@ -59,10 +98,13 @@ impl Request {
         }
         // SAFETY: Hawser has handed over the descriptor.
         let file = unsafe { File::from_raw_fd(fd) };
-        if file.metadata()?.is_file() {
+        let metadata = file.metadata()?;
+        if !metadata.is_file() {
+            self.socket = Some(net::UnixStream::from(OwnedFd::from(file)));
+        } else if self.core.is_complete(self.id, metadata.len()) {
             self.file = Some(file);
         } else {
-            self.socket = Some(net::UnixStream::from(OwnedFd::from(file)));
+            return Err(io::Error::other(INCOMPLETE));
         }
         Ok(())
     }

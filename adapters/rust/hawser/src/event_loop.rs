@@ -1,7 +1,7 @@
 //! The event loop of a node, on tokio's poller.
 
 use crate::call::{CallError, Request, Status};
-use crate::node::{Core, Response, STOPPED};
+use crate::node::{Core, STOPPED};
 use crate::record::Reader;
 use crate::{ffi, Evidence, Handler, MessageView};
 use std::any::Any;
@@ -169,19 +169,18 @@ fn handle_call(core: &Arc<Core>, handler: &impl Handler, record: &[u8]) {
             Err(CallError { status: Status::from(status), text: String::from_utf8_lossy(&data).into_owned() })
         }
     };
-    core.end_call(header.tag, response);
+    // The record of a snapshot has no tag.
+    if header.tag != 0 {
+        core.end_call(header.tag, response);
+    } else if let Some((node, group)) = core.end_snapshot(header.id, response) {
+        handler.unreachable(node, group);
+    }
 }
 
 fn handle_event(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, record: &[u8]) {
     let mut reader = Reader::new(record);
     let event: ffi::EventHeader = reader.header();
     let text = String::from_utf8_lossy(reader.bytes(event.text_bytes));
-    let end_snapshot = |result: Response| {
-        let snapshot = core.state.lock().unwrap().snapshots.remove(&(header.node, header.group));
-        if let Some(snapshot) = snapshot {
-            let _ = snapshot.send(result);
-        }
-    };
     match header.kind {
         ffi::CONNECTED => {
             core.state.lock().unwrap().connected.insert(header.node);
@@ -191,13 +190,7 @@ fn handle_event(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, 
             core.state.lock().unwrap().connected.remove(&header.node);
             handler.disconnected(header.node, header.result.into(), &text);
         }
-        ffi::UNREACHABLE => {
-            if event.snapshot != 0 {
-                end_snapshot(Err(CallError { status: Status::Unavailable, text: text.into_owned() }));
-            }
-            handler.unreachable(header.node, header.group);
-        }
-        ffi::SNAPSHOT_HANDLED => end_snapshot(Ok(Vec::new())),
+        ffi::UNREACHABLE => handler.unreachable(header.node, header.group),
         ffi::WRITABLE => handler.writable(header.node),
         ffi::REFUSED => handler.refused_because(header.node, header.result.into(), &text),
         ffi::EVIDENCE => {

@@ -3,6 +3,7 @@ use crate::certificates::PemFiles;
 use crate::event_loop::EventLoop;
 use crate::message::{Entry, Message};
 use crate::record::Writer;
+use crate::snapshot::OpenSnapshot;
 use crate::{ffi, library, Error, ErrorKind, Handler, Options, Refusal, SendError};
 use std::collections::{HashMap, HashSet};
 use std::ffi::{CStr, CString};
@@ -35,8 +36,8 @@ pub(crate) struct State {
     last_tag: u64,
     /// The calls without a response, by tag.
     pub(crate) calls: HashMap<u64, oneshot::Sender<Response>>,
-    /// The snapshots that are being sent, by node and group.
-    pub(crate) snapshots: HashMap<(u64, u64), oneshot::Sender<Response>>,
+    /// The snapshots that are being sent, by the id of their transfer.
+    pub(crate) snapshots: HashMap<u64, OpenSnapshot>,
     /// The entries whose addresses Hawser has, by tag.
     pub(crate) held: HashMap<u64, Vec<Entry>>,
     pub(crate) connected: HashSet<u64>,
@@ -45,7 +46,7 @@ pub(crate) struct State {
 }
 
 impl State {
-    /// Returns a number that no other call or held message has.
+    /// Returns a number other than 0 that no other call or held message has.
     pub(crate) fn new_tag(&mut self) -> u64 {
         self.last_tag += 1;
         self.last_tag
@@ -69,7 +70,7 @@ impl Drop for Core {
 
 impl Core {
     /// Creates a node of the library from the text of its options.
-    pub(crate) fn new(options: &CStr, pem_files: Option<PemFiles>) -> Result<Self, Error> {
+    fn new(options: &CStr, pem_files: Option<PemFiles>) -> Result<Self, Error> {
         let mut reason = [0; 512];
         // SAFETY: the buffer has this size.
         let node = unsafe { ffi::hawser_create(options.as_ptr(), reason.as_mut_ptr(), reason.len()) };
@@ -98,7 +99,7 @@ impl Core {
         let mut state = self.state.lock().unwrap();
         let reason = state.stopped.get_or_insert_with(|| reason.into()).clone();
         let calls = std::mem::take(&mut state.calls).into_values();
-        let snapshots = std::mem::take(&mut state.snapshots).into_values();
+        let snapshots = std::mem::take(&mut state.snapshots).into_values().map(|snapshot| snapshot.ends);
         drop(state);
         for ended in calls.chain(snapshots) {
             // The peer may have executed the call.
@@ -153,11 +154,9 @@ impl Node {
     /// Creates a node, which starts to listen and to connect. Must be called inside a tokio runtime
     /// with I/O.
     pub fn new(options: &Options, handler: impl Handler) -> Result<Self, Error> {
+        library::check()?;
         let (text, pem_files) = options.open()?;
-        let core = Core::new(&text, pem_files)
-            .map_err(|error| library::check_without_node().err().unwrap_or(error))?;
-        let core = Arc::new(core);
-        library::check(&core)?;
+        let core = Arc::new(Core::new(&text, pem_files)?);
         let (ends, ended) = watch::channel(false);
         let event_loop = EventLoop::new(core.clone(), handler, ends);
         tokio::spawn(event_loop.map_err(|error| Error::new(ErrorKind::System, error))?.run());

@@ -1,10 +1,12 @@
 //! Sends snapshots, and calls with content. Hawser reads both from a pipe.
+//!
+//! The end of the pipe proves nothing. Content is complete only after [`copy`] has seen the end of its source
+//! and has confirmed the size, so a source that fails, panics or is dropped needs no care.
 
-use crate::call::{timeout_ms, CallError, Lane, Status};
-use crate::node::{Core, Node, Response, STOPPED};
+use crate::call::{timeout_ms, Call, CallError, Lane, Status};
+use crate::node::{Core, Node, Response};
 use crate::record::Writer;
-use crate::{ffi, Message, MessageView};
-use std::future::Future;
+use crate::{ffi, Message, MessageView, Refusal};
 use std::io;
 use std::os::fd::{IntoRawFd, OwnedFd};
 use std::time::Duration;
@@ -17,17 +19,12 @@ const COPY_BYTES: usize = 256 << 10;
 /// The longest name of an endpoint for content that goes through a file.
 const ENDPOINT_BYTES_MAX: usize = 255;
 
-/// What a `Sending` cancels.
-enum Transfer {
-    Snapshot { node: u64, group: u64 },
-    Call { id: u64 },
-}
-
-/// The pipe of a transfer. Dropping it cancels the transfer, unless it has ended.
-struct Sending<'a> {
-    core: &'a Core,
-    transfer: Option<Transfer>, // None after its end.
-    pipe: Option<pipe::Sender>, // None after all data.
+/// A snapshot whose result has not arrived.
+pub(crate) struct OpenSnapshot {
+    /// The node and the group.
+    to: (u64, u64),
+    /// Closed if the snapshot was cancelled.
+    pub(crate) ends: oneshot::Sender<Response>,
 }
 
 /// Returns the end of a pipe for this crate, and the end for Hawser.
@@ -37,58 +34,51 @@ fn open_pipe() -> Result<(pipe::Sender, OwnedFd), CallError> {
     Ok((sender, receiver.into_blocking_fd().map_err(not_sent)?))
 }
 
-impl Sending<'_> {
-    /// Provides `data` until the transfer has a result, and returns it.
-    async fn run(
-        mut self,
-        data: &mut (impl AsyncRead + Unpin),
-        mut result: impl Future<Output = Response> + Unpin,
-    ) -> Response {
-        let result = tokio::select! {
-            // A transfer that was refused must not consume its source.
-            biased;
-            result = &mut result => result,
-            copied = self.copy(data) => {
-                copied.map_err(|error| CallError::new(Status::RequestError, error))?;
-                result.await
-            }
-        };
-        // A node that has failed reports the result before Hawser ends the transfer, so it needs the
-        // cancellation. Otherwise, a cancellation could end the next snapshot of the group.
-        if self.core.state.lock().unwrap().check_running().is_ok() {
-            self.transfer = None;
-        }
-        result
+/// Provides `data` as the content of `transfer` until that has a result, and returns the result.
+async fn provide(
+    core: &Core,
+    mut transfer: Call,
+    mut pipe: pipe::Sender,
+    data: &mut (impl AsyncRead + Unpin),
+) -> Response {
+    let id = transfer.id;
+    // A transfer that was refused must not consume its source.
+    if id == 0 {
+        return transfer.await;
     }
-
-    /// Copies `data` into the pipe, and closes the pipe at the end of the data. Returns Ok without closing
-    /// it if Hawser has closed the other end, because the result of the transfer then has the reason.
-    async fn copy(&mut self, data: &mut (impl AsyncRead + Unpin)) -> io::Result<()> {
-        let mut buffer = vec![0; COPY_BYTES];
-        while let Some(pipe) = &mut self.pipe {
-            let bytes = data.read(&mut buffer).await?;
-            if bytes == 0 {
-                self.pipe = None;
-                break;
-            }
-            match pipe.write_all(&buffer[..bytes]).await {
-                Err(error) if error.kind() == io::ErrorKind::BrokenPipe => break,
-                written => written?,
-            }
+    tokio::select! {
+        biased;
+        result = &mut transfer => result,
+        copied = copy(core, id, data, &mut pipe) => {
+            copied.map_err(|error| CallError::new(Status::RequestError, error))?;
+            drop(pipe);
+            transfer.await
         }
-        Ok(())
     }
 }
 
-impl Drop for Sending<'_> {
-    // Runs before the pipe is closed, whose end would otherwise look like the end of the content. A
-    // snapshot stays in `State::snapshots` until its result arrives, so that no later one gets this result.
-    fn drop(&mut self) {
-        match self.transfer {
-            Some(Transfer::Snapshot { node, group }) => self.core.cancel(node, group, 0),
-            Some(Transfer::Call { id }) => self.core.cancel(0, 0, id),
-            None => {}
+/// Copies `data` into the pipe of the transfer `id`, and confirms its size. Returns Ok without a confirmation
+/// if Hawser has closed the pipe, because the result of the transfer then has the reason.
+async fn copy(
+    core: &Core,
+    id: u64,
+    data: &mut (impl AsyncRead + Unpin),
+    pipe: &mut pipe::Sender,
+) -> io::Result<()> {
+    let mut buffer = vec![0; COPY_BYTES];
+    let mut total = 0;
+    loop {
+        let bytes = data.read(&mut buffer).await?;
+        if bytes == 0 {
+            // SAFETY: the node exists as long as its core. The call fails only if the transfer has ended.
+            unsafe { ffi::hawser_finish_content(core.pointer(), id, total) };
+            return Ok(());
         }
+        match pipe.write_all(&buffer[..bytes]).await {
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(()),
+            written => written?,
+        }
+        total += bytes as u64;
     }
 }
 
@@ -129,28 +119,27 @@ impl Node {
         record: Writer,
         data: &mut (impl AsyncRead + Unpin),
     ) -> Result<(), CallError> {
-        let ended = self.core.add_snapshot((node, group)).await?;
-        let pipe = self.start_snapshot(record).inspect_err(|_| {
-            self.core.state.lock().unwrap().snapshots.remove(&(node, group));
-        })?;
-        let transfer = Some(Transfer::Snapshot { node, group });
-        let result =
-            async { ended.await.unwrap_or_else(|_| Err(CallError::new(Status::Unavailable, STOPPED))) };
-        Sending { core: &self.core, transfer, pipe: Some(pipe) }
-            .run(data, std::pin::pin!(result))
-            .await
-            .map(drop)
+        let (pipe, receiver) = open_pipe()?;
+        let transfer = self.start_snapshot((node, group), record, receiver)?;
+        provide(&self.core, transfer, pipe, data).await.map(drop)
     }
 
-    fn start_snapshot(&self, mut record: Writer) -> Result<pipe::Sender, CallError> {
-        let (first, _) = record.finish().map_err(CallError::refused)?;
-        let (sender, receiver) = open_pipe()?;
-        let fd = receiver.into_raw_fd();
-        // SAFETY: the record is complete, and Hawser closes the descriptor.
-        match unsafe { ffi::hawser_send_snapshot(self.core.pointer(), first.cast_const().cast(), fd) } {
-            0 => Ok(sender),
-            _ => Err(CallError::new(Status::NotSent, "the message is not a MsgSnap, or is malformed")),
+    fn start_snapshot(&self, to: (u64, u64), record: Writer, content: OwnedFd) -> Result<Call, CallError> {
+        // The lock keeps the event loop from handling the result before the id is registered.
+        let mut state = self.core.state.lock().unwrap();
+        state.check_running()?;
+        if state.snapshots.values().any(|other| other.to == to && !other.ends.is_closed()) {
+            return Err(CallError::new(Status::NotSent, "the node sends another snapshot of this group"));
         }
+        let id = self.core.start_content(record, content, 0).map_err(|refusal| match refusal {
+            Refusal::Malformed => {
+                CallError::new(Status::NotSent, "the message is not a MsgSnap, or is malformed")
+            }
+            other => CallError::refused(other),
+        })?;
+        let (ends, ended) = oneshot::channel();
+        state.snapshots.insert(id, OpenSnapshot { to, ends });
+        Ok(Call::new(self.core.clone(), id, ended))
     }
 
     /// Sends a request and content of any size, and waits for the response. Other messages overtake the
@@ -176,15 +165,9 @@ impl Node {
         }
         let (pipe, receiver) = open_pipe()?;
         let call = self.start_call(node, Lane::Bulk, timeout, |header| {
-            let mut record = Writer::call(header, endpoint, request)?;
-            let (first, _) = record.finish()?;
-            let (node, fd) = (self.core.pointer(), receiver.into_raw_fd());
-            // SAFETY: the record is complete, and Hawser closes the descriptor.
-            unsafe { ffi::hawser_call_with_content(node, first.cast(), fd, -1, timeout_ms(stall)) };
-            record.result().map(|()| record.first())
+            self.core.start_content(Writer::call(header, endpoint, request)?, receiver, timeout_ms(stall))
         });
-        let transfer = (call.id != 0).then_some(Transfer::Call { id: call.id });
-        Sending { core: &self.core, transfer, pipe: Some(pipe) }.run(content, call).await
+        provide(&self.core, call, pipe, content).await
     }
 
     /// Calls [`Node::call_with_content`] with `timeout` as both limits.
@@ -201,26 +184,26 @@ impl Node {
 }
 
 impl Core {
-    /// Registers a snapshot for a node and a group, and returns the receiver of its result. First waits
-    /// for the result of an earlier snapshot whose future was dropped.
-    async fn add_snapshot(&self, to: (u64, u64)) -> Result<oneshot::Receiver<Response>, CallError> {
-        loop {
-            let (ends, ended) = oneshot::channel();
-            let earlier = {
-                let mut state = self.state.lock().unwrap();
-                state.check_running()?;
-                if state.snapshots.get(&to).is_some_and(|earlier| !earlier.is_closed()) {
-                    return Err(CallError::new(
-                        Status::NotSent,
-                        "the node sends another snapshot of this group",
-                    ));
-                }
-                state.snapshots.insert(to, ends)
-            };
-            if earlier.is_none() {
-                return Ok(ended);
-            }
-            let _ = ended.await;
-        }
+    /// Starts the transfer of a call or a MsgSnap, and returns its id.
+    fn start_content(&self, mut record: Writer, content: OwnedFd, stall_ms: u32) -> Result<u64, Refusal> {
+        let (first, _) = record.finish()?;
+        let mut id = 0;
+        // SAFETY: the record is complete, and Hawser closes the descriptor.
+        unsafe {
+            ffi::hawser_start_content(self.pointer(), first.cast(), content.into_raw_fd(), stall_ms, &mut id)
+        };
+        record.result().map(|()| id)
+    }
+
+    /// Passes its result to the snapshot `id`. Returns the node and the group if the snapshot has failed.
+    pub(crate) fn end_snapshot(&self, id: u64, result: Response) -> Option<(u64, u64)> {
+        let OpenSnapshot { to, ends } = self.state.lock().unwrap().snapshots.remove(&id)?;
+        let failed = result.is_err().then_some(to);
+        // Programs rely on one status for all snapshots that have begun and failed.
+        let unavailable = |error: CallError| {
+            CallError::new(Status::Unavailable, format!("{:?}: {}", error.status, error.text))
+        };
+        let _ = ends.send(result.map_err(unavailable));
+        failed
     }
 }

@@ -36,6 +36,7 @@ struct Received {
     endpoints: Vec<String>,
     held: Vec<Request>,
     messages: usize,
+    unreachable: Vec<(u64, u64)>,
     snapshots: Vec<Vec<u8>>,
     log: Vec<String>,
     reasons: Vec<Reason>,
@@ -66,6 +67,9 @@ impl Handler for Server {
             "panic" => panic!("a bug in the handler"),
             _ => request.respond(b"ok"),
         }
+    }
+    fn unreachable(&self, node: u64, group: u64) {
+        self.received().unreachable.push((node, group));
     }
     fn disconnected(&self, _node: u64, reason: Reason, _text: &str) {
         self.received().reasons.push(reason);
@@ -442,6 +446,81 @@ async fn stalled_source_does_not_hold_up_other_snapshots() {
     let second = pair.a.send_snapshot(2, 1, &snapshot(), &mut &b"second"[..]).await;
     expect_error(second, Status::NotSent, "another snapshot");
     pair.expect_only_next_snapshot(3).await;
+}
+
+/// Lets the source of a stalled snapshot finish, and checks that all of the snapshot arrives.
+async fn expect_rest(at: &Server, stalled: JoinHandle<Result<(), CallError>>, mut writer: DuplexStream) {
+    ended(writer.write_all(&[7; 100_000])).await.expect("the snapshot has ended before its source");
+    drop(writer);
+    ended(stalled).await.unwrap().unwrap();
+    wait_until(|| !at.received().snapshots.is_empty()).await;
+    assert!(at.received().snapshots == [[7; 300_000]]);
+}
+
+#[tokio::test]
+async fn result_of_snapshot_in_message_does_not_end_stream_of_same_group() {
+    let pair = pair().await;
+    let (stalled, writer) = stall_snapshot(&pair.a, 1).await;
+    pair.a.send(2, 1, &Message { snapshot: b"small".into(), ..snapshot() }).unwrap();
+    // The response acknowledges the message before it.
+    ended(pair.a.call(2, "ok", b"", Lane::Bulk, LONG)).await.unwrap();
+    assert_eq!(pair.at_b.received().messages, 1);
+    expect_rest(&pair.at_b, stalled, writer).await;
+}
+
+#[tokio::test]
+async fn loss_of_snapshot_in_message_does_not_end_stream_of_same_group() {
+    let (at_a, at_b) = (Server::default(), Server::default());
+    let a = Node::new(&options(1), at_a.clone()).unwrap();
+    let b = Node::new(&options(2).set("message_bytes_max", "200000"), at_b.clone()).unwrap();
+    a.set_peer(2, &b.address()).unwrap();
+    let (stalled, writer) = stall_snapshot(&a, 1).await;
+    a.send(2, 1, &Message { snapshot: vec![1; 400_000], ..snapshot() }).unwrap();
+    wait_until(|| at_a.received().unreachable.contains(&(2, 1))).await;
+    expect_rest(&at_b, stalled, writer).await;
+}
+
+#[tokio::test]
+async fn failed_snapshot_is_reported_to_handler_too() {
+    let pair = pair().await;
+    let result = ended(pair.a.send_snapshot(9, 4, &snapshot(), &mut &b"data"[..])).await;
+    expect_error(result, Status::Unavailable, "");
+    wait_until(|| pair.at_a.received().unreachable.contains(&(9, 4))).await;
+    stall_snapshot(&pair.a, 5).await.0.abort();
+    wait_until(|| pair.at_a.received().unreachable.contains(&(2, 5))).await;
+}
+
+/// A source with a bug.
+struct Panics;
+
+impl AsyncRead for Panics {
+    fn poll_read(self: Pin<&mut Self>, _: &mut Context, _: &mut ReadBuf) -> Poll<io::Result<()>> {
+        panic!("a bug in the source");
+    }
+}
+
+#[tokio::test]
+async fn snapshot_whose_source_panics_does_not_arrive() {
+    let pair = pair().await;
+    let (a, mut source) = (pair.a.clone(), AsyncReadExt::chain(&b"beginning"[..], Panics));
+    let sent = tokio::spawn(async move { a.send_snapshot(2, 0, &snapshot(), &mut source).await });
+    assert!(ended(sent).await.unwrap_err().is_panic());
+    pair.expect_only_next_snapshot(0).await;
+}
+
+#[tokio::test]
+async fn read_without_room_is_not_end_of_content_and_end_stays_after_response() {
+    let pair = pair().await;
+    let (call, mut writer, mut request) = pair.open_stream().await;
+    let mut content = request.take_content().unwrap();
+    writer.write_all(b"ab").await.unwrap();
+    assert_eq!(ended(content.read_u8()).await.unwrap(), b'a');
+    assert_eq!(ended(content.read(&mut [])).await.unwrap(), 0);
+    drop(writer);
+    assert_eq!(ended(content.read_to_end(&mut Vec::new())).await.unwrap(), 1);
+    request.respond(b"");
+    ended(call).await.unwrap().unwrap();
+    assert_eq!(ended(content.read(&mut [0])).await.unwrap(), 0);
 }
 
 #[tokio::test]
