@@ -3,7 +3,7 @@
 use crate::call::{CallError, Request, Status};
 use crate::node::{Core, STOPPED};
 use crate::record::Reader;
-use crate::{ffi, Evidence, Handler, MessageView};
+use crate::{ffi, EntryViews, Evidence, Handler, MessageView};
 use std::any::Any;
 use std::ffi::OsStr;
 use std::io;
@@ -17,7 +17,8 @@ use tokio::io::unix::AsyncFd;
 use tokio::io::Interest;
 use tokio::sync::watch;
 
-/// The level of log lines that report errors.
+/// The levels of log lines.
+const WARNING: u8 = 1;
 const ERROR: u8 = 2;
 
 /// Passes the records of a node to its handler. One task owns it. Dropping it stops the node, because
@@ -129,18 +130,29 @@ fn text_of(panic: &(dyn Any + Send)) -> &str {
 }
 
 /// Passes a line to the handler. A panic loses only the line, because `eprintln!` panics if a disk is full.
-fn log(handler: &impl Handler, level: u8, text: &str) {
+fn log(handler: &(impl Handler + ?Sized), level: u8, text: &str) {
     let _ = catch_unwind(AssertUnwindSafe(|| handler.log(level, text)));
+}
+
+/// Logs a warning, once for each node, if a message has unknown fields that the handler cannot see.
+pub(crate) fn warn_of_dropped_fields(handler: &(impl Handler + ?Sized), from: u64, entries: &EntryViews) {
+    if entries.drop_fields() {
+        let text = format!(
+            "a message of node {from} has unknown fields, such as the context of an entry, which the handler \
+             drops; implement Handler::message_view and Handler::snapshot_view (not logged again)"
+        );
+        log(handler, WARNING, &text);
+    }
 }
 
 fn handle(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, record: &[u8]) {
     match header.kind {
         ffi::MESSAGE => {
-            let (message, entries) = MessageView::read(record);
+            let (message, entries) = MessageView::read(record, &core.has_dropped_fields);
             handler.message_view(header.node, header.group, message, entries);
         }
         ffi::SNAPSHOT_FILE => {
-            let (mut message, entries) = MessageView::read(record);
+            let (mut message, entries) = MessageView::read(record, &core.has_dropped_fields);
             let path = PathBuf::from(OsStr::from_bytes(std::mem::take(&mut message.snapshot)));
             handler.snapshot_view(header.node, header.group, message, entries, path);
         }

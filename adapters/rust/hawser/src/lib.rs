@@ -76,8 +76,9 @@ pub trait Handler: Send + Sync + 'static {
         self.message(from, group, Message { entries: entries.map(Entry::from).collect(), ..message });
     }
     /// Handles a message with all its fields, for which nothing was allocated or copied. By default, drops
-    /// the unknown fields and calls [`Handler::borrowed_message`].
+    /// the unknown fields, logs the first such loss, and calls [`Handler::borrowed_message`].
     fn message_view(&self, from: u64, group: u64, message: MessageView, entries: EntryViews) {
+        event_loop::warn_of_dropped_fields(self, from, &entries);
         self.borrowed_message(from, group, Message::from_view(&message), Entries(entries));
     }
     /// Handles a complete snapshot. The file belongs to the handler.
@@ -85,8 +86,9 @@ pub trait Handler: Send + Sync + 'static {
         let _ = std::fs::remove_file(path);
     }
     /// Handles a complete snapshot with all fields of its message. The file belongs to the handler. By
-    /// default, drops the unknown fields and calls [`Handler::snapshot`].
+    /// default, drops the unknown fields, logs the first such loss, and calls [`Handler::snapshot`].
     fn snapshot_view(&self, from: u64, group: u64, message: MessageView, entries: EntryViews, path: PathBuf) {
+        event_loop::warn_of_dropped_fields(self, from, &entries);
         let entries = Entries(entries).map(Entry::from).collect();
         self.snapshot(from, group, Message { entries, ..Message::from_view(&message) }, path);
     }

@@ -24,6 +24,8 @@ pub(crate) struct Core {
     pub(crate) state: Mutex<State>,
     /// True if a thread has begun to stop the node.
     stopping: AtomicBool,
+    /// True if the handler has dropped unknown fields.
+    pub(crate) has_dropped_fields: AtomicBool,
     pub(crate) pem_files: Option<PemFiles>,
 }
 
@@ -77,7 +79,8 @@ impl Core {
         if node.is_null() {
             return Err(Error::of_creation(&reason));
         }
-        Ok(Core { node, state: Mutex::default(), stopping: AtomicBool::new(false), pem_files })
+        let (state, stopping, has_dropped_fields) = Default::default();
+        Ok(Core { node, state, stopping, has_dropped_fields, pem_files })
     }
 
     pub(crate) fn pointer(&self) -> *mut ffi::HawserNode {

@@ -6,7 +6,7 @@
 use crate::call::{timeout_ms, Call, CallError, Lane, Status};
 use crate::node::{Core, Node, Response};
 use crate::record::Writer;
-use crate::{ffi, Message, MessageView, Refusal};
+use crate::{ffi, Entry, EntryWriter, Message, MessageView, Refusal};
 use std::io;
 use std::os::fd::{IntoRawFd, OwnedFd};
 use std::time::Duration;
@@ -18,6 +18,8 @@ use tokio::sync::oneshot;
 const COPY_BYTES: usize = 256 << 10;
 /// The longest name of an endpoint for content that goes through a file.
 const ENDPOINT_BYTES_MAX: usize = 255;
+/// The largest MsgSnap that can have content.
+const MESSAGE_BYTES_MAX: usize = 3 << 10;
 
 /// A snapshot whose result has not arrived.
 pub(crate) struct OpenSnapshot {
@@ -32,6 +34,27 @@ fn open_pipe() -> Result<(pipe::Sender, OwnedFd), CallError> {
     let not_sent = |error| CallError::new(Status::NotSent, error);
     let (sender, receiver) = pipe::pipe().map_err(not_sent)?;
     Ok((sender, receiver.into_blocking_fd().map_err(not_sent)?))
+}
+
+/// Returns the record of a MsgSnap without its data.
+fn snapshot_record(
+    node: u64,
+    group: u64,
+    message: &MessageView,
+    entries: &[Entry],
+) -> Result<Writer, CallError> {
+    if message.snapshot.len() > MESSAGE_BYTES_MAX {
+        return Err(CallError::new(
+            Status::NotSent,
+            "the MsgSnap is too large; pass its data as the content",
+        ));
+    }
+    let add_entries = |to: &mut EntryWriter| entries.iter().for_each(|entry| to.push(entry.view()));
+    let mut record = Writer::default();
+    MessageView { snapshot: &[], ..*message }
+        .write(node, group, add_entries, &mut record, &mut Writer::default())
+        .map_err(CallError::refused)?;
+    Ok(record)
 }
 
 /// Provides `data` as the content of `transfer` until that has a result, and returns the result.
@@ -86,6 +109,8 @@ impl Node {
     /// Sends a MsgSnap, and everything that can be read from `data` as its content. Returns when the
     /// peer has all of it. One snapshot of each group can be sent to a node at a time. The peer needs
     /// the option `snapshot_directory`. If the future is dropped, the snapshot is cancelled.
+    ///
+    /// The message has at most 3 KiB. `data` takes the place of its field `snapshot`.
     pub async fn send_snapshot(
         &self,
         node: u64,
@@ -93,7 +118,7 @@ impl Node {
         message: &Message,
         data: &mut (impl AsyncRead + Unpin),
     ) -> Result<(), CallError> {
-        let record = message.write(node, group, None).map_err(CallError::refused)?;
+        let record = snapshot_record(node, group, &message.view(), &message.entries)?;
         self.send_snapshot_record(node, group, record, data).await
     }
 
@@ -105,10 +130,7 @@ impl Node {
         message: &MessageView<'_>,
         data: &mut (impl AsyncRead + Unpin),
     ) -> Result<(), CallError> {
-        let mut record = Writer::default();
-        message
-            .write(node, group, |_| {}, &mut record, &mut Writer::default())
-            .map_err(CallError::refused)?;
+        let record = snapshot_record(node, group, message, &[])?;
         self.send_snapshot_record(node, group, record, data).await
     }
 

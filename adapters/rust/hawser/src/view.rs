@@ -3,6 +3,7 @@
 use crate::record::{length, total_bytes, Reader, Writer, ENTRIES_MAX, MESSAGE_BYTES_MAX, PADDING_MAX};
 use crate::{ffi, Refusal};
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// A Raft message without its entries, which borrows all its bytes.
 ///
@@ -52,6 +53,16 @@ pub struct EntryViews<'a> {
     fields: Reader<'a>,
     position: u32,
     count: u32,
+    /// True if the handler of the node has dropped unknown fields.
+    has_dropped_fields: &'a AtomicBool,
+}
+
+impl EntryViews<'_> {
+    /// Records that the unknown fields of the message and its entries are dropped. Returns true if there are
+    /// some, and if they are the first ones that the node drops.
+    pub(crate) fn drop_fields(&self) -> bool {
+        !self.fields.is_empty() && !self.has_dropped_fields.swap(true, Ordering::Relaxed)
+    }
 }
 
 impl<'a> Iterator for EntryViews<'a> {
@@ -232,7 +243,7 @@ impl<'a> MessageView<'a> {
     }
 
     /// Returns the message in a record that Hawser has written, and its entries.
-    pub(crate) fn read(record: &'a [u8]) -> (Self, EntryViews<'a>) {
+    pub(crate) fn read(record: &'a [u8], has_dropped_fields: &'a AtomicBool) -> (Self, EntryViews<'a>) {
         let mut reader = Reader::new(record);
         let header: ffi::MessageHeader = reader.header();
         let entries = reader.clone();
@@ -242,7 +253,8 @@ impl<'a> MessageView<'a> {
         let context = reader.bytes(header.context_bytes);
         let metadata = reader.bytes(header.metadata_bytes);
         let snapshot = reader.bytes(header.snapshot_bytes);
-        let entries = EntryViews { entries, fields: reader.clone(), position: 0, count: header.entries };
+        let (fields, count) = (reader.clone(), header.entries);
+        let entries = EntryViews { entries, fields, position: 0, count, has_dropped_fields };
         let snapshot_unknown_fields = read_fields_of(ffi::OF_SNAPSHOT, &mut reader);
         let unknown_fields = read_fields_of(ffi::OF_MESSAGE, &mut reader);
         let message = MessageView {

@@ -1,6 +1,7 @@
 //! Tests that every operation ends when a handler, a runtime or a source fails, and that nothing is sent
 //! of a request that is too large.
 
+use hawser::{Batch, EntryView, MessageView};
 use hawser::{CallError, Entry, Handler, Lane, Message, Node, Options, Reason, Request, SendError, Status};
 use std::future::Future;
 use std::io;
@@ -421,6 +422,37 @@ async fn handler_gets_reasons_as_codes() {
     wait_until(|| removed.at_a.received().reasons.contains(&Reason::PeerRemoved)).await;
 }
 
+#[tokio::test]
+async fn first_loss_of_unknown_fields_is_logged_at_each_node() {
+    let plain = MessageView { kind: Message::APPEND, ..Default::default() };
+    let fields = b"\x82\x01\x02id";
+    for owner in ["message", "entry", "snapshot"] {
+        let (pair, mut batch) = (pair().await, Batch::new());
+        let warnings =
+            || pair.at_b.received().log.iter().filter(|line| line.contains("message_view")).count();
+        pair.a.send(2, 0, &Message { kind: Message::APPEND, ..Default::default() }).unwrap();
+        wait_until(|| pair.at_b.received().messages == 1).await;
+        assert_eq!(warnings(), 0);
+        let (message, entry) = (MessageView { unknown_fields: fields, ..plain }, EntryView::default());
+        for _ in 0..2 {
+            match owner {
+                "message" => batch.push_view(2, 0, &message, |_| {}),
+                "entry" => {
+                    batch.push_view(2, 0, &plain, |to| to.push(EntryView { unknown_fields: fields, ..entry }))
+                }
+                _ => {
+                    let message = MessageView { kind: Message::SNAPSHOT, ..message };
+                    ended(pair.a.send_snapshot_view(2, 0, &message, &mut &b"data"[..])).await.unwrap();
+                }
+            }
+        }
+        pair.a.send_batch(&mut batch).for_each(|outcome| outcome.result.unwrap());
+        wait_until(|| Some(pair.at_b.received()).is_some_and(|at| at.messages + at.snapshots.len() == 3))
+            .await;
+        assert_eq!(warnings(), 1, "{owner}");
+    }
+}
+
 /// A source that fails like a connection whose other end has gone.
 struct Broken;
 
@@ -488,6 +520,14 @@ async fn failed_snapshot_is_reported_to_handler_too() {
     wait_until(|| pair.at_a.received().unreachable.contains(&(9, 4))).await;
     stall_snapshot(&pair.a, 5).await.0.abort();
     wait_until(|| pair.at_a.received().unreachable.contains(&(2, 5))).await;
+}
+
+#[tokio::test]
+async fn content_takes_place_of_data_in_message() {
+    let pair = pair().await;
+    let message = Message { snapshot: b"name".into(), ..snapshot() };
+    ended(pair.a.send_snapshot(2, 0, &message, &mut &b"whole"[..])).await.unwrap();
+    wait_until(|| pair.at_b.received().snapshots == [b"whole"]).await;
 }
 
 /// A source with a bug.
