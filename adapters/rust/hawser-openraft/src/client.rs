@@ -2,6 +2,7 @@
 
 use crate::encoding::{self, encode, take_part};
 use crate::endpoint::{Endpoint, HELLO};
+use crate::entry_check::EntryCheck;
 use crate::inbox::Accepts;
 use crate::outlet::Outlet;
 use crate::pipeline::Pipeline;
@@ -33,6 +34,7 @@ pub struct Client<C, D> {
     pub(crate) group: u64,
     /// `Append`, or `Heartbeat` in the clients that openraft uses only for heartbeats.
     pub(crate) appends: Endpoint,
+    pub(crate) check: EntryCheck,
     pub(crate) types: PhantomData<fn(C, D)>,
 }
 
@@ -85,7 +87,7 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
 
     /// Sends the first entries of an append at once.
     fn call_append(&self, mut append: Append<C>, option: &RPCOption) -> Later<C, StreamAppendResult<C>> {
-        self.call(self.appends, take_part(&mut append, self.shared.limits), option)
+        self.call(self.appends, take_part(&mut append, self.shared.limits, self.check), option)
     }
 
     /// Waits for the connection, and returns how the node accepts appends.
@@ -165,6 +167,7 @@ impl<C: RaftTypeConfig, D: SnapshotData> RaftNetworkV2<C> for Client<C, D> {
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<C>, StreamingError<C>> {
+        self.check.snapshot(&snapshot.meta).map_err(|error| Unreachable::new(&error))?;
         let mut meta = encode(&(vote, &snapshot.meta)).map_err(|error| Unreachable::new(&error))?;
         let (name, data) = (Endpoint::Install.address(self.group, &mut meta), &mut snapshot.snapshot);
         let call = self.node.call_with_content(self.target, name, &meta, data, SNAPSHOT_STALL, PATIENCE);

@@ -4,6 +4,7 @@
 //! skips shifts the others. Maps and arrays are both read, because a cluster can have members that write
 //! arrays. Those members read maps, too.
 
+use crate::entry_check::EntryCheck;
 use crate::limits::{Limits, MESSAGE_OVERHEAD};
 use openraft::entry::RaftEntry;
 use openraft::raft::AppendEntriesRequest;
@@ -98,6 +99,7 @@ pub(crate) fn encode_header<C: RaftTypeConfig>(append: &AppendEntriesRequest<C>)
 pub(crate) fn take_part<C: RaftTypeConfig>(
     append: &mut AppendEntriesRequest<C>,
     limits: Limits,
+    check: EntryCheck,
 ) -> io::Result<Vec<u8>> {
     let mut part = encode_header(append)?;
     let mut taken = 0;
@@ -108,6 +110,7 @@ pub(crate) fn take_part<C: RaftTypeConfig>(
             part.truncate(before);
             break;
         }
+        check.entry(&append.entries[taken], &part[before..])?;
         taken += 1;
     }
     remove_entries(append, taken);
@@ -132,9 +135,9 @@ pub(crate) fn decode_part<C: RaftTypeConfig>(mut part: &[u8]) -> io::Result<Appe
     Ok(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit })
 }
 
-/// Returns true if `part`, from which `append` was decoded, has no names of fields.
-pub(crate) fn is_positional<C: RaftTypeConfig>(part: &[u8], append: &AppendEntriesRequest<C>) -> bool {
-    encode_header(append).is_ok_and(|named| !part.starts_with(&named))
+/// Returns true if `request`, which begins with a tuple of `vote` and more, has no names of fields.
+pub(crate) fn is_positional(request: &[u8], vote: &impl Serialize) -> bool {
+    encode(vote).is_ok_and(|named| !request.get(1..).is_some_and(|rest| rest.starts_with(&named)))
 }
 
 #[cfg(test)]
@@ -201,7 +204,7 @@ mod tests {
         let positional = rmp_serde::to_vec(&(&vote, (), ())).unwrap();
         let mut append = decode_part::<TypeConfig>(&positional).unwrap();
         assert_eq!(append.vote, vote);
-        assert!(is_positional(&positional, &append));
-        assert!(!is_positional(&take_part(&mut append, Limits::NONE).unwrap(), &append));
+        assert!(is_positional(&positional, &vote));
+        assert!(!is_positional(&take_part(&mut append, Limits::NONE, EntryCheck::new(true)).unwrap(), &vote));
     }
 }

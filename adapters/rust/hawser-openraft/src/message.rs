@@ -13,8 +13,9 @@
 //! does not depend on earlier ones, so the loss of one cannot change the meaning of another.
 
 use crate::encoding::{decode, decode_first, encode, encode_header, remove_entries, PART_BYTES};
+use crate::entry_check::EntryCheck;
 use crate::limits::{Limits, ENTRY_OVERHEAD, MESSAGE_OVERHEAD};
-use hawser::{Entries, Entry, Message};
+use hawser::{Entry, EntryViews, Message, MessageView};
 use openraft::type_config::alias::{LogIdOf, VoteOf};
 use openraft::vote::{RaftLeaderId, RaftTerm, RaftVote};
 use openraft::{entry::RaftEntry, raft::AppendEntriesRequest as Append, LogId, RaftTypeConfig};
@@ -42,7 +43,7 @@ pub(crate) fn convert<T: DeserializeOwned>(number: &impl Serialize) -> Option<T>
 }
 
 /// Returns the append without entries that `message` expresses if it has no context.
-fn implied<C: RaftTypeConfig>(message: &Message) -> Option<Append<C>> {
+fn implied<C: RaftTypeConfig>(message: &MessageView) -> Option<Append<C>> {
     let leader = C::LeaderId::new(convert(&message.term)?, convert(&message.from)?);
     let id = |index: u64| Some(LogId::new(leader.to_committed(), index.checked_sub(1)?));
     let (prev_log_id, leader_commit) = (id(message.index), id(message.commit));
@@ -55,10 +56,14 @@ fn implied<C: RaftTypeConfig>(message: &Message) -> Option<Append<C>> {
 }
 
 /// Returns a MsgApp with the first entries of `append`, and removes these entries from it.
+///
+/// Each part has the leader's commit, like the appends that openraft cuts itself. A follower commits only as
+/// far as it has accepted entries of this leader (`IOState::calculate_local_committed`).
 pub(crate) fn take_message<C: RaftTypeConfig>(
     stream: u64,
     append: &mut Append<C>,
     limits: Limits,
+    check: EntryCheck,
 ) -> io::Result<Message> {
     let term = term_of::<C>(&append.vote);
     let mut message = Message {
@@ -71,7 +76,9 @@ pub(crate) fn take_message<C: RaftTypeConfig>(
         commit: index_of::<C>(&append.leader_commit),
         ..Default::default()
     };
-    let is_exact = implied::<C>(&message).is_some_and(|implied| {
+    let Message { from, index, commit, .. } = message;
+    let header = MessageView { from, term, index, commit, ..Default::default() };
+    let is_exact = implied::<C>(&header).is_some_and(|implied| {
         implied.vote == append.vote
             && implied.prev_log_id == append.prev_log_id
             && implied.leader_commit == append.leader_commit
@@ -93,6 +100,7 @@ pub(crate) fn take_message<C: RaftTypeConfig>(
                 "entry {index} exceeds message_bytes_max ({max}) of a node"
             )));
         }
+        check.entry(entry, &data)?;
         message.entries.push(Entry { term, index: entry.index() + 1, kind: 0, data });
         if bytes >= PART_BYTES {
             break;
@@ -103,11 +111,14 @@ pub(crate) fn take_message<C: RaftTypeConfig>(
 }
 
 /// Returns the append in a MsgApp.
-pub(crate) fn read_append<C: RaftTypeConfig>(message: &Message, entries: Entries) -> io::Result<Append<C>> {
+pub(crate) fn read_append<C: RaftTypeConfig>(
+    message: &MessageView,
+    entries: EntryViews,
+) -> io::Result<Append<C>> {
     let mut append = if message.context.is_empty() {
         implied(message).ok_or_else(|| io::Error::other("the append has no valid vote"))?
     } else {
-        let (vote, prev_log_id, leader_commit) = decode(&message.context)?;
+        let (vote, prev_log_id, leader_commit) = decode(message.context)?;
         Append { vote, prev_log_id, leader_commit, entries: vec![] }
     };
     append.entries.reserve_exact(entries.len());
@@ -137,12 +148,12 @@ const LOST: u64 = 3;
 
 impl Outcome {
     /// Returns the outcome in a MsgAppResp.
-    pub(crate) fn read(message: Message) -> Self {
+    pub(crate) fn read(message: &MessageView) -> Self {
         match (message.reject, message.reject_hint) {
             (false, _) => Outcome::Stored(message.index),
-            (true, REFUSED) => Outcome::Refused(message.context),
+            (true, REFUSED) => Outcome::Refused(message.context.to_vec()),
             (true, LOST) => Outcome::Lost,
-            (true, _) => Outcome::Failed(String::from_utf8_lossy(&message.context).into_owned()),
+            (true, _) => Outcome::Failed(String::from_utf8_lossy(message.context).into_owned()),
         }
     }
 }

@@ -3,8 +3,10 @@
 use crate::client::Client;
 use crate::elections::{self, Elections, ServeError, Task};
 use crate::endpoint::Endpoint;
+use crate::entry_check::EntryCheck;
 use crate::inbox::Inboxes;
 use crate::limits::Limits;
+use crate::name_check::NameCheck;
 use crate::router::{Router, Shared};
 use crate::server::Server;
 use crate::voter::Voter;
@@ -30,6 +32,8 @@ pub struct Network<D> {
     /// None without the option `fast_election`.
     elections: Option<Arc<Elections>>,
     group: u64,
+    check: EntryCheck,
+    requires_names: bool,
     snapshots: PhantomData<fn(D)>,
 }
 
@@ -48,8 +52,32 @@ impl<D> Network<D> {
             shared: self.shared.clone(),
             elections: self.elections.clone(),
             group,
+            check: self.check,
+            requires_names: self.requires_names,
             snapshots: PhantomData,
         }
+    }
+
+    /// Sets whether a leader checks that entries and the metadata of snapshots survive their encoding.
+    /// A value that would arrive changed is not sent: the log names it, and replication stops in front of it.
+    /// Call this function before the network is cloned or used.
+    ///
+    /// The check decodes the value, and compares the encodings and the `Debug` output of both. The order in
+    /// maps and sets does not count. Nor does the output for a field whose name is not in the encoding, so
+    /// `#[serde(skip)]` is allowed, but a change inside a flattened or renamed field can go unnoticed.
+    ///
+    /// By default, the check is on in builds with debug assertions, but compares no output above 16 KiB.
+    #[must_use]
+    pub fn check_entries(self, is_on: bool) -> Self {
+        Network { check: EntryCheck::new(is_on), ..self }
+    }
+
+    /// Sets whether a follower refuses the entries and snapshots of a leader that sends no names of fields,
+    /// in which a skipped field shifts the others (docs/upgrades.md). By default, it accepts them and logs a
+    /// warning. Call this function before the network is cloned or used.
+    #[must_use]
+    pub fn require_field_names(self, requires_names: bool) -> Self {
+        Network { requires_names, ..self }
     }
 }
 
@@ -82,7 +110,16 @@ impl<D: SnapshotData> Network<D> {
         let node = Node::new(&options, Router::new(shared.clone(), handler))?;
         shared.sender.get_or_init(|| node.sender());
         let elections = node.check_fast_election(Duration::ZERO)?.then(Arc::default);
-        Ok(Network { node, shared, elections, group: 0, snapshots: PhantomData })
+        let check = EntryCheck::default();
+        Ok(Network {
+            node,
+            shared,
+            elections,
+            group: 0,
+            check,
+            requires_names: false,
+            snapshots: PhantomData,
+        })
     }
 
     /// Passes the requests of other nodes to `raft`. Has no effect while the group has another Raft.
@@ -122,7 +159,8 @@ impl<D: SnapshotData> Network<D> {
         voter: Option<(Arc<Voter<C, M>>, Task)>,
     ) {
         let directory = self.shared.snapshot_directory.clone();
-        let server = Arc::new(Server::new(raft, self.group, self.node.sender(), directory, voter));
+        let names = NameCheck::new(self.requires_names);
+        let server = Arc::new(Server::new(raft, self.group, self.node.sender(), directory, names, voter));
         self.shared.servers.lock().unwrap().entry(self.group).or_insert(server);
     }
 
@@ -163,7 +201,7 @@ impl<D: SnapshotData> Network<D> {
             elections.may_lead.lock().unwrap().insert(self.group);
         }
         let (node, shared) = (self.node.clone(), self.shared.clone());
-        Client { node, shared, target, group: self.group, appends, types: PhantomData }
+        Client { node, shared, target, group: self.group, appends, check: self.check, types: PhantomData }
     }
 }
 

@@ -3,6 +3,7 @@
 use crate::client::{Client, PATIENCE};
 use crate::encoding::{decode, take_part};
 use crate::endpoint::Endpoint;
+use crate::entry_check::EntryCheck;
 use crate::inbox::{Accepts, Inbox};
 use crate::limits::Limits;
 use crate::message::{index_of, take_message, Outcome};
@@ -32,6 +33,7 @@ pub(crate) struct Outlet {
     target: u64,
     group: u64,
     limits: Limits,
+    check: EntryCheck,
     inbox: Inbox,
 }
 
@@ -41,7 +43,7 @@ impl Outlet {
             Accepts::Messages(limits) => (Way::Messages(client.node.sender()), limits),
             Accepts::Calls => (Way::Calls(client.node.clone(), VecDeque::new()), client.shared.limits),
         };
-        Outlet { way, target: client.target, group: client.group, limits, inbox }
+        Outlet { way, target: client.target, group: client.group, limits, check: client.check, inbox }
     }
 
     /// Returns true if the follower has reported which sizes it accepts.
@@ -61,13 +63,13 @@ impl Outlet {
     pub(crate) fn send<C: RaftTypeConfig>(&mut self, append: &mut Append<C>) -> io::Result<usize> {
         match &mut self.way {
             Way::Messages(sender) => {
-                let message = take_message(self.inbox.stream, append, self.limits)?;
+                let message = take_message(self.inbox.stream, append, self.limits, self.check)?;
                 let bytes = message.entries.iter().map(|entry| entry.data.len()).sum();
                 sender.send(self.target, self.group, message).map_err(io::Error::other)?;
                 Ok(bytes)
             }
             Way::Calls(node, calls) => {
-                let mut part = take_part(append, self.limits)?;
+                let mut part = take_part(append, self.limits, self.check)?;
                 let name = Endpoint::Append.address(self.group, &mut part);
                 calls.push_back(node.call(self.target, name, &part, Lane::Normal, PATIENCE));
                 Ok(part.len())

@@ -5,7 +5,7 @@ use crate::inbox::Inboxes;
 use crate::limits::Limits;
 use crate::message::{Origin, Outcome, MSG_APP, MSG_APP_RESP};
 use crate::server::Serve;
-use hawser::{Entries, Evidence, Handler, Message, Reason, Request, Status};
+use hawser::{EntryViews, Evidence, Handler, MessageView, Reason, Request, Status};
 use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -61,7 +61,7 @@ impl<H> Router<H> {
         Router { shared, program, received: Mutex::default() }
     }
 
-    fn on_append(&self, origin: Origin, message: &Message, entries: Entries) {
+    fn on_append(&self, origin: Origin, message: &MessageView, entries: EntryViews) {
         let server = match self.shared.server(origin.group) {
             Ok(server) => server,
             // The other node chooses the group, so only a limited number is remembered.
@@ -112,14 +112,14 @@ impl<H> Router<H> {
 }
 
 impl<H: Handler> Handler for Router<H> {
-    fn borrowed_message(&self, from: u64, group: u64, message: Message, entries: Entries) {
+    fn message_view(&self, from: u64, group: u64, message: MessageView, entries: EntryViews) {
         match message.kind {
             MSG_APP => {
                 let origin = Origin { node: from, group, stream: message.to, term: message.term };
                 self.on_append(origin, &message, entries);
             }
-            MSG_APP_RESP => self.shared.inboxes.deliver(from, message.from, Outcome::read(message)),
-            _ => self.program.borrowed_message(from, group, message, entries),
+            MSG_APP_RESP => self.shared.inboxes.deliver(from, message.from, Outcome::read(&message)),
+            _ => self.program.message_view(from, group, message, entries),
         }
     }
 
@@ -158,8 +158,8 @@ impl<H: Handler> Handler for Router<H> {
         self.program.disconnected(node, reason, text);
     }
 
-    fn snapshot(&self, from: u64, group: u64, message: Message, path: PathBuf) {
-        self.program.snapshot(from, group, message, path);
+    fn snapshot_view(&self, from: u64, group: u64, message: MessageView, entries: EntryViews, path: PathBuf) {
+        self.program.snapshot_view(from, group, message, entries, path);
     }
 
     fn writable(&self, node: u64) {
@@ -213,8 +213,8 @@ mod tests {
     struct Leader(UnboundedSender<(u64, Outcome)>);
 
     impl Handler for Leader {
-        fn message(&self, _from: u64, _group: u64, message: Message) {
-            self.0.send((message.from, Outcome::read(message))).unwrap();
+        fn message_view(&self, _from: u64, _group: u64, message: MessageView, _entries: EntryViews) {
+            self.0.send((message.from, Outcome::read(&message))).unwrap();
         }
     }
 

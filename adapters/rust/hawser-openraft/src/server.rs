@@ -1,23 +1,23 @@
 //! Passes the requests of other nodes to one Raft.
 
 use crate::elections::Task;
-use crate::encoding::{decode, decode_part, encode, is_positional};
+use crate::encoding::{decode, decode_part, encode};
 use crate::endpoint::Endpoint;
 use crate::follower::{append, Appended, Follower, Reply};
 use crate::handover::hand_over;
 use crate::message::{index_of, read_append, term_of, Origin, Outcome};
+use crate::name_check::NameCheck;
 use crate::source::{log_ends, LogEnds};
 use crate::voter::{spawn_in_order, Voter};
 use crate::{warn, SnapshotData};
 use futures::future::{ready, BoxFuture, FutureExt};
-use hawser::{Entries, Evidence, Message, Node, Request, Status};
+use hawser::{EntryViews, Evidence, MessageView, Node, Request, Status};
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::AppendEntriesRequest as Append;
 use openraft::type_config::alias::{SnapshotMetaOf, VoteOf};
 use openraft::{storage::RaftStateMachine, Raft, RaftTypeConfig, Snapshot};
 use std::collections::HashMap;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use std::{error::Error, io};
@@ -36,7 +36,7 @@ type Waiting = oneshot::Sender<()>;
 pub(crate) trait Serve: Send + Sync {
     fn call(self: Arc<Self>, endpoint: Endpoint, request: Request);
     /// Returns an error if the append does not get a response.
-    fn message(&self, origin: Origin, message: &Message, entries: Entries) -> Result<(), String>;
+    fn message(&self, origin: Origin, message: &MessageView, entries: EntryViews) -> Result<(), String>;
     fn log_ends(&self) -> LogEnds;
     fn evidence(&self, node: u64, evidence: Evidence, incarnation: u64);
     fn campaign(&self, term: u64);
@@ -51,8 +51,7 @@ pub(crate) struct Server<C: RaftTypeConfig, M: RaftStateMachine<C>> {
     sender: hawser::Sender,
     snapshot_directory: PathBuf,
     follower: Follower<C>,
-    /// The last node that has sent entries in a call.
-    calling_leader: AtomicU64,
+    names: NameCheck,
     /// The requests that wait for Raft, by node and endpoint.
     waiting: Mutex<HashMap<(u64, Endpoint), Vec<Waiting>>>,
     /// None without the option `fast_election`.
@@ -68,7 +67,7 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
                 return request.fail(Status::ServerError, &text);
             }
             let data = std::mem::take(&mut request.data);
-            let decoded = decode_part(&data).inspect(|append| self.check_names(request.from, &data, append));
+            let decoded = self.read_part(request.from, &data);
             return self.start_append(decoded, data.len(), Reply::Call(request));
         }
         let replaced = self.add_waiting(request.from, endpoint);
@@ -92,7 +91,7 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
         }
     }
 
-    fn message(&self, origin: Origin, message: &Message, entries: Entries) -> Result<(), String> {
+    fn message(&self, origin: Origin, message: &MessageView, entries: EntryViews) -> Result<(), String> {
         self.follower.check_room()?;
         let bytes = entries.clone().map(|entry| entry.data.len()).sum();
         self.start_append(read_append(message, entries), bytes, Reply::Message(origin));
@@ -135,12 +134,13 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
         group: u64,
         sender: hawser::Sender,
         snapshot_directory: PathBuf,
+        names: NameCheck,
         voter: Option<(Arc<Voter<C, M>>, Task)>,
     ) -> Self {
         let (voter, _watcher) = voter.unzip();
         let follower = Follower::new(sender.clone());
-        let (calling_leader, waiting) = Default::default();
-        Server { raft, group, sender, snapshot_directory, follower, calling_leader, waiting, voter, _watcher }
+        let waiting = Mutex::default();
+        Server { raft, group, sender, snapshot_directory, follower, names, waiting, voter, _watcher }
     }
 
     /// Registers a request, and returns a future that ends when later requests have replaced it.
@@ -178,24 +178,21 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
         self.follower.start(appended, bytes, reply);
     }
 
-    /// Warns if a new leader sends entries without the names of their fields, because a follower cannot find
-    /// out which fields that leader has skipped.
-    fn check_names(&self, leader: u64, part: &[u8], append: &Append<C>) {
-        if append.entries.is_empty() || self.calling_leader.swap(leader, Ordering::Relaxed) == leader {
-            return;
+    /// Returns the append in a call of `leader`.
+    fn read_part(&self, leader: u64, part: &[u8]) -> io::Result<Append<C>> {
+        let append: Append<C> = decode_part(part)?;
+        if !append.entries.is_empty() {
+            self.names.check(leader, part, &append.vote)?;
         }
-        if is_positional(part, append) {
-            warn(&format!(
-                "node {leader} sends entries without the names of their fields, so a field that serde skips \
-                 shifts the others; upgrade that node, or transfer the leadership"
-            ));
-        }
+        Ok(append)
     }
 
     async fn handle(&self, endpoint: Endpoint, request: &mut Request) -> Response {
         let (raft, data) = (&self.raft, &request.data);
         Ok(match endpoint {
-            Endpoint::Append | Endpoint::Heartbeat => encode(&self.append(decode_part(data)?).await?)?,
+            Endpoint::Append | Endpoint::Heartbeat => {
+                encode(&self.append(self.read_part(request.from, data)?).await?)?
+            }
             Endpoint::Vote => match &self.voter {
                 Some(voter) => encode(&voter.vote(decode(data)?).await?)?,
                 None => encode(&raft.vote(decode(data)?).await?)?,
@@ -209,6 +206,7 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
     /// Receives a snapshot, and returns Raft's response after the installation.
     async fn install(&self, request: &mut Request) -> Response {
         let (vote, meta): (VoteOf<C>, SnapshotMetaOf<C>) = decode(&request.data)?;
+        self.names.check(request.from, &request.data, &vote)?;
         if let Some(voter) = &self.voter {
             voter.hear(vote.clone()).await;
         }

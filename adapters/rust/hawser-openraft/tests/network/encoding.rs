@@ -1,6 +1,7 @@
 //! Tests the encoding against an old member: one that writes structs as arrays, and reads with the
 //! defaults of rmp_serde. A plain node plays that member.
 
+use futures::StreamExt;
 use hawser::{CallError, Handler, Lane, Node, Options, Request, Status};
 use openraft::network::{RPCOption, RaftNetworkV2};
 use openraft::raft::{AppendEntriesRequest, SnapshotResponse, StreamAppendResult, VoteRequest, VoteResponse};
@@ -61,9 +62,10 @@ pub enum Command {
     },
     #[serde(serialize_with = "four_gib")]
     Huge,
+    Nested(Option<Option<u32>>, String),
 }
 
-/// Keeps `Some(None)`, as docs/rust.md recommends.
+/// Keeps `Some(None)`.
 fn present<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Option<u32>>, D::Error> {
     Option::deserialize(from).map(Some)
 }
@@ -218,6 +220,52 @@ async fn huge_entry_is_refused_before_it_is_copied() {
     assert!(old.requests.is_empty());
 }
 
+/// Returns the error of a stream with this command, or None if the follower gets the command.
+async fn error_of(command: Command, endpoints: &str, check: Option<bool>) -> Option<String> {
+    struct Arrivals(UnboundedSender<()>);
+    impl Handler for Arrivals {
+        fn message(&self, _from: u64, _group: u64, _message: hawser::Message) {
+            self.0.send(()).unwrap();
+        }
+        fn call(&self, request: Request) {
+            if request.endpoint == "append" {
+                self.0.send(()).unwrap();
+            }
+            request.respond(&[]);
+        }
+    }
+    let (arrivals, mut arrived) = unbounded_channel();
+    let follower =
+        Node::new(&Options::new(2, "test").set("endpoints", endpoints), Arrivals(arrivals)).unwrap();
+    let network = Network::new(Options::new(1, "test")).unwrap();
+    network.node().set_peer(2, &follower.address()).unwrap();
+    let network = check.into_iter().fold(network, Network::check_entries);
+    let mut client = RaftNetworkFactory::<Types>::new_client(&mut network.group(0), 2, &sparse()).await;
+    let client: &mut hawser_openraft::Client<Types, Data> = &mut client;
+    let appends = futures::stream::iter([append(vec![EntryPayload::Blank, EntryPayload::Normal(command)])]);
+    let mut results = client.stream_append(appends, option()).await.unwrap();
+    let error = tokio::select! {
+        biased;
+        _ = arrived.recv() => return None,
+        result = results.next() => result.unwrap().unwrap_err().to_string(),
+    };
+    // This call follows everything that the stream has sent.
+    network.node().call(2, "none", b"", Lane::Normal, PATIENCE).await.unwrap_err();
+    arrived.is_empty().then_some(error)
+}
+
+#[tokio::test]
+async fn entry_that_would_arrive_changed_is_not_sent() {
+    let nested = |value, bytes| Command::Nested(value, "x".repeat(bytes));
+    for endpoints in ["append", "openraft.hello"] {
+        let error = error_of(nested(Some(None), 100_000), endpoints, Some(true)).await.unwrap();
+        assert!(error.contains("entry 6 would arrive changed"), "{error}");
+        assert_eq!(error_of(nested(Some(None), 1), endpoints, None).await.is_some(), cfg!(debug_assertions));
+        assert_eq!(error_of(nested(Some(None), 1), endpoints, Some(false)).await, None);
+        assert_eq!(error_of(nested(Some(Some(1)), 1), endpoints, Some(true)).await, None);
+    }
+}
+
 /// The old member 1, and the Raft of node 2 that it calls.
 struct OldLeader {
     node: Node,
@@ -226,7 +274,10 @@ struct OldLeader {
 }
 
 async fn old_leader() -> OldLeader {
-    let network = Network::new(Options::new(2, "test")).unwrap();
+    old_leader_of(Network::new(Options::new(2, "test")).unwrap()).await
+}
+
+async fn old_leader_of(network: Network) -> OldLeader {
     let (log, state_machine) = new_mem_store();
     let raft = Raft::new(2, Config::default().into(), network.clone(), log, state_machine.clone());
     let raft = raft.await.unwrap();
@@ -276,4 +327,29 @@ async fn old_leader_installs_snapshot() {
     let response = old.node.call_with_data(2, "install", &request, &mut &data[..], PATIENCE).await.unwrap();
     assert_eq!(from_slice::<SnapshotResponse<TypeConfig>>(&response).unwrap().vote, vote);
     old.expect_status(9, "installed").await;
+}
+
+#[tokio::test]
+async fn follower_that_requires_names_refuses_entries_and_snapshots_without_them() {
+    let old = old_leader_of(Network::new(Options::new(2, "test")).unwrap().require_field_names(true)).await;
+    let (vote, last) = (VoteOf::<TypeConfig>::new_committed(1, 1), log_id::<TypeConfig>(0));
+    let entry = |status: &str| {
+        let request = ClientRequest { client: "client".into(), serial: 1, status: status.into() };
+        EntryOf::<TypeConfig> { log_id: last, payload: EntryPayload::Normal(request) }
+    };
+    let header = to_vec(&(vote, (), last)).unwrap();
+    assert_eq!(old.call::<StreamAppendResult<TypeConfig>>("heartbeat", &header).await, Ok(Ok(None)));
+    let part = [header, to_vec(&entry("shifted")).unwrap()].concat();
+    let meta = SnapshotMetaOf::<TypeConfig> { last_log_id: Some(last), ..Default::default() };
+    let snapshot = to_vec(&(vote, meta)).unwrap();
+    for refused in [
+        old.node.call(2, "append", &part, Lane::Normal, PATIENCE).await,
+        old.node.call(2, "append", &part, Lane::Normal, PATIENCE).await,
+        old.node.call_with_data(2, "install", &snapshot, &mut &b"{}"[..], PATIENCE).await,
+    ] {
+        assert!(refused.unwrap_err().text.contains("without the names"));
+    }
+    let part = [to_vec_named(&(vote, (), last)).unwrap(), to_vec_named(&entry("named")).unwrap()].concat();
+    assert_eq!(old.call::<StreamAppendResult<TypeConfig>>("append", &part).await, Ok(Ok(Some(last))));
+    old.expect_status(0, "named").await;
 }

@@ -3,13 +3,14 @@
 use crate::cluster::{
     config, connect, expect_applied, purge_log, server, start, write, MemRaft, Server, PATIENCE,
 };
-use hawser::{Handler, Lane, Node, Options, Request, Status};
+use hawser::{Batch, EntryViews, Handler, Lane, Message, MessageView, Node, Options, Request, Status};
 use hawser_openraft::{Network, SnapshotData};
 use openraft_memstore::{ClientRequest, IntoMemClientRequest};
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
+use tokio::sync::mpsc::{unbounded_channel, UnboundedSender};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -52,6 +53,28 @@ async fn follower_forwards_write_to_leader() -> Result<(), Box<dyn std::error::E
     let response = network.node().call(leader, "write", &write, Lane::Normal, TIMEOUT).await?;
     expect_applied(&servers[1], u64::from_le_bytes(response[..].try_into()?)).await;
     Ok(())
+}
+
+/// Passes on the unknown fields of each message.
+struct Fields(UnboundedSender<Vec<u8>>);
+
+impl Handler for Fields {
+    fn message_view(&self, _from: u64, _group: u64, message: MessageView, _entries: EntryViews) {
+        self.0.send(message.unknown_fields.to_vec()).unwrap();
+    }
+}
+
+#[tokio::test]
+async fn program_gets_unknown_fields_of_its_own_messages() {
+    let (fields, mut received) = unbounded_channel();
+    let network = Network::<tokio::fs::File>::with_handler(Options::new(1, "test"), Fields(fields)).unwrap();
+    let (other, mut batch) = (Node::new(&Options::new(2, "test"), Writes::default()).unwrap(), Batch::new());
+    other.set_peer(1, &network.node().address()).unwrap();
+    other.call(1, "openraft.hello", b"", Lane::Normal, TIMEOUT).await.unwrap();
+    let message = MessageView { kind: Message::PROPOSE, unknown_fields: b"\x78\x01", ..Default::default() };
+    batch.push_view(1, 0, &message, |_| {});
+    other.send_batch(&mut batch).for_each(|outcome| outcome.result.unwrap());
+    assert_eq!(tokio::time::timeout(TIMEOUT, received.recv()).await.unwrap().unwrap(), b"\x78\x01");
 }
 
 #[tokio::test]
