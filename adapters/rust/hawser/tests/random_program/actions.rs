@@ -50,9 +50,7 @@ fn manage(world: &Arc<World>, id: u64, node: &Node) {
             node.sender().report_lost_leader(&lost);
         }
         8 => node.sender().report_leader(1, node.is_connected(peer).then_some(peer), 4),
-        _ if world.has_restarts && rng.u8(..3) == 0 => {
-            world.restart(id, Duration::from_millis(rng.u64(..20)))
-        }
+        _ if world.has_restarts => world.restart(id, Duration::from_millis(rng.u64(..20))),
         _ => {}
     }
 }

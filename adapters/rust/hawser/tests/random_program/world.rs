@@ -16,9 +16,10 @@ use tokio::runtime::Handle;
 pub const PATIENCE: Duration = Duration::from_secs(120);
 /// A program ends after this many plans or bytes.
 const PLANS_MAX: usize = 2000;
-const BYTES_MAX: usize = 200 << 20;
-/// A few sizes are used for this many plans, because some faults need many similar messages in one queue.
+const BYTES_MAX: usize = 64 << 20;
+/// A few sizes are used for this many plans or bytes, because some faults need many similar messages.
 const PLANS_PER_PHASE: usize = 200;
+const BYTES_PER_PHASE: usize = 8 << 20;
 
 pub struct World {
     seed: u64,
@@ -140,7 +141,8 @@ impl World {
 
     /// Returns something new that the node `from` should send.
     pub fn plan(&self, way: Way, from: u64) -> Arc<Item> {
-        let phase = self.plans.fetch_add(1, SeqCst) / PLANS_PER_PHASE;
+        let phase =
+            self.plans.fetch_add(1, SeqCst) / PLANS_PER_PHASE + self.bytes.load(SeqCst) / BYTES_PER_PHASE;
         let mut sizes = Rng::with_seed((self.seed << 8) + phase as u64);
         let sizes = [(); 3].map(|()| any_size(&mut sizes));
         let plan = Plan::new(self.ledger.now(), way, (from, self.other_than(from)), &sizes, &mut self.rng());
