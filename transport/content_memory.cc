@@ -69,7 +69,7 @@ class MemoryWriter final : public ContentWriter {
 }  // namespace
 
 std::unique_ptr<ContentReader> ReadMemory(absl::string_view bytes, Hold hold) {
-  if (!hold.empty() && HoldsAreChecked()) hold = CheckedHold(bytes, hold);
+  if (!hold.empty() && IsSelfCheckOn()) hold = CheckedHold(bytes, hold);
   return std::make_unique<MemoryReader>(bytes, hold);
 }
 

@@ -18,6 +18,7 @@
 #include "transport/link/poller.h"
 #include "transport/link/rdma/rdma_provider.h"
 #include "transport/link/recording/link_recorder.h"
+#include "transport/memory/checked_hold.h"
 #include "transport/node/node.h"
 
 namespace hawser {
@@ -148,6 +149,13 @@ std::vector<LinkProvider*> ProvidersOf(const Links& links) {
   return providers;
 }
 
+// Returns the hash for the cache of compressed blocks. No random test would meet a collision of the
+// usual one, so the self-check uses one with many.
+PayloadCompressor::Hash PayloadHash() {
+  if (!IsSelfCheckOn()) return &PayloadCompressor::DefaultHash;
+  return [](absl::string_view bytes) { return PayloadCompressor::DefaultHash(bytes) % 4096; };
+}
+
 }  // namespace
 
 // A Node with the sockets and NICs of this machine. Thread-safe.
@@ -161,9 +169,9 @@ struct Transport::Impl {
                      : std::make_unique<LinkRecorder>(options.record_directory)),
         compressor(options.compression == Compression::kOff
                        ? nullptr
-                       : std::make_unique<PayloadCompressor>(compression_thread.executor(),
-                                                             training_thread.executor(),
-                                                             [this] { link_poller.Wake(); })),
+                       : std::make_unique<PayloadCompressor>(
+                             compression_thread.executor(), training_thread.executor(),
+                             [this] { link_poller.Wake(); }, PayloadHash())),
         node(options, PartsOf(handler)) {}
 
   NodeParts PartsOf(RaftHandler* handler) {

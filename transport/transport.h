@@ -150,7 +150,7 @@ class Transport {
   //
   // kAccepted means that the message was queued. Messages that are lost afterwards are reported by
   // RaftHandler::OnUnreachable. `hold` determines who owns the bytes of the message (see Hold).
-  // If the environment has HAWSER_CHECK_HOLDS=1 when the transport is created, the process aborts
+  // If the environment has HAWSER_SELF_CHECK=1 when the transport is created, the process aborts
   // when memory has changed before its Hold is released. This check is meant for tests.
   SendResult Send(NodeId node, GroupId group, const MessageView& message, Hold hold = {});
 

@@ -72,7 +72,7 @@ enum {
  * Sending: a HAWSER_HELD_MESSAGE is a hawser_message that can have such entries, and ends with any
  * uint64_t as a tag. The record itself is copied. If it is accepted, the data at the addresses must
  * not change until HAWSER_RELEASED with the tag, which comes exactly once and before HAWSER_END.
- * With HAWSER_CHECK_HOLDS=1 in the environment of hawser_create, a change aborts the process.
+ * With HAWSER_SELF_CHECK=1 in the environment of hawser_create, a change aborts the process.
  *
  * Receiving: only hawser_turn returns such entries. The data is valid as long as the record. */
 enum { HAWSER_AT_ADDRESS = 0x40000000 };

@@ -6,6 +6,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	os.Setenv("HAWSER_CHECK_HOLDS", "1") // The library aborts if lent memory changes.
+	os.Setenv("HAWSER_SELF_CHECK", "1") // The library aborts if lent memory changes.
 	m.Run()
 }

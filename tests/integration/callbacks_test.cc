@@ -1,4 +1,4 @@
-// Tests callbacks that use the transport, Stop while other threads use it, and HAWSER_CHECK_HOLDS.
+// Tests callbacks that use the transport, Stop while other threads use it, and HAWSER_SELF_CHECK.
 
 #include <gtest/gtest.h>
 #include <unistd.h>
@@ -142,7 +142,7 @@ class HoldCheckDeathTest : public CallbacksTest {
 
   // Runs `lend` inside a callback, and waits for the release.
   void RunInCallback(const std::function<void()>& lend, const char* check = "1") {
-    setenv("HAWSER_CHECK_HOLDS", check, 1);
+    setenv("HAWSER_SELF_CHECK", check, 1);
     raft_a_.on_message = [&](NodeId, GroupId, const MessageView&, Lease*) { lend(); };
     Connect();
     Trigger();

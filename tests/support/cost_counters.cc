@@ -12,7 +12,7 @@
 namespace {
 
 // Checking Holds allocates memory and reads each payload, which must not be counted.
-[[maybe_unused]] const int holds_unchecked = setenv("HAWSER_CHECK_HOLDS", "0", 1);
+[[maybe_unused]] const int holds_unchecked = setenv("HAWSER_SELF_CHECK", "0", 1);
 
 bool counting = false;
 hawser::Costs counted;

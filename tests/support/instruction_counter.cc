@@ -13,7 +13,7 @@ namespace hawser {
 namespace {
 
 // Checking Holds allocates memory and reads each payload, which must not be counted.
-[[maybe_unused]] const int holds_unchecked = setenv("HAWSER_CHECK_HOLDS", "0", 1);
+[[maybe_unused]] const int holds_unchecked = setenv("HAWSER_SELF_CHECK", "0", 1);
 
 // The reason for which the child stops itself.
 enum class Mark : uint64_t { kBegin, kEnd, kPause, kResume };

@@ -27,7 +27,7 @@ class LentMemory {
     const std::unique_ptr<LentMemory> lent(static_cast<LentMemory*>(argument));
     if (lent->Checksum() != lent->checksum_) {
       CheckFailed(__FILE__, __LINE__,
-                  "HAWSER_CHECK_HOLDS: the application has changed memory that it has lent to "
+                  "HAWSER_SELF_CHECK: the application has changed memory that it has lent to "
                   "Hawser before the memory was released");
     }
     lent->hold_.release(lent->hold_.argument);
@@ -48,8 +48,8 @@ class LentMemory {
 
 }  // namespace
 
-bool HoldsAreChecked() {
-  const absl::string_view value = absl::NullSafeStringView(std::getenv("HAWSER_CHECK_HOLDS"));
+bool IsSelfCheckOn() {
+  const absl::string_view value = absl::NullSafeStringView(std::getenv("HAWSER_SELF_CHECK"));
 #ifdef NDEBUG
   return value == "1";
 #else

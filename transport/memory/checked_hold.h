@@ -9,9 +9,9 @@
 
 namespace hawser {
 
-// Returns true if the environment variable HAWSER_CHECK_HOLDS is 1. In builds without NDEBUG,
+// Returns true if the environment variable HAWSER_SELF_CHECK is 1. In builds without NDEBUG,
 // returns true unless the variable is 0.
-bool HoldsAreChecked();
+bool IsSelfCheckOn();
 
 // Return a Hold that aborts the process if the payload has changed since this call, and releases
 // `hold` otherwise. REQUIRES: `hold` is not empty.

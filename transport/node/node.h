@@ -187,7 +187,7 @@ class Node final {
   // Returns kAccepted, or why `message` cannot be sent to any node.
   SendResult Check(const MessageView& message, size_t size_bound);
   void LogTooLarge(const MessageView& message, size_t size_bound);
-  // Implement Send and SendBatch with HAWSER_CHECK_HOLDS.
+  // Implement Send and SendBatch with HAWSER_SELF_CHECK.
   SendResult SendWithHoldCheck(NodeId node, GroupId group, const MessageView& message, Hold hold);
   void SendPartWithHoldChecks(absl::Span<BatchMessage> messages);
   // Implements Send on the loop thread. Sends the message without queueing it if possible.

@@ -156,7 +156,7 @@ class Turn {
   const Options* const options_;
   const Clock* const clock_;
   const PlantedBug planted_bug_;
-  const bool checks_holds_ = HoldsAreChecked();
+  const bool checks_holds_ = IsSelfCheckOn();
   const uint32_t counters_start_;
   const int64_t beat_phase_ns_;
   int64_t now_ns_ = 0;

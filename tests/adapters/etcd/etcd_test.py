@@ -72,7 +72,7 @@ class EtcdTest(unittest.TestCase):
             "HOME": cls.scratch, "GOPATH": "/usr/share/gocode",
             # With CGO_CFLAGS and CGO_LDFLAGS, Go 1.19 would compile its own library again.
             "GO111MODULE": "off", "CPATH": f"{prefix}/include", "LIBRARY_PATH": library,
-            "LD_LIBRARY_PATH": library, "HAWSER_CHECK_HOLDS": "1"}
+            "LD_LIBRARY_PATH": library, "HAWSER_SELF_CHECK": "1"}
         cls.overlay = os.path.join(cls.scratch, "overlay.json")
         with open(cls.overlay, "w", encoding="utf-8") as file:
             file.write(installed.run([f"{ADAPTER}/overlay.py", PUTS, *MEMBER, *GO_TESTS],

@@ -37,7 +37,7 @@ class GoTest(unittest.TestCase):
             # The caches of Go are in the home directory.
             "HOME": pwd.getpwuid(os.getuid()).pw_dir,
             # The compilers collect garbage less often.
-            "GOGC": "400", "HAWSER_CHECK_HOLDS": "1",
+            "GOGC": "400", "HAWSER_SELF_CHECK": "1",
             "PKG_CONFIG_PATH": os.path.join(library, "pkgconfig"), "LD_LIBRARY_PATH": library}
         cls.environment.pop("GOROOT", None)
         # Go does not follow the symbolic links of Bazel.

@@ -34,7 +34,7 @@ class RustTest(unittest.TestCase):
         cls.prefix = installed.make_prefix(scratch)
         library = os.path.join(cls.prefix, "lib")
         cls.environment = {
-            **os.environ, "PATH": installed.DEBIAN_FIRST, "HOME": HOME, "HAWSER_CHECK_HOLDS": "1",
+            **os.environ, "PATH": installed.DEBIAN_FIRST, "HOME": HOME, "HAWSER_SELF_CHECK": "1",
             "CARGO_TARGET_DIR": TARGET, "CARGO_PROFILE_DEV_DEBUG": "0", "CARGO_INCREMENTAL": "0",
             # With clippy as the compiler, one build serves for its checks and for the tests.
             "RUSTC_WORKSPACE_WRAPPER": "clippy-driver", "RUSTFLAGS": "-Dwarnings",
