@@ -55,7 +55,7 @@ class ReceiveBuffer {
   void Ref() { refs_.fetch_add(1, std::memory_order_relaxed); }
   void Unref() {
     if (refs_.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
-    if (account_ != nullptr) Uncharge();
+    EndCharge();
     Free();
   }
   // Returns true if there are other references than that of the caller.
@@ -67,6 +67,10 @@ class ReceiveBuffer {
   // Charges held_bytes() to `account` until the last reference is released. Only the first call
   // has an effect. REQUIRES: the caller has a reference.
   void ChargeTo(const std::shared_ptr<ReceiveAccount>& account);
+  // Ends the charge of a buffer that its link uses again. REQUIRES: !shared().
+  void EndCharge() {
+    if (account_ != nullptr) Uncharge();
+  }
 
  protected:
   ReceiveBuffer() = default;

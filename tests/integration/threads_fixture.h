@@ -39,9 +39,9 @@ inline void RunThreads(int threads, const std::function<void(int)>& body) {
 // Runs node 1, on which many threads send, and node 2.
 class ThreadsTest : public ::testing::Test {
  protected:
-  void Open(LoopMode mode) {
+  void Open(LoopMode mode, const Options& of_b = OptionsOf(2, LoopMode::kThread)) {
     a_ = *Transport::Create(OptionsOf(1, mode), &raft_a_);
-    b_ = *Transport::Create(OptionsOf(2, LoopMode::kThread), &raft_b_);
+    b_ = *Transport::Create(of_b, &raft_b_);
     ASSERT_TRUE(a_->AddPeer(2, {b_->listen_address()}).ok());
     ASSERT_TRUE(b_->AddPeer(1, {a_->listen_address()}).ok());
     ASSERT_TRUE(a_->Start().ok());

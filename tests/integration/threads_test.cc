@@ -187,6 +187,36 @@ TEST_F(ThreadsTest, LeasesAreReleasedOnOtherThreadsAfterTransport) {
   std::thread([&] { leases.clear(); }).join();
 }
 
+TEST_F(ThreadsTest, BufferThatTheLinkUsesAgainDoesNotCountAsLeased) {
+  constexpr uint64_t kCount = 5000;
+  Options small = OptionsOf(2, LoopMode::kThread);
+  small.leased_bytes_max = 64 * 1024;  // Less than one buffer of a gRPC link.
+  small.receive_window_bytes = 512 * 1024;
+  Lease first;
+  raft_b_.on_message = [&](NodeId, GroupId, const MessageView& message, Lease* lease) {
+    first = message.index == 0 ? std::move(*lease) : Lease();
+  };
+  Open(LoopMode::kThread, small);
+  ASSERT_TRUE(raft_a_.WaitFor([&](const Recorded& seen) { return seen.up.size() == 1; }));
+  const std::string bytes(200, 'p');
+  EntryView entry;
+  entry.data = bytes;
+  for (uint64_t index = 0; index < kCount; ++index) {
+    MessageView message = TestMessage(MessageType::kApp, index);
+    message.entries = absl::MakeConstSpan(&entry, 1);
+    ASSERT_EQ(a_->Send(2, 0, message), SendResult::kAccepted);
+    // The first lease outlasts its frame, and is released while the link has the buffer.
+    const auto has_arrived = [&](const Recorded& seen) { return seen.messages.size() > index; };
+    if (index < 2) {
+      ASSERT_TRUE(raft_b_.WaitFor(has_arrived));
+    }
+  }
+  EXPECT_TRUE(
+      raft_b_.WaitFor([&](const Recorded& seen) { return seen.messages.size() == kCount; }));
+  EXPECT_EQ(b_->Describe().peers[0].leased_bytes, 0u);
+  b_.reset();
+}
+
 TEST_F(ThreadsTest, PollModeIsDrivenByApplication) {
   Open(LoopMode::kPoll);
   const auto poll_until = [&](const std::function<bool()>& done) {

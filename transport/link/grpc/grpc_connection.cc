@@ -72,7 +72,10 @@ int GrpcConnection::OnReady(uint32_t events) {
 }
 
 void GrpcConnection::PrepareBuffer() {
-  if (buffer_ != nullptr && !buffer_->shared()) buffer_->used = 0;
+  if (buffer_ != nullptr && !buffer_->shared()) {
+    buffer_->EndCharge();
+    buffer_->used = 0;
+  }
   // The rest of an incomplete frame must be read directly after its first bytes.
   FramesReader* part = nullptr;
   for (const std::unique_ptr<GrpcLink>& link : links_) {

@@ -198,6 +198,7 @@ class ReceiveMemory {
   // same buffer.
   void Return(ReadBuffer* buffer) {
     if (spare_ != nullptr || buffer->shared() || buffer->pool_ == nullptr) return buffer->Unref();
+    buffer->EndCharge();
     spare_ = buffer;
   }
 

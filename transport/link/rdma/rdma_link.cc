@@ -342,7 +342,10 @@ void RdmaLink::OnReceived(ReceiveSlot* slot, uint32_t bytes) {
     return Repost(slot);
   }
   events_->OnFrame(slot, frame);
-  if (!slot->shared()) return Repost(slot);
+  if (!slot->shared()) {
+    slot->EndCharge();  // Another thread can have released a lease in the meantime.
+    return Repost(slot);
+  }
   // The frame is still referenced, so the spare slot is posted instead.
   slot->Unref();
   Repost(std::exchange(spare_, nullptr));
