@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <csignal>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/container/flat_hash_set.h"
@@ -24,6 +25,22 @@ constexpr int kSocketBufferBytes = 1024 * 1024;
 // after this time, so that the caller sees the progress of a slow reader.
 constexpr timeval kRetryInterval = {0, 50'000};
 
+// Blocks the signals of this thread while it exists.
+class SignalBlocker {
+ public:
+  SignalBlocker() {
+    sigset_t all;
+    sigfillset(&all);
+    pthread_sigmask(SIG_BLOCK, &all, &before_);
+  }
+  ~SignalBlocker() { pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
+  SignalBlocker(const SignalBlocker&) = delete;
+  SignalBlocker& operator=(const SignalBlocker&) = delete;
+
+ private:
+  sigset_t before_ = {};
+};
+
 // The sockets to which this process writes content. A child of fork closes its copies, because a
 // reader learns of a failure only when the last copy is closed. `shutdown` would wake the reader as
 // well, but with the 0 that means complete content.
@@ -32,14 +49,17 @@ constexpr timeval kRetryInterval = {0, 50'000};
 class WrittenSockets {
  public:
   static WrittenSockets& Get() {
-    static WrittenSockets* const sockets = new WrittenSockets;
-    static const int registered = pthread_atfork(&BeforeFork, &InParent, &InChild);
-    static_cast<void>(registered);
+    static WrittenSockets* const sockets = [] {
+      instance_ = new WrittenSockets;
+      pthread_atfork(&BeforeFork, &InParent, &InChild);
+      return instance_;
+    }();
     return *sockets;
   }
 
   // Creates two connected sockets. `*written` must exist until Close, and becomes -1 in a child.
   absl::Status Open(int* read, int* written) {
+    const SignalBlocker blocker;
     MutexLock lock(&mu_);
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) {
@@ -51,19 +71,22 @@ class WrittenSockets {
     return absl::OkStatus();
   }
   void Close(int* written) {
+    const SignalBlocker blocker;
     MutexLock lock(&mu_);
     open_.erase(written);
     if (*written >= 0) close(*written);
   }
 
  private:
-  static void BeforeFork() ABSL_NO_THREAD_SAFETY_ANALYSIS { Get().mu_.Lock(); }
-  static void InParent() ABSL_NO_THREAD_SAFETY_ANALYSIS { Get().mu_.Unlock(); }
+  static void BeforeFork() ABSL_NO_THREAD_SAFETY_ANALYSIS { instance_->mu_.Lock(); }
+  static void InParent() ABSL_NO_THREAD_SAFETY_ANALYSIS { instance_->mu_.Unlock(); }
   static void InChild() ABSL_NO_THREAD_SAFETY_ANALYSIS {
-    for (int* const written : Get().open_) close(std::exchange(*written, -1));
-    Get().mu_.Unlock();
+    for (int* const written : instance_->open_) close(std::exchange(*written, -1));
+    instance_->mu_.Unlock();
   }
 
+  static inline WrittenSockets* instance_ = nullptr;  // Is set before the handlers can run.
+  // Open and Close block signals, because a signal handler that forks would wait for this lock.
   Mutex mu_;
   absl::flat_hash_set<int*> open_ ABSL_GUARDED_BY(mu_);
 };

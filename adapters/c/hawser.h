@@ -322,7 +322,7 @@ int hawser_call_with_content(hawser_node* node, void* record, int fd, int64_t by
                              uint32_t stall_ms);
 
 /* Starts a transfer whose content is read from `fd`, which is a file, a pipe or a socket, and is
- * closed in any case. `record` is a HAWSER_CALL, or a HAWSER_MESSAGE with a MsgSnap without data.
+ * closed in any case. `record` is a HAWSER_CALL, or a HAWSER_MESSAGE with a MsgSnap.
  * The end of `fd` proves nothing: the receiver gets the content as complete only after
  * hawser_finish_content. A file must not change until the transfer has ended.
  *
@@ -357,12 +357,15 @@ int hawser_finish_content(hawser_node* node, uint64_t id, uint64_t bytes);
  * HAWSER_CONTENT_LOST, and the call needs no other response.
  *
  * The descriptor is a socket that blocks, or a file without a name if the content went through a
- * file. */
+ * file. A handler of pthread_atfork closes Hawser's own end of the socket in a child process, so
+ * that a child does not hide a failure from the reader. */
 int hawser_open_content(hawser_node* node, uint64_t id);
 
 /* Returns 1 if the source of the HAWSER_CONTENT_CALL `id` has finished with exactly `bytes` bytes
  * and the checksum is right, otherwise 0. Call it with the number of bytes that were read, after
- * `read` has returned 0 and before responding. Never blocks. */
+ * `read` has returned 0. Never blocks. The result stays available after the response, for the last
+ * 1024 calls. A caller that uses hawser_call_with_content without a size finishes its content by
+ * closing the pipe, which also happens if its writer dies. */
 int hawser_content_complete(hawser_node* node, uint64_t id, uint64_t bytes);
 
 /* The state of a voter that has forgotten its leader because of a HAWSER_EVIDENCE. */

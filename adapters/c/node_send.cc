@@ -67,12 +67,10 @@ bool ReadContentCall(const char* record, CallView* call) {
          call->endpoint.size() <= kFileCallNameBytesMax;
 }
 
-bool ReadSnapshotWithoutData(const char* record, RecordReader* reader) {
+bool ReadSnapshot(const char* record, RecordReader* reader) {
   const auto header = Load<hawser_record>(record);
   if (header.kind != HAWSER_MESSAGE || !reader->Read({record, header.bytes})) return false;
-  const MessageView& message = reader->message();
-  return message.type == MessageType::kSnap &&
-         (message.snapshot == nullptr || message.snapshot->data.empty());
+  return reader->message().type == MessageType::kSnap;
 }
 
 // Returns a transfer without its content, whose end `writer` reports with `response_id`.
@@ -297,7 +295,7 @@ uint16_t CNode::CallWithContent(char* record, int fd, std::optional<uint64_t> by
 uint16_t CNode::StartContent(char* record, int fd, uint32_t stall_ms, uint64_t* id) {
   CallView call;
   RecordReader reader;
-  const bool is_snapshot = ReadSnapshotWithoutData(record, &reader);
+  const bool is_snapshot = ReadSnapshot(record, &reader);
   const bool valid = fd >= 0 && id != nullptr && (is_snapshot || ReadContentCall(record, &call));
   if (!valid || stopping_) {
     if (fd >= 0) close(fd);

@@ -4,6 +4,7 @@
 // The calls and snapshots of the C interface that have not ended.
 
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -38,7 +39,11 @@ class OpenCalls {
   bool IsContentComplete(uint64_t id, uint64_t bytes) {
     MutexLock lock(&mu_);
     const auto found = contents_.find(id);
-    return found != contents_.end() && found->second.end().IsComplete(bytes);
+    if (found != contents_.end()) return found->second.end().IsComplete(bytes);
+    for (const auto& [call, content] : answered_) {
+      if (call == id) return content.end().IsComplete(bytes);
+    }
+    return false;
   }
   // Returns true if the call has content that will never be complete.
   bool HasContentFailed(uint64_t id) {
@@ -58,7 +63,11 @@ class OpenCalls {
     if (found == received_.end()) return std::nullopt;
     std::optional<CallResponder> responder(std::move(found->second));
     received_.erase(found);
-    contents_.erase(id);
+    auto content = contents_.extract(id);
+    if (!content.empty() && content.mapped().empty()) {
+      if (answered_.size() == kAnsweredMax) answered_.pop_front();
+      answered_.emplace_back(id, std::move(content.mapped()));
+    }
     return responder;
   }
 
@@ -95,10 +104,14 @@ class OpenCalls {
     CallId call = 0;  // 0 while the snapshot is started.
   };
 
+  static constexpr size_t kAnsweredMax = 1024;
+
   Mutex mu_;
   uint64_t last_id_ ABSL_GUARDED_BY(mu_) = 0;
   absl::flat_hash_map<uint64_t, CallResponder> received_ ABSL_GUARDED_BY(mu_);
   absl::flat_hash_map<uint64_t, ContentDescriptor> contents_ ABSL_GUARDED_BY(mu_);
+  // The last calls that have their response, and whose content the program may still be reading.
+  std::deque<std::pair<uint64_t, ContentDescriptor>> answered_ ABSL_GUARDED_BY(mu_);
   absl::flat_hash_map<uint64_t, Snapshot> snapshots_ ABSL_GUARDED_BY(mu_);
 };
 

@@ -127,6 +127,7 @@ func (n *process) sendSnapshot(ctx context.Context, g generator, peer uint64) {
 	k, hasUnknownFields := n.program.newKey(g), g.Intn(2) == 0
 	on := track{n.number, peer, uint64(g.Intn(programGroups)), MsgSnap}
 	e := k.envelope(on, 0, hasUnknownFields)
+	e.Message.Snapshot = nil // The source has the data.
 	source, size := k.source(true)
 	var err error
 	if hasUnknownFields {

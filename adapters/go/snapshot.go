@@ -96,9 +96,6 @@ func (n *Node) releaseDestination(to destination) {
 
 // startSnapshot passes a snapshot to the library, which then waits for its data.
 func (n *Node) startSnapshot(p parcel, source *pipeSource) (*snapshotTransfer, error) {
-	header := *p.message
-	header.Snapshot = nil // The data takes its place.
-	p.message = &header
 	b := newBuffer(p.size())
 	defer b.free()
 	b.addMessage(p)

@@ -443,6 +443,7 @@ TEST_F(CContentTest, ConfirmedCallIsCompleteWithExactlyItsSize) {
       EXPECT_FALSE(IsComplete(call, bytes - 1) || IsComplete(call, bytes + 1));
       Respond(b_, call, "stored");
       EXPECT_EQ(ExpectEnd(id, true), "stored");
+      EXPECT_TRUE(IsComplete(call, bytes)) << "after the response";
     }
   }
 }

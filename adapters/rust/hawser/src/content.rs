@@ -14,8 +14,8 @@ use tokio::net::UnixStream;
 const INCOMPLETE: &str = "the content is incomplete: the call has ended, or its caller has gone";
 
 /// The content of a call, which can be read while it arrives. It ends only after its source has finished,
-/// and all bytes have arrived with the right checksum. Otherwise, reading fails. Read it to its end before
-/// responding, because the response ends the call.
+/// and all bytes have arrived with the right checksum. Otherwise, reading fails. A response ends the call, and with
+/// it content that has not arrived yet.
 #[derive(Debug)]
 pub struct Content(Source);
 

@@ -36,7 +36,7 @@ fn open_pipe() -> Result<(pipe::Sender, OwnedFd), CallError> {
     Ok((sender, receiver.into_blocking_fd().map_err(not_sent)?))
 }
 
-/// Returns the record of a MsgSnap without its data.
+/// Returns the record of a MsgSnap.
 fn snapshot_record(
     node: u64,
     group: u64,
@@ -51,7 +51,7 @@ fn snapshot_record(
     }
     let add_entries = |to: &mut EntryWriter| entries.iter().for_each(|entry| to.push(entry.view()));
     let mut record = Writer::default();
-    MessageView { snapshot: &[], ..*message }
+    message
         .write(node, group, add_entries, &mut record, &mut Writer::default())
         .map_err(CallError::refused)?;
     Ok(record)
