@@ -430,3 +430,42 @@ func TestAppendsOfServerOfFirstVersionReachRaftInOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestAppendThatIsLargerThanTheQueueArrives(t *testing.T) {
+	for _, limit := range []string{"append_queue_bytes_max=65536", "append_queue_messages_max=2"} {
+		// The follower's small window makes the parts wait in the leader's queue.
+		leader := newTransport(t, "message_bytes_max=65536", limit)
+		follower := newTransport(t, "receive_window_bytes=524288")
+		request := appendOf(1, slices.Repeat([]int{30000}, 1000)...)
+		// The follower waits for further parts before it responds, so the leader must not wait for it.
+		request.LeaderCommitIndex = farAhead
+		follower.Timeout = 100 * patience
+		c, response := connect(t, leader, follower), &raft.AppendEntriesResponse{}
+		f := newFuture(request, response, nil)
+		go c.openStream().send(f)
+		ended := inBackground(f.Error)
+		for isOpen := true; isOpen; {
+			select {
+			case rpc := <-follower.Consumer():
+				accept(rpc)
+			case err := <-ended:
+				must(t, err)
+				isOpen = false
+			}
+		}
+		if !response.Success {
+			t.Errorf("%s: %+v", limit, response)
+		}
+	}
+}
+
+func TestPartThatIsRepeatedAfterItsRefusalHasTheHeader(t *testing.T) {
+	const unknownPeer = 77
+	s := newStream(newTransport(t).node, unknownPeer, partBytesMax, time.Second)
+	if s.sendPart(appendOf(1, 10), 0) == nil {
+		t.Fatal("the part was accepted")
+	}
+	if m, _ := s.encoder.encode(1, appendOf(1, 10)); len(m.Context) == 0 {
+		t.Error("the header counts as sent")
+	}
+}

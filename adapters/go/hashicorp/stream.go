@@ -15,6 +15,7 @@ import (
 const (
 	partBytesMax   = 1 << 20
 	flightBytesMax = 32 << 20
+	queueFullPause = 2 * time.Millisecond
 )
 
 var (
@@ -75,16 +76,32 @@ func (s *stream) send(f *future) {
 		if !s.addToFlight(f, &part, isLast) {
 			return
 		}
-		if err := s.sendPart(&part, f.request.LeaderCommitIndex); err != nil {
+		err := s.sendPart(&part, f.request.LeaderCommitIndex)
+		// Raft repeats a whole append, so one that is larger than the queue would fail each time.
+		// Only the queue is awaited, because the follower can hold its response until it has the rest.
+		for canShrink := true; err == hawser.ErrQueueFull && canShrink; {
+			canShrink = s.hasEarlierPart()
+			time.Sleep(queueFullPause)
+			if s.hasFailed() {
+				return
+			}
+			err = s.sendPart(&part, f.request.LeaderCommitIndex)
+		}
+		if err != nil {
 			s.abort(notSent(err))
 		}
 	}
 }
 
 // sendPart passes a part to the node. Requires the lock sending.
-func (s *stream) sendPart(part *raft.AppendEntriesRequest, leaderCommit uint64) error {
+func (s *stream) sendPart(part *raft.AppendEntriesRequest, leaderCommit uint64) (err error) {
 	m, canLend := s.encoder.encode(s.number, part)
-	defer s.encoder.release()
+	defer func() {
+		s.encoder.release()
+		if err != nil {
+			s.encoder.header = nil // The refused message may have had it.
+		}
+	}()
 	markLowered(m, leaderCommit)
 	if canLend {
 		return s.node.SendHeld(s.peer, appendGroup, m)
@@ -118,6 +135,13 @@ func (s *stream) addToFlight(f *future, part *raft.AppendEntriesRequest, isLast 
 		time.AfterFunc(s.timeout, s.checkProgress)
 	}
 	return true
+}
+
+// hasEarlierPart returns true if a part before the newest one is in flight.
+func (s *stream) hasEarlierPart() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.flight) > 1
 }
 
 // awaitRoom waits until another append should be sent. Returns an error if the stream has failed,
