@@ -23,27 +23,32 @@ static FAILURES: AtomicU64 = AtomicU64::new(0);
 pub(crate) struct EntryCheck {
     /// None if the check is off.
     text_bytes_max: Option<usize>,
+    /// False if a failed check is only logged, because a correct program can fail it too.
+    refuses: bool,
 }
 
 impl Default for EntryCheck {
     fn default() -> Self {
-        EntryCheck { text_bytes_max: cfg!(debug_assertions).then_some(DEFAULT_TEXT_BYTES_MAX) }
+        EntryCheck {
+            text_bytes_max: cfg!(debug_assertions).then_some(DEFAULT_TEXT_BYTES_MAX),
+            refuses: false,
+        }
     }
 }
 
 impl EntryCheck {
     pub(crate) fn new(is_on: bool) -> Self {
-        EntryCheck { text_bytes_max: is_on.then_some(usize::MAX) }
+        EntryCheck { text_bytes_max: is_on.then_some(usize::MAX), refuses: is_on }
     }
 
     /// Fails if `encoded`, the encoding of `entry`, stands for another value.
     pub(crate) fn entry<E: RaftEntry>(self, entry: &E, encoded: &[u8]) -> io::Result<()> {
-        self.compare(entry, encoded).map_err(|error| report(&format!("entry {}", entry.index()), &error))
+        self.compare(entry, encoded).or_else(|error| self.report(&format!("entry {}", entry.index()), &error))
     }
 
     /// Fails if the encoding of the metadata of a snapshot stands for another value.
     pub(crate) fn snapshot<T: Debug + Serialize + DeserializeOwned>(self, meta: &T) -> io::Result<()> {
-        self.compare(meta, &encode(meta)?).map_err(|error| report("the metadata of a snapshot", &error))
+        self.compare(meta, &encode(meta)?).or_else(|error| self.report("the metadata of a snapshot", &error))
     }
 
     fn compare<T: Debug + Serialize + DeserializeOwned>(self, value: &T, encoded: &[u8]) -> io::Result<()> {
@@ -61,18 +66,22 @@ impl EntryCheck {
         }
         Ok(())
     }
-}
 
-/// Returns the error for a failed check, and logs the first one and every hundredth.
-fn report(subject: &str, error: &io::Error) -> io::Error {
-    let text = format!(
-        "{subject} would arrive changed, and is not sent: {error}; see \"Encoding\" in docs/rust.md, and \
-         Network::check_entries"
-    );
-    if FAILURES.fetch_add(1, Ordering::Relaxed).is_multiple_of(100) {
-        warn(&text);
+    /// Logs the first failed check and every hundredth. Returns an error if the value must not be sent.
+    fn report(self, subject: &str, error: &io::Error) -> io::Result<()> {
+        let result =
+            if self.refuses { "would arrive changed, and is not sent" } else { "may arrive changed" };
+        let text = format!(
+            "{subject} {result}: {error}; see \"Encoding\" in docs/rust.md, and Network::check_entries"
+        );
+        if FAILURES.fetch_add(1, Ordering::Relaxed).is_multiple_of(100) {
+            warn(&text);
+        }
+        if self.refuses {
+            return Err(io::Error::other(text));
+        }
+        Ok(())
     }
-    io::Error::other(text)
 }
 
 fn count_bytes(bytes: &[u8]) -> [usize; 256] {

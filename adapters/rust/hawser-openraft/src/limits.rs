@@ -15,18 +15,30 @@ pub(crate) const ENTRY_OVERHEAD: usize = 48;
 pub(crate) struct Limits {
     pub(crate) entries: usize,
     pub(crate) bytes: usize,
+    /// The options `append_queue_messages_max` and `append_queue_bytes_max` of this node.
+    pub(crate) queued_messages: usize,
+    pub(crate) queued_bytes: usize,
 }
 
 impl Limits {
-    pub(crate) const NONE: Limits = Limits { entries: PART_ENTRIES_MAX, bytes: usize::MAX };
+    pub(crate) const NONE: Limits = Limits {
+        entries: PART_ENTRIES_MAX,
+        bytes: usize::MAX,
+        queued_messages: usize::MAX,
+        queued_bytes: usize::MAX,
+    };
 
     pub(crate) fn of(options: &Options) -> Self {
         let number = |name| options.get(name).and_then(|value| value.parse().ok()).unwrap_or(usize::MAX);
-        Limits::NONE.min(number("message_entries_max"), number("message_bytes_max"))
+        Limits {
+            queued_messages: number("append_queue_messages_max"),
+            queued_bytes: number("append_queue_bytes_max"),
+            ..Limits::NONE.min(number("message_entries_max"), number("message_bytes_max"))
+        }
     }
 
     fn min(self, entries: usize, bytes: usize) -> Self {
-        Limits { entries: self.entries.min(entries).max(1), bytes: self.bytes.min(bytes) }
+        Limits { entries: self.entries.min(entries).max(1), bytes: self.bytes.min(bytes), ..self }
     }
 
     /// Returns the response to [`crate::endpoint::HELLO`].

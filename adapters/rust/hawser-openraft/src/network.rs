@@ -63,10 +63,11 @@ impl<D> Network<D> {
     /// Call this function before the network is cloned or used.
     ///
     /// The check decodes the value, and compares the encodings and the `Debug` output of both. The order in
-    /// maps and sets does not count. Nor does the output for a field whose name is not in the encoding, so
-    /// `#[serde(skip)]` is allowed, but a change inside a flattened or renamed field can go unnoticed.
+    /// maps and sets does not count. It is exact only for types without skipped, flattened or renamed fields:
+    /// a field with `#[serde(skip)]` can fail it, and a change inside the others can go unnoticed.
     ///
-    /// By default, the check is on in builds with debug assertions, but compares no output above 16 KiB.
+    /// By default, builds with debug assertions make the check, but only log a failure, and compare no output
+    /// above 16 KiB.
     #[must_use]
     pub fn check_entries(self, is_on: bool) -> Self {
         Network { check: EntryCheck::new(is_on), ..self }

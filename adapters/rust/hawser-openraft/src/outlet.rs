@@ -1,7 +1,7 @@
 //! Sends the parts of appends to one follower, as messages or as calls, and returns their outcomes.
 
 use crate::client::{Client, PATIENCE};
-use crate::encoding::{decode, take_part};
+use crate::encoding::{decode, take_part, PART_BYTES};
 use crate::endpoint::Endpoint;
 use crate::entry_check::EntryCheck;
 use crate::inbox::{Accepts, Inbox};
@@ -20,6 +20,8 @@ use std::task::{ready, Context, Poll};
 const MESSAGES_MAX: usize = 256;
 /// The most calls that wait for a response. They count for `calls_max`.
 const CALLS_MAX: usize = 16;
+/// The most bytes of entries that wait for a response.
+const OPEN_BYTES_MAX: usize = 16 * PART_BYTES;
 
 enum Way {
     Messages(Sender),
@@ -51,12 +53,17 @@ impl Outlet {
         matches!(self.way, Way::Messages(_))
     }
 
-    /// Returns how many parts can wait for a response.
-    pub(crate) fn parts_max(&self) -> usize {
-        match self.way {
+    /// Returns true if another part can be sent while these wait for a response. Even if all of them are
+    /// still in the node's queue, a part of the usual size then fits.
+    pub(crate) fn has_room(&self, parts: usize, bytes: usize) -> bool {
+        let parts_max = match self.way {
             Way::Messages(_) => MESSAGES_MAX,
             Way::Calls(..) => CALLS_MAX,
-        }
+        };
+        let usual_bytes = self.limits.bytes.min(2 * PART_BYTES);
+        parts == 0
+            || (parts < parts_max.min(self.limits.queued_messages)
+                && bytes < OPEN_BYTES_MAX.min(self.limits.queued_bytes.saturating_sub(usual_bytes)))
     }
 
     /// Sends the first entries of `append`, removes them from it, and returns their size.

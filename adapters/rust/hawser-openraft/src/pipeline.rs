@@ -1,7 +1,7 @@
 //! Sends a stream of appends, inside the task of openraft that polls the results.
 
 use crate::client::{Rpc, PATIENCE};
-use crate::encoding::{decode, PART_BYTES};
+use crate::encoding::decode;
 use crate::message::{index_of, Outcome};
 use crate::outlet::Outlet;
 use crate::pace::Pace;
@@ -15,9 +15,6 @@ use openraft::{AnyError, RaftTypeConfig};
 use std::collections::VecDeque;
 use std::task::{ready, Context, Poll};
 use std::time::Instant;
-
-/// The most bytes of entries that wait for a response.
-const PARTS_BYTES_MAX: usize = 16 * PART_BYTES;
 
 type Response<C> = Rpc<C, StreamAppendResult<C>>;
 
@@ -43,6 +40,9 @@ pub(crate) struct Pipeline<C: RaftTypeConfig> {
     open_bytes: usize,
     /// The last confirmed part, if it is repeated. It can be reported when any later part is confirmed.
     withheld: Option<Part<C>>,
+    /// Why the next part was not sent. openraft gets this error after the results of the open parts, so that
+    /// each attempt makes progress even if the follower lacks more than the queue holds.
+    refusal: Option<RPCError<C>>,
     /// Ends once in each period of half the patience.
     period: BoxFuture<'static, ()>,
     /// The periods that have ended while a part was open and the follower has not responded.
@@ -61,6 +61,7 @@ impl<C: RaftTypeConfig> Pipeline<C> {
             open: VecDeque::new(),
             open_bytes: 0,
             withheld: None,
+            refusal: None,
             period: C::sleep(PATIENCE / 2).boxed(),
             silent_periods: 0,
         }
@@ -89,6 +90,9 @@ impl<C: RaftTypeConfig> Pipeline<C> {
             if self.has_waited_too_long(context) {
                 return Poll::Ready(Some(Err(unreachable("the follower has not responded for 10 minutes"))));
             }
+            if let Some(error) = self.refusal.take_if(|_| self.open.is_empty()) {
+                return Poll::Ready(Some(Err(error)));
+            }
             let next = self.poll_sendable(context);
             if let (true, Some(last)) = (self.pace.input().take_repeated(), self.open.back_mut()) {
                 last.is_repeated = true;
@@ -96,15 +100,13 @@ impl<C: RaftTypeConfig> Pipeline<C> {
             let Some(append) = ready!(next) else {
                 return if self.open.is_empty() { Poll::Ready(None) } else { Poll::Pending };
             };
-            if let Err(error) = self.send_part(append) {
-                return Poll::Ready(Some(Err(error)));
-            }
+            self.refusal = self.send_part(append).err();
         }
     }
 
     /// Returns the next append when it can be sent, or None at the end.
     fn poll_sendable(&mut self, context: &mut Context) -> Poll<Option<Append<C>>> {
-        if self.open.len() < self.outlet.parts_max() && self.open_bytes < PARTS_BYTES_MAX {
+        if self.outlet.has_room(self.open.len(), self.open_bytes) && self.refusal.is_none() {
             if self.unsent.is_none() {
                 self.unsent = ready!(self.pace.poll(context, self.open.len()));
             }

@@ -370,6 +370,21 @@ async fn appends_fit_small_limits_of_either_member() {
 }
 
 #[tokio::test]
+async fn append_that_is_larger_than_the_queue_arrives() {
+    let mut large = append(0..1000, None);
+    for entry in &mut large.entries {
+        let request = ClientRequest { client: "client".into(), serial: 0, status: "x".repeat(10_000) };
+        entry.payload = EntryPayload::Normal(request);
+    }
+    let small_queue = Options::new(1, "test").set("message_bytes_max", "65536");
+    let leader = Network::new(small_queue.set("append_queue_bytes_max", "65536")).unwrap();
+    let follower = Network::new(Options::new(2, "test")).unwrap();
+    leader.node().set_peer(2, &follower.node().address()).unwrap();
+    let _follower = start(2, follower, config()).await;
+    assert_eq!(last_result(&mut client_of(&leader, 2).await, vec![large]).await, Ok(Some(id(999))));
+}
+
+#[tokio::test]
 async fn heartbeats_to_stalled_raft_leave_room_for_other_calls() {
     let [mut leader, follower] =
         [1, 2].map(|id| Network::new(Options::new(id, "test").set("calls_max", "8")).unwrap());

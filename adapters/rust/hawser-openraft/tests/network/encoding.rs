@@ -260,7 +260,7 @@ async fn entry_that_would_arrive_changed_is_not_sent() {
     for endpoints in ["append", "openraft.hello"] {
         let error = error_of(nested(Some(None), 100_000), endpoints, Some(true)).await.unwrap();
         assert!(error.contains("entry 6 would arrive changed"), "{error}");
-        assert_eq!(error_of(nested(Some(None), 1), endpoints, None).await.is_some(), cfg!(debug_assertions));
+        assert_eq!(error_of(nested(Some(None), 1), endpoints, None).await, None);
         assert_eq!(error_of(nested(Some(None), 1), endpoints, Some(false)).await, None);
         assert_eq!(error_of(nested(Some(Some(1)), 1), endpoints, Some(true)).await, None);
     }
