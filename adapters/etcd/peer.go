@@ -32,6 +32,7 @@ type peer struct {
 	sent        prometheus.Counter // Bytes.
 	received    prometheus.Counter
 	snapshot    *snapshotJob // The last snapshot to the member, or nil.
+	probe       openProbe
 }
 
 // route is one peer URL of a member. Each has a goroutine that runs Transport.follow, so that a

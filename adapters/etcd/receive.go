@@ -17,7 +17,7 @@ func (t *Transport) handler() hawser.Handler {
 		Message:       t.onMessage,
 		Snapshot:      t.onSnapshot,
 		SnapshotEnded: func(node, _ uint64, err error) { t.reportSnapshot(node, err) },
-		Unreachable:   func(node, _ uint64) { t.Raft.ReportUnreachable(node) },
+		Unreachable:   func(node, _ uint64) { t.reportUnreachable(node) },
 		Closed:        t.checkRemoved,
 		Evidence:      t.onEvidence,
 		Campaign:      t.onCampaign,
@@ -70,6 +70,9 @@ func (t *Transport) onMessage(from, _ uint64, received *hawser.Message) {
 	}
 	if p != nil {
 		p.received.Add(float64(received.Size()))
+		if received.Type == uint32(raftpb.MsgAppResp) {
+			p.probe.end()
+		}
 	}
 	first, second := t.committed.split(received)
 	t.enqueue(from, first)
@@ -144,6 +147,7 @@ func (t *Transport) setActive(id types.ID, since time.Time) {
 	if p.activeSince.IsZero() || since.IsZero() {
 		p.activeSince = since
 	}
+	p.probe.end()
 	p.wake()
 	gauge := activePeers.WithLabelValues(t.ID.String(), id.String())
 	if since.IsZero() {

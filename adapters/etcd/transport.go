@@ -184,7 +184,7 @@ func (t *Transport) Send(msgs []message) {
 	for i := range msgs {
 		m := toHawser(&msgs[i])
 		p := t.peers[types.ID(m.To)]
-		if p == nil || p.cut || t.paused {
+		if p == nil || p.cut || t.paused || !p.probe.admit(&m) {
 			continue
 		}
 		if t.voter != nil && m.Type == uint32(raftpb.MsgProp) && isWrite(&m) &&
@@ -202,12 +202,20 @@ func (t *Transport) Send(msgs []message) {
 	for i, err := range t.node.SendAll(0, accepted) {
 		if m := &accepted[i]; err != nil {
 			sentFailures.WithLabelValues(types.ID(m.To).String()).Inc()
-			t.Raft.ReportUnreachable(m.To)
+			t.reportUnreachable(m.To)
 			if m.Type == uint32(raftpb.MsgSnap) {
 				t.Raft.ReportSnapshot(m.To, raft.SnapshotFailure)
 			}
 		}
 	}
+}
+
+// reportUnreachable tells Raft that messages to a member were lost.
+func (t *Transport) reportUnreachable(id uint64) {
+	if p, _ := t.sender(id); p != nil {
+		p.probe.end()
+	}
+	t.Raft.ReportUnreachable(id)
 }
 
 // AddPeer connects to a member of the cluster.

@@ -182,6 +182,25 @@ func TestRaftAcceptsRunThatBeginsBelowItsCommitIndex(t *testing.T) {
 	}
 }
 
+func TestLargeAppendIsNotRepeatedBeforeItsResponse(t *testing.T) {
+	a, b := startPair(t, "127.0.0.1")
+	probe, marker := appendOf(5, 6, 0), appendOf(100, 101, 0)
+	probe.Entries[0].Data = make([]byte, probeBytesMin)
+	expect := func(at *member, index uint64) {
+		t.Helper()
+		if m := <-at.raft.received; m.Index != index {
+			t.Fatalf("Raft gets the index %d instead of %d", m.Index, index)
+		}
+	}
+	a.Send([]raftpb.Message{probe, probe, marker})
+	expect(b, probe.Index)
+	expect(b, marker.Index)
+	b.Send([]raftpb.Message{{Type: raftpb.MsgAppResp, From: 2, To: 1, Index: 3, Reject: true}})
+	expect(a, 3)
+	a.Send([]raftpb.Message{probe, marker})
+	expect(b, probe.Index)
+}
+
 func TestMembersWithIPv6URLsConnect(t *testing.T) { startPair(t, "::1") }
 
 // TestRemovedMemberIsNotified connects a member that the other one never had as a peer, because it has
