@@ -18,7 +18,9 @@ usage: many-groups tour [--groups 100] [--tick-ms 1000] [--network hawser|grpc]
        many-groups bench [--groups 10000] [--tick-ms 1000] [--rounds 5] [--seconds 3] [--memory]
            compares Hawser with gRPC; with --memory, the nodes write no log file
        many-groups node --id ID --nodes ADDRESS,... [--tick-ms 1000] [--network hawser|grpc] [--wal FILE]
-           runs the node ID, from 1, until its standard input ends; clients use the port after its own";
+                        [--set NAME=VALUE]...
+           runs the node ID, from 1, until its standard input ends; clients use the port after its own;
+           --set gives Hawser an option, such as tls_ca_file";
 
 fn main() -> ExitCode {
     match run(pico_args::Arguments::from_env()) {
@@ -41,6 +43,7 @@ fn run(mut arguments: pico_args::Arguments) -> Result<()> {
                 network: arguments.opt_value_from_str("--network")?.unwrap_or_default(),
                 wal: arguments.opt_value_from_str("--wal")?,
                 tick_ms,
+                settings: arguments.values_from_fn("--set", name_and_value)?,
             };
             reject_rest(arguments)?;
             exit_at_end_of_input();
@@ -72,6 +75,11 @@ fn positive(arguments: &mut pico_args::Arguments, flag: &'static str, default: u
         Some(0) => Err(format!("{flag} must be at least 1").into()),
         value => Ok(value.unwrap_or(default)),
     }
+}
+
+fn name_and_value(text: &str) -> Result<(String, String)> {
+    let (name, value) = text.split_once('=').ok_or("--set needs NAME=VALUE")?;
+    Ok((name.into(), value.into()))
 }
 
 fn reject_rest(arguments: pico_args::Arguments) -> Result<()> {

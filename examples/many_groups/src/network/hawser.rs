@@ -23,6 +23,7 @@ impl Hawser {
         let settings = hawser::Options::new(options.id, "many-groups")
             .set("listen_address", &options.address().to_string())
             .set("fast_election", "direct");
+        let settings = options.settings.iter().fold(settings, |all, (name, value)| all.set(name, value));
         let received = Arc::new(Received::default());
         let node =
             hawser::Node::new(&settings, Handler { received: received.clone(), block: Mutex::default() })?;

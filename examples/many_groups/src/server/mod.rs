@@ -5,6 +5,7 @@
 
 mod clients;
 mod groups;
+mod machine;
 mod members;
 mod replica;
 mod sleep;
@@ -37,6 +38,8 @@ pub struct Options {
     /// Without a log file, the node must not be restarted.
     pub wal: Option<PathBuf>,
     pub tick_ms: u64,
+    /// Options of Hawser, as names and values.
+    pub settings: Vec<(String, String)>,
 }
 
 impl Options {

@@ -1,7 +1,8 @@
 //! One member of one group: a Raft, and the writes that wait for it.
 
 use super::clients::Ticket;
-use super::store::{write_data, Store};
+use super::machine::Machine;
+use super::store::Store;
 use super::Outputs;
 use crate::protocol::Response;
 use crate::Result;
@@ -65,7 +66,7 @@ impl Replica {
     /// Proposes a write. The client gets its response when the entry is applied.
     pub fn write(&mut self, ticket: Ticket, value: u64, outputs: &mut Outputs) {
         self.fail_writes_of_lost_term(outputs);
-        if !self.leads() || self.node.propose(Vec::new(), write_data(value)).is_err() {
+        if !self.leads() || self.node.propose(Vec::new(), Machine::command(value)).is_err() {
             return outputs.clients.respond(ticket, self.retry());
         }
         self.wake();
@@ -150,7 +151,7 @@ impl Replica {
         self.node.mut_store().apply(entry);
         if let Some(&(_, ticket)) = self.writes.front().filter(|(index, _)| *index == entry.index) {
             self.writes.pop_front();
-            outputs.clients.respond(ticket, Response::Done(self.node.store().counter));
+            outputs.clients.respond(ticket, Response::Done(self.node.store().machine.value()));
         }
         Ok(())
     }

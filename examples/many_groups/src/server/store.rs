@@ -1,20 +1,16 @@
-//! The log and the counter of one replica, in memory.
+//! The log and the state machine of one replica, in memory.
 
+use super::machine::Machine;
 use raft::prelude::*;
 use raft::{Error, GetEntriesContext, StorageError};
 use std::collections::VecDeque;
-
-/// How many entries stay in memory. A follower that needs an earlier one gets a snapshot.
-const ENTRIES_KEPT: usize = 8;
-/// The size of a write in the log: the value, and padding that stands for an application's data.
-const WRITE_BYTES: usize = 64;
 
 #[derive(Default)]
 pub struct Store {
     pub hard_state: HardState,
     /// The members after the entry `applied`.
     pub conf_state: ConfState,
-    pub counter: u64,
+    pub machine: Machine,
     applied: u64,
     /// The index and the term of the entry before `entries`.
     base_index: u64,
@@ -33,25 +29,14 @@ pub fn first_snapshot(voters: Vec<u64>) -> Snapshot {
     snapshot
 }
 
-/// Returns the data of the entry for a write.
-pub fn write_data(value: u64) -> Vec<u8> {
-    let mut data = vec![0; WRITE_BYTES];
-    data[..8].copy_from_slice(&value.to_le_bytes());
-    data
-}
-
-fn value_in(data: &[u8]) -> Option<u64> {
-    data.first_chunk().copied().map(u64::from_le_bytes)
-}
-
 impl Store {
-    /// Replaces the log and the counter.
+    /// Replaces the log and the state of the machine.
     pub fn restore(&mut self, snapshot: &Snapshot) {
         let metadata = snapshot.get_metadata();
         self.hard_state.term = self.hard_state.term.max(metadata.term);
         self.hard_state.commit = metadata.index;
         self.conf_state = metadata.get_conf_state().clone();
-        self.counter = value_in(&snapshot.data).unwrap_or(0);
+        self.machine.restore(&snapshot.data);
         self.applied = metadata.index;
         self.base_index = metadata.index;
         self.base_term = metadata.term;
@@ -61,7 +46,7 @@ impl Store {
     /// Appends an entry in the place of those with the same or a higher index.
     pub fn append(&mut self, entry: Entry) {
         self.entries.truncate(self.position(entry.index));
-        while self.entries.len() >= ENTRIES_KEPT && self.base_index < self.applied {
+        while self.entries.len() >= Machine::ENTRIES_KEPT && self.base_index < self.applied {
             let dropped = self.entries.pop_front().expect("the log is not empty");
             self.base_index = dropped.index;
             self.base_term = dropped.term;
@@ -69,10 +54,10 @@ impl Store {
         self.entries.push_back(entry);
     }
 
-    /// Applies a committed entry to the counter. A repeated write has no effect.
+    /// Applies a committed entry. The entry with which a leader begins its term has no data.
     pub fn apply(&mut self, entry: &Entry) {
-        if entry.entry_type == EntryType::EntryNormal && value_in(&entry.data) == Some(self.counter + 1) {
-            self.counter += 1;
+        if entry.entry_type == EntryType::EntryNormal && !entry.data.is_empty() {
+            self.machine.apply(&entry.data);
         }
         self.applied = entry.index;
     }
@@ -123,7 +108,7 @@ impl Storage for Store {
 
     fn snapshot(&self, _request_index: u64, _to: u64) -> raft::Result<Snapshot> {
         let mut snapshot = Snapshot::new();
-        snapshot.data = self.counter.to_le_bytes().to_vec().into();
+        snapshot.data = self.machine.snapshot().into();
         let metadata = snapshot.mut_metadata();
         metadata.index = self.applied;
         metadata.term = self.term(self.applied)?;
