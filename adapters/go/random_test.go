@@ -2,7 +2,7 @@ package hawser
 
 // A random program: goroutines and callbacks of three nodes call the methods in any order. The
 // nodes 1 and 2 stay connected, so nothing between them may be lost. Node 3 is removed, closed and
-// restarted. HAWSER_SEEDS=N runs the seeds from 1 to N; -run can select one of them.
+// restarted. HAWSER_SEEDS selects other seeds than the default, for example 7 or 100..199.
 
 import (
 	"bytes"
@@ -11,7 +11,6 @@ import (
 	"io"
 	"os"
 	"reflect"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -64,9 +63,11 @@ type process struct {
 
 func TestRandomProgram(t *testing.T) {
 	chosen := seeds()
-	if count, err := strconv.Atoi(os.Getenv("HAWSER_SEEDS")); err == nil {
-		for chosen = nil; len(chosen) < count; {
-			chosen = append(chosen, int64(len(chosen)+1))
+	var first, last int64
+	if count, _ := fmt.Sscanf(os.Getenv("HAWSER_SEEDS"), "%d..%d", &first, &last); count > 0 {
+		chosen = []int64{first}
+		for seed := first + 1; seed <= last; seed++ {
+			chosen = append(chosen, seed)
 		}
 	}
 	for _, seed := range chosen {

@@ -51,6 +51,13 @@ def run_situations(prefix, member):
               env={**os.environ, "TMPDIR": os.environ.get("TEST_TMPDIR", "")}))
 
 
+def run_soak(raft: str, prefix: str, member: str) -> None:
+    """Runs the short form of docs/soak.md with a member program: one cluster, and one storm."""
+    print(run([sys.executable, "tests/situations/run_soak.py", raft, "--built", prefix, member,
+               "--minutes=0.15", "--seed=1"],
+              env={**os.environ, "TMPDIR": os.environ.get("TEST_TMPDIR", "")}))
+
+
 def run_card_cut(prefix: str, member: str) -> None:
     """Runs the situation card_cut of docs/situations.md with a member program."""
     print(run([sys.executable, "tests/situations/run.py", prefix, member, "card_cut",

@@ -160,7 +160,7 @@ class Cluster:
     def _check_history(self, member: Member, required: set[int]) -> None:
         applied = member.status().applied
         expect(applied >= len(required), f"it has applied {applied} of {len(required)}")
-        self.writes.check(member.request("history"), required)
+        self.writes.check(member.request("history", timeout_s=LONG_TIMEOUT_S), required)
 
     def _run_client(self) -> None:
         """Writes at one member until that fails, and then at the next one."""

@@ -37,6 +37,9 @@ class LibraftTest(unittest.TestCase):
         installed.run_situations(self.prefix, self.member)
         installed.run_contests("libraft", self.prefix, self.member)
 
+    def test_soak(self) -> None:
+        installed.run_soak("libraft", self.prefix, self.member)
+
     def test_each_fault_of_the_leader_gives_a_pause_and_loses_no_write(self) -> None:
         results = Path(self.scratch, "pauses.json")
         self.failover("pauses", "--variants=fast", "--faults=1", f"--json={results}")

@@ -1,14 +1,13 @@
 #ifndef HAWSER_TESTS_SITUATIONS_MEMBER_H_
 #define HAWSER_TESTS_SITUATIONS_MEMBER_H_
 
-// What the member programs in C++ share: the command line, the control protocol, and the formats
-// of entries and snapshots. See docs/situations.md.
+// What the member programs in C++ share: the command line and the control protocol. See
+// docs/situations.md.
 
 #include <fcntl.h>
 #include <pthread.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <chrono>
 #include <csignal>
 #include <cstdint>
@@ -25,7 +24,6 @@
 
 namespace hawser::situations {
 
-constexpr size_t kMiB = 1 << 20;
 constexpr int kAdminPortOffset = 100;
 
 [[noreturn]] inline void Die(const std::string& reason) {
@@ -36,6 +34,44 @@ constexpr int kAdminPortOffset = 100;
 inline std::string FromEnvironment(const char* name) {
   const char* const value = std::getenv(name);
   return value == nullptr ? "" : value;
+}
+
+// Returns the pairs NAME=VALUE of MEMBER_OPTIONS.
+inline std::map<std::string, std::string> FurtherOptions() {
+  std::map<std::string, std::string> options;
+  std::istringstream pairs(FromEnvironment("MEMBER_OPTIONS"));
+  for (std::string pair; pairs >> pair;) {
+    options[pair.substr(0, pair.find('='))] = pair.substr(pair.find('=') + 1);
+  }
+  return options;
+}
+
+// Sets one of the options that the soak chooses. C++ has no function that takes their names.
+inline void SetOption(const std::string& name, const std::string& value, Options* options) {
+  const std::map<std::string, bool*> flags = {{"checksums", &options->checksums},
+                                              {"merge_runs", &options->merge_runs}};
+  const std::map<std::string, uint32_t*> numbers = {
+      {"append_queue_messages_max", &options->tuning.append_queue_messages_max},
+      {"codec_groups_max", &options->tuning.codec_groups_max},
+      {"grpc_frame_bytes_max", &options->tuning.grpc_frame_bytes_max},
+      {"message_bytes_max", &options->message_bytes_max},
+      {"peer_silent_ms", &options->peer_silent_ms},
+      {"rdma_receive_slots", &options->rdma_receive_slots},
+      {"rdma_slot_bytes", &options->rdma_slot_bytes},
+      {"receive_window_bytes", &options->receive_window_bytes}};
+  const std::map<std::string, uint64_t*> large_numbers = {
+      {"append_queue_bytes_max", &options->append_queue_bytes_max},
+      {"content_bytes_per_s_max", &options->content_bytes_per_s_max},
+      {"leased_bytes_max", &options->leased_bytes_max}};
+  if (flags.count(name) != 0) {
+    *flags.at(name) = value == "true";
+  } else if (numbers.count(name) != 0) {
+    *numbers.at(name) = static_cast<uint32_t>(std::stoul(value));
+  } else if (large_numbers.count(name) != 0) {
+    *large_numbers.at(name) = std::stoull(value);
+  } else {
+    Die("MEMBER_OPTIONS has the unknown option " + name);
+  }
 }
 
 struct CommandLine {
@@ -83,6 +119,7 @@ struct CommandLine {
     if (fast_election == "on") options->fast_election = FastElection::kOn;
     if (fast_election == "direct") options->fast_election = FastElection::kDirect;
 #endif
+    for (const auto& [name, value] : FurtherOptions()) SetOption(name, value, options);
     if (tls.empty()) return;
     options->tls_ca_file = tls + "/ca.pem";
     options->tls_certificate_file = tls + "/cert.pem";
@@ -204,60 +241,6 @@ class Workload {
   const uint64_t end_us_;
   std::vector<uint64_t> times_us_;
 };
-
-// Returns the 1 MiB that follow `number` in its entry. They repeat in a larger entry.
-inline const char* FillerOf(uint64_t number) {
-  constexpr size_t kPeriod = 251;
-  static const std::string pattern = [] {
-    std::string bytes(kMiB + kPeriod, '\0');
-    for (size_t i = 0; i < bytes.size(); ++i) bytes[i] = static_cast<char>(i % kPeriod);
-    return bytes;
-  }();
-  return pattern.data() + number % kPeriod;
-}
-
-inline void FillEntry(uint64_t number, void* entry, size_t bytes) {
-  std::memcpy(entry, &number, sizeof number);
-  for (size_t at = sizeof number; at < bytes; at += kMiB) {
-    std::memcpy(static_cast<char*>(entry) + at, FillerOf(number), std::min(kMiB, bytes - at));
-  }
-}
-
-// Returns the number of an entry, or 0 if its bytes are wrong.
-inline uint64_t NumberOf(const void* entry, size_t bytes) {
-  uint64_t number = 0;
-  if (bytes < sizeof number) return 0;
-  std::memcpy(&number, entry, sizeof number);
-  for (size_t at = sizeof number; at < bytes; at += kMiB) {
-    const char* const filler = static_cast<const char*>(entry) + at;
-    if (std::memcmp(filler, FillerOf(number), std::min(kMiB, bytes - at)) != 0) return 0;
-  }
-  return number;
-}
-
-inline std::string EncodeSnapshot(const std::vector<uint64_t>& history, size_t ballast_mib) {
-  const uint64_t count = history.size();
-  std::string snapshot(reinterpret_cast<const char*>(&count), sizeof count);
-  snapshot.append(reinterpret_cast<const char*>(history.data()), count * sizeof count);
-  const size_t start = snapshot.size();
-  snapshot.resize(start + ballast_mib * kMiB);
-  for (size_t i = 0; i < ballast_mib; ++i) FillEntry(i + 1, &snapshot[start + i * kMiB], kMiB);
-  return snapshot;
-}
-
-// Returns the history in a snapshot. Ends the process if the snapshot is damaged.
-inline std::vector<uint64_t> DecodeSnapshot(const char* snapshot, size_t bytes) {
-  uint64_t count = 0;
-  if (bytes >= sizeof count) std::memcpy(&count, snapshot, sizeof count);
-  const size_t start = (count + 1) * sizeof count;
-  if (count > bytes || start > bytes || (bytes - start) % kMiB != 0) Die("a snapshot is cut");
-  for (size_t i = 0; start + i * kMiB < bytes; ++i) {
-    if (NumberOf(snapshot + start + i * kMiB, kMiB) != i + 1) Die("a snapshot has wrong bytes");
-  }
-  std::vector<uint64_t> history(count);
-  std::memcpy(history.data(), snapshot + sizeof count, count * sizeof count);
-  return history;
-}
 
 }  // namespace hawser::situations
 

@@ -8,21 +8,25 @@ import signal
 import subprocess
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Callable, NamedTuple
 
 from card import Card
 from certificates import Authority
 from network import AnyHost
-from waiting import Broken, NotYet
+from waiting import Broken, Crashed, NotYet
 
 # hashicorp/raft waits for its running requests, and a snapshot that stalls ends after 20 s.
 SHUTDOWN_S = 30
 ENDED = ["error", "the process has ended"]
 
 OnResponse = Callable[[list[str]], None]
+
+# A member gets the signal of --pdeathsig when the thread ends that has started it.
+_STARTER = ThreadPoolExecutor(max_workers=1)
 
 
 class Unsupported(Exception):
@@ -41,6 +45,7 @@ class Program:
     fast_election: str = "off"
     authority: Authority | None = None  # Turns TLS on.
     election_ms: int | None = None  # Replaces the shortest election timeout of the Raft.
+    variables: dict[str, str] = field(default_factory=dict)  # Of the environment.
 
 
 class Status(NamedTuple):
@@ -55,9 +60,9 @@ class Process:
     def __init__(self, command: list[str], environment: dict[str, str], log: Path) -> None:
         with log.open("ab") as errors:
             # setpriv also ends a frozen member if the driver is killed.
-            self.popen = subprocess.Popen(
+            self.popen = _STARTER.submit(lambda: subprocess.Popen(
                 ["setpriv", "--pdeathsig=KILL", *command], env=environment, bufsize=0,
-                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors)
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors)).result()
         assert self.popen.stdin and self.popen.stdout
         self.input = self.popen.stdin
         self._output = os.fdopen(os.dup(self.popen.stdout.fileno()), encoding="utf-8")
@@ -132,7 +137,7 @@ class Member:
         environment = {**os.environ, "TMPDIR": str(self.temporary),
                        "LD_LIBRARY_PATH": ":".join(filter(None, libraries)),
                        "MEMBER_LOG": self.program.log,
-                       "MEMBER_COMPRESSION": self.program.compression,
+                       "MEMBER_COMPRESSION": self.program.compression, **self.program.variables,
                        **(self.program.card.environment() if self.program.card else {})}
         if self.program.fast_election != "off":
             environment["MEMBER_FAST_ELECTION"] = self.program.fast_election
@@ -180,7 +185,7 @@ class Member:
 
     def status(self) -> Status:
         if self.process and (code := self.process.popen.poll()) is not None:
-            raise Broken(f"{self} has ended by itself, with the exit code {code}")
+            raise Crashed(f"{self} has ended by itself, with the exit code {code}")
         leads, term, applied = self.request("status")
         return Status(bool(leads), term, applied)
 

@@ -15,15 +15,21 @@ RAFT_PORT = 7001
 ADMIN_PORT_OFFSET = 100
 # The device that delays packets, and the routing table that leads to it.
 DELAY_DEVICE, DELAY_TABLE = "slow", "78"
+CUT_TABLE = "79"  # Drops all packets.
 # The packets of a host that a cut drops.
 BOTH_DIRECTIONS = ("from", "to")
 CLONE_NEWNET = 0x40000000
 TCP_ESTABLISHED = "01"
 
 
+def is_in_own_namespace() -> bool:
+    """True if enter_own_namespace has restarted this program."""
+    return bool(os.environ.get("HAWSER_OWN_NETWORK"))
+
+
 def enter_own_namespace() -> None:
     """Restarts this program in a network namespace from which no other machine is reachable."""
-    if os.environ.get("HAWSER_OWN_NETWORK"):
+    if is_in_own_namespace():
         _become_router()
         return
     os.environ["PATH"] += ":/usr/sbin"  # For tc.
@@ -81,12 +87,17 @@ class LoopbackHost:
         pass
 
 
+def address_of_host(number: int) -> str:
+    """Returns the address that the Raft has on the Host with this number."""
+    return f"10.78.{number}.1:{RAFT_PORT}"
+
+
 class Host:
     """A network namespace with one address, and its link to the router."""
 
     def __init__(self, number: int) -> None:
-        self.ip = f"10.78.{number}.1"
-        self.address = f"{self.ip}:{RAFT_PORT}"
+        self.address = address_of_host(number)
+        self.ip = self.address.partition(":")[0]
         self.listen_address = self.address
         self.admin_address = f"127.0.0.1:{RAFT_PORT + ADMIN_PORT_OFFSET}"
         self._subnet = f"10.78.{number}"
@@ -114,6 +125,14 @@ class Host:
         """Makes the router drop the packets from and to this host, without reporting it."""
         for direction in directions:
             _run("ip", "rule", "add" if cut else "delete", direction, self.ip, "blackhole")
+
+    def set_cut_to(self, other: "Host", cut: bool) -> None:
+        """Makes the router drop the packets between this host and another one."""
+        # set_cut would also delete a rule that is itself a blackhole.
+        _run("ip", "route", "replace", "blackhole", "default", "table", CUT_TABLE)
+        for source, destination in ((self, other), (other, self)):
+            _run("ip", "rule", "add" if cut else "delete", "from", source.ip, "to", destination.ip,
+                 "table", CUT_TABLE)
 
     def connections(self) -> dict[tuple[str, str], int]:
         """Returns the ends of each TCP connection, and how often it has repeated a lost segment."""

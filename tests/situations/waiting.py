@@ -13,6 +13,10 @@ class Broken(Exception):
     """A check has failed."""
 
 
+class Crashed(Broken):
+    """The process of a member has ended by itself."""
+
+
 class NotYet(Exception):
     """A condition is not met, but can be met later. The text states what was seen instead."""
 

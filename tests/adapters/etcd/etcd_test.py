@@ -17,9 +17,10 @@ import sys
 import time
 import unittest
 
-sys.path[:0] = [os.path.abspath("tests/packaging"), os.path.abspath("bench/etcd")]
+sys.path[:0] = map(os.path.abspath, ("tests/packaging", "bench/etcd", "tests/situations"))
 import cluster  # noqa: E402
 import installed  # noqa: E402
+import toolchains  # noqa: E402
 
 ADAPTER = os.path.abspath("adapters/etcd")
 GO_TESTS = glob.glob(os.path.abspath("tests/adapters/etcd/*_test.go"))
@@ -31,10 +32,6 @@ ETCD = "/usr/share/gocode/src/go.etcd.io/etcd"
 MODULES = os.path.exists(f"{ETCD}/server/main.go")
 SERVER = "go.etcd.io/etcd/server" if MODULES else "go.etcd.io/etcd"
 INTEGRATION = "tests/integration" if MODULES else "integration"
-
-# Go builds faster without debug information, and without inlining in etcd and its dependencies.
-FAST_BUILD = ("-ldflags=-w", *(f"-gcflags={host}/...=-dwarf=false -l" for host in (
-    "github.com", "go.etcd.io", "go.uber.org", "golang.org", "google.golang.org")))
 
 SELECTION = ("TestClusterOf3$|TestTLSClusterOf3$|TestAddMemberAfterClusterFullRotation|"
              "TestIssue2681|TestIssue2746|TestRestartRemoved|TestSpeedyTerminate|"
@@ -64,24 +61,18 @@ class EtcdTest(unittest.TestCase):
             raise AssertionError("not installed: golang-etcd-server-dev (tools/setup --tests)")
         cls.scratch = installed.make_scratch()
         cls.addClassCleanup(shutil.rmtree, cls.scratch)
-        prefix = cls.prefix = installed.make_prefix(cls.scratch)
-        library = os.path.join(prefix, "lib")
-        cls.environment = {
-            # etcd 3.4 needs the Go of its Debian release, and not a newer one elsewhere.
-            **os.environ, "PATH": installed.DEBIAN_FIRST,
-            "HOME": cls.scratch, "GOPATH": "/usr/share/gocode",
-            # With CGO_CFLAGS and CGO_LDFLAGS, Go 1.19 would compile its own library again.
-            "GO111MODULE": "off", "CPATH": f"{prefix}/include", "LIBRARY_PATH": library,
-            "LD_LIBRARY_PATH": library, "HAWSER_SELF_CHECK": "1"}
+        cls.prefix = installed.make_prefix(cls.scratch)
+        # The sandbox lets Go write its cache only to the scratch directory.
+        cls.environment = {**toolchains.etcd_environment(cls.prefix), "HOME": cls.scratch,
+                           "HAWSER_SELF_CHECK": "1"}
         cls.overlay = os.path.join(cls.scratch, "overlay.json")
         with open(cls.overlay, "w", encoding="utf-8") as file:
             file.write(installed.run([f"{ADAPTER}/overlay.py", PUTS, *MEMBER, *GO_TESTS],
                                      env=cls.environment))
 
     def go(self, command, *arguments, cwd=None, **variables):
-        # With GOGC, the compilers collect garbage less often.
-        installed.run(["go", command, *FAST_BUILD, *arguments], cwd=cwd,
-                      env={**self.environment, "GOGC": "400", **variables})
+        installed.run(["go", command, *toolchains.ETCD_BUILD_FLAGS, *arguments], cwd=cwd,
+                      env={**self.environment, **variables})
 
     def build(self, name, *arguments):
         """Builds a Go program and returns its path."""
@@ -152,6 +143,7 @@ class EtcdTest(unittest.TestCase):
     def test_situations(self):
         member = self.build("member", "build", *MEMBER)
         installed.run_situations(self.prefix, member)
+        installed.run_soak("etcd", self.prefix, member)
         installed.run_contests("etcd", self.prefix, member, "--transports=hawser")
 
     def test_etcd_listens_only_at_hosts_of_listen_peer_urls(self):

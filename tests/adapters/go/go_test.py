@@ -1,27 +1,17 @@
 """Checks and tests the Go modules and builds their benchmark, with an installed Hawser.
 
-Debian's Go builds the example of docs/go.md. hashicorp/raft needs a later Go than Debian has, so
-Debian's Go downloads that release as a module, like the other dependencies.
+Debian's Go builds the example of docs/go.md. hashicorp/raft needs a later Go than Debian has.
 """
 
-import glob
-import json
 import os
-import pwd
 import re
 import shutil
 import sys
 import unittest
 
-sys.path.insert(0, os.path.abspath("tests/packaging"))
+sys.path[:0] = [os.path.abspath("tests/packaging"), os.path.abspath("tests/situations")]
 import installed  # noqa: E402
-
-LATER_GO = "golang.org/toolchain@v0.0.1-go1.26.8.linux-{}"
-# The checksums of LATER_GO, as `go mod download -json` prints them.
-CHECKSUMS = {
-    "amd64": "h1:ZOmGe1OnfREDMIdb1Qi4G9JSuDPBLGExZMQ4nis1RXM=",
-    "arm64": "h1:sYL/O6MqS68ML0kjsQ36WoYIpJqkw60TxizWUYUKQMc=",
-}
+import toolchains  # noqa: E402
 
 
 class GoTest(unittest.TestCase):
@@ -31,43 +21,13 @@ class GoTest(unittest.TestCase):
         cls.scratch = installed.make_scratch()
         cls.addClassCleanup(shutil.rmtree, cls.scratch)
         cls.prefix = installed.make_prefix(cls.scratch)
-        library = os.path.join(cls.prefix, "lib")
-        cls.environment = {
-            **os.environ, "PATH": installed.DEBIAN_FIRST, "GOTOOLCHAIN": "local",
-            # The caches of Go are in the home directory.
-            "HOME": pwd.getpwuid(os.getuid()).pw_dir,
-            # The compilers collect garbage less often.
-            "GOGC": "400", "HAWSER_SELF_CHECK": "1",
-            "PKG_CONFIG_PATH": os.path.join(library, "pkgconfig"), "LD_LIBRARY_PATH": library}
-        cls.environment.pop("GOROOT", None)
+        cls.environment = {**toolchains.go_environment(cls.prefix), "HAWSER_SELF_CHECK": "1"}
         # Go does not follow the symbolic links of Bazel.
         cls.sources = os.path.join(cls.scratch, "hawser")
         for directory in ("adapters/go", "bench/hashicorp", "tests/bench/card/go",
                           "tests/situations/hashicorp"):
             shutil.copytree(directory, os.path.join(cls.sources, directory))
-        cls.later_go = cls.download_later_go()
-
-    @classmethod
-    def download_later_go(cls) -> str:
-        """Returns the path of the program `go` of LATER_GO."""
-        def go(*arguments: str) -> str:
-            return installed.run(["go", *arguments], cwd=cls.scratch, env=cls.environment)
-
-        processor = go("env", "GOARCH").strip()
-        output = go("mod", "download", "-json", LATER_GO.format(processor))
-        module = json.loads(output[output.index("{"):])
-        if module["Sum"] != CHECKSUMS[processor]:
-            raise AssertionError(f"{module['Zip']} has the wrong checksum {module['Sum']}")
-        # The files of a module are not executable, so the programs are copied.
-        root = os.path.join(cls.scratch, "later_go")
-        for pattern in ("bin/*", "pkg/tool/*/*"):
-            for path in glob.glob(os.path.join(module["Dir"], pattern)):
-                copy = os.path.join(root, os.path.relpath(path, module["Dir"]))
-                os.makedirs(os.path.dirname(copy), exist_ok=True)
-                os.chmod(shutil.copyfile(path, copy), 0o755)
-        for name in ("VERSION", "go.env", "lib", "pkg/include", "src"):
-            os.symlink(os.path.join(module["Dir"], name), os.path.join(root, name))
-        return os.path.join(root, "bin/go")
+        cls.later_go = toolchains.later_go(cls.environment)
 
     def go(self, module: str, *arguments: str) -> str:
         return installed.run([self.later_go, *arguments], cwd=os.path.join(self.sources, module),
@@ -106,6 +66,7 @@ class GoTest(unittest.TestCase):
         self.go("tests/situations/hashicorp", "vet", ".")
         self.go("tests/situations/hashicorp", "build", "-ldflags=-w", "-o", member, ".")
         installed.run_situations(self.prefix, member)
+        installed.run_soak("hashicorp", self.prefix, member)
         installed.run_card_cut(self.prefix, member)
         installed.run_contests("hashicorp", self.prefix, member)
 

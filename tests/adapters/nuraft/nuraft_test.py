@@ -8,16 +8,15 @@ If HAWSER_NURAFT_SOURCE is the directory with the sources of the installed NuRaf
 NuRaft's own tests over Hawser, which takes about 20 minutes.
 """
 
-import glob
 import os
 import re
 import shutil
-import subprocess
 import sys
 import unittest
 
-sys.path.insert(0, os.path.abspath("tests/packaging"))
+sys.path[:0] = [os.path.abspath("tests/packaging"), os.path.abspath("tests/situations")]
 import installed  # noqa: E402
+import toolchains  # noqa: E402
 
 
 # NuRaft's tests that use the network.
@@ -37,32 +36,13 @@ done
 """
 
 
-def flags_for_nuraft():
-    """Returns the flags with which the compiler finds NuRaft."""
-    root = os.environ.get("HAWSER_NURAFT")
-    if not root:
-        done = subprocess.run(["g++", "-std=c++17", "-E", "-xc++", "-"], check=False,
-                              input="#include <libnuraft/nuraft.hxx>\n", text=True,
-                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        if done.returncode != 0:
-            raise unittest.SkipTest("NuRaft is in no package; set HAWSER_NURAFT (docs/nuraft.md)")
-        return []
-    libraries = [path for directory in ("lib", "lib64", "lib/*-linux-gnu", "build")
-                 for path in glob.glob(f"{glob.escape(root)}/{directory}/libnuraft.*")]
-    if not (os.path.isabs(root) and libraries and
-            os.path.exists(f"{root}/include/libnuraft/nuraft.hxx")):
-        raise AssertionError(
-            f"HAWSER_NURAFT={root} is not the absolute path of a directory with "
-            "include/libnuraft/nuraft.hxx, and with libnuraft in lib/, lib64/ or build/")
-    directory = os.path.dirname(libraries[0])
-    return ["-isystem", f"{root}/include", f"-L{directory}", f"-Wl,-rpath,{directory}"]
-
-
 class NuRaftTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.nuraft = flags_for_nuraft()
+        cls.nuraft = toolchains.flags_for_nuraft()
+        if cls.nuraft is None:
+            raise unittest.SkipTest(toolchains.NO_NURAFT)
         cls.scratch = installed.make_scratch()
         cls.prefix = installed.make_prefix(cls.scratch)
 
@@ -106,6 +86,7 @@ class NuRaftTest(unittest.TestCase):
                        member, *self.nuraft, "-lnuraft", "-lssl", "-lcrypto", "-pthread", *hawser,
                        f"-Wl,-rpath-link,{lib}"])
         installed.run_situations(self.prefix, member)
+        installed.run_soak("nuraft", self.prefix, member)
         installed.run_contests("nuraft", self.prefix, member)
 
     def test_tests_of_nuraft(self):

@@ -1,23 +1,19 @@
 """Checks and tests the crates and builds their benchmark, with an installed Hawser."""
 
-import fcntl
 import os
-import pwd
 import shutil
 import sys
 import tomllib
 import unittest
 
-sys.path.insert(0, os.path.abspath("tests/packaging"))
+sys.path[:0] = [os.path.abspath("tests/packaging"), os.path.abspath("tests/situations")]
 import installed  # noqa: E402
+import toolchains  # noqa: E402
 
 # The same options for each command, so that Cargo builds each dependency once. Cargo.lock has a
 # version 0.10.0-alpha of openraft.
 OPTIONS = ("--locked", "--workspace", "--features=alpha")
-# Cargo keeps its downloads in the home directory.
-HOME = pwd.getpwuid(os.getuid()).pw_dir
-# All runs and checkouts share the builds of the dependencies.
-TARGET = os.path.join(HOME, ".cache/hawser/cargo")
+TARGET = toolchains.CARGO_TARGET
 
 
 def read_toml(path: str) -> dict:
@@ -32,37 +28,16 @@ class RustTest(unittest.TestCase):
         cls.scratch = scratch = installed.make_scratch()
         cls.addClassCleanup(shutil.rmtree, scratch)
         cls.prefix = installed.make_prefix(scratch)
-        library = os.path.join(cls.prefix, "lib")
-        cls.environment = {
-            **os.environ, "PATH": installed.DEBIAN_FIRST, "HOME": HOME, "HAWSER_SELF_CHECK": "1",
-            "CARGO_TARGET_DIR": TARGET, "CARGO_PROFILE_DEV_DEBUG": "0", "CARGO_INCREMENTAL": "0",
-            # With clippy as the compiler, one build serves for its checks and for the tests.
-            "RUSTC_WORKSPACE_WRAPPER": "clippy-driver", "RUSTFLAGS": "-Dwarnings",
-            "PKG_CONFIG_PATH": os.path.join(library, "pkgconfig"), "LD_LIBRARY_PATH": library}
+        cls.environment = {**toolchains.cargo_environment(cls.prefix), "HAWSER_SELF_CHECK": "1"}
         for directory in ("adapters/rust", "bench/openraft", "examples/many_groups",
                           "tests/situations"):
             shutil.copytree(directory, os.path.join(scratch, directory))
         os.makedirs(os.path.join(scratch, "tests/bench/card"))
         shutil.copy("tests/bench/card/follower.rs", os.path.join(scratch, "tests/bench/card"))
         cls.workspace = os.path.join(scratch, "adapters/rust")
-        cls.take_target()
+        # The workspace is new, so clippy sees all our crates.
+        cls.enterClassContext(toolchains.cargo_target(cls.workspace, cls.environment))
         cls.cargo("build", "--bins", "--examples")
-
-    @classmethod
-    def take_target(cls) -> None:
-        """Waits until no other run uses TARGET, and removes the builds of our own crates from it.
-
-        Cargo trusts times of modification, and could take a build of other sources or for another
-        prefix as current. Clippy sees only what is compiled.
-        """
-        os.makedirs(os.path.dirname(TARGET), exist_ok=True)
-        lock = os.open(f"{TARGET}.lock", os.O_RDWR | os.O_CREAT, 0o644)
-        cls.addClassCleanup(os.close, lock)
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        own = [f"--package={each['name']}"
-               for each in read_toml(f"{cls.workspace}/Cargo.lock")["package"]
-               if "source" not in each]
-        installed.run(["cargo", "clean", "--locked", *own], cwd=cls.workspace, env=cls.environment)
 
     @classmethod
     def cargo(cls, *arguments: str) -> str:
@@ -106,9 +81,13 @@ class RustTest(unittest.TestCase):
         follower = os.path.join(TARGET, "debug/card-follower")
         installed.run(["tests/bench/card/sweep_program", follower], env=self.environment)
 
+    def test_soak_of_raft_rs(self) -> None:
+        installed.run_soak("raft-rs", self.prefix, os.path.join(TARGET, "debug/raft-rs-member"))
+
     def test_situations(self) -> None:
         member = os.path.join(TARGET, "debug/openraft-member")
         installed.run_situations(self.prefix, member)
+        installed.run_soak("openraft", self.prefix, member)
         installed.run_card_cut(self.prefix, member)
         installed.run_contests("openraft", self.prefix, member)
 

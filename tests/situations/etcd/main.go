@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +29,7 @@ const (
 	entryPrefix    = "entry/"
 	ballastPrefix  = "ballast/"
 	never          = 1 << 60
+	stallMsMin     = 1000
 
 	clientPortOffset = 200
 	requestBytesMax  = 9 * mib // The default is 1.5 MiB.
@@ -46,9 +48,10 @@ type running struct {
 func (r *running) leads() bool { return r.Server.Leader() == r.Server.ID() }
 
 type server struct {
-	lease   lease
-	logFile string
-	etcd    atomic.Pointer[running] // Nil until the cluster knows a member that joins.
+	lease     lease
+	logFile   string
+	isStalled atomic.Bool
+	etcd      atomic.Pointer[running] // Nil until the cluster knows a member that joins.
 }
 
 // urlOf returns the peer URL of an address.
@@ -212,6 +215,17 @@ func (s *server) write(number uint64, entry []byte) error {
 	})
 }
 
+func (s *server) length() (length uint64, err error) {
+	err = s.call(func(ctx context.Context, etcd *running) error {
+		response, err := etcd.client.Get(ctx, entryPrefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
+		if err == nil {
+			length = uint64(response.Count)
+		}
+		return err
+	})
+	return length, err
+}
+
 // verify reads a key, for which the leader sends heartbeats and waits for a majority.
 func (s *server) verify() error {
 	return s.call(func(ctx context.Context, etcd *running) error {
@@ -284,7 +298,26 @@ func (s *server) snapshot(ballastMiB uint64) error {
 	return nil
 }
 
-func (s *server) slowDisk(uint64) error { return errUnsupported }
+// slowDisk can only stall etcd's database and let it continue, because its log has no hook.
+func (s *server) slowDisk(msPerEntry uint64) error {
+	if msPerEntry != 0 && msPerEntry < stallMsMin {
+		return errUnsupported
+	}
+	return s.call(func(_ context.Context, etcd *running) error {
+		if wasStalled := s.isStalled.Swap(msPerEntry != 0); !wasStalled && msPerEntry != 0 {
+			go s.stall(etcd.Server.Backend().BatchTx())
+		}
+		return nil
+	})
+}
+
+func (s *server) stall(database sync.Locker) {
+	database.Lock()
+	defer database.Unlock()
+	for s.isStalled.Load() {
+		time.Sleep(10 * time.Millisecond)
+	}
+}
 
 func main() {
 	c := parseCommandLine()
@@ -293,6 +326,7 @@ func main() {
 	s := &server{logFile: filepath.Join(c.directory, "log")}
 	go s.start(c)
 	serve(s)
+	s.isStalled.Store(false)
 	s.lease.abandoned.Store(true)
 	if etcd := s.etcd.Load(); etcd != nil {
 		etcd.Server.Stop() // Close would wait until a member that has just started has a leader.

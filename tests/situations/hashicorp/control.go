@@ -1,12 +1,10 @@
 package main
 
-// This file has what the member programs in Go share: the command line, the control protocol, and
-// the format of entries. It must compile with Go 1.19. See docs/situations.md.
+// This file has what the member programs in Go share: the command line and the control protocol.
+// It must compile with Go 1.19. See docs/situations.md.
 
 import (
 	"bufio"
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log"
@@ -24,10 +22,6 @@ import (
 )
 
 const (
-	mib          = 1 << 20
-	numberBytes  = 8
-	fillerPeriod = 251
-
 	adminPortOffset = 100
 	// loadKeys is how many keys a request "load" overwrites in a Raft that has keys.
 	loadKeys = 1024
@@ -105,6 +99,10 @@ func (c commandLine) hawserOptions() map[string]string {
 	if mode := os.Getenv("MEMBER_FAST_ELECTION"); mode != "" {
 		options["fast_election"] = mode
 	}
+	for _, pair := range strings.Fields(os.Getenv("MEMBER_OPTIONS")) {
+		name, value, _ := strings.Cut(pair, "=")
+		options[name] = value
+	}
 	if tlsDirectory != "" {
 		delete(options, "allow_insecure_network")
 		options["tls_ca_file"] = tlsFile("ca")
@@ -119,7 +117,8 @@ type member interface {
 	status() (leads bool, term, applied uint64)
 	history() ([]uint64, error)
 	write(number uint64, entry []byte) error
-	read() (uint64, error) // Returns the number of the last entry, from the leader's lease.
+	read() (uint64, error)   // Returns the number of the last entry, from the leader's lease.
+	length() (uint64, error) // Returns the length of the history, as a linearizable read.
 	verify() error
 	add(id, address string) error
 	move(id, address string) error
@@ -184,6 +183,9 @@ func execute(m member, command string, arguments []string) ([]uint64, error) {
 	case "read":
 		last, err := m.read()
 		return []uint64{last}, err
+	case "length":
+		length, err := m.length()
+		return []uint64{length}, err
 	case "load":
 		entry := entryOf(1, number(2))
 		return repeat(number(0), number(1), number(3), func(i uint64) error {
@@ -244,42 +246,4 @@ func repeat(milliseconds, count, clients uint64, operation func(uint64) error) (
 		all = append(all, own...)
 	}
 	return all, nil
-}
-
-var filler = func() []byte {
-	pattern := make([]byte, mib+fillerPeriod)
-	for i := range pattern {
-		pattern[i] = byte(i % fillerPeriod)
-	}
-	return pattern
-}()
-
-// fillerOf returns the 1 MiB that follow number in its entry. They repeat in a larger entry.
-func fillerOf(number uint64) []byte { return filler[number%fillerPeriod:][:mib] }
-
-func entryOf(number, size uint64) []byte {
-	entry := make([]byte, size)
-	binary.LittleEndian.PutUint64(entry, number)
-	for at := numberBytes; at < len(entry); at += mib {
-		copy(entry[at:], fillerOf(number))
-	}
-	return entry
-}
-
-// numberOf returns the number of an entry, or 0 if its bytes are wrong.
-func numberOf(entry []byte) uint64 {
-	if len(entry) < numberBytes {
-		return 0
-	}
-	number := binary.LittleEndian.Uint64(entry)
-	for at := numberBytes; at < len(entry); at += mib {
-		part := entry[at:]
-		if len(part) > mib {
-			part = part[:mib]
-		}
-		if !bytes.HasPrefix(fillerOf(number), part) {
-			return 0
-		}
-	}
-	return number
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/binary"
 	"io"
 	"log"
@@ -23,9 +24,17 @@ func (m *machine) numbers() []uint64 {
 	return m.history
 }
 
+// extensionsOf returns the Log.Extensions of an entry. One of 16 entries has some.
+func extensionsOf(entry []byte) []byte {
+	if isMeasured || len(entry) < numberBytes || entry[0]%16 != 0 {
+		return nil
+	}
+	return entry[:min(len(entry), int(entry[0]))]
+}
+
 func (m *machine) Apply(entry *raft.Log) any {
 	var number uint64
-	if !isMeasured {
+	if !isMeasured && bytes.Equal(entry.Extensions, extensionsOf(entry.Data)) {
 		number = numberOf(entry.Data)
 	}
 	m.mutex.Lock()
@@ -40,19 +49,12 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 
 // Restore ends the process if the snapshot is damaged.
 func (m *machine) Restore(source io.ReadCloser) error {
-	var count uint64
-	check(binary.Read(source, binary.LittleEndian, &count))
-	history := make([]uint64, count)
+	var header snapshotHeader
+	check(binary.Read(source, binary.LittleEndian, &header))
+	history := make([]uint64, header.Entries)
 	check(binary.Read(source, binary.LittleEndian, history))
-	ballast := make([]byte, mib)
-	for number := uint64(1); !isMeasured; number++ {
-		_, err := io.ReadFull(source, ballast)
-		if err == io.EOF {
-			break
-		}
-		if err != nil || numberOf(ballast) != number {
-			log.Fatalf("MiB %d of a snapshot is damaged (%v)", number, err)
-		}
+	if !isMeasured {
+		checkBallast(source, header.BallastMiB)
 	}
 	m.mutex.Lock()
 	defer m.mutex.Unlock()
@@ -60,13 +62,27 @@ func (m *machine) Restore(source io.ReadCloser) error {
 	return nil
 }
 
+func checkBallast(source io.Reader, ballastMiB uint64) {
+	ballast := make([]byte, mib)
+	for i := range ballastMiB {
+		if _, err := io.ReadFull(source, ballast); err != nil || numberOf(ballast) != i+1 {
+			log.Fatalf("MiB %d of a snapshot is damaged (%v)", i+1, err)
+		}
+	}
+	if must(io.Copy(io.Discard, source)) != 0 {
+		log.Fatal("a snapshot is too long")
+	}
+}
+
+type snapshotHeader struct{ Entries, BallastMiB uint64 }
+
 type snapshot struct {
 	history    []uint64
 	ballastMiB uint64
 }
 
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
-	check(binary.Write(sink, binary.LittleEndian, uint64(len(s.history))))
+	check(binary.Write(sink, binary.LittleEndian, snapshotHeader{uint64(len(s.history)), s.ballastMiB}))
 	check(binary.Write(sink, binary.LittleEndian, s.history))
 	for i := range s.ballastMiB {
 		must(sink.Write(entryOf(i+1, mib)))

@@ -49,7 +49,7 @@ func newTransport(c commandLine) transport {
 	return must(raft.NewTCPTransportWithConfig(c.listenAddress(), advertised, config))
 }
 
-func (s *server) openStores(directory string) (raft.LogStore, raft.StableStore) {
+func (s *server) openStores(directory string, snapshots raft.SnapshotStore) (raft.LogStore, raft.StableStore) {
 	switch logKind {
 	case "memory":
 		return raft.NewInmemStore(), raft.NewInmemStore()
@@ -59,7 +59,7 @@ func (s *server) openStores(directory string) (raft.LogStore, raft.StableStore) 
 		}
 		return openDiskLog(directory), raft.NewInmemStore()
 	}
-	s.store = openStore(filepath.Join(directory, "journal"))
+	s.store = openStore(filepath.Join(directory, "journal"), snapshots)
 	return s.store, s.store
 }
 
@@ -80,14 +80,14 @@ func start(c commandLine) *server {
 	config.TrailingLogs = 0
 	config.SnapshotInterval = 24 * time.Hour
 	s := &server{machine: &machine{}}
-	logs, stable := s.openStores(c.directory)
 	snapshots := must(raft.NewFileSnapshotStore(c.directory, 1, os.Stderr))
+	logs, stable := s.openStores(c.directory, snapshots)
 	transport := newTransport(c)
 	s.lease = newLease(transport, config)
 	if !isMeasured {
 		transport = s.lease
 	}
-	if isDurable && must(raft.HasExistingState(logs, stable, snapshots)) {
+	if !isMeasured && must(raft.HasExistingState(logs, stable, snapshots)) {
 		// A restarted Raft votes at once, although its last process may have renewed a lease.
 		time.Sleep(config.LeaderLeaseTimeout)
 	}
@@ -122,7 +122,7 @@ func (s *server) status() (bool, uint64, uint64) {
 func (s *server) history() ([]uint64, error) { return s.machine.numbers(), nil }
 
 func (s *server) write(_ uint64, entry []byte) error {
-	return s.raft.Apply(entry, requestTimeout).Error()
+	return s.raft.ApplyLog(raft.Log{Data: entry, Extensions: extensionsOf(entry)}, requestTimeout).Error()
 }
 
 func (s *server) read() (uint64, error) {
@@ -134,6 +134,13 @@ func (s *server) read() (uint64, error) {
 		return 0, nil
 	}
 	return numbers[len(numbers)-1], nil
+}
+
+func (s *server) length() (uint64, error) {
+	if !s.lease.isValid(s.raft) {
+		return 0, raft.ErrNotLeader
+	}
+	return uint64(len(s.machine.numbers())), nil
 }
 
 func (s *server) verify() error { return s.raft.VerifyLeader().Error() }

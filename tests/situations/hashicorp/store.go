@@ -16,6 +16,7 @@ import (
 type store struct {
 	*raft.InmemStore
 	journal    *os.File
+	snapshots  raft.SnapshotStore
 	msPerEntry atomic.Uint64
 }
 
@@ -33,8 +34,9 @@ type change struct {
 
 var msgpack codec.MsgpackHandle
 
-func openStore(path string) *store {
+func openStore(path string, snapshots raft.SnapshotStore) *store {
 	s := &store{
+		snapshots:  snapshots,
 		InmemStore: raft.NewInmemStore(),
 		journal:    must(os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)),
 	}
@@ -57,7 +59,8 @@ func openStore(path string) *store {
 func (s *store) apply(c change) error {
 	switch {
 	case c.DeleteTo != 0:
-		return s.InmemStore.DeleteRange(c.DeleteFrom, c.DeleteTo)
+		// Raft passes 0 for an empty log, after which InmemStore would report 2^64 - 1 as its end.
+		return s.InmemStore.DeleteRange(max(c.DeleteFrom, 1), c.DeleteTo)
 	case c.Key != nil:
 		return s.InmemStore.Set(c.Key, c.Value)
 	case c.NumberKey != nil:
@@ -77,11 +80,28 @@ func (s *store) record(c change) error {
 	return s.apply(c)
 }
 
+// GetLog also knows the term of the entry with which the snapshot ends. Without it, a follower that
+// has later entries of an earlier leader rejects each append, over any transport. Raft never sends
+// this entry, because it lacks the one before it.
+func (s *store) GetLog(index uint64, entry *raft.Log) error {
+	err := s.InmemStore.GetLog(index, entry)
+	if err == nil || s.InmemStore.GetLog(index-1, &raft.Log{}) == nil {
+		return err
+	}
+	if newest := must(s.snapshots.List()); len(newest) > 0 && newest[0].Index == index && index > 1 {
+		*entry = raft.Log{Index: index, Term: newest[0].Term, Type: raft.LogNoop}
+		return nil
+	}
+	return err
+}
+
 func (s *store) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*raft.Log{entry}) }
 
 func (s *store) StoreLogs(entries []*raft.Log) error {
 	for range entries {
-		time.Sleep(time.Duration(s.msPerEntry.Load()) * time.Millisecond)
+		for waited := uint64(0); waited < s.msPerEntry.Load(); waited++ {
+			time.Sleep(time.Millisecond)
+		}
 	}
 	return s.record(change{Entries: entries})
 }

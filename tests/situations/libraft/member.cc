@@ -13,6 +13,7 @@
 
 #include "hawser/adapters/libraft/raft_io.h"
 #include "hawser/admin/admin_server.h"
+#include "tests/situations/entries.h"
 #include "tests/situations/libraft/memory_log.h"
 #include "tests/situations/libraft/slow_disk.h"
 
@@ -125,6 +126,7 @@ class Member {
   void ReadRequests();
   void OnInput(const char* bytes, size_t count);
   void Handle(const Request& request);
+  void Length(const Request& request);
   void Add(const Request& request);
   void Remove(const Request& request);
   void Snapshot(const Request& request);
@@ -165,6 +167,9 @@ void Member::OpenIo() {
   if (command_line_.over_hawser) {
     libraft::RaftIoOptions options;
     command_line_.Configure(&options.transport);
+    if (const std::string limit = FromEnvironment("MEMBER_APPEND_BYTES"); !limit.empty()) {
+      options.append_bytes_max = static_cast<uint32_t>(std::stoul(limit));
+    }
     if (libraft::InitRaftIo(&io_, loop_, directory, options) != 0) Die(io_.errmsg);
     disk = libraft::DiskOf(&io_);
   } else {
@@ -236,9 +241,12 @@ void Member::OnInput(const char* bytes, size_t count) {
 void Member::Handle(const Request& request) {
   const std::string& command = request.command();
   if (command == "status") {
+    if (raft_state(&raft_) == RAFT_UNAVAILABLE) Die("libraft has stopped");
     request.Succeed({raft_state(&raft_) == RAFT_LEADER, raft_.current_term, history_.size()});
   } else if (command == "history") {
     request.Succeed(history_);
+  } else if (command == "length") {
+    Length(request);
   } else if (command == "write" || command == "load") {
     const auto load = std::make_shared<Load>(&raft_, request);
     for (uint64_t clients = request.number(3); clients > 0; --clients) load->Propose();
@@ -256,6 +264,24 @@ void Member::Handle(const Request& request) {
   } else {
     request.Refuse();
   }
+}
+
+void Member::Length(const Request& request) {
+  struct Pending {
+    struct raft_barrier barrier;
+    Request request;
+    const Member* member;
+  };
+  const raft_barrier_cb on_end = [](struct raft_barrier* barrier, int status) {
+    const std::unique_ptr<Pending> pending(static_cast<Pending*>(barrier->data));
+    if (status != 0) return Finish(pending->request, status);
+    pending->request.Succeed({pending->member->history_.size()});
+  };
+  auto* const pending = new Pending{{}, request, this};
+  pending->barrier.data = pending;
+  const int status =
+      Load::refused ? RAFT_SHUTDOWN : raft_barrier(&raft_, &pending->barrier, on_end);
+  if (status != 0) on_end(&pending->barrier, status);
 }
 
 void Member::Add(const Request& request) {

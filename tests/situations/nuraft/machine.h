@@ -12,8 +12,9 @@ namespace hawser::situations {
 // Keeps its last snapshot in memory and in files, and sends it in objects of 1 MiB. Thread-safe.
 class Machine final : public nuraft::state_machine {
  public:
-  explicit Machine(const CommandLine& command_line)
-      : directory_(command_line.directory), is_measured_(command_line.is_measured()) {
+  // `log` must outlive the machine.
+  Machine(const CommandLine& command_line, FileLog* log)
+      : log_(log), directory_(command_line.directory), is_measured_(command_line.is_measured()) {
     const ptr<buffer> description = LoadFile(directory_ / "snapshot");
     if (description == nullptr) return;
     const ptr<nuraft::snapshot> snapshot = nuraft::snapshot::deserialize(*description);
@@ -35,6 +36,15 @@ class Machine final : public nuraft::state_machine {
   }
   void commit_config(ulong index, ptr<nuraft::cluster_config>&) override { committed_ = index; }
   ulong last_commit_index() override { return committed_; }
+
+  // NuRaft commits an entry of an earlier term as soon as a majority has it, although a later
+  // leader can still replace it (figure 8 of the paper on Raft). Members would then differ.
+  uint64_t adjust_commit_index(const adjust_commit_index_params& indexes) override {
+    const ulong own_term = log_->term_at(log_->next_slot() - 1);
+    return log_->term_at(indexes.expected_commit_index_) == own_term
+               ? indexes.expected_commit_index_
+               : indexes.current_commit_index_;
+  }
 
   ptr<nuraft::snapshot> last_snapshot() override {
     const Lock lock(mu_);
@@ -102,6 +112,7 @@ class Machine final : public nuraft::state_machine {
     content_ = std::move(content);
   }
 
+  FileLog* const log_;
   const Path directory_;
   const bool is_measured_;
   std::atomic<ulong> committed_{0};

@@ -63,7 +63,8 @@ nuraft::asio_service::options AsioOptions(const CommandLine& command_line) {
 class Member {
  public:
   explicit Member(const CommandLine& command_line)
-      : state_(cs_new<FileState>(command_line)), machine_(cs_new<Machine>(command_line)) {
+      : state_(cs_new<FileState>(command_line)),
+        machine_(cs_new<Machine>(command_line, &state_->log())) {
     nuraft::raft_server::init_options options;
     options.skip_initial_election_timeout_ = command_line.joins;
     if (command_line.over_hawser) {

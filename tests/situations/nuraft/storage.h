@@ -19,6 +19,7 @@
 #include <thread>
 #include <utility>
 
+#include "tests/situations/entries.h"
 #include "tests/situations/member.h"
 
 namespace hawser::situations {
@@ -144,7 +145,9 @@ class FileLog final : public nuraft::log_store {
   }
 
   void write_at(ulong index, ptr<log_entry>& entry) override {
-    std::this_thread::sleep_for(std::chrono::milliseconds(ms_per_entry));
+    for (uint64_t waited_ms = 0; waited_ms < ms_per_entry; ++waited_ms) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    }
     const Lock lock(mu_);
     for (; next_slot() > index; entries_.pop_back())
       std::filesystem::remove(PathOf(next_slot() - 1));

@@ -4,6 +4,7 @@
 #![cfg_attr(feature = "alpha", allow(clippy::needless_question_mark))]
 
 mod entries;
+mod environment;
 #[path = "../../../bench/openraft/src/grpc.rs"]
 mod grpc;
 #[path = "../../../bench/openraft/src/paced.rs"]
@@ -108,7 +109,14 @@ impl Member {
         match *words {
             ["status"] => return self.status(),
             ["history"] => return Ok(self.store.state().history.clone()),
-            ["trim"] => return Ok(vec![Handle::current().metrics().num_alive_tasks() as u64]),
+            ["length"] => {
+                self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await?;
+                return Ok(vec![self.store.state().history.len() as u64]);
+            }
+            ["trim"] => {
+                environment::free_unused_memory();
+                return Ok(vec![Handle::current().metrics().num_alive_tasks() as u64]);
+            }
             ["syncs"] => return Ok(vec![self.store.state().syncs]),
             ["write", first, count, bytes, clients] => {
                 let (first, bytes): (u64, _) = (first.parse()?, bytes.parse()?);

@@ -1,13 +1,11 @@
 //! The settings of openraft and Hawser, which depend on the variables in docs/situations.md.
 
+use crate::environment::hawser_options;
 use crate::store::Log;
 use crate::Result;
 use openraft::{Config, SnapshotPolicy};
 use std::env;
-use std::net::SocketAddr;
 use std::sync::Arc;
-
-const ADMIN_PORT_OFFSET: u16 = 100;
 
 pub fn config(log: Log) -> Arc<Config> {
     let usual = Config {
@@ -45,23 +43,12 @@ pub fn listen_address(address: &str) -> String {
 }
 
 pub fn options(id: u64, address: &str, log: Log) -> Result<hawser::Options> {
-    let admin_port = address.parse::<SocketAddr>()?.port() + ADMIN_PORT_OFFSET;
-    let mut options = hawser::Options::new(id, "situations")
-        .set("listen_address", &listen_address(address))
-        .set("compression", &env::var("MEMBER_COMPRESSION").unwrap_or("off".into()))
-        .set("admin_address", &format!("127.0.0.1:{admin_port}"));
-    if let Ok(value) = env::var("MEMBER_FAST_ELECTION") {
-        options = options.set("fast_election", &value);
-        if log == Log::Unsynced {
-            let suspect_ms = config(log).election_timeout_max * 6 / 5;
-            options = options.set("peer_suspect_ms", &suspect_ms.to_string());
-        }
+    let mut options = hawser::Options::new(id, "situations").set("listen_address", &listen_address(address));
+    if env::var("MEMBER_FAST_ELECTION").is_ok() && log == Log::Unsynced {
+        let suspect_ms = config(log).election_timeout_max * 6 / 5;
+        options = options.set("peer_suspect_ms", &suspect_ms.to_string());
     }
-    Ok(match env::var("MEMBER_TLS") {
-        Ok(directory) => options
-            .set("tls_ca_file", &format!("{directory}/ca.pem"))
-            .set("tls_certificate_file", &format!("{directory}/cert.pem"))
-            .set("tls_key_file", &format!("{directory}/key.pem")),
-        Err(_) => options.set("allow_insecure_network", "true"),
-    })
+    Ok(hawser_options(address.parse()?)
+        .iter()
+        .fold(options, |options, (name, value)| options.set(name, value)))
 }

@@ -14,7 +14,7 @@ use std::io::{copy, Error, Result, Write};
 use std::ops::RangeBounds;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::fs::File;
 use tokio::task::spawn_blocking;
 
@@ -156,9 +156,9 @@ impl Store {
         loop {
             let entries = self.state().flushes[0].entries;
             for _ in 0..entries {
-                let delay = self.state().delay_per_entry;
-                if !delay.is_zero() {
-                    tokio::time::sleep(delay).await;
+                let start = Instant::now();
+                while start.elapsed() < self.state().delay_per_entry {
+                    tokio::time::sleep(Duration::from_millis(1)).await;
                 }
             }
             let mut state = self.state();

@@ -1,7 +1,7 @@
 //! Runs random programs over the public interface, and compares every byte and the order of what arrives.
 //!
 //! Threads and all functions of the handlers make random calls. A seed fixes the options and the sizes, but
-//! not the timing. Without `HAWSER_SEEDS=FIRST..LAST`, the test runs new seeds for 10 seconds.
+//! not the timing. Without `HAWSER_SEEDS=FIRST..LAST`, the test runs seeds that follow from the commit for 10 seconds.
 
 mod actions;
 mod handler;
@@ -12,6 +12,7 @@ mod world;
 
 use ledger::Ledger;
 use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use world::World;
@@ -47,7 +48,9 @@ fn random_programs_get_every_byte_in_order() {
     });
     let began = Instant::now();
     let mut arrivals = BTreeMap::new();
-    for seed in chosen.clone().unwrap_or(fastrand::u64(..1 << 32)..=u64::MAX) {
+    let mut commit = DefaultHasher::new();
+    std::env::var("HAWSER_COMMIT").unwrap_or_default().hash(&mut commit);
+    for seed in chosen.clone().unwrap_or((commit.finish() >> 32)..=u64::MAX) {
         let ledger = run(seed);
         let (failures, time) = (ledger.failures().join("\n"), began.elapsed());
         assert!(failures.is_empty(), "after {time:.1?}; repeat with HAWSER_SEEDS={seed}\n{failures}");

@@ -1,0 +1,1 @@
+"""The soak: random commands, faults and options for a cluster of each Raft. See docs/soak.md."""

@@ -1,0 +1,39 @@
+"""What the soak must know about each Raft and its member program."""
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Raft:
+    """The properties in which a Raft differs from the others."""
+    name: str
+    # The sizes of commands that the Raft accepts.
+    bytes_min: int = 0
+    bytes_step: int = 1
+    # The values from which a seed chooses. The other adapters decide on merge_runs themselves.
+    merge_runs: tuple[str, ...] = ()
+    fast_election: tuple[str, ...] = ("off", "on", "direct")
+    election_ms: tuple[int | None, ...] = (None,)
+    # True if the Raft can put more into one message than a small message_bytes_max allows.
+    needs_large_messages: bool = False
+    # True if the state machine stores whole commands, so that a member grows with each of them.
+    stores_commands: bool = False
+    # True if slow disks and restarts can break the adapter of an earlier release (SECURITY.md).
+    earlier_release_is_fragile: bool = False
+    # A text in the log of a member that the Raft ends because of its own fault, and that fault.
+    own_crash: tuple[str, str] | None = None
+
+
+RAFTS = {raft.name: raft for raft in (
+    Raft("hashicorp"),
+    Raft("openraft"),
+    Raft("nuraft", election_ms=(600, 1000), needs_large_messages=True,
+         own_crash=("snapshot doesn't contais lastLogIndex: 1",
+                    "a new leader gives up if a follower that was receiving a snapshot has a "
+                    "longer log than the leader's own snapshot (create_sync_snapshot_req)")),
+    Raft("etcd", stores_commands=True),
+    Raft("libraft", bytes_min=8, bytes_step=8, merge_runs=("true", "false"),
+         election_ms=(400, 1000), earlier_release_is_fragile=True),
+    # An entry without data begins the term of a leader. Groups that sleep need evidence.
+    Raft("raft-rs", bytes_min=1, merge_runs=("true", "false"), fast_election=("on", "direct")),
+)}

@@ -1,0 +1,226 @@
+"""Faults that overlap, by chance or because they pile up around one moment."""
+
+import random
+import signal
+import threading
+from collections import Counter, defaultdict
+from contextlib import contextmanager, suppress
+from functools import partial
+from typing import Callable, Iterator, NamedTuple
+
+import faults
+from cluster import LONG_TIMEOUT_S, Cluster
+from member import Member
+from soak.plan import Plan, log_uniform
+from soak.watcher import Watcher
+from waiting import NotYet, expect, until
+
+STALL_MS = 1000000
+SNAPSHOT_TIMEOUT_S = 3
+
+
+class Kind(NamedTuple):
+    """A kind of fault."""
+    disturb: Callable[[random.Random, Member, float], None]  # Returns after so many seconds.
+    duration: Callable[[random.Random], float]
+
+
+class Storm:
+    """Disturbs a cluster for a time."""
+
+    def __init__(self, cluster: Cluster, watcher: Watcher, plan: Plan, name: str,
+                 note: Callable[[str], None]) -> None:
+        self._cluster = cluster
+        self._watcher = watcher
+        self._plan = plan
+        self._name = name
+        self._note = note
+        self._ending = threading.Event()
+        self._disturbed: Counter[Member] = Counter()
+        # A thread holds the lock of a member while it stops or removes its process.
+        self._claims: dict[Member, threading.Lock] = defaultdict(threading.Lock)
+        self._threads: list[threading.Thread] = []
+        self._changes: list[tuple[object, ...]] = []
+
+    def run(self, seconds: float) -> None:
+        """Leaves out some kinds of faults, because a fault of one kind can hide others."""
+        rng = self._generator("kinds")
+        of_members = [Kind(self._disk, lambda rng: rng.uniform(0.5, 10)),
+                      Kind(self._cut, lambda rng: rng.uniform(0.5, 6)),
+                      Kind(self._slow_link, lambda rng: rng.uniform(0.5, 6)),
+                      Kind(self._process, lambda rng: log_uniform(rng, 0.05, 4))]
+        kinds = [Kind(self._gap, lambda rng: log_uniform(rng, 0.02, 0.8)),
+                 Kind(self._cut_card, lambda rng: log_uniform(rng, 0.05, 3))]
+        if self._plan.has_snapshots:
+            kinds.append(Kind(self._snapshot, lambda _: SNAPSHOT_TIMEOUT_S))
+        work: list[Callable[[], None]] = []
+        if rng.random() < 0.5:
+            work.append(partial(self._pile_up, of_members, self._generator("piles")))
+        else:
+            kinds += [*of_members, of_members[-1]]  # Two processes can be away at a time.
+        work += [partial(self._repeat, kind, self._generator(f"kind {number}"))
+                 for number, kind in enumerate(kinds) if rng.random() < 0.7]
+        if rng.random() < 0.4 and self._plan.changes_members:
+            work.append(partial(self._replace_member, self._generator("members"), seconds))
+        self._threads = [self._watcher.start_thread(each) for each in work]
+        self._watcher.ending.wait(seconds)
+        self._ending.set()
+
+    def repair(self) -> None:
+        """Waits until all members run and have their links, and a change of them is complete."""
+        for thread in self._threads:
+            thread.join()
+        self._watcher.raise_failure()
+        # A fault can have undone or reordered these requests.
+        for member in self._cluster.members:
+            until(f"a fast disk of {member}", lambda: member.request("disk", 0))
+        for change in self._changes:
+            self._cluster.ask_leader(*change)
+
+    def _generator(self, purpose: str) -> random.Random:
+        return self._plan.generator(f"{self._name} {purpose}")
+
+    def _repeat(self, kind: Kind, rng: random.Random) -> None:
+        pause_s = log_uniform(rng, 2, 24)
+        while not self._ending.wait(rng.uniform(0, pause_s)):
+            kind.disturb(rng, self._victim(rng), kind.duration(rng))
+
+    def _pile_up(self, kinds: list[Kind], rng: random.Random) -> None:
+        """Centers several faults on one moment. Each hits the member that leads when it begins."""
+        def hit(kind: Kind, own: random.Random, delay_s: float, seconds: float) -> None:
+            if not self._ending.wait(delay_s):
+                kind.disturb(own, self._watcher.leader, seconds)
+
+        while not self._ending.wait(rng.uniform(0.5, 2)):
+            pile = [(kind, kind.duration(rng)) for kind in kinds if rng.random() < 0.8]
+            longest = max((seconds for _, seconds in pile), default=0)
+            threads = [self._watcher.start_thread(partial(
+                hit, kind, random.Random(rng.random()), (longest - seconds) / 2, seconds))
+                for kind, seconds in pile]
+            for thread in threads:
+                thread.join()
+
+    def _is_fragile(self, member: Member) -> bool:
+        is_earlier = member.program.prefix != self._cluster.program.prefix
+        return is_earlier and self._plan.raft.earlier_release_is_fragile
+
+    def _victim(self, rng: random.Random) -> Member:
+        """Prefers the leader, and members that have another fault at this time."""
+        members = list(self._cluster.members)
+        kind, position = rng.random(), rng.random()
+        if kind < 0.4 and self._watcher.leader in members:
+            return self._watcher.leader
+        if kind < 0.8:
+            members = [member for member in members if self._disturbed[member]] or members
+        return members[int(position * len(members))]
+
+    @contextmanager
+    def _noted(self, member: Member, fault: str) -> Iterator[None]:
+        role = "leader" if member is self._watcher.leader else "follower"
+        self._note(f"{member} ({role}): {fault}")
+        self._watcher.faults += 1
+        self._disturbed[member] += 1
+        yield
+        self._disturbed[member] -= 1
+        self._note(f"{member}: end of {fault}")
+
+    def _disk(self, rng: random.Random, member: Member, seconds: float) -> None:
+        if self._is_fragile(member):
+            return
+        ms_per_entry = rng.choice((STALL_MS, int(log_uniform(rng, 1, 40))))
+        fault = "stalled disk" if ms_per_entry == STALL_MS else f"disk with {ms_per_entry} ms"
+        with self._noted(member, fault):
+            member.send("disk", ms_per_entry, on_success=lambda _: None)
+            self._ending.wait(seconds)
+            member.send("disk", 0, on_success=lambda _: None)
+
+    def _cut(self, rng: random.Random, member: Member, seconds: float) -> None:
+        other = self._victim(rng)
+        cuts: list[faults.Fault | None] = [*3 * [faults.cut], faults.deaf, faults.mute, None]
+        fault = rng.choice(cuts)
+        if fault or other is member:
+            fault = fault or faults.cut
+            with self._noted(member, fault.__name__), fault(self._cluster, member):
+                self._ending.wait(seconds)
+        else:
+            with self._noted(member, f"cut to {other}"), faults.cut_between(member, other):
+                self._ending.wait(seconds)
+
+    def _gap(self, _: random.Random, member: Member, seconds: float) -> None:
+        with self._noted(member, "gap"), faults.cut(self._cluster, member):
+            self._ending.wait(seconds)
+
+    def _slow_link(self, rng: random.Random, member: Member, seconds: float) -> None:
+        rate = f"{int(log_uniform(rng, 2, 200))}mbit"
+        with self._noted(member, f"link of {rate}"), faults.slow_link(self._cluster, member, rate):
+            self._ending.wait(seconds)
+
+    def _cut_card(self, _: random.Random, member: Member, seconds: float) -> None:
+        if card := self._cluster.program.card:
+            with self._noted(member, "cut card, for all members"), card.cut():
+                self._ending.wait(seconds)
+
+    def _snapshot(self, rng: random.Random, member: Member, seconds: float) -> None:
+        """Makes a member and the leader drop their logs."""
+        ballast_mib = rng.choice((0, 0, 1, 3, 8))
+        for each in dict.fromkeys((self._watcher.leader, member)):
+            self._note(f"{each}: snapshot with {ballast_mib} MiB")
+            with suppress(NotYet):
+                each.request("snapshot", ballast_mib, timeout_s=seconds)
+
+    def _process(self, rng: random.Random, member: Member, seconds: float) -> None:
+        fault = rng.choice((self._kill, self._terminate, self._freeze))
+        if self._is_fragile(member):
+            fault = self._freeze
+        with self._claims[member]:
+            if member in self._cluster.members and not self._ending.is_set():
+                with self._noted(member, fault.__name__.strip("_")):
+                    fault(member, seconds)
+
+    def _kill(self, member: Member, seconds: float) -> None:
+        self._watcher.check_exit(member)
+        self._watcher.raise_failure()
+        member.kill()
+        self._ending.wait(seconds)
+        if not self._watcher.failure:
+            self._cluster.restart(member)
+            until(f"the start of {member}", member.status)
+
+    def _terminate(self, member: Member, seconds: float) -> None:
+        """Lets a member shut down. The other faults can delay that, so it is killed in the end."""
+        assert member.process
+        self._watcher.may_exit.add(member.process)
+        member.send_signal(signal.SIGTERM)
+        self._ending.wait(seconds)
+        self._kill(member, 0)
+
+    def _freeze(self, member: Member, seconds: float) -> None:
+        with faults.frozen(self._cluster, member):
+            self._ending.wait(seconds)
+
+    def _replace_member(self, rng: random.Random, seconds: float) -> None:
+        """Adds a member and removes another one. This can go on after the other faults."""
+        if self._ending.wait(rng.uniform(0, seconds / 2)):
+            return
+        cluster = self._cluster
+        new = cluster.new_member(cluster.new_host())
+
+        def add() -> None:
+            self._change("add", new.number, new.host.address)
+            expect(new.status().applied, "it has applied nothing")
+
+        with self._noted(new, "joining"):
+            new.start("join", [*cluster.members, new])
+            until(f"{new} to join", add)
+        cluster.members.append(new)
+        leaving = self._victim(rng)
+        with self._claims[leaving], self._noted(leaving, "removal"):
+            until(f"the removal of {leaving}", lambda: self._change("remove", leaving.number))
+            cluster.members.remove(leaving)
+            self._ending.wait(rng.uniform(0, 3))
+            leaving.kill()
+        self._changes.append(("remove", leaving.number))
+
+    def _change(self, *words: object) -> None:
+        self._watcher.raise_failure()
+        self._watcher.leader.request(*words, timeout_s=LONG_TIMEOUT_S / 4)

@@ -1,0 +1,92 @@
+"""Looks at the members all the time, because a restart or a snapshot can erase a wrong history."""
+
+import threading
+import time
+from functools import partial
+from typing import Callable
+
+from cluster import Cluster
+from member import Member, Process
+from soak.commands import Commands
+from waiting import Broken, Crashed
+
+STATUS_PAUSE_S = 0.2
+
+
+class Watcher:
+    """Knows the leader, and keeps the first failure that any thread has found. Thread-safe."""
+
+    def __init__(self, cluster: Cluster, commands: Commands, history_pause_s: float) -> None:
+        self.leader = cluster.leader()
+        self.leaders = 1  # How many leaders there were.
+        self.faults = 0
+        self.failure: Exception | None = None
+        self.ending = threading.Event()  # Is set at a failure, too.
+        self.may_exit: set[Process] = set()
+        self._cluster = cluster
+        self._commands = commands
+        self._history_pause_s = history_pause_s
+        self._term = 0
+        self._asked: set[tuple[Process, str]] = set()
+        self.start_thread(self._run)
+
+    def fail(self, failure: Exception) -> None:
+        self.failure = self.failure or failure
+        self.ending.set()
+
+    def raise_failure(self) -> None:
+        if self.failure:
+            raise self.failure
+
+    def start_thread(self, work: Callable[[], None]) -> threading.Thread:
+        """Runs `work` on a new thread, and records its exception as a failure."""
+        def run() -> None:
+            try:
+                work()
+            except Exception as error:
+                self.fail(error)
+
+        thread = threading.Thread(target=run, daemon=True)
+        thread.start()
+        return thread
+
+    def check_exit(self, member: Member) -> None:
+        """Records a failure if the process of the member has ended by itself or with an error."""
+        process = member.process
+        code = process.popen.poll() if process else None
+        if code is not None and member.process is process:
+            if code != 0 or process not in self.may_exit:
+                self.fail(Crashed(f"{member} has crashed, with the exit code {code}"))
+
+    def _run(self) -> None:
+        compared_at = 0.0
+        while not self.ending.wait(STATUS_PAUSE_S):
+            compares = time.monotonic() > compared_at + self._history_pause_s
+            if compares:
+                compared_at = time.monotonic()
+            for member in list(self._cluster.members):
+                self.check_exit(member)
+                if compares:
+                    self._ask(member, "history")
+                self._ask(member, "status")
+
+    def _ask(self, member: Member, request: str) -> None:
+        """Sends a request, unless the member has not responded to the last one."""
+        if (process := member.process) and (process, request) not in self._asked:
+            self._asked.add((process, request))
+            process.send(request, partial(self._on_response, member, process, request))
+
+    def _on_response(self, member: Member, process: Process, request: str,
+                     words: list[str]) -> None:
+        self._asked.discard((process, request))
+        if words[0] != "ok":
+            return
+        numbers = list(map(int, words[1:]))
+        if request == "history":
+            try:
+                self._commands.compare(numbers)
+            except Broken as broken:
+                self.fail(Broken(f"{member}: {broken}"))
+        elif numbers[0] and numbers[1] >= self._term:
+            self.leaders += member is not self.leader
+            self.leader, self._term = member, numbers[1]

@@ -1,0 +1,101 @@
+"""Tests the parts of the soak that need no cluster."""
+
+import random
+import time
+import unittest
+
+from soak.commands import Commands, Read, recorded_as
+from soak.plan import COMMAND_BYTES_MAX, plan_of
+from soak.rafts import RAFTS
+from waiting import Broken, NotYet
+
+
+class CommandsTest(unittest.TestCase):
+
+    def setUp(self):
+        self.commands = Commands()
+
+    def write(self, size, acknowledged=True):
+        serials = self.commands.begin_sized(1, size)
+        if acknowledged:
+            self.commands.acknowledge(serials)
+        return recorded_as(serials[0], size)
+
+    def check(self, history):
+        self.commands.check(history, self.commands.acknowledged())
+
+    def test_history_with_all_acknowledged_commands_passes(self):
+        history = [self.write(size) for size in (0, 0, 1, 7, 8, 9, 1 << 22)]
+        self.write(100, acknowledged=False)
+        self.check(history)
+
+    def test_members_that_differ_at_a_position_fail(self):
+        first, second = self.write(100, False), self.write(100, False)
+        self.commands.compare([first])
+        with self.assertRaisesRegex(Broken, "differ at position 0: command 2 of 100 bytes"):
+            self.commands.compare([second, first])
+
+    def test_wrong_bytes_fail(self):
+        with self.assertRaisesRegex(Broken, "wrong bytes at position 1"):
+            self.commands.compare([self.write(100), 0])
+
+    def test_command_with_another_size_fails(self):
+        self.write(100)
+        with self.assertRaisesRegex(Broken, "no client has written command 1 of 99 bytes"):
+            self.check([recorded_as(1, 99)])
+
+    def test_command_that_is_applied_twice_fails(self):
+        for size in (0, 3, 100):
+            self.commands = Commands()
+            with self.subTest(size), self.assertRaisesRegex(Broken, "twice|more often"):
+                self.check([self.write(size)] * 2)
+
+    def test_missing_command_is_awaited(self):
+        for size in (0, 3, 100):
+            self.commands = Commands()
+            history = [self.write(size), self.write(size)]
+            with self.subTest(size), self.assertRaisesRegex(NotYet, "missing"):
+                self.check(history[:1])
+
+    def test_read_must_see_a_write_that_has_ended_before_it(self):
+        before = time.monotonic()
+        self.check([self.write(100)])
+        after = time.monotonic() + 1
+        self.commands.reads += [Read(before, after, 0), Read(after, after + 1, 1)]
+        self.commands.check_reads()
+        self.commands.reads.append(Read(after, after + 1, 0))
+        with self.assertRaisesRegex(Broken, "stale"):
+            self.commands.check_reads()
+
+    def test_read_must_see_what_an_earlier_read_has_seen(self):
+        self.commands.reads += [Read(1, 2, 5), Read(1.5, 3, 4)]
+        self.commands.check_reads()
+        self.commands.reads.append(Read(2.5, 3, 4))
+        with self.assertRaisesRegex(Broken, "stale"):
+            self.commands.check_reads()
+
+
+class PlanTest(unittest.TestCase):
+
+    def test_seed_determines_the_options(self):
+        plans = [str(plan_of(RAFTS["etcd"], seed)) for seed in (5, 5, 6, 7, 8)]
+        self.assertEqual(plans[0], plans[1])
+        self.assertGreater(len(set(plans)), 2)
+
+    def test_sizes_include_the_neighbors_of_each_power_of_two(self):
+        plan = plan_of(RAFTS["etcd"], 0)
+        plan.earlier_member, plan.options = False, {}
+        rng = random.Random(0)
+        sizes = {plan.choose_size(rng) for _ in range(100000)}
+        wanted = {(1 << power) + distance for power in range(4, 23) for distance in range(-16, 17)}
+        self.assertEqual(wanted - sizes, set())
+        self.assertLessEqual(max(sizes), COMMAND_BYTES_MAX)
+
+    def test_sizes_of_libraft_are_multiples_of_8(self):
+        plan, rng = plan_of(RAFTS["libraft"], 0), random.Random(0)
+        sizes = {plan.choose_size(rng) for _ in range(1000)}
+        self.assertEqual(({size % 8 for size in sizes}, min(sizes)), ({0}, 8))
+
+
+if __name__ == "__main__":
+    unittest.main()
