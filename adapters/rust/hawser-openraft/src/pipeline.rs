@@ -8,11 +8,13 @@ use crate::pace::Pace;
 use crate::source::Source;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{poll_fn, Stream};
+use hawser::SendError;
 use openraft::errors::{NetworkError, RPCError, Unreachable};
 use openraft::raft::{AppendEntriesRequest as Append, StreamAppendResult};
 use openraft::type_config::{alias::LogIdOf, TypeConfigExt};
 use openraft::{AnyError, RaftTypeConfig};
 use std::collections::VecDeque;
+use std::io;
 use std::task::{ready, Context, Poll};
 use std::time::Instant;
 
@@ -40,9 +42,9 @@ pub(crate) struct Pipeline<C: RaftTypeConfig> {
     open_bytes: usize,
     /// The last confirmed part, if it is repeated. It can be reported when any later part is confirmed.
     withheld: Option<Part<C>>,
-    /// Why the next part was not sent. openraft gets this error after the results of the open parts, so that
-    /// each attempt makes progress even if the follower lacks more than the queue holds.
-    refusal: Option<RPCError<C>>,
+    /// Why the next part was not sent. The stream ends after the results of the open parts, so that each
+    /// attempt makes progress even if the follower lacks more than the queue holds.
+    refusal: Option<io::Error>,
     /// Ends once in each period of half the patience.
     period: BoxFuture<'static, ()>,
     /// The periods that have ended while a part was open and the follower has not responded.
@@ -91,7 +93,12 @@ impl<C: RaftTypeConfig> Pipeline<C> {
                 return Poll::Ready(Some(Err(unreachable("the follower has not responded for 10 minutes"))));
             }
             if let Some(error) = self.refusal.take_if(|_| self.open.is_empty()) {
-                return Poll::Ready(Some(Err(error)));
+                // After an error, openraft also cancels the stream that it has planned in the meantime, and
+                // ignores its results. If each stream ends with an error, the follower never advances.
+                let is_full =
+                    error.get_ref().and_then(|inner| inner.downcast_ref()) == Some(&SendError::QueueFull);
+                // Any other part is refused again, so openraft should wait.
+                return Poll::Ready((!is_full).then(|| Err(unreachable(error))));
             }
             let next = self.poll_sendable(context);
             if let (true, Some(last)) = (self.pace.input().take_repeated(), self.open.back_mut()) {
@@ -120,9 +127,8 @@ impl<C: RaftTypeConfig> Pipeline<C> {
     }
 
     /// Sends the first entries of an append, and keeps the others as `unsent`.
-    fn send_part(&mut self, mut append: Append<C>) -> Rpc<C, ()> {
-        // A part that cannot be encoded or is refused fails again, so openraft should wait.
-        let bytes = self.outlet.send(&mut append).map_err(unreachable)?;
+    fn send_part(&mut self, mut append: Append<C>) -> io::Result<()> {
+        let bytes = self.outlet.send(&mut append)?;
         let last = append.prev_log_id.clone();
         self.pace.sent(bytes);
         self.pace.input().sent(index_of::<C>(&last));
