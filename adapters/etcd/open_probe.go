@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// Repetitions of smaller appends do not fill a link.
+	// Repetitions of smaller appends fill only links of a few Mbit/s.
 	probeBytesMin = 64 << 10
 	// A follower ignores some appends, so one without a response is repeated after this time.
 	probePatience = 5 * time.Second
@@ -41,6 +41,15 @@ func (p *openProbe) admit(m *hawser.Message) bool {
 	}
 	p.term, p.index, p.sent = m.Term, m.Index, time.Now()
 	return true
+}
+
+// onResponse ends the open append, unless the response belongs to an earlier one.
+func (p *openProbe) onResponse(m *hawser.Message) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if m.Index == p.index || (m.Index > p.index && !m.Reject) {
+		p.sent = time.Time{}
+	}
 }
 
 func (p *openProbe) end() {

@@ -71,7 +71,7 @@ func (t *Transport) onMessage(from, _ uint64, received *hawser.Message) {
 	if p != nil {
 		p.received.Add(float64(received.Size()))
 		if received.Type == uint32(raftpb.MsgAppResp) {
-			p.probe.end()
+			p.probe.onResponse(received)
 		}
 	}
 	first, second := t.committed.split(received)

@@ -188,15 +188,20 @@ func TestLargeAppendIsNotRepeatedBeforeItsResponse(t *testing.T) {
 	probe.Entries[0].Data = make([]byte, probeBytesMin)
 	expect := func(at *member, index uint64) {
 		t.Helper()
-		if m := <-at.raft.received; m.Index != index {
-			t.Fatalf("Raft gets the index %d instead of %d", m.Index, index)
+		select {
+		case m := <-at.raft.received:
+			if m.Index != index {
+				t.Fatalf("Raft gets the index %d instead of %d", m.Index, index)
+			}
+		case <-time.After(patience):
+			t.Fatalf("Raft does not get the index %d", index)
 		}
 	}
 	a.Send([]raftpb.Message{probe, probe, marker})
 	expect(b, probe.Index)
 	expect(b, marker.Index)
-	b.Send([]raftpb.Message{{Type: raftpb.MsgAppResp, From: 2, To: 1, Index: 3, Reject: true}})
-	expect(a, 3)
+	b.Send([]raftpb.Message{{Type: raftpb.MsgAppResp, From: 2, To: 1, Index: 5, Reject: true}})
+	expect(a, probe.Index)
 	a.Send([]raftpb.Message{probe, marker})
 	expect(b, probe.Index)
 }
