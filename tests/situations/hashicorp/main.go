@@ -100,6 +100,9 @@ func start(c commandLine) *server {
 		check(raft.BootstrapCluster(config, logs, stable, snapshots, transport, founders))
 	}
 	s.raft = must(raft.NewRaft(config, s.machine, logs, stable, snapshots, transport))
+	if s.store != nil {
+		s.store.raft.Store(s.raft)
+	}
 	// Neither Raft's own transport nor older versions of the adapter have Attach.
 	type attacher interface {
 		Attach(*raft.Raft, *raft.Config) error

@@ -17,6 +17,7 @@ type store struct {
 	*raft.InmemStore
 	journal    *os.File
 	snapshots  raft.SnapshotStore
+	raft       atomic.Pointer[raft.Raft]
 	msPerEntry atomic.Uint64
 }
 
@@ -81,14 +82,14 @@ func (s *store) record(c change) error {
 }
 
 // GetLog also knows the term of the entry with which the snapshot ends. Without it, a follower that
-// has later entries of an earlier leader rejects each append, over any transport. Raft never sends
-// this entry, because it lacks the one before it.
+// has later entries of an earlier leader rejects each append, over any transport. A leader does not
+// get this entry, because it could send it.
 func (s *store) GetLog(index uint64, entry *raft.Log) error {
 	err := s.InmemStore.GetLog(index, entry)
-	if err == nil || s.InmemStore.GetLog(index-1, &raft.Log{}) == nil {
+	if r := s.raft.Load(); err == nil || r == nil || r.State() != raft.Follower {
 		return err
 	}
-	if newest := must(s.snapshots.List()); len(newest) > 0 && newest[0].Index == index && index > 1 {
+	if newest := must(s.snapshots.List()); len(newest) > 0 && newest[0].Index == index {
 		*entry = raft.Log{Index: index, Term: newest[0].Term, Type: raft.LogNoop}
 		return nil
 	}

@@ -3,6 +3,7 @@
 import random
 import signal
 import threading
+import time
 from collections import Counter, defaultdict
 from contextlib import contextmanager, suppress
 from functools import partial
@@ -39,6 +40,7 @@ class Storm:
         self._disturbed: Counter[Member] = Counter()
         # A thread holds the lock of a member while it stops or removes its process.
         self._claims: dict[Member, threading.Lock] = defaultdict(threading.Lock)
+        self._link_claims: dict[Member, threading.Lock] = defaultdict(threading.Lock)
         self._threads: list[threading.Thread] = []
         self._changes: list[tuple[object, ...]] = []
 
@@ -53,6 +55,8 @@ class Storm:
                  Kind(self._cut_card, lambda rng: log_uniform(rng, 0.05, 3))]
         if self._plan.has_snapshots:
             kinds.append(Kind(self._snapshot, lambda _: SNAPSHOT_TIMEOUT_S))
+            if rng.random() < 0.5:
+                of_members.insert(0, Kind(self._slow_snapshot, lambda rng: rng.uniform(5, 10)))
         work: list[Callable[[], None]] = []
         if rng.random() < 0.5:
             work.append(partial(self._pile_up, of_members, self._generator("piles")))
@@ -151,9 +155,33 @@ class Storm:
             self._ending.wait(seconds)
 
     def _slow_link(self, rng: random.Random, member: Member, seconds: float) -> None:
-        rate = f"{int(log_uniform(rng, 2, 200))}mbit"
-        with self._noted(member, f"link of {rate}"), faults.slow_link(self._cluster, member, rate):
+        with self._limited(member, log_uniform(rng, 2, 200)):
             self._ending.wait(seconds)
+
+    @contextmanager
+    def _limited(self, member: Member, mbit: float) -> Iterator[None]:
+        rate = f"{int(mbit)}mbit"
+        with self._link_claims[member], self._noted(member, f"link of {rate}"):
+            with faults.slow_link(self._cluster, member, rate):
+                yield
+
+    def _slow_snapshot(self, rng: random.Random, _: Member, seconds: float) -> None:
+        """Makes a follower need a snapshot that takes long enough for other faults to meet it."""
+        end = time.monotonic() + seconds
+        leader = self._watcher.leader
+        member = rng.choice([each for each in self._cluster.members if each is not leader])
+        if self._is_fragile(member):
+            return
+        with self._limited(member, rng.uniform(8, 30)):
+            with self._claims[member]:
+                if member not in self._cluster.members or self._ending.is_set():
+                    return
+                with self._noted(member, "absence during a snapshot"), self._killed(member):
+                    self._ending.wait(0.2)
+                    with suppress(NotYet):
+                        leader.request("snapshot", faults.SNAPSHOT_MIB,
+                                       timeout_s=SNAPSHOT_TIMEOUT_S)
+            self._ending.wait(end - time.monotonic())
 
     def _cut_card(self, _: random.Random, member: Member, seconds: float) -> None:
         if card := self._cluster.program.card:
@@ -177,14 +205,19 @@ class Storm:
                 with self._noted(member, fault.__name__.strip("_")):
                     fault(member, seconds)
 
-    def _kill(self, member: Member, seconds: float) -> None:
+    @contextmanager
+    def _killed(self, member: Member) -> Iterator[None]:
         self._watcher.check_exit(member)
         self._watcher.raise_failure()
         member.kill()
-        self._ending.wait(seconds)
-        if not self._watcher.failure:
-            self._cluster.restart(member)
-            until(f"the start of {member}", member.status)
+        yield
+        self._watcher.raise_failure()
+        self._cluster.restart(member)
+        until(f"the start of {member}", member.status)
+
+    def _kill(self, member: Member, seconds: float) -> None:
+        with self._killed(member):
+            self._ending.wait(seconds)
 
     def _terminate(self, member: Member, seconds: float) -> None:
         """Lets a member shut down. The other faults can delay that, so it is killed in the end."""
