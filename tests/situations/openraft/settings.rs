@@ -34,6 +34,8 @@ pub fn config(log: Log) -> Arc<Config> {
         election_timeout_min: 1000,
         election_timeout_max: 1500,
         enable_pre_vote: Some(true),
+        // The log does not store the commit index, so a leader that resumes its term could read old data.
+        enable_leader_restore: Some(false),
         ..usual
     })
 }
