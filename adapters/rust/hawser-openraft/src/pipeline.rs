@@ -107,7 +107,13 @@ impl<C: RaftTypeConfig> Pipeline<C> {
             let Some(append) = ready!(next) else {
                 return if self.open.is_empty() { Poll::Ready(None) } else { Poll::Pending };
             };
-            self.refusal = self.send_part(append).err();
+            let is_empty = append.entries.is_empty();
+            match self.send_part(append) {
+                // An idle leader also sends appends without entries. If such a stream ended without an error,
+                // openraft would repeat its last command, whose entries it may have purged.
+                Err(error) if is_empty => return Poll::Ready(Some(Err(unreachable(error)))),
+                result => self.refusal = result.err(),
+            }
         }
     }
 
