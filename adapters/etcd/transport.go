@@ -179,7 +179,7 @@ func (t *Transport) Stop() {
 
 // Send sends messages to the members in their To fields. It lends no entry: all are copied.
 func (t *Transport) Send(msgs []message) {
-	accepted := make([]hawser.Message, 0, len(msgs))
+	accepted := make([]hawser.Envelope, 0, len(msgs))
 	t.mu.RLock()
 	for i := range msgs {
 		m := toHawser(&msgs[i])
@@ -196,11 +196,11 @@ func (t *Transport) Send(msgs []message) {
 			t.ServerStats.SendAppendReq(encodedBytes(&msgs[i]))
 		}
 		p.sent.Add(float64(m.Size()))
-		accepted = append(accepted, m)
+		accepted = append(accepted, hawser.Envelope{Node: m.To, Message: m})
 	}
 	t.mu.RUnlock()
-	for i, err := range t.node.SendAll(0, accepted) {
-		if m := &accepted[i]; err != nil {
+	for i, err := range t.node.SendBatch(accepted) {
+		if m := &accepted[i].Message; err != nil {
 			sentFailures.WithLabelValues(types.ID(m.To).String()).Inc()
 			t.reportUnreachable(m.To)
 			if m.Type == uint32(raftpb.MsgSnap) {

@@ -16,6 +16,9 @@ func (n *Node) SendBatch(batch []Envelope) []error {
 }
 
 // SendAll is SendBatch for messages of one group to the nodes in their To fields.
+// It returns ErrStopped instead of ErrDrained.
+//
+// Deprecated: Use SendBatch.
 func (n *Node) SendAll(group uint64, messages []Message) []error {
 	results := n.sendParcels(len(messages), func(i int) parcel {
 		return parcelOf(messages[i].To, group, &messages[i])

@@ -45,7 +45,9 @@ func (n *Node) CallWithContent(ctx context.Context, node uint64, endpoint string
 
 // CallWithData is CallWithContent without timeouts, for exactly size bytes. Like io.CopyN, it reads
 // nothing after them, and fails if there are fewer. If the transfer of the data fails, the error is
-// a *SnapshotError instead of a *CallError.
+// a *SnapshotError instead of a *CallError. A negative size is such an error.
+//
+// Deprecated: Use CallWithContent, which has timeouts and needs no size.
 func (n *Node) CallWithData(ctx context.Context, node uint64, endpoint string, request []byte,
 	data io.Reader, size int64) ([]byte, error) {
 	if size < 0 {

@@ -3,9 +3,12 @@
 // A Node runs its own event loop and passes messages and events to a Handler:
 //
 //	node, err := hawser.New(hawser.Options{NodeID: 1, Cluster: "orders", Listen: "127.0.0.1:7001"},
-//		hawser.Handler{Message: func(from, group uint64, m *hawser.Message) { ... }})
+//		hawser.Handler{Envelope: func(e *hawser.Envelope) { ... }})
 //	node.SetPeer(2, "127.0.0.1:7002")
-//	node.Send(2, 0, &hawser.Message{Type: hawser.MsgHeartbeat, To: 2, From: 1, Term: 3})
+//	heartbeat := hawser.Message{Type: hawser.MsgHeartbeat, To: 2, From: 1, Term: 3}
+//	node.SendEnvelope(&hawser.Envelope{Node: 2, Message: heartbeat})
+//
+// Most programs need only New, SetPeer, SendEnvelope, SendBatch, Call, CallWithContent and Close.
 //
 // The package needs cgo and an installed Hawser, which pkg-config finds. The build tag hawser_static
 // links Hawser's static libraries.
@@ -48,7 +51,7 @@ type Handler struct {
 	Message func(from, group uint64, m *Message)
 	// Snapshot handles a complete snapshot. The file at path belongs to the handler.
 	Snapshot func(from, group uint64, m *Message, path string)
-	// SnapshotEnded reports whether a node has handled a MsgSnap that Send has accepted.
+	// SnapshotEnded reports whether a node has handled a MsgSnap from SendEnvelope or SendBatch.
 	SnapshotEnded func(node, group uint64, err error)
 	// Unreachable reports that messages to a node were lost. Raft should probe the node.
 	Unreachable func(node, group uint64)
@@ -203,6 +206,9 @@ func (n *Node) Connected(id uint64) bool {
 
 // WhileConnected returns a context that ends when a peer has not been connected for patience, or
 // when the node stops.
+//
+// Deprecated: Use Handler.Connected. Calls and snapshots end by themselves when their peer has been
+// away for a minute.
 func (n *Node) WhileConnected(id uint64, patience time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(context.Background())
 	interval := patience / 4

@@ -14,8 +14,9 @@ import (
 // heldBytesMin is the size below which a copy costs less than the report that an entry is released.
 const heldBytesMin = 32 << 10
 
-// SendHeld is like Send, but does not copy entries of 32 KiB and more. Their data must never change
-// again, and must not be unmapped. Before Go 1.22, it copies all entries.
+// SendHeld is like SendEnvelope, but does not copy entries of 32 KiB and more. Their data must never
+// change again, and must not be unmapped. Before Go 1.22, it copies all entries. It returns
+// ErrStopped instead of ErrDrained.
 func (n *Node) SendHeld(node, group uint64, m *Message) error {
 	saved := bytesSavedByHolding(m)
 	if saved == 0 {

@@ -2,7 +2,7 @@
 
 package hawser
 
-// SendHeld is Send, because this version of Go cannot lend all kinds of memory to C.
+// SendHeld copies all entries, because this version of Go cannot lend all kinds of memory to C.
 func (n *Node) SendHeld(node, group uint64, m *Message) error { return n.Send(node, group, m) }
 
 type heldMessages struct{}

@@ -148,13 +148,18 @@ func (m *Message) Size() int {
 	return bytes
 }
 
-// Send sends a message of a group to a node, and never blocks. Handler.Unreachable reports messages
-// that were lost after Send has accepted them.
+// Send is SendEnvelope for a message without unknown fields. It returns ErrStopped instead of
+// ErrDrained.
+//
+// Deprecated: Use SendEnvelope, which tells a drained peer from a node that has stopped.
 func (n *Node) Send(node, group uint64, m *Message) error {
 	return drainedAsStopped(n.send(parcelOf(node, group, m)))
 }
 
-// SendEnvelope is Send for a message that can have unknown fields. It reports ErrDrained.
+// SendEnvelope sends a copy of a message, and never blocks. If it refuses the message, it returns
+// the reason, such as ErrQueueFull. Handler.Unreachable reports messages that are lost later.
+//
+// A message that can exceed message_bytes_max with its encoded fields is refused with ErrTooLarge.
 func (n *Node) SendEnvelope(e *Envelope) error { return n.send(e.parcel()) }
 
 func (n *Node) send(p parcel) error {

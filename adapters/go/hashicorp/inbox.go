@@ -223,7 +223,8 @@ func (in *inbox) sendResponses() {
 
 // send ignores errors, because the leader notices that a response is missing.
 func (in *inbox) send(node uint64, response *hawser.Message) {
-	_ = in.transport.node.Send(node, appendGroup, response)
+	envelope := hawser.Envelope{Node: node, Group: appendGroup, Message: *response}
+	_ = in.transport.node.SendEnvelope(&envelope)
 }
 
 // newBatch returns an empty batch that begins where an append begins.

@@ -33,7 +33,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     });
     while let Some(append) = appends.recv().await {
         let index = append.index + 1;
-        node.send(1, 0, &Message { kind: MSG_APP_RESP, to: 1, from: 2, index, ..Default::default() })?;
+        node.try_send(1, 0, &Message { kind: MSG_APP_RESP, to: 1, from: 2, index, ..Default::default() })?;
     }
     Ok(())
 }

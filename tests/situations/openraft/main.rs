@@ -80,6 +80,7 @@ impl Member {
             let network = hawser_openraft::Network::new(options(id, address, log)?)?;
             let raft = Raft::new(id, config(log), network.clone(), store.clone(), store.clone()).await?;
             #[cfg(feature = "old-adapter")]
+            #[allow(deprecated)] // Earlier releases have no `try_serve`.
             network.serve(raft.clone());
             #[cfg(not(feature = "old-adapter"))]
             network.try_serve(raft.clone())?;

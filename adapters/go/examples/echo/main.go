@@ -18,7 +18,7 @@ func check(err error) {
 func main() {
 	terms := make(chan uint64, 1)
 	handler := hawser.Handler{
-		Message:   func(from, group uint64, m *hawser.Message) { terms <- m.Term },
+		Envelope:  func(e *hawser.Envelope) { terms <- e.Message.Term },
 		Endpoints: map[string]func(*hawser.Request){"echo": func(r *hawser.Request) { r.Respond(r.Data) }},
 	}
 	one, err := hawser.New(hawser.Options{NodeID: 1, Cluster: "orders", Listen: "127.0.0.1:0"}, handler)
@@ -32,6 +32,7 @@ func main() {
 
 	response, err := one.Call(context.Background(), 2, "echo", []byte("hello")) // Waits for a connection.
 	check(err)
-	check(one.Send(2, 0, &hawser.Message{Type: hawser.MsgHeartbeat, To: 2, From: 1, Term: 3}))
+	heartbeat := hawser.Message{Type: hawser.MsgHeartbeat, To: 2, From: 1, Term: 3}
+	check(one.SendEnvelope(&hawser.Envelope{Node: 2, Message: heartbeat}))
 	fmt.Printf("node 2 responds %s, and has a heartbeat of term %d\n", response, <-terms)
 }

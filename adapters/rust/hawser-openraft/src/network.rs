@@ -83,7 +83,7 @@ impl<D> Network<D> {
 }
 
 impl<D: SnapshotData> Network<D> {
-    /// Creates a node, which starts to listen. Requests fail until [`Network::serve`] is called.
+    /// Creates a node, which starts to listen. Requests fail until [`Network::try_serve`] is called.
     pub fn new(options: Options) -> Result<Self, Error> {
         Self::with_handler(options.set("endpoints", ""), DefaultHandler)
     }
@@ -123,17 +123,18 @@ impl<D: SnapshotData> Network<D> {
         })
     }
 
-    /// Passes the requests of other nodes to `raft`. Has no effect while the group has another Raft.
+    /// Like [`Network::try_serve`], for a node without the option `fast_election`.
     ///
     /// # Panics
     ///
     /// Panics if the option `fast_election` is on, which needs [`Network::try_serve`].
+    #[deprecated(note = "use `try_serve`, which also works with the option fast_election")]
     pub fn serve<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData = D>>(&self, raft: Raft<C, M>) {
         assert!(self.elections.is_none(), "with fast_election, call Network::try_serve instead of serve");
         self.add_server(raft, None);
     }
 
-    /// Like [`Network::serve`], with or without the option `fast_election`.
+    /// Passes the requests of other nodes to `raft`. Has no effect while the group has another Raft.
     ///
     /// # Errors
     ///
@@ -165,7 +166,7 @@ impl<D: SnapshotData> Network<D> {
         self.shared.servers.lock().unwrap().entry(self.group).or_insert(server);
     }
 
-    /// Forgets the Raft of this group. Requests to it fail until [`Network::serve`] is called again.
+    /// Forgets the Raft of this group. Requests to it fail until [`Network::try_serve`] is called again.
     pub fn stop_serving(&self) {
         let server = self.shared.servers.lock().unwrap().remove(&self.group);
         // The server is dropped after the lock is released.

@@ -14,9 +14,12 @@
 //! let node = hawser::Node::new(&options, MyRaft)?;
 //! node.set_peer(2, "127.0.0.1:7002")?;
 //! let kind = hawser::Message::HEARTBEAT;
-//! node.send(2, 0, &hawser::Message { kind, to: 2, from: 1, term: 3, ..Default::default() })?;
+//! node.try_send(2, 0, &hawser::Message { kind, to: 2, from: 1, term: 3, ..Default::default() })?;
 //! # Ok(()) }
 //! ```
+//!
+//! Most programs need only [`Node::new`], [`Node::set_peer`], [`Node::try_send`], [`Node::send_batch`],
+//! [`Node::call`] and [`Node::call_with_content`].
 //!
 //! The crate `hawser-sys` links an installed Hawser, or builds it from the sources.
 
@@ -98,7 +101,7 @@ pub trait Handler: Send + Sync + 'static {
     }
     /// Reports that messages to a node were lost. Raft should probe the node.
     fn unreachable(&self, _node: u64, _group: u64) {}
-    /// Reports that a node accepts messages again after [`SendError::QueueFull`].
+    /// Reports that a node accepts messages again after [`Refusal::QueueFull`].
     fn writable(&self, _node: u64) {}
     /// Reports that a node is connected or disconnected, and its link or the reason.
     fn connected(&self, _node: u64, _connected: bool, _text: &str) {}
@@ -107,10 +110,12 @@ pub trait Handler: Send + Sync + 'static {
         self.connected(node, false, text);
     }
     /// Reports that a node does not accept this node, with the reason as text.
+    #[deprecated(note = "implement `refused_because`, which also gets the reason as a `Reason`")]
     fn refused(&self, _node: u64, _reason: &str) {}
     /// Reports that a node does not accept this node. With [`Reason::PeerRemoved`], this node should shut
     /// down. By default, calls [`Handler::refused`].
     fn refused_because(&self, node: u64, _reason: Reason, text: &str) {
+        #[allow(deprecated)] // Programs that implement only `refused` must still be notified.
         self.refused(node, text);
     }
     /// Reports evidence about the process `incarnation` of a node, if the option `fast_election` is on.

@@ -239,13 +239,17 @@ impl Node {
         unsafe { ffi::hawser_set_status(self.core.node, terminated(lines).as_ptr().cast()) }
     }
 
-    /// Sends a message of a group to a node, and never blocks. [`Handler::unreachable`] reports
-    /// messages that were lost afterwards.
+    /// Calls [`Node::try_send`], and reports a drained peer as [`SendError::Stopped`].
+    #[deprecated(note = "use `try_send`, which tells a drained peer from a node that has stopped")]
     pub fn send(&self, node: u64, group: u64, message: &Message) -> Result<(), SendError> {
         Ok(self.try_send(node, group, message)?)
     }
 
-    /// Like [`Node::send`], but tells a drained peer from a node that has stopped.
+    /// Sends a copy of a message of a group to a node, and never blocks. [`Handler::unreachable`] reports
+    /// messages that were lost afterwards.
+    ///
+    /// A message above `message_bytes_max` is refused with [`Refusal::TooLarge`]. Above 500 MiB, the largest
+    /// value of that option, it is not even copied.
     pub fn try_send(&self, node: u64, group: u64, message: &Message) -> Result<(), Refusal> {
         self.core.send_copy(node, group, message)
     }

@@ -25,7 +25,8 @@ impl Node {
 }
 
 impl Sender {
-    /// Sends a message like [`Node::send`], but does not copy its large entries.
+    /// Sends a message like [`Node::try_send`], but does not copy entries of 32 KiB or more. Reports a
+    /// drained peer as [`SendError::Stopped`].
     pub fn send(&self, node: u64, group: u64, message: Message) -> Result<(), SendError> {
         let core = &self.0;
         if !message.entries.iter().any(Entry::is_large) {

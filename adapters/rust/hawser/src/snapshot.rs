@@ -193,6 +193,7 @@ impl Node {
     }
 
     /// Calls [`Node::call_with_content`] with `timeout` as both limits.
+    #[deprecated(note = "use `call_with_content`, and pass the timeout as both limits")]
     pub async fn call_with_data(
         &self,
         node: u64,

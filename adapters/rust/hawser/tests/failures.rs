@@ -147,6 +147,7 @@ impl Pair {
     }
 
     /// Checks that node 1 has stopped for `reason` while it waited for `call`, and that node 2 notices.
+    #[allow(deprecated)]
     async fn expect_stopped(&self, call: hawser::Call, reason: &str) {
         expect_error(ended(call).await, Status::Unavailable, reason);
         expect_error(ended(self.a.call(2, "ok", b"", Lane::Normal, LONG)).await, Status::NotSent, reason);
@@ -205,7 +206,7 @@ async fn panic_in_message_stops_node_and_its_snapshots() {
     let pair = pair().await;
     let (call, _request) = pair.open_call().await;
     let (stalled, _writer) = stall_snapshot(&pair.a, 1).await;
-    pair.b.send(1, 0, &Message { reject: true, ..heartbeat() }).unwrap();
+    pair.b.try_send(1, 0, &Message { reject: true, ..heartbeat() }).unwrap();
     expect_error(ended(stalled).await.unwrap(), Status::Unavailable, "a bug in the handler");
     pair.expect_stopped(call, "a bug in the handler").await;
     assert!(pair.at_b.received().snapshots.is_empty());
@@ -276,6 +277,7 @@ async fn huge_response_ends_call() {
 }
 
 #[tokio::test]
+#[allow(deprecated)]
 async fn nothing_of_huge_request_or_message_is_sent() {
     let pair = pair().await;
     let huge = || vec![0; HUGE];
@@ -317,6 +319,7 @@ async fn no_node_accepts_messages_above_500_mib() {
 }
 
 #[tokio::test]
+#[allow(deprecated)]
 async fn call_with_data_refuses_endpoint_above_255_bytes() {
     let pair = pair().await;
     let (longest, cut_to_ok) = ("x".repeat(255), format!("ok{}", "x".repeat(256)));
@@ -327,6 +330,7 @@ async fn call_with_data_refuses_endpoint_above_255_bytes() {
 }
 
 #[tokio::test]
+#[allow(deprecated)]
 async fn data_of_one_caller_does_not_end_that_of_another() {
     let pair = pair().await;
     let third = Node::new(&options(3), Server::default()).unwrap();
@@ -378,7 +382,7 @@ async fn content_of_node_whose_handler_panics_never_looks_complete() {
     let pair = pair().await;
     let (call, _writer, mut request) = pair.open_stream().await;
     let mut content = request.take_content().unwrap();
-    pair.b.send(1, 0, &Message { reject: true, ..heartbeat() }).unwrap();
+    pair.b.try_send(1, 0, &Message { reject: true, ..heartbeat() }).unwrap();
     expect_error(ended(call).await.unwrap(), Status::Unavailable, "a bug in the handler");
     wait_until(|| !pair.b.is_connected(1)).await;
     ended(pair.b.shutdown(Duration::ZERO)).await;
@@ -386,6 +390,7 @@ async fn content_of_node_whose_handler_panics_never_looks_complete() {
 }
 
 #[tokio::test]
+#[allow(deprecated)]
 async fn content_that_has_gone_through_file_is_read_like_stream() {
     let pair = pair().await;
     let mut source = &b"data"[..];
@@ -400,6 +405,7 @@ async fn content_that_has_gone_through_file_is_read_like_stream() {
 }
 
 #[tokio::test]
+#[allow(deprecated)]
 async fn content_without_progress_ends_call() {
     let pair = pair().await;
     let ((_writer, mut stalled), limit) = (tokio::io::duplex(16), Duration::from_millis(100));
@@ -430,7 +436,7 @@ async fn first_loss_of_unknown_fields_is_logged_at_each_node() {
         let (pair, mut batch) = (pair().await, Batch::new());
         let warnings =
             || pair.at_b.received().log.iter().filter(|line| line.contains("message_view")).count();
-        pair.a.send(2, 0, &Message { kind: Message::APPEND, ..Default::default() }).unwrap();
+        pair.a.try_send(2, 0, &Message { kind: Message::APPEND, ..Default::default() }).unwrap();
         wait_until(|| pair.at_b.received().messages == 1).await;
         assert_eq!(warnings(), 0);
         let (message, entry) = (MessageView { unknown_fields: fields, ..plain }, EntryView::default());
@@ -493,7 +499,7 @@ async fn expect_rest(at: &Server, stalled: JoinHandle<Result<(), CallError>>, mu
 async fn result_of_snapshot_in_message_does_not_end_stream_of_same_group() {
     let pair = pair().await;
     let (stalled, writer) = stall_snapshot(&pair.a, 1).await;
-    pair.a.send(2, 1, &Message { snapshot: b"small".into(), ..snapshot() }).unwrap();
+    pair.a.try_send(2, 1, &Message { snapshot: b"small".into(), ..snapshot() }).unwrap();
     // The response acknowledges the message before it.
     ended(pair.a.call(2, "ok", b"", Lane::Bulk, LONG)).await.unwrap();
     assert_eq!(pair.at_b.received().messages, 1);
@@ -507,7 +513,7 @@ async fn loss_of_snapshot_in_message_does_not_end_stream_of_same_group() {
     let b = Node::new(&options(2).set("message_bytes_max", "200000"), at_b.clone()).unwrap();
     a.set_peer(2, &b.address()).unwrap();
     let (stalled, writer) = stall_snapshot(&a, 1).await;
-    a.send(2, 1, &Message { snapshot: vec![1; 400_000], ..snapshot() }).unwrap();
+    a.try_send(2, 1, &Message { snapshot: vec![1; 400_000], ..snapshot() }).unwrap();
     wait_until(|| at_a.received().unreachable.contains(&(2, 1))).await;
     expect_rest(&at_b, stalled, writer).await;
 }
@@ -586,6 +592,7 @@ async fn stalled_source_does_not_hold_up_shutdown() {
 
 /// A node that shuts down accepts no cancellation, and the end of the pipe must not complete the snapshot.
 #[tokio::test]
+#[allow(deprecated)]
 async fn snapshot_that_is_dropped_during_shutdown_does_not_arrive() {
     let pair = pair().await;
     let (stalled, _writer) = stall_snapshot(&pair.a, 1).await;

@@ -66,6 +66,7 @@ fn pair(test: &str) -> Pair {
 }
 
 #[tokio::test]
+#[allow(deprecated)]
 async fn message_arrives_unchanged() {
     let mut pair = pair("message");
     let entry = Entry { term: 3, index: 10, data: b"entry".to_vec(), ..Default::default() };
@@ -166,6 +167,7 @@ async fn node_describes_its_peers() {
 }
 
 #[tokio::test]
+#[allow(deprecated)]
 async fn data_arrives_before_its_call() {
     let pair = pair("data");
     let response = pair.a.call_with_data(2, "echo", b"got ", &mut &b"data"[..], PATIENCE).await;

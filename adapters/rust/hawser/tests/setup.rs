@@ -85,7 +85,9 @@ async fn drained_peer_has_refusal_of_its_own() {
     run(&hawserctl, &format!("--address={admin} --token_file={token} --timeout_seconds=60 drain 2")).await;
     let heartbeat = Message { kind: Message::HEARTBEAT, ..Default::default() };
     assert_eq!(from.try_send(2, 0, &heartbeat), Err(Refusal::Drained));
-    assert_eq!(from.send(2, 0, &heartbeat), Err(SendError::Stopped));
+    #[allow(deprecated)]
+    let result = from.send(2, 0, &heartbeat);
+    assert_eq!(result, Err(SendError::Stopped));
 }
 
 #[tokio::test]

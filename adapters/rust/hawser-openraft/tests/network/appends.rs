@@ -131,7 +131,7 @@ impl Played {
     fn confirm(&self, append: &Message) {
         let index = append.entries.last().map_or(append.index, |entry| entry.index);
         let response = Message { kind: 4, from: append.to, term: append.term, index, ..Default::default() };
-        self.node.send(1, 0, &response).unwrap();
+        self.node.try_send(1, 0, &response).unwrap();
     }
 }
 
@@ -166,7 +166,7 @@ async fn response_to_earlier_stream_confirms_nothing() {
     follower.confirm(&earlier);
     let failure =
         Message { kind: 4, from: message.to, reject: true, context: b"full".into(), ..Default::default() };
-    follower.node.send(1, 0, &failure).unwrap();
+    follower.node.try_send(1, 0, &failure).unwrap();
     assert!(ended(results.next()).await.unwrap().unwrap_err().to_string().contains("full"));
     assert_eq!(ended(results.next()).await, None);
 }
@@ -398,7 +398,7 @@ async fn heartbeats_to_stalled_raft_leave_room_for_other_calls() {
     });
     let (raft, runtime) = stalled.await.unwrap();
     let runtime = std::mem::ManuallyDrop::new(runtime);
-    follower.serve(raft);
+    follower.try_serve(raft).unwrap();
     let mut client = RaftNetworkFactory::<TypeConfig>::new_heartbeat_client(&mut leader, 2, &()).await;
     for _ in 0..40 {
         let mut results = send(&mut client, vec![append(0..0, None)]).await;
@@ -465,6 +465,7 @@ async fn append_to_group_without_raft_fails_with_reason() {
     follower.network.stop_serving();
     let result = ended(send(&mut client, vec![append(0..1, None)]).await.next()).await.unwrap();
     assert!(result.unwrap_err().to_string().contains("no Raft of group 0"));
+    #[allow(deprecated)] // `serve` must keep working.
     follower.network.serve(follower.raft.clone());
     assert_eq!(last_result(&mut client, vec![append(0..1, None)]).await, Ok(Some(id(0))));
 }

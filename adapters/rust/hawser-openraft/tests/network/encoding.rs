@@ -281,7 +281,7 @@ async fn old_leader_of(network: Network) -> OldLeader {
     let (log, state_machine) = new_mem_store();
     let raft = Raft::new(2, Config::default().into(), network.clone(), log, state_machine.clone());
     let raft = raft.await.unwrap();
-    network.serve(raft.clone());
+    network.try_serve(raft.clone()).unwrap();
     OldLeader { node: old_member(1, &network, 2).0, raft, state_machine }
 }
 
@@ -324,7 +324,8 @@ async fn old_leader_installs_snapshot() {
     let client_status = [("client".into(), "installed".into())].into();
     let state = MemStoreStateMachine { last_applied_log: last_log_id, client_status, ..Default::default() };
     let data = serde_json::to_vec(&state).unwrap();
-    let response = old.node.call_with_data(2, "install", &request, &mut &data[..], PATIENCE).await.unwrap();
+    let response =
+        old.node.call_with_content(2, "install", &request, &mut &data[..], PATIENCE, PATIENCE).await.unwrap();
     assert_eq!(from_slice::<SnapshotResponse<TypeConfig>>(&response).unwrap().vote, vote);
     old.expect_status(9, "installed").await;
 }
@@ -345,7 +346,7 @@ async fn follower_that_requires_names_refuses_entries_and_snapshots_without_them
     for refused in [
         old.node.call(2, "append", &part, Lane::Normal, PATIENCE).await,
         old.node.call(2, "append", &part, Lane::Normal, PATIENCE).await,
-        old.node.call_with_data(2, "install", &snapshot, &mut &b"{}"[..], PATIENCE).await,
+        old.node.call_with_content(2, "install", &snapshot, &mut &b"{}"[..], PATIENCE, PATIENCE).await,
     ] {
         assert!(refused.unwrap_err().text.contains("without the names"));
     }

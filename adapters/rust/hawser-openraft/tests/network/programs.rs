@@ -129,7 +129,8 @@ async fn snapshot_becomes_file_without_name_in_directory_that_was_missing() {
     let options = |id| Options::new(id, "test").set("content_endpoints", "snapshot");
     let [a, b] = [1, 2].map(|id| Node::new(&options(id), Snapshots(directory.clone())).unwrap());
     a.set_peer(2, &b.address()).unwrap();
-    let response = a.call_with_data(2, "snapshot", b"", &mut &vec![7; 3 << 20][..], TIMEOUT).await;
+    let response =
+        a.call_with_content(2, "snapshot", b"", &mut &vec![7; 3 << 20][..], TIMEOUT, TIMEOUT).await;
     assert_eq!(response.unwrap(), [1]);
     assert_eq!(std::fs::read_dir(directory).unwrap().count(), 0);
 }
