@@ -24,7 +24,13 @@
  *
  * A node that is NULL, was destroyed or was never created behaves like a node that has stopped:
  * hawser_receive returns HAWSER_END, hawser_send refuses all messages with HAWSER_STOPPED, and the
- * other functions fail or have no effect. */
+ * other functions fail or have no effect.
+ *
+ * No argument crashes the process, except memory that does not exist or is smaller than its size.
+ * If `error` is too small, the middle of the text is left out. Text that is not UTF-8 is refused
+ * where it has a meaning; the texts of errors and events are always UTF-8.
+ *
+ * A process can load libhawser_c together with Hawser's other shared libraries. */
 
 /* NOLINTBEGIN(modernize-deprecated-headers,readability-identifier-naming): this is C. */
 
@@ -74,7 +80,8 @@ enum {
  * not change until HAWSER_RELEASED with the tag, which comes exactly once and before HAWSER_END.
  * With HAWSER_SELF_CHECK=1 in the environment of hawser_create, a change aborts the process.
  *
- * Receiving: only hawser_turn returns such entries. The data is valid as long as the record. */
+ * Receiving: only hawser_turn returns such entries, unless the peer already uses much receive
+ * memory. The data is valid as long as the record. Remove the bit to get the type. */
 enum { HAWSER_AT_ADDRESS = 0x40000000 };
 
 /* Why a node is disconnected or refuses to connect. transport/close_reason.h has all numbers. */
@@ -195,7 +202,15 @@ enum { HAWSER_OF_SNAPSHOT = 0x7ffffffe, HAWSER_OF_MESSAGE = 0x7fffffff };
  * After the data of the snapshot, a message has one hawser_fields for each entry, snapshot or
  * message with such fields, in ascending order of `owner`. In a HAWSER_HELD_MESSAGE, the tag
  * follows them. A program that does not need them can ignore them. A record is HAWSER_MALFORMED if
- * a field is incomplete, or if raftpb has a field with the same number and wire type. */
+ * a field is incomplete, or if raftpb has a field with the same number and wire type.
+ *
+ * The fields are in the record even if the data of the entry is at an address, or the snapshot is
+ * in a file. These are those of raft-rs, whose request_snapshot belongs in `vote` instead:
+ *
+ *     Entry.context                 0x32, the length as a varint, the context
+ *     Message.deprecated_priority   0x70, a varint
+ *     Message.commit_term           0x78, a varint
+ *     Message.priority              0x80 0x01, a varint */
 typedef struct hawser_fields {
   uint32_t owner; /* The position of an entry in the record, from 0, or HAWSER_OF_SNAPSHOT, ... */
   uint32_t bytes; /* Not 0. */
@@ -203,7 +218,12 @@ typedef struct hawser_fields {
 
 /* A call, the response to a call, or a cancellation. It is followed by the name of the endpoint and
  * by the data: the request, the response, or the text of an error. Each of them is padded to a
- * multiple of 8 bytes. */
+ * multiple of 8 bytes.
+ *
+ * Each call that was sent ends with exactly one HAWSER_RESPONSE, unless it is open when HAWSER_END
+ * is returned. A call waits for a connection, but fails at once if the peer refuses to connect. If
+ * it reaches its timeout without a connection, its text has the last error, such as "Connection
+ * refused". */
 typedef struct hawser_call {
   hawser_record record; /* `group` is used by cancellations. In a response with
                          * HAWSER_CALL_NOT_SENT, it is the node that was found at the address
@@ -221,7 +241,11 @@ typedef struct hawser_call {
 } hawser_call;
 
 /* Every record except messages and calls. It is followed by `text`, padded to a multiple of 8
- * bytes. */
+ * bytes.
+ *
+ * If the text of a HAWSER_UNREACHABLE begins with "over_peer_limit", sending the message again does
+ * not help. If `snapshot` is 1, the text has the reason, and the Raft must learn of the failure
+ * (etcd-raft: ReportSnapshot). */
 typedef struct hawser_event {
   hawser_record record;
   uint64_t messages; /* HAWSER_UNREACHABLE: the number of lost messages. Can be 0. */
@@ -237,7 +261,10 @@ typedef struct hawser_node hawser_node;
  * and admin_http_address for the status page. snapshot_directory is a directory for snapshots of
  * other nodes; without it, they are refused. The node creates the directory if it is missing, and
  * never deletes a complete snapshot. `endpoints` are the names under which this node can
- * be called. Returns NULL if an option is invalid, or if the address cannot be used. */
+ * be called. Returns NULL if an option is invalid, or if the address cannot be used.
+ *
+ * Several nodes can share a snapshot_directory. This function removes only the incomplete files of
+ * processes that have died. */
 hawser_node* hawser_create(const char* options, char* error, size_t error_bytes);
 
 /* Refuses new messages, waits up to `patience_ms` until the accepted ones are acknowledged, and
@@ -260,8 +287,17 @@ const char* hawser_listen_address(hawser_node* node);
 int hawser_set_peer(hawser_node* node, uint64_t peer, const char* addresses, char* error,
                     size_t error_bytes);
 
-/* The same for a peer that becomes idle while nothing uses it (the option peer_idle_ms), unless
- * hawser_set_peer is called for it as well. */
+/* Like hawser_set_peer, for a peer that becomes idle while nothing uses it, unless hawser_set_peer
+ * is called for it as well, before or afterwards.
+ *
+ * A peer that is not connected becomes idle after peer_idle_ms without messages or calls. One that
+ * is connected stays for at least 30 s; both nodes then get HAWSER_DISCONNECTED with
+ * HAWSER_REASON_DRAINED. An idle peer is not dialed, is not in the status, and does not count for
+ * peers_max. The node keeps only its addresses and counters.
+ *
+ * The next message or call to the peer, or a connection from it, makes it active again. So do not
+ * wait for HAWSER_CONNECTED before sending, and give each node the addresses of all nodes to which
+ * it may begin to send. */
 int hawser_set_peer_on_demand(hawser_node* node, uint64_t peer, const char* addresses, char* error,
                               size_t error_bytes);
 
@@ -276,7 +312,11 @@ void hawser_set_removed(hawser_node* node, const uint64_t* nodes, size_t count);
 /* Sends the messages, calls and responses in `records`, and writes a result into each record.
  * Copies them, and never blocks. The messages of one call share frames, so it costs less to send
  * several together. Returns the number of records that were refused, or -1 if the buffer is not a
- * sequence of records. After -1, the records before the invalid one were sent. */
+ * sequence of records. After -1, the records before the invalid one were sent.
+ *
+ * Never waits for another thread. If no thread runs the event loop, writes to the network itself,
+ * including the messages that other threads send meanwhile. A MsgSnap can be sent in this way if
+ * it fits into a message. */
 int64_t hawser_send(hawser_node* node, void* records, size_t bytes);
 
 /* Sends the MsgSnap in `record`, which has no snapshot data, and as its data the next `bytes` bytes
@@ -317,14 +357,24 @@ int hawser_send_snapshot(hawser_node* node, const void* record, int fd);
  *
  * If the endpoint is not among the content_endpoints of the peer, or the request has over 1 MiB,
  * the content goes through a file in the peer's snapshot_directory. Only one such call to the peer
- * can be made at a time. */
+ * can be made at a time. A peer that sets content_endpoints, even to an empty list, gets it as a
+ * HAWSER_CONTENT_CALL for any of its endpoints, once the file is complete. If the peer's
+ * `endpoints` contain "hawser.data", it gets such calls for every name of up to 255 bytes.
+ *
+ * Content moves in steps of 120 KiB. The peer gives up if it hears nothing of the call for
+ * `stall_ms`, but at least 0.5 s and at most a minute. Up to 64 such calls and snapshots can run to
+ * one peer, and a node accepts 256 calls to which it has not responded. */
 int hawser_call_with_content(hawser_node* node, void* record, int fd, int64_t bytes,
                              uint32_t stall_ms);
 
 /* Starts a transfer whose content is read from `fd`, which is a file, a pipe or a socket, and is
  * closed in any case. `record` is a HAWSER_CALL, or a HAWSER_MESSAGE with a MsgSnap.
  * The end of `fd` proves nothing: the receiver gets the content as complete only after
- * hawser_finish_content. A file must not change until the transfer has ended.
+ * hawser_finish_content. A file must not change until the transfer has ended: if its size or its
+ * time of modification changes, the transfer fails.
+ *
+ * Each source is read on a thread of its own, so one that stalls holds up neither other transfers
+ * nor hawser_destroy. hawser_describe has the progress in `transfers`.
  *
  * Writes `result` into the record and returns it. After HAWSER_ACCEPTED, `*id` names the transfer,
  * and exactly one HAWSER_RESPONSE with that id ends it, for a snapshot too: no
@@ -335,7 +385,11 @@ int hawser_call_with_content(hawser_node* node, void* record, int fd, int64_t by
  *
  * A call arrives and ends as described for hawser_call_with_content, which also explains
  * `stall_ms`. A snapshot arrives as a HAWSER_SNAPSHOT_FILE, and its response has no tag and no
- * data except the text of an error. */
+ * data except the text of an error.
+ *
+ * A successful response to a snapshot, like HAWSER_SNAPSHOT_HANDLED, means that the peer has it,
+ * but not that it is installed. Ask the peer with a call before reporting success to the Raft
+ * (etcd-raft: ReportSnapshot); a leader that reports it earlier sends a large snapshot twice. */
 int hawser_start_content(hawser_node* node, void* record, int fd, uint32_t stall_ms, uint64_t* id);
 
 /* Confirms that the content of the transfer `id` has exactly `bytes` bytes. The writer can call it
@@ -353,8 +407,8 @@ int hawser_finish_content(hawser_node* node, uint64_t id, uint64_t bytes);
  * and `recv` with MSG_WAITALL can hide the error.
  *
  * Respond with up to 1 MiB when the content is installed, or earlier to end the call without the
- * rest. If the content has failed, a response with HAWSER_CALL_OK is refused with
- * HAWSER_CONTENT_LOST, and the call needs no other response.
+ * rest, which closes the caller's pipe. If the content has failed, a response with HAWSER_CALL_OK
+ * is refused with HAWSER_CONTENT_LOST, and the call needs no other response.
  *
  * The descriptor is a socket that blocks, or a file without a name if the content went through a
  * file. A handler of pthread_atfork closes Hawser's own end of the socket in a child process, so
@@ -408,21 +462,31 @@ enum {
 /* Runs the event loop until there is a record, until hawser_wake, or for `timeout_ms` (negative: no
  * limit). Writes records to `buffer` and returns their size. If the buffer is NULL or too small for
  * the next record, returns the negative number of bytes that it needs. Align the buffer to 8 bytes
- * to use the records in place.
+ * to use the records in place. 64 KiB is a good size.
  *
- * Call this function again and again, even if no messages are expected: heartbeats, connections and
- * everything that was sent depend on it. */
+ * Call this function repeatedly, even if no messages are expected: heartbeats, connections and
+ * everything that was sent depend on it. Any thread can call it, but only one at a time.
+ *
+ * A received message needs memory twice: as it has arrived, and as a record. If there is none for
+ * the record, the link is closed with resource_exhausted, and the sender gets HAWSER_UNREACHABLE. A
+ * call fails instead, and the link stays. */
 int64_t hawser_receive(hawser_node* node, void* buffer, size_t bytes, int timeout_ms);
 
 /* Like hawser_receive, but stores a pointer to memory of the library in `records`. The records are
- * valid until the next call of one of the two functions. */
+ * valid until the next call of one of the two functions. This saves a copy. Returns HAWSER_INVALID
+ * if `records` is NULL. */
 int64_t hawser_borrow(hawser_node* node, const void** records, int timeout_ms);
 
 /* Like hawser_borrow with a timeout of 0, for programs that wait for hawser_descriptor. Sets
  * `*more` to 1 if the program must call it again before it waits, and to 0 if new work causes a new
  * event. That needs no system call. Large entries are not copied (HAWSER_AT_ADDRESS). While another
  * thread writes to the network in hawser_send, returns 0 at once, and a new event follows. `*more`
- * is also 1 while the node polls (spin_us, RDMA), so let other work run between two calls. */
+ * is also 1 while the node polls (spin_us, RDMA), so let other work run between two calls
+ * (uv_idle, call_soon). It can be 1 although no record was returned.
+ *
+ * In Go and with tokio, this is the fastest way: a goroutine that waits inside hawser_borrow blocks
+ * a thread, and each message then wakes two threads. If a runtime often lets the loop wait for a
+ * thread, see the option queue_delay_us. */
 int64_t hawser_turn(hawser_node* node, const void** records, int* more);
 
 /* Makes the current or the next hawser_receive or hawser_borrow return without waiting. */

@@ -22,8 +22,10 @@ import (
 // certificates of the others that it trusts.
 //
 // Members exchange their certificates over etcd's own TLS connections, so a certificate is worth as
-// much as the connection on which it came. Each process makes a new one. The files that Hawser
-// reads are in memory, so the key is never on a disk.
+// much as the connection on which it came: as in etcd, anyone who can open one can act as a member.
+// Each process makes a new certificate, which is valid from 1969 to 2200 so that wrong clocks do not
+// matter. The files are in memory, where Hawser reads them through /proc/self/fd, so the key is never
+// on a disk.
 type identity struct {
 	cluster     types.ID
 	certificate string // PEM

@@ -79,6 +79,9 @@ func splitAddresses(list string) []string {
 // makeSnapshotDirectory makes an empty directory for arriving snapshots, and returns its path. The
 // directory is next to that of the snapshotter, because etcd warns about unknown files in the
 // latter. Returns "" without a snapshotter, so that the node refuses files.
+//
+// The node makes the directory again if it vanishes, and releaseNode removes it. A directory that the
+// option snapshot_directory names is neither emptied nor removed.
 func makeSnapshotDirectory(snapshotter *snap.Snapshotter) (string, error) {
 	if snapshotter == nil {
 		return "", nil

@@ -3,6 +3,10 @@ package rafthttp
 // Keeps forwarded proposals during a change of the leader, with fast_election. etcd does not notice
 // that a proposal was dropped, so its client would wait for a timeout, however fast the election is.
 // etcd would apply a duplicate twice, so only proposals that cannot be in any log are repeated.
+//
+// A write at a follower whose leader is silent or not connected waits for a leader, unless its client
+// gives up. At SIGTERM, etcd transfers the leadership itself, but not to a silent member. Writes that
+// followers forward meanwhile go on to the new leader as long as the old one runs.
 
 import (
 	"context"

@@ -15,6 +15,12 @@ import (
 // is cut off go on for up to two election timeouts. A new leader extends all leases by one election
 // timeout. If it is elected after peer_suspect_ms, the old leader must therefore step down within
 // peer_suspect_ms and one election timeout, or a lease can expire before its client expects it.
+//
+// A lease can still end early in these cases:
+//   - A leader that was frozen can confirm a keep-alive just after it wakes up, as without the option.
+//   - With fast_election=direct, a proxy that refuses connections can end it peer_suspect_ms early.
+//   - The leader counts from the arrival of responses, so the lease can end early by the time for which
+//     disks or the network have delayed the last ones.
 type quorumCheck struct {
 	raft *serverRaft
 

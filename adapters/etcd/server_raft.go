@@ -2,6 +2,10 @@ package rafthttp
 
 // Finds the Raft of an etcd server. The interface Raft is not enough for fast elections: it shows
 // neither the voters nor the log, and Process ignores the message that starts a pre-vote.
+//
+// This file therefore reads unexported fields of EtcdServer, and calls their public methods. If they
+// are missing, as in another program that uses rafthttp, the transport refuses to start with
+// fast_election.
 
 import (
 	"errors"

@@ -22,7 +22,9 @@ import (
 )
 
 // Until a snapshot has ended, etcd keeps a transaction open, so that its database only grows, and
-// does not shorten its log. These limits therefore end a snapshot that does not advance.
+// does not shorten its log. These limits therefore end a snapshot that does not advance. A member
+// that is frozen or cut off first needs peer_silent_ms (5 s) to lose its connection. A snapshot ends
+// at once if the member cannot store it or is removed, or if the leader cannot read it or stops.
 var (
 	// How long the member may be without a connection.
 	snapshotAbsenceLimit = 5 * time.Second

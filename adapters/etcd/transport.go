@@ -3,6 +3,16 @@
 // It takes the place of etcd's own package of this name, with the same exported names, when etcd is
 // built with the files of overlay.py. etcd needs no other change and no configuration: members find
 // each other's Hawser through a request to the peer URLs that etcd already has (see lookup.go).
+//
+// Hawser listens at the hosts at which etcd listens for peers, and a unix socket counts as 127.0.0.1.
+// A program that opens the peer listeners itself, without etcd's package embed, gets the IP addresses
+// in the member's peer URLs. If these have only names, it needs listen_address in HAWSER_OPTIONS.
+//
+// A member that was removed from the cluster shuts down when it connects to a member that knows this.
+//
+// Heartbeats overtake appends and snapshots on the link, but then wait behind the received messages
+// that Raft has not taken yet. If large entries keep all cores busy, the event loop also waits for a
+// thread, and a round of heartbeats can take some tens of milliseconds, as with etcd's own package.
 package rafthttp
 
 import (

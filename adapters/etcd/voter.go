@@ -1,6 +1,7 @@
 package rafthttp
 
-// Fast elections (docs/elections.md).
+// Fast elections (docs/elections.md). etcd asks a majority for each linearizable read, so reads stay
+// correct even if the evidence is wrong, and any --election-timeout is accepted.
 
 import (
 	"time"

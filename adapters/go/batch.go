@@ -9,8 +9,8 @@ import "unsafe"
 const sendBatchBytes = 16 << 20
 
 // SendBatch sends messages of any groups to any nodes, which costs less than sending them one by one.
-// It never blocks, and copies the messages, so the batch can be used again. Returns nil if all were
-// accepted, and otherwise the result of each.
+// It never blocks, and copies the messages, so the batch can be used again. It allocates nothing for
+// each message. Returns nil if all were accepted, and otherwise the result of each.
 func (n *Node) SendBatch(batch []Envelope) []error {
 	return n.sendParcels(len(batch), func(i int) parcel { return batch[i].parcel() })
 }

@@ -148,7 +148,12 @@ func (n *Node) refusedCall(err error) *Call {
 	return call
 }
 
-// Call sends a request and waits for the response, or until ctx has ended.
+// Call sends a request and waits for the response, or until ctx has ended. It first waits for a
+// connection: until the deadline of ctx, or for 60 s if there is none.
+//
+// The call fails with a *CallError if its link is lost, which happens after peer_silent_ms if the
+// peer is frozen. Only ctx limits the wait for a connected peer that does not respond. A request
+// above message_bytes_max, or an endpoint of more than 64 bytes, ends with NotSent.
 func (n *Node) Call(ctx context.Context, node uint64, endpoint string, request []byte) ([]byte, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err

@@ -26,6 +26,9 @@ func (c Certificates) parts() [3][]byte { return [3][]byte{c.Certificate, c.Key,
 
 // WithCertificates turns on TLS with certificates from memory, instead of the TLS files. Nothing is
 // written to a disk. More contains the key afterwards, so do not log it.
+//
+// The library reads the certificates through /proc, which must be mounted. Its errors name the
+// options for the files.
 func (o Options) WithCertificates(c Certificates) Options {
 	for i, pem := range c.parts() {
 		o = o.with(pemOptions[i], string(pem))

@@ -12,7 +12,9 @@ import (
 	"time"
 )
 
-// ErrContentBroken is the error of Request.File if the rest of the content will not arrive.
+// ErrContentBroken is the error of Request.File if the rest of the content will not arrive: its
+// source has not confirmed the end, its call has ended early, or its caller has been away for
+// ContentTimeouts.Stall or 60 s.
 var ErrContentBroken = errors.New("hawser: the content is incomplete, because its call has ended")
 
 // ContentTimeouts limit a call with content. 0 means no limit, except that the peer can be away
@@ -28,6 +30,10 @@ type ContentTimeouts struct {
 // CallWithContent sends a request and everything that content provides, and waits for the response.
 // The content can have any size, is Request.File at the peer, and continues after a lost link. It
 // is read like the data of SendSnapshot.
+//
+// The call fails when ctx or one of the timeouts ends, content fails, the peer restarts or has been
+// away for 60 s, or the node stops. Without timeouts, only ctx limits the wait for a reader that
+// stalls.
 //
 // One of the peer's Handler.ContentEndpoints reads the content while it arrives, and can send a
 // response of at most 1 MiB. For one of its Handler.Endpoints, and if the request has more than

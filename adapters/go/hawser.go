@@ -31,29 +31,36 @@ import (
 //
 // Each option of docs/options.md has a field or a method, except for those of the section Tuning,
 // which More sets. A method returns a copy. Durations are rounded up to the unit of their option.
+// New refuses a value that contains a NUL or a line break.
 type Options struct {
 	NodeID  uint64 // Unique in the cluster, and not 0. IDOf makes an id from a name.
 	Cluster string // Nodes of other clusters are refused.
 	Listen  string // "host:port"
-	// A *slog.Logger. The default is slog.Default(). Lines are dropped and counted while it blocks.
+	// A *slog.Logger, or a *log.Logger before Go 1.21. The default is that of its package. It runs
+	// on a goroutine of its own. While it blocks, 1024 lines wait. Further lines, and lines at which
+	// it panics, are dropped, and a warning reports their number when it works again.
 	Logger logger
 	// Further options of hawser_create by name, such as tls_key_file. Received snapshots are files
 	// in snapshot_directory, which is the directory for temporary files unless it is set. If that
-	// default is not writable, a node without Handler.Snapshot starts and refuses snapshots.
+	// default is not writable, a node without Handler.Snapshot starts, and refuses snapshots and
+	// the content for Handler.Endpoints.
 	More map[string]string
 }
 
 // Handler receives what happens at a node. One goroutine calls the functions, one at a time, so they
-// must not block, for example in Call. Functions can be nil. If a function calls runtime.Goexit, the
-// node stops.
+// must not block, for example in Call. Functions can be nil, and can call Node.Close. A panic in a
+// function ends the program. runtime.Goexit, which testing.T.Fatal calls, stops the node.
 type Handler struct {
-	// Message handles a message. The message and its data belong to the handler.
+	// Message handles a message without its unknown fields; the node logs a warning when it first
+	// drops some. The message and its data belong to the handler.
 	Message func(from, group uint64, m *Message)
-	// Snapshot handles a complete snapshot. The file at path belongs to the handler.
+	// Snapshot handles a complete snapshot without its unknown fields. The file at path belongs to
+	// the handler.
 	Snapshot func(from, group uint64, m *Message, path string)
 	// SnapshotEnded reports whether a node has handled a MsgSnap from SendEnvelope or SendBatch.
 	SnapshotEnded func(node, group uint64, err error)
-	// Unreachable reports that messages to a node were lost. Raft should probe the node.
+	// Unreachable reports that messages to a node were lost, once for each group that has lost
+	// some. Raft should probe the node.
 	Unreachable func(node, group uint64)
 	// Writable reports that a node accepts messages again after ErrQueueFull.
 	Writable func(node uint64)
@@ -64,7 +71,7 @@ type Handler struct {
 	// Closed follows Refused and each report of a disconnected node, with the reason as a code.
 	Closed func(node uint64, reason Reason)
 	// Endpoints handle the calls of other nodes, by name. If a call has content, Request.File is a
-	// complete file.
+	// complete file. A name has at most 64 bytes, and no comma, NUL or line break.
 	Endpoints map[string]func(*Request)
 	// ContentEndpoints handle calls with content, by name, as soon as the request has arrived.
 	// Another goroutine must read Request.File, which returns io.EOF only after the whole content.
@@ -113,7 +120,8 @@ type Node struct {
 // destination identifies the group of a node.
 type destination struct{ node, group uint64 }
 
-// New creates a node, which starts to listen and to connect.
+// New creates a node, which starts to listen and to connect. errors.Is tells its errors apart:
+// ErrOptions, ErrListen and ErrLibraryTooOld.
 func New(options Options, handler Handler) (*Node, error) {
 	if err := checkLibrary(); err != nil {
 		return nil, err

@@ -28,7 +28,9 @@ type snapshotTransfer struct {
 }
 
 // SendSnapshot sends a MsgSnap, and size bytes of data as its content. Returns nil when the peer
-// has all of it. Returns an error when ctx ends, the node stops, data fails, or the transfer fails.
+// has all of it. Returns an error when ctx ends, the node stops, data fails, size is negative, or
+// the peer refuses the snapshot or has been away for 60 s.
+//
 // One snapshot of each group can be sent to a node at a time. The peer needs the option
 // snapshot_directory, and its Handler.Snapshot gets a file. Like io.CopyN, it reads nothing after
 // size bytes, and fails if there are fewer.

@@ -21,7 +21,8 @@ var errHandlerExited = fmt.Errorf("%w, because its handler has called runtime.Go
 // function of the handler, and at most 1 s for the logger. The handler is not called afterwards.
 //
 // Shutdown and Close can be called repeatedly and concurrently; the first patience applies. If the
-// handler calls them, it does not get the messages and events that remain.
+// handler calls them, it does not get the messages and events that remain. A negative patience
+// counts as 0, and one of more than 49.7 days as 49.7 days.
 func (n *Node) Shutdown(patience time.Duration) {
 	C.hawser_stop(n.c, C.uint32_t(toMilliseconds(patience)))
 	if n.calledByHandler() {

@@ -13,7 +13,37 @@
  *     raft_close(&raft, closed);     (in `closed`: hawser_raft_io_close(&io))
  *
  * The id of a libraft server is its Hawser node id, and Hawser connects to its libraft address. All
- * functions must be called on the thread that runs the libuv loop. */
+ * functions must be called on the thread that runs the libuv loop, and no other thread may poll the
+ * transport. The loop can be run in every way that libuv supports, including UV_RUN_NOWAIT and
+ * uv_backend_fd. Several raft_ios can share a loop.
+ *
+ * Members. A server becomes a peer when a configuration contains it, committed or not, and stops
+ * being one when a committed configuration no longer does. A server that joins without a
+ * configuration accepts every server of the cluster. A server that was removed while this one ran
+ * is refused (peer_removed), except while there is no leader: it may have been added again.
+ *
+ * Entries. If the length of an entry is no multiple of 8, raft_apply returns RAFT_INVALID,
+ * raft_errmsg names the length, and nothing is stored or sent. libraft 0.22 has then freed the
+ * buffer and counted the entry, so its server must be restarted. The limits in the options bound
+ * the memory that a slow follower takes in the transport, but not the length of libraft's log.
+ *
+ * Snapshots. The leader and the follower each hold a snapshot in memory once, in addition to what
+ * raft_uv needs to compress it. A transfer ends only if it makes no progress for libraft's
+ * install_snapshot_timeout, so there is no need to change that. It continues after a lost
+ * connection, and under a new leader whose snapshot has the same index and term. With libraft 0.15,
+ * a newer snapshot replaces it. The leader logs its start, its progress once a minute, and its end.
+ *
+ * If a follower cannot store or restore a snapshot, both servers log that. The follower then needs
+ * a newer snapshot or a restart, and with libraft 0.22 a restart. The leader remembers what a
+ * server has acknowledged. If that server has lost its data and the leader's snapshot is not newer,
+ * libraft 0.15 brings it up to date only after install_snapshot_timeout.
+ *
+ * Closing. raft_close runs all outstanding send callbacks with RAFT_CANCELED, closes the streams,
+ * waits for outstanding writes, and then runs its own callback. With fast_election, the other
+ * voters then elect at once, unless the leadership was transferred before.
+ *
+ * A transport cannot work around one bug of libraft 0.15: a disk error while several writes are
+ * outstanding truncates the log twice. */
 
 #include <stdint.h> /* NOLINT(modernize-deprecated-headers): for C */
 

@@ -16,7 +16,9 @@ namespace hawser::libraft {
 //
 // libraft has no function for either step, so this class writes to fields of `struct raft`. A
 // follower grants votes while it has no `current_leader`, which the next append sets again. A tick
-// starts a pre-vote when `randomized_election_timeout` has passed.
+// starts a pre-vote when `randomized_election_timeout` has passed. A voter takes part when
+// `last_stored` shows that it has stored everything that the old leader has sent.
+// tests/adapters/libraft/leader_watch_test.cc checks these fields with the installed libraft.
 //
 // Each RaftNetwork owns one. Must be used on the thread that runs the libuv loop.
 class LeaderWatch {
@@ -33,7 +35,8 @@ class LeaderWatch {
   void Advance(Transport* transport, raft_io_tick_cb tick);
 
   // Passes the rejection of an append to libraft. After a fast election, makes libraft send the
-  // missing entries at once. Otherwise the first write would wait for the next heartbeat.
+  // missing entries at once. Otherwise the first write would wait for the next heartbeat. To do
+  // so, sets libraft's heartbeat timeout to 0 while it handles the rejection.
   void PassRejection(raft_io_recv_cb receive, raft_message* message);
 
  private:

@@ -1,8 +1,22 @@
 #ifndef HAWSER_ADAPTERS_LIBRAFT_RAFT_MESSAGES_H_
 #define HAWSER_ADAPTERS_LIBRAFT_RAFT_MESSAGES_H_
 
-// Converts libraft's messages to MessageViews and back. Does no I/O. docs/libraft.md has a table of
-// the fields.
+// Converts libraft's messages to MessageViews and back. Does no I/O.
+//
+// - AppendEntries is a MsgApp with `index` and `log_term` of the entry before, and `commit`.
+//   Entries have the types 0 (command), 1 (barrier) and 2 (change).
+// - AppendEntriesResult is a MsgAppResp whose `index` is last_log_index. In a rejection, `reject`
+//   is set, `index` is `rejected`, and `reject_hint` is last_log_index.
+// - RequestVote is a MsgVote or MsgPreVote whose `vote` is the candidate. The context
+//   "CampaignTransfer" stands for disrupt_leader.
+// - RequestVoteResult is a MsgVoteResp or MsgPreVoteResp, with the context "pre-vote unknown" if
+//   libraft does not state which.
+// - InstallSnapshot is a MsgSnap for SendSnapshot, with `index` and `log_term`. `commit` is
+//   conf_index, and the metadata is the output of raft_configuration_encode without its padding.
+// - TimeoutNow is a MsgTimeoutNow with `index` and `log_term` of the last entry.
+//
+// Appends use the lane APPEND, snapshots BULK, and all others URGENT. The entries of a received
+// append are copied into two blocks of raft_malloc.
 
 #include <cstddef>
 #include <memory>

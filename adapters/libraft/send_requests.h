@@ -38,7 +38,8 @@ struct SendRequest {
 // Keeps send requests until their callbacks are due, and runs the callbacks in Fire.
 //
 // libraft does not allow callbacks inside send. It keeps the memory of entries and snapshots valid
-// until the callback, so the callback is due when Hawser has released the bytes.
+// until the callback, so the callback is due when Hawser has released the bytes. Entries that
+// libraft has loaded at its start are copied, because it can free them earlier.
 //
 // The status of a callback is 0, or RAFT_NOCONNECTION if the connection to the node was lost before
 // the request was complete; libraft then probes the node. A snapshot is complete when the adapter

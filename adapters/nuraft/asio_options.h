@@ -1,8 +1,37 @@
 #ifndef HAWSER_ADAPTERS_NURAFT_ASIO_OPTIONS_H_
 #define HAWSER_ADAPTERS_NURAFT_ASIO_OPTIONS_H_
 
-// Compares the options of NuRaft's own transport with those of Hawser. docs/nuraft.md has a table
-// of all options.
+// Compares the options of NuRaft's own transport with those of Hawser.
+//
+// These fields of asio_service::options are used:
+// - write_req_meta_, read_req_meta_, write_resp_meta_, read_resp_meta_,
+//   invoke_req_cb_on_empty_meta_ and invoke_resp_cb_on_empty_meta_. The callbacks run on the thread
+//   that sends or receives the message, and must not block. If one refuses a message, the request
+//   ends with an error, and the connection stays open.
+// - custom_resolver_, which also needs listen_address. Requests to a server that is not connected
+//   call it, at most four times a second, and again if it has not responded after 2 s.
+//   NuRaftMigration adds the distance of the ports to its result, and opens NuRaft's port that far
+//   below listen_address.
+// - crc_on_payload_ turns on Options::checksums. crc_on_entire_message_ turns on the checksums of
+//   frames, which two servers use if both have them on.
+//
+// These are replaced by Hawser's TLS (docs/security.md):
+// - enable_ssl_ requires tls_certificate_file, tls_key_file and tls_ca_file. They take the place of
+//   server_cert_file_, server_key_file_, root_cert_file_, ssl_context_provider_server_ and
+//   ssl_context_provider_client_.
+// - skip_verification_ is ignored, and verify_sn_ is not called: a certificate must always identify
+//   its server, with a URI or through tls_identities. With verify_sn_, NuRaftMigration::Create
+//   fails unless tls_identities lists the servers. If their certificates have URIs, pass a copy of
+//   the options without verify_sn_.
+//
+// These have no effect, and NuRaftLogUnusedOptions warns of the callbacks and objects among them:
+// - corrupted_msg_handler_. A corrupted frame closes the connection, and an entry with a wrong CRC
+//   ends its request with an error.
+// - replicate_log_timestamp_ and streaming_mode_, because Hawser always does both.
+// - worker_start_, worker_stop_, custom_io_context_ and thread_pool_size_. Hawser has a fixed
+//   number of threads of its own.
+//
+// With NuRaftMigration, all options still apply to the requests that NuRaft's transport carries.
 
 #include <algorithm>
 #include <cstdint>

@@ -29,6 +29,10 @@ inline int64_t NuRaftLeaseMs(const ::nuraft::raft_params& params) {
 
 // Returns InvalidArgument if Options::fast_election could replace a leader with `params` within
 // its lease. NuRaftTransport::listen refuses a server with such parameters.
+//
+// Call this function before raft_server::update_params. A server whose lease has become too long
+// logs an error when it loses its leader, and relies on its timers. As a leader, it can be replaced
+// within its lease.
 inline absl::Status NuRaftCheckFastElection(const Options& options,
                                             const ::nuraft::raft_params& params) {
   absl::Status status = options.ValidateLease(NuRaftLeaseMs(params));

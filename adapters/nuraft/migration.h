@@ -49,6 +49,10 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
   // NuRaftTransport::Create, InvalidArgument if `state_manager` has no endpoint of this server,
   // fast_election is set or `asio_options` has a check that Hawser cannot make, and Unavailable if
   // NuRaft's port is used.
+  //
+  // A server with callbacks for metadata uses Hawser only with servers that have also passed their
+  // `asio_options`. It reaches the others through NuRaft's transport, and asks them again every
+  // 10 s. Servers can therefore change to this form one after the other.
   static absl::StatusOr<std::shared_ptr<NuRaftMigration>> Create(
       Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
       ::nuraft::ptr<::nuraft::asio_service> asio,
@@ -60,7 +64,13 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
 
   // Opens both ports without knowing the options of `asio`, and logs which of them cannot be
   // checked. Returns InvalidArgument if `asio` uses SSL and `options` has no TLS. Hawser is used
-  // only if listen finds that `asio` sends requests in plain text and without metadata.
+  // only if listen finds that `asio` sends requests in plain text and without metadata. It then
+  // calls none of the callbacks, and ignores the crc_on_ options. Otherwise, all requests stay with
+  // NuRaft's transport, and Hawser's log has the reason.
+  //
+  // To find out, listen lets `asio` send one heartbeat of term 0 to a loopback port of this
+  // process, and waits up to 2 s for it. That calls custom_resolver_ and write_req_meta_ once, and
+  // leaves an error in NuRaft's log.
   [[deprecated("pass the asio_service::options after the asio_service")]] static absl::StatusOr<
       std::shared_ptr<NuRaftMigration>>
   Create(Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,

@@ -1,7 +1,7 @@
 #ifndef HAWSER_ADAPTERS_NURAFT_NURAFT_H_
 #define HAWSER_ADAPTERS_NURAFT_NURAFT_H_
 
-// Runs NuRaft over Hawser. docs/nuraft.md describes options, limits and errors.
+// Runs NuRaft over Hawser. docs/nuraft.md shows how to use it.
 //
 //   hawser::Options options;
 //   options.cluster_id = "orders";
@@ -53,9 +53,37 @@ namespace hawser {
 // The application must call shutdown before it releases the last pointer to a NuRaftTransport,
 // which owns a Transport, and keeps each raft_server alive from listen to shutdown.
 //
-// Threads: every method can be called on any thread. Without ForGroup, NuRaft handles appends,
-// votes and client requests on the thread of the Transport, unless its log store is slow. Requests
-// that can take long, such as snapshots, and the timers have threads of their own.
+// The peers follow NuRaft's configuration, which is read four times a second. NuRaft's events
+// ConnectionOpened, NewSessionFromLeader and ConnectionClosed contain the address from that
+// configuration. The log store receives the CRC, the timestamp and all flags of an entry as they
+// were sent; with Options::checksums, the CRC is also compared with the data. Options::merge_runs
+// has no effect, because NuRaft needs one response for each append.
+//
+// Each request ends once, with a response or an rpc_exception that contains the reason:
+// - If the connection is lost, open requests end immediately, and may have been executed. A server
+//   that is silent for peer_silent_ms loses its connection.
+// - If the server cannot be reached or has not called listen yet, requests end after at most
+//   500 ms, and those that add a server after about 2 s. The transport continues to connect.
+// - If the server refuses the connection, for example because its cluster_id differs, requests end
+//   immediately.
+// - If the server does not respond, requests wait as long as it is connected. Forwarded client
+//   requests end after auto_forwarding_req_timeout_, and pre-votes before the next election.
+// - If NuRaft refuses a request or throws an exception, the request ends with server_error and the
+//   text of the exception. An exception of read_resp_meta_ also ends it with its text.
+// - A request above message_bytes_max ends with too_large. No memory is allocated for it.
+// - If the state machine cannot read an object of a snapshot, the leader logs that, and NuRaft
+//   starts again with the first object. The follower applies only a complete snapshot.
+//
+// Threads: every method can be called on any thread. NuRaft handles appends, votes, client requests
+// and responses on the thread of the Transport, which saves two context switches for each. A second
+// thread handles snapshots and other slow requests, and waits for forwarded client requests in
+// blocking mode. A third one runs the timers.
+//
+// The thread of the Transport therefore waits while the log store writes. That hardly reduces the
+// throughput, because NuRaft handles nothing else at that time. After an append that has taken
+// 10 ms, appends and votes move to a thread of their own, until 16 in a row have been faster; the
+// leader then reports this disk as slow. Each raft_server of ForGroup always has its own threads
+// for such requests and for its timers, so that no group waits for the disk of another one.
 class NuRaftTransport final : public ::nuraft::rpc_client_factory,
                               public ::nuraft::rpc_listener,
                               public NuRaftTimers,
@@ -66,7 +94,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   // address for the other servers, and also the listen_address unless `options` contains another
   // one. Connections are accepted after listen or the first request of this server, so that other
   // servers wait until NuRaft can handle their requests. `asio` can contain callbacks for metadata
-  // and a resolver; docs/nuraft.md describes its other options. Errors are those of
+  // and a resolver; asio_options.h describes its other options. Errors are those of
   // Transport::Create, and InvalidArgument if `asio` requires something that `options` does not
   // contain.
   static absl::StatusOr<std::shared_ptr<NuRaftTransport>> Create(
@@ -98,8 +126,9 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   // NuRaftCheckFastElection fails for `server`, shuts it down and throws std::invalid_argument.
   void listen(::nuraft::ptr<::nuraft::raft_server>& server) override { Listen(0, server, this); }
 
-  // Closes all connections. Requests that have no response yet end with an error. Must not be
-  // called by a callback of NuRaft.
+  // Closes all connections. Requests that have no response yet end with an error before it returns.
+  // Must not be called by a callback of NuRaft. With fast_election, the other servers get the
+  // evidence `stopped` only if all raft_servers were shut down before.
   void stop() override { Stop(); }
   // Like stop. Also releases all raft_servers.
   void shutdown() override {
@@ -110,7 +139,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   class Group;
   // Returns the listener, the factory of clients and the timers for the raft_server of one of
   // several Raft groups. `group` is not 0, and equal on all servers of the group. A server must
-  // have the same id and endpoint in all groups.
+  // have the same id and endpoint in all groups. shutdown of the result ends only its group.
   std::shared_ptr<Group> ForGroup(GroupId group);
 
   // Connects to the server `id` at `endpoint` if necessary. Returns true if it is connected.

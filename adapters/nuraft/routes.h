@@ -2,6 +2,16 @@
 #define HAWSER_ADAPTERS_NURAFT_ROUTES_H_
 
 // Chooses how a request of NuRaft travels.
+//
+// - An append with entries or a new commit index is a MsgApp of CallAppend, and its response is a
+//   MsgAppResp. It therefore has a short form unless it has metadata, it can be compressed, and the
+//   status shows how far the follower is behind. Each entry has 14 more bytes (appends.h).
+// - Heartbeats, votes and pre-votes are calls in the urgent lane.
+// - All other requests, such as objects of snapshots, are calls in the lane for appends.
+//
+// An append is a call as well if it has more entries than the message_entries_max of either server,
+// or if the adapter of the other server does not know MsgApp. The status then cannot show how far
+// that server is behind. The adapter asks each server for both when it connects.
 
 #include <cstddef>
 #include <cstdint>

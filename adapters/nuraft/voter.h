@@ -29,6 +29,12 @@ namespace hawser {
 // Makes a raft_server forget its leader after evidence, and campaign when it is its turn. With
 // Options::fast_election, each raft_server has one instance, which keeps it alive.
 //
+// Learners and new joiners take no part. Only the voters with the highest priority campaign, not
+// counting the lost leader; if they are down or their logs are behind, NuRaft's timers decide. With
+// custom quorum sizes, a majority of the voters must have lost the leader, and the candidate needs
+// NuRaft's election quorum. NuRaft counts its lease from the arrival of a response, so a voter acts
+// on silence only 1.2 leases after its last response.
+//
 // Threads: OnReceived and OnEvidence must be called on the thread of the transport, and every other
 // method can be called on any thread. Only Admit waits for NuRaft's lock; all other work that needs
 // this lock runs on the thread of the group's timers. NuRaft's lock is taken before mu_.

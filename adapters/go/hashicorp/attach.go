@@ -28,10 +28,19 @@ var errNotAttached = errors.New("hawser: fast_election is set, but Raft's lease 
 
 // Attach gives the transport its Raft, which the option fast_election needs. Call it once, directly
 // after raft.NewRaft, with the same config. Until then, the requests of that Raft fail, and after a
-// second also those of its leader. Without the option, Attach does nothing.
+// second also those of its leader; the server logs the reason every minute. Without the option,
+// Attach does nothing.
 //
-// Attach returns an error if config disables the pre-vote, or if its LeaderLeaseTimeout is too long
-// for the option peer_suspect_ms. Shut the Raft down in that case.
+// Attach returns an error if config disables the pre-vote, or if the option peer_suspect_ms is less
+// than 1.2 times its LeaderLeaseTimeout. Shut the Raft down in that case. After a successful Attach,
+// Raft's Shutdown closes the transport at once.
+//
+// A follower gives up a silent leader no earlier than 1.2 leases after its last response, which a
+// slow disk delays. It takes no part while it receives a snapshot from a silent leader, so that the
+// snapshot can continue. If the leader returns just as a majority has reported its loss, the campaign
+// can fail and still end the leader's term. Raft's timers then decide.
+//
+// The tests check fast elections with hashicorp/raft 1.7.3 and 1.8.0.
 func (t *Transport) Attach(r *raft.Raft, config *raft.Config) error {
 	switch {
 	case t.elections == nil:

@@ -16,7 +16,10 @@ import (
 // whether the server has one yet or not. If it returns the same address, old is not used for the
 // server. resolve is called for each request, on any goroutine.
 //
-// NewBeside refuses the option fast_election.
+// The status knows only Hawser's streams. A leader therefore shows the servers without Hawser as
+// down, and a follower whose leader has no Hawser shows only itself.
+//
+// NewBeside refuses the option fast_election, because a leader can keep its lease over old.
 func NewBeside(old raft.Transport, resolve func(raft.ServerAddress) string,
 	options hawser.Options) (*Transport, error) {
 	if hasFastElection(options.More) {

@@ -21,8 +21,22 @@ import (
 )
 
 // Transport is a raft.Transport. Set its fields before Raft starts.
+//
+// Appends and their responses are Hawser's messages, so the codec and compression apply to them.
+// A pipeline has one append in flight, and one more for each 250 µs of the shortest recent time in
+// which the follower has stored entries and responded, up to 128 appends or 32 MiB. Appends that wait
+// for a follower's Raft are joined, so that they need only one write to its log.
+//
+// A snapshot continues after a lost link, and can have fewer bytes than its Size.
+//
+// Raft does not report that a server was removed. The status therefore counts the server as a member
+// until 5 s after Raft's last request (peer_idle_ms), or 30 s if it is still connected.
 type Transport struct {
-	// Timeout limits the wait for the response to a request. The default is 10 s.
+	// Timeout limits the wait for the response to a request. The default is 10 s. A request to a
+	// server that is not connected fails after 1 s. A snapshot fails if it does not advance for twice
+	// the timeout. Its installation can take the timeout for each 256 KiB, and at least twice the
+	// timeout. Without fast_election, Raft's Shutdown waits for a running request or snapshot, so
+	// these limits apply to it as well.
 	Timeout time.Duration
 	// ServerAddressProvider, if set, overrides the addresses of Raft's configuration. If it fails
 	// for a server, the address of the configuration is used.
@@ -69,8 +83,18 @@ var errClosed = &hawser.CallError{Status: hawser.Unavailable, Text: "the transpo
 
 // New creates a transport for the server that the others reach at address ("host:port"). Without
 // options.Listen, it listens at this address. With port 0, it chooses a port, which LocalAddr
-// returns. The id of its node is the one that its certificate names, and without TLS
-// hawser.IDOf(address). options.NodeID is ignored. The option fast_election also needs Attach.
+// returns. The option fast_election also needs Attach.
+//
+// The id of the node is the one that its certificate names, in a URI or through tls_identities, and
+// without TLS hawser.IDOf(address). options.NodeID is ignored. Raft's configuration can spell an
+// address differently, and a server can move with its certificate: the transport then asks which
+// node is at the address, logs "peer N: node M is at its address", and accepts a node of the cluster
+// that responds with the expected ServerID. The status shows a server that a leader has never
+// reached, or whose address is outdated, with hawser.IDOf of its address.
+//
+// The default of queue_delay_us is 10000 here, because a wait for Go's scheduler would otherwise look
+// like a queue in the network. Heartbeats and votes therefore wait up to about 10 ms on a full link,
+// and 20 ms on a slow one. New refuses the option merge_runs, and ignores message_entries_max.
 func New(address string, options hawser.Options) (*Transport, error) {
 	options.Listen = cmp.Or(options.Listen, address)
 	if !hasPort0(address) {

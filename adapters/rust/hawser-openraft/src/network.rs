@@ -26,6 +26,18 @@ const DEFAULTS: [(&str, &str); 2] = [
 ];
 
 /// The network of one Raft, whose snapshots have the type `D`. Clones are the same network.
+///
+/// Entries travel as MsgApp, so the codec and compression apply to them, and the status shows how far each
+/// follower is behind. Heartbeats and votes overtake them: they wait about 1 ms on a full link, and up to about
+/// 20 ms on a slow or long one. openraft responds to a heartbeat only after its log has stored the entries that
+/// it got before, which can be 16 MiB. To keep `ReadIndex` and lease reads safe, the network can delay the last
+/// write of a burst by one round trip.
+///
+/// A connected follower has at least 10 minutes to store entries or to install a snapshot. Its requests fail
+/// when it has been silent for `peer_silent_ms`. A snapshot fails after a minute without progress.
+///
+/// Peers that openraft has stopped using become idle, because the default of `peer_idle_ms` is 5000 here. Peers
+/// for which the program calls [`Node::set_peer`] stay.
 pub struct Network<D> {
     node: Node,
     shared: Arc<Shared>,
@@ -46,6 +58,9 @@ impl<D> Clone for Network<D> {
 impl<D> Network<D> {
     /// Returns the network of another Raft on the same node. All Rafts share the connections. A Raft
     /// reaches those of the same group on the other nodes. A new network belongs to group 0.
+    ///
+    /// Groups can have different types. To delete a Raft, shut it down, and then call
+    /// [`Network::stop_serving`].
     pub fn group<E>(&self, group: u64) -> Network<E> {
         Network {
             node: self.node.clone(),
@@ -136,6 +151,16 @@ impl<D: SnapshotData> Network<D> {
 
     /// Passes the requests of other nodes to `raft`. Has no effect while the group has another Raft.
     ///
+    /// With the option `fast_election`, the Raft takes part in fast elections:
+    ///
+    /// - If its `Config` has `enable_elect: false`, it only votes. The network does not see changes through
+    ///   `runtime_config`. Joint configurations are left to openraft's timers.
+    /// - Those timers wait for the lease and an election timeout, which is 450 to 600 ms by default.
+    /// - Each voter calls the others every 2 s, once for all groups, so that they do not become idle. If your
+    ///   type of node has no address, call [`Node::set_peer`] for all voters.
+    /// - A new leader finds the end of each follower's log by a binary search, so its first commit takes more
+    ///   round trips with a longer log.
+    ///
     /// # Errors
     ///
     /// Fails if the option is on, and the settings of `raft` contradict it. Shut `raft` down then.
@@ -178,6 +203,9 @@ impl<D: SnapshotData> Network<D> {
 
     /// Stops the Rafts of all groups and the node. Leaders hand over their leadership first. The handover
     /// and [`Node::shutdown`] each take at most `patience`. Create no further Raft on this node.
+    ///
+    /// The successor of a leader is the connected voter with the longest log. The handover waits for it at most
+    /// for `election_timeout_max`.
     ///
     /// With `fast_election`, the node [resigns](Node::resign), unless a Raft that is not served may lead.
     pub async fn shutdown(&self, patience: Duration) {

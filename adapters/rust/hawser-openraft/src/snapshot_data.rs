@@ -20,7 +20,8 @@ pub trait SnapshotData: AsyncRead + Unpin + Send + Sized + 'static {
     /// only when `content` has reported its end.
     ///
     /// By default, writes it to a file in `directory`, which is the node's `snapshot_directory`, and calls
-    /// [`SnapshotData::from_file`]. Snapshots of members that do not send streams always go to `from_file`.
+    /// [`SnapshotData::from_file`]. The file is not synced. Snapshots of members that do not send streams always
+    /// go to `from_file`.
     fn from_stream(content: Content, directory: &Path) -> impl Future<Output = io::Result<Self>> + Send {
         async move {
             // Programs that clean up old files remove an empty directory, too.

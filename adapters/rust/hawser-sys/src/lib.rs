@@ -1,6 +1,17 @@
 //! The functions and structs of hawser.h that the crate `hawser` uses. The header's comments describe them.
 //!
-//! The build script links an installed Hawser, or builds it from the sources (docs/rust.md).
+//! The build script links the first of these:
+//!
+//! 1. The installed shared library, if pkg-config finds a Hawser that is at least as recent as this crate,
+//!    and the library is in the cache of `ldconfig` or in `LD_LIBRARY_PATH`.
+//! 2. The installed static libraries, if pkg-config finds such a Hawser elsewhere, for example with
+//!    `PKG_CONFIG_PATH=PREFIX/lib/pkgconfig`.
+//! 3. Static libraries that CMake builds from the sources, if there is no such Hawser, or if
+//!    `HAWSER_C_NO_PKG_CONFIG` is set.
+//!
+//! For the build from the sources, the packages for the admin server and for RDMA are optional. If you
+//! install them later, run `cargo clean -p hawser-sys`. A program with the static libraries still loads those
+//! of the system, including the admin server's.
 
 mod late;
 

@@ -158,7 +158,8 @@ pub(crate) fn timeout_ms(timeout: Duration) -> u32 {
 
 impl Node {
     /// Sends a request at once, and returns the future response. A timeout of 2^32 ms (49.7 days) or
-    /// more, such as [`Duration::MAX`], means that the call has no deadline.
+    /// more, such as [`Duration::MAX`], means that the call has no deadline. Others are rounded up to
+    /// milliseconds. A request above `message_bytes_max` fails with [`Status::NotSent`].
     ///
     /// ```no_run
     /// # async fn example(node: hawser::Node) {

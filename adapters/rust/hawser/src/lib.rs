@@ -69,7 +69,8 @@ use hawser_sys as ffi;
 use std::path::PathBuf;
 
 /// Receives what happens at a node. One task calls the functions, one at a time, so they must not
-/// block. A panic in a function other than [`Handler::log`] stops the node.
+/// block. A panic in a function other than [`Handler::log`] stops the node. Rust's panic hook runs first, and
+/// the default hook waits if stderr is blocked.
 pub trait Handler: Send + Sync + 'static {
     /// Handles a message.
     fn message(&self, _from: u64, _group: u64, _message: Message) {}
@@ -99,7 +100,8 @@ pub trait Handler: Send + Sync + 'static {
     fn call(&self, request: Request) {
         request.fail(Status::UnknownEndpoint, "this node handles no calls");
     }
-    /// Reports that messages to a node were lost. Raft should probe the node.
+    /// Reports that messages to a node were lost, once for each group that has lost some. Raft should probe
+    /// the node.
     fn unreachable(&self, _node: u64, _group: u64) {}
     /// Reports that a node accepts messages again after [`Refusal::QueueFull`].
     fn writable(&self, _node: u64) {}
@@ -127,7 +129,9 @@ pub trait Handler: Send + Sync + 'static {
     fn campaign(&self, _group: u64, _term: u64) {}
     /// Handles a log line. The levels are 0 for information, 1 for warnings and 2 for errors. By default,
     /// another thread passes the line to the crate [`log`] with the target `hawser`, or writes it to stderr if
-    /// the program has no logger.
+    /// the program has no logger or its level is `Off`. `tracing-subscriber` shows such lines too. Lines are
+    /// dropped and counted if a write fails or 1000 lines wait, and those that wait when the process ends are
+    /// lost. A panic in this function loses only the line.
     fn log(&self, level: u8, text: &str) {
         logging::enqueue_line(level, text);
     }

@@ -127,8 +127,11 @@ impl Core {
 }
 
 /// A member of a cluster. Clones are the same node, which stops when the last one is dropped. That drop
-/// blocks until the connections are closed; [`Node::shutdown`] does not block. The node also stops when
-/// its runtime ends or its handler panics.
+/// blocks until the connections are closed, which takes about 200 ms if a peer does not respond;
+/// [`Node::shutdown`] does not block.
+///
+/// The node also stops when its runtime ends or its handler panics. Open calls and snapshots then end with
+/// [`Status::Unavailable`] and later ones with [`Status::NotSent`], both with the reason.
 #[derive(Clone)]
 pub struct Node {
     pub(crate) core: Arc<Core>,
@@ -257,6 +260,8 @@ impl Node {
     /// Waits until the peers have received all messages, at most for `patience`, and closes all
     /// connections. Returns after the last call of the handler. If the future is dropped, the shutdown
     /// continues.
+    ///
+    /// Snapshots end at once. Open calls can use the patience, and their results arrive when it ends.
     pub async fn shutdown(&self, patience: Duration) {
         if !self.core.stopping.swap(true, Ordering::Relaxed) {
             let core = self.core.clone();

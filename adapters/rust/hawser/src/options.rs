@@ -54,6 +54,7 @@ impl Options {
     }
 
     /// Turns on TLS with certificates from memory, instead of the TLS files. Nothing is written to a disk.
+    /// The library reads them through `/proc`, which must be mounted. Its errors name the options for the files.
     #[must_use]
     pub fn certificates(mut self, certificates: Certificates) -> Self {
         self.certificates = Some(certificates);

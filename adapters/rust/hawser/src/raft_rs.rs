@@ -1,7 +1,12 @@
 //! Converts the messages of raft-rs (the crate `raft` 0.7 with its default `protobuf-codec`).
 //!
 //! A message arrives with all its fields, also those that this version of raft-rs does not know. Only a
-//! snapshot or its metadata that is set but empty arrives as not set.
+//! snapshot or its metadata that is set but empty arrives as not set. [`decode_with`] lets small entries
+//! share an allocation.
+//!
+//! A small snapshot can be in the batch. For a large one, pass [`Encoder::view`] and the data to
+//! [`crate::Node::send_snapshot_view`], and [`decode`] it in [`crate::Handler::snapshot_view`]. In both cases,
+//! call `report_snapshot` afterwards.
 //!
 //! ```no_run
 //! use hawser::{raft_rs, Batch, EntryViews, MessageView};

@@ -110,6 +110,10 @@ impl Node {
     /// peer has all of it. One snapshot of each group can be sent to a node at a time. The peer needs
     /// the option `snapshot_directory`. If the future is dropped, the snapshot is cancelled.
     ///
+    /// The peer gets the snapshot only after `data` has reported its end; an error or a panic of `data` cancels
+    /// it. A source that stalls holds up only its own snapshot, which has no time limit while the peer is
+    /// connected. To set one, use `tokio::time::timeout`.
+    ///
     /// The message has at most 3 KiB. `data` takes the place of its field `snapshot`.
     pub async fn send_snapshot(
         &self,
