@@ -4,8 +4,8 @@
     bench/etcd/compare.py --puts PUTS --hawser ETCD --stock ETCD [--clients=1,16,100] [--rounds=5]
 
 PUTS is the program puts.go. Each round starts a cluster of three members with each etcd in turn.
-The data is in memory (/dev/shm), so that the disk does not hide the difference. docs/etcd.md
-describes how to build the programs.
+The data is in memory (/dev/shm), so that the disk does not hide the difference.
+docs/benchmarking.md describes how to build the programs.
 """
 
 import argparse

@@ -3,7 +3,7 @@
 //
 //	puts -clients 16 -seconds 5 127.0.0.1:2379 ...
 //
-// docs/etcd.md shows how to build it.
+// docs/benchmarking.md shows how to build it.
 package main
 
 import (

@@ -1,5 +1,5 @@
 // libraft_commit: measures how long libraft takes to commit entries over Hawser and over its own
-// TCP transport, in alternating rounds. See docs/libraft.md.
+// TCP transport, in alternating rounds. See docs/benchmarking.md.
 
 #include <unistd.h>
 

@@ -11,10 +11,11 @@ import installed
 SOURCES = {
     "README.md": ("examples/my_raft.cc", "examples/CMakeLists.txt"),
     "docs/c_api.md": ("examples/snapshot_pipe.c",),
-    "docs/go.md": ("adapters/go/examples/echo/main.go", "adapters/go/hashicorp/example_test.go"),
-    "docs/rust.md": ("adapters/rust/hawser/examples/echo.rs",
-                     "adapters/rust/hawser-openraft/examples/three_servers.rs",
-                     "adapters/rust/hawser-openraft/tests/network/programs.rs"),
+    "docs/go.md": ("adapters/go/examples/echo/main.go",),
+    "docs/hashicorp.md": ("adapters/go/hashicorp/example_test.go",),
+    "docs/openraft.md": ("adapters/rust/hawser-openraft/examples/three_servers.rs",
+                         "adapters/rust/hawser-openraft/tests/network/programs.rs"),
+    "docs/rust.md": ("adapters/rust/hawser/examples/echo.rs",),
 }
 # The languages of fenced blocks that have commands or their output.
 NOT_CODE = ("sh", "console", "text")

@@ -1,4 +1,4 @@
-// A replicated key-value store on libraft and Hawser, and its client. See docs/libraft.md.
+// A replicated key-value store on libraft and Hawser, and its client. See docs/kv.md.
 
 #include <cstdio>
 #include <string>

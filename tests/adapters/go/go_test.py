@@ -70,9 +70,9 @@ class GoTest(unittest.TestCase):
         installed.run_card_cut(self.prefix, member)
         installed.run_contests("hashicorp", self.prefix, member)
 
-    def run_commands_of_manual(self, example: str, go: str) -> tuple[str, str]:
-        """Runs the block of docs/go.md that copies an example. Returns its directory and output."""
-        with open("docs/go.md", encoding="utf-8") as file:
+    def run_commands_of_manual(self, page: str, example: str, go: str) -> tuple[str, str]:
+        """Runs the block of a page that copies an example. Returns its directory and output."""
+        with open(page, encoding="utf-8") as file:
             (commands,) = [block for block in re.findall(r"\n\n((?: {4}.*\n)+)", file.read())
                            if f"examples/{example}/" in block]
         directory = os.path.join(self.scratch, example)
@@ -85,7 +85,7 @@ class GoTest(unittest.TestCase):
             cwd=directory, env=environment, timeout=500)
 
     def test_example_runs_with_commands_of_manual_and_go_of_debian(self) -> None:
-        directory, output = self.run_commands_of_manual("echo", "/usr/bin/go")
+        directory, output = self.run_commands_of_manual("docs/go.md", "echo", "/usr/bin/go")
         expected = "node 2 responds hello, and has a heartbeat of term 3\n"
         self.assertIn(expected, output)
         program = os.path.join(directory, "orders")
@@ -97,7 +97,7 @@ class GoTest(unittest.TestCase):
         self.assertIn(expected, installed.run([program], env={}, timeout=120))
 
     def test_three_servers_run_with_commands_of_manual(self) -> None:
-        _, output = self.run_commands_of_manual("three_servers", self.later_go)
+        _, output = self.run_commands_of_manual("docs/hashicorp.md", "three_servers", self.later_go)
         self.assertIn("server 3 has applied 100 entries\n", output)
 
     def test_old_header_is_named(self) -> None:

@@ -170,7 +170,7 @@ mod tests {
         assert_eq!(sent_as::<Before>(after(Some("owner".into()))).unwrap(), before());
     }
 
-    /// docs/rust.md lists these limits.
+    /// docs/openraft.md lists these limits.
     #[test]
     fn values_that_message_pack_cannot_express_change_or_fail() {
         #[derive(Debug, Serialize, Deserialize)]

@@ -72,7 +72,7 @@ impl EntryCheck {
         let result =
             if self.refuses { "would arrive changed, and is not sent" } else { "may arrive changed" };
         let text = format!(
-            "{subject} {result}: {error}; see \"Encoding\" in docs/rust.md, and Network::check_entries"
+            "{subject} {result}: {error}; see \"Encoding\" in docs/openraft.md, and Network::check_entries"
         );
         if FAILURES.fetch_add(1, Ordering::Relaxed).is_multiple_of(100) {
             warn(&text);
