@@ -28,7 +28,9 @@ inline int64_t NuRaftLeaseMs(const ::nuraft::raft_params& params) {
 }
 
 // Returns InvalidArgument if Options::fast_election could replace a leader with `params` within
-// its lease. NuRaftTransport::listen refuses a server with such parameters.
+// its lease. NuRaftTransport::listen refuses a server with such parameters. Returns OK if
+// leadership_expiry_ is negative, or above election_timeout_lower_bound_ as by default: NuRaft then
+// lets two leaders overlap, so no read may rely on a lease.
 //
 // Call this function before raft_server::update_params. A server whose lease has become too long
 // logs an error when it loses its leader, and relies on its timers. As a leader, it can be replaced
