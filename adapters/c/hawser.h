@@ -80,8 +80,8 @@ enum {
  * not change until HAWSER_RELEASED with the tag, which comes exactly once and before HAWSER_END.
  * With HAWSER_SELF_CHECK=1 in the environment of hawser_create, a change aborts the process.
  *
- * Receiving: only hawser_turn returns such entries, unless the peer already uses much receive
- * memory. The data is valid as long as the record. Remove the bit to get the type. */
+ * Receiving: only hawser_turn returns such entries. It copies them instead if the peer already uses
+ * much receive memory. The data is valid as long as the record. Remove the bit to get the type. */
 enum { HAWSER_AT_ADDRESS = 0x40000000 };
 
 /* Why a node is disconnected or refuses to connect. transport/close_reason.h has all numbers. */
@@ -362,8 +362,8 @@ int hawser_send_snapshot(hawser_node* node, const void* record, int fd);
  * `endpoints` contain "hawser.data", it gets such calls for every name of up to 255 bytes.
  *
  * Content moves in steps of 120 KiB. The peer gives up if it hears nothing of the call for
- * `stall_ms`, but at least 0.5 s and at most a minute. Up to 64 such calls and snapshots can run to
- * one peer, and a node accepts 256 calls to which it has not responded. */
+ * `stall_ms`, but at least 0.5 s and at most a minute. Up to 64 snapshots and calls with content
+ * can run to one peer, and up to 256 calls with content can wait for the response of a node. */
 int hawser_call_with_content(hawser_node* node, void* record, int fd, int64_t bytes,
                              uint32_t stall_ms);
 

@@ -18,7 +18,8 @@ import (
 //
 // A lease can still end early in these cases:
 //   - A leader that was frozen can confirm a keep-alive just after it wakes up, as without the option.
-//   - With fast_election=direct, a proxy that refuses connections can end it peer_suspect_ms early.
+//   - With fast_election=direct, a proxy that refuses connections can end it up to peer_suspect_ms
+//     early.
 //   - The leader counts from the arrival of responses, so the lease can end early by the time for which
 //     disks or the network have delayed the last ones.
 type quorumCheck struct {

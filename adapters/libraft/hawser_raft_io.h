@@ -20,7 +20,8 @@
  * Members. A server becomes a peer when a configuration contains it, committed or not, and stops
  * being one when a committed configuration no longer does. A server that joins without a
  * configuration accepts every server of the cluster. A server that was removed while this one ran
- * is refused (peer_removed), except while there is no leader: it may have been added again.
+ * is refused (peer_removed) until a configuration contains it. It is accepted while this server
+ * knows no leader, because it may have been added again and be the leader.
  *
  * Entries. If the length of an entry is no multiple of 8, raft_apply returns RAFT_INVALID,
  * raft_errmsg names the length, and nothing is stored or sent. libraft 0.22 has then freed the

@@ -32,8 +32,8 @@ var errNotAttached = errors.New("hawser: fast_election is set, but Raft's lease 
 // Attach does nothing.
 //
 // Attach returns an error if config disables the pre-vote, or if the option peer_suspect_ms is less
-// than 1.2 times its LeaderLeaseTimeout. Shut the Raft down in that case. After a successful Attach,
-// Raft's Shutdown closes the transport at once.
+// than 1.2 times its LeaderLeaseTimeout. Shut the Raft down in that case. With the option and a
+// successful Attach, Raft's Shutdown closes the transport at once.
 //
 // A follower gives up a silent leader no earlier than 1.2 leases after its last response, which a
 // slow disk delays. It takes no part while it receives a snapshot from a silent leader, so that the
