@@ -16,6 +16,7 @@
 #include "codec/raftpb_wire.h"
 #include "tests/support/recording_raft.h"
 #include "tests/support/test_messages.h"
+#include "tests/support/wait_until.h"
 #include "tools/streamdump/message_line.h"
 #include "tools/streamdump/stream_walker.h"
 #include "transport/link/recording/link_recorder.h"
@@ -106,8 +107,9 @@ struct Pair {
   std::string directories[2];
 };
 
-TEST(RecordingIntegrationTest, CompressedMessagesAreRecorded) {
-  Pair pair("compressed", false, Compression::kOn);
+// Records a link with compressed messages in new directories, and compares what was recorded.
+void RecordCompressedMessages(int attempt, CompressionCounts* counts, size_t* recorded_bytes) {
+  Pair pair(absl::StrCat("compressed", attempt, "_"), false, Compression::kOn);
   ASSERT_NO_FATAL_FAILURE(pair.Connect());
   std::vector<std::string> sent;
   for (uint64_t i = 0; i < 3000; ++i) {
@@ -123,13 +125,24 @@ TEST(RecordingIntegrationTest, CompressedMessagesAreRecorded) {
   }
   ASSERT_TRUE(pair.raft[1].WaitFor(
       [&](const Recorded& seen) { return seen.messages.size() == sent.size(); }));
-  const CompressionCounts counts = pair.nodes[0]->Describe().peers[0].compression;
-  EXPECT_LT(counts.sent_bytes, counts.payload_bytes / 2);
+  *counts = pair.nodes[0]->Describe().peers[0].compression;
   pair.Stop();
   const std::vector<std::string> files = FilesOf(pair.directories[0], ".sent");
   EXPECT_EQ(MessagesOf(files), sent);
   ASSERT_EQ(files.size(), 1u);
-  EXPECT_LT(files[0].size(), counts.payload_bytes * 2 / 3);
+  *recorded_bytes = files[0].size();
+}
+
+TEST(RecordingIntegrationTest, CompressedMessagesAreRecorded) {
+  CompressionCounts counts;
+  size_t recorded_bytes = 0;
+  int attempt = 0;
+  // A payload is sent as it is if the compressor's thread gets no processor within 2 ms.
+  ASSERT_TRUE(WaitUntil([&] {
+    RecordCompressedMessages(++attempt, &counts, &recorded_bytes);
+    return HasFailure() || counts.sent_bytes < counts.payload_bytes / 2;
+  }));
+  EXPECT_LT(recorded_bytes, counts.payload_bytes * 2 / 3);
 }
 
 TEST(RecordingIntegrationTest, BothEndsRecordSentMessages) {
