@@ -31,7 +31,7 @@ void WriteToStderr(const LogLine& line) {
   std::string text =
       absl::StrCat(absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::Now(), absl::UTCTimeZone()),
                    " hawser ", node, LogLevelName(line.level), ": ", line.text, "\n");
-  StderrWriter::Get()->Write(std::move(text));
+  StderrWriter::Get()->Write(text);
 }
 
 }  // namespace

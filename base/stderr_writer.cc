@@ -53,7 +53,7 @@ StderrWriter* StderrWriter::Get() {
   return made;
 }
 
-void StderrWriter::Write(std::string line) {
+void StderrWriter::Write(const std::string& line) {
   MutexLock lock(&mu_);
   if (waiting_.size() + line.size() > kWaitingBytesMax) {
     ++dropped_;

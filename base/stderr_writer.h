@@ -26,7 +26,7 @@ class StderrWriter {
 
   // Queues a line, which must end with a newline. If too much is waiting, drops the line and counts
   // it; the count is written as soon as stderr takes lines again.
-  void Write(std::string line);
+  void Write(const std::string& line);
   // Waits until everything is written, but at most for `patience`.
   void Flush(std::chrono::milliseconds patience);
 

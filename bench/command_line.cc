@@ -12,7 +12,7 @@ namespace hawser::bench {
 std::vector<std::string> ParseFlagsOrExit(int argc, char** argv, absl::string_view usage) {
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   absl::SetProgramUsageMessage(usage);
-  const std::vector<std::string> command(argv, argv + argc);
+  std::vector<std::string> command(argv, argv + argc);
   const std::vector<char*> rest = absl::ParseCommandLine(argc, argv);
   if (rest.size() > 1) {
     std::fprintf(stderr, "unexpected argument '%s'; see --help\n", rest[1]);

@@ -29,7 +29,7 @@ class SnapshotInstaller::Writer final : public ContentWriter {
 
  private:
   absl::Status Add(absl::string_view bytes) {
-    const absl::Status status = installer_->Check(message_->install_snapshot.last_index);
+    absl::Status status = installer_->Check(message_->install_snapshot.last_index);
     if (!status.ok()) return status;
     raft_buffer& data = message_->install_snapshot.data;
     if (bytes.size() > kSnapshotBytesMax - data.len) {

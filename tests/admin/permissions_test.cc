@@ -20,7 +20,7 @@ constexpr char kToken[] = "0123456789abcdef-change";
 constexpr char kReadToken[] = "0123456789abcdef-read";
 
 std::string WriteToken(const std::string& name, const std::string& token, mode_t mode = 0600) {
-  const std::string path = absl::StrCat(testing::TempDir(), "/", name);
+  std::string path = absl::StrCat(testing::TempDir(), "/", name);
   unlink(path.c_str());
   std::ofstream(path) << token;
   chmod(path.c_str(), mode);

@@ -40,7 +40,7 @@ TEST(EntrySizesTest, SizesReachBothLimitsAndSmallOnesAreMoreFrequent) {
   }
   EXPECT_EQ(least, 64u);
   EXPECT_EQ(most, 1023u);
-  EXPECT_NEAR(below_128, kEntries / 4, kEntries / 50);
+  EXPECT_NEAR(below_128, kEntries / 4.0, kEntries / 50.0);
 }
 
 }  // namespace

@@ -22,7 +22,7 @@ void Echo(const Caller& /*caller*/, absl::string_view request, Lease /*lease*/,
 }  // namespace
 
 std::string WriteAdminToken() {
-  const std::string path = absl::StrCat(testing::TempDir(), "/admin.token");
+  std::string path = absl::StrCat(testing::TempDir(), "/admin.token");
   std::ofstream(path) << kAdminToken << "\n";
   HAWSER_CHECK(chmod(path.c_str(), 0600) == 0);
   return path;

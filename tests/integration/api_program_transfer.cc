@@ -79,11 +79,12 @@ std::unique_ptr<ContentWriter> TransferMaker::Writer(const TransferPlan& plan, N
     return WriteOnExecutor(expected, executor_, [stored] { ++*stored; });
   }
   if (choice % 6 == 1) {
-    return WriteMemory(kTestContentBytesMax, [=](std::string content, ContentWriter::Done done) {
-      EXPECT_TRUE(content == expected) << "other content was stored in memory";
-      ++*stored;
-      std::move(done)(absl::OkStatus());
-    });
+    return WriteMemory(kTestContentBytesMax,
+                       [=](const std::string& content, ContentWriter::Done done) {
+                         EXPECT_TRUE(content == expected) << "other content was stored in memory";
+                         ++*stored;
+                         std::move(done)(absl::OkStatus());
+                       });
   }
   const std::string path = absl::StrCat(directory_, "/node", node, ".", choice % kPaths);
   return WriteFile(path, executor_, [=](ContentWriter::Done done) {

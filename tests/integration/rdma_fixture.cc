@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <fstream>
 
+#include "absl/strings/str_cat.h"
 #include "transport/link/rdma/rdma_provider.h"
 
 namespace hawser {
@@ -63,7 +64,7 @@ uint64_t RdmaCounter(const std::string& name) {
   DIR* directory = opendir(root.c_str());
   if (directory == nullptr) return 0;
   while (const dirent* device = readdir(directory)) {
-    std::ifstream file(root + device->d_name + "/ports/1/hw_counters/" + name);
+    std::ifstream file(absl::StrCat(root, device->d_name, "/ports/1/hw_counters/", name));
     uint64_t value = 0;
     if (file >> value) sum += value;
   }

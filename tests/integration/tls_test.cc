@@ -111,7 +111,7 @@ class TlsTest : public ::testing::Test {
       const PeerStatus peer = PeerOf(3);
       return peer.reason != CloseReason::kNone || peer.connects > 0;
     }));
-    const PeerStatus peer = PeerOf(3);
+    PeerStatus peer = PeerOf(3);
     EXPECT_TRUE(a_->RemovePeer(3).ok());
     return peer;
   }

@@ -42,8 +42,9 @@ void Simulation::Outage() {
   const auto [a, b] = AnyPair();
   const int64_t length_ns = world_.random.Skewed(50, kLongestMs) * kMs;
   // The checks after the outage must be complete before the simulation ends all faults.
+  constexpr int64_t kResumeMs = kResumeNs / kMs;
   const double last_ms =
-      static_cast<double>(world_.scenario.trouble_ms - kLongestMs - kResumeNs / kMs - 500);
+      static_cast<double>(world_.scenario.trouble_ms - kLongestMs - kResumeMs - 500);
   if (outage_ || world_.trace.now_ms() > last_ms || world_.trace.now_ms() < 3000) return;
   outage_ = true;
   world_.trace.Line("outage between ", a, " and ", b);

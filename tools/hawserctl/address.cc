@@ -78,7 +78,7 @@ std::string CauseOf(const grpc::Status& status, bool tls) {
   if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
     return "nothing has arrived within --timeout_seconds";
   }
-  const std::string message = status.error_message();
+  std::string message = status.error_message();
   for (const Cause& cause : kCauses) {
     if (absl::StrContains(message, cause.words)) return cause.text;
   }

@@ -134,8 +134,9 @@ int64_t Elections::CampaignNs(Vacancy* vacancy) {
 void Elections::Advance(Vacancy* vacancy) {
   const LostLeader& lost = vacancy->succession.lost();
   if (vacancy->withdrawn) return Erase(lost.group);
-  if (vacancy->absence->taken_back || now_ns() >= vacancy->since_ns + kReportedNs)
+  if (vacancy->absence->taken_back || now_ns() >= vacancy->since_ns + kReportedNs) {
     return Withdraw(vacancy);
+  }
   const int64_t campaign_ns = CampaignNs(vacancy);
   if (now_ns() < campaign_ns) {
     if (now_ns() >= vacancy->repeat_ns) Broadcast(vacancy);

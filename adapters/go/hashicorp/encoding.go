@@ -54,6 +54,7 @@ func decode(data []byte, value any) error {
 func putAppend(to []byte, request *raft.AppendEntriesRequest) []byte {
 	to = putNumbers(to, uint64(request.ProtocolVersion), request.Term, request.PrevLogEntry,
 		request.PrevLogTerm, request.LeaderCommitIndex)
+	//lint:ignore SA1019 Older versions of hashicorp/raft read this field.
 	to = putBytes(to, request.ID, request.Addr, request.Leader)
 	for _, entry := range request.Entries {
 		to = putNumbers(to, entry.Index, entry.Term, uint64(entry.Type))
@@ -71,6 +72,7 @@ func (r *reader) readAppend(request *raft.AppendEntriesRequest) {
 	request.LeaderCommitIndex = r.number()
 	request.ID = r.bytes()
 	request.Addr = r.bytes()
+	//lint:ignore SA1019 Older versions of hashicorp/raft read this field.
 	request.Leader = r.bytes()
 	for len(r.rest) > 0 {
 		entry := &raft.Log{}

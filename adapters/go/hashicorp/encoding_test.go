@@ -76,7 +76,8 @@ func TestEntryTypeAbove255IsRefused(t *testing.T) {
 func smallAppend() *raft.AppendEntriesRequest {
 	return &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte("a"), Addr: []byte("b")},
-		Leader:    []byte("c"), Term: 4, PrevLogEntry: 6, PrevLogTerm: 2, LeaderCommitIndex: 5,
+		//lint:ignore SA1019 Older versions of hashicorp/raft read this field.
+		Leader: []byte("c"), Term: 4, PrevLogEntry: 6, PrevLogTerm: 2, LeaderCommitIndex: 5,
 		Entries: []*raft.Log{
 			{Index: 7, Term: 4, Data: []byte("d"), AppendedAt: time.Unix(1, 2)},
 			{Index: 8, Term: 4, Type: raft.LogNoop, Extensions: []byte("e"),

@@ -231,7 +231,8 @@ func (in *inbox) send(node uint64, response *hawser.Message) {
 func newBatch(from *origin, m *hawser.Message) *batch {
 	return &batch{
 		request: raft.AppendEntriesRequest{
-			RPCHeader:    from.header.RPCHeader,
+			RPCHeader: from.header.RPCHeader,
+			//lint:ignore SA1019 Older versions of hashicorp/raft read this field.
 			Leader:       from.header.leader,
 			Term:         m.Term,
 			PrevLogEntry: m.Index,

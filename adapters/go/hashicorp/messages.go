@@ -97,8 +97,10 @@ func (e *appendEncoder) encode(stream uint64, request *raft.AppendEntriesRequest
 			hawser.Entry{Term: entry.Term, Index: entry.Index, Data: entry.Data})
 		needsContext = needsContext || len(entry.Data) >= largeEntryBytes
 	}
-	if !e.header.equals(&appendHeader{request.RPCHeader, request.Leader}) {
-		e.header = &appendHeader{request.RPCHeader, request.Leader}
+	//lint:ignore SA1019 Older versions of hashicorp/raft read this field.
+	leader := request.Leader
+	if !e.header.equals(&appendHeader{request.RPCHeader, leader}) {
+		e.header = &appendHeader{request.RPCHeader, leader}
 		needsContext = true
 	}
 	if needsContext {

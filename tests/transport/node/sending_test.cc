@@ -139,7 +139,7 @@ TEST_F(SendingTest, CallThatEndsDuringAnOutageIsNotSentAfterIt) {
   cluster_.RunFor(1);
   a_->Send(2, 0, TestMessage(MessageType::kVote, 1), {});
   a_->Call(
-      2, "echo", "", /*deadline_ms=*/5, [](const CallResult&) {}, Lane::kUrgent);
+      2, "echo", "", /*deadline_ns=*/5, [](const CallResult&) {}, Lane::kUrgent);
   cluster_.RunFor(10);
   cluster_.network.RefuseDials(FakeAddress(2), false);
   ASSERT_TRUE(Arrive(1));

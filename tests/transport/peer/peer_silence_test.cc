@@ -160,7 +160,7 @@ TEST_F(PeerSilenceTest, PeerThatAcknowledgesNothingIsStalled) {
 // Counts the ACK frames that node 2 sends.
 class AckCounter : public FakeFaults {
  public:
-  virtual ~AckCounter() = default;
+  ~AckCounter() override = default;
   FrameFate OnFrame(const FrameWay& way, std::string* frame) override {
     acks += way.from == Grpc(2) && ((*frame)[0] & 0x0f) == static_cast<int>(FrameType::kAck);
     return {};

@@ -37,6 +37,7 @@ TEST(CleanTextTest, ControlCharactersAreReplaced) {
   EXPECT_EQ(CleanText("\x1b]0;title\x07\x1b[31mred\x7f"), "?]0;title??[31mred?");
   EXPECT_EQ(CleanText(absl::string_view("a\0b", 3)), "a?b");
   // The control characters from U+0080, a separator of lines, and a change of the direction.
+  // NOLINTNEXTLINE(misc-misleading-bidirectional)
   EXPECT_EQ(CleanText("a\xc2\x9b"
                       "b\xe2\x80\xa8"
                       "c\xe2\x80\xae"

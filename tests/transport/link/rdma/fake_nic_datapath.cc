@@ -221,7 +221,7 @@ void FakeQp::Arrive(FakeQp* from, const std::string& bytes, bool solicited) {
     from->Fail(IBV_WC_REM_INV_REQ_ERR);
     return Fail(IBV_WC_WR_FLUSH_ERR);
   }
-  auto* const place = reinterpret_cast<char*>(receive.segment.addr);
+  auto* const place = reinterpret_cast<void*>(receive.segment.addr);
   receive_queue->Push(
       {completion, [place, bytes] { std::memcpy(place, bytes.data(), bytes.size()); }}, solicited);
   // The acknowledgement arrives at the sender after the latency.

@@ -32,7 +32,7 @@ RdmaPair::RdmaPair(const FakeFabricOptions& fabric_options) : fabric(fabric_opti
   RdmaHost* const hosts[] = {&a, &b};
   for (int i = 0; i < 2; ++i) {
     hosts[i]->nic = fabric.AddNic({addresses[i]});
-    hosts[i]->options.node_id = static_cast<NodeId>(i + 1);
+    hosts[i]->options.node_id = static_cast<NodeId>(i) + 1;
     hosts[i]->options.cluster_id = "test";
     hosts[i]->options.listen_address = std::string(addresses[i]) + ":7000";
     hosts[i]->options.allow_insecure_network = true;
