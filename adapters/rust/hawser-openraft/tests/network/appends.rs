@@ -16,6 +16,8 @@ use openraft::{Config, EntryPayload, Raft, RaftMetrics, RaftNetworkFactory, Vote
 use openraft_memstore::{new_mem_store, ClientRequest, IntoMemClientRequest, TypeConfig};
 use std::collections::BTreeSet;
 use std::future::Future;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::mpsc::{unbounded_channel, UnboundedReceiver, UnboundedSender};
 
@@ -382,6 +384,69 @@ async fn append_that_is_larger_than_the_queue_arrives() {
     leader.node().set_peer(2, &follower.node().address()).unwrap();
     let _follower = start(2, follower, config()).await;
     assert_eq!(last_result(&mut client_of(&leader, 2).await, vec![large]).await, Ok(Some(id(999))));
+}
+
+/// Receives no further message until the sender of the channel is dropped.
+struct Stalled {
+    has_stalled: Arc<AtomicBool>,
+    resumed: Mutex<std::sync::mpsc::Receiver<()>>,
+}
+
+impl Handler for Stalled {
+    fn message(&self, _from: u64, _group: u64, _message: Message) {
+        self.has_stalled.store(true, Ordering::Relaxed);
+        let _ = self.resumed.lock().unwrap().recv();
+    }
+    fn call(&self, request: Request) {
+        request.respond(&[]);
+    }
+}
+
+/// Returns all results of a stream whose first append meets a full queue.
+async fn results_at_full_queue(first: Append) -> Vec<Result<StreamAppendResult<TypeConfig>, String>> {
+    let network = Network::new(Options::new(1, "test").set("append_queue_messages_max", "4")).unwrap();
+    let ((resume, resumed), has_stalled) = (std::sync::mpsc::channel(), Arc::new(AtomicBool::new(false)));
+    let handler = Stalled { has_stalled: has_stalled.clone(), resumed: resumed.into() };
+    let options = Options::new(2, "test").set("endpoints", "openraft.hello");
+    // The handler blocks the thread of its runtime.
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+    let follower = runtime.spawn(async move { Node::new(&options, handler).unwrap() });
+    let runtime = std::mem::ManuallyDrop::new(runtime);
+    let follower = follower.await.unwrap();
+    network.node().set_peer(2, &follower.address()).unwrap();
+    let mut client = client_of(&network, 2).await;
+    let entries = vec![hawser::Entry { data: vec![0; 1 << 20], ..Default::default() }];
+    let filler = Message { kind: 3, entries, ..Default::default() };
+    let results = ended(async {
+        // The queue accepts further messages until the buffers of the connection are full.
+        loop {
+            let results = send(&mut client, vec![first.clone()]).await;
+            let results = results.map(|result| result.map_err(|error| error.to_string())).collect();
+            if let Ok(results) = tokio::time::timeout(Duration::from_millis(100), results).await {
+                return results;
+            }
+            // A stream sends nothing before the follower has responded to its call for the limits.
+            while has_stalled.load(Ordering::Relaxed) && network.node().send(2, 0, &filler).is_ok() {}
+        }
+    })
+    .await;
+    drop(resume);
+    std::mem::ManuallyDrop::into_inner(runtime).shutdown_background();
+    results
+}
+
+/// After an error, openraft would also cancel the stream that it has planned in the meantime.
+#[tokio::test]
+async fn full_queue_ends_stream_with_entries_without_error() {
+    assert_eq!(results_at_full_queue(append(5..7, Some(4))).await, []);
+}
+
+/// Without an error, an idle replication task of openraft would repeat its last command, whose entries
+/// can be purged (`ReplicationCore::select_next_payload`).
+#[tokio::test]
+async fn full_queue_ends_stream_without_entries_with_error() {
+    let results = results_at_full_queue(append(5..5, Some(4))).await;
+    assert!(matches!(&results[..], [Err(text)] if text.contains("QueueFull")), "{results:?}");
 }
 
 #[tokio::test]
