@@ -1,12 +1,15 @@
 """Tests the parts of the soak that need no cluster."""
 
 import random
+import tempfile
 import time
 import unittest
+from pathlib import Path
 
 from soak.commands import Commands, Read, recorded_as
 from soak.plan import COMMAND_BYTES_MAX, plan_of
 from soak.rafts import RAFTS
+from soak.snapshot_waits import BEGIN, END, SnapshotWaits
 from waiting import Broken, NotYet
 
 
@@ -95,6 +98,26 @@ class PlanTest(unittest.TestCase):
         plan, rng = plan_of(RAFTS["libraft"], 0), random.Random(0)
         sizes = {plan.choose_size(rng) for _ in range(1000)}
         self.assertEqual(({size % 8 for size in sizes}, min(sizes)), ({0}, 8))
+
+
+class SnapshotWaitsTest(unittest.TestCase):
+
+    def is_waiting(self, before_storm, during_storm):
+        with tempfile.TemporaryDirectory() as directory:
+            log = Path(directory, "1.log")
+            log.write_bytes(before_storm)
+            waits = SnapshotWaits([log])
+            log.write_bytes(before_storm + during_storm)
+            return waits.is_waiting(log)
+
+    def test_wait_before_the_storm_is_ignored(self):
+        self.assertFalse(self.is_waiting(BEGIN, b"a warning\n"))
+
+    def test_wait_that_has_ended_is_ignored(self):
+        self.assertFalse(self.is_waiting(b"", BEGIN + END))
+
+    def test_last_wait_in_the_storm_counts(self):
+        self.assertTrue(self.is_waiting(END, BEGIN + END + BEGIN + b"a warning\n"))
 
 
 if __name__ == "__main__":

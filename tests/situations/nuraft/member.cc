@@ -10,6 +10,7 @@
 #include <iostream>
 #include <list>
 #include <optional>
+#include <utility>
 
 #include "hawser/adapters/nuraft/nuraft.h"
 #include "hawser/admin/admin_server.h"
@@ -26,6 +27,31 @@ class Logger final : public nuraft::logger {
   void put_details(int, const char*, const char*, size_t, const std::string& line) override {
     std::fprintf(stderr, "%s\n", line.c_str());
   }
+};
+
+// Writes to stderr whether the member refuses appends because a snapshot was interrupted. The soak
+// reads these lines, because NuRaft logs many such refusals only as traces. Thread-safe.
+class SnapshotWait {
+ public:
+  void Observe(nuraft::cb_func::Type event, const nuraft::cb_func::Param& param,
+               const FileState& state) {
+    if (event == nuraft::cb_func::SaveSnapshot) Report(false);
+    if (event != nuraft::cb_func::ProcessReq) return;
+    const auto type = static_cast<const nuraft::req_msg*>(param.ctx)->get_type();
+    if (type == nuraft::msg_type::append_entries_request) Report(state.is_receiving_snapshot());
+  }
+
+ private:
+  void Report(bool waits) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    if (std::exchange(reported_, waits) == waits) return;
+    std::fputs(waits ? "this member refuses appends until it gets a snapshot\n"
+                     : "this member does not wait for a snapshot\n",
+               stderr);
+  }
+
+  std::mutex mu_;
+  std::optional<bool> reported_;  // Empty at first, because the log outlasts a restart.
 };
 
 nuraft::raft_params Parameters(const CommandLine& command_line) {
@@ -67,6 +93,10 @@ class Member {
         machine_(cs_new<Machine>(command_line, &state_->log())) {
     nuraft::raft_server::init_options options;
     options.skip_initial_election_timeout_ = command_line.joins;
+    options.raft_callback_ = [this](nuraft::cb_func::Type event, nuraft::cb_func::Param* param) {
+      snapshot_wait_.Observe(event, *param, *state_);
+      return nuraft::cb_func::Ok;
+    };
     if (command_line.over_hawser) {
       StartOverHawser(command_line, options);
     } else {
@@ -101,6 +131,7 @@ class Member {
   const ptr<FileState> state_;
   const ptr<Machine> machine_;
   const ptr<nuraft::logger> logger_ = cs_new<Logger>();
+  SnapshotWait snapshot_wait_;
   nuraft::raft_launcher launcher_;
   ptr<NuRaftTransport> transport_;
   std::unique_ptr<admin::AdminServer> admin_;

@@ -254,10 +254,14 @@ class FileState final : public nuraft::state_mgr {
     const std::lock_guard<std::mutex> lock(mu_);
     const ptr<buffer> state =
         last_state_ ? buffer::clone(*last_state_) : LoadFile(directory_ / "state");
-    return state ? nuraft::srv_state::deserialize(*state) : nullptr;
+    if (state == nullptr) return nullptr;
+    ptr<nuraft::srv_state> result = nuraft::srv_state::deserialize(*state);
+    is_receiving_snapshot_ = result->is_receiving_snapshot();
+    return result;
   }
   void save_state(const nuraft::srv_state& state) override {
     const std::lock_guard<std::mutex> lock(mu_);
+    is_receiving_snapshot_ = state.is_receiving_snapshot();
     if (!states_.has_value()) return SaveFile(directory_ / "state", *state.serialize());
     last_state_ = state.serialize();
     states_->Append(state.get_term(), *last_state_);
@@ -271,11 +275,14 @@ class FileState final : public nuraft::state_mgr {
   }
 
   FileLog& log() { return *log_; }
+  // True from the first block of a snapshot to the last block of that or a later one.
+  bool is_receiving_snapshot() const { return is_receiving_snapshot_; }
 
  private:
   const int id_;
   const Path directory_;
   const ptr<FileLog> log_;
+  std::atomic<bool> is_receiving_snapshot_{false};
   std::mutex mu_;
   std::optional<Journal> states_;  // Only a durable member has it.
   ptr<buffer> last_state_;         // The last record of states_.

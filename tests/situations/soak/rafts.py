@@ -22,15 +22,14 @@ class Raft:
     earlier_release_is_fragile: bool = False
     # A text in the log of a member that the Raft ends because of its own fault, and that fault.
     own_crash: tuple[str, str] | None = None
-    # A text in the log of a follower that accepts no entries until it gets a newer snapshot.
-    awaits_snapshot: str = ""
+    # True if a follower whose snapshot was interrupted refuses entries until it gets a newer one.
+    awaits_snapshots: bool = False
 
 
 RAFTS = {raft.name: raft for raft in (
     Raft("hashicorp"),
     Raft("openraft"),
-    Raft("nuraft", election_ms=(600, 1000), needs_large_messages=True,
-         awaits_snapshot="appended extra order RECEIVING_SNAPSHOT",
+    Raft("nuraft", election_ms=(600, 1000), needs_large_messages=True, awaits_snapshots=True,
          own_crash=("snapshot doesn't contais lastLogIndex: 1",
                     "a new leader gives up if a follower that was receiving a snapshot has a "
                     "longer log than the leader's own snapshot (create_sync_snapshot_req)")),

@@ -80,11 +80,6 @@ class Storm:
             until(f"a fast disk of {member}", lambda: member.request("disk", 0))
         for change in self._changes:
             self._cluster.ask_leader(*change)
-        text = self._plan.raft.awaits_snapshot.encode()
-        if text and any(text in member.log.read_bytes() for member in self._cluster.members):
-            # A program would take the next snapshot by itself.
-            self._cluster.await_writes()
-            self._cluster.ask_leader("snapshot", 0)
 
     def _generator(self, purpose: str) -> random.Random:
         return self._plan.generator(f"{self._name} {purpose}")

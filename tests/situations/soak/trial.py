@@ -2,8 +2,11 @@
 
 import shutil
 import tempfile
+import threading
 import time
+from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 
 import faults
@@ -11,19 +14,21 @@ import leaks
 from card import Card
 from certificates import Authority
 from cluster import Cluster
-from member import Program
+from member import Member, Program
 from network import address_of_host
 from soak.clients import Clients
 from soak.commands import Commands
 from soak.plan import MIB, Plan
+from soak.snapshot_waits import SnapshotWaits
 from soak.storm import Storm
 from soak.watcher import Watcher
-from waiting import Broken
+from waiting import Broken, NotYet
 
 STORMS = 2
 STORM_S = 20
 STORM_S_MIN = 5
 HISTORY_PAUSE_S = 0.6
+SNAPSHOT_WAIT_S = 2
 COMPRESSION_CACHE_MIB = 32  # See "Memory" in docs/production.md.
 
 
@@ -125,13 +130,35 @@ class Trial:
     def _storm(self, name: str, watcher: Watcher, seconds_left: float) -> None:
         self._note(name)
         storm = Storm(self._cluster, watcher, self.plan, name, self._note)
+        waits = SnapshotWaits(member.log for member in self._cluster.members)
         with Clients(self._cluster, self._commands, watcher, self.plan, name):
             storm.run(min(STORM_S, max(STORM_S_MIN, seconds_left)))
-        storm.repair()
-        self._note("all faults have ended")
-        self._cluster.await_writes()
-        self._cluster.check_histories()
+        recovered = threading.Event()
+        if self.plan.raft.awaits_snapshots:
+            # Each of the following steps can need the member that waits.
+            watcher.start_thread(partial(self._supply_snapshots, watcher, waits, recovered))
+        try:
+            storm.repair()
+            self._note("all faults have ended")
+            self._cluster.await_writes()
+            self._cluster.check_histories()
+        finally:
+            recovered.set()
         self._commands.check_reads()
+
+    def _supply_snapshots(self, watcher: Watcher, waits: SnapshotWaits,
+                          recovered: threading.Event) -> None:
+        """Lets the leader take snapshots while a member waits for one, as an application would."""
+        waiting: set[Member] = set()
+        while not recovered.wait(SNAPSHOT_WAIT_S) and not watcher.ending.is_set():
+            earlier = waiting
+            waiting = {member for member in list(self._cluster.created)
+                       if member.process and waits.is_waiting(member.log)}
+            if names := ", ".join(sorted(map(str, waiting & earlier))):
+                self._note(f"{watcher.leader}: snapshot for the waiting {names}")
+                print(f"    {self.plan.raft.name} needs a new snapshot for {names}", flush=True)
+                with suppress(NotYet):
+                    watcher.leader.request("snapshot", 0)
 
     def _check_leaks(self, at_first: leaks.Resources) -> None:
         self._note("looking for leaks")
