@@ -12,18 +12,28 @@ from typing import Callable, Iterator, NamedTuple
 import faults
 from cluster import LONG_TIMEOUT_S, Cluster
 from member import Member
-from soak.plan import Plan, log_uniform
+from soak.plan import MIB, Plan, log_uniform
 from soak.watcher import Watcher
 from waiting import NotYet, expect, until
 
 STALL_MS = 1000000
 SNAPSHOT_TIMEOUT_S = 3
+MISSED_COMMANDS = 32  # More than the Rafts of the members keep behind a snapshot.
 
 
 class Kind(NamedTuple):
     """A kind of fault."""
     disturb: Callable[[random.Random, Member, float], None]  # Returns after so many seconds.
     duration: Callable[[random.Random], float]
+
+
+def _has(member: Member, commands: int) -> bool:
+    """True if the member reports that it has applied this many commands."""
+    try:
+        _, _, applied = member.request("status", timeout_s=0.5)
+        return applied >= commands
+    except NotYet:
+        return False
 
 
 class Storm:
@@ -47,21 +57,28 @@ class Storm:
     def run(self, seconds: float) -> None:
         """Leaves out some kinds of faults, because a fault of one kind can hide others."""
         rng = self._generator("kinds")
-        of_members = [Kind(self._disk, lambda rng: rng.uniform(0.5, 10)),
-                      Kind(self._cut, lambda rng: rng.uniform(0.5, 6)),
-                      Kind(self._slow_link, lambda rng: rng.uniform(0.5, 6)),
-                      Kind(self._process, lambda rng: log_uniform(rng, 0.05, 4))]
-        kinds = [Kind(self._gap, lambda rng: log_uniform(rng, 0.02, 0.8)),
-                 Kind(self._cut_card, lambda rng: log_uniform(rng, 0.05, 3))]
-        if self._plan.has_snapshots:
-            kinds.append(Kind(self._snapshot, lambda _: SNAPSHOT_TIMEOUT_S))
-            if rng.random() < 0.5:
-                of_members.insert(0, Kind(self._slow_snapshot, lambda rng: rng.uniform(5, 10)))
+        disk = Kind(self._disk, lambda rng: rng.uniform(0.5, 10))
+        cut = Kind(self._cut, lambda rng: rng.uniform(0.5, 6))
+        process = Kind(self._process, lambda rng: log_uniform(rng, 0.05, 4))
+        gap = Kind(self._gap, lambda rng: log_uniform(rng, 0.02, 0.8))
+        of_members = [disk, cut, Kind(self._slow_link, lambda rng: rng.uniform(0.5, 6)), process]
+        kinds = [gap, Kind(self._cut_card, lambda rng: log_uniform(rng, 0.05, 3))]
+        short_disk = Kind(self._disk, lambda rng: rng.uniform(0.2, 2))
+        transfer = Kind(partial(self._slow_snapshot, [short_disk, gap, cut, process, process]),
+                        lambda rng: rng.uniform(5, 20))
+        snapshots = [Kind(self._snapshot, lambda _: SNAPSHOT_TIMEOUT_S)]
         work: list[Callable[[], None]] = []
-        if rng.random() < 0.5:
+        if rng.random() < 1 / 3 and self._plan.has_snapshots:
+            # A transfer needs a leader that commits, and a snapshot that no small one replaces.
+            work.append(partial(self._repeat, transfer, self._generator("transfers"), 0.5))
+            snapshots = []
+        elif rng.random() < 0.5:
             work.append(partial(self._pile_up, of_members, self._generator("piles")))
         else:
-            kinds += [*of_members, of_members[-1]]  # Two processes can be away at a time.
+            kinds += [*of_members, process]  # Two processes can be away at a time.
+            snapshots += [transfer] if rng.random() < 0.5 else []
+        if self._plan.has_snapshots:
+            kinds += snapshots
         work += [partial(self._repeat, kind, self._generator(f"kind {number}"))
                  for number, kind in enumerate(kinds) if rng.random() < 0.7]
         if rng.random() < 0.4 and self._plan.changes_members:
@@ -84,8 +101,8 @@ class Storm:
     def _generator(self, purpose: str) -> random.Random:
         return self._plan.generator(f"{self._name} {purpose}")
 
-    def _repeat(self, kind: Kind, rng: random.Random) -> None:
-        pause_s = log_uniform(rng, 2, 24)
+    def _repeat(self, kind: Kind, rng: random.Random, pause_s: float | None = None) -> None:
+        pause_s = pause_s or log_uniform(rng, 2, 24)
         while not self._ending.wait(rng.uniform(0, pause_s)):
             kind.disturb(rng, self._victim(rng), kind.duration(rng))
 
@@ -165,23 +182,56 @@ class Storm:
             with faults.slow_link(self._cluster, member, rate):
                 yield
 
-    def _slow_snapshot(self, rng: random.Random, _: Member, seconds: float) -> None:
-        """Makes a follower need a snapshot that takes long enough for other faults to meet it."""
-        end = time.monotonic() + seconds
-        leader = self._watcher.leader
-        member = rng.choice([each for each in self._cluster.members if each is not leader])
-        if self._is_fragile(member):
+    def _slow_snapshot(self, others: list[Kind], rng: random.Random, member: Member,
+                       seconds: float) -> None:
+        """Sends a snapshot over a slow link, and lets `others` hit its sender and its receiver.
+
+        The victim is the receiver, unless it leads. The faults go on until the snapshot has
+        arrived, but none begins later than `seconds` after the receiver's restart.
+        """
+        own = random.Random(rng.random())
+        followers = [each for each in self._cluster.members if each is not self._watcher.leader]
+        receiver = member if member in followers else own.choice(followers)
+        if self._is_fragile(receiver):
             return
-        with self._limited(member, rng.uniform(8, 30)):
-            with self._claims[member]:
-                if member not in self._cluster.members or self._ending.is_set():
+        with self._limited(receiver, own.uniform(6, 20)):
+            with self._claims[receiver]:
+                # The cluster can have changed during the wait for the claims.
+                if (receiver not in self._cluster.members or receiver is self._watcher.leader
+                        or self._ending.is_set()):
                     return
-                with self._noted(member, "absence during a snapshot"), self._killed(member):
-                    self._ending.wait(0.2)
-                    with suppress(NotYet):
-                        leader.request("snapshot", faults.SNAPSHOT_MIB,
-                                       timeout_s=SNAPSHOT_TIMEOUT_S)
-            self._ending.wait(end - time.monotonic())
+                with self._noted(receiver, "absence during a snapshot"), self._killed(receiver):
+                    dropped = self._drop_missed_entries()
+            end = time.monotonic() + seconds
+            while True:
+                goal = receiver.host.received_bytes() + log_uniform(own, 0.1, 2) * MIB
+                self._await(lambda: receiver.host.received_bytes() >= goal)
+                if self._ending.is_set() or time.monotonic() > end or _has(receiver, dropped):
+                    return
+                other, victim = own.choice(others), own.choice((self._watcher.leader, receiver))
+                other.disturb(own, victim, other.duration(own))
+
+    def _drop_missed_entries(self) -> int:
+        """Makes the running members replace further commands by large snapshots.
+
+        Returns how many commands were acknowledged before these snapshots.
+        """
+        writes = self._cluster.writes
+        goal = writes.acknowledged_count() + MISSED_COMMANDS
+        self._await(lambda: writes.acknowledged_count() >= goal)
+        dropped = writes.acknowledged_count()
+        done: list[object] = []
+        running = self._cluster.running()  # Each of them can become the sender.
+        for member in running:
+            member.send("snapshot", faults.SNAPSHOT_MIB, on_success=done.append)
+        self._await(lambda: len(done) == len(running))
+        return dropped
+
+    def _await(self, is_done: Callable[[], bool]) -> None:
+        """Waits for a step of a slow snapshot, but not for long: other faults can prevent it."""
+        end = time.monotonic() + SNAPSHOT_TIMEOUT_S
+        while not is_done() and time.monotonic() < end and not self._ending.wait(0.02):
+            pass
 
     def _cut_card(self, _: random.Random, member: Member, seconds: float) -> None:
         if card := self._cluster.program.card:
@@ -239,6 +289,10 @@ class Storm:
         new = cluster.new_member(cluster.new_host())
 
         def add() -> None:
+            # The watcher does not know a leader that is not among the members yet.
+            with suppress(NotYet):
+                if new.status().leads and new.status().applied:
+                    return
             self._change("add", new.number, new.host.address)
             expect(new.status().applied, "it has applied nothing")
 
