@@ -133,6 +133,10 @@ void RaftNetwork::Send(raft_io_send* request, const raft_message& message,
 void RaftNetwork::SendAppend(SendRequest* request, const raft_message& message) {
   const raft_append_entries& append = message.append_entries;
   if (append.n_entries == 0) return SendSmall(request, message);
+  request->place = {append.term, append.prev_log_index};
+  // libraft repeats a probe with each heartbeat. On a slow link, the copies would fill the queue,
+  // and each step of the search for the end of a follower's log would wait behind them.
+  if (requests_.RepeatsHeldProbe(*request)) return requests_.Finish(request, 0);
   const uint32_t bytes_max =
       kIgnoresSendStatus ? options_.transport.message_bytes_max / 2 : options_.append_bytes_max;
   const unsigned count = EntriesWithin(append, bytes_max, options_.transport.message_entries_max);
@@ -152,6 +156,7 @@ void RaftNetwork::SendAppend(SendRequest* request, const raft_message& message) 
   SendRequest* lender = request;
   if (SharesBatch(append, count)) {
     lender = requests_.Open(/*request=*/nullptr, /*callback=*/nullptr, request->node);
+    lender->place = request->place;
     MoveToCopy(&parts_.entries, lender);
   }
   const SendResult result = Pass(message, view, requests_.HoldOf(lender));

@@ -32,13 +32,17 @@ void SendRequests::Finish(SendRequest* request, int status) {
 }
 
 void SendRequests::Held(SendRequest* request) {
-  destinations_[request->node].held_bytes += request->held_bytes;
+  Destination& destination = destinations_[request->node];
+  destination.held_bytes += request->held_bytes;
+  destination.last_held = request->released ? nullptr : request;
 }
 
 void SendRequests::Released(void* argument) {
   auto* request = static_cast<SendRequest*>(argument);
   SendRequests* const self = request->owner;
-  self->destinations_[request->node].held_bytes -= request->held_bytes;
+  Destination& destination = self->destinations_[request->node];
+  destination.held_bytes -= request->held_bytes;
+  if (destination.last_held == request) destination.last_held = nullptr;
   request->released = true;
   if (!request->snapshot || request->settled) self->due_.push_back(request);
 }
@@ -46,6 +50,12 @@ void SendRequests::Released(void* argument) {
 uint64_t SendRequests::held_bytes(NodeId node) const {
   const auto found = destinations_.find(node);
   return found == destinations_.end() ? 0 : found->second.held_bytes;
+}
+
+bool SendRequests::RepeatsHeldProbe(const SendRequest& request) const {
+  const auto found = destinations_.find(request.node);
+  if (found == destinations_.end() || found->second.last_held == nullptr) return false;
+  return found->second.last_held->place == request.place && !pipelines_(request.node);
 }
 
 void SendRequests::OnSnapshotEnded(SendRequest* request, int status) {

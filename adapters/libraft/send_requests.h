@@ -27,6 +27,8 @@ struct SendRequest {
   uint64_t held_bytes = 0;  // Bytes of entries that libraft keeps until the callback.
   uint64_t outages = 0;     // The node's number of outages when this was sent.
   bool append = false;
+  // The term of an append with entries, and the index before them.
+  std::pair<raft_term, raft_index> place;
   // True for a snapshot. Its callback waits until the transfer of the snapshot has ended
   // (`settled`).
   bool snapshot = false;
@@ -74,6 +76,10 @@ class SendRequests {
   // Returns the bytes of entries to `node` that Hawser has not released yet.
   uint64_t held_bytes(NodeId node) const;
 
+  // Returns true if libraft probes the node of `request`, and the last append that Hawser has
+  // accepted for this node has the same place and was not released yet.
+  bool RepeatsHeldProbe(const SendRequest& request) const;
+
   // Records that the transfer of a snapshot has ended, with the status for its callback.
   void OnSnapshotEnded(SendRequest* request, int status);
   // Records that the connection to `node` was lost, or that `node` was removed.
@@ -91,6 +97,7 @@ class SendRequests {
   struct Destination {
     uint64_t held_bytes = 0;
     uint64_t outages = 0;
+    const SendRequest* last_held = nullptr;  // Null once it is released.
   };
 
   static void Released(void* argument);

@@ -199,6 +199,25 @@ TEST_F(RaftIoTest, AppendIsRefusedAndCountedWhileTheQueueIsFull) {
   EXPECT_EQ(Await(Send(Append(1))), 0);
 }
 
+TEST_F(RaftIoTest, RepeatedProbeIsDroppedOnlyWhileTheFirstOneWaits) {
+  Start();
+  Lead(kProbeState);
+  std::vector<uint64_t> arrived;
+  for (const std::vector<raft_index>& probes : {std::vector<raft_index>{7, 7, 7, 6, 6}, {6, 5}}) {
+    std::vector<const int*> statuses;
+    for (const raft_index index : probes) {
+      raft_message probe = Append(1);
+      probe.append_entries.prev_log_index = index;
+      statuses.push_back(Send(probe));
+    }
+    for (const int* status : statuses) EXPECT_EQ(Await(status), 0);
+  }
+  ASSERT_TRUE(RunUntil(
+      [&] { return !peer_raft_.messages.empty() && peer_raft_.messages.back().index == 5; }));
+  for (const auto& message : peer_raft_.messages) arrived.push_back(message.index);
+  EXPECT_EQ(arrived, (std::vector<uint64_t>{7, 6, 6, 5}));
+}
+
 // libraft can free the entries that it has loaded from the disk before the callback of a send.
 TEST_F(RaftIoTest, EntriesOfBatchAreNotLentAndStillFillTheQueue) {
   const std::string original = std::string(300'000, 'a') + std::string(300'000, 'b');
@@ -351,6 +370,7 @@ TEST_F(RaftIoTest, StreamIsDescribedInC) {
   hawser_raft_io_stream stream;
   EXPECT_EQ(hawser_raft_io_describe(&io_, 3, &stream), RAFT_NOTFOUND);
   EXPECT_EQ(StreamTo(2).rdma_text, "link_policy is grpc");
+  Lead(kPipelineState);
   Send(Append(1));
   Send(Append(1));
   Reject(1);
