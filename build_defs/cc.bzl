@@ -98,6 +98,19 @@ def hawser_cc_binary(
         **kwargs
     )
 
+def hawser_cc_checked_only(name, srcs, deps):
+    """Shows clang-tidy the sources that only CMake, a test or a user compiles."""
+    cc_library(
+        name = name,
+        testonly = True,
+        srcs = select({"//build_defs:clang_tidy": srcs, "//conditions:default": []}),
+        copts = HAWSER_COPTS + precompiled_copts(),
+        deps = select({
+            "//build_defs:clang_tidy": deps,
+            "//conditions:default": [],
+        }) + precompiled_deps(),
+    )
+
 _TEST_LIBRARIES = ["//base:sanitizer_defaults", "@debian//:gtest"]
 
 # Tests that count costs, and tests for the virtual machine. --config=opt optimizes no other tests.
@@ -123,6 +136,8 @@ def hawser_cc_test(name, srcs, deps = [], copts = [], size = "small", joined = N
     if joined == None:
         joined = not separate
     alone = _unique(deps + _TEST_LIBRARIES + ["@debian//:gtest_main"])
+    if "manual" in kwargs.get("tags", []):
+        hawser_cc_checked_only(name + ".checked", srcs, alone)  # No pattern matches the test.
     if not (joined and _can_join(copts, kwargs)):
         cc_test(
             name = name,

@@ -1,7 +1,7 @@
 """Compiles the sources of a package as one file, and its tests as one program.
 
 Most of the time for compiling a C++ file is spent on headers and templates that its neighbors need,
-too. With --define=joined=yes, a package in JOINED_PACKAGES therefore has two translation units:
+too. Without --define=joined=no, a package in JOINED_PACKAGES therefore has two translation units:
 
   :joined_sources   the sources of its libraries. Each library keeps its headers and its visibility,
                     and links this unit. Private names must be unique in the package.
@@ -57,7 +57,7 @@ JOINED_PACKAGES = [
 ]
 
 def if_joined(joined, otherwise):
-    return select({"//build_defs:joined": joined, "//conditions:default": otherwise})
+    return select({"//build_defs:not_joined": otherwise, "//conditions:default": joined})
 
 def add_to_unit(unit, name, files, deps):
     """Records that the target `name` is a member of a unit, for members_of()."""

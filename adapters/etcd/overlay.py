@@ -11,13 +11,16 @@ Each FILE is another Go file with the import paths of version 3.4, such as bench
 """
 
 import glob
+import hashlib
 import json
 import os
 import re
 import subprocess
 import sys
+import tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
+HEADER = os.path.join(HERE, "..", "c", "hawser.h")
 # The import paths of the package that the overlay replaces: in a module, in GOPATH, in etcd 3.4.
 PACKAGES = ("go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp",
             "go.etcd.io/etcd/server/etcdserver/api/rafthttp",
@@ -43,8 +46,19 @@ def name_of(path: str) -> str:
     return re.sub(r"/v\d+$", "", path).rpartition("/")[2]
 
 
-def converted(path: str, imports: dict, copy: str) -> str:
-    """Returns the path of a Go file that etcd's package can contain: `path`, or `copy`.
+def copy_of(path: str, text: str, copies: str) -> str:
+    """Writes a changed file. Its path depends on its text, so that checkouts can share `copies`."""
+    directory = os.path.join(copies, hashlib.sha256(text.encode()).hexdigest()[:16])
+    os.makedirs(directory, exist_ok=True)
+    with tempfile.NamedTemporaryFile("w", encoding="utf-8", dir=directory, delete=False) as file:
+        file.write(text)
+    copy = os.path.join(directory, os.path.basename(path))
+    os.replace(file.name, copy)
+    return copy
+
+
+def converted(path: str, imports: dict, copies: str) -> str:
+    """Returns the path of a Go file that etcd's package can contain: `path`, or a copy.
 
     The file imports etcd's packages by their paths in `imports`. The files of Hawser's Go module
     become a part of the same package, because an overlay cannot add a directory for cgo.
@@ -56,12 +70,11 @@ def converted(path: str, imports: dict, copy: str) -> str:
     changed = re.sub(r'\t"hawser"\n|\bhawser\.(?=[A-Z])', "", changed)
     changed = re.sub(r"(?m)^package hawser$", "package rafthttp", changed)
     changed = changed.replace("#cgo pkg-config: hawser-c\n", "#cgo LDFLAGS: -lhawser_c\n")
-    if changed == text:
-        return path
-    os.makedirs(os.path.dirname(copy), exist_ok=True)
-    with open(copy, "w", encoding="utf-8") as file:
-        file.write(changed)
-    return copy
+    if 'import "C"' in text and os.path.exists(HEADER):
+        # Go's build cache does not notice a change of the header itself.
+        with open(HEADER, "rb") as header:
+            changed += f"\n// hawser.h: {hashlib.sha256(header.read()).hexdigest()}\n"
+    return path if changed == text else copy_of(path, changed, copies)
 
 
 def sources_for(package: dict) -> list:
@@ -100,11 +113,7 @@ def changed_embed(package: dict, copies: str) -> dict:
     if count != 1:
         sys.exit(f"overlay.py: {target} has no function configurePeerListeners; "
                  "this version of etcd is not supported")
-    copy = os.path.join(copies, "embed", "etcd.go")
-    os.makedirs(os.path.dirname(copy), exist_ok=True)
-    with open(copy, "w", encoding="utf-8") as file:
-        file.write(text)
-    return {target: copy}
+    return {target: copy_of(target, text, copies)}
 
 
 def overlay(others: list) -> dict:
@@ -122,7 +131,7 @@ def overlay(others: list) -> dict:
                for path in sources_for(package)}
     targets.update({os.path.abspath(other): os.path.abspath(other) for other in others})
     for target, path in targets.items():
-        files[target] = converted(path, imports, os.path.join(copies, os.path.basename(path)))
+        files[target] = converted(path, imports, copies)
     return {"Replace": {**files, **changed_embed(package, copies)}}
 
 

@@ -99,10 +99,10 @@ func (g generator) envelope(group uint64, messageType uint32) Envelope {
 	return e
 }
 
-// seeds returns a fixed seed, and one that follows from the commit.
+// seeds returns a fixed seed, and one that follows from the digest of the tested code.
 func seeds() []int64 {
 	hash := fnv.New32()
-	hash.Write([]byte(os.Getenv("HAWSER_COMMIT")))
+	hash.Write([]byte(os.Getenv("HAWSER_DIGEST")))
 	return []int64{1, int64(hash.Sum32())}
 }
 

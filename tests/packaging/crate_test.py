@@ -51,7 +51,6 @@ class CrateTest(unittest.TestCase):
         cls.project = os.path.join(cls.scratch, "project")
         os.makedirs(f"{cls.project}/src")
         shutil.copy(f"{HERE}/crate_program.rs", f"{cls.project}/src/main.rs")
-        shutil.copy(f"{CRATES}/Cargo.lock", cls.project)
         with open(f"{cls.project}/Cargo.toml", "w", encoding="utf-8") as file:
             file.write(MANIFEST)
         cls.program = f"{cls.project}/target/debug/program"

@@ -234,8 +234,8 @@ class ExamplesTest(unittest.TestCase):
 
     def test_documentation_is_installed(self):
         files = installed.files_below(os.path.join(self.prefix, "share/doc/hawser"))
-        for path in ("README.md", "LICENSE", "CHANGELOG.md", "operating.md", "stream.svg",
-                     "examples/hello.cc", "examples/member.c"):
+        for path in ("LICENSE", "operating/alerts.yml", "stream.svg", "examples/hello.cc",
+                     "examples/member.c"):
             self.assertIn(path, files)
 
     def test_installed_files_do_not_name_build_directories(self):

@@ -4,6 +4,7 @@ make_prefix() installs Hawser twice and then moves the prefix, so the tests also
 reinstallation and a moved prefix.
 """
 
+import hashlib
 import os
 import re
 import shutil
@@ -11,6 +12,8 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from contextlib import contextmanager
+from typing import Iterator
 from xml.etree import ElementTree
 
 INSTALL_FILES = "tools/packaging/install_files.py"
@@ -45,34 +48,37 @@ def make_prefix(scratch):
     return moved
 
 
-def run_situations(prefix, member):
-    """Runs the short form of docs/situations.md with a member program."""
-    print(run([sys.executable, "tests/situations/run.py", prefix, member, "--short"],
-              env={**os.environ, "TMPDIR": os.environ.get("TEST_TMPDIR", "")}))
+@contextmanager
+def temporary_installation() -> Iterator[tuple[str, str]]:
+    """Yields a scratch directory, and the prefix of an installation in it."""
+    with tempfile.TemporaryDirectory() as scratch:
+        install(f"{scratch}/prefix")
+        yield scratch, f"{scratch}/prefix"
 
 
-def run_soak(raft: str, prefix: str, member: str) -> None:
-    """Runs the short form of docs/soak.md with a member program: one cluster, and one storm."""
-    print(run([sys.executable, "tests/situations/run_soak.py", raft, "--built", prefix, member,
-               "--minutes=0.15", "--seed=1"],
-              env={**os.environ, "TMPDIR": os.environ.get("TEST_TMPDIR", "")}))
+def copy_sources(root: str, *directories: str) -> None:
+    """Copies directories below `root`, because Go and Cargo do not follow Bazel's links."""
+    for directory in directories:
+        shutil.copytree(directory, os.path.join(root, directory))
 
 
-def run_card_cut(prefix: str, member: str) -> None:
-    """Runs the situation card_cut of docs/situations.md with a member program."""
-    print(run([sys.executable, "tests/situations/run.py", prefix, member, "card_cut",
-               "--card=bench/card/libhawser_card.so"],
-              env={**os.environ, "TMPDIR": os.environ.get("TEST_TMPDIR", "")}))
+def digest_of(*directories: str) -> str:
+    """Returns a digest of Hawser's library and of these directories, from which seeds follow."""
+    digest = hashlib.sha256()
+    for path in (f"{BUILT}/libhawser.so", *(os.path.join(directory, name)
+                                            for directory in directories
+                                            for name in files_below(directory))):
+        with open(path, "rb") as file:
+            digest.update(file.read())
+    return digest.hexdigest()
 
 
-def run_contests(raft, prefix, member, *arguments):
-    """Runs the short form of the contests of docs/situations.md, which must give numbers."""
-    output = run([sys.executable, "tests/situations/compare.py", raft, prefix, member, "--short",
-                  *arguments], env={**os.environ, "TMPDIR": os.environ.get("TEST_TMPDIR", "")})
-    print(output)
-    for contest in ("4 clients", "compression"):
-        if not re.search(rf"^\| {contest}( \| [\d.]+){{4,}} \|$", output, re.MULTILINE):
-            raise AssertionError(f"the contest {contest} has given no numbers")
+def commands_of_manual(page: str, words: str) -> str:
+    """Returns the one indented block of a page that contains these words."""
+    with open(page, encoding="utf-8") as file:
+        (commands,) = [block for block in re.findall(r"\n\n((?: {4}.*\n)+)", file.read())
+                       if words in block]
+    return commands
 
 
 def check_old_library_is_named(test: unittest.TestCase, program: str, scratch: str) -> None:

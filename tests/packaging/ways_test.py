@@ -26,8 +26,8 @@ def run(*command: str, cwd: str = ROOT) -> str:
 
 
 def section(title: str) -> str:
-    """Returns the text of a section of docs/packaging.md."""
-    with open(os.path.join(ROOT, "docs/packaging.md"), encoding="utf-8") as file:
+    """Returns the code blocks of a section of docs/packaging.md."""
+    with open("docs/code/packaging.md", encoding="utf-8") as file:
         return file.read().partition(f"\n### {title}\n")[2].partition("\n##")[0]
 
 
@@ -86,7 +86,6 @@ class FetchContentTest(ProjectTest):
 class BazelWorkspaceTest(ProjectTest):
 
     def test_project_builds_and_runs(self) -> None:
-        """Compiles each source file by itself, which also finds missing includes."""
         self.make_project("Bazel 4.2")
         # In such a short run, the optimizing compiler of Java costs more time than it saves.
         run("bazel", "--batch", f"--output_base={self.directory}.out",

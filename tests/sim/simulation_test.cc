@@ -12,7 +12,7 @@
 #include "absl/strings/string_view.h"
 #include "base/log.h"
 #include "tests/sim/seed_runner.h"
-#include "tests/support/commit_seed.h"
+#include "tests/support/program_seed.h"
 
 namespace hawser {
 namespace {
@@ -60,8 +60,8 @@ TEST(SimulationTest, SeedWithFullQueuesAfterOutagesPasses) { ExpectSeedsPass(179
 // A node handles the messages of other peers for 5 s while a SWITCH waits to be read.
 TEST(SimulationTest, SeedWithBusyNodeDuringSwitchPasses) { ExpectSeedsPass(3005542, 1); }
 
-TEST(SimulationTest, SeedsOfCommitPass) {
-  const uint64_t first_seed = CommitSeed();
+TEST(SimulationTest, SeedsOfProgramPass) {
+  const uint64_t first_seed = ProgramSeed();
   constexpr uint64_t kSeeds = 60;
   RecordProperty("first_seed", std::to_string(first_seed));
   std::printf("To run these seeds again: bazel run //tests/sim:simulate -- --seeds=%ju..%ju\n",
@@ -76,8 +76,8 @@ TEST(SimulationTest, FixedSeedsOfElectionsPassAndUseAllEvidence) {
   }
 }
 
-TEST(SimulationTest, SeedsOfCommitPassElections) {
-  ExpectSeedsPass(CommitSeed(), 60, SeedKind::kElections);
+TEST(SimulationTest, SeedsOfProgramPassElections) {
+  ExpectSeedsPass(ProgramSeed(), 60, SeedKind::kElections);
 }
 
 }  // namespace

@@ -48,8 +48,10 @@ inline std::map<std::string, std::string> FurtherOptions() {
 
 // Sets one of the options that the soak chooses. C++ has no function that takes their names.
 inline void SetOption(const std::string& name, const std::string& value, Options* options) {
-  const std::map<std::string, bool*> flags = {{"checksums", &options->checksums},
-                                              {"merge_runs", &options->merge_runs}};
+  std::map<std::string, bool*> flags = {{"checksums", &options->checksums}};
+#if __has_include("hawser/transport/election.h")  // Version 0.1 has neither.
+  flags["merge_runs"] = &options->merge_runs;
+#endif
   const std::map<std::string, uint32_t*> numbers = {
       {"append_queue_messages_max", &options->tuning.append_queue_messages_max},
       {"codec_groups_max", &options->tuning.codec_groups_max},

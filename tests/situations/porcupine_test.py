@@ -1,7 +1,6 @@
-"""Builds the checker with Debian's Go, and gives it histories whose verdict is known."""
+"""Gives the checker histories whose verdict is known."""
 
 import os
-import pwd
 import shutil
 import subprocess
 import sys
@@ -24,16 +23,8 @@ class PorcupineTest(unittest.TestCase):
     def setUpClass(cls) -> None:
         scratch = Path(installed.make_scratch())
         cls.addClassCleanup(shutil.rmtree, scratch)
-        cls.checker, cls.history = scratch / "checker", scratch / "history.json"
-        # The caches of Go are in the home directory.
-        environment = {**os.environ, "PATH": installed.DEBIAN_FIRST, "GOTOOLCHAIN": "local",
-                       "HOME": pwd.getpwuid(os.getuid()).pw_dir}
-        environment.pop("GOROOT", None)
-        # Go does not follow the symbolic links of Bazel.
-        sources = shutil.copytree("tests/situations/porcupine", scratch / "sources")
-        installed.run(["go", "vet", "."], cwd=sources, env=environment)
-        installed.run(["go", "build", "-buildvcs=false", "-o", str(cls.checker), "."], cwd=sources,
-                      env=environment)
+        cls.checker = Path("tests/situations/checker/checker").absolute()
+        cls.history = scratch / "history.json"
 
     def accepts(self, writes: WriteTimes, *reads: Read) -> bool:
         return register.is_linearizable(writes, list(reads), self.checker, self.history)
@@ -67,5 +58,4 @@ class PorcupineTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    installed.require("go")
     installed.run_tests()

@@ -20,7 +20,8 @@ from cluster import Cluster
 from member import Program
 from waiting import Broken
 
-SHORT_FORM = ("steady", "leader_killed", "replaced", "slow_follower")
+SHORT_FORM = ("steady", "leader_killed", "replaced", "slow_follower", "snapshot_slow",
+              "shutdown_leader_slow_link")
 
 
 class Run:

@@ -13,9 +13,8 @@ import pwd
 import shutil
 import subprocess
 import tempfile
-import tomllib
 from contextlib import contextmanager
-from typing import Iterator
+from typing import IO, Iterator
 
 # Bazel gives a test another HOME.
 HOME = pwd.getpwuid(os.getuid()).pw_dir
@@ -32,6 +31,8 @@ LATER_GO_BUILDS = {
     "x86_64": ("amd64", "h1:ZOmGe1OnfREDMIdb1Qi4G9JSuDPBLGExZMQ4nis1RXM="),
     "aarch64": ("arm64", "h1:sYL/O6MqS68ML0kjsQ36WoYIpJqkw60TxizWUYUKQMc="),
 }
+
+STATICCHECK = "honnef.co/go/tools/cmd/staticcheck@v0.8.2"
 
 # Go builds faster without debug information, and without inlining in etcd and its dependencies.
 ETCD_BUILD_FLAGS = ("-ldflags=-w", *(f"-gcflags={host}/...=-dwarf=false -l" for host in (
@@ -66,20 +67,28 @@ def cargo_environment(prefix: str) -> dict[str, str]:
 
 
 @contextmanager
+def locked(directory: str) -> Iterator[IO[str]]:
+    """Reserves a directory of CACHE, and yields the file that has the lock."""
+    os.makedirs(CACHE, exist_ok=True)
+    with open(f"{directory}.lock", "a+", encoding="utf-8") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield file
+
+
+@contextmanager
 def cargo_target(workspace: str, environment: dict[str, str]) -> Iterator[None]:
     """Reserves CARGO_TARGET, and removes the builds of our crates that another workspace has left.
 
     Cargo trusts times of modification, and could take such a build as current.
     """
-    os.makedirs(CACHE, exist_ok=True)
-    with open(f"{CARGO_TARGET}.lock", "a+", encoding="utf-8") as last_workspace:
-        fcntl.flock(last_workspace, fcntl.LOCK_EX)
+    with locked(CARGO_TARGET) as last_workspace:
         last_workspace.seek(0)
         if last_workspace.read() != workspace:
             last_workspace.truncate(0)
-            with open(f"{workspace}/Cargo.lock", "rb") as versions:
-                packages = tomllib.load(versions)["package"]
-            own = [f"--package={each['name']}" for each in packages if "source" not in each]
+            metadata = subprocess.run(["cargo", "metadata", "--no-deps", "--format-version=1"],
+                                      cwd=workspace, env=environment, check=True,
+                                      stdout=subprocess.PIPE).stdout
+            own = [f"--package={each['name']}" for each in json.loads(metadata)["packages"]]
             subprocess.run(["cargo", "clean", "--quiet", *own], cwd=workspace, env=environment,
                            check=True)
             print(workspace, end="", file=last_workspace, flush=True)
@@ -95,14 +104,31 @@ def later_go(environment: dict[str, str]) -> str:
     if module["Sum"] != checksum:
         raise ValueError(f"{module['Zip']} has the wrong checksum {module['Sum']}")
     root = os.path.join(CACHE, os.path.basename(name))
-    if not os.path.exists(os.path.join(root, "VERSION")):
-        _copy_programs(module["Dir"], root)
+    with locked(root):
+        if not os.path.exists(os.path.join(root, "VERSION")):
+            _copy_programs(module["Dir"], root)
     return os.path.join(root, "bin/go")
+
+
+def later_go_environment(prefix: str) -> dict[str, str]:
+    """Returns variables with which `go` is that of LATER_GO."""
+    environment = go_environment(prefix)
+    return {**environment,
+            "PATH": f"{os.path.dirname(later_go(environment))}:{environment['PATH']}"}
+
+
+def staticcheck(environment: dict[str, str]) -> str:
+    """Returns the path of STATICCHECK. Debian's staticcheck cannot read the code of LATER_GO."""
+    directory = os.path.join(CACHE, os.path.basename(STATICCHECK))
+    with locked(directory):
+        if not os.path.exists(f"{directory}/staticcheck"):
+            subprocess.run(["go", "install", "-ldflags=-w", STATICCHECK], cwd="/", check=True,
+                           env={**environment, "GOBIN": directory, "CGO_ENABLED": "0"})
+    return f"{directory}/staticcheck"
 
 
 def _copy_programs(module: str, root: str) -> None:
     """Makes a GOROOT for a module, whose own files are not executable."""
-    os.makedirs(CACHE, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=CACHE) as scratch:
         unfinished = os.path.join(scratch, "go")
         for pattern in ("bin/*", "pkg/tool/*/*"):

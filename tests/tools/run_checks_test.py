@@ -4,7 +4,9 @@
 import os
 import subprocess
 import sys
+import tempfile
 import unittest
+from unittest import mock
 
 ROOT = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..")
 sys.path.insert(0, os.path.join(ROOT, "tools", "ci"))
@@ -34,16 +36,21 @@ class ArgumentsTest(unittest.TestCase):
             self.assertIn('exec tools/test "${@:-all}"', file.read())
 
     def test_core_is_one_build(self):
-        self.assertEqual((["core"], ["tests"]), listed("core"))
+        self.assertEqual((["core"], ["build", "tests"]), listed("core"))
 
     def test_sanitizers_are_two_parts(self):
-        self.assertEqual((["asan", "tsan"], ["asan", "tsan"]), listed("sanitizers"))
+        self.assertEqual((["asan", "tsan"], ["build for asan", "asan", "build for tsan", "tsan"]),
+                         listed("sanitizers"))
+
+    def test_checks_without_a_build_come_first(self):
+        lint = listed("lint")[1]
+        self.assertEqual([*lint, "packages", "clang-tidy"], listed("all")[1][:len(lint) + 2])
 
     def test_quick_leaves_out_only_the_sanitizers(self):
         self.assertEqual({"asan", "tsan"}, set(parts.NAMES) - set(listed("--quick")[0]))
 
-    def test_flag_all_adds_fuzzers_and_clang_tidy(self):
-        self.assertEqual([*listed("all")[1], "fuzzers build", "clang-tidy of the product"],
+    def test_flag_all_adds_fuzzers_and_single_files(self):
+        self.assertEqual([*listed("all")[1], "fuzzers build", "build of single files"],
                          listed("--all")[1])
 
     def test_unknown_part_is_refused(self):
@@ -53,10 +60,41 @@ class ArgumentsTest(unittest.TestCase):
         self.assertIn("unknown argument cobol", result.stderr)
 
     def test_target_that_one_part_leaves_out_runs_with_its_own_part(self):
-        for names in (["core", "packaging"], ["integration", "libraft"]):
+        for names in (["core", "packaging"], ["integration", "libraft"], ["libraft", "go"]):
             patterns = parts.patterns_of(parts.named(names))
-            left_out, = parts.named(names)[0].without
+            left_out = parts.named(names[:1])[0].without[0]
             self.assertLess(patterns.index(f"-{left_out}"), patterns.index(left_out))
+
+
+class GateTest(unittest.TestCase):
+
+    def passed_after(self, first, gate):
+        chosen = [steps.Step("first", [first]), steps.Step("gate", [gate], is_gate=True),
+                  steps.Step("last", ["true"])]
+        return run_checks.run_steps(chosen).passed
+
+    def test_failure_before_or_in_a_gate_ends_the_run_behind_the_gate(self):
+        self.assertEqual([3, 1, 1], [self.passed_after("true", "true"),
+                                     self.passed_after("false", "true"),
+                                     self.passed_after("true", "false")])
+
+    def test_last_step_of_lint_is_a_gate(self):
+        self.assertTrue(steps.lint_steps()[-1].is_gate)
+
+
+class SourceDigestTest(unittest.TestCase):
+
+    def test_each_change_except_that_of_a_page_changes_the_digest(self):
+        with tempfile.TemporaryDirectory() as tree:
+            def digest_after(script):
+                return subprocess.run(
+                    ["sh", "-ec", f"{script}; {ROOT}/tools/ci/workspace_status.py"], cwd=tree,
+                    check=True, stdout=subprocess.PIPE).stdout
+
+            first = digest_after("git init --quiet; echo 1 > a.cc")
+            self.assertEqual(first, digest_after("echo 1 > a.md"))
+            later = map(digest_after, ("echo 2 > a.cc", "mv a.cc b.cc", "chmod +x b.cc"))
+            self.assertEqual(4, len({first, *later}))
 
 
 class ResultsTest(unittest.TestCase):
@@ -95,6 +133,11 @@ class ResultsTest(unittest.TestCase):
 
 class VirtualMachineStepTest(unittest.TestCase):
 
+    def setUp(self):
+        home = self.enterContext(tempfile.TemporaryDirectory())
+        self.enterContext(mock.patch.dict(os.environ, HOME=home))
+        self.digest = self.enterContext(mock.patch("run_checks.source_digest", return_value="a"))
+
     def outcomes(self, script):
         """Runs the script with the list of cases as $2."""
         step = steps.Step("rdma", ["bash", "-c", script, "-"], steps.Kind.RDMA_VM)
@@ -106,6 +149,14 @@ class VirtualMachineStepTest(unittest.TestCase):
     def test_exit_code_counts_although_cases_passed(self):
         script = """echo '[{"name": "a", "outcome": "passed"}]' > "$2"; exit 3"""
         self.assertEqual(["passed", "failed"], self.outcomes(script))
+        self.assertEqual(["failed"], self.outcomes("true"))
+
+    def test_passed_run_is_kept_until_the_sources_change(self):
+        script = """echo '[{"name": "a", "outcome": "passed"}]' > "$2" """
+        self.assertEqual(["passed"], self.outcomes(script))
+        self.assertEqual(["passed"], self.outcomes("false"))
+        self.digest.return_value = "b"
+        self.assertEqual(["failed"], self.outcomes("false"))
 
 
 if __name__ == "__main__":

@@ -31,7 +31,8 @@ def read_seconds(path: str) -> dict[str, float]:
     seconds: dict[str, float] = {}
     for event in _read_events(path):
         result = event.get("testResult")
-        if result and not result.get("cachedLocally"):
+        if result and not (result.get("cachedLocally") or
+                           result.get("executionInfo", {}).get("cachedRemotely")):
             label = event["id"]["testResult"]["label"]
             milliseconds = int(result.get("testAttemptDurationMillis", 0))
             seconds[label] = seconds.get(label, 0) + milliseconds / 1000

@@ -1,11 +1,19 @@
 #!/usr/bin/env python3
-"""Fails if a Bazel target belongs to no part of tools/test, or if no part runs a test."""
+"""Fails if a Bazel target belongs to no part of tools/test, or if no part runs a test.
+
+Also fails if clang-tidy would not see a C++ file.
+"""
 
 import os
 import subprocess
 import sys
 
 import parts
+
+# The files that no C++ target has: those that need NuRaft, which nuraft_test.py checks, and the
+# plugin of clang-tidy itself.
+WITHOUT_TARGET = ("build_defs/skip_system_headers.cc", "examples/counter.cc",
+                  "tests/adapters/nuraft/", "tests/situations/nuraft/")
 
 
 def lines_of(*command: str) -> set[str]:
@@ -31,6 +39,11 @@ def problems() -> list[str]:
     found += [f"{label} runs only with sanitizers, but has a tag that excludes them"
               for label in query(r'attr(tags, "\bsanitized\b", '
                                  r'attr(tags, "\b(once|optimized)\b", tests(//...)))')]
+    sources = {label[2:].replace(":", "/")
+               for label in query('labels(srcs, kind("cc_.* rule", //...))')}
+    found += [f"{path} is in no C++ target, so clang-tidy does not see it"
+              for path in lines_of("git", "ls-files", "*.cc") - sources
+              if not path.startswith(WITHOUT_TARGET)]
     return sorted(found)
 
 

@@ -15,16 +15,26 @@ class Part:
     targets: tuple[str, ...] = ()
     # Targets that match these patterns, but belong to another part.
     without: tuple[str, ...] = ()
+    # The Rafts whose tests run members of earlier releases.
+    rafts: tuple[str, ...] = ()
 
 
 def _below(*directories: str) -> tuple[str, ...]:
     return tuple(f"//{directory}/..." for directory in directories)
 
 
+def _situations(*names: str) -> tuple[str, ...]:
+    return tuple(f"//tests/situations:{name}" for name in names)
+
+
+# The targets of tests/situations that need Go or Rust.
+_GO_SITUATIONS = _situations("checker", "checker_script", "hashicorp_test", "porcupine_test")
+_RUST_SITUATIONS = _situations("openraft_test", "raft_rs_test")
+_ETCD_SITUATIONS = _situations("etcd_test")
 # Needs a compiler for another architecture.
 _ARM64_TEST = "//tests/codec:crc32c_arm64_test"
-# Needs Go, unlike the other tests of its directory.
-_PORCUPINE_TEST = "//tests/situations:porcupine_test"
+# Reads only the source tree.
+_CODE_BLOCKS_TEST = "//tests/packaging:code_blocks_test"
 
 PARTS = (
     Part("core", "the transport, the codec and the simulation",
@@ -40,25 +50,34 @@ PARTS = (
                 "tests/tools/flags", "tests/tools/hawserctl")),
     Part("c", "the C interface", _below("adapters/c", "tests/adapters/c")),
     Part("go", "the Go modules and hashicorp/raft",
-         (*_below("adapters/go", "bench/hashicorp", "tests/adapters/go"), _PORCUPINE_TEST)),
+         (*_below("adapters/go", "bench/hashicorp", "tests/adapters/go"), *_GO_SITUATIONS),
+         rafts=("hashicorp",)),
     Part("rust", "the crates, openraft and raft-rs",
-         _below("adapters/rust", "bench/openraft", "examples/many_groups", "tests/adapters/rust")),
-    Part("etcd", "etcd over Hawser", _below("adapters/etcd", "bench/etcd", "tests/adapters/etcd")),
+         (*_below("adapters/rust", "bench/openraft", "examples/many_groups", "tests/adapters/rust"),
+          *_RUST_SITUATIONS),
+         rafts=("openraft", "raft-rs")),
+    Part("etcd", "etcd over Hawser",
+         (*_below("adapters/etcd", "bench/etcd", "tests/adapters/etcd"), *_ETCD_SITUATIONS),
+         rafts=("etcd",)),
     Part("libraft", "C-Raft over Hawser, and the key-value store",
          _below("adapters/libraft", "tools/kv_demo", "tests/adapters/libraft",
                 "tests/integration/libraft", "tests/situations", "tests/tools/kv_demo"),
-         without=(_PORCUPINE_TEST,)),
+         without=(*_GO_SITUATIONS, *_RUST_SITUATIONS, *_ETCD_SITUATIONS), rafts=("libraft",)),
     Part("nuraft", "NuRaft over Hawser, with your copy of NuRaft (docs/nuraft.md)",
-         _below("adapters/nuraft", "tests/adapters/nuraft")),
+         _below("adapters/nuraft", "tests/adapters/nuraft"), rafts=("nuraft",)),
+    Part("costs", "instructions, system calls, atomics and allocations for each entry",
+         _below("tests/costs")),
     Part("bench", "the benchmarks", _below("bench", "tests/bench")),
     Part("packaging", "installations, examples, Debian packages, CMake and other Bazel projects",
          (*_below("docs", "examples", "tools/packaging", "tests/packaging", "tests/sketches"),
-          "//:all", _ARM64_TEST)),
+          "//:all", _ARM64_TEST),
+         without=(_CODE_BLOCKS_TEST,)),
     Part("rdma", "RDMA links in a virtual machine", _below("tests/rdma_vm")),
     Part("asan", "the C++ tests with AddressSanitizer and UndefinedBehaviorSanitizer"),
     Part("tsan", "the C++ tests that use threads, with ThreadSanitizer"),
-    Part("lint", "formats, linters, types, the project's rules and its scripts",
-         (*_below("tests/tidy"), "//tests/tools:all")),
+    Part("clang-tidy", "all C++ with clang-tidy and the thread annotations"),
+    Part("lint", "what needs no build: formats, linters, types, rules, generated pages and scripts",
+         (*_below("tests/tidy"), "//tests/tools:all", _CODE_BLOCKS_TEST)),
 )
 
 NAMES = tuple(part.name for part in PARTS)

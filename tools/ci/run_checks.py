@@ -14,16 +14,20 @@ import sys
 import tempfile
 import textwrap
 import time
+from dataclasses import asdict
 from typing import Optional
 
 import bazel_events
 import parts
 from bazel_events import Case
 from results import Results, minutes
-from steps import Kind, Step, slow_steps, steps_of
+from steps import Kind, Step, needs_version_14, slow_steps, steps_of
+from workspace_status import machine_digest, source_digest
 
 # A step that takes longer is killed and counts as a failure.
 STEP_SECONDS_MAX = 60 * 60
+# The exit code of `bazel test` if the build has succeeded, but no test was selected.
+NO_TESTS_FOUND = 4
 
 
 def end(process: subprocess.Popen) -> None:
@@ -64,18 +68,22 @@ def run_bazel_test(step: Step, scratch: str, results: Results) -> list[Case]:
     code = run_command([*step.command[:2], f"--build_event_json_file={events}", *step.command[2:]])
     cases = bazel_events.read_cases(events)
     results.add_times(step.name, bazel_events.read_seconds(events))
+    if step.may_be_empty and code == NO_TESTS_FOUND:
+        code = 0
     if code != 0 and not any(case.outcome == "failed" for case in cases):
         cases.append(Case("bazel test", "failed", reason_of(code)))
     return cases
 
 
+def read_cases(path: str) -> list[Case]:
+    with open(path, encoding="utf-8") as file:
+        return [Case(**case) for case in json.load(file)]
+
+
 def run_in_vm(step: Step, scratch: str, results: Results) -> list[Case]:
     listed = os.path.join(scratch, "cases.json")
     code = run_command([*step.command, "--cases", listed])
-    cases = []
-    if os.path.exists(listed):
-        with open(listed, encoding="utf-8") as file:
-            cases = [Case(**case) for case in json.load(file)]
+    cases = read_cases(listed) if os.path.exists(listed) else []
     seconds: dict[str, float] = collections.defaultdict(float)
     for case in cases:
         seconds[case.name.split()[0]] += case.seconds
@@ -85,15 +93,31 @@ def run_in_vm(step: Step, scratch: str, results: Results) -> list[Case]:
     return cases
 
 
+def run_in_vm_unless_passed(step: Step, scratch: str, results: Results) -> list[Case]:
+    """Returns the cases of an earlier run with the same sources and packages, if all passed."""
+    name = f"{source_digest()}_{machine_digest()}.json"
+    kept = os.path.expanduser(f"~/.cache/hawser/rdma_vm/passed/{name}")
+    if os.path.exists(kept):
+        print(f"The sources and packages have not changed since the run in {kept}.", flush=True)
+        return read_cases(kept)
+    cases = run_in_vm(step, scratch, results)
+    if all(case.outcome == "passed" for case in cases):
+        os.makedirs(os.path.dirname(kept), exist_ok=True)
+        with open(f"{kept}.new", "w", encoding="utf-8") as file:
+            json.dump([asdict(case) for case in cases], file)
+        os.replace(file.name, kept)
+    return cases
+
+
 def run_step(step: Step, results: Results) -> list[Case]:
     """Runs the step and returns its cases. Adds the times of its tests to `results`."""
-    if step.skip_reason:
-        return [Case(step.name, "skipped", step.skip_reason)]
+    if reason := step.clang_tool and needs_version_14(step.clang_tool):
+        return [Case(step.name, "skipped", reason)]
     with tempfile.TemporaryDirectory(prefix="hawser-test-") as scratch:
         if step.kind == Kind.BAZEL_TEST:
             return run_bazel_test(step, scratch, results)
         if step.kind == Kind.RDMA_VM:
-            return run_in_vm(step, scratch, results)
+            return run_in_vm_unless_passed(step, scratch, results)
     code = run_command(step.command)
     return [Case(step.name, "passed" if code == 0 else "failed", reason_of(code))]
 
@@ -109,15 +133,10 @@ def run_steps(steps: list[Step]) -> Results:
         outcome = "FAILED" if len(results.failed) > failed_before else "ok"
         print(f"== {step.name}: {outcome}, {len(cases)} run, "
               f"{minutes(time.monotonic() - started)}", flush=True)
+        if step.is_gate and results.failed and number < len(steps):
+            print(f"== the other {len(steps) - number} steps do not run", flush=True)
+            break
     return results
-
-
-def export_commit() -> None:
-    """Sets HAWSER_COMMIT, from which tests derive seeds, unless the caller has set it."""
-    head = subprocess.run(["git", "rev-parse", "HEAD"], stdout=subprocess.PIPE,
-                          stderr=subprocess.DEVNULL, text=True, check=False)
-    if head.returncode == 0:
-        os.environ.setdefault("HAWSER_COMMIT", head.stdout.strip())
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -131,7 +150,6 @@ def parse_arguments() -> argparse.Namespace:
 def main() -> int:
     arguments = parse_arguments()
     os.chdir(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", ".."))
-    export_commit()
     selected = parts.named(arguments.parts)
     steps = steps_of(selected) + (slow_steps() if arguments.slow else [])
     if arguments.list:

@@ -15,10 +15,11 @@ ALLOWED = (
     # NuRaft is in no package. `tools/test nuraft` takes a copy that the user provides.
     Skip("tests", "//tests/adapters/nuraft:nuraft_test *", "NuRaft is in no package; *"),
     Skip("tests", "//tests/adapters/nuraft:nuraft_test *", "HAWSER_NURAFT_SOURCE is not set"),
+    Skip("tests", "//tests/adapters/nuraft:nuraft_test *", "needs version 14, *"),
 
     # Bazel 7 and later are in no package. The variables in the reasons run these cases.
-    Skip("tests", "//tests/packaging:bazel_module_test *", "Debian has no Bazel 7 or later; *"),
-    Skip("tests", "//tests/packaging:bazel_module_test *", "downloads libraries; *"),
+    Skip("build", "//tests/packaging:bazel_module_test *", "Debian has no Bazel 7 or later; *"),
+    Skip("build", "//tests/packaging:bazel_module_test *", "downloads libraries; *"),
 
     # The alert for lost RDMA needs Prometheus in the virtual machine, and no part runs it there.
     # tests/operating/alerts_test.yml checks the rule of this alert with given values.
@@ -29,16 +30,20 @@ ALLOWED = (
          "this build contains no planted bugs"),
     Skip("?san", "//tests/transport/*", "sanitizers *"),
 
+    # Other compilers and processors need other instructions.
+    Skip("tests", "//tests/costs:costs_test *", "no table of costs for *"),
+
     # Debian 13 has only later versions, which have other findings.
     Skip("clang-format", "clang-format", "needs version 14, *"),
     Skip("clang-tidy", "clang-tidy", "needs version 14, *"),
 )
 
-# What a container or a user without root can lack. CI must have all of it.
+# What a container, a user without root or a shallow clone can lack. CI must have all of it.
 ALLOWED_OUTSIDE_OF_CI = (
     Skip("*", "*", "this machine has no IPv6"),
     Skip("*", "*", "*cannot create network namespaces*"),
     Skip("*", "*", "cannot count *"),
+    Skip("*", "*", "the repository lacks the commit *"),
 )
 
 

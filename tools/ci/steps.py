@@ -4,7 +4,7 @@ import enum
 import os
 import shutil
 import subprocess
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import parts
 
@@ -13,6 +13,8 @@ BAZEL_OUTPUT = ["--color=no", "--curses=no", "--show_progress_rate_limit=20", "-
 # Tests with the tag "once" check the source tree or tools, so their results do not depend on the
 # build. Tests with the tag "optimized" are meaningful only without sanitizers.
 WITH_SANITIZERS = ["--build_tests_only", "--test_tag_filters=-once,-optimized"]
+# The number of tests is that of the cores, because these tests do not wait.
+TESTS_THAT_COMPILE = ["--test_tag_filters=compiles", "--local_test_jobs=HOST_CPUS"]
 
 
 class Kind(enum.Enum):
@@ -28,8 +30,12 @@ class Step:
     name: str
     command: list[str]
     kind: Kind = Kind.CHECK
-    # Why the command cannot run on this machine, if it cannot.
-    skip_reason: str = ""
+    # A tool of Clang. The step is skipped if the machine has a version other than 14.
+    clang_tool: str = ""
+    # Whether the run ends behind this step if anything has failed until then.
+    is_gate: bool = False
+    # Whether a step with Bazel's tests succeeds if it selects no test.
+    may_be_empty: bool = False
 
 
 def files_of_git(*patterns: str) -> list[str]:
@@ -64,7 +70,7 @@ def formats() -> list[Step]:
     return [
         Step("clang-format",
              [clang_format, "--dry-run", "--Werror", *files_of_git("*.cc", "*.h", "*.proto")],
-             skip_reason=needs_version_14(clang_format)),
+             clang_tool=clang_format),
         # gofmt exits with 0 if it lists a file.
         Step("gofmt", ["bash", "-o", "pipefail", "-c", 'gofmt -l "$@" | { ! grep .; }', "-",
                        *files_of_git("*.go")]),
@@ -99,32 +105,60 @@ def bazel_test(name: str, config: str, targets: list[str], *options: str) -> Ste
     return Step(name, bazel("test", config, targets, *options, *variables), Kind.BAZEL_TEST)
 
 
+def lint_steps() -> list[Step]:
+    """Returns the checks that need no build."""
+    scripts = bazel_test("pages and scripts", "opt", parts.patterns_of(parts.named(["lint"])))
+    return [Step("shellcheck", ["shellcheck", "-x", *shell_scripts()]), *formats(),
+            *python_checks(), Step("rules", ["tools/ci/tidy.py"]),
+            Step("targets of the parts", ["tools/ci/check_parts.py"]),
+            replace(scripts, is_gate=True)]
+
+
+def optimized_steps(selected: list[parts.Part]) -> list[Step]:
+    """Returns the steps of the parts that share the optimized build.
+
+    No compiler runs beside a test with real timers: the first step builds all targets, and runs the
+    tests that compile.
+    """
+    targets = parts.patterns_of(selected)
+    if not targets:
+        return []
+    steps = [replace(bazel_test("build", "opt", targets, *TESTS_THAT_COMPILE), may_be_empty=True)]
+    if rafts := [raft for part in selected for raft in part.rafts]:
+        steps.append(Step("earlier releases", ["tests/situations/releases.py", *rafts]))
+    return [*steps, bazel_test("tests", "opt", targets, "--test_tag_filters=-compiles,-sanitized")]
+
+
+def sanitizer_steps(name: str, config: str, targets: list[str]) -> list[Step]:
+    tests = bazel_test(name, config, targets, *WITH_SANITIZERS)
+    return [Step(f"build for {name}", bazel("build", config, targets, *WITH_SANITIZERS)), tests]
+
+
 def steps_of(selected: list[parts.Part]) -> list[Step]:
-    """Returns the steps that run these parts. All parts share one optimized build."""
-    names = {part.name for part in selected}
-    steps = []
-    if "lint" in names:
-        steps += [Step("shellcheck", ["shellcheck", "-x", *shell_scripts()]), *formats(),
-                  *python_checks(), Step("targets of the parts", ["tools/ci/check_parts.py"])]
-    if targets := parts.patterns_of(selected):
-        steps.append(bazel_test("tests", "opt", targets, "--test_tag_filters=-sanitized"))
+    """Returns the steps that run these parts, with the quickest first."""
+    others = [part for part in selected if part.name != "lint"]
+    names = [part.name for part in others]
+    steps = lint_steps() if others != selected else []
+    if steps and others:
+        # tools/test has installed only the packages of the part lint.
+        steps.append(Step("packages", ["tools/setup", "--for", *names], is_gate=True))
+    if "clang-tidy" in names:
+        steps.append(Step("clang-tidy", bazel("build", "clang-tidy", ["//..."]),
+                          clang_tool="clang-tidy", is_gate=True))
+    steps += optimized_steps(others)
     if "rdma" in names:
         # Runs alone, because its two machines need two cores and have real timers.
         steps.append(Step("rdma", ["tools/vm/checks.py", "--config=opt"], Kind.RDMA_VM))
     if "asan" in names:
-        steps.append(bazel_test("asan", "asan-ubsan", ["//tests/..."], *WITH_SANITIZERS))
+        steps += sanitizer_steps("asan", "asan-ubsan", ["//tests/..."])
     if "tsan" in names:
-        steps.append(bazel_test("tsan", "clang-tsan", parts.THREADED_TESTS, *WITH_SANITIZERS))
-    if "lint" in names:
-        steps.append(Step("clang-tidy", ["tools/ci/clang_tidy_changed.py"],
-                          skip_reason=needs_version_14("clang-tidy")))
+        steps += sanitizer_steps("tsan", "clang-tsan", parts.THREADED_TESTS)
     return steps
 
 
 def slow_steps() -> list[Step]:
     """Returns the steps that only `tools/test --all` runs."""
-    # Leaves out tests and tools, because the whole tree takes over 20 minutes on two cores.
-    product = [f"//{name}/..." for name in ("adapters", "admin", "base", "codec", "raftpb",
-                                            "transport")]
     return [Step("fuzzers build", bazel("build", "fuzz", ["//tests/fuzz/..."])),
-            Step("clang-tidy of the product", bazel("build", "clang-tidy", product))]
+            # Joined files and precompiled headers hide missing includes.
+            Step("build of single files",
+                 bazel("build", "clang", ["//tools/packaging:files"], "--define=joined=no"))]

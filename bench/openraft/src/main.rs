@@ -32,7 +32,9 @@ fn build_member(cargo: &str, driver: &Path, member: &Path) -> Result<String> {
 }
 
 fn main() -> Result<()> {
-    let mut parents = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
+    // Cargo sets the variable while it runs this program, and so can the caller of a moved program.
+    let package = env::var("CARGO_MANIFEST_DIR").unwrap_or(env!("CARGO_MANIFEST_DIR").into());
+    let mut parents = Path::new(&package).ancestors();
     let driver = parents
         .find_map(|parent| Some(parent.join("tests/situations")).filter(|path| path.is_dir()))
         .ok_or("tests/situations is missing")?;

@@ -4,7 +4,9 @@ use std::process::Command;
 
 /// Returns the standard output of the program, or its standard error if it has failed.
 fn run(arguments: &str) -> Result<String, String> {
-    let output = Command::new(env!("CARGO_BIN_EXE_many-groups")).args(arguments.split(' ')).output().unwrap();
+    // The variable names a program that was moved after the build.
+    let program = std::env::var_os("MANY_GROUPS").unwrap_or(env!("CARGO_BIN_EXE_many-groups").into());
+    let output = Command::new(program).args(arguments.split(' ')).output().unwrap();
     let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
     if output.status.success() {
         Ok(text(&output.stdout))

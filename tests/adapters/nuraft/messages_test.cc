@@ -2,8 +2,19 @@
 
 #include <gtest/gtest.h>
 
+#include <cstdlib>
 #include <cstring>
 #include <string>
+
+// The sum of all allocations. The program has one thread.
+static size_t allocated_bytes = 0;
+
+void* operator new(size_t bytes) {
+  allocated_bytes += bytes;
+  return std::malloc(bytes);
+}
+void operator delete(void* memory) noexcept { std::free(memory); }
+void operator delete(void* memory, size_t) noexcept { std::free(memory); }
 
 namespace hawser {
 namespace {
@@ -120,13 +131,16 @@ TEST(NuRaftMessagesTest, MetadataArrivesUnchanged) {
   }
 }
 
-TEST(NuRaftMessagesTest, EveryChangedByteIsHandled) {
+TEST(NuRaftMessagesTest, NoChangedByteCausesLargeAllocation) {
   const std::string request = Encode(*MakeRequest(nuraft::append_entries_request));
   for (size_t i = 0; i < request.size(); ++i) {
     for (int change = 1; change < 256; ++change) {
       std::string changed = request;
       changed[i] = static_cast<char>(changed[i] ^ change);
-      DecodeRequest(changed, true);  // Must neither crash nor allocate much memory.
+      const size_t before = allocated_bytes;
+      DecodeRequest(changed, true);
+      // Each byte can at most announce an entry.
+      ASSERT_LT(allocated_bytes - before, request.size() * 2 * sizeof(log_entry)) << i;
     }
   }
 }

@@ -8,15 +8,18 @@ If HAWSER_NURAFT_SOURCE is the directory with the sources of the installed NuRaf
 NuRaft's own tests over Hawser, which takes about 20 minutes.
 """
 
+import glob
 import os
 import re
 import shutil
 import sys
 import unittest
+from pathlib import Path
 
 sys.path[:0] = [os.path.abspath("tests/packaging"), os.path.abspath("tests/situations")]
 import installed  # noqa: E402
 import toolchains  # noqa: E402
+from builds import Build  # noqa: E402
 
 
 # NuRaft's tests that use the network.
@@ -62,6 +65,16 @@ class NuRaftTest(unittest.TestCase):
         return installed.run([program], timeout=timeout, cwd=self.scratch,
                              env={**os.environ, "LD_LIBRARY_PATH": path})
 
+    def test_clang_tidy_has_no_findings(self):
+        if "version 14." not in installed.run(["clang-tidy", "--version"]):
+            self.skipTest("needs version 14, which Debian 12 has")
+        headers = self.nuraft[:2]  # The other flags are for the linker.
+        sources = [path for path in glob.glob("tests/adapters/nuraft/*.cc")
+                   if not path.endswith("asio_service.cc")]  # Needs the sources of NuRaft.
+        installed.run(["clang-tidy", "--quiet", "--config-file=.clang-tidy", *sources,
+                       "examples/counter.cc", "tests/situations/nuraft/member.cc", "--",
+                       "-std=c++17", "-I.", f"-I{self.prefix}/include", *headers])
+
     def test_example(self):
         self.assertIn("sum: 6\n" * 3, self.output_of(
             ["examples/counter.cc"], "-Wall", "-Werror"))
@@ -78,16 +91,9 @@ class NuRaftTest(unittest.TestCase):
                     "-lgtest", "-lgtest_main", timeout=180))
 
     def test_situations(self):
-        member, lib = f"{self.scratch}/member", f"{self.prefix}/lib"
-        environment = {**os.environ, "PKG_CONFIG_PATH": f"{lib}/pkgconfig"}
-        hawser = installed.run(["pkg-config", "--cflags", "--libs", "hawser-admin"],
-                               env=environment).split()
-        installed.run(["g++", "-std=c++17", "-I.", "tests/situations/nuraft/member.cc", "-o",
-                       member, *self.nuraft, "-lnuraft", "-lssl", "-lcrypto", "-pthread", *hawser,
-                       f"-Wl,-rpath-link,{lib}"])
-        installed.run_situations(self.prefix, member)
-        installed.run_soak("nuraft", self.prefix, member)
-        installed.run_contests("nuraft", self.prefix, member)
+        Build(Path.cwd(), Path(self.scratch), Path(self.prefix)).build_member("nuraft")
+        installed.run([sys.executable, "tests/situations/rafts_test.py", "Nuraft"],
+                      env={**os.environ, "PROGRAMS": self.scratch, "XML_OUTPUT_FILE": os.devnull})
 
     def test_tests_of_nuraft(self):
         source = os.environ.get("HAWSER_NURAFT_SOURCE")

@@ -1,4 +1,4 @@
-"""Checks and tests the crates and builds their benchmark, with an installed Hawser."""
+"""Runs the tests, the examples and the benchmark of the crates with an installed Hawser."""
 
 import os
 import shutil
@@ -10,10 +10,7 @@ sys.path[:0] = [os.path.abspath("tests/packaging"), os.path.abspath("tests/situa
 import installed  # noqa: E402
 import toolchains  # noqa: E402
 
-# The same options for each command, so that Cargo builds each dependency once. Cargo.lock has a
-# version 0.10.0-alpha of openraft.
-OPTIONS = ("--locked", "--workspace", "--features=alpha")
-TARGET = toolchains.CARGO_TARGET
+PROGRAMS = os.path.abspath("tests/adapters/rust/programs")
 
 
 def read_toml(path: str) -> dict:
@@ -25,42 +22,33 @@ class RustTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.scratch = scratch = installed.make_scratch()
-        cls.addClassCleanup(shutil.rmtree, scratch)
-        cls.prefix = installed.make_prefix(scratch)
-        cls.environment = {**toolchains.cargo_environment(cls.prefix), "HAWSER_SELF_CHECK": "1"}
-        for directory in ("adapters/rust", "bench/openraft", "examples/many_groups",
-                          "tests/situations"):
-            shutil.copytree(directory, os.path.join(scratch, directory))
-        os.makedirs(os.path.join(scratch, "tests/bench/card"))
-        shutil.copy("tests/bench/card/follower.rs", os.path.join(scratch, "tests/bench/card"))
-        cls.workspace = os.path.join(scratch, "adapters/rust")
-        # The workspace is new, so clippy sees all our crates.
-        cls.enterClassContext(toolchains.cargo_target(cls.workspace, cls.environment))
-        cls.cargo("build", "--bins", "--examples")
+        cls.scratch = installed.make_scratch()
+        cls.addClassCleanup(shutil.rmtree, cls.scratch)
+        cls.environment = {**toolchains.environment_for(installed.make_prefix(cls.scratch)),
+                           "HAWSER_SELF_CHECK": "1", "MANY_GROUPS": f"{PROGRAMS}/many-groups",
+                           "CARGO_MANIFEST_DIR": os.path.abspath("bench/openraft"),
+                           "HAWSER_DIGEST": installed.digest_of("adapters/rust")}
 
-    @classmethod
-    def cargo(cls, *arguments: str) -> str:
-        return installed.run(["cargo", *arguments, *OPTIONS], cwd=cls.workspace,
-                             env=cls.environment)
-
-    def output_of(self, program: str, *arguments: str) -> str:
-        return installed.run([os.path.join(TARGET, "debug", program), *arguments],
-                             env=self.environment, timeout=120)
+    def output_of(self, program: str, *arguments: str, timeout: float = 120) -> str:
+        return installed.run([os.path.join(PROGRAMS, program), *arguments], cwd=self.scratch,
+                             env=self.environment, timeout=timeout)
 
     def test_crates(self) -> None:
-        self.assertRegex(self.cargo("test"), r"test result: ok\. [1-9]")
+        names = sorted(os.listdir(f"{PROGRAMS}/tests"))
+        self.assertLessEqual({"batch", "network", "program", "random_program"},
+                             {name.rpartition("-")[0] for name in names})
+        for name in names:
+            with self.subTest(name):
+                self.assertIn("test result: ok.", self.output_of(f"tests/{name}", timeout=900))
 
     def test_example_of_hawser(self) -> None:
-        self.assertIn("node 2 responds hello\n", self.output_of("examples/echo"))
+        self.assertIn("node 2 responds hello\n", self.output_of("echo"))
 
     def test_old_library_is_named(self) -> None:
-        installed.check_old_library_is_named(
-            self, os.path.join(TARGET, "debug/examples/echo"), self.scratch)
+        installed.check_old_library_is_named(self, f"{PROGRAMS}/echo", self.scratch)
 
     def test_example_of_openraft(self) -> None:
-        self.assertIn("server 3 has applied all entries\n",
-                      self.output_of("examples/three_servers"))
+        self.assertIn("server 3 has applied all entries\n", self.output_of("three_servers"))
 
     def test_benchmark_starts(self) -> None:
         self.assertIn("| snapshot |", self.output_of("openraft-bench", "0"))  # No rounds.
@@ -78,19 +66,9 @@ class RustTest(unittest.TestCase):
         self.assertEqual(benchmark, member)
 
     def test_no_message_on_the_card_waits_for_a_timer(self) -> None:
-        follower = os.path.join(TARGET, "debug/card-follower")
-        installed.run(["tests/bench/card/sweep_program", follower], env=self.environment)
-
-    def test_soak_of_raft_rs(self) -> None:
-        installed.run_soak("raft-rs", self.prefix, os.path.join(TARGET, "debug/raft-rs-member"))
-
-    def test_situations(self) -> None:
-        member = os.path.join(TARGET, "debug/openraft-member")
-        installed.run_situations(self.prefix, member)
-        installed.run_soak("openraft", self.prefix, member)
-        installed.run_card_cut(self.prefix, member)
-        installed.run_contests("openraft", self.prefix, member)
+        installed.run(["tests/bench/card/sweep_program", f"{PROGRAMS}/card-follower"],
+                      env=self.environment)
 
 
 if __name__ == "__main__":
-    installed.main("cargo", "clippy-driver", "gcc", "pkg-config", "protoc")
+    installed.main("gcc", "pkg-config")

@@ -9,7 +9,7 @@ each kind of fault once; with --rounds, it injects N random faults. Each server 
 network namespace. On machines that do not permit namespaces, all servers run on the loopback device
 and are not disconnected. With --rdma, which requires the virtual machine of docs/rdma_vm.md, the
 test uses the RDMA ports of that machine and interrupts the wire. Without --seed, the seed follows
-from the variable HAWSER_COMMIT.
+from the bytes of the server's program.
 
 After each fault the test compares the histories of all servers. They must be equal and contain
 every acknowledged word exactly once. If a word was acknowledged before another was sent, it must
@@ -365,13 +365,15 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("server")
     parser.add_argument("--rounds", type=int, default=0)
-    commit_seed = random.Random(os.environ.get("HAWSER_COMMIT", "")).randrange(1 << 30)
-    parser.add_argument("--seed", type=int, default=commit_seed)
+    parser.add_argument("--seed", type=int)
     parser.add_argument("--kinds", default="")
     parser.add_argument("--rdma", action="store_true")
     parser.add_argument("--fast_election", action="store_true")
     options = parser.parse_args()
     options.server = os.path.abspath(options.server)
+    if options.seed is None:
+        with open(options.server, "rb") as program:
+            options.seed = random.Random(program.read()).randrange(1 << 30)
     random.seed(options.seed)
     if options.rdma:
         network = Wire()

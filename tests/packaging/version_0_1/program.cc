@@ -28,6 +28,7 @@ class Raft : public hawser::RaftHandler {
   }
   void OnSnapshotAcknowledged(NodeId, GroupId) override {}
   std::unique_ptr<hawser::ContentWriter> OnSnapshot(NodeId, GroupId, const MessageView&) override {
+    // NOLINTNEXTLINE(performance-unnecessary-value-param)
     return hawser::WriteMemory(1000, [](std::string, hawser::ContentWriter::Done done) {
       std::move(done)(absl::OkStatus());
     });

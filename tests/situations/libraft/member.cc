@@ -392,6 +392,7 @@ int Member::Restore(raft_fsm* fsm, raft_buffer* snapshot) {
 }  // namespace
 }  // namespace hawser::situations
 
+// NOLINTNEXTLINE(bugprone-exception-escape): wrong arguments end the program in this way.
 int main(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);
   hawser::situations::Member({argc, argv}).Run();

@@ -176,10 +176,10 @@ impl Random {
     }
 }
 
-/// Returns a fixed seed, and one that follows from the commit.
+/// Returns a fixed seed, and one that follows from the digest of the tested code.
 fn seeds() -> [u64; 2] {
     let mut hasher = DefaultHasher::new();
-    std::env::var("HAWSER_COMMIT").unwrap_or_default().hash(&mut hasher);
+    std::env::var("HAWSER_DIGEST").unwrap_or_default().hash(&mut hasher);
     [1, hasher.finish()]
 }
 

@@ -1,7 +1,7 @@
 //! Runs random programs over the public interface, and compares every byte and the order of what arrives.
 //!
 //! Threads and all functions of the handlers make random calls. A seed fixes the options and the sizes, but
-//! not the timing. Without `HAWSER_SEEDS=FIRST..LAST`, the test runs seeds that follow from the commit for 10 seconds.
+//! not the timing. Without `HAWSER_SEEDS=FIRST..LAST`, the test runs seeds that follow from `HAWSER_DIGEST` for 10 seconds.
 
 mod actions;
 mod handler;
@@ -48,9 +48,9 @@ fn random_programs_get_every_byte_in_order() {
     });
     let began = Instant::now();
     let mut arrivals = BTreeMap::new();
-    let mut commit = DefaultHasher::new();
-    std::env::var("HAWSER_COMMIT").unwrap_or_default().hash(&mut commit);
-    for seed in chosen.clone().unwrap_or((commit.finish() >> 32)..=u64::MAX) {
+    let mut digest = DefaultHasher::new();
+    std::env::var("HAWSER_DIGEST").unwrap_or_default().hash(&mut digest);
+    for seed in chosen.clone().unwrap_or((digest.finish() >> 32)..=u64::MAX) {
         let ledger = run(seed);
         let (failures, time) = (ledger.failures().join("\n"), began.elapsed());
         assert!(failures.is_empty(), "after {time:.1?}; repeat with HAWSER_SEEDS={seed}\n{failures}");

@@ -1,0 +1,109 @@
+"""Checks the adapter, and builds Debian's etcd and the newest supported one over Hawser.
+
+The programs of the newest etcd are in the directory newest/.
+"""
+
+import glob
+import json
+import os
+import shutil
+import sys
+from pathlib import Path
+
+sys.path[:0] = [os.path.abspath("tests/packaging"), os.path.abspath("tests/situations")]
+import installed  # noqa: E402
+import toolchains  # noqa: E402
+from builds import Build  # noqa: E402
+
+NEWEST = "go.etcd.io/etcd/server/v3"
+NEWEST_VERSION = "v3.7.5"
+MAIN = f"""package main
+
+import (
+    "os"
+
+    "{NEWEST}/etcdmain"
+)
+
+func main() {{ etcdmain.Main(os.Args) }}
+"""
+DEBIAN = "/usr/share/gocode/src/go.etcd.io/etcd"
+GO_TESTS = sorted(glob.glob(os.path.abspath("tests/adapters/etcd/*_test.go")))
+PUTS = os.path.abspath("bench/etcd/puts.go")
+
+
+class Etcd:
+    """The sources of a version of etcd, with the adapter in the place of its rafthttp."""
+
+    def __init__(self, server: str, directory: str, environment: dict[str, str]) -> None:
+        self.package = f"{server}/etcdserver/api/rafthttp"
+        self._directory, self._environment = directory, environment
+
+    def run(self, *command: str, **variables: str) -> str:
+        return installed.run(command, cwd=self._directory, env={**self._environment, **variables})
+
+    def go(self, command: str, *arguments: str) -> None:
+        self.run("go", command, *toolchains.ETCD_BUILD_FLAGS, "-overlay=overlay.json", *arguments)
+
+    def write_overlay(self, *tests: str) -> dict[str, str]:
+        """Writes the overlay, which also adds `tests` to the package. Returns its files there."""
+        files = json.loads(self.run(os.path.abspath("adapters/etcd/overlay.py"), PUTS,
+                                    *tests))["Replace"]
+        directory = self.run("go", "list", "-f={{.Dir}}", self.package).strip()
+        for path in tests:
+            files[os.path.join(directory, "hawser_" + os.path.basename(path))] = files.pop(path)
+        Path(self._directory, "overlay.json").write_text(json.dumps({"Replace": files}))
+        return {target: source for target, source in files.items()
+                if os.path.dirname(target) == directory}
+
+    def build(self, out: str, main: str) -> None:
+        self.go("build", "-o", f"{out}/server", main)
+        self.go("build", "-o", f"{out}/puts", PUTS)
+
+
+def copy_package(files: dict[str, str], directory: str) -> None:
+    """Makes a directory with the files of an overlay, which the linters cannot read."""
+    shutil.rmtree(directory, ignore_errors=True)
+    os.makedirs(directory)
+    for target, source in files.items():
+        if source:
+            shutil.copy(source, os.path.join(directory, os.path.basename(target)))
+
+
+def build_debian(out: str, scratch: str, prefix: str) -> None:
+    if not os.path.isdir(DEBIAN):
+        sys.exit("not installed: golang-etcd-server-dev (tools/setup --tests)")
+    # The directories of etcd 3.5 are modules.
+    modules = os.path.exists(f"{DEBIAN}/server/main.go")
+    server = "go.etcd.io/etcd/server" if modules else "go.etcd.io/etcd"
+    etcd = Etcd(server, scratch, toolchains.etcd_environment(prefix))
+    copy_package(etcd.write_overlay(*GO_TESTS), f"{scratch}/vet/src/{etcd.package}")
+    etcd.run("go", "vet", etcd.package, GOPATH=f"{scratch}/vet:/usr/share/gocode")
+    etcd.build(out, server)
+    etcd.go("test", "-c", "-race", "-vet=off", "-o", f"{out}/transport_test", etcd.package)
+    etcd.go("test", "-c", "-vet=off", "-o", f"{out}/integration_test",
+            f"go.etcd.io/etcd/{'tests/' if modules else ''}integration")
+    Build(Path.cwd(), Path(out), Path(prefix)).build_member("etcd")
+
+
+def build_newest(out: str, directory: str, prefix: str) -> None:
+    """Makes a module as docs/etcd.md does."""
+    os.makedirs(out)
+    os.mkdir(directory)
+    Path(directory, "main.go").write_text(MAIN)
+    # With -trimpath, the builds of the dependencies do not depend on the directory.
+    environment = {**toolchains.later_go_environment(prefix), "GOFLAGS": "-trimpath",
+                   "CPATH": f"{prefix}/include", "LIBRARY_PATH": f"{prefix}/lib"}
+    etcd = Etcd(NEWEST, directory, environment)
+    etcd.run("sh", "-ec", f"go mod init etcd; go get {NEWEST}@{NEWEST_VERSION}; go mod tidy; "
+                          "go mod vendor")
+    files = etcd.write_overlay()
+    etcd.build(out, ".")
+    copy_package(files, f"{directory}/rafthttp")
+    etcd.run(toolchains.staticcheck(environment), "./rafthttp")
+
+
+if __name__ == "__main__":
+    with installed.temporary_installation() as (temporary, installation):
+        build_debian(sys.argv[1], temporary, installation)
+        build_newest(f"{sys.argv[1]}/newest", f"{temporary}/newest", installation)

@@ -1,0 +1,88 @@
+"""Builds Hawser and the member programs from a source tree."""
+
+import json
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import toolchains
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+def run(*command: object, cwd: Path = ROOT, env: dict[str, str] | None = None) -> str:
+    """Returns the output of a command. Ends the program if the command fails."""
+    words = [str(word) for word in command]
+    done = subprocess.run(words, cwd=cwd, env=env, stdout=subprocess.PIPE, text=True, check=False)
+    if done.returncode != 0:
+        sys.exit(f"{done.stdout}this command has failed in {cwd}: {' '.join(words)}")
+    return done.stdout
+
+
+class Build:
+    """An installation of Hawser from a source tree, and the member programs that use it."""
+
+    def __init__(self, sources: Path, directory: Path, prefix: Path | None = None) -> None:
+        self.sources = sources
+        self.directory = directory
+        self.prefix = prefix or directory / "prefix"
+        self.crate_features = "alpha"
+        self._environment = toolchains.environment_for(str(self.prefix))
+
+    def member(self, raft: str, transport: str = "hawser") -> Path:
+        # etcd has only the transport with which it was built.
+        return self.directory / ("etcd_own" if (raft, transport) == ("etcd", "own") else raft)
+
+    def install(self) -> None:
+        run(self.sources / "tools/install", self.prefix)
+
+    def build_member(self, raft: str, transport: str = "hawser") -> None:
+        member = self.member(raft, transport)
+        print(f"== building {member}", flush=True)
+        if raft == "hashicorp":
+            self._build_hashicorp(member)
+        elif raft == "etcd":
+            self._build_etcd(member, transport == "hawser")
+        elif raft == "libraft":
+            self._compile(member, raft, ["hawser-raft"], [])
+        elif raft == "nuraft":
+            self._compile(member, raft, [], [*(toolchains.flags_for_nuraft() or []), "-lnuraft",
+                                             "-lssl", "-lcrypto", "-pthread"])
+        else:
+            self._build_crate(member, f"{raft}-member")
+
+    def _compile(self, member: Path, raft: str, packages: list[str], flags: list[str]) -> None:
+        hawser = run("pkg-config", "--cflags", "--libs", "hawser-admin", *packages,
+                     env=self._environment).split()
+        run("g++", "-std=c++17", "-I.", f"tests/situations/{raft}/member.cc", "-o", member, *flags,
+            *hawser, cwd=self.sources, env=self._environment)
+
+    def _build_hashicorp(self, member: Path) -> None:
+        environment = toolchains.go_environment(str(self.prefix))
+        run(toolchains.later_go(environment), "build", "-ldflags=-w", "-o", member, ".",
+            cwd=self.sources / "tests/situations/hashicorp", env=environment)
+
+    def _build_etcd(self, member: Path, over_hawser: bool) -> None:
+        environment = toolchains.etcd_environment(str(self.prefix))
+        files = sorted(self.sources.glob("tests/situations/etcd/*.go"))
+        flags: list[object] = list(toolchains.ETCD_BUILD_FLAGS)
+        if over_hawser:
+            overlay = self.directory / "overlay.json"
+            script = "adapters/etcd/overlay.py"
+            adapter = json.loads(run(self.sources / script, env=environment))["Replace"]
+            # The script of an earlier release does not know all imports of the member.
+            current = json.loads(run(ROOT / script, *files, env=environment))["Replace"]
+            overlay.write_text(json.dumps(
+                {"Replace": {**adapter, **{str(file): current[str(file)] for file in files}}}))
+            flags += ["-overlay", overlay]
+        run("go", "build", *flags, "-o", member, *files, cwd=self.directory, env=environment)
+
+    def _build_crate(self, member: Path, name: str) -> None:
+        environment = toolchains.cargo_environment(str(self.prefix))
+        workspace = self.sources / "adapters/rust"
+        with toolchains.cargo_target(str(workspace), environment):
+            run("cargo", "build", "--workspace", f"--features={self.crate_features}", "--bin", name,
+                cwd=workspace, env=environment)
+            member.unlink(missing_ok=True)
+            shutil.copy(Path(toolchains.CARGO_TARGET, "debug", name), member)

@@ -1,0 +1,147 @@
+"""Runs the short forms of docs/situations.md and docs/soak.md. The argument is a class below."""
+
+import json
+import os
+import shutil
+import sys
+import unittest
+from pathlib import Path
+
+sys.path[:0] = [os.path.abspath("tests/packaging"), os.path.abspath("tests/situations")]
+import installed  # noqa: E402
+import network  # noqa: E402
+import releases  # noqa: E402
+
+
+class Cluster(unittest.TestCase):
+    """The tests for each Raft."""
+    raft: str
+    programs: str  # The directory of the member program.
+    variables: dict[str, str] = {}  # For the members.
+    scratch: str
+    prefix: str
+    member: str
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.scratch = installed.make_scratch()
+        cls.addClassCleanup(shutil.rmtree, cls.scratch)
+        cls.prefix = installed.make_prefix(cls.scratch)
+        cls.member = os.path.abspath(f"{cls.programs}/{cls.raft}")
+
+    def drive(self, driver: str, *arguments: object) -> str:
+        output = installed.run([sys.executable, f"tests/situations/{driver}", *map(str, arguments)],
+                               env={**os.environ, "TMPDIR": self.scratch, **self.variables})
+        print(output)
+        return output
+
+    def situations(self, *arguments: object) -> None:
+        self.drive("run.py", self.prefix, self.member, *arguments)
+
+    def failover(self, command: str, *arguments: str) -> str:
+        return self.drive("failover.py", command, self.raft, self.prefix, self.member,
+                          "--members=3", "--jobs=3", *arguments)
+
+    def test_soak(self) -> None:
+        self.drive("run_soak.py", self.raft, "--built", self.prefix, self.member, "--minutes=0.15",
+                   "--seed=1")
+
+    def test_members_of_earlier_releases_work_beside_current_ones(self) -> None:
+        for commit in releases.COMMITS:
+            if not releases.can_run(commit, self.raft):
+                continue
+            with self.subTest(commit):
+                release = releases.find(commit)
+                if not release:
+                    self.skipTest(f"the repository lacks the commit {commit}")
+                member = release.member(self.raft)
+                self.assertTrue(member.exists(), f"run tests/situations/releases.py {self.raft}")
+                self.situations("other_version", "--other", release.prefix, member)
+
+
+class Adapter(Cluster):
+    """The tests for a Raft that has a transport of its own."""
+    contest_flags: tuple[str, ...] = ()
+
+    def test_situations(self) -> None:
+        self.situations("--short")
+
+    def test_contests_give_numbers(self) -> None:
+        output = self.drive("compare.py", self.raft, self.prefix, self.member, "--short",
+                            *self.contest_flags)
+        for contest in ("4 clients", "compression"):
+            self.assertRegex(output, rf"(?m)^\| {contest}( \| [\d.]+){{4,}} \|$")
+
+
+class OnCard(Cluster):
+
+    def test_commits_leave_a_cut_card_and_return(self) -> None:
+        self.situations("card_cut", "--card=bench/card/libhawser_card.so")
+
+
+class WithLeaseReads(Cluster):
+
+    def test_reads_are_linearizable_with_fast_elections(self) -> None:
+        output = self.failover("reads", "on", "direct", "--faults=8",
+                               "--checker=tests/situations/checker/checker")
+        self.assertEqual(2, output.count(": linearizable; "))
+        self.assertRegex(output, r" [1-9]\d* campaigns", "no election was fast")
+
+
+class Hashicorp(Adapter, OnCard, WithLeaseReads):
+    raft, programs = "hashicorp", "tests/adapters/go/programs"
+
+
+class Etcd(Adapter, WithLeaseReads):
+    raft, programs = "etcd", "tests/adapters/etcd/programs"
+    contest_flags = ("--transports=hawser",)
+
+
+class Openraft(Adapter, OnCard):
+    raft, programs = "openraft", "tests/adapters/rust/programs"
+
+
+class RaftRs(Cluster):
+    raft, programs = "raft-rs", "tests/adapters/rust/programs"
+    variables = {"MEMBER_NODES": ",".join(map(network.address_of_host, (1, 2, 3)))}
+
+    def test_snapshot_and_shutdown(self) -> None:
+        self.situations("snapshot_slow", "shutdown_leader_slow_link")
+
+
+class Nuraft(Adapter):
+    raft, programs = "nuraft", os.environ.get("PROGRAMS", "")  # nuraft_test.py builds them.
+
+
+class Libraft(Adapter):
+    raft, programs = "libraft", "tests/situations/programs"
+
+    def pauses(self, command: str, *arguments: str) -> list[dict]:
+        results = Path(self.scratch, "pauses.json")
+        self.failover(command, f"--json={results}", *arguments)
+        return json.loads(results.read_text())
+
+    def test_each_fault_of_the_leader_causes_a_fast_election_and_loses_no_write(self) -> None:
+        election_ms = 5000
+        cells = self.pauses("pauses", "--variants=fast", "--faults=1", "--jobs=6",
+                            f"--election-ms={election_ms}")
+        self.assertEqual(6, len(cells))
+        for cell in cells:
+            (pause,) = cell["pauses"]
+            self.assertGreater(pause["campaigns"], 0, cell)
+            # The timers count from the last heartbeat, which is up to a tenth of their time old.
+            self.assertLess(pause["ms"], 0.9 * election_ms, cell)
+
+    def test_living_leader_stays(self) -> None:
+        # An overloaded machine can stall a leader for so long that it is rightly replaced.
+        self.failover("living", "resets", "follower_deaf", "--faults=10", "--attempts=4")
+
+    def test_cluster_with_a_member_without_the_option_is_not_slower_and_loses_no_write(
+            self) -> None:
+        # The command fails if 125 of the 144 pairs of pauses are slower (pause_table.py).
+        cells = self.pauses("mixed", "kill", "--faults=12")
+        self.assertEqual([12, 12], [len(cell["pauses"]) for cell in cells])
+
+
+if __name__ == "__main__":
+    installed.main("openssl")

@@ -1,0 +1,120 @@
+#!/usr/bin/env python3
+"""Builds earlier releases from the history of the repository, with a member of each Raft.
+
+    tests/situations/releases.py RAFT...
+
+The builds stay in the user's cache. The member programs are those of this checkout.
+"""
+
+import hashlib
+import json
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import toolchains
+from builds import ROOT, Build, run
+
+# The releases beside which the tests run members, oldest first.
+COMMITS = ("03f2413", "b5172b0")
+# This release has no forms for raft-rs, and its adapter for openraft has no fast elections.
+OLDEST = COMMITS[0]
+
+MEMBER_SOURCES = ("tests/situations", "examples/many_groups", "bench/openraft")
+# The member of openraft shares this file with the adapter.
+PACE = "adapters/rust/hawser-openraft/src/pace.rs"
+OTHER_INPUTS = (PACE, "adapters/rust/Cargo.lock", "tests/situations/builds.py",
+                "tests/situations/toolchains.py")
+# Optimizing would take most of the time of the build. Only checksums and the codec need it.
+QUICK_BUILD = """
+build:opt --define=lto=no --define=precompiled_headers=yes --copt=-O0 --copt=-g0
+build:opt --copt=-U_FORTIFY_SOURCE --per_file_copt=^//(codec|transport/transfers):@-O1
+"""
+
+
+def find(commit: str) -> Build | None:
+    """Returns the build of a commit, or None if the repository lacks the commit."""
+    found = subprocess.run(["git", "rev-parse", "--quiet", "--verify", f"{commit}^{{commit}}"],
+                           cwd=ROOT, capture_output=True, text=True, check=False)
+    if found.returncode != 0:
+        return None
+    directory = Path(toolchains.CACHE, "releases", found.stdout.strip())
+    release = Build(directory / "sources", directory)
+    if directory.name.startswith(OLDEST):
+        release.crate_features += ",old-adapter"
+    return release
+
+
+def can_run(commit: str, raft: str) -> bool:
+    return raft != "raft-rs" or not commit.startswith(OLDEST)
+
+
+def _digest_of_members() -> str:
+    suffixes = (".cc", ".h", ".go", ".mod", ".sum", ".rs", ".toml")
+    sources = [path for name in MEMBER_SOURCES for path in sorted((ROOT / name).rglob("*"))
+               if path.suffix in suffixes and path.is_file()]
+    digest = hashlib.sha256()
+    for path in (*sources, *(ROOT / name for name in OTHER_INPUTS)):
+        digest.update(path.read_bytes())
+    return digest.hexdigest()
+
+
+def _install(release: Build) -> None:
+    print(f"== building the earlier release in {release.directory}", flush=True)
+    release.sources.mkdir(parents=True, exist_ok=True)
+    run("bash", "-o", "pipefail", "-c", 'git archive "$0" | tar -x -C "$1"',
+        release.directory.name, release.sources)
+    with open(release.sources / ".bazelrc", "a", encoding="utf-8") as options:
+        options.write(QUICK_BUILD)
+    release.install()
+    run("bazel", "clean", "--expunge", cwd=release.sources)
+
+
+def _copy_members(release: Build) -> None:
+    """Puts the member programs of this checkout into the source tree of a release."""
+    sources = release.sources
+    for name in MEMBER_SOURCES:
+        shutil.rmtree(sources / name, ignore_errors=True)
+        shutil.copytree(ROOT / name, sources / name, symlinks=True,
+                        ignore=shutil.ignore_patterns("target"))
+    if not (sources / PACE).exists():
+        shutil.copy2(ROOT / PACE, sources / PACE)
+    shutil.copy2(ROOT / "adapters/rust/Cargo.lock", sources / "adapters/rust")
+    members = ["hawser", "hawser-openraft", "../../tests/situations/openraft"]
+    if can_run(release.directory.name, "raft-rs"):
+        members += ["../../examples/many_groups", "../../tests/situations/raft_rs"]
+    manifest = sources / "adapters/rust/Cargo.toml"
+    manifest.write_text(re.sub(r"(?m)^members = \[[^]]*\]", f"members = {json.dumps(members)}",
+                               manifest.read_text(encoding="utf-8")), encoding="utf-8")
+
+
+def build(release: Build, rafts: list[str]) -> None:
+    """Installs a release once, and builds the member programs that have changed."""
+    installed, digest = release.directory / "installed", _digest_of_members()
+    with toolchains.locked(str(release.directory.parent)):
+        if not installed.exists():
+            _install(release)
+            installed.touch()
+        _copy_members(release)
+        for raft in rafts:
+            built_from = release.directory / f"{raft}.digest"
+            if not built_from.exists() or built_from.read_text(encoding="ascii") != digest:
+                release.build_member(raft)
+                built_from.write_text(digest, encoding="ascii")
+
+
+def main() -> None:
+    rafts = [raft for raft in sys.argv[1:]
+             if raft != "nuraft" or toolchains.flags_for_nuraft() is not None]
+    for commit in COMMITS:
+        release = find(commit)
+        if not release:
+            print(f"The repository lacks the commit {commit}.")
+        elif possible := [raft for raft in rafts if can_run(commit, raft)]:
+            build(release, possible)
+
+
+if __name__ == "__main__":
+    main()

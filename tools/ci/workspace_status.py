@@ -1,0 +1,40 @@
+#!/usr/bin/env python3
+"""Prints digests of what tests read without Bazel's knowledge, as a workspace status.
+
+The results of these tests are kept until the digests change (build_defs/BUILD.bazel).
+"""
+
+import hashlib
+import os
+import subprocess
+import uuid
+
+
+def source_digest() -> str:
+    """Returns a digest of the current directory without pages. It is random if git lists none."""
+    listing = subprocess.run(
+        ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"],
+        capture_output=True, check=False)
+    if not listing.stdout:
+        return uuid.uuid4().hex
+    digest = hashlib.sha256()
+    for path in sorted(listing.stdout.split(b"\0")):
+        if os.path.isfile(path) and not path.endswith(b".md"):
+            with open(path, "rb") as file:
+                digest.update(b"%s %d " % (path, os.access(path, os.X_OK)))
+                digest.update(hashlib.sha256(file.read()).digest())
+    return digest.hexdigest()
+
+
+def machine_digest() -> str:
+    """Returns a digest of the installed packages of packages.txt, and of the history's start."""
+    script = """
+        dpkg-query -W $(awk '!/^#/ { print $1 }' third_party/debian/packages.txt)
+        git rev-list --max-parents=0 HEAD"""
+    return hashlib.sha256(subprocess.run(["sh", "-c", script], capture_output=True,
+                                         check=False).stdout).hexdigest()
+
+
+if __name__ == "__main__":
+    print("STABLE_SOURCES", source_digest())
+    print("STABLE_MACHINE", machine_digest())
