@@ -1,0 +1,64 @@
+"""Runs lockstep.cc under callgrind, and reads what each entry has cost."""
+
+import re
+import subprocess
+import tempfile
+from collections import Counter, defaultdict
+from pathlib import Path
+
+COLUMNS = ("instructions", "indirect", "atomics", "clock", "syscalls", "mallocs")
+# The program's own code, and the card, which stands for hardware.
+NOT_COUNTED = re.compile(r"/lockstep$|/libhawser_card\.so$")
+# The functions of the C library whose calls are counted.
+CALLS = {
+    "mallocs": re.compile(r"(malloc|calloc|realloc|(posix_)?memalign|aligned_alloc)(@|$)"),
+    "syscalls": re.compile(
+        r"(epoll_(p?wait|ctl)|p?poll|(recv|send)(from|to|m?msg)?|(read|write)v?|timerfd_settime|"
+        r"[gs]etsockopt|ioctl|fcntl|mmap|munmap|madvise|get(pid|tid|rusage|random)|sched_yield|"
+        r"syscall|__lll_lock_wa(it|ke)|pthread_cond_(signal|broadcast))(@|$)"),
+}
+
+Table = dict[str, list[float]]
+
+
+def _read_row(path: Path) -> tuple[str, list[float]]:
+    """Returns the name and the COLUMNS of a dump."""
+    total: Counter[str] = Counter()
+    # Callgrind counts calls and system calls while it is paused, too. The calls of a function are
+    # therefore taken from the count of its first instruction.
+    executed: dict[str, Counter[int]] = defaultdict(Counter)
+    lines = iter(path.read_text(errors="replace").splitlines())
+    for line in lines:
+        key, _, value = line.partition("=")
+        if line.startswith("desc: Trigger: Client Request:"):
+            name, entries, clock_reads = line.split()[-3:]
+        elif line.startswith("events:"):
+            events = line.split()[1:]
+        elif key == "ob":
+            is_counted = not NOT_COUNTED.search(value)
+        elif key == "fn":
+            function = value
+        elif key == "calls":
+            next(lines)  # The cost of the whole call.
+        elif line.startswith("0x") and is_counted:
+            address, *numbers = line.split()
+            costs = dict(zip(events, map(int, numbers)))
+            total.update(costs)
+            executed[function][int(address, 16)] += costs.get("Ir", 0)
+    for column, functions in CALLS.items():
+        total[column] = sum(counts[min(counts)] for function, counts in executed.items()
+                            if functions.match(function))
+    row = (total["Ir"], total["Bi"], total["Ge"], int(clock_reads), total["syscalls"],
+           total["mallocs"])
+    return name, [float(f"{count / int(entries):.5g}") for count in row]
+
+
+def count(program: str, variant: str, cwd: str, environment: dict[str, str]) -> Table:
+    with tempfile.TemporaryDirectory() as dumps:
+        subprocess.run(
+            ["valgrind", "-q", "--tool=callgrind", "--vgdb=no", "--instr-atstart=no",
+             "--collect-atstart=no", "--compress-pos=no", "--compress-strings=no",
+             "--branch-sim=yes", "--collect-bus=yes", "--dump-instr=yes", "--dump-line=no",
+             f"--callgrind-out-file={dumps}/out", program, variant],
+            cwd=cwd, env={**environment, "LD_BIND_NOW": "1"}, check=True)
+        return dict(map(_read_row, Path(dumps).glob("out.*")))

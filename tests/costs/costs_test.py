@@ -1,0 +1,95 @@
+"""Compares what an entry costs in the installed libraries with the table of this directory.
+
+With --write, replaces the table. CONTRIBUTING.md describes its rows.
+"""
+
+import os
+import platform
+import re
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import callgrind
+from callgrind import COLUMNS, Table
+
+sys.path[:0] = [os.path.abspath("tests/packaging"), os.path.abspath("tests/situations")]
+import installed  # noqa: E402
+from certificates import Authority  # noqa: E402
+
+TOLERANCE = 0.01
+WRITE = "bazel run --config=opt //tests/costs:costs_test -- --write"
+
+
+def name_of_table() -> str:
+    """Returns a name with the processor, the compiler of the library, and the C library."""
+    comment = installed.run(["readelf", "-p", ".comment", f"{installed.BUILT}/libhawser.so"])
+    compiler = re.search(r"clang version \d+", comment) or re.search(r"GCC: .*\) \d+", comment)
+    words = compiler[0].lower().replace(":", "").split() if compiler else ["unknown", ""]
+    return f"{platform.machine()}_{words[0]}{words[-1]}_{''.join(platform.libc_ver())}.txt"
+
+
+def measure() -> Table:
+    program = os.path.abspath("tests/costs/lockstep")
+    with installed.temporary_installation() as (scratch, prefix):
+        authority = Authority(Path(scratch))
+        for node in (1, 2, 3):
+            authority.issue(Path(scratch, str(node)), node, "127.0.0.1")
+        environment = {"PATH": os.environ["PATH"], "LD_LIBRARY_PATH": f"{prefix}/lib"}
+        card = {"LD_PRELOAD": os.path.abspath("bench/card/libhawser_card.so"),
+                "HAWSER_CARD": tempfile.mkdtemp(dir=scratch)}
+        table = callgrind.count(program, "card", scratch, {**environment, **card})
+        for variant in ("c++", "c", "c_turn", "thread", "other_thread", "tls"):
+            table |= callgrind.count(program, variant, scratch, environment)
+        return table
+
+
+def text_of(table: Table) -> str:
+    rows = [("", COLUMNS), *((name, [f"{count:g}" for count in table[name]])
+                             for name in sorted(table))]
+    return "".join(f"{name:28}{''.join(f'{cell:>13}' for cell in cells)}\n" for name, cells in rows)
+
+
+def table_of(text: str) -> Table:
+    return {name: list(map(float, cells)) for name, *cells in map(str.split, text.splitlines()[1:])}
+
+
+def differences(stored: Table, measured: Table) -> list[str]:
+    found = [f"{name}: only in one table" for name in stored.keys() ^ measured.keys()]
+    for name in stored.keys() & measured.keys():
+        found += [f"{name}: {column} {was:g} -> {now:g}"
+                  for column, was, now in zip(COLUMNS, stored[name], measured[name], strict=True)
+                  if abs(now - was) > TOLERANCE * was]
+    return sorted(found)
+
+
+class CostsTest(unittest.TestCase):
+    maxDiff = None
+
+    def test_costs_are_those_of_the_table(self) -> None:
+        path, measured = Path("tests/costs", name_of_table()), measure()
+        print(text_of(measured))
+        if not path.exists():
+            self.skipTest(f"no table of costs for {path.stem}; this writes one: {WRITE}")
+        self.assertEqual([], differences(table_of(path.read_text()), measured),
+                         f"If the change is intended, commit the result of: {WRITE}")
+
+    def test_debian_12_has_a_table(self) -> None:
+        self.assertTrue(Path("tests/costs/x86_64_gcc12_glibc2.36.txt").exists())
+
+    def test_gains_losses_and_missing_rows_are_differences(self) -> None:
+        stored = table_of(text_of({"a": [1000, 100, 10, 2, 3, 0]}))
+        self.assertEqual([], differences(stored, {"a": [1009, 99.5, 10, 2, 3, 0]}))
+        self.assertEqual(
+            ["a: indirect 100 -> 98", "a: instructions 1000 -> 1011", "a: mallocs 0 -> 0.001"],
+            differences(stored, {"a": [1011, 98, 10, 2, 3, 0.001]}))
+        self.assertEqual(["a: only in one table"], differences(stored, {}))
+
+
+if __name__ == "__main__":
+    if sys.argv[1:] == ["--write"]:
+        tree = Path(os.environ["BUILD_WORKSPACE_DIRECTORY"])
+        (tree / "tests/costs" / name_of_table()).write_text(text_of(measure()))
+    else:
+        installed.main("openssl", "readelf", "valgrind")

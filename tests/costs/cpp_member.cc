@@ -1,0 +1,106 @@
+#include <vector>
+
+#include "hawser/transport/transport.h"
+#include "tests/costs/counting.h"
+#include "tests/costs/member.h"
+
+namespace lockstep {
+namespace {
+
+using hawser::MessageType;
+using hawser::NodeId;
+
+class CppMember : public Member, private hawser::RaftHandler {
+ public:
+  CppMember(const hawser::Options& options, Sender sender) : options_(options), sender_(sender) {
+    auto created = hawser::Transport::Create(options, this);
+    Check(created.ok(), created.status().ToString());
+    transport_ = *std::move(created);
+    Check(transport_->Start().ok(), "Start");
+    out_.from = options.node_id;
+    out_.term = 1;
+  }
+
+  std::string address() override { return transport_->listen_address(); }
+
+  void Connect(uint64_t peer, const std::string& address) override {
+    std::vector<std::string> addresses;
+    if (!address.empty()) addresses.push_back(address);
+    Check(transport_->AddPeer(peer, addresses).ok(), "AddPeer");
+  }
+
+  void Turn(bool counted) override {
+    if (options_.loop_mode == hawser::LoopMode::kPoll) {
+      const Counting counting(counted);
+      SendAppends();
+      transport_->Poll(absl::InfinitePast());
+    } else if (links > 0) {
+      gate_.RunUntilIdle(counted);
+      if (SendAppendsFromThisThread(counted)) gate_.RunUntilIdle(counted);
+    }
+  }
+
+ private:
+  // Returns true if an append was due.
+  bool SendAppendsFromThisThread(bool counted) {
+    const Counting counting(counted);
+    const uint64_t sent = log.sent;
+    SendAppends();
+    return log.sent != sent;
+  }
+
+  void SendAppends() {
+    log.Fill([this](NodeId to) {
+      for (uint64_t i = 0; i < log.batch; ++i) {
+        entries_[i].term = 1;
+        entries_[i].index = log.sent + 1 + i;
+        entries_[i].data = {kEntryData, sizeof(kEntryData)};
+      }
+      out_.entries = {entries_, log.batch};
+      out_.log_term = 1;
+      out_.commit = log.committed;
+      Send(to, MessageType::kApp, log.sent);
+    });
+  }
+
+  void Send(NodeId to, MessageType type, uint64_t index) {
+    out_.type = type;
+    out_.to = to;
+    out_.index = index;
+    if (transport_->Send(to, 0, out_) != hawser::SendResult::kAccepted) Check(false, "Send");
+  }
+
+  void OnMessage(NodeId from, hawser::GroupId, const hawser::MessageView& message,
+                 hawser::Lease) override {
+    if (message.type == MessageType::kApp) {
+      Send(from, MessageType::kAppResp, message.index + message.entries.size());
+      return;
+    }
+    log.Commit(message.index);
+    if (sender_ == Sender::kLoop) SendAppends();
+  }
+
+  void OnUnreachable(NodeId, const hawser::LossReport&) override {}
+
+  void OnPeerChange(NodeId, bool up, hawser::LinkKind kind, hawser::CloseReason) override {
+    const bool wants_rdma = options_.link_policy == hawser::LinkPolicy::kRdma;
+    if (!up || wants_rdma != (kind == hawser::LinkKind::kRdma)) return;
+    if (options_.loop_mode == hawser::LoopMode::kThread) gate_.Attach();
+    ++links;
+  }
+
+  const hawser::Options options_;
+  const Sender sender_;
+  LoopGate gate_;
+  std::unique_ptr<hawser::Transport> transport_;
+  hawser::MessageView out_;
+  hawser::EntryView entries_[kBatchMax];
+};
+
+}  // namespace
+
+std::unique_ptr<Member> MakeCppMember(const hawser::Options& options, Sender sender) {
+  return std::make_unique<CppMember>(options, sender);
+}
+
+}  // namespace lockstep
