@@ -33,7 +33,8 @@ const char* KindOf(const raft_message& message) {
 // Returns true if `server` leads and sends appends to `node` without waiting for responses.
 bool Pipelines(const raft& server, NodeId node) {
 #ifdef HAWSER_LIBRAFT_0_22
-  return true;  // This version ignores the status of a send, for which the result is needed.
+  // This version ignores the status of a send. Only append_queue_bytes_max limits its probes.
+  return true;
 #else
   const raft_progress* const progress = ProgressOf(server, node);
   return progress != nullptr && progress->state == kPipelineState;

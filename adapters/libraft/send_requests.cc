@@ -64,6 +64,12 @@ void SendRequests::OnSnapshotEnded(SendRequest* request, int status) {
   if (request->released) due_.push_back(request);
 }
 
+void SendRequests::OnOutage(NodeId node) {
+  Destination& destination = destinations_[node];
+  ++destination.outages;
+  destination.last_held = nullptr;  // A failed link can keep its Holds for a while.
+}
+
 bool SendRequests::Fire() {
   if (due_.empty()) return false;
   // Requests that become due inside the callbacks wait for the next call of Fire.

@@ -83,7 +83,7 @@ class SendRequests {
   // Records that the transfer of a snapshot has ended, with the status for its callback.
   void OnSnapshotEnded(SendRequest* request, int status);
   // Records that the connection to `node` was lost, or that `node` was removed.
-  void OnOutage(NodeId node) { ++destinations_[node].outages; }
+  void OnOutage(NodeId node);
 
   // Makes all callbacks from now on report RAFT_CANCELED.
   void Cancel() { canceled_ = true; }
@@ -97,7 +97,7 @@ class SendRequests {
   struct Destination {
     uint64_t held_bytes = 0;
     uint64_t outages = 0;
-    const SendRequest* last_held = nullptr;  // Null once it is released.
+    const SendRequest* last_held = nullptr;  // Null once it is released or lost.
   };
 
   static void Released(void* argument);

@@ -48,6 +48,17 @@ class SendRequestsTest : public testing::Test {
   SendRequests requests_{[this](NodeId) { return pipelines_; }};
 };
 
+TEST_F(SendRequestsTest, LostProbeCanBeRepeatedBeforeItsRelease) {
+  pipelines_ = false;
+  Call call;
+  SendRequest* const probe = Append(&call, 100);
+  EXPECT_TRUE(requests_.RepeatsHeldProbe(*probe));
+  requests_.OnOutage(2);
+  EXPECT_FALSE(requests_.RepeatsHeldProbe(*probe));
+  Release(probe);
+  requests_.Fire();
+}
+
 // libraft accesses its request after send has returned, so the callback must not run inside send.
 TEST_F(SendRequestsTest, CallbacksRunOnlyInFire) {
   Call call;
