@@ -38,7 +38,10 @@ class NuRaftSessions {
   void OnClosed(::nuraft::raft_server* server, NodeId node) {
     const auto session = sessions_.find(node);
     if (session == sessions_.end()) return;
-    if (server != nullptr) Report(server, ::nuraft::cb_func::ConnectionClosed, &session->second);
+    if (server != nullptr) {
+      if (session->second.srvId != server->get_leader()) session->second.isLeader = false;
+      Report(server, ::nuraft::cb_func::ConnectionClosed, &session->second);
+    }
     sessions_.erase(session);
   }
 
