@@ -214,12 +214,14 @@ class Storm:
     def _drop_missed_entries(self) -> int:
         """Makes the running members replace further commands by large snapshots.
 
-        Returns how many commands were acknowledged before these snapshots.
+        Returns how many commands were applied before these snapshots.
         """
         writes = self._cluster.writes
         goal = writes.acknowledged_count() + MISSED_COMMANDS
         self._await(lambda: writes.acknowledged_count() >= goal)
         dropped = writes.acknowledged_count()
+        with suppress(NotYet):  # Commands without an acknowledgement can be applied, too.
+            dropped = max(dropped, self._watcher.leader.request("status", timeout_s=0.5)[2])
         done: list[object] = []
         running = self._cluster.running()  # Each of them can become the sender.
         for member in running:
