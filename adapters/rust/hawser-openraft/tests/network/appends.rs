@@ -426,7 +426,7 @@ async fn results_at_full_queue(first: Append) -> Vec<Result<StreamAppendResult<T
                 return results;
             }
             // A stream sends nothing before the follower has responded to its call for the limits.
-            while has_stalled.load(Ordering::Relaxed) && network.node().send(2, 0, &filler).is_ok() {}
+            while has_stalled.load(Ordering::Relaxed) && network.node().try_send(2, 0, &filler).is_ok() {}
         }
     })
     .await;
