@@ -171,7 +171,10 @@ func TestSnapshotWithStalledDatabaseFails(t *testing.T) {
 	a, _ := startPair(t, "127.0.0.1")
 	database, writer := io.Pipe()
 	defer writer.Close()
-	a.SendSnapshot(*snap.NewMessage(snapshotMessage(1), database, 100))
+	snapshot := snap.NewMessage(snapshotMessage(1), database, 100)
+	// Only Close ends a stalled Read, and etcd's wrapper counts the bytes without a lock.
+	snapshot.ReadCloser = database
+	a.SendSnapshot(*snapshot)
 	a.expectReport(t, raft.SnapshotFailure)
 	a.expectWarning(t, "has stalled")
 }
