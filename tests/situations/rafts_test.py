@@ -105,8 +105,10 @@ class RaftRs(Cluster):
     raft, programs = "raft-rs", "tests/adapters/rust/programs"
     variables = {"MEMBER_NODES": ",".join(map(network.address_of_host, (1, 2, 3)))}
 
-    def test_snapshot_and_shutdown(self) -> None:
-        self.situations("snapshot_slow", "shutdown_leader_slow_link")
+    # Snapshots travel beside the earlier release. snapshot_slow needs a large one, but this member
+    # makes a new snapshot for each attempt, and only the first is large.
+    def test_shutdown(self) -> None:
+        self.situations("shutdown_leader_slow_link")
 
 
 class Nuraft(Adapter):
