@@ -130,7 +130,8 @@ class Libraft(Adapter):
         self.assertEqual(6, len(cells))
         for cell in cells:
             (pause,) = cell["pauses"]
-            self.assertGreater(pause["campaigns"], 0, cell)
+            if not cell["fault"].startswith("sigterm"):  # Such a leader names its successor.
+                self.assertGreater(pause["campaigns"], 0, cell)
             # The timers count from the last heartbeat, which is up to a tenth of their time old.
             self.assertLess(pause["ms"], 0.9 * election_ms, cell)
 
