@@ -50,6 +50,18 @@ def listening_hosts(pid):
     return sorted(hosts)
 
 
+def write_until_healthy(members, number):
+    """Writes at another member while a new member joins.
+
+    etcd 3.7 does not count a snapshot as applied until an entry follows. Until then, a member that
+    has got one refuses to publish itself, with "too many requests".
+    """
+    deadline = time.monotonic() + 60
+    while not cluster.healthy(members.members[number].client) and time.monotonic() < deadline:
+        cluster.call(members.members[number - 1].client, "kv/put", key="YQ==", value="Yg==")
+        time.sleep(0.05)
+
+
 class NewestEtcdTest(unittest.TestCase):
     programs = f"{PROGRAMS}/newest"
 
@@ -79,6 +91,7 @@ class NewestEtcdTest(unittest.TestCase):
                 member.process.send_signal(signal.SIGCONT)
                 members.wait_until_healthy()
                 members.replace(number)
+                write_until_healthy(members, number)
                 members.wait_until_healthy()
         result = json.loads(writing.communicate()[0])
         self.assertEqual(0, result["missing"], result)
