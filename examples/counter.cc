@@ -155,7 +155,7 @@ bool Add(Server* server, int number) {
 
 }  // namespace
 
-int main() {
+int main() {  // NOLINT(bugprone-exception-escape)
   std::vector<Server> servers(kServers);
   for (int id = 1; id <= kServers; ++id) {
     if (!StartServer(id, &servers[id - 1])) return 1;

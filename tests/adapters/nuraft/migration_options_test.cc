@@ -55,7 +55,7 @@ class NuRaftMigrationOptionsTest : public testing::Test {
   // Gives each request a secret, which is wrong on server 3.
   void UseRequestSecrets() {
     for (Server& server : servers_) {
-      const std::string secret = &server == &servers_[2] ? "wrong" : "right";
+      const char* const secret = &server == &servers_[2] ? "wrong" : "right";
       server.asio_options.write_req_meta_ = [secret](const Metadata&) { return secret; };
       server.asio_options.read_req_meta_ = [this, secret](const Metadata&, const std::string& got) {
         ++checks_;

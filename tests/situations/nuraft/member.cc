@@ -243,6 +243,7 @@ void Member::ChangeMember(const Request& request, bool add) {
 }  // namespace
 }  // namespace hawser::situations
 
+// NOLINTNEXTLINE(bugprone-exception-escape): wrong arguments end the program in this way.
 int main(int argc, char** argv) {
   using hawser::situations::Member;
   using hawser::situations::PlannedStop;

@@ -149,8 +149,9 @@ class FileLog final : public nuraft::log_store {
       std::this_thread::sleep_for(std::chrono::milliseconds(1));
     }
     const Lock lock(mu_);
-    for (; next_slot() > index; entries_.pop_back())
+    for (; next_slot() > index; entries_.pop_back()) {
       std::filesystem::remove(PathOf(next_slot() - 1));
+    }
     if (journal_.has_value()) {
       journal_->Append(index, *entry->serialize());
     } else if (!is_measured_) {
