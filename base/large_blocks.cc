@@ -75,6 +75,12 @@ class IdleBlocks {
 
 }  // namespace
 
+void* MapMemory(size_t bytes) {
+  void* const memory =
+      mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  return memory == MAP_FAILED ? nullptr : memory;
+}
+
 void* AllocateBlock(size_t bytes) {
   if (bytes < kLargeBlockBytesMin) return std::malloc(bytes);
   if (const Block idle = IdleBlocks::Get().TakeClosest(bytes); idle.memory != nullptr) {
@@ -84,9 +90,7 @@ void* AllocateBlock(size_t bytes) {
     if (resized != MAP_FAILED) return resized;
     munmap(idle.memory, idle.bytes);
   }
-  void* const memory =
-      mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-  return memory == MAP_FAILED ? nullptr : memory;
+  return MapMemory(bytes);
 }
 
 void* GrowBlock(void* block, size_t bytes, size_t new_bytes) {

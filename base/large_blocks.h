@@ -18,6 +18,9 @@ inline constexpr size_t kIdleBlockBytesMax = size_t{256} << 20;
 // How long freed large blocks should be kept for the next messages.
 inline constexpr int64_t kIdleBlockNs = int64_t{5} * 1000 * 1000 * 1000;
 
+// Returns a new mapping of `bytes` bytes, for munmap, or nullptr if there is no memory.
+void* MapMemory(size_t bytes);
+
 // Returns `bytes` bytes with the alignment of malloc, or nullptr if there is no memory.
 void* AllocateBlock(size_t bytes);
 // Returns a block of `new_bytes` bytes with the content of `block`, which is null or has the

@@ -1,32 +1,15 @@
 #include "transport/memory/message_pool.h"
 
-#include <malloc.h>
-
 #include <cstring>
 #include <limits>
 #include <memory>
 #include <new>
 #include <utility>
 
-#include "base/detached_thread.h"
 #include "base/large_blocks.h"
 #include "transport/memory/compressed_payload.h"
 
 namespace hawser {
-namespace {
-
-// After this many bytes were trimmed, it is worthwhile to return them to the system.
-constexpr size_t kTrimmedBytesMin = size_t{2} << 20;
-
-// Makes malloc return its free pages to the system. By itself, glibc keeps all of them below the
-// last block that is in use. This can take milliseconds, so the event loop must not wait for it.
-void ReturnFreePages() {
-#ifdef __GLIBC__
-  DetachedThread()([] { malloc_trim(0); });
-#endif
-}
-
-}  // namespace
 
 size_t StructBytes(const MessageView& message) {
   return message.entries.size() * sizeof(EntryView) +
@@ -77,7 +60,16 @@ uint64_t PayloadBytesOfAny(const MessageView& message) {
   return bytes;
 }
 
-void MessagePool::Free(QueuedMessage* message) { FreeBlock(message, BytesOf(message->size_class)); }
+void* MessagePool::Allocate(int size_class) {
+  return size_class < SlabAllocator::kClasses ? slabs_.Allocate(size_class)
+                                              : AllocateBlock(BytesOf(size_class));
+}
+
+void MessagePool::Free(QueuedMessage* message) {
+  const int size_class = message->size_class;
+  if (size_class < SlabAllocator::kClasses) return slabs_.Free(message, size_class);
+  FreeBlock(message, BytesOf(size_class));
+}
 
 MessagePool::~MessagePool() {
   ReleaseHolds();
@@ -94,10 +86,11 @@ int MessagePool::Trim(int64_t now_ns) {
   if (unneeded_.empty() && now_ns >= next_period_ns_) {
     next_period_ns_ = now_ns + kTrimNs;
     Age();
+    // What is still in use after a burst can be spread over all of its slabs.
+    if (slabs_.IsSparse()) Age();
   }
-  const int freed = FreeUnneeded(kTrimmedMax);
-  if (unneeded_.empty() && std::exchange(trimmed_bytes_, 0) >= kTrimmedBytesMin) ReturnFreePages();
-  return freed;
+  slabs_.Collect();
+  return FreeUnneeded(kTrimmedMax);
 }
 
 void MessagePool::Share() {
@@ -131,7 +124,6 @@ int MessagePool::FreeUnneeded(int count_max) {
   for (; !unneeded_.empty() && freed < count_max; ++freed) {
     QueuedMessage* const message = unneeded_.Pop();
     loop_bytes_ -= BytesOf(message->size_class);
-    trimmed_bytes_ += BytesOf(message->size_class);
     Free(message);
   }
   return freed;
@@ -160,7 +152,7 @@ QueuedMessage* MessagePool::Make(const MessageView& message, Hold hold, bool on_
   int size_class = 0;
   while (BytesOf(size_class) < sizeof(QueuedMessage) + room) ++size_class;
   void* memory = TakeKept(size_class, on_loop_thread);
-  if (memory == nullptr) memory = AllocateBlock(BytesOf(size_class));
+  if (memory == nullptr) memory = Allocate(size_class);
   if (memory == nullptr) return nullptr;
   auto* const queued = new (memory) QueuedMessage(message, hold, payload_bytes);
   queued->pool = this;
@@ -197,7 +189,7 @@ void MessagePool::ReleaseHolds() {
 
 void MessagePool::Discard(QueuedMessage* message) {
   if (!message->hold.empty()) message->hold.release(message->hold.argument);
-  Free(message);
+  message->pool->Free(message);
 }
 
 }  // namespace hawser

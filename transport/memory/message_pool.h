@@ -13,6 +13,7 @@
 #include "base/mutex.h"
 #include "codec/message_view.h"
 #include "transport/lane.h"
+#include "transport/memory/slab_allocator.h"
 #include "transport/ownership.h"
 #include "transport/types.h"
 
@@ -141,8 +142,8 @@ class MessagePool {
   static constexpr size_t kKeptBytesMax = size_t{64} << 20;
 
  private:
-  static constexpr size_t kSmallestBytes = 256;  // Enough for a heartbeat or a vote.
-  static constexpr int kKeptClasses = 13;        // Up to 256 B << 12 = 1 MiB.
+  static constexpr size_t kSmallestBytes = SlabAllocator::kSmallestBytes;
+  static constexpr int kKeptClasses = 13;  // Up to 256 B << 12 = 1 MiB.
 
   // Memory of one size for reuse.
   struct FreeList {
@@ -165,11 +166,13 @@ class MessagePool {
   void Age();
   // Frees up to `count_max` allocations of unneeded_, and returns their number.
   int FreeUnneeded(int count_max);
-  static void Free(QueuedMessage* message);
+  void* Allocate(int size_class);
+  void Free(QueuedMessage* message);
   static void Unpin(void* message) {
     static_cast<QueuedMessage*>(message)->pool->Release(static_cast<QueuedMessage*>(message));
   }
 
+  SlabAllocator slabs_;
   // All arrays are by size class.
   Mutex mu_;
   std::array<FreeList, kKeptClasses> shared_free_ ABSL_GUARDED_BY(mu_);
@@ -182,8 +185,7 @@ class MessagePool {
   bool has_released_ = false;
   std::vector<Hold> due_holds_;
   MessageList unneeded_;
-  size_t loop_bytes_ = 0;     // The size of loop_free_, released_ and unneeded_.
-  size_t trimmed_bytes_ = 0;  // What Trim has freed, and malloc may still keep.
+  size_t loop_bytes_ = 0;  // The size of loop_free_, released_ and unneeded_.
   int64_t next_period_ns_ = 0;
 };
 

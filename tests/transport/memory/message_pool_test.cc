@@ -4,10 +4,13 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <random>
 #include <string>
 #include <thread>
 #include <vector>
 
+#include "tests/support/resident_bytes.h"
 #include "tests/support/test_messages.h"
 
 namespace hawser {
@@ -24,6 +27,23 @@ class MessagePoolTest : public ::testing::Test {
     pool_.Release(queued);
   }
 
+  // Returns 32 MiB of messages, between which the application allocates memory that it keeps.
+  std::vector<QueuedMessage*> Burst() {
+    std::vector<QueuedMessage*> burst(8192);
+    for (QueuedMessage*& each : burst) {
+      each = pool_.Make(append_.view(), Hold(), /*on_loop_thread=*/true);
+      of_application_.emplace_back(200, 'a');
+    }
+    return burst;
+  }
+  void TrimForAPeriod() {
+    now_ns_ += MessagePool::kTrimNs;
+    while (pool_.Trim(now_ns_) != 0) continue;
+  }
+
+  const TestAppend append_{1, std::string(3600, 'b')};
+  std::vector<std::string> of_application_;
+  int64_t now_ns_ = 0;
   MessagePool pool_;
 };
 
@@ -234,6 +254,45 @@ TEST_F(MessagePoolTest, TrimFreesWhatABurstHasLeftInStepsAndKeepsWhatIsUsed) {
     EXPECT_EQ(pool_.Trim(now_ns), 10);
     EXPECT_EQ(pool_.Trim(now_ns += kPeriod), 1);
   }
+}
+
+TEST_F(MessagePoolTest, TrimItselfReturnsABurstToTheSystem) {
+  for (QueuedMessage* const each : Burst()) pool_.Release(each);
+  TrimForAPeriod();
+  const size_t before = ResidentBytes();
+  TrimForAPeriod();
+  EXPECT_LT(ResidentBytes() + (size_t{24} << 20), before);
+}
+
+TEST_F(MessagePoolTest, FewMessagesInUseDoNotKeepTheMemoryOfABurst) {
+  std::vector<QueuedMessage*> messages = Burst();
+  std::shuffle(messages.begin(), messages.end(), std::mt19937(1));
+  for (QueuedMessage* const each : messages) pool_.Release(each);
+  const size_t before = ResidentBytes();
+  messages.resize(200);
+  for (int period = 0; period < 4; ++period) {
+    for (QueuedMessage*& each : messages) each = pool_.Make(append_.view(), Hold(), true);
+    for (QueuedMessage* const each : messages) pool_.Release(each);
+    TrimForAPeriod();
+  }
+  EXPECT_LT(ResidentBytes() + (size_t{24} << 20), before);
+}
+
+TEST_F(MessagePoolTest, BurstsOfSeveralThreadsShareNoMemory) {
+  const auto bursts = [this](char filler) {
+    for (size_t bytes = 100; bytes < 500000; bytes *= 3) {
+      const TestAppend append(1, std::string(bytes, filler));
+      std::vector<QueuedMessage*> burst((4 << 20) / (bytes + 400));
+      for (QueuedMessage*& each : burst) each = pool_.Make(append.view(), Hold());
+      for (QueuedMessage* const each : burst) {
+        EXPECT_TRUE(each->view == append.view());
+        MessagePool::Discard(each);
+      }
+    }
+  };
+  std::thread other(bursts, 'a');
+  bursts('b');
+  other.join();
 }
 
 }  // namespace
