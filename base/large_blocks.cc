@@ -81,6 +81,12 @@ void* MapMemory(size_t bytes) {
   return memory == MAP_FAILED ? nullptr : memory;
 }
 
+bool CanMapMemory(size_t bytes) {
+  void* const memory = MapMemory(bytes);
+  if (memory != nullptr) munmap(memory, bytes);
+  return memory != nullptr;
+}
+
 void* AllocateBlock(size_t bytes) {
   if (bytes < kLargeBlockBytesMin) return std::malloc(bytes);
   if (const Block idle = IdleBlocks::Get().TakeClosest(bytes); idle.memory != nullptr) {

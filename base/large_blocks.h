@@ -20,6 +20,8 @@ inline constexpr int64_t kIdleBlockNs = int64_t{5} * 1000 * 1000 * 1000;
 
 // Returns a new mapping of `bytes` bytes, for munmap, or nullptr if there is no memory.
 void* MapMemory(size_t bytes);
+// Returns true if MapMemory would succeed now.
+bool CanMapMemory(size_t bytes);
 
 // Returns `bytes` bytes with the alignment of malloc, or nullptr if there is no memory.
 void* AllocateBlock(size_t bytes);

@@ -19,7 +19,7 @@ enum class LossReason : uint8_t {
   kExpired = 3,        // The message waited too long for a link, or is no longer useful.
   kStopped = 4,        // The transport was stopped.
   kPeerRemoved = 5,    // The peer was removed.
-  kOverPeerLimit = 6,  // The message is larger than the peer accepts.
+  kOverPeerLimit = 6,  // The message is larger than the peer accepts, or has memory for.
 };
 
 inline constexpr int kLossReasonCount = 7;

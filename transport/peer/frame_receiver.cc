@@ -5,6 +5,9 @@
 
 #include "absl/base/attributes.h"
 #include "absl/base/optimization.h"
+#include "absl/strings/str_cat.h"
+#include "base/large_blocks.h"
+#include "base/log.h"
 #include "transport/memory/message_pool.h"
 #include "transport/memory/receive_memory.h"
 
@@ -44,7 +47,8 @@ FrameReceiver::FrameReceiver(Turn* turn, NodeId node, const CodecLimits& limits,
       handler_(handler),
       calls_(calls),
       decoders_{MessageDecoder(limits), MessageDecoder(limits), MessageDecoder(limits)},
-      run_(limits) {}
+      run_(limits),
+      limit_(turn->options().message_bytes_max, &CanMapMemory) {}
 
 bool FrameReceiver::has_fragments() const {
   return std::any_of(joiners_.begin(), joiners_.end(),
@@ -142,20 +146,35 @@ CloseReason FrameReceiver::DeliverRun(Lane lane, ReceiveBuffer* buffer, bool cop
   return reason;
 }
 
-CloseReason FrameReceiver::ReceiveFragment(const FrameHeader& header, absl::string_view body) {
-  const int lane = static_cast<int>(header.lane);
-  FragmentJoiner& joiner = joiners_[lane];
-  const CloseReason reason = joiner.Add(header, body, message_bytes_max_);
-  if (reason != CloseReason::kNone || !joiner.complete()) return reason;
+ABSL_ATTRIBUTE_NOINLINE CloseReason FrameReceiver::ReceiveFragment(const FrameHeader& header,
+                                                                   absl::string_view body) {
+  FragmentJoiner& joiner = joiners_[static_cast<int>(header.lane)];
+  CloseReason reason = joiner.Add(header, body, message_bytes_max_);
+  const bool joined = reason == CloseReason::kNone && joiner.complete();
+  if (joined) reason = DeliverJoined(header.lane);
+  if (reason != CloseReason::kResourceExhausted) return reason;
+  // Memory that is kept for later messages must not count as missing.
+  ReleaseIdleBlocks(/*idle_ns=*/0);
+  // A message that was joined has failed for lack of a second copy.
+  if (limit_.OnNoMemory(joiner.message_bytes(), joined ? 2 : 1, turn_->now_ns())) {
+    Log(LogLevel::kWarning,
+        absl::StrCat("peer ", node_, ": there is no memory for a message of ",
+                     joiner.message_bytes(), " bytes; until there is, the peer may send at most ",
+                     limit_.bytes(), " bytes in a message"));
+  }
+  return reason;
+}
+
+CloseReason FrameReceiver::DeliverJoined(Lane lane) {
+  MessageDecoder& decoder = decoders_[static_cast<int>(lane)];
   absl::string_view message;
-  const Lease block(joiner.Take(&message));
+  const Lease block(joiners_[static_cast<int>(lane)].Take(&message));
   DecodedMessage decoded;
-  if (decoders_[lane].Decode(message, &decoded) != DecodeError::kNone ||
-      decoded.bytes != message.size()) {
+  if (decoder.Decode(message, &decoded) != DecodeError::kNone || decoded.bytes != message.size()) {
     return CloseReason::kBadMessage;
   }
-  if (decoders_[lane].has_joined()) return DeliverCopy(decoded, header.lane);
-  return DeliverBlock(&decoded, header.lane, block.buffer());
+  if (decoder.has_joined()) return DeliverCopy(decoded, lane);
+  return DeliverBlock(&decoded, lane, block.buffer());
 }
 
 CloseReason FrameReceiver::DeliverBlock(DecodedMessage* decoded, Lane lane, ReceiveBuffer* block) {

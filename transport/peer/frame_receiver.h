@@ -15,6 +15,7 @@
 #include "transport/memory/receive_memory.h"
 #include "transport/ownership.h"
 #include "transport/peer/call_table.h"
+#include "transport/peer/receive_limit.h"
 #include "transport/raft_handler.h"
 #include "transport/stream/message_run.h"
 #include "transport/stream/turn.h"
@@ -54,6 +55,7 @@ class FrameReceiver {
   bool has_fragments() const;
 
   const MessageDecoder& decoder(Lane lane) const { return decoders_[static_cast<int>(lane)]; }
+  ReceiveLimit& limit() { return limit_; }
   Tally received() const { return received_; }
   // Returns how many messages were copied because of the memory limit.
   uint64_t messages_copied() const { return messages_copied_; }
@@ -64,6 +66,8 @@ class FrameReceiver {
   CloseReason ReceiveRuns(const FrameHeader& header, absl::string_view body, ReceiveBuffer* buffer,
                           bool copy_all);
   CloseReason ReceiveFragment(const FrameHeader& header, absl::string_view body);
+  // Delivers the message that the joiner of `lane` has completed.
+  CloseReason DeliverJoined(Lane lane);
   CloseReason Deliver(DecodedMessage* decoded, Lane lane, ReceiveBuffer* buffer);
   // Delivers a message that is not special. `originals` are the messages that it stands for.
   CloseReason DeliverPlain(const DecodedMessage& decoded, Tally originals, ReceiveBuffer* buffer);
@@ -95,6 +99,7 @@ class FrameReceiver {
   MessageRun run_;                                   // Empty between frames.
   Tally received_;
   uint64_t messages_copied_ = 0;
+  ReceiveLimit limit_;
 };
 
 }  // namespace hawser

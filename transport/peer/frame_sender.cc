@@ -45,7 +45,8 @@ void LogOverPeerLimit(const QueuedMessage& message, const Ledger& ledger, const 
                    " entries and ", message.payload_bytes, " payload bytes is lost (", before + 1,
                    " so far): the peer's message_bytes_max is ", remote.message_bytes_max,
                    ", and its message_entries_max is ", remote.message_entries_max,
-                   "; raise them there, or send smaller messages"));
+                   "; raise them there, or send smaller messages (a peer that lacks memory ",
+                   "lowers its limit, and logs that)"));
 }
 
 // Returns true if the peer accepts smaller messages than this node.

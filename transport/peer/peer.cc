@@ -153,6 +153,7 @@ void Peer::Tick() {
   DialIfDue(LinkKind::kRdma);
   links_.CheckSilence();
   CheckSettling();
+  CheckReceiveLimit();
   choice_.UpdateIfDue();
   CheckSwitchDeadline();
   calls_.Expire(links_.empty() ? absl::string_view(reason_text_) : "");

@@ -93,6 +93,8 @@ class Peer {
     NoteReached(link);
     return drain_.drained() ? Session::Verdict::kDrained : links_.OnHello(link);
   }
+  // Returns the message_bytes_max for a HELLO to the peer.
+  uint32_t ReceiveBytesMax() { return receiver_.limit().bytes(); }
   // Decides about `link` after it has waited long enough. Does not return kWait.
   Session::Verdict OnWaitEnded(const Session* link) { return links_.OnWaitEnded(link); }
   // Closes the links that `link` replaces. Their ends must be reported before Attach.
@@ -251,6 +253,10 @@ class Peer {
     choice_.Update(rdma_not_made);
     MarkDirty();
   }
+  // Replaces the links whose HELLO has a lower limit for messages than this node has now.
+  void CheckReceiveLimit();
+  // Ends the epochs of `link`, which has ended for `reason`.
+  void EndEpochs(const Session* link, CloseReason reason);
   void OnOtherProcess();
   void OnAllLinksGone();
   // Handles that no link is left on which messages may travel.

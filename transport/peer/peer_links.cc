@@ -1,5 +1,6 @@
 // The methods of Peer that make, add and remove links.
 
+#include <array>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -179,6 +180,19 @@ void Peer::Attach(Session* link) {
   if (link->role.expiring) links_.Renew(link);
 }
 
+void Peer::CheckReceiveLimit() {
+  receiver_.limit().Tick(turn_->now_ns());
+  const auto is_outdated = [this](const Session* link) {
+    return link != nullptr && !link->role.expiring &&
+           link->role.message_bytes_max < ReceiveBytesMax();
+  };
+  if (Session* const grpc = links_.link(LinkKind::kGrpc); is_outdated(grpc)) Renew(grpc);
+  // A peer cannot have two RDMA links, so messages that are in flight on this one are lost.
+  if (Session* const rdma = links_.link(LinkKind::kRdma); is_outdated(rdma)) {
+    rdma->Close(CloseReason::kReplaced, "there is memory for larger messages again");
+  }
+}
+
 void Peer::OnOtherProcess() {
   // The messages in flight were lost with the old process.
   LoseInFlight(LossReason::kPeerRestarted);
@@ -210,7 +224,7 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
     }
   }
   turn_->WakeAt(turn_->now_ns());
-  if (epochs_.OnLinkGone(link, links_.links())) Fence();
+  EndEpochs(link, reason);
   drain_.OnLinkGone(links_.links());
   admission_->set_draining_there(drain_.IsPeerDraining(links_.links()));
   UpdateChoice();
@@ -228,6 +242,24 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
   if (!links_.empty()) return;
   if (turn_->HasBug(PlantedBug::kResetCounts)) liveness_.OnGoodbye(/*resigned=*/true);
   Report(liveness_.OnLastLinkGone(reason, turn_->now_ns()));
+}
+
+void Peer::EndEpochs(const Session* link, CloseReason reason) {
+  // A message of which only a part was sent stays in its queue. If the peer has no memory for it,
+  // it would close the next link as well.
+  std::array<bool, kLaneCount> refused{};
+  if (reason == CloseReason::kResourceExhausted && link == epochs_.sending()) {
+    for (const Lane lane : kLanes) {
+      refused[static_cast<int>(lane)] =
+          epochs_.send().fragments(lane).left > 0 &&
+          outbox_.front(lane)->payload_bytes > ReceiveLimit::kBytesMin;
+    }
+  }
+  const bool must_fence = epochs_.OnLinkGone(link, links_.links());
+  for (const Lane lane : kLanes) {
+    if (refused[static_cast<int>(lane)]) outbox_.LoseFront(lane, LossReason::kLinkLost);
+  }
+  if (must_fence) Fence();
 }
 
 void Peer::OnAllLinksGone() {

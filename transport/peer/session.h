@@ -50,6 +50,8 @@ struct LinkRole {
   uint64_t identity_ping = 0;  // A PING that shows whether the process at the other end still runs,
                                // while another one with its id wants to connect; or 0.
 
+  uint32_t message_bytes_max = 0;  // The limit in this node's HELLO (ReceiveLimit).
+
   // RDMA (LinkChoice).
   std::vector<std::string> rdma_addresses;  // This node's addresses that the peer was notified of.
 

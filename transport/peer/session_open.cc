@@ -52,7 +52,9 @@ void Session::SendHello() {
   if (shared_->rdma != nullptr) hello.rdma_addresses = shared_->rdma->addresses();
   role.rdma_addresses = hello.rdma_addresses;
   hello.frame_bytes_max = frames_.own_frame_bytes_max();
-  hello.message_bytes_max = options.message_bytes_max;
+  Peer* const peer = shared_->FindPeer(node_);
+  hello.message_bytes_max = peer == nullptr ? options.message_bytes_max : peer->ReceiveBytesMax();
+  role.message_bytes_max = hello.message_bytes_max;
   hello.message_entries_max = options.message_entries_max;
   hello.codec_groups_max = options.tuning.codec_groups_max;
   hello.calls_max = options.calls_max;

@@ -41,6 +41,7 @@ class FragmentJoiner {
       body.remove_prefix(sizeof(total));
       if (total > message_bytes_max) return CloseReason::kMessageTooLarge;
       if (total == 0) return CloseReason::kBadFrame;
+      message_bytes_ = total;
       block_ = ReceiveBlock::Make(total);
       if (block_ == nullptr) return CloseReason::kResourceExhausted;
       filled_ = 0;
@@ -65,6 +66,8 @@ class FragmentJoiner {
     return std::exchange(block_, nullptr);
   }
 
+  // Returns the size of the last message that has begun, even if there was no memory for it.
+  size_t message_bytes() const { return message_bytes_; }
   // Returns true if fragments are missing. Then the lane cannot carry a DATA frame.
   bool busy() const { return block_ != nullptr; }
   void Reset() {
@@ -73,6 +76,7 @@ class FragmentJoiner {
 
  private:
   ReceiveBlock* block_ = nullptr;
+  size_t message_bytes_ = 0;
   size_t filled_ = 0;
   uint16_t next_ = 0;
 };
