@@ -201,7 +201,8 @@ class Transport {
   // link where it has stopped. It ends with kUnavailable if the process of `node` has ended, or if
   // the nodes were not connected for a minute (kNotSent if the transfer has not started by then).
   // A slow reader or writer ends it only through `timeouts`. `done` runs exactly once. Up to 64
-  // transfers to each node can run at the same time.
+  // transfers to each node run at the same time. Further ones wait in order; they stall only while
+  // all of those do, and end with kNotSent if one of those cannot be sent.
 
   // Sends a MsgSnap without data, and its data as `content`. RaftHandler::OnSnapshot of `node`
   // handles it.

@@ -17,6 +17,10 @@ constexpr absl::string_view kVerbs[] = {"header", "data",  "trailer", "read",
 
 // A receiver waits at least this long, which limits the rate of "alive" calls.
 constexpr int64_t kStallMsMin = 500;
+// How often a receiver without room is asked again, and for how long. It forgets the transfers that
+// take up the room after kSilentNsMax.
+constexpr int64_t kNoRoomRetryNs = 250 * kMs;
+constexpr int64_t kNoRoomNsMax = 2 * kSilentNsMax;
 
 using transport::v1::TransferHeader;
 using transport::v1::TransferTrailer;
@@ -201,11 +205,18 @@ bool OutgoingTransfer::NextToReceive(const TransferWindow& window, Request* requ
   return true;
 }
 
-void OutgoingTransfer::OnResult(const TransferName& name, CallResult result) {
+void OutgoingTransfer::OnResult(const TransferName& name, CallResult result, int64_t now_ns) {
   if (ended() || name.attempt != attempt_.number) return;
   // The link was lost, or the receiver expects other bytes because earlier ones were lost.
   const bool again = result.status == CallStatus::kRequestError && result.text == kOtherAttempt;
   if (result.status == CallStatus::kUnavailable || again) return Reopen();
+  const bool no_room = name.verb == TransferVerb::kHeader &&
+                       result.status == CallStatus::kServerError &&
+                       result.text == kTooManyTransfers;
+  if (no_room && now_ns < since_ns + kNoRoomNsMax) {
+    retry_ns_ = now_ns + kNoRoomRetryNs;
+    return Reopen();
+  }
   // Only the first call decides that nothing of the transfer was sent.
   const bool first = name.attempt == 1 && name.verb == TransferVerb::kHeader;
   if (result.status == CallStatus::kNotSent && !first) {

@@ -43,6 +43,9 @@ struct TransferName {
 // The text of the error (CallStatus::kRequestError) with which the receiver responds to calls that
 // do not fit the state of the transfer. The caller then makes a new "header" call.
 inline constexpr absl::string_view kOtherAttempt = "another attempt is expected";
+// The text of the error (CallStatus::kServerError) with which the receiver responds to a "header"
+// call if it has kTransfersMax transfers of the caller. The caller repeats the call later.
+inline constexpr absl::string_view kTooManyTransfers = "too many transfers";
 
 // Returns the name, which can be used as the endpoint of a call.
 std::string FormatTransferName(const TransferName& name);
@@ -52,7 +55,7 @@ bool ParseTransferName(absl::string_view text, TransferName* name);
 // The size of the content in one call, unless a node accepts only smaller messages. Such a call
 // fits into one frame of a gRPC link.
 inline constexpr uint32_t kTransferBytesMax = 120 * 1024;
-// How many transfers this node can have with another one, in each direction.
+// How many transfers can run between this node and another one, in each direction.
 inline constexpr int kTransfersMax = 64;
 // The receiver forgets a transfer after this time without a call. The caller therefore makes an
 // "alive" call if it has made no other call for some time.
@@ -115,7 +118,9 @@ class OutgoingTransfer {
 
   // Returns true if a call must be made now. Sends no content if `may_send` is false.
   bool Next(const TransferWindow& window, bool may_send, Request* request);
-  void OnResult(const TransferName& name, CallResult result);
+  void OnResult(const TransferName& name, CallResult result, int64_t now_ns);
+  // Returns the time before which Next must not be called, because the receiver has no room.
+  int64_t retry_ns() const { return retry_ns_; }
   // Makes Next return a call that has no effect, unless there is one already.
   void ShowLife() { life_due_ = !attempt_.life_shown; }
   // Records the progress since the last call. Returns when the transfer exceeds its deadline or one
@@ -186,6 +191,7 @@ class OutgoingTransfer {
   std::string text_;
   uint32_t data_bytes_max_ = kTransferBytesMax;  // The largest "data" call.
   Attempt attempt_;
+  int64_t retry_ns_ = 0;
   uint64_t moved_ = 0;          // The bytes that both nodes had taken at moved_ns_.
   int64_t moved_ns_;            // The time of the last progress.
   bool was_finishing_ = false;  // What finishing() was at moved_ns_.

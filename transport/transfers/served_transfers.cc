@@ -198,13 +198,26 @@ void TransferTable::OnHeader(const Caller& caller, const TransferName& name,
   found->second->OnHeader(name.attempt, header, std::move(responder));
 }
 
+bool TransferTable::MakeRoom(NodeId caller) {
+  int running = 0;
+  std::vector<std::pair<int64_t, ServedKey>> orphans;  // With the times of their last calls.
+  for (const auto& [key, transfer] : served_) {
+    if (key.first != caller) continue;
+    if (transfer->orphaned()) {
+      orphans.emplace_back(transfer->called_ns, key);
+    } else {
+      ++running;
+    }
+  }
+  std::sort(orphans.begin(), orphans.end());
+  for (size_t i = 0; i + kTransfersMax < orphans.size(); ++i) Forget(orphans[i].second);
+  return running < kTransfersMax;
+}
+
 absl::StatusOr<std::unique_ptr<ServedTransfer>> TransferTable::Open(const Caller& caller,
                                                                     uint64_t id,
                                                                     const TransferHeader& header) {
-  const auto of_caller = [&](const auto& entry) { return entry.first.first == caller.node; };
-  if (std::count_if(served_.begin(), served_.end(), of_caller) >= kTransfersMax) {
-    return absl::ResourceExhaustedError("too many transfers");
-  }
+  if (!MakeRoom(caller.node)) return absl::ResourceExhaustedError(kTooManyTransfers);
   ServedTransfer::Parts parts;
   parts.caller = caller.node;
   parts.since_ns = turn_->now_ns();

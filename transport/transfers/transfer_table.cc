@@ -1,6 +1,7 @@
 #include "transport/transfers/transfer_table.h"
 
 #include <algorithm>
+#include <optional>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -19,6 +20,10 @@ constexpr uint64_t kIdFactor = 0x9e3779b97f4a7c15;
 // Returns after how long without another call the caller makes an "alive" call.
 int64_t AliveNs(const OutgoingTransfer& transfer) { return SilentNs(transfer.header()) / 6; }
 
+std::string TransferTitle(const transport::v1::TransferHeader& header) {
+  return header.snapshot().empty() ? header.endpoint() : "snapshot";
+}
+
 }  // namespace
 
 TransferTable::TransferTable(Turn* turn, RaftHandler* handler, Endpoints* endpoints,
@@ -32,17 +37,56 @@ TransferTable::TransferTable(Turn* turn, RaftHandler* handler, Endpoints* endpoi
       limits_(turn) {}
 
 void TransferTable::Start(NewTransfer transfer) {
+  if (stopped_) return EndUnstarted(std::move(transfer), CallStatus::kNotSent, kStopped);
+  const CallId call = transfer.call;
+  if (waiting_.count(transfer.node) != 0 || CountTo(transfer.node) >= kTransfersMax) {
+    WaitingTransfers& waiting = waiting_[transfer.node];
+    waiting.Add(std::move(transfer), turn_->now_ns());
+    return turn_->WakeAt(turn_->now_ns());
+  }
+  Add(std::move(transfer));
+  Advance(call);
+}
+
+OutgoingTransfer* TransferTable::Add(NewTransfer transfer) {
   const CallId call = transfer.call;
   transfer.header.set_data_bytes_max(DataBytesMax(turn_->options()));
   auto outgoing =
       std::make_unique<OutgoingTransfer>(incarnation_ * kIdFactor + call, std::move(transfer),
                                          turn_, relay_, &limits_, [this, call] { Advance(call); });
-  if (stopped_ || CountTo(outgoing->node()) >= kTransfersMax) {
-    outgoing->End(CallStatus::kNotSent, stopped_ ? kStopped : "too many transfers to this node");
-  }
   turn_->WakeAt(turn_->now_ns() + AliveNs(*outgoing));
-  outgoing_.emplace(call, std::move(outgoing));
-  Advance(call);
+  return outgoing_.emplace(call, std::move(outgoing)).first->second.get();
+}
+
+void TransferTable::EndUnstarted(NewTransfer transfer, CallStatus status, absl::string_view text) {
+  const CallId call = transfer.call;
+  OutgoingTransfer* const added = Add(std::move(transfer));
+  added->cancelled = status == CallStatus::kCancelled;
+  added->End(status, text);
+  End(call);
+}
+
+void TransferTable::EndWaiting(NodeId node, absl::string_view text) {
+  const auto found = waiting_.find(node);
+  while (found != waiting_.end() && !found->second.empty()) {
+    EndUnstarted(found->second.TakeFirst(), CallStatus::kNotSent, text);
+  }
+}
+
+void TransferTable::TickWaiting(NodeId node) {
+  WaitingTransfers& waiting = waiting_[node];
+  for (NewTransfer& transfer : waiting.TakeExpired(turn_->now_ns())) {
+    EndUnstarted(std::move(transfer), CallStatus::kDeadlineExceeded,
+                 absl::StrCat("the transfer has waited too long for one of the ", kTransfersMax,
+                              " earlier transfers to this node to end"));
+  }
+  while (!waiting.empty() && CountTo(node) < kTransfersMax) {
+    const CallId call = waiting.entries().begin()->first;
+    Add(waiting.TakeFirst());
+    Advance(call);
+  }
+  turn_->WakeAt(waiting.look_ns());
+  if (waiting.empty()) waiting_.erase(node);
 }
 
 uint64_t TransferTable::CountTo(NodeId node) const {
@@ -68,7 +112,9 @@ void TransferTable::Advance(CallId call) {
   const TransferWindow window = WindowTo(node);
   transfer->busy = true;
   OutgoingTransfer::Request request;
-  while (transfer->Next(window, limits_.MaySend(node), &request)) {
+  const bool pauses = turn_->now_ns() < transfer->retry_ns();
+  if (pauses) turn_->WakeAt(transfer->retry_ns());
+  while (!pauses && transfer->Next(window, limits_.MaySend(node), &request)) {
     limits_.OnSent(node, request.bytes.size());
     Call(call, transfer, request);
   }
@@ -86,16 +132,25 @@ void TransferTable::Call(CallId call, OutgoingTransfer* transfer,
   name.offset += request.bytes.size();
   call_in_bulk_(transfer->node(), FormatTransferName(request.name),
                 request.header.empty() ? request.bytes : request.header, request.hold,
-                [this, call, name](CallResult result) {
-                  const auto found = outgoing_.find(call);
-                  if (found == outgoing_.end()) return;
-                  // If the call was refused, this function may run inside Advance.
-                  OutgoingTransfer* const called = found->second.get();
-                  const bool was_busy = std::exchange(called->busy, true);
-                  called->OnResult(name, std::move(result));
-                  called->busy = was_busy;
-                  Advance(call);
-                });
+                [this, call, name](CallResult result) { OnResult(call, name, std::move(result)); });
+}
+
+void TransferTable::OnResult(CallId call, const TransferName& name, CallResult result) {
+  const auto found = outgoing_.find(call);
+  if (found == outgoing_.end()) return;
+  OutgoingTransfer* const called = found->second.get();
+  const auto waiting = waiting_.find(called->node());
+  if (waiting != waiting_.end() && result.status == CallStatus::kOk &&
+      name.verb != TransferVerb::kAlive) {
+    waiting->second.OnProgress(turn_->now_ns());
+  }
+  // The node cannot be reached, for which the others must not wait one after the other.
+  if (result.status == CallStatus::kNotSent) EndWaiting(called->node(), result.text);
+  // If the call was refused, this function may run inside Advance.
+  const bool was_busy = std::exchange(called->busy, true);
+  called->OnResult(name, std::move(result), turn_->now_ns());
+  called->busy = was_busy;
+  Advance(call);
 }
 
 void TransferTable::End(CallId call) {
@@ -106,6 +161,7 @@ void TransferTable::End(CallId call) {
     if (transfer->ResetName().attempt != 0) Reset(transfer->node(), transfer->ResetName());
     if (!transfer->header().snapshot().empty()) Report(*transfer);
   }
+  if (waiting_.count(transfer->node()) != 0) turn_->WakeAt(turn_->now_ns());
   // Neither `done` nor the destructors of the reader and the writer may run inside Cancel.
   turn_->AtEnd([transfer = std::move(transfer)] { transfer->ReportEnd(); });
 }
@@ -129,6 +185,12 @@ void TransferTable::Reset(NodeId node, const TransferName& name) {
 }
 
 bool TransferTable::Cancel(CallId call) {
+  for (auto& [node, waiting] : waiting_) {
+    if (std::optional<NewTransfer> transfer = waiting.Take(call)) {
+      EndUnstarted(*std::move(transfer), CallStatus::kCancelled, "cancelled");
+      return true;
+    }
+  }
   const auto found = outgoing_.find(call);
   if (found == outgoing_.end()) return false;
   found->second->cancelled = true;
@@ -153,6 +215,7 @@ void TransferTable::Tick() {
     }
     Advance(call);
   }
+  for (auto next = waiting_.begin(); next != waiting_.end();) TickWaiting((next++)->first);
   TickServed();
 }
 
@@ -164,16 +227,22 @@ void TransferTable::Shutdown() {
     outgoing_.begin()->second->End(CallStatus::kUnavailable, kStopped);
     End(call);
   }
+  for (const auto& [node, waiting] : waiting_) EndWaiting(node, kStopped);
 }
 
 void TransferTable::Describe(TransportStatus* status) const {
   status->transfers.clear();
   for (const auto& [call, transfer] : outgoing_) {
-    const auto& header = transfer->header();
-    status->transfers.push_back(
-        {transfer->node(), call, header.snapshot().empty() ? header.endpoint() : "snapshot",
-         (turn_->now_ns() - transfer->since_ns) / kMs, transfer->bytes_sent(),
-         transfer->bytes_received(), transfer->bytes_total()});
+    status->transfers.push_back({transfer->node(), call, TransferTitle(transfer->header()),
+                                 (turn_->now_ns() - transfer->since_ns) / kMs,
+                                 transfer->bytes_sent(), transfer->bytes_received(),
+                                 transfer->bytes_total()});
+  }
+  for (const auto& [node, waiting] : waiting_) {
+    for (const auto& [call, entry] : waiting.entries()) {
+      status->transfers.push_back({node, call, TransferTitle(entry.transfer.header),
+                                   (turn_->now_ns() - entry.since_ns) / kMs, 0, 0, 0});
+    }
   }
   for (const auto& [key, transfer] : served_) {
     if (transfer->replaced()) continue;

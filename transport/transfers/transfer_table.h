@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -21,6 +22,7 @@
 #include "transport/stream/turn.h"
 #include "transport/transfers/content_stream.h"
 #include "transport/transfers/outgoing_transfer.h"
+#include "transport/transfers/waiting_transfers.h"
 #include "transport/types.h"
 #include "transport/wire/wire.pb.h"
 
@@ -69,8 +71,11 @@ class ServedTransfer {
   // Stops waiting for more content, because the process of the caller has ended. Another leader can
   // continue a snapshot, so that one still waits.
   void OnCallerEnded() {
+    orphaned_ = true;
     if (parts_.snapshot.state.empty()) parts_.silent_ns = 0;
   }
+  // Returns true if the process that has started the transfer has ended.
+  bool orphaned() const { return orphaned_; }
   // Returns when the transfer is forgotten unless its caller makes a call.
   int64_t forget_ns() const {
     const bool waits = parts_.sink != nullptr && !parts_.sink->finishing();
@@ -94,6 +99,7 @@ class ServedTransfer {
   std::string replaced_;         // Why the transfer was replaced; empty if it was not.
   uint32_t read_bytes_max_ = 0;  // The largest response that the caller accepts.
   uint32_t attempt_ = 0;
+  bool orphaned_ = false;
   std::deque<CallResponder> reads_;  // The "read" calls that have no response yet.
 };
 
@@ -103,7 +109,7 @@ class ServedTransfer {
 // credit of its own. docs/wire_format.md describes the calls in "Transfers".
 // At most one snapshot for each replica is received at a time. If the same snapshot is sent again,
 // the new transfer continues where the earlier one is. If another one is sent, the earlier transfer
-// ends.
+// ends. If kTransfersMax transfers to a node are running, further ones wait.
 // Each Node has one instance. Loop thread only.
 class TransferTable {
  public:
@@ -138,9 +144,18 @@ class TransferTable {
   // The error of calls after Shutdown.
   static constexpr char kStopped[] = "the transport has stopped";
 
+  // Adds `transfer` to outgoing_, and makes no call yet.
+  OutgoingTransfer* Add(NewTransfer transfer);
+  // Ends a transfer that has not started.
+  void EndUnstarted(NewTransfer transfer, CallStatus status, absl::string_view text);
+  // Ends all transfers that wait for `node` as not sent.
+  void EndWaiting(NodeId node, absl::string_view text);
+  // Ends the transfers that have waited too long for `node`, and starts those that have room.
+  void TickWaiting(NodeId node);
   // Makes the calls that are due, and ends the transfer if it is complete.
   void Advance(CallId call);
   void Call(CallId call, OutgoingTransfer* transfer, const OutgoingTransfer::Request& request);
+  void OnResult(CallId call, const TransferName& name, CallResult result);
   void End(CallId call);
   // Counts a snapshot that has ended, and logs why it has failed.
   void Report(const OutgoingTransfer& transfer);
@@ -155,6 +170,9 @@ class TransferTable {
                 CallResponder responder);
   absl::StatusOr<std::unique_ptr<ServedTransfer>> Open(const Caller& caller, uint64_t id,
                                                        const transport::v1::TransferHeader& header);
+  // Returns false if the process of `caller` has kTransfersMax transfers. Limits those of its
+  // earlier processes to the same number.
+  bool MakeRoom(NodeId caller);
   // Returns where the content of a snapshot goes, and ends the transfer that it replaces.
   absl::StatusOr<std::shared_ptr<ContentSink>> OpenSnapshot(
       const Caller& caller, const transport::v1::TransferHeader& header,
@@ -175,6 +193,7 @@ class TransferTable {
   const std::shared_ptr<LoopRelay> relay_;
   ContentLimits limits_;
   absl::btree_map<CallId, std::unique_ptr<OutgoingTransfer>> outgoing_;
+  std::map<NodeId, WaitingTransfers> waiting_;  // Only TickWaiting removes elements.
   absl::btree_map<ServedKey, std::unique_ptr<ServedTransfer>> served_;
   absl::btree_map<NodeId, SnapshotCounts> snapshots_;  // By receiver.
   uint64_t refused_ = 0;                               // The number of refused snapshots.

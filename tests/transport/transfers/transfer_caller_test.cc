@@ -233,10 +233,24 @@ TEST_F(TransferCallerTest, CancelledSnapshotEndsAtOnceAndIsNoFailure) {
   EXPECT_TRUE(log_.empty());
 }
 
-TEST_F(TransferCallerTest, TransferAboveLimitIsNotSent) {
-  for (int i = 0; i < kTransfersMax; ++i) EXPECT_EQ(Outcome(StartDownload()), "");
-  ExpectEnded(StartDownload(), CallStatus::kNotSent);
+TEST_F(TransferCallerTest, TransferAboveLimitMakesNoCall) {
+  for (int i = 0; i <= kTransfersMax; ++i) EXPECT_EQ(Outcome(StartDownload()), "");
   EXPECT_EQ(calls_.size(), size_t{kTransfersMax});
+}
+
+TEST_F(TransferCallerTest, HeaderIsRepeatedLaterIfTheReceiverHasNoRoom) {
+  const CallId call = StartSnapshot();
+  CallResult result;
+  result.status = CallStatus::kServerError;
+  result.text = "too many transfers";
+  CallDone done = std::move(calls_.front().done);
+  calls_.pop_front();
+  std::move(done)(std::move(result));
+  RunFor(100);
+  EXPECT_TRUE(calls_.empty());
+  RunFor(200);
+  EXPECT_EQ(OpenCalls(), "2/header/0");
+  EXPECT_EQ(Outcome(call), "");
 }
 
 TEST_F(TransferCallerTest, NoCallIsMadeAfterShutdown) {

@@ -1,0 +1,114 @@
+// Tests more transfers to one node than can run at the same time.
+
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tests/transport/transfers/transfer_nodes.h"
+
+namespace hawser {
+namespace {
+
+// Provides nothing until its transfer ends.
+class SilentReader : public ContentReader {
+ public:
+  void Read(Done done) override { done_ = std::move(done); }
+  void OnTransferEnded() override { std::exchange(done_, nullptr); }
+
+ private:
+  Done done_;
+};
+
+class TransferQueueTest : public TransferTest {
+ protected:
+  // Sends a snapshot of another group each time.
+  TransferOutcome* Send(std::unique_ptr<ContentReader> content, ContentTimeouts timeouts = {},
+                        int64_t deadline_ns = kNever) {
+    SnapshotView snapshot;
+    snapshot.metadata = "metadata";
+    MessageView message;
+    message.type = MessageType::kSnap;
+    message.snapshot = &snapshot;
+    TransferOutcome* const outcome = NewOutcome();
+    call_ = a_->node()->SendSnapshot(2, outcomes_.size(), message, std::move(content), deadline_ns,
+                                     Record(outcome), timeouts);
+    return outcome;
+  }
+  void FillWithSilentTransfers() {
+    for (int i = 0; i < kTransfersMax; ++i) Send(std::make_unique<SilentReader>());
+    cluster_.RunFor(100);
+  }
+  static ContentTimeouts Stall(int64_t ms) {
+    ContentTimeouts timeouts;
+    timeouts.stall = absl::Milliseconds(ms);
+    return timeouts;
+  }
+  std::unique_ptr<ContentReader> Bytes() const { return ReadMemory(Content(), {}); }
+  static const std::string& Content() {
+    static const auto* const content = new std::string(TestContent(20000));
+    return *content;
+  }
+};
+
+TEST_F(TransferQueueTest, AllSnapshotsArriveAlthoughTheyWaitLongerThanTheirStallTimeout) {
+  Open();
+  cluster_.network.SetBandwidth(FakeAddress(1), FakeAddress(2), 1000000);
+  for (int i = 0; i < 300; ++i) Send(Bytes(), Stall(3000));
+  ASSERT_TRUE(Ends(outcomes_.back().get(), 20000));
+  ExpectNothingLeft();
+  for (const auto& outcome : outcomes_) {
+    ASSERT_EQ(outcome->status, CallStatus::kOk) << outcome->text;
+  }
+  EXPECT_TRUE(snapshots_ == std::vector<std::string>(300, Content()));
+}
+
+TEST_F(TransferQueueTest, WaitEndsWithStallDeadlineCancelAndStop) {
+  Open();
+  FillWithSilentTransfers();
+  const TransferOutcome* const stalled = Send(Bytes(), Stall(1000));
+  const TransferOutcome* const late = Send(Bytes(), {}, cluster_.network.now_ns() + 1000 * kMs);
+  const TransferOutcome* const stopped = Send(Bytes());
+  const TransferOutcome* const cancelled = Send(Bytes());
+  cluster_.RunFor(900);
+  EXPECT_EQ(a_->Describe().transfers.size(), outcomes_.size());
+  a_->Cancel(call_);
+  cluster_.RunFor(200);
+  EXPECT_EQ(stalled->status, CallStatus::kDeadlineExceeded);
+  EXPECT_EQ(late->status, CallStatus::kDeadlineExceeded);
+  EXPECT_EQ(cancelled->status, CallStatus::kCancelled);
+  a_->Stop();
+  EXPECT_EQ(stopped->status, CallStatus::kNotSent);
+  for (const auto& outcome : outcomes_) EXPECT_EQ(outcome->times, 1);
+}
+
+TEST_F(TransferQueueTest, AllTransfersToADeadNodeEndAfterOneMinute) {
+  Open();
+  b_->Kill();
+  for (int i = 0; i < 300; ++i) Send(Bytes());
+  cluster_.RunFor(50000);
+  EXPECT_EQ(outcomes_.back()->times, 0);
+  EXPECT_TRUE(Ends(outcomes_.back().get(), 15000));
+  ExpectNothingLeft();
+}
+
+TEST_F(TransferQueueTest, TransfersOfEndedProcessesAreLimitedAndLeaveRoomForTheNextOne) {
+  Open();
+  for (int restart = 0; restart < 3; ++restart) {
+    FillWithSilentTransfers();
+    a_->Kill();
+    a_ = cluster_.Add(1);
+    a_->AddPeer(2);
+    a_->Start();
+    const TransferOutcome* const outcome = Send(Bytes());
+    ASSERT_TRUE(Ends(outcome, 2000));
+    EXPECT_EQ(outcome->status, CallStatus::kOk) << outcome->text;
+    cluster_.RunFor(100);
+    EXPECT_EQ(b_->Describe().transfers.size(), size_t{kTransfersMax});
+  }
+}
+
+}  // namespace
+}  // namespace hawser
