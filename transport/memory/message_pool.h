@@ -49,7 +49,8 @@ struct QueuedMessage {
   bool of_loop_thread = false;  // Make was called on the loop thread.
   // The number of its users: the queue, and each frame whose link reads the payload in place.
   uint32_t users = 1;
-  QueuedMessage* previous = nullptr;      // Set while the message is in a SendQueue.
+  uint32_t removals = 0;              // AdmissionControl::removals when the message was accepted.
+  QueuedMessage* previous = nullptr;  // Set while the message is in a SendQueue.
   AdmissionControl* admission = nullptr;  // Tells Core::Enqueue the peer.
   MessageView view;
   Hold hold;

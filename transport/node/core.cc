@@ -1,6 +1,7 @@
 #include "transport/node/core.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "base/check.h"
@@ -9,6 +10,13 @@
 #include "transport/calls/call_message.h"
 
 namespace hawser {
+namespace {
+
+// How many peers on demand may start to connect in each period.
+constexpr size_t kDialsMax = 64;
+constexpr int64_t kDialPeriodNs = 50 * kMs;
+
+}  // namespace
 
 Core::Core(const NodeParts& parts, const Options& options, PeerDirectory* directory,
            MessagePool* messages, Endpoints* endpoints, LoopThread* loop_thread,
@@ -97,7 +105,9 @@ void Core::DeletePeer(AdmissionControl* admission, CloseReason reason, absl::str
 Peer* Core::Activate(AdmissionControl* admission) {
   if (admission->peer != nullptr) return admission->peer;
   auto idle = idle_.extract(admission->node());
-  if (!idle.empty()) AddPeer(admission, std::move(idle.mapped()), /*on_demand=*/true);
+  if (idle.empty()) return nullptr;
+  AddPeer(admission, std::move(idle.mapped().addresses), /*on_demand=*/true);
+  admission->peer->RestoreLedger(idle.mapped().ledger);
   return admission->peer;
 }
 
@@ -112,13 +122,14 @@ void Core::RetireIdle() {
     }
   }
   for (Peer* const peer : unused) {
-    // The handler may have sent a message when an earlier peer was disconnected.
+    peer->ReportLosses();
+    // The handler may have sent a message then, or when an earlier peer was disconnected.
     if (peer->IdleNs() > turn_.now_ns()) continue;
     AdmissionControl* const admission = peer->admission();
     if (peer->provisional_until_ns != 0) {
       admission->Expel();
     } else {
-      idle_[peer->node()] = peer->addresses();
+      idle_[peer->node()] = {peer->addresses(), peer->ledger()};
     }
     // Messages that the handler sends while the links close pass the inbox, and activate the peer.
     admission->peer = nullptr;
@@ -126,6 +137,26 @@ void Core::RetireIdle() {
     admission->set_connected(true);
     admission->set_draining_there(false);
   }
+}
+
+void Core::PaceDials() {
+  if (shared_.peers.size() <= kDialsMax) return;
+  if (turn_.now_ns() >= dials_renewed_ns_) {
+    dials_renewed_ns_ = turn_.now_ns() + kDialPeriodNs;
+    dials_left_ = kDialsMax;
+  }
+  // Peers with messages come first, and then those that have waited longest.
+  std::vector<std::tuple<bool, int64_t, NodeId>> due;
+  for (const auto& [node, peer] : shared_.peers) {
+    if (!peer->on_demand) continue;
+    const int64_t due_ns = peer->GrpcDialNs();
+    peer->dial_allowed_ns = due_ns <= turn_.now_ns() ? dials_renewed_ns_ : 0;
+    if (due_ns <= turn_.now_ns()) due.emplace_back(peer->quiet(), due_ns, node);
+  }
+  const size_t count = std::min(due.size(), dials_left_);
+  std::partial_sort(due.begin(), due.begin() + static_cast<ptrdiff_t>(count), due.end());
+  for (size_t i = 0; i < count; ++i) shared_.FindPeer(std::get<2>(due[i]))->dial_allowed_ns = 0;
+  dials_left_ -= count;
 }
 
 CloseReason Core::Admit(const Hello& hello) {
@@ -137,7 +168,9 @@ CloseReason Core::Admit(const Hello& hello) {
   }
   const Options& options = turn_.options();
   if (stopped_ || options.tuning.provisional_peer_ms == 0) return CloseReason::kUnknownPeer;
-  if (shared_.peers.size() >= options.peers_max) return CloseReason::kResourceExhausted;
+  const auto counted = std::count_if(shared_.peers.begin(), shared_.peers.end(),
+                                     [](const auto& entry) { return !entry.second->on_demand; });
+  if (static_cast<size_t>(counted) >= options.peers_max) return CloseReason::kResourceExhausted;
   AdmissionControl* admission = directory_->FindOrAdd(hello.node_id);
   const UnknownPeerVerdict verdict =
       shared_.handler->OnUnknownPeer(hello.node_id, hello.grpc_addresses);
@@ -171,8 +204,10 @@ void Core::EndProvisional() {
 
 void Core::Enqueue(QueuedMessage* message) {
   message->accepted_ns = turn_.now_ns();
-  if (Peer* const peer = Activate(message->admission)) return peer->Enqueue(message);
-  // The peer was removed after another thread had sent the message.
+  if (message->removals == message->admission->removals()) {
+    if (Peer* const peer = Activate(message->admission)) return peer->Enqueue(message);
+  }
+  // The peer was removed after another thread had sent the message, and may have been added again.
   if (message->caller != nullptr) {
     turn_.AtEnd([call = std::unique_ptr<OutgoingCall>(message->caller)] {
       EndCall(std::move(call->done), CallStatus::kNotSent,
@@ -222,6 +257,7 @@ void Core::RunTimers(bool has_read) {
   turn_.ClearDeadline();
   sessions_.Tick();
   if (started_ && !stopped_) EndProvisional();
+  if (started_ && !stopped_) PaceDials();
   for (const auto& [node, peer] : shared_.peers) {
     if (started_ && !stopped_) peer->Tick();
     if (has_read) peer->MeasureSilence();

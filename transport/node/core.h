@@ -149,6 +149,12 @@ class Core {
   LinkReason rdma_obstacle() const { return shared_.rdma_obstacle; }
 
  private:
+  // What is kept of a peer on demand while it is idle.
+  struct IdlePeer {
+    std::vector<std::string> addresses;
+    Ledger ledger;
+  };
+
   // Implements NodeShared::admit.
   CloseReason Admit(const Hello& hello);
   void RunTimers(bool has_read);
@@ -157,8 +163,10 @@ class Core {
   // Frees the memory that a burst has left.
   void TrimMemory();
   void EndProvisional();
-  // Deletes the peers that have become idle, and keeps their addresses.
+  // Deletes the peers that have become idle, after reporting their losses.
   void RetireIdle();
+  // Decides which peers on demand may connect now, because thousands at once stall all others.
+  void PaceDials();
   Peer* MakePeer(AdmissionControl* admission);
   // Closes the links of a peer, and loses its messages.
   void DeletePeer(AdmissionControl* admission, CloseReason reason, absl::string_view text);
@@ -170,9 +178,11 @@ class Core {
   SessionTable sessions_;
   Elections elections_{&shared_};
   LogSweep log_sweep_{&shared_};
-  std::vector<std::unique_ptr<Peer>> removed_;                  // Deleted at the end of the turn.
-  absl::flat_hash_map<NodeId, std::vector<std::string>> idle_;  // The addresses of idle peers.
-  int64_t trim_ns_ = 0;                                         // When the peers are trimmed next.
+  std::vector<std::unique_ptr<Peer>> removed_;  // Deleted at the end of the turn.
+  absl::flat_hash_map<NodeId, IdlePeer> idle_;
+  int64_t trim_ns_ = 0;           // When the peers are trimmed next.
+  int64_t dials_renewed_ns_ = 0;  // When dials_left_ is renewed next.
+  size_t dials_left_ = 0;
   bool started_ = false;
   bool stopped_ = false;
 };

@@ -284,6 +284,7 @@ SendResult Node::Queue(AdmissionControl* admission, const Sending& sending,
     return admission->Refuse(sending.lane, payload_bytes, SendResult::kQueueBytes);
   }
   queued->admission = admission;
+  queued->removals = admission->removals();
   queued->group = sending.group;
   queued->lane = sending.lane;
   queued->role = sending.role;

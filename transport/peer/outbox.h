@@ -108,6 +108,8 @@ class Outbox {
   bool empty() const { return queue_.empty(); }
   Tally queued(Lane lane) const { return queue_.tally(lane); }
   const Ledger& ledger() const { return ledger_; }
+  // REQUIRES: neither `ledger` nor the Outbox has messages that are queued or in flight.
+  void RestoreLedger(const Ledger& ledger) { ledger_ = ledger; }
   const EntryCounts& entries() const { return entries_; }
 
  private:

@@ -93,6 +93,8 @@ class Peer {
     NoteReached(link);
     return drain_.drained() ? Session::Verdict::kDrained : links_.OnHello(link);
   }
+  // Returns when the peer wants to connect over gRPC, without regard to dial_allowed_ns.
+  int64_t GrpcDialNs() const;
   // Returns the message_bytes_max for a HELLO to the peer.
   uint32_t ReceiveBytesMax() { return receiver_.limit().bytes(); }
   // Decides about `link` after it has waited long enough. Does not return kWait.
@@ -177,6 +179,11 @@ class Peer {
 
   // --- Life cycle ---
 
+  // Reports the losses that would wait for the next connection.
+  void ReportLosses() { outbox_.ReportLosses(); }
+  const Ledger& ledger() const { return outbox_.ledger(); }
+  // Continues the ledger that the peer had when it became idle. REQUIRES: it has had no message.
+  void RestoreLedger(const Ledger& ledger) { outbox_.RestoreLedger(ledger); }
   // Loses all messages without a report.
   void LoseAll(LossReason reason);
   // Frees memory if most of it was not needed since the last call.
@@ -219,7 +226,8 @@ class Peer {
 
   // When a node that is not a peer yet is disconnected unless it sends a message; 0 for peers.
   int64_t provisional_until_ns = 0;
-  bool on_demand = false;  // True if the peer can become idle.
+  int64_t dial_allowed_ns = 0;  // A peer on demand does not connect over gRPC before this time.
+  bool on_demand = false;       // True if the peer can become idle.
   // Returns true if the node has sent a message since the last call.
   bool TakeHeard() {
     return std::exchange(frames_heard_, counters_.frames_received) != counters_.frames_received;
@@ -259,8 +267,9 @@ class Peer {
   void EndEpochs(const Session* link, CloseReason reason);
   void OnOtherProcess();
   void OnAllLinksGone();
-  // Handles that no link is left on which messages may travel.
-  void OnDisconnected();
+  // Handles that no link is left on which messages may travel. `idle` means that the peer has
+  // closed a stream that nothing has used.
+  void OnDisconnected(bool idle);
 
   // peer_evidence.cc
   void Report(const std::optional<Finding>& finding);

@@ -1,5 +1,6 @@
 // The methods of Peer that make, add and remove links.
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -42,12 +43,15 @@ void Peer::set_addresses(std::vector<std::string> addresses) {
   turn_->WakeAt(turn_->now_ns());
 }
 
-int64_t Peer::DialNs(LinkKind kind) const {
+int64_t Peer::GrpcDialNs() const {
   if (drain_.drained()) return kNever;
-  if (kind == LinkKind::kGrpc) {
-    const bool probes = state_ == PeerState::kUp && liveness_.NeedsProbe(addresses().size());
-    return probes ? links_.dialer(kind).DueNs() : links_.GrpcDialNs();
-  }
+  const bool probes = state_ == PeerState::kUp && liveness_.NeedsProbe(addresses().size());
+  return probes ? links_.dialer(LinkKind::kGrpc).DueNs() : links_.GrpcDialNs();
+}
+
+int64_t Peer::DialNs(LinkKind kind) const {
+  if (kind == LinkKind::kGrpc) return std::max(GrpcDialNs(), dial_allowed_ns);
+  if (drain_.drained()) return kNever;
   // Making a queue pair blocks the thread for milliseconds, so the epochs are settled first.
   const bool wanted =
       choice_.selection().make_rdma && (links_.rdma_only() || state_ != PeerState::kSettling);
@@ -57,6 +61,8 @@ int64_t Peer::DialNs(LinkKind kind) const {
 void Peer::DialIfDue(LinkKind kind) {
   if (turn_->now_ns() < DialNs(kind)) return;
   if (kind == LinkKind::kRdma) return choice_.RequestTicket();
+  // The Core deletes a peer that has become idle in this turn.
+  if (on_demand && IdleNs() <= turn_->now_ns()) return;
   Dialer& dialer = links_.dialer(kind);
   const std::string address = dialer.NextAddress(turn_->now_ns());
   if (state_ == PeerState::kIdle) {
@@ -216,6 +222,8 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
   if (kind == LinkKind::kRdma) {
     // LinkChoice decides when to try RDMA again.
     choice_.OnRdmaGone(reason, text);
+  } else if (link->closed_as_idle()) {
+    links_.dialer(kind).Hurry(turn_->now_ns());
   } else if (!retiring) {
     links_.dialer(kind).Schedule(turn_->now_ns(), IsSlow(reason));
     // Only a new connection can tell a reset from the end of the process.
@@ -238,7 +246,9 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
     CountFallback();
     SetState(PeerState::kSettling, reason, text);
   }
-  if (could_carry && !links_.can_carry()) OnDisconnected();
+  // A peer on demand connects again when it is used, and not because the other node was idle first.
+  if (link->closed_as_idle() && on_demand && NothingLeft()) ForgetUse();
+  if (could_carry && !links_.can_carry()) OnDisconnected(link->closed_as_idle());
   if (!links_.empty()) return;
   if (turn_->HasBug(PlantedBug::kResetCounts)) liveness_.OnGoodbye(/*resigned=*/true);
   Report(liveness_.OnLastLinkGone(reason, turn_->now_ns()));
@@ -270,14 +280,14 @@ void Peer::OnAllLinksGone() {
   drain_.OnAllLinksGone();
 }
 
-void Peer::OnDisconnected() {
+void Peer::OnDisconnected(bool idle) {
   const bool was_up = std::exchange(reported_link_, LinkKind::kNone) != LinkKind::kNone;
   down_since_ns_ = turn_->now_ns();
   ++counters_.outages;
   counters_.down_reason = reason_;
   counters_.down_text = reason_text_;
-  // A drain is not an outage.
-  if (was_up && !drain_.drained()) outbox_.OpenOutage();
+  // Neither a drain nor the end of an idle stream is an outage.
+  if (was_up && !drain_.drained() && !idle) outbox_.OpenOutage();
   outage_reported_ = false;
   if (was_up) handler_->OnPeerChange(node(), false, LinkKind::kNone, reason_);
 }

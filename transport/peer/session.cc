@@ -148,10 +148,15 @@ void Session::OnGoaway(absl::string_view body) {
   }
   if (reason == CloseReason::kWrongNode && sender != dialed_) other_node_ = sender;
   if (reason == CloseReason::kPeerStop && peer_ != nullptr) peer_->OnGoodbye(resigned);
+  // A drain is announced, and a node that has drained a stream does not connect. A node that closes
+  // an idle stream uses the same reason, but accepts the next connection.
+  const Peer* const known = shared_->FindPeer(node_);
+  closed_as_idle_ = reason == CloseReason::kDrained && known != nullptr &&
+                    (attached() || !dialed()) && !known->admission()->draining_there();
   // If an open link ends with unknown_peer, the application of the other node may add this node
   // again soon. Only a refused connection counts as a refusal then.
   if (IsRefusal(reason) && (peer_ == nullptr || reason != CloseReason::kUnknownPeer) &&
-      shared_->FindPeer(node_) != nullptr) {
+      known != nullptr && !closed_as_idle_) {
     shared_->handler->OnRefused(node_, reason, text);
   }
   // The peer has closed the link, so it receives no GOAWAY.

@@ -120,6 +120,8 @@ class Session final : public LinkEvents {
   bool dialed() const { return dialed_ != 0; }
   // Returns true if the session has ended because nothing listens at the dialed address.
   bool refused() const { return refused_; }
+  // Returns true if the peer has closed the link because nothing has used the stream.
+  bool closed_as_idle() const { return closed_as_idle_; }
   int64_t opened_ns() const { return opened_ns_; }
   LinkKind kind() const { return frames_.kind(); }
   const std::string& remote_address() const;
@@ -174,6 +176,7 @@ class Session final : public LinkEvents {
   NodeId node_;
   NodeId other_node_ = 0;
   bool refused_ = false;
+  bool closed_as_idle_ = false;
   FrameChannel frames_;
   Keepalive keepalive_;
   Hello remote_hello_;

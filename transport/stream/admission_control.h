@@ -112,10 +112,13 @@ class AdmissionControl {
     state_.store(State::kOpen);
   }
   void Remove() {
+    removals_.fetch_add(1, std::memory_order_relaxed);
     membership_.store(Membership::kRemoved);
     state_.store(State::kRemoved);
     draining_.store(0);
   }
+  // Returns how often the node was removed. Any thread.
+  uint32_t removals() const { return removals_.load(std::memory_order_relaxed); }
   // Refuses all messages from now on, until Resume.
   void Drain() { draining_.fetch_or(kDrainingHere); }
   void Resume() { draining_.fetch_and(static_cast<uint8_t>(~kDrainingHere)); }
@@ -212,6 +215,7 @@ class AdmissionControl {
   std::atomic<Membership> membership_{Membership::kNone};
   std::atomic<State> state_{State::kRemoved};
   std::atomic<uint8_t> draining_{0};  // A combination of kDrainingHere and kDrainingThere.
+  std::atomic<uint32_t> removals_{0};
   std::array<Queue, kLaneCount> queues_;
   std::array<std::atomic<uint64_t>, kSendRefusalCount> refused_{};
 };

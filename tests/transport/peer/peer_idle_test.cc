@@ -190,5 +190,89 @@ TEST_F(PeerIdleTest, AddPeerMakesAPeerPermanentInEitherOrder) {
   EXPECT_FALSE(Active(a_, 4));
 }
 
+TEST_F(PeerIdleTest, AppendRightAfterTheOtherNodeHasClosedTheIdleStreamArrives) {
+  a_->AddPeer(2);
+  b_->SetPeerOnDemand(1);
+  a_->Start();
+  b_->Start();
+  ASSERT_TRUE(cluster_.RunUntil([&] { return !a_->raft.downs.empty(); }, 40000));
+  ASSERT_EQ(a_->Send(2, 0, TestAppend(1).view()), SendResult::kAccepted);
+  EXPECT_TRUE(cluster_.RunUntil([&] { return b_->raft.messages.size() == 1; }, 50));
+  EXPECT_THAT(a_->raft.refusals, ::testing::IsEmpty());
+  EXPECT_EQ(a_->raft.unreachable, 0u);
+}
+
+TEST_F(PeerIdleTest, PeerOnDemandConnectsOnlyWithItsNextMessageIfTheOtherNodeWasIdleFirst) {
+  Options options = FakeOptions(3);
+  options.peer_idle_ms = 100000;
+  FakeNode* const patient = cluster_.Add(options);
+  patient->SetPeerOnDemand(1);
+  a_->SetPeerOnDemand(3);
+  patient->Start();
+  a_->Start();
+  cluster_.RunFor(40000);
+  EXPECT_EQ(patient->raft.up.size(), 1u);
+  ASSERT_EQ(patient->Send(1, 0, TestAppend(1).view()), SendResult::kAccepted);
+  EXPECT_TRUE(cluster_.RunUntil([&] { return a_->raft.messages.size() == 1; }, 50));
+}
+
+TEST_F(PeerIdleTest, AllLossesAreReportedAndStayInTheLedger) {
+  a_->SetPeerOnDemand(2);
+  a_->Start();
+  for (uint64_t i = 0; i < 3; ++i) {
+    ASSERT_EQ(a_->Send(2, 0, TestMessage(MessageType::kVote, i)), SendResult::kAccepted);
+    cluster_.RunFor(1500);
+  }
+  ASSERT_TRUE(cluster_.RunUntil([&] { return !Active(a_, 2); }));
+  EXPECT_EQ(a_->raft.lost, 3u);
+  a_->SetPeerOnDemand(2);
+  cluster_.RunFor(1);
+  EXPECT_EQ(a_->Describe(2).ledger.lost_total().messages, 3u);
+}
+
+TEST_F(PeerIdleTest, PeersOnDemandLeaveRoomForAnUnknownNode) {
+  a_->raft.unknown_peer = UnknownPeerVerdict::kUnlessRemoved;
+  for (NodeId node = 10; node < 10 + a_->options().peers_max; ++node) a_->SetPeerOnDemand(node, {});
+  a_->Start();
+  b_->AddPeer(1);
+  b_->Start();
+  EXPECT_TRUE(cluster_.RunUntil([&] { return !b_->raft.up.empty(); }, 1000));
+}
+
+TEST_F(PeerIdleTest, ManyPeersOnDemandConnectInStepsAndOneWithAMessageComesFirst) {
+  const auto dialed = [this] {
+    int count = 0;
+    for (const PeerStatus& peer : a_->Describe().peers) {
+      count += peer.state != PeerState::kIdle || peer.reason != CloseReason::kNone;
+    }
+    return count;
+  };
+  b_->SetPeerOnDemand(1, {});
+  b_->Start();
+  for (NodeId node = 10; node < 310; ++node) a_->SetPeerOnDemand(node);
+  a_->Start();
+  cluster_.RunFor(10);
+  EXPECT_EQ(dialed(), 64);
+  a_->SetPeerOnDemand(2);
+  ASSERT_EQ(a_->Send(2, 0, TestAppend(1).view()), SendResult::kAccepted);
+  EXPECT_TRUE(cluster_.RunUntil([&] { return b_->raft.messages.size() == 1; }, 70));
+  cluster_.RunFor(250);
+  EXPECT_EQ(dialed(), 301);
+}
+
+TEST_F(PeerIdleTest, MessageFromBeforeTheRemovalDoesNotReachThePeerThatIsAddedAgain) {
+  b_->AddPeer(1, {});
+  b_->Start();
+  a_->Start();
+  a_->AddPeer(2, {FakeAddress(9)});
+  ASSERT_EQ(a_->SendFromOtherThread(2, 0, TestAppend(1).view()), SendResult::kAccepted);
+  a_->RemovePeer(2);
+  a_->AddPeer(2);
+  ASSERT_EQ(a_->SendFromOtherThread(2, 0, TestAppend(2).view()), SendResult::kAccepted);
+  cluster_.RunFor(1000);
+  ASSERT_EQ(b_->raft.messages.size(), 1u);
+  EXPECT_EQ(b_->raft.messages[0].index, 2u);
+}
+
 }  // namespace
 }  // namespace hawser
