@@ -61,6 +61,9 @@ struct GroupLoss {
   uint64_t messages = 0;
   // True if a MsgSnap was lost. In etcd-raft, this is ReportSnapshot with SnapshotFailure.
   bool snapshot = false;
+  // kOverPeerLimit if that applies to one of the messages, because such a loss repeats. Otherwise,
+  // why the first one was lost.
+  LossReason reason = LossReason::kLinkLost;
 };
 
 // The losses that RaftHandler::OnUnreachable reports.

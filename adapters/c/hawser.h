@@ -102,6 +102,16 @@ enum {
   HAWSER_REASON_DRAINED = 31,         /* The stream was drained, or was idle (peer_idle_ms). */
 };
 
+/* Why messages were lost. If a group has lost messages for several reasons, this is
+ * HAWSER_LOSS_OVER_PEER_LIMIT if that is among them, and otherwise the first one. */
+enum {
+  HAWSER_LOSS_LINK_LOST = 32,       /* The link has failed. The messages may have arrived. */
+  HAWSER_LOSS_PEER_RESTARTED = 33,  /* The peer was restarted before it acknowledged them. */
+  HAWSER_LOSS_BEHIND_GAP = 34,      /* An earlier message of the group was lost. */
+  HAWSER_LOSS_EXPIRED = 35,         /* They have waited too long for a link. */
+  HAWSER_LOSS_OVER_PEER_LIMIT = 38, /* One is larger than the peer accepts, or has memory for. */
+};
+
 /* What is known about a process of a peer. Every value except the first allows a voter to forget a
  * leader in that process. Evidence follows the last message of the process. */
 enum {
@@ -151,6 +161,7 @@ enum { HAWSER_LANE_NORMAL = 0, HAWSER_LANE_URGENT = 1, HAWSER_LANE_BULK = 2 };
  *
  * In a record that is received, `result` is the reason that the text has in words, or 0:
  * - HAWSER_DISCONNECTED and HAWSER_REFUSED: HAWSER_REASON_PEER_STOP, ...
+ * - HAWSER_UNREACHABLE with lost messages: HAWSER_LOSS_LINK_LOST, ...
  * - HAWSER_UNREACHABLE for hawser_send_snapshot: HAWSER_CALL_CANCELLED, ...
  * - HAWSER_RESPONSE with HAWSER_CALL_NOT_SENT, if a message would have been refused as well:
  *   HAWSER_UNKNOWN_PEER, HAWSER_QUEUE_BYTES, ... */

@@ -192,15 +192,20 @@ void RecordWriter::OnMessage(NodeId from, GroupId group, const MessageView& mess
 }
 
 void RecordWriter::OnUnreachable(NodeId node, const LossReport& report) {
-  // Other losses pass with the outage. This one repeats until an option is changed.
-  const bool too_large =
-      report.by_reason[static_cast<int>(LossReason::kOverPeerLimit)].messages > 0;
-  const absl::string_view text = too_large ? "over_peer_limit: a message exceeds message_bytes_max "
-                                             "or message_entries_max of the peer"
-                                           : "";
-  if (report.groups.empty()) Add(EventRecord(HAWSER_UNREACHABLE, node, 0, 0, false, text));
+  static_assert(HAWSER_LOSS_OVER_PEER_LIMIT - HAWSER_LOSS_LINK_LOST ==
+                    static_cast<int>(LossReason::kOverPeerLimit),
+                "the same order");
+  if (report.groups.empty()) Add(EventRecord(HAWSER_UNREACHABLE, node, 0, 0, false, ""));
   for (const GroupLoss& loss : report.groups) {
-    Add(EventRecord(HAWSER_UNREACHABLE, node, loss.group, loss.messages, loss.snapshot, text));
+    // Other losses pass with the outage. This one repeats until something is changed.
+    const absl::string_view text = loss.reason == LossReason::kOverPeerLimit
+                                       ? "over_peer_limit: a message exceeds message_bytes_max "
+                                         "or message_entries_max of the peer"
+                                       : LossReasonName(loss.reason);
+    const auto reason =
+        static_cast<uint16_t>(HAWSER_LOSS_LINK_LOST + static_cast<int>(loss.reason));
+    Add(EventRecord(HAWSER_UNREACHABLE, node, loss.group, loss.messages, loss.snapshot, text,
+                    reason));
   }
 }
 

@@ -207,6 +207,27 @@ func TestBurstOfAllGroupsArrives(t *testing.T) {
 	expectEachGroupOnce(t, groups)
 }
 
+func TestLossHasItsNumberAndReason(t *testing.T) {
+	losses := make(chan [4]uint64, 1)
+	lost := func(node, group, messages uint64, reason LossReason) {
+		losses <- [4]uint64{node, group, messages, uint64(reason)}
+	}
+	from := create(t, 1, Handler{Lost: lost}, map[string]string{"no_link_urgent_ms": "0"})
+	if err := from.SetPeer(2); err != nil {
+		t.Fatal(err)
+	}
+	batch := oneForEachGroup(1, 8)
+	sendAccepted(t, from, batch)
+	select {
+	case loss := <-losses:
+		if loss != [4]uint64{2, batch[0].Group, 1, uint64(LossExpired)} {
+			t.Fatal(loss)
+		}
+	case <-soon(t).Done():
+		t.Fatal("no loss was reported")
+	}
+}
+
 func TestLossIsReportedForEachOfManyGroups(t *testing.T) {
 	groups := make(chan uint64, manyGroups)
 	options := maps.Clone(roomy)

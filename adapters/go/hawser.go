@@ -88,6 +88,8 @@ type Handler struct {
 	Envelope func(e *Envelope)
 	// SnapshotEnvelope handles a snapshot with its unknown fields. If it is set, Snapshot is not called.
 	SnapshotEnvelope func(e *Envelope, path string)
+	// Lost precedes Unreachable if messages of a group were lost, with their number and the reason.
+	Lost func(node, group, messages uint64, reason LossReason)
 }
 
 // Node is a member of a cluster. All methods can be called by any goroutine.

@@ -218,6 +218,9 @@ func (n *Node) handleEvent(record *C.hawser_record) {
 		if event.snapshot != 0 && h.SnapshotEnded != nil {
 			h.SnapshotEnded(node, group, &SnapshotError{text})
 		}
+		if reason := LossReason(record.result); reason >= LossLinkLost && h.Lost != nil {
+			h.Lost(node, group, uint64(event.messages), reason)
+		}
 		if h.Unreachable != nil {
 			h.Unreachable(node, group)
 		}

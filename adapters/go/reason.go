@@ -24,3 +24,17 @@ const (
 	ReasonRestarted       Reason = C.HAWSER_REASON_RESTARTED
 	ReasonDrained         Reason = C.HAWSER_REASON_DRAINED // Also after peer_idle_ms.
 )
+
+// LossReason explains why messages were lost. If there are several reasons, it is LossOverPeerLimit
+// if that is among them, and otherwise the first one.
+type LossReason uint16
+
+// The reasons that Handler.Lost reports, with the numbers of HAWSER_LOSS_LINK_LOST, ... The library
+// 0.2.1 reports none, and its header lacks these names.
+const (
+	LossLinkLost      LossReason = 32 // The messages may have arrived.
+	LossPeerRestarted LossReason = 33
+	LossBehindGap     LossReason = 34 // An earlier message was lost.
+	LossExpired       LossReason = 35 // There was no link for too long.
+	LossOverPeerLimit LossReason = 38 // A message is too large for the peer.
+)

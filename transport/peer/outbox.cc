@@ -85,6 +85,7 @@ void Outbox::Outage::Add(GroupId group, Tally messages, bool snapshot, LossReaso
   by_reason[static_cast<int>(reason)].Add(messages);
   GroupLoss& loss = groups[group];
   loss.group = group;
+  if (loss.messages == 0 || reason == LossReason::kOverPeerLimit) loss.reason = reason;
   loss.messages += messages.messages;
   loss.snapshot = loss.snapshot || snapshot;
 }

@@ -107,7 +107,13 @@ TEST_F(CMemoryTest, MessageThatFitsOnlyOnceIsReportedAsLost) {
   LimitReceiver();
   SendLargeAppend();
   EXPECT_EQ(TextOf(RecordOfKind(node_, HAWSER_DISCONNECTED)), "resource_exhausted");
-  EXPECT_EQ(PartOf<hawser_event>(RecordOfKind(node_, HAWSER_UNREACHABLE)).messages, 1u);
+  const auto first = PartOf<hawser_event>(RecordOfKind(node_, HAWSER_UNREACHABLE));
+  EXPECT_EQ(first.messages, 1u);
+  EXPECT_EQ(first.record.result, HAWSER_LOSS_LINK_LOST);
+  ExpectReceiverWorks();
+  SendLargeAppend();
+  EXPECT_EQ(PartOf<hawser_record>(RecordOfKind(node_, HAWSER_UNREACHABLE)).result,
+            HAWSER_LOSS_OVER_PEER_LIMIT);
   ExpectReceiverWorks();
 }
 

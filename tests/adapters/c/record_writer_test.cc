@@ -54,7 +54,7 @@ TEST(RecordWriterTest, MessagesOfStoppingNodeAreLimited) {
 TEST(RecordWriterTest, MessageOverThePeersLimitIsReportedWithTheOptions) {
   RecordWriter writer;
   LossReport report;
-  const GroupLoss losses[] = {{7, 1, false}};
+  const GroupLoss losses[] = {{7, 1, false, LossReason::kOverPeerLimit}};
   report.groups = losses;
   report.by_reason[static_cast<int>(LossReason::kOverPeerLimit)] = {1, 2000000};
   writer.OnUnreachable(3, report);
@@ -68,7 +68,7 @@ TEST(RecordWriterTest, EachCallbackBecomesARecord) {
   RecordWriter writer;
   LossReport report;
   writer.OnUnreachable(2, report);
-  const GroupLoss losses[] = {{7, 30, false}, {8, 1, true}};
+  const GroupLoss losses[] = {{7, 30, false}, {8, 1, true, LossReason::kExpired}};
   report.groups = losses;
   writer.OnUnreachable(3, report);
   writer.OnSnapshotAcknowledged(4, 9);
@@ -77,8 +77,8 @@ TEST(RecordWriterTest, EachCallbackBecomesARecord) {
   writer.OnPeerChange(6, false, LinkKind::kNone, CloseReason::kPeerSilent);
   writer.OnRefused(7, CloseReason::kWrongCluster, "words");
   const std::vector<Event> expected = {{HAWSER_UNREACHABLE, 2, 0, 0, 0, ""},
-                                       {HAWSER_UNREACHABLE, 3, 7, 30, 0, ""},
-                                       {HAWSER_UNREACHABLE, 3, 8, 1, 1, ""},
+                                       {HAWSER_UNREACHABLE, 3, 7, 30, 0, "link_lost"},
+                                       {HAWSER_UNREACHABLE, 3, 8, 1, 1, "expired"},
                                        {HAWSER_SNAPSHOT_HANDLED, 4, 9, 0, 0, ""},
                                        {HAWSER_WRITABLE, 5, 0, 0, 0, ""},
                                        {HAWSER_CONNECTED, 6, 0, 0, 0, "rdma"},

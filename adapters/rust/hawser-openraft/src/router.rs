@@ -5,7 +5,7 @@ use crate::inbox::Inboxes;
 use crate::limits::Limits;
 use crate::message::{Origin, Outcome, MSG_APP, MSG_APP_RESP};
 use crate::server::Serve;
-use hawser::{EntryViews, Evidence, Handler, MessageView, Reason, Request, Status};
+use hawser::{EntryViews, Evidence, Handler, LossReason, MessageView, Reason, Request, Status};
 use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -149,6 +149,10 @@ impl<H: Handler> Handler for Router<H> {
             self.mark_broken(origin);
         }
         self.program.unreachable(node, group);
+    }
+
+    fn lost(&self, node: u64, group: u64, messages: u64, reason: LossReason) {
+        self.program.lost(node, group, messages, reason);
     }
 
     fn disconnected(&self, node: u64, reason: Reason, text: &str) {

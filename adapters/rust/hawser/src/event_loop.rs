@@ -202,7 +202,12 @@ fn handle_event(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, 
             core.state.lock().unwrap().connected.remove(&header.node);
             handler.disconnected(header.node, header.result.into(), &text);
         }
-        ffi::UNREACHABLE => handler.unreachable(header.node, header.group),
+        ffi::UNREACHABLE => {
+            if let Some(reason) = crate::LossReason::from_number(header.result) {
+                handler.lost(header.node, header.group, event.messages, reason);
+            }
+            handler.unreachable(header.node, header.group);
+        }
         ffi::WRITABLE => handler.writable(header.node),
         ffi::REFUSED => handler.refused_because(header.node, header.result.into(), &text),
         ffi::EVIDENCE => {

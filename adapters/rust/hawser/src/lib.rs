@@ -59,7 +59,7 @@ pub use error::{Error, ErrorKind};
 pub use message::{BorrowedEntry, Entries, Entry, Message};
 pub use node::{id_of, Node};
 pub use options::Options;
-pub use reason::Reason;
+pub use reason::{LossReason, Reason};
 pub use refusal::{Refusal, SendError};
 pub use sender::Sender;
 pub use typed_options::*;
@@ -103,6 +103,8 @@ pub trait Handler: Send + Sync + 'static {
     /// Reports that messages to a node were lost, once for each group that has lost some. Raft should probe
     /// the node.
     fn unreachable(&self, _node: u64, _group: u64) {}
+    /// Precedes [`Handler::unreachable`] if messages of a group were lost, with their number and the reason.
+    fn lost(&self, _node: u64, _group: u64, _messages: u64, _reason: LossReason) {}
     /// Reports that a node accepts messages again after [`Refusal::QueueFull`].
     fn writable(&self, _node: u64) {}
     /// Reports that a node is connected or disconnected, and its link or the reason.

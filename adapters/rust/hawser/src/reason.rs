@@ -55,3 +55,33 @@ impl From<u16> for Reason {
         }
     }
 }
+
+/// The reason for which messages were lost. If there are several, it is [`LossReason::OverPeerLimit`] if
+/// that is among them, and otherwise the first one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum LossReason {
+    /// The link has failed. The messages may have arrived.
+    LinkLost,
+    /// The peer was restarted before it acknowledged the messages.
+    PeerRestarted,
+    /// An earlier message of the group was lost.
+    BehindGap,
+    /// The messages have waited too long for a link.
+    Expired,
+    /// A message is larger than the peer accepts, or has memory for.
+    OverPeerLimit,
+}
+
+impl LossReason {
+    pub(crate) fn from_number(number: u16) -> Option<Self> {
+        match number {
+            32 => Some(LossReason::LinkLost),
+            33 => Some(LossReason::PeerRestarted),
+            34 => Some(LossReason::BehindGap),
+            35 => Some(LossReason::Expired),
+            38 => Some(LossReason::OverPeerLimit),
+            _ => None,
+        }
+    }
+}

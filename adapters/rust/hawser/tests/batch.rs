@@ -1,7 +1,8 @@
 //! Tests batches, unknown fields, and nodes with many groups.
 
 use hawser::{
-    Batch, Entry, EntryView, EntryViews, Handler, Lane, Message, MessageView, Node, Options, Refusal,
+    Batch, Entry, EntryView, EntryViews, Handler, Lane, LossReason, Message, MessageView, Node, Options,
+    Refusal,
 };
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
@@ -331,4 +332,22 @@ async fn loss_is_reported_for_each_of_many_groups() {
         groups.insert(next(&mut lost).await);
     }
     assert!(groups.into_iter().eq(1..=GROUPS));
+}
+
+#[tokio::test]
+async fn loss_has_its_number_and_reason() {
+    struct Reasons(UnboundedSender<(u64, u64, u64, LossReason)>);
+    impl Handler for Reasons {
+        fn lost(&self, node: u64, group: u64, messages: u64, reason: LossReason) {
+            let _ = self.0.send((node, group, messages, reason));
+        }
+    }
+    let (losses, mut lost) = unbounded_channel();
+    let options = Options::new(1, "test").set("no_link_urgent_ms", "0");
+    let from = Node::new(&options, Reasons(losses)).unwrap();
+    from.set_peer(2, "").unwrap();
+    let mut batch = Batch::new();
+    batch.push_view(2, 7, &MessageView { kind: 8, ..Default::default() }, |_| {});
+    send_all(&from, &mut batch);
+    assert_eq!(next(&mut lost).await, (2, 7, 1, LossReason::Expired));
 }
