@@ -1,11 +1,13 @@
 #include "base/large_blocks.h"
 
 #include <sys/mman.h>
+#include <sys/resource.h>
 
 #include <algorithm>
 #include <atomic>
 #include <cstdlib>
 #include <cstring>
+#include <new>
 #include <vector>
 
 #include "base/monotonic.h"
@@ -73,9 +75,28 @@ class IdleBlocks {
   std::atomic<size_t> bytes_{0};                    // Changed only with mu_.
 };
 
+// Returns true if the limit on address space has room for `bytes` and kHeadroomBytes.
+bool LeavesHeadroom(size_t bytes) {
+  rlimit limit = {};
+  if (getrlimit(RLIMIT_AS, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return true;
+  // An inaccessible mapping gets no pages, even after mlockall.
+  bytes += kHeadroomBytes;
+  void* const memory = mmap(nullptr, bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  if (memory != MAP_FAILED) munmap(memory, bytes);
+  return memory != MAP_FAILED;
+}
+
+// Returns nullptr and keeps `memory` if the growth would not leave kHeadroomBytes.
+void* Remap(void* memory, size_t bytes, size_t new_bytes) {
+  if (new_bytes > bytes && !LeavesHeadroom(new_bytes - bytes)) return nullptr;
+  void* const resized = mremap(memory, bytes, new_bytes, MREMAP_MAYMOVE);
+  return resized == MAP_FAILED ? nullptr : resized;
+}
+
 }  // namespace
 
 void* MapMemory(size_t bytes) {
+  if (!LeavesHeadroom(bytes)) return nullptr;
   void* const memory =
       mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   return memory == MAP_FAILED ? nullptr : memory;
@@ -92,8 +113,7 @@ void* AllocateBlock(size_t bytes) {
   if (const Block idle = IdleBlocks::Get().TakeClosest(bytes); idle.memory != nullptr) {
     if (idle.bytes == bytes) return idle.memory;
     // The block keeps its pages, and nothing is copied.
-    void* const resized = mremap(idle.memory, idle.bytes, bytes, MREMAP_MAYMOVE);
-    if (resized != MAP_FAILED) return resized;
+    if (void* const resized = Remap(idle.memory, idle.bytes, bytes)) return resized;
     munmap(idle.memory, idle.bytes);
   }
   return MapMemory(bytes);
@@ -101,10 +121,7 @@ void* AllocateBlock(size_t bytes) {
 
 void* GrowBlock(void* block, size_t bytes, size_t new_bytes) {
   if (new_bytes < kLargeBlockBytesMin) return std::realloc(block, new_bytes);
-  if (bytes >= kLargeBlockBytesMin) {
-    void* const grown = mremap(block, bytes, new_bytes, MREMAP_MAYMOVE);
-    return grown == MAP_FAILED ? nullptr : grown;
-  }
+  if (bytes >= kLargeBlockBytesMin) return Remap(block, bytes, new_bytes);
   void* const grown = AllocateBlock(new_bytes);
   if (grown == nullptr || block == nullptr) return grown;
   std::memcpy(grown, block, bytes);
@@ -115,6 +132,18 @@ void* GrowBlock(void* block, size_t bytes, size_t new_bytes) {
 void FreeBlock(void* block, size_t bytes) {
   if (bytes < kLargeBlockBytesMin) return std::free(block);
   if (!IdleBlocks::Get().Add({block, bytes, MonotonicNs()})) munmap(block, bytes);
+}
+
+bool Reserve(std::string* text, size_t bytes) {
+  if (bytes <= text->capacity()) return true;
+  bytes = std::max(bytes, 2 * text->capacity());
+  if (bytes >= kLargeBlockBytesMin && !LeavesHeadroom(bytes)) return false;
+  try {
+    text->reserve(bytes);
+  } catch (const std::bad_alloc&) {
+    return false;
+  }
+  return true;
 }
 
 void ReleaseIdleBlocks(int64_t idle_ns) {

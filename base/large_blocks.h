@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 
 namespace hawser {
 
@@ -18,7 +19,12 @@ inline constexpr size_t kIdleBlockBytesMax = size_t{256} << 20;
 // How long freed large blocks should be kept for the next messages.
 inline constexpr int64_t kIdleBlockNs = int64_t{5} * 1000 * 1000 * 1000;
 
-// Returns a new mapping of `bytes` bytes, for munmap, or nullptr if there is no memory.
+// What a large allocation must leave of the memory that the process may map. Its failure ends one
+// operation, but that of a small one ends the process, in Hawser as in most applications.
+inline constexpr size_t kHeadroomBytes = size_t{16} << 20;
+
+// Returns a new mapping of `bytes` bytes, for munmap, or nullptr if there is no memory for it and
+// kHeadroomBytes.
 void* MapMemory(size_t bytes);
 // Returns true if MapMemory would succeed now.
 bool CanMapMemory(size_t bytes);
@@ -31,6 +37,8 @@ void* AllocateBlock(size_t bytes);
 void* GrowBlock(void* block, size_t bytes, size_t new_bytes);
 // Frees a block. `bytes` must be the size that was requested for it.
 void FreeBlock(void* block, size_t bytes);
+// Makes room for `bytes` bytes in `text`. Returns false if there is no memory.
+bool Reserve(std::string* text, size_t bytes);
 // Returns the blocks to the system that were freed at least `idle_ns` ago.
 void ReleaseIdleBlocks(int64_t idle_ns);
 

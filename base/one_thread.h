@@ -8,6 +8,7 @@
 #include <functional>
 #include <future>
 #include <memory>
+#include <system_error>
 #include <thread>
 #include <utility>
 
@@ -17,22 +18,31 @@
 namespace hawser {
 
 // Runs functions that may block, one after the other, on its own thread, which starts with the
-// first function. The destructor waits until all functions have run.
+// first function. The destructor waits until all functions have run. If the system has no thread
+// left, the functions wait until a later one can start it, or the destructor runs them.
 //
 // Threads: executors can be used on any thread.
 class OneThread {
  public:
   OneThread() = default;
   ~OneThread() {
-    if (!thread_.joinable()) return;
-    Add(nullptr);
-    thread_.join();
+    {
+      MutexLock lock(&mu_);
+      work_.emplace_back(nullptr);
+      changed_.NotifyAll();
+    }
+    thread_.joinable() ? thread_.join() : Run();
   }
   OneThread(const OneThread&) = delete;
   OneThread& operator=(const OneThread&) = delete;
 
   using Work = absl::AnyInvocable<void() &&>;
 
+  // Starts the thread unless it runs. Returns false if the system has no thread left.
+  bool Start() {
+    MutexLock lock(&mu_);
+    return StartLocked();
+  }
   // Returns a CallExecutor (transport/call.h), which must not be used after this object has gone.
   std::function<void(Work)> executor() {
     return [this](Work work) { Add(std::move(work)); };
@@ -45,11 +55,18 @@ class OneThread {
   }
 
  private:
-  // Adds a function. nullptr ends the thread.
+  bool StartLocked() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
+    try {
+      if (!thread_.joinable()) thread_ = std::thread([this] { Run(); });
+    } catch (const std::system_error&) {
+      return false;
+    }
+    return true;
+  }
   void Add(Work work) {
     MutexLock lock(&mu_);
     work_.push_back(std::move(work));
-    if (!thread_.joinable()) thread_ = std::thread([this] { Run(); });
+    StartLocked();
     changed_.NotifyAll();
   }
   Work Next() {
@@ -65,8 +82,8 @@ class OneThread {
 
   Mutex mu_;
   CondVar changed_;
-  std::deque<Work> work_ ABSL_GUARDED_BY(mu_);
-  // Add starts it with the lock. Only the destructor uses it without.
+  std::deque<Work> work_ ABSL_GUARDED_BY(mu_);  // nullptr ends the thread.
+  // Is started with the lock. Only the destructor uses it without.
   std::thread thread_;
 };
 

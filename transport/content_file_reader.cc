@@ -22,6 +22,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "base/detached_thread.h"
+#include "base/large_blocks.h"
 #include "transport/content_io.h"
 
 namespace hawser {
@@ -35,10 +36,11 @@ constexpr int kTakenLookMs = 20;
 // Memory for segments. Belongs to the reader and to the segment that uses it.
 class Buffer {
  public:
-  // The first owner is the reader.
-  Buffer() : bytes_(new char[kSegmentBytes]) {}
+  // Owns `block`, which is from AllocateBlock. The first owner is the reader.
+  explicit Buffer(void* block) : bytes_(static_cast<char*>(block)) {}
+  ~Buffer() { FreeBlock(bytes_, kSegmentBytes); }
 
-  char* bytes() const { return bytes_.get(); }
+  char* bytes() const { return bytes_; }
   // Returns true if no segment uses the buffer.
   bool is_free() const { return owners_.load(std::memory_order_acquire) == 1; }
   // Returns the Hold of a segment in this buffer.
@@ -53,7 +55,7 @@ class Buffer {
   }
 
  private:
-  const std::unique_ptr<char[]> bytes_;
+  char* const bytes_;
   std::atomic<int> owners_{1};
 };
 
@@ -105,6 +107,7 @@ class InputReader final : public ContentReader {
 
   absl::StatusOr<ContentSegment> ReadSegment() {
     Buffer* const buffer = FreeBuffer();
+    if (buffer == nullptr) return absl::ResourceExhaustedError("there is no memory for a segment");
     const absl::StatusOr<size_t> count = Fill(buffer->bytes(), kSegmentBytes);
     if (!count.ok()) return count.status();
     ContentSegment segment;
@@ -113,12 +116,15 @@ class InputReader final : public ContentReader {
     }
     return segment;
   }
-  // The transport limits how far it reads ahead, and thereby the number of buffers.
+  // The transport limits how far it reads ahead, and thereby the number of buffers. Returns nullptr
+  // if there is no memory.
   Buffer* FreeBuffer() {
     for (Buffer* buffer : buffers_) {
       if (buffer->is_free()) return buffer;
     }
-    buffers_.push_back(new Buffer);
+    void* const block = AllocateBlock(kSegmentBytes);
+    if (block == nullptr) return nullptr;
+    buffers_.push_back(new Buffer(block));
     return buffers_.back();
   }
   // Fills `out`, except at the end of the content or if the receiver would wait for a slow stream.

@@ -7,6 +7,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/status/status.h"
+#include "base/large_blocks.h"
 #include "base/mutex.h"
 #include "base/partial_file.h"
 #include "transport/content_io.h"
@@ -30,8 +31,10 @@ class ReceivedFile {
 
   ReceivedFile(std::string path, FileFinished finished)
       : path_(std::move(path)), finished_(std::move(finished)) {
-    received_.reserve(kUnwrittenBytesMax + kWriteBytes);
-    writing_.reserve(kUnwrittenBytesMax + kWriteBytes);
+    if (!Reserve(&received_, kUnwrittenBytesMax + kWriteBytes) ||
+        !Reserve(&writing_, kUnwrittenBytesMax + kWriteBytes)) {
+      status_ = absl::ResourceExhaustedError("there is no memory for the content");
+    }
   }
 
   // Adds content, which ends if `end` is true. Calls `done` now or later. Returns true if the

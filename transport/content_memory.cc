@@ -7,6 +7,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "base/large_blocks.h"
 #include "transport/content_io.h"
 #include "transport/memory/checked_hold.h"
 
@@ -54,6 +55,9 @@ class MemoryWriter final : public ContentWriter {
     if (bytes.size() > bytes_max_ - content_.size()) {
       return std::move(done)(absl::ResourceExhaustedError(
           absl::StrCat("the content has more than ", bytes_max_, " bytes")));
+    }
+    if (!Reserve(&content_, content_.size() + bytes.size())) {
+      return std::move(done)(absl::ResourceExhaustedError("there is no memory for the content"));
     }
     content_.append(bytes.data(), bytes.size());
     std::move(done)(absl::OkStatus());

@@ -193,7 +193,7 @@ struct Transport::Impl {
   const Links links;
   LinkPoller link_poller;
   const std::unique_ptr<LinkRecorder> recorder;  // Null if frames are not recorded.
-  // These threads start when the first payload is compressed.
+  // Messages wait for the first thread, so Create starts it. The second one starts with its work.
   OneThread compression_thread;
   OneThread training_thread;
   const std::unique_ptr<PayloadCompressor> compressor;  // Null if payloads are never compressed.
@@ -209,8 +209,11 @@ absl::StatusOr<std::unique_ptr<Transport>> Transport::Create(const Options& opti
   if (absl::Status status = CheckOptions(own); !status.ok()) return status;
   absl::StatusOr<Links> links = MakeLinks(own);
   if (!links.ok()) return links.status();
-  return std::unique_ptr<Transport>(
-      new Transport(std::make_unique<Impl>(WithSilenceFloor(own), handler, *std::move(links))));
+  auto impl = std::make_unique<Impl>(WithSilenceFloor(own), handler, *std::move(links));
+  if (impl->compressor != nullptr && !impl->compression_thread.Start()) {
+    return absl::ResourceExhaustedError("cannot start a thread for the option compression");
+  }
+  return std::unique_ptr<Transport>(new Transport(std::move(impl)));
 }
 
 Transport::Transport(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}

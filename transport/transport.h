@@ -78,7 +78,7 @@ class Transport {
   Transport& operator=(const Transport&) = delete;
 
   // Starts to connect to peers, to accept connections and to run callbacks. Can be called once.
-  // Errors: FailedPrecondition.
+  // Errors: FailedPrecondition, ResourceExhausted (there is no thread; the transport has stopped).
   absl::Status Start();
 
   // Refuses new messages, waits until all accepted messages are acknowledged or `patience` has

@@ -70,8 +70,11 @@ absl::StatusOr<std::unique_ptr<CNode>> CNode::Create(absl::string_view options) 
 
 absl::Status CNode::Start(const NodeOptions& options) {
   if (!options.snapshot_directory.empty()) {
-    absl::Status status =
-        writer_.StoreSnapshots(options.snapshot_directory, snapshot_writes_.executor());
+    // Without a thread, the work is dropped, and its snapshot fails.
+    const auto write = [this](OneThread::Work work) {
+      if (snapshot_writes_.Start()) snapshot_writes_.executor()(std::move(work));
+    };
+    absl::Status status = writer_.StoreSnapshots(options.snapshot_directory, write);
     if (!status.ok()) return status;
   }
   lent_bytes_max_ = options.transport.leased_bytes_max / 4;

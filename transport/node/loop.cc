@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <system_error>
 #include <utility>
 
 #include "base/check.h"
@@ -27,10 +28,15 @@ Loop::Loop(const Options& options, Core* core, Backlog* backlog, LinkWaiter* lin
 
 Loop::~Loop() { HAWSER_CHECK(!thread_.joinable()); }
 
-void Loop::Start() {
+bool Loop::Start() {
   links_->Start(this);
   core_->Start(clock_->NowNs());
-  if (mode_ == LoopMode::kThread) thread_ = std::thread([this] { RunThread(); });
+  try {
+    if (mode_ == LoopMode::kThread) thread_ = std::thread([this] { RunThread(); });
+  } catch (const std::system_error&) {
+    return false;
+  }
+  return true;
 }
 
 void Loop::TakeInbox() {

@@ -57,8 +57,9 @@ class Loop final : public LoopThread, public LinkAcceptor {
   // Returns true on the loop thread inside a turn. Any thread.
   bool InTurn() const { return OnLoopThread() && in_turn_; }
 
-  // Starts to accept and make connections. In LoopMode::kThread, starts the thread.
-  void Start();
+  // Starts to accept and make connections. In LoopMode::kThread, starts the thread, and returns
+  // false if the system has none left.
+  bool Start();
 
   // Runs a turn, which waits until `deadline_ns` if there is nothing to do. Returns the number of
   // link events, or -1 if another thread is inside Turn. LoopMode::kPoll only. Any thread.

@@ -56,8 +56,9 @@ absl::Status Node::Start() {
   }
   // Before the start, Describe reads the state on the thread that calls it.
   loop_.AwaitVisitors();
-  loop_.Start();
-  return absl::OkStatus();
+  if (loop_.Start()) return absl::OkStatus();
+  Stop(0);
+  return absl::ResourceExhaustedError("cannot start a thread for the event loop");
 }
 
 void Node::Stop(int64_t deadline_ns) {

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cstdio>
 #include <cstring>
+#include <system_error>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -76,10 +77,15 @@ void CertificateFiles::Watch(std::function<void()> changed) {
   changed_ = std::move(changed);
   std::promise<void> ended;
   ended_ = ended.get_future();
-  thread_ = std::thread([self = shared_from_this(), ended = std::move(ended)]() mutable {
-    self->Run();
-    ended.set_value();
-  });
+  try {
+    thread_ = std::thread([self = shared_from_this(), ended = std::move(ended)]() mutable {
+      self->Run();
+      ended.set_value();
+    });
+  } catch (const std::system_error& error) {
+    Log(LogLevel::kError, absl::StrCat("cannot start a thread (", error.what(),
+                                       "), so new certificates need a restart of this node"));
+  }
 }
 
 CertificateFiles::Stamp CertificateFiles::Look() const {
