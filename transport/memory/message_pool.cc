@@ -94,8 +94,8 @@ int MessagePool::Trim(int64_t now_ns) {
 }
 
 void MessagePool::Share() {
+  if (!TryLock()) return;
   has_released_ = false;
-  MutexLock lock(&mu_);
   size_t bytes = 0;
   for (int i = 0; i < kKeptClasses; ++i) {
     if (released_[i].empty()) continue;
@@ -104,12 +104,12 @@ void MessagePool::Share() {
   }
   loop_bytes_ -= bytes;
   shared_bytes_.fetch_add(bytes, std::memory_order_relaxed);
+  mu_.Unlock();
 }
 
 void MessagePool::Age() {
   for (FreeList& list : loop_free_) list.Age(&unneeded_);
-  if (shared_bytes_.load(std::memory_order_relaxed) == 0) return;
-  MutexLock lock(&mu_);
+  if (shared_bytes_.load(std::memory_order_relaxed) == 0 || !TryLock()) return;
   size_t bytes = 0;
   for (int i = 0; i < kKeptClasses; ++i) {
     bytes += shared_free_[i].old.size() * BytesOf(i);
@@ -117,6 +117,7 @@ void MessagePool::Age() {
   }
   loop_bytes_ += bytes;
   shared_bytes_.fetch_sub(bytes, std::memory_order_relaxed);
+  mu_.Unlock();
 }
 
 int MessagePool::FreeUnneeded(int count_max) {
@@ -136,11 +137,13 @@ void* MessagePool::TakeKept(int size_class, bool on_loop_thread) {
     if (memory != nullptr) loop_bytes_ -= BytesOf(size_class);
     return memory;
   }
-  MutexLock lock(&mu_);
+  if (!TryLock()) return nullptr;
   void* const memory = shared_free_[size_class].Take();
-  if (memory == nullptr) return nullptr;
-  const size_t bytes = shared_bytes_.load(std::memory_order_relaxed);
-  shared_bytes_.store(bytes - BytesOf(size_class), std::memory_order_relaxed);
+  if (memory != nullptr) {
+    const size_t bytes = shared_bytes_.load(std::memory_order_relaxed);
+    shared_bytes_.store(bytes - BytesOf(size_class), std::memory_order_relaxed);
+  }
+  mu_.Unlock();
   return memory;
 }
 

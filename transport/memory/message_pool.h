@@ -160,6 +160,14 @@ class MessagePool {
   };
 
   static size_t BytesOf(int size_class) { return kSmallestBytes << size_class; }
+  // Returns false if mu_ stays locked for longer than a running thread needs it. No thread waits
+  // for a sender that is paused with the lock.
+  bool TryLock() ABSL_EXCLUSIVE_TRYLOCK_FUNCTION(true, mu_) {
+    for (int attempt = 0; attempt < 256; ++attempt) {
+      if (mu_.TryLock()) return true;
+    }
+    return false;
+  }
   // Returns memory that was kept for reuse, or nullptr.
   void* TakeKept(int size_class, bool on_loop_thread);
   void Share();

@@ -117,7 +117,7 @@ void Loop::SendTogether(absl::FunctionRef<void()> send) {
 
 bool Loop::WriteDuringSleep(AdmissionControl* admission, Lane lane, GroupId group,
                             const MessageView& message, Hold hold) {
-  if (!loan_.TryBorrow()) return false;
+  if (HasMessages() || !loan_.TryBorrow()) return false;
   const LogScope log(core_->turn()->options().node_id, &core_->turn()->options().log_sink);
   // The message must not overtake those of the inbox.
   bool written = admission->open() && !InboxWaits() && admission->peer->IsIdleOnGrpc();
@@ -214,6 +214,7 @@ void Loop::Stop(int64_t deadline_ns) {
 void Loop::RunThread() {
   const LogScope log(core_->turn()->options().node_id, &core_->turn()->options().log_sink);
   thread_id_.store(ThisThread());
+  loan_.SetLender();
   while (stop_deadline_ns_.load() < 0) RunTurn(kNever);
   AwaitVisitors();
   RunDown();

@@ -107,7 +107,7 @@ class Loop final : public LoopThread, public LinkAcceptor {
     // An event that has led to nothing, such as a late notification, has withdrawn the
     // announcement.
     if (!MaySleep()) return false;
-    if (mode_ == LoopMode::kThread) loan_.Offer();
+    if (mode_ == LoopMode::kThread) loan_.Offer(core_->turn()->now_ns());
     return true;
   }
   void AfterSleep() override {
@@ -141,7 +141,7 @@ class Loop final : public LoopThread, public LinkAcceptor {
   std::atomic<bool> turning_{false};           // True if a thread is inside Turn.
   std::atomic<int64_t> stop_deadline_ns_{-1};  // -1 if Stop was not called.
   std::atomic<bool> ended_{false};
-  Loan loan_;
+  Loan loan_{clock_};
   Mutex mu_;
   CondVar ended_changed_;  // Used with mu_.
   std::thread thread_;

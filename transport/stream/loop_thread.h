@@ -43,6 +43,8 @@ class LoopThread {
   // Returns true on the loop thread.
   bool OnLoopThread() const { return ThisThread() == thread_id_.load(std::memory_order_relaxed); }
 
+  // Returns true if messages of other threads wait for TakeMessages.
+  bool HasMessages() const { return messages_.load(std::memory_order_relaxed) != nullptr; }
   // Passes a message to the loop thread.
   void Submit(QueuedMessage* message) { Submit(message, message); }
   // Passes the messages from `newest` to `oldest`, which are linked by `next`, to the loop thread.
