@@ -133,6 +133,7 @@ class FrameChannel {
   ReceiveSequence& receive() { return receive_; }
   const ReceiveSequence& receive() const { return receive_; }
   ReceiveCredit& receive_credit() { return receive_credit_; }
+  const SendCredit& send_credit() const { return send_credit_; }
   uint32_t credit_units_left() const { return send_credit_.left(); }
 
  private:

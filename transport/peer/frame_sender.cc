@@ -102,6 +102,12 @@ size_t FrameSender::RoomFor(Lane lane, size_t bytes, size_t wanted) {
     // Each of the two lanes has a quarter of the window to itself.
     bytes_max = std::min(bytes_max, std::max(LeftOf(window, own + stream_->unacked_bytes(other)),
                                              LeftOf(window / 4, own)));
+  } else if (outbox_->front(Lane::kAppend) != nullptr || outbox_->front(Lane::kBulk) != nullptr) {
+    // Each frame costs a unit of credit, however small it is. Urgent messages that wait share one.
+    const InFlightLane* const urgent = stream_->in_flight_lane(lane);
+    if (!frames().send_credit().IsWithinUrgentShare(urgent->frames(), urgent->frame_bytes())) {
+      return 0;
+    }
   }
   // A frame that is larger than the whole window is sent when nothing is unacknowledged.
   if (unacked == 0) bytes_max = std::max(bytes_max, bytes);

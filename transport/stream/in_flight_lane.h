@@ -51,6 +51,7 @@ class InFlightLane {
     open_.frame_bytes = frame_bytes;
     PushOpen();
     frame_bytes_ += frame_bytes;
+    ++frames_;
     peak_ = std::max(peak_, runs_.size());
   }
 
@@ -92,6 +93,7 @@ class InFlightLane {
   bool empty() const { return runs_.empty() && open_.tally.messages == 0; }
   // Returns the size of all complete frames.
   uint64_t frame_bytes() const { return frame_bytes_; }
+  uint64_t frames() const { return frames_; }
   Tally tally() const { return runs_tally_ + open_.tally; }
 
  private:
@@ -114,6 +116,7 @@ class InFlightLane {
     runs_.pop_front();
     runs_tally_.Subtract(run.tally);
     frame_bytes_ -= run.frame_bytes;
+    frames_ -= run.frame_bytes != 0;
     if (run.tally.messages != 0) take(run);
   }
 
@@ -122,6 +125,7 @@ class InFlightLane {
   size_t ended_ = 0;       // The number of runs at the end of `runs_` whose frame is not complete.
   InFlightMessages open_;  // The newest messages. Empty if their frame is complete.
   uint64_t frame_bytes_ = 0;
+  uint64_t frames_ = 0;
   size_t peak_ = 0;  // The largest size of runs_ since the last Trim.
 };
 

@@ -121,6 +121,7 @@ class SendCredit {
   // Sets the first grant, which the peer's HELLO contains.
   void Start(uint32_t granted) {
     granted_ = granted;
+    window_ = left();
     started_ = true;
   }
   bool started() const { return started_; }
@@ -143,6 +144,11 @@ class SendCredit {
   bool MaySpend(uint32_t units, uint32_t must_be_left) const {
     return left() >= units + must_be_left;
   }
+  // Returns true if `frames` urgent frames of `bytes` bytes in all take less than half of the
+  // credit that appends could use.
+  bool IsWithinUrgentShare(uint64_t frames, uint64_t bytes) const {
+    return 2 * (frames + bytes / unit_bytes_) + kCreditLeftByAppendAndBulk < window_;
+  }
   void Spend(uint32_t units) { spent_ += units; }
   // Returns credit that was reserved with Spend and not used.
   void Return(uint32_t units) { spent_ -= units; }
@@ -155,6 +161,7 @@ class SendCredit {
   const uint32_t unit_bytes_;
   uint32_t granted_;
   uint32_t spent_;
+  uint32_t window_ = 0;  // The first grant.
   bool started_ = false;
 };
 

@@ -94,5 +94,34 @@ INSTANTIATE_TEST_SUITE_P(
                       Line{"1 Gbit/s, 100 ms", 125000000, 100, 100000, 0.8, 100}),
     [](const auto& info) { return std::to_string(info.index); });
 
+TEST(PeerCreditShareTest, AppendsAdvanceBesideMoreUrgentFramesThanTheWindowHasRoomFor) {
+  FakeCluster cluster;
+  Options options = FakeOptions(2);
+  options.receive_window_bytes = 1 << 20;
+  FakeNode* const a = cluster.Add(1);
+  FakeNode* const b = cluster.Add(options);
+  cluster.network.SetDelay(FakeAddress(1), FakeAddress(2), 100 * kMs);
+  cluster.network.SetDelay(FakeAddress(2), FakeAddress(1), 100 * kMs);
+  std::map<uint64_t, int64_t> sent_ms;
+  int64_t longest_ms = 0;
+  int appends = 0;
+  b->raft.on_message = [&](NodeId, GroupId, const MessageView& message, Lease*) {
+    if (message.type == MessageType::kApp) {
+      ++appends;
+    } else {
+      longest_ms = std::max(longest_ms, cluster.now_ms() - sent_ms[message.index]);
+    }
+  };
+  ASSERT_TRUE(cluster.Connect(a, b));
+  for (uint64_t i = 0; i < 6000; ++i) {
+    sent_ms[i] = cluster.now_ms();
+    ASSERT_EQ(a->Send(2, i % 100, TestMessage(MessageType::kVote, i)), SendResult::kAccepted);
+    if (i >= 1000 && i % 25 == 0) a->Send(2, 0, TestAppend(i, std::string(30000, 'x')).view());
+    cluster.RunFor(1);
+  }
+  EXPECT_GE(appends, 170) << "of 200";
+  EXPECT_LE(longest_ms, 300) << "half of a round trip, and one more";
+}
+
 }  // namespace
 }  // namespace hawser
