@@ -1,7 +1,9 @@
 #include "base/large_blocks.h"
 
+#include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
@@ -75,15 +77,22 @@ class IdleBlocks {
   std::atomic<size_t> bytes_{0};                    // Changed only with mu_.
 };
 
-// Returns true if the limit on address space has room for `bytes` and kHeadroomBytes.
+// Returns the address space that the process uses, or 0 if that is unknown. Allocates no memory.
+size_t MappedBytes() {
+  const int fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return 0;
+  char pages[32] = {};
+  const bool has_pages = read(fd, pages, sizeof(pages) - 1) > 0;
+  close(fd);
+  return has_pages ? std::strtoull(pages, nullptr, 10) * static_cast<size_t>(getpagesize()) : 0;
+}
+
+// Returns true if the limit on address space has room for `bytes` and kHeadroomBytes. A trial
+// mapping would take the headroom from other threads for a moment.
 bool LeavesHeadroom(size_t bytes) {
   rlimit limit = {};
   if (getrlimit(RLIMIT_AS, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return true;
-  // An inaccessible mapping gets no pages, even after mlockall.
-  bytes += kHeadroomBytes;
-  void* const memory = mmap(nullptr, bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-  if (memory != MAP_FAILED) munmap(memory, bytes);
-  return memory != MAP_FAILED;
+  return bytes <= limit.rlim_cur && MappedBytes() + kHeadroomBytes <= limit.rlim_cur - bytes;
 }
 
 // Returns nullptr and keeps `memory` if the growth would not leave kHeadroomBytes.

@@ -21,6 +21,8 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "absl/time/time.h"
 #include "base/detached_thread.h"
 #include "base/large_blocks.h"
 #include "transport/content_io.h"
@@ -101,6 +103,9 @@ class InputReader final : public ContentReader {
     if (const int event = ended_event_; event >= 0) eventfd_write(event, 1);
   }
 
+  // Opening the file now would take a descriptor and a thread for each transfer that waits.
+  void OnTransferWaits() override { waits_since_ = absl::Now(); }
+
  private:
   // Returns true if the source is known to be a pipe, a socket or a device.
   bool is_stream() const { return begun_ && !is_file_; }
@@ -157,6 +162,9 @@ class InputReader final : public ContentReader {
     if (fd_ < 0 && !path_.empty()) return Error("open");
     if (fstat(fd_, &before_) != 0) return Error("fstat");
     is_file_ = S_ISREG(before_.st_mode);
+    if (is_file_ && HasChangedDuringWait()) {
+      return absl::DataLossError(absl::StrCat(Name(), " was changed while its transfer waited"));
+    }
     if (!is_file_) ended_event_ = eventfd(0, EFD_CLOEXEC);
     if (!is_file_ && ended_event_ < 0) return Error("wait for");
     begun_ = true;
@@ -167,6 +175,12 @@ class InputReader final : public ContentReader {
     // A larger pipe needs fewer changes between its writer and this thread. An error has no effect.
     if (S_ISFIFO(before_.st_mode)) fcntl(fd_, F_SETPIPE_SZ, static_cast<int>(kSegmentBytes));
     return absl::OkStatus();
+  }
+  bool HasChangedDuringWait() const {
+    // A file that is renamed to the path keeps its time of modification.
+    const absl::Time changed =
+        absl::TimeFromTimespec(path_.empty() ? before_.st_mtim : before_.st_ctim);
+    return changed > waits_since_ && changed <= absl::Now();
   }
   // Returns 0 at the end of the content, and -1 for an error.
   ssize_t ReadOnce(char* out, size_t size) {
@@ -233,6 +247,7 @@ class InputReader final : public ContentReader {
   const std::string path_;  // Empty if the reader was created with a descriptor.
   int fd_ = -1;
   std::optional<uint64_t> bytes_;  // The size that the content must have.
+  absl::Time waits_since_ = absl::InfiniteFuture();
   bool begun_ = false;
   bool is_file_ = false;
   struct stat before_ = {};

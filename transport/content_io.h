@@ -43,6 +43,7 @@ std::unique_ptr<ContentWriter> WriteMemory(size_t bytes_max, ContentFinished fin
 //
 // The file must not change during the transfer: the transfer fails if its size or its time of
 // modification changes. To store new content at the same path, write another file and rename it.
+// A transfer that waits for others has not opened the file, so that fails it too.
 std::unique_ptr<ContentReader> ReadFile(std::string path, CallExecutor executor);
 
 // Returns a reader of everything from the current offset of `fd`, a file or a pipe, to its end.

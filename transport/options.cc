@@ -1,10 +1,15 @@
 #include "transport/options.h"
 
+#include <algorithm>
+
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "base/container_memory.h"
 
 namespace hawser {
 namespace {
+
+constexpr uint64_t kMemoryBytesMin = uint64_t{16} << 20;
 
 // The allowed range of an option.
 struct Limit {
@@ -117,6 +122,10 @@ absl::Status ValidateRelations(const Options& o) {
                    " bytes; with grpc_frame_bytes_max of ", o.tuning.grpc_frame_bytes_max,
                    " set it to at least ", window_bytes_min);
   }
+  if (o.memory_bytes_max != 0 && o.memory_bytes_max < kMemoryBytesMin) {
+    return Invalid("memory_bytes_max is ", o.memory_bytes_max, " bytes; set it to at least ",
+                   kMemoryBytesMin, " bytes, or to 0 for the limit of the container");
+  }
   if (o.append_queue_bytes_max < o.message_bytes_max ||
       o.bulk_queue_bytes_max < o.message_bytes_max) {
     return Invalid("message_bytes_max is ", o.message_bytes_max,
@@ -156,6 +165,11 @@ absl::Status ValidateTls(const Options& o) {
 }
 
 }  // namespace
+
+uint64_t Options::memory_bytes_max_or_default() const {
+  return memory_bytes_max != 0 ? memory_bytes_max
+                               : std::max(ContainerMemoryBytes(), kMemoryBytesMin);
+}
 
 absl::Status Options::Validate() const {
   if (node_id == 0) {

@@ -216,12 +216,20 @@ struct Options {
   // lease of the Raft's leader. A leader that pauses for 100 ms less than this can be replaced.
   uint32_t peer_suspect_ms = 600;
 
+  // The limit for the memory of all peers and groups together (docs/production.md). A queue that
+  // takes more than is left free refuses messages, and a peer whose leases do gets no credit.
+  // At least 16 MiB; 0 means the limit of the container, or else the memory of the machine.
+  uint64_t memory_bytes_max = 0;
+
   bool tls() const { return !tls_certificate_file.empty(); }
   // Returns rdma_security, or the value that applies if it is not set.
   RdmaSecurity rdma_security_or_default() const {
     if (rdma_security != RdmaSecurity::kUnset) return rdma_security;
     return tls() ? RdmaSecurity::kAead : RdmaSecurity::kTrustFabric;
   }
+
+  // Returns memory_bytes_max, or the value that applies if it is 0, for which it reads files.
+  uint64_t memory_bytes_max_or_default() const;
 
   // Returns InvalidArgument if an option is invalid. The message names the option and its value,
   // and explains how to correct it.

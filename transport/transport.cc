@@ -207,6 +207,7 @@ absl::StatusOr<std::unique_ptr<Transport>> Transport::Create(const Options& opti
   own.log_sink = ClusterLogSink(options.node_id, options.cluster_id, options.log_sink);
   const LogScope log(own.node_id, &own.log_sink);
   if (absl::Status status = CheckOptions(own); !status.ok()) return status;
+  own.memory_bytes_max = own.memory_bytes_max_or_default();
   absl::StatusOr<Links> links = MakeLinks(own);
   if (!links.ok()) return links.status();
   auto impl = std::make_unique<Impl>(WithSilenceFloor(own), handler, *std::move(links));

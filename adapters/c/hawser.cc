@@ -263,6 +263,11 @@ void hawser_set_status(hawser_node* handle, const char* text) {
   if (node.valid() && text != nullptr) node->SetStatus(text);
 }
 
+uint64_t hawser_memory_bytes_max(hawser_node* handle) {
+  const NodeUse node(handle);
+  return node.valid() ? node->options().memory_bytes_max_or_default() : 0;
+}
+
 uint64_t hawser_id_of(const char* name) {
   if (name == nullptr) return 0;
   uint64_t hash = 0xcbf29ce484222325;  // FNV-1a.

@@ -38,7 +38,7 @@
 #include <stdint.h>
 
 /* The version of this header, as major * 10000 + minor * 100 + patch. Version 0.1 lacks it. */
-#define HAWSER_VERSION_NUMBER 201
+#define HAWSER_VERSION_NUMBER 202
 
 #ifdef __cplusplus
 extern "C" {
@@ -255,8 +255,8 @@ typedef struct hawser_call {
  * bytes.
  *
  * If the text of a HAWSER_UNREACHABLE begins with "over_peer_limit", sending the message again does
- * not help. If `snapshot` is 1, the text has the reason, and the Raft must learn of the failure
- * (etcd-raft: ReportSnapshot). */
+ * not help until the peer has a higher limit, or memory again. If `snapshot` is 1, the text has the
+ * reason, and the Raft must learn of the failure (etcd-raft: ReportSnapshot). */
 typedef struct hawser_event {
   hawser_record record;
   uint64_t messages; /* HAWSER_UNREACHABLE: the number of lost messages. Can be 0. */
@@ -521,6 +521,10 @@ size_t hawser_describe(hawser_node* node, char* text, size_t bytes);
  * those of the last call. docs/operating.md describes the format. Has no effect without
  * admin_address and admin_http_address. */
 void hawser_set_status(hawser_node* node, const char* text);
+
+/* Returns the option memory_bytes_max, or the value that applies if it is not set. An adapter that
+ * keeps received messages for its Raft needs it to limit them. Returns 0 if there is no such node. */
+uint64_t hawser_memory_bytes_max(hawser_node* node);
 
 /* Returns a node id for a system whose members have names or addresses instead of numbers. The same
  * name has the same id everywhere, and different names have different ids unless there are billions

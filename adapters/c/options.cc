@@ -123,6 +123,7 @@ constexpr Setter kSetters[] = {
     HAWSER_OPTION(queue_delay_us),
     HAWSER_OPTION(fast_election),
     HAWSER_OPTION(peer_suspect_ms),
+    HAWSER_OPTION(memory_bytes_max),
     HAWSER_TUNING(grpc_frame_bytes_max),
     HAWSER_TUNING(codec_groups_max),
     HAWSER_TUNING(urgent_queue_messages_max),

@@ -280,6 +280,10 @@ func (n *Node) SetStatus(lines string) {
 	C.hawser_set_status(n.c, text)
 }
 
+// MemoryBytesMax returns the option memory_bytes_max, or the value that applies if it is not set. An
+// adapter that keeps received messages for its Raft needs it to limit them.
+func (n *Node) MemoryBytesMax() uint64 { return uint64(C.hawser_memory_bytes_max(n.c)) }
+
 // IDOf returns a node id for a name or an address. The same name has the same id at all nodes.
 // A NUL ends the name, so binary names must be encoded, for example in hexadecimal.
 func IDOf(name string) uint64 {

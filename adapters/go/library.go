@@ -16,7 +16,7 @@ import (
 )
 
 // libraryVersionMin is the first version of the library that has all that this package uses.
-const libraryVersionMin = "0.2.1"
+const libraryVersionMin = "0.2.2"
 
 // checkLibrary returns an error if the library lacks functions that this package calls. All
 // versions have the same SONAME, so the loader accepts such a library.

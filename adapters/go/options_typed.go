@@ -246,6 +246,12 @@ func (o Options) WithPeerSuspect(value time.Duration) Options {
 	return o.withDuration("peer_suspect_ms", value, time.Millisecond)
 }
 
+// WithMemoryBytesMax sets memory_bytes_max. The limit for the memory of all peers and groups
+// together (docs/production.md).
+func (o Options) WithMemoryBytesMax(value uint64) Options {
+	return o.with("memory_bytes_max", strconv.FormatUint(value, 10))
+}
+
 // WithSnapshotDirectory sets snapshot_directory. The directory for received snapshots.
 func (o Options) WithSnapshotDirectory(path string) Options {
 	return o.with("snapshot_directory", path)

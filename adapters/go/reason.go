@@ -29,12 +29,11 @@ const (
 // if that is among them, and otherwise the first one.
 type LossReason uint16
 
-// The reasons that Handler.Lost reports, with the numbers of HAWSER_LOSS_LINK_LOST, ... The library
-// 0.2.1 reports none, and its header lacks these names.
+// The reasons that Handler.Lost reports.
 const (
-	LossLinkLost      LossReason = 32 // The messages may have arrived.
-	LossPeerRestarted LossReason = 33
-	LossBehindGap     LossReason = 34 // An earlier message was lost.
-	LossExpired       LossReason = 35 // There was no link for too long.
-	LossOverPeerLimit LossReason = 38 // A message is too large for the peer.
+	LossLinkLost      LossReason = C.HAWSER_LOSS_LINK_LOST // The messages may have arrived.
+	LossPeerRestarted LossReason = C.HAWSER_LOSS_PEER_RESTARTED
+	LossBehindGap     LossReason = C.HAWSER_LOSS_BEHIND_GAP      // An earlier message was lost.
+	LossExpired       LossReason = C.HAWSER_LOSS_EXPIRED         // There was no link for too long.
+	LossOverPeerLimit LossReason = C.HAWSER_LOSS_OVER_PEER_LIMIT // A message is too large for the peer.
 )

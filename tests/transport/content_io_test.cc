@@ -10,6 +10,7 @@
 #include <atomic>
 #include <chrono>
 #include <filesystem>
+#include <fstream>
 #include <functional>
 #include <future>
 #include <memory>
@@ -19,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/time/clock.h"
 #include "base/mutex.h"
 #include "base/one_thread.h"
 #include "tests/support/test_directory.h"
@@ -154,6 +156,21 @@ TEST_F(ReadFileTest, FileThatIsReplacedByRenameIsReadCompletely) {
     directory_.Write("b", "new");
     std::filesystem::rename(directory_.Path("b"), path_);
   }) == content_);
+}
+
+TEST_F(ReadFileTest, FileThatChangesWhileItsTransferWaitsIsAnError) {
+  directory_.Write("b", "new");
+  std::unique_ptr<ContentReader> readers[] = {
+      ReadFile(path_, &RunNow), ReadFile(path_, &RunNow), ReadDescriptor(Open(), &RunNow),
+      ReadDescriptor(open(directory_.Path("b").c_str(), O_RDONLY | O_CLOEXEC), &RunNow)};
+  for (const auto& reader : readers) reader->OnTransferWaits();
+  EXPECT_TRUE(*ReadAll(std::move(readers[0])) == content_);
+  absl::SleepFor(absl::Milliseconds(30));  // Longer than the resolution of a file's time.
+  std::filesystem::rename(directory_.Path("b"), path_);
+  EXPECT_THAT(ReadAll(std::move(readers[1])).status().ToString(), HasSubstr("transfer waited"));
+  EXPECT_TRUE(*ReadAll(std::move(readers[2])) == content_);
+  std::ofstream(path_, std::ios::app) << "er";
+  EXPECT_THAT(ReadAll(std::move(readers[3])).status().ToString(), HasSubstr("transfer waited"));
 }
 
 TEST_F(ReadFileTest, DescriptorIsReadFromItsOffset) {

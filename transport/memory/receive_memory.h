@@ -9,11 +9,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <new>
 #include <utility>
 
 #include "base/large_blocks.h"
 #include "base/mutex.h"
+#include "transport/memory/memory_budget.h"
 #include "transport/ownership.h"
 
 namespace hawser {
@@ -52,23 +54,25 @@ class ReceiveBlock : public ReceiveBuffer {
 class LeaseAccount final : public ReceiveAccount {
  public:
   // `wake` must make the event loop run a turn. It is called on any thread.
-  LeaseAccount(uint64_t bytes_max, std::function<void()> wake)
-      : bytes_max_(bytes_max), wake_(std::move(wake)) {}
+  LeaseAccount(uint64_t bytes_max, std::shared_ptr<MemoryBudget> budget, std::function<void()> wake)
+      : bytes_max_(bytes_max), budget_(std::move(budget)), wake_(std::move(wake)) {}
 
   void Charge(uint64_t bytes) override {
-    bytes_.fetch_add(bytes);
+    const uint64_t before = bytes_.fetch_add(bytes);
+    budget_->Change(MemoryBudget::UnitsOf(before), MemoryBudget::UnitsOf(before + bytes));
     largest_ = std::max(largest_, bytes);
   }
   void Uncharge(uint64_t bytes) override {
     const uint64_t left = bytes_.fetch_sub(bytes) - bytes;
-    if (left < bytes_max_ && awaited_.load() && awaited_.exchange(false)) Wake();
+    budget_->Change(MemoryBudget::UnitsOf(left + bytes), MemoryBudget::UnitsOf(left));
+    if (awaited_.load() && !IsLimit(left) && awaited_.exchange(false)) Wake();
   }
 
   uint64_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
   // Returns true if received appends should be copied to separate memory.
-  bool OverHalf() const { return bytes() > bytes_max_ / 2; }
+  bool OverHalf() const { return bytes() != 0 && IsLimit(2 * bytes() - 1); }
   // Returns true if no credit should be granted for appends and bulk messages.
-  bool AtLimit() const { return bytes_.load() >= bytes_max_; }
+  bool AtLimit() const { return IsLimit(bytes_.load()); }
 
   // Returns true if the links of a peer cannot have received as much at one time, which means that
   // the peer has opened links again and again. `windows_bytes` is the sum of the windows of the
@@ -77,8 +81,8 @@ class LeaseAccount final : public ReceiveAccount {
     return bytes_.load() >= bytes_max_ + windows_bytes + largest_;
   }
 
-  // Returns true if the account is at its limit. Then `wake` is called when it falls below the
-  // limit.
+  // Returns true if the account is at its limit. Then `wake` is called when a release brings it
+  // below the limit, but not if other peers make room.
   bool Await() {
     awaited_.store(true);
     return AtLimit();
@@ -91,12 +95,16 @@ class LeaseAccount final : public ReceiveAccount {
   }
 
  private:
+  bool IsLimit(uint64_t bytes) const {
+    return bytes >= bytes_max_ || budget_->IsExceededBy(MemoryBudget::UnitsOf(bytes));
+  }
   void Wake() {
     MutexLock lock(&mu_);
     if (wake_) wake_();
   }
 
   const uint64_t bytes_max_;
+  const std::shared_ptr<MemoryBudget> budget_;
   std::atomic<uint64_t> bytes_{0};
   std::atomic<bool> awaited_{false};
   uint64_t largest_ = 0;  // The largest single charge.

@@ -15,7 +15,9 @@ void* SlabAllocator::Allocate(int size_class) {
   if (heap_bytes_.load() + bytes > kHeapBytesMax && mu_.TryLock()) {
     void* const block = TakeFromSlab(size_class);
     mu_.Unlock();
-    return block;
+    // Votes and responses must pass when appends have taken all memory except for the headroom.
+    const bool may_use_headroom = bytes <= kUrgentBytesMax && heap_bytes_ < 2 * kHeapBytesMax;
+    if (block != nullptr || !may_use_headroom) return block;
   }
   void* const block = std::malloc(bytes);
   if (block != nullptr) heap_bytes_ += bytes;

@@ -43,6 +43,8 @@ class SlabAllocator {
   bool IsSparse() const { return carved_bytes_.load() > 4 * used_bytes_.load() + kSlabBytes; }
 
  private:
+  static constexpr size_t kUrgentBytesMax = 2048;  // The block for the largest urgent message.
+
   // The content of a block that is not in use.
   struct Unused {
     Unused* next;

@@ -19,6 +19,7 @@
 #include "base/mutex.h"
 #include "transport/calls/endpoints.h"
 #include "transport/link/link.h"
+#include "transport/memory/memory_budget.h"
 #include "transport/memory/message_pool.h"
 #include "transport/node/elections.h"
 #include "transport/node/log_sweep.h"
@@ -37,12 +38,13 @@
 namespace hawser {
 
 // A hash table whose entries never move and are never removed, so that Find needs no lock. It needs
-// about 200 bytes for each node that was ever a peer.
+// about 250 bytes for each node that was ever a peer.
 //
 // Each node has one instance. Thread-safe.
 class PeerDirectory {
  public:
-  explicit PeerDirectory(const Options& options) : options_(options) {}
+  explicit PeerDirectory(const Options& options)
+      : options_(options), budget_(std::make_shared<MemoryBudget>(options.memory_bytes_max)) {}
   ~PeerDirectory() {
     for (std::atomic<Entry*>& bucket : buckets_) {
       for (Entry* entry = bucket.load(); entry != nullptr;) {
@@ -65,7 +67,8 @@ class PeerDirectory {
     MutexLock lock(&mu_);
     if (AdmissionControl* const found = Find(node)) return found;
     std::atomic<Entry*>& bucket = buckets_[BucketOf(node)];
-    auto* const entry = new Entry{{node, options_}, bucket.load(std::memory_order_relaxed)};
+    auto* const entry =
+        new Entry{{node, options_, budget_}, bucket.load(std::memory_order_relaxed)};
     bucket.store(entry, std::memory_order_release);
     return &entry->admission;
   }
@@ -79,6 +82,7 @@ class PeerDirectory {
   static size_t BucketOf(NodeId node) { return node * 0x9e3779b97f4a7c15u >> 56; }
 
   const Options options_;
+  const std::shared_ptr<MemoryBudget> budget_;
   std::array<std::atomic<Entry*>, 256> buckets_{};
   Mutex mu_;  // Held while an entry is added.
 };

@@ -117,7 +117,7 @@ void Loop::SendTogether(absl::FunctionRef<void()> send) {
 
 bool Loop::WriteDuringSleep(AdmissionControl* admission, Lane lane, GroupId group,
                             const MessageView& message, Hold hold) {
-  if (HasMessages() || !loan_.TryBorrow()) return false;
+  if (!admission->seems_idle() || HasMessages() || !loan_.TryBorrow()) return false;
   const LogScope log(core_->turn()->options().node_id, &core_->turn()->options().log_sink);
   // The message must not overtake those of the inbox.
   bool written = admission->open() && !InboxWaits() && admission->peer->IsIdleOnGrpc();
@@ -125,9 +125,9 @@ bool Loop::WriteDuringSleep(AdmissionControl* admission, Lane lane, GroupId grou
     core_->turn()->set_now(clock_->NowNs());
     written = admission->peer->Write(lane, group, message, hold);
   }
-  const bool due = written && core_->GrpcHasWork();
+  // A signal that Return lets through can pause this thread.
+  if (written && core_->GrpcHasWork()) links_->Wake();
   loan_.Return();
-  if (due) links_->Wake();
   return written;
 }
 

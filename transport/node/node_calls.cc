@@ -185,7 +185,9 @@ CallId Node::SendSnapshot(NodeId node, GroupId group, const MessageView& message
                         {std::move(content), nullptr},
                         deadline_ns,
                         std::move(done),
-                        timeouts});
+                        timeouts,
+                        message.to,
+                        message.term});
 }
 
 void Node::CallInBulk(NodeId node, absl::string_view name, absl::string_view request, Hold hold,

@@ -41,7 +41,7 @@ Peer::Peer(NodeShared* shared, AdmissionControl* admission)
       logs_(turn_, &epochs_.send(), &receiver_, &response_timer_),
       sender_(turn_, shared->compressor, &outbox_, &epochs_.send(), &append_timer_,
               &response_timer_, &shared->groups, &logs_),
-      leases_(std::make_shared<LeaseAccount>(turn_->options().leased_bytes_max,
+      leases_(std::make_shared<LeaseAccount>(turn_->options().leased_bytes_max, admission->budget(),
                                              [links = shared->links] { links->Wake(); })),
       receiver_(turn_, admission->node(), LimitsOf(turn_->options()), leases_, handler_, &calls_),
       since_ns_(turn_->now_ns()),

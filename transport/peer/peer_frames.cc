@@ -28,10 +28,12 @@ void Peer::Pump() {
   }
   if (links_due) CheckDrain();
   if (liveness_.has_arrival()) MeasureSilence();
+  admission_->set_seems_idle(IsIdleOnGrpc());
 }
 
 bool Peer::Write(Lane lane, GroupId group, const MessageView& message, Hold hold) {
   if (!SendNow(lane, group, message, hold)) return false;
+  admission_->set_seems_idle(false);
   sender_.CloseFrames();
   epochs_.sending()->frames().Flush();
   return true;

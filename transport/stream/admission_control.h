@@ -6,9 +6,12 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <memory>
+#include <utility>
 
 #include "base/check.h"
 #include "transport/lane.h"
+#include "transport/memory/memory_budget.h"
 #include "transport/options.h"
 #include "transport/send_result.h"
 #include "transport/stream/epoch_numbers.h"
@@ -34,8 +37,9 @@ class AdmissionControl {
     kNotConnected,  // There has been no link for a while: only urgent messages are accepted.
   };
 
-  AdmissionControl(NodeId node, const Options& options)
+  AdmissionControl(NodeId node, const Options& options, std::shared_ptr<MemoryBudget> budget)
       : node_(node),
+        budget_(std::move(budget)),
         messages_max_{options.tuning.urgent_queue_messages_max,
                       options.tuning.append_queue_messages_max,
                       options.tuning.bulk_queue_messages_max},
@@ -58,7 +62,7 @@ class AdmissionControl {
       return Count(SendResult::kNotConnected);
     }
     Queue& queue = queues_[static_cast<int>(lane)];
-    const Tally queued = queue.Add({1, bytes});
+    const Tally queued = queue.Add({1, bytes}, budget_.get());
     if (kind != Kind::kTransfer) {
       if (queued.messages >= messages_max_[static_cast<int>(lane)]) {
         return Refuse(lane, bytes, SendResult::kQueueMessages);
@@ -66,10 +70,15 @@ class AdmissionControl {
       if (queued.bytes != 0 && queued.bytes + bytes > bytes_max_[static_cast<int>(lane)]) {
         return Refuse(lane, bytes, SendResult::kQueueBytes);
       }
+      if (lane != Lane::kUrgent && UnitsOf(queued) != 0 &&
+          budget_->IsExceededBy(UnitsOf({queued.messages + 1, queued.bytes + bytes}))) {
+        queue.full_units.store(UnitsOf(queued), std::memory_order_relaxed);
+        return Refuse(lane, bytes, SendResult::kQueueBytes);
+      }
     }
     // A drain that has started meanwhile either sees this message in empty(), or is seen here.
     if (draining()) {
-      queue.Subtract({1, bytes});
+      queue.Subtract({1, bytes}, budget_.get());
       return Count(SendResult::kDraining);
     }
     return SendResult::kAccepted;
@@ -78,7 +87,7 @@ class AdmissionControl {
   // Refuses a message that has entered its queue, and returns `result`. OnWritable will follow.
   SendResult Refuse(Lane lane, uint64_t bytes, SendResult result) {
     Queue& queue = queues_[static_cast<int>(lane)];
-    queue.Subtract({1, bytes});
+    queue.Subtract({1, bytes}, budget_.get());
     queue.refused.store(true, std::memory_order_relaxed);
     return Count(result);
   }
@@ -92,17 +101,22 @@ class AdmissionControl {
   }
 
   // Accepts a response to a call. The number of responses is limited by the number of calls.
-  void Enter(Lane lane, uint64_t bytes) { queues_[static_cast<int>(lane)].Add({1, bytes}); }
+  void Enter(Lane lane, uint64_t bytes) {
+    queues_[static_cast<int>(lane)].Add({1, bytes}, budget_.get());
+  }
 
   // Records that messages have left their queue. Returns true if the queue has refused a message
   // and is now half empty: then OnWritable must be called.
   bool Leave(Lane lane, Tally left) {
     Queue& queue = queues_[static_cast<int>(lane)];
-    const Tally queued = queue.Subtract(left);
-    return queue.refused.load(std::memory_order_relaxed) &&
-           queued.messages <= messages_max_[static_cast<int>(lane)] / 2 &&
-           queued.bytes <= bytes_max_[static_cast<int>(lane)] / 2 &&
-           queue.refused.exchange(false, std::memory_order_relaxed);
+    const Tally queued = queue.Subtract(left, budget_.get());
+    const bool writable = queue.refused.load(std::memory_order_relaxed) &&
+                          queued.messages <= messages_max_[static_cast<int>(lane)] / 2 &&
+                          queued.bytes <= bytes_max_[static_cast<int>(lane)] / 2 &&
+                          UnitsOf(queued) <= queue.full_units.load(std::memory_order_relaxed) / 2;
+    if (!writable) return false;
+    queue.full_units.store(Queue::kNeverFull, std::memory_order_relaxed);
+    return queue.refused.exchange(false, std::memory_order_relaxed);
   }
 
   // Makes the node a peer, or removes it.
@@ -163,6 +177,10 @@ class AdmissionControl {
     return peer != nullptr && state_.load(std::memory_order_relaxed) == State::kOpen && !draining();
   }
 
+  // Returns true if a sender could probably write its message itself. Any thread.
+  bool seems_idle() const { return seems_idle_.load(std::memory_order_relaxed); }
+  void set_seems_idle(bool idle) { seems_idle_.store(idle, std::memory_order_relaxed); }
+
   // Returns the messages of `lane` that were accepted and have not left. Any thread.
   Tally entered(Lane lane) const { return queues_[static_cast<int>(lane)].tally(); }
 
@@ -174,6 +192,7 @@ class AdmissionControl {
   }
 
   NodeId node() const { return node_; }
+  const std::shared_ptr<MemoryBudget>& budget() const { return budget_; }
 
   // The peer, or nullptr. Loop thread only.
   Peer* peer = nullptr;
@@ -186,15 +205,33 @@ class AdmissionControl {
   static constexpr uint8_t kDrainingHere = 1;
   static constexpr uint8_t kDrainingThere = 2;
 
+  // What takes a unit of the MemoryBudget. Copies are rounded up to powers of two, so a payload
+  // counts twice. A message needs about 512 bytes besides.
+  static constexpr uint64_t kUnitBytes = (uint64_t{1} << MemoryBudget::kUnitBits) / 2;
+  static constexpr uint64_t kUnitMessages = (uint64_t{1} << MemoryBudget::kUnitBits) / 512;
+  static int64_t UnitsOf(Tally queued) {
+    return static_cast<int64_t>(queued.bytes / kUnitBytes + queued.messages / kUnitMessages);
+  }
+
   // The messages of a lane. One atomic number contains the number of messages in its upper 22 bits,
   // and the number of bytes in the others, because each atomic change takes as long as dozens of
   // instructions. Options limit both numbers to less.
   struct Queue {
     // Returns the tally before the addition.
-    Tally Add(Tally added) { return Unpack(content.fetch_add(Pack(added))); }
+    Tally Add(Tally added, MemoryBudget* budget) {
+      const uint64_t before = content.fetch_add(Pack(added));
+      Record(before, before + Pack(added), budget);
+      return Unpack(before);
+    }
     // Returns the tally after the subtraction.
-    Tally Subtract(Tally left) {
-      return Unpack(content.fetch_sub(Pack(left), std::memory_order_relaxed) - Pack(left));
+    Tally Subtract(Tally left, MemoryBudget* budget) {
+      const uint64_t before = content.fetch_sub(Pack(left), std::memory_order_relaxed);
+      Record(before, before - Pack(left), budget);
+      return Unpack(before - Pack(left));
+    }
+    static void Record(uint64_t before, uint64_t after, MemoryBudget* budget) {
+      if (((before ^ after) & ~Pack({kUnitMessages - 1, kUnitBytes - 1})) == 0) return;
+      budget->Change(UnitsOf(Unpack(before)), UnitsOf(Unpack(after)));
     }
     Tally tally() const { return Unpack(content.load()); }
 
@@ -204,17 +241,21 @@ class AdmissionControl {
     }
 
     static constexpr int kBytesBits = 42;
+    static constexpr int64_t kNeverFull = INT64_MAX;
     std::atomic<uint64_t> content{0};
     std::atomic<bool> refused{false};
+    std::atomic<int64_t> full_units{kNeverFull};  // The size at which the budget has refused more.
   };
 
   const NodeId node_;
+  const std::shared_ptr<MemoryBudget> budget_;
   const std::array<uint32_t, kLaneCount> messages_max_;
   const std::array<uint64_t, kLaneCount> bytes_max_;
 
   std::atomic<Membership> membership_{Membership::kNone};
   std::atomic<State> state_{State::kRemoved};
   std::atomic<uint8_t> draining_{0};  // A combination of kDrainingHere and kDrainingThere.
+  std::atomic<bool> seems_idle_{false};
   std::atomic<uint32_t> removals_{0};
   std::array<Queue, kLaneCount> queues_;
   std::array<std::atomic<uint64_t>, kSendRefusalCount> refused_{};

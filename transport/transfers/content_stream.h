@@ -129,7 +129,9 @@ class ContentLimits {
   // Returns how many bytes each transfer can keep. A transfer can exceed this by one segment of its
   // reader.
   uint64_t window() const {
-    return std::min(kContentWindowBytes, kContentBytesMax / std::max<uint64_t>(sources_, 1));
+    const uint64_t memory = turn_->options().memory_bytes_max;
+    const uint64_t all = memory == 0 ? kContentBytesMax : std::min(kContentBytesMax, memory / 4);
+    return std::min(kContentWindowBytes, all / std::max<uint64_t>(sources_, 1));
   }
 
   // Returns true if the rate limits allow to send to `node` now. Otherwise, makes timers run later.

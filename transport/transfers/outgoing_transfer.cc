@@ -3,10 +3,12 @@
 #include <iterator>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "transport/calls/endpoints.h"
+#include "transport/send_result.h"
 
 namespace hawser {
 namespace {
@@ -31,6 +33,12 @@ bool ParseResponse(absl::string_view bytes, Message* message) {
 }
 
 }  // namespace
+
+bool IsRefusedForNow(const CallResult& result) {
+  return result.status == CallStatus::kNotSent &&
+         (absl::EndsWith(result.text, kCallsWait) ||
+          result.text == SendResultName(SendResult::kQueueBytes));
+}
 
 std::string FormatTransferName(const TransferName& name) {
   return absl::StrCat(kTransferPrefix, absl::Hex(name.id), "/", name.attempt, "/",
@@ -213,7 +221,7 @@ void OutgoingTransfer::OnResult(const TransferName& name, CallResult result, int
   const bool no_room = name.verb == TransferVerb::kHeader &&
                        result.status == CallStatus::kServerError &&
                        result.text == kTooManyTransfers;
-  if (no_room && now_ns < since_ns + kNoRoomNsMax) {
+  if ((no_room || IsRefusedForNow(result)) && now_ns < moved_ns_ + kNoRoomNsMax) {
     retry_ns_ = now_ns + kNoRoomRetryNs;
     return Reopen();
   }

@@ -47,6 +47,9 @@ inline constexpr absl::string_view kOtherAttempt = "another attempt is expected"
 // call if it has kTransfersMax transfers of the caller. The caller repeats the call later.
 inline constexpr absl::string_view kTooManyTransfers = "too many transfers";
 
+// Returns true if a call was refused for a reason that passes while its node stays connected.
+bool IsRefusedForNow(const CallResult& result);
+
 // Returns the name, which can be used as the endpoint of a call.
 std::string FormatTransferName(const TransferName& name);
 // Returns false if `text` is not the name of a call of a transfer.
@@ -80,6 +83,9 @@ struct NewTransfer {
   int64_t deadline_ns = kNever;
   CallDone done;
   ContentTimeouts timeouts = {};
+  // The fields `to` and `term` of a snapshot's message.
+  uint64_t replica = 0;
+  uint64_t term = 0;
 };
 
 // How much a transfer may have under way, in each direction.
@@ -119,7 +125,7 @@ class OutgoingTransfer {
   // Returns true if a call must be made now. Sends no content if `may_send` is false.
   bool Next(const TransferWindow& window, bool may_send, Request* request);
   void OnResult(const TransferName& name, CallResult result, int64_t now_ns);
-  // Returns the time before which Next must not be called, because the receiver has no room.
+  // Returns the time before which Next must not be called, because one of the nodes has no room.
   int64_t retry_ns() const { return retry_ns_; }
   // Makes Next return a call that has no effect, unless there is one already.
   void ShowLife() { life_due_ = !attempt_.life_shown; }

@@ -1,5 +1,7 @@
 #include "transport/transfers/transfer_table.h"
 
+#include <sys/resource.h>
+
 #include <algorithm>
 #include <optional>
 #include <vector>
@@ -19,6 +21,15 @@ constexpr uint64_t kIdFactor = 0x9e3779b97f4a7c15;
 
 // Returns after how long without another call the caller makes an "alive" call.
 int64_t AliveNs(const OutgoingTransfer& transfer) { return SilentNs(transfer.header()) / 6; }
+
+// Returns how many transfers can wait for a node. Each can have two file descriptors, and must
+// leave the application enough of them if that node hangs.
+size_t WaitingMax() {
+  constexpr rlim_t kWaitingMax = 4096;
+  rlimit descriptors = {RLIM_INFINITY, RLIM_INFINITY};
+  getrlimit(RLIMIT_NOFILE, &descriptors);
+  return std::min(kWaitingMax, descriptors.rlim_cur / 3);
+}
 
 std::string TransferTitle(const transport::v1::TransferHeader& header) {
   return header.snapshot().empty() ? header.endpoint() : "snapshot";
@@ -40,12 +51,25 @@ void TransferTable::Start(NewTransfer transfer) {
   if (stopped_) return EndUnstarted(std::move(transfer), CallStatus::kNotSent, kStopped);
   const CallId call = transfer.call;
   if (waiting_.count(transfer.node) != 0 || CountTo(transfer.node) >= kTransfersMax) {
-    WaitingTransfers& waiting = waiting_[transfer.node];
-    waiting.Add(std::move(transfer), turn_->now_ns());
-    return turn_->WakeAt(turn_->now_ns());
+    return Wait(std::move(transfer));
   }
   Add(std::move(transfer));
   Advance(call);
+}
+
+void TransferTable::Wait(NewTransfer transfer) {
+  turn_->WakeAt(turn_->now_ns());
+  WaitingTransfers& waiting = waiting_[transfer.node];
+  if (std::optional<NewTransfer> earlier = waiting.TakeReplacedBy(transfer)) {
+    EndUnstarted(*std::move(earlier), CallStatus::kServerError,
+                 "a later snapshot has replaced this one while it waited");
+  }
+  if (waiting.entries().size() >= WaitingMax()) {
+    return EndUnstarted(std::move(transfer), CallStatus::kNotSent,
+                        absl::StrCat(waiting.entries().size(), " transfers wait for this node"));
+  }
+  if (transfer.content.sent != nullptr) transfer.content.sent->OnTransferWaits();
+  waiting.Add(std::move(transfer), turn_->now_ns());
 }
 
 OutgoingTransfer* TransferTable::Add(NewTransfer transfer) {
@@ -112,13 +136,14 @@ void TransferTable::Advance(CallId call) {
   const TransferWindow window = WindowTo(node);
   transfer->busy = true;
   OutgoingTransfer::Request request;
-  const bool pauses = turn_->now_ns() < transfer->retry_ns();
-  if (pauses) turn_->WakeAt(transfer->retry_ns());
-  while (!pauses && transfer->Next(window, limits_.MaySend(node), &request)) {
+  // A call that is refused at once starts a pause.
+  while (turn_->now_ns() >= transfer->retry_ns() &&
+         transfer->Next(window, limits_.MaySend(node), &request)) {
     limits_.OnSent(node, request.bytes.size());
     Call(call, transfer, request);
   }
   transfer->busy = false;
+  if (turn_->now_ns() < transfer->retry_ns()) turn_->WakeAt(transfer->retry_ns());
   if (transfer->has_more_to_skip()) turn_->WakeAt(turn_->now_ns());
   if (transfer->ended()) return End(call);
   turn_->WakeAt(transfer->CheckProgress(turn_->now_ns()));
@@ -145,7 +170,9 @@ void TransferTable::OnResult(CallId call, const TransferName& name, CallResult r
     waiting->second.OnProgress(turn_->now_ns());
   }
   // The node cannot be reached, for which the others must not wait one after the other.
-  if (result.status == CallStatus::kNotSent) EndWaiting(called->node(), result.text);
+  if (result.status == CallStatus::kNotSent && !IsRefusedForNow(result)) {
+    EndWaiting(called->node(), result.text);
+  }
   // If the call was refused, this function may run inside Advance.
   const bool was_busy = std::exchange(called->busy, true);
   called->OnResult(name, std::move(result), turn_->now_ns());

@@ -144,6 +144,8 @@ class TransferTable {
   // The error of calls after Shutdown.
   static constexpr char kStopped[] = "the transport has stopped";
 
+  // Adds `transfer` to waiting_, or ends it if there is no room.
+  void Wait(NewTransfer transfer);
   // Adds `transfer` to outgoing_, and makes no call yet.
   OutgoingTransfer* Add(NewTransfer transfer);
   // Ends a transfer that has not started.

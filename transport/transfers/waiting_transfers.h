@@ -39,6 +39,18 @@ class WaitingTransfers {
     if (taken.empty()) return std::nullopt;
     return std::move(taken.mapped().transfer);
   }
+  // Removes a snapshot that the receiver would give up for `later`, if there is one.
+  std::optional<NewTransfer> TakeReplacedBy(const NewTransfer& later) {
+    if (later.header.snapshot().empty()) return std::nullopt;
+    for (const auto& [call, entry] : entries_) {
+      const NewTransfer& earlier = entry.transfer;
+      if (!earlier.header.snapshot().empty() && earlier.header.group() == later.header.group() &&
+          earlier.replica == later.replica && earlier.term <= later.term) {
+        return Take(call);
+      }
+    }
+    return std::nullopt;
+  }
   // REQUIRES: !empty().
   NewTransfer TakeFirst() { return *Take(entries_.begin()->first); }
   // Removes the transfers that have exceeded their deadline or ContentTimeouts::stall.

@@ -6,6 +6,7 @@
 
 #include <array>
 #include <atomic>
+#include <memory>
 #include <thread>
 #include <vector>
 
@@ -27,7 +28,7 @@ class AdmissionControlTest : public ::testing::Test {
   }
   bool Leave(uint64_t bytes) { return admission_.Leave(Lane::kAppend, {1, bytes}); }
 
-  AdmissionControl admission_{7, SmallQueues()};
+  AdmissionControl admission_{7, SmallQueues(), std::make_shared<MemoryBudget>(0)};
 };
 
 TEST_F(AdmissionControlTest, MessageOverCountLimitIsRejected) {

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -17,6 +18,9 @@ class SilentReader : public ContentReader {
  public:
   void Read(Done done) override { done_ = std::move(done); }
   void OnTransferEnded() override { std::exchange(done_, nullptr); }
+  void OnTransferWaits() override { waits = true; }
+
+  bool waits = false;
 
  private:
   Done done_;
@@ -24,7 +28,7 @@ class SilentReader : public ContentReader {
 
 class TransferQueueTest : public TransferTest {
  protected:
-  // Sends a snapshot of another group each time.
+  // Sends a snapshot of another group each time, unless `group_` is set.
   TransferOutcome* Send(std::unique_ptr<ContentReader> content, ContentTimeouts timeouts = {},
                         int64_t deadline_ns = kNever) {
     SnapshotView snapshot;
@@ -32,9 +36,10 @@ class TransferQueueTest : public TransferTest {
     MessageView message;
     message.type = MessageType::kSnap;
     message.snapshot = &snapshot;
+    message.term = term_;
     TransferOutcome* const outcome = NewOutcome();
-    call_ = a_->node()->SendSnapshot(2, outcomes_.size(), message, std::move(content), deadline_ns,
-                                     Record(outcome), timeouts);
+    call_ = a_->node()->SendSnapshot(2, group_.value_or(outcomes_.size()), message,
+                                     std::move(content), deadline_ns, Record(outcome), timeouts);
     return outcome;
   }
   void FillWithSilentTransfers() {
@@ -51,6 +56,9 @@ class TransferQueueTest : public TransferTest {
     static const auto* const content = new std::string(TestContent(20000));
     return *content;
   }
+
+  std::optional<GroupId> group_;
+  uint64_t term_ = 1;
 };
 
 TEST_F(TransferQueueTest, AllSnapshotsArriveAlthoughTheyWaitLongerThanTheirStallTimeout) {
@@ -82,6 +90,58 @@ TEST_F(TransferQueueTest, WaitEndsWithStallDeadlineCancelAndStop) {
   a_->Stop();
   EXPECT_EQ(stopped->status, CallStatus::kNotSent);
   for (const auto& outcome : outcomes_) EXPECT_EQ(outcome->times, 1);
+}
+
+TEST_F(TransferQueueTest, ReaderLearnsThatItsTransferWaits) {
+  Open();
+  for (int i = 0; i <= kTransfersMax; ++i) {
+    auto reader = std::make_unique<SilentReader>();
+    const SilentReader* const sent = reader.get();
+    Send(std::move(reader));
+    cluster_.RunFor(1);
+    EXPECT_EQ(sent->waits, i == kTransfersMax);
+  }
+  a_->Stop();
+}
+
+TEST_F(TransferQueueTest, LaterSnapshotReplacesAWaitingOneUnlessItsTermIsLower) {
+  Open();
+  FillWithSilentTransfers();
+  group_ = 1000;
+  term_ = 2;
+  const TransferOutcome* const replaced = Send(Bytes());
+  const TransferOutcome* const kept = Send(Bytes());
+  term_ = 1;
+  Send(Bytes());
+  cluster_.RunFor(100);
+  EXPECT_EQ(replaced->status, CallStatus::kServerError);
+  EXPECT_EQ(kept->times, 0);
+  a_->Stop();
+}
+
+TEST_F(TransferQueueTest, NumberOfWaitingTransfersIsLimited) {
+  Open();
+  FillWithSilentTransfers();
+  const TransferOutcome* const first = Send(Bytes());
+  for (int i = 0; i < 4096; ++i) Send(Bytes());
+  cluster_.RunFor(100);
+  EXPECT_EQ(first->times, 0);
+  EXPECT_EQ(outcomes_.back()->times, 1);
+  EXPECT_EQ(outcomes_.back()->status, CallStatus::kNotSent);
+  a_->Stop();
+}
+
+TEST_F(TransferQueueTest, AllSnapshotsArriveIfFewerCallsThanTransfersAreAllowed) {
+  Options options = FakeOptions(1);
+  options.calls_max = 32;
+  Open(options);
+  for (int i = 0; i < 300; ++i) Send(Bytes());
+  cluster_.RunFor(20000);
+  for (const auto& outcome : outcomes_) {
+    ASSERT_EQ(outcome->times, 1);
+    ASSERT_EQ(outcome->status, CallStatus::kOk) << outcome->text;
+  }
+  EXPECT_TRUE(snapshots_ == std::vector<std::string>(300, Content()));
 }
 
 TEST_F(TransferQueueTest, AllTransfersToADeadNodeEndAfterOneMinute) {

@@ -156,7 +156,7 @@ extern "C" {
     pub fn hawser_descriptor(node: *mut HawserNode) -> c_int;
 }
 
-// Versions before 0.2.1 lack some or all of these functions.
+// Versions before 0.2.2 lack some or all of these functions.
 late::functions! {
     pub fn hawser_set_peer_on_demand(
         node: *mut HawserNode,
@@ -195,6 +195,7 @@ late::functions! {
         count: usize,
     );
     pub fn hawser_report_leader(node: *mut HawserNode, group: u64, leader: u64, term: u64);
+    pub fn hawser_memory_bytes_max(node: *mut HawserNode) -> u64;
     pub fn hawser_resign(node: *mut HawserNode);
     pub fn hawser_turn(node: *mut HawserNode, records: *mut *const c_void, more: *mut c_int) -> i64;
 }

@@ -242,6 +242,13 @@ impl Node {
         unsafe { ffi::hawser_set_status(self.core.node, terminated(lines).as_ptr().cast()) }
     }
 
+    /// Returns the option `memory_bytes_max`, or the value that applies if it is not set. An adapter that
+    /// keeps received messages for its Raft needs it to limit them.
+    pub fn memory_bytes_max(&self) -> u64 {
+        // SAFETY: the handle stays valid as long as the core.
+        unsafe { ffi::hawser_memory_bytes_max(self.core.node) }
+    }
+
     /// Calls [`Node::try_send`], and reports a drained peer as [`SendError::Stopped`].
     #[deprecated(note = "use `try_send`, which tells a drained peer from a node that has stopped")]
     pub fn send(&self, node: u64, group: u64, message: &Message) -> Result<(), SendError> {

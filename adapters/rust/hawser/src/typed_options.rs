@@ -309,6 +309,13 @@ impl Options {
         self.set_duration("peer_suspect_ms", value, Duration::from_millis(1))
     }
 
+    /// Sets `memory_bytes_max`. The limit for the memory of all peers and groups together
+    /// (docs/production.md).
+    #[must_use]
+    pub fn memory_bytes_max(self, value: u64) -> Self {
+        self.set("memory_bytes_max", &value.to_string())
+    }
+
     /// Sets endpoints. The names under which other nodes can call this node.
     #[must_use]
     pub fn endpoints(self, items: impl IntoIterator<Item = impl AsRef<str>>) -> Self {

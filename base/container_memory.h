@@ -1,0 +1,17 @@
+#ifndef HAWSER_BASE_CONTAINER_MEMORY_H_
+#define HAWSER_BASE_CONTAINER_MEMORY_H_
+
+// Finds out how much memory this process may use.
+
+#include <cstdint>
+#include <string>
+
+namespace hawser {
+
+// Returns the lowest limit of the process's cgroups, of version 1 or 2, or the memory of the
+// machine if that is less. Reads /proc and /sys below `root`.
+uint64_t ContainerMemoryBytes(const std::string& root = "");
+
+}  // namespace hawser
+
+#endif  // HAWSER_BASE_CONTAINER_MEMORY_H_

@@ -1,0 +1,44 @@
+#ifndef HAWSER_TRANSPORT_MEMORY_MEMORY_BUDGET_H_
+#define HAWSER_TRANSPORT_MEMORY_MEMORY_BUDGET_H_
+
+// MemoryBudget divides Options::memory_bytes_max among the queues and leases of all peers.
+
+#include <atomic>
+#include <cstdint>
+#include <limits>
+
+namespace hawser {
+
+// Lets each user of memory have as much as is left free.
+//
+// One user therefore gets at most half of the limit, and n users get n / (n + 1) of it: stalled
+// peers always leave room for the others. Only whole units count, so that users with less than a
+// unit, which is the common case, never touch the shared counter.
+// Each node has one instance, which its leases can keep alive. Thread-safe.
+class MemoryBudget {
+ public:
+  static constexpr int kUnitBits = 18;  // 256 KiB.
+
+  // With 0, there is no limit.
+  explicit MemoryBudget(uint64_t bytes_max)
+      : units_max_(bytes_max == 0 ? std::numeric_limits<int64_t>::max() : UnitsOf(bytes_max)) {}
+
+  static int64_t UnitsOf(uint64_t bytes) { return static_cast<int64_t>(bytes >> kUnitBits); }
+
+  // Records that a user has gone from `before` to `after` units.
+  void Change(int64_t before, int64_t after) {
+    if (before != after) units_.fetch_add(after - before, std::memory_order_relaxed);
+  }
+  // Returns true if a user whose `units` are recorded has more than its share.
+  bool IsExceededBy(int64_t units) const {
+    return units != 0 && units_.load(std::memory_order_relaxed) + units > units_max_;
+  }
+
+ private:
+  const int64_t units_max_;
+  std::atomic<int64_t> units_{0};
+};
+
+}  // namespace hawser
+
+#endif  // HAWSER_TRANSPORT_MEMORY_MEMORY_BUDGET_H_
