@@ -20,6 +20,7 @@
 #include <string>
 #include <vector>
 
+#include "hawser/adapters/c/hawser.h"  // For the version.
 #include "hawser/transport/options.h"
 
 namespace hawser::situations {
@@ -61,10 +62,13 @@ inline void SetOption(const std::string& name, const std::string& value, Options
       {"rdma_receive_slots", &options->rdma_receive_slots},
       {"rdma_slot_bytes", &options->rdma_slot_bytes},
       {"receive_window_bytes", &options->receive_window_bytes}};
-  const std::map<std::string, uint64_t*> large_numbers = {
+  std::map<std::string, uint64_t*> large_numbers = {
       {"append_queue_bytes_max", &options->append_queue_bytes_max},
       {"content_bytes_per_s_max", &options->content_bytes_per_s_max},
       {"leased_bytes_max", &options->leased_bytes_max}};
+#if HAWSER_VERSION_NUMBER >= 202
+  large_numbers["memory_bytes_max"] = &options->memory_bytes_max;
+#endif
   if (flags.count(name) != 0) {
     *flags.at(name) = value == "true";
   } else if (numbers.count(name) != 0) {

@@ -20,7 +20,8 @@ SMALL_LIMITS = {
     "content_bytes_per_s_max": (4 * MIB,),
     "grpc_frame_bytes_max": (8 * KIB, 32 * KIB),
     "leased_bytes_max": (64 * KIB, MIB),
-    "message_bytes_max": (4 * MIB, 16 * MIB),
+    "memory_bytes_max": (16 * MIB,),
+    "message_bytes_max": (256 * KIB, MIB, 4 * MIB),
     "peer_silent_ms": (1500,),
     "rdma_receive_slots": (64,),
     "rdma_slot_bytes": (16 * KIB, 64 * KIB),
@@ -50,13 +51,16 @@ class Plan:
     changes_members: bool = True
     append_bytes: int | None = None  # The size at which the adapter for C-Raft cuts appends.
     options: dict[str, object] = field(default_factory=dict)  # Further options of Hawser.
+    # The message_bytes_max of one member, if that is lower than at the others.
+    lower_limit: int | None = None
 
     def __str__(self) -> str:
         flags = {"TLS": self.tls, "card": self.card, "earlier release": self.earlier_member,
                  "self-check": self.self_check}
         values: dict[str, object] = {
             "compression": self.compression, "fast_election": self.fast_election,
-            "election_ms": self.election_ms, "append_bytes_max": self.append_bytes, **self.options}
+            "election_ms": self.election_ms, "append_bytes_max": self.append_bytes, **self.options,
+            "message_bytes_max of one member": self.lower_limit}
         return ", ".join([
             f"{self.members} members", *(name for name, is_set in flags.items() if is_set),
             *(f"{name}={value}" for name, value in values.items() if value not in (None, "off"))])
@@ -66,11 +70,7 @@ class Plan:
         return random.Random(f"{self.raft.name} {self.seed} {purpose}")
 
     def command_bytes_max(self) -> int:
-        if self.earlier_member:
-            return EARLIER_COMMAND_BYTES_MAX
-        if limit := self.options.get("message_bytes_max"):
-            return min(COMMAND_BYTES_MAX, int(str(limit)) // 3)
-        return COMMAND_BYTES_MAX
+        return EARLIER_COMMAND_BYTES_MAX if self.earlier_member else COMMAND_BYTES_MAX
 
     def choose_size(self, rng: random.Random) -> int:
         """Returns the size of a command. Three of four sizes are close to a power of two."""
@@ -84,11 +84,9 @@ class Plan:
         return max(self.raft.bytes_min, size - size % self.raft.bytes_step)
 
 
-def _small_limits(raft: Raft, rng: random.Random) -> dict[str, object]:
+def _small_limits(rng: random.Random) -> dict[str, object]:
     limits: dict[str, object] = {name: rng.choice(values) for name, values in SMALL_LIMITS.items()
                                  if rng.random() < 0.5}
-    if raft.needs_large_messages:
-        limits.pop("message_bytes_max", None)
     if "message_bytes_max" in limits:
         limits["append_queue_bytes_max"] = limits["message_bytes_max"]
     return limits
@@ -108,7 +106,9 @@ def plan_of(raft: Raft, seed: int) -> Plan:
     plan.self_check = rng.random() < 0.5
     # The earlier releases can stall with small limits.
     if rng.random() < 0.5 and not plan.earlier_member:
-        plan.options.update(_small_limits(raft, rng))
+        plan.options.update(_small_limits(rng))
+        if "message_bytes_max" not in plan.options and plan.generator("limit").random() < 0.5:
+            plan.lower_limit = MIB
     if rng.random() < 0.3:
         plan.options["checksums"] = "true"
     if raft.merge_runs:

@@ -14,8 +14,6 @@ class Raft:
     merge_runs: tuple[str, ...] = ()
     fast_election: tuple[str, ...] = ("off", "on", "direct")
     election_ms: tuple[int | None, ...] = (None,)
-    # True if the Raft can put more into one message than a small message_bytes_max allows.
-    needs_large_messages: bool = False
     # True if the state machine stores whole commands, so that a member grows with each of them.
     stores_commands: bool = False
     # True if slow disks and restarts can break the adapter of an earlier release (SECURITY.md).
@@ -29,7 +27,7 @@ class Raft:
 RAFTS = {raft.name: raft for raft in (
     Raft("hashicorp"),
     Raft("openraft"),
-    Raft("nuraft", election_ms=(600, 1000), needs_large_messages=True, awaits_snapshots=True,
+    Raft("nuraft", election_ms=(600, 1000), awaits_snapshots=True,
          own_crash=("snapshot doesn't contais lastLogIndex: 1",
                     "a new leader gives up if a follower that was receiving a snapshot has a "
                     "longer log than the leader's own snapshot (create_sync_snapshot_req)")),

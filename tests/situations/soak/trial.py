@@ -59,6 +59,10 @@ class Tally:
                 f"leaders: {self.leaders:,}")
 
 
+def _text_of(options: dict[str, object]) -> str:
+    return " ".join(f"{name}={value}" for name, value in options.items())
+
+
 class Trial:
     """Owns one cluster and its directory."""
 
@@ -76,7 +80,7 @@ class Trial:
     def _configured(self, programs: Programs) -> Program:
         plan = self.plan
         variables = {
-            "MEMBER_OPTIONS": " ".join(f"{name}={value}" for name, value in plan.options.items()),
+            "MEMBER_OPTIONS": _text_of(plan.options),
             "MEMBER_NODES": ",".join(map(address_of_host, range(1, plan.members + STORMS + 1))),
             "MEMBER_APPEND_BYTES": str(plan.append_bytes or ""),
             "HAWSER_SELF_CHECK": "1" if plan.self_check else "0",
@@ -121,11 +125,19 @@ class Trial:
     def _start(self) -> None:
         cluster = self._cluster
         self._note(f"seed {self.plan.seed}: {self.plan}")
-        earlier = self._earlier and replace(cluster.program, prefix=self._earlier.prefix,
-                                            path=self._earlier.path)
-        cluster.start(self.plan.members, earlier)
+        cluster.start(self.plan.members, self._odd_program())
         cluster.start_clients()
         cluster.check_histories()
+
+    def _odd_program(self) -> Program | None:
+        """Returns the program of the member that differs from the others, if there is one."""
+        program = self._cluster.program
+        if self._earlier:
+            return replace(program, prefix=self._earlier.prefix, path=self._earlier.path)
+        if self.plan.lower_limit:
+            options = _text_of({**self.plan.options, "message_bytes_max": self.plan.lower_limit})
+            return replace(program, variables={**program.variables, "MEMBER_OPTIONS": options})
+        return None
 
     def _storm(self, name: str, watcher: Watcher, seconds_left: float) -> None:
         self._note(name)
