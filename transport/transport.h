@@ -104,7 +104,8 @@ class Transport {
   // Like AddPeer, but the peer becomes idle while nothing uses it (Options::peer_idle_ms), and does
   // not count for peers_max. Like UpdatePeer if `node` is a peer. A peer for which AddPeer was
   // called, before or afterwards, never becomes idle. Any other one that is not connected
-  // becomes idle at once when its addresses are taken away.
+  // becomes idle at once when its addresses are taken away. While 1024 peers are active, a new one
+  // begins as idle.
   // Errors: those of AddPeer, except AlreadyExists.
   absl::Status SetPeerOnDemand(NodeId node, std::vector<std::string> addresses);
 

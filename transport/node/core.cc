@@ -12,6 +12,8 @@
 namespace hawser {
 namespace {
 
+// Further peers on demand begin as idle ones, because each active one costs memory and time.
+constexpr size_t kActivePeersMax = 1024;
 // How many peers on demand may start to connect in each period.
 constexpr size_t kDialsMax = 64;
 constexpr int64_t kDialPeriodNs = 50 * kMs;
@@ -70,6 +72,10 @@ Peer* Core::MakePeer(AdmissionControl* admission) {
 void Core::AddPeer(AdmissionControl* admission, std::vector<std::string> addresses,
                    bool on_demand) {
   Peer* peer = shared_.FindPeer(admission->node());
+  if (peer == nullptr && on_demand && shared_.peers.size() >= kActivePeersMax) {
+    idle_[admission->node()] = {std::move(addresses), Ledger()};
+    return;
+  }
   if (peer == nullptr) {
     peer = MakePeer(admission);
   } else {
@@ -106,9 +112,11 @@ Peer* Core::Activate(AdmissionControl* admission) {
   if (admission->peer != nullptr) return admission->peer;
   auto idle = idle_.extract(admission->node());
   if (idle.empty()) return nullptr;
-  AddPeer(admission, std::move(idle.mapped().addresses), /*on_demand=*/true);
-  admission->peer->RestoreLedger(idle.mapped().ledger);
-  return admission->peer;
+  Peer* const peer = MakePeer(admission);
+  peer->on_demand = true;
+  peer->set_addresses(std::move(idle.mapped().addresses));
+  peer->RestoreLedger(idle.mapped().ledger);
+  return peer;
 }
 
 void Core::RetireIdle() {

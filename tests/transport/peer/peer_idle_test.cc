@@ -260,6 +260,17 @@ TEST_F(PeerIdleTest, ManyPeersOnDemandConnectInStepsAndOneWithAMessageComesFirst
   EXPECT_EQ(dialed(), 301);
 }
 
+TEST_F(PeerIdleTest, PeersOnDemandBeyondAThousandBeginAsIdle) {
+  b_->SetPeerOnDemand(1, {});
+  b_->Start();
+  for (NodeId node = 10; node < 3000; ++node) a_->SetPeerOnDemand(node);
+  a_->SetPeerOnDemand(2);
+  a_->Start();
+  cluster_.RunFor(10);
+  EXPECT_EQ(a_->Describe().peers.size(), 1024u);
+  EXPECT_TRUE(VoteArrives(a_, b_));
+}
+
 TEST_F(PeerIdleTest, MessageFromBeforeTheRemovalDoesNotReachThePeerThatIsAddedAgain) {
   b_->AddPeer(1, {});
   b_->Start();
