@@ -523,7 +523,7 @@ size_t hawser_describe(hawser_node* node, char* text, size_t bytes);
 void hawser_set_status(hawser_node* node, const char* text);
 
 /* Returns the option memory_bytes_max, or the value that applies if it is not set. An adapter that
- * keeps received messages for its Raft needs it to limit them. Returns 0 if there is no such node. */
+ * keeps received messages for its Raft needs it to limit them. Returns 0 for an unknown node. */
 uint64_t hawser_memory_bytes_max(hawser_node* node);
 
 /* Returns a node id for a system whose members have names or addresses instead of numbers. The same

@@ -20,7 +20,7 @@ namespace hawser {
 struct QueuedMessage;
 
 // The end of the text with which a call is refused because of Options::calls_max.
-inline constexpr absl::string_view kCallsWait = " calls wait for a response";
+inline constexpr absl::string_view kCallsWait = "calls wait for a response";
 
 struct OutgoingCall {
   CallId id = 0;

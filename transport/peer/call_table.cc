@@ -33,7 +33,7 @@ bool CallTable::Admit(QueuedMessage* message) {
   std::string refusal = refusal_;
   if (refusal.empty() && calls_.size() >= calls_max_) {
     refusal = remote_calls_max_ == 0 ? "the peer does not support calls"
-                                     : absl::StrCat(calls_.size(), kCallsWait);
+                                     : absl::StrCat(calls_.size(), " ", kCallsWait);
   }
   if (!refusal.empty()) {
     message->caller = nullptr;
