@@ -51,10 +51,6 @@ class ContentReader {
   // Called on the thread of the event loop if the transfer ends while a Read has not called `done`.
   // A reader that waits for its source should stop waiting, and call or destroy `done`.
   virtual void OnTransferEnded() {}
-
-  // Called on the thread of the event loop, before the first Read, if the transfer must wait for
-  // others. That can take minutes. A reader whose source can change meanwhile must fail then.
-  virtual void OnTransferWaits() {}
 };
 
 // Takes the content that this node receives. Implemented by the application.

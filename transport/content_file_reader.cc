@@ -21,8 +21,6 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "absl/time/clock.h"
-#include "absl/time/time.h"
 #include "base/detached_thread.h"
 #include "base/large_blocks.h"
 #include "transport/content_io.h"
@@ -34,6 +32,11 @@ namespace {
 constexpr size_t kSegmentBytes = 1024 * 1024;
 // How often a reader that waits for more bytes checks whether the receiver waits as well.
 constexpr int kTakenLookMs = 20;
+
+bool IsSameContent(const struct stat& a, const struct stat& b) {
+  return a.st_dev == b.st_dev && a.st_ino == b.st_ino && a.st_size == b.st_size &&
+         a.st_mtim.tv_sec == b.st_mtim.tv_sec && a.st_mtim.tv_nsec == b.st_mtim.tv_nsec;
+}
 
 // Memory for segments. Belongs to the reader and to the segment that uses it.
 class Buffer {
@@ -67,10 +70,12 @@ class Buffer {
 // source is not a file. Such a source can stall for any time, and other work shares the executor.
 class InputReader final : public ContentReader {
  public:
-  // The file is opened by the first Read.
+  // The file is opened by the first Read, so that a transfer that waits needs no descriptor.
   InputReader(std::string path, CallExecutor executor)
       : executor_(executor ? std::move(executor) : CallExecutor(own_thread_)),
-        path_(std::move(path)) {}
+        path_(std::move(path)) {
+    if (stat(path_.c_str(), &named_) != 0) named_ = {};
+  }
   // Owns `fd`. If `bytes` is set, the content must have this size.
   InputReader(int fd, std::optional<uint64_t> bytes, CallExecutor executor)
       : executor_(executor ? std::move(executor) : CallExecutor(own_thread_)),
@@ -78,6 +83,7 @@ class InputReader final : public ContentReader {
         bytes_(bytes) {
     // Reads have an offset of their own, so that others can use the same open file.
     offset_ = std::max<off_t>(lseek(fd_, 0, SEEK_CUR), 0);
+    if (fstat(fd_, &named_) != 0) named_ = {};
   }
   // Closes the file on another thread, because that can take as long as reading. The application's
   // executor may have gone by the time the reader's own thread has stopped waiting.
@@ -102,9 +108,6 @@ class InputReader final : public ContentReader {
     ended_ = true;
     if (const int event = ended_event_; event >= 0) eventfd_write(event, 1);
   }
-
-  // Opening the file now would take a descriptor and a thread for each transfer that waits.
-  void OnTransferWaits() override { waits_since_ = absl::Now(); }
 
  private:
   // Returns true if the source is known to be a pipe, a socket or a device.
@@ -162,7 +165,7 @@ class InputReader final : public ContentReader {
     if (fd_ < 0 && !path_.empty()) return Error("open");
     if (fstat(fd_, &before_) != 0) return Error("fstat");
     is_file_ = S_ISREG(before_.st_mode);
-    if (is_file_ && HasChangedDuringWait()) {
+    if (S_ISREG(named_.st_mode) && !IsSameContent(named_, before_)) {
       return absl::DataLossError(absl::StrCat(Name(), " was changed while its transfer waited"));
     }
     if (!is_file_) ended_event_ = eventfd(0, EFD_CLOEXEC);
@@ -175,12 +178,6 @@ class InputReader final : public ContentReader {
     // A larger pipe needs fewer changes between its writer and this thread. An error has no effect.
     if (S_ISFIFO(before_.st_mode)) fcntl(fd_, F_SETPIPE_SZ, static_cast<int>(kSegmentBytes));
     return absl::OkStatus();
-  }
-  bool HasChangedDuringWait() const {
-    // A file that is renamed to the path keeps its time of modification.
-    const absl::Time changed =
-        absl::TimeFromTimespec(path_.empty() ? before_.st_mtim : before_.st_ctim);
-    return changed > waits_since_ && changed <= absl::Now();
   }
   // Returns 0 at the end of the content, and -1 for an error.
   ssize_t ReadOnce(char* out, size_t size) {
@@ -216,10 +213,7 @@ class InputReader final : public ContentReader {
   absl::Status CheckUnchanged() const {
     struct stat now = {};
     if (fstat(fd_, &now) != 0) return Error("fstat");
-    if (now.st_size == before_.st_size && now.st_mtim.tv_sec == before_.st_mtim.tv_sec &&
-        now.st_mtim.tv_nsec == before_.st_mtim.tv_nsec) {
-      return absl::OkStatus();
-    }
+    if (IsSameContent(before_, now)) return absl::OkStatus();
     return absl::DataLossError(absl::StrCat(Name(), " was changed while it was sent (it had ",
                                             before_.st_size, " bytes and has ", now.st_size,
                                             "); write new content to a new file, and rename that"));
@@ -247,12 +241,12 @@ class InputReader final : public ContentReader {
   const std::string path_;  // Empty if the reader was created with a descriptor.
   int fd_ = -1;
   std::optional<uint64_t> bytes_;  // The size that the content must have.
-  absl::Time waits_since_ = absl::InfiniteFuture();
   bool begun_ = false;
   bool is_file_ = false;
-  struct stat before_ = {};
-  off_t offset_ = 0;   // Of a file.
-  uint64_t read_ = 0;  // The number of bytes that were read.
+  struct stat named_ = {};   // When the reader was created. Empty if there was no such file.
+  struct stat before_ = {};  // At the first read.
+  off_t offset_ = 0;         // Of a file.
+  uint64_t read_ = 0;        // The number of bytes that were read.
 };
 
 }  // namespace

@@ -38,12 +38,13 @@ using FileFinished = absl::AnyInvocable<void(ContentWriter::Done done) &&>;
 // thread of the event loop.
 std::unique_ptr<ContentWriter> WriteMemory(size_t bytes_max, ContentFinished finished);
 
-// Returns a reader of a file. All work is done on `executor`. If that is empty, the reader has a
-// thread of its own, so that a disk that hangs holds up nothing else.
+// Returns a reader of the file that is at `path` now. Apart from one stat, all work is done on
+// `executor`. If that is empty, the reader has a thread of its own, so that a disk that hangs holds
+// up nothing else.
 //
 // The file must not change during the transfer: the transfer fails if its size or its time of
 // modification changes. To store new content at the same path, write another file and rename it.
-// A transfer that waits for others has not opened the file, so that fails it too.
+// That fails only a transfer that has not opened the file yet, because it waits for its receiver.
 std::unique_ptr<ContentReader> ReadFile(std::string path, CallExecutor executor);
 
 // Returns a reader of everything from the current offset of `fd`, a file or a pipe, to its end.

@@ -204,7 +204,7 @@ class Transport {
   // A slow reader or writer ends it only through `timeouts`. `done` runs exactly once. Up to 64
   // transfers to each node run at the same time. Further ones wait in order; they stall only while
   // all of those do, and end with kNotSent if the node cannot be reached, or if 4096 wait already
-  // (at most a third of RLIMIT_NOFILE).
+  // (for all nodes together, at most a third of RLIMIT_NOFILE).
 
   // Sends a MsgSnap without data, and its data as `content`. RaftHandler::OnSnapshot of `node`
   // handles it.

@@ -28,7 +28,6 @@ class ConfirmedReader final : public ContentReader {
 
   void Read(Done done) override;
   void OnTransferEnded() override;
-  void OnTransferWaits() override { descriptor_->OnTransferWaits(); }
 
  private:
   // Counts a segment of `bytes` bytes, and returns an error if it contradicts the confirmation.

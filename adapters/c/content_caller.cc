@@ -29,7 +29,6 @@ class PrefixedReader final : public ContentReader {
     std::move(done)(SegmentOf(std::exchange(prefix_, "")));
   }
   void OnTransferEnded() override { rest_->OnTransferEnded(); }
-  void OnTransferWaits() override { rest_->OnTransferWaits(); }
 
  private:
   std::string prefix_;

@@ -10,7 +10,6 @@
 #include <atomic>
 #include <chrono>
 #include <filesystem>
-#include <fstream>
 #include <functional>
 #include <future>
 #include <memory>
@@ -20,7 +19,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/time/clock.h"
 #include "base/mutex.h"
 #include "base/one_thread.h"
 #include "tests/support/test_directory.h"
@@ -158,19 +156,18 @@ TEST_F(ReadFileTest, FileThatIsReplacedByRenameIsReadCompletely) {
   }) == content_);
 }
 
-TEST_F(ReadFileTest, FileThatChangesWhileItsTransferWaitsIsAnError) {
-  directory_.Write("b", "new");
-  std::unique_ptr<ContentReader> readers[] = {
-      ReadFile(path_, &RunNow), ReadFile(path_, &RunNow), ReadDescriptor(Open(), &RunNow),
-      ReadDescriptor(open(directory_.Path("b").c_str(), O_RDONLY | O_CLOEXEC), &RunNow)};
-  for (const auto& reader : readers) reader->OnTransferWaits();
-  EXPECT_TRUE(*ReadAll(std::move(readers[0])) == content_);
-  absl::SleepFor(absl::Milliseconds(30));  // Longer than the resolution of a file's time.
+TEST_F(ReadFileTest, FileThatChangesBeforeTheFirstReadIsAnError) {
+  // Only the inode tells the two files apart.
+  directory_.Write("b", std::string(content_.size(), 'x'));
+  std::filesystem::last_write_time(directory_.Path("b"), std::filesystem::last_write_time(path_));
+  std::unique_ptr<ContentReader> replaced = ReadFile(path_, &RunNow);
+  std::unique_ptr<ContentReader> opened = ReadDescriptor(Open(), &RunNow);
   std::filesystem::rename(directory_.Path("b"), path_);
-  EXPECT_THAT(ReadAll(std::move(readers[1])).status().ToString(), HasSubstr("transfer waited"));
-  EXPECT_TRUE(*ReadAll(std::move(readers[2])) == content_);
-  std::ofstream(path_, std::ios::app) << "er";
-  EXPECT_THAT(ReadAll(std::move(readers[3])).status().ToString(), HasSubstr("transfer waited"));
+  EXPECT_THAT(ReadAll(std::move(replaced)).status().ToString(), HasSubstr("transfer waited"));
+  EXPECT_TRUE(*ReadAll(std::move(opened)) == content_);
+  std::unique_ptr<ContentReader> rewritten = ReadDescriptor(Open(), &RunNow);
+  directory_.Write("a", content_);
+  EXPECT_THAT(ReadAll(std::move(rewritten)).status().ToString(), HasSubstr("transfer waited"));
 }
 
 TEST_F(ReadFileTest, DescriptorIsReadFromItsOffset) {

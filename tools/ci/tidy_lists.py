@@ -35,7 +35,6 @@ CLOCK_READERS = {
     "base/log.cc": "log lines have a time",
     "base/monotonic.cc": "implements the clock of the event loops",
     "transport/transport.cc": "deadlines of the application are wall-clock times",
-    "transport/content_file_reader.cc": "compares the times of files",
     "adapters/c/confirmed_reader.cc": "limits the wait for a confirmation",
     "adapters/c/content_caller.cc": "timeouts are passed on as deadlines",
     "adapters/c/node.cc": "timeouts are passed on as deadlines",

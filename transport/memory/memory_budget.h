@@ -3,6 +3,7 @@
 
 // MemoryBudget divides Options::memory_bytes_max among the queues and leases of all peers.
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <limits>
@@ -25,9 +26,12 @@ class MemoryBudget {
 
   static int64_t UnitsOf(uint64_t bytes) { return static_cast<int64_t>(bytes >> kUnitBits); }
 
-  // Records that a user has gone from `before` to `after` units.
+  // Records that a user has gone from `before` to `after` units. One message can take a user
+  // beyond half of the limit, which must not take the other half from all others.
   void Change(int64_t before, int64_t after) {
-    if (before != after) units_.fetch_add(after - before, std::memory_order_relaxed);
+    if (before == after) return;
+    const int64_t half = units_max_ / 2;
+    units_.fetch_add(std::min(after, half) - std::min(before, half), std::memory_order_relaxed);
   }
   // Returns true if a user whose `units` are recorded has more than its share.
   bool IsExceededBy(int64_t units) const {

@@ -95,8 +95,13 @@ class LeaseAccount final : public ReceiveAccount {
   }
 
  private:
+  // A peer can have 16 MiB of content here that waits for slow writers. That must not take the
+  // credit of its appends, however little is left of the budget.
+  static constexpr uint64_t kShareBytesMin = uint64_t{20} << 20;
+
   bool IsLimit(uint64_t bytes) const {
-    return bytes >= bytes_max_ || budget_->IsExceededBy(MemoryBudget::UnitsOf(bytes));
+    return bytes >= bytes_max_ ||
+           (bytes >= kShareBytesMin && budget_->IsExceededBy(MemoryBudget::UnitsOf(bytes)));
   }
   void Wake() {
     MutexLock lock(&mu_);

@@ -34,6 +34,12 @@ bool ParseResponse(absl::string_view bytes, Message* message) {
 
 }  // namespace
 
+bool Replaces(const NewTransfer& later, const NewTransfer& earlier) {
+  return !later.header.snapshot().empty() && !earlier.header.snapshot().empty() &&
+         later.node == earlier.node && later.header.group() == earlier.header.group() &&
+         later.replica == earlier.replica && later.term >= earlier.term;
+}
+
 bool IsRefusedForNow(const CallResult& result) {
   return result.status == CallStatus::kNotSent &&
          (absl::EndsWith(result.text, kCallsWait) ||
@@ -132,6 +138,10 @@ void OutgoingTransfer::Reopen() {
 bool OutgoingTransfer::Next(const TransferWindow& window, bool may_send, Request* request) {
   CheckContent();
   *request = Request();
+  // The receiver would take a repeated "header" for the later one of the two snapshots.
+  if (replaced && retry_ns_ != 0 && !attempt_.header_sent && !header().resumes()) {
+    End(CallStatus::kServerError, kReplacedWhileWaiting);
+  }
   if (state_ == TransferState::kOpening && !attempt_.header_sent) {
     attempt_.header_sent = true;
     request->name = {id_, ++attempt_.number, TransferVerb::kHeader, 0};
@@ -214,7 +224,8 @@ bool OutgoingTransfer::NextToReceive(const TransferWindow& window, Request* requ
 }
 
 void OutgoingTransfer::OnResult(const TransferName& name, CallResult result, int64_t now_ns) {
-  if (ended() || name.attempt != attempt_.number) return;
+  // After Reopen, the attempt keeps its number until the next "header" call.
+  if (ended() || name.attempt != attempt_.number || !attempt_.header_sent) return;
   // The link was lost, or the receiver expects other bytes because earlier ones were lost.
   const bool again = result.status == CallStatus::kRequestError && result.text == kOtherAttempt;
   if (result.status == CallStatus::kUnavailable || again) return Reopen();

@@ -88,6 +88,11 @@ struct NewTransfer {
   uint64_t term = 0;
 };
 
+// Returns true if both are snapshots, and their receiver would give up `earlier` for `later`.
+bool Replaces(const NewTransfer& later, const NewTransfer& earlier);
+inline constexpr absl::string_view kReplacedWhileWaiting =
+    "a later snapshot has replaced this one while it waited";
+
 // How much a transfer may have under way, in each direction.
 struct TransferWindow {
   uint64_t bytes = 0;  // Content that was sent or requested, and not written.
@@ -146,6 +151,7 @@ class OutgoingTransfer {
   // Returns the name of the call that makes the receiver forget the transfer.
   TransferName ResetName() const { return {id_, attempt_.number, TransferVerb::kReset, 0}; }
 
+  bool IsReplacedBy(const NewTransfer& later) const { return Replaces(later, transfer_); }
   NodeId node() const { return transfer_.node; }
   const transport::v1::TransferHeader& header() const { return transfer_.header; }
   // Return how many bytes the receiver has accepted, how many there are in total (0 if unknown),
@@ -159,6 +165,7 @@ class OutgoingTransfer {
   int64_t called_ns = 0;   // When the last call was made.
   bool busy = false;       // TransferTable::Advance is running.
   bool cancelled = false;  // The application has called Cancel.
+  bool replaced = false;   // The application has sent a later snapshot.
 
  private:
   // What was requested since the last "header" call.

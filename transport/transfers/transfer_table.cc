@@ -16,19 +16,20 @@ namespace {
 constexpr uint64_t kCallsMax = kContentWindowBytes / kTransferBytesMax + 1;
 // The limit for the content of all transfers to a node that is sent and not accepted.
 constexpr uint64_t kWindowsBytesMax = 4 * kContentWindowBytes;
+// How many transfers can wait for one node.
+constexpr size_t kWaitingMax = 4096;
 // Makes the ids of transfers unique even if the incarnations of processes are similar.
 constexpr uint64_t kIdFactor = 0x9e3779b97f4a7c15;
 
 // Returns after how long without another call the caller makes an "alive" call.
 int64_t AliveNs(const OutgoingTransfer& transfer) { return SilentNs(transfer.header()) / 6; }
 
-// Returns how many transfers can wait for a node. Each can have two file descriptors, and must
-// leave the application enough of them if that node hangs.
-size_t WaitingMax() {
-  constexpr rlim_t kWaitingMax = 4096;
+// Returns how many transfers can wait for all nodes together. Each can have two file descriptors,
+// and must leave the application enough of them if nodes hang.
+size_t AllWaitingMax() {
   rlimit descriptors = {RLIM_INFINITY, RLIM_INFINITY};
   getrlimit(RLIMIT_NOFILE, &descriptors);
-  return std::min(kWaitingMax, descriptors.rlim_cur / 3);
+  return descriptors.rlim_cur / 3;
 }
 
 std::string TransferTitle(const transport::v1::TransferHeader& header) {
@@ -50,6 +51,7 @@ TransferTable::TransferTable(Turn* turn, RaftHandler* handler, Endpoints* endpoi
 void TransferTable::Start(NewTransfer transfer) {
   if (stopped_) return EndUnstarted(std::move(transfer), CallStatus::kNotSent, kStopped);
   const CallId call = transfer.call;
+  for (const auto& [id, earlier] : outgoing_) earlier->replaced |= earlier->IsReplacedBy(transfer);
   if (waiting_.count(transfer.node) != 0 || CountTo(transfer.node) >= kTransfersMax) {
     return Wait(std::move(transfer));
   }
@@ -61,14 +63,14 @@ void TransferTable::Wait(NewTransfer transfer) {
   turn_->WakeAt(turn_->now_ns());
   WaitingTransfers& waiting = waiting_[transfer.node];
   if (std::optional<NewTransfer> earlier = waiting.TakeReplacedBy(transfer)) {
-    EndUnstarted(*std::move(earlier), CallStatus::kServerError,
-                 "a later snapshot has replaced this one while it waited");
+    EndUnstarted(*std::move(earlier), CallStatus::kServerError, kReplacedWhileWaiting);
   }
-  if (waiting.entries().size() >= WaitingMax()) {
+  size_t all = 0;
+  for (const auto& [node, transfers] : waiting_) all += transfers.entries().size();
+  if (waiting.entries().size() >= kWaitingMax || all >= AllWaitingMax()) {
     return EndUnstarted(std::move(transfer), CallStatus::kNotSent,
-                        absl::StrCat(waiting.entries().size(), " transfers wait for this node"));
+                        absl::StrCat(all, " transfers wait already"));
   }
-  if (transfer.content.sent != nullptr) transfer.content.sent->OnTransferWaits();
   waiting.Add(std::move(transfer), turn_->now_ns());
 }
 

@@ -41,13 +41,8 @@ class WaitingTransfers {
   }
   // Removes a snapshot that the receiver would give up for `later`, if there is one.
   std::optional<NewTransfer> TakeReplacedBy(const NewTransfer& later) {
-    if (later.header.snapshot().empty()) return std::nullopt;
     for (const auto& [call, entry] : entries_) {
-      const NewTransfer& earlier = entry.transfer;
-      if (!earlier.header.snapshot().empty() && earlier.header.group() == later.header.group() &&
-          earlier.replica == later.replica && earlier.term <= later.term) {
-        return Take(call);
-      }
+      if (Replaces(later, entry.transfer)) return Take(call);
     }
     return std::nullopt;
   }

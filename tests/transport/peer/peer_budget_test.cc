@@ -21,11 +21,11 @@ class PeerBudgetTest : public ::testing::TestWithParam<GroupId> {
   static constexpr NodeId kLast = 5;
 
   // Only node 1 has the limit. All nodes keep their leases.
-  void SetUp() override {
+  void Open(uint64_t limit) {
     for (NodeId id = 1; id <= kLast; ++id) {
       Options options = FakeOptions(id);
       options.receive_window_bytes = kWindow;
-      if (id == 1) options.memory_bytes_max = kLimit;
+      if (id == 1) options.memory_bytes_max = limit;
       if (id != 1) options.leased_bytes_max = 64 << 10;
       nodes_[id] = cluster_.Add(options);
       nodes_[id]->raft.on_message = [this, id](NodeId, GroupId, const MessageView&, Lease* lease) {
@@ -59,6 +59,7 @@ class PeerBudgetTest : public ::testing::TestWithParam<GroupId> {
 };
 
 TEST_P(PeerBudgetTest, StalledPeersShareTheLimitAndLeaveRoomForAnotherOne) {
+  Open(kLimit);
   keeps_[kLast] = false;
   for (int round = 0; round < 1000; ++round) {
     for (NodeId to = 2; to < kLast; ++to) Send(1, to);
@@ -83,16 +84,26 @@ TEST_P(PeerBudgetTest, StalledPeersShareTheLimitAndLeaveRoomForAnotherOne) {
   EXPECT_NEAR(2 * QueuedBytes(2), kLimit / 2, kLimit / 16);
 }
 
+TEST_P(PeerBudgetTest, LargeMessageForOnePeerLeavesRoomForAnotherOne) {
+  Open(kLimit);
+  // Only a short queue takes a message of any size.
+  ASSERT_EQ(nodes_[1]->Send(3, 0, TestAppend(1, std::string(kLimit, 'x')).view()),
+            SendResult::kAccepted);
+  for (int i = 0; i < 100; ++i) ASSERT_EQ(Send(1, 4), SendResult::kAccepted);
+}
+
 TEST_P(PeerBudgetTest, LeasesOfAllPeersStopCreditWithinTheLimit) {
-  for (int round = 0; round < 1000; ++round) {
+  constexpr uint64_t kLargeLimit = 110 << 20;
+  Open(kLargeLimit);
+  for (int round = 0; round < 3000; ++round) {
     for (NodeId from = 2; from <= kLast; ++from) ASSERT_EQ(Send(from, 1), SendResult::kAccepted);
     cluster_.RunFor(1);
   }
   cluster_.RunFor(2000);
   uint64_t leased = 0;
   for (NodeId from = 2; from <= kLast; ++from) leased += nodes_[1]->Describe(from).leased_bytes;
-  EXPECT_GT(leased, kLimit / 2);
-  EXPECT_LT(leased, kLimit + kWindow);
+  EXPECT_GT(leased, kLargeLimit * 3 / 4);
+  EXPECT_LT(leased, kLargeLimit * 9 / 10);
   ReleaseAll();
   EXPECT_EQ(received_[1], sent_);
 }

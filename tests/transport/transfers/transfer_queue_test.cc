@@ -18,9 +18,6 @@ class SilentReader : public ContentReader {
  public:
   void Read(Done done) override { done_ = std::move(done); }
   void OnTransferEnded() override { std::exchange(done_, nullptr); }
-  void OnTransferWaits() override { waits = true; }
-
-  bool waits = false;
 
  private:
   Done done_;
@@ -92,18 +89,6 @@ TEST_F(TransferQueueTest, WaitEndsWithStallDeadlineCancelAndStop) {
   for (const auto& outcome : outcomes_) EXPECT_EQ(outcome->times, 1);
 }
 
-TEST_F(TransferQueueTest, ReaderLearnsThatItsTransferWaits) {
-  Open();
-  for (int i = 0; i <= kTransfersMax; ++i) {
-    auto reader = std::make_unique<SilentReader>();
-    const SilentReader* const sent = reader.get();
-    Send(std::move(reader));
-    cluster_.RunFor(1);
-    EXPECT_EQ(sent->waits, i == kTransfersMax);
-  }
-  a_->Stop();
-}
-
 TEST_F(TransferQueueTest, LaterSnapshotReplacesAWaitingOneUnlessItsTermIsLower) {
   Open();
   FillWithSilentTransfers();
@@ -142,6 +127,33 @@ TEST_F(TransferQueueTest, AllSnapshotsArriveIfFewerCallsThanTransfersAreAllowed)
     ASSERT_EQ(outcome->status, CallStatus::kOk) << outcome->text;
   }
   EXPECT_TRUE(snapshots_ == std::vector<std::string>(300, Content()));
+}
+
+TEST_F(TransferQueueTest, LargeSnapshotGoesOnAfterSomeOfItsCallsWereRefused) {
+  Options options = FakeOptions(2);
+  options.calls_max = 16;
+  Open(FakeOptions(1), options);
+  const std::string content = TestContent(6 << 20);
+  const TransferOutcome* const outcome = Send(ReadMemory(content, {}));
+  ASSERT_TRUE(Ends(outcome, 20000));
+  EXPECT_EQ(outcome->status, CallStatus::kOk) << outcome->text;
+  EXPECT_TRUE(snapshots_ == std::vector<std::string>{content});
+  a_->Stop();
+}
+
+TEST_F(TransferQueueTest, SnapshotThatWasRefusedDoesNotArriveAfterALaterOne) {
+  Options options = FakeOptions(1);
+  options.calls_max = 4;
+  Open(options);
+  for (int i = 0; i < 4; ++i) Send(std::make_unique<SilentReader>());
+  group_ = 1000;
+  const TransferOutcome* const earlier = Send(ReadMemory("earlier", {}));
+  cluster_.RunFor(100);
+  Send(Bytes());
+  cluster_.RunFor(2000);
+  EXPECT_EQ(earlier->status, CallStatus::kServerError);
+  EXPECT_TRUE(snapshots_ == std::vector<std::string>{Content()});
+  a_->Stop();
 }
 
 TEST_F(TransferQueueTest, AllTransfersToADeadNodeEndAfterOneMinute) {
