@@ -38,6 +38,16 @@ class ManualTest(unittest.TestCase):
             ["sh", "-ec", commands.replace("/path/to/hawser", self.sources)],
             cwd=directory, env=environment, timeout=1200)
 
+    def check_library_of_version_0_2_1_is_named(self, program: str) -> None:
+        """That version has hawser_start_content, but not hawser_memory_bytes_max."""
+        directory = os.path.join(self.scratch, "version_0_2_1")
+        os.mkdir(directory)
+        installed.run(["gcc", "-shared", "-fPIC", "-Dhawser_wake=hawser_start_content",
+                       "tests/packaging/version_0_1/library.c", "-o",
+                       f"{directory}/libhawser_c.so.0.1"])
+        with self.assertRaisesRegex(AssertionError, "is too old for this package"):
+            installed.run([program], env={"LD_LIBRARY_PATH": directory}, timeout=120)
+
     def test_example_runs_with_commands_of_manual_and_go_of_debian(self) -> None:
         directory, output = self.run_commands_of_manual("docs/code/go.md", "echo", "/usr/bin/go")
         expected = "node 2 responds hello, and has a heartbeat of term 3\n"
@@ -45,6 +55,7 @@ class ManualTest(unittest.TestCase):
         program = os.path.join(directory, "orders")
         installed.run(["go", "build", "-ldflags=-w"], cwd=directory, env=self.environment)
         installed.check_old_library_is_named(self, program, self.scratch)
+        self.check_library_of_version_0_2_1_is_named(program)
         installed.run(["go", "build", "-tags=hawser_static", "-ldflags=-w"], cwd=directory,
                       env=self.environment)
         self.assertNotIn("[libhawser", installed.run(["readelf", "-d", program]))
