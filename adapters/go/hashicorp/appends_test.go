@@ -235,9 +235,16 @@ func TestNewStreamReplacesAppendsThatWait(t *testing.T) {
 	}
 }
 
+// newInbox returns the inbox of a server with this memory_bytes_max, whose Raft has stalled.
+func newInbox(memoryBytes uint64) *inbox {
+	t := &Transport{consumer: make(chan raft.RPC, 1)}
+	t.setLimits(nil, memoryBytes)
+	t.inbox.init(t)
+	return &t.inbox
+}
+
 func TestInboxRefusesAppendsAboveItsLimit(t *testing.T) {
-	var in inbox
-	in.init(&Transport{consumer: make(chan raft.RPC, 1)})
+	in := newInbox(1 << 40)
 	m, _ := new(appendEncoder).encode(1, appendOf(1, 1<<20))
 	accepted := 0
 	for accepted < 1000 && in.add(1, m) == nil {
@@ -461,8 +468,9 @@ func TestAppendThatIsLargerThanTheQueueArrives(t *testing.T) {
 
 func TestPartThatIsRepeatedAfterItsRefusalHasTheHeader(t *testing.T) {
 	const unknownPeer = 77
-	s := newStream(newTransport(t).node, unknownPeer, partBytesMax, time.Second)
-	if s.sendPart(appendOf(1, 10), 0) == nil {
+	leader := newTransport(t)
+	s := newStream(leader, unknownPeer, leader.limits)
+	if s.sendPart(appendOf(1, 10), 0, 0) == nil {
 		t.Fatal("the part was accepted")
 	}
 	if m, _ := s.encoder.encode(1, appendOf(1, 10)); len(m.Context) == 0 {

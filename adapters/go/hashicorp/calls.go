@@ -13,13 +13,14 @@ import (
 
 // The names of the endpoints are sent on the wire and must not change.
 const (
-	helloEndpoint      = "hello" // Has the caller's address. See greetBack.
+	helloEndpoint      = "hello" // Has the caller's address. See putHello.
 	appendEndpoint     = "append"
 	heartbeatEndpoint  = "heartbeat"
 	voteEndpoint       = "vote"
 	preVoteEndpoint    = "prevote"
 	timeoutNowEndpoint = "timeout"
 	snapshotEndpoint   = "install"
+	entryEndpoint      = "entry" // See large_entries.go.
 )
 
 const (
@@ -53,7 +54,7 @@ func (c *connection) call(endpoint string, lane hawser.Lane, request, response a
 func (c *connection) appendWithCalls(request *raft.AppendEntriesRequest,
 	response *raft.AppendEntriesResponse) error {
 	for rest := *request; ; {
-		part, isLast := cutPart(&rest, callPartBytes)
+		part, isLast := cutPart(&rest, min(callPartBytes, c.transport.limits.messageBytes/2))
 		var result raft.AppendEntriesResponse
 		if err := c.call(appendEndpoint, hawser.Normal, &part, &result); err != nil {
 			return err
@@ -87,9 +88,11 @@ func errorOfRaft(err error) error {
 	return err
 }
 
+type endpointsByName = map[string]func(*hawser.Request)
+
 // endpoints returns the functions that the event loop calls for requests. They must not block.
-func (t *Transport) endpoints() map[string]func(*hawser.Request) {
-	return map[string]func(*hawser.Request){
+func (t *Transport) endpoints() endpointsByName {
+	return endpointsByName{
 		helloEndpoint:      t.greetBack,
 		appendEndpoint:     t.enqueueAppendCall,
 		heartbeatEndpoint:  t.heartbeats.receive,
@@ -99,10 +102,15 @@ func (t *Transport) endpoints() map[string]func(*hawser.Request) {
 	}
 }
 
-// greetBack responds with the server's size of parts, and its address.
+// contentEndpoints is endpoints for the calls with content.
+func (t *Transport) contentEndpoints() endpointsByName {
+	return endpointsByName{snapshotEndpoint: t.receiveSnapshot, entryEndpoint: t.arrived.receive}
+}
+
+// greetBack responds with the server's limits and its address.
 func (t *Transport) greetBack(r *hawser.Request) {
 	t.routes.remember(r.From, string(r.Data))
-	r.Respond(putBytes(putNumbers(nil, uint64(t.partBytes)), []byte(t.address)))
+	r.Respond(putHello(nil, t.limits, t.address))
 }
 
 // endpointFor returns an endpoint for a kind of request whose order does not matter.
@@ -123,11 +131,13 @@ func endpointFor[Command any](t *Transport) func(*hawser.Request) {
 }
 
 func (t *Transport) enqueueAppendCall(r *hawser.Request) {
-	select {
-	case t.appendCalls <- r:
-	default:
+	// Only the event loop adds to the queue.
+	if len(t.appendCalls) == appendCallsMax || t.appendCallBytes.Load() >= t.queueBytesMax {
 		r.Fail(hawser.ServerError, errInboxFull.Error())
+		return
 	}
+	t.appendCallBytes.Add(int64(len(r.Data)))
+	t.appendCalls <- r
 }
 
 // serveAppendCalls passes the appends that arrive as calls to Raft in their order, until Close.
@@ -135,6 +145,7 @@ func (t *Transport) serveAppendCalls() {
 	for {
 		select {
 		case r := <-t.appendCalls:
+			t.appendCallBytes.Add(-int64(len(r.Data)))
 			if sender, ok := t.admit(r); ok {
 				request := &raft.AppendEntriesRequest{}
 				result := t.serve(r, request, t.deliver)

@@ -20,7 +20,8 @@ const repeatTime = 20 * time.Millisecond
 // VerifyLeader sends heartbeats for each consistent read, so they can be as frequent as appends.
 // Raft's handler blocks only if the term, the role or the leader changes: it then writes to the
 // disk and notifies observers. A heartbeat that repeats the last one changes none of them, so the
-// event loop handles it without a goroutine.
+// event loop handles it without a goroutine. The handler also calls EncodePeer, so this applies only
+// if that function runs no code of the program.
 type heartbeats struct {
 	transport *Transport
 	handle    atomic.Pointer[func(raft.RPC)] // Points to nil if the consumer gets heartbeats.
@@ -53,7 +54,7 @@ func (h *heartbeats) receive(r *hawser.Request) {
 	t.snapshots.dropInterrupted()
 	handle := *h.handle.Load()
 	request := h.repeated(r.Data)
-	if handle == nil || request == nil {
+	if handle == nil || request == nil || t.ServerAddressProvider != nil || t.beside != nil {
 		go h.serve(r, sender, handle)
 		return
 	}

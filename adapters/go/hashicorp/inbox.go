@@ -15,9 +15,6 @@ import (
 const (
 	// batchEntriesMax is the highest MaxAppendEntries that Raft accepts.
 	batchEntriesMax = 1024
-	// A batch that has reached batchBytesMax gets no further appends. With a higher value, it would
-	// wait for parts that the leader sends only after a response.
-	batchBytesMax = flightBytesMax
 	// inboxBytesMax limits what waits for Raft. One leader alone stays far below it.
 	inboxBytesMax = 4 * flightBytesMax
 )
@@ -57,8 +54,11 @@ type batch struct {
 	sender  *process // The result of elections.admit.
 	appends uint64
 	bytes   int
-	end     uint64 // The index at which the last append ends.
-	endTerm uint64
+	// A batch that has reached bytesMax gets no further appends. With more than the server's
+	// flightBytes, it would wait for parts that the leader sends only after a response.
+	bytesMax int
+	end      uint64 // The index at which the last append ends.
+	endTerm  uint64
 
 	leaderCommit uint64      // Above that of request while the last append lacks parts.
 	restTimer    *time.Timer // Ends the wait for these parts. Nil before the wait.
@@ -95,9 +95,12 @@ func (in *inbox) dropUnfinishedOf(node uint64) {
 }
 
 func (in *inbox) add(node uint64, m *hawser.Message) error {
-	header, entries, err := decodeAppend(m)
+	header, entries, ticket, err := decodeAppend(m)
 	if err != nil {
 		return err
+	}
+	if ticket != 0 && !in.transport.arrived.take(entryName{node, ticket}, &entries[0]) {
+		return errEntryMissing
 	}
 	from := in.originOf(node, m.From, header)
 	if from == nil {
@@ -105,11 +108,11 @@ func (in *inbox) add(node uint64, m *hawser.Message) error {
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if in.waitingBytes >= inboxBytesMax {
+	if in.isFullFor(node) {
 		return errInboxFull
 	}
 	if len(in.waiting) == 0 || !in.waiting[len(in.waiting)-1].canJoin(from, m) {
-		b := newBatch(from, m)
+		b := newBatch(from, m, in.transport.limits.flightBytes)
 		if b.sender, err = in.transport.elections.admit(node); err != nil {
 			return err
 		}
@@ -119,6 +122,18 @@ func (in *inbox) add(node uint64, m *hawser.Message) error {
 	in.waitingBytes += in.waiting[len(in.waiting)-1].join(entries, m)
 	in.passOn()
 	return nil
+}
+
+// isFullFor returns true if the next append of a node must be refused. Requires the lock.
+//
+// One leader alone can exceed queueBytesMax, because versions before 0.2.2 do not know the
+// flightBytes of this server. They would repeat a refused append from its first part.
+func (in *inbox) isFullFor(node uint64) bool {
+	if in.waitingBytes >= inboxBytesMax {
+		return true
+	}
+	return int64(in.waitingBytes) >= in.transport.queueBytesMax &&
+		slices.ContainsFunc(in.waiting, func(b *batch) bool { return b.origin.node != node })
 }
 
 // originOf returns the origin of an append, or nil if its stream has not sent a header.
@@ -228,7 +243,7 @@ func (in *inbox) send(node uint64, response *hawser.Message) {
 }
 
 // newBatch returns an empty batch that begins where an append begins.
-func newBatch(from *origin, m *hawser.Message) *batch {
+func newBatch(from *origin, m *hawser.Message, bytesMax int) *batch {
 	return &batch{
 		request: raft.AppendEntriesRequest{
 			RPCHeader: from.header.RPCHeader,
@@ -238,8 +253,9 @@ func newBatch(from *origin, m *hawser.Message) *batch {
 			PrevLogEntry: m.Index,
 			PrevLogTerm:  m.LogTerm,
 		},
-		origin: from,
-		bytes:  from.header.size(),
+		origin:   from,
+		bytes:    from.header.size(),
+		bytesMax: bytesMax,
 	}
 }
 
@@ -247,12 +263,12 @@ func newBatch(from *origin, m *hawser.Message) *batch {
 func (b *batch) canJoin(from *origin, m *hawser.Message) bool {
 	return from == b.origin && m.Term == b.request.Term &&
 		m.Index == b.end && m.LogTerm == b.endTerm &&
-		len(b.request.Entries)+len(m.Entries) <= batchEntriesMax && b.bytes < batchBytesMax
+		len(b.request.Entries)+len(m.Entries) <= batchEntriesMax && b.bytes < b.bytesMax
 }
 
 // needsRest returns true if the batch should wait for the part with the leader's commit index.
 func (b *batch) needsRest() bool {
-	return b.request.LeaderCommitIndex < b.leaderCommit && b.bytes < batchBytesMax && !b.isOverdue
+	return b.request.LeaderCommitIndex < b.leaderCommit && b.bytes < b.bytesMax && !b.isOverdue
 }
 
 func (b *batch) stopTimer() {

@@ -9,7 +9,8 @@ package hashicorp
 // message of a stream, one with another header, and one with a large entry, which must not be
 // copied, have a context instead. It has the header, followed by the details of each entry. If
 // Commit is lowered, because the message is a part of an append, RejectHint has the leader's commit
-// index. Version 0.2.0 neither sets nor reads it.
+// index. Version 0.2.0 neither sets nor reads it. An entry that was sent ahead is the only one of its
+// message, has no data, and has its ticket in the details. Versions before 0.2.2 refuse these details.
 //
 // MsgAppResp: To is the number of the stream, and Index is the end of the last append to which it
 // responds. Without a context, it reports the success of one append, with the same header as the
@@ -36,6 +37,7 @@ const (
 const (
 	commandDetails = 0 // A LogCommand without extensions: 8 bytes of nanoseconds since 1970.
 	fullDetails    = 1 // The type, the time and the extensions.
+	ticketDetails  = 2 // The type, the time and the ticket.
 )
 
 // The results in the context of a response.
@@ -111,6 +113,20 @@ func (e *appendEncoder) encode(stream uint64, request *raft.AppendEntriesRequest
 	return &e.message, false
 }
 
+// encodeTicket returns the message for an append whose only entry was sent ahead.
+func (e *appendEncoder) encodeTicket(stream uint64, request *raft.AppendEntriesRequest,
+	ticket uint64) *hawser.Message {
+	entry, empty := request.Entries[0], *request
+	empty.Entries = nil
+	m, _ := e.encode(stream, &empty)
+	e.putContext(nil)
+	e.memory = putNumbers(e.memory, ticketDetails, uint64(entry.Type))
+	e.memory = putNumbers(putTime(e.memory, entry.AppendedAt), ticket)
+	m.Context = e.memory
+	m.Entries = append(m.Entries, hawser.Entry{Term: entry.Term, Index: entry.Index})
+	return m
+}
+
 func (e *appendEncoder) putContext(entries []*raft.Log) {
 	e.memory = putNumbers(e.memory[:0], uint64(e.header.ProtocolVersion))
 	e.memory = putBytes(e.memory, e.header.ID, e.header.Addr, e.header.leader)
@@ -143,7 +159,8 @@ func putDetails(to []byte, entry *raft.Log) []byte {
 	return putBytes(putTime(to, entry.AppendedAt), entry.Extensions)
 }
 
-func (r *reader) readDetails(entry *raft.Log) {
+// readDetails returns the ticket of the entry, or 0 if it has none.
+func (r *reader) readDetails(entry *raft.Log) (ticket uint64) {
 	switch r.number() {
 	case commandDetails:
 		if field := r.take(8); field != nil {
@@ -153,15 +170,22 @@ func (r *reader) readDetails(entry *raft.Log) {
 		entry.Type = r.logType()
 		entry.AppendedAt = r.time()
 		entry.Extensions = r.bytes()
+	case ticketDetails:
+		entry.Type = r.logType()
+		entry.AppendedAt = r.time()
+		if ticket = r.number(); ticket == 0 {
+			r.fail(errMalformed)
+		}
 	default:
 		r.fail(errMalformed)
 	}
+	return ticket
 }
 
 // decodeAppend returns the header of a MsgApp, or nil if it has none, and its entries, which refer
-// to the memory of the message.
-func decodeAppend(m *hawser.Message) (*appendHeader, []raft.Log, error) {
-	var header *appendHeader
+// to the memory of the message. If the ticket is not 0, there is one entry, which lacks its bytes.
+func decodeAppend(m *hawser.Message,
+) (header *appendHeader, entries []raft.Log, ticket uint64, err error) {
 	context := reader{rest: m.Context}
 	if len(m.Context) > 0 {
 		header = &appendHeader{}
@@ -170,23 +194,26 @@ func decodeAppend(m *hawser.Message) (*appendHeader, []raft.Log, error) {
 		header.Addr = context.ownBytes()
 		header.leader = context.ownBytes()
 	}
-	entries := make([]raft.Log, len(m.Entries))
+	entries = make([]raft.Log, len(m.Entries))
 	for i, received := range m.Entries {
 		entry := &entries[i]
 		entry.Index = received.Index
 		entry.Term = received.Term
 		data := reader{rest: received.Data}
 		if header != nil {
-			context.readDetails(entry)
-		} else if data.readDetails(entry); data.err != nil {
-			return nil, nil, errMalformed
+			ticket = context.readDetails(entry)
+		} else {
+			ticket = data.readDetails(entry)
+		}
+		if data.err != nil || (ticket != 0 && (len(entries) > 1 || len(received.Data) > 0)) {
+			return nil, nil, 0, errMalformed
 		}
 		entry.Data = data.take(uint64(len(data.rest)))
 	}
 	if context.err != nil || len(context.rest) > 0 {
-		return nil, nil, errMalformed
+		return nil, nil, 0, errMalformed
 	}
-	return header, entries, nil
+	return header, entries, ticket, nil
 }
 
 // outcome is the content of a MsgAppResp.

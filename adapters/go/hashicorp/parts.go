@@ -6,8 +6,6 @@ package hashicorp
 // the follower's inbox restores it, or joins the parts again where that would not be safe.
 
 import (
-	"strconv"
-
 	"github.com/hashicorp/raft"
 
 	"hawser"
@@ -15,15 +13,6 @@ import (
 
 // entryOverheadBytes is more than the fields of an entry need, in memory and when they are encoded.
 const entryOverheadBytes = 128
-
-// partBytesFor returns the size of parts that fit into the messages of a node with these options.
-func partBytesFor(options map[string]string) int {
-	limit, err := strconv.Atoi(options["message_bytes_max"])
-	if err != nil {
-		return partBytesMax
-	}
-	return min(limit/2, partBytesMax) // The rest is for the header.
-}
 
 func sizeOfEntry(entry *raft.Log) int {
 	return entryOverheadBytes + len(entry.Data) + len(entry.Extensions)

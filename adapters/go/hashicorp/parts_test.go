@@ -46,7 +46,7 @@ func replicate(t *testing.T, leader, follower *Transport, request *raft.AppendEn
 func TestFollowerSeesCommitIndexOfLeaderInAppendsOfAnySize(t *testing.T) {
 	leader, follower := newPair(t)
 	previous := uint64(1)
-	for _, parts := range []int{2, 7, 2*batchBytesMax/partBytesMax + 1} {
+	for _, parts := range []int{2, 7, 2*flightBytesMax/partBytesMax + 1} {
 		for _, got := range replicate(t, leader, follower, largeAppend(previous, parts), 0) {
 			if got.LeaderCommitIndex != farAhead {
 				t.Errorf("%d parts: the commit index is %d", parts, got.LeaderCommitIndex)
@@ -70,7 +70,7 @@ func TestPartsAreJoinedWhileEntriesOfAnotherLeaderCanFollowThem(t *testing.T) {
 
 func TestPartsThatCannotBeJoinedCommitNoEntryOfAnotherLeader(t *testing.T) {
 	leader, follower := newPair(t)
-	const parts = batchBytesMax/partBytesMax + 5
+	const parts = flightBytesMax/partBytesMax + 5
 	received := replicate(t, leader, follower, largeAppend(1, parts), 2*parts)
 	for i, got := range received {
 		expected, _ := endOf(got)

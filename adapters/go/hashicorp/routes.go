@@ -62,7 +62,7 @@ type connection struct {
 	transport     *Transport
 	node          uint64
 	takesMessages atomic.Bool                   // False if the node accepts appends only as calls.
-	partBytes     atomic.Int64                  // Of the parts that both nodes accept.
+	limits        atomic.Pointer[limits]        // Of both nodes. Nil unless takesMessages is set.
 	isUnusual     atomic.Bool                   // The node is at an address from which its id is not derived.
 	responder     atomic.Pointer[raft.ServerID] // Of the last response, if the node is unusual.
 
@@ -231,12 +231,11 @@ func (r *routes) ask(node uint64, address string, timeout time.Duration,
 		return nil, "", call.Err
 	}
 	hello := reader{rest: call.Response}
-	partBytes := min(hello.number(), uint64(r.transport.partBytes))
-	ownAddress = string(hello.bytes())
+	both, ownAddress := hello.readHello(r.transport.limits)
 	if hello.err != nil {
 		return nil, "", errMalformed
 	}
-	c.partBytes.Store(int64(partBytes))
+	c.limits.Store(&both)
 	c.takesMessages.Store(true)
 	return c, ownAddress, c.err()
 }
@@ -310,7 +309,7 @@ func (c *connection) openStream() *stream {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stream == nil || c.stream.hasFailed() {
-		c.stream = newStream(c.transport.node, c.node, int(c.partBytes.Load()), c.transport.Timeout)
+		c.stream = newStream(c.transport, c.node, *c.limits.Load())
 		if c.lost != nil {
 			c.stream.abort(c.lost)
 		}

@@ -1,6 +1,7 @@
 package hashicorp
 
 import (
+	"context"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -29,11 +30,12 @@ var (
 // timeout, all its appends fail, and the connection starts another stream. Any goroutine can use
 // it.
 type stream struct {
-	node      *hawser.Node
-	peer      uint64
-	number    uint64 // Distinguishes the responses from those to earlier streams and processes.
-	partBytes int
-	timeout   time.Duration
+	node    *hawser.Node
+	large   *outgoingEntries
+	peer    uint64
+	number  uint64 // Distinguishes the responses from those to earlier streams and processes.
+	limits  limits
+	timeout time.Duration
 
 	sending sync.Mutex // Keeps the messages in the order of flight.
 	encoder appendEncoder
@@ -53,14 +55,15 @@ type stream struct {
 type sentPart struct {
 	future         *future
 	isLast         bool
+	isLarge        bool   // Its entry was sent ahead.
 	previous, last uint64 // The indexes before and at the end of the part.
 	bytes          int
 	sent           time.Time
 }
 
-func newStream(node *hawser.Node, peer uint64, partBytes int, timeout time.Duration) *stream {
-	s := &stream{
-		node: node, peer: peer, number: rand.Uint64() | 1, partBytes: partBytes, timeout: timeout}
+func newStream(t *Transport, peer uint64, both limits) *stream {
+	s := &stream{node: t.node, large: &t.outgoing, peer: peer, number: rand.Uint64() | 1,
+		limits: both, timeout: t.Timeout}
 	s.room.L = &s.mu
 	return s
 }
@@ -72,11 +75,15 @@ func (s *stream) send(f *future) {
 	defer s.sending.Unlock()
 	for rest, isLast := *f.request, false; !isLast; {
 		var part raft.AppendEntriesRequest
-		part, isLast = cutPart(&rest, s.partBytes)
-		if !s.addToFlight(f, &part, isLast) {
+		part, isLast = cutPart(&rest, s.limits.partBytes)
+		var ticket uint64
+		if s.limits.needsContent(&part) {
+			ticket = s.sendAhead(f, &part)
+		}
+		if !s.addToFlight(f, &part, isLast, ticket != 0) {
 			return
 		}
-		err := s.sendPart(&part, f.request.LeaderCommitIndex)
+		err := s.sendPart(&part, f.request.LeaderCommitIndex, ticket)
 		// Raft repeats a whole append, so one that is larger than the queue would fail each time.
 		// Only the queue is awaited, because the follower can hold its response until it has the rest.
 		for canShrink := true; err == hawser.ErrQueueFull && canShrink; {
@@ -85,7 +92,10 @@ func (s *stream) send(f *future) {
 			if s.hasFailed() {
 				return
 			}
-			err = s.sendPart(&part, f.request.LeaderCommitIndex)
+			err = s.sendPart(&part, f.request.LeaderCommitIndex, ticket)
+		}
+		if err == hawser.ErrTooLarge && !s.limits.takesContent {
+			err = s.large.refuse(s.peer)
 		}
 		if err != nil {
 			s.abort(notSent(err))
@@ -93,9 +103,44 @@ func (s *stream) send(f *future) {
 	}
 }
 
-// sendPart passes a part to the node. Requires the lock sending.
-func (s *stream) sendPart(part *raft.AppendEntriesRequest, leaderCommit uint64) (err error) {
-	m, canLend := s.encoder.encode(s.number, part)
+// sendAhead sends the large entry of a part, and returns its ticket. Returns 0 if the future has
+// ended or the stream has failed. Requires the lock sending.
+func (s *stream) sendAhead(f *future, part *raft.AppendEntriesRequest) uint64 {
+	s.mu.Lock()
+	isWanted := s.awaitFlight(f)
+	s.mu.Unlock()
+	if !isWanted {
+		return 0
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go func() {
+		// Without an error, the follower has rejected an earlier part, and would reject this one.
+		if f.Error() == nil {
+			cancel()
+		}
+	}()
+	ticket, err := s.large.send(ctx, s.peer, part, s.timeout)
+	if err == nil {
+		return ticket
+	}
+	if ctx.Err() == nil {
+		s.abort(err)
+	}
+	return 0
+}
+
+// sendPart passes a part to the node. ticket is the result of sendAhead, or 0. Requires the lock
+// sending.
+func (s *stream) sendPart(part *raft.AppendEntriesRequest, leaderCommit, ticket uint64) (err error) {
+	var m *hawser.Message
+	canLend := false
+	if ticket == 0 {
+		m, canLend = s.encoder.encode(s.number, part)
+	} else {
+		m = s.encoder.encodeTicket(s.number, part, ticket)
+		s.large.spend(s.peer, ticket)
+	}
 	defer func() {
 		s.encoder.release()
 		if err != nil {
@@ -113,20 +158,27 @@ func (s *stream) sendPart(part *raft.AppendEntriesRequest, leaderCommit uint64) 
 	return err
 }
 
-// addToFlight waits until a part can be sent. Returns false if its future has ended instead.
-func (s *stream) addToFlight(f *future, part *raft.AppendEntriesRequest, isLast bool) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for s.flightBytes >= flightBytesMax {
+// awaitFlight waits until a part can be sent. Returns false if its future has ended instead.
+// Requires the lock.
+func (s *stream) awaitFlight(f *future) bool {
+	for s.flightBytes >= s.limits.flightBytes {
 		s.room.Wait()
 	}
 	if s.err != nil {
 		f.lose(s.err)
 	}
-	if f.hasEnded {
+	return !f.hasEnded
+}
+
+// addToFlight calls awaitFlight, and records the part if the result is true.
+func (s *stream) addToFlight(f *future, part *raft.AppendEntriesRequest, isLast, isLarge bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.awaitFlight(f) {
 		return false
 	}
-	sent := sentPart{future: f, isLast: isLast, previous: part.PrevLogEntry, sent: time.Now()}
+	sent := sentPart{
+		future: f, isLast: isLast, isLarge: isLarge, previous: part.PrevLogEntry, sent: time.Now()}
 	sent.last, _ = endOf(part)
 	sent.bytes = entryOverheadBytes + sizeOfEntries(part.Entries)
 	if len(s.flight) == 0 {
@@ -134,7 +186,7 @@ func (s *stream) addToFlight(f *future, part *raft.AppendEntriesRequest, isLast 
 	}
 	s.flight = append(s.flight, sent)
 	s.flightBytes += sent.bytes
-	if !s.isWatched && s.timeout != 0 {
+	if !s.isWatched && s.timeout > 0 {
 		s.isWatched = true
 		time.AfterFunc(s.timeout, s.checkProgress)
 	}
@@ -219,15 +271,27 @@ func (s *stream) responseTo(part *sentPart, isFirst bool, term uint64, o *outcom
 func (s *stream) checkProgress() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	left := s.timeout - time.Since(s.progress)
+	waited := time.Since(s.progress)
 	switch {
 	case len(s.flight) == 0:
 		s.isWatched = false
-	case left <= 0:
+	case waited/s.timeout >= time.Duration(s.timeoutsAllowed()):
 		s.fail(errNoResponse)
 	default:
-		time.AfterFunc(left, s.checkProgress)
+		time.AfterFunc(s.timeout-waited%s.timeout, s.checkProgress)
 	}
+}
+
+// timeoutsAllowed returns for how many timeouts the next response can be missing. The follower can
+// store large entries together with the oldest part. Requires the lock.
+func (s *stream) timeoutsAllowed() int {
+	bytes := 0
+	for _, part := range s.flight {
+		if part.isLarge {
+			bytes += part.bytes
+		}
+	}
+	return 1 + bytes/flightBytesMax
 }
 
 func (s *stream) hasFailed() bool {

@@ -1,9 +1,9 @@
 // Package hashicorp lets hashicorp/raft use Hawser. examples/three_servers is a complete program.
 //
 // Appends travel as Hawser's messages: pipeline.go and stream.go are the leader's side, inbox.go
-// is the follower's side, and messages.go has their format. All other requests are calls
-// (calls.go, snapshots.go). routes.go finds the node behind an address. attach.go, elections.go and
-// voters.go implement the option fast_election.
+// is the follower's side, and messages.go has their format. large_entries.go sends the entries that
+// fit into no message. All other requests are calls (calls.go, snapshots.go). routes.go finds the
+// node behind an address. attach.go, elections.go and voters.go implement the option fast_election.
 package hashicorp
 
 import (
@@ -25,7 +25,11 @@ import (
 // Appends and their responses are Hawser's messages, so the codec and compression apply to them.
 // A pipeline has one append in flight, and one more for each 250 µs of the shortest recent time in
 // which the follower has stored entries and responded, up to 128 appends or 32 MiB. Appends that wait
-// for a follower's Raft are joined, so that they need only one write to its log.
+// for a follower's Raft are joined, so that they need only one write to its log. A follower whose
+// memory_bytes_max is below 128 MiB gets a quarter of that instead of 32 MiB.
+//
+// An entry can have any size. The transfer of one above message_bytes_max continues after a lost
+// link, and the follower needs memory for two copies at its end.
 //
 // A snapshot continues after a lost link, and can have fewer bytes than its Size.
 //
@@ -35,15 +39,16 @@ type Transport struct {
 	// Timeout limits the wait for the response to a request. The default is 10 s. A request to a
 	// server that is not connected fails after 1 s. A snapshot fails if it does not advance for twice
 	// the timeout. Its installation can take the timeout for each 256 KiB, and at least twice the
-	// timeout. Without fast_election, Raft's Shutdown waits for a running request or snapshot, so
-	// these limits apply to it as well.
+	// timeout. An entry above message_bytes_max fails if it does not advance for the timeout, and
+	// storing it can take one more timeout for each 32 MiB. Without fast_election, Raft's Shutdown
+	// waits for a running request or snapshot, so these limits apply to it as well.
 	Timeout time.Duration
 	// ServerAddressProvider, if set, overrides the addresses of Raft's configuration. If it fails
 	// for a server, the address of the configuration is used.
 	ServerAddressProvider raft.ServerAddressProvider
 
 	address    string // At which the other servers reach the node.
-	partBytes  int    // The size of the parts of appends that the node can send and receive.
+	limits     limits
 	node       *hawser.Node
 	nodeID     uint64
 	logger     *slog.Logger
@@ -52,6 +57,12 @@ type Transport struct {
 	inbox      inbox
 	heartbeats heartbeats
 	snapshots  arrivingSnapshots
+	outgoing   outgoingEntries
+	arrived    arrivedEntries
+
+	// The limit for each queue of received appends, which is half of memory_bytes_max.
+	queueBytesMax   int64
+	appendCallBytes atomic.Int64 // Of appendCalls.
 
 	elections *elections                   // Nil without the option fast_election.
 	raft      atomic.Pointer[attachedRaft] // Nil before Attach, and without that option.
@@ -114,7 +125,6 @@ func start(address string, options hawser.Options) (*Transport, error) {
 		Timeout:     defaultTimeout,
 		address:     address,
 		nodeID:      options.NodeID,
-		partBytes:   partBytesFor(options.More),
 		logger:      cmp.Or(options.Logger, slog.Default()),
 		consumer:    make(chan raft.RPC, consumerRequestsMax),
 		appendCalls: make(chan *hawser.Request, appendCallsMax),
@@ -123,16 +133,18 @@ func start(address string, options hawser.Options) (*Transport, error) {
 	t.routes.init(t)
 	t.inbox.init(t)
 	t.heartbeats.init(t)
+	t.outgoing.init(t)
+	t.arrived.init(t)
 	if hasFastElection(options.More) {
 		t.elections = newElections(t)
 	}
 
-	// The event loop starts inside hawser.New, but must not use t.node before it is set.
+	// The event loop starts inside hawser.New, but must not use t.node or the limits before they are set.
 	started := make(chan struct{})
 	defer close(started)
 	t.node, err = hawser.New(options, hawser.Handler{
-		Endpoints:        t.endpoints(),
-		ContentEndpoints: map[string]func(*hawser.Request){snapshotEndpoint: t.receiveSnapshot},
+		Endpoints:        delayedUntil(started, t.endpoints()),
+		ContentEndpoints: delayedUntil(started, t.contentEndpoints()),
 		Message: func(from, _ uint64, m *hawser.Message) {
 			<-started
 			t.onMessage(from, m)
@@ -146,9 +158,26 @@ func start(address string, options hawser.Options) (*Transport, error) {
 		t.close()
 		return nil, err
 	}
+	t.setLimits(options.More, t.node.MemoryBytesMax())
 	go t.inbox.sendResponses()
 	go t.serveAppendCalls()
 	return t, nil
+}
+
+// delayedUntil makes endpoints wait until started is closed.
+func delayedUntil(started <-chan struct{}, endpoints endpointsByName) endpointsByName {
+	for name, handle := range endpoints {
+		endpoints[name] = func(r *hawser.Request) {
+			<-started
+			handle(r)
+		}
+	}
+	return endpoints
+}
+
+func (t *Transport) setLimits(options map[string]string, memoryBytes uint64) {
+	t.limits = limitsFor(options, memoryBytes)
+	t.queueBytesMax = int64(memoryBytes / 2)
 }
 
 // withDefaults returns a copy of options, with the values that the transport needs.

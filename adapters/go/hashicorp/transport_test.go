@@ -122,6 +122,21 @@ func TestOnlyRepeatedHeartbeatIsHandledOnEventLoop(t *testing.T) {
 	}
 }
 
+// Raft's handler calls EncodePeer, and thus the provider, which can block.
+func TestHeartbeatIsNotHandledOnEventLoopWithServerAddressProvider(t *testing.T) {
+	leader, follower := newPair(t)
+	follower.ServerAddressProvider = addressesByID{}
+	follower.SetHeartbeatHandler(func(rpc raft.RPC) {
+		if isOnEventLoop() {
+			t.Error("the event loop calls the handler")
+		}
+		rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
+	})
+	for range 100 {
+		must(t, sendHeartbeat(leader, follower, 1))
+	}
+}
+
 func TestHeartbeatHandlerCanRespondAfterItHasReturned(t *testing.T) {
 	leader, follower := newPair(t)
 	returned := make(chan raft.RPC, 1)

@@ -1,0 +1,72 @@
+package hashicorp
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"hawser"
+)
+
+const (
+	lowMemory       = 16 << 20
+	lowMemoryOption = "memory_bytes_max=16777216"
+)
+
+func TestLeaderWaitsForStalledFollowerWithLittleMemory(t *testing.T) {
+	leader, follower := newTransport(t), newTransport(t, lowMemoryOption)
+	c, request := connect(t, leader, follower), largeAppend(1, 20)
+	var response raft.AppendEntriesResponse
+	ended := inBackground(func() error { return c.appendEntries(request, &response) })
+	for entries := 0; entries < len(request.Entries); {
+		rpc, got := nextAppend(t, follower)
+		startAppends(t, c)
+		follower.inbox.mu.Lock()
+		bytes := sizeOfEntries(got.Entries) + follower.inbox.waitingBytes
+		follower.inbox.mu.Unlock()
+		if bytes > lowMemory/2 {
+			t.Fatalf("the follower has %d bytes", bytes)
+		}
+		entries += len(got.Entries)
+		accept(rpc)
+	}
+	if err := receive(t, ended); err != nil || !response.Success {
+		t.Errorf("%+v, %v", response, err)
+	}
+}
+
+func TestAppendsOfSeveralLeadersShareHalfOfMemory(t *testing.T) {
+	in := newInbox(lowMemory)
+	m, _ := new(appendEncoder).encode(1, appendOf(1, 1<<20))
+	accepted := 0
+	for accepted < 100 && in.add(uint64(1+accepted%2), m) == nil {
+		accepted++
+	}
+	if expected := 1 + lowMemory/2>>20; accepted != expected { // Raft has the first one.
+		t.Errorf("%d appends of 1 MiB are accepted instead of %d", accepted, expected)
+	}
+}
+
+func TestAppendsOfServerOfFirstVersionShareHalfOfMemory(t *testing.T) {
+	leader, _ := newCallingServer(t, nil)
+	follower := newTransport(t, lowMemoryOption)
+	node := hawser.IDOf(follower.address)
+	must(t, leader.SetPeer(node, follower.address))
+	request := encode(nil, appendOf(1, callPartBytes))
+	var last *hawser.Call
+	for range 4 { // Raft has one, and two wait.
+		last = leader.Go(node, appendEndpoint, request, hawser.Normal, patience)
+	}
+	if receive(t, last.Done); !hasStatus(last.Err, hawser.ServerError) {
+		t.Error(last.Err)
+	}
+}
+
+func TestCallsToServerOfFirstVersionFitIntoMessages(t *testing.T) {
+	_, address := newCallingServer(t, func(r *hawser.Request) {
+		r.Respond(encode(nil, &raft.AppendEntriesResponse{Success: true}))
+	})
+	c := connectTo(t, newTransport(t, lowLimitOption), raft.ServerAddress(address))
+	must(t, c.appendEntries(appendOf(1, slices.Repeat([]int{1000}, 200)...), &raft.AppendEntriesResponse{}))
+}
