@@ -56,6 +56,7 @@ func (t *Transport) createNode() (err error) {
 		options[name] = value
 	}
 	t.advertised = splitAddresses(options["advertised_addresses"])
+	t.limits = limitsOfOptions(options)
 	t.node, err = hawser.New(
 		hawser.Options{NodeID: uint64(t.ID), Cluster: t.ClusterID.String(), More: options},
 		t.handler())

@@ -43,6 +43,16 @@ func (p *openProbe) admit(m *hawser.Message) bool {
 	return true
 }
 
+// onDelivered lets probePatience begin again if a message is the open append. The transfer of a large
+// one can take longer than that.
+func (p *openProbe) onDelivered(m *hawser.Message) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if m.Term == p.term && m.Index == p.index && !p.sent.IsZero() {
+		p.sent = time.Now()
+	}
+}
+
 // onResponse ends the open append, unless the response belongs to an earlier one.
 func (p *openProbe) onResponse(m *hawser.Message) {
 	p.mu.Lock()

@@ -12,9 +12,12 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/pkg/types"
+	"go.etcd.io/etcd/raft/raftpb"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
+
+	"hawser"
 )
 
 // How long a member that responds at a peer URL may be without a connection before this is logged.
@@ -33,6 +36,9 @@ type peer struct {
 	received    prometheus.Counter
 	snapshot    *snapshotJob // The last snapshot to the member, or nil.
 	probe       openProbe
+	limits      memberLimits // Of both members, as far as they are known.
+	appends     largeQueue
+	proposals   largeQueue
 }
 
 // route is one peer URL of a member. Each has a goroutine that runs Transport.follow, so that a
@@ -46,13 +52,28 @@ type route struct {
 }
 
 // newPeer returns a peer without URLs.
-func newPeer(id types.ID) *peer {
-	return &peer{
+func (t *Transport) newPeer(id types.ID) *peer {
+	p := &peer{
 		id:       id,
 		remote:   true,
 		sent:     sentBytes.WithLabelValues(id.String()),
 		received: receivedBytes.WithLabelValues(id.String()),
+		limits:   t.limits,
 	}
+	p.appends.memory.shared = &t.memory
+	p.proposals.memory.shared = &t.memory
+	return p
+}
+
+// queueFor returns the queue for large messages of the type of m, or nil if they are never large.
+func (p *peer) queueFor(m *hawser.Message) *largeQueue {
+	switch raftpb.MessageType(m.Type) {
+	case raftpb.MsgApp:
+		return &p.appends
+	case raftpb.MsgProp:
+		return &p.proposals
+	}
+	return nil
 }
 
 // wake makes all routes request the addresses, which change when the member restarts.

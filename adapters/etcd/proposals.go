@@ -26,17 +26,23 @@ const proposalPause = 2 * time.Millisecond
 
 // keepUnsent keeps a write whose leader is lost or not connected. Any goroutine may call it.
 func (v *voter) keepUnsent(m hawser.Message) {
-	select {
-	case v.unsent <- m:
-	default:
-		sentFailures.WithLabelValues(types.ID(m.To).String()).Inc()
+	if v.unsentMemory.hasRoom() {
+		v.unsentMemory.add(m.Size())
+		select {
+		case v.unsent <- m:
+			return
+		default:
+			v.unsentMemory.remove(m.Size())
+		}
 	}
+	sentFailures.WithLabelValues(types.ID(m.To).String()).Inc()
 }
 
 // proposeUnsent returns the unsent proposals to Raft, which passes them to its present leader.
 func (v *voter) proposeUnsent() {
 	for count := len(v.unsent); count > 0; count-- {
 		m := <-v.unsent
+		v.unsentMemory.remove(m.Size())
 		// A client that has given up may have written a newer value elsewhere.
 		if !v.raft.isAwaited(requestIDOf(m.Entries[0].Data)) {
 			sentFailures.WithLabelValues(types.ID(m.To).String()).Inc()

@@ -27,21 +27,53 @@ func (t *Transport) handler() hawser.Handler {
 				since = time.Now()
 			}
 			t.setActive(types.ID(node), since)
+			if connected {
+				t.refreshLimits(node, false)
+			}
 		},
-		Endpoints: map[string]func(*hawser.Request){installedEndpoint: t.onInstalledCall},
+		Lost: func(node, _, _ uint64, reason hawser.LossReason) {
+			if reason == hawser.LossOverPeerLimit {
+				t.refreshLimits(node, true)
+			}
+		},
+		Endpoints: map[string]func(*hawser.Request){
+			installedEndpoint: t.onInstalledCall,
+			limitsEndpoint:    t.onLimitsCall,
+		},
+		ContentEndpoints: map[string]func(*hawser.Request){
+			largeAppendEndpoint:   t.largeEndpoint(raftpb.MsgApp),
+			largeProposalEndpoint: t.largeEndpoint(raftpb.MsgProp),
+		},
 	}
+}
+
+// receiveQueue has received messages that wait for Raft. Any goroutine can use it.
+type receiveQueue struct {
+	waiting chan queuedMessage
+	memory  queueMemory
+}
+
+type queuedMessage struct {
+	message message
+	bytes   int
+}
+
+func (q *receiveQueue) init(shared *sharedMemory) {
+	q.waiting = make(chan queuedMessage, queueLength)
+	q.memory.shared = shared
 }
 
 // stepFunc is a function that gives a message to Raft.
 type stepFunc func(context.Context, message) error
 
 // process passes messages to Raft. Raft may wait for the disk, and proposals may wait for a leader.
-func (t *Transport) process(queue chan message, step stepFunc) {
+func (t *Transport) process(queue *receiveQueue, step stepFunc) {
 	defer t.running.Done()
 	for {
 		select {
-		case m := <-queue:
-			t.pass(m, step)
+		case queued := <-queue.waiting:
+			queue.memory.remove(queued.bytes)
+			t.pass(queued.message, step)
 		case <-t.ctx.Done():
 			return
 		}
@@ -81,9 +113,28 @@ func (t *Transport) onMessage(from, _ uint64, received *hawser.Message) {
 	}
 }
 
-// enqueue passes a message to the goroutine that calls Raft.
+// enqueue passes a message to the goroutine that calls Raft. If its queue has no memory, an append
+// waits, and a proposal is dropped.
 func (t *Transport) enqueue(from uint64, received *hawser.Message) {
+	switch raftpb.MessageType(received.Type) {
+	case raftpb.MsgApp:
+		if !t.messages.memory.awaitRoom(t.ctx) {
+			return
+		}
+	case raftpb.MsgProp:
+		if !t.proposals.memory.hasRoom() {
+			receivedFailures.WithLabelValues(types.ID(from).String()).Inc()
+			return
+		}
+	}
+	t.enqueueAdmitted(from, received)
+}
+
+// enqueueAdmitted is enqueue for a message for which its queue had memory.
+func (t *Transport) enqueueAdmitted(from uint64, received *hawser.Message) {
+	bytes := received.Size()
 	if t.voter != nil && received.Type != uint32(raftpb.MsgProp) {
+		t.messages.memory.add(bytes)
 		t.voter.enqueue(voterInput{message: received})
 		return
 	}
@@ -92,15 +143,18 @@ func (t *Transport) enqueue(from uint64, received *hawser.Message) {
 		return
 	}
 	if received.Type != uint32(raftpb.MsgProp) {
+		t.messages.memory.add(bytes)
 		select {
-		case t.messages <- m:
+		case t.messages.waiting <- queuedMessage{m, bytes}:
 		case <-t.ctx.Done():
 		}
 		return
 	}
+	t.proposals.memory.add(bytes)
 	select {
-	case t.proposals <- m:
+	case t.proposals.waiting <- queuedMessage{m, bytes}:
 	default: // There has been no leader for long. The client tries again.
+		t.proposals.memory.remove(bytes)
 		receivedFailures.WithLabelValues(types.ID(from).String()).Inc()
 	}
 }
@@ -134,7 +188,7 @@ func (t *Transport) setActive(id types.ID, since time.Time) {
 			return
 		}
 		// A member of which this one has not heard yet can be the leader, and needs responses.
-		p = newPeer(id)
+		p = t.newPeer(id)
 		t.peers[id] = p
 	}
 	if since.IsZero() && len(p.routes) == 0 {

@@ -100,8 +100,10 @@ type Transport struct {
 	node       *hawser.Node
 	advertised []string // The option advertised_addresses.
 	directory  string   // Of arriving snapshots. Empty unless the transport has made it.
-	messages   chan message
-	proposals  chan message
+	limits     memberLimits
+	memory     sharedMemory
+	messages   receiveQueue // With fast_election, only its memory is used, for the voter's inputs.
+	proposals  receiveQueue
 	committed  commitBound // Only the event loop uses it.
 	identity   *identity   // nil without TLS
 	voter      *voter      // nil without fast_election
@@ -126,7 +128,8 @@ func (t *Transport) Start() error {
 	}
 	t.warnings = newWarnings(t.Logger)
 	t.client = &http.Client{Transport: roundTripper, Timeout: 5 * time.Second}
-	t.messages, t.proposals = make(chan message, queueLength), make(chan message, queueLength)
+	t.messages.init(&t.memory)
+	t.proposals.init(&t.memory)
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	if t.DialRetryFrequency == 0 {
 		t.DialRetryFrequency = rate.Every(100 * time.Millisecond)
@@ -141,11 +144,11 @@ func (t *Transport) Start() error {
 	}
 	t.running.Add(3)
 	if t.voter == nil {
-		go t.process(t.messages, t.Raft.Process)
-		go t.process(t.proposals, t.Raft.Process)
+		go t.process(&t.messages, t.Raft.Process)
+		go t.process(&t.proposals, t.Raft.Process)
 	} else {
 		go t.voter.run()
-		go t.process(t.proposals, t.voter.propose)
+		go t.process(&t.proposals, t.voter.propose)
 	}
 	go t.observeRoundTrips()
 	return nil
@@ -160,6 +163,7 @@ func (t *Transport) open() (err error) {
 	if err = t.createNode(); err != nil {
 		return err
 	}
+	t.memory.limit = t.node.MemoryBytesMax()
 	if t.voter, err = newVoter(t); err != nil {
 		return err
 	}
@@ -187,9 +191,11 @@ func (t *Transport) Stop() {
 	t.client.CloseIdleConnections()
 }
 
-// Send sends messages to the members in their To fields. It lends no entry: all are copied.
+// Send sends messages to the members in their To fields. It copies the entries, except those of a
+// message above message_bytes_max and of the appends that wait behind it, which must not change.
 func (t *Transport) Send(msgs []message) {
 	accepted := make([]hawser.Envelope, 0, len(msgs))
+	var afterwards []func()
 	t.mu.RLock()
 	for i := range msgs {
 		m := toHawser(&msgs[i])
@@ -202,22 +208,51 @@ func (t *Transport) Send(msgs []message) {
 			t.voter.keepUnsent(m)
 			continue
 		}
+		result := offerBypassed
+		if q := p.queueFor(&m); q != nil {
+			result = q.offer(&m, !p.limits.allow(&m))
+		}
+		switch result {
+		case offerBypassed:
+			accepted = append(accepted, hawser.Envelope{Node: m.To, Message: m})
+		case offerActivated:
+			t.running.Add(1)
+			q := p.queueFor(&m)
+			afterwards = append(afterwards, func() { go t.drainLarge(p, q) })
+		case offerRefused:
+			afterwards = append(afterwards, func() { t.reportUnsent(uint64(p.id)) })
+			continue
+		case offerRepeated:
+			continue
+		}
 		if m.Type == uint32(raftpb.MsgApp) && !p.remote {
 			t.ServerStats.SendAppendReq(encodedBytes(&msgs[i]))
 		}
 		p.sent.Add(float64(m.Size()))
-		accepted = append(accepted, hawser.Envelope{Node: m.To, Message: m})
 	}
 	t.mu.RUnlock()
+	t.sendAccepted(accepted)
+	for _, step := range afterwards {
+		step()
+	}
+}
+
+// sendAccepted passes messages to the node, and reports those that it refuses.
+func (t *Transport) sendAccepted(accepted []hawser.Envelope) {
 	for i, err := range t.node.SendBatch(accepted) {
 		if m := &accepted[i].Message; err != nil {
-			sentFailures.WithLabelValues(types.ID(m.To).String()).Inc()
-			t.reportUnreachable(m.To)
+			t.reportUnsent(m.To)
 			if m.Type == uint32(raftpb.MsgSnap) {
 				t.Raft.ReportSnapshot(m.To, raft.SnapshotFailure)
 			}
 		}
 	}
+}
+
+// reportUnsent counts a message to a member that was not sent, and notifies Raft.
+func (t *Transport) reportUnsent(id uint64) {
+	sentFailures.WithLabelValues(types.ID(id).String()).Inc()
+	t.reportUnreachable(id)
 }
 
 // reportUnreachable tells Raft that messages to a member were lost.
@@ -246,7 +281,7 @@ func (t *Transport) add(id types.ID, urls []string, remote bool) {
 	}
 	p, ok := t.peers[id]
 	if !ok {
-		p = newPeer(id)
+		p = t.newPeer(id)
 		t.peers[id] = p
 	}
 	p.remote = p.remote && remote

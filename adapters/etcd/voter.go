@@ -21,10 +21,11 @@ const ignoreLeader = "CampaignTransfer"
 // messages, evidence and campaigns in their order, so no heartbeat can come between a decision and
 // the vote or campaign that follows from it.
 type voter struct {
-	transport *Transport
-	raft      *serverRaft
-	inputs    chan voterInput
-	unsent    chan hawser.Message
+	transport    *Transport
+	raft         *serverRaft
+	inputs       chan voterInput
+	unsent       chan hawser.Message
+	unsentMemory queueMemory
 
 	// Only the goroutine of run uses the other fields.
 	log          logEnd
@@ -52,12 +53,13 @@ func newVoter(t *Transport) (*voter, error) {
 		return nil, err
 	}
 	return &voter{
-		transport: t,
-		raft:      r,
-		inputs:    make(chan voterInput, queueLength),
-		unsent:    make(chan hawser.Message, queueLength),
-		log:       logEnd{storage: r.storage},
-		quorum:    newQuorumCheck(r, t.node),
+		transport:    t,
+		raft:         r,
+		inputs:       make(chan voterInput, queueLength),
+		unsent:       make(chan hawser.Message, queueLength),
+		unsentMemory: queueMemory{shared: &t.memory},
+		log:          logEnd{storage: r.storage},
+		quorum:       newQuorumCheck(r, t.node),
 	}, nil
 }
 
@@ -91,6 +93,7 @@ func (v *voter) run() {
 		select {
 		case input := <-v.inputs:
 			if input.message != nil {
+				v.transport.messages.memory.remove(input.message.Size())
 				v.onMessage(input.message)
 			} else {
 				input.run()

@@ -5,6 +5,7 @@ partitions, snapshots and TLS. With the environment variable HAWSER_ETCD_TESTS=a
 them, which takes about 10 minutes.
 """
 
+import base64
 import glob
 import json
 import os
@@ -16,6 +17,7 @@ import subprocess
 import sys
 import time
 import unittest
+from unittest import mock
 
 sys.path[:0] = map(os.path.abspath, ("tests/packaging", "bench/etcd", "tests/situations"))
 import cluster  # noqa: E402
@@ -96,6 +98,25 @@ class NewestEtcdTest(unittest.TestCase):
         result = json.loads(writing.communicate()[0])
         self.assertEqual(0, result["missing"], result)
         self.assertGreater(result["puts"], 100, result)
+
+    def test_values_above_message_bytes_max_are_stored(self):
+        """Writes at the leader and at a follower, while the third member is down."""
+        with mock.patch.dict(os.environ, self.environment,
+                             HAWSER_OPTIONS="message_bytes_max=65536"):
+            members = cluster.Cluster(self.server, os.path.join(self.scratch, "large"), port=23020)
+            self.addCleanup(members.close)
+            members.members[2].kill()
+            values = {}
+            for number, size in enumerate(2 * [10] + 2 * [131072] + 8 * [20000] + 2 * [1000000]):
+                key = base64.b64encode(b"%d" % number).decode()
+                values[key] = base64.b64encode(os.urandom(size)).decode()
+                cluster.call(members.members[number % 2].client, "kv/put", key=key,
+                             value=values[key])
+            members.members[2].start()
+        for member in members.members:
+            for key, value in values.items():
+                stored = cluster.call(member.client, "kv/range", key=key)["kvs"][0]["value"]
+                self.assertTrue(stored == value, f"{member.name} has another value")
 
     def test_fast_elections(self) -> None:
         installed.run([sys.executable, ELECTIONS, self.server], env=self.environment)

@@ -1,0 +1,213 @@
+package rafthttp
+
+// An append or a proposal that fits into no message is the content of a call. It is never cut,
+// because a follower sends only the last of several rejections, which the leader would ignore.
+//
+// The request is the size of the content. The content consists of fields that follow their size: the
+// encoded message without the data of its entries, and then the data of each entry. All sizes have 8
+// bytes. The format is sent on the wire and must not change.
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"net"
+	"runtime"
+	"time"
+
+	"go.etcd.io/etcd/pkg/types"
+	"go.etcd.io/etcd/raft/raftpb"
+
+	"go.uber.org/zap"
+
+	"hawser"
+)
+
+// The endpoints for large messages. Each one responds when the message is in the queue for Raft.
+const (
+	largeAppendEndpoint   = "etcd.append"
+	largeProposalEndpoint = "etcd.propose"
+)
+
+const (
+	// How long a large message may make no progress.
+	largeStallLimit = time.Minute
+	// The size of the steps in which content is read and copied.
+	largeSegmentBytes = 1 << 20
+)
+
+var errLargeMalformed = errors.New("the large message is malformed")
+
+// sendLarge returns when a member has queued an append or a proposal for its Raft.
+func (t *Transport) sendLarge(ctx context.Context, p *peer, m *hawser.Message) error {
+	// Content could overtake earlier appends. A member without the endpoints would store all of it
+	// before refusing it.
+	if err := t.askLimits(ctx, p); err != nil {
+		return err
+	}
+	content, size, err := encodeLarge(m)
+	if err != nil {
+		return err
+	}
+	endpoint := largeAppendEndpoint
+	if m.Type == uint32(raftpb.MsgProp) {
+		endpoint = largeProposalEndpoint
+	}
+	_, err = t.node.CallWithContent(ctx, uint64(p.id), endpoint,
+		binary.BigEndian.AppendUint64(nil, size), &content,
+		hawser.ContentTimeouts{Stall: largeStallLimit, Response: largeStallLimit})
+	return err
+}
+
+// encodeLarge returns the content for a message, which refers to the data of its entries.
+func encodeLarge(m *hawser.Message) (content net.Buffers, size uint64, err error) {
+	bare := *m
+	bare.Entries = append([]hawser.Entry(nil), m.Entries...)
+	for i := range bare.Entries {
+		bare.Entries[i].Data = nil
+	}
+	converted, err := fromHawser(&bare)
+	if err != nil {
+		return nil, 0, err
+	}
+	add := func(field []byte) {
+		content = append(content, binary.BigEndian.AppendUint64(nil, uint64(len(field))), field)
+		size += 8 + uint64(len(field))
+	}
+	add(encode(&converted))
+	for i := range m.Entries {
+		add(m.Entries[i].Data)
+	}
+	return content, size, nil
+}
+
+// decodeLarge returns a message of this type, which refers to the content.
+func decodeLarge(content []byte, kind raftpb.MessageType) (*hawser.Message, error) {
+	isComplete := true
+	nextField := func() (field []byte) {
+		if len(content) < 8 || binary.BigEndian.Uint64(content) > uint64(len(content)-8) {
+			isComplete = false
+			return nil
+		}
+		end := 8 + binary.BigEndian.Uint64(content)
+		if end > 8 {
+			field = content[8:end:end]
+		}
+		content = content[end:]
+		return field
+	}
+	decoded, err := decode(nextField())
+	if err != nil || typeOf(&decoded) != kind {
+		return nil, errLargeMalformed
+	}
+	m := toHawser(&decoded)
+	for i := range m.Entries {
+		m.Entries[i].Data = nextField()
+	}
+	if !isComplete || len(content) > 0 || len(m.Entries) == 0 {
+		return nil, errLargeMalformed
+	}
+	return &m, nil
+}
+
+// largeEndpoint returns the function of the endpoint for a type of messages.
+func (t *Transport) largeEndpoint(kind raftpb.MessageType) func(*hawser.Request) {
+	return func(r *hawser.Request) {
+		if _, accepted := t.sender(r.From); !accepted || len(r.Data) != 8 {
+			r.Fail(hawser.RequestError, "the large message is not accepted")
+			return
+		}
+		t.running.Add(1)
+		go func() {
+			defer t.running.Done()
+			err := t.receiveLarge(r, kind)
+			if err == nil {
+				r.Respond(nil)
+				return
+			}
+			r.Fail(hawser.ServerError, err.Error())
+			if from := types.ID(r.From); t.ctx.Err() == nil {
+				receivedFailures.WithLabelValues(from.String()).Inc()
+				t.warnings.limited("cannot receive a large message", "",
+					zap.Stringer("remote-peer-id", from), zap.Error(err))
+			}
+		}()
+	}
+}
+
+// receiveLarge reads the content of a call, and queues its message for Raft.
+func (t *Transport) receiveLarge(r *hawser.Request, kind raftpb.MessageType) error {
+	queue := &t.messages
+	if kind == raftpb.MsgProp {
+		queue = &t.proposals
+	}
+	// The wait precedes the reading, so that repetitions for a stalled Raft take no memory.
+	ctx, cancel := context.WithTimeout(t.ctx, largeStallLimit)
+	defer cancel()
+	if !queue.memory.awaitRoom(ctx) {
+		return errors.New("too many messages wait for Raft")
+	}
+	content, err := readLarge(r.File, binary.BigEndian.Uint64(r.Data))
+	if err != nil {
+		return err
+	}
+	m, err := decodeLarge(content, kind)
+	if err != nil {
+		return err
+	}
+	p, accepted := t.sender(r.From)
+	// After evidence of a loss, the voter would take an append for a sign of life.
+	if !accepted || (kind == raftpb.MsgApp && p != nil && t.isLost(p)) {
+		return errors.New("the sender is lost")
+	}
+	if p != nil {
+		p.received.Add(float64(m.Size()))
+	}
+	t.enqueueAdmitted(r.From, m)
+	return nil
+}
+
+func (t *Transport) isLost(p *peer) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return p.lost
+}
+
+// readLarge returns all content, which must have this size. It takes memory as the bytes arrive.
+func readLarge(content io.Reader, size uint64) ([]byte, error) {
+	var segments [][]byte
+	for left := size; left > 0; {
+		count := uint64(largeSegmentBytes)
+		if left < count {
+			count = left
+		}
+		segment := make([]byte, count)
+		if _, err := io.ReadFull(content, segment); err != nil {
+			return nil, err
+		}
+		segments = append(segments, segment)
+		left -= count
+	}
+	// Only io.EOF shows that the source has confirmed the content.
+	switch _, err := io.ReadFull(content, make([]byte, 1)); err {
+	case io.EOF:
+		return joinSegments(segments, size), nil
+	case nil:
+		return nil, errLargeMalformed
+	default:
+		return nil, err
+	}
+}
+
+// joinSegments is bytes.Join, but lets other goroutines run after each segment. The garbage collector
+// would otherwise stop all of them until the end of the copy.
+func joinSegments(segments [][]byte, size uint64) []byte {
+	joined := make([]byte, 0, size)
+	for i, segment := range segments {
+		joined = append(joined, segment...)
+		segments[i] = nil
+		runtime.Gosched()
+	}
+	return joined
+}

@@ -1,0 +1,277 @@
+package rafthttp
+
+// Messages above message_bytes_max, and the option memory_bytes_max.
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"math/rand"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
+	"strings"
+	"testing"
+	"testing/iotest"
+	"time"
+
+	"go.etcd.io/etcd/raft/raftpb"
+
+	"hawser"
+)
+
+const (
+	lowLimit        = 64 << 10
+	lowLimitOption  = "message_bytes_max=65536"
+	lowMemory       = 16 << 20
+	lowMemoryOption = "memory_bytes_max=16777216"
+)
+
+// startPairWith returns two members with these options, of which the first knows the limits of both.
+func startPairWith(t *testing.T, first, second string) (*member, *member) {
+	t.Setenv("HAWSER_OPTIONS", first+" merge_runs=false")
+	a := startMember(t, 1, loopbackHost)
+	t.Setenv("HAWSER_OPTIONS", second+" merge_runs=false")
+	a, b := connect(t, a, startMember(t, 2, loopbackHost))
+	waitUntil(t, "the limits are known", func() bool {
+		a.mu.RLock()
+		defer a.mu.RUnlock()
+		return a.peers[2].limits == a.limits.lowerTo(b.limits)
+	})
+	return a, b
+}
+
+// appendWith returns an append with random entries of these sizes.
+func appendWith(index uint64, sizes ...int) raftpb.Message {
+	m := appendOf(index, index+uint64(len(sizes)), index)
+	for i, size := range sizes {
+		if size > 0 {
+			m.Entries[i].Data = make([]byte, size)
+			rand.Read(m.Entries[i].Data)
+		}
+	}
+	return m
+}
+
+func proposalWith(size int) raftpb.Message {
+	return raftpb.Message{Type: raftpb.MsgProp, From: 1, To: 2,
+		Entries: []raftpb.Entry{{Data: bytes.Repeat([]byte{7}, size)}}}
+}
+
+func (m *member) expect(t *testing.T, messages ...raftpb.Message) {
+	t.Helper()
+	for _, expected := range messages {
+		select {
+		case got := <-m.raft.received:
+			if !reflect.DeepEqual(got, expected) {
+				t.Fatalf("Raft gets a %v at %d instead of the %v at %d, or other fields", got.Type,
+					got.Index, expected.Type, expected.Index)
+			}
+		case <-time.After(patience):
+			t.Fatalf("Raft does not get the %v at %d", expected.Type, expected.Index)
+		}
+	}
+}
+
+func TestMessagesAboveLimitOfEitherMemberArriveUnchangedAndInOrder(t *testing.T) {
+	const limits = lowLimitOption + " message_entries_max=4"
+	for _, options := range [][2]string{{limits, ""}, {"", limits}} {
+		a, b := startPairWith(t, options[0], options[1])
+		appends := []raftpb.Message{appendWith(1, 10), appendWith(2, 2*lowLimit), appendWith(3, 10),
+			appendWith(4, lowLimit/2, 0, lowLimit/2), appendWith(7, 1, 1, 1, 1, 1), appendWith(12),
+			appendWith(12, 3<<20)}
+		appends[3].Entries[1].Type = raftpb.EntryConfChange
+		largest := lowLimit - countedBytesOfMessage - countedBytesOfEntry
+		for i := 0; i < 16; i++ {
+			appends = append(appends, appendWith(uint64(13+i), largest-8+i))
+		}
+		a.Send(appends)
+		b.expect(t, appends...)
+		a.Send([]raftpb.Message{proposalWith(2 * lowLimit)})
+		b.expect(t, proposalWith(2*lowLimit))
+	}
+}
+
+func TestRepeatedLargeAppendIsSentOnceWhileOtherMessagesPass(t *testing.T) {
+	a, b := startPairWith(t, lowLimitOption+" content_bytes_per_s_max=1000000", "")
+	large, marker := appendWith(1, 2<<20), appendWith(2, 10)
+	others := []raftpb.Message{{Type: raftpb.MsgHeartbeat, From: 1, To: 2, Term: 2}, proposalWith(10)}
+	a.Send([]raftpb.Message{large})
+	for _, other := range others {
+		a.reportUnreachable(2) // Ends the open probe.
+		a.Send([]raftpb.Message{large, other})
+	}
+	a.Send([]raftpb.Message{marker})
+	for range others {
+		if m := <-b.raft.received; m.Type == raftpb.MsgApp {
+			t.Fatal("a message has waited for the large append")
+		}
+	}
+	b.expect(t, large, marker)
+}
+
+func TestPatienceForProbeBeginsWhenItHasArrived(t *testing.T) {
+	var probe openProbe
+	sent := appendWith(1, probeBytesMin)
+	m := toHawser(&sent)
+	probe.admit(&m)
+	probe.sent = probe.sent.Add(-probePatience)
+	if probe.onDelivered(&m); probe.admit(&m) {
+		t.Error("the probe is repeated")
+	}
+}
+
+func TestAppendOfLaterTermEndsLargeOne(t *testing.T) {
+	a, b := startPairWith(t, lowLimitOption+" content_bytes_per_s_max=100000", "")
+	a.Send([]raftpb.Message{appendWith(1, 16<<20), appendWith(2, 10)})
+	waitUntil(t, "the transfer begins", func() bool {
+		p, _ := a.sender(2)
+		return p.appends.memory.used.Load() < 1<<20
+	})
+	later := appendWith(1, 10)
+	later.Term++
+	a.Send([]raftpb.Message{later})
+	b.expect(t, later)
+}
+
+func TestRaftGetsNoIncompleteOrMalformedLargeMessage(t *testing.T) {
+	a, b := startPair(t, loopbackHost)
+	contentOf := func(sent raftpb.Message) []byte {
+		m := toHawser(&sent)
+		content, _, err := encodeLarge(&m)
+		check(t, err)
+		return bytes.Join(content, nil)
+	}
+	valid := contentOf(appendWith(1, 100))
+	call := func(size int, content io.Reader) error {
+		_, err := a.node.CallWithContent(context.Background(), 2, largeAppendEndpoint,
+			binary.BigEndian.AppendUint64(nil, uint64(size)), content, hawser.ContentTimeouts{})
+		return err
+	}
+	exactly := func(content []byte) error { return call(len(content), bytes.NewReader(content)) }
+	for name, err := range map[string]error{
+		"huge size":  call(1<<50, bytes.NewReader(valid)),
+		"small size": call(len(valid)-1, bytes.NewReader(valid)),
+		"no end": call(len(valid),
+			io.MultiReader(bytes.NewReader(valid), iotest.ErrReader(errors.New("failed")))),
+		"cut entry":  exactly(valid[:len(valid)-1]),
+		"more bytes": exactly(append(valid[:len(valid):len(valid)], 0)),
+		"other type": exactly(contentOf(proposalWith(10))),
+		"nothing":    exactly(nil),
+	} {
+		if err == nil {
+			t.Errorf("%s: the content is accepted", name)
+		}
+	}
+	b.CutPeer(1)
+	if exactly(valid) == nil {
+		t.Error("the content of a member that is cut off is accepted")
+	}
+	b.MendPeer(1)
+	marker := appendWith(50, 1)
+	check(t, exactly(contentOf(marker)))
+	b.expect(t, marker)
+}
+
+func TestLargeAppendForMemberOfEarlierVersionIsLoggedOnce(t *testing.T) {
+	// The limit is that of the sender, and then that of the receiver.
+	for _, options := range [][2]string{{lowLimitOption, "268435456"}, {"", "65536"}} {
+		node, err := hawser.New(hawser.Options{NodeID: 2, Cluster: "7", Listen: "127.0.0.1:0",
+			More: map[string]string{"message_bytes_max": options[1]}}, hawser.Handler{})
+		check(t, err)
+		defer node.Close()
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			io.WriteString(w, strings.TrimPrefix(node.Address(), "127.0.0.1:")+"\n")
+		}))
+		defer server.Close()
+		t.Setenv("HAWSER_OPTIONS", options[0])
+		a := startMember(t, 1, loopbackHost)
+		a.AddPeer(2, []string{server.URL})
+		waitUntil(t, "the members are connected", func() bool { return !a.ActiveSince(2).IsZero() })
+		for index := uint64(1); index < 5; index++ {
+			a.Send([]raftpb.Message{appendWith(index, 2*lowLimit)})
+			a.expectWarning(t, "needs Hawser 0.2.2")
+		}
+		if count := a.warnings("needs Hawser 0.2.2"); count != 1 {
+			t.Errorf("%d warnings", count)
+		}
+	}
+}
+
+// startStalled returns a member with little memory, whose Raft takes a message only when it is read.
+func startStalled(t *testing.T) *member {
+	t.Setenv("HAWSER_OPTIONS", lowMemoryOption)
+	m := newMember(t, 2, loopbackHost)
+	m.raft.received = make(chan raftpb.Message)
+	return m.start(t)
+}
+
+func TestProposalsForStalledRaftTakeHalfOfMemory(t *testing.T) {
+	b, sent := startStalled(t), proposalWith(1<<20)
+	for i := 0; i < 100; i++ {
+		m := toHawser(&sent)
+		b.onMessage(1, 0, &m)
+	}
+	if count := len(b.proposals.waiting); count < 7 || count > 8 {
+		t.Errorf("%d proposals of 1 MiB wait", count)
+	}
+	waitUntil(t, "the memory is free again", func() bool {
+		select {
+		case <-b.raft.received:
+		default:
+		}
+		return b.memory.used.Load() == 0
+	})
+}
+
+func TestAppendsForStalledRaftWaitAtHalfOfMemory(t *testing.T) {
+	b, sent := startStalled(t), appendWith(1, 1<<20)
+	const count = 30
+	go func() {
+		for i := 0; i < count; i++ {
+			m := toHawser(&sent)
+			b.onMessage(1, 0, &m)
+		}
+	}()
+	waitUntil(t, "the queue is full", func() bool { return !b.messages.memory.hasRoom() })
+	for i := 0; i < count; i++ {
+		if waiting := len(b.messages.waiting); waiting > 8 {
+			t.Fatalf("%d appends of 1 MiB wait", waiting)
+		}
+		b.expect(t, sent)
+	}
+}
+
+func TestUnsentProposalsTakeHalfOfMemory(t *testing.T) {
+	t.Setenv("HAWSER_OPTIONS", "fast_election=on "+lowMemoryOption)
+	m := newMember(t, 1, loopbackHost)
+	m.Raft = newSmallServer(t)
+	m.start(t).AddPeer(oldLeader, newMember(t, oldLeader, loopbackHost).urls)
+	sent := proposalWith(1 << 20)
+	for i := 0; i < 100; i++ {
+		m.Send([]raftpb.Message{sent})
+	}
+	if count := len(m.voter.unsent); count != lowMemory/2>>20 {
+		t.Errorf("%d proposals of 1 MiB wait", count)
+	}
+	m.receive(raftpb.MsgHeartbeat, otherVoter, oldTerm)
+	if m.settled(); m.memory.used.Load() != 0 {
+		t.Errorf("%d bytes stay in use", m.memory.used.Load())
+	}
+}
+
+func TestAppendsBehindLargeOneTakeHalfOfMemory(t *testing.T) {
+	q := largeQueue{memory: queueMemory{shared: &sharedMemory{limit: lowMemory}}}
+	sent := appendWith(1, 1<<20)
+	m := toHawser(&sent)
+	for ; m.Index < 100 && q.offer(&m, true) != offerRefused; m.Index++ {
+	}
+	if len(q.waiting) != lowMemory/2>>20 {
+		t.Errorf("%d appends of 1 MiB wait", len(q.waiting))
+	}
+	if q.advance(context.Background(), true); q.memory.shared.used.Load() != 0 {
+		t.Error("memory stays in use after a failure")
+	}
+}
