@@ -50,7 +50,9 @@ type outgoingEntries struct {
 
 // outgoingEntry is the transfer of an entry. The lock of outgoingEntries guards hasArrived.
 type outgoingEntry struct {
-	term, index uint64 // A leader never replaces an entry during its term.
+	// Of the entry. The term of the request identifies nothing, because a leader that was deposed can
+	// still send requests of its term with the entries of its successor.
+	term, index uint64
 	ticket      uint64
 	cancel      context.CancelFunc
 	hasArrived  bool
@@ -71,7 +73,7 @@ func (o *outgoingEntries) send(ctx context.Context, node uint64, part *raft.Appe
 	defer cancel()
 	entry := part.Entries[0]
 	transfer := &outgoingEntry{
-		term: part.Term, index: entry.Index, ticket: rand.Uint64() | 1, cancel: cancel}
+		term: entry.Term, index: entry.Index, ticket: rand.Uint64() | 1, cancel: cancel}
 	if arrived := o.begin(node, transfer); arrived != nil {
 		return arrived.ticket, nil
 	}

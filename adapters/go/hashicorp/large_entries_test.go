@@ -161,6 +161,23 @@ func TestRepeatedAppendUsesEntryThatArrivedAfterItsStreamHadFailed(t *testing.T)
 	}
 }
 
+// After a backoff, Raft's replicateTo reads the log without checking that its server still leads. It
+// then sends the entries of a later leader in a request of its own term.
+func TestEntryThatHasArrivedIsNotUsedForItsReplacement(t *testing.T) {
+	leader, follower := newTransport(t, lowLimitOption), newTransport(t)
+	c := connect(t, leader, follower)
+	_, err := leader.outgoing.send(t.Context(), c.node, appendOf(1, 2*lowLimit), patience)
+	must(t, err)
+	request := appendOf(1, 2*lowLimit)
+	replacement := request.Entries[0]
+	replacement.Term++
+	replacement.Data[0]++
+	startAppends(t, c, request)
+	if _, got := nextAppend(t, follower); !bytes.Equal(got.Entries[0].Data, replacement.Data) {
+		t.Errorf("the entry of term %d has the bytes of another one", got.Entries[0].Term)
+	}
+}
+
 func TestEntriesWithoutAppendsDoNotPileUp(t *testing.T) {
 	leader, follower := newTransport(t), newTransport(t, lowMemoryOption)
 	c := connect(t, leader, follower)
