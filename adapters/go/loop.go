@@ -140,6 +140,11 @@ func (n *Node) logDroppedFields(from uint64, used, needed string) {
 
 // copied returns a copy of a record. Its words are aligned like the fields of the record.
 func copied(record *C.hawser_record) []byte {
+	if record.bytes > copyStepBytes {
+		large := buffer{words: make([]uint64, record.bytes/8)}
+		large.addInSteps(unsafe.Slice((*byte)(unsafe.Pointer(record)), record.bytes))
+		return large.bytes()
+	}
 	words := make([]uint64, record.bytes/8)
 	copy(words, unsafe.Slice((*uint64)(unsafe.Pointer(record)), len(words)))
 	return unsafe.Slice((*byte)(unsafe.Pointer(&words[0])), len(words)*8)

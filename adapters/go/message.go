@@ -84,6 +84,12 @@ func (b *buffer) add(data []byte) {
 	b.used += padded(len(data))
 }
 
+// addInSteps is add for large data.
+func (b *buffer) addInSteps(data []byte) {
+	copyInSteps(b.bytes()[b.used:], data)
+	b.used += padded(len(data))
+}
+
 // send passes the only record to Hawser, and returns its result.
 func (b *buffer) send(n *Node) error {
 	record := (*C.hawser_record)(unsafe.Pointer(&b.words[0]))
@@ -99,7 +105,11 @@ func (b *buffer) addMessage(p parcel) {
 	header := b.addMessageHeader(p.node, p.group, m)
 	for i := range m.Entries {
 		b.addEntryHeader(&m.Entries[i])
-		b.add(m.Entries[i].Data)
+		if data := m.Entries[i].Data; len(data) <= copyStepBytes {
+			b.add(data)
+		} else {
+			b.addInSteps(data)
+		}
 	}
 	b.addMessageEnd(m)
 	b.addUnknownFields(p.unknown)
@@ -207,7 +217,7 @@ func (r *reader) dataAtAddress(bytes C.uint32_t) []byte {
 		// Without this call, which older kernels refuse, the copy causes a fault for each new page.
 		_ = syscall.Madvise(data, madvisePopulateWrite)
 	}
-	copy(data, borrowed)
+	copyInSteps(data, borrowed)
 	return data
 }
 

@@ -1,0 +1,72 @@
+package hawser
+
+import (
+	"encoding/binary"
+	"runtime"
+	"syscall"
+	"testing"
+	"time"
+	"unsafe"
+)
+
+const (
+	copiedBytes = 64 << 20
+	markBytes   = 1 << 20 // The distance between two marks. The first one follows a record's header.
+)
+
+// pausesDuring repeatedly stops all goroutines, as the garbage collector does, while duplicate copies
+// source. Each pause changes marks in source. Returns the number of different marks in the copy.
+func pausesDuring(source []byte, duplicate func() []byte) int {
+	result := make(chan []byte, 1)
+	go func() { result <- duplicate() }()
+	var stats runtime.MemStats
+	for mark := byte(0); len(result) == 0; mark++ {
+		runtime.ReadMemStats(&stats)
+		for i := markBytes; i < len(source); i += markBytes {
+			source[i] = mark
+		}
+		time.Sleep(100 * time.Microsecond)
+	}
+	data, marks := <-result, map[byte]bool{}
+	for i := markBytes; i < len(source); i += markBytes {
+		marks[data[i]] = true
+	}
+	return len(marks)
+}
+
+// callWithRecord converts memory to a type of C, which a test cannot name.
+func callWithRecord[Record any](function func(*Record) []byte, memory []byte) []byte {
+	return function((*Record)(unsafe.Pointer(&memory[0])))
+}
+
+func TestCopyOfLargeEntryDoesNotDelayGarbageCollector(t *testing.T) {
+	// The race detector ignores mappings.
+	source, err := syscall.Mmap(-1, 0, copiedBytes, syscall.PROT_READ|syscall.PROT_WRITE,
+		syscall.MAP_PRIVATE|syscall.MAP_ANON)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Munmap(source)
+	binary.NativeEndian.PutUint32(source, copiedBytes) // The size of the record.
+	address := binary.NativeEndian.AppendUint64(nil, uint64(uintptr(unsafe.Pointer(&source[0]))))
+	for name, duplicate := range map[string]func() []byte{
+		"received at an address": func() []byte {
+			return (&reader{record: address}).dataAtAddress(copiedBytes)
+		},
+		"received in a record": func() []byte { return callWithRecord(copied, source) },
+		"sent": func() []byte {
+			p := parcelOf(1, 0, &Message{Entries: []Entry{{Data: source}}})
+			b := newBuffer(p.size())
+			b.addMessage(p)
+			return b.bytes()[b.used-copiedBytes:]
+		},
+	} {
+		// One change of the marks can overlap a copy that no pause interrupts.
+		for deadline := time.Now().Add(patience); pausesDuring(source, duplicate) <= 2; {
+			if time.Now().After(deadline) {
+				t.Errorf("no pause interrupts the copy of an entry that is %s", name)
+				break
+			}
+		}
+	}
+}
