@@ -32,7 +32,7 @@ const (
 	offerQueued                       // The message waits.
 	offerActivated                    // The message waits, and the caller must start drainLarge.
 	offerRepeated                     // The message is dropped, because it repeats one in the queue.
-	offerRefused                      // The message is lost, because the queue is full.
+	offerRefused                      // The message is lost.
 )
 
 // offer takes a message if it is large, or if it is an append that must not overtake a large one.
@@ -69,6 +69,16 @@ func (q *largeQueue) dropTermsBefore(term uint64) {
 	if len(q.waiting) > 0 && q.waiting[0].Term < term {
 		q.dropWaiting()
 	}
+}
+
+// dropAll drops the waiting messages, and ends the transfer of the current one.
+func (q *largeQueue) dropAll() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.cancel != nil {
+		q.cancel()
+	}
+	q.dropWaiting()
 }
 
 // has returns true if an append with the first entry of m waits or is being sent. Requires the lock.

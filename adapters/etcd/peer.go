@@ -76,6 +76,22 @@ func (p *peer) queueFor(m *hawser.Message) *largeQueue {
 	return nil
 }
 
+// offer passes an append or a proposal to its queue. Requires Transport.mu.
+//
+// A large proposal never waits for a connection. A transfer would wait for a minute, and the write
+// could then replace a newer value of a client that has given up.
+func (p *peer) offer(m *hawser.Message) offerResult {
+	q := p.queueFor(m)
+	if q == nil {
+		return offerBypassed
+	}
+	isLarge := !p.limits.allow(m)
+	if isLarge && q == &p.proposals && p.activeSince.IsZero() {
+		return offerRefused
+	}
+	return q.offer(m, isLarge)
+}
+
 // wake makes all routes request the addresses, which change when the member restarts.
 func (p *peer) wake() {
 	for _, r := range p.routes {

@@ -1,7 +1,7 @@
 package rafthttp
 
 // Applies the option memory_bytes_max to the adapter's queues, with the rule of Hawser's own: a queue
-// may take as much of the limit as is left free, and an empty queue takes one message of any size.
+// may take as much of the limit as is left free, and a short queue takes one message of any size.
 
 import (
 	"context"
@@ -9,8 +9,12 @@ import (
 	"time"
 )
 
-// How often a message that waits for room looks at its queue.
-const roomCheckInterval = time.Millisecond
+const (
+	// How often a message that waits for room looks at its queue.
+	roomCheckInterval = time.Millisecond
+	// A queue with fewer bytes has room even if a large message in another one has taken all memory.
+	shortQueueBytes = 256 << 10
+)
 
 // sharedMemory counts the bytes in all queues of a transport. Any goroutine can use it.
 type sharedMemory struct {
@@ -26,7 +30,7 @@ type queueMemory struct {
 
 func (q *queueMemory) hasRoom() bool {
 	own := q.used.Load()
-	return own <= 0 || uint64(own+q.shared.used.Load()) < q.shared.limit
+	return own < shortQueueBytes || uint64(own+q.shared.used.Load()) < q.shared.limit
 }
 
 // awaitRoom returns false if ctx ends before the queue has room.

@@ -191,6 +191,9 @@ func (t *Transport) setActive(id types.ID, since time.Time) {
 		p = t.newPeer(id)
 		t.peers[id] = p
 	}
+	if since.IsZero() {
+		p.proposals.dropAll() // See peer.offer.
+	}
 	if since.IsZero() && len(p.routes) == 0 {
 		delete(t.peers, id)
 		return

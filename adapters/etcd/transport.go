@@ -208,11 +208,7 @@ func (t *Transport) Send(msgs []message) {
 			t.voter.keepUnsent(m)
 			continue
 		}
-		result := offerBypassed
-		if q := p.queueFor(&m); q != nil {
-			result = q.offer(&m, !p.limits.allow(&m))
-		}
-		switch result {
+		switch p.offer(&m) {
 		case offerBypassed:
 			accepted = append(accepted, hawser.Envelope{Node: m.To, Message: m})
 		case offerActivated:

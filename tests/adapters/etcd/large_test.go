@@ -136,6 +136,27 @@ func TestAppendOfLaterTermEndsLargeOne(t *testing.T) {
 	b.expect(t, later)
 }
 
+// A proposal that arrives after its client has given up could replace a newer value.
+func TestLargeProposalDoesNotWaitForConnection(t *testing.T) {
+	t.Setenv("HAWSER_OPTIONS", lowLimitOption)
+	a, b := startMember(t, 1, loopbackHost), newMember(t, 2, loopbackHost)
+	a.AddPeer(2, b.urls)
+	a.Send([]raftpb.Message{proposalWith(3 * lowLimit)})
+	connect(t, a, b.start(t))
+	a.Send([]raftpb.Message{proposalWith(2 * lowLimit)})
+	b.expect(t, proposalWith(2*lowLimit))
+}
+
+func TestLostConnectionEndsLargeProposals(t *testing.T) {
+	a, b := startPairWith(t, lowLimitOption+" content_bytes_per_s_max=1000000", "")
+	a.Send([]raftpb.Message{proposalWith(32 << 20), proposalWith(3 * lowLimit)})
+	waitUntil(t, "the transfer begins", func() bool { return a.memory.used.Load() < 1<<20 })
+	a.setActive(2, time.Time{})
+	a.setActive(2, time.Now())
+	a.Send([]raftpb.Message{proposalWith(2 * lowLimit)})
+	b.expect(t, proposalWith(2*lowLimit))
+}
+
 func TestRaftGetsNoIncompleteOrMalformedLargeMessage(t *testing.T) {
 	a, b := startPair(t, loopbackHost)
 	contentOf := func(sent raftpb.Message) []byte {
@@ -224,6 +245,24 @@ func TestProposalsForStalledRaftTakeHalfOfMemory(t *testing.T) {
 		}
 		return b.memory.used.Load() == 0
 	})
+}
+
+func TestSmallProposalsPassWhileLargeAppendTakesAllMemory(t *testing.T) {
+	b, absent := startStalled(t), newMember(t, 3, loopbackHost)
+	b.AddPeer(3, absent.urls)
+	large := appendWith(1, lowMemory)
+	m := toHawser(&large)
+	p, _ := b.sender(3)
+	p.appends.offer(&m, true)
+	const count = 100
+	sent := proposalWith(100)
+	for i := 0; i < count; i++ {
+		m := toHawser(&sent)
+		b.onMessage(1, 0, &m)
+	}
+	if waiting := len(b.proposals.waiting); waiting < count-1 { // Raft can have one.
+		t.Errorf("%d of %d proposals wait", waiting, count)
+	}
 }
 
 func TestAppendsForStalledRaftWaitAtHalfOfMemory(t *testing.T) {
