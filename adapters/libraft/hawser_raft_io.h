@@ -26,7 +26,8 @@
  * Entries. If the length of an entry is no multiple of 8, raft_apply returns RAFT_INVALID,
  * raft_errmsg names the length, and nothing is stored or sent. libraft 0.22 has then freed the
  * buffer and counted the entry, so its server must be restarted. The limits in the options bound
- * the memory that a slow follower takes in the transport, but not the length of libraft's log.
+ * the memory that a slow follower takes in the transport, but not the length of libraft's log. A
+ * follower accepts no further entries while half of the memory of its container waits for its disk.
  *
  * Snapshots. The leader and the follower each hold a snapshot in memory once, in addition to what
  * raft_uv needs to compress it. A transfer ends only if it makes no progress for libraft's
@@ -66,7 +67,7 @@ struct hawser_raft_io_options {
   const char* tls_ca_file;
   int allow_insecure_network;
   int grpc_only; /* Never use RDMA. */
-  /* Maximum size of a message, and so of an entry. At most 500 MiB. */
+  /* Maximum size of a message, at most 500 MiB. A larger entry is sent as content. */
   uint32_t message_bytes_max;
   uint32_t append_bytes_max;       /* Maximum bytes of entries in one message. */
   uint32_t append_queue_bytes_max; /* Maximum bytes of entries queued for one follower. */

@@ -16,7 +16,8 @@
 // - TimeoutNow is a MsgTimeoutNow with `index` and `log_term` of the last entry.
 //
 // Appends use the lane APPEND, snapshots BULK, and all others URGENT. The entries of a received
-// append are copied into two blocks of raft_malloc.
+// append are copied into two blocks of raft_malloc. An entry that is too large for a message is
+// the content of a call to "libraft.append" (large_entry.h).
 
 #include <cstddef>
 #include <memory>

@@ -1,15 +1,23 @@
 #include "adapters/libraft/raft_network.h"
 
 #include <algorithm>
+#include <new>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "adapters/libraft/follower_progress.h"
+#include "adapters/libraft/large_entry.h"
 #include "base/log.h"
 
 namespace hawser::libraft {
 namespace {
+
+// What a message with one entry counts in addition to its data (Options::message_bytes_max).
+constexpr size_t kOneEntryOverheadBytes = 224 + 42;
+
+constexpr char kDiskIsBehind[] = "too many entries wait for the disk (memory_bytes_max)";
+constexpr char kNoMemoryForCopy[] = "out of memory while copying entries";
 
 const char* KindOf(const raft_message& message) {
   switch (message.type) {
@@ -30,11 +38,12 @@ const char* KindOf(const raft_message& message) {
   }
 }
 
-// Returns true if `server` leads and sends appends to `node` without waiting for responses.
+// Returns true if `server` is known to send appends to `node` without waiting for responses.
 bool Pipelines(const raft& server, NodeId node) {
 #ifdef HAWSER_LIBRAFT_0_22
-  // This version ignores the status of a send. Only append_queue_bytes_max limits its probes.
-  return true;
+  // This version does not export the state, and ignores the status of a send. An append that begins
+  // where the one before it began is a probe, or follows one immediately.
+  return false;
 #else
   const raft_progress* const progress = ProgressOf(server, node);
   return progress != nullptr && progress->state == kPipelineState;
@@ -61,15 +70,31 @@ bool SharesBatch(const raft_append_entries& append, unsigned count) {
                      [](const raft_entry& entry) { return entry.batch != nullptr; });
 }
 
-// Copies the data of `entries` to `owner`, and makes `entries` refer to the copy.
-void MoveToCopy(std::vector<EntryView>* entries, SendRequest* owner) {
-  for (const EntryView& entry : *entries) owner->held_bytes += entry.data.size();
-  owner->copy = std::make_unique<char[]>(owner->held_bytes);
-  char* at = owner->copy.get();
+// Returns a copy of the data of `entries`, and makes `entries` refer to it. Returns nullptr if
+// there is no memory.
+std::unique_ptr<char[]> MoveToCopy(std::vector<EntryView>* entries) {
+  size_t bytes = 0;
+  for (const EntryView& entry : *entries) bytes += entry.data.size();
+  std::unique_ptr<char[]> copy(new (std::nothrow) char[bytes]);
+  if (copy == nullptr) return nullptr;
+  char* at = copy.get();
   for (EntryView& entry : *entries) {
     entry.data = absl::string_view(at, entry.data.copy(at, entry.data.size()));
     at += entry.data.size();
   }
+  return copy;
+}
+
+// Returns the heartbeat with which a pipelining leader follows `message`, an append with entries.
+// A heartbeat in front of the entries would not be safe: without MatchedLog, as in earlier versions
+// of Hawser, a follower would confirm the entries of an earlier leader that it has in their place.
+raft_message HeartbeatAfter(raft_message message) {
+  raft_append_entries& append = message.append_entries;
+  append.prev_log_index += append.n_entries;
+  append.prev_log_term = append.entries[append.n_entries - 1].term;
+  append.entries = nullptr;
+  append.n_entries = 0;
+  return message;
 }
 
 }  // namespace
@@ -78,6 +103,7 @@ RaftNetwork::RaftNetwork(raft_io* io, const RaftIoOptions& options)
     : io_(io),
       options_(options),
       requests_([this](NodeId node) { return Pipelines(*server(), node); }),
+      large_entry_sender_(io, &requests_),
       snapshot_sender_(io, &requests_),
       snapshot_installer_(io, &members_),
       leader_watch_(io, options.group) {
@@ -95,7 +121,18 @@ absl::Status RaftNetwork::Open(raft_id id, const char* address) {
   auto transport = Transport::Create(options_.transport, this);
   if (!transport.ok()) return transport.status();
   transport_ = *std::move(transport);
-  return absl::OkStatus();
+  // Like a queue of the transport, entries or snapshots for a stalled disk leave half of it free.
+  const uint64_t memory_bytes_max = options_.transport.memory_bytes_max_or_default();
+  disk_backlog_.set_bytes_max(memory_bytes_max / 2);
+  snapshot_installer_.set_waiting_bytes_max(memory_bytes_max / 2);
+  EndpointOptions callers;
+  callers.provisional = true;  // A server that joins does not know its leader as a peer.
+  return transport_->RegisterContentEndpoint(
+      kLargeEntryEndpoint,
+      [this](const Caller& caller, absl::string_view request) {
+        return OnLargeEntry(caller.node, request);
+      },
+      callers);
 }
 
 absl::Status RaftNetwork::Start(raft_io_recv_cb receive) {
@@ -134,12 +171,18 @@ void RaftNetwork::Send(raft_io_send* request, const raft_message& message,
 void RaftNetwork::SendAppend(SendRequest* request, const raft_message& message) {
   const raft_append_entries& append = message.append_entries;
   if (append.n_entries == 0) return SendSmall(request, message);
+  const size_t entry_bytes_max =
+      std::min(options_.transport.message_bytes_max - kOneEntryOverheadBytes,
+               follower_limits_.EntryBytesMax(request->node));
+  if (append.entries[0].buf.len > entry_bytes_max) return SendLargeEntry(request, message);
+  if (follower_limits_.TakeNeedOfHeartbeat(request->node)) PassHeartbeat(HeartbeatAfter(message));
   request->place = {append.term, append.prev_log_index};
   // libraft repeats a probe with each heartbeat. On a slow link, the copies would fill the queue,
   // and each step of the search for the end of a follower's log would wait behind them.
   if (requests_.RepeatsHeldProbe(*request)) return requests_.Finish(request, 0);
-  const uint32_t bytes_max =
-      kIgnoresSendStatus ? options_.transport.message_bytes_max / 2 : options_.append_bytes_max;
+  const size_t bytes_max = std::min<size_t>(
+      kIgnoresSendStatus ? options_.transport.message_bytes_max / 2 : options_.append_bytes_max,
+      follower_limits_.AppendBytesMax(request->node));
   const unsigned count = EntriesWithin(append, bytes_max, options_.transport.message_entries_max);
   for (unsigned i = 0; i < count; ++i) request->held_bytes += append.entries[i].buf.len;
   const uint64_t held_bytes = requests_.held_bytes(request->node);
@@ -154,12 +197,8 @@ void RaftNetwork::SendAppend(SendRequest* request, const raft_message& message) 
   const absl::Status shown =
       ViewOfRaftMessage(options_.transport.node_id, message, count, &parts_, &view);
   if (!shown.ok()) return Refuse(request, message, shown.message());
-  SendRequest* lender = request;
-  if (SharesBatch(append, count)) {
-    lender = requests_.Open(/*request=*/nullptr, /*callback=*/nullptr, request->node);
-    lender->place = request->place;
-    MoveToCopy(&parts_.entries, lender);
-  }
+  SendRequest* const lender = LenderOf(request, append, count);
+  if (lender == nullptr) return Refuse(request, message, kNoMemoryForCopy);
   const SendResult result = Pass(message, view, requests_.HoldOf(lender));
   if (result != SendResult::kAccepted) {
     if (lender != request) requests_.Finish(lender, 0);
@@ -173,6 +212,38 @@ void RaftNetwork::SendAppend(SendRequest* request, const raft_message& message) 
   sent_until = append.prev_log_index + count;
 }
 
+void RaftNetwork::SendLargeEntry(SendRequest* request, const raft_message& message) {
+  const raft_append_entries& append = message.append_entries;
+  raft_message heartbeat = HeartbeatAfter(message);
+  const bool must_send =
+      large_entry_sender_.MustSend(request->node, append, &heartbeat.append_entries);
+  const SendResult result = PassHeartbeat(heartbeat);
+  if (result != SendResult::kAccepted) return Refuse(request, message, SendResultName(result));
+  if (!must_send) return requests_.Finish(request, RAFT_NOCONNECTION);
+  MessageView view;
+  const absl::Status shown =
+      ViewOfRaftMessage(options_.transport.node_id, message, 1, &parts_, &view);
+  if (!shown.ok()) return Refuse(request, message, shown.message());
+  SendRequest* const lender = LenderOf(request, append, 1);
+  if (lender == nullptr) return Refuse(request, message, kNoMemoryForCopy);
+  if (append.n_entries > 1) request->status = RAFT_NOCONNECTION;
+  large_entry_sender_.Send(transport_.get(), options_.group, view, lender);
+  if (lender != request) requests_.Finish(request, request->status);
+}
+
+SendRequest* RaftNetwork::LenderOf(SendRequest* request, const raft_append_entries& append,
+                                   unsigned count) {
+  if (!SharesBatch(append, count)) return request;
+  std::unique_ptr<char[]> copy = MoveToCopy(&parts_.entries);
+  if (copy == nullptr) return nullptr;
+  SendRequest* const lender =
+      requests_.Open(/*request=*/nullptr, /*callback=*/nullptr, request->node);
+  lender->place = request->place;
+  lender->held_bytes = request->held_bytes;
+  lender->copy = std::move(copy);
+  return lender;
+}
+
 void RaftNetwork::SendSnapshot(SendRequest* request, const raft_message& message) {
   const LogScope log(options_.transport.node_id, &options_.transport.log_sink);
   MessageView view;
@@ -184,6 +255,7 @@ void RaftNetwork::SendSnapshot(SendRequest* request, const raft_message& message
   }
   const absl::string_view data = std::exchange(parts_.snapshot.data, {});
   sent_ = true;
+  large_entry_sender_.Cancel(transport_.get(), request->node);
   snapshot_sender_.Send(transport_.get(), options_.group, view, data, request);
 }
 
@@ -197,6 +269,13 @@ void RaftNetwork::SendSmall(SendRequest* request, const raft_message& message) {
   const SendResult result = Pass(message, view, Hold());
   if (result != SendResult::kAccepted) return Refuse(request, message, SendResultName(result));
   requests_.Finish(request, 0);
+}
+
+SendResult RaftNetwork::PassHeartbeat(const raft_message& heartbeat) {
+  MessageView view;
+  const absl::Status shown =
+      ViewOfRaftMessage(options_.transport.node_id, heartbeat, 0, &parts_, &view);
+  return shown.ok() ? Pass(heartbeat, view, Hold()) : SendResult::kMalformed;
 }
 
 SendResult RaftNetwork::Pass(const raft_message& message, const MessageView& view, Hold hold) {
@@ -233,6 +312,8 @@ void RaftNetwork::AddPeer(NodeId node, const char* address) {
 void RaftNetwork::BeforeTick() {
   const LogScope log(options_.transport.node_id, &options_.transport.log_sink);
   UpdateMembers();
+  follower_limits_.Raise(io_->time(io_));
+  large_entry_sender_.CancelOutdated(transport_.get());
   snapshot_sender_.RestartTimeLimits(transport_.get());
   matched_log_.set_receives_snapshot(true);
   snapshot_installer_.Advance(receive_);
@@ -247,6 +328,7 @@ void RaftNetwork::UpdateMembers() {
       AddPeer(change.node, change.address.c_str());
       continue;
     }
+    large_entry_sender_.Cancel(transport_.get(), change.node);
     transport_->RemovePeer(change.node).IgnoreError();  // AddPeer has added it.
     requests_.OnOutage(change.node);
   }
@@ -289,17 +371,34 @@ bool RaftNetwork::Read(NodeId from, GroupId group, const MessageView& view, raft
       view.from == from && group == options_.group
           ? RaftMessageOfView(view, members_.AddressOf(from), message)
           : absl::InvalidArgumentError("the message names another sender or another group");
-  if (!status.ok() && LogThis(++malformed_)) {
-    Log(LogLevel::kWarning,
-        absl::StrCat("libraft: dropped a message from server ", from, ": ", status.message(), "; ",
-                     malformed_, " messages dropped so far"));
-  }
+  if (!status.ok()) LogDropped(from, "a message", status.message());
   return status.ok();
+}
+
+// libraft takes an append without its entries as a heartbeat. It rejects the next append, after
+// which the leader repeats the entries once for each heartbeat.
+bool RaftNetwork::ReadWithinMemory(NodeId from, GroupId group, const MessageView& view,
+                                   raft_message* message) {
+  if (view.entries.empty()) return Read(from, group, view, message);
+  if (disk_backlog_.full()) {
+    LogDropped(from, "entries", kDiskIsBehind);
+  } else if (Read(from, group, view, message)) {
+    return true;
+  }
+  MessageView heartbeat = view;
+  heartbeat.entries = {};
+  return Read(from, group, heartbeat, message);
+}
+
+void RaftNetwork::LogDropped(NodeId from, absl::string_view what, absl::string_view why) {
+  if (!LogThis(++dropped_)) return;
+  Log(LogLevel::kWarning, absl::StrCat("libraft: dropped ", what, " from server ", from, ": ", why,
+                                       "; ", dropped_, " messages dropped so far"));
 }
 
 void RaftNetwork::OnMessage(NodeId from, GroupId group, const MessageView& view, Lease lease) {
   raft_message message;
-  if (!Read(from, group, view, &message)) return;
+  if (!ReadWithinMemory(from, group, view, &message)) return;
   received_ = true;
   if (message.type == RAFT_IO_INSTALL_SNAPSHOT) {
     // Earlier versions of Hawser send a snapshot as one message.
@@ -308,11 +407,28 @@ void RaftNetwork::OnMessage(NodeId from, GroupId group, const MessageView& view,
   }
   if (message.type == RAFT_IO_APPEND_ENTRIES_RESULT &&
       message.append_entries_result.rejected != 0) {
+    large_entry_sender_.OnRejection(from, message.append_entries_result.rejected);
     AmendRejection(&message);
     return leader_watch_.PassRejection(receive_, &message);
   }
-  if (message.type == RAFT_IO_APPEND_ENTRIES) matched_log_.OnAppend(message.append_entries);
+  if (message.type == RAFT_IO_APPEND_ENTRIES) return ReceiveAppend(&message);
   receive_(io_, &message);
+}
+
+void RaftNetwork::ReceiveAppend(raft_message* message) {
+  matched_log_.OnAppend(message->append_entries);
+  receive_(io_, message);
+}
+
+absl::StatusOr<CallContent> RaftNetwork::OnLargeEntry(NodeId from, absl::string_view request) {
+  if (disk_backlog_.full()) return absl::ResourceExhaustedError(kDiskIsBehind);
+  auto writer = MakeLargeEntryWriter(from, options_.group, request, [this](raft_message* append) {
+    append->server_address = members_.AddressOf(append->server_id);
+    received_ = true;
+    ReceiveAppend(append);
+  });
+  if (!writer.ok()) return writer.status();
+  return CallContent{nullptr, *std::move(writer)};
 }
 
 std::unique_ptr<ContentWriter> RaftNetwork::OnSnapshot(NodeId from, GroupId group,
@@ -336,7 +452,11 @@ void RaftNetwork::AmendRejection(raft_message* message) const {
 
 // Messages whose callbacks have already reported success are not reported as lost. libraft
 // discovers the gap with its next append.
-void RaftNetwork::OnUnreachable(NodeId node, const LossReport& report) { requests_.OnOutage(node); }
+void RaftNetwork::OnUnreachable(NodeId node, const LossReport& report) {
+  requests_.OnOutage(node);
+  const Tally too_large = report.by_reason[static_cast<int>(LossReason::kOverPeerLimit)];
+  if (too_large.messages != 0) follower_limits_.OnLoss(node, too_large, io_->time(io_));
+}
 
 // Returns false while this server knows no leader, since its configuration may be outdated: a
 // server that was removed may have been added again, and may be the leader.

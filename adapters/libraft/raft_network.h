@@ -8,6 +8,10 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "adapters/libraft/disk_backlog.h"
+#include "adapters/libraft/follower_limits.h"
+#include "adapters/libraft/large_entry_sender.h"
 #include "adapters/libraft/leader_watch.h"
 #include "adapters/libraft/libraft.h"
 #include "adapters/libraft/matched_log.h"
@@ -62,6 +66,7 @@ class RaftNetwork final : public RaftHandler {
   // Returns nullptr before Open and after Close.
   Transport* transport() { return transport_.get(); }
   LeaderWatch* leader_watch() { return &leader_watch_; }
+  DiskBacklog* disk_backlog() { return &disk_backlog_; }
   // Returns the options of the transport, which can be changed until Open.
   Options* transport_options() { return &options_.transport; }
 
@@ -78,12 +83,27 @@ class RaftNetwork final : public RaftHandler {
 
   raft* server() const { return static_cast<raft*>(io_->data); }
   void SendAppend(SendRequest* request, const raft_message& message);
+  // Sends a heartbeat instead of an append whose first entry is too large for a message, and that
+  // entry as content unless it was sent before.
+  void SendLargeEntry(SendRequest* request, const raft_message& message);
+  // Returns the owner of the first `count` entries of `append`, which `parts_` must show:
+  // `request`, or a new request with a copy of them. Returns nullptr if there is no memory for the
+  // copy.
+  SendRequest* LenderOf(SendRequest* request, const raft_append_entries& append, unsigned count);
   void SendSnapshot(SendRequest* request, const raft_message& message);
   void SendSmall(SendRequest* request, const raft_message& message);
   void UpdateMembers();
   // Converts a message of `from`. Returns false, and logs at a limited rate, if it is not a message
   // of libraft.
   bool Read(NodeId from, GroupId group, const MessageView& view, raft_message* message);
+  // Like Read. Leaves out the entries of an append if there is no room for them.
+  bool ReadWithinMemory(NodeId from, GroupId group, const MessageView& view, raft_message* message);
+  void LogDropped(NodeId from, absl::string_view what, absl::string_view why);
+  // Handles a call to kLargeEntryEndpoint.
+  absl::StatusOr<CallContent> OnLargeEntry(NodeId from, absl::string_view request);
+  void ReceiveAppend(raft_message* message);
+  // Passes an append without entries to the transport.
+  SendResult PassHeartbeat(const raft_message& heartbeat);
   // Passes `view` to the transport. If the receiver is not a peer, adds it first.
   SendResult Pass(const raft_message& message, const MessageView& view, Hold hold);
   void AddPeer(NodeId node, const char* address);
@@ -98,6 +118,9 @@ class RaftNetwork final : public RaftHandler {
   SendRequests requests_;
   RaftMembers members_;
   ViewParts parts_;
+  FollowerLimits follower_limits_;
+  LargeEntrySender large_entry_sender_;
+  DiskBacklog disk_backlog_;
   SnapshotSender snapshot_sender_;
   SnapshotInstaller snapshot_installer_;
   LeaderWatch leader_watch_;
@@ -107,7 +130,7 @@ class RaftNetwork final : public RaftHandler {
   absl::flat_hash_map<NodeId, raft_index> sent_until_;
   bool received_ = false;  // libraft has received a message since the last Turn has begun.
   uint64_t refused_ = 0;
-  uint64_t malformed_ = 0;
+  uint64_t dropped_ = 0;
   std::unique_ptr<Transport> transport_;
 };
 

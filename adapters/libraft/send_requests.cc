@@ -44,7 +44,7 @@ void SendRequests::Released(void* argument) {
   destination.held_bytes -= request->held_bytes;
   if (destination.last_held == request) destination.last_held = nullptr;
   request->released = true;
-  if (!request->snapshot || request->settled) self->due_.push_back(request);
+  if (!request->transfer || request->settled) self->due_.push_back(request);
 }
 
 uint64_t SendRequests::held_bytes(NodeId node) const {
@@ -58,7 +58,7 @@ bool SendRequests::RepeatsHeldProbe(const SendRequest& request) const {
   return found->second.last_held->place == request.place && !pipelines_(request.node);
 }
 
-void SendRequests::OnSnapshotEnded(SendRequest* request, int status) {
+void SendRequests::OnTransferEnded(SendRequest* request, int status) {
   request->settled = true;
   request->status = status;
   if (request->released) due_.push_back(request);

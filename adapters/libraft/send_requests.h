@@ -29,9 +29,9 @@ struct SendRequest {
   bool append = false;
   // The term of an append with entries, and the index before them.
   std::pair<raft_term, raft_index> place;
-  // True for a snapshot. Its callback waits until the transfer of the snapshot has ended
+  // True for a snapshot or a large entry. Its callback waits until its transfer has ended
   // (`settled`).
-  bool snapshot = false;
+  bool transfer = false;
   bool released = false;  // Hawser has released the Hold.
   bool settled = false;
   std::unique_ptr<char[]> copy;  // The lent bytes, if they are not libraft's.
@@ -44,8 +44,9 @@ struct SendRequest {
 // libraft has loaded at its start are copied, because it can free them earlier.
 //
 // The status of a callback is 0, or RAFT_NOCONNECTION if the connection to the node was lost before
-// the request was complete; libraft then probes the node. A snapshot is complete when the adapter
-// of the follower has passed it to libraft. Other requests are complete when their bytes were sent.
+// the request was complete; libraft then probes the node. A snapshot or a large entry is complete
+// when the adapter of the follower has passed it to libraft. Other requests are complete when their
+// bytes were sent.
 //
 // Each RaftNetwork owns one. Must be used on the thread that runs the libuv loop.
 class SendRequests {
@@ -80,8 +81,8 @@ class SendRequests {
   // accepted for this node has the same place and was not released yet.
   bool RepeatsHeldProbe(const SendRequest& request) const;
 
-  // Records that the transfer of a snapshot has ended, with the status for its callback.
-  void OnSnapshotEnded(SendRequest* request, int status);
+  // Records that the transfer of `request` has ended, with the status for its callback.
+  void OnTransferEnded(SendRequest* request, int status);
   // Records that the connection to `node` was lost, or that `node` was removed.
   void OnOutage(NodeId node);
 

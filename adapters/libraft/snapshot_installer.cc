@@ -1,10 +1,9 @@
 #include "adapters/libraft/snapshot_installer.h"
 
-#include <algorithm>
-#include <cstring>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "adapters/libraft/growing_buffer.h"
 #include "base/log.h"
 
 namespace hawser::libraft {
@@ -19,7 +18,9 @@ constexpr size_t kSnapshotBytesMax = size_t{64} << 30;
 class SnapshotInstaller::Writer final : public ContentWriter {
  public:
   Writer(OwnedRaftMessage message, SnapshotInstaller* installer)
-      : message_(std::move(message)), installer_(installer) {}
+      : message_(std::move(message)),
+        installer_(installer),
+        data_(&message_->install_snapshot.data, kSnapshotBytesMax) {}
 
   void Write(absl::string_view bytes, Lease lease, Done done) override {
     std::move(done)(Add(bytes));
@@ -29,32 +30,13 @@ class SnapshotInstaller::Writer final : public ContentWriter {
 
  private:
   absl::Status Add(absl::string_view bytes) {
-    absl::Status status = installer_->Check(message_->install_snapshot.last_index);
-    if (!status.ok()) return status;
-    raft_buffer& data = message_->install_snapshot.data;
-    if (bytes.size() > kSnapshotBytesMax - data.len) {
-      return absl::ResourceExhaustedError(
-          absl::StrCat("the snapshot has more than ", kSnapshotBytesMax, " bytes"));
-    }
-    const size_t length = data.len + bytes.size();
-    if (length > capacity_) {
-      const size_t capacity = std::max(length, 2 * capacity_);
-      void* const base = raft_realloc(data.base, capacity);
-      if (base == nullptr) {
-        return absl::ResourceExhaustedError(
-            absl::StrCat("out of memory after ", data.len, " bytes of the snapshot"));
-      }
-      data.base = base;
-      capacity_ = capacity;
-    }
-    std::memcpy(static_cast<char*>(data.base) + data.len, bytes.data(), bytes.size());
-    data.len = length;
-    return absl::OkStatus();
+    const absl::Status status = installer_->Check(message_->install_snapshot.last_index);
+    return status.ok() ? data_.Add(bytes) : status;
   }
 
   OwnedRaftMessage message_;
   SnapshotInstaller* const installer_;
-  size_t capacity_ = 0;  // The size of the memory for the data.
+  GrowingBuffer data_;
 };
 
 std::unique_ptr<ContentWriter> SnapshotInstaller::MakeWriter(const raft_message& message) {
@@ -62,11 +44,23 @@ std::unique_ptr<ContentWriter> SnapshotInstaller::MakeWriter(const raft_message&
 }
 
 void SnapshotInstaller::Add(OwnedRaftMessage message, ContentWriter::Done done) {
+  MakeRoom(message->install_snapshot.data.len);
   Install install;
   install.last_index = message->install_snapshot.last_index;
   install.message = std::move(message);
   install.done = std::move(done);
   installs_.push_back(std::move(install));
+}
+
+void SnapshotInstaller::MakeRoom(uint64_t bytes) {
+  for (auto install = installs_.rbegin(); install != installs_.rend(); ++install) {
+    if (install->message == nullptr) continue;
+    bytes += install->message->install_snapshot.data.len;
+    if (bytes <= waiting_bytes_max_) continue;
+    install->message.reset();
+    install->status = absl::ResourceExhaustedError(
+        "a later snapshot needs its memory while libraft is busy (memory_bytes_max)");
+  }
 }
 
 absl::Status SnapshotInstaller::Check(raft_index last_index) const {

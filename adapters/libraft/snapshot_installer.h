@@ -30,6 +30,9 @@ class SnapshotInstaller {
   SnapshotInstaller(const SnapshotInstaller&) = delete;
   SnapshotInstaller& operator=(const SnapshotInstaller&) = delete;
 
+  // Limits the snapshots that wait for libraft. The one that has arrived last is always kept.
+  void set_waiting_bytes_max(uint64_t bytes) { waiting_bytes_max_ = bytes; }
+
   // Returns a writer that receives the data of `message`, a snapshot without data. The writer owns
   // the memory of `message`, and must not outlive this object.
   std::unique_ptr<ContentWriter> MakeWriter(const raft_message& message);
@@ -48,7 +51,7 @@ class SnapshotInstaller {
   class Writer;
   // A snapshot that has arrived.
   struct Install {
-    OwnedRaftMessage message;  // Null after libraft has received the snapshot.
+    OwnedRaftMessage message;  // Null after the snapshot was passed to libraft or dropped.
     ContentWriter::Done done;
     raft_index last_index = 0;
     bool installing = false;  // libraft has begun to install the snapshot.
@@ -56,6 +59,8 @@ class SnapshotInstaller {
   };
 
   const raft& server() const { return *static_cast<const raft*>(io_->data); }
+  // Drops the oldest waiting snapshots until another one of `bytes` bytes is within the limit.
+  void MakeRoom(uint64_t bytes);
   // Returns an error if libraft could not install a snapshot with this index. libraft 0.15 would
   // then confirm the next snapshot with the same index without installing it.
   absl::Status Check(raft_index last_index) const;
@@ -67,6 +72,7 @@ class SnapshotInstaller {
   raft_io* const io_;
   const RaftMembers* const members_;
   std::deque<Install> installs_;
+  uint64_t waiting_bytes_max_ = 0;
   uint64_t failed_ = 0;
 };
 

@@ -72,7 +72,7 @@ void SnapshotSender::Send(Transport* transport, GroupId group, const MessageView
                                          message.index, MiB(data.size()), node,
                                          replaced == 0 ? "" : "; this ends an earlier transfer"));
   }
-  request->snapshot = true;
+  request->transfer = true;
   requests_->Held(request);
   const CallId call = transport->SendSnapshot(
       node, group, message, ReadMemory(data, requests_->HoldOf(request)), absl::InfiniteFuture(),
@@ -87,7 +87,7 @@ void SnapshotSender::OnEnded(SendRequest* request, const CallResult& result) {
   const NodeId node = request->node;
   Transfer& transfer = transfers_[node];
   // After an error libraft would abort the newer snapshot that has replaced this one.
-  if (transfer.request != request) return requests_->OnSnapshotEnded(request, 0);
+  if (transfer.request != request) return requests_->OnTransferEnded(request, 0);
   transfer.request = nullptr;
   // The transport logs why a snapshot has failed.
   if (result.status == CallStatus::kOk && transfer.logged) {
@@ -99,7 +99,7 @@ void SnapshotSender::OnEnded(SendRequest* request, const CallResult& result) {
   // After an error libraft reads the snapshot from its disk and sends it again at once. If the
   // server has refused the snapshot, this must wait until install_snapshot_timeout has passed.
   const bool disconnected = result.status == CallStatus::kUnavailable;
-  requests_->OnSnapshotEnded(request, disconnected ? RAFT_NOCONNECTION : 0);
+  requests_->OnTransferEnded(request, disconnected ? RAFT_NOCONNECTION : 0);
 }
 
 void SnapshotSender::RestartTimeLimits(Transport* transport) {

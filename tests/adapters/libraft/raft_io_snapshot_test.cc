@@ -30,6 +30,7 @@ class RaftIoSnapshotTest : public ScriptedServerTest {
         arrived_.push_back({std::move(content), std::move(done)});
       });
     };
+    options_.transport.memory_bytes_max = 16 << 20;
     Start();
     server_.current_term = 5;
     io_.time = [](raft_io* io) { return static_cast<RaftIoSnapshotTest*>(Of(io))->now_ms_; };
@@ -152,6 +153,25 @@ TEST_F(RaftIoSnapshotTest, ReceivedSnapshotIsPassedOnWhenLibraftIsNotBusy) {
   EXPECT_EQ(received_[0].address, peer_->listen_address());
   EXPECT_EQ(received_[0].message.install_snapshot.last_index, 9u);
   EXPECT_FALSE(Logged("not installed"));
+}
+
+TEST_F(RaftIoSnapshotTest, SnapshotsThatWaitForLibraftTakeHalfOfTheMemory) {
+  SetBusy(true);
+  for (raft_index index = 1; index <= 7; ++index) {
+    SendFromPeer(index);
+    ASSERT_TRUE(RunUntil([&] {
+      uint64_t bytes = 0;
+      for (const auto& each : TransportOf(&io_)->Describe().transfers) bytes += each.bytes_received;
+      return bytes == index * data_.size();
+    }));
+    RunTicks(20);
+  }
+  SetBusy(false);
+  ASSERT_TRUE(RunUntil([&] {
+    return !received_.empty() && received_.back().message.install_snapshot.last_index == 7;
+  }));
+  EXPECT_EQ(received_.size(), 5u);
+  EXPECT_TRUE(Logged("a later snapshot needs its memory"));
 }
 
 TEST_F(RaftIoSnapshotTest, SnapshotThatLibraftDoesNotApplyIsReportedAsFailed) {

@@ -77,12 +77,13 @@ class ScriptedServerTest : public testing::Test {
   // Starts both servers, and waits until they are connected. Server 1 is a follower.
   void Start(unsigned tick_ms = 1) {
     if (!open_) Open();
-    Options options;
+    Options options = peer_options_;
     options.node_id = 2;
     options.cluster_id = "test";
     options.link_policy = LinkPolicy::kGrpc;
     options.loop_mode = LoopMode::kPoll;
     peer_ = *Transport::Create(options, &peer_raft_);
+    before_peer_starts_();
     ASSERT_TRUE(peer_->AddPeer(1, {}).ok() && peer_->Start().ok());
     Configure({address_, peer_->listen_address()});
     server_.state = RAFT_FOLLOWER;
@@ -185,6 +186,8 @@ class ScriptedServerTest : public testing::Test {
   int ticks_ = 0;
   std::vector<Received> received_;
   std::function<void()> on_receive_ = [] {};
+  Options peer_options_;
+  std::function<void()> before_peer_starts_ = [] {};
   OneThreadRaft peer_raft_;
   std::unique_ptr<Transport> peer_;
 

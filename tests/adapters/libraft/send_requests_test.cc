@@ -35,7 +35,7 @@ class SendRequestsTest : public testing::Test {
   }
   SendRequest* Snapshot(Call* call) {
     SendRequest* const request = requests_.Open(&call->request, &Call::Done, 2);
-    request->snapshot = true;
+    request->transfer = true;
     requests_.Held(request);
     return request;
   }
@@ -145,7 +145,7 @@ TEST_F(SendRequestsTest, SnapshotCompletesWhenItsTransferEnds) {
     Release(request);
     requests_.OnOutage(2);
     EXPECT_FALSE(requests_.Fire());
-    requests_.OnSnapshotEnded(request, status);
+    requests_.OnTransferEnded(request, status);
     EXPECT_TRUE(requests_.Fire());
     EXPECT_EQ(call.status, status);
   }
@@ -155,7 +155,7 @@ TEST_F(SendRequestsTest, SnapshotCompletesWhenItsTransferEnds) {
 TEST_F(SendRequestsTest, ArrivedSnapshotWaitsForRelease) {
   Call call;
   SendRequest* const request = Snapshot(&call);
-  requests_.OnSnapshotEnded(request, 0);
+  requests_.OnTransferEnded(request, 0);
   EXPECT_FALSE(requests_.Fire());
   Release(request);
   EXPECT_TRUE(requests_.Fire());
@@ -170,7 +170,7 @@ TEST_F(SendRequestsTest, CancelCompletesAllRequests) {
   Release(Append(&append, 10));
   SendRequest* const request = Snapshot(&snapshot);
   Release(request);
-  requests_.OnSnapshotEnded(request, RAFT_NOCONNECTION);
+  requests_.OnTransferEnded(request, RAFT_NOCONNECTION);
   requests_.Finish(requests_.Open(&small.request, &Call::Done, 2), 0);
   requests_.Cancel();
   requests_.Fire();
