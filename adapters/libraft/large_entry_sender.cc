@@ -35,6 +35,24 @@ bool LargeEntrySender::MustSend(NodeId node, const raft_append_entries& append,
   return io_->time(io_) >= follower.retry_ms;
 }
 
+bool LargeEntrySender::MajorityRefuses(const raft_append_entries& append) const {
+  const raft_configuration& configuration = server().configuration;
+  unsigned voters = 0;
+  unsigned refusing = 0;
+  for (unsigned i = 0; i < configuration.n; ++i) {
+    if (configuration.servers[i].role != RAFT_VOTER) continue;
+    ++voters;
+    const auto found = followers_.find(configuration.servers[i].id);
+    if (found == followers_.end()) continue;
+    const Follower& follower = found->second;
+    if (follower.too_old && follower.leader_term == append.term &&
+        follower.sent.index > append.leader_commit) {
+      ++refusing;
+    }
+  }
+  return refusing > voters / 2;
+}
+
 void LargeEntrySender::Send(Transport* transport, GroupId group, const MessageView& append,
                             SendRequest* request) {
   Follower& follower = followers_[request->node];
@@ -60,6 +78,7 @@ void LargeEntrySender::OnEnded(SendRequest* request, const CallResult& result) {
   }
   Follower& follower = found->second;
   follower.request = nullptr;
+  follower.too_old = result.status == CallStatus::kUnknownEndpoint;
   if (result.status == CallStatus::kOk) {
     follower.received = follower.sent;
     follower.delay_ms = 0;
@@ -77,7 +96,7 @@ void LargeEntrySender::LogFailure(NodeId node, const Follower& follower, const C
   if (!first && now_ms - last_ms->second < kFailureLogIntervalMs) return;
   last_ms->second = now_ms;
   const absl::string_view why =
-      result.status == CallStatus::kUnknownEndpoint
+      follower.too_old
           ? "its version of Hawser accepts no entry above message_bytes_max; upgrade it"
           : result.text;
   Log(LogLevel::kWarning, absl::StrCat("libraft: cannot send the large entry ", follower.sent.index,
@@ -100,10 +119,9 @@ void LargeEntrySender::Cancel(Transport* transport, NodeId node) {
 }
 
 void LargeEntrySender::CancelOutdated(Transport* transport) {
-  const raft& server = *static_cast<const raft*>(io_->data);
   for (auto next = followers_.begin(); next != followers_.end();) {
     const auto each = next++;
-    if (server.state != RAFT_LEADER || server.current_term != each->second.leader_term) {
+    if (server().state != RAFT_LEADER || server().current_term != each->second.leader_term) {
       Cancel(transport, each->first);
     }
   }

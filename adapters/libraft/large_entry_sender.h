@@ -33,6 +33,10 @@ class LargeEntrySender {
   bool MustSend(NodeId node, const raft_append_entries& append,
                 raft_append_entries* heartbeat) const;
 
+  // Returns true if a majority of the voters has a version of Hawser without large entries, and has
+  // therefore refused an entry that `append` does not commit. This leader can commit nothing more.
+  bool MajorityRefuses(const raft_append_entries& append) const;
+
   // Sends `append`, which has one entry, to the server of `request`, and completes `request`. The
   // data must not change until the callback of `request` has run. Ends an earlier transfer.
   void Send(Transport* transport, GroupId group, const MessageView& append, SendRequest* request);
@@ -44,6 +48,8 @@ class LargeEntrySender {
   void Cancel(Transport* transport, NodeId node);
   // Ends the transfers of the terms in which this server does not lead any more.
   void CancelOutdated(Transport* transport);
+  // Forgets all transfers, so that their ends are not failures. Call it before the transport stops.
+  void Clear() { followers_.clear(); }
 
  private:
   struct EntryId {
@@ -57,10 +63,12 @@ class LargeEntrySender {
     CallId call = 0;
     EntryId sent;            // The entry of the last transfer.
     EntryId received;        // The last entry that has arrived, unless it was rejected since.
+    bool too_old = false;    // The last transfer has failed because the endpoint is unknown.
     raft_time delay_ms = 0;  // Doubles with each failure; 0 after a success.
     raft_time retry_ms = 0;  // No transfer starts before this time.
   };
 
+  const raft& server() const { return *static_cast<const raft*>(io_->data); }
   // Handles the end of the transfer that `request` has started.
   void OnEnded(SendRequest* request, const CallResult& result);
   void LogFailure(NodeId node, const Follower& follower, const CallResult& result);

@@ -18,6 +18,7 @@ constexpr size_t kOneEntryOverheadBytes = 224 + 42;
 
 constexpr char kDiskIsBehind[] = "too many entries wait for the disk (memory_bytes_max)";
 constexpr char kNoMemoryForCopy[] = "out of memory while copying entries";
+constexpr char kVotersTooOld[] = "most voters accept no entry above message_bytes_max";
 
 const char* KindOf(const raft_message& message) {
   switch (message.type) {
@@ -214,6 +215,8 @@ void RaftNetwork::SendAppend(SendRequest* request, const raft_message& message) 
 
 void RaftNetwork::SendLargeEntry(SendRequest* request, const raft_message& message) {
   const raft_append_entries& append = message.append_entries;
+  // Without heartbeats, that majority elects a leader that replaces the entry, and writes go on.
+  if (large_entry_sender_.MajorityRefuses(append)) return Refuse(request, message, kVotersTooOld);
   raft_message heartbeat = HeartbeatAfter(message);
   const bool must_send =
       large_entry_sender_.MustSend(request->node, append, &heartbeat.append_entries);
@@ -358,6 +361,7 @@ void RaftNetwork::TurnBeforeSleep() {
 void RaftNetwork::Close() {
   if (transport_ == nullptr) return;
   transport_->Resign();  // raft_close has ended libraft.
+  large_entry_sender_.Clear();
   transport_->Stop(absl::ZeroDuration());
   requests_.Cancel();
   while (requests_.Fire()) {

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <cstdlib>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -60,9 +61,10 @@ class RaftIoLargeEntryTest : public ScriptedServerTest {
     };
   }
   // Sends an append with the entries 8 and 9.
-  const int* SendAppend() {
+  const int* SendAppend(raft_id to = 2, raft_index commit = 9) {
     raft_message message = Message(RAFT_IO_APPEND_ENTRIES);
-    message.append_entries = {5, 7, 3, /*leader_commit=*/9, entries_, 2};
+    message.server_id = to;
+    message.append_entries = {5, 7, 3, commit, entries_, 2};
     return Send(message);
   }
   // Waits for the next message to server 2, which must be a heartbeat, and returns its index.
@@ -144,6 +146,44 @@ TEST_F(RaftIoLargeEntryTest, EarlierVersionIsLoggedAndAskedAgainAfterADelay) {
   now_ms_ += 100;
   EXPECT_EQ(Await(SendAppend()), RAFT_NOCONNECTION);
   EXPECT_GT(calls(), calls_before);
+}
+
+// Heartbeats would keep a leader in place that can never commit again.
+TEST_F(RaftIoLargeEntryTest, MajorityOfAnEarlierVersionGetsNoHeartbeatsForUncommittedEntry) {
+  StartWithLimit();
+  RecordingRaft third_raft;
+  Options options;
+  options.node_id = 3;
+  options.cluster_id = "test";
+  options.link_policy = LinkPolicy::kGrpc;
+  const std::unique_ptr<Transport> third = *Transport::Create(options, &third_raft);
+  ASSERT_TRUE(third->AddPeer(1, {}).ok() && third->Start().ok());
+  Configure({address_, peer_->listen_address(), third->listen_address()});
+  ASSERT_TRUE(RunUntil([&] { return StreamTo(3).state == PeerState::kUp; }));
+  Lead(kPipelineState);
+  const auto gets_heartbeat = [this](raft_id to, raft_index commit) {
+    const uint64_t before = StreamTo(to).ledger.accepted.messages;
+    EXPECT_NE(Await(SendAppend(to, commit)), kPending);
+    return StreamTo(to).ledger.accepted.messages > before;
+  };
+  EXPECT_TRUE(gets_heartbeat(2, /*commit=*/7));
+  EXPECT_TRUE(gets_heartbeat(2, /*commit=*/7));
+  EXPECT_TRUE(gets_heartbeat(3, /*commit=*/7));
+  EXPECT_FALSE(gets_heartbeat(2, /*commit=*/7));
+  EXPECT_TRUE(gets_heartbeat(2, /*commit=*/8));
+  EXPECT_TRUE(Logged("most voters accept no entry above message_bytes_max"));
+  third->Stop(absl::ZeroDuration());
+}
+
+TEST_F(RaftIoLargeEntryTest, ClosingCancelsTheTransferWithoutAWarning) {
+  AcceptLargeEntries();
+  StartWithLimit();
+  Lead(kProbeState);
+  const int* const status = SendAppend();
+  ASSERT_TRUE(RunUntil([&] { return arrived_.size() == 1; }));
+  Close();
+  EXPECT_EQ(*status, RAFT_CANCELED);
+  EXPECT_FALSE(Logged("cannot send"));
 }
 
 TEST_F(RaftIoLargeEntryTest, AppendAfterOneAboveTheLimitOfTheFollowerComesWithHeartbeat) {
