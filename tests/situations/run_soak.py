@@ -20,7 +20,7 @@ import side_by_side
 import toolchains
 import waiting
 from member import Program
-from soak import builds
+from soak import builds, groups
 from soak.plan import plan_of
 from soak.rafts import RAFTS, Raft
 from soak.trial import Programs, Tally, Trial
@@ -41,6 +41,16 @@ def command_for(raft: Raft, seed: int, arguments: argparse.Namespace) -> str:
     if arguments.built:
         words += ["--built", *arguments.built]
     return shlex.join(map(str, words))
+
+
+def soak_groups(raft: Raft, programs: Programs, seed: int, arguments: argparse.Namespace) -> None:
+    assert programs.groups
+    print(f"{raft.name} seed {seed}: many groups", flush=True)
+    try:
+        groups.run_seed(raft.name, programs.groups, programs.current.prefix, seed)
+    except Broken as broken:
+        raise Broken(f"{broken}\n"
+                     f"    To repeat the run: {command_for(raft, seed, arguments)}") from None
 
 
 def soak(raft: Raft, programs: Programs, arguments: argparse.Namespace) -> Iterator[Tally]:
@@ -70,6 +80,8 @@ def soak(raft: Raft, programs: Programs, arguments: argparse.Namespace) -> Itera
         finally:
             trial.close(keep_files)
         yield trial.tally()
+        if programs.groups and seed % groups.SEED_STEP == 0:
+            soak_groups(raft, programs, seed, arguments)
         if time.monotonic() > deadline:
             return
 

@@ -10,6 +10,7 @@ import releases
 import toolchains
 from builds import ROOT, Build, run
 from member import Program
+from soak import groups
 from soak.trial import Programs
 
 LAST_RELEASE = releases.COMMITS[-1]
@@ -46,8 +47,8 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
     if not is_built:
         if wants_release and not release:
             print(f"No member runs an earlier release, because the repository lacks {earlier}.")
-        groups = sorted({"libraft", *(PACKAGE_GROUPS[raft] for raft in rafts)})  # For openssl.
-        print(run("tools/setup", "--for", *groups), end="", flush=True)
+        parts = sorted({"libraft", *(PACKAGE_GROUPS[raft] for raft in rafts)})  # For openssl.
+        print(run("tools/setup", "--for", *parts), end="", flush=True)
         current.install()
         if card:
             _build_card(card)
@@ -55,9 +56,12 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
             releases.build(release, rafts)
         for raft in rafts:
             current.build_member(raft, transport)
+            if transport == "hawser":
+                groups.build_program(current, raft)
 
     def program(build: Build, raft: str) -> Program:
         return Program(build.prefix, build.member(raft, transport), transport)
 
-    return {raft: Programs(program(current, raft), release and program(release, raft), card)
+    return {raft: Programs(program(current, raft), release and program(release, raft), card,
+                           groups.program_of(current, raft) if transport == "hawser" else None)
             for raft in rafts}

@@ -38,6 +38,7 @@ class Programs:
     current: Program
     earlier: Program | None = None  # The member program with an earlier release of Hawser.
     card: Path | None = None  # libhawser_card.so
+    groups: Path | None = None  # The random test with many groups.
 
 
 @dataclass
