@@ -15,6 +15,7 @@ CALLS = {
     "syscalls": re.compile(
         r"(epoll_(p?wait|ctl)|p?poll|(recv|send)(from|to|m?msg)?|(read|write)v?|timerfd_settime|"
         r"[gs]etsockopt|ioctl|fcntl|mmap|munmap|madvise|get(pid|tid|rusage|random)|sched_yield|"
+        r"pthread_sigmask|sigprocmask|sched_getscheduler|getpriority|"
         r"syscall|__lll_lock_wa(it|ke)|pthread_cond_(signal|broadcast))(@|$)"),
 }
 

@@ -28,7 +28,8 @@ void Peer::Pump() {
   }
   if (links_due) CheckDrain();
   if (liveness_.has_arrival()) MeasureSilence();
-  admission_->set_seems_idle(IsIdleOnGrpc());
+  // IsIdleOnGrpc would cost each turn 1 % of its instructions.
+  admission_->set_seems_idle(acked == nullptr && reported_link_ == LinkKind::kGrpc);
 }
 
 bool Peer::Write(Lane lane, GroupId group, const MessageView& message, Hold hold) {
