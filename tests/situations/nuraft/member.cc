@@ -54,6 +54,19 @@ class SnapshotWait {
   std::optional<bool> reported_;  // Empty at first, because the log outlasts a restart.
 };
 
+// Has no instances. Pointers to its members apply to any raft_server.
+struct SnapshotLocks : nuraft::raft_server {
+  // Creates a snapshot while `server` neither commits nor installs a received one. NuRaft's option
+  // serialize_commit_ excludes only commits. During an installation, create_snapshot can find
+  // neither the log nor a snapshot, and then ends the process. Returns false if there is none.
+  static bool CreateSnapshot(nuraft::raft_server* server) {
+    // NuRaft's thread for commits takes the locks in this order.
+    const std::lock_guard no_commit(server->*&SnapshotLocks::commit_lock_);
+    const std::lock_guard no_installation(server->*&SnapshotLocks::lock_);
+    return server->create_snapshot({}) != 0;
+  }
+};
+
 nuraft::raft_params Parameters(const CommandLine& command_line) {
   nuraft::raft_params parameters;
   if (!command_line.is_durable()) {
@@ -164,9 +177,7 @@ void Member::Handle(const Request& request) {
     ChangeMember(request, command == "add");
   } else if (command == "snapshot") {
     machine_->ballast_mib = request.number(0);
-    nuraft::raft_server::create_snapshot_options options;
-    options.serialize_commit_ = true;
-    server_->create_snapshot(options) != 0 ? request.Succeed() : request.Fail("no snapshot");
+    SnapshotLocks::CreateSnapshot(server_.get()) ? request.Succeed() : request.Fail("no snapshot");
   } else if (command == "disk") {
     state_->log().ms_per_entry = request.number(0);
     request.Succeed();
