@@ -30,6 +30,7 @@ inline std::string EncodeNuRaftLimits(NuRaftLimits limits) {
   NuRaftWriter writer(0);
   writer.Number(limits.entries_max);
   writer.Number(limits.bytes_max);
+  writer.Number(limits.takes_content ? 1 : 0);
   return writer.Finish("");
 }
 
@@ -39,6 +40,7 @@ inline NuRaftLimits DecodeNuRaftLimits(absl::string_view bytes) {
   NuRaftLimits limits;
   limits.entries_max = reader.Number();
   limits.bytes_max = reader.Number();
+  limits.takes_content = reader.Number() != 0;  // Earlier versions send no third number.
   return limits;
 }
 

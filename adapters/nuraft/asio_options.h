@@ -5,9 +5,9 @@
 //
 // These fields of asio_service::options are used:
 // - write_req_meta_, read_req_meta_, write_resp_meta_, read_resp_meta_,
-//   invoke_req_cb_on_empty_meta_ and invoke_resp_cb_on_empty_meta_. The callbacks run on the thread
-//   that sends or receives the message, and must not block. If one refuses a message, the request
-//   ends with an error, and the connection stays open.
+//   invoke_req_cb_on_empty_meta_ and invoke_resp_cb_on_empty_meta_. The callbacks can run on the
+//   thread of the transport, and must not block. If one refuses a message, the request ends with an
+//   error, and the connection stays open.
 // - custom_resolver_, which also needs listen_address. Requests to a server that is not connected
 //   call it, at most four times a second, and again if it has not responded after 2 s.
 //   NuRaftMigration adds the distance of the ports to its result, and opens NuRaft's port that far
@@ -66,7 +66,7 @@ inline Options NuRaftCompleteOptions(Options options, ::nuraft::state_mgr* state
   constexpr uint32_t kRedialMs = 100;
   options.node_id = NuRaftNode(state_manager->server_id());
   options.checksums = options.checksums || asio.crc_on_payload_;
-  options.loop_mode = LoopMode::kThread;
+  options.loop_mode = LoopMode::kPoll;  // NuRaftLoop polls.
   // A server that returns without a configuration must be found before it elects itself.
   options.tuning.redial_delay_ms_max = std::min(options.tuning.redial_delay_ms_max, kRedialMs);
   const auto config = state_manager->load_config();

@@ -73,7 +73,7 @@ CallId NuRaftStartCall(Transport* transport, const Options& options,
   return transport->Call(call.node, call.group == 0 ? kNuRaftEndpoint : kNuRaftGroupEndpoint,
                          EncodeNuRaftRequest(*call.request, call.metadata, call.group),
                          call.deadline, std::move(end),
-                         route == NuRaftRoute::kUrgentCall ? Lane::kUrgent : Lane::kAppend);
+                         NuRaftLane(route, call.request->get_type()));
 }
 
 }  // namespace hawser

@@ -15,6 +15,7 @@
 //   server->shutdown();
 //   (*transport)->shutdown();
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -32,13 +33,17 @@
 #include "absl/time/time.h"
 #include "adapters/nuraft/appends.h"
 #include "adapters/nuraft/asio_options.h"
-#include "adapters/nuraft/calls.h"
+#include "adapters/nuraft/budget.h"
+#include "adapters/nuraft/content.h"
+#include "adapters/nuraft/large_requests.h"
+#include "adapters/nuraft/large_responses.h"
 #include "adapters/nuraft/lease.h"
+#include "adapters/nuraft/loop.h"
 #include "adapters/nuraft/metadata.h"
 #include "adapters/nuraft/peers.h"
 #include "adapters/nuraft/pre_vote.h"
 #include "adapters/nuraft/responses.h"
-#include "adapters/nuraft/routes.h"
+#include "adapters/nuraft/sender.h"
 #include "adapters/nuraft/servers.h"
 #include "adapters/nuraft/timers.h"
 #include "base/log.h"
@@ -70,20 +75,23 @@ namespace hawser {
 //   requests end after auto_forwarding_req_timeout_, and pre-votes before the next election.
 // - If NuRaft refuses a request or throws an exception, the request ends with server_error and the
 //   text of the exception. An exception of read_resp_meta_ also ends it with its text.
-// - A request above message_bytes_max ends with too_large. No memory is allocated for it.
+// - A request or response above message_bytes_max travels as content. If the other server has a
+//   release without that, the request ends with an error, and the log has a warning.
+// - If the open requests have reached their share of memory_bytes_max (budget.h), or a thread
+//   cannot be started, a request ends with that reason. NuRaft repeats all but forwarded requests.
 // - If the state machine cannot read an object of a snapshot, the leader logs that, and NuRaft
 //   starts again with the first object. The follower applies only a complete snapshot.
 //
 // Threads: every method can be called on any thread. NuRaft handles appends, votes, client requests
-// and responses on the thread of the Transport, which saves two context switches for each. A second
-// thread handles snapshots and other slow requests, and waits for forwarded client requests in
-// blocking mode. A third one runs the timers.
+// and responses on the thread that polls the Transport, which saves two context switches for each.
+// If that takes more than 10 to 20 ms, a second thread polls instead (loop.h), so the Transport
+// goes on while NuRaft waits for a disk. A third thread handles snapshots and other slow requests,
+// and waits for forwarded client requests in blocking mode. NuRaft's timers and those of the
+// adapter have one thread each.
 //
-// The thread of the Transport therefore waits while the log store writes. That hardly reduces the
-// throughput, because NuRaft handles nothing else at that time. After an append that has taken
-// 10 ms, appends and votes move to a thread of their own, until 16 in a row have been faster; the
-// leader then reports this disk as slow. Each raft_server of ForGroup always has its own threads
-// for such requests and for its timers, so that no group waits for the disk of another one.
+// No raft_server of ForGroup waits for another one. Each has a thread for its timers and responses.
+// One more starts with the first append or vote that it receives, and one with the first slow
+// request.
 class NuRaftTransport final : public ::nuraft::rpc_client_factory,
                               public ::nuraft::rpc_listener,
                               public NuRaftTimers,
@@ -95,14 +103,17 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   // one. Connections are accepted after listen or the first request of this server, so that other
   // servers wait until NuRaft can handle their requests. `asio` can contain callbacks for metadata
   // and a resolver; asio_options.h describes its other options. Errors are those of
-  // Transport::Create, and InvalidArgument if `asio` requires something that `options` does not
-  // contain.
+  // Transport::Create, InvalidArgument if `asio` requires something that `options` does not
+  // contain, and ResourceExhausted if a thread cannot be started.
   static absl::StatusOr<std::shared_ptr<NuRaftTransport>> Create(
       Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
       const ::nuraft::asio_service::options& asio = {}) {
     if (absl::Status status = NuRaftCheckOptions(options, asio); !status.ok()) return status;
     options = NuRaftCompleteOptions(std::move(options), state_manager.get(), asio);
     std::shared_ptr<NuRaftTransport> made(new NuRaftTransport(options, asio));
+    if (!made->StartTimers() || !made->own_timers_.StartTimers() || !made->loop_.StartThreads()) {
+      return absl::ResourceExhaustedError(kNuRaftNoThread);
+    }
     // This option protects frames, but does not compare the CRCs that entries have from the log.
     options.checksums = options.checksums || asio.crc_on_entire_message_;
     auto transport = Transport::Create(options, made.get());
@@ -140,6 +151,8 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   // Returns the listener, the factory of clients and the timers for the raft_server of one of
   // several Raft groups. `group` is not 0, and equal on all servers of the group. A server must
   // have the same id and endpoint in all groups. shutdown of the result ends only its group.
+  // If the thread of the group cannot be started, its requests fail and its timers wait until a
+  // later attempt succeeds. The log then has an error.
   std::shared_ptr<Group> ForGroup(GroupId group);
 
   // Connects to the server `id` at `endpoint` if necessary. Returns true if it is connected.
@@ -155,7 +168,9 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
 
   // Returns a client for the server at `endpoint`. It connects when the first request is sent.
   ::nuraft::ptr<::nuraft::rpc_client> create_client(const std::string& endpoint) override {
-    return std::make_shared<Client>(shared_from_this(), GroupId{0}, NuRaftAddress(endpoint));
+    const auto executor = [this](NuRaftWork work) { loop_.Enqueue(std::move(work)); };
+    return std::make_shared<Client>(shared_from_this(), GroupId{0}, NuRaftAddress(endpoint),
+                                    executor);
   }
 
  private:
@@ -167,10 +182,13 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   // Sends requests to one server. NuRaft creates Clients and releases a Client after an error.
   class Client final : public ::nuraft::rpc_client {
    public:
-    Client(std::shared_ptr<NuRaftTransport> owner, GroupId group, std::string address)
+    // `executor` handles the responses. If it is empty, all requests fail.
+    Client(std::shared_ptr<NuRaftTransport> owner, GroupId group, std::string address,
+           NuRaftExecutor executor)
         : owner_(std::move(owner)),
           group_(group),
           address_(std::move(address)),
+          executor_(std::move(executor)),
           id_(++owner_->last_client_) {}
     ~Client() override {
       if (peer_ != nullptr) owner_->peers_.Release(peer_);
@@ -179,17 +197,18 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     // Sends `request`. `when_done` is called once, with a response or an exception.
     void send(::nuraft::ptr<::nuraft::req_msg>& request, ::nuraft::rpc_handler& when_done,
               uint64_t timeout_ms) override {
+      if (!executor_) return owner_->Refuse(request, when_done, kNuRaftNoThread);
       NuRaftPeers::Peer* const peer = PeerFor(*request);
       if (peer == nullptr) return owner_->Refuse(request, when_done, "no server has this address");
       if (FollowsLoss(peer, *request)) {
         return owner_->Refuse(request, when_done, "the connection was lost after the last append");
       }
-      owner_->Send(group_, peer, routes_, request, when_done, timeout_ms);
+      owner_->Send(group_, peer, channel_, executor_, request, when_done, timeout_ms);
     }
 
     uint64_t get_id() const override { return id_; }
-    // The transport reconnects by itself, so a Client can always be used again.
-    bool is_abandoned() const override { return false; }
+    // The transport reconnects by itself, so only a Client without a thread must be replaced.
+    bool is_abandoned() const override { return !executor_; }
 
    private:
     // Returns null if `request` has no destination, as forwarded requests, and no server of the
@@ -224,8 +243,9 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     const std::shared_ptr<NuRaftTransport> owner_;
     const GroupId group_;
     const std::string address_;
+    const NuRaftExecutor executor_;
     const uint64_t id_;
-    const std::shared_ptr<NuRaftRoutes> routes_ = std::make_shared<NuRaftRoutes>();
+    const std::shared_ptr<NuRaftChannel> channel_ = std::make_shared<NuRaftChannel>();
     std::mutex mu_;
     NuRaftPeers::Peer* peer_ = nullptr;      // Null before the first request. Guarded by mu_.
     std::optional<LastAppend> last_append_;  // Guarded by mu_.
@@ -235,15 +255,36 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       : options_(std::move(options)),
         resolver_(asio.custom_resolver_),
         metadata_(std::make_shared<NuRaftMetadata>(asio)),
-        servers_(&options_, metadata_) {}
+        budget_(std::make_shared<NuRaftBudget>(options_.memory_bytes_max_or_default())),
+        large_responses_(std::make_shared<NuRaftLargeResponses>(budget_)),
+        responses_(&options_, metadata_),
+        sender_(&options_, &peers_, budget_.get()),
+        servers_(&options_, metadata_, &loop_, budget_.get(), large_responses_.get()),
+        large_requests_(&options_, &servers_, budget_.get(), &own_timers_) {}
 
   // Determines where this thread writes log lines.
   LogScope Scope() const { return LogScope(options_.node_id, &options_.log_sink); }
 
   absl::Status Init() {
+    sender_.Init(transport_.get());
     absl::Status status = servers_.Init(transport_.get());
-    const NuRaftLimits limits = {options_.message_entries_max, options_.message_bytes_max};
+    const NuRaftLimits limits = {options_.message_entries_max, options_.message_bytes_max,
+                                 /*takes_content=*/true};
     status.Update(servers_.Confirm(kNuRaftAppendsEndpoint, EncodeNuRaftLimits(limits)));
+    EndpointOptions endpoint;
+    endpoint.provisional = true;
+    status.Update(transport_->RegisterContentEndpoint(
+        kNuRaftLargeRequestEndpoint,
+        [this](const Caller& caller, absl::string_view request) {
+          return large_requests_.Open(caller.node, request);
+        },
+        endpoint));
+    status.Update(transport_->RegisterContentEndpoint(
+        kNuRaftLargeResponseEndpoint,
+        [this](const Caller& caller, absl::string_view request) {
+          return large_responses_->Open(caller.node, request);
+        },
+        endpoint));
     if (status.ok()) Tick();
     return status;
   }
@@ -259,7 +300,11 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   void AskForAppends(NodeId node) {
     const auto done = [this, node](const CallResult& result) {
       if (result.status != CallStatus::kOk) return;
-      peers_.SetLimits(node, DecodeNuRaftLimits(result.response));
+      const NuRaftLimits limits = DecodeNuRaftLimits(result.response);
+      peers_.SetLimits(node, limits);
+      if (!limits.takes_content) return;
+      large_responses_->SetLimit(node,
+                                 std::min<uint64_t>(limits.bytes_max, options_.message_bytes_max));
     };
     transport_->Call(node, kNuRaftAppendsEndpoint, "", absl::InfiniteFuture(), done, Lane::kUrgent);
   }
@@ -276,21 +321,33 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
 
   // Starts the transport if this has not happened yet.
   void Start() {
-    std::call_once(started_, [this] { transport_->Start().IgnoreError(); });  // Fails after Stop.
+    std::call_once(started_, [this] {
+      if (transport_->Start().ok()) loop_.Poll(transport_.get());  // Fails after Stop.
+    });
   }
 
   void Stop() {
     servers_.ResignIfEnded();
+    loop_.EndPolling();
     if (transport_ != nullptr) transport_->Stop(absl::ZeroDuration());
+    own_timers_.StopTimers();
+    sender_.Stop();
+    loop_.Stop();
     StopTimers();
     servers_.FinishRequests();
+    responses_.Wait();
   }
 
   void Listen(GroupId group, const ::nuraft::ptr<::nuraft::raft_server>& server,
               NuRaftTimers* timers) {
     if (server != nullptr) NuRaftRefuseLongLease(options_, server.get());
     servers_.Set(group, server, timers);
-    FollowConfigurations();
+    if (group == 0) {
+      FollowConfigurations();
+    } else if (server != nullptr) {  // Reading all groups for each of them would be slow.
+      const LogScope scope = Scope();
+      peers_.Add(*server->get_config(), options_.node_id);
+    }
     Start();
   }
 
@@ -324,8 +381,9 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     FollowConfigurations();
     const LogScope scope = Scope();
     peers_.NextRound();
+    large_responses_->NextRound();
     ::nuraft::ptr<::nuraft::delayed_task> next = std::make_shared<NuRaftTask>([this] { Tick(); });
-    schedule(next, NuRaftPeers::kRoundMs);
+    own_timers_.schedule(next, NuRaftPeers::kRoundMs);
   }
 
   // --- Requests of this server ---
@@ -337,37 +395,40 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     CallResult result;
     result.status = CallStatus::kNotSent;
     result.text = why;
-    const LogScope scope = Scope();
-    NuRaftFinish(*metadata_, request, when_done, result);
+    responses_.Finish(request, when_done, result);
   }
 
-  void Send(GroupId group, NuRaftPeers::Peer* peer, const std::shared_ptr<NuRaftRoutes>& routes,
-            const ::nuraft::ptr<::nuraft::req_msg>& request, const ::nuraft::rpc_handler& when_done,
-            uint64_t timeout_ms) {
+  void Send(GroupId group, NuRaftPeers::Peer* peer, std::shared_ptr<NuRaftChannel> channel,
+            const NuRaftExecutor& executor, const ::nuraft::ptr<::nuraft::req_msg>& request,
+            const ::nuraft::rpc_handler& when_done, uint64_t timeout_ms) {
     Start();
-    std::function<void(const CallResult&)> finish = [this, request, when_done](const auto& result) {
-      const LogScope scope = Scope();
-      NuRaftFinish(*metadata_, request, when_done, result);
-    };
     if (resolver_) Resolve(peer);
     servers_.OnSend(group, *request);
-    const NuRaftCall call = {peer->node,
-                             group,
-                             peers_.Limits(peer),
-                             request.get(),
-                             metadata_->Write(request.get(), nullptr),
-                             NuRaftServers::Deadline(timeout_ms)};
-    if (request->get_type() == ::nuraft::pre_vote_request && timeout_ms == 0) {
-      const auto params = servers_.Parameters(group);
-      if (params) finish = NuRaftLimitPreVote(*params, &peers_, peer, this, std::move(finish));
-    }
-    const uint64_t number = peers_.Begin(peer, request->get_type());
-    auto done = [this, peer, number, finish = std::move(finish)](const CallResult& result) {
-      peers_.End(peer, number);
-      finish(result);
+    const auto out = std::make_shared<NuRaftOutgoing>();
+    out->call = {peer->node,
+                 group,
+                 peers_.Limits(peer),
+                 request.get(),
+                 metadata_->Write(request.get(), nullptr),
+                 NuRaftServers::Deadline(timeout_ms)};
+    out->request = request;
+    out->peer = peer;
+    out->channel = std::move(channel);
+    out->finish = [this, executor, request = request,
+                   handler = when_done](const CallResult& result) mutable {
+      // This handler takes no lock of NuRaft, and a callback on the executor may wait for it.
+      if (request->get_type() == ::nuraft::client_request) {
+        return responses_.Finish(request, handler, result);
+      }
+      responses_.FinishOn(executor, std::move(request), std::move(handler), result);
     };
-    peers_.SetCall(peer, number,
-                   NuRaftStartCall(transport_.get(), options_, routes, call, std::move(done)));
+    if (request->get_type() == ::nuraft::pre_vote_request && timeout_ms == 0) {
+      if (const auto params = servers_.Parameters(group)) {
+        out->finish =
+            NuRaftLimitPreVote(*params, &peers_, peer, &own_timers_, std::move(out->finish));
+      }
+    }
+    sender_.Send(out);
   }
 
   // --- RaftHandler ---
@@ -381,6 +442,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   void OnPeerChange(NodeId node, bool up, LinkKind link, CloseReason reason) override {
     peers_.SetConnected(node, up);
     if (!up) servers_.OnClosed(node);
+    if (!up) large_responses_->SetLimit(node, 0);
     if (up) AskForAppends(node);
     if (up && require_metadata_) AskForMetadata(node);
   }
@@ -400,8 +462,15 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   std::once_flag started_;
   bool require_metadata_ = false;  // Does not change after Start.
   std::atomic<uint64_t> last_client_{0};
+  const std::shared_ptr<NuRaftBudget> budget_;
+  const std::shared_ptr<NuRaftLargeResponses> large_responses_;
+  NuRaftOwnTimers own_timers_;  // Their tasks never wait for a raft_server.
+  NuRaftLoop loop_;
   NuRaftPeers peers_;
+  NuRaftResponses responses_;
+  NuRaftSender sender_;
   NuRaftServers servers_;
+  NuRaftLargeRequests large_requests_;
 };
 
 // Connects the raft_server of one Raft group through a NuRaftTransport. The application must call
@@ -410,13 +479,21 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
 // Threads: every method can be called on any thread.
 class NuRaftTransport::Group final : public ::nuraft::rpc_client_factory,
                                      public ::nuraft::rpc_listener,
-                                     public NuRaftTimers {
+                                     public NuRaftTimers,
+                                     public std::enable_shared_from_this<Group> {
  public:
   Group(std::shared_ptr<NuRaftTransport> owner, GroupId group)
-      : owner_(std::move(owner)), group_(group) {}
+      : owner_(std::move(owner)), group_(group) {
+    owner_->loop_.Share();
+  }
+  ~Group() override { StopTimers(); }
 
   void listen(::nuraft::ptr<::nuraft::raft_server>& server) override {
     owner_->Listen(group_, server, this);
+    if (StartTimers()) return;
+    const LogScope scope = owner_->Scope();
+    Log(LogLevel::kError, absl::StrCat("group ", group_, " waits: ", kNuRaftNoThread));
+    RetryThread();
   }
   // Releases the raft_server. The other groups of the process continue. Must not be called by a
   // callback of NuRaft.
@@ -427,10 +504,25 @@ class NuRaftTransport::Group final : public ::nuraft::rpc_client_factory,
   void stop() override { shutdown(); }
 
   ::nuraft::ptr<::nuraft::rpc_client> create_client(const std::string& endpoint) override {
-    return std::make_shared<Client>(owner_, group_, NuRaftAddress(endpoint));
+    NuRaftExecutor executor = [weak = weak_from_this()](NuRaftWork work) {
+      const std::shared_ptr<Group> self = weak.lock();
+      self == nullptr ? std::move(work)() : self->Enqueue(std::move(work));
+    };
+    if (!StartTimers()) executor = nullptr;
+    return std::make_shared<Client>(owner_, group_, NuRaftAddress(endpoint), std::move(executor));
   }
 
  private:
+  // Tries to start the thread in each round, until it runs or the group has ended.
+  void RetryThread() {
+    ::nuraft::ptr<::nuraft::delayed_task> retry =
+        std::make_shared<NuRaftTask>([weak = weak_from_this()] {
+          const std::shared_ptr<Group> self = weak.lock();
+          if (self != nullptr && !self->StartTimers()) self->RetryThread();
+        });
+    owner_->own_timers_.schedule(retry, NuRaftPeers::kRoundMs);
+  }
+
   const std::shared_ptr<NuRaftTransport> owner_;
   const GroupId group_;
 };

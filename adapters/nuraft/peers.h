@@ -44,6 +44,7 @@ struct NuRaftEndpoint {
 struct NuRaftLimits {
   uint64_t entries_max = 0;
   uint64_t bytes_max = 0;
+  bool takes_content = false;  // True if the server understands content.h.
 };
 
 // The other servers to which one NuRaftTransport connects, and the requests to them that have no
@@ -69,9 +70,11 @@ class NuRaftPeers {
     int resolver_rounds = 0;  // For how many rounds the resolver is not asked again.
     int users = 0;            // The number of calls of Use without a call of Release.
     bool connected = false;
-    uint64_t losses = 0;                   // How often a connection has ended.
-    bool uses_metadata = false;            // True if the connected process has confirmed it.
-    NuRaftLimits limits;                   // What the connected process has confirmed.
+    uint64_t losses = 0;           // How often a connection has ended.
+    bool uses_metadata = false;    // True if the connected process has confirmed it.
+    NuRaftLimits limits;           // What the connected process has confirmed.
+    uint64_t lower_bytes_max = 0;  // Replaces a higher limit while lower_rounds is positive.
+    int lower_rounds = 0;
     int excluded_rounds = 0;               // For how many rounds the transport refuses to connect.
     int64_t slow_rounds = 0;               // For how many rounds pre-votes have no time limit.
     std::map<uint64_t, Request> requests;  // By number.
@@ -103,6 +106,16 @@ class NuRaftPeers {
   void Release(Peer* peer) {
     const std::lock_guard<std::mutex> lock(mu_);
     --peer->users;
+  }
+
+  // Connects to the servers in `configuration` except `self` that have no address yet.
+  void Add(const ::nuraft::cluster_config& configuration, NodeId self) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    for (const auto& member : configuration.get_servers()) {
+      if (NuRaftNode(member->get_id()) == self) continue;
+      Peer* const peer = Find(NuRaftNode(member->get_id()));
+      if (peer->address.empty()) SetAddress(peer, NuRaftAddress(member->get_endpoint()));
+    }
   }
 
   // Connects to all servers in `configurations` except `self`, and disconnects from servers that
@@ -179,7 +192,17 @@ class NuRaftPeers {
   // Returns the limits of the process that is connected.
   NuRaftLimits Limits(const Peer* peer) {
     const std::lock_guard<std::mutex> lock(mu_);
-    return peer->limits;
+    NuRaftLimits limits = peer->limits;
+    if (peer->lower_rounds > 0) {
+      limits.bytes_max = std::min(limits.bytes_max, peer->lower_bytes_max);
+    }
+    return limits;
+  }
+  // Makes Limits return at most `bytes_max` for kLowerRounds.
+  void LowerLimit(Peer* peer, uint64_t bytes_max) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    peer->lower_bytes_max = bytes_max;
+    peer->lower_rounds = kLowerRounds;
   }
   void SetLimits(NodeId node, NuRaftLimits limits) {
     const std::lock_guard<std::mutex> lock(mu_);
@@ -244,22 +267,27 @@ class NuRaftPeers {
   // Counts down all time limits, and cancels the requests that have waited too long for a
   // connection.
   void NextRound() {
-    const std::lock_guard<std::mutex> lock(mu_);
+    std::vector<CallId> expired;
+    std::unique_lock<std::mutex> lock(mu_);
     for (auto& [node, peer] : peers_) {
       if (peer.resolver_rounds > 0) --peer.resolver_rounds;
       if (peer.slow_rounds > 0) --peer.slow_rounds;
+      if (peer.lower_rounds > 0) --peer.lower_rounds;
       if (peer.excluded_rounds > 0 && --peer.excluded_rounds == 0) Readmit(peer);
       if (peer.connected) continue;
       for (auto& [number, request] : peer.requests) {
-        if (--request.rounds_left < 0) transport_->Cancel(request.call);
+        if (--request.rounds_left < 0) expired.push_back(request.call);
       }
     }
+    lock.unlock();  // Cancel can run a part of the event loop on this thread.
+    for (const CallId call : expired) transport_->Cancel(call);
   }
 
  private:
   // How long a resolver can take before it is asked again.
   static constexpr int kResolverRounds = 2000 / kRoundMs;
   static constexpr int kExcludedRounds = 10000 / kRoundMs;
+  static constexpr int kLowerRounds = 10000 / kRoundMs;
 
   // Requires mu_.
   Peer* Find(NodeId node) {

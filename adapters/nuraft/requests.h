@@ -3,8 +3,6 @@
 
 // Passes requests of other servers to NuRaft, and sends its responses.
 
-#include <atomic>
-#include <chrono>
 #include <cstdint>
 #include <exception>
 #include <libnuraft/nuraft.hxx>
@@ -18,11 +16,14 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "adapters/nuraft/appends.h"
+#include "adapters/nuraft/budget.h"
+#include "adapters/nuraft/loop.h"
 #include "adapters/nuraft/messages.h"
 #include "adapters/nuraft/metadata.h"
 #include "adapters/nuraft/peers.h"
 #include "adapters/nuraft/refusals.h"
 #include "adapters/nuraft/sessions.h"
+#include "adapters/nuraft/timers.h"
 #include "adapters/nuraft/voter.h"
 #include "base/log.h"
 #include "base/one_thread.h"
@@ -34,25 +35,29 @@ namespace hawser {
 
 // Handles the requests of other servers. Each raft_server has one instance.
 //
-// Threads: OnRequest, OnAppend and OnClosed must be called on the thread of the transport. Requests
-// that can take long are handled on a thread of this object. While the log store is slow, appends
-// and votes are handled on another one, so that the transport continues to work.
+// Threads: OnProgress can be called on any thread, and the other methods whose names begin with On
+// only on the thread of the transport. Requests that can take long are handled on a thread of this
+// object. Appends and votes are handled by the NuRaftLoop in group 0, and by a second thread in
+// other groups, so that no group waits for the disk of another one.
 class NuRaftRequests final : private ::nuraft::raft_server_handler {
  public:
-  // `options` and `transport` must outlive this object. With `share`, other raft_servers use the
-  // same transport. Appends and votes then always have their own thread, so that no group waits for
-  // the disk of another one.
+  static constexpr char kNoServer[] = "the server does not listen yet";
+
+  // All pointers must outlive this object.
   NuRaftRequests(const Options* options, Transport* transport,
-                 std::shared_ptr<const NuRaftMetadata> metadata, bool share)
+                 std::shared_ptr<const NuRaftMetadata> metadata, GroupId group, NuRaftLoop* loop,
+                 NuRaftBudget* budget)
       : options_(*options),
         metadata_(std::move(metadata)),
-        share_(share),
+        group_(group),
+        loop_(*loop),
+        budget_(*budget),
         refusals_(transport),
         worker_(std::make_unique<OneThread>()),
         appends_(std::make_unique<OneThread>()) {}
 
   // Ends the threads after all requests that were received have been handled. No request must be
-  // received after this.
+  // received after this, and the NuRaftLoop must have stopped.
   void Stop() {
     appends_.reset();  // Uses worker_.
     worker_.reset();
@@ -63,22 +68,45 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
   void OnRequest(const ::nuraft::ptr<::nuraft::raft_server>& server,
                  const std::shared_ptr<NuRaftVoter>& voter, NodeId from, absl::string_view bytes,
                  CallResponder responder) {
-    std::string metadata;
-    Request request = DecodeNuRaftRequest(bytes, options_.checksums, &metadata);
-    Receive(server, from, metadata, {std::move(request), std::move(responder), false, voter});
+    Try([&] {
+      std::string metadata;
+      Request request = DecodeNuRaftRequest(bytes, options_.checksums, &metadata);
+      Receive(server, from, metadata, {std::move(request), std::move(responder), false, voter});
+    });
   }
   // Handles a MsgApp in the format of appends.h. `server` and `voter` may be null.
   void OnAppend(const ::nuraft::ptr<::nuraft::raft_server>& server,
                 const std::shared_ptr<NuRaftVoter>& voter, NodeId from, const MessageView& append,
                 CallResponder responder) {
-    std::string metadata;
-    Request request = DecodeNuRaftAppend(append, options_.checksums, &metadata);
-    Receive(server, from, metadata, {std::move(request), std::move(responder), true, voter});
+    Try([&] {
+      std::string metadata;
+      Request request = DecodeNuRaftAppend(append, options_.checksums, &metadata);
+      Receive(server, from, metadata, {std::move(request), std::move(responder), true, voter});
+    });
+  }
+  // Handles a request that has arrived as content, and that has `share` of the budget. `request` is
+  // null if it is malformed. `server` and `voter` may be null.
+  void OnLargeRequest(const ::nuraft::ptr<::nuraft::raft_server>& server,
+                      const std::shared_ptr<NuRaftVoter>& voter, NodeId from,
+                      ::nuraft::ptr<::nuraft::req_msg> request, const std::string& metadata,
+                      NuRaftBudget::Share share, CallResponder responder) {
+    Try([&] {
+      Receive(server, from, metadata,
+              {std::move(request), std::move(responder), false, voter, std::move(share)});
+    });
+  }
+  // Restarts the election timer of `server` if `from` is its leader in `term`.
+  void OnProgress(const ::nuraft::ptr<::nuraft::raft_server>& server, NodeId from, uint64_t term) {
+    if (!HasFastThread()) return;
+    EnqueueFast([this, server, from, term] {
+      if (server->get_term() != term || NuRaftNode(server->get_leader()) != from) return;
+      Try([&] { server->restart_election_timer(); });
+    });
   }
 
   // Ends a request to a group that has no raft_server.
   static void FailWithoutServer(CallResponder responder) {
-    std::move(responder).Fail(CallStatus::kServerError, "the server does not listen yet");
+    std::move(responder).Fail(CallStatus::kServerError, kNoServer);
   }
 
   // Must be called when the connection to `node` is closed. `server` may be null.
@@ -100,21 +128,23 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
     CallResponder responder;
     bool is_message;                     // True if the request was a MsgApp.
     std::shared_ptr<NuRaftVoter> voter;  // Null without fast elections, and after Handle.
-    bool from_leader = false;            // The result of NuRaftVoter::OnReceived.
+    NuRaftBudget::Share share = nullptr;
+    bool from_leader = false;  // The result of NuRaftVoter::OnReceived.
     NodeId from = 0;
     uint64_t append_number = 0;  // 0 if the request is not an append.
   };
-
-  // The log store is slow if an append takes this long, and until so many appends in a row have
-  // been faster. The two context switches for another thread cost about a hundredth of this time.
-  static constexpr std::chrono::milliseconds kSlowAppend{10};
-  static constexpr int kFastAppendsMin = 16;
 
   // Returns true if NuRaft handles such requests without waiting for disks or other servers,
   // provided that its log store does.
   static bool IsFast(::nuraft::msg_type type) {
     return type == ::nuraft::append_entries_request || type == ::nuraft::request_vote_request ||
            type == ::nuraft::pre_vote_request || type == ::nuraft::client_request;
+  }
+
+  // Returns false if the thread for fast requests is missing and cannot be started.
+  bool HasFastThread() { return group_ == 0 || appends_->Start(); }
+  void EnqueueFast(NuRaftWork work) {
+    group_ == 0 ? loop_.Enqueue(std::move(work)) : appends_->executor()(std::move(work));
   }
 
   // Calls `function`, and logs exceptions. If `function` does not use a CallResponder because of an
@@ -145,41 +175,25 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
     if (request->get_type() == ::nuraft::append_entries_request) {
       open.append_number = refusals_.OnReceived();
     }
-    Try([&] {
-      sessions_.OnRequest(server.get(), from, request->get_type());
-      if (!metadata_->Accepts(request, /*response=*/nullptr, metadata)) {
-        return open.Fail(CallStatus::kPermissionDenied, "read_req_meta_ has refused the request");
-      }
-      open.from_leader = open.voter != nullptr && open.voter->OnReceived(*request);
-      if (!IsFast(request->get_type())) {
-        worker_->executor()([this, server, open = std::move(open)]() mutable {
-          Try([&] { Handle(server, std::move(open)); });
-        });
-      } else if (share_ || waiting_ > 0 || fast_appends_due_ > 0) {
-        ++waiting_;
-        appends_->executor()([this, server, open = std::move(open)]() mutable {
-          Try([&] { Handle(server, std::move(open)); });
-          --waiting_;
-        });
-      } else {
-        Handle(server, std::move(open));
-      }
-    });
-  }
-
-  // Lets NuRaft handle `request`, and notes whether its log store was slow.
-  Response Process(::nuraft::raft_server* server, ::nuraft::req_msg* request) {
-    if (request->get_type() != ::nuraft::append_entries_request || request->log_entries().empty()) {
-      return process_req(server, *request);
+    sessions_.OnRequest(server.get(), from, request->get_type());
+    if (!metadata_->Accepts(request, /*response=*/nullptr, metadata)) {
+      return open.Fail(CallStatus::kPermissionDenied, "read_req_meta_ has refused the request");
     }
-    const auto begin = std::chrono::steady_clock::now();
-    Response response = process_req(server, *request);
-    if (std::chrono::steady_clock::now() - begin >= kSlowAppend) {
-      fast_appends_due_ = kFastAppendsMin;
-    } else if (fast_appends_due_ > 0) {
-      --fast_appends_due_;
+    if (open.share == nullptr) {
+      auto share = budget_.Take(NuRaftBudget::Direction::kReceived, from, group_,
+                                NuRaftEntryBytes(*request));
+      if (!share.has_value()) return open.Fail(CallStatus::kServerError, NuRaftBudget::kExceeded);
+      open.share = *std::move(share);
     }
-    return response;
+    const bool is_fast = IsFast(request->get_type());
+    if (!(is_fast ? HasFastThread() : worker_->Start())) {
+      return open.Fail(CallStatus::kServerError, kNuRaftNoThread);
+    }
+    open.from_leader = open.voter != nullptr && open.voter->OnReceived(*request);
+    NuRaftWork work = [this, server, open = std::move(open)]() mutable {
+      Try([&] { Handle(server, std::move(open)); });
+    };
+    is_fast ? EnqueueFast(std::move(work)) : worker_->executor()(std::move(work));
   }
 
   void Handle(const ::nuraft::ptr<::nuraft::raft_server>& server, OpenRequest open) {
@@ -197,17 +211,19 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
       if (voter != nullptr && !voter->Admit(open.request.get(), open.from_leader)) {
         return open.Fail(CallStatus::kServerError, "the leader has returned since the pre-vote");
       }
-      response = Process(server.get(), open.request.get());
+      response = process_req(server.get(), *open.request);
     } catch (const std::exception& exception) {
       LogException(exception);
       return open.Fail(CallStatus::kServerError, exception.what());
     }
+    open.share = nullptr;  // The response makes the sender send its next request.
     if (response == nullptr) {
       if (is_append) refusals_.OnRefused(open.from);
       open.Fail(CallStatus::kServerError, "NuRaft has refused the request");
     } else if (response->has_async_cb()) {
       RespondWhenCommitted(metadata_, response, std::move(open));
     } else if (response->has_cb()) {
+      if (!worker_->Start()) return open.Fail(CallStatus::kServerError, kNuRaftNoThread);
       worker_->executor()([this, response, open = std::move(open)]() mutable {
         Try([&] {
           response = response->call_cb(response);  // Waits until the request is committed.
@@ -247,11 +263,11 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
 
   const Options& options_;
   const std::shared_ptr<const NuRaftMetadata> metadata_;
-  const bool share_;
+  const GroupId group_;
+  NuRaftLoop& loop_;
+  NuRaftBudget& budget_;
   NuRaftRefusals refusals_;
   NuRaftSessions sessions_;
-  std::atomic<int> waiting_{0};           // The requests that appends_ has not finished.
-  std::atomic<int> fast_appends_due_{0};  // Positive while the log store counts as slow.
   std::unique_ptr<OneThread> worker_;
   std::unique_ptr<OneThread> appends_;  // Its thread starts with its first request.
 };

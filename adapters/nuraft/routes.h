@@ -7,7 +7,9 @@
 //   MsgAppResp. It therefore has a short form unless it has metadata, it can be compressed, and the
 //   status shows how far the follower is behind. Each entry has 14 more bytes (appends.h).
 // - Heartbeats, votes and pre-votes are calls in the urgent lane.
-// - All other requests, such as objects of snapshots, are calls in the lane for appends.
+// - Objects of snapshots are calls in the bulk lane, so that the appends of other groups pass them.
+// - All other requests are calls in the lane for appends.
+// - A request above the message_bytes_max of either server is content instead (sender.h).
 //
 // An append is a call as well if it has more entries than the message_entries_max of either server,
 // or if the adapter of the other server does not know MsgApp. The status then cannot show how far
@@ -26,9 +28,15 @@ namespace hawser {
 
 enum class NuRaftRoute : uint8_t {
   kAppend,      // CallAppend with a MsgApp.
-  kCall,        // Call in the lane for appends.
+  kCall,        // Call in another lane than the urgent one.
   kUrgentCall,  // Call in the urgent lane.
 };
+
+// Returns the lane of a call with `route` that contains a request of the type `type`.
+inline Lane NuRaftLane(NuRaftRoute route, ::nuraft::msg_type type) {
+  if (route == NuRaftRoute::kUrgentCall) return Lane::kUrgent;
+  return type == ::nuraft::install_snapshot_request ? Lane::kBulk : Lane::kAppend;
+}
 
 // Chooses the routes of the requests of one rpc_client, so that they arrive in order.
 //
@@ -82,7 +90,7 @@ class NuRaftRoutes {
 
   std::mutex mu_;  // Guards the members below.
   std::optional<Progress> last_append_;
-  size_t not_urgent_ = 0;  // The open requests in the lane for appends.
+  size_t not_urgent_ = 0;  // The open requests that are not urgent.
   size_t calls_ = 0;       // Those of them with the route kCall.
 };
 

@@ -18,8 +18,11 @@
 #include "absl/strings/string_view.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "adapters/nuraft/budget.h"
 #include "adapters/nuraft/calls.h"
 #include "adapters/nuraft/internals.h"
+#include "adapters/nuraft/large_responses.h"
+#include "adapters/nuraft/loop.h"
 #include "adapters/nuraft/messages.h"
 #include "adapters/nuraft/metadata.h"
 #include "adapters/nuraft/requests.h"
@@ -36,13 +39,18 @@ namespace hawser {
 // Knows the raft_server of each Raft group, from listen to shutdown, and passes requests to it.
 // Group 0 is that of the NuRaftTransport itself. Each NuRaftTransport owns one instance.
 //
-// Threads: OnAppend, OnClosed and OnEvidence must be called on the thread of the transport.
-// Every other method can be called on any thread.
+// Threads: OnAppend, OnLargeRequest, OnClosed and OnEvidence must be called on the thread of the
+// transport. Every other method can be called on any thread.
 class NuRaftServers {
  public:
-  // `options` must outlive this object.
-  NuRaftServers(const Options* options, std::shared_ptr<const NuRaftMetadata> metadata)
-      : options_(*options), metadata_(std::move(metadata)) {}
+  // All pointers must outlive this object.
+  NuRaftServers(const Options* options, std::shared_ptr<const NuRaftMetadata> metadata,
+                NuRaftLoop* loop, NuRaftBudget* budget, NuRaftLargeResponses* large_responses)
+      : options_(*options),
+        metadata_(std::move(metadata)),
+        loop_(loop),
+        budget_(budget),
+        large_responses_(*large_responses) {}
 
   // Sets the server of `group`. Null removes it. Uses `timers` until the server is removed.
   void Set(GroupId group, ::nuraft::ptr<::nuraft::raft_server> server, NuRaftTimers* timers) {
@@ -55,7 +63,7 @@ class NuRaftServers {
     Member* const member = &members_[group];
     if (member->requests == nullptr) {
       member->requests =
-          std::make_shared<NuRaftRequests>(&options_, transport_, metadata_, group != 0);
+          std::make_shared<NuRaftRequests>(&options_, transport_, metadata_, group, loop_, budget_);
     }
     if (member->voter != nullptr) member->voter->Detach();
     member->voter.swap(voter);
@@ -139,6 +147,21 @@ class NuRaftServers {
     if (member.requests == nullptr) return NuRaftRequests::FailWithoutServer(std::move(responder));
     member.requests->OnAppend(member.server, member.voter, from, append, std::move(responder));
   }
+  // Handles a request that has arrived as content. See NuRaftRequests::OnLargeRequest.
+  void OnLargeRequest(GroupId group, NodeId from, ::nuraft::ptr<::nuraft::req_msg> request,
+                      const std::string& metadata, NuRaftBudget::Share share,
+                      CallResponder responder) {
+    const Member member = Find(group);
+    if (member.requests == nullptr) return NuRaftRequests::FailWithoutServer(std::move(responder));
+    member.requests->OnLargeRequest(member.server, member.voter, from, std::move(request), metadata,
+                                    std::move(share), std::move(responder));
+  }
+  // Notes that more of a request has arrived that `from` has sent in `term`. Must precede
+  // FinishRequests.
+  void OnProgress(GroupId group, NodeId from, uint64_t term) {
+    const Member member = Find(group);
+    if (member.server != nullptr) member.requests->OnProgress(member.server, from, term);
+  }
   // Must be called when the connection to `node` is closed.
   void OnClosed(NodeId node) {
     for (const Member& member : Members()) member.requests->OnClosed(member.server, node);
@@ -194,7 +217,12 @@ class NuRaftServers {
   void OnRequest(GroupId group, NodeId from, absl::string_view request, CallResponder responder) {
     const Member member = Find(group);
     if (member.requests == nullptr) return NuRaftRequests::FailWithoutServer(std::move(responder));
-    member.requests->OnRequest(member.server, member.voter, from, request, std::move(responder));
+    // The responses to appends must keep their order, and are short.
+    const bool is_append = NuRaftReader(request).Type() == ::nuraft::append_entries_request;
+    member.requests->OnRequest(member.server, member.voter, from, request,
+                               is_append
+                                   ? std::move(responder)
+                                   : large_responses_.Extend(from, group, std::move(responder)));
   }
 
   // Returns an empty Member if the group never had a server.
@@ -212,6 +240,9 @@ class NuRaftServers {
 
   const Options& options_;
   const std::shared_ptr<const NuRaftMetadata> metadata_;
+  NuRaftLoop* const loop_;
+  NuRaftBudget* const budget_;
+  NuRaftLargeResponses& large_responses_;
   Transport* transport_ = nullptr;
   mutable std::mutex mu_;
   std::map<GroupId, Member> members_;  // Guarded by mu_.

@@ -9,15 +9,24 @@
 #include <exception>
 #include <functional>
 #include <libnuraft/nuraft.hxx>
+#include <list>
 #include <mutex>
+#include <system_error>
 #include <thread>
 #include <utility>
 #include <vector>
 
+#include "absl/functional/any_invocable.h"
+#include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
 
 namespace hawser {
+
+using NuRaftWork = absl::AnyInvocable<void() &&>;
+
+// The reason of an operation that has failed because a thread could not be started.
+inline constexpr char kNuRaftNoThread[] = "the system cannot start another thread";
 
 // A task for NuRaftTimers that calls a function.
 class NuRaftTask final : public ::nuraft::delayed_task {
@@ -31,12 +40,12 @@ class NuRaftTask final : public ::nuraft::delayed_task {
 };
 
 // Runs tasks on its own thread, one at a time, when their time has come. Each NuRaftTransport is
-// one.
+// one, and so is each of its groups. Without a thread, the tasks wait until StartTimers succeeds.
 //
 // Threads: every method can be called on any thread, except that a task must not call StopTimers.
 class NuRaftTimers : public ::nuraft::delayed_task_scheduler {
  public:
-  NuRaftTimers() : thread_([this] { Run(); }) {}
+  NuRaftTimers() { StartTimers(); }
   ~NuRaftTimers() override { StopTimers(); }
 
   // Runs `task` once, after `milliseconds`. If the task is already scheduled, its time changes.
@@ -55,12 +64,36 @@ class NuRaftTimers : public ::nuraft::delayed_task_scheduler {
   }
 
  protected:
-  // Drops all tasks and ends the thread. Returns when the last task has ended.
+  // Starts the thread unless it was started or stopped before. Returns false if the system has no
+  // thread left.
+  bool StartTimers() {
+    const std::lock_guard<std::mutex> lock(mu_);
+    try {
+      if (!stopped_ && !thread_.joinable()) thread_ = std::thread([this] { Run(); });
+    } catch (const std::system_error&) {
+      return false;
+    }
+    return true;
+  }
+
+  // Runs `work` on the thread, after all earlier work, and in turns with the tasks that are due.
+  // Runs it on the calling thread if there is no other.
+  void Enqueue(NuRaftWork work) {
+    std::unique_lock<std::mutex> lock(mu_);
+    if (ended_ || (!stopped_ && !thread_.joinable())) {
+      lock.unlock();
+      return std::move(work)();
+    }
+    work_.push_back(std::move(work));
+    changed_.notify_one();
+  }
+
+  // Drops all tasks and ends the thread. Returns when the last task and all work have ended.
   void StopTimers() {
     std::vector<Entry> dropped;
     {
       const std::lock_guard<std::mutex> lock(mu_);
-      stopped_ = true;
+      if (!std::exchange(stopped_, true) && !thread_.joinable()) ended_ = true;
       entries_.swap(dropped);
       changed_.notify_one();
     }
@@ -87,42 +120,63 @@ class NuRaftTimers : public ::nuraft::delayed_task_scheduler {
 
   void Run() {
     std::unique_lock<std::mutex> lock(mu_);
-    while (!stopped_) {
+    while (!stopped_ || !work_.empty()) {
+      if (!work_.empty()) RunWork(&lock);
       const auto next =
           std::min_element(entries_.begin(), entries_.end(),
                            [](const Entry& a, const Entry& b) { return a.due < b.due; });
       wake_ = next == entries_.end() ? Clock::time_point::max() : next->due;
-      if (next == entries_.end()) {
-        changed_.wait(lock);
-      } else if (wake_ > Clock::now()) {
-        changed_.wait_until(lock, wake_);
-      } else {
+      if (wake_ <= Clock::now()) {
         ::nuraft::ptr<::nuraft::delayed_task> task = std::move(next->task);
         entries_.erase(next);
         lock.unlock();
-        Execute(task.get());
+        Execute([&task] { task->execute(); });
         task.reset();
         lock.lock();
+      } else if (stopped_ || !work_.empty()) {
+        continue;
+      } else if (next == entries_.end()) {
+        changed_.wait(lock);
+      } else {
+        changed_.wait_until(lock, wake_);
       }
     }
+    ended_ = true;
+  }
+
+  void RunWork(std::unique_lock<std::mutex>* lock) {
+    NuRaftWork work = std::move(work_.front());
+    work_.pop_front();
+    lock->unlock();
+    Execute([&work] { std::exchange(work, nullptr)(); });
+    lock->lock();
   }
 
   // Calls `task`. An exception, for example of the state machine that provides a snapshot, must not
   // end the process.
-  static void Execute(::nuraft::delayed_task* task) {
+  static void Execute(absl::FunctionRef<void()> task) {
     try {
-      task->execute();
+      task();
     } catch (const std::exception& exception) {
       Log(LogLevel::kError, absl::StrCat("a task of NuRaft has failed: ", exception.what()));
     }
   }
 
-  std::mutex mu_;  // Guards the members below, except thread_.
+  std::mutex mu_;  // Guards the members below, except thread_ after stopped_ is set.
   std::condition_variable changed_;
   std::vector<Entry> entries_;
   Clock::time_point wake_ = Clock::time_point::max();  // When the thread wakes up by itself.
+  std::list<NuRaftWork> work_;
   bool stopped_ = false;
+  bool ended_ = false;  // True if no thread will run work_ any more.
   std::thread thread_;
+};
+
+// Timers that are not part of another class.
+class NuRaftOwnTimers final : public NuRaftTimers {
+ public:
+  using NuRaftTimers::StartTimers;
+  using NuRaftTimers::StopTimers;
 };
 
 }  // namespace hawser

@@ -39,7 +39,6 @@ CLOCK_READERS = {
     "adapters/c/content_caller.cc": "timeouts are passed on as deadlines",
     "adapters/c/node.cc": "timeouts are passed on as deadlines",
     "adapters/c/node_send.cc": "timeouts are passed on as deadlines",
-    "adapters/nuraft/requests.h": "measures how slow the log store is",
     "adapters/nuraft/servers.h": "timeouts are passed on as deadlines",
     "adapters/nuraft/voter.h": "a lease of NuRaft counts from the last response",
     "transport/link/grpc/grpc_connection_open.cc": "certificates expire at wall-clock times",
@@ -53,6 +52,7 @@ CLOCK_READERS = {
 
 # Files that may start threads. All other code runs on the loop thread or on the caller's thread.
 THREAD_STARTERS = {
+    "adapters/nuraft/loop.h": "polls the transport, also while NuRaft waits for a disk",
     "adapters/nuraft/timers.h": "runs the timers of NuRaft",
     "admin/status_poller.h": "reads the transport's status without blocking the callers",
     "base/detached_thread.cc": "sources of snapshots, which can block for any time",

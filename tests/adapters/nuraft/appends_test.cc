@@ -258,13 +258,6 @@ TEST_F(NuRaftClusterTest, AppendsAndResponsesHaveShortForms) {
 }
 
 TEST_F(NuRaftClusterTest, FollowerWithASlowDiskIsBehindAndItsTransportGoesOn) {
-  // The first slow write blocks the transport of the follower.
-  third_.state->log()->disk_hangs = true;
-  Commit(1);
-  ASSERT_TRUE(Until([&] { return third_.state->log()->hung_ms > 20; }));
-  third_.state->log()->disk_hangs = false;
-  ASSERT_TRUE(Until([&] { return Distance(3) == 0; }));
-
   third_.state->log()->disk_hangs = true;
   const uint64_t acknowledged = StreamTo(3).entries_acknowledged;
   Commit(20);
@@ -276,7 +269,7 @@ TEST_F(NuRaftClusterTest, FollowerWithASlowDiskIsBehindAndItsTransportGoesOn) {
   EXPECT_EQ(20u, Distance(3));
   third_.state->log()->disk_hangs = false;
   Commit(40);
-  EXPECT_TRUE(Until([&] { return third_.machine->numbers().size() == 61; }));
+  EXPECT_TRUE(Until([&] { return third_.machine->numbers().size() == 60; }));
 }
 
 // A transport that knows only what the first version of the adapter knew. It accepts all requests.

@@ -1,0 +1,89 @@
+#ifndef HAWSER_ADAPTERS_NURAFT_BUDGET_H_
+#define HAWSER_ADAPTERS_NURAFT_BUDGET_H_
+
+// Applies Options::memory_bytes_max to the requests that the adapter keeps.
+
+#include <cstdint>
+#include <libnuraft/nuraft.hxx>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+#include "transport/types.h"
+
+namespace hawser {
+
+// Returns the memory of the entries of `request`, which is more than their encoding needs.
+inline uint64_t NuRaftEntryBytes(::nuraft::req_msg& request) {
+  constexpr uint64_t kOverheadBytes = 192;  // A log_entry, a buffer, and their reference counts.
+  uint64_t bytes = 0;
+  for (const auto& entry : request.log_entries()) {
+    bytes += kOverheadBytes + (entry->is_buf_null() ? 0 : entry->get_buf().size());
+  }
+  return bytes;
+}
+
+// Divides a limit among the requests that wait for another server or for a raft_server.
+//
+// The requests to one node, and those from it, may take as much as is left free: at most half of
+// the limit. Those of one group may take at most a third, so a group whose disk hangs leaves room
+// for the others. One more request for each node and direction passes whatever its size. Each
+// NuRaftTransport has one instance, which its Shares keep alive.
+//
+// Threads: every method can be called on any thread.
+class NuRaftBudget : public std::enable_shared_from_this<NuRaftBudget> {
+ public:
+  enum class Direction : uint8_t { kSent, kReceived };
+  // The memory of one request, which counts until its Share is destroyed. Can be null.
+  using Share = std::shared_ptr<void>;
+
+  // The reason of a request for which Take has returned nothing.
+  static constexpr char kExceeded[] = "the open requests have reached memory_bytes_max";
+
+  explicit NuRaftBudget(uint64_t bytes_max) : bytes_max_(bytes_max) {}
+
+  // Returns nothing if there is no room for a request of `bytes`.
+  std::optional<Share> Take(Direction direction, NodeId node, GroupId group, uint64_t bytes) {
+    if (bytes <= kUncountedBytesMax) return Share();
+    std::unique_lock<std::mutex> lock(mu_);
+    Account* const account = &accounts_[{direction, node}];
+    uint64_t* const of_group = &account->groups[group];
+    const uint64_t taken = bytes_ + account->bytes + *of_group;
+    if (taken > bytes_max_ || bytes > (bytes_max_ - taken) / 3) {
+      if (std::exchange(account->has_excess, true)) return std::nullopt;
+      lock.unlock();
+      return Share(account, [self = shared_from_this()](Account* owner) {
+        const std::lock_guard<std::mutex> guard(self->mu_);
+        owner->has_excess = false;
+      });
+    }
+    for (uint64_t* const sum : {&bytes_, &account->bytes, of_group}) *sum += bytes;
+    lock.unlock();
+    return Share(account, [self = shared_from_this(), of_group, bytes](Account* owner) {
+      const std::lock_guard<std::mutex> guard(self->mu_);
+      for (uint64_t* const sum : {&self->bytes_, &owner->bytes, of_group}) *sum -= bytes;
+    });
+  }
+
+ private:
+  // Heartbeats, votes and short appends always pass. Options::calls_max limits their number.
+  static constexpr uint64_t kUncountedBytesMax = 1024;
+
+  // The requests to one node, or those from it.
+  struct Account {
+    uint64_t bytes = 0;
+    std::map<GroupId, uint64_t> groups;  // The part of `bytes` that each group has.
+    bool has_excess = false;             // True while a request has passed without room.
+  };
+
+  const uint64_t bytes_max_;
+  std::mutex mu_;  // Guards the members below.
+  uint64_t bytes_ = 0;
+  std::map<std::pair<Direction, NodeId>, Account> accounts_;
+};
+
+}  // namespace hawser
+
+#endif  // HAWSER_ADAPTERS_NURAFT_BUDGET_H_

@@ -1,0 +1,72 @@
+#ifndef HAWSER_ADAPTERS_NURAFT_ORDER_H_
+#define HAWSER_ADAPTERS_NURAFT_ORDER_H_
+
+// Keeps the order of a client's requests when some of them travel as content.
+
+#include <cstddef>
+#include <list>
+#include <mutex>
+#include <utility>
+
+#include "adapters/nuraft/timers.h"
+
+namespace hawser {
+
+// Starts the requests of one rpc_client in order. Content is not ordered with other calls, so such
+// a request is alone: it starts when all earlier requests have ended, and later ones wait for its
+// end. Only NuRaft's stream mode has several open requests. Each client has one instance.
+//
+// Threads: every method can be called on any thread.
+class NuRaftOrder {
+ public:
+  // Calls `start` now or later. End must be called when the request has ended.
+  void Add(bool alone, NuRaftWork start) {
+    std::unique_lock<std::mutex> lock(mu_);
+    waiting_.push_back({alone, std::move(start)});
+    StartWaiting(&lock);
+  }
+
+  // Makes later requests wait for an open one. Returns false if it is not the only open request.
+  bool MakeAlone() {
+    const std::lock_guard<std::mutex> lock(mu_);
+    if (open_ == 1) alone_ = true;
+    return alone_;
+  }
+
+  void End() {
+    std::unique_lock<std::mutex> lock(mu_);
+    --open_;
+    alone_ = false;
+    StartWaiting(&lock);
+  }
+
+ private:
+  struct Request {
+    bool alone;
+    NuRaftWork start;
+  };
+
+  void StartWaiting(std::unique_lock<std::mutex>* lock) {
+    if (std::exchange(starting_, true)) return;
+    while (!waiting_.empty() && !alone_ && (open_ == 0 || !waiting_.front().alone)) {
+      NuRaftWork start = std::move(waiting_.front().start);
+      alone_ = waiting_.front().alone;
+      waiting_.pop_front();
+      ++open_;
+      lock->unlock();
+      std::exchange(start, nullptr)();
+      lock->lock();
+    }
+    starting_ = false;
+  }
+
+  std::mutex mu_;  // Guards the members below.
+  std::list<Request> waiting_;
+  size_t open_ = 0;
+  bool alone_ = false;     // True if the open request must be the only one.
+  bool starting_ = false;  // True while a thread starts requests.
+};
+
+}  // namespace hawser
+
+#endif  // HAWSER_ADAPTERS_NURAFT_ORDER_H_

@@ -1,0 +1,264 @@
+#ifndef HAWSER_ADAPTERS_NURAFT_SENDER_H_
+#define HAWSER_ADAPTERS_NURAFT_SENDER_H_
+
+// Sends the requests of NuRaft, whatever their size.
+
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <libnuraft/nuraft.hxx>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <new>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "absl/strings/strip.h"
+#include "adapters/nuraft/budget.h"
+#include "adapters/nuraft/calls.h"
+#include "adapters/nuraft/content.h"
+#include "adapters/nuraft/order.h"
+#include "adapters/nuraft/peers.h"
+#include "adapters/nuraft/routes.h"
+#include "base/log.h"
+#include "base/one_thread.h"
+#include "transport/transport.h"
+
+namespace hawser {
+
+// What the requests of one rpc_client share.
+struct NuRaftChannel {
+  NuRaftRoutes routes;
+  NuRaftOrder order;
+};
+
+// A request that has no result yet.
+struct NuRaftOutgoing {
+  NuRaftCall call;  // Refers to `request`.
+  ::nuraft::ptr<::nuraft::req_msg> request;
+  NuRaftPeers::Peer* peer = nullptr;
+  std::shared_ptr<NuRaftChannel> channel;
+  std::function<void(const CallResult&)> finish;  // Called once, on any thread.
+  NuRaftBudget::Share share;
+};
+
+// Sends a request as a call if both servers accept its size, and otherwise as content. Each
+// NuRaftTransport owns one instance.
+//
+// NuRaft replaces a client that has had no response for 50 heartbeats, and repeats its request. So
+// one large request of a leader is on its way to a follower at a time. Only the latest repetition
+// waits, and it fails when that request ends: NuRaft then asks the follower what it still needs.
+//
+// Threads: every method can be called on any thread. Large responses are decoded on a thread of
+// this object, which starts with the first one.
+class NuRaftSender {
+ public:
+  // All arguments must outlive this object.
+  NuRaftSender(const Options* options, NuRaftPeers* peers, NuRaftBudget* budget)
+      : options_(*options), peers_(*peers), budget_(*budget) {}
+
+  // Must precede Send. `transport` must stop before Stop is called.
+  void Init(Transport* transport) { transport_ = transport; }
+  // Returns when all responses that have arrived are finished.
+  void Stop() { decoder_.reset(); }
+
+  void Send(const std::shared_ptr<NuRaftOutgoing>& out) {
+    const NuRaftCall& call = out->call;
+    const uint64_t bytes = NuRaftEntryBytes(*call.request) + call.metadata.size();
+    const bool large = IsLarge(call, bytes);
+    // The transport has a copy of a request that is not content.
+    auto share = budget_.Take(NuRaftBudget::Direction::kSent, call.node, call.group,
+                              large ? bytes : 2 * bytes);
+    if (!share.has_value()) {
+      Warn(&refusals_, absl::StrCat("a request to server ", call.node,
+                                    " is not sent: ", NuRaftBudget::kExceeded));
+      return out->finish(NotSent(NuRaftBudget::kExceeded));
+    }
+    out->share = *std::move(share);
+    out->channel->order.Add(large, [this, out, large] { large ? StartLarge(out) : Start(out); });
+  }
+
+ private:
+  using Outgoing = std::shared_ptr<NuRaftOutgoing>;
+  using Follower = std::pair<NodeId, GroupId>;
+
+  static constexpr char kNoMemory[] = "there is no memory for the request or its response";
+  static constexpr char kRepeated[] = "another large request was on its way to the server";
+
+  static CallResult NotSent(absl::string_view why) {
+    CallResult result;
+    result.status = CallStatus::kNotSent;
+    result.text = why;
+    return result;
+  }
+
+  void Warn(std::atomic<uint64_t>* occurrences, absl::string_view text) const {
+    const LogScope scope(options_.node_id, &options_.log_sink);
+    if (LogThis(++*occurrences)) Log(LogLevel::kWarning, text);
+  }
+
+  // True if `call`, whose entries and metadata have at most `bytes`, is above a known limit.
+  bool IsLarge(const NuRaftCall& call, uint64_t bytes) const {
+    constexpr uint64_t kHeadBytesMax = 128;
+    uint64_t limit = options_.message_bytes_max;
+    if (call.limits.takes_content) limit = std::min(limit, call.limits.bytes_max);
+    return bytes + kHeadBytesMax + kNuRaftCallOverheadBytes > limit && CallBytes(call) > limit;
+  }
+  static uint64_t CallBytes(const NuRaftCall& call) {
+    return NuRaftRequestReader(*call.request, call.metadata).total_bytes() +
+           kNuRaftCallOverheadBytes;
+  }
+
+  // Makes a call of the transport with `start`, which gets its callback and returns its id. Calls
+  // `done` with the result. NuRaftPeers cancels the call if there is no connection.
+  template <typename Start, typename Done>
+  void Track(const Outgoing& out, Start start, Done done) {
+    const uint64_t number = peers_.Begin(out->peer, out->request->get_type());
+    auto end = [this, peer = out->peer, number, done](const CallResult& result) {
+      peers_.End(peer, number);
+      done(result);
+    };
+    CallId id = 0;
+    try {
+      id = start(end);
+    } catch (const std::bad_alloc&) {
+      return end(NotSent(kNoMemory));
+    }
+    peers_.SetCall(out->peer, number, id);
+  }
+
+  void Start(const Outgoing& out) {
+    const std::shared_ptr<NuRaftRoutes> routes(out->channel, &out->channel->routes);
+    Track(
+        out,
+        [&](auto end) { return NuRaftStartCall(transport_, options_, routes, out->call, end); },
+        [this, out](const CallResult& result) { OnResult(out, result); });
+  }
+
+  void OnResult(const Outgoing& out, const CallResult& result) {
+    absl::string_view text = result.text;
+    if (result.status == CallStatus::kServerError &&
+        absl::ConsumePrefix(&text, kNuRaftLargeResponseText)) {
+      return ReadResponse(out, text);
+    }
+    // The limit of the server was not known yet, or the server lacks memory and has lowered it.
+    if (result.status == CallStatus::kNotSent &&
+        text == LossReasonName(LossReason::kOverPeerLimit)) {
+      peers_.LowerLimit(out->peer, std::max(CallBytes(out->call) - 1, kNuRaftLimitBytesMin));
+      if (out->channel->order.MakeAlone()) return StartLarge(out);
+    }
+    End(out, result);
+  }
+
+  void StartLarge(const Outgoing& out) {
+    const NuRaftCall& call = out->call;
+    if (out->request->get_type() != ::nuraft::client_request && !BecomeOnlyLarge(out)) return;
+    const auto response = std::make_shared<NuRaftContent>();
+    const auto start = [&](auto end) {
+      auto reader = std::make_unique<NuRaftRequestReader>(*call.request, call.metadata);
+      const NuRaftContentHeader header = {call.group, call.request->get_type(),
+                                          call.request->get_term(), reader->total_bytes()};
+      return transport_->CallWithContent(
+          call.node, kNuRaftLargeRequestEndpoint, header.Encode(),
+          {std::move(reader), std::make_unique<NuRaftResponseWriter>(response)}, call.deadline,
+          end);
+    };
+    Track(out, start, [this, out, response](const CallResult& result) {
+      OnLargeResult(out, result, response);
+    });
+  }
+
+  // Returns false if another large request is on its way to the same follower. `out` then waits.
+  bool BecomeOnlyLarge(const Outgoing& out) {
+    std::unique_lock<std::mutex> lock(mu_);
+    const auto [found, is_first] = repetitions_.try_emplace({out->call.node, out->call.group});
+    if (is_first) return true;
+    const Outgoing replaced = std::exchange(found->second, out);
+    lock.unlock();
+    if (replaced != nullptr) End(replaced, NotSent(kRepeated));
+    return false;
+  }
+
+  void OnLargeResult(const Outgoing& out, const CallResult& result,
+                     const std::shared_ptr<NuRaftContent>& response) {
+    Outgoing repetition;
+    if (out->request->get_type() != ::nuraft::client_request) {
+      const std::lock_guard<std::mutex> lock(mu_);
+      repetition = std::move(repetitions_.extract({out->call.node, out->call.group}).mapped());
+    }
+    if (result.status == CallStatus::kUnknownEndpoint) {
+      Warn(&earlier_servers_,
+           absl::StrCat("server ", out->call.node, " cannot receive a request of ",
+                        CallBytes(out->call), " bytes, which is above message_bytes_max; upgrade ",
+                        "Hawser on that server, or raise the option on both"));
+    }
+    EndWithContent(out, result, response);
+    if (repetition != nullptr) End(repetition, NotSent(kRepeated));
+  }
+
+  // Reads the response that the server keeps under `number`.
+  void ReadResponse(const Outgoing& out, absl::string_view number) {
+    const auto response = std::make_shared<NuRaftContent>();
+    const auto start = [&](auto end) {
+      return transport_->CallWithContent(
+          out->call.node, kNuRaftLargeResponseEndpoint, number,
+          {nullptr, std::make_unique<NuRaftResponseWriter>(response)}, out->call.deadline, end);
+    };
+    Track(out, start, [this, out, response](const CallResult& result) {
+      if (result.status != CallStatus::kNotSent) return EndWithContent(out, result, response);
+      EndWithoutResponse(out, result.text);
+    });
+  }
+
+  void EndWithContent(const Outgoing& out, const CallResult& result,
+                      const std::shared_ptr<NuRaftContent>& response) {
+    if (result.status != CallStatus::kOk) return End(out, result);
+    const auto end = [out, response] {
+      std::string bytes;
+      try {
+        bytes = std::move(*response).Join();
+      } catch (const std::bad_alloc&) {
+        return EndWithoutResponse(out, kNoMemory);
+      }
+      CallResult complete;
+      complete.response = bytes;
+      End(out, complete);
+    };
+    if (response->bytes() <= kNuRaftLimitBytesMin) return end();
+    decoder_->Start() ? decoder_->executor()(end) : EndWithoutResponse(out, kNuRaftNoThread);
+  }
+
+  // Ends a request that was executed.
+  static void EndWithoutResponse(const Outgoing& out, absl::string_view why) {
+    CallResult result;
+    result.status = CallStatus::kUnavailable;
+    result.text = why;
+    End(out, result);
+  }
+
+  static void End(const Outgoing& out, const CallResult& result) {
+    out->share = nullptr;  // The result makes NuRaft send its next request.
+    std::exchange(out->finish, nullptr)(result);
+    out->channel->order.End();
+  }
+
+  const Options& options_;
+  NuRaftPeers& peers_;
+  NuRaftBudget& budget_;
+  Transport* transport_ = nullptr;
+  std::atomic<uint64_t> refusals_{0};
+  std::atomic<uint64_t> earlier_servers_{0};
+  std::mutex mu_;
+  // The followers to which a large request is on its way, and the repetition that waits, or null.
+  // Guarded by mu_.
+  std::map<Follower, Outgoing> repetitions_;
+  std::unique_ptr<OneThread> decoder_ = std::make_unique<OneThread>();
+};
+
+}  // namespace hawser
+
+#endif  // HAWSER_ADAPTERS_NURAFT_SENDER_H_

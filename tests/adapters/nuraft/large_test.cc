@@ -1,0 +1,214 @@
+// Tests requests and responses above message_bytes_max.
+
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <cstddef>
+#include <future>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "tests/adapters/nuraft/group_cluster.h"
+
+namespace hawser {
+namespace {
+
+constexpr size_t kLimitBytes = 64 * 1024;
+
+// Returns an append of server 1 to server 2 with one entry of `bytes` after `index`.
+ptr<nuraft::req_msg> MakeAppend(uint64_t index, size_t bytes) {
+  auto request = std::make_shared<nuraft::req_msg>(1, nuraft::append_entries_request, 1, 2,
+                                                   index == 0 ? 0 : 1, index, 0);
+  request->log_entries().push_back(std::make_shared<nuraft::log_entry>(1, Generate(bytes)));
+  return request;
+}
+
+TEST(NuRaftContentTest, ReaderProvidesTheEncodedRequest) {
+  const ptr<nuraft::req_msg> request = MakeAppend(7, 1000000);
+  for (const auto& data : {Generate(0), ptr<nuraft::buffer>(), Generate(300000), Generate(1)}) {
+    request->log_entries().push_back(std::make_shared<nuraft::log_entry>(1, data));
+  }
+  NuRaftRequestReader reader(*request, "metadata");
+  std::string content;
+  for (bool ended = false; !ended;) {
+    reader.Read([&](const absl::StatusOr<ContentSegment>& segment) {
+      absl::StrAppend(&content, segment->bytes);
+      ended = segment->bytes.empty();
+      if (!ended) segment->hold.release(segment->hold.argument);
+    });
+  }
+  EXPECT_EQ(content.size(), reader.total_bytes());
+  EXPECT_TRUE(content == EncodeNuRaftRequest(*request, "metadata"));
+}
+
+class NuRaftLargeTest : public GroupCluster {
+ protected:
+  void SetLimits(std::initializer_list<int> ids) {
+    for (const int id : ids) nodes_[id].options.message_bytes_max = kLimitBytes;
+  }
+
+  ptr<nuraft::rpc_client> NewClient() {
+    return nodes_[1].transport->create_client(GeneratedState::Address(2));
+  }
+  // The result is the next index that the server needs, or the text of an error.
+  std::future<std::string> Send(const ptr<nuraft::rpc_client>& client,
+                                ptr<nuraft::req_msg> request) {
+    const auto result = std::make_shared<std::promise<std::string>>();
+    nuraft::rpc_handler done = [this, result](ptr<nuraft::resp_msg>& response,
+                                              ptr<nuraft::rpc_exception>& error) {
+      if (error == nullptr) responses_.push_back(response->get_next_idx());
+      result->set_value(error == nullptr ? std::to_string(responses_.back()) : error->what());
+    };
+    client->send(request, done, /*send_timeout_ms=*/20000);
+    return result->get_future();
+  }
+  // Starts server 2, and a node 1 without a server that has sent it the first entry.
+  void StartPair() {
+    SetLimits({1, 2});
+    Start(2, 0);
+    StartNode(1);
+    ASSERT_TRUE(Until([&] { return Send(NewClient(), MakeAppend(0, 8)).get() == "2"; }));
+  }
+  uint64_t LargeCallsTo(int id) {
+    for (const EndpointStatus& each : nodes_[id].transport->transport()->Describe().endpoints) {
+      if (each.name == kNuRaftLargeRequestEndpoint) return each.calls;
+    }
+    return 0;
+  }
+
+  std::vector<uint64_t> responses_;  // In the order of their arrival.
+};
+
+TEST_F(NuRaftLargeTest, EntriesOfAllSizesAroundTheLimitCommit) {
+  SetLimits({1, 2, 3});
+  StartGroups(0, 1);
+  for (const GroupId group : {0, 1}) {
+    for (size_t bytes = kLimitBytes - 700; bytes < kLimitBytes + 20; bytes += 3) {
+      ASSERT_TRUE(Write(group, bytes)) << bytes;
+    }
+    for (const size_t bytes : {2 * kLimitBytes, size_t{8}, 100 * kLimitBytes, size_t{8}}) {
+      ASSERT_TRUE(Write(group, bytes)) << bytes;
+    }
+    EXPECT_TRUE(CatchesUp(2, group) && CatchesUp(3, group));
+  }
+  EXPECT_EQ(0, Logged("message_bytes_max"));
+}
+
+TEST_F(NuRaftLargeTest, FollowerWithALowerLimitGetsManyEntriesAndLargeObjects) {
+  SetLimits({3});
+  StartGroups(1, 1, {2, 1});
+  Compact(1);
+  for (int i = 0; i < 200; ++i) ASSERT_TRUE(Write(1, 2000));
+  At(1, 1).machine->object_bytes = At(3, 1).machine->object_bytes = 2 * kLimitBytes;
+  Start(3, 1);
+  EXPECT_TRUE(CatchesUp(3, 1));
+  EXPECT_EQ(1, At(3, 1).machine->snapshots_applied);
+}
+
+TEST_F(NuRaftLargeTest, FirstRequestArrivesBeforeTheLowerLimitIsKnown) {
+  SetLimits({2});
+  Start(2, 0);
+  StartNode(1);
+  EXPECT_EQ("2", Send(NewClient(), MakeAppend(0, 2 * kLimitBytes)).get());
+}
+
+TEST_F(NuRaftLargeTest, ForwardedRequestsAndTheirResultsHaveAnySize) {
+  SetLimits({2});
+  params_.auto_forwarding_ = true;
+  StartGroups(1, 1);
+  ASSERT_TRUE(CatchesUp(2, 1));
+  for (const size_t request_bytes : {size_t{8}, 2 * kLimitBytes}) {
+    for (const size_t bytes : {size_t{8}, kLimitBytes - 290, kLimitBytes - 270, 50 * kLimitBytes}) {
+      At(1, 1).machine->result_bytes = bytes;
+      const auto result = At(2, 1).raft->append_entries({Generate(request_bytes)});
+      ASSERT_EQ(nuraft::OK, result->get_result_code()) << request_bytes << " " << bytes;
+      EXPECT_TRUE(result->get()->size() == bytes && IsGenerated(*result->get()));
+    }
+  }
+}
+
+TEST_F(NuRaftLargeTest, RequestsAndResponsesOfAStreamKeepTheirOrder) {
+  StartPair();
+  const ptr<nuraft::rpc_client> client = NewClient();
+  std::vector<uint64_t> expected = responses_;
+  std::vector<std::future<std::string>> results;
+  for (uint64_t index = 1; index <= 30; ++index) {
+    results.push_back(Send(client, MakeAppend(index, index % 5 < 2 ? 9 * kLimitBytes : 8)));
+    expected.push_back(index + 2);
+  }
+  for (auto& result : results) result.wait();
+  EXPECT_EQ(expected, responses_);
+}
+
+TEST_F(NuRaftLargeTest, RepeatedRequestIsNeitherSentAgainNorRestarted) {
+  StartPair();
+  Gate& writes = At(2, 0).state->log->writes;
+  writes.SetClosed(true);
+  auto first = Send(NewClient(), MakeAppend(1, 2 * kLimitBytes));
+  auto second = Send(NewClient(), MakeAppend(1, 2 * kLimitBytes));
+  auto third = Send(NewClient(), MakeAppend(1, 2 * kLimitBytes));
+  const std::string repeated = "not_sent: another large request was on its way to the server";
+  EXPECT_EQ(repeated, second.get());
+  writes.SetClosed(false);
+  EXPECT_EQ("3", first.get());
+  EXPECT_EQ(repeated, third.get());
+  EXPECT_EQ(1u, LargeCallsTo(2));
+}
+
+TEST_F(NuRaftLargeTest, SourceOfALargeRequestIsChecked) {
+  StartPair();
+  auto request =
+      std::make_shared<nuraft::req_msg>(1, nuraft::append_entries_request, 3, 2, 1, 1, 0);
+  request->log_entries() = MakeAppend(1, 2 * kLimitBytes)->log_entries();
+  EXPECT_NE(std::string::npos,
+            Send(NewClient(), request).get().find("another server as its source"));
+  EXPECT_EQ(1u, At(2, 0).raft->get_last_log_idx());
+}
+
+TEST_F(NuRaftLargeTest, SlowEntryCausesNoElectionAndOtherGroupsCommit) {
+  SetLimits({1, 2, 3});
+  nodes_[1].options.content_bytes_per_s_max = 4 << 20;
+  StartGroups(1, 2);
+  for (const int id : {2, 3}) {
+    nuraft::raft_params params = At(id, 1).raft->get_current_params();
+    At(id, 1).raft->update_params(
+        params.with_election_timeout_lower(1000).with_election_timeout_upper(1200));
+  }
+  // The transfers take 3 s, which is also longer than NuRaft keeps a client without a response.
+  auto large = std::async(std::launch::async, [this] { return Write(1, 6 << 20); });
+  while (large.wait_for(std::chrono::milliseconds(20)) != std::future_status::ready) {
+    ASSERT_TRUE(Write(2, 8));
+  }
+  EXPECT_TRUE(large.get() && Write(1, 8));
+  EXPECT_TRUE(CatchesUp(2, 1) && CatchesUp(3, 1));
+  EXPECT_EQ(At(1, 2).raft->get_term(), At(2, 1).raft->get_term());
+  EXPECT_EQ(2u, LargeCallsTo(2) + LargeCallsTo(3));
+}
+
+// A node without the endpoints for content.
+class EarlierNode : public RaftHandler {
+  void OnMessage(NodeId, GroupId, const MessageView&, Lease) override {}
+  void OnUnreachable(NodeId, const LossReport&) override {}
+};
+
+TEST_F(NuRaftLargeTest, ServerOfAnEarlierReleaseIsNamedInTheLog) {
+  Options options;
+  options.node_id = 2;
+  options.cluster_id = "groups";
+  options.listen_address = GeneratedState::Address(2);
+  EarlierNode handler;
+  const std::unique_ptr<Transport> earlier = Transport::Create(options, &handler).value();
+  ASSERT_TRUE(earlier->AddPeer(1, {}).ok() && earlier->Start().ok());
+  SetLimits({1});
+  StartNode(1);
+  for (int i = 0; i < 3; ++i) {
+    EXPECT_TRUE(Until([&] {
+      return Send(NewClient(), MakeAppend(0, 2 * kLimitBytes)).get().find("unknown_endpoint") == 0;
+    }));
+  }
+  EXPECT_EQ(1, Logged("server 2 cannot receive a request of"));
+}
+
+}  // namespace
+}  // namespace hawser
