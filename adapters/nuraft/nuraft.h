@@ -45,6 +45,7 @@
 #include "adapters/nuraft/responses.h"
 #include "adapters/nuraft/sender.h"
 #include "adapters/nuraft/servers.h"
+#include "adapters/nuraft/snapshots.h"
 #include "adapters/nuraft/timers.h"
 #include "base/log.h"
 #include "transport/transport.h"
@@ -414,8 +415,9 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     out->request = request;
     out->peer = peer;
     out->channel = std::move(channel);
+    ::nuraft::rpc_handler guarded = snapshots_.Guard(peer->node, group, request, when_done);
     out->finish = [this, executor, request = request,
-                   handler = when_done](const CallResult& result) mutable {
+                   handler = std::move(guarded)](const CallResult& result) mutable {
       // This handler takes no lock of NuRaft, and a callback on the executor may wait for it.
       if (request->get_type() == ::nuraft::client_request) {
         return responses_.Finish(request, handler, result);
@@ -468,6 +470,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   NuRaftLoop loop_;
   NuRaftPeers peers_;
   NuRaftResponses responses_;
+  NuRaftSnapshots snapshots_;
   NuRaftSender sender_;
   NuRaftServers servers_;
   NuRaftLargeRequests large_requests_;

@@ -8,7 +8,7 @@
 #include <mutex>
 #include <utility>
 
-#include "adapters/nuraft/timers.h"
+#include "absl/functional/any_invocable.h"
 
 namespace hawser {
 
@@ -19,8 +19,11 @@ namespace hawser {
 // Threads: every method can be called on any thread.
 class NuRaftOrder {
  public:
+  // Sends a request, or ends it with an error if it is `dropped`.
+  using Start = absl::AnyInvocable<void(bool dropped) &&>;
+
   // Calls `start` now or later. End must be called when the request has ended.
-  void Add(bool alone, NuRaftWork start) {
+  void Add(bool alone, Start start) {
     std::unique_lock<std::mutex> lock(mu_);
     waiting_.push_back({alone, std::move(start)});
     StartWaiting(&lock);
@@ -33,6 +36,12 @@ class NuRaftOrder {
     return alone_;
   }
 
+  // Drops the requests that wait now, when it is their turn.
+  void DropWaiting() {
+    const std::lock_guard<std::mutex> lock(mu_);
+    for (Request& request : waiting_) request.dropped = true;
+  }
+
   void End() {
     std::unique_lock<std::mutex> lock(mu_);
     --open_;
@@ -43,18 +52,19 @@ class NuRaftOrder {
  private:
   struct Request {
     bool alone;
-    NuRaftWork start;
+    Start start;
+    bool dropped = false;
   };
 
   void StartWaiting(std::unique_lock<std::mutex>* lock) {
     if (std::exchange(starting_, true)) return;
     while (!waiting_.empty() && !alone_ && (open_ == 0 || !waiting_.front().alone)) {
-      NuRaftWork start = std::move(waiting_.front().start);
-      alone_ = waiting_.front().alone;
+      Request next = std::move(waiting_.front());
+      alone_ = next.alone;
       waiting_.pop_front();
       ++open_;
       lock->unlock();
-      std::exchange(start, nullptr)();
+      std::exchange(next.start, nullptr)(next.dropped);
       lock->lock();
     }
     starting_ = false;

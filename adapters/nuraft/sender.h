@@ -73,13 +73,12 @@ class NuRaftSender {
     // The transport has a copy of a request that is not content.
     auto share = budget_.Take(NuRaftBudget::Direction::kSent, call.node, call.group,
                               large ? bytes : 2 * bytes);
-    if (!share.has_value()) {
-      Warn(&refusals_, absl::StrCat("a request to server ", call.node,
-                                    " is not sent: ", NuRaftBudget::kExceeded));
-      return out->finish(NotSent(NuRaftBudget::kExceeded));
-    }
+    if (!share.has_value()) return Refuse(out);
     out->share = *std::move(share);
-    out->channel->order.Add(large, [this, out, large] { large ? StartLarge(out) : Start(out); });
+    out->channel->order.Add(large, [this, out, large](bool dropped) {
+      if (dropped) return End(out, NotSent(kDropped));
+      large ? StartLarge(out) : Start(out);
+    });
   }
 
  private:
@@ -87,6 +86,7 @@ class NuRaftSender {
   using Follower = std::pair<NodeId, GroupId>;
 
   static constexpr char kNoMemory[] = "there is no memory for the request or its response";
+  static constexpr char kDropped[] = "an earlier request has failed";
   static constexpr char kRepeated[] = "another large request was on its way to the server";
 
   static CallResult NotSent(absl::string_view why) {
@@ -99,6 +99,18 @@ class NuRaftSender {
   void Warn(std::atomic<uint64_t>* occurrences, absl::string_view text) const {
     const LogScope scope(options_.node_id, &options_.log_sink);
     if (LogThis(++*occurrences)) Log(LogLevel::kWarning, text);
+  }
+
+  // Ends a request for which the budget has no room.
+  void Refuse(const Outgoing& out) {
+    Warn(&refusals_, absl::StrCat("a request to server ", out->call.node,
+                                  " is not sent: ", NuRaftBudget::kExceeded));
+    if (out->request->get_type() != ::nuraft::client_request) {
+      return out->finish(NotSent(NuRaftBudget::kExceeded));
+    }
+    // The handler sends the next request of NuRaft's queue. The order makes a loop of that.
+    out->channel->order.Add(/*alone=*/false,
+                            [out](bool) { End(out, NotSent(NuRaftBudget::kExceeded)); });
   }
 
   // True if `call`, whose entries and metadata have at most `bytes`, is above a known limit.
@@ -242,6 +254,10 @@ class NuRaftSender {
 
   static void End(const Outgoing& out, const CallResult& result) {
     out->share = nullptr;  // The result makes NuRaft send its next request.
+    // NuRaft relies on a failure to end the later appends of the client, too (refusals.h).
+    if (result.status != CallStatus::kOk && out->request->get_type() != ::nuraft::client_request) {
+      out->channel->order.DropWaiting();
+    }
     std::exchange(out->finish, nullptr)(result);
     out->channel->order.End();
   }

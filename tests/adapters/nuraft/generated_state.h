@@ -135,7 +135,7 @@ class GeneratedLog final : public nuraft::log_store {
   std::deque<Entry> entries_;
 };
 
-class GeneratedMachine final : public nuraft::state_machine {
+class GeneratedMachine : public nuraft::state_machine {
  public:
   ptr<nuraft::buffer> commit(ulong index, nuraft::buffer&) override {
     committed_ = index;

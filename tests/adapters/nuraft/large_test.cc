@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "tests/adapters/nuraft/group_cluster.h"
+#include "tests/adapters/nuraft/history_machine.h"
 
 namespace hawser {
 namespace {
@@ -139,6 +140,65 @@ TEST_F(NuRaftLargeTest, RequestsAndResponsesOfAStreamKeepTheirOrder) {
   }
   for (auto& result : results) result.wait();
   EXPECT_EQ(expected, responses_);
+}
+
+TEST_F(NuRaftLargeTest, AppendsThatWaitForAFailedOneAreNotSent) {
+  StartPair();
+  nodes_[2].receiving.SetClosed(true);
+  const ptr<nuraft::rpc_client> client = NewClient();
+  auto wrong = std::make_shared<nuraft::req_msg>(1, nuraft::append_entries_request, 3, 2, 1, 1, 0);
+  auto first = Send(client, MakeAppend(1, 2 * kLimitBytes));
+  auto second = Send(client, wrong);
+  auto third = Send(client, MakeAppend(2, 2 * kLimitBytes));
+  auto fourth = Send(client, MakeAppend(3, 8));
+  nodes_[2].receiving.SetClosed(false);
+  EXPECT_EQ("3", first.get());
+  EXPECT_EQ(0u, second.get().find("permission_denied"));
+  EXPECT_EQ("not_sent: an earlier request has failed", third.get());
+  EXPECT_EQ("not_sent: an earlier request has failed", fourth.get());
+  EXPECT_EQ("4", Send(client, MakeAppend(2, 8)).get());
+}
+
+TEST_F(NuRaftLargeTest, SlowObjectDoesNotCountForTheNextSnapshot) {
+  SetLimits({1, 2, 3});
+  nodes_[1].options.content_bytes_per_s_max = 4 << 20;
+  params_.with_hb_interval(10);
+  const auto leader = std::make_shared<HistoryMachine>();
+  const auto follower = std::make_shared<HistoryMachine>();
+  At(1, 1).machine = leader;
+  StartGroups(1, 1, {2, 1});
+  Compact(1);
+  // NuRaft replaces its client while the first object is on its way, and takes the next snapshot.
+  leader->object_bytes = 6 << 20;
+  At(3, 1).machine = follower;
+  Start(3, 1);
+  ASSERT_TRUE(Until([&] { return leader->objects_read > 0; }));
+  leader->object_bytes = 2 * kLimitBytes;
+  Compact(1);
+  EXPECT_TRUE(CatchesUp(3, 1));
+  EXPECT_EQ(leader->sizes(), follower->sizes());
+}
+
+TEST_F(NuRaftLargeTest, RefusalsOfQueuedForwardedRequestsDoNotNest) {
+  nodes_[1].options.memory_bytes_max = 16 << 20;
+  StartPair();
+  At(2, 0).state->log->writes.SetClosed(true);
+  auto stalled = Send(NewClient(), MakeAppend(1, 6 << 20));
+  auto request = std::make_shared<nuraft::req_msg>(0, nuraft::client_request, 0, 2, 0, 0, 0);
+  request->log_entries() = MakeAppend(1, 6 << 20)->log_entries();
+  const ptr<nuraft::rpc_client> client = NewClient();
+  int left = 100;
+  int depth = 0;
+  // Works like raft_server::auto_fwd_resp_handler.
+  nuraft::rpc_handler send_next = [&](ptr<nuraft::resp_msg>&, ptr<nuraft::rpc_exception>&) {
+    if (--left == 0 || ++depth > 1) return;
+    client->send(request, send_next);
+    --depth;
+  };
+  client->send(request, send_next);
+  EXPECT_EQ(0, left);
+  At(2, 0).state->log->writes.SetClosed(false);
+  EXPECT_EQ("3", stalled.get());
 }
 
 TEST_F(NuRaftLargeTest, RepeatedRequestIsNeitherSentAgainNorRestarted) {
