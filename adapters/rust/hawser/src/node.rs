@@ -9,7 +9,7 @@ use std::collections::{HashMap, HashSet};
 use std::ffi::{CStr, CString};
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use tokio::sync::{oneshot, watch};
 
@@ -18,12 +18,17 @@ pub(crate) const STOPPED: &str = "the node has stopped";
 
 pub(crate) type Response = Result<Vec<u8>, CallError>;
 
+/// The nodes that were dropped, and can still have their port.
+static DROPPED: Mutex<Vec<Weak<Core>>> = Mutex::new(Vec::new());
+
 /// The part of a node that its event loop and its calls share.
 pub(crate) struct Core {
     node: *mut ffi::HawserNode,
     pub(crate) state: Mutex<State>,
     /// True if a thread has begun to stop the node.
     stopping: AtomicBool,
+    /// Held while a thread stops the node without patience.
+    stop_lock: Mutex<()>,
     /// True if the handler has dropped unknown fields.
     pub(crate) has_dropped_fields: AtomicBool,
     pub(crate) pem_files: Option<PemFiles>,
@@ -75,12 +80,21 @@ impl Core {
     fn new(options: &CStr, pem_files: Option<PemFiles>) -> Result<Self, Error> {
         let mut reason = [0; 512];
         // SAFETY: the buffer has this size.
-        let node = unsafe { ffi::hawser_create(options.as_ptr(), reason.as_mut_ptr(), reason.len()) };
+        let create = |reason: &mut [_]| unsafe {
+            ffi::hawser_create(options.as_ptr(), reason.as_mut_ptr(), reason.len())
+        };
+        let mut node = create(&mut reason);
+        if node.is_null() && Error::of_creation(&reason).kind() == ErrorKind::Listen {
+            // The program may restart a node that it has just dropped.
+            let dropped = DROPPED.lock().unwrap().clone();
+            dropped.iter().filter_map(Weak::upgrade).for_each(|core| core.stop());
+            node = create(&mut reason);
+        }
         if node.is_null() {
             return Err(Error::of_creation(&reason));
         }
-        let (state, stopping, has_dropped_fields) = Default::default();
-        Ok(Core { node, state, stopping, has_dropped_fields, pem_files })
+        let (state, stopping, stop_lock, has_dropped_fields) = Default::default();
+        Ok(Core { node, state, stopping, stop_lock, has_dropped_fields, pem_files })
     }
 
     pub(crate) fn pointer(&self) -> *mut ffi::HawserNode {
@@ -116,9 +130,10 @@ impl Core {
         self.stop();
     }
 
-    /// Closes the port and all connections. Returns at once if another thread stops the node, because
-    /// that thread can wait for its whole patience.
+    /// Closes the port and all connections. Returns at once during [`Node::shutdown`], which can wait
+    /// for its whole patience.
     fn stop(&self) {
+        let _lock = self.stop_lock.lock().unwrap();
         if !self.stopping.swap(true, Ordering::Relaxed) {
             // SAFETY: the node exists as long as its core.
             unsafe { ffi::hawser_stop(self.node, 0) }
@@ -126,9 +141,9 @@ impl Core {
     }
 }
 
-/// A member of a cluster. Clones are the same node, which stops when the last one is dropped. That drop
-/// blocks until the connections are closed, which takes about 200 ms if a peer does not respond;
-/// [`Node::shutdown`] does not block.
+/// A member of a cluster. Clones are the same node, which stops when the last one is dropped. Closing the
+/// connections takes about 200 ms if a peer does not respond, so inside a runtime another thread does it. A new
+/// node can have the port at once; for any other use of the port, wait for [`Node::shutdown`].
 ///
 /// The node also stops when its runtime ends or its handler panics. Open calls and snapshots then end with
 /// [`Status::Unavailable`] and later ones with [`Status::NotSent`], both with the reason.
@@ -152,7 +167,17 @@ struct Stops {
 
 impl Drop for Stops {
     fn drop(&mut self) {
-        self.core.stop();
+        if self.core.stopping.load(Ordering::Relaxed) || tokio::runtime::Handle::try_current().is_err() {
+            return self.core.stop();
+        }
+        let mut dropped = DROPPED.lock().unwrap();
+        dropped.retain(|core| core.strong_count() > 0);
+        dropped.push(Arc::downgrade(&self.core));
+        drop(dropped);
+        let core = self.core.clone();
+        if std::thread::Builder::new().name("hawser-stop".into()).spawn(move || core.stop()).is_err() {
+            self.core.stop();
+        }
     }
 }
 

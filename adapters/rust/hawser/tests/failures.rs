@@ -619,3 +619,24 @@ async fn stalled_source_does_not_hold_up_end_of_runtime() {
     wait_until(|| ends.is_finished() && !b.is_connected(1)).await;
     assert!(at_b.received().snapshots.is_empty());
 }
+
+#[tokio::test]
+async fn drop_does_not_wait_for_silent_peer_and_new_node_gets_port() {
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+    // A drop that waits for the peer takes 200 ms each time.
+    let mut shortest = Duration::MAX;
+    for _ in 0..3 {
+        let Pair { a: _silent, b, .. } = pair_on(runtime.handle()).await;
+        let ((resume, resumed), (stalls, stalled)) =
+            (std::sync::mpsc::channel::<()>(), tokio::sync::oneshot::channel());
+        runtime.spawn(async move { stalls.send(()).map(|()| resumed.recv()) });
+        stalled.await.unwrap();
+        let (address, began) = (b.address(), Instant::now());
+        drop(b);
+        shortest = shortest.min(began.elapsed());
+        Node::new(&options(2).listen_address(&address), Server::default()).unwrap();
+        drop(resume);
+    }
+    runtime.shutdown_background();
+    assert!(shortest < Duration::from_millis(100), "{shortest:?}");
+}
