@@ -8,6 +8,9 @@
 //! [`crate::Node::send_snapshot_view`], and [`decode`] it in [`crate::Handler::snapshot_view`]. In both cases,
 //! call `report_snapshot` afterwards.
 //!
+//! An append above `message_bytes_max` of either node cannot be in a batch. Send its protobuf with
+//! [`crate::Node::call_with_content`], and drop its repetitions meanwhile, as examples/many_groups does.
+//!
 //! ```no_run
 //! use hawser::{raft_rs, Batch, EntryViews, MessageView};
 //!

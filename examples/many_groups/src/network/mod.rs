@@ -1,8 +1,12 @@
 //! Connects a node with the other nodes. The id of a replica is the id of its node.
 
+mod content;
 mod grpc;
 mod grpc_codec;
 mod hawser;
+#[cfg(test)]
+mod hawser_test;
+mod large_appends;
 
 use crate::server::{Inbox, Options};
 use ::hawser::LostLeader;

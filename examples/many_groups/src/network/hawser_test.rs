@@ -1,0 +1,144 @@
+//! Tests large appends with a leader and a follower of raft-rs in one process.
+
+use super::hawser::Hawser;
+use super::large_appends::{append_bytes, LargeAppends, Way};
+use super::{Kind, Network};
+use crate::server::{Event, Options};
+use raft::prelude::*;
+use raft::storage::MemStorage;
+use std::net::SocketAddr;
+use std::sync::mpsc;
+use std::time::{Duration, Instant};
+
+const LIMIT: usize = 1 << 20;
+
+struct Member {
+    raft: RawNode<MemStorage>,
+    network: Hawser,
+    inbox: mpsc::Receiver<Vec<Event>>,
+    /// The data of the committed entries.
+    committed: Vec<Vec<u8>>,
+    heartbeats: usize,
+    large_appends: usize,
+}
+
+impl Member {
+    /// Starts one of two members. Each test has its own `port`.
+    fn new(id: u64, port: u16, message_bytes_max: usize) -> Self {
+        let [_, high, middle, low] = std::process::id().to_be_bytes();
+        let nodes =
+            [port, port + 1].map(|port| SocketAddr::from(([127, 64 + high, middle, low], port))).into();
+        let settings = vec![("message_bytes_max".into(), message_bytes_max.to_string())];
+        let options = Options { id, nodes, network: Kind::Hawser, wal: None, tick_ms: 0, settings };
+        let (events, inbox) = mpsc::channel();
+        let config = Config { id, heartbeat_tick: 1, election_tick: 100_000, ..Default::default() };
+        let store = MemStorage::new_with_conf_state((vec![1, 2], vec![]));
+        let raft = RawNode::new(&config, store, &slog::Logger::root(slog::Discard, slog::o!())).unwrap();
+        let network = Hawser::start(&options, events).unwrap();
+        Member { raft, network, inbox, committed: Vec::new(), heartbeats: 0, large_appends: 0 }
+    }
+
+    /// Handles the events that have arrived, and a tick. A follower that is not `storing` ignores appends.
+    fn run_round(&mut self, storing: bool) {
+        for event in self.inbox.try_iter().flatten() {
+            match event {
+                Event::Message { message, .. } => {
+                    self.heartbeats += usize::from(message.msg_type == MessageType::MsgHeartbeat);
+                    self.large_appends += usize::from(append_bytes(&message) > LIMIT / 2);
+                    if storing || message.msg_type != MessageType::MsgAppend {
+                        self.raft.step(message).unwrap();
+                    }
+                }
+                Event::Unreachable { node, .. } => self.raft.report_unreachable(node),
+                _ => {}
+            }
+        }
+        self.raft.tick();
+        let mut ready = self.raft.ready();
+        self.raft.store().wl().append(ready.entries()).unwrap();
+        let mut messages = [ready.take_messages(), ready.take_persisted_messages()].concat();
+        let mut committed = ready.take_committed_entries();
+        let mut rest = self.raft.advance(ready);
+        messages.extend(rest.take_messages());
+        committed.extend(rest.take_committed_entries());
+        self.raft.advance_apply();
+        self.committed.extend(committed.iter().map(|entry| entry.data.to_vec()));
+        messages.into_iter().for_each(|message| self.network.send(7, message));
+        self.network.flush().into_iter().for_each(|(node, _)| self.raft.report_unreachable(node));
+    }
+}
+
+async fn run_until(members: &mut [Member; 2], storing: bool, is_done: impl Fn(&[Member; 2]) -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while !is_done(members) {
+        assert!(Instant::now() < deadline, "the condition has not become true");
+        members.iter_mut().for_each(|member| member.run_round(storing));
+        tokio::time::sleep(Duration::from_millis(2)).await;
+    }
+}
+
+/// Returns a leader and a follower with these limits.
+async fn leader_and_follower(port: u16, limits: [usize; 2]) -> [Member; 2] {
+    let mut members = [Member::new(1, port, limits[0]), Member::new(2, port, limits[1])];
+    // A vote waits only for a second for the connection.
+    while members[0].raft.raft.leader_id != 1 {
+        members[0].raft.campaign().unwrap();
+        let again = Instant::now() + Duration::from_secs(2);
+        run_until(&mut members, true, |[leader, _]| {
+            leader.raft.raft.leader_id == 1 || Instant::now() > again
+        })
+        .await;
+    }
+    run_until(&mut members, true, |[_, follower]| follower.committed.len() == 1).await;
+    members
+}
+
+#[tokio::test]
+async fn entry_of_twice_the_limit_of_either_member_commits_among_small_ones() {
+    for (port, limits) in [(17200, [LIMIT, LIMIT]), (17202, [LIMIT, 8 * LIMIT]), (17204, [8 * LIMIT, LIMIT])]
+    {
+        let mut members = leader_and_follower(port, limits).await;
+        let large = b"0123456".repeat(2 * LIMIT / 7 + 1);
+        let writes = [b"before".to_vec(), large.clone(), b"between".to_vec(), large, b"after".to_vec()];
+        for data in &writes {
+            members[0].raft.propose(Vec::new(), data.clone()).unwrap();
+        }
+        run_until(&mut members, true, |[_, follower]| follower.committed.len() == 6).await;
+        assert!(members[1].committed[1..] == writes, "{limits:?}");
+    }
+}
+
+#[tokio::test]
+async fn large_probe_is_not_repeated_for_each_heartbeat() {
+    for (port, bytes) in [(17210, LIMIT * 3 / 4), (17212, 2 * LIMIT)] {
+        let mut members = leader_and_follower(port, [LIMIT, LIMIT]).await;
+        members[0].raft.report_unreachable(2);
+        members[0].raft.propose(Vec::new(), vec![7; bytes]).unwrap();
+        let heartbeats = members[1].heartbeats + 100;
+        run_until(&mut members, false, |[_, follower]| {
+            follower.large_appends > 0 && follower.heartbeats > heartbeats
+        })
+        .await;
+        // Within the deadline, the append can be repeated twice.
+        assert!(members[1].large_appends <= 3, "{} copies", members[1].large_appends);
+    }
+}
+
+#[test]
+fn open_append_ends_with_its_response_with_loss_or_after_patience() {
+    let (mut appends, start) = (LargeAppends::new(LIMIT), Instant::now());
+    let append = Message { to: 2, term: 3, index: 9, ..Default::default() };
+    let is_sent = |appends: &mut LargeAppends, seconds| {
+        appends.admit(7, &append, LIMIT, start + Duration::from_secs(seconds)) == Way::Message
+    };
+    assert_eq!(
+        [0, 4, 5, 14, 15].map(|seconds| is_sent(&mut appends, seconds)),
+        [true, false, true, false, true]
+    );
+    for (index, reject, ends) in [(9, false, false), (10, true, false), (9, true, true), (10, false, true)] {
+        appends.on_response((2, 7), &Message { term: 3, index, reject, ..Default::default() });
+        assert_eq!(is_sent(&mut appends, 15), ends, "{index} {reject}");
+    }
+    appends.on_loss((2, 7));
+    assert!(is_sent(&mut appends, 15));
+}
