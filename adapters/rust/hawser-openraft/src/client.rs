@@ -1,11 +1,15 @@
 //! Sends the requests of one Raft to another one.
 
+use crate::addresses::AddressUse;
+use crate::backlog::{Stalls, SILENCE, STALLED};
 use crate::encoding::{self, encode, take_part};
 use crate::endpoint::{Endpoint, HELLO};
 use crate::entry_check::EntryCheck;
 use crate::inbox::Accepts;
 use crate::outlet::Outlet;
+use crate::peer::Peer;
 use crate::pipeline::Pipeline;
+use crate::precedence::Pausing;
 use crate::router::Shared;
 use crate::source::Source;
 use crate::SnapshotData;
@@ -18,19 +22,20 @@ use openraft::raft::{AppendEntriesResponse as Single, StreamAppendResult as Stre
 #[cfg(not(feature = "alpha"))]
 use openraft::raft::{AppendResult as Single, AppendResult as Streamed};
 use openraft::{network::*, raft::*, type_config::alias::*};
+use openraft::{type_config::TypeConfigExt, AnyError};
 use serde::de::DeserializeOwned;
+use std::sync::atomic::AtomicU64;
 use std::{io, marker::PhantomData, sync::Arc, time::Duration};
 
 /// The time for the response to entries or a snapshot. Hawser notices much earlier if a node is silent.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(600);
-/// The time after which a snapshot that does not move fails.
-const SNAPSHOT_STALL: Duration = Duration::from_secs(60);
 
 /// Sends requests to one node.
 pub struct Client<C, D> {
-    pub(crate) node: hawser::Node,
+    pub(crate) peer: Arc<Peer>,
+    pub(crate) _address: Option<AddressUse>,
+    pub(crate) stalls: Arc<Stalls>,
     pub(crate) shared: Arc<Shared>,
-    pub(crate) target: u64,
     pub(crate) group: u64,
     /// `Append`, or `Heartbeat` in the clients that openraft uses only for heartbeats.
     pub(crate) appends: Endpoint,
@@ -59,7 +64,7 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
     /// Returns the time for an append. The limit of openraft is that of a heartbeat, which is too short for
     /// a follower that writes to its disk.
     fn limit_of_append(&self, option: &RPCOption) -> Duration {
-        if self.node.is_connected(self.target) {
+        if self.peer.node.is_connected(self.peer.id) {
             PATIENCE
         } else {
             option.soft_ttl()
@@ -79,7 +84,7 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
         };
         let call = data.map(|mut data| {
             let name = endpoint.address(self.group, &mut data);
-            self.node.call(self.target, name, &data, lane, limit)
+            self.peer.node.call(self.peer.id, name, &data, lane, limit)
         });
         // A value that cannot be encoded fails again, so openraft should wait before it tries again.
         Box::pin(async { decode(call.map_err(|error| Unreachable::new(&error))?.await) })
@@ -92,7 +97,8 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
 
     /// Waits for the connection, and returns how the node accepts appends.
     async fn say_hello(&self, option: &RPCOption) -> Rpc<C, Accepts> {
-        match self.node.call(self.target, HELLO, &[], Lane::Urgent, self.limit_of_append(option)).await {
+        match self.peer.node.call(self.peer.id, HELLO, &[], Lane::Urgent, self.limit_of_append(option)).await
+        {
             Ok(response) => Ok(Accepts::Messages(self.shared.limits.with_those_of_peer(&response))),
             Err(error) if error.status == Status::UnknownEndpoint => Ok(Accepts::Calls),
             Err(error) => Err(rpc_error(error)),
@@ -105,19 +111,44 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
         mut input: BoxStream<'static, Append<C>>,
         option: RPCOption,
     ) -> Rpc<C, Results<'_, C>> {
+        if let Some(backlog) = self.peer.backlogs.end_of(self.group) {
+            // Each error lets openraft purge its log.
+            C::timeout(SILENCE, backlog).await.map_err(|_| Unreachable::new(&AnyError::error(STALLED)))?;
+        }
         // openraft backs off inside its stream. After an error before the first append, it would not wait.
         let Some(first) = input.next().await else {
             return Ok(empty().boxed());
         };
         let input = once(ready(first)).chain(input);
-        let inbox = self.shared.inboxes.open(self.target);
+        let inbox = self.shared.inboxes.open(self.peer.id);
         let accepts = match inbox.accepts() {
             Some(known) => known,
             None => self.say_hello(&option).await.inspect(|accepts| inbox.set_accepts(*accepts))?,
         };
         let log_ends = self.shared.server(self.group).ok().map(|server| server.log_ends());
         let source = Source::new(input.boxed(), log_ends);
-        Ok(Pipeline::new(source, Outlet::new(self, inbox, accepts)).results().boxed())
+        Ok(Pipeline::new(self, source, Outlet::new(self, inbox, accepts)).results().boxed())
+    }
+
+    /// Sends a snapshot when it has its turn.
+    async fn send_snapshot(&self, vote: VoteOf<C>, snapshot: SnapshotOf<C, D>) -> Rpc<C, SnapshotResponse<C>>
+    where
+        D: SnapshotData,
+    {
+        if let Some(backlog) = self.peer.backlogs.end_of(self.group) {
+            // The snapshot would only wait for the follower's disk. After the error, openraft opens its newest one.
+            drop(snapshot);
+            backlog.await;
+            return Err(
+                NetworkError::new(&AnyError::error("the snapshot has waited for earlier entries")).into()
+            );
+        }
+        self.check.snapshot(&snapshot.meta).map_err(|error| Unreachable::new(&error))?;
+        let mut meta = encode(&(vote, &snapshot.meta)).map_err(|error| Unreachable::new(&error))?;
+        let name = Endpoint::Install.address(self.group, &mut meta);
+        let turn = self.peer.snapshots.turn().await;
+        let content = Pausing::new(snapshot.snapshot, &self.peer.precedence);
+        decode(turn.call(&self.peer, name, &meta, content, &AtomicU64::new(0)).await)
     }
 }
 
@@ -163,16 +194,12 @@ impl<C: RaftTypeConfig, D: SnapshotData> RaftNetworkV2<C> for Client<C, D> {
     async fn full_snapshot(
         &mut self,
         vote: VoteOf<C>,
-        mut snapshot: SnapshotOf<C, D>,
+        snapshot: SnapshotOf<C, D>,
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<C>, StreamingError<C>> {
-        self.check.snapshot(&snapshot.meta).map_err(|error| Unreachable::new(&error))?;
-        let mut meta = encode(&(vote, &snapshot.meta)).map_err(|error| Unreachable::new(&error))?;
-        let (name, data) = (Endpoint::Install.address(self.group, &mut meta), &mut snapshot.snapshot);
-        let call = self.node.call_with_content(self.target, name, &meta, data, SNAPSHOT_STALL, PATIENCE);
         tokio::select! {
-            response = call => Ok(decode(response)?),
+            response = self.send_snapshot(vote, snapshot) => Ok(response?),
             closed = cancel => Err(closed.into()),
         }
     }

@@ -1,14 +1,17 @@
 //! Prepares the Rafts of a node for fast elections: checks their settings, and connects their voters.
 
+use crate::addresses::AddressUse;
 use crate::endpoint::HELLO;
+use crate::peer::Peers;
 use crate::voter::{lease_of, Voter};
-use crate::{set_address, Address};
+use crate::Address;
 use hawser::{Lane, Node};
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::type_config::alias::StoredMembershipOf;
 use openraft::{storage::RaftStateMachine, Config, Raft, RaftTypeConfig};
 use std::collections::{HashMap, HashSet};
 use std::fmt;
+use std::future::Future;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use tokio::task::JoinHandle;
@@ -59,6 +62,12 @@ pub(crate) fn check(node: &Node, config: &Config) -> Result<(), ServeError> {
 /// Ends a task when it is dropped.
 pub(crate) struct Task(JoinHandle<()>);
 
+impl Task {
+    pub(crate) fn spawn(future: impl Future<Output = ()> + Send + 'static) -> Self {
+        Task(tokio::spawn(future))
+    }
+}
+
 impl Drop for Task {
     fn drop(&mut self) {
         self.0.abort();
@@ -78,7 +87,7 @@ impl Elections {
     /// Keeps the voters of `raft` connected, and notifies `voter` when `raft` leads, until `raft` ends.
     pub(crate) fn watch<C: RaftTypeConfig<NodeId = u64, Node: Address>, M: RaftStateMachine<C>>(
         self: Arc<Self>,
-        node: Node,
+        peers: Arc<Peers>,
         raft: &Raft<C, M>,
         voter: Arc<Voter<C, M>>,
     ) -> Task {
@@ -90,7 +99,7 @@ impl Elections {
                 let metrics = changes.borrow_and_update().clone();
                 if metrics.membership_config != members {
                     members = metrics.membership_config;
-                    _connections = self.connect_voters::<C>(&node, metrics.id, &members);
+                    _connections = self.connect_voters::<C>(&peers, metrics.id, &members);
                 }
                 if metrics.state.is_leader() {
                     voter.hear(metrics.vote).await;
@@ -102,21 +111,23 @@ impl Elections {
         }))
     }
 
-    /// Returns the tasks that keep this node connected with the other voters, if it votes itself.
+    /// Returns the tasks that keep this node connected with the other voters, if it votes itself, and
+    /// the addresses of those voters.
     fn connect_voters<C: RaftTypeConfig<NodeId = u64, Node: Address>>(
         &self,
-        node: &Node,
+        peers: &Peers,
         own_id: u64,
         members: &StoredMembershipOf<C>,
-    ) -> Vec<Arc<Task>> {
+    ) -> Vec<(Arc<Task>, Option<AddressUse>)> {
         let mut voters: HashSet<u64> = members.voter_ids().collect();
         if !voters.remove(&own_id) {
             return Vec::new();
         }
         let mut tasks = Vec::new();
         for (&peer, member) in members.nodes().filter(|(id, _)| voters.contains(id)) {
-            set_address(node, peer, member);
-            tasks.push(self.connect(node, peer));
+            let peer = peers.get(peer);
+            let address = AddressUse::new(&peer, member);
+            tasks.push((self.connect(&peer.node, peer.id), address));
         }
         tasks
     }

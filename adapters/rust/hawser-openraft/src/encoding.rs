@@ -15,13 +15,13 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 
 /// Larger appends are split, so that the follower stores one part while the next one is sent.
 pub(crate) const PART_BYTES: usize = 1 << 20;
-/// The largest value of the option `message_bytes_max`.
-const MESSAGE_BYTES_MAX: usize = 500 << 20;
+/// The largest encoding. rmp_serde would cut a greater length to 32 bits.
+const ENCODED_BYTES_MAX: usize = u32::MAX as usize;
 
-/// Refuses bytes that no message can hold, before they are copied. This also refuses every value whose
-/// length rmp_serde would cut to 32 bits.
+/// Refuses bytes beyond a limit, before they are copied.
 struct Limited<'a> {
     bytes: &'a mut Vec<u8>,
+    bytes_max: usize,
     exceeded: bool,
 }
 
@@ -33,7 +33,7 @@ impl Write for Limited<'_> {
 
     #[inline]
     fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
-        if self.bytes.len() + bytes.len() > MESSAGE_BYTES_MAX {
+        if self.bytes.len() + bytes.len() > self.bytes_max {
             self.exceeded = true;
             return Err(io::ErrorKind::InvalidInput.into());
         }
@@ -46,14 +46,22 @@ impl Write for Limited<'_> {
     }
 }
 
-/// Appends a value to `bytes`.
-fn write(bytes: &mut Vec<u8>, value: &impl Serialize) -> io::Result<()> {
-    let mut limited = Limited { bytes, exceeded: false };
+/// Appends a value to `bytes`. Returns false if they would exceed `bytes_max`.
+fn write_within(bytes: &mut Vec<u8>, value: &impl Serialize, bytes_max: usize) -> io::Result<bool> {
+    let mut limited = Limited { bytes, bytes_max: bytes_max.min(ENCODED_BYTES_MAX), exceeded: false };
     match rmp_serde::encode::write_named(&mut limited, value) {
-        Ok(()) => Ok(()),
-        Err(_) if limited.exceeded => Err(io::Error::other("a value is too large for message_bytes_max")),
+        Ok(()) => Ok(true),
+        Err(_) if limited.exceeded => Ok(false),
         Err(error) => Err(io::Error::other(format!("a value cannot be encoded: {error}"))),
     }
+}
+
+/// Appends a value to `bytes`.
+fn write(bytes: &mut Vec<u8>, value: &impl Serialize) -> io::Result<()> {
+    if !write_within(bytes, value, ENCODED_BYTES_MAX)? {
+        return Err(io::Error::other("a value is too large: MessagePack holds less than 4 GiB"));
+    }
+    Ok(())
 }
 
 /// Takes a value from the beginning of `bytes`.
@@ -81,6 +89,12 @@ pub(crate) fn encode(value: &impl Serialize) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
+/// Returns the encoded value, or None if it has more than `bytes_max` bytes.
+pub(crate) fn encode_within(value: &impl Serialize, bytes_max: usize) -> io::Result<Option<Vec<u8>>> {
+    let mut bytes = Vec::with_capacity(256);
+    Ok(write_within(&mut bytes, value, bytes_max)?.then_some(bytes))
+}
+
 /// Decodes a value that has all of `bytes`.
 pub(crate) fn decode<T: DeserializeOwned>(mut bytes: &[u8]) -> io::Result<T> {
     let value = read(&mut bytes)?;
@@ -103,7 +117,7 @@ pub(crate) fn take_part<C: RaftTypeConfig>(
 ) -> io::Result<Vec<u8>> {
     let mut part = encode_header(append)?;
     let mut taken = 0;
-    while taken < append.entries.len() && part.len() < PART_BYTES {
+    while taken < append.entries.len() && (taken == 0 || part.len() < limits.part_bytes) {
         let before = part.len();
         write(&mut part, &append.entries[taken])?;
         if taken > 0 && part.len() + MESSAGE_OVERHEAD > limits.bytes {

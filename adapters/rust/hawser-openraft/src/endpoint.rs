@@ -8,6 +8,10 @@ use hawser::Request;
 /// Finds out whether a node accepts appends as messages, and their limits. A node that does not has no
 /// such endpoint.
 pub(crate) const HELLO: &str = "openraft.hello";
+/// Finds out whether a node accepts [`LARGE_ENTRY`] for a group. The request is the number of the group.
+pub(crate) const LARGE_ASK: &str = "openraft.large.ask";
+/// Takes an entry above `message_bytes_max` as content. The request is the number of the group.
+pub(crate) const LARGE_ENTRY: &str = "openraft.large";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Endpoint {
@@ -37,7 +41,12 @@ impl Endpoint {
 
     /// Returns the names for the option `endpoints`.
     pub(crate) fn names_without_content() -> impl Iterator<Item = &'static str> {
-        Self::WITHOUT_CONTENT.into_iter().flat_map(Self::names).chain([HELLO])
+        Self::WITHOUT_CONTENT.into_iter().flat_map(Self::names).chain([HELLO, LARGE_ASK])
+    }
+
+    /// Returns the names for the option `content_endpoints`.
+    pub(crate) fn names_with_content() -> impl Iterator<Item = &'static str> {
+        Self::Install.names().into_iter().chain([LARGE_ENTRY])
     }
 
     /// Returns the name to call for a group, and adds the group to the request if necessary.

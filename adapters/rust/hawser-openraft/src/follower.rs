@@ -4,6 +4,7 @@
 //! Each append is a request of its own, so one that Raft refuses does not affect those of another leader.
 
 use crate::encoding::encode;
+use crate::memory::{Charge, NO_MEMORY};
 use crate::message::{index_of, Origin, Outcome};
 use futures::future::{maybe_done, poll_fn, BoxFuture, FutureExt, MaybeDone};
 use futures::task::AtomicWaker;
@@ -57,6 +58,7 @@ impl Reply {
             Reply::Message(origin) => {
                 let outcome = match appended {
                     Ok(Ok(last)) => Outcome::Stored(index_of::<C>(&last)),
+                    Err(text) if text == NO_MEMORY => Outcome::Full,
                     other => other.and_then(encoded).map_or_else(Outcome::Failed, Outcome::Refused),
                 };
                 // The leader learns of the other errors, because they mean that the connection is lost.
@@ -71,7 +73,7 @@ impl Reply {
 struct Waiting<C: RaftTypeConfig> {
     appended: MaybeDone<BoxFuture<'static, Appended<C>>>,
     reply: Reply,
-    bytes: usize,
+    charge: Charge,
 }
 
 struct Queue<C: RaftTypeConfig> {
@@ -107,17 +109,17 @@ impl<C: RaftTypeConfig> Follower<C> {
         Follower { queue, task: signal.into() }
     }
 
-    /// Returns an error if no further append can wait.
-    pub(crate) fn check_room(&self) -> Result<(), String> {
+    /// Returns the bytes of the appends that wait, or an error if no further one can wait.
+    pub(crate) fn check_room(&self) -> Result<usize, String> {
         let queue = self.queue.lock().unwrap();
         if queue.waiting.len() >= WAITING_MAX || queue.bytes >= WAITING_BYTES_MAX {
             return Err("too many appends wait for the follower's log".into());
         }
-        Ok(())
+        Ok(queue.bytes)
     }
 
-    /// Starts `appended`, which passes an append of this size to Raft, and sends its result to `reply`.
-    pub(crate) fn start(&self, appended: BoxFuture<'static, Appended<C>>, bytes: usize, reply: Reply) {
+    /// Starts `appended`, which passes an append with this memory to Raft, and sends its result to `reply`.
+    pub(crate) fn start(&self, appended: BoxFuture<'static, Appended<C>>, charge: Charge, reply: Reply) {
         let mut queue = self.queue.lock().unwrap();
         let mut appended = maybe_done(appended);
         // The first poll puts the append into Raft's channel, which tokio's budget must not postpone.
@@ -126,8 +128,8 @@ impl<C: RaftTypeConfig> Follower<C> {
         if first_poll.is_ready() {
             self.task.wake_by_ref();
         }
-        queue.bytes += bytes;
-        queue.waiting.push_back(Waiting { appended, reply, bytes });
+        queue.bytes += charge.bytes();
+        queue.waiting.push_back(Waiting { appended, reply, charge });
     }
 }
 
@@ -154,7 +156,7 @@ impl<C: RaftTypeConfig> Queue<C> {
             }
         }
         Poll::Ready(self.waiting.pop_front().and_then(|mut oldest| {
-            self.bytes -= oldest.bytes;
+            self.bytes -= oldest.charge.bytes();
             Some((Pin::new(&mut oldest.appended).take_output()?, oldest.reply))
         }))
     }
@@ -199,7 +201,11 @@ mod tests {
         for (cause, effect) in [(reported, end), (stopped, report)] {
             let appended = cause.map(|_| effect.send(())).map(|_| Err("Raft has stopped".into()));
             let origin = Origin { node: 2, group: 0, stream: 1, term: 1 };
-            follower.start(appended.boxed(), 0, Reply::Message(origin));
+            follower.start(
+                appended.boxed(),
+                Charge::new(crate::memory::Memory::new(0).into()),
+                Reply::Message(origin),
+            );
         }
         stop.send(()).unwrap();
         tokio::time::timeout(Duration::from_secs(10), ended).await.unwrap().unwrap();

@@ -2,7 +2,7 @@
 
 use crate::limits::Limits;
 use crate::message::Outcome;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
@@ -21,6 +21,9 @@ pub(crate) struct Inboxes(Arc<Mutex<State>>);
 struct State {
     last_stream: u64,
     streams: HashMap<u64, Unread>,
+    /// The streams to each node that no loss has ended. A node reports a loss for each group, so one report
+    /// must not visit the streams that an earlier one has ended.
+    intact: HashMap<u64, HashSet<u64>>,
     /// Known only while the connection to a node lasts, because the node can restart with another version
     /// or other options.
     accepts: HashMap<u64, Accepts>,
@@ -52,7 +55,8 @@ impl Inboxes {
     pub(crate) fn new() -> Self {
         // A leader can restart and keep its term. Responses to its earlier process must find no stream.
         let last_stream = RandomState::new().hash_one(()) >> 2;
-        let state = State { last_stream, streams: HashMap::new(), accepts: HashMap::new() };
+        let state =
+            State { last_stream, streams: HashMap::new(), intact: HashMap::new(), accepts: HashMap::new() };
         Inboxes(Arc::new(Mutex::new(state)))
     }
 
@@ -66,6 +70,7 @@ impl Inboxes {
         state.last_stream += 1;
         let stream = state.last_stream;
         state.streams.insert(stream, Unread { node, ..Default::default() });
+        state.intact.entry(node).or_default().insert(stream);
         Inbox { all: self.clone(), node, stream }
     }
 
@@ -78,14 +83,21 @@ impl Inboxes {
         waker.into_iter().for_each(Waker::wake);
     }
 
-    /// Ends the streams to the nodes for which `is_lost` is true.
-    pub(crate) fn lose(&self, is_lost: impl Fn(u64) -> bool) {
+    /// Ends the streams to a node.
+    pub(crate) fn lose(&self, node: u64) {
         let mut state = self.lock();
-        state.accepts.retain(|node, _| !is_lost(*node));
-        let lost = state.streams.values_mut().filter(|unread| is_lost(unread.node));
-        let wakers: Vec<_> = lost.filter_map(|unread| unread.add(Outcome::Lost)).collect();
+        state.accepts.remove(&node);
+        let Some(lost) = state.intact.remove(&node) else { return };
+        let end = |stream| state.streams.get_mut(&stream)?.add(Outcome::Lost);
+        let wakers = Vec::from_iter(lost.into_iter().filter_map(end));
         drop(state);
         wakers.into_iter().for_each(Waker::wake);
+    }
+
+    /// Ends the streams to all nodes.
+    pub(crate) fn lose_all(&self) {
+        let nodes = Vec::from_iter(self.lock().intact.keys().copied());
+        nodes.into_iter().for_each(|node| self.lose(node));
     }
 }
 
@@ -123,7 +135,33 @@ impl Inbox {
 
 impl Drop for Inbox {
     fn drop(&mut self) {
-        let unread = self.all.lock().streams.remove(&self.stream);
+        let mut state = self.all.lock();
+        let unread = state.streams.remove(&self.stream);
+        if let Some(intact) = state.intact.get_mut(&self.node) {
+            intact.remove(&self.stream);
+        }
+        drop(state);
         drop(unread); // After the lock is released, because a waker can own a task.
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::{Duration, Instant};
+
+    #[test]
+    fn reports_for_many_groups_end_each_stream_once() {
+        const GROUPS: usize = 50_000;
+        let inboxes = Inboxes::new();
+        let streams = [2, 3].map(|node| Vec::from_iter((0..GROUPS).map(|_| inboxes.open(node))));
+        let deadline = Instant::now() + Duration::from_secs(20);
+        for _ in 0..GROUPS {
+            inboxes.lose(2);
+            assert!(Instant::now() < deadline);
+        }
+        let context = &mut Context::from_waker(Waker::noop());
+        assert!(streams[0].iter().all(|inbox| inbox.poll(context) == Poll::Ready(Outcome::Lost)));
+        assert!(streams[1].iter().all(|inbox| inbox.poll(context).is_pending()));
     }
 }

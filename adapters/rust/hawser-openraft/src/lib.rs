@@ -6,6 +6,8 @@
 // These macros block or panic if their file does not accept a line.
 #![deny(clippy::print_stderr, clippy::print_stdout)]
 
+mod addresses;
+mod backlog;
 mod client;
 mod elections;
 mod encoding;
@@ -14,18 +16,24 @@ mod entry_check;
 mod follower;
 mod handover;
 mod inbox;
+mod large_entry;
 mod limits;
+mod memory;
 mod message;
 mod name_check;
 mod network;
 mod outlet;
 mod pace;
+mod peer;
 mod pipeline;
+mod precedence;
 mod router;
 mod server;
 mod snapshot_data;
 mod source;
+mod transfer;
 mod voter;
+mod window;
 
 pub use client::Client;
 pub use elections::ServeError;
@@ -44,14 +52,6 @@ impl Address for () {}
 impl Address for openraft::BasicNode {
     fn address(&self) -> Option<&str> {
         Some(&self.addr)
-    }
-}
-
-/// Passes the address of a member to the node, if it has one.
-fn set_address(node: &hawser::Node, id: u64, member: &impl Address) {
-    // With a wrong address, calls fail.
-    if let Some(Err(error)) = member.address().map(|address| node.set_peer_on_demand(id, address)) {
-        warn(&format!("node {id}: {error}"));
     }
 }
 

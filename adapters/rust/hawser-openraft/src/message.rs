@@ -12,10 +12,12 @@
 //! `log_term` and the terms of the entries are always `term`, so that the codec can omit them. A message
 //! does not depend on earlier ones, so the loss of one cannot change the meaning of another.
 
-use crate::encoding::{decode, decode_first, encode, encode_header, remove_entries, PART_BYTES};
+use crate::encoding::{decode, decode_first, encode_header, encode_within, remove_entries};
 use crate::entry_check::EntryCheck;
-use crate::limits::{Limits, ENTRY_OVERHEAD, MESSAGE_OVERHEAD};
-use hawser::{Entry, EntryViews, Message, MessageView};
+use crate::limits::{Limits, ENTRY_OVERHEAD, MESSAGE_OVERHEAD, SINGLE_ENTRY_OVERHEAD};
+use crate::memory::NO_MEMORY;
+use hawser::{CallError, Entry, EntryViews, Message, MessageView, Status};
+use openraft::raft::StreamAppendResult;
 use openraft::type_config::alias::{LogIdOf, VoteOf};
 use openraft::vote::{RaftLeaderId, RaftTerm, RaftVote};
 use openraft::{entry::RaftEntry, raft::AppendEntriesRequest as Append, LogId, RaftTypeConfig};
@@ -55,7 +57,8 @@ fn implied<C: RaftTypeConfig>(message: &MessageView) -> Option<Append<C>> {
     })
 }
 
-/// Returns a MsgApp with the first entries of `append`, and removes these entries from it.
+/// Returns a MsgApp with the first entries of `append`, and removes these entries from it. Returns None if
+/// the first entry fits into no message.
 ///
 /// Each part has the leader's commit, like the appends that openraft cuts itself. A follower commits only as
 /// far as it has accepted entries of this leader (`IOState::calculate_local_committed`).
@@ -64,7 +67,7 @@ pub(crate) fn take_message<C: RaftTypeConfig>(
     append: &mut Append<C>,
     limits: Limits,
     check: EntryCheck,
-) -> io::Result<Message> {
+) -> io::Result<Option<Message>> {
     let term = term_of::<C>(&append.vote);
     let mut message = Message {
         kind: MSG_APP,
@@ -87,27 +90,27 @@ pub(crate) fn take_message<C: RaftTypeConfig>(
         message.context = encode_header(append)?;
     }
     let mut bytes = MESSAGE_OVERHEAD + message.context.len();
+    let entry_bytes_max = limits.bytes.saturating_sub(SINGLE_ENTRY_OVERHEAD + message.context.len());
     message.entries.reserve_exact(append.entries.len().min(limits.entries));
     for entry in append.entries.iter().take(limits.entries) {
-        let data = encode(entry)?;
+        let Some(data) = encode_within(entry, entry_bytes_max)? else {
+            if message.entries.is_empty() {
+                return Ok(None);
+            }
+            break;
+        };
         bytes += ENTRY_OVERHEAD + data.len();
         if bytes > limits.bytes && !message.entries.is_empty() {
             break;
         }
-        if data.len() > limits.bytes {
-            let (index, max) = (entry.index(), limits.bytes);
-            return Err(io::Error::other(format!(
-                "entry {index} exceeds message_bytes_max ({max}) of a node"
-            )));
-        }
         check.entry(entry, &data)?;
         message.entries.push(Entry { term, index: entry.index() + 1, kind: 0, data });
-        if bytes >= PART_BYTES {
+        if bytes >= limits.part_bytes {
             break;
         }
     }
     remove_entries(append, message.entries.len());
-    Ok(message)
+    Ok(Some(message))
 }
 
 /// Returns the append in a MsgApp.
@@ -139,20 +142,37 @@ pub(crate) enum Outcome {
     Failed(String),
     /// Appends or responses of the stream may have been lost.
     Lost,
+    /// The follower has no memory for the append, and has responded to all earlier ones.
+    Full,
 }
 
 /// The values of `reject_hint`.
 const REFUSED: u64 = 1;
 const FAILED: u64 = 2;
 const LOST: u64 = 3;
+/// A leader that does not know this value reads it as `FAILED`.
+const FULL: u64 = 4;
 
 impl Outcome {
+    /// Returns the outcome of a call with an append.
+    pub(crate) fn of_call<C: RaftTypeConfig>(response: Result<Vec<u8>, CallError>) -> Self {
+        match response {
+            Ok(result) => match decode::<StreamAppendResult<C>>(&result) {
+                Ok(Ok(last)) => Outcome::Stored(index_of::<C>(&last)),
+                _ => Outcome::Refused(result),
+            },
+            Err(error) if error.status == Status::Unavailable => Outcome::Lost,
+            Err(error) => Outcome::Failed(error.to_string()),
+        }
+    }
+
     /// Returns the outcome in a MsgAppResp.
     pub(crate) fn read(message: &MessageView) -> Self {
         match (message.reject, message.reject_hint) {
             (false, _) => Outcome::Stored(message.index),
             (true, REFUSED) => Outcome::Refused(message.context.to_vec()),
             (true, LOST) => Outcome::Lost,
+            (true, FULL) => Outcome::Full,
             (true, _) => Outcome::Failed(String::from_utf8_lossy(message.context).into_owned()),
         }
     }
@@ -179,6 +199,7 @@ impl Origin {
             Outcome::Refused(result) => (0, REFUSED, result.clone()),
             Outcome::Failed(text) => (0, FAILED, text.chars().take(256).collect::<String>().into_bytes()),
             Outcome::Lost => (0, LOST, Vec::new()),
+            Outcome::Full => (0, FULL, NO_MEMORY.into()),
         };
         let message = Message {
             kind: MSG_APP_RESP,

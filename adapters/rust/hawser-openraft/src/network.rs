@@ -1,16 +1,20 @@
 //! The network that a program gives to openraft.
 
+use crate::addresses::AddressUse;
+use crate::backlog::Stalls;
 use crate::client::Client;
 use crate::elections::{self, Elections, ServeError, Task};
 use crate::endpoint::Endpoint;
 use crate::entry_check::EntryCheck;
 use crate::inbox::Inboxes;
 use crate::limits::Limits;
+use crate::memory::Memory;
 use crate::name_check::NameCheck;
+use crate::peer::Peers;
 use crate::router::{Router, Shared};
 use crate::server::Server;
 use crate::voter::Voter;
-use crate::{set_address, Address, DefaultHandler, SnapshotData};
+use crate::{Address, DefaultHandler, SnapshotData};
 use futures::future::join_all;
 use hawser::{Error, Handler, Node, Options};
 use openraft::{storage::RaftStateMachine, Raft, RaftNetworkFactory, RaftTypeConfig};
@@ -19,10 +23,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// The options that differ from Hawser's defaults, unless the program sets them.
-const DEFAULTS: [(&str, &str); 2] = [
+const DEFAULTS: [(&str, &str); 3] = [
     // openraft does not report that it has stopped using a node.
     ("peer_idle_ms", "5000"),
     ("merge_runs", "true"),
+    // Each group whose follower is stalled keeps two heartbeats open.
+    ("calls_max", "65536"),
 ];
 
 /// The network of one Raft, whose snapshots have the type `D`. Clones are the same network.
@@ -35,12 +41,16 @@ const DEFAULTS: [(&str, &str); 2] = [
 ///
 /// A connected follower has at least 10 minutes to store entries or to install a snapshot. Its requests fail
 /// when it has been silent for `peer_silent_ms`. A snapshot fails after a minute without progress.
+/// A follower that lacks entries of the leader's snapshot has only 3 to 4 s, or twice the time that it has last
+/// needed, before openraft gets an error and can purge its log. It gets nothing more until it has responded.
 ///
 /// Peers that openraft has stopped using become idle, because the default of `peer_idle_ms` is 5000 here. Peers
 /// for which the program calls [`Node::set_peer`] stay.
 pub struct Network<D> {
     node: Node,
     shared: Arc<Shared>,
+    peers: Arc<Peers>,
+    memory: Arc<Memory>,
     /// None without the option `fast_election`.
     elections: Option<Arc<Elections>>,
     group: u64,
@@ -65,6 +75,8 @@ impl<D> Network<D> {
         Network {
             node: self.node.clone(),
             shared: self.shared.clone(),
+            peers: self.peers.clone(),
+            memory: self.memory.clone(),
             elections: self.elections.clone(),
             group,
             check: self.check,
@@ -115,7 +127,7 @@ impl<D: SnapshotData> Network<D> {
             }
         }
         options = add_names(options, "endpoints", Endpoint::names_without_content());
-        options = add_names(options, "content_endpoints", Endpoint::Install.names());
+        options = add_names(options, "content_endpoints", Endpoint::names_with_content());
         let shared = Arc::new(Shared {
             servers: Default::default(),
             inboxes: Inboxes::new(),
@@ -128,6 +140,8 @@ impl<D: SnapshotData> Network<D> {
         let elections = node.check_fast_election(Duration::ZERO)?.then(Arc::default);
         let check = EntryCheck::default();
         Ok(Network {
+            peers: Arc::new(Peers::new(node.clone())),
+            memory: Arc::new(Memory::new(node.memory_bytes_max())),
             node,
             shared,
             elections,
@@ -175,7 +189,7 @@ impl<D: SnapshotData> Network<D> {
         };
         elections::check(&self.node, raft.config())?;
         let voter = Arc::new(Voter::new(raft.clone(), self.group, self.node.sender()));
-        let watcher = elections.watch(self.node.clone(), &raft, voter.clone());
+        let watcher = elections.watch(self.peers.clone(), &raft, voter.clone());
         self.add_server(raft, Some((voter, watcher)));
         Ok(())
     }
@@ -187,7 +201,15 @@ impl<D: SnapshotData> Network<D> {
     ) {
         let directory = self.shared.snapshot_directory.clone();
         let names = NameCheck::new(self.requires_names);
-        let server = Arc::new(Server::new(raft, self.group, self.node.sender(), directory, names, voter));
+        let server = Arc::new(Server::new(
+            raft,
+            self.group,
+            self.node.sender(),
+            self.memory.clone(),
+            directory,
+            names,
+            voter,
+        ));
         self.shared.servers.lock().unwrap().entry(self.group).or_insert(server);
     }
 
@@ -226,12 +248,20 @@ impl<D: SnapshotData> Network<D> {
     }
 
     fn client<C>(&self, target: u64, node: &impl Address, appends: Endpoint) -> Client<C, D> {
-        set_address(&self.node, target, node);
+        let peer = self.peers.get(target);
         if let Some(elections) = &self.elections {
             elections.may_lead.lock().unwrap().insert(self.group);
         }
-        let (node, shared) = (self.node.clone(), self.shared.clone());
-        Client { node, shared, target, group: self.group, appends, check: self.check, types: PhantomData }
+        Client {
+            _address: AddressUse::new(&peer, node),
+            stalls: Arc::new(Stalls::new(peer.clone(), self.group)),
+            peer,
+            shared: self.shared.clone(),
+            group: self.group,
+            appends,
+            check: self.check,
+            types: PhantomData,
+        }
     }
 }
 

@@ -1,18 +1,20 @@
 //! Sends the parts of appends to one follower, as messages or as calls, and returns their outcomes.
 
 use crate::client::{Client, PATIENCE};
-use crate::encoding::{decode, take_part, PART_BYTES};
+use crate::encoding::{take_part, PART_BYTES};
 use crate::endpoint::Endpoint;
 use crate::entry_check::EntryCheck;
 use crate::inbox::{Accepts, Inbox};
+use crate::large_entry::LargeEntry;
 use crate::limits::Limits;
-use crate::message::{index_of, take_message, Outcome};
+use crate::message::{take_message, Outcome};
+use crate::peer::Peer;
 use futures::FutureExt;
-use hawser::{Call, Lane, Node, Sender, Status};
-use openraft::raft::{AppendEntriesRequest as Append, StreamAppendResult};
-use openraft::RaftTypeConfig;
+use hawser::{Call, Lane, Sender};
+use openraft::{raft::AppendEntriesRequest as Append, RaftTypeConfig};
 use std::collections::VecDeque;
 use std::io;
+use std::sync::Arc;
 use std::task::{ready, Context, Poll};
 
 /// The most messages that wait for a response. They are sent at least a millisecond apart unless they are
@@ -20,19 +22,20 @@ use std::task::{ready, Context, Poll};
 const MESSAGES_MAX: usize = 256;
 /// The most calls that wait for a response. They count for `calls_max`.
 const CALLS_MAX: usize = 16;
-/// The most bytes of entries that wait for a response.
-const OPEN_BYTES_MAX: usize = 16 * PART_BYTES;
 
 enum Way {
     Messages(Sender),
     /// The calls without a response.
-    Calls(Node, VecDeque<Call>),
+    Calls(VecDeque<Call>),
 }
 
 /// The connection of one stream of appends.
 pub(crate) struct Outlet {
     way: Way,
-    target: u64,
+    /// The last part, if it is one entry that travels as content. Content keeps no order with messages, so
+    /// it moves only while no other part is open.
+    large: Option<LargeEntry>,
+    peer: Arc<Peer>,
     group: u64,
     limits: Limits,
     check: EntryCheck,
@@ -42,10 +45,18 @@ pub(crate) struct Outlet {
 impl Outlet {
     pub(crate) fn new<C, D>(client: &Client<C, D>, inbox: Inbox, accepts: Accepts) -> Self {
         let (way, limits) = match accepts {
-            Accepts::Messages(limits) => (Way::Messages(client.node.sender()), limits),
-            Accepts::Calls => (Way::Calls(client.node.clone(), VecDeque::new()), client.shared.limits),
+            Accepts::Messages(limits) => (Way::Messages(client.peer.node.sender()), limits),
+            Accepts::Calls => (Way::Calls(VecDeque::new()), client.shared.limits),
         };
-        Outlet { way, target: client.target, group: client.group, limits, check: client.check, inbox }
+        Outlet {
+            way,
+            large: None,
+            peer: client.peer.clone(),
+            group: client.group,
+            limits,
+            check: client.check,
+            inbox,
+        }
     }
 
     /// Returns true if the follower has reported which sizes it accepts.
@@ -62,31 +73,58 @@ impl Outlet {
         };
         let usual_bytes = self.limits.bytes.min(2 * PART_BYTES);
         parts == 0
-            || (parts < parts_max.min(self.limits.queued_messages)
-                && bytes < OPEN_BYTES_MAX.min(self.limits.queued_bytes.saturating_sub(usual_bytes)))
+            || (self.large.is_none()
+                && parts < parts_max.min(self.limits.queued_messages)
+                && bytes < self.limits.queued_bytes.saturating_sub(usual_bytes))
     }
 
-    /// Sends the first entries of `append`, removes them from it, and returns their size.
-    pub(crate) fn send<C: RaftTypeConfig>(&mut self, append: &mut Append<C>) -> io::Result<usize> {
+    /// Sends the first entries of `append`, about `bytes_max` at most, removes them from it, and returns
+    /// their size.
+    pub(crate) fn send<C: RaftTypeConfig>(
+        &mut self,
+        append: &mut Append<C>,
+        bytes_max: usize,
+    ) -> io::Result<usize> {
+        let limits = Limits { part_bytes: bytes_max.min(PART_BYTES), ..self.limits };
         match &mut self.way {
             Way::Messages(sender) => {
-                let message = take_message(self.inbox.stream, append, self.limits, self.check)?;
+                let Some(message) = take_message(self.inbox.stream, append, limits, self.check)? else {
+                    self.large = Some(LargeEntry::take(append, self.peer.clone(), self.group, self.check));
+                    // The entry is not encoded yet. It counts as one part of the usual size.
+                    return Ok(PART_BYTES);
+                };
                 let bytes = message.entries.iter().map(|entry| entry.data.len()).sum();
-                sender.send(self.target, self.group, message).map_err(io::Error::other)?;
+                sender.send(self.peer.id, self.group, message).map_err(io::Error::other)?;
                 Ok(bytes)
             }
-            Way::Calls(node, calls) => {
-                let mut part = take_part(append, self.limits, self.check)?;
+            Way::Calls(calls) => {
+                let mut part = take_part(append, limits, self.check)?;
                 let name = Endpoint::Append.address(self.group, &mut part);
-                calls.push_back(node.call(self.target, name, &part, Lane::Normal, PATIENCE));
+                calls.push_back(self.peer.node.call(self.peer.id, name, &part, Lane::Normal, PATIENCE));
                 Ok(part.len())
             }
         }
     }
 
-    /// Returns the next outcome. A confirmation covers the earlier parts.
-    pub(crate) fn poll<C: RaftTypeConfig>(&mut self, context: &mut Context) -> Poll<Outcome> {
-        if let Way::Calls(_, calls) = &mut self.way {
+    /// Returns true if the content of a large entry has moved since the last call.
+    pub(crate) fn has_moved(&mut self) -> bool {
+        self.large.as_mut().is_some_and(LargeEntry::has_moved)
+    }
+
+    /// Drops the last part if it is a large entry that waits for the other `open` parts. Returns true if so.
+    pub(crate) fn drop_waiting_entry(&mut self, open: usize) -> bool {
+        self.large.take_if(|_| open > 1).is_some()
+    }
+
+    /// Returns the next outcome of the `open` parts. A confirmation covers the earlier parts.
+    pub(crate) fn poll<C: RaftTypeConfig>(&mut self, context: &mut Context, open: usize) -> Poll<Outcome> {
+        if let Some(large) = self.large.as_mut().filter(|_| open == 1) {
+            // Content continues after a lost link, so the inbox has to wait.
+            let outcome = ready!(large.poll(context));
+            self.large = None;
+            return Poll::Ready(outcome);
+        }
+        if let Way::Calls(calls) = &mut self.way {
             if let Poll::Ready(outcome) = poll_oldest::<C>(calls, context) {
                 return Poll::Ready(outcome);
             }
@@ -103,12 +141,5 @@ fn poll_oldest<C: RaftTypeConfig>(calls: &mut VecDeque<Call>, context: &mut Cont
     };
     let response = ready!(oldest.poll_unpin(context));
     calls.pop_front();
-    Poll::Ready(match response {
-        Ok(result) => match decode::<StreamAppendResult<C>>(&result) {
-            Ok(Ok(last)) => Outcome::Stored(index_of::<C>(&last)),
-            _ => Outcome::Refused(result),
-        },
-        Err(error) if error.status == Status::Unavailable => Outcome::Lost,
-        Err(error) => Outcome::Failed(error.to_string()),
-    })
+    Poll::Ready(Outcome::of_call::<C>(response))
 }

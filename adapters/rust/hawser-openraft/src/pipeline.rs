@@ -1,11 +1,16 @@
 //! Sends a stream of appends, inside the task of openraft that polls the results.
 
-use crate::client::{Rpc, PATIENCE};
+use crate::backlog::{Stalls, STALLED};
+use crate::client::{Client, Rpc, PATIENCE};
 use crate::encoding::decode;
+use crate::memory::{cost_of, NO_MEMORY};
 use crate::message::{index_of, Outcome};
 use crate::outlet::Outlet;
 use crate::pace::Pace;
+use crate::peer::Peer;
+use crate::router::Shared;
 use crate::source::Source;
+use crate::window::Share;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{poll_fn, Stream};
 use hawser::SendError;
@@ -15,8 +20,12 @@ use openraft::type_config::{alias::LogIdOf, TypeConfigExt};
 use openraft::{AnyError, RaftTypeConfig};
 use std::collections::VecDeque;
 use std::io;
+use std::sync::Arc;
 use std::task::{ready, Context, Poll};
-use std::time::Instant;
+use std::time::{Duration, Instant};
+
+/// The steps in which the silence of a follower is measured.
+const PERIOD: Duration = Duration::from_secs(1);
 
 type Response<C> = Rpc<C, StreamAppendResult<C>>;
 
@@ -24,7 +33,11 @@ type Response<C> = Rpc<C, StreamAppendResult<C>>;
 struct Part<C: RaftTypeConfig> {
     /// The end of the follower's log if it accepts the part.
     last: Option<LogIdOf<C>>,
+    /// The index of the entry before the part.
+    previous: u64,
     bytes: usize,
+    /// The bytes for which the part counts in the window.
+    cost: usize,
     sent: Instant,
     /// True if openraft would take the confirmation for that of a later append: see [`crate::source`].
     is_repeated: bool,
@@ -40,19 +53,28 @@ pub(crate) struct Pipeline<C: RaftTypeConfig> {
     /// Each part ends behind the one before it, so an index identifies the part that a response confirms.
     open: VecDeque<Part<C>>,
     open_bytes: usize,
+    share: Share,
     /// The last confirmed part, if it is repeated. It can be reported when any later part is confirmed.
     withheld: Option<Part<C>>,
     /// Why the next part was not sent. The stream ends after the results of the open parts, so that each
     /// attempt makes progress even if the follower lacks more than the queue holds.
     refusal: Option<io::Error>,
-    /// Ends once in each period of half the patience.
-    period: BoxFuture<'static, ()>,
-    /// The periods that have ended while a part was open and the follower has not responded.
-    silent_periods: u32,
+    /// True if openraft has got a confirmation.
+    has_confirmed: bool,
+    /// Ends after a [`PERIOD`]. It is started only while a part is open.
+    period: Option<BoxFuture<'static, ()>>,
+    /// The periods that have ended since the follower has last made progress.
+    silence: Duration,
+    /// True if the stream ends so that the leader can purge its log.
+    is_stalled: bool,
+    stalls: Arc<Stalls>,
+    peer: Arc<Peer>,
+    shared: Arc<Shared>,
+    group: u64,
 }
 
 impl<C: RaftTypeConfig> Pipeline<C> {
-    pub(crate) fn new(source: Source<C>, outlet: Outlet) -> Self {
+    pub(crate) fn new<D>(client: &Client<C, D>, source: Source<C>, outlet: Outlet) -> Self {
         let mut pace = Pace::new(source);
         // A merged append could exceed a limit of the follower that no append of openraft exceeds.
         pace.merges_entries = outlet.knows_limits();
@@ -62,35 +84,68 @@ impl<C: RaftTypeConfig> Pipeline<C> {
             unsent: None,
             open: VecDeque::new(),
             open_bytes: 0,
+            share: Share::new(client.peer.window.clone()),
             withheld: None,
             refusal: None,
-            period: C::sleep(PATIENCE / 2).boxed(),
-            silent_periods: 0,
+            has_confirmed: false,
+            period: None,
+            silence: Duration::ZERO,
+            is_stalled: false,
+            stalls: client.stalls.clone(),
+            peer: client.peer.clone(),
+            shared: client.shared.clone(),
+            group: client.group,
         }
     }
 
     /// Returns the results, which end after the first one that is not a success.
-    pub(crate) fn results(mut self) -> impl Stream<Item = Response<C>> {
-        let mut failed = false;
+    pub(crate) fn results(self) -> impl Stream<Item = Response<C>> {
+        let mut running = Some(self);
         poll_fn(move |context| {
-            if failed {
+            let Some(pipeline) = &mut running else {
                 return Poll::Ready(None);
+            };
+            let response = ready!(pipeline.poll(context));
+            let ended = running.take_if(|_| !matches!(response, Some(Ok(Ok(_)))));
+            if let Some(stalled) = ended.filter(|ended| ended.is_stalled) {
+                stalled.leave_backlog();
             }
-            let response = ready!(self.poll(context));
-            failed = !matches!(response, Some(Ok(Ok(_))));
             Poll::Ready(response)
         })
     }
 
+    /// Keeps waiting for the responses to the open parts, without openraft.
+    fn leave_backlog(self) {
+        let Pipeline { mut outlet, open, share, stalls, silence, .. } = self;
+        let mut ends = Vec::from_iter(open.iter().map(|part| index_of::<C>(&part.last)));
+        if outlet.drop_waiting_entry(ends.len()) {
+            ends.pop();
+        }
+        stalls.begin(silence, async move {
+            while !ends.is_empty() {
+                match std::future::poll_fn(|context| outlet.poll::<C>(context, ends.len())).await {
+                    Outcome::Stored(index) => ends.retain(|end| *end > index),
+                    _ => break,
+                }
+            }
+            drop(share);
+        });
+    }
+
     fn poll(&mut self, context: &mut Context) -> Poll<Option<Response<C>>> {
         loop {
-            while let Poll::Ready(outcome) = self.outlet.poll::<C>(context) {
+            while let Poll::Ready(outcome) = self.outlet.poll::<C>(context, self.open.len()) {
+                // Like a full queue, a full follower ends a stream that has made progress without an error.
+                if outcome == Outcome::Full && self.has_confirmed {
+                    return Poll::Ready(None);
+                }
                 if let Some(response) = self.handle(outcome) {
+                    self.has_confirmed = true;
                     return Poll::Ready(Some(response));
                 }
             }
-            if self.has_waited_too_long(context) {
-                return Poll::Ready(Some(Err(unreachable("the follower has not responded for 10 minutes"))));
+            if let Poll::Ready(reason) = self.poll_silence(context) {
+                return Poll::Ready(Some(Err(unreachable(reason))));
             }
             if let Some(error) = self.refusal.take_if(|_| self.open.is_empty()) {
                 // After an error, openraft also cancels the stream that it has planned in the meantime, and
@@ -119,7 +174,8 @@ impl<C: RaftTypeConfig> Pipeline<C> {
 
     /// Returns the next append when it can be sent, or None at the end.
     fn poll_sendable(&mut self, context: &mut Context) -> Poll<Option<Append<C>>> {
-        if self.outlet.has_room(self.open.len(), self.open_bytes) && self.refusal.is_none() {
+        let has_room = self.outlet.has_room(self.open.len(), self.open_bytes) && self.share.has_room();
+        if has_room && self.refusal.is_none() {
             if self.unsent.is_none() {
                 self.unsent = ready!(self.pace.poll(context, self.open.len()));
             }
@@ -127,19 +183,25 @@ impl<C: RaftTypeConfig> Pipeline<C> {
                 return Poll::Ready(self.unsent.take());
             }
         }
-        // The input can be in the middle of a read, with a lock of the log that the leader needs.
-        let _ = self.pace.collect(context);
+        // The input can be in the middle of a read, with a lock of the log that the leader needs. Without room,
+        // no other read begins, because its entries would only take memory.
+        if has_room || self.pace.input().is_reading() {
+            let _ = self.pace.collect(context);
+        }
         Poll::Pending
     }
 
     /// Sends the first entries of an append, and keeps the others as `unsent`.
     fn send_part(&mut self, mut append: Append<C>) -> io::Result<()> {
-        let bytes = self.outlet.send(&mut append)?;
+        let (previous, entries) = (index_of::<C>(&append.prev_log_id), append.entries.len());
+        let bytes = self.outlet.send(&mut append, self.share.bytes_max())?;
+        let cost = cost_of(bytes, entries - append.entries.len());
         let last = append.prev_log_id.clone();
         self.pace.sent(bytes);
         self.pace.input().sent(index_of::<C>(&last));
-        self.open.push_back(Part { last, bytes, sent: Instant::now(), is_repeated: false });
+        self.open.push_back(Part { last, previous, bytes, cost, sent: Instant::now(), is_repeated: false });
         self.open_bytes += bytes;
+        self.share.add(cost);
         self.unsent = (!append.entries.is_empty()).then_some(append);
         Ok(())
     }
@@ -150,6 +212,7 @@ impl<C: RaftTypeConfig> Pipeline<C> {
             Outcome::Stored(index) => Ok(Ok(self.confirm(index)?.last)),
             Outcome::Refused(result) => decode(&result).map_err(unreachable),
             Outcome::Failed(text) => Err(unreachable(text)),
+            Outcome::Full => Err(unreachable(NO_MEMORY)),
             Outcome::Lost => Err(NetworkError::new(&AnyError::error("messages were lost")).into()),
         })
     }
@@ -157,8 +220,16 @@ impl<C: RaftTypeConfig> Pipeline<C> {
     /// Removes the parts up to the one that ends at `index`, and returns the last one that can be reported.
     fn confirm(&mut self, index: u64) -> Option<Part<C>> {
         let position = self.open.iter().position(|part| index_of::<C>(&part.last) == index)?;
-        self.silent_periods = 0;
-        let mut parts = self.open.drain(..=position).inspect(|part| self.open_bytes -= part.bytes);
+        let silence = std::mem::take(&mut self.silence);
+        if index > self.open[0].previous {
+            self.stalls.confirmed(silence);
+            self.peer.precedence.confirmed(index - self.open[0].previous);
+        }
+        for part in self.open.range(..=position) {
+            self.open_bytes -= part.bytes;
+            self.share.remove(part.cost);
+        }
+        let mut parts = self.open.drain(..=position);
         let last = parts.next_back()?;
         let earlier = parts.last().or(self.withheld.take());
         self.pace.input().confirmed(index, last.sent.elapsed());
@@ -171,13 +242,23 @@ impl<C: RaftTypeConfig> Pipeline<C> {
         earlier
     }
 
-    /// Returns true if a part has had no response for the patience, or for half as long again.
-    fn has_waited_too_long(&mut self, context: &mut Context) -> bool {
-        while self.period.poll_unpin(context).is_ready() {
-            self.period = C::sleep(PATIENCE / 2).boxed();
-            self.silent_periods += u32::from(!self.open.is_empty());
+    /// Returns the reason if the stream must end because the follower is silent.
+    fn poll_silence(&mut self, context: &mut Context) -> Poll<&'static str> {
+        while let Some(oldest) = self.open.front() {
+            ready!(self.period.get_or_insert_with(|| C::sleep(PERIOD).boxed()).poll_unpin(context));
+            self.period = None;
+            self.silence = if self.outlet.has_moved() { Duration::ZERO } else { self.silence + PERIOD };
+            if self.silence > PATIENCE {
+                return Poll::Ready("the follower has not responded for 10 minutes");
+            }
+            // openraft purges only entries that are in a snapshot.
+            let snapshot_end = || self.shared.server(self.group).map_or(0, |server| server.snapshot_end());
+            if self.silence > self.stalls.silence_max() && snapshot_end() > oldest.previous {
+                self.is_stalled = true;
+                return Poll::Ready(STALLED);
+            }
         }
-        self.silent_periods > 2
+        Poll::Pending
     }
 }
 

@@ -1,6 +1,6 @@
 //! Passes what a node receives to the Raft of its group, to a stream of appends, or to the program.
 
-use crate::endpoint::{Endpoint, HELLO};
+use crate::endpoint::{Endpoint, HELLO, LARGE_ASK, LARGE_ENTRY};
 use crate::inbox::Inboxes;
 use crate::limits::Limits;
 use crate::message::{Origin, Outcome, MSG_APP, MSG_APP_RESP};
@@ -80,6 +80,18 @@ impl<H> Router<H> {
         }
     }
 
+    /// Handles a call of [`LARGE_ASK`] or [`LARGE_ENTRY`].
+    fn on_large_entry(&self, request: Request) {
+        let Ok(group) = request.data[..].try_into().map(u64::from_le_bytes) else {
+            return request.fail(Status::RequestError, "the request has no group");
+        };
+        match self.shared.server(group) {
+            Ok(_) if request.endpoint == LARGE_ASK => request.respond(&[]),
+            Ok(server) => server.large_entry(request),
+            Err(text) => request.fail(Status::ServerError, &text),
+        }
+    }
+
     fn fail_stream(&self, origin: Origin, text: String) {
         if !self.shared.respond(origin, &Outcome::Failed(text)) {
             self.mark_broken(origin);
@@ -130,6 +142,9 @@ impl<H: Handler> Handler for Router<H> {
                 None => request.fail(Status::ServerError, "the node is starting"),
             };
         }
+        if [LARGE_ASK, LARGE_ENTRY].contains(&request.endpoint.as_str()) {
+            return self.on_large_entry(request);
+        }
         let Some(endpoint) = Endpoint::named(&request.endpoint) else {
             return self.program.call(request);
         };
@@ -142,7 +157,7 @@ impl<H: Handler> Handler for Router<H> {
 
     fn unreachable(&self, node: u64, group: u64) {
         // The streams of the other groups can have lost responses, which only the other node is told.
-        self.shared.inboxes.lose(|each| each == node);
+        self.shared.inboxes.lose(node);
         // If another link has taken over, the leader does not know that responses to it were lost.
         let origin = self.received.lock().unwrap().get(&(node, group)).map(|last| last.origin);
         if let Some(origin) = origin.filter(|origin| !self.shared.respond(*origin, &Outcome::Lost)) {
@@ -156,7 +171,7 @@ impl<H: Handler> Handler for Router<H> {
     }
 
     fn disconnected(&self, node: u64, reason: Reason, text: &str) {
-        self.shared.inboxes.lose(|each| each == node);
+        self.shared.inboxes.lose(node);
         // The leader can replace its connection without having seen that the last one has ended.
         self.lose_responses(node);
         self.program.disconnected(node, reason, text);
@@ -202,7 +217,7 @@ impl<H: Handler> Handler for Router<H> {
 impl<H> Drop for Router<H> {
     // The node has stopped, so no response can come.
     fn drop(&mut self) {
-        self.shared.inboxes.lose(|_| true);
+        self.shared.inboxes.lose_all();
     }
 }
 

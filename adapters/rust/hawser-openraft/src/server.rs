@@ -5,6 +5,8 @@ use crate::encoding::{decode, decode_part, encode};
 use crate::endpoint::Endpoint;
 use crate::follower::{append, Appended, Follower, Reply};
 use crate::handover::hand_over;
+use crate::large_entry;
+use crate::memory::{cost_of, Charge, Memory, NO_MEMORY};
 use crate::message::{index_of, read_append, term_of, Origin, Outcome};
 use crate::name_check::NameCheck;
 use crate::source::{log_ends, LogEnds};
@@ -18,6 +20,7 @@ use openraft::type_config::alias::{SnapshotMetaOf, VoteOf};
 use openraft::{storage::RaftStateMachine, Raft, RaftTypeConfig, Snapshot};
 use std::collections::HashMap;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use std::{error::Error, io};
@@ -37,7 +40,11 @@ pub(crate) trait Serve: Send + Sync {
     fn call(self: Arc<Self>, endpoint: Endpoint, request: Request);
     /// Returns an error if the append does not get a response.
     fn message(&self, origin: Origin, message: &MessageView, entries: EntryViews) -> Result<(), String>;
+    /// Handles a call whose content is an append.
+    fn large_entry(self: Arc<Self>, request: Request);
     fn log_ends(&self) -> LogEnds;
+    /// Returns the index of the last entry in Raft's snapshot, as in messages.
+    fn snapshot_end(&self) -> u64;
     fn evidence(&self, node: u64, evidence: Evidence, incarnation: u64);
     fn campaign(&self, term: u64);
     /// Hands over the leadership, at most for `patience`, and shuts Raft down.
@@ -51,6 +58,9 @@ pub(crate) struct Server<C: RaftTypeConfig, M: RaftStateMachine<C>> {
     sender: hawser::Sender,
     snapshot_directory: PathBuf,
     follower: Follower<C>,
+    memory: Arc<Memory>,
+    /// True from the replacement of a heartbeat until Raft has read what was in its channel then.
+    is_blocked: Arc<AtomicBool>,
     names: NameCheck,
     /// The requests that wait for Raft, by node and endpoint.
     waiting: Mutex<HashMap<(u64, Endpoint), Vec<Waiting>>>,
@@ -63,12 +73,17 @@ pub(crate) struct Server<C: RaftTypeConfig, M: RaftStateMachine<C>> {
 impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serve for Server<C, M> {
     fn call(self: Arc<Self>, endpoint: Endpoint, mut request: Request) {
         if endpoint == Endpoint::Append {
-            if let Err(text) = self.follower.check_room() {
-                return request.fail(Status::ServerError, &text);
-            }
-            let data = std::mem::take(&mut request.data);
-            let decoded = self.read_part(request.from, &data);
-            return self.start_append(decoded, data.len(), Reply::Call(request));
+            let waiting = match self.follower.check_room() {
+                Ok(waiting) => waiting,
+                Err(text) => return request.fail(Status::ServerError, &text),
+            };
+            let (from, data) = (request.from, std::mem::take(&mut request.data));
+            let read = || self.read_part(from, &data);
+            return self.start_append(read, cost_of(data.len(), 0), waiting, Reply::Call(request));
+        }
+        // A replaced heartbeat stays in Raft's channel, so they would pile up there.
+        if endpoint == Endpoint::Heartbeat && self.is_blocked.load(Ordering::Relaxed) {
+            return request.fail(Status::ServerError, "the follower's Raft has not read earlier heartbeats");
         }
         let replaced = self.add_waiting(request.from, endpoint);
         // Evidence about a leader must not overtake its last heartbeat.
@@ -92,14 +107,31 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
     }
 
     fn message(&self, origin: Origin, message: &MessageView, entries: EntryViews) -> Result<(), String> {
-        self.follower.check_room()?;
+        let waiting = self.follower.check_room()?;
         let bytes = entries.clone().map(|entry| entry.data.len()).sum();
-        self.start_append(read_append(message, entries), bytes, Reply::Message(origin));
+        // openraft cannot repeat an append without entries after a refusal that is no error.
+        let cost = if entries.len() == 0 { 0 } else { cost_of(bytes, entries.len()) };
+        self.start_append(|| read_append(message, entries), cost, waiting, Reply::Message(origin));
         Ok(())
+    }
+
+    fn large_entry(self: Arc<Self>, mut request: Request) {
+        tokio::spawn(async move {
+            match self.receive_large_entry(&mut request).await {
+                Ok((append, charge)) => {
+                    self.follower.start(self.append(append), charge, Reply::Call(request))
+                }
+                Err(error) => request.fail(Status::ServerError, &error.to_string()),
+            }
+        });
     }
 
     fn log_ends(&self) -> LogEnds {
         log_ends(&self.raft)
+    }
+
+    fn snapshot_end(&self) -> u64 {
+        index_of::<C>(&self.raft.data_metrics().borrow_watched().snapshot)
     }
 
     fn evidence(&self, node: u64, evidence: Evidence, incarnation: u64) {
@@ -133,14 +165,27 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
         raft: Raft<C, M>,
         group: u64,
         sender: hawser::Sender,
+        memory: Arc<Memory>,
         snapshot_directory: PathBuf,
         names: NameCheck,
         voter: Option<(Arc<Voter<C, M>>, Task)>,
     ) -> Self {
         let (voter, _watcher) = voter.unzip();
         let follower = Follower::new(sender.clone());
-        let waiting = Mutex::default();
-        Server { raft, group, sender, snapshot_directory, follower, names, waiting, voter, _watcher }
+        let (waiting, is_blocked) = Default::default();
+        Server {
+            raft,
+            group,
+            sender,
+            snapshot_directory,
+            follower,
+            memory,
+            is_blocked,
+            names,
+            waiting,
+            voter,
+            _watcher,
+        }
     }
 
     /// Registers a request, and returns a future that ends when later requests have replaced it.
@@ -154,9 +199,23 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
         let waiting = all.entry((node, endpoint)).or_default();
         if waiting.len() == WAITING_MAX {
             waiting.remove(0);
+            if endpoint == Endpoint::Heartbeat {
+                self.watch_channel();
+            }
         }
         waiting.push(ends);
         replaced
+    }
+
+    /// Sets `is_blocked` until Raft has read what is in its channel. A Raft that only waits for a sync reads it
+    /// at once, and so keeps hearing its leader.
+    fn watch_channel(&self) {
+        self.is_blocked.store(true, Ordering::Relaxed);
+        let (raft, is_blocked) = (self.raft.clone(), self.is_blocked.clone());
+        tokio::spawn(async move {
+            let _ = raft.with_raft_state(|_| ()).await;
+            is_blocked.store(false, Ordering::Relaxed);
+        });
     }
 
     /// Returns a future that passes an append or a heartbeat to Raft.
@@ -170,12 +229,32 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
         }
     }
 
-    fn start_append(&self, decoded: io::Result<Append<C>>, bytes: usize, reply: Reply) {
-        let appended = match decoded {
-            Ok(decoded) => self.append(decoded),
-            Err(error) => ready(Err(error.to_string())).boxed(),
+    /// Passes the append that `read` returns to Raft if there is memory for it. A refusal follows the responses
+    /// to the earlier appends, which have `waiting` bytes, so that the leader sees their progress.
+    fn start_append(
+        &self,
+        read: impl FnOnce() -> io::Result<Append<C>>,
+        cost: usize,
+        waiting: usize,
+        reply: Reply,
+    ) {
+        let mut charge = Charge::new(self.memory.clone());
+        let fits = cost == 0 || charge.grow(cost, waiting);
+        let appended = match fits.then(read) {
+            Some(Ok(decoded)) => self.append(decoded),
+            Some(Err(error)) => ready(Err(error.to_string())).boxed(),
+            None => ready(Err(NO_MEMORY.into())).boxed(),
         };
-        self.follower.start(appended, bytes, reply);
+        self.follower.start(appended, charge, reply);
+    }
+
+    /// Returns the append in the content of a call, and its memory.
+    async fn receive_large_entry(self: &Arc<Self>, request: &mut Request) -> io::Result<(Append<C>, Charge)> {
+        let mut charge = Charge::new(self.memory.clone());
+        let grow = |bytes| self.follower.check_room().is_ok_and(|waiting| charge.grow(bytes, waiting));
+        let part = large_entry::receive(request.take_content()?, grow).await?;
+        let (server, leader) = (self.clone(), request.from);
+        Ok((tokio::task::spawn_blocking(move || server.read_part(leader, &part)).await??, charge))
     }
 
     /// Returns the append in a call of `leader`.

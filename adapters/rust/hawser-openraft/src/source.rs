@@ -46,6 +46,8 @@ pub(crate) struct Source<C: RaftTypeConfig> {
     sent: Option<u64>,
     /// True if an append without entries was taken at `sent`.
     repeated: bool,
+    /// True if openraft was asked for an append, and has not returned it yet.
+    is_reading: bool,
 }
 
 impl<C: RaftTypeConfig> Source<C> {
@@ -59,6 +61,7 @@ impl<C: RaftTypeConfig> Source<C> {
             confirmed: 0,
             sent: None,
             repeated: false,
+            is_reading: false,
         }
     }
 
@@ -76,6 +79,11 @@ impl<C: RaftTypeConfig> Source<C> {
     /// Returns true once if an append without entries was made after the last part, and ends where it ends.
     pub(crate) fn take_repeated(&mut self) -> bool {
         std::mem::take(&mut self.repeated)
+    }
+
+    /// Returns true if openraft may be in the middle of a read of its log.
+    pub(crate) fn is_reading(&self) -> bool {
+        self.is_reading
     }
 
     /// Waits until all entries are confirmed, or the log has further ones. This stays true until the next
@@ -97,7 +105,9 @@ impl<C: RaftTypeConfig> Stream for Source<C> {
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context) -> Poll<Option<Append<C>>> {
         ready!(self.poll_needed(context));
+        self.is_reading = true;
         let append = ready!(self.appends.poll_next_unpin(context));
+        self.is_reading = false;
         if let Some(append) = &append {
             let previous = index_of::<C>(&append.prev_log_id);
             if append.entries.is_empty() {

@@ -21,25 +21,25 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::mpsc::{unbounded_channel, UnboundedReceiver, UnboundedSender};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+pub const PATIENCE: Duration = Duration::from_secs(30);
 
-type Data = std::io::Cursor<Vec<u8>>;
-type Network = hawser_openraft::Network<Data>;
-type Client = hawser_openraft::Client<TypeConfig, Data>;
-type Append = AppendEntriesRequest<TypeConfig>;
-type Results<'a> = BoxStream<'a, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>;
+pub type Data = std::io::Cursor<Vec<u8>>;
+pub type Network = hawser_openraft::Network<Data>;
+pub type Client = hawser_openraft::Client<TypeConfig, Data>;
+pub type Append = AppendEntriesRequest<TypeConfig>;
+pub type Results<'a> = BoxStream<'a, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>;
 
-async fn ended<T>(future: impl Future<Output = T>) -> T {
+pub async fn ended<T>(future: impl Future<Output = T>) -> T {
     tokio::time::timeout(PATIENCE, future).await.expect("the operation has not ended")
 }
 
 /// Returns the id of an entry that node 1 has proposed in term 3.
-fn id(index: u64) -> LogIdOf<TypeConfig> {
+pub fn id(index: u64) -> LogIdOf<TypeConfig> {
     openraft::testing::log_id::<TypeConfig>(3, 1, index)
 }
 
 /// Returns an append of node 1 in term 3.
-fn append(indexes: std::ops::Range<u64>, commit: Option<u64>) -> Append {
+pub fn append(indexes: std::ops::Range<u64>, commit: Option<u64>) -> Append {
     Append {
         vote: Vote::new_committed(3, 1),
         prev_log_id: indexes.start.checked_sub(1).map(id),
@@ -50,12 +50,12 @@ fn append(indexes: std::ops::Range<u64>, commit: Option<u64>) -> Append {
     }
 }
 
-async fn client_of(network: &Network, target: u64) -> Client {
+pub async fn client_of(network: &Network, target: u64) -> Client {
     RaftNetworkFactory::<TypeConfig>::new_client(&mut network.clone(), target, &()).await
 }
 
 /// Returns the results of a stream that ends after `appends`.
-async fn send(client: &mut Client, appends: Vec<Append>) -> Results<'_> {
+pub async fn send(client: &mut Client, appends: Vec<Append>) -> Results<'_> {
     client.stream_append(iter(appends), RPCOption::new(PATIENCE)).await.unwrap()
 }
 
@@ -80,9 +80,9 @@ impl Handler for Forward {
 }
 
 /// A peer of a network with the id 1.
-struct Played {
-    node: Node,
-    messages: UnboundedReceiver<Message>,
+pub struct Played {
+    pub node: Node,
+    pub messages: UnboundedReceiver<Message>,
     calls: UnboundedReceiver<Request>,
 }
 
@@ -101,7 +101,7 @@ async fn receive<T>(arrived: &mut UnboundedReceiver<T>, results: &mut Results<'_
 }
 
 impl Played {
-    fn new(network: &Network, id: u64, endpoints: &str) -> Self {
+    pub fn new(network: &Network, id: u64, endpoints: &str) -> Self {
         let ((to_messages, messages), (to_calls, calls)) = (unbounded_channel(), unbounded_channel());
         let options = Options::new(id, "test").set("endpoints", endpoints);
         let node = Node::new(&options, Forward(to_messages, to_calls)).unwrap();
@@ -110,7 +110,7 @@ impl Played {
     }
 
     /// Returns when the network has everything that this node has sent.
-    async fn flush(&self) {
+    pub async fn flush(&self) {
         self.node.call(1, "openraft.hello", b"", Lane::Normal, PATIENCE).await.unwrap();
     }
 
@@ -126,11 +126,11 @@ impl Played {
         }
     }
 
-    async fn receive(&mut self, results: &mut Results<'_>) -> Message {
+    pub async fn receive(&mut self, results: &mut Results<'_>) -> Message {
         receive(&mut self.messages, results).await
     }
 
-    fn confirm(&self, append: &Message) {
+    pub fn confirm(&self, append: &Message) {
         let index = append.entries.last().map_or(append.index, |entry| entry.index);
         let response = Message { kind: 4, from: append.to, term: append.term, index, ..Default::default() };
         self.node.try_send(1, 0, &response).unwrap();
@@ -346,7 +346,7 @@ async fn client_for(follower: &Server, id: u64) -> Client {
     client_of(&network, follower.id).await
 }
 
-async fn last_result(client: &mut Client, appends: Vec<Append>) -> StreamAppendResult<TypeConfig> {
+pub async fn last_result(client: &mut Client, appends: Vec<Append>) -> StreamAppendResult<TypeConfig> {
     ended(send(client, appends).await.collect::<Vec<_>>()).await.pop().unwrap().unwrap()
 }
 

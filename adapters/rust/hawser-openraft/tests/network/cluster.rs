@@ -18,7 +18,7 @@ type Network = hawser_openraft::Network<Cursor<Vec<u8>>>;
 pub struct Server {
     pub id: u64,
     pub raft: MemRaft,
-    state_machine: Arc<MemStateMachine>,
+    pub state_machine: Arc<MemStateMachine>,
     pub network: Network,
 }
 

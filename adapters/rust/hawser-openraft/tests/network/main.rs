@@ -4,4 +4,7 @@ mod appends;
 mod cluster;
 mod elections;
 mod encoding;
+mod groups;
+mod large_entries;
 mod programs;
+mod stalls;

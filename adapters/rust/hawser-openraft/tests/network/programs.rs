@@ -32,7 +32,7 @@ impl Handler for Writes {
 }
 
 /// Makes `leader` the only voter, and waits until it accepts changes of the membership.
-async fn lead(leader: &Server) {
+pub async fn lead(leader: &Server) {
     leader.raft.initialize(BTreeSet::from([leader.id])).await.unwrap();
     leader.raft.wait(PATIENCE).applied_index_at_least(Some(1), "the server leads").await.unwrap();
 }

@@ -1,0 +1,58 @@
+//! What the Rafts of a node share for each other node.
+
+use crate::addresses::Addresses;
+use crate::backlog::Backlogs;
+use crate::precedence::Precedence;
+use crate::transfer::Transfers;
+use crate::window::Window;
+use hawser::Node;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Instant;
+
+/// Another node. It exists as long as a client or a voter uses it.
+pub(crate) struct Peer {
+    pub(crate) id: u64,
+    pub(crate) node: Node,
+    pub(crate) addresses: Addresses,
+    pub(crate) window: Arc<Window>,
+    pub(crate) backlogs: Backlogs,
+    pub(crate) snapshots: Transfers,
+    pub(crate) precedence: Precedence,
+    /// Separate from `snapshots`, so that no write waits until a new node is filled.
+    pub(crate) large_entries: Transfers,
+    /// The time of the last warning that the peer accepts no large entries.
+    pub(crate) warned: Mutex<Option<Instant>>,
+}
+
+pub(crate) struct Peers {
+    node: Node,
+    by_id: Mutex<HashMap<u64, Weak<Peer>>>,
+}
+
+impl Peers {
+    pub(crate) fn new(node: Node) -> Self {
+        Peers { node, by_id: Mutex::default() }
+    }
+
+    pub(crate) fn get(&self, id: u64) -> Arc<Peer> {
+        let mut by_id = self.by_id.lock().unwrap();
+        if let Some(peer) = by_id.get(&id).and_then(Weak::upgrade) {
+            return peer;
+        }
+        by_id.retain(|_, peer| peer.strong_count() > 0);
+        let peer = Arc::new(Peer {
+            id,
+            node: self.node.clone(),
+            addresses: Addresses::default(),
+            window: Arc::new(Window::new(self.node.memory_bytes_max())),
+            backlogs: Backlogs::default(),
+            snapshots: Transfers::default(),
+            precedence: Precedence::default(),
+            large_entries: Transfers::default(),
+            warned: Mutex::default(),
+        });
+        by_id.insert(id, Arc::downgrade(&peer));
+        peer
+    }
+}

@@ -1,0 +1,152 @@
+//! Tests followers whose disk hangs.
+
+use crate::appends::{append, client_of, ended, id, last_result, send, Network, Played};
+use crate::cluster::{config, purge_log, server, start, write, MemRaft, PATIENCE};
+use crate::large_entries::append_with;
+use crate::programs::lead;
+use futures::{FutureExt, StreamExt};
+use hawser::{Lane, Options};
+use openraft::{Config, Raft, RaftNetworkFactory};
+use openraft_memstore::{new_mem_store, TypeConfig};
+use std::sync::mpsc;
+use std::time::Duration;
+use tokio::runtime::Runtime;
+
+/// A follower whose Raft has a thread of its own, which can be blocked as by a disk.
+struct Stallable {
+    raft: MemRaft,
+    runtime: Option<Runtime>,
+}
+
+impl Stallable {
+    async fn start(id: u64, network: &Network) -> Self {
+        let runtime =
+            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+        let (log, machine) = new_mem_store();
+        let config = Config { enable_elect: false, ..config() };
+        let raft = runtime.spawn(Raft::new(id, config.into(), network.clone(), log, machine));
+        let raft = raft.await.unwrap().unwrap();
+        network.try_serve(raft.clone()).unwrap();
+        Stallable { raft, runtime: Some(runtime) }
+    }
+
+    /// Blocks the Raft until the result is dropped.
+    async fn stall(&self) -> mpsc::Sender<()> {
+        let ((resume, resumed), (stalls, stalled)) = (mpsc::channel(), tokio::sync::oneshot::channel());
+        self.runtime.as_ref().unwrap().spawn(async move { stalls.send(()).map(|()| resumed.recv()) });
+        stalled.await.unwrap();
+        resume
+    }
+}
+
+impl Drop for Stallable {
+    fn drop(&mut self) {
+        self.runtime.take().unwrap().shutdown_background();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leader_purges_its_log_while_follower_hangs_and_follower_catches_up() {
+    let (leader, network) = (server(1).await, Network::new(Options::new(2, "test")).unwrap());
+    let follower = Stallable::start(2, &network).await;
+    leader.network.node().set_peer(2, &network.node().address()).unwrap();
+    lead(&leader).await;
+    leader.raft.add_learner(2, (), true).await.unwrap();
+    let stalled = follower.stall().await;
+    purge_log(&leader, write(&leader, 10).await).await;
+    let last = write(&leader, 10).await;
+    purge_log(&leader, last).await;
+    drop(stalled);
+    follower.raft.wait(PATIENCE).applied_index_at_least(Some(last), "all entries").await.unwrap();
+}
+
+#[tokio::test]
+async fn slow_follower_gets_no_copies_and_then_time_to_confirm() {
+    let leader = server(1).await;
+    lead(&leader).await;
+    purge_log(&leader, write(&leader, 10).await).await;
+    let mut client = client_of(&leader.network, 2).await;
+    let mut slow = Played::new(&leader.network, 2, "openraft.hello");
+    let mut results = send(&mut client, vec![append(5..7, None)]).await;
+    let first = slow.receive(&mut results).await;
+    assert!(ended(results.next()).await.unwrap().is_err());
+    drop(results);
+    let mut results = send(&mut client, vec![append(5..7, None)]).await;
+    assert!(results.next().now_or_never().is_none());
+    slow.flush().await;
+    assert!(slow.messages.is_empty());
+    slow.confirm(&first);
+    let second = slow.receive(&mut results).await;
+    // The first stream has ended sooner than this.
+    assert!(tokio::time::timeout(Duration::from_millis(4500), results.next()).await.is_err());
+    slow.confirm(&second);
+    assert_eq!(ended(results.next()).await, Some(Ok(Ok(Some(id(6))))));
+}
+
+#[tokio::test]
+async fn stalled_groups_share_one_window_and_other_group_goes_on() {
+    const GROUPS: usize = 20;
+    const ENTRY_BYTES: usize = 100_000;
+    let options = Options::new(1, "test").set("memory_bytes_max", "16777216");
+    let network = Network::new(options).unwrap().check_entries(false);
+    let mut follower = Played::new(&network, 2, "openraft.hello");
+    let mut clients = Vec::new();
+    for group in 1..=GROUPS as u64 {
+        clients.push(client_of(&network.group(group), 2).await);
+    }
+    let (mut streams, mut entries) = (Vec::new(), 0);
+    for client in &mut clients {
+        let mut results =
+            send(client, (0..8).map(|index| append_with(index..index + 1, ENTRY_BYTES)).collect()).await;
+        entries += follower.receive(&mut results).await.entries.len();
+        network.node().call(2, "openraft.hello", b"", Lane::Normal, PATIENCE.unwrap()).await.unwrap();
+        entries += std::iter::from_fn(|| follower.messages.try_recv().ok()).count();
+        streams.push(results);
+    }
+    assert!(entries <= (2 << 20) / ENTRY_BYTES + GROUPS, "{entries} entries wait");
+    let mut healthy = client_of(&network, 2).await;
+    let mut results = send(&mut healthy, vec![append(0..50, None)]).await;
+    let message = follower.receive(&mut results).await;
+    follower.confirm(&message);
+    assert!(ended(results.next()).await.unwrap().is_ok());
+}
+
+#[tokio::test]
+async fn follower_refuses_appends_of_stalled_group_at_its_memory_limit() {
+    let leader = Network::new(Options::new(1, "test")).unwrap().check_entries(false);
+    let network = Network::new(Options::new(2, "test").set("memory_bytes_max", "16777216")).unwrap();
+    leader.node().set_peer(2, &network.node().address()).unwrap();
+    let (follower, _healthy) =
+        (Stallable::start(2, &network).await, start(2, network.group(7), config()).await);
+    let (mut client, mut other) = (client_of(&leader, 2).await, client_of(&leader.group(7), 2).await);
+    last_result(&mut client, vec![append(0..1, None)]).await.unwrap();
+    let stalled = follower.stall().await;
+    let mut results = send(&mut client, vec![append_with(1..11, 1 << 20)]).await;
+    assert!(results.next().now_or_never().is_none());
+    // This append follows the others on the connection.
+    assert_eq!(last_result(&mut other, vec![append_with(0..3, 1 << 20)]).await, Ok(Some(id(2))));
+    drop(stalled);
+    // The stream ends without an error, after the entries that fit into a quarter of the limit.
+    assert_eq!(ended(results.collect::<Vec<_>>()).await.pop(), Some(Ok(Ok(Some(id(3))))));
+}
+
+#[tokio::test]
+async fn heartbeats_do_not_pile_up_for_blocked_raft() {
+    let [mut leader, network] = [1, 2].map(|id| Network::new(Options::new(id, "test")).unwrap());
+    leader.node().set_peer(2, &network.node().address()).unwrap();
+    let follower = Stallable::start(2, &network).await;
+    let stalled = follower.stall().await;
+    let mut client = RaftNetworkFactory::<TypeConfig>::new_heartbeat_client(&mut leader, 2, &()).await;
+    for _ in 0..3 {
+        let mut results = send(&mut client, vec![append(0..0, None)]).await;
+        assert!(results.next().now_or_never().is_none());
+        leader.node().call(2, "openraft.hello", b"", Lane::Urgent, PATIENCE.unwrap()).await.unwrap();
+    }
+    let error = ended(send(&mut client, vec![append(0..0, None)]).await.next()).await.unwrap().unwrap_err();
+    assert!(error.to_string().contains("has not read earlier heartbeats"), "{error}");
+    drop(stalled);
+    ended(async {
+        while send(&mut client, vec![append(0..0, None)]).await.next().await.unwrap().is_err() {}
+    })
+    .await;
+}
