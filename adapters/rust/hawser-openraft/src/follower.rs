@@ -27,7 +27,7 @@ pub(crate) type Appended<C> = Result<StreamAppendResult<C>, String>;
 
 /// Passes one append to Raft.
 pub(crate) async fn append<C: RaftTypeConfig>(
-    raft: Raft<C, impl RaftStateMachine<C>>,
+    raft: Arc<Raft<C, impl RaftStateMachine<C>>>,
     append: Append<C>,
 ) -> Appended<C> {
     #[cfg(feature = "alpha")]

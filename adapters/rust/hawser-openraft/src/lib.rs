@@ -14,6 +14,7 @@ mod encoding;
 mod endpoint;
 mod entry_check;
 mod follower;
+mod handles;
 mod handover;
 mod inbox;
 mod large_entry;

@@ -6,6 +6,7 @@ use crate::client::Client;
 use crate::elections::{self, Elections, ServeError, Task};
 use crate::endpoint::Endpoint;
 use crate::entry_check::EntryCheck;
+use crate::handles::{end_unused_rafts, NetworkHandle};
 use crate::inbox::Inboxes;
 use crate::limits::Limits;
 use crate::memory::Memory;
@@ -19,7 +20,7 @@ use futures::future::join_all;
 use hawser::{Error, Handler, Node, Options};
 use openraft::{storage::RaftStateMachine, Raft, RaftNetworkFactory, RaftTypeConfig};
 use std::marker::PhantomData;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 use std::time::Duration;
 
 /// The options that differ from Hawser's defaults, unless the program sets them.
@@ -46,11 +47,17 @@ const DEFAULTS: [(&str, &str); 3] = [
 ///
 /// Peers that openraft has stopped using become idle, because the default of `peer_idle_ms` is 5000 here. Peers
 /// for which the program calls [`Node::set_peer`] stay.
+///
+/// The Rafts and the node end within a second after the program has dropped all Rafts and all networks of the
+/// node. That needs the feature `alpha` and openraft's `TokioRuntime`; [`Network::shutdown`] works without them.
 pub struct Network<D> {
     node: Node,
     shared: Arc<Shared>,
     peers: Arc<Peers>,
     memory: Arc<Memory>,
+    handle: Arc<NetworkHandle>,
+    /// Starts the task that counts the handles.
+    counting: Arc<Once>,
     /// None without the option `fast_election`.
     elections: Option<Arc<Elections>>,
     group: u64,
@@ -77,6 +84,8 @@ impl<D> Network<D> {
             shared: self.shared.clone(),
             peers: self.peers.clone(),
             memory: self.memory.clone(),
+            handle: self.handle.clone(),
+            counting: self.counting.clone(),
             elections: self.elections.clone(),
             group,
             check: self.check,
@@ -142,6 +151,8 @@ impl<D: SnapshotData> Network<D> {
         Ok(Network {
             peers: Arc::new(Peers::new(node.clone())),
             memory: Arc::new(Memory::new(node.memory_bytes_max())),
+            handle: Arc::new(NetworkHandle),
+            counting: Arc::new(Once::new()),
             node,
             shared,
             elections,
@@ -160,7 +171,7 @@ impl<D: SnapshotData> Network<D> {
     #[deprecated(note = "use `try_serve`, which also works with the option fast_election")]
     pub fn serve<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData = D>>(&self, raft: Raft<C, M>) {
         assert!(self.elections.is_none(), "with fast_election, call Network::try_serve instead of serve");
-        self.add_server(raft, None);
+        self.add_server(raft.into(), None);
     }
 
     /// Passes the requests of other nodes to `raft`. Has no effect while the group has another Raft.
@@ -184,10 +195,11 @@ impl<D: SnapshotData> Network<D> {
         M: RaftStateMachine<C, SnapshotData = D>,
     {
         let Some(elections) = self.elections.clone() else {
-            self.add_server(raft, None);
+            self.add_server(raft.into(), None);
             return Ok(());
         };
         elections::check(&self.node, raft.config())?;
+        let raft = Arc::new(raft);
         let voter = Arc::new(Voter::new(raft.clone(), self.group, self.node.sender()));
         let watcher = elections.watch(self.peers.clone(), &raft, voter.clone());
         self.add_server(raft, Some((voter, watcher)));
@@ -196,21 +208,19 @@ impl<D: SnapshotData> Network<D> {
 
     fn add_server<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData = D>>(
         &self,
-        raft: Raft<C, M>,
+        raft: Arc<Raft<C, M>>,
         voter: Option<(Arc<Voter<C, M>>, Task)>,
     ) {
         let directory = self.shared.snapshot_directory.clone();
         let names = NameCheck::new(self.requires_names);
-        let server = Arc::new(Server::new(
-            raft,
-            self.group,
-            self.node.sender(),
-            self.memory.clone(),
-            directory,
-            names,
-            voter,
-        ));
-        self.shared.servers.lock().unwrap().entry(self.group).or_insert(server);
+        let (sender, memory) = (self.node.sender(), self.memory.clone());
+        let mut server = Server::new(raft, self.group, sender, memory, directory, names, voter);
+        // The caller has one network. If there is no other one, the Raft has none.
+        server.had_network = Arc::strong_count(&self.handle) > 1;
+        self.shared.servers.lock().unwrap().entry(self.group).or_insert(Arc::new(server));
+        self.counting.call_once(|| {
+            tokio::spawn(end_unused_rafts(Arc::downgrade(&self.shared), Arc::downgrade(&self.handle)));
+        });
     }
 
     /// Forgets the Raft of this group. Requests to it fail until [`Network::try_serve`] is called again.

@@ -4,6 +4,7 @@ use crate::elections::Task;
 use crate::encoding::{decode, decode_part, encode};
 use crate::endpoint::Endpoint;
 use crate::follower::{append, Appended, Follower, Reply};
+use crate::handles::clones_of;
 use crate::handover::hand_over;
 use crate::large_entry;
 use crate::memory::{cost_of, Charge, Memory, NO_MEMORY};
@@ -50,10 +51,17 @@ pub(crate) trait Serve: Send + Sync {
     /// Hands over the leadership, at most for `patience`, and shuts Raft down.
     fn shutdown<'a>(&'a self, node: &'a Node, patience: Duration) -> BoxFuture<'a, ()>;
     fn has_ended(&self) -> bool;
+    /// Returns true if the program is known to have no clone of the Raft.
+    fn has_last_handle(&self) -> bool;
+    /// Returns true if the Raft runs, and was made with a network of this node.
+    fn has_network(&self) -> bool;
 }
 
 pub(crate) struct Server<C: RaftTypeConfig, M: RaftStateMachine<C>> {
-    raft: Raft<C, M>,
+    /// The only clone that the network has.
+    raft: Arc<Raft<C, M>>,
+    /// False if the Raft was made with a network of another kind or node.
+    pub(crate) had_network: bool,
     group: u64,
     sender: hawser::Sender,
     snapshot_directory: PathBuf,
@@ -158,11 +166,22 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
     fn has_ended(&self) -> bool {
         self.raft.metrics().borrow_watched().running_state.is_err()
     }
+
+    fn has_last_handle(&self) -> bool {
+        clones_of(&self.raft) == Some(1)
+    }
+
+    fn has_network(&self) -> bool {
+        // After a panic, the metrics are closed without an error.
+        let mut metrics = self.raft.metrics();
+        let runs = metrics.borrow_and_update().running_state.is_ok();
+        self.had_network && runs && !matches!(metrics.changed().now_or_never(), Some(Err(_)))
+    }
 }
 
 impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Server<C, M> {
     pub(crate) fn new(
-        raft: Raft<C, M>,
+        raft: Arc<Raft<C, M>>,
         group: u64,
         sender: hawser::Sender,
         memory: Arc<Memory>,
@@ -175,6 +194,7 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
         let (waiting, is_blocked) = Default::default();
         Server {
             raft,
+            had_network: false,
             group,
             sender,
             snapshot_directory,

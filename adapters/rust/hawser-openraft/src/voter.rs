@@ -16,6 +16,7 @@ use openraft::{storage::RaftStateMachine, Config, Raft, RaftState, RaftTypeConfi
 use std::cmp::Ordering;
 use std::future::Future;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::task::unconstrained;
@@ -58,7 +59,7 @@ impl<C: RaftTypeConfig> State<C> {
 
 /// Knows whether one Raft has lost its leader.
 pub(crate) struct Voter<C: RaftTypeConfig, M: RaftStateMachine<C>> {
-    raft: Raft<C, M>,
+    raft: Arc<Raft<C, M>>,
     group: u64,
     sender: Sender,
     /// The lock is fair, so appends and evidence take effect in the order of their first polls. It is held
@@ -67,7 +68,7 @@ pub(crate) struct Voter<C: RaftTypeConfig, M: RaftStateMachine<C>> {
 }
 
 impl<C: RaftTypeConfig, M: RaftStateMachine<C>> Voter<C, M> {
-    pub(crate) fn new(raft: Raft<C, M>, group: u64, sender: Sender) -> Self {
+    pub(crate) fn new(raft: Arc<Raft<C, M>>, group: u64, sender: Sender) -> Self {
         Voter { raft, group, sender, state: Mutex::new(State { heard: None, loss: None }) }
     }
 

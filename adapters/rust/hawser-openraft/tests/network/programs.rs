@@ -134,3 +134,28 @@ async fn snapshot_becomes_file_without_name_in_directory_that_was_missing() {
     assert_eq!(response.unwrap(), [1]);
     assert_eq!(std::fs::read_dir(directory).unwrap().count(), 0);
 }
+
+#[cfg(feature = "alpha")]
+#[tokio::test]
+async fn last_handle_frees_port_and_store_and_each_other_handle_keeps_them() {
+    let [kept_raft, kept_network, dropped] = [server(1).await, server(2).await, server(3).await];
+    let addresses = [&kept_raft, &kept_network, &dropped].map(|server| server.network.node().address());
+    let stores = [&kept_raft, &kept_network, &dropped].map(|server| Arc::downgrade(&server.state_machine));
+    lead(&kept_raft).await;
+    kept_raft.network.node().set_peer(2, &addresses[1]).unwrap();
+    kept_raft.raft.add_learner(2, (), true).await.unwrap();
+    let (raft, network) = (kept_raft.raft.clone(), kept_network.network.clone());
+    drop((kept_raft, kept_network, dropped));
+    let until_freed = async |position: usize| {
+        while stores[position].strong_count() > 0
+            || std::net::TcpListener::bind(&addresses[position]).is_err()
+        {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    // The other two nodes have counted their handles before this one.
+    tokio::time::timeout(TIMEOUT, until_freed(2)).await.unwrap();
+    tokio::time::timeout(TIMEOUT, raft.change_membership([1, 2], false)).await.unwrap().unwrap();
+    drop((raft, network));
+    tokio::time::timeout(TIMEOUT, async { tokio::join!(until_freed(0), until_freed(1)) }).await.unwrap();
+}
