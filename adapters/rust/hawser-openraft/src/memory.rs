@@ -7,7 +7,7 @@ use std::sync::Arc;
 pub(crate) const NO_MEMORY: &str = "the appends that wait for the follower's logs are at memory_bytes_max";
 
 /// Estimates of what a follower needs for an append and for an entry, in addition to the encoded entries.
-const APPEND_BYTES: usize = 1024;
+const APPEND_BYTES: usize = 5 << 10;
 const ENTRY_BYTES: usize = 128;
 
 /// Returns the memory that an append needs while it waits for the follower's log.

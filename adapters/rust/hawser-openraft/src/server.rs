@@ -220,6 +220,8 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
         if waiting.len() == WAITING_MAX {
             waiting.remove(0);
             if endpoint == Endpoint::Heartbeat {
+                // Its leader has given up the other one too, and each has a task of some KiB.
+                waiting.clear();
                 self.watch_channel();
             }
         }
@@ -298,7 +300,8 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
             },
             Endpoint::PreVote => encode(&raft.pre_vote(decode(data)?).await?)?,
             Endpoint::Transfer => encode(&raft.handle_transfer_leader(decode(data)?).await?)?,
-            Endpoint::Install => self.install(request).await?,
+            // Without a box, the task of each heartbeat would have the size of this future.
+            Endpoint::Install => Box::pin(self.install(request)).await?,
         })
     }
 
