@@ -105,7 +105,11 @@ impl<C: RaftTypeConfig> Pipeline<C> {
             let Some(pipeline) = &mut running else {
                 return Poll::Ready(None);
             };
-            let response = ready!(pipeline.poll(context));
+            let mut response = ready!(pipeline.poll(context));
+            // After the first result of a probe, openraft plans the next stream. An error would not stop that one,
+            // but let openraft purge the entries that it is going to read. So the next stream reports the error.
+            let has_planned = pipeline.has_confirmed && pipeline.pace.input().may_be_probe();
+            response.take_if(|response| has_planned && response.is_err());
             let ended = running.take_if(|_| !matches!(response, Some(Ok(Ok(_)))));
             if let Some(stalled) = ended.filter(|ended| ended.is_stalled) {
                 stalled.leave_backlog();
@@ -140,7 +144,7 @@ impl<C: RaftTypeConfig> Pipeline<C> {
                     return Poll::Ready(None);
                 }
                 if let Some(response) = self.handle(outcome) {
-                    self.has_confirmed = true;
+                    self.has_confirmed |= matches!(response, Ok(Ok(_)));
                     return Poll::Ready(Some(response));
                 }
             }

@@ -8,6 +8,7 @@
 use crate::message::index_of;
 use futures::stream::{unfold, BoxStream, Stream, StreamExt};
 use openraft::async_runtime::watch::WatchReceiver;
+use openraft::entry::RaftEntry;
 use openraft::{raft::AppendEntriesRequest as Append, storage::RaftStateMachine, Raft, RaftTypeConfig};
 use std::pin::Pin;
 use std::task::{ready, Context, Poll};
@@ -48,6 +49,8 @@ pub(crate) struct Source<C: RaftTypeConfig> {
     repeated: bool,
     /// True if openraft was asked for an append, and has not returned it yet.
     is_reading: bool,
+    /// True if one append was taken, and it had entries. None before the first one.
+    is_single: Option<bool>,
 }
 
 impl<C: RaftTypeConfig> Source<C> {
@@ -62,6 +65,7 @@ impl<C: RaftTypeConfig> Source<C> {
             sent: None,
             repeated: false,
             is_reading: false,
+            is_single: None,
         }
     }
 
@@ -84,6 +88,11 @@ impl<C: RaftTypeConfig> Source<C> {
     /// Returns true if openraft may be in the middle of a read of its log.
     pub(crate) fn is_reading(&self) -> bool {
         self.is_reading
+    }
+
+    /// Returns true if the stream can be a probe, which is one append with entries.
+    pub(crate) fn may_be_probe(&self) -> bool {
+        self.is_single == Some(true)
     }
 
     /// Waits until all entries are confirmed, or the log has further ones. This stays true until the next
@@ -110,6 +119,12 @@ impl<C: RaftTypeConfig> Stream for Source<C> {
         self.is_reading = false;
         if let Some(append) = &append {
             let previous = index_of::<C>(&append.prev_log_id);
+            // With `allow_log_reversion`, openraft can purge entries that this stream has not read yet. A log may
+            // then return the later ones, and a follower would store them behind the gap.
+            if append.entries.first().is_some_and(|first| first.index() != previous) {
+                return Poll::Ready(None);
+            }
+            self.is_single = Some(self.is_single.is_none() && !append.entries.is_empty());
             if append.entries.is_empty() {
                 self.repeated |= self.sent == Some(previous);
             } else {

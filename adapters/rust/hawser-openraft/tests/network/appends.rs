@@ -578,3 +578,14 @@ async fn peer_without_address_of_node_reaches_it_after_other_peers_have_become_i
     .await;
     dialed.node().call(1, "openraft.hello", b"", Lane::Normal, PATIENCE).await.unwrap();
 }
+
+/// A leader with `allow_log_reversion` can purge entries that its stream still reads. A follower would store the gap.
+#[tokio::test]
+async fn append_with_gap_is_not_sent() {
+    let (mut client, mut follower) = played_follower().await;
+    let gap = Append { prev_log_id: Some(id(6)), ..append(9..10, None) };
+    let mut results = send(&mut client, vec![append(5..7, None), gap]).await;
+    let message = follower.receive(&mut results).await;
+    follower.confirm(&message);
+    assert_eq!(ended(results.collect::<Vec<_>>()).await, [Ok(Ok(Some(id(6))))]);
+}

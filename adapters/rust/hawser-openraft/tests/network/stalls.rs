@@ -1,47 +1,59 @@
 //! Tests followers whose disk hangs.
 
 use crate::appends::{append, client_of, ended, id, last_result, send, Network, Played};
-use crate::cluster::{config, purge_log, server, start, write, MemRaft, PATIENCE};
+use crate::cluster::{config, purge_log, server, server_with, start, write, MemRaft, Server, PATIENCE};
 use crate::large_entries::append_with;
 use crate::programs::lead;
 use futures::{FutureExt, StreamExt};
 use hawser::{Lane, Options};
 use openraft::{Config, Raft, RaftNetworkFactory};
-use openraft_memstore::{new_mem_store, TypeConfig};
+use openraft_memstore::{new_mem_store, ClientRequest, TypeConfig};
 use std::sync::mpsc;
 use std::time::Duration;
 use tokio::runtime::Runtime;
 
-/// A follower whose Raft has a thread of its own, which can be blocked as by a disk.
-struct Stallable {
-    raft: MemRaft,
-    runtime: Option<Runtime>,
-}
+/// A thread for Rafts, which can be blocked as by a disk.
+pub struct Disk(Option<Runtime>);
 
-impl Stallable {
-    async fn start(id: u64, network: &Network) -> Self {
-        let runtime =
-            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-        let (log, machine) = new_mem_store();
-        let config = Config { enable_elect: false, ..config() };
-        let raft = runtime.spawn(Raft::new(id, config.into(), network.clone(), log, machine));
-        let raft = raft.await.unwrap().unwrap();
-        network.try_serve(raft.clone()).unwrap();
-        Stallable { raft, runtime: Some(runtime) }
+impl Disk {
+    pub fn new() -> Self {
+        Disk(tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().ok())
     }
 
-    /// Blocks the Raft until the result is dropped.
-    async fn stall(&self) -> mpsc::Sender<()> {
+    /// Starts an empty Raft on this thread.
+    pub async fn start(&self, id: u64, network: Network, config: Config) -> Server {
+        let (log, state_machine) = new_mem_store();
+        let raft = Raft::new(id, config.into(), network.clone(), log, state_machine.clone());
+        let raft = self.0.as_ref().unwrap().spawn(raft).await.unwrap().unwrap();
+        network.try_serve(raft.clone()).unwrap();
+        Server { id, raft, state_machine, network }
+    }
+
+    /// Blocks the Rafts until the result is dropped.
+    pub async fn stall(&self) -> mpsc::Sender<()> {
         let ((resume, resumed), (stalls, stalled)) = (mpsc::channel(), tokio::sync::oneshot::channel());
-        self.runtime.as_ref().unwrap().spawn(async move { stalls.send(()).map(|()| resumed.recv()) });
+        self.0.as_ref().unwrap().spawn(async move { stalls.send(()).map(|()| resumed.recv()) });
         stalled.await.unwrap();
         resume
     }
 }
 
-impl Drop for Stallable {
+impl Drop for Disk {
     fn drop(&mut self) {
-        self.runtime.take().unwrap().shutdown_background();
+        self.0.take().unwrap().shutdown_background();
+    }
+}
+
+/// A follower with a disk of its own.
+struct Stallable {
+    raft: MemRaft,
+    disk: Disk,
+}
+
+impl Stallable {
+    async fn start(id: u64, network: &Network) -> Self {
+        let (disk, config) = (Disk::new(), Config { enable_elect: false, ..config() });
+        Stallable { raft: disk.start(id, network.clone(), config).await.raft, disk }
     }
 }
 
@@ -52,7 +64,7 @@ async fn leader_purges_its_log_while_follower_hangs_and_follower_catches_up() {
     leader.network.node().set_peer(2, &network.node().address()).unwrap();
     lead(&leader).await;
     leader.raft.add_learner(2, (), true).await.unwrap();
-    let stalled = follower.stall().await;
+    let stalled = follower.disk.stall().await;
     purge_log(&leader, write(&leader, 10).await).await;
     let last = write(&leader, 10).await;
     purge_log(&leader, last).await;
@@ -120,7 +132,7 @@ async fn follower_refuses_appends_of_stalled_group_at_its_memory_limit() {
         (Stallable::start(2, &network).await, start(2, network.group(7), config()).await);
     let (mut client, mut other) = (client_of(&leader, 2).await, client_of(&leader.group(7), 2).await);
     last_result(&mut client, vec![append(0..1, None)]).await.unwrap();
-    let stalled = follower.stall().await;
+    let stalled = follower.disk.stall().await;
     let mut results = send(&mut client, vec![append_with(1..11, 1 << 20)]).await;
     assert!(results.next().now_or_never().is_none());
     // This append follows the others on the connection.
@@ -135,7 +147,7 @@ async fn heartbeats_do_not_pile_up_for_blocked_raft() {
     let [mut leader, network] = [1, 2].map(|id| Network::new(Options::new(id, "test")).unwrap());
     leader.node().set_peer(2, &network.node().address()).unwrap();
     let follower = Stallable::start(2, &network).await;
-    let stalled = follower.stall().await;
+    let stalled = follower.disk.stall().await;
     let mut client = RaftNetworkFactory::<TypeConfig>::new_heartbeat_client(&mut leader, 2, &()).await;
     for _ in 0..3 {
         let mut results = send(&mut client, vec![append(0..0, None)]).await;
@@ -149,4 +161,29 @@ async fn heartbeats_do_not_pile_up_for_blocked_raft() {
         while send(&mut client, vec![append(0..0, None)]).await.next().await.unwrap().is_err() {}
     })
     .await;
+}
+
+/// After the first result of a probe, openraft plans its next stream. An error of the probe would allow it to purge
+/// the entries that this stream then reads.
+#[tokio::test]
+async fn follower_that_hangs_inside_probe_does_not_make_leader_read_purged_entries() {
+    let leader = server_with(1, Config { max_in_snapshot_log_to_keep: 1, ..config() }).await;
+    lead(&leader).await;
+    for serial in 0..2 {
+        let request = ClientRequest { client: "large".into(), serial, status: "x".repeat(1 << 20) };
+        leader.raft.client_write(request).await.unwrap();
+    }
+    let mut follower = Played::new(&leader.network, 2, "openraft.hello");
+    let last = leader.raft.add_learner(2, (), false).await.unwrap().log_id.index;
+    let mut part = ended(follower.messages.recv()).await.unwrap();
+    follower.confirm(&part);
+    while part.entries.last().unwrap().index <= last {
+        part = ended(follower.messages.recv()).await.unwrap();
+    }
+    purge_log(&leader, last - 1).await;
+    follower.confirm(&part);
+    follower.flush().await;
+    write(&leader, 1).await;
+    // The follower needs the snapshot, so only the commit can follow.
+    assert!(ended(follower.messages.recv()).await.unwrap().entries.is_empty());
 }
