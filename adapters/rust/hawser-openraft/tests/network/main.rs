@@ -7,4 +7,5 @@ mod encoding;
 mod groups;
 mod large_entries;
 mod programs;
+mod random_groups;
 mod stalls;
