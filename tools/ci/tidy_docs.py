@@ -66,7 +66,7 @@ def quoted_messages(tree):
     page = "docs/troubleshooting.md"
     if page not in tree.files:
         return
-    code = "\n".join(tree.text(path) for path in tree.code("cc"))
+    code = "\n".join(tree.text(path) for path in tree.code("cc", "h"))
     for number, line in prose(tree.text(page)):
         symptom = line.split("|")[1] if line.startswith("| ") else ""
         for message in re.findall(r'"([^"]+)"', symptom):
