@@ -7,6 +7,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/status/status.h"
+#include "base/detached_thread.h"
 #include "base/large_blocks.h"
 #include "base/mutex.h"
 #include "base/partial_file.h"
@@ -133,7 +134,7 @@ class FileWriter final : public ContentWriter {
  public:
   FileWriter(std::string path, CallExecutor executor, FileFinished finished)
       : file_(std::make_shared<ReceivedFile>(std::move(path), std::move(finished))),
-        executor_(std::move(executor)) {}
+        executor_(executor ? std::move(executor) : CallExecutor(DetachedThread())) {}
   // Removes the file on the executor, unless it is complete.
   ~FileWriter() override {
     executor_([file = std::move(file_)] {});

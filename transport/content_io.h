@@ -58,7 +58,7 @@ std::unique_ptr<ContentReader> ReadDescriptor(int fd, CallExecutor executor,
 
 // Returns a writer that creates or replaces a file. When the content is complete, the file is
 // synchronized with the disk and appears at `path`. Then the writer calls `finished`, if there is
-// one. All work is done on `executor`.
+// one. All work is done on `executor`, or on a thread of the writer if that is empty.
 //
 // Until then, the data is in a file whose name begins with `path` + ".partial". Several writers can
 // use the same path at the same time: the last one that completes replaces the file. What a process

@@ -25,6 +25,9 @@ OLDEST = COMMITS[0]
 MEMBER_SOURCES = ("tests/situations", "examples/many_groups", "bench/openraft")
 # The member of openraft shares this file with the adapter.
 PACE = "adapters/rust/hawser-openraft/src/pace.rs"
+# The network of the example for raft-rs is its adapter, and needs the crate of its own time. This
+# commit has that of b5172b0, with the options that a member sets.
+EXAMPLE_NETWORK, EXAMPLE_NETWORK_COMMIT = "examples/many_groups/src/network", "72ba95b"
 OTHER_INPUTS = (PACE, "adapters/rust/Cargo.lock", "tests/situations/builds.py",
                 "tests/situations/toolchains.py")
 # Optimizing would take most of the time of the build. Only checksums and the codec need it.
@@ -61,11 +64,15 @@ def _digest_of_members() -> str:
     return digest.hexdigest()
 
 
+def _extract(commit: str, path: str, directory: Path) -> None:
+    run("bash", "-o", "pipefail", "-c", 'git archive "$0" "$1" | tar -x -m -C "$2"', commit, path,
+        directory)
+
+
 def _install(release: Build) -> None:
     print(f"== building the earlier release in {release.directory}", flush=True)
     release.sources.mkdir(parents=True, exist_ok=True)
-    run("bash", "-o", "pipefail", "-c", 'git archive "$0" | tar -x -C "$1"',
-        release.directory.name, release.sources)
+    _extract(release.directory.name, ".", release.sources)
     with open(release.sources / ".bazelrc", "a", encoding="utf-8") as options:
         options.write(QUICK_BUILD)
     release.install()
@@ -79,6 +86,7 @@ def _copy_members(release: Build) -> None:
         shutil.rmtree(sources / name, ignore_errors=True)
         shutil.copytree(ROOT / name, sources / name, symlinks=True,
                         ignore=shutil.ignore_patterns("target"))
+    _extract(EXAMPLE_NETWORK_COMMIT, EXAMPLE_NETWORK, sources)
     if not (sources / PACE).exists():
         shutil.copy2(ROOT / PACE, sources / PACE)
     shutil.copy2(ROOT / "adapters/rust/Cargo.lock", sources / "adapters/rust")

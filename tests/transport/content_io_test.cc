@@ -310,6 +310,19 @@ TEST(WriteFileTest, UnfinishedFileIsRemoved) {
   EXPECT_THAT(directory.Names(), ElementsAre());
 }
 
+TEST(WriteFileTest, WriterWithoutExecutorHasAThreadOfItsOwn) {
+  const TestDirectory directory;
+  const std::unique_ptr<ContentWriter> writer = WriteFile(directory.Path("a"), nullptr);
+  ASSERT_TRUE(Write(writer.get(), "content").ok());
+  std::promise<absl::Status> promise;
+  std::future<absl::Status> finished = promise.get_future();
+  writer->Finish([promise = std::move(promise)](absl::Status status) mutable {
+    promise.set_value(std::move(status));
+  });
+  EXPECT_TRUE(finished.get().ok());
+  EXPECT_EQ(directory.Read("a"), "content");
+}
+
 TEST(WriteFileTest, SenderWaitsIfTooMuchIsUnwritten) {
   const TestDirectory directory;
   std::vector<absl::AnyInvocable<void() &&>> work;
