@@ -52,7 +52,7 @@ class RaftIoLargeEntryTest : public ScriptedServerTest {
     before_peer_starts_ = [this] {
       const auto handler = [this](const Caller&, absl::string_view) {
         ++transfers_;
-        const auto finished = [this](std::string, ContentWriter::Done done) {
+        const auto finished = [this](const std::string&, ContentWriter::Done done) {
           arrived_.push_back(std::move(done));
         };
         return CallContent{nullptr, WriteMemory(data_.size(), finished)};

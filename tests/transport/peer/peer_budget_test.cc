@@ -81,7 +81,7 @@ TEST_P(PeerBudgetTest, StalledPeersShareTheLimitAndLeaveRoomForAnotherOne) {
   // The whole limit is free again, of which one queue gets half.
   keeps_[2] = true;
   while (Send(1, 2) == SendResult::kAccepted) continue;
-  EXPECT_NEAR(2 * QueuedBytes(2), kLimit / 2, kLimit / 16);
+  EXPECT_NEAR(2 * QueuedBytes(2), kLimit / 2.0, kLimit / 16.0);
 }
 
 TEST_P(PeerBudgetTest, LargeMessageForOnePeerLeavesRoomForAnotherOne) {
