@@ -37,9 +37,12 @@ class RustTest(unittest.TestCase):
         names = sorted(os.listdir(f"{PROGRAMS}/tests"))
         self.assertLessEqual({"batch", "network", "program", "random_program"},
                              {name.rpartition("-")[0] for name in names})
+        outputs = []
         for name in names:
             with self.subTest(name):
-                self.assertIn("test result: ok.", self.output_of(f"tests/{name}", timeout=900))
+                outputs.append(self.output_of(f"tests/{name}", timeout=900))
+                self.assertIn("test result: ok.", outputs[-1])
+        self.assertRegex("".join(outputs), r"test result: ok\. [1-9]")
 
     def test_example_of_hawser(self) -> None:
         self.assertIn("node 2 responds hello\n", self.output_of("echo"))
