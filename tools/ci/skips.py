@@ -28,7 +28,9 @@ ALLOWED = (
     # These cases run in the other builds.
     Skip("tests", "//tests/transport/transfers:transfer_chaos_test TransferPlantedBugTest.*",
          "this build contains no planted bugs"),
-    Skip("?san", "//tests/transport/*", "sanitizers *"),
+    Skip("?san", "//tests/transport[/:]*", "sanitizers *"),
+    Skip("?san", "//tests/transport:paused_sender_test *",
+         "a paused thread can hold locks of a sanitizer"),
 
     # Other compilers and processors need other instructions.
     Skip("tests", "//tests/costs:costs_test *", "no table of costs for *"),
