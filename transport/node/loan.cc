@@ -5,6 +5,7 @@
 #include <sys/resource.h>
 
 #include <chrono>
+#include <initializer_list>
 #include <thread>
 
 namespace hawser {
