@@ -33,6 +33,7 @@ def _check(ctx, source, compilation):
         arguments = [file.path for file in [stamp] + files] + flags,
         inputs = depset(files, transitive = [compilation.headers]),
         outputs = [stamp],
+        use_default_shell_env = True,
     )
     return stamp
 

@@ -75,7 +75,7 @@ PARTS = (
     Part("rdma", "RDMA links in a virtual machine", _below("tests/rdma_vm")),
     Part("asan", "the C++ tests with AddressSanitizer and UndefinedBehaviorSanitizer"),
     Part("tsan", "the C++ tests that use threads, with ThreadSanitizer"),
-    Part("clang-tidy", "all C++ with clang-tidy and the thread annotations"),
+    Part("clang-tidy", "all C++ with clang-tidy, the thread annotations, and missing includes"),
     Part("lint", "what needs no build: formats, linters, types, rules, generated pages and scripts",
          (*_below("tests/tidy"), "//tests/tools:all", _CODE_BLOCKS_TEST)),
 )
