@@ -16,6 +16,7 @@ import tidy_rules  # noqa: E402
 
 MARK = "TO" + "DO"
 PRIVATE = "/wo" + "rk/main"
+SKIP = 'if (kFreedIsKept) GTEST_SKIP() << "sanitizers abort";\n'
 
 GOOD_HEADER = """#ifndef HAWSER_CODEC_GOOD_H_
 #define HAWSER_CODEC_GOOD_H_
@@ -80,9 +81,14 @@ CASES = {
         {"docs/architecture.md": "# A\n\n`Here`, `Here::Go`, `Go()`, `codec/a.h`, `codec/`\n",
          "codec/a.h": "class Here {\n  void Go();\n};\n"}),
     "quoted_messages": (
-        {"docs/troubleshooting.md": '# A\n\n| "is gone" | it |\n', "codec/a.cc": "\n"},
+        {"docs/troubleshooting.md": '# A\n\n| "is gone" | it |\n',
+         "codec/a.h": '// Logs "it is gone".\n', "tests/a.cc": 'Expect("it is gone");\n'},
         {"docs/troubleshooting.md": '# A\n\n| "is here" | "it" |\n',
          "codec/a.cc": 'Log("it is here");\n'}),
+    "unlisted_skips": (
+        {"tests/codec/a_test.cc": SKIP},
+        {"tests/transport/a_test.cc": SKIP, "tests/codec/a_test.cc": SKIP,
+         "tests/codec/BUILD.bazel": 'test(name = "b", srcs = ["a_test.cc"], tags = ["once"])\n'}),
     "markdown_links": (
         {"docs/a.md": "# A\n\n[B](b.md#gone)\n", "docs/b.md": "# B\n"},
         {"docs/a.md": "# A\n\n[B](b.md#the-end), [C](https://c), [A](#a)\n",

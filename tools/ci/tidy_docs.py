@@ -3,6 +3,8 @@
 import os
 import re
 
+import tidy_cpp
+
 # Pages in which every name in backquotes must exist.
 _PAGES_WITH_NAMES = ("docs/architecture.md",)
 
@@ -66,11 +68,12 @@ def quoted_messages(tree):
     page = "docs/troubleshooting.md"
     if page not in tree.files:
         return
-    code = "\n".join(tree.text(path) for path in tree.code("cc", "h"))
+    sources = [tree.text(path) for path in tree.code("cc", "h") if not path.startswith("tests/")]
     for number, line in prose(tree.text(page)):
         symptom = line.split("|")[1] if line.startswith("| ") else ""
         for message in re.findall(r'"([^"]+)"', symptom):
-            if message not in code:
+            if not any(message in code and message in tidy_cpp.strip_comments(code)
+                       for code in sources):
                 yield page, number, f'no program prints "{message}"'
 
 

@@ -12,6 +12,7 @@ import tidy_cpp
 import tidy_docs
 import tidy_interface
 import tidy_lists
+import tidy_skips
 import tidy_structure
 
 if TYPE_CHECKING:
@@ -233,5 +234,5 @@ ALL = (
     needless_exceptions,
     tidy_docs.documented_names, tidy_docs.quoted_messages, tidy_docs.markdown_links,
     tidy_interface.options_of_c, tidy_interface.public_functions,
-    tidy_structure.upward_includes,
+    tidy_skips.unlisted_skips, tidy_structure.upward_includes,
 )
