@@ -53,7 +53,7 @@ class Cluster(unittest.TestCase):
             with self.subTest(commit):
                 release = releases.find(commit)
                 if not release:
-                    self.skipTest(f"the repository lacks the commit {commit}")
+                    self.skipTest(releases.describe_lack(commit))
                 member = release.member(self.raft)
                 self.assertTrue(member.exists(), f"run tests/situations/releases.py {self.raft}")
                 self.situations("other_version", "--other", release.prefix, member)

@@ -2,12 +2,15 @@
 """Builds earlier releases from the history of the repository, with a member of each Raft.
 
     tests/situations/releases.py RAFT...
+    tests/situations/releases.py --check
 
-The builds stay in the user's cache. The member programs are those of this checkout.
+The builds stay in the user's cache. The member programs are those of this checkout. --check builds
+nothing. A release that the repository lacks is an error only in CI, which must skip no test.
 """
 
 import hashlib
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -26,14 +29,31 @@ MEMBER_SOURCES = ("tests/situations", "examples/many_groups", "bench/openraft")
 # The member of openraft shares this file with the adapter.
 PACE = "adapters/rust/hawser-openraft/src/pace.rs"
 # The network of the example for raft-rs is its adapter, and needs the crate of its own time. This
-# commit has that of b5172b0, with the options that a member sets.
+# commit has that of b5172b0, with the options that a member sets. Later releases have their own.
 EXAMPLE_NETWORK, EXAMPLE_NETWORK_COMMIT = "examples/many_groups/src/network", "72ba95b"
-OTHER_INPUTS = (PACE, "adapters/rust/Cargo.lock", "tests/situations/builds.py",
-                "tests/situations/toolchains.py")
+# The files and directories of this checkout from which the member of each Raft is built.
+_HEADERS = ("tests/situations/entries.h", "tests/situations/member.h")
+_CRATES = ("tests/situations/openraft", "tests/situations/raft_rs", "examples/many_groups",
+           "bench/openraft", PACE, "adapters/rust/Cargo.lock")
+INPUTS = {"hashicorp": ("tests/situations/hashicorp",),
+          "etcd": ("tests/situations/etcd", "adapters/etcd/overlay.py"),
+          "libraft": ("tests/situations/libraft", *_HEADERS),
+          "nuraft": ("tests/situations/nuraft", *_HEADERS),
+          "openraft": _CRATES, "raft-rs": _CRATES}
+SCRIPTS = tuple(f"tests/situations/{name}.py" for name in ("builds", "releases", "toolchains"))
 # Optimizing would take most of the time of the build. Only checksums and the codec need it.
 QUICK_BUILD = """
 build:opt --define=lto=no --define=precompiled_headers=yes --copt=-O0 --copt=-g0
 build:opt --copt=-U_FORTIFY_SOURCE --per_file_copt=^//(codec|transport/transfers):@-O1
+startup --host_jvm_args=-XX:TieredStopAtLevel=1
+"""
+# No test runs hawserctl of an earlier release, so an empty file takes its place in the build.
+NO_HAWSERCTL = """genrule(
+    name = "hawserctl",
+    outs = ["empty"],
+    cmd = "touch $@",
+    visibility = ["//visibility:public"],
+)
 """
 
 
@@ -50,17 +70,33 @@ def find(commit: str) -> Build | None:
     return release
 
 
+def describe_lack(commit: str) -> str:
+    return f"the repository lacks the commit {commit}; a shallow clone needs git fetch --unshallow"
+
+
 def can_run(commit: str, raft: str) -> bool:
     return raft != "raft-rs" or not commit.startswith(OLDEST)
 
 
-def _digest_of_members() -> str:
+def _library_of_nuraft() -> list[Path]:
+    """Returns the files that the linker takes for NuRaft."""
+    trace = run("g++", "-shared", "-o", os.devnull, "-Wl,--trace",
+                *(toolchains.flags_for_nuraft() or []), "-lnuraft")
+    return [Path(line) for line in trace.splitlines() if "/libnuraft." in line]
+
+
+def digest_of_member(raft: str) -> str:
+    """Returns a digest of what a member program is built from, apart from the release."""
     suffixes = (".cc", ".h", ".go", ".mod", ".sum", ".rs", ".toml")
-    sources = [path for name in MEMBER_SOURCES for path in sorted((ROOT / name).rglob("*"))
-               if path.suffix in suffixes and path.is_file()]
+    paths = _library_of_nuraft() if raft == "nuraft" else []
+    for top in (ROOT / name for name in (*INPUTS[raft], *SCRIPTS)):
+        paths += [top] if top.is_file() else sorted(
+            path for path in top.rglob("*") if path.suffix in suffixes and path.is_file())
     digest = hashlib.sha256()
-    for path in (*sources, *(ROOT / name for name in OTHER_INPUTS)):
+    for path in paths:
         digest.update(path.read_bytes())
+    if raft == "nuraft":
+        digest.update(str(toolchains.flags_for_nuraft()).encode())
     return digest.hexdigest()
 
 
@@ -75,8 +111,17 @@ def _install(release: Build) -> None:
     _extract(release.directory.name, ".", release.sources)
     with open(release.sources / ".bazelrc", "a", encoding="utf-8") as options:
         options.write(QUICK_BUILD)
+    (release.sources / "tools/hawserctl/BUILD.bazel").write_text(NO_HAWSERCTL, encoding="utf-8")
     release.install()
+    (release.prefix / "bin/hawserctl").unlink()
     run("bazel", "clean", "--expunge", cwd=release.sources)
+
+
+def _commit_of_example_network(commit: str) -> str:
+    is_earlier = subprocess.run(
+        ["git", "merge-base", "--is-ancestor", commit, EXAMPLE_NETWORK_COMMIT], cwd=ROOT,
+        capture_output=True, check=False).returncode == 0
+    return EXAMPLE_NETWORK_COMMIT if is_earlier else commit
 
 
 def _copy_members(release: Build) -> None:
@@ -86,12 +131,12 @@ def _copy_members(release: Build) -> None:
         shutil.rmtree(sources / name, ignore_errors=True)
         shutil.copytree(ROOT / name, sources / name, symlinks=True,
                         ignore=shutil.ignore_patterns("target"))
-    _extract(EXAMPLE_NETWORK_COMMIT, EXAMPLE_NETWORK, sources)
     if not (sources / PACE).exists():
         shutil.copy2(ROOT / PACE, sources / PACE)
     shutil.copy2(ROOT / "adapters/rust/Cargo.lock", sources / "adapters/rust")
     members = ["hawser", "hawser-openraft", "../../tests/situations/openraft"]
     if can_run(release.directory.name, "raft-rs"):
+        _extract(_commit_of_example_network(release.directory.name), EXAMPLE_NETWORK, sources)
         members += ["../../examples/many_groups", "../../tests/situations/raft_rs"]
     manifest = sources / "adapters/rust/Cargo.toml"
     manifest.write_text(re.sub(r"(?m)^members = \[[^]]*\]", f"members = {json.dumps(members)}",
@@ -100,26 +145,31 @@ def _copy_members(release: Build) -> None:
 
 def build(release: Build, rafts: list[str]) -> None:
     """Installs a release once, and builds the member programs that have changed."""
-    installed, digest = release.directory / "installed", _digest_of_members()
+    installed = release.directory / "installed"
     with toolchains.locked(str(release.directory.parent)):
         if not installed.exists():
             _install(release)
             installed.touch()
         _copy_members(release)
         for raft in rafts:
-            built_from = release.directory / f"{raft}.digest"
+            built_from, digest = release.directory / f"{raft}.digest", digest_of_member(raft)
             if not built_from.exists() or built_from.read_text(encoding="ascii") != digest:
                 release.build_member(raft)
                 built_from.write_text(digest, encoding="ascii")
 
 
 def main() -> None:
-    rafts = [raft for raft in sys.argv[1:]
+    rafts = [] if sys.argv[1:] == ["--check"] else sys.argv[1:]
+    if unknown := set(rafts) - INPUTS.keys():
+        sys.exit(f"unknown Raft {min(unknown)}; there are: {', '.join(INPUTS)}")
+    rafts = [raft for raft in rafts
              if raft != "nuraft" or toolchains.flags_for_nuraft() is not None]
     for commit in COMMITS:
         release = find(commit)
         if not release:
-            print(f"The repository lacks the commit {commit}.")
+            print(f"No test can run an earlier release: {describe_lack(commit)}", flush=True)
+            if os.environ.get("CI"):
+                sys.exit("CI needs the whole history, because it must not skip these tests.")
         elif possible := [raft for raft in rafts if can_run(commit, raft)]:
             build(release, possible)
 

@@ -44,7 +44,8 @@ class ArgumentsTest(unittest.TestCase):
 
     def test_checks_without_a_build_come_first(self):
         lint = listed("lint")[1]
-        self.assertEqual([*lint, "packages", "clang-tidy"], listed("all")[1][:len(lint) + 2])
+        self.assertEqual(["history", *lint, "packages", "clang-tidy"],
+                         listed("all")[1][:len(lint) + 3])
 
     def test_quick_leaves_out_only_the_sanitizers(self):
         self.assertEqual({"asan", "tsan"}, set(parts.NAMES) - set(listed("--quick")[0]))
@@ -80,6 +81,17 @@ class GateTest(unittest.TestCase):
 
     def test_last_step_of_lint_is_a_gate(self):
         self.assertTrue(steps.lint_steps()[-1].is_gate)
+
+    def test_shallow_clone_ends_only_ci_in_the_first_step(self):
+        step = steps.steps_of(list(parts.PARTS))[0]
+        self.assertTrue(step.is_gate)
+        with tempfile.TemporaryDirectory() as empty:
+            subprocess.run(["git", "init", "--quiet", "--bare", empty], check=True)
+            for in_ci, code in (("true", 1), ("", 0)):
+                done = subprocess.run(step.command, cwd=ROOT, capture_output=True, text=True,
+                                      env={**os.environ, "GIT_DIR": empty, "CI": in_ci})
+                self.assertEqual(code, done.returncode, done.stderr)
+                self.assertIn("git fetch --unshallow", done.stdout)
 
 
 class SourceDigestTest(unittest.TestCase):

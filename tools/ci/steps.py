@@ -153,12 +153,14 @@ def steps_of(selected: list[parts.Part]) -> list[Step]:
         steps += sanitizer_steps("asan", "asan-ubsan", ["//tests/..."])
     if "tsan" in names:
         steps += sanitizer_steps("tsan", "clang-tsan", parts.THREADED_TESTS)
+    if any(part.rafts for part in selected):
+        steps.insert(0, Step("history", ["tests/situations/releases.py", "--check"], is_gate=True))
     return steps
 
 
 def slow_steps() -> list[Step]:
     """Returns the steps that only `tools/test --all` runs."""
     return [Step("fuzzers build", bazel("build", "fuzz", ["//tests/fuzz/..."])),
-            # Joined files and precompiled headers hide missing includes.
+            # The step clang-tidy checks only the syntax of single files, and links nothing.
             Step("build of single files",
                  bazel("build", "clang", ["//tools/packaging:files"], "--define=joined=no"))]

@@ -44,16 +44,20 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
     release = releases.find(earlier) if wants_release else None
     if wants_release and not release and earlier != LAST_RELEASE:
         sys.exit(f"tools/soak: --earlier: the repository has no commit {earlier}")
+    with_release = {raft: release for raft in rafts
+                    if release and releases.can_run(release.directory.name, raft)}
     if not is_built:
         if wants_release and not release:
-            print(f"No member runs an earlier release, because the repository lacks {earlier}.")
+            print(f"No member runs an earlier release: {releases.describe_lack(earlier)}")
+        elif release and (others := [raft for raft in rafts if raft not in with_release]):
+            print(f"No member of {', '.join(others)} runs {earlier}, which does not support it.")
         parts = sorted({"libraft", *(PACKAGE_GROUPS[raft] for raft in rafts)})  # For openssl.
         print(run("tools/setup", "--for", *parts), end="", flush=True)
         current.install()
         if card:
             _build_card(card)
-        if release:
-            releases.build(release, rafts)
+        if release and with_release:
+            releases.build(release, list(with_release))
         for raft in rafts:
             current.build_member(raft, transport)
             if transport == "hawser":
@@ -62,6 +66,8 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
     def program(build: Build, raft: str) -> Program:
         return Program(build.prefix, build.member(raft, transport), transport)
 
-    return {raft: Programs(program(current, raft), release and program(release, raft), card,
+    return {raft: Programs(program(current, raft),
+                           program(with_release[raft], raft) if raft in with_release else None,
+                           card,
                            groups.program_of(current, raft) if transport == "hawser" else None)
             for raft in rafts}
