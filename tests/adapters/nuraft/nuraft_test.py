@@ -15,6 +15,7 @@ import shutil
 import sys
 import unittest
 from pathlib import Path
+from xml.etree import ElementTree
 
 sys.path[:0] = [os.path.abspath("tests/packaging"), os.path.abspath("tests/situations")]
 import installed  # noqa: E402
@@ -72,7 +73,7 @@ class NuRaftTest(unittest.TestCase):
         sources = [path for path in glob.glob("tests/adapters/nuraft/*.cc")
                    if not path.endswith("asio_service.cc")]  # Needs the sources of NuRaft.
         installed.run(["clang-tidy", "--quiet", "--config-file=.clang-tidy", *sources,
-                       "examples/counter.cc", "tests/situations/nuraft/member.cc", "--",
+                       "examples/counter.cc", *glob.glob("tests/situations/nuraft/*.cc"), "--",
                        "-std=c++17", "-I.", f"-I{self.prefix}/include", *headers])
 
     def test_example(self):
@@ -90,10 +91,18 @@ class NuRaftTest(unittest.TestCase):
                     [f"tests/adapters/nuraft/{name}"], "-Wall", "-Werror", "-I.",
                     "-lgtest", "-lgtest_main", timeout=180))
 
+    def test_state_machine_of_the_member(self):
+        self.assertIn("PASSED", self.output_of(["tests/situations/nuraft/machine_test.cc"], "-I.",
+                                               "-lgtest", "-lgtest_main"))
+
     def test_situations(self):
         Build(Path.cwd(), Path(self.scratch), Path(self.prefix)).build_member("nuraft")
+        results = os.path.join(self.scratch, "situations.xml")
         installed.run([sys.executable, "tests/situations/rafts_test.py", "Nuraft"],
-                      env={**os.environ, "PROGRAMS": self.scratch, "XML_OUTPUT_FILE": os.devnull})
+                      env={**os.environ, "PROGRAMS": self.scratch, "XML_OUTPUT_FILE": results})
+        for skipped in ElementTree.parse(results).iter("skipped"):
+            with self.subTest():
+                self.skipTest(skipped.get("message"))
 
     def test_tests_of_nuraft(self):
         source = os.environ.get("HAWSER_NURAFT_SOURCE")

@@ -15,12 +15,9 @@ class Machine final : public nuraft::state_machine {
   // `log` must outlive the machine.
   Machine(const CommandLine& command_line, FileLog* log)
       : log_(log), directory_(command_line.directory), is_measured_(command_line.is_measured()) {
-    const ptr<buffer> description = LoadFile(directory_ / "snapshot");
-    if (description == nullptr) return;
-    const ptr<nuraft::snapshot> snapshot = nuraft::snapshot::deserialize(*description);
-    const ptr<buffer> content = LoadFile(PathOf(*snapshot));
-    arriving_.assign(reinterpret_cast<const char*>(content->data_begin()), content->size());
-    apply_snapshot(*snapshot);
+    Restore(directory_ / "snapshot");
+    // NuRaft compacts the log before it applies a snapshot, and the process was killed in between.
+    if (log_->start_index() > committed_ + 1) Restore(directory_ / "arrived");
   }
 
   std::vector<uint64_t> history() {
@@ -51,12 +48,28 @@ class Machine final : public nuraft::state_machine {
     return snapshot_;
   }
 
+  // Only copies the history, because the caller holds NuRaft's locks. FinishSnapshot does the rest.
   void create_snapshot(nuraft::snapshot& snapshot,
                        nuraft::async_result<bool>::handler_type& done) override {
-    Keep(snapshot, EncodeSnapshot(history(), ballast_mib));
+    const Lock lock(mu_);
+    begun_ = {CopyOf(snapshot), history_, done};
+  }
+
+  // Writes the snapshot that NuRaft has asked for. Returns false if there is none.
+  bool FinishSnapshot(size_t ballast_mib) {
+    BegunSnapshot begun;
+    {
+      const Lock lock(mu_);
+      std::swap(begun, begun_);
+    }
+    if (begun.snapshot == nullptr) return false;
+    std::string content = EncodeSnapshot(begun.history, ballast_mib);
+    SaveFile(PathOf(*begun.snapshot), content.data(), content.size());
+    Keep(*begun.snapshot, std::move(content));
     bool success = true;
     ptr<std::exception> error;
-    done(success, error);
+    begun.done(success, error);
+    return true;
   }
 
   int read_logical_snp_obj(nuraft::snapshot& snapshot, void*&, ulong object, ptr<buffer>& data,
@@ -70,23 +83,27 @@ class Machine final : public nuraft::state_machine {
     return 0;
   }
 
-  // A server that was restarted asks for the first object again.
-  void save_logical_snp_obj(nuraft::snapshot&, ulong& object, buffer& data, bool, bool) override {
-    const Lock lock(mu_);
-    if (object * kMiB <= arriving_.size()) {
-      arriving_.resize(object * kMiB);
-      arriving_.append(reinterpret_cast<const char*>(data.data_begin()), data.size());
-      ++object;
-    } else {
+  // The objects go to the snapshot's file at once, because after a restart of this server the
+  // leader can go on with the last one.
+  void save_logical_snp_obj(nuraft::snapshot& snapshot, ulong& object, buffer& data, bool,
+                            bool is_last) override {
+    const Path path = PathOf(snapshot);
+    std::ofstream file(path, std::ios::app);
+    if (object * kMiB > std::filesystem::file_size(path)) {
       object = 0;
+      return;
     }
+    std::filesystem::resize_file(path, object * kMiB);
+    file.write(reinterpret_cast<const char*>(data.data_begin()), data.size()).flush();
+    ++object;
+    if (is_last) SaveFile(directory_ / "arrived", *snapshot.serialize());
   }
 
   bool apply_snapshot(nuraft::snapshot& snapshot) override {
-    std::string content;
+    const ptr<buffer> file = LoadFile(PathOf(snapshot));
+    std::string content(reinterpret_cast<const char*>(file->data_begin()), file->size());
     {
       const Lock lock(mu_);
-      content.swap(arriving_);
       history_ = DecodeSnapshot(content.data(), content.size());
       committed_ = snapshot.get_last_log_idx();
     }
@@ -94,21 +111,36 @@ class Machine final : public nuraft::state_machine {
     return true;
   }
 
-  std::atomic<size_t> ballast_mib{0};
-
  private:
   using Lock = std::lock_guard<std::mutex>;
+
+  struct BegunSnapshot {
+    ptr<nuraft::snapshot> snapshot;
+    std::vector<uint64_t> history;
+    nuraft::async_result<bool>::handler_type done;
+  };
+
+  static ptr<nuraft::snapshot> CopyOf(nuraft::snapshot& snapshot) {
+    return nuraft::snapshot::deserialize(*snapshot.serialize());
+  }
 
   Path PathOf(const nuraft::snapshot& snapshot) const {
     return directory_ / ("snapshot-" + std::to_string(snapshot.get_last_log_idx()));
   }
 
+  // Applies the snapshot that a file describes, if the file exists.
+  void Restore(const Path& path) {
+    if (const ptr<buffer> file = LoadFile(path)) {
+      apply_snapshot(*nuraft::snapshot::deserialize(*file));
+    }
+  }
+
+  // Makes a snapshot whose file is complete the last one, unless a later one was installed.
   void Keep(nuraft::snapshot& snapshot, std::string content) {
     const Lock lock(mu_);
-    const ptr<buffer> description = snapshot.serialize();
-    SaveFile(PathOf(snapshot), content.data(), content.size());
-    SaveFile(directory_ / "snapshot", *description);
-    snapshot_ = nuraft::snapshot::deserialize(*description);
+    if (snapshot_ != nullptr && snapshot_->get_last_log_idx() > snapshot.get_last_log_idx()) return;
+    SaveFile(directory_ / "snapshot", *snapshot.serialize());
+    snapshot_ = CopyOf(snapshot);
     content_ = std::move(content);
   }
 
@@ -119,8 +151,8 @@ class Machine final : public nuraft::state_machine {
   std::mutex mu_;
   std::vector<uint64_t> history_;
   ptr<nuraft::snapshot> snapshot_;
-  std::string content_;   // Of snapshot_.
-  std::string arriving_;  // The objects that another server has sent.
+  std::string content_;  // Of snapshot_.
+  BegunSnapshot begun_;
 };
 
 }  // namespace hawser::situations

@@ -56,14 +56,14 @@ class SnapshotWait {
 
 // Has no instances. Pointers to its members apply to any raft_server.
 struct SnapshotLocks : nuraft::raft_server {
-  // Creates a snapshot while `server` neither commits nor installs a received one. NuRaft's option
+  // Begins a snapshot while `server` neither commits nor installs a received one. NuRaft's option
   // serialize_commit_ excludes only commits. During an installation, create_snapshot can find
-  // neither the log nor a snapshot, and then ends the process. Returns false if there is none.
-  static bool CreateSnapshot(nuraft::raft_server* server) {
+  // neither the log nor a snapshot, and then ends the process.
+  static void BeginSnapshot(nuraft::raft_server* server) {
     // NuRaft's thread for commits takes the locks in this order.
     const std::lock_guard no_commit(server->*&SnapshotLocks::commit_lock_);
     const std::lock_guard no_installation(server->*&SnapshotLocks::lock_);
-    return server->create_snapshot({}) != 0;
+    server->create_snapshot({});
   }
 };
 
@@ -104,6 +104,7 @@ class Member {
   explicit Member(const CommandLine& command_line)
       : state_(cs_new<FileState>(command_line)),
         machine_(cs_new<Machine>(command_line, &state_->log())) {
+    if (const auto snapshot = machine_->last_snapshot()) state_->AdoptConfigOf(*snapshot);
     nuraft::raft_server::init_options options;
     options.skip_initial_election_timeout_ = command_line.joins;
     options.raft_callback_ = [this](nuraft::cb_func::Type event, nuraft::cb_func::Param* param) {
@@ -145,6 +146,7 @@ class Member {
   const ptr<Machine> machine_;
   const ptr<nuraft::logger> logger_ = cs_new<Logger>();
   SnapshotWait snapshot_wait_;
+  std::mutex snapshot_mu_;  // NuRaft refuses to begin a snapshot while another one is written.
   nuraft::raft_launcher launcher_;
   ptr<NuRaftTransport> transport_;
   std::unique_ptr<admin::AdminServer> admin_;
@@ -176,8 +178,9 @@ void Member::Handle(const Request& request) {
   } else if (command == "add" || command == "remove") {
     ChangeMember(request, command == "add");
   } else if (command == "snapshot") {
-    machine_->ballast_mib = request.number(0);
-    SnapshotLocks::CreateSnapshot(server_.get()) ? request.Succeed() : request.Fail("no snapshot");
+    const std::lock_guard<std::mutex> lock(snapshot_mu_);
+    SnapshotLocks::BeginSnapshot(server_.get());
+    machine_->FinishSnapshot(request.number(0)) ? request.Succeed() : request.Fail("no snapshot");
   } else if (command == "disk") {
     state_->log().ms_per_entry = request.number(0);
     request.Succeed();

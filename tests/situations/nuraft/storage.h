@@ -275,6 +275,12 @@ class FileState final : public nuraft::state_mgr {
     if (code != 0) Die("NuRaft gives up with code " + std::to_string(code));
   }
 
+  // NuRaft saves the configuration of a snapshot after it has applied it, which a kill can prevent.
+  void AdoptConfigOf(const nuraft::snapshot& snapshot) {
+    const nuraft::cluster_config& config = *snapshot.get_last_config();
+    if (config.get_log_idx() > load_config()->get_log_idx()) save_config(config);
+  }
+
   FileLog& log() { return *log_; }
   // True from the first block of a snapshot to the last block of that or a later one.
   bool is_receiving_snapshot() const { return is_receiving_snapshot_; }
