@@ -9,7 +9,7 @@ from pathlib import Path
 from soak.commands import Commands, Read, recorded_as
 from soak.plan import COMMAND_BYTES_MAX, plan_of
 from soak.rafts import RAFTS
-from soak.snapshot_waits import BEGIN, END, SnapshotWaits
+from soak.snapshot_waits import BEGIN, END, USELESS_OFFERS, SnapshotWaits
 from waiting import Broken, NotYet
 
 
@@ -102,22 +102,26 @@ class PlanTest(unittest.TestCase):
 
 class SnapshotWaitsTest(unittest.TestCase):
 
-    def is_waiting(self, before_storm, during_storm):
+    def needs_newer(self, before_storm, during_storm, after_storm=USELESS_OFFERS[0]):
         with tempfile.TemporaryDirectory() as directory:
             log = Path(directory, "1.log")
             log.write_bytes(before_storm)
             waits = SnapshotWaits([log])
-            log.write_bytes(before_storm + during_storm)
-            return waits.is_waiting(log)
+            log.write_bytes(before_storm + during_storm + after_storm)
+            return waits.needs_newer_snapshot(log, len(before_storm + during_storm))
 
     def test_wait_before_the_storm_is_ignored(self):
-        self.assertFalse(self.is_waiting(BEGIN, b"a warning\n"))
+        self.assertFalse(self.needs_newer(BEGIN, b"a warning\n"))
 
     def test_wait_that_has_ended_is_ignored(self):
-        self.assertFalse(self.is_waiting(b"", BEGIN + END))
+        self.assertFalse(self.needs_newer(b"", BEGIN + END))
 
     def test_last_wait_in_the_storm_counts(self):
-        self.assertTrue(self.is_waiting(END, BEGIN + END + BEGIN + b"a warning\n"))
+        for offer in USELESS_OFFERS:
+            self.assertTrue(self.needs_newer(END, BEGIN + END + BEGIN + b"a warning\n", offer))
+
+    def test_wait_for_a_lost_snapshot_gets_no_help(self):
+        self.assertFalse(self.needs_newer(b"", BEGIN + USELESS_OFFERS[0], b"a warning\n"))
 
 
 if __name__ == "__main__":

@@ -14,7 +14,7 @@ import leaks
 from card import Card
 from certificates import Authority
 from cluster import Cluster
-from member import Member, Program
+from member import Program
 from network import address_of_host
 from soak.clients import Clients
 from soak.commands import Commands
@@ -161,13 +161,14 @@ class Trial:
 
     def _supply_snapshots(self, watcher: Watcher, waits: SnapshotWaits,
                           recovered: threading.Event) -> None:
-        """Lets the leader take snapshots while a member waits for one, as an application would."""
-        waiting: set[Member] = set()
-        while not recovered.wait(SNAPSHOT_WAIT_S) and not watcher.ending.is_set():
-            earlier = waiting
-            waiting = {member for member in list(self._cluster.created)
-                       if member.process and waits.is_waiting(member.log)}
-            if names := ", ".join(sorted(map(str, waiting & earlier))):
+        """Lets the leader take a snapshot if a member cannot go on without a newer one."""
+        while True:
+            sizes = {member: member.log.stat().st_size for member in list(self._cluster.created)
+                     if member.process}
+            if recovered.wait(SNAPSHOT_WAIT_S) or watcher.ending.is_set():
+                return
+            if names := ", ".join(str(member) for member, size in sizes.items()
+                                  if waits.needs_newer_snapshot(member.log, size)):
                 self._note(f"{watcher.leader}: snapshot for the waiting {names}")
                 print(f"    {self.plan.raft.name} needs a new snapshot for {names}", flush=True)
                 with suppress(NotYet):
