@@ -22,7 +22,7 @@ class ManualTest(unittest.TestCase):
         # The packages share the builds of their common dependencies.
         cls.environment = {**toolchains.environment_for(installed.make_prefix(cls.scratch)),
                            "CARGO_TARGET_DIR": f"{cls.scratch}/target",
-                           "CARGO_PROFILE_DEV_DEBUG": "0"}
+                           "CARGO_PROFILE_DEV_DEBUG": "0", "CARGO_INCREMENTAL": "0"}
         cls.sources = os.path.join(cls.scratch, "hawser")
         installed.copy_sources(cls.sources, "adapters/rust")
 
