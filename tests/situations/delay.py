@@ -2,12 +2,14 @@
 
     delay.py DEVICE SECONDS
 
-Prints a line when the device exists, and ends with its input.
+Prints a line when the device exists, and ends with its input. A line of input sets the share of
+packets that are lost, from 0 to 1.
 """
 
 import collections
 import fcntl
 import os
+import random
 import select
 import struct
 import sys
@@ -31,18 +33,22 @@ def open_device(name: str) -> int:
     return device
 
 
-def echo_late(device: int, delay_s: float, stop: int) -> None:
-    """Writes each packet of `device` back after `delay_s`, until `stop` is readable."""
+def echo_late(device: int, delay_s: float, control: int) -> None:
+    """Writes the packets of `device` back after `delay_s`, until the input `control` ends."""
+    lost_share = 0.0
     waiting: collections.deque[tuple[float, bytes]] = collections.deque()
     while True:
         timeout_s = max(waiting[0][0] - time.monotonic(), 0) if waiting else None
-        readable = select.select([device, stop], [], [], timeout_s)[0]
-        if stop in readable:
-            return
+        readable = select.select([device, control], [], [], timeout_s)[0]
+        if control in readable:
+            if not (shares := os.read(control, select.PIPE_BUF).split()):
+                return
+            lost_share = float(shares[-1])
         with suppress(BlockingIOError):
             while readable:
                 packet = os.read(device, PACKET_BYTES_MAX)
-                waiting.append((time.monotonic() + delay_s, packet))
+                if random.random() >= lost_share:
+                    waiting.append((time.monotonic() + delay_s, packet))
         now = time.monotonic()
         while waiting and waiting[0][0] <= now:
             os.write(device, waiting.popleft()[1])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures and checks the fast elections of one Raft. See docs/situations.md."""
+"""Measures and checks the elections of one Raft. See docs/situations.md."""
 
 import argparse
 import io
@@ -13,6 +13,8 @@ from pathlib import Path
 from typing import Iterable
 
 import contests
+import gap_table
+import gaps
 import lease_reads
 import living_leader
 import network
@@ -52,13 +54,24 @@ def _other_program(arguments: argparse.Namespace) -> Program:
     return Program(prefix, member, "hawser", election_ms=arguments.election_ms)
 
 
+def _own_program(arguments: argparse.Namespace) -> Program:
+    return Program(arguments.prefix, arguments.own or arguments.member, "own",
+                   election_ms=arguments.election_ms)
+
+
+def _variants(arguments: argparse.Namespace, default: str, known: Iterable[str]) -> list[str]:
+    variants = _chosen((arguments.variants or default).split(","), known)
+    if arguments.raft == "etcd" and "own" in variants and not arguments.own:
+        sys.exit("etcd's own transport needs --own, a member that is built without the overlay")
+    return variants
+
+
 def _setup_of_cell(arguments: argparse.Namespace, cell: Cell) -> Setup:
     setup = _setup(arguments, cell.members, pauses.KINDS[cell.fault].proxies)
-    own = replace(setup.program, path=arguments.own or arguments.member, transport="own")
     other = _other_program(arguments)
     return {"fast": setup.with_safe_option(),
             "off": setup,
-            "own": replace(setup, program=own),
+            "own": replace(setup, program=_own_program(arguments)),
             "mixed": replace(setup.with_safe_option(), other=other),
             "other": replace(setup, program=other)}[cell.variant]
 
@@ -85,10 +98,7 @@ def _measure(arguments: argparse.Namespace, variants: list[str]) -> tuple[Table,
 
 
 def run_pauses(arguments: argparse.Namespace) -> list[str]:
-    variants = _chosen(arguments.variants.split(","), ("fast", "own", "off"))
-    if arguments.raft == "etcd" and "own" in variants and not arguments.own:
-        sys.exit("etcd's own transport needs --own, a member that is built without the overlay")
-    return _measure(arguments, variants)[1]
+    return _measure(arguments, _variants(arguments, "fast,own", ("fast", "own", "off")))[1]
 
 
 def run_mixed(arguments: argparse.Namespace) -> list[str]:
@@ -154,8 +164,39 @@ def run_reads(arguments: argparse.Namespace) -> list[str]:
     return failed
 
 
+def _setup_for_gaps(arguments: argparse.Namespace, cell: gap_table.Cell) -> Setup:
+    setup = _setup(arguments, cell.members, gaps.CASES[cell.case].proxies)
+    setup = replace(setup, tls=arguments.tls)
+    if cell.variant == "own":
+        return replace(setup, program=_own_program(arguments))
+    return setup.with_option(cell.variant)
+
+
+def run_gaps(arguments: argparse.Namespace) -> list[str]:
+    count = arguments.faults or 10
+    cases = {name: gaps.CASES[name] for name in _chosen(arguments.names, gaps.CASES)}
+    if arguments.lengths_ms:
+        cases = {name: case if case.loses_packets else case._replace(amounts=arguments.lengths_ms)
+                 for name, case in cases.items()}
+    combinations = itertools.product(cases, arguments.members or (3,), arguments.round_trips_ms,
+                                     _variants(arguments, "own,off,on", ("own", "off", "on")))
+    cells = {str(cell): cell for cell in map(gap_table.Cell._make, combinations)}
+    table = gap_table.Table(arguments.raft, arguments.tls,
+                            {cell: cases[cell.case].amounts for cell in cells.values()}, count)
+    jobs: dict[str, Job[gap_table.Trial]] = {
+        name: partial(gaps.measure, name, _setup_for_gaps(arguments, cell), cases[cell.case],
+                      cell.round_trip_ms, count) for name, cell in cells.items()}
+    failed = side_by_side.run(jobs, arguments.jobs or 12, arguments.seed,
+                              lambda name, trial: table.trials[cells[name]].append(trial))
+    print(table.as_markdown({name: case.unit for name, case in cases.items()}))
+    if arguments.json:
+        arguments.json.write_text(table.as_json())
+    return list(dict.fromkeys([*failed, *map(str, table.incomplete())]))
+
+
 # Each command returns what has failed.
-COMMANDS = {"pauses": run_pauses, "living": run_living, "reads": run_reads, "mixed": run_mixed}
+COMMANDS = {"pauses": run_pauses, "living": run_living, "reads": run_reads, "mixed": run_mixed,
+            "gaps": run_gaps}
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -166,6 +207,12 @@ def parse_arguments() -> argparse.Namespace:
         if int(text) < 1:
             raise ValueError(text)
         return int(text)
+
+    def lengths(text: str) -> tuple[int, ...]:
+        return tuple(sorted(set(map(positive, text.split(",")))))
+
+    def round_trips(text: str) -> list[float]:
+        return [max(float(word), gaps.ROUTER_ROUND_TRIP_MS) for word in text.split(",")]
 
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("command", choices=COMMANDS)
@@ -179,10 +226,15 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--jobs", type=positive, help="how many clusters run side by side")
     parser.add_argument("--election-ms", type=positive,
                         help="NuRaft, C-Raft: the shortest election timeout, if not the default")
-    parser.add_argument("--variants", default="fast,own", help="pauses: some of fast,own,off")
+    parser.add_argument("--variants", help="pauses: some of fast,own,off; gaps: of own,off,on")
     parser.add_argument("--own", type=path, metavar="MEMBER",
-                        help="pauses: another program for the Raft's own transport")
-    parser.add_argument("--json", type=path, help="pauses, mixed: a file for each single pause")
+                        help="pauses, gaps: another program for the Raft's own transport")
+    parser.add_argument("--json", type=path, help="pauses, mixed, gaps: a file for each fault")
+    parser.add_argument("--lengths-ms", type=lengths, metavar="MS,...",
+                        help="gaps: the lengths of the gaps, if not those of each case")
+    parser.add_argument("--round-trips-ms", type=round_trips, metavar="MS,...",
+                        default=[gaps.ROUTER_ROUND_TRIP_MS], help="gaps: of the network")
+    parser.add_argument("--tls", action="store_true", help="gaps: use TLS, as the others do")
     parser.add_argument("--other", nargs=2, type=path, metavar=("PREFIX", "MEMBER"),
                         help="mixed, reads: the version of a member without the option")
     parser.add_argument("--card", type=path, metavar="LIBRARY", help="living: libhawser_card.so")

@@ -144,6 +144,12 @@ class Host:
                     found[local, remote] = int(retransmissions, 16)
         return found
 
+    def tcp_counters(self) -> dict[str, int]:
+        """Returns the kernel's counters, such as PassiveOpens and CurrEstab (RFC 4022)."""
+        lines = Path(f"/proc/{self._holder.pid}/net/snmp").read_text(encoding="ascii").splitlines()
+        names, values = (line.split()[1:] for line in lines if line.startswith("Tcp:"))
+        return dict(zip(names, map(int, values)))
+
     def limit_rate(self, rate: str, burst: str = "16kb") -> None:
         """Limits the rate at which this host receives, for example to "2mbit"."""
         _run("tc", "qdisc", "add", "dev", self._port, "root", "tbf", "rate", rate,
@@ -171,8 +177,13 @@ def received_bytes(all_hosts: list[AnyHost]) -> int:
 
 
 @contextmanager
-def _delayed(seconds: float) -> Iterator[None]:
-    """Lets the router delay each packet."""
+def delayed(seconds: float) -> Iterator[Callable[[float], None]]:
+    """Lets the router delay each packet. Yields a function that sets the share of lost packets."""
+    def lose(share: float) -> None:
+        assert process.stdin
+        process.stdin.write(f"{share}\n".encode())
+        process.stdin.flush()
+
     program = Path(__file__).with_name("delay.py")
     command = [sys.executable, str(program), DELAY_DEVICE, str(seconds)]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
@@ -186,7 +197,7 @@ def _delayed(seconds: float) -> Iterator[None]:
             ip rule add preference 1 iif {DELAY_DEVICE} table main
             ip rule add preference 2 table {DELAY_TABLE}""")
         try:
-            yield
+            yield lose
         finally:
             _run("sh", "-ec", "ip rule delete preference 1; ip rule delete preference 2")
 
@@ -204,5 +215,5 @@ def hosts(round_trip_ms: float, mbit: int) -> Iterator[Callable[[int], AnyHost]]
 
     with ExitStack() as stack:
         if round_trip_ms:
-            stack.enter_context(_delayed(round_trip_ms / 2000))
+            stack.enter_context(delayed(round_trip_ms / 2000))
         yield make

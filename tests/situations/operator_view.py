@@ -109,6 +109,11 @@ def compression(member: Member) -> tuple[int, float]:
     return int(view["node"].get("compression_cpu_us", 0)), 1 - plain / messages if messages else 0
 
 
+def disconnects(member: Member) -> int:
+    """Returns how many links to its peers a member has lost or replaced."""
+    return sum(int(stream.get("disconnects", 0)) for stream in _streams(member)["streams"])
+
+
 def round_trips(member: Member) -> Counter[int]:
     """Returns how many PINGs of a member have needed up to each number of microseconds."""
     counts: Counter[int] = Counter()

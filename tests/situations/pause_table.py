@@ -38,7 +38,7 @@ def is_slower(times: list[float], baseline: list[float]) -> bool:
     return greater - pairs / 2 > SLOWER_DEVIATIONS * deviation
 
 
-def _milliseconds(ms: float) -> str:
+def milliseconds(ms: float) -> str:
     return f"{ms:.1f}" if ms < 100 else f"{ms:.0f}"
 
 
@@ -78,7 +78,7 @@ class Table:
         times = self._times(cell)
         if not times:
             return "- | -"
-        text = f"{_milliseconds(statistics.median(times))} ({_milliseconds(max(times))})"
+        text = f"{milliseconds(statistics.median(times))} ({milliseconds(max(times))})"
         if len(times) < self._count:
             text += f", {len(times)} of {self._count} faults"
         terms = [pause.terms for pause in self.pauses[cell]]

@@ -1,4 +1,4 @@
-"""Starts the clusters of failover.py, which have TLS and durable logs."""
+"""Starts the clusters of failover.py, which have durable logs."""
 
 import shutil
 import tempfile
@@ -23,6 +23,7 @@ class Setup:
     proxies: bool = False
     other: Program | None = None  # The program of one member, if it differs.
     keep_files: bool = False
+    tls: bool = True
 
     def with_option(self, fast_election: str) -> "Setup":
         return replace(self, program=replace(self.program, fast_election=fast_election))
@@ -35,7 +36,7 @@ class Setup:
     def started(self, name: str) -> Iterator[Cluster]:
         """Yields a cluster with a leader. Afterwards, each member must have every write."""
         directory = Path(tempfile.mkdtemp(prefix="failover_"))
-        authority = Authority(directory)
+        authority = Authority(directory) if self.tls else None
 
         def complete(program: Program) -> Program:
             return replace(program, log="durable", authority=authority)

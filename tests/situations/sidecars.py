@@ -2,6 +2,7 @@
 
 import os
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Iterator
@@ -66,3 +67,16 @@ def outage(cluster: Cluster, member: Member) -> Iterator[None]:
     yield
     for each in cluster.members:
         _ask(each, "listen")
+
+
+@contextmanager
+def all_away(cluster: Cluster) -> Iterator[None]:
+    """Resets all connections and refuses new ones, like a shared proxy that restarts."""
+    with ThreadPoolExecutor(len(cluster.members)) as pool:
+        def ask_all(line: str) -> None:
+            list(pool.map(lambda member: _ask(member, line), cluster.members))
+
+        ask_all("refuse")
+        ask_all("reset")
+        yield
+        ask_all("listen")
