@@ -9,6 +9,7 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Callable, Iterator, NamedTuple
 
+import drops
 import faults
 from cluster import LONG_TIMEOUT_S, Cluster
 from member import Member
@@ -19,6 +20,10 @@ from waiting import NotYet, expect, until
 STALL_MS = 1000000
 SNAPSHOT_TIMEOUT_S = 3
 MISSED_COMMANDS = 32  # More than the Rafts of the members keep behind a snapshot.
+CONNECTION_WAIT_S = 0.15
+CONNECTION_POLL_S = 0.0002
+LARGE_ENTRY_WAIT_S = 3
+LARGE_ENTRY_POLL_S = 0.02
 
 
 class Kind(NamedTuple):
@@ -34,6 +39,16 @@ def _has(member: Member, commands: int) -> bool:
         return applied >= commands
     except NotYet:
         return False
+
+
+def _await_connection(member: Member) -> None:
+    """Returns as soon as TCP has opened a connection of the member, or after a short time."""
+    host = faults.namespace(member)
+    end = time.monotonic() + CONNECTION_WAIT_S
+    fewest = host.tcp_counters()["CurrEstab"]
+    while time.monotonic() < end and (count := host.tcp_counters()["CurrEstab"]) <= fewest:
+        fewest = count
+        time.sleep(CONNECTION_POLL_S)
 
 
 class Storm:
@@ -60,12 +75,15 @@ class Storm:
         disk = Kind(self._disk, lambda rng: rng.uniform(0.5, 10))
         cut = Kind(self._cut, lambda rng: rng.uniform(0.5, 6))
         process = Kind(self._process, lambda rng: log_uniform(rng, 0.05, 4))
-        gap = Kind(self._gap, lambda rng: log_uniform(rng, 0.02, 0.8))
+        gap = Kind(self._gap, lambda rng: log_uniform(rng, 0.02, 3))
+        gaps = Kind(self._gaps, lambda rng: rng.uniform(0.5, 3))
+        large_entry_gap = Kind(partial(self._in_large_entry, [gap, gaps]),
+                               lambda _: LARGE_ENTRY_WAIT_S)
         of_members = [disk, cut, Kind(self._slow_link, lambda rng: rng.uniform(0.5, 6)), process]
-        kinds = [gap, Kind(self._cut_card, lambda rng: log_uniform(rng, 0.05, 3))]
+        kinds = [gap, gaps, Kind(self._cut_card, lambda rng: log_uniform(rng, 0.05, 3))]
         short_disk = Kind(self._disk, lambda rng: rng.uniform(0.2, 2))
-        transfer = Kind(partial(self._slow_snapshot, [short_disk, gap, cut, process, process]),
-                        lambda rng: rng.uniform(5, 20))
+        in_transfer = [short_disk, gap, gap, gaps, cut, process, process, process]
+        transfer = Kind(partial(self._slow_snapshot, in_transfer), lambda rng: rng.uniform(5, 20))
         snapshots = [Kind(self._snapshot, lambda _: SNAPSHOT_TIMEOUT_S)]
         work: list[Callable[[], None]] = []
         if rng.random() < 1 / 3 and self._plan.has_snapshots:
@@ -74,8 +92,10 @@ class Storm:
             snapshots = []
         elif rng.random() < 0.5:
             work.append(partial(self._pile_up, of_members, self._generator("piles")))
+            kinds.append(large_entry_gap)
         else:
-            kinds += [*of_members, process]  # Two processes can be away at a time.
+            # Two processes can be away at a time.
+            kinds += [*of_members, process, large_entry_gap]
             snapshots += [transfer] if rng.random() < 0.5 else []
         if self._plan.has_snapshots:
             kinds += snapshots
@@ -135,6 +155,10 @@ class Storm:
             members = [member for member in members if self._disturbed[member]] or members
         return members[int(position * len(members))]
 
+    def _follower(self, rng: random.Random, preferred: Member) -> Member:
+        followers = [each for each in self._cluster.members if each is not self._watcher.leader]
+        return preferred if preferred in followers else rng.choice(followers)
+
     @contextmanager
     def _noted(self, member: Member, fault: str) -> Iterator[None]:
         role = "leader" if member is self._watcher.leader else "follower"
@@ -167,9 +191,55 @@ class Storm:
             with self._noted(member, f"cut to {other}"), faults.cut_between(member, other):
                 self._ending.wait(seconds)
 
-    def _gap(self, _: random.Random, member: Member, seconds: float) -> None:
-        with self._noted(member, "gap"), faults.cut(self._cluster, member):
+    def _flows(self, rng: random.Random, member: Member) -> tuple[str, list[drops.Flow]]:
+        """Chooses the packets that a gap drops. Returns their description, and their flows."""
+        other, is_for_one = self._victim(rng), rng.random() < 0.3
+        peers, ip = "all", drops.ALL_HOSTS
+        if is_for_one and other is not member:
+            peers, ip = str(other), other.host.ip
+        sent, received = drops.both_directions(member.host.ip, ip)
+        directions, flows = rng.choice([*2 * [("to and from", [sent, received])],
+                                        ("to", [sent]), ("from", [received])])
+        return f"{directions} {peers}", flows
+
+    def _gap(self, rng: random.Random, member: Member, seconds: float) -> None:
+        packets, flows = self._flows(rng, member)
+        with self._noted(member, f"gap {packets}"), drops.dropped(flows):
             self._ending.wait(seconds)
+
+    def _gaps(self, rng: random.Random, member: Member, seconds: float) -> None:
+        """Causes gaps in quick succession. Most aim at the handshake of a new connection."""
+        own = random.Random(rng.random())
+        end = time.monotonic() + seconds
+        with self._noted(member, "series of gaps"):
+            while time.monotonic() < end and not self._ending.is_set():
+                with drops.dropped(self._flows(own, member)[1]):
+                    self._ending.wait(log_uniform(own, 0.05, 0.6))
+                if own.random() < 0.7:
+                    _await_connection(member)
+                    time.sleep(own.choice((0, log_uniform(own, 0.0001, 0.01))))
+                else:
+                    time.sleep(log_uniform(own, 0.001, 0.1))
+
+    def _in_large_entry(self, others: list[Kind], rng: random.Random, member: Member,
+                        seconds: float) -> None:
+        """Lets one of `others` hit while the link of a follower is full, if it is within `seconds`.
+
+        Without a slow link, a large entry is under way for too short a time to be hit.
+        """
+        own = random.Random(rng.random())
+        receiver = self._follower(own, member)
+        mbit = own.uniform(10, 50)
+        full_bytes = mbit * 1e6 / 8 * LARGE_ENTRY_POLL_S
+        with self._limited(receiver, mbit):
+            end = time.monotonic() + seconds
+            received = receiver.host.received_bytes()
+            while not self._ending.wait(LARGE_ENTRY_POLL_S) and time.monotonic() < end:
+                before, received = received, receiver.host.received_bytes()
+                if received - before > full_bytes / 2:
+                    other, victim = own.choice(others), own.choice((self._watcher.leader, receiver))
+                    other.disturb(own, victim, other.duration(own))
+                    return
 
     def _slow_link(self, rng: random.Random, member: Member, seconds: float) -> None:
         with self._limited(member, log_uniform(rng, 2, 200)):
@@ -190,8 +260,7 @@ class Storm:
         arrived, but none begins later than `seconds` after the receiver's restart.
         """
         own = random.Random(rng.random())
-        followers = [each for each in self._cluster.members if each is not self._watcher.leader]
-        receiver = member if member in followers else own.choice(followers)
+        receiver = self._follower(own, member)
         if self._is_fragile(receiver):
             return
         with self._limited(receiver, own.uniform(6, 20)):
