@@ -4,7 +4,8 @@
     check_single_files.py STAMP SOURCE... -- CLANG FLAG...
 
 Creates STAMP if no source lacks an include. Reading headers takes most of the time, so similar
-sources share precompiled headers. Those hide nothing, because each of these sources includes them.
+sources share precompiled headers. Each of these sources includes them, but perhaps later, so a
+header of the project that lacks an include can escape.
 """
 
 import functools

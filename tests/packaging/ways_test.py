@@ -19,8 +19,6 @@ import installed
 ROOT = os.path.realpath(os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", ".."))
 # The address of the repository in the documentation.
 URL = "https://example.com/hawser.git"
-# Clang needs a third less time than gcc, with which crate_test.py builds the same sources.
-WITH_CLANG = ("env", "CC=clang", "CXX=clang++", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1")
 
 
 def run(*command: str, cwd: str = ROOT) -> str:
@@ -75,8 +73,8 @@ class FetchContentTest(ProjectTest):
 
     def test_project_builds_and_runs(self) -> None:
         self.make_project("CMake")
-        run(*WITH_CLANG, "cmake", "-S", ".", "-B", "build", cwd=self.directory)
-        run(*WITH_CLANG, "cmake", "--build", "build", "--parallel", "2", cwd=self.directory)
+        run("cmake", "-S", ".", "-B", "build", cwd=self.directory)
+        run("cmake", "--build", "build", "--parallel", "2", cwd=self.directory)
         self.check_program("build/hello")
         # The project builds only what it uses, and installs nothing of Hawser.
         self.assertEqual(["libhawser.a"], [name for name in os.listdir(
@@ -90,7 +88,7 @@ class BazelWorkspaceTest(ProjectTest):
     def test_project_builds_and_runs(self) -> None:
         self.make_project("Bazel 4.2")
         # In such a short run, the optimizing compiler of Java costs more time than it saves.
-        run(*WITH_CLANG, "bazel", "--batch", f"--output_base={self.directory}.out",
+        run("bazel", "--batch", f"--output_base={self.directory}.out",
             "--host_jvm_args=-XX:TieredStopAtLevel=1", "build", "//:hello", cwd=self.directory)
         self.check_program("bazel-bin/hello")
 
@@ -162,5 +160,5 @@ class SourcesTest(ProjectTest):
 
 
 if __name__ == "__main__":
-    installed.require("bazel", "clang++", "cmake", "g++", "git", "make", "protoc")
+    installed.require("bazel", "cmake", "g++", "git", "make", "protoc")
     installed.run_tests()

@@ -45,15 +45,6 @@ SCRIPTS = tuple(f"tests/situations/{name}.py" for name in ("builds", "releases",
 QUICK_BUILD = """
 build:opt --define=lto=no --define=precompiled_headers=yes --copt=-O0 --copt=-g0
 build:opt --copt=-U_FORTIFY_SOURCE --per_file_copt=^//(codec|transport/transfers):@-O1
-startup --host_jvm_args=-XX:TieredStopAtLevel=1
-"""
-# No test runs hawserctl of an earlier release, so an empty file takes its place in the build.
-NO_HAWSERCTL = """genrule(
-    name = "hawserctl",
-    outs = ["empty"],
-    cmd = "touch $@",
-    visibility = ["//visibility:public"],
-)
 """
 
 
@@ -111,9 +102,7 @@ def _install(release: Build) -> None:
     _extract(release.directory.name, ".", release.sources)
     with open(release.sources / ".bazelrc", "a", encoding="utf-8") as options:
         options.write(QUICK_BUILD)
-    (release.sources / "tools/hawserctl/BUILD.bazel").write_text(NO_HAWSERCTL, encoding="utf-8")
     release.install()
-    (release.prefix / "bin/hawserctl").unlink()
     run("bazel", "clean", "--expunge", cwd=release.sources)
 
 

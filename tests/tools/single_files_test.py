@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests that the headers which build_defs/check_single_files.py precompiles hide no include."""
+"""Tests that build_defs/check_single_files.py finds the includes that a source lacks."""
 
 import os
 import sys
