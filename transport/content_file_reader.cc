@@ -24,12 +24,13 @@
 #include "base/detached_thread.h"
 #include "base/large_blocks.h"
 #include "transport/content_io.h"
+#include "transport/memory/content_share.h"
 
 namespace hawser {
 namespace {
 
-// Large segments need few changes between the executor and the event loop.
-constexpr size_t kSegmentBytes = 1024 * 1024;
+// The size of a new pipe in Linux.
+constexpr size_t kPipeBytes = 64 * 1024;
 // How often a reader that waits for more bytes checks whether the receiver waits as well.
 constexpr int kTakenLookMs = 20;
 
@@ -42,10 +43,11 @@ bool IsSameContent(const struct stat& a, const struct stat& b) {
 class Buffer {
  public:
   // Owns `block`, which is from AllocateBlock. The first owner is the reader.
-  explicit Buffer(void* block) : bytes_(static_cast<char*>(block)) {}
-  ~Buffer() { FreeBlock(bytes_, kSegmentBytes); }
+  Buffer(void* block, size_t size) : bytes_(static_cast<char*>(block)), size_(size) {}
+  ~Buffer() { FreeBlock(bytes_, size_); }
 
   char* bytes() const { return bytes_; }
+  size_t size() const { return size_; }
   // Returns true if no segment uses the buffer.
   bool is_free() const { return owners_.load(std::memory_order_acquire) == 1; }
   // Returns the Hold of a segment in this buffer.
@@ -61,6 +63,7 @@ class Buffer {
 
  private:
   char* const bytes_;
+  const size_t size_;
   std::atomic<int> owners_{1};
 };
 
@@ -95,13 +98,8 @@ class InputReader final : public ContentReader {
   }
 
   void Read(Done done) override {
-    // `done` keeps this object.
-    (is_stream() ? own_thread_ : executor_)([this, done = std::move(done)]() mutable {
-      const bool begun_before = begun_;
-      if (absl::Status begun = Begin(); !begun.ok()) return std::move(done)(std::move(begun));
-      if (is_stream() && !begun_before) return Read(std::move(done));
-      std::move(done)(ReadSegment());
-    });
+    share_ = ContentShare::Current();
+    EnqueueRead(std::move(done));
   }
 
   void OnTransferEnded() override {
@@ -110,13 +108,23 @@ class InputReader final : public ContentReader {
   }
 
  private:
+  void EnqueueRead(Done done) {
+    // `done` keeps this object.
+    (is_stream() ? own_thread_ : executor_)([this, done = std::move(done)]() mutable {
+      const bool begun_before = begun_;
+      if (absl::Status begun = Begin(); !begun.ok()) return std::move(done)(std::move(begun));
+      if (is_stream() && !begun_before) return EnqueueRead(std::move(done));
+      std::move(done)(ReadSegment());
+    });
+  }
+
   // Returns true if the source is known to be a pipe, a socket or a device.
   bool is_stream() const { return begun_ && !is_file_; }
 
   absl::StatusOr<ContentSegment> ReadSegment() {
     Buffer* const buffer = FreeBuffer();
     if (buffer == nullptr) return absl::ResourceExhaustedError("there is no memory for a segment");
-    const absl::StatusOr<size_t> count = Fill(buffer->bytes(), kSegmentBytes);
+    const absl::StatusOr<size_t> count = Fill(buffer->bytes(), buffer->size());
     if (!count.ok()) return count.status();
     ContentSegment segment;
     if (*count > 0) {
@@ -127,13 +135,28 @@ class InputReader final : public ContentReader {
   // The transport limits how far it reads ahead, and thereby the number of buffers. Returns nullptr
   // if there is no memory.
   Buffer* FreeBuffer() {
+    DropBuffersBeyondShare();
+    const size_t size = share_.segment_bytes();
     for (Buffer* buffer : buffers_) {
-      if (buffer->is_free()) return buffer;
+      if (buffer->size() == size && buffer->is_free()) return buffer;
     }
-    void* const block = AllocateBlock(kSegmentBytes);
+    void* const block = AllocateBlock(size);
     if (block == nullptr) return nullptr;
-    buffers_.push_back(new Buffer(block));
+    buffers_.push_back(new Buffer(block, size));
     return buffers_.back();
+  }
+  // Frees the unused buffers that remain from another share.
+  void DropBuffersBeyondShare() {
+    size_t kept = 0;
+    for (Buffer*& buffer : buffers_) {
+      const bool fits = buffer->size() == share_.segment_bytes() && kept <= share_.window_bytes();
+      if (fits || !buffer->is_free()) {
+        kept += buffer->size();
+      } else {
+        Buffer::Release(std::exchange(buffer, nullptr));
+      }
+    }
+    buffers_.erase(std::remove(buffers_.begin(), buffers_.end(), nullptr), buffers_.end());
   }
   // Fills `out`, except at the end of the content or if the receiver would wait for a slow stream.
   // Returns the number of bytes.
@@ -176,7 +199,9 @@ class InputReader final : public ContentReader {
       bytes_ = static_cast<uint64_t>(std::max<off_t>(before_.st_size - offset_, 0));
     }
     // A larger pipe needs fewer changes between its writer and this thread. An error has no effect.
-    if (S_ISFIFO(before_.st_mode)) fcntl(fd_, F_SETPIPE_SZ, static_cast<int>(kSegmentBytes));
+    if (S_ISFIFO(before_.st_mode) && share_.segment_bytes() > kPipeBytes) {
+      fcntl(fd_, F_SETPIPE_SZ, static_cast<int>(share_.segment_bytes()));
+    }
     return absl::OkStatus();
   }
   // Returns 0 at the end of the content, and -1 for an error.
@@ -237,6 +262,7 @@ class InputReader final : public ContentReader {
   // OnTransferEnded sets ended_, and then makes ended_event_ readable. Only streams have the event.
   std::atomic<bool> ended_{false};
   std::atomic<int> ended_event_{-1};
+  ContentShare share_ = ContentShare::Current();  // That of the latest Read.
   std::vector<Buffer*> buffers_;
   const std::string path_;  // Empty if the reader was created with a descriptor.
   int fd_ = -1;

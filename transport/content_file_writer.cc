@@ -12,17 +12,22 @@
 #include "base/mutex.h"
 #include "base/partial_file.h"
 #include "transport/content_io.h"
+#include "transport/memory/content_share.h"
 
 namespace hawser {
 namespace {
 
-// The content is collected in memory, and the executor writes at least this much at once. Changing
-// between the event loop and the executor for each Write costs more than a copy.
-constexpr size_t kWriteBytes = 1024 * 1024;
-// If this much waits for the executor, the sender has to wait as well.
-constexpr size_t kUnwrittenBytesMax = 2 * kWriteBytes;
+// Received bytes in the memory of the transport.
+struct LeasedBytes {
+  absl::string_view bytes;
+  Lease lease;
+};
 
 // What a FileWriter has received, and the file to which it belongs.
+//
+// Collects ContentShare::write_bytes for one write, because a context switch for each Write costs
+// more than a copy. If twice as much waits for the executor, the sender has to wait as well. Bytes
+// that do not fit into the buffer are written without a copy.
 //
 // Each FileWriter has one instance, which the work on the executor keeps. The event loop adds
 // content, and Store writes it. Store is not called again before it has returned.
@@ -31,16 +36,11 @@ class ReceivedFile {
   using Done = ContentWriter::Done;
 
   ReceivedFile(std::string path, FileFinished finished)
-      : path_(std::move(path)), finished_(std::move(finished)) {
-    if (!Reserve(&received_, kUnwrittenBytesMax + kWriteBytes) ||
-        !Reserve(&writing_, kUnwrittenBytesMax + kWriteBytes)) {
-      status_ = absl::ResourceExhaustedError("there is no memory for the content");
-    }
-  }
+      : path_(std::move(path)), finished_(std::move(finished)) {}
 
   // Adds content, which ends if `end` is true. Calls `done` now or later. Returns true if the
   // executor must call Store.
-  bool Add(absl::string_view bytes, bool end, Done done);
+  bool Add(LeasedBytes added, bool end, Done done);
 
   // Writes what was added, and publishes the file at the end of the content.
   void Store();
@@ -48,9 +48,20 @@ class ReceivedFile {
   void OnStoreDropped() { End(absl::InternalError("the executor has dropped its work")); }
 
  private:
-  // Moves the content that waits to `writing_`. Returns false if there is too little. Sets `*end`
-  // if this is all.
-  bool Take(bool* end);
+  // Appends `added` to `received_`, or moves it to `uncopied_`. Sets `status_` without memory.
+  void Collect(LeasedBytes* added) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  // Returns true if Store has something to do.
+  bool is_due() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
+    return ended_ || !uncopied_.bytes.empty() || received_.size() >= write_bytes_;
+  }
+  // Moves the content that waits to `writing_` and `*uncopied`. Returns false if there is too
+  // little. Sets `*end` if this is all.
+  bool Take(LeasedBytes* uncopied, bool* end);
+  // Returns the `done` that waits, or null.
+  Done TakeWaiting() {
+    MutexLock lock(&mu_);
+    return std::exchange(waiting_, nullptr);
+  }
   // Passes the result to the `done` that waits, and to all later ones.
   void End(absl::Status status);
 
@@ -61,41 +72,60 @@ class ReceivedFile {
   std::string writing_;
 
   Mutex mu_;
-  std::string received_ ABSL_GUARDED_BY(mu_);  // Waits for the executor.
-  bool storing_ ABSL_GUARDED_BY(mu_) = false;  // Store was requested and has not returned.
+  std::string received_ ABSL_GUARDED_BY(mu_);    // Waits for the executor.
+  LeasedBytes uncopied_ ABSL_GUARDED_BY(mu_);    // Follows `received_`.
+  size_t write_bytes_ ABSL_GUARDED_BY(mu_) = 1;  // From the share of the latest Write.
+  bool storing_ ABSL_GUARDED_BY(mu_) = false;    // Store was requested and has not returned.
   bool ended_ ABSL_GUARDED_BY(mu_) = false;
   absl::Status status_ ABSL_GUARDED_BY(mu_);
   Done waiting_ ABSL_GUARDED_BY(mu_);  // Of a Write that is too much, or of Finish.
 };
 
-bool ReceivedFile::Add(absl::string_view bytes, bool end, Done done) {
+void ReceivedFile::Collect(LeasedBytes* added) {
+  write_bytes_ = ContentShare::Current().write_bytes();
+  const size_t capacity = 3 * write_bytes_;
+  if (received_.size() + added->bytes.size() > capacity) {
+    uncopied_ = std::move(*added);
+  } else if (Reserve(&received_, capacity)) {
+    received_.append(added->bytes.data(), added->bytes.size());
+  } else {
+    status_ = absl::ResourceExhaustedError("there is no memory for the content");
+  }
+}
+
+bool ReceivedFile::Add(LeasedBytes added, bool end, Done done) {
   bool must_store = false;
   absl::Status status;
   {
     MutexLock lock(&mu_);
+    if (status_.ok() && !added.bytes.empty()) Collect(&added);
     status = status_;
     if (status.ok()) {
-      received_.append(bytes.data(), bytes.size());
       ended_ = end;
-      must_store = !storing_ && (end || received_.size() >= kWriteBytes);
+      must_store = !storing_ && is_due();
       storing_ = storing_ || must_store;
-      if (end || received_.size() > kUnwrittenBytesMax) waiting_ = std::exchange(done, nullptr);
+      if (end || !uncopied_.bytes.empty() || received_.size() > 2 * write_bytes_) {
+        waiting_ = std::exchange(done, nullptr);
+      }
     }
   }
   if (done) std::move(done)(std::move(status));
   return must_store;
 }
 
-bool ReceivedFile::Take(bool* end) {
+bool ReceivedFile::Take(LeasedBytes* uncopied, bool* end) {
   Done done;
+  std::string oversized;  // Is freed without the lock.
   {
     MutexLock lock(&mu_);
     *end = ended_;
-    storing_ = ended_ || received_.size() >= kWriteBytes;
+    storing_ = is_due();
     if (!storing_) return false;
+    if (writing_.capacity() > 4 * write_bytes_) writing_.swap(oversized);
     writing_.clear();
     writing_.swap(received_);
-    if (!ended_) done = std::exchange(waiting_, nullptr);
+    *uncopied = std::exchange(uncopied_, {});
+    if (!ended_ && uncopied->bytes.empty()) done = std::exchange(waiting_, nullptr);
   }
   if (done) std::move(done)(absl::OkStatus());
   return true;
@@ -104,19 +134,17 @@ bool ReceivedFile::Take(bool* end) {
 void ReceivedFile::Store() {
   absl::Status status;
   for (bool end = false; status.ok() && !end;) {
-    if (!Take(&end)) return;
+    LeasedBytes uncopied;
+    if (!Take(&uncopied, &end)) return;
     if (!file_.is_open()) status = file_.Create(path_);
     if (status.ok()) status = file_.Write(writing_);
+    if (status.ok() && !uncopied.bytes.empty()) {
+      status = file_.Write(uncopied.bytes);
+      if (status.ok()) TakeWaiting()(absl::OkStatus());
+    }
     if (status.ok() && end) status = file_.Publish();
   }
-  if (status.ok() && finished_) {
-    Done done;
-    {
-      MutexLock lock(&mu_);
-      done = std::exchange(waiting_, nullptr);
-    }
-    return std::move(finished_)(std::move(done));
-  }
+  if (status.ok() && finished_) return std::move(finished_)(TakeWaiting());
   End(std::move(status));
 }
 
@@ -140,14 +168,14 @@ class FileWriter final : public ContentWriter {
     executor_([file = std::move(file_)] {});
   }
 
-  void Write(absl::string_view bytes, Lease /*lease*/, Done done) override {
-    Add(bytes, /*end=*/false, std::move(done));
+  void Write(absl::string_view bytes, Lease lease, Done done) override {
+    Add({bytes, std::move(lease)}, /*end=*/false, std::move(done));
   }
   void Finish(Done done) override { Add({}, /*end=*/true, std::move(done)); }
 
  private:
-  void Add(absl::string_view bytes, bool end, Done done) {
-    if (!file_->Add(bytes, end, std::move(done))) return;
+  void Add(LeasedBytes added, bool end, Done done) {
+    if (!file_->Add(std::move(added), end, std::move(done))) return;
     executor_([file = file_,
                dropped = absl::MakeCleanup([file = file_] { file->OnStoreDropped(); })]() mutable {
       std::move(dropped).Cancel();

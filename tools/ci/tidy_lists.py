@@ -22,7 +22,7 @@ LAYERS = (
     ("transport/wire/", "transport/memory/"),
     # Plain values, which all layers use.
     ("transport/", "transport/link/address.", "transport/link/link_ticket.",
-     "transport/memory/checked_hold."),
+     "transport/memory/checked_hold.", "transport/memory/content_share."),
     ("codec/", "raftpb/"),
     ("base/",),
 )

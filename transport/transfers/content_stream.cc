@@ -68,6 +68,7 @@ void ContentSource::ReadAhead() {
   inside_ = true;
   while (!reading_ && !ended_ && status_.ok() && read_ - accepted_ < limits_->window()) {
     reading_ = true;
+    const ContentShare::Scope share(limits_->share());
     reader_->Read(MakeDone());
   }
   inside_ = false;
@@ -205,6 +206,7 @@ void ContentSink::Continue() {
     if (!status_.ok() || step.kind == Kind::kFlush) {
       OnDone(status_);
     } else if (step.kind == Kind::kWrite) {
+      const ContentShare::Scope share(limits_->share());
       writer_->Write(step.bytes, std::move(step.lease), MakeDone());
     } else {
       writer_->Finish(MakeDone());

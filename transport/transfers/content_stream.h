@@ -2,7 +2,7 @@
 #define HAWSER_TRANSPORT_TRANSFERS_CONTENT_STREAM_H_
 
 // ContentSource and ContentSink connect the readers and writers of the application with the calls
-// of a transfer. ContentLimits limits the memory and the rate of the content that a node sends.
+// of a transfer. ContentLimits limits the memory of content, and the rate at which it is sent.
 
 #include <algorithm>
 #include <cstddef>
@@ -19,6 +19,7 @@
 #include "absl/strings/string_view.h"
 #include "base/mutex.h"
 #include "transport/content.h"
+#include "transport/memory/content_share.h"
 #include "transport/stream/loop_thread.h"
 #include "transport/stream/turn.h"
 #include "transport/transfers/content_checksum.h"
@@ -126,12 +127,18 @@ class ContentLimits {
   // Must be called when a transfer begins or ends to send content.
   void AddSource() { ++sources_; }
   void RemoveSource() { --sources_; }
+  // Must be called when a transfer begins or ends to receive content.
+  void AddSink() { ++sinks_; }
+  void RemoveSink() { --sinks_; }
+  // Returns the memory that each reader and each writer may use now.
+  ContentShare share() const {
+    return ContentShare::Of(turn_->options().memory_bytes_max, sources_ + sinks_);
+  }
   // Returns how many bytes each transfer can keep. A transfer can exceed this by one segment of its
   // reader.
   uint64_t window() const {
-    const uint64_t memory = turn_->options().memory_bytes_max;
-    const uint64_t all = memory == 0 ? kContentBytesMax : std::min(kContentBytesMax, memory / 4);
-    return std::min(kContentWindowBytes, all / std::max<uint64_t>(sources_, 1));
+    return std::min<uint64_t>({kContentWindowBytes, share().window_bytes(),
+                               kContentBytesMax / std::max<uint64_t>(sources_, 1)});
   }
 
   // Returns true if the rate limits allow to send to `node` now. Otherwise, makes timers run later.
@@ -154,6 +161,7 @@ class ContentLimits {
  private:
   Turn* const turn_;
   uint64_t sources_ = 0;
+  uint64_t sinks_ = 0;
   RateLimit node_limit_;
   absl::btree_map<NodeId, RateLimit> peer_limits_;
 };
@@ -246,10 +254,17 @@ class ContentSink : public std::enable_shared_from_this<ContentSink> {
  public:
   using Done = absl::AnyInvocable<void(const absl::Status&) &&>;
 
-  // `mac` is needed only if another transfer may continue the content.
+  // `limits` must outlive the sink. `mac` is needed only if another transfer may continue the
+  // content.
   ContentSink(std::unique_ptr<ContentWriter> writer, std::shared_ptr<LoopRelay> relay,
-              std::unique_ptr<ContentMac> mac = nullptr)
-      : writer_(std::move(writer)), relay_(std::move(relay)), mac_(std::move(mac)) {}
+              ContentLimits* limits, std::unique_ptr<ContentMac> mac = nullptr)
+      : writer_(std::move(writer)),
+        relay_(std::move(relay)),
+        limits_(limits),
+        mac_(std::move(mac)) {
+    limits_->AddSink();
+  }
+  ~ContentSink() { limits_->RemoveSink(); }
   ContentSink(const ContentSink&) = delete;
   ContentSink& operator=(const ContentSink&) = delete;
 
@@ -294,6 +309,7 @@ class ContentSink : public std::enable_shared_from_this<ContentSink> {
 
   const std::shared_ptr<ContentWriter> writer_;
   const std::shared_ptr<LoopRelay> relay_;
+  ContentLimits* const limits_;
   const std::unique_ptr<ContentMac> mac_;
   std::deque<Step> steps_;  // The writer works on the first one if `busy_` is true.
   ContentChecksum checksum_;

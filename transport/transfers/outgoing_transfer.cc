@@ -76,7 +76,7 @@ OutgoingTransfer::OutgoingTransfer(uint64_t id, NewTransfer transfer, Turn* turn
     source_ = std::make_shared<ContentSource>(std::move(content.sent), relay, limits, on_change_);
   }
   if (content.received != nullptr) {
-    sink_ = std::make_shared<ContentSink>(std::move(content.received), relay);
+    sink_ = std::make_shared<ContentSink>(std::move(content.received), relay, limits);
   }
   transfer_.header.set_skips(!header().snapshot().empty());
   const int64_t stall_ms = absl::ToInt64Milliseconds(transfer_.timeouts.stall);

@@ -248,7 +248,7 @@ absl::StatusOr<std::unique_ptr<ServedTransfer>> TransferTable::Open(const Caller
           [this, key = ServedKey(caller.node, id)] { AdvanceServed(key); });
     }
     if (content->received != nullptr) {
-      parts.sink = std::make_shared<ContentSink>(std::move(content->received), relay_);
+      parts.sink = std::make_shared<ContentSink>(std::move(content->received), relay_, &limits_);
     }
   }
   if ((parts.sink != nullptr) != header.sends() || (parts.source != nullptr) != header.accepts()) {
@@ -288,7 +288,7 @@ absl::StatusOr<std::shared_ptr<ContentSink>> TransferTable::OpenSnapshot(
     earlier->Replace(absl::StrCat("node ", caller.node, " has sent another snapshot"),
                      /*keep_content=*/false);
   }
-  return std::make_shared<ContentSink>(std::move(writer), relay_,
+  return std::make_shared<ContentSink>(std::move(writer), relay_, &limits_,
                                        header.skips() ? ContentMac::WithRandomKey() : nullptr);
 }
 
