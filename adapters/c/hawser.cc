@@ -265,7 +265,7 @@ void hawser_set_status(hawser_node* handle, const char* text) {
 
 uint64_t hawser_memory_bytes_max(hawser_node* handle) {
   const NodeUse node(handle);
-  return node.valid() ? node->options().memory_bytes_max_or_default() : 0;
+  return node.valid() ? node->options().memory_bytes_max : 0;
 }
 
 uint64_t hawser_id_of(const char* name) {

@@ -80,6 +80,7 @@ absl::Status CNode::Start(const NodeOptions& options) {
   lent_bytes_max_ = options.transport.leased_bytes_max / 4;
   options_ = options.transport;
   options_.loop_mode = LoopMode::kPoll;
+  options_.memory_bytes_max = options_.memory_bytes_max_or_default();
   if (options.log_records) {
     options_.log_sink = [this](const LogLine& line) { writer_.AddLogLine(line); };
   }
