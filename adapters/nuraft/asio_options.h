@@ -64,6 +64,9 @@ inline Options NuRaftCompleteOptions(Options options, ::nuraft::state_mgr* state
                                      const ::nuraft::asio_service::options& asio) {
   // The longest delay between attempts to connect.
   constexpr uint32_t kRedialMs = 100;
+  // Each of thousands of groups can have a few open requests to a node whose disk hangs.
+  constexpr uint32_t kCallsMax = 65536;
+  if (options.calls_max == Options().calls_max) options.calls_max = kCallsMax;
   options.node_id = NuRaftNode(state_manager->server_id());
   options.checksums = options.checksums || asio.crc_on_payload_;
   options.loop_mode = LoopMode::kPoll;  // NuRaftLoop polls.

@@ -42,6 +42,7 @@
 #include "adapters/nuraft/metadata.h"
 #include "adapters/nuraft/peers.h"
 #include "adapters/nuraft/pre_vote.h"
+#include "adapters/nuraft/precedence.h"
 #include "adapters/nuraft/responses.h"
 #include "adapters/nuraft/sender.h"
 #include "adapters/nuraft/servers.h"
@@ -80,6 +81,9 @@ namespace hawser {
 //   release without that, the request ends with an error, and the log has a warning.
 // - If the open requests have reached their share of memory_bytes_max (budget.h), or a thread
 //   cannot be started, a request ends with that reason. NuRaft repeats all but forwarded requests.
+// - If a server leaves too many requests of a group without a response (open_requests.h), further
+//   ones end with that reason.
+// - The result for an object of a snapshot can wait for up to 5 heartbeats (precedence.h).
 // - If the state machine cannot read an object of a snapshot, the leader logs that, and NuRaft
 //   starts again with the first object. The follower applies only a complete snapshot.
 //
@@ -332,6 +336,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     loop_.EndPolling();
     if (transport_ != nullptr) transport_->Stop(absl::ZeroDuration());
     own_timers_.StopTimers();
+    precedence_->Stop();
     sender_.Stop();
     loop_.Stop();
     StopTimers();
@@ -416,7 +421,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     out->peer = peer;
     out->channel = std::move(channel);
     ::nuraft::rpc_handler guarded = snapshots_.Guard(peer->node, group, request, when_done);
-    out->finish = [this, executor, request = request,
+    out->finish = [this, executor = ExecutorFor(out->call, executor), request = request,
                    handler = std::move(guarded)](const CallResult& result) mutable {
       // This handler takes no lock of NuRaft, and a callback on the executor may wait for it.
       if (request->get_type() == ::nuraft::client_request) {
@@ -431,6 +436,17 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       }
     }
     sender_.Send(out);
+  }
+
+  // Returns the executor for the result of `call`, whose client has `executor`.
+  NuRaftExecutor ExecutorFor(const NuRaftCall& call, const NuRaftExecutor& executor) {
+    const ::nuraft::msg_type type = call.request->get_type();
+    if (type == ::nuraft::append_entries_request && !call.request->log_entries().empty()) {
+      precedence_->OnAppend(call.node);
+    }
+    if (type != ::nuraft::install_snapshot_request) return executor;
+    const std::optional<::nuraft::raft_params> params = servers_.Parameters(call.group);
+    return params.has_value() ? precedence_->OnObject(call.node, *params, executor) : executor;
   }
 
   // --- RaftHandler ---
@@ -467,6 +483,8 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   const std::shared_ptr<NuRaftBudget> budget_;
   const std::shared_ptr<NuRaftLargeResponses> large_responses_;
   NuRaftOwnTimers own_timers_;  // Their tasks never wait for a raft_server.
+  const std::shared_ptr<NuRaftPrecedence> precedence_ =
+      std::make_shared<NuRaftPrecedence>(&own_timers_);
   NuRaftLoop loop_;
   NuRaftPeers peers_;
   NuRaftResponses responses_;

@@ -21,6 +21,7 @@
 #include "adapters/nuraft/budget.h"
 #include "adapters/nuraft/calls.h"
 #include "adapters/nuraft/content.h"
+#include "adapters/nuraft/open_requests.h"
 #include "adapters/nuraft/order.h"
 #include "adapters/nuraft/peers.h"
 #include "adapters/nuraft/routes.h"
@@ -34,6 +35,7 @@ namespace hawser {
 struct NuRaftChannel {
   NuRaftRoutes routes;
   NuRaftOrder order;
+  NuRaftOpenRequests::Client open;
 };
 
 // A request that has no result yet.
@@ -44,6 +46,7 @@ struct NuRaftOutgoing {
   std::shared_ptr<NuRaftChannel> channel;
   std::function<void(const CallResult&)> finish;  // Called once, on any thread.
   NuRaftBudget::Share share;
+  NuRaftOpenRequests* counted_by = nullptr;  // Null for a forwarded request.
 };
 
 // Sends a request as a call if both servers accept its size, and otherwise as content. Each
@@ -59,7 +62,7 @@ class NuRaftSender {
  public:
   // All arguments must outlive this object.
   NuRaftSender(const Options* options, NuRaftPeers* peers, NuRaftBudget* budget)
-      : options_(*options), peers_(*peers), budget_(*budget) {}
+      : options_(*options), peers_(*peers), budget_(*budget), open_(options->calls_max) {}
 
   // Must precede Send. `transport` must stop before Stop is called.
   void Init(Transport* transport) { transport_ = transport; }
@@ -73,7 +76,15 @@ class NuRaftSender {
     // The transport has a copy of a request that is not content.
     auto share = budget_.Take(NuRaftBudget::Direction::kSent, call.node, call.group,
                               large ? bytes : 2 * bytes);
-    if (!share.has_value()) return Refuse(out);
+    if (!share.has_value()) return Refuse(out, NuRaftBudget::kExceeded);
+    // NuRaft does not repeat forwarded requests.
+    if (out->request->get_type() != ::nuraft::client_request) {
+      if (!open_.Add(call.node, call.group, &out->channel->open)) {
+        share.reset();
+        return Refuse(out, NuRaftOpenRequests::kUnanswered);
+      }
+      out->counted_by = &open_;
+    }
     out->share = *std::move(share);
     out->channel->order.Add(large, [this, out, large](bool dropped) {
       if (dropped) return End(out, NotSent(kDropped));
@@ -101,16 +112,14 @@ class NuRaftSender {
     if (LogThis(++*occurrences)) Log(LogLevel::kWarning, text);
   }
 
-  // Ends a request for which the budget has no room.
-  void Refuse(const Outgoing& out) {
-    Warn(&refusals_, absl::StrCat("a request to server ", out->call.node,
-                                  " is not sent: ", NuRaftBudget::kExceeded));
+  // Ends a request for which there is no room.
+  void Refuse(const Outgoing& out, const char* why) {
+    Warn(&refusals_, absl::StrCat("a request to server ", out->call.node, " is not sent: ", why));
     if (out->request->get_type() != ::nuraft::client_request) {
-      return out->finish(NotSent(NuRaftBudget::kExceeded));
+      return out->finish(NotSent(why));
     }
     // The handler sends the next request of NuRaft's queue. The order makes a loop of that.
-    out->channel->order.Add(/*alone=*/false,
-                            [out](bool) { End(out, NotSent(NuRaftBudget::kExceeded)); });
+    out->channel->order.Add(/*alone=*/false, [out, why](bool) { End(out, NotSent(why)); });
   }
 
   // True if `call`, whose entries and metadata have at most `bytes`, is above a known limit.
@@ -254,6 +263,9 @@ class NuRaftSender {
 
   static void End(const Outgoing& out, const CallResult& result) {
     out->share = nullptr;  // The result makes NuRaft send its next request.
+    if (out->counted_by != nullptr) {
+      out->counted_by->Remove(out->call.node, out->call.group, &out->channel->open);
+    }
     // NuRaft relies on a failure to end the later appends of the client, too (refusals.h).
     if (result.status != CallStatus::kOk && out->request->get_type() != ::nuraft::client_request) {
       out->channel->order.DropWaiting();
@@ -265,6 +277,7 @@ class NuRaftSender {
   const Options& options_;
   NuRaftPeers& peers_;
   NuRaftBudget& budget_;
+  NuRaftOpenRequests open_;
   Transport* transport_ = nullptr;
   std::atomic<uint64_t> refusals_{0};
   std::atomic<uint64_t> earlier_servers_{0};

@@ -143,6 +143,105 @@ TEST_F(NuRaftMemoryTest, ReplacedNodeGetsAllSnapshotsWhileAnotherGroupCommits) {
   EXPECT_TRUE(CatchesUp(3, 1));
 }
 
+TEST_F(NuRaftMemoryTest, AppendAboveTheLimitPassesWhileThatOfAnotherGroupStalls) {
+  StartGroups(1, 2);
+  Gate& writes = At(3, 1).state->log->writes;
+  writes.SetClosed(true);
+  ASSERT_TRUE(Write(1, kLimitBytes / 2));
+  ASSERT_TRUE(Until([&] { return writes.waiting() == 1; }));
+  ASSERT_TRUE(Write(2, kLimitBytes / 2));
+  EXPECT_TRUE(CatchesUp(3, 2));
+}
+
+TEST_F(NuRaftIsolationTest, RepeatedRequestsToAHungGroupLeaveCallsForOthers) {
+  nodes_[1].options.calls_max = 16;
+  StartGroups(1, 2);
+  Gate& writes = At(3, 1).state->log->writes;
+  writes.SetClosed(true);
+  ASSERT_TRUE(Write(1, 8));
+  ASSERT_TRUE(Until([&] { return writes.waiting() == 1; }));
+  // Does what NuRaft does after each 50 heartbeats without a response.
+  const auto clients = std::dynamic_pointer_cast<nuraft::rpc_client_factory>(At(1, 1).listener);
+  for (int i = 0; i < 32; ++i) {
+    auto request =
+        std::make_shared<nuraft::req_msg>(0, nuraft::append_entries_request, 1, 3, 0, 0, 0);
+    nuraft::rpc_handler ignore = [](ptr<nuraft::resp_msg>&, ptr<nuraft::rpc_exception>&) {};
+    clients->create_client(GeneratedState::Address(3))->send(request, ignore);
+  }
+  ASSERT_TRUE(Write(2, 8));
+  EXPECT_TRUE(CatchesUp(3, 2));
+  writes.SetClosed(false);
+  EXPECT_TRUE(CatchesUp(3, 1));
+}
+
+TEST(NuRaftOpenRequestsTest, StreamsOfHungGroupsLeaveCallsForGroupsWithoutAny) {
+  NuRaftOpenRequests open(/*calls_max=*/100);
+  NuRaftOpenRequests::Client hung;
+  int passed = 0;
+  while (open.Add(2, /*group=*/1, &hung)) ++passed;
+  EXPECT_EQ(75, passed);
+  NuRaftOpenRequests::Client other;
+  EXPECT_TRUE(open.Add(2, /*group=*/2, &other));
+  EXPECT_FALSE(open.Add(2, /*group=*/2, &other));
+  for (; passed > 0; --passed) open.Remove(2, /*group=*/1, &hung);
+  EXPECT_TRUE(open.Add(2, /*group=*/2, &other));
+}
+
+// What happens in a minute in which the rate of appends depends on whether objects move.
+struct PacedMinute {
+  PacedMinute(int appends_per_ms_in_run, int appends_per_ms_in_pause) {
+    const NuRaftPace::Clock::time_point start;
+    NuRaftPace pace(start);
+    for (int ms = 0; ms < 60000; ++ms) {
+      const size_t objects = pace.ObjectsMax(start + std::chrono::milliseconds(ms));
+      const int count = objects > 0 ? appends_per_ms_in_run : appends_per_ms_in_pause;
+      for (int i = 0; i < count; ++i) pace.OnAppend();
+      appends += count;
+      if (objects == 0) continue;
+      ++moving_ms;
+      objects_max = objects;
+    }
+  }
+
+  int appends = 0;
+  int moving_ms = 0;
+  size_t objects_max = 0;  // In the last run.
+};
+
+TEST(NuRaftPaceTest, SnapshotsPauseAsMuchAsTheySlowDownAppends) {
+  const PacedMinute idle(0, 0);
+  EXPECT_EQ(60000, idle.moving_ms);
+  EXPECT_EQ(NuRaftPace::kUnlimited, idle.objects_max);
+  const PacedMinute cheap(9, 10);
+  EXPECT_GT(cheap.moving_ms, 56000);
+  EXPECT_GT(cheap.objects_max, 1000u);
+  const PacedMinute costly(1, 10);
+  EXPECT_GT(costly.moving_ms, 15000);
+  EXPECT_GT(costly.appends, 420000);
+  EXPECT_EQ(1u, costly.objects_max);
+}
+
+TEST(NuRaftPrecedenceTest, ResponsesWaitForTheirTurnButNotBeyondATimeoutOrStop) {
+  NuRaftOwnTimers timers;
+  timers.StopTimers();
+  const auto precedence = std::make_shared<NuRaftPrecedence>(&timers);
+  nuraft::raft_params params;
+  params.with_hb_interval(1000000);
+  std::vector<NuRaftWork> passed;
+  const auto keep = [&passed](NuRaftWork work) { passed.push_back(std::move(work)); };
+  precedence->OnObject(2, params, keep)([] {});
+  EXPECT_EQ(1u, passed.size());
+  precedence->OnAppend(2);
+  for (int i = 1; i < 100; ++i) precedence->OnObject(2, params, keep)([] {});
+  const size_t with_turn = passed.size();
+  EXPECT_LT(with_turn, 50u);
+  params.snapshot_sync_ctx_timeout_ = 1;
+  precedence->OnObject(2, params, keep)([] {});
+  EXPECT_GT(passed.size(), with_turn);
+  precedence->Stop();
+  EXPECT_EQ(101u, passed.size());
+}
+
 TEST(NuRaftBudgetTest, StalledGroupAndNodeLeaveRoomForOthers) {
   const auto budget = std::make_shared<NuRaftBudget>(120 * kMiB);
   std::vector<NuRaftBudget::Share> shares;
