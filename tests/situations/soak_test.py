@@ -5,7 +5,9 @@ import tempfile
 import time
 import unittest
 from pathlib import Path
+from unittest import mock
 
+from soak import groups
 from soak.commands import Commands, Read, recorded_as
 from soak.plan import COMMAND_BYTES_MAX, plan_of
 from soak.rafts import RAFTS
@@ -122,6 +124,32 @@ class SnapshotWaitsTest(unittest.TestCase):
 
     def test_wait_for_a_lost_snapshot_gets_no_help(self):
         self.assertFalse(self.needs_newer(b"", BEGIN + USELESS_OFFERS[0], b"a warning\n"))
+
+
+class GroupsTest(unittest.TestCase):
+
+    def run_script(self, raft, script):
+        with tempfile.TemporaryDirectory() as directory:
+            program = Path(directory, "groups")
+            program.write_text(f"#!/bin/sh\n{script}\n")
+            program.chmod(0o700)
+            groups.run_seed(raft, program, Path(directory), 3)
+
+    def test_program_must_pass_with_the_seed_and_the_self_check(self):
+        outputs = {"openraft": "seed {}: 73 groups\ntest result: ok. {} passed; 0 failed",
+                   "nuraft": "this history: HAWSER_SEEDS={}\n[  PASSED  ] {} test."}
+        for raft, output in outputs.items():
+            self.run_script(raft, f'echo "{output.format(3, "$HAWSER_SELF_CHECK")}"')
+            for seed, passed in ((33, 1), (3, 0)):
+                with self.assertRaisesRegex(Broken, "has not run seed 3"):
+                    self.run_script(raft, f'echo "{output.format(seed, passed)}"')
+            with self.assertRaisesRegex(Broken, "has failed"):
+                self.run_script(raft, f'echo "{output.format(3, 1)}"; exit 1')
+
+    def test_timeout_shows_the_output(self):
+        with mock.patch.object(groups, "TIMEOUT_S", 2):
+            with self.assertRaisesRegex(Broken, "has not ended after 2 s:\nstep 7"):
+                self.run_script("nuraft", "echo step 7; exec sleep 60")
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 """Builds and runs the random tests in which hundreds of groups share three nodes."""
 
 import json
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -11,6 +12,11 @@ from waiting import Broken
 
 # By Raft: the arguments that select the test in its program.
 ARGUMENTS = {"openraft": ("random_groups", "--nocapture"), "nuraft": ()}
+# By Raft: the lines that show that the test has begun with the seed, and that it has passed.
+PROOFS = {
+    "openraft": (r"\bseed {seed}: \d+ groups", r"^test result: ok\. 1 passed;"),
+    "nuraft": (r"HAWSER_SEEDS={seed}$", r"^\[  PASSED  \] 1 test\.$"),
+}
 # The test runs after the clusters whose seed is a multiple of this number.
 SEED_STEP = 3
 TIMEOUT_S = 600
@@ -48,14 +54,22 @@ def build_program(build: Build, raft: str) -> None:
         (_build_for_nuraft if raft == "nuraft" else _build_for_openraft)(build, program)
 
 
+def _end_of(output: bytes | None) -> str:
+    return (output or b"").decode(errors="replace")[-4000:]
+
+
 def run_seed(raft: str, program: Path, prefix: Path, seed: int) -> None:
     """Raises Broken if the test fails."""
-    environment = {**toolchains.environment_for(str(prefix)), "HAWSER_SEEDS": f"{seed}..{seed}"}
+    environment = {**toolchains.environment_for(str(prefix)), "HAWSER_SEEDS": f"{seed}..{seed}",
+                   "HAWSER_SELF_CHECK": "1"}
     try:
         done = subprocess.run([str(program), *ARGUMENTS[raft]], env=environment, check=False,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=TIMEOUT_S)
-    except subprocess.TimeoutExpired:
-        raise Broken(f"the test with many groups has not ended after {TIMEOUT_S} s") from None
+    except subprocess.TimeoutExpired as expired:
+        raise Broken(f"the test with many groups has not ended after {TIMEOUT_S} s:\n"
+                     f"{_end_of(expired.stdout)}") from None
+    if done.returncode != 0:
+        raise Broken(f"the test with many groups has failed:\n{_end_of(done.stdout)}")
     output = done.stdout.decode(errors="replace")
-    if done.returncode != 0 or str(seed) not in output:
-        raise Broken(f"the test with many groups has failed:\n{output[-4000:]}")
+    if not all(re.search(line.format(seed=seed), output, re.MULTILINE) for line in PROOFS[raft]):
+        raise Broken(f"the test with many groups has not run seed {seed}:\n{_end_of(done.stdout)}")
