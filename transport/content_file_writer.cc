@@ -1,5 +1,6 @@
 // The writer of files.
 
+#include <algorithm>
 #include <cstddef>
 #include <memory>
 #include <string>
@@ -17,17 +18,10 @@
 namespace hawser {
 namespace {
 
-// Received bytes in the memory of the transport.
-struct LeasedBytes {
-  absl::string_view bytes;
-  Lease lease;
-};
-
 // What a FileWriter has received, and the file to which it belongs.
 //
 // Collects ContentShare::write_bytes for one write, because a context switch for each Write costs
-// more than a copy. If twice as much waits for the executor, the sender has to wait as well. Bytes
-// that do not fit into the buffer are written without a copy.
+// more than a copy. If twice as much waits for the executor, the sender has to wait as well.
 //
 // Each FileWriter has one instance, which the work on the executor keeps. The event loop adds
 // content, and Store writes it. Store is not called again before it has returned.
@@ -40,7 +34,7 @@ class ReceivedFile {
 
   // Adds content, which ends if `end` is true. Calls `done` now or later. Returns true if the
   // executor must call Store.
-  bool Add(LeasedBytes added, bool end, Done done);
+  bool Add(absl::string_view bytes, bool end, Done done);
 
   // Writes what was added, and publishes the file at the end of the content.
   void Store();
@@ -48,20 +42,11 @@ class ReceivedFile {
   void OnStoreDropped() { End(absl::InternalError("the executor has dropped its work")); }
 
  private:
-  // Appends `added` to `received_`, or moves it to `uncopied_`. Sets `status_` without memory.
-  void Collect(LeasedBytes* added) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
-  // Returns true if Store has something to do.
-  bool is_due() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
-    return ended_ || !uncopied_.bytes.empty() || received_.size() >= write_bytes_;
-  }
-  // Moves the content that waits to `writing_` and `*uncopied`. Returns false if there is too
-  // little. Sets `*end` if this is all.
-  bool Take(LeasedBytes* uncopied, bool* end);
-  // Returns the `done` that waits, or null.
-  Done TakeWaiting() {
-    MutexLock lock(&mu_);
-    return std::exchange(waiting_, nullptr);
-  }
+  // Appends `bytes` to `received_`. Sets `status_` if there is no memory.
+  void Collect(absl::string_view bytes) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  // Moves the content that waits to `writing_`. Returns false if there is too little. Sets `*end`
+  // if this is all.
+  bool Take(bool* end);
   // Passes the result to the `done` that waits, and to all later ones.
   void End(absl::Status status);
 
@@ -73,7 +58,6 @@ class ReceivedFile {
 
   Mutex mu_;
   std::string received_ ABSL_GUARDED_BY(mu_);    // Waits for the executor.
-  LeasedBytes uncopied_ ABSL_GUARDED_BY(mu_);    // Follows `received_`.
   size_t write_bytes_ ABSL_GUARDED_BY(mu_) = 1;  // From the share of the latest Write.
   bool storing_ ABSL_GUARDED_BY(mu_) = false;    // Store was requested and has not returned.
   bool ended_ ABSL_GUARDED_BY(mu_) = false;
@@ -81,51 +65,45 @@ class ReceivedFile {
   Done waiting_ ABSL_GUARDED_BY(mu_);  // Of a Write that is too much, or of Finish.
 };
 
-void ReceivedFile::Collect(LeasedBytes* added) {
+void ReceivedFile::Collect(absl::string_view bytes) {
   write_bytes_ = ContentShare::Current().write_bytes();
-  const size_t capacity = 3 * write_bytes_;
-  if (received_.size() + added->bytes.size() > capacity) {
-    uncopied_ = std::move(*added);
-  } else if (Reserve(&received_, capacity)) {
-    received_.append(added->bytes.data(), added->bytes.size());
+  if (Reserve(&received_, std::max(3 * write_bytes_, received_.size() + bytes.size()))) {
+    received_.append(bytes.data(), bytes.size());
   } else {
     status_ = absl::ResourceExhaustedError("there is no memory for the content");
   }
 }
 
-bool ReceivedFile::Add(LeasedBytes added, bool end, Done done) {
+bool ReceivedFile::Add(absl::string_view bytes, bool end, Done done) {
   bool must_store = false;
   absl::Status status;
   {
     MutexLock lock(&mu_);
-    if (status_.ok() && !added.bytes.empty()) Collect(&added);
+    if (status_.ok() && !bytes.empty()) Collect(bytes);
     status = status_;
     if (status.ok()) {
       ended_ = end;
-      must_store = !storing_ && is_due();
+      must_store = !storing_ && (end || received_.size() >= write_bytes_);
       storing_ = storing_ || must_store;
-      if (end || !uncopied_.bytes.empty() || received_.size() > 2 * write_bytes_) {
-        waiting_ = std::exchange(done, nullptr);
-      }
+      if (end || received_.size() > 2 * write_bytes_) waiting_ = std::exchange(done, nullptr);
     }
   }
   if (done) std::move(done)(std::move(status));
   return must_store;
 }
 
-bool ReceivedFile::Take(LeasedBytes* uncopied, bool* end) {
+bool ReceivedFile::Take(bool* end) {
   Done done;
   std::string oversized;  // Is freed without the lock.
   {
     MutexLock lock(&mu_);
     *end = ended_;
-    storing_ = is_due();
+    storing_ = ended_ || received_.size() >= write_bytes_;
     if (!storing_) return false;
     if (writing_.capacity() > 4 * write_bytes_) writing_.swap(oversized);
     writing_.clear();
     writing_.swap(received_);
-    *uncopied = std::exchange(uncopied_, {});
-    if (!ended_ && uncopied->bytes.empty()) done = std::exchange(waiting_, nullptr);
+    if (!ended_) done = std::exchange(waiting_, nullptr);
   }
   if (done) std::move(done)(absl::OkStatus());
   return true;
@@ -134,17 +112,19 @@ bool ReceivedFile::Take(LeasedBytes* uncopied, bool* end) {
 void ReceivedFile::Store() {
   absl::Status status;
   for (bool end = false; status.ok() && !end;) {
-    LeasedBytes uncopied;
-    if (!Take(&uncopied, &end)) return;
+    if (!Take(&end)) return;
     if (!file_.is_open()) status = file_.Create(path_);
     if (status.ok()) status = file_.Write(writing_);
-    if (status.ok() && !uncopied.bytes.empty()) {
-      status = file_.Write(uncopied.bytes);
-      if (status.ok()) TakeWaiting()(absl::OkStatus());
-    }
     if (status.ok() && end) status = file_.Publish();
   }
-  if (status.ok() && finished_) return std::move(finished_)(TakeWaiting());
+  if (status.ok() && finished_) {
+    Done done;
+    {
+      MutexLock lock(&mu_);
+      done = std::exchange(waiting_, nullptr);
+    }
+    return std::move(finished_)(std::move(done));
+  }
   End(std::move(status));
 }
 
@@ -168,14 +148,14 @@ class FileWriter final : public ContentWriter {
     executor_([file = std::move(file_)] {});
   }
 
-  void Write(absl::string_view bytes, Lease lease, Done done) override {
-    Add({bytes, std::move(lease)}, /*end=*/false, std::move(done));
+  void Write(absl::string_view bytes, Lease /*lease*/, Done done) override {
+    Add(bytes, /*end=*/false, std::move(done));
   }
   void Finish(Done done) override { Add({}, /*end=*/true, std::move(done)); }
 
  private:
-  void Add(LeasedBytes added, bool end, Done done) {
-    if (!file_->Add(std::move(added), end, std::move(done))) return;
+  void Add(absl::string_view bytes, bool end, Done done) {
+    if (!file_->Add(bytes, end, std::move(done))) return;
     executor_([file = file_,
                dropped = absl::MakeCleanup([file = file_] { file->OnStoreDropped(); })]() mutable {
       std::move(dropped).Cancel();

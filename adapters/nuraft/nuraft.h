@@ -444,7 +444,9 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     if (type == ::nuraft::append_entries_request && !call.request->log_entries().empty()) {
       precedence_->OnAppend(call.node);
     }
-    if (type != ::nuraft::install_snapshot_request) return executor;
+    // After the last object, the follower expects heartbeats, which wait for the response.
+    if (type != ::nuraft::install_snapshot_request || NuRaftSnapshots::IsLast(*call.request))
+      return executor;
     const std::optional<::nuraft::raft_params> params = servers_.Parameters(call.group);
     return params.has_value() ? precedence_->OnObject(call.node, *params, executor) : executor;
   }

@@ -340,6 +340,23 @@ TEST(WriteFileTest, SenderWaitsIfTooMuchIsUnwritten) {
   EXPECT_EQ(taken, written);
 }
 
+// A writer of the application can pass on bytes that it has decompressed into its own buffer.
+TEST(WriteFileTest, BytesWithoutALeaseCanChangeAfterWrite) {
+  const TestDirectory directory;
+  std::vector<absl::AnyInvocable<void() &&>> work;
+  const std::unique_ptr<ContentWriter> writer =
+      WriteFile(directory.Path("a"), [&](auto added) { work.push_back(std::move(added)); });
+  std::string buffer = Content(4 * kMiB);
+  writer->Write(buffer, {}, [](const absl::Status& status) { EXPECT_TRUE(status.ok()); });
+  buffer.assign(buffer.size(), '-');
+  ASSERT_EQ(work.size(), 1u);
+  std::move(work[0])();
+  writer->Finish([](const absl::Status& status) { EXPECT_TRUE(status.ok()); });
+  ASSERT_EQ(work.size(), 2u);
+  std::move(work[1])();
+  EXPECT_TRUE(directory.Read("a") == Content(4 * kMiB));
+}
+
 // Reads, writes and releases memory on different threads, as a transport does.
 TEST(WriteFileTest, FileIsCopiedWithThreads) {
   const TestDirectory directory;

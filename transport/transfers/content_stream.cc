@@ -64,9 +64,9 @@ ContentReader::Done ContentSource::MakeDone() {
       absl::InternalError("the reader has dropped its callback"));
 }
 
-void ContentSource::ReadAhead() {
+void ContentSource::ReadUpTo(uint64_t offset) {
   inside_ = true;
-  while (!reading_ && !ended_ && status_.ok() && read_ - accepted_ < limits_->window()) {
+  while (!reading_ && !ended_ && status_.ok() && read_ < offset) {
     reading_ = true;
     const ContentShare::Scope share(limits_->share());
     reader_->Read(MakeDone());

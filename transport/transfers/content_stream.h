@@ -184,6 +184,11 @@ class ContentSource : public std::enable_shared_from_this<ContentSource> {
   // Takes the next bytes to send, at most `bytes_max`. They are valid until `*hold` is released.
   // Returns an empty string if there are none yet, or all were sent.
   absl::string_view Next(size_t bytes_max, Hold* hold);
+  // Reads a segment beyond the window if all bytes that were read are sent. For a receiver that has
+  // requested more, and reports what it has accepted only with its next request.
+  void ReadOnDemand() {
+    if (sent_ == read_ && read_ - accepted_ >= limits_->window()) ReadUpTo(read_ + 1);
+  }
   // Records that the receiver has accepted the first `offset` bytes. Returns false if it cannot
   // have done so.
   bool Accept(uint64_t offset);
@@ -217,7 +222,8 @@ class ContentSource : public std::enable_shared_from_this<ContentSource> {
   struct Segment;
 
   ContentReader::Done MakeDone();
-  void ReadAhead();
+  void ReadAhead() { ReadUpTo(accepted_ + limits_->window()); }
+  void ReadUpTo(uint64_t offset);
   void Skip();
   // Returns the next bytes that were read, at most `bytes_max`.
   absl::string_view Take(size_t bytes_max, Hold* hold);
@@ -243,7 +249,7 @@ class ContentSource : public std::enable_shared_from_this<ContentSource> {
   bool differs_ = false;
   bool ended_ = false;    // The reader has provided everything.
   bool reading_ = false;  // A Read is outstanding.
-  bool inside_ = false;   // ReadAhead is running.
+  bool inside_ = false;   // ReadUpTo is running.
 };
 
 // Queues received bytes until the writer takes them, one Write at a time.

@@ -129,6 +129,7 @@ void ServedTransfer::Replace(const std::string& reason, bool keep_content) {
 
 int64_t ServedTransfer::SendNext(bool may_send) {
   if (reads_.empty()) return -1;
+  if (may_send) parts_.source->ReadOnDemand();
   Hold hold;
   const absl::string_view bytes =
       may_send ? parts_.source->Next(read_bytes_max_, &hold) : absl::string_view();

@@ -198,6 +198,18 @@ TEST_F(TransferReceiverTest, ReadsGetAsMuchAsCallerAccepts) {
   EXPECT_EQ(Call("a/1/result/6"), TrailerOf("012345"));
 }
 
+TEST_F(TransferReceiverTest, OpenReadsAreAnsweredBeyondTheWindow) {
+  options_.memory_bytes_max = 1 << 20;
+  Open();
+  const std::string segment(60000, 's');
+  BeginDownload("a/1/header/0", 60000);
+  Call("a/1/read/0");
+  const std::string& second = Call("a/1/read/0");
+  Provide(segment);
+  Provide(segment);
+  EXPECT_TRUE(second == segment);
+}
+
 TEST_F(TransferReceiverTest, ReadOfEarlierAttemptGetsNoContent) {
   BeginDownload("a/1/header/0", 4);
   Call("a/1/read/0");
