@@ -47,6 +47,8 @@ class Keepalive {
   uint64_t RequestPing();
   // Returns true if the PING with this number, or a later one, has its PONG.
   bool HasPong(uint64_t ping) const { return pongs_ >= ping; }
+  // Returns the number of the last PING that has its PONG.
+  uint64_t pongs() const { return pongs_; }
 
   // Returns the last measured round-trip time; 0 if there is none.
   int64_t rtt_ns() const { return rtt_ns_; }

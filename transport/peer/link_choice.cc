@@ -1,9 +1,11 @@
 #include "transport/peer/link_choice.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "base/log.h"
 #include "transport/peer/session_table.h"
 
 namespace hawser {
@@ -35,6 +37,7 @@ void LinkChoice::Update(bool rdma_not_made) {
   facts.pinned = pinned_;
   facts.rdma_only = links_->rdma_only();
   facts.rdma_in_use = RdmaInUse();
+  facts.rdma_slow = slow_check_.slow();
   if (selection_.measure) {
     facts.grpc = measures_[LinkSet::IndexOf(LinkKind::kGrpc)];
     facts.rdma = measures_[LinkSet::IndexOf(LinkKind::kRdma)];
@@ -48,6 +51,7 @@ void LinkChoice::Update(bool rdma_not_made) {
     turn_->transitions()->Take(Machine::kSelector, static_cast<int>(was.state),
                                static_cast<int>(selection_.state));
   }
+  if (selection_.reason != LinkReason::kRdmaBest) RestartSlowCheck();
   if (selection_.measure && !was.measure) {
     for (int i = 0; i < LinkSet::kKinds; ++i) {
       measures_[i] = {};
@@ -58,7 +62,33 @@ void LinkChoice::Update(bool rdma_not_made) {
   if (selection_.again_ns != 0) turn_->WakeAt(selection_.again_ns);
 }
 
+void LinkChoice::CheckSlowRdma() {
+  Session* const grpc_link = links_->link(LinkKind::kGrpc);
+  Session* const rdma_link = links_->link(LinkKind::kRdma);
+  if (grpc_link == nullptr || rdma_link == nullptr) return;
+  Keepalive& grpc = grpc_link->keepalive();
+  Keepalive& rdma = rdma_link->keepalive();
+  if (compared_ping_ != 0 && grpc.HasPong(compared_ping_)) {
+    compared_ping_ = slow_check_.OnGrpcPong(grpc.rtt_ns()) ? grpc.RequestPing() : 0;
+  }
+  if (std::exchange(rdma_pongs_, rdma.pongs()) == rdma.pongs()) return;
+  FrameTally unacked = {rdma_link->frames().send().unacknowledged(), 0};
+  for (const Lane lane : kLanes) unacked.bytes += epochs_->send().unacked_bytes(lane);
+  const FrameTally received = {counters_->frames_received, counters_->frame_bytes_received};
+  if (slow_check_.OnRdmaPong(turn_->now_ns(), rdma.rtt_ns(), grpc.rtt_ns(), unacked, received)) {
+    rdma.RequestPing();
+    compared_ping_ = grpc.RequestPing();
+  }
+  if (!slow_check_.slow()) return;
+  Log(LogLevel::kWarning,
+      absl::StrCat("peer ", peer_, ": rdma is slower than grpc: a round trip takes ",
+                   rdma.rtt_ns() / 1000, " us instead of ", slow_check_.grpc_rtt_ns() / 1000,
+                   " us; messages use grpc until the rdma path has recovered"));
+  Update();
+}
+
 void LinkChoice::OnPong() {
+  if (selection_.reason == LinkReason::kRdmaBest) return CheckSlowRdma();
   if (!selection_.measure) return;
   for (int i = 0; i < LinkSet::kKinds; ++i) {
     if (pings_[i] == 0) continue;

@@ -13,15 +13,17 @@
 #include "transport/link/path_table.h"
 #include "transport/peer/link_set.h"
 #include "transport/peer/stream_epochs.h"
+#include "transport/status.h"
 #include "transport/stream/link_selector.h"
+#include "transport/stream/slow_rdma.h"
 #include "transport/stream/turn.h"
 #include "transport/types.h"
 #include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 
-// Collects the facts for Select (link_selector.h), measures both links before RDMA is used, and
-// remembers the result.
+// Collects the facts for Select (link_selector.h), measures both links before and while RDMA is
+// used, and remembers the result.
 //
 // An RDMA link needs the addresses of both nodes and a ticket, which are exchanged on the gRPC link
 // ("RDMA bootstrap" in docs/wire_format.md). The node with the lower id requests a ticket and makes
@@ -29,8 +31,15 @@ namespace hawser {
 // Each Peer has one instance. Loop thread only.
 class LinkChoice {
  public:
-  LinkChoice(const NodeShared* shared, NodeId peer, LinkSet* links, const StreamEpochs* epochs)
-      : shared_(shared), turn_(shared->turn), peer_(peer), links_(links), epochs_(epochs) {}
+  // `counters` counts the frames that arrive from the peer.
+  LinkChoice(const NodeShared* shared, NodeId peer, LinkSet* links, const StreamEpochs* epochs,
+             const PeerStatus* counters)
+      : shared_(shared),
+        turn_(shared->turn),
+        peer_(peer),
+        links_(links),
+        epochs_(epochs),
+        counters_(counters) {}
   LinkChoice(const LinkChoice&) = delete;
   LinkChoice& operator=(const LinkChoice&) = delete;
 
@@ -42,7 +51,10 @@ class LinkChoice {
     if (selection_.again_ns != 0 && turn_->now_ns() >= selection_.again_ns) Update();
   }
   // Forgets measurements. Must be called when a link is added.
-  void RestartMeasuring() { selection_.measure = false; }
+  void RestartMeasuring() {
+    selection_.measure = false;
+    RestartSlowCheck();
+  }
   // Handles the response to a PING, which may be part of a measurement.
   void OnPong();
   // Uses links of `kind` whenever there is one; kNone removes the restriction.
@@ -82,6 +94,12 @@ class LinkChoice {
 
  private:
   bool RdmaInUse() const;
+  // Passes a PONG to the SlowRdmaCheck, and leaves RDMA if its path is slow.
+  void CheckSlowRdma();
+  void RestartSlowCheck() {
+    slow_check_ = SlowRdmaCheck();
+    rdma_pongs_ = compared_ping_ = 0;
+  }
 
   // Ends the delay before the next attempt to use RDMA, because the paths have changed.
   void RetryNow() {
@@ -99,11 +117,15 @@ class LinkChoice {
   const NodeId peer_;
   LinkSet* const links_;
   const StreamEpochs* const epochs_;
+  const PeerStatus* const counters_;
   LinkKind pinned_ = LinkKind::kNone;
   LinkSelection selection_;
   // Measurements by kind. A ping number of 0 means that the measurement is complete.
   std::array<LinkMeasure, LinkSet::kKinds> measures_;
   std::array<uint64_t, LinkSet::kKinds> pings_{};
+  SlowRdmaCheck slow_check_;
+  uint64_t rdma_pongs_ = 0;     // The number of the last PONG on RDMA that the check has seen.
+  uint64_t compared_ping_ = 0;  // The PING on gRPC for which the check waits, or 0.
 
   PathTable paths_;
   TicketRequest request_;

@@ -35,7 +35,7 @@ Peer::Peer(NodeShared* shared, AdmissionControl* admission)
       calls_(shared, LimitsOf(turn_->options()), this),
       outbox_(shared, admission, &epochs_.send(), &calls_),
       links_(turn_, admission->node(), shared->incarnation ^ admission->node()),
-      choice_(shared, admission->node(), &links_, &epochs_),
+      choice_(shared, admission->node(), &links_, &epochs_, &counters_),
       meter_(turn_, &links_),
       drain_(turn_),
       logs_(turn_, &epochs_.send(), &receiver_, &response_timer_),

@@ -47,11 +47,26 @@ Choice LeaveRdma(const LinkFacts& facts, const LinkSelection& was, LinkReason re
   return {draining ? SelectorState::kDraining : SelectorState::kOnGrpc, reason};
 }
 
+// Chooses gRPC instead of an RDMA path that has become slow. A path that is slow only under load
+// passes the next measurement, so the delay is long, and doubles if the path is soon slow again.
+Choice LeaveSlowRdma(const Tuning& tuning, int64_t now_ns, LinkSelection* next) {
+  if (now_ns - next->since_ns >= tuning.rdma_flap_window_ms * kMs) next->slow_delay_ns = 0;
+  next->slow_delay_ns =
+      std::max(tuning.rdma_stable_ms * kMs,
+               std::min(2 * next->slow_delay_ns, tuning.rdma_quarantine_ms * kMs));
+  next->retry_ns = next->again_ns = now_ns + next->slow_delay_ns;
+  next->retry_reason = LinkReason::kRdmaSlower;
+  return {SelectorState::kBackingOff, LinkReason::kRdmaSlower};
+}
+
 // Chooses a link if both kinds are possible and none is pinned.
 Choice ChooseFreely(const Tuning& tuning, const LinkFacts& facts, LinkSelection* next) {
   const bool carries = next->state == SelectorState::kOnRdma ||
                        (next->state == SelectorState::kDraining && facts.rdma_in_use);
-  if (facts.rdma_up && carries) return {SelectorState::kOnRdma, LinkReason::kRdmaBest};
+  if (facts.rdma_up && carries) {
+    if (facts.rdma_slow) return LeaveSlowRdma(tuning, facts.now_ns, next);
+    return {SelectorState::kOnRdma, LinkReason::kRdmaBest};
+  }
   if (facts.now_ns < next->quarantined_until_ns) {
     next->again_ns = next->quarantined_until_ns;
     return {SelectorState::kQuarantined, LinkReason::kRdmaFlapping};

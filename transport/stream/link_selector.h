@@ -34,6 +34,7 @@ struct LinkFacts {
   bool rdma_only = false;  // Messages must not be sent on gRPC links.
   // True if messages are sent on RDMA, or if messages on RDMA are not acknowledged after a SWITCH.
   bool rdma_in_use = false;
+  bool rdma_slow = false;  // The RDMA path has become slow while it was used (SlowRdmaCheck).
   LinkMeasure grpc;
   LinkMeasure rdma;
   bool rdma_not_made = false;  // An attempt to make an RDMA link has failed.
@@ -55,8 +56,9 @@ struct LinkSelection {
 
   // The following members are only used by the next choice.
   bool rdma_up = false;
-  int64_t retry_ns = 0;  // RDMA is not tried before this time.
-  int64_t delay_ns = 0;  // The last delay, without jitter.
+  int64_t retry_ns = 0;       // RDMA is not tried before this time.
+  int64_t delay_ns = 0;       // The last delay, without jitter.
+  int64_t slow_delay_ns = 0;  // The last delay after a slow RDMA path was left.
   LinkReason retry_reason = LinkReason::kRdmaFailed;
   int64_t quarantined_until_ns = 0;
   std::array<int64_t, kFlapsMax> losses_ns{};  // When RDMA was lost, in ascending order.

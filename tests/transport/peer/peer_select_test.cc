@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "absl/strings/match.h"
 #include "tests/support/fake_node.h"
 #include "tests/support/test_messages.h"
 #include "transport/peer/peer.h"
@@ -155,6 +156,102 @@ TEST_F(PeerSelectTest, PinnedLinkIsReportedAsReason) {
   ASSERT_TRUE(a_->PinLink(2, LinkKind::kNone).ok());
   ASSERT_TRUE(RunUntil(SelectorState::kOnRdma, LinkReason::kRdmaBest));
   EXPECT_EQ(Status().ledger.lost_total().messages, 0u);
+}
+
+// Both nodes use RDMA. A round trip takes 100 us on gRPC.
+class SlowRdmaTest : public PeerSelectTest {
+ protected:
+  void SetUp() override {
+    options_.log_sink = [this](const LogLine& line) {
+      if (absl::StrContains(line.text, "rdma is slower than grpc")) ++log_lines_;
+    };
+    SlowRdma(0);
+    ASSERT_NO_FATAL_FAILURE(Open(true, true));
+    ASSERT_TRUE(RunUntil(SelectorState::kOnRdma, LinkReason::kRdmaBest));
+    cluster_.RunFor(1000);
+    ASSERT_EQ(Status().switches, 1u);
+  }
+  // Node 1 sends an append in each millisecond, unless 100 are waiting or in flight.
+  void SendFor(int64_t ms, size_t bytes) {
+    const std::string payload(bytes, 'x');
+    for (const int64_t end_ms = cluster_.now_ms() + ms; cluster_.now_ms() < end_ms;) {
+      if (sent_ - Status().ledger.acknowledged.messages < 100) {
+        ASSERT_EQ(a_->Send(2, 0, TestAppend(++sent_, payload).view()), SendResult::kAccepted);
+      }
+      cluster_.RunFor(1);
+      b_->raft.messages.clear();
+    }
+  }
+  void ExpectNoMove() {
+    EXPECT_EQ(Status().switches, 1u);
+    EXPECT_EQ(b_->Describe(1).switches, 1u);
+    EXPECT_EQ(Status().disconnects, 0u);
+    EXPECT_EQ(log_lines_, 0);
+  }
+
+  uint64_t sent_ = 0;
+  int log_lines_ = 0;
+};
+
+TEST_F(SlowRdmaTest, BusyStreamLeavesWithoutLossAndReturnsAfterTheRecovery) {
+  uint64_t received = 0;
+  b_->raft.on_message = [&](NodeId, GroupId, const MessageView& message, Lease*) {
+    EXPECT_EQ(message.index, ++received);
+  };
+  SlowRdma(5);
+  SendFor(3000, 1000);
+  EXPECT_EQ(Status().link, LinkKind::kGrpc);
+  EXPECT_EQ(Status().link_reason, LinkReason::kRdmaSlower);
+  EXPECT_EQ(b_->Describe(1).link, LinkKind::kGrpc);
+  cluster_.RunFor(120000);
+  EXPECT_EQ(Status().switches, 2u);
+  SlowRdma(0);
+  SendFor(31000, 10);
+  EXPECT_EQ(Status().link, LinkKind::kRdma);
+  cluster_.RunFor(100);
+  EXPECT_EQ(received, sent_);
+  EXPECT_EQ(Status().ledger.acknowledged.messages, sent_);
+  EXPECT_EQ(Status().disconnects, 0u);
+  EXPECT_EQ(log_lines_, 1);
+}
+
+TEST_F(SlowRdmaTest, IdleStreamLeaves) {
+  SlowRdma(40);
+  EXPECT_TRUE(RunUntil(SelectorState::kBackingOff, LinkReason::kRdmaSlower, 3000));
+  EXPECT_EQ(Status().disconnects, 0u);
+}
+
+TEST_F(SlowRdmaTest, StreamStaysAfterShortDisturbances) {
+  for (int i = 0; i < 10; ++i) {
+    SlowRdma(5);
+    cluster_.RunFor(1500);
+    SlowRdma(0);
+    cluster_.RunFor(300);
+  }
+  ExpectNoMove();
+}
+
+TEST_F(SlowRdmaTest, StreamStaysOnAFullLink) {
+  cluster_.network.SetBandwidth(Rdma(1), Rdma(2), 60 * 1000 * 1000);
+  cluster_.network.SetBuffered(Rdma(1), Rdma(2), true);
+  SendFor(6000, 100000);
+  EXPECT_GT(Status().links[1].rtt_us, 1000);
+  ExpectNoMove();
+}
+
+TEST_F(SlowRdmaTest, StreamStaysWithASlowHandler) {
+  b_->raft.on_message = [&](NodeId, GroupId, const MessageView&, Lease*) { b_->Spend(2 * kMs); };
+  SendFor(10000, 100);
+  EXPECT_GT(Status().links[1].rtt_us, 1000);
+  ExpectNoMove();
+}
+
+TEST_F(SlowRdmaTest, StreamStaysWhileAProcessPausesRepeatedly) {
+  for (int i = 0; i < 40; ++i) {
+    (i < 20 ? a_ : b_)->Spend(300 * kMs);
+    cluster_.RunFor(301);
+  }
+  ExpectNoMove();
 }
 
 // Node 1 has the policy LinkPolicy::kRdma.

@@ -114,6 +114,35 @@ TEST_F(LinkSelectorTest, RoundTripsAreIgnoredWhileRdmaIsSelected) {
   Expect(SelectorState::kOnRdma, LinkReason::kRdmaBest, LinkKind::kRdma);
 }
 
+TEST_F(LinkSelectorTest, SlowRdmaIsLeftForLongerEachTimeUnlessItHasWorkedForLong) {
+  GoOnRdma();
+  const auto leave_for = [this](int64_t ms) {
+    facts_.rdma_slow = true;
+    Step();
+    facts_.rdma_slow = false;
+    Step(ms - 1);
+    Expect(SelectorState::kBackingOff, LinkReason::kRdmaSlower, LinkKind::kGrpc);
+    EXPECT_EQ(choice_.again_ns, facts_.now_ns + kMs);
+    Step();
+    Expect(SelectorState::kOnRdma, LinkReason::kRdmaBest, LinkKind::kRdma);
+  };
+  for (const int64_t seconds : {10, 20, 40, 80, 160, 300, 300}) leave_for(1000 * seconds);
+  Step(tuning_.rdma_flap_window_ms);
+  leave_for(10000);
+}
+
+TEST_F(LinkSelectorTest, SlowRdmaStaysIfItIsPinnedOrTheOnlyLink) {
+  GoOnRdma();
+  facts_.rdma_slow = true;
+  facts_.pinned = LinkKind::kRdma;
+  Step();
+  Expect(SelectorState::kOnRdma, LinkReason::kPinned, LinkKind::kRdma);
+  facts_.pinned = LinkKind::kNone;
+  facts_.grpc_up = false;
+  Step();
+  Expect(SelectorState::kOnRdma, LinkReason::kOnlyLink, LinkKind::kRdma);
+}
+
 TEST_F(LinkSelectorTest, FailedRdmaIsReplacedByGrpcAndRetriedLater) {
   GoOnRdma();
   LoseRdma();
