@@ -201,9 +201,10 @@ struct Options {
   bool merge_runs = false;
 
   // The queueing delay that appends and content may cause before this node sends less of them at a
-  // time. Heartbeats can wait 4/3 of it. Slow or long links get up to 15 ms in any case. Use about
-  // 10 ms if the event loops of the nodes often wait that long for a thread, as in a busy Go
-  // program: such a wait looks like a queue, and reduces the rate of large entries.
+  // time. Heartbeats can wait 4/3 of it. Long links get up to 15 ms in any case, and links below
+  // 330 Mbit/s get what keeps them full, from 3 to 15 ms. Use about 10 ms if the event loops of the
+  // nodes often wait that long for a thread, as in a busy Go program: such a wait looks like a
+  // queue, and reduces the rate of large entries.
   uint32_t queue_delay_us = 750;
 
   // Replaces a leader as soon as a majority of the voters has evidence that it has gone, instead of

@@ -56,7 +56,11 @@ class ReceiveSequence {
   // Records that all frames up to `sequence` are consumed: the handler has returned for their
   // messages.
   void OnConsumed(uint32_t sequence, size_t frame_bytes, int64_t now_ns) {
-    if (consumed_ == acked_) oldest_ns_ = now_ns;
+    if (consumed_ == acked_) {
+      oldest_ns_ = now_ns;
+      acked_frame_ns_ = newest_ns_ == 0 ? now_ns : newest_ns_;
+    }
+    newest_ns_ = now_ns;
     consumed_ = sequence;
     unacked_bytes_ += frame_bytes;
   }
@@ -66,12 +70,16 @@ class ReceiveSequence {
 
   // Returns true if an acknowledgement must be sent even if there is no other frame to send.
   bool AckDue(int64_t now_ns) const {
-    return consumed_ != acked_ &&
-           (consumed_ - acked_ >= tuning_.ack_frames_max ||
-            unacked_bytes_ >= tuning_.ack_bytes_max || now_ns >= AckDeadline());
+    if (consumed_ == acked_) return false;
+    if (consumed_ - acked_ >= tuning_.ack_frames_max || now_ns >= AckDeadline()) return true;
+    if (unacked_bytes_ < tuning_.ack_bytes_max / 4) return false;
+    if (unacked_bytes_ >= tuning_.ack_bytes_max) return true;
+    // On a slow link, the sender must queue as much as arrives between two acknowledgements. Its
+    // frames are small there. A single frame is more likely to get a response soon.
+    return consumed_ - acked_ > 1 && now_ns - acked_frame_ns_ >= tuning_.ack_delay_ms * kMs / 5;
   }
-  // Returns when AckDue becomes true if no further frame is consumed; the maximum value if
-  // everything is acknowledged.
+  // Returns when the acknowledgement must be sent at the latest; the maximum value if everything is
+  // acknowledged.
   int64_t AckDeadline() const {
     return consumed_ == acked_ ? kNever : oldest_ns_ + tuning_.ack_delay_ms * kMs;
   }
@@ -91,7 +99,10 @@ class ReceiveSequence {
   uint32_t consumed_;
   uint32_t acked_;
   size_t unacked_bytes_ = 0;
+  // When frames were consumed: the last acknowledged one, the one after it, and the last one.
+  int64_t acked_frame_ns_ = 0;
   int64_t oldest_ns_ = 0;
+  int64_t newest_ns_ = 0;
 };
 
 // How many units of credit must be left after a frame was sent, by its type. The last units are

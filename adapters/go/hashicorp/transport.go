@@ -104,8 +104,8 @@ var errClosed = &hawser.CallError{Status: hawser.Unavailable, Text: "the transpo
 // reached, or whose address is outdated, with hawser.IDOf of its address.
 //
 // The default of queue_delay_us is 10000 here, because a wait for Go's scheduler would otherwise look
-// like a queue in the network. Heartbeats and votes therefore wait up to about 10 ms on a full link,
-// and 20 ms on a slow one. New refuses the option merge_runs, and ignores message_entries_max.
+// like a queue in the network. Heartbeats and votes therefore wait up to about 10 ms on a full link.
+// New refuses the option merge_runs, and ignores message_entries_max.
 func New(address string, options hawser.Options) (*Transport, error) {
 	options.Listen = cmp.Or(options.Listen, address)
 	if !hasPort0(address) {

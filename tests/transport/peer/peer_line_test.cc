@@ -21,7 +21,8 @@ struct Line {
   size_t append_bytes;
   // The requirements after the first seconds.
   double share_min;
-  int64_t heartbeat_ms_max;  // In addition to half of a round trip.
+  int64_t heartbeat_ms_max;          // In addition to half of a round trip.
+  bool acknowledges_seldom = false;  // Only after 64 KiB or 5 ms, as version 0.2.2 does.
 };
 
 std::ostream& operator<<(std::ostream& out, const Line& line) { return out << line.name; }
@@ -32,7 +33,9 @@ TEST_P(PeerLineTest, BandwidthIsUsedAndHeartbeatsAreOnTime) {
   const Line& line = GetParam();
   FakeCluster cluster;
   FakeNode* const a = cluster.Add(1);
-  FakeNode* const b = cluster.Add(2);
+  Options options = FakeOptions(2);
+  if (line.acknowledges_seldom) options.tuning.ack_bytes_max *= 4;
+  FakeNode* const b = cluster.Add(options);
   for (const auto& [from, to] : {std::make_pair(1, 2), std::make_pair(2, 1)}) {
     cluster.network.SetBandwidth(FakeAddress(from), FakeAddress(to), line.bytes_per_second);
     cluster.network.SetBuffered(FakeAddress(from), FakeAddress(to), true);
@@ -70,7 +73,9 @@ TEST_P(PeerLineTest, BandwidthIsUsedAndHeartbeatsAreOnTime) {
   run(8);
   const int64_t first_ms = std::exchange(longest_ms, 0);
   bytes = 0;
-  const int64_t seconds = line.bytes_per_second > 50000000 ? 4 : 60;
+  const int64_t seconds = line.bytes_per_second > 50000000  ? 4
+                          : line.bytes_per_second > 5000000 ? 20
+                                                            : 60;
   run(seconds);
   const double share = static_cast<double>(bytes) / static_cast<double>(seconds) /
                        static_cast<double>(line.bytes_per_second);
@@ -87,7 +92,10 @@ INSTANTIATE_TEST_SUITE_P(
     ::testing::Values(Line{"10 Mbit/s, 1 ms", 1250000, 1, 1000, 0.9, 100},
                       Line{"10 Mbit/s, 1 ms, 1 MB appends", 1250000, 1, 1000000, 0.9, 100},
                       Line{"2 Mbit/s, 20 ms", 250000, 20, 1000, 0.9, 250},
-                      Line{"100 Mbit/s, 10 ms", 12500000, 10, 10000, 0.9, 50},
+                      Line{"100 Mbit/s, 1 MB appends", 12500000, 0, 1000000, 0.98, 10},
+                      Line{"100 Mbit/s, 1 ms", 12500000, 1, 10000, 0.98, 10},
+                      Line{"100 Mbit/s, few ACKs", 12500000, 1, 1000000, 0.98, 30, true},
+                      Line{"100 Mbit/s, 10 ms", 12500000, 10, 10000, 0.98, 15},
                       Line{"10 Mbit/s, 400 ms", 1250000, 400, 1000, 0.8, 300},
                       Line{"1 Gbit/s, 1 ms", 125000000, 1, 100000, 0.9, 20},
                       Line{"1 Gbit/s, 10 ms", 125000000, 10, 100000, 0.9, 20},

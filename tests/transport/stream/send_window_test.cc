@@ -15,6 +15,13 @@ class SendWindowTest : public ::testing::Test {
     window_.OnAck(sequence_, now_ns_);
   }
 
+  // Like RoundTrip, but earlier frames are acknowledged in each millisecond.
+  void SteadyRoundTrip(int64_t ms) {
+    window_.OnLimit();
+    window_.OnSent(++sequence_, now_ns_);
+    for (int64_t i = 1; i <= ms; ++i) window_.OnAck(sequence_ - (i < ms ? 1 : 0), now_ns_ += kMs);
+  }
+
   SendWindow window_{kMs * 3 / 4};
   uint32_t sequence_ = 0xfffffffe;  // Overflows during the tests.
   int64_t now_ns_ = 1000 * kMs;
@@ -70,6 +77,29 @@ TEST_F(SendWindowTest, WindowOfFastNetworkFollowsTheChosenDelay) {
   EXPECT_EQ(window_.bytes(), before);
   RoundTrip(15);
   EXPECT_EQ(window_.bytes(), before - before / 4);
+}
+
+TEST_F(SendWindowTest, SlowPathQueuesOnlyForThePausesBetweenAcknowledgements) {
+  window_ = SendWindow(10 * kMs);
+  window_.OnPong(kMs);
+  RoundTrip(10);
+  const size_t before = window_.bytes();
+  EXPECT_GT(before, SendWindow::kStartBytes);
+  for (int i = 0; i < 30; ++i) SteadyRoundTrip(15);
+  EXPECT_EQ(window_.bytes(), SendWindow::kFloorBytes);
+  EXPECT_EQ(window_.frame_bytes_max(), 8u * 1024);
+  EXPECT_EQ(window_.write_bytes_max(), 16u * 1024);
+  RoundTrip(10);
+  EXPECT_GT(window_.bytes(), SendWindow::kFloorBytes);
+}
+
+TEST_F(SendWindowTest, SingleSlowRoundTripsDoNotMakeWritesSmall) {
+  window_.OnPong(kMs);
+  for (int i = 0; i < 40; ++i) {
+    SteadyRoundTrip(i % 4 == 0 ? 1 : 10);
+    EXPECT_GE(window_.write_bytes_max(), 256u * 1024);
+    EXPECT_GT(window_.frame_bytes_max(), window_.bytes() / 4);
+  }
 }
 
 TEST_F(SendWindowTest, JitterOfLongPathIsAccepted) {

@@ -118,6 +118,25 @@ TEST(ReceiveSequenceTest, AckIsDueAfterMaximumNumberOfBytes) {
   EXPECT_FALSE(receive.AckDue(0));
 }
 
+TEST(ReceiveSequenceTest, QuarterOfTheBytesIsAcknowledgedIfItsFramesArriveSlowly) {
+  ReceiveSequence receive(kTuning);
+  const auto is_due_after = [&](size_t bytes, int64_t now_ns) {
+    receive.OnFrame(receive.received() + 1);
+    receive.OnConsumed(receive.received(), bytes, now_ns);
+    return receive.AckDue(now_ns);
+  };
+  EXPECT_FALSE(is_due_after(200, 10 * kMs));
+  EXPECT_FALSE(is_due_after(49, 11 * kMs));
+  EXPECT_TRUE(is_due_after(1, 11 * kMs));
+  receive.TakeAck();
+  EXPECT_FALSE(is_due_after(250, 11 * kMs));
+  EXPECT_FALSE(is_due_after(250, 12 * kMs - 1)) << "the link is fast";
+  receive.TakeAck();
+  EXPECT_FALSE(is_due_after(250, 13 * kMs)) << "there is only one frame";
+  EXPECT_TRUE(is_due_after(1, 13 * kMs));
+  EXPECT_EQ(receive.AckDeadline(), 18 * kMs) << "an earlier timer would wake the event loop";
+}
+
 TEST(ReceiveSequenceTest, FramesThatWaitForASwitchAreNotAcknowledged) {
   ReceiveSequence receive(kTuning);
   receive.OnFrame(1);
