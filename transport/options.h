@@ -214,7 +214,8 @@ struct Options {
   // firewall that rejects: kDirect would take their refusal for the end of the leader.
   FastElection fast_election = FastElection::kOff;
   // With fast_election, a peer counts as gone after this silence. Must be at least 1.2 times the
-  // lease of the Raft's leader. A leader that pauses for 100 ms less than this can be replaced.
+  // lease of the Raft's leader. A leader whose process pauses for 100 ms less than this can be
+  // replaced. An application that polls late does not count as paused for up to peer_silent_ms.
   uint32_t peer_suspect_ms = 600;
 
   // The limit for the memory of all peers and groups together (docs/production.md). A queue that

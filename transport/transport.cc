@@ -20,6 +20,7 @@
 #include "transport/link/recording/link_recorder.h"
 #include "transport/memory/checked_hold.h"
 #include "transport/node/node.h"
+#include "transport/node/watchdog.h"
 
 namespace hawser {
 namespace {
@@ -143,6 +144,11 @@ Options WithSilenceFloor(Options options) {
   return options;
 }
 
+// Returns true if peers would take an application that polls late for a process that has gone.
+bool NeedsWatchdog(const Options& options) {
+  return options.loop_mode == LoopMode::kPoll && options.fast_election != FastElection::kOff;
+}
+
 std::vector<LinkProvider*> ProvidersOf(const Links& links) {
   std::vector<LinkProvider*> providers = {links.grpc.get()};
   if (links.rdma != nullptr) providers.push_back(links.rdma.get());
@@ -173,6 +179,8 @@ struct Transport::Impl {
                              compression_thread.executor(), training_thread.executor(),
                              [this] { link_poller.Wake(); }, PayloadHash())),
         node(options, PartsOf(handler)) {}
+  // The watchdog's thread uses the node, and the node uses the watchdog's timer.
+  ~Impl() { watchdog.Stop(); }
 
   NodeParts PartsOf(RaftHandler* handler) {
     NodeParts parts;
@@ -183,6 +191,7 @@ struct Transport::Impl {
     parts.rdma_absent = links.rdma_absent;
     parts.recorder = recorder.get();
     parts.compressor = compressor.get();
+    if (NeedsWatchdog(options)) parts.set_watchdog = [this](int64_t ns) { watchdog.Set(ns); };
     parts.incarnation = RandomIncarnation();
     return parts;
   }
@@ -197,6 +206,7 @@ struct Transport::Impl {
   OneThread compression_thread;
   OneThread training_thread;
   const std::unique_ptr<PayloadCompressor> compressor;  // Null if payloads are never compressed.
+  Watchdog watchdog;
   Node node;
 };
 
@@ -213,6 +223,12 @@ absl::StatusOr<std::unique_ptr<Transport>> Transport::Create(const Options& opti
   auto impl = std::make_unique<Impl>(WithSilenceFloor(own), handler, *std::move(links));
   if (impl->compressor != nullptr && !impl->compression_thread.Start()) {
     return absl::ResourceExhaustedError("cannot start a thread for the option compression");
+  }
+  Node* const node = &impl->node;
+  if (NeedsWatchdog(own) && !impl->watchdog.Start([node] { return node->ShowLife(); })) {
+    Log(LogLevel::kWarning,
+        "there is no thread or file descriptor left for signs of life; with fast_election, a "
+        "leader that polls late can be replaced");
   }
   return std::unique_ptr<Transport>(new Transport(std::move(impl)));
 }

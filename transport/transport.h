@@ -274,7 +274,8 @@ class Transport {
   // Runs callbacks, sends queued messages, and returns the number of events that were handled. If
   // there is nothing to do, waits until `deadline`; absl::InfinitePast() means not to wait.
   // Different threads can call Poll, one at a time. Returns -1 without doing anything if another
-  // thread is inside Poll, or in LoopMode::kThread.
+  // thread is inside Poll, or in LoopMode::kThread. With Options::fast_election, a thread of the
+  // transport sends signs of life while the next call is late (docs/elections.md).
   int Poll(absl::Time deadline);
 
   // Like Poll without waiting, for applications that watch WaitFd. Returns true if work may be

@@ -14,6 +14,7 @@
 #include "tests/support/address_space_limit.h"
 #include "tests/support/recording_raft.h"
 #include "tests/support/resident_bytes.h"
+#include "tests/support/wait_until.h"
 #include "transport/content_io.h"
 #include "transport/transport.h"
 
@@ -76,6 +77,30 @@ TEST_F(ShortageTest, StartWithoutAThreadFailsAndStopsTheTransport) {
   const AddressSpaceLimit limit(kLittle);
   EXPECT_TRUE(absl::IsResourceExhausted((*transport)->Start()));
   EXPECT_EQ((*transport)->Send(2, 0, MessageView()), SendResult::kStopped);
+}
+
+TEST_F(ShortageTest, FastElectionWorksWithoutAThreadForSignsOfLife) {
+  Options options;
+  options.cluster_id = "test";
+  options.link_policy = LinkPolicy::kGrpc;
+  options.loop_mode = LoopMode::kPoll;
+  options.fast_election = FastElection::kOn;
+  std::string log;
+  options.log_sink = [&](const LogLine& line) { log += std::string(line.text); };
+  RecordingRaft raft;
+  std::vector<std::unique_ptr<Transport>> nodes;
+  for (options.node_id = 1; options.node_id <= 2; ++options.node_id) {
+    const AddressSpaceLimit limit(2 * kLittle);
+    nodes.push_back(Transport::Create(options, &raft).value());
+  }
+  EXPECT_NE(log.find("no thread or file descriptor left"), std::string::npos) << log;
+  ASSERT_TRUE(nodes[0]->AddPeer(2, {nodes[1]->listen_address()}).ok());
+  ASSERT_TRUE(nodes[1]->AddPeer(1, {}).ok());
+  ASSERT_TRUE(nodes[0]->Start().ok() && nodes[1]->Start().ok());
+  EXPECT_TRUE(WaitUntil([&] {
+    for (const auto& node : nodes) node->PollOnce();
+    return nodes[0]->Describe().peers.at(0).state == PeerState::kUp;
+  }));
 }
 
 TEST_F(ShortageTest, FunctionsWithoutAThreadRunAtTheEnd) {

@@ -17,6 +17,9 @@ constexpr size_t kActivePeersMax = 1024;
 // How many peers on demand may start to connect in each period.
 constexpr size_t kDialsMax = 64;
 constexpr int64_t kDialPeriodNs = 50 * kMs;
+// How long after a beat the event loop counts as late. Two beats and this time must be less than
+// the smallest Options::peer_suspect_ms, because the last sign of life can be a PONG.
+constexpr int64_t kLateNs = 50 * kMs;
 
 }  // namespace
 
@@ -278,6 +281,31 @@ void Core::RunTimers(bool has_read) {
   elections_.Tick();
   log_sweep_.Tick();
   TrimMemory();
+  if (shared_.set_watchdog) PostponeWatchdog();
+}
+
+void Core::PostponeWatchdog() {
+  if (watchdog_ns_ != kNever && turn_.now_ns() < watchdog_ns_ - kLateNs) return;
+  const bool needed =
+      std::any_of(shared_.peers.begin(), shared_.peers.end(),
+                  [](const auto& entry) { return entry.second->NeedsSignsOfLife(); });
+  SetWatchdog(needed ? turn_.BeatAfter(turn_.now_ns()) + kLateNs : kNever);
+}
+
+void Core::SetWatchdog(int64_t due_ns) {
+  if (std::exchange(watchdog_ns_, due_ns) != due_ns) shared_.set_watchdog(due_ns);
+}
+
+void Core::ShowLife(const std::atomic<bool>& turning) {
+  if (turn_.now_ns() < watchdog_ns_) return;
+  // The peers must find out about an event loop that never runs again.
+  if (turn_.now_ns() - watchdog_ns_ >= turn_.options().peer_silent_ms * kMs) {
+    return SetWatchdog(kNever);
+  }
+  for (const auto& [node, peer] : shared_.peers) {
+    if (turning.load(std::memory_order_relaxed)) return;
+    if (peer->NeedsSignsOfLife()) peer->SendSignsOfLife();
+  }
 }
 
 void Core::TrimMemory() {
@@ -303,6 +331,7 @@ bool Core::HasPeerOnGrpc() const {
 
 void Core::Shutdown() {
   stopped_ = true;
+  SetWatchdog(kNever);
   transfers_->Shutdown();
   for (const auto& [node, peer] : shared_.peers) peer->LoseAll(LossReason::kStopped);
   sessions_.CloseAll(CloseReason::kLocalStop, "the transport has stopped");

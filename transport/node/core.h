@@ -136,6 +136,9 @@ class Core {
   bool GrpcHasWork() const { return shared_.grpc->HasWork(); }
   // Returns true if FinishTurn has Holds to release.
   bool has_due_holds() const { return shared_.messages->has_due_holds(); }
+  // Sends signs of life between two turns if the next one is late, and stops as soon as `turning`
+  // is true. Runs no code of the application.
+  void ShowLife(const std::atomic<bool>& turning);
   void Shutdown();
   // Releases Holds until none is due. REQUIRES: no message is accepted any more.
   void ReleaseAllHolds() {
@@ -162,6 +165,9 @@ class Core {
   // Implements NodeShared::admit.
   CloseReason Admit(const Hello& hello);
   void RunTimers(bool has_read);
+  // Moves the watchdog behind the next beat, or stops it if no peer needs signs of life.
+  void PostponeWatchdog();
+  void SetWatchdog(int64_t due_ns);
   // Releases the Holds that are due, and lets the peers send.
   void ReleaseAndSend();
   // Frees the memory that a burst has left.
@@ -186,6 +192,7 @@ class Core {
   absl::flat_hash_map<NodeId, IdlePeer> idle_;
   int64_t trim_ns_ = 0;           // When the peers are trimmed next.
   int64_t dials_renewed_ns_ = 0;  // When dials_left_ is renewed next.
+  int64_t watchdog_ns_ = kNever;  // From when the event loop counts as late.
   size_t dials_left_ = 0;
   bool started_ = false;
   bool stopped_ = false;

@@ -131,6 +131,12 @@ bool Loop::WriteDuringSleep(AdmissionControl* admission, Lane lane, GroupId grou
   return written;
 }
 
+void Loop::ShowLife() {
+  const LogScope log(core_->turn()->options().node_id, &core_->turn()->options().log_sink);
+  core_->ShowLife(turning_);
+  if (core_->GrpcHasWork() || core_->has_due_holds()) links_->Wake();
+}
+
 void Loop::EndTurn(bool* more) {
   unsent_ = false;
   if (sleeps_on_fd_.load(std::memory_order_relaxed)) {

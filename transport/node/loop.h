@@ -75,6 +75,9 @@ class Loop final : public LoopThread, public LinkAcceptor {
   // loop's own thread a wake-up. Runs no callback. Must not be called on the loop thread.
   bool WriteDuringSleep(AdmissionControl* admission, Lane lane, GroupId group,
                         const MessageView& message, Hold hold);
+  // Sends signs of life if the next turn is late. REQUIRES: the calling thread has entered between
+  // turns.
+  void ShowLife();
   // Closes everything if Stop was called. If another thread is the loop thread, that thread does
   // it. REQUIRES: the calling thread is no visitor.
   void RunDownIfStopped();

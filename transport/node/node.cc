@@ -313,6 +313,14 @@ bool Node::SendTogether(absl::FunctionRef<void()> send) {
   return true;
 }
 
+bool Node::ShowLife() {
+  Visit visit(this);
+  if (state_.load() != State::kRunning) return true;
+  if (!visit.TryEnterLoop()) return false;
+  loop_.ShowLife();
+  return true;
+}
+
 bool Node::DescribeHere(TransportStatus* status) {
   Visit visit(this);
   const bool idle = state_.load() == State::kNew || loop_.ended();

@@ -103,6 +103,10 @@ class Node final {
   // See Transport::SendTogether.
   bool SendTogether(absl::FunctionRef<void()> send);
 
+  // Sends signs of life if the application is late with its next turn. Returns false if another
+  // thread uses the event loop. LoopMode::kPoll only. Must not be called on the loop thread.
+  bool ShowLife();
+
   // Makes Turn return if it waits.
   void Wake();
   // Runs one turn of the event loop. See Transport::Poll for the result. LoopMode::kPoll only.

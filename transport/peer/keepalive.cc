@@ -31,6 +31,10 @@ void Keepalive::SendSignOfLife() {
                                                                            : kPingIntervalNs;
   // Tick runs a little after each beat. It must not find this time still ahead, and skip the sign.
   next_sign_ns_ = turn_->BeatAfter(turn_->now_ns() + interval_ns - Turn::kBeatNs);
+  SendAck();
+}
+
+void Keepalive::SendAck() {
   if (frames_->SendControl(FrameType::kAck, "")) frames_->Flush();
 }
 

@@ -41,6 +41,8 @@ class Keepalive {
   void SkipPing() { skips_ping_ = true; }
   // Sends an ACK if one is due, or if none was sent for some time. For turns that take long.
   void ShowLife();
+  // Sends an ACK now, if there is credit for it.
+  void SendAck();
 
   // Sends a PING now, or when the outstanding PING has its PONG. Returns a number for
   // HasPong().

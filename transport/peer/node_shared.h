@@ -41,6 +41,8 @@ struct NodeParts {
   std::string rdma_absent;                  // Why the node has no RDMA, for people.
   LinkRecorder* recorder = nullptr;         // Records every frame. Can be nullptr.
   PayloadCompressor* compressor = nullptr;  // nullptr if payloads are never compressed.
+  // Calls Watchdog::Set of the watchdog that calls Node::ShowLife. Empty if there is none.
+  std::function<void(int64_t due_ns)> set_watchdog;
   // Must outlive the node, because executors may use it to check deadlines.
   const Clock* clock = SystemClock();
   uint64_t incarnation = 0;                    // Random, not 0, and different at each start.

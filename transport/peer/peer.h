@@ -147,6 +147,14 @@ class Peer {
   bool lacks_fast_election() const {
     return links_.remote_incarnation() != 0 && !liveness_.watches();
   }
+  // Returns true if the peer is connected, and takes the silence of this node as evidence.
+  bool NeedsSignsOfLife() const { return liveness_.watches() && !links_.empty(); }
+  // Sends an ACK on each link. Reads nothing, and runs no code of the application.
+  void SendSignsOfLife() {
+    for (Session* link : links_.links()) {
+      if (link != nullptr) link->keepalive().SendAck();
+    }
+  }
   // Implements Succession::RoundTrip.
   std::optional<int64_t> VoterRoundTripNs() const;
   // Sends as many of the reports as there is credit for.

@@ -150,6 +150,8 @@ TEST_F(LeaderWatchTest, ClosedLeaderIsReplacedEachTime) {
 
 TEST_F(LeaderWatchTest, SilentLeaderIsReplacedOnlyByMajority) {
   settings_.io.transport.peer_suspect_ms = 600;
+  // A server whose loop is frozen becomes silent after this time.
+  settings_.io.transport.peer_silent_ms = 3000;
   ASSERT_NO_FATAL_FAILURE(Start());
   const raft_term term = leader_->server()->current_term;
   frozen_ = {leader_, followers_[1]};
