@@ -84,6 +84,18 @@ TEST_F(LatePollTest, NodeIsHeardWithoutCallbacksUntilItsLoopHasHungForLong) {
       << "the signs of life must begin again";
 }
 
+// The node reads no grants, so its messages use up the credit that regular signs of life need.
+TEST_F(LatePollTest, NodeThatOnlySendsIsHeard) {
+  const absl::Time start = absl::Now();
+  const MessageView vote = TestMessage(MessageType::kVote);
+  ASSERT_TRUE(WaitUntil([&] {
+    for (int i = 0; i < 20; ++i)
+      late_.transport->SendTogether([&] { late_.transport->Send(2, 0, vote); });
+    return peer_.silent.load();
+  }));
+  EXPECT_GE(absl::Now() - start, absl::Milliseconds(kSuspectMs + 700));
+}
+
 TEST(WatchdogTest, FunctionRunsOnlyFromTheTimeThatWasSetLast) {
   std::atomic<int> calls{0};
   Watchdog watchdog;

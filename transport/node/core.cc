@@ -281,10 +281,11 @@ void Core::RunTimers(bool has_read) {
   elections_.Tick();
   log_sweep_.Tick();
   TrimMemory();
-  if (shared_.set_watchdog) PostponeWatchdog();
+  watchdog_is_stale_ = shared_.set_watchdog != nullptr;
 }
 
 void Core::PostponeWatchdog() {
+  watchdog_is_stale_ = false;
   if (watchdog_ns_ != kNever && turn_.now_ns() < watchdog_ns_ - kLateNs) return;
   const bool needed =
       std::any_of(shared_.peers.begin(), shared_.peers.end(),

@@ -136,6 +136,11 @@ class Core {
   bool GrpcHasWork() const { return shared_.grpc->HasWork(); }
   // Returns true if FinishTurn has Holds to release.
   bool has_due_holds() const { return shared_.messages->has_due_holds(); }
+  // Must be called after FinishTurn in turns that read the links. An application that only sends
+  // is late.
+  void OnPolled() {
+    if (watchdog_is_stale_) PostponeWatchdog();
+  }
   // Sends signs of life between two turns if the next one is late, and stops as soon as `turning`
   // is true. Runs no code of the application.
   void ShowLife(const std::atomic<bool>& turning);
@@ -190,9 +195,10 @@ class Core {
   LogSweep log_sweep_{&shared_};
   std::vector<std::unique_ptr<Peer>> removed_;  // Deleted at the end of the turn.
   absl::flat_hash_map<NodeId, IdlePeer> idle_;
-  int64_t trim_ns_ = 0;           // When the peers are trimmed next.
-  int64_t dials_renewed_ns_ = 0;  // When dials_left_ is renewed next.
-  int64_t watchdog_ns_ = kNever;  // From when the event loop counts as late.
+  int64_t trim_ns_ = 0;             // When the peers are trimmed next.
+  int64_t dials_renewed_ns_ = 0;    // When dials_left_ is renewed next.
+  int64_t watchdog_ns_ = kNever;    // From when the event loop counts as late.
+  bool watchdog_is_stale_ = false;  // True if timers have run since PostponeWatchdog.
   size_t dials_left_ = 0;
   bool started_ = false;
   bool stopped_ = false;

@@ -83,6 +83,7 @@ int Loop::RunTurn(int64_t deadline_ns, bool* more) {
     core_->turn()->set_now(clock_->NowNs());
     TakeInbox();
     core_->FinishTurn();
+    core_->OnPolled();
   }
   if (unsent_ || deadline_ns > core_->turn()->now_ns()) spinner_.Restart();
   const bool returns_soon = more != nullptr || !sleeps_on_fd_.load(std::memory_order_relaxed);
@@ -95,6 +96,7 @@ int Loop::RunTurn(int64_t deadline_ns, bool* more) {
     spinner_.Restart();
   }
   core_->FinishTurn(/*has_read=*/true);
+  core_->OnPolled();
   EndTurn(more);
   return events;
 }

@@ -219,7 +219,7 @@ void FrameSender::SendQueued(bool switching) {
     const uint64_t lane_before = bytes_sent_;
     SendLane(lane, switching, write_bytes_max, &first_in_write);
     if (lane == Lane::kUrgent && bytes_sent_ != lane_before) {
-      write_bytes_max = kWriteBytesMaxAfterUrgent;
+      write_bytes_max = std::min(write_bytes_max, kWriteBytesMaxAfterUrgent);
     }
   }
 }

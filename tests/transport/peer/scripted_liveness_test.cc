@@ -131,7 +131,7 @@ TEST_F(ScriptedLivenessTest, PingLeavesBeforeNextMessageIsHandled) {
 TEST_F(ScriptedLivenessTest, SlowAcknowledgementsShrinkWhatIsInFlight) {
   ScriptedLink* const link = Open();
   link->acknowledges = false;
-  for (int i = 0; i < 200; ++i) Send(TestAppend(i, std::string(7000, 'x')).view());
+  for (int i = 0; i < 200; ++i) Send(TestAppend(i, std::string(8000, 'x')).view());
   Settle();
   for (int round = 0; round < 5; ++round) {
     RunFor(150);
