@@ -103,8 +103,10 @@ void GrpcConnection::Connect(int64_t now_ns) {
   const std::string host_name = connector_->host_name();
   connector_.reset();
   socklen_t bytes = sizeof(remote_.storage);
-  getpeername(socket, reinterpret_cast<sockaddr*>(&remote_.storage), &bytes);
+  const bool connected =
+      getpeername(socket, reinterpret_cast<sockaddr*>(&remote_.storage), &bytes) == 0;
   MakeStream(socket, host_name);
+  if (!connected) Fail(CloseReason::kLinkError, "the peer reset the connection");
 }
 
 void GrpcConnection::MakeStream(int socket, const std::string& host_name) {
