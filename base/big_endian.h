@@ -14,7 +14,11 @@ inline uint32_t LoadBig32(const char* in) {
 }
 
 inline void StoreBig32(uint32_t value, char* out) {
-  for (int i = 0; i < 4; ++i) out[i] = static_cast<char>(value >> (24 - 8 * i));
+  // Compilers turn these four stores, but not a loop, into two instructions.
+  out[0] = static_cast<char>(value >> 24);
+  out[1] = static_cast<char>(value >> 16);
+  out[2] = static_cast<char>(value >> 8);
+  out[3] = static_cast<char>(value);
 }
 
 }  // namespace hawser

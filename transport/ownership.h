@@ -31,9 +31,9 @@ class ReceiveAccount {
 //
 // Small payloads are copied into a frame. Their Holds are released when the event loop ends its
 // next turn, which can be the one that handles the acknowledgement. Payloads of 4 KiB and more can
-// be sent without a copy. gRPC links need the bytes until the socket has accepted them, or with TLS
-// until they are encrypted. RDMA links need them until the NIC has sent them, and can only do this
-// with registered memory (payload_pool.h).
+// be sent without a copy. gRPC links can need the bytes until the peer acknowledges them, which it
+// does with its next message, after 64 KiB, or after 5 ms. RDMA links need them until the NIC has
+// sent them, and can only do this with registered memory (payload_pool.h).
 //
 // The Holds of lost messages are released before OnUnreachable reports the loss. If a link that has
 // failed or was closed may still read the bytes, their Holds are released up to 200 ms later. An

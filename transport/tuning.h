@@ -50,7 +50,7 @@ struct Tuning {
   // without a HELLO. If there are more, the oldest one is closed.
   uint32_t hello_connections_max = 64;
   // The delay between attempts to connect. Starts at the minimum and doubles up to the maximum,
-  // with jitter.
+  // with jitter. After the loss of a link, it grows to at most an eighth of the time since then.
   uint32_t redial_delay_ms_min = 20;
   uint32_t redial_delay_ms_max = 2000;
   // How long a node that is not a peer stays connected without sending a message. It can take twice

@@ -409,6 +409,8 @@ void RaftNetwork::OnMessage(NodeId from, GroupId group, const MessageView& view,
     OwnedRaftMessage snapshot(new raft_message(message));
     return snapshot_installer_.Add(std::move(snapshot), [](const absl::Status&) {});
   }
+  // libraft must learn that an append was cut before it gets the result, or it waits for a timer.
+  if (message.type == RAFT_IO_APPEND_ENTRIES_RESULT) requests_.Fire();
   if (message.type == RAFT_IO_APPEND_ENTRIES_RESULT &&
       message.append_entries_result.rejected != 0) {
     large_entry_sender_.OnRejection(from, message.append_entries_result.rejected);

@@ -45,8 +45,8 @@ struct SendRequest {
 //
 // The status of a callback is 0, or RAFT_NOCONNECTION if the connection to the node was lost before
 // the request was complete; libraft then probes the node. A snapshot or a large entry is complete
-// when the adapter of the follower has passed it to libraft. Other requests are complete when their
-// bytes were sent.
+// when the adapter of the follower has passed it to libraft. Other requests are complete when
+// Hawser has released their bytes.
 //
 // Each RaftNetwork owns one. Must be used on the thread that runs the libuv loop.
 class SendRequests {

@@ -169,7 +169,7 @@ class LoadSender {
   }
 
  private:
-  // Fills a line of 1 Gbit/s for 17 ms.
+  // Includes the bytes in flight. Fills a line of 1 Gbit/s for 17 ms.
   static constexpr size_t kWaitingBytesMax = 2 * 1024 * 1024;
 
   const Load load_;

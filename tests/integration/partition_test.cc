@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <chrono>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <string>
@@ -12,8 +13,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "bench/net_pair.h"
+#include "codec/crc32c.h"
 #include "tests/support/recording_raft.h"
 #include "tests/support/test_messages.h"
+#include "tests/support/wait_until.h"
 #include "transport/transport.h"
 
 namespace hawser {
@@ -36,12 +39,18 @@ Options OptionsOf(NodeId node, const std::string& host) {
   return options;
 }
 
-// The handler of node 2. Responds to each append.
+constexpr char kPause[] = "pause";
+
+// The handler of node 2. Responds to each append, with the checksum of its entry as the term.
 class RespondingRaft : public RaftHandler {
  public:
   void OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) override {
     if (message.type != MessageType::kApp) return;
-    transport->Send(from, group, TestMessage(MessageType::kAppResp, message.index));
+    if (message.entries[0].data == kPause)
+      std::this_thread::sleep_for(std::chrono::milliseconds(700));
+    MessageView response = TestMessage(MessageType::kAppResp, message.index);
+    response.term = Crc32c(message.entries[0].data);
+    transport->Send(from, group, response);
   }
   void OnUnreachable(NodeId, const LossReport&) override {}
   Transport* transport = nullptr;
@@ -172,6 +181,48 @@ TEST_F(PartitionTest, MessagesInFlightAreAcknowledgedOrLost) {
   EXPECT_GT(seen.lost, 0u);
   // Messages that got a response must be counted as acknowledged.
   EXPECT_GE(peer.ledger.acknowledged.messages, responses);
+}
+
+// The entries are copied, kept in the memory of the link, and read where they are.
+TEST_F(PartitionTest, LinkMovesToANewConnectionAfterAGapWithoutALoss) {
+  ASSERT_NO_FATAL_FAILURE(Connect());
+  std::deque<TestAppend> appends;
+  HoldCounter holds;
+  const auto send_for = [&](int ms) {
+    for (int i = 0; i < ms; i += 5) {
+      const size_t index = appends.size();
+      const size_t bytes = index % 3 == 0 ? index * index % 150000 : index * 31 % 4000;
+      appends.emplace_back(index, std::string(bytes, static_cast<char>(index)));
+      ASSERT_EQ(a_->Send(2, 0, appends.back().view(), holds.Next()), SendResult::kAccepted);
+      std::this_thread::sleep_for(std::chrono::milliseconds(5));
+    }
+  };
+  for (int gap = 0; gap < 3; ++gap) {
+    send_for(200);
+    ASSERT_TRUE(gap == 1 || net_->CutFromHere().ok());
+    ASSERT_TRUE(gap == 2 || net_->CutFromThere().ok());
+    send_for(700);
+    ASSERT_TRUE(net_->Mend().ok());
+    ASSERT_TRUE(raft_.WaitFor(
+        [&](const Recorded& seen) { return seen.messages.size() == appends.size(); }));
+  }
+  const Recorded seen = raft_.Seen();
+  for (size_t i = 0; i < appends.size(); ++i) {
+    ASSERT_EQ(seen.messages[i].index, i);
+    ASSERT_EQ(seen.messages[i].term, Crc32c(appends[i].view().entries[0].data)) << i;
+  }
+  EXPECT_TRUE(seen.downs.empty());
+  EXPECT_EQ(seen.unreachable, 0u);
+  EXPECT_GT(Peer().connects, 1u);
+  EXPECT_TRUE(WaitUntil([&] { return holds.released() == static_cast<int>(appends.size()); }));
+  a_.reset();
+}
+
+TEST_F(PartitionTest, PausedPeerIsNotMistakenForAGap) {
+  ASSERT_NO_FATAL_FAILURE(Connect());
+  ASSERT_EQ(a_->Send(2, 0, TestAppend(0, kPause).view()), SendResult::kAccepted);
+  ASSERT_TRUE(raft_.WaitFor([](const Recorded& seen) { return !seen.messages.empty(); }));
+  EXPECT_EQ(Peer().connects, 1u);
 }
 
 // A congested link must not be mistaken for a silent one.

@@ -56,6 +56,7 @@ class ElectionSimulation final : private FakeFaults {
   void Disturb(NodeId victim, int64_t ns);
   void Reset(const Way& way);
   void Cut(const Way& way, int64_t ns);
+  void DropPackets(const Way& way, int64_t ns);
   void Refuse(const Way& way, int64_t ns);
   // Kills the leader of a healthy cluster, which must be replaced in one term and in time.
   void CheckLastFailover();
@@ -186,8 +187,9 @@ bool ElectionSimulation::IsHealthy() const {
 }
 
 void ElectionSimulation::CheckLastFailover() {
-  // Attempts to connect that were lost in a cut must have timed out.
-  RunFor(2200 * kMs);
+  // Attempts to connect that were lost in a cut must have timed out. The end of a link is no
+  // evidence for peer_silent_ms after a move.
+  RunFor((direct_ ? 6200 : 2200) * kMs);
   if (!RunUntil([this] { return IsHealthy(); }, kRecoveryNsMax)) {
     return oracle_.Fail("the cluster does not stay healthy");
   }
@@ -247,6 +249,10 @@ void ElectionSimulation::Disturb(NodeId victim, int64_t ns) {
       const Way out = {FakeAddress(victim) + suffix, FakeAddress(other) + suffix};
       const Way in = {out.second, out.first};
       if (resets) Reset(out);
+      if (cuts_in && cuts_out && *suffix == 0) {
+        DropPackets(out, ns);
+        continue;
+      }
       if (cuts_out) Cut(out, ns);
       if (cuts_in) Cut(in, ns);
       if (!refuses) continue;
@@ -271,6 +277,13 @@ void ElectionSimulation::Cut(const Way& way, int64_t ns) {
     cut_.erase(entry);
     network_.Stall(way.first, way.second, cut_.count(way) != 0);
   });
+}
+
+void ElectionSimulation::DropPackets(const Way& way, int64_t ns) {
+  oracle_.trace().Line("gap between ", way.first, " and ", way.second, " for ", ns / kMs, " ms");
+  network_.DropPackets(way.first, way.second, network_.now_ns() + ns);
+  // The cluster does not count as healthy while a timer is set.
+  After(ns, [] {});
 }
 
 void ElectionSimulation::Refuse(const Way& way, int64_t ns) {

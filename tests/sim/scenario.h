@@ -20,23 +20,23 @@ enum class SimAction : uint8_t {
   kCut,              // A connection fails. Its ends notice that at different times.
   kCutFrames,        // A connection fails after some more frames.
   kStall,            // Nothing travels in one direction for a while.
-  kPartition,        // Nothing travels in one direction, and new connections are impossible.
-  kDelay,            // The latency is longer for a while.
-  kRefuseDials,      // Connections to a node fail for a while.
-  kPause,            // A process takes no turns for a while.
-  kSlowHandler,      // The handler of a process is slow for a while.
-  kHoldLeases,       // A process keeps all received messages for a while.
-  kKill,             // A process dies, and starts again later.
-  kStop,             // A process stops, and starts again later.
-  kTwin,             // A second process with the same node id starts.
-  kRemovePeer,       // A node removes a peer, and adds it again later.
-  kRedial,           // Two nodes connect again.
-  kPinLink,          // One direction is pinned to a link.
-  kJoin,             // A new node starts, which only one of the others has as a peer.
-  kDrainPeer,        // A node drains a peer, and updates it later.
-  kOutage,           // Nothing travels between two nodes for a while, but no connection fails.
-  kCertificates,     // A node has new certificates, with which its gRPC links are replaced.
-  kSlowSwitch,       // The new link of a stream overtakes the old one, which may then fail.
+  kPartition,     // Nothing travels in one direction or both, and new connections are impossible.
+  kDelay,         // The latency is longer for a while.
+  kRefuseDials,   // Connections to a node fail for a while.
+  kPause,         // A process takes no turns for a while.
+  kSlowHandler,   // The handler of a process is slow for a while.
+  kHoldLeases,    // A process keeps all received messages for a while.
+  kKill,          // A process dies, and starts again later.
+  kStop,          // A process stops, and starts again later.
+  kTwin,          // A second process with the same node id starts.
+  kRemovePeer,    // A node removes a peer, and adds it again later.
+  kRedial,        // Two nodes connect again.
+  kPinLink,       // One direction is pinned to a link.
+  kJoin,          // A new node starts, which only one of the others has as a peer.
+  kDrainPeer,     // A node drains a peer, and updates it later.
+  kOutage,        // Nothing travels between two nodes for a while, but no connection fails.
+  kCertificates,  // A node has new certificates, with which its gRPC links are replaced.
+  kSlowSwitch,    // The new link of a stream overtakes the old one, which may then fail.
 };
 inline constexpr int kSimActionCount = 22;
 

@@ -27,6 +27,8 @@ Simulation::Simulation(const Scenario& scenario, bool trace)
     : world_(scenario, trace),
       wire_(scenario.options, CountersStartOf(scenario.seed), &world_.trace, &world_.oracle) {
   world_.network.set_faults(this);
+  // Some seeds take the ways that are left for peers without the feature RESUME.
+  world_.network.set_resumable(scenario.seed % 7 != 3);
   for (int id = 1; id <= scenario.nodes; ++id) members_.push_back(static_cast<NodeId>(id));
   for (const NodeId a : members_) {
     for (const NodeId b : members_) {

@@ -77,8 +77,8 @@ class Simulation : private FakeFaults {
   void DrainPeer();
   // Stops everything between two nodes. Existing TCP connections stay silent for longer than that.
   void Outage();
-  void EndOutage(NodeId a, NodeId b, int64_t length_ns);
-  void SetOutage(NodeId a, NodeId b, bool on);
+  void EndOutage(NodeId a, NodeId b);
+  void SetRdmaOutage(NodeId a, NodeId b, bool on);
   // Fails unless `from` has reported `to` as down.
   void CheckReportedDown(NodeId from, NodeId to);
   // Sends messages from time to time. Fails if none has arrived until `until_ns`.

@@ -180,6 +180,14 @@ void Simulation::SlowSwitch() {
 
 void Simulation::Stall(bool partition) {
   const auto way = AnyWay();
+  const bool tcp = way.first.find("/rdma") == std::string::npos;
+  if (partition && tcp && world_.network.resumable() && world_.random.Percent(60)) {
+    const int64_t until_ns = world_.network.now_ns() + world_.random.Between(50, 900) * kMs;
+    world_.trace.Line("gap between ", way.first, " and ", way.second);
+    world_.network.DropPackets(way.first, way.second, until_ns);
+    return world_.timers.At(until_ns,
+                            [this, way] { world_.network.DropPackets(way.first, way.second, 0); });
+  }
   world_.trace.Line(partition ? "partition " : "stall ", way.first, " -> ", way.second);
   world_.network.Stall(way.first, way.second, true);
   if (partition) partitions_.insert(way);

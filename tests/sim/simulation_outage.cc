@@ -23,18 +23,16 @@ const SimAccount* Simulation::AccountOf(NodeId from, NodeId to) const {
   return &world_.oracle.account(process->AccountOf(to));
 }
 
-void Simulation::SetOutage(NodeId a, NodeId b, bool on) {
-  for (const char* kind : {"", "/rdma"}) {
-    const Address one = absl::StrCat(FakeAddress(a), kind);
-    const Address two = absl::StrCat(FakeAddress(b), kind);
-    for (const auto& way : {std::make_pair(one, two), std::make_pair(two, one)}) {
-      if (on) {
-        partitions_.insert(way);
-      } else {
-        partitions_.erase(way);
-      }
-      world_.network.Stall(way.first, way.second, on);
+void Simulation::SetRdmaOutage(NodeId a, NodeId b, bool on) {
+  const Address one = absl::StrCat(FakeAddress(a), "/rdma");
+  const Address two = absl::StrCat(FakeAddress(b), "/rdma");
+  for (const auto& way : {std::make_pair(one, two), std::make_pair(two, one)}) {
+    if (on) {
+      partitions_.insert(way);
+    } else {
+      partitions_.erase(way);
     }
+    world_.network.Stall(way.first, way.second, on);
   }
 }
 
@@ -48,25 +46,22 @@ void Simulation::Outage() {
   if (outage_ || world_.trace.now_ms() > last_ms || world_.trace.now_ms() < 3000) return;
   outage_ = true;
   world_.trace.Line("outage between ", a, " and ", b);
-  SetOutage(a, b, true);
   const int64_t now_ns = world_.network.now_ns();
+  SetRdmaOutage(a, b, true);
+  world_.network.DropPackets(FakeAddress(a), FakeAddress(b), now_ns + length_ns);
   if (length_ns > kDownNs) {
     world_.timers.At(now_ns + kDownNs, [this, a = a, b = b] {
       CheckReportedDown(a, b);
       CheckReportedDown(b, a);
     });
   }
-  world_.timers.At(now_ns + length_ns,
-                   [this, a = a, b = b, length_ns] { EndOutage(a, b, length_ns); });
+  world_.timers.At(now_ns + length_ns, [this, a = a, b = b] { EndOutage(a, b); });
 }
 
-void Simulation::EndOutage(NodeId a, NodeId b, int64_t length_ns) {
+void Simulation::EndOutage(NodeId a, NodeId b) {
   world_.trace.Line("outage ends between ", a, " and ", b);
   const int64_t now_ns = world_.network.now_ns();
-  for (const auto& [from, to] : {std::make_pair(a, b), std::make_pair(b, a)}) {
-    world_.network.HoldUp(FakeAddress(from), FakeAddress(to), now_ns + length_ns);
-  }
-  SetOutage(a, b, false);
+  SetRdmaOutage(a, b, false);
   for (const auto& [from, to] : {std::make_pair(a, b), std::make_pair(b, a)}) {
     const SimAccount* account = AccountOf(from, to);
     if (account == nullptr) continue;

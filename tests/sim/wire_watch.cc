@@ -1,9 +1,13 @@
 #include "tests/sim/wire_watch.h"
 
+#include <functional>
+#include <string_view>
+
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/little_endian.h"
 #include "transport/close_reason.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 namespace {
@@ -23,6 +27,11 @@ FrameHeader HeaderOf(absl::string_view frame) {
   header.ack = LoadLittle<uint32_t>(frame.data() + 8);
   header.credit = LoadLittle<uint32_t>(frame.data() + 12);
   return header;
+}
+
+absl::string_view BodyOf(absl::string_view frame) {
+  frame.remove_suffix(HasTrailer(frame) ? kChecksumBytes : 0);
+  return frame.substr(kFrameHeaderBytes);
 }
 
 // Returns the numbers in the body of START, FENCE and SWITCH frames.
@@ -111,6 +120,30 @@ WireWatch::Half& WireWatch::HalfOf(uint64_t connection, const std::string& from)
   return half;
 }
 
+WireWatch::Cursor WireWatch::Advance(Cursors* cursors, const FrameWay& way,
+                                     absl::string_view frame) {
+  Cursor& cursor =
+      cursors->try_emplace({way.connection, way.from}, Cursor{way.connection, 0}).first->second;
+  const Cursor position = {cursor.link, cursor.frame++};
+  Control control;
+  if (HeaderOf(frame).type == FrameType::kControl && DecodeControl(BodyOf(frame), &control) &&
+      control.kind == Control::Kind::kResume) {
+    const uint64_t incarnation = HalfOf(way.connection, way.from).incarnation;
+    const uint64_t link_id = HalfOf(way.connection, way.to).resumed_link_id;
+    cursor = {links_.at({incarnation, link_id}), control.resume.frames_before};
+  }
+  return position;
+}
+
+void WireWatch::OnHello(const FrameWay& way, absl::string_view frame, Half* half) {
+  Hello hello;
+  DecodeHello(BodyOf(frame), &hello);
+  half->dialer = !half->hello_received;
+  half->incarnation = hello.incarnation;
+  half->resumed_link_id = hello.resumed_link_id;
+  links_[{hello.incarnation, hello.link_id}] = way.connection;
+}
+
 uint32_t WireWatch::UnitsOf(const FrameWay& way, size_t bytes) const {
   if (absl::EndsWith(way.from, kRdmaSuffix)) return 1;
   return static_cast<uint32_t>((bytes + kGrpcCreditUnitBytes - 1) / kGrpcCreditUnitBytes);
@@ -123,25 +156,34 @@ void WireWatch::OnSent(const FrameWay& way, absl::string_view frame) {
                  FrameTypeName(header.type), BodyText(header, frame), " ", header.sequence, ", ",
                  frame.size(), " bytes, ack ", header.ack, ", credit ", header.credit);
   }
-  Half& half = HalfOf(way.connection, way.from);
-  if (header.type == FrameType::kHello) {
-    half.dialer = !half.hello_received;
-    return;
+  const Cursor position = Advance(&sent_, way, frame);
+  Half& half = HalfOf(position.link, way.from);
+  const size_t hash = std::hash<std::string_view>()({frame.data(), frame.size()});
+  if (position.frame == half.hashes.size()) {
+    half.hashes.push_back(hash);
+    OnNewFrame(way, header, frame, &half);
+  } else if (position.frame > half.hashes.size() || half.hashes[position.frame] != hash) {
+    Fail(way, header, absl::StrCat("is not frame ", position.frame, " of the resumed link"));
   }
-  if (header.type == FrameType::kGoaway) OnGoaway(way, header, frame, half);
-  if (half.hello_received) {
-    half.units_spent += UnitsOf(way, frame.size());
-    if (static_cast<int32_t>(half.units_granted - half.units_spent) < 0) {
+}
+
+void WireWatch::OnNewFrame(const FrameWay& way, const FrameHeader& header, absl::string_view frame,
+                           Half* half) {
+  if (header.type == FrameType::kHello) return OnHello(way, frame, half);
+  if (header.type == FrameType::kGoaway) OnGoaway(way, header, frame, *half);
+  if (half->hello_received) {
+    half->units_spent += UnitsOf(way, frame.size());
+    if (static_cast<int32_t>(half->units_granted - half->units_spent) < 0) {
       Fail(way, header,
-           absl::StrCat("has used ", half.units_spent, " credit units of ", half.units_granted));
+           absl::StrCat("has used ", half->units_spent, " credit units of ", half->units_granted));
     }
   } else if (header.type != FrameType::kGoaway) {
     Fail(way, header, "sent before the HELLO of the other end has arrived");
   }
   if (IsSequenced(header.type)) {
-    OnSequenced(way, header, &half);
-  } else if (header.sequence != half.sent && header.type != FrameType::kGoaway) {
-    Fail(way, header, absl::StrCat("the sequence number must be ", half.sent));
+    OnSequenced(way, header, half);
+  } else if (header.sequence != half->sent && header.type != FrameType::kGoaway) {
+    Fail(way, header, absl::StrCat("the sequence number must be ", half->sent));
   }
 }
 
@@ -164,9 +206,13 @@ void WireWatch::OnSequenced(const FrameWay& way, const FrameHeader& header, Half
 
 void WireWatch::OnArrived(const FrameWay& way, absl::string_view frame) {
   const FrameHeader header = HeaderOf(frame);
-  if (IsSequenced(header.type)) HalfOf(way.connection, way.from).received = header.sequence;
+  const Cursor position = Advance(&arrived_, way, frame);
+  Half& sender = HalfOf(position.link, way.from);
+  if (position.frame < sender.arrived) return;
+  sender.arrived = position.frame + 1;
+  if (IsSequenced(header.type)) sender.received = header.sequence;
   // The credit and acknowledgement in the frame belong to the opposite direction.
-  Half& half = HalfOf(way.connection, way.to);
+  Half& half = HalfOf(position.link, way.to);
   half.units_granted = header.credit;
   if (header.type == FrameType::kHello) {
     half.hello_received = true;

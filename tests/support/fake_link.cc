@@ -11,6 +11,8 @@ namespace {
 
 // While a large frame is being received, parts of it arrive at this interval.
 constexpr int64_t kPartNs = 50 * int64_t{1000000};
+// The shortest time after which TCP repeats a packet.
+constexpr int64_t kTimeoutNsMin = 200 * int64_t{1000000};
 // How long an RDMA device repeats a frame that is not acknowledged.
 constexpr int64_t kRetriesNs = 500 * int64_t{1000000};
 
@@ -48,10 +50,38 @@ FakeBuffer* FakeLink::TakeBuilding(FrameBuffer frame) {
 }
 
 void FakeLink::Send(FrameBuffer frame, size_t bytes) {
-  FakeBuffer* const buffer = TakeBuilding(frame);
+  FakeBuffer* buffer = TakeBuilding(frame);
   HAWSER_CHECK(bytes <= buffer->bytes()->size());
+  // The network can change a frame, and the bytes that the sender keeps must stay.
+  if (buffer->shared()) {
+    std::exchange(buffer, new FakeBuffer(bytes))->Unref();
+    buffer->bytes()->assign(frame.data, bytes);
+  }
   buffer->bytes()->resize(bytes);
   pending_.push_back(buffer);
+}
+
+Hold FakeLink::Keep(FrameBuffer frame) {
+  FakeBuffer* const buffer = TakeBuilding(frame);
+  building_.push_back(buffer);
+  buffer->Ref();
+  return {[](void* kept) { static_cast<FakeBuffer*>(kept)->Unref(); }, buffer};
+}
+
+PathProperties FakeLink::path() const {
+  PathProperties path;
+  const int64_t now_ns = provider_->clock_->NowNs();
+  if (now_ns < stuck_since_ns_ || now_ns >= stuck_until_ns_) return path;
+  path.has_packets_in_flight = true;
+  path.machine_silent_ms = (now_ns - stuck_since_ns_) / kMs;
+  path.shortest_round_trip_us = (in_->delay_ns + out_->delay_ns) / 1000;
+  return path;
+}
+
+bool FakeLink::RepeatDial(int64_t /*patience_ns*/) {
+  if (up_ || over_ || broken_) return false;
+  if (dial_lost) provider_->Connect(shared_from_this(), remote_address_);
+  return true;
 }
 
 void FakeLink::Flush() {
@@ -109,8 +139,7 @@ void FakeLink::Abandon() {
 void FakeLink::HangUp(const char* text) {
   std::shared_ptr<FakeLink> other = other_.lock();
   if (broken_ || other == nullptr) return;
-  last_arrival_ns_ = std::max(last_arrival_ns_, network_->now_ns() + out_->delay_ns);
-  other->Schedule(last_arrival_ns_, EventKind::kHungUp, text);
+  other->Schedule(Transmit(network_->now_ns(), /*extra_delay_ns=*/0), EventKind::kHungUp, text);
 }
 
 void FakeLink::Down(absl::string_view text, bool refused) {
@@ -170,6 +199,22 @@ void FakeLink::TellWritable() {
   if (!over_ && writable() && events_ != nullptr) events_->OnLinkWritable();
 }
 
+int64_t FakeLink::Transmit(int64_t leaves_ns, int64_t extra_delay_ns) {
+  const int64_t due_ns = leaves_ns + out_->delay_ns;
+  // A packet behind a lost one waits for the retransmission of that one.
+  const int64_t sent_ns =
+      last_arrival_ns_ >= out_->drops_until_ns + out_->delay_ns
+          ? leaves_ns
+          : FakeNetwork::AfterDrops(*out_, leaves_ns,
+                                    kTimeoutNsMin + in_->delay_ns + out_->delay_ns);
+  last_arrival_ns_ = std::max(last_arrival_ns_, sent_ns + out_->delay_ns + extra_delay_ns);
+  if (last_arrival_ns_ >= due_ns + kTimeoutNsMin) {
+    if (leaves_ns >= stuck_until_ns_) stuck_since_ns_ = leaves_ns;
+    stuck_until_ns_ = last_arrival_ns_;
+  }
+  return last_arrival_ns_;
+}
+
 void FakeLink::Travel(FakeBuffer* buffer, int64_t begins_ns, int64_t leaves_ns) {
   std::shared_ptr<FakeLink> other = other_.lock();
   if (buffer->view().size() > out_->frame_bytes_max) {
@@ -188,18 +233,18 @@ void FakeLink::Travel(FakeBuffer* buffer, int64_t begins_ns, int64_t leaves_ns) 
     fate =
         network_->faults_->OnFrame({local_address_, remote_address_, connection_}, buffer->bytes());
   }
-  for (int64_t at_ns = begins_ns + kPartNs; at_ns < leaves_ns; at_ns += kPartNs) {
+  const int64_t first_ns = std::max(begins_ns, out_->drops_until_ns) + kPartNs;
+  for (int64_t at_ns = first_ns; at_ns < leaves_ns; at_ns += kPartNs) {
     const int64_t arrives_ns = std::max(last_arrival_ns_, at_ns + out_->delay_ns);
     other->Schedule(arrives_ns, EventKind::kPart);
   }
-  last_arrival_ns_ = std::max(last_arrival_ns_, leaves_ns + out_->delay_ns + fate.extra_delay_ns);
   FakeProvider::Event event;
   event.kind = EventKind::kFrame;
   event.cut = fate.cut;
   event.link = std::move(other);
   event.buffer = buffer;
   FakeProvider* provider = event.link->provider_;
-  provider->Schedule(last_arrival_ns_, std::move(event));
+  provider->Schedule(Transmit(leaves_ns, fate.extra_delay_ns), std::move(event));
 }
 
 void FakeLink::ArrivePart() {

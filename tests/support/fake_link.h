@@ -123,6 +123,16 @@ class FakeNetwork final : public Clock {
   // receiver is notified.
   void Cut(const std::string& a, const std::string& b, int64_t a_notices_ns = 0,
            int64_t b_notices_ns = 0, bool late = false);
+  // Drops all packets between `a` and `b` until `until_ns`. As with TCP, a connection that loses a
+  // packet continues at its first retransmission after that time, and the interval between
+  // retransmissions doubles from 200 ms, or from 1 s for a request to connect.
+  void DropPackets(const std::string& a, const std::string& b, int64_t until_ns) {
+    PathOf(a, b).drops_until_ns = PathOf(b, a).drops_until_ns = until_ns;
+  }
+  // Sets whether later gRPC links can move to another connection. The default is true. Without it,
+  // nodes behave as towards a peer without the feature RESUME.
+  void set_resumable(bool resumable) { resumable_ = resumable; }
+  bool resumable() const { return resumable_; }
   // Sets whether dialing `to` fails.
   void RefuseDials(const std::string& to, bool refuse);
 
@@ -131,6 +141,8 @@ class FakeNetwork final : public Clock {
   size_t buffer_bytes_held() const { return held_->bytes.load(); }
   // The number of connections that were established so far.
   uint64_t connections() const { return connections_; }
+  // The number of requests to connect so far, including repeated ones.
+  uint64_t dials() const { return dials_; }
 
  private:
   friend class FakeLink;
@@ -144,6 +156,7 @@ class FakeNetwork final : public Clock {
     bool buffered = false;
     int64_t free_ns = 0;  // When the last buffered write will have been transmitted.
     bool stalled = false;
+    int64_t drops_until_ns = 0;
     uint32_t frames_left = UINT32_MAX;
     size_t frame_bytes_max = SIZE_MAX;
   };
@@ -154,11 +167,15 @@ class FakeNetwork final : public Clock {
   // Makes both ends of `link` fail.
   void Break(FakeLink* link, int64_t own_end_notices_ns, int64_t other_end_notices_ns,
              bool late = false);
+  // Returns when a packet that is sent at `sent_ns` on `path` leaves without being dropped.
+  static int64_t AfterDrops(const Path& path, int64_t sent_ns, int64_t timeout_ns);
   uint64_t NextOrder() { return next_order_++; }
 
   int64_t now_ns_;
   uint64_t next_order_ = 0;
   uint64_t connections_ = 0;
+  uint64_t dials_ = 0;
+  bool resumable_ = true;
   FakeFaults* faults_ = nullptr;
   std::map<std::pair<std::string, std::string>, Path> paths_;
   std::map<std::string, bool> refused_dials_;
@@ -217,6 +234,7 @@ class FakeProvider : public LinkProvider {
 
   enum class EventKind : uint8_t {
     kAccept,    // `link` dials this provider.
+    kRedial,    // The system repeats the lost request of `link` to connect.
     kUp,        // `link` is connected.
     kRefused,   // Dialing failed.
     kFrame,     // `buffer` arrives on `link`.

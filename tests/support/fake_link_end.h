@@ -60,12 +60,19 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
   void Send(FrameBuffer frame, size_t bytes) override;
   void Discard(FrameBuffer frame) override { TakeBuilding(frame)->Unref(); }
   void Flush() override;
+  PathProperties path() const override;
+  bool resumable() const override { return kind_ == LinkKind::kGrpc && network_->resumable_; }
+  Hold Keep(FrameBuffer frame) override;
+  void set_events(LinkEvents* events) override { events_ = events; }
+  bool RepeatDial(int64_t patience_ns) override;
   void Close() override;
 
   // --- For FakeProvider and FakeNetwork ---
 
   // Larger for links that have handled an event later.
   uint64_t last_turn = 0;
+  // True if the last request to connect was lost.
+  bool dial_lost = false;
 
   void Connected(const std::shared_ptr<FakeLink>& other, uint64_t connection) {
     other_ = other;
@@ -121,6 +128,8 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
   void Write();
   // Returns the frame, which is no longer being built.
   FakeBuffer* TakeBuilding(FrameBuffer frame);
+  // Returns when a packet that leaves at `leaves_ns` arrives, and delays later ones accordingly.
+  int64_t Transmit(int64_t leaves_ns, int64_t extra_delay_ns);
   // Sends `buffer` to the other end. Transmission starts at `begins_ns` and ends at `leaves_ns`.
   void Travel(FakeBuffer* buffer, int64_t begins_ns, int64_t leaves_ns);
 
@@ -142,6 +151,9 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
   bool late_ = false;       // Frames in flight are delivered although the connection has failed.
   bool over_ = false;       // The link is closed; the user must not use it any more.
   int64_t last_arrival_ns_ = 0;
+  // From when until when the other machine acknowledges nothing, because a packet is delayed.
+  int64_t stuck_since_ns_ = 0;
+  int64_t stuck_until_ns_ = 0;
   int64_t read_ns_ = 0;
   std::vector<FakeBuffer*> building_;
   std::vector<FakeBuffer*> pending_;

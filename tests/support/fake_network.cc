@@ -82,6 +82,11 @@ void FakeNetwork::Cut(const std::string& a, const std::string& b, int64_t a_noti
 
 void FakeNetwork::RefuseDials(const std::string& to, bool refuse) { refused_dials_[to] = refuse; }
 
+int64_t FakeNetwork::AfterDrops(const Path& path, int64_t sent_ns, int64_t timeout_ns) {
+  for (; sent_ns < path.drops_until_ns; timeout_ns *= 2) sent_ns += timeout_ns;
+  return sent_ns;
+}
+
 FakeProvider* FakeNetwork::FindProvider(const std::string& address) const {
   auto found = providers_.find(address);
   return found == providers_.end() ? nullptr : found->second;
@@ -142,7 +147,14 @@ Link* FakeProvider::DialWithTicket(const std::string& address, uint64_t ticket,
 
 void FakeProvider::Connect(std::shared_ptr<FakeLink> dialer, const std::string& to) {
   FakeFaults* faults = network_->faults_;
-  if (faults != nullptr && faults->LoseDial(address_, to)) return;
+  ++network_->dials_;
+  const int64_t leaves_ns =
+      FakeNetwork::AfterDrops(network_->PathOf(address_, to), network_->now_ns(), 1000 * kMs);
+  const bool dropped = leaves_ns > network_->now_ns();
+  const bool repeats = dialer->dial_lost;
+  dialer->dial_lost = dropped || (faults != nullptr && faults->LoseDial(address_, to));
+  if (dropped && !repeats) Schedule(leaves_ns, {EventKind::kRedial, FrameFate::Cut::kNo, dialer});
+  if (dialer->dial_lost) return;
   const bool refused =
       network_->refused_dials_[to] || (faults != nullptr && faults->RefuseDial(address_, to));
   FakeProvider* target = refused ? nullptr : network_->FindProvider(to);
@@ -233,6 +245,9 @@ void FakeProvider::Handle(const Event& event) {
   switch (event.kind) {
     case EventKind::kAccept:
       return Accept(event.link);
+    case EventKind::kRedial:
+      event.link->RepeatDial(/*patience_ns=*/0);
+      return;
     case EventKind::kUp:
       return event.link->Up();
     case EventKind::kRefused:

@@ -17,6 +17,8 @@
 
 namespace hawser {
 
+class LinkEvents;
+
 // Memory of a link for one frame that is being built.
 struct FrameBuffer {
   char* data = nullptr;
@@ -44,6 +46,8 @@ struct PathProperties {
   // How long ago the machine of the peer has last acknowledged bytes, even if its process does not
   // run; -1 if unknown.
   int64_t machine_silent_ms = -1;
+  // True if the machine of the peer has not acknowledged bytes for which it has room.
+  bool has_packets_in_flight = false;
   // How long the last bytes have waited on their way through the network.
   int64_t queued_us = 0;
   // The rate at which the network has last delivered bytes while there were enough of them.
@@ -138,6 +142,24 @@ class Link {
 
   // Starts to send the queued frames.
   virtual void Flush() = 0;
+
+  // Returns true if the link supports Keep and set_events, with which its user can continue on
+  // another connection.
+  virtual bool resumable() const { return false; }
+
+  // Returns a Hold that keeps the bytes of `frame` valid and unchanged after it was sent, even if
+  // the link ends. The Hold must be released on the loop thread, while the provider exists.
+  // REQUIRES: Allocate has returned `frame`, which is sent next.
+  virtual Hold Keep(FrameBuffer frame) { return {}; }
+
+  // Reports further events to `events`. Can be called during an event.
+  virtual void set_events(LinkEvents* events) {}
+
+  // Sends a new request to connect if the network may have lost the earlier ones, which the system
+  // would repeat only after a second. The first request that is answered makes the connection.
+  // Gives up earlier repetitions that are older than `patience_ns`. Returns false and does nothing
+  // if a request was answered. REQUIRES: Dial has returned the link.
+  virtual bool RepeatDial(int64_t patience_ns) { return false; }
 
   // Records why Close is called next, for peers that do not understand GOAWAY frames.
   virtual void set_close_reason(CloseReason reason, absl::string_view text) {}

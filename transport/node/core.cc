@@ -151,6 +151,9 @@ void Core::RetireIdle() {
 }
 
 void Core::PaceDials() {
+  shared_.eager_peers =
+      std::count_if(shared_.peers.begin(), shared_.peers.end(),
+                    [](const auto& entry) { return entry.second->IsRedialedEagerly(); });
   if (shared_.peers.size() <= kDialsMax) return;
   if (turn_.now_ns() >= dials_renewed_ns_) {
     dials_renewed_ns_ = turn_.now_ns() + kDialPeriodNs;

@@ -1,6 +1,7 @@
 #include "transport/peer/frame_channel.h"
 
 #include <algorithm>
+#include <vector>
 
 namespace hawser {
 namespace {
@@ -68,6 +69,7 @@ bool FrameChannel::Start(const Hello& remote, uint32_t credit) {
 void FrameChannel::AgreeOnFeatures(const Hello& remote) {
   const uint64_t features = FeaturesOffered(turn_->options()) & remote.features;
   checksums_ = !link_->has_trailer() && (features & kFeatureChecksum) != 0;
+  if (link_->resumable() && (remote.features & kFeatureResume) != 0) resend_log_.Start();
   // The form WHOLE has no payload that could be compressed separately.
   constexpr uint64_t kForCompression = kFeatureCompression | kFeaturePredicted;
   if ((features & kForCompression) == kForCompression && kind_ != LinkKind::kRdma &&
@@ -123,7 +125,30 @@ void FrameChannel::SendFrame(FrameHeader header, FrameBuffer frame, size_t bytes
   if (recorder_ != nullptr) {
     recorder_->OnSent(link_number_, link_->kind(), absl::string_view(frame.data, bytes));
   }
+  if (resend_log_.active()) {
+    if (resend_log_.WantsSmallerMemory(bytes, frame.capacity)) frame = Shrink(frame, bytes);
+    resend_log_.Add(header, {frame.data, bytes}, link_->Keep(frame));
+  }
   link_->Send(frame, bytes);
+  unflushed_ = true;
+}
+
+FrameBuffer FrameChannel::Shrink(FrameBuffer frame, size_t bytes) {
+  const FrameBuffer smaller = link_->Allocate(bytes);
+  std::copy_n(frame.data, bytes, smaller.data);
+  link_->Discard(frame);
+  return smaller;
+}
+
+void FrameChannel::Resend(const ResendLog::Tail& tail) {
+  for (const std::vector<absl::string_view>& segments : tail.frames) {
+    size_t bytes = 0;
+    for (const absl::string_view segment : segments) bytes += segment.size();
+    const FrameBuffer frame = link_->Allocate(bytes);
+    char* end = frame.data;
+    for (const absl::string_view segment : segments) end += segment.copy(end, segment.size());
+    link_->Send(frame, bytes);
+  }
   unflushed_ = true;
 }
 
@@ -138,13 +163,18 @@ size_t FrameChannel::LimitWrites() {
 }
 
 void FrameChannel::SendGathered(FrameHeader header, FrameBuffer frame, size_t bytes,
-                                absl::Span<const GatherSegment> segments, Hold done) {
+                                absl::Span<const GatherSegment> segments, QueuedMessage* message) {
   WriteHeader(&header, frame.data);
   size_t whole = bytes;
   for (const GatherSegment& segment : segments) whole += segment.bytes.size();
   send_credit_.Return(UnitsOf(frame.capacity));
   send_credit_.Spend(UnitsOf(whole));
-  link_->SendGathered(frame, bytes, segments, done);
+  if (resend_log_.active()) {
+    resend_log_.Add(header, {frame.data, bytes}, link_->Keep(frame));
+    for (const GatherSegment& segment : segments)
+      resend_log_.AddPayload(segment.bytes, MessagePool::Pin(message));
+  }
+  link_->SendGathered(frame, bytes, segments, MessagePool::Pin(message));
   unflushed_ = true;
 }
 

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/string_view.h"
@@ -15,7 +16,9 @@
 #include "transport/lane.h"
 #include "transport/link/link.h"
 #include "transport/link/recording/link_recorder.h"
+#include "transport/memory/message_pool.h"
 #include "transport/stream/link_counters.h"
+#include "transport/stream/resend_log.h"
 #include "transport/stream/send_window.h"
 #include "transport/stream/turn.h"
 #include "transport/wire/frame.h"
@@ -59,7 +62,12 @@ class FrameChannel {
   LinkKind kind() const { return kind_; }
   // Returns nullptr before the link exists and after it has ended.
   Link* link() const { return link_; }
-  void set_link(Link* link) { link_ = link; }
+  void set_link(Link* link) {
+    link_ = link;
+    unsent_bytes_max_ = 0;
+  }
+  // Returns the number by which this process knows the link.
+  uint64_t link_number() const { return link_number_; }
 
   // --- The peer's HELLO ---
 
@@ -71,8 +79,8 @@ class FrameChannel {
   // Accepts the limits and the credit of the peer's HELLO. Other frames may be sent afterwards.
   // Returns false if the credit is too small.
   bool Start(const Hello& remote, uint32_t credit);
-  // Uses the features that both nodes offer: adds a checksum to every frame from now on, and
-  // accepts compressed payloads.
+  // Uses the features that both nodes offer: adds a checksum to every frame from now on, accepts
+  // compressed payloads, and keeps the frames until they have arrived.
   void AgreeOnFeatures(const Hello& remote);
   // Returns nullptr if payloads are never compressed on this link.
   LinkCompression* compression() const { return compression_.get(); }
@@ -101,11 +109,10 @@ class FrameChannel {
   }
   // Sends a frame whose body is complete. Sets the acknowledgement and the credit in the header.
   void SendFrame(FrameHeader header, FrameBuffer frame, size_t bytes);
-  // Sends a frame that consists of `bytes` bytes in `frame` and the bytes in `segments`, which the
-  // link reads where they are until it releases `done`. There must be at most gather_max()
-  // segments.
+  // Sends a frame that consists of `bytes` bytes in `frame` and the bytes in `segments`, which
+  // belong to `message` and are read where they are. There must be 1 to gather_max() segments.
   void SendGathered(FrameHeader header, FrameBuffer frame, size_t bytes,
-                    absl::Span<const GatherSegment> segments, Hold done);
+                    absl::Span<const GatherSegment> segments, QueuedMessage* message);
   // Returns how many segments SendGathered accepts; 0 if every frame must be contiguous.
   size_t gather_max() const { return checksums_ || recorder_ != nullptr ? 0 : link_->gather_max(); }
   // Sends a control frame. Returns false if there is too little credit.
@@ -117,12 +124,19 @@ class FrameChannel {
     if (std::exchange(unflushed_, false) && link_ != nullptr) link_->Flush();
   }
 
+  // Sends frames of resend_log() again.
+  void Resend(const ResendLog::Tail& tail);
+
   // --- Receiving ---
 
   // Decodes the header of a frame and checks the trailer. Without `has_trailer`, accepts a GOAWAY
   // that was sent before the peer knew of checksums.
   CloseReason Decode(absl::string_view frame, bool has_trailer, FrameHeader* header,
                      absl::string_view* body) const;
+  // Returns the seed of the checksums of received frames, or nothing if they have none.
+  std::optional<uint32_t> receive_seed() const {
+    return checksums_ ? std::make_optional(receive_seed_) : std::nullopt;
+  }
   // Charges the credit for a frame that was received, and accepts the credit that it grants.
   CloseReason AcceptCredit(const FrameHeader& header, size_t frame_bytes);
 
@@ -134,11 +148,15 @@ class FrameChannel {
   const ReceiveSequence& receive() const { return receive_; }
   ReceiveCredit& receive_credit() { return receive_credit_; }
   const SendCredit& send_credit() const { return send_credit_; }
+  ResendLog& resend_log() { return resend_log_; }
+  const ResendLog& resend_log() const { return resend_log_; }
   uint32_t credit_units_left() const { return send_credit_.left(); }
 
  private:
   uint32_t UnitsOf(size_t bytes) const { return send_credit_.UnitsOf(bytes + trailer_bytes()); }
   void WriteHeader(FrameHeader* header, char* frame);
+  // Moves a complete frame to memory of its size.
+  FrameBuffer Shrink(FrameBuffer frame, size_t bytes);
 
   Turn* const turn_;
   const LinkKind kind_;
@@ -154,6 +172,7 @@ class FrameChannel {
   uint32_t receive_seed_ = 0;
   SendCredit send_credit_;
   ReceiveCredit receive_credit_;
+  ResendLog resend_log_{&send_credit_};
   std::unique_ptr<LinkCompression> compression_;
   SendSequence send_;
   SendWindow window_;

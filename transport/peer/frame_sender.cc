@@ -365,7 +365,7 @@ void FrameSender::SendFragment(Lane lane, size_t room, bool whole) {
   } else {
     CountFrame(header, head + bytes);
     frames().SendGathered(header, memory, head + copied, absl::MakeConstSpan(segments, count),
-                          MessagePool::Pin(message));
+                          message);
   }
   if (!last) return;
   // Until now the message was in its queue: it is not lost if the link fails before the end.

@@ -16,6 +16,8 @@ constexpr int64_t kSecondLookNs = 10 * kMs;
 // A busy peer reads a part of what has arrived on each link in turn. It may need so many rounds to
 // read a PING on RDMA.
 constexpr int64_t kRoundsMax = 8;
+// After a gap that has moved the gRPC link, an RDMA device can need this long for its next retry.
+constexpr int64_t kRdmaRecoveryNs = 600 * kMs;
 // A second connection is tried after peer_silent_ms / kProbeFraction of silence,
 constexpr int64_t kProbeFraction = 5;
 // but not before several PINGs, which each node sends every 100 ms, are missing.
@@ -41,6 +43,12 @@ std::string ExplainSilence(const Session* grpc, int64_t silent_ms) {
              : ", not even from its machine: it is down, or the network is interrupted";
 }
 
+// Returns true if `link`, which this node has made, was to resume `old`, and `old` is late or has
+// ended at the peer.
+bool IsWantedAtOnce(const Session* link, const Session* old) {
+  return link->AsksFor(old) && (old->role.gap.late() || link->remote_hello().resumed_link_id == 0);
+}
+
 }  // namespace
 
 LinkSet::LinkSet(Turn* turn, NodeId peer, uint64_t seed)
@@ -64,6 +72,7 @@ bool LinkSet::IsUnwanted(const Session* link) const {
   if (IsOtherProcess(link)) return true;
   const Session* const old = this->link(link->kind());
   if (old == nullptr) return false;
+  if (IsWantedAtOnce(link, old)) return false;
   if (old->role.doubtful) {
     return !old->role.expiring && !old->keepalive().Stalled() &&
            old->keepalive().silent_ns() < patience_ns_;
@@ -77,8 +86,8 @@ Session::Verdict LinkSet::OnHello(Session* link) {
     if (link->remote_hello().incarnation == remote_incarnation_) hello_ns_ = turn_->now_ns();
     if (IsUnwanted(link)) return Session::Verdict::kRefuse;
     const Session* const old = this->link(link->kind());
-    return old != nullptr && old->role.doubtful ? Session::Verdict::kWait
-                                                : Session::Verdict::kAccept;
+    const bool waits = old != nullptr && old->role.doubtful && !IsWantedAtOnce(link, old);
+    return waits ? Session::Verdict::kWait : Session::Verdict::kAccept;
   }
   if (!IsOtherProcess(link)) return Session::Verdict::kAccept;
   if (newcomer_ != nullptr) {
@@ -91,16 +100,18 @@ Session::Verdict LinkSet::OnHello(Session* link) {
   return Session::Verdict::kWait;
 }
 
+void LinkSet::ExtendPatience() {
+  const int64_t now_ns = turn_->now_ns();
+  const bool again = now_ns - replaced_ns_ < kPatienceForgottenNs;
+  patience_ns_ = again ? std::min(2 * patience_ns_, kPatienceNsMax) : 0;
+  replaced_ns_ = now_ns;
+}
+
 void LinkSet::CloseReplacedBy(const Session* link) {
   const bool same_process = link->remote_hello().incarnation == remote_incarnation_;
   const bool renews = Renews(link);
   const Session* const replaced = this->link(link->kind());
-  if (same_process && replaced != nullptr && replaced->role.doubtful) {
-    const int64_t now_ns = turn_->now_ns();
-    const bool again = now_ns - replaced_ns_ < kPatienceForgottenNs;
-    patience_ns_ = again ? std::min(2 * patience_ns_, kPatienceNsMax) : 0;
-    replaced_ns_ = now_ns;
-  }
+  if (same_process && replaced != nullptr && replaced->role.doubtful) ExtendPatience();
   for (int i = 0; i <= kRetiring; ++i) {
     Session* const old = links_[i];
     if (old == nullptr) continue;
@@ -114,16 +125,30 @@ void LinkSet::CloseReplacedBy(const Session* link) {
   }
 }
 
-void LinkSet::Add(Session* link) {
-  const int index = IndexOf(link->kind());
-  Dialer& dialer = dialers_[index];
+void LinkSet::EndDialing(const Session* link) {
+  Dialer& dialer = dialers_[IndexOf(link->kind())];
   if (dialer.attempt() == link) {
     dialer.set_attempt(nullptr);
+    dialer.OnReached();
   } else if (dialer.attempt() != nullptr) {
     // Completing the attempt would take CPU time that other connections need.
     dialer.attempt()->Close(CloseReason::kTieLost, "the peer has connected first");
   }
   dialer.Succeeded();
+}
+
+void LinkSet::OnMoved(const Session* opener) {
+  EndDialing(opener);
+  LinkRole& role = link(LinkKind::kGrpc)->role;
+  if (role.doubtful && !role.gap.late()) ExtendPatience();
+  role.gap.OnMoved();
+  role.moved_ns = turn_->now_ns();
+  role.doubtful = false;
+}
+
+void LinkSet::Add(Session* link) {
+  const int index = IndexOf(link->kind());
+  EndDialing(link);
   if (Renews(link)) {
     links_[kRetiring] = links_[index];
     unused_.Stop();
@@ -144,12 +169,20 @@ bool LinkSet::Remove(const Session* link) {
   return retiring;
 }
 
-void LinkSet::OnPong() {
+void LinkSet::OnPong(Session* link) {
+  if (link == this->link(LinkKind::kGrpc) && link->role.gap.late()) {
+    Dialer& grpc = dialer(LinkKind::kGrpc);
+    grpc.Succeeded();
+    if (grpc.attempt() != nullptr && grpc.attempt()->state() == SessionState::kDialing) {
+      grpc.attempt()->Close(CloseReason::kTieLost, "the link works again");
+    }
+  }
+  link->role.gap.OnPong();
   // CheckSilence waits for this response.
   if (follow_up_ping_ != 0) turn_->WakeAt(turn_->now_ns());
-  for (const Session* link : links_) {
-    if (newcomer_ == nullptr || link == nullptr || link->role.identity_ping == 0) continue;
-    if (!link->keepalive().HasPong(link->role.identity_ping)) continue;
+  for (const Session* old : links_) {
+    if (newcomer_ == nullptr || old == nullptr || old->role.identity_ping == 0) continue;
+    if (!old->keepalive().HasPong(old->role.identity_ping)) continue;
     std::exchange(newcomer_, nullptr)
         ->Close(CloseReason::kDuplicateNode, "another process with this node id is running");
   }
@@ -158,7 +191,7 @@ void LinkSet::OnPong() {
 int64_t LinkSet::GrpcDialNs() const {
   const Session* const grpc = links_[0];
   const int64_t due_ns = dialers_[0].DueNs();
-  if (grpc == nullptr || grpc->role.doubtful) return due_ns;
+  if (grpc == nullptr || grpc->role.doubtful || grpc->NeedsConnection()) return due_ns;
   // Only one link is replaced at a time.
   const bool renew = grpc->role.expiring && renewal_ns_ != 0 && links_[kRetiring] == nullptr;
   return renew ? std::max(due_ns, renewal_ns_) : kNever;
@@ -217,7 +250,8 @@ void LinkSet::CheckSilence() {
 void LinkSet::CheckRdma() {
   Session* const rdma = link(LinkKind::kRdma);
   Session* const grpc = link(LinkKind::kGrpc);
-  if (rdma == nullptr || grpc == nullptr || !rdma->keepalive().PingIsLate()) {
+  if (rdma == nullptr || grpc == nullptr || !rdma->keepalive().PingIsLate() ||
+      grpc->role.HasMovedWithin(kRdmaRecoveryNs, turn_->now_ns())) {
     follow_up_ping_ = 0;
     return;
   }
@@ -243,9 +277,24 @@ void LinkSet::CheckRdma() {
   rdma->Close(CloseReason::kPeerSilent, "the peer responds only on gRPC");
 }
 
+void LinkSet::CheckGap(Session* grpc) {
+  GapWatch& gap = grpc->role.gap;
+  const int64_t silent_ns = grpc->keepalive().silent_ns();
+  if (!gap.NeedsLook(silent_ns) || !grpc->attached()) return;
+  const PathProperties path = grpc->frames().link()->path();
+  const int64_t now_ns = turn_->now_ns();
+  turn_->WakeAt(gap.Look(now_ns, {path.machine_silent_ms * kMs, path.has_packets_in_flight,
+                                  path.shortest_round_trip_us * 1000}));
+  if (!gap.late()) return;
+  // A peer of an earlier release is dialed only when the link is doubtful, but as eagerly then.
+  dialer(LinkKind::kGrpc).OnLost(now_ns - silent_ns, path.shortest_round_trip_us * 1000);
+  dialer(LinkKind::kGrpc).Postpone(now_ns);
+}
+
 void LinkSet::CheckGrpc() {
   Session* const grpc = link(LinkKind::kGrpc);
   if (grpc == nullptr) return;
+  CheckGap(grpc);
   const int64_t probe_ns =
       std::max(turn_->options().peer_silent_ms * kMs / kProbeFraction, kProbeNsMin);
   const bool stalled = grpc->keepalive().Stalled();

@@ -19,9 +19,9 @@ namespace hawser {
 //
 // A link whose certificates have changed is replaced in order: the newer link takes its place, and
 // the old one stays until no epoch uses it any more.
-// A silent link is given up only if another link works, or if all links have been silent for
-// peer_silent_ms. docs/failover.md describes the rules.
-// Each Peer has one instance. Loop thread only.
+// A link whose packets are lost moves to a new connection. A silent link is given up only if
+// another link works, or if all links have been silent for peer_silent_ms. docs/failover.md
+// describes the rules. Each Peer has one instance. Loop thread only.
 class LinkSet {
  public:
   static constexpr int kKinds = 2;     // gRPC and RDMA.
@@ -69,6 +69,8 @@ class LinkSet {
   void CloseReplacedBy(const Session* link);
   // Adds a link whose handshake is complete.
   void Add(Session* link);
+  // Handles that the gRPC link has moved to the connection of `opener`.
+  void OnMoved(const Session* opener);
   // Removes a link that was closed. Returns true if it was retiring.
   bool Remove(const Session* link);
   // Handles the end of a link that was not added.
@@ -92,8 +94,9 @@ class LinkSet {
   void CloseRetiring(bool used);
   // Closes silent links that must be given up. Must be called whenever timers run.
   void CheckSilence();
-  // Handles the response to a PING, which can show that the old process of the peer still runs.
-  void OnPong();
+  // Handles the response to a PING on `link`, which shows that the link works, and can show that
+  // the old process of the peer still runs.
+  void OnPong(Session* link);
 
  private:
   bool IsOtherProcess(const Session* link) const {
@@ -104,7 +107,14 @@ class LinkSet {
   // Returns true if `link` replaces another link while messages may still arrive on that one.
   bool Renews(const Session* link) const;
 
+  // Records that a silent connection is given up. If that happens repeatedly, the next ones get
+  // more time.
+  void ExtendPatience();
+  // Ends the attempt to connect, because the connection of `link` is used.
+  void EndDialing(const Session* link);
+
   void CheckRdma();
+  void CheckGap(Session* grpc);
   void CheckGrpc();
 
   Turn* const turn_;

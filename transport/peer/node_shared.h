@@ -80,6 +80,7 @@ struct NodeShared : NodeParts {
   std::vector<Peer*> awaiting_leases;  // Peers with credit that Peer::ReleaseCredit must release.
   bool resigned = false;               // True after Transport::Resign.
   GroupLoad groups;
+  int64_t eager_peers = 0;  // How many had Peer::IsRedialedEagerly when timers last ran.
 };
 
 }  // namespace hawser

@@ -111,6 +111,10 @@ void Peer::LoseInFlight(LossReason reason) {
   epochs_.send().Drain(
       [&](const InFlightMessages& messages) { outbox_.LoseInFlight(messages, reason); });
   calls_.EndSent();
+  // The Holds of lost messages must not wait for an acknowledgement.
+  for (Session* link : links_.links()) {
+    if (link != nullptr) link->frames().resend_log().CopyPayloads();
+  }
 }
 
 void Peer::LoseAll(LossReason reason) {
@@ -149,6 +153,7 @@ void Peer::CheckSettling() {
 
 void Peer::Tick() {
   choice_.CheckPaths();
+  RepeatDialIfDue();
   DialIfDue(LinkKind::kGrpc);
   DialIfDue(LinkKind::kRdma);
   links_.CheckSilence();
@@ -184,8 +189,9 @@ void Peer::TickWithoutLink() {
 }
 
 int64_t Peer::NextDeadline() const {
-  int64_t deadline_ns = std::min({calls_.NextDeadlineNs(), DialNs(LinkKind::kGrpc),
-                                  DialNs(LinkKind::kRdma), liveness_.NextLookNs()});
+  int64_t deadline_ns =
+      std::min({calls_.NextDeadlineNs(), DialNs(LinkKind::kGrpc), DialNs(LinkKind::kRdma),
+                links_.dialer(LinkKind::kGrpc).RepeatNs(), liveness_.NextLookNs()});
   // A look that is early saves a wake-up.
   if (liveness_.alive()) {
     deadline_ns = std::min(deadline_ns, turn_->BeatAfter(liveness_.looked_ns()));

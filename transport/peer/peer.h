@@ -93,6 +93,8 @@ class Peer {
     NoteReached(link);
     return drain_.drained() ? Session::Verdict::kDrained : links_.OnHello(link);
   }
+  // Returns true if the peer was lost a moment ago, and is dialed at short intervals.
+  bool IsRedialedEagerly() const { return links_.dialer(LinkKind::kGrpc).IsEager(turn_->now_ns()); }
   // Returns when the peer wants to connect over gRPC, without regard to dial_allowed_ns.
   int64_t GrpcDialNs() const;
   // Returns the message_bytes_max for a HELLO to the peer.
@@ -103,6 +105,15 @@ class Peer {
   void CloseReplacedBy(Session* link);
   // Adds a link whose handshake is complete.
   void Attach(Session* link);
+
+  // --- Moving a link to another connection ---
+
+  // Returns the gRPC link, or nullptr.
+  Session* grpc_link() const { return links_.link(LinkKind::kGrpc); }
+  // Must be called before a link leaves its connection.
+  void BeforeMove() { sender_.CloseFrames(); }
+  // Handles that `link` has moved to the connection of `opener`.
+  void OnMoved(Session* link, const Session* opener);
 
   // --- Closing a link ---
 
@@ -261,10 +272,15 @@ class Peer {
   const Session* CurrentLink() const;
   std::vector<RdmaPathStatus> DescribePaths(const Session* rdma) const;
 
-  // peer_links.cc
+  // peer_dials.cc
   // Returns when to connect on links of this kind.
   int64_t DialNs(LinkKind kind) const;
   void DialIfDue(LinkKind kind);
+  void RepeatDialIfDue();
+  // Schedules the next attempt to connect after the gRPC link `link` has ended for `reason`.
+  void ScheduleRedial(const Session* link, CloseReason reason);
+
+  // peer_links.cc
   void UpdateChoice(bool rdma_not_made = false) {
     choice_.Update(rdma_not_made);
     MarkDirty();

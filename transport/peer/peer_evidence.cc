@@ -37,8 +37,10 @@ void Peer::NoteReached(const Session* link) {
 }
 
 void Peer::MeasureSilence() {
+  if (!liveness_.watches()) return;
+  const Session* const grpc = grpc_link();
   // This process may have paused since the turn began, so the time of the turn can be too early.
-  if (liveness_.watches()) Report(liveness_.Look(shared_->clock->NowNs()));
+  Report(liveness_.Look(shared_->clock->NowNs(), grpc == nullptr ? 0 : grpc->role.gap.ResumeNs()));
 }
 
 std::optional<int64_t> Peer::VoterRoundTripNs() const {

@@ -116,6 +116,7 @@ CloseReason Peer::OnAck(Session* link, uint32_t ack) {
   FrameChannel& frames = link->frames();
   if (ack == frames.send().acked()) return CloseReason::kNone;
   if (!frames.send().OnAck(ack)) return CloseReason::kBadAck;
+  frames.resend_log().OnAck(ack);
   frames.window().OnAck(ack, turn_->now_ns());
   const int64_t append_ns = append_timer_.OnAck(link, ack, turn_->now_ns());
   if (append_ns >= 0) counters_.links[LinkSet::IndexOf(link->kind())].append_times.Add(append_ns);
@@ -217,6 +218,8 @@ CloseReason Peer::OnSequenced(Session* link, const FrameHeader& header, absl::st
   ++counters_.frames_received;
   counters_.frame_bytes_received += frame.size();
   if (route == ReceiveStream::Route::kConsume) {
+    // The application gets an acknowledged payload back before it gets the response.
+    if (shared_->messages->has_due_holds()) shared_->messages->ReleaseHolds();
     return Consume(link, header, body, frame.size(), buffer);
   }
   buffer->Ref();

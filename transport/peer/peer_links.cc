@@ -1,4 +1,4 @@
-// The methods of Peer that make, add and remove links.
+// The methods of Peer that add, move and remove links.
 
 #include <algorithm>
 #include <array>
@@ -7,7 +7,6 @@
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
 #include "transport/peer/peer.h"
-#include "transport/peer/session_table.h"
 
 namespace hawser {
 namespace {
@@ -34,86 +33,12 @@ std::string ExplainEnd(const Session* link, CloseReason reason, absl::string_vie
 
 }  // namespace
 
-// --- Connecting ---
-
-void Peer::set_addresses(std::vector<std::string> addresses) {
-  liveness_.OnAddressesSet(/*changed=*/addresses != this->addresses());
-  links_.dialer(LinkKind::kGrpc).set_addresses(std::move(addresses), turn_->now_ns());
-  calls_.ForgetRefusal();
-  turn_->WakeAt(turn_->now_ns());
-}
-
-int64_t Peer::GrpcDialNs() const {
-  if (drain_.drained()) return kNever;
-  const bool probes = state_ == PeerState::kUp && liveness_.NeedsProbe(addresses().size());
-  return probes ? links_.dialer(LinkKind::kGrpc).DueNs() : links_.GrpcDialNs();
-}
-
-int64_t Peer::DialNs(LinkKind kind) const {
-  if (kind == LinkKind::kGrpc) return std::max(GrpcDialNs(), dial_allowed_ns);
-  if (drain_.drained()) return kNever;
-  // Making a queue pair blocks the thread for milliseconds, so the epochs are settled first.
-  const bool wanted =
-      choice_.selection().make_rdma && (links_.rdma_only() || state_ != PeerState::kSettling);
-  return wanted ? links_.dialer(kind).DueNs() : kNever;
-}
-
-void Peer::DialIfDue(LinkKind kind) {
-  if (turn_->now_ns() < DialNs(kind)) return;
-  if (kind == LinkKind::kRdma) return choice_.RequestTicket();
-  // The Core deletes a peer that has become idle in this turn.
-  if (on_demand && IdleNs() <= turn_->now_ns()) return;
-  Dialer& dialer = links_.dialer(kind);
-  const std::string address = dialer.NextAddress(turn_->now_ns());
-  if (state_ == PeerState::kIdle) {
-    SetState(PeerState::kConnecting, reason_, std::string(reason_text_));
-  }
-  dialer.set_attempt(shared_->sessions->Dial(node(), address));
-}
-
-void Peer::OnOpenFailed(const Session* link, CloseReason reason, absl::string_view text) {
-  links_.OnOpenFailed(link);
-  Dialer& dialer = links_.dialer(link->kind());
-  if (dialer.attempt() != link) return;
-  dialer.set_attempt(nullptr);
-  const bool rdma = link->kind() == LinkKind::kRdma;
-  if (rdma) {
-    choice_.OnRdmaGone(reason, text);
-    UpdateChoice(/*rdma_not_made=*/true);
-  } else {
-    dialer.Retry(turn_->now_ns(), IsSlow(reason));
-    const bool refused = link->refused() && dialer.tried_current_address();
-    Report(liveness_.OnDialFailed(refused, addresses().size()));
-  }
-  turn_->WakeAt(turn_->now_ns());
-  if (!links_.empty() && !rdma) return;
-  // Two nodes often connect to each other at the same time, and need only one of the links.
-  const uint64_t failures = IsIntended(reason) ? 0 : dialer.CountFailure();
-  // An application can dial a peer on demand to learn which node is at an address. Another node is
-  // then a fault only if the address stays.
-  const bool found = on_demand && link->other_node() != 0;
-  if (found && failures == 1) {
-    Log(LogLevel::kInfo,
-        absl::StrCat("peer ", node(), ": node ", link->other_node(), " is at its address"));
-  } else if (failures > 0 && LogThis(found ? failures - 1 : failures)) {
-    Log(LogLevel::kWarning,
-        absl::StrCat("peer ", node(), ": cannot connect over ", LinkKindName(link->kind()), " (",
-                     failures, " times): ", CloseReasonName(reason), ": ", text));
-  }
-  if (!links_.empty()) return;
-  SetState(PeerState::kIdle, reason, text);
-  if (!IsRefusal(reason)) return;
-  calls_.OnRefused(reason, text, link->other_node());
-  // The callers know that their calls are not executed.
-  outbox_.LoseCalls(LossReason::kExpired);
-}
-
 // --- Choosing ---
 
 void Peer::OnPong(Session* link) {
   counters_.links[LinkSet::IndexOf(link->kind())].rtt.Add(link->keepalive().rtt_ns());
   meter_.OnPong(link);
-  links_.OnPong();
+  links_.OnPong(link);
   choice_.OnPong();
   if (epochs_.CheckSwitchDone()) choice_.Update();
   // The first PONG on an RDMA link makes it usable, and others complete a switch.
@@ -186,6 +111,19 @@ void Peer::Attach(Session* link) {
   if (link->role.expiring) links_.Renew(link);
 }
 
+void Peer::OnMoved(Session* link, const Session* opener) {
+  links_.OnMoved(opener);
+  ++counters_.disconnects;
+  ++counters_.connects;
+  Log(LogLevel::kInfo,
+      absl::StrCat(
+          "peer ", node(),
+          ": the gRPC connection was silent; the link continues on a new one, without a loss"));
+  OnArrival();
+  if (opener->role.expiring) links_.Renew(link);
+  MarkDirty();
+}
+
 void Peer::CheckReceiveLimit() {
   receiver_.limit().Tick(turn_->now_ns());
   const auto is_outdated = [this](const Session* link) {
@@ -222,14 +160,8 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
   if (kind == LinkKind::kRdma) {
     // LinkChoice decides when to try RDMA again.
     choice_.OnRdmaGone(reason, text);
-  } else if (link->closed_as_idle()) {
-    links_.dialer(kind).Hurry(turn_->now_ns());
-  } else if (!retiring) {
-    links_.dialer(kind).Schedule(turn_->now_ns(), IsSlow(reason));
-    // Only a new connection can tell a reset from the end of the process.
-    if (liveness_.watches() && reason == CloseReason::kLinkError) {
-      links_.dialer(kind).Hurry(turn_->now_ns());
-    }
+  } else if (link->closed_as_idle() || !retiring) {
+    ScheduleRedial(link, reason);
   }
   turn_->WakeAt(turn_->now_ns());
   EndEpochs(link, reason);
@@ -251,7 +183,10 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
   if (could_carry && !links_.can_carry()) OnDisconnected(link->closed_as_idle());
   if (!links_.empty()) return;
   if (turn_->HasBug(PlantedBug::kResetCounts)) liveness_.OnGoodbye(/*resigned=*/true);
-  Report(liveness_.OnLastLinkGone(reason, turn_->now_ns()));
+  // The GOAWAY of a peer that stops can be on the other connection, or behind repeated frames.
+  const bool moving =
+      link->role.HasMovedWithin(turn_->options().peer_silent_ms * kMs, turn_->now_ns());
+  Report(liveness_.OnLastLinkGone(moving ? CloseReason::kReplaced : reason, turn_->now_ns()));
 }
 
 void Peer::EndEpochs(const Session* link, CloseReason reason) {

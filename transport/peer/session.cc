@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "absl/base/optimization.h"
 #include "absl/strings/str_cat.h"
 #include "base/little_endian.h"
 #include "base/log.h"
@@ -38,6 +39,10 @@ const std::string& Session::remote_address() const {
 void Session::OnFrame(ReceiveBuffer* buffer, absl::string_view frame) {
   if (state_ == SessionState::kClosed) return;
   keepalive_.OnArrival();
+  if (ABSL_PREDICT_FALSE(!resumption_.IsNext())) {
+    OnFrameAfterMove(frame);
+    return shared_->sessions->ReportCloses();
+  }
   FrameHeader header;
   absl::string_view body;
   // A node that gives up its connection may not know yet that frames have trailers.
@@ -121,6 +126,9 @@ CloseReason Session::OnControlFrame(const FrameHeader& header, absl::string_view
     case FrameType::kControl: {
       Control control;
       if (!DecodeControl(body, &control)) return CloseReason::kBadFrame;
+      if (control.kind == Control::Kind::kResume) {
+        return peer_ == nullptr ? OnResume(control.resume) : CloseReason::kBadFrame;
+      }
       if (peer_ != nullptr) peer_->OnControl(this, control);
       return CloseReason::kNone;
     }
@@ -204,6 +212,7 @@ void Session::Close(CloseReason reason, absl::string_view text) {
   if (peer_ != nullptr) peer_->BeforeClose(this);
   if (state_ == SessionState::kDeciding) EndWaitOfRival();
   const bool up = state_ != SessionState::kDialing;
+  unanswered_ = !up && !refused_;
   SetState(SessionState::kClosed);
   close_reason_ = reason;
   close_text_ = std::string(text);
@@ -230,10 +239,13 @@ Link* Session::ReleaseLink() {
   Link* const link = frames_.link();
   if (link != nullptr) closed_address_ = link->remote_address();
   frames_.set_link(nullptr);
+  frames_.resend_log().Stop();
   return link;
 }
 
 void Session::ReportClose() {
+  if (gave_connection_) return;
+  resumption_.CloseOldConnections();
   if (Peer* const peer = std::exchange(peer_, nullptr)) {
     return peer->Detach(this, close_reason_, close_text_);
   }

@@ -13,7 +13,9 @@
 #include "transport/peer/frame_channel.h"
 #include "transport/peer/keepalive.h"
 #include "transport/peer/node_shared.h"
+#include "transport/peer/resumption.h"
 #include "transport/stream/frame_timeout.h"
+#include "transport/stream/gap_watch.h"
 #include "transport/types.h"
 #include "transport/wire/frame.h"
 #include "transport/wire/frame_bodies.h"
@@ -50,6 +52,11 @@ struct LinkRole {
   uint64_t identity_ping = 0;  // A PING that shows whether the process at the other end still runs,
                                // while another one with its id wants to connect; or 0.
 
+  // Moves to another connection (Session, LinkSet).
+  GapWatch gap;
+  int64_t moved_ns = kNever;  // When the link has last moved, or the peer was allowed to move it.
+  uint64_t offered_link = 0;  // The number of the link that this node's HELLO has named; or 0.
+
   uint32_t message_bytes_max = 0;  // The limit in this node's HELLO (ReceiveLimit).
 
   // RDMA (LinkChoice).
@@ -59,12 +66,17 @@ struct LinkRole {
   bool drain_due = false;    // The state of this node's drain must be sent to the peer.
   bool drain_asked = false;  // The peer drains.
 
+  bool HasMovedWithin(int64_t ns, int64_t now_ns) const {
+    return moved_ns != kNever && now_ns < moved_ns + ns;
+  }
   bool due() const { return fence_due || fence_request_due || renew_due || drain_due; }
 };
 
 // Exchanges HELLOs, then passes the frames of the link to the peer.
 //
-// The SessionTable makes an instance for each connection, and owns it. Loop thread only.
+// The SessionTable makes an instance for each connection, and owns it. If the HELLOs name an older
+// link, the instance ends after the handshake, and the session of that link takes the connection.
+// Loop thread only.
 class Session final : public LinkEvents {
  public:
   // What to do with a link whose HELLOs are being exchanged.
@@ -120,6 +132,14 @@ class Session final : public LinkEvents {
   bool dialed() const { return dialed_ != 0; }
   // Returns true if the session has ended because nothing listens at the dialed address.
   bool refused() const { return refused_; }
+  // Returns true if the session has ended while it was connecting, and was not refused.
+  bool unanswered() const { return unanswered_; }
+  // Returns true if the link can move to another connection without a loss.
+  bool resumable() const { return attached() && frames_.resend_log().active(); }
+  // Returns true if the link should move to another connection.
+  bool NeedsConnection() const;
+  // Returns true if this node's HELLO has asked to resume `old`, which can be nullptr.
+  bool AsksFor(const Session* old) const;
   // Returns true if the peer has closed the link because nothing has used the stream.
   bool closed_as_idle() const { return closed_as_idle_; }
   int64_t opened_ns() const { return opened_ns_; }
@@ -152,6 +172,24 @@ class Session final : public LinkEvents {
   // Closes one of two links that were opened at the same time. Returns true if this one stays.
   bool WinsTie();
   void Attach();
+  void NoteCertificate();
+
+  // session_resume.cc
+  // Returns true if the peer's HELLO has asked to resume `old`, which can be nullptr.
+  bool IsAskedFor(const Session* old) const;
+  // Adds the feature RESUME to `hello`, and the link that should move here. `peer` can be nullptr.
+  void OfferToResume(const Peer* peer, Hello* hello);
+  // Returns the link that both HELLOs have named, or nullptr if there is none or it has ended.
+  Session* LinkToResume() const;
+  // Uses a connection that this node has made, for the link to resume or for a new one.
+  void Commit();
+  // Handles the first frame of a peer that has resumed a link on this connection.
+  CloseReason OnResume(const ResumePoint& point);
+  // Moves the link of `old` to the connection of this session, which ends. Returns the connection
+  // that `old` has left.
+  Link* GiveConnectionTo(Session* old, uint64_t moves);
+  // Handles a frame that ends the handshake of the new connection, or that has arrived before.
+  void OnFrameAfterMove(absl::string_view frame);
 
   // session.cc
   void SetState(SessionState next) {
@@ -176,7 +214,10 @@ class Session final : public LinkEvents {
   NodeId node_;
   NodeId other_node_ = 0;
   bool refused_ = false;
+  bool unanswered_ = false;
   bool closed_as_idle_ = false;
+  bool gave_connection_ = false;
+  Resumption resumption_;
   FrameChannel frames_;
   Keepalive keepalive_;
   Hello remote_hello_;

@@ -61,6 +61,7 @@ void Session::SendHello() {
   hello.receive_unit_bytes =
       kind() == LinkKind::kRdma ? options.rdma_slot_bytes : kGrpcCreditUnitBytes;
   hello.rdma_proof = frames_.link()->Proof();
+  OfferToResume(peer, &hello);
   frames_.FitCreditToLink();
   frames_.SendControl(FrameType::kHello, EncodeHello(hello));
   frames_.Flush();
@@ -122,7 +123,7 @@ void Session::Obey(Verdict verdict) {
     case Verdict::kAccept:
       // The node that has connected decides that the link is used.
       if (!dialed()) return AcceptHello();
-      if (!AwaitRival() && WinsTie()) Attach();
+      if (!AwaitRival() && WinsTie()) Commit();
       return;
     case Verdict::kWait:
       SetState(SessionState::kDoubting);
@@ -179,15 +180,17 @@ bool Session::WinsTie() {
   return false;
 }
 
+void Session::NoteCertificate() {
+  const LinkIdentity& identity = frames_.link()->identity();
+  if (identity.certificate_expires == absl::InfiniteFuture()) return;
+  certificate_expires_s_ = absl::ToUnixSeconds(identity.certificate_expires);
+  certificate_expires_ns_ = turn_->now_ns() + absl::ToInt64Nanoseconds(identity.certificate_valid);
+}
+
 void Session::Attach() {
   EndWaitOfRival();
   SetState(SessionState::kAttached);
-  const LinkIdentity& identity = frames_.link()->identity();
-  if (identity.certificate_expires != absl::InfiniteFuture()) {
-    certificate_expires_s_ = absl::ToUnixSeconds(identity.certificate_expires);
-    certificate_expires_ns_ =
-        turn_->now_ns() + absl::ToInt64Nanoseconds(identity.certificate_valid);
-  }
+  NoteCertificate();
   Peer* const peer = shared_->FindPeer(node_);
   // The peer must have removed the links that this one replaces.
   peer->CloseReplacedBy(this);

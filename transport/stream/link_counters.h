@@ -164,6 +164,10 @@ class SendCredit {
   // Returns credit that was reserved with Spend and not used.
   void Return(uint32_t units) { spent_ -= units; }
   uint32_t left() const { return granted_ - spent_; }
+  uint32_t spent() const { return spent_; }
+  // Returns true if the grants show that the peer has received all frames that were sent when
+  // spent() was `spent`. A receiver grants only the window and what it has received.
+  bool HasArrived(uint32_t spent) const { return !SequenceAfter(spent, granted_ - window_); }
 
  private:
   // The largest grant that can be outstanding.

@@ -35,17 +35,19 @@ std::optional<Finding> Liveness::OnArrival() {
   return Find(Evidence::kHeard);
 }
 
-std::optional<Finding> Liveness::Look(int64_t now_ns) {
+std::optional<Finding> Liveness::Look(int64_t now_ns, int64_t grace_ns) {
   if (std::exchange(has_arrival_, false)) heard_ns_ = now_ns;
   if (!alive()) return std::nullopt;
   looked_ns_ = now_ns;
   silence_.Look(now_ns);
-  return silence_.silent_ns() >= suspect_ns_ ? Find(Evidence::kSilent) : std::nullopt;
+  grace_ns_ = grace_ns;
+  return silence_.silent_ns() >= suspect_ns_ + grace_ns ? Find(Evidence::kSilent) : std::nullopt;
 }
 
 int64_t Liveness::NextLookNs() const {
   if (!alive()) return kNever;
-  return looked_ns_ + std::min(suspect_ns_ - silence_.silent_ns(), SilenceClock::kLookNsMax);
+  return looked_ns_ +
+         std::min(suspect_ns_ + grace_ns_ - silence_.silent_ns(), SilenceClock::kLookNsMax);
 }
 
 std::optional<Finding> Liveness::OnLastLinkGone(CloseReason reason, int64_t now_ns) {

@@ -45,7 +45,8 @@ class Liveness {
   // Returns true if something has arrived since the last Look. The next Look starts the silence.
   bool has_arrival() const { return has_arrival_; }
   // Measures the silence. Unless has_arrival(), the links must have been read since the last call.
-  std::optional<Finding> Look(int64_t now_ns);
+  // The limit is longer by `grace_ns`, which a link needs to resume after a gap in the network.
+  std::optional<Finding> Look(int64_t now_ns, int64_t grace_ns = 0);
   int64_t NextLookNs() const;
   int64_t looked_ns() const { return looked_ns_; }
 
@@ -79,6 +80,7 @@ class Liveness {
 
   uint64_t incarnation_ = 0;
   int64_t suspect_ns_ = 0;
+  int64_t grace_ns_ = 0;  // Of the last Look.
   bool direct_ = false;
   Evidence evidence_ = Evidence::kHeard;
   Goodbye goodbye_ = Goodbye::kNone;

@@ -130,6 +130,9 @@ std::string EncodeHello(const Hello& hello) {
   proto.set_calls_max(hello.calls_max);
   proto.set_receive_unit_bytes(hello.receive_unit_bytes);
   proto.set_rdma_proof(hello.rdma_proof);
+  proto.set_link_id(hello.link_id);
+  proto.set_resumed_link_id(hello.resumed_link_id);
+  proto.set_resumed_frames(hello.resumed_frames);
   return proto.SerializeAsString();
 }
 
@@ -162,6 +165,9 @@ CloseReason DecodeHello(absl::string_view body, Hello* hello) {
   hello->calls_max = proto.calls_max() == 0 ? kDefaultCallsMax : proto.calls_max();
   hello->receive_unit_bytes = proto.receive_unit_bytes();
   hello->rdma_proof = proto.rdma_proof();
+  hello->link_id = proto.link_id();
+  hello->resumed_link_id = proto.resumed_link_id();
+  hello->resumed_frames = proto.resumed_frames();
   return CloseReason::kNone;
 }
 
@@ -290,6 +296,13 @@ std::string EncodeRenew(bool please_dial) {
   return proto.SerializeAsString();
 }
 
+std::string EncodeResume(const ResumePoint& point) {
+  transport::v1::Control proto;
+  proto.mutable_resume()->set_moves(point.moves);
+  proto.mutable_resume()->set_frames_before(point.frames_before);
+  return proto.SerializeAsString();
+}
+
 std::string EncodeDrain(DrainStep step, uint32_t number) {
   transport::v1::Control proto;
   proto.mutable_drain()->set_step(static_cast<transport::v1::Drain::Step>(step));
@@ -337,6 +350,9 @@ bool DecodeControl(absl::string_view body, Control* control) {
     control->kind = Control::Kind::kDictionary;
     control->dictionary = {dictionary.id(), dictionary.bytes(), dictionary.offset(),
                            dictionary.part()};
+  } else if (proto.has_resume()) {
+    control->kind = Control::Kind::kResume;
+    control->resume = {proto.resume().moves(), proto.resume().frames_before()};
   } else if (proto.has_voter_reports()) {
     control->kind = Control::Kind::kVoterReports;
     for (const auto& report : proto.voter_reports().reports()) {

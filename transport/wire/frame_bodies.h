@@ -37,6 +37,8 @@ inline constexpr uint64_t kFeatureOwnTypes = 1u << 7;
 inline constexpr uint64_t kFeatureElections = 1u << 8;
 // The codec has short forms for raft-rs, uses slots again, and has more than one page of them.
 inline constexpr uint64_t kFeatureExtendedCodec = 1u << 9;
+// The link can move to another connection. Offered on gRPC links.
+inline constexpr uint64_t kFeatureResume = 1u << 10;
 
 // The features that this version always offers, and those that it always requires.
 inline constexpr uint64_t kFeaturesOffered =
@@ -70,6 +72,9 @@ struct Hello {
   uint32_t calls_max = 0;
   uint32_t receive_unit_bytes = 0;
   std::string rdma_proof;
+  uint64_t link_id = 0;
+  uint64_t resumed_link_id = 0;
+  uint64_t resumed_frames = 0;
 };
 
 // Return the features that a node with these options offers, and those that it requires of its
@@ -152,6 +157,13 @@ struct VoterReport {
 inline constexpr size_t kVoterReportsMax = 80;
 std::string EncodeVoterReports(absl::Span<const VoterReport> reports);
 
+// Where a link continues on a new connection. See Resume in transport/wire/wire.proto.
+struct ResumePoint {
+  uint64_t moves = 0;
+  uint64_t frames_before = 0;
+};
+std::string EncodeResume(const ResumePoint& point);
+
 struct Control {
   enum class Kind : uint8_t {
     kUnknown,
@@ -164,6 +176,7 @@ struct Control {
     kRdmaAddresses,
     kDictionary,
     kVoterReports,
+    kResume,
   };
 
   Kind kind = Kind::kUnknown;
@@ -177,6 +190,7 @@ struct Control {
   std::vector<std::string> rdma_addresses;  // Set for kRdmaAddresses.
   DictionaryPart dictionary;                // Set for kDictionary.
   std::vector<VoterReport> reports;         // Set for kVoterReports.
+  ResumePoint resume;                       // Set for kResume.
 };
 
 // Decodes the body of a CONTROL frame. Returns false if the body or a field of a ticket is

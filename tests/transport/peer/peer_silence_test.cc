@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <set>
 #include <string>
 
 #include "tests/support/fake_node.h"
@@ -101,6 +102,7 @@ TEST_F(PeerSilenceTest, PeerThatPausesKeepsItsLinks) {
 
 // TCP may wait long before it retransmits, even if the network works again.
 TEST_F(PeerSilenceTest, StalledConnectionIsReplaced) {
+  cluster_.network.set_resumable(false);
   Open(/*rdma=*/false);
   const int64_t until_ns = cluster_.network.now_ns() + 60000 * kMs;
   cluster_.network.HoldUp(Grpc(1), Grpc(2), until_ns);
@@ -117,6 +119,7 @@ TEST_F(PeerSilenceTest, StalledConnectionIsReplaced) {
 // Each new connection becomes silent when messages are sent, for longer than the previous one was
 // allowed to be. This happens while the kernel detects the largest packet size of the path.
 TEST_F(PeerSilenceTest, SilentConnectionsGetMoreTimeAfterEachFailure) {
+  cluster_.network.set_resumable(false);
   Open(/*rdma=*/false);
   uint64_t connects = 1;
   for (int i = 0; i < 5; ++i) {
@@ -132,6 +135,32 @@ TEST_F(PeerSilenceTest, SilentConnectionsGetMoreTimeAfterEachFailure) {
     return;
   }
   ADD_FAILURE() << "no connection stayed open for 7 s";
+}
+
+// Delays the first large frame of each connection by the 7 s in which the kernel detects the
+// largest packet size of the path.
+class PathWithSmallPackets : public FakeFaults {
+ public:
+  FrameFate OnFrame(const FrameWay& way, std::string* frame) override {
+    const bool delays = frame->size() > 1500 && detected_.insert(way.connection).second;
+    return {/*extra_delay_ns=*/delays ? 7000 * kMs : 0};
+  }
+
+ private:
+  std::set<uint64_t> detected_;
+};
+
+TEST_F(PeerSilenceTest, MovesLeaveTimeToDetectThePacketSize) {
+  Open(/*rdma=*/false);
+  PathWithSmallPackets path;
+  cluster_.network.set_faults(&path);
+  const TestAppend append(1, std::string(5000, 'd'));
+  for (int second = 0; second < 40 && b_->raft.messages.empty(); ++second) {
+    a_->Send(2, 0, append.view());
+    cluster_.RunFor(1000);
+  }
+  EXPECT_FALSE(b_->raft.messages.empty());
+  cluster_.network.set_faults(nullptr);
 }
 
 // Frames arrive only in the direction from node 2 to node 1. Node 2 therefore detects the silence,

@@ -201,7 +201,7 @@ TEST_F(TransferReceiverTest, ReadsGetAsMuchAsCallerAccepts) {
 TEST_F(TransferReceiverTest, OpenReadsAreAnsweredBeyondTheWindow) {
   options_.memory_bytes_max = 1 << 20;
   Open();
-  const std::string segment(60000, 's');
+  static const std::string segment(60000, 's');  // Is lent until the table is destroyed.
   BeginDownload("a/1/header/0", 60000);
   Call("a/1/read/0");
   const std::string& second = Call("a/1/read/0");

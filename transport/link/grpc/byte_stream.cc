@@ -64,6 +64,9 @@ PathProperties ByteStream::path() const {
       info.tcpi_total_retrans - std::min(info.tcpi_total_retrans, info.tcpi_dsack_dups);
   path.busy_us = static_cast<int64_t>(info.tcpi_busy_time - info.tcpi_rwnd_limited);
   path.machine_silent_ms = info.tcpi_last_ack_recv;
+  // Packets that this machine has dropped itself count as unsent.
+  const bool held_back = info.tcpi_notsent_bytes > 0 && info.tcpi_snd_wnd >= info.tcpi_snd_mss;
+  path.has_packets_in_flight = info.tcpi_unacked > 0 || held_back;
   path.queued_us = int64_t{info.tcpi_rtt} - info.tcpi_min_rtt;
   path.delivery_bytes_per_s = info.tcpi_delivery_rate;
   path.peer_full_us = info.tcpi_rwnd_limited;

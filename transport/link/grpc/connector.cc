@@ -1,5 +1,6 @@
 #include "transport/link/grpc/connector.h"
 
+#include <netdb.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -31,6 +32,8 @@ using Family = Resolver::Family;
 constexpr int64_t kKeptNsMin = 1000 * kMs;
 // How long Avoid has an effect.
 constexpr int64_t kAvoidedNs = 60000 * kMs;
+// How long Avoid keeps the address of the last connection from standing in for a name server.
+constexpr int64_t kLastAddressAvoidedNs = 10000 * kMs;
 // Further addresses of a host name are ignored.
 constexpr size_t kAddressesKept = 32;
 
@@ -110,17 +113,27 @@ int64_t Resolver::AvoidedNs(const std::string& host, const SocketAddress& addres
   return recent ? found->second : 0;
 }
 
-bool Resolver::HasMoved(const Address& target, const std::vector<std::string>& ips) const {
+std::string Resolver::AcceptedAt(const Address& target) const {
   const auto found = accepted_at_.find(target.ToString());
-  return found != accepted_at_.end() &&
-         std::find(ips.begin(), ips.end(), found->second) == ips.end();
+  return found == accepted_at_.end() ? "" : found->second;
+}
+
+bool Resolver::HasMoved(const Address& target, const std::vector<std::string>& ips) const {
+  const std::string ip = AcceptedAt(target);
+  return !ip.empty() && std::find(ips.begin(), ips.end(), ip) == ips.end();
 }
 
 // Connects one socket to one address. Owns the socket until TakeSocket is called.
 class Connector::Attempt : public DescriptorEvents {
  public:
-  Attempt(Poller* poller, const SocketAddress& address, const std::function<void()>& changed)
-      : poller_(poller), changed_(changed), ip_(HostOf(address.get())) {
+  // `repeated_ns` is the current time for a repetition, and kNever for the first attempt.
+  Attempt(Poller* poller, const SocketAddress& address, const std::function<void()>& changed,
+          int64_t repeated_ns = kNever)
+      : poller_(poller),
+        changed_(changed),
+        address_(address),
+        repeated_ns_(repeated_ns),
+        ip_(HostOf(address.get())) {
     text_ = address.ToString();
     socket_ = socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     const bool watched = socket_ >= 0 && poller_->Watch(socket_, EPOLLOUT | EPOLLET, this).ok();
@@ -149,6 +162,8 @@ class Connector::Attempt : public DescriptorEvents {
   // Returns the address.
   const std::string& text() const { return text_; }
   const std::string& ip() const { return ip_; }
+  const SocketAddress& address() const { return address_; }
+  int64_t repeated_ns() const { return repeated_ns_; }
   int TakeSocket() {
     poller_->Forget(socket_, this);
     return std::exchange(socket_, -1);
@@ -166,6 +181,8 @@ class Connector::Attempt : public DescriptorEvents {
 
   Poller* const poller_;
   const std::function<void()>& changed_;
+  const SocketAddress address_;
+  const int64_t repeated_ns_;
   const std::string ip_;
   int socket_ = -1;
   bool connected_ = false;
@@ -188,7 +205,7 @@ Connector::Connector(Poller* poller, Resolver* resolver, Address target, int64_t
   is_name_ = false;
   resolved_.insert(Family::kAll);
   untried_.push_back(address);
-  found_.push_back(target_.host);
+  found_.push_back(HostOf(address.get()));
 }
 
 Connector::~Connector() {
@@ -205,6 +222,12 @@ void Connector::Resolve(int64_t now_ns) {
       resolved_.insert(family);
       if (result.addresses.empty() && error_.empty()) {
         error_ = absl::StrCat("cannot resolve ", target_.host, ": ", result.error);
+      }
+      SocketAddress last;
+      if (family == Family::kAll && result.error == gai_strerror(EAI_AGAIN) &&
+          FindLastAddress(now_ns, &last)) {
+        untried_.push_back(last);
+        next_attempt_ns_ = now_ns;
       }
       AddAddresses(std::move(result.addresses), now_ns);
     }
@@ -252,15 +275,53 @@ bool Connector::Collect() {
     attempts_.clear();
     return true;
   }
-  EraseIf(&attempts_, [this](const std::unique_ptr<Attempt>& attempt) {
-    if (attempt->error().empty()) return false;
+  std::set<std::string> failed;
+  for (const std::unique_ptr<Attempt>& attempt : attempts_) {
+    // A repetition can fail for a lack of descriptors while the first attempt still has a chance.
+    if (attempt->error().empty() || (attempt->repeated_ns() != kNever && !attempt->refused()))
+      continue;
+    failed.insert(attempt->ip());
     error_ = attempt->error();
-    if (attempt->refused()) ++refusals_;
+    if (attempt->refused()) refusing_.insert(attempt->ip());
     // After a failed attempt, the next one starts immediately.
     next_attempt_ns_ = 0;
-    return true;
+  }
+  EraseIf(&attempts_, [&failed](const std::unique_ptr<Attempt>& attempt) {
+    return !attempt->error().empty() || failed.count(attempt->ip()) != 0;
   });
   return false;
+}
+
+std::vector<SocketAddress> Connector::AddressesToRepeat(int64_t now_ns) const {
+  std::vector<SocketAddress> addresses;
+  for (const std::unique_ptr<Attempt>& attempt : attempts_) {
+    if (attempt->repeated_ns() == kNever) addresses.push_back(attempt->address());
+  }
+  const bool slow = resolving_since_ns_ != 0 && now_ns >= resolving_since_ns_ + kResolutionDelayNs;
+  SocketAddress last;
+  if (slow && addresses.empty() && FindLastAddress(now_ns, &last)) addresses.push_back(last);
+  return addresses;
+}
+
+bool Connector::FindLastAddress(int64_t now_ns, SocketAddress* address) const {
+  if (!found_.empty() || !ToSocketAddress(resolver_->AcceptedAt(target_), target_.port, address)) {
+    return false;
+  }
+  const int64_t avoided_ns = resolver_->AvoidedNs(target_.host, *address, now_ns);
+  return avoided_ns == 0 || now_ns >= avoided_ns + kLastAddressAvoidedNs;
+}
+
+bool Connector::Repeat(int64_t now_ns, int64_t patience_ns) {
+  const auto is_connected = [](const auto& attempt) { return attempt->connected(); };
+  if (std::any_of(attempts_.begin(), attempts_.end(), is_connected)) return false;
+  EraseIf(&attempts_, [&](const std::unique_ptr<Attempt>& attempt) {
+    return attempt->repeated_ns() < now_ns - patience_ns && attempt->error().empty();
+  });
+  for (const SocketAddress& address : AddressesToRepeat(now_ns)) {
+    attempts_.push_back(std::make_unique<Attempt>(poller_, address, changed_, now_ns));
+  }
+  changed_();
+  return true;
 }
 
 Connector::State Connector::Advance(int64_t now_ns) {
@@ -270,7 +331,8 @@ Connector::State Connector::Advance(int64_t now_ns) {
   while (now_ns >= next_attempt_ns_ && TakeNextAddress(&address)) {
     attempts_.push_back(std::make_unique<Attempt>(poller_, address, changed_));
     // Attempts to all addresses should have started after three quarters of the timeout.
-    const int64_t share_ns = timeout_ns_ * 3 / 4 / static_cast<int64_t>(found_.size());
+    const int64_t share_ns =
+        timeout_ns_ * 3 / 4 / std::max<int64_t>(static_cast<int64_t>(found_.size()), 1);
     next_attempt_ns_ = now_ns + std::max(std::min(share_ns, kAttemptDelayNs), kAttemptDelayNsMin);
     if (Collect()) return State::kConnected;
   }
@@ -281,16 +343,21 @@ Connector::State Connector::Advance(int64_t now_ns) {
     const int64_t separately_ns = resolving_since_ns_ + kResolutionDelayNs;
     next_attempt_ns_ = resolving && now_ns < separately_ns ? separately_ns : kNever;
   }
-  return !untried_.empty() || resolving || !attempts_.empty() ? State::kConnecting : State::kFailed;
+  const bool waits = std::any_of(attempts_.begin(), attempts_.end(), [](const auto& attempt) {
+    return attempt->repeated_ns() == kNever;
+  });
+  return !untried_.empty() || resolving || waits ? State::kConnecting : State::kFailed;
 }
 
 bool Connector::AllRefused() const {
   const bool knows_all = resolved_.count(Family::kAll) != 0 && !found_.empty();
-  return knows_all && refusals_ == found_.size() && !resolver_->HasMoved(target_, found_);
+  const auto refuses = [this](const std::string& ip) { return refusing_.count(ip) != 0; };
+  return knows_all && std::all_of(found_.begin(), found_.end(), refuses) &&
+         !resolver_->HasMoved(target_, found_);
 }
 
 std::string Connector::Obstacle() const {
-  return attempts_.empty()
+  return attempts_.empty() || resolved_.empty()
              ? absl::StrCat("cannot resolve ", target_.host, ": no response from the name server")
              : absl::StrCat("cannot connect to ", attempts_.back()->text(), ": no response");
 }

@@ -60,6 +60,8 @@ class Resolver {
   void OnAccepted(const Address& target, std::string ip) {
     accepted_at_[target.ToString()] = std::move(ip);
   }
+  // Returns the IP address at which the last connection to `target` was accepted, or "".
+  std::string AcceptedAt(const Address& target) const;
   // Returns true if the last connection to `target` was accepted at an IP address other than `ips`.
   bool HasMoved(const Address& target, const std::vector<std::string>& ips) const;
 
@@ -95,6 +97,10 @@ class Connector {
   State Advance(int64_t now_ns);
   int64_t next_deadline_ns() const { return next_attempt_ns_; }
 
+  // Implements Link::RepeatDial: starts a further attempt for each address that has not responded.
+  // If the name server has not responded, tries the address of the last connection.
+  bool Repeat(int64_t now_ns, int64_t patience_ns);
+
   // Returns the connected socket and transfers its ownership to the caller. REQUIRES: Advance has
   // returned kConnected.
   int TakeSocket();
@@ -116,6 +122,11 @@ class Connector {
   void Resolve(int64_t now_ns);
   void AddAddresses(std::vector<SocketAddress> addresses, int64_t now_ns);
   bool TakeNextAddress(SocketAddress* address);
+  // Finds the address of the last connection, for use while no name server can be reached. Returns
+  // false if there is none, or if a lookup has found addresses.
+  bool FindLastAddress(int64_t now_ns, SocketAddress* address) const;
+  // Returns the addresses that Repeat tries.
+  std::vector<SocketAddress> AddressesToRepeat(int64_t now_ns) const;
   // Removes attempts that have ended. Returns true if one of them has succeeded.
   bool Collect();
 
@@ -134,7 +145,7 @@ class Connector {
   std::vector<std::unique_ptr<Attempt>> attempts_;
   int64_t next_attempt_ns_ = 0;
   int connected_ = -1;
-  size_t refusals_ = 0;
+  std::set<std::string> refusing_;  // The addresses that have refused the connection, without port.
   std::string error_;
 };
 

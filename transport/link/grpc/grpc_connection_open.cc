@@ -181,6 +181,10 @@ void GrpcConnection::Open(int64_t now_ns) {
 
 // --- Attempts to connect ---
 
+bool GrpcConnection::RepeatDial(int64_t patience_ns) {
+  return connecting() && connector_->Repeat(shared_.poller->NowNs(), patience_ns);
+}
+
 void GrpcConnection::EndAttempt(int64_t now_ns) {
   const int64_t attempt_ms = AttemptNs() / kMs;
   if (connecting()) {

@@ -26,6 +26,12 @@ char* WriteMessageHead(size_t bytes, char* end) {
 
 }  // namespace
 
+void GrpcLink::Send(FrameBuffer frame, size_t bytes) {
+  TakeOver(frame);
+  char* const begin = WriteMessageHead(bytes, frame.data);
+  source_.unsent.Push({begin, static_cast<size_t>(frame.data - begin) + bytes, frame.data, {}});
+}
+
 void GrpcLink::SendGathered(FrameBuffer frame, size_t bytes,
                             absl::Span<const GatherSegment> segments, Hold done) {
   TakeOver(frame);

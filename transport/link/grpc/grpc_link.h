@@ -28,6 +28,8 @@ class GrpcStreamOwner {
   virtual void Flush(GrpcLink* link) = 0;
   // Called when the user has closed `link`.
   virtual void OnClosed(GrpcLink* link) = 0;
+  // Implements Link::RepeatDial.
+  virtual bool RepeatDial(int64_t patience_ns) { return false; }
   // Returns true if the socket accepts no more bytes at the moment.
   virtual bool blocked() const = 0;
 
@@ -72,7 +74,7 @@ class GrpcLink final : public Link {
     open_.push_back(frame.data);
     return frame;
   }
-  void Send(FrameBuffer frame, size_t bytes) override { SendGathered(frame, bytes, {}, {}); }
+  void Send(FrameBuffer frame, size_t bytes) override;
   void Discard(FrameBuffer frame) override {
     TakeOver(frame);
     memory_->Free(frame.data);
@@ -82,6 +84,10 @@ class GrpcLink final : public Link {
   void SendGathered(FrameBuffer frame, size_t bytes, absl::Span<const GatherSegment> segments,
                     Hold done) override;
   void Flush() override;
+  bool resumable() const override { return true; }
+  Hold Keep(FrameBuffer frame) override { return SendMemory::Keep(frame.data); }
+  void set_events(LinkEvents* events) override { events_ = events; }
+  bool RepeatDial(int64_t patience_ns) override { return owner_->RepeatDial(patience_ns); }
   void set_close_reason(CloseReason reason, absl::string_view text) override {
     source_.grpc_status = GrpcStatusOf(reason);
     if (source_.grpc_status != 0) source_.grpc_message = EncodeGrpcMessage(text);
@@ -99,7 +105,6 @@ class GrpcLink final : public Link {
     socket_ = socket;
     up_ = true;
   }
-  void set_events(LinkEvents* events) { events_ = events; }
   LinkEvents* events() const { return events_; }
 
   // Delivers the frames in `bytes`, which is a view into `buffer`.
@@ -128,6 +133,8 @@ class GrpcLink final : public Link {
  private:
   // Records that a frame is no longer being built.
   void TakeOver(FrameBuffer frame) {
+    // Usually, only one frame is open.
+    if (!open_.empty() && open_.back() == frame.data) return open_.pop_back();
     const auto found = std::find(open_.begin(), open_.end(), frame.data);
     HAWSER_CHECK(found != open_.end());
     *found = open_.back();

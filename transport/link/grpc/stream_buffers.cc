@@ -35,18 +35,31 @@ FrameBuffer SendMemory::Allocate(size_t bytes) {
     const size_t capacity = pooled ? kClassBytes[size_class] : bytes;
     void* const memory = std::malloc(kDataOffset + capacity);
     HAWSER_CHECK(memory != nullptr);
-    block = new (memory) Block{capacity, size_class};
+    block = new (memory) Block{this, capacity, static_cast<uint32_t>(size_class)};
   }
   return {reinterpret_cast<char*>(block) + kDataOffset, block->capacity};
 }
 
 void SendMemory::Free(char* data) {
   Block* const block = BlockOf(data);
+  if (block->holds != 0) {
+    --block->holds;
+    return;
+  }
   if (block->size_class < kClassBytes.size()) {
     std::vector<Block*>& blocks = free_[block->size_class];
     if (blocks.size() * block->capacity < kKeptBytesMax) return blocks.push_back(block);
   }
   std::free(block);
+}
+
+Hold SendMemory::Keep(char* data) {
+  ++BlockOf(data)->holds;
+  const auto release = [](void* argument) {
+    char* const kept = static_cast<char*>(argument);
+    BlockOf(kept)->memory->Free(kept);
+  };
+  return {release, data};
 }
 
 void OutputQueue::Push(const OutputSegment& segment) {

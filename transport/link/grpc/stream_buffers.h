@@ -46,18 +46,24 @@ class SendMemory {
   // Returns a block of at least `bytes` bytes.
   FrameBuffer Allocate(size_t bytes);
 
-  // Frees the block that starts at `data`.
+  // Frees the block that starts at `data`, as soon as no Hold keeps it.
   void Free(char* data);
 
+  // Returns a Hold that keeps the block that starts at `data`.
+  static Hold Keep(char* data);
+
  private:
-  static constexpr std::array<size_t, 5> kClassBytes = {512, 4096, 16384, 65536 + 8192, 1 << 20};
+  static constexpr std::array<size_t, 6> kClassBytes = {512,          4096,    16384,
+                                                        65536 + 8192, 1 << 17, 1 << 20};
   // How many bytes of free blocks are kept for reuse in each size class. More are returned to the
   // system, so that a burst does not occupy memory permanently.
-  static constexpr size_t kKeptBytesMax = 2 << 20;
+  static constexpr size_t kKeptBytesMax = 4 << 20;
 
   struct Block {
+    SendMemory* memory = nullptr;
     size_t capacity = 0;
-    size_t size_class = 0;  // kClassBytes.size() if the block is larger than all classes.
+    uint32_t size_class = 0;  // kClassBytes.size() if the block is larger than all classes.
+    uint32_t holds = 0;       // How many calls of Free leave the block allocated.
   };
   static constexpr size_t kDataOffset = sizeof(Block) + kHeadBytes + 4;
   static_assert(kDataOffset % 8 == 0, "frames must be aligned to 8 bytes");

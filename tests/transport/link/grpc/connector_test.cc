@@ -54,6 +54,12 @@ class Server {
     }
   }
 
+  // Empties the accept queue, so that the kernel responds to the next connection.
+  void EndBlackHole() {
+    for (const int client : std::exchange(clients_, {})) close(client);
+    for (int accepted; (accepted = accept(socket_, nullptr, nullptr)) >= 0;) close(accepted);
+  }
+
  private:
   int socket_;
   bool listens_;
@@ -236,6 +242,33 @@ TEST_F(ConnectorTest, ObstacleNamesWhatIsMissing) {
   EXPECT_EQ(connector_->Advance(now_ns_), Connector::State::kConnecting);
   EXPECT_EQ(connector_->Obstacle(),
             "cannot connect to 127.0.0.2:" + std::to_string(hole.port()) + ": no response");
+}
+
+TEST_F(ConnectorTest, RepeatedRequestsUseFewSocketsAndConnect) {
+  Server hole("127.0.0.2", 0);
+  hole.BecomeBlackHole();
+  const int descriptors = OpenDescriptors();
+  Dial("127.0.0.2", hole.port());
+  ASSERT_EQ(connector_->Advance(now_ns_), Connector::State::kConnecting);
+  for (int i = 0; i < 20; ++i) {
+    ASSERT_TRUE(connector_->Repeat(now_ns_ += 20 * kMs, /*patience_ns=*/30 * kMs));
+  }
+  EXPECT_EQ(OpenDescriptors(), descriptors + 3);
+  hole.EndBlackHole();
+  connector_->Repeat(now_ns_, /*patience_ns=*/0);
+  EXPECT_TRUE(Await(Connector::State::kConnected));
+}
+
+TEST_F(ConnectorTest, RepeatTriesTheLastAddressWhileTheNameServerIsSilent) {
+  Server good("127.0.0.3", 0);
+  resolver_.OnAccepted({"cut.test", good.port()}, "127.0.0.3");
+  TheNames()->Delay("cut.test", AF_INET);
+  Dial("cut.test", good.port());
+  ASSERT_EQ(connector_->Advance(now_ns_), Connector::State::kConnecting);
+  ASSERT_TRUE(connector_->Repeat(now_ns_ + 50 * kMs, /*patience_ns=*/30 * kMs));
+  ASSERT_TRUE(Await(Connector::State::kConnected));
+  EXPECT_EQ(ConnectedTo(), "127.0.0.3");
+  TheNames()->Set("cut.test", AF_INET, {});
 }
 
 TEST_F(ConnectorTest, Ipv4IsTriedAlthoughIpv6LookupNeverEnds) {

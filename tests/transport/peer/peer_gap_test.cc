@@ -1,0 +1,258 @@
+// Tests streams whose network drops all packets for a while.
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "tests/support/fake_node.h"
+#include "tests/support/test_messages.h"
+
+namespace hawser {
+namespace {
+
+void Echo(const Caller& /*caller*/, absl::string_view request, Lease /*lease*/,
+          CallResponder responder) {
+  std::move(responder).Reply(request);
+}
+
+// Two nodes that send entries of many sizes to each other.
+class GapPair {
+ public:
+  explicit GapPair(int64_t round_trip_us, bool checksums = false, bool resumable = true) {
+    cluster.network.set_resumable(resumable);
+    cluster.network.SetDelay(FakeAddress(1), FakeAddress(2), round_trip_us * 500);
+    cluster.network.SetDelay(FakeAddress(2), FakeAddress(1), round_trip_us * 500);
+    for (const NodeId id : {1, 2}) {
+      Options options = FakeOptions(id);
+      options.checksums = checksums;
+      nodes.push_back(cluster.Add(options));
+      EXPECT_TRUE(nodes.back()->RegisterEndpoint("echo", &Echo).ok());
+    }
+    EXPECT_TRUE(cluster.Connect(nodes[0], nodes[1]));
+    SendFor(330);
+  }
+
+  void SendFor(int64_t ms) {
+    for (int64_t passed_ms = 0; passed_ms < ms; passed_ms += 10) {
+      const TestAppend append(sent_, DataOf(sent_));
+      ++sent_;
+      for (FakeNode* node : nodes) node->Send(3 - node->id(), 0, append.view());
+      cluster.RunFor(10);
+    }
+  }
+  // Drops all packets for `ms`, and returns at the end of that time.
+  void Gap(int64_t ms) {
+    cluster.network.DropPackets(FakeAddress(1), FakeAddress(2),
+                                cluster.network.now_ns() + ms * kMs);
+    SendFor(ms);
+  }
+  // Returns how long it takes until both nodes get a further message.
+  int64_t MeasureResumeMs() {
+    const int64_t begin_ms = cluster.now_ms();
+    const size_t first = nodes[0]->raft.messages.size();
+    const size_t second = nodes[1]->raft.messages.size();
+    while (cluster.now_ms() < begin_ms + 20000 &&
+           (nodes[0]->raft.messages.size() == first || nodes[1]->raft.messages.size() == second)) {
+      SendFor(10);
+    }
+    return cluster.now_ms() - begin_ms;
+  }
+  void ExpectNothingLost() {
+    cluster.RunFor(3000);
+    for (const FakeNode* node : nodes) {
+      EXPECT_TRUE(node->raft.downs.empty());
+      EXPECT_EQ(node->raft.unreachable, 0u);
+      ASSERT_EQ(node->raft.messages.size(), sent_);
+      for (uint64_t i = 0; i < sent_; ++i)
+        ASSERT_EQ(node->raft.messages[i].data[0], DataOf(i)) << i;
+    }
+  }
+  uint64_t connects() const { return nodes[0]->Describe(2).connects; }
+
+  FakeCluster cluster;
+  std::vector<FakeNode*> nodes;
+
+ private:
+  static std::string DataOf(uint64_t index) {
+    return absl::StrCat(index, std::string(index * index * 37 % 5000, 'x'));
+  }
+
+  uint64_t sent_ = 0;
+};
+
+// The parameter is the round trip in microseconds.
+class PeerGapTest : public ::testing::TestWithParam<int64_t> {
+ protected:
+  static int64_t AimMs() { return 100 + 4 * GetParam() / 1000; }
+};
+
+INSTANTIATE_TEST_SUITE_P(RoundTrips, PeerGapTest, ::testing::Values(100, 10000, 50000));
+
+TEST_P(PeerGapTest, GapBelowTheLimitForSilenceLosesNothing) {
+  for (const int64_t gap_ms :
+       {50, 150, 210, 260, 300, 400, 590, 610, 660, 1100, 1500, 2600, 4500}) {
+    SCOPED_TRACE(gap_ms);
+    GapPair pair(GetParam(), /*checksums=*/gap_ms % 20 != 0);
+    pair.Gap(gap_ms);
+    EXPECT_LE(pair.MeasureResumeMs(), std::max<int64_t>(AimMs(), 260 - gap_ms + GetParam() / 500));
+    pair.ExpectNothingLost();
+  }
+}
+
+TEST_P(PeerGapTest, MessagesArriveSoonAfterALongGap) {
+  for (const int64_t gap_ms : {5000, 5200, 5500, 6100, 7300, 8800, 10000}) {
+    GapPair pair(GetParam());
+    pair.Gap(gap_ms);
+    EXPECT_LE(pair.MeasureResumeMs(), AimMs()) << gap_ms;
+  }
+}
+
+TEST_P(PeerGapTest, SecondGapAtAnyStepOfTheMoveLosesNothing) {
+  for (int64_t between_ms = 0; between_ms <= AimMs() + 20; between_ms += 10) {
+    SCOPED_TRACE(between_ms);
+    GapPair pair(GetParam());
+    pair.Gap(400);
+    pair.SendFor(between_ms);
+    pair.Gap(400);
+    pair.ExpectNothingLost();
+  }
+}
+
+TEST(PeerGapCasesTest, CallInFlightGetsItsResponse) {
+  GapPair pair(100);
+  pair.cluster.network.DropPackets(FakeAddress(1), FakeAddress(2),
+                                   pair.cluster.network.now_ns() + 700 * kMs);
+  std::string response;
+  pair.nodes[0]->Call(2, "echo", "request", /*deadline_ms=*/0,
+                      [&](const CallResult& result) { response = std::string(result.response); });
+  EXPECT_TRUE(pair.cluster.RunUntil([&] { return response == "request"; }, 750));
+}
+
+TEST(PeerGapCasesTest, IdleLinkMovesAfterAGap) {
+  GapPair pair(100);
+  pair.cluster.RunFor(2000);
+  pair.cluster.network.DropPackets(FakeAddress(1), FakeAddress(2),
+                                   pair.cluster.network.now_ns() + 800 * kMs);
+  pair.cluster.RunFor(800);
+  EXPECT_LE(pair.MeasureResumeMs(), 40);
+  pair.ExpectNothingLost();
+}
+
+TEST(PeerGapCasesTest, PeerWithoutResumeGetsANewLink) {
+  GapPair pair(100, /*checksums=*/false, /*resumable=*/false);
+  pair.Gap(1600);
+  EXPECT_LE(pair.MeasureResumeMs(), 700);
+  EXPECT_EQ(pair.connects(), 2u);
+}
+
+TEST(PeerGapCasesTest, LongRoundTripAndFullLinkCauseNoDial) {
+  GapPair pair(/*round_trip_us=*/600000);
+  pair.cluster.network.SetBandwidth(FakeAddress(1), FakeAddress(2), 100000);
+  const uint64_t dials = pair.cluster.network.dials();
+  pair.SendFor(5000);
+  EXPECT_EQ(pair.cluster.network.dials(), dials);
+}
+
+TEST(PeerGapCasesTest, PeerThatStaysAwayIsDialedRarely) {
+  GapPair pair(100);
+  pair.cluster.network.DropPackets(FakeAddress(1), FakeAddress(2),
+                                   pair.cluster.network.now_ns() + 100000 * kMs);
+  pair.cluster.RunFor(15000);
+  const uint64_t dials = pair.cluster.network.dials();
+  pair.cluster.RunFor(60000);
+  EXPECT_LE(pair.cluster.network.dials() - dials, 2 * 31u);
+}
+
+TEST(PeerGapCasesTest, ListenerThatIsAwayBrieflyIsFoundInProportion) {
+  for (const int64_t away_ms : {100, 250, 400, 1600}) {
+    GapPair pair(100);
+    for (const NodeId id : {1, 2}) pair.cluster.network.RefuseDials(FakeAddress(id), true);
+    pair.cluster.network.Cut(FakeAddress(1), FakeAddress(2));
+    pair.SendFor(away_ms);
+    for (const NodeId id : {1, 2}) pair.cluster.network.RefuseDials(FakeAddress(id), false);
+    EXPECT_LE(pair.MeasureResumeMs(), 30 + away_ms / 8) << away_ms;
+  }
+}
+
+// A node with a hundred peers that have no address of it, so that all dials are its own.
+class HubGapTest : public ::testing::Test {
+ protected:
+  static constexpr NodeId kPeers = 100;
+
+  void SetUp() override {
+    Options options = FakeOptions(1);
+    options.peers_max = kPeers;
+    hub_ = cluster_.Add(options);
+    hub_->Start();
+    for (NodeId id = 2; id < 2 + kPeers; ++id) {
+      FakeNode* const node = cluster_.Add(id);
+      node->AddPeer(1, {});
+      node->Start();
+      hub_->AddPeer(id);
+    }
+    ASSERT_TRUE(cluster_.RunUntil([&] { return hub_->raft.up.size() == kPeers; }));
+    dials_before_ = cluster_.network.dials();
+  }
+  uint64_t dials() const { return cluster_.network.dials() - dials_before_; }
+
+  FakeCluster cluster_;
+  FakeNode* hub_ = nullptr;
+  uint64_t dials_before_ = 0;
+};
+
+TEST_F(HubGapTest, LatePeersShareOneRateOfDials) {
+  for (NodeId id = 2; id < 2 + kPeers; ++id) {
+    cluster_.network.DropPackets(FakeAddress(1), FakeAddress(id),
+                                 cluster_.network.now_ns() + 1200 * kMs);
+  }
+  cluster_.RunFor(1200);
+  // Each peer gets one request at once, and all share 400 repetitions in a second.
+  EXPECT_LE(dials(), kPeers + 400 * 1200 / 1000);
+  cluster_.RunFor(300);
+  for (const PeerStatus& peer : hub_->Describe().peers) EXPECT_LE(peer.silent_ms, 100) << peer.node;
+  EXPECT_TRUE(hub_->raft.downs.empty());
+}
+
+TEST_F(HubGapTest, RefusingPeersShareOneRateOfDials) {
+  for (NodeId id = 2; id < 2 + kPeers; ++id) {
+    cluster_.network.RefuseDials(FakeAddress(id), true);
+    cluster_.network.Cut(FakeAddress(1), FakeAddress(id));
+  }
+  cluster_.RunFor(1000);
+  const uint64_t in_first_second = dials();
+  cluster_.RunFor(1000);
+  // Jitter shortens each delay by a quarter on average.
+  EXPECT_LE(dials() - in_first_second, 600u);
+}
+
+TEST(PeerGapCasesTest, PauseOfThePeerMovesNoLink) {
+  GapPair pair(100);
+  pair.nodes[1]->Spend(3000 * kMs);
+  pair.cluster.RunFor(4000);
+  EXPECT_EQ(pair.connects(), 1u);
+}
+
+TEST(PeerGapCasesTest, RdmaLinkThatRecoversAfterTheMoveIsKept) {
+  FakeCluster cluster;
+  FakeNodeParts parts;
+  parts.rdma_ports = 1;
+  FakeNode* const a = cluster.Add(FakeOptions(1), parts);
+  FakeNode* const b = cluster.Add(FakeOptions(2), parts);
+  ASSERT_TRUE(cluster.Connect(a, b));
+  ASSERT_TRUE(cluster.RunUntil([&] { return a->Describe(2).link == LinkKind::kRdma; }));
+  const int64_t now_ns = cluster.network.now_ns();
+  cluster.network.DropPackets(FakeAddress(1), FakeAddress(2), now_ns + 400 * kMs);
+  cluster.network.HoldUp(FakeAddress(1) + "/rdma", FakeAddress(2) + "/rdma", now_ns + 800 * kMs);
+  cluster.network.HoldUp(FakeAddress(2) + "/rdma", FakeAddress(1) + "/rdma", now_ns + 800 * kMs);
+  a->Send(2, 0, TestAppend(1).view());
+  cluster.RunFor(2000);
+  EXPECT_EQ(b->raft.messages.size(), 1u);
+  EXPECT_EQ(a->Describe(2).fallbacks + b->Describe(1).fallbacks, 0u);
+}
+
+}  // namespace
+}  // namespace hawser

@@ -1,0 +1,116 @@
+// The methods of Peer that connect to the peer.
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "base/log.h"
+#include "transport/peer/peer.h"
+#include "transport/peer/session_table.h"
+
+namespace hawser {
+
+void Peer::set_addresses(std::vector<std::string> addresses) {
+  liveness_.OnAddressesSet(/*changed=*/addresses != this->addresses());
+  links_.dialer(LinkKind::kGrpc).set_addresses(std::move(addresses), turn_->now_ns());
+  calls_.ForgetRefusal();
+  turn_->WakeAt(turn_->now_ns());
+}
+
+int64_t Peer::GrpcDialNs() const {
+  if (drain_.drained()) return kNever;
+  const bool probes = state_ == PeerState::kUp && liveness_.NeedsProbe(addresses().size());
+  return probes ? links_.dialer(LinkKind::kGrpc).DueNs() : links_.GrpcDialNs();
+}
+
+int64_t Peer::DialNs(LinkKind kind) const {
+  if (kind == LinkKind::kGrpc) return std::max(GrpcDialNs(), dial_allowed_ns);
+  if (drain_.drained()) return kNever;
+  // Making a queue pair blocks the thread for milliseconds, so the epochs are settled first.
+  const bool wanted =
+      choice_.selection().make_rdma && (links_.rdma_only() || state_ != PeerState::kSettling);
+  return wanted ? links_.dialer(kind).DueNs() : kNever;
+}
+
+void Peer::DialIfDue(LinkKind kind) {
+  if (turn_->now_ns() < DialNs(kind)) return;
+  if (kind == LinkKind::kRdma) return choice_.RequestTicket();
+  // The Core deletes a peer that has become idle in this turn.
+  if (on_demand && IdleNs() <= turn_->now_ns()) return;
+  Dialer& dialer = links_.dialer(kind);
+  const std::string address = dialer.NextAddress(turn_->now_ns());
+  if (state_ == PeerState::kIdle) {
+    SetState(PeerState::kConnecting, reason_, std::string(reason_text_));
+  }
+  dialer.set_attempt(shared_->sessions->Dial(node(), address));
+  dialer.ScheduleRepeat(turn_->now_ns());
+}
+
+void Peer::RepeatDialIfDue() {
+  Dialer& dialer = links_.dialer(LinkKind::kGrpc);
+  const int64_t now_ns = turn_->now_ns();
+  dialer.set_eager_peers(shared_->eager_peers);
+  if (now_ns < dialer.RepeatNs()) return;
+  Session* const attempt = dialer.attempt();
+  if (attempt->state() != SessionState::kDialing ||
+      !attempt->frames().link()->RepeatDial(dialer.PatienceNs())) {
+    return dialer.StopRepeating();
+  }
+  dialer.ScheduleRepeat(now_ns);
+  if (dialer.IsNextAddressDue(now_ns)) {
+    attempt->Close(CloseReason::kLinkError,
+                   absl::StrCat("cannot connect to ", attempt->remote_address(), ": no response"));
+  }
+}
+
+void Peer::ScheduleRedial(const Session* link, CloseReason reason) {
+  Dialer& dialer = links_.dialer(LinkKind::kGrpc);
+  const int64_t now_ns = turn_->now_ns();
+  if (link->closed_as_idle()) return dialer.Hurry(now_ns);
+  if (reason == CloseReason::kLinkError || reason == CloseReason::kPeerSilent) {
+    dialer.OnLost(now_ns - link->keepalive().silent_ns(), link->keepalive().rtt_ns());
+  }
+  dialer.Schedule(now_ns, IsSlow(reason));
+  // Only a new connection can tell a reset from the end of the process.
+  if (liveness_.watches() && reason == CloseReason::kLinkError) dialer.Hurry(now_ns);
+}
+
+void Peer::OnOpenFailed(const Session* link, CloseReason reason, absl::string_view text) {
+  links_.OnOpenFailed(link);
+  Dialer& dialer = links_.dialer(link->kind());
+  if (dialer.attempt() != link) return;
+  dialer.set_attempt(nullptr);
+  const bool rdma = link->kind() == LinkKind::kRdma;
+  if (rdma) {
+    choice_.OnRdmaGone(reason, text);
+    UpdateChoice(/*rdma_not_made=*/true);
+  } else {
+    dialer.Retry(turn_->now_ns(), IsSlow(reason));
+    if (link->unanswered() && !IsSlow(reason)) dialer.RetryAsRepeat();
+    const bool refused = link->refused() && dialer.tried_current_address();
+    Report(liveness_.OnDialFailed(refused, addresses().size()));
+  }
+  turn_->WakeAt(turn_->now_ns());
+  if (!links_.empty() && !rdma) return;
+  // Two nodes often connect to each other at the same time, and need only one of the links.
+  const uint64_t failures = IsIntended(reason) ? 0 : dialer.CountFailure();
+  // An application can dial a peer on demand to learn which node is at an address. Another node is
+  // then a fault only if the address stays.
+  const bool found = on_demand && link->other_node() != 0;
+  if (found && failures == 1) {
+    Log(LogLevel::kInfo,
+        absl::StrCat("peer ", node(), ": node ", link->other_node(), " is at its address"));
+  } else if (failures > 0 && LogThis(found ? failures - 1 : failures)) {
+    Log(LogLevel::kWarning,
+        absl::StrCat("peer ", node(), ": cannot connect over ", LinkKindName(link->kind()), " (",
+                     failures, " times): ", CloseReasonName(reason), ": ", text));
+  }
+  if (!links_.empty()) return;
+  SetState(PeerState::kIdle, reason, text);
+  if (!IsRefusal(reason)) return;
+  calls_.OnRefused(reason, text, link->other_node());
+  // The callers know that their calls are not executed.
+  outbox_.LoseCalls(LossReason::kExpired);
+}
+
+}  // namespace hawser
