@@ -1,8 +1,6 @@
 #include "tests/sim/wire_watch.h"
 
-#include <functional>
-#include <string_view>
-
+#include "absl/hash/hash.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/little_endian.h"
@@ -158,7 +156,7 @@ void WireWatch::OnSent(const FrameWay& way, absl::string_view frame) {
   }
   const Cursor position = Advance(&sent_, way, frame);
   Half& half = HalfOf(position.link, way.from);
-  const size_t hash = std::hash<std::string_view>()({frame.data(), frame.size()});
+  const size_t hash = absl::Hash<absl::string_view>()(frame);
   if (position.frame == half.hashes.size()) {
     half.hashes.push_back(hash);
     OnNewFrame(way, header, frame, &half);

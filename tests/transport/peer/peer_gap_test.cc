@@ -10,6 +10,8 @@
 #include "absl/strings/str_cat.h"
 #include "tests/support/fake_node.h"
 #include "tests/support/test_messages.h"
+#include "transport/wire/frame.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 namespace {
@@ -227,6 +229,48 @@ TEST_F(HubGapTest, RefusingPeersShareOneRateOfDials) {
   cluster_.RunFor(1000);
   // Jitter shortens each delay by a quarter on average.
   EXPECT_LE(dials() - in_first_second, 600u);
+}
+
+// Replaces the body of one CONTROL(Resume): the first if `skipped` is 0, or else its response.
+class WrongResume : public FakeFaults {
+ public:
+  WrongResume(int skipped, std::string body) : skipped_(skipped), body_(std::move(body)) {}
+
+  FrameFate OnFrame(const FrameWay& /*way*/, std::string* frame) override {
+    Control control;
+    if (FrameTypeOf(frame->data()) == FrameType::kControl &&
+        DecodeControl(frame->substr(kFrameHeaderBytes), &control) &&
+        control.kind == Control::Kind::kResume && skipped_-- == 0) {
+      frame->replace(kFrameHeaderBytes, std::string::npos, body_);
+    }
+    return {};
+  }
+
+ private:
+  int skipped_;
+  const std::string body_;
+};
+
+TEST(PeerGapCasesTest, ImpossibleResumeEndsTheLinkAndRepeatsNoMessage) {
+  for (const int skipped : {0, 1}) {
+    for (const std::string& body : {EncodeResume({1, 1000000}), EncodeResume({0, 1}),
+                                    EncodeResume({1, 0}), std::string("\xff")}) {
+      GapPair pair(100);
+      WrongResume fault(skipped, body);
+      pair.cluster.network.set_faults(&fault);
+      pair.Gap(400);
+      pair.SendFor(6000);
+      pair.cluster.network.set_faults(nullptr);
+      EXPECT_LE(pair.MeasureResumeMs(), 10);
+      for (const FakeNode* node : pair.nodes) {
+        EXPECT_FALSE(node->raft.downs.empty());
+        const auto repeats = [](const auto& a, const auto& b) { return a.index >= b.index; };
+        const std::vector<ReceivedMessage>& messages = node->raft.messages;
+        EXPECT_TRUE(std::adjacent_find(messages.begin(), messages.end(), repeats) ==
+                    messages.end());
+      }
+    }
+  }
 }
 
 TEST(PeerGapCasesTest, PauseOfThePeerMovesNoLink) {
