@@ -274,6 +274,12 @@ class ContentSink : public std::enable_shared_from_this<ContentSink> {
   ContentSink(const ContentSink&) = delete;
   ContentSink& operator=(const ContentSink&) = delete;
 
+  // Returns how many bytes may wait for the writer now.
+  uint32_t window_bytes() const {
+    return static_cast<uint32_t>(
+        std::min<uint64_t>(kContentWindowBytes, limits_->share().window_bytes()));
+  }
+
   // Adds the next bytes. Calls `done` when the writer has taken them, or with an error if Finish
   // was called before.
   void Write(absl::string_view bytes, Lease lease, Done done);

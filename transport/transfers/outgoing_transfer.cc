@@ -186,8 +186,10 @@ void OutgoingTransfer::CheckContent() {
 bool OutgoingTransfer::NextToSend(const TransferWindow& window, bool may_send, Request* request) {
   if (accepted_ || attempt_.trailer_sent) return false;
   const uint64_t unaccepted = source_->sent() - source_->accepted();
-  if (may_send && unaccepted < window.bytes && attempt_.data_calls < window.calls) {
-    request->bytes = source_->Next(data_bytes_max_, &request->hold);
+  if (may_send && unaccepted < std::min(window.bytes, attempt_.window_bytes) &&
+      attempt_.data_calls < window.calls) {
+    request->bytes =
+        source_->Next(std::min<uint64_t>(data_bytes_max_, attempt_.window_bytes), &request->hold);
     // Next may have skipped bytes.
     request->name.offset = source_->sent() - request->bytes.size();
     request->name.verb = TransferVerb::kData;
@@ -246,10 +248,7 @@ void OutgoingTransfer::OnResult(const TransferName& name, CallResult result, int
     case TransferVerb::kHeader:
       return OnHeader(result.response);
     case TransferVerb::kData:
-      --attempt_.data_calls;
-      // `offset` is the end of the bytes here.
-      source_->Accept(name.offset);
-      return;
+      return OnData(/*end=*/name.offset, result.response);
     case TransferVerb::kTrailer:
       source_->Accept(name.offset);
       accepted_ = true;
@@ -284,6 +283,7 @@ void OutgoingTransfer::OnHeader(absl::string_view response) {
   // Rewind releases Holds, whose functions can cancel the transfer.
   if (ended()) return;
   transfer_.header.set_resumes(true);
+  if (progress.window_bytes() != 0) attempt_.window_bytes = progress.window_bytes();
   data_bytes_max_ = std::min(data_bytes_max_, std::max(progress.data_bytes_max(), uint32_t{1}));
   if (source_ != nullptr && progress.finished()) {
     // The receiver may have finished the content of an earlier transfer of this snapshot.
@@ -291,6 +291,14 @@ void OutgoingTransfer::OnHeader(absl::string_view response) {
     accepted_ = accepted_ || (!skips && source_->all_sent());
   }
   SetState(TransferState::kMoving);
+}
+
+void OutgoingTransfer::OnData(uint64_t end, absl::string_view response) {
+  transport::v1::TransferProgress progress;
+  if (ParseResponse(response, &progress) && progress.window_bytes() != 0)
+    attempt_.window_bytes = progress.window_bytes();
+  --attempt_.data_calls;
+  source_->Accept(end);
 }
 
 void OutgoingTransfer::OnRead(CallResult result) {

@@ -178,7 +178,8 @@ class OutgoingTransfer {
     // The number of "data" and "read" calls without a response.
     uint64_t data_calls = 0;
     uint64_t reads = 0;
-    bool all_read = false;  // The receiver has sent all of its content.
+    uint64_t window_bytes = kContentWindowBytes;  // What the receiver has room for.
+    bool all_read = false;                        // The receiver has sent all of its content.
   };
 
   void SetState(TransferState next) { transitions_->Change(Machine::kTransfer, &state_, next); }
@@ -190,6 +191,8 @@ class OutgoingTransfer {
   // Returns true if ContentTimeouts::finish applies.
   bool finishing() const;
   void OnHeader(absl::string_view response);
+  // Handles the response to a "data" call whose bytes end at `end`.
+  void OnData(uint64_t end, absl::string_view response);
   void OnRead(CallResult result);
   void OnTrailer(absl::string_view response);
 

@@ -15,10 +15,11 @@ void RefuseAttempt(CallResponder responder) {
   std::move(responder).Fail(CallStatus::kRequestError, kOtherAttempt);
 }
 
-// Returns a callback that responds with an empty string, or with the error of the writer.
-ContentSink::Done RespondWith(CallResponder responder) {
-  return [responder = std::move(responder)](const absl::Status& status) mutable {
-    if (status.ok()) return std::move(responder).Reply("");
+// Returns a callback that responds with `response`, or with the error of the writer.
+ContentSink::Done RespondWith(CallResponder responder, std::string response = "") {
+  return [responder = std::move(responder),
+          response = std::move(response)](const absl::Status& status) mutable {
+    if (status.ok()) return std::move(responder).Reply(response);
     std::move(responder).Fail(CallStatus::kServerError, status.message());
   };
 }
@@ -57,6 +58,8 @@ void ServedTransfer::OnHeader(uint32_t attempt, const transport::v1::TransferHea
   transport::v1::TransferProgress progress;
   progress.set_data_bytes_max(parts_.data_bytes_max);
   if (parts_.sink == nullptr) return std::move(responder).Reply(progress.SerializeAsString());
+  window_bytes_ = kContentWindowBytes;
+  AnnounceWindow(&progress);
   parts_.sink->Flush([sink = parts_.sink.get(), progress,
                       responder = std::move(responder)](const absl::Status& status) mutable {
     if (!status.ok()) return std::move(responder).Fail(CallStatus::kServerError, status.message());
@@ -86,7 +89,7 @@ void ServedTransfer::OnCall(const TransferName& name, absl::string_view request,
   }
   switch (name.verb) {
     case TransferVerb::kData:
-      return parts_.sink->Write(request, std::move(lease), RespondWith(std::move(responder)));
+      return OnData(request, std::move(lease), std::move(responder));
     case TransferVerb::kTrailer:
       return OnTrailer(request, std::move(responder));
     case TransferVerb::kRead:
@@ -98,6 +101,18 @@ void ServedTransfer::OnCall(const TransferName& name, absl::string_view request,
     default:
       return OnResultRequest(std::move(responder));
   }
+}
+
+void ServedTransfer::AnnounceWindow(transport::v1::TransferProgress* progress) {
+  const uint32_t bytes = parts_.sink->window_bytes();
+  if (std::exchange(window_bytes_, bytes) != bytes) progress->set_window_bytes(bytes);
+}
+
+void ServedTransfer::OnData(absl::string_view request, Lease lease, CallResponder responder) {
+  transport::v1::TransferProgress progress;
+  AnnounceWindow(&progress);
+  parts_.sink->Write(request, std::move(lease),
+                     RespondWith(std::move(responder), progress.SerializeAsString()));
 }
 
 void ServedTransfer::OnTrailer(absl::string_view request, CallResponder responder) {

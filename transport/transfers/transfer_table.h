@@ -92,12 +92,16 @@ class ServedTransfer {
   bool busy = false;      // The TransferTable uses the object.
 
  private:
+  // Adds the window of the sink to `progress` if the caller has another one.
+  void AnnounceWindow(transport::v1::TransferProgress* progress);
+  void OnData(absl::string_view request, Lease lease, CallResponder responder);
   void OnTrailer(absl::string_view request, CallResponder responder);
   void OnResultRequest(CallResponder responder);
 
   Parts parts_;
   std::string replaced_;         // Why the transfer was replaced; empty if it was not.
   uint32_t read_bytes_max_ = 0;  // The largest response that the caller accepts.
+  uint32_t window_bytes_ = 0;    // What the caller takes for the window of the sink.
   uint32_t attempt_ = 0;
   bool orphaned_ = false;
   std::deque<CallResponder> reads_;  // The "read" calls that have no response yet.

@@ -43,14 +43,15 @@ TEST(ContentShareTest, TransfersThatStallOneAfterTheOtherKeepLessThanHalfOfTheLi
 }
 
 // Node 1 sends a file to node 2 as the snapshot of many groups. Both are in this process.
-class ContentMemoryTest : public ::testing::Test {
+// The parameter is the limit of the sender.
+class ContentMemoryTest : public ::testing::TestWithParam<uint64_t> {
  protected:
   static std::unique_ptr<Transport> Create(NodeId node, RaftHandler* handler) {
     Options options;
     options.node_id = node;
     options.cluster_id = "test";
     options.link_policy = LinkPolicy::kGrpc;
-    options.memory_bytes_max = kLimitBytes;
+    options.memory_bytes_max = node == 1 ? GetParam() : kLimitBytes;
     return Transport::Create(options, handler).value();
   }
   void SetUp() override {
@@ -88,7 +89,7 @@ class ContentMemoryTest : public ::testing::Test {
   }
   void ExpectCopiesWithinLimit() {
     std::printf("both nodes have grown by %d MiB\n", static_cast<int>(growth_ / kMiB));
-    EXPECT_TRUE(kFreedIsKept || growth_ < 2 * kLimitBytes);
+    EXPECT_TRUE(kFreedIsKept || growth_ < static_cast<int64_t>(kLimitBytes + GetParam()));
     for (int group = 1; group <= kTransfers; ++group) {
       EXPECT_TRUE(directory_.Read(absl::StrCat(group)) == content_) << group;
     }
@@ -108,7 +109,10 @@ class ContentMemoryTest : public ::testing::Test {
   const std::unique_ptr<Transport> b_ = Create(2, &raft_b_);
 };
 
-TEST_F(ContentMemoryTest, TransfersToAHungDiskStayWithinTheLimitAndHoldUpNoOther) {
+INSTANTIATE_TEST_SUITE_P(Senders, ContentMemoryTest,
+                         ::testing::Values(kLimitBytes, 64 * kLimitBytes));
+
+TEST_P(ContentMemoryTest, TransfersToAHungDiskStayWithinTheLimitAndHoldUpNoOther) {
   {
     std::promise<void> repaired;
     disk_.executor()([wait = repaired.get_future()] { wait.wait(); });
