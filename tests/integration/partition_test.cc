@@ -46,8 +46,9 @@ class RespondingRaft : public RaftHandler {
  public:
   void OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) override {
     if (message.type != MessageType::kApp) return;
-    if (message.entries[0].data == kPause)
+    if (message.entries[0].data == kPause) {
       std::this_thread::sleep_for(std::chrono::milliseconds(700));
+    }
     MessageView response = TestMessage(MessageType::kAppResp, message.index);
     response.term = Crc32c(message.entries[0].data);
     transport->Send(from, group, response);

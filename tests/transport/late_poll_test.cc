@@ -89,8 +89,9 @@ TEST_F(LatePollTest, NodeThatOnlySendsIsHeard) {
   const absl::Time start = absl::Now();
   const MessageView vote = TestMessage(MessageType::kVote);
   ASSERT_TRUE(WaitUntil([&] {
-    for (int i = 0; i < 20; ++i)
+    for (int i = 0; i < 20; ++i) {
       late_.transport->SendTogether([&] { late_.transport->Send(2, 0, vote); });
+    }
     return peer_.silent.load();
   }));
   EXPECT_GE(absl::Now() - start, absl::Milliseconds(kSuspectMs + 700));

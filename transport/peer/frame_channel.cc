@@ -171,8 +171,9 @@ void FrameChannel::SendGathered(FrameHeader header, FrameBuffer frame, size_t by
   send_credit_.Spend(UnitsOf(whole));
   if (resend_log_.active()) {
     resend_log_.Add(header, {frame.data, bytes}, link_->Keep(frame));
-    for (const GatherSegment& segment : segments)
+    for (const GatherSegment& segment : segments) {
       resend_log_.AddPayload(segment.bytes, MessagePool::Pin(message));
+    }
   }
   link_->SendGathered(frame, bytes, segments, MessagePool::Pin(message));
   unflushed_ = true;

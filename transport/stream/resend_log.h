@@ -63,8 +63,9 @@ class ResendLog {
 
   // Releases the frames up to the sequenced frame `sequence`.
   void OnAck(uint32_t sequence) {
-    while (!segments_.empty() && !SequenceAfter(segments_.front().needed_ack, sequence))
+    while (!segments_.empty() && !SequenceAfter(segments_.front().needed_ack, sequence)) {
       ReleaseFront();
+    }
   }
   // Releases the first `frames` frames of the link.
   void OnReceived(uint64_t frames) {

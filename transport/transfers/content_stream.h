@@ -184,10 +184,10 @@ class ContentSource : public std::enable_shared_from_this<ContentSource> {
   // Takes the next bytes to send, at most `bytes_max`. They are valid until `*hold` is released.
   // Returns an empty string if there are none yet, or all were sent.
   absl::string_view Next(size_t bytes_max, Hold* hold);
-  // Reads a segment beyond the window if all bytes that were read are sent. For a receiver that has
+  // Reads a segment beyond the share if all bytes that were read are sent. For a receiver that has
   // requested more, and reports what it has accepted only with its next request.
   void ReadOnDemand() {
-    if (sent_ == read_ && read_ - accepted_ >= limits_->window()) ReadUpTo(read_ + 1);
+    if (sent_ == read_ && read_ - accepted_ < kContentWindowBytes) ReadUpTo(read_ + 1);
   }
   // Records that the receiver has accepted the first `offset` bytes. Returns false if it cannot
   // have done so.

@@ -295,8 +295,9 @@ void OutgoingTransfer::OnHeader(absl::string_view response) {
 
 void OutgoingTransfer::OnData(uint64_t end, absl::string_view response) {
   transport::v1::TransferProgress progress;
-  if (ParseResponse(response, &progress) && progress.window_bytes() != 0)
+  if (ParseResponse(response, &progress) && progress.window_bytes() != 0) {
     attempt_.window_bytes = progress.window_bytes();
+  }
   --attempt_.data_calls;
   source_->Accept(end);
 }

@@ -69,8 +69,9 @@ class GapPair {
       EXPECT_TRUE(node->raft.downs.empty());
       EXPECT_EQ(node->raft.unreachable, 0u);
       ASSERT_EQ(node->raft.messages.size(), sent_);
-      for (uint64_t i = 0; i < sent_; ++i)
+      for (uint64_t i = 0; i < sent_; ++i) {
         ASSERT_EQ(node->raft.messages[i].data[0], DataOf(i)) << i;
+      }
     }
   }
   uint64_t connects() const { return nodes[0]->Describe(2).connects; }

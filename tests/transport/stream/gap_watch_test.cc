@@ -11,8 +11,9 @@ namespace {
 // `ack_interval_ms`; -1 if it is not late within 5 s.
 int64_t LateAfterMs(GapWatch* watch, int64_t ack_interval_ms, int64_t round_trip_ms = 0) {
   for (int64_t ms = 0; ms < 5000; ++ms) {
-    if (watch->NeedsLook((100 + ms) * kMs))
+    if (watch->NeedsLook((100 + ms) * kMs)) {
       watch->Look((9000 + ms) * kMs, {ms % ack_interval_ms * kMs, true, round_trip_ms * kMs});
+    }
     if (watch->late()) return ms;
   }
   return -1;

@@ -24,8 +24,9 @@ class LoggedLink {
 
   void Step(std::mt19937* random) {
     const uint32_t choice = (*random)() % 100;
-    if (choice < 60)
+    if (choice < 60) {
       return Send(/*sequenced=*/choice < 40, 16 + (*random)() % (choice % 3 == 0 ? 6000 : 100));
+    }
     if (choice < 80) {
       received_ += (*random)() % (frames_.size() - received_ + 1);
     } else if (choice < 90) {

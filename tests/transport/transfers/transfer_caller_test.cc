@@ -96,6 +96,20 @@ TEST_F(TransferCallerTest, SnapshotIsSentInCallsOfTheSizeThatReceiverAccepts) {
   EXPECT_EQ(Describe().peers[0].snapshots.handled, 1u);
 }
 
+TEST_F(TransferCallerTest, WindowOfTheReceiverLimitsWhatIsUnwritten) {
+  StartSnapshot();
+  RespondToHeader();
+  Provide("0123");
+  TransferProgress progress;
+  progress.set_window_bytes(3);
+  Respond(progress.SerializeAsString());
+  Provide("456789");
+  ASSERT_EQ(OpenCalls(), "1/data/4");
+  EXPECT_EQ(calls_[0].request, "456");
+  Respond();
+  EXPECT_EQ(OpenCalls(), "1/data/7");
+}
+
 TEST_F(TransferCallerTest, NextAttemptSendsWhatReceiverLacks) {
   const CallId call = StartSnapshot();
   RespondToHeader();

@@ -198,6 +198,17 @@ TEST_F(TransferReceiverTest, ReadsGetAsMuchAsCallerAccepts) {
   EXPECT_EQ(Call("a/1/result/6"), TrailerOf("012345"));
 }
 
+TEST_F(TransferReceiverTest, WindowIsAnnouncedWhenItChanges) {
+  options_.memory_bytes_max = 16 << 20;
+  Open();
+  EXPECT_EQ(Progress("a/1/header/0", HeaderOf({})).window_bytes(), 512u << 10);
+  EXPECT_EQ(Call("a/1/data/0", "abc"), "");
+  Snap other;
+  other.group = 8;
+  Progress("b/1/header/0", HeaderOf(other));
+  EXPECT_EQ(Parsed<TransferProgress>(Call("a/1/data/3", "def")).window_bytes(), 256u << 10);
+}
+
 TEST_F(TransferReceiverTest, OpenReadsAreAnsweredBeyondTheWindow) {
   options_.memory_bytes_max = 1 << 20;
   Open();

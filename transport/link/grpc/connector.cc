@@ -278,8 +278,9 @@ bool Connector::Collect() {
   std::set<std::string> failed;
   for (const std::unique_ptr<Attempt>& attempt : attempts_) {
     // A repetition can fail for a lack of descriptors while the first attempt still has a chance.
-    if (attempt->error().empty() || (attempt->repeated_ns() != kNever && !attempt->refused()))
+    if (attempt->error().empty() || (attempt->repeated_ns() != kNever && !attempt->refused())) {
       continue;
+    }
     failed.insert(attempt->ip());
     error_ = attempt->error();
     if (attempt->refused()) refusing_.insert(attempt->ip());

@@ -124,7 +124,7 @@ class RdmaLink : public Link, public DescriptorEvents {
   // Starts to use the endpoint, which is connected. Frames can be sent.
   void Up();
   // Sets the receiver of the events of a link that the peer has dialed.
-  void set_events(LinkEvents* events) { events_ = events; }
+  void set_events(LinkEvents* events) override { events_ = events; }
   LinkEvents* events() const { return events_; }
 
   // --- For the provider: running ---
