@@ -445,8 +445,9 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       precedence_->OnAppend(call.node);
     }
     // After the last object, the follower expects heartbeats, which wait for the response.
-    if (type != ::nuraft::install_snapshot_request || NuRaftSnapshots::IsLast(*call.request))
+    if (type != ::nuraft::install_snapshot_request || NuRaftSnapshots::IsLast(*call.request)) {
       return executor;
+    }
     const std::optional<::nuraft::raft_params> params = servers_.Parameters(call.group);
     return params.has_value() ? precedence_->OnObject(call.node, *params, executor) : executor;
   }

@@ -45,7 +45,8 @@ class ContentShare {
 
   explicit ContentShare(size_t bytes) : bytes_(bytes) {}
 
-  static inline thread_local size_t current_bytes_ = kBytesMax;
+  // The linker would export an inline variable from the shared library.
+  [[gnu::visibility("hidden")]] static inline thread_local size_t current_bytes_ = kBytesMax;
   size_t bytes_;
 };
 

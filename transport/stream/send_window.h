@@ -122,7 +122,7 @@ class SendWindow {
     }
     full_ = full_ || delay_ns > accepted_ns / 2;
     if (!limited_) ++unlimited_rounds_;
-    SetSizes(round_trip_ns);
+    SetSizes(std::max<int64_t>(round_trip_ns, 1));
     limited_ = false;
     pause_ns_ = std::min(pause_ns_ - pause_ns_ / 8, kAcceptedNsMax);
   }
@@ -132,7 +132,7 @@ class SendWindow {
     const bool small = limited_ && full_ && is_slow();
     if (small) frame_bytes = std::min(frame_bytes, bytes * kSlowFrameNs / round_trip_ns);
     frame_bytes_max_ = std::max(kFrameBytesFloor, static_cast<size_t>(frame_bytes));
-    const int64_t write_bytes = bytes * kWriteNs / std::max<int64_t>(round_trip_ns, 1);
+    const int64_t write_bytes = bytes * kWriteNs / round_trip_ns;
     write_bytes_max_ =
         std::clamp(static_cast<size_t>(write_bytes), kWriteBytesMin, kWriteBytesLimit);
     // The kernel makes one packet of up to 64 KiB of a write, and a shaper passes it as a whole.
