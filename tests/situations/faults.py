@@ -12,6 +12,9 @@ from waiting import expect, until
 MIB = 1 << 20
 # More than the 4 MiB that Hawser sends ahead. It takes 3 s at SNAPSHOT_RATE.
 SNAPSHOT_MIB = 8
+# etcd keeps its log while it sends a snapshot, and for 30 s more. In earlier releases, a snapshot
+# waits 60 s for a receiver that has stopped.
+DROP_LOG_PATIENCE_S = 120
 SNAPSHOT_RATE = "24mbit"
 SLOW_DISK_MS = 40
 
@@ -99,7 +102,8 @@ def drop_logs(cluster: Cluster, snapshot_mib: int) -> None:
     cluster.check_histories()
     for member in cluster.running():
         until(f"a snapshot of {member}",
-              lambda: member.request("snapshot", snapshot_mib, timeout_s=LONG_TIMEOUT_S))
+              lambda: member.request("snapshot", snapshot_mib, timeout_s=LONG_TIMEOUT_S),
+              DROP_LOG_PATIENCE_S)
 
 
 @contextmanager

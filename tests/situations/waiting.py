@@ -21,7 +21,7 @@ class NotYet(Exception):
     """A condition is not met, but can be met later. The text states what was seen instead."""
 
 
-def until(what: str, look: Callable[[], T]) -> T:
+def until(what: str, look: Callable[[], T], patience_s: float = PATIENCE_S) -> T:
     """Calls `look` until it does not raise NotYet, and returns its result. Prints long waits."""
     begin = time.monotonic()
     pause_s = 0.02
@@ -34,8 +34,8 @@ def until(what: str, look: Callable[[], T]) -> T:
             return result
         except NotYet as not_yet:
             seen = f": {not_yet}"
-            if time.monotonic() - begin > PATIENCE_S:
-                raise Broken(f"waited {PATIENCE_S} s for {what}{seen}") from None
+            if time.monotonic() - begin > patience_s:
+                raise Broken(f"waited {patience_s} s for {what}{seen}") from None
         time.sleep(pause_s)
         pause_s = min(pause_s * 1.3, 0.5)
 
