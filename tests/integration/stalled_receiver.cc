@@ -146,11 +146,13 @@ void StalledReceiver::Sample(Transport* from, Transport* to, bool first_half) {
 void StalledReceiver::SendDuringStall(Transport* from, Transport* to, double seconds) {
   const std::string content(kSnapshotBytes, 's');
   const int64_t began_ns = SteadyNowNs();
-  const int64_t end_ns = began_ns + static_cast<int64_t>(seconds * 1e9);
+  const auto half_ns = static_cast<int64_t>(seconds * 1e9 / 2);
+  const int64_t middle_ns_max = began_ns + half_ns + absl::ToInt64Nanoseconds(kPatience) / 4;
+  int64_t middle_ns = began_ns + half_ns;
   int64_t urgent_ns = began_ns;
   int64_t snapshot_ns = began_ns;
   int64_t sample_ns = began_ns;
-  for (int64_t now_ns; (now_ns = SteadyNowNs()) < end_ns;) {
+  for (int64_t now_ns; (now_ns = SteadyNowNs()) < middle_ns + half_ns;) {
     if (now_ns >= urgent_ns) {
       urgent_ns = now_ns + kUrgentEveryNs;
       MessageView urgent = TestMessage(MessageType::kAppResp, urgent_);
@@ -163,9 +165,14 @@ void StalledReceiver::SendDuringStall(Transport* from, Transport* to, double sec
     }
     if (now_ns >= sample_ns) {
       sample_ns = now_ns + kSampleEveryNs;
-      Sample(from, to, now_ns - began_ns < (end_ns - began_ns) / 2);
+      Sample(from, to, now_ns < middle_ns);
     }
-    if (!TryAppend(from)) std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    if (TryAppend(from)) {
+      // The first half lasts until the queue stays full, which takes longer on a slow machine.
+      middle_ns = std::clamp(now_ns + 2 * kSampleEveryNs, middle_ns, middle_ns_max);
+    } else {
+      std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    }
   }
 }
 
