@@ -84,6 +84,20 @@ class RdmaTrafficTest : public RdmaFixture {
         << static_cast<int>(result);
     return result == SendResult::kAccepted;
   }
+  // Sends appends until `to` has leased `limit` bytes, and `from` has used up its credit. A full
+  // queue alone does not show that, because the machine can pause.
+  static bool SendUntilBlocked(Transport* from, Transport* to, uint64_t limit, uint64_t* sent) {
+    constexpr int kAppend = static_cast<int>(Lane::kAppend);
+    const NodeId node = OnlyPeer(from).node;
+    int turns_without_credit = 0;
+    return WaitUntil([&] {
+      for (; TrySend(from, node, *sent); ++*sent) turns_without_credit = 0;
+      const PeerStatus peer = OnlyPeer(from);
+      const bool waits = peer.queued[kAppend].messages > 0 && peer.in_flight[kAppend].messages == 0;
+      if (waits && OnlyPeer(to).leased_bytes >= limit) ++turns_without_credit;
+      return turns_without_credit == 100;
+    });
+  }
   // Sends `count` more appends and an urgent message per kUrgentEvery appends. Counts in full_ how
   // often the queue was full.
   void SendMixed(uint64_t count) {
@@ -161,19 +175,9 @@ TEST_F(RdmaTrafficTest, BlockedNodesStillReceiveUrgentMessages) {
   const uint64_t not_ready = NotReady();
   raft_a_.keep_leases = raft_b_.keep_leases = true;
   uint64_t sent[] = {0, 0};
-  const auto blocked = [&](Transport* transport, NodeId to, uint64_t* count) {
-    for (int refused = 0; refused < 200;) {
-      if (TrySend(transport, to, *count)) {
-        ++*count;
-        refused = 0;
-      } else {
-        ++refused;
-        std::this_thread::sleep_for(std::chrono::milliseconds(1));
-      }
-    }
-  };
-  std::thread other([&] { blocked(b_.get(), 1, &sent[1]); });
-  blocked(a_.get(), 2, &sent[0]);
+  const uint64_t limit = options[0].leased_bytes_max;
+  std::thread other([&] { EXPECT_TRUE(SendUntilBlocked(b_.get(), a_.get(), limit, &sent[1])); });
+  EXPECT_TRUE(SendUntilBlocked(a_.get(), b_.get(), limit, &sent[0]));
   other.join();
   EXPECT_LT(raft_b_.appends, sent[0]);
   EXPECT_LT(raft_a_.appends, sent[1]);
