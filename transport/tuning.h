@@ -31,7 +31,7 @@ struct Tuning {
   // --- Acknowledgements ---
 
   // When this node acknowledges received frames if it has nothing else to send: after this time,
-  // this number of frames, or this number of bytes.
+  // this number of frames, or this number of bytes. On a slow link, it does so earlier.
   uint32_t ack_delay_ms = 5;
   uint32_t ack_frames_max = 64;
   uint32_t ack_bytes_max = 64 * 1024;

@@ -155,7 +155,8 @@ bool ToSocketAddress(const std::string& host, uint16_t port, SocketAddress* out)
   return inet_pton(out->storage.ss_family, host.c_str(), ip) == 1;
 }
 
-std::vector<SocketAddress> LookUpHost(const std::string& host, int family, std::string* error) {
+std::vector<SocketAddress> LookUpHost(const std::string& host, int family, std::string* error,
+                                      bool* unanswered) {
   addrinfo hints{};
   hints.ai_family = family;
   hints.ai_socktype = SOCK_STREAM;
@@ -168,6 +169,7 @@ std::vector<SocketAddress> LookUpHost(const std::string& host, int family, std::
     if (absl::EqualsIgnoreCase(absl::NullSafeStringView(list->ai_canonname), name)) result = 0;
     if (result != 0) freeaddrinfo(list);
   }
+  if (unanswered != nullptr) *unanswered = result == EAI_AGAIN;
   std::vector<SocketAddress> addresses;
   if (result != 0) {
     *error = gai_strerror(result);

@@ -54,8 +54,10 @@ struct SocketAddress {
 bool ToSocketAddress(const std::string& host, uint16_t port, SocketAddress* out);
 
 // Returns the IP addresses of `host`, without ports. If there are none, sets `*error`. `family` is
-// AF_UNSPEC, AF_INET or AF_INET6. Can take many seconds.
-std::vector<SocketAddress> LookUpHost(const std::string& host, int family, std::string* error);
+// AF_UNSPEC, AF_INET or AF_INET6. Can take many seconds. Sets `*unanswered`, if it is given, to
+// whether the lookup has failed because no name server has responded.
+std::vector<SocketAddress> LookUpHost(const std::string& host, int family, std::string* error,
+                                      bool* unanswered = nullptr);
 
 // Stores the 16 bytes of the IPv6 address `text` in `*bytes`. An IPv4 address is stored as an
 // IPv4-mapped IPv6 address. Returns false if `text` is not an IP address.

@@ -18,6 +18,9 @@ constexpr int64_t kSecondLookNs = 10 * kMs;
 constexpr int64_t kRoundsMax = 8;
 // After a gap that has moved the gRPC link, an RDMA device can need this long for its next retry.
 constexpr int64_t kRdmaRecoveryNs = 600 * kMs;
+// After a short gap, two handshakes would delay each other. The node that has accepted a link
+// therefore dials only after this much silence.
+constexpr int64_t kSecondDialerNs = 500 * kMs;
 // A second connection is tried after peer_silent_ms / kProbeFraction of silence,
 constexpr int64_t kProbeFraction = 5;
 // but not before several PINGs, which each node sends every 100 ms, are missing.
@@ -288,7 +291,8 @@ void LinkSet::CheckGap(Session* grpc) {
   if (!gap.late()) return;
   // A peer of an earlier release is dialed only when the link is doubtful, but as eagerly then.
   dialer(LinkKind::kGrpc).OnLost(now_ns - silent_ns, path.shortest_round_trip_us * 1000);
-  dialer(LinkKind::kGrpc).Postpone(now_ns);
+  const bool peer_dials = grpc->resumable() && !grpc->dialed();
+  dialer(LinkKind::kGrpc).Postpone(peer_dials ? now_ns - silent_ns + kSecondDialerNs : now_ns);
 }
 
 void LinkSet::CheckGrpc() {

@@ -145,6 +145,25 @@ TEST(PeerGapCasesTest, IdleLinkMovesAfterAGap) {
   pair.ExpectNothingLost();
 }
 
+TEST(PeerGapCasesTest, LinkMovesIfOnlyOneOfTheNodesCanConnect) {
+  for (const NodeId closed : {1, 2}) {
+    GapPair pair(100);
+    pair.cluster.network.RefuseDials(FakeAddress(closed), true);
+    pair.Gap(700);
+    EXPECT_LE(pair.MeasureResumeMs(), 100) << closed;
+    pair.ExpectNothingLost();
+  }
+}
+
+TEST(PeerGapCasesTest, ShortGapIsDialedByOneNode) {
+  GapPair pair(100);
+  const uint64_t dials = pair.cluster.network.dials();
+  pair.Gap(400);
+  // The link is late after 160 ms, and one node repeats its request every 20 ms.
+  EXPECT_LE(pair.cluster.network.dials() - dials, 1 + (400 - 160) / 20u);
+  pair.ExpectNothingLost();
+}
+
 TEST(PeerGapCasesTest, PeerWithoutResumeGetsANewLink) {
   GapPair pair(100, /*checksums=*/false, /*resumable=*/false);
   pair.Gap(1600);

@@ -1,6 +1,5 @@
 #include "transport/link/grpc/connector.h"
 
-#include <netdb.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -79,7 +78,8 @@ Resolver::Result Resolver::Resolve(const std::string& host, Family family, int64
   const auto run = [key, shared = shared_] {
     Result result;
     result.done = true;
-    result.addresses = LookUpHost(key.first, static_cast<int>(key.second), &result.error);
+    result.addresses =
+        LookUpHost(key.first, static_cast<int>(key.second), &result.error, &result.unanswered);
     if (result.addresses.size() > kAddressesKept) result.addresses.resize(kAddressesKept);
     MutexLock end_lock(&shared->mu);
     shared->lookups[key].result = std::move(result);
@@ -224,8 +224,7 @@ void Connector::Resolve(int64_t now_ns) {
         error_ = absl::StrCat("cannot resolve ", target_.host, ": ", result.error);
       }
       SocketAddress last;
-      if (family == Family::kAll && result.error == gai_strerror(EAI_AGAIN) &&
-          FindLastAddress(now_ns, &last)) {
+      if (family == Family::kAll && result.unanswered && FindLastAddress(now_ns, &last)) {
         untried_.push_back(last);
         next_attempt_ns_ = now_ns;
       }

@@ -37,6 +37,7 @@ class Resolver {
     bool done = false;                     // False while the lookup is running.
     std::vector<SocketAddress> addresses;  // The ports are not set.
     std::string error;                     // Why `addresses` is empty.
+    bool unanswered = false;               // True if no name server has responded.
   };
 
   // Calls `wake` on another thread when a lookup has ended, but never after the Resolver was

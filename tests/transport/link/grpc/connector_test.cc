@@ -174,6 +174,19 @@ TEST_F(ConnectorTest, RefusalCountsOnlyWhereTheNameHasLastAccepted) {
   EXPECT_TRUE(connector_->AllRefused());
 }
 
+TEST_F(ConnectorTest, LastAddressIsUsedOnlyIfNoNameServerResponds) {
+  Server good("127.0.0.3", 0);
+  TheNames()->CutOffNameServer("unanswered.test");
+  for (const char* host : {"unanswered.test", "deleted.test"}) {
+    resolver_.OnAccepted({host, good.port()}, "127.0.0.3");
+  }
+  Dial("deleted.test", good.port());
+  EXPECT_TRUE(Await(Connector::State::kFailed));
+  Dial("unanswered.test", good.port());
+  ASSERT_TRUE(Await(Connector::State::kConnected));
+  EXPECT_EQ(ConnectedTo(), "127.0.0.3");
+}
+
 TEST_F(ConnectorTest, NameWithoutAddressesFails) {
   Dial("nobody.test", 1);
   ASSERT_TRUE(Await(Connector::State::kFailed));

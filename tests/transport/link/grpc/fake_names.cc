@@ -23,6 +23,16 @@ void FakeNames::Delay(const std::string& host, int family) {
   delayed_[{host, family}] = true;
 }
 
+void FakeNames::CutOffNameServer(const std::string& host) {
+  const std::lock_guard<std::mutex> lock(mu_);
+  cut_off_.insert(host);
+}
+
+bool FakeNames::IsCutOff(const std::string& host) {
+  const std::lock_guard<std::mutex> lock(mu_);
+  return cut_off_.count(host) != 0;
+}
+
 std::vector<std::string> FakeNames::Get(const std::string& host, int family) {
   std::unique_lock<std::mutex> lock(mu_);
   ++lookups_;
@@ -68,7 +78,8 @@ extern "C" int getaddrinfo(const char* node, const char* /*service*/, const addr
     entry->ai_next = *result;
     *result = entry;
   }
-  return hosts.empty() ? EAI_NONAME : 0;
+  if (!hosts.empty()) return 0;
+  return hawser::TheNames()->IsCutOff(node) ? EAI_AGAIN : EAI_NONAME;
 }
 
 extern "C" void freeaddrinfo(addrinfo* list) {

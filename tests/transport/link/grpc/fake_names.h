@@ -6,6 +6,7 @@
 #include <condition_variable>
 #include <map>
 #include <mutex>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -22,6 +23,9 @@ class FakeNames {
   void Set(const std::string& host, int family, std::vector<std::string> addresses);
   // Makes lookups of `host` wait until Set is called for it.
   void Delay(const std::string& host, int family);
+  // Makes lookups of `host` that find no address fail as if no name server had responded.
+  void CutOffNameServer(const std::string& host);
+  bool IsCutOff(const std::string& host);
   std::vector<std::string> Get(const std::string& host, int family);
   int lookups();
 
@@ -32,6 +36,7 @@ class FakeNames {
   std::condition_variable changed_;
   std::map<Key, std::vector<std::string>> addresses_;
   std::map<Key, bool> delayed_;
+  std::set<std::string> cut_off_;
   int lookups_ = 0;
 };
 
