@@ -15,6 +15,7 @@ namespace {
 
 thread_local uint64_t current_node = 0;
 thread_local const LogSink* current_sink = nullptr;
+thread_local const std::string* current_name = nullptr;
 
 // The sink of SetLogSink. Never destroyed, because other threads can write at the end of main.
 struct CommonSink {
@@ -27,7 +28,9 @@ CommonSink& Common() {
 }
 
 void WriteToStderr(const LogLine& line) {
-  const std::string node = line.node == 0 ? "" : absl::StrCat("node ", line.node, " ");
+  const bool named = current_name != nullptr && !current_name->empty();
+  const std::string name = named ? *current_name : absl::StrCat(line.node);
+  const std::string node = line.node == 0 ? "" : absl::StrCat("node ", name, " ");
   std::string text =
       absl::StrCat(absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::Now(), absl::UTCTimeZone()),
                    " hawser ", node, LogLevelName(line.level), ": ", line.text, "\n");
@@ -67,13 +70,15 @@ void Log(LogLevel level, absl::string_view text) {
   WriteToStderr(line);
 }
 
-LogScope::LogScope(uint64_t node, const LogSink* sink)
+LogScope::LogScope(uint64_t node, const LogSink* sink, const std::string* name)
     : node_before_(std::exchange(current_node, node)),
-      sink_before_(std::exchange(current_sink, sink)) {}
+      sink_before_(std::exchange(current_sink, sink)),
+      name_before_(std::exchange(current_name, name)) {}
 
 LogScope::~LogScope() {
   current_node = node_before_;
   current_sink = sink_before_;
+  current_name = name_before_;
 }
 
 }  // namespace hawser

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <string>
 
 #include "absl/strings/string_view.h"
 
@@ -41,7 +42,8 @@ void Log(LogLevel level, absl::string_view text);
 class LogScope {
  public:
   // `sink` must outlive the scope. If it is empty, log lines go where SetLogSink says.
-  LogScope(uint64_t node, const LogSink* sink);
+  // `name`, if given, must outlive it too, and stands for `node` on stderr while it is not empty.
+  LogScope(uint64_t node, const LogSink* sink, const std::string* name = nullptr);
   ~LogScope();
   LogScope(const LogScope&) = delete;
   LogScope& operator=(const LogScope&) = delete;
@@ -49,6 +51,7 @@ class LogScope {
  private:
   const uint64_t node_before_;
   const LogSink* const sink_before_;
+  const std::string* const name_before_;
 };
 
 // Returns true for occurrence 1, 101, 201 and so on. Use this function to limit how often a

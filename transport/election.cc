@@ -5,9 +5,14 @@
 namespace hawser {
 
 std::string ElectionText(const Election& election) {
-  return absl::StrCat("node ", election.new_leader, " is the new leader of group ", election.group,
-                      " in term ", election.term, "; evidence about node ", election.old_leader,
-                      ": ", EvidenceName(election.evidence), "; writes have paused for ",
+  const auto name_of = [](NodeId node, const std::string& name) {
+    return name.empty() ? absl::StrCat(node) : name;
+  };
+  return absl::StrCat("node ", name_of(election.new_leader, election.new_leader_name),
+                      " is the new leader of group ", election.group, " in term ", election.term,
+                      "; evidence about node ",
+                      name_of(election.old_leader, election.old_leader_name), ": ",
+                      EvidenceName(election.evidence), "; writes have paused for ",
                       (election.pause_us + 999) / 1000, " ms");
 }
 

@@ -1,16 +1,27 @@
 #ifndef HAWSER_TRANSPORT_ELECTION_H_
 #define HAWSER_TRANSPORT_ELECTION_H_
 
-// The values with which a Raft replaces its leader early (docs/elections.md).
+// The members of a Raft group, and the values with which it replaces its leader early
+// (docs/elections.md).
 
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "transport/types.h"
 
 namespace hawser {
+
+// A node with a replica of a Raft group.
+struct GroupMember {
+  NodeId node = 0;
+  bool votes = true;
+  // The name by which the operator of the Raft knows the node, of which 256 bytes are used. Logs,
+  // pages and commands use the id of a node without a name.
+  std::string name;
+};
 
 // What this node has found out about a process of a peer. Every value except kHeard allows a voter
 // to forget a leader in that process. The C interface has the same numbers.
@@ -27,7 +38,25 @@ inline constexpr int kEvidenceCount = 5;
 // Returns the name that logs, metrics and documentation use, for example "refused".
 const char* EvidenceName(Evidence evidence);
 
-// The state of a voter that has forgotten its leader because of evidence.
+// A leader against whose process there is evidence. See RaftHandler::OnLeaderLost.
+struct LeaderLoss {
+  GroupId group = 0;
+  NodeId leader = 0;
+  uint64_t term = 0;
+  Evidence evidence = Evidence::kSilent;
+};
+
+// The state of a voter that has handled all messages of its lost leader.
+struct VoterState {
+  // The last entry in the log. A voter that cannot campaign leaves both 0.
+  uint64_t last_log_term = 0;
+  uint64_t last_log_index = 0;
+  // The time since the voter has last responded to the leader. Only needed if the leader counts its
+  // lease from the arrival of responses.
+  std::optional<uint64_t> since_response_ms;
+};
+
+// The argument of Transport::ReportLostLeader.
 struct LostLeader {
   GroupId group = 0;
   NodeId leader = 0;
@@ -40,7 +69,7 @@ struct LostLeader {
   std::vector<NodeId> voters;
 };
 
-// An election that has followed a call of Transport::ReportLostLeader.
+// An election that has followed the loss of a leader.
 struct Election {
   GroupId group = 0;
   NodeId old_leader = 0;
@@ -50,6 +79,9 @@ struct Election {
   // How long writes have paused, as far as this node knows: from the end of the old leader's links,
   // or from its last sign of life if it was silent, until Transport::ReportLeader.
   int64_t pause_us = 0;
+  // The names of the two nodes (GroupMember::name); empty if they have none.
+  std::string old_leader_name;
+  std::string new_leader_name;
 };
 
 // Returns the sentence with which logs and events describe `election`.

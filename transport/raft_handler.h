@@ -101,23 +101,31 @@ class RaftHandler {
     std::move(responder).Fail(CallStatus::kRequestError, "this node does not support CallAppend");
   }
 
-  // Reports evidence about the process `incarnation` of `node`, if Options::fast_election is set.
-  // Evidence follows the last message of that process, and kHeard precedes its next one. kRestarted
-  // precedes kHeard and the messages of the new process. A reset connection is no evidence.
-  //
-  // Unless `evidence` is kHeard, each voter whose leader is `node` should forget that leader, so
-  // that it grants votes, and then call Transport::ReportLostLeader.
+  // Reports evidence about the process `incarnation` of `node`, if both nodes have
+  // Options::fast_election. Evidence follows the last message of that process, and kHeard precedes
+  // its next one. A reset connection is no evidence. Each process that was heard gets evidence
+  // against it, or OnUnwatched, before another process of its node is heard. That also holds for a
+  // peer that is removed or becomes idle. Elections need only OnLeaderLost and OnCampaign.
   virtual void OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation) {}
 
   // Reports that a majority of the voters of `group` has lost the leader of `term`, and that it is
-  // the turn of this node. The Raft should start an election with a pre-vote now, unless it has a
-  // later term or has heard a leader since Transport::ReportLostLeader.
+  // the turn of this node. The Raft should start an election now, unless it has a later term or has
+  // heard a leader since it has forgotten this one.
   virtual void OnCampaign(GroupId group, uint64_t term) {}
 
   // Reports that `from` continues an incomplete snapshot, usually after a change of the leader. The
   // rest of the content goes to the writer that OnSnapshot has returned. `message` replaces the
   // MsgSnap of that call, from which it differs only in `from` and `term`.
   virtual void OnSnapshotResumed(NodeId from, GroupId group, const MessageView& message) {}
+
+  // Reports that there is evidence against the leader that Transport::ReportLeader has named, in a
+  // group in which this node votes. Follows the last message of that leader. When the Raft has
+  // handled these messages, and is still in that term, it calls Transport::ConfirmLoss.
+  virtual void OnLeaderLost(const LeaderLoss& loss) {}
+
+  // Reports that no evidence will come about the process `incarnation` of `node`. It lacks
+  // Options::fast_election, or another process has taken its place while it led no group.
+  virtual void OnUnwatched(NodeId node, uint64_t incarnation) {}
 };
 
 }  // namespace hawser

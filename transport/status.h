@@ -289,6 +289,12 @@ struct GroupStatus {
   uint64_t bytes = 0;
 };
 
+// The Raft groups that have the same voters.
+struct VoterSet {
+  std::vector<NodeId> voters;  // In ascending order.
+  uint64_t groups = 0;
+};
+
 struct TransportStatus {
   NodeId node = 0;
   std::string cluster_id;
@@ -309,6 +315,10 @@ struct TransportStatus {
   ElectionStatus elections;
   // The groups that this node leads and that are not among busiest_groups. See OtherLogs.
   uint64_t other_groups_led = 0;
+  // The members of all groups together (Transport::SetMembers), in ascending order. A node votes if
+  // it does so in any group. Both lists are empty if the application has set no members.
+  std::vector<GroupMember> members;
+  std::vector<VoterSet> voter_sets;
 };
 
 }  // namespace hawser

@@ -320,6 +320,14 @@ absl::Status Transport::RegisterContentEndpoint(absl::string_view endpoint, Cont
   return impl_->node.RegisterEndpoint(endpoint, std::move(handler), std::move(options));
 }
 
+absl::Status Transport::SetMembers(GroupId group, std::vector<GroupMember> members) {
+  return impl_->node.SetMembers(group, std::move(members));
+}
+
+bool Transport::ConfirmLoss(const LeaderLoss& loss, const VoterState& state) {
+  return impl_->node.ConfirmLoss(loss, state);
+}
+
 void Transport::ReportLostLeader(LostLeader lost) { impl_->node.ReportLostLeader(std::move(lost)); }
 
 void Transport::ReportLeader(GroupId group, NodeId leader, uint64_t term) {

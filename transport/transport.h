@@ -144,6 +144,14 @@ class Transport {
   // Errors: NotFound, FailedPrecondition (the transport has stopped).
   absl::Status MeasureLinks(NodeId node);
 
+  // Sets the members of `group`, including this node. Call it at the start and after each change of
+  // the configuration, and with an empty list when this node leaves the group. The status then
+  // judges the cluster by its voters, and uses their names. A voter and the other members stay
+  // connected even if they are peers on demand. Does not add or remove peers.
+  // Errors: InvalidArgument (a node is 0, or appears twice), FailedPrecondition (the transport has
+  // stopped).
+  absl::Status SetMembers(GroupId group, std::vector<GroupMember> members);
+
   // --- Messages ---
 
   // Sends a message of `group` to `node`. Never blocks and never throws. Allocates no memory in the
@@ -240,17 +248,24 @@ class Transport {
 
   // --- Fast elections (docs/elections.md). Without Options::fast_election, nothing happens. ---
 
-  // Notifies the other voters, which must be connected peers, that this voter has forgotten its
-  // leader after RaftHandler::OnEvidence. When a majority has done so, the voter with the best log
-  // gets OnCampaign; the others follow one by one until ReportLeader. The report ends after 5 s, or
-  // when the evidence is taken back. Another call for the same term updates the log and the voters.
-  // Has no effect if this node is no voter or has no such evidence, or if a voter lacks the option.
-  void ReportLostLeader(LostLeader lost);
-
-  // Reports that `group` has a leader again, which can be the old one or this node. Ends the report
-  // of ReportLostLeader, if there is one. If `term` is later than that of the lost leader, the log
-  // and the status show the election. With 0 as `leader`, only ends the report.
+  // Reports that `leader`, which can be this node, leads `group` in `term`. Call it whenever the
+  // Raft accepts a message of a new leader or term, becomes the leader, or hears a leader after
+  // RaftHandler::OnLeaderLost. If the term follows that of a lost leader, the log and the status
+  // show the election. 0 as `leader` means that there is no leader to watch.
   void ReportLeader(GroupId group, NodeId leader, uint64_t term);
+
+  // Responds to RaftHandler::OnLeaderLost. If the result is true, the Raft must forget its leader
+  // before it handles another message, so that it grants votes. When a majority has done so, the
+  // voters get OnCampaign one by one, the best log first. Returns false if the last response can
+  // still count for the leader's lease; OnLeaderLost is then repeated when that time has passed.
+  bool ConfirmLoss(const LeaderLoss& loss, const VoterState& state);
+
+  // Deprecated: use SetMembers, ReportLeader and ConfirmLoss. Notifies the other voters, which must
+  // be connected peers, that this voter has forgotten its leader after RaftHandler::OnEvidence. The
+  // report ends with ReportLeader, or when the evidence is taken back. Another call for the same
+  // term updates the log and the voters. Has no effect if this node is no voter or has no such
+  // evidence, or if a voter lacks the option.
+  void ReportLostLeader(LostLeader lost);
 
   // Promises that this process leads no group, serves no reads from a lease, and will do neither
   // again. Call it after the Raft has ended, and before Stop: peers then get Evidence::kStopped.

@@ -16,6 +16,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
+#include "absl/types/span.h"
 #include "adapters/c/handles.h"
 #include "adapters/c/node.h"
 #include "admin/admin_server.h"
@@ -199,6 +200,32 @@ int hawser_check_fast_election(hawser_node* handle, uint64_t lease_ms, char* err
   if (!node.valid()) return ReturnError(absl::NotFoundError(kNoNode), error, error_bytes);
   if (ReturnError(node->options().ValidateLease(lease_ms), error, error_bytes) != 0) return -1;
   return node->options().fast_election == hawser::FastElection::kOff ? 0 : 1;
+}
+
+int hawser_set_members(hawser_node* handle, uint64_t group, const hawser_member* members,
+                       size_t count, char* error, size_t error_bytes) {
+  const NodeUse node(handle);
+  if (!node.valid()) return ReturnError(absl::NotFoundError(kNoNode), error, error_bytes);
+  if (members == nullptr && count != 0) {
+    return ReturnError(absl::InvalidArgumentError("members is NULL"), error, error_bytes);
+  }
+  std::vector<hawser::GroupMember> list;
+  for (const hawser_member& member : absl::MakeConstSpan(members, count)) {
+    list.push_back({member.node, member.votes != 0, member.name == nullptr ? "" : member.name});
+  }
+  return ReturnError(node->transport()->SetMembers(group, std::move(list)), error, error_bytes);
+}
+
+int hawser_confirm_loss(hawser_node* handle, const hawser_event* loss, uint64_t last_log_term,
+                        uint64_t last_log_index, uint64_t since_response_ms) {
+  const NodeUse node(handle);
+  if (!node.valid() || loss == nullptr) return 0;
+  const hawser_record& record = loss->record;
+  if (record.kind != HAWSER_LEADER_LOST || record.result >= hawser::kEvidenceCount) return 0;
+  const bool forgets = node->transport()->ConfirmLoss(
+      {record.group, record.node, loss->messages, static_cast<hawser::Evidence>(record.result)},
+      {last_log_term, last_log_index, since_response_ms});
+  return forgets ? 1 : 0;
 }
 
 void hawser_report_lost_leader(hawser_node* handle, const hawser_lost_leader* lost,

@@ -70,6 +70,10 @@ enum {
                                 * `messages` is the incarnation of the process. */
   HAWSER_CAMPAIGN = 17,        /* A majority of `group` has lost the leader of the term `messages`,
                                 * and this node should start an election. `node` is 0. */
+  HAWSER_LEADER_LOST = 18, /* `node`, which leads `group` in the term `messages`, is lost because
+                            * of the evidence `result`. See hawser_confirm_loss. */
+  HAWSER_UNWATCHED = 19,   /* No evidence will come about the process `messages` of `node`. It
+                            * lacks fast_election, or was replaced while it led no group. */
 };
 
 /* Added to the type of an entry whose data is not in the record. The hawser_entry is followed by
@@ -316,6 +320,20 @@ int hawser_set_peer_on_demand(hawser_node* node, uint64_t peer, const char* addr
  * there is no such peer. */
 int hawser_remove_peer(hawser_node* node, uint64_t peer);
 
+/* A node with a replica of a Raft group. */
+typedef struct hawser_member {
+  uint64_t node;
+  const char* name; /* By which the operator of the Raft knows the node. Can be NULL. */
+  int votes;        /* 0 for a member without a vote. */
+} hawser_member;
+
+/* Sets the members of `group`, including this node. Call it at the start and after each change of
+ * the configuration, and without members when this node leaves the group. The status then judges
+ * the cluster by its voters, and uses their names. A voter and the other members stay connected
+ * even if they are peers on demand. Returns 0, or -1 if a node is 0 or appears twice. */
+int hawser_set_members(hawser_node* node, uint64_t group, const hawser_member* members,
+                       size_t count, char* error, size_t error_bytes);
+
 /* Sets the list of nodes that were permanently removed from the cluster. Their connections are
  * refused, so that they can shut down. Has no effect if `nodes` is NULL and `count` is not 0. */
 void hawser_set_removed(hawser_node* node, const uint64_t* nodes, size_t count);
@@ -433,7 +451,7 @@ int hawser_open_content(hawser_node* node, uint64_t id);
  * closing the pipe, which also happens if its writer dies. */
 int hawser_content_complete(hawser_node* node, uint64_t id, uint64_t bytes);
 
-/* The state of a voter that has forgotten its leader because of a HAWSER_EVIDENCE. */
+/* The argument of hawser_report_lost_leader. */
 typedef struct hawser_lost_leader {
   uint64_t group;
   uint64_t leader;        /* The node that the evidence was about. */
@@ -448,16 +466,29 @@ typedef struct hawser_lost_leader {
 int hawser_check_fast_election(hawser_node* node, uint64_t lease_ms, char* error,
                                size_t error_bytes);
 
-/* Notifies the other voters, which must be connected peers, that this voter has forgotten its
- * leader. `voters` are the nodes of all voters of the group. When a majority has reported the same,
- * the voter with the best log gets HAWSER_CAMPAIGN. docs/elections.md has the rules. Has no effect
- * if `lost` or `voters` is NULL. */
+/* Reports that `leader`, which can be this node, leads `group` in `term`. Call it whenever the Raft
+ * accepts a message of a new leader or term, becomes the leader, or hears a leader after
+ * HAWSER_LEADER_LOST. 0 as `leader` means that there is no leader to watch. */
+void hawser_report_leader(hawser_node* node, uint64_t group, uint64_t leader, uint64_t term);
+
+/* Responds to the HAWSER_LEADER_LOST `loss`, when the Raft has handled the messages before it and
+ * is still in that term. The next two arguments describe the last entry in its log. If the leader
+ * counts its lease from the arrival of responses, `since_response_ms` is the time since the last
+ * response to it; otherwise it is UINT64_MAX.
+ *
+ * If the result is 1, the Raft must forget its leader before it handles another message, so that it
+ * grants votes. When a majority has done so, the voters get HAWSER_CAMPAIGN one by one, the best
+ * log first. Returns 0 if the last response can still count for the lease; HAWSER_LEADER_LOST is
+ * then repeated when that time has passed. Also returns 0 if `loss` is NULL or of another kind. */
+int hawser_confirm_loss(hawser_node* node, const hawser_event* loss, uint64_t last_log_term,
+                        uint64_t last_log_index, uint64_t since_response_ms);
+
+/* Deprecated: use hawser_set_members, hawser_report_leader and hawser_confirm_loss. Notifies the
+ * other voters, which must be connected peers, that this voter has forgotten its leader after a
+ * HAWSER_EVIDENCE. `voters` are the nodes of all voters of the group. The report ends with
+ * hawser_report_leader. Has no effect if `lost` or `voters` is NULL. */
 void hawser_report_lost_leader(hawser_node* node, const hawser_lost_leader* lost,
                                const uint64_t* voters, size_t count);
-
-/* Ends that report, because `leader` leads `group` in `term`. The log and the status show the
- * election if the term is new. With 0 as `leader`, only ends the report. */
-void hawser_report_leader(hawser_node* node, uint64_t group, uint64_t leader, uint64_t term);
 
 /* Promises that this process leads no group, and never will again. Call it after the Raft has
  * ended, and before hawser_stop: peers then get HAWSER_EVIDENCE_STOPPED. */

@@ -285,6 +285,15 @@ void RecordWriter::OnCampaign(GroupId group, uint64_t term) {
   Add(EventRecord(HAWSER_CAMPAIGN, 0, group, term, false, ""));
 }
 
+void RecordWriter::OnLeaderLost(const LeaderLoss& loss) {
+  Add(EventRecord(HAWSER_LEADER_LOST, loss.leader, loss.group, loss.term, false, "",
+                  static_cast<uint16_t>(loss.evidence)));
+}
+
+void RecordWriter::OnUnwatched(NodeId node, uint64_t incarnation) {
+  Add(EventRecord(HAWSER_UNWATCHED, node, 0, incarnation, false, ""));
+}
+
 bool RecordWriter::IsRemoved(NodeId node) {
   MutexLock lock(&mu_);
   return std::find(removed_.begin(), removed_.end(), node) != removed_.end();

@@ -102,6 +102,8 @@ class RecordWriter : public RaftHandler {
   bool IsRemoved(NodeId node) override;
   void OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation) override;
   void OnCampaign(GroupId group, uint64_t term) override;
+  void OnLeaderLost(const LeaderLoss& loss) override;
+  void OnUnwatched(NodeId node, uint64_t incarnation) override;
 
  private:
   // Returns memory for the next record, or nullptr if there is none.

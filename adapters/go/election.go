@@ -7,6 +7,7 @@ import "C"
 
 import (
 	"fmt"
+	"math"
 	"time"
 )
 
@@ -36,7 +37,25 @@ func (e Evidence) String() string {
 	return fmt.Sprint("evidence ", uint16(e))
 }
 
-// LostLeader is the state of a voter that has forgotten its leader because of evidence.
+// LeaderLoss describes a leader against whose process there is evidence. See Handler.LeaderLost.
+type LeaderLoss struct {
+	Group    uint64
+	Leader   uint64
+	Term     uint64
+	Evidence Evidence
+}
+
+// VoterState is the state of a voter that has handled all messages of its lost leader.
+type VoterState struct {
+	// LastLogTerm and LastLogIndex describe the last entry in the log. A voter that cannot campaign
+	// leaves both 0.
+	LastLogTerm, LastLogIndex uint64
+	// Responded is when the voter has last responded to the leader. It is only needed if the leader
+	// counts its lease from the arrival of responses.
+	Responded time.Time
+}
+
+// LostLeader is the argument of Node.ReportLostLeader.
 type LostLeader struct {
 	Group        uint64
 	Leader       uint64   // The node that the evidence was about.
@@ -62,10 +81,34 @@ func (n *Node) CheckFastElection(lease time.Duration) (bool, error) {
 	return result > 0, nil
 }
 
+// ConfirmLoss responds to Handler.LeaderLost. If the result is true, Raft must forget its leader
+// before it handles another message, so that it grants votes. When a majority has done so, the
+// voters get Handler.Campaign one by one, the best log first. The result is false if the last
+// response can still count for the leader's lease; LeaderLost is then repeated when that time has
+// passed.
+func (n *Node) ConfirmLoss(loss LeaderLoss, state VoterState) bool {
+	var event C.hawser_event
+	event.record.kind = C.HAWSER_LEADER_LOST
+	event.record.result = C.uint16_t(loss.Evidence)
+	event.record.node = C.uint64_t(loss.Leader)
+	event.record.group = C.uint64_t(loss.Group)
+	event.messages = C.uint64_t(loss.Term)
+	var sinceMs uint64 = math.MaxUint64
+	if !state.Responded.IsZero() {
+		sinceMs = 0
+		if since := time.Since(state.Responded); since > 0 {
+			sinceMs = uint64(since.Milliseconds())
+		}
+	}
+	return C.hawser_confirm_loss(
+		n.c, &event, C.uint64_t(state.LastLogTerm), C.uint64_t(state.LastLogIndex), C.uint64_t(sinceMs)) != 0
+}
+
 // ReportLostLeader notifies the other voters, which must be connected peers, that this voter has
-// forgotten its leader after Handler.Evidence. When a majority has done so, the voter with the best
-// log gets Handler.Campaign. The report ends after 5 s, or when the evidence is taken back. It has
-// no effect if this node is no voter, or has no such evidence.
+// forgotten its leader after Handler.Evidence. The report ends with ReportLeader, or when the
+// evidence is taken back. It has no effect if this node is no voter, or has no such evidence.
+//
+// Deprecated: Use SetMembers, ReportLeader and ConfirmLoss.
 func (n *Node) ReportLostLeader(lost LostLeader) {
 	if len(lost.Voters) == 0 {
 		return
@@ -82,9 +125,10 @@ func (n *Node) ReportLostLeader(lost LostLeader) {
 	C.hawser_report_lost_leader(n.c, &report, voters, C.size_t(len(lost.Voters)))
 }
 
-// ReportLeader ends the report of ReportLostLeader, because a group has a leader again, which can
-// be the old one or this node. If the term is new, the log and the status show the election. With 0
-// as leader, ReportLeader only ends the report.
+// ReportLeader reports that leader, which can be this node, leads a group in a term. Call it
+// whenever Raft accepts a message of a new leader or term, becomes the leader, or hears a leader
+// after Handler.LeaderLost. If the term follows that of a lost leader, the log and the status show
+// the election. 0 as leader means that there is no leader to watch.
 func (n *Node) ReportLeader(group, leader, term uint64) {
 	C.hawser_report_leader(n.c, C.uint64_t(group), C.uint64_t(leader), C.uint64_t(term))
 }

@@ -77,12 +77,13 @@ type Handler struct {
 	// Another goroutine must read Request.File, which returns io.EOF only after the whole content.
 	// A name cannot be in Endpoints as well.
 	ContentEndpoints map[string]func(*Request)
-	// Evidence reports what is known about the process incarnation of a node, if the option
-	// fast_election is set. Evidence of a loss follows the last message of that process. A voter
-	// whose leader is lost should forget it, and then call Node.ReportLostLeader.
+	// Evidence reports what is known about the process incarnation of a node, if both nodes have the
+	// option fast_election. Evidence of a loss follows the last message of that process. Each
+	// process that was heard ends in such evidence, or in Unwatched. Elections need only LeaderLost
+	// and Campaign.
 	Evidence func(node uint64, evidence Evidence, incarnation uint64)
 	// Campaign reports that a majority of a group has lost the leader of a term. Raft should start
-	// an election now, unless it has a later term or has heard a leader since its report.
+	// an election now, unless it has a later term or has heard a leader since ConfirmLoss.
 	Campaign func(group, term uint64)
 	// Envelope handles a message with its unknown fields. If it is set, Message is not called.
 	Envelope func(e *Envelope)
@@ -90,6 +91,13 @@ type Handler struct {
 	SnapshotEnvelope func(e *Envelope, path string)
 	// Lost precedes Unreachable if messages of a group were lost, with their number and the reason.
 	Lost func(node, group, messages uint64, reason LossReason)
+	// LeaderLost reports evidence against the leader that Node.ReportLeader has named, in a group in
+	// which this node votes. It follows the last message of that leader. When Raft has handled these
+	// messages, and is still in that term, it calls Node.ConfirmLoss.
+	LeaderLost func(loss LeaderLoss)
+	// Unwatched reports that no evidence will come about the process incarnation of a node. It lacks
+	// the option fast_election, or another process has taken its place while it led no group.
+	Unwatched func(node, incarnation uint64)
 }
 
 // Node is a member of a cluster. All methods can be called by any goroutine.

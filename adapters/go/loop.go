@@ -252,6 +252,14 @@ func (n *Node) handleEvent(record *C.hawser_record) {
 		if h.Campaign != nil {
 			h.Campaign(group, uint64(event.messages))
 		}
+	case C.HAWSER_LEADER_LOST:
+		if h.LeaderLost != nil {
+			h.LeaderLost(LeaderLoss{group, node, uint64(event.messages), Evidence(record.result)})
+		}
+	case C.HAWSER_UNWATCHED:
+		if h.Unwatched != nil {
+			h.Unwatched(node, uint64(event.messages))
+		}
 	case C.HAWSER_RELEASED:
 		n.held.release(uint64(event.messages))
 	case C.HAWSER_LOG:

@@ -161,6 +161,11 @@ class Link {
   // if a request was answered. REQUIRES: Dial has returned the link.
   virtual bool RepeatDial(int64_t patience_ns) { return false; }
 
+  // Records that the expected process has responded on this link. A refusal counts only at the IP
+  // address of the last such link (LinkEvents::OnLinkRefused). REQUIRES: Dial has returned the
+  // link.
+  virtual void ConfirmAddress() {}
+
   // Records why Close is called next, for peers that do not understand GOAWAY frames.
   virtual void set_close_reason(CloseReason reason, absl::string_view text) {}
 

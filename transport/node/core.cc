@@ -1,6 +1,8 @@
 #include "transport/node/core.h"
 
 #include <algorithm>
+#include <iterator>
+#include <optional>
 #include <tuple>
 #include <utility>
 
@@ -44,6 +46,10 @@ Core::Core(const NodeParts& parts, const Options& options, PeerDirectory* direct
   shared_.on_report = [this](NodeId from, const VoterReport& report) {
     elections_.OnReport(from, report);
   };
+  shared_.on_unwatched = [this](NodeId node, uint64_t incarnation) {
+    elections_.OnUnwatched(node, incarnation);
+  };
+  shared_.on_links_changed = [this](NodeId node) { elections_.OnLinksChanged(node); };
   if (options.link_policy == LinkPolicy::kGrpc) {
     shared_.rdma_obstacle = LinkReason::kGrpcOnly;
     shared_.rdma = nullptr;
@@ -68,6 +74,9 @@ Peer* Core::MakePeer(AdmissionControl* admission) {
   HAWSER_CHECK(peer == nullptr);
   peer = std::make_unique<Peer>(&shared_, admission);
   admission->peer = peer.get();
+  if (const auto departed = departed_.extract(admission->node())) {
+    peer->RestoreLiveness(departed.mapped());
+  }
   turn_.WakeAt(turn_.now_ns());
   return peer.get();
 }
@@ -75,7 +84,8 @@ Peer* Core::MakePeer(AdmissionControl* admission) {
 void Core::AddPeer(AdmissionControl* admission, std::vector<std::string> addresses,
                    bool on_demand) {
   Peer* peer = shared_.FindPeer(admission->node());
-  if (peer == nullptr && on_demand && shared_.peers.size() >= kActivePeersMax) {
+  if (peer == nullptr && on_demand && shared_.peers.size() >= kActivePeersMax &&
+      !turn_.members().NeedsStream(admission->node())) {
     idle_[admission->node()] = {std::move(addresses), Ledger()};
     return;
   }
@@ -107,6 +117,10 @@ void Core::DeletePeer(AdmissionControl* admission, CloseReason reason, absl::str
   sessions_.ReportCloses();
   admission->peer = nullptr;
   peer->LoseAll(LossReason::kPeerRemoved);
+  if (const Liveness liveness = peer->TakeLiveness(); liveness.alive()) {
+    departed_[admission->node()] = liveness;
+    turn_.WakeAt(turn_.now_ns());
+  }
   EraseIf(&shared_.awaiting_leases, [&](const Peer* waiting) { return waiting == peer.get(); });
   removed_.push_back(std::move(peer));
 }
@@ -148,6 +162,28 @@ void Core::RetireIdle() {
     admission->set_connected(true);
     admission->set_draining_there(false);
   }
+}
+
+void Core::WatchDeparted() {
+  for (auto entry = departed_.begin(); entry != departed_.end();) {
+    const NodeId node = entry->first;
+    const std::optional<Finding> finding = entry->second.Look(shared_.clock->NowNs());
+    turn_.WakeAt(entry->second.NextLookNs());
+    entry = finding.has_value() ? departed_.erase(entry) : std::next(entry);
+    if (finding.has_value()) elections_.OnFinding(node, *finding);
+  }
+}
+
+void Core::SetMembers(GroupId group, absl::Span<const GroupMember> members) {
+  if (turn_.members().Set(group, members)) elections_.OnVotersChanged(group);
+  if (members.empty()) elections_.ReportLeader(group, /*leader=*/0, /*term=*/0);
+  for (const GroupMember& member : members) {
+    if (!stopped_ && idle_.contains(member.node) && turn_.members().NeedsStream(member.node)) {
+      Activate(directory_->Find(member.node));
+    }
+  }
+  // The peers of former members can become idle.
+  turn_.WakeAt(turn_.BeatAfter(turn_.now_ns()));
 }
 
 void Core::PaceDials() {
@@ -202,7 +238,7 @@ void Core::EndProvisional() {
   for (const auto& [node, peer] : shared_.peers) {
     if (peer->provisional_until_ns == 0) continue;
     if (turn_.now_ns() >= peer->provisional_until_ns) {
-      if (!peer->TakeHeard()) {
+      if (!peer->TakeHeard() && !turn_.members().NeedsStream(node)) {
         over.push_back(peer->admission());
         continue;
       }
@@ -281,6 +317,7 @@ void Core::RunTimers(bool has_read) {
   if (started_ && !stopped_ && turn_.options().peer_idle_ms != 0) RetireIdle();
   sessions_.DeleteClosed();
   transfers_->Tick();
+  if (!stopped_) WatchDeparted();
   elections_.Tick();
   log_sweep_.Tick();
   TrimMemory();
@@ -358,6 +395,7 @@ void Core::Describe(TransportStatus* status) {
     status->peers.push_back(peer->Describe(status->busiest_groups));
   }
   transfers_->Describe(status);
+  turn_.members().Describe(status);
   status->elections = elections_.status();
   if (shared_.compressor != nullptr) {
     status->compression_cpu_us = shared_.compressor->counts().cpu_ns / 1000;

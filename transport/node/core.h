@@ -8,6 +8,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -15,6 +16,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/strings/string_view.h"
+#include "absl/types/span.h"
 #include "base/clock.h"
 #include "base/mutex.h"
 #include "transport/calls/endpoints.h"
@@ -114,6 +116,8 @@ class Core {
   // Queues a message that its admission has accepted.
   void Enqueue(QueuedMessage* message);
   void Cancel(CallId call);
+  // REQUIRES: `members` is sorted by node, and contains no node twice.
+  void SetMembers(GroupId group, absl::Span<const GroupMember> members);
   Elections* elections() { return &elections_; }
   void Resign() { shared_.resigned = true; }
 
@@ -180,6 +184,8 @@ class Core {
   void EndProvisional();
   // Deletes the peers that have become idle, after reporting their losses.
   void RetireIdle();
+  // Measures the silence of the processes in departed_.
+  void WatchDeparted();
   // Decides which peers on demand may connect now, because thousands at once stall all others.
   void PaceDials();
   Peer* MakePeer(AdmissionControl* admission);
@@ -195,6 +201,8 @@ class Core {
   LogSweep log_sweep_{&shared_};
   std::vector<std::unique_ptr<Peer>> removed_;  // Deleted at the end of the turn.
   absl::flat_hash_map<NodeId, IdlePeer> idle_;
+  // The processes of deleted peers, until there is evidence against them or the peer returns.
+  std::map<NodeId, Liveness> departed_;
   int64_t trim_ns_ = 0;             // When the peers are trimmed next.
   int64_t dials_renewed_ns_ = 0;    // When dials_left_ is renewed next.
   int64_t watchdog_ns_ = kNever;    // From when the event loop counts as late.

@@ -1,7 +1,9 @@
 #include "transport/node/elections.h"
 
 #include <algorithm>
+#include <iterator>
 #include <optional>
+#include <vector>
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
@@ -11,177 +13,247 @@
 namespace hawser {
 namespace {
 
-// After this time, the election is left to the timers of the Raft.
-constexpr int64_t kReportedNs = 5000 * kMs;
 // After this time, a new leader does not count as the result of the evidence.
 constexpr int64_t kVacantNsMax = 60000 * kMs;
-// The maximum number of groups that advance in one turn.
+// The maximum number of groups that advance in one turn, and of frames with reports to one peer.
 constexpr int kAdvancesMax = 1024;
+constexpr int kReportFramesMax = 64;
+// How soon reports are tried again if there was no credit for them.
+constexpr int64_t kReportRetryNs = 5 * kMs;
 
 }  // namespace
 
+// --- Events ---
+
 void Elections::OnFinding(NodeId node, const Finding& finding) {
-  const auto loss = losses_.find(node);
-  const bool known =
-      loss != losses_.end() && loss->second.finding.incarnation == finding.incarnation;
-  if (finding.evidence != Evidence::kHeard) {
-    losses_[node] = {finding, known ? loss->second.absence : std::make_shared<Absence>()};
-  } else if (known) {
-    loss->second.absence->taken_back = true;
-    losses_.erase(loss);
-    sweep_ = 0;
-    Sweep();
-  }
+  shared_->voter.OnFinding(node, finding);
+  WakeForVoter();
+  StartSweep();
   shared_->handler->OnEvidence(node, finding.evidence, finding.incarnation);
+}
+
+void Elections::OnUnwatched(NodeId node, uint64_t incarnation) {
+  // The application must not go on to treat the node as absent.
+  if (shared_->voter.IsAbsent(node)) OnFinding(node, {Evidence::kHeard, incarnation, now_ns()});
+  shared_->handler->OnUnwatched(node, incarnation);
 }
 
 void Elections::OnReport(NodeId from, const VoterReport& report) {
   const auto found = vacancies_.find(report.group);
   if (found == vacancies_.end() || !found->second.is_open()) return;
-  Succession& succession = found->second.succession;
-  if (succession.OnReport(from, report, now_ns())) unsent_[from].push_back(succession.report());
-  Schedule(&found->second, now_ns());
+  Vacancy& vacancy = found->second;
+  const int64_t until_ns = ValidUntilNs(from);
+  const bool is_first = vacancy.succession.OnReport(from, report, now_ns(), until_ns);
+  const bool asks = until_ns == kNever ? report.asks : is_first;
+  if (asks && !report.withdrawn && report.term == vacancy.succession.lost().term) {
+    Enqueue(vacancy, from);
+    StartRepeating(&vacancy);
+  }
+  Schedule(&vacancy, now_ns());
 }
 
-bool Elections::AllVotersTakePart(const LostLeader& lost, Loss* loss) const {
-  for (const NodeId voter : lost.voters) {
-    const Peer* const peer = shared_->FindPeer(voter);
-    if (peer == nullptr || !peer->lacks_fast_election()) continue;
-    if (!std::exchange(loss->logged, true)) {
-      Log(LogLevel::kWarning,
-          absl::StrCat("group ", lost.group, " has no fast election, because node ", voter,
-                       " lacks the option fast_election"));
-    }
-    return false;
+void Elections::OnLinksChanged(NodeId node) {
+  if (vacancies_.empty()) return;
+  relinked_.insert(node);
+  StartSweep();
+}
+
+void Elections::OnVotersChanged(GroupId group) {
+  const auto found = vacancies_.find(group);
+  if (found != vacancies_.end()) Withdraw(&found->second);
+  shared_->voter.Repeat(group, now_ns());
+  WakeForVoter();
+}
+
+// --- Commands of the application ---
+
+void Elections::ConfirmLoss(const LeaderLoss& loss, const VoterState& state) {
+  std::shared_ptr<Absence> absence = shared_->voter.AbsenceOf(loss);
+  if (absence == nullptr) return;
+  const int64_t wait_ns = LocalVoter::LeaseLeftNs(shared_->turn->options(), loss.evidence, state);
+  if (wait_ns > 0) {
+    shared_->voter.Repeat(loss.group, now_ns() + wait_ns);
+    return WakeForVoter();
   }
-  return true;
+  const absl::Span<const NodeId> voters = shared_->turn->members().VotersOf(loss.group);
+  LostLeader lost = {loss.group,
+                     loss.leader,
+                     absence->finding.incarnation,
+                     loss.term,
+                     state.last_log_term,
+                     state.last_log_index,
+                     std::vector<NodeId>(voters.begin(), voters.end())};
+  Open(std::move(lost), std::move(absence));
 }
 
 void Elections::ReportLostLeader(LostLeader lost) {
-  const NodeId self = shared_->turn->options().node_id;
-  const auto loss = losses_.find(lost.leader);
-  if (loss == losses_.end() || loss->second.finding.incarnation != lost.incarnation ||
-      !absl::c_linear_search(lost.voters, self) || !AllVotersTakePart(lost, &loss->second)) {
-    return;
-  }
-  if (shared_->turn->HasBug(PlantedBug::kOneVoterSuffices)) lost.voters = {self};
-  const GroupId group = lost.group;
-  auto found = vacancies_.find(group);
-  if (found != vacancies_.end() && found->second.is_open() &&
-      found->second.finding.incarnation == lost.incarnation &&
-      found->second.succession.lost().term == lost.term) {
-    found->second.succession.Update(std::move(lost));
-  } else {
-    const Finding& finding = loss->second.finding;
-    const bool logs = !std::exchange(loss->second.logged, true);
-    if (logs) {
-      Log(LogLevel::kWarning,
-          absl::StrCat("group ", group, " has lost its leader, node ", lost.leader, ", in term ",
-                       lost.term, "; evidence: ", EvidenceName(finding.evidence)));
-    }
-    Erase(group);
-    ++loss->second.absence->groups;
-    Vacancy vacancy = {Succession(self, std::move(lost)), finding, loss->second.absence, logs,
-                       now_ns()};
-    found = vacancies_.emplace(group, std::move(vacancy)).first;
-  }
-  Broadcast(&found->second);
-  Schedule(&found->second, now_ns());
+  std::shared_ptr<Absence> absence = shared_->voter.AbsenceOf(lost.leader, lost.incarnation);
+  if (absence != nullptr) Open(std::move(lost), std::move(absence));
 }
 
 void Elections::ReportLeader(GroupId group, NodeId leader, uint64_t term) {
+  if (shared_->turn->options().fast_election == FastElection::kOff) return;
+  shared_->voter.OnLeader(group, leader, term);
+  WakeForVoter();
   const auto found = vacancies_.find(group);
   if (found == vacancies_.end()) return;
   Vacancy& vacancy = found->second;
   Withdraw(&vacancy);
   if (leader == 0) return;
   // A voter that was cut off alone knows neither the cause of an election nor the pause.
-  if (term > vacancy.succession.lost().term && vacancy.succession.had_majority()) {
+  if (term > vacancy.succession.lost().term && vacancy.succession.had_majority() &&
+      now_ns() < vacancy.since_ns + kVacantNsMax) {
     Count(vacancy, leader, term);
   }
   Erase(group);
+}
+
+// --- Vacancies ---
+
+bool Elections::AllVotersTakePart(const LostLeader& lost, Absence* absence) const {
+  for (const NodeId voter : lost.voters) {
+    const Peer* const peer = shared_->FindPeer(voter);
+    if (peer == nullptr || !peer->lacks_fast_election()) continue;
+    if (!std::exchange(absence->logged, true)) {
+      Log(LogLevel::kWarning,
+          absl::StrCat("group ", lost.group, " has no fast election, because node ",
+                       shared_->turn->NameOf(voter), " lacks the option fast_election"));
+    }
+    return false;
+  }
+  return true;
+}
+
+void Elections::Open(LostLeader lost, std::shared_ptr<Absence> absence) {
+  const NodeId self = shared_->turn->options().node_id;
+  if (!absl::c_linear_search(lost.voters, self) || !AllVotersTakePart(lost, absence.get())) return;
+  if (shared_->turn->HasBug(PlantedBug::kOneVoterSuffices)) lost.voters = {self};
+  const GroupId group = lost.group;
+  auto found = vacancies_.find(group);
+  if (found != vacancies_.end() && found->second.is_open() && found->second.absence == absence &&
+      found->second.succession.lost().term == lost.term) {
+    found->second.succession.Update(std::move(lost));
+  } else {
+    const Finding finding = absence->finding;
+    const bool logs = !std::exchange(absence->logged, true);
+    if (logs) {
+      Log(LogLevel::kWarning,
+          absl::StrCat("group ", group, " has lost its leader, node ",
+                       shared_->turn->NameOf(lost.leader), ", in term ", lost.term,
+                       "; evidence: ", EvidenceName(finding.evidence)));
+    }
+    if (found != vacancies_.end()) Withdraw(&found->second);
+    Erase(group);
+    ++absence->groups;
+    Vacancy vacancy = {Succession(self, std::move(lost)), finding, std::move(absence), logs,
+                       now_ns()};
+    found = vacancies_.emplace(group, std::move(vacancy)).first;
+  }
+  Broadcast(found->second);
+  StartRepeating(&found->second);
+  Schedule(&found->second, now_ns());
 }
 
 void Elections::Count(const Vacancy& vacancy, NodeId leader, uint64_t term) {
   const LostLeader& lost = vacancy.succession.lost();
   const Evidence evidence = vacancy.finding.evidence;
   const int64_t pause_us = (now_ns() - vacancy.finding.since_ns) / 1000;
-  status_.last = {lost.group, lost.leader, leader, term, evidence, pause_us};
+  const MemberTable& members = shared_->turn->members();
+  status_.last = {lost.group,
+                  lost.leader,
+                  leader,
+                  term,
+                  evidence,
+                  pause_us,
+                  members.NameOf(lost.leader),
+                  members.NameOf(leader)};
   ++status_.count[static_cast<int>(evidence)];
   status_.pause_us[static_cast<int>(evidence)] += pause_us;
   if (vacancy.logs) Log(LogLevel::kInfo, ElectionText(status_.last));
 }
 
 void Elections::Tick() {
+  // The commands of the handler run later, so they cannot change anything during a Tick.
+  for (const LeaderLoss& loss : shared_->voter.TakeLosses(now_ns())) {
+    if (shared_->turn->members().Votes(loss.group)) shared_->handler->OnLeaderLost(loss);
+  }
+  WakeForVoter();
   if (sweep_.has_value()) Sweep();
   for (int i = 0; i < kAdvancesMax && !due_.empty() && due_.begin()->first <= now_ns(); ++i) {
-    Advance(&vacancies_.at(due_.begin()->second));
+    Vacancy& vacancy = vacancies_.at(due_.begin()->second);
+    due_.erase(due_.begin());
+    vacancy.due_ns = kNever;
+    Advance(&vacancy);
   }
   if (!due_.empty()) shared_->turn->WakeAt(due_.begin()->first);
-  for (const auto& [node, reports] : unsent_) {
-    if (Peer* const peer = shared_->FindPeer(node)) peer->SendReports(reports);
-  }
-  unsent_.clear();
-}
-
-int64_t Elections::CampaignNs(Vacancy* vacancy) {
-  return vacancy->succession.CampaignNs(now_ns(), vacancy->absence->groups, [this](NodeId voter) {
-    const Peer* const peer = shared_->FindPeer(voter);
-    return peer == nullptr ? std::nullopt : peer->VoterRoundTripNs();
-  });
+  SendReports();
 }
 
 void Elections::Advance(Vacancy* vacancy) {
+  Succession& succession = vacancy->succession;
+  if (!vacancy->is_open()) {
+    Withdraw(vacancy);
+    if (now_ns() >= vacancy->since_ns + kVacantNsMax) Erase(succession.lost().group);
+    return;
+  }
+  const bool had_campaigned = succession.campaigned();
+  const int64_t campaign_ns =
+      succession.CampaignNs(now_ns(), vacancy->absence->groups, [this](NodeId voter) {
+        const Peer* const peer = shared_->FindPeer(voter);
+        return peer == nullptr ? std::nullopt : peer->VoterRoundTripNs();
+      });
+  if (succession.campaigned() != had_campaigned) Broadcast(*vacancy);
+  Schedule(vacancy, RepeatReport(vacancy));
+  if (now_ns() < campaign_ns) return Schedule(vacancy, campaign_ns);
+  if (AllVotersTakePart(succession.lost(), vacancy->absence.get())) Campaign(vacancy);
+}
+
+void Elections::Campaign(Vacancy* vacancy) {
   const LostLeader& lost = vacancy->succession.lost();
-  if (vacancy->withdrawn) return Erase(lost.group);
-  if (vacancy->absence->taken_back || now_ns() >= vacancy->since_ns + kReportedNs) {
-    return Withdraw(vacancy);
-  }
-  const int64_t campaign_ns = CampaignNs(vacancy);
-  if (now_ns() < campaign_ns) {
-    if (now_ns() >= vacancy->repeat_ns) Broadcast(vacancy);
-    return Schedule(vacancy, std::min(campaign_ns, vacancy->repeat_ns));
-  }
   vacancy->succession.OnCampaign();
-  Broadcast(vacancy);
-  Schedule(vacancy, vacancy->repeat_ns);
+  Broadcast(*vacancy);
   if (vacancy->logs) {
     Log(LogLevel::kInfo, absl::StrCat("this node campaigns in group ", lost.group,
                                       ": a majority has lost the leader of term ", lost.term));
   }
-  // The commands of the handler run later, so they cannot change the vacancies during a Tick.
   shared_->handler->OnCampaign(lost.group, lost.term);
 }
 
 void Elections::Withdraw(Vacancy* vacancy) {
-  if (std::exchange(vacancy->withdrawn, true)) return;
-  Broadcast(vacancy);
+  if (!std::exchange(vacancy->withdrawn, true)) Broadcast(*vacancy);
   Schedule(vacancy, vacancy->since_ns + kVacantNsMax);
+}
+
+void Elections::StartSweep() {
+  if (vacancies_.empty()) return;
+  sweep_ = 0;
   shared_->turn->WakeAt(now_ns());
 }
 
 void Elections::Sweep() {
   auto next = vacancies_.lower_bound(*sweep_);
   for (int i = 0; i < kAdvancesMax && next != vacancies_.end(); ++i, ++next) {
-    if (next->second.absence->taken_back) Withdraw(&next->second);
+    Vacancy& vacancy = next->second;
+    if (vacancy.withdrawn) continue;
+    Schedule(&vacancy, now_ns());
+    for (const NodeId voter : vacancy.succession.lost().voters) {
+      if (relinked_.count(voter) == 0) continue;
+      vacancy.succession.ForgetReport(voter);
+      Enqueue(vacancy, voter);
+      StartRepeating(&vacancy);
+    }
   }
-  if (next == vacancies_.end()) return sweep_.reset();
+  if (next == vacancies_.end()) {
+    relinked_.clear();
+    return sweep_.reset();
+  }
   sweep_ = next->first;
   shared_->turn->WakeAt(now_ns());
 }
 
-void Elections::Broadcast(Vacancy* vacancy) {
-  const LostLeader& lost = vacancy->succession.lost();
-  VoterReport report = vacancy->succession.report();
-  report.withdrawn = vacancy->withdrawn;
-  for (const NodeId voter : lost.voters) {
-    if (voter == lost.leader || voter == shared_->turn->options().node_id) continue;
-    unsent_[voter].push_back(report);
-  }
-  vacancy->repeat_ns = now_ns() + Succession::kRepeatNs;
-}
-
 void Elections::Schedule(Vacancy* vacancy, int64_t due_ns) {
+  // A vacancy that is due keeps its place, however many reports arrive.
+  if (due_ns >= vacancy->due_ns) return;
   const GroupId group = vacancy->succession.lost().group;
   due_.erase({vacancy->due_ns, group});
   vacancy->due_ns = due_ns;
@@ -194,6 +266,42 @@ void Elections::Erase(GroupId group) {
   if (found == vacancies_.end()) return;
   due_.erase({found->second.due_ns, group});
   vacancies_.erase(found);
+}
+
+// --- Reports to the other voters ---
+
+void Elections::Broadcast(const Vacancy& vacancy) {
+  for (const NodeId voter : vacancy.succession.lost().voters) Enqueue(vacancy, voter);
+}
+
+void Elections::Enqueue(const Vacancy& vacancy, NodeId voter) {
+  const LostLeader& lost = vacancy.succession.lost();
+  if (voter == lost.leader || voter == shared_->turn->options().node_id) return;
+  VoterReport& report = unsent_[voter][lost.group] = vacancy.succession.ReportFor(voter);
+  report.withdrawn = !vacancy.is_open();
+  shared_->turn->WakeAt(now_ns());
+}
+
+void Elections::SendReports() {
+  std::vector<VoterReport> batch;
+  for (auto entry = unsent_.begin(); entry != unsent_.end();) {
+    Peer* const peer = shared_->FindPeer(entry->first);
+    auto& reports = entry->second;
+    // The next link exchanges all reports again.
+    if (peer == nullptr || !peer->TakesReports()) reports.clear();
+    bool has_credit = true;
+    for (int i = 0; i < kReportFramesMax && has_credit && !reports.empty(); ++i) {
+      batch.clear();
+      auto end = reports.begin();
+      for (; end != reports.end() && batch.size() < kVoterReportsMax; ++end) {
+        batch.push_back(end->second);
+      }
+      has_credit = peer->SendReports(batch);
+      if (has_credit) reports.erase(reports.begin(), end);
+    }
+    if (!reports.empty()) shared_->turn->WakeAt(now_ns() + (has_credit ? 0 : kReportRetryNs));
+    entry = reports.empty() ? unsent_.erase(entry) : std::next(entry);
+  }
 }
 
 }  // namespace hawser

@@ -3,26 +3,28 @@
 
 // Elections connects the evidence of a node, the reports of other voters, and the application.
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <utility>
-#include <vector>
 
+#include "absl/container/btree_map.h"
 #include "base/clock.h"
 #include "transport/election.h"
 #include "transport/peer/node_shared.h"
 #include "transport/stream/liveness.h"
+#include "transport/stream/local_voter.h"
 #include "transport/stream/succession.h"
 #include "transport/types.h"
 #include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 
-// Runs a Succession for each group whose voter on this node has lost its leader, and counts the
-// elections that follow.
+// Reports the losses that the LocalVoter finds, runs a Succession for each one that the application
+// confirms, and counts the elections that follow.
 //
 // Reports about other groups are ignored, so peers cannot make this node keep anything. A voter
 // that loses the leader later gets them again in response to its own report.
@@ -35,9 +37,15 @@ class Elections {
 
   // Records evidence about `node`, and passes it to the application.
   void OnFinding(NodeId node, const Finding& finding);
+  void OnUnwatched(NodeId node, uint64_t incarnation);
   void OnReport(NodeId from, const VoterReport& report);
+  // Exchanges all reports with `node` again, because some may have been lost with a link.
+  void OnLinksChanged(NodeId node);
+  // Handles a change of the voters of `group` in the MemberTable.
+  void OnVotersChanged(GroupId group);
 
   // Implement the methods of Transport.
+  void ConfirmLoss(const LeaderLoss& loss, const VoterState& state);
   void ReportLostLeader(LostLeader lost);
   void ReportLeader(GroupId group, NodeId leader, uint64_t term);
 
@@ -47,53 +55,63 @@ class Elections {
   const ElectionStatus& status() const { return status_; }
 
  private:
-  // What the groups that have lost the same process have in common.
-  struct Absence {
-    bool taken_back = false;  // Becomes true if the process is heard again.
-    int64_t groups = 0;       // How many vacancies it has caused.
-  };
-  // The newest evidence against a process of a node.
-  struct Loss {
-    Finding finding;
-    std::shared_ptr<Absence> absence;
-    bool logged = false;  // Only the first group that loses its leader in this way is logged.
-  };
   // A group without a leader.
   struct Vacancy {
     bool is_open() const { return !withdrawn && !absence->taken_back; }
 
     Succession succession;
     Finding finding;
-    std::shared_ptr<const Absence> absence;  // That of the Loss.
+    std::shared_ptr<Absence> absence;
     bool logs;
     int64_t since_ns;
     bool withdrawn = false;   // True if the vacancy is only kept to count its election.
-    int64_t repeat_ns = 0;    // When to send the report again.
     int64_t due_ns = kNever;  // The key in `due_`.
+    // For voters whose reports do not last: when the report is sent again, and when for the last
+    // time.
+    int64_t repeat_ns = 0;
+    int64_t repeats_end_ns = 0;
   };
 
+  // Reports to the other voters that this one has lost its leader.
+  void Open(LostLeader lost, std::shared_ptr<Absence> absence);
   // Returns false, and logs why, if a voter is known to lack the option. Its Raft may rely on the
   // time between two leaders, for example to store the entries of the old one.
-  bool AllVotersTakePart(const LostLeader& lost, Loss* loss) const;
+  bool AllVotersTakePart(const LostLeader& lost, Absence* absence) const;
   // Does what is due in a group.
   void Advance(Vacancy* vacancy);
-  int64_t CampaignNs(Vacancy* vacancy);
+  void Campaign(Vacancy* vacancy);
   void Withdraw(Vacancy* vacancy);
-  // Withdraws the next vacancies from `sweep_` on if their evidence was taken back.
+  // Makes Sweep look at all vacancies.
+  void StartSweep();
+  // Applies new evidence and changes of links to the next vacancies from `sweep_` on.
   void Sweep();
-  // Queues the report of this voter for all others.
-  void Broadcast(Vacancy* vacancy);
+  // Queue the report of this voter for all others, or for one of them.
+  void Broadcast(const Vacancy& vacancy);
+  void Enqueue(const Vacancy& vacancy, NodeId voter);
+  // Sends queued reports as far as there is credit.
+  void SendReports();
+  // Makes the vacancy advance at `due_ns` or earlier.
   void Schedule(Vacancy* vacancy, int64_t due_ns);
   void Erase(GroupId group);
   void Count(const Vacancy& vacancy, NodeId leader, uint64_t term);
+
+  // compat_reports.cc
+  // Returns until when a report of `voter` counts.
+  int64_t ValidUntilNs(NodeId voter) const;
+  // Lets the report of this voter be repeated for a while.
+  void StartRepeating(Vacancy* vacancy) const;
+  // Repeats the report for the voters that need that. Returns when to call it again.
+  int64_t RepeatReport(Vacancy* vacancy);
+
+  void WakeForVoter() { shared_->turn->WakeAt(std::max(shared_->voter.DueNs(), now_ns())); }
   int64_t now_ns() const { return shared_->turn->now_ns(); }
 
   NodeShared* const shared_;
-  std::map<NodeId, Loss> losses_;
   std::map<GroupId, Vacancy> vacancies_;
-  std::set<std::pair<int64_t, GroupId>> due_;          // When each vacancy must advance.
-  std::map<NodeId, std::vector<VoterReport>> unsent_;  // By receiver.
+  std::set<std::pair<int64_t, GroupId>> due_;  // When each vacancy must advance.
+  std::map<NodeId, absl::btree_map<GroupId, VoterReport>> unsent_;  // By receiver.
   std::optional<GroupId> sweep_;
+  std::set<NodeId> relinked_;  // The nodes with which the sweep exchanges reports again.
   ElectionStatus status_;
 };
 

@@ -57,7 +57,7 @@ bool Loop::TurnOnce() {
 }
 
 int Loop::EnterTurn(int64_t deadline_ns, bool* more) {
-  const LogScope log(core_->turn()->options().node_id, &core_->turn()->options().log_sink);
+  const LogScope log = core_->turn()->MakeLogScope();
   if (turning_.exchange(true)) return -1;
   // A thread that is here between turns leaves soon. A thread that stops the loop may take long.
   while (!TryEnter()) {
@@ -102,7 +102,7 @@ int Loop::RunTurn(int64_t deadline_ns, bool* more) {
 }
 
 void Loop::SendTogether(absl::FunctionRef<void()> send) {
-  const LogScope log(core_->turn()->options().node_id, &core_->turn()->options().log_sink);
+  const LogScope log = core_->turn()->MakeLogScope();
   in_turn_ = true;
   Awake();
   TakeInbox();
@@ -120,7 +120,7 @@ void Loop::SendTogether(absl::FunctionRef<void()> send) {
 bool Loop::WriteDuringSleep(AdmissionControl* admission, Lane lane, GroupId group,
                             const MessageView& message, Hold hold) {
   if (!admission->seems_idle() || HasMessages() || !loan_.TryBorrow()) return false;
-  const LogScope log(core_->turn()->options().node_id, &core_->turn()->options().log_sink);
+  const LogScope log = core_->turn()->MakeLogScope();
   // The message must not overtake those of the inbox.
   bool written = admission->open() && !InboxWaits() && admission->peer->IsIdleOnGrpc();
   if (written) {
@@ -134,7 +134,7 @@ bool Loop::WriteDuringSleep(AdmissionControl* admission, Lane lane, GroupId grou
 }
 
 void Loop::ShowLife() {
-  const LogScope log(core_->turn()->options().node_id, &core_->turn()->options().log_sink);
+  const LogScope log = core_->turn()->MakeLogScope();
   core_->ShowLife(turning_);
   if (core_->GrpcHasWork() || core_->has_due_holds()) links_->Wake();
 }
@@ -203,7 +203,7 @@ void Loop::RunDownIfStopped() {
   if (stop_deadline_ns_.load() < 0) return;
   AwaitVisitors();
   if (!TryEnter()) return;
-  const LogScope log(core_->turn()->options().node_id, &core_->turn()->options().log_sink);
+  const LogScope log = core_->turn()->MakeLogScope();
   if (!ended()) RunDown();
   Leave();
 }
@@ -220,7 +220,7 @@ void Loop::Stop(int64_t deadline_ns) {
 }
 
 void Loop::RunThread() {
-  const LogScope log(core_->turn()->options().node_id, &core_->turn()->options().log_sink);
+  const LogScope log = core_->turn()->MakeLogScope();
   thread_id_.store(ThisThread());
   loan_.SetLender();
   while (stop_deadline_ns_.load() < 0) RunTurn(kNever);

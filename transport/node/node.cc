@@ -176,21 +176,15 @@ absl::Status Node::PinLink(NodeId node, LinkKind link) {
 }
 
 absl::Status Node::MeasureLinks(NodeId node) {
-  return Command(node, [](Peer* peer) { peer->Measure(); });
-}
-
-void Node::ReportLostLeader(LostLeader lost) {
-  loop_.Post([this, lost = std::move(lost)]() mutable {
-    core_.elections()->ReportLostLeader(std::move(lost));
+  // A node that has connected without being a peer has links as well.
+  AdmissionControl* const admission = directory_.Find(node);
+  if (admission == nullptr || admission->state() == AdmissionControl::State::kRemoved) {
+    return NotAPeer(node);
+  }
+  const bool posted = loop_.Post([this, admission] {
+    if (Peer* const peer = core_.Activate(admission)) peer->Measure();
   });
-}
-
-void Node::ReportLeader(GroupId group, NodeId leader, uint64_t term) {
-  loop_.Post([this, group, leader, term] { core_.elections()->ReportLeader(group, leader, term); });
-}
-
-void Node::Resign() {
-  loop_.Post([this] { core_.Resign(); });
+  return posted ? absl::OkStatus() : Stopped();
 }
 
 void Node::LogTooLarge(const MessageView& message, size_t size_bound) {

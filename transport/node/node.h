@@ -79,6 +79,8 @@ class Node final {
   absl::Status RegisterEndpoint(absl::string_view endpoint, Endpoints::Handler handler,
                                 EndpointOptions options);
   TransportStatus Describe();
+  absl::Status SetMembers(GroupId group, std::vector<GroupMember> members);
+  bool ConfirmLoss(const LeaderLoss& loss, const VoterState& state);
   void ReportLostLeader(LostLeader lost);
   void ReportLeader(GroupId group, NodeId leader, uint64_t term);
   void Resign();

@@ -158,7 +158,7 @@ ABSL_ATTRIBUTE_NOINLINE CloseReason FrameReceiver::ReceiveFragment(const FrameHe
   // A message that was joined has failed for lack of a second copy.
   if (limit_.OnNoMemory(joiner.message_bytes(), joined ? 2 : 1, turn_->now_ns())) {
     Log(LogLevel::kWarning,
-        absl::StrCat("peer ", node_, ": there is no memory for a message of ",
+        absl::StrCat("peer ", turn_->NameOf(node_), ": there is no memory for a message of ",
                      joiner.message_bytes(), " bytes; until there is, the peer may send at most ",
                      limit_.bytes(), " bytes in a message"));
   }

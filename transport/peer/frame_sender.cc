@@ -38,11 +38,13 @@ bool IsAbandoned(const QueuedMessage& message) {
   return message.role == CallRole::kCall && !message.caller->done;
 }
 
-void LogOverPeerLimit(const QueuedMessage& message, const Ledger& ledger, const Hello& remote) {
+void LogOverPeerLimit(const QueuedMessage& message, const Ledger& ledger, const Hello& remote,
+                      const Turn& turn) {
   const uint64_t before = ledger.lost[static_cast<int>(LossReason::kOverPeerLimit)].messages;
   Log(LogLevel::kWarning,
-      absl::StrCat("peer ", remote.node_id, ": a message with ", message.view.entries.size(),
-                   " entries and ", message.payload_bytes, " payload bytes is lost (", before + 1,
+      absl::StrCat("peer ", turn.NameOf(remote.node_id), ": a message with ",
+                   message.view.entries.size(), " entries and ", message.payload_bytes,
+                   " payload bytes is lost (", before + 1,
                    " so far): the peer's message_bytes_max is ", remote.message_bytes_max,
                    ", and its message_entries_max is ", remote.message_entries_max,
                    "; raise them there, or send smaller messages (a peer that lacks memory ",
@@ -276,7 +278,9 @@ bool FrameSender::HasSendable(Lane lane) {
       continue;
     }
     if (!ExceedsPeerLimits(*message)) break;
-    if (LogThis(++over_limit_passes_)) LogOverPeerLimit(*message, outbox_->ledger(), remote());
+    if (LogThis(++over_limit_passes_)) {
+      LogOverPeerLimit(*message, outbox_->ledger(), remote(), *turn_);
+    }
     outbox_->LoseOverLimit(lane,
                            [this](const QueuedMessage& each) { return ExceedsPeerLimits(each); });
     outbox_->ReportLosses();

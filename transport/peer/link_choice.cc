@@ -81,7 +81,7 @@ void LinkChoice::CheckSlowRdma() {
   }
   if (!slow_check_.slow()) return;
   Log(LogLevel::kWarning,
-      absl::StrCat("peer ", peer_, ": rdma is slower than grpc: a round trip takes ",
+      absl::StrCat("peer ", turn_->NameOf(peer_), ": rdma is slower than grpc: a round trip takes ",
                    rdma.rtt_ns() / 1000, " us instead of ", slow_check_.grpc_rtt_ns() / 1000,
                    " us; messages use grpc until the rdma path has recovered"));
   Update();

@@ -305,7 +305,7 @@ void LinkSet::CheckGrpc() {
   const bool doubtful = stalled || grpc->keepalive().silent_ns() >= probe_ns;
   if (doubtful && !grpc->role.doubtful) {
     patience_ns_ = std::max(patience_ns_, probe_ns);
-    Log(LogLevel::kWarning, absl::StrCat("peer ", peer_,
+    Log(LogLevel::kWarning, absl::StrCat("peer ", turn_->NameOf(peer_),
                                          stalled ? ": the peer acknowledges nothing on gRPC"
                                                  : ": nothing arrives on the gRPC link",
                                          "; trying a second connection"));

@@ -22,6 +22,7 @@
 #include "transport/raft_handler.h"
 #include "transport/stream/group_load.h"
 #include "transport/stream/liveness.h"
+#include "transport/stream/local_voter.h"
 #include "transport/stream/loop_thread.h"
 #include "transport/stream/turn.h"
 #include "transport/types.h"
@@ -74,12 +75,17 @@ struct NodeShared : NodeParts {
   // Called with new evidence about a peer, and with each report of another voter.
   std::function<void(NodeId, const Finding&)> on_finding;
   std::function<void(NodeId, const VoterReport&)> on_report;
+  // Called when no evidence will come about a process.
+  std::function<void(NodeId, uint64_t incarnation)> on_unwatched;
+  // Called when a link to a peer was added or has ended.
+  std::function<void(NodeId)> on_links_changed;
 
   absl::btree_map<NodeId, std::unique_ptr<Peer>> peers;
   std::vector<Peer*> dirty;            // Peers whose Pump must run at the end of the turn.
   std::vector<Peer*> awaiting_leases;  // Peers with credit that Peer::ReleaseCredit must release.
   bool resigned = false;               // True after Transport::Resign.
   GroupLoad groups;
+  LocalVoter voter;
   int64_t eager_peers = 0;  // How many had Peer::IsRedialedEagerly when timers last ran.
 };
 

@@ -81,7 +81,7 @@ void Peer::ReportUp(LinkKind link) {
   if (before == link) return;
   if (before != LinkKind::kNone || counters_.outages > 0) {
     Log(LogLevel::kInfo,
-        absl::StrCat("peer ", node(),
+        absl::StrCat("peer ", turn_->NameOf(node()),
                      before != LinkKind::kNone ? ": now uses " : ": connected again over ",
                      LinkKindName(link)));
   }
@@ -218,6 +218,7 @@ int64_t Peer::IdleNs() {
   // An idle peer would forget what an operator has ordered.
   const bool ordered = drain_.state() != DrainState::kNone || choice_.pinned() != LinkKind::kNone;
   if (ordered || (provisional ? !links_.empty() : !on_demand)) return kNever;
+  if (turn_->members().NeedsStream(node())) return kNever;
   const Options& options = turn_->options();
   // If this node is provisional for the peer, it closes the links before the peer does.
   const uint32_t connected_ms = links_.empty() ? 0 : options.tuning.provisional_peer_ms / 2;

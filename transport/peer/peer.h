@@ -154,6 +154,12 @@ class Peer {
   void OnGoodbye(bool resigned) { liveness_.OnGoodbye(resigned); }
   // Must be called when timers run after the links were read.
   void MeasureSilence();
+  // Returns true if the process of `link` must wait for evidence against the one before it, which
+  // may still lead.
+  bool AwaitsEvidence(const Session* link) const;
+  // Pass the observation of a process from a peer that is deleted to the next peer of its node.
+  Liveness TakeLiveness() { return std::exchange(liveness_, Liveness()); }
+  void RestoreLiveness(const Liveness& liveness) { liveness_ = liveness; }
   // Returns true if the last process of the peer has connected without Options::fast_election.
   bool lacks_fast_election() const {
     return links_.remote_incarnation() != 0 && !liveness_.watches();
@@ -168,8 +174,12 @@ class Peer {
   }
   // Implements Succession::RoundTrip.
   std::optional<int64_t> VoterRoundTripNs() const;
-  // Sends as many of the reports as there is credit for.
-  void SendReports(absl::Span<const VoterReport> reports);
+  // Returns true if the peer is connected, and takes part in elections.
+  bool TakesReports() const { return liveness_.watches() && !links_.empty(); }
+  // Returns true if the peer takes reports, and lacks kFeatureLastingReports.
+  bool RepeatsReports() const { return TakesReports() && repeats_reports_; }
+  // Sends up to kVoterReportsMax reports. Returns false if there is no link or no credit for them.
+  bool SendReports(absl::Span<const VoterReport> reports);
 
   // --- Commands of the application ---
 
@@ -357,9 +367,10 @@ class Peer {
   // the time in which this node was busy and could not handle a START, or in which the peer was
   // busy and may not have read the FENCE.
   SilenceClock settling_;
-  int64_t down_since_ns_;                     // Since when there is no link for messages.
-  bool links_due_ = true;                     // True if Pump must call PumpLinks.
-  bool outage_reported_ = false;              // The current outage was reported.
+  int64_t down_since_ns_;         // Since when there is no link for messages.
+  bool links_due_ = true;         // True if Pump must call PumpLinks.
+  bool repeats_reports_ = false;  // True if the last HELLO lacks kFeatureLastingReports.
+  bool outage_reported_ = false;  // The current outage was reported.
   LinkKind reported_link_ = LinkKind::kNone;  // The link that OnPeerChange has last reported.
   uint64_t fallback_at_ = 0;   // The number of connects at the last fallback: one link fails once.
   uint64_t frames_heard_ = 0;  // The number of received frames at the last TakeHeard.

@@ -77,6 +77,12 @@ void Peer::ScheduleRedial(const Session* link, CloseReason reason) {
 
 void Peer::OnOpenFailed(const Session* link, CloseReason reason, absl::string_view text) {
   links_.OnOpenFailed(link);
+  // Without a HELLO, the peer has refused this process as a duplicate.
+  const uint64_t incarnation = link->remote_hello().incarnation;
+  if (reason == CloseReason::kDuplicateNode && incarnation != 0 &&
+      incarnation != liveness_.incarnation()) {
+    liveness_.OnTwin();
+  }
   Dialer& dialer = links_.dialer(link->kind());
   if (dialer.attempt() != link) return;
   dialer.set_attempt(nullptr);
@@ -98,12 +104,12 @@ void Peer::OnOpenFailed(const Session* link, CloseReason reason, absl::string_vi
   // then a fault only if the address stays.
   const bool found = on_demand && link->other_node() != 0;
   if (found && failures == 1) {
-    Log(LogLevel::kInfo,
-        absl::StrCat("peer ", node(), ": node ", link->other_node(), " is at its address"));
+    Log(LogLevel::kInfo, absl::StrCat("peer ", turn_->NameOf(node()), ": node ",
+                                      turn_->NameOf(link->other_node()), " is at its address"));
   } else if (failures > 0 && LogThis(found ? failures - 1 : failures)) {
-    Log(LogLevel::kWarning,
-        absl::StrCat("peer ", node(), ": cannot connect over ", LinkKindName(link->kind()), " (",
-                     failures, " times): ", CloseReasonName(reason), ": ", text));
+    Log(LogLevel::kWarning, absl::StrCat("peer ", turn_->NameOf(node()), ": cannot connect over ",
+                                         LinkKindName(link->kind()), " (", failures,
+                                         " times): ", CloseReasonName(reason), ": ", text));
   }
   if (!links_.empty()) return;
   SetState(PeerState::kIdle, reason, text);

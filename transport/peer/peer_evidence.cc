@@ -5,21 +5,35 @@
 namespace hawser {
 
 void Peer::Report(const std::optional<Finding>& finding) {
-  // A peer that was removed no longer belongs to its admission.
-  if (finding.has_value() && admission_->peer == this) shared_->on_finding(node(), *finding);
+  if (finding.has_value()) shared_->on_finding(node(), *finding);
 }
 
 void Peer::Hear() { Report(liveness_.OnArrival()); }
 
+bool Peer::AwaitsEvidence(const Session* link) const {
+  if (!liveness_.alive() || link->remote_hello().incarnation == liveness_.incarnation() ||
+      liveness_.IsEndProvenBy(link->opened_ns())) {
+    return false;
+  }
+  // An application that sets no members does not report every leader.
+  return turn_->members().empty() || shared_->voter.LeadsAnyGroup(node());
+}
+
 void Peer::WatchProcess(const Session* link) {
   if (turn_->options().fast_election == FastElection::kOff) return;
   const Hello& hello = link->remote_hello();
-  if (hello.incarnation != links_.remote_incarnation()) {
+  repeats_reports_ = (hello.features & kFeatureLastingReports) == 0;
+  if (hello.incarnation != links_.remote_incarnation() &&
+      hello.incarnation != liveness_.incarnation()) {
     Report(liveness_.OnReplaced(link->opened_ns()));
-    const bool takes_part = (hello.features & kFeatureElections) != 0;
-    liveness_ =
-        takes_part ? Liveness(turn_->options(), hello.incarnation, turn_->now_ns()) : Liveness();
-    Report(Finding{Evidence::kHeard, hello.incarnation, turn_->now_ns()});
+    if (liveness_.alive()) shared_->on_unwatched(node(), liveness_.incarnation());
+    if ((hello.features & kFeatureElections) == 0) {
+      liveness_ = Liveness();
+      shared_->on_unwatched(node(), hello.incarnation);
+    } else {
+      liveness_ = Liveness(turn_->options(), hello.incarnation, turn_->now_ns());
+      Report(Finding{Evidence::kHeard, hello.incarnation, turn_->now_ns()});
+    }
   }
   NoteReached(link);
   // The attempts that have failed while the peer was away must not delay the probe.
@@ -31,9 +45,12 @@ void Peer::WatchProcess(const Session* link) {
 
 void Peer::NoteReached(const Session* link) {
   const Dialer& dialer = links_.dialer(LinkKind::kGrpc);
-  if (link == dialer.attempt() && dialer.tried_current_address()) {
-    liveness_.OnReached(link->remote_hello().incarnation);
+  if (link != dialer.attempt()) return;
+  const uint64_t incarnation = link->remote_hello().incarnation;
+  if (!liveness_.watches() || incarnation == liveness_.incarnation()) {
+    link->frames().link()->ConfirmAddress();
   }
+  if (dialer.tried_current_address()) liveness_.OnReached(incarnation);
 }
 
 void Peer::MeasureSilence() {
@@ -49,14 +66,11 @@ std::optional<int64_t> Peer::VoterRoundTripNs() const {
   return link->keepalive().rtt_ns();
 }
 
-void Peer::SendReports(absl::Span<const VoterReport> reports) {
+bool Peer::SendReports(absl::Span<const VoterReport> reports) {
   Session* const link = choice_.link();
-  if (link == nullptr || !liveness_.watches()) return;
-  for (size_t at = 0; at < reports.size(); at += kVoterReportsMax) {
-    const std::string body = EncodeVoterReports(reports.subspan(at, kVoterReportsMax));
-    if (!link->frames().SendControl(FrameType::kControl, body)) break;
-  }
+  if (link == nullptr) return false;
   MarkBusy();
+  return link->frames().SendControl(FrameType::kControl, EncodeVoterReports(reports));
 }
 
 }  // namespace hawser

@@ -109,6 +109,7 @@ void Peer::Attach(Session* link) {
   choice_.RestartMeasuring();
   UpdateChoice();
   if (link->role.expiring) links_.Renew(link);
+  shared_->on_links_changed(node());
 }
 
 void Peer::OnMoved(Session* link, const Session* opener) {
@@ -117,7 +118,7 @@ void Peer::OnMoved(Session* link, const Session* opener) {
   ++counters_.connects;
   Log(LogLevel::kInfo,
       absl::StrCat(
-          "peer ", node(),
+          "peer ", turn_->NameOf(node()),
           ": the gRPC connection was silent; the link continues on a new one, without a loss"));
   OnArrival();
   if (opener->role.expiring) links_.Renew(link);
@@ -154,7 +155,7 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
   const bool retiring = links_.Remove(link);
   ++counters_.disconnects;
   Log(IsIntended(reason) ? LogLevel::kInfo : LogLevel::kWarning,
-      absl::StrCat("peer ", node(), ": ", LinkKindName(kind),
+      absl::StrCat("peer ", turn_->NameOf(node()), ": ", LinkKindName(kind),
                    " link closed: ", CloseReasonName(reason), ": ", text));
   meter_.OnLinkGone(link);
   if (kind == LinkKind::kRdma) {
@@ -181,6 +182,7 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
   // A peer on demand connects again when it is used, and not because the other node was idle first.
   if (link->closed_as_idle() && on_demand && NothingLeft()) ForgetUse();
   if (could_carry && !links_.can_carry()) OnDisconnected(link->closed_as_idle());
+  shared_->on_links_changed(node());
   if (!links_.empty()) return;
   if (turn_->HasBug(PlantedBug::kResetCounts)) liveness_.OnGoodbye(/*resigned=*/true);
   // The GOAWAY of a peer that stops can be on the other connection, or behind repeated frames.

@@ -256,8 +256,8 @@ void Session::ReportClose() {
   const uint64_t refused = shared_->sessions->CountRefused(close_reason_);
   if (IsSlow(close_reason_) && LogThis(refused)) {
     Log(LogLevel::kWarning, absl::StrCat("refused a connection from ", closed_address_, ", node ",
-                                         node_, ": ", CloseReasonName(close_reason_), ": ",
-                                         close_text_, " (refused so far: ", refused, ")"));
+                                         turn_->NameOf(node_), ": ", CloseReasonName(close_reason_),
+                                         ": ", close_text_, " (refused so far: ", refused, ")"));
   }
 }
 
@@ -286,7 +286,8 @@ void Session::TickAttached() {
   if (turn_->now_ns() >= certificate_expires_ns_) {
     certificate_expires_ns_ = kNever;
     Log(LogLevel::kWarning,
-        absl::StrCat("peer ", node_, ": the certificate with which the peer has connected has ",
+        absl::StrCat("peer ", turn_->NameOf(node_),
+                     ": the certificate with which the peer has connected has ",
                      "expired; the connection stays up, but the peer cannot connect again until ",
                      "it has a new certificate"));
   }

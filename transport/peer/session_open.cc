@@ -121,6 +121,9 @@ void Session::OnHello(const FrameHeader& header, absl::string_view body) {
 void Session::Obey(Verdict verdict) {
   switch (verdict) {
     case Verdict::kAccept:
+      if (shared_->FindPeer(node_)->AwaitsEvidence(this)) {
+        return Close(CloseReason::kTieLost, "an earlier process of the node may still lead");
+      }
       // The node that has connected decides that the link is used.
       if (!dialed()) return AcceptHello();
       if (!AwaitRival() && WinsTie()) Commit();

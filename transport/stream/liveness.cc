@@ -55,10 +55,13 @@ std::optional<Finding> Liveness::OnLastLinkGone(CloseReason reason, int64_t now_
   return goodbye_ == Goodbye::kResigned ? Find(Evidence::kStopped) : std::nullopt;
 }
 
-std::optional<Finding> Liveness::OnReplaced(int64_t opened_ns) {
+bool Liveness::IsEndProvenBy(int64_t opened_ns) const {
   // An older connection can bring the delayed frames of a process that has run before this one.
-  if (opened_ns <= first_heard_ns_) return std::nullopt;
-  return MayHaveDied() || !alive() ? Find(Evidence::kRestarted) : std::nullopt;
+  return opened_ns > first_heard_ns_ && !has_twin_ && (MayHaveDied() || !alive());
+}
+
+std::optional<Finding> Liveness::OnReplaced(int64_t opened_ns) {
+  return IsEndProvenBy(opened_ns) ? Find(Evidence::kRestarted) : std::nullopt;
 }
 
 bool Liveness::NeedsProbe(size_t addresses) const {
@@ -74,7 +77,7 @@ void Liveness::OnAddressesSet(bool changed) {
 
 std::optional<Finding> Liveness::OnDialFailed(bool refused, size_t addresses) {
   ++failed_dials_;
-  if (!refused || !direct_ || !reached_ || !MayHaveDied()) {
+  if (!refused || !direct_ || !reached_ || has_twin_ || !MayHaveDied()) {
     refusals_ = 0;
     return std::nullopt;
   }

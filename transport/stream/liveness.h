@@ -35,6 +35,8 @@ class Liveness {
   Liveness(const Options& options, uint64_t incarnation, int64_t now_ns);
 
   bool watches() const { return incarnation_ != 0; }
+  // Returns the process, or 0 if none is watched.
+  uint64_t incarnation() const { return incarnation_; }
   // Returns true if the process is watched, and there is no evidence against it.
   bool alive() const { return watches() && evidence_ == Evidence::kHeard; }
 
@@ -55,8 +57,13 @@ class Liveness {
   // Handles a GOAWAY that says that the transport of the process has stopped.
   void OnGoodbye(bool resigned) { goodbye_ = resigned ? Goodbye::kResigned : Goodbye::kPlain; }
   std::optional<Finding> OnLastLinkGone(CloseReason reason, int64_t now_ns);
-  // Handles that another process takes the place of this one, on a connection that was opened at
+  // Records that another process with the same node id has run at the same time as this one. From
+  // then on, neither a new process nor a refusal proves that this one has ended.
+  void OnTwin() { has_twin_ = true; }
+  // Returns true if the process has ended, given that another one has opened a connection at
   // `opened_ns`.
+  bool IsEndProvenBy(int64_t opened_ns) const;
+  // Handles that another process takes the place of this one on such a connection.
   std::optional<Finding> OnReplaced(int64_t opened_ns);
 
   // --- Refusals ---
@@ -86,6 +93,7 @@ class Liveness {
   Goodbye goodbye_ = Goodbye::kNone;
   SilenceClock silence_{0};
   bool has_arrival_ = false;
+  bool has_twin_ = false;
   int64_t first_heard_ns_ = 0;
   int64_t heard_ns_ = 0;
   int64_t looked_ns_ = 0;

@@ -13,9 +13,12 @@ constexpr int64_t kLateVoterNs = 20 * kMs;
 constexpr int64_t kCandidateNs = 150 * kMs;
 constexpr int64_t kLateVoterRoundTrips = 2;
 constexpr int64_t kCandidateRoundTrips = 4;
+// A candidate that is heard gets this much more time, because it stores its term and its vote
+// before it asks for votes, and its disk can be slow.
+constexpr int64_t kHeardCandidateNs = 1000 * kMs;
 // A candidate campaigns in many groups at once, and its first election may end with its last one.
 constexpr int64_t kCandidateGroupNs = 50'000;
-constexpr int64_t kCandidateGroupsNsMax = 2000 * kMs;
+constexpr int64_t kCandidateGroupsNsMax = 10000 * kMs;
 // A longer round trip is the trace of a pause.
 constexpr int64_t kVoterRoundTripNsMax = 150 * kMs;
 
@@ -52,57 +55,78 @@ Succession::Witness* Succession::FindWitness(NodeId node) {
   return found == witnesses_.end() ? nullptr : &*found;
 }
 
-VoterReport Succession::report() const {
+VoterReport Succession::ReportFor(NodeId voter) const {
   VoterReport report;
   report.group = lost_.group;
   report.term = lost_.term;
   report.last_log_term = lost_.last_log_term;
   report.last_log_index = lost_.last_log_index;
   report.campaigned = campaigned_;
+  report.asks = std::any_of(witnesses_.begin(), witnesses_.end(), [voter](const Witness& witness) {
+    return witness.node == voter && witness.valid_until_ns == 0;
+  });
   return report;
 }
 
-bool Succession::OnReport(NodeId from, const VoterReport& report, int64_t now_ns) {
+bool Succession::OnReport(NodeId from, const VoterReport& report, int64_t now_ns,
+                          int64_t until_ns) {
   Witness* const witness = FindWitness(from);
-  if (witness == nullptr || report.term != lost_.term) return false;
+  if (witness == nullptr) return false;
+  const bool counts = report.term == lost_.term && !report.withdrawn;
   const bool was_valid = now_ns < witness->valid_until_ns;
-  witness->report = report;
-  witness->valid_until_ns = report.withdrawn ? 0 : now_ns + kValidNs;
-  return !was_valid && !report.withdrawn;
+  if (report.term == lost_.term) witness->report = report;
+  witness->valid_until_ns = counts ? until_ns : 0;
+  return counts && !was_valid;
+}
+
+void Succession::ForgetReport(NodeId voter) {
+  if (Witness* const witness = FindWitness(voter)) witness->valid_until_ns = 0;
+}
+
+bool Succession::HasBetterLog(const Witness& witness) const {
+  return std::tie(witness.report.last_log_term, witness.report.last_log_index) >
+         std::tie(lost_.last_log_term, lost_.last_log_index);
 }
 
 bool Succession::Precedes(const Witness& witness) const {
-  const auto own_log = std::tie(lost_.last_log_term, lost_.last_log_index);
-  const auto its_log = std::tie(witness.report.last_log_term, witness.report.last_log_index);
-  if (own_log != its_log) return its_log > own_log;
-  return TieBreaker(lost_.group, witness.node) < TieBreaker(lost_.group, self_);
+  const bool same_log = witness.report.last_log_term == lost_.last_log_term &&
+                        witness.report.last_log_index == lost_.last_log_index;
+  return same_log ? TieBreaker(lost_.group, witness.node) < TieBreaker(lost_.group, self_)
+                  : HasBetterLog(witness);
+}
+
+Succession::Count Succession::CountReports(int64_t now_ns, RoundTrip round_trip) const {
+  Count count;
+  for (const Witness& witness : witnesses_) {
+    if (witness.node == lost_.leader) continue;
+    const std::optional<int64_t> witness_ns = round_trip(witness.node);
+    const bool valid = witness_ns.has_value() && now_ns < witness.valid_until_ns;
+    if (valid) ++count.have_lost;
+    if (valid && !HasBetterLog(witness)) ++count.would_vote;
+    if (witness.report.campaigned || (valid && Precedes(witness))) ++count.ahead;
+    if (!witness_ns.has_value()) continue;
+    if (witness.report.campaigned) ++count.candidates;
+    count.round_trip_ns = std::clamp(*witness_ns, count.round_trip_ns, kVoterRoundTripNsMax);
+    count.awaits_voter = count.awaits_voter || !valid;
+  }
+  return count;
 }
 
 int64_t Succession::CampaignNs(int64_t now_ns, int64_t groups, RoundTrip round_trip) {
-  size_t have_lost = 1;
-  int64_t ahead = 0;
-  int64_t rtt_ns = 0;
-  bool awaits_voter = false;
-  for (const Witness& witness : witnesses_) {
-    const bool valid = now_ns < witness.valid_until_ns;
-    if (valid) ++have_lost;
-    if (witness.report.campaigned || (valid && Precedes(witness))) ++ahead;
-    const std::optional<int64_t> witness_ns = round_trip(witness.node);
-    if (!witness_ns.has_value() || witness.node == lost_.leader) continue;
-    rtt_ns = std::clamp(*witness_ns, rtt_ns, kVoterRoundTripNsMax);
-    awaits_voter = awaits_voter || !valid;
-  }
-  if (2 * have_lost <= lost_.voters.size()) {
+  const Count count = CountReports(now_ns, round_trip);
+  if (2 * count.have_lost <= lost_.voters.size()) {
     majority_ns_ = kNever;
+    campaigned_ = false;
     return kNever;
   }
   had_majority_ = true;
   majority_ns_ = std::min(majority_ns_, now_ns);
-  if (campaigned_) return kNever;
-  const int64_t wait_ns = awaits_voter ? kLateVoterNs + kLateVoterRoundTrips * rtt_ns : 0;
+  if (campaigned_ || 2 * count.would_vote <= lost_.voters.size()) return kNever;
+  const int64_t rtt_ns = count.round_trip_ns;
+  const int64_t wait_ns = count.awaits_voter ? kLateVoterNs + kLateVoterRoundTrips * rtt_ns : 0;
   const int64_t candidate_ns = kCandidateNs + kCandidateRoundTrips * rtt_ns +
                                std::min(groups * kCandidateGroupNs, kCandidateGroupsNsMax);
-  return majority_ns_ + wait_ns + ahead * candidate_ns;
+  return majority_ns_ + wait_ns + count.ahead * candidate_ns + count.candidates * kHeardCandidateNs;
 }
 
 }  // namespace hawser

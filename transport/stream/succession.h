@@ -3,6 +3,7 @@
 
 // Succession decides whether and when a voter that has lost its leader campaigns.
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <vector>
@@ -17,16 +18,14 @@ namespace hawser {
 
 // Collects the reports of the voters of one group about the leader of one term.
 //
-// Nobody campaigns before a majority has lost the leader. Then the voters take turns, the best log
-// first, so that their votes do not split. Each campaigns at most once.
-// Elections has an instance for each group without a leader. Performs no I/O and reads no clock.
+// A voter campaigns only if it could win a pre-vote among those that have lost the leader: they are
+// a majority, and none of them has a better log. Such voters take turns, the best log first, so
+// that their votes do not split. Elections has an instance for each group without a leader.
+// Performs no I/O and reads no clock.
 class Succession {
  public:
-  // How often a voter repeats its report, and how long the others believe it.
-  static constexpr int64_t kRepeatNs = 100 * kMs;
-  static constexpr int64_t kValidNs = 250 * kMs;
-
-  // Returns the round-trip time to a voter, or nothing if no report of it can be expected.
+  // Returns the round-trip time to a voter, or nothing if it is not heard. Only the reports of
+  // voters that are heard count.
   using RoundTrip = absl::FunctionRef<std::optional<int64_t>(NodeId voter)>;
 
   // REQUIRES: `lost.voters` contains `self`.
@@ -34,16 +33,21 @@ class Succession {
 
   // Replaces the log and the voters. REQUIRES: `lost` has the same group, leader and term.
   void Update(LostLeader lost);
-  // Handles a report of `from`. Returns true if `from` may lack the report of this voter.
-  bool OnReport(NodeId from, const VoterReport& report, int64_t now_ns);
+  // Handles a report of `from`, which counts until `until_ns`. Returns true if it is about this
+  // term, and `from` had no such report before.
+  bool OnReport(NodeId from, const VoterReport& report, int64_t now_ns, int64_t until_ns);
+  // Forgets the report of `voter`, whose withdrawal may have been lost.
+  void ForgetReport(NodeId voter);
   // Returns when this voter campaigns unless the reports change; kNever if it does not.
   // `groups` is the number of groups in which this node has lost the same leader.
   int64_t CampaignNs(int64_t now_ns, int64_t groups, RoundTrip round_trip);
+  // Prevents another campaign while the majority lasts.
   void OnCampaign() { campaigned_ = true; }
 
   const LostLeader& lost() const { return lost_; }
-  // Returns what this voter reports to the others.
-  VoterReport report() const;
+  // Returns what this voter reports to `voter`.
+  VoterReport ReportFor(NodeId voter) const;
+  bool campaigned() const { return campaigned_; }
   // Returns true if CampaignNs has ever found a majority.
   bool had_majority() const { return had_majority_; }
 
@@ -54,7 +58,19 @@ class Succession {
     int64_t valid_until_ns = 0;
   };
 
+  // What the reports of the other voters add up to.
+  struct Count {
+    size_t have_lost = 1;
+    size_t would_vote = 1;      // Those of them whose log is not better than that of this voter.
+    int64_t ahead = 0;          // The voters whose turn comes first.
+    int64_t candidates = 0;     // Those of them that have campaigned and are still heard.
+    bool awaits_voter = false;  // True if a voter that is heard has not reported.
+    int64_t round_trip_ns = 0;  // The longest one.
+  };
+
   Witness* FindWitness(NodeId node);
+  Count CountReports(int64_t now_ns, RoundTrip round_trip) const;
+  bool HasBetterLog(const Witness& witness) const;
   // Returns true if `witness` has a better log than this voter, or wins the tie.
   bool Precedes(const Witness& witness) const;
 

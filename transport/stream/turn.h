@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <random>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -14,8 +15,10 @@
 #include "absl/base/optimization.h"
 #include "absl/functional/any_invocable.h"
 #include "base/clock.h"
+#include "base/log.h"
 #include "transport/memory/checked_hold.h"
 #include "transport/options.h"
+#include "transport/stream/member_table.h"
 #include "transport/stream/transitions.h"
 
 namespace hawser {
@@ -66,13 +69,21 @@ class Turn {
         planted_bug_(planted_bug),
         counters_start_(counters_start),
         beat_phase_ns_(static_cast<int64_t>(seed % kBeatNs)),
-        random_(static_cast<uint32_t>(seed)) {}
+        random_(static_cast<uint32_t>(seed)),
+        members_(options->node_id) {}
   Turn(const Turn&) = delete;
   Turn& operator=(const Turn&) = delete;
 
   const Options& options() const { return *options_; }
   // Returns true if the Holds of the application must be replaced by a CheckedHold. Any thread.
   bool checks_holds() const { return checks_holds_; }
+
+  MemberTable& members() { return members_; }
+  // Returns the name of `node` for log lines.
+  std::string NameOf(NodeId node) const { return members_.NameOrId(node); }
+  LogScope MakeLogScope() const {
+    return LogScope(options_->node_id, &options_->log_sink, &members_.own_name());
+  }
 
   int64_t now_ns() const { return now_ns_; }
   // Starts a turn at `now_ns`, or updates its time.
@@ -170,6 +181,7 @@ class Turn {
   std::vector<absl::AnyInvocable<void() &&>> at_end_;
   std::minstd_rand random_;
   TransitionCounts transitions_;
+  MemberTable members_;
 };
 
 }  // namespace hawser

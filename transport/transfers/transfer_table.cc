@@ -202,7 +202,7 @@ void TransferTable::Report(const OutgoingTransfer& transfer) {
   } else if (!transfer.cancelled && LogThis(++counts.failed)) {
     Log(LogLevel::kWarning,
         absl::StrCat("a snapshot of group ", transfer.header().group(), " for node ",
-                     transfer.node(), " has failed after ", transfer.bytes_sent(),
+                     turn_->NameOf(transfer.node()), " has failed after ", transfer.bytes_sent(),
                      " bytes: ", transfer.text(), " (failed so far: ", counts.failed, ")"));
   }
 }

@@ -100,7 +100,9 @@ void ReadDrain(const transport::v1::Drain& proto, Control* control) {
 uint64_t FeaturesOffered(const Options& options) {
   return kFeaturesOffered | (options.checksums ? kFeatureChecksum : 0) |
          (options.compression == Compression::kOff ? 0 : kFeatureCompression) |
-         (options.fast_election == FastElection::kOff ? 0 : kFeatureElections) |
+         (options.fast_election == FastElection::kOff
+              ? 0
+              : kFeatureElections | kFeatureLastingReports) |
          (options.link_policy == LinkPolicy::kGrpc ? 0 : kFeatureRdmaOnly);
 }
 
@@ -280,6 +282,7 @@ std::string EncodeVoterReports(absl::Span<const VoterReport> reports) {
     out->set_last_log_index(report.last_log_index);
     out->set_campaigned(report.campaigned);
     out->set_withdrawn(report.withdrawn);
+    out->set_asks(report.asks);
   }
   return proto.SerializeAsString();
 }
@@ -357,8 +360,8 @@ bool DecodeControl(absl::string_view body, Control* control) {
     control->kind = Control::Kind::kVoterReports;
     for (const auto& report : proto.voter_reports().reports()) {
       control->reports.push_back({report.group(), report.term(), report.last_log_term(),
-                                  report.last_log_index(), report.campaigned(),
-                                  report.withdrawn()});
+                                  report.last_log_index(), report.campaigned(), report.withdrawn(),
+                                  report.asks()});
     }
   }
   return true;

@@ -39,6 +39,8 @@ inline constexpr uint64_t kFeatureElections = 1u << 8;
 inline constexpr uint64_t kFeatureExtendedCodec = 1u << 9;
 // The link can move to another connection. Offered on gRPC links.
 inline constexpr uint64_t kFeatureResume = 1u << 10;
+// A voter sends each report once. Offered together with kFeatureElections.
+inline constexpr uint64_t kFeatureLastingReports = 1u << 11;
 
 // The features that this version always offers, and those that it always requires.
 inline constexpr uint64_t kFeaturesOffered =
@@ -152,9 +154,10 @@ struct VoterReport {
   uint64_t last_log_index = 0;
   bool campaigned = false;
   bool withdrawn = false;
+  bool asks = false;  // True if the sender lacks the report of the receiver.
 };
 // The number of reports that always fit into a CONTROL frame.
-inline constexpr size_t kVoterReportsMax = 80;
+inline constexpr size_t kVoterReportsMax = 76;
 std::string EncodeVoterReports(absl::Span<const VoterReport> reports);
 
 // Where a link continues on a new connection. See Resume in transport/wire/wire.proto.

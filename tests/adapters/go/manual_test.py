@@ -39,7 +39,7 @@ class ManualTest(unittest.TestCase):
             cwd=directory, env=environment, timeout=1200)
 
     def check_library_of_version_0_2_1_is_named(self, program: str) -> None:
-        """That version has hawser_start_content, but not hawser_memory_bytes_max."""
+        """That version has hawser_start_content, but not hawser_confirm_loss."""
         directory = os.path.join(self.scratch, "version_0_2_1")
         os.mkdir(directory)
         installed.run(["gcc", "-shared", "-fPIC", "-Dhawser_wake=hawser_start_content",

@@ -270,7 +270,6 @@ bool Connector::Collect() {
   for (const std::unique_ptr<Attempt>& attempt : attempts_) {
     if (!attempt->connected()) continue;
     connected_ = attempt->TakeSocket();
-    if (is_name_) resolver_->OnAccepted(target_, attempt->ip());
     attempts_.clear();
     return true;
   }
@@ -353,7 +352,7 @@ bool Connector::AllRefused() const {
   const bool knows_all = resolved_.count(Family::kAll) != 0 && !found_.empty();
   const auto refuses = [this](const std::string& ip) { return refusing_.count(ip) != 0; };
   return knows_all && std::all_of(found_.begin(), found_.end(), refuses) &&
-         !resolver_->HasMoved(target_, found_);
+         !(is_name_ && resolver_->HasMoved(target_, found_));
 }
 
 std::string Connector::Obstacle() const {

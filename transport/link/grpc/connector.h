@@ -57,13 +57,13 @@ class Resolver {
   // Returns when Avoid was last called for the address, or 0 if this was long ago.
   int64_t AvoidedNs(const std::string& host, const SocketAddress& address, int64_t now_ns) const;
 
-  // Records the IP address at which a connection to `target` was accepted.
+  // Records the IP address at which the expected process has accepted a connection to `target`.
   void OnAccepted(const Address& target, std::string ip) {
     accepted_at_[target.ToString()] = std::move(ip);
   }
-  // Returns the IP address at which the last connection to `target` was accepted, or "".
+  // Returns the IP address at which the last such connection was accepted, or "".
   std::string AcceptedAt(const Address& target) const;
-  // Returns true if the last connection to `target` was accepted at an IP address other than `ips`.
+  // Returns true if the last such connection was accepted at an IP address other than `ips`.
   bool HasMoved(const Address& target, const std::vector<std::string>& ips) const;
 
  private:

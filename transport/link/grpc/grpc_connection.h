@@ -124,6 +124,7 @@ class GrpcConnection final : public DescriptorEvents, private GrpcStreamOwner {
   void Flush(GrpcLink* link) override;
   void OnClosed(GrpcLink* link) override;
   bool RepeatDial(int64_t patience_ns) override;
+  void ConfirmAddress() override;
   bool blocked() const override { return blocked_; }
 
   void SetState(State state);

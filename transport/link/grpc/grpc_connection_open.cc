@@ -185,6 +185,10 @@ bool GrpcConnection::RepeatDial(int64_t patience_ns) {
   return connecting() && connector_->Repeat(shared_.poller->NowNs(), patience_ns);
 }
 
+void GrpcConnection::ConfirmAddress() {
+  shared_.resolver->OnAccepted(target_, HostOf(remote_.get()));
+}
+
 void GrpcConnection::EndAttempt(int64_t now_ns) {
   const int64_t attempt_ms = AttemptNs() / kMs;
   if (connecting()) {

@@ -30,6 +30,8 @@ class GrpcStreamOwner {
   virtual void OnClosed(GrpcLink* link) = 0;
   // Implements Link::RepeatDial.
   virtual bool RepeatDial(int64_t patience_ns) { return false; }
+  // Implements Link::ConfirmAddress.
+  virtual void ConfirmAddress() {}
   // Returns true if the socket accepts no more bytes at the moment.
   virtual bool blocked() const = 0;
 
@@ -88,6 +90,7 @@ class GrpcLink final : public Link {
   Hold Keep(FrameBuffer frame) override { return SendMemory::Keep(frame.data); }
   void set_events(LinkEvents* events) override { events_ = events; }
   bool RepeatDial(int64_t patience_ns) override { return owner_->RepeatDial(patience_ns); }
+  void ConfirmAddress() override { owner_->ConfirmAddress(); }
   void set_close_reason(CloseReason reason, absl::string_view text) override {
     source_.grpc_status = GrpcStatusOf(reason);
     if (source_.grpc_status != 0) source_.grpc_message = EncodeGrpcMessage(text);

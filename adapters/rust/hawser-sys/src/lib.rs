@@ -41,6 +41,8 @@ pub const RELEASED: u16 = 14;
 pub const CONTENT_CALL: u16 = 15;
 pub const EVIDENCE: u16 = 16;
 pub const CAMPAIGN: u16 = 17;
+pub const LEADER_LOST: u16 = 18;
+pub const UNWATCHED: u16 = 19;
 
 pub const AT_ADDRESS: u32 = 0x4000_0000;
 
@@ -119,6 +121,13 @@ pub struct EventHeader {
 }
 
 #[repr(C)]
+pub struct Member {
+    pub node: u64,
+    pub name: *const c_char,
+    pub votes: c_int,
+}
+
+#[repr(C)]
 pub struct LostLeader {
     pub group: u64,
     pub leader: u64,
@@ -187,6 +196,21 @@ late::functions! {
         lease_ms: u64,
         error: *mut c_char,
         bytes: usize,
+    ) -> c_int;
+    pub fn hawser_set_members(
+        node: *mut HawserNode,
+        group: u64,
+        members: *const Member,
+        count: usize,
+        error: *mut c_char,
+        bytes: usize,
+    ) -> c_int;
+    pub fn hawser_confirm_loss(
+        node: *mut HawserNode,
+        loss: *const EventHeader,
+        last_log_term: u64,
+        last_log_index: u64,
+        since_response_ms: u64,
     ) -> c_int;
     pub fn hawser_report_lost_leader(
         node: *mut HawserNode,

@@ -1,7 +1,7 @@
 //! The evidence and the reports with which a Raft replaces its leader early (docs/elections.md).
 
 use crate::{ffi, Error, ErrorKind, Node, Sender};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// What a node has found out about a process of a peer. Every value except [`Evidence::Heard`] allows a
 /// voter to forget a leader in that process.
@@ -34,7 +34,27 @@ impl Evidence {
     }
 }
 
-/// The state of a voter that has forgotten its leader because of [`Evidence`].
+/// A leader against whose process there is evidence. See [`crate::Handler::leader_lost`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LeaderLoss {
+    pub group: u64,
+    pub leader: u64,
+    pub term: u64,
+    pub evidence: Evidence,
+}
+
+/// The state of a voter that has handled all messages of its lost leader.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct VoterState {
+    /// The term of the last entry in the log. A voter that cannot campaign leaves it and the index 0.
+    pub last_log_term: u64,
+    pub last_log_index: u64,
+    /// When the voter has last responded to the leader. Only needed if the leader counts its lease from the
+    /// arrival of responses.
+    pub responded: Option<Instant>,
+}
+
+/// The argument of [`Sender::report_lost_leader`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LostLeader {
     pub group: u64,
@@ -79,8 +99,32 @@ impl Node {
 }
 
 impl Sender {
-    /// Notifies the other voters, which must be connected peers, that this voter has forgotten its leader.
-    /// When a majority has done so, the voter with the best log gets [`crate::Handler::campaign`].
+    /// Responds to [`crate::Handler::leader_lost`]. If the result is true, the Raft must forget its leader
+    /// before it handles another message, so that it grants votes. When a majority has done so, the voters
+    /// get [`crate::Handler::campaign`] one by one, the best log first. Returns false if the last response
+    /// can still count for the leader's lease; `leader_lost` is then repeated when that time has passed.
+    #[must_use]
+    pub fn confirm_loss(&self, loss: &LeaderLoss, state: &VoterState) -> bool {
+        let record = ffi::Record {
+            kind: ffi::LEADER_LOST,
+            result: loss.evidence as u16,
+            node: loss.leader,
+            group: loss.group,
+            ..Default::default()
+        };
+        let event = ffi::EventHeader { record, messages: loss.term, ..Default::default() };
+        let since_ms =
+            state.responded.and_then(|at| at.elapsed().as_millis().try_into().ok()).unwrap_or(u64::MAX);
+        let node = self.0.pointer();
+        // SAFETY: the node exists as long as its core.
+        unsafe {
+            ffi::hawser_confirm_loss(node, &event, state.last_log_term, state.last_log_index, since_ms) != 0
+        }
+    }
+
+    /// Notifies the other voters, which must be connected peers, that this voter has forgotten its leader
+    /// after [`crate::Handler::evidence`]. The report ends with [`Sender::report_leader`].
+    #[deprecated(note = "use `set_members`, `report_leader` and `confirm_loss`")]
     pub fn report_lost_leader(&self, lost: &LostLeader) {
         let LostLeader { group, leader, incarnation, term, last_log_term, last_log_index, ref voters } =
             *lost;
@@ -89,8 +133,9 @@ impl Sender {
         unsafe { ffi::hawser_report_lost_leader(self.0.pointer(), &lost, voters.as_ptr(), voters.len()) }
     }
 
-    /// Ends the report of [`Sender::report_lost_leader`]. If there is a `leader` and its `term` is new, the
-    /// log and the status show the election.
+    /// Reports that `leader`, which can be this node, leads a group in `term`. Call it whenever the Raft
+    /// accepts a message of a new leader or term, becomes the leader, or hears a leader after
+    /// [`crate::Handler::leader_lost`]. None means that there is no leader to watch.
     pub fn report_leader(&self, group: u64, leader: Option<u64>, term: u64) {
         // SAFETY: the node exists as long as its core.
         unsafe { ffi::hawser_report_leader(self.0.pointer(), group, leader.unwrap_or(0), term) }

@@ -3,7 +3,7 @@
 use crate::call::{CallError, Request, Status};
 use crate::node::{Core, STOPPED};
 use crate::record::Reader;
-use crate::{ffi, EntryViews, Evidence, Handler, MessageView};
+use crate::{ffi, EntryViews, Evidence, Handler, LeaderLoss, MessageView};
 use std::any::Any;
 use std::ffi::OsStr;
 use std::io;
@@ -214,6 +214,17 @@ fn handle_event(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, 
             if let Some(evidence) = Evidence::from_number(header.result) {
                 handler.evidence(header.node, evidence, event.messages);
             }
+        }
+        ffi::UNWATCHED => handler.unwatched(header.node, event.messages),
+        ffi::LEADER_LOST => {
+            // Silence is the weakest evidence.
+            let evidence = Evidence::from_number(header.result).unwrap_or(Evidence::Silent);
+            handler.leader_lost(LeaderLoss {
+                group: header.group,
+                leader: header.node,
+                term: event.messages,
+                evidence,
+            });
         }
         ffi::CAMPAIGN => handler.campaign(header.group, event.messages),
         ffi::RELEASED => core.release(event.messages),

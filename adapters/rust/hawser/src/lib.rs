@@ -37,6 +37,7 @@ mod event_loop;
 mod kinds;
 mod library;
 mod logging;
+mod members;
 mod message;
 mod node;
 mod options;
@@ -54,8 +55,9 @@ pub use batch::{Batch, Outcome, Outcomes};
 pub use call::{Call, CallError, Lane, Request, Status};
 pub use certificates::Certificates;
 pub use content::Content;
-pub use election::{Evidence, LostLeader};
+pub use election::{Evidence, LeaderLoss, LostLeader, VoterState};
 pub use error::{Error, ErrorKind};
+pub use members::Member;
 pub use message::{BorrowedEntry, Entries, Entry, Message};
 pub use node::{id_of, Node};
 pub use options::Options;
@@ -122,12 +124,20 @@ pub trait Handler: Send + Sync + 'static {
         #[allow(deprecated)] // Programs that implement only `refused` must still be notified.
         self.refused(node, text);
     }
-    /// Reports evidence about the process `incarnation` of a node, if the option `fast_election` is on.
-    /// Evidence follows the last message of that process. Unless it is [`Evidence::Heard`], each voter whose
-    /// leader is that node should become willing to vote, and then call [`Sender::report_lost_leader`].
+    /// Reports evidence about the process `incarnation` of a node, if both nodes have the option
+    /// `fast_election`. Evidence follows the last message of that process. Each process that was heard ends
+    /// in evidence against it, or in [`Handler::unwatched`]. Elections need only [`Handler::leader_lost`]
+    /// and [`Handler::campaign`].
     fn evidence(&self, _node: u64, _evidence: Evidence, _incarnation: u64) {}
+    /// Reports that no evidence will come about the process `incarnation` of a node. It lacks the option
+    /// `fast_election`, or another process has taken its place while it led no group.
+    fn unwatched(&self, _node: u64, _incarnation: u64) {}
+    /// Reports evidence against the leader that [`Sender::report_leader`] has named, in a group in which
+    /// this node votes. Follows the last message of that leader. When the Raft has handled these messages,
+    /// and is still in that term, it calls [`Sender::confirm_loss`].
+    fn leader_lost(&self, _loss: LeaderLoss) {}
     /// Reports that a majority of a group has lost the leader of `term`. The Raft should start an election
-    /// now, unless it has a later term or has heard a leader since [`Sender::report_lost_leader`].
+    /// now, unless it has a later term or has heard a leader since [`Sender::confirm_loss`].
     fn campaign(&self, _group: u64, _term: u64) {}
     /// Handles a log line. The levels are 0 for information, 1 for warnings and 2 for errors. By default,
     /// another thread passes the line to the crate [`log`] with the target `hawser`, or writes it to stderr if

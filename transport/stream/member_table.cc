@@ -1,0 +1,89 @@
+#include "transport/stream/member_table.h"
+
+#include <utility>
+
+#include "absl/algorithm/container.h"
+#include "absl/strings/str_cat.h"
+
+namespace hawser {
+
+bool MemberTable::Set(GroupId group, absl::Span<const GroupMember> members) {
+  List list;
+  for (const GroupMember& member : members) {
+    (member.votes ? list.voters : list.others).push_back(member.node);
+  }
+  const bool changed = VotersOf(group) != absl::MakeConstSpan(list.voters);
+  auto old = lists_.end();
+  if (const auto found = groups_.find(group); found != groups_.end()) {
+    old = found->second;
+    groups_.erase(found);
+  }
+  if (!members.empty()) {
+    const auto added = lists_.try_emplace(std::move(list), 0).first;
+    if (added->second++ == 0) Count(added->first, 1);
+    groups_.emplace(group, added);
+  }
+  if (old != lists_.end() && --old->second == 0) {
+    Count(old->first, -1);
+    lists_.erase(old);
+  }
+  for (const GroupMember& member : members) {
+    if (member.name.empty()) continue;
+    nodes_[member.node].name = member.name;
+    if (member.node == self_) own_name_ = member.name;
+  }
+  return changed;
+}
+
+void MemberTable::Count(const List& list, int64_t step) {
+  const bool self_votes = absl::c_binary_search(list.voters, self_);
+  const bool self_belongs = self_votes || absl::c_binary_search(list.others, self_);
+  const auto count = [&](NodeId node, bool votes) {
+    Membership& membership = nodes_[node];
+    membership.lists += step;
+    if (votes) membership.as_voter += step;
+    if (node != self_ && self_belongs && (votes || self_votes)) membership.with_stream += step;
+    if (membership.lists == 0) nodes_.erase(node);
+  };
+  for (const NodeId node : list.voters) count(node, true);
+  for (const NodeId node : list.others) count(node, false);
+}
+
+absl::Span<const NodeId> MemberTable::VotersOf(GroupId group) const {
+  const auto found = groups_.find(group);
+  if (found == groups_.end()) return {};
+  return found->second->first.voters;
+}
+
+bool MemberTable::Votes(GroupId group) const {
+  return absl::c_linear_search(VotersOf(group), self_);
+}
+
+bool MemberTable::NeedsStream(NodeId node) const {
+  const auto found = nodes_.find(node);
+  return found != nodes_.end() && found->second.with_stream > 0;
+}
+
+std::string MemberTable::NameOf(NodeId node) const {
+  const auto found = nodes_.find(node);
+  return found == nodes_.end() ? "" : found->second.name;
+}
+
+std::string MemberTable::NameOrId(NodeId node) const {
+  std::string name = NameOf(node);
+  return name.empty() ? absl::StrCat(node) : name;
+}
+
+void MemberTable::Describe(TransportStatus* status) const {
+  for (const auto& [node, membership] : nodes_) {
+    status->members.push_back({node, membership.as_voter > 0, membership.name});
+  }
+  std::vector<VoterSet>& sets = status->voter_sets;
+  for (const auto& [list, groups] : lists_) {
+    if (list.voters.empty()) continue;
+    if (sets.empty() || sets.back().voters != list.voters) sets.push_back({list.voters, 0});
+    sets.back().groups += static_cast<uint64_t>(groups);
+  }
+}
+
+}  // namespace hawser

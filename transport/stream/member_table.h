@@ -1,0 +1,79 @@
+#ifndef HAWSER_TRANSPORT_STREAM_MEMBER_TABLE_H_
+#define HAWSER_TRANSPORT_STREAM_MEMBER_TABLE_H_
+
+// MemberTable contains the members of the Raft groups of a node.
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "absl/types/span.h"
+#include "transport/election.h"
+#include "transport/status.h"
+#include "transport/types.h"
+
+namespace hawser {
+
+// Groups with the same members share one list, so that a group costs a few words.
+//
+// Each node has one instance. Performs no I/O. Loop thread only.
+class MemberTable {
+ public:
+  explicit MemberTable(NodeId self) : self_(self) {}
+  MemberTable(const MemberTable&) = delete;
+  MemberTable& operator=(const MemberTable&) = delete;
+
+  // Replaces the members of `group`. Returns true if its voters have changed.
+  // REQUIRES: `members` is sorted by node, and contains no node twice.
+  bool Set(GroupId group, absl::Span<const GroupMember> members);
+
+  bool empty() const { return groups_.empty(); }
+  // Returns the voters of `group` in ascending order. Valid until the next call of Set.
+  absl::Span<const NodeId> VotersOf(GroupId group) const;
+  // Returns true if this node votes in `group`.
+  bool Votes(GroupId group) const;
+  // Returns true if `node` and this node are members of one group, and one of them votes in it.
+  bool NeedsStream(NodeId node) const;
+
+  // Returns the name of `node`, or "" if it has none.
+  std::string NameOf(NodeId node) const;
+  std::string NameOrId(NodeId node) const;
+  const std::string& own_name() const { return own_name_; }
+
+  // Sets the members and the voter sets of `status`.
+  void Describe(TransportStatus* status) const;
+
+ private:
+  struct List {
+    bool operator<(const List& other) const {
+      return std::tie(voters, others) < std::tie(other.voters, other.others);
+    }
+
+    std::vector<NodeId> voters;
+    std::vector<NodeId> others;
+  };
+  using Lists = std::map<List, int64_t>;  // The value is the number of groups.
+  // Counts the lists that contain a node.
+  struct Membership {
+    int64_t lists = 0;
+    int64_t as_voter = 0;
+    int64_t with_stream = 0;
+    std::string name;
+  };
+
+  // Adds `step`, which is 1 or -1, to the counts of the nodes in `list`.
+  void Count(const List& list, int64_t step);
+
+  const NodeId self_;
+  Lists lists_;
+  absl::btree_map<GroupId, Lists::iterator> groups_;
+  std::map<NodeId, Membership> nodes_;
+  std::string own_name_;
+};
+
+}  // namespace hawser
+
+#endif  // HAWSER_TRANSPORT_STREAM_MEMBER_TABLE_H_
