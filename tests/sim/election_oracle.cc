@@ -13,7 +13,7 @@ void ElectionOracle::Fail(const std::string& text) {
 void ElectionOracle::OnMessage(uint64_t receiver, uint64_t sender) {
   View& view = views_[{receiver, sender}];
   view.message_ns = network_->now_ns();
-  if (view.heard) return;
+  if (view.heard || view.unwatched) return;
   Fail(absl::StrCat("process ", receiver, " gets a message of process ", sender,
                     " without the evidence that it is heard"));
 }
@@ -30,6 +30,14 @@ void ElectionOracle::OnEvidence(uint64_t observer, uint64_t process, Evidence ev
   } else if (!view.heard && lease_ends_ns_.count(process) != 0) {
     Fail(absl::StrCat(text, ", but it runs"));
   }
+}
+
+void ElectionOracle::OnHeard(uint64_t observer, NodeId node, uint64_t process) {
+  const uint64_t last = std::exchange(last_heard_[{observer, node}], process);
+  const View& view = views_[{observer, last}];
+  if (last == process || !view.heard || view.unwatched) return;
+  Fail(absl::StrCat("process ", observer, " hears process ", process, " without an end of process ",
+                    last));
 }
 
 void ElectionOracle::OnCampaign(NodeId candidate, uint64_t term) {

@@ -29,6 +29,11 @@ class ElectionOracle {
   // Checks that a proof is about a process that has ended, and that a silent process has sent no
   // message after `silent_since_ns`.
   void OnEvidence(uint64_t observer, uint64_t process, Evidence evidence, int64_t silent_since_ns);
+  // Checks that the last process of `node` has ended in evidence or in OnUnwatched.
+  void OnHeard(uint64_t observer, NodeId node, uint64_t process);
+  void OnUnwatched(uint64_t observer, uint64_t process) {
+    views_[{observer, process}].unwatched = true;
+  }
   void OnLostLeader(NodeId voter, uint64_t term) { have_lost_[term].insert(voter); }
   // Checks that a majority has lost the leader of `term`.
   void OnCampaign(NodeId candidate, uint64_t term);
@@ -45,15 +50,17 @@ class ElectionOracle {
   // What one process knows about another one.
   struct View {
     bool heard = false;
+    bool unwatched = false;
     int64_t message_ns = 0;
   };
 
   const FakeNetwork* const network_;
   const size_t voters_;
   const SimTrace trace_;
-  std::map<uint64_t, int64_t> lease_ends_ns_;            // Of all processes that run.
-  std::map<std::pair<uint64_t, uint64_t>, View> views_;  // By observer and process.
-  std::map<uint64_t, std::set<NodeId>> have_lost_;       // By term.
+  std::map<uint64_t, int64_t> lease_ends_ns_;                   // Of all processes that run.
+  std::map<std::pair<uint64_t, uint64_t>, View> views_;         // By observer and process.
+  std::map<uint64_t, std::set<NodeId>> have_lost_;              // By term.
+  std::map<std::pair<uint64_t, NodeId>, uint64_t> last_heard_;  // By observer and node.
   std::string failure_;
 };
 

@@ -35,9 +35,12 @@ SimVoter::SimVoter(FakeNetwork* network, ElectionOracle* oracle, VoterMachine* m
       node_(network, machine->options, incarnation, WithHandler(machine->parts, this)) {
   oracle_->trace().Line("node ", node_.id(), " starts as process ", incarnation_);
   oracle_->OnStart(incarnation_);
+  std::vector<GroupMember> members;
   for (const NodeId voter : machine_->voters) {
     if (voter != node_.id()) node_.AddPeer(voter);
+    members.push_back({voter, /*votes=*/true, ""});
   }
+  if (!machine_->weighs_evidence) HAWSER_CHECK(node_.node()->SetMembers(0, members).ok());
   node_.Start();
   RestartTimer();
   // An earlier process of this voter may have renewed a lease.
@@ -75,29 +78,49 @@ void SimVoter::Turn() {
 
 // --- What an adapter does ---
 
-void SimVoter::OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation) {
-  const int64_t silent_since_ns = now_ns() - machine_->options.peer_suspect_ms * kMs;
-  oracle_->OnEvidence(incarnation_, incarnation, evidence,
-                      node_.clock().ToNetworkNs(silent_since_ns));
-  if (evidence == Evidence::kHeard || node != leader_) return;
-  loyal_until_ns_ = 0;
-  has_reported_ = true;
-  oracle_->OnLostLeader(node_.id(), machine_->term);
+void SimVoter::OnLeaderLost(const LeaderLoss& loss) {
+  if (loss.term != machine_->term) return;
   const auto [log_term, log_index] = machine_->last_entry;
-  node_.node()->ReportLostLeader(
-      {0, node, incarnation, machine_->term, log_term, log_index, machine_->voters});
+  if (node_.node()->ConfirmLoss(loss, {log_term, log_index, {}})) ForgetLeader();
+}
+
+void SimVoter::ForgetLeader() {
+  loyal_until_ns_ = 0;
+  has_forgotten_ = true;
+  oracle_->OnLostLeader(node_.id(), machine_->term);
 }
 
 void SimVoter::OnCampaign(GroupId group, uint64_t term) {
   oracle_->OnCampaign(node_.id(), term);
-  if (!has_reported_ || term != machine_->term) return;
+  if (!has_forgotten_ || term != machine_->term) return;
   Campaign(machine_->skips_pre_vote ? Role::kCandidate : Role::kPreCandidate);
 }
 
 void SimVoter::SetLeader(NodeId leader) {
   leader_ = leader;
   loyal_until_ns_ = now_ns() + kVoterTimeoutNs;
-  if (std::exchange(has_reported_, false)) node_.node()->ReportLeader(0, leader, machine_->term);
+  const bool is_new = std::exchange(reported_term_, machine_->term) != machine_->term;
+  if (std::exchange(has_forgotten_, false) || (is_new && !machine_->weighs_evidence)) {
+    node_.node()->ReportLeader(0, leader, machine_->term);
+  }
+}
+
+// --- What the oracle needs, and what an adapter of version 0.2.1 does ---
+
+void SimVoter::OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation) {
+  const int64_t silent_since_ns = now_ns() - machine_->options.peer_suspect_ms * kMs;
+  if (evidence == Evidence::kHeard) oracle_->OnHeard(incarnation_, node, incarnation);
+  oracle_->OnEvidence(incarnation_, incarnation, evidence,
+                      node_.clock().ToNetworkNs(silent_since_ns));
+  if (!machine_->weighs_evidence || evidence == Evidence::kHeard || node != leader_) return;
+  ForgetLeader();
+  const auto [log_term, log_index] = machine_->last_entry;
+  node_.node()->ReportLostLeader(
+      {0, node, incarnation, machine_->term, log_term, log_index, machine_->voters});
+}
+
+void SimVoter::OnUnwatched(NodeId node, uint64_t incarnation) {
+  oracle_->OnUnwatched(incarnation_, incarnation);
 }
 
 // --- What a Raft does ---

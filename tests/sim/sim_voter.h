@@ -21,7 +21,8 @@ struct VoterMachine {
   Options options;
   FakeNodeParts parts;
   std::vector<NodeId> voters;
-  bool skips_pre_vote = false;  // After OnCampaign, like hashicorp/raft.
+  bool skips_pre_vote = false;   // After OnCampaign, like hashicorp/raft.
+  bool weighs_evidence = false;  // Uses ReportLostLeader, like the adapters of version 0.2.1.
   uint64_t term = 0;
   NodeId voted_for = 0;
   std::pair<uint64_t, uint64_t> last_entry;  // Term and index. Each heartbeat is an entry.
@@ -53,6 +54,8 @@ class SimVoter final : private RaftHandler {
   void OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) override;
   void OnUnreachable(NodeId node, const LossReport& report) override {}
   void OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation) override;
+  void OnUnwatched(NodeId node, uint64_t incarnation) override;
+  void OnLeaderLost(const LeaderLoss& loss) override;
   void OnCampaign(GroupId group, uint64_t term) override;
 
   void OnHeartbeat(NodeId from, const MessageView& heartbeat);
@@ -61,6 +64,7 @@ class SimVoter final : private RaftHandler {
   void OnVote(NodeId from);
   void Follow(uint64_t term);
   void Campaign(Role role);
+  void ForgetLeader();
   void SetLeader(NodeId leader);
   void SendHeartbeats();
   void RestartTimer();
@@ -75,7 +79,8 @@ class SimVoter final : private RaftHandler {
   SimRandom random_;
   Role role_ = Role::kFollower;
   NodeId leader_ = 0;
-  bool has_reported_ = false;   // True from ReportLostLeader until ReportLeader.
+  uint64_t reported_term_ = 0;  // Of the last call of ReportLeader.
+  bool has_forgotten_ = false;  // True from ForgetLeader until a leader is heard.
   int64_t loyal_until_ns_ = 0;  // Until then, this voter refuses votes.
   int64_t timer_ns_ = 0;        // The next heartbeat, or the election timeout.
   std::set<NodeId> votes_;

@@ -98,10 +98,7 @@ class Session final : public LinkEvents {
   void SetLink(Link* link, bool up);
   // Continues the handshake of a new process of the peer, after the old process was found to be
   // gone.
-  void OnOldProcessGone() {
-    if (state_ == SessionState::kClosed) return;
-    AcceptHello();
-  }
+  void OnOldProcessGone();
   // Closes the link. The peer receives a GOAWAY with `reason` and `text`. The node notices the end
   // after the current event.
   void Close(CloseReason reason, absl::string_view text);

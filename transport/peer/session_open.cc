@@ -11,6 +11,8 @@ namespace {
 // How long an older link has to prove that it works before a newer one replaces it. TCP needs 200
 // ms and a round trip, or more, to send a lost segment again.
 constexpr int64_t kDoubtNs = 500 * kMs;
+// How often a new process looks whether there is evidence against the one before it.
+constexpr int64_t kEvidenceLookNs = 10 * kMs;
 // How many times longer than the connection the HELLO may take, in addition to hello_timeout_ms.
 constexpr int64_t kHelloShare = 4;
 
@@ -122,7 +124,8 @@ void Session::Obey(Verdict verdict) {
   switch (verdict) {
     case Verdict::kAccept:
       if (shared_->FindPeer(node_)->AwaitsEvidence(this)) {
-        return Close(CloseReason::kTieLost, "an earlier process of the node may still lead");
+        if (state_ != SessionState::kDoubting) SetState(SessionState::kDoubting);
+        return timeout_.Start(kEvidenceLookNs);
       }
       // The node that has connected decides that the link is used.
       if (!dialed()) return AcceptHello();
@@ -137,6 +140,15 @@ void Session::Obey(Verdict verdict) {
     case Verdict::kDrained:
       return Close(CloseReason::kDrained, "the application of this node has drained the peer");
   }
+}
+
+void Session::OnOldProcessGone() {
+  if (state_ == SessionState::kClosed) return;
+  // The next Tick knows whether the end of the links is evidence.
+  if (shared_->FindPeer(node_) != nullptr && shared_->FindPeer(node_)->AwaitsEvidence(this)) {
+    return timeout_.Start(0);
+  }
+  AcceptHello();
 }
 
 void Session::AcceptHello() {

@@ -29,6 +29,16 @@ class CElectionTest : public ::testing::Test {
     EXPECT_GE(events.size(), count) << "node " << id << ", kind " << kind;
     return events.size() < count ? hawser_event{} : events[count - 1];
   }
+  void OpenThree() {
+    for (int id = 1; id <= 3; ++id) {
+      nodes_[id] = CreateNode(id, "fast_election=on\npeer_suspect_ms=60000");
+      for (int peer = 1; peer < id; ++peer) {
+        ASSERT_EQ(
+            hawser_set_peer(nodes_[id], peer, hawser_listen_address(nodes_[peer]), nullptr, 0), 0);
+      }
+    }
+    for (int id = 1; id <= 3; ++id) Await(id, HAWSER_CONNECTED, 2);
+  }
   void Turn(int id) {
     const void* records = nullptr;
     const int64_t bytes = hawser_borrow(nodes_[id], &records, 1);
@@ -43,14 +53,7 @@ class CElectionTest : public ::testing::Test {
 };
 
 TEST_F(CElectionTest, BestVoterCampaignsAfterTheLeaderHasResigned) {
-  for (int id = 1; id <= 3; ++id) {
-    nodes_[id] = CreateNode(id, "fast_election=on\npeer_suspect_ms=60000");
-    for (int peer = 1; peer < id; ++peer) {
-      ASSERT_EQ(hawser_set_peer(nodes_[id], peer, hawser_listen_address(nodes_[peer]), nullptr, 0),
-                0);
-    }
-  }
-  for (int id = 1; id <= 3; ++id) Await(id, HAWSER_CONNECTED, 2);
+  OpenThree();
   hawser_resign(nodes_[1]);
   hawser_stop(nodes_[1], 0);
   const uint64_t voters[] = {1, 2, 3};
@@ -72,6 +75,37 @@ TEST_F(CElectionTest, BestVoterCampaignsAfterTheLeaderHasResigned) {
   EXPECT_NE(json.find("\"stopped\""), std::string::npos) << json.c_str();
 }
 
+TEST_F(CElectionTest, BestVoterCampaignsAfterTheLossIsConfirmed) {
+  OpenThree();
+  const hawser_member members[] = {{1, "one", 1}, {2, nullptr, 1}, {3, "three", 1}};
+  for (int id = 2; id <= 3; ++id) {
+    ASSERT_EQ(hawser_set_members(nodes_[id], 9, members, 3, nullptr, 0), 0);
+    hawser_report_leader(nodes_[id], 9, 1, 4);
+  }
+  hawser_resign(nodes_[1]);
+  hawser_stop(nodes_[1], 0);
+  for (int id = 2; id <= 3; ++id) {
+    const hawser_event loss = Await(id, HAWSER_LEADER_LOST, 1);
+    EXPECT_EQ(loss.record.node, 1u);
+    EXPECT_EQ(loss.record.result, HAWSER_EVIDENCE_STOPPED);
+    EXPECT_EQ(hawser_confirm_loss(nodes_[id], &loss, 4, id == 3 ? 11 : 10, 0), 1);
+  }
+  const hawser_event campaign = Await(3, HAWSER_CAMPAIGN, 1);
+  EXPECT_EQ(campaign.record.group, 9u);
+  EXPECT_EQ(campaign.messages, 4u);
+}
+
+TEST_F(CElectionTest, WrongMembersAreRefusedWithTheReason) {
+  nodes_[1] = CreateNode(1);
+  const hawser_member members[] = {{2, nullptr, 1}, {2, nullptr, 0}};
+  char error[256] = "";
+  EXPECT_EQ(hawser_set_members(nodes_[1], 9, members, 2, error, sizeof error), -1);
+  EXPECT_STREQ(error, "node 2 is twice among the members of group 9");
+  EXPECT_EQ(hawser_set_members(nodes_[1], 9, nullptr, 1, nullptr, 0), -1);
+  EXPECT_EQ(hawser_set_members(nullptr, 9, members, 1, nullptr, 0), -1);
+  EXPECT_EQ(hawser_set_members(nodes_[1], 9, nullptr, 0, nullptr, 0), 0);
+}
+
 TEST_F(CElectionTest, LeaseThatOutlastsTheSilenceIsRefused) {
   nodes_[1] = CreateNode(1, "fast_election=direct");
   nodes_[2] = CreateNode(2);
@@ -90,11 +124,14 @@ TEST_F(CElectionTest, WrongArgumentsAreRefusedOrIgnored) {
   nodes_[1] = CreateNode(1, "fast_election=on");
   const uint64_t voter = 1;
   const hawser_lost_leader lost = {};
+  const hawser_event event = {};
   for (hawser_node* const node : {nodes_[1], static_cast<hawser_node*>(nullptr)}) {
     hawser_report_lost_leader(node, nullptr, &voter, 1);
     hawser_report_lost_leader(node, &lost, nullptr, 1);
     hawser_report_lost_leader(node, &lost, &voter, 1);
     hawser_report_leader(node, 5, 2, 3);
+    EXPECT_EQ(hawser_confirm_loss(node, nullptr, 1, 1, 0), 0);
+    EXPECT_EQ(hawser_confirm_loss(node, &event, 1, 1, UINT64_MAX), 0);
     hawser_resign(node);
   }
   Turn(1);

@@ -17,7 +17,9 @@ namespace hawser {
 class ElectionCluster : public ::testing::Test {
  protected:
   static constexpr NodeId kLeader = 1;
+  static constexpr uint64_t kTerm = 7;
   using Events = std::vector<std::string>;
+  using Nodes = std::vector<NodeId>;
 
   struct Voter : RaftHandler {
     void OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) override {
@@ -30,10 +32,15 @@ class ElectionCluster : public ::testing::Test {
       if (evidence != Evidence::kHeard) lost_incarnation = incarnation;
     }
     void OnCampaign(GroupId group, uint64_t term) override { campaigns.push_back(group); }
+    void OnLeaderLost(const LeaderLoss& loss) override { losses.push_back(loss); }
+    void OnUnwatched(NodeId node, uint64_t incarnation) override {
+      if (node == kLeader) events.emplace_back("unwatched");
+    }
 
     Events events;
     uint64_t lost_incarnation = 0;
     std::vector<GroupId> campaigns;
+    std::vector<LeaderLoss> losses;
   };
 
   // Starts the nodes 1 to `count`, and lets them connect.
@@ -46,6 +53,7 @@ class ElectionCluster : public ::testing::Test {
   void Start(NodeId id, FastElection mode) {
     Options options = FakeOptions(id);
     options.fast_election = mode;
+    options.peer_idle_ms = 1000;
     FakeNodeParts parts;
     parts.handler = &voters_[id];
     parts.rdma_ports = rdma_ports_;
@@ -58,6 +66,16 @@ class ElectionCluster : public ::testing::Test {
   // Stops what the leader sends to `id`, or lets it arrive.
   void Stall(NodeId id, bool stalled) {
     cluster_.network.Stall(FakeAddress(kLeader), FakeAddress(id), stalled);
+  }
+  // Returns the node of each campaign in the next `ms` milliseconds.
+  Nodes Candidates(int64_t ms) {
+    cluster_.RunFor(ms);
+    Nodes candidates;
+    for (auto& [id, voter] : voters_) {
+      candidates.insert(candidates.end(), voter.campaigns.size(), id);
+      voter.campaigns.clear();
+    }
+    return candidates;
   }
 
   int rdma_ports_ = 0;

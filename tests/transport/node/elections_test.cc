@@ -1,4 +1,4 @@
-// Tests which voter campaigns after the leader was lost, and when.
+// Tests which voter campaigns after the leader was lost, and when. The voters use ReportLostLeader.
 
 #include <gtest/gtest.h>
 
@@ -13,9 +13,6 @@ namespace {
 
 class ElectionsTest : public ElectionCluster {
  protected:
-  static constexpr uint64_t kTerm = 7;
-  using Nodes = std::vector<NodeId>;
-
   void OpenAndKillLeader(NodeId count) {
     Open(count, FastElection::kDirect);
     nodes_[kLeader]->Kill();
@@ -26,19 +23,9 @@ class ElectionsTest : public ElectionCluster {
   }
   void Report(NodeId id, const LostLeader& lost) { nodes_[id]->node()->ReportLostLeader(lost); }
   void Report(NodeId id, uint64_t last_index = 100) { Report(id, LostAt(id, last_index)); }
-  // Returns the node of each campaign in the next `ms` milliseconds.
-  Nodes Candidates(int64_t ms) {
-    cluster_.RunFor(ms);
-    Nodes candidates;
-    for (auto& [id, voter] : voters_) {
-      candidates.insert(candidates.end(), voter.campaigns.size(), id);
-      voter.campaigns.clear();
-    }
-    return candidates;
-  }
 };
 
-TEST_F(ElectionsTest, VotersCampaignOnceEachByLogAndThenById) {
+TEST_F(ElectionsTest, VotersThatCouldWinCampaignOnceEachByLogAndThenById) {
   OpenAndKillLeader(5);
   LostLeader older = LostAt(2, 500);
   older.last_log_term = kTerm - 1;
@@ -47,10 +34,72 @@ TEST_F(ElectionsTest, VotersCampaignOnceEachByLogAndThenById) {
   Report(4);
   Report(5, 101);
   EXPECT_EQ(Candidates(1), Nodes{5});
-  EXPECT_EQ(Candidates(140), Nodes{});
+  EXPECT_EQ(Candidates(1140), Nodes{});
   EXPECT_EQ(Candidates(20), Nodes{3});
-  EXPECT_EQ(Candidates(150), Nodes{4});
-  EXPECT_EQ(Candidates(70000), Nodes{2});
+  EXPECT_EQ(Candidates(1150), Nodes{4});
+  EXPECT_EQ(Candidates(70000), Nodes{});
+}
+
+TEST_F(ElectionsTest, NextVoterDoesNotWaitLongForACandidateThatHasDied) {
+  OpenAndKillLeader(7);
+  for (NodeId id = 2; id <= 7; ++id) Report(id);
+  EXPECT_EQ(Candidates(1), Nodes{2});
+  nodes_[2]->Kill();
+  EXPECT_EQ(Candidates(160), Nodes{3});
+}
+
+TEST_F(ElectionsTest, VoterWithAnOldConfigurationDoesNotDeposeALeaderWithItsQuorum) {
+  Open(5, FastElection::kOn);
+  for (const NodeId id : {2, 3}) Stall(id, true);
+  cluster_.RunFor(700);
+  LostLeader old = LostAt(2, 100);
+  old.voters = {1, 2, 3};
+  Report(2, old);
+  Report(3, 102);
+  EXPECT_EQ(Candidates(3000), Nodes{});
+}
+
+TEST_F(ElectionsTest, ReportLastsAsLongAsItsEvidence) {
+  Open(3, FastElection::kOn);
+  const auto cut = [&](NodeId id) {
+    cluster_.network.DropPackets(FakeAddress(kLeader), FakeAddress(id),
+                                 cluster_.network.now_ns() + 1000000 * kMs);
+    cluster_.RunFor(700);
+    Report(id);
+  };
+  cut(2);
+  EXPECT_EQ(Candidates(100000), Nodes{});
+  cut(3);
+  EXPECT_EQ(Candidates(1), Nodes{2});
+}
+
+TEST_F(ElectionsTest, VoterCampaignsAgainWhenTheMajorityHasReturned) {
+  Open(3, FastElection::kOn);
+  for (const NodeId id : {2, 3}) Stall(id, true);
+  cluster_.RunFor(700);
+  Report(2);
+  Report(3);
+  EXPECT_EQ(Candidates(1), Nodes{2});
+  Stall(3, false);
+  cluster_.RunFor(100);
+  Stall(3, true);
+  cluster_.RunFor(700);
+  Report(3);
+  EXPECT_EQ(Candidates(1), Nodes{2});
+}
+
+TEST_F(ElectionsTest, WithdrawalThatIsLostWithALinkDoesNotLeaveTheReport) {
+  Open(5, FastElection::kOn);
+  for (const NodeId id : {2, 3, 4}) Stall(id, true);
+  cluster_.RunFor(700);
+  Report(2);
+  Report(3);
+  cluster_.RunFor(10);
+  cluster_.network.Cut(FakeAddress(2), FakeAddress(3), 5 * kMs, 5 * kMs);
+  Stall(3, false);
+  cluster_.RunFor(100);
+  Report(4);
+  EXPECT_EQ(Candidates(1000), Nodes{});
 }
 
 TEST_F(ElectionsTest, HalfOfTheVotersIsNoMajority) {
@@ -96,11 +145,11 @@ TEST_F(ElectionsTest, CandidateOfManyGroupsHasMoreTime) {
   constexpr GroupId kGroups = 4000;
   OpenAndKillLeader(3);
   for (const NodeId id : {2, 3}) {
-    LostLeader lost = LostAt(id, /*last_index=*/id);
+    LostLeader lost = LostAt(id);
     for (lost.group = 0; lost.group < kGroups; ++lost.group) Report(id, lost);
   }
-  EXPECT_EQ(Candidates(340), Nodes(kGroups, 3));
-  EXPECT_EQ(Candidates(30), Nodes(kGroups, 2));
+  EXPECT_EQ(Candidates(1340).size(), kGroups);
+  EXPECT_EQ(Candidates(30).size(), kGroups);
 }
 
 TEST_F(ElectionsTest, DeadVoterIsNotAwaited) {
@@ -200,7 +249,7 @@ TEST_F(ElectionsTest, LeadersOfManyGroupsAreSpread) {
 }
 
 TEST_F(ElectionsTest, LargestBatchOfReportsFitsIntoAControlFrame) {
-  const VoterReport largest = {UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX, true, true};
+  const VoterReport largest = {UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX, true, true, true};
   const std::vector<VoterReport> reports(kVoterReportsMax, largest);
   EXPECT_LE(EncodeVoterReports(reports).size(), kHelloBytesMax);
 }

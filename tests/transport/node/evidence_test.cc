@@ -4,6 +4,7 @@
 
 #include <cstdint>
 
+#include "tests/support/raw_peer.h"
 #include "tests/support/test_messages.h"
 #include "tests/transport/node/election_cluster.h"
 
@@ -153,7 +154,77 @@ TEST_F(EvidenceTest, PeerWithoutTheOptionIsNeverFoundGone) {
   Start(2, FastElection::kDirect);
   cluster_.RunFor(500);
   nodes_[kLeader]->Kill();
-  EXPECT_EQ(After(10000), Events{"heard"});
+  EXPECT_EQ(After(10000), Events{"unwatched"});
+}
+
+TEST_F(EvidenceTest, SuccessorWithoutTheOptionEndsTheAbsenceOfItsNode) {
+  Open(2, FastElection::kOn);
+  nodes_[kLeader]->Kill();
+  Start(kLeader, FastElection::kOff);
+  EXPECT_EQ(After(1000), (Events{"restarted", "heard", "unwatched"}));
+}
+
+TEST_F(EvidenceTest, SuccessorOfAProcessThatHasNotResignedWaitsForItsSilence) {
+  Open(2, FastElection::kOn);
+  nodes_[kLeader]->Stop();
+  Start(kLeader, FastElection::kOn);
+  EXPECT_EQ(After(490), Events{});
+  EXPECT_EQ(After(130), (Events{"silent", "restarted", "heard"}));
+}
+
+TEST_F(EvidenceTest, SuccessorOfAProcessThatLeadsNothingDoesNotWait) {
+  Open(2, FastElection::kOn);
+  ASSERT_TRUE(nodes_[2]->node()->SetMembers(0, {{1, true, ""}, {2, true, ""}}).ok());
+  nodes_[kLeader]->Stop();
+  Start(kLeader, FastElection::kOn);
+  EXPECT_EQ(After(10), (Events{"unwatched", "heard"}));
+}
+
+TEST_F(EvidenceTest, RemovedPeerBecomesSilent) {
+  Open(2, FastElection::kOn);
+  ASSERT_TRUE(nodes_[2]->node()->RemovePeer(kLeader).ok());
+  EXPECT_EQ(After(490), Events{});
+  EXPECT_EQ(After(120), Events{"silent"});
+}
+
+TEST_F(EvidenceTest, PeerThatIsAddedAgainAtOnceIsNoEvidence) {
+  Open(2, FastElection::kOn);
+  ASSERT_TRUE(nodes_[2]->node()->RemovePeer(kLeader).ok());
+  nodes_[2]->AddPeer(kLeader);
+  EXPECT_EQ(After(3000), Events{});
+}
+
+TEST_F(EvidenceTest, IdlePeerBecomesSilent) {
+  Start(kLeader, FastElection::kOn);
+  Start(2, FastElection::kOn);
+  ASSERT_TRUE(nodes_[2]->node()->SetPeerOnDemand(kLeader, {FakeAddress(kLeader)}).ok());
+  EXPECT_EQ(After(1000), Events{"heard"});
+  EXPECT_EQ(After(40000), (Events{"heard", "silent"}));
+}
+
+TEST_F(EvidenceTest, TwinProvesNothingAboutTheProcessBesideWhichItHasRun) {
+  Open(2, FastElection::kOn);
+  RawPeer twin(&cluster_.network, kLeader + 10);
+  cluster_.Drive(&twin);
+  const auto greet = [&] {
+    twin.Dial(2);
+    cluster_.RunFor(1);
+    Hello hello = twin.MakeHello(2);
+    hello.node_id = kLeader;
+    hello.features |= kFeatureElections;
+    twin.SendHello(hello);
+    cluster_.RunFor(5);
+  };
+  greet();
+  ASSERT_EQ(twin.closed, CloseReason::kDuplicateNode);
+  Reset();
+  cluster_.network.DropPackets(FakeAddress(kLeader), FakeAddress(2),
+                               cluster_.network.now_ns() + 10000 * kMs);
+  greet();
+  EXPECT_EQ(twin.Find(FrameType::kHello), nullptr);
+  EXPECT_EQ(After(700), Events{"silent"});
+  EXPECT_NE(twin.Find(FrameType::kHello), nullptr);
+  cluster_.Forget(&twin);
 }
 
 TEST_F(EvidenceTest, NodeWithoutTheOptionGetsNoEvidence) {

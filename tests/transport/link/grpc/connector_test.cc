@@ -155,7 +155,7 @@ TEST_F(ConnectorTest, ErrorNamesLastAddressIfAllRefuse) {
   EXPECT_TRUE(connector_->AllRefused());
 }
 
-TEST_F(ConnectorTest, RefusalCountsOnlyWhereTheNameHasLastAccepted) {
+TEST_F(ConnectorTest, RefusalCountsOnlyWhereTheProcessWasReached) {
   auto server = std::make_unique<Server>("127.0.0.2", 0);
   const uint16_t port = server->port();
   const auto dial_at = [&](const std::string& ip) {
@@ -165,6 +165,12 @@ TEST_F(ConnectorTest, RefusalCountsOnlyWhereTheNameHasLastAccepted) {
   };
   dial_at("127.0.0.2");
   ASSERT_TRUE(Await(Connector::State::kConnected));
+  resolver_.OnAccepted({"moving.test", port}, "127.0.0.2");
+  {
+    const Server stranger("127.0.0.3", port);
+    dial_at("127.0.0.3");
+    ASSERT_TRUE(Await(Connector::State::kConnected));
+  }
   dial_at("127.0.0.3");
   ASSERT_TRUE(Await(Connector::State::kFailed));
   EXPECT_FALSE(connector_->AllRefused());
