@@ -26,10 +26,22 @@ constexpr int64_t kReportRetryNs = 5 * kMs;
 // --- Events ---
 
 void Elections::OnFinding(NodeId node, const Finding& finding) {
-  shared_->voter.OnFinding(node, finding);
+  LocalVoter& voter = shared_->voter;
+  // A Raft can resume its term in a new process, whose messages must not overtake the losses.
+  if (finding.evidence == Evidence::kHeard && voter.IsAbsent(node) &&
+      voter.AbsenceOf(node, finding.incarnation) == nullptr) {
+    PassLosses(voter.TakeAllLosses(now_ns()));
+  }
+  voter.OnFinding(node, finding);
   WakeForVoter();
-  StartSweep();
+  NoteChange(node, /*relinked=*/false);
   shared_->handler->OnEvidence(node, finding.evidence, finding.incarnation);
+}
+
+void Elections::PassLosses(const std::vector<LeaderLoss>& losses) const {
+  for (const LeaderLoss& loss : losses) {
+    if (shared_->turn->members().Votes(loss.group)) shared_->handler->OnLeaderLost(loss);
+  }
 }
 
 void Elections::OnUnwatched(NodeId node, uint64_t incarnation) {
@@ -42,6 +54,8 @@ void Elections::OnReport(NodeId from, const VoterReport& report) {
   const auto found = vacancies_.find(report.group);
   if (found == vacancies_.end() || !found->second.is_open()) return;
   Vacancy& vacancy = found->second;
+  // Another node would never get the withdrawal of a response.
+  if (!absl::c_linear_search(vacancy.succession.lost().voters, from)) return;
   const int64_t until_ns = ValidUntilNs(from);
   const bool is_first = vacancy.succession.OnReport(from, report, now_ns(), until_ns);
   const bool asks = until_ns == kNever ? report.asks : is_first;
@@ -52,11 +66,7 @@ void Elections::OnReport(NodeId from, const VoterReport& report) {
   Schedule(&vacancy, now_ns());
 }
 
-void Elections::OnLinksChanged(NodeId node) {
-  if (vacancies_.empty()) return;
-  relinked_.insert(node);
-  StartSweep();
-}
+void Elections::OnLinksChanged(NodeId node) { NoteChange(node, /*relinked=*/true); }
 
 void Elections::OnVotersChanged(GroupId group) {
   const auto found = vacancies_.find(group);
@@ -126,16 +136,20 @@ bool Elections::AllVotersTakePart(const LostLeader& lost, Absence* absence) cons
 
 void Elections::Open(LostLeader lost, std::shared_ptr<Absence> absence) {
   const NodeId self = shared_->turn->options().node_id;
-  if (!absl::c_linear_search(lost.voters, self) || !AllVotersTakePart(lost, absence.get())) return;
+  if (!absl::c_linear_search(lost.voters, self)) return;
   if (shared_->turn->HasBug(PlantedBug::kOneVoterSuffices)) lost.voters = {self};
   const GroupId group = lost.group;
   auto found = vacancies_.find(group);
   if (found != vacancies_.end() && found->second.is_open() && found->second.absence == absence &&
       found->second.succession.lost().term == lost.term) {
+    // Only nodes that vote no more get this withdrawal, because the new report replaces it.
+    Withdraw(&found->second);
+    found->second.withdrawn = false;
     found->second.succession.Update(std::move(lost));
   } else {
     const Finding finding = absence->finding;
-    const bool logs = !std::exchange(absence->logged, true);
+    const bool logs =
+        AllVotersTakePart(lost, absence.get()) && !std::exchange(absence->logged, true);
     if (logs) {
       Log(LogLevel::kWarning,
           absl::StrCat("group ", group, " has lost its leader, node ",
@@ -174,11 +188,9 @@ void Elections::Count(const Vacancy& vacancy, NodeId leader, uint64_t term) {
 
 void Elections::Tick() {
   // The commands of the handler run later, so they cannot change anything during a Tick.
-  for (const LeaderLoss& loss : shared_->voter.TakeLosses(now_ns())) {
-    if (shared_->turn->members().Votes(loss.group)) shared_->handler->OnLeaderLost(loss);
-  }
+  PassLosses(shared_->voter.TakeLosses(now_ns()));
   WakeForVoter();
-  if (sweep_.has_value()) Sweep();
+  Sweep();
   for (int i = 0; i < kAdvancesMax && !due_.empty() && due_.begin()->first <= now_ns(); ++i) {
     Vacancy& vacancy = vacancies_.at(due_.begin()->second);
     due_.erase(due_.begin());
@@ -196,6 +208,7 @@ void Elections::Advance(Vacancy* vacancy) {
     if (now_ns() >= vacancy->since_ns + kVacantNsMax) Erase(succession.lost().group);
     return;
   }
+  if (!AllVotersTakePart(succession.lost(), vacancy->absence.get())) return;
   const bool had_campaigned = succession.campaigned();
   const int64_t campaign_ns =
       succession.CampaignNs(now_ns(), vacancy->absence->groups, [this](NodeId voter) {
@@ -205,7 +218,7 @@ void Elections::Advance(Vacancy* vacancy) {
   if (succession.campaigned() != had_campaigned) Broadcast(*vacancy);
   Schedule(vacancy, RepeatReport(vacancy));
   if (now_ns() < campaign_ns) return Schedule(vacancy, campaign_ns);
-  if (AllVotersTakePart(succession.lost(), vacancy->absence.get())) Campaign(vacancy);
+  Campaign(vacancy);
 }
 
 void Elections::Campaign(Vacancy* vacancy) {
@@ -224,31 +237,41 @@ void Elections::Withdraw(Vacancy* vacancy) {
   Schedule(vacancy, vacancy->since_ns + kVacantNsMax);
 }
 
-void Elections::StartSweep() {
+void Elections::NoteChange(NodeId node, bool relinked) {
   if (vacancies_.empty()) return;
-  sweep_ = 0;
+  changes_[node] |= relinked;
   shared_->turn->WakeAt(now_ns());
 }
 
 void Elections::Sweep() {
-  auto next = vacancies_.lower_bound(*sweep_);
+  if (swept_changes_.empty()) {
+    if (changes_.empty()) return;
+    swept_changes_.swap(changes_);
+    next_swept_ = 0;
+  }
+  auto next = vacancies_.lower_bound(next_swept_);
   for (int i = 0; i < kAdvancesMax && next != vacancies_.end(); ++i, ++next) {
-    Vacancy& vacancy = next->second;
-    if (vacancy.withdrawn) continue;
-    Schedule(&vacancy, now_ns());
-    for (const NodeId voter : vacancy.succession.lost().voters) {
-      if (relinked_.count(voter) == 0) continue;
-      vacancy.succession.ForgetReport(voter);
-      Enqueue(vacancy, voter);
-      StartRepeating(&vacancy);
-    }
+    if (!next->second.withdrawn) ApplyChanges(&next->second);
   }
   if (next == vacancies_.end()) {
-    relinked_.clear();
-    return sweep_.reset();
+    swept_changes_.clear();
+  } else {
+    next_swept_ = next->first;
   }
-  sweep_ = next->first;
-  shared_->turn->WakeAt(now_ns());
+  if (!swept_changes_.empty() || !changes_.empty()) shared_->turn->WakeAt(now_ns());
+}
+
+void Elections::ApplyChanges(Vacancy* vacancy) {
+  if (!vacancy->is_open()) return Withdraw(vacancy);
+  for (const NodeId voter : vacancy->succession.lost().voters) {
+    const auto change = swept_changes_.find(voter);
+    if (change == swept_changes_.end()) continue;
+    Schedule(vacancy, now_ns());
+    if (!change->second) continue;
+    vacancy->succession.ForgetReport(voter);
+    Enqueue(*vacancy, voter);
+    StartRepeating(vacancy);
+  }
 }
 
 void Elections::Schedule(Vacancy* vacancy, int64_t due_ns) {

@@ -7,9 +7,9 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <optional>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "absl/container/btree_map.h"
 #include "base/clock.h"
@@ -72,6 +72,7 @@ class Elections {
     int64_t repeats_end_ns = 0;
   };
 
+  void PassLosses(const std::vector<LeaderLoss>& losses) const;
   // Reports to the other voters that this one has lost its leader.
   void Open(LostLeader lost, std::shared_ptr<Absence> absence);
   // Returns false, and logs why, if a voter is known to lack the option. Its Raft may rely on the
@@ -81,10 +82,11 @@ class Elections {
   void Advance(Vacancy* vacancy);
   void Campaign(Vacancy* vacancy);
   void Withdraw(Vacancy* vacancy);
-  // Makes Sweep look at all vacancies.
-  void StartSweep();
-  // Applies new evidence and changes of links to the next vacancies from `sweep_` on.
+  // Records new evidence about `node`, or a change of its links, for the next sweep.
+  void NoteChange(NodeId node, bool relinked);
+  // Applies such changes to the next vacancies.
   void Sweep();
+  void ApplyChanges(Vacancy* vacancy);
   // Queue the report of this voter for all others, or for one of them.
   void Broadcast(const Vacancy& vacancy);
   void Enqueue(const Vacancy& vacancy, NodeId voter);
@@ -110,8 +112,11 @@ class Elections {
   std::map<GroupId, Vacancy> vacancies_;
   std::set<std::pair<int64_t, GroupId>> due_;  // When each vacancy must advance.
   std::map<NodeId, absl::btree_map<GroupId, VoterReport>> unsent_;  // By receiver.
-  std::optional<GroupId> sweep_;
-  std::set<NodeId> relinked_;  // The nodes with which the sweep exchanges reports again.
+  // The nodes that have changed, and whether their links have: for the next sweep, and for this
+  // one.
+  std::map<NodeId, bool> changes_;
+  std::map<NodeId, bool> swept_changes_;
+  GroupId next_swept_ = 0;
   ElectionStatus status_;
 };
 

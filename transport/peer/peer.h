@@ -100,7 +100,10 @@ class Peer {
   // Returns the message_bytes_max for a HELLO to the peer.
   uint32_t ReceiveBytesMax() { return receiver_.limit().bytes(); }
   // Decides about `link` after it has waited long enough. Does not return kWait.
-  Session::Verdict OnWaitEnded(const Session* link) { return links_.OnWaitEnded(link); }
+  Session::Verdict OnWaitEnded(const Session* link) {
+    // While the link waits for evidence, a PONG of the old process can still refuse it.
+    return AwaitsEvidence(link) ? Session::Verdict::kAccept : links_.OnWaitEnded(link);
+  }
   // Closes the links that `link` replaces. Their ends must be reported before Attach.
   void CloseReplacedBy(Session* link);
   // Adds a link whose handshake is complete.

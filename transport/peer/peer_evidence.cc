@@ -67,7 +67,8 @@ std::optional<int64_t> Peer::VoterRoundTripNs() const {
 }
 
 bool Peer::SendReports(absl::Span<const VoterReport> reports) {
-  Session* const link = choice_.link();
+  // Reports must arrive in order, so they do not follow the messages from link to link.
+  Session* const link = grpc_link() != nullptr ? grpc_link() : links_.link(LinkKind::kRdma);
   if (link == nullptr) return false;
   MarkBusy();
   return link->frames().SendControl(FrameType::kControl, EncodeVoterReports(reports));

@@ -60,6 +60,15 @@ std::vector<LeaderLoss> LocalVoter::TakeLosses(int64_t now_ns) {
   return losses;
 }
 
+std::vector<LeaderLoss> LocalVoter::TakeAllLosses(int64_t now_ns) {
+  std::vector<LeaderLoss> losses;
+  while (DueNs() <= now_ns) {
+    const std::vector<LeaderLoss> more = TakeLosses(now_ns);
+    losses.insert(losses.end(), more.begin(), more.end());
+  }
+  return losses;
+}
+
 void LocalVoter::ContinueSearch(std::vector<LeaderLoss>* losses) {
   Search& search = searches_.front();
   const auto found = by_leader_.lower_bound(search.next);

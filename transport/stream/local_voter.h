@@ -51,6 +51,8 @@ class LocalVoter {
 
   // Returns losses that are new, or whose repetition is due.
   std::vector<LeaderLoss> TakeLosses(int64_t now_ns);
+  // Returns all losses that are due, however many there are.
+  std::vector<LeaderLoss> TakeAllLosses(int64_t now_ns);
   // Returns when TakeLosses must be called.
   int64_t DueNs() const;
 

@@ -29,6 +29,7 @@ class ElectionCluster : public ::testing::Test {
     void OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation) override {
       if (node != kLeader) return;
       events.emplace_back(EvidenceName(evidence));
+      if (evidence == Evidence::kHeard) losses_before_heard = losses.size();
       if (evidence != Evidence::kHeard) lost_incarnation = incarnation;
     }
     void OnCampaign(GroupId group, uint64_t term) override { campaigns.push_back(group); }
@@ -41,6 +42,7 @@ class ElectionCluster : public ::testing::Test {
     uint64_t lost_incarnation = 0;
     std::vector<GroupId> campaigns;
     std::vector<LeaderLoss> losses;
+    size_t losses_before_heard = 0;
   };
 
   // Starts the nodes 1 to `count`, and lets them connect.

@@ -59,6 +59,25 @@ TEST_F(ElectionsTest, VoterWithAnOldConfigurationDoesNotDeposeALeaderWithItsQuor
   EXPECT_EQ(Candidates(3000), Nodes{});
 }
 
+TEST_F(ElectionsTest, VoterLeavesNoReportAtANodeThatIsNotAmongItsVoters) {
+  Open(4, FastElection::kOn);
+  for (const NodeId id : {2, 3, 4}) Stall(id, true);
+  cluster_.RunFor(700);
+  Report(3);
+  Report(2);
+  cluster_.RunFor(10);
+  LostLeader lost = LostAt(3);
+  lost.voters = {1, 3, 4};
+  Report(3, lost);
+  cluster_.RunFor(10);
+  Report(2);
+  cluster_.RunFor(10);
+  Stall(3, false);
+  cluster_.RunFor(10);
+  Report(4);
+  EXPECT_EQ(Candidates(1000), Nodes{});
+}
+
 TEST_F(ElectionsTest, ReportLastsAsLongAsItsEvidence) {
   Open(3, FastElection::kOn);
   const auto cut = [&](NodeId id) {

@@ -171,6 +171,33 @@ TEST_F(MembersTest, NewProcessOfTheLostLeaderCanLead) {
   EXPECT_EQ(Losses(2, 700).size(), 1u);
 }
 
+TEST_F(MembersTest, AllLossesPrecedeTheNewProcessOfTheLeader) {
+  constexpr GroupId kGroups = 30000;
+  OpenGroups(FastElection::kOn, kGroups);
+  nodes_[kLeader]->Kill();
+  Start(kLeader, FastElection::kOn);
+  cluster_.RunFor(100);
+  EXPECT_EQ(voters_[2].losses_before_heard, kGroups);
+}
+
+TEST_F(MembersTest, LossCountsWhenTheLastVoterGetsTheOption) {
+  Open(5, FastElection::kDirect);
+  const auto restart = [&](FastElection mode) {
+    nodes_[5]->Kill();
+    Start(5, mode);
+  };
+  restart(FastElection::kOff);
+  nodes_[kLeader]->Kill();
+  cluster_.RunFor(100);
+  for (const NodeId id : {2, 3, 4}) {
+    nodes_[id]->node()->ReportLostLeader(
+        {0, kLeader, voters_[id].lost_incarnation, kTerm, kTerm, 100, ids_});
+  }
+  EXPECT_EQ(Candidates(1000), Nodes{});
+  restart(FastElection::kDirect);
+  EXPECT_EQ(Candidates(100), Nodes{2});
+}
+
 // Counts the reports that nodes send.
 class ReportCounter : public FakeFaults {
  public:
