@@ -73,7 +73,10 @@ void Log(LogLevel level, absl::string_view text) {
 LogScope::LogScope(uint64_t node, const LogSink* sink, const std::string* name)
     : node_before_(std::exchange(current_node, node)),
       sink_before_(std::exchange(current_sink, sink)),
-      name_before_(std::exchange(current_name, name)) {}
+      name_before_(current_name) {
+  // A sink that passes a line on opens another scope for the same node.
+  if (name != nullptr || node != node_before_) current_name = name;
+}
 
 LogScope::~LogScope() {
   current_node = node_before_;
