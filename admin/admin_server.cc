@@ -82,7 +82,7 @@ class AdminServer::Impl {
   Impl(Transport* transport, const TransportStatus& status, const AdminOptions& options,
        std::unique_ptr<Permissions> permissions)
       : node_(status.node),
-        log_sink_(ClusterLogSink(status.node, status.cluster_id, nullptr)),
+        log_sink_(WithOwnName(ClusterLogSink(status.node, status.cluster_id, nullptr))),
         options_(options),
         permissions_(std::move(permissions)),
         exchange_(transport),
@@ -160,6 +160,16 @@ class AdminServer::Impl {
   }
 
  private:
+  // Returns a sink that passes each line to `sink`, with the name of this node.
+  LogSink WithOwnName(LogSink sink) const {
+    return [this, sink = std::move(sink)](const LogLine& line) {
+      const SharedSnapshot newest = poller_.newest();
+      const std::string name = newest == nullptr ? "" : newest->list.node().name();
+      const LogScope scope(line.node, &sink, &name);
+      Log(line.level, line.text);
+    };
+  }
+
   // gRPC can enable the health service only for the whole process, in which several servers can
   // start at the same time.
   static std::unique_ptr<grpc::Server> StartWithHealth(grpc::ServerBuilder* builder) {

@@ -2,12 +2,12 @@
 
 #include <grpc/grpc_security_constants.h>
 
-#include <algorithm>
 #include <memory>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "admin/device_counters.h"
+#include "admin/members.h"
 #include "admin/metrics.h"
 #include "admin/stream_proto.h"
 #include "admin/watch_call.h"
@@ -55,17 +55,6 @@ grpc::ServerUnaryReactor* FinishWith(grpc::CallbackServerContext* context,
   return reactor;
 }
 
-grpc::Status NoSuchPeer(uint64_t node) {
-  return grpc::Status(grpc::StatusCode::NOT_FOUND, absl::StrCat("node ", node, " is not a peer"));
-}
-
-const Stream* FindStream(const Snapshot& snapshot, uint64_t node) {
-  const auto& streams = snapshot.list.streams();
-  const auto stream = std::find_if(streams.begin(), streams.end(),
-                                   [node](const Stream& each) { return each.node() == node; });
-  return stream == streams.end() ? nullptr : &*stream;
-}
-
 }  // namespace
 
 AdminService::AdminService(NodeId node, const LogSink* log_sink, const Permissions* permissions,
@@ -80,6 +69,20 @@ AdminService::AdminService(NodeId node, const LogSink* log_sink, const Permissio
 void AdminService::WriteLog(LogLevel level, const std::string& text) const {
   const LogScope scope(node_, log_sink_);
   Log(level, text);
+}
+
+std::string AdminService::NodeName(NodeId node) const {
+  const SharedSnapshot newest = poller_->newest();
+  return newest == nullptr ? absl::StrCat(node) : NameIn(newest->list, node);
+}
+
+grpc::Status AdminService::NoSuchPeer(NodeId node) const {
+  return grpc::Status(grpc::StatusCode::NOT_FOUND,
+                      absl::StrCat("node ", NodeName(node), " is not a peer"));
+}
+
+grpc::Status AdminService::ResultFor(NodeId node, const absl::Status& status) const {
+  return absl::IsNotFound(status) ? NoSuchPeer(node) : ToGrpc(status);
 }
 
 grpc::Status AdminService::Check(const grpc::CallbackServerContext& context, Rule rule,
@@ -126,8 +129,8 @@ grpc::ServerUnaryReactor* AdminService::GetStream(grpc::CallbackServerContext* c
                                                   Stream* response) {
   const grpc::Status status = Check(*context, &Permissions::MayRead, "GetStream");
   if (!status.ok()) return FinishWith(context, status);
-  return Respond(context, [response, node = request->node()](const Snapshot& snapshot) {
-    const Stream* const stream = FindStream(snapshot, node);
+  return Respond(context, [this, response, node = request->node()](const Snapshot& snapshot) {
+    const Stream* const stream = StreamTo(snapshot.list, node);
     if (stream == nullptr) return NoSuchPeer(node);
     *response = *stream;
     return grpc::Status::OK;
@@ -160,11 +163,11 @@ grpc::ServerUnaryReactor* AdminService::DiagnoseStream(grpc::CallbackServerConte
   if (!status.ok()) return FinishWith(context, status);
   if (request->measure()) {
     const absl::Status started = changes_.measure(request->node());
-    if (!started.ok()) return FinishWith(context, ToGrpc(started));
+    if (!started.ok()) return FinishWith(context, ResultFor(request->node(), started));
   }
   AddDeviceCounters("", response);
-  return Respond(context, [response, node = request->node()](const Snapshot& snapshot) {
-    const Stream* const stream = FindStream(snapshot, node);
+  return Respond(context, [this, response, node = request->node()](const Snapshot& snapshot) {
+    const Stream* const stream = StreamTo(snapshot.list, node);
     if (stream == nullptr) return NoSuchPeer(node);
     *response->mutable_node() = snapshot.list.node();
     *response->mutable_stream() = *stream;
@@ -186,11 +189,12 @@ grpc::Status AdminService::PinTo(const grpc::CallbackServerContext& context, Nod
   const absl::Status status = changes_.pin(node, link);
   if (status.ok()) {
     const bool released = link == hawser::LinkKind::kNone;
-    WriteLog(LogLevel::kInfo,
-             absl::StrCat("admin: ", context.peer(), released ? " released" : " pinned", " node ",
-                          node, released ? "" : " to ", released ? "" : LinkKindName(link)));
+    WriteLog(
+        LogLevel::kInfo,
+        absl::StrCat("admin: ", context.peer(), released ? " released" : " pinned", " node ",
+                     NodeName(node), released ? "" : " to ", released ? "" : LinkKindName(link)));
   }
-  return ToGrpc(status);
+  return ResultFor(node, status);
 }
 
 grpc::ServerUnaryReactor* AdminService::PinStream(grpc::CallbackServerContext* context,
@@ -221,10 +225,10 @@ grpc::ServerUnaryReactor* AdminService::DrainStream(grpc::CallbackServerContext*
   if (!status.ok()) return FinishWith(context, status);
   const absl::Status drained = changes_.drain(request->node());
   if (drained.ok()) {
-    WriteLog(LogLevel::kInfo,
-             absl::StrCat("admin: ", context->peer(), " started to drain node ", request->node()));
+    WriteLog(LogLevel::kInfo, absl::StrCat("admin: ", context->peer(), " started to drain node ",
+                                           NodeName(request->node())));
   }
-  return FinishWith(context, ToGrpc(drained));
+  return FinishWith(context, ResultFor(request->node(), drained));
 }
 
 grpc::ServerUnaryReactor* AdminService::ResumeStream(grpc::CallbackServerContext* context,
@@ -232,17 +236,17 @@ grpc::ServerUnaryReactor* AdminService::ResumeStream(grpc::CallbackServerContext
                                                      ResumeStreamResponse* /*response*/) {
   const grpc::Status status = Check(*context, &Permissions::MayChange, "ResumeStream");
   if (!status.ok()) return FinishWith(context, status);
-  return Respond(
-      context, [this, caller = context->peer(), node = request->node()](const Snapshot& snapshot) {
-        const Stream* const stream = FindStream(snapshot, node);
-        if (stream == nullptr) return NoSuchPeer(node);
-        const absl::Status updated =
-            changes_.update(node, {stream->addresses().begin(), stream->addresses().end()});
-        if (updated.ok()) {
-          WriteLog(LogLevel::kInfo, absl::StrCat("admin: ", caller, " resumed node ", node));
-        }
-        return ToGrpc(updated);
-      });
+  return Respond(context, [this, caller = context->peer(),
+                           node = request->node()](const Snapshot& snapshot) {
+    const Stream* const stream = StreamTo(snapshot.list, node);
+    if (stream == nullptr) return NoSuchPeer(node);
+    const absl::Status updated =
+        changes_.update(node, {stream->addresses().begin(), stream->addresses().end()});
+    if (updated.ok()) {
+      WriteLog(LogLevel::kInfo, absl::StrCat("admin: ", caller, " resumed node ", NameOf(*stream)));
+    }
+    return ResultFor(node, updated);
+  });
 }
 
 }  // namespace hawser::admin

@@ -79,6 +79,11 @@ class AdminService : public Admin::CallbackService {
   grpc::Status PinTo(const grpc::CallbackServerContext& context, NodeId node,
                      hawser::LinkKind link);
 
+  // Returns the name of `node`, or its id if it has none.
+  std::string NodeName(NodeId node) const;
+  grpc::Status NoSuchPeer(NodeId node) const;
+  // Converts the result of a function in Changes.
+  grpc::Status ResultFor(NodeId node, const absl::Status& status) const;
   // Writes a log line in the name of this node.
   void WriteLog(LogLevel level, const std::string& text) const;
 

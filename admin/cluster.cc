@@ -6,135 +6,132 @@
 #include <vector>
 
 #include "absl/algorithm/container.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "admin/health.h"
+#include "admin/members.h"
 
 namespace hawser::admin {
 namespace {
 
-constexpr char kUp[] = "up";
-constexpr char kDown[] = "down";
-constexpr char kBehind[] = "behind";
-constexpr char kDrained[] = "drained";
+constexpr char kNoVerdict[] = "There is no verdict: the program has not told Hawser its members.";
 // Reports are up to 3 s old when they arrive, and their node notices after 2.5 s that a peer is
 // silent.
 constexpr int64_t kReportDelayMs = 6000;
-
-// Returns the first sentence about a cluster. For each working member, `reach` has the number of
-// working members to which it is connected, including itself.
-std::string VerdictOf(std::vector<uint32_t> reach, uint32_t members, uint32_t needed) {
-  const size_t working = reach.size();
-  const std::string count = absl::StrCat(working, " of ", members, " nodes work");
-  if (working < needed) return absl::StrCat(count, ", and writes need ", needed, ".");
-  if (working == needed) return absl::StrCat(count, ". One more failure stops writes.");
-  // After n failures, one of the n + 1 best connected members is left, and must reach a majority.
-  std::sort(reach.rbegin(), reach.rend());
-  uint32_t spare = 0;
-  while (spare + 1 < working && reach[spare + 1] > needed + spare) ++spare;
-  if (spare == 0) return absl::StrCat(count, ". One more failure can stop writes.");
-  return absl::StrCat(count, ". Writes continue after ", spare, " more failure",
-                      spare == 1 ? "." : "s.");
-}
-
-// Returns the first sentence about a cluster in which the distances of the members `unknown` are
-// not known, so that nobody knows how many failures it survives.
-std::string UnknownVerdictOf(const std::vector<uint64_t>& unknown, uint32_t working,
-                             uint32_t members) {
-  const bool one = unknown.size() == 1;
-  return absl::StrCat(working, " of ", members, " nodes respond, but it is not known how far ",
-                      one ? "node " : "nodes ", absl::StrJoin(unknown, ", "), one ? " is" : " are",
-                      " behind.");
-}
 
 // Returns true if `a` has lasted longer than `b`, or as long and only `a` is known.
 bool IsWorse(const Behind& a, const Behind& b) {
   return a.age_ms() != b.age_ms() ? a.age_ms() > b.age_ms() : b.unknown() && !a.unknown();
 }
 
+// Returns true if `report` describes a time after this node had lost the peer of `stream`.
+bool IsAfterLoss(const NodeReport& report, const Stream& stream) {
+  return report.age_ms() + kReportDelayMs < std::max(stream.down_ms(), stream.silent_ms());
+}
+
+// Returns a Node whose members are the node of `list` and its peers, which all vote.
+Node WithPeersAsMembers(const StreamList& list) {
+  std::map<uint64_t, std::string> names = {{list.node().node(), list.node().name()}};
+  for (const Stream& stream : list.streams()) {
+    if (!stream.provisional()) names[stream.node()] = stream.name();
+  }
+  Node node;
+  VoterSet* const set = node.add_voter_sets();
+  for (const auto& [id, name] : names) {
+    ListedMember* const member = node.add_members();
+    member->set_node(id);
+    member->set_name(name);
+    member->set_votes(true);
+    set->add_voters(id);
+  }
+  return node;
+}
+
 // Builds a Cluster, one member at a time.
 class ClusterBuilder {
  public:
-  ClusterBuilder(const NodeReports& reports, absl::Time now) : reports_(reports), now_(now) {}
-
-  // Adds a member. `stream` is the stream to it, or nullptr for this node.
-  void Add(uint64_t node, int64_t certificate_expires_s, const Stream* stream) {
-    Member member;
-    member.set_node(node);
-    if (stream == nullptr) own_ = node;
-    member.set_certificate_expires_s(certificate_expires_s);
-    const auto report = reports_.find(node);
-    if (report != reports_.end()) *member.mutable_report() = report->second;
-    AddLeadersView(&member);
-    SetState(stream, &member);
-    members_.push_back(std::move(member));
+  // `listed` has the members.
+  ClusterBuilder(const StreamList& list, const Node& listed, const NodeReports& reports,
+                 absl::Time now)
+      : list_(list), listed_(listed), own_(list.node().node()), now_(now) {
+    for (const auto& [node, report] : reports) {
+      // A node that was removed may not know it, and may still think that it leads.
+      const bool counts =
+          !KnowsMembers(list.node()) || node == own_ || FindListed(listed, node) != nullptr;
+      if (counts) reports_.emplace(node, report);
+    }
   }
 
-  Cluster Build() {
-    std::sort(members_.begin(), members_.end(),
-              [](const Member& a, const Member& b) { return a.node() < b.node(); });
-    Cluster cluster;
-    cluster.set_needed(static_cast<uint32_t>(members_.size() / 2 + 1));
-    cluster.set_working(static_cast<uint32_t>(
-        std::count_if(members_.begin(), members_.end(),
-                      [](const Member& member) { return member.state() == kUp; })));
-    cluster.set_healthy(cluster.working() >= cluster.needed());
-    const auto members = static_cast<uint32_t>(members_.size());
-    const std::string verdict = VerdictOf(FindReach(), members, cluster.needed());
-    const std::vector<uint64_t> unknown = MarkUnknownDistances();
-    // The verdict about a cluster that has lost all of its spare members is bad news in any case.
-    const bool is_bad = cluster.working() < members && cluster.working() <= cluster.needed();
-    cluster.add_findings(unknown.empty() || is_bad
-                             ? verdict
-                             : UnknownVerdictOf(unknown, cluster.working(), members));
-    for (Member& member : members_) {
-      AddSlowLeader(cluster.needed(), &member);
-      if (!member.problem().empty()) {
-        cluster.set_healthy(false);
-        cluster.add_findings(absl::StrCat("Node ", member.node(), " ", member.problem(), "."));
-      }
+  Cluster Build() && {
+    for (const ListedMember& member : listed_.members()) Add(member);
+    FindCuts();
+    MarkUnknownDistances();
+    const Verdict verdict = VerdictOf(cluster_, listed_.voter_sets());
+    const bool known = KnowsMembers(list_.node());
+    cluster_.set_voters(known ? verdict.voters : 0);
+    cluster_.set_summary(known ? verdict.text : kNoVerdict);
+    cluster_.set_working(verdict.working);
+    cluster_.set_needed(verdict.needed);
+    cluster_.set_healthy(verdict.working >= verdict.needed);
+    cluster_.add_findings(verdict.text);
+    for (Member& member : *cluster_.mutable_members()) {
+      AddSlowLeader(verdict.needed, &member);
+      if (member.state() == kMemberUnknown && !member.non_voter()) cluster_.set_healthy(false);
+      if (member.problem().empty()) continue;
+      cluster_.set_healthy(false);
+      cluster_.add_findings(absl::StrCat("Node ", NameOf(member), " ", member.problem(), "."));
     }
-    AddCertificate(&cluster);
-    for (Member& member : members_) *cluster.add_members() = std::move(member);
-    return cluster;
+    AddCertificate();
+    return std::move(cluster_);
   }
 
  private:
-  // Returns true if `from` reports that it has lost `to`, and `to` does not report the opposite.
-  static bool HasLost(const Member& from, const Member& to) {
-    return absl::c_linear_search(from.report().disconnected(), to.node()) &&
-           !absl::c_linear_search(to.report().connected(), from.node());
+  void Add(const ListedMember& listed) {
+    Member* const member = cluster_.add_members();
+    member->set_node(listed.node());
+    member->set_name(listed.name());
+    member->set_non_voter(!listed.votes());
+    const auto report = reports_.find(listed.node());
+    if (report != reports_.end()) *member->mutable_report() = report->second;
+    AddLeadersView(member);
+    if (listed.node() == own_) {
+      member->set_certificate_expires_s(list_.node().certificate_expires_s());
+      return SetProgress(member);
+    }
+    const Stream* const stream = StreamTo(list_, listed.node());
+    if (stream == nullptr) return SetReportedState(nullptr, member);
+    for (const Link& link : stream->links()) {
+      if (link.certificate_expires_s() == 0) continue;
+      member->set_certificate_expires_s(link.certificate_expires_s());
+    }
+    if (Responds(*stream)) return SetProgress(member);
+    // This node does not dial a provisional peer, so the lack of a connection proves nothing.
+    if (stream->provisional()) return SetReportedState(stream, member);
+    SetLostState(*stream, member);
   }
 
-  // Returns the argument `reach` of VerdictOf. Sets a problem if two other members that work have
-  // lost each other.
-  std::vector<uint32_t> FindReach() {
-    std::vector<uint32_t> reach;
-    for (Member& member : members_) {
-      if (member.state() != kUp) continue;
-      reach.push_back(0);
-      for (const Member& other : members_) {
-        if (other.state() != kUp) continue;
-        if (!HasLost(member, other) && !HasLost(other, member)) ++reach.back();
-        if (HasLost(member, other) && HasLost(other, member) && member.node() != own_ &&
-            other.node() != own_ && member.problem().empty()) {
-          member.set_problem(absl::StrCat("is not connected to node ", other.node()));
+  // Sets a problem if two other members that work have lost each other.
+  void FindCuts() {
+    const auto is_other = [this](const Member& member) {
+      return member.state() == kMemberUp && member.node() != own_;
+    };
+    for (Member& member : *cluster_.mutable_members()) {
+      for (const Member& other : cluster_.members()) {
+        if (is_other(member) && is_other(other) && member.problem().empty() &&
+            HasLost(member, other) && HasLost(other, member)) {
+          member.set_problem(absl::StrCat("is not connected to node ", NameOf(other)));
         }
       }
     }
-    return reach;
   }
 
-  // Marks and returns the members that respond and do not lead, and whose distance no leader knows.
-  std::vector<uint64_t> MarkUnknownDistances() {
-    std::vector<uint64_t> unknown;
-    for (Member& member : members_) {
-      const bool follows = member.state() == kUp && !member.report().leads() && members_.size() > 1;
-      if (!follows || (member.has_behind() && !member.behind().unknown())) continue;
-      member.mutable_behind()->set_unknown(true);
-      unknown.push_back(member.node());
+  // Marks the members that respond and do not lead, and whose distance no leader knows.
+  void MarkUnknownDistances() {
+    if (cluster_.members_size() == 1) return;
+    for (Member& member : *cluster_.mutable_members()) {
+      const bool follows = member.state() == kMemberUp && !member.report().leads();
+      if (follows && !member.has_behind()) member.mutable_behind()->set_unknown(true);
     }
-    return unknown;
   }
 
   // Sets how far the member is behind. If there are several leaders, the worst view counts.
@@ -156,27 +153,46 @@ class ClusterBuilder {
 
   // Returns true if another node was connected to the peer after this node had lost it.
   bool IsConnectedToOthers(const Stream& stream) const {
-    const int64_t lost_ms = std::max(stream.down_ms(), stream.silent_ms());
-    return std::any_of(reports_.begin(), reports_.end(), [&](const auto& entry) {
-      const auto& connected = entry.second.connected();
-      return entry.first != stream.node() && entry.second.age_ms() + kReportDelayMs < lost_ms &&
-             std::find(connected.begin(), connected.end(), stream.node()) != connected.end();
+    return absl::c_any_of(reports_, [&](const auto& entry) {
+      return entry.first != stream.node() && IsAfterLoss(entry.second, stream) &&
+             absl::c_linear_search(entry.second.connected(), stream.node());
     });
   }
 
-  // `stream` is nullptr for this node.
-  void SetState(const Stream* stream, Member* member) const {
-    if (stream == nullptr || Responds(*stream)) return SetProgress(member);
-    const std::string down = DownText(*stream);
-    const std::string drained = DrainText(*stream);
-    if (IsConnectedToOthers(*stream)) {
+  // Sets the state of a member that is a peer, and does not respond.
+  void SetLostState(const Stream& stream, Member* member) const {
+    const std::string down = DownText(stream);
+    const std::string drained = DrainText(stream);
+    if (IsConnectedToOthers(stream)) {
       SetProgress(member);
       if (!drained.empty()) member->set_problem(drained);
       if (down.empty() || !member->problem().empty()) return;
       return member->set_problem(absl::StrCat("works for other nodes, but here it ", down));
     }
     member->set_problem(down.empty() ? drained : down);
-    member->set_state(down.empty() ? kDrained : kDown);
+    SetAbsent(down.empty() ? kMemberDrained : kMemberDown, member);
+  }
+
+  // Sets the state of a member that is no peer from the reports of the others. `lost` is the
+  // stream to it if that has no connection, or nullptr if there is no stream.
+  void SetReportedState(const Stream* lost, Member* member) const {
+    uint64_t misses = 0;  // A node that has no connection to the member.
+    for (const auto& [node, report] : reports_) {
+      // A node can have failed together with the member, after its last report.
+      const Stream* const stream = StreamTo(list_, node);
+      if (stream != nullptr && !Responds(*stream) && !IsAfterLoss(report, *stream)) continue;
+      const bool connected = absl::c_linear_search(report.connected(), member->node());
+      if (connected && (lost == nullptr || IsAfterLoss(report, *lost))) return SetProgress(member);
+      if (absl::c_linear_search(report.disconnected(), member->node())) misses = node;
+    }
+    if (misses == 0) return SetAbsent(kMemberUnknown, member);
+    member->set_problem(absl::StrCat("is not connected to node ", NameIn(list_, misses)));
+    SetAbsent(kMemberDown, member);
+  }
+
+  // Sets the state of a member that is not known to respond.
+  static void SetAbsent(const char* state, Member* member) {
+    member->set_state(state);
     // The leader still knows how fast the member has responded before it was lost.
     member->clear_delay();
     // The last report of the member may still call it the leader.
@@ -187,23 +203,23 @@ class ClusterBuilder {
 
   // Sets the state of a member that works.
   static void SetProgress(Member* member) {
-    member->set_state(IsBehind(member->behind()) ? kBehind : kUp);
+    member->set_state(IsBehind(member->behind()) ? kMemberBehind : kMemberUp);
     member->set_problem(SlowText(member->behind(), member->delay()));
   }
 
-  static void AddSlowLeader(uint32_t needed, Member* member) {
+  void AddSlowLeader(uint32_t needed, Member* member) const {
     if (!member->report().leads() || !member->problem().empty()) return;
     std::vector<Delay> delays;
     for (const Follower& follower : member->report().followers()) {
-      delays.push_back(follower.delay());
+      if (MayVote(list_.node(), follower.node())) delays.push_back(follower.delay());
     }
     member->set_problem(SlowLeaderText(member->report().application(), delays, needed - 1));
   }
 
   // Adds which certificate expires first.
-  void AddCertificate(Cluster* cluster) const {
+  void AddCertificate() {
     const Member* first = nullptr;
-    for (const Member& member : members_) {
+    for (const Member& member : cluster_.members()) {
       if (member.certificate_expires_s() == 0) continue;
       if (first == nullptr || member.certificate_expires_s() < first->certificate_expires_s()) {
         first = &member;
@@ -211,17 +227,19 @@ class ClusterBuilder {
     }
     if (first == nullptr) return;
     const bool soon = ExpiresSoon(first->certificate_expires_s(), now_);
-    cluster->add_findings(absl::StrCat(
-        "The certificate of node ", first->node(), " ",
+    cluster_.add_findings(absl::StrCat(
+        "The certificate of node ", NameOf(*first), " ",
         ExpiryText(first->certificate_expires_s(), now_), ", before all others.",
         soon ? " Replace it: less than a week is left, which counts as a problem." : ""));
-    if (soon) cluster->set_healthy(false);
+    if (soon) cluster_.set_healthy(false);
   }
 
-  const NodeReports& reports_;
+  const StreamList& list_;
+  const Node& listed_;
+  const uint64_t own_;
   const absl::Time now_;
-  uint64_t own_ = 0;
-  std::vector<Member> members_;
+  NodeReports reports_;
+  Cluster cluster_;
 };
 
 }  // namespace
@@ -244,21 +262,15 @@ NodeReport ReportOf(const StreamList& list) {
 }
 
 Cluster ClusterOf(const StreamList& list, const NodeReports& reports, absl::Time now) {
-  ClusterBuilder builder(reports, now);
-  builder.Add(list.node().node(), list.node().certificate_expires_s(), nullptr);
-  for (const Stream& stream : list.streams()) {
-    if (stream.provisional()) continue;
-    int64_t expires_s = 0;
-    for (const Link& link : stream.links()) {
-      if (link.certificate_expires_s() != 0) expires_s = link.certificate_expires_s();
-    }
-    builder.Add(stream.node(), expires_s, &stream);
-  }
-  return builder.Build();
+  if (KnowsMembers(list.node())) return ClusterBuilder(list, list.node(), reports, now).Build();
+  return ClusterBuilder(list, WithPeersAsMembers(list), reports, now).Build();
 }
 
-bool HasUnknownDistance(const Member& member) {
-  return member.state() == kUp && !member.report().leads() && member.behind().unknown();
+std::string RoleText(const NodeReport& report) {
+  const std::string& text = report.application().text();
+  const bool follows = absl::StartsWith(text, "follower") || absl::StartsWith(text, "candidate");
+  // A node with several groups can have both roles.
+  return report.leads() && follows && !absl::StrContains(text, "lead") ? "" : text;
 }
 
 bool IsFound(const Problem& problem, const Cluster& cluster) {

@@ -5,10 +5,12 @@
 
 #include <cstdint>
 #include <map>
+#include <string>
 
 #include "absl/time/time.h"
 #include "admin/admin.pb.h"
 #include "admin/health.h"
+#include "admin/verdict.h"
 
 namespace hawser::admin {
 
@@ -18,11 +20,13 @@ using NodeReports = std::map<uint64_t, NodeReport>;
 // Returns what the node of `list` reports to its peers, except for its addresses.
 NodeReport ReportOf(const StreamList& list);
 
-// Returns the state of each member, and a verdict. `list` has the streams of this node.
+// Returns the state of each member, and a verdict. `list` has the members and the streams of this
+// node. If it has no members, this node and its peers take their place.
 Cluster ClusterOf(const StreamList& list, const NodeReports& reports, absl::Time now);
 
-// Returns true if `member` responds and does not lead, and no leader knows how far it is behind.
-bool HasUnknownDistance(const Member& member);
+// Returns the status text of the application, unless that is from before the node became the
+// leader.
+std::string RoleText(const NodeReport& report);
 
 // Returns true if `problem` is about the state of a member whose problem `cluster` contains.
 bool IsFound(const Problem& problem, const Cluster& cluster);

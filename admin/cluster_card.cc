@@ -1,13 +1,13 @@
 #include "admin/cluster_card.h"
 
-#include <algorithm>
-
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
 #include "admin/cluster.h"
 #include "admin/html.h"
+#include "admin/members.h"
 
 namespace hawser::admin {
 namespace {
@@ -48,10 +48,12 @@ std::string PageOf(const Member& member, const StreamList& list) {
 std::string NodeCell(const Member& member, const StreamList& list) {
   const bool own = member.node() == list.node().node();
   const std::string page = own ? "" : PageOf(member, list);
-  const std::string name = absl::StrCat("Node ", member.node());
-  return HtmlCell(
-      "", page.empty() ? absl::StrCat("<b>", name, "</b>", own ? "<small>this page</small>" : "")
-                       : absl::StrCat("<b><a href=\"", EscapeHtml(page), "\">", name, "</a></b>"));
+  std::string name = absl::StrCat("Node ", EscapeHtml(NameOf(member)));
+  if (!page.empty()) name = absl::StrCat("<a href=\"", EscapeHtml(page), "\">", name, "</a>");
+  std::vector<absl::string_view> notes;
+  if (own) notes.emplace_back("this page");
+  if (member.non_voter()) notes.emplace_back("no vote");
+  return NameCell("", absl::StrCat("<b>", name, "</b>"), absl::StrJoin(notes, ", "));
 }
 
 std::string RoleCell(const NodeReport& report) {
@@ -60,16 +62,17 @@ std::string RoleCell(const NodeReport& report) {
     absl::StrAppendFormat(&figures, "%s%s %.10g", figures.empty() ? "" : ", ", figure.name(),
                           figure.value());
   }
-  const std::string& text = report.application().text();
+  const std::string text = RoleText(report);
   return Cell("Role", !text.empty() ? text : report.leads() ? "leader" : "-", figures);
 }
 
 // Returns the state of `member`, which has no color if it is neither known to be good nor bad.
 std::string StateBadge(const Member& member) {
-  if (member.problem().empty() && HasUnknownDistance(member)) {
+  if (member.problem().empty() &&
+      (member.state() == kMemberUnknown || HasUnknownDistance(member))) {
     return absl::StrCat("<span class=badge>", EscapeHtml(member.state()), "</span>");
   }
-  return Badge(member.state() == "up" && member.problem().empty(), member.state());
+  return Badge(member.state() == kMemberUp && member.problem().empty(), member.state());
 }
 
 std::string MemberRow(const Member& member, const StreamList& list) {
@@ -90,16 +93,15 @@ std::string Banner(const StreamList& list, const std::vector<Problem>& problems)
   for (const Member& member : cluster.members()) {
     if (member.problem().empty()) continue;
     const std::string name =
-        member.node() == list.node().node() ? "this node" : absl::StrCat("peer ", member.node());
-    absl::StrAppend(&items, "<li>", name, " ", EscapeHtml(member.problem()), "</li>");
+        member.node() == list.node().node() ? "this node" : absl::StrCat("peer ", NameOf(member));
+    absl::StrAppend(&items, "<li>", EscapeHtml(name), " ", EscapeHtml(member.problem()), "</li>");
   }
   for (const Problem& problem : problems) {
     if (IsFound(problem, cluster)) continue;
     absl::StrAppend(&items, "<li>", EscapeHtml(problem.text), "</li>");
   }
-  const std::string verdict = cluster.findings().empty() ? "" : cluster.findings(0);
-  if (items.empty() &&
-      std::any_of(cluster.members().begin(), cluster.members().end(), &HasUnknownDistance)) {
+  const std::string& verdict = cluster.summary();
+  if (items.empty() && !IsCertain(cluster)) {
     return absl::StrCat("<div class=banner id=health><b>", EscapeHtml(verdict),
                         "</b> This node sees no problem.</div>\n");
   }

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "admin/members.h"
 #include "base/units_text.h"
 
 namespace hawser::admin {
@@ -35,8 +36,8 @@ std::string CauseText(const Delay& delay) {
 
 void AddProblemsOf(const Stream& stream, absl::Time now, std::vector<Problem>* problems) {
   // A node that is not a member, such as one that was removed, may leave at any time.
-  if (stream.provisional() && !Responds(stream)) return;
-  const std::string peer = absl::StrCat("peer ", stream.node());
+  if (stream.not_member() || (stream.provisional() && !Responds(stream))) return;
+  const std::string peer = absl::StrCat("peer ", NameOf(stream));
   const auto add = [&](Problem::About about, const std::string& text) {
     if (!text.empty()) problems->push_back({about, stream.node(), absl::StrCat(peer, " ", text)});
   };
@@ -54,6 +55,17 @@ void AddProblemsOf(const Stream& stream, absl::Time now, std::vector<Problem>* p
                            absl::StrCat("the certificate of ", peer, " ",
                                         ExpiryText(link.certificate_expires_s(), now))});
     }
+  }
+}
+
+// Adds the problems of the members about which only the reports of other nodes say something.
+void AddReportedProblems(const StreamList& list, std::vector<Problem>* problems) {
+  for (const Member& member : list.cluster().members()) {
+    if (member.problem().empty() || member.node() == list.node().node()) continue;
+    const Stream* const stream = StreamTo(list, member.node());
+    if (stream != nullptr && (!stream->provisional() || Responds(*stream))) continue;
+    problems->push_back({Problem::About::kMember, member.node(),
+                         absl::StrCat("node ", NameOf(member), " ", member.problem())});
   }
 }
 
@@ -89,7 +101,7 @@ std::string DrainText(const Stream& stream) {
     return absl::StrCat("has drained its stream, and has not been connected for ",
                         AgeText(stream.down_ms()));
   }
-  return absl::StrCat("is drained here; \"hawserctl resume ", stream.node(), "\" ends this");
+  return absl::StrCat("is drained here; \"hawserctl resume ", ArgumentFor(stream), "\" ends this");
 }
 
 bool HasDistance(const Behind& behind) { return !behind.unknown() || behind.entries() > 0; }
@@ -100,8 +112,8 @@ std::string SlowText(const Behind& behind, const Delay& delay) {
   const std::string cause = CauseText(delay);
   if (IsBehind(behind)) {
     return absl::StrCat(
-        "is ", behind.entries(), " entries (", BytesText(behind.bytes()), ") behind for ",
-        AgeText(behind.age_ms()),
+        "is ", behind.entries(), behind.entries() == 1 ? " entry (" : " entries (",
+        BytesText(behind.bytes()), ") behind for ", AgeText(behind.age_ms()),
         behind.group() == 0 ? "" : absl::StrCat(", furthest in group ", behind.group()),
         cause.empty() ? "" : ": ", cause);
   }
@@ -160,8 +172,9 @@ std::vector<Problem> FindProblems(const StreamList& list, absl::Time now) {
   std::vector<Delay> delays;
   for (const Stream& stream : list.streams()) {
     AddProblemsOf(stream, now, &problems);
-    delays.push_back(stream.delay());
+    if (MayVote(list.node(), stream.node())) delays.push_back(stream.delay());
   }
+  AddReportedProblems(list, &problems);
   std::string slow = list.node().leads() ? SlowLeaderText(list.node().application(), delays,
                                                           (delays.size() + 1) / 2)
                                          : "";

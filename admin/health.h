@@ -24,12 +24,14 @@ struct Problem {
 
 // Returns the problems of the node, or nothing if it is healthy:
 // - a peer is not connected or does not respond, unless its stream was drained
+// - a member that is no peer is not connected to the other members
 // - a stream was drained 10 minutes ago, and not resumed
 // - a follower, which can be this node, is behind for 10 s or more, or its disk is slow
 // - the path to a peer loses so many packets that messages are late
 // - this node leads, and its own disk is slow
 // - a stream uses gRPC because RDMA has failed
 // - a certificate has expired or expires within a week
+// If the application has set the members, other peers have no problems.
 std::vector<Problem> FindProblems(const StreamList& list, absl::Time now);
 // Returns the texts of these problems.
 std::vector<std::string> ProblemsOf(const StreamList& list, absl::Time now);

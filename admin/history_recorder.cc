@@ -91,6 +91,7 @@ Sample MakeSample(const TransportStatus& before, const TransportStatus& after,
 
 void HistoryRecorder::Add(const TransportStatus& status, const StreamList& list, int64_t now_ms) {
   AddEvents(status, now_ms);
+  NameEvents(list);
   if (sampled_ms_ != 0 && now_ms < sampled_ms_ + kSampleMs) return;
   if (sampled_ms_ != 0) {
     AddSample(MakeSample(sampled_, status, list, sampled_ms_, now_ms));
@@ -117,6 +118,23 @@ void HistoryRecorder::AddEvents(const TransportStatus& status, int64_t now_ms) {
     }
     events_.push_back(std::move(event));
     if (events_.size() > kEventsMax) events_.pop_front();
+  }
+}
+
+void HistoryRecorder::NameEvents(const StreamList& list) {
+  std::map<uint64_t, std::string> names;
+  for (const Stream& stream : list.streams()) {
+    if (!stream.name().empty()) names[stream.node()] = stream.name();
+  }
+  // The event of a removal needs the name from the list before.
+  std::map<uint64_t, std::string> known = names;
+  known.merge(names_);
+  names_ = std::move(names);
+  if (known.empty()) return;
+  MutexLock lock(&mu_);
+  for (Event& event : events_) {
+    const auto found = known.find(event.node());
+    if (found != known.end()) event.set_name(found->second);
   }
 }
 

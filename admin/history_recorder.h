@@ -5,6 +5,8 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
+#include <string>
 
 #include "admin/admin.pb.h"
 #include "base/mutex.h"
@@ -31,15 +33,18 @@ class HistoryRecorder {
 
  private:
   void AddEvents(const TransportStatus& status, int64_t now_ms);
+  // Gives the events the names of their peers, which can become known after the first events.
+  void NameEvents(const StreamList& list);
   // Returns an equal event of the last minute after which the state of its stream has not changed,
   // or nullptr.
   Event* FindSame(const Event& event) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void AddSample(Sample sample);
 
   // Used only by Add.
-  TransportStatus last_;     // The status of the last call.
-  TransportStatus sampled_;  // The status of the last sample.
-  int64_t sampled_ms_ = 0;   // 0 before the first call.
+  TransportStatus last_;                   // The status of the last call.
+  TransportStatus sampled_;                // The status of the last sample.
+  int64_t sampled_ms_ = 0;                 // 0 before the first call.
+  std::map<uint64_t, std::string> names_;  // Those of the peers in the last call.
 
   mutable Mutex mu_;
   std::deque<Sample> samples_ ABSL_GUARDED_BY(mu_);

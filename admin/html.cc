@@ -26,6 +26,12 @@ std::string Cell(absl::string_view label, absl::string_view text, absl::string_v
                                       EscapeHtml(small), small.empty() ? "" : "</small>"));
 }
 
+std::string NameCell(absl::string_view label, absl::string_view html, absl::string_view small) {
+  return absl::StrCat("<td data-label=\"", EscapeHtml(label), "\"><div class=name>", html,
+                      small.empty() ? "" : absl::StrCat("<small>", EscapeHtml(small), "</small>"),
+                      "</div></td>");
+}
+
 std::string Badge(bool good, absl::string_view text) {
   return absl::StrCat("<span class=\"badge ", good ? "good" : "bad", "\">", EscapeHtml(text),
                       "</span>");

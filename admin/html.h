@@ -19,6 +19,9 @@ std::string EscapeHtml(absl::string_view text);
 std::string Cell(absl::string_view label, absl::string_view text, absl::string_view small = "");
 // Returns a table cell that contains `html`.
 std::string HtmlCell(absl::string_view label, absl::string_view html);
+// Returns a table cell with `html` that names a node. A long name gets several lines. `small` is a
+// further line in a smaller font, or "".
+std::string NameCell(absl::string_view label, absl::string_view html, absl::string_view small = "");
 
 std::string Badge(bool good, absl::string_view text);
 

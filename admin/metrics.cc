@@ -8,6 +8,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "admin/health.h"
+#include "admin/members.h"
 #include "admin/metric_histogram.h"
 #include "transport/election.h"
 #include "transport/ledger.h"
@@ -116,10 +117,14 @@ constexpr FigureOf<Node> kNodeFigures[] = {
 };
 
 constexpr FigureOf<Cluster> kClusterFigures[] = {
-    {"hawser_members", kGauge, nullptr, "The members of the cluster, including this node.",
-     [](const Cluster& cluster, Emit emit) { emit("", cluster.members_size()); }},
+    {"hawser_members", kGauge, nullptr,
+     "The voters. With several sets of voters, those of the set that is closest to the loss of its "
+     "majority. If the program has set no members, this node and its peers.",
+     [](const Cluster& cluster, Emit emit) {
+       emit("", cluster.voters() > 0 ? D(cluster.voters()) : D(cluster.members_size()));
+     }},
     {"hawser_members_working", kGauge, nullptr,
-     "The members that respond and are not behind, as this node sees them.",
+     "Those of these members that respond and are not behind, as this node sees them.",
      [](const Cluster& cluster, Emit emit) { emit("", cluster.working()); }},
     {"hawser_members_needed", kGauge, nullptr, "The members that must work so that Raft can write.",
      [](const Cluster& cluster, Emit emit) { emit("", cluster.needed()); }},
@@ -347,10 +352,25 @@ MetricFamily InfoOf(const Node& node) {
   return family;
 }
 
+MetricFamily MemberInfoOf(const Node& node) {
+  MetricFamily family = Family("hawser_member_info",
+                               "Always 1, for each member that the program has set. A member "
+                               "without a name has its node id as the name.",
+                               kGauge);
+  for (const ListedMember& member : node.members()) {
+    ClientMetric& metric = family.metric.emplace_back();
+    metric.label = {{"node", absl::StrCat(member.node())},
+                    {"name", NameOrId(member.name(), member.node())},
+                    {"votes", member.votes() ? "true" : "false"}};
+    metric.gauge.value = 1;
+  }
+  return family;
+}
+
 }  // namespace
 
 std::vector<MetricFamily> MetricsOf(const StreamList& list) {
-  std::vector<MetricFamily> families = {InfoOf(list.node())};
+  std::vector<MetricFamily> families = {InfoOf(list.node()), MemberInfoOf(list.node())};
   for (const FigureOf<Node>& figure : kNodeFigures) {
     families.push_back(Family(figure.name, figure.help, figure.type));
     Collect(figure, list.node(), {}, &families.back());

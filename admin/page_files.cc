@@ -33,7 +33,7 @@ h2 { font-size: 14px; margin: 0; padding: 12px 16px; border-bottom: 1px solid va
   display: grid; grid-template-columns: minmax(0, 3fr) minmax(0, 2fr); gap: 16px;
   align-items: start;
 }
-.banner { border-radius: 8px; margin-bottom: 16px; padding: 10px 16px; }
+.banner { background: var(--border); border-radius: 8px; margin-bottom: 16px; padding: 10px 16px; }
 .banner ul { margin: 0; padding-left: 18px; }
 .good { color: var(--good); }
 .bad { color: var(--bad); }
@@ -45,6 +45,10 @@ th { color: var(--quiet); font-size: 12px; font-weight: 500; }
 tr + tr td { border-top: 1px solid var(--border); }
 td.number, th.number { text-align: right; }
 td.text { white-space: normal; }
+.name { max-width: 220px; white-space: normal; width: max-content; }
+.name, h1, h2, .banner, td small.bad, #events td.text { overflow-wrap: anywhere; }
+#events .name { max-width: 150px; }
+#events td.text { min-width: 160px; }
 .note { color: var(--quiet); margin: 0; padding: 8px 16px; }
 td small { color: var(--quiet); display: block; }
 td small.bad { color: var(--bad); }

@@ -7,6 +7,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "admin/members.h"
 #include "base/clock.h"
 #include "transport/wire/clean_text.h"
 
@@ -63,8 +64,8 @@ void ReportExchange::Ask(const StreamList& list, int64_t now_ns, absl::Time now)
   if (now_ns < asked_ns_ + kAskEveryNs) return;
   asked_ns_ = now_ns;
   for (const Stream& stream : list.streams()) {
-    if (stream.state() != "up" || stream.provisional() || !stream.drain().empty() ||
-        stream.draining_there()) {
+    const bool member = KnowsMembers(list.node()) ? !stream.not_member() : !stream.provisional();
+    if (stream.state() != "up" || !member || !stream.drain().empty() || stream.draining_there()) {
       continue;
     }
     transport_->Call(

@@ -12,6 +12,7 @@ std::string DescribeAsJson(const TransportStatus& status) {
   StreamList list;
   FillNode(status, list.mutable_node());
   for (const PeerStatus& peer : status.peers) FillStream(peer, list.add_streams());
+  ApplyMembers(&list);
   google::protobuf::util::JsonPrintOptions options;
   options.preserve_proto_field_names = true;
   std::string json;

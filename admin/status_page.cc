@@ -13,6 +13,7 @@
 #include "admin/cluster_card.h"
 #include "admin/health.h"
 #include "admin/html.h"
+#include "admin/members.h"
 #include "admin/metrics.h"
 #include "admin/page_files.h"
 #include "base/units_text.h"
@@ -50,8 +51,10 @@ std::string StreamRow(const Stream& stream, const History& history, int64_t now_
   const ShownState state = ShownStateOf(stream);
   return absl::StrCat(
       "<tr>",
-      HtmlCell("", absl::StrCat("<b><a href=\"/peer/", stream.node(), "\">Peer ", stream.node(),
-                                "</a></b>")),
+      NameCell("",
+               absl::StrCat("<b><a href=\"/peer/", stream.node(), "\">Peer ",
+                            EscapeHtml(NameOf(stream)), "</a></b>"),
+               stream.not_member() ? "not a member" : ""),
       HtmlCell("State", absl::StrCat(Badge(Responds(stream) && !stream.stalled(), state.name),
                                      "<small>", state.age, "</small>")),
       Cell("Link", LinkName(stream.link()),
@@ -88,16 +91,16 @@ std::string EventsCard(const History& history, uint64_t node, int64_t now_ms) {
   for (auto event = history.events().rbegin(); event != history.events().rend(); ++event) {
     if (node != 0 && event->node() != node) continue;
     if (++shown > kEventsShown) break;
-    const std::string peer = event->node() == 0 ? "" : absl::StrCat("peer ", event->node());
+    const std::string peer = event->node() == 0 ? "" : absl::StrCat("peer ", NameOf(*event));
     const std::string count = event->count() > 1 ? absl::StrCat(" (", event->count(), ")") : "";
     absl::StrAppend(&rows, "<tr><td>", ClockText(event->time_ms()),
                     event->last_ms() / 1000 > event->time_ms() / 1000
                         ? absl::StrCat(" to ", ClockText(event->last_ms()))
                         : "",
                     "<small>", AgeText(now_ms - event->last_ms()), " ago</small></td>",
-                    Cell("", peer), "<td>", event->problem() ? "<span class=bad>" : "<span>",
-                    EscapeHtml(event->what()), count, "</span></td><td class=text>",
-                    EscapeHtml(event->why()), "</td></tr>\n");
+                    NameCell("", EscapeHtml(peer)), "<td>",
+                    event->problem() ? "<span class=bad>" : "<span>", EscapeHtml(event->what()),
+                    count, "</span></td><td class=text>", EscapeHtml(event->why()), "</td></tr>\n");
   }
   if (rows.empty()) rows = "<tr><td>Nothing has happened in the last hour.</td></tr>";
   return absl::StrCat(
@@ -120,12 +123,12 @@ std::string GroupsCard(const History& history) {
       rows, "</table></section>\n");
 }
 
-std::string TransfersCard(const Node& node) {
-  if (node.transfers().empty()) return "";
+std::string TransfersCard(const StreamList& list) {
+  if (list.node().transfers().empty()) return "";
   std::string rows;
-  for (const Transfer& transfer : node.transfers()) {
+  for (const Transfer& transfer : list.node().transfers()) {
     absl::StrAppend(&rows, "<tr>", Cell("Name", transfer.name()),
-                    Cell("Peer", absl::StrCat(transfer.node())),
+                    NameCell("Peer", EscapeHtml(NameIn(list, transfer.node()))),
                     Cell("Sent", ProgressText(transfer)),
                     Cell("Received", BytesText(transfer.bytes_received())),
                     Cell("Age", AgeText(transfer.age_ms())), "</tr>");
@@ -145,8 +148,8 @@ HttpResponse Page(const Node& node, const std::string& title, const std::string&
                    "<link rel=stylesheet href=/style.css><link rel=icon href=\"data:,\">"
                    "<script src=/live.js defer></script><title>",
                    EscapeHtml(title), "</title></head>\n<body><header><h1><a href=/>Node ",
-                   node.node(), "</a></h1><span class=quiet>", EscapeHtml(node.cluster_id()), ", ",
-                   EscapeHtml(node.listen_address()),
+                   EscapeHtml(NameOf(node)), "</a></h1><span class=quiet>",
+                   EscapeHtml(node.cluster_id()), ", ", EscapeHtml(node.listen_address()),
                    "</span></header>\n<div class=\"banner bad\" id=lost hidden>This node does not "
                    "respond. The page shows its last state.</div>\n<main>",
                    main, "</main></body></html>\n")};
@@ -155,13 +158,13 @@ HttpResponse Page(const Node& node, const std::string& title, const std::string&
 HttpResponse FrontPage(const StreamList& list, const History& history, absl::Time now) {
   const int64_t now_ms = absl::ToUnixMillis(now);
   const std::vector<Problem> problems = FindProblems(list, now);
-  const std::string title = absl::StrCat(problems.empty() ? "" : "! ", "Node ", list.node().node(),
+  const std::string title = absl::StrCat(problems.empty() ? "" : "! ", "Node ", NameOf(list.node()),
                                          ", ", list.node().cluster_id());
   return Page(
       list.node(), title,
       absl::StrCat(Banner(list, problems), ClusterCard(list), StreamsCard(list, history, now_ms),
                    "<div class=columns><div>", EventsCard(history, 0, now_ms), "</div><div>",
-                   TransfersCard(list.node()), GroupsCard(history), "</div></div>"));
+                   TransfersCard(list), GroupsCard(history), "</div></div>"));
 }
 
 std::string StateCard(const Stream& stream) {
@@ -195,12 +198,15 @@ std::string StateCard(const Stream& stream) {
                          absl::StrCat("of ", BytesText(counts.payload_bytes()), " of payloads")),
                     "</tr>");
   }
+  if (!stream.name().empty()) {
+    absl::StrAppend(&rows, "<tr><td>Node id</td><td>", stream.node(), "</td></tr>");
+  }
   absl::StrAppend(&rows, "<tr><td>Addresses</td><td class=text>",
                   EscapeHtml(stream.addresses().empty() ? "none: the peer connects"
                                                         : absl::StrJoin(stream.addresses(), ", ")),
                   "</td></tr>");
-  return absl::StrCat("<section class=card><h2>Stream to node ", stream.node(), "</h2><table>",
-                      rows, "</table></section>\n");
+  return absl::StrCat("<section class=card><h2>Stream to node ", EscapeHtml(NameOf(stream)),
+                      "</h2><table>", rows, "</table></section>\n");
 }
 
 double ValueOf(const prometheus::ClientMetric& metric, prometheus::MetricType type) {
@@ -238,7 +244,8 @@ HttpResponse PeerPage(absl::string_view node, const StreamList& list, const Hist
   for (const Stream& stream : list.streams()) {
     if (absl::StrCat(stream.node()) != node) continue;
     const int64_t now_ms = absl::ToUnixMillis(now);
-    return Page(list.node(), absl::StrCat("Node ", list.node().node(), " to node ", node),
+    return Page(list.node(),
+                absl::StrCat("Node ", NameOf(list.node()), " to node ", NameOf(stream)),
                 absl::StrCat(Banner(list, FindProblems(list, now)), StateCard(stream),
                              HourCard(history, stream.node(), now_ms),
                              EventsCard(history, stream.node(), now_ms),

@@ -6,6 +6,7 @@
 
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "admin/members.h"
 #include "admin/stream_proto.h"
 #include "base/clock.h"
 #include "base/erase_if.h"
@@ -27,6 +28,14 @@ void CountOutages(const SharedSnapshot& before, const PeerStatus& peer, Stream* 
     if (old.node() != peer.node || old.outages() > peer.outages) continue;
     const uint64_t more = IsIntended(peer.down_reason) ? 0 : peer.outages - old.outages();
     stream->set_failures(old.failures() + more);
+  }
+}
+
+// Lets a peer keep its name when it is no longer a member.
+void KeepNames(const StreamList& before, StreamList* list) {
+  for (Stream& stream : *list->mutable_streams()) {
+    const Stream* const old = StreamTo(before, stream.node());
+    if (old != nullptr) stream.set_name(old->name());
   }
 }
 
@@ -130,6 +139,8 @@ SharedSnapshot StatusPoller::Look(const SharedSnapshot& before) {
                                                    : before->changed[old - keys_.begin()]);
   }
   keys_ = std::move(keys);
+  if (before != nullptr) KeepNames(before->list, &snapshot->list);
+  ApplyMembers(&snapshot->list);
   if (finish_) finish_(&snapshot->list);
   history_.Add(status, snapshot->list, absl::ToUnixMillis(absl::Now()));
   return snapshot;

@@ -1,5 +1,7 @@
 #include "admin/stream_proto.h"
 
+#include <map>
+
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "transport/wire/clean_text.h"
@@ -182,6 +184,20 @@ void FillTransfer(const TransferStatus& from, Transfer* to) {
   to->set_bytes_total(from.bytes_total);
 }
 
+void FillMembers(const TransportStatus& status, Node* node) {
+  for (const GroupMember& from : status.members) {
+    ListedMember* const member = node->add_members();
+    member->set_node(from.node);
+    member->set_name(from.name);
+    member->set_votes(from.votes);
+  }
+  for (const hawser::VoterSet& from : status.voter_sets) {
+    VoterSet* const set = node->add_voter_sets();
+    set->mutable_voters()->Add(from.voters.begin(), from.voters.end());
+    set->set_groups(from.groups);
+  }
+}
+
 }  // namespace
 
 void FillNode(const TransportStatus& status, Node* node) {
@@ -191,6 +207,7 @@ void FillNode(const TransportStatus& status, Node* node) {
   node->set_listen_address(status.listen_address);
   node->set_certificate_expires_s(status.certificate_expires_s);
   node->set_compression_cpu_us(status.compression_cpu_us);
+  FillMembers(status, node);
   FillCounts(
       status.refused, [](int i) { return CloseReasonName(static_cast<CloseReason>(i)); },
       node->mutable_refused());
@@ -273,6 +290,17 @@ void FillStream(const PeerStatus& peer, Stream* stream) {
   compression->set_sent_bytes(peer.compression.sent_bytes);
   compression->set_messages(peer.compression.messages);
   compression->set_messages_plain(peer.compression.messages_plain);
+}
+
+void ApplyMembers(StreamList* list) {
+  std::map<uint64_t, std::string> names;
+  for (const ListedMember& member : list->node().members()) names[member.node()] = member.name();
+  for (Stream& stream : *list->mutable_streams()) {
+    const auto found = names.find(stream.node());
+    if (found != names.end()) stream.set_name(found->second);
+    stream.set_not_member(found == names.end() && !list->node().voter_sets().empty());
+  }
+  list->mutable_node()->set_name(names[list->node().node()]);
 }
 
 std::string StateKey(const PeerStatus& peer) {

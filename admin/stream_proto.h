@@ -18,6 +18,9 @@ void FillNode(const TransportStatus& status, Node* node);
 
 void FillStream(const PeerStatus& peer, Stream* stream);
 
+// Copies to the node and the streams of `list` what its Node.members says about them.
+void ApplyMembers(StreamList* list);
+
 // Returns a string that changes when the stream changes in more than its counters and ages. It
 // covers the link, the state, reasons, epochs, addresses and losses.
 std::string StateKey(const PeerStatus& peer);

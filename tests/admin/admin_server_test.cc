@@ -109,6 +109,39 @@ TEST_F(AdminServerTest, OnlyChangesThatSucceedAreLogged) {
              "info admin: CALLER started to drain node 2", "info admin: CALLER resumed node 2"}));
 }
 
+TEST_F(AdminServerTest, LinesAndEventsHaveTheNameOfAPeerAlsoAfterItsRemoval) {
+  const auto peer_is = [this](bool not_member) {
+    StreamList list;
+    return stub_->ListStreams(Permitted().get(), {}, &list).ok() &&
+           list.streams(0).name() == "two" && list.streams(0).not_member() == not_member;
+  };
+  ASSERT_TRUE(pair_.a->SetMembers(0, {{1, true, "one"}, {2, true, "two"}}).ok());
+  ASSERT_TRUE(WaitUntil([&] { return peer_is(false); }));
+  ASSERT_TRUE(pair_.a->SetMembers(0, {{1, true, "one"}}).ok());
+  ASSERT_TRUE(WaitUntil([&] { return peer_is(true); }));
+  EXPECT_EQ(Change(&Admin::Stub::ReleaseStream, 2), StatusCode::OK);
+  EXPECT_EQ(log_.lines(), Lines{"info admin: CALLER released node two"});
+  ASSERT_TRUE(pair_.a->RemovePeer(2).ok());
+  History history;
+  ASSERT_TRUE(WaitUntil([&] {
+    return stub_->GetHistory(Permitted().get(), {}, &history).ok() &&
+           history.events().rbegin()->what() == "removed";
+  }));
+  for (const Event& event : history.events()) {
+    EXPECT_EQ(event.name(), event.node() == 2 ? "two" : "") << event.what();
+  }
+}
+
+TEST_F(AdminServerTest, LinesOnStderrBeginWithTheNameOfTheNode) {
+  ASSERT_TRUE(pair_.a->SetMembers(0, {{1, true, "one"}, {2, true, "two"}}).ok());
+  SetLogSink(nullptr);
+  EXPECT_TRUE(WaitUntil([this] {
+    testing::internal::CaptureStderr();
+    Change(&Admin::Stub::ReleaseStream, 2);
+    return absl::StrContains(testing::internal::GetCapturedStderr(), " node one info: admin: ");
+  }));
+}
+
 TEST_F(AdminServerTest, LinesNameTheClusterIfAnotherOneHasTheSameNode) {
   RecordingRaft raft;
   Options options;

@@ -84,7 +84,7 @@ TEST(EventsTest, ElectionsAreOneEventWithEvidenceAndPause) {
   const TransportStatus before = HealthyNode();
   TransportStatus after = before;
   after.elections.count[static_cast<int>(Evidence::kSilent)] = 3;
-  after.elections.last = {0, 2, 3, 8, Evidence::kSilent, 612000};
+  after.elections.last = {0, 2, 3, 8, Evidence::kSilent, 612000, "", ""};
   const std::vector<Event> events = FindEvents(before, after, kNowMs);
   ASSERT_EQ(Texts(events), (Expected{"0! election"}));
   EXPECT_EQ(events[0].count(), 3u);

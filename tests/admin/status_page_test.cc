@@ -92,6 +92,13 @@ TEST_F(StatusPageTest, UnknownDistanceHasNoMetricsAndIsNotShownAsHealthy) {
     return Get("/").body;
   };
   list_.mutable_node()->set_leads(true);
+  VoterSet* const set = list_.mutable_node()->add_voter_sets();
+  for (const uint64_t node : {1, 2}) {
+    set->add_voters(node);
+    ListedMember* const member = list_.mutable_node()->add_members();
+    member->set_node(node);
+    member->set_votes(true);
+  }
   EXPECT_TRUE(absl::StrContains(judge(), "This node is healthy."));
   EXPECT_TRUE(absl::StrContains(Get("/metrics").body, "\nhawser_behind_entries{peer=\"2\"} 0"));
   list_.mutable_streams(0)->mutable_behind()->set_unknown(true);

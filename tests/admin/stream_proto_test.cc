@@ -70,6 +70,8 @@ TEST(StreamProtoTest, EveryFieldOfAStreamIsFilled) {
   FillStream(peer, &stream);
   stream.mutable_behind()->set_entries(18);  // StatusPoller fills these fields.
   stream.set_outages(18);
+  stream.set_name("words");
+  stream.set_not_member(true);
   stream.set_failures(18);
   stream.mutable_delay()->set_response_us(18);
   EXPECT_FALSE(stream.fallen_back());
@@ -92,8 +94,12 @@ TEST(StreamProtoTest, EveryFieldOfTheNodeIsFilled) {
   status.endpoints.push_back({"kv.put", 1, 2, 3, 4, 5});
   status.transfers.push_back({1, 2, "snapshot", 3, 4, 5, 6});
   status.busiest_groups.push_back({1, 2, 3});
-  Node node;
+  status.members.push_back({1, true, "words"});
+  status.voter_sets.push_back({{1}, 2});
+  StreamList list;
+  Node& node = *list.mutable_node();
   FillNode(status, &node);
+  ApplyMembers(&list);
   node.mutable_application()->set_text("leader");  // StatusPoller fills these fields.
   node.set_leads(true);
   node.set_behind_note("words");
@@ -101,6 +107,8 @@ TEST(StreamProtoTest, EveryFieldOfTheNodeIsFilled) {
   ExpectFilled(node.endpoints(0));
   ExpectFilled(node.transfers(0));
   ExpectFilled(node.groups(0));
+  ExpectFilled(node.members(0));
+  ExpectFilled(node.voter_sets(0));
 }
 
 TEST(StreamProtoTest, TrafficHasTotalsAndSavedBytes) {

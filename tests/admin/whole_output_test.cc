@@ -146,7 +146,7 @@ TransportStatus ANode(int samples) {
   status.compression_cpu_us = 112000;
   status.elections.count[static_cast<int>(Evidence::kRefused)] = 113;
   status.elections.pause_us[static_cast<int>(Evidence::kRefused)] = 114000;
-  status.elections.last = {7, 2, 3, 115, Evidence::kRefused, 9000};
+  status.elections.last = {7, 2, 3, 115, Evidence::kRefused, 9000, "", ""};
   return status;
 }
 
