@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "base/read_file.h"
 #include "tools/hawserctl/address.h"
@@ -169,9 +168,17 @@ std::string PeerServerAt(const std::string& address, const std::string& known) {
                       known.substr(known.rfind(':') + 1));
 }
 
-uint64_t ParseNode(const std::string& text) {
-  uint64_t node;
-  return absl::SimpleAtoi(text, &node) ? node : 0;
+int LookUpNode(const ToolFlags& flags, const std::string& argument, admin::StreamList* list,
+               uint64_t* node) {
+  if (const int error = Call(flags, &Stub::ListStreams, {}, list); error != 0) return error;
+  return FindNode(KnownNodes(*list), argument, node);
+}
+
+int FindNode(const KnownNodes& known, const std::string& argument, uint64_t* node) {
+  const absl::StatusOr<uint64_t> found = known.Find(argument);
+  if (!found.ok()) return Complain(kExitUsage, found.status().message());
+  *node = *found;
+  return kExitOk;
 }
 
 }  // namespace hawser::ctl

@@ -12,6 +12,7 @@
 #include "absl/status/statusor.h"
 #include "admin/admin.grpc.pb.h"
 #include "tools/hawserctl/command.h"
+#include "tools/hawserctl/node_argument.h"
 
 namespace hawser::ctl {
 
@@ -66,8 +67,13 @@ std::string ServerNameOf(const std::string& name, uint64_t node);
 // the admin server `known`. Both have the form host:port.
 std::string PeerServerAt(const std::string& address, const std::string& known);
 
-// Returns the node id in `text`, or 0 if `text` is not a node id.
-uint64_t ParseNode(const std::string& text);
+// Reads `list` from the admin server, and calls FindNode with its nodes.
+int LookUpNode(const ToolFlags& flags, const std::string& argument, admin::StreamList* list,
+               uint64_t* node);
+
+// Sets `node` to the one of `known` that `argument` names. Returns 0, or prints an error and
+// returns the exit code.
+int FindNode(const KnownNodes& known, const std::string& argument, uint64_t* node);
 
 }  // namespace hawser::ctl
 

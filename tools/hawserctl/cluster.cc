@@ -15,6 +15,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
 #include "admin/health.h"
+#include "admin/verdict.h"
 #include "tools/hawserctl/address.h"
 #include "tools/hawserctl/client.h"
 #include "tools/hawserctl/cluster_text.h"
@@ -137,6 +138,7 @@ class ClusterSurvey {
       Expect(member.node(), member.report().admin_address());
     }
     for (const admin::Stream& stream : response.list.streams()) {
+      if (stream.not_member()) continue;
       // A follower need not have its leader as a peer.
       if (stream.provisional() && !admin::Responds(stream)) continue;
       for (const std::string& address : stream.addresses()) {
@@ -198,7 +200,7 @@ int RunCluster(const ToolFlags& flags, Arguments arguments) {
     std::fputs(ClusterText(cluster, survey.responses()).c_str(), stdout);
     std::fputs(survey.FailuresText().c_str(), stdout);
   }
-  return cluster.healthy() ? kExitOk : kExitFailed;
+  return cluster.healthy() && (!flags.strict || admin::IsCertain(cluster)) ? kExitOk : kExitFailed;
 }
 
 }  // namespace hawser::ctl

@@ -7,7 +7,10 @@
 #include "absl/strings/str_cat.h"
 #include "admin/cluster.h"
 #include "admin/health.h"
+#include "admin/members.h"
+#include "admin/stream_proto.h"
 #include "base/units_text.h"
+#include "tools/hawserctl/compat_cluster.h"
 
 namespace hawser::ctl {
 namespace {
@@ -23,6 +26,12 @@ bool IsNews(uint64_t node, const admin::Problem& problem, const admin::Cluster& 
              std::none_of(
                  cluster.members().begin(), cluster.members().end(),
                  [&](const auto& each) { return each.node() == node && each.state() == "down"; });
+    case admin::Problem::About::kCertificate:
+      // The cluster has only the certificates of the members to which its node has a link.
+      return problem.node == node && cluster.voters() > 0 &&
+             std::any_of(cluster.members().begin(), cluster.members().end(), [&](const auto& each) {
+               return each.node() == node && each.certificate_expires_s() == 0;
+             });
     default:
       return false;
   }
@@ -30,12 +39,15 @@ bool IsNews(uint64_t node, const admin::Problem& problem, const admin::Cluster& 
 
 std::string MemberText(const admin::Member& member, const NodeResponse& response) {
   const std::string address = response.address.empty() ? "address unknown" : response.address;
-  std::string text = absl::StrCat("node ", member.node(), " (", address, "): ", member.state());
-  const std::string& role = member.report().application().text();
+  std::string text =
+      absl::StrCat("node ", admin::NameOf(member), " (", address, "): ", member.state());
+  if (member.non_voter()) text += ", no vote";
+  const std::string role = admin::RoleText(member.report());
   if (!role.empty()) absl::StrAppend(&text, ", ", role);
   if (member.report().leads() && !absl::StrContains(role, "lead")) text += ", leader";
   if (member.behind().entries() > 0) {
-    absl::StrAppend(&text, ", ", member.behind().entries(), " entries behind");
+    absl::StrAppend(&text, ", ", member.behind().entries(),
+                    member.behind().entries() == 1 ? " entry behind" : " entries behind");
     if (member.behind().group() != 0) {
       absl::StrAppend(&text, " (group ", member.behind().group(), ")");
     }
@@ -51,42 +63,36 @@ std::string MemberText(const admin::Member& member, const NodeResponse& response
   return absl::StrCat(text, "\n");
 }
 
-std::set<uint64_t> MembersOf(const admin::StreamList& list) {
-  std::set<uint64_t> members = {list.node().node()};
-  for (const admin::Stream& stream : list.streams()) {
-    if (!stream.provisional()) members.insert(stream.node());
-  }
-  return members;
-}
-
-// Returns the node whose peers count as the members. With some Rafts, a follower has only the peers
-// to which it has sent a request.
-uint64_t NodeThatKnowsMembers(uint64_t first, const Responses& responses) {
-  const admin::StreamList& list = responses.at(first).list;
-  if (list.node().leads()) return first;
+// Returns the node whose list of members counts, or 0 if no node has one.
+uint64_t NodeWithMembers(uint64_t first, const Responses& responses) {
+  if (admin::KnowsMembers(responses.at(first).list.node())) return first;
+  uint64_t found = 0;
   for (const auto& [node, response] : responses) {
-    if (response.list.node().leads() && MembersOf(response.list) != MembersOf(list)) return node;
+    const admin::Node& each = response.list.node();
+    if (admin::KnowsMembers(each) && (found == 0 || each.leads())) found = node;
   }
-  return first;
+  return found;
 }
 
-// Returns a node that talks to the node of `list` without being its peer, if no member is known to
-// lead. Otherwise returns 0.
-uint64_t UnknownLeaderOf(const admin::StreamList& list, const admin::Cluster& cluster) {
-  for (const admin::Member& member : cluster.members()) {
-    if (member.report().leads()) return 0;
+// Gives the members of the node `source` to the members that have none, such as those of earlier
+// versions. Removes the responses of other nodes.
+void ShareMembers(uint64_t source, Responses* responses) {
+  const admin::Node& listed = responses->at(source).list.node();
+  for (auto entry = responses->begin(); entry != responses->end();) {
+    if (entry->first != source && admin::FindListed(listed, entry->first) == nullptr) {
+      entry = responses->erase(entry);
+      continue;
+    }
+    NodeResponse& response = (entry++)->second;
+    if (!response.error.empty() || admin::KnowsMembers(response.list.node())) continue;
+    *response.list.mutable_node()->mutable_members() = listed.members();
+    *response.list.mutable_node()->mutable_voter_sets() = listed.voter_sets();
+    admin::ApplyMembers(&response.list);
   }
-  for (const admin::Stream& stream : list.streams()) {
-    if (stream.provisional() && admin::Responds(stream)) return stream.node();
-  }
-  return 0;
 }
 
-}  // namespace
-
-admin::Cluster JudgeCluster(uint64_t first, const Responses& responses, absl::Time now) {
-  first = NodeThatKnowsMembers(first, responses);
-  const admin::StreamList& list = responses.at(first).list;
+// Returns the reports that the node of `list` has, with the news of the responses.
+admin::NodeReports ReportsOf(const admin::StreamList& list, const Responses& responses) {
   admin::NodeReports reports;
   for (const admin::Member& member : list.cluster().members()) {
     if (member.has_report()) reports[member.node()] = member.report();
@@ -99,43 +105,65 @@ admin::Cluster JudgeCluster(uint64_t first, const Responses& responses, absl::Ti
     // A report is some seconds old, so it can be from before an election.
     report.set_leads(own.leads());
     *report.mutable_followers() = own.followers();
+    *report.mutable_application() = own.application();
   }
-  admin::Cluster cluster = admin::ClusterOf(list, reports, now);
-  const auto add = [&cluster](const std::string& text) {
-    cluster.add_findings(text);
-    cluster.set_healthy(false);
+  return reports;
+}
+
+// Adds the problems in `response` that `cluster`, which is the view of the node `first`, lacks.
+void AddNews(uint64_t first, const NodeResponse& response, absl::Time now,
+             admin::Cluster* cluster) {
+  const admin::Node& node = response.list.node();
+  const auto add = [&](const std::string& text) {
+    cluster->add_findings(absl::StrCat("Node ", admin::NameOf(node), text));
+    cluster->set_healthy(false);
   };
-  if (const uint64_t leader = UnknownLeaderOf(list, cluster); leader != 0) {
-    // A verdict that counts only the known members would be false.
-    *cluster.mutable_findings(0) =
-        absl::StrCat("Node ", first, " does not know all members. Add the admin server of node ",
-                     leader, ", which may lead, to --address.");
-    cluster.set_healthy(false);
+  for (const admin::Problem& problem : admin::FindProblems(response.list, now)) {
+    if (IsNews(node.node(), problem, *cluster)) add(absl::StrCat(": ", problem.text, "."));
   }
-  for (const auto& [node, response] : responses) {
-    for (const admin::Problem& problem : admin::FindProblems(response.list, now)) {
-      if (IsNews(node, problem, cluster)) add(absl::StrCat("Node ", node, ": ", problem.text, "."));
-    }
-    for (const admin::Stream& stream : response.list.streams()) {
-      // The cluster has the drains of the first node.
-      if (node == first || stream.drain().empty()) continue;
-      add(absl::StrCat("Node ", node, " has drained its stream to node ", stream.node(),
-                       "; \"hawserctl --address=", response.address, " resume ", stream.node(),
-                       "\" ends this."));
-    }
+  for (const admin::Stream& stream : response.list.streams()) {
+    // The cluster has the drains of the first node.
+    if (node.node() == first || stream.drain().empty() || stream.not_member()) continue;
+    add(absl::StrCat(" has drained its stream to node ", admin::NameOf(stream),
+                     "; \"hawserctl --address=", response.address, " resume ",
+                     admin::ArgumentFor(stream), "\" ends this."));
   }
+}
+
+}  // namespace
+
+admin::Cluster JudgeCluster(uint64_t first, Responses responses, absl::Time now) {
+  const uint64_t source = NodeWithMembers(first, responses);
+  if (source == 0) {
+    first = NodeWithAllPeers(first, responses);
+  } else {
+    ShareMembers(source, &responses);
+    if (responses.count(first) == 0) first = source;
+  }
+  const admin::StreamList& list = responses.at(first).list;
+  admin::Cluster cluster = admin::ClusterOf(list, ReportsOf(list, responses), now);
+  if (source == 0) CheckForUnknownLeader(list, &cluster);
+  for (const auto& [node, response] : responses) AddNews(first, response, now, &cluster);
   return cluster;
 }
 
 std::string ClusterText(const admin::Cluster& cluster, const Responses& responses) {
-  std::string text;
-  for (const std::string& finding : cluster.findings()) absl::StrAppend(&text, finding, "\n");
-  for (const admin::Member& member : cluster.members()) {
-    const auto response = responses.find(member.node());
-    if (response != responses.end()) absl::StrAppend(&text, MemberText(member, response->second));
+  std::string text = absl::StrCat(cluster.summary(), "\n");
+  for (int i = 1; i < cluster.findings_size(); ++i) {
+    absl::StrAppend(&text, cluster.findings(i), "\n");
   }
-  if (cluster.members_size() == 1) {
-    text += "This node has no peers. If it should have some, add their servers to --address.\n";
+  std::set<uint64_t> members;
+  const NodeResponse not_asked;
+  for (const admin::Member& member : cluster.members()) {
+    members.insert(member.node());
+    const auto response = responses.find(member.node());
+    text += MemberText(member, response == responses.end() ? not_asked : response->second);
+  }
+  if (cluster.voters() == 0) return text;
+  for (const auto& [node, response] : responses) {
+    if (!response.error.empty() || members.count(node) > 0) continue;
+    absl::StrAppend(&text, "node ", admin::NameOf(response.list.node()), " (", response.address,
+                    "): not a member\n");
   }
   return text;
 }

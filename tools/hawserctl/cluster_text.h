@@ -20,12 +20,12 @@ struct NodeResponse {
 };
 using Responses = std::map<uint64_t, NodeResponse>;  // By node.
 
-// Returns the state of the cluster as the node `first`, which must have responded, sees it, or as
-// the leader does if it has other peers. Adds the problems that only other nodes have to the
-// findings.
-admin::Cluster JudgeCluster(uint64_t first, const Responses& responses, absl::Time now);
+// Returns the state of the cluster as the node `first`, which must have responded, sees it. Nodes
+// that do not know the members get those of another node. Adds the problems that only other members
+// have to the findings.
+admin::Cluster JudgeCluster(uint64_t first, Responses responses, absl::Time now);
 
-// Returns the findings, and a line for each member.
+// Returns the verdict, the other findings, and a line for each node.
 std::string ClusterText(const admin::Cluster& cluster, const Responses& responses);
 
 }  // namespace hawser::ctl

@@ -30,6 +30,7 @@ struct ToolFlags {
   bool json = false;
   bool release = false;
   bool counters = false;
+  bool strict = false;
   int updates = 0;
   double timeout_seconds = 5;
 };
@@ -66,8 +67,8 @@ int RunHealth(const ToolFlags& flags, Arguments arguments);
 int RunCluster(const ToolFlags& flags, Arguments arguments);
 int RunCompletion(const ToolFlags& flags, Arguments arguments);
 
-// Runs the command doctor for the path to the peer `node`.
-int RunPathDoctor(const ToolFlags& flags, uint64_t node);
+// Runs the command doctor for the path to the peer that `argument` names.
+int RunPathDoctor(const ToolFlags& flags, const std::string& argument);
 
 // Prints "hawserctl: " and `what` to stderr. Returns `exit_code`.
 int Complain(int exit_code, absl::string_view what);

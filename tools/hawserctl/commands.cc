@@ -1,7 +1,6 @@
 #include <cstdio>
 #include <string>
 
-#include "tools/hawserctl/client.h"
 #include "tools/hawserctl/command.h"
 #include "tools/hawserctl/doctor.h"
 
@@ -30,7 +29,9 @@ constexpr Command kCommands[] = {
     {"cluster", "", "reports the problems of all nodes; exits with 1 if there are any",
      "Asks the servers in --address, which can be a list with commas, and then the peers that "
      "they\n"
-     "name, on the same host as their streams and with the port of the first that responds.\n",
+     "name, on the same host as their streams and with the port of the first that responds.\n"
+     "With --strict, also exits with 1 if the program has set no members, or if it is not known\n"
+     "how far a voter is behind.\n",
      &RunCluster},
     {"metrics", "", "prints all metrics in the text format of Prometheus", "", &RunMetrics},
     {"watch", "[NODE...]", "prints changes of the streams until it is interrupted",
@@ -50,14 +51,14 @@ constexpr Command kCommands[] = {
     {"resume", "NODE", "ends a drain and connects to the peer again (needs permission)", "",
      &RunResume},
     {"doctor", "[NODE]", "finds out why there is no RDMA, or why the path to a peer is slow",
-     "With a node id, asks the admin servers of the node and of this peer to measure the links\n"
+     "With a node, asks the admin servers of the node and of this peer to measure the links\n"
      "between them: addresses, round trips, bandwidth, MTU, and the error counters of the "
      "devices.\n"
      "Sends at most 640 KiB on each link. --address can contain both admin servers, with a comma.\n"
      "By default, the one of the peer is expected on the same port. Exits with 1 if anything is "
      "bad.\n"
      "\n"
-     "Without a node id, reports which links this machine can use, and how to enable RDMA.\n"
+     "Without a node, reports which links this machine can use, and how to enable RDMA.\n"
      "Checks devices, ports, addresses, kernel modules, permissions, libraries and the limit of\n"
      "locked memory, and measures round trips over gRPC and RDMA between two nodes in this\n"
      "process. Does not need an admin server. Exits with 0 if RDMA can be used, and with 1\n"
@@ -70,11 +71,8 @@ constexpr Command kCommands[] = {
 }  // namespace
 
 int RunDoctor(const ToolFlags& flags, Arguments arguments) {
-  if (!arguments.empty()) {
-    const uint64_t node = arguments.size() == 1 ? ParseNode(arguments[0]) : 0;
-    return node == 0 ? Complain(kExitUsage, "doctor takes one node id, or no arguments")
-                     : RunPathDoctor(flags, node);
-  }
+  if (arguments.size() > 1) return Complain(kExitUsage, "doctor takes one node, or no arguments");
+  if (!arguments.empty()) return RunPathDoctor(flags, arguments[0]);
   bool rdma = false;
   const std::string text = Doctor(flags.json, &rdma);
   std::fwrite(text.data(), 1, text.size(), stdout);

@@ -24,13 +24,17 @@ void KeepOnly(uint64_t node, admin::History* history) {
 }  // namespace
 
 int RunEvents(const ToolFlags& flags, Arguments arguments) {
-  const uint64_t node = arguments.size() == 1 ? ParseNode(arguments[0]) : 0;
-  if (!arguments.empty() && node == 0) {
-    return Complain(kExitUsage, "events takes one node id, or no arguments");
-  }
+  if (arguments.size() > 1) return Complain(kExitUsage, "events takes one node, or no arguments");
   admin::History history;
   if (const int error = Call(flags, &Stub::GetHistory, {}, &history); error != 0) return error;
-  if (node != 0) KeepOnly(node, &history);
+  uint64_t node = 0;
+  if (!arguments.empty()) {
+    admin::StreamList list;
+    if (const int error = Call(flags, &Stub::ListStreams, {}, &list); error != 0) return error;
+    const KnownNodes known(list, history);
+    if (const int error = FindNode(known, arguments[0], &node); error != 0) return error;
+    KeepOnly(node, &history);
+  }
   if (node != 0 && history.events().empty()) {
     // Reports an error if the node is not a peer.
     admin::GetStreamRequest request;

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "admin/members.h"
 #include "tools/hawserctl/stream_text.h"
 
 namespace hawser::ctl {
@@ -15,7 +16,7 @@ std::string EventsText(const admin::History& history, size_t columns) {
   for (const admin::Event& event : history.events()) {
     rows.push_back(
         {absl::FormatTime(format, absl::FromUnixMillis(event.time_ms()), absl::UTCTimeZone()),
-         event.node() == 0 ? "-" : absl::StrCat(event.node()),
+         event.node() == 0 ? "-" : FittingName(admin::NameOf(event), columns),
          absl::StrCat(event.problem() ? "! " : "  ", event.what(),
                       event.count() > 1 ? absl::StrCat(" (", event.count(), ")") : ""),
          event.why()});

@@ -1,4 +1,4 @@
-// The command doctor with a node id, which tests the path to a peer from both sides.
+// The command doctor with a node, which tests the path to a peer from both sides.
 
 #include <algorithm>
 #include <cstdio>
@@ -12,6 +12,7 @@
 #include "tools/hawserctl/client.h"
 #include "tools/hawserctl/command.h"
 #include "tools/hawserctl/path_report.h"
+#include "tools/hawserctl/table.h"
 
 namespace hawser::ctl {
 namespace {
@@ -47,23 +48,34 @@ struct Side {
   }
 };
 
-// Returns the addresses at which the admin server of the peer may listen.
+// Returns the addresses at which the admin server of the peer may listen. `given` are those in
+// --address, and `list` is the response of the first one.
 std::vector<std::string> PeerServers(const std::vector<std::string>& given,
-                                     const admin::Stream& stream) {
-  if (given.size() > 1) return {given.begin() + 1, given.end()};
-  std::vector<std::string> servers;
+                                     const admin::StreamList& list, const admin::Stream& stream) {
+  std::vector<std::string> servers(given.begin() + 1, given.end());
+  for (const admin::Member& member : list.cluster().members()) {
+    const std::string& reported = member.report().admin_address();
+    if (member.node() == stream.node() && !reported.empty()) servers.push_back(reported);
+  }
+  if (given.size() > 1) return servers;
   for (const std::string& address : stream.addresses()) {
     servers.push_back(PeerServerAt(address, given[0]));
   }
   return servers;
 }
 
+// Gives `to` the names that `from`, the other side, has. A node of an earlier version has none.
+void ShareNames(const admin::Diagnosis& from, admin::Diagnosis* to) {
+  if (to->node().name().empty()) to->mutable_node()->set_name(from.stream().name());
+  if (to->stream().name().empty()) to->mutable_stream()->set_name(from.node().name());
+}
+
 // Starts the measurement of the peer. Returns false if its admin server is not found.
-bool FindPeer(const std::vector<std::string>& given, const Side& near, Side* far) {
+bool FindPeer(const std::vector<std::string>& servers, const Side& near, Side* far) {
   far->peer = near.before.node().node();
   far->flags = near.flags;
   far->flags.tls_server_name = ServerNameOf(near.flags.tls_server_name, near.peer);
-  for (const std::string& address : PeerServers(given, near.before.stream())) {
+  for (const std::string& address : servers) {
     far->flags.address = address;
     if (far->Diagnose(/*measure=*/true, &far->before).ok() &&
         far->before.node().node() == near.peer &&
@@ -76,7 +88,10 @@ bool FindPeer(const std::vector<std::string>& given, const Side& near, Side* far
 
 }  // namespace
 
-int RunPathDoctor(const ToolFlags& flags, uint64_t node) {
+int RunPathDoctor(const ToolFlags& flags, const std::string& argument) {
+  admin::StreamList list;
+  uint64_t node = 0;
+  if (const int error = LookUpNode(flags, argument, &list, &node); error != 0) return error;
   const std::vector<std::string> given = absl::StrSplit(flags.address, ',');
   std::vector<Side> sides(1);
   sides[0].flags = flags;
@@ -87,7 +102,8 @@ int RunPathDoctor(const ToolFlags& flags, uint64_t node) {
   const grpc::Status status = sides[0].Diagnose(/*measure=*/true, &sides[0].before);
   if (!status.ok()) return (*client)->Report(status);
   Side far;
-  if (FindPeer(given, sides[0], &far)) sides.push_back(far);
+  if (FindPeer(PeerServers(given, list, sides[0].before.stream()), sides[0], &far))
+    sides.push_back(far);
 
   admin::PathReport report;
   absl::SleepFor(kWait);
@@ -101,11 +117,15 @@ int RunPathDoctor(const ToolFlags& flags, uint64_t node) {
     SetIncreases(side.before, &side.after);
     *report.add_nodes() = side.after;
   }
+  if (report.nodes_size() == 2) {
+    ShareNames(report.nodes(0), report.mutable_nodes(1));
+    ShareNames(report.nodes(1), report.mutable_nodes(0));
+  }
   AddFindings(&report);
   if (flags.json) {
     PrintJson(report, /*compact=*/false);
   } else {
-    std::fputs(PathText(report).c_str(), stdout);
+    std::fputs(PathText(report, TerminalColumns()).c_str(), stdout);
   }
   const bool bad = std::any_of(report.findings().begin(), report.findings().end(),
                                [](const admin::Finding& each) { return each.kind() == "bad"; });

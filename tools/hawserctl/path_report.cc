@@ -10,6 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/substitute.h"
 #include "admin/health.h"
+#include "admin/members.h"
 #include "base/units_text.h"
 #include "tools/hawserctl/stream_text.h"
 #include "transport/link_reason.h"
@@ -28,7 +29,8 @@ constexpr int64_t kFarNs = 1000000;
 // A follower that has lacked entries for longer is behind.
 constexpr int64_t kBehindMs = 1000;
 
-// What to do if messages are not sent on RDMA. $0 is this node, and $1 is the peer.
+// What to do if messages are not sent on RDMA. $0 is this node, $1 is the peer, and $2 is the
+// peer as an argument.
 struct ReasonAdvice {
   LinkReason reason;
   const char* kind;
@@ -39,8 +41,8 @@ constexpr ReasonAdvice kReasons[] = {
     {LinkReason::kNoRdmaHere, kNote, "hawserctl doctor    # on the machine of node $0"},
     {LinkReason::kNoRdmaThere, kNote, "hawserctl doctor    # on the machine of node $1"},
     {LinkReason::kRdmaSlower, kNote, "nothing to do with soft-RoCE; it is slower than TCP"},
-    {LinkReason::kPinned, kNote, "hawserctl release $1    # with the admin server of node $0"},
-    {LinkReason::kPinUnmet, kBad, "hawserctl release $1    # with the admin server of node $0"},
+    {LinkReason::kPinned, kNote, "hawserctl release $2    # with the admin server of node $0"},
+    {LinkReason::kPinUnmet, kBad, "hawserctl release $2    # with the admin server of node $0"},
     {LinkReason::kRdmaFailed, kBad, "hawserctl doctor    # on both machines"},
     {LinkReason::kRdmaFlapping, kBad, "hawserctl doctor    # on both machines"},
 };
@@ -89,8 +91,10 @@ std::string RoundTripText(int64_t ns) {
                        : DurationText(ns / 1000);
 }
 
-std::string Direction(const admin::Diagnosis& from) {
-  return absl::StrCat("node ", from.node().node(), " to node ", from.stream().node());
+// `columns` is as for FittingName.
+std::string Direction(const admin::Diagnosis& from, size_t columns = 0) {
+  return absl::StrCat("node ", FittingName(admin::NameOf(from.node()), columns), " to node ",
+                      FittingName(admin::NameOf(from.stream()), columns));
 }
 
 // Derives findings from what one node reports.
@@ -128,7 +132,7 @@ class PathExamination {
       const std::string& address = stream_.addresses(0);
       const size_t colon = address.rfind(':');
       advice = absl::StrCat("nc -vz ", address.substr(0, colon), " ", address.substr(colon + 1),
-                            "    # on the machine of node ", node_.node().node());
+                            "    # on the machine of node ", admin::NameOf(node_.node()));
     }
     Add(kBad,
         absl::StrCat("there is no connection: ", stream_.state_reason(), ": ",
@@ -150,7 +154,9 @@ class PathExamination {
     if (!stream_.rdma_text().empty() && known->kind == absl::string_view(kBad)) {
       absl::StrAppend(&text, " (", stream_.rdma_text(), ")");
     }
-    Add(known->kind, text, absl::Substitute(known->advice, node_.node().node(), stream_.node()));
+    Add(known->kind, text,
+        absl::Substitute(known->advice, admin::NameOf(node_.node()), admin::NameOf(stream_),
+                         admin::ArgumentFor(stream_)));
   }
 
   void Paths() {
@@ -164,7 +170,7 @@ class PathExamination {
   }
 
   void Receiver() {
-    const std::string node = absl::StrCat("    # on the machine of node ", stream_.node());
+    const std::string node = absl::StrCat("    # on the machine of node ", admin::NameOf(stream_));
     if (stream_.stalled()) {
       Add(kBad, "frames of the peer arrive, but it acknowledges nothing",
           absl::StrCat("gdb -p PID -batch -ex 'thread apply all backtrace'", node));
@@ -195,7 +201,7 @@ class PathExamination {
     const std::string& address = stream_.addresses(0);
     Add(kBad, absl::StrCat(text, "; the network may drop large packets"),
         absl::StrCat("ping -M do -s 1472 ", address.substr(0, address.rfind(':')),
-                     "    # on the machine of node ", node_.node().node(),
+                     "    # on the machine of node ", admin::NameOf(node_.node()),
                      "; without a response, lower the MTU of the interface"));
   }
 
@@ -245,10 +251,10 @@ class PathExamination {
 };
 
 // Returns the cells of one direction, in the order of kRows.
-std::vector<std::string> Cells(const admin::Diagnosis& node) {
+std::vector<std::string> Cells(const admin::Diagnosis& node, size_t columns) {
   const admin::Stream& stream = node.stream();
-  std::vector<std::string> cells = {Direction(node), StateName(stream), LinkText(stream.link()),
-                                    stream.link_reason()};
+  std::vector<std::string> cells = {Direction(node, columns), StateName(stream),
+                                    LinkText(stream.link()), stream.link_reason()};
   for (const admin::LinkKind kind : {admin::LINK_GRPC, admin::LINK_RDMA}) {
     const admin::Link* const link = FindLink(stream, kind);
     if (link == nullptr || !link->up()) {
@@ -301,11 +307,11 @@ void AddFindings(admin::PathReport* report) {
   finding->set_advice("--address=ADDRESS,ADDRESS_OF_THE_PEER    # host:port of both admin servers");
 }
 
-std::string PathText(const admin::PathReport& report) {
+std::string PathText(const admin::PathReport& report, size_t columns) {
   std::vector<std::vector<std::string>> rows;
   for (const char* const name : kRows) rows.push_back({name});
   for (const admin::Diagnosis& node : report.nodes()) {
-    const std::vector<std::string> cells = Cells(node);
+    const std::vector<std::string> cells = Cells(node, columns);
     for (size_t i = 0; i < rows.size(); ++i) rows[i].push_back(cells[i]);
   }
   std::string text = Table(rows) + "\n";

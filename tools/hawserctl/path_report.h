@@ -3,6 +3,7 @@
 
 // Explains the state and the speed of the path between two nodes. No I/O.
 
+#include <cstddef>
 #include <string>
 
 #include "admin/admin.pb.h"
@@ -15,8 +16,9 @@ void SetIncreases(const admin::Diagnosis& before, admin::Diagnosis* after);
 // Adds the findings that follow from report->nodes(), which contains one or two nodes.
 void AddFindings(admin::PathReport* report);
 
-// Returns a table with a column for each direction, and the findings.
-std::string PathText(const admin::PathReport& report);
+// Returns a table with a column for each direction, and the findings. `columns` is the width of the
+// terminal, or 0.
+std::string PathText(const admin::PathReport& report, size_t columns = 0);
 
 }  // namespace hawser::ctl
 

@@ -9,6 +9,7 @@
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "admin/health.h"
+#include "admin/members.h"
 #include "base/units_text.h"
 #include "transport/close_reason.h"
 
@@ -60,7 +61,7 @@ std::string StateText(const admin::Stream& stream) {
   return absl::StrCat(StateName(stream), why);
 }
 
-// Returns the pin, the drain and a missing option of a stream in brackets, or an empty string.
+// Returns what is unusual about a stream, such as a pin or a drain, in brackets.
 std::string WishText(const admin::Stream& stream) {
   std::string text;
   if (stream.pinned() != admin::LINK_NONE) {
@@ -69,6 +70,7 @@ std::string WishText(const admin::Stream& stream) {
   if (!stream.drain().empty()) absl::StrAppend(&text, " [", stream.drain(), "]");
   if (stream.drain().empty() && stream.draining_there()) text += " [drained by the peer]";
   if (stream.lacks_fast_election()) text += " [the peer lacks fast_election]";
+  if (stream.not_member()) text += " [not a member]";
   return text;
 }
 
@@ -161,12 +163,12 @@ std::string EndpointsText(const admin::Node& node) {
 }
 
 // Returns a table of the transfers that are running, or an empty string if there are none.
-std::string TransfersText(const admin::Node& node) {
-  if (node.transfers().empty()) return "";
+std::string TransfersText(const admin::StreamList& list, size_t columns) {
+  if (list.node().transfers().empty()) return "";
   std::vector<std::vector<std::string>> rows = {
       {"TRANSFER", "NODE", "STARTED BY", "AGE", "SENT", "RECEIVED"}};
-  for (const admin::Transfer& transfer : node.transfers()) {
-    rows.push_back({transfer.name(), absl::StrCat(transfer.node()),
+  for (const admin::Transfer& transfer : list.node().transfers()) {
+    rows.push_back({transfer.name(), FittingName(admin::NameIn(list, transfer.node()), columns),
                     transfer.call() == 0 ? "peer" : "this node", AgeText(transfer.age_ms()),
                     admin::ProgressText(transfer), BytesText(transfer.bytes_received())});
   }
@@ -202,8 +204,9 @@ std::string StateName(const admin::Stream& stream) {
 }
 
 std::string StreamsText(const admin::StreamList& list, size_t columns) {
-  std::string text = absl::StrCat("node ", list.node().node(), " of ", list.node().cluster_id(),
-                                  ", listening on ", list.node().listen_address(), "\n");
+  std::string text =
+      absl::StrCat("node ", admin::NameOf(list.node()), " of ", list.node().cluster_id(),
+                   ", listening on ", list.node().listen_address(), "\n");
   if (list.node().certificate_expires_s() != 0) {
     absl::StrAppend(&text, "certificate ",
                     admin::ExpiryText(list.node().certificate_expires_s(), absl::Now()), "\n");
@@ -217,8 +220,9 @@ std::string StreamsText(const admin::StreamList& list, size_t columns) {
                                                  "LOST", "UP/FALL", "WHY"}};
   for (const admin::Stream& stream : list.streams()) {
     const admin::Link* const link = CurrentLink(stream);
-    rows.push_back({absl::StrCat(stream.node(), stream.provisional() ? "?" : ""), StateName(stream),
-                    LinkText(stream.link()),
+    const bool stranger = stream.provisional() && !admin::KnowsMembers(list.node());
+    rows.push_back({absl::StrCat(FittingName(admin::NameOf(stream), columns), stranger ? "?" : ""),
+                    StateName(stream), LinkText(stream.link()),
                     AgeText(link == nullptr ? stream.down_ms() : stream.link_age_ms()),
                     TallyText(Queued(stream)), TallyText(stream.ledger().in_flight()),
                     link == nullptr ? "-" : DurationText(link->rtt().p50_us()),
@@ -231,13 +235,14 @@ std::string StreamsText(const admin::StreamList& list, size_t columns) {
   return absl::StrCat(text,
                       FittingTable(std::move(rows), columns,
                                    {"UP/FALL", "SAVED", "SENT", "IN FLIGHT", "P99", "QUEUED"}),
-                      TransfersText(list.node()), EndpointsText(list.node()));
+                      TransfersText(list, columns), EndpointsText(list.node()));
 }
 
 std::string StreamText(const admin::Stream& stream) {
   std::string text = absl::StrCat(
-      "stream to node ", stream.node(), stream.provisional() ? " (provisional)" : "",
-      ", dialed at ",
+      "stream to node ", admin::NameOf(stream),
+      stream.name().empty() ? "" : absl::StrCat(" (id ", stream.node(), ")"),
+      stream.provisional() ? " (provisional)" : "", ", dialed at ",
       stream.addresses().empty() ? "no address" : absl::StrJoin(stream.addresses(), ", "), "\n",
       "state: ", StateText(stream), ", for ", AgeText(admin::StateAgeMs(stream)), "\n");
   absl::StrAppend(&text, "link: ", LinkText(stream.link()), ", ", stream.link_state(), " for ",
@@ -275,7 +280,7 @@ std::string StreamText(const admin::Stream& stream) {
 }
 
 std::string ChangeText(const admin::Stream& stream) {
-  return absl::StrCat("node ", stream.node(), "  ", LinkText(stream.link()), "  ",
+  return absl::StrCat("node ", admin::NameOf(stream), "  ", LinkText(stream.link()), "  ",
                       stream.link_state(), ": ", stream.link_reason(), WishText(stream), "  ",
                       StateText(stream), "  epochs ", stream.send_epoch(), "/",
                       stream.receive_epoch(), "  lost ", stream.ledger().lost_total().messages());

@@ -2,12 +2,14 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <map>
 #include <memory>
 #include <string>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "admin/members.h"
 #include "tools/hawserctl/client.h"
 #include "tools/hawserctl/command.h"
 #include "tools/hawserctl/stream_text.h"
@@ -20,16 +22,19 @@ void Print(const std::string& text) {
   std::fflush(stdout);
 }
 
-void PrintUpdate(const admin::StreamsUpdate& update) {
+// `names` has the names of the peers in earlier updates.
+void PrintUpdate(const admin::StreamsUpdate& update, std::map<uint64_t, std::string>* names) {
   const std::string time = absl::FormatTime("%H:%M:%E3S", absl::Now(), absl::UTCTimeZone());
   if (update.skipped() > 0) {
     Print(absl::StrCat(time, "  (", update.skipped(), " snapshots skipped)\n"));
   }
   for (const admin::Stream& stream : update.streams()) {
+    (*names)[stream.node()] = stream.name();
     Print(absl::StrCat(time, "  ", ChangeText(stream), "\n"));
   }
   for (const uint64_t node : update.removed()) {
-    Print(absl::StrCat(time, "  node ", node, "  was removed\n"));
+    Print(absl::StrCat(time, "  node ", admin::NameOrId((*names)[node], node), "  was removed\n"));
+    names->erase(node);
   }
 }
 
@@ -60,9 +65,12 @@ int RunStreams(const ToolFlags& flags, Arguments arguments) {
 }
 
 int RunStream(const ToolFlags& flags, Arguments arguments) {
+  if (arguments.size() != 1) return Complain(kExitUsage, "stream takes one node");
+  admin::StreamList list;
+  uint64_t node = 0;
+  if (const int error = LookUpNode(flags, arguments[0], &list, &node); error != 0) return error;
   admin::GetStreamRequest request;
-  if (arguments.size() == 1) request.set_node(ParseNode(arguments[0]));
-  if (request.node() == 0) return Complain(kExitUsage, "stream takes one node id");
+  request.set_node(node);
   admin::Stream stream;
   if (const int error = Call(flags, &Stub::GetStream, request, &stream); error != 0) return error;
   if (flags.json) {
@@ -76,9 +84,10 @@ int RunStream(const ToolFlags& flags, Arguments arguments) {
 int RunWatch(const ToolFlags& flags, Arguments arguments) {
   admin::WatchStreamsRequest request;
   request.set_counters(flags.counters);
+  admin::StreamList list;
   for (const std::string& argument : arguments) {
-    const uint64_t node = ParseNode(argument);
-    if (node == 0) return Complain(kExitUsage, absl::StrCat(argument, " is not a node id"));
+    uint64_t node = 0;
+    if (const int error = LookUpNode(flags, argument, &list, &node); error != 0) return error;
     request.add_nodes(node);
   }
   absl::StatusOr<std::unique_ptr<Client>> client = Client::Create(flags);
@@ -86,16 +95,18 @@ int RunWatch(const ToolFlags& flags, Arguments arguments) {
   const std::unique_ptr<grpc::ClientContext> context = (*client)->EndlessContext();
   const auto reader = (**client)->WatchStreams(context.get(), request);
   admin::StreamsUpdate update;
+  std::map<uint64_t, std::string> names;
   for (int left = flags.updates; reader->Read(&update);) {
     // The first update has all streams.
     if (const uint64_t missing = update.has_node() ? FindMissing(request, update) : 0;
         missing != 0) {
-      return Complain(kExitFailed, absl::StrCat("node ", missing, " is not a peer"));
+      return Complain(kExitFailed,
+                      absl::StrCat("node ", admin::NameIn(list, missing), " is not a peer"));
     }
     if (flags.json) {
       PrintJson(update, /*compact=*/true);
     } else {
-      PrintUpdate(update);
+      PrintUpdate(update, &names);
     }
     if (flags.updates > 0 && --left == 0) return kExitOk;
   }

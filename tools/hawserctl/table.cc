@@ -15,12 +15,26 @@ namespace {
 constexpr size_t kGap = 2;  // Spaces between two columns.
 // The last column gets at least this width, or the width that it needs.
 constexpr size_t kLastColumnMin = 24;
+// A name in a terminal has at most this width, which fits an IPv4 address with a port.
+constexpr size_t kNameWidthMax = 24;
+constexpr size_t kNameEndWidth = 7;
+
+// Returns the offsets at which the characters of UTF-8 `text` begin.
+std::vector<size_t> CharacterOffsets(const std::string& text) {
+  std::vector<size_t> offsets;
+  for (size_t i = 0; i < text.size(); ++i) {
+    if ((static_cast<unsigned char>(text[i]) & 0xc0) != 0x80) offsets.push_back(i);
+  }
+  return offsets;
+}
+
+size_t WidthOf(const std::string& text) { return CharacterOffsets(text).size(); }
 
 std::vector<size_t> WidthsOf(const Rows& rows) {
   std::vector<size_t> widths;
   for (const std::vector<std::string>& row : rows) {
     widths.resize(std::max(widths.size(), row.size()));
-    for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
+    for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], WidthOf(row[i]));
   }
   return widths;
 }
@@ -57,7 +71,7 @@ std::string Table(const Rows& rows) {
   std::string text;
   for (const std::vector<std::string>& row : rows) {
     for (size_t i = 0; i + 1 < row.size(); ++i) {
-      absl::StrAppend(&text, row[i], std::string(widths[i] - row[i].size() + kGap, ' '));
+      absl::StrAppend(&text, row[i], std::string(widths[i] - WidthOf(row[i]) + kGap, ' '));
     }
     absl::StrAppend(&text, row.empty() ? "" : row.back(), "\n");
   }
@@ -81,6 +95,14 @@ std::string FittingTable(Rows rows, size_t columns, const std::vector<std::strin
     }
   }
   return Table(lines);
+}
+
+std::string FittingName(const std::string& name, size_t columns) {
+  const std::vector<size_t> offsets = CharacterOffsets(name);
+  if (columns == 0 || offsets.size() <= kNameWidthMax) return name;
+  constexpr absl::string_view kCut = "...";
+  return absl::StrCat(name.substr(0, offsets[kNameWidthMax - kNameEndWidth - kCut.size()]), kCut,
+                      name.substr(offsets[offsets.size() - kNameEndWidth]));
 }
 
 size_t TerminalColumns() {

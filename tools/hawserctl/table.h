@@ -20,6 +20,10 @@ std::string Table(const Rows& rows);
 // the last column into several lines. With 0 columns, there is no limit.
 std::string FittingTable(Rows rows, size_t columns, const std::vector<std::string>& spare);
 
+// Returns `name` for a table in a terminal with `columns` characters: a long name loses its middle.
+// With 0 columns, returns the whole name, so that a script can pass it on.
+std::string FittingName(const std::string& name, size_t columns);
+
 // Returns the width of the terminal in characters, or 0 if the output is not a terminal.
 size_t TerminalColumns();
 

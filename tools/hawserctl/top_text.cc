@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "admin/health.h"
+#include "admin/members.h"
 #include "base/units_text.h"
 #include "tools/hawserctl/stream_text.h"
 
@@ -109,7 +110,8 @@ std::string LeaderNote(const admin::StreamList& list) {
   for (const admin::Member& member : list.cluster().members()) {
     if (!member.report().leads()) continue;
     const std::string& address = member.report().admin_address();
-    return absl::StrCat("node ", member.node(), " leads, and knows how far followers are behind",
+    return absl::StrCat("node ", admin::NameOf(member),
+                        " leads, and knows how far followers are behind",
                         address.empty() ? "" : ": --address=", address);
   }
   return "";
@@ -136,7 +138,7 @@ std::string TopText(const admin::StreamList& before, const admin::StreamList& af
     const admin::Stream& stream = after.streams(i);
     const admin::StreamSample& rates = sample.streams(i);
     rows.push_back(
-        {absl::StrCat(stream.node()), StateName(stream), LinkText(stream.link()),
+        {FittingName(admin::NameOf(stream), columns), StateName(stream), LinkText(stream.link()),
          RateText(PerSecond(FindStream(before, stream.node()).entries_acknowledged(),
                             stream.entries_acknowledged(), seconds)),
          RateText(rates.messages_per_s()), ByteRateText(rates.sent_bytes_per_s()),
@@ -146,7 +148,7 @@ std::string TopText(const admin::StreamList& before, const admin::StreamList& af
          stream.delay().cause().empty() ? "-" : stream.delay().cause()});
   }
   std::string text = absl::StrCat(
-      "node ", after.node().node(), " of ", after.node().cluster_id(), "\n",
+      "node ", admin::NameOf(after.node()), " of ", after.node().cluster_id(), "\n",
       FittingTable(std::move(rows), columns,
                    {"RECEIVED/S", "MESSAGES/S", "SENT/S", "P99", "LOST", "RTT P50", "LINK"}));
   std::vector<std::string> notes = admin::ProblemsOf(after, absl::Now());

@@ -2,8 +2,11 @@
 
 #include <gtest/gtest.h>
 
+#include <vector>
+
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "admin/stream_proto.h"
 
 namespace hawser::ctl {
 namespace {
@@ -32,30 +35,96 @@ Responses ThreeNodes(uint64_t down) {
   return responses;
 }
 
-TEST(ClusterTextTest, VerdictCountsNodesOfEarlierVersions) {
+// Gives `node` the list of `voters`, which are called n1, n2 and so on.
+void SetVoters(uint64_t node, const std::vector<uint64_t>& voters, Responses* responses) {
+  admin::StreamList* const list = &(*responses)[node].list;
+  admin::VoterSet* const set = list->mutable_node()->add_voter_sets();
+  for (const uint64_t voter : voters) {
+    set->add_voters(voter);
+    admin::ListedMember* const member = list->mutable_node()->add_members();
+    member->set_node(voter);
+    member->set_name(absl::StrCat("n", voter));
+    member->set_votes(true);
+  }
+  admin::ApplyMembers(list);
+}
+
+TEST(ClusterTextTest, NodesOfEarlierVersionsHaveAVerdictOnlyInJson) {
   Responses all = ThreeNodes(0);
   all[1].list.mutable_node()->set_leads(true);
   const admin::Cluster healthy = JudgeCluster(1, all, kNow);
   EXPECT_TRUE(healthy.healthy());
   EXPECT_EQ(healthy.working(), 3u);
-  const std::string text = ClusterText(healthy, all);
-  EXPECT_TRUE(absl::StartsWith(text, "3 of 3 nodes work.")) << text;
-  EXPECT_TRUE(absl::StrContains(text, "\nnode 1 (10.0.0.1:7101): up, leader\n")) << text;
-  EXPECT_TRUE(absl::StrContains(text, "\nnode 2 (10.0.0.2:7101): up\n")) << text;
-  EXPECT_FALSE(absl::StrContains(text, "no peers")) << text;
+  EXPECT_EQ(healthy.findings(0), "3 of 3 nodes work. Writes continue after 1 more failure.");
+  EXPECT_EQ(ClusterText(healthy, all),
+            "There is no verdict: the program has not told Hawser its members.\n"
+            "node 1 (10.0.0.1:7101): up, leader\n"
+            "node 2 (10.0.0.2:7101): up\n"
+            "node 3 (10.0.0.3:7101): up\n");
+}
+
+TEST(ClusterTextTest, NodesOfEarlierVersionsGetTheMembersOfAnotherNode) {
+  Responses all = ThreeNodes(0);
+  all[2].list.mutable_node()->set_leads(true);
+  SetVoters(3, {1, 2, 3}, &all);
+  // Node 1 knows only its leader, and the leader still dials a node that was removed.
+  all[1].list.mutable_streams()->RemoveLast();
+  all[1].list.mutable_streams(0)->set_provisional(true);
+  all[2].list.add_streams()->set_node(4);
+  for (const uint64_t first : {1, 2, 3}) {
+    const admin::Cluster cluster = JudgeCluster(first, all, kNow);
+    EXPECT_TRUE(cluster.healthy());
+    EXPECT_EQ(ClusterText(cluster, all),
+              "3 of 3 nodes work. Writes continue after 1 more failure.\n"
+              "node n1 (10.0.0.1:7101): up\n"
+              "node n2 (10.0.0.2:7101): up, leader\n"
+              "node n3 (10.0.0.3:7101): up\n");
+  }
+}
+
+TEST(ClusterTextTest, CertificateOfAMemberThatIsNoPeerIsChecked) {
+  Responses all = ThreeNodes(0);
+  SetVoters(1, {1, 2, 3}, &all);
+  all[1].list.mutable_streams()->RemoveLast();
+  all[3].list.mutable_node()->set_certificate_expires_s(absl::ToUnixSeconds(kNow) + 3600);
+  const admin::Cluster cluster = JudgeCluster(1, all, kNow);
+  EXPECT_FALSE(cluster.healthy());
+  ASSERT_EQ(cluster.findings_size(), 2);
+  EXPECT_TRUE(absl::StartsWith(cluster.findings(1), "Node n3: the certificate of this node"));
+}
+
+TEST(ClusterTextTest, RemovedNodeDoesNotJudgeTheCluster) {
+  Responses all = ThreeNodes(0);
+  all[2].list.mutable_node()->set_leads(true);
+  for (const uint64_t node : {2, 3}) SetVoters(node, {2, 3}, &all);
+  for (admin::Stream& stream : *all[1].list.mutable_streams()) stream.set_state("idle");
+  const admin::Cluster cluster = JudgeCluster(1, all, kNow);
+  EXPECT_TRUE(cluster.healthy());
+  const std::string text = ClusterText(cluster, all);
+  EXPECT_TRUE(absl::StartsWith(text, "2 of 2 nodes work.")) << text;
+  EXPECT_TRUE(absl::EndsWith(text, "\nnode 1 (10.0.0.1:7101): not a member\n")) << text;
 }
 
 TEST(ClusterTextTest, NodeWithoutPeersIsNotTakenForTheWholeCluster) {
   Responses alone = {{1, ThreeNodes(0)[1]}};
   alone[1].list.clear_streams();
-  EXPECT_TRUE(absl::StrContains(ClusterText(JudgeCluster(1, alone, kNow), alone), "has no peers"));
+  EXPECT_FALSE(absl::StrContains(ClusterText(JudgeCluster(1, alone, kNow), alone), "1 of 1"));
 }
 
 TEST(ClusterTextTest, NodesAreNotSaidToWorkWithoutLeader) {
-  const Responses all = ThreeNodes(0);
+  Responses all = ThreeNodes(0);
+  SetVoters(1, {1, 2, 3}, &all);
   const std::string text = ClusterText(JudgeCluster(1, all, kNow), all);
   EXPECT_TRUE(absl::StartsWith(text, "3 of 3 nodes respond, but it is not known")) << text;
-  EXPECT_TRUE(absl::StrContains(text, "\nnode 2 (10.0.0.2:7101): up, distance unknown\n")) << text;
+  EXPECT_TRUE(absl::StrContains(text, "\nnode n2 (10.0.0.2:7101): up, distance unknown\n")) << text;
+}
+
+TEST(ClusterTextTest, NewLeaderIsNotCalledAFollower) {
+  Responses all = ThreeNodes(0);
+  all[2].list.mutable_node()->set_leads(true);
+  all[2].list.mutable_node()->mutable_application()->set_text("follower, term 5");
+  const std::string text = ClusterText(JudgeCluster(1, all, kNow), all);
+  EXPECT_TRUE(absl::StrContains(text, "\nnode 2 (10.0.0.2:7101): up, leader\n")) << text;
 }
 
 TEST(ClusterTextTest, LeaderIsKnownBeforeItsReportHasArrived) {
@@ -93,14 +162,15 @@ TEST(ClusterTextTest, FollowerWithoutPeersIsNotHealthyIfItsLeaderCannotBeAsked) 
 }
 
 TEST(ClusterTextTest, DeadNodeHasReasonAndIsMentionedOnce) {
-  const Responses responses = ThreeNodes(3);
+  Responses responses = ThreeNodes(3);
+  SetVoters(1, {1, 2, 3}, &responses);
   const admin::Cluster cluster = JudgeCluster(1, responses, kNow);
   EXPECT_FALSE(cluster.healthy());
   EXPECT_EQ(cluster.findings_size(), 2);
   const std::string text = ClusterText(cluster, responses);
   EXPECT_TRUE(absl::StartsWith(text, "2 of 3 nodes work. One more failure stops writes.")) << text;
   EXPECT_TRUE(absl::StrContains(
-      text, "node 3 (10.0.0.3:7101): down; no response from its admin server: Connection refused"))
+      text, "node n3 (10.0.0.3:7101): down; no response from its admin server: Connection refused"))
       << text;
 }
 

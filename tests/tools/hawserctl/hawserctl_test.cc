@@ -8,12 +8,17 @@
 #include <cstdio>
 #include <cstdlib>
 #include <fstream>
+#include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "tests/integration/admin_pair.h"
+#include "tests/support/recording_raft.h"
+#include "tests/support/test_messages.h"
+#include "tests/support/wait_until.h"
 
 namespace hawser {
 namespace {
@@ -189,7 +194,7 @@ TEST_F(HawserctlTest, DoctorTestsPathFromBothSides) {
     EXPECT_GE(measured.mtu(), 1280u);
   }
   Expect(Run("doctor 9"), 1, "node 9 is not a peer");
-  Expect(Run("doctor x"), 2, "doctor takes one node id");
+  Expect(Run("doctor x"), 2, "'x' is not a node id, and the server knows no names");
 }
 
 TEST_F(HawserctlTest, DrainAndResumeChangeTheStream) {
@@ -198,8 +203,126 @@ TEST_F(HawserctlTest, DrainAndResumeChangeTheStream) {
   Expect(Run("watch --counters --updates=2"), 0, "[drained]");
   Expect(Run(absl::StrCat("resume 2 ", Token())), 0, "node 2 is resumed");
   EXPECT_TRUE(pair_.raft_a.WaitFor([&](const Recorded& seen) { return seen.up.size() == 2; }));
-  Expect(Run("drain"), 2, "drain takes one node id");
+  Expect(Run("drain"), 2, "drain takes one node");
   Expect(Run("drain 2"), 4, "set --token_file");
+}
+
+TEST_F(HawserctlTest, CommandsAcceptAndShowNames) {
+  ASSERT_TRUE(pair_.a->SetMembers(0, {{1, true, "one"}, {2, true, "two"}}).ok());
+  ASSERT_TRUE(WaitUntil([&] { return Run("stream two").exit_code == 0; }));
+  Expect(Run("streams"), 0, "node one of test");
+  Expect(Run("streams"), 0, "\ntwo  ");
+  Expect(Run("top --updates=1"), 0, "\ntwo  ");
+  Expect(Run("stream two"), 0, "stream to node two (id 2)");
+  Expect(Run("watch two --updates=1"), 0, "node two  grpc");
+  Expect(Run("events two"), 0, "  two  ");
+  Expect(Run(absl::StrCat("pin two grpc ", Token())), 0, "node two is pinned to grpc");
+  Expect(Run(absl::StrCat("release 2 ", Token())), 0, "node two is released");
+  Expect(Run(absl::StrCat("drain one ", Token())), 1, "node one is not a peer");
+  Expect(Run("stream three"), 2, "'three' is not a node id, and none of the names one, two");
+  Expect(Run(absl::StrCat("drain two ", Token())), 0, "node two is being drained");
+  EXPECT_TRUE(WaitUntil(
+      [&] { return absl::StrContains(Run("cluster").output, "\"hawserctl resume two\""); }));
+  Expect(Run(absl::StrCat("resume two ", Token())), 0, "node two is resumed");
+}
+
+TEST_F(HawserctlTest, ClusterWithoutMembersFailsOnlyWithStrict) {
+  Expect(Run("cluster"), 0, "There is no verdict");
+  Expect(Run("cluster --strict"), 1, "There is no verdict");
+}
+
+// Three members, of which only the leader, node 1, has peers.
+class HawserctlFollowerTest : public HawserctlTest {
+ protected:
+  struct Server {
+    RecordingRaft raft;
+    std::unique_ptr<Transport> transport;
+    std::unique_ptr<admin::AdminServer> admin;
+  };
+
+  void SetUp() override {
+    for (const NodeId node : {1, 2, 3}) {
+      Server& server = servers_[node - 1];
+      server.raft.unknown_peer = UnknownPeerVerdict::kProvisional;
+      Options options;
+      options.node_id = node;
+      options.cluster_id = "names";
+      options.peer_silent_ms = 5000;
+      server.transport = *Transport::Create(options, &server.raft);
+      ASSERT_TRUE(server.transport->SetMembers(0, members_).ok());
+      ASSERT_TRUE(server.transport->Start().ok());
+      server.admin = *admin::AdminServer::Start(server.transport.get(), WithToken());
+      if (node == 1) continue;
+      ASSERT_TRUE(leader().AddPeer(node, {server.transport->listen_address()}).ok());
+      Replicate(node);
+    }
+  }
+  Transport& leader() { return *servers_[0].transport; }
+  // Sends an append to `node`, which confirms it.
+  void Replicate(NodeId node) {
+    const TestAppend test_append(1);
+    const MessageView& append = test_append.view();
+    MessageView response;
+    response.type = MessageType::kAppResp;
+    response.term = append.term;
+    response.index = append.index + append.entries.size();
+    Server& follower = servers_[node - 1];
+    ASSERT_TRUE(follower.raft.WaitFor([](const Recorded& seen) { return !seen.up.empty(); }));
+    ASSERT_TRUE(WaitUntil([&] { return leader().Send(node, 0, append) == SendResult::kAccepted; }));
+    ASSERT_TRUE(follower.raft.WaitFor([](const Recorded& seen) { return !seen.messages.empty(); }));
+    ASSERT_EQ(follower.transport->Send(1, 0, response), SendResult::kAccepted);
+  }
+  Outcome RunOn(NodeId node, const std::string& words) {
+    return RunAt(
+        absl::StrCat("--address=", servers_[node - 1].admin->listen_address(), " ", words));
+  }
+  // Waits until the admin server of `node` itself has `verdict`.
+  testing::AssertionResult Judges(NodeId node, const std::string& verdict) {
+    std::string json;
+    const bool found = WaitUntil([&] {
+      // A group stops counting for a follower that gets no messages.
+      for (const NodeId follower : {2, 3}) Heartbeat(follower);
+      json = RunOn(node, "streams --json").output;
+      return absl::StrContains(json, absl::StrCat("\"summary\": \"", verdict));
+    });
+    return found ? testing::AssertionSuccess() : testing::AssertionFailure() << json;
+  }
+  void Heartbeat(NodeId node) {
+    MessageView heartbeat;
+    heartbeat.type = MessageType::kHeartbeat;
+    static_cast<void>(leader().Send(node, 0, heartbeat));
+  }
+
+  std::vector<GroupMember> members_ = {{1, true, "a:1"}, {2, true, "b:2"}, {3, true, "c:3"}};
+  Server servers_[3];
+};
+
+TEST_F(HawserctlFollowerTest, FollowerHasTheVerdictOfItsLeader) {
+  for (const NodeId node : {1, 2, 3}) ASSERT_TRUE(Judges(node, "3 of 3 nodes work."));
+  Expect(RunOn(2, "cluster --strict"), 0, "\nnode c:3 (");
+  Expect(RunOn(2, "metrics"), 0, "\nhawser_members 3");
+  servers_[2].admin.reset();
+  servers_[2].transport.reset();
+  ASSERT_TRUE(Judges(2, "2 of 3 nodes work."));
+  Expect(RunOn(2, "health"), 1, "node c:3 is not connected to node a:1");
+  members_.pop_back();
+  for (const NodeId node : {1, 2}) {
+    ASSERT_TRUE(servers_[node - 1].transport->SetMembers(0, members_).ok());
+    ASSERT_TRUE(Judges(node, "2 of 2 nodes work."));
+    Expect(RunOn(node, "health"), 0, "healthy");
+  }
+}
+
+TEST_F(HawserctlFollowerTest, DoctorFindsTheServerOfAFollowerAtWhichTheNodeIsProvisional) {
+  std::string all = "--address=";
+  for (const Server& server : servers_) absl::StrAppend(&all, server.admin->listen_address(), ",");
+  all.pop_back();
+  ASSERT_TRUE(Judges(2, "3 of 3 nodes work."));
+  for (const std::string& output :
+       {RunAt(all + " doctor c:3").output, RunOn(2, "doctor a:1").output}) {
+    EXPECT_TRUE(absl::StrContains(output, "  node a:1 to node ")) << output;
+    EXPECT_TRUE(absl::StrContains(output, " to node a:1")) << output;
+  }
 }
 
 TEST_F(HawserctlTest, ChangeWithoutPermissionIsRefused) {
@@ -211,8 +334,8 @@ TEST_F(HawserctlTest, ChangeWithoutPermissionIsRefused) {
 TEST_F(HawserctlTest, InvalidCommandLineIsRefused) {
   Expect(Run(""), 2, "no command given");
   Expect(Run("strems"), 2, "unknown command 'strems'");
-  Expect(Run("stream"), 2, "one node id");
-  Expect(Run("stream x"), 2, "one node id");
+  Expect(Run("stream"), 2, "one node");
+  Expect(Run("stream x"), 2, "not a node id");
   Expect(Run("pin 2 tcp"), 2, "grpc or rdma");
   Expect(Run("watch 0"), 2, "not a node id");
   Expect(Run("streams --token_file=/nowhere"), 2, "cannot read /nowhere");
@@ -222,7 +345,7 @@ TEST_F(HawserctlTest, InvalidCommandLineIsRefused) {
   Expect(Run("health --addres=1"), 2, "Unknown command line flag 'addres'");
   Expect(Run("top --updates=x"), 2, "Illegal value 'x'");
   Expect(RunAt("--address=http://localhost health"), 2, "not of the form HOST:PORT");
-  Expect(Run("events x"), 2, "one node id");
+  Expect(Run("events x"), 2, "not a node id");
 }
 
 TEST_F(HawserctlTest, OutputThatCannotBeWrittenIsAnError) {

@@ -43,6 +43,17 @@ TEST(StreamTextTest, FittingTableLeavesOutSpareColumnsAndBreaksLastOne) {
   EXPECT_EQ(FittingTable(rows, 28, {"SPARE"}), "A   B\na1  the last words are\n    broken\n");
 }
 
+TEST(StreamTextTest, LongNameIsShortenedOnlyInATerminal) {
+  admin::StreamList list;
+  *list.add_streams() = AStream();
+  const std::string name = "\xc3\xa4-0.etcd.production.svc.cluster.local:2380";
+  list.mutable_streams(0)->set_name(name);
+  EXPECT_TRUE(absl::StrContains(StreamsText(list), "\n" + name + "  up"));
+  const std::string text = StreamsText(list, 80);
+  EXPECT_TRUE(absl::StrContains(text, "\nNODE                      STATE")) << text;
+  EXPECT_TRUE(absl::StrContains(text, "\n\xc3\xa4-0.etcd.produ...al:2380  up")) << text;
+}
+
 TEST(StreamTextTest, TablesFitIntoEightyColumns) {
   admin::StreamList list;
   *list.add_streams() = AStream();
