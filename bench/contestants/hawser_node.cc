@@ -61,6 +61,12 @@ absl::StatusOr<int> HawserNode::Listen(RaftHandler* handler) {
 
 absl::Status HawserNode::ServeAdmin() {
   if (setup_.admin_address().empty()) return absl::OkStatus();
+  std::vector<GroupMember> members = {{kLeaderNode, /*votes=*/true, ""}};
+  for (int i = 0; i < setup_.workload().followers(); ++i) {
+    members.push_back({FollowerNode(i), /*votes=*/true, ""});
+  }
+  // All groups have these members, so one of them is enough for the verdict.
+  if (absl::Status set = transport_->SetMembers(0, std::move(members)); !set.ok()) return set;
   admin::AdminOptions options;
   options.listen_address = setup_.admin_address();
   absl::StatusOr<std::unique_ptr<admin::AdminServer>> server =

@@ -15,6 +15,9 @@ namespace {
 
 int Serve(const char* token_file) {
   hawser::RdmaFailoverPair pair(/*peer_silent_ms=*/350);
+  for (hawser::Transport* const node : {pair.sender(), pair.receiver()}) {
+    if (!node->SetMembers(0, {{1, /*votes=*/true, ""}, {2, /*votes=*/true, ""}}).ok()) return 1;
+  }
   hawser::admin::AdminOptions options;
   options.change_token_file = token_file;
   options.interval_ms = 50;
