@@ -1,5 +1,6 @@
 # Alert rules for Prometheus. runbook.md says what to do about each alert. Replace
 # https://example.com/hawser by the address at which your team reads it.
+# The summaries look up the name of a peer in hawser_member_info, and use its id if there is none.
 groups:
   - name: hawser
     rules:
@@ -16,11 +17,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not respond"
           runbook_url: https://example.com/hawser/runbook.md#hawsernodemissing
+      # The peers that are not among the members, at the nodes whose program has set these.
+      - record: hawser:peer_not_member
+        expr: >-
+          hawser_stream_up and on (instance) hawser_member_info
+          unless on (instance, peer) label_replace(hawser_member_info, "peer", "$1", "node", "(.+)")
       # The peers to which each node is not connected, without nodes for which HawserNodeMissing fires.
       - record: hawser:peer_disconnected:count
         expr: >-
           count by (cluster, peer) (
-            (hawser_stream_up == 0 unless hawser_stream_drained == 1)
+            (hawser_stream_up == 0 unless hawser_stream_drained == 1
+              unless on (instance, peer) hawser:peer_not_member)
             + on (instance) group_left (cluster) hawser_info
           ) unless on (cluster, peer) label_replace(
             last_over_time(hawser_info[6h]) and on (instance) up{job="hawser"} == 0,
@@ -33,14 +40,22 @@ groups:
         for: 15s
         labels: {severity: critical}
         annotations:
-          summary: "Node {{ $labels.peer }} of {{ $labels.cluster }} is not connected to {{ $value }} of its peers"
+          summary: >-
+            Node
+            {{ with printf "hawser_member_info{node=%q} and on (instance) hawser_info{cluster=%q}" $labels.peer $labels.cluster | query -}}
+            {{ first . | label "name" }}{{ else }}{{ $labels.peer }}{{ end }}
+            of {{ $labels.cluster }} is not connected to {{ $value }} of its peers
           runbook_url: https://example.com/hawser/runbook.md#hawserpeerdown
       - alert: HawserPeerStalled
         expr: hawser_stream_stalled == 1
         for: 15s
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.peer }} acknowledges nothing that {{ $labels.instance }} sends"
+          summary: >-
+            Node
+            {{ with printf "hawser_member_info{instance=%q, node=%q}" $labels.instance $labels.peer | query -}}
+            {{ first . | label "name" }}{{ else }}{{ $labels.peer }}{{ end }}
+            acknowledges nothing that {{ $labels.instance }} sends
           runbook_url: https://example.com/hawser/runbook.md#hawserpeerstalled
       # An upgrade does not take that long, and the restart of a node ends its drains.
       - alert: HawserDrainForgotten
@@ -55,7 +70,11 @@ groups:
         for: 10s
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} sends to node {{ $labels.peer }} over gRPC, because RDMA has failed"
+          summary: >-
+            {{ $labels.instance }} sends to node
+            {{ with printf "hawser_member_info{instance=%q, node=%q}" $labels.instance $labels.peer | query -}}
+            {{ first . | label "name" }}{{ else }}{{ $labels.peer }}{{ end }}
+            over gRPC, because RDMA has failed
           runbook_url: https://example.com/hawser/runbook.md#hawserrdmalost
       # Messages to a node that is stopped, drained or not started yet are lost too, but nothing is wrong.
       - alert: HawserMessagesLost
@@ -68,7 +87,10 @@ groups:
           )
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has lost messages to node {{ $labels.peer }}"
+          summary: >-
+            {{ $labels.instance }} has lost messages to node
+            {{ with printf "hawser_member_info{instance=%q, node=%q}" $labels.instance $labels.peer | query -}}
+            {{ first . | label "name" }}{{ else }}{{ $labels.peer }}{{ end }}
           runbook_url: https://example.com/hawser/runbook.md#hawsermessageslost
       # Longer than the range, so that a follower which catches up after a restart does not count.
       - alert: HawserQueueFull
@@ -76,14 +98,22 @@ groups:
         for: 75s
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.peer }} is slower than {{ $labels.instance }}, and the queue is full"
+          summary: >-
+            Node
+            {{ with printf "hawser_member_info{instance=%q, node=%q}" $labels.instance $labels.peer | query -}}
+            {{ first . | label "name" }}{{ else }}{{ $labels.peer }}{{ end }}
+            is slower than {{ $labels.instance }}, and the queue is full
           runbook_url: https://example.com/hawser/runbook.md#hawserqueuefull
       - alert: HawserFollowerBehind
         expr: hawser_behind_seconds > 10 and hawser_stream_up == 1
         for: 10s
         labels: {severity: warning}
         annotations:
-          summary: "The log of node {{ $labels.peer }} has been behind for {{ $value | humanizeDuration }}"
+          summary: >-
+            The log of node
+            {{ with printf "hawser_member_info{instance=%q, node=%q}" $labels.instance $labels.peer | query -}}
+            {{ first . | label "name" }}{{ else }}{{ $labels.peer }}{{ end }}
+            has been behind for {{ $value | humanizeDuration }}
           runbook_url: https://example.com/hawser/runbook.md#hawserfollowerbehind
       # Has the limits of hawserctl health: a response over a long distance takes some 100 ms.
       - alert: HawserFollowerSlow
@@ -94,7 +124,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Node {{ $labels.peer }} responds slowly to appends of {{ $labels.instance }}
+            Node
+            {{ with printf "hawser_member_info{instance=%q, node=%q}" $labels.instance $labels.peer | query -}}
+            {{ first . | label "name" }}{{ else }}{{ $labels.peer }}{{ end }}
+            responds slowly to appends of {{ $labels.instance }}
             {{- range printf "hawser_append_slow{instance=%q, peer=%q} == 1" $labels.instance $labels.peer | query -}}
             : its {{ .Labels.cause }} is slow{{ end }}
           runbook_url: https://example.com/hawser/runbook.md#hawserfollowerslow
@@ -103,7 +136,11 @@ groups:
         for: 15s
         labels: {severity: warning}
         annotations:
-          summary: "The path from {{ $labels.instance }} to node {{ $labels.peer }} loses packets"
+          summary: >-
+            The path from {{ $labels.instance }} to node
+            {{ with printf "hawser_member_info{instance=%q, node=%q}" $labels.instance $labels.peer | query -}}
+            {{ first . | label "name" }}{{ else }}{{ $labels.peer }}{{ end }}
+            loses packets
           runbook_url: https://example.com/hawser/runbook.md#hawserpacketloss
       # Needs the figure commit_ms of AdminServer::SetStatus.
       - alert: HawserLeaderSlow
@@ -119,7 +156,10 @@ groups:
         expr: increase(hawser_snapshots_total{result="failed"}[15m]) >= 2
         labels: {severity: warning}
         annotations:
-          summary: "Snapshots of {{ $labels.instance }} do not arrive at node {{ $labels.peer }}"
+          summary: >-
+            Snapshots of {{ $labels.instance }} do not arrive at node
+            {{ with printf "hawser_member_info{instance=%q, node=%q}" $labels.instance $labels.peer | query -}}
+            {{ first . | label "name" }}{{ else }}{{ $labels.peer }}{{ end }}
           runbook_url: https://example.com/hawser/runbook.md#hawsersnapshotsfail
       - alert: HawserConnectionsRefused
         expr: >-

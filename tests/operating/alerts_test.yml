@@ -40,6 +40,30 @@ tests:
               summary: "a sends to node 2 over gRPC, because RDMA has failed"
               runbook_url: https://example.com/hawser/runbook.md#hawserrdmalost
       - {eval_time: 90s, alertname: HawserRdmaLost, exp_alerts: []}
+  # Summaries have the names of members. Node 4 was removed, and is still a peer.
+  - interval: 5s
+    input_series:
+      - {series: 'hawser_info{instance="a", cluster="c", node="1"}', values: '1x22'}
+      - {series: 'hawser_member_info{instance="a", node="2", name="two"}', values: '1x22'}
+      - {series: 'hawser_member_info{instance="a", node="3", name="three"}', values: '1x22'}
+      - {series: 'hawser_stream_up{instance="a", peer="2"}', values: '1 0x20'}
+      - {series: 'hawser_stream_up{instance="a", peer="4"}', values: '1 0x20'}
+      - {series: 'hawser_stream_stalled{instance="a", peer="3"}', values: '1x22'}
+    alert_rule_test:
+      - eval_time: 60s
+        alertname: HawserPeerDown
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: c, peer: 2}
+            exp_annotations:
+              summary: "Node two of c is not connected to 1 of its peers"
+              runbook_url: https://example.com/hawser/runbook.md#hawserpeerdown
+      - eval_time: 60s
+        alertname: HawserPeerStalled
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, peer: 3}
+            exp_annotations:
+              summary: "Node three acknowledges nothing that a sends"
+              runbook_url: https://example.com/hawser/runbook.md#hawserpeerstalled
   # A drained stream is not down.
   - interval: 5s
     input_series:
