@@ -102,8 +102,9 @@ int RunPathDoctor(const ToolFlags& flags, const std::string& argument) {
   const grpc::Status status = sides[0].Diagnose(/*measure=*/true, &sides[0].before);
   if (!status.ok()) return (*client)->Report(status);
   Side far;
-  if (FindPeer(PeerServers(given, list, sides[0].before.stream()), sides[0], &far))
+  if (FindPeer(PeerServers(given, list, sides[0].before.stream()), sides[0], &far)) {
     sides.push_back(far);
+  }
 
   admin::PathReport report;
   absl::SleepFor(kWait);
