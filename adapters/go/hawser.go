@@ -125,6 +125,7 @@ type Node struct {
 	snapshots map[uint64]*snapshotTransfer // Without a result, by id.
 	sendingTo map[destination]bool         // Of the calls of SendSnapshot that are running.
 	connected map[uint64]bool              // The connected nodes.
+	names     map[uint64]string            // Of SetMembers, by node.
 }
 
 // destination identifies the group of a node.
@@ -147,6 +148,7 @@ func New(options Options, handler Handler) (*Node, error) {
 		snapshots: map[uint64]*snapshotTransfer{},
 		sendingTo: map[destination]bool{},
 		connected: map[uint64]bool{},
+		names:     map[uint64]string{},
 	}
 	if err := n.start(options); err != nil {
 		n.pemFiles.close()

@@ -134,7 +134,7 @@ func (n *Node) handleSnapshot(e *Envelope) {
 func (n *Node) logDroppedFields(from uint64, used, needed string) {
 	n.droppedFields.Do(func() {
 		n.log.add(logLevelWarning, fmt.Sprintf("Handler.%s drops the unknown fields of a message "+
-			"of node %d; set Handler.%s to get them (this is logged once)", used, from, needed))
+			"of node %s; set Handler.%s to get them (this is logged once)", used, n.nameOf(from), needed))
 	})
 }
 

@@ -4,7 +4,11 @@ package hawser
 // #include "hawser/adapters/c/hawser.h"
 import "C"
 
-import "unsafe"
+import (
+	"strconv"
+	"strings"
+	"unsafe"
+)
 
 // Member is a node with a replica of a Raft group.
 type Member struct {
@@ -23,7 +27,7 @@ func (n *Node) SetMembers(group uint64, members []Member) error {
 	list := make([]C.hawser_member, len(members)+1) // Has an address even without members.
 	for i, member := range members {
 		list[i].node = C.uint64_t(member.Node)
-		list[i].name = C.CString(member.Name)
+		list[i].name = C.CString(strings.ReplaceAll(member.Name, "\x00", " ")) // A NUL would end it.
 		defer C.free(unsafe.Pointer(list[i].name))
 		if member.Votes {
 			list[i].votes = 1
@@ -38,5 +42,22 @@ func (n *Node) SetMembers(group uint64, members []Member) error {
 	case result != 0:
 		return &setupError{ErrPeer, C.GoString(&reason[0])}
 	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, member := range members {
+		if member.Name != "" {
+			n.names[member.Node] = member.Name
+		}
+	}
 	return nil
+}
+
+// nameOf returns the name of a node for a log line, or its id if it has none.
+func (n *Node) nameOf(node uint64) string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if name, ok := n.names[node]; ok {
+		return name
+	}
+	return strconv.FormatUint(node, 10)
 }

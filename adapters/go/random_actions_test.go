@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"strings"
 	"time"
 )
 
@@ -196,6 +197,8 @@ func (n *process) manage(g generator, isHandler bool) {
 		func() { _, _ = n.CheckFastElection(0) },
 		func() { n.ReportLostLeader(LostLeader{Leader: unstable, Voters: []uint64{1, 2, 3}}) },
 		func() { n.ReportLeader(0, unstable, 1) },
+		func() { n.setMembers(g) },
+		func() { n.confirm(g, LeaderLoss{Leader: unstable, Term: 1, Evidence: Evidence(g.Intn(6))}) },
 		func() { _ = n.SetCertificates(Certificates{}) },
 		n.Resign,
 	}
@@ -208,4 +211,22 @@ func (n *process) manage(g generator, isHandler bool) {
 		n.RemovePeer(unstable)
 		_ = n.SetPeer(unstable, n.program.nodes[unstable].Load().Address())
 	}
+}
+
+// setMembers gives a group a random list, which can be empty or lack this node.
+func (n *process) setMembers(g generator) {
+	var members []Member
+	for _, i := range g.Perm(restarting + 1)[g.Intn(restarting+2):] {
+		name := strings.Repeat("n", g.Intn(1<<g.Intn(10)))
+		members = append(members, Member{Node: uint64(i + 1), Votes: g.Intn(4) > 0, Name: name})
+	}
+	err := n.SetMembers(uint64(g.Intn(programGroups)), members)
+	if err != nil && n.id != restarting && n.program.isActive.Load() {
+		n.errorf("the members %v are refused: %v", members, err)
+	}
+}
+
+func (n *process) confirm(g generator, loss LeaderLoss) {
+	responded := time.Now().Add(-time.Duration(g.Intn(1000)) * time.Millisecond)
+	n.ConfirmLoss(loss, VoterState{LastLogTerm: 1, LastLogIndex: g.number(), Responded: responded})
 }

@@ -81,7 +81,8 @@ func newProgram(t *testing.T, seed int64) *program {
 	p.random.Seed(seed << 32)
 	g := p.generator()
 	p.options = Options{Cluster: "random", Logger: loggerOf(func(string) {})}.
-		WithSnapshotDirectory(t.TempDir()).WithChecksums(g.Intn(2) == 0).WithPeerSilent(time.Minute)
+		WithSnapshotDirectory(t.TempDir()).WithChecksums(g.Intn(2) == 0).WithPeerSilent(time.Minute).
+		WithFastElection(FastElectionDirect)
 	if g.Intn(2) == 0 {
 		p.options = p.options.WithCompression(CompressionAuto)
 	}
@@ -278,6 +279,10 @@ func (n *process) handler() Handler {
 		Connected:     func(uint64, bool, string) { event() },
 		Refused:       func(uint64, string) { event() },
 		Closed:        func(uint64, Reason) { event() },
+		Evidence:      func(uint64, Evidence, uint64) { event() },
+		Unwatched:     func(_, _ uint64) { event() },
+		LeaderLost:    func(loss LeaderLoss) { after(func() { n.confirm(g, loss) }) },
+		Campaign:      func(_, _ uint64) { event() },
 		Endpoints: map[string]func(*Request){
 			"file": func(r *Request) { after(func() { n.checkContent("file", r) }) }},
 		ContentEndpoints: map[string]func(*Request){"stream": func(r *Request) {
