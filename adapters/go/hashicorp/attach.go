@@ -1,6 +1,6 @@
 package hashicorp
 
-// What the option fast_election needs from the Raft of a transport.
+// The Raft of a transport.
 
 import (
 	"errors"
@@ -14,57 +14,93 @@ import (
 )
 
 const (
-	// attachTime is how long after raft.NewRaft a server follows a leader without Attach.
+	// attachTime is how long after raft.NewRaft a server with fast_election follows a leader,
+	// although its transport lacks the Raft.
 	attachTime = time.Second
-	// attachReminderTime is the interval at which a missing call of Attach is logged.
+	// attachReminderTime is the interval at which that lack is logged.
 	attachReminderTime = time.Minute
-	// votersTime is the interval at which the configuration is read. Raft notifies only the
-	// observers of a leader about its changes.
-	votersTime = 100 * time.Millisecond
 )
 
-var errNotAttached = errors.New("hawser: fast_election is set, but Raft's lease and pre-vote are " +
-	"not checked; call Transport.Attach after raft.NewRaft")
+var (
+	errNotAttached = errors.New("hawser: fast_election is set, but the transport lacks its Raft; " +
+		"use Transport.NewRaft instead of raft.NewRaft")
+	errAttached = errors.New("hawser: the transport already has a Raft")
+)
 
-// Attach gives the transport its Raft, which the option fast_election needs. Call it once, directly
-// after raft.NewRaft, with the same config. Until then, the requests of that Raft fail, and after a
-// second also those of its leader; the server logs the reason every minute. Without the option,
-// Attach does nothing.
+// NewRaft is raft.NewRaft for a Raft that uses this transport. The transport then knows the servers
+// of the configuration at all times, and the option fast_election and ReadBarrier work. A restarted
+// server that knows no leader grants no vote for one LeaderLeaseTimeout after New.
 //
-// Attach returns an error if config disables the pre-vote, or if the option peer_suspect_ms is less
-// than 1.2 times its LeaderLeaseTimeout. Shut the Raft down in that case. With the option and a
-// successful Attach, Raft's Shutdown closes the transport at once.
-//
-// A follower gives up a silent leader no earlier than 1.2 leases after its last response, which a
-// slow disk delays. It takes no part while it receives a snapshot from a silent leader, so that the
-// snapshot can continue. If the leader returns just as a majority has reported its loss, the campaign
-// can fail and still end the leader's term. Raft's timers then decide.
+// With fast_election, NewRaft returns an error if config disables the pre-vote, or if the option
+// peer_suspect_ms is less than 1.2 times its LeaderLeaseTimeout. Raft's Shutdown closes the transport
+// at once. A follower gives up a silent leader no earlier than peer_suspect_ms after its last
+// response, which a slow disk delays. It takes no part while it receives a snapshot from a silent
+// leader, so that the snapshot can continue. If the leader returns just as a majority has reported
+// its loss, the campaign can fail and still end the leader's term. Raft's timers then decide.
 //
 // The tests check fast elections with hashicorp/raft 1.7.3 and 1.8.0.
+func (t *Transport) NewRaft(config *raft.Config, fsm raft.FSM, logs raft.LogStore,
+	stable raft.StableStore, snapshots raft.SnapshotStore) (*raft.Raft, error) {
+	if t.raft.Load() != nil {
+		return nil, errAttached
+	}
+	if err := t.checkConfig(config); err != nil {
+		return nil, err
+	}
+	t.lease.start(config.LeaderLeaseTimeout)
+	r, err := raft.NewRaft(config, fsm, logs, stable, snapshots, t)
+	if err != nil {
+		return nil, err
+	}
+	if !t.attach(r, config) {
+		r.Shutdown()
+		return nil, errAttached
+	}
+	return r, nil
+}
+
+// Attach gives the transport a Raft of raft.NewRaft. Call it once, directly after that function, with
+// the same config. With the option fast_election, the requests of that Raft fail until then, and after
+// a second also those of its leader. Attach then returns the errors of NewRaft, after which the Raft
+// must be shut down. Without the option, it returns nil.
+//
+// Deprecated: Use NewRaft, unless the program wraps the transport in one of its own.
 func (t *Transport) Attach(r *raft.Raft, config *raft.Config) error {
-	switch {
-	case t.elections == nil:
+	err := errors.New("hawser: Attach needs the result of raft.NewRaft and its config")
+	if r != nil && config != nil {
+		if err = t.checkConfig(config); err == nil && !t.attach(r, config) {
+			err = errAttached
+		}
+	}
+	if t.elections == nil {
 		return nil
-	case r == nil || config == nil:
-		return errors.New("hawser: Attach needs the result of raft.NewRaft and its config")
-	case config.PreVoteDisabled:
+	}
+	return err
+}
+
+// checkConfig returns an error if config is not safe with the option fast_election. ReloadConfig
+// can change neither the pre-vote nor the lease.
+func (t *Transport) checkConfig(config *raft.Config) error {
+	if t.elections == nil {
+		return nil
+	}
+	if config.PreVoteDisabled {
 		return errors.New("hawser: fast_election needs Raft's pre-vote; remove PreVoteDisabled")
 	}
-	// ReloadConfig can change neither the pre-vote nor the lease.
 	if _, err := t.node.CheckFastElection(config.LeaderLeaseTimeout); err != nil {
 		return fmt.Errorf("%w (the lease is LeaderLeaseTimeout)", err)
 	}
-	attached := &attachedRaft{
-		Raft:     r,
-		id:       config.LocalID,
-		protocol: config.ProtocolVersion,
-		lease:    config.LeaderLeaseTimeout,
-	}
+	return nil
+}
+
+// attach returns false if the transport has another Raft.
+func (t *Transport) attach(r *raft.Raft, config *raft.Config) bool {
+	attached := &attachedRaft{Raft: r, id: config.LocalID, protocol: config.ProtocolVersion}
 	if !t.raft.CompareAndSwap(nil, attached) {
-		return errors.New("hawser: Attach was already called")
+		return false
 	}
 	go t.watch(attached)
-	return nil
+	return true
 }
 
 // hasFastElection returns true if options set fast_election. hawser.New checks the value.
@@ -77,12 +113,12 @@ func hasFastElection(options map[string]string) bool {
 	return false
 }
 
-// lacksAttach returns true if fast_election is set and Attach has not succeeded. Such a server must
+// lacksAttach returns true if fast_election is set and the transport has no Raft. Such a server must
 // not lead, because the others could replace it within its lease. A transport cannot make
 // raft.NewRaft fail.
 func (t *Transport) lacksAttach() bool { return t.elections != nil && t.raft.Load() == nil }
 
-// demandAttach logs an error repeatedly, until Attach has succeeded or until Close. The server then
+// demandAttach logs an error repeatedly, until the transport has a Raft or until Close. The server then
 // follows no leader either, so that a rolling change of the option fails at its first server.
 func (t *Transport) demandAttach() {
 	for wait := attachTime; ; wait = attachReminderTime {
@@ -106,46 +142,31 @@ func (t *Transport) watch(r *attachedRaft) {
 	observer := raft.NewObserver(changes, false, nil)
 	r.RegisterObserver(observer)
 	defer r.DeregisterObserver(observer)
-	ticker := time.NewTicker(votersTime)
-	defer ticker.Stop()
-	mesh := voterMesh{transport: t}
 	for r.State() != raft.Shutdown {
-		t.elections.setNodes(mesh.connect(r))
+		t.elections.onRaftChange(r)
+		t.members.wake()
 		select {
 		case <-changes:
-		case <-ticker.C:
 		case <-t.open.Done():
 			return
 		}
 	}
 	// Raft closes its transport only after its last request. The other voters would wait for a
 	// request to a server that is down.
-	_ = t.Close()
+	if t.elections != nil {
+		_ = t.Close()
+	}
 }
 
-// attachedRaft has the arguments of Attach. None of its own methods waits for Raft's main loop.
+// attachedRaft is the Raft of a transport. None of its own methods waits for Raft's main loop.
 type attachedRaft struct {
 	*raft.Raft
 	id       raft.ServerID
 	protocol raft.ProtocolVersion
-	lease    time.Duration
 }
 
-// voters returns the voters of the latest configuration, or nil if this server is none of them.
-func (r *attachedRaft) voters() []raft.Server {
-	var voters []raft.Server
-	isVoter := false
-	for _, server := range r.GetConfiguration().Configuration().Servers {
-		if server.Suffrage == raft.Voter {
-			voters = append(voters, server)
-			isVoter = isVoter || server.ID == r.id
-		}
-	}
-	if !isVoter {
-		return nil
-	}
-	return voters
-}
+// header returns the header of a request that no server has sent.
+func (r *attachedRaft) header() raft.RPCHeader { return raft.RPCHeader{ProtocolVersion: r.protocol} }
 
 // lastEntry returns the end of the log, which can be in a snapshot.
 func (r *attachedRaft) lastEntry() (term, index uint64) {

@@ -92,8 +92,8 @@ func watched(t *testing.T, transport *Transport) raft.Transport {
 	return w
 }
 
-// startRaft starts a Raft in term 1, and does not attach it.
-func (v *voter) startRaft(t *testing.T, members ...*Transport) {
+// bootstrap stores a configuration in term 1.
+func (v *voter) bootstrap(t *testing.T, members ...*Transport) raft.SnapshotStore {
 	var founders raft.Configuration
 	for _, member := range members {
 		server := raft.Server{ID: idOf(member), Address: member.LocalAddr()}
@@ -101,6 +101,12 @@ func (v *voter) startRaft(t *testing.T, members ...*Transport) {
 	}
 	snapshots := raft.NewInmemSnapshotStore()
 	must(t, raft.BootstrapCluster(v.config, v.store, v.store, snapshots, v.transport, founders))
+	return snapshots
+}
+
+// startRaft starts a Raft in term 1, and does not attach it.
+func (v *voter) startRaft(t *testing.T, members ...*Transport) {
+	snapshots := v.bootstrap(t, members...)
 	var err error
 	transport := watched(t, v.transport)
 	v.Raft, err = raft.NewRaft(v.config, &raft.MockFSM{}, v.store, v.store, snapshots, transport)
@@ -111,6 +117,19 @@ func (v *voter) startRaft(t *testing.T, members ...*Transport) {
 func (v *voter) start(t *testing.T, members ...*Transport) {
 	v.startRaft(t, members...)
 	must(t, v.transport.Attach(v.Raft, v.config))
+	v.awaitRoutes(t, members...)
+}
+
+// create is start with Transport.NewRaft.
+func (v *voter) create(t *testing.T, members ...*Transport) {
+	var err error
+	v.Raft, err = v.transport.NewRaft(v.config, &raft.MockFSM{}, v.store, v.store, v.bootstrap(t, members...))
+	must(t, err)
+	t.Cleanup(func() { must(t, v.Shutdown().Error()) })
+	v.awaitRoutes(t, members...)
+}
+
+func (v *voter) awaitRoutes(t *testing.T, members ...*Transport) {
 	for _, member := range members {
 		until(t, "the voters are connected", func() bool {
 			return member == v.transport || v.transport.routes.hasRouteTo(member.nodeID)
@@ -145,9 +164,28 @@ func TestFastElectionRefusesUnsafeSettings(t *testing.T) {
 	expectErrorWith(t, err, "old transport")
 }
 
+func TestFastElectionStartsNoRaftWithUnsafeSettings(t *testing.T) {
+	t.Parallel()
+	v := newVoter(t, time.Second)
+	newRaft := func(config raft.Config) error {
+		_, err := v.transport.NewRaft(&config, &raft.MockFSM{}, v.store, v.store, raft.NewInmemSnapshotStore())
+		return err
+	}
+	config := *v.config
+	config.LeaderLeaseTimeout += time.Millisecond
+	expectErrorWith(t, newRaft(config), "LeaderLeaseTimeout")
+	config.PreVoteDisabled = true
+	expectErrorWith(t, newRaft(config), "PreVoteDisabled")
+	if *v.transport.heartbeats.handle.Load() != nil {
+		t.Error("a Raft was started")
+	}
+	v.create(t, v.transport)
+	expectErrorWith(t, newRaft(*v.config), "already")
+}
+
 func TestFastElectionWithoutAttachNeitherLeadsNorFollows(t *testing.T) {
 	t.Parallel()
-	const reason = "call Transport.Attach"
+	const reason = "use Transport.NewRaft"
 	v, other := newVoter(t, longLease), newVoter(t, longLease)
 	v.startRaft(t, v.transport, other.transport)
 	other.start(t, v.transport, other.transport)
@@ -183,7 +221,7 @@ func expectSuccessor(t *testing.T, evidence string, lose func() (a, b *voter)) {
 				t.Errorf("the term is %d", term)
 			}
 			if v.State() == raft.Leader {
-				v.log.await(t, fmt.Sprint(v.transport.nodeID, " is the new leader"))
+				v.log.await(t, v.transport.address+" is the new leader")
 			}
 		}
 		return
@@ -194,7 +232,7 @@ func expectSuccessor(t *testing.T, evidence string, lose func() (a, b *voter)) {
 func newVoters(t *testing.T, lease time.Duration) (leader, a, b *voter) {
 	leader, a, b = newVoter(t, lease), newVoter(t, lease), newVoter(t, lease)
 	for _, v := range []*voter{leader, a, b} {
-		v.start(t, leader.transport, a.transport, b.transport)
+		v.create(t, leader.transport, a.transport, b.transport)
 	}
 	return leader, a, b
 }
@@ -224,15 +262,4 @@ func TestFastElectionWaitsForSilenceIfRaftOutlivesTransport(t *testing.T) {
 		must(t, leader.transport.Close())
 		return a, b
 	})
-}
-
-func TestFastElectionCountsVotersWithoutNodeOfTheirOwn(t *testing.T) {
-	nodes := voterNodes{"a": 1, "b": 1}.of([]raft.Server{{ID: "a"}, {ID: "b"}, {ID: "c"}, {ID: "d"}})
-	distinct := map[uint64]bool{}
-	for _, node := range nodes {
-		distinct[node] = true
-	}
-	if len(distinct) != 4 || !distinct[1] {
-		t.Errorf("the nodes are %v", nodes)
-	}
 }

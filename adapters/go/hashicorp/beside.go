@@ -16,8 +16,8 @@ import (
 // whether the server has one yet or not. If it returns the same address, old is not used for the
 // server. resolve is called for each request, on any goroutine.
 //
-// The status knows only Hawser's streams. A leader therefore shows the servers without Hawser as
-// down, and a follower whose leader has no Hawser shows only itself.
+// The status knows only Hawser's streams. It therefore has a verdict only with Transport.NewRaft, and
+// only after Hawser has reached every server. A server that then leaves Hawser is shown as down.
 //
 // NewBeside refuses the option fast_election, because a leader can keep its lease over old.
 func NewBeside(old raft.Transport, resolve func(raft.ServerAddress) string,

@@ -115,18 +115,26 @@ func (t *Transport) greetBack(r *hawser.Request) {
 
 // endpointFor returns an endpoint for a kind of request whose order does not matter.
 func endpointFor[Command any](t *Transport) func(*hawser.Request) {
-	handle := t.deliver
-	if t.elections != nil {
-		handle = t.elections.handle
-	}
 	return func(r *hawser.Request) {
 		t.heartbeats.expectChange()
 		t.snapshots.dropInterrupted()
 		go func() {
-			t.serve(r, new(Command), handle)
+			t.serve(r, new(Command), t.handleUnordered)
 			// A heartbeat can have been accepted before Raft has handled the request.
 			t.heartbeats.expectChange()
 		}()
+	}
+}
+
+// handleUnordered passes a RequestVote, RequestPreVote or TimeoutNow to Raft.
+func (t *Transport) handleUnordered(rpc raft.RPC) {
+	if vote, ok := rpc.Command.(*raft.RequestVoteRequest); ok {
+		t.delayVote(vote)
+	}
+	if t.elections != nil {
+		t.elections.handle(rpc)
+	} else {
+		t.deliver(rpc)
 	}
 }
 
@@ -146,10 +154,11 @@ func (t *Transport) serveAppendCalls() {
 		select {
 		case r := <-t.appendCalls:
 			t.appendCallBytes.Add(-int64(len(r.Data)))
-			if sender, ok := t.admit(r); ok {
+			if t.admit(r) {
 				request := &raft.AppendEntriesRequest{}
 				result := t.serve(r, request, t.deliver)
-				t.elections.finish(sender, leaderTerm(request, result))
+				t.elections.finish(r.From, leaderTerm(request, result))
+				t.members.seen.receiveAppend(request, result)
 			}
 		case <-t.open.Done():
 			return
@@ -158,12 +167,12 @@ func (t *Transport) serveAppendCalls() {
 }
 
 // admit is elections.admit for a call. It returns false if the call has failed.
-func (t *Transport) admit(r *hawser.Request) (sender *process, ok bool) {
-	sender, err := t.elections.admit(r.From)
+func (t *Transport) admit(r *hawser.Request) bool {
+	err := t.elections.admit(r.From)
 	if err != nil {
 		r.Fail(hawser.ServerError, err.Error())
 	}
-	return sender, err == nil
+	return err == nil
 }
 
 // serve decodes a request into command, passes it to handle, and sends and returns the result.

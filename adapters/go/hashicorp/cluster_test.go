@@ -25,6 +25,17 @@ func newServer(t testing.TB) *server {
 
 func newServerWith(t testing.TB, transport raft.Transport) *server {
 	t.Helper()
+	return newServerOf(t, transport, func(config *raft.Config, fsm raft.FSM, logs raft.LogStore,
+		stable raft.StableStore, snapshots raft.SnapshotStore) (*raft.Raft, error) {
+		return raft.NewRaft(config, fsm, logs, stable, snapshots, transport)
+	})
+}
+
+type constructor func(*raft.Config, raft.FSM, raft.LogStore, raft.StableStore, raft.SnapshotStore,
+) (*raft.Raft, error)
+
+func newServerOf(t testing.TB, transport raft.Transport, newRaft constructor) *server {
+	t.Helper()
 	s := &server{address: transport.LocalAddr(), fsm: &raft.MockFSM{}}
 	config := raft.DefaultConfig()
 	config.LocalID = raft.ServerID(s.address)
@@ -37,7 +48,7 @@ func newServerWith(t testing.TB, transport raft.Transport) *server {
 		t.Fatal(err)
 	}
 	store := raft.NewInmemStore()
-	if s.Raft, err = raft.NewRaft(config, s.fsm, store, store, snapshots, transport); err != nil {
+	if s.Raft, err = newRaft(config, s.fsm, store, store, snapshots); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {

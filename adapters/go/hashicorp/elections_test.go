@@ -74,18 +74,20 @@ type loneVoter struct {
 	*voter
 	t             *testing.T
 	leader, other *Transport
-	incarnation   uint64
 }
 
 func newLoneVoter(t *testing.T, lease time.Duration) *loneVoter {
+	return followAlone(t, newVoter(t, lease))
+}
+
+func followAlone(t *testing.T, follower *voter) *loneVoter {
 	t.Parallel()
-	v := &loneVoter{voter: newVoter(t, lease), t: t, leader: newTransport(t), other: newTransport(t)}
+	v := &loneVoter{voter: follower, t: t, leader: newTransport(t), other: newTransport(t)}
 	v.start(t, v.transport, v.leader, v.other)
 	connect(t, v.leader, v.transport)
 	connect(t, v.other, v.transport)
 	must(t, v.appendFrom(v.leader))
 	v.awaitPending(0)
-	v.incarnation = v.transport.elections.leader.incarnation
 	return v
 }
 
@@ -94,12 +96,14 @@ func (v *loneVoter) awaitPending(requests int) {
 	until(v.t, "Raft has the expected requests", func() bool {
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		return e.pending == requests && !e.isCampaigning
+		return e.appends+e.others == requests && !e.isCampaigning
 	})
 }
 
+// find reports evidence against the leader, and its loss.
 func (v *loneVoter) find(evidence hawser.Evidence) {
-	v.transport.onEvidence(v.leader.nodeID, evidence, v.incarnation)
+	v.transport.onEvidence(v.leader.nodeID, evidence, 1)
+	v.transport.elections.onLeaderLost(hawser.LeaderLoss{Leader: v.leader.nodeID, Term: 2, Evidence: evidence})
 }
 
 func (v *loneVoter) campaign() error {
@@ -141,10 +145,11 @@ func (v *loneVoter) expectLoyalty() {
 func TestFastElectionVoteNeedsCurrentEvidence(t *testing.T) {
 	v := newLoneVoter(t, longLease)
 	v.transport.onEvidence(v.other.nodeID, hawser.EvidenceRefused, 1)
+	v.transport.elections.onLeaderLost(
+		hawser.LeaderLoss{Leader: v.other.nodeID, Term: 1, Evidence: hawser.EvidenceRefused})
 	v.expectLoyalty()
 
-	v.find(hawser.EvidenceRefused)
-	v.find(hawser.EvidenceHeard)
+	v.find(hawser.EvidenceSilent) // The lease of the last response has not ended.
 	v.expectLoyalty()
 
 	v.find(hawser.EvidenceRefused)
@@ -156,7 +161,6 @@ func TestFastElectionVoteNeedsCurrentEvidence(t *testing.T) {
 	v.expectLoyalty()
 
 	v.find(hawser.EvidenceRestarted)
-	v.transport.onEvidence(v.leader.nodeID, hawser.EvidenceHeard, v.incarnation+1)
 	if v.grantsVote(4) {
 		t.Error("the evidence counts for a later term")
 	}
@@ -167,7 +171,6 @@ func TestFastElectionVoteExcludesOldLeader(t *testing.T) {
 	v := newLoneVoter(t, longLease)
 	v.find(hawser.EvidenceRefused)
 	release := v.store.holdUp(t, v.expectVote)
-	v.find(hawser.EvidenceHeard)
 	expectErrorWith(t, v.appendFrom(v.leader), errElecting.Error())
 	expectErrorWith(t, v.appendEntry(), errElecting.Error())
 	release()
@@ -195,6 +198,42 @@ func TestFastElectionCampaignExcludesOldLeaderAndIsNoTransfer(t *testing.T) {
 	}
 }
 
+func TestFastElectionLossWaitsForEarlierAppendAndEndsWithLaterHeartbeat(t *testing.T) {
+	v := newLoneVoter(t, longLease)
+	release := v.store.holdUp(t, v.appendEntry)
+	v.find(hawser.EvidenceRefused)
+	must(t, v.appendFrom(v.leader))
+	release()
+	v.expectLoyalty()
+
+	release = v.store.holdUp(t, func() error { return v.appendFrom(v.leader, &raft.Log{Index: 3, Term: 2}) })
+	v.find(hawser.EvidenceRefused)
+	release()
+	v.awaitPending(0)
+	must(t, v.expectVote())
+}
+
+func TestFastElectionCampaignReplacesPreVoteOfTimer(t *testing.T) {
+	const lease = 5 * time.Millisecond
+	v := newVoter(t, longLease)
+	v.config.LeaderLeaseTimeout = lease
+	lone := followAlone(t, v)
+	usual := v.ReloadableConfig()
+	hasty := usual
+	hasty.HeartbeatTimeout = lease
+	must(t, v.ReloadConfig(hasty))
+	preVote := receive(t, lone.other.Consumer())
+	preVote.Respond(&raft.RequestPreVoteResponse{Term: 2}, nil)
+	must(t, v.ReloadConfig(usual))
+
+	lone.find(hawser.EvidenceRefused)
+	must(t, lone.campaign())
+	rpc := receive(t, lone.other.Consumer())
+	if vote, _ := rpc.Command.(*raft.RequestVoteRequest); vote == nil || vote.Term != 3 || vote.LeadershipTransfer {
+		t.Errorf("the request of the campaign is %+v", rpc.Command)
+	}
+}
+
 func TestFastElectionCampaignYieldsToEarlierVote(t *testing.T) {
 	v := newLoneVoter(t, longLease)
 	v.find(hawser.EvidenceRefused)
@@ -214,7 +253,7 @@ func TestFastElectionVoteWaitsForLeaseOfLateResponse(t *testing.T) {
 	v.find(hawser.EvidenceSilent)
 	e := v.transport.elections
 	e.mu.Lock()
-	e.leader.responded = time.Now().Add(-time.Hour)
+	e.responded = time.Now().Add(-time.Hour)
 	e.mu.Unlock()
 	granted := make(chan bool, 1)
 	go func() { granted <- v.grantsVote(3) }()
@@ -225,7 +264,10 @@ func TestFastElectionVoteWaitsForLeaseOfLateResponse(t *testing.T) {
 	if receive(t, granted) {
 		t.Fatal("the vote directly follows the response to an append")
 	}
-	until(t, "the voter grants its vote", func() bool { return v.grantsVote(3) })
+	until(t, "the voter grants its vote", func() bool {
+		v.find(hawser.EvidenceSilent) // Hawser repeats a loss that is not confirmed.
+		return v.grantsVote(3)
+	})
 	if waited := time.Since(released); waited < lease {
 		t.Errorf("the vote follows the response after %v", waited)
 	}

@@ -34,7 +34,7 @@ func ExampleNew() {
 
 	transport, err := hashicorp.New("127.0.0.1:8300", hawser.Options{Cluster: "example"})
 	check(err)
-	server, err := raft.NewRaft(config, &counter{}, store, store, snapshots, transport)
+	server, err := transport.NewRaft(config, &counter{}, store, store, snapshots)
 	check(err)
 
 	check(server.Shutdown().Error())
@@ -53,7 +53,7 @@ func ExampleNewBeside() {
 }
 
 // A server replaces its leader as soon as a majority has evidence that it has gone.
-func ExampleTransport_Attach() {
+func ExampleTransport_NewRaft() {
 	config := raft.DefaultConfig()
 	config.LocalID = "first"
 	store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
@@ -61,9 +61,19 @@ func ExampleTransport_Attach() {
 	options := hawser.Options{Cluster: "example", More: map[string]string{"fast_election": "on"}}
 	transport, err := hashicorp.New("127.0.0.1:8300", options)
 	check(err)
-	server, err := raft.NewRaft(config, &counter{}, store, store, snapshots, transport)
+	server, err := transport.NewRaft(config, &counter{}, store, store, snapshots)
 	check(err)
-	check(transport.Attach(server, config))
 
 	check(server.Shutdown().Error())
+}
+
+// A leader reads its state machine without a round trip.
+func ExampleTransport_ReadBarrier() {
+	read := func(transport *hashicorp.Transport, machine *counter) (int64, error) {
+		if err := transport.ReadBarrier(time.Second); err != nil {
+			return 0, err // For example raft.ErrNotLeader.
+		}
+		return machine.Load(), nil
+	}
+	_ = read
 }

@@ -47,15 +47,14 @@ func isHeartbeat(request *raft.AppendEntriesRequest) bool {
 // receive handles a call on the goroutine of the event loop.
 func (h *heartbeats) receive(r *hawser.Request) {
 	t := h.transport
-	sender, ok := t.admit(r)
-	if !ok {
+	if !t.admit(r) {
 		return
 	}
 	t.snapshots.dropInterrupted()
 	handle := *h.handle.Load()
 	request := h.repeated(r.Data)
 	if handle == nil || request == nil || t.ServerAddressProvider != nil || t.beside != nil {
-		go h.serve(r, sender, handle)
+		go h.serve(r, handle)
 		return
 	}
 	handle(raft.RPC{Command: request, RespChan: h.results})
@@ -63,7 +62,7 @@ func (h *heartbeats) receive(r *hawser.Request) {
 	case result := <-h.results:
 		respond(r, result)
 		h.remember(r.Data, request, result)
-		t.elections.finish(sender, leaderTerm(request, result))
+		t.elections.finish(r.From, leaderTerm(request, result))
 	default:
 		// The handler responds later, or never if Raft has shut down.
 		results := h.results
@@ -71,20 +70,20 @@ func (h *heartbeats) receive(r *hawser.Request) {
 		go func() {
 			result := t.await(results)
 			respond(r, result)
-			t.elections.finish(sender, leaderTerm(request, result))
+			t.elections.finish(r.From, leaderTerm(request, result))
 		}()
 	}
 }
 
 // serve handles a heartbeat on a goroutine that can block.
-func (h *heartbeats) serve(r *hawser.Request, sender *process, handle func(raft.RPC)) {
+func (h *heartbeats) serve(r *hawser.Request, handle func(raft.RPC)) {
 	if handle == nil {
 		handle = h.transport.deliver
 	}
 	request := &raft.AppendEntriesRequest{}
 	result := h.transport.serve(r, request, handle)
 	h.remember(r.Data, request, result)
-	h.transport.elections.finish(sender, leaderTerm(request, result))
+	h.transport.elections.finish(r.From, leaderTerm(request, result))
 }
 
 // repeated returns the decoded heartbeat if it repeats the last one, and otherwise nil.

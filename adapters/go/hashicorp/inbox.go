@@ -51,7 +51,6 @@ type origin struct {
 type batch struct {
 	request raft.AppendEntriesRequest
 	origin  *origin
-	sender  *process // The result of elections.admit.
 	appends uint64
 	bytes   int
 	// A batch that has reached bytesMax gets no further appends. With more than the server's
@@ -113,7 +112,7 @@ func (in *inbox) add(node uint64, m *hawser.Message) error {
 	}
 	if len(in.waiting) == 0 || !in.waiting[len(in.waiting)-1].canJoin(from, m) {
 		b := newBatch(from, m, in.transport.limits.flightBytes)
-		if b.sender, err = in.transport.elections.admit(node); err != nil {
+		if err = in.transport.elections.admit(node); err != nil {
 			return err
 		}
 		in.waiting = append(in.waiting, b)
@@ -165,7 +164,7 @@ func (in *inbox) drop(isUnwanted func(*batch) bool) {
 		if isUnwanted(b) {
 			in.waitingBytes -= b.bytes
 			b.stopTimer()
-			in.transport.elections.finish(b.sender, 0)
+			in.transport.elections.finish(b.origin.node, 0)
 		}
 	}
 	in.waiting = slices.DeleteFunc(in.waiting, isUnwanted)
@@ -231,7 +230,8 @@ func (in *inbox) sendResponses() {
 		if handled != nil {
 			response := handled.responseFor(result)
 			in.send(handled.origin.node, &response)
-			in.transport.elections.finish(handled.sender, leaderTerm(&handled.request, result))
+			in.transport.elections.finish(handled.origin.node, leaderTerm(&handled.request, result))
+			in.transport.members.seen.receiveAppend(&handled.request, result)
 		}
 	}
 }

@@ -115,7 +115,8 @@ func (o *outgoingEntries) spend(node, ticket uint64) {
 func (o *outgoingEntries) refuse(node uint64) error {
 	if count := o.refusals.Add(1); count&(count-1) == 0 {
 		o.transport.log(slog.LevelError, "cannot replicate to a server",
-			"peer", node, "error", errTakesNoContent, "count", count, "component", "hawser")
+			"server", o.transport.members.nameOf(node), "peer", node, "error", errTakesNoContent,
+			"count", count, "component", "hawser")
 	}
 	return errTakesNoContent
 }

@@ -108,8 +108,8 @@ func TestPartOfLostLeaderHoldsUpNoElection(t *testing.T) {
 		follower := newTransport(t, "fast_election=on")
 		addFirstPart(t, follower)
 		lose(follower)
-		if len(follower.inbox.waiting) > 0 || follower.elections.pending != 0 {
-			t.Errorf("%d requests are pending", follower.elections.pending)
+		if len(follower.inbox.waiting) > 0 || follower.elections.appends != 0 {
+			t.Errorf("%d requests are pending", follower.elections.appends)
 		}
 	}
 }

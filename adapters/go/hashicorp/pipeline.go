@@ -43,6 +43,7 @@ func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest,
 	if len(p.ended) >= unreadFuturesMax {
 		return nil, errors.New("hawser: nobody reads the responses of the pipeline")
 	}
+	p.transport.members.seen.sendAppend(request)
 	f := newFuture(request, response, p.ended)
 	f.hidesLoss = p.transport.elections != nil
 	p.stream.send(f)

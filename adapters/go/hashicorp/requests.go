@@ -6,6 +6,7 @@ package hashicorp
 import (
 	"errors"
 	"io"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -24,11 +25,8 @@ func (t *Transport) connect(id raft.ServerID, to raft.ServerAddress) (*connectio
 		return nil, errNotAttached
 	}
 	to = t.providedAddress(id, to)
-	address := string(to)
-	if t.beside != nil {
-		address = t.beside.resolve(to)
-	}
-	r := t.routes.find(address, t.Timeout)
+	address := t.hawserAddress(to)
+	r := t.routes.find(id, address, t.Timeout)
 	if t.beside != nil && address != string(to) && !r.isUsable() {
 		return nil, errUseOldTransport
 	}
@@ -57,6 +55,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 // AppendEntries implements raft.Transport.
 func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) error {
+	t.members.seen.sendAppend(request)
 	c, err := t.connect(id, to)
 	switch {
 	case err == errUseOldTransport:
@@ -64,7 +63,12 @@ func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	case err != nil:
 		return err
 	}
-	return c.checkResponse(id, &response.RPCHeader, c.appendEntries(request, response))
+	sent := time.Now()
+	err = c.checkResponse(id, &response.RPCHeader, c.appendEntries(request, response))
+	if err == nil && response.Success {
+		t.lease.renew(id, request.Term, sent)
+	}
+	return err
 }
 
 func (c *connection) appendEntries(request *raft.AppendEntriesRequest,
@@ -113,6 +117,8 @@ func (t *Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress,
 // TimeoutNow implements raft.Transport.
 func (t *Transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress,
 	request *raft.TimeoutNowRequest, response *raft.TimeoutNowResponse) error {
+	t.lease.giveUp(t.raft.Load())
+	defer t.lease.giveUp(t.raft.Load()) // The request can wait until a later term.
 	c, err := t.connect(id, to)
 	switch {
 	case err == errUseOldTransport:
@@ -127,6 +133,7 @@ func (t *Transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress,
 func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress,
 	request *raft.InstallSnapshotRequest, response *raft.InstallSnapshotResponse,
 	data io.Reader) error {
+	t.members.seen.sendSnapshot(request)
 	c, err := t.connect(id, to)
 	switch {
 	case err == errUseOldTransport:

@@ -10,6 +10,7 @@ package hashicorp
 // instead of the usual one must respond with the ServerID that Raft expects.
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -88,21 +89,22 @@ func (r *route) isUsable() bool {
 	}
 }
 
-// find returns the route to an address. Starts a search if there is none, and does not wait for it.
-func (r *routes) find(address string, timeout time.Duration) *route {
+// find returns the route to the address of a server. Starts a search if there is none, and does not
+// wait for it.
+func (r *routes) find(id raft.ServerID, address string, timeout time.Duration) *route {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	found := r.byAddress[address]
 	if found == nil {
 		found = &route{done: make(chan struct{})}
 		r.byAddress[address] = found
-		go r.complete(found, address, timeout)
+		go r.complete(found, id, address, timeout)
 	}
 	return found
 }
 
 // complete searches the node of a route. A failure is not remembered.
-func (r *routes) complete(found *route, address string, timeout time.Duration) {
+func (r *routes) complete(found *route, id raft.ServerID, address string, timeout time.Duration) {
 	var c *connection
 	err := errConnectionLost
 	for attempt := 0; attempt < searchAttempts && err == errConnectionLost; attempt++ {
@@ -127,8 +129,9 @@ func (r *routes) complete(found *route, address string, timeout time.Duration) {
 		r.lastNodes[address] = c.node
 	}
 	found.connection = c
+	r.transport.members.wake()
 	r.transport.log(slog.LevelInfo, "a server is a peer",
-		"address", address, "peer", c.node, "component", "hawser")
+		"server", string(id), "address", address, "peer", c.node, "component", "hawser")
 }
 
 // remember records the address that a node has for itself. A follower that becomes the leader then
@@ -141,6 +144,13 @@ func (r *routes) remember(node uint64, address string) {
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.lastNodes, func(_ string, last uint64) bool { return last == node })
 	r.lastNodes[address] = node
+}
+
+// likelyNode returns the node that is expected at an address without a route.
+func (r *routes) likelyNode(address string) uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return cmp.Or(r.lastNodes[address], hawser.IDOf(address))
 }
 
 // guesses returns the ids with which a search tries to connect to an address.

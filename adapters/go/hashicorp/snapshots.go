@@ -54,8 +54,7 @@ func errorOfSnapshot(err error) error {
 
 // receiveSnapshot handles a call on the goroutine of the event loop.
 func (t *Transport) receiveSnapshot(r *hawser.Request) {
-	sender, ok := t.admit(r)
-	if !ok {
+	if !t.admit(r) {
 		return
 	}
 	t.heartbeats.expectChange()
@@ -63,8 +62,10 @@ func (t *Transport) receiveSnapshot(r *hawser.Request) {
 	t.snapshots.add(r)
 	go func() {
 		defer t.snapshots.remove(r)
-		t.serve(r, &raft.InstallSnapshotRequest{}, t.deliver)
-		t.elections.finish(sender, 0)
+		request := &raft.InstallSnapshotRequest{}
+		result := t.serve(r, request, t.deliver)
+		t.elections.finish(r.From, 0)
+		t.members.seen.receiveSnapshot(request, result)
 	}()
 }
 

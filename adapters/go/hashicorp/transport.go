@@ -3,7 +3,8 @@
 // Appends travel as Hawser's messages: pipeline.go and stream.go are the leader's side, inbox.go
 // is the follower's side, and messages.go has their format. large_entries.go sends the entries that
 // fit into no message. All other requests are calls (calls.go, snapshots.go). routes.go finds the
-// node behind an address. attach.go, elections.go and voters.go implement the option fast_election.
+// node behind an address. attach.go creates the Raft, members.go passes its configuration to Hawser,
+// elections.go implements the option fast_election, and lease.go reads without a round trip.
 package hashicorp
 
 import (
@@ -33,8 +34,9 @@ import (
 //
 // A snapshot continues after a lost link, and can have fewer bytes than its Size.
 //
-// Raft does not report that a server was removed. The status therefore counts the server as a member
-// until 5 s after Raft's last request (peer_idle_ms), or 30 s if it is still connected.
+// The status judges the cluster by Raft's configuration, and names each server by its ServerID. With
+// raft.NewRaft instead of NewRaft, the transport knows only a configuration that it has carried in an
+// entry or a snapshot since its start. Until then, the status has no verdict and no names.
 type Transport struct {
 	// Timeout limits the wait for the response to a request. The default is 10 s. A request to a
 	// server that is not connected fails after 1 s. A snapshot fails if it does not advance for twice
@@ -54,6 +56,8 @@ type Transport struct {
 	logger     *slog.Logger
 	beside     *beside // Nil unless NewBeside has created the transport.
 	routes     routes
+	members    members
+	lease      lease
 	inbox      inbox
 	heartbeats heartbeats
 	snapshots  arrivingSnapshots
@@ -65,7 +69,7 @@ type Transport struct {
 	appendCallBytes atomic.Int64 // Of appendCalls.
 
 	elections *elections                   // Nil without the option fast_election.
-	raft      atomic.Pointer[attachedRaft] // Nil before Attach, and without that option.
+	raft      atomic.Pointer[attachedRaft] // Nil before NewRaft or Attach.
 
 	consumer    chan raft.RPC
 	appendCalls chan *hawser.Request // Of servers that do not send appends as messages.
@@ -83,7 +87,7 @@ const (
 	defaultTimeout = 10 * time.Second
 	// consumerRequestsMax lets the event loop pass on a request while Raft handles another one.
 	consumerRequestsMax = 16
-	// peerIdleMs makes the node forget removed servers, of which Raft tells a transport nothing.
+	// peerIdleMs makes the node forget the servers that are no members, and that Raft does not use.
 	peerIdleMs = "5000"
 	// queueDelayUs keeps the send window open while Go's runtime lets an event loop wait.
 	queueDelayUs = "10000"
@@ -94,7 +98,7 @@ var errClosed = &hawser.CallError{Status: hawser.Unavailable, Text: "the transpo
 
 // New creates a transport for the server that the others reach at address ("host:port"). Without
 // options.Listen, it listens at this address. With port 0, it chooses a port, which LocalAddr
-// returns. The option fast_election also needs Attach.
+// returns. NewRaft then creates the Raft.
 //
 // The id of the node is the one that its certificate names, in a URI or through tls_identities, and
 // without TLS hawser.IDOf(address). options.NodeID is ignored. Raft's configuration can spell an
@@ -131,12 +135,14 @@ func start(address string, options hawser.Options) (*Transport, error) {
 	}
 	t.open, t.close = context.WithCancel(context.Background())
 	t.routes.init(t)
+	t.members.init(t)
+	t.lease.created = time.Now()
 	t.inbox.init(t)
 	t.heartbeats.init(t)
 	t.outgoing.init(t)
 	t.arrived.init(t)
 	if hasFastElection(options.More) {
-		t.elections = newElections(t)
+		t.elections = &elections{transport: t}
 	}
 
 	// The event loop starts inside hawser.New, but must not use t.node or the limits before they are set.
@@ -152,6 +158,8 @@ func start(address string, options hawser.Options) (*Transport, error) {
 		Connected:   t.onConnected,
 		Unreachable: t.onUnreachable,
 		Evidence:    t.onEvidence,
+		Unwatched:   func(node, _ uint64) { t.dropRequestsOf(node) },
+		LeaderLost:  t.elections.onLeaderLost,
 		Campaign:    t.elections.onCampaign,
 	})
 	if err != nil {
@@ -161,6 +169,7 @@ func start(address string, options hawser.Options) (*Transport, error) {
 	t.setLimits(options.More, t.node.MemoryBytesMax())
 	go t.inbox.sendResponses()
 	go t.serveAppendCalls()
+	go t.members.follow()
 	return t, nil
 }
 
@@ -220,15 +229,21 @@ func (t *Transport) onUnreachable(node, group uint64) {
 }
 
 // onEvidence is called only with the option fast_election.
-func (t *Transport) onEvidence(node uint64, evidence hawser.Evidence, incarnation uint64) {
-	if evidence != hawser.EvidenceHeard && evidence != hawser.EvidenceSilent {
-		// Raft cannot vote while it waits for the rest of a snapshot, which will never arrive.
-		t.snapshots.dropFrom(node)
-	}
-	if evidence != hawser.EvidenceHeard {
+func (t *Transport) onEvidence(node uint64, evidence hawser.Evidence, _ uint64) {
+	switch evidence {
+	case hawser.EvidenceHeard:
+	case hawser.EvidenceSilent:
 		t.inbox.dropUnfinishedOf(node)
+	default:
+		t.dropRequestsOf(node)
 	}
-	t.elections.onEvidence(node, evidence, incarnation)
+}
+
+// dropRequestsOf ends the incomplete requests of a process that has gone. Raft cannot vote while it
+// waits for their rest, which will never arrive.
+func (t *Transport) dropRequestsOf(node uint64) {
+	t.snapshots.dropFrom(node)
+	t.inbox.dropUnfinishedOf(node)
 }
 
 // log writes a line without making Raft depend on a logger that blocks or panics.
@@ -241,7 +256,7 @@ func (t *Transport) log(level slog.Level, text string, attributes ...any) {
 
 // Close ends all requests and closes all connections. Raft calls it when it shuts down.
 func (t *Transport) Close() error {
-	if r := t.raft.Load(); r != nil && r.State() == raft.Shutdown {
+	if r := t.raft.Load(); t.elections != nil && r != nil && r.State() == raft.Shutdown {
 		t.node.Resign()
 	}
 	t.close()
@@ -252,6 +267,10 @@ func (t *Transport) Close() error {
 	}
 	return err
 }
+
+// Node returns the node of the transport, for SetCertificates, SetStatus and Describe. The transport
+// manages its peers, its members and its messages, and closes it.
+func (t *Transport) Node() *hawser.Node { return t.node }
 
 // Consumer implements raft.Transport.
 func (t *Transport) Consumer() <-chan raft.RPC { return t.consumer }
@@ -298,4 +317,12 @@ func (t *Transport) providedAddress(id raft.ServerID, usual raft.ServerAddress) 
 		}
 	}
 	return usual
+}
+
+// hawserAddress returns the address of the Hawser of a server, for a result of providedAddress.
+func (t *Transport) hawserAddress(address raft.ServerAddress) string {
+	if t.beside != nil {
+		return t.beside.resolve(address)
+	}
+	return string(address)
 }

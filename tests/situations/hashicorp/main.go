@@ -29,10 +29,18 @@ type server struct {
 	raft    *raft.Raft
 	machine *machine
 	store   *store // Nil if the member is measured.
-	lease   *lease // Never valid if the member is measured.
+	// readBarrier returns nil if a read of the machine is linearizable.
+	readBarrier func(timeout time.Duration) error
 }
 
-func newTransport(c commandLine) transport {
+// currentAdapter has the methods that neither Raft's own transport nor the adapters of the earlier
+// releases have. This program is also built with these releases.
+type currentAdapter interface {
+	NewRaft(*raft.Config, raft.FSM, raft.LogStore, raft.StableStore, raft.SnapshotStore) (*raft.Raft, error)
+	ReadBarrier(time.Duration) error
+}
+
+func newTransport(c commandLine) raft.Transport {
 	if c.transport == "hawser" {
 		options := hawser.Options{Cluster: "situations", Listen: c.listenAddress(), More: c.hawserOptions()}
 		return must(hashicorp.New(c.address, options))
@@ -83,14 +91,6 @@ func start(c commandLine) *server {
 	snapshots := must(raft.NewFileSnapshotStore(c.directory, 1, os.Stderr))
 	logs, stable := s.openStores(c.directory, snapshots)
 	transport := newTransport(c)
-	s.lease = newLease(transport, config)
-	if !isMeasured {
-		transport = s.lease
-	}
-	if !isMeasured && must(raft.HasExistingState(logs, stable, snapshots)) {
-		// A restarted Raft votes at once, although its last process may have renewed a lease.
-		time.Sleep(config.LeaderLeaseTimeout)
-	}
 	if c.mode == "found" {
 		var founders raft.Configuration
 		for _, id := range slices.Sorted(maps.Keys(c.members)) {
@@ -99,23 +99,35 @@ func start(c commandLine) *server {
 		}
 		check(raft.BootstrapCluster(config, logs, stable, snapshots, transport, founders))
 	}
-	s.raft = must(raft.NewRaft(config, s.machine, logs, stable, snapshots, transport))
+	if adapter, ok := transport.(currentAdapter); ok {
+		s.raft = must(adapter.NewRaft(config, s.machine, logs, stable, snapshots))
+		s.readBarrier = adapter.ReadBarrier
+	} else {
+		if !isMeasured && c.mode == "restart" {
+			// A restarted Raft votes at once, although its last process may have renewed a lease.
+			time.Sleep(config.LeaderLeaseTimeout)
+		}
+		s.raft = must(raft.NewRaft(config, s.machine, logs, stable, snapshots, transport))
+		s.readBarrier = func(timeout time.Duration) error { return s.raft.Barrier(timeout).Error() }
+		attach(transport, s.raft, config)
+	}
 	if s.store != nil {
 		s.store.raft.Store(s.raft)
 	}
-	// Neither Raft's own transport nor older versions of the adapter have Attach.
-	type attacher interface {
-		Attach(*raft.Raft, *raft.Config) error
-	}
-	if overHawser, ok := s.lease.transport.(attacher); ok {
-		check(overHawser.Attach(s.raft, config))
-	}
-	if !isMeasured {
-		go s.lease.watch(s.raft)
-	} else if c.id == "1" {
+	if isMeasured && c.id == "1" {
 		s.campaign()
 	}
 	return s
+}
+
+// attach gives the adapter of b5172b0 its Raft.
+func attach(transport raft.Transport, r *raft.Raft, config *raft.Config) {
+	type attacher interface {
+		Attach(*raft.Raft, *raft.Config) error
+	}
+	if adapter, ok := transport.(attacher); ok {
+		check(adapter.Attach(r, config))
+	}
 }
 
 func (s *server) status() (bool, uint64, uint64) {
@@ -129,8 +141,8 @@ func (s *server) write(_ uint64, entry []byte) error {
 }
 
 func (s *server) read() (uint64, error) {
-	if !s.lease.isValid(s.raft) {
-		return 0, raft.ErrNotLeader
+	if err := s.readBarrier(requestTimeout); err != nil {
+		return 0, err
 	}
 	numbers := s.machine.numbers()
 	if len(numbers) == 0 {
@@ -140,8 +152,8 @@ func (s *server) read() (uint64, error) {
 }
 
 func (s *server) length() (uint64, error) {
-	if !s.lease.isValid(s.raft) {
-		return 0, raft.ErrNotLeader
+	if err := s.readBarrier(requestTimeout); err != nil {
+		return 0, err
 	}
 	return uint64(len(s.machine.numbers())), nil
 }
@@ -172,7 +184,6 @@ func (s *server) slowDisk(msPerEntry uint64) error {
 
 // handOver transfers the leadership, if the server has it.
 func (s *server) handOver() {
-	s.lease.giveUp()
 	if err := s.raft.LeadershipTransfer().Error(); err != nil && err != raft.ErrNotLeader {
 		log.Print("the leadership was not transferred: ", err)
 	}

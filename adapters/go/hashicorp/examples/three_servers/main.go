@@ -43,8 +43,9 @@ func startServer(number int, machine raft.FSM) *raft.Raft {
 	}
 	transport, err := hashicorp.New(address(number), options)
 	check(err)
-	server, err := raft.NewRaft(config, machine, store, store, snapshots, transport)
+	server, err := transport.NewRaft(config, machine, store, store, snapshots)
 	check(err)
+	transport.Node().SetStatus("log in memory")
 	return server
 }
 

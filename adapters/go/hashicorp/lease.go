@@ -1,0 +1,136 @@
+package hashicorp
+
+// Reads without a round trip.
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// ReadBarrier returns nil if this server leads, and its state machine has every write that any
+// server has acknowledged before the call. A read that follows is linearizable.
+//
+// The call returns at once while a majority has accepted heartbeats that were sent within the last
+// 0.9 LeaderLeaseTimeout. Otherwise it calls Raft's Barrier with the timeout, which writes an entry,
+// and returns its error, such as raft.ErrNotLeader. Barrier is also used for the first read of a
+// term, after a failed LeadershipTransfer until the next term, and with NewBeside or Attach.
+//
+// All servers must use NewRaft with the same LeaderLeaseTimeout, and their clocks must keep running.
+//
+// Raft's State does not suffice for a read with any transport. Raft counts its lease from the arrival
+// of responses, and checks it in the loop that writes the log, so a pause or a slow disk leaves a
+// replaced leader in that state.
+func (t *Transport) ReadBarrier(timeout time.Duration) error {
+	r := t.raft.Load()
+	if r == nil {
+		return errors.New("hawser: ReadBarrier needs a Raft from Transport.NewRaft")
+	}
+	if t.beside == nil && t.lease.isValid(r) {
+		return nil
+	}
+	term := r.CurrentTerm()
+	if err := r.Barrier(timeout).Error(); err != nil {
+		return err
+	}
+	if r.CurrentTerm() == term {
+		t.lease.setApplied(term)
+	}
+	return nil
+}
+
+// lease knows until when no other server can be elected, and keeps this server from electing one
+// within the lease of another. A transport has one. Any goroutine can use it.
+type lease struct {
+	created time.Time // No earlier process of this server responds after this time.
+
+	mu           sync.Mutex
+	duration     time.Duration // 0 without NewRaft.
+	hasEarlyVote bool          // A request for a vote has passed before start.
+	term         uint64
+	accepted     map[raft.ServerID]time.Time // When the last accepted append of term was sent.
+	appliedTerm  uint64                      // The state machine has an entry of this term.
+	transferTerm uint64                      // The leadership of this term was offered to a server.
+}
+
+// start must precede the start of Raft. It waits if a request for a vote has passed delayVote.
+func (l *lease) start(duration time.Duration) {
+	l.mu.Lock()
+	l.duration = duration
+	mustWait := l.hasEarlyVote
+	l.mu.Unlock()
+	if mustWait {
+		time.Sleep(duration - time.Since(l.created))
+	}
+}
+
+// delayVote waits until Raft can get a request for a vote. A restarted Raft knows no leader and
+// would vote at once, although its last process can have renewed a lease.
+func (t *Transport) delayVote(request *raft.RequestVoteRequest) {
+	if r := t.raft.Load(); request.LeadershipTransfer || (r != nil && r.Leader() != "") {
+		return
+	}
+	l := &t.lease
+	l.mu.Lock()
+	l.hasEarlyVote = true
+	left := l.duration - time.Since(l.created)
+	l.mu.Unlock()
+	if left > 0 {
+		select {
+		case <-time.After(left):
+		case <-t.open.Done():
+		}
+	}
+}
+
+// renew records that a server has accepted an append.
+func (l *lease) renew(id raft.ServerID, term uint64, sent time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if term > l.term || l.accepted == nil {
+		l.term, l.accepted = term, map[raft.ServerID]time.Time{}
+	}
+	if term == l.term && sent.After(l.accepted[id]) {
+		l.accepted[id] = sent
+	}
+}
+
+func (l *lease) setApplied(term uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.appliedTerm = max(l.appliedTerm, term)
+}
+
+// giveUp ends the lease for the current term. The voters do not wait for a lease in a transfer of
+// the leadership, and a TimeoutNow without a response can still arrive.
+func (l *lease) giveUp(r *attachedRaft) {
+	if r == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.transferTerm = r.CurrentTerm()
+}
+
+func (l *lease) isValid(r *attachedRaft) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	term := l.appliedTerm
+	if l.duration == 0 || term == l.transferTerm || r.State() != raft.Leader || r.CurrentTerm() != term {
+		return false
+	}
+	oldest := time.Now().Add(-l.duration / 10 * 9) // The clocks can have different rates.
+	voters, supporters := 0, 0
+	for _, server := range r.GetConfiguration().Configuration().Servers {
+		if server.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		if server.ID == r.id || (l.term == term && l.accepted[server.ID].After(oldest)) {
+			supporters++
+		}
+	}
+	return 2*supporters > voters
+}

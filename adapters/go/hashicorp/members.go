@@ -1,0 +1,167 @@
+package hashicorp
+
+// The servers of Raft's configuration as the members of Hawser's group.
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"hawser"
+)
+
+// recheckTime is the interval at which a server without a route is searched, and at which the
+// configuration is read. Raft does not report every change of it.
+const recheckTime = 100 * time.Millisecond
+
+// members finds the node of each server, and passes the list to Hawser, which keeps these nodes
+// connected. They remain peers on demand, so that a removed server becomes idle and can return
+// later. A transport has one.
+type members struct {
+	transport *Transport
+	changed   chan struct{}
+	seen      seenConfiguration
+	nodes     map[serverAt]uint64 // Those that were last found. Only follow uses the map.
+
+	mu   sync.Mutex
+	list []hawser.Member // The argument of the last SetMembers.
+}
+
+// serverAt is a server with the address of its Hawser.
+type serverAt struct {
+	id      raft.ServerID
+	address string
+}
+
+func (m *members) init(t *Transport) {
+	m.transport = t
+	m.changed = make(chan struct{}, 1)
+	m.seen.onChange = m.wake
+}
+
+// wake makes follow read the configuration and the routes. It never blocks.
+func (m *members) wake() {
+	select {
+	case m.changed <- struct{}{}:
+	default:
+	}
+}
+
+// follow keeps the list current until Close.
+func (m *members) follow() {
+	t := m.transport
+	var recheck <-chan time.Time
+	for {
+		select {
+		case <-m.changed:
+		case <-recheck:
+		case <-t.open.Done():
+			return
+		}
+		self, servers := m.configuration()
+		m.publish(m.listOf(self, servers))
+		if len(servers) > 0 || t.raft.Load() != nil {
+			recheck = time.After(recheckTime)
+		}
+	}
+}
+
+// configuration returns the id of this server and the latest configuration, if they are known.
+func (m *members) configuration() (raft.ServerID, []raft.Server) {
+	if r := m.transport.raft.Load(); r != nil {
+		return r.id, r.GetConfiguration().Configuration().Servers
+	}
+	if m.transport.beside != nil {
+		return "", nil // Changes can arrive over the old transport.
+	}
+	return m.seen.servers()
+}
+
+// listOf returns the members for a configuration, or nil if there should be no verdict.
+func (m *members) listOf(self raft.ServerID, servers []raft.Server) []hawser.Member {
+	t := m.transport
+	own := slices.IndexFunc(servers, func(server raft.Server) bool { return server.ID == self })
+	if own < 0 {
+		m.nodes = nil
+		return nil
+	}
+	nodes := map[serverAt]uint64{}
+	list := make([]hawser.Member, len(servers))
+	guesses := make([]uint64, len(servers))
+	for i, server := range servers {
+		list[i] = hawser.Member{Node: t.nodeID, Votes: server.Suffrage == raft.Voter, Name: string(server.ID)}
+		if i == own {
+			continue
+		}
+		at := serverAt{server.ID, t.hawserAddress(t.providedAddress(server.ID, server.Address))}
+		nodes[at] = m.find(at, list[i].Votes || servers[own].Suffrage == raft.Voter)
+		list[i].Node, guesses[i] = nodes[at], t.routes.likelyNode(at.address)
+	}
+	m.nodes = nodes
+	// A server that Hawser has never reached can work over the old transport.
+	if t.beside != nil && slices.ContainsFunc(list, func(m hawser.Member) bool { return m.Node == 0 }) {
+		return nil
+	}
+	completeNodes(list, own, guesses)
+	return list
+}
+
+// find returns the node that was last found for a server, or 0. It starts a search if the node is
+// unknown, or if a route is needed and missing.
+func (m *members) find(server serverAt, needsRoute bool) uint64 {
+	t, last := m.transport, m.nodes[server]
+	if last == 0 || needsRoute {
+		if route := t.routes.find(server.id, server.address, t.Timeout); route.isUsable() {
+			return route.connection.node
+		}
+	}
+	return last
+}
+
+// completeNodes gives each member a node of its own, because each voter counts for the size of a
+// majority. A member whose node is 0 gets its guess. If another member has that node, the member
+// gets an id that no node has.
+func completeNodes(list []hawser.Member, own int, guesses []uint64) {
+	owners := map[uint64]int{}
+	for i, member := range slices.Backward(list) {
+		owners[member.Node] = i
+	}
+	owners[list[own].Node] = own
+	for i := range list {
+		node := cmp.Or(list[i].Node, guesses[i])
+		if owner, isTaken := owners[node]; isTaken && owner != i {
+			node = hawser.IDOf("who is " + list[i].Name)
+		}
+		list[i].Node, owners[node] = node, i
+	}
+}
+
+func (m *members) publish(list []hawser.Member) {
+	m.mu.Lock()
+	isSame := slices.Equal(list, m.list)
+	m.list = list
+	m.mu.Unlock()
+	if isSame {
+		return
+	}
+	_ = m.transport.node.SetMembers(appendGroup, list) // Fails only after Close.
+	if len(list) == 0 {
+		m.transport.elections.onLeftGroup()
+	}
+}
+
+// nameOf returns the ServerID of a node, or its number if it is no known member.
+func (m *members) nameOf(node uint64) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, member := range m.list {
+		if member.Node == node {
+			return member.Name
+		}
+	}
+	return fmt.Sprint(node)
+}
