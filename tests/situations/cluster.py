@@ -116,15 +116,17 @@ class Cluster:
         member.request("write", numbers[0], count, entry_bytes, clients, timeout_s=timeout_s)
         self.writes.acknowledge(numbers)
 
-    def begin_write(self, member: Member, on_success: Callable[[], None] = lambda: None) -> None:
-        """Writes a small entry without waiting. Another thread calls `on_success`."""
+    def begin_write(self, member: Member, on_success: Callable[[], None] = lambda: None,
+                    on_failure: Callable[[], None] = lambda: None) -> None:
+        """Writes a small entry without waiting. Any thread can call one of the functions."""
         numbers = self.writes.begin(1)
 
         def acknowledge(_: list[int]) -> None:
             self.writes.acknowledge(numbers)
             on_success()
 
-        member.send("write", numbers[0], 1, CLIENT_ENTRY_BYTES, 1, on_success=acknowledge)
+        member.send("write", numbers[0], 1, CLIENT_ENTRY_BYTES, 1, on_success=acknowledge,
+                    on_failure=on_failure)
 
     def settle(self) -> tuple[Member, int]:
         """Waits until all members have a new entry of one leader. Returns it and its term."""

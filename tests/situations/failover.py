@@ -20,6 +20,8 @@ import living_leader
 import network
 import pauses
 import side_by_side
+import wait_table
+import waits
 from card import Card
 from lease_reads import Verdict
 from member import Program
@@ -99,6 +101,25 @@ def _measure(arguments: argparse.Namespace, variants: list[str]) -> tuple[Table,
 
 def run_pauses(arguments: argparse.Namespace) -> list[str]:
     return _measure(arguments, _variants(arguments, "fast,own", ("fast", "own", "off")))[1]
+
+
+def run_waits(arguments: argparse.Namespace) -> list[str]:
+    count = arguments.faults or 10
+    combinations = itertools.product(_chosen(arguments.names, waits.KINDS),
+                                     arguments.members or (3,),
+                                     _variants(arguments, "fast,own", ("fast", "own", "off")))
+    cells = {str(cell): cell for cell in map(Cell._make, combinations)}
+    table = wait_table.Table(arguments.raft, cells.values(), count)
+    jobs: dict[str, Job[list[wait_table.Wait]]] = {
+        name: partial(waits.measure, name, _setup_of_cell(arguments, cell),
+                      pauses.KINDS[cell.fault], count, arguments.raft in waits.FORWARDING_RAFTS)
+        for name, cell in cells.items()}
+    failed = side_by_side.run(jobs, arguments.jobs or 6, arguments.seed,
+                              lambda name, fault: table.faults[cells[name]].append(fault))
+    print(table.as_markdown())
+    if arguments.json:
+        arguments.json.write_text(table.as_json())
+    return failed
 
 
 def run_mixed(arguments: argparse.Namespace) -> list[str]:
@@ -195,8 +216,8 @@ def run_gaps(arguments: argparse.Namespace) -> list[str]:
 
 
 # Each command returns what has failed.
-COMMANDS = {"pauses": run_pauses, "living": run_living, "reads": run_reads, "mixed": run_mixed,
-            "gaps": run_gaps}
+COMMANDS = {"waits": run_waits, "pauses": run_pauses, "living": run_living, "reads": run_reads,
+            "mixed": run_mixed, "gaps": run_gaps}
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -226,10 +247,12 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--jobs", type=positive, help="how many clusters run side by side")
     parser.add_argument("--election-ms", type=positive,
                         help="NuRaft, C-Raft: the shortest election timeout, if not the default")
-    parser.add_argument("--variants", help="pauses: some of fast,own,off; gaps: of own,off,on")
+    parser.add_argument("--variants",
+                        help="waits, pauses: some of fast,own,off; gaps: of own,off,on")
     parser.add_argument("--own", type=path, metavar="MEMBER",
-                        help="pauses, gaps: another program for the Raft's own transport")
-    parser.add_argument("--json", type=path, help="pauses, mixed, gaps: a file for each fault")
+                        help="waits, pauses, gaps: another program for the Raft's own transport")
+    parser.add_argument("--json", type=path,
+                        help="waits, pauses, mixed, gaps: a file for each fault")
     parser.add_argument("--lengths-ms", type=lengths, metavar="MS,...",
                         help="gaps: the lengths of the gaps, if not those of each case")
     parser.add_argument("--round-trips-ms", type=round_trips, metavar="MS,...",

@@ -6,9 +6,11 @@ import unittest
 from pathlib import Path
 
 import register
+import wait_table
 from election_log import ElectionLog, Lines
 from pause_table import Cell, Pause, Table, is_slower
 from register import Read, WriteTimes
+from wait_table import Wait
 
 FAST, OWN = Cell("kill", 3, "fast"), Cell("kill", 3, "own")
 
@@ -52,6 +54,29 @@ class TableTest(unittest.TestCase):
         self.assertFalse(is_slower([1900, 2000], [1000, 1100]))
         self.assertFalse(is_slower([1010] * 50, [1000] * 50))
         self.assertFalse(is_slower([1000], []))
+
+
+class WaitTableTest(unittest.TestCase):
+
+    def setUp(self) -> None:
+        self.table = wait_table.Table("etcd", [FAST, OWN], count=2)
+
+    def rows(self) -> list[str]:
+        return self.table.as_markdown().splitlines()[2:]
+
+    def test_clients_of_the_failed_member_have_a_row_of_their_own(self) -> None:
+        self.table.faults[FAST] += [[Wait("surviving", 20, 0), Wait("failed", 150, 1)],
+                                    [Wait("surviving", 30, 0), Wait("surviving", 90, 0),
+                                     Wait("failed", 250, 0)]]
+        self.table.faults[OWN] += [[Wait("surviving", 7000, 3), Wait("failed", 7100, 1)]] * 2
+        self.assertEqual(self.rows(), [
+            "| kill | 3 | surviving | 30.0 (90.0) | 0 of 3 | 7000 (7000) | 2 of 2 |",
+            "| kill | 3 | failed | 200 (250) | 1 of 2 | 7100 (7100) | 2 of 2 |"])
+
+    def test_incomplete_cells_are_marked(self) -> None:
+        self.table.faults[FAST].append([Wait("surviving", 9, 0), Wait("failed", 9, 0)])
+        self.assertEqual(self.rows()[0],
+                         "| kill | 3 | surviving | 9.0 (9.0), 1 of 2 faults | 0 of 1 | - | - |")
 
 
 class RegisterTest(unittest.TestCase):

@@ -70,6 +70,7 @@ class Process:
         os.set_blocking(self.input.fileno(), False)  # A frozen member does not read.
         self._tags = itertools.count()
         self._open: dict[str, OnResponse] = {}
+        self._has_ended = False
         threading.Thread(target=self._read_responses, daemon=True).start()
 
     def send(self, line: str, on_response: OnResponse) -> None:
@@ -79,6 +80,8 @@ class Process:
         try:
             self.input.write(f"{tag} {line}\n".encode())
         except (OSError, ValueError):
+            self._finish(tag, ENDED)
+        if self._has_ended:  # A process that dies can close its output before its input.
             self._finish(tag, ENDED)
 
     def request(self, line: str, timeout_s: float) -> list[str]:
@@ -100,6 +103,7 @@ class Process:
                 tag, *words = line.split()
                 if line.endswith("\n"):
                     self._finish(tag, words)
+        self._has_ended = True
         for tag in list(self._open):
             self._finish(tag, ENDED)
 
@@ -174,14 +178,24 @@ class Member:
             raise NotYet(f"{self}, {line}: {' '.join(values)}")
         return list(map(int, values))
 
-    def send(self, *words: object, on_success: Callable[[list[int]], None]) -> None:
+    def send(self, *words: object, on_success: Callable[[list[int]], None],
+             on_failure: Callable[[], None] = lambda: None) -> None:
         """Sends a request without waiting. Another thread gets the numbers in the response."""
         def on_response(response: list[str]) -> None:
             if response[0] == "ok":
                 on_success(list(map(int, response[1:])))
+            else:
+                on_failure()
 
         if process := self.process:
             process.send(" ".join(map(str, words)), on_response)
+        else:
+            on_failure()
+
+    def is_alive(self) -> bool:
+        """True if the member has a process, which can be frozen."""
+        process = self.process
+        return process is not None and process.popen.poll() is None
 
     def status(self) -> Status:
         if self.process and (code := self.process.popen.poll()) is not None:

@@ -29,7 +29,7 @@ QUIET_S = 0.15
 
 # All clusters share this lock, so that none starts a process while another measures a short pause.
 # A cluster holds it for about QUIET_S at most.
-_quiet = FORK.Lock()
+quiet = FORK.Lock()
 
 
 class Kind(NamedTuple):
@@ -89,16 +89,23 @@ def _write_for_a_while(cluster: Cluster, leader: Member) -> None:
         time.sleep(min(left_s, random.expovariate(WRITES_PER_S)))
 
 
-def _relies_on_refusal(kind: Kind, leader: Member) -> bool:
+def relies_on_refusal(kind: Kind, leader: Member) -> bool:
     return kind.signal == signal.SIGKILL and leader.program.fast_election == "direct"
+
+
+def cause(kind: Kind, leader: Member) -> None:
+    if kind.signal:
+        leader.send_signal(kind.signal)
+    else:
+        faults.namespace(leader).set_cut(True)
 
 
 def _fail(cluster: Cluster, kind: Kind, leader: Member, term: int) -> Pause | None:
     """Causes a fault and returns its pause. Returns None if `leader` no longer leads `term`."""
-    is_short = kind.signal == signal.SIGTERM or _relies_on_refusal(kind, leader)
+    is_short = kind.signal == signal.SIGTERM or relies_on_refusal(kind, leader)
     with ExitStack() as stack:
         if is_short:
-            stack.enter_context(_quiet)
+            stack.enter_context(quiet)
         status = until(f"the status of {leader}", leader.status)
         if not status.leads or status.term != term:
             return None
@@ -106,10 +113,7 @@ def _fail(cluster: Cluster, kind: Kind, leader: Member, term: int) -> Pause | No
         cluster.begin_write(leader)
         time.sleep(random.uniform(0, IN_FLIGHT_S))
         search = Search(cluster, leader, term)
-        if kind.signal:
-            leader.send_signal(kind.signal)
-        else:
-            faults.namespace(leader).set_cut(True)
+        cause(kind, leader)
         result = search.poll(SHORT_POLL_S, QUIET_S) if is_short else None
     result = result or search.poll(LONG_POLL_S, PATIENCE_S)
     if not result:
@@ -124,7 +128,7 @@ def _await_retransmissions(member: Member) -> None:
         not any(faults.namespace(member).connections().values()), f"{member} retransmits"))
 
 
-def _repair(cluster: Cluster, kind: Kind, member: Member) -> None:
+def repair(cluster: Cluster, kind: Kind, member: Member) -> None:
     if kind.signal is None:
         faults.namespace(member).set_cut(False)
         for each in cluster.members:
@@ -136,7 +140,7 @@ def _repair(cluster: Cluster, kind: Kind, member: Member) -> None:
             member.await_end()
         else:
             member.kill()
-        with _quiet, suppress(NotYet):
+        with quiet, suppress(NotYet):
             cluster.restart(member)
             member.request("status", timeout_s=QUIET_S)
 
@@ -149,7 +153,7 @@ def measure_one(cluster: Cluster, kind: Kind) -> Pause:
         pause = _fail(cluster, kind, leader, term)
         if not pause:
             raise NotYet("the leader has changed without a fault")
-        _repair(cluster, kind, leader)
+        repair(cluster, kind, leader)
         return pause
 
     return until("a fault and its repair", attempt)

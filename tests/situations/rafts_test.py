@@ -91,6 +91,14 @@ class WithLeaseReads(Cluster):
 class Hashicorp(Adapter, OnCard, WithLeaseReads):
     raft, programs = "hashicorp", "tests/adapters/go/programs"
 
+    def test_clients_at_surviving_members_get_no_error_when_the_leader_fails(self) -> None:
+        results = Path(self.scratch, "waits.json")
+        self.failover("waits", "--variants=fast", "--faults=1", f"--json={results}")
+        for cell in json.loads(results.read_text()):
+            (waits,) = cell["faults"]
+            errors = [wait["errors"] for wait in waits if wait["member"] == "surviving"]
+            self.assertEqual([0] * 4, errors, cell)
+
 
 class Etcd(Adapter, WithLeaseReads):
     raft, programs = "etcd", "tests/adapters/etcd/programs"

@@ -1,4 +1,4 @@
-"""Starts the clusters of failover.py, which have durable logs."""
+"""Starts the clusters of failover.py, which sync their logs."""
 
 import shutil
 import tempfile
@@ -24,6 +24,7 @@ class Setup:
     other: Program | None = None  # The program of one member, if it differs.
     keep_files: bool = False
     tls: bool = True
+    log: str = "durable"
 
     def with_option(self, fast_election: str) -> "Setup":
         return replace(self, program=replace(self.program, fast_election=fast_election))
@@ -39,7 +40,7 @@ class Setup:
         authority = Authority(directory) if self.tls else None
 
         def complete(program: Program) -> Program:
-            return replace(program, log="durable", authority=authority)
+            return replace(program, log=self.log, authority=authority)
 
         def make_host(number: int) -> Host:
             return ProxiedHost(directory, number) if self.proxies else Host(number)

@@ -20,9 +20,9 @@ _RAFTS = (
     _Raft("C-Raft", "libraft", "64 clients"),
 )
 
-_FAULTS = {"kill": "`kill -9`", "sigterm": "SIGTERM", "sigterm_proxies": "SIGTERM, proxies",
-           "kill_proxies": "`kill -9`, proxies", "freeze": "freeze", "cut": "cut"}
-_PAUSES = ("fast: ms, median (maximum)", "own: ms, median (maximum)")
+_FAULTS = {"kill": "`kill -9`", "freeze": "freeze", "cut": "cut"}
+_WAITS = ("fast: ms, median (maximum)", "own: ms, median (maximum)")
+_WAITS_AND_ERRORS = (_WAITS[0], "fast: errors", _WAITS[1], "own: errors")
 
 _LABELS = (
     "rate with 1 client, log in memory",
@@ -31,8 +31,8 @@ _LABELS = (
     "rate of a snapshot",
     "bytes on the network for a request, with many clients (own transport)",
     "median ms for a round of heartbeats while entries fill 100 Mbit/s (own transport)",
-    "median ms without writes after `kill -9` of the leader, with `fast_election=direct` "
-    "(own transport)",
+    "median ms that a client at a surviving member waits after `kill -9` of the leader, with "
+    "`fast_election=direct` (own transport)",
 )
 
 
@@ -82,20 +82,23 @@ def heartbeats(read: Read) -> str:
     ) + footer(*results.values())
 
 
-def _pauses_of(raft: _Raft, result: Stored) -> Iterator[list[str]]:
+def _waits_of(raft: _Raft, result: Stored) -> Iterator[list[str]]:
+    def cells(rows: list[Row], fault: str) -> list[str]:
+        return [cell for member in ("surviving", "failed")
+                for cell in _cells(find(rows, fault, "3", member), *_WAITS_AND_ERRORS)]
+
     for fault, words in _FAULTS.items():
-        three, five = (_cells(find(result.tables[0], fault, size), *_PAUSES) for size in "35")
-        yield [f"{raft.title}: {words}", *three, *five]
+        yield [f"{raft.title}: {words}", *cells(result.tables[0], fault)]
     if raft.name == "nuraft":
-        yield ["NuRaft: freeze, `--election-ms=1000`", *_cells(result.tables[1][0], *_PAUSES),
-               "-", "-"]
+        yield ["NuRaft: cut, `--election-ms=1000`", *cells(result.tables[1], "cut")]
 
 
-def pauses(read: Read) -> str:
-    results = _load_all(read, "pauses")
+def waits(read: Read) -> str:
+    results = _load_all(read, "waits")
     return table(
-        ("fault of the leader", "3 members: Hawser", "own", "5 members: Hawser", "own"),
-        (row for raft, result in results.items() for row in _pauses_of(raft, result))
+        ("fault of the leader", "at a surviving member: Hawser", "errors", "own", "errors",
+         "at the failed member: Hawser", "errors", "own", "errors"),
+        (row for raft, result in results.items() for row in _waits_of(raft, result))
     ) + footer(*results.values())
 
 
@@ -119,11 +122,11 @@ def _summary(read: Read, raft: _Raft) -> list[str]:
     """Returns the cells of a Raft for _LABELS."""
     rows = {first_cell(row): row for row in load(read, f"rates_{raft.name}").tables[0]}
     beat = find(load(read, f"heartbeats_{raft.name}").tables[0], "heartbeats, 100 Mbit/s, 1 MiB")
-    kill = find(load(read, f"pauses_{raft.name}").tables[0], "kill", "3")
+    kill = find(load(read, f"waits_{raft.name}").tables[0], "kill", "3", "surviving")
     return [*(_ratio(rows.get(name)) for name in ("1 client", raft.many, raft.on_disk, "snapshot")),
             _cost(*_cells(rows[raft.many], "bytes: Hawser", "bytes: own")),
             _cost(*_cells(beat, "verify, p50 ms: Hawser", "verify, p50 ms: own")),
-            _cost(*(f"{float(cell.split()[0]):.0f}" for cell in _cells(kill, *_PAUSES)))]
+            _cost(*(f"{float(cell.split()[0]):.0f}" for cell in _cells(kill, *_WAITS)))]
 
 
 def summary(read: Read) -> str:

@@ -44,7 +44,7 @@ SECTIONS: dict[str, dict[str, Callable[[Read], str]]] = {
                          "raft_rates": reference_rafts.rates,
                          "followers": reference_rafts.followers,
                          "raft_heartbeats": reference_rafts.heartbeats,
-                         "pauses": reference_rafts.pauses,
+                         "pauses": reference_rafts.waits,
                          "groups": reference_groups.costs,
                          "churn": reference_groups.churn,
                          "overload": reference_groups.overload,
