@@ -64,10 +64,10 @@ class ClusterBuilder {
 
   Cluster Build() && {
     for (const ListedMember& member : listed_.members()) Add(member);
-    FindCuts();
     MarkUnknownDistances();
     const Verdict verdict = VerdictOf(cluster_, listed_.voter_sets());
     const bool known = KnowsMembers(list_.node());
+    FindCuts(/*one_report_suffices=*/known && verdict.split);
     cluster_.set_voters(known ? verdict.voters : 0);
     cluster_.set_summary(known ? verdict.text : kNoVerdict);
     cluster_.set_working(verdict.working);
@@ -111,14 +111,14 @@ class ClusterBuilder {
   }
 
   // Sets a problem if two other members that work have lost each other.
-  void FindCuts() {
+  void FindCuts(bool one_report_suffices) {
     const auto is_other = [this](const Member& member) {
       return member.state() == kMemberUp && member.node() != own_;
     };
     for (Member& member : *cluster_.mutable_members()) {
       for (const Member& other : cluster_.members()) {
         if (is_other(member) && is_other(other) && member.problem().empty() &&
-            HasLost(member, other) && HasLost(other, member)) {
+            HasLost(member, other) && (one_report_suffices || HasLost(other, member))) {
           member.set_problem(absl::StrCat("is not connected to node ", NameOf(other)));
         }
       }

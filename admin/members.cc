@@ -43,7 +43,8 @@ std::string ArgumentFor(const Stream& peer) {
   };
   const bool usable = !absl::c_all_of(name, absl::ascii_isdigit) && name[0] != '-' &&
                       absl::c_all_of(name, is_plain) && !absl::StartsWith(name, "id:");
-  return usable ? name : absl::StrCat(peer.node());
+  // A member can have taken over the name of a peer that has left.
+  return usable && !peer.not_member() ? name : absl::StrCat(peer.node());
 }
 
 }  // namespace hawser::admin

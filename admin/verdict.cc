@@ -15,7 +15,7 @@ namespace {
 using MemberPointers = std::vector<const Member*>;
 
 // The prospects of a set of voters, the worst first.
-enum class Outlook : uint8_t { kStopped, kMayHaveStopped, kNoSpare, kUncertain, kHasSpare };
+enum class Outlook : uint8_t { kStopped, kSplit, kMayHaveStopped, kNoSpare, kUncertain, kHasSpare };
 
 // The state of one set of voters.
 struct Quorum {
@@ -29,21 +29,27 @@ struct Quorum {
   MemberPointers working;
   MemberPointers unknown_state;
   MemberPointers unknown_distance;  // A part of `working`.
+  uint32_t reach = 0;               // The highest number in ReachOf(working).
   uint32_t spare = 0;               // The number of failures after which writes continue.
   Outlook outlook = Outlook::kStopped;
 };
 
-// Returns how many of `working` can fail, so that one of the others still reaches `needed`.
-uint32_t SpareOf(const MemberPointers& working, uint32_t needed) {
-  // For each member, the number of those to which it is connected, including itself.
+// Returns for each of `working` to how many of them it is connected, including itself. The highest
+// number comes first.
+std::vector<uint32_t> ReachOf(const MemberPointers& working) {
   std::vector<uint32_t> reach;
   for (const Member* member : working) {
     reach.push_back(static_cast<uint32_t>(absl::c_count_if(working, [member](const Member* other) {
       return !HasLost(*member, *other) && !HasLost(*other, *member);
     })));
   }
-  // After n failures, one of the n + 1 best connected members is left, and must reach a majority.
   std::sort(reach.rbegin(), reach.rend());
+  return reach;
+}
+
+// Returns how many members can fail, so that one of the others still reaches `needed`.
+uint32_t SpareOf(const std::vector<uint32_t>& reach, uint32_t needed) {
+  // After n failures, one of the n + 1 best connected members is left, and must reach a majority.
   uint32_t spare = 0;
   while (spare + 1 < reach.size() && reach[spare + 1] > needed + spare) ++spare;
   return spare;
@@ -53,6 +59,7 @@ Outlook OutlookOf(const Quorum& quorum) {
   const size_t working = quorum.working.size();
   if (working + quorum.unknown_state.size() < quorum.needed()) return Outlook::kStopped;
   if (working < quorum.needed()) return Outlook::kMayHaveStopped;
+  if (quorum.reach < quorum.needed() && quorum.unknown_state.empty()) return Outlook::kSplit;
   if (!quorum.unknown_state.empty()) return Outlook::kUncertain;
   // The loss of all spare members is bad news at any distance.
   if (working < quorum.voters && working == quorum.needed()) return Outlook::kNoSpare;
@@ -73,7 +80,9 @@ Quorum QuorumOf(const Cluster& cluster, const VoterSet& set) {
       quorum.unknown_distance.push_back(&*member);
     }
   }
-  quorum.spare = SpareOf(quorum.working, quorum.needed());
+  const std::vector<uint32_t> reach = ReachOf(quorum.working);
+  quorum.reach = reach.empty() ? 0 : reach[0];
+  quorum.spare = SpareOf(reach, quorum.needed());
   quorum.outlook = OutlookOf(quorum);
   return quorum;
 }
@@ -93,6 +102,10 @@ std::string QuorumText(const Quorum& quorum, const char* noun) {
   const size_t unknown = quorum.unknown_state.size();
   if (quorum.outlook == Outlook::kStopped) {
     return absl::StrCat(unknown == 0 ? "" : "At most ", working + unknown, of_all, need);
+  }
+  if (quorum.outlook == Outlook::kSplit) {
+    return absl::StrCat(working, of_all, " respond, but writes need ", quorum.needed(),
+                        " that are connected.");
   }
   if (unknown > 0) {
     return absl::StrCat("The state of ", NodesText(quorum.unknown_state),
@@ -133,7 +146,8 @@ Verdict VerdictOf(const Cluster& cluster,
   if (sets.size() > 1) {
     absl::StrAppend(&text, " This applies to ", worst_groups, " of ", all_groups, " groups.");
   }
-  return {worst.voters, static_cast<uint32_t>(worst.working.size()), worst.needed(), text};
+  return {worst.voters, static_cast<uint32_t>(worst.working.size()), worst.needed(),
+          worst.outlook == Outlook::kSplit, text};
 }
 
 bool HasLost(const Member& from, const Member& to) {

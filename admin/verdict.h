@@ -22,6 +22,7 @@ struct Verdict {
   uint32_t voters = 0;
   uint32_t working = 0;
   uint32_t needed = 0;
+  bool split = false;  // True if enough voters work, but none is connected to a majority.
   std::string text;
 };
 

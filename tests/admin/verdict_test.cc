@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -144,6 +145,23 @@ TEST_F(VerdictTest, LostMemberWithoutVoteIsAProblemButLeavesTheVerdict) {
   EXPECT_EQ(Judge().findings(1), "Node n4 has not been connected for 3s.");
 }
 
+TEST_F(VerdictTest, MemberWithoutVoteSeesThatTheVotersHaveLostEachOther) {
+  SetMembers({2, 3, 4}, {1});
+  // The members are ordered by id.
+  auto* const members = list_.mutable_node()->mutable_members();
+  std::rotate(members->begin(), members->end() - 1, members->end());
+  Connect(3);
+  Connect(4);
+  reports_[2].add_disconnected(3);
+  reports_[2].add_disconnected(4);
+  EXPECT_EQ(Judge().summary(), "3 of 3 voting nodes work. One more failure can stop writes.");
+  reports_[3].add_disconnected(4);
+  EXPECT_EQ(Judge().summary(),
+            "3 of 3 voting nodes respond, but writes need 2 that are connected.");
+  EXPECT_FALSE(Judge().healthy());
+  EXPECT_TRUE(Shows("/", "banner bad\" id=health"));
+}
+
 TEST_F(VerdictTest, RemovedNodeStopsCountingAtOnce) {
   SetMembers({1, 2, 3, 4});
   Connect(3);
@@ -229,6 +247,8 @@ TEST(MembersTest, CommandsToCopyContainOnlyPlainNames) {
   }
   stream.set_name("db-1.example:7001");
   EXPECT_EQ(ArgumentFor(stream), "db-1.example:7001");
+  stream.set_not_member(true);
+  EXPECT_EQ(ArgumentFor(stream), "7");
 }
 
 }  // namespace
