@@ -98,7 +98,8 @@ class CallResponder {
 // The node that has made a call.
 struct Caller {
   NodeId node = 0;
-  bool provisional = false;  // The node is not a peer yet (see RaftHandler::OnUnknownPeer).
+  // The node is neither a peer nor a member yet (see RaftHandler::OnUnknownPeer).
+  bool provisional = false;
 };
 
 // Handles the calls to one endpoint. `responder` sends the response, now or later. `request` is

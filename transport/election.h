@@ -20,7 +20,7 @@ struct GroupMember {
   bool votes = true;
   // The name by which the operator of the Raft knows the node, of which 256 bytes are used. Logs,
   // pages and commands use the id of a node without a name.
-  std::string name;
+  std::string name = {};
 };
 
 // What this node has found out about a process of a peer. Every value except kHeard allows a voter
@@ -53,7 +53,7 @@ struct VoterState {
   uint64_t last_log_index = 0;
   // The time since the voter has last responded to the leader. Only needed if the leader counts its
   // lease from the arrival of responses.
-  std::optional<uint64_t> since_response_ms;
+  std::optional<uint64_t> since_response_ms = {};
 };
 
 // The argument of Transport::ReportLostLeader.
@@ -80,8 +80,8 @@ struct Election {
   // or from its last sign of life if it was silent, until Transport::ReportLeader.
   int64_t pause_us = 0;
   // The names of the two nodes (GroupMember::name); empty if they have none.
-  std::string old_leader_name;
-  std::string new_leader_name;
+  std::string old_leader_name = {};
+  std::string new_leader_name = {};
 };
 
 // Returns the sentence with which logs and events describe `election`.

@@ -250,8 +250,10 @@ class Transport {
 
   // Reports that `leader`, which can be this node, leads `group` in `term`. Call it whenever the
   // Raft accepts a message of a new leader or term, becomes the leader, or hears a leader after
-  // RaftHandler::OnLeaderLost. If the term follows that of a lost leader, the log and the status
-  // show the election. 0 as `leader` means that there is no leader to watch.
+  // RaftHandler::OnLeaderLost. The report is about the process of `leader` that is heard at the
+  // time of the call, so it should not wait in a long queue. If the term follows that of a lost
+  // leader, the log and the status show the election. 0 as `leader` means that there is no leader
+  // to watch.
   void ReportLeader(GroupId group, NodeId leader, uint64_t term);
 
   // Responds to RaftHandler::OnLeaderLost. If the result is true, the Raft must forget its leader

@@ -148,8 +148,8 @@ void Elections::Open(LostLeader lost, std::shared_ptr<Absence> absence) {
     found->second.succession.Update(std::move(lost));
   } else {
     const Finding finding = absence->finding;
-    const bool logs =
-        AllVotersTakePart(lost, absence.get()) && !std::exchange(absence->logged, true);
+    const bool held = !AllVotersTakePart(lost, absence.get());
+    const bool logs = !std::exchange(absence->logged, true);
     if (logs) {
       Log(LogLevel::kWarning,
           absl::StrCat("group ", group, " has lost its leader, node ",
@@ -159,8 +159,8 @@ void Elections::Open(LostLeader lost, std::shared_ptr<Absence> absence) {
     if (found != vacancies_.end()) Withdraw(&found->second);
     Erase(group);
     ++absence->groups;
-    Vacancy vacancy = {Succession(self, std::move(lost)), finding, std::move(absence), logs,
-                       now_ns()};
+    Vacancy vacancy = {
+        Succession(self, std::move(lost)), finding, std::move(absence), logs, now_ns(), held};
     found = vacancies_.emplace(group, std::move(vacancy)).first;
   }
   Broadcast(found->second);
@@ -208,7 +208,9 @@ void Elections::Advance(Vacancy* vacancy) {
     if (now_ns() >= vacancy->since_ns + kVacantNsMax) Erase(succession.lost().group);
     return;
   }
-  if (!AllVotersTakePart(succession.lost(), vacancy->absence.get())) return;
+  const bool held = !AllVotersTakePart(succession.lost(), vacancy->absence.get());
+  if (std::exchange(vacancy->held, held) != held) Broadcast(*vacancy);
+  if (held) return;
   const bool had_campaigned = succession.campaigned();
   const int64_t campaign_ns =
       succession.CampaignNs(now_ns(), vacancy->absence->groups, [this](NodeId voter) {
@@ -301,7 +303,7 @@ void Elections::Enqueue(const Vacancy& vacancy, NodeId voter) {
   const LostLeader& lost = vacancy.succession.lost();
   if (voter == lost.leader || voter == shared_->turn->options().node_id) return;
   VoterReport& report = unsent_[voter][lost.group] = vacancy.succession.ReportFor(voter);
-  report.withdrawn = !vacancy.is_open();
+  report.withdrawn = !vacancy.is_open() || vacancy.held;
   shared_->turn->WakeAt(now_ns());
 }
 

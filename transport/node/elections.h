@@ -64,6 +64,7 @@ class Elections {
     std::shared_ptr<Absence> absence;
     bool logs;
     int64_t since_ns;
+    bool held;  // True while a voter lacks the option, so that the loss is not reported.
     bool withdrawn = false;   // True if the vacancy is only kept to count its election.
     int64_t due_ns = kNever;  // The key in `due_`.
     // For voters whose reports do not last: when the report is sent again, and when for the last

@@ -243,7 +243,9 @@ class Peer {
            (receiving != nullptr && receiving->kind() == LinkKind::kGrpc);
   }
   // Returns the peer as a caller of this node's endpoints.
-  Caller AsCaller() const { return {node(), provisional_until_ns != 0}; }
+  Caller AsCaller() const {
+    return {node(), provisional_until_ns != 0 && !turn_->members().NeedsStream(node())};
+  }
   // Returns true if no message waits to be sent or acknowledged, and no call for its response.
   bool quiet() const {
     return outbox_.empty() && outbox_.ledger().in_flight.messages == 0 && calls_.waiting() == 0;
