@@ -28,8 +28,9 @@ var (
 )
 
 // NewRaft is raft.NewRaft for a Raft that uses this transport. The transport then knows the servers
-// of the configuration at all times, and the option fast_election and ReadBarrier work. A restarted
-// server that knows no leader grants no vote for one LeaderLeaseTimeout after New.
+// of the configuration at all times, and the option fast_election and ReadBarrier work. The vote of
+// the server waits for one LeaderLeaseTimeout after New and after a heartbeat, unless the leader is
+// lost or transfers its leadership.
 //
 // With fast_election, NewRaft returns an error if config disables the pre-vote, or if the option
 // peer_suspect_ms is less than 1.2 times its LeaderLeaseTimeout. Raft's Shutdown closes the transport

@@ -128,10 +128,9 @@ func endpointFor[Command any](t *Transport) func(*hawser.Request) {
 
 // handleUnordered passes a RequestVote, RequestPreVote or TimeoutNow to Raft.
 func (t *Transport) handleUnordered(rpc raft.RPC) {
-	if vote, ok := rpc.Command.(*raft.RequestVoteRequest); ok {
-		t.delayVote(vote)
-	}
-	if t.elections != nil {
+	if offer, ok := rpc.Command.(*raft.TimeoutNowRequest); ok && t.isOutdated(offer) {
+		rpc.Respond(nil, errOutdatedOffer)
+	} else if t.elections != nil {
 		t.elections.handle(rpc)
 	} else {
 		t.deliver(rpc)
@@ -184,7 +183,7 @@ func (t *Transport) serve(r *hawser.Request, command any, handle func(raft.RPC))
 	} else {
 		handle(rpc)
 	}
-	result := t.await(results)
+	result := t.keepPromise(command, t.await(results))
 	respond(r, result)
 	return result
 }

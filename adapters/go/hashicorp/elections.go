@@ -212,7 +212,10 @@ func (e *elections) advance() {
 	if e.loss != nil {
 		state := hawser.VoterState{Responded: e.responded} // Raft counts its lease from responses.
 		state.LastLogTerm, state.LastLogIndex = r.lastEntry()
-		e.isForgotten = e.transport.node.ConfirmLoss(*e.loss, state) || e.isForgotten
+		if e.transport.node.ConfirmLoss(*e.loss, state) {
+			e.isForgotten = true
+			e.transport.lease.setPromised(time.Time{})
+		}
 		e.loss = nil
 	}
 	// TimeoutNow has no term, so no request that can change the term may be ahead of it.

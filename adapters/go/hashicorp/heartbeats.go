@@ -60,6 +60,7 @@ func (h *heartbeats) receive(r *hawser.Request) {
 	handle(raft.RPC{Command: request, RespChan: h.results})
 	select {
 	case result := <-h.results:
+		result = t.keepPromise(request, result)
 		respond(r, result)
 		h.remember(r.Data, request, result)
 		t.elections.finish(r.From, leaderTerm(request, result))
@@ -68,7 +69,7 @@ func (h *heartbeats) receive(r *hawser.Request) {
 		results := h.results
 		h.results = make(chan raft.RPCResponse, 1)
 		go func() {
-			result := t.await(results)
+			result := t.keepPromise(request, t.await(results))
 			respond(r, result)
 			t.elections.finish(r.From, leaderTerm(request, result))
 		}()

@@ -10,6 +10,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+var (
+	errLaterTerm     = errors.New("the server has begun a later term")
+	errOutdatedOffer = errors.New("the server has another leader")
+)
+
 // ReadBarrier returns nil if this server leads, and its state machine has every write that any
 // server has acknowledged before the call. A read that follows is linearizable.
 //
@@ -44,45 +49,80 @@ func (t *Transport) ReadBarrier(timeout time.Duration) error {
 // lease knows until when no other server can be elected, and keeps this server from electing one
 // within the lease of another. A transport has one. Any goroutine can use it.
 type lease struct {
-	created time.Time // No earlier process of this server responds after this time.
-
 	mu           sync.Mutex
 	duration     time.Duration // 0 without NewRaft.
-	hasEarlyVote bool          // A request for a vote has passed before start.
+	promised     time.Time     // The last accepted heartbeat, or else the start of the transport.
 	term         uint64
 	accepted     map[raft.ServerID]time.Time // When the last accepted append of term was sent.
 	appliedTerm  uint64                      // The state machine has an entry of this term.
 	transferTerm uint64                      // The leadership of this term was offered to a server.
 }
 
-// start must precede the start of Raft. It waits if a request for a vote has passed delayVote.
+// start must precede the start of Raft.
 func (l *lease) start(duration time.Duration) {
 	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.duration = duration
-	mustWait := l.hasEarlyVote
+}
+
+// setPromised records since when a leader can count on this server. The zero time means that none can.
+func (l *lease) setPromised(since time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.promised = since
+}
+
+// keepPromise returns what is sent for a result of Raft, and waits until that is safe.
+//
+// Raft refuses its vote while it knows a leader. But it knows none after a restart, and it accepts
+// heartbeats of the old term while it stores the new one. Either the vote finds the promise of such
+// a heartbeat, or the heartbeat finds the new term.
+func (t *Transport) keepPromise(command any, result raft.RPCResponse) raft.RPCResponse {
+	switch request := command.(type) {
+	case *raft.AppendEntriesRequest:
+		if isHeartbeat(request) && leaderTerm(request, result) != 0 {
+			t.lease.setPromised(time.Now())
+			if r := t.raft.Load(); r != nil && r.CurrentTerm() > request.Term {
+				return raft.RPCResponse{Error: errLaterTerm}
+			}
+		}
+	case *raft.RequestVoteRequest:
+		if response, _ := result.Response.(*raft.RequestVoteResponse); response != nil && response.Granted {
+			if err := t.delayVote(request); err != nil {
+				return raft.RPCResponse{Error: err}
+			}
+		}
+	}
+	return result
+}
+
+// delayVote waits until the vote of this server can count for a request, which can be its own.
+// Raft must have begun the term of the request.
+func (t *Transport) delayVote(request *raft.RequestVoteRequest) error {
+	l := &t.lease
+	l.mu.Lock()
+	left := time.Until(l.promised.Add(l.duration))
 	l.mu.Unlock()
-	if mustWait {
-		time.Sleep(duration - time.Since(l.created))
+	if left <= 0 || request.LeadershipTransfer {
+		return nil
+	}
+	select {
+	case <-time.After(left):
+		return nil
+	case <-t.open.Done():
+		return raft.ErrTransportShutdown
 	}
 }
 
-// delayVote waits until Raft can get a request for a vote. A restarted Raft knows no leader and
-// would vote at once, although its last process can have renewed a lease.
-func (t *Transport) delayVote(request *raft.RequestVoteRequest) {
-	if r := t.raft.Load(); request.LeadershipTransfer || (r != nil && r.Leader() != "") {
-		return
+// isOutdated returns true for the offer of a server that no longer leads. The request has no term,
+// and its campaign would make the voters ignore the lease of the current leader.
+func (t *Transport) isOutdated(offer *raft.TimeoutNowRequest) bool {
+	r := t.raft.Load()
+	if r == nil || len(offer.ID) == 0 {
+		return false
 	}
-	l := &t.lease
-	l.mu.Lock()
-	l.hasEarlyVote = true
-	left := l.duration - time.Since(l.created)
-	l.mu.Unlock()
-	if left > 0 {
-		select {
-		case <-time.After(left):
-		case <-t.open.Done():
-		}
-	}
+	_, leader := r.LeaderWithID()
+	return leader != "" && leader != raft.ServerID(offer.ID)
 }
 
 // renew records that a server has accepted an append.

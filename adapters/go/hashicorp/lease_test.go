@@ -108,3 +108,56 @@ func TestRestartedServerVotesOnlyAfterLease(t *testing.T) {
 		})
 	}
 }
+
+// newSettledVoter returns a voter of term 2 that knows no leader, and whose start was long ago.
+func newSettledVoter(t *testing.T, lease time.Duration) *loneVoter {
+	t.Parallel()
+	v := &loneVoter{voter: newVoter(t, lease), t: t, leader: newTransport(t), other: newTransport(t)}
+	v.create(t, v.transport, v.leader, v.other)
+	connect(t, v.leader, v.transport)
+	connect(t, v.other, v.transport)
+	if !v.grantsVote(2) {
+		t.Fatal("the voter refuses its first vote")
+	}
+	return v
+}
+
+func TestFastElectionVoteWaitsForLeaseOfHeartbeatDuringItsWrite(t *testing.T) {
+	const lease = 500 * time.Millisecond
+	v := newSettledVoter(t, lease)
+	release := v.store.holdUp(t, v.expectVote)
+	sent := time.Now()
+	must(t, v.appendFrom(v.leader))
+	release()
+	if waited := time.Since(sent); waited < lease {
+		t.Errorf("the vote follows an accepted heartbeat after %v", waited)
+	}
+}
+
+func TestFastElectionOfferOfFormerLeaderIsRefused(t *testing.T) {
+	v := newSettledVoter(t, 500*time.Millisecond)
+	must(t, v.appendFrom(v.leader))
+	if err := v.timeoutFrom(v.other); err == nil {
+		t.Fatal("the voter campaigns within the lease of its leader")
+	}
+	must(t, v.timeoutFrom(v.leader))
+	until(t, "the voter campaigns", func() bool { return v.CurrentTerm() == 3 })
+}
+
+func TestFastElectionRestartedServerCampaignsOnlyAfterLease(t *testing.T) {
+	const lease = 500 * time.Millisecond
+	t.Parallel()
+	other, begin := newTransport(t), time.Now()
+	v := newVoter(t, lease)
+	v.create(t, v.transport, other)
+	hasty := v.ReloadableConfig()
+	hasty.HeartbeatTimeout = lease // Raft then checks its timer at once.
+	must(t, v.ReloadConfig(hasty))
+	rpc := receive(t, other.Consumer())
+	rpc.Respond(&raft.RequestPreVoteResponse{Term: 2, Granted: true}, nil)
+	rpc = receive(t, other.Consumer())
+	rpc.Respond(&raft.RequestVoteResponse{Term: 2}, nil)
+	if waited := time.Since(begin); waited < lease {
+		t.Errorf("the campaign follows the start after %v", waited)
+	}
+}

@@ -88,6 +88,9 @@ func (c *connection) appendEntries(request *raft.AppendEntriesRequest,
 func (t *Transport) RequestVote(id raft.ServerID, to raft.ServerAddress,
 	request *raft.RequestVoteRequest, response *raft.RequestVoteResponse) error {
 	t.heartbeats.expectChange()
+	if err := t.delayVote(request); err != nil {
+		return err
+	}
 	c, err := t.connect(id, to)
 	switch {
 	case err == errUseOldTransport:

@@ -136,7 +136,7 @@ func start(address string, options hawser.Options) (*Transport, error) {
 	t.open, t.close = context.WithCancel(context.Background())
 	t.routes.init(t)
 	t.members.init(t)
-	t.lease.created = time.Now()
+	t.lease.promised = time.Now() // An earlier process can have accepted a heartbeat.
 	t.inbox.init(t)
 	t.heartbeats.init(t)
 	t.outgoing.init(t)
