@@ -4,14 +4,14 @@ use crate::ledger::Item;
 use crate::plan::{Way, WAYS};
 use crate::source::{End, Source};
 use crate::world::{World, PATIENCE};
-use hawser::{Batch, CallError, LostLeader, Node, Status};
+use hawser::{Batch, CallError, Evidence, LeaderLoss, LostLeader, Member, Node, Status, VoterState};
 use std::future::{poll_fn, Future};
 use std::panic::{catch_unwind, resume_unwind, AssertUnwindSafe};
 use std::pin::Pin;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// The most calls and snapshots without a result.
 const SENDING_MAX: usize = 24;
@@ -36,7 +36,7 @@ pub fn act(world: &Arc<World>, id: u64) {
 /// Calls a function that sends nothing of the program.
 fn manage(world: &Arc<World>, id: u64, node: &Node) {
     let (mut rng, peer) = (world.rng(), world.other_than(id));
-    match rng.u8(..10) {
+    match rng.u8(..13) {
         0 => assert!(node.describe().starts_with('{') || world.is_disturbed.load(SeqCst)),
         1 => node.set_status("leader, term 3"),
         2 => world.with_address(peer, |address| drop(node.set_peer(peer, address))),
@@ -47,12 +47,32 @@ fn manage(world: &Arc<World>, id: u64, node: &Node) {
         7 => {
             let voters = Vec::from_iter(1..=world.nodes);
             let lost = LostLeader { group: 1, leader: peer, term: 3, voters, ..Default::default() };
+            #[allow(deprecated)]
             node.sender().report_lost_leader(&lost);
         }
         8 => node.sender().report_leader(1, node.is_connected(peer).then_some(peer), 4),
+        9 | 10 => {
+            let member = |node| Member { node, votes: rng.u8(..4) > 0, name: format!("node\0{node}") };
+            let members = Vec::from_iter((1..=world.rng().u64(..=world.nodes)).map(member));
+            assert!(node.sender().set_members(1, &members).is_ok() || world.is_disturbed.load(SeqCst));
+        }
+        11 => confirm_loss(
+            world,
+            node,
+            &LeaderLoss { group: 1, leader: peer, term: 4, evidence: Evidence::Silent },
+        ),
         _ if world.has_restarts => world.restart(id, Duration::from_millis(rng.u64(..20))),
         _ => {}
     }
+}
+
+/// Confirms a loss, which only a recent response to a silent leader can delay.
+pub fn confirm_loss(world: &World, node: &Node, loss: &LeaderLoss) {
+    let mut rng = world.rng();
+    let responded = rng.bool().then(Instant::now);
+    let state = VoterState { last_log_term: rng.u64(..5), last_log_index: rng.u64(..), responded };
+    let may_wait = responded.is_some() && loss.evidence == Evidence::Silent;
+    assert!(node.sender().confirm_loss(loss, &state) || may_wait || world.is_disturbed.load(SeqCst));
 }
 
 fn record_acceptance(item: &Item, is_accepted: bool) {

@@ -1,10 +1,10 @@
 //! Compares what arrives, and makes random calls from each function of the handler.
 
-use crate::actions::act;
+use crate::actions::{act, confirm_loss};
 use crate::ledger::Item;
 use crate::plan::Way;
 use crate::world::World;
-use hawser::{EntryViews, Evidence, Handler, MessageView, Reason, Request};
+use hawser::{EntryViews, Evidence, Handler, LeaderLoss, MessageView, Reason, Request};
 use std::path::PathBuf;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::Arc;
@@ -102,6 +102,17 @@ impl Handler for Member {
 
     fn evidence(&self, _node: u64, _evidence: Evidence, _incarnation: u64) {
         self.act(1);
+    }
+
+    fn unwatched(&self, _node: u64, _incarnation: u64) {
+        self.act(1);
+    }
+
+    fn leader_lost(&self, loss: LeaderLoss) {
+        self.act(2);
+        if let Some(node) = self.world.node(self.id) {
+            confirm_loss(&self.world, &node, &loss);
+        }
     }
 
     fn campaign(&self, _group: u64, _term: u64) {
