@@ -13,7 +13,7 @@ mod settings;
 mod store;
 
 use openraft::async_runtime::WatchReceiver;
-use openraft::{BasicNode, ChangeMembers, Raft, RaftMetrics, ReadPolicy};
+use openraft::{BasicNode, ChangeMembers, Config, Raft, RaftMetrics, ReadPolicy};
 use settings::{config, listen_address, options};
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -33,6 +33,25 @@ struct Member {
     raft: Raft<Types, Store>,
     store: Store,
     network: Option<hawser_openraft::Network<tokio::fs::File>>,
+}
+
+/// Stands in for `Network::start_raft` when the member is built with an earlier release, which lacks it.
+#[allow(dead_code)]
+trait EarlierNetwork {
+    async fn start_raft(&self, config: Config, log: Store, machine: Store) -> Result<Raft<Types, Store>>;
+}
+
+#[allow(deprecated)]
+impl EarlierNetwork for hawser_openraft::Network<tokio::fs::File> {
+    async fn start_raft(&self, config: Config, log: Store, machine: Store) -> Result<Raft<Types, Store>> {
+        let id = std::env::args().nth(2).ok_or("the member has no id")?.parse()?;
+        let raft = Raft::new(id, config.into(), self.clone(), log, machine).await?;
+        #[cfg(feature = "old-adapter")]
+        self.serve(raft.clone());
+        #[cfg(not(feature = "old-adapter"))]
+        self.try_serve(raft.clone())?;
+        Ok(raft)
+    }
 }
 
 /// Runs `operation` with concurrent clients, `count` times or until `limit` has passed. Returns the
@@ -73,17 +92,12 @@ impl Member {
         let (id, store) = (id.parse()?, Store::open(directory.as_ref(), log)?);
         let member = if transport != "hawser" {
             let network = paced::Network { is_paced: transport == "tuned" };
-            let raft = Raft::new(id, config(log), network, store.clone(), store.clone()).await?;
+            let raft = Raft::new(id, config(log).into(), network, store.clone(), store.clone()).await?;
             grpc::serve(raft.clone(), &listen_address(address))?;
             Member { raft, store, network: None }
         } else {
             let network = hawser_openraft::Network::new(options(id, address, log)?)?;
-            let raft = Raft::new(id, config(log), network.clone(), store.clone(), store.clone()).await?;
-            #[cfg(feature = "old-adapter")]
-            #[allow(deprecated)] // Earlier releases have no `try_serve`.
-            network.serve(raft.clone());
-            #[cfg(not(feature = "old-adapter"))]
-            network.try_serve(raft.clone())?;
+            let raft = network.start_raft(config(log), store.clone(), store.clone()).await?;
             Member { raft, store, network: Some(network) }
         };
         // One founder is enough, and the first one need not win against the others.

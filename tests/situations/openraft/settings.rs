@@ -5,9 +5,8 @@ use crate::store::Log;
 use crate::Result;
 use openraft::{Config, SnapshotPolicy};
 use std::env;
-use std::sync::Arc;
 
-pub fn config(log: Log) -> Arc<Config> {
+pub fn config(log: Log) -> Config {
     let usual = Config {
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: 0,
@@ -15,21 +14,21 @@ pub fn config(log: Log) -> Arc<Config> {
     };
     if log.is_measured() {
         let enable_pre_vote = env::var("MEMBER_FAST_ELECTION").is_ok().then_some(true);
-        return Arc::new(Config { enable_pre_vote, ..usual });
+        return Config { enable_pre_vote, ..usual };
     }
     if log == Log::Durable {
         // The longest lease that the default of peer_suspect_ms permits. A follower waits for the lease and
         // an election timeout, so about a second, as in the other Rafts.
-        return Arc::new(Config {
+        return Config {
             heartbeat_interval: 100,
             election_timeout_min: 400,
             election_timeout_max: 500,
             enable_pre_vote: Some(true),
             ..usual
-        });
+        };
     }
     // The default timeouts of openraft, 150 to 300 ms, are too short for a busy machine.
-    Arc::new(Config {
+    Config {
         heartbeat_interval: 200,
         election_timeout_min: 1000,
         election_timeout_max: 1500,
@@ -37,7 +36,7 @@ pub fn config(log: Log) -> Arc<Config> {
         // The log does not store the commit index, so a leader that resumes its term could read old data.
         enable_leader_restore: Some(false),
         ..usual
-    })
+    }
 }
 
 pub fn listen_address(address: &str) -> String {

@@ -1,6 +1,6 @@
 //! Three servers in one process replicate 100 entries. With `--stay`, they have admin servers and keep running.
 
-use openraft::{Config, Raft};
+use openraft::Config;
 use openraft_memstore::{new_mem_store, ClientRequest, IntoMemClientRequest};
 use std::collections::BTreeSet;
 
@@ -16,8 +16,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
             options = options.admin_address(&address(100 + id)).admin_http_address(&address(200 + id));
         }
         let network = hawser_openraft::Network::new(options)?;
-        let raft = Raft::new(id, Config::default().into(), network.clone(), log, state_machine).await?;
-        network.try_serve(raft.clone())?;
+        let raft = network.start_raft(Config::default(), log, state_machine).await?;
         // The nodes of this store have no addresses. With openraft's BasicNode, this loop is not needed.
         for peer in (1..=3).filter(|peer| *peer != id) {
             network.node().set_peer(peer, &address(peer))?;

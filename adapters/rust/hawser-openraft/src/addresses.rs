@@ -1,7 +1,7 @@
 //! Dials a peer at all addresses that the groups have for it, because a move changes them one by one.
 
 use crate::peer::Peer;
-use crate::{warn, Address};
+use crate::warn;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -34,9 +34,8 @@ pub(crate) struct AddressUse {
 }
 
 impl AddressUse {
-    /// Passes the address of a member to the node. Returns None if it has none, or a wrong one.
-    pub(crate) fn new(peer: &Arc<Peer>, member: &impl Address) -> Option<Self> {
-        let address = member.address()?;
+    /// Passes the address of a member to the node. Returns None if the address is wrong.
+    pub(crate) fn new(peer: &Arc<Peer>, address: &str) -> Option<Self> {
         let mut state = peer.addresses.0.lock().unwrap();
         if let Some((_, users)) = state.used.iter_mut().find(|(known, _)| known == address) {
             *users += 1;

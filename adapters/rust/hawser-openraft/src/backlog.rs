@@ -5,8 +5,8 @@
 //! backlog of the group. Nothing more is sent until the follower has responded to them, so no copies pile up.
 
 use crate::client::PATIENCE;
-use crate::elections::Task;
 use crate::peer::Peer;
+use crate::task::Task;
 use std::collections::HashMap;
 use std::future::Future;
 use std::sync::atomic::{AtomicU64, Ordering};

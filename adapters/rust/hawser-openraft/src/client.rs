@@ -90,6 +90,14 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
         Box::pin(async { decode(call.map_err(|error| Unreachable::new(&error))?.await) })
     }
 
+    /// Encodes a request for a vote. A candidate votes for itself, so its promise can forbid the request.
+    fn encode_vote(&self, request: &VoteRequest<C>) -> Encoded {
+        if let Ok(server) = self.shared.server(self.group) {
+            server.promise().check(request).map_err(io::Error::other)?;
+        }
+        encode(request)
+    }
+
     /// Sends the first entries of an append at once.
     fn call_append(&self, mut append: Append<C>, option: &RPCOption) -> Later<C, StreamAppendResult<C>> {
         self.call(self.appends, take_part(&mut append, self.shared.limits, self.check), option)
@@ -176,11 +184,11 @@ impl<C: RaftTypeConfig, D: SnapshotData> RaftNetworkV2<C> for Client<C, D> {
     }
 
     async fn vote(&mut self, rpc: VoteRequest<C>, option: RPCOption) -> Rpc<C, VoteResponse<C>> {
-        self.call(Endpoint::Vote, encode(&rpc), &option).await
+        self.call(Endpoint::Vote, self.encode_vote(&rpc), &option).await
     }
 
     async fn pre_vote(&mut self, rpc: VoteRequest<C>, option: RPCOption) -> Rpc<C, VoteResponse<C>> {
-        self.call(Endpoint::PreVote, encode(&rpc), &option).await
+        self.call(Endpoint::PreVote, self.encode_vote(&rpc), &option).await
     }
 
     async fn transfer_leader(

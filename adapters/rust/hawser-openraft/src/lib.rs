@@ -9,7 +9,6 @@
 mod addresses;
 mod backlog;
 mod client;
-mod elections;
 mod encoding;
 mod endpoint;
 mod entry_check;
@@ -19,6 +18,7 @@ mod handover;
 mod inbox;
 mod large_entry;
 mod limits;
+mod members;
 mod memory;
 mod message;
 mod name_check;
@@ -28,17 +28,20 @@ mod pace;
 mod peer;
 mod pipeline;
 mod precedence;
+mod promise;
 mod router;
 mod server;
+mod settings;
 mod snapshot_data;
 mod source;
+mod task;
 mod transfer;
 mod voter;
 mod window;
 
 pub use client::Client;
-pub use elections::ServeError;
 pub use network::Network;
+pub use settings::ServeError;
 pub use snapshot_data::SnapshotData;
 
 /// A node of openraft, which can have an address.

@@ -3,24 +3,29 @@
 use crate::addresses::AddressUse;
 use crate::backlog::Stalls;
 use crate::client::Client;
-use crate::elections::{self, Elections, ServeError, Task};
 use crate::endpoint::Endpoint;
 use crate::entry_check::EntryCheck;
 use crate::handles::{end_unused_rafts, NetworkHandle};
 use crate::inbox::Inboxes;
 use crate::limits::Limits;
+use crate::members::{AddressOf, Members};
 use crate::memory::Memory;
 use crate::name_check::NameCheck;
 use crate::peer::Peers;
+use crate::promise::Promise;
 use crate::router::{Router, Shared};
-use crate::server::Server;
+use crate::server::{Membership, Server};
+use crate::settings::{self, lease_of, ServeError};
 use crate::voter::Voter;
-use crate::{Address, DefaultHandler, SnapshotData};
+use crate::{warn, Address, DefaultHandler, SnapshotData};
 use futures::future::join_all;
 use hawser::{Error, Handler, Node, Options};
-use openraft::{storage::RaftStateMachine, Raft, RaftNetworkFactory, RaftTypeConfig};
+use openraft::storage::{RaftLogReader, RaftLogStorage, RaftStateMachine};
+use openraft::{AnyError, Config, Raft, RaftNetworkFactory, RaftTypeConfig};
+use std::collections::hash_map::Entry;
+use std::collections::HashSet;
 use std::marker::PhantomData;
-use std::sync::{Arc, Once};
+use std::sync::{Arc, Mutex, Once};
 use std::time::Duration;
 
 /// The options that differ from Hawser's defaults, unless the program sets them.
@@ -45,12 +50,13 @@ const DEFAULTS: [(&str, &str); 3] = [
 /// A follower that lacks entries of the leader's snapshot has only 3 to 4 s, or twice the time that it has last
 /// needed, before openraft gets an error and can purge its log. It gets nothing more until it has responded.
 ///
-/// Peers that openraft has stopped using become idle, because the default of `peer_idle_ms` is 5000 here. Peers
-/// for which the program calls [`Node::set_peer`] stay.
+/// Each voter stays connected with all members. Former members become idle, because the default of `peer_idle_ms`
+/// is 5000 here. Peers for which the program calls [`Node::set_peer`] stay.
 ///
 /// The Rafts and the node end within a second after the program has dropped all Rafts and all networks of the
 /// node. That needs the feature `alpha` and openraft's `TokioRuntime`; [`Network::shutdown`] works without them.
 pub struct Network<D> {
+    id: u64,
     node: Node,
     shared: Arc<Shared>,
     peers: Arc<Peers>,
@@ -58,8 +64,8 @@ pub struct Network<D> {
     handle: Arc<NetworkHandle>,
     /// Starts the task that counts the handles.
     counting: Arc<Once>,
-    /// None without the option `fast_election`.
-    elections: Option<Arc<Elections>>,
+    /// The groups whose Raft has made a client, and is not known to have ended. None without `fast_election`.
+    may_lead: Option<Arc<Mutex<HashSet<u64>>>>,
     group: u64,
     check: EntryCheck,
     requires_names: bool,
@@ -80,13 +86,14 @@ impl<D> Network<D> {
     /// [`Network::stop_serving`].
     pub fn group<E>(&self, group: u64) -> Network<E> {
         Network {
+            id: self.id,
             node: self.node.clone(),
             shared: self.shared.clone(),
             peers: self.peers.clone(),
             memory: self.memory.clone(),
             handle: self.handle.clone(),
             counting: self.counting.clone(),
-            elections: self.elections.clone(),
+            may_lead: self.may_lead.clone(),
             group,
             check: self.check,
             requires_names: self.requires_names,
@@ -119,7 +126,7 @@ impl<D> Network<D> {
 }
 
 impl<D: SnapshotData> Network<D> {
-    /// Creates a node, which starts to listen. Requests fail until [`Network::try_serve`] is called.
+    /// Creates a node, which starts to listen. Requests fail until [`Network::start_raft`] is called.
     pub fn new(options: Options) -> Result<Self, Error> {
         Self::with_handler(options.set("endpoints", ""), DefaultHandler)
     }
@@ -146,16 +153,18 @@ impl<D: SnapshotData> Network<D> {
         });
         let node = Node::new(&options, Router::new(shared.clone(), handler))?;
         shared.sender.get_or_init(|| node.sender());
-        let elections = node.check_fast_election(Duration::ZERO)?.then(Arc::default);
+        let may_lead = node.check_fast_election(Duration::ZERO)?.then(Arc::default);
         let check = EntryCheck::default();
         Ok(Network {
+            // The node has accepted this option.
+            id: options.get("node_id").and_then(|id| id.parse().ok()).unwrap_or_default(),
             peers: Arc::new(Peers::new(node.clone())),
             memory: Arc::new(Memory::new(node.memory_bytes_max())),
             handle: Arc::new(NetworkHandle),
             counting: Arc::new(Once::new()),
             node,
             shared,
-            elections,
+            may_lead,
             group: 0,
             check,
             requires_names: false,
@@ -163,73 +172,119 @@ impl<D: SnapshotData> Network<D> {
         })
     }
 
-    /// Like [`Network::try_serve`], for a node without the option `fast_election`.
+    /// Creates the Raft of this group, with the id of the node, and passes the requests of other nodes to it.
     ///
-    /// # Panics
-    ///
-    /// Panics if the option `fast_election` is on, which needs [`Network::try_serve`].
-    #[deprecated(note = "use `try_serve`, which also works with the option fast_election")]
-    pub fn serve<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData = D>>(&self, raft: Raft<C, M>) {
-        assert!(self.elections.is_none(), "with fast_election, call Network::try_serve instead of serve");
-        self.add_server(raft.into(), None);
-    }
-
-    /// Passes the requests of other nodes to `raft`. Has no effect while the group has another Raft.
+    /// If the Raft has followed a leader before, it takes part in no election for one lease, which is
+    /// `election_timeout_max`. That keeps `ReadPolicy::LeaseRead` safe when a voter restarts. If your type of
+    /// node has no address, call [`Node::set_peer`] for all members.
     ///
     /// With the option `fast_election`, the Raft takes part in fast elections:
     ///
-    /// - If its `Config` has `enable_elect: false`, it only votes. The network does not see changes through
+    /// - `enable_pre_vote` is on and `enable_leader_restore` is off, if `config` leaves them open.
+    /// - If `config` has `enable_elect: false`, the Raft only votes. The network does not see changes through
     ///   `runtime_config`. Joint configurations are left to openraft's timers.
     /// - Those timers wait for the lease and an election timeout, which is 450 to 600 ms by default.
-    /// - Each voter calls the others every 2 s, once for all groups, so that they do not become idle. If your
-    ///   type of node has no address, call [`Node::set_peer`] for all voters.
     /// - A new leader finds the end of each follower's log by a binary search, so its first commit takes more
     ///   round trips with a longer log.
     ///
     /// # Errors
     ///
-    /// Fails if the option is on, and the settings of `raft` contradict it. Shut `raft` down then.
+    /// Fails if `config` contradicts the option, if the group has a Raft, or if the store fails.
+    pub async fn start_raft<C, M>(
+        &self,
+        mut config: Config,
+        mut log: impl RaftLogStorage<C>,
+        state_machine: M,
+    ) -> Result<Raft<C, M>, ServeError>
+    where
+        C: RaftTypeConfig<NodeId = u64, Node: Address>,
+        M: RaftStateMachine<C, SnapshotData = D>,
+    {
+        if self.may_lead.is_some() {
+            settings::complete(&self.node, &mut config)?;
+        }
+        if self.shared.server(self.group).is_ok() {
+            return Err(ServeError::GroupInUse(self.group));
+        }
+        let stored = log.get_log_reader().await.read_vote().await;
+        let stored = stored.map_err(|error| ServeError::Raft(AnyError::new(&error)))?;
+        let promise = Promise::new::<C>(self.id, stored, lease_of(&config));
+        let raft = Raft::build(self.id, config.into(), self.clone(), log, state_machine).await;
+        let raft = raft.map_err(|error| ServeError::Raft(AnyError::new(&error)))?;
+        if !self.add_server(raft.clone(), Address::address, promise, self.may_lead.is_some()) {
+            return Err(ServeError::GroupInUse(self.group));
+        }
+        raft.run();
+        Ok(raft)
+    }
+
+    /// Like [`Network::try_serve`], but leaves elections to openraft's timers, and gives the node no addresses
+    /// for a follower. Logs a warning if the option `fast_election` is on.
+    #[deprecated(note = "use `start_raft`")]
+    pub fn serve<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData = D>>(&self, raft: Raft<C, M>) {
+        if self.may_lead.is_some() {
+            warn(&format!("group {} has no fast elections; create its Raft with start_raft", self.group));
+        }
+        self.add_server(raft, |_| None, Promise::default(), false);
+    }
+
+    /// Passes the requests of other nodes to `raft`. Has no effect while the group has another Raft.
+    ///
+    /// Unlike [`Network::start_raft`], this function sets nothing in the `Config`, and lets a restarted voter vote
+    /// at once. If you use `ReadPolicy::LeaseRead`, wait for one lease before you create the Raft.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the option `fast_election` is on, and the settings of `raft` contradict it. Shut `raft` down then.
+    #[deprecated(note = "use `start_raft`, which also keeps the lease when a voter restarts")]
     pub fn try_serve<C, M>(&self, raft: Raft<C, M>) -> Result<(), ServeError>
     where
         C: RaftTypeConfig<NodeId = u64, Node: Address>,
         M: RaftStateMachine<C, SnapshotData = D>,
     {
-        let Some(elections) = self.elections.clone() else {
-            self.add_server(raft.into(), None);
-            return Ok(());
-        };
-        elections::check(&self.node, raft.config())?;
-        let raft = Arc::new(raft);
-        let voter = Arc::new(Voter::new(raft.clone(), self.group, self.node.sender()));
-        let watcher = elections.watch(self.peers.clone(), &raft, voter.clone());
-        self.add_server(raft, Some((voter, watcher)));
+        if self.may_lead.is_some() {
+            settings::check(&self.node, raft.config())?;
+        }
+        self.add_server(raft, Address::address, Promise::default(), self.may_lead.is_some());
         Ok(())
     }
 
+    /// Serves `raft`. Returns false if the group has another Raft.
     fn add_server<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData = D>>(
         &self,
-        raft: Arc<Raft<C, M>>,
-        voter: Option<(Arc<Voter<C, M>>, Task)>,
-    ) {
-        let directory = self.shared.snapshot_directory.clone();
-        let names = NameCheck::new(self.requires_names);
-        let (sender, memory) = (self.node.sender(), self.memory.clone());
-        let mut server = Server::new(raft, self.group, sender, memory, directory, names, voter);
+        raft: Raft<C, M>,
+        address_of: AddressOf<C>,
+        promise: Promise,
+        elects_fast: bool,
+    ) -> bool {
+        let mut servers = self.shared.servers.lock().unwrap();
+        let Entry::Vacant(place) = servers.entry(self.group) else { return false };
+        let (raft, promise, sender) = (Arc::new(raft), Arc::new(promise), self.node.sender());
+        let voter = elects_fast
+            .then(|| Arc::new(Voter::new(raft.clone(), self.group, sender.clone(), promise.clone())));
+        let members = Members::new(self.group, sender.clone(), Arc::downgrade(&self.peers));
+        let _watcher = members.clone().watch(&raft, address_of, voter.clone());
+        let membership = Membership { members, _watcher, promise, voter };
+        let (directory, names) =
+            (self.shared.snapshot_directory.clone(), NameCheck::new(self.requires_names));
+        let mut server =
+            Server::new(raft, self.group, sender, self.memory.clone(), directory, names, membership);
         // The caller has one network. If there is no other one, the Raft has none.
         server.had_network = Arc::strong_count(&self.handle) > 1;
-        self.shared.servers.lock().unwrap().entry(self.group).or_insert(Arc::new(server));
+        place.insert(Arc::new(server));
         self.counting.call_once(|| {
             tokio::spawn(end_unused_rafts(Arc::downgrade(&self.shared), Arc::downgrade(&self.handle)));
         });
+        true
     }
 
-    /// Forgets the Raft of this group. Requests to it fail until [`Network::try_serve`] is called again.
+    /// Forgets the Raft of this group. Requests to it fail until [`Network::start_raft`] is called again.
     pub fn stop_serving(&self) {
         let server = self.shared.servers.lock().unwrap().remove(&self.group);
-        // The server is dropped after the lock is released.
-        let has_ended = server.is_some_and(|server| server.has_ended());
-        if let Some(elections) = self.elections.as_ref().filter(|_| has_ended) {
-            elections.may_lead.lock().unwrap().remove(&self.group);
+        // The server is dropped after the lock is released. Open requests can keep it for longer.
+        let has_ended = server.inspect(|server| server.leave()).is_some_and(|server| server.has_ended());
+        if let Some(may_lead) = self.may_lead.as_ref().filter(|_| has_ended) {
+            may_lead.lock().unwrap().remove(&self.group);
         }
     }
 
@@ -243,9 +298,9 @@ impl<D: SnapshotData> Network<D> {
     pub async fn shutdown(&self, patience: Duration) {
         let servers = self.shared.all_servers();
         join_all(servers.values().map(|server| server.shutdown(&self.node, patience))).await;
-        if let Some(elections) = &self.elections {
+        if let Some(may_lead) = &self.may_lead {
             let has_ended = |group: &u64| servers.get(group).is_some_and(|server| server.has_ended());
-            if elections.may_lead.lock().unwrap().iter().all(has_ended) {
+            if may_lead.lock().unwrap().iter().all(has_ended) {
                 self.node.resign();
             }
         }
@@ -259,11 +314,11 @@ impl<D: SnapshotData> Network<D> {
 
     fn client<C>(&self, target: u64, node: &impl Address, appends: Endpoint) -> Client<C, D> {
         let peer = self.peers.get(target);
-        if let Some(elections) = &self.elections {
-            elections.may_lead.lock().unwrap().insert(self.group);
+        if let Some(may_lead) = &self.may_lead {
+            may_lead.lock().unwrap().insert(self.group);
         }
         Client {
-            _address: AddressUse::new(&peer, node),
+            _address: node.address().and_then(|address| AddressUse::new(&peer, address)),
             stalls: Arc::new(Stalls::new(peer.clone(), self.group)),
             peer,
             shared: self.shared.clone(),

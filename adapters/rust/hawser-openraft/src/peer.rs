@@ -10,7 +10,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Instant;
 
-/// Another node. It exists as long as a client or a voter uses it.
+/// Another node. It exists as long as a client or a membership uses it.
 pub(crate) struct Peer {
     pub(crate) id: u64,
     pub(crate) node: Node,

@@ -5,7 +5,7 @@ use crate::inbox::Inboxes;
 use crate::limits::Limits;
 use crate::message::{Origin, Outcome, MSG_APP, MSG_APP_RESP};
 use crate::server::Serve;
-use hawser::{EntryViews, Evidence, Handler, LossReason, MessageView, Reason, Request, Status};
+use hawser::{EntryViews, Evidence, Handler, LeaderLoss, LossReason, MessageView, Reason, Request, Status};
 use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -196,10 +196,18 @@ impl<H: Handler> Handler for Router<H> {
     }
 
     fn evidence(&self, node: u64, evidence: Evidence, incarnation: u64) {
-        for server in self.shared.all_servers().values() {
-            server.evidence(node, evidence, incarnation);
-        }
         self.program.evidence(node, evidence, incarnation);
+    }
+
+    fn unwatched(&self, node: u64, incarnation: u64) {
+        self.program.unwatched(node, incarnation);
+    }
+
+    fn leader_lost(&self, loss: LeaderLoss) {
+        match self.shared.server(loss.group) {
+            Ok(server) => server.leader_lost(loss),
+            Err(_) => self.program.leader_lost(loss),
+        }
     }
 
     fn campaign(&self, group: u64, term: u64) {

@@ -1,22 +1,24 @@
 //! Passes the requests of other nodes to one Raft.
 
-use crate::elections::Task;
 use crate::encoding::{decode, decode_part, encode};
 use crate::endpoint::Endpoint;
 use crate::follower::{append, Appended, Follower, Reply};
 use crate::handles::clones_of;
 use crate::handover::hand_over;
 use crate::large_entry;
+use crate::members::Members;
 use crate::memory::{cost_of, Charge, Memory, NO_MEMORY};
 use crate::message::{index_of, read_append, term_of, Origin, Outcome};
 use crate::name_check::NameCheck;
+use crate::promise::Promise;
 use crate::source::{log_ends, LogEnds};
+use crate::task::Task;
 use crate::voter::{spawn_in_order, Voter};
 use crate::{warn, SnapshotData};
 use futures::future::{ready, BoxFuture, FutureExt};
-use hawser::{EntryViews, Evidence, MessageView, Node, Request, Status};
+use hawser::{EntryViews, LeaderLoss, MessageView, Node, Request, Status};
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::raft::AppendEntriesRequest as Append;
+use openraft::raft::{AppendEntriesRequest as Append, VoteRequest};
 use openraft::type_config::alias::{SnapshotMetaOf, VoteOf};
 use openraft::{storage::RaftStateMachine, Raft, RaftTypeConfig, Snapshot};
 use std::collections::HashMap;
@@ -46,8 +48,11 @@ pub(crate) trait Serve: Send + Sync {
     fn log_ends(&self) -> LogEnds;
     /// Returns the index of the last entry in Raft's snapshot, as in messages.
     fn snapshot_end(&self) -> u64;
-    fn evidence(&self, node: u64, evidence: Evidence, incarnation: u64);
+    fn promise(&self) -> &Promise;
+    fn leader_lost(&self, loss: LeaderLoss);
     fn campaign(&self, term: u64);
+    /// Removes the members of the group from the node.
+    fn leave(&self);
     /// Hands over the leadership, at most for `patience`, and shuts Raft down.
     fn shutdown<'a>(&'a self, node: &'a Node, patience: Duration) -> BoxFuture<'a, ()>;
     fn has_ended(&self) -> bool;
@@ -55,6 +60,22 @@ pub(crate) trait Serve: Send + Sync {
     fn has_last_handle(&self) -> bool;
     /// Returns true if the Raft runs, and was made with a network of this node.
     fn has_network(&self) -> bool;
+}
+
+/// What a Raft needs to be a member of its group.
+pub(crate) struct Membership<C: RaftTypeConfig, M: RaftStateMachine<C>> {
+    pub(crate) members: Arc<Members>,
+    /// The task of [`Members::watch`].
+    pub(crate) _watcher: Task,
+    pub(crate) promise: Arc<Promise>,
+    /// None without fast elections.
+    pub(crate) voter: Option<Arc<Voter<C, M>>>,
+}
+
+impl<C: RaftTypeConfig, M: RaftStateMachine<C>> Drop for Membership<C, M> {
+    fn drop(&mut self) {
+        self.members.close();
+    }
 }
 
 pub(crate) struct Server<C: RaftTypeConfig, M: RaftStateMachine<C>> {
@@ -72,10 +93,7 @@ pub(crate) struct Server<C: RaftTypeConfig, M: RaftStateMachine<C>> {
     names: NameCheck,
     /// The requests that wait for Raft, by node and endpoint.
     waiting: Mutex<HashMap<(u64, Endpoint), Vec<Waiting>>>,
-    /// None without the option `fast_election`.
-    voter: Option<Arc<Voter<C, M>>>,
-    /// Watches Raft for the voter.
-    _watcher: Option<Task>,
+    membership: Membership<C, M>,
 }
 
 impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serve for Server<C, M> {
@@ -94,8 +112,8 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
             return request.fail(Status::ServerError, "the follower's Raft has not read earlier heartbeats");
         }
         let replaced = self.add_waiting(request.from, endpoint);
-        // Evidence about a leader must not overtake its last heartbeat.
-        let is_ordered = self.voter.is_some() && endpoint == Endpoint::Heartbeat;
+        // The loss of a leader must not overtake its last heartbeat.
+        let is_ordered = self.membership.voter.is_some() && endpoint == Endpoint::Heartbeat;
         let respond = async move {
             let response = tokio::select! {
                 biased;
@@ -142,14 +160,22 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
         index_of::<C>(&self.raft.data_metrics().borrow_watched().snapshot)
     }
 
-    fn evidence(&self, node: u64, evidence: Evidence, incarnation: u64) {
-        if let Some(voter) = self.voter.clone() {
-            spawn_in_order(async move { voter.weigh(node, evidence, incarnation).await });
+    fn promise(&self) -> &Promise {
+        &self.membership.promise
+    }
+
+    fn leave(&self) {
+        self.membership.members.close();
+    }
+
+    fn leader_lost(&self, loss: LeaderLoss) {
+        if let Some(voter) = self.membership.voter.clone() {
+            spawn_in_order(async move { voter.lose(loss).await });
         }
     }
 
     fn campaign(&self, term: u64) {
-        if let Some(voter) = self.voter.clone() {
+        if let Some(voter) = self.membership.voter.clone() {
             spawn_in_order(async move { voter.campaign(term).await });
         }
     }
@@ -187,9 +213,8 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
         memory: Arc<Memory>,
         snapshot_directory: PathBuf,
         names: NameCheck,
-        voter: Option<(Arc<Voter<C, M>>, Task)>,
+        membership: Membership<C, M>,
     ) -> Self {
-        let (voter, _watcher) = voter.unzip();
         let follower = Follower::new(sender.clone());
         let (waiting, is_blocked) = Default::default();
         Server {
@@ -203,8 +228,7 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
             is_blocked,
             names,
             waiting,
-            voter,
-            _watcher,
+            membership,
         }
     }
 
@@ -243,7 +267,7 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
     /// Returns a future that passes an append or a heartbeat to Raft.
     fn append(&self, request: Append<C>) -> BoxFuture<'static, Appended<C>> {
         let raft = self.raft.clone();
-        match self.voter.clone() {
+        match self.membership.voter.clone() {
             Some(voter) => {
                 async move { voter.follow(request.vote.clone(), append(raft, request)).await }.boxed()
             }
@@ -288,17 +312,24 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
         Ok(append)
     }
 
+    /// Returns the request for a vote or a pre-vote, or an error if the promise of this voter forbids it.
+    fn read_vote(&self, data: &[u8]) -> io::Result<VoteRequest<C>> {
+        let request = decode(data)?;
+        self.membership.promise.check(&request).map_err(io::Error::other)?;
+        Ok(request)
+    }
+
     async fn handle(&self, endpoint: Endpoint, request: &mut Request) -> Response {
         let (raft, data) = (&self.raft, &request.data);
         Ok(match endpoint {
             Endpoint::Append | Endpoint::Heartbeat => {
                 encode(&self.append(self.read_part(request.from, data)?).await?)?
             }
-            Endpoint::Vote => match &self.voter {
-                Some(voter) => encode(&voter.vote(decode(data)?).await?)?,
-                None => encode(&raft.vote(decode(data)?).await?)?,
+            Endpoint::Vote => match &self.membership.voter {
+                Some(voter) => encode(&voter.vote(self.read_vote(data)?).await?)?,
+                None => encode(&raft.vote(self.read_vote(data)?).await?)?,
             },
-            Endpoint::PreVote => encode(&raft.pre_vote(decode(data)?).await?)?,
+            Endpoint::PreVote => encode(&raft.pre_vote(self.read_vote(data)?).await?)?,
             Endpoint::Transfer => encode(&raft.handle_transfer_leader(decode(data)?).await?)?,
             // Without a box, the task of each heartbeat would have the size of this future.
             Endpoint::Install => Box::pin(self.install(request)).await?,
@@ -309,7 +340,7 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: SnapshotData>> Serv
     async fn install(&self, request: &mut Request) -> Response {
         let (vote, meta): (VoteOf<C>, SnapshotMetaOf<C>) = decode(&request.data)?;
         self.names.check(request.from, &request.data, &vote)?;
-        if let Some(voter) = &self.voter {
+        if let Some(voter) = &self.membership.voter {
             voter.hear(vote.clone()).await;
         }
         let snapshot = match request.file.take() {

@@ -5,14 +5,16 @@
 //! therefore stays, and is waived for single requests while the leader is lost.
 
 use crate::message::{convert, term_of};
+use crate::promise::Promise;
+use crate::settings::lease_of;
 use futures::future::{maybe_done, FutureExt};
-use hawser::{Evidence, LostLeader, Sender};
+use hawser::{LeaderLoss, Sender, VoterState};
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::RaftError;
 use openraft::raft::{VoteRequest, VoteResponse};
 use openraft::type_config::{alias::VoteOf, TypeConfigExt};
 use openraft::vote::{RaftLeaderId, RaftVote};
-use openraft::{storage::RaftStateMachine, Config, Raft, RaftState, RaftTypeConfig};
+use openraft::{storage::RaftStateMachine, Raft, RaftState, RaftTypeConfig};
 use std::cmp::Ordering;
 use std::future::Future;
 use std::pin::pin;
@@ -20,11 +22,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::task::unconstrained;
-
-/// Returns how long a leader serves reads after it has sent an append that a majority confirms.
-pub(crate) fn lease_of(config: &Config) -> Duration {
-    Duration::from_millis(config.election_timeout_max)
-}
 
 /// Spawns a task after its first poll, so that its place in the queue of a [`Voter`] is that of this call.
 pub(crate) fn spawn_in_order(task: impl Future<Output = ()> + Send + 'static) {
@@ -34,27 +31,20 @@ pub(crate) fn spawn_in_order(task: impl Future<Output = ()> + Send + 'static) {
     }
 }
 
-/// A leader that was reported as lost.
-struct Loss<C: RaftTypeConfig> {
+#[derive(Clone, Copy, PartialEq)]
+enum Standing {
+    /// The node watches the leader.
+    Watched,
+    /// The next request of the leader must be reported to the node.
+    Unreported,
+    /// The node has confirmed that the leader is lost.
+    Forgotten,
+}
+
+/// The latest leader whose requests were passed to Raft, which may not have them yet.
+struct Leader<C: RaftTypeConfig> {
     vote: VoteOf<C>,
-    /// The node and the incarnation that the evidence was about, or None if it was taken back.
-    process: Option<(u64, u64)>,
-}
-
-struct State<C: RaftTypeConfig> {
-    /// The vote of the latest leader whose requests were passed to Raft, which may not have them yet.
-    heard: Option<VoteOf<C>>,
-    loss: Option<Loss<C>>,
-}
-
-impl<C: RaftTypeConfig> State<C> {
-    fn lost_vote(&self) -> Option<&VoteOf<C>> {
-        self.loss.as_ref().filter(|loss| loss.process.is_some()).map(|loss| &loss.vote)
-    }
-
-    fn has_heard_later_than(&self, vote: &VoteOf<C>) -> bool {
-        self.heard.as_ref().is_some_and(|heard| precedes(vote, heard))
-    }
+    standing: Standing,
 }
 
 /// Knows whether one Raft has lost its leader.
@@ -62,80 +52,81 @@ pub(crate) struct Voter<C: RaftTypeConfig, M: RaftStateMachine<C>> {
     raft: Arc<Raft<C, M>>,
     group: u64,
     sender: Sender,
-    /// The lock is fair, so appends and evidence take effect in the order of their first polls. It is held
+    promise: Arc<Promise>,
+    /// The lock is fair, so appends and losses take effect in the order of their first polls. It is held
     /// until Raft has a vote or a campaign that ignores the lease, so that no append can come between.
-    state: Mutex<State<C>>,
+    leader: Mutex<Option<Leader<C>>>,
 }
 
 impl<C: RaftTypeConfig, M: RaftStateMachine<C>> Voter<C, M> {
-    pub(crate) fn new(raft: Arc<Raft<C, M>>, group: u64, sender: Sender) -> Self {
-        Voter { raft, group, sender, state: Mutex::new(State { heard: None, loss: None }) }
+    pub(crate) fn new(raft: Arc<Raft<C, M>>, group: u64, sender: Sender, promise: Arc<Promise>) -> Self {
+        Voter { raft, group, sender, promise, leader: Mutex::new(None) }
     }
 
     /// Records that the leader with this vote lives.
-    pub(crate) async fn hear(&self, leader: VoteOf<C>) {
-        self.set_leader(&mut *self.state.lock().await, leader);
+    pub(crate) async fn hear(&self, vote: VoteOf<C>) {
+        self.set_leader(&mut *self.leader.lock().await, vote);
     }
 
     /// Records that the leader with this vote lives, and runs `append`, which passes its request to Raft.
-    pub(crate) async fn follow<F: Future>(&self, leader: VoteOf<C>, append: F) -> F::Output {
-        let mut state = self.state.lock().await;
-        self.set_leader(&mut state, leader);
+    pub(crate) async fn follow<F: Future>(&self, vote: VoteOf<C>, append: F) -> F::Output {
+        let mut leader = self.leader.lock().await;
+        self.set_leader(&mut leader, vote);
         // The first poll puts the append into Raft's channel. The lock must not wait for the disk.
         let mut append = pin!(maybe_done(append));
         unconstrained(append.as_mut()).now_or_never();
-        drop(state);
+        drop(leader);
         append.as_mut().await;
         append.take_output().expect("the append has ended")
     }
 
-    fn set_leader(&self, state: &mut State<C>, leader: VoteOf<C>) {
-        if state.has_heard_later_than(&leader) {
+    fn set_leader(&self, leader: &mut Option<Leader<C>>, vote: VoteOf<C>) {
+        let is_no_news = |known: &Leader<C>| {
+            (known.vote == vote && known.standing == Standing::Watched) || precedes(&vote, &known.vote)
+        };
+        // Raft refuses a leader that precedes its vote.
+        if leader.as_ref().is_some_and(is_no_news)
+            || precedes(&vote, &self.raft.server_metrics().borrow_watched().vote)
+        {
             return;
         }
-        if state.loss.is_some() {
-            if precedes(&leader, &self.raft.server_metrics().borrow_watched().vote) {
-                return; // Raft refuses this leader.
-            }
-            state.loss = None;
-            self.sender.report_leader(self.group, node_of::<C>(&leader), term_of::<C>(&leader));
-        }
-        state.heard = Some(leader);
+        self.sender.report_leader(self.group, node_of::<C>(&vote), term_of::<C>(&vote));
+        *leader = Some(Leader { vote, standing: Standing::Watched });
     }
 
-    /// Reports the loss of the leader if the evidence is about it, or takes such evidence back.
-    pub(crate) async fn weigh(&self, node: u64, evidence: Evidence, incarnation: u64) {
-        let mut state = self.state.lock().await;
-        if evidence == Evidence::Heard {
-            if let Some(loss) = &mut state.loss {
-                loss.process.take_if(|process| *process == (node, incarnation));
-            }
+    /// Reports the leader again when it is next heard.
+    pub(crate) async fn report_again(&self) {
+        if let Some(leader) = self.leader.lock().await.as_mut() {
+            leader.standing = Standing::Unreported;
+        }
+    }
+
+    /// Forgets the leader if Raft still follows it, and the node confirms the loss.
+    pub(crate) async fn lose(&self, loss: LeaderLoss) {
+        let mut leader = self.leader.lock().await;
+        let Some(Leader { vote, standing }) = leader.as_mut() else { return };
+        if node_of::<C>(vote) != Some(loss.leader) || term_of::<C>(vote) != loss.term {
             return;
         }
-        if state.heard.as_ref().is_some_and(|heard| node_of::<C>(heard) != Some(node)) {
-            return;
-        }
+        *standing = Standing::Unreported;
+        let lost = vote.clone();
         // This request follows the appends in Raft's channel, so it sees the final end of the log.
-        let Ok(Some((vote, mut lost))) = self.raft.with_raft_state(leader_to_lose).await else {
+        let Ok(Some(state)) = self.raft.with_raft_state(move |raft| state_under(raft, &lost)).await else {
             return;
         };
-        if lost.leader != node || state.has_heard_later_than(&vote) {
-            return;
+        // No other voter should wait for the turn of one that cannot campaign.
+        let state = if self.raft.config().enable_elect { state } else { VoterState::default() };
+        if self.sender.confirm_loss(&loss, &state) {
+            *standing = Standing::Forgotten;
+            self.promise.end();
         }
-        if !self.raft.config().enable_elect {
-            // No other voter should wait for the turn of this one.
-            lost.last_log_term = 0;
-            lost.last_log_index = 0;
-        }
-        state.loss = Some(Loss { vote, process: Some((node, incarnation)) });
-        self.sender.report_lost_leader(&LostLeader { group: self.group, incarnation, ..lost });
     }
 
     /// Passes a request to Raft, which ignores the lease of its leader if that leader is lost.
     pub(crate) async fn vote(&self, request: VoteRequest<C>) -> Result<VoteResponse<C>, RaftError<C>> {
-        let state = self.state.lock().await;
-        if self.time_without_leader(&state).await.is_none() {
-            drop(state);
+        let leader = self.leader.lock().await;
+        if self.time_without(&leader).await.is_none() {
+            drop(leader);
             return self.raft.vote(request).await;
         }
         // The other versions of openraft have no `Voter`.
@@ -146,11 +137,12 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>> Voter<C, M> {
 
     /// Starts an election if the leader of `term` is still lost.
     pub(crate) async fn campaign(&self, term: u64) {
-        let state = self.state.lock().await;
-        if !self.raft.config().enable_elect || state.lost_vote().map(term_of::<C>) != Some(term) {
+        let leader = self.leader.lock().await;
+        if !self.raft.config().enable_elect || leader.as_ref().map(|it| term_of::<C>(&it.vote)) != Some(term)
+        {
             return;
         }
-        if let Some(time) = self.time_without_leader(&state).await {
+        if let Some(time) = self.time_without(&leader).await {
             // openraft makes no pre-vote during a lease. The reports of the majority take its place.
             let pre_vote = time > lease_of(self.raft.config());
             // An error means that Raft has ended.
@@ -158,46 +150,27 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>> Voter<C, M> {
         }
     }
 
-    /// Returns the time since Raft has heard its leader, or None unless Raft still follows a lost leader.
-    async fn time_without_leader(&self, state: &State<C>) -> Option<Duration> {
-        let lost = state.lost_vote()?.clone();
+    /// Returns the time since Raft has heard `leader`, or None unless it is forgotten and Raft still follows it.
+    async fn time_without(&self, leader: &Option<Leader<C>>) -> Option<Duration> {
+        let lost = leader.as_ref().filter(|leader| leader.standing == Standing::Forgotten)?.vote.clone();
         let heard = move |raft: &RaftState<C>| raft.vote_last_modified().filter(|_| *raft.vote_ref() == lost);
         let heard = self.raft.with_raft_state(heard).await.ok()??;
         Some(C::now() - heard)
     }
 }
 
-impl<C: RaftTypeConfig, M: RaftStateMachine<C>> Drop for Voter<C, M> {
-    fn drop(&mut self) {
-        if self.state.get_mut().loss.is_some() {
-            self.sender.report_leader(self.group, None, 0);
-        }
-    }
-}
-
-/// Returns the vote of Raft's leader, and the report of its loss without the group and the incarnation.
-/// Returns None without a leader, for a learner, and in a joint configuration.
-fn leader_to_lose<C: RaftTypeConfig>(raft: &RaftState<C>) -> Option<(VoteOf<C>, LostLeader)> {
-    let vote = raft.vote_ref();
-    let [voters] = &raft.membership_state.effective().membership().get_joint_config()[..] else {
-        return None;
-    };
-    if !vote.is_committed() || !raft.server_state.is_follower() {
+/// Returns the end of the log, or None unless Raft is a voter that follows `leader` in no joint configuration.
+fn state_under<C: RaftTypeConfig>(raft: &RaftState<C>, leader: &VoteOf<C>) -> Option<VoterState> {
+    let is_joint = raft.membership_state.effective().membership().get_joint_config().len() != 1;
+    if is_joint || raft.vote_ref() != leader || !raft.server_state.is_follower() {
         return None;
     }
-    let term = term_of::<C>(vote);
     let last = raft.log_ids.last()?;
     // A log id has no generic way to its term, so all earlier terms count as equal in the order of candidates.
-    let is_current = *last.committed_leader_id() == vote.leader_id().to_committed();
-    let lost = LostLeader {
-        leader: node_of::<C>(vote)?,
-        term,
-        last_log_term: if is_current { term } else { 0 },
-        last_log_index: last.index() + 1,
-        voters: voters.iter().map(convert).collect::<Option<_>>()?,
-        ..Default::default()
-    };
-    Some((vote.clone(), lost))
+    let is_current = *last.committed_leader_id() == leader.leader_id().to_committed();
+    let last_log_term = if is_current { term_of::<C>(leader) } else { 0 };
+    // The leader counts its lease from the sending of an append, so the time of the response does not matter.
+    Some(VoterState { last_log_term, last_log_index: last.index() + 1, responded: None })
 }
 
 fn node_of<C: RaftTypeConfig>(vote: &VoteOf<C>) -> Option<u64> {

@@ -19,6 +19,7 @@ static PAIRS: Mutex<BTreeMap<(usize, u64), [Network; 2]>> = Mutex::new(BTreeMap:
 pub fn add(router: usize, id: u64, raft: super::MemRaft) {
     if std::env::var("TRANSPORT").is_ok_and(|name| name == "hawser") {
         let pair = [1, 2].map(|id| Network::new(hawser::Options::new(id, "test")).unwrap());
+        #[allow(deprecated)] // The router has created the Raft.
         pair[1].try_serve(raft).unwrap();
         pair[0].node().set_peer(2, &pair[1].node().address()).unwrap();
         PAIRS.lock().unwrap().insert((router, id), pair);

@@ -463,6 +463,7 @@ async fn heartbeats_to_stalled_raft_leave_room_for_other_calls() {
     });
     let (raft, runtime) = stalled.await.unwrap();
     let runtime = std::mem::ManuallyDrop::new(runtime);
+    #[allow(deprecated)] // Only the tasks of the Raft must be stalled.
     follower.try_serve(raft).unwrap();
     let mut client = RaftNetworkFactory::<TypeConfig>::new_heartbeat_client(&mut leader, 2, &()).await;
     for _ in 0..40 {

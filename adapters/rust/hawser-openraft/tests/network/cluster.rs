@@ -35,8 +35,7 @@ pub fn config() -> Config {
 
 pub async fn start(id: u64, network: Network, config: Config) -> Server {
     let (log, state_machine) = new_mem_store();
-    let raft = Raft::new(id, Arc::new(config), network.clone(), log, state_machine.clone()).await.unwrap();
-    network.try_serve(raft.clone()).unwrap();
+    let raft = network.start_raft(config, log, state_machine.clone()).await.unwrap();
     Server { id, raft, state_machine, network }
 }
 

@@ -7,6 +7,7 @@ use hawser_openraft::ServeError;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::network::{RPCOption, RaftNetworkV2};
 use openraft::raft::{AppendEntriesRequest, VoteRequest};
+use openraft::storage::RaftLogStorage;
 use openraft::testing::log_id;
 use openraft::{Config, Entry, EntryPayload, Membership, Raft, RaftNetworkFactory, Vote};
 use openraft_memstore::{new_mem_store, TypeConfig};
@@ -48,7 +49,6 @@ fn config(lease_ms: u64) -> Config {
         heartbeat_interval: lease_ms / 2,
         election_timeout_min: lease_ms - 1,
         election_timeout_max: lease_ms,
-        enable_pre_vote: Some(true),
         enable_tick: false,
         ..Default::default()
     }
@@ -80,8 +80,15 @@ impl Process {
     async fn serve(&self, group: u64, config: Config) -> Result<MemRaft, ServeError> {
         let network: Network = self.network.group(group);
         let (log, state_machine) = new_mem_store();
-        let raft = Raft::new(self.id, config.into(), network.clone(), log, state_machine).await.unwrap();
-        network.try_serve(raft.clone()).map(|()| raft)
+        network.start_raft(config, log, state_machine).await
+    }
+
+    /// Returns a Raft that has followed node 1 before a restart.
+    async fn restart(&self, group: u64, config: Config) -> MemRaft {
+        let network: Network = self.network.group(group);
+        let (mut log, state_machine) = new_mem_store();
+        log.save_vote(&Vote::new_committed(1, 1)).await.unwrap();
+        network.start_raft(config, log, state_machine).await.unwrap()
     }
 
     async fn client(&self, to: u64, group: u64) -> impl RaftNetworkV2<TypeConfig> {
@@ -92,11 +99,16 @@ impl Process {
     /// Returns a Raft at `process` that follows this node, and whose log has only this configuration.
     async fn lead(&self, process: &Process, group: u64, config: Config, voters: &[&[u64]]) -> MemRaft {
         let raft = process.serve(group, config).await.unwrap();
+        self.configure(process, group, voters).await;
+        raft
+    }
+
+    /// Sends the first entry of the log.
+    async fn configure(&self, process: &Process, group: u64, voters: &[&[u64]]) {
         let voters = voters.iter().map(|ids| BTreeSet::from_iter(ids.iter().copied())).collect();
         let payload = EntryPayload::Membership(Membership::new_with_defaults(voters, [process.id]));
         let entries = vec![Entry { log_id: log_id::<TypeConfig>(1, 1, 0), payload }];
         self.send(process.id, group, AppendEntriesRequest { entries, ..self.heartbeat(1) }).await;
-        raft
     }
 
     fn heartbeat(&self, term: u64) -> AppendEntriesRequest<TypeConfig> {
@@ -108,9 +120,23 @@ impl Process {
         self.client(to, group).await.append_entries(append, RPCOption::new(PATIENCE)).await.unwrap();
     }
 
-    async fn gets_vote(&self, voter: u64, group: u64) -> bool {
+    /// Returns whether the vote is granted, or why the request has failed.
+    async fn ask(&self, voter: u64, group: u64) -> Result<bool, String> {
         let request = VoteRequest::new(Vote::new(9, self.id), Some(log_id::<TypeConfig>(1, 1, 0)));
-        self.client(voter, group).await.vote(request, RPCOption::new(PATIENCE)).await.unwrap().vote_granted
+        let response = self.client(voter, group).await.vote(request, RPCOption::new(PATIENCE)).await;
+        response.map(|response| response.vote_granted).map_err(|error| error.to_string())
+    }
+
+    async fn gets_vote(&self, voter: u64, group: u64) -> bool {
+        self.ask(voter, group).await.unwrap()
+    }
+
+    async fn await_vote(&self, voter: u64, group: u64) {
+        let deadline = Instant::now() + PATIENCE;
+        while self.ask(voter, group).await != Ok(true) {
+            assert!(Instant::now() < deadline, "timeout while waiting for a vote in group {group}");
+            tokio::time::sleep(Duration::from_millis(2)).await;
+        }
     }
 
     async fn resign(&self) {
@@ -167,13 +193,14 @@ async fn silent_leader_is_replaced_by_voter_that_may_campaign() {
 #[tokio::test]
 async fn lease_holds_again_after_heartbeat_of_restarted_or_new_leader() {
     let [one, two, three] = processes(LONG_MS).await;
-    let [resumed, replaced, vacant] = [0, 1, 2];
-    for group in [resumed, replaced, vacant] {
+    let [resumed, replaced, vacant, last] = [0, 1, 2, 3];
+    for group in [resumed, replaced, vacant, last] {
         one.lead(&two, group, config(LONG_MS), VOTERS).await;
         assert!(!three.gets_vote(2, group).await);
     }
     one.resign().await;
-    two.expect(1, Evidence::Stopped).await;
+    // The losses arrive in the order of the groups.
+    three.await_vote(2, last).await;
     let one = Process::new(1, LONG_MS);
     one.connect(&two).await;
     one.send(2, resumed, one.heartbeat(1)).await;
@@ -181,6 +208,8 @@ async fn lease_holds_again_after_heartbeat_of_restarted_or_new_leader() {
     assert!(!three.gets_vote(2, resumed).await);
     assert!(!one.gets_vote(2, replaced).await);
     assert!(three.gets_vote(2, vacant).await);
+    one.resign().await;
+    three.await_vote(2, resumed).await;
 }
 
 #[tokio::test]
@@ -189,8 +218,9 @@ async fn lease_holds_for_learner_in_joint_configuration_and_for_other_leader() {
     one.lead(&two, 0, config(LONG_MS), &[&[1, 3]]).await;
     one.lead(&two, 1, config(LONG_MS), &[&[1, 2, 3], &[1, 2]]).await;
     three.lead(&two, 2, config(LONG_MS), VOTERS).await;
+    one.lead(&two, 3, config(LONG_MS), VOTERS).await;
     one.resign().await;
-    two.expect(1, Evidence::Stopped).await;
+    three.await_vote(2, 3).await;
     for group in 0..3 {
         assert!(!three.gets_vote(2, group).await, "group {group}");
     }
@@ -213,29 +243,90 @@ async fn shutdown_hands_over_each_group_and_resigns() {
 }
 
 #[tokio::test]
-async fn follower_keeps_using_other_follower() {
-    struct Counter(Arc<Mutex<u32>>);
-    impl Handler for Counter {
-        fn call(&self, request: hawser::Request) {
-            *self.0.lock().unwrap() += 1;
-            request.respond(&[]);
-        }
+async fn restarted_voter_neither_grants_nor_requests_votes_for_one_lease() {
+    let [_, two, three] = processes(LONG_MS).await;
+    let _rafts = (two.restart(0, config(LONG_MS)).await, three.serve(0, config(LONG_MS)).await);
+    for (candidate, voter) in [(&three, 2), (&two, 3)] {
+        let error = candidate.ask(voter, 0).await.unwrap_err();
+        assert!(error.contains("a restarted voter waits"), "{error}");
     }
-    let [one, two] = [1, 2].map(|id| Process::new(id, LONG_MS));
-    one.connect(&two).await;
-    let calls = Arc::default();
-    let options = Options::new(3, "test").set("endpoints", "openraft.hello");
-    let three = hawser::Node::new(&options, Counter(Arc::clone(&calls))).unwrap();
-    two.network.node().set_peer_on_demand(3, &three.address()).unwrap();
-    one.lead(&two, 0, config(LONG_MS), VOTERS).await;
-    until("repeated calls", || *calls.lock().unwrap() >= 2).await;
+    let started = Instant::now();
+    two.restart(1, config(200)).await;
+    three.await_vote(2, 1).await;
+    assert!(started.elapsed() >= Duration::from_millis(200));
 }
 
 #[tokio::test]
-async fn long_lease_and_missing_pre_vote_are_refused() {
+async fn restarted_voter_votes_when_its_leader_is_lost() {
+    let [one, two, three] = processes(LONG_MS).await;
+    two.restart(0, config(LONG_MS)).await;
+    one.configure(&two, 0, VOTERS).await;
+    one.resign().await;
+    three.await_vote(2, 0).await;
+}
+
+#[tokio::test]
+async fn next_raft_of_group_keeps_its_members() {
+    let [one, two, three] = processes(LONG_MS).await;
+    let first = one.lead(&two, 0, config(LONG_MS), VOTERS).await;
+    assert_eq!(two.serve(0, config(LONG_MS)).await.err(), Some(ServeError::GroupInUse(0)));
+    two.network.stop_serving();
+    one.lead(&two, 0, config(LONG_MS), VOTERS).await;
+    first.shutdown().await.unwrap();
+    one.resign().await;
+    three.await_vote(2, 0).await;
+}
+
+#[tokio::test]
+async fn follower_connects_with_other_follower_with_and_without_option() {
+    for fast_election in ["on", "off"] {
+        let [one, two, three] = [1, 2, 3].map(|id| {
+            let options = Options::new(id, "test").set("fast_election", fast_election);
+            Process { id, network: Network::new(options).unwrap(), witness: Witness::default() }
+        });
+        one.connect(&two).await;
+        two.network.node().set_peer_on_demand(3, &three.network.node().address()).unwrap();
+        one.lead(&two, 0, config(500), VOTERS).await;
+        until("a connection", || three.network.node().is_connected(2)).await;
+    }
+}
+
+#[tokio::test]
+async fn open_settings_are_completed_and_contrary_ones_are_refused() {
     let process = Process::new(1, 500);
     let error = process.serve(0, config(501)).await.err().unwrap();
     assert!(matches!(error, ServeError::LeaseTooLong(_)) && error.to_string().contains("501 ms"), "{error}");
-    assert_eq!(process.serve(0, Config::default()).await.err(), Some(ServeError::NoPreVote));
-    assert!(process.serve(0, config(500)).await.is_ok());
+    for (config, error) in [
+        (Config { enable_pre_vote: Some(false), ..config(500) }, ServeError::NoPreVote),
+        (Config { enable_leader_restore: Some(true), ..config(500) }, ServeError::LeaderRestore),
+    ] {
+        assert_eq!(process.serve(0, config).await.err(), Some(error));
+    }
+    let raft = process.serve(0, config(500)).await.unwrap();
+    assert_eq!(
+        (raft.config().enable_pre_vote, raft.config().enable_leader_restore),
+        (Some(true), Some(false))
+    );
+}
+
+#[tokio::test]
+#[allow(deprecated)]
+async fn raft_of_program_elects_fast_with_try_serve_and_is_served_by_serve() {
+    let [one, two, three] = processes(LONG_MS).await;
+    let raft = async |group, enable_pre_vote| {
+        let (network, (log, state_machine)): (Network, _) = (two.network.group(group), new_mem_store());
+        let config = Config { enable_pre_vote, ..config(LONG_MS) };
+        (Raft::new(2, config.into(), network.clone(), log, state_machine).await.unwrap(), network)
+    };
+    let (slow, network) = raft(0, None).await;
+    assert_eq!(network.try_serve(slow.clone()), Err(ServeError::NoPreVote));
+    network.serve(slow);
+    let (fast, network) = raft(1, Some(true)).await;
+    network.try_serve(fast).unwrap();
+    for group in [0, 1] {
+        one.configure(&two, group, VOTERS).await;
+    }
+    one.resign().await;
+    three.await_vote(2, 1).await;
+    assert!(!three.gets_vote(2, 0).await);
 }

@@ -279,9 +279,7 @@ async fn old_leader() -> OldLeader {
 
 async fn old_leader_of(network: Network) -> OldLeader {
     let (log, state_machine) = new_mem_store();
-    let raft = Raft::new(2, Config::default().into(), network.clone(), log, state_machine.clone());
-    let raft = raft.await.unwrap();
-    network.try_serve(raft.clone()).unwrap();
+    let raft = network.start_raft(Config::default(), log, state_machine.clone()).await.unwrap();
     OldLeader { node: old_member(1, &network, 2).0, raft, state_machine }
 }
 

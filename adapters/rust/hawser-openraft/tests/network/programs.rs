@@ -37,8 +37,42 @@ pub async fn lead(leader: &Server) {
     leader.raft.wait(PATIENCE).applied_index_at_least(Some(1), "the server leads").await.unwrap();
 }
 
+type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
+
+async fn forward(Server { raft, network, .. }: &Server, write: &[u8]) -> Outcome<Vec<u8>> {
+    let leader = raft.current_leader().await.ok_or("there is no leader")?;
+    let wait = raft.wait(None);
+    tokio::select! {
+        response = network.node().call(leader, "write", write, Lane::Normal, TIMEOUT) => Ok(response?),
+        _ = wait.metrics(|now| now.current_leader != Some(leader), "") => Err("the leader has changed".into()),
+    }
+}
+
 #[tokio::test]
-async fn follower_forwards_write_to_leader() -> Result<(), Box<dyn std::error::Error>> {
+async fn forwarded_write_ends_when_leader_changes() -> Outcome<()> {
+    struct Stalled(UnboundedSender<Request>);
+    impl Handler for Stalled {
+        fn call(&self, request: Request) {
+            self.0.send(request).unwrap();
+        }
+    }
+    let (sender, mut requests) = unbounded_channel();
+    let network = Network::with_handler(Options::new(1, "test").set("endpoints", "write"), Stalled(sender))?;
+    let servers = [start(1, network, config()).await, server(2).await];
+    connect(&servers);
+    lead(&servers[0]).await;
+    servers[0].raft.add_learner(2, (), true).await?;
+    servers[0].raft.change_membership([1, 2], false).await?;
+    servers[1].raft.wait(PATIENCE).current_leader(1, "server 2 follows").await?;
+    let replace_leader =
+        async { (requests.recv().await, servers[0].raft.trigger().transfer_leader(2).await) };
+    let (result, _) = tokio::join!(forward(&servers[1], b""), replace_leader);
+    assert_eq!(result.unwrap_err().to_string(), "the leader has changed");
+    Ok(())
+}
+
+#[tokio::test]
+async fn follower_forwards_write_to_leader() -> Outcome<()> {
     let (options, writes) = (Options::new(1, "test"), Writes::default());
     let network = Network::with_handler(options.set("endpoints", "write"), writes.clone())?;
     let servers = [start(1, network, config()).await, server(2).await];
@@ -46,11 +80,9 @@ async fn follower_forwards_write_to_leader() -> Result<(), Box<dyn std::error::E
     connect(&servers);
     lead(&servers[0]).await;
     servers[0].raft.add_learner(2, (), true).await?;
-    let Server { raft, network, .. } = &servers[1];
-    raft.wait(PATIENCE).current_leader(1, "server 2 follows").await?;
+    servers[1].raft.wait(PATIENCE).current_leader(1, "server 2 follows").await?;
     let write = serde_json::to_vec(&ClientRequest::make_request("client", 1))?;
-    let leader = raft.current_leader().await.ok_or("there is no leader")?;
-    let response = network.node().call(leader, "write", &write, Lane::Normal, TIMEOUT).await?;
+    let response = forward(&servers[1], &write).await?;
     expect_applied(&servers[1], u64::from_le_bytes(response[..].try_into()?)).await;
     Ok(())
 }

@@ -25,6 +25,7 @@ impl Disk {
         let (log, state_machine) = new_mem_store();
         let raft = Raft::new(id, config.into(), network.clone(), log, state_machine.clone());
         let raft = self.0.as_ref().unwrap().spawn(raft).await.unwrap().unwrap();
+        #[allow(deprecated)] // Only the tasks of the Raft must run on this thread.
         network.try_serve(raft.clone()).unwrap();
         Server { id, raft, state_machine, network }
     }

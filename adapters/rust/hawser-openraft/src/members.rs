@@ -1,0 +1,93 @@
+//! Passes the membership of one Raft to its node, which keeps the voters connected and judges the cluster.
+
+use crate::addresses::AddressUse;
+use crate::message::convert;
+use crate::peer::Peers;
+use crate::task::Task;
+use crate::voter::Voter;
+use crate::warn;
+use hawser::{Member, Sender};
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::{storage::RaftStateMachine, Raft, RaftTypeConfig};
+use std::sync::{Arc, Mutex, Weak};
+
+/// Returns the address of a node of openraft.
+pub(crate) type AddressOf<C> = fn(&<C as RaftTypeConfig>::Node) -> Option<&str>;
+
+/// The members of one group, as its node knows them.
+pub(crate) struct Members {
+    group: u64,
+    sender: Sender,
+    /// Weak, because the peers would keep the node running after the last network is dropped.
+    peers: Weak<Peers>,
+    /// None after [`Members::close`].
+    addresses: Mutex<Option<Vec<AddressUse>>>,
+}
+
+impl Members {
+    pub(crate) fn new(group: u64, sender: Sender, peers: Weak<Peers>) -> Arc<Self> {
+        Arc::new(Members { group, sender, peers, addresses: Mutex::new(Some(Vec::new())) })
+    }
+
+    /// Follows the membership of `raft`, and notifies `voter` when `raft` leads, until `raft` ends.
+    pub(crate) fn watch<C: RaftTypeConfig, M: RaftStateMachine<C>>(
+        self: Arc<Self>,
+        raft: &Raft<C, M>,
+        address_of: AddressOf<C>,
+        voter: Option<Arc<Voter<C, M>>>,
+    ) -> Task {
+        let mut changes = raft.server_metrics();
+        Task::spawn(async move {
+            let (mut known, mut belongs) = (Arc::default(), false);
+            loop {
+                let metrics = changes.borrow_and_update().clone();
+                let belonged = belongs;
+                if metrics.membership_config != known {
+                    known = metrics.membership_config;
+                    belongs = known.membership().get_node(&metrics.id).is_some();
+                    let members = known.nodes().filter_map(|(id, node)| {
+                        let votes = known.voter_ids().any(|voter| voter == *id);
+                        Some((Member { node: convert(id)?, votes, name: String::new() }, address_of(node)))
+                    });
+                    if belongs || belonged {
+                        self.set(convert(&metrics.id), members.filter(|_| belongs).collect());
+                    }
+                }
+                match &voter {
+                    // A node that has no members of a group has forgotten its leader, too.
+                    Some(voter) if belonged && !belongs => voter.report_again().await,
+                    Some(voter) if metrics.state.is_leader() => voter.hear(metrics.vote).await,
+                    _ => {}
+                }
+                if changes.changed().await.is_err() {
+                    return self.close();
+                }
+            }
+        })
+    }
+
+    /// Sets the members, and the addresses of those with which this node has a stream: two learners have none.
+    fn set(&self, own_id: Option<u64>, members: Vec<(Member, Option<&str>)>) {
+        let mut addresses = self.addresses.lock().unwrap();
+        let (Some(addresses), Some(peers)) = (addresses.as_mut(), self.peers.upgrade()) else { return };
+        let votes = members.iter().any(|(member, _)| member.votes && Some(member.node) == own_id);
+        *addresses = members
+            .iter()
+            .filter(|(member, _)| Some(member.node) != own_id && (votes || member.votes))
+            .filter_map(|(member, address)| AddressUse::new(&peers.get(member.node), (*address)?))
+            .collect();
+        let members = Vec::from_iter(members.into_iter().map(|(member, _)| member));
+        if let Err(error) = self.sender.set_members(self.group, &members) {
+            warn(&format!("the members of group {} are not set: {error}", self.group));
+        }
+    }
+
+    /// Removes the members for good, so that another Raft can take the group.
+    pub(crate) fn close(&self) {
+        let mut addresses = self.addresses.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
+        if addresses.take().is_some() {
+            // An error means that the node has stopped.
+            let _ = self.sender.set_members(self.group, &[]);
+        }
+    }
+}

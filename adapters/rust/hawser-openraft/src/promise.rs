@@ -1,0 +1,36 @@
+//! Keeps a restarted voter out of elections while the lease of its leader may run.
+//!
+//! By confirming an append, a follower promises not to vote for one lease. openraft forgets that in a restart.
+
+use crate::message::convert;
+use openraft::raft::VoteRequest;
+use openraft::vote::{RaftLeaderId, RaftVote};
+use openraft::{type_config::alias::VoteOf, RaftTypeConfig};
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+/// The end of a promise that an earlier process of this node may have made.
+#[derive(Default)]
+pub(crate) struct Promise(Mutex<Option<Instant>>);
+
+impl Promise {
+    /// Returns the promise of the node `own_id`, whose log has the vote `stored`.
+    pub(crate) fn new<C: RaftTypeConfig>(own_id: u64, stored: Option<VoteOf<C>>, lease: Duration) -> Self {
+        let follows =
+            |vote: VoteOf<C>| vote.is_committed() && convert(vote.leader_id().node_id()) != Some(own_id);
+        Promise(Mutex::new(stored.is_some_and(follows).then(|| Instant::now() + lease)))
+    }
+
+    /// Ends the promise, because its leader is lost.
+    pub(crate) fn end(&self) {
+        *self.0.lock().unwrap() = None;
+    }
+
+    /// Fails if this node must neither send nor grant `request`. A leader that hands over gives up its lease.
+    pub(crate) fn check<C: RaftTypeConfig>(&self, request: &VoteRequest<C>) -> Result<(), &'static str> {
+        if request.leadership_transfer || self.0.lock().unwrap().is_none_or(|end| Instant::now() >= end) {
+            return Ok(());
+        }
+        Err("a restarted voter waits until the lease of its leader has ended")
+    }
+}
