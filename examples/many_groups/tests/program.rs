@@ -18,7 +18,6 @@ fn run(arguments: &str) -> Result<String, String> {
 #[test]
 fn groups_are_created_moved_and_deleted_and_survive_failures() {
     let output = run("tour --groups 24 --tick-ms 100").unwrap_or_else(|error| panic!("{error}"));
-    // No request wakes a follower, so only evidence can have replaced the leaders on node 1.
     assert!(output.contains("all groups sleep"), "{output}");
     assert!(output.contains("kill node 1 while no client writes: 18 groups have committed"), "{output}");
     assert!(output.contains("kill all nodes and restart them: 18 groups have committed"), "{output}");
@@ -26,10 +25,15 @@ fn groups_are_created_moved_and_deleted_and_survive_failures() {
 }
 
 #[test]
-fn benchmark_runs_over_both_networks() {
-    let output = run("bench --groups 12 --tick-ms 100 --rounds 1 --seconds 1 --memory");
+fn benchmark_replaces_killed_frozen_and_cut_leaders_before_any_timer_ends() {
+    let output = run("bench --groups 12 --tick-ms 500 --rounds 1 --seconds 1 --memory");
     let output = output.unwrap_or_else(|error| panic!("{error}"));
     assert!(output.contains("| commits/s |"), "{output}");
+    let pauses = output.lines().filter(|line| line.starts_with("| from "));
+    let pauses =
+        Vec::from_iter(pauses.map(|row| row.split('|').nth(2).unwrap().trim().parse::<f64>().unwrap()));
+    // The timers need at least 10 ticks.
+    assert!(pauses.len() == 3 && pauses.iter().all(|ms| *ms < 4500.0), "{output}");
 }
 
 #[test]

@@ -42,13 +42,22 @@ pub struct Client {
     leaders: FxHashMap<u64, u64>,
     open: FxHashMap<u64, Open>,
     next_id: u64,
+    /// A node that is not asked even if it may lead.
+    pub avoided: Option<u64>,
 }
 
 impl Client {
     pub fn new(nodes: &[SocketAddr]) -> Self {
         let (sender, arrivals) = channel();
         let connections = (1..).zip(nodes).map(|(id, &at)| Connection::new(id, at, sender.clone())).collect();
-        Client { connections, arrivals, leaders: Default::default(), open: Default::default(), next_id: 0 }
+        Client {
+            connections,
+            arrivals,
+            leaders: Default::default(),
+            open: Default::default(),
+            next_id: 0,
+            avoided: None,
+        }
     }
 
     /// Makes all calls, and returns their results in the same order: None if the group was deleted.
@@ -97,7 +106,7 @@ impl Client {
     fn likely_leader(&mut self, group: u64) -> u64 {
         let mut node = self.leaders.get(&group).copied().unwrap_or(1);
         for _ in 0..self.connections.len() {
-            if !self.connection(node).has_failed_recently() {
+            if self.avoided != Some(node) && !self.connection(node).has_failed_recently() {
                 break;
             }
             node = self.node_after(node);

@@ -1,5 +1,6 @@
 //! The processes of a cluster on this machine.
 
+use super::relays::Relays;
 use crate::network;
 use crate::Result;
 use std::collections::BTreeMap;
@@ -17,6 +18,8 @@ pub struct Cluster {
     /// The directory of the logs, if the nodes have any.
     directory: Option<PathBuf>,
     running: BTreeMap<u64, Child>,
+    /// If there are relays, node 1 and the other nodes reach each other through them.
+    pub relays: Option<Relays>,
 }
 
 impl Cluster {
@@ -27,11 +30,15 @@ impl Cluster {
         let ip = [127, 64 + high, middle, low];
         let addresses = (0..size).map(|node| SocketAddr::from((ip, 17100 + 2 * node))).collect();
         let directory = durable.then(create_directory).transpose()?;
-        Ok(Cluster { addresses, network, tick_ms, directory, running: BTreeMap::new() })
+        Ok(Cluster { addresses, network, tick_ms, directory, running: BTreeMap::new(), relays: None })
     }
 
     pub fn start(&mut self, node: u64) -> Result<()> {
-        let addresses = Vec::from_iter(self.addresses.iter().map(SocketAddr::to_string));
+        let address = |to: u64| match &self.relays {
+            Some(relays) if (to == 1) != (node == 1) => relays.addresses[to as usize - 1].to_string(),
+            _ => self.addresses[to as usize - 1].to_string(),
+        };
+        let addresses = Vec::from_iter((1..=self.addresses.len() as u64).map(address));
         let mut command = Command::new(std::env::current_exe()?);
         command.args(["node", "--id", &node.to_string(), "--nodes", &addresses.join(",")]);
         command.args(["--network", &self.network.to_string(), "--tick-ms", &self.tick_ms.to_string()]);

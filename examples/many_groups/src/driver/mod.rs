@@ -5,4 +5,5 @@ mod client;
 mod cluster;
 mod connection;
 mod operations;
+mod relays;
 pub mod tour;

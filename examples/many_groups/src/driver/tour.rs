@@ -20,13 +20,12 @@ struct Tour {
     admin: Client,
     writer: Writer,
     writer_client: Client,
-    network: network::Kind,
 }
 
 pub fn run(groups: u64, network: network::Kind, tick_ms: u64) -> Result<()> {
     let cluster = Cluster::new(4, network, tick_ms, true)?;
     let (admin, writer_client) = (Client::new(&cluster.addresses), Client::new(&cluster.addresses));
-    let mut tour = Tour { cluster, admin, writer: Writer::default(), writer_client, network };
+    let mut tour = Tour { cluster, admin, writer: Writer::default(), writer_client };
     tour.change_groups(groups)?;
     tour.fail_nodes(LINK_TIMEOUT.max(Duration::from_millis(tick_ms) * FREEZE_TICKS))?;
     println!("{} writes were acknowledged, and none was lost", tour.writer.acknowledged);
@@ -121,11 +120,9 @@ impl Tour {
     }
 
     fn wait_for_sleep(&mut self, nodes: &[u64]) -> Result<()> {
-        if let network::Kind::Hawser = self.network {
-            let started = Instant::now();
-            self.admin.wait_for_sleep(nodes)?;
-            println!("    all groups sleep after {:.1} s", started.elapsed().as_secs_f64());
-        }
+        let started = Instant::now();
+        self.admin.wait_for_sleep(nodes)?;
+        println!("    all groups sleep after {:.1} s", started.elapsed().as_secs_f64());
         Ok(())
     }
 }

@@ -3,14 +3,15 @@
 mod content;
 mod grpc;
 mod grpc_codec;
+mod grpc_evidence;
 mod hawser;
 #[cfg(test)]
 mod hawser_test;
 mod large_appends;
 
 use crate::server::{Inbox, Options};
-use ::hawser::LostLeader;
-use raft::prelude::Message;
+use ::hawser::{LeaderLoss, VoterState};
+use raft::prelude::{ConfState, Message};
 use std::fmt;
 use std::str::FromStr;
 
@@ -20,10 +21,12 @@ pub trait Network {
     fn send(&mut self, group: u64, message: Message);
     /// Sends the queued messages without blocking. Returns the node and the group of each refused one.
     fn flush(&mut self) -> Vec<(u64, u64)>;
-    /// Reports that a voter has forgotten its leader because of evidence.
-    fn report_lost_leader(&mut self, _lost: &LostLeader) {}
-    /// Reports that such a voter has a leader again, or that it has gone.
-    fn report_leader(&mut self, _group: u64, _leader: Option<u64>, _term: u64) {}
+    /// Sets the members of a group. There are none if this node has left it.
+    fn set_members(&mut self, group: u64, members: &ConfState);
+    /// Names the leader whose loss the network reports.
+    fn report_leader(&mut self, group: u64, leader: u64, term: u64);
+    /// Responds to the loss of a leader. Returns true if the voter must forget it.
+    fn confirm_loss(&mut self, loss: &LeaderLoss, state: &VoterState) -> bool;
 }
 
 #[derive(Clone, Copy, Default)]

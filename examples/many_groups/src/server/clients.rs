@@ -13,7 +13,7 @@ use std::time::Duration;
 const WRITE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Identifies a request that waits for its response.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub struct Ticket {
     connection: u64,
     id: u64,

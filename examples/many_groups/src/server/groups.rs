@@ -10,6 +10,8 @@ pub struct Groups {
     replicas: FxHashMap<u64, Box<Replica>>,
     /// The groups that tick.
     awake: FxHashSet<u64>,
+    /// The groups by the last leader that their replicas have known.
+    by_leader: FxHashMap<u64, FxHashSet<u64>>,
     /// The groups whose Raft may have output.
     touched: Vec<u64>,
 }
@@ -24,7 +26,9 @@ impl Groups {
 
     pub fn remove(&mut self, group: u64) -> Option<Box<Replica>> {
         self.awake.remove(&group);
-        self.replicas.remove(&group)
+        let replica = self.replicas.remove(&group)?;
+        self.by_leader.entry(replica.reported.leader).or_default().remove(&group);
+        Some(replica)
     }
 
     pub fn contains(&self, group: u64) -> bool {
@@ -61,18 +65,22 @@ impl Groups {
         }
     }
 
-    /// Calls `action` for the replica of each group that has a member on `node`.
-    pub fn with_member(&mut self, node: u64, mut action: impl FnMut(&mut Replica)) {
-        let shared = self.replicas.values().filter(|replica| replica.has_member(node));
-        for group in Vec::from_iter(shared.map(|replica| replica.group)) {
+    /// Calls `action` for the replica of each group whose last known leader is `node`.
+    pub fn with_leader(&mut self, node: u64, mut action: impl FnMut(&mut Replica)) {
+        for group in Vec::from_iter(self.by_leader.get(&node).into_iter().flatten().copied()) {
             self.with(group, &mut action);
         }
     }
 
     pub fn before_sync(&mut self, outputs: &mut Outputs) -> Result<()> {
         for group in &self.touched {
-            if let Some(replica) = self.replicas.get_mut(group) {
-                replica.before_sync(outputs)?;
+            let Some(replica) = self.replicas.get_mut(group) else { continue };
+            replica.before_sync(outputs)?;
+            let earlier = replica.reported.leader;
+            replica.report(outputs.network.as_mut());
+            if replica.reported.leader != earlier {
+                self.by_leader.entry(earlier).or_default().remove(group);
+                self.by_leader.entry(replica.reported.leader).or_default().insert(*group);
             }
         }
         Ok(())

@@ -11,7 +11,7 @@ use raft::prelude::*;
 use raft::StateRole;
 use std::collections::VecDeque;
 
-const HEARTBEAT_TICKS: usize = 2;
+pub const HEARTBEAT_TICKS: usize = 2;
 const ELECTION_TICKS: usize = 10;
 
 pub struct Replica {
@@ -26,6 +26,7 @@ pub struct Replica {
     /// True if the server has this replica in its list of those with work.
     pub touched: bool,
     pub sleep: super::sleep::State,
+    pub reported: super::election::Reported,
 }
 
 impl Replica {
@@ -51,6 +52,7 @@ impl Replica {
             unsynced: None,
             touched: false,
             sleep: Default::default(),
+            reported: Default::default(),
         })
     }
 
@@ -66,10 +68,11 @@ impl Replica {
     /// Proposes a write. The client gets its response when the entry is applied.
     pub fn write(&mut self, ticket: Ticket, value: u64, outputs: &mut Outputs) {
         self.fail_writes_of_lost_term(outputs);
+        // The client may ask a follower because the leader does not respond.
+        self.wake();
         if !self.leads() || self.node.propose(Vec::new(), Machine::command(value)).is_err() {
             return outputs.clients.respond(ticket, self.retry());
         }
-        self.wake();
         self.writes_term = self.node.raft.term;
         self.writes.push_back((self.node.raft.raft_log.last_index(), ticket));
     }
@@ -131,6 +134,7 @@ impl Replica {
         if !ready.snapshot().is_empty() {
             outputs.wal.add_snapshot(self.group, ready.snapshot());
             store.restore(ready.snapshot());
+            self.reported.has_members = false;
         }
         for entry in ready.take_entries() {
             outputs.wal.add_entry(self.group, &entry);
@@ -146,6 +150,7 @@ impl Replica {
         if entry.entry_type == EntryType::EntryConfChange {
             let members = self.node.apply_conf_change(&ConfChange::parse_from_bytes(&entry.data)?)?;
             self.node.mut_store().conf_state = members;
+            self.reported.has_members = false;
         }
         // apply_conf_change can make a snapshot, which must not have this index with the old members.
         self.node.mut_store().apply(entry);

@@ -1,0 +1,1 @@
+../../../../examples/many_groups/src/server/sleep_test.rs
