@@ -10,6 +10,8 @@ import unittest
 CRATE = "adapters/rust/hawser-sys/src/lib.rs"
 SCALARS = {"u8": "uint8_t", "u16": "uint16_t", "u32": "uint32_t", "u64": "uint64_t",
            "i64": "int64_t", "usize": "size_t", "c_char": "char", "c_int": "int", "c_void": "void"}
+# The bytes that both compilers add behind the last field of a struct.
+PADDING = {"Member": 4}
 
 
 def c_type(rust: str) -> str:
@@ -32,7 +34,7 @@ def assertions_of_struct(name: str, body: str) -> list[str]:
         found += [f"offsetof({struct}, {field}) == {offset}",
                   f"SAME(__typeof__((({struct} *)0)->{field}), {c_type(kind)})"]
         offset += f" + sizeof({c_type(kind)})"
-    return [*found, f"sizeof({struct}) == {offset}"]
+    return [*found, f"sizeof({struct}) == {offset} + {PADDING.get(name, 0)}"]
 
 
 def assertions(source: str) -> list[str]:
