@@ -28,9 +28,9 @@ OLDEST = COMMITS[0]
 MEMBER_SOURCES = ("tests/situations", "examples/many_groups", "bench/openraft")
 # The member of openraft shares this file with the adapter.
 PACE = "adapters/rust/hawser-openraft/src/pace.rs"
-# The network of the example for raft-rs is its adapter, and needs the crate of its own time. This
-# commit has that of b5172b0, with the options that a member sets. Later releases have their own.
-EXAMPLE_NETWORK, EXAMPLE_NETWORK_COMMIT = "examples/many_groups/src/network", "72ba95b"
+# The example for raft-rs is its adapter, and needs the crate of its own time. This commit has
+# that of b5172b0, with the options that a member sets. Later releases have their own.
+EXAMPLE, EXAMPLE_COMMIT = "examples/many_groups/src", "72ba95b"
 # The files and directories of this checkout from which the member of each Raft is built.
 _HEADERS = ("tests/situations/entries.h", "tests/situations/member.h")
 _CRATES = ("tests/situations/openraft", "tests/situations/raft_rs", "examples/many_groups",
@@ -106,11 +106,11 @@ def _install(release: Build) -> None:
     run("bazel", "clean", "--expunge", cwd=release.sources)
 
 
-def _commit_of_example_network(commit: str) -> str:
+def _commit_of_example(commit: str) -> str:
     is_earlier = subprocess.run(
-        ["git", "merge-base", "--is-ancestor", commit, EXAMPLE_NETWORK_COMMIT], cwd=ROOT,
+        ["git", "merge-base", "--is-ancestor", commit, EXAMPLE_COMMIT], cwd=ROOT,
         capture_output=True, check=False).returncode == 0
-    return EXAMPLE_NETWORK_COMMIT if is_earlier else commit
+    return EXAMPLE_COMMIT if is_earlier else commit
 
 
 def _copy_members(release: Build) -> None:
@@ -125,7 +125,7 @@ def _copy_members(release: Build) -> None:
     shutil.copy2(ROOT / "adapters/rust/Cargo.lock", sources / "adapters/rust")
     members = ["hawser", "hawser-openraft", "../../tests/situations/openraft"]
     if can_run(release.directory.name, "raft-rs"):
-        _extract(_commit_of_example_network(release.directory.name), EXAMPLE_NETWORK, sources)
+        _extract(_commit_of_example(release.directory.name), EXAMPLE, sources)
         members += ["../../examples/many_groups", "../../tests/situations/raft_rs"]
     manifest = sources / "adapters/rust/Cargo.toml"
     manifest.write_text(re.sub(r"(?m)^members = \[[^]]*\]", f"members = {json.dumps(members)}",
