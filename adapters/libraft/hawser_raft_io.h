@@ -21,7 +21,8 @@
  * being one when a committed configuration no longer does. A server that joins without a
  * configuration accepts every server of the cluster. A server that was removed while this one ran
  * is refused (peer_removed) until a configuration contains it. It is accepted while this server
- * knows no leader, because it may have been added again and be the leader.
+ * knows no leader, because it may have been added again and be the leader. The status judges the
+ * cluster by the voters of the latest configuration; standby and spare servers do not count.
  *
  * Entries. If the length of an entry is no multiple of 8, raft_apply returns RAFT_INVALID,
  * raft_errmsg names the length, and nothing is stored or sent. libraft 0.22 has then freed the

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 #include "adapters/libraft/libraft.h"
 #include "transport/transport.h"
@@ -27,8 +28,13 @@ class LeaderWatch {
   LeaderWatch(raft_io* io, GroupId group) : io_(io), group_(group) {}
 
   // Record the callbacks of RaftHandler for Advance. They can arrive while libraft closes.
-  void OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation);
+  void OnLeaderLost(const LeaderLoss& loss) { loss_ = Loss{loss, Stage::kFound}; }
   void OnCampaign(uint64_t term);
+
+  // Must be called after libraft has received an append that `from` has sent in `term`.
+  void OnAppend(Transport* transport, NodeId from, raft_term term);
+  // Must be called when the transport has forgotten the leader, because the server is no member.
+  void OnLeft() { reported_ = {}; }
 
   // Changes the state of libraft, and reports it to `transport`. Must be called before the loop
   // sleeps, outside of the functions of libraft, and not after raft_close.
@@ -41,26 +47,25 @@ class LeaderWatch {
 
  private:
   enum class Stage : uint8_t {
-    kFound,      // There is evidence. libraft may still be storing what the leader has sent.
-    kReported,   // libraft has forgotten the leader, and the transport knows that.
+    kFound,      // libraft may still be storing what the leader has sent.
+    kConfirmed,  // libraft has forgotten the leader, and the transport knows that.
     kChosen,     // The transport has asked this voter to campaign.
-    kTakenBack,  // The leader's process responds again.
   };
 
   struct Loss {
-    NodeId leader;
-    uint64_t incarnation;
-    raft_term term;
+    LeaderLoss of_leader;
     Stage stage;
   };
 
   raft* server() const { return static_cast<raft*>(io_->data); }
-  LostLeader Report() const;
+  // Ends the loss, and reports `leader` unless the transport already knows it.
+  void Follow(Transport* transport, NodeId leader);
 
   raft_io* const io_;
   const GroupId group_;
-  std::optional<Loss> loss_;             // Lasts until libraft has a leader again.
-  std::optional<raft_time> elected_ms_;  // When this server has last succeeded a lost leader.
+  std::pair<NodeId, raft_term> reported_;  // The arguments of the last ReportLeader.
+  std::optional<Loss> loss_;               // Lasts until libraft has a leader again.
+  std::optional<raft_time> elected_ms_;    // When this server has last succeeded a lost leader.
 };
 
 }  // namespace hawser::libraft

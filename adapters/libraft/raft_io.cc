@@ -181,7 +181,7 @@ void RaftIo::BeforeSleep() {
 #endif
   if (close_callback_ == nullptr && network_.HasWork()) network_.TurnBeforeSleep();
   // Turn runs callbacks of libraft, which may have called Close.
-  if (close_callback_ == nullptr) network_.leader_watch()->Advance(network_.transport(), tick_);
+  if (close_callback_ == nullptr) network_.BeforeSleep(tick_);
   if (close_callback_ != nullptr) ContinueClosing();
 }
 

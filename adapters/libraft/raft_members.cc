@@ -42,6 +42,20 @@ std::vector<MemberChange> RaftMembers::Update(raft_id self, const raft_configura
   return changes;
 }
 
+bool RaftMembers::UpdateList(raft_id self, const raft_configuration& configuration) {
+  const raft_server* const begin = configuration.servers;
+  const raft_server* const end = Has(configuration, self) ? begin + configuration.n : begin;
+  const auto equal = [](const raft_server& server, const GroupMember& member) {
+    return server.id == member.node && (server.role == RAFT_VOTER) == member.votes;
+  };
+  if (std::equal(begin, end, list_.begin(), list_.end(), equal)) return false;
+  list_.clear();
+  for (const raft_server* server = begin; server != end; ++server) {
+    list_.push_back({server->id, server->role == RAFT_VOTER, /*name=*/""});
+  }
+  return true;
+}
+
 bool RaftMembers::Learn(NodeId node, const char* address) {
   const auto [entry, added] = members_.try_emplace(node);
   if (added) entry->second.address = address;

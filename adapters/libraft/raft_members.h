@@ -1,7 +1,7 @@
 #ifndef HAWSER_ADAPTERS_LIBRAFT_RAFT_MEMBERS_H_
 #define HAWSER_ADAPTERS_LIBRAFT_RAFT_MEMBERS_H_
 
-// Derives the peers of the transport from libraft's configuration. Does no I/O.
+// Derives the peers and members of the transport from libraft's configuration. Does no I/O.
 
 #include <map>
 #include <set>
@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "adapters/libraft/libraft.h"
+#include "transport/election.h"
 #include "transport/types.h"
 
 namespace hawser::libraft {
@@ -36,6 +37,11 @@ class RaftMembers {
   std::vector<MemberChange> Update(raft_id self, const raft_configuration& configuration,
                                    bool committed);
 
+  // Makes list() show `configuration`. Returns true if that has changed the list.
+  bool UpdateList(raft_id self, const raft_configuration& configuration);
+  // Returns the argument for Transport::SetMembers. It is empty while this server is no member.
+  const std::vector<GroupMember>& list() const { return list_; }
+
   // Remembers `node`, which libraft sends to or which has connected but may not be in the
   // configuration. Returns true if `node` must become a peer: it was not known before, and was not
   // removed. A removed server that is a member again connects by itself.
@@ -56,6 +62,7 @@ class RaftMembers {
 
   std::map<NodeId, Member> members_;
   std::set<NodeId> removed_;
+  std::vector<GroupMember> list_;
 };
 
 }  // namespace hawser::libraft

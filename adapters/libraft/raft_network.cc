@@ -358,6 +358,15 @@ void RaftNetwork::TurnBeforeSleep() {
 #endif
 }
 
+void RaftNetwork::BeforeSleep(raft_io_tick_cb tick) {
+  if (members_.UpdateList(server()->id, server()->configuration)) {
+    // libraft refuses the id 0 and equal ids.
+    transport_->SetMembers(options_.group, members_.list()).IgnoreError();
+    if (members_.list().empty()) leader_watch_.OnLeft();
+  }
+  leader_watch_.Advance(transport_.get(), tick);
+}
+
 void RaftNetwork::Close() {
   if (transport_ == nullptr) return;
   transport_->Resign();  // raft_close has ended libraft.
@@ -422,8 +431,11 @@ void RaftNetwork::OnMessage(NodeId from, GroupId group, const MessageView& view,
 }
 
 void RaftNetwork::ReceiveAppend(raft_message* message) {
+  const NodeId from = message->server_id;
+  const raft_term term = message->append_entries.term;
   matched_log_.OnAppend(message->append_entries);
   receive_(io_, message);
+  leader_watch_.OnAppend(transport_.get(), from, term);
 }
 
 absl::StatusOr<CallContent> RaftNetwork::OnLargeEntry(NodeId from, absl::string_view request) {
@@ -479,9 +491,7 @@ UnknownPeerVerdict RaftNetwork::OnUnknownPeer(NodeId node,
   return UnknownPeerVerdict::kProvisional;
 }
 
-void RaftNetwork::OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation) {
-  leader_watch_.OnEvidence(node, evidence, incarnation);
-}
+void RaftNetwork::OnLeaderLost(const LeaderLoss& loss) { leader_watch_.OnLeaderLost(loss); }
 
 void RaftNetwork::OnCampaign(GroupId group, uint64_t term) { leader_watch_.OnCampaign(term); }
 

@@ -59,13 +59,16 @@ class RaftNetwork final : public RaftHandler {
   // Returns true if libraft has sent a message since the last Turn or a callback is due.
   bool HasWork() const { return sent_ || requests_.due(); }
 
+  // Reports changes of the members and of the leadership to the transport, and continues a fast
+  // election. Has the conditions of LeaderWatch::Advance.
+  void BeforeSleep(raft_io_tick_cb tick);
+
   // Stops the transport and runs the callbacks of all outstanding requests with RAFT_CANCELED. Must
   // not be called inside a function of libraft or a callback of Hawser.
   void Close();
 
   // Returns nullptr before Open and after Close.
   Transport* transport() { return transport_.get(); }
-  LeaderWatch* leader_watch() { return &leader_watch_; }
   DiskBacklog* disk_backlog() { return &disk_backlog_; }
   // Returns the options of the transport, which can be changed until Open.
   Options* transport_options() { return &options_.transport; }
@@ -78,7 +81,7 @@ class RaftNetwork final : public RaftHandler {
                                             const MessageView& view) override;
   bool IsRemoved(NodeId node) override;
   UnknownPeerVerdict OnUnknownPeer(NodeId node, absl::Span<const std::string> addresses) override;
-  void OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation) override;
+  void OnLeaderLost(const LeaderLoss& loss) override;
   void OnCampaign(GroupId group, uint64_t term) override;
 
   raft* server() const { return static_cast<raft*>(io_->data); }

@@ -210,6 +210,20 @@ TEST_F(LeaderWatchTest, VoterWithLongerLogSucceedsAndUpdatesOtherWithoutHeartbea
   EXPECT_EQ(successor->heartbeat_timeout, kEndlessMs);
 }
 
+TEST_F(LeaderWatchTest, StandbyKeepsClosedLeader) {
+  ASSERT_NO_FATAL_FAILURE(Start());
+  raft_change change{};
+  const auto on_end = [](raft_change* ended, int) { ended->data = ended; };
+  ASSERT_EQ(raft_assign(leader_->server(), &change, followers_[0]->id(), RAFT_STANDBY, on_end), 0);
+  ASSERT_TRUE(loop_.RunUntil([&] { return change.data != nullptr; }));
+  Commit(leader_, 1);
+  ExpectAllApplied();
+  leader_->Stop();
+  ASSERT_TRUE(loop_.RunUntil([&] { return followers_[1]->leader() == 0; }));
+  ExpectNoCampaign();
+  EXPECT_EQ(followers_[0]->leader(), leader_->id());
+}
+
 TEST_F(LeaderWatchTest, FollowersWithoutOptionKeepClosedLeader) {
   settings_.io.transport.fast_election = FastElection::kOff;
   ASSERT_NO_FATAL_FAILURE(Start());

@@ -8,6 +8,15 @@
 namespace hawser::libraft {
 namespace {
 
+// Returns the members that the transport of `node` knows. Those without a vote are in parentheses.
+std::string MembersOf(RaftNode* node) {
+  std::string text;
+  for (const GroupMember& member : TransportOf(node->io())->Describe().members) {
+    text += member.votes ? absl::StrCat(member.node, " ") : absl::StrCat("(", member.node, ") ");
+  }
+  return text;
+}
+
 TEST_F(RaftClusterTest, ClusterElectsLeaderAndCommits) {
   MakeCluster({});
   RaftNode* const leader = AwaitLeader();
@@ -146,8 +155,10 @@ TEST_F(RaftClusterTest, RemovedLeaderIsNoLongerPeer) {
   ASSERT_NE(second, nullptr);
   Commit(second, 5);
   ExpectAllApplied(first);
+  EXPECT_EQ(MembersOf(first), "");
   for (RaftNode* node : All()) {
     if (node == first) continue;
+    EXPECT_EQ(TransportOf(node->io())->Describe().members.size(), 2u);
     EXPECT_TRUE(
         loop_.RunUntil([&] { return TransportOf(node->io())->Describe().peers.size() == 1; }));
   }
@@ -198,9 +209,14 @@ TEST_F(RaftClusterTest, AddedServerAppliesAllCommands) {
   const auto done = [](raft_change* c, int s) { *static_cast<int*>(c->data) = s; };
   ASSERT_EQ(raft_add(leader->server(), &change, 4, added->address().c_str(), done), 0);
   EXPECT_TRUE(loop_.RunUntil([&] { return status == 0; }));
+  EXPECT_TRUE(loop_.RunUntil([&] { return MembersOf(leader) == "1 2 3 (4) "; }));
+  EXPECT_EQ(MembersOf(added), "");  // A spare server gets no entries.
   status = -1;
   ASSERT_EQ(raft_assign(leader->server(), &change, 4, RAFT_VOTER, done), 0);
   EXPECT_TRUE(loop_.RunUntil([&] { return status == 0; }));
+  for (RaftNode* node : All()) {
+    EXPECT_TRUE(loop_.RunUntil([&] { return MembersOf(node) == "1 2 3 4 "; })) << node->id();
+  }
   Commit(leader, 5);
   ExpectAllApplied();
 }
