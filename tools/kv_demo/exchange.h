@@ -27,6 +27,8 @@ class Exchange {
   static void Await(absl::Span<Exchange* const> exchanges, absl::Time deadline);
 
   bool ended() const { return fd_ < 0; }
+  // Returns false if the server cannot have received the whole line.
+  bool sent() const { return unsent_.empty(); }
   // Returns the response without the last newline. The exchange must have ended.
   const absl::StatusOr<std::string>& response() const { return response_; }
 

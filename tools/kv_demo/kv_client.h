@@ -17,7 +17,8 @@ absl::StatusOr<std::string> AskServer(const std::string& address, absl::string_v
                                       absl::Duration patience);
 
 // Finds the leader and sends it a line, again after each failure and each change of the leader.
-// Returns DeadlineExceeded if that takes longer than `patience`.
+// Returns DeadlineExceeded if that takes longer than `patience`. A put is applied at most once: the
+// result is Unknown if the leader cannot find out whether an earlier attempt was applied.
 absl::StatusOr<std::string> AskLeader(const std::vector<std::string>& addresses,
                                       absl::string_view line, absl::Duration patience);
 

@@ -2,6 +2,7 @@
 
 #include <limits>
 #include <memory>
+#include <string>
 
 #include "absl/strings/str_cat.h"
 #include "tools/kv_demo/kv_server.h"
@@ -54,7 +55,12 @@ absl::Status KvServer::Bootstrap() {
 int KvServer::Apply(raft_fsm* fsm, const raft_buffer* buffer, void** result) {
   *result = nullptr;
   const absl::string_view command(static_cast<const char*>(buffer->base), buffer->len);
-  return static_cast<KvServer*>(fsm->data)->store_.Apply(command) ? 0 : RAFT_MALFORMED;
+  auto* const self = static_cast<KvServer*>(fsm->data);
+  std::string id;
+  if (!self->store_.Apply(command, &id)) return RAFT_MALFORMED;
+  // libraft counts an entry as applied after this function.
+  if (!id.empty()) self->recent_puts()->Add(id, raft_last_applied(&self->raft_) + 1);
+  return 0;
 }
 
 int KvServer::BeginSnapshot(raft_fsm* fsm, raft_buffer** buffers, unsigned* count) {
@@ -82,7 +88,9 @@ int KvServer::EndSnapshot(raft_fsm* fsm, raft_buffer** buffers, unsigned* count)
 
 int KvServer::Restore(raft_fsm* fsm, raft_buffer* buffer) {
   const absl::string_view snapshot(static_cast<const char*>(buffer->base), buffer->len);
-  if (!static_cast<KvServer*>(fsm->data)->store_.Restore(snapshot)) return RAFT_MALFORMED;
+  auto* const self = static_cast<KvServer*>(fsm->data);
+  if (!self->store_.Restore(snapshot)) return RAFT_MALFORMED;
+  self->restored_ = true;
   raft_free(buffer->base);
   return 0;
 }

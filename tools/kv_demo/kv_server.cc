@@ -1,7 +1,6 @@
 #include "tools/kv_demo/kv_server.h"
 
 #include <csignal>
-#include <cstring>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -11,7 +10,6 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_split.h"
 #include "tools/kv_demo/kv.pb.h"
-#include "transport/typed_call.h"
 
 namespace hawser::kv {
 namespace {
@@ -38,10 +36,11 @@ uv_stream_t* Stream(Handle* handle) {
   return reinterpret_cast<uv_stream_t*>(handle);
 }
 
-raft_buffer BufferOf(absl::string_view bytes) {
-  raft_buffer buffer{raft_malloc(bytes.size() + 1), bytes.size()};
-  std::memcpy(buffer.base, bytes.data(), bytes.size());
-  return buffer;
+Put PutOf(absl::string_view key, absl::string_view value) {
+  Put put;
+  put.set_key(key.data(), key.size());
+  put.set_value(value.data(), value.size());
+  return put;
 }
 
 }  // namespace
@@ -64,13 +63,6 @@ struct KvServer::Client {
       if (!client->asked) delete client;
     });
   }
-};
-
-struct KvServer::Proposal {
-  struct raft_apply request;
-  KvServer* server;
-  uint64_t begin_ns;
-  PutEnd end;
 };
 
 struct KvServer::Read {
@@ -96,12 +88,9 @@ absl::Status KvServer::Run() {
   if (absl::Status status = OpenRaft(); !status.ok()) return status;
   if (absl::Status status = OpenAdmin(); !status.ok()) return status;
   if (absl::Status status = Listen(); !status.ok()) return status;
-  uv_check_init(&loop_, &leader_check_);
-  leader_check_.data = this;
-  uv_check_start(&leader_check_, [](uv_check_t* check) {
-    auto* const self = static_cast<KvServer*>(check->data);
-    self->forwarder_.SetLeader(libraft::TransportOf(&self->io_), self->Leader());
-  });
+  forwarder_ = std::make_unique<PutForwarder>(
+      &loop_, &raft_,
+      [this](const PutOnce& request, PutEnd end) { Execute(request, std::move(end)); });
   uv_run(&loop_, UV_RUN_DEFAULT);
   uv_loop_close(&loop_);
   return absl::OkStatus();
@@ -165,10 +154,11 @@ void KvServer::Stop() {
 }
 
 void KvServer::Close() {
-  for (uv_handle_t* handle : {Base(&listener_), Base(&interrupt_), Base(&terminate_),
-                              Base(&report_timer_), Base(&leader_check_)}) {
+  for (uv_handle_t* handle :
+       {Base(&listener_), Base(&interrupt_), Base(&terminate_), Base(&report_timer_)}) {
     uv_close(handle, nullptr);
   }
+  forwarder_->Close();
   admin_.reset();  // The transport ends with raft_close.
   raft_close(&raft_, [](raft* closed) {
     auto* const self = static_cast<KvServer*>(closed->data);
@@ -225,6 +215,7 @@ void KvServer::Respond(Client* client, absl::string_view line) {
   if (words[0] == "status") return Reply(client, Status());
   if (closing_) return Reply(client, "unavailable");
   if (words[0] == "put" && words.size() == 3) return StartPut(client, words[1], words[2]);
+  if (words[0] == "once" && StartOnce(client, line)) return;
   if (words[0] == "get" && words.size() == 2) return StartGet(client, words[1]);
   raft_id to = 0;
   if (words[0] == "transfer" && (words.size() == 1 || absl::SimpleAtoi(words[1], &to))) {
@@ -233,60 +224,27 @@ void KvServer::Respond(Client* client, absl::string_view line) {
   Reply(client, "failed: put KEY VALUE, get KEY, transfer [ID], or status");
 }
 
-void KvServer::Propose(const std::string& command, PutEnd end) {
-  auto proposal = std::make_unique<Proposal>();
-  proposal->server = this;
-  proposal->begin_ns = uv_hrtime();
-  proposal->end = std::move(end);
-  proposal->request.data = proposal.get();
-  const raft_buffer buffer = BufferOf(command);
-  const auto done = [](struct raft_apply* request, int status, void*) {
-    const std::unique_ptr<Proposal> ended(static_cast<Proposal*>(request->data));
-    ended->server->commit_times_.Add(static_cast<int64_t>(uv_hrtime() - ended->begin_ns));
-    std::move(ended->end)(status, request->index);
-  };
-  const int status =
-      closing_ ? int{RAFT_SHUTDOWN} : raft_apply(&raft_, &proposal->request, &buffer, 1, done);
-  if (status == 0) {
-    proposal.release();  // NOLINT(bugprone-unused-return-value): `done` has it.
-    return;
-  }
-  raft_free(buffer.base);
-  std::move(proposal->end)(status, 0);
-}
-
 void KvServer::StartPut(Client* client, absl::string_view key, absl::string_view value) {
-  const std::string command = KvStore::PutCommand(key, value);
-  Propose(command, [this, client, command](int status, raft_index index) {
-    if (status == RAFT_NOTLEADER) return Forward(client, command);
-    Reply(client, status == 0 ? absl::StrCat("ok ", index)
-                              : absl::StrCat("failed ", raft_strerror(status)));
-  });
+  forwarder_->Forward(PutOf(key, value),
+                      [client](const std::string& text) { Reply(client, text); });
 }
 
-// Forwards a put to the leader. If the server stops first, the transport ends the call.
-void KvServer::Forward(Client* client, const std::string& command) {
-  const raft_id leader = Leader();
-  if (leader == 0 || closing_) return Reply(client, "unavailable");
-  forwarder_.Forward(libraft::TransportOf(&io_), leader, command,
-                     [client](const std::string& response) { Reply(client, response); });
-}
-
-absl::Status KvServer::ServePuts() {
-  return RegisterTyped<Put, PutDone>(
-      libraft::TransportOf(&io_), kPutEndpoint,
-      [this](const Caller&, const Put& put, TypedResponder<PutDone> responder) {
-        Propose(KvStore::PutCommand(put.key(), put.value()),
-                [responder = std::move(responder)](int status, raft_index index) mutable {
-                  if (status != 0) {
-                    return std::move(responder).Fail(CallStatus::kServerError,
-                                                     raft_strerror(status));
-                  }
-                  PutDone done;
-                  done.set_index(index);
-                  std::move(responder).Reply(done);
-                });
-      });
+bool KvServer::StartOnce(Client* client, absl::string_view line) {
+  const std::vector<absl::string_view> words = absl::StrSplit(line, absl::MaxSplits(' ', 5));
+  uint64_t term = 0;
+  uint64_t index = 0;
+  if (words.size() != 6 || words[1].empty() || !absl::SimpleAtoi(words[2], &term) ||
+      !absl::SimpleAtoi(words[3], &index)) {
+    return false;
+  }
+  PutOnce request;
+  *request.mutable_put() = PutOf(words[4], words[5]);
+  request.mutable_put()->set_id(words[1].data(), words[1].size());
+  request.set_first_term(term);
+  request.set_after_index(index);
+  forwarder_->ForwardOnce(std::move(request),
+                          [client](const std::string& text) { Reply(client, text); });
+  return true;
 }
 
 void KvServer::StartGet(Client* client, absl::string_view key) {

@@ -5,15 +5,16 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 
-#include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "adapters/libraft/raft_io.h"
 #include "admin/admin_server.h"
 #include "tools/kv_demo/handover.h"
 #include "tools/kv_demo/kv_store.h"
 #include "tools/kv_demo/put_forwarder.h"
+#include "tools/kv_demo/recent_puts.h"
 #include "transport/time_histogram.h"
 
 namespace hawser::kv {
@@ -41,13 +42,16 @@ struct KvServerOptions {
 //
 // A client connects, sends one line and reads the response until the server closes the connection:
 //     put KEY VALUE    ok INDEX | unavailable | failed REASON
+//     once ID TERM INDEX KEY VALUE    like put | unchecked
 //     get KEY          value VALUE | none | redirect ADDRESS | unavailable | failed REASON
 //     status           several lines of text
 //     transfer [ID]    ok | redirect ADDRESS | unavailable | failed REASON
-// The leader executes puts and gets. A follower forwards a put to the leader's endpoint "put", and
-// redirects a get. A get reflects all entries that were committed before it. A put can take effect
-// even if the response is "failed". `transfer` makes another server the leader; without an ID,
-// libraft chooses it.
+// The leader executes puts and gets. A follower forwards a put to the leader, and redirects a get.
+// A get reflects all entries that were committed before it. A put can take effect even if the
+// response is "failed". `once` is a put that the client may repeat; its numbers are those of
+// PutOnce in kv.proto. "unchecked" means that the leader has not executed it, because it cannot
+// find out whether an earlier attempt was applied. `transfer` makes another server the leader;
+// without an ID, libraft chooses it.
 class KvServer {
  public:
   explicit KvServer(const KvServerOptions& options);
@@ -79,12 +83,9 @@ class KvServer {
   void OnConnection();
   // Executes a request of `client`.
   void Respond(Client* client, absl::string_view line);
-  // Receives libraft's error code, and the index of the entry if the code is 0.
-  using PutEnd = absl::AnyInvocable<void(int status, raft_index index) &&>;
-  void Propose(const std::string& command, PutEnd end);
   void StartPut(Client* client, absl::string_view key, absl::string_view value);
-  void Forward(Client* client, const std::string& command);
-  absl::Status ServePuts();
+  // Returns false if `line` is no request `once`.
+  bool StartOnce(Client* client, absl::string_view line);
   void StartGet(Client* client, absl::string_view key);
   // Makes `to` the leader, or another server if `to` is 0.
   void StartTransfer(Client* client, raft_id to);
@@ -95,6 +96,16 @@ class KvServer {
   std::string Status();
   // Passes the role of this server and some figures to the admin server, every second.
   void ReportStatus();
+
+  // kv_puts.cc
+  absl::Status ServePuts();
+  // Proposes a put if this server leads, and if no other attempt with its id was or can be applied.
+  void Execute(const PutOnce& request, PutEnd end);
+  // Take the ownership of `proposal`.
+  void Continue(Proposal* proposal);
+  void Propose(Proposal* proposal);
+  void End(Proposal* proposal, CallStatus status, absl::string_view text, uint64_t index = 0);
+  RecentPuts* recent_puts();
 
   static int Apply(raft_fsm* fsm, const raft_buffer* buffer, void** result);
   // Take a snapshot in three steps: a copy of the store, its bytes, and the release of both. The
@@ -118,8 +129,10 @@ class KvServer {
   TimeHistogram reported_commit_times_;  // Those that the last ReportStatus has considered.
   KvStore store_;
   std::unique_ptr<Snapshot> snapshot_;  // The one that libraft takes; null if there is none.
-  PutForwarder forwarder_;
-  uv_check_t leader_check_{};  // Passes the leader to `forwarder_` in each turn of the loop.
+  RecentPuts recent_puts_;
+  bool restored_ = false;  // True if `recent_puts_` does not know about the last Restore yet.
+  std::set<std::string> proposed_ids_;  // The ids of all Proposals.
+  std::unique_ptr<PutForwarder> forwarder_;
   std::unique_ptr<Handover> handover_;
   bool closing_ = false;  // A signal has arrived, and the server refuses requests.
 };

@@ -21,20 +21,23 @@ uint64_t ChecksumOf(absl::string_view key, absl::string_view value) {
 
 }  // namespace
 
-std::string KvStore::PutCommand(absl::string_view key, absl::string_view value) {
+std::string KvStore::PutCommand(absl::string_view key, absl::string_view value,
+                                absl::string_view id) {
   Put put;
   put.set_key(key.data(), key.size());
   put.set_value(value.data(), value.size());
+  put.set_id(id.data(), id.size());
   // The tag and the length of the field `padding` take two bytes.
   const size_t rest = (put.ByteSizeLong() + 2) % kCommandUnitBytes;
   put.set_padding(std::string(kCommandUnitBytes - rest, 'x'));
   return put.SerializeAsString();
 }
 
-bool KvStore::Apply(absl::string_view command) {
+bool KvStore::Apply(absl::string_view command, std::string* id) {
   Put put;
   if (!put.ParseFromArray(command.data(), static_cast<int>(command.size()))) return false;
   Set(put.key(), std::move(*put.mutable_value()));
+  if (id != nullptr) *id = std::move(*put.mutable_id());
   return true;
 }
 

@@ -18,10 +18,11 @@ class KvStore {
  public:
   // The length of a command is a multiple of this number, as libraft's log requires.
   static constexpr size_t kCommandUnitBytes = 8;
-  static std::string PutCommand(absl::string_view key, absl::string_view value);
+  static std::string PutCommand(absl::string_view key, absl::string_view value,
+                                absl::string_view id = "");
 
-  // Applies a command. Returns false if `command` is invalid.
-  bool Apply(absl::string_view command);
+  // Applies a command, and stores its id in `id`. Returns false if `command` is invalid.
+  bool Apply(absl::string_view command, std::string* id = nullptr);
   // Returns the value of `key`, or nullptr if there is none. The result is valid until the next
   // call of Apply or Restore.
   const std::string* Get(absl::string_view key) const;

@@ -11,7 +11,9 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 DEMO = ""
@@ -58,16 +60,72 @@ class KvFailoverTest(unittest.TestCase):
                 return
         self.fail(log_of(cluster, leader))
 
-    def test_forwarded_put_ends_when_frozen_leader_is_lost(self):
+    def test_forwarded_puts_are_repeated_when_frozen_leader_is_lost(self):
         cluster, leader, followers = self.start("--fast_election=on")
         cluster.processes[leader].send_signal(signal.SIGSTOP)
-        # The other responses are those to a put that arrives during or after the election.
-        self.assertRegex(cluster.ask(followers[0], "put second 2"),
-                         "^(failed the server has lost its leader|unavailable|ok )")
+        with ThreadPoolExecutor() as pool:
+            # One of the followers becomes the leader itself.
+            for response in pool.map(lambda n: cluster.ask(n, f"put key{n} 2"), followers):
+                self.assertRegex(response, "^ok ")
         self.assertEqual(cluster.client("put", "second", "2")[0], 0)
         self.assertEqual(cluster.client("get", "first"), (0, "value 1"))
         cluster.processes[leader].send_signal(signal.SIGCONT)
-        cluster.await_alike(2)
+        cluster.await_alike(4)
+
+    def test_repeated_put_is_applied_once(self):
+        cluster, leader, followers = self.start("--fast_election=direct")
+        once = f"once {'a' * 32} {term_of(cluster, leader)} 0 key old"
+        first = acknowledgement(cluster, leader, once)
+        cluster.put("key", "new")
+        self.assertEqual(acknowledgement(cluster, followers[0], once), first)
+        cluster.end(leader, signal.SIGKILL)
+        for follower in followers:
+            self.assertEqual(acknowledgement(cluster, follower, once), first)
+        self.assertEqual(cluster.client("get", "key"), (0, "value new"))
+
+    def test_leader_that_has_restored_a_snapshot_does_not_repeat_an_earlier_put(self):
+        cluster, leader, _ = self.start("--snapshot_entries=8")
+        once = f"once {'a' * 32} {term_of(cluster, leader)} 0 key old"
+        acknowledgement(cluster, leader, once)
+        deadline = time.monotonic() + 60
+        while not all(list(Path(cluster.directory, str(n)).glob("snapshot-*[0-9]"))
+                      for n in (1, 2, 3)):
+            self.assertLess(time.monotonic(), deadline)
+            cluster.put("key", "new")
+        for number in (1, 2, 3):
+            cluster.end(number, signal.SIGTERM)
+        for number in (1, 2, 3):
+            cluster.start(number)
+        cluster.put("key", "new")
+        self.assertEqual(acknowledgement(cluster, cluster.leader(), once), "unchecked")
+        self.assertEqual(cluster.client("get", "key"), (0, "value new"))
+
+    def test_client_repeats_a_put_only_with_its_id(self):
+        # None closes the connection. Earlier releases respond to `once` with "failed:".
+        for responses, commands, code in (
+                ([None, b"failed no leader", b"ok 7"], [b"once"] * 3, 0),
+                ([b"unavailable", b"failed: put", b"ok 7"], [b"once", b"once", b"put"], 0),
+                ([b"unchecked", None], [b"once", b"put"], 1),
+                ([None, b"unchecked"], [b"once"] * 2, 1)):
+            with self.subTest(responses):
+                lines = []
+
+                def leader(line, connection, responses=responses, lines=lines):
+                    if line == b"status\n":
+                        return connection.sendall(
+                            b"server 1: leader, term %d, leader 1, applied up to 5, 0 keys\n"
+                            % (2 + len(lines)))
+                    lines.append(line)
+                    if response := responses[len(lines) - 1]:
+                        connection.sendall(response + b"\n")
+
+                done = subprocess.run([KV, f"--servers=1=-/{self.serve(leader)}", "put", "a", "b"],
+                                      capture_output=True, timeout=60, check=False)
+                self.assertEqual((done.returncode, [line.split()[0] for line in lines]),
+                                 (code, commands))
+                self.assertRegex(lines[0], rb"^once \w{32} 2 5 a b\n")
+                if responses[0] is None:
+                    self.assertEqual(set(lines), {lines[0]})
 
     def test_client_leaves_leader_of_earlier_term(self):
         asked = threading.Event()
@@ -108,6 +166,15 @@ class KvFailoverTest(unittest.TestCase):
                               capture_output=True, check=False)
         self.assertEqual(done.returncode, 1)
         self.assertIn(b"off, on or direct", done.stderr)
+
+
+def acknowledgement(cluster, number, line):
+    """Repeats `line` until a leader has handled it. Returns the response."""
+    deadline = time.monotonic() + 60
+    while not (response := cluster.ask(number, line)).startswith(("ok ", "unchecked")):
+        assert time.monotonic() < deadline, response
+        time.sleep(0.01)
+    return response
 
 
 def log_of(cluster, number):

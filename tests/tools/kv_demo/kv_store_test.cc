@@ -21,6 +21,17 @@ TEST(KvStoreTest, LaterPutReplacesValue) {
   EXPECT_EQ(store.size(), 1u);
 }
 
+TEST(KvStoreTest, IdIsNoPartOfTheData) {
+  KvStore plain;
+  KvStore store;
+  std::string id;
+  const std::string command = KvStore::PutCommand("a", "1", "seven");
+  EXPECT_EQ(command.size() % 8, 0u);
+  EXPECT_TRUE(plain.Apply(KvStore::PutCommand("a", "1")) && store.Apply(command, &id));
+  EXPECT_EQ(id, "seven");
+  EXPECT_EQ(store.Snapshot(), plain.Snapshot());
+}
+
 TEST(KvStoreTest, CommandLengthIsMultipleOfEight) {
   for (size_t length = 0; length < 40; ++length) {
     const std::string command = KvStore::PutCommand("k", std::string(length, 'x'));
