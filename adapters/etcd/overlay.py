@@ -25,6 +25,12 @@ HEADER = os.path.join(HERE, "..", "c", "hawser.h")
 PACKAGES = ("go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp",
             "go.etcd.io/etcd/server/etcdserver/api/rafthttp",
             "go.etcd.io/etcd/etcdserver/api/rafthttp")
+# The file that the overlay adds to the package etcdserver, which alone can end a client's wait.
+LOST_REQUEST = """package etcdserver
+{imports}
+// FailLostRequest is for Hawser's package rafthttp.
+func (s *EtcdServer) FailLostRequest(id uint64) {{ s.w.Trigger(id, &{result}) }}
+"""
 
 
 def go(*arguments: str) -> str:
@@ -116,6 +122,21 @@ def changed_embed(package: dict, copies: str) -> dict:
     return {target: copy_of(target, text, copies)}
 
 
+def extended_server(package: dict, copies: str) -> dict:
+    """Returns the overlay that adds LOST_REQUEST. It is empty for a program without etcdserver."""
+    path = package["ImportPath"].replace("/api/rafthttp", "")
+    server = json.loads(go("list", "-e", "-json", path))
+    if not server.get("GoFiles"):
+        return {}
+    if f"{path}/apply" in server["Imports"]:  # Since version 3.6.
+        text = LOST_REQUEST.format(imports=f'\nimport "{path}/apply"\nimport "{path}/errors"\n',
+                                   result="apply.Result{Err: errors.ErrTimeoutDueToLeaderFail}")
+    else:
+        text = LOST_REQUEST.format(imports="", result="applyResult{err: ErrTimeoutDueToLeaderFail}")
+    target = os.path.join(server["Dir"], "hawser.go")
+    return {target: copy_of(target, text, copies)}
+
+
 def overlay(others: list) -> dict:
     """Returns an overlay that replaces the files of etcd's package by those of the adapter."""
     package = find_package()
@@ -132,7 +153,8 @@ def overlay(others: list) -> dict:
     targets.update({os.path.abspath(other): os.path.abspath(other) for other in others})
     for target, path in targets.items():
         files[target] = converted(path, imports, copies)
-    return {"Replace": {**files, **changed_embed(package, copies)}}
+    return {"Replace": {**files, **changed_embed(package, copies),
+                        **extended_server(package, copies)}}
 
 
 if __name__ == "__main__":

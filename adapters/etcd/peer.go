@@ -96,10 +96,15 @@ func (p *peer) offer(m *hawser.Message) offerResult {
 func (p *peer) wake() {
 	for _, r := range p.routes {
 		r.current = false
-		select {
-		case r.changed <- struct{}{}:
-		default:
-		}
+		wake(r.changed)
+	}
+}
+
+// wake ends the present or the next wait for a channel with room for one element.
+func wake(waiting chan<- struct{}) {
+	select {
+	case waiting <- struct{}{}:
+	default:
 	}
 }
 

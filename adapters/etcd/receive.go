@@ -19,8 +19,12 @@ func (t *Transport) handler() hawser.Handler {
 		SnapshotEnded: func(node, _ uint64, err error) { t.reportSnapshot(node, err) },
 		Unreachable:   func(node, _ uint64) { t.reportUnreachable(node) },
 		Closed:        t.checkRemoved,
-		Evidence:      t.onEvidence,
+		LeaderLost:    t.onLeaderLost,
 		Campaign:      t.onCampaign,
+		Unwatched:     func(node, _ uint64) { t.setLost(node, false) },
+		Evidence: func(node uint64, evidence hawser.Evidence, _ uint64) {
+			t.setLost(node, evidence != hawser.EvidenceHeard)
+		},
 		Connected: func(node uint64, connected bool, _ string) {
 			var since time.Time
 			if connected {
@@ -106,6 +110,10 @@ func (t *Transport) onMessage(from, _ uint64, received *hawser.Message) {
 			p.probe.onResponse(received)
 		}
 	}
+	if notice, ok := noticeIn(received); ok && t.writes != nil {
+		t.writes.onNotice(notice)
+		return
+	}
 	first, second := t.committed.split(received)
 	t.enqueue(from, first)
 	if second != nil {
@@ -167,6 +175,15 @@ func (t *Transport) checkRemoved(node uint64, reason hawser.Reason) {
 		case t.ErrorC <- errMemberRemoved:
 		default: // The first error is enough.
 		}
+	}
+}
+
+// setLost records whether there is evidence against the present process of a member.
+func (t *Transport) setLost(id uint64, lost bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if p, ok := t.peers[types.ID(id)]; ok {
+		p.lost = lost
 	}
 }
 

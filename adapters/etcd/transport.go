@@ -106,12 +106,18 @@ type Transport struct {
 	proposals  receiveQueue
 	committed  commitBound // Only the event loop uses it.
 	identity   *identity   // nil without TLS
-	voter      *voter      // nil without fast_election
 	client     *http.Client
 	warnings   *warnings
 	ctx        context.Context // Ends with Stop.
 	cancel     context.CancelFunc
 	running    sync.WaitGroup
+
+	reconfigured chan struct{} // Ends a wait of followConfiguration.
+
+	// These are nil without fast_election.
+	voter     *voter
+	writes    *ownWrites
+	forwarded *forwardedWrites
 
 	mu            sync.RWMutex
 	peers         map[types.ID]*peer
@@ -130,6 +136,7 @@ func (t *Transport) Start() error {
 	t.client = &http.Client{Transport: roundTripper, Timeout: 5 * time.Second}
 	t.messages.init(&t.memory)
 	t.proposals.init(&t.memory)
+	t.reconfigured = make(chan struct{}, 1)
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	if t.DialRetryFrequency == 0 {
 		t.DialRetryFrequency = rate.Every(100 * time.Millisecond)
@@ -142,15 +149,18 @@ func (t *Transport) Start() error {
 		t.releaseNode()
 		return err
 	}
-	t.running.Add(3)
+	t.running.Add(4)
 	if t.voter == nil {
 		go t.process(&t.messages, t.Raft.Process)
 		go t.process(&t.proposals, t.Raft.Process)
 	} else {
+		t.running.Add(1)
 		go t.voter.run()
-		go t.process(&t.proposals, t.voter.propose)
+		go t.process(&t.proposals, t.forwarded.step)
+		go t.writes.run()
 	}
 	go t.observeRoundTrips()
+	go t.followConfiguration(nodeOf(t.Raft))
 	return nil
 }
 
@@ -164,11 +174,28 @@ func (t *Transport) open() (err error) {
 		return err
 	}
 	t.memory.limit = t.node.MemoryBytesMax()
-	if t.voter, err = newVoter(t); err != nil {
+	if err = t.prepareFastElection(); err != nil {
 		return err
 	}
 	t.peers, t.removed = make(map[types.ID]*peer), make(map[types.ID]bool)
 	return nil
+}
+
+// prepareFastElection does nothing without the option fast_election.
+func (t *Transport) prepareFastElection() error {
+	// etcd serves no reads from a lease. quorumCheck takes care of keep-alives.
+	if on, err := t.node.CheckFastElection(0); !on {
+		return err
+	}
+	r, err := raftOf(t.Raft)
+	if err != nil {
+		return err
+	}
+	if t.writes, err = newOwnWrites(t, r); err != nil {
+		return err
+	}
+	t.voter, t.forwarded = newVoter(t, r), &forwardedWrites{transport: t, raft: r}
+	return r.divertWrites(t.writes.propose)
 }
 
 // Stop closes all connections. Messages that were not sent yet are lost.
@@ -201,11 +228,6 @@ func (t *Transport) Send(msgs []message) {
 		m := toHawser(&msgs[i])
 		p := t.peers[types.ID(m.To)]
 		if p == nil || p.cut || t.paused || !p.probe.admit(&m) {
-			continue
-		}
-		if t.voter != nil && m.Type == uint32(raftpb.MsgProp) && isWrite(&m) &&
-			(p.lost || p.activeSince.IsZero()) {
-			t.voter.keepUnsent(m)
 			continue
 		}
 		switch p.offer(&m) {
@@ -281,6 +303,7 @@ func (t *Transport) add(id types.ID, urls []string, remote bool) {
 		t.peers[id] = p
 	}
 	p.remote = p.remote && remote
+	wake(t.reconfigured)
 	if len(p.routes) > 0 {
 		return
 	}
@@ -334,6 +357,7 @@ func (t *Transport) remove(id types.ID) {
 	delete(t.LeaderStats.Followers, id.String())
 	activePeers.DeleteLabelValues(t.ID.String(), id.String())
 	t.disconnect(id)
+	wake(t.reconfigured)
 }
 
 // disconnect closes the connection to a member. If the member was removed from the cluster for good,

@@ -6,7 +6,6 @@ package rafthttp
 import (
 	"time"
 
-	"go.etcd.io/etcd/pkg/types"
 	"go.etcd.io/etcd/raft"
 	"go.etcd.io/etcd/raft/raftpb"
 
@@ -21,19 +20,16 @@ const ignoreLeader = "CampaignTransfer"
 // messages, evidence and campaigns in their order, so no heartbeat can come between a decision and
 // the vote or campaign that follows from it.
 type voter struct {
-	transport    *Transport
-	raft         *serverRaft
-	inputs       chan voterInput
-	unsent       chan hawser.Message
-	unsentMemory queueMemory
+	transport *Transport
+	raft      *serverRaft
+	inputs    chan voterInput
 
 	// Only the goroutine of run uses the other fields.
-	log          logEnd
-	quorum       *quorumCheck
-	leader, term uint64 // From the append or heartbeat with the highest term.
-	lost         bool   // True while there is evidence that `leader` has gone.
-	incarnation  uint64 // The process that the evidence is about.
-	reported     bool   // True if the node waits for ReportLeader.
+	log     logEnd
+	quorum  *quorumCheck
+	term    uint64 // The last term in which Raft has had a leader.
+	lost    bool   // True while the leader of `term` is forgotten.
+	settled bool   // True if a message of that leader is no news.
 }
 
 // voterInput is either a received message, or a function that runs in order with the messages.
@@ -42,36 +38,18 @@ type voterInput struct {
 	run     func()
 }
 
-// newVoter returns nil without the option fast_election.
-func newVoter(t *Transport) (*voter, error) {
-	// etcd serves no reads from a lease. quorumCheck takes care of keep-alives.
-	if on, err := t.node.CheckFastElection(0); !on {
-		return nil, err
-	}
-	r, err := raftOf(t.Raft)
-	if err != nil {
-		return nil, err
-	}
+func newVoter(t *Transport, r *serverRaft) *voter {
 	return &voter{
-		transport:    t,
-		raft:         r,
-		inputs:       make(chan voterInput, queueLength),
-		unsent:       make(chan hawser.Message, queueLength),
-		unsentMemory: queueMemory{shared: &t.memory},
-		log:          logEnd{storage: r.storage},
-		quorum:       newQuorumCheck(r, t.node),
-	}, nil
+		transport: t,
+		raft:      r,
+		inputs:    make(chan voterInput, queueLength),
+		log:       logEnd{storage: r.storage},
+		quorum:    newQuorumCheck(r, t.node),
+	}
 }
 
-func (t *Transport) onEvidence(node uint64, evidence hawser.Evidence, incarnation uint64) {
-	t.mu.Lock()
-	if p, ok := t.peers[types.ID(node)]; ok {
-		p.lost = evidence != hawser.EvidenceHeard
-	}
-	t.mu.Unlock()
-	if v := t.voter; v != nil { // There is no voter if Start fails.
-		v.enqueue(voterInput{run: func() { v.onEvidence(node, evidence, incarnation) }})
-	}
+func (t *Transport) onLeaderLost(loss hawser.LeaderLoss) {
+	t.voter.enqueue(voterInput{run: func() { t.voter.onLeaderLost(loss) }})
 }
 
 func (t *Transport) onCampaign(_, term uint64) {
@@ -100,6 +78,7 @@ func (v *voter) run() {
 			}
 		case <-ticker.C:
 			v.quorum.onTick()
+			v.lookForLeader(nil)
 		case <-v.transport.ctx.Done():
 			return
 		}
@@ -107,12 +86,12 @@ func (v *voter) run() {
 }
 
 func (v *voter) onMessage(m *hawser.Message) {
-	fromLeader := false
+	mayChangeLeader := m.Term > v.term
+	var ofLeader *hawser.Message
 	switch raftpb.MessageType(m.Type) {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat:
-		if fromLeader = m.Term >= v.term; fromLeader {
-			v.leader, v.term = m.From, m.Term
-			v.lost = false
+		if m.Term >= v.term {
+			ofLeader, mayChangeLeader = m, mayChangeLeader || !v.settled
 			v.log.onAppend(m)
 		}
 	case raftpb.MsgAppResp, raftpb.MsgHeartbeatResp:
@@ -125,48 +104,40 @@ func (v *voter) onMessage(m *hawser.Message) {
 	if converted, err := fromHawser(m); err == nil {
 		v.transport.pass(converted, v.transport.Raft.Process)
 	}
-	if v.reported || len(v.unsent) > 0 {
-		v.lookForLeader(fromLeader)
+	if mayChangeLeader {
+		v.lookForLeader(ofLeader)
 	}
 }
 
 // hasLostLeader returns true if the leader of Raft's present term is lost.
 func (v *voter) hasLostLeader() bool { return v.lost && termOf(v.raft.Status()) == v.term }
 
-// lookForLeader ends the wait for a leader if this member leads, or if Raft has accepted the sender
-// of the last message as its leader.
-func (v *voter) lookForLeader(fromLeader bool) {
+// lookForLeader reports the leader of Raft if it is new, or if it is the sender of `handled`, which
+// is nil or an append or a heartbeat that Raft has just got.
+func (v *voter) lookForLeader(handled *hawser.Message) {
 	status := v.raft.Status()
-	follows := fromLeader && status.Lead == v.leader
-	if !follows && status.RaftState != raft.StateLeader {
-		return
+	term := termOf(status)
+	switch {
+	case status.Lead == raft.None:
+		v.settled = false
+		v.transport.writes.setLeader(raft.None, v.term)
+	case term != v.term || (handled != nil && handled.Term == term):
+		v.term, v.lost, v.settled = term, false, true
+		v.transport.node.ReportLeader(0, status.Lead, term)
+		v.transport.writes.setLeader(status.Lead, term)
 	}
-	if v.reported {
-		v.transport.node.ReportLeader(0, status.Lead, termOf(status))
-	}
-	v.lost, v.reported = false, false
-	v.proposeUnsent()
 }
 
-func (v *voter) onEvidence(node uint64, evidence hawser.Evidence, incarnation uint64) {
-	if node != v.leader {
-		return
-	}
-	if evidence == hawser.EvidenceHeard {
-		v.lost = v.lost && incarnation != v.incarnation
-		return
-	}
+func (v *voter) onLeaderLost(loss hawser.LeaderLoss) {
+	v.settled = false
 	// Raft responds to Status after it has handled all messages that it was given.
 	status := v.raft.Status()
-	voters, outgoing := status.Config.Voters[0], status.Config.Voters[1]
-	if _, votes := voters[status.ID]; !votes || len(outgoing) > 0 || termOf(status) != v.term {
+	if isJoint := len(status.Config.Voters[1]) > 0; isJoint || termOf(status) != loss.Term {
 		return
 	}
-	v.lost, v.reported = true, true
-	v.incarnation = incarnation
-	lost := hawser.LostLeader{Leader: node, Incarnation: incarnation, Term: v.term, Voters: voters.Slice()}
-	lost.LastLogTerm, lost.LastLogIndex = v.log.last()
-	v.transport.node.ReportLostLeader(lost)
+	var state hawser.VoterState
+	state.LastLogTerm, state.LastLogIndex = v.log.last()
+	v.lost = v.transport.node.ConfirmLoss(loss, state)
 }
 
 // campaign starts a pre-vote if the leader of `term` is still lost.

@@ -6,7 +6,9 @@
 The election timeout is longer than the wait for a new leader, so Raft's timers cannot help.
 """
 
+import base64
 import concurrent.futures
+import contextlib
 import json
 import os
 import pathlib
@@ -15,8 +17,9 @@ import subprocess
 import sys
 import tempfile
 import time
+import urllib.error
 import urllib.request
-from typing import Callable
+from typing import Callable, Iterator
 
 FIRST_PORT = 23020
 LONGEST_TIMEOUT_MS = 50000
@@ -44,20 +47,23 @@ class Member:
             "--pre-vote", "--unsafe-no-fsync", "--initial-election-tick-advance=false",
             f"--election-timeout={LONGEST_TIMEOUT_MS}"]
 
-    def start(self, *flags: str) -> None:
+    def start(self, *flags: str, fast_election: str = "direct") -> None:
         with self.log.open("ab") as log:
             self.process = subprocess.Popen(
                 [*self.command, *flags], stdout=log, stderr=log,
-                env={**os.environ, "HAWSER_OPTIONS": "fast_election=direct"})
+                env={**os.environ, "HAWSER_OPTIONS": f"fast_election={fast_election}"})
 
     def call(self, method: str, arguments: dict, seconds: float = 1) -> dict:
         """Returns the response of etcd, which is empty after a failure."""
         try:
-            with urllib.request.urlopen(f"{self.client}/v3/{method}",
-                                        json.dumps(arguments).encode(), seconds) as response:
-                return json.load(response)
+            return self.request(method, arguments, seconds)
         except OSError:
             return {}
+
+    def request(self, method: str, arguments: dict, seconds: float = PATIENCE_SECONDS) -> dict:
+        with urllib.request.urlopen(f"{self.client}/v3/{method}", json.dumps(arguments).encode(),
+                                    seconds) as response:
+            return json.load(response)
 
     def has_pending_writes(self, count: int) -> bool:
         with urllib.request.urlopen(f"{self.client}/metrics", timeout=PATIENCE_SECONDS) as response:
@@ -104,8 +110,29 @@ def check_faults(members: list[Member]) -> None:
             leader.process.wait()
             leader.start()
     wait_for_leader(members)
+    name = int(leader.request("maintenance/status", {})["header"]["member_id"])
     wait_until("an election is logged", lambda: any(
-        b"silent; writes have paused" in member.log.read_bytes() for member in members))
+        b"node %x: silent; writes have paused" % name in member.log.read_bytes()
+        for member in members))
+
+
+def check_lost_writes(members: list[Member]) -> None:
+    """A frozen leader has a write of a follower and one of its own when it wakes up."""
+    leader = wait_for_leader(members)
+    follower = next(member for member in members if member is not leader)
+    time.sleep(1)  # The follower asks the leader up to three times whether it takes bound writes.
+    keys = [base64.b64encode(key).decode() for key in (b"follower", b"leader")]
+    leader.process.send_signal(signal.SIGSTOP)
+    os.waitpid(leader.process.pid, os.WUNTRACED)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        own = pool.submit(leader.request, "kv/put", {**PUT, "key": keys[1]})
+        follower.request("kv/put", {**PUT, "key": keys[0]})
+        leader.process.send_signal(signal.SIGCONT)
+        own.result()
+    wait_for_leader(members)
+    for key in keys:
+        stored = follower.request("kv/range", {"key": key})["kvs"][0]
+        assert stored["version"] == "1", stored
 
 
 def check_unsent_writes(members: list[Member]) -> None:
@@ -117,23 +144,20 @@ def check_unsent_writes(members: list[Member]) -> None:
     leader.process.kill()
     wait_until("the leader is lost",
                lambda: b"has lost its leader" in follower.log.read_bytes()[logged:])
-    wait_until("earlier writes have ended", lambda: follower.has_pending_writes(0))
     with concurrent.futures.ThreadPoolExecutor() as pool:
         write = pool.submit(follower.call, "kv/put", PUT, PATIENCE_SECONDS)
-        wait_until("Raft has the write", lambda: follower.has_pending_writes(1))
+        time.sleep(0.5)  # No metric counts a write that waits for a leader.
+        assert not write.done(), "the write has not waited"
         frozen.process.send_signal(signal.SIGCONT)
         assert write.result(), "the write has not reached the new leader"
 
 
-def check_elections(program: str, directory: str) -> None:
-    members = [Member(program, directory, number) for number in range(3)]
-    members[0].start("--election-timeout=2000")
-    for member in members[1:]:
-        member.start()
+@contextlib.contextmanager
+def running(members: list[Member]) -> Iterator[None]:
+    """Ends members that have started, and prints their logs after a failure."""
     try:
-        check_faults(members)
-        check_unsent_writes(members)
-    except (AssertionError, subprocess.TimeoutExpired):
+        yield
+    except (AssertionError, OSError, subprocess.TimeoutExpired):
         for member in members:
             print(member.log.name, member.log.read_text(errors="replace")[-8000:], file=sys.stderr)
         raise
@@ -141,6 +165,40 @@ def check_elections(program: str, directory: str) -> None:
         for member in members:
             member.process.kill()
             member.process.wait()
+
+
+def check_elections(program: str, directory: str) -> None:
+    members = [Member(program, directory, number) for number in range(3)]
+    members[0].start("--election-timeout=2000")
+    for member in members[1:]:
+        member.start()
+    with running(members):
+        check_faults(members)
+        check_lost_writes(members)
+        check_unsent_writes(members)
+
+
+def check_write_that_cannot_be_repeated(program: str, directory: str) -> None:
+    """The leader lacks the option. etcd's own timeout at the follower exceeds the patience."""
+    members = [Member(program, directory, number) for number in range(3)]
+    follower = members[0]
+    follower.start()
+    for member in members[1:]:
+        member.start("--election-timeout=1000", fast_election="off")
+    with running(members), concurrent.futures.ThreadPoolExecutor() as pool:
+        leader = wait_for_leader(members)
+        wait_until("earlier writes have ended", lambda: follower.has_pending_writes(0))
+        leader.process.send_signal(signal.SIGSTOP)
+        os.waitpid(leader.process.pid, os.WUNTRACED)
+        write = pool.submit(follower.request, "kv/put", PUT)
+        wait_until("the write is sent", lambda: follower.has_pending_writes(1))
+        leader.process.kill()
+        leader.process.wait()
+        leader.start("--election-timeout=1000", fast_election="off")
+        error = write.exception()
+        assert isinstance(error, urllib.error.HTTPError), error
+        text = error.read()
+        assert error.code == 503 and b"previous leader failure" in text, text
 
 
 def check_refusal_without_pre_vote(program: str, directory: str) -> None:
@@ -155,6 +213,7 @@ def check_refusal_without_pre_vote(program: str, directory: str) -> None:
 
 
 if __name__ == "__main__":
-    for check in (check_elections, check_refusal_without_pre_vote):
+    for check in (check_elections, check_write_that_cannot_be_repeated,
+                  check_refusal_without_pre_vote):
         with tempfile.TemporaryDirectory() as scratch:
             check(sys.argv[1], scratch)

@@ -283,24 +283,6 @@ func TestAppendsForStalledRaftWaitAtHalfOfMemory(t *testing.T) {
 	}
 }
 
-func TestUnsentProposalsTakeHalfOfMemory(t *testing.T) {
-	t.Setenv("HAWSER_OPTIONS", "fast_election=on "+lowMemoryOption)
-	m := newMember(t, 1, loopbackHost)
-	m.Raft = newSmallServer(t)
-	m.start(t).AddPeer(oldLeader, newMember(t, oldLeader, loopbackHost).urls)
-	sent := proposalWith(1 << 20)
-	for i := 0; i < 100; i++ {
-		m.Send([]raftpb.Message{sent})
-	}
-	if count := len(m.voter.unsent); count != lowMemory/2>>20 {
-		t.Errorf("%d proposals of 1 MiB wait", count)
-	}
-	m.receive(raftpb.MsgHeartbeat, otherVoter, oldTerm)
-	if m.settled(); m.memory.used.Load() != 0 {
-		t.Errorf("%d bytes stay in use", m.memory.used.Load())
-	}
-}
-
 func TestAppendsBehindLargeOneTakeHalfOfMemory(t *testing.T) {
 	q := largeQueue{memory: queueMemory{shared: &sharedMemory{limit: lowMemory}}}
 	sent := appendWith(1, 1<<20)

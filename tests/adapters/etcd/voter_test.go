@@ -4,8 +4,11 @@ package rafthttp
 
 import (
 	"context"
+	"reflect"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/raft"
 	"go.etcd.io/etcd/raft/raftpb"
@@ -16,19 +19,14 @@ import (
 const (
 	oldLeader, otherVoter = 2, 3
 	oldTerm               = 5
-	oldProcess            = 77
 )
-
-// oneRequest has a waiting client only for the request with the id 1.
-type oneRequest struct{}
-
-func (oneRequest) IsRegistered(id uint64) bool { return id == 1 }
 
 // smallServer has the fields of etcd's server that the adapter reads. Its Raft gets no ticks.
 type smallServer struct {
 	fakeRaft
-	w oneRequest
-	r struct {
+	applied, term atomic.Uint64
+	failed        chan uint64 // The ids of FailLostRequest.
+	r             struct {
 		raft.Node
 		raftStorage *raft.MemoryStorage
 	}
@@ -41,8 +39,14 @@ type smallServer struct {
 
 func (s *smallServer) Process(ctx context.Context, m raftpb.Message) error { return s.r.Step(ctx, m) }
 
+func (s *smallServer) AppliedIndex() uint64      { return s.applied.Load() }
+func (s *smallServer) Term() uint64              { return s.term.Load() }
+func (s *smallServer) FailLostRequest(id uint64) { s.failed <- id }
+
 func newSmallServer(t *testing.T) *smallServer {
-	s := &smallServer{}
+	s := &smallServer{failed: make(chan uint64, 10)}
+	s.applied.Store(1)
+	s.term.Store(1)
 	s.Cfg.ElectionTicks = 10
 	s.Cfg.TickMs = 3600 * 1000
 	s.Cfg.PreVote = true
@@ -77,7 +81,9 @@ func (m *member) settled() raft.Status {
 	return <-status
 }
 
-func (m *member) loseLeader() { m.onEvidence(oldLeader, hawser.EvidenceSilent, oldProcess) }
+func (m *member) loseLeader() {
+	m.onLeaderLost(hawser.LeaderLoss{Leader: oldLeader, Term: oldTerm, Evidence: hawser.EvidenceSilent})
+}
 
 func (m *member) winElection(t *testing.T) {
 	m.loseLeader()
@@ -112,9 +118,6 @@ func (m *member) expectForwarded(t *testing.T, data string) {
 
 func TestVoterVotesAndCampaignsOnlyWhileItsLeaderIsLost(t *testing.T) {
 	type event = func(*member)
-	evidence := func(node uint64, kind hawser.Evidence, process uint64) event {
-		return func(m *member) { m.onEvidence(node, kind, process) }
-	}
 	heartbeat := func(from, term uint64) event {
 		return func(m *member) { m.receive(raftpb.MsgHeartbeat, from, term) }
 	}
@@ -123,11 +126,12 @@ func TestVoterVotesAndCampaignsOnlyWhileItsLeaderIsLost(t *testing.T) {
 		lost   bool
 		events []event
 	}{
-		"no evidence":      {false, nil},
-		"silent follower":  {false, []event{evidence(otherVoter, hawser.EvidenceSilent, oldProcess)}},
-		"silent leader":    {true, []event{loss}},
-		"heard again":      {false, []event{loss, evidence(oldLeader, hawser.EvidenceHeard, oldProcess)}},
-		"new process":      {true, []event{loss, evidence(oldLeader, hawser.EvidenceHeard, oldProcess+1)}},
+		"no evidence":   {false, nil},
+		"silent leader": {true, []event{loss}},
+		"outdated loss": {false, []event{heartbeat(otherVoter, oldTerm+1), loss}},
+		"tick": {true, []event{loss, func(m *member) {
+			m.voter.enqueue(voterInput{run: func() { m.voter.lookForLeader(nil) }})
+		}}},
 		"old leader":       {false, []event{loss, heartbeat(oldLeader, oldTerm)}},
 		"new leader":       {false, []event{loss, heartbeat(otherVoter, oldTerm+1)}},
 		"outdated leader":  {true, []event{loss, heartbeat(otherVoter, oldTerm-1)}},
@@ -181,19 +185,6 @@ func TestLogEndCountsUnstoredEntriesButNoRejectedOnes(t *testing.T) {
 	}
 }
 
-func TestProposalForDisconnectedLeaderGoesToTheNextOneIfItsClientWaits(t *testing.T) {
-	m := startFollower(t)
-	m.AddPeer(oldLeader, newMember(t, oldLeader, loopbackHost).urls)
-	m.settled()
-	const put = "\x22\x03\x0a\x01a\xa2\x06\x02\x08" // A put of the key "a", up to its id.
-	for _, data := range []string{put + "\x02", put, put[:3], "", put + "\x01"} {
-		m.Send([]raftpb.Message{{Type: raftpb.MsgProp, From: 1, To: oldLeader,
-			Entries: []raftpb.Entry{{Data: []byte(data)}}}})
-	}
-	m.receive(raftpb.MsgHeartbeat, otherVoter, oldTerm+1)
-	m.expectForwarded(t, put+"\x01")
-}
-
 // refusalWatcher reports the first proposal that Raft refuses.
 type refusalWatcher struct {
 	raft.Node
@@ -208,16 +199,53 @@ func (w refusalWatcher) Propose(ctx context.Context, data []byte) error {
 	return err
 }
 
-func TestProposalDuringTransferGoesToTheNextLeader(t *testing.T) {
+func TestUnboundWriteWaitsOnlyAtTheBeginningOfTransfer(t *testing.T) {
 	m := startFollower(t)
 	m.winElection(t)
 	watcher := refusalWatcher{m.voter.raft.Node, make(chan error, 1)}
-	m.voter.raft.Node = watcher
-	watcher.TransferLeadership(m.ctx, 1, otherVoter)
-	m.receive(raftpb.MsgProp, oldLeader, 0, hawser.Entry{Data: []byte("put")})
+	r := &serverRaft{Node: watcher, server: m.voter.raft.server}
+	forwarded := forwardedWrites{transport: m.Transport, raft: r}
+	r.TransferLeadership(m.ctx, 1, otherVoter)
+	late, _ := fromHawser(proposalOf(oldLeader, 1, 0, []byte("late")))
+	if err := forwarded.step(m.ctx, late); err != raft.ErrProposalDropped {
+		t.Fatal(err)
+	}
+	<-watcher.refused
+
+	notYetOver := time.Now().Add(patience)
+	r.transferBegan.Store(&notYetOver)
+	early, _ := fromHawser(proposalOf(oldLeader, 1, 0, []byte("early")))
+	go forwarded.step(m.ctx, early)
 	waitUntil(t, "Raft refuses the proposal", func() bool { return len(watcher.refused) > 0 })
 	m.receive(raftpb.MsgHeartbeat, otherVoter, oldTerm+2)
-	m.expectForwarded(t, "put")
+	m.expectForwarded(t, "early")
+}
+
+func TestMembersAreVotersAndLearnersWithHexadecimalNames(t *testing.T) {
+	server := newSmallServer(t)
+	const learner = 0xabc123
+	server.r.ApplyConfChange(raftpb.ConfChange{Type: raftpb.ConfChangeAddLearnerNode, NodeID: learner})
+	status := nodeOf(server).Status()
+	expected := []hawser.Member{{Node: 1, Votes: true, Name: "1"}, {Node: 2, Votes: true, Name: "2"},
+		{Node: 3, Votes: true, Name: "3"}, {Node: learner, Name: "abc123"}}
+	if members := membersIn(&status); !reflect.DeepEqual(members, expected) {
+		t.Error(members)
+	}
+	if status.ID = 9; membersIn(&status) != nil {
+		t.Error("a member that is not yet added has a list")
+	}
+}
+
+func TestMemberIsNotLostAfterItIsUnwatched(t *testing.T) {
+	m := startFollower(t)
+	m.AddPeer(oldLeader, []string{silentURL(t)})
+	p, _ := m.sender(oldLeader)
+	m.handler().Evidence(oldLeader, hawser.EvidenceRestarted, 77)
+	before := m.isLost(p)
+	m.handler().Unwatched(oldLeader, 78)
+	if !before || m.isLost(p) {
+		t.Fatalf("the member is lost: %v before, and %v after it is unwatched", before, m.isLost(p))
+	}
 }
 
 func TestLeaderStepsDownOnlyWithoutResponsesOfMajority(t *testing.T) {

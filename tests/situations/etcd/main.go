@@ -40,6 +40,9 @@ var (
 	errNotLeader  = errors.New("the member does not lead")
 )
 
+// forwardsWrites is true if a follower with a durable log takes writes.
+var forwardsWrites = os.Getenv("MEMBER_FORWARD") != ""
+
 type running struct {
 	*embed.Etcd
 	client *clientv3.Client
@@ -174,6 +177,9 @@ func (s *server) local(prefix string) (numbers []uint64, err error) {
 		}
 		for _, pair := range response.Kvs {
 			numbers = append(numbers, numberOf(pair.Value))
+			if prefix == entryPrefix && pair.Version > 1 { // The entry was applied twice.
+				numbers = append(numbers, numberOf(pair.Value))
+			}
 		}
 		return nil
 	})
@@ -205,7 +211,7 @@ func (s *server) write(number uint64, entry []byte) error {
 		return s.put(entryPrefix, number, entry)
 	}
 	return s.call(func(ctx context.Context, etcd *running) error {
-		if !etcd.leads() {
+		if !forwardsWrites && !etcd.leads() {
 			return errNotLeader
 		}
 		_, err := etcd.client.Txn(ctx).Then(

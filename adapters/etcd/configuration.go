@@ -1,0 +1,62 @@
+package rafthttp
+
+// Gives the node the members of the cluster.
+
+import (
+	"reflect"
+	"sort"
+	"time"
+
+	"go.etcd.io/etcd/pkg/types"
+	"go.etcd.io/etcd/raft"
+
+	"hawser"
+)
+
+// etcd calls its transport neither when a learner is promoted, nor when this member is added.
+const configurationInterval = 100 * time.Millisecond
+
+// followConfiguration runs until the transport stops. It returns at once in a program other than
+// etcd's server, whose node then has no list of members.
+func (t *Transport) followConfiguration(node raft.Node) {
+	defer t.running.Done()
+	if node == nil {
+		return
+	}
+	ticker := time.NewTicker(configurationInterval)
+	defer ticker.Stop()
+	var known []hawser.Member
+	for {
+		status := node.Status()
+		if members := membersIn(&status); !reflect.DeepEqual(members, known) {
+			t.node.SetMembers(0, members) // Fails only if the node has stopped.
+			known = members
+		}
+		select {
+		case <-ticker.C:
+		case <-t.reconfigured:
+		case <-t.ctx.Done():
+			return
+		}
+	}
+}
+
+// membersIn returns the voters and the learners by their ids, or nil if this member is neither.
+func membersIn(status *raft.Status) []hawser.Member {
+	votes := make(map[uint64]bool)
+	for id := range status.Config.Learners {
+		votes[id] = false
+	}
+	for id := range status.Config.Voters.IDs() {
+		votes[id] = true
+	}
+	if _, ok := votes[status.ID]; !ok {
+		return nil
+	}
+	var members []hawser.Member
+	for id := range votes {
+		members = append(members, hawser.Member{Node: id, Votes: votes[id], Name: types.ID(id).String()})
+	}
+	sort.Slice(members, func(i, j int) bool { return members[i].Node < members[j].Node })
+	return members
+}

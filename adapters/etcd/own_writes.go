@@ -1,0 +1,159 @@
+package rafthttp
+
+// Takes the writes of this member's clients to the leader, with fast_election. etcd does not notice
+// that a proposal was lost, so its client would wait for a timeout, however fast the election is.
+//
+// A write waits here while no leader is connected or this member transfers its leadership. It is then
+// bound to the leader's term (bound_writes.go), also if this member leads. lost_writes.go decides
+// whether it is sent again. Nothing is sent after the client has given up, because the client may
+// have written a newer value.
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"fmt"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/pkg/types"
+	"go.etcd.io/etcd/raft"
+
+	"hawser"
+)
+
+const (
+	// The pause before a write tries again to reach the same leader.
+	writePause = 10 * time.Millisecond
+	// How often a leader is asked whether it takes bound writes. One that does not logs each probe.
+	firstProbesMax = 3
+)
+
+// ownWrite is one attempt to commit a request of a client.
+type ownWrite struct {
+	ctx  context.Context // Ends when the client has its response, or has given up.
+	id   uint64
+	data []byte
+
+	term    uint64 // Of the leader that has got the write.
+	after   uint64 // An index that was applied before.
+	isBound bool
+	number  uint64
+}
+
+// ownWrites has the writes that are on their way. Any goroutine may use it.
+type ownWrites struct {
+	transport *Transport
+	raft      *serverRaft
+	sender    uint64        // See boundWrite.
+	newTerm   chan struct{} // Ends a wait of run.
+
+	mu           sync.Mutex    // Precedes Transport.mu. Keeps the messages in the order of their numbers.
+	leader, term uint64        // leader is raft.None while Raft has none.
+	changed      chan struct{} // Is closed and replaced when these two change.
+	leaderBinds  bool          // True if the leader of `term` has responded to a probe.
+	probes       int           // How many were sent in `term`.
+	next         uint64        // The number of the next write in `term`.
+	// By ascending term. Only the goroutine that removes a write may repeat it.
+	open []ownWrite
+}
+
+func newOwnWrites(t *Transport, r *serverRaft) (*ownWrites, error) {
+	o := &ownWrites{transport: t, raft: r, newTerm: make(chan struct{}, 1), changed: make(chan struct{})}
+	if err := binary.Read(rand.Reader, binary.BigEndian, &o.sender); err != nil {
+		return nil, fmt.Errorf("hawser: cannot get a random number: %w", err)
+	}
+	return o, nil
+}
+
+// setLeader records the leader that Raft has in a term, or raft.None.
+func (o *ownWrites) setLeader(leader, term uint64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if leader == o.leader && term == o.term {
+		return
+	}
+	if o.leader = leader; term != o.term {
+		o.term, o.leaderBinds, o.probes, o.next = term, false, 0, firstNumber
+		o.probe()
+		wake(o.newTerm)
+	}
+	close(o.changed)
+	o.changed = make(chan struct{})
+}
+
+// propose takes the place of Raft's Propose, and also returns when a leader has got the write, or
+// will get it.
+func (o *ownWrites) propose(ctx context.Context, data []byte) error {
+	id := requestIDOf(data)
+	if id == 0 {
+		return o.raft.Propose(ctx, data)
+	}
+	for ctx.Err() == nil {
+		local, changed := o.begin(ownWrite{ctx: ctx, id: id, data: data})
+		if local != nil {
+			proposal, _ := fromHawser(local) // Fails only for snapshots.
+			return o.raft.server.Process(ctx, proposal)
+		}
+		if changed == nil {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-time.After(writePause):
+		case <-ctx.Done():
+		case <-o.transport.ctx.Done():
+			return raft.ErrStopped
+		}
+	}
+	return ctx.Err()
+}
+
+// begin records a write, and sends it or returns it for this member's Raft. If no leader can take the
+// write, begin only returns a channel that is closed when the leader changes.
+func (o *ownWrites) begin(w ownWrite) (local *hawser.Message, changed <-chan struct{}) {
+	self, isTransferring := uint64(o.transport.ID), o.raft.isTransferring()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	w.term, w.after = o.term, o.raft.server.AppliedIndex()
+	if o.leader == self && !isTransferring {
+		w.isBound = true
+		o.open = append(o.open, w)
+		return proposalOf(self, self, o.term, w.data), nil
+	}
+	limits, isConnected := o.transport.limitsIfConnected(o.leader)
+	if !isConnected {
+		return nil, o.changed
+	}
+	m := proposalOf(self, o.leader, 0, w.data)
+	if w.isBound = o.leaderBinds; w.isBound {
+		m = boundWrite{o.term, o.sender, unnumbered, w.data}.message(self, o.leader)
+		if limits.allow(m) {
+			w.number, m.Index = o.next, o.next
+			o.next++
+		}
+	}
+	o.open = append(o.open, w)
+	o.transport.sendProposal(m)
+	return nil, nil
+}
+
+// probe asks the leader whether it takes bound writes, and which ones it has missed. Requires the
+// lock.
+func (o *ownWrites) probe() {
+	if _, isConnected := o.transport.limitsIfConnected(o.leader); isConnected {
+		o.probes++
+		o.transport.sendProposal(boundWrite{term: o.term, sender: o.sender, number: o.next}.message(
+			uint64(o.transport.ID), o.leader))
+	}
+}
+
+// limitsIfConnected returns the limits for another member, and true if it is connected and not lost.
+func (t *Transport) limitsIfConnected(id uint64) (memberLimits, bool) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if p, ok := t.peers[types.ID(id)]; ok {
+		return p.limits, !p.lost && !p.activeSince.IsZero()
+	}
+	return memberLimits{}, false
+}
