@@ -174,7 +174,7 @@ impl<D: SnapshotData> Network<D> {
 
     /// Creates the Raft of this group, with the id of the node, and passes the requests of other nodes to it.
     ///
-    /// If the Raft has followed a leader before, it takes part in no election for one lease, which is
+    /// If the Raft was a follower or a candidate before, it takes part in no election for one lease, which is
     /// `election_timeout_max`. That keeps `ReadPolicy::LeaseRead` safe when a voter restarts. If your type of
     /// node has no address, call [`Node::set_peer`] for all members.
     ///

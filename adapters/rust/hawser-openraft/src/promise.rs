@@ -16,9 +16,12 @@ pub(crate) struct Promise(Mutex<Option<Instant>>);
 impl Promise {
     /// Returns the promise of the node `own_id`, whose log has the vote `stored`.
     pub(crate) fn new<C: RaftTypeConfig>(own_id: u64, stored: Option<VoteOf<C>>, lease: Duration) -> Self {
-        let follows =
-            |vote: VoteOf<C>| vote.is_committed() && convert(vote.leader_id().node_id()) != Some(own_id);
-        Promise(Mutex::new(stored.is_some_and(follows).then(|| Instant::now() + lease)))
+        // A candidate can have one too: without pre-votes, openraft stores its own vote during the promise.
+        let follows_or_campaigns = |vote: VoteOf<C>| {
+            let is_own = convert(vote.leader_id().node_id()) == Some(own_id);
+            vote.is_committed() != is_own
+        };
+        Promise(Mutex::new(stored.is_some_and(follows_or_campaigns).then(|| Instant::now() + lease)))
     }
 
     /// Ends the promise, because its leader is lost.
@@ -32,5 +35,27 @@ impl Promise {
             return Ok(());
         }
         Err("a restarted voter waits until the lease of its leader has ended")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use openraft::Vote;
+    use openraft_memstore::TypeConfig;
+
+    #[test]
+    fn former_follower_and_candidate_wait() {
+        let request = VoteRequest::<TypeConfig>::new(Vote::new(9, 3), None);
+        for (stored, waits) in [
+            (None, false),
+            (Some(Vote::new_committed(1, 1)), true),
+            (Some(Vote::new(2, 2)), true),
+            (Some(Vote::new_committed(2, 2)), false),
+            (Some(Vote::new(2, 3)), false),
+        ] {
+            let promise = Promise::new::<TypeConfig>(2, stored, Duration::from_secs(3600));
+            assert_eq!(promise.check(&request).is_err(), waits, "{stored:?}");
+        }
     }
 }
