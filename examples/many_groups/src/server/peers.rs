@@ -16,6 +16,8 @@ const HUNG_TICKS: u32 = 5;
 struct Peer {
     /// True if the network hears the process, and will report its end.
     is_heard: bool,
+    /// True if there is evidence against the process. A peer that is only unwatched can get messages.
+    is_gone: bool,
     quiet_ticks: u32,
 }
 
@@ -27,13 +29,23 @@ impl Peers {
         self.0.get(&node).is_some_and(|peer| peer.is_heard)
     }
 
+    pub fn is_gone(&self, node: u64) -> bool {
+        self.0.get(&node).is_some_and(|peer| peer.is_gone)
+    }
+
     /// Returns true if the Rafts of `node` run, and their end will be noticed.
     pub fn is_watched(&self, node: u64) -> bool {
         self.0.get(&node).is_some_and(|peer| peer.is_heard && peer.quiet_ticks < HUNG_TICKS)
     }
 
-    pub fn set_heard(&mut self, node: u64, is_heard: bool) {
-        self.0.entry(node).or_default().is_heard = is_heard;
+    pub fn set_heard(&mut self, node: u64) {
+        let peer = self.0.entry(node).or_default();
+        (peer.is_heard, peer.is_gone) = (true, false);
+    }
+
+    pub fn set_unheard(&mut self, node: u64, is_gone: bool) {
+        let peer = self.0.entry(node).or_default();
+        (peer.is_heard, peer.is_gone) = (false, is_gone);
     }
 
     /// Records a message of the Rafts of `node`, which can be a pulse.

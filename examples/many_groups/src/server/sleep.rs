@@ -9,6 +9,7 @@ use super::peers::Peers;
 use super::replica::{Replica, HEARTBEAT_TICKS};
 use raft::prelude::{Message, MessageType};
 use raft::INVALID_ID;
+use std::mem::take;
 
 /// The context of the last heartbeat.
 const SLEEP: &[u8] = b"z";
@@ -21,6 +22,8 @@ const OVERDUE_TICKS: usize = HEARTBEAT_TICKS + 1;
 pub struct State {
     asleep: bool,
     idle_ticks: u32,
+    /// True from falling asleep as the leader until the next tick.
+    is_rested: bool,
 }
 
 impl Replica {
@@ -36,25 +39,36 @@ impl Replica {
     /// Advances the timers of a replica that is awake.
     pub fn tick(&mut self, peers: &Peers) {
         self.sleep.idle_ticks = self.sleep.idle_ticks.saturating_add(1);
-        if self.sleep.idle_ticks < IDLE_TICKS || !self.may_sleep(peers) {
+        let (is_idle, is_rested) = (self.sleep.idle_ticks >= IDLE_TICKS, take(&mut self.sleep.is_rested));
+        if !(is_idle || is_rested) || !self.may_sleep(peers) {
             self.node.tick();
-            return self.wake_overdue_leader();
+            self.wake_overdue_leader();
+        } else if is_idle {
+            self.fall_asleep(peers);
         }
+        // Otherwise the leader has just woken, and needs no heartbeat before its last one.
+    }
+
+    /// Sends the last heartbeat. A member that is gone gets one when it is heard again.
+    fn fall_asleep(&mut self, peers: &Peers) {
         let raft = &mut self.node.raft;
         let earlier = raft.msgs.len();
         raft.ping();
         for heartbeat in &mut raft.msgs[earlier..] {
             heartbeat.context = SLEEP.into();
         }
+        raft.msgs.retain(|message| message.context != SLEEP || !peers.is_gone(message.to));
         // After waking up, the followers get a whole timeout to respond before the quorum is checked.
         raft.election_elapsed = 0;
-        self.sleep.asleep = true;
+        (self.sleep.asleep, self.sleep.is_rested) = (true, true);
     }
 
     /// Repeats a response to the leader if its heartbeat is overdue, because the leader may sleep.
     fn wake_overdue_leader(&mut self) {
+        // A replica that was removed gets no heartbeats, and would wake its former leader for ever.
+        let is_member = self.has_member(self.node.raft.id);
         let raft = &mut self.node.raft;
-        let follows = ![INVALID_ID, raft.id].contains(&raft.leader_id);
+        let follows = is_member && ![INVALID_ID, raft.id].contains(&raft.leader_id);
         if follows && raft.election_elapsed > 0 && raft.election_elapsed.is_multiple_of(OVERDUE_TICKS) {
             let (from, to, term, index) = (raft.id, raft.leader_id, raft.term, raft.raft_log.committed);
             let msg_type = MessageType::MsgAppendResponse;

@@ -69,12 +69,15 @@ impl Cluster {
     fn run(&mut self, ticks: u32) {
         for _ in 0..ticks {
             self.servers.iter_mut().for_each(Server::tick);
-            while self.servers.iter().any(|server| server.groups.has_output())
-                || !self.wire.0.borrow().is_empty()
-            {
-                self.servers.iter_mut().for_each(|server| server.finish_round().unwrap());
-                self.deliver();
-            }
+            self.settle();
+        }
+    }
+
+    fn settle(&mut self) {
+        while self.servers.iter().any(|server| server.groups.has_output()) || !self.wire.0.borrow().is_empty()
+        {
+            self.servers.iter_mut().for_each(|server| server.finish_round().unwrap());
+            self.deliver();
         }
     }
 
@@ -163,4 +166,38 @@ fn leader_wakes_and_steps_down_only_without_majority() {
     cluster.handle(1, Event::Gone { node: 3 });
     cluster.run(PATIENCE);
     assert!(!cluster.leaders().contains(&1));
+}
+
+#[test]
+fn write_costs_one_heartbeat_for_each_follower_that_is_not_gone() {
+    let mut cluster = Cluster::asleep();
+    cluster.request(3, Request::Leave);
+    cluster.handle(1, Event::Gone { node: 3 });
+    for value in 1..=4 {
+        cluster.request(1, Request::Write(value));
+        cluster.settle();
+        cluster.run(2);
+        assert_eq!(cluster.servers[0].groups.awake_count(), 0);
+    }
+    assert_eq!(cluster.arrived.iter().filter(|kind| **kind == MessageType::MsgHeartbeat).count(), 4);
+}
+
+#[test]
+fn unwatched_follower_gets_heartbeats_and_does_not_campaign() {
+    let mut cluster = Cluster::asleep();
+    cluster.handle(1, Event::Gone { node: 3 });
+    cluster.handle(1, Event::Unwatched { node: 3 });
+    cluster.request(1, Request::Write(1));
+    cluster.run(PATIENCE);
+    assert!(!cluster.arrived.contains(&MessageType::MsgRequestPreVote));
+}
+
+#[test]
+fn removed_replica_lets_group_sleep() {
+    let mut cluster = Cluster::asleep();
+    cluster.request(1, Request::Remove(3));
+    cluster.run(5);
+    cluster.arrived.clear();
+    cluster.run(PATIENCE);
+    assert_eq!(cluster.arrived, []);
 }
