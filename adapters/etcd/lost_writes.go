@@ -84,8 +84,8 @@ func (o *ownWrites) onNotice(n lossNotice) {
 
 // repeat proposes a write again after a pause, unless its client gives up.
 func (o *ownWrites) repeat(w ownWrite, pause time.Duration) {
-	// propose fails only if the client has given up, or if this member stops or was removed.
-	time.AfterFunc(pause, func() { o.propose(w.ctx, w.data) })
+	// attempt fails only if the client has given up, or if this member stops or was removed.
+	time.AfterFunc(pause, func() { o.attempt(w.writeRequest) })
 }
 
 func (o *ownWrites) hasEarlierTerm() bool {

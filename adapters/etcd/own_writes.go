@@ -7,6 +7,9 @@ package rafthttp
 // bound to the leader's term (bound_writes.go), also if this member leads. lost_writes.go decides
 // whether it is sent again. Nothing is sent after the client has given up, because the client may
 // have written a newer value.
+//
+// A leader revokes the leases that have expired by its own clock, and the next leader extends them and
+// confirms their keep-alives. Such a request of a leader therefore ends with its term.
 
 import (
 	"context"
@@ -29,12 +32,17 @@ const (
 	firstProbesMax = 3
 )
 
-// ownWrite is one attempt to commit a request of a client.
-type ownWrite struct {
-	ctx  context.Context // Ends when the client has its response, or has given up.
-	id   uint64
-	data []byte
+// writeRequest is a request of a client, or of the server itself.
+type writeRequest struct {
+	ctx      context.Context // Ends when the client has its response, or has given up.
+	id       uint64
+	data     []byte
+	onlyTerm uint64 // If it is not 0, no leader of another term may get the request.
+}
 
+// ownWrite is one attempt to commit a request.
+type ownWrite struct {
+	writeRequest
 	term    uint64 // Of the leader that has got the write.
 	after   uint64 // An index that was applied before.
 	isBound bool
@@ -51,8 +59,9 @@ type ownWrites struct {
 	mu           sync.Mutex    // Precedes Transport.mu. Keeps the messages in the order of their numbers.
 	leader, term uint64        // leader is raft.None while Raft has none.
 	changed      chan struct{} // Is closed and replaced when these two change.
+	hasLed       bool          // True if this member leads `term`, or has led it.
 	leaderBinds  bool          // True if the leader of `term` has responded to a probe.
-	probes       int           // How many were sent in `term`.
+	probes       int           // How many were sent in `term`, since the leader has connected.
 	next         uint64        // The number of the next write in `term`.
 	// By ascending term. Only the goroutine that removes a write may repeat it.
 	open []ownWrite
@@ -75,6 +84,7 @@ func (o *ownWrites) setLeader(leader, term uint64) {
 	}
 	if o.leader = leader; term != o.term {
 		o.term, o.leaderBinds, o.probes, o.next = term, false, 0, firstNumber
+		o.hasLed = leader == uint64(o.transport.ID)
 		o.probe()
 		wake(o.newTerm)
 	}
@@ -82,15 +92,37 @@ func (o *ownWrites) setLeader(leader, term uint64) {
 	o.changed = make(chan struct{})
 }
 
+// onConnected lets a leader be asked again, because probes may have been lost with a connection.
+func (o *ownWrites) onConnected(member uint64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if member == o.leader {
+		o.probes = 0
+	}
+}
+
 // propose takes the place of Raft's Propose, and also returns when a leader has got the write, or
 // will get it.
 func (o *ownWrites) propose(ctx context.Context, data []byte) error {
-	id := requestIDOf(data)
-	if id == 0 {
+	request := writeRequest{ctx: ctx, id: requestIDOf(data), data: data}
+	if request.id == 0 {
 		return o.raft.Propose(ctx, data)
 	}
+	if shortensLease(data) {
+		o.mu.Lock()
+		if o.hasLed {
+			request.onlyTerm = o.term
+		}
+		o.mu.Unlock()
+	}
+	return o.attempt(request)
+}
+
+// attempt gives a request to a leader once, as soon as there is one.
+func (o *ownWrites) attempt(request writeRequest) error {
+	ctx := request.ctx
 	for ctx.Err() == nil {
-		local, changed := o.begin(ownWrite{ctx: ctx, id: id, data: data})
+		local, changed := o.begin(ownWrite{writeRequest: request})
 		if local != nil {
 			proposal, _ := fromHawser(local) // Fails only for snapshots.
 			return o.raft.server.Process(ctx, proposal)
@@ -110,11 +142,16 @@ func (o *ownWrites) propose(ctx context.Context, data []byte) error {
 }
 
 // begin records a write, and sends it or returns it for this member's Raft. If no leader can take the
-// write, begin only returns a channel that is closed when the leader changes.
+// write, begin only returns a channel that is closed when the leader changes. It ends a write whose
+// only term is over.
 func (o *ownWrites) begin(w ownWrite) (local *hawser.Message, changed <-chan struct{}) {
 	self, isTransferring := uint64(o.transport.ID), o.raft.isTransferring()
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if w.onlyTerm != 0 && w.onlyTerm != o.term {
+		o.raft.server.FailLostRequest(w.id)
+		return nil, nil
+	}
 	w.term, w.after = o.term, o.raft.server.AppliedIndex()
 	if o.leader == self && !isTransferring {
 		w.isBound = true

@@ -34,6 +34,9 @@ func (t *Transport) handler() hawser.Handler {
 			if connected {
 				t.refreshLimits(node, false)
 			}
+			if connected && t.writes != nil {
+				t.writes.onConnected(node)
+			}
 		},
 		Lost: func(node, _, _ uint64, reason hawser.LossReason) {
 			if reason == hawser.LossOverPeerLimit {

@@ -63,6 +63,12 @@ func (s *writeScene) runRaft() {
 	}
 }
 
+// Encoded requests with the id 1, which revoke the lease 7 or record its remaining time.
+const (
+	revocation = "\x4a\x02\x08\x07\xa2\x06\x02\x08\x01"
+	checkpoint = "\x5a\x06\x0a\x04\x08\x07\x10\x01\xa2\x06\x02\x08\x01"
+)
+
 // putWithID returns an encoded request that puts the key "a".
 func putWithID(id byte) []byte { return append([]byte("\x22\x03\x0a\x01a\xa2\x06\x02\x08"), id) }
 
@@ -356,6 +362,39 @@ func TestDeposedLeaderRepeatsItsOverwrittenWrite(t *testing.T) {
 	s.appendAfter(3, newTerm, hawser.Entry{Term: newTerm + 1})
 	s.expectWrite(otherVoter, 2)
 	s.expectNoRepetition(otherVoter)
+}
+
+func TestDeposedLeaderDoesNotShortenLeasesOfTheNextOne(t *testing.T) {
+	s := newWriteScene(t)
+	s.winElection(t)
+	check(t, s.server.r.Propose(s.ctx, []byte(revocation)))
+	check(t, s.server.r.Propose(s.ctx, []byte(checkpoint)))
+	s.expectLog(1, 1)
+	s.appendAfter(2, newTerm, hawser.Entry{Term: newTerm + 1})
+	s.expectFailure(1)
+	s.expectFailure(1)
+	s.expectNoRepetition(otherVoter)
+}
+
+func TestRevocationAtFollowerIsRepeated(t *testing.T) {
+	s := newWriteScene(t)
+	s.bind()
+	check(t, s.server.r.Propose(s.ctx, []byte(revocation)))
+	s.appendAfter(1, 1, hawser.Entry{Term: newTerm})
+	s.expectWrite(otherVoter, 1)
+}
+
+func TestLeaderIsAskedAgainAfterItHasConnected(t *testing.T) {
+	s := newWriteScene(t)
+	for i := 0; i < firstProbesMax; i++ {
+		s.awaitProbe(oldLeader)
+	}
+	s.handler().Connected(oldLeader, true, "")
+	s.bind()
+	s.put(1)
+	if _, isBound := boundWriteIn(s.expectWrite(oldLeader, 1)); !isBound {
+		t.Fatal("the write is not bound")
+	}
 }
 
 func TestLeaderReportsMissedWritesAndNeverTakesThem(t *testing.T) {
