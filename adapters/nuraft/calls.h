@@ -25,6 +25,8 @@ namespace hawser {
 inline constexpr char kNuRaftEndpoint[] = "nuraft";
 // Receives the same requests after the number of their Raft group.
 inline constexpr char kNuRaftGroupEndpoint[] = "nuraft/group";
+// Receives a forwarded write after a term and a group. Only the leader of that term executes it.
+inline constexpr char kNuRaftTermEndpoint[] = "nuraft/term";
 
 // A request of NuRaft, and where it goes.
 struct NuRaftCall {
@@ -34,6 +36,7 @@ struct NuRaftCall {
   ::nuraft::req_msg* request = nullptr;
   std::string metadata;
   absl::Time deadline;
+  uint64_t term = 0;  // If not 0, the call goes to kNuRaftTermEndpoint.
 };
 
 // Returns true if `call` is an append whose MsgApp is within the limits of `options` and of its
@@ -70,8 +73,9 @@ CallId NuRaftStartCall(Transport* transport, const Options& options,
     return transport->CallAppend(call.node, call.group, message, hold, call.deadline,
                                  std::move(end));
   }
-  return transport->Call(call.node, call.group == 0 ? kNuRaftEndpoint : kNuRaftGroupEndpoint,
-                         EncodeNuRaftRequest(*call.request, call.metadata, call.group),
+  const char* const plain = call.group == 0 ? kNuRaftEndpoint : kNuRaftGroupEndpoint;
+  return transport->Call(call.node, call.term == 0 ? plain : kNuRaftTermEndpoint,
+                         EncodeNuRaftRequest(*call.request, call.metadata, call.group, call.term),
                          call.deadline, std::move(end),
                          NuRaftLane(route, call.request->get_type()));
 }

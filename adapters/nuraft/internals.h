@@ -1,11 +1,12 @@
 #ifndef HAWSER_ADAPTERS_NURAFT_INTERNALS_H_
 #define HAWSER_ADAPTERS_NURAFT_INTERNALS_H_
 
-// Contains every use of protected members of nuraft::raft_server. Only fast elections need them:
-// no public method lets a follower grant or request a pre-vote before its election timeout.
-// tests/adapters/nuraft/voter_test.cc checks their effects.
+// Contains every use of protected members of nuraft::raft_server. Only fast elections and leases
+// need them: no public method lets a follower grant or request a pre-vote before its election
+// timeout. tests/adapters/nuraft/voter_test.cc checks their effects.
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <libnuraft/nuraft.hxx>
 #include <libnuraft/peer.hxx>
@@ -42,12 +43,13 @@ class NuRaftInternals {
     server_.*& Access::leader_ = leader;
   }
 
-  // True if NuRaft would let this voter request pre-votes after an election timeout.
-  bool MayCampaign() const {
+  // True if NuRaft would let this voter request pre-votes after ForgetLeader(priority) and an
+  // election timeout.
+  bool MayCampaign(int32_t priority = INT32_MAX) const {
     if (HasEnded(server_) || server_.*&Access::steps_to_down_ > 0) return false;
     if (server_.is_catching_up() || server_.is_receiving_snapshot()) return false;
     if (server_.*&Access::out_of_log_range_) return false;
-    return server_.*&Access::my_priority_ >= server_.*&Access::target_priority_;
+    return server_.*&Access::my_priority_ >= std::min(priority, server_.*&Access::target_priority_);
   }
 
   // Requests pre-votes, and restarts the election timer as NuRaft does. Does nothing if open
@@ -67,10 +69,24 @@ class NuRaftInternals {
   // Makes a leader step down if its leadership has expired.
   void CheckLeadership() { (server_.*&Access::check_leadership_validity)(); }
 
+  // Makes a leader step down if no quorum has responded for `expiry_ms`. Like NuRaft, leaves a
+  // leader alone that cannot be replaced without its vote.
+  void StepDownWithoutQuorum(uint64_t expiry_ms) {
+    const int64_t spare_voters = (server_.*&Access::get_num_voting_members)() -
+                                 (server_.*&Access::get_quorum_for_commit)() - 1;
+    const size_t silent = (server_.*&Access::get_not_responding_peers_count)(expiry_ms, 0);
+    if (spare_voters > 0 && static_cast<int64_t>(silent) > spare_voters) {
+      server_.yield_leadership(/*immediate_yield=*/true);
+    }
+  }
+
  private:
   // Has no instances. Pointers to these members apply to any raft_server.
   struct Access : ::nuraft::raft_server {
     using raft_server::check_leadership_validity;
+    using raft_server::get_not_responding_peers_count;
+    using raft_server::get_num_voting_members;
+    using raft_server::get_quorum_for_commit;
     using raft_server::get_quorum_for_election;
     using raft_server::hb_alive_;
     using raft_server::is_regular_member;

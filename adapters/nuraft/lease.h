@@ -33,8 +33,8 @@ inline int64_t NuRaftLeaseMs(const ::nuraft::raft_params& params) {
 // lets two leaders overlap, so no read may rely on a lease.
 //
 // Call this function before raft_server::update_params. A server whose lease has become too long
-// logs an error when it loses its leader, and relies on its timers. As a leader, it can be replaced
-// within its lease.
+// logs an error. As a follower, it relies on its timers. As a leader, it steps down when the
+// longest lease that the options allow has ended.
 inline absl::Status NuRaftCheckFastElection(const Options& options,
                                             const ::nuraft::raft_params& params) {
   absl::Status status = options.ValidateLease(NuRaftLeaseMs(params));

@@ -125,15 +125,17 @@ void WriteNuRaftRequest(::nuraft::req_msg& request, Writer* writer) {
   }
 }
 
-// If `group` is not 0, the request begins with its number.
+// If `term` is not 0, the request begins with it and with `group`. Otherwise, it begins with
+// `group` unless that is 0.
 inline std::string EncodeNuRaftRequest(::nuraft::req_msg& request, absl::string_view metadata,
-                                       uint64_t group = 0) {
+                                       uint64_t group = 0, uint64_t term = 0) {
   size_t bytes = 64 + metadata.size();
   for (const auto& entry : request.log_entries()) {
     bytes += 32 + (entry->is_buf_null() ? 0 : entry->get_buf().size());
   }
   NuRaftWriter out(bytes);
-  if (group != 0) out.Number(group);
+  if (term != 0) out.Number(term);
+  if (term != 0 || group != 0) out.Number(group);
   WriteNuRaftRequest(request, &out);
   return out.Finish(metadata);
 }

@@ -35,6 +35,7 @@
 #include "adapters/nuraft/asio_options.h"
 #include "adapters/nuraft/budget.h"
 #include "adapters/nuraft/content.h"
+#include "adapters/nuraft/forwards.h"
 #include "adapters/nuraft/large_requests.h"
 #include "adapters/nuraft/large_responses.h"
 #include "adapters/nuraft/lease.h"
@@ -60,7 +61,8 @@ namespace hawser {
 // The application must call shutdown before it releases the last pointer to a NuRaftTransport,
 // which owns a Transport, and keeps each raft_server alive from listen to shutdown.
 //
-// The peers follow NuRaft's configuration, which is read four times a second. NuRaft's events
+// The peers follow NuRaft's configuration, which is read four times a second. The members of the
+// status also follow it with each append. NuRaft's events
 // ConnectionOpened, NewSessionFromLeader and ConnectionClosed contain the address from that
 // configuration. The log store receives the CRC, the timestamp and all flags of an entry as they
 // were sent; with Options::checksums, the CRC is also compared with the data. Options::merge_runs
@@ -75,6 +77,8 @@ namespace hawser {
 //   immediately.
 // - If the server does not respond, requests wait as long as it is connected. Forwarded client
 //   requests end after auto_forwarding_req_timeout_, and pre-votes before the next election.
+// - A forwarded request ends when its leader is replaced (forwards.h). With fast_election, a
+//   forwarded write whose connection has ended waits for that, or until the leader is heard again.
 // - If NuRaft refuses a request or throws an exception, the request ends with server_error and the
 //   text of the exception. An exception of read_resp_meta_ also ends it with its text.
 // - A request or response above message_bytes_max travels as content. If the other server has a
@@ -151,6 +155,15 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     Stop();
     servers_.Clear();
   }
+
+  // Returns true if the raft_server may serve a linearizable read from its state machine now,
+  // without a round trip. Call it for each read, before the read. The server must lead, and a
+  // majority must have accepted appends that were sent within the lease.
+  //
+  // The lease is leadership_expiry_, and at most 5/6 of election_timeout_lower_bound_. There is
+  // none if the expiry is negative, or above that timeout as by default. All servers need the same
+  // parameters, and a NuRaftTransport with this method: it keeps them from voting within a lease.
+  bool HasLease() const { return servers_.HasLease(0); }
 
   class Group;
   // Returns the listener, the factory of clients and the timers for the raft_server of one of
@@ -264,7 +277,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
         large_responses_(std::make_shared<NuRaftLargeResponses>(budget_)),
         responses_(&options_, metadata_),
         sender_(&options_, &peers_, budget_.get()),
-        servers_(&options_, metadata_, &loop_, budget_.get(), large_responses_.get()),
+        servers_(&options_, metadata_, &loop_, budget_.get(), large_responses_.get(), &own_timers_),
         large_requests_(&options_, &servers_, budget_.get(), &own_timers_) {}
 
   // Determines where this thread writes log lines.
@@ -333,6 +346,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
 
   void Stop() {
     servers_.ResignIfEnded();
+    servers_.CloseForwards();
     loop_.EndPolling();
     if (transport_ != nullptr) transport_->Stop(absl::ZeroDuration());
     own_timers_.StopTimers();
@@ -360,8 +374,9 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   void FollowConfigurations() {
     const LogScope scope = Scope();
     peers_.Follow(servers_.Configurations(), options_.node_id);
-    if (!resolver_ || options_.fast_election == FastElection::kOff) return;
-    // Followers send no requests to each other, but fast elections need their connections.
+    servers_.ReportMembers();
+    if (!resolver_) return;
+    // Followers send no requests to each other, but the transport needs the addresses of members.
     for (NuRaftPeers::Peer* const peer : peers_.All()) Resolve(peer);
   }
 
@@ -409,7 +424,6 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
             const ::nuraft::rpc_handler& when_done, uint64_t timeout_ms) {
     Start();
     if (resolver_) Resolve(peer);
-    servers_.OnSend(group, *request);
     const auto out = std::make_shared<NuRaftOutgoing>();
     out->call = {peer->node,
                  group,
@@ -420,7 +434,8 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     out->request = request;
     out->peer = peer;
     out->channel = std::move(channel);
-    ::nuraft::rpc_handler guarded = snapshots_.Guard(peer->node, group, request, when_done);
+    ::nuraft::rpc_handler guarded =
+        snapshots_.Guard(peer->node, group, request, servers_.OnSend(group, *request, when_done));
     out->finish = [this, executor = ExecutorFor(out->call, executor), request = request,
                    handler = std::move(guarded)](const CallResult& result) mutable {
       // This handler takes no lock of NuRaft, and a callback on the executor may wait for it.
@@ -435,7 +450,17 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
             NuRaftLimitPreVote(*params, &peers_, peer, &own_timers_, std::move(out->finish));
       }
     }
-    sender_.Send(out);
+    // Only forwarded requests have no source.
+    if (request->get_src() != 0 || WatchForwarded(out, when_done)) sender_.Send(out);
+  }
+
+  // Returns false if `out` must not be sent. See NuRaftForwards::Add.
+  bool WatchForwarded(const std::shared_ptr<NuRaftOutgoing>& out,
+                      const ::nuraft::rpc_handler& when_done) {
+    const std::shared_ptr<NuRaftForwards> forwards = servers_.Forwards(out->call.group);
+    return forwards == nullptr || forwards->Add(out, [this, request = out->request, when_done] {
+      responses_.FinishWithoutLeader(request, when_done);
+    });
   }
 
   // Returns the executor for the result of `call`, whose client has `executor`.
@@ -467,9 +492,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     if (up) AskForAppends(node);
     if (up && require_metadata_) AskForMetadata(node);
   }
-  void OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation) override {
-    servers_.OnEvidence(node, evidence, incarnation);
-  }
+  void OnLeaderLost(const LeaderLoss& loss) override { servers_.OnLeaderLost(loss); }
   void OnCampaign(GroupId group, uint64_t term) override { servers_.OnCampaign(group, term); }
   // A server that was removed can be added again with the same id.
   UnknownPeerVerdict OnUnknownPeer(NodeId node, absl::Span<const std::string> addresses) override {
@@ -526,6 +549,9 @@ class NuRaftTransport::Group final : public ::nuraft::rpc_client_factory,
     owner_->servers_.Set(group_, /*server=*/nullptr, this);
   }
   void stop() override { shutdown(); }
+
+  // Like NuRaftTransport::HasLease, for the raft_server of this group.
+  bool HasLease() const { return owner_->servers_.HasLease(group_); }
 
   ::nuraft::ptr<::nuraft::rpc_client> create_client(const std::string& endpoint) override {
     NuRaftExecutor executor = [weak = weak_from_this()](NuRaftWork work) {

@@ -71,6 +71,7 @@ class NuRaftPeers {
     int users = 0;            // The number of calls of Use without a call of Release.
     bool connected = false;
     uint64_t losses = 0;           // How often a connection has ended.
+    bool lacks_terms = false;      // True if the connected process has no kNuRaftTermEndpoint.
     bool uses_metadata = false;    // True if the connected process has confirmed it.
     NuRaftLimits limits;           // What the connected process has confirmed.
     uint64_t lower_bytes_max = 0;  // Replaces a higher limit while lower_rounds is positive.
@@ -180,6 +181,7 @@ class NuRaftPeers {
     if (peer->connected && !connected) ++peer->losses;
     peer->connected = connected;
     peer->uses_metadata = false;
+    peer->lacks_terms = false;
     if (!connected) peer->limits = {};
   }
 
@@ -217,6 +219,16 @@ class NuRaftPeers {
   void SetUsesMetadata(NodeId node) {
     const std::lock_guard<std::mutex> lock(mu_);
     Find(node)->uses_metadata = true;
+  }
+
+  // True if SetLacksTerms was called for the present connection.
+  bool LacksTerms(const Peer* peer) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    return peer->lacks_terms;
+  }
+  void SetLacksTerms(Peer* peer) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    peer->lacks_terms = true;
   }
 
   // Closes the connection to `node` without losses, and refuses new ones for kExcludedRounds.

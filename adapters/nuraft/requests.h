@@ -17,6 +17,7 @@
 #include "absl/strings/string_view.h"
 #include "adapters/nuraft/appends.h"
 #include "adapters/nuraft/budget.h"
+#include "adapters/nuraft/forwards.h"
 #include "adapters/nuraft/loop.h"
 #include "adapters/nuraft/messages.h"
 #include "adapters/nuraft/metadata.h"
@@ -32,6 +33,14 @@
 #include "transport/transport.h"
 
 namespace hawser {
+
+// A raft_server, and the parts of the adapter that follow its leader. All are null before listen
+// and after shutdown.
+struct NuRaftReplica {
+  ::nuraft::ptr<::nuraft::raft_server> server;
+  std::shared_ptr<NuRaftVoter> voter;
+  std::shared_ptr<NuRaftForwards> forwards;
+};
 
 // Handles the requests of other servers. Each raft_server has one instance.
 //
@@ -63,36 +72,33 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
     worker_.reset();
   }
 
-  // Handles a request in the format of messages.h. `server` is null before listen and after
-  // shutdown. `voter` is null without fast elections.
-  void OnRequest(const ::nuraft::ptr<::nuraft::raft_server>& server,
-                 const std::shared_ptr<NuRaftVoter>& voter, NodeId from, absl::string_view bytes,
+  // Handles a request in the format of messages.h. If `term` is not 0, NuRaft executes a forwarded
+  // write only in that term.
+  void OnRequest(const NuRaftReplica& replica, NodeId from, absl::string_view bytes, uint64_t term,
                  CallResponder responder) {
     Try([&] {
       std::string metadata;
       Request request = DecodeNuRaftRequest(bytes, options_.checksums, &metadata);
-      Receive(server, from, metadata, {std::move(request), std::move(responder), false, voter});
+      Receive(replica, from, metadata, {std::move(request), std::move(responder), false, term});
     });
   }
-  // Handles a MsgApp in the format of appends.h. `server` and `voter` may be null.
-  void OnAppend(const ::nuraft::ptr<::nuraft::raft_server>& server,
-                const std::shared_ptr<NuRaftVoter>& voter, NodeId from, const MessageView& append,
+  // Handles a MsgApp in the format of appends.h.
+  void OnAppend(const NuRaftReplica& replica, NodeId from, const MessageView& append,
                 CallResponder responder) {
     Try([&] {
       std::string metadata;
       Request request = DecodeNuRaftAppend(append, options_.checksums, &metadata);
-      Receive(server, from, metadata, {std::move(request), std::move(responder), true, voter});
+      Receive(replica, from, metadata, {std::move(request), std::move(responder), true});
     });
   }
   // Handles a request that has arrived as content, and that has `share` of the budget. `request` is
-  // null if it is malformed. `server` and `voter` may be null.
-  void OnLargeRequest(const ::nuraft::ptr<::nuraft::raft_server>& server,
-                      const std::shared_ptr<NuRaftVoter>& voter, NodeId from,
+  // null if it is malformed.
+  void OnLargeRequest(const NuRaftReplica& replica, NodeId from,
                       ::nuraft::ptr<::nuraft::req_msg> request, const std::string& metadata,
                       NuRaftBudget::Share share, CallResponder responder) {
     Try([&] {
-      Receive(server, from, metadata,
-              {std::move(request), std::move(responder), false, voter, std::move(share)});
+      Receive(replica, from, metadata,
+              {std::move(request), std::move(responder), false, /*term=*/0, std::move(share)});
     });
   }
   // Restarts the election timer of `server` if `from` is its leader in `term`.
@@ -126,8 +132,8 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
 
     Request request;  // Null if it is malformed.
     CallResponder responder;
-    bool is_message;                     // True if the request was a MsgApp.
-    std::shared_ptr<NuRaftVoter> voter;  // Null without fast elections, and after Handle.
+    bool is_message;    // True if the request was a MsgApp.
+    uint64_t term = 0;  // See OnRequest.
     NuRaftBudget::Share share = nullptr;
     bool from_leader = false;  // The result of NuRaftVoter::OnReceived.
     NodeId from = 0;
@@ -162,8 +168,9 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
   }
 
   // Checks a request, and passes it to the thread that must handle it.
-  void Receive(const ::nuraft::ptr<::nuraft::raft_server>& server, NodeId from,
-               const std::string& metadata, OpenRequest open) {
+  void Receive(const NuRaftReplica& replica, NodeId from, const std::string& metadata,
+               OpenRequest open) {
+    ::nuraft::raft_server* const server = replica.server.get();
     ::nuraft::req_msg* const request = open.request.get();
     if (request == nullptr) return open.Fail(CallStatus::kRequestError, "the request is malformed");
     if (request->get_src() != 0 && NuRaftNode(request->get_src()) != from) {
@@ -175,7 +182,7 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
     if (request->get_type() == ::nuraft::append_entries_request) {
       open.append_number = refusals_.OnReceived();
     }
-    sessions_.OnRequest(server.get(), from, request->get_type());
+    sessions_.OnRequest(server, from, request->get_type());
     if (!metadata_->Accepts(request, /*response=*/nullptr, metadata)) {
       return open.Fail(CallStatus::kPermissionDenied, "read_req_meta_ has refused the request");
     }
@@ -189,18 +196,34 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
     if (!(is_fast ? HasFastThread() : worker_->Start())) {
       return open.Fail(CallStatus::kServerError, kNuRaftNoThread);
     }
-    open.from_leader = open.voter != nullptr && open.voter->OnReceived(*request);
-    NuRaftWork work = [this, server, open = std::move(open)]() mutable {
-      Try([&] { Handle(server, std::move(open)); });
+    open.from_leader = replica.voter->OnReceived(*request);
+    NuRaftWork work = [this, replica, open = std::move(open)]() mutable {
+      Try([&] { Handle(replica, std::move(open)); });
     };
     is_fast ? EnqueueFast(std::move(work)) : worker_->executor()(std::move(work));
   }
 
-  void Handle(const ::nuraft::ptr<::nuraft::raft_server>& server, OpenRequest open) {
-    // NuRaft can keep `open`, which must not keep NuRaft alive in turn.
-    const std::shared_ptr<NuRaftVoter> voter = std::move(open.voter);
-    const absl::Cleanup handled = [&voter, from_leader = open.from_leader] {
-      if (from_leader) voter->OnHandled();
+  // Returns NuRaft's response, or null if it refuses the request.
+  static Response Process(const NuRaftReplica& replica, const OpenRequest& open) {
+    ::nuraft::raft_server::req_ext_params parameters;
+    parameters.expected_term_ = open.term;
+    Response response = process_req(replica.server.get(), *open.request, parameters);
+    if (response == nullptr) return nullptr;
+    if (open.term != 0 && response->get_result_code() == ::nuraft::TERM_MISMATCH) {
+      response->set_result_code(::nuraft::NOT_LEADER);  // The application has named no term.
+    }
+    if (!open.from_leader) return response;
+    replica.voter->BeforeResponse(*open.request);
+    if (open.append_number != 0) {
+      replica.forwards->OnAppend(*open.request, response->get_accepted());
+    }
+    return response;
+  }
+
+  // NuRaft can keep `open`, which must not keep NuRaft alive in turn.
+  void Handle(const NuRaftReplica& replica, OpenRequest open) {
+    const absl::Cleanup handled = [&replica, from_leader = open.from_leader] {
+      if (from_leader) replica.voter->OnHandled();
     };
     const bool is_append = open.append_number != 0;
     if (is_append && refusals_.Covers(open.from, open.append_number)) {
@@ -208,10 +231,10 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
     }
     Response response;
     try {
-      if (voter != nullptr && !voter->Admit(open.request.get(), open.from_leader)) {
-        return open.Fail(CallStatus::kServerError, "the leader has returned since the pre-vote");
+      if (!replica.voter->Admit(open.request.get(), open.from_leader)) {
+        return open.Fail(CallStatus::kServerError, "the leader can still have its lease");
       }
-      response = process_req(server.get(), *open.request);
+      response = Process(replica, open);
     } catch (const std::exception& exception) {
       LogException(exception);
       return open.Fail(CallStatus::kServerError, exception.what());

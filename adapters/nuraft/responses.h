@@ -27,7 +27,7 @@ namespace hawser {
 // Returns why a call that has ended with `result` has no response for NuRaft.
 inline std::string NuRaftErrorText(const CallResult& result) {
   if (result.status == CallStatus::kOk) return "the response is malformed";
-  // Only NuRaftPeers::NextRound cancels calls.
+  // NuRaftPeers::NextRound has cancelled the call. NuRaftForwards reports another status.
   if (result.status == CallStatus::kCancelled) return "the server cannot be reached";
   return absl::StrCat(CallStatusName(result.status), ": ", result.text);
 }
@@ -50,6 +50,15 @@ class NuRaftResponses {
   void Finish(const ::nuraft::ptr<::nuraft::req_msg>& request,
               const ::nuraft::rpc_handler& when_done, const CallResult& result) const {
     Report(request, when_done, Read(result));
+  }
+
+  // Calls `when_done` with the response of a server that does not lead.
+  void FinishWithoutLeader(const ::nuraft::ptr<::nuraft::req_msg>& request,
+                           const ::nuraft::rpc_handler& when_done) const {
+    auto response =
+        std::make_shared<::nuraft::resp_msg>(0, ::nuraft::append_entries_response, 0, 0);
+    response->set_result_code(::nuraft::NOT_LEADER);
+    Deliver(request, when_done, {std::move(response), "", ""});
   }
 
   // Like Finish, but `executor` calls `when_done`.
@@ -113,6 +122,12 @@ class NuRaftResponses {
     } catch (const std::exception& exception) {
       outcome = Unreadable(exception);
     }
+    Deliver(request, when_done, std::move(outcome));
+  }
+
+  void Deliver(const ::nuraft::ptr<::nuraft::req_msg>& request,
+               const ::nuraft::rpc_handler& when_done, Outcome outcome) const {
+    const LogScope scope(options_.node_id, &options_.log_sink);
     try {
       ::nuraft::ptr<::nuraft::rpc_exception> error;
       if (outcome.response == nullptr) {

@@ -25,6 +25,7 @@
 #include "adapters/nuraft/order.h"
 #include "adapters/nuraft/peers.h"
 #include "adapters/nuraft/routes.h"
+#include "adapters/nuraft/timers.h"
 #include "base/log.h"
 #include "base/one_thread.h"
 #include "transport/transport.h"
@@ -45,6 +46,7 @@ struct NuRaftOutgoing {
   NuRaftPeers::Peer* peer = nullptr;
   std::shared_ptr<NuRaftChannel> channel;
   std::function<void(const CallResult&)> finish;  // Called once, on any thread.
+  std::atomic<CallId> call_id{0};                 // The last call that has carried the request.
   NuRaftBudget::Share share;
   NuRaftOpenRequests* counted_by = nullptr;  // Null for a forwarded request.
 };
@@ -72,7 +74,9 @@ class NuRaftSender {
   void Send(const std::shared_ptr<NuRaftOutgoing>& out) {
     const NuRaftCall& call = out->call;
     const uint64_t bytes = NuRaftEntryBytes(*call.request) + call.metadata.size();
-    const bool large = IsLarge(call, bytes);
+    const bool is_near_limit = bytes + kHeadBytesMax + kNuRaftCallOverheadBytes > LimitOf(call);
+    const bool large = is_near_limit && CallBytes(call) > LimitOf(call);
+    if (is_near_limit) out->call.term = 0;  // CallBytes does not count it.
     // The transport has a copy of a request that is not content.
     auto share = budget_.Take(NuRaftBudget::Direction::kSent, call.node, call.group,
                               large ? bytes : 2 * bytes);
@@ -96,6 +100,8 @@ class NuRaftSender {
   using Outgoing = std::shared_ptr<NuRaftOutgoing>;
   using Follower = std::pair<NodeId, GroupId>;
 
+  // What a call needs at most in addition to its entries and metadata.
+  static constexpr uint64_t kHeadBytesMax = 128;
   static constexpr char kNoMemory[] = "there is no memory for the request or its response";
   static constexpr char kDropped[] = "an earlier request has failed";
   static constexpr char kRepeated[] = "another large request was on its way to the server";
@@ -122,12 +128,10 @@ class NuRaftSender {
     out->channel->order.Add(/*alone=*/false, [out, why](bool) { End(out, NotSent(why)); });
   }
 
-  // True if `call`, whose entries and metadata have at most `bytes`, is above a known limit.
-  bool IsLarge(const NuRaftCall& call, uint64_t bytes) const {
-    constexpr uint64_t kHeadBytesMax = 128;
-    uint64_t limit = options_.message_bytes_max;
-    if (call.limits.takes_content) limit = std::min(limit, call.limits.bytes_max);
-    return bytes + kHeadBytesMax + kNuRaftCallOverheadBytes > limit && CallBytes(call) > limit;
+  // Returns the lowest known limit for `call`.
+  uint64_t LimitOf(const NuRaftCall& call) const {
+    const uint64_t limit = options_.message_bytes_max;
+    return call.limits.takes_content ? std::min(limit, call.limits.bytes_max) : limit;
   }
   static uint64_t CallBytes(const NuRaftCall& call) {
     return NuRaftRequestReader(*call.request, call.metadata).total_bytes() +
@@ -135,9 +139,9 @@ class NuRaftSender {
   }
 
   // Makes a call of the transport with `start`, which gets its callback and returns its id. Calls
-  // `done` with the result. NuRaftPeers cancels the call if there is no connection.
+  // `done` with the result. NuRaftPeers cancels the call if there is no connection. Returns its id.
   template <typename Start, typename Done>
-  void Track(const Outgoing& out, Start start, Done done) {
+  CallId Track(const Outgoing& out, Start start, Done done) {
     const uint64_t number = peers_.Begin(out->peer, out->request->get_type());
     auto end = [this, peer = out->peer, number, done](const CallResult& result) {
       peers_.End(peer, number);
@@ -147,17 +151,28 @@ class NuRaftSender {
     try {
       id = start(end);
     } catch (const std::bad_alloc&) {
-      return end(NotSent(kNoMemory));
+      end(NotSent(kNoMemory));
+      return 0;
     }
     peers_.SetCall(out->peer, number, id);
+    return id;
   }
 
   void Start(const Outgoing& out) {
     const std::shared_ptr<NuRaftRoutes> routes(out->channel, &out->channel->routes);
-    Track(
-        out,
-        [&](auto end) { return NuRaftStartCall(transport_, options_, routes, out->call, end); },
-        [this, out](const CallResult& result) { OnResult(out, result); });
+    if (out->call.term != 0 && peers_.LacksTerms(out->peer)) out->call.term = 0;
+    const auto start = [&](auto end) {
+      return NuRaftStartCall(transport_, options_, routes, out->call, end);
+    };
+    SetCallId(out,
+              Track(out, start, [this, out](const CallResult& result) { OnResult(out, result); }));
+  }
+
+  // The result of a call can start the next one before Track has returned. Ids only grow.
+  static void SetCallId(const Outgoing& out, CallId id) {
+    CallId known = out->call_id;
+    while (known < id && !out->call_id.compare_exchange_weak(known, id)) {
+    }
   }
 
   void OnResult(const Outgoing& out, const CallResult& result) {
@@ -165,6 +180,10 @@ class NuRaftSender {
     if (result.status == CallStatus::kServerError &&
         absl::ConsumePrefix(&text, kNuRaftLargeResponseText)) {
       return ReadResponse(out, text);
+    }
+    if (result.status == CallStatus::kUnknownEndpoint && std::exchange(out->call.term, 0) != 0) {
+      peers_.SetLacksTerms(out->peer);
+      return Start(out);
     }
     // The limit of the server was not known yet, or the server lacks memory and has lowered it.
     if (result.status == CallStatus::kNotSent &&
@@ -176,6 +195,7 @@ class NuRaftSender {
   }
 
   void StartLarge(const Outgoing& out) {
+    out->call.term = 0;  // Content has no field for it.
     const NuRaftCall& call = out->call;
     if (out->request->get_type() != ::nuraft::client_request && !BecomeOnlyLarge(out)) return;
     const auto response = std::make_shared<NuRaftContent>();
@@ -188,9 +208,10 @@ class NuRaftSender {
           {std::move(reader), std::make_unique<NuRaftResponseWriter>(response)}, call.deadline,
           end);
     };
-    Track(out, start, [this, out, response](const CallResult& result) {
+    const auto done = [this, out, response](const CallResult& result) {
       OnLargeResult(out, result, response);
-    });
+    };
+    SetCallId(out, Track(out, start, done));
   }
 
   // Returns false if another large request is on its way to the same follower. `out` then waits.

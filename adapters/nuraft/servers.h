@@ -20,11 +20,13 @@
 #include "absl/time/time.h"
 #include "adapters/nuraft/budget.h"
 #include "adapters/nuraft/calls.h"
+#include "adapters/nuraft/forwards.h"
 #include "adapters/nuraft/internals.h"
 #include "adapters/nuraft/large_responses.h"
 #include "adapters/nuraft/loop.h"
 #include "adapters/nuraft/messages.h"
 #include "adapters/nuraft/metadata.h"
+#include "adapters/nuraft/read_lease.h"
 #include "adapters/nuraft/requests.h"
 #include "adapters/nuraft/timers.h"
 #include "adapters/nuraft/voter.h"
@@ -39,35 +41,50 @@ namespace hawser {
 // Knows the raft_server of each Raft group, from listen to shutdown, and passes requests to it.
 // Group 0 is that of the NuRaftTransport itself. Each NuRaftTransport owns one instance.
 //
-// Threads: OnAppend, OnLargeRequest, OnClosed and OnEvidence must be called on the thread of the
+// Threads: OnAppend, OnLargeRequest, OnClosed and OnLeaderLost must be called on the thread of the
 // transport. Every other method can be called on any thread.
 class NuRaftServers {
  public:
-  // All pointers must outlive this object.
+  // All pointers must outlive this object. The tasks of `own_timers` wait for no raft_server.
   NuRaftServers(const Options* options, std::shared_ptr<const NuRaftMetadata> metadata,
-                NuRaftLoop* loop, NuRaftBudget* budget, NuRaftLargeResponses* large_responses)
+                NuRaftLoop* loop, NuRaftBudget* budget, NuRaftLargeResponses* large_responses,
+                NuRaftTimers* own_timers)
       : options_(*options),
         metadata_(std::move(metadata)),
         loop_(loop),
         budget_(budget),
-        large_responses_(*large_responses) {}
+        large_responses_(*large_responses),
+        own_timers_(own_timers) {}
 
   // Sets the server of `group`. Null removes it. Uses `timers` until the server is removed.
-  void Set(GroupId group, ::nuraft::ptr<::nuraft::raft_server> server, NuRaftTimers* timers) {
-    std::shared_ptr<NuRaftVoter> voter;
-    if (server != nullptr && elects_fast()) {
-      voter = std::make_shared<NuRaftVoter>(&options_, transport_, group, server, timers);
-      Remember(server);
+  void Set(GroupId group, const ::nuraft::ptr<::nuraft::raft_server>& server,
+           NuRaftTimers* timers) {
+    Member added;
+    if (server != nullptr) {
+      added.server = server;
+      added.voter = std::make_shared<NuRaftVoter>(&options_, transport_, group, server, timers);
+      added.forwards = std::make_shared<NuRaftForwards>(&options_, transport_, server, own_timers_);
+      added.lease = std::make_shared<NuRaftReadLease>(&options_);
+      if (options_.fast_election != FastElection::kOff) Remember(server);
     }
-    const std::lock_guard<std::mutex> lock(mu_);
+    std::unique_lock<std::mutex> lock(mu_);
     Member* const member = &members_[group];
-    if (member->requests == nullptr) {
-      member->requests =
+    added.requests = member->requests;
+    if (added.requests == nullptr) {
+      added.requests =
           std::make_shared<NuRaftRequests>(&options_, transport_, metadata_, group, loop_, budget_);
     }
-    if (member->voter != nullptr) member->voter->Detach();
-    member->voter.swap(voter);
-    member->server.swap(server);
+    const Member removed = std::exchange(*member, std::move(added));
+    if (removed.server != nullptr) removed.voter->Detach();
+    if (member->server != nullptr) member->voter->FollowConfiguration();
+    lock.unlock();
+    if (removed.server != nullptr) removed.forwards->Close();
+  }
+  // Ends the forwarded requests that wait for an election. Must precede Transport::Stop.
+  void CloseForwards() {
+    for (const Member& member : Members()) {
+      if (member.server != nullptr) member.forwards->Close();
+    }
   }
   // Removes all servers.
   void Clear() {
@@ -116,7 +133,7 @@ class NuRaftServers {
     absl::Status status = transport->RegisterEndpoint(
         kNuRaftEndpoint,
         [this](const Caller& caller, absl::string_view request, Lease, CallResponder responder) {
-          OnRequest(/*group=*/0, caller.node, request, std::move(responder));
+          OnRequest(/*group=*/0, caller.node, request, /*term=*/0, std::move(responder));
         },
         options);
     status.Update(transport->RegisterEndpoint(
@@ -124,7 +141,16 @@ class NuRaftServers {
         [this](const Caller& caller, absl::string_view request, Lease, CallResponder responder) {
           NuRaftReader in(request);
           const GroupId group = in.Number();
-          OnRequest(group, caller.node, in.rest(), std::move(responder));
+          OnRequest(group, caller.node, in.rest(), /*term=*/0, std::move(responder));
+        },
+        options));
+    status.Update(transport->RegisterEndpoint(
+        kNuRaftTermEndpoint,
+        [this](const Caller& caller, absl::string_view request, Lease, CallResponder responder) {
+          NuRaftReader in(request);
+          const uint64_t term = in.Number();
+          const GroupId group = in.Number();
+          OnRequest(group, caller.node, in.rest(), term, std::move(responder));
         },
         options));
     return status;
@@ -145,7 +171,7 @@ class NuRaftServers {
   void OnAppend(GroupId group, NodeId from, const MessageView& append, CallResponder responder) {
     const Member member = Find(group);
     if (member.requests == nullptr) return NuRaftRequests::FailWithoutServer(std::move(responder));
-    member.requests->OnAppend(member.server, member.voter, from, append, std::move(responder));
+    member.requests->OnAppend(member, from, append, std::move(responder));
   }
   // Handles a request that has arrived as content. See NuRaftRequests::OnLargeRequest.
   void OnLargeRequest(GroupId group, NodeId from, ::nuraft::ptr<::nuraft::req_msg> request,
@@ -153,8 +179,8 @@ class NuRaftServers {
                       CallResponder responder) {
     const Member member = Find(group);
     if (member.requests == nullptr) return NuRaftRequests::FailWithoutServer(std::move(responder));
-    member.requests->OnLargeRequest(member.server, member.voter, from, std::move(request), metadata,
-                                    std::move(share), std::move(responder));
+    member.requests->OnLargeRequest(member, from, std::move(request), metadata, std::move(share),
+                                    std::move(responder));
   }
   // Notes that more of a request has arrived that `from` has sent in `term`. Must precede
   // FinishRequests.
@@ -167,17 +193,32 @@ class NuRaftServers {
     for (const Member& member : Members()) member.requests->OnClosed(member.server, node);
   }
 
-  // --- Fast elections ---
+  // --- Members and leaders ---
 
-  // Must be called for each request that the server of `group` sends.
-  void OnSend(GroupId group, const ::nuraft::req_msg& request) {
-    if (!elects_fast() || request.get_type() != ::nuraft::append_entries_request) return;
-    if (const auto voter = Find(group).voter) voter->OnLeads(request.get_term());
-  }
-  void OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation) {
+  // Reports the members of the groups whose configuration has changed.
+  void ReportMembers() {
     for (const Member& member : Members()) {
-      if (member.voter != nullptr) member.voter->OnEvidence(node, evidence, incarnation);
+      if (member.server != nullptr) member.voter->FollowConfiguration();
     }
+  }
+  // Must be called for each request that the server of `group` sends. Returns its handler.
+  ::nuraft::rpc_handler OnSend(GroupId group, const ::nuraft::req_msg& request,
+                               ::nuraft::rpc_handler when_done) {
+    if (request.get_type() != ::nuraft::append_entries_request) return when_done;
+    const Member member = Find(group);
+    if (member.server == nullptr) return when_done;
+    member.voter->OnLeads(request.get_term());
+    member.forwards->OnLeads(request.get_term());
+    return member.lease->Watch(member.server->get_current_params(), request, std::move(when_done));
+  }
+  // Returns null if the group has no server.
+  std::shared_ptr<NuRaftForwards> Forwards(GroupId group) const { return Find(group).forwards; }
+  bool HasLease(GroupId group) const {
+    const Member member = Find(group);
+    return member.server != nullptr && member.lease->Holds(*member.server);
+  }
+  void OnLeaderLost(const LeaderLoss& loss) {
+    if (const auto voter = Find(loss.group).voter) voter->OnLeaderLost(loss);
   }
   void OnCampaign(GroupId group, uint64_t term) {
     if (const auto voter = Find(group).voter) voter->OnCampaign(term);
@@ -197,13 +238,10 @@ class NuRaftServers {
  private:
   using WeakServer = std::weak_ptr<::nuraft::raft_server>;
 
-  struct Member {
-    ::nuraft::ptr<::nuraft::raft_server> server;
+  struct Member : NuRaftReplica {
+    std::shared_ptr<NuRaftReadLease> lease;  // Null without a server.
     std::shared_ptr<NuRaftRequests> requests;
-    std::shared_ptr<NuRaftVoter> voter;  // Null without a server, or without fast elections.
   };
-
-  bool elects_fast() const { return options_.fast_election != FastElection::kOff; }
 
   // Adds `server` to listened_, and drops the servers that were destroyed.
   void Remember(WeakServer server) {
@@ -214,12 +252,13 @@ class NuRaftServers {
   }
 
   // Handles a request to the server of `group`.
-  void OnRequest(GroupId group, NodeId from, absl::string_view request, CallResponder responder) {
+  void OnRequest(GroupId group, NodeId from, absl::string_view request, uint64_t term,
+                 CallResponder responder) {
     const Member member = Find(group);
     if (member.requests == nullptr) return NuRaftRequests::FailWithoutServer(std::move(responder));
     // The responses to appends must keep their order, and are short.
     const bool is_append = NuRaftReader(request).Type() == ::nuraft::append_entries_request;
-    member.requests->OnRequest(member.server, member.voter, from, request,
+    member.requests->OnRequest(member, from, request, term,
                                is_append
                                    ? std::move(responder)
                                    : large_responses_.Extend(from, group, std::move(responder)));
@@ -243,10 +282,11 @@ class NuRaftServers {
   NuRaftLoop* const loop_;
   NuRaftBudget* const budget_;
   NuRaftLargeResponses& large_responses_;
+  NuRaftTimers* const own_timers_;
   Transport* transport_ = nullptr;
   mutable std::mutex mu_;
   std::map<GroupId, Member> members_;  // Guarded by mu_.
-  // The servers that have had a voter. A server can outlive its connector. Guarded by mu_.
+  // The servers that could lead. A server can outlive its connector. Guarded by mu_.
   std::vector<WeakServer> listened_;
 };
 

@@ -17,6 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "adapters/nuraft/internals.h"
 #include "adapters/nuraft/lease.h"
+#include "adapters/nuraft/members.h"
 #include "adapters/nuraft/peers.h"
 #include "adapters/nuraft/timers.h"
 #include "base/log.h"
@@ -26,18 +27,20 @@
 
 namespace hawser {
 
-// Makes a raft_server forget its leader after evidence, and campaign when it is its turn. With
-// Options::fast_election, each raft_server has one instance, which keeps it alive.
+// Reports the members and the leader of a raft_server to the transport. Makes the server forget a
+// lost leader, and campaign when it is its turn. If the parameters define a lease (lease.h), keeps
+// the server from voting within it, also without Options::fast_election. Each raft_server has one
+// instance, which keeps it alive.
 //
 // Learners and new joiners take no part. Only the voters with the highest priority campaign, not
 // counting the lost leader; if they are down or their logs are behind, NuRaft's timers decide. With
 // custom quorum sizes, a majority of the voters must have lost the leader, and the candidate needs
-// NuRaft's election quorum. NuRaft counts its lease from the arrival of a response, so a voter acts
-// on silence only 1.2 leases after its last response.
+// NuRaft's election quorum.
 //
-// Threads: OnReceived and OnEvidence must be called on the thread of the transport, and every other
-// method can be called on any thread. Only Admit waits for NuRaft's lock; all other work that needs
-// this lock runs on the thread of the group's timers. NuRaft's lock is taken before mu_.
+// Threads: OnReceived and OnLeaderLost must be called on the thread of the transport, and every
+// other method can be called on any thread. Only Admit and BeforeResponse wait for NuRaft's lock;
+// all other work that needs this lock runs on the thread of the group's timers. NuRaft's lock is
+// taken before mu_.
 class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
  public:
   // `options` and `transport` must outlive all calls and tasks. `timers` is used until Detach.
@@ -47,14 +50,28 @@ class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
         transport_(*transport),
         group_(group),
         server_(std::move(server)),
-        timers_(timers) {}
+        timers_(timers) {
+    // An earlier process of this server may have renewed a lease.
+    if (server_->get_term() > 0) responded_ = Clock::now();
+  }
 
-  // Withdraws the server from fast elections.
+  // Reports that this node has left the group.
   void Detach() {
     const std::lock_guard<std::mutex> lock(mu_);
     timers_ = nullptr;
-    suspicion_.reset();
-    EndLoss(/*leader=*/0, /*term=*/0);
+    loss_.reset();
+    transport_.SetMembers(group_, {}).IgnoreError();  // Fails if the transport has stopped.
+  }
+
+  // Reports the members if the configuration has changed. NuRaft has no event for a transport.
+  void FollowConfiguration() {
+    const std::lock_guard<std::mutex> lock(mu_);
+    ::nuraft::ptr<::nuraft::cluster_config> config = server_->get_config();
+    if (timers_ == nullptr || config == config_) return;
+    config_ = std::move(config);
+    const bool is_member = config_->get_server(server_->get_id()) != nullptr;
+    if (!is_member) leader_ = 0;  // The transport forgets it as well.
+    transport_.SetMembers(group_, NuRaftMembers(*config_, server_->get_id())).IgnoreError();
   }
 
   // Notes a request before it is queued. Returns true if it comes from the leader. OnHandled must
@@ -62,9 +79,7 @@ class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
   bool OnReceived(const ::nuraft::req_msg& request) {
     const std::lock_guard<std::mutex> lock(mu_);
     if (!IsFromLeader(request)) return false;
-    leader_ = NuRaftNode(request.get_src());
-    term_ = request.get_term();
-    suspicion_.reset();
+    Follow(NuRaftNode(request.get_src()), request.get_term());
     ++unhandled_;
     return true;
   }
@@ -72,80 +87,72 @@ class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
   // Prepares the server for `request`, for which OnReceived has returned `from_leader`. Returns
   // false if NuRaft must not handle the request.
   bool Admit(::nuraft::req_msg* request, bool from_leader) {
-    if (from_leader && lost_) Regain(request->get_src(), request->get_term());
+    if (from_leader) Regain(*request);
     // Only the successor of a leader that has stepped down requests votes with an entry.
     const bool is_vote =
         request->get_type() == ::nuraft::request_vote_request && request->log_entries().empty();
     return !is_vote || !HasRenewedLease();
   }
 
+  // Must be called when NuRaft has handled `request` of the leader. Its election timer can have
+  // ended since Admit.
+  void BeforeResponse(const ::nuraft::req_msg& request) { Regain(request); }
+
   void OnHandled() {
+    FollowConfiguration();
     const std::lock_guard<std::mutex> lock(mu_);
-    responded_ = std::chrono::steady_clock::now();
-    --unhandled_;
-    if (unhandled_ == 0 && suspicion_.has_value()) Schedule(&NuRaftVoter::Forget, 0);
+    responded_ = Clock::now();
+    if (--unhandled_ == 0 && loss_.has_value()) Schedule(&NuRaftVoter::Forget, 0);
   }
 
   // Notes that the server sends an append as the leader of `term`.
   void OnLeads(uint64_t term) {
+    FollowConfiguration();
     const std::lock_guard<std::mutex> lock(mu_);
     if (term <= term_) return;
-    leader_ = options_.node_id;
-    term_ = term;
-    suspicion_.reset();
-    EndLoss(leader_, term);
+    Follow(options_.node_id, term);
+    forgotten_ = false;
+    if (options_.fast_election == FastElection::kOff) return;
     Schedule(&NuRaftVoter::WatchLease, server_->get_current_params().heart_beat_interval_);
   }
 
-  void OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation) {
+  void OnLeaderLost(const LeaderLoss& loss) {
     const std::lock_guard<std::mutex> lock(mu_);
-    if (node != leader_) return;
-    if (evidence != Evidence::kHeard) {
-      suspicion_ = Suspicion{evidence, incarnation};
-      Schedule(&NuRaftVoter::Forget, 0);
-    } else if (suspicion_.has_value() && suspicion_->incarnation == incarnation) {
-      suspicion_.reset();
-    }
+    if (loss.term != term_) return;
+    loss_ = loss;
+    Schedule(&NuRaftVoter::Forget, 0);
   }
 
   void OnCampaign(uint64_t term) {
     const std::lock_guard<std::mutex> lock(mu_);
-    if (term == term_) Schedule(&NuRaftVoter::Campaign, 0);
+    if (term == term_ && loss_.has_value()) Schedule(&NuRaftVoter::Campaign, 0);
   }
 
  private:
-  // Evidence about the leader that no request of a leader has followed.
-  struct Suspicion {
-    Evidence evidence;
-    uint64_t incarnation;
-  };
-
-  static bool Votes(const ::nuraft::srv_config& server) {
-    return !server.is_learner() && !server.is_new_joiner();
-  }
-
-  // Returns false, and logs the reason, if update_params has made the lease too long.
-  bool CheckLease() const {
-    const absl::Status status = NuRaftCheckFastElection(options_, server_->get_current_params());
-    if (status.ok()) return true;
-    const LogScope scope(options_.node_id, &options_.log_sink);
-    Log(LogLevel::kError,
-        absl::StrCat("group ", group_, " does not use fast_election: ", status.message()));
-    return false;
-  }
+  using Clock = std::chrono::steady_clock;
 
   // True if the response to `request` can renew the lease of the latest leader. Requires mu_.
   bool IsFromLeader(const ::nuraft::req_msg& request) const {
+    if (request.get_term() < std::max<uint64_t>(term_, server_->get_term())) return false;
     switch (request.get_type()) {
       case ::nuraft::append_entries_request:
       case ::nuraft::install_snapshot_request:
-        return request.get_term() >= term_;
+        return true;
       case ::nuraft::custom_notification_request:
       case ::nuraft::priority_change_request:
         return request.get_term() == term_ && NuRaftNode(request.get_src()) == leader_;
       default:
         return false;
     }
+  }
+
+  // Ends the loss, and reports `leader` unless the transport already knows it. Requires mu_.
+  void Follow(NodeId leader, uint64_t term) {
+    if (leader == leader_ && term == term_ && !loss_.has_value()) return;
+    leader_ = leader;
+    term_ = term;
+    loss_.reset();
+    if (timers_ != nullptr) transport_.ReportLeader(group_, leader, term);
   }
 
   // Calls `method` with the present value of term_ on the thread of the timers. Requires mu_.
@@ -158,108 +165,96 @@ class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
     timers_->schedule(task, static_cast<int32_t>(delay_ms));
   }
 
-  // Returns the time since the last response to a leader. Requires mu_.
-  int64_t SinceResponseMs() const {
-    return (std::chrono::steady_clock::now() - responded_) / std::chrono::milliseconds(1);
+  // Returns the time since the last response to a leader, if that can have renewed a lease.
+  // Requires mu_.
+  std::optional<uint64_t> SinceResponseMs(const ::nuraft::raft_params& params) const {
+    if (!responded_.has_value() || NuRaftLeaseMs(params) == 0) return std::nullopt;
+    return (std::chrono::steady_clock::now() - *responded_) / std::chrono::milliseconds(1);
   }
 
-  // Returns how long the last response can still count for the leader's lease, with the margin of
-  // Options::ValidateLease. NuRaft counts from the arrival of a response, which a slow log store
-  // delays. Requires mu_.
-  int64_t LeaseLeftMs() const {
-    const int64_t lease_ms = NuRaftLeaseMs(server_->get_current_params()) * 6 / 5;
-    return lease_ms - SinceResponseMs();
-  }
-
-  // True if the server has lost its leader, but has renewed the lease since. NuRaft asks for a live
-  // leader only in the pre-vote, which the server may have granted in the meantime.
+  // True if a leader can rely on the last response. NuRaft asks for a live leader only in the
+  // pre-vote, which the server may have granted before that response.
   bool HasRenewedLease() {
+    const ::nuraft::raft_params params = server_->get_current_params();
+    // After the election timeout, NuRaft grants pre-votes without any evidence.
+    const uint64_t limit_ms =
+        std::min<int64_t>(NuRaftLeaseMs(params) * 6 / 5, params.election_timeout_lower_bound_);
     const std::lock_guard<std::mutex> lock(mu_);
-    if (regained_term_ != server_->get_term() || !server_->is_leader_alive()) return false;
-    // After this time, NuRaft grants pre-votes without any evidence.
-    const int64_t timeout_ms = server_->get_current_params().election_timeout_lower_bound_;
-    return LeaseLeftMs() > 0 && SinceResponseMs() < timeout_ms;
+    return !forgotten_ && SinceResponseMs(params).value_or(limit_ms) < limit_ms;
   }
 
-  // Returns the report about the leader of `term`, without the log, if it is time to forget that
-  // leader. Sets lost_ in the same step, so that Admit sees it for each later request.
-  std::optional<LostLeader> BeginLoss(uint64_t term) {
-    const std::lock_guard<std::mutex> lock(mu_);
-    if (!suspicion_.has_value() || term != term_ || unhandled_ > 0) return std::nullopt;
-    const int64_t wait_ms = suspicion_->evidence == Evidence::kSilent ? LeaseLeftMs() : 0;
-    if (wait_ms > 0) {
-      Schedule(&NuRaftVoter::Forget, wait_ms);
-      return std::nullopt;
+  // Returns false, and logs the reason, if update_params has made the lease too long.
+  bool CheckLease(const ::nuraft::raft_params& params, const char* consequence) {
+    const absl::Status status = NuRaftCheckFastElection(options_, params);
+    if (status.ok()) return true;
+    const LogScope scope(options_.node_id, &options_.log_sink);
+    if (LogThis(++long_leases_)) {
+      Log(LogLevel::kError, absl::StrCat("group ", group_, consequence, status.message()));
     }
-    lost_ = true;
-    forgotten_term_ = term;
-    LostLeader lost;
-    lost.group = group_;
-    lost.leader = leader_;
-    lost.incarnation = suspicion_->incarnation;
-    lost.term = term;
-    return lost;
+    return false;
   }
 
-  // Ends the report of Forget, if there is one. Requires mu_.
-  void EndLoss(NodeId leader, uint64_t term) {
-    if (lost_.exchange(false)) transport_.ReportLeader(group_, leader, term);
-  }
-
-  // Forgets the leader of `term` and reports that, if the evidence still holds.
+  // Confirms the loss of the leader of `term` and forgets that leader, if the loss still holds.
   void Forget(uint64_t term) {
     NuRaftInternals raft(server_.get());
     if (NuRaftInternals::HasEnded(*server_) || server_->get_term() != term) return;
-    const ::nuraft::ptr<::nuraft::cluster_config> config = server_->get_config();
-    const ::nuraft::ptr<::nuraft::srv_config> self = config->get_server(server_->get_id());
-    if (self == nullptr || !Votes(*self) || !CheckLease()) return;
-    std::optional<LostLeader> lost = BeginLoss(term);
-    if (!lost.has_value()) return;
+    const ::nuraft::raft_params params = server_->get_current_params();
+    if (!CheckLease(params, " does not use fast_election: ")) return;
+    FollowConfiguration();
+    const uint64_t last_index = server_->get_last_log_idx();
+    const uint64_t last_term = raft.TermAt(last_index);  // Can wait for the log store.
 
-    int32_t priority = 1;  // The highest of the voters that are left. 0 forbids to campaign.
-    for (const auto& member : config->get_servers()) {
-      if (!Votes(*member)) continue;
-      const NodeId node = NuRaftNode(member->get_id());
-      lost->voters.push_back(node);
-      if (node != lost->leader) priority = std::max(priority, member->get_priority());
-    }
+    const std::lock_guard<std::mutex> lock(mu_);
+    if (!loss_.has_value() || loss_->term != term || unhandled_ > 0) return;
+    const int32_t priority = NuRaftHighestPriority(*config_, /*except=*/loss_->leader);
+    // NuRaft counts its lease from the arrival of a response, which a slow log store delays.
+    VoterState state = {0, 0, SinceResponseMs(params)};
+    if (raft.MayCampaign(priority)) state = {last_term, last_index, state.since_response_ms};
+    if (!transport_.ConfirmLoss(*loss_, state)) return;
+    forgotten_ = true;
     raft.ForgetLeader(priority);
-    // A voter that cannot campaign reports an empty log, so that no candidate waits for its turn.
-    if (raft.MayCampaign()) {
-      lost->last_log_index = server_->get_last_log_idx();
-      lost->last_log_term = raft.TermAt(lost->last_log_index);
-    }
-    transport_.ReportLostLeader(*std::move(lost));
   }
 
-  // Ends the loss before NuRaft handles a request of `leader`, unless NuRaft has a later term.
-  void Regain(int32_t leader, uint64_t term) {
+  // Restores the leader that has sent `request`, unless NuRaft has a later term. A server that has
+  // begun a pre-vote by itself would otherwise go on with it, although it renews the lease.
+  void Regain(const ::nuraft::req_msg& request) {
+    const auto has_timed_out = [&] {
+      return !server_->is_leader_alive() && request.get_term() == server_->get_term() &&
+             request.get_type() == ::nuraft::append_entries_request && !server_->is_leader() &&
+             NuRaftLeaseMs(server_->get_current_params()) > 0;
+    };
+    if (!forgotten_ && !has_timed_out()) return;
     NuRaftInternals raft(server_.get());
-    if (term < server_->get_term()) return;
-    raft.RestoreLeader(leader);
+    if (request.get_term() < server_->get_term()) return;
+    raft.RestoreLeader(request.get_src());
     const std::lock_guard<std::mutex> lock(mu_);
-    if (term == forgotten_term_) {
-      regained_term_ = term;
-      responded_ = std::chrono::steady_clock::now();
-    }
-    EndLoss(NuRaftNode(leader), term);
+    responded_ = Clock::now();
+    forgotten_ = false;
   }
 
   void Campaign(uint64_t term) {
     NuRaftInternals raft(server_.get());
-    if (lost_ && server_->get_term() == term && raft.MayCampaign()) raft.Campaign();
+    if (forgotten_ && server_->get_term() == term && raft.MayCampaign()) raft.Campaign();
   }
 
   // Checks the lease in each heartbeat interval while the server leads in `term`. NuRaft checks it
   // before heartbeats, but delays those by up to an election timeout after failed requests.
   void WatchLease(uint64_t term) {
     const ::nuraft::raft_params params = server_->get_current_params();
+    int64_t interval_ms = params.heart_beat_interval_;
     if (NuRaftLeaseMs(params) > 0) {
       NuRaftInternals raft(server_.get());
-      if (!NuRaftInternals::HasEnded(*server_)) raft.CheckLeadership();
+      if (NuRaftInternals::HasEnded(*server_) || server_->get_term() != term) return;
+      raft.CheckLeadership();
+      if (!CheckLease(params, " has a leader that steps down before its lease ends: ")) {
+        // The sum of the two times is the longest lease that Options::ValidateLease allows.
+        const int64_t sixth_ms = options_.peer_suspect_ms / 6;
+        interval_ms = std::min(interval_ms, sixth_ms);
+        raft.StepDownWithoutQuorum(/*expiry_ms=*/5 * sixth_ms - interval_ms);
+      }
     }
     const std::lock_guard<std::mutex> lock(mu_);
-    if (term == term_) Schedule(&NuRaftVoter::WatchLease, params.heart_beat_interval_);
+    if (term == term_) Schedule(&NuRaftVoter::WatchLease, interval_ms);
   }
 
   const Options& options_;
@@ -267,18 +262,17 @@ class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
   const GroupId group_;
   const ::nuraft::ptr<::nuraft::raft_server> server_;
   // True from Forget until the server has a leader again. Changes only under mu_.
-  std::atomic<bool> lost_{false};
+  std::atomic<bool> forgotten_{false};
+  uint64_t long_leases_ = 0;  // Used on the thread of the timers.
 
-  std::mutex mu_;         // Guards the members below.
-  NuRaftTimers* timers_;  // Null after Detach.
-  NodeId leader_ = 0;     // The latest leader. NuRaft may not have handled its requests yet.
-  uint64_t term_ = 0;     // The term of leader_.
-  std::optional<Suspicion> suspicion_;
-  int unhandled_ = 0;  // The requests of leaders that NuRaft has not finished.
-  std::chrono::steady_clock::time_point
-      responded_;                          // When NuRaft has last finished a request of a leader.
-  uint64_t forgotten_term_ = 0;            // The last term whose leader was forgotten.
-  std::optional<uint64_t> regained_term_;  // The last term whose forgotten leader has returned.
+  std::mutex mu_;                                   // Guards the members below.
+  NuRaftTimers* timers_;                            // Null after Detach.
+  ::nuraft::ptr<::nuraft::cluster_config> config_;  // The one that the transport knows.
+  NodeId leader_ = 0;  // The latest leader. NuRaft may not have handled its requests yet.
+  uint64_t term_ = 0;  // The term of leader_.
+  std::optional<LeaderLoss> loss_;  // Lasts until the next request of a leader.
+  int unhandled_ = 0;               // The requests of leaders that NuRaft has not finished.
+  std::optional<Clock::time_point> responded_;  // When NuRaft has last finished such a request.
 };
 
 }  // namespace hawser

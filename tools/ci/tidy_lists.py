@@ -39,6 +39,8 @@ CLOCK_READERS = {
     "adapters/c/content_caller.cc": "timeouts are passed on as deadlines",
     "adapters/c/node.cc": "timeouts are passed on as deadlines",
     "adapters/c/node_send.cc": "timeouts are passed on as deadlines",
+    "adapters/nuraft/forwards.h": "limits the wait for a replaced leader",
+    "adapters/nuraft/read_lease.h": "a lease counts from the sending of an append",
     "adapters/nuraft/servers.h": "timeouts are passed on as deadlines",
     "adapters/nuraft/voter.h": "a lease of NuRaft counts from the last response",
     "transport/link/grpc/grpc_connection_open.cc": "certificates expire at wall-clock times",

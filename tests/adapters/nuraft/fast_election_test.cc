@@ -2,139 +2,20 @@
 
 #include <gtest/gtest.h>
 
-#include <algorithm>
-#include <deque>
+#include <chrono>
 #include <memory>
 #include <stdexcept>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "absl/strings/match.h"
 #include "hawser/adapters/nuraft/nuraft.h"
-#include "tests/adapters/nuraft/memory_state.h"
+#include "tests/adapters/nuraft/fast_cluster.h"
 #include "tests/adapters/nuraft/migrating_server.h"
 
 namespace hawser {
 namespace {
-
-constexpr int kNeverMs = 1000000;
-constexpr int kFirstPort = 7190;
-
-// A transport with a server of each group.
-struct Process {
-  ~Process() { Stop(); }
-
-  void Stop() {
-    for (const auto& raft : rafts) raft->shutdown();
-    for (const auto& group : groups) group->shutdown();
-    transport->shutdown();
-    rafts.clear();
-  }
-
-  int ConnectedPeers() const {
-    const TransportStatus status = transport->transport()->Describe();
-    return static_cast<int>(
-        std::count_if(status.peers.begin(), status.peers.end(),
-                      [](const PeerStatus& peer) { return peer.state == PeerState::kUp; }));
-  }
-
-  ptr<NuRaftTransport> transport;
-  std::vector<ptr<NuRaftTransport::Group>> groups;
-  std::vector<ptr<nuraft::raft_server>> rafts;  // By group.
-};
-
-// Server 1 is the first leader of all groups, in term 1.
-class NuRaftFastElectionTest : public testing::Test {
- protected:
-  NuRaftFastElectionTest() {
-    options_.cluster_id = "fast";
-    options_.fast_election = FastElection::kOn;
-    options_.peer_suspect_ms = 60000;
-    params_.with_election_timeout_lower(kNeverMs).with_election_timeout_upper(2 * kNeverMs);
-    params_.leadership_expiry_ = -1;
-    params_.client_req_timeout_ = 20000;
-  }
-
-  void Start() {
-    for (int id = 1; id <= size(); ++id) StartProcess(id);
-    for (const Process& each : processes_) {
-      ASSERT_TRUE(Until([&] { return each.ConnectedPeers() == size() - 1; }));
-    }
-    for (const auto& raft : process(1).rafts) NuRaftInternals(raft.get()).Campaign();
-    for (const Process& each : processes_) {
-      for (const auto& raft : each.rafts) {
-        ASSERT_TRUE(Until([&] { return raft->get_committed_log_idx() > 0; }));
-      }
-    }
-  }
-
-  void StartProcess(int id) {
-    Process& made = processes_.emplace_back();
-    options_.listen_address = "127.0.0.1:" + std::to_string(kFirstPort + id);
-    made.transport = NuRaftTransport::Create(options_, NewState(id), asio_).value();
-    made.rafts.push_back(NewServer(id, made.transport));
-    for (int group = 1; group < groups_; ++group) {
-      made.groups.push_back(made.transport->ForGroup(group));
-      made.rafts.push_back(NewServer(id, made.groups.back()));
-    }
-  }
-
-  ptr<MemoryState> NewState(int id) const {
-    auto state = std::make_shared<MemoryState>(id, size(), kFirstPort);
-    for (const auto& server : state->load_config()->get_servers()) {
-      server->set_priority(priorities_[server->get_id() - 1]);
-      server->set_learner(server->get_id() == learner_);
-    }
-    return state;
-  }
-
-  template <typename Connector>
-  ptr<nuraft::raft_server> NewServer(int id, const ptr<Connector>& connector) const {
-    nuraft::raft_server::init_options init;
-    init.skip_initial_election_timeout_ = true;
-    auto raft = std::make_shared<nuraft::raft_server>(
-        new nuraft::context(NewState(id), std::make_shared<MemoryMachine>(), connector, nullptr,
-                            connector, connector, params_),
-        init);
-    connector->listen(raft);
-    return raft;
-  }
-
-  // Returns the server other than 1 that commits an entry as the leader of `group`, or 0.
-  int Successor(int group = 0) {
-    int leader = 0;
-    const bool committed = Until([&] {
-      leader = process(2).rafts[group]->get_leader();
-      if (leader <= 1) return false;
-      const ptr<nuraft::buffer> entry = nuraft::buffer::alloc(sizeof(int));
-      entry->put(group);
-      const auto result = process(leader).rafts[group]->append_entries({entry});
-      return result->get_accepted() && result->get_result_code() == nuraft::OK;
-    });
-    return committed ? leader : 0;
-  }
-
-  // Returns true when server `id` has counted an election with `evidence` for each group.
-  bool Counts(int id, Evidence evidence) {
-    return Until([&] {
-      const ElectionStatus status = process(id).transport->transport()->Describe().elections;
-      return status.count[static_cast<int>(evidence)] >= static_cast<uint64_t>(groups_);
-    });
-  }
-
-  int size() const { return static_cast<int>(priorities_.size()); }
-  Process& process(int id) { return processes_[id - 1]; }
-
-  Options options_;
-  nuraft::asio_service::options asio_;
-  nuraft::raft_params params_;
-  // One for each server. With two possible successors, a stall of the machine could split the
-  // votes.
-  std::vector<int> priorities_ = {1, 1, 0};
-  int learner_ = 0;
-  int groups_ = 1;
-  std::deque<Process> processes_;
-};
 
 TEST_F(NuRaftFastElectionTest, StoppedLeaderIsReplacedInEachGroupInOneTerm) {
   groups_ = 3;
@@ -174,6 +55,32 @@ TEST_F(NuRaftFastElectionTest, LearnerCountsNeitherForTheMajorityNorForThePriori
   EXPECT_EQ(4, Successor());
 }
 
+TEST_F(NuRaftFastElectionTest, LearnerKeepsItsLeader) {
+  learner_ = 3;
+  ASSERT_NO_FATAL_FAILURE(Start());
+  process(1).Stop();
+  ASSERT_TRUE(Until([&] { return !process(2).rafts[0]->is_leader_alive(); }));
+  std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  EXPECT_TRUE(process(3).rafts[0]->is_leader_alive());
+}
+
+TEST_F(NuRaftFastElectionTest, EachMemberKnowsTheVotersWithoutTheOption) {
+  options_.fast_election = FastElection::kOff;
+  ASSERT_NO_FATAL_FAILURE(Start());
+  const auto all_have = [&](const std::vector<NodeId>& voters) {
+    for (const Process& each : processes_) {
+      const std::vector<VoterSet> sets = each.transport->transport()->Describe().voter_sets;
+      if (sets.size() != 1 || sets[0].voters != voters) return false;
+    }
+    return true;
+  };
+  EXPECT_TRUE(Until([&] { return all_have({1, 2, 3}); }));
+  ASSERT_TRUE(Until([&] {
+    return process(1).rafts[0]->flip_learner_flag(3, true)->get_result_code() == nuraft::OK;
+  }));
+  EXPECT_TRUE(Until([&] { return all_have({1, 2}); }));
+}
+
 TEST_F(NuRaftFastElectionTest, ClusterWithCustomQuorumsReplacesItsLeader) {
   priorities_ = {1, 1, 0, 0};
   params_.with_custom_commit_quorum_size(2).with_custom_election_quorum_size(3);
@@ -199,6 +106,62 @@ TEST_F(NuRaftFastElectionTest, LeaseEndsAlthoughFailedRequestsDelayTheHeartbeats
   process(2).Stop();
   process(3).Stop();
   EXPECT_TRUE(Until([&] { return !process(1).rafts[0]->is_leader(); }));
+}
+
+TEST_F(NuRaftFastElectionTest, LeaderWhoseLeaseBecomesTooLongStepsDownOnlyWithoutQuorum) {
+  options_.peer_suspect_ms = 2400;
+  ASSERT_NO_FATAL_FAILURE(Start());
+  params_.leadership_expiry_ = kNeverMs;
+  process(1).rafts[0]->update_params(params_);
+  process(3).Stop();
+  std::this_thread::sleep_for(std::chrono::milliseconds(options_.peer_suspect_ms));
+  EXPECT_TRUE(process(1).rafts[0]->is_leader());
+  process(2).Stop();
+  EXPECT_TRUE(Until([&] { return !process(1).rafts[0]->is_leader(); }));
+}
+
+TEST_F(NuRaftFastElectionTest, OnlyTheLeaderHasTheLease) {
+  groups_ = 2;
+  params_.leadership_expiry_ = 40000;
+  ASSERT_NO_FATAL_FAILURE(Start());
+  EXPECT_TRUE(Until([&] { return process(1).transport->HasLease(); }));
+  EXPECT_TRUE(Until([&] { return process(1).groups[0]->HasLease(); }));
+  EXPECT_FALSE(process(2).transport->HasLease());
+  process(1).rafts[0]->yield_leadership(/*immediate_yield=*/false, /*successor_id=*/2);
+  ASSERT_TRUE(Until([&] { return process(2).transport->HasLease(); }));
+  EXPECT_FALSE(process(1).transport->HasLease());
+  process(1).rafts[1]->shutdown();
+  EXPECT_FALSE(process(1).groups[0]->HasLease());
+  process(1).Stop();
+  ASSERT_EQ(2, Successor(1));
+  EXPECT_TRUE(Until([&] { return process(2).groups[0]->HasLease(); }));
+}
+
+TEST_F(NuRaftFastElectionTest, LeaseCountsFromTheSendingOfAnAcceptedAppend) {
+  params_.leadership_expiry_ = 40000;
+  ASSERT_NO_FATAL_FAILURE(Start());
+  nuraft::raft_server& leader = *process(1).rafts[0];
+  const auto lease = std::make_shared<NuRaftReadLease>(&options_);
+  // Returns whether the lease holds after a response that takes `delay_ms`.
+  const auto holds_after = [&](uint64_t term, bool accepted, int delay_ms) {
+    const nuraft::req_msg append(term, nuraft::append_entries_request, 1, 2, 0, 0, 0);
+    const nuraft::rpc_handler handler = lease->Watch(params_, append, [](auto&, auto&) {});
+    std::this_thread::sleep_for(std::chrono::milliseconds(delay_ms));
+    auto response = std::make_shared<nuraft::resp_msg>(term, nuraft::append_entries_response, 2, 1,
+                                                       0, accepted);
+    ptr<nuraft::rpc_exception> no_error;
+    handler(response, no_error);
+    return lease->Holds(leader);
+  };
+  EXPECT_FALSE(holds_after(/*term=*/0, /*accepted=*/true, /*delay_ms=*/0));
+  EXPECT_FALSE(holds_after(/*term=*/1, /*accepted=*/false, /*delay_ms=*/0));
+  params_.leadership_expiry_ = 100;
+  EXPECT_FALSE(holds_after(/*term=*/1, /*accepted=*/true, /*delay_ms=*/101));
+  params_.leadership_expiry_ = 40000;
+  EXPECT_TRUE(holds_after(/*term=*/1, /*accepted=*/true, /*delay_ms=*/0));
+  params_.leadership_expiry_ = -1;
+  leader.update_params(params_);
+  EXPECT_FALSE(lease->Holds(leader));
 }
 
 TEST_F(NuRaftFastElectionTest, ListenRefusesTooLongLease) {

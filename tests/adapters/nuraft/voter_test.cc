@@ -1,5 +1,5 @@
 // Tests NuRaftVoter with a real raft_server, and thereby what the adapter expects of NuRaft's
-// protected members. The tests choose the order of requests and evidence.
+// protected members. The tests choose the order of requests and losses.
 
 #include "hawser/adapters/nuraft/voter.h"
 
@@ -11,6 +11,7 @@
 #include <libnuraft/raft_server_handler.hxx>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "hawser/adapters/nuraft/nuraft.h"
@@ -25,7 +26,6 @@ constexpr int kLeader = 1;
 constexpr int kSelf = 2;
 constexpr int kOther = 3;
 constexpr uint64_t kTerm = 5;
-constexpr uint64_t kProcess = 77;
 
 // Runs server 2 of three. The other two do not exist.
 class NuRaftVoterTest : public testing::Test, protected nuraft::raft_server_handler {
@@ -55,7 +55,10 @@ class NuRaftVoterTest : public testing::Test, protected nuraft::raft_server_hand
                             transport_, transport_, params_));
     voter_ = std::make_shared<NuRaftVoter>(&options_, transport_->transport(), /*group=*/0, raft_,
                                            transport_.get());
-    ASSERT_TRUE(Heartbeat());
+    voter_->FollowConfiguration();
+    if (raft_->get_term() == 0) {
+      ASSERT_TRUE(Heartbeat());
+    }
   }
 
   // Returns true if the server accepts a request.
@@ -66,6 +69,7 @@ class NuRaftVoterTest : public testing::Test, protected nuraft::raft_server_hand
   bool Handle(nuraft::req_msg* request, bool from_leader) {
     if (!voter_->Admit(request, from_leader)) return false;
     const bool accepted = process_req(raft_.get(), *request)->get_accepted();
+    if (from_leader) voter_->BeforeResponse(*request);
     if (from_leader) voter_->OnHandled();
     return accepted;
   }
@@ -83,8 +87,8 @@ class NuRaftVoterTest : public testing::Test, protected nuraft::raft_server_hand
     return pre_votes_ > 0;
   }
 
-  void Lose(Evidence evidence) {
-    voter_->OnEvidence(kLeader, evidence, kProcess);
+  void Lose(Evidence evidence, uint64_t term = kTerm) {
+    voter_->OnLeaderLost({/*group=*/0, kLeader, term, evidence});
     FinishTasks();
   }
 
@@ -107,9 +111,9 @@ class NuRaftVoterTest : public testing::Test, protected nuraft::raft_server_hand
   std::shared_ptr<NuRaftVoter> voter_;
 };
 
-TEST_F(NuRaftVoterTest, OnlyEvidenceAboutTheLeaderAllowsPreVotes) {
+TEST_F(NuRaftVoterTest, OnlyTheLossOfThePresentLeaderAllowsPreVotes) {
   Start();
-  voter_->OnEvidence(kOther, Evidence::kRefused, kProcess);
+  Lose(Evidence::kRefused, kTerm - 1);
   EXPECT_FALSE(GrantsPreVote());
   EXPECT_FALSE(Campaigns(kTerm));
   Lose(Evidence::kRefused);
@@ -152,29 +156,31 @@ TEST_F(NuRaftVoterTest, VoterThatHasVotedDoesNotCampaign) {
   EXPECT_FALSE(Campaigns(kTerm));
 }
 
-TEST_F(NuRaftVoterTest, EvidenceWaitsForAQueuedHeartbeatAndSurvivesANewProcess) {
+TEST_F(NuRaftVoterTest, LossWaitsForAQueuedHeartbeat) {
   Start();
   nuraft::req_msg queued(kTerm, nuraft::append_entries_request, kLeader, kSelf, 0, 0, 0);
   ASSERT_TRUE(voter_->OnReceived(queued));
   Lose(Evidence::kRestarted);
-  voter_->OnEvidence(kLeader, Evidence::kHeard, kProcess + 1);
   EXPECT_FALSE(GrantsPreVote());
   EXPECT_TRUE(Handle(&queued, /*from_leader=*/true));
   EXPECT_TRUE(GrantsPreVote());
 }
 
-TEST_F(NuRaftVoterTest, EvidenceDoesNotWaitForTheLockAndCanBeTakenBack) {
+TEST_F(NuRaftVoterTest, LossDoesNotWaitForTheLockAndALaterRequestCancelsIt) {
   Start();
+  nuraft::req_msg later(kTerm, nuraft::append_entries_request, kLeader, kSelf, 0, 0, 0);
   std::future<void> reported;
   {
     const NuRaftInternals locked(raft_.get());
-    reported = std::async(std::launch::async, [this] {
-      voter_->OnEvidence(kLeader, Evidence::kSilent, kProcess);
+    reported = std::async(std::launch::async, [&] {
+      voter_->OnLeaderLost({/*group=*/0, kLeader, kTerm, Evidence::kSilent});
       voter_->OnCampaign(kTerm);
-      voter_->OnEvidence(kLeader, Evidence::kHeard, kProcess);
+      EXPECT_TRUE(voter_->OnReceived(later));
     });
     ASSERT_EQ(std::future_status::ready, reported.wait_for(std::chrono::seconds(20)));
   }
+  EXPECT_FALSE(GrantsPreVote());
+  EXPECT_TRUE(Handle(&later, /*from_leader=*/true));
   EXPECT_FALSE(GrantsPreVote());
 }
 
@@ -183,8 +189,10 @@ TEST_F(NuRaftVoterTest, SilenceCountsOnlyALeaseAfterTheLastResponse) {
   Start();
   const auto before = std::chrono::steady_clock::now();
   EXPECT_TRUE(Heartbeat());
-  Lose(Evidence::kSilent);
-  EXPECT_TRUE(Until([&] { return GrantsPreVote(); }));
+  EXPECT_TRUE(Until([&] {
+    Lose(Evidence::kSilent);  // The transport repeats a loss that it has not confirmed.
+    return GrantsPreVote();
+  }));
   EXPECT_GE(std::chrono::steady_clock::now() - before, std::chrono::milliseconds(200 + 125));
 }
 
@@ -197,6 +205,29 @@ TEST_F(NuRaftVoterTest, VoterThatRenewsTheLeaseAfterItsPreVoteRefusesTheVote) {
   EXPECT_FALSE(GrantsVote());
   Lose(Evidence::kRefused);
   EXPECT_TRUE(GrantsVote());
+}
+
+TEST_F(NuRaftVoterTest, CandidateThatRenewsTheLeaseEndsItsPreVoteWithoutTheOption) {
+  options_.fast_election = FastElection::kOff;
+  params_.leadership_expiry_ = kNeverMs / 2;
+  Start();
+  NuRaftInternals(raft_.get()).Campaign();
+  EXPECT_TRUE(GrantsPreVote());
+  EXPECT_TRUE(Heartbeat());
+  EXPECT_FALSE(GrantsPreVote());
+  EXPECT_FALSE(GrantsVote());
+}
+
+TEST_F(NuRaftVoterTest, RestartedVoterRefusesVotesForALease) {
+  params_.leadership_expiry_ = kNeverMs / 2;
+  nuraft::srv_state stored;
+  stored.set_term(kTerm);
+  state_->save_state(stored);
+  Start();
+  EXPECT_FALSE(GrantsVote());
+  params_.leadership_expiry_ = 1;
+  raft_->update_params(params_);
+  EXPECT_TRUE(Until([&] { return GrantsVote(); }));
 }
 
 TEST_F(NuRaftVoterTest, RenewedLeaseDoesNotDelayAnElectionByTheTimers) {
@@ -218,12 +249,16 @@ TEST_F(NuRaftVoterTest, LeaseThatBecomesTooLongLeavesElectionsToTheTimers) {
   EXPECT_FALSE(GrantsPreVote());
 }
 
-TEST_F(NuRaftVoterTest, LearnerKeepsItsLeader) {
-  Config(kSelf).set_learner(true);
+TEST_F(NuRaftVoterTest, MembersAreReportedUntilTheGroupEnds) {
+  Config(kLeader).set_learner(true);
+  Config(kOther).set_new_joiner(true);
   Start();
-  Lose(Evidence::kRefused);
-  EXPECT_TRUE(raft_->is_leader_alive());
-  EXPECT_FALSE(Campaigns(kTerm));
+  const auto status = [&] { return transport_->transport()->Describe(); };
+  transport_->Connect(kOther, Config(kOther).get_endpoint());  // Starts the transport.
+  ASSERT_TRUE(Until([&] { return status().members.size() == 3; }));
+  EXPECT_EQ(std::vector<NodeId>{kSelf}, status().voter_sets.at(0).voters);
+  voter_->Detach();
+  EXPECT_TRUE(Until([&] { return status().members.empty(); }));
 }
 
 TEST_F(NuRaftVoterTest, VoterWithPriorityZeroVotesButDoesNotCampaign) {
