@@ -48,8 +48,9 @@ class NuRaftForwards : public std::enable_shared_from_this<NuRaftForwards> {
     const std::lock_guard<std::mutex> lock(mu_);
     // NuRaft sends the requests of its queue with the client of an earlier leader.
     const bool is_late = node != leader_;
+    // The term of a server that has joined another cluster can be lower than term_.
     const bool may_be_next =
-        node == NuRaftNode(server_->get_leader()) && server_->get_term() > term_;
+        node == NuRaftNode(server_->get_leader()) && server_->get_term() != term_;
     if (closed_ || (is_late && (leader_ == 0 || may_be_next))) return true;
     const auto forward = std::make_shared<Forward>();
     forward->node = node;

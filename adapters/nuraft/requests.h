@@ -141,10 +141,12 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
   };
 
   // Returns true if NuRaft handles such requests without waiting for disks or other servers,
-  // provided that its log store does.
+  // provided that its log store does. No append may come between NuRaftVoter::Admit and the
+  // handling of a vote or a transfer, which is a notification.
   static bool IsFast(::nuraft::msg_type type) {
     return type == ::nuraft::append_entries_request || type == ::nuraft::request_vote_request ||
-           type == ::nuraft::pre_vote_request || type == ::nuraft::client_request;
+           type == ::nuraft::pre_vote_request || type == ::nuraft::client_request ||
+           type == ::nuraft::custom_notification_request;
   }
 
   // Returns false if the thread for fast requests is missing and cannot be started.
@@ -213,11 +215,10 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
       response->set_result_code(::nuraft::NOT_LEADER);  // The application has named no term.
     }
     if (!open.from_leader) return response;
-    replica.voter->BeforeResponse(*open.request);
-    if (open.append_number != 0) {
-      replica.forwards->OnAppend(*open.request, response->get_accepted());
-    }
-    return response;
+    const bool may_accept = replica.voter->BeforeResponse(*open.request);
+    if (open.append_number == 0) return response;
+    replica.forwards->OnAppend(*open.request, response->get_accepted());
+    return may_accept || !response->get_accepted() ? response : nullptr;
   }
 
   // NuRaft can keep `open`, which must not keep NuRaft alive in turn.

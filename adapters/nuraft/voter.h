@@ -88,6 +88,8 @@ class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
   // false if NuRaft must not handle the request.
   bool Admit(::nuraft::req_msg* request, bool from_leader) {
     if (from_leader) Regain(*request);
+    // NuRaft obeys a transfer of an earlier term, whose votes would ignore the present lease.
+    if (request->get_type() == ::nuraft::custom_notification_request) return !IsOutdated(*request);
     // Only the successor of a leader that has stepped down requests votes with an entry.
     const bool is_vote =
         request->get_type() == ::nuraft::request_vote_request && request->log_entries().empty();
@@ -95,8 +97,12 @@ class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
   }
 
   // Must be called when NuRaft has handled `request` of the leader. Its election timer can have
-  // ended since Admit.
-  void BeforeResponse(const ::nuraft::req_msg& request) { Regain(request); }
+  // ended since Admit. Returns false if the server must not accept an append any more, because that
+  // would renew the lease of a leader that it is about to replace.
+  bool BeforeResponse(const ::nuraft::req_msg& request) {
+    Regain(request);
+    return !IsOutdated(request);
+  }
 
   void OnHandled() {
     FollowConfiguration();
@@ -144,6 +150,12 @@ class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
       default:
         return false;
     }
+  }
+
+  // True if the parameters define a lease, and NuRaft has a later term than `request`.
+  bool IsOutdated(const ::nuraft::req_msg& request) const {
+    return request.get_term() < server_->get_term() &&
+           NuRaftLeaseMs(server_->get_current_params()) > 0;
   }
 
   // Ends the loss, and reports `leader` unless the transport already knows it. Requires mu_.

@@ -218,6 +218,48 @@ TEST_F(NuRaftVoterTest, CandidateThatRenewsTheLeaseEndsItsPreVoteWithoutTheOptio
   EXPECT_FALSE(GrantsVote());
 }
 
+TEST_F(NuRaftVoterTest, TransferOfAnEarlierTermStartsNoElectionWithinALease) {
+  params_.leadership_expiry_ = kNeverMs / 2;
+  Start();
+  const auto transfer = [&](int from, uint64_t term) {
+    // NuRaft's custom_notification_msg is not public: version, leadership_takeover, no context.
+    ptr<nuraft::buffer> takeover = nuraft::buffer::alloc(6);
+    nuraft::buffer_serializer out(takeover);
+    out.put_u8(0);
+    out.put_u8(2);
+    out.put_u32(0);
+    nuraft::req_msg request(term, nuraft::custom_notification_request, from, kSelf, 0, 0, 0);
+    request.log_entries().push_back(
+        std::make_shared<nuraft::log_entry>(0, takeover, nuraft::log_val_type::custom));
+    Handle(&request, voter_->OnReceived(request));
+    return raft_->get_term();
+  };
+  EXPECT_EQ(kTerm, transfer(kOther, kTerm - 1));
+  EXPECT_EQ(kTerm + 1, transfer(kLeader, kTerm));
+}
+
+TEST_F(NuRaftVoterTest, AppendRenewsNoLeaseIfTheTermHasEndedBeforeItsResponse) {
+  params_.leadership_expiry_ = kNeverMs / 2;
+  Start();
+  const nuraft::req_msg append(kTerm, nuraft::append_entries_request, kLeader, kSelf, 0, 0, 0);
+  EXPECT_TRUE(voter_->BeforeResponse(append));
+  nuraft::req_msg vote(kTerm + 1, nuraft::request_vote_request, kOther, kSelf, 0, 0, 0);
+  process_req(raft_.get(), vote);
+  EXPECT_FALSE(voter_->BeforeResponse(append));
+}
+
+TEST_F(NuRaftVoterTest, ServerWhoseTermHasFallenForwardsToItsLeader) {
+  options_.node_id = kSelf;
+  Start();
+  const auto forwards =
+      std::make_shared<NuRaftForwards>(&options_, transport_->transport(), raft_, transport_.get());
+  forwards->OnLeads(kTerm + 1);  // In the cluster that the server has left.
+  const auto out = std::make_shared<NuRaftOutgoing>();
+  out->call.node = kLeader;
+  EXPECT_TRUE(forwards->Add(out, /*refuse=*/[] {}));
+  forwards->Close();
+}
+
 TEST_F(NuRaftVoterTest, RestartedVoterRefusesVotesForALease) {
   params_.leadership_expiry_ = kNeverMs / 2;
   nuraft::srv_state stored;
