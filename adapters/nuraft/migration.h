@@ -177,6 +177,7 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
     asio_options.custom_resolver_ = ShiftPorts(asio_options.custom_resolver_, port_distance);
     auto transport = NuRaftTransport::Create(std::move(options), state_manager, asio_options);
     if (!transport.ok()) return transport.status();
+    (*transport)->migrates_ = true;  // Votes on NuRaft's transport would ignore a lease.
     if (known == nullptr) {
       const LogScope scope = (*transport)->Scope();
       Log(LogLevel::kWarning,

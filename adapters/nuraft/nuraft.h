@@ -163,7 +163,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   // The lease is leadership_expiry_, and at most 5/6 of election_timeout_lower_bound_. There is
   // none if the expiry is negative, or above that timeout as by default. All servers need the same
   // parameters, and a NuRaftTransport with this method: it keeps them from voting within a lease.
-  bool HasLease() const { return servers_.HasLease(0); }
+  bool HasLease() const { return !migrates_ && servers_.HasLease(0); }
 
   class Group;
   // Returns the listener, the factory of clients and the timers for the raft_server of one of
@@ -505,6 +505,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   std::unique_ptr<Transport> transport_;
   std::once_flag started_;
   bool require_metadata_ = false;  // Does not change after Start.
+  bool migrates_ = false;          // True if NuRaftMigration has created this transport.
   std::atomic<uint64_t> last_client_{0};
   const std::shared_ptr<NuRaftBudget> budget_;
   const std::shared_ptr<NuRaftLargeResponses> large_responses_;

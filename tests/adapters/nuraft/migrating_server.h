@@ -111,6 +111,7 @@ class Server {
     }
     return up;
   }
+  bool HasLease() { return hawser_->hawser()->HasLease(); }
   // Returns Hawser's log lines.
   std::string log() {
     const std::lock_guard<std::mutex> lock(log_mu_);

@@ -110,6 +110,18 @@ class NuRaftMigrationOptionsTest : public testing::Test {
   std::array<Server, kServers> servers_{Server(1), Server(2), Server(3)};
 };
 
+TEST_F(NuRaftMigrationOptionsTest, LeaderHasNoLease) {
+  ASSERT_NO_FATAL_FAILURE(StartAll(Kind::kMigration));
+  ASSERT_TRUE(LeaderGetsHawserPeers(2));
+  for (Server& server : servers_) {
+    nuraft::raft_params params = server.raft()->get_current_params();
+    params.leadership_expiry_ = params.election_timeout_lower_bound_;
+    server.raft()->update_params(params);
+  }
+  ASSERT_TRUE(Write(5));
+  for (Server& server : servers_) EXPECT_FALSE(server.HasLease());
+}
+
 TEST_F(NuRaftMigrationOptionsTest, ServerWithAWrongSecretGetsNoEntry) {
   UseRequestSecrets();
   StartAll(Kind::kMigration);
