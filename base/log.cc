@@ -13,9 +13,13 @@
 namespace hawser {
 namespace {
 
-thread_local uint64_t current_node = 0;
-thread_local const LogSink* current_sink = nullptr;
-thread_local const std::string* current_name = nullptr;
+// The innermost LogScope. In a shared library, each thread-local variable costs a call.
+struct CurrentScope {
+  uint64_t node = 0;
+  const LogSink* sink = nullptr;
+  const std::string* name = nullptr;
+};
+thread_local CurrentScope current_scope;
 
 // The sink of SetLogSink. Never destroyed, because other threads can write at the end of main.
 struct CommonSink {
@@ -28,8 +32,8 @@ CommonSink& Common() {
 }
 
 void WriteToStderr(const LogLine& line) {
-  const bool named = current_name != nullptr && !current_name->empty();
-  const std::string name = named ? *current_name : absl::StrCat(line.node);
+  const bool named = current_scope.name != nullptr && !current_scope.name->empty();
+  const std::string name = named ? *current_scope.name : absl::StrCat(line.node);
   const std::string node = line.node == 0 ? "" : absl::StrCat("node ", name, " ");
   std::string text =
       absl::StrCat(absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::Now(), absl::UTCTimeZone()),
@@ -59,8 +63,8 @@ void SetLogSink(LogSink sink) {
 }
 
 void Log(LogLevel level, absl::string_view text) {
-  const LogLine line{level, current_node, text};
-  if (current_sink != nullptr && *current_sink) return (*current_sink)(line);
+  const LogLine line{level, current_scope.node, text};
+  if (current_scope.sink != nullptr && *current_scope.sink) return (*current_scope.sink)(line);
   std::shared_ptr<const LogSink> sink;
   {
     MutexLock lock(&Common().mu);
@@ -71,17 +75,13 @@ void Log(LogLevel level, absl::string_view text) {
 }
 
 LogScope::LogScope(uint64_t node, const LogSink* sink, const std::string* name)
-    : node_before_(std::exchange(current_node, node)),
-      sink_before_(std::exchange(current_sink, sink)),
-      name_before_(current_name) {
+    : node_before_(current_scope.node),
+      sink_before_(current_scope.sink),
+      name_before_(current_scope.name) {
   // A sink that passes a line on opens another scope for the same node.
-  if (name != nullptr || node != node_before_) current_name = name;
+  current_scope = {node, sink, name == nullptr && node == node_before_ ? name_before_ : name};
 }
 
-LogScope::~LogScope() {
-  current_node = node_before_;
-  current_sink = sink_before_;
-  current_name = name_before_;
-}
+LogScope::~LogScope() { current_scope = {node_before_, sink_before_, name_before_}; }
 
 }  // namespace hawser

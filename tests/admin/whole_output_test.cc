@@ -246,6 +246,13 @@ TEST_F(WholeOutputTest, MetricsMatchTheFile) {
   list_.mutable_streams()->RemoveLast();
   std::string text;
   for (const prometheus::MetricFamily& family : MetricsOf(list_)) text += MetricLines(family);
+  // This metric has values only if the program has set members.
+  ListedMember* const member = list_.mutable_node()->add_members();
+  member->set_node(2);
+  member->set_name("two");
+  for (const prometheus::MetricFamily& family : MetricsOf(list_)) {
+    if (family.name == "hawser_member_info") text += MetricLines(family);
+  }
   ExpectFile("metrics.txt", text);
 }
 

@@ -74,7 +74,11 @@ bool Succession::OnReport(NodeId from, const VoterReport& report, int64_t now_ns
   if (witness == nullptr) return false;
   const bool counts = report.term == lost_.term && !report.withdrawn;
   const bool was_valid = now_ns < witness->valid_until_ns;
-  if (report.term == lost_.term) witness->report = report;
+  if (report.term == lost_.term) {
+    witness->report = report;
+    // A quick candidate can withdraw its report before this voter has counted it.
+    had_majority_ = had_majority_ || report.campaigned;
+  }
   witness->valid_until_ns = counts ? until_ns : 0;
   return counts && !was_valid;
 }

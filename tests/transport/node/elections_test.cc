@@ -245,6 +245,21 @@ TEST_F(ElectionsTest, NewLeaderEndsTheTurnsAndIsCountedWithItsPause) {
             "have paused for 8 ms");
 }
 
+TEST_F(ElectionsTest, ElectionCountsAlthoughTheReportArrivesWithItsWithdrawal) {
+  OpenAndKillLeader(3);
+  cluster_.network.Stall(FakeAddress(2), FakeAddress(3), true);
+  Report(2);
+  Report(3);
+  EXPECT_EQ(Candidates(1), Nodes{2});
+  nodes_[2]->node()->ReportLeader(0, 2, kTerm + 1);
+  cluster_.RunFor(1);
+  cluster_.network.Stall(FakeAddress(2), FakeAddress(3), false);
+  cluster_.RunFor(1);
+  nodes_[3]->node()->ReportLeader(0, 2, kTerm + 1);
+  cluster_.Settle();
+  EXPECT_EQ(nodes_[3]->Describe().elections.last.new_leader, 2u);
+}
+
 TEST_F(ElectionsTest, VoterThatWasAloneCountsNoElection) {
   OpenAndKillLeader(3);
   Report(2);
