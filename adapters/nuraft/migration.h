@@ -80,6 +80,24 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
                 std::move(logger), port_distance);
   }
 
+  // The last step, when all servers have a NuRaftMigration: returns a NuRaftTransport at Hawser's
+  // port of the migration, so the endpoints stay as they are. NuRaft's port stays closed, and
+  // fast_election can be set. Servers can change to it one after the other, and back. Arguments and
+  // errors are those of Create.
+  static absl::StatusOr<std::shared_ptr<NuRaftTransport>> Finish(
+      Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
+      ::nuraft::asio_service::options asio_options, int port_distance = kPortDistance) {
+    if (absl::Status status = Check(options, asio_options); !status.ok()) return status;
+    const absl::StatusOr<uint16_t> port = ChoosePorts(
+        state_manager.get(), asio_options.custom_resolver_ != nullptr, port_distance, &options);
+    if (!port.ok()) return port.status();
+    asio_options.custom_resolver_ = ShiftPorts(asio_options.custom_resolver_, port_distance);
+    auto transport = NuRaftTransport::Create(std::move(options), state_manager, asio_options);
+    if (!transport.ok()) return transport.status();
+    if (absl::Status status = (*transport)->RequireMetadata(); !status.ok()) return status;
+    return transport;
+  }
+
   // Hawser's part, for Describe or an admin server.
   NuRaftTransport* hawser() { return hawser_.get(); }
 
@@ -166,6 +184,11 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
       Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
       ::nuraft::ptr<::nuraft::asio_service> asio, const ::nuraft::asio_service::options* known,
       ::nuraft::ptr<::nuraft::logger> logger, int port_distance) {
+    if (options.fast_election != FastElection::kOff) {
+      return absl::InvalidArgumentError(
+          "fast_election is set, but with NuRaftMigration a leader that Hawser has lost can "
+          "continue over NuRaft's transport; set it with NuRaftMigration::Finish");
+    }
     ::nuraft::asio_service::options asio_options;
     if (known != nullptr) asio_options = *known;
     if (absl::Status status = Check(options, asio_options); !status.ok()) return status;
@@ -195,15 +218,9 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
         *std::move(transport), std::move(asio), std::move(listener), known != nullptr));
   }
 
-  // Returns InvalidArgument if Hawser would accept servers that NuRaft's transport refuses, or
-  // would draw conclusions about a leader that can also use NuRaft's transport.
+  // Returns InvalidArgument if Hawser would accept servers that NuRaft's transport refuses.
   static absl::Status Check(const Options& options, const ::nuraft::asio_service::options& asio) {
     if (absl::Status status = NuRaftCheckOptions(options, asio); !status.ok()) return status;
-    if (options.fast_election != FastElection::kOff) {
-      return absl::InvalidArgumentError(
-          "fast_election is set, but with NuRaftMigration a leader that Hawser has lost can "
-          "continue over NuRaft's transport; turn it off, or use NuRaftTransport");
-    }
     if (asio.enable_ssl_ && asio.verify_sn_ && options.tls_identities.empty()) {
       return absl::InvalidArgumentError(
           "verify_sn_ is set, which Hawser cannot call; list the servers in tls_identities, or "

@@ -174,10 +174,12 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   std::shared_ptr<Group> ForGroup(GroupId group);
 
   // Connects to the server `id` at `endpoint` if necessary. Returns true if it is connected.
+  // With the id 0, as in forwarded requests, finds the server in the configuration.
   bool Connect(int32_t id, const std::string& endpoint) {
     Start();
     const LogScope scope = Scope();
-    NuRaftPeers::Peer* const peer = peers_.Use(id, NuRaftAddress(endpoint), nullptr);
+    NuRaftPeers::Peer* const peer =
+        peers_.Use(id, NuRaftAddress(endpoint), id == 0 ? servers_.Configuration(0) : nullptr);
     if (peer == nullptr) return false;
     if (resolver_) Resolve(peer);
     peers_.Release(peer);

@@ -32,7 +32,7 @@ inline bool Until(const std::function<bool()>& done) {
 }
 
 // The transport of a server.
-enum class Kind { kAsio, kMigration, kMigrationWithoutOptions };
+enum class Kind { kAsio, kMigration, kMigrationWithoutOptions, kFinished };
 
 // A server, which can be stopped and started with either transport.
 class Server {
@@ -54,14 +54,22 @@ class Server {
     nuraft::raft_params params;
     params.with_hb_interval(100).with_election_timeout_lower(400).with_election_timeout_upper(
         kElectionMsMax);
-    params.auto_forwarding_ = false;
+    params.auto_forwarding_ = forwards;
     ptr<nuraft::rpc_client_factory> clients = asio_;
-    if (kind != Kind::kAsio) {
+    ptr<nuraft::delayed_task_scheduler> timers = asio_;
+    if (kind == Kind::kFinished) {
+      auto made = NuRaftMigration::Finish(options, state_, asio_options);
+      if (!made.ok()) return made.status();
+      hawser_ = made->get();
+      listener_ = *made;
+      clients = *made;
+      timers = *made;
+    } else if (kind != Kind::kAsio) {
       auto made = kind == Kind::kMigration
                       ? NuRaftMigration::Create(options, state_, asio_, asio_options, nullptr)
                       : CreateWithoutOptions();
       if (!made.ok()) return made.status();
-      hawser_ = *made;
+      hawser_ = (*made)->hawser();
       listener_ = *made;
       clients = *made;
     } else {
@@ -71,7 +79,6 @@ class Server {
     }
     ptr<nuraft::state_mgr> state = state_;
     ptr<nuraft::state_machine> machine = machine_;
-    ptr<nuraft::delayed_task_scheduler> timers = asio_;
     ptr<nuraft::logger> no_logger;
     auto* context =
         new nuraft::context(state, machine, listener_, no_logger, clients, timers, params);
@@ -106,12 +113,12 @@ class Server {
   int HawserPeers() {
     int up = 0;
     if (hawser_ == nullptr) return 0;
-    for (const PeerStatus& peer : hawser_->hawser()->transport()->Describe().peers) {
+    for (const PeerStatus& peer : hawser_->transport()->Describe().peers) {
       up += peer.state == PeerState::kUp;
     }
     return up;
   }
-  bool HasLease() { return hawser_->hawser()->HasLease(); }
+  bool HasLease() { return hawser_->HasLease(); }
   // Returns Hawser's log lines.
   std::string log() {
     const std::lock_guard<std::mutex> lock(log_mu_);
@@ -119,6 +126,7 @@ class Server {
   }
 
   // Start uses these options.
+  bool forwards = false;
   Options options;
   nuraft::asio_service::options asio_options;
 
@@ -135,7 +143,7 @@ class Server {
   const ptr<MemoryState> state_;
   const ptr<MemoryMachine> machine_ = std::make_shared<MemoryMachine>();
   ptr<nuraft::asio_service> asio_;
-  std::shared_ptr<NuRaftMigration> hawser_;  // Null if the server uses only NuRaft's transport.
+  NuRaftTransport* hawser_ = nullptr;  // Null if the server uses only NuRaft's transport.
   ptr<nuraft::rpc_listener> listener_;
   std::mutex mu_;
   ptr<nuraft::raft_server> raft_;  // Guarded by mu_. Null while the server is stopped.

@@ -17,6 +17,7 @@
 #include <thread>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "tests/adapters/nuraft/migrating_server.h"
 
 namespace hawser {
@@ -67,7 +68,7 @@ class NuRaftMigrationTest : public testing::Test {
   }
 
   // Restarts a server as an operator would, who first moves the leadership.
-  void Change(Server* server, bool to_hawser) {
+  void Change(Server* server, Kind kind) {
     Clock::time_point next = Clock::now();
     ASSERT_TRUE(Until([&] {
       const ptr<nuraft::raft_server> leader = Leader();
@@ -79,11 +80,23 @@ class NuRaftMigrationTest : public testing::Test {
       return false;
     }));
     server->Stop();
-    ASSERT_EQ(absl::OkStatus(), server->Start(to_hawser ? Kind::kMigration : Kind::kAsio));
+    ASSERT_EQ(absl::OkStatus(), server->Start(kind));
     const ulong committed = Leader() == nullptr ? 0 : Leader()->get_committed_log_idx();
     ASSERT_TRUE(Until([&] {
       return Leader() != nullptr && server->raft()->get_committed_log_idx() >= committed;
     }));
+  }
+
+  // Returns true when each server has committed a write, which followers forward.
+  bool AllServersTakeWrites() {
+    return std::all_of(servers_.begin(), servers_.end(), [](const auto& server) {
+      return Until([&] {
+        const ptr<buffer> data = buffer::alloc(sizeof(int));
+        data->put(0);
+        const auto result = server->raft()->append_entries({data});
+        return result->get_accepted() && result->get_result_code() == nuraft::cmd_result_code::OK;
+      });
+    });
   }
 
   std::vector<std::unique_ptr<Server>> servers_;
@@ -98,7 +111,9 @@ TEST_F(NuRaftMigrationTest, AllServersChangeAndChangeBackUnderLoad) {
   std::thread writer([this] { Write(); });
   for (int round = 0; round < Rounds() && !HasFatalFailure(); ++round) {
     for (const bool to_hawser : {true, false}) {
-      for (const auto& server : servers_) Change(server.get(), to_hawser);
+      for (const auto& server : servers_) {
+        Change(server.get(), to_hawser ? Kind::kMigration : Kind::kAsio);
+      }
       // Followers connect to each other only for elections.
       EXPECT_TRUE(Until([&] {
         return std::any_of(servers_.begin(), servers_.end(), [&](const auto& server) {
@@ -125,6 +140,36 @@ TEST_F(NuRaftMigrationTest, AllServersChangeAndChangeBackUnderLoad) {
     })) << "an acknowledged write is missing";
   }
   for (const auto& server : servers_) server->Stop();
+}
+
+TEST_F(NuRaftMigrationTest, LastStepKeepsForwardingAndLeadsToFastElections) {
+  using Metadata = nuraft::asio_service_meta_cb_params;
+  for (const auto& server : servers_) {
+    server->forwards = true;
+    server->asio_options.write_req_meta_ = [](const Metadata&) { return "secret"; };
+    server->asio_options.read_req_meta_ = [](const Metadata&, const std::string& got) {
+      return got == "secret";
+    };
+    ASSERT_EQ(absl::OkStatus(), server->Start(Kind::kMigration));
+  }
+  for (const auto& server : servers_) {
+    server->options.fast_election = FastElection::kOn;
+    ASSERT_NO_FATAL_FAILURE(Change(server.get(), Kind::kFinished));
+    ASSERT_TRUE(AllServersTakeWrites());
+  }
+  for (const auto& server : servers_) {
+    ASSERT_TRUE(Until([&] { return server->HawserPeers() == kServers - 1; }));
+  }
+  const auto leads = [](const auto& server) { return server->raft()->is_leader(); };
+  Server* const leader = std::find_if(servers_.begin(), servers_.end(), leads)->get();
+  Server* const follower = std::find_if_not(servers_.begin(), servers_.end(), leads)->get();
+  leader->Stop();
+  EXPECT_TRUE(Until([&] { return absl::StrContains(follower->log(), "has lost its leader"); }))
+      << follower->log();
+
+  leader->options.fast_election = FastElection::kOff;
+  ASSERT_EQ(absl::OkStatus(), leader->Start(Kind::kMigration));
+  EXPECT_TRUE(AllServersTakeWrites()) << "after a step back";
 }
 
 }  // namespace
