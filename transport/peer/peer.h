@@ -330,6 +330,10 @@ class Peer {
   void SendDue(Session* link);
   void SendAckIfDue(Session* link);
   int64_t AckDeadlineNs(const Session* link) const;
+  // Updates used_ns_.
+  void NoteUses();
+  // Returns true if a dial should wait, so that peers with messages get the CPU for handshakes.
+  bool YieldsDial();
   void TryStart();
   void TrySwitch();
   // Ends the epochs of the receiving direction.
@@ -379,9 +383,10 @@ class Peer {
   LinkKind reported_link_ = LinkKind::kNone;  // The link that OnPeerChange has last reported.
   uint64_t fallback_at_ = 0;   // The number of connects at the last fallback: one link fails once.
   uint64_t frames_heard_ = 0;  // The number of received frames at the last TakeHeard.
-  int64_t used_ns_;            // When IdleNs has last noticed a use, or a HELLO has arrived.
+  int64_t used_ns_;            // When NoteUses has last noticed a use, or a HELLO has arrived.
   uint64_t uses_ = 0;          // The number of uses at that time.
-  PeerStatus counters_;        // Only what Describe does not compute is used.
+  int64_t yields_until_ns_ = 0;  // See YieldsDial.
+  PeerStatus counters_;          // Only what Describe does not compute is used.
 };
 
 }  // namespace hawser

@@ -9,11 +9,22 @@
 #include "transport/peer/session_table.h"
 
 namespace hawser {
+namespace {
+
+// When a proxy returns, all nodes would start their TLS handshakes at once, in both directions, and
+// delay the few that carry heartbeats. During this part of an outage, only nodes that have
+// something to send dial.
+constexpr int64_t kYieldFromNs = 100 * kMs;
+constexpr int64_t kYieldUntilNs = 600 * kMs;
+constexpr int64_t kYieldStepNs = 20 * kMs;
+
+}  // namespace
 
 void Peer::set_addresses(std::vector<std::string> addresses) {
   liveness_.OnAddressesSet(/*changed=*/addresses != this->addresses());
   links_.dialer(LinkKind::kGrpc).set_addresses(std::move(addresses), turn_->now_ns());
   calls_.ForgetRefusal();
+  yields_until_ns_ = 0;
   turn_->WakeAt(turn_->now_ns());
 }
 
@@ -32,12 +43,21 @@ int64_t Peer::DialNs(LinkKind kind) const {
   return wanted ? links_.dialer(kind).DueNs() : kNever;
 }
 
+bool Peer::YieldsDial() {
+  if (turn_->now_ns() >= yields_until_ns_ || !links_.empty()) return false;
+  NoteUses();
+  const int64_t from_ns = down_since_ns_ + kYieldFromNs;
+  return turn_->now_ns() >= from_ns && used_ns_ < from_ns && calls_.waiting() == 0 &&
+         !liveness_.NeedsProbe(addresses().size());
+}
+
 void Peer::DialIfDue(LinkKind kind) {
   if (turn_->now_ns() < DialNs(kind)) return;
   if (kind == LinkKind::kRdma) return choice_.RequestTicket();
   // The Core deletes a peer that has become idle in this turn.
   if (on_demand && IdleNs() <= turn_->now_ns()) return;
   Dialer& dialer = links_.dialer(kind);
+  if (YieldsDial()) return dialer.Postpone(turn_->now_ns() + kYieldStepNs);
   const std::string address = dialer.NextAddress(turn_->now_ns());
   if (state_ == PeerState::kIdle) {
     SetState(PeerState::kConnecting, reason_, std::string(reason_text_));
@@ -67,6 +87,7 @@ void Peer::ScheduleRedial(const Session* link, CloseReason reason) {
   Dialer& dialer = links_.dialer(LinkKind::kGrpc);
   const int64_t now_ns = turn_->now_ns();
   if (link->closed_as_idle()) return dialer.Hurry(now_ns);
+  NoteUses();
   if (reason == CloseReason::kLinkError || reason == CloseReason::kPeerSilent) {
     dialer.OnLost(now_ns - link->keepalive().silent_ns(), link->keepalive().rtt_ns());
   }
@@ -92,7 +113,11 @@ void Peer::OnOpenFailed(const Session* link, CloseReason reason, absl::string_vi
     UpdateChoice(/*rdma_not_made=*/true);
   } else {
     dialer.Retry(turn_->now_ns(), IsSlow(reason));
-    if (link->unanswered() && !IsSlow(reason)) dialer.RetryAsRepeat();
+    if (link->refused() && turn_->options().tls() && dialer.IsEager(turn_->now_ns())) {
+      yields_until_ns_ = down_since_ns_ + kYieldUntilNs;
+    }
+    const bool soon = link->unanswered() || turn_->now_ns() < yields_until_ns_;
+    if (soon && !IsSlow(reason)) dialer.RetryAsRepeat();
     const bool refused = link->refused() && dialer.tried_current_address();
     Report(liveness_.OnDialFailed(refused, addresses().size()));
   }

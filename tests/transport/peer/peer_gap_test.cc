@@ -318,5 +318,43 @@ TEST(PeerGapCasesTest, RdmaLinkThatRecoversAfterTheMoveIsKept) {
   EXPECT_EQ(a->Describe(2).fallbacks + b->Describe(1).fallbacks, 0u);
 }
 
+// Refuses all dials between two nodes with TLS for 400 ms, while node `sender` (or none) sends
+// heartbeats. Returns how long after that the nodes are connected, and with how many connections.
+std::pair<int64_t, uint64_t> ReconnectAfterRefusals(NodeId sender) {
+  FakeCluster cluster;
+  cluster.network.SetDelay(FakeAddress(1), FakeAddress(2), 10 * kMs);
+  cluster.network.SetDelay(FakeAddress(2), FakeAddress(1), 10 * kMs);
+  std::vector<FakeNode*> nodes;
+  for (const NodeId id : {1, 2}) {
+    Options options = FakeOptions(id);
+    options.tls_certificate_file = options.tls_key_file = options.tls_ca_file = "unread";
+    nodes.push_back(cluster.Add(options));
+  }
+  EXPECT_TRUE(cluster.Connect(nodes[0], nodes[1]));
+  cluster.RunFor(1000);
+  for (const NodeId id : {1, 2}) cluster.network.RefuseDials(FakeAddress(id), true);
+  cluster.network.Cut(FakeAddress(1), FakeAddress(2));
+  for (int step = 0; step < 4; ++step) {
+    if (sender != 0) nodes[sender - 1]->Send(3 - sender, 0, TestMessage(MessageType::kHeartbeat));
+    cluster.RunFor(100);
+  }
+  for (const NodeId id : {1, 2}) cluster.network.RefuseDials(FakeAddress(id), false);
+  const int64_t back_ms = cluster.now_ms();
+  const uint64_t before = cluster.network.connections();
+  EXPECT_TRUE(cluster.RunUntil([&] { return nodes[0]->Describe(2).state == PeerState::kUp; }));
+  return {cluster.now_ms() - back_ms, cluster.network.connections() - before};
+}
+
+TEST(PeerGapCasesTest, AfterRefusalsOnlyTheNodeWithMessagesMakesAHandshakeAtOnce) {
+  for (const NodeId sender : {1, 2}) {
+    const auto [ms, connections] = ReconnectAfterRefusals(sender);
+    EXPECT_LE(ms, 100) << "one repetition and four round trips";
+    EXPECT_EQ(connections, 1u);
+  }
+  const int64_t unused_ms = ReconnectAfterRefusals(/*sender=*/0).first;
+  EXPECT_GE(unused_ms, 200);
+  EXPECT_LE(unused_ms, 350);
+}
+
 }  // namespace
 }  // namespace hawser
