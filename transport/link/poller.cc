@@ -125,7 +125,9 @@ void EpollPoller::Wake() {
 }
 
 void EpollPoller::SetTimer(int64_t deadline_ns) {
-  if (deadline_ns >= timer_ns_) return;
+  // Transport::Poll converts the same absl::Time to a slightly different deadline in each call.
+  constexpr int64_t kSlackNs = 5000;
+  if (deadline_ns >= timer_ns_ - kSlackNs) return;
   timer_ns_ = deadline_ns;
   itimerspec time{};
   // The value 0 would disarm the timer.

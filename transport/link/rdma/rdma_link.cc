@@ -369,10 +369,13 @@ void RdmaLink::Repost(ReceiveSlot* slot) {
 void RdmaLink::Arm() {
   // Completions of sends matter only if the user waits to write or the link is closing. Otherwise,
   // only requests that the peer has marked as solicited wake the thread.
-  const bool all = blocked_ || closed_;
+  const bool all = blocked_ || closed_ || refuses_solicited_;
   if (armed_ && (armed_for_all_ || !all)) return;
   if (RequestNotify(endpoint_.queue(), /*solicited_only=*/!all) != 0) {
-    return Fail("cannot request notifications of completions");
+    if (all) return Fail("cannot request notifications of completions");
+    // Some cards, such as Azure's MANA, have only the notification for all completions.
+    refuses_solicited_ = true;
+    return Arm();
   }
   armed_twice_ = armed_twice_ || armed_;
   armed_ = true;

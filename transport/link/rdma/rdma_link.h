@@ -242,7 +242,8 @@ class RdmaLink : public Link, public DescriptorEvents {
   unsigned unacknowledged_notifications_ = 0;
   bool armed_ = false;
   bool armed_for_all_ = false;
-  bool armed_twice_ = false;  // True if OnReady must read more than one notification.
+  bool refuses_solicited_ = false;  // True if the card can only be armed for all completions.
+  bool armed_twice_ = false;        // True if OnReady must read more than one notification.
 
   std::unique_ptr<FrameProtection> protection_;  // nullptr if frames are not protected.
 
