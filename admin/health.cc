@@ -169,6 +169,10 @@ std::vector<Problem> FindProblems(const StreamList& list, absl::Time now) {
                         absl::StrCat("the certificate of this node ",
                                      ExpiryText(list.node().certificate_expires_s(), now))});
   }
+  if (list.node().accepts_plain_text()) {
+    problems.push_back({Problem::About::kStream, list.node().node(),
+                        "this node accepts plain text; remove tls_optional when all have TLS"});
+  }
   std::vector<Delay> delays;
   for (const Stream& stream : list.streams()) {
     AddProblemsOf(stream, now, &problems);

@@ -27,6 +27,7 @@ struct Problem {
 // - a member that is no peer is not connected to the other members
 // - a stream was drained 10 minutes ago, and not resumed
 // - a follower, which can be this node, is behind for 10 s or more, or its disk is slow
+// - the node has TLS, and accepts plain text as well
 // - the path to a peer loses so many packets that messages are late
 // - this node leads, and its own disk is slow
 // - a stream uses gRPC because RDMA has failed

@@ -206,6 +206,7 @@ void FillNode(const TransportStatus& status, Node* node) {
   node->set_incarnation(status.incarnation);
   node->set_listen_address(status.listen_address);
   node->set_certificate_expires_s(status.certificate_expires_s);
+  node->set_accepts_plain_text(status.accepts_plain_text);
   node->set_compression_cpu_us(status.compression_cpu_us);
   FillMembers(status, node);
   FillCounts(

@@ -150,6 +150,15 @@ absl::Status ValidateTls(const Options& o) {
     return absl::InvalidArgumentError(
         "allow_insecure_network and tls_certificate_file are both set; remove one of them");
   }
+  if (!o.tls() && o.tls_optional) {
+    return absl::InvalidArgumentError(
+        "tls_optional is set, but tls_certificate_file is not; remove it, or set the TLS files");
+  }
+  for (const std::string& version : o.tls_versions) {
+    if (version != "1.2" && version != "1.3") {
+      return Invalid("tls_versions has \"", version, "\"; use 1.2, 1.3 or both");
+    }
+  }
   if (o.tls() && o.tuning.tls_renew_ms < 3 * uint64_t{o.tuning.hello_timeout_ms}) {
     return Invalid("tls_renew_ms is ", o.tuning.tls_renew_ms,
                    " ms; set it to at least three times ", "hello_timeout_ms (",

@@ -9,7 +9,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/strings/string_view.h"
 #include "base/log.h"
+#include "transport/connection.h"
 #include "transport/tuning.h"
 #include "transport/types.h"
 
@@ -37,7 +39,7 @@ enum class LinkPolicy : uint8_t {
 // How frames on RDMA links are protected. If two nodes differ, the stricter value applies. The
 // numbers are sent on the wire and must not change.
 enum class RdmaSecurity : uint8_t {
-  kUnset,        // With TLS, the same as kAead. Without TLS, the same as kTrustFabric.
+  kUnset,        // kAead with TLS or without a listener, and otherwise kTrustFabric.
   kTrustFabric,  // Frames are not protected. Nobody on the fabric may read or forge them.
   kMac,          // Each frame has a keyed MAC. Eavesdroppers can read the frames.
   kAead,         // Frames are encrypted and authenticated with AES-256-GCM.
@@ -71,7 +73,8 @@ struct Options {
   // Where to listen, as "host:port". With port 0, the kernel chooses a port, which
   // Transport::listen_address returns. Without TLS, the host must be a loopback address unless
   // allow_insecure_network is set. A node in several networks can have several addresses with the
-  // same port, separated by commas. The first one is its listen address.
+  // same port, separated by commas. The first one is its listen address. With "none", the node
+  // opens no port, and gets its connections from the application (docs/connections.md).
   std::string listen_address = "127.0.0.1:0";
   // The addresses at which peers can connect to this node, at most 8. If empty, this is the listen
   // address.
@@ -223,15 +226,32 @@ struct Options {
   // At least 16 MiB; 0 means the limit of the container, or else the memory of the machine.
   uint64_t memory_bytes_max = 0;
 
+  // With TLS, also accepts connections in plain text, and uses plain text with peers that have no
+  // TLS. Lets a cluster change between the two one node at a time (docs/security.md). While it is
+  // set, TLS keeps nobody out, and the status has a warning.
+  bool tls_optional = false;
+  // The allowed versions of TLS, "1.2" and "1.3". If empty, both are allowed.
+  std::vector<std::string> tls_versions;
+  // Limits the cipher suites to those with these IANA names, such as TLS_AES_256_GCM_SHA384. A
+  // version of TLS of which no suite is named keeps all of its suites. Never adds a suite.
+  std::vector<std::string> tls_cipher_suites;
+
   bool tls() const { return !tls_certificate_file.empty(); }
+  bool listens() const { return listen_address != kNoListener; }
   // Returns rdma_security, or the value that applies if it is not set.
   RdmaSecurity rdma_security_or_default() const {
     if (rdma_security != RdmaSecurity::kUnset) return rdma_security;
-    return tls() ? RdmaSecurity::kAead : RdmaSecurity::kTrustFabric;
+    return tls() || !listens() ? RdmaSecurity::kAead : RdmaSecurity::kTrustFabric;
   }
 
   // Returns memory_bytes_max, or the value that applies if it is 0, for which it reads files.
   uint64_t memory_bytes_max_or_default() const;
+
+  // Sets the option `name`, which can be a field of `tuning`, from text. Lists are separated by
+  // commas, tls_identities gets further items "NAME:NODE", and values of enums are written like
+  // "trust_fabric". Returns InvalidArgument if the value does not fit its type, or if there is no
+  // such option. loop_mode, log_sink and rdma_pool_bytes cannot be set in this way.
+  absl::Status Set(absl::string_view name, absl::string_view value);
 
   // Returns InvalidArgument if an option is invalid. The message names the option and its value,
   // and explains how to correct it.

@@ -12,6 +12,7 @@
 #include "codec/message_view.h"
 #include "transport/call.h"
 #include "transport/close_reason.h"
+#include "transport/connection.h"
 #include "transport/content.h"
 #include "transport/election.h"
 #include "transport/ledger.h"
@@ -126,6 +127,12 @@ class RaftHandler {
   // Reports that no evidence will come about the process `incarnation` of `node`. It lacks
   // Options::fast_election, or another process has taken its place while it led no group.
   virtual void OnUnwatched(NodeId node, uint64_t incarnation) {}
+
+  // Starts to connect to an address with kAppAddressPrefix, without blocking. The result goes to
+  // Transport::AddConnection or Transport::FailDial, on any thread. After a gap in the network,
+  // several dials to one address can be open; the first connection is used. Returns false if the
+  // application does not dial.
+  virtual bool OnDial(const DialRequest& request) { return false; }
 };
 
 }  // namespace hawser

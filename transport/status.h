@@ -319,6 +319,8 @@ struct TransportStatus {
   // it does so in any group. Both lists are empty if the application has set no members.
   std::vector<GroupMember> members;
   std::vector<VoterSet> voter_sets;
+  // True if the node has TLS, and accepts plain text as well (Options::tls_optional).
+  bool accepts_plain_text = false;
 };
 
 }  // namespace hawser

@@ -84,7 +84,7 @@ absl::Status CheckOptions(const Options& options) {
   const std::vector<std::string>& advertised = options.advertised_addresses;
   if (absl::Status status = CheckAddresses(options, advertised); !status.ok()) return status;
   for (const std::string& address : advertised) {
-    if (IsWildcard(ParseAddress(address)->host)) {
+    if (!IsAppAddress(address) && IsWildcard(ParseAddress(address)->host)) {
       return absl::InvalidArgumentError(absl::StrCat(
           "advertised_addresses contains ", address,
           ", to which no peer can connect; use an address ",
@@ -98,6 +98,11 @@ absl::Status CheckOptions(const Options& options) {
 void AddRdma(const Options& options, Links* links) {
   if (options.link_policy == LinkPolicy::kGrpc) {
     links->rdma_absent = "link_policy is grpc";
+    return;
+  }
+  // RDMA needs a port of its own, to which the application's rules for connections do not apply.
+  if (!options.listens() && options.rdma_listen_address.empty()) {
+    links->rdma_absent = "the application makes the connections; set rdma_listen_address";
     return;
   }
   const absl::StatusOr<Verbs*> verbs = LoadVerbs();
@@ -220,6 +225,10 @@ absl::StatusOr<std::unique_ptr<Transport>> Transport::Create(const Options& opti
   own.memory_bytes_max = own.memory_bytes_max_or_default();
   absl::StatusOr<Links> links = MakeLinks(own);
   if (!links.ok()) return links.status();
+  links->grpc->set_app_dial([handler](const DialRequest& dial) { return handler->OnDial(dial); });
+  if (own.tls_optional) {
+    Log(LogLevel::kWarning, "tls_optional is set, so connections in plain text are accepted");
+  }
   auto impl = std::make_unique<Impl>(WithSilenceFloor(own), handler, *std::move(links));
   if (impl->compressor != nullptr && !impl->compression_thread.Start()) {
     return absl::ResourceExhaustedError("cannot start a thread for the option compression");
@@ -266,6 +275,14 @@ absl::Status Transport::PinLink(NodeId node, LinkKind link) {
 }
 
 absl::Status Transport::MeasureLinks(NodeId node) { return impl_->node.MeasureLinks(node); }
+
+absl::Status Transport::AddConnection(const HandedConnection& connection) {
+  return impl_->links.grpc->handover()->AddConnection(connection);
+}
+
+void Transport::FailDial(uint64_t dial, absl::string_view reason, absl::string_view refused_by) {
+  impl_->links.grpc->handover()->FailDial(dial, reason, refused_by);
+}
 
 SendResult Transport::Send(NodeId node, GroupId group, const MessageView& message, Hold hold) {
   return impl_->node.Send(node, group, message, hold);
@@ -385,6 +402,7 @@ int Transport::WaitFd() {
 TransportStatus Transport::Describe() {
   TransportStatus status = impl_->node.Describe();
   status.certificate_expires_s = impl_->links.grpc->certificate_expires_s();
+  status.accepts_plain_text = impl_->options.tls_optional;
   return status;
 }
 

@@ -32,6 +32,7 @@
 #include "codec/message_view.h"
 #include "transport/batch.h"
 #include "transport/call.h"
+#include "transport/connection.h"
 #include "transport/content.h"
 #include "transport/election.h"
 #include "transport/lane.h"
@@ -94,8 +95,8 @@ class Transport {
 
   // --- Peers ---
 
-  // Makes `node` a peer and connects to it. The `addresses` ("host:port") are tried in turn. If
-  // there are none, only the peer can connect.
+  // Makes `node` a peer and connects to it. The `addresses` ("host:port", or see
+  // kAppAddressPrefix) are tried in turn. If there are none, only the peer can connect.
   // Errors: InvalidArgument (`node` is 0 or this node, or an address is malformed), AlreadyExists,
   // ResourceExhausted (there are peers_max peers), FailedPrecondition (the transport has stopped).
   absl::Status AddPeer(NodeId node, std::vector<std::string> addresses);
@@ -151,6 +152,23 @@ class Transport {
   // Errors: InvalidArgument (a node is 0, or appears twice), FailedPrecondition (the transport has
   // stopped).
   absl::Status SetMembers(GroupId group, std::vector<GroupMember> members);
+
+  // --- Connections of the application (docs/connections.md) ---
+
+  // Takes a connection that the application has accepted, or has made for RaftHandler::OnDial. The
+  // transport adds no TLS and believes the node id that the other end states, so the application
+  // decides who may connect. Takes ownership of the descriptors, also after an error, and closes a
+  // connection whose dial has ended. The dialing end sends first, and begins with the byte 'P'.
+  // Errors: InvalidArgument (`socket` is no stream socket), Unavailable (it is not connected),
+  // ResourceExhausted (1024 connections wait for the event loop), FailedPrecondition (the transport
+  // has stopped). An error also ends the dial.
+  absl::Status AddConnection(const HandedConnection& connection);
+
+  // Ends a dial of RaftHandler::OnDial without a connection. `reason` appears in the log and the
+  // status. If the TCP connection itself was refused, `refused_by` is the "IP:port" that has
+  // refused it. FastElection::kDirect counts that as evidence if this IP address is the dialed one,
+  // or the one at which the last dial has reached the peer.
+  void FailDial(uint64_t dial, absl::string_view reason, absl::string_view refused_by = {});
 
   // --- Messages ---
 

@@ -142,6 +142,27 @@ int hawser_remove_peer(hawser_node* handle, uint64_t peer) {
   return node.valid() && node->transport()->RemovePeer(peer).ok() ? 0 : -1;
 }
 
+int hawser_add_connection(hawser_node* handle, uint64_t dial, int fd, int network_fd,
+                          const char* remote_address, char* error, size_t error_bytes) {
+  const NodeUse node(handle);
+  if (!node.valid()) {
+    if (fd >= 0) close(fd);
+    if (network_fd >= 0 && network_fd != fd) close(network_fd);
+    return ReturnError(absl::NotFoundError(kNoNode), error, error_bytes);
+  }
+  const std::string remote(absl::NullSafeStringView(remote_address));
+  return ReturnError(node->transport()->AddConnection({dial, fd, network_fd, remote}), error,
+                     error_bytes);
+}
+
+void hawser_fail_dial(hawser_node* handle, uint64_t dial, const char* text,
+                      const char* refused_by) {
+  const NodeUse node(handle);
+  if (!node.valid()) return;
+  node->transport()->FailDial(dial, absl::NullSafeStringView(text),
+                              absl::NullSafeStringView(refused_by));
+}
+
 void hawser_set_removed(hawser_node* handle, const uint64_t* nodes, size_t count) {
   const NodeUse node(handle);
   if (!node.valid() || (nodes == nullptr && count > 0)) return;

@@ -74,6 +74,9 @@ enum {
                             * of the evidence `result`. See hawser_confirm_loss. */
   HAWSER_UNWATCHED = 19,   /* No evidence will come about the process `messages` of `node`. It
                             * lacks fast_election, or was replaced while it led no group. */
+  HAWSER_DIAL = 20,        /* The program should connect to `text`, an address that was set as
+                            * "app://text", within `group` milliseconds. `messages` is the id for
+                            * hawser_add_connection or hawser_fail_dial. `node` is 0. */
 };
 
 /* Added to the type of an entry whose data is not in the record. The hawser_entry is followed by
@@ -297,8 +300,9 @@ void hawser_destroy(hawser_node* node);
  * thread can call hawser_destroy while it is read. */
 const char* hawser_listen_address(hawser_node* node);
 
-/* Makes `peer` a peer, or changes its addresses: "host:port", separated by commas. If there are no
- * addresses (""), only the peer can connect. Returns 0, or -1 for an invalid address. */
+/* Makes `peer` a peer, or changes its addresses: "host:port" or "app://...", separated by commas.
+ * If there are no addresses (""), only the peer can connect. Returns 0, or -1 for an invalid
+ * address. */
 int hawser_set_peer(hawser_node* node, uint64_t peer, const char* addresses, char* error,
                     size_t error_bytes);
 
@@ -319,6 +323,24 @@ int hawser_set_peer_on_demand(hawser_node* node, uint64_t peer, const char* addr
 /* Closes the stream to `peer` and forgets the peer. It can be added again. Returns 0, or -1 if
  * there is no such peer. */
 int hawser_remove_peer(hawser_node* node, uint64_t peer);
+
+/* Hands the node a connected stream socket: one that the program has made for the HAWSER_DIAL
+ * `dial`, or has accepted (`dial` is 0). The node adds no TLS and believes the node id that the
+ * other end states, so the program decides who may connect (docs/connections.md).
+ *
+ * For its own TLS, the program passes one end of a socketpair, and copies the bytes of the other.
+ * `network_fd` is then a duplicate of the TCP socket, whose state shows gaps and queues in the
+ * network, and otherwise -1. `remote_address` is "IP:port"; if it is NULL, the node asks the TCP
+ * socket. The node closes both descriptors, also after an error. Returns 0, or -1 if `fd` is not a
+ * connected stream socket, if 1024 connections wait for the event loop, or if the node has
+ * stopped. */
+int hawser_add_connection(hawser_node* node, uint64_t dial, int fd, int network_fd,
+                          const char* remote_address, char* error, size_t error_bytes);
+
+/* Ends the HAWSER_DIAL `dial` without a connection. `text` has the reason. If the TCP connection
+ * itself was refused, `refused_by` is the "IP:port" that has refused it, which can be evidence for
+ * fast_election=direct. Otherwise it is NULL. */
+void hawser_fail_dial(hawser_node* node, uint64_t dial, const char* text, const char* refused_by);
 
 /* A node with a replica of a Raft group. */
 typedef struct hawser_member {

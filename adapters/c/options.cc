@@ -12,175 +12,42 @@
 namespace hawser {
 namespace {
 
-// Parse a value. Return false if it does not fit the type of the option.
-bool Parse(absl::string_view value, uint32_t* out) { return absl::SimpleAtoi(value, out); }
-bool Parse(absl::string_view value, uint64_t* out) { return absl::SimpleAtoi(value, out); }
-bool Parse(absl::string_view value, bool* out) { return absl::SimpleAtob(value, out); }
-bool Parse(absl::string_view value, std::string* out) {
-  *out = std::string(value);
-  return true;
-}
-bool Parse(absl::string_view value, std::vector<std::string>* out) {
-  *out = absl::StrSplit(value, ',', absl::SkipEmpty());
-  return true;
+std::vector<std::string> ListOf(absl::string_view value) {
+  return absl::StrSplit(value, ',', absl::SkipEmpty());
 }
 
-// Parses "NAME:NODE,...".
-bool Parse(absl::string_view value, std::vector<TlsIdentity>* out) {
-  for (const absl::string_view item : absl::StrSplit(value, ',', absl::SkipEmpty())) {
-    const size_t colon = item.rfind(':');
-    TlsIdentity identity;
-    if (colon == absl::string_view::npos ||
-        !absl::SimpleAtoi(item.substr(colon + 1), &identity.node)) {
-      return false;
-    }
-    identity.name = std::string(item.substr(0, colon));
-    out->push_back(identity);
+// Sets an option of the C interface, of the admin server or of the transport.
+absl::Status SetOption(absl::string_view name, absl::string_view value, NodeOptions* options) {
+  if (name == "endpoints") {
+    options->endpoints = ListOf(value);
+  } else if (name == "content_endpoints") {
+    options->takes_content = true;
+    options->content_endpoints = ListOf(value);
+  } else if (name == "log_records") {
+    if (absl::SimpleAtob(value, &options->log_records)) return absl::OkStatus();
+    return absl::InvalidArgumentError(
+        absl::StrCat("option log_records cannot have the value '", value, "'"));
+  } else if (name == "snapshot_directory") {
+    options->snapshot_directory = std::string(value);
+  } else if (name == "admin_address") {
+    options->has_admin = true;
+    options->admin.listen_address = std::string(value);
+  } else if (name == "admin_http_address") {
+    options->has_admin = true;
+    options->admin.http_address = std::string(value);
+  } else if (name == "change_token_file") {
+    options->admin.change_token_file = std::string(value);
+  } else if (name == "changers") {
+    options->admin.changers = ListOf(value);
+  } else if (name == "read_token_file") {
+    options->admin.read_token_file = std::string(value);
+  } else if (name == "readers") {
+    options->admin.readers = ListOf(value);
+  } else {
+    return options->transport.Set(name, value);
   }
-  return true;
+  return absl::OkStatus();
 }
-
-bool Parse(absl::string_view value, LinkPolicy* out) {
-  *out = value == "grpc"   ? LinkPolicy::kGrpc
-         : value == "rdma" ? LinkPolicy::kRdma
-                           : LinkPolicy::kAuto;
-  return value == "grpc" || value == "rdma" || value == "auto";
-}
-
-bool Parse(absl::string_view value, RdmaSecurity* out) {
-  *out = value == "mac"    ? RdmaSecurity::kMac
-         : value == "aead" ? RdmaSecurity::kAead
-                           : RdmaSecurity::kTrustFabric;
-  return value == "mac" || value == "aead" || value == "trust_fabric";
-}
-
-bool Parse(absl::string_view value, Compression* out) {
-  *out = value == "on"     ? Compression::kOn
-         : value == "auto" ? Compression::kAuto
-                           : Compression::kOff;
-  return value == "on" || value == "auto" || value == "off";
-}
-
-bool Parse(absl::string_view value, FastElection* out) {
-  *out = value == "on"       ? FastElection::kOn
-         : value == "direct" ? FastElection::kDirect
-                             : FastElection::kOff;
-  return value == "on" || value == "direct" || value == "off";
-}
-
-struct Setter {
-  const char* name;
-  bool (*set)(absl::string_view value, NodeOptions* options);
-};
-
-#define HAWSER_TUNING(name)                                                                      \
-  {                                                                                              \
-#name,                                                                                       \
-        [](absl::string_view v, NodeOptions * o) { return Parse(v, &o->transport.tuning.name); } \
-  }
-#define HAWSER_ADMIN(name)                                                               \
-  {                                                                                      \
-#name, [](absl::string_view v, NodeOptions * o) { return Parse(v, &o->admin.name); } \
-  }
-#define HAWSER_OPTION(name)                                                                  \
-  {                                                                                          \
-#name, [](absl::string_view v, NodeOptions * o) { return Parse(v, &o->transport.name); } \
-  }
-
-constexpr Setter kSetters[] = {
-    HAWSER_OPTION(node_id),
-    HAWSER_OPTION(cluster_id),
-    HAWSER_OPTION(listen_address),
-    HAWSER_OPTION(advertised_addresses),
-    HAWSER_OPTION(allow_insecure_network),
-    HAWSER_OPTION(tls_certificate_file),
-    HAWSER_OPTION(tls_key_file),
-    HAWSER_OPTION(tls_ca_file),
-    HAWSER_OPTION(tls_identities),
-    HAWSER_OPTION(link_policy),
-    HAWSER_OPTION(rdma_security),
-    HAWSER_OPTION(spin_us),
-    HAWSER_OPTION(checksums),
-    HAWSER_OPTION(record_directory),
-    HAWSER_OPTION(rdma_listen_address),
-    HAWSER_OPTION(rdma_slot_bytes),
-    HAWSER_OPTION(rdma_receive_slots),
-    HAWSER_OPTION(rdma_traffic_class),
-    HAWSER_OPTION(compression),
-    HAWSER_OPTION(merge_runs),
-    HAWSER_OPTION(message_bytes_max),
-    HAWSER_OPTION(message_entries_max),
-    HAWSER_OPTION(calls_max),
-    HAWSER_OPTION(peers_max),
-    HAWSER_OPTION(content_bytes_per_s_max),
-    HAWSER_OPTION(peer_content_bytes_per_s_max),
-    HAWSER_OPTION(append_queue_bytes_max),
-    HAWSER_OPTION(bulk_queue_bytes_max),
-    HAWSER_OPTION(receive_window_bytes),
-    HAWSER_OPTION(leased_bytes_max),
-    HAWSER_OPTION(peer_silent_ms),
-    HAWSER_OPTION(peer_idle_ms),
-    HAWSER_OPTION(queue_delay_us),
-    HAWSER_OPTION(fast_election),
-    HAWSER_OPTION(peer_suspect_ms),
-    HAWSER_OPTION(memory_bytes_max),
-    HAWSER_TUNING(grpc_frame_bytes_max),
-    HAWSER_TUNING(codec_groups_max),
-    HAWSER_TUNING(urgent_queue_messages_max),
-    HAWSER_TUNING(append_queue_messages_max),
-    HAWSER_TUNING(bulk_queue_messages_max),
-    HAWSER_TUNING(urgent_queue_bytes_max),
-    HAWSER_TUNING(ack_delay_ms),
-    HAWSER_TUNING(ack_frames_max),
-    HAWSER_TUNING(ack_bytes_max),
-    HAWSER_TUNING(no_link_append_ms),
-    HAWSER_TUNING(no_link_urgent_ms),
-    HAWSER_TUNING(hello_timeout_ms),
-    HAWSER_TUNING(hello_connections_max),
-    HAWSER_TUNING(redial_delay_ms_min),
-    HAWSER_TUNING(redial_delay_ms_max),
-    HAWSER_TUNING(provisional_peer_ms),
-    HAWSER_TUNING(switch_timeout_ms),
-    HAWSER_TUNING(tls_reload_ms),
-    HAWSER_TUNING(tls_renew_ms),
-    HAWSER_TUNING(rdma_spin_us_max),
-    HAWSER_TUNING(rdma_ack_timeout_exponent),
-    HAWSER_TUNING(rdma_retries),
-    HAWSER_TUNING(rdma_ticket_ms),
-    HAWSER_TUNING(rdma_retry_ms_min),
-    HAWSER_TUNING(rdma_retry_ms_max),
-    HAWSER_TUNING(rdma_stable_ms),
-    HAWSER_TUNING(rdma_flaps_max),
-    HAWSER_TUNING(rdma_flap_window_ms),
-    HAWSER_TUNING(rdma_quarantine_ms),
-    {"endpoints", [](absl::string_view v, NodeOptions* o) { return Parse(v, &o->endpoints); }},
-    {"content_endpoints",
-     [](absl::string_view v, NodeOptions* o) {
-       o->takes_content = true;
-       return Parse(v, &o->content_endpoints);
-     }},
-    {"log_records", [](absl::string_view v, NodeOptions* o) { return Parse(v, &o->log_records); }},
-    {"snapshot_directory",
-     [](absl::string_view v, NodeOptions* o) { return Parse(v, &o->snapshot_directory); }},
-    {"admin_address",
-     [](absl::string_view v, NodeOptions* o) {
-       o->has_admin = true;
-       return Parse(v, &o->admin.listen_address);
-     }},
-    {"admin_http_address",
-     [](absl::string_view v, NodeOptions* o) {
-       o->has_admin = true;
-       return Parse(v, &o->admin.http_address);
-     }},
-    HAWSER_ADMIN(change_token_file),
-    HAWSER_ADMIN(changers),
-    HAWSER_ADMIN(read_token_file),
-    HAWSER_ADMIN(readers),
-};
-
-#undef HAWSER_ADMIN
-#undef HAWSER_OPTION
-#undef HAWSER_TUNING
 
 // Gives an admin server the TLS files of its node if its addresses or permissions need TLS. Without
 // such files, plain text is allowed where the node allows it.
@@ -203,17 +70,8 @@ absl::Status ParseNodeOptions(absl::string_view text, NodeOptions* options) {
     std::pair<absl::string_view, absl::string_view> option =
         absl::StrSplit(line, absl::MaxSplits('=', 1));
     option = {absl::StripAsciiWhitespace(option.first), absl::StripAsciiWhitespace(option.second)};
-    const Setter* found = nullptr;
-    for (const Setter& setter : kSetters) {
-      if (setter.name == option.first) found = &setter;
-    }
-    if (found == nullptr) {
-      return absl::InvalidArgumentError(absl::StrCat("unknown option '", option.first, "'"));
-    }
-    if (!found->set(option.second, options)) {
-      return absl::InvalidArgumentError(
-          absl::StrCat("option ", option.first, " cannot have the value '", option.second, "'"));
-    }
+    absl::Status status = SetOption(option.first, option.second, options);
+    if (!status.ok()) return status;
   }
   SecureAdminServer(options->transport, &options->admin);
   return absl::OkStatus();

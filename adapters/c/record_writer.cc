@@ -294,6 +294,12 @@ void RecordWriter::OnUnwatched(NodeId node, uint64_t incarnation) {
   Add(EventRecord(HAWSER_UNWATCHED, node, 0, incarnation, false, ""));
 }
 
+bool RecordWriter::OnDial(const DialRequest& request) {
+  const auto timeout_ms = static_cast<uint64_t>(absl::ToInt64Milliseconds(request.timeout));
+  Add(EventRecord(HAWSER_DIAL, 0, timeout_ms, request.id, false, request.address));
+  return true;
+}
+
 bool RecordWriter::IsRemoved(NodeId node) {
   MutexLock lock(&mu_);
   return std::find(removed_.begin(), removed_.end(), node) != removed_.end();

@@ -104,6 +104,7 @@ class RecordWriter : public RaftHandler {
   void OnCampaign(GroupId group, uint64_t term) override;
   void OnLeaderLost(const LeaderLoss& loss) override;
   void OnUnwatched(NodeId node, uint64_t incarnation) override;
+  bool OnDial(const DialRequest& request) override;
 
  private:
   // Returns memory for the next record, or nullptr if there is none.

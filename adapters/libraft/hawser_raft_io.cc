@@ -53,6 +53,17 @@ int hawser_raft_io_init(struct raft_io* io, struct uv_loop_s* loop, const char* 
   return hawser::libraft::InitRaftIo(io, loop, directory, OptionsOf(*options));
 }
 
+int hawser_raft_io_set_option(struct raft_io* io, const char* name, const char* value) {
+  if (hawser::libraft::TransportOf(io) != nullptr) {
+    CopyText(absl::StrCat(StringOf(name), " must be set before raft_init"), io->errmsg);
+    return RAFT_INVALID;
+  }
+  const absl::Status status =
+      hawser::libraft::NetworkOf(io)->transport_options()->Set(StringOf(name), StringOf(value));
+  if (!status.ok()) CopyText(status.message(), io->errmsg);
+  return status.ok() ? 0 : RAFT_INVALID;
+}
+
 int hawser_raft_io_set_fast_election(struct raft_io* io, const char* fast_election,
                                      uint32_t peer_suspect_ms) {
   if (hawser::libraft::TransportOf(io) != nullptr) {
@@ -61,13 +72,7 @@ int hawser_raft_io_set_fast_election(struct raft_io* io, const char* fast_electi
   }
   hawser::Options* const options = hawser::libraft::NetworkOf(io)->transport_options();
   const std::string value = StringOf(fast_election);
-  if (value == "off") {
-    options->fast_election = hawser::FastElection::kOff;
-  } else if (value == "on") {
-    options->fast_election = hawser::FastElection::kOn;
-  } else if (value == "direct") {
-    options->fast_election = hawser::FastElection::kDirect;
-  } else {
+  if (!options->Set("fast_election", value).ok()) {
     CopyText(absl::StrCat("fast_election is \"", value, "\"; use off, on or direct"), io->errmsg);
     return RAFT_INVALID;
   }

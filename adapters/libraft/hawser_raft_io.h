@@ -83,6 +83,11 @@ void hawser_raft_io_options_init(struct hawser_raft_io_options* options);
 int hawser_raft_io_init(struct raft_io* io, struct uv_loop_s* loop, const char* directory,
                         const struct hawser_raft_io_options* options);
 
+/* Sets an option of transport/options.h by its name, such as "rdma_listen_address" or "spin_us",
+ * from the text that hawser_create would take. Call it before raft_init, which checks whether the
+ * options work together. Returns 0, or RAFT_INVALID with a description in io->errmsg. */
+int hawser_raft_io_set_option(struct raft_io* io, const char* name, const char* value);
+
 /* Sets the options fast_election ("off", "on" or "direct") and peer_suspect_ms (0: the default),
  * with which a leader that has gone is replaced early; see docs/elections.md. Call it before
  * raft_init. Unless the value is "off", raft_start fails without raft_set_pre_vote. Returns 0, or

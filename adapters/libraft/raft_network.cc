@@ -109,14 +109,14 @@ RaftNetwork::RaftNetwork(raft_io* io, const RaftIoOptions& options)
       snapshot_installer_(io, &members_),
       leader_watch_(io, options.group) {
   options_.transport.loop_mode = LoopMode::kPoll;
-  // Limits the entries to half of a message, which leaves room for its other fields.
-  options_.append_bytes_max =
-      std::min(options_.append_bytes_max, options_.transport.message_bytes_max / 2);
 }
 
 RaftNetwork::~RaftNetwork() = default;
 
 absl::Status RaftNetwork::Open(raft_id id, const char* address) {
+  // Limits the entries to half of a message, which leaves room for its other fields.
+  options_.append_bytes_max =
+      std::min(options_.append_bytes_max, options_.transport.message_bytes_max / 2);
   options_.transport.node_id = id;
   if (options_.transport.listen_address.empty()) options_.transport.listen_address = address;
   auto transport = Transport::Create(options_.transport, this);

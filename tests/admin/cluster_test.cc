@@ -240,6 +240,13 @@ TEST_F(ClusterTest, CertificateThatExpiresFirstIsNamed) {
             "it: less than a week is left, which counts as a problem.");
 }
 
+TEST_F(ClusterTest, NodeThatAcceptsPlainTextHasAProblem) {
+  list_.mutable_node()->set_accepts_plain_text(true);
+  const auto problems = ProblemsOf(list_, absl::FromUnixSeconds(kNowS));
+  ASSERT_EQ(problems.size(), 1u);
+  EXPECT_EQ(problems[0], "this node accepts plain text; remove tls_optional when all have TLS");
+}
+
 TEST_F(ClusterTest, LostNodeHasNoStatusOfItsApplication) {
   reports_[2].mutable_application()->set_text("leader, term 4");
   EXPECT_EQ(Judge().members(1).report().application().text(), "leader, term 4");

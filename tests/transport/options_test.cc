@@ -275,5 +275,32 @@ TEST(OptionsTest, RdmaFramesAreEncryptedByDefaultIfTlsIsUsed) {
   EXPECT_EQ(options.rdma_security_or_default(), RdmaSecurity::kMac);
 }
 
+TEST(OptionsTest, RdmaFramesAreEncryptedByDefaultWithoutAListener) {
+  Options options = Valid();
+  options.listen_address = kNoListener;
+  EXPECT_EQ(options.rdma_security_or_default(), RdmaSecurity::kAead);
+}
+
+TEST(OptionsTest, OptionalTlsWithoutFilesAndUnknownVersionsAreRejected) {
+  Options options = Valid();
+  options.tls_optional = true;
+  EXPECT_TRUE(absl::StrContains(options.Validate().message(), "tls_optional is set"));
+  options = ValidTls();
+  options.tls_versions = {"1.3", "1.1"};
+  EXPECT_TRUE(absl::StrContains(options.Validate().message(), "tls_versions has \"1.1\""));
+}
+
+TEST(OptionsTest, SetChangesAnOptionOnlyIfTheValueIsValid) {
+  Options options;
+  EXPECT_EQ(options.Set("rdma_security", "aead"), absl::OkStatus());
+  EXPECT_EQ(options.Set("ack_delay_ms", "7"), absl::OkStatus());
+  EXPECT_EQ(options.Set("rdma_security", "none"),
+            absl::InvalidArgumentError("option rdma_security cannot have the value 'none'"));
+  EXPECT_FALSE(options.Set("ack_delay_ms", "-1").ok());
+  EXPECT_EQ(options.Set("color", ""), absl::InvalidArgumentError("unknown option 'color'"));
+  EXPECT_EQ(options.rdma_security, RdmaSecurity::kAead);
+  EXPECT_EQ(options.tuning.ack_delay_ms, 7u);
+}
+
 }  // namespace
 }  // namespace hawser

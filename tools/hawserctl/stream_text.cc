@@ -12,6 +12,7 @@
 #include "admin/members.h"
 #include "base/units_text.h"
 #include "transport/close_reason.h"
+#include "transport/connection.h"
 
 namespace hawser::ctl {
 namespace {
@@ -206,7 +207,10 @@ std::string StateName(const admin::Stream& stream) {
 std::string StreamsText(const admin::StreamList& list, size_t columns) {
   std::string text =
       absl::StrCat("node ", admin::NameOf(list.node()), " of ", list.node().cluster_id(),
-                   ", listening on ", list.node().listen_address(), "\n");
+                   list.node().listen_address() == kNoListener
+                       ? ", on the connections of its application"
+                       : absl::StrCat(", listening on ", list.node().listen_address()),
+                   "\n");
   if (list.node().certificate_expires_s() != 0) {
     absl::StrAppend(&text, "certificate ",
                     admin::ExpiryText(list.node().certificate_expires_s(), absl::Now()), "\n");

@@ -16,6 +16,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "transport/connection.h"
 
 namespace hawser {
 namespace {
@@ -103,6 +104,10 @@ absl::StatusOr<Address> ParseAddress(absl::string_view text) {
     return BadAddress(text, "the host is not a valid IPv4 address");
   }
   return address;
+}
+
+bool IsAppAddress(absl::string_view address) {
+  return absl::StartsWith(address, kAppAddressPrefix);
 }
 
 bool IsLoopback(const Address& address) {

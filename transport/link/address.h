@@ -28,6 +28,9 @@ struct Address {
 // InvalidArgument if `text` has another form, or if the host can be neither a name nor an address.
 absl::StatusOr<Address> ParseAddress(absl::string_view text);
 
+// Returns true if the application dials `address`: it begins with kAppAddressPrefix.
+bool IsAppAddress(absl::string_view address);
+
 // Returns true for 127.0.0.0/8, ::1 and the name "localhost". Returns false for wildcards (0.0.0.0,
 // ::) and for all other names, because the addresses of a name can change.
 bool IsLoopback(const Address& address);
@@ -45,6 +48,7 @@ struct SocketAddress {
   // interface, for which this function asks the kernel.
   std::string ToString() const;
 
+  bool is_ip() const { return storage.ss_family == AF_INET || storage.ss_family == AF_INET6; }
   const sockaddr* get() const { return reinterpret_cast<const sockaddr*>(&storage); }
   void set_port(uint16_t port);
 };

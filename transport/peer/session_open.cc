@@ -50,7 +50,9 @@ void Session::SendHello() {
   hello.to_node_id = node_;
   hello.incarnation = shared_->incarnation;
   hello.grpc_addresses = options.advertised_addresses;
-  if (hello.grpc_addresses.empty()) hello.grpc_addresses.push_back(shared_->grpc->listen_address());
+  if (hello.grpc_addresses.empty() && options.listens()) {
+    hello.grpc_addresses.push_back(shared_->grpc->listen_address());
+  }
   if (shared_->rdma != nullptr) hello.rdma_addresses = shared_->rdma->addresses();
   role.rdma_addresses = hello.rdma_addresses;
   hello.frame_bytes_max = frames_.own_frame_bytes_max();

@@ -342,6 +342,19 @@ TEST_F(FastElectionOptionTest, ShortSilenceIsRefused) {
   EXPECT_THAT(raft_errmsg(&server_), HasSubstr("peer_suspect_ms"));
 }
 
+TEST_F(FastElectionOptionTest, OptionsThatAreSetByNameAreCheckedAndUsed) {
+  EXPECT_EQ(hawser_raft_io_set_option(&io_, "spin", "1"), RAFT_INVALID);
+  EXPECT_THAT(io_.errmsg, HasSubstr("unknown option 'spin'"));
+  EXPECT_EQ(hawser_raft_io_set_option(&io_, "spin_us", nullptr), RAFT_INVALID);
+  EXPECT_EQ(hawser_raft_io_set_option(&io_, nullptr, "1"), RAFT_INVALID);
+  ASSERT_EQ(hawser_raft_io_set_option(&io_, "fast_election", "on"), 0);
+  ASSERT_EQ(Init(), 0);
+  EXPECT_EQ(hawser_raft_io_set_option(&io_, "spin_us", "1"), RAFT_INVALID);
+  EXPECT_THAT(io_.errmsg, HasSubstr("spin_us must be set before raft_init"));
+  EXPECT_EQ(raft_start(&server_), RAFT_INVALID);
+  EXPECT_THAT(raft_errmsg(&server_), HasSubstr("raft_set_pre_vote"));
+}
+
 TEST_F(FastElectionOptionTest, UnknownValueAndLateCallAreRefused) {
   EXPECT_EQ(hawser_raft_io_set_fast_election(&io_, "yes", 0), RAFT_INVALID);
   EXPECT_THAT(io_.errmsg, HasSubstr("off, on or direct"));

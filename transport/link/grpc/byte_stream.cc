@@ -43,17 +43,22 @@ void ClearTlsErrors() {
 
 }  // namespace
 
-ByteStream::~ByteStream() { close(socket_); }
+ByteStream::~ByteStream() {
+  if (socket_ >= 0) close(socket_);
+  if (network_ >= 0) close(network_);
+}
 
 void ByteStream::set_unsent_bytes_max(size_t bytes) {
   const int value = static_cast<int>(bytes);
-  setsockopt(socket_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &value, sizeof(value));
+  setsockopt(tcp_socket(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &value, sizeof(value));
+  // Bytes that wait for the application's copy are unsent as well.
+  if (network_ >= 0) setsockopt(socket_, SOL_SOCKET, SO_SNDBUF, &value, sizeof(value));
 }
 
 PathProperties ByteStream::path() const {
   tcp_info info{};
   socklen_t bytes = sizeof(info);
-  if (getsockopt(socket_, IPPROTO_TCP, TCP_INFO, &info, &bytes) != 0) return {};
+  if (getsockopt(tcp_socket(), IPPROTO_TCP, TCP_INFO, &info, &bytes) != 0) return {};
   PathProperties path;
   path.mtu = info.tcpi_pmtu;
   path.retransmissions = info.tcpi_total_retrans;
@@ -158,6 +163,7 @@ class TlsStream::Bio {
     }
     if (count == 0) self->eof_ = true;
     if (count > 0) {
+      if (self->received_total_ == 0) self->peer_is_plain_ = !BeginsTls(out[0]);
       self->received_ += static_cast<size_t>(count);
       self->received_total_ += static_cast<uint64_t>(count);
     }

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "transport/link/grpc/stream_buffers.h"
@@ -25,6 +26,9 @@ enum class IoResult : uint8_t {
   kFailed,   // The connection has failed; error() returns the reason.
 };
 
+// Returns true if a connection whose first byte is `byte` uses TLS: it has a handshake or an alert.
+inline bool BeginsTls(char byte) { return byte == 0x16 || byte == 0x15; }
+
 // Reads and writes the bytes of one connection in plain text. TlsStream adds TLS.
 //
 // Owns the socket, which must be non-blocking and watched edge-triggered. After Read has returned
@@ -33,13 +37,15 @@ enum class IoResult : uint8_t {
 // Each open GrpcConnection owns one instance. Loop thread only.
 class ByteStream {
  public:
-  // Takes ownership of `socket`.
-  explicit ByteStream(int socket) : socket_(socket) {}
+  // Takes ownership of both sockets. `network` is HandedConnection::network_socket.
+  explicit ByteStream(int socket, int network = -1) : socket_(socket), network_(network) {}
   virtual ~ByteStream();
   ByteStream(const ByteStream&) = delete;
   ByteStream& operator=(const ByteStream&) = delete;
 
   int socket() const { return socket_; }
+  // Transfers the ownership of the socket to the caller. The stream must not be used again.
+  int ReleaseSocket() { return std::exchange(socket_, -1); }
   // Sets how many unsent bytes the kernel accepts. Urgent messages cannot overtake these bytes.
   void set_unsent_bytes_max(size_t bytes);
   // Asks the kernel about the path of the connection.
@@ -65,6 +71,8 @@ class ByteStream {
   const std::string& error() const { return error_; }
   // Returns true if the error is about certificates, not about the network.
   bool unauthenticated() const { return unauthenticated_; }
+  // Returns true if the handshake has failed because the peer does not use TLS.
+  bool peer_is_plain() const { return peer_is_plain_; }
 
  protected:
   IoResult Fail(std::string error) {
@@ -75,10 +83,14 @@ class ByteStream {
   // error() and returns kFailed.
   IoResult FailedCall(const char* call);
 
-  const int socket_;
+  int socket_;
   bool unauthenticated_ = false;
+  bool peer_is_plain_ = false;
 
  private:
+  int tcp_socket() const { return network_ >= 0 ? network_ : socket_; }
+
+  const int network_;
   std::string error_;
 };
 

@@ -361,9 +361,14 @@ std::string Connector::Obstacle() const {
              : absl::StrCat("cannot connect to ", attempts_.back()->text(), ": no response");
 }
 
-int Connector::TakeSocket() {
+ConnectedSocket Connector::Take() {
   HAWSER_CHECK(connected_ >= 0);
-  return std::exchange(connected_, -1);
+  ConnectedSocket connected;
+  connected.socket = OwnedSocket(std::exchange(connected_, -1));
+  socklen_t bytes = sizeof(connected.remote.storage);
+  getpeername(connected.socket.get(), reinterpret_cast<sockaddr*>(&connected.remote.storage),
+              &bytes);
+  return connected;
 }
 
 }  // namespace hawser

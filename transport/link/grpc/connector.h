@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "transport/link/address.h"
+#include "transport/link/grpc/socket_dialer.h"
 #include "transport/link/poller.h"
 
 namespace hawser {
@@ -79,42 +80,34 @@ class Resolver {
 // when the previous one has failed or has taken too long. The first attempt that succeeds
 // determines the connection.
 //
-// Each connection that is being dialed has one instance. Loop thread only.
-class Connector {
+// Threads: see SocketDialer.
+class Connector final : public SocketDialer {
  public:
   // `poller` and `resolver` must outlive the Connector. The attempts are spread so that all of them
   // fit into `timeout_ns`. `changed` is called when an attempt has ended; the caller should then
   // call Advance.
   Connector(Poller* poller, Resolver* resolver, Address target, int64_t timeout_ns,
             std::function<void()> changed);
-  ~Connector();
+  ~Connector() override;
   Connector(const Connector&) = delete;
   Connector& operator=(const Connector&) = delete;
 
-  enum class State : uint8_t { kConnecting, kConnected, kFailed };
-
   // Processes the results of attempts and lookups, and starts the attempts that are due. Must be
   // called when `changed` was called, a lookup has ended, or next_deadline_ns() has passed.
-  State Advance(int64_t now_ns);
-  int64_t next_deadline_ns() const { return next_attempt_ns_; }
+  State Advance(int64_t now_ns) override;
+  int64_t next_deadline_ns() const override { return next_attempt_ns_; }
 
   // Implements Link::RepeatDial: starts a further attempt for each address that has not responded.
   // If the name server has not responded, tries the address of the last connection.
-  bool Repeat(int64_t now_ns, int64_t patience_ns);
+  bool Repeat(int64_t now_ns, int64_t patience_ns) override;
 
-  // Returns the connected socket and transfers its ownership to the caller. REQUIRES: Advance has
-  // returned kConnected.
-  int TakeSocket();
-  // Returns why the last attempt or lookup failed.
-  const std::string& error() const { return error_; }
+  ConnectedSocket Take() override;
+  const std::string& error() const override { return error_; }
   // Returns true if the addresses of the host are known, and each has refused the connection.
   // Returns false if the name has moved, because the peer may still run at its earlier address.
-  bool AllRefused() const;
-  // Returns what has not happened yet, for an error text. REQUIRES: Advance has returned
-  // kConnecting.
-  std::string Obstacle() const;
-  // Returns the host name to which this node connects, or an empty string if it is an IP address.
-  std::string host_name() const { return is_name_ ? target_.host : std::string(); }
+  bool AllRefused() const override;
+  std::string Obstacle() const override;
+  std::string host_name() const override { return is_name_ ? target_.host : std::string(); }
 
  private:
   class Attempt;

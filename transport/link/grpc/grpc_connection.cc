@@ -64,6 +64,7 @@ int GrpcConnection::OnReady(uint32_t events) {
   if (state_ != State::kOpen || failed_) return 0;
   if ((events & EPOLLOUT) != 0 && blocked_ && write_error_.empty()) {
     blocked_ = false;
+    if (is_local_) Watch(/*writes=*/false);
     Write();
     for (size_t i = 0; i < links_.size(); ++i) links_[i]->OnUnblocked();
   }
@@ -227,6 +228,7 @@ void GrpcConnection::Write() {
   const IoResult result = stream_->Write(&out_);
   if (result == IoResult::kFailed) return OnWriteFailed();
   blocked_ = result == IoResult::kBlocked;
+  if (blocked_ && is_local_) Watch(/*writes=*/true);
   // Writing the last frame of a stream produces an event.
   if (http2_->has_events()) owner_->AddWork(this);
 }

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "transport/link/grpc/app_dialer.h"
 #include "transport/link/grpc/byte_stream.h"
 #include "transport/link/grpc/connector.h"
 #include "transport/link/grpc/grpc_link.h"
@@ -28,6 +29,7 @@ inline constexpr char kGrpcMethod[] = "/hawser.transport.v1.Transport/Stream";
 struct GrpcShared {
   Poller* poller;
   Resolver* resolver;
+  AppDials* app_dials;
   SendMemory* send_memory;
   ReceiveMemory* read_memory;
   const Options* options;
@@ -67,13 +69,12 @@ class GrpcConnection final : public DescriptorEvents, private GrpcStreamOwner {
   enum class State : uint8_t { kOpening, kOpen, kClosed };
 
   // Dials `address` and reports the events of the link to `events`. `tls` is nullptr for plain
-  // text.
-  GrpcConnection(const GrpcShared& shared, GrpcConnectionOwner* owner, const Address& address,
+  // text, and must be so if the application dials the address.
+  GrpcConnection(const GrpcShared& shared, GrpcConnectionOwner* owner, const std::string& address,
                  LinkEvents* events, std::shared_ptr<const CertificateBundle> tls);
-  // Takes ownership of `socket`, an accepted connection from `remote`.
-  GrpcConnection(const GrpcShared& shared, GrpcConnectionOwner* owner, int socket,
-                 const SocketAddress& remote, std::shared_ptr<const CertificateBundle> tls,
-                 int64_t now_ns);
+  // Takes an accepted connection.
+  GrpcConnection(const GrpcShared& shared, GrpcConnectionOwner* owner, ConnectedSocket connected,
+                 std::shared_ptr<const CertificateBundle> tls, int64_t now_ns);
   ~GrpcConnection() override;
 
   // Returns the link of a connection that this node dialed.
@@ -81,7 +82,7 @@ class GrpcConnection final : public DescriptorEvents, private GrpcStreamOwner {
 
   // Returns true if a new attempt to connect to `address` can continue the handshake of this
   // connection, whose own attempt has ended.
-  bool CanResume(const Address& address, const CertificateBundle* tls) const;
+  bool CanResume(const std::string& address, const CertificateBundle* tls) const;
   // Continues the handshake for a new link, and reports its events to `events`.
   Link* Resume(LinkEvents* events);
 
@@ -135,9 +136,16 @@ class GrpcConnection final : public DescriptorEvents, private GrpcStreamOwner {
   // Does the next step that is possible without waiting.
   void AdvanceOpening(int64_t now_ns);
   void Connect(int64_t now_ns);
-  // Takes ownership of `socket`. `host_name` is the name under which this node knows the server;
-  // empty if there is none.
-  void MakeStream(int socket, const std::string& host_name);
+  std::unique_ptr<SocketDialer> MakeDialer();
+  // `host_name` is the name under which this node knows the server; empty if there is none.
+  void MakeStream(ConnectedSocket connected, const std::string& host_name);
+  // Watches the socket, also for room to write if `writes` is true.
+  void Watch(bool writes);
+  // For Options::tls_optional: continues an accepted connection in plain text if its first byte is
+  // not one of TLS. Returns false if that byte has not arrived.
+  bool ChooseByFirstByte();
+  // For Options::tls_optional: connects again, in plain text.
+  void DialInPlainText();
   // Continues the TLS handshake. Returns true if it is complete, and always in plain text.
   bool ShakeHands();
   // Returns the identity that the peer's certificate proves. In plain text, returns an identity
@@ -189,14 +197,20 @@ class GrpcConnection final : public DescriptorEvents, private GrpcStreamOwner {
   const GrpcShared shared_;
   GrpcConnectionOwner* const owner_;
   const bool accepted_;
-  const std::shared_ptr<const CertificateBundle> tls_;
-  const Address target_;  // The address that this node has dialed.
+  std::shared_ptr<const CertificateBundle> tls_;  // nullptr for plain text.
+  // The address that this node has dialed. One that the application dials is a host without port.
+  const Address target_;
   const std::string remote_address_;
   State state_ = State::kOpening;
 
-  std::unique_ptr<Connector> connector_;  // Only until a socket is connected.
+  std::unique_ptr<SocketDialer> connector_;  // Only until a socket is connected.
   std::unique_ptr<ByteStream> stream_;
   SocketAddress remote_;  // Empty until a socket is connected.
+  bool handed_ = false;   // True if the application has made the connection.
+  // A Unix domain socket has an event for writing whenever the other end reads, so that event is
+  // watched only while the socket is full.
+  bool is_local_ = false;
+  bool awaits_first_byte_ = false;  // See ChooseByFirstByte.
   OutputQueue out_;
   std::unique_ptr<Http2Session> http2_;
   std::vector<std::unique_ptr<GrpcLink>> links_;

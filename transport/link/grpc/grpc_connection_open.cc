@@ -3,7 +3,9 @@
 #include <linux/tcp.h>
 #include <netinet/in.h>
 #include <sys/epoll.h>
+#include <sys/socket.h>
 
+#include <cerrno>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -24,39 +26,58 @@ constexpr char kNoHandshake[] =
 // How many unsent bytes the kernel may hold until the speed of the path is known.
 constexpr size_t kUnsentBytesMax = 128 * 1024;
 
+// CheckAddress was called for `address` when the peer was added.
+Address TargetOf(const std::string& address) {
+  return ParseAddress(address).value_or(Address{address, 0});
+}
+
+// Returns `address` as the log and the status show it.
+std::string TextOf(const std::string& address) {
+  return IsAppAddress(address) ? address : TargetOf(address).ToString();
+}
+
 }  // namespace
 
 GrpcConnection::GrpcConnection(const GrpcShared& shared, GrpcConnectionOwner* owner,
-                               const Address& address, LinkEvents* events,
+                               const std::string& address, LinkEvents* events,
                                std::shared_ptr<const CertificateBundle> tls)
     : shared_(shared),
       owner_(owner),
       accepted_(false),
       tls_(std::move(tls)),
-      target_(address),
-      remote_address_(address.ToString()),
-      connector_(std::make_unique<Connector>(shared.poller, shared.resolver, address, AttemptNs(),
-                                             [this] { owner_->AddWork(this); })),
+      target_(TargetOf(address)),
+      remote_address_(TextOf(address)),
+      connector_(MakeDialer()),
       out_(shared.send_memory),
       attempt_end_ns_(shared.poller->NowNs() + AttemptNs()) {
   AddLink(events);
   owner_->AddWork(this);
 }
 
-GrpcConnection::GrpcConnection(const GrpcShared& shared, GrpcConnectionOwner* owner, int socket,
-                               const SocketAddress& remote,
+GrpcConnection::GrpcConnection(const GrpcShared& shared, GrpcConnectionOwner* owner,
+                               ConnectedSocket connected,
                                std::shared_ptr<const CertificateBundle> tls, int64_t now_ns)
     : shared_(shared),
       owner_(owner),
       accepted_(true),
       tls_(std::move(tls)),
-      remote_address_(remote.ToString()),
-      remote_(remote),
+      remote_address_(connected.remote.is_ip() ? connected.remote.ToString() : "the application"),
+      awaits_first_byte_(tls_ != nullptr && shared.options->tls_optional),
       out_(shared.send_memory),
       unused_since_ns_(now_ns) {
-  MakeStream(socket, /*host_name=*/"");
+  MakeStream(std::move(connected), /*host_name=*/"");
   // In a TLS handshake, the client sends the first bytes, whose arrival is an event of the socket.
   if (tls_ == nullptr) owner_->AddWork(this);
+}
+
+std::unique_ptr<SocketDialer> GrpcConnection::MakeDialer() {
+  const auto changed = [this] { owner_->AddWork(this); };
+  if (IsAppAddress(remote_address_)) {
+    return std::make_unique<AppDialer>(shared_.app_dials, remote_address_,
+                                       shared_.resolver->AcceptedAt(target_), AttemptNs(), changed);
+  }
+  return std::make_unique<Connector>(shared_.poller, shared_.resolver, target_, AttemptNs(),
+                                     changed);
 }
 
 // The user of the link gives up after hello_timeout_ms as well. The attempt ends a little earlier,
@@ -82,6 +103,7 @@ void GrpcConnection::OnHandshakeReady() {
 void GrpcConnection::AdvanceOpening(int64_t now_ns) {
   if (!accepted_ && !in_use()) return;
   step_due_ = false;
+  if (awaits_first_byte_ && !ChooseByFirstByte()) return;
   const bool was_connecting = connecting();
   if (was_connecting) Connect(now_ns);
   if (failed_) return;
@@ -96,37 +118,71 @@ void GrpcConnection::AdvanceOpening(int64_t now_ns) {
 }
 
 void GrpcConnection::Connect(int64_t now_ns) {
-  const Connector::State state = connector_->Advance(now_ns);
-  if (state == Connector::State::kConnecting) return;
-  if (state == Connector::State::kFailed) return Fail(CloseReason::kLinkError, connector_->error());
-  const int socket = connector_->TakeSocket();
-  const std::string host_name = connector_->host_name();
+  const SocketDialer::State state = connector_->Advance(now_ns);
+  if (state == SocketDialer::State::kConnecting) return;
+  if (state == SocketDialer::State::kFailed) {
+    return Fail(CloseReason::kLinkError, connector_->error());
+  }
+  MakeStream(connector_->Take(), connector_->host_name());
   connector_.reset();
-  socklen_t bytes = sizeof(remote_.storage);
-  const bool connected =
-      getpeername(socket, reinterpret_cast<sockaddr*>(&remote_.storage), &bytes) == 0;
-  MakeStream(socket, host_name);
-  if (!connected) Fail(CloseReason::kLinkError, "the peer reset the connection");
+  if (!handed_ && !remote_.is_ip()) Fail(CloseReason::kLinkError, "the peer reset the connection");
 }
 
-void GrpcConnection::MakeStream(int socket, const std::string& host_name) {
+void GrpcConnection::MakeStream(ConnectedSocket connected, const std::string& host_name) {
+  remote_ = connected.remote;
+  handed_ = connected.handed;
+  is_local_ = connected.is_local;
+  const int socket = connected.socket.Release();
+  const int network = connected.network.Release();
   const int one = 1;
-  setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
+  setsockopt(network >= 0 ? network : socket, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
   if (tls_ == nullptr) {
-    stream_ = std::make_unique<ByteStream>(socket);
+    stream_ = std::make_unique<ByteStream>(socket, network);
   } else {
     auto stream = std::make_unique<TlsStream>(socket, tls_->facts.tls.get(), accepted_);
     if (!host_name.empty()) stream->SetServerName(host_name);
     stream_ = std::move(stream);
   }
   stream_->set_unsent_bytes_max(kUnsentBytesMax);
-  const absl::Status status =
-      shared_.poller->Watch(socket, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, this);
+  Watch(/*writes=*/!is_local_);
+}
+
+void GrpcConnection::Watch(bool writes) {
+  if (is_local_) shared_.poller->Forget(stream_->socket(), this);
+  const uint32_t events = EPOLLIN | EPOLLRDHUP | EPOLLET | (writes ? uint32_t{EPOLLOUT} : 0);
+  const absl::Status status = shared_.poller->Watch(stream_->socket(), events, this);
   if (!status.ok()) Fail(CloseReason::kLinkError, status.message());
+}
+
+bool GrpcConnection::ChooseByFirstByte() {
+  char first = 0;
+  const ssize_t count = recv(stream_->socket(), &first, 1, MSG_PEEK);
+  if (count < 0 && (errno == EAGAIN || errno == EINTR)) return false;
+  awaits_first_byte_ = false;
+  // The handshake reports the end of the connection.
+  if (count <= 0 || BeginsTls(first)) return true;
+  tls_ = nullptr;
+  stream_ = std::make_unique<ByteStream>(stream_->ReleaseSocket());
+  return true;
+}
+
+void GrpcConnection::DialInPlainText() {
+  shared_.poller->Forget(stream_->socket(), this);
+  stream_.reset();
+  tls_ = nullptr;
+  remote_ = SocketAddress();
+  peer_ended_ = false;
+  handshake_since_ns_ = 0;
+  connector_ = MakeDialer();
+  owner_->AddWork(this);
 }
 
 bool GrpcConnection::ShakeHands() {
   const IoResult result = stream_->Handshake();
+  if (!accepted_ && stream_->peer_is_plain() && shared_.options->tls_optional) {
+    DialInPlainText();
+    return false;
+  }
   if (result == IoResult::kClosed || result == IoResult::kFailed) {
     // A server may refuse a certificate without reporting the reason.
     Fail(stream_->unauthenticated() ? CloseReason::kUnauthenticated : CloseReason::kLinkError,
@@ -139,9 +195,8 @@ bool GrpcConnection::ShakeHands() {
 absl::StatusOr<LinkIdentity> GrpcConnection::Identify() const {
   LinkIdentity identity;
   if (tls_ == nullptr) {
-    if (shared_.options->allow_insecure_network || IsLoopback({HostOf(remote_.get()), 0})) {
-      return identity;
-    }
+    const bool allowed = shared_.options->allow_insecure_network || shared_.options->tls_optional;
+    if (handed_ || allowed || IsLoopback({HostOf(remote_.get()), 0})) return identity;
     return absl::UnauthenticatedError(
         absl::StrCat("plain text is not allowed with ", remote_.ToString(),
                      ", which is not loopback; use TLS, or set allow_insecure_network if the "
@@ -172,7 +227,8 @@ void GrpcConnection::Open(int64_t now_ns) {
   const absl::StatusOr<LinkIdentity> identity = Identify();
   if (!identity.ok()) return Fail(CloseReason::kUnauthenticated, identity.status().message());
   GrpcLink* const link = links_.front().get();
-  link->stream = http2_->Call(remote_address_, kGrpcMethod, tls_ != nullptr, link->source());
+  link->stream = http2_->Call(handed_ ? "hawser" : remote_address_, kGrpcMethod, tls_ != nullptr,
+                              link->source());
   link->Up(*identity, stream_.get());
   // Frames that the user sends in OnLinkUp leave together with the request.
   link->events()->OnLinkUp();
@@ -186,7 +242,7 @@ bool GrpcConnection::RepeatDial(int64_t patience_ns) {
 }
 
 void GrpcConnection::ConfirmAddress() {
-  shared_.resolver->OnAccepted(target_, HostOf(remote_.get()));
+  shared_.resolver->OnAccepted(target_, remote_.is_ip() ? HostOf(remote_.get()) : "unknown");
 }
 
 void GrpcConnection::EndAttempt(int64_t now_ns) {
@@ -212,9 +268,9 @@ void GrpcConnection::OnAttemptAbandoned() {
   if (keep) kept_until_ns_ = now_ns + kKeptTimeouts * HelloTimeoutNs();
 }
 
-bool GrpcConnection::CanResume(const Address& address, const CertificateBundle* tls) const {
+bool GrpcConnection::CanResume(const std::string& address, const CertificateBundle* tls) const {
   return state_ == State::kOpening && kept_until_ns_ != 0 && !failed_ && !peer_ended_ &&
-         tls_.get() == tls && address.ToString() == remote_address_;
+         tls_.get() == tls && TextOf(address) == remote_address_;
 }
 
 Link* GrpcConnection::Resume(LinkEvents* events) {

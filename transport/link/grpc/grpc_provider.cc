@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "base/log.h"
+#include "transport/wire/clean_text.h"
 
 namespace hawser {
 namespace {
@@ -38,6 +39,18 @@ absl::StatusOr<Address> ParseAllowed(const Options& options, const std::string& 
         "allow_insecure_network if the network is trusted"));
   }
   return address;
+}
+
+absl::Status CheckAppAddress(const std::string& address) {
+  constexpr size_t kBytesMax = 255;
+  const bool is_text = CleanText(address, kBytesMax) == address;
+  if (is_text && address != kAppAddressPrefix && address.find(',') == std::string::npos) {
+    return absl::OkStatus();
+  }
+  return absl::InvalidArgumentError(
+      absl::StrCat("address \"", CleanText(address), "\": after ", kAppAddressPrefix,
+                   ", use text without commas and control characters, and at most ", kBytesMax,
+                   " bytes in all"));
 }
 
 // Returns the addresses in listen_address, at least one.
@@ -176,6 +189,8 @@ absl::StatusOr<std::unique_ptr<GrpcProvider>> GrpcProvider::Create(const Options
 }
 
 absl::Status GrpcProvider::Listen() {
+  listen_address_ = kNoListener;
+  if (!options_.listens()) return absl::OkStatus();
   const absl::StatusOr<std::vector<Address>> addresses = ParseListenAddresses(options_);
   if (!addresses.ok()) return addresses.status();
   const Address& first = addresses->front();
@@ -204,12 +219,15 @@ absl::Status GrpcProvider::Listen() {
 }
 
 GrpcProvider::GrpcProvider(const Options& options, Poller* poller)
-    : options_(options), poller_(poller), resolver_([this] {
-        resolved_.store(true);
-        poller_->Wake();
-      }) {}
+    : options_(options), poller_(poller), resolver_([this] { Notify(); }) {}
+
+void GrpcProvider::Notify() {
+  notified_.store(true);
+  poller_->Wake();
+}
 
 absl::Status GrpcProvider::CheckAddress(const Options& options, const std::string& address) {
+  if (IsAppAddress(address)) return CheckAppAddress(address);
   absl::StatusOr<Address> parsed = ParseAllowed(options, address);
   if (parsed.ok() && parsed->port == 0) {
     return absl::InvalidArgumentError(
@@ -230,24 +248,25 @@ int64_t GrpcProvider::certificate_expires_s() const {
 
 void GrpcProvider::Start(LinkAcceptor* acceptor) {
   acceptor_ = acceptor;
-  listener_->Start(
-      [this](int socket, const SocketAddress& remote) { OnConnection(socket, remote); });
+  if (listener_ != nullptr) {
+    listener_->Start([this](int socket, const SocketAddress& remote) {
+      OnConnection({OwnedSocket(socket), OwnedSocket(), remote});
+    });
+  }
   if (certificates_ == nullptr) return;
   certificates_->Watch([this] {
     renewed_.store(true);
-    poller_->Wake();
+    Notify();
   });
 }
 
 Link* GrpcProvider::Dial(const std::string& address, LinkEvents* events) {
-  // CheckAddress was called for the address when the peer was added.
-  const absl::StatusOr<Address> parsed = ParseAddress(address);
-  const Address target = parsed.ok() ? *parsed : Address{address, 0};
   for (const auto& connection : connections_) {
-    if (connection->CanResume(target, tls_.get())) return connection->Resume(events);
+    if (connection->CanResume(address, tls_.get())) return connection->Resume(events);
   }
   GrpcConnectionOwner* const owner = this;
-  connections_.push_back(std::make_unique<GrpcConnection>(shared(), owner, target, events, tls_));
+  connections_.push_back(std::make_unique<GrpcConnection>(shared(), owner, address, events,
+                                                          IsAppAddress(address) ? nullptr : tls_));
   return connections_.back()->dialed_link();
 }
 
@@ -263,12 +282,12 @@ void GrpcProvider::MakeRoom() {
              absl::StrCat("too many connections without a call: ", count));
 }
 
-void GrpcProvider::OnConnection(int socket, const SocketAddress& remote) {
+void GrpcProvider::OnConnection(ConnectedSocket connected) {
   MakeRoom();
   GrpcConnectionOwner* const owner = this;
-  const int64_t now_ns = poller_->NowNs();
-  connections_.push_back(
-      std::make_unique<GrpcConnection>(shared(), owner, socket, remote, tls_, now_ns));
+  std::shared_ptr<const CertificateBundle> tls = connected.handed ? nullptr : tls_;
+  connections_.push_back(std::make_unique<GrpcConnection>(shared(), owner, std::move(connected),
+                                                          std::move(tls), poller_->NowNs()));
   next_deadline_ns_ = 0;
 }
 
@@ -300,19 +319,31 @@ int64_t GrpcProvider::NextDeadlineNs() const {
                               : std::min(next_deadline_ns_, listener_->next_deadline_ns());
 }
 
-int GrpcProvider::PollOnce(int64_t now_ns) {
-  if (resolved_.load(std::memory_order_relaxed) && resolved_.exchange(false)) {
-    for (const auto& connection : connections_) {
-      if (connection->connecting()) AddWork(connection.get());
+void GrpcProvider::TakeNews(int64_t now_ns) {
+  notified_.store(false);
+  // A lookup may have ended.
+  for (const auto& connection : connections_) {
+    if (connection->connecting()) AddWork(connection.get());
+  }
+  if (renewed_.exchange(false)) Renew(now_ns);
+  for (Handed& handed : handover_.Take()) {
+    if (handed.dial == 0) {
+      OnConnection(std::move(handed.connection));
+    } else {
+      app_dials_.OnResult(std::move(handed));
     }
   }
-  if (renewed_.load(std::memory_order_relaxed) && renewed_.exchange(false)) Renew(now_ns);
+}
+
+int GrpcProvider::PollOnce(int64_t now_ns) {
+  if (notified_.load(std::memory_order_relaxed)) TakeNews(now_ns);
   if (now_ns >= NextDeadlineNs()) Tick(now_ns);
   if (!has_work_) return 0;
   acceptor_->BeforeEvents();
   // Makes the next call check the timeouts of the connections and destroy those that have ended.
   next_deadline_ns_ = 0;
-  return DoWork(now_ns) + DoHandshake(now_ns);
+  const int handled = DoWork(now_ns) + DoHandshake(now_ns);
+  return handled + app_dials_.Ask(app_dial_);
 }
 
 int GrpcProvider::DoWork(int64_t now_ns) {
@@ -336,7 +367,7 @@ int GrpcProvider::DoHandshake(int64_t now_ns) {
 }
 
 void GrpcProvider::Tick(int64_t now_ns) {
-  listener_->Tick(now_ns);
+  if (listener_ != nullptr) listener_->Tick(now_ns);
   next_deadline_ns_ = kNever;
   for (size_t i = 0; i < connections_.size(); ++i) {
     const int64_t deadline_ns = connections_[i]->Tick(now_ns);
@@ -364,6 +395,7 @@ void GrpcProvider::Shutdown() {
   // when the certificate expires.
   if (certificates_ != nullptr) certificates_->StopWatching();
   for (const auto& connection : connections_) handshakes_.Remove(connection.get());
+  handover_.Close();
   has_work_ = false;
   connections_.clear();
   listener_.reset();

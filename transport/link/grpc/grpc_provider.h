@@ -17,8 +17,10 @@
 #include "absl/status/statusor.h"
 #include "base/erase_if.h"
 #include "transport/link/address.h"
+#include "transport/link/grpc/app_dialer.h"
 #include "transport/link/grpc/connector.h"
 #include "transport/link/grpc/grpc_connection.h"
+#include "transport/link/grpc/handover.h"
 #include "transport/link/grpc/stream_buffers.h"
 #include "transport/link/link.h"
 #include "transport/link/poller.h"
@@ -189,13 +191,18 @@ class GrpcProvider final : public LinkProvider, private GrpcConnectionOwner {
   // Returns InvalidArgument if Dial could not connect to `address`.
   static absl::Status CheckAddress(const Options& options, const std::string& address);
 
+  // Takes the connections of the application. Any thread.
+  Handover* handover() { return &handover_; }
+  // Sets the function that implements RaftHandler::OnDial. REQUIRES: Start was not called.
+  void set_app_dial(std::function<bool(const DialRequest&)> dial) { app_dial_ = std::move(dial); }
+
   // LinkProvider.
   const std::string& listen_address() const override { return listen_address_; }
   void Start(LinkAcceptor* acceptor) override;
   Link* Dial(const std::string& address, LinkEvents* events) override;
   void Shutdown() override;
   int PollOnce(int64_t now_ns) override;
-  bool HasWork() const override { return has_work_; }
+  bool HasWork() const override { return has_work_ || notified_.load(); }
   int64_t NextDeadlineNs() const override;
   bool Lingers() const override {
     return std::any_of(connections_.begin(), connections_.end(),
@@ -211,9 +218,15 @@ class GrpcProvider final : public LinkProvider, private GrpcConnectionOwner {
   void AddHandshake(GrpcConnection* connection) override;
   void OnRefused(CloseReason reason, absl::string_view remote, absl::string_view text) override;
 
-  // Takes ownership of `socket`, an accepted connection from `remote`.
-  void OnConnection(int socket, const SocketAddress& remote);
-  GrpcShared shared() { return {poller_, &resolver_, &send_memory_, &read_memory_, &options_}; }
+  // Takes an accepted connection.
+  void OnConnection(ConnectedSocket connected);
+  GrpcShared shared() {
+    return {poller_, &resolver_, &app_dials_, &send_memory_, &read_memory_, &options_};
+  }
+  // Makes PollOnce call TakeNews. Any thread.
+  void Notify();
+  // Handles what other threads have done: lookups, certificates and handed connections.
+  void TakeNews(int64_t now_ns);
   // Creates the listener for options_.listen_address.
   absl::Status Listen();
   void MakeRoom();
@@ -233,12 +246,14 @@ class GrpcProvider final : public LinkProvider, private GrpcConnectionOwner {
   std::string listen_address_;
   SendMemory send_memory_;
   ReceiveMemory read_memory_;
-  // Set by other threads when a lookup has ended.
-  std::atomic<bool> resolved_{false};
+  std::atomic<bool> notified_{false};  // Set by Notify.
   // Set by the thread that reads the certificates when they have changed.
   std::atomic<bool> renewed_{false};
   Resolver resolver_;
-  std::unique_ptr<Listener> listener_;
+  Handover handover_{[this] { Notify(); }};
+  AppDials app_dials_;
+  std::function<bool(const DialRequest&)> app_dial_;
+  std::unique_ptr<Listener> listener_;  // nullptr if the node opens no port.
   LinkAcceptor* acceptor_ = nullptr;
 
   std::vector<std::unique_ptr<GrpcConnection>> connections_;

@@ -68,7 +68,7 @@ void RdmaListeners::Close() {
 
 absl::Status RdmaListeners::CheckOptions(const Options& options) {
   if (absl::Status status = ParsePermitted(options).status(); !status.ok()) return status;
-  if (!options.tls() && !options.allow_insecure_network) {
+  if (!options.tls() && !options.allow_insecure_network && options.listens()) {
     return absl::UnavailableError(
         "traffic would be sent in plain text; use TLS, or set allow_insecure_network");
   }

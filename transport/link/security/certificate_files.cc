@@ -113,7 +113,7 @@ absl::StatusOr<std::shared_ptr<CertificateBundle>> CertificateFiles::Read() cons
     absl::Status status = ReadFile(file.option, file.path, file.bytes);
     if (!status.ok()) return status;
   }
-  auto facts = CheckCertificates(bundle->set);
+  auto facts = CheckCertificates(bundle->set, {options_.tls_versions, options_.tls_cipher_suites});
   if (!facts.ok()) return facts.status();
   bundle->facts = *std::move(facts);
   const auto node = NodeOf(options_, bundle->facts.names);

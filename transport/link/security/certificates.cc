@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
@@ -130,6 +131,53 @@ Owned<SSL_CTX> MakeContext() {
   return owned;
 }
 
+bool IsTls13Suite(absl::string_view name) { return !absl::StrContains(name, "_WITH_"); }
+
+// Returns the suites of `context` for TLS 1.3 or 1.2 that `limits` allows, as a list for OpenSSL.
+std::string AllowedSuites(SSL_CTX* context, const TlsLimits& limits, bool tls13) {
+  if (!limits.versions.empty() && !absl::c_linear_search(limits.versions, tls13 ? "1.3" : "1.2")) {
+    return "";
+  }
+  const auto is_of_version = [tls13](absl::string_view name) {
+    return IsTls13Suite(name) == tls13;
+  };
+  const bool limited = absl::c_any_of(limits.cipher_suites, is_of_version);
+  const STACK_OF(SSL_CIPHER)* const suites = SSL_CTX_get_ciphers(context);
+  std::string list;
+  for (int i = 0; i < sk_SSL_CIPHER_num(suites); ++i) {
+    const SSL_CIPHER* const suite = sk_SSL_CIPHER_value(suites, i);
+    const char* const name = SSL_CIPHER_standard_name(suite);
+    if (is_of_version(name) && (!limited || absl::c_linear_search(limits.cipher_suites, name))) {
+      absl::StrAppend(&list, list.empty() ? "" : ":", SSL_CIPHER_get_name(suite));
+    }
+  }
+  return list;
+}
+
+// Removes the versions and cipher suites from `context` that `limits` does not allow.
+absl::Status Restrict(const TlsLimits& limits, SSL_CTX* context) {
+  if (limits.versions.empty() && limits.cipher_suites.empty()) return absl::OkStatus();
+  for (const std::string& name : limits.cipher_suites) {
+    // OpenSSL does not know all weak suites, which are never used anyway.
+    const bool weak = absl::StrContains(name, "_RC4_") || absl::StrContains(name, "_3DES_");
+    if (!weak && absl::string_view(OPENSSL_cipher_name(name.c_str())) == "(NONE)") {
+      return Bad("tls_cipher_suites",
+                 absl::StrCat("\"", name, "\" is not the IANA name of a suite"));
+    }
+  }
+  const std::string tls12 = AllowedSuites(context, limits, /*tls13=*/false);
+  const std::string tls13 = AllowedSuites(context, limits, /*tls13=*/true);
+  if (tls12.empty() && tls13.empty()) {
+    return Bad("tls_cipher_suites",
+               "no suite is left for tls_versions; name one with ECDHE and AES-GCM or ChaCha20");
+  }
+  HAWSER_CHECK(tls12.empty() ? SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) == 1
+                             : SSL_CTX_set_cipher_list(context, tls12.c_str()) == 1);
+  HAWSER_CHECK(tls13.empty() ? SSL_CTX_set_max_proto_version(context, TLS1_2_VERSION) == 1
+                             : SSL_CTX_set_ciphersuites(context, tls13.c_str()) == 1);
+  return absl::OkStatus();
+}
+
 // Makes `context` prove its identity with `chain` and `key`. Returns false if TLS refuses them.
 bool Use(const std::vector<Owned<X509>>& chain, EVP_PKEY* key, SSL_CTX* context) {
   bool usable = SSL_CTX_use_certificate(context, chain[0].get()) == 1 &&
@@ -218,7 +266,8 @@ absl::Time NotAfter(const X509* certificate) {
   return absl::FromTM(end, absl::UTCTimeZone());
 }
 
-absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set) {
+absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set,
+                                                   const TlsLimits& limits) {
   ERR_clear_error();
   const std::vector<Owned<X509>> chain = ReadCertificates(set.certificate);
   if (chain.empty()) return NotACertificate("tls_certificate_file", set.certificate);
@@ -236,6 +285,7 @@ absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set) {
   }
   if (absl::Status status = CheckKey(chain, key.get()); !status.ok()) return status;
   Owned<SSL_CTX> tls = MakeContext();
+  if (absl::Status status = Restrict(limits, tls.get()); !status.ok()) return status;
   if (!Use(chain, key.get(), tls.get())) {
     const char* const reason = ERR_reason_error_string(ERR_peek_last_error());
     ERR_clear_error();
@@ -254,6 +304,9 @@ absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set) {
     if (!status.ok()) return status;
   }
   if (!ConnectsToItself(tls.get())) {
+    if (!limits.cipher_suites.empty()) {
+      return Bad("tls_cipher_suites", "none of the suites works with the key in tls_key_file");
+    }
     return Bad("tls_certificate_file",
                "a TLS handshake with these files fails; keys of the types P-256, P-384, Ed25519 "
                "and RSA are known to work");

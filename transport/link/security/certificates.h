@@ -5,6 +5,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
@@ -23,6 +24,12 @@ struct CertificateSet {
   std::string ca;           // One or more certificates of CAs, which can be intermediate CAs.
 };
 
+// See Options::tls_versions and Options::tls_cipher_suites.
+struct TlsLimits {
+  std::vector<std::string> versions;
+  std::vector<std::string> cipher_suites;
+};
+
 struct CertificateFacts {
   CertificateNames names;
   absl::Time not_after;
@@ -35,8 +42,10 @@ struct CertificateFacts {
 
 // Returns what is known about the certificate. Returns InvalidArgument, with the name of
 // the option, unless all of `set` can be parsed, the key matches the certificate, TLS accepts its
-// strength, and the CA verifies the certificate, now, for both clients and servers.
-absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set);
+// strength, and the CA verifies the certificate, now, for both clients and servers. `limits`
+// must leave a cipher suite.
+absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set,
+                                                   const TlsLimits& limits = {});
 
 // Returns the URIs and DNS names among the subject alternative names of an OpenSSL certificate.
 CertificateNames NamesOf(const x509_st* certificate);

@@ -103,14 +103,7 @@ class ConnectorTest : public ::testing::Test {
     });
   }
 
-  std::string ConnectedTo() {
-    const int socket = connector_->TakeSocket();
-    SocketAddress remote;
-    socklen_t bytes = sizeof(remote.storage);
-    getpeername(socket, reinterpret_cast<sockaddr*>(&remote.storage), &bytes);
-    close(socket);
-    return HostOf(remote.get());
-  }
+  std::string ConnectedTo() { return HostOf(connector_->Take().remote.get()); }
 
   const std::unique_ptr<EpollPoller> poller_ = *EpollPoller::Create();
   Resolver resolver_{[this] { poller_->Wake(); }};

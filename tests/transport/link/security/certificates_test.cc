@@ -226,7 +226,7 @@ class TlsSettingsTest : public CertificatesTest {
   }
 
   static constexpr int kBufferBytes = 64 * 1024;
-  const std::shared_ptr<SSL_CTX> node_ = CheckCertificates(good_)->tls;
+  std::shared_ptr<SSL_CTX> node_ = CheckCertificates(good_)->tls;
   const std::shared_ptr<SSL_CTX> lenient_{SSL_CTX_new(TLS_method()), &SSL_CTX_free};
   std::unique_ptr<SSL, decltype(&SSL_free)> client_{nullptr, &SSL_free};
   std::unique_ptr<SSL, decltype(&SSL_free)> server_{nullptr, &SSL_free};
@@ -239,6 +239,38 @@ TEST_F(TlsSettingsTest, OldVersionsAndCiphersAreRefused) {
   EXPECT_FALSE(Connect(TLS1_2_VERSION, "ECDHE-ECDSA-AES128-SHA"));
   EXPECT_FALSE(Connect(TLS1_1_VERSION));
   EXPECT_EQ(ERR_GET_REASON(ERR_peek_error()), SSL_R_UNSUPPORTED_PROTOCOL);
+}
+
+TEST_F(TlsSettingsTest, VersionsCanBeLimited) {
+  node_ = CheckCertificates(good_, {{"1.3"}, {}})->tls;
+  EXPECT_TRUE(Connect(TLS1_3_VERSION));
+  EXPECT_FALSE(Connect(TLS1_2_VERSION));
+  node_ = CheckCertificates(good_, {{"1.2"}, {}})->tls;
+  EXPECT_FALSE(Connect(TLS1_3_VERSION));
+  EXPECT_TRUE(Connect(TLS1_2_VERSION));
+}
+
+TEST_F(TlsSettingsTest, CipherSuitesAreLimitedForTheirVersionAndNeverAdded) {
+  node_ =
+      CheckCertificates(
+          good_,
+          {{}, {"TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA"}})
+          ->tls;
+  EXPECT_TRUE(Connect(TLS1_2_VERSION, "ECDHE-ECDSA-AES256-GCM-SHA384"));
+  EXPECT_FALSE(Connect(TLS1_2_VERSION, "ECDHE-ECDSA-CHACHA20-POLY1305"));
+  EXPECT_FALSE(Connect(TLS1_2_VERSION, "ECDHE-ECDSA-AES128-SHA"));
+  EXPECT_TRUE(Connect(TLS1_3_VERSION));
+  node_ = CheckCertificates(good_, {{}, {"TLS_CHACHA20_POLY1305_SHA256"}})->tls;
+  ASSERT_TRUE(Connect(TLS1_3_VERSION));
+  EXPECT_STREQ(SSL_get_cipher_name(client_.get()), "TLS_CHACHA20_POLY1305_SHA256");
+}
+
+TEST_F(TlsSettingsTest, LimitsThatLeaveNoCipherSuiteAreRefused) {
+  for (const char* const suite : {"AES256", "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA",
+                                  "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"}) {
+    const absl::Status status = CheckCertificates(good_, {{"1.2"}, {suite}}).status();
+    EXPECT_EQ(status.message().find("tls_cipher_suites: "), 0u) << status;
+  }
 }
 
 TEST_F(TlsSettingsTest, ClientGetsNoSessionThatItCouldResume) {

@@ -1,0 +1,107 @@
+#include "transport/link/grpc/handover.h"
+
+#include <fcntl.h>
+#include <sys/socket.h>
+
+#include <cerrno>
+#include <cstring>
+
+#include "absl/strings/str_cat.h"
+#include "transport/wire/clean_text.h"
+
+namespace hawser {
+namespace {
+
+constexpr size_t kHandedMax = 1024;
+
+// Returns the address in `text`, or an empty one unless that is "IP:port".
+SocketAddress ToIpAddress(absl::string_view text) {
+  const absl::StatusOr<Address> parsed = ParseAddress(text);
+  SocketAddress address;
+  const bool valid = parsed.ok() && ToSocketAddress(parsed->host, parsed->port, &address);
+  return valid ? address : SocketAddress();
+}
+
+// Stores the address of the other end in `*remote`. Returns an error unless `socket`, whose field
+// in HandedConnection is `name`, is a connected stream socket.
+absl::Status CheckSocket(absl::string_view name, int socket, SocketAddress* remote) {
+  int type = 0;
+  socklen_t bytes = sizeof(type);
+  if (getsockopt(socket, SOL_SOCKET, SO_TYPE, &type, &bytes) != 0 || type != SOCK_STREAM) {
+    return absl::InvalidArgumentError(absl::StrCat(name, " ", socket, " is not a stream socket"));
+  }
+  bytes = sizeof(remote->storage);
+  if (getpeername(socket, reinterpret_cast<sockaddr*>(&remote->storage), &bytes) != 0) {
+    return absl::UnavailableError(absl::StrCat(name, " ", socket, ": ", std::strerror(errno)));
+  }
+  fcntl(socket, F_SETFD, FD_CLOEXEC);
+  return absl::OkStatus();
+}
+
+// Checks the sockets of `connected`, and fills in its other fields.
+absl::Status Prepare(absl::string_view remote_address, ConnectedSocket* connected) {
+  const int socket = connected->socket.get();
+  SocketAddress remote;
+  absl::Status status = CheckSocket("the socket", socket, &remote);
+  connected->is_local = remote.storage.ss_family == AF_UNIX;
+  if (status.ok() && connected->network.valid()) {
+    status = CheckSocket("the network socket", connected->network.get(), &remote);
+  }
+  if (!status.ok()) return status;
+  fcntl(socket, F_SETFL, fcntl(socket, F_GETFL) | O_NONBLOCK);
+  connected->handed = true;
+  connected->remote = ToIpAddress(remote_address);
+  if (!connected->remote.is_ip() && remote.is_ip()) connected->remote = remote;
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::Status Handover::AddConnection(const HandedConnection& connection) {
+  Handed handed;
+  handed.dial = connection.dial;
+  handed.connection.socket = OwnedSocket(connection.socket);
+  if (connection.network_socket != connection.socket) {
+    handed.connection.network = OwnedSocket(connection.network_socket);
+  }
+  absl::Status status = Prepare(connection.remote_address, &handed.connection);
+  if (status.ok()) return Add(std::move(handed));
+  FailDial(connection.dial, status.message(), /*refused_by=*/"");
+  return status;
+}
+
+void Handover::FailDial(uint64_t dial, absl::string_view reason, absl::string_view refused_by) {
+  if (dial == 0) return;
+  Handed handed;
+  handed.dial = dial;
+  handed.error = CleanText(reason);
+  const SocketAddress refusing = ToIpAddress(refused_by);
+  if (refusing.is_ip()) handed.refusing_ip = HostOf(refusing.get());
+  // A dial whose result is dropped ends with its timeout.
+  Add(std::move(handed)).IgnoreError();
+}
+
+absl::Status Handover::Add(Handed handed) {
+  MutexLock lock(&mu_);
+  if (closed_) return absl::FailedPreconditionError("the transport has stopped");
+  if (waiting_.size() >= kHandedMax) {
+    return absl::ResourceExhaustedError(
+        absl::StrCat(kHandedMax, " connections wait for the event loop"));
+  }
+  waiting_.push_back(std::move(handed));
+  notify_();
+  return absl::OkStatus();
+}
+
+std::vector<Handed> Handover::Take() {
+  MutexLock lock(&mu_);
+  return std::exchange(waiting_, {});
+}
+
+void Handover::Close() {
+  MutexLock lock(&mu_);
+  closed_ = true;
+  waiting_.clear();
+}
+
+}  // namespace hawser
