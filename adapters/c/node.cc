@@ -150,8 +150,8 @@ void CNode::RunUntilRecord(int timeout_ms) {
     // The shared library of the C interface does not share its idle blocks with the transport.
     ReleaseIdleBlocks(kIdleBlockNs);
     writer_.AddWhatWaited();
-    const bool woken = woken_.exchange(false);
-    if (!woken && absl::Now() < deadline) continue;
+    const bool woken = woken_.load() && woken_.exchange(false);
+    if (!woken && timeout_ms != 0 && absl::Now() < deadline) continue;
     // An edge-triggered event loop gets no event for work that is left here.
     if (writer_.has_records() || !HasMoreWork(descriptor_)) return;
     if (woken || ++late_turns == kLateTurnsMax) return transport_->Wake();
@@ -178,7 +178,7 @@ int64_t CNode::Receive(char* buffer, size_t bytes, int timeout_ms) {
     if (result == 0 && stopped_) result = HAWSER_END;
     loop_mu_.Unlock();
   }
-  receiving_ = false;
+  receiving_.store(false, std::memory_order_release);
   return result;
 }
 
@@ -191,7 +191,7 @@ int64_t CNode::Borrow(const void** records, int timeout_ms) {
     result = Lend(records);
     loop_mu_.Unlock();
   }
-  receiving_ = false;
+  receiving_.store(false, std::memory_order_release);
   return result;
 }
 
@@ -204,14 +204,14 @@ int64_t CNode::Turn(const void** records, int* more) {
     const bool due = !stopping_ && transport_->PollOnce();
     writer_.LendTo(nullptr);
     ReleaseIdleBlocks(kIdleBlockNs);
-    woken_ = false;
+    if (woken_.load()) woken_ = false;
     writer_.AddWhatWaited();
     result = Lend(records);
     // After the last records, HAWSER_END follows without an event.
     *more = due || (stopping_ && result > 0) || HeldBytes(lent_) > lent_bytes_max_ ? 1 : 0;
     loop_mu_.Unlock();
   }
-  receiving_ = false;
+  receiving_.store(false, std::memory_order_release);
   return result;
 }
 

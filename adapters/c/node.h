@@ -91,7 +91,8 @@ class CNode {
   // Makes the descriptor readable if there are records that no call has returned yet.
   void WakeForRecords() ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
 
-  // Send the parts of a record, and return HAWSER_ACCEPTED or the reason of a refusal.
+  // Send a record other than a HAWSER_MESSAGE, or its parts. Return HAWSER_ACCEPTED or the reason
+  // of a refusal.
   uint16_t SendRecord(absl::string_view record, RecordReader* reader);
   uint16_t SendCall(CallView* call);
   uint16_t SendResponse(const CallView& response);

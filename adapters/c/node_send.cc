@@ -106,6 +106,13 @@ struct HeldMessage {
   RecordBuffer record;  // A copy without the tag.
 };
 
+// Sends a HAWSER_MESSAGE. Returns the result of the record.
+uint16_t SendMessage(absl::string_view record, RecordReader* reader, Transport* transport) {
+  if (!reader->Read(record)) return HAWSER_MALFORMED;
+  const auto header = Load<hawser_record>(record.data());
+  return static_cast<uint16_t>(transport->Send(header.node, header.group, reader->message()));
+}
+
 // Sends a HAWSER_HELD_MESSAGE, whose release `writer` reports. Returns the result of the record.
 uint16_t SendHeld(absl::string_view record, RecordReader* reader, RecordWriter* writer,
                   Transport* transport) {
@@ -132,7 +139,8 @@ int64_t CNode::Send(char* records, size_t bytes) {
   size_t at = 0;
   // Sends the records that were not sent yet.
   const auto send = [&] {
-    thread_local RecordReader reader;
+    thread_local RecordReader own_reader;
+    RecordReader* const reader = &own_reader;
     while (at < bytes) {
       hawser_record header = {};
       const size_t left = bytes - at;
@@ -141,7 +149,10 @@ int64_t CNode::Send(char* records, size_t bytes) {
         refused = -1;
         return;
       }
-      const uint16_t result = SendRecord({records + at, header.bytes}, &reader);
+      const absl::string_view record(records + at, header.bytes);
+      const uint16_t result = header.kind == HAWSER_MESSAGE
+                                  ? SendMessage(record, reader, transport_.get())
+                                  : SendRecord(record, reader);
       Store(result, records + at + offsetof(hawser_record, result));
       if (result != HAWSER_ACCEPTED) ++refused;
       at += header.bytes;
@@ -156,17 +167,13 @@ int64_t CNode::Send(char* records, size_t bytes) {
     loop_mu_.Unlock();
     missed_turn_.Repeat();
   }
-  send();
+  if (at < bytes) send();
   return refused;
 }
 
 uint16_t CNode::SendRecord(absl::string_view record, RecordReader* reader) {
   hawser_record header;
   std::memcpy(&header, record.data(), sizeof(header));
-  if (header.kind == HAWSER_MESSAGE) {
-    if (!reader->Read(record)) return HAWSER_MALFORMED;
-    return static_cast<uint16_t>(transport_->Send(header.node, header.group, reader->message()));
-  }
   if (header.kind == HAWSER_HELD_MESSAGE) return SendHeld(record, reader, &writer_, transport());
   CallView call;
   if (header.kind < HAWSER_CALL || header.kind > HAWSER_CANCEL || !ReadCall(record, &call)) {

@@ -36,7 +36,7 @@ std::string SnapshotKey(GroupId group, MessageView message) {
   message.from = 0;
   message.term = 0;
   std::string key(RecordBytes(message), '\0');
-  WriteRecord(/*node=*/0, group, message, key.data());
+  WriteRecord(/*node=*/0, group, message, key.data(), key.size());
   return key;
 }
 
@@ -127,23 +127,26 @@ bool RecordWriter::AddCall(const CallView& call) {
 void RecordWriter::AddLater(std::string record) {
   MutexLock lock(&mu_);
   later_.push_back(std::move(record));
+  has_later_.store(true);
   if (wake_) wake_();
 }
 
 void RecordWriter::AddLogLine(const LogLine& line) {
   {
     MutexLock lock(&mu_);
+    has_later_.store(true);
     if (++log_lines_ > kLogLinesMax) return;
   }
   AddLater(
       EventRecord(HAWSER_LOG, line.node, 0, static_cast<uint64_t>(line.level), false, line.text));
 }
 
-void RecordWriter::AddWhatWaited() {
+void RecordWriter::TakeLater() {
   std::vector<std::string> records;
   uint64_t log_lines = 0;
   {
     MutexLock lock(&mu_);
+    has_later_.store(false);
     records.swap(later_);
     std::swap(log_lines, log_lines_);
   }
@@ -185,9 +188,10 @@ void RecordWriter::OnMessage(NodeId from, GroupId group, const MessageView& mess
   if (limited_ && kept_.size() > kLimitedBytesMax) return;
   const bool lends = leases_ != nullptr && !lease.empty() && HasLargeEntry(message);
   const EntryData where = lends ? EntryData::kAtAddress : EntryData::kInRecord;
-  char* const out = Extend(RecordBytes(message, where));
+  const size_t bytes = RecordBytes(message, where);
+  char* const out = Extend(bytes);
   if (out == nullptr) return reject_();
-  WriteRecord(from, group, message, out, where);
+  WriteRecord(from, group, message, out, bytes, where);
   if (lends) leases_->push_back(std::move(lease));
 }
 
@@ -238,7 +242,7 @@ std::unique_ptr<ContentWriter> RecordWriter::OnSnapshot(NodeId from, GroupId gro
   MessageView with_path = message;
   with_path.snapshot = &file;
   const auto record = std::make_shared<std::string>(RecordBytes(with_path), '\0');
-  WriteRecord(from, group, with_path, record->data());
+  WriteRecord(from, group, with_path, record->data(), record->size());
   reinterpret_cast<hawser_record*>(record->data())->kind = HAWSER_SNAPSHOT_FILE;
   absl::erase_if(snapshot_records_, [](const auto& entry) { return entry.second.expired(); });
   snapshot_records_[SnapshotKey(group, message)] = record;

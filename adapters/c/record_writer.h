@@ -3,6 +3,7 @@
 
 // Turns the callbacks of a transport into the records of the C interface.
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -71,7 +72,9 @@ class RecordWriter : public RaftHandler {
   void AddLater(std::string record);
   // Does the same with a log line, unless too many of them wait.
   void AddLogLine(const LogLine& line);
-  void AddWhatWaited();
+  void AddWhatWaited() {
+    if (has_later_.load()) TakeLater();
+  }
 
   // Calls `wake` to wake the event loop. With nullptr, does not wake it any more.
   void SetWake(std::function<void()> wake);
@@ -109,6 +112,8 @@ class RecordWriter : public RaftHandler {
  private:
   // Returns memory for the next record, or nullptr if there is none.
   char* Extend(size_t bytes);
+  // Adds the records of AddLater and AddLogLine.
+  void TakeLater();
 
   char* out_ = nullptr;
   size_t room_ = 0;
@@ -129,6 +134,7 @@ class RecordWriter : public RaftHandler {
   // The HAWSER_SNAPSHOT_FILE of each snapshot that is being received, by its SnapshotKey.
   absl::flat_hash_map<std::string, std::weak_ptr<std::string>> snapshot_records_;
 
+  std::atomic<bool> has_later_{false};  // True if TakeLater has work. Changed only with mu_.
   Mutex mu_;
   std::vector<NodeId> removed_ ABSL_GUARDED_BY(mu_);
   std::vector<std::string> later_ ABSL_GUARDED_BY(mu_);

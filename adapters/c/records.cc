@@ -1,12 +1,38 @@
 #include "adapters/c/records.h"
 
+#include <cstddef>
 #include <cstdint>
 #include <cstring>
+
+#include "absl/base/attributes.h"
+#include "absl/base/optimization.h"
 
 namespace hawser {
 namespace {
 
 constexpr size_t Padded(size_t bytes) { return (bytes + 7) / 8 * 8; }
+
+// The numbers from `to` to `vote` are copied together.
+constexpr size_t kNumbersBytes = 8 * sizeof(uint64_t);
+#define HAWSER_SAME_PLACE(field)                               \
+  (offsetof(MessageView, field) - offsetof(MessageView, to) == \
+   offsetof(hawser_message, field) - offsetof(hawser_message, to))
+static_assert(HAWSER_SAME_PLACE(from) && HAWSER_SAME_PLACE(term) && HAWSER_SAME_PLACE(log_term) &&
+              HAWSER_SAME_PLACE(index) && HAWSER_SAME_PLACE(commit) &&
+              HAWSER_SAME_PLACE(reject_hint) && HAWSER_SAME_PLACE(vote));
+#undef HAWSER_SAME_PLACE
+
+// Write and read a field of a record, which need not be aligned.
+template <typename T>
+void Put(T value, char* record, size_t offset) {
+  std::memcpy(record + offset, &value, sizeof(value));
+}
+
+uint32_t Get32(const char* record, size_t offset) {
+  uint32_t value;
+  std::memcpy(&value, record + offset, sizeof(value));
+  return value;
+}
 
 // Copies `bytes` to `out` and fills the rest of the last 8 bytes with zeros. Returns the end.
 char* WritePadded(absl::string_view bytes, char* out) {
@@ -34,16 +60,16 @@ bool IsAtAddress(const EntryView& entry, EntryData where) {
 
 // Writes an entry to `out`. Returns the end.
 char* WriteEntry(const EntryView& entry, EntryData where, char* out) {
-  hawser_entry header = {entry.term, entry.index, static_cast<uint32_t>(entry.type),
-                         static_cast<uint32_t>(entry.data.size())};
-  const uint64_t address = reinterpret_cast<uintptr_t>(entry.data.data());
-  absl::string_view data = entry.data;
-  if (IsAtAddress(entry, where)) {
-    header.type += HAWSER_AT_ADDRESS;
-    data = {reinterpret_cast<const char*>(&address), sizeof(address)};
-  }
-  std::memcpy(out, &header, sizeof(header));
-  return WritePadded(data, out + sizeof(header));
+  const bool at_address = IsAtAddress(entry, where);
+  const uint32_t type = static_cast<uint32_t>(entry.type) + (at_address ? HAWSER_AT_ADDRESS : 0);
+  Put(entry.term, out, offsetof(hawser_entry, term));
+  Put(entry.index, out, offsetof(hawser_entry, index));
+  Put(type, out, offsetof(hawser_entry, type));
+  Put(static_cast<uint32_t>(entry.data.size()), out, offsetof(hawser_entry, data_bytes));
+  out += sizeof(hawser_entry);
+  if (!at_address) return WritePadded(entry.data, out);
+  Put<uint64_t>(reinterpret_cast<uintptr_t>(entry.data.data()), out, 0);
+  return out + sizeof(uint64_t);
 }
 
 // Takes an address from the beginning of `rest`, and returns the `bytes` bytes there in `data`.
@@ -88,15 +114,21 @@ char* WriteFields(uint32_t owner, absl::string_view fields, char* out) {
   return WritePadded(fields, out + sizeof(header));
 }
 
-// Writes the unknown fields of `message` and of its parts to `out`.
-void WriteAllFields(const MessageView& message, char* out) {
+// Writes what follows the entries of `message` to `out`, and its sizes to the header of `record`.
+ABSL_ATTRIBUTE_NOINLINE void WriteRest(const MessageView& message, char* record, char* out) {
+  const SnapshotView snapshot = message.snapshot == nullptr ? SnapshotView() : *message.snapshot;
+  const auto write = [&](absl::string_view bytes, size_t size_offset) {
+    Put(static_cast<uint32_t>(bytes.size()), record, size_offset);
+    out = WritePadded(bytes, out);
+  };
+  write(message.context, offsetof(hawser_message, context_bytes));
+  write(snapshot.metadata, offsetof(hawser_message, metadata_bytes));
+  write(snapshot.data, offsetof(hawser_message, snapshot_bytes));
   uint32_t position = 0;
   for (const EntryView& entry : message.entries) {
     out = WriteFields(position++, entry.unknown_fields, out);
   }
-  if (message.snapshot != nullptr) {
-    out = WriteFields(HAWSER_OF_SNAPSHOT, message.snapshot->unknown_fields, out);
-  }
+  out = WriteFields(HAWSER_OF_SNAPSHOT, snapshot.unknown_fields, out);
   WriteFields(HAWSER_OF_MESSAGE, message.unknown_fields, out);
 }
 
@@ -116,36 +148,23 @@ size_t RecordBytes(const MessageView& message, EntryData where) {
   return bytes;
 }
 
-void WriteRecord(NodeId node, GroupId group, const MessageView& message, char* out,
+void WriteRecord(NodeId node, GroupId group, const MessageView& message, char* out, size_t bytes,
                  EntryData where) {
-  hawser_message header = {};
-  header.record.bytes = static_cast<uint32_t>(RecordBytes(message, where));
-  header.record.kind = HAWSER_MESSAGE;
-  header.record.node = node;
-  header.record.group = group;
-  header.type = static_cast<uint32_t>(message.type);
-  header.reject = message.reject ? 1 : 0;
-  header.to = message.to;
-  header.from = message.from;
-  header.term = message.term;
-  header.log_term = message.log_term;
-  header.index = message.index;
-  header.commit = message.commit;
-  header.reject_hint = message.reject_hint;
-  header.vote = message.vote;
-  header.entries = static_cast<uint32_t>(message.entries.size());
-  header.context_bytes = static_cast<uint32_t>(message.context.size());
-  const SnapshotView snapshot = message.snapshot == nullptr ? SnapshotView() : *message.snapshot;
-  header.metadata_bytes = static_cast<uint32_t>(snapshot.metadata.size());
-  header.snapshot_bytes = static_cast<uint32_t>(snapshot.data.size());
-  const char* const end = out + header.record.bytes;
-  std::memcpy(out, &header, sizeof(header));
-  out += sizeof(header);
+  char* const record = out;
+  Put(static_cast<uint32_t>(bytes), record, offsetof(hawser_record, bytes));
+  Put<uint16_t>(HAWSER_MESSAGE, record, offsetof(hawser_record, kind));
+  Put<uint16_t>(0, record, offsetof(hawser_record, result));
+  Put(node, record, offsetof(hawser_record, node));
+  Put(group, record, offsetof(hawser_record, group));
+  Put(static_cast<uint32_t>(message.type), record, offsetof(hawser_message, type));
+  Put<uint32_t>(message.reject ? 1 : 0, record, offsetof(hawser_message, reject));
+  std::memcpy(record + offsetof(hawser_message, to),
+              reinterpret_cast<const char*>(&message) + offsetof(MessageView, to), kNumbersBytes);
+  Put(static_cast<uint32_t>(message.entries.size()), record, offsetof(hawser_message, entries));
+  std::memset(record + offsetof(hawser_message, context_bytes), 0, 3 * sizeof(uint32_t));
+  out += sizeof(hawser_message);
   for (const EntryView& entry : message.entries) out = WriteEntry(entry, where, out);
-  out = WritePadded(message.context, out);
-  out = WritePadded(snapshot.metadata, out);
-  out = WritePadded(snapshot.data, out);
-  if (out != end) WriteAllFields(message, out);
+  if (ABSL_PREDICT_FALSE(out != record + bytes)) WriteRest(message, record, out);
 }
 
 bool RecordReader::ReadFields(absl::string_view rest) {
@@ -159,7 +178,7 @@ bool RecordReader::ReadFields(absl::string_view rest) {
         !TakePadded(header.bytes, &rest, &fields)) {
       return false;
     }
-    if (header.owner < entries_.size()) {
+    if (header.owner < message_.entries.size()) {
       entries_[header.owner].unknown_fields = fields;
     } else if (header.owner == HAWSER_OF_SNAPSHOT) {
       snapshot_.unknown_fields = fields;
@@ -174,38 +193,40 @@ bool RecordReader::ReadFields(absl::string_view rest) {
   return true;
 }
 
+ABSL_ATTRIBUTE_NOINLINE bool RecordReader::ReadRest(const char* record, absl::string_view rest) {
+  const uint32_t metadata_bytes = Get32(record, offsetof(hawser_message, metadata_bytes));
+  const uint32_t snapshot_bytes = Get32(record, offsetof(hawser_message, snapshot_bytes));
+  snapshot_.unknown_fields = absl::string_view();
+  if (metadata_bytes > 0 || snapshot_bytes > 0) message_.snapshot = &snapshot_;
+  return TakePadded(Get32(record, offsetof(hawser_message, context_bytes)), &rest,
+                    &message_.context) &&
+         TakePadded(metadata_bytes, &rest, &snapshot_.metadata) &&
+         TakePadded(snapshot_bytes, &rest, &snapshot_.data) && ReadFields(rest);
+}
+
 bool RecordReader::Read(absl::string_view record, EntryData where) {
-  hawser_message header;
-  if (record.size() < sizeof(header)) return false;
-  std::memcpy(&header, record.data(), sizeof(header));
-  absl::string_view rest = record.substr(sizeof(header));
-  if (header.entries > rest.size() / sizeof(hawser_entry) || header.type >= kMessageTypeCount) {
-    return false;
-  }
-  entries_.resize(header.entries);
-  for (EntryView& entry : entries_) {
+  if (record.size() < sizeof(hawser_message)) return false;
+  const char* const header = record.data();
+  absl::string_view rest(header + sizeof(hawser_message), record.size() - sizeof(hawser_message));
+  const uint32_t type = Get32(header, offsetof(hawser_message, type));
+  const uint64_t count = Get32(header, offsetof(hawser_message, entries));
+  if (count * sizeof(hawser_entry) > rest.size() || type >= kMessageTypeCount) return false;
+  if (count > entries_.size()) entries_.resize(count);
+  const absl::Span<EntryView> entries(entries_.data(), count);
+  for (EntryView& entry : entries) {
     if (!TakeEntry(where, &rest, &entry)) return false;
   }
-  message_ = MessageView();
-  snapshot_.unknown_fields = absl::string_view();
-  if (!TakePadded(header.context_bytes, &rest, &message_.context) ||
-      !TakePadded(header.metadata_bytes, &rest, &snapshot_.metadata) ||
-      !TakePadded(header.snapshot_bytes, &rest, &snapshot_.data)) {
-    return false;
-  }
-  message_.type = static_cast<MessageType>(header.type);
-  message_.reject = header.reject != 0;
-  message_.to = header.to;
-  message_.from = header.from;
-  message_.term = header.term;
-  message_.log_term = header.log_term;
-  message_.index = header.index;
-  message_.commit = header.commit;
-  message_.reject_hint = header.reject_hint;
-  message_.vote = header.vote;
-  message_.entries = entries_;
-  if (header.metadata_bytes > 0 || header.snapshot_bytes > 0) message_.snapshot = &snapshot_;
-  return rest.empty() || ReadFields(rest);
+  message_.type = static_cast<MessageType>(type);
+  message_.reject = Get32(header, offsetof(hawser_message, reject)) != 0;
+  std::memcpy(reinterpret_cast<char*>(&message_) + offsetof(MessageView, to),
+              header + offsetof(hawser_message, to), kNumbersBytes);
+  message_.entries = entries;
+  message_.context = message_.unknown_fields = absl::string_view();
+  message_.snapshot = nullptr;
+  const uint32_t sizes = Get32(header, offsetof(hawser_message, context_bytes)) |
+                         Get32(header, offsetof(hawser_message, metadata_bytes)) |
+                         Get32(header, offsetof(hawser_message, snapshot_bytes));
+  return ABSL_PREDICT_TRUE(sizes == 0 && rest.empty()) || ReadRest(header, rest);
 }
 
 size_t RecordBytes(const CallView& call) {

@@ -26,9 +26,9 @@ inline constexpr size_t kAtAddressBytesMin = 16 * 1024;
 // Returns the size of the record for `message`.
 size_t RecordBytes(const MessageView& message, EntryData where = EntryData::kInRecord);
 
-// Writes the record for a message from `node` to `out`, which has room for
-// RecordBytes(message, where) bytes.
-void WriteRecord(NodeId node, GroupId group, const MessageView& message, char* out,
+// Writes the record for a message from `node` to `out`.
+// REQUIRES: `bytes` is RecordBytes(message, where).
+void WriteRecord(NodeId node, GroupId group, const MessageView& message, char* out, size_t bytes,
                  EntryData where = EntryData::kInRecord);
 
 // A MessageView of a record, and the arrays to which it refers.
@@ -43,11 +43,13 @@ class RecordReader {
   const MessageView& message() const { return message_; }
 
  private:
+  // Reads what follows the entries of `record`. Returns false if it is malformed.
+  bool ReadRest(const char* record, absl::string_view rest);
   // Reads the hawser_fields at the end of a record. Returns false if they are malformed.
   bool ReadFields(absl::string_view rest);
 
   MessageView message_;
-  std::vector<EntryView> entries_;
+  std::vector<EntryView> entries_;  // Can have more entries than message_.
   SnapshotView snapshot_;
 };
 

@@ -80,6 +80,7 @@ class RaftIo {
   raft_uv_transport no_transport_{};
   RaftNetwork network_;
   uv_prepare_t prepare_{};
+  uv_idle_t idle_{};           // Keeps libuv from sleeping while the transport polls.
   uv_poll_t* poll_ = nullptr;  // Deleted by libuv's close callback.
   raft_io_tick_cb tick_ = nullptr;
 
@@ -155,6 +156,8 @@ int RaftIo::Init(raft_id id, const char* address) {
   if (const int status = disk_.io.init(disk(), id, address); status != 0) {
     return ForwardStatus(status);
   }
+  uv_idle_init(loop_, &idle_);
+  idle_.data = this;
   uv_prepare_init(loop_, &prepare_);
   prepare_.data = this;
   uv_prepare_start(&prepare_,
@@ -182,7 +185,12 @@ void RaftIo::BeforeSleep() {
   if (close_callback_ == nullptr && network_.HasWork()) network_.TurnBeforeSleep();
   // Turn runs callbacks of libraft, which may have called Close.
   if (close_callback_ == nullptr) network_.BeforeSleep(tick_);
-  if (close_callback_ != nullptr) ContinueClosing();
+  if (close_callback_ != nullptr) return ContinueClosing();
+  if (network_.polls()) {
+    uv_idle_start(&idle_, [](uv_idle_t*) {});
+  } else {
+    uv_idle_stop(&idle_);
+  }
 }
 
 int RaftIo::Start(unsigned msecs, raft_io_tick_cb tick, raft_io_recv_cb receive) {
@@ -224,6 +232,7 @@ int RaftIo::Append(raft_io_append* request, const raft_entry* entries, unsigned 
 
 void RaftIo::CloseNetwork() {
   network_closed_ = true;
+  uv_idle_stop(&idle_);
   if (poll_ != nullptr) {
     uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(poll_, nullptr)),
              [](uv_handle_t* handle) { delete reinterpret_cast<uv_poll_t*>(handle); });
@@ -242,9 +251,14 @@ void RaftIo::ContinueClosing() {
     disk_.io.close(disk(), [](raft_io* disk) { OwnerOf(disk)->disk_closed_ = true; });
   }
   if (!disk_closed_) return;
-  uv_close(reinterpret_cast<uv_handle_t*>(&prepare_), [](uv_handle_t* handle) {
-    auto* const self = static_cast<RaftIo*>(handle->data);
-    self->close_callback_(self->outer_);
+  uv_prepare_stop(&prepare_);
+  // The last callback can free both handles, so they are closed one after the other.
+  uv_close(reinterpret_cast<uv_handle_t*>(&idle_), [](uv_handle_t* idle) {
+    auto* const prepare = &static_cast<RaftIo*>(idle->data)->prepare_;
+    uv_close(reinterpret_cast<uv_handle_t*>(prepare), [](uv_handle_t* handle) {
+      auto* const self = static_cast<RaftIo*>(handle->data);
+      self->close_callback_(self->outer_);
+    });
   });
 }
 

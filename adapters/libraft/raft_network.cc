@@ -340,8 +340,8 @@ void RaftNetwork::UpdateMembers() {
 void RaftNetwork::Turn() {
   const bool started = transport_ != nullptr && receive_ != nullptr;
   received_ = false;
-  if (started) transport_->Poll(absl::InfinitePast());
-  // Poll has also sent the messages of the callbacks that it ran.
+  polls_ = started && transport_->PollOnce();
+  // PollOnce has also sent the messages of the callbacks that it ran.
   sent_ = false;
   requests_.Fire();
   // A callback may have sent a message that was refused, whose callback is due now.

@@ -56,8 +56,10 @@ class RaftNetwork final : public RaftHandler {
   void Turn();
   // Like Turn, for the time right before the loop sleeps.
   void TurnBeforeSleep();
-  // Returns true if libraft has sent a message since the last Turn or a callback is due.
-  bool HasWork() const { return sent_ || requests_.due(); }
+  // Returns true if libraft has sent a message since the last Turn, a callback is due, or polls().
+  bool HasWork() const { return sent_ || polls_ || requests_.due(); }
+  // Returns true if the loop must not sleep before the next Turn (Transport::PollOnce).
+  bool polls() const { return polls_; }
 
   // Reports changes of the members and of the leadership to the transport, and continues a fast
   // election. Has the conditions of LeaderWatch::Advance.
@@ -129,6 +131,7 @@ class RaftNetwork final : public RaftHandler {
   LeaderWatch leader_watch_;
   MatchedLog matched_log_;
   bool sent_ = false;
+  bool polls_ = false;
   // The index of the last entry that was passed to the transport for each server.
   absl::flat_hash_map<NodeId, raft_index> sent_until_;
   bool received_ = false;  // libraft has received a message since the last Turn has begun.

@@ -114,9 +114,20 @@ class App : public RecordingRaft {
 
 class HandedConnectionsTest : public ::testing::Test {
  protected:
-  void TearDown() override { a_.Stop(); }
+  void TearDown() override {
+    a_.Stop();
+    Reset();
+  }
 
-  void Hand(uint64_t dial, Sockets ends) const {
+  // Ends the last connection, as the network would.
+  void Reset() {
+    const int socket = last_socket_.exchange(-1);
+    if (socket < 0) return;
+    shutdown(socket, SHUT_RDWR);
+    close(socket);
+  }
+  void Hand(uint64_t dial, Sockets ends) {
+    if (const int earlier = last_socket_.exchange(dup(ends[0])); earlier >= 0) close(earlier);
     b_.transport->AddConnection({0, ends[1], -1, ""}).IgnoreError();
     a_.transport->AddConnection({dial, ends[0], -1, ""}).IgnoreError();
   }
@@ -142,7 +153,7 @@ class HandedConnectionsTest : public ::testing::Test {
       for (size_t i = 0; i < kCount; ++i) EXPECT_TRUE(seen.messages[i].data[0] == data_of(i)) << i;
     }
   }
-  // Ends node 2, and returns the evidence of node 1, whose dials `refused_by` refuses.
+  // Ends the connection, and returns the evidence of node 1, whose dials `refused_by` refuses.
   Evidence EvidenceAfterRefusal(const std::string& address, const std::string& refused_by) {
     a_.options.fast_election = b_.options.fast_election = FastElection::kDirect;
     a_.options.peer_suspect_ms = b_.options.peer_suspect_ms = 2000;
@@ -150,11 +161,12 @@ class HandedConnectionsTest : public ::testing::Test {
     a_.SetDial([this, refused_by](const DialRequest& request) {
       a_.transport->FailDial(request.id, "refused", refused_by);
     });
-    b_.Stop();
+    Reset();
     EXPECT_TRUE(WaitUntil([this] { return a_.first_evidence != Evidence::kHeard; }));
     return a_.first_evidence;
   }
 
+  std::atomic<int> last_socket_{-1};
   App b_{2};
   App a_{1};
 };
@@ -203,17 +215,6 @@ TEST_F(HandedConnectionsTest, DialWithoutAResultIsRepeatedAfterALossAndLateOnesA
   // The first attempt lasts longer than the test.
   a_.options.tuning.hello_timeout_ms = 60000;
   ASSERT_NO_FATAL_FAILURE(Connect(&LocalPair));
-  std::atomic<int> shared{-1};
-  a_.SetDial([&](const DialRequest& request) {
-    const Sockets ends = LocalPair();
-    const int copy = dup(ends[0]);
-    if (const int earlier = shared.exchange(copy); earlier >= 0) close(earlier);
-    Hand(request.id, ends);
-  });
-  ASSERT_TRUE(a_.transport->RemovePeer(2).ok());
-  ASSERT_TRUE(a_.transport->AddPeer(2, {"app://second"}).ok());
-  ASSERT_TRUE(WaitUntil([&] { return shared >= 0; }) && a_.GetsUp());
-
   std::vector<uint64_t> open;
   a_.SetDial([&](const DialRequest& request) {
     EXPECT_EQ(request.address, "second");
@@ -221,8 +222,7 @@ TEST_F(HandedConnectionsTest, DialWithoutAResultIsRepeatedAfterALossAndLateOnesA
     if (open.size() == 3) Hand(request.id, LocalPair());
   });
   const int before = a_.dials;
-  shutdown(shared, SHUT_RDWR);
-  close(shared);
+  Reset();
   ASSERT_TRUE(WaitUntil([&] { return a_.dials >= before + 3; }) && a_.GetsUp());
   a_.SetDial(nullptr);
   const Sockets late = LocalPair();

@@ -113,6 +113,7 @@ THREADED_TESTS = [
         ":address", ":path_table", "/grpc:data_streams", "/grpc:frames_reader",
         "/grpc:grpc_status", "/grpc:handshake_queue", "/grpc:http2_session", "/grpc:output_queue",
         "/recording:recording", "/security:certificates", "/security:identity")),
+    "//tests/transport:handed_connections_test",
     "//tests/transport:ownership_test", "//tests/transport:payload_pool_test",
     "//tests/transport:transport_test", "//tests/transport/calls:transport_calls_test",
     "//tests/transport/memory:message_pool_test", "//tests/transport/node/...",

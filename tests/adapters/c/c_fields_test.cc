@@ -29,7 +29,7 @@ class CFieldsTest : public ::testing::Test {
   static std::string RecordTo(NodeId node, GroupId group, const MessageView& message,
                               EntryData where = EntryData::kInRecord) {
     std::string record(RecordBytes(message, where), '\0');
-    WriteRecord(node, group, message, record.data(), where);
+    WriteRecord(node, group, message, record.data(), record.size(), where);
     return record;
   }
 

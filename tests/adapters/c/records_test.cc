@@ -13,7 +13,7 @@ namespace {
 
 std::string RecordOf(const MessageView& message) {
   std::string record(RecordBytes(message), '\0');
-  WriteRecord(7, 70, message, record.data());
+  WriteRecord(7, 70, message, record.data(), record.size());
   return record;
 }
 
@@ -143,7 +143,7 @@ TEST(RecordsTest, RejectionIsOneAndPaddingIsZero) {
   message.reject = true;
   message.context = "abc";
   std::string record(RecordBytes(message), '#');
-  WriteRecord(7, 70, message, record.data());
+  WriteRecord(7, 70, message, record.data(), record.size());
   hawser_message header;
   std::memcpy(&header, record.data(), sizeof(header));
   EXPECT_EQ(header.reject, 1u);

@@ -13,6 +13,7 @@
 #include "gtest/gtest.h"
 #include "tests/adapters/libraft/raft_cluster.h"
 #include "tests/support/loopback_address.h"
+#include "tests/support/raw_http2.h"
 #include "tests/support/test_directory.h"
 
 namespace hawser::libraft {
@@ -353,6 +354,24 @@ TEST_F(FastElectionOptionTest, OptionsThatAreSetByNameAreCheckedAndUsed) {
   EXPECT_THAT(io_.errmsg, HasSubstr("spin_us must be set before raft_init"));
   EXPECT_EQ(raft_start(&server_), RAFT_INVALID);
   EXPECT_THAT(raft_errmsg(&server_), HasSubstr("raft_set_pre_vote"));
+}
+
+TEST_F(FastElectionOptionTest, LoopDoesNotSleepDuringSpinUsAndSleepsAfterwards) {
+  ASSERT_EQ(hawser_raft_io_set_option(&io_, "spin_us", "300000"), 0);
+  ASSERT_EQ(Init(), 0);
+  ASSERT_EQ(raft_start(&server_), 0);
+  const auto is_polling = [this] {
+    bool polling = false;
+    const auto look = [](uv_handle_t* handle, void* found) {
+      if (handle->type == UV_IDLE && uv_is_active(handle) != 0) *static_cast<bool*>(found) = true;
+    };
+    uv_walk(loop_.get(), look, &polling);
+    return polling;
+  };
+  // A connection without a call is an event.
+  const RawTcp client(TransportOf(&io_)->listen_address());
+  EXPECT_TRUE(loop_.RunUntil(is_polling));
+  EXPECT_TRUE(loop_.RunUntil([&] { return !is_polling(); }));
 }
 
 TEST_F(FastElectionOptionTest, UnknownValueAndLateCallAreRefused) {

@@ -79,18 +79,11 @@ void AppDialer::OnResult(Handed result) {
   } else if (result.dial == first_ || !result.refusing_ip.empty()) {
     state_ = State::kFailed;
     error_ = absl::StrCat("cannot connect to ", address_, ": ", result.error);
-    refused_ = IsPeersMachine(result.refusing_ip);
+    // A name can have moved, or have further addresses that the application has not reported.
+    refused_ = !last_ip_.empty() && result.refusing_ip == last_ip_;
   }
   // A repetition has less time, so its failure says nothing about the first dial.
   if (state_ != State::kConnecting) changed_();
-}
-
-bool AppDialer::IsPeersMachine(const std::string& ip) const {
-  if (ip.empty()) return false;
-  if (!last_ip_.empty()) return ip == last_ip_;
-  const absl::StatusOr<Address> dialed = ParseAddress(address_);
-  SocketAddress address;
-  return dialed.ok() && ToSocketAddress(dialed->host, 0, &address) && HostOf(address.get()) == ip;
 }
 
 std::string AppDialer::Obstacle() const {

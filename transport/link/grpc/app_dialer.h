@@ -65,10 +65,6 @@ class AppDialer final : public SocketDialer {
   std::string Obstacle() const override;
 
  private:
-  // Returns true if a refusal by `ip` comes from the machine on which the peer has run. A name can
-  // have moved, or have further addresses, which the application has not reported.
-  bool IsPeersMachine(const std::string& ip) const;
-
   AppDials* const dials_;
   const std::string address_;  // Without kAppAddressPrefix.
   const std::string last_ip_;

@@ -368,6 +368,7 @@ int FakeNic::OpRequestNotify(ibv_cq* queue, int solicited_only) {
   InsideNic inside(fake->nic);
   FakeNic* nic = fake->nic;
   if (nic->Fails()) return ENOMEM;
+  if (solicited_only != 0 && nic->fabric_->options.refuses_solicited) return -EOPNOTSUPP;
   ++nic->counters_.notify_requests;
   if (nic->fabric_->options.land_before_arm_ns > 0) {
     nic->fabric_->RunFor(nic->fabric_->options.land_before_arm_ns);

@@ -43,6 +43,8 @@ struct FakeFabricOptions {
   // True if slow calls are made on real threads. Only one thread runs at a time, but
   // ThreadSanitizer reports missing synchronization between the functions that call the NIC.
   bool real_threads = false;
+  // True if the cards notify only of all completions, as Azure's MANA does.
+  bool refuses_solicited = false;
 
   static const CardProfile* default_card;
 };

@@ -52,6 +52,23 @@ TEST(RdmaEventsTest, AcceptorIsToldBeforeEachKindOfEvent) {
   EXPECT_TRUE(IsAnnounced(&pair, &pair.b, [&] { return pair.b.user.down; }));
 }
 
+TEST(RdmaEventsTest, CardWithoutSolicitedNotificationsWakesItsHost) {
+  FakeFabricOptions fabric;
+  fabric.refuses_solicited = true;
+  RdmaPair pair(fabric);
+  pair.Open();
+  ASSERT_TRUE(pair.Connect());
+  for (uint64_t frames = 1; frames <= 3; ++frames) {
+    pair.b.provider->PrepareSleep();
+    pair.a.Send(Data());
+    pair.fabric.RunFor(100 * kUs);
+    ASSERT_GT(pair.b.poller->Wait(0), 0);
+    pair.b.poller->Dispatch();
+    ASSERT_TRUE(pair.RunUntil([&] { return pair.b.user.frames_seen == frames; }));
+  }
+  EXPECT_FALSE(pair.a.user.down || pair.b.user.down);
+}
+
 TEST(RdmaEventsTest, UnreachableAddressIsReportedWithStatus) {
   RdmaPair pair;
   pair.Open();

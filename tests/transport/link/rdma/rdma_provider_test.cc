@@ -187,6 +187,18 @@ TEST_P(RdmaProviderTest, LinksAreEncryptedIfTlsIsUsed) {
   EXPECT_EQ(pair.ticket.security, RdmaSecurity::kAead);
 }
 
+TEST_P(RdmaProviderTest, LinksAreEncryptedIfTheApplicationMakesTheConnections) {
+  RdmaPair pair;
+  for (RdmaHost* host : {&pair.a, &pair.b}) {
+    host->options.allow_insecure_network = false;
+    host->options.listen_address = kNoListener;
+    host->options.rdma_listen_address = "0.0.0.0:0";
+  }
+  pair.Open();
+  ASSERT_TRUE(pair.Connect());
+  EXPECT_EQ(pair.ticket.security, RdmaSecurity::kAead);
+}
+
 TEST_P(RdmaProviderTest, PlainTextRequiresInsecureNetworkOption) {
   FakeFabric fabric;
   FakeNic* nic = fabric.AddNic({"10.0.0.1"});
