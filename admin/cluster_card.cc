@@ -40,7 +40,7 @@ std::string PageOf(const Member& member, const StreamList& list) {
   }
   for (const Stream& stream : list.streams()) {
     if (stream.node() != member.node() || !IsAnyHost(host)) continue;
-    for (const std::string& peer : stream.addresses()) host = std::string(HostOf(peer));
+    for (const std::string& peer : stream.addresses()) host = std::string(HostOf(HostPortOf(peer)));
   }
   return absl::StrCat(member.report().uses_tls() ? "https://" : "http://", host, port, "/");
 }

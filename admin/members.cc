@@ -9,6 +9,12 @@ namespace hawser::admin {
 
 bool KnowsMembers(const Node& node) { return !node.voter_sets().empty(); }
 
+std::string HostPortOf(const std::string& address) {
+  const size_t scheme_end = address.rfind("://");
+  const size_t begin = scheme_end == std::string::npos ? 0 : scheme_end + 3;
+  return address.substr(begin, address.find('/', begin) - begin);
+}
+
 const ListedMember* FindListed(const Node& node, uint64_t id) {
   const auto found =
       absl::c_find_if(node.members(), [id](const ListedMember& each) { return each.node() == id; });

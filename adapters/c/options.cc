@@ -12,41 +12,64 @@
 namespace hawser {
 namespace {
 
-std::vector<std::string> ListOf(absl::string_view value) {
-  return absl::StrSplit(value, ',', absl::SkipEmpty());
+// Parse a value. Return false if it does not fit the type of the option.
+bool Parse(absl::string_view value, bool* out) { return absl::SimpleAtob(value, out); }
+bool Parse(absl::string_view value, std::string* out) {
+  *out = std::string(value);
+  return true;
+}
+bool Parse(absl::string_view value, std::vector<std::string>* out) {
+  *out = absl::StrSplit(value, ',', absl::SkipEmpty());
+  return true;
 }
 
-// Sets an option of the C interface, of the admin server or of the transport.
-absl::Status SetOption(absl::string_view name, absl::string_view value, NodeOptions* options) {
-  if (name == "endpoints") {
-    options->endpoints = ListOf(value);
-  } else if (name == "content_endpoints") {
-    options->takes_content = true;
-    options->content_endpoints = ListOf(value);
-  } else if (name == "log_records") {
-    if (absl::SimpleAtob(value, &options->log_records)) return absl::OkStatus();
-    return absl::InvalidArgumentError(
-        absl::StrCat("option log_records cannot have the value '", value, "'"));
-  } else if (name == "snapshot_directory") {
-    options->snapshot_directory = std::string(value);
-  } else if (name == "admin_address") {
-    options->has_admin = true;
-    options->admin.listen_address = std::string(value);
-  } else if (name == "admin_http_address") {
-    options->has_admin = true;
-    options->admin.http_address = std::string(value);
-  } else if (name == "change_token_file") {
-    options->admin.change_token_file = std::string(value);
-  } else if (name == "changers") {
-    options->admin.changers = ListOf(value);
-  } else if (name == "read_token_file") {
-    options->admin.read_token_file = std::string(value);
-  } else if (name == "readers") {
-    options->admin.readers = ListOf(value);
-  } else {
-    return options->transport.Set(name, value);
+struct Setter {
+  const char* name;
+  bool (*set)(absl::string_view value, NodeOptions* options);
+};
+
+#define HAWSER_ADMIN(name)                                                               \
+  {                                                                                      \
+#name, [](absl::string_view v, NodeOptions * o) { return Parse(v, &o->admin.name); } \
   }
-  return absl::OkStatus();
+
+// The options that are not those of the transport.
+constexpr Setter kSetters[] = {
+    {"endpoints", [](absl::string_view v, NodeOptions* o) { return Parse(v, &o->endpoints); }},
+    {"content_endpoints",
+     [](absl::string_view v, NodeOptions* o) {
+       o->takes_content = true;
+       return Parse(v, &o->content_endpoints);
+     }},
+    {"log_records", [](absl::string_view v, NodeOptions* o) { return Parse(v, &o->log_records); }},
+    {"snapshot_directory",
+     [](absl::string_view v, NodeOptions* o) { return Parse(v, &o->snapshot_directory); }},
+    {"admin_address",
+     [](absl::string_view v, NodeOptions* o) {
+       o->has_admin = true;
+       return Parse(v, &o->admin.listen_address);
+     }},
+    {"admin_http_address",
+     [](absl::string_view v, NodeOptions* o) {
+       o->has_admin = true;
+       return Parse(v, &o->admin.http_address);
+     }},
+    HAWSER_ADMIN(change_token_file),
+    HAWSER_ADMIN(changers),
+    HAWSER_ADMIN(read_token_file),
+    HAWSER_ADMIN(readers),
+};
+
+#undef HAWSER_ADMIN
+
+absl::Status SetOption(absl::string_view name, absl::string_view value, NodeOptions* options) {
+  for (const Setter& setter : kSetters) {
+    if (setter.name != name) continue;
+    if (setter.set(value, options)) return absl::OkStatus();
+    return absl::InvalidArgumentError(
+        absl::StrCat("option ", name, " cannot have the value '", value, "'"));
+  }
+  return options->transport.Set(name, value);
 }
 
 // Gives an admin server the TLS files of its node if its addresses or permissions need TLS. Without

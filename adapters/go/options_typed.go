@@ -7,3 +7,302 @@ import (
 	"strings"
 	"time"
 )
+
+// WithAdvertisedAddresses sets advertised_addresses. The addresses at which peers can connect to
+// this node, at most 8.
+func (o Options) WithAdvertisedAddresses(items ...string) Options {
+	return o.with("advertised_addresses", strings.Join(items, ","))
+}
+
+// WithAllowInsecureNetwork sets allow_insecure_network. Allows connections without TLS on addresses
+// other than loopback.
+func (o Options) WithAllowInsecureNetwork(value bool) Options {
+	return o.with("allow_insecure_network", strconv.FormatBool(value))
+}
+
+// WithTLSCertificateFile sets tls_certificate_file. PEM files with the certificate of this node
+// (and intermediate certificates), its key, and the CA that signs the certificates of all nodes.
+func (o Options) WithTLSCertificateFile(path string) Options {
+	return o.with("tls_certificate_file", path)
+}
+
+// WithTLSKeyFile sets tls_key_file. PEM files with the certificate of this node (and intermediate
+// certificates), its key, and the CA that signs the certificates of all nodes.
+func (o Options) WithTLSKeyFile(path string) Options {
+	return o.with("tls_key_file", path)
+}
+
+// WithTLSCAFile sets tls_ca_file. PEM files with the certificate of this node (and intermediate
+// certificates), its key, and the CA that signs the certificates of all nodes.
+func (o Options) WithTLSCAFile(path string) Options {
+	return o.with("tls_ca_file", path)
+}
+
+// WithTLSIdentities sets tls_identities. The nodes whose certificates do not contain the URI
+// hawser://<cluster>/<node>.
+func (o Options) WithTLSIdentities(nodes map[string]uint64) Options {
+	return o.withIdentities("tls_identities", nodes)
+}
+
+// LinkPolicy is a value of the option link_policy.
+type LinkPolicy string
+
+// LinkPolicyAuto is link_policy=auto. The better one of those that both nodes have.
+const LinkPolicyAuto LinkPolicy = "auto"
+
+// LinkPolicyGRPC is link_policy=grpc. Only gRPC.
+const LinkPolicyGRPC LinkPolicy = "grpc"
+
+// LinkPolicyRDMA is link_policy=rdma. Only RDMA. If there is no RDMA link, no message is sent in
+// either direction.
+const LinkPolicyRDMA LinkPolicy = "rdma"
+
+// WithLinkPolicy sets link_policy. Which kinds of links can carry messages.
+func (o Options) WithLinkPolicy(value LinkPolicy) Options {
+	return o.with("link_policy", string(value))
+}
+
+// RDMASecurity is a value of the option rdma_security.
+type RDMASecurity string
+
+// RDMASecurityTrustFabric is rdma_security=trust_fabric. Frames are not protected. Nobody on the
+// fabric may read or forge them.
+const RDMASecurityTrustFabric RDMASecurity = "trust_fabric"
+
+// RDMASecurityMAC is rdma_security=mac. Each frame has a keyed MAC. Eavesdroppers can read the
+// frames.
+const RDMASecurityMAC RDMASecurity = "mac"
+
+// RDMASecurityAEAD is rdma_security=aead. Frames are encrypted and authenticated with AES-256-GCM.
+const RDMASecurityAEAD RDMASecurity = "aead"
+
+// WithRDMASecurity sets rdma_security. How frames on RDMA links are protected.
+func (o Options) WithRDMASecurity(value RDMASecurity) Options {
+	return o.with("rdma_security", string(value))
+}
+
+// WithSpin sets spin_us. How long the event loop polls for work before it sleeps.
+func (o Options) WithSpin(value time.Duration) Options {
+	return o.withDuration("spin_us", value, time.Microsecond)
+}
+
+// WithChecksums sets checksums. Adds a CRC-32C to each frame if the peer has set this option too.
+func (o Options) WithChecksums(value bool) Options {
+	return o.with("checksums", strconv.FormatBool(value))
+}
+
+// WithRecordDirectory sets record_directory. An existing directory in which all frames of all links
+// are recorded, in plain text (docs/recordings.md).
+func (o Options) WithRecordDirectory(path string) Options {
+	return o.with("record_directory", path)
+}
+
+// WithRDMAListenAddress sets rdma_listen_address. Where to listen for RDMA connections, as
+// "IP:port".
+func (o Options) WithRDMAListenAddress(value string) Options {
+	return o.with("rdma_listen_address", value)
+}
+
+// WithRDMASlotBytes sets rdma_slot_bytes. The size of a receive slot, which holds one frame: 8, 16
+// or 64 KiB.
+func (o Options) WithRDMASlotBytes(value uint32) Options {
+	return o.with("rdma_slot_bytes", strconv.FormatUint(uint64(value), 10))
+}
+
+// WithRDMAReceiveSlots sets rdma_receive_slots. The number of receive slots for each peer.
+func (o Options) WithRDMAReceiveSlots(value uint32) Options {
+	return o.with("rdma_receive_slots", strconv.FormatUint(uint64(value), 10))
+}
+
+// WithMessageBytesMax sets message_bytes_max. The size of the largest message.
+func (o Options) WithMessageBytesMax(value uint32) Options {
+	return o.with("message_bytes_max", strconv.FormatUint(uint64(value), 10))
+}
+
+// WithMessageEntriesMax sets message_entries_max. The maximum number of entries in one append.
+func (o Options) WithMessageEntriesMax(value uint32) Options {
+	return o.with("message_entries_max", strconv.FormatUint(uint64(value), 10))
+}
+
+// WithCallsMax sets calls_max. The maximum number of calls to a peer that wait for a response, and
+// of calls from a peer.
+func (o Options) WithCallsMax(value uint32) Options {
+	return o.with("calls_max", strconv.FormatUint(uint64(value), 10))
+}
+
+// WithPeersMax sets peers_max. The maximum number of peers.
+func (o Options) WithPeersMax(value uint32) Options {
+	return o.with("peers_max", strconv.FormatUint(uint64(value), 10))
+}
+
+// WithContentBytesPerSMax sets content_bytes_per_s_max. The average rate at which this node sends
+// content, to all peers together and to each of them.
+func (o Options) WithContentBytesPerSMax(value uint64) Options {
+	return o.with("content_bytes_per_s_max", strconv.FormatUint(value, 10))
+}
+
+// WithPeerContentBytesPerSMax sets peer_content_bytes_per_s_max. The average rate at which this
+// node sends content, to all peers together and to each of them.
+func (o Options) WithPeerContentBytesPerSMax(value uint64) Options {
+	return o.with("peer_content_bytes_per_s_max", strconv.FormatUint(value, 10))
+}
+
+// WithAppendQueueBytesMax sets append_queue_bytes_max. The maximum payload of the queued messages
+// of a lane.
+func (o Options) WithAppendQueueBytesMax(value uint64) Options {
+	return o.with("append_queue_bytes_max", strconv.FormatUint(value, 10))
+}
+
+// WithBulkQueueBytesMax sets bulk_queue_bytes_max. The maximum payload of the queued messages of a
+// lane.
+func (o Options) WithBulkQueueBytesMax(value uint64) Options {
+	return o.with("bulk_queue_bytes_max", strconv.FormatUint(value, 10))
+}
+
+// WithReceiveWindowBytes sets receive_window_bytes. How many bytes a peer may send on gRPC before
+// this node has handled them, in units of 8 KiB.
+func (o Options) WithReceiveWindowBytes(value uint32) Options {
+	return o.with("receive_window_bytes", strconv.FormatUint(uint64(value), 10))
+}
+
+// WithLeasedBytesMax sets leased_bytes_max. The maximum size of the received data that the
+// application keeps with leases, for each peer.
+func (o Options) WithLeasedBytesMax(value uint64) Options {
+	return o.with("leased_bytes_max", strconv.FormatUint(value, 10))
+}
+
+// WithPeerSilent sets peer_silent_ms. If nothing arrives from a peer on any link for this time, the
+// peer is reported as disconnected.
+func (o Options) WithPeerSilent(value time.Duration) Options {
+	return o.withDuration("peer_silent_ms", value, time.Millisecond)
+}
+
+// WithRDMATrafficClass sets rdma_traffic_class. The traffic class of RDMA packets, which is 4 times
+// the DSCP plus the ECN bits.
+func (o Options) WithRDMATrafficClass(value uint32) Options {
+	return o.with("rdma_traffic_class", strconv.FormatUint(uint64(value), 10))
+}
+
+// Compression is a value of the option compression.
+type Compression string
+
+// CompressionOff is compression=off.
+const CompressionOff Compression = "off"
+
+// CompressionAuto is compression=auto. While the network is the limit.
+const CompressionAuto Compression = "auto"
+
+// CompressionOn is compression=on. Always, except on RDMA links.
+const CompressionOn Compression = "on"
+
+// WithCompression sets compression. Compresses the entries of appends and the content of snapshots
+// on gRPC links, on a separate thread and once for all peers (docs/production.md).
+func (o Options) WithCompression(value Compression) Options {
+	return o.with("compression", string(value))
+}
+
+// WithPeerIdle sets peer_idle_ms. A peer that is set on demand that nothing has used for this time
+// becomes idle if it is not connected: it is not dialed, and not part of the status.
+func (o Options) WithPeerIdle(value time.Duration) Options {
+	return o.withDuration("peer_idle_ms", value, time.Millisecond)
+}
+
+// WithMergeRuns sets merge_runs. Delivers consecutive appends that have arrived together as one
+// append, and only the last of consecutive successful responses to appends (docs/plug_in.md,
+// "Merged runs").
+func (o Options) WithMergeRuns(value bool) Options {
+	return o.with("merge_runs", strconv.FormatBool(value))
+}
+
+// WithQueueDelay sets queue_delay_us. The queueing delay that appends and content may cause before
+// this node sends less of them at a time.
+func (o Options) WithQueueDelay(value time.Duration) Options {
+	return o.withDuration("queue_delay_us", value, time.Microsecond)
+}
+
+// FastElection is a value of the option fast_election.
+type FastElection string
+
+// FastElectionOff is fast_election=off.
+const FastElectionOff FastElection = "off"
+
+// FastElectionOn is fast_election=on. A stop, a restart and silence count. Safe behind proxies and
+// sidecars.
+const FastElectionOn FastElection = "on"
+
+// FastElectionDirect is fast_election=direct. A refused connection counts too. Only the machine of
+// the peer may refuse one.
+const FastElectionDirect FastElection = "direct"
+
+// WithFastElection sets fast_election. Replaces a leader as soon as a majority of the voters has
+// evidence that it has gone, instead of after an election timeout (docs/elections.md).
+func (o Options) WithFastElection(value FastElection) Options {
+	return o.with("fast_election", string(value))
+}
+
+// WithPeerSuspect sets peer_suspect_ms. With fast_election, a peer counts as gone after this
+// silence.
+func (o Options) WithPeerSuspect(value time.Duration) Options {
+	return o.withDuration("peer_suspect_ms", value, time.Millisecond)
+}
+
+// WithMemoryBytesMax sets memory_bytes_max. The limit for the memory of all peers and groups
+// together (docs/production.md).
+func (o Options) WithMemoryBytesMax(value uint64) Options {
+	return o.with("memory_bytes_max", strconv.FormatUint(value, 10))
+}
+
+// WithTLSOptional sets tls_optional. With TLS, also accepts connections in plain text, and uses
+// plain text with peers that have no TLS.
+func (o Options) WithTLSOptional(value bool) Options {
+	return o.with("tls_optional", strconv.FormatBool(value))
+}
+
+// WithTLSVersions sets tls_versions. The allowed versions of TLS, "1.2" and "1.3".
+func (o Options) WithTLSVersions(items ...string) Options {
+	return o.with("tls_versions", strings.Join(items, ","))
+}
+
+// WithTLSCipherSuites sets tls_cipher_suites. Limits the cipher suites to those with these IANA
+// names, such as TLS_AES_256_GCM_SHA384.
+func (o Options) WithTLSCipherSuites(items ...string) Options {
+	return o.with("tls_cipher_suites", strings.Join(items, ","))
+}
+
+// WithSnapshotDirectory sets snapshot_directory. The directory for received snapshots.
+func (o Options) WithSnapshotDirectory(path string) Options {
+	return o.with("snapshot_directory", path)
+}
+
+// WithAdminAddress sets admin_address. Starts an admin server with this address for hawserctl.
+func (o Options) WithAdminAddress(value string) Options {
+	return o.with("admin_address", value)
+}
+
+// WithAdminHTTPAddress sets admin_http_address. Starts an admin server with this address for the
+// status page and the metrics.
+func (o Options) WithAdminHTTPAddress(value string) Options {
+	return o.with("admin_http_address", value)
+}
+
+// WithChangeTokenFile sets change_token_file. Callers that send the token in this file may read and
+// change streams.
+func (o Options) WithChangeTokenFile(path string) Options {
+	return o.with("change_token_file", path)
+}
+
+// WithChangers sets changers. Callers whose certificate has one of these URI or DNS names may read
+// and change streams.
+func (o Options) WithChangers(items ...string) Options {
+	return o.with("changers", strings.Join(items, ","))
+}
+
+// WithReadTokenFile sets read_token_file. Callers that send the token in this file may read.
+func (o Options) WithReadTokenFile(path string) Options {
+	return o.with("read_token_file", path)
+}
+
+// WithReaders sets readers. Callers whose certificate has one of these URI or DNS names may read.
+func (o Options) WithReaders(items ...string) Options {
+	return o.with("readers", strings.Join(items, ","))
+}

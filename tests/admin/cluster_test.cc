@@ -6,6 +6,8 @@
 
 #include <string>
 
+#include "admin/members.h"
+
 namespace hawser::admin {
 namespace {
 
@@ -238,6 +240,12 @@ TEST_F(ClusterTest, CertificateThatExpiresFirstIsNamed) {
   EXPECT_EQ(cluster.findings(1),
             "The certificate of node 3 expires 2023-11-17 22:13 UTC, before all others. Replace "
             "it: less than a week is left, which counts as a problem.");
+}
+
+TEST(HostPortTest, SchemesAndPathAreRemoved) {
+  for (const char* address : {"[::1]:7", "app://[::1]:7", "app://https://[::1]:7/peers"}) {
+    EXPECT_EQ(HostPortOf(address), "[::1]:7");
+  }
 }
 
 TEST_F(ClusterTest, NodeThatAcceptsPlainTextHasAProblem) {

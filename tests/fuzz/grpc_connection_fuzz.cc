@@ -205,12 +205,13 @@ class Run final : private GrpcConnectionOwner {
   explicit Run(const Plan& plan) : plan_(plan), resolver_([] {}) {
     // All runs share the read buffers, because allocating them takes longer than the rest of a run.
     static ReceiveMemory* const read_memory = new ReceiveMemory;
-    const GrpcShared shared = {&poller_, &resolver_, &send_memory_, read_memory, &options_};
+    const GrpcShared shared = {&poller_,      &resolver_,  /*app_dials=*/nullptr,
+                               &send_memory_, read_memory, &options_};
     GrpcConnectionOwner* const owner = this;
     if (plan.dials) {
       static const FarListener* const listener = new FarListener;
       users_.push_back(std::make_unique<User>(plan_, &payloads_out_));
-      connection_ = std::make_unique<GrpcConnection>(shared, owner, listener->address(),
+      connection_ = std::make_unique<GrpcConnection>(shared, owner, listener->address().ToString(),
                                                      users_.back().get(), nullptr);
       users_.back()->set_link(connection_->dialed_link());
       Turn();
@@ -222,8 +223,9 @@ class Run final : private GrpcConnectionOwner {
       setsockopt(ends[0], SOL_SOCKET, SO_SNDBUF, &kBufferBytes, sizeof(kBufferBytes));
       SocketAddress remote;
       HAWSER_CHECK(ToSocketAddress("127.0.0.1", 1, &remote));
-      connection_ =
-          std::make_unique<GrpcConnection>(shared, owner, ends[0], remote, nullptr, poller_.now_ns);
+      connection_ = std::make_unique<GrpcConnection>(
+          shared, owner, ConnectedSocket{OwnedSocket(ends[0]), OwnedSocket(), remote}, nullptr,
+          poller_.now_ns);
     }
     HAWSER_CHECK(far_end_ >= 0);
     CloseAtOnce(far_end_);

@@ -56,7 +56,8 @@ class ReferencesTest(unittest.TestCase):
                                               read("adapters/rust/hawser/src/kinds.rs")))
 
     def test_each_option_of_c_is_typed_in_go_and_rust(self) -> None:
-        setters = read("adapters/c/options.cc").partition("kSetters[]")[2]
+        setters = "".join(read(path).partition("kSetters[]")[2]
+                          for path in ("transport/option_names.cc", "adapters/c/options.cc"))
         in_c = set(re.findall(r'(?:HAWSER_OPTION\(|HAWSER_ADMIN\(|\{")(\w+)', setters))
         in_go = re.findall(r'o\.with\w*\("(\w+)"', read("adapters/go/options_typed.go"))
         in_rust = re.findall(r'self\.set\w*\("(\w+)"',

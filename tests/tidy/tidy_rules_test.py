@@ -94,9 +94,10 @@ CASES = {
         {"docs/a.md": "# A\n\n[B](b.md#the-end), [C](https://c), [A](#a)\n",
          "docs/b.md": "# B\n\n## The end\n"}),
     "options_of_c": (
-        {"transport/options.h": OPTIONS, "transport/tuning.h": "", "adapters/c/options.cc": "\n"},
         {"transport/options.h": OPTIONS, "transport/tuning.h": "",
-         "adapters/c/options.cc": "HAWSER_OPTION(speed),\n"}),
+         "transport/option_names.cc": "\n"},
+        {"transport/options.h": OPTIONS, "transport/tuning.h": "",
+         "transport/option_names.cc": "HAWSER_OPTION(speed),\n"}),
     "public_functions": (
         {"transport/transport.h": "void Go();\n", "tests/a.cc": "void F() { Go(); }\n"},
         {"transport/transport.h": "void Go();\n", "tools/a.cc": "void F() { Go(); }\n"}),

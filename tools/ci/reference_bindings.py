@@ -89,7 +89,7 @@ def _first_sentence(comment: str) -> str:
 
 def _members(read: Read, path: str, struct: str, macro: str) -> list[Typed]:
     """Returns the members of a struct that the C interface sets with a macro."""
-    setters, header = read("adapters/c/options.cc"), read(path)
+    setters, header = options.setters_of(read), read(path)
     result, comment = [], ""
     for option in options.options_of(header, struct):
         enum_comment, values = options.enum_of(option, header)

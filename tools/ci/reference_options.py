@@ -8,7 +8,7 @@ from typing import Callable
 Read = Callable[[str], str]
 
 _OPTIONS = "transport/options.h"
-_SETTERS = "adapters/c/options.cc"
+_SETTERS = ("transport/option_names.cc", "adapters/c/options.cc")
 
 _MEMBER = re.compile(r"  (?P<type>[\w:<>]+) (?P<name>\w+)(?: = (?P<default>.+))?;")
 _METHOD = re.compile(r"  [\w:<>]+ \w+\(.*")
@@ -43,6 +43,11 @@ class Option:
     name: str
     default: str
     comment: str
+
+
+def setters_of(read: Read) -> str:
+    """Returns the code that sets options from text."""
+    return "".join(map(read, _SETTERS))
 
 
 def options_of(header: str, struct: str) -> list[Option]:
@@ -151,7 +156,7 @@ def _transport_limits(read: Read) -> dict[str, str]:
 
 def _other_names(option: Option, read: Read) -> str:
     """Returns the exceptions to the rule that an option has its name in all languages."""
-    if not re.search(rf"HAWSER_(OPTION|TUNING)\({option.name}\)", read(_SETTERS)):
+    if not re.search(rf"HAWSER_(OPTION|TUNING)\({option.name}\)", setters_of(read)):
         return "<br>only in C++"
     text = ""
     if field := re.search(rf'"{option.name}=(?:%d",|" ?\+) ?o\.(\w+)',
@@ -180,7 +185,7 @@ def _tables(options: list[Option], limits: dict[str, str], read: Read, in_c: boo
         else:
             raise ValueError(f"the option {option.name} has no comment")
         for value, comment in values:
-            name_in_c = value_in_c(value, option, read(_SETTERS))
+            name_in_c = value_in_c(value, option, setters_of(read))
             meaning += f"<br>`{value}`" + (f" (`{name_in_c}`)" if name_in_c else "")
             meaning += f": {_markdown(comment)}" if comment else ""
         names = f"`{option.name}`" + (_other_names(option, read) if in_c else "")
@@ -208,7 +213,7 @@ def admin_tables(read: Read) -> str:
 
 def only_in_c(read: Read) -> dict[str, tuple[str, str]]:
     """Returns the default and the meaning of each option that the C++ API does not have."""
-    names = re.findall(r'^    \{"(\w+)",', read(_SETTERS), re.MULTILINE)
+    names = re.findall(r'^    \{"(\w+)",', setters_of(read), re.MULTILINE)
     for name in names:
         if name not in _ONLY_IN_C:
             raise ValueError(f"describe the option {name} in tools/ci/reference_options.py")

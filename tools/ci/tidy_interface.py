@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 Findings = Iterator[Tuple[str, int, str]]
 
-OPTIONS_OF_C = "adapters/c/options.cc"
+OPTIONS_OF_C = "transport/option_names.cc"
 FILE_READER = "transport/content_file_reader.cc"
 
 

@@ -15,6 +15,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "admin/members.h"
 #include "base/read_file.h"
 #include "tools/hawserctl/address.h"
 
@@ -164,8 +165,8 @@ std::string ServerNameOf(const std::string& name, uint64_t node) {
 }
 
 std::string PeerServerAt(const std::string& address, const std::string& known) {
-  return absl::StrCat(address.substr(0, address.rfind(':')), ":",
-                      known.substr(known.rfind(':') + 1));
+  const std::string peer = admin::HostPortOf(address);
+  return absl::StrCat(peer.substr(0, peer.rfind(':')), ":", known.substr(known.rfind(':') + 1));
 }
 
 int LookUpNode(const ToolFlags& flags, const std::string& argument, admin::StreamList* list,

@@ -129,7 +129,7 @@ class PathExamination {
   void NotConnected() {
     std::string advice = "add an address of the peer";
     if (!stream_.addresses().empty()) {
-      const std::string& address = stream_.addresses(0);
+      const std::string address = admin::HostPortOf(stream_.addresses(0));
       const size_t colon = address.rfind(':');
       advice = absl::StrCat("nc -vz ", address.substr(0, colon), " ", address.substr(colon + 1),
                             "    # on the machine of node ", admin::NameOf(node_.node()));
@@ -198,7 +198,7 @@ class PathExamination {
     if (kind != admin::LINK_GRPC || stream_.addresses().empty()) {
       return Add(kBad, text, "hawserctl events    # shows whether the link has failed");
     }
-    const std::string& address = stream_.addresses(0);
+    const std::string address = admin::HostPortOf(stream_.addresses(0));
     Add(kBad, absl::StrCat(text, "; the network may drop large packets"),
         absl::StrCat("ping -M do -s 1472 ", address.substr(0, address.rfind(':')),
                      "    # on the machine of node ", admin::NameOf(node_.node()),

@@ -314,8 +314,9 @@ TEST_F(ConnectionTest, PlainTextCallFromAnotherMachineIsRefused) {
   SendMemory send_memory;
   ReceiveMemory read_memory;
   RefusingOwner owner;
-  GrpcConnection connection({poller_.get(), nullptr, &send_memory, &read_memory, &options_}, &owner,
-                            ends[0], remote, /*tls=*/nullptr, stopped_ns_);
+  GrpcConnection connection(
+      {poller_.get(), nullptr, nullptr, &send_memory, &read_memory, &options_}, &owner,
+      {OwnedSocket(ends[0]), OwnedSocket(), remote}, /*tls=*/nullptr, stopped_ns_);
   connection.Work(stopped_ns_);
   EXPECT_EQ(owner.refusal.find("plain text is not allowed with 192.0.2.1:7"), 0u) << owner.refusal;
   char bytes[4096];
