@@ -186,6 +186,16 @@ TEST_F(HandedConnectionsTest, SocketPairCarriesEntries) {
   ExpectEntriesInBothDirections();
 }
 
+TEST_F(HandedConnectionsTest, AcceptingNodeSendsNothingBeforeTheDialingOne) {
+  b_.options.tuning.hello_timeout_ms = 100;
+  b_.Start(1, {});
+  const Sockets ends = LocalPair();
+  ASSERT_TRUE(b_.transport->AddConnection({0, ends[1], -1, ""}).ok());
+  char byte = 0;
+  EXPECT_EQ(read(ends[0], &byte, 1), 0);
+  close(ends[0]);
+}
+
 TEST_F(HandedConnectionsTest, NetworkSocketGivesTheAddressAndIsClosedWithTheLink) {
   const Sockets network = TcpPair();
   a_.SetDial([&, first = true](const DialRequest& request) mutable {

@@ -62,7 +62,7 @@ GrpcConnection::GrpcConnection(const GrpcShared& shared, GrpcConnectionOwner* ow
       accepted_(true),
       tls_(std::move(tls)),
       remote_address_(connected.remote.is_ip() ? connected.remote.ToString() : "the application"),
-      awaits_first_byte_(tls_ != nullptr && shared.options->tls_optional),
+      awaits_first_byte_(connected.handed || (tls_ != nullptr && shared.options->tls_optional)),
       out_(shared.send_memory),
       unused_since_ns_(now_ns) {
   MakeStream(std::move(connected), /*host_name=*/"");
@@ -154,13 +154,15 @@ void GrpcConnection::Watch(bool writes) {
   if (!status.ok()) Fail(CloseReason::kLinkError, status.message());
 }
 
+// A handed connection waits for its first byte, too, because the dialing application may still read
+// the end of its own handshake, and would take early bytes of this node with it.
 bool GrpcConnection::ChooseByFirstByte() {
   char first = 0;
   const ssize_t count = recv(stream_->socket(), &first, 1, MSG_PEEK);
   if (count < 0 && (errno == EAGAIN || errno == EINTR)) return false;
   awaits_first_byte_ = false;
   // The handshake reports the end of the connection.
-  if (count <= 0 || BeginsTls(first)) return true;
+  if (tls_ == nullptr || count <= 0 || BeginsTls(first)) return true;
   tls_ = nullptr;
   stream_ = std::make_unique<ByteStream>(stream_->ReleaseSocket());
   return true;
