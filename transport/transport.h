@@ -158,10 +158,10 @@ class Transport {
   // Takes a connection that the application has accepted, or has made for RaftHandler::OnDial. The
   // transport adds no TLS and believes the node id that the other end states, so the application
   // decides who may connect. Takes ownership of the descriptors, also after an error, and closes a
-  // connection whose dial has ended. The dialing end sends first, and begins with the byte 'P'.
-  // Errors: InvalidArgument (`socket` is no stream socket), Unavailable (it is not connected),
-  // ResourceExhausted (1024 connections wait for the event loop), FailedPrecondition (the transport
-  // has stopped). An error also ends the dial.
+  // dialed connection that it no longer needs. The dialing end sends first, and begins with the
+  // byte 'P'. Errors: InvalidArgument (`socket` is no stream socket), Unavailable (it is not
+  // connected), ResourceExhausted (1024 connections wait for the event loop), FailedPrecondition
+  // (the transport has stopped). An error also ends the dial.
   absl::Status AddConnection(const HandedConnection& connection);
 
   // Ends a dial of RaftHandler::OnDial without a connection. `reason` appears in the log and the

@@ -240,6 +240,19 @@ TEST_F(HandedConnectionsTest, DialWithoutAResultIsRepeatedAfterALossAndLateOnesA
   EXPECT_TRUE(GetsClosed(late[1]));
 }
 
+TEST_F(HandedConnectionsTest, DialThatTakesLongerThanAnAttemptConnects) {
+  a_.options.tuning.hello_timeout_ms = 1000;
+  a_.SetDial([this, earlier = uint64_t{0}](const DialRequest& request) mutable {
+    EXPECT_EQ(request.timeout, absl::Seconds(5));
+    if (earlier != 0) Hand(earlier, LocalPair());
+    earlier = request.id;
+  });
+  b_.Start(1, {});
+  a_.Start(2, {"app://second"});
+  EXPECT_TRUE(a_.GetsUp());
+  a_.SetDial(nullptr);
+}
+
 TEST_F(HandedConnectionsTest, ReasonOfAFailedDialIsInTheStatus) {
   a_.Start(2, {"app://second"});
   EXPECT_TRUE(a_.GetsReason("implement RaftHandler::OnDial"));

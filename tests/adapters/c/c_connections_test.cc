@@ -23,7 +23,7 @@ TEST(CConnectionsTest, ProgramIsAskedAgainAfterAFailureAndItsSocketsCarryMessage
   const std::string failing = RecordOfKind(first, HAWSER_DIAL);
   ASSERT_FALSE(failing.empty());
   EXPECT_EQ(TextOf(failing), "the second");
-  EXPECT_EQ(PartOf<hawser_event>(failing).record.group, Options().tuning.hello_timeout_ms * 9 / 10);
+  EXPECT_EQ(PartOf<hawser_event>(failing).record.group, Options().tuning.hello_timeout_ms * 5);
   hawser_fail_dial(first, PartOf<hawser_event>(failing).messages, nullptr, nullptr);
 
   const uint64_t dial = PartOf<hawser_event>(RecordOfKind(first, HAWSER_DIAL)).messages;

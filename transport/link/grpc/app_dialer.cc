@@ -16,22 +16,29 @@ constexpr int64_t kAppHandshakeNs = 250 * kMs;
 
 }  // namespace
 
-uint64_t AppDials::Add(AppDialer* dialer, const std::string& address, int64_t timeout_ns) {
-  open_[++last_id_] = dialer;
+uint64_t AppDials::Add(AppDialer* dialer, const std::string& address, int64_t now_ns,
+                       int64_t timeout_ns) {
+  for (auto entry = open_.begin(); entry != open_.end();) {
+    const bool over = entry->second.dialer == nullptr && now_ns >= entry->second.end_ns;
+    entry = over ? open_.erase(entry) : std::next(entry);
+  }
+  open_[++last_id_] = {dialer, address, now_ns + timeout_ns};
   unasked_.push_back({last_id_, address, absl::Nanoseconds(timeout_ns)});
   return last_id_;
 }
 
 void AppDials::Forget(const AppDialer* dialer) {
-  for (auto entry = open_.begin(); entry != open_.end();) {
-    entry = entry->second == dialer ? open_.erase(entry) : std::next(entry);
+  for (auto& [id, dial] : open_) {
+    if (dial.dialer == dialer) dial.dialer = nullptr;
   }
 }
 
 int AppDials::Ask(const std::function<bool(const DialRequest&)>& dial) {
   const std::vector<DialRequest> requests = std::exchange(unasked_, {});
   for (const DialRequest& request : requests) {
-    if (open_.count(request.id) == 0 || (dial && dial(request))) continue;
+    const auto found = open_.find(request.id);
+    if (found == open_.end() || found->second.dialer == nullptr) continue;
+    if (dial && dial(request)) continue;
     Handed failure;
     failure.dial = request.id;
     failure.error = "the application does not dial; implement RaftHandler::OnDial";
@@ -42,7 +49,14 @@ int AppDials::Ask(const std::function<bool(const DialRequest&)>& dial) {
 
 void AppDials::OnResult(Handed result) {
   const auto entry = open_.extract(result.dial);
-  if (!entry.empty()) entry.mapped()->OnResult(std::move(result));
+  if (entry.empty()) return;
+  const Dial& ended = entry.mapped();
+  if (ended.dialer != nullptr) return ended.dialer->OnResult(std::move(result));
+  if (!result.connection.socket.valid()) return;
+  const auto next = std::find_if(open_.rbegin(), open_.rend(), [&ended](const auto& other) {
+    return other.second.dialer != nullptr && other.second.address == ended.address;
+  });
+  if (next != open_.rend()) next->second.dialer->OnResult(std::move(result));
 }
 
 AppDialer::AppDialer(AppDials* dials, const std::string& address, std::string last_ip,
@@ -55,7 +69,7 @@ AppDialer::AppDialer(AppDials* dials, const std::string& address, std::string la
 
 SocketDialer::State AppDialer::Advance(int64_t now_ns) {
   if (first_ == 0) {
-    first_ = dials_->Add(this, address_, timeout_ns_);
+    first_ = dials_->Add(this, address_, now_ns, timeout_ns_);
     asked_ns_ = now_ns;
   }
   return state_;
@@ -65,7 +79,7 @@ bool AppDialer::Repeat(int64_t now_ns, int64_t patience_ns) {
   if (state_ != State::kConnecting) return false;
   if (first_ == 0 || now_ns < asked_ns_ + std::max(kAppRepeatNs, patience_ns)) return true;
   // `patience_ns` has two round trips, and the handshakes of the application can take four more.
-  dials_->Add(this, address_, kAppHandshakeNs + 3 * patience_ns);
+  dials_->Add(this, address_, now_ns, kAppHandshakeNs + 3 * patience_ns);
   asked_ns_ = now_ns;
   changed_();
   return true;

@@ -21,12 +21,15 @@ class AppDialer;
 
 // Numbers the requests to the application, and passes each result to its AppDialer.
 //
+// A dial of the application can take longer than an attempt to connect. Its connection then goes to
+// the next AppDialer of the same address.
+//
 // Each GrpcProvider has one instance, which must outlive its AppDialers. Loop thread only.
 class AppDials {
  public:
   // Returns the id of a new request.
-  uint64_t Add(AppDialer* dialer, const std::string& address, int64_t timeout_ns);
-  // Drops the requests of `dialer`, and their results.
+  uint64_t Add(AppDialer* dialer, const std::string& address, int64_t now_ns, int64_t timeout_ns);
+  // Drops the failures of the requests of `dialer`, and the requests that were not passed on yet.
   void Forget(const AppDialer* dialer);
 
   // Passes the new requests to `dial`, which implements RaftHandler::OnDial. Returns their number.
@@ -35,8 +38,14 @@ class AppDials {
   void OnResult(Handed result);
 
  private:
+  struct Dial {
+    AppDialer* dialer;  // nullptr after Forget.
+    std::string address;
+    int64_t end_ns;  // When the application gives up.
+  };
+
   uint64_t last_id_ = 0;
-  std::map<uint64_t, AppDialer*> open_;
+  std::map<uint64_t, Dial> open_;
   std::vector<DialRequest> unasked_;
 };
 
@@ -46,7 +55,8 @@ class AppDials {
 class AppDialer final : public SocketDialer {
  public:
   // `address` has kAppAddressPrefix. `last_ip` is the IP address at which the last dial has reached
-  // the peer, or empty. `changed` is called when the caller should call Advance.
+  // the peer, or empty. The first dial gets `timeout_ns`. `changed` is called when the caller
+  // should call Advance.
   AppDialer(AppDials* dials, const std::string& address, std::string last_ip, int64_t timeout_ns,
             std::function<void()> changed);
   ~AppDialer() override { dials_->Forget(this); }

@@ -74,7 +74,8 @@ std::unique_ptr<SocketDialer> GrpcConnection::MakeDialer() {
   const auto changed = [this] { owner_->AddWork(this); };
   if (IsAppAddress(remote_address_)) {
     return std::make_unique<AppDialer>(shared_.app_dials, remote_address_,
-                                       shared_.resolver->AcceptedAt(target_), AttemptNs(), changed);
+                                       shared_.resolver->AcceptedAt(target_),
+                                       kHandshakeTimeouts * HelloTimeoutNs(), changed);
   }
   return std::make_unique<Connector>(shared_.poller, shared_.resolver, target_, AttemptNs(),
                                      changed);
