@@ -95,6 +95,7 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
     auto transport = NuRaftTransport::Create(std::move(options), state_manager, asio_options);
     if (!transport.ok()) return transport.status();
     if (absl::Status status = (*transport)->RequireMetadata(); !status.ok()) return status;
+    if (absl::Status status = (*transport)->FinishMigration(); !status.ok()) return status;
     return transport;
   }
 

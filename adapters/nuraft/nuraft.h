@@ -198,6 +198,8 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
 
   // Exists on servers whose NuRaftMigration has the metadata callbacks of the application.
   static constexpr char kMetadataEndpoint[] = "nuraft/metadata";
+  // Exists on servers that NuRaftMigration::Finish has created.
+  static constexpr char kFinishedEndpoint[] = "nuraft/finished";
 
   // Sends requests to one server. NuRaft creates Clients and releases a Client after an error.
   class Client final : public ::nuraft::rpc_client {
@@ -316,6 +318,13 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     return servers_.Confirm(kMetadataEndpoint);
   }
 
+  // Confirms to other servers that this one gets no votes over NuRaft's transport any more. Only
+  // servers that confirm the same renew its lease. Must precede Start.
+  absl::Status FinishMigration() {
+    finishes_ = true;
+    return servers_.Confirm(kFinishedEndpoint);
+  }
+
   // Finds out which appends `node` accepts as messages. Earlier versions accept none.
   void AskForAppends(NodeId node) {
     const auto done = [this, node](const CallResult& result) {
@@ -337,6 +346,13 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       peers_.Exclude(node, "its NuRaftMigration was created without the options of asio_service");
     };
     transport_->Call(node, kMetadataEndpoint, "", absl::InfiniteFuture(), done);
+  }
+
+  void AskIfFinished(NodeId node) {
+    const auto done = [this, node](const CallResult& result) {
+      if (result.status == CallStatus::kOk) peers_.SetFinished(node);
+    };
+    transport_->Call(node, kFinishedEndpoint, "", absl::InfiniteFuture(), done, Lane::kUrgent);
   }
 
   // Starts the transport if this has not happened yet.
@@ -436,8 +452,9 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     out->request = request;
     out->peer = peer;
     out->channel = std::move(channel);
-    ::nuraft::rpc_handler guarded =
-        snapshots_.Guard(peer->node, group, request, servers_.OnSend(group, *request, when_done));
+    const bool renews_lease = !finishes_ || peers_.HasFinished(peer);
+    ::nuraft::rpc_handler guarded = snapshots_.Guard(
+        peer->node, group, request, servers_.OnSend(group, *request, when_done, renews_lease));
     out->finish = [this, executor = ExecutorFor(out->call, executor), request = request,
                    handler = std::move(guarded)](const CallResult& result) mutable {
       // This handler takes no lock of NuRaft, and a callback on the executor may wait for it.
@@ -493,6 +510,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     if (!up) large_responses_->SetLimit(node, 0);
     if (up) AskForAppends(node);
     if (up && require_metadata_) AskForMetadata(node);
+    if (up && finishes_) AskIfFinished(node);
   }
   void OnLeaderLost(const LeaderLoss& loss) override { servers_.OnLeaderLost(loss); }
   void OnCampaign(GroupId group, uint64_t term) override { servers_.OnCampaign(group, term); }
@@ -507,7 +525,8 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   std::unique_ptr<Transport> transport_;
   std::once_flag started_;
   bool require_metadata_ = false;  // Does not change after Start.
-  bool migrates_ = false;          // True if NuRaftMigration has created this transport.
+  bool migrates_ = false;          // True if NuRaftMigration::Create has created this transport.
+  bool finishes_ = false;          // True if NuRaftMigration::Finish has.
   std::atomic<uint64_t> last_client_{0};
   const std::shared_ptr<NuRaftBudget> budget_;
   const std::shared_ptr<NuRaftLargeResponses> large_responses_;

@@ -73,6 +73,7 @@ class NuRaftPeers {
     uint64_t losses = 0;           // How often a connection has ended.
     bool lacks_terms = false;      // True if the connected process has no kNuRaftTermEndpoint.
     bool uses_metadata = false;    // True if the connected process has confirmed it.
+    bool has_finished = false;     // True if it has confirmed NuRaftMigration::Finish.
     NuRaftLimits limits;           // What the connected process has confirmed.
     uint64_t lower_bytes_max = 0;  // Replaces a higher limit while lower_rounds is positive.
     int lower_rounds = 0;
@@ -181,6 +182,7 @@ class NuRaftPeers {
     if (peer->connected && !connected) ++peer->losses;
     peer->connected = connected;
     peer->uses_metadata = false;
+    peer->has_finished = false;
     peer->lacks_terms = false;
     if (!connected) peer->limits = {};
   }
@@ -219,6 +221,16 @@ class NuRaftPeers {
   void SetUsesMetadata(NodeId node) {
     const std::lock_guard<std::mutex> lock(mu_);
     Find(node)->uses_metadata = true;
+  }
+
+  // True if `peer` is connected, and SetFinished was called for this connection.
+  bool HasFinished(const Peer* peer) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    return peer->connected && peer->has_finished;
+  }
+  void SetFinished(NodeId node) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    Find(node)->has_finished = true;
   }
 
   // True if SetLacksTerms was called for the present connection.

@@ -202,13 +202,15 @@ class NuRaftServers {
     }
   }
   // Must be called for each request that the server of `group` sends. Returns its handler.
+  // Without `renews_lease`, the response does not count for HasLease.
   ::nuraft::rpc_handler OnSend(GroupId group, const ::nuraft::req_msg& request,
-                               ::nuraft::rpc_handler when_done) {
+                               ::nuraft::rpc_handler when_done, bool renews_lease) {
     if (request.get_type() != ::nuraft::append_entries_request) return when_done;
     const Member member = Find(group);
     if (member.server == nullptr) return when_done;
     member.voter->OnLeads(request.get_term());
     member.forwards->OnLeads(request.get_term());
+    if (!renews_lease) return when_done;
     return member.lease->Watch(member.server->get_current_params(), request, std::move(when_done));
   }
   // Returns null if the group has no server.

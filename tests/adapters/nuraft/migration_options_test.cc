@@ -122,6 +122,32 @@ TEST_F(NuRaftMigrationOptionsTest, LeaderHasNoLease) {
   for (Server& server : servers_) EXPECT_FALSE(server.HasLease());
 }
 
+TEST_F(NuRaftMigrationOptionsTest, OnlyFollowersAfterTheLastStepRenewALease) {
+  const auto start = [](Server* server, Kind kind, int election_ms) {
+    ASSERT_EQ(absl::OkStatus(), server->Start(kind));
+    nuraft::raft_params params = server->raft()->get_current_params();
+    params.leadership_expiry_ = params.election_timeout_lower_bound_ = election_ms;
+    params.election_timeout_upper_bound_ = election_ms + 100;
+    server->raft()->update_params(params);
+  };
+  // Server 3 stays away, so the lease depends on server 2.
+  Server& leader = servers_[0];
+  start(&leader, Kind::kFinished, /*election_ms=*/1000);
+  start(&servers_[1], Kind::kMigration, /*election_ms=*/1000);
+  const auto make_leader = [&] {
+    return Until([&] {
+      if (servers_[1].raft()->is_leader()) leader.raft()->request_leadership();
+      return leader.raft()->is_leader();
+    });
+  };
+  ASSERT_TRUE(Write(1) && make_leader() && Write(5));
+  EXPECT_FALSE(leader.HasLease());
+
+  servers_[1].Stop();
+  start(&servers_[1], Kind::kFinished, /*election_ms=*/1000);
+  EXPECT_TRUE(Until([&] { return leader.HasLease() || servers_[1].HasLease(); }));
+}
+
 TEST_F(NuRaftMigrationOptionsTest, ServerWithAWrongSecretGetsNoEntry) {
   UseRequestSecrets();
   StartAll(Kind::kMigration);
