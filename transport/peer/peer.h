@@ -88,11 +88,7 @@ class Peer {
 
   // Decides about `link`, whose remote HELLO has arrived. After kWait, OnWaitEnded or
   // Session::OnOldProcessGone follows.
-  Session::Verdict OnHello(Session* link) {
-    used_ns_ = turn_->now_ns();
-    NoteReached(link);
-    return drain_.drained() ? Session::Verdict::kDrained : links_.OnHello(link);
-  }
+  Session::Verdict OnHello(Session* link);
   // Returns true if the peer was lost a moment ago, and is dialed at short intervals.
   bool IsRedialedEagerly() const { return links_.dialer(LinkKind::kGrpc).IsEager(turn_->now_ns()); }
   // Returns when the peer wants to connect over gRPC, without regard to dial_allowed_ns.

@@ -17,6 +17,8 @@ namespace {
 constexpr int64_t kYieldFromNs = 100 * kMs;
 constexpr int64_t kYieldUntilNs = 600 * kMs;
 constexpr int64_t kYieldStepNs = 20 * kMs;
+// An idle link can have been silent for this long when it ends.
+constexpr int64_t kIdleSilenceNs = 100 * kMs;
 
 }  // namespace
 
@@ -46,9 +48,26 @@ int64_t Peer::DialNs(LinkKind kind) const {
 bool Peer::YieldsDial() {
   if (turn_->now_ns() >= yields_until_ns_ || !links_.empty()) return false;
   NoteUses();
+  // A leader may have nothing to send, so it must be reached before its silence is evidence.
+  if (liveness_.alive() && (turn_->members().empty() || shared_->voter.LeadsAnyGroup(node()))) {
+    const int64_t connect_ns = kYieldStepNs + 2 * links_.dialer(LinkKind::kGrpc).PatienceNs();
+    const int64_t spare_ns = turn_->options().peer_suspect_ms * kMs - kIdleSilenceNs - connect_ns;
+    if (turn_->now_ns() >= down_since_ns_ + spare_ns) return false;
+  }
   const int64_t from_ns = down_since_ns_ + kYieldFromNs;
   return turn_->now_ns() >= from_ns && used_ns_ < from_ns && calls_.waiting() == 0 &&
          !liveness_.NeedsProbe(addresses().size());
+}
+
+Session::Verdict Peer::OnHello(Session* link) {
+  used_ns_ = turn_->now_ns();
+  // This use ends the wait of YieldsDial, but the link of the peer needs only one more round trip.
+  if (!link->dialed() && links_.empty() && turn_->now_ns() < yields_until_ns_) {
+    Dialer& dialer = links_.dialer(LinkKind::kGrpc);
+    dialer.Postpone(turn_->now_ns() + dialer.PatienceNs());
+  }
+  NoteReached(link);
+  return drain_.drained() ? Session::Verdict::kDrained : links_.OnHello(link);
 }
 
 void Peer::DialIfDue(LinkKind kind) {

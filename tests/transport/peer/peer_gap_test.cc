@@ -356,5 +356,43 @@ TEST(PeerGapCasesTest, AfterRefusalsOnlyTheNodeWithMessagesMakesAHandshakeAtOnce
   EXPECT_LE(unused_ms, 350);
 }
 
+class SilenceCounter : public OneThreadRaft {
+ public:
+  void OnEvidence(NodeId /*node*/, Evidence evidence, uint64_t /*incarnation*/) override {
+    if (evidence == Evidence::kSilent) ++silences;
+  }
+
+  int silences = 0;
+};
+
+TEST(PeerGapCasesTest, ShortRefusalsDoNotMakeAnIdleLeaderSilent) {
+  for (const uint32_t suspect_ms : {400, 600}) {
+    for (const int64_t idle_ms : {1000, 1030, 1060, 1090}) {
+      SilenceCounter counters[2];
+      FakeCluster cluster;
+      cluster.network.SetDelay(FakeAddress(1), FakeAddress(2), 5 * kMs);
+      cluster.network.SetDelay(FakeAddress(2), FakeAddress(1), 5 * kMs);
+      std::vector<FakeNode*> nodes;
+      for (const NodeId id : {1, 2}) {
+        Options options = FakeOptions(id);
+        options.tls_certificate_file = options.tls_key_file = options.tls_ca_file = "unread";
+        options.fast_election = FastElection::kOn;
+        options.peer_suspect_ms = suspect_ms;
+        FakeNodeParts parts;
+        parts.handler = &counters[id - 1];
+        nodes.push_back(cluster.Add(options, parts));
+      }
+      ASSERT_TRUE(cluster.Connect(nodes[0], nodes[1]));
+      cluster.RunFor(idle_ms);
+      for (const NodeId id : {1, 2}) cluster.network.RefuseDials(FakeAddress(id), true);
+      cluster.network.Cut(FakeAddress(1), FakeAddress(2));
+      cluster.RunFor(150);
+      for (const NodeId id : {1, 2}) cluster.network.RefuseDials(FakeAddress(id), false);
+      cluster.RunFor(1000);
+      EXPECT_EQ(counters[0].silences + counters[1].silences, 0) << suspect_ms << " " << idle_ms;
+    }
+  }
+}
+
 }  // namespace
 }  // namespace hawser
