@@ -119,7 +119,13 @@ void AddNews(uint64_t first, const NodeResponse& response, absl::Time now,
     cluster->set_healthy(false);
   };
   for (const admin::Problem& problem : admin::FindProblems(response.list, now)) {
-    if (IsNews(node.node(), problem, *cluster)) add(absl::StrCat(": ", problem.text, "."));
+    // A node reports itself only for tls_optional. The rolling restarts that lead to TLS wait for a
+    // healthy cluster, so that is only a warning.
+    if (problem.about == admin::Problem::About::kStream && problem.node == node.node()) {
+      cluster->add_findings(absl::StrCat("Node ", admin::NameOf(node), ": ", problem.text, "."));
+    } else if (IsNews(node.node(), problem, *cluster)) {
+      add(absl::StrCat(": ", problem.text, "."));
+    }
   }
   for (const admin::Stream& stream : response.list.streams()) {
     // The cluster has the drains of the first node.

@@ -93,6 +93,16 @@ TEST(ClusterTextTest, CertificateOfAMemberThatIsNoPeerIsChecked) {
   EXPECT_TRUE(absl::StartsWith(cluster.findings(1), "Node n3: the certificate of this node"));
 }
 
+TEST(ClusterTextTest, AcceptedPlainTextIsShownAndDoesNotStopARollingRestart) {
+  Responses all = ThreeNodes(0);
+  SetVoters(1, {1, 2, 3}, &all);
+  all[2].list.mutable_node()->set_leads(true);
+  all[3].list.mutable_node()->set_accepts_plain_text(true);
+  const admin::Cluster cluster = JudgeCluster(1, all, kNow);
+  EXPECT_TRUE(cluster.healthy());
+  EXPECT_TRUE(absl::StrContains(ClusterText(cluster, all), "n3: this node accepts plain text"));
+}
+
 TEST(ClusterTextTest, RemovedNodeDoesNotJudgeTheCluster) {
   Responses all = ThreeNodes(0);
   all[2].list.mutable_node()->set_leads(true);
