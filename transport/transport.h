@@ -167,7 +167,7 @@ class Transport {
   // Ends a dial of RaftHandler::OnDial without a connection. `reason` appears in the log and the
   // status. If the TCP connection itself was refused, `refused_by` is the "IP:port" that has
   // refused it. FastElection::kDirect counts that as evidence if the last dial has reached the peer
-  // at this IP address.
+  // at this IP address and port.
   void FailDial(uint64_t dial, absl::string_view reason, absl::string_view refused_by = {});
 
   // --- Messages ---

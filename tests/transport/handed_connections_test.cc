@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
 #include "tests/support/recording_raft.h"
 #include "tests/support/test_certificates.h"
@@ -129,7 +130,7 @@ class HandedConnectionsTest : public ::testing::Test {
   void Hand(uint64_t dial, Sockets ends) {
     if (const int earlier = last_socket_.exchange(dup(ends[0])); earlier >= 0) close(earlier);
     b_.transport->AddConnection({0, ends[1], -1, ""}).IgnoreError();
-    a_.transport->AddConnection({dial, ends[0], -1, ""}).IgnoreError();
+    a_.transport->AddConnection({dial, ends[0], -1, dialed_address_}).IgnoreError();
   }
   // Connects node 1 to node 2 with the sockets of `pair`.
   void Connect(Sockets (*pair)(), const std::string& address = "app://second") {
@@ -153,10 +154,12 @@ class HandedConnectionsTest : public ::testing::Test {
       for (size_t i = 0; i < kCount; ++i) EXPECT_TRUE(seen.messages[i].data[0] == data_of(i)) << i;
     }
   }
-  // Ends the connection, and returns the evidence of node 1, whose dials `refused_by` refuses.
+  // Ends the connection to 127.0.0.1:1, and returns the evidence of node 1, whose dials
+  // `refused_by` refuses.
   Evidence EvidenceAfterRefusal(const std::string& address, const std::string& refused_by) {
     a_.options.fast_election = b_.options.fast_election = FastElection::kDirect;
     a_.options.peer_suspect_ms = b_.options.peer_suspect_ms = 2000;
+    dialed_address_ = "127.0.0.1:1";
     Connect(&TcpPair, address);
     a_.SetDial([this, refused_by](const DialRequest& request) {
       a_.transport->FailDial(request.id, "refused", refused_by);
@@ -166,6 +169,7 @@ class HandedConnectionsTest : public ::testing::Test {
     return a_.first_evidence;
   }
 
+  std::string dialed_address_;
   std::atomic<int> last_socket_{-1};
   App b_{2};
   App a_{1};
@@ -184,6 +188,68 @@ TEST_F(HandedConnectionsTest, TcpSocketCarriesEntriesAndShowsItsPath) {
 TEST_F(HandedConnectionsTest, SocketPairCarriesEntries) {
   ASSERT_NO_FATAL_FAILURE(Connect(&LocalPair));
   ExpectEntriesInBothDirections();
+}
+
+// The sender itself writes to an idle link, while the event loop sleeps.
+TEST_F(HandedConnectionsTest, SocketPairThatTheSendingThreadFillsCarriesTheRest) {
+  ASSERT_NO_FATAL_FAILURE(Connect([] {
+    const Sockets ends = LocalPair();
+    const int bytes = 1;
+    setsockopt(ends[0], SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));
+    return ends;
+  }));
+  for (size_t sent = 1; sent <= 20; ++sent) {
+    ASSERT_TRUE(WaitUntil([&] { return a_.peer().ledger.acknowledged.messages == sent - 1; }));
+    ASSERT_EQ(a_.transport->Send(2, 0, TestAppend(sent, std::string(12000, 'x')).view()),
+              SendResult::kAccepted);
+    ASSERT_TRUE(b_.WaitFor([&](const Recorded& seen) { return seen.messages.size() == sent; }));
+  }
+  EXPECT_EQ(a_.peer().connects, 1u);
+}
+
+TEST_F(HandedConnectionsTest, ConnectionEndsAlthoughTheApplicationHasADuplicate) {
+  b_.options.tuning.hello_timeout_ms = 100;
+  b_.Start(1, {});
+  const Sockets ends = TcpPair();
+  const int duplicate = dup(ends[1]);
+  ASSERT_TRUE(b_.transport->AddConnection({0, ends[1], -1, ""}).ok());
+  EXPECT_TRUE(GetsClosed(ends[0]));
+  EXPECT_TRUE(GetsClosed(duplicate));
+}
+
+TEST_F(HandedConnectionsTest, ConnectionsThatHaveWaitedTogetherDoNotDisplaceEachOther) {
+  constexpr NodeId kCount = 40;
+  b_.options.tuning.hello_connections_max = 16;
+  a_.options.tuning.hello_timeout_ms = 60000;
+  std::vector<int> accepted(kCount, -1);
+  std::atomic<NodeId> dialed{0};
+  a_.SetDial([&](const DialRequest& request) {
+    if (dialed == kCount) return;
+    const Sockets ends = LocalPair();
+    accepted[dialed] = ends[1];
+    ++dialed;
+    a_.transport->AddConnection({request.id, ends[0], -1, ""}).IgnoreError();
+  });
+  a_.Start(2, {});
+  for (NodeId id = 10; id < 10 + kCount; ++id) {
+    EXPECT_TRUE(a_.transport->AddPeer(id, {"app://second"}).ok());
+  }
+  EXPECT_TRUE(WaitUntil([&] { return dialed == kCount; }));
+  a_.SetDial([](const DialRequest&) {});
+  b_.transport = Transport::Create(b_.options, &b_).value();
+  for (const int socket : accepted) {
+    pollfd polled = {socket, POLLIN, 0};
+    ASSERT_EQ(poll(&polled, 1, 20000), 1);
+    ASSERT_TRUE(b_.transport->AddConnection({0, socket, -1, ""}).ok());
+  }
+  ASSERT_TRUE(b_.transport->Start().ok());
+  // Node 2 has read the HELLO of each connection if it reports that it is another node.
+  EXPECT_TRUE(WaitUntil([&] {
+    const std::vector<PeerStatus> peers = a_.transport->Describe().peers;
+    return absl::c_count_if(peers, [](const PeerStatus& peer) {
+             return peer.reason == CloseReason::kWrongNode;
+           }) == kCount;
+  }));
 }
 
 TEST_F(HandedConnectionsTest, AcceptingNodeSendsNothingBeforeTheDialingOne) {
@@ -268,6 +334,10 @@ TEST_F(HandedConnectionsTest, RefusalByThePeersMachineIsEvidence) {
 
 TEST_F(HandedConnectionsTest, RefusalByAnotherMachineIsNoEvidence) {
   EXPECT_EQ(EvidenceAfterRefusal("app://name:1", "127.0.0.2:1"), Evidence::kSilent);
+}
+
+TEST_F(HandedConnectionsTest, RefusalAtAnotherPortIsNoEvidence) {
+  EXPECT_EQ(EvidenceAfterRefusal("app://name", "127.0.0.1:2"), Evidence::kSilent);
 }
 
 TEST_F(HandedConnectionsTest, FailureWithoutARefusalIsNoEvidence) {

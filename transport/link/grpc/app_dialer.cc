@@ -59,11 +59,11 @@ void AppDials::OnResult(Handed result) {
   if (next != open_.rend()) next->second.dialer->OnResult(std::move(result));
 }
 
-AppDialer::AppDialer(AppDials* dials, const std::string& address, std::string last_ip,
+AppDialer::AppDialer(AppDials* dials, const std::string& address, std::string reached_at,
                      int64_t timeout_ns, std::function<void()> changed)
     : dials_(dials),
       address_(absl::StripPrefix(address, kAppAddressPrefix)),
-      last_ip_(std::move(last_ip)),
+      reached_at_(std::move(reached_at)),
       timeout_ns_(timeout_ns),
       changed_(std::move(changed)) {}
 
@@ -90,11 +90,12 @@ void AppDialer::OnResult(Handed result) {
   if (result.connection.socket.valid()) {
     state_ = State::kConnected;
     connection_ = std::move(result.connection);
-  } else if (result.dial == first_ || !result.refusing_ip.empty()) {
+  } else if (result.dial == first_ || !result.refused_by.empty()) {
     state_ = State::kFailed;
     error_ = absl::StrCat("cannot connect to ", address_, ": ", result.error);
-    // A name can have moved, or have further addresses that the application has not reported.
-    refused_ = !last_ip_.empty() && result.refusing_ip == last_ip_;
+    // A name can have moved to another machine or port, or have further addresses that the
+    // application has not reported.
+    refused_ = !reached_at_.empty() && result.refused_by == reached_at_;
   }
   // A repetition has less time, so its failure says nothing about the first dial.
   if (state_ != State::kConnecting) changed_();

@@ -54,10 +54,10 @@ class AppDials {
 // Performs no I/O and reads no clock. Threads: see SocketDialer.
 class AppDialer final : public SocketDialer {
  public:
-  // `address` has kAppAddressPrefix. `last_ip` is the IP address at which the last dial has reached
-  // the peer, or empty. The first dial gets `timeout_ns`. `changed` is called when the caller
-  // should call Advance.
-  AppDialer(AppDials* dials, const std::string& address, std::string last_ip, int64_t timeout_ns,
+  // `address` has kAppAddressPrefix. `reached_at` is the "IP:port" at which the last dial has
+  // reached the peer, or empty. The first dial gets `timeout_ns`. `changed` is called when the
+  // caller should call Advance.
+  AppDialer(AppDials* dials, const std::string& address, std::string reached_at, int64_t timeout_ns,
             std::function<void()> changed);
   ~AppDialer() override { dials_->Forget(this); }
   AppDialer(const AppDialer&) = delete;
@@ -77,7 +77,7 @@ class AppDialer final : public SocketDialer {
  private:
   AppDials* const dials_;
   const std::string address_;  // Without kAppAddressPrefix.
-  const std::string last_ip_;
+  const std::string reached_at_;
   const int64_t timeout_ns_;
   const std::function<void()> changed_;
   State state_ = State::kConnecting;

@@ -1,6 +1,7 @@
 #include "transport/link/grpc/grpc_connection.h"
 
 #include <sys/epoll.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <utility>
@@ -24,6 +25,8 @@ GrpcConnection::~GrpcConnection() {
   http2_.reset();
   links_.clear();
   if (stream_ != nullptr) shared_.poller->Forget(stream_->socket(), this);
+  // Closing the socket does not end the connection if the application has kept a duplicate.
+  if (handed_) shutdown(stream_->socket(), SHUT_RDWR);
   ReleaseBuffer();
 }
 
@@ -64,7 +67,6 @@ int GrpcConnection::OnReady(uint32_t events) {
   if (state_ != State::kOpen || failed_) return 0;
   if ((events & EPOLLOUT) != 0 && blocked_ && write_error_.empty()) {
     blocked_ = false;
-    if (is_local_) Watch(/*writes=*/false);
     Write();
     for (size_t i = 0; i < links_.size(); ++i) links_[i]->OnUnblocked();
   }
@@ -228,9 +230,8 @@ void GrpcConnection::Write() {
   const IoResult result = stream_->Write(&out_);
   if (result == IoResult::kFailed) return OnWriteFailed();
   blocked_ = result == IoResult::kBlocked;
-  if (blocked_ && is_local_) Watch(/*writes=*/true);
   // Writing the last frame of a stream produces an event.
-  if (http2_->has_events()) owner_->AddWork(this);
+  if (http2_->has_events() || watch_due()) owner_->AddWork(this);
 }
 
 void GrpcConnection::OnWriteFailed() {
@@ -296,6 +297,7 @@ int GrpcConnection::Work(int64_t now_ns) {
     Write();
     if (http2_->over()) FailSession();
     for (size_t i = 0; i < links_.size(); ++i) links_[i]->OnWritable();
+    if (watch_due()) Watch(/*writes=*/blocked_);
   }
   if (failed_) ReportFailure();
   return 1;

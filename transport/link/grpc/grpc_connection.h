@@ -141,6 +141,9 @@ class GrpcConnection final : public DescriptorEvents, private GrpcStreamOwner {
   void MakeStream(ConnectedSocket connected, const std::string& host_name);
   // Watches the socket, also for room to write if `writes` is true.
   void Watch(bool writes);
+  // Returns true if Work must call Watch. Write cannot, because another thread can run it while the
+  // event loop is inside the poller (Loop::WriteDuringSleep).
+  bool watch_due() const { return is_local_ && blocked_ != watches_writes_; }
   // For Options::tls_optional: continues an accepted connection in plain text if its first byte is
   // not one of TLS. Returns false if that byte has not arrived.
   bool ChooseByFirstByte();
@@ -210,6 +213,7 @@ class GrpcConnection final : public DescriptorEvents, private GrpcStreamOwner {
   // A Unix domain socket has an event for writing whenever the other end reads, so that event is
   // watched only while the socket is full.
   bool is_local_ = false;
+  bool watches_writes_ = false;
   bool awaits_first_byte_ = false;  // See ChooseByFirstByte.
   OutputQueue out_;
   std::unique_ptr<Http2Session> http2_;

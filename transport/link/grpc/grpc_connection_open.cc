@@ -149,6 +149,7 @@ void GrpcConnection::MakeStream(ConnectedSocket connected, const std::string& ho
 }
 
 void GrpcConnection::Watch(bool writes) {
+  watches_writes_ = writes;
   if (is_local_) shared_.poller->Forget(stream_->socket(), this);
   const uint32_t events = EPOLLIN | EPOLLRDHUP | EPOLLET | (writes ? uint32_t{EPOLLOUT} : 0);
   const absl::Status status = shared_.poller->Watch(stream_->socket(), events, this);
@@ -245,7 +246,9 @@ bool GrpcConnection::RepeatDial(int64_t patience_ns) {
 }
 
 void GrpcConnection::ConfirmAddress() {
-  shared_.resolver->OnAccepted(target_, remote_.is_ip() ? HostOf(remote_.get()) : "unknown");
+  if (!handed_) return shared_.resolver->OnAccepted(target_, HostOf(remote_.get()));
+  // The application can dial another port each time.
+  shared_.resolver->OnAccepted(target_, remote_.is_ip() ? remote_.ToString() : "unknown");
 }
 
 void GrpcConnection::EndAttempt(int64_t now_ns) {

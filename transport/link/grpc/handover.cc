@@ -5,6 +5,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <iterator>
 
 #include "absl/strings/str_cat.h"
 #include "transport/wire/clean_text.h"
@@ -13,6 +14,9 @@ namespace hawser {
 namespace {
 
 constexpr size_t kHandedMax = 1024;
+// Like a listener, Take returns only a few at a time. The event loop reads them before it takes the
+// next ones, which would otherwise displace them as connections without a call.
+constexpr size_t kTakenMax = 8;
 
 // Returns the address in `text`, or an empty one unless that is "IP:port".
 SocketAddress ToIpAddress(absl::string_view text) {
@@ -76,7 +80,7 @@ void Handover::FailDial(uint64_t dial, absl::string_view reason, absl::string_vi
   handed.dial = dial;
   handed.error = CleanText(reason);
   const SocketAddress refusing = ToIpAddress(refused_by);
-  if (refusing.is_ip()) handed.refusing_ip = HostOf(refusing.get());
+  if (refusing.is_ip()) handed.refused_by = refusing.ToString();
   // A dial whose result is dropped ends with its timeout.
   Add(std::move(handed)).IgnoreError();
 }
@@ -95,7 +99,13 @@ absl::Status Handover::Add(Handed handed) {
 
 std::vector<Handed> Handover::Take() {
   MutexLock lock(&mu_);
-  return std::exchange(waiting_, {});
+  if (waiting_.size() <= kTakenMax) return std::exchange(waiting_, {});
+  const auto end = waiting_.begin() + kTakenMax;
+  std::vector<Handed> taken(std::make_move_iterator(waiting_.begin()),
+                            std::make_move_iterator(end));
+  waiting_.erase(waiting_.begin(), end);
+  notify_();
+  return taken;
 }
 
 void Handover::Close() {

@@ -23,7 +23,7 @@ struct Handed {
   uint64_t dial = 0;
   ConnectedSocket connection;  // Has no socket if the dial has failed,
   std::string error;           // for this reason.
-  std::string refusing_ip;     // Empty unless the TCP connection was refused.
+  std::string refused_by;      // The "IP:port" that has refused the TCP connection, or empty.
 };
 
 // Each GrpcProvider has one instance. Thread-safe.
@@ -36,7 +36,7 @@ class Handover {
   absl::Status AddConnection(const HandedConnection& connection);
   void FailDial(uint64_t dial, absl::string_view reason, absl::string_view refused_by);
 
-  // Returns what was added since the last call.
+  // Returns the oldest ones that were added, and calls `notify` if more are left.
   std::vector<Handed> Take();
   // Closes the connections that wait, and refuses further ones.
   void Close();
