@@ -158,16 +158,16 @@ class Transport {
   // Takes a connection that the application has accepted, or has made for RaftHandler::OnDial. The
   // transport adds no TLS and believes the node id that the other end states, so the application
   // decides who may connect. Takes ownership of the descriptors, also after an error, and closes a
-  // dialed connection that it no longer needs. The dialing end sends first, and begins with the
-  // byte 'P'. Errors: InvalidArgument (`socket` is no stream socket), Unavailable (it is not
-  // connected), ResourceExhausted (1024 connections wait for the event loop), FailedPrecondition
-  // (the transport has stopped). An error also ends the dial.
+  // connection whose dial has ended. The dialing end sends first, and begins with the byte 'P'.
+  // Errors: InvalidArgument (`socket` is no stream socket), Unavailable (it is not connected),
+  // ResourceExhausted (1024 connections wait for the event loop), FailedPrecondition (the transport
+  // has stopped). An error also ends the dial.
   absl::Status AddConnection(const HandedConnection& connection);
 
   // Ends a dial of RaftHandler::OnDial without a connection. `reason` appears in the log and the
   // status. If the TCP connection itself was refused, `refused_by` is the "IP:port" that has
   // refused it. FastElection::kDirect counts that as evidence if the last dial has reached the peer
-  // at this IP address and port.
+  // at this IP address.
   void FailDial(uint64_t dial, absl::string_view reason, absl::string_view refused_by = {});
 
   // --- Messages ---

@@ -89,6 +89,7 @@ TEST(StreamProtoTest, EveryFieldOfTheNodeIsFilled) {
   status.refused[1] = 2;
   status.certificate_expires_s = 3;
   status.compression_cpu_us = 4;
+  status.accepts_plain_text = true;
   status.elections.count[static_cast<int>(Evidence::kRefused)] = 1;
   status.elections.pause_us[static_cast<int>(Evidence::kRefused)] = 7000;
   status.endpoints.push_back({"kv.put", 1, 2, 3, 4, 5});

@@ -1,6 +1,7 @@
 #include "transport/link/rdma/rdma_link.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <cstring>
 #include <utility>
 
@@ -371,8 +372,9 @@ void RdmaLink::Arm() {
   // only requests that the peer has marked as solicited wake the thread.
   const bool all = blocked_ || closed_ || refuses_solicited_;
   if (armed_ && (armed_for_all_ || !all)) return;
-  if (RequestNotify(endpoint_.queue(), /*solicited_only=*/!all) != 0) {
-    if (all) return Fail("cannot request notifications of completions");
+  if (const int error = RequestNotify(endpoint_.queue(), /*solicited_only=*/!all); error != 0) {
+    if (all || std::abs(error) != EOPNOTSUPP)
+      return Fail("cannot request notifications of completions");
     // Some cards, such as Azure's MANA, have only the notification for all completions.
     refuses_solicited_ = true;
     return Arm();
