@@ -20,6 +20,7 @@ import "C"
 
 import (
 	"context"
+	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -35,7 +36,7 @@ import (
 type Options struct {
 	NodeID  uint64 // Unique in the cluster, and not 0. IDOf makes an id from a name.
 	Cluster string // Nodes of other clusters are refused.
-	Listen  string // "host:port"
+	Listen  string // "host:port", or NoListener.
 	// A *slog.Logger, or a *log.Logger before Go 1.21. The default is that of its package. It runs
 	// on a goroutine of its own. While it blocks, 1024 lines wait. Further lines, and lines at which
 	// it panics, are dropped, and a warning reports their number when it works again.
@@ -45,6 +46,11 @@ type Options struct {
 	// default is not writable, a node without Handler.Snapshot starts, and refuses snapshots and
 	// the content for Handler.Endpoints.
 	More map[string]string
+	// Dial connects to a peer that has an AppAddress, where the program must pass the connection to
+	// Node.Accept. Each call has a goroutine of its own, and several can run for one address. ctx ends
+	// at the time limit of the attempt, or when the node stops. For fast_election=direct, the error
+	// must wrap that of net.Dialer.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
 // Handler receives what happens at a node. One goroutine calls the functions, one at a time, so they
@@ -112,6 +118,11 @@ type Node struct {
 	stopped  chan struct{} // Closed with mu, when all calls and snapshots have ended for good.
 	ended    chan struct{} // Closed when the event loop has ended and the node is freed.
 
+	dialer   func(context.Context, string) (net.Conn, error) // Options.Dial.
+	dials    context.Context                                 // Ends when the node stops.
+	endDials context.CancelFunc
+	relays   relays
+
 	handler       Handler      // Only the event loop uses it.
 	loopGoroutine atomic.Value // The currentGoroutine of the event loop.
 	droppedFields sync.Once    // Logs that the handler has not got the unknown fields of a message.
@@ -144,13 +155,17 @@ func New(options Options, handler Handler) (*Node, error) {
 		log:       logQueue{to: options.Logger},
 		stopped:   make(chan struct{}),
 		ended:     make(chan struct{}),
+		dialer:    options.Dial,
+		relays:    relays{closing: make(chan struct{})},
 		calls:     map[uint64]*Call{},
 		snapshots: map[uint64]*snapshotTransfer{},
 		sendingTo: map[destination]bool{},
 		connected: map[uint64]bool{},
 		names:     map[uint64]string{},
 	}
+	n.dials, n.endDials = context.WithCancel(context.Background())
 	if err := n.start(options); err != nil {
+		n.endDials()
 		n.pemFiles.close()
 		return nil, err
 	}

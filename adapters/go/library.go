@@ -6,7 +6,7 @@ package hawser
 //
 // /* The loader finds neither function in a program that has the static libraries. */
 // static int library_is_too_old(void) {
-//   return dlsym(RTLD_DEFAULT, "hawser_create") && !dlsym(RTLD_DEFAULT, "hawser_confirm_loss");
+//   return dlsym(RTLD_DEFAULT, "hawser_create") && !dlsym(RTLD_DEFAULT, "hawser_add_connection");
 // }
 import "C"
 

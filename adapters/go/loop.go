@@ -21,6 +21,7 @@ import (
 	"os"
 	"runtime"
 	"syscall"
+	"time"
 	"unsafe"
 )
 
@@ -260,6 +261,8 @@ func (n *Node) handleEvent(record *C.hawser_record) {
 		if h.Unwatched != nil {
 			h.Unwatched(node, uint64(event.messages))
 		}
+	case C.HAWSER_DIAL:
+		go n.dial(uint64(event.messages), text, time.Duration(group)*time.Millisecond)
 	case C.HAWSER_RELEASED:
 		n.held.release(uint64(event.messages))
 	case C.HAWSER_LOG:

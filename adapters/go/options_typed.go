@@ -44,6 +44,21 @@ func (o Options) WithTLSIdentities(nodes map[string]uint64) Options {
 	return o.withIdentities("tls_identities", nodes)
 }
 
+// WithTLSOptional sets tls_optional. Also accepts plain text, and falls back to it.
+func (o Options) WithTLSOptional(value bool) Options {
+	return o.with("tls_optional", strconv.FormatBool(value))
+}
+
+// WithTLSVersions sets tls_versions. The allowed versions of TLS, of 1.2 and 1.3.
+func (o Options) WithTLSVersions(items ...string) Options {
+	return o.with("tls_versions", strings.Join(items, ","))
+}
+
+// WithTLSCipherSuites sets tls_cipher_suites. The allowed cipher suites, by their IANA names.
+func (o Options) WithTLSCipherSuites(items ...string) Options {
+	return o.with("tls_cipher_suites", strings.Join(items, ","))
+}
+
 // LinkPolicy is a value of the option link_policy.
 type LinkPolicy string
 

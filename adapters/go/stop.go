@@ -56,6 +56,7 @@ func (n *Node) stopAfterGoexit(p *poller) {
 // fail ends everything that waits for other nodes. The library must have stopped, so that it
 // refuses further operations.
 func (n *Node) fail(err error) {
+	n.endDials()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, call := range n.calls {
@@ -78,6 +79,7 @@ func (n *Node) release(p *poller) {
 	n.fail(ErrStopped)
 	p.file.Close()
 	C.hawser_destroy(n.c)
+	n.relays.close()
 	n.pemFiles.close()
 	n.log.flush()
 	close(n.ended)

@@ -1,0 +1,157 @@
+package hawser
+
+// Connections that the program dials and accepts for the node (docs/connections.md).
+
+// #include <stdlib.h>
+// #include "hawser/adapters/c/hawser.h"
+import "C"
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+	"syscall"
+	"time"
+	"unsafe"
+)
+
+// NoListener is the value of Options.Listen for a node that opens no port.
+const NoListener = "none"
+
+// wrappersMax limits the search for the socket below a connection.
+const wrappersMax = 16
+
+// AppAddress returns the address of a peer that the node reaches with Options.Dial, which then gets
+// `address`. That text can have at most 249 bytes, and no comma.
+func AppAddress(address string) string { return "app://" + address }
+
+// Accept gives the node a connection that the program has accepted from the Options.Dial of another
+// node. That node sends first, and begins with the byte 'P'. The node closes the connection, also if
+// Accept fails. It adds no TLS, and believes the node id that the other side states.
+//
+// The node takes over the socket of a *net.TCPConn or a *net.UnixConn, which costs nothing afterwards.
+// It copies the bytes of any other connection, such as a *tls.Conn. A wrapper should have the method
+// NetConn of tls.Conn, so that the node can tell a gap in the network from a slow peer.
+func (n *Node) Accept(conn net.Conn) error { return n.addConnection(0, conn) }
+
+// dial handles a HAWSER_DIAL. It runs on a goroutine of its own.
+func (n *Node) dial(id uint64, address string, timeout time.Duration) {
+	if n.dialer == nil {
+		n.failDial(id, errors.New("Options.Dial is not set"))
+		return
+	}
+	ctx, cancel := context.WithTimeout(n.dials, timeout)
+	defer cancel()
+	conn, err := n.dialer(ctx, address)
+	if err == nil {
+		err = n.addConnection(id, conn)
+	}
+	if err != nil {
+		n.failDial(id, err)
+	}
+}
+
+func (n *Node) failDial(id uint64, err error) {
+	text := C.CString(strings.ReplaceAll(err.Error(), "\x00", " "))
+	defer C.free(unsafe.Pointer(text))
+	var refusedBy *C.char
+	var operation *net.OpError
+	if errors.As(err, &operation) && operation.Op == "dial" && errors.Is(operation, syscall.ECONNREFUSED) {
+		refusedBy = ipAndPort(operation.Addr)
+		defer C.free(unsafe.Pointer(refusedBy))
+	}
+	C.hawser_fail_dial(n.c, C.uint64_t(id), text, refusedBy)
+}
+
+// addConnection hands over the result of a dial, or with dial 0 an accepted connection.
+func (n *Node) addConnection(dial uint64, conn net.Conn) error {
+	if conn == nil {
+		return errors.New("hawser: the connection is nil")
+	}
+	remote := ipAndPort(conn.RemoteAddr())
+	defer C.free(unsafe.Pointer(remote))
+	fd, networkFD, err := n.descriptorsOf(conn)
+	if err != nil {
+		return err
+	}
+	var reason [512]C.char
+	if C.hawser_add_connection(n.c, C.uint64_t(dial), C.int(fd), C.int(networkFD), remote,
+		&reason[0], C.size_t(len(reason))) == 0 {
+		return nil
+	}
+	if hasClosed(n.stopped) {
+		return ErrStopped
+	}
+	return errors.New("hawser: " + C.GoString(&reason[0]))
+}
+
+// descriptorsOf returns the descriptors for hawser_add_connection. It closes the connection, or
+// starts a relay that closes it later.
+func (n *Node) descriptorsOf(conn net.Conn) (fd, networkFD int, err error) {
+	switch conn.(type) {
+	case *net.TCPConn, *net.UnixConn: // A wrapper can buffer or encrypt, although it has SyscallConn.
+		defer conn.Close()
+		fd, err = duplicate(conn.(syscall.Conn))
+		return fd, -1, err
+	}
+	networkFD = duplicateTCPBelow(conn)
+	if fd, err = n.relays.start(conn); err != nil {
+		if networkFD >= 0 {
+			syscall.Close(networkFD)
+		}
+		conn.Close()
+	}
+	return fd, networkFD, err
+}
+
+// duplicateTCPBelow returns a duplicate of the TCP socket that carries a connection, or -1.
+func duplicateTCPBelow(conn net.Conn) int {
+	for i := 0; i < wrappersMax && conn != nil; i++ {
+		if socket, ok := conn.(syscall.Conn); ok {
+			if _, isTCP := conn.LocalAddr().(*net.TCPAddr); isTCP {
+				fd, _ := duplicate(socket) // The connection also works without it.
+				return fd
+			}
+		}
+		wrapper, ok := conn.(interface{ NetConn() net.Conn })
+		if !ok {
+			break
+		}
+		conn = wrapper.NetConn()
+	}
+	return -1
+}
+
+// duplicate returns a new descriptor of a socket, or -1 and an error.
+func duplicate(socket syscall.Conn) (int, error) {
+	var fd uintptr
+	var errno syscall.Errno
+	raw, err := socket.SyscallConn()
+	if err == nil {
+		err = raw.Control(func(own uintptr) {
+			fd, _, errno = syscall.Syscall(syscall.SYS_FCNTL, own, syscall.F_DUPFD_CLOEXEC, 0)
+		})
+	}
+	if err == nil && errno != 0 {
+		err = errno
+	}
+	if err != nil {
+		return -1, fmt.Errorf("hawser: cannot duplicate the socket: %w", err)
+	}
+	return int(fd), nil
+}
+
+// ipAndPort returns "IP:port" in memory that the caller frees, or nil for another kind of address.
+func ipAndPort(address net.Addr) *C.char {
+	if address == nil {
+		return nil
+	}
+	parsed, err := netip.ParseAddrPort(address.String())
+	if err != nil {
+		return nil
+	}
+	return C.CString(netip.AddrPortFrom(parsed.Addr().Unmap().WithZone(""), parsed.Port()).String())
+}
