@@ -1,0 +1,227 @@
+package hawser
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"net"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// maskedConn changes the bytes of a socket like TLS, and has all methods of the socket.
+type maskedConn struct {
+	*net.TCPConn
+	reads *atomic.Int64
+}
+
+func masked(data []byte) []byte {
+	result := make([]byte, len(data))
+	for i := range data {
+		result[i] = ^data[i]
+	}
+	return result
+}
+
+func (c maskedConn) Write(data []byte) (int, error) { return c.TCPConn.Write(masked(data)) }
+
+func (c maskedConn) Read(to []byte) (int, error) {
+	c.reads.Add(1)
+	count, err := c.TCPConn.Read(to)
+	copy(to, masked(to[:count]))
+	return count, err
+}
+
+func listen(t *testing.T) net.Listener {
+	listener, err := net.Listen("tcp", "127.0.0.3:0")
+	must(t, err)
+	t.Cleanup(func() { listener.Close() })
+	return listener
+}
+
+func dialTCP(ctx context.Context, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
+}
+
+func withoutPort(t *testing.T, options Options, handler Handler) *Node {
+	options.Cluster, options.Listen = "test", NoListener
+	node, err := New(options, handler)
+	must(t, err)
+	t.Cleanup(func() { node.Close() })
+	return node
+}
+
+// acceptFor passes the connections of a listener to a node.
+func acceptFor(node *Node, listener net.Listener, wrap func(net.Conn) net.Conn) {
+	for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+		_ = node.Accept(wrap(conn))
+	}
+}
+
+func TestCallsUseConnectionsOfProgram(t *testing.T) {
+	var reads atomic.Int64
+	for name, wrap := range map[string]func(net.Conn) net.Conn{
+		"taken over": func(conn net.Conn) net.Conn { return conn },
+		"copied":     func(conn net.Conn) net.Conn { return maskedConn{conn.(*net.TCPConn), &reads} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			echo := map[string]func(*Request){"echo": func(r *Request) { r.Respond(r.Data) }}
+			two, listener := withoutPort(t, Options{NodeID: 2}, Handler{Endpoints: echo}), listen(t)
+			go acceptFor(two, listener, wrap)
+			one := withoutPort(t, Options{NodeID: 1, Dial: func(ctx context.Context, address string) (net.Conn, error) {
+				conn, err := dialTCP(ctx, strings.TrimPrefix(address, "two/"))
+				if err != nil {
+					return nil, err
+				}
+				return wrap(conn), nil
+			}}, Handler{})
+			must(t, one.SetPeer(2, AppAddress("two/"+listener.Addr().String())))
+			for _, size := range []int{1, relayBytes - 1, relayBytes + 1, 900 << 10} {
+				data := make([]byte, size)
+				rand.Read(data)
+				response, err := one.Call(soon(t), 2, "echo", data)
+				must(t, err)
+				if !bytes.Equal(response, data) {
+					t.Errorf("%d bytes have changed", size)
+				}
+			}
+		})
+	}
+	if reads.Load() == 0 {
+		t.Error("the socket of a wrapper was taken over")
+	}
+}
+
+func TestEvidenceArrivesOverCopiedConnection(t *testing.T) {
+	for _, expected := range []Evidence{EvidenceStopped, EvidenceRefused} {
+		t.Run(expected.String(), func(t *testing.T) {
+			wrap := func(conn net.Conn) net.Conn { return struct{ net.Conn }{conn} }
+			options := Options{NodeID: 2}.WithFastElection(FastElectionDirect).WithPeerSuspect(4 * time.Second)
+			two, listener := withoutPort(t, options, Handler{}), listen(t)
+			accepted := make(chan net.Conn, 16)
+			go acceptFor(two, listener, func(conn net.Conn) net.Conn {
+				accepted <- conn
+				return wrap(conn)
+			})
+			found := make(chan Evidence, 16)
+			options.NodeID, options.Dial = 1, dialTCP
+			one := withoutPort(t, options, Handler{Evidence: func(_ uint64, e Evidence, _ uint64) { found <- e }})
+			must(t, one.SetPeer(2, AppAddress(listener.Addr().String())))
+			receive(t, found)
+			if expected == EvidenceStopped {
+				two.Resign()
+				two.Close()
+			} else {
+				listener.Close()
+			}
+			for len(accepted) > 0 { // As at the end of the process.
+				(<-accepted).Close()
+			}
+			if evidence := receive(t, found); evidence != expected {
+				t.Errorf("the evidence is %v", evidence)
+			}
+		})
+	}
+}
+
+func TestCloseEndsDialsAndRefusesConnections(t *testing.T) {
+	dials := make(chan context.Context, 16)
+	node := withoutPort(t, Options{NodeID: 1, Dial: func(ctx context.Context, _ string) (net.Conn, error) {
+		dials <- ctx
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}, More: map[string]string{"hello_timeout_ms": "60000"}}, Handler{})
+	must(t, node.SetPeer(2, AppAddress("two")))
+	ctx := receive(t, dials)
+	node.Close()
+	receive(t, ctx.Done())
+	near, far := net.Pipe()
+	if err := node.Accept(near); err != ErrStopped {
+		t.Error(err)
+	}
+	if _, err := far.Read(make([]byte, 1)); err != io.EOF {
+		t.Error("the connection is not closed: ", err)
+	}
+}
+
+func TestErrorOfDialIsInStatus(t *testing.T) {
+	for text, dial := range map[string]func(context.Context, string) (net.Conn, error){
+		"Options.Dial is not set": nil,
+		"no such tenant":          func(context.Context, string) (net.Conn, error) { return nil, errors.New("no such tenant") },
+	} {
+		node := withoutPort(t, Options{NodeID: 1, Dial: dial}, Handler{})
+		must(t, node.SetPeer(2, AppAddress("two")))
+		for ctx := soon(t); !bytes.Contains(node.Describe(), []byte(text)); time.Sleep(time.Millisecond) {
+			must(t, ctx.Err())
+		}
+	}
+}
+
+// startRelay returns the socket of the library and the other end of the network, which has no buffer.
+func startRelay(t *testing.T) (all *relays, library int, far net.Conn) {
+	t.Parallel()
+	all = &relays{closing: make(chan struct{})}
+	near, far := net.Pipe()
+	library, err := all.start(near)
+	must(t, err)
+	must(t, far.SetDeadline(time.Now().Add(patience)))
+	return all, library, far
+}
+
+// fill writes until a socket is full, and returns the number of bytes.
+func fill(socket int) (total int) {
+	for {
+		count, err := syscall.Write(socket, make([]byte, 4096))
+		if err != nil {
+			return total
+		}
+		total += count
+	}
+}
+
+func awaitEnd(t *testing.T, all *relays) {
+	ended := make(chan struct{})
+	go func() {
+		all.running.Wait()
+		close(ended)
+	}()
+	receive(t, ended)
+}
+
+func TestRelayBuffersLittleAndDeliversLastBytes(t *testing.T) {
+	all, library, far := startRelay(t)
+	_, err := far.Write([]byte("never read"))
+	must(t, err)
+	written := fill(library)
+	syscall.Close(library)
+	if read, _ := io.ReadAll(far); len(read) != written || written > 4*relayBytes {
+		t.Errorf("%d of %d bytes have arrived", len(read), written)
+	}
+	awaitEnd(t, all)
+}
+
+func TestRelayEndsAfterLibraryWhileNetworkIsStuck(t *testing.T) {
+	all, library, _ := startRelay(t)
+	fill(library)
+	syscall.Close(library)
+	awaitEnd(t, all)
+}
+
+func TestRelayEndsAfterNetworkAndKeepsItsLastBytes(t *testing.T) {
+	all, library, far := startRelay(t)
+	defer syscall.Close(library)
+	_, err := far.Write([]byte("last"))
+	must(t, err)
+	far.Close()
+	awaitEnd(t, all)
+	for _, expected := range []int{4, 0} {
+		if count, err := syscall.Read(library, make([]byte, 16)); count != expected {
+			t.Errorf("the library reads %d bytes: %v", count, err)
+		}
+	}
+}
