@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"hawser"
 )
 
 // longLease outlasts a test.
@@ -48,13 +50,19 @@ func idOf(t *Transport) raft.ServerID { return raft.ServerID(t.address) }
 
 // newVoter returns a voter without a Raft.
 func newVoter(t *testing.T, lease time.Duration) *voter {
+	return newVoterWith(t, lease, func(options hawser.Options) *Transport {
+		transport, err := New("127.0.0.1:0", options)
+		must(t, err)
+		return transport
+	})
+}
+
+func newVoterWith(t *testing.T, lease time.Duration, create func(hawser.Options) *Transport) *voter {
 	v := &voter{config: raft.DefaultConfig(), store: &slowStore{InmemStore: raft.NewInmemStore()}}
 	suspect := fmt.Sprint("peer_suspect_ms=", lease.Milliseconds()*6/5)
 	options := testOptions(t, "fast_election=on", suspect)
 	options.Logger = slog.New(slog.NewTextHandler(&v.log, nil))
-	var err error
-	v.transport, err = New("127.0.0.1:0", options)
-	must(t, err)
+	v.transport = create(options)
 	v.transport.Timeout = longLease
 	t.Cleanup(func() { v.transport.Close() })
 	v.config.LocalID = idOf(v.transport)

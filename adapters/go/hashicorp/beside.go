@@ -8,9 +8,11 @@ import (
 	"hawser"
 )
 
-// NewBeside creates a transport with which a running cluster moves to Hawser, or back, one server
-// after the other. It uses Hawser for the servers that are connected with it, and old for the
-// others. Closing the transport closes old.
+// NewBeside creates a transport with which a running cluster moves to a port of Hawser's own, or back,
+// one server after the other. NewOver needs no other port.
+//
+// The transport uses Hawser for the servers that are connected with it, and old for the others.
+// Closing the transport closes old.
 //
 // resolve gets an address of Raft's configuration, and returns the address of that server's Hawser,
 // whether the server has one yet or not. If it returns the same address, old is not used for the
@@ -19,7 +21,8 @@ import (
 // The status knows only Hawser's streams. It therefore has a verdict only with Transport.NewRaft, and
 // only after Hawser has reached every server. A server that then leaves Hawser is shown as down.
 //
-// NewBeside refuses the option fast_election, because a leader can keep its lease over old.
+// NewBeside refuses the option fast_election, because a leader can keep its lease over old. To leave
+// old, give each server the address of its Hawser with AddNonvoter, which keeps a voter a voter.
 func NewBeside(old raft.Transport, resolve func(raft.ServerAddress) string,
 	options hawser.Options) (*Transport, error) {
 	if hasFastElection(options.More) {
@@ -35,26 +38,22 @@ func NewBeside(old raft.Transport, resolve func(raft.ServerAddress) string,
 	return t, nil
 }
 
-// beside has the arguments of NewBeside.
+// beside is the transport for the servers without Hawser.
 type beside struct {
 	old     raft.Transport
 	resolve func(raft.ServerAddress) string
 }
 
-// forwardOldRequests passes the requests that the old transport receives to Raft, until Close.
-func (t *Transport) forwardOldRequests() {
-	requests := t.beside.old.Consumer()
-	for {
-		select {
-		case rpc, ok := <-requests:
-			if !ok {
-				return
-			}
-			t.snapshots.dropInterrupted()
-			t.deliver(rpc)
-		case <-t.open.Done():
-			return
-		}
+// hasSecondPort returns true if NewBeside has created the transport.
+func (t *Transport) hasSecondPort() bool { return t.beside != nil && t.layer == nil }
+
+// closeStreams closes the connections of the old transport. b can be nil.
+func (b *beside) closeStreams() {
+	if b == nil {
+		return
+	}
+	if old, ok := b.old.(interface{ CloseStreams() }); ok {
+		old.CloseStreams()
 	}
 }
 
@@ -85,6 +84,11 @@ type oldPipeline struct {
 
 func (t *Transport) openOldPipeline(id raft.ServerID, to raft.ServerAddress,
 ) (raft.AppendPipeline, error) {
+	// Raft counts a failed append of this pipeline for its lease, of which a voter with fast_election
+	// would not know. A server whose probe is only late can be such a voter.
+	if t.layer != nil && !t.layer.lacksHawser(string(t.providedAddress(id, to))) {
+		return nil, raft.ErrPipelineReplicationNotSupported
+	}
 	pipeline, err := t.beside.old.AppendEntriesPipeline(id, to)
 	if err != nil {
 		return nil, err
@@ -96,6 +100,9 @@ func (p *oldPipeline) AppendEntries(request *raft.AppendEntriesRequest,
 	response *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	if _, err := p.transport.connect(p.id, p.to); err == nil {
 		return nil, errors.New("hawser: the server is connected, so replication moves to Hawser")
+	} else if err != errUseOldTransport {
+		return nil, err
 	}
+	p.transport.members.seen.sendAppend(request)
 	return p.AppendPipeline.AppendEntries(request, response)
 }

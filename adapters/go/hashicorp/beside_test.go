@@ -2,6 +2,7 @@ package hashicorp
 
 import (
 	"io"
+	"slices"
 	"sync"
 	"testing"
 
@@ -79,6 +80,22 @@ func TestFollowerMovesFromTCPToHawserAndBack(t *testing.T) {
 		})
 		must(t, s.Shutdown().Error())
 	}
+}
+
+func TestLeavingOldTransportKeepsVotersAndNonvoters(t *testing.T) {
+	t.Parallel()
+	var ports secondPorts
+	servers := formCluster(t, newServerWith(t, ports.newBeside(t, anyPort)), newServerWith(t, ports.newBeside(t, anyPort)))
+	leader, reader := servers[0], newServerWith(t, ports.newBeside(t, anyPort))
+	must(t, leader.AddNonvoter(raft.ServerID(reader.address), reader.address, 0, patience).Error())
+	expected := slices.Clone(leader.GetConfiguration().Configuration().Servers)
+	for i, server := range expected {
+		expected[i].Address = raft.ServerAddress(ports.resolve(server.Address))
+		must(t, leader.AddNonvoter(server.ID, expected[i].Address, 0, patience).Error())
+	}
+	until(t, "the non-voter has the new addresses, and nothing else has changed", func() bool {
+		return slices.Equal(reader.GetConfiguration().Configuration().Servers, expected)
+	})
 }
 
 func TestServerBesideTCPTalksWithServersThatHaveOnlyOneTransport(t *testing.T) {

@@ -110,6 +110,7 @@ func (t *Transport) contentEndpoints() endpointsByName {
 // greetBack responds with the server's limits and its address.
 func (t *Transport) greetBack(r *hawser.Request) {
 	t.routes.remember(r.From, string(r.Data))
+	t.layer.onGreeting()
 	r.Respond(putHello(nil, t.limits, t.address))
 }
 

@@ -8,6 +8,7 @@ package hashicorp
 //
 // Raft handles heartbeats concurrently with both. A response between the decision and its effect
 // would renew the lease of the old leader, so every request of a leader passes admit and finish.
+// That includes the requests over the old transport, whose sender is known only by its term.
 
 import (
 	"errors"
@@ -30,9 +31,10 @@ type elections struct {
 	isAttachLate atomic.Bool // attachTime has passed without a Raft.
 
 	mu           sync.Mutex
-	leader, term uint64    // The node that Raft has last taken as its leader, and its term.
+	leader, term uint64    // The node that Raft has last taken as its leader, or 0, and its term.
 	isReported   bool      // Hawser watches that leader, and has not reported its loss.
 	responded    time.Time // When the leader has last got a response.
+	isOverOld    bool      // That response has used the old transport.
 	appends      int       // The admitted requests to which Raft has not responded.
 	others       int       // The other requests to which Raft has not responded.
 
@@ -51,11 +53,34 @@ func (e *elections) admit(node uint64) error {
 	if e == nil {
 		return nil
 	}
-	if e.isAttachLate.Load() && e.transport.lacksAttach() {
-		return errNotAttached
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.admitFrom(node)
+}
+
+// admitOld is admit for a request over the old transport. finishOld must follow.
+func (e *elections) admitOld(term uint64) error {
+	if e == nil {
+		return nil
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	return e.admitFrom(e.leaderOf(term))
+}
+
+// leaderOf returns the node of the leader of a term, or 0 if it is unknown. Requires the lock.
+func (e *elections) leaderOf(term uint64) uint64 {
+	if term == e.term {
+		return e.leader
+	}
+	return 0
+}
+
+// admitFrom is admit for a caller that has the lock.
+func (e *elections) admitFrom(node uint64) error {
+	if e.isAttachLate.Load() && e.transport.lacksAttach() {
+		return errNotAttached
+	}
 	if e.isCampaigning || (node == e.leader && e.isForgotten && e.ignoring > 0) {
 		return errElecting
 	}
@@ -73,13 +98,29 @@ func (e *elections) finish(node, term uint64) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	e.finishFrom(node, term, false)
+}
+
+// finishOld is finish for a request of requestTerm over the old transport.
+func (e *elections) finishOld(requestTerm, term uint64) {
+	if e == nil {
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.finishFrom(e.leaderOf(requestTerm), term, true)
+}
+
+// finishFrom is finish for a caller that has the lock.
+func (e *elections) finishFrom(node, term uint64, isOverOld bool) {
 	e.appends--
 	// The leader's earlier requests do not end a loss that waits for them.
-	if term > e.term || (term != 0 && term == e.term && !e.isReported && e.loss == nil) {
+	needsReport := (!e.isReported && e.loss == nil) || (e.leader == 0 && node != 0)
+	if term > e.term || (term != 0 && term == e.term && needsReport) {
 		e.setLeader(node, term)
 	}
 	if node == e.leader {
-		e.responded = time.Now()
+		e.responded, e.isOverOld = time.Now(), isOverOld
 	}
 	e.advance()
 }
@@ -212,6 +253,9 @@ func (e *elections) advance() {
 	if e.loss != nil {
 		state := hawser.VoterState{Responded: e.responded} // Raft counts its lease from responses.
 		state.LastLogTerm, state.LastLogIndex = r.lastEntry()
+		if e.isOverOld { // The leader can run, whatever has happened to its links.
+			e.loss.Evidence = hawser.EvidenceSilent
+		}
 		if e.transport.node.ConfirmLoss(*e.loss, state) {
 			e.isForgotten = true
 			e.transport.lease.setPromised(time.Time{})

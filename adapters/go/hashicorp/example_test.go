@@ -26,7 +26,24 @@ func check(err error) {
 	}
 }
 
-// A server uses Hawser instead of a TCP transport. examples/three_servers is a complete program.
+// A server keeps its port. examples/three_servers is a complete program.
+func ExampleNewOver() {
+	config := raft.DefaultConfig()
+	config.LocalID = "first"
+	store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+	layer, err := hashicorp.ListenTCP("127.0.0.1:8300", nil)
+	check(err)
+
+	network := &raft.NetworkTransportConfig{Stream: layer, MaxPool: 3, Timeout: 10 * time.Second}
+	transport, err := hashicorp.NewOver(network, hawser.Options{Cluster: "example"})
+	check(err)
+	server, err := transport.NewRaft(config, &counter{}, store, store, snapshots)
+	check(err)
+
+	check(server.Shutdown().Error())
+}
+
+// A server has a port of Hawser's own.
 func ExampleNew() {
 	config := raft.DefaultConfig()
 	config.LocalID = "first"
@@ -58,8 +75,12 @@ func ExampleTransport_NewRaft() {
 	config.LocalID = "first"
 	store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 
-	options := hawser.Options{Cluster: "example", More: map[string]string{"fast_election": "on"}}
-	transport, err := hashicorp.New("127.0.0.1:8300", options)
+	layer, err := hashicorp.ListenTCP("127.0.0.1:8300", nil)
+	check(err)
+	network := &raft.NetworkTransportConfig{Stream: layer, MaxPool: 3, Timeout: 10 * time.Second}
+
+	options := hawser.Options{Cluster: "example"}.WithFastElection(hawser.FastElectionOn)
+	transport, err := hashicorp.NewOver(network, options)
 	check(err)
 	server, err := transport.NewRaft(config, &counter{}, store, store, snapshots)
 	check(err)

@@ -53,7 +53,7 @@ func (h *heartbeats) receive(r *hawser.Request) {
 	t.snapshots.dropInterrupted()
 	handle := *h.handle.Load()
 	request := h.repeated(r.Data)
-	if handle == nil || request == nil || t.ServerAddressProvider != nil || t.beside != nil {
+	if handle == nil || request == nil || t.ServerAddressProvider != nil || t.hasSecondPort() {
 		go h.serve(r, handle)
 		return
 	}

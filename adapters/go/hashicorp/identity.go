@@ -18,6 +18,16 @@ import (
 // freePortAttempts is more than 1, because another program can take a port that was just free.
 const freePortAttempts = 5
 
+// checkAddress returns an error for a wildcard, at which each server would reach itself.
+func checkAddress(address string) error {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil || (host != "" && !net.ParseIP(host).IsUnspecified()) {
+		return nil
+	}
+	return fmt.Errorf("hawser: the address %q of the server is a wildcard; use the address at which the "+
+		"other servers reach it, and the wildcard only to listen", address)
+}
+
 func hasPort0(address string) bool { return strings.HasSuffix(address, ":0") }
 
 // withPort replaces the port 0 of each address in a list.
@@ -44,7 +54,7 @@ func startAtFreePort(address string, options hawser.Options) (t *Transport, err 
 		port := strconv.Itoa(listener.Addr().(*net.TCPAddr).Port)
 		listener.Close()
 		options.Listen = withPort(listen, port)
-		if t, err = start(withPort(address, port), options); err == nil {
+		if t, err = start(withPort(address, port), options, nil); err == nil {
 			break
 		}
 	}

@@ -23,7 +23,9 @@ var (
 // and returns its error, such as raft.ErrNotLeader. Barrier is also used for the first read of a
 // term, after a failed LeadershipTransfer until the next term, and with NewBeside or Attach.
 //
-// All servers must use NewRaft with the same LeaderLeaseTimeout, and their clocks must keep running.
+// All servers with Hawser must use NewRaft with the same LeaderLeaseTimeout, and their clocks must keep
+// running. With NewOver, servers without Hawser do not count for the majority. A server that leaves
+// Hawser must stay down for that timeout, because Raft alone votes at once after a restart.
 //
 // Raft's State does not suffice for a read with any transport. Raft counts its lease from the arrival
 // of responses, and checks it in the loop that writes the log, so a pause or a slow disk leaves a
@@ -33,7 +35,7 @@ func (t *Transport) ReadBarrier(timeout time.Duration) error {
 	if r == nil {
 		return errors.New("hawser: ReadBarrier needs a Raft from Transport.NewRaft")
 	}
-	if t.beside == nil && t.lease.isValid(r) {
+	if !t.hasSecondPort() && t.lease.isValid(r) {
 		return nil
 	}
 	term := r.CurrentTerm()
@@ -54,6 +56,7 @@ type lease struct {
 	promised     time.Time     // The last accepted heartbeat, or else the start of the transport.
 	term         uint64
 	accepted     map[raft.ServerID]time.Time // When the last accepted append of term was sent.
+	interrupted  time.Time                   // Appends that were sent before do not count.
 	appliedTerm  uint64                      // The state machine has an entry of this term.
 	transferTerm uint64                      // The leadership of this term was offered to a server.
 }
@@ -137,6 +140,13 @@ func (l *lease) renew(id raft.ServerID, term uint64, sent time.Time) {
 	}
 }
 
+// interrupt ends the lease until a majority has accepted further appends.
+func (l *lease) interrupt() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.interrupted = time.Now()
+}
+
 func (l *lease) setApplied(term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -162,6 +172,9 @@ func (l *lease) isValid(r *attachedRaft) bool {
 		return false
 	}
 	oldest := time.Now().Add(-l.duration / 10 * 9) // The clocks can have different rates.
+	if l.interrupted.After(oldest) {
+		oldest = l.interrupted
+	}
 	voters, supporters := 0, 0
 	for _, server := range r.GetConfiguration().Configuration().Servers {
 		if server.Suffrage != raft.Voter {

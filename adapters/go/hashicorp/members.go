@@ -63,7 +63,12 @@ func (m *members) follow() {
 			return
 		}
 		self, servers := m.configuration()
-		m.publish(m.listOf(self, servers))
+		withHawser, lacksVoter := m.withHawser(self, servers)
+		if list := m.listOf(self, withHawser); lacksVoter {
+			m.publish(nil)
+		} else {
+			m.publish(list)
+		}
 		if len(servers) > 0 || t.raft.Load() != nil {
 			recheck = time.After(recheckTime)
 		}
@@ -75,10 +80,23 @@ func (m *members) configuration() (raft.ServerID, []raft.Server) {
 	if r := m.transport.raft.Load(); r != nil {
 		return r.id, r.GetConfiguration().Configuration().Servers
 	}
-	if m.transport.beside != nil {
-		return "", nil // Changes can arrive over the old transport.
-	}
 	return m.seen.servers()
+}
+
+// withHawser returns the servers that are not known to lack Hawser, and whether a voter is left out.
+func (m *members) withHawser(self raft.ServerID, servers []raft.Server) (rest []raft.Server, lacksVoter bool) {
+	t := m.transport
+	if t.layer == nil {
+		return servers, false
+	}
+	for _, server := range servers {
+		if server.ID == self || !t.layer.lacksHawser(string(t.providedAddress(server.ID, server.Address))) {
+			rest = append(rest, server)
+		} else if server.Suffrage == raft.Voter {
+			lacksVoter = true
+		}
+	}
+	return rest, lacksVoter
 }
 
 // listOf returns the members for a configuration, or nil if there should be no verdict.
@@ -103,7 +121,7 @@ func (m *members) listOf(self raft.ServerID, servers []raft.Server) []hawser.Mem
 	}
 	m.nodes = nodes
 	// A server that Hawser has never reached can work over the old transport.
-	if t.beside != nil && slices.ContainsFunc(list, func(m hawser.Member) bool { return m.Node == 0 }) {
+	if t.hasSecondPort() && slices.ContainsFunc(list, func(m hawser.Member) bool { return m.Node == 0 }) {
 		return nil
 	}
 	completeNodes(list, own, guesses)

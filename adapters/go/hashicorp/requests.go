@@ -1,7 +1,7 @@
 package hashicorp
 
 // The methods of raft.Transport that make requests. Each one finds the connection to the server,
-// or uses the old transport of NewBeside.
+// or uses the old transport of NewOver or NewBeside.
 
 import (
 	"errors"
@@ -16,7 +16,7 @@ import (
 // errUseOldTransport is the result of connect for a server that only the old transport reaches.
 var errUseOldTransport = errors.New("hawser: the server is not connected")
 
-// connect returns the connection to a server. Waits for it unless there is an old transport.
+// connect returns the connection to a server. Waits for it unless the old transport is to be used.
 func (t *Transport) connect(id raft.ServerID, to raft.ServerAddress) (*connection, error) {
 	if t.open.Err() != nil {
 		return nil, hawser.ErrStopped
@@ -26,12 +26,24 @@ func (t *Transport) connect(id raft.ServerID, to raft.ServerAddress) (*connectio
 	}
 	to = t.providedAddress(id, to)
 	address := t.hawserAddress(to)
-	r := t.routes.find(id, address, t.Timeout)
-	if t.beside != nil && address != string(to) && !r.isUsable() {
+	if t.layer.lacksHawser(address) {
 		return nil, errUseOldTransport
 	}
-	<-r.done
-	return r.connection, r.err
+	r := t.routes.find(id, address, t.Timeout)
+	var usesOld <-chan struct{}
+	switch {
+	case r.isUsable():
+	case t.layer != nil:
+		usesOld = t.layer.probes.usesOld(address)
+	case address != string(to):
+		return nil, errUseOldTransport
+	}
+	select {
+	case <-r.done:
+		return r.connection, r.err
+	case <-usesOld:
+		return nil, errUseOldTransport
+	}
 }
 
 // AppendEntriesPipeline implements raft.Transport.
@@ -94,7 +106,7 @@ func (t *Transport) RequestVote(id raft.ServerID, to raft.ServerAddress,
 	c, err := t.connect(id, to)
 	switch {
 	case err == errUseOldTransport:
-		return t.beside.old.RequestVote(id, to, request, response)
+		return t.beside.old.RequestVote(id, to, t.elections.outgoing(request), response)
 	case err != nil:
 		return err
 	}

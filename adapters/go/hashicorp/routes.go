@@ -103,6 +103,14 @@ func (r *routes) find(id raft.ServerID, address string, timeout time.Duration) *
 	return found
 }
 
+// hasUsable returns true if an address has a route. It starts no search.
+func (r *routes) hasUsable(address string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	found := r.byAddress[address]
+	return found != nil && found.isUsable()
+}
+
 // complete searches the node of a route. A failure is not remembered.
 func (r *routes) complete(found *route, id raft.ServerID, address string, timeout time.Duration) {
 	var c *connection
@@ -178,7 +186,7 @@ func (r *routes) resume(address string) *connection {
 		return nil
 	}
 	c, ownAddress, err := r.ask(last, "", connectTime)
-	if err != nil || ownAddress != address || r.transport.node.SetPeerOnDemand(last, address) != nil {
+	if err != nil || ownAddress != address || r.transport.peers.set(last, address) != nil {
 		return nil
 	}
 	return c
@@ -195,8 +203,7 @@ func (r *routes) search(address string, timeout time.Duration) (*connection, err
 		}
 		c, ownAddress, err := r.greet(guess, address, timeout)
 		if other, ok := err.(otherNodeError); ok {
-			// Without an address, the peer becomes idle. A removed one could not connect later.
-			_ = r.transport.node.SetPeerOnDemand(guess)
+			r.transport.peers.forgetAddress(guess)
 			c, _, err = r.greet(other.node, address, timeout)
 			if other, ok := err.(otherNodeError); ok {
 				err = other.error
@@ -213,7 +220,7 @@ func (r *routes) search(address string, timeout time.Duration) (*connection, err
 // greet makes a node a peer, and asks for the address that it has for itself.
 func (r *routes) greet(node uint64, address string, timeout time.Duration,
 ) (c *connection, ownAddress string, err error) {
-	if err := r.transport.node.SetPeerOnDemand(node, address); err != nil {
+	if err := r.transport.peers.set(node, address); err != nil {
 		return nil, "", notSent(err)
 	}
 	if !r.transport.node.Connected(node) && (timeout == 0 || timeout > connectTime) {

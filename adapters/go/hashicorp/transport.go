@@ -5,6 +5,8 @@
 // fit into no message. All other requests are calls (calls.go, snapshots.go). routes.go finds the
 // node behind an address. attach.go creates the Raft, members.go passes its configuration to Hawser,
 // elections.go implements the option fast_election, and lease.go reads without a round trip.
+// over.go, layer.go and probes.go use the connections of the program, and beside.go and
+// old_requests.go the transport of servers without Hawser.
 package hashicorp
 
 import (
@@ -30,7 +32,9 @@ import (
 // memory_bytes_max is below 128 MiB gets a quarter of that instead of 32 MiB.
 //
 // An entry can have any size. The transfer of one above message_bytes_max continues after a lost
-// link, and the follower needs memory for two copies at its end.
+// link, and the follower needs memory for two copies at its end. Both servers need Hawser 0.2.2 for
+// that. The appends that wait for a follower's Raft take at most half of its memory_bytes_max and one
+// more entry, but an earlier leader sends up to 32 MiB.
 //
 // A snapshot continues after a lost link, and can have fewer bytes than its Size.
 //
@@ -54,7 +58,9 @@ type Transport struct {
 	node       *hawser.Node
 	nodeID     uint64
 	logger     *slog.Logger
-	beside     *beside // Nil unless NewBeside has created the transport.
+	beside     *beside      // Nil if New has created the transport.
+	layer      *sharedLayer // Nil unless NewOver has created the transport.
+	peers      peers
 	routes     routes
 	members    members
 	lease      lease
@@ -98,7 +104,8 @@ var errClosed = &hawser.CallError{Status: hawser.Unavailable, Text: "the transpo
 
 // New creates a transport for the server that the others reach at address ("host:port"). Without
 // options.Listen, it listens at this address. With port 0, it chooses a port, which LocalAddr
-// returns. NewRaft then creates the Raft.
+// returns. NewRaft then creates the Raft. The address must not be a wildcard such as 0.0.0.0, but
+// options.Listen can be one.
 //
 // The id of the node is the one that its certificate names, in a URI or through tls_identities, and
 // without TLS hawser.IDOf(address). options.NodeID is ignored. Raft's configuration can spell an
@@ -113,14 +120,17 @@ var errClosed = &hawser.CallError{Status: hawser.Unavailable, Text: "the transpo
 func New(address string, options hawser.Options) (*Transport, error) {
 	options.Listen = cmp.Or(options.Listen, address)
 	if !hasPort0(address) {
-		return start(address, options)
+		return start(address, options, nil)
 	}
 	return startAtFreePort(address, options)
 }
 
-// start creates a transport at an address whose port is known.
-func start(address string, options hawser.Options) (*Transport, error) {
-	var err error
+// start creates a transport at an address whose port is known. layer can be nil.
+func start(address string, options hawser.Options, layer *sharedLayer) (*Transport, error) {
+	err := checkAddress(address)
+	if err != nil {
+		return nil, err
+	}
 	if options.More, err = withDefaults(options.More); err != nil {
 		return nil, err
 	}
@@ -129,11 +139,13 @@ func start(address string, options hawser.Options) (*Transport, error) {
 		Timeout:     defaultTimeout,
 		address:     address,
 		nodeID:      options.NodeID,
+		layer:       layer,
 		logger:      cmp.Or(options.Logger, slog.Default()),
 		consumer:    make(chan raft.RPC, consumerRequestsMax),
 		appendCalls: make(chan *hawser.Request, appendCallsMax),
 	}
 	t.open, t.close = context.WithCancel(context.Background())
+	t.peers.init(t)
 	t.routes.init(t)
 	t.members.init(t)
 	t.lease.promised = time.Now() // An earlier process can have accepted a heartbeat.
@@ -141,6 +153,9 @@ func start(address string, options hawser.Options) (*Transport, error) {
 	t.heartbeats.init(t)
 	t.outgoing.init(t)
 	t.arrived.init(t)
+	if layer != nil {
+		layer.transport = t
+	}
 	if hasFastElection(options.More) {
 		t.elections = &elections{transport: t}
 	}
@@ -216,10 +231,16 @@ func (t *Transport) onMessage(from uint64, m *hawser.Message) {
 
 func (t *Transport) onConnected(node uint64, connected bool, _ string) {
 	t.snapshots.setConnected(node, connected)
-	if !connected {
-		t.routes.lose(node, errConnectionLost)
-		t.inbox.forget(node)
+	if connected {
+		t.peers.connected.Store(node, nil)
+		return
 	}
+	t.peers.connected.Delete(node)
+	if t.layer != nil {
+		t.lease.interrupt() // The server can return without Hawser, and then keeps no promise.
+	}
+	t.routes.lose(node, errConnectionLost)
+	t.inbox.forget(node)
 }
 
 func (t *Transport) onUnreachable(node, group uint64) {
@@ -264,6 +285,7 @@ func (t *Transport) Close() error {
 	t.routes.loseAll(errClosed)
 	if t.beside != nil {
 		err = errors.Join(err, t.beside.close())
+		t.beside.closeStreams()
 	}
 	return err
 }
@@ -305,8 +327,10 @@ func (t *Transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	if t.elections != nil {
 		go t.demandAttach() // raft.NewRaft sets the handler just before it returns.
 	}
-	if t.beside != nil {
-		t.beside.old.SetHeartbeatHandler(handle)
+	if t.beside != nil && handle == nil {
+		t.beside.old.SetHeartbeatHandler(nil)
+	} else if t.beside != nil {
+		t.beside.old.SetHeartbeatHandler(func(rpc raft.RPC) { t.serveOld(rpc, handle) })
 	}
 }
 

@@ -41,7 +41,9 @@ func startServer(number int, machine raft.FSM) *raft.Raft {
 	if *stay {
 		options = options.WithAdminAddress(address(100 + number)).WithAdminHTTPAddress(address(200 + number))
 	}
-	transport, err := hashicorp.New(address(number), options)
+	layer, err := hashicorp.ListenTCP(address(number), nil)
+	check(err)
+	transport, err := hashicorp.NewOver(&raft.NetworkTransportConfig{Stream: layer, MaxPool: 3}, options)
 	check(err)
 	server, err := transport.NewRaft(config, machine, store, store, snapshots)
 	check(err)

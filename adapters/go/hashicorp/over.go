@@ -1,0 +1,90 @@
+package hashicorp
+
+// The transport over a raft.StreamLayer of the program.
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"hawser"
+)
+
+// NewOver takes the place of raft.NewNetworkTransportWithConfig. The transport accepts and dials with
+// config.Stream, which keeps its port, its addresses and its TLS, and decides who may connect. The
+// transport closes that layer, unless NewOver fails. NewRaft then creates the Raft.
+//
+// With a server that lacks Hawser, the transport talks like a raft.NetworkTransport with this config,
+// so a cluster can move to Hawser and back one server after the other. While a voter lacks Hawser, the
+// status has no verdict, and Raft's timers start all elections. A non-voter that lacks it is left out.
+//
+// The options for TLS do not apply to these connections, and options.Listen must be empty. RDMA needs
+// the option rdma_listen_address. In all other respects, the options are those of New.
+func NewOver(config *raft.NetworkTransportConfig, options hawser.Options) (*Transport, error) {
+	if config == nil || config.Stream == nil {
+		return nil, errors.New("hawser: NewOver needs a config with a Stream, such as that of ListenTCP")
+	}
+	if options.Listen != "" || options.Dial != nil {
+		return nil, errors.New("hawser: remove Options.Listen and Options.Dial; NewOver uses config.Stream")
+	}
+	address := config.Stream.Addr().String()
+	if strings.Contains(address, ",") {
+		return nil, fmt.Errorf("hawser: the address %q of the server contains a comma", address)
+	}
+	layer := newSharedLayer(config.Stream)
+	options.Listen, options.Dial = hawser.NoListener, layer.dialHawser
+	t, err := start(address, options.WithAdvertisedAddresses(hawser.AppAddress(address)), layer)
+	if err != nil {
+		return nil, err
+	}
+	t.Timeout = cmp.Or(config.Timeout, defaultTimeout)
+	t.ServerAddressProvider = config.ServerAddressProvider
+	shared := *config
+	shared.Stream = layer
+	t.beside = &beside{
+		old:     raft.NewNetworkTransportWithConfig(&shared),
+		resolve: func(address raft.ServerAddress) string { return string(address) },
+	}
+	go t.forwardOldRequests()
+	go layer.acceptAll()
+	return t, nil
+}
+
+// ListenTCP returns a layer for NewOver like that of raft.NewTCPTransport, which has no TLS. advertise
+// is the address at which the other servers reach this one, or nil if that is bind.
+func ListenTCP(bind string, advertise net.Addr) (raft.StreamLayer, error) {
+	listener, err := net.Listen("tcp", bind)
+	if err != nil {
+		return nil, err
+	}
+	if advertise == nil {
+		advertise = listener.Addr()
+	}
+	return &tcpLayer{listener, advertise}, nil
+}
+
+// tcpLayer is a raft.StreamLayer. Raft has no function that returns its own.
+type tcpLayer struct {
+	net.Listener
+	advertise net.Addr
+}
+
+func (l *tcpLayer) Addr() net.Addr { return l.advertise }
+
+func (l *tcpLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	return net.DialTimeout("tcp", string(address), timeout)
+}
+
+// CloseStreams closes the connections to all servers, like the method of raft.NetworkTransport. Call
+// it when the layer has new TLS settings. The servers connect again at once, and Raft repeats the
+// requests that were under way.
+func (t *Transport) CloseStreams() {
+	t.beside.closeStreams()
+	t.peers.reconnectAll()
+	t.members.wake()
+}

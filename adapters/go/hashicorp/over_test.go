@@ -1,0 +1,267 @@
+package hashicorp
+
+import (
+	"bytes"
+	"io"
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"hawser"
+)
+
+// countingLayer counts the connections that it dials.
+type countingLayer struct {
+	raft.StreamLayer
+	dials atomic.Int64
+}
+
+func (l *countingLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	l.dials.Add(1)
+	return l.StreamLayer.Dial(address, timeout)
+}
+
+func dialsOf(transport *Transport) int64 {
+	return transport.layer.StreamLayer.(*countingLayer).dials.Load()
+}
+
+func configAt(t *testing.T, address raft.ServerAddress, log io.Writer) *raft.NetworkTransportConfig {
+	layer, err := ListenTCP(string(address), nil)
+	must(t, err)
+	t.Cleanup(func() { layer.Close() })
+	return &raft.NetworkTransportConfig{Stream: &countingLayer{StreamLayer: layer}, MaxPool: 3,
+		Timeout: patience, Logger: hclog.New(&hclog.LoggerOptions{Output: log})}
+}
+
+func newOver(t *testing.T, address raft.ServerAddress, options hawser.Options) *Transport {
+	transport, err := NewOver(configAt(t, address, io.Discard), options)
+	must(t, err)
+	t.Cleanup(func() { transport.Close() })
+	return transport
+}
+
+func newOld(t *testing.T, address raft.ServerAddress, log io.Writer) *raft.NetworkTransport {
+	transport := raft.NewNetworkTransportWithConfig(configAt(t, address, log))
+	t.Cleanup(func() { transport.Close() })
+	return transport
+}
+
+func (l *logText) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
+}
+
+func TestServerWithoutHawserLogsNothingAndIsNoMember(t *testing.T) {
+	t.Parallel()
+	leader := newMember(t, newOver(t, anyPort, testOptions(t)), true)
+	formCluster(t, leader.server)
+	var log logText
+	old := newServerWith(t, newOld(t, anyPort, &log))
+	id := raft.ServerID(old.address)
+	must(t, leader.AddNonvoter(id, old.address, 0, patience).Error())
+	apply(t, leader.server, 100)
+	until(t, "the server has all entries", func() bool { return len(old.fsm.Logs()) == 100 })
+	until(t, "the probe has ended", func() bool { return leader.transport.layer.lacksHawser(string(old.address)) })
+	awaitList(t, []member{leader}, leader.as(true))
+	must(t, leader.AddVoter(id, old.address, 0, patience).Error())
+	awaitList(t, []member{leader})
+
+	before := dialsOf(leader.transport)
+	time.Sleep(time.Second) // The node would dial six times, and a search ten times.
+	if dials := dialsOf(leader.transport) - before; dials > 3 || log.String() != "" {
+		t.Errorf("after %d more connections, the server has logged: %s", dials, &log)
+	}
+}
+
+func TestSharedPortTalksWithEachKindOfServer(t *testing.T) {
+	t.Parallel()
+	for name, other := range map[string]raft.Transport{
+		"NewOver": newOver(t, anyPort, testOptions(t)),
+		"New":     newTransport(t),
+		// It has no Raft that refuses the probe, and grants it like a vote.
+		"old": newOld(t, anyPort, io.Discard),
+	} {
+		over := newOver(t, anyPort, testOptions(t))
+		grantVotes(t, over, 1)
+		grantVotes(t, other, 2)
+		if voterAt(t, over, "", other.LocalAddr()) != 2 || voterAt(t, other, "", over.LocalAddr()) != 1 {
+			t.Errorf("%s: the wrong server responds", name)
+		}
+		if name != "old" {
+			connectTo(t, over, other.LocalAddr())
+		}
+	}
+}
+
+func TestHeartbeatsReachServerWhoseRaftDoesNotRespondToProbe(t *testing.T) {
+	t.Parallel()
+	over, old := newOver(t, anyPort, testOptions(t)), newOld(t, anyPort, io.Discard)
+	old.SetHeartbeatHandler(func(rpc raft.RPC) { rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil) })
+	request := &raft.AppendEntriesRequest{RPCHeader: headerFrom(over), Term: 2}
+	until(t, "a heartbeat arrives", func() bool {
+		return over.AppendEntries("", old.LocalAddr(), request, &raft.AppendEntriesResponse{}) == nil
+	})
+	if len(over.lease.accepted) != 0 {
+		t.Error("a server without Hawser counts for the lease")
+	}
+}
+
+func TestCloseStreamsReplacesConnections(t *testing.T) {
+	t.Parallel()
+	a, b := newOver(t, anyPort, testOptions(t)), newOver(t, anyPort, testOptions(t))
+	grantVotes(t, b, 2)
+	for _, closing := range []*Transport{a, b} {
+		c, dials := connect(t, a, b), dialsOf(a)+dialsOf(b)
+		until(t, "both are connected", func() bool {
+			_, isConnected := b.peers.connected.Load(a.nodeID)
+			return isConnected
+		})
+		closing.CloseStreams()
+		until(t, "the connection has ended", func() bool { return c.err() != nil })
+		if connect(t, a, b); voterAt(t, a, "", b.LocalAddr()) != 2 || dialsOf(a)+dialsOf(b) == dials {
+			t.Error("there is no new connection")
+		}
+	}
+}
+
+func TestConnectionWithoutFirstByteIsClosed(t *testing.T) {
+	t.Parallel()
+	over := newOver(t, anyPort, testOptions(t))
+	conn, err := net.Dial("tcp", string(over.LocalAddr()))
+	must(t, err)
+	defer conn.Close()
+	connect(t, newOver(t, anyPort, testOptions(t)), over)
+	must(t, conn.SetDeadline(time.Now().Add(patience)))
+	if _, err := conn.Read(make([]byte, 1)); err != io.EOF {
+		t.Error(err)
+	}
+}
+
+func TestWildcardIsNoAddressOfServer(t *testing.T) {
+	for _, address := range []string{"0.0.0.0:8300", "[::]:8300", ":8300"} {
+		_, err := New(address, testOptions(t, "allow_insecure_network=true"))
+		expectErrorWith(t, err, "wildcard")
+	}
+	layer, err := ListenTCP(anyPort, &net.TCPAddr{IP: net.IPv4zero, Port: 8300})
+	must(t, err)
+	defer layer.Close()
+	_, err = NewOver(&raft.NetworkTransportConfig{Stream: layer}, testOptions(t))
+	expectErrorWith(t, err, "wildcard")
+}
+
+// sharedVoter is a loneVoter of NewOver. The test also plays an old transport.
+type sharedVoter struct {
+	*loneVoter
+	old *raft.NetworkTransport
+}
+
+func newSharedVoter(t *testing.T, lease time.Duration) sharedVoter {
+	t.Parallel()
+	follower := newVoterWith(t, lease, func(options hawser.Options) *Transport { return newOver(t, anyPort, options) })
+	v := &loneVoter{voter: follower, t: t, leader: newTransport(t), other: newTransport(t)}
+	v.create(t, v.transport, v.leader, v.other)
+	connect(t, v.leader, v.transport)
+	connect(t, v.other, v.transport)
+	return sharedVoter{v, newOld(t, anyPort, io.Discard)}
+}
+
+func (v sharedVoter) heartbeatOverOld(term uint64) error {
+	request := &raft.AppendEntriesRequest{RPCHeader: headerFrom(v.leader), Term: term}
+	return v.old.AppendEntries("", v.transport.LocalAddr(), request, &raft.AppendEntriesResponse{})
+}
+
+func (v sharedVoter) expectLeader(node uint64) {
+	v.t.Helper()
+	v.awaitPending(0)
+	e := v.transport.elections
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.leader != node {
+		v.t.Errorf("the voter watches node %d", e.leader)
+	}
+}
+
+func TestFastElectionKeepsLeaderThatIsHeardOverOldTransport(t *testing.T) {
+	v := newSharedVoter(t, longLease)
+	must(t, v.heartbeatOverOld(2))
+	v.expectLeader(0)
+	must(t, v.appendFrom(v.leader))
+	v.expectLeader(v.leader.nodeID)
+
+	v.find(hawser.EvidenceRefused)
+	must(t, v.heartbeatOverOld(2))
+	v.expectLoyalty()
+	v.find(hawser.EvidenceRefused)
+	v.expectLoyalty()
+
+	must(t, v.heartbeatOverOld(3)) // Its node is unknown, so no evidence is about this leader.
+	v.expectLeader(0)
+}
+
+func TestFastElectionExcludesOldLeaderOverOldTransport(t *testing.T) {
+	v := newSharedVoter(t, longLease)
+	must(t, v.appendFrom(v.leader))
+	v.awaitPending(0)
+	v.find(hawser.EvidenceRefused)
+	release := v.store.holdUp(t, v.expectVote)
+	expectErrorWith(t, v.heartbeatOverOld(2), errElecting.Error())
+	data := bytes.Repeat([]byte{1}, 4<<20)
+	request := &raft.InstallSnapshotRequest{RPCHeader: headerFrom(v.leader), Term: 2, Size: int64(len(data))}
+	expectErrorWith(t, v.old.InstallSnapshot("", v.transport.LocalAddr(), request,
+		&raft.InstallSnapshotResponse{}, bytes.NewReader(data)), errElecting.Error())
+	release()
+}
+
+func TestFastElectionVoteOverOldTransportWaitsForLease(t *testing.T) {
+	const lease = 500 * time.Millisecond
+	v := newSharedVoter(t, lease)
+	if !v.grantsVote(2) { // The lease of the start has ended afterwards.
+		t.Fatal("the voter refuses its first vote")
+	}
+	sent := time.Now()
+	must(t, v.appendFrom(v.leader))
+	request := &raft.RequestVoteRequest{
+		RPCHeader: headerFrom(v.other), Term: 3, LastLogTerm: 2, LastLogIndex: 9, LeadershipTransfer: true}
+	var response raft.RequestVoteResponse
+	must(t, v.old.RequestVote("", v.transport.LocalAddr(), request, &response))
+	if waited := time.Since(sent); !response.Granted || waited < lease {
+		t.Errorf("the response after %v is %+v", waited, response)
+	}
+}
+
+func TestFastElectionCampaignIsNoTransferOverOldTransport(t *testing.T) {
+	v := newSharedVoter(t, longLease)
+	v.transport.elections.mu.Lock()
+	v.transport.elections.hasCampaigned = true
+	v.transport.elections.mu.Unlock()
+	request := &raft.RequestVoteRequest{Term: 3, LeadershipTransfer: true}
+	go v.transport.RequestVote("", v.old.LocalAddr(), request, &raft.RequestVoteResponse{})
+	for vote := (&raft.RequestVoteRequest{}); vote.Term != 3; {
+		rpc := receive(t, v.old.Consumer())
+		if vote = rpc.Command.(*raft.RequestVoteRequest); vote.LeadershipTransfer {
+			t.Error("a server without Hawser would leave its leader")
+		}
+		rpc.Respond(nil, raft.ErrUnsupportedProtocol)
+	}
+}
+
+func TestFastElectionLeaseOfSharedPortEndsWithConnection(t *testing.T) {
+	t.Parallel()
+	create := func(options hawser.Options) *Transport { return newOver(t, anyPort, options) }
+	leader, a, b := newVoterWith(t, longLease, create), newVoterWith(t, longLease, create), newVoterWith(t, longLease, create)
+	for _, v := range []*voter{leader, a, b} {
+		v.create(t, leader.transport, a.transport, b.transport)
+	}
+	must(t, leader.timeoutFrom(a.transport))
+	until(t, "both follow", func() bool { return a.LastIndex() == 2 && b.LastIndex() == 2 })
+	leader.expectRead(t, false)
+	must(t, leader.sendHeartbeatTo(a.transport))
+	leader.expectRead(t, true)
+	must(t, a.Shutdown().Error())
+	until(t, "the lease has ended", func() bool { return !leader.transport.lease.isValid(leader.transport.raft.Load()) })
+}

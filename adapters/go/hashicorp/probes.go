@@ -1,0 +1,226 @@
+package hashicorp
+
+// The connections that the layer of NewOver dials, and which servers lack Hawser.
+//
+// A raft.NetworkTransport logs an error for each connection of Hawser. So a connection begins with a
+// probe, unless the server is known to have Hawser. The probe is a request that Raft refuses without
+// a line in its log. A server with Hawser responds with one byte instead, and the connection goes on.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+const (
+	// probe is sent on the wire and must not change. It is a RequestVote of raft.NetworkTransport in
+	// MessagePack, with the ProtocolVersion -1.
+	probe         = "\x01\x81\xafProtocolVersion\xff"
+	hasHawserByte = 'H'
+	// lateProbeTime is how long Raft's requests wait for the response to a probe. Without Hawser, it
+	// comes from Raft's main loop, which can wait for the disk while the server accepts heartbeats.
+	lateProbeTime = 250 * time.Millisecond
+	// reprobeTime is the interval at which a server without Hawser is probed. A server that gets Hawser
+	// usually connects by itself.
+	reprobeTime = 10 * time.Second
+)
+
+var (
+	errLacksHawser = errors.New("the server has no Hawser, so Raft uses its old transport")
+	errOnlyHawser  = errors.New("the server has a port only for Hawser")
+)
+
+// probes has the results of the probes, by address.
+type probes struct {
+	mu      sync.Mutex
+	servers map[string]*probedServer
+}
+
+type probedServer struct {
+	lacksHawser bool
+	usesOld     chan struct{} // Is closed while lacksHawser is true, or a probe is late.
+	reprobeAt   time.Time
+}
+
+// dialHawser is the Options.Dial of the node.
+func (l *sharedLayer) dialHawser(ctx context.Context, address string) (net.Conn, error) {
+	if l.lacksHawser(address) {
+		return nil, errLacksHawser
+	}
+	if l.transport.routes.hasUsable(address) { // The link moves after a gap, and must not wait.
+		return l.dialUntil(ctx, address)
+	}
+	conn, err := l.dialAndProbe(ctx, address)
+	if err == errOnlyHawser {
+		return l.dialUntil(ctx, address)
+	}
+	return conn, err
+}
+
+// dialUntil dials with the program's layer, at most until the deadline that ctx must have.
+func (l *sharedLayer) dialUntil(ctx context.Context, address string) (net.Conn, error) {
+	deadline, _ := ctx.Deadline()
+	return l.Dial(raft.ServerAddress(address), max(time.Until(deadline), time.Millisecond))
+}
+
+// dialAndProbe returns a connection to a server that has responded that it has Hawser.
+func (l *sharedLayer) dialAndProbe(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := l.dialUntil(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	keep := context.AfterFunc(ctx, func() { conn.Close() })
+	result := make(chan error, 1)
+	go func() { result <- sendProbe(conn) }()
+	select {
+	case err = <-result:
+	case <-time.After(lateProbeTime):
+		l.probes.setLate(address)
+		err = <-result
+	}
+	if !keep() {
+		err = errors.New("the server has accepted the connection, but does not respond")
+	}
+	l.record(address, err)
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
+// sendProbe returns nil, errLacksHawser, errOnlyHawser, or an error of the connection.
+func sendProbe(conn net.Conn) error {
+	if _, err := io.WriteString(conn, probe); err != nil {
+		return err
+	}
+	// Raft's whole response is read, because the server would log a connection that is reset.
+	response := make([]byte, 256)
+	if _, err := io.ReadAtLeast(conn, response, 1); err != nil {
+		return fmt.Errorf("the server has closed the connection: %w", err)
+	}
+	switch response[0] {
+	case hasHawserByte:
+		return nil
+	case 0: // A frame of HTTP/2, from a transport of New.
+		return errOnlyHawser
+	}
+	return errLacksHawser
+}
+
+// record remembers the result of a probe.
+func (l *sharedLayer) record(address string, result error) {
+	hasChanged, othersLack := l.probes.record(address, result)
+	if !hasChanged {
+		return
+	}
+	t, text := l.transport, errLacksHawser.Error()
+	if result != errLacksHawser {
+		text = "the server has got Hawser"
+		if !othersLack {
+			t.beside.closeStreams() // Nothing else would close the pool of the old transport.
+		}
+	}
+	t.log(slog.LevelInfo, text, "address", address, "component", "hawser")
+	t.members.wake()
+}
+
+// lacksHawser returns true if the last response from an address was that of an old transport. It
+// starts the next probe if that is due. l can be nil.
+func (l *sharedLayer) lacksHawser(address string) bool {
+	if l == nil {
+		return false
+	}
+	l.probes.mu.Lock()
+	defer l.probes.mu.Unlock()
+	server := l.probes.servers[address]
+	if server == nil || !server.lacksHawser {
+		return false
+	}
+	if now := time.Now(); now.After(server.reprobeAt) {
+		server.reprobeAt = now.Add(reprobeTime)
+		go l.reprobe(address)
+	}
+	return true
+}
+
+func (l *sharedLayer) reprobe(address string) {
+	ctx, cancel := context.WithTimeout(l.transport.open, reprobeTime)
+	defer cancel()
+	if conn, err := l.dialAndProbe(ctx, address); err == nil {
+		conn.Close()
+	}
+}
+
+// onGreeting makes all probes due. The server that has connected can spell its address differently.
+// l can be nil.
+func (l *sharedLayer) onGreeting() {
+	if l == nil {
+		return
+	}
+	l.probes.mu.Lock()
+	defer l.probes.mu.Unlock()
+	for _, server := range l.probes.servers {
+		server.reprobeAt = time.Time{}
+	}
+	l.transport.members.wake()
+}
+
+// usesOld returns a channel that is closed when requests to an address should use the old transport.
+func (p *probes) usesOld(address string) <-chan struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.serverAt(address).usesOld
+}
+
+func (p *probes) setLate(address string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.serverAt(address).setUsesOld(true)
+}
+
+// record returns whether the result changes what is known, and whether other servers lack Hawser.
+func (p *probes) record(address string, result error) (hasChanged, othersLack bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	server := p.serverAt(address)
+	if lacks := result == errLacksHawser; lacks || result == nil || result == errOnlyHawser {
+		if hasChanged = lacks != server.lacksHawser; hasChanged {
+			server.lacksHawser, server.reprobeAt = lacks, time.Now().Add(reprobeTime)
+		}
+	}
+	server.setUsesOld(server.lacksHawser)
+	for _, other := range p.servers {
+		othersLack = othersLack || (other != server && other.lacksHawser)
+	}
+	return hasChanged, othersLack
+}
+
+// serverAt requires the lock.
+func (p *probes) serverAt(address string) *probedServer {
+	if p.servers[address] == nil {
+		p.servers[address] = &probedServer{usesOld: make(chan struct{})}
+	}
+	return p.servers[address]
+}
+
+// setUsesOld requires the lock.
+func (s *probedServer) setUsesOld(usesOld bool) {
+	select {
+	case <-s.usesOld:
+		if !usesOld {
+			s.usesOld = make(chan struct{})
+		}
+	default:
+		if usesOld {
+			close(s.usesOld)
+		}
+	}
+}
