@@ -60,23 +60,25 @@ class Build:
 
     def _build_hashicorp(self, member: Path) -> None:
         environment = toolchains.go_environment(str(self.prefix))
-        run(toolchains.later_go(environment), "build", "-ldflags=-w", "-o", member, ".",
+        has_over = (self.sources / "adapters/go/hashicorp/over.go").exists()
+        tags = [] if has_over else ["-tags=without_over"]
+        run(toolchains.later_go(environment), "build", *tags, "-ldflags=-w", "-o", member, ".",
             cwd=self.sources / "tests/situations/hashicorp", env=environment)
 
     def _build_etcd(self, member: Path, over_hawser: bool) -> None:
         environment = toolchains.etcd_environment(str(self.prefix))
         files = sorted(self.sources.glob("tests/situations/etcd/*.go"))
-        flags: list[object] = list(toolchains.ETCD_BUILD_FLAGS)
+        script = "adapters/etcd/overlay.py"
+        # The script of an earlier release does not know all imports of the member.
+        current = json.loads(run(ROOT / script, *files, env=environment))["Replace"]
+        replaced = {str(file): current[str(file)] for file in files}
         if over_hawser:
-            overlay = self.directory / "overlay.json"
-            script = "adapters/etcd/overlay.py"
             adapter = json.loads(run(self.sources / script, env=environment))["Replace"]
-            # The script of an earlier release does not know all imports of the member.
-            current = json.loads(run(ROOT / script, *files, env=environment))["Replace"]
-            overlay.write_text(json.dumps(
-                {"Replace": {**adapter, **{str(file): current[str(file)] for file in files}}}))
-            flags += ["-overlay", overlay]
-        run("go", "build", *flags, "-o", member, *files, cwd=self.directory, env=environment)
+            replaced = {**adapter, **replaced}
+        overlay = self.directory / "overlay.json"
+        overlay.write_text(json.dumps({"Replace": replaced}))
+        run("go", "build", *toolchains.ETCD_BUILD_FLAGS, "-overlay", overlay, "-o", member, *files,
+            cwd=self.directory, env=environment)
 
     def _build_crate(self, member: Path, name: str) -> None:
         environment = toolchains.cargo_environment(str(self.prefix))

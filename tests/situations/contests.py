@@ -16,6 +16,7 @@ class Contest:
     log: str = "memory"  # Or "disk", which is synced.
     round_trip_ms: float = 0.0
     mbit: int = 0  # The rate at which each member receives, or 0 without a limit.
+    tls: int = 0  # 1 turns mutual TLS on.
 
 
 @dataclass(frozen=True)

@@ -12,6 +12,7 @@ from typing import Callable, Iterator
 
 import network
 import operator_view
+from certificates import Authority
 from cluster import LONG_TIMEOUT_S, MEMBERS, Cluster
 from contests import MIB, Contest, Raft
 from member import Member, Program, Unsupported
@@ -44,7 +45,9 @@ def _cluster(setup: Setup, members: int = MEMBERS) -> Iterator[Cluster]:
         directory = stack.enter_context(tempfile.TemporaryDirectory(
             prefix="contest_", dir="/dev/shm" if in_tmpfs else setup.directory))
         make_host = stack.enter_context(network.hosts(contest.round_trip_ms, contest.mbit))
-        cluster = Cluster(replace(setup.program, log=contest.log), Path(directory), make_host)
+        authority = Authority(Path(directory)) if contest.tls else None
+        program = replace(setup.program, log=contest.log, authority=authority)
+        cluster = Cluster(program, Path(directory), make_host)
         stack.callback(cluster.close)
         try:
             cluster.start(members)

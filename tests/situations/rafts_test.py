@@ -18,6 +18,7 @@ class Cluster(unittest.TestCase):
     raft: str
     programs: str  # The directory of the member program.
     variables: dict[str, str] = {}  # For the members.
+    soak_seed = 1
     scratch: str
     prefix: str
     member: str
@@ -42,9 +43,12 @@ class Cluster(unittest.TestCase):
         return self.drive("failover.py", command, self.raft, self.prefix, self.member,
                           "--members=3", "--jobs=3", *arguments)
 
+    def soak(self, *arguments: str) -> str:
+        return self.drive("run_soak.py", self.raft, "--built", self.prefix, self.member,
+                          "--minutes=0.15", *arguments)
+
     def test_soak(self) -> None:
-        self.drive("run_soak.py", self.raft, "--built", self.prefix, self.member, "--minutes=0.15",
-                   "--seed=1")
+        self.soak(f"--seed={self.soak_seed}")
 
     def test_members_of_earlier_releases_work_beside_current_ones(self) -> None:
         for commit in releases.COMMITS:
@@ -90,6 +94,15 @@ class WithLeaseReads(Cluster):
 
 class Hashicorp(Adapter, OnCard, WithLeaseReads):
     raft, programs = "hashicorp", "tests/adapters/go/programs"
+    soak_seed = 2  # Hawser has a port of its own.
+
+    def test_soak_with_members_that_move_in_and_out(self) -> None:
+        output = self.soak("--seed=4", f"--own={self.member}")
+        self.assertIn("TLS, handed connections, moves in and out", output)
+
+    def test_rdma_works_beside_handed_connections(self) -> None:
+        self.variables = {"MEMBER_HANDED": "1"}
+        self.test_commits_leave_a_cut_card_and_return()
 
     def test_clients_at_surviving_members_get_no_error_when_the_leader_fails(self) -> None:
         results = Path(self.scratch, "waits.json")

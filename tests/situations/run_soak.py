@@ -40,6 +40,8 @@ def command_for(raft: Raft, seed: int, arguments: argparse.Namespace) -> str:
         words += ["--earlier", arguments.earlier]
     if arguments.built:
         words += ["--built", *arguments.built]
+    if arguments.own:
+        words += ["--own", arguments.own]
     return shlex.join(map(str, words))
 
 
@@ -106,6 +108,8 @@ def parse_arguments() -> argparse.Namespace:
                              f"(default: {builds.LAST_RELEASE})")
     parser.add_argument("--built", nargs=2, type=path, metavar=("PREFIX", "MEMBER"),
                         help="builds nothing, and runs this installation and member of one Raft")
+    parser.add_argument("--own", type=path, metavar="MEMBER",
+                        help="with --built: the member with which hashicorp or etcd leaves Hawser")
     arguments = parser.parse_intermixed_args()
     if unknown := set(arguments.rafts) - RAFTS.keys():
         parser.error(f"unknown Raft {min(unknown)}; there are: {', '.join(RAFTS)}")
@@ -113,6 +117,8 @@ def parse_arguments() -> argparse.Namespace:
         parser.error("--minutes and --jobs must be positive")
     if arguments.built and len(arguments.rafts) != 1:
         parser.error("--built needs the name of one Raft")
+    if arguments.own and not (arguments.built and arguments.transport == "hawser"):
+        parser.error("--own needs --built and the transport hawser")
     if arguments.built:
         prefix, member = arguments.built
         if not (prefix / "lib/libhawser.so").exists():
@@ -128,7 +134,8 @@ def find_programs(arguments: argparse.Namespace) -> tuple[dict[str, Programs], i
     """Returns the programs by the name of their Raft, and the number of Rafts that are skipped."""
     if arguments.built:
         prefix, member = arguments.built
-        return {arguments.rafts[0]: Programs(Program(prefix, member, arguments.transport))}, 0
+        program = Program(prefix, member, arguments.transport)
+        return {arguments.rafts[0]: Programs(program, own=arguments.own)}, 0
     names = list(dict.fromkeys(arguments.rafts or RAFTS))
     skipped = "nuraft" in names and not builds.has_nuraft()
     if skipped:

@@ -25,6 +25,9 @@ const (
 // openDiskLog is nil unless the program is built with bolt.go.
 var openDiskLog func(directory string) raft.LogStore
 
+// newOver is nil if the program is built with an earlier release, which lacks hashicorp.NewOver.
+var newOver func(commandLine, *raft.NetworkTransportConfig, net.Addr) raft.Transport
+
 type server struct {
 	raft    *raft.Raft
 	machine *machine
@@ -41,7 +44,8 @@ type currentAdapter interface {
 }
 
 func newTransport(c commandLine) raft.Transport {
-	if c.transport == "hawser" {
+	isHanded := c.transport == "hawser" && os.Getenv("MEMBER_HANDED") != "" && newOver != nil
+	if c.transport == "hawser" && !isHanded {
 		options := hawser.Options{Cluster: "situations", Listen: c.listenAddress(), More: c.hawserOptions()}
 		return must(hashicorp.New(c.address, options))
 	}
@@ -52,6 +56,11 @@ func newTransport(c commandLine) raft.Transport {
 	advertised := must(net.ResolveTCPAddr("tcp", c.address))
 	if tlsDirectory != "" {
 		config.Stream = newTLSLayer(c.listenAddress(), advertised)
+	}
+	if isHanded {
+		return newOver(c, config, advertised)
+	}
+	if config.Stream != nil {
 		return raft.NewNetworkTransportWithConfig(config)
 	}
 	return must(raft.NewTCPTransportWithConfig(c.listenAddress(), advertised, config))

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// tlsLayer is a raft.StreamLayer with mutual TLS, for hashicorp's own transport.
+// tlsLayer is a raft.StreamLayer with mutual TLS.
 type tlsLayer struct {
 	net.Listener
 	advertised net.Addr

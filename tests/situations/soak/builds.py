@@ -11,6 +11,7 @@ import toolchains
 from builds import ROOT, Build, run
 from member import Program
 from soak import groups
+from soak.rafts import RAFTS
 from soak.trial import Programs
 
 LAST_RELEASE = releases.COMMITS[-1]
@@ -46,6 +47,11 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
         sys.exit(f"tools/soak: --earlier: the repository has no commit {earlier}")
     with_release = {raft: release for raft in rafts
                     if release and releases.can_run(release.directory.name, raft)}
+
+    def own(raft: str) -> Path | None:
+        moves = transport == "hawser" and RAFTS[raft].shares_port
+        return current.member(raft, "own") if moves else None
+
     if not is_built:
         if wants_release and not release:
             print(f"No member runs an earlier release: {releases.describe_lack(earlier)}")
@@ -62,6 +68,8 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
             current.build_member(raft, transport)
             if transport == "hawser":
                 groups.build_program(current, raft)
+            if own(raft) not in (None, current.member(raft, transport)):
+                current.build_member(raft, "own")
 
     def program(build: Build, raft: str) -> Program:
         return Program(build.prefix, build.member(raft, transport), transport)
@@ -69,5 +77,6 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
     return {raft: Programs(program(current, raft),
                            program(with_release[raft], raft) if raft in with_release else None,
                            card,
-                           groups.program_of(current, raft) if transport == "hawser" else None)
+                           groups.program_of(current, raft) if transport == "hawser" else None,
+                           own(raft))
             for raft in rafts}

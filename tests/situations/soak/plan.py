@@ -46,6 +46,8 @@ class Plan:
     tls: bool = False
     card: bool = False
     earlier_member: bool = False
+    handed: bool = False  # Hawser uses the connections of the program.
+    moves: bool = False  # Members restart with the Raft's own transport, and with Hawser again.
     self_check: bool = False
     has_snapshots: bool = True
     changes_members: bool = True
@@ -56,6 +58,7 @@ class Plan:
 
     def __str__(self) -> str:
         flags = {"TLS": self.tls, "card": self.card, "earlier release": self.earlier_member,
+                 "handed connections": self.handed, "moves in and out": self.moves,
                  "self-check": self.self_check}
         values: dict[str, object] = {
             "compression": self.compression, "fast_election": self.fast_election,
@@ -111,6 +114,10 @@ def plan_of(raft: Raft, seed: int) -> Plan:
             plan.lower_limit = MIB
     if rng.random() < 0.3:
         plan.options["checksums"] = "true"
+    if raft.shares_port and not plan.earlier_member:
+        sharing = plan.generator("port")
+        plan.handed = sharing.random() < 2 / 3 or not raft.has_own_port
+        plan.moves = plan.handed and sharing.random() < 2 / 3
     if raft.merge_runs:
         plan.options["merge_runs"] = rng.choice(raft.merge_runs)
     if raft.name == "libraft":

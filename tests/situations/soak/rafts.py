@@ -22,16 +22,20 @@ class Raft:
     own_crash: tuple[str, str] | None = None
     # True if a follower whose snapshot was interrupted refuses entries until it gets a newer one.
     awaits_snapshots: bool = False
+    # True if members with Hawser can share their port with the Raft's own transport.
+    shares_port: bool = False
+    # True if a member gives Hawser a port of its own, unless the variable MEMBER_HANDED is set.
+    has_own_port: bool = True
 
 
 RAFTS = {raft.name: raft for raft in (
-    Raft("hashicorp"),
+    Raft("hashicorp", shares_port=True),
     Raft("openraft"),
     Raft("nuraft", election_ms=(600, 1000), awaits_snapshots=True,
          own_crash=("snapshot doesn't contais lastLogIndex: 1",
                     "a new leader gives up if a follower that was receiving a snapshot has a "
                     "longer log than the leader's own snapshot (create_sync_snapshot_req)")),
-    Raft("etcd", stores_commands=True),
+    Raft("etcd", stores_commands=True, shares_port=True, has_own_port=False),
     Raft("libraft", bytes_min=8, bytes_step=8, merge_runs=("true", "false"),
          election_ms=(400, 1000), earlier_release_is_fragile=True),
     # An entry without data begins the term of a leader. Groups that sleep need evidence.

@@ -6,7 +6,9 @@ import threading
 import time
 from collections import Counter, defaultdict
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from functools import partial
+from pathlib import Path
 from typing import Callable, Iterator, NamedTuple
 
 import drops
@@ -24,6 +26,8 @@ CONNECTION_WAIT_S = 0.15
 CONNECTION_POLL_S = 0.0002
 LARGE_ENTRY_WAIT_S = 3
 LARGE_ENTRY_POLL_S = 0.02
+MOVE_PAUSE_S = 5
+OWN_TRANSPORT_SHARE = 0.4  # Of the restarts, if members move in and out.
 
 
 class Kind(NamedTuple):
@@ -55,7 +59,9 @@ class Storm:
     """Disturbs a cluster for a time."""
 
     def __init__(self, cluster: Cluster, watcher: Watcher, plan: Plan, name: str,
-                 note: Callable[[str], None]) -> None:
+                 note: Callable[[str], None], own: Path | None) -> None:
+        """Unless `own` is None, members can restart with that program, and without Hawser."""
+        self._own = own
         self._cluster = cluster
         self._watcher = watcher
         self._plan = plan
@@ -68,6 +74,7 @@ class Storm:
         self._link_claims: dict[Member, threading.Lock] = defaultdict(threading.Lock)
         self._threads: list[threading.Thread] = []
         self._changes: list[tuple[object, ...]] = []
+        self._transports = self._generator("transports")
 
     def run(self, seconds: float) -> None:
         """Leaves out some kinds of faults, because a fault of one kind can hide others."""
@@ -101,6 +108,9 @@ class Storm:
             kinds += snapshots
         work += [partial(self._repeat, kind, self._generator(f"kind {number}"))
                  for number, kind in enumerate(kinds) if rng.random() < 0.7]
+        if self._own:
+            move = Kind(self._move, lambda rng: log_uniform(rng, 0.05, 1))
+            work.append(partial(self._repeat, move, self._generator("moves"), MOVE_PAUSE_S))
         if rng.random() < 0.4 and self._plan.changes_members:
             work.append(partial(self._replace_member, self._generator("members"), seconds))
         self._threads = [self._watcher.start_thread(each) for each in work]
@@ -108,7 +118,7 @@ class Storm:
         self._ending.set()
 
     def repair(self) -> None:
-        """Waits until all members run and have their links, and a change of them is complete."""
+        """Waits until all members run with their first transport and links, and none changes."""
         for thread in self._threads:
             thread.join()
         self._watcher.raise_failure()
@@ -117,6 +127,10 @@ class Storm:
             until(f"a fast disk of {member}", lambda: member.request("disk", 0))
         for change in self._changes:
             self._cluster.ask_leader(*change)
+        for member in self._cluster.members:
+            if member.program.transport != self._cluster.program.transport:
+                self._cluster.check_histories()  # Also of the members without Hawser.
+                self._terminate(member, 0)
 
     def _generator(self, purpose: str) -> random.Random:
         return self._plan.generator(f"{self._name} {purpose}")
@@ -333,8 +347,27 @@ class Storm:
         member.kill()
         yield
         self._watcher.raise_failure()
+        if self._own:
+            self._choose_transport(member, self._own)
         self._cluster.restart(member)
         until(f"the start of {member}", member.status)
+
+    def _choose_transport(self, member: Member, own: Path) -> None:
+        """Chooses the program for the next start. After the storm, that is the one with Hawser."""
+        usual = self._cluster.program
+        leaves = not self._ending.is_set() and self._transports.random() < OWN_TRANSPORT_SHARE
+        path, transport = (own, "own") if leaves else (usual.path, usual.transport)
+        if transport != member.program.transport:
+            self._note(f"{member}: moves {'out of' if leaves else 'to'} Hawser")
+            self._watcher.moves += 1
+        member.program = replace(member.program, path=path, transport=transport)
+
+    def _move(self, _: random.Random, member: Member, seconds: float) -> None:
+        """Restarts a member as an operator does. _killed chooses its transport."""
+        with self._claims[member]:
+            if member in self._cluster.members and not self._ending.is_set():
+                with self._noted(member, "restart"):
+                    self._terminate(member, seconds)
 
     def _kill(self, member: Member, seconds: float) -> None:
         with self._killed(member):

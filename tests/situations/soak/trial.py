@@ -39,6 +39,7 @@ class Programs:
     earlier: Program | None = None  # The member program with an earlier release of Hawser.
     card: Path | None = None  # libhawser_card.so
     groups: Path | None = None  # The random test with many groups.
+    own: Path | None = None  # The member program for the Raft's own transport, if members can move.
 
 
 @dataclass
@@ -50,6 +51,7 @@ class Tally:
     reads: int = 0
     faults: int = 0
     leaders: int = 0
+    moves: int = 0
 
     def __add__(self, other: "Tally") -> "Tally":
         return Tally(**{name: value + vars(other)[name] for name, value in vars(self).items()})
@@ -57,7 +59,7 @@ class Tally:
     def __str__(self) -> str:
         return (f"passed clusters: {self.clusters}, commands: {self.commands:,} "
                 f"({self.mib:,.0f} MiB), reads: {self.reads:,}, faults: {self.faults:,}, "
-                f"leaders: {self.leaders:,}")
+                f"leaders: {self.leaders:,}" + (f", moves: {self.moves:,}" if self.moves else ""))
 
 
 def _text_of(options: dict[str, object]) -> str:
@@ -69,10 +71,12 @@ class Trial:
 
     def __init__(self, plan: Plan, programs: Programs) -> None:
         self.plan = replace(plan, card=plan.card and programs.card is not None,
-                            earlier_member=plan.earlier_member and programs.earlier is not None)
+                            earlier_member=plan.earlier_member and programs.earlier is not None,
+                            moves=plan.moves and programs.own is not None)
         self.directory = Path(tempfile.mkdtemp(prefix=f"soak_{plan.raft.name}_{plan.seed}_"))
         self.last_note = ""
         self._earlier = programs.earlier if self.plan.earlier_member else None
+        self._own = programs.own if self.plan.moves else None
         self._commands = Commands()
         self._cluster = Cluster(self._configured(programs), self.directory)
         self._cluster.writes = self._commands
@@ -83,6 +87,7 @@ class Trial:
         variables = {
             "MEMBER_OPTIONS": _text_of(plan.options),
             "MEMBER_NODES": ",".join(map(address_of_host, range(1, plan.members + STORMS + 1))),
+            "MEMBER_HANDED": "1" if plan.handed else "",
             "MEMBER_APPEND_BYTES": str(plan.append_bytes or ""),
             "HAWSER_SELF_CHECK": "1" if plan.self_check else "0",
             # Memory that is used after it was freed has other bytes.
@@ -142,7 +147,7 @@ class Trial:
 
     def _storm(self, name: str, watcher: Watcher, seconds_left: float) -> None:
         self._note(name)
-        storm = Storm(self._cluster, watcher, self.plan, name, self._note)
+        storm = Storm(self._cluster, watcher, self.plan, name, self._note, self._own)
         waits = SnapshotWaits(member.log for member in self._cluster.members)
         with Clients(self._cluster, self._commands, watcher, self.plan, name):
             storm.run(min(STORM_S, max(STORM_S_MIN, seconds_left)))
@@ -199,7 +204,8 @@ class Trial:
         assert self._watcher
         commands = self._commands
         return Tally(1, commands.acknowledged_count(), commands.acknowledged_bytes() / MIB,
-                     len(commands.reads), self._watcher.faults, self._watcher.leaders)
+                     len(commands.reads), self._watcher.faults, self._watcher.leaders,
+                     self._watcher.moves)
 
     def close(self, keep_files: bool) -> None:
         if self._watcher:

@@ -20,6 +20,7 @@ class Watcher:
         self.leader = cluster.leader()
         self.leaders = 1  # How many leaders there were.
         self.faults = 0
+        self.moves = 0  # To Hawser, or out of it.
         self.failure: Exception | None = None
         self.ending = threading.Event()  # Is set at a failure, too.
         self.may_exit: set[Process] = set()
