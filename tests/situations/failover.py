@@ -48,7 +48,7 @@ def _chosen(names: list[str], known: Iterable[str]) -> list[str]:
 def _setup(arguments: argparse.Namespace, members: int, proxies: bool = False) -> Setup:
     program = Program(arguments.prefix, arguments.member, "hawser",
                       election_ms=arguments.election_ms)
-    return Setup(program, members, proxies, keep_files=arguments.keep)
+    return Setup(program, members, proxies, keep_files=arguments.keep, tls=not arguments.plain)
 
 
 def _other_program(arguments: argparse.Namespace) -> Program:
@@ -258,6 +258,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--round-trips-ms", type=round_trips, metavar="MS,...",
                         default=[gaps.ROUTER_ROUND_TRIP_MS], help="gaps: of the network")
     parser.add_argument("--tls", action="store_true", help="gaps: use TLS, as the others do")
+    parser.add_argument("--plain", action="store_true", help="the others: use no TLS")
     parser.add_argument("--other", nargs=2, type=path, metavar=("PREFIX", "MEMBER"),
                         help="mixed, reads: the version of a member without the option")
     parser.add_argument("--card", type=path, metavar="LIBRARY", help="living: libhawser_card.so")
