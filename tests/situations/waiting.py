@@ -21,8 +21,9 @@ class NotYet(Exception):
     """A condition is not met, but can be met later. The text states what was seen instead."""
 
 
-def until(what: str, look: Callable[[], T], patience_s: float = PATIENCE_S) -> T:
+def until(what: str, look: Callable[[], T], patience_s: float | None = None) -> T:
     """Calls `look` until it does not raise NotYet, and returns its result. Prints long waits."""
+    patience_s = patience_s or PATIENCE_S  # The soak changes the constant.
     begin = time.monotonic()
     pause_s = 0.02
     seen = ""
