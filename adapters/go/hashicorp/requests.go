@@ -77,7 +77,9 @@ func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	}
 	sent := time.Now()
 	err = c.checkResponse(id, &response.RPCHeader, c.appendEntries(request, response))
-	if err == nil && response.Success {
+	// Only a heartbeat delays a vote. For other appends, Raft refuses the vote, but not to a server
+	// without Hawser that has accepted an outdated offer of the leadership.
+	if err == nil && response.Success && (t.layer == nil || isHeartbeat(request)) {
 		t.lease.renew(id, request.Term, sent)
 	}
 	return err
