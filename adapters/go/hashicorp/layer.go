@@ -102,8 +102,8 @@ func (l *sharedLayer) sort(conn net.Conn) {
 func respondToProbe(conn net.Conn) (whole net.Conn, first byte, err error) {
 	read := make([]byte, len(probe))
 	for i := range read {
-		if _, err := io.ReadFull(conn, read[i:i+1]); err != nil || read[i] != probe[i] {
-			return withUnread(conn, read[:i+1]), read[0], err
+		if count, err := io.ReadFull(conn, read[i:i+1]); err != nil || read[i] != probe[i] {
+			return withUnread(conn, read[:i+count]), read[0], err
 		}
 	}
 	if _, err := conn.Write([]byte{hasHawserByte}); err != nil {

@@ -82,9 +82,13 @@ func (l *tcpLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 
 // CloseStreams closes the connections to all servers, like the method of raft.NetworkTransport. Call
 // it when the layer has new TLS settings. The servers connect again at once, and Raft repeats the
-// requests that were under way.
+// requests that were under way. Both sides log the reason unknown_peer, because the node closes a
+// connection by removing the peer for a moment.
 func (t *Transport) CloseStreams() {
 	t.beside.closeStreams()
+	if t.layer != nil {
+		t.layer.probes.dropSpares()
+	}
 	t.peers.reconnectAll()
 	t.members.wake()
 }

@@ -2,8 +2,10 @@ package hashicorp
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"net"
+	"os"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -109,6 +111,35 @@ func TestHeartbeatsReachServerWhoseRaftDoesNotRespondToProbe(t *testing.T) {
 	if len(over.lease.accepted) != 0 {
 		t.Error("a server without Hawser counts for the lease")
 	}
+}
+
+// slowLayer needs more time for a dial than the node allows, as with a name server that is down.
+type slowLayer struct{ raft.StreamLayer }
+
+func (l slowLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	const needed = 2200 * time.Millisecond
+	if time.Sleep(min(needed, timeout)); timeout <= needed {
+		return nil, os.ErrDeadlineExceeded
+	}
+	return l.StreamLayer.Dial(address, timeout-needed)
+}
+
+func TestLayerWithSlowDialReachesServers(t *testing.T) {
+	t.Parallel()
+	config := configAt(t, anyPort, io.Discard)
+	config.Stream = slowLayer{config.Stream}
+	over, err := NewOver(config, testOptions(t))
+	must(t, err)
+	defer over.Close()
+	old, other := newOld(t, anyPort, io.Discard), newOver(t, anyPort, testOptions(t))
+	grantVotes(t, old, 2)
+	grantVotes(t, other, 2)
+	responds := func(server raft.Transport) error {
+		return over.RequestVote("", server.LocalAddr(), &raft.RequestVoteRequest{}, &raft.RequestVoteResponse{})
+	}
+	until(t, "both servers respond", func() bool {
+		return errors.Join(responds(old), responds(other)) == nil && over.routes.hasUsable(other.address)
+	})
 }
 
 func TestCloseStreamsReplacesConnections(t *testing.T) {
@@ -250,18 +281,42 @@ func TestFastElectionCampaignIsNoTransferOverOldTransport(t *testing.T) {
 	}
 }
 
-func TestFastElectionLeaseOfSharedPortEndsWithConnection(t *testing.T) {
+// newSharedLeader is newLeader for servers of NewOver.
+func newSharedLeader(t *testing.T) (leader, a, b *voter) {
 	t.Parallel()
 	create := func(options hawser.Options) *Transport { return newOver(t, anyPort, options) }
-	leader, a, b := newVoterWith(t, longLease, create), newVoterWith(t, longLease, create), newVoterWith(t, longLease, create)
+	leader, a, b = newVoterWith(t, longLease, create), newVoterWith(t, longLease, create), newVoterWith(t, longLease, create)
 	for _, v := range []*voter{leader, a, b} {
 		v.create(t, leader.transport, a.transport, b.transport)
 	}
+	connect(t, leader.transport, a.transport)
+	connect(t, leader.transport, b.transport)
 	must(t, leader.timeoutFrom(a.transport))
 	until(t, "both follow", func() bool { return a.LastIndex() == 2 && b.LastIndex() == 2 })
+	return leader, a, b
+}
+
+func TestFastElectionLeaseOfSharedPortEndsWithConnection(t *testing.T) {
+	leader, a, _ := newSharedLeader(t)
 	leader.expectRead(t, false)
 	must(t, leader.sendHeartbeatTo(a.transport))
 	leader.expectRead(t, true)
 	must(t, a.Shutdown().Error())
 	until(t, "the lease has ended", func() bool { return !leader.transport.lease.isValid(leader.transport.raft.Load()) })
+}
+
+// A server without Hawser campaigns after an outdated TimeoutNow, before the new leader's first heartbeat.
+func TestFastElectionLeaseOfSharedPortNeedsPromiseOfVoter(t *testing.T) {
+	leader, a, b := newSharedLeader(t)
+	for _, v := range []*voter{a, b} {
+		v.transport.lease.setPromised(time.Time{}) // Its start was long ago.
+	}
+	leader.expectRead(t, false)
+	request := &raft.RequestVoteRequest{
+		RPCHeader: headerFrom(b.transport), Term: 3, LastLogTerm: 2, LastLogIndex: 9, LeadershipTransfer: true}
+	var response raft.RequestVoteResponse
+	must(t, newOld(t, anyPort, io.Discard).RequestVote("", a.transport.LocalAddr(), request, &response))
+	if isValid := leader.transport.lease.isValid(leader.transport.raft.Load()); !response.Granted || isValid {
+		t.Errorf("the vote is granted: %v; the lease is valid: %v", response.Granted, isValid)
+	}
 }

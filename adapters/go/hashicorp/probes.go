@@ -30,6 +30,8 @@ const (
 	// reprobeTime is the interval at which a server without Hawser is probed. A server that gets Hawser
 	// usually connects by itself.
 	reprobeTime = 10 * time.Second
+	// spareTime is how long the connection of such a probe waits for the next dial of the node.
+	spareTime = 4 * time.Second
 )
 
 var (
@@ -47,6 +49,7 @@ type probedServer struct {
 	lacksHawser bool
 	usesOld     chan struct{} // Is closed while lacksHawser is true, or a probe is late.
 	reprobeAt   time.Time
+	spare       chan net.Conn // Offers a connection of reprobe.
 }
 
 // dialHawser is the Options.Dial of the node.
@@ -57,9 +60,20 @@ func (l *sharedLayer) dialHawser(ctx context.Context, address string) (net.Conn,
 	if l.transport.routes.hasUsable(address) { // The link moves after a gap, and must not wait.
 		return l.dialUntil(ctx, address)
 	}
+	select {
+	case conn := <-l.probes.spare(address):
+		return conn, nil
+	default:
+	}
 	conn, err := l.dialAndProbe(ctx, address)
 	if err == errOnlyHawser {
 		return l.dialUntil(ctx, address)
+	}
+	// The node allows less than 2 s, but the layer can need the whole timeout of the old transport.
+	if deadline, _ := ctx.Deadline(); err != nil && time.Until(deadline) <= 0 {
+		l.probes.mu.Lock()
+		defer l.probes.mu.Unlock()
+		l.reprobeIfDue(address)
 	}
 	return conn, err
 }
@@ -144,19 +158,35 @@ func (l *sharedLayer) lacksHawser(address string) bool {
 	if server == nil || !server.lacksHawser {
 		return false
 	}
-	if now := time.Now(); now.After(server.reprobeAt) {
-		server.reprobeAt = now.Add(reprobeTime)
-		go l.reprobe(address)
-	}
+	l.reprobeIfDue(address)
 	return true
 }
 
-func (l *sharedLayer) reprobe(address string) {
-	ctx, cancel := context.WithTimeout(l.transport.open, reprobeTime)
-	defer cancel()
-	if conn, err := l.dialAndProbe(ctx, address); err == nil {
-		conn.Close()
+// reprobeIfDue requires the lock of the probes.
+func (l *sharedLayer) reprobeIfDue(address string) {
+	if server, now := l.probes.serverAt(address), time.Now(); now.After(server.reprobeAt) {
+		server.reprobeAt = now.Add(reprobeTime)
+		go l.reprobe(address)
 	}
+}
+
+// reprobe probes a server without the time limit of the node, and offers the connection to the node.
+func (l *sharedLayer) reprobe(address string) {
+	t := l.transport
+	ctx, cancel := context.WithTimeout(t.open, max(reprobeTime, t.Timeout))
+	defer cancel()
+	spare := l.probes.spare(address)
+	conn, err := l.dialAndProbe(ctx, address)
+	if err != nil {
+		return
+	}
+	select {
+	case spare <- conn:
+		return
+	case <-time.After(spareTime):
+	case <-t.open.Done():
+	}
+	conn.Close()
 }
 
 // onGreeting makes all probes due. The server that has connected can spell its address differently.
@@ -178,6 +208,21 @@ func (p *probes) usesOld(address string) <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.serverAt(address).usesOld
+}
+
+func (p *probes) spare(address string) chan net.Conn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.serverAt(address).spare
+}
+
+// dropSpares keeps the node from getting a connection whose dial has already begun.
+func (p *probes) dropSpares() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, server := range p.servers {
+		server.spare, server.reprobeAt = make(chan net.Conn), time.Time{}
+	}
 }
 
 func (p *probes) setLate(address string) {
@@ -206,7 +251,7 @@ func (p *probes) record(address string, result error) (hasChanged, othersLack bo
 // serverAt requires the lock.
 func (p *probes) serverAt(address string) *probedServer {
 	if p.servers[address] == nil {
-		p.servers[address] = &probedServer{usesOld: make(chan struct{})}
+		p.servers[address] = &probedServer{usesOld: make(chan struct{}), spare: make(chan net.Conn)}
 	}
 	return p.servers[address]
 }
