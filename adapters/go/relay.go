@@ -23,7 +23,8 @@ import (
 
 const (
 	// relayBytes is the size of the buffer of each direction, and half of what the pair of sockets
-	// holds for the network. It is small, because heartbeats wait behind these bytes.
+	// holds for the network, unless the library has the TCP socket and sets that limit itself. It is
+	// small, because heartbeats wait behind these bytes.
 	relayBytes = 32 << 10
 	// lingerTime is how long a relay goes on after one side has ended, to deliver the last bytes.
 	lingerTime = time.Second
