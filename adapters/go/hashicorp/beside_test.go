@@ -2,6 +2,7 @@ package hashicorp
 
 import (
 	"io"
+	"slices"
 	"sync"
 	"testing"
 
@@ -79,6 +80,23 @@ func TestFollowerMovesFromTCPToHawserAndBack(t *testing.T) {
 		})
 		must(t, s.Shutdown().Error())
 	}
+}
+
+// Only the leader moves, because the race detector finds a race in Raft if a follower gets another address.
+func TestLeavingOldTransportKeepsVoterAndNonvoter(t *testing.T) {
+	t.Parallel()
+	var ports secondPorts
+	leader := formCluster(t, newServerWith(t, ports.newBeside(t, anyPort)))[0]
+	reader := newServerWith(t, ports.newBeside(t, anyPort))
+	must(t, leader.AddNonvoter(raft.ServerID(reader.address), reader.address, 0, patience).Error())
+	expected := slices.Clone(leader.GetConfiguration().Configuration().Servers)
+	expected[0].Address = raft.ServerAddress(ports.resolve(leader.address))
+	for _, server := range expected {
+		must(t, leader.AddNonvoter(server.ID, server.Address, 0, patience).Error())
+	}
+	until(t, "the non-voter has the new address, and nothing else has changed", func() bool {
+		return slices.Equal(reader.GetConfiguration().Configuration().Servers, expected)
+	})
 }
 
 func TestServerBesideTCPTalksWithServersThatHaveOnlyOneTransport(t *testing.T) {
