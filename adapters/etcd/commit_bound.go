@@ -1,6 +1,8 @@
 package rafthttp
 
 import (
+	"sync/atomic"
+
 	"go.etcd.io/etcd/raft/raftpb"
 
 	"hawser"
@@ -11,12 +13,14 @@ import (
 // Raft ignores a whole append that begins below its commit index. After the leader has gone back,
 // for example because of a full queue, a merged run can begin with entries that are committed and
 // go on with new ones. The follower would get these only after the next append or heartbeat.
-type commitBound uint64
+//
+// Both transports use the bound, from any goroutine. A split is valid wherever the bound is.
+type commitBound struct{ index atomic.Uint64 }
 
 // split returns a message, or two appends if it goes across the bound. The second one is nil
-// otherwise. It must see all received messages in their order.
+// otherwise. It must see all received messages.
 func (b *commitBound) split(m *hawser.Message) (first, second *hawser.Message) {
-	bound, end := uint64(*b), m.Index+uint64(len(m.Entries))
+	bound, end := b.index.Load(), m.Index+uint64(len(m.Entries))
 	switch raftpb.MessageType(m.Type) {
 	case raftpb.MsgHeartbeat:
 		b.raise(m.Commit)
@@ -43,7 +47,7 @@ func (b *commitBound) split(m *hawser.Message) (first, second *hawser.Message) {
 }
 
 func (b *commitBound) raise(index uint64) {
-	if index > uint64(*b) {
-		*b = commitBound(index)
+	for old := b.index.Load(); index > old && !b.index.CompareAndSwap(old, index); {
+		old = b.index.Load()
 	}
 }

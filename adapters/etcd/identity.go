@@ -1,9 +1,12 @@
 package rafthttp
 
 import (
+	"context"
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/rsa"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -18,7 +21,10 @@ import (
 	"go.etcd.io/etcd/pkg/types"
 )
 
-// identity is the certificate with which this member proves its id to the Hawser of others, and the
+// How often Hawser looks at the file of trusted certificates. It uses a file that it has seen twice.
+const reloadInterval = 100 * time.Millisecond
+
+// identity is the certificate with which this member proves its id at a port of Hawser's own, and the
 // certificates of the others that it trusts.
 //
 // Members exchange their certificates over etcd's own TLS connections, so a certificate is worth as
@@ -34,15 +40,23 @@ type identity struct {
 
 	mu      sync.Mutex
 	trusted map[string]string // PEM, by the URI in the certificate
+	changed time.Time         // When trustedFile was last written.
 }
 
 func uriOf(cluster, id types.ID) string {
 	return fmt.Sprintf("hawser://%s/%d", cluster, uint64(id))
 }
 
-func newIdentity(cluster, id types.ID) (*identity, error) {
+func newKey(usesRSA bool) (crypto.Signer, error) {
+	if usesRSA {
+		return rsa.GenerateKey(rand.Reader, 2048)
+	}
+	return ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+}
+
+func newIdentity(cluster, id types.ID, usesRSA bool) (*identity, error) {
 	i := &identity{cluster: cluster, trusted: make(map[string]string)}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	key, err := newKey(usesRSA)
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +119,7 @@ func (i *identity) options() map[string]string {
 		"tls_certificate_file": i.certificateFile.path(),
 		"tls_key_file":         i.keyFile.path(),
 		"tls_ca_file":          i.trustedFile.path(),
-		"tls_reload_ms":        "100",
+		"tls_reload_ms":        fmt.Sprint(reloadInterval.Milliseconds()),
 	}
 }
 
@@ -138,7 +152,8 @@ func (i *identity) trust(id types.ID, certificate []byte) error {
 func parseCertificate(certificate []byte) (uri, canonical string, err error) {
 	block, _ := pem.Decode(certificate)
 	if block == nil {
-		return "", "", errors.New("no certificate; either all members use TLS for peers, or none")
+		return "", "", errors.New("no certificate; beside an earlier release of Hawser, " +
+			"either all members use TLS for peers, or none")
 	}
 	parsed, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {
@@ -150,7 +165,20 @@ func parseCertificate(certificate []byte) (uri, canonical string, err error) {
 	return uri, string(pem.EncodeToMemory(block)), nil
 }
 
-// add writes the file of trusted certificates if this one is new.
+// forget stops trusting the certificate of a member that has left. If the file cannot be written, the
+// node still refuses that member.
+func (i *identity) forget(id types.ID) { i.add(uriOf(i.cluster, id), "") }
+
+// awaitReload returns when Hawser has the trusted certificates, and the other members have had as long
+// for this one. An earlier connection would fail, and both sides would log that.
+func (i *identity) awaitReload(ctx context.Context) {
+	i.mu.Lock()
+	loaded := i.changed.Add(3 * reloadInterval)
+	i.mu.Unlock()
+	sleepUnlessEnded(ctx, time.Until(loaded))
+}
+
+// add writes the file of trusted certificates if this one is new. An empty one removes the earlier one.
 func (i *identity) add(uri, certificate string) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -166,6 +194,6 @@ func (i *identity) add(uri, certificate string) error {
 	if err := i.trustedFile.replace([]byte(all)); err != nil {
 		return err // The next request of the member repeats the write.
 	}
-	i.trusted[uri] = certificate
+	i.trusted[uri], i.changed = certificate, time.Now()
 	return nil
 }

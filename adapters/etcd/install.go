@@ -86,7 +86,7 @@ func (t *Transport) onInstalledCall(r *hawser.Request) {
 // of the message.
 func (t *Transport) install(from uint64, path string, size []byte) error {
 	id, begin := types.ID(from).String(), time.Now()
-	inflight := snapshotsReceiving.WithLabelValues(id)
+	inflight := snapshotReceiveInflights.WithLabelValues(id)
 	inflight.Inc()
 	defer inflight.Dec()
 	m, err := t.readSnapshot(path, size)
@@ -94,11 +94,11 @@ func (t *Transport) install(from uint64, path string, size []byte) error {
 		err = t.Raft.Process(t.ctx, m)
 	}
 	if err != nil {
-		snapshotsNotReceived.WithLabelValues(id).Inc()
+		snapshotReceiveFailures.WithLabelValues(id).Inc()
 		t.warnings.Warn("cannot install a snapshot", zap.String("from", id), zap.Error(err))
 		return err
 	}
-	snapshotsReceived.WithLabelValues(id).Inc()
+	snapshotReceive.WithLabelValues(id).Inc()
 	snapshotReceiveSeconds.WithLabelValues(id).Observe(time.Since(begin).Seconds())
 	return nil
 }

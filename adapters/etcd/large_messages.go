@@ -128,7 +128,7 @@ func (t *Transport) largeEndpoint(kind raftpb.MessageType) func(*hawser.Request)
 			}
 			r.Fail(hawser.ServerError, err.Error())
 			if from := types.ID(r.From); t.ctx.Err() == nil {
-				receivedFailures.WithLabelValues(from.String()).Inc()
+				recvFailures.WithLabelValues(from.String()).Inc()
 				t.warnings.limited("cannot receive a large message", "",
 					zap.Stringer("remote-peer-id", from), zap.Error(err))
 			}
@@ -164,7 +164,7 @@ func (t *Transport) receiveLarge(r *hawser.Request, kind raftpb.MessageType) err
 	if p != nil {
 		p.received.Add(float64(m.Size()))
 	}
-	t.enqueueAdmitted(r.From, m)
+	t.enqueueAdmitted(arrival{from: r.From, message: m})
 	return nil
 }
 

@@ -1,6 +1,6 @@
 package rafthttp
 
-// The request with which a member asks another one for the addresses of its Hawser.
+// The request with which a member asks another one whether it has Hawser, and how to reach it.
 
 import (
 	"context"
@@ -16,48 +16,76 @@ import (
 	"go.etcd.io/etcd/pkg/types"
 
 	"go.uber.org/zap"
+
+	"hawser"
 )
 
 // addressPath is requested from the peer URLs of a member. The request has the id and, with TLS,
-// the sender's certificate. The response has the port of the member's Hawser, and its certificate.
-const addressPath = RaftPrefix + "/hawser"
+// the sender's certificate. The response has the port of the member's Hawser and its certificate,
+// or is empty if the link must pass the peer port. An official etcd responds with the status 404.
+const addressPath = "/raft/hawser"
 
-// addressesHeader is a header of the response that has the option advertised_addresses, if it is
-// set. Members that do not know this header use the port in the body.
-const addressesHeader = "X-Hawser-Addresses"
+const (
+	// addressesHeader is a header of the response that has the option advertised_addresses, if it is
+	// set. Members that do not know this header use the port in the body.
+	addressesHeader = "X-Hawser-Addresses"
+	// upgradesHeader is in the requests and responses of members that have upgrade.go.
+	upgradesHeader = "X-Hawser-Upgrades"
+)
 
-const maxAddressBytes = 64 * 1024
+const (
+	maxAddressBytes = 64 * 1024
+	loopbackHost    = "127.0.0.1"
+)
 
-var errWithoutHawser = errors.New("the member does not use Hawser; all members need such a build")
+var errWithoutHawser = errors.New("the member does not use Hawser")
 
 // Handler returns the handler for requests below RaftPrefix.
 func (t *Transport) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc(addressPath, t.serveAddress)
-	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		// etcd's own transport sets this header.
-		if r.Header.Get("X-Server-From") != "" {
-			t.warnOfRequest(r, "refused a member that does not use Hawser", errWithoutHawser)
-		}
-		http.NotFound(w, r)
-	})
+	mux.HandleFunc(upgradePath, t.serveUpgrade)
+	mux.Handle("/", t.http.Handler())
 	return mux
 }
 
-func (t *Transport) serveAddress(w http.ResponseWriter, r *http.Request) {
+// admits returns true if a request is from this cluster and this member runs. It responds otherwise.
+func (t *Transport) admits(w http.ResponseWriter, r *http.Request) bool {
 	if cluster := r.Header.Get("X-Etcd-Cluster-ID"); cluster != t.ClusterID.String() {
-		err := fmt.Errorf("%w: %.16q is not %q", ErrClusterIDMismatch, cluster, t.ClusterID)
+		err := fmt.Errorf("cluster ID mismatch: %.16q is not %q", cluster, t.ClusterID)
 		t.warnOfRequest(r, "refused a member of another cluster", err)
 		http.Error(w, err.Error(), http.StatusPreconditionFailed)
-		return
+		return false
 	}
 	if t.ctx.Err() != nil {
 		http.Error(w, "the member has stopped", http.StatusServiceUnavailable)
+		return false
+	}
+	return true
+}
+
+func (t *Transport) serveAddress(w http.ResponseWriter, r *http.Request) {
+	if !t.admits(w, r) {
 		return
 	}
-	if err := t.trustSender(r); err != nil {
-		t.warnOfRequest(r, "refused the certificate of a member", err)
-		http.Error(w, "the certificate is refused: "+err.Error(), http.StatusBadRequest)
+	from, err := types.IDFromString(r.Header.Get("X-Server-From"))
+	if err != nil {
+		http.Error(w, "the request has no valid member id", http.StatusBadRequest)
+		return
+	}
+	isKnown, upgrades := t.noteRequest(from), r.Header.Get(upgradesHeader) != ""
+	w.Header().Set(upgradesHeader, upgradeProtocol)
+	if !t.hasPort {
+		if !upgrades {
+			t.serveEarlierRelease(w, r, from, isKnown)
+		}
+		return
+	}
+	if err = t.trustSender(from, r); err != nil {
+		if !upgrades {
+			t.warnOfRequest(r, "refused the certificate of a member", err)
+			http.Error(w, "the certificate is refused: "+err.Error(), http.StatusBadRequest)
+		}
 		return
 	}
 	if len(t.advertised) > 0 {
@@ -81,62 +109,47 @@ func (t *Transport) certificate() string {
 }
 
 // trustSender trusts the certificate in a request, if this member uses TLS.
-func (t *Transport) trustSender(r *http.Request) error {
+func (t *Transport) trustSender(from types.ID, r *http.Request) error {
 	if t.identity == nil {
 		return nil
-	}
-	id, err := types.IDFromString(r.Header.Get("X-Server-From"))
-	if err != nil {
-		return errors.New("the request has no valid member id")
 	}
 	body, err := io.ReadAll(io.LimitReader(r.Body, maxAddressBytes))
 	if err != nil {
 		return err
 	}
-	return t.identity.trust(id, body)
-}
-
-// portFor returns the port of this member's Hawser at the host to which a request was sent.
-func (t *Transport) portFor(r *http.Request) string {
-	if len(t.advertised) == 0 {
-		_, port, _ := net.SplitHostPort(t.node.Address())
-		return port
-	}
-	requested := url.URL{Host: r.Host}
-	for _, address := range t.advertised {
-		if host, port, _ := net.SplitHostPort(address); host == requested.Hostname() {
-			return port
-		}
-	}
-	_, port, _ := net.SplitHostPort(t.advertised[0])
-	return port
+	return t.identity.trust(from, body)
 }
 
 // requestAddresses returns the addresses of the Hawser of the member with this peer URL.
 func (t *Transport) requestAddresses(ctx context.Context, u url.URL) ([]string, error) {
-	u.Path = addressPath
-	request, err := http.NewRequestWithContext(ctx, "POST", u.String(),
-		strings.NewReader(t.certificate()))
+	request, err := t.newRequest(ctx, u.String()+addressPath, t.certificate())
 	if err != nil {
 		return nil, err
 	}
-	request.Header.Set("X-Server-From", t.ID.String())
-	request.Header.Set("X-Etcd-Cluster-ID", t.ClusterID.String())
+	request.Header.Set(upgradesHeader, upgradeProtocol)
 	response, err := t.client.Do(request)
 	if err != nil {
 		return nil, err
 	}
 	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return nil, refusalIn(response)
+	}
+	addresses, err := t.ownPortIn(ctx, response, u)
+	// The member has no port, or only one of the two members has TLS.
+	if err != nil && response.Header.Get(upgradesHeader) != "" {
+		return []string{hawser.AppAddress(u.String())}, nil
+	}
+	return addresses, err
+}
+
+// ownPortIn returns the addresses of the port in the response from a peer URL, when the node can
+// connect to them.
+func (t *Transport) ownPortIn(ctx context.Context, response *http.Response, u url.URL,
+) ([]string, error) {
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxAddressBytes))
 	if err != nil {
 		return nil, err
-	}
-	if response.StatusCode == http.StatusNotFound {
-		return nil, errWithoutHawser
-	}
-	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("status %d: %.200s", response.StatusCode,
-			strings.TrimSpace(string(body)))
 	}
 	port, certificate, _ := strings.Cut(string(body), "\n")
 	if _, err = strconv.ParseUint(port, 10, 16); err != nil {
@@ -146,9 +159,18 @@ func (t *Transport) requestAddresses(ctx context.Context, u url.URL) ([]string, 
 		if err = t.identity.trustAny([]byte(certificate)); err != nil {
 			return nil, fmt.Errorf("the certificate of the member is refused: %w", err)
 		}
+		t.identity.awaitReload(ctx)
 	}
 	if advertised := splitAddresses(response.Header.Get(addressesHeader)); len(advertised) > 0 {
 		return advertised, nil
 	}
 	return []string{net.JoinHostPort(hostOf(u), port)}, nil
+}
+
+// hostOf returns the host of a peer URL. URLs of unix sockets belong to this machine.
+func hostOf(u url.URL) string {
+	if strings.HasPrefix(u.Scheme, "unix") || u.Hostname() == "localhost" {
+		return loopbackHost
+	}
+	return u.Hostname()
 }

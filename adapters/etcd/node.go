@@ -29,14 +29,18 @@ func optionsOfEnvironment() map[string]string {
 // createNode creates the node. After an error, the caller must call releaseNode.
 func (t *Transport) createNode() (err error) {
 	chosen := optionsOfEnvironment()
-	options := map[string]string{"allow_insecure_network": "true"}
-	if !t.TLSInfo.Empty() {
-		if t.identity, err = newIdentity(t.ClusterID, t.ID); err != nil {
-			return fmt.Errorf("hawser: cannot make a certificate: %w", err)
-		}
-		options = t.identity.options()
+	if _, ok := chosen["listen_address"]; !ok {
+		chosen["listen_address"] = hawser.NoListener
 	}
-	options["log_records"] = "false"
+	t.hasPort = chosen["listen_address"] != hawser.NoListener
+	if !t.hasPort && chosen["link_policy"] == "rdma" && chosen["rdma_listen_address"] == "" {
+		chosen["rdma_listen_address"] = "0.0.0.0:0"
+	}
+	t.hasRDMA = chosen["rdma_listen_address"] != ""
+	options, err := t.securityOptions()
+	if err != nil {
+		return err
+	}
 	// Raft accepts appends of any length, and a response confirms all entries up to its index.
 	options["merge_runs"] = "true"
 	if _, ok := chosen["snapshot_directory"]; !ok {
@@ -45,22 +49,37 @@ func (t *Transport) createNode() (err error) {
 		}
 		options["snapshot_directory"] = t.directory
 	}
-	if _, ok := chosen["listen_address"]; !ok {
-		hosts, err := listenHosts(t.URLs, listenURLsOf(t.URLs))
-		if err != nil {
-			return err
-		}
-		options["listen_address"] = listenAddressOf(hosts)
-	}
 	for name, value := range chosen {
 		options[name] = value
 	}
 	t.advertised = splitAddresses(options["advertised_addresses"])
 	t.limits = limitsOfOptions(options)
-	t.node, err = hawser.New(
-		hawser.Options{NodeID: uint64(t.ID), Cluster: t.ClusterID.String(), More: options},
-		t.handler())
+	t.node, err = hawser.New(hawser.Options{NodeID: uint64(t.ID), Cluster: t.ClusterID.String(),
+		Logger: t.warnings.Logger, Dial: t.dialPeerURL, More: options}, t.handler())
 	return err
+}
+
+// securityOptions returns the options for links that do not pass the peer port, and makes the identity
+// that these need with TLS.
+func (t *Transport) securityOptions() (map[string]string, error) {
+	if t.TLSInfo.Empty() {
+		return map[string]string{"allow_insecure_network": "true"}, nil
+	}
+	config, err := t.TLSInfo.ServerConfig()
+	if err != nil {
+		return nil, err
+	}
+	// A member without a port must start with any rules. It only connects to ports that others have opened.
+	rules, err := tlsRulesOf(config)
+	if err != nil && t.hasPort {
+		return nil, err
+	}
+	if t.identity, err = newIdentity(t.ClusterID, t.ID, rules.needRSA()); err != nil {
+		return nil, fmt.Errorf("hawser: cannot make a certificate: %w", err)
+	}
+	options := t.identity.options()
+	rules.addTo(options)
+	return options, nil
 }
 
 // releaseNode frees what createNode has made for the node, which must have stopped.

@@ -21,7 +21,7 @@ import tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 HEADER = os.path.join(HERE, "..", "c", "hawser.h")
-# The import paths of the package that the overlay replaces: in a module, in GOPATH, in etcd 3.4.
+# The import paths of the package that the overlay changes: in a module, in GOPATH, in etcd 3.4.
 PACKAGES = ("go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp",
             "go.etcd.io/etcd/server/etcdserver/api/rafthttp",
             "go.etcd.io/etcd/etcdserver/api/rafthttp")
@@ -86,40 +86,35 @@ def converted(path: str, imports: dict, copies: str) -> str:
 def sources_for(package: dict) -> list:
     """Returns the Go files of the adapter for the version of etcd that has this package."""
     if "google.golang.org/protobuf/proto" in package["Imports"]:
-        chosen = {"timeouts.go", "messages_3_7.go"}
+        chosen = {"messages_3_7.go"}
     elif any(path.startswith("go.etcd.io/raft/") for path in package["Imports"]):
-        chosen = {"timeouts.go", "messages.go", "snapshot_3_6.go"}
+        chosen = {"messages.go", "snapshot_3_6.go"}
     else:
-        is_3_4 = package["ImportPath"] == PACKAGES[-1]
-        chosen = {"timeouts_3_4.go" if is_3_4 else "timeouts.go", "messages.go", "snapshot_3_5.go"}
+        chosen = {"messages.go", "snapshot_3_5.go"}
+    is_3_4 = package["ImportPath"] == PACKAGES[-1]
+    chosen.add("default_logger_3_4.go" if is_3_4 else "default_logger_3_5.go")
     names = [name for name in os.listdir(HERE) if name.endswith(".go") and (
-        name in chosen or not name.startswith(("timeouts", "messages", "snapshot_")))]
+        name in chosen or not name.startswith(("default_logger", "messages", "snapshot_")))]
     module = glob.glob(os.path.join(HERE, "..", "go", "*.go"))
+    # The adapter's logger.go takes the place of the module's logger.
     return [os.path.join(HERE, name) for name in names] + [
-        os.path.normpath(path) for path in module if not path.endswith("_test.go")]
+        os.path.normpath(path) for path in module
+        if not path.endswith(("_test.go", "/log.go", "/log_1_19.go"))]
 
 
-def changed_embed(package: dict, copies: str) -> dict:
-    """Returns the overlay with which etcd's package embed reports where it listens for peers.
+def own_transport(package: dict, copies: str) -> dict:
+    """Returns the overlay that renames the two types of etcd's package that the adapter has too.
 
-    The overlay is empty for a program that uses `package` without embed.
+    The tests of that package need the old names, and are left out.
     """
-    path = package["ImportPath"].replace("etcdserver/api/rafthttp", "embed")
-    embed = json.loads(go("list", "-e", "-json", path))
-    if not embed.get("GoFiles"):
-        return {}
-    target = os.path.join(embed["Dir"], "etcd.go")
-    with open(target, encoding="utf-8") as file:
-        text = file.read()
-    urls = ("cfg.APUrls, cfg.LPUrls" if "cfg.LPUrls" in text
-            else "cfg.AdvertisePeerUrls, cfg.ListenPeerUrls")
-    # The call gets no line of its own, so that the line numbers in etcd's log stay right.
-    text, count = re.subn(r"(?m)^func configurePeerListeners\(cfg \*Config\).*\{$",
-                          rf"\g<0> rafthttp.SetListenURLs({urls})", text)
-    if count != 1:
-        sys.exit(f"overlay.py: {target} has no function configurePeerListeners; "
-                 "this version of etcd is not supported")
-    return {target: copy_of(target, text, copies)}
+    files = {path: "" for path in glob.glob(os.path.join(package["Dir"], "*_test.go"))}
+    for name in package["GoFiles"]:
+        path = os.path.join(package["Dir"], name)
+        with open(path, encoding="utf-8") as file:
+            text = re.sub(r"(\*|&|\btype )(Transport|peer)\b",
+                          lambda found: f"{found[1]}http{found[2].title()}", file.read())
+        files[path] = copy_of(path, text, copies)
+    return files
 
 
 def extended_server(package: dict, copies: str) -> dict:
@@ -138,7 +133,7 @@ def extended_server(package: dict, copies: str) -> dict:
 
 
 def overlay(others: list) -> dict:
-    """Returns an overlay that replaces the files of etcd's package by those of the adapter."""
+    """Returns an overlay that adds the files of the adapter to etcd's package."""
     package = find_package()
     imports = {name_of(path): path for path in package["Imports"]
                if path.startswith("go.etcd.io/")}
@@ -147,14 +142,13 @@ def overlay(others: list) -> dict:
     for path in ("embed", "etcdserver/api/v3client"):
         imports[name_of(path)] = package["ImportPath"].replace("etcdserver/api/rafthttp", path)
     copies = os.path.join(go("env", "GOCACHE").strip(), "hawser", package["ImportPath"])
-    files = {path: "" for path in glob.glob(os.path.join(package["Dir"], "*.go"))}
-    targets = {os.path.join(package["Dir"], os.path.basename(path)): path
+    files = own_transport(package, copies)
+    targets = {os.path.join(package["Dir"], "hawser_" + os.path.basename(path)): path
                for path in sources_for(package)}
     targets.update({os.path.abspath(other): os.path.abspath(other) for other in others})
     for target, path in targets.items():
         files[target] = converted(path, imports, copies)
-    return {"Replace": {**files, **changed_embed(package, copies),
-                        **extended_server(package, copies)}}
+    return {"Replace": {**files, **extended_server(package, copies)}}
 
 
 if __name__ == "__main__":

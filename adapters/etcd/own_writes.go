@@ -10,6 +10,17 @@ package rafthttp
 //
 // A leader revokes the leases that have expired by its own clock, and the next leader extends them and
 // confirms their keep-alives. Such a request of a leader therefore ends with its term.
+//
+// In these cases, the client gets "request timed out, possibly due to previous leader failure" when
+// the new leader has committed an entry:
+//   - The write may have been applied, because the leader was an official etcd, lacked the option or had
+//     an earlier release of Hawser, because it was sent in the first round trip to a new leader, or
+//     because its place in the log has arrived as a snapshot.
+//   - A leader was replaced before it had committed its revocation of a lease, which looks like an expiry.
+//
+// As with any etcd, the client waits for its timeout if one of these is lost: a change of the members, a
+// write that meets the very start of a transfer of the leadership that then fails, a write above
+// message_bytes_max whose connection fails, or a write whose report of loss is lost too.
 
 import (
 	"context"
@@ -185,12 +196,15 @@ func (o *ownWrites) probe() {
 	}
 }
 
-// limitsIfConnected returns the limits for another member, and true if it is connected and not lost.
+// limitsIfConnected returns the limits for another member, and true if it is reachable.
 func (t *Transport) limitsIfConnected(id uint64) (memberLimits, bool) {
 	t.mu.RLock()
-	defer t.mu.RUnlock()
-	if p, ok := t.peers[types.ID(id)]; ok {
-		return p.limits, !p.lost && !p.activeSince.IsZero()
+	p := t.peers[types.ID(id)]
+	if p == nil {
+		t.mu.RUnlock()
+		return memberLimits{}, false
 	}
-	return memberLimits{}, false
+	limits := p.limits
+	t.mu.RUnlock()
+	return limits, t.isReachable(p)
 }

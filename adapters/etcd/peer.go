@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/pkg/types"
@@ -26,12 +27,14 @@ const connectPatience = 3 * time.Second
 // peer is the state of another member. Transport.mu guards all fields that change.
 type peer struct {
 	id          types.ID
-	routes      []*route // Empty for a member that has connected before etcd has added it.
-	addresses   string   // What the node was given last, separated by commas.
+	routes      []*route  // Empty for a member that has connected before etcd has added it.
+	addresses   string    // What the node was given last, separated by commas.
+	hasPort     bool      // True if one of these is a port of Hawser's own.
+	admitted    time.Time // When a request between the two members has last passed a peer port.
 	remote      bool
 	cut         bool
-	lost        bool // True if the last evidence about the member was a loss.
-	activeSince time.Time
+	lost        bool               // True if the last evidence about the member was a loss.
+	activeSince time.Time          // Of Hawser's link.
 	sent        prometheus.Counter // Bytes.
 	received    prometheus.Counter
 	snapshot    *snapshotJob // The last snapshot to the member, or nil.
@@ -39,6 +42,8 @@ type peer struct {
 	limits      memberLimits // Of both members, as far as they are known.
 	appends     largeQueue
 	proposals   largeQueue
+
+	heardOverHTTP atomic.Pointer[time.Time] // When etcd's transport has last delivered a message.
 }
 
 // route is one peer URL of a member. Each has a goroutine that runs Transport.follow, so that a
@@ -56,6 +61,7 @@ func (t *Transport) newPeer(id types.ID) *peer {
 	p := &peer{
 		id:       id,
 		remote:   true,
+		admitted: time.Now(),
 		sent:     sentBytes.WithLabelValues(id.String()),
 		received: receivedBytes.WithLabelValues(id.String()),
 		limits:   t.limits,
@@ -77,19 +83,12 @@ func (p *peer) queueFor(m *hawser.Message) *largeQueue {
 }
 
 // offer passes an append or a proposal to its queue. Requires Transport.mu.
-//
-// A large proposal never waits for a connection. A transfer would wait for a minute, and the write
-// could then replace a newer value of a client that has given up.
 func (p *peer) offer(m *hawser.Message) offerResult {
 	q := p.queueFor(m)
 	if q == nil {
 		return offerBypassed
 	}
-	isLarge := !p.limits.allow(m)
-	if isLarge && q == &p.proposals && p.activeSince.IsZero() {
-		return offerRefused
-	}
-	return q.offer(m, isLarge)
+	return q.offer(m, !p.limits.allow(m))
 }
 
 // wake makes all routes request the addresses, which change when the member restarts.
@@ -121,11 +120,13 @@ func (t *Transport) setURLs(p *peer, urls types.URLs) {
 		t.running.Add(1)
 		go t.follow(ctx, p, r)
 	}
+	t.showFallback(p)
 }
 
 // follow requests the addresses of a member at one URL whenever the member is not connected. It is
 // enough if one of two members has an address of the other. A connected member is asked until it
-// has responded once, so that the node knows a second network before the first one fails.
+// has responded once, so that the node knows a second network before the first one fails. See
+// own_port.go for members that are asked all the time.
 func (t *Transport) follow(ctx context.Context, p *peer, r *route) {
 	defer t.running.Done()
 	shortest := time.Duration(float64(time.Second) / float64(t.DialRetryFrequency))
@@ -139,11 +140,11 @@ func (t *Transport) follow(ctx context.Context, p *peer, r *route) {
 		case <-ctx.Done():
 			return
 		case <-r.changed:
-			wait, excused = 0, time.Now()
+			wait = 0
 		case <-time.After(wait):
 		}
 		t.mu.RLock()
-		active, current := !p.activeSince.IsZero(), r.current
+		active, current := !p.activeSince.IsZero(), r.current && !t.bypassesPeerPort(p)
 		t.mu.RUnlock()
 		responds := (active && current) || t.lookUp(ctx, p, r)
 		if active || !responds {
@@ -151,6 +152,7 @@ func (t *Transport) follow(ctx context.Context, p *peer, r *route) {
 		} else if time.Since(excused) > connectPatience {
 			t.warnNotConnected(p)
 		}
+		t.warnIfBarred(p)
 		if wait = 2 * wait; wait < shortest {
 			wait = shortest
 		} else if wait > time.Second {
@@ -159,8 +161,8 @@ func (t *Transport) follow(ctx context.Context, p *peer, r *route) {
 	}
 }
 
-// lookUp requests the addresses of a member and passes them to the node. Returns false, and logs
-// the reason, if this fails.
+// lookUp requests the addresses of a member and passes them to the node. Returns false if the member
+// has no Hawser, or if the request fails, which it logs.
 func (t *Transport) lookUp(ctx context.Context, p *peer, r *route) bool {
 	addresses, err := t.requestAddresses(ctx, r.url)
 	t.mu.Lock()
@@ -171,13 +173,17 @@ func (t *Transport) lookUp(ctx context.Context, p *peer, r *route) bool {
 	}
 	r.addresses = addresses
 	if err == nil {
-		err = t.node.SetPeer(uint64(p.id), p.nextAddresses()...)
+		p.admitted = time.Now()
+		err = t.passAddresses(p)
+	} else if err == errWithoutHawser {
+		t.passAddresses(p) // The other URLs log what is wrong with their addresses.
 	}
 	if r.current = err == nil; err != nil {
 		r.addresses = nil
 	}
+	t.showFallback(p)
 	t.mu.Unlock()
-	if err != nil {
+	if err != nil && err != errWithoutHawser {
 		t.warnings.limited("cannot get the Hawser address of a member", r.url.String()+kindOf(err),
 			zap.Stringer("remote-peer-id", p.id), zap.String("url", r.url.String()), zap.Error(err))
 	}
@@ -188,7 +194,7 @@ func (t *Transport) lookUp(ctx context.Context, p *peer, r *route) bool {
 func kindOf(err error) string {
 	text := err.Error()
 	for _, kind := range []string{"connection refused", "lookup", "x509", "tls", "mismatch",
-		"certificate", "status", errWithoutHawser.Error()} {
+		"certificate", "status"} {
 		if strings.Contains(text, kind) {
 			return kind
 		}
@@ -196,21 +202,33 @@ func kindOf(err error) string {
 	return ""
 }
 
-// nextAddresses returns the addresses from all URLs at which the member responds. The node begins
-// with the first address whenever it gets a list, so a list that is repeated is shuffled.
-func (p *peer) nextAddresses() []string {
+// passAddresses gives the node the addresses from all URLs at which a member responds. The node begins
+// with the first address whenever it gets a list, so a list that is repeated is shuffled. Requires the
+// lock.
+func (t *Transport) passAddresses(p *peer) error {
 	var all []string
+	hasPort, seen := false, make(map[string]bool)
 	for _, r := range p.routes {
 		for _, address := range r.addresses {
-			all = appendIfNew(all, address)
+			if !seen[address] {
+				all, seen[address] = append(all, address), true
+				hasPort = hasPort || !strings.HasPrefix(address, hawser.AppAddress(""))
+			}
 		}
 	}
 	joined := strings.Join(all, ",")
 	if joined == p.addresses {
+		if len(all) == 0 || !p.activeSince.IsZero() {
+			return nil
+		}
 		rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	}
-	p.addresses = joined
-	return all
+	if err := t.node.SetPeer(uint64(p.id), all...); err != nil {
+		return err
+	}
+	// A link to the earlier addresses stays open.
+	p.addresses, p.hasPort = joined, hasPort || (p.hasPort && !p.activeSince.IsZero())
+	return nil
 }
 
 // warnNotConnected logs why the node is not connected to a member that responds at a peer URL.

@@ -94,12 +94,19 @@ func (t *Transport) pass(m message, step stepFunc) {
 	}
 }
 
-// sender returns a member, or nil if it is not known, and whether its messages are accepted.
+// arrival is a message from either transport.
+type arrival struct {
+	from       uint64
+	message    *hawser.Message
+	isOverHTTP bool
+}
+
+// sender returns a member, or nil if it is not known, and whether its messages over Hawser are accepted.
 func (t *Transport) sender(from uint64) (*peer, bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	p := t.peers[types.ID(from)]
-	return p, !t.paused && (p == nil || !p.cut)
+	return p, !t.isCut(p) && (p == nil || !t.isBarred(p))
 }
 
 func (t *Transport) onMessage(from, _ uint64, received *hawser.Message) {
@@ -109,44 +116,49 @@ func (t *Transport) onMessage(from, _ uint64, received *hawser.Message) {
 	}
 	if p != nil {
 		p.received.Add(float64(received.Size()))
-		if received.Type == uint32(raftpb.MsgAppResp) {
-			p.probe.onResponse(received)
-		}
 	}
-	if notice, ok := noticeIn(received); ok && t.writes != nil {
+	t.dispatch(p, arrival{from: from, message: received})
+}
+
+// dispatch handles an accepted message from a member, which can be nil. Any goroutine may call it.
+func (t *Transport) dispatch(p *peer, a arrival) {
+	if p != nil && a.message.Type == uint32(raftpb.MsgAppResp) {
+		p.probe.onResponse(a.message)
+	}
+	if notice, ok := noticeIn(a.message); ok && t.writes != nil {
 		t.writes.onNotice(notice)
 		return
 	}
-	first, second := t.committed.split(received)
-	t.enqueue(from, first)
+	first, second := t.committed.split(a.message)
+	t.enqueue(arrival{a.from, first, a.isOverHTTP})
 	if second != nil {
-		t.enqueue(from, second)
+		t.enqueue(arrival{a.from, second, a.isOverHTTP})
 	}
 }
 
 // enqueue passes a message to the goroutine that calls Raft. If its queue has no memory, an append
 // waits, and a proposal is dropped.
-func (t *Transport) enqueue(from uint64, received *hawser.Message) {
-	switch raftpb.MessageType(received.Type) {
+func (t *Transport) enqueue(a arrival) {
+	switch raftpb.MessageType(a.message.Type) {
 	case raftpb.MsgApp:
 		if !t.messages.memory.awaitRoom(t.ctx) {
 			return
 		}
 	case raftpb.MsgProp:
 		if !t.proposals.memory.hasRoom() {
-			receivedFailures.WithLabelValues(types.ID(from).String()).Inc()
+			recvFailures.WithLabelValues(types.ID(a.from).String()).Inc()
 			return
 		}
 	}
-	t.enqueueAdmitted(from, received)
+	t.enqueueAdmitted(a)
 }
 
 // enqueueAdmitted is enqueue for a message for which its queue had memory.
-func (t *Transport) enqueueAdmitted(from uint64, received *hawser.Message) {
-	bytes := received.Size()
+func (t *Transport) enqueueAdmitted(a arrival) {
+	received, bytes := a.message, a.message.Size()
 	if t.voter != nil && received.Type != uint32(raftpb.MsgProp) {
 		t.messages.memory.add(bytes)
-		t.voter.enqueue(voterInput{message: received})
+		t.voter.enqueue(voterInput{arrival: a})
 		return
 	}
 	m, err := fromHawser(received)
@@ -166,7 +178,7 @@ func (t *Transport) enqueueAdmitted(from uint64, received *hawser.Message) {
 	case t.proposals.waiting <- queuedMessage{m, bytes}:
 	default: // There has been no leader for long. The client tries again.
 		t.proposals.memory.remove(bytes)
-		receivedFailures.WithLabelValues(types.ID(from).String()).Inc()
+		recvFailures.WithLabelValues(types.ID(a.from).String()).Inc()
 	}
 }
 
@@ -212,24 +224,18 @@ func (t *Transport) setActive(id types.ID, since time.Time) {
 		t.peers[id] = p
 	}
 	if since.IsZero() {
-		p.proposals.dropAll() // See peer.offer.
+		// A transfer would wait for a minute, and its write could then replace a newer value of a client
+		// that has given up.
+		p.proposals.dropAll()
 	}
 	if since.IsZero() && len(p.routes) == 0 {
 		delete(t.peers, id)
 		return
-	}
-	if since.IsZero() && !p.activeSince.IsZero() {
-		disconnectedPeers.WithLabelValues(t.ID.String(), id.String()).Inc()
 	}
 	if p.activeSince.IsZero() || since.IsZero() {
 		p.activeSince = since
 	}
 	p.probe.end()
 	p.wake()
-	gauge := activePeers.WithLabelValues(t.ID.String(), id.String())
-	if since.IsZero() {
-		gauge.Set(0)
-	} else {
-		gauge.Set(1)
-	}
+	t.showFallback(p)
 }

@@ -51,7 +51,7 @@ func (t *Transport) SendSnapshot(m outgoingSnapshot) {
 	header := toHawser(&m.Message)
 	t.mu.Lock()
 	p := t.peers[types.ID(header.To)]
-	if p == nil || p.cut || t.paused {
+	if t.isCut(p) {
 		t.mu.Unlock()
 		m.CloseWithError(errors.New("the member is not connected"))
 		if p != nil {
@@ -60,7 +60,21 @@ func (t *Transport) SendSnapshot(m outgoingSnapshot) {
 		}
 		return
 	}
+	if !t.usesHawser(p) {
+		if p != nil && p.snapshot != nil {
+			p.snapshot.cancel()
+			p.snapshot = &snapshotJob{p.snapshot.cancel, p.snapshot.ended} // Marks it as replaced.
+		}
+		t.mu.Unlock()
+		t.http.SendSnapshot(m)
+		return
+	}
 	defer t.mu.Unlock()
+	t.startSnapshot(p, header, m)
+}
+
+// startSnapshot sends a snapshot over Hawser, on another goroutine. Requires the lock.
+func (t *Transport) startSnapshot(p *peer, header hawser.Message, m outgoingSnapshot) {
 	ctx, cancel := context.WithCancel(t.ctx)
 	earlier, job := p.snapshot, &snapshotJob{cancel, make(chan struct{})}
 	p.snapshot = job
@@ -89,14 +103,14 @@ func (t *Transport) SendSnapshot(m outgoingSnapshot) {
 func (t *Transport) sendAndCount(ctx context.Context, header *hawser.Message,
 	m outgoingSnapshot) error {
 	id, begin := types.ID(header.To).String(), time.Now()
-	snapshotsSending.WithLabelValues(id).Inc()
-	defer snapshotsSending.WithLabelValues(id).Dec()
+	snapshotSendInflights.WithLabelValues(id).Inc()
+	defer snapshotSendInflights.WithLabelValues(id).Dec()
 	if err := t.deliver(ctx, header, m); err != nil {
-		snapshotsNotSent.WithLabelValues(id).Inc()
+		snapshotSendFailures.WithLabelValues(id).Inc()
 		t.warnings.Warn("cannot send a snapshot", zap.String("to", id), zap.Error(err))
 		return err
 	}
-	snapshotsSent.WithLabelValues(id).Inc()
+	snapshotSend.WithLabelValues(id).Inc()
 	snapshotSendSeconds.WithLabelValues(id).Observe(time.Since(begin).Seconds())
 	return nil
 }

@@ -1,12 +1,8 @@
 // Package rafthttp lets etcd send its Raft messages and snapshots over Hawser.
 //
-// It takes the place of etcd's own package of this name, with the same exported names, when etcd is
-// built with the files of overlay.py. etcd needs no other change and no configuration: members find
-// each other's Hawser through a request to the peer URLs that etcd already has (see lookup.go).
-//
-// Hawser listens at the hosts at which etcd listens for peers, and a unix socket counts as 127.0.0.1.
-// A program that opens the peer listeners itself, without etcd's package embed, gets the IP addresses
-// in the member's peer URLs. If these have only names, it needs listen_address in HAWSER_OPTIONS.
+// overlay.py adds these files to etcd's own package of this name, whose Transport they replace. etcd
+// needs no other change and no configuration. Hawser's link passes the peer port (upgrade.go), and
+// etcd's own transport serves the members to which there is no link (fallback.go).
 //
 // A member that was removed from the cluster shuts down when it connects to a member that knows this.
 //
@@ -17,10 +13,7 @@ package rafthttp
 
 import (
 	"context"
-	"errors"
-	"net"
 	"net/http"
-	"net/url"
 	"sync"
 	"time"
 
@@ -37,49 +30,8 @@ import (
 	"hawser"
 )
 
-const (
-	// RaftPrefix is the path of the requests that Handler serves.
-	RaftPrefix = "/raft"
-
-	// The number of received messages that wait for Raft.
-	queueLength = 4096
-)
-
-// ErrClusterIDMismatch is the response to a request from a member of another cluster.
-var ErrClusterIDMismatch = errors.New("cluster ID mismatch")
-
-var errMemberRemoved = errors.New("the member has been permanently removed from the cluster")
-
-// Raft is the Raft of this member, which receives messages and reports.
-type Raft interface {
-	Process(ctx context.Context, m message) error
-	IsIDRemoved(id uint64) bool
-	ReportUnreachable(id uint64)
-	ReportSnapshot(id uint64, status raft.SnapshotStatus)
-}
-
-// Transporter sends messages and snapshots to the other members. Messages to unknown members are
-// ignored. Send and SendSnapshot do not block.
-type Transporter interface {
-	Start() error
-	Handler() http.Handler
-	Send(m []message)
-	SendSnapshot(m outgoingSnapshot)
-	AddRemote(id types.ID, urls []string)
-	AddPeer(id types.ID, urls []string)
-	RemovePeer(id types.ID)
-	RemoveAllPeers()
-	UpdatePeer(id types.ID, urls []string)
-	ActiveSince(id types.ID) time.Time
-	ActivePeers() int
-	Stop()
-}
-
-// Pausable is implemented by transports that tests can cut off.
-type Pausable interface {
-	Pause()
-	Resume()
-}
+// The number of received messages that wait for Raft.
+const queueLength = 4096
 
 // Transport implements Transporter. The exported fields must be set before Start.
 type Transport struct {
@@ -97,15 +49,19 @@ type Transport struct {
 	LeaderStats *stats.LeaderStats
 	ErrorC      chan error // Receives an error if this member was removed from the cluster.
 
+	http       *httpTransport // etcd's own.
+	upgrader   *http.Transport
 	node       *hawser.Node
+	hasPort    bool     // True if the node listens at a port of its own.
+	hasRDMA    bool     // True if the node may use RDMA without such a port.
 	advertised []string // The option advertised_addresses.
 	directory  string   // Of arriving snapshots. Empty unless the transport has made it.
 	limits     memberLimits
 	memory     sharedMemory
 	messages   receiveQueue // With fast_election, only its memory is used, for the voter's inputs.
 	proposals  receiveQueue
-	committed  commitBound // Only the event loop uses it.
-	identity   *identity   // nil without TLS
+	committed  commitBound
+	identity   *identity // nil without TLS
 	client     *http.Client
 	warnings   *warnings
 	ctx        context.Context // Ends with Stop.
@@ -132,6 +88,12 @@ func (t *Transport) Start() error {
 	if err != nil {
 		return err
 	}
+	if t.upgrader, err = newUpgrader(t.TLSInfo, t.DialTimeout); err != nil {
+		return err
+	}
+	if err = t.startHTTP(); err != nil {
+		return err
+	}
 	t.warnings = newWarnings(t.Logger)
 	t.client = &http.Client{Transport: roundTripper, Timeout: 5 * time.Second}
 	t.messages.init(&t.memory)
@@ -149,7 +111,7 @@ func (t *Transport) Start() error {
 		t.releaseNode()
 		return err
 	}
-	t.running.Add(4)
+	t.running.Add(3)
 	if t.voter == nil {
 		go t.process(&t.messages, t.Raft.Process)
 		go t.process(&t.proposals, t.Raft.Process)
@@ -159,7 +121,6 @@ func (t *Transport) Start() error {
 		go t.process(&t.proposals, t.forwarded.step)
 		go t.writes.run()
 	}
-	go t.observeRoundTrips()
 	go t.followConfiguration(nodeOf(t.Raft))
 	return nil
 }
@@ -213,21 +174,29 @@ func (t *Transport) Stop() {
 	}
 	// The wait lets a leader that stops pass on its role.
 	t.node.Shutdown(100 * time.Millisecond)
+	t.http.Stop()
 	t.running.Wait()
 	t.releaseNode()
 	t.client.CloseIdleConnections()
 }
 
-// Send sends messages to the members in their To fields. It copies the entries, except those of a
-// message above message_bytes_max and of the appends that wait behind it, which must not change.
+// Send sends messages to the members in their To fields. Their entries must not change afterwards.
 func (t *Transport) Send(msgs []message) {
 	accepted := make([]hawser.Envelope, 0, len(msgs))
+	var overHTTP []message
 	var afterwards []func()
 	t.mu.RLock()
 	for i := range msgs {
 		m := toHawser(&msgs[i])
 		p := t.peers[types.ID(m.To)]
-		if p == nil || p.cut || t.paused || !p.probe.admit(&m) {
+		if t.isCut(p) {
+			continue
+		}
+		if !t.usesHawser(p) {
+			overHTTP = append(overHTTP, msgs[i])
+			continue
+		}
+		if !p.probe.admit(&m) {
 			continue
 		}
 		switch p.offer(&m) {
@@ -250,6 +219,7 @@ func (t *Transport) Send(msgs []message) {
 	}
 	t.mu.RUnlock()
 	t.sendAccepted(accepted)
+	t.http.Send(overHTTP)
 	for _, step := range afterwards {
 		step()
 	}
@@ -282,10 +252,16 @@ func (t *Transport) reportUnreachable(id uint64) {
 }
 
 // AddPeer connects to a member of the cluster.
-func (t *Transport) AddPeer(id types.ID, urls []string) { t.add(id, urls, false) }
+func (t *Transport) AddPeer(id types.ID, urls []string) {
+	t.add(id, urls, false)
+	t.http.AddPeer(id, urls)
+}
 
 // AddRemote connects to a member that is not yet known to be one, so that it can catch up.
-func (t *Transport) AddRemote(id types.ID, urls []string) { t.add(id, urls, true) }
+func (t *Transport) AddRemote(id types.ID, urls []string) {
+	t.add(id, urls, true)
+	t.http.AddRemote(id, urls)
+}
 
 func (t *Transport) add(id types.ID, urls []string, remote bool) {
 	parsed, err := types.NewURLs(urls)
@@ -313,6 +289,7 @@ func (t *Transport) add(id types.ID, urls []string, remote bool) {
 
 // UpdatePeer changes the URLs of a member.
 func (t *Transport) UpdatePeer(id types.ID, urls []string) {
+	t.http.UpdatePeer(id, urls)
 	parsed, err := types.NewURLs(urls)
 	if err != nil {
 		panic(err) // etcd checks the URLs before.
@@ -327,6 +304,7 @@ func (t *Transport) UpdatePeer(id types.ID, urls []string) {
 // RemovePeer closes the connection to a member. If the member was removed from the cluster for good,
 // it is told so.
 func (t *Transport) RemovePeer(id types.ID) {
+	t.http.RemovePeer(id)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.remove(id)
@@ -334,6 +312,7 @@ func (t *Transport) RemovePeer(id types.ID) {
 
 // RemoveAllPeers closes the connections to all members.
 func (t *Transport) RemoveAllPeers() {
+	t.http.RemoveAllPeers()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, p := range t.peers {
@@ -354,8 +333,7 @@ func (t *Transport) remove(id types.ID) {
 		p.snapshot.cancel()
 	}
 	delete(t.peers, id)
-	delete(t.LeaderStats.Followers, id.String())
-	activePeers.DeleteLabelValues(t.ID.String(), id.String())
+	fallbacks.DeleteLabelValues(t.ID.String(), id.String())
 	t.disconnect(id)
 	wake(t.reconfigured)
 }
@@ -370,33 +348,15 @@ func (t *Transport) disconnect(id types.ID) {
 			ids = append(ids, uint64(removed))
 		}
 		t.node.SetRemoved(ids)
+		if t.identity != nil {
+			t.identity.forget(id)
+		}
 	}
 	t.node.RemovePeer(uint64(id))
 }
 
-// ActiveSince returns when the member was connected, or the zero time if it is not. With
-// fast_election, a silent member does not count, so that a leader that stops chooses another successor.
-func (t *Transport) ActiveSince(id types.ID) time.Time {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	if p, ok := t.peers[id]; ok && !p.lost {
-		return p.activeSince
-	}
-	return time.Time{}
-}
-
-// ActivePeers returns the number of connected members.
-func (t *Transport) ActivePeers() int {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	active := 0
-	for _, p := range t.peers {
-		if !p.remote && !p.activeSince.IsZero() {
-			active++
-		}
-	}
-	return active
-}
+// isCut returns true if a test has cut off a member, which can be nil. Requires the lock.
+func (t *Transport) isCut(p *peer) bool { return t.paused || (p != nil && p.cut) }
 
 // Pause drops all messages until Resume. Only for tests.
 func (t *Transport) Pause() { t.setPaused(true) }
@@ -422,15 +382,4 @@ func (t *Transport) setCut(id types.ID, cut bool) {
 	if p, ok := t.peers[id]; ok {
 		p.cut = cut
 	}
-}
-
-// NewListener returns a listener for etcd's peer URLs, whose connections end when they are silent.
-func NewListener(u url.URL, tlsinfo *transport.TLSInfo) (net.Listener, error) {
-	addOpenedURL(u)
-	return transport.NewTimeoutListener(u.Host, u.Scheme, tlsinfo, ConnReadTimeout, ConnWriteTimeout)
-}
-
-// NewRoundTripper returns a round tripper for requests to peer URLs.
-func NewRoundTripper(tlsInfo transport.TLSInfo, dialTimeout time.Duration) (http.RoundTripper, error) {
-	return transport.NewTimeoutTransport(tlsInfo, dialTimeout, 0, 0)
 }

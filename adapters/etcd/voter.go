@@ -30,12 +30,14 @@ type voter struct {
 	term    uint64 // The last term in which Raft has had a leader.
 	lost    bool   // True while the leader of `term` is forgotten.
 	settled bool   // True if a message of that leader is no news.
+	// The term of the leader whose last append or heartbeat came over Hawser, or 0 if it did not.
+	linkTerm uint64
 }
 
 // voterInput is either a received message, or a function that runs in order with the messages.
 type voterInput struct {
-	message *hawser.Message
-	run     func()
+	arrival
+	run func()
 }
 
 func newVoter(t *Transport, r *serverRaft) *voter {
@@ -72,7 +74,7 @@ func (v *voter) run() {
 		case input := <-v.inputs:
 			if input.message != nil {
 				v.transport.messages.memory.remove(input.message.Size())
-				v.onMessage(input.message)
+				v.onMessage(input.message, input.isOverHTTP)
 			} else {
 				input.run()
 			}
@@ -85,12 +87,13 @@ func (v *voter) run() {
 	}
 }
 
-func (v *voter) onMessage(m *hawser.Message) {
+func (v *voter) onMessage(m *hawser.Message, isOverHTTP bool) {
 	mayChangeLeader := m.Term > v.term
 	var ofLeader *hawser.Message
 	switch raftpb.MessageType(m.Type) {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat:
 		if m.Term >= v.term {
+			v.noteWayOfLeader(m.Term, isOverHTTP)
 			ofLeader, mayChangeLeader = m, mayChangeLeader || !v.settled
 			v.log.onAppend(m)
 		}
@@ -106,6 +109,17 @@ func (v *voter) onMessage(m *hawser.Message) {
 	}
 	if mayChangeLeader {
 		v.lookForLeader(ofLeader)
+	}
+}
+
+// noteWayOfLeader records which transport has delivered an append or a heartbeat.
+func (v *voter) noteWayOfLeader(term uint64, isOverHTTP bool) {
+	if isOverHTTP {
+		term = 0
+	}
+	// The node must get the leader again, because it may still hold evidence about an earlier process.
+	if term != v.linkTerm {
+		v.linkTerm, v.settled = term, false
 	}
 }
 
@@ -128,7 +142,13 @@ func (v *voter) lookForLeader(handled *hawser.Message) {
 	}
 }
 
+// onLeaderLost acts only if the last message of the leader came over Hawser. The evidence is then about
+// the process that leads, which has a quorumCheck, and no later message has renewed its leases.
+// Otherwise, only the link may have failed, or the member may have returned as an official etcd.
 func (v *voter) onLeaderLost(loss hawser.LeaderLoss) {
+	if v.linkTerm != loss.Term {
+		return
+	}
 	v.settled = false
 	// Raft responds to Status after it has handled all messages that it was given.
 	status := v.raft.Status()

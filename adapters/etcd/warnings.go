@@ -1,12 +1,10 @@
 package rafthttp
 
 import (
-	"os"
 	"sync"
 	"time"
 
 	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
 )
 
 // How often a warning about a lasting problem is repeated.
@@ -20,14 +18,10 @@ type warnings struct {
 	written map[string]time.Time // When, by message and subject.
 }
 
-// newWarnings accepts nil, which etcd 3.4 passes unless it has the flag --logger=zap. The warnings
-// then go to stderr.
+// newWarnings accepts nil, which etcd 3.4 passes unless it has the flag --logger=zap.
 func newWarnings(to *zap.Logger) *warnings {
 	if to == nil {
-		format := zap.NewProductionEncoderConfig()
-		format.EncodeTime = zapcore.ISO8601TimeEncoder
-		encoder := zapcore.NewConsoleEncoder(format)
-		to = zap.New(zapcore.NewCore(encoder, zapcore.Lock(os.Stderr), zap.WarnLevel))
+		to = defaultLogger()
 	}
 	return &warnings{Logger: to, written: make(map[string]time.Time)}
 }

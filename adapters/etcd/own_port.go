@@ -1,0 +1,119 @@
+package rafthttp
+
+// Applies etcd's rules for peers to links that do not pass the peer port: those through a port of
+// Hawser's own (listen_address, or a member of an earlier release), and those over RDMA.
+//
+// A member with such a link requests the address of the other one each second, at its peer URLs. If no
+// such request has succeeded in either direction for as long as etcd lets a connection be silent, the
+// link carries no messages. Each of the two members decides this itself.
+
+import (
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/pkg/types"
+
+	"go.uber.org/zap"
+)
+
+// barringDelay returns how long a link may bypass a peer port that does not work. Tests replace it.
+var barringDelay = func() time.Duration { return ConnReadTimeout }
+
+// bypassesPeerPort returns true if the link to a member may use another port. Requires the lock.
+func (t *Transport) bypassesPeerPort(p *peer) bool { return t.hasPort || t.hasRDMA || p.hasPort }
+
+// isBarred returns true if the link to a member must not carry messages. A member without known URLs
+// cannot be asked; its messages tell this member about it. Requires the lock.
+func (t *Transport) isBarred(p *peer) bool {
+	return t.bypassesPeerPort(p) && len(p.routes) > 0 && time.Since(p.admitted) > barringDelay()
+}
+
+// noteRequest records that a request of a member has passed the peer port. Returns false if the URLs
+// of the member are unknown.
+func (t *Transport) noteRequest(from types.ID) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.peers[from]
+	if p != nil {
+		p.admitted = time.Now()
+	}
+	return p != nil && len(p.routes) > 0
+}
+
+// warnIfBarred logs that the link to a connected member is not used.
+func (t *Transport) warnIfBarred(p *peer) {
+	t.mu.RLock()
+	isBarred := !p.activeSince.IsZero() && t.isBarred(p)
+	t.mu.RUnlock()
+	if isBarred {
+		t.warnings.limited("the link to a member is not used while its peer URLs fail", p.id.String(),
+			zap.Stringer("remote-peer-id", p.id))
+	}
+}
+
+// portFor returns the port of this member's Hawser at the host to which a request was sent.
+func (t *Transport) portFor(r *http.Request) string {
+	if len(t.advertised) == 0 {
+		_, port, _ := net.SplitHostPort(t.node.Address())
+		return port
+	}
+	requested := url.URL{Host: r.Host}
+	for _, address := range t.advertised {
+		if host, port, _ := net.SplitHostPort(address); host == requested.Hostname() {
+			return port
+		}
+	}
+	_, port, _ := net.SplitHostPort(t.advertised[0])
+	return port
+}
+
+// tlsRules are the versions and cipher suites of etcd's peer port that Hawser has too.
+type tlsRules struct {
+	versions []string
+	suites   []string // Of TLS 1.2, with ECDHE and AEAD. Empty if etcd does not restrict them.
+}
+
+// tlsRulesOf returns the rules of etcd's listener, or an error if Hawser has nothing that they allow.
+func tlsRulesOf(config *tls.Config) (rules tlsRules, err error) {
+	for _, suite := range config.CipherSuites {
+		name := tls.CipherSuiteName(suite)
+		if strings.HasPrefix(name, "TLS_ECDHE_") &&
+			(strings.Contains(name, "_GCM_") || strings.Contains(name, "_CHACHA20_")) {
+			rules.suites = append(rules.suites, name)
+		}
+	}
+	allows := func(version uint16) bool {
+		return config.MinVersion <= version && (config.MaxVersion == 0 || version <= config.MaxVersion)
+	}
+	if allows(tls.VersionTLS12) && (len(config.CipherSuites) == 0 || len(rules.suites) > 0) {
+		rules.versions = append(rules.versions, "1.2")
+	}
+	if allows(tls.VersionTLS13) {
+		rules.versions = append(rules.versions, "1.3")
+	}
+	if len(rules.versions) == 0 {
+		return tlsRules{}, errors.New("hawser: a port of Hawser's own needs TLS 1.3, or a cipher suite " +
+			"with ECDHE and GCM or ChaCha20; allow one, or remove listen_address from HAWSER_OPTIONS")
+	}
+	return rules, nil
+}
+
+// needRSA returns true if the suites allow no certificate with an elliptic curve.
+func (r tlsRules) needRSA() bool {
+	return len(r.suites) > 0 && !strings.Contains(strings.Join(r.suites, ","), "_ECDSA_")
+}
+
+// addTo sets the options of a node that stand for the rules.
+func (r tlsRules) addTo(options map[string]string) {
+	if len(r.versions) > 0 {
+		options["tls_versions"] = strings.Join(r.versions, ",")
+	}
+	if len(r.suites) > 0 {
+		options["tls_cipher_suites"] = strings.Join(r.suites, ",")
+	}
+}
