@@ -172,10 +172,14 @@ func (i *identity) forget(id types.ID) { i.add(uriOf(i.cluster, id), "") }
 // awaitReload returns when Hawser has the trusted certificates, and the other members have had as long
 // for this one. An earlier connection would fail, and both sides would log that.
 func (i *identity) awaitReload(ctx context.Context) {
-	i.mu.Lock()
-	loaded := i.changed.Add(3 * reloadInterval)
-	i.mu.Unlock()
-	sleepUnlessEnded(ctx, time.Until(loaded))
+	for {
+		i.mu.Lock()
+		left := time.Until(i.changed.Add(3 * reloadInterval))
+		i.mu.Unlock()
+		if left <= 0 || !sleepUnlessEnded(ctx, left) {
+			return
+		}
+	}
 }
 
 // add writes the file of trusted certificates if this one is new. An empty one removes the earlier one.

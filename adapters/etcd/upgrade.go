@@ -18,6 +18,8 @@ import (
 
 	"go.etcd.io/etcd/pkg/transport"
 	"go.etcd.io/etcd/version"
+
+	"go.uber.org/zap"
 )
 
 const (
@@ -28,6 +30,9 @@ const (
 	upgradeBody     = "\n"
 	upgradeResponse = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " +
 		upgradeProtocol + "\r\n\r\n"
+	// upgradeDone is the byte that the caller sends when it has the response. The other node may send
+	// at once, and bytes that arrive with the response would stay in the buffer of Go's client.
+	upgradeDone = "\n"
 )
 
 // dialContextKey is the key under which the context of an upgrade has itself as a value.
@@ -84,7 +89,10 @@ func (t *Transport) dialPeerURL(ctx context.Context, peerURL string) (net.Conn, 
 		defer response.Body.Close()
 		return nil, refusalIn(response)
 	}
-	// The body has buffered nothing, because the other side waits for the first bytes of the link.
+	if _, err = io.WriteString(conn, upgradeDone); err != nil {
+		conn.Close()
+		return nil, err
+	}
 	return forHawser(conn), nil
 }
 
@@ -114,8 +122,10 @@ func (t *Transport) serveUpgrade(w http.ResponseWriter, r *http.Request) {
 			http.StatusBadRequest)
 		return
 	}
-	if err = t.upgrade(hijacker); err != nil && t.ctx.Err() == nil {
-		t.warnOfRequest(r, "cannot accept the link of a member", err)
+	// A caller gives up its other dials when one succeeds, and logs real failures itself.
+	if err = t.upgrade(hijacker); err != nil {
+		t.warnings.Debug("cannot accept the link of a member",
+			zap.String("remote-address", r.RemoteAddr), zap.Error(err))
 	}
 }
 
@@ -131,6 +141,9 @@ func (t *Transport) upgrade(hijacker http.Hijacker) error {
 	}
 	if err == nil {
 		_, err = io.WriteString(conn, upgradeResponse)
+	}
+	if err == nil {
+		_, err = io.ReadFull(conn, make([]byte, len(upgradeDone)))
 	}
 	if err != nil {
 		conn.Close()
