@@ -33,7 +33,7 @@ PUTS = os.path.abspath("bench/etcd/puts.go")
 
 
 class Etcd:
-    """The sources of a version of etcd, with the adapter in the place of its rafthttp."""
+    """The sources of a version of etcd, with the adapter in its package rafthttp."""
 
     def __init__(self, server: str, directory: str, environment: dict[str, str]) -> None:
         self.package = f"{server}/etcdserver/api/rafthttp"
@@ -59,6 +59,7 @@ class Etcd:
     def build(self, out: str, main: str) -> None:
         self.go("build", "-o", f"{out}/server", main)
         self.go("build", "-o", f"{out}/puts", PUTS)
+        self.run("go", "build", *toolchains.ETCD_BUILD_FLAGS, "-o", f"{out}/official", main)
 
 
 def copy_package(files: dict[str, str], directory: str) -> None:

@@ -12,6 +12,7 @@ import contextlib
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import sys
@@ -65,9 +66,16 @@ class Member:
                                     seconds) as response:
             return json.load(response)
 
-    def has_pending_writes(self, count: int) -> bool:
+    def metrics(self) -> str:
         with urllib.request.urlopen(f"{self.client}/metrics", timeout=PATIENCE_SECONDS) as response:
-            return f"etcd_server_proposals_pending {count}\n".encode() in response.read()
+            return response.read().decode()
+
+    def has_pending_writes(self, count: int) -> bool:
+        return f"etcd_server_proposals_pending {count}\n" in self.metrics()
+
+    def links(self) -> int:
+        """Returns the number of members to which the messages take Hawser."""
+        return len(re.findall(r"(?m)^etcd_network_hawser_fallback\S+ 0$", self.metrics()))
 
     def leads(self) -> bool:
         status = self.call("maintenance/status", {})
@@ -94,6 +102,14 @@ def wait_for_leader(members: list[Member]) -> Member:
     return leaders[0]
 
 
+def wait_for_watched_leader(members: list[Member]) -> Member:
+    """Returns the leader after its messages have reached the other members over Hawser."""
+    wait_for_leader(members)
+    wait_until("all members have links", lambda: all(member.links() == 2 for member in members))
+    time.sleep(0.3)  # Heartbeats follow the last messages that have taken etcd's transport.
+    return wait_for_leader(members)
+
+
 def check_faults(members: list[Member]) -> None:
     # Only the first process has a short timeout. It becomes the leader, and hands over at its end.
     wait_for_leader(members)
@@ -101,7 +117,7 @@ def check_faults(members: list[Member]) -> None:
     members[0].process.wait(PATIENCE_SECONDS)
     members[0].start()
     for fault in (signal.SIGKILL, signal.SIGSTOP):
-        leader = wait_for_leader(members)
+        leader = wait_for_watched_leader(members)
         leader.process.send_signal(fault)
         wait_for_leader([member for member in members if member is not leader])
         if fault == signal.SIGSTOP:
@@ -118,7 +134,7 @@ def check_faults(members: list[Member]) -> None:
 
 def check_lost_writes(members: list[Member]) -> None:
     """A frozen leader has a write of a follower and one of its own when it wakes up."""
-    leader = wait_for_leader(members)
+    leader = wait_for_watched_leader(members)
     follower = next(member for member in members if member is not leader)
     time.sleep(1)  # The follower asks the leader up to three times whether it takes bound writes.
     keys = [base64.b64encode(key).decode() for key in (b"follower", b"leader")]
@@ -137,7 +153,7 @@ def check_lost_writes(members: list[Member]) -> None:
 
 def check_unsent_writes(members: list[Member]) -> None:
     """A follower keeps a write while it has no leader, and no majority to elect one."""
-    leader = wait_for_leader(members)
+    leader = wait_for_watched_leader(members)
     follower, frozen = (member for member in members if member is not leader)
     frozen.process.send_signal(signal.SIGSTOP)
     logged = follower.log.stat().st_size

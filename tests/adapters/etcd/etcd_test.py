@@ -27,6 +27,7 @@ import toolchains  # noqa: E402
 PROGRAMS = os.path.abspath("tests/adapters/etcd/programs")
 GO_TESTS = glob.glob(os.path.abspath("tests/adapters/etcd/*_test.go"))
 ELECTIONS = os.path.abspath("tests/adapters/etcd/elections.py")
+MOVES = os.path.abspath("tests/adapters/etcd/moves.py")
 ETCD = "/usr/share/gocode/src/go.etcd.io/etcd"
 # The directories of etcd 3.5 are modules.
 MODULES = os.path.exists(f"{ETCD}/server/main.go")
@@ -121,7 +122,11 @@ class NewestEtcdTest(unittest.TestCase):
     def test_fast_elections(self) -> None:
         installed.run([sys.executable, ELECTIONS, self.server], env=self.environment)
 
-    def test_etcd_listens_only_at_hosts_of_listen_peer_urls(self):
+    def test_cluster_moves_from_official_build_and_back(self) -> None:
+        installed.run([sys.executable, MOVES, self.server, f"{self.programs}/official",
+                       f"{self.programs}/puts"], env=self.environment)
+
+    def test_etcd_opens_no_further_port(self):
         """The peer URL has a name, or an address that is translated on the way."""
         client = "http://127.0.0.2:23010"
         for number, peer in enumerate(("http://localhost:23011", "http://127.0.0.9:23011")):
@@ -133,8 +138,7 @@ class NewestEtcdTest(unittest.TestCase):
                     env=self.environment) as process:
                 try:
                     cluster.call(client, "maintenance/status")
-                    self.assertEqual(["127.0.0.2", "127.0.0.3", "127.0.0.3"],
-                                     listening_hosts(process.pid))
+                    self.assertEqual(["127.0.0.2", "127.0.0.3"], listening_hosts(process.pid))
                 finally:
                     process.kill()
 

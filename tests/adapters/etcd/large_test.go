@@ -9,10 +9,7 @@ import (
 	"errors"
 	"io"
 	"math/rand"
-	"net/http"
-	"net/http/httptest"
 	"reflect"
-	"strings"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -140,9 +137,16 @@ func TestAppendOfLaterTermEndsLargeOne(t *testing.T) {
 func TestLargeProposalDoesNotWaitForConnection(t *testing.T) {
 	t.Setenv("HAWSER_OPTIONS", lowLimitOption)
 	a, b := startMember(t, 1, loopbackHost), newMember(t, 2, loopbackHost)
+	b.isClosed.Store(true)
+	b.start(t)
 	a.AddPeer(2, b.urls)
+	before := samples(t, "peer_sent_failures_total", "2")
 	a.Send([]raftpb.Message{proposalWith(3 * lowLimit)})
-	connect(t, a, b.start(t))
+	waitUntil(t, "the proposal fails", func() bool {
+		return samples(t, "peer_sent_failures_total", "2") > before
+	})
+	b.isClosed.Store(false)
+	connect(t, a, b)
 	a.Send([]raftpb.Message{proposalWith(2 * lowLimit)})
 	b.expect(t, proposalWith(2*lowLimit))
 }
@@ -199,18 +203,12 @@ func TestRaftGetsNoIncompleteOrMalformedLargeMessage(t *testing.T) {
 func TestLargeAppendForMemberOfEarlierVersionIsLoggedOnce(t *testing.T) {
 	// The limit is that of the sender, and then that of the receiver.
 	for _, options := range [][2]string{{lowLimitOption, "268435456"}, {"", "65536"}} {
-		node, err := hawser.New(hawser.Options{NodeID: 2, Cluster: "7", Listen: "127.0.0.1:0",
-			More: map[string]string{"message_bytes_max": options[1]}}, hawser.Handler{})
-		check(t, err)
-		defer node.Close()
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			io.WriteString(w, strings.TrimPrefix(node.Address(), "127.0.0.1:")+"\n")
-		}))
-		defer server.Close()
+		earlier := startEarlierRelease(t, map[string]string{"message_bytes_max": options[1]},
+			hawser.Handler{})
 		t.Setenv("HAWSER_OPTIONS", options[0])
 		a := startMember(t, 1, loopbackHost)
-		a.AddPeer(2, []string{server.URL})
-		waitUntil(t, "the members are connected", func() bool { return !a.ActiveSince(2).IsZero() })
+		a.AddPeer(2, []string{earlier})
+		waitUntil(t, "the members are connected", func() bool { return a.hasLinkTo(2) })
 		for index := uint64(1); index < 5; index++ {
 			a.Send([]raftpb.Message{appendWith(index, 2*lowLimit)})
 			a.expectWarning(t, "needs Hawser 0.2.2")

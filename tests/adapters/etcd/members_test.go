@@ -10,9 +10,11 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,7 +29,10 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-const patience = 20 * time.Second
+const (
+	patience      = 20 * time.Second
+	ownPortOption = "listen_address=127.0.0.1:0"
+)
 
 type fakeRaft struct {
 	received chan raftpb.Message
@@ -55,6 +60,7 @@ type member struct {
 	directory string // Of the snapshotter.
 	urls      []string
 	listeners []net.Listener
+	isClosed  atomic.Bool // True if the peer URLs refuse all new requests.
 	log       *observer.ObservedLogs
 }
 
@@ -63,7 +69,7 @@ func newMember(t *testing.T, id types.ID, hosts ...string) *member {
 	m := &member{directory: filepath.Join(t.TempDir(), "snap")}
 	check(t, os.Mkdir(m.directory, 0700))
 	for _, host := range hosts {
-		listener, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+		listener, err := NewListener(url.URL{Scheme: "http", Host: net.JoinHostPort(host, "0")}, nil)
 		if err != nil {
 			t.Skipf("cannot listen at %s: %v", host, err)
 		}
@@ -77,16 +83,35 @@ func newMember(t *testing.T, id types.ID, hosts ...string) *member {
 		reported: make(chan raft.SnapshotStatus, 10)}
 	m.Transport = &Transport{ID: id, ClusterID: 7, Raft: m.raft, URLs: types.MustNewURLs(m.urls),
 		Logger: zap.New(core), Snapshotter: snap.New(nil, m.directory),
-		ServerStats: stats.NewServerStats("", ""), LeaderStats: &stats.LeaderStats{},
+		ServerStats: stats.NewServerStats("", ""), LeaderStats: newLeaderStats(),
 		ErrorC: make(chan error, 1)}
 	return m
 }
 
-// withTLS makes Hawser use TLS. The peer URLs keep using plain text.
+func newLeaderStats() *stats.LeaderStats {
+	leader := &stats.LeaderStats{}
+	leader.Followers = make(map[string]*stats.FollowerStats)
+	return leader
+}
+
+// withTLS gives a member a certificate, and peer URLs with TLS.
 func (m *member) withTLS(t *testing.T) *member {
+	m.withCertificate(t)
+	for i := range m.listeners {
+		listener, err := transport.NewTLSListener(m.listeners[i], &m.TLSInfo)
+		check(t, err)
+		m.listeners[i], m.urls[i] = listener, strings.Replace(m.urls[i], "http", "https", 1)
+	}
+	m.URLs = types.MustNewURLs(m.urls)
+	return m
+}
+
+// withCertificate gives a member a certificate. The peer URLs keep using plain text.
+func (m *member) withCertificate(t *testing.T) *member {
 	m.TLSInfo = transport.TLSInfo{
-		CertFile: filepath.Join(m.directory, "..", "certificate.pem"),
-		KeyFile:  filepath.Join(m.directory, "..", "key.pem"),
+		CertFile:           filepath.Join(m.directory, "..", "certificate.pem"),
+		KeyFile:            filepath.Join(m.directory, "..", "key.pem"),
+		InsecureSkipVerify: true,
 	}
 	server := httptest.NewTLSServer(nil) // The package has a certificate for tests.
 	defer server.Close()
@@ -103,12 +128,24 @@ func (m *member) withTLS(t *testing.T) *member {
 
 func (m *member) start(t *testing.T) *member {
 	check(t, m.Start())
-	server := &http.Server{Handler: m.Handler()}
+	m.serve(t, m.Handler())
+	t.Cleanup(m.Stop)
+	return m
+}
+
+// serve responds at the peer URLs until the test ends.
+func (m *member) serve(t *testing.T, handler http.Handler) {
+	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if m.isClosed.Load() {
+			http.Error(w, "closed", http.StatusServiceUnavailable)
+			return
+		}
+		handler.ServeHTTP(w, r)
+	})}
 	for _, listener := range m.listeners {
 		go server.Serve(listener)
 	}
-	t.Cleanup(func() { m.Stop(); server.Close() })
-	return m
+	t.Cleanup(func() { server.Close() })
 }
 
 // startMember starts a member whose peer URL has this host.
@@ -152,12 +189,19 @@ func waitUntil(t *testing.T, what string, done func() bool) {
 	}
 }
 
+// hasLinkTo returns true if the messages to another member take Hawser.
+func (m *member) hasLinkTo(id types.ID) bool {
+	since, _ := m.linkOf(id)
+	return !since.IsZero()
+}
+
+// connect returns when the messages of both members take Hawser.
 func connect(t *testing.T, a, b *member) (*member, *member) {
 	t.Helper()
 	a.AddPeer(b.ID, b.urls)
 	b.AddPeer(a.ID, a.urls)
 	waitUntil(t, "the members are connected", func() bool {
-		return !a.ActiveSince(b.ID).IsZero() && !b.ActiveSince(a.ID).IsZero()
+		return a.hasLinkTo(b.ID) && b.hasLinkTo(a.ID)
 	})
 	return a, b
 }
@@ -174,4 +218,11 @@ func expectHeartbeat(t *testing.T, a, b *member) {
 		a.Send([]raftpb.Message{{Type: raftpb.MsgHeartbeat, From: uint64(a.ID), To: uint64(b.ID)}})
 		return len(b.raft.received) > 0
 	})
+}
+
+// expectHeartbeatOverHawser is expectHeartbeat for the link of Hawser.
+func expectHeartbeatOverHawser(t *testing.T, a, b *member) {
+	t.Helper()
+	waitUntil(t, "there is a link", func() bool { return a.hasLinkTo(b.ID) })
+	expectHeartbeat(t, a, b)
 }

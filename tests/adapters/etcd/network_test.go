@@ -3,6 +3,7 @@ package rafthttp
 // Tests where members listen, how they find each other, and what they log if they do not.
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
@@ -10,7 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
+	"os"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -18,45 +19,164 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/pkg/types"
+	"go.etcd.io/etcd/raft/raftpb"
+
+	"github.com/soheilhy/cmux"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
+	"hawser"
 )
 
-func urlsOf(list string) (urls []url.URL) {
-	for _, text := range strings.Fields(list) {
-		urls = append(urls, types.MustNewURLs([]string{text})...)
+func TestMemberOpensNoPortAndTakesOverPlainSockets(t *testing.T) {
+	a, b := startPair(t, loopbackHost)
+	if address := a.node.Address(); address != hawser.NoListener {
+		t.Errorf("the node listens at %s", address)
 	}
-	return urls
-}
-
-func TestMemberListensWhereEtcdListens(t *testing.T) {
-	for _, test := range []struct{ advertised, listening, hosts string }{
-		{"http://10.0.0.1:1", "", "10.0.0.1"},
-		{"http://[2001:db8::1]:1", "", "2001:db8::1"},
-		{"http://localhost:1", "", "127.0.0.1"},
-		{"unix://localhost:1", "", "127.0.0.1"},
-		{"http://member1:1 http://10.0.0.1:1", "", "10.0.0.1"},
-		{"http://member1:1", "http://10.0.0.1:1 http://10.0.0.1:2", "10.0.0.1"},
-		{"http://192.0.2.7:1", "http://10.0.0.1:1", "10.0.0.1"},
-		{"http://192.0.2.7:1", "http://10.0.0.1:1 http://0.0.0.0:2", anyHost()},
-		{"http://member1:1", "http://localhost:1 http://10.0.0.1:1", "127.0.0.1 10.0.0.1"},
-		{"http://member1:1", "http://10.0.0.1:1 http://10.1.0.1:1", "10.0.0.1 10.1.0.1"},
-	} {
-		hosts, err := listenHosts(urlsOf(test.advertised), urlsOf(test.listening))
-		if err != nil || strings.Join(hosts, " ") != test.hosts {
-			t.Errorf("%+v: %v, %v", test, hosts, err)
+	dialed, err := a.dialPeerURL(a.ctx, b.urls[0])
+	check(t, err)
+	defer dialed.Close()
+	c := newMember(t, 3, loopbackHost)
+	caller, err := net.Dial("tcp", c.listeners[0].Addr().String())
+	check(t, err)
+	defer caller.Close()
+	accepted, err := c.listeners[0].Accept()
+	check(t, err)
+	defer accepted.Close()
+	for _, conn := range []net.Conn{dialed, forHawser(&cmux.MuxConn{Conn: accepted})} {
+		if _, ok := conn.(*net.TCPConn); !ok {
+			t.Errorf("the node gets a %T", conn)
 		}
 	}
 }
 
-func TestMemberWithUnknownHostStartsOnlyWithListenAddress(t *testing.T) {
-	a := newMember(t, 1, "127.0.0.1")
-	a.URLs = urlsOf("http://member.invalid:2380")
-	// The hosts of another member in this process do not count.
-	SetListenURLs(urlsOf("http://other.invalid:2380"), urlsOf("http://0.0.0.0:2380"))
-	if err := a.Start(); err == nil || !strings.Contains(err.Error(), "listen_address") {
-		t.Fatalf("Start returns %v", err)
+func TestFirstBytesOfAcceptingNodeReachTheCaller(t *testing.T) {
+	const settingsFrame = 4 // Of HTTP/2, in the fourth byte.
+	a, b := startMember(t, 1, loopbackHost), startMember(t, 2, loopbackHost)
+	for i := 0; i < 200; i++ {
+		conn, err := a.dialPeerURL(a.ctx, b.urls[0])
+		check(t, err)
+		check(t, conn.SetDeadline(time.Now().Add(patience)))
+		_, err = io.WriteString(conn, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+		check(t, err)
+		var header [4]byte
+		_, err = io.ReadFull(conn, header[:])
+		if conn.Close(); err != nil || header[3] != settingsFrame {
+			t.Fatalf("connection %d begins with %v, %v", i, header, err)
+		}
 	}
-	t.Setenv("HAWSER_OPTIONS", "listen_address=127.0.0.1:0")
-	a.start(t)
+}
+
+func TestLinkHasTLSOfPeerPortAndShowsItsSocket(t *testing.T) {
+	a, b := newMember(t, 1, loopbackHost).withTLS(t), newMember(t, 2, loopbackHost).withTLS(t)
+	connect(t, a.start(t), b.start(t))
+	sent := appendWith(1, 3<<20)
+	a.Send([]raftpb.Message{sent})
+	b.expect(t, sent)
+	conn, err := a.dialPeerURL(a.ctx, b.urls[0])
+	check(t, err)
+	defer conn.Close()
+	if _, ok := conn.(encryptedConn).NetConn().(*net.TCPConn); !ok {
+		t.Error("the socket is not found")
+	}
+}
+
+func TestMembersWithAndWithoutCertificateUsePeerPortInsteadOfOwnPorts(t *testing.T) {
+	t.Setenv("HAWSER_OPTIONS", ownPortOption)
+	a := newMember(t, 1, loopbackHost).withCertificate(t).start(t)
+	a, b := connect(t, a, startMember(t, 2, loopbackHost))
+	expectHeartbeat(t, a, b)
+}
+
+func TestUpgradeIsRefusedForOtherClusterAndWithoutHeaders(t *testing.T) {
+	a, other := startMember(t, 1, loopbackHost), newMember(t, 2, loopbackHost)
+	other.ClusterID = 8
+	_, err := other.start(t).dialPeerURL(other.ctx, a.urls[0])
+	if err == nil || !strings.Contains(err.Error(), "cluster ID mismatch") {
+		t.Errorf("another cluster gets %v", err)
+	}
+	request, err := a.newRequest(a.ctx, a.urls[0]+upgradePath, upgradeBody)
+	check(t, err)
+	response, err := a.client.Do(request)
+	check(t, err)
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusBadRequest {
+		t.Errorf("a request without Upgrade gets %s", response.Status)
+	}
+}
+
+func TestOwnPortHasVersionsAndSuitesOfEtcd(t *testing.T) {
+	const allowed = tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384
+	t.Setenv("HAWSER_OPTIONS", ownPortOption)
+	a, b := newMember(t, 1, loopbackHost).withTLS(t), newMember(t, 2, loopbackHost).withTLS(t)
+	a.TLSInfo.CipherSuites = []uint16{allowed, tls.TLS_RSA_WITH_AES_128_CBC_SHA}
+	connect(t, a.start(t), b.start(t))
+	for suite, isAllowed := range map[uint16]bool{
+		allowed: true, tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256: false} {
+		agreed := false
+		_, err := tls.Dial("tcp", a.node.Address(), &tls.Config{MaxVersion: tls.VersionTLS12,
+			CipherSuites: []uint16{suite}, NextProtos: []string{"h2"}, InsecureSkipVerify: true,
+			VerifyConnection: func(tls.ConnectionState) error { agreed = true; return nil }})
+		if agreed != isAllowed {
+			t.Errorf("%s: %v", tls.CipherSuiteName(suite), err)
+		}
+	}
+	rules, err := tlsRulesOf(&tls.Config{MinVersion: tls.VersionTLS13})
+	if err != nil || fmt.Sprint(rules.versions) != "[1.3]" {
+		t.Errorf("with only TLS 1.3: %v, %v", rules, err)
+	}
+	if _, err = tlsRulesOf(&tls.Config{MaxVersion: tls.VersionTLS12,
+		CipherSuites: []uint16{tls.TLS_RSA_WITH_AES_128_CBC_SHA}}); err == nil {
+		t.Error("rules that Hawser cannot keep are accepted")
+	}
+}
+
+// startEarlierRelease starts a node that has only a port, as member 2 of Hawser 0.2.2 does, and returns
+// its peer URL.
+func startEarlierRelease(t *testing.T, options map[string]string, handler hawser.Handler) string {
+	node, err := hawser.New(
+		hawser.Options{NodeID: 2, Cluster: "7", Listen: "127.0.0.1:0", More: options}, handler)
+	check(t, err)
+	t.Cleanup(func() { node.Close() })
+	mux := http.NewServeMux()
+	mux.HandleFunc(addressPath, func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, strings.TrimPrefix(node.Address(), "127.0.0.1:")+"\n")
+	})
+	server := httptest.NewServer(mux)
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+// askAsEarlierRelease returns the response to the request of member 2 for the address.
+func (m *member) askAsEarlierRelease(host string) *httptest.ResponseRecorder {
+	request := httptest.NewRequest("POST", "http://"+host+addressPath, nil)
+	request.Header.Set("X-Etcd-Cluster-ID", "7")
+	request.Header.Set("X-Server-From", "2")
+	response := httptest.NewRecorder()
+	m.Handler().ServeHTTP(response, request)
+	return response
+}
+
+func TestUnknownMemberOfEarlierReleaseIsFoundThroughOthers(t *testing.T) {
+	earlier := startEarlierRelease(t, nil, hawser.Handler{})
+	a := startMember(t, 1, loopbackHost)
+	a.AddPeer(3, []string{serve(t, http.StatusOK, `[{"id":2,"peerURLs":["`+earlier+`"]}]`)})
+	if response := a.askAsEarlierRelease("member1:2380"); response.Code != http.StatusConflict {
+		t.Errorf("the status is %d", response.Code)
+	}
+	waitUntil(t, "there is a link", func() bool { return a.hasLinkTo(2) })
+}
+
+func TestLinesOfHawserHaveTheirLevelInLogOfEtcd(t *testing.T) {
+	core, log := observer.New(zap.InfoLevel)
+	a := newMember(t, 1, loopbackHost)
+	a.Logger = zap.New(core)
+	connect(t, a.start(t), startMember(t, 2, loopbackHost))
+	a.node.log.add(logLevelError, "the line")
+	waitUntil(t, "the line is logged", func() bool { return log.FilterMessage("the line").Len() > 0 })
+	if level := log.FilterMessage("the line").All()[0].Level; level != zap.ErrorLevel {
+		t.Errorf("the level is %v", level)
+	}
 }
 
 func TestMemberIsReachedOverEachOfItsNetworks(t *testing.T) {
@@ -64,7 +184,7 @@ func TestMemberIsReachedOverEachOfItsNetworks(t *testing.T) {
 	for i, u := range a.urls {
 		b := newMember(t, types.ID(2+i), "127.0.0.1").withTLS(t).start(t)
 		b.AddPeer(1, []string{u})
-		expectHeartbeat(t, a, b)
+		expectHeartbeatOverHawser(t, a, b)
 	}
 }
 
@@ -81,7 +201,7 @@ func TestSilentURLDelaysNeitherOtherURLsNorStop(t *testing.T) {
 	a.client.Timeout = 2 * patience
 	begin := time.Now()
 	a.AddPeer(2, []string{silentURL(t), b.urls[0]})
-	expectHeartbeat(t, a, b)
+	expectHeartbeatOverHawser(t, a, b)
 	a.Stop()
 	if time.Since(begin) > patience {
 		t.Errorf("Stop has returned after %v", time.Since(begin))
@@ -118,18 +238,14 @@ func TestMemberIsReachedAtItsAdvertisedAddresses(t *testing.T) {
 		"advertised_addresses=127.0.0.1:%d,127.0.0.1:%d", port, closed, port))
 	b := startMember(t, 2, "127.0.0.2")
 	a.AddPeer(2, b.urls)
-	expectHeartbeat(t, a, b)
+	expectHeartbeatOverHawser(t, a, b)
 }
 
 func TestBodyOfResponseHasAdvertisedPortOfRequestedHost(t *testing.T) {
-	t.Setenv("HAWSER_OPTIONS", "advertised_addresses=127.0.9.1:2481,127.0.9.2:2482")
+	t.Setenv("HAWSER_OPTIONS", ownPortOption+" advertised_addresses=127.0.9.1:2481,127.0.9.2:2482")
 	a := startMember(t, 1, "127.0.0.1")
 	for host, port := range map[string]string{"127.0.9.2:2380": "2482\n", "member1:2380": "2481\n"} {
-		request := httptest.NewRequest("POST", "http://"+host+addressPath, nil)
-		request.Header.Set("X-Etcd-Cluster-ID", "7")
-		response := httptest.NewRecorder()
-		a.Handler().ServeHTTP(response, request)
-		if response.Body.String() != port {
+		if response := a.askAsEarlierRelease(host); response.Body.String() != port {
 			t.Errorf("%s: %q", host, response.Body)
 		}
 	}
@@ -146,9 +262,7 @@ func TestEachReasonForUnreachedMemberIsLogged(t *testing.T) {
 		"x509":                         unknownCA.URL,
 		"no such host":                 "http://not..valid:2380", // Go asks no server for this name.
 		"connect: connection refused":  fmt.Sprint("http://127.0.0.1:", reservedPort(t)),
-		"does not use Hawser":          serve(t, http.StatusNotFound, ""),
 		"instead of a port":            serve(t, http.StatusOK, "<html>"),
-		"either all members use TLS":   newMember(t, 2, "127.0.0.1").withTLS(t).start(t).urls[0],
 		"cannot connect to the Hawser": serve(t, http.StatusOK, fmt.Sprintln(reservedPort(t))),
 		"wrong_node":                   startMember(t, 2, "127.0.0.1").urls[0],
 	}
@@ -163,19 +277,13 @@ func TestEachReasonForUnreachedMemberIsLogged(t *testing.T) {
 	other.expectWarning(t, "cluster ID mismatch")
 }
 
-func TestMemberWithoutHawserIsLoggedWhenItConnects(t *testing.T) {
-	a := startMember(t, 1, "127.0.0.1")
-	request := httptest.NewRequest("GET", "/raft/stream/message/2", nil)
-	request.Header.Set("X-Server-From", "2")
-	a.Handler().ServeHTTP(httptest.NewRecorder(), request)
-	a.expectWarning(t, "does not use Hawser")
-}
-
 func TestRepeatedFailureIsLoggedOncePerInterval(t *testing.T) {
 	var requests atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		requests.Add(1)
-		http.NotFound(w, r)
+		if r.URL.Path == addressPath {
+			requests.Add(1)
+		}
+		http.Error(w, "failed", http.StatusInternalServerError)
 	}))
 	defer server.Close()
 	a := newMember(t, 1, "127.0.0.1")
@@ -183,7 +291,8 @@ func TestRepeatedFailureIsLoggedOncePerInterval(t *testing.T) {
 	begin := time.Now()
 	a.start(t).AddPeer(2, []string{server.URL})
 	waitUntil(t, "the request is repeated", func() bool { return requests.Load() > 6 })
-	if count := a.log.Len(); count == 0 || count > 1+int(time.Since(begin)/warningInterval) {
+	if count := a.warnings("cannot get the Hawser address"); count == 0 ||
+		count > 1+int(time.Since(begin)/warningInterval) {
 		t.Errorf("%d warnings", count)
 	}
 }
@@ -198,7 +307,37 @@ func TestCertificateIsValidWhateverTheClockShows(t *testing.T) {
 	}
 }
 
+func TestCertificateIsTrustedOnlyForOwnPortAndUntilRemoval(t *testing.T) {
+	for options, isTrusted := range map[string]bool{"": false, ownPortOption: true} {
+		t.Setenv("HAWSER_OPTIONS", options)
+		a, b := newMember(t, 1, loopbackHost).withTLS(t), newMember(t, 2, loopbackHost).withTLS(t)
+		removing := &removingRaft{fakeRaft: a.raft}
+		a.Raft = removing
+		connect(t, a.start(t), b.start(t))
+		trusts := func() bool {
+			trusted, err := os.ReadFile(a.identity.trustedFile.path())
+			check(t, err)
+			return strings.Contains(string(trusted), b.identity.certificate)
+		}
+		before := trusts()
+		removing.hasRemoved.Store(true)
+		b.Stop()
+		if a.RemovePeer(2); before != isTrusted || trusts() {
+			t.Errorf("with %q, the member is trusted: %v, and then %v", options, before, trusts())
+		}
+	}
+}
+
+// removingRaft is a Raft that can remove all other members while its transport runs.
+type removingRaft struct {
+	*fakeRaft
+	hasRemoved atomic.Bool
+}
+
+func (r *removingRaft) IsIDRemoved(uint64) bool { return r.hasRemoved.Load() }
+
 func TestFailedWriteOfCertificateIsRepeated(t *testing.T) {
+	t.Setenv("HAWSER_OPTIONS", ownPortOption)
 	a := newMember(t, 1, "127.0.0.1").withTLS(t).start(t)
 	b := newMember(t, 2, "127.0.0.1").withTLS(t).start(t)
 	var limit syscall.Rlimit

@@ -5,8 +5,6 @@ package rafthttp
 import (
 	"encoding/binary"
 	"io"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -119,17 +117,11 @@ func TestSnapshotThatFollowerDropsFails(t *testing.T) {
 func TestSnapshotToMemberWithoutEndpointSucceeds(t *testing.T) {
 	arrived := make(chan struct{}, 1)
 	onSnapshot := func(_, _ uint64, _ *hawser.Message, _ string) { arrived <- struct{}{} }
-	node, err := hawser.New(hawser.Options{NodeID: 2, Cluster: "7", Listen: "127.0.0.1:0",
-		More: map[string]string{"snapshot_directory": t.TempDir()}},
+	earlier := startEarlierRelease(t, map[string]string{"snapshot_directory": t.TempDir()},
 		hawser.Handler{Snapshot: onSnapshot})
-	check(t, err)
-	defer node.Close()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		io.WriteString(w, strings.TrimPrefix(node.Address(), "127.0.0.1:")+"\n")
-	}))
-	defer server.Close()
 	a := startMember(t, 1, "127.0.0.1")
-	a.AddPeer(2, []string{server.URL})
+	a.AddPeer(2, []string{earlier})
+	waitUntil(t, "there is a link", func() bool { return a.hasLinkTo(2) })
 	a.sendSmallSnapshot(1)
 	a.expectReport(t, raft.SnapshotFinish)
 	<-arrived
@@ -144,9 +136,10 @@ func TestSnapshotToMemberThatHasGoneFails(t *testing.T) {
 	if <-snapshot.CloseNotify() {
 		t.Error("CloseNotify reports success")
 	}
+	a.expectWarning(t, "has not been connected")
+	b.isClosed.Store(true)
 	a.sendSmallSnapshot(2)
 	a.expectReport(t, raft.SnapshotFailure)
-	a.expectWarning(t, "has not been connected")
 }
 
 func TestSnapshotFailsIfMemberGoesDuringInstallation(t *testing.T) {

@@ -224,16 +224,19 @@ func TestRemovedMemberIsNotified(t *testing.T) {
 	}
 }
 
-// samples returns how often a metric of a member was observed or counted.
-func samples(t *testing.T, name, member string) float64 {
+// samples returns the value of a metric with these labels, or how often it was observed.
+func samples(t *testing.T, name string, labels ...string) float64 {
 	families, err := prometheus.DefaultGatherer.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	check(t, err)
 	for _, family := range families {
 		for _, metric := range family.GetMetric() {
-			if family.GetName() == "etcd_network_"+name && metric.GetLabel()[0].GetValue() == member {
-				return float64(metric.GetHistogram().GetSampleCount()) + metric.GetCounter().GetValue()
+			var values []string
+			for _, label := range metric.GetLabel() {
+				values = append(values, label.GetValue())
+			}
+			if family.GetName() == "etcd_network_"+name && reflect.DeepEqual(values, labels) {
+				return float64(metric.GetHistogram().GetSampleCount()) + metric.GetCounter().GetValue() +
+					metric.GetGauge().GetValue()
 			}
 		}
 	}
@@ -242,23 +245,22 @@ func samples(t *testing.T, name, member string) float64 {
 
 // TestMetricsOfAlertRulesExist checks the metrics that the alert rules and dashboards of etcd read.
 func TestMetricsOfAlertRulesExist(t *testing.T) {
-	defer func(interval time.Duration) { roundTripInterval = interval }(roundTripInterval)
-	roundTripInterval = time.Millisecond
+	observed := samples(t, "peer_round_trip_time_seconds", "2")
 	a, b := startPair(t, "127.0.0.1")
-	from, to := a.ID.String(), b.ID.String()
 	waitUntil(t, "round-trip times are observed", func() bool {
-		return samples(t, "peer_round_trip_time_seconds", to) > 0
+		return samples(t, "peer_round_trip_time_seconds", "2") > observed
 	})
-	sent, received := samples(t, "snapshot_send_success", to), samples(t, "snapshot_receive_success", from)
+	sent, received := samples(t, "snapshot_send_success", "2"), samples(t, "snapshot_receive_success", "1")
 	a.SendSnapshot(*snap.NewMessage(snapshotMessage(1), ioutil.NopCloser(strings.NewReader("db")), 2))
 	<-b.raft.received
 	waitUntil(t, "the snapshot is counted", func() bool {
-		return samples(t, "snapshot_send_success", to) == sent+1 &&
-			samples(t, "snapshot_receive_success", from) == received+1
+		return samples(t, "snapshot_send_success", "2") == sent+1 &&
+			samples(t, "snapshot_receive_success", "1") == received+1
 	})
-	lost := samples(t, "disconnected_peers_total", from)
+	lost := samples(t, "disconnected_peers_total", "1", "2")
+	b.isClosed.Store(true)
 	b.Stop()
 	waitUntil(t, "the lost connection is counted", func() bool {
-		return samples(t, "disconnected_peers_total", from) == lost+1
+		return samples(t, "disconnected_peers_total", "1", "2") > lost
 	})
 }

@@ -151,8 +151,8 @@ func (s *writeScene) appendAfter(index, indexTerm uint64, entries ...hawser.Entr
 		Term: last.Term, LogTerm: indexTerm, Index: index, Commit: last.Index, Entries: entries})
 }
 
-// logged returns the ids of the requests in the log, when it ends with `last`.
-func (s *writeScene) logged(last byte) (ids []uint64) {
+// logged returns the ids of the requests in the log, when it has `count` and ends with `last`.
+func (s *writeScene) logged(count int, last byte) (ids []uint64) {
 	s.t.Helper()
 	waitUntil(s.t, "the log has the last write", func() bool {
 		end, _ := s.server.r.raftStorage.LastIndex()
@@ -163,14 +163,14 @@ func (s *writeScene) logged(last byte) (ids []uint64) {
 				ids = append(ids, id)
 			}
 		}
-		return len(ids) > 0 && ids[len(ids)-1] == uint64(last)
+		return len(ids) >= count && ids[len(ids)-1] == uint64(last)
 	})
 	return ids
 }
 
 func (s *writeScene) expectLog(ids ...uint64) {
 	s.t.Helper()
-	if got := s.logged(byte(ids[len(ids)-1])); !reflect.DeepEqual(got, ids) {
+	if got := s.logged(len(ids), byte(ids[len(ids)-1])); !reflect.DeepEqual(got, ids) {
 		s.t.Fatalf("the log has the writes %v instead of %v", got, ids)
 	}
 }

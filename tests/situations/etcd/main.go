@@ -9,10 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"net"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -77,23 +75,13 @@ func peerSecurity() map[string]any {
 	}
 }
 
-func withNextPort(address string) string {
-	host, port, err := net.SplitHostPort(address)
-	check(err)
-	return net.JoinHostPort(host, strconv.Itoa(must(strconv.Atoi(port))+1))
-}
-
 // hawserEnvironment returns the value of HAWSER_OPTIONS.
 func hawserEnvironment(c commandLine) string {
 	var options []string
 	for name, value := range c.hawserOptions() {
-		if !strings.HasPrefix(name, "tls_") { // The adapter makes its own certificates.
+		if !strings.HasPrefix(name, "tls_") { // The adapter uses etcd's TLS.
 			options = append(options, name+"="+value)
 		}
-	}
-	if c.listenAddress() != c.address {
-		options = append(options, "listen_address="+withNextPort(c.listenAddress()),
-			"advertised_addresses="+withNextPort(c.address))
 	}
 	return strings.Join(options, " ")
 }

@@ -1,0 +1,205 @@
+package rafthttp
+
+// Where the two transports meet: official members, blocked links, and evidence.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/raft"
+	"go.etcd.io/etcd/raft/raftpb"
+
+	"hawser"
+)
+
+// startOfficial starts only etcd's own transport for a member, and connects it with `other`.
+func (m *member) startOfficial(t *testing.T, other *member) *httpTransport {
+	official := &httpTransport{ID: m.ID, ClusterID: m.ClusterID, Raft: m.Raft, URLs: m.URLs,
+		Logger: m.Logger, TLSInfo: m.TLSInfo, Snapshotter: m.Snapshotter, ServerStats: m.ServerStats,
+		LeaderStats: m.LeaderStats, ErrorC: m.ErrorC}
+	check(t, official.Start())
+	m.serve(t, official.Handler())
+	t.Cleanup(official.Stop)
+	official.AddPeer(other.ID, other.urls)
+	other.AddPeer(m.ID, m.urls)
+	waitUntil(t, "the members are connected", func() bool {
+		return !official.ActiveSince(other.ID).IsZero() && !other.ActiveSince(m.ID).IsZero()
+	})
+	return official
+}
+
+func (m *member) expectFallback(t *testing.T, to *member, value float64) {
+	t.Helper()
+	waitUntil(t, fmt.Sprint("the metric for the fallback is ", value), func() bool {
+		return samples(t, "hawser_fallback", m.ID.String(), to.ID.String()) == value
+	})
+}
+
+func TestOfficialMemberExchangesMessagesAndSnapshots(t *testing.T) {
+	a, b := newMember(t, 1, loopbackHost).withTLS(t).start(t), newMember(t, 2, loopbackHost).withTLS(t)
+	official := b.startOfficial(t, a)
+	sent := appendWith(1, 10)
+	a.Send([]raftpb.Message{sent})
+	b.expect(t, sent)
+	response := raftpb.Message{Type: raftpb.MsgAppResp, From: 2, To: 1, Term: 2, Index: 2}
+	official.Send([]raftpb.Message{response})
+	a.expect(t, response)
+	a.sendSmallSnapshot(1)
+	a.expectReport(t, raft.SnapshotFinish)
+	b.waitUntilStored(t, 1)
+	a.expectFallback(t, b, 1)
+	if count := a.warnings("Hawser"); count > 0 || a.ActivePeers() != 1 {
+		t.Errorf("%d members are active; the log has %v", a.ActivePeers(), a.log.All())
+	}
+}
+
+func TestMessagesTakeEtcdsTransportWhileOwnPortIsBlocked(t *testing.T) {
+	t.Setenv("HAWSER_OPTIONS",
+		fmt.Sprint(ownPortOption, " advertised_addresses=127.0.0.1:", reservedPort(t)))
+	a, b := startMember(t, 1, loopbackHost), startMember(t, 2, loopbackHost)
+	a.AddPeer(2, b.urls)
+	b.AddPeer(1, a.urls)
+	expectHeartbeat(t, a, b)
+	a.expectFallback(t, b, 1)
+}
+
+func TestLinkThatBypassesPeerPortCarriesNothingWhileThatPortFails(t *testing.T) {
+	before := barringDelay
+	barringDelay = func() time.Duration { return 1500 * time.Millisecond }
+	t.Cleanup(func() { barringDelay = before })
+	for _, options := range [][2]string{{ownPortOption, ""}, {"rdma_listen_address=127.0.0.1:0", ""}} {
+		a, b := startPairWith(t, options[0], options[1])
+		a.expectFallback(t, b, 0)
+		a.isClosed.Store(true)
+		b.isClosed.Store(true)
+		a.expectWarning(t, "is not used while its peer URLs fail")
+		a.expectFallback(t, b, 1)
+		if _, accepted := a.sender(2); accepted || !a.node.Connected(2) {
+			t.Errorf("%s: messages over Hawser are accepted: %v", options[0], accepted)
+		}
+		b.isClosed.Store(false) // One direction is enough, as for etcd.
+		connect(t, a, b)
+		a.Stop()
+		b.Stop()
+	}
+}
+
+func TestEachMessageToMemberThatHasGoneCountsAsFailure(t *testing.T) {
+	a, b := startPair(t, loopbackHost)
+	b.Stop()
+	b.listeners[0].Close()
+	b.isClosed.Store(true)
+	before := samples(t, "peer_sent_failures_total", "2")
+	waitUntil(t, "heartbeats are counted", func() bool {
+		a.Send([]raftpb.Message{{Type: raftpb.MsgHeartbeat, From: 1, To: 2}})
+		return samples(t, "peer_sent_failures_total", "2") > before+10
+	})
+	a.expectFallback(t, b, 1)
+}
+
+// receiveOverHTTP is member.receive for etcd's transport.
+func (m *member) receiveOverHTTP(kind raftpb.MessageType, from, term uint64) {
+	m.http.Raft.Process(m.ctx, raftpb.Message{Type: kind, From: from, To: 1, Term: term})
+}
+
+func TestLeaderIsForgottenOnlyIfItsLastMessageCameOverHawser(t *testing.T) {
+	type event = func(*member)
+	overHTTP := func(m *member) { m.receiveOverHTTP(raftpb.MsgHeartbeat, oldLeader, oldTerm) }
+	overHawser := func(m *member) { m.receive(raftpb.MsgHeartbeat, oldLeader, oldTerm) }
+	loss := (*member).loseLeader
+	for name, each := range map[string]struct {
+		lost   bool
+		events []event
+	}{
+		"standing evidence":    {false, []event{overHTTP, loss}},
+		"heard after the loss": {false, []event{loss, overHTTP}},
+		"repeated evidence":    {false, []event{loss, overHTTP, loss}},
+		"link has returned":    {true, []event{overHTTP, loss, overHawser, loss}},
+		"leader known from its snapshot": {false, []event{func(m *member) {
+			m.settled()
+			m.receiveOverHTTP(raftpb.MsgSnap, otherVoter, oldTerm+1)
+			m.voter.enqueue(voterInput{run: func() { m.voter.lookForLeader(nil) }})
+			m.onLeaderLost(hawser.LeaderLoss{Leader: otherVoter, Term: oldTerm + 1,
+				Evidence: hawser.EvidenceStopped})
+		}}},
+	} {
+		m := startFollower(t)
+		for _, happen := range each.events {
+			happen(m)
+		}
+		m.receiveOverHTTP(raftpb.MsgVote, otherVoter, oldTerm+2)
+		if status := m.settled(); (status.Term == oldTerm+2) != each.lost {
+			t.Errorf("%s: after a vote request: %v", name, status)
+		}
+	}
+}
+
+// newOfficialScene is newWriteScene with a leader that has only etcd's transport.
+func newOfficialScene(t *testing.T) (*writeScene, *httpTransport) {
+	s := &writeScene{member: startFollower(t), t: t, others: make(map[uint64]*member)}
+	s.server = s.Raft.(*smallServer)
+	s.settled()
+	t.Setenv("HAWSER_OPTIONS", "")
+	s.others[oldLeader] = newMember(t, oldLeader, loopbackHost)
+	s.others[otherVoter] = startMember(t, otherVoter, loopbackHost)
+	connect(t, s.member, s.others[otherVoter])
+	go s.runRaft()
+	return s, s.others[oldLeader].startOfficial(t, s.member)
+}
+
+func TestWriteToOfficialLeaderIsSentOnceDespiteEvidenceAboutEarlierProcess(t *testing.T) {
+	s, _ := newOfficialScene(t)
+	s.handler().Evidence(oldLeader, hawser.EvidenceStopped, 77)
+	if s.ActiveSince(oldLeader).IsZero() {
+		t.Error("the official member is not active")
+	}
+	s.put(1)
+	if m := s.expectWrite(oldLeader, 1); m.Term != 0 || len(m.Entries) != 1 {
+		t.Fatalf("the write is bound: %+v", m)
+	}
+	s.appendAfter(1, 1, hawser.Entry{Term: newTerm})
+	s.expectFailure(1)
+	s.expectNoRepetition(otherVoter)
+}
+
+func TestBoundWritesAndNoticesPassEtcdsTransport(t *testing.T) {
+	s, leader := newOfficialScene(t)
+	notify := func(probe boundWrite, end uint64) {
+		m, _ := fromHawser(lossNotice{probe.term, probe.sender, firstNumber, end}.message(oldLeader, 1))
+		leader.Send([]raftpb.Message{m})
+	}
+	probe := s.awaitProbe(oldLeader)
+	notify(probe, firstNumber)
+	waitUntil(t, "the leader binds writes", func() bool {
+		s.writes.mu.Lock()
+		defer s.writes.mu.Unlock()
+		return s.writes.leaderBinds
+	})
+	s.put(1)
+	s.expectWrite(oldLeader, 1)
+	notify(probe, firstNumber+1)
+	if w, isBound := boundWriteIn(s.expectWrite(oldLeader, 1)); !isBound || w.number != firstNumber+1 {
+		t.Errorf("the repetition is %+v", w)
+	}
+}
+
+func TestMessageOfRemovedMemberIsRefusedByServerItself(t *testing.T) {
+	a := newMember(t, 1, loopbackHost)
+	a.Raft = refusingRaft{a.raft}
+	a.raft.removed = 2
+	err := a.start(t).http.Raft.Process(a.ctx, raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1})
+	if err == nil || !strings.Contains(err.Error(), http.StatusText(http.StatusForbidden)) {
+		t.Errorf("etcd's transport gets %v", err)
+	}
+}
+
+type refusingRaft struct{ *fakeRaft }
+
+func (refusingRaft) Process(context.Context, raftpb.Message) error {
+	return errors.New(http.StatusText(http.StatusForbidden))
+}
