@@ -14,7 +14,7 @@ import (
 // for example because of a full queue, a merged run can begin with entries that are committed and
 // go on with new ones. The follower would get these only after the next append or heartbeat.
 //
-// Both transports use the bound, from any goroutine. A split is valid wherever the bound is.
+// Both transports raise the bound, from any goroutine. A split is valid wherever the bound is.
 type commitBound struct{ index atomic.Uint64 }
 
 // split returns a message, or two appends if it goes across the bound. The second one is nil

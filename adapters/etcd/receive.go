@@ -130,10 +130,13 @@ func (t *Transport) dispatch(p *peer, a arrival) {
 		return
 	}
 	first, second := t.committed.split(a.message)
-	t.enqueue(arrival{a.from, first, a.isOverHTTP})
-	if second != nil {
-		t.enqueue(arrival{a.from, second, a.isOverHTTP})
+	// etcd's transport merges nothing, so its appends only raise the bound.
+	if second == nil || a.isOverHTTP {
+		t.enqueue(a)
+		return
 	}
+	t.enqueue(arrival{from: a.from, message: first})
+	t.enqueue(arrival{from: a.from, message: second})
 }
 
 // enqueue passes a message to the goroutine that calls Raft. If its queue has no memory, an append

@@ -26,7 +26,7 @@ import (
 // that is frozen or cut off first needs peer_silent_ms (5 s) to lose its connection. A snapshot ends
 // at once if the member cannot store it or is removed, or if the leader cannot read it or stops.
 var (
-	// How long the member may be without a connection.
+	// How long the member may be without a connection, or barred (own_port.go).
 	snapshotAbsenceLimit = 5 * time.Second
 	// How long no byte of the database may be read.
 	snapshotStallLimit = time.Minute
@@ -153,7 +153,7 @@ func (t *Transport) watchSnapshot(ctx context.Context, to uint64, source *counti
 	connected, advanced, read := time.Now(), time.Now(), int64(0)
 	installLimit := snapshotInstallLimit + time.Duration(size/slowDiskBytesPerSecond)*time.Second
 	for sleepUnlessEnded(ctx, snapshotCheckInterval) {
-		if t.node.Connected(to) {
+		if _, accepted := t.sender(to); accepted && t.node.Connected(to) {
 			connected = time.Now()
 		}
 		if now := source.bytes.Load(); now != read {

@@ -68,10 +68,15 @@ func TestMessagesTakeEtcdsTransportWhileOwnPortIsBlocked(t *testing.T) {
 	a.expectFallback(t, b, 1)
 }
 
-func TestLinkThatBypassesPeerPortCarriesNothingWhileThatPortFails(t *testing.T) {
+// shortenBarringDelay must precede the start of the members.
+func shortenBarringDelay(t *testing.T) {
 	before := barringDelay
 	barringDelay = func() time.Duration { return 1500 * time.Millisecond }
 	t.Cleanup(func() { barringDelay = before })
+}
+
+func TestLinkThatBypassesPeerPortCarriesNothingWhileThatPortFails(t *testing.T) {
+	shortenBarringDelay(t)
 	for _, options := range [][2]string{{ownPortOption, ""}, {"rdma_listen_address=127.0.0.1:0", ""}} {
 		a, b := startPairWith(t, options[0], options[1])
 		a.expectFallback(t, b, 0)
@@ -202,4 +207,40 @@ type refusingRaft struct{ *fakeRaft }
 
 func (refusingRaft) Process(context.Context, raftpb.Message) error {
 	return errors.New(http.StatusText(http.StatusForbidden))
+}
+
+// The follower would send only the rejection of the second half, which the leader ignores.
+func TestAppendFromEtcdsTransportStaysWholeAndRaisesTheBound(t *testing.T) {
+	b := startMember(t, 2, loopbackHost)
+	for _, probe := range []raftpb.Message{appendOf(12, 14, 14), appendOf(11, 16, 15)} {
+		check(t, b.http.Raft.Process(b.ctx, probe))
+		b.expect(t, probe)
+	}
+	run := appendOf(11, 17, 15)
+	received := toHawser(&run)
+	b.onMessage(1, 0, &received)
+	b.expect(t, appendOf(11, 15, 15))
+	b.expect(t, appendOf(15, 17, 15))
+}
+
+func TestSnapshotOverOwnPortEndsWhenPeerPortFails(t *testing.T) {
+	shortenBarringDelay(t)
+	shorten(t, &snapshotAbsenceLimit)
+	a, b := startPairWith(t, ownPortOption, "")
+	a.sendEndlessSnapshot(t, b)
+	a.isClosed.Store(true)
+	b.isClosed.Store(true)
+	a.expectReport(t, raft.SnapshotFailure)
+}
+
+// etcd replaces all peers when it restores a snapshot.
+func TestLinkReturnsAfterPeersAreReplaced(t *testing.T) {
+	a, b := startPair(t, loopbackHost)
+	for i := 0; i < 10; i++ {
+		b.RemoveAllPeers()
+		connect(t, a, b)
+		waitUntil(t, "both nodes are connected", func() bool {
+			return a.node.Connected(2) && b.node.Connected(1) && a.hasLinkTo(2) && b.hasLinkTo(1)
+		})
+	}
 }
