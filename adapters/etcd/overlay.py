@@ -139,7 +139,7 @@ def overlay(others: list) -> dict:
                if path.startswith("go.etcd.io/")}
     imports["clientv3"] = ("go.etcd.io/etcd/client/v3" if "/client/" in imports["types"]
                            else "go.etcd.io/etcd/clientv3")
-    for path in ("embed", "etcdserver/api/v3client"):
+    for path in ("embed", "etcdserver/api/rafthttp", "etcdserver/api/v3client"):
         imports[name_of(path)] = package["ImportPath"].replace("etcdserver/api/rafthttp", path)
     copies = os.path.join(go("env", "GOCACHE").strip(), "hawser", package["ImportPath"])
     files = own_transport(package, copies)

@@ -132,7 +132,7 @@ def run_living(arguments: argparse.Namespace) -> list[str]:
     if not arguments.card:
         known.remove("card")
     if arguments.raft == "etcd":
-        known.remove("certificates")  # Its adapter makes Hawser's certificates, which never change.
+        known.remove("certificates")  # etcd keeps its connections when its certificates change.
         known.remove("entry_32_mib")  # etcd 3.4 cannot restart with an entry of 10 MiB in its log.
     if arguments.raft == "nuraft" and not arguments.election_ms:
         arguments.election_ms = NURAFT_ELECTION_MS

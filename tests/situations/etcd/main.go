@@ -9,8 +9,11 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"net"
 	"os"
 	"path/filepath"
+	"reflect"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,6 +21,7 @@ import (
 
 	"go.etcd.io/etcd/clientv3"
 	"go.etcd.io/etcd/embed"
+	"go.etcd.io/etcd/etcdserver/api/rafthttp"
 	"go.etcd.io/etcd/etcdserver/api/v3client"
 )
 
@@ -75,6 +79,18 @@ func peerSecurity() map[string]any {
 	}
 }
 
+// needsSecondPort returns true if this program is built with Hawser 0.2.2 or earlier.
+func needsSecondPort() bool {
+	_, upgrades := reflect.TypeOf(&rafthttp.Transport{}).Elem().FieldByName("upgrader")
+	return !upgrades
+}
+
+func withNextPort(address string) string {
+	host, port, err := net.SplitHostPort(address)
+	check(err)
+	return net.JoinHostPort(host, strconv.Itoa(must(strconv.Atoi(port))+1))
+}
+
 // hawserEnvironment returns the value of HAWSER_OPTIONS.
 func hawserEnvironment(c commandLine) string {
 	var options []string
@@ -82,6 +98,10 @@ func hawserEnvironment(c commandLine) string {
 		if !strings.HasPrefix(name, "tls_") { // The adapter uses etcd's TLS.
 			options = append(options, name+"="+value)
 		}
+	}
+	if c.listenAddress() != c.address && needsSecondPort() {
+		options = append(options, "listen_address="+withNextPort(c.listenAddress()),
+			"advertised_addresses="+withNextPort(c.address))
 	}
 	return strings.Join(options, " ")
 }
