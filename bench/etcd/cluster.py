@@ -70,11 +70,11 @@ class Cluster:
         other = self.members[(number + 1) % len(self.members)].client
         ids = {member.get("name"): member["ID"]
                for member in call(other, "cluster/member/list")["members"]}
-        call(other, "cluster/member/remove", ID=ids[old.name])
+        change_members(other, "remove", old.peer, ID=ids[old.name])
         old.kill()
         self.replaced += 1
         name = f"r{self.replaced}"
-        listed = call(other, "cluster/member/add", peerURLs=[old.peer])["members"]
+        listed = change_members(other, "add", old.peer, peerURLs=[old.peer])
         cluster = ",".join(f"{member.get('name') or name}={member['peerURLs'][0]}"
                            for member in listed)
         self.members[number] = Member(self.program, name, self.directory, old.client, old.peer,
@@ -90,14 +90,36 @@ class Cluster:
         shutil.rmtree(self.directory)
 
 
+def change_members(url: str, verb: str, peer: str, **arguments: object) -> list[dict]:
+    """Adds or removes the member with a peer URL, and returns the members.
+
+    An attempt that has timed out may have been applied, and etcd then refuses each repetition.
+    """
+    deadline = time.monotonic() + 60
+    while True:
+        listed = call(url, "cluster/member/list")["members"]
+        if any(peer in member["peerURLs"] for member in listed) == (verb == "add"):
+            return listed
+        try:
+            call_once(url, f"cluster/member/{verb}", arguments)
+        except OSError:
+            if time.monotonic() > deadline:
+                raise
+            time.sleep(0.2)
+
+
+def call_once(url: str, method: str, arguments: dict) -> dict:
+    request = urllib.request.Request(f"{url}/v3/{method}", json.dumps(arguments).encode())
+    with urllib.request.urlopen(request, timeout=5) as response:
+        return json.load(response)
+
+
 def call(url, method, **arguments):
     """Calls a method of etcd's API at a client URL, again until it succeeds."""
     deadline = time.monotonic() + 60
     while True:
         try:
-            request = urllib.request.Request(f"{url}/v3/{method}", json.dumps(arguments).encode())
-            with urllib.request.urlopen(request, timeout=5) as response:
-                return json.load(response)
+            return call_once(url, method, arguments)
         except (urllib.error.URLError, OSError):
             if time.monotonic() > deadline:
                 raise
