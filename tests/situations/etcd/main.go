@@ -12,6 +12,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,6 +21,7 @@ import (
 
 	"go.etcd.io/etcd/clientv3"
 	"go.etcd.io/etcd/embed"
+	"go.etcd.io/etcd/etcdserver/api/rafthttp"
 	"go.etcd.io/etcd/etcdserver/api/v3client"
 )
 
@@ -77,6 +79,12 @@ func peerSecurity() map[string]any {
 	}
 }
 
+// needsSecondPort returns true if this program is built with Hawser 0.2.2 or earlier.
+func needsSecondPort() bool {
+	_, upgrades := reflect.TypeOf(&rafthttp.Transport{}).Elem().FieldByName("upgrader")
+	return !upgrades
+}
+
 func withNextPort(address string) string {
 	host, port, err := net.SplitHostPort(address)
 	check(err)
@@ -87,11 +95,11 @@ func withNextPort(address string) string {
 func hawserEnvironment(c commandLine) string {
 	var options []string
 	for name, value := range c.hawserOptions() {
-		if !strings.HasPrefix(name, "tls_") { // The adapter makes its own certificates.
+		if !strings.HasPrefix(name, "tls_") { // The adapter uses etcd's TLS.
 			options = append(options, name+"="+value)
 		}
 	}
-	if c.listenAddress() != c.address {
+	if c.listenAddress() != c.address && needsSecondPort() {
 		options = append(options, "listen_address="+withNextPort(c.listenAddress()),
 			"advertised_addresses="+withNextPort(c.address))
 	}
