@@ -13,7 +13,7 @@ from network import RAFT_PORT, Host
 from waiting import PATIENCE_S, Broken
 
 HIDDEN_PORT = 7501
-# etcd with Hawser 0.2.2 or earlier needs a second port.
+# etcd with Hawser 0.2.1 or earlier needs a second port.
 PORT_OFFSETS = (0, 1)
 
 

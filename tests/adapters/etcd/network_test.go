@@ -131,7 +131,7 @@ func TestOwnPortHasVersionsAndSuitesOfEtcd(t *testing.T) {
 	}
 }
 
-// startEarlierRelease starts a node that has only a port, as member 2 of Hawser 0.2.2 does, and returns
+// startEarlierRelease starts a node that has only a port, as member 2 of Hawser 0.2.1 does, and returns
 // its peer URL.
 func startEarlierRelease(t *testing.T, options map[string]string, handler hawser.Handler) string {
 	node, err := hawser.New(

@@ -79,7 +79,7 @@ func peerSecurity() map[string]any {
 	}
 }
 
-// needsSecondPort returns true if this program is built with Hawser 0.2.2 or earlier.
+// needsSecondPort returns true if this program is built with Hawser 0.2.1 or earlier.
 func needsSecondPort() bool {
 	_, upgrades := reflect.TypeOf(&rafthttp.Transport{}).Elem().FieldByName("upgrader")
 	return !upgrades
