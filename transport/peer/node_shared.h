@@ -86,7 +86,8 @@ struct NodeShared : NodeParts {
   bool resigned = false;               // True after Transport::Resign.
   GroupLoad groups;
   LocalVoter voter;
-  int64_t eager_peers = 0;  // How many had Peer::IsRedialedEagerly when timers last ran.
+  int64_t eager_peers = 0;       // How many had Peer::IsRedialedEagerly when timers last ran.
+  int64_t followed_ns = kNever;  // See DialOrder::Look.
 };
 
 }  // namespace hawser

@@ -153,6 +153,7 @@ void Peer::CheckSettling() {
 
 void Peer::Tick() {
   choice_.CheckPaths();
+  NoteRoles();
   RepeatDialIfDue();
   DialIfDue(LinkKind::kGrpc);
   DialIfDue(LinkKind::kRdma);
@@ -209,15 +210,11 @@ int64_t Peer::NextDeadline() const {
   return std::min(deadline_ns, outbox_.UrgentExpiryNs(options.tuning.no_link_urgent_ms * kMs));
 }
 
-void Peer::NoteUses() {
+int64_t Peer::IdleNs() {
   uint64_t uses =
       outbox_.ledger().accepted.messages + receiver_.received().messages - calls_.status_messages;
   for (const uint64_t refused : admission_->refused()) uses += refused;
   if (std::exchange(uses_, uses) != uses) used_ns_ = turn_->now_ns();
-}
-
-int64_t Peer::IdleNs() {
-  NoteUses();
   const bool provisional = provisional_until_ns != 0;
   // An idle peer would forget what an operator has ordered.
   const bool ordered = drain_.state() != DrainState::kNone || choice_.pinned() != LinkKind::kNone;
@@ -232,7 +229,7 @@ int64_t Peer::IdleNs() {
 
 void Peer::ForgetUse() {
   if (!links_.empty()) return;
-  NoteUses();
+  IdleNs();  // Notices the uses until now.
   used_ns_ = turn_->now_ns() - turn_->options().peer_idle_ms * kMs;
   turn_->WakeAt(turn_->now_ns());
 }

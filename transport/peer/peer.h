@@ -28,6 +28,7 @@
 #include "transport/peer/stream_epochs.h"
 #include "transport/status.h"
 #include "transport/stream/admission_control.h"
+#include "transport/stream/dial_order.h"
 #include "transport/stream/link_counters.h"
 #include "transport/stream/liveness.h"
 #include "transport/wire/frame.h"
@@ -88,7 +89,11 @@ class Peer {
 
   // Decides about `link`, whose remote HELLO has arrived. After kWait, OnWaitEnded or
   // Session::OnOldProcessGone follows.
-  Session::Verdict OnHello(Session* link);
+  Session::Verdict OnHello(Session* link) {
+    used_ns_ = turn_->now_ns();
+    NoteReached(link);
+    return drain_.drained() ? Session::Verdict::kDrained : links_.OnHello(link);
+  }
   // Returns true if the peer was lost a moment ago, and is dialed at short intervals.
   bool IsRedialedEagerly() const { return links_.dialer(LinkKind::kGrpc).IsEager(turn_->now_ns()); }
   // Returns when the peer wants to connect over gRPC, without regard to dial_allowed_ns.
@@ -326,10 +331,8 @@ class Peer {
   void SendDue(Session* link);
   void SendAckIfDue(Session* link);
   int64_t AckDeadlineNs(const Session* link) const;
-  // Updates used_ns_.
-  void NoteUses();
-  // Returns true if a dial should wait, so that peers with messages get the CPU for handshakes.
-  bool YieldsDial();
+  // Updates dial_order_.
+  void NoteRoles();
   void TryStart();
   void TrySwitch();
   // Ends the epochs of the receiving direction.
@@ -353,6 +356,7 @@ class Peer {
   CallTable calls_;
   Outbox outbox_;
   LinkSet links_;
+  DialOrder dial_order_;
   LinkChoice choice_;
   LinkMeter meter_;
   DrainProtocol drain_;
@@ -379,10 +383,9 @@ class Peer {
   LinkKind reported_link_ = LinkKind::kNone;  // The link that OnPeerChange has last reported.
   uint64_t fallback_at_ = 0;   // The number of connects at the last fallback: one link fails once.
   uint64_t frames_heard_ = 0;  // The number of received frames at the last TakeHeard.
-  int64_t used_ns_;            // When NoteUses has last noticed a use, or a HELLO has arrived.
+  int64_t used_ns_;            // When IdleNs has last noticed a use, or a HELLO has arrived.
   uint64_t uses_ = 0;          // The number of uses at that time.
-  int64_t yields_until_ns_ = 0;  // See YieldsDial.
-  PeerStatus counters_;          // Only what Describe does not compute is used.
+  PeerStatus counters_;        // Only what Describe does not compute is used.
 };
 
 }  // namespace hawser

@@ -11,22 +11,29 @@
 namespace hawser {
 namespace {
 
-// When a proxy returns, all nodes would start their TLS handshakes at once, in both directions, and
-// delay the few that carry heartbeats. During this part of an outage, only nodes that have
-// something to send dial.
-constexpr int64_t kYieldFromNs = 100 * kMs;
-constexpr int64_t kYieldUntilNs = 600 * kMs;
-constexpr int64_t kYieldStepNs = 20 * kMs;
-// An idle link can have been silent for this long when it ends.
-constexpr int64_t kIdleSilenceNs = 100 * kMs;
+uint64_t LeaderMessagesIn(const CodecCounters& counters) {
+  const auto& appends = counters.kinds[static_cast<size_t>(MessageType::kApp)];
+  const auto& heartbeats = counters.kinds[static_cast<size_t>(MessageType::kHeartbeat)];
+  return appends.predicted + appends.missed + heartbeats.predicted + heartbeats.missed;
+}
 
 }  // namespace
+
+void Peer::NoteRoles() {
+  if (!turn_->options().tls()) return;
+  uint64_t sent = 0;
+  uint64_t received = 0;
+  for (const Lane lane : {Lane::kUrgent, Lane::kAppend}) {
+    sent += LeaderMessagesIn(epochs_.send().encoder(lane).counters());
+    received += LeaderMessagesIn(receiver_.decoder(lane).counters());
+  }
+  dial_order_.Look(turn_->now_ns(), sent, received, &shared_->followed_ns);
+}
 
 void Peer::set_addresses(std::vector<std::string> addresses) {
   liveness_.OnAddressesSet(/*changed=*/addresses != this->addresses());
   links_.dialer(LinkKind::kGrpc).set_addresses(std::move(addresses), turn_->now_ns());
   calls_.ForgetRefusal();
-  yields_until_ns_ = 0;
   turn_->WakeAt(turn_->now_ns());
 }
 
@@ -45,38 +52,15 @@ int64_t Peer::DialNs(LinkKind kind) const {
   return wanted ? links_.dialer(kind).DueNs() : kNever;
 }
 
-bool Peer::YieldsDial() {
-  if (turn_->now_ns() >= yields_until_ns_ || !links_.empty()) return false;
-  NoteUses();
-  // A leader may have nothing to send, so it must be reached before its silence is evidence.
-  if (liveness_.alive() && (turn_->members().empty() || shared_->voter.LeadsAnyGroup(node()))) {
-    const int64_t connect_ns = kYieldStepNs + 2 * links_.dialer(LinkKind::kGrpc).PatienceNs();
-    const int64_t spare_ns = turn_->options().peer_suspect_ms * kMs - kIdleSilenceNs - connect_ns;
-    if (turn_->now_ns() >= down_since_ns_ + spare_ns) return false;
-  }
-  const int64_t from_ns = down_since_ns_ + kYieldFromNs;
-  return turn_->now_ns() >= from_ns && used_ns_ < from_ns && calls_.waiting() == 0 &&
-         !liveness_.NeedsProbe(addresses().size());
-}
-
-Session::Verdict Peer::OnHello(Session* link) {
-  used_ns_ = turn_->now_ns();
-  // This use ends the wait of YieldsDial, but the link of the peer needs only one more round trip.
-  if (!link->dialed() && links_.empty() && turn_->now_ns() < yields_until_ns_) {
-    Dialer& dialer = links_.dialer(LinkKind::kGrpc);
-    dialer.Postpone(turn_->now_ns() + dialer.PatienceNs());
-  }
-  NoteReached(link);
-  return drain_.drained() ? Session::Verdict::kDrained : links_.OnHello(link);
-}
-
 void Peer::DialIfDue(LinkKind kind) {
   if (turn_->now_ns() < DialNs(kind)) return;
   if (kind == LinkKind::kRdma) return choice_.RequestTicket();
   // The Core deletes a peer that has become idle in this turn.
   if (on_demand && IdleNs() <= turn_->now_ns()) return;
   Dialer& dialer = links_.dialer(kind);
-  if (YieldsDial()) return dialer.Postpone(turn_->now_ns() + kYieldStepNs);
+  if (links_.empty() && dial_order_.Waits(turn_->now_ns())) {
+    return dialer.Postpone(turn_->now_ns() + DialOrder::kStepNs);
+  }
   const std::string address = dialer.NextAddress(turn_->now_ns());
   if (state_ == PeerState::kIdle) {
     SetState(PeerState::kConnecting, reason_, std::string(reason_text_));
@@ -106,11 +90,20 @@ void Peer::ScheduleRedial(const Session* link, CloseReason reason) {
   Dialer& dialer = links_.dialer(LinkKind::kGrpc);
   const int64_t now_ns = turn_->now_ns();
   if (link->closed_as_idle()) return dialer.Hurry(now_ns);
-  NoteUses();
   if (reason == CloseReason::kLinkError || reason == CloseReason::kPeerSilent) {
     dialer.OnLost(now_ns - link->keepalive().silent_ns(), link->keepalive().rtt_ns());
   }
   dialer.Schedule(now_ns, IsSlow(reason));
+  // FastElection::kDirect has no proxy, and needs the refusals.
+  const bool direct = turn_->options().fast_election == FastElection::kDirect;
+  if (reason == CloseReason::kLinkError && turn_->options().tls() && !direct) {
+    // A leader that cannot dial must be reached before its silence is evidence.
+    const int64_t connect_ns = DialOrder::kStepNs + 2 * dialer.PatienceNs();
+    const int64_t left_ns = turn_->options().peer_suspect_ms * kMs - link->keepalive().silent_ns();
+    NoteRoles();
+    dial_order_.OnReset(now_ns, shared_->followed_ns,
+                        liveness_.watches() ? now_ns + left_ns - connect_ns : kNever);
+  }
   // Only a new connection can tell a reset from the end of the process.
   if (liveness_.watches() && reason == CloseReason::kLinkError) dialer.Hurry(now_ns);
 }
@@ -132,10 +125,7 @@ void Peer::OnOpenFailed(const Session* link, CloseReason reason, absl::string_vi
     UpdateChoice(/*rdma_not_made=*/true);
   } else {
     dialer.Retry(turn_->now_ns(), IsSlow(reason));
-    if (link->refused() && turn_->options().tls() && dialer.IsEager(turn_->now_ns())) {
-      yields_until_ns_ = down_since_ns_ + kYieldUntilNs;
-    }
-    const bool soon = link->unanswered() || turn_->now_ns() < yields_until_ns_;
+    const bool soon = link->unanswered() || dial_order_.Hurries(turn_->now_ns());
     if (soon && !IsSlow(reason)) dialer.RetryAsRepeat();
     const bool refused = link->refused() && dialer.tried_current_address();
     Report(liveness_.OnDialFailed(refused, addresses().size()));

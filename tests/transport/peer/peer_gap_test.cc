@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <array>
 #include <string>
 #include <utility>
 #include <vector>
@@ -318,42 +319,79 @@ TEST(PeerGapCasesTest, RdmaLinkThatRecoversAfterTheMoveIsKept) {
   EXPECT_EQ(a->Describe(2).fallbacks + b->Describe(1).fallbacks, 0u);
 }
 
-// Refuses all dials between two nodes with TLS for 400 ms, while node `sender` (or none) sends
-// heartbeats. Returns how long after that the nodes are connected, and with how many connections.
-std::pair<int64_t, uint64_t> ReconnectAfterRefusals(NodeId sender) {
-  FakeCluster cluster;
-  cluster.network.SetDelay(FakeAddress(1), FakeAddress(2), 10 * kMs);
-  cluster.network.SetDelay(FakeAddress(2), FakeAddress(1), 10 * kMs);
-  std::vector<FakeNode*> nodes;
-  for (const NodeId id : {1, 2}) {
-    Options options = FakeOptions(id);
-    options.tls_certificate_file = options.tls_key_file = options.tls_ca_file = "unread";
-    nodes.push_back(cluster.Add(options));
+// Three nodes with TLS behind a proxy that refuses all connections for a while.
+class ProxyRestart {
+ public:
+  // `leader` sends heartbeats, unless it is 0. `can_dial` is false if it has no addresses.
+  explicit ProxyRestart(NodeId leader, bool can_dial = true) : leader_(leader) {
+    for (const NodeId id : {1, 2, 3}) {
+      Options options = FakeOptions(id);
+      options.tls_certificate_file = options.tls_key_file = options.tls_ca_file = "unread";
+      options.fast_election = FastElection::kOn;
+      nodes_.push_back(cluster_.Add(options));
+    }
+    for (const auto& [a, b] : kPairs) {
+      cluster_.network.SetDelay(FakeAddress(a), FakeAddress(b), 5 * kMs);
+      cluster_.network.SetDelay(FakeAddress(b), FakeAddress(a), 5 * kMs);
+      EXPECT_TRUE(cluster_.Connect(nodes_[a - 1], nodes_[b - 1]));
+      if (a == leader && !can_dial) nodes_[a - 1]->UpdatePeer(b, {});
+    }
+    Run(1000);
+    for (const NodeId id : {1, 2, 3}) cluster_.network.RefuseDials(FakeAddress(id), true);
+    for (const auto& [a, b] : kPairs) cluster_.network.Cut(FakeAddress(a), FakeAddress(b));
+    Run(400);
+    for (const NodeId id : {1, 2, 3}) cluster_.network.RefuseDials(FakeAddress(id), false);
+    connections_ = cluster_.network.connections();
   }
-  EXPECT_TRUE(cluster.Connect(nodes[0], nodes[1]));
-  cluster.RunFor(1000);
-  for (const NodeId id : {1, 2}) cluster.network.RefuseDials(FakeAddress(id), true);
-  cluster.network.Cut(FakeAddress(1), FakeAddress(2));
-  for (int step = 0; step < 4; ++step) {
-    if (sender != 0) nodes[sender - 1]->Send(3 - sender, 0, TestMessage(MessageType::kHeartbeat));
-    cluster.RunFor(100);
+
+  void Run(int64_t ms) {
+    for (int64_t passed_ms = 0; passed_ms < ms; passed_ms += 50) {
+      for (const NodeId id : {1, 2, 3}) {
+        if (leader_ == 0 || id == leader_) continue;
+        nodes_[leader_ - 1]->Send(id, 0, TestMessage(MessageType::kHeartbeat));
+        // Followers have messages too, as when an adapter looks for its peers.
+        nodes_[id - 1]->Send(leader_, 0, TestMessage(MessageType::kHeartbeatResp));
+      }
+      cluster_.RunFor(50);
+    }
   }
-  for (const NodeId id : {1, 2}) cluster.network.RefuseDials(FakeAddress(id), false);
-  const int64_t back_ms = cluster.now_ms();
-  const uint64_t before = cluster.network.connections();
-  EXPECT_TRUE(cluster.RunUntil([&] { return nodes[0]->Describe(2).state == PeerState::kUp; }));
-  return {cluster.now_ms() - back_ms, cluster.network.connections() - before};
+  int CountLinks() const {
+    return static_cast<int>(std::count_if(kPairs.begin(), kPairs.end(), [this](const auto& pair) {
+      return nodes_[pair.first - 1]->Describe(pair.second).state == PeerState::kUp;
+    }));
+  }
+  uint64_t new_connections() const { return cluster_.network.connections() - connections_; }
+
+ private:
+  static constexpr std::array<std::pair<NodeId, NodeId>, 3> kPairs = {{{1, 2}, {1, 3}, {2, 3}}};
+
+  const NodeId leader_;
+  FakeCluster cluster_;
+  std::vector<FakeNode*> nodes_;
+  uint64_t connections_ = 0;
+};
+
+TEST(PeerGapCasesTest, AfterAProxyRestartOnlyTheLeaderMakesHandshakesAtOnce) {
+  for (const NodeId leader : {1, 3}) {
+    ProxyRestart restart(leader);
+    restart.Run(100);
+    EXPECT_EQ(restart.CountLinks(), 2);
+    EXPECT_EQ(restart.new_connections(), 2u);
+    restart.Run(200);
+    EXPECT_EQ(restart.CountLinks(), 3);
+  }
 }
 
-TEST(PeerGapCasesTest, AfterRefusalsOnlyTheNodeWithMessagesMakesAHandshakeAtOnce) {
-  for (const NodeId sender : {1, 2}) {
-    const auto [ms, connections] = ReconnectAfterRefusals(sender);
-    EXPECT_LE(ms, 100) << "one repetition and four round trips";
-    EXPECT_EQ(connections, 1u);
-  }
-  const int64_t unused_ms = ReconnectAfterRefusals(/*sender=*/0).first;
-  EXPECT_GE(unused_ms, 200);
-  EXPECT_LE(unused_ms, 350);
+TEST(PeerGapCasesTest, AfterAProxyRestartNobodyWaitsWithoutALeader) {
+  ProxyRestart restart(/*leader=*/0);
+  restart.Run(100);
+  EXPECT_EQ(restart.CountLinks(), 3);
+}
+
+TEST(PeerGapCasesTest, LeaderThatCannotDialIsReachedBeforeItsSilenceIsEvidence) {
+  ProxyRestart restart(/*leader=*/1, /*can_dial=*/false);
+  restart.Run(150);
+  EXPECT_EQ(restart.CountLinks(), 2);
 }
 
 class SilenceCounter : public OneThreadRaft {
