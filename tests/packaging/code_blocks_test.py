@@ -15,7 +15,8 @@ SOURCES = {
     "docs/hashicorp.md": ("adapters/go/hashicorp/example_test.go",),
     "docs/openraft.md": ("adapters/rust/hawser-openraft/examples/three_servers.rs",
                          "adapters/rust/hawser-openraft/tests/network/programs.rs"),
-    "docs/rust.md": ("adapters/rust/hawser/examples/echo.rs",),
+    "docs/rust.md": ("adapters/rust/hawser/examples/echo.rs",
+                     "adapters/rust/hawser/examples/shared_port.rs"),
 }
 # The languages of fenced blocks that have commands or their output.
 NOT_CODE = ("sh", "console", "text")

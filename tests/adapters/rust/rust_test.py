@@ -46,6 +46,7 @@ class RustTest(unittest.TestCase):
 
     def test_example_of_hawser(self) -> None:
         self.assertIn("node 2 responds hello\n", self.output_of("echo"))
+        self.assertIn("node 2 responds hello\n", self.output_of("shared_port"))
 
     def test_old_library_is_named(self) -> None:
         installed.check_old_library_is_named(self, f"{PROGRAMS}/echo", self.scratch)

@@ -43,6 +43,7 @@ pub const EVIDENCE: u16 = 16;
 pub const CAMPAIGN: u16 = 17;
 pub const LEADER_LOST: u16 = 18;
 pub const UNWATCHED: u16 = 19;
+pub const DIAL: u16 = 20;
 
 pub const AT_ADDRESS: u32 = 0x4000_0000;
 
@@ -218,6 +219,16 @@ late::functions! {
         voters: *const u64,
         count: usize,
     );
+    pub fn hawser_add_connection(
+        node: *mut HawserNode,
+        dial: u64,
+        fd: c_int,
+        network_fd: c_int,
+        remote_address: *const c_char,
+        error: *mut c_char,
+        bytes: usize,
+    ) -> c_int;
+    pub fn hawser_fail_dial(node: *mut HawserNode, dial: u64, text: *const c_char, refused_by: *const c_char);
     pub fn hawser_report_leader(node: *mut HawserNode, group: u64, leader: u64, term: u64);
     pub fn hawser_memory_bytes_max(node: *mut HawserNode) -> u64;
     pub fn hawser_resign(node: *mut HawserNode);

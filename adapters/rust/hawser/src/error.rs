@@ -24,6 +24,8 @@ pub enum ErrorKind {
     LibraryTooOld,
     /// The system has refused a resource, such as a file descriptor.
     System,
+    /// The node cannot take a connection of the program, for example because it has stopped.
+    Connection,
 }
 
 impl Error {

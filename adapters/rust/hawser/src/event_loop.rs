@@ -13,6 +13,7 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::PathBuf;
 use std::ptr;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::io::unix::AsyncFd;
 use tokio::io::Interest;
 use tokio::sync::watch;
@@ -227,6 +228,7 @@ fn handle_event(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, 
             });
         }
         ffi::CAMPAIGN => handler.campaign(header.group, event.messages),
+        ffi::DIAL => core.dial(event.messages, text.into_owned(), Duration::from_millis(header.group)),
         ffi::RELEASED => core.release(event.messages),
         ffi::LOG => log(handler, u8::try_from(event.messages).unwrap_or(ERROR), &text),
         _ => {}

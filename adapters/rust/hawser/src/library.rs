@@ -4,7 +4,7 @@ use crate::{ffi, Error, ErrorKind};
 
 /// The first version of the library that has all that this crate uses, and a function that it has added.
 const VERSION_MIN: &str = "0.2.2";
-const NEWEST_FUNCTION: &str = "hawser_confirm_loss";
+const NEWEST_FUNCTION: &str = "hawser_add_connection";
 
 /// Fails if the library is too old. All versions have the same SONAME, so the loader accepts such a library.
 pub(crate) fn check() -> Result<(), Error> {

@@ -1,5 +1,6 @@
 use crate::call::{CallError, Status};
 use crate::certificates::PemFiles;
+use crate::dialer::Dialer;
 use crate::event_loop::EventLoop;
 use crate::message::{Entry, Message};
 use crate::record::Writer;
@@ -32,11 +33,18 @@ pub(crate) struct Core {
     /// True if the handler has dropped unknown fields.
     pub(crate) has_dropped_fields: AtomicBool,
     pub(crate) pem_files: Option<PemFiles>,
+    pub(crate) dialer: Option<Dialer>,
+    /// The runtime of the event loop, which also dials and copies.
+    pub(crate) runtime: tokio::runtime::Handle,
+    /// Closed when the event loop has ended.
+    pub(crate) ended: watch::Receiver<bool>,
 }
 
 // SAFETY: every function of the C interface can be called on any thread at any time.
 unsafe impl Send for Core {}
 unsafe impl Sync for Core {}
+// A panic leaves neither the runtime's handle nor the receiver half changed.
+impl std::panic::RefUnwindSafe for Core {}
 
 #[derive(Default)]
 pub(crate) struct State {
@@ -76,12 +84,16 @@ impl Drop for Core {
 }
 
 impl Core {
-    /// Creates a node of the library from the text of its options.
-    fn new(options: &CStr, pem_files: Option<PemFiles>) -> Result<Self, Error> {
+    /// Creates a node of the library.
+    fn new(options: &Options, ended: watch::Receiver<bool>) -> Result<Self, Error> {
+        let (text, pem_files) = options.open()?;
+        let runtime =
+            tokio::runtime::Handle::try_current().map_err(|error| Error::new(ErrorKind::System, error))?;
+        let dialer = options.dialer.clone();
         let mut reason = [0; 512];
         // SAFETY: the buffer has this size.
         let create = |reason: &mut [_]| unsafe {
-            ffi::hawser_create(options.as_ptr(), reason.as_mut_ptr(), reason.len())
+            ffi::hawser_create(text.as_ptr(), reason.as_mut_ptr(), reason.len())
         };
         let mut node = create(&mut reason);
         if node.is_null() && Error::of_creation(&reason).kind() == ErrorKind::Listen {
@@ -94,7 +106,7 @@ impl Core {
             return Err(Error::of_creation(&reason));
         }
         let (state, stopping, stop_lock, has_dropped_fields) = Default::default();
-        Ok(Core { node, state, stopping, stop_lock, has_dropped_fields, pem_files })
+        Ok(Core { node, state, stopping, stop_lock, has_dropped_fields, pem_files, dialer, runtime, ended })
     }
 
     pub(crate) fn pointer(&self) -> *mut ffi::HawserNode {
@@ -150,7 +162,7 @@ impl Core {
 #[derive(Clone)]
 pub struct Node {
     pub(crate) core: Arc<Core>,
-    stops: Arc<Stops>,
+    _stops: Arc<Stops>,
 }
 
 impl fmt::Debug for Node {
@@ -162,7 +174,6 @@ impl fmt::Debug for Node {
 /// Stops the node when it is dropped.
 struct Stops {
     core: Arc<Core>,
-    ended: watch::Receiver<bool>,
 }
 
 impl Drop for Stops {
@@ -186,16 +197,15 @@ impl Node {
     /// with I/O.
     pub fn new(options: &Options, handler: impl Handler) -> Result<Self, Error> {
         library::check()?;
-        let (text, pem_files) = options.open()?;
-        let core = Arc::new(Core::new(&text, pem_files)?);
         let (ends, ended) = watch::channel(false);
+        let core = Arc::new(Core::new(options, ended)?);
         let event_loop = EventLoop::new(core.clone(), handler, ends);
         tokio::spawn(event_loop.map_err(|error| Error::new(ErrorKind::System, error))?.run());
-        Ok(Node { core: core.clone(), stops: Arc::new(Stops { core, ended }) })
+        Ok(Node { core: core.clone(), _stops: Arc::new(Stops { core }) })
     }
 
     /// Returns the address at which the node listens, with the port that the kernel has chosen if
-    /// `listen_address` has port 0.
+    /// `listen_address` has port 0. Returns `none` if the node has no port.
     #[must_use]
     pub fn address(&self) -> String {
         // SAFETY: the text exists as long as the node.
@@ -203,8 +213,8 @@ impl Node {
         text.to_string_lossy().into_owned()
     }
 
-    /// Makes a node a peer, or changes its addresses: `host:port`, separated by commas. Without
-    /// addresses, only the peer connects.
+    /// Makes a node a peer, or changes its addresses: `host:port`, or `app://...` for
+    /// [`Options::dialer`], separated by commas. Without addresses, only the peer connects.
     pub fn set_peer(&self, peer: u64, addresses: &str) -> Result<(), Error> {
         self.set_peer_with(ffi::hawser_set_peer, peer, addresses)
     }
@@ -309,7 +319,7 @@ impl Node {
                 stop(0);
             }
         }
-        let _ = self.stops.ended.clone().wait_for(|ended| *ended).await;
+        let _ = self.core.ended.clone().wait_for(|ended| *ended).await;
     }
 }
 
@@ -321,6 +331,7 @@ pub fn id_of(name: &str) -> u64 {
     unsafe { ffi::hawser_id_of(terminated(name).as_ptr().cast()) }
 }
 
-fn terminated(text: &str) -> Vec<u8> {
+/// Returns a text for the library, which reads it up to the first 0.
+pub(crate) fn terminated(text: &str) -> Vec<u8> {
     [text.as_bytes(), &[0]].concat()
 }

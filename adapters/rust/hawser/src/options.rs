@@ -1,6 +1,7 @@
 //! The options of a node.
 
 use crate::certificates::PemFiles;
+use crate::dialer::Dialer;
 use crate::{Certificates, Error, ErrorKind};
 use std::ffi::CString;
 use std::path::Path;
@@ -25,6 +26,7 @@ pub struct Options {
     /// Describes the first value that cannot be passed to `hawser_create`.
     problem: Option<String>,
     certificates: Option<Certificates>,
+    pub(crate) dialer: Option<Dialer>,
 }
 
 impl Options {
@@ -33,10 +35,15 @@ impl Options {
     #[must_use]
     pub fn new(node_id: u64, cluster: &str) -> Self {
         // Only a node with the option content_endpoints accepts calls with content.
-        Options { text: "log_records=true\ncontent_endpoints=".into(), problem: None, certificates: None }
-            .set("node_id", &node_id.to_string())
-            .set("cluster_id", cluster)
-            .set("snapshot_directory", &std::env::temp_dir().to_string_lossy())
+        Options {
+            text: "log_records=true\ncontent_endpoints=".into(),
+            problem: None,
+            certificates: None,
+            dialer: None,
+        }
+        .set("node_id", &node_id.to_string())
+        .set("cluster_id", cluster)
+        .set("snapshot_directory", &std::env::temp_dir().to_string_lossy())
     }
 
     /// Sets an option by its name in docs/options.md. A line break inside the name or the value makes

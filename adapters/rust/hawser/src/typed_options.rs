@@ -4,5 +4,392 @@ use crate::Options;
 use std::path::Path;
 use std::time::Duration;
 
+/// A value of the option `link_policy`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum LinkPolicy {
+    /// The better one of those that both nodes have.
+    Auto,
+    /// Only gRPC.
+    Grpc,
+    /// Only RDMA. If there is no RDMA link, no message is sent in either direction.
+    Rdma,
+}
+
+impl LinkPolicy {
+    fn as_str(self) -> &'static str {
+        match self {
+            Self::Auto => "auto",
+            Self::Grpc => "grpc",
+            Self::Rdma => "rdma",
+        }
+    }
+}
+
+/// A value of the option `rdma_security`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum RdmaSecurity {
+    /// Frames are not protected. Nobody on the fabric may read or forge them.
+    TrustFabric,
+    /// Each frame has a keyed MAC. Eavesdroppers can read the frames.
+    Mac,
+    /// Frames are encrypted and authenticated with AES-256-GCM.
+    Aead,
+}
+
+impl RdmaSecurity {
+    fn as_str(self) -> &'static str {
+        match self {
+            Self::TrustFabric => "trust_fabric",
+            Self::Mac => "mac",
+            Self::Aead => "aead",
+        }
+    }
+}
+
+/// A value of the option `compression`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Compression {
+    Off,
+    /// While the network is the limit.
+    Auto,
+    /// Always, except on RDMA links.
+    On,
+}
+
+impl Compression {
+    fn as_str(self) -> &'static str {
+        match self {
+            Self::Off => "off",
+            Self::Auto => "auto",
+            Self::On => "on",
+        }
+    }
+}
+
+/// A value of the option `fast_election`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum FastElection {
+    Off,
+    /// A stop, a restart and silence count. Safe behind proxies and sidecars.
+    On,
+    /// A refused connection counts too. Only the machine of the peer may refuse one.
+    Direct,
+}
+
+impl FastElection {
+    fn as_str(self) -> &'static str {
+        match self {
+            Self::Off => "off",
+            Self::On => "on",
+            Self::Direct => "direct",
+        }
+    }
+}
+
 impl Options {
+    /// Sets `listen_address`. Where to listen, as "host:port".
+    #[must_use]
+    pub fn listen_address(self, value: &str) -> Self {
+        self.set("listen_address", value)
+    }
+
+    /// Sets `advertised_addresses`. The addresses at which peers can connect to this node, at most
+    /// 8.
+    #[must_use]
+    pub fn advertised_addresses(self, items: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        self.set_list("advertised_addresses", items)
+    }
+
+    /// Sets `allow_insecure_network`. Allows connections without TLS on addresses other than
+    /// loopback.
+    #[must_use]
+    pub fn allow_insecure_network(self, value: bool) -> Self {
+        self.set("allow_insecure_network", &value.to_string())
+    }
+
+    /// Sets `tls_certificate_file`. PEM files with the certificate of this node (and intermediate
+    /// certificates), its key, and the CA that signs the certificates of all nodes.
+    #[must_use]
+    pub fn tls_certificate_file(self, path: impl AsRef<Path>) -> Self {
+        self.set_path("tls_certificate_file", path.as_ref())
+    }
+
+    /// Sets `tls_key_file`. PEM files with the certificate of this node (and intermediate
+    /// certificates), its key, and the CA that signs the certificates of all nodes.
+    #[must_use]
+    pub fn tls_key_file(self, path: impl AsRef<Path>) -> Self {
+        self.set_path("tls_key_file", path.as_ref())
+    }
+
+    /// Sets `tls_ca_file`. PEM files with the certificate of this node (and intermediate
+    /// certificates), its key, and the CA that signs the certificates of all nodes.
+    #[must_use]
+    pub fn tls_ca_file(self, path: impl AsRef<Path>) -> Self {
+        self.set_path("tls_ca_file", path.as_ref())
+    }
+
+    /// Sets `tls_identities`. The nodes whose certificates do not contain the URI
+    /// `hawser://<cluster>/<node>`.
+    #[must_use]
+    pub fn tls_identities(self, nodes: impl IntoIterator<Item = (impl AsRef<str>, u64)>) -> Self {
+        self.set_identities("tls_identities", nodes)
+    }
+
+    /// Sets `link_policy`. Which kinds of links can carry messages.
+    #[must_use]
+    pub fn link_policy(self, value: LinkPolicy) -> Self {
+        self.set("link_policy", value.as_str())
+    }
+
+    /// Sets `rdma_security`. How frames on RDMA links are protected.
+    #[must_use]
+    pub fn rdma_security(self, value: RdmaSecurity) -> Self {
+        self.set("rdma_security", value.as_str())
+    }
+
+    /// Sets `spin_us`. How long the event loop polls for work before it sleeps.
+    #[must_use]
+    pub fn spin(self, value: Duration) -> Self {
+        self.set_duration("spin_us", value, Duration::from_micros(1))
+    }
+
+    /// Sets checksums. Adds a CRC-32C to each frame if the peer has set this option too.
+    #[must_use]
+    pub fn checksums(self, value: bool) -> Self {
+        self.set("checksums", &value.to_string())
+    }
+
+    /// Sets `record_directory`. An existing directory in which all frames of all links are
+    /// recorded, in plain text (docs/recordings.md).
+    #[must_use]
+    pub fn record_directory(self, path: impl AsRef<Path>) -> Self {
+        self.set_path("record_directory", path.as_ref())
+    }
+
+    /// Sets `rdma_listen_address`. Where to listen for RDMA connections, as "IP:port".
+    #[must_use]
+    pub fn rdma_listen_address(self, value: &str) -> Self {
+        self.set("rdma_listen_address", value)
+    }
+
+    /// Sets `rdma_slot_bytes`. The size of a receive slot, which holds one frame: 8, 16 or 64 KiB.
+    #[must_use]
+    pub fn rdma_slot_bytes(self, value: u32) -> Self {
+        self.set("rdma_slot_bytes", &value.to_string())
+    }
+
+    /// Sets `rdma_receive_slots`. The number of receive slots for each peer.
+    #[must_use]
+    pub fn rdma_receive_slots(self, value: u32) -> Self {
+        self.set("rdma_receive_slots", &value.to_string())
+    }
+
+    /// Sets `message_bytes_max`. The size of the largest message.
+    #[must_use]
+    pub fn message_bytes_max(self, value: u32) -> Self {
+        self.set("message_bytes_max", &value.to_string())
+    }
+
+    /// Sets `message_entries_max`. The maximum number of entries in one append.
+    #[must_use]
+    pub fn message_entries_max(self, value: u32) -> Self {
+        self.set("message_entries_max", &value.to_string())
+    }
+
+    /// Sets `calls_max`. The maximum number of calls to a peer that wait for a response, and of
+    /// calls from a peer.
+    #[must_use]
+    pub fn calls_max(self, value: u32) -> Self {
+        self.set("calls_max", &value.to_string())
+    }
+
+    /// Sets `peers_max`. The maximum number of peers.
+    #[must_use]
+    pub fn peers_max(self, value: u32) -> Self {
+        self.set("peers_max", &value.to_string())
+    }
+
+    /// Sets `content_bytes_per_s_max`. The average rate at which this node sends content, to all
+    /// peers together and to each of them.
+    #[must_use]
+    pub fn content_bytes_per_s_max(self, value: u64) -> Self {
+        self.set("content_bytes_per_s_max", &value.to_string())
+    }
+
+    /// Sets `peer_content_bytes_per_s_max`. The average rate at which this node sends content, to
+    /// all peers together and to each of them.
+    #[must_use]
+    pub fn peer_content_bytes_per_s_max(self, value: u64) -> Self {
+        self.set("peer_content_bytes_per_s_max", &value.to_string())
+    }
+
+    /// Sets `append_queue_bytes_max`. The maximum payload of the queued messages of a lane.
+    #[must_use]
+    pub fn append_queue_bytes_max(self, value: u64) -> Self {
+        self.set("append_queue_bytes_max", &value.to_string())
+    }
+
+    /// Sets `bulk_queue_bytes_max`. The maximum payload of the queued messages of a lane.
+    #[must_use]
+    pub fn bulk_queue_bytes_max(self, value: u64) -> Self {
+        self.set("bulk_queue_bytes_max", &value.to_string())
+    }
+
+    /// Sets `receive_window_bytes`. How many bytes a peer may send on gRPC before this node has
+    /// handled them, in units of 8 KiB.
+    #[must_use]
+    pub fn receive_window_bytes(self, value: u32) -> Self {
+        self.set("receive_window_bytes", &value.to_string())
+    }
+
+    /// Sets `leased_bytes_max`. The maximum size of the received data that the application keeps
+    /// with leases, for each peer.
+    #[must_use]
+    pub fn leased_bytes_max(self, value: u64) -> Self {
+        self.set("leased_bytes_max", &value.to_string())
+    }
+
+    /// Sets `peer_silent_ms`. If nothing arrives from a peer on any link for this time, the peer is
+    /// reported as disconnected.
+    #[must_use]
+    pub fn peer_silent(self, value: Duration) -> Self {
+        self.set_duration("peer_silent_ms", value, Duration::from_millis(1))
+    }
+
+    /// Sets `rdma_traffic_class`. The traffic class of RDMA packets, which is 4 times the DSCP plus
+    /// the ECN bits.
+    #[must_use]
+    pub fn rdma_traffic_class(self, value: u32) -> Self {
+        self.set("rdma_traffic_class", &value.to_string())
+    }
+
+    /// Sets compression. Compresses the entries of appends and the content of snapshots on gRPC
+    /// links, on a separate thread and once for all peers (docs/production.md).
+    #[must_use]
+    pub fn compression(self, value: Compression) -> Self {
+        self.set("compression", value.as_str())
+    }
+
+    /// Sets `peer_idle_ms`. A peer that is set on demand that nothing has used for this time
+    /// becomes idle if it is not connected: it is not dialed, and not part of the status.
+    #[must_use]
+    pub fn peer_idle(self, value: Duration) -> Self {
+        self.set_duration("peer_idle_ms", value, Duration::from_millis(1))
+    }
+
+    /// Sets `merge_runs`. Delivers consecutive appends that have arrived together as one append,
+    /// and only the last of consecutive successful responses to appends (docs/`plug_in`.md, "Merged
+    /// runs").
+    #[must_use]
+    pub fn merge_runs(self, value: bool) -> Self {
+        self.set("merge_runs", &value.to_string())
+    }
+
+    /// Sets `queue_delay_us`. The queueing delay that appends and content may cause before this
+    /// node sends less of them at a time.
+    #[must_use]
+    pub fn queue_delay(self, value: Duration) -> Self {
+        self.set_duration("queue_delay_us", value, Duration::from_micros(1))
+    }
+
+    /// Sets `fast_election`. Replaces a leader as soon as a majority of the voters has evidence
+    /// that it has gone, instead of after an election timeout (docs/elections.md).
+    #[must_use]
+    pub fn fast_election(self, value: FastElection) -> Self {
+        self.set("fast_election", value.as_str())
+    }
+
+    /// Sets `peer_suspect_ms`. With `fast_election`, a peer counts as gone after this silence.
+    #[must_use]
+    pub fn peer_suspect(self, value: Duration) -> Self {
+        self.set_duration("peer_suspect_ms", value, Duration::from_millis(1))
+    }
+
+    /// Sets `memory_bytes_max`. The limit for the memory of all peers and groups together
+    /// (docs/production.md).
+    #[must_use]
+    pub fn memory_bytes_max(self, value: u64) -> Self {
+        self.set("memory_bytes_max", &value.to_string())
+    }
+
+    /// Sets `tls_optional`. With TLS, also accepts connections in plain text, and uses plain text
+    /// with peers that have no TLS.
+    #[must_use]
+    pub fn tls_optional(self, value: bool) -> Self {
+        self.set("tls_optional", &value.to_string())
+    }
+
+    /// Sets `tls_versions`. The allowed versions of TLS, "1.2" and "1.3".
+    #[must_use]
+    pub fn tls_versions(self, items: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        self.set_list("tls_versions", items)
+    }
+
+    /// Sets `tls_cipher_suites`. Limits the cipher suites to those with these IANA names, such as
+    /// `TLS_AES_256_GCM_SHA384`.
+    #[must_use]
+    pub fn tls_cipher_suites(self, items: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        self.set_list("tls_cipher_suites", items)
+    }
+
+    /// Sets endpoints. The names under which other nodes can call this node.
+    #[must_use]
+    pub fn endpoints(self, items: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        self.set_list("endpoints", items)
+    }
+
+    /// Sets `content_endpoints`. The names for calls with content.
+    #[must_use]
+    pub fn content_endpoints(self, items: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        self.set_list("content_endpoints", items)
+    }
+
+    /// Sets `snapshot_directory`. The directory for received snapshots.
+    #[must_use]
+    pub fn snapshot_directory(self, path: impl AsRef<Path>) -> Self {
+        self.set_path("snapshot_directory", path.as_ref())
+    }
+
+    /// Sets `admin_address`. Starts an admin server with this address for hawserctl.
+    #[must_use]
+    pub fn admin_address(self, value: &str) -> Self {
+        self.set("admin_address", value)
+    }
+
+    /// Sets `admin_http_address`. Starts an admin server with this address for the status page and
+    /// the metrics.
+    #[must_use]
+    pub fn admin_http_address(self, value: &str) -> Self {
+        self.set("admin_http_address", value)
+    }
+
+    /// Sets `change_token_file`. Callers that send the token in this file may read and change
+    /// streams.
+    #[must_use]
+    pub fn change_token_file(self, path: impl AsRef<Path>) -> Self {
+        self.set_path("change_token_file", path.as_ref())
+    }
+
+    /// Sets changers. Callers whose certificate has one of these URI or DNS names may read and
+    /// change streams.
+    #[must_use]
+    pub fn changers(self, items: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        self.set_list("changers", items)
+    }
+
+    /// Sets `read_token_file`. Callers that send the token in this file may read.
+    #[must_use]
+    pub fn read_token_file(self, path: impl AsRef<Path>) -> Self {
+        self.set_path("read_token_file", path.as_ref())
+    }
+
+    /// Sets readers. Callers whose certificate has one of these URI or DNS names may read.
+    #[must_use]
+    pub fn readers(self, items: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        self.set_list("readers", items)
+    }
 }

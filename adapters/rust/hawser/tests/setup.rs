@@ -134,8 +134,8 @@ async fn typed_option_that_has_no_text_is_refused() {
 }
 
 /// Returns certificates of a new CA for the nodes 1 and 2.
-async fn issue_certificates() -> [Certificates; 2] {
-    let directory = Directory::new("certificates");
+async fn issue_certificates(test: &str) -> [Certificates; 2] {
+    let directory = Directory::new(test);
     let [ca, ca_key, key] = ["ca", "ca_key", "key"].map(|name| directory.file(name));
     let request = "req -x509 -newkey ed25519 -nodes -days 30";
     run("openssl", &format!("{request} -subj /CN=CA -keyout {ca_key} -out {ca}")).await;
@@ -160,7 +160,8 @@ async fn wait_until(condition: impl Fn() -> bool) {
 
 #[tokio::test]
 async fn certificates_come_from_memory_and_can_be_replaced() {
-    let ([old_1, old_2], [current_1, current_2]) = (issue_certificates().await, issue_certificates().await);
+    let ([old_1, old_2], [current_1, current_2]) =
+        (issue_certificates("old").await, issue_certificates("current").await);
     let with = |id, certificates| {
         options(id).set("tls_reload_ms", "10").set("redial_delay_ms_max", "50").certificates(certificates)
     };
@@ -174,6 +175,21 @@ async fn certificates_come_from_memory_and_can_be_replaced() {
     wait_until(|| one.is_connected(2)).await;
     let plain = Node::new(&options(1), Quiet).unwrap();
     expect_error(plain.set_certificates(&current_1), ErrorKind::Options, "Options::certificates");
+}
+
+#[tokio::test]
+async fn typed_options_choose_plain_text_versions_and_suites_of_tls() {
+    let [first, second] = issue_certificates("choices").await;
+    let (first, second) = (options(1).certificates(first), options(2).certificates(second));
+    expect_error(Node::new(&first.clone().tls_versions(["1.1"]), Quiet), ErrorKind::Options, "tls_versions");
+    let unknown = first.clone().tls_cipher_suites(["NONE"]);
+    expect_error(Node::new(&unknown, Quiet), ErrorKind::Options, "tls_cipher_suites");
+    let chosen =
+        first.tls_optional(true).tls_versions(["1.2", "1.3"]).tls_cipher_suites(["TLS_AES_256_GCM_SHA384"]);
+    let node = Node::new(&chosen, Quiet).unwrap();
+    for other in [second, options(3)] {
+        connect(&Node::new(&other, Quiet).unwrap(), 1, &node).await;
+    }
 }
 
 /// Keeps the lines with the target `hawser`, and panics at the line "panic".
