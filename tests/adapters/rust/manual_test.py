@@ -11,6 +11,8 @@ import toolchains  # noqa: E402
 
 # The address of the repository in the manual. Debian 12's Cargo cannot fetch from git.
 GIT = "--git https://example.com/hawser.git"
+CRATES = {"hawser": "hawser", "hawser-openraft": "hawser-openraft",
+          "hawser-example-store": "example-store"}
 
 
 class ManualTest(unittest.TestCase):
@@ -27,9 +29,9 @@ class ManualTest(unittest.TestCase):
         installed.copy_sources(cls.sources, "adapters/rust")
 
     def run_in_new_package(self, name: str, commands: str) -> str:
-        for crate in ("hawser", "hawser-openraft"):
+        for crate, directory in CRATES.items():
             commands = commands.replace(f"{crate} {GIT}",
-                                        f"{crate} --path /path/to/hawser/adapters/rust/{crate}")
+                                        f"{crate} --path /path/to/hawser/adapters/rust/{directory}")
         script = f"cargo new --vcs none {name}\ncd {name}\n{commands}"
         return installed.run(["sh", "-ec", script.replace("/path/to/hawser", self.sources)],
                              cwd=self.scratch, env=self.environment)
@@ -41,9 +43,11 @@ class ManualTest(unittest.TestCase):
                       self.run_in_new_package("echo", commands + "cargo run"))
 
     def test_three_servers_of_openraft_run(self) -> None:
-        commands = installed.commands_of_manual("docs/code/openraft.md", "three_servers.rs")
-        self.assertIn("server 3 has applied all entries\n",
-                      self.run_in_new_package("servers", commands))
+        for name, words in (("servers", "hawser-example-store"), ("servers_0_9", "v0_9")):
+            with self.subTest(name):
+                commands = installed.commands_of_manual("docs/code/openraft.md", words)
+                self.assertIn("server 3 has applied all entries\n",
+                              self.run_in_new_package(name, commands))
 
 
 if __name__ == "__main__":

@@ -9,19 +9,33 @@ use std::time::{Duration, Instant};
 /// first address, so the others would never be tried.
 const SETTLED: Duration = Duration::from_secs(30);
 
-#[derive(Default)]
+/// The beginning of an address that the program dials.
+const APP: &str = "app://";
+
 pub(crate) struct Addresses(Mutex<State>);
+
+impl Addresses {
+    pub(crate) fn new(has_dialer: bool) -> Self {
+        Addresses(Mutex::new(State { has_dialer, ..Default::default() }))
+    }
+}
 
 #[derive(Default)]
 struct State {
     /// Each address and the number of its users, the oldest first.
     used: Vec<(String, usize)>,
     last_set: Option<Instant>,
+    /// True if the program dials all addresses, which thus stay as they are in the membership.
+    has_dialer: bool,
 }
 
 impl State {
     fn set(&mut self, peer: &Peer) -> Result<(), hawser::Error> {
-        let list = Vec::from_iter(self.used.iter().map(|(address, _)| address.as_str()));
+        let dialed = |address: &str| match address.trim() {
+            own if self.has_dialer && !own.is_empty() && !own.starts_with(APP) => format!("{APP}{own}"),
+            _ => address.into(),
+        };
+        let list = Vec::from_iter(self.used.iter().flat_map(|(address, _)| address.split(',')).map(dialed));
         self.last_set = Some(Instant::now());
         peer.node.set_peer_on_demand(peer.id, &list.join(","))
     }

@@ -6,7 +6,7 @@
 
 use crate::entry_check::EntryCheck;
 use crate::limits::{Limits, MESSAGE_OVERHEAD};
-use openraft::entry::RaftEntry;
+use crate::version::log_id_of;
 use openraft::raft::AppendEntriesRequest;
 use openraft::RaftTypeConfig;
 use serde::{de::DeserializeOwned, Serialize};
@@ -124,7 +124,7 @@ pub(crate) fn take_part<C: RaftTypeConfig>(
             part.truncate(before);
             break;
         }
-        check.entry(&append.entries[taken], &part[before..])?;
+        check.entry::<C>(&append.entries[taken], &part[before..])?;
         taken += 1;
     }
     remove_entries(append, taken);
@@ -135,7 +135,7 @@ pub(crate) fn take_part<C: RaftTypeConfig>(
 /// follower has if it accepts them.
 pub(crate) fn remove_entries<C: RaftTypeConfig>(append: &mut AppendEntriesRequest<C>, count: usize) {
     if let Some(last) = append.entries.drain(..count).next_back() {
-        append.prev_log_id = Some(last.log_id());
+        append.prev_log_id = Some(log_id_of::<C>(&last));
     }
 }
 

@@ -4,8 +4,9 @@
 //! variant of an untagged enum give the same bytes. openraft requires no `PartialEq`, but it requires `Debug`.
 
 use crate::encoding::{decode_first, encode};
+use crate::version::log_id_of;
 use crate::warn;
-use openraft::entry::RaftEntry;
+use openraft::RaftTypeConfig;
 use serde::{de::DeserializeOwned, Serialize};
 use std::collections::HashSet;
 use std::fmt::{self, Debug, Write};
@@ -42,8 +43,9 @@ impl EntryCheck {
     }
 
     /// Fails if `encoded`, the encoding of `entry`, stands for another value.
-    pub(crate) fn entry<E: RaftEntry>(self, entry: &E, encoded: &[u8]) -> io::Result<()> {
-        self.compare(entry, encoded).or_else(|error| self.report(&format!("entry {}", entry.index()), &error))
+    pub(crate) fn entry<C: RaftTypeConfig>(self, entry: &C::Entry, encoded: &[u8]) -> io::Result<()> {
+        self.compare(entry, encoded)
+            .or_else(|error| self.report(&format!("entry {}", log_id_of::<C>(entry).index), &error))
     }
 
     /// Fails if the encoding of the metadata of a snapshot stands for another value.

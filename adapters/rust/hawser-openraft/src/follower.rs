@@ -6,11 +6,11 @@
 use crate::encoding::encode;
 use crate::memory::{Charge, NO_MEMORY};
 use crate::message::{index_of, Origin, Outcome};
+use crate::version::{StreamAppendError, StreamAppendResult};
 use futures::future::{maybe_done, poll_fn, BoxFuture, FutureExt, MaybeDone};
 use futures::task::AtomicWaker;
 use hawser::{Request, SendError, Status};
-use openraft::raft::{AppendEntriesRequest as Append, StreamAppendError, StreamAppendResult};
-use openraft::{storage::RaftStateMachine, Raft, RaftTypeConfig};
+use openraft::RaftTypeConfig;
 use std::collections::VecDeque;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
@@ -24,22 +24,6 @@ const WAITING_BYTES_MAX: usize = 256 << 20;
 
 /// What Raft has responded to an append, or why it has not.
 pub(crate) type Appended<C> = Result<StreamAppendResult<C>, String>;
-
-/// Passes one append to Raft.
-pub(crate) async fn append<C: RaftTypeConfig>(
-    raft: Arc<Raft<C, impl RaftStateMachine<C>>>,
-    append: Append<C>,
-) -> Appended<C> {
-    #[cfg(feature = "alpha")]
-    let (previous, last) = {
-        let last = append.entries.last().map(openraft::entry::RaftEntry::log_id);
-        (append.prev_log_id.clone(), last.or_else(|| append.prev_log_id.clone()))
-    };
-    let response = raft.append_entries(append).await.map_err(|error| error.to_string())?;
-    #[cfg(feature = "alpha")]
-    let response = response.into_stream_result(previous, last);
-    Ok(response.map_err(Into::into))
-}
 
 /// Where the result of an append goes.
 pub(crate) enum Reply {

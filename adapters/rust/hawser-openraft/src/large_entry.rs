@@ -10,10 +10,11 @@ use crate::limits::Limits;
 use crate::memory::NO_MEMORY;
 use crate::message::Outcome;
 use crate::peer::Peer;
+use crate::version::log_id_of;
 use crate::warn;
 use futures::future::{BoxFuture, FutureExt};
 use hawser::{Content, Lane, Status};
-use openraft::{entry::RaftEntry, raft::AppendEntriesRequest as Append, RaftTypeConfig};
+use openraft::{raft::AppendEntriesRequest as Append, RaftTypeConfig};
 use std::io::{self, Cursor};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
@@ -45,7 +46,7 @@ impl LargeEntry {
         let entry = append.entries.remove(0);
         let part = Append::<C> {
             vote: append.vote.clone(),
-            prev_log_id: append.prev_log_id.replace(entry.log_id()),
+            prev_log_id: append.prev_log_id.replace(log_id_of::<C>(&entry)),
             leader_commit: append.leader_commit.clone(),
             entries: vec![entry],
         };
@@ -80,7 +81,7 @@ async fn send<C: RaftTypeConfig>(
     // A node without the endpoint would store all content in a file before it refuses the call.
     match peer.node.call(peer.id, LARGE_ASK, &group, Lane::Urgent, PATIENCE).await {
         Err(error) if error.status == Status::UnknownEndpoint => {
-            let text = warn_of_old_follower(peer, part.entries[0].index());
+            let text = warn_of_old_follower(peer, log_id_of::<C>(&part.entries[0]).index);
             drop(part);
             tokio::time::sleep(REFUSAL_PAUSE).await;
             return Ok(Outcome::Failed(text));

@@ -3,12 +3,10 @@
 use crate::addresses::AddressUse;
 use crate::message::convert;
 use crate::peer::Peers;
-use crate::task::Task;
-use crate::voter::Voter;
+use crate::version::{nodes_of, StoredMembershipOf};
 use crate::warn;
 use hawser::{Member, Sender};
-use openraft::async_runtime::watch::WatchReceiver;
-use openraft::{storage::RaftStateMachine, Raft, RaftTypeConfig};
+use openraft::RaftTypeConfig;
 use std::sync::{Arc, Mutex, Weak};
 
 /// Returns the address of a node of openraft.
@@ -29,41 +27,23 @@ impl Members {
         Arc::new(Members { group, sender, peers, addresses: Mutex::new(Some(Vec::new())) })
     }
 
-    /// Follows the membership of `raft`, and notifies `voter` when `raft` leads, until `raft` ends.
-    pub(crate) fn watch<C: RaftTypeConfig, M: RaftStateMachine<C>>(
-        self: Arc<Self>,
-        raft: &Raft<C, M>,
+    /// Passes on the change from the membership `old` to `new`. Returns true if it removes the node `own_id`.
+    pub(crate) fn change<C: RaftTypeConfig>(
+        &self,
+        own_id: &C::NodeId,
+        old: &StoredMembershipOf<C>,
+        new: &StoredMembershipOf<C>,
         address_of: AddressOf<C>,
-        voter: Option<Arc<Voter<C, M>>>,
-    ) -> Task {
-        let mut changes = raft.server_metrics();
-        Task::spawn(async move {
-            let (mut known, mut belongs) = (Arc::default(), false);
-            loop {
-                let metrics = changes.borrow_and_update().clone();
-                let belonged = belongs;
-                if metrics.membership_config != known {
-                    known = metrics.membership_config;
-                    belongs = known.membership().get_node(&metrics.id).is_some();
-                    let members = known.nodes().filter_map(|(id, node)| {
-                        let votes = known.voter_ids().any(|voter| voter == *id);
-                        Some((Member { node: convert(id)?, votes, name: String::new() }, address_of(node)))
-                    });
-                    if belongs || belonged {
-                        self.set(convert(&metrics.id), members.filter(|_| belongs).collect());
-                    }
-                }
-                match &voter {
-                    // A node that has no members of a group has forgotten its leader, too.
-                    Some(voter) if belonged && !belongs => voter.report_again().await,
-                    Some(voter) if metrics.state.is_leader() => voter.hear(metrics.vote).await,
-                    _ => {}
-                }
-                if changes.changed().await.is_err() {
-                    return self.close();
-                }
-            }
-        })
+    ) -> bool {
+        let [belonged, belongs] = [old, new].map(|each| nodes_of::<C>(each).any(|(id, _)| id == *own_id));
+        let members = nodes_of::<C>(new).filter_map(|(id, node)| {
+            let votes = new.voter_ids().any(|voter| voter == id);
+            Some((Member { node: convert(&id)?, votes, name: String::new() }, address_of(node)))
+        });
+        if belongs || belonged {
+            self.set(convert(own_id), members.filter(|_| belongs).collect());
+        }
+        belonged && !belongs
     }
 
     /// Sets the members, and the addresses of those with which this node has a stream: two learners have none.

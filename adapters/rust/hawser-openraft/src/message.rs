@@ -16,11 +16,11 @@ use crate::encoding::{decode, decode_first, encode_header, encode_within, remove
 use crate::entry_check::EntryCheck;
 use crate::limits::{Limits, ENTRY_OVERHEAD, MESSAGE_OVERHEAD, SINGLE_ENTRY_OVERHEAD};
 use crate::memory::NO_MEMORY;
+use crate::version::{
+    log_id_of, log_id_under, node_of, term_of, vote_of_leader, LogIdOf, StreamAppendResult,
+};
 use hawser::{CallError, Entry, EntryViews, Message, MessageView, Status};
-use openraft::raft::StreamAppendResult;
-use openraft::type_config::alias::{LogIdOf, VoteOf};
-use openraft::vote::{RaftLeaderId, RaftTerm, RaftVote};
-use openraft::{entry::RaftEntry, raft::AppendEntriesRequest as Append, LogId, RaftTypeConfig};
+use openraft::{raft::AppendEntriesRequest as Append, RaftTypeConfig};
 use serde::{de::DeserializeOwned, Serialize};
 use std::io;
 
@@ -29,12 +29,7 @@ pub(crate) const MSG_APP_RESP: u32 = 4;
 
 /// Returns the index of an entry in messages.
 pub(crate) fn index_of<C: RaftTypeConfig>(id: &Option<LogIdOf<C>>) -> u64 {
-    id.as_ref().map_or(0, |id| id.index() + 1)
-}
-
-/// Returns the term of a vote in messages.
-pub(crate) fn term_of<C: RaftTypeConfig>(vote: &VoteOf<C>) -> u64 {
-    vote.leader_id().term().as_u64().unwrap_or(0)
+    id.as_ref().map_or(0, |id| id.index + 1)
 }
 
 /// Converts between `u64` and the types of terms and node ids, which have only serde's traits for that.
@@ -46,22 +41,18 @@ pub(crate) fn convert<T: DeserializeOwned>(number: &impl Serialize) -> Option<T>
 
 /// Returns the append without entries that `message` expresses if it has no context.
 fn implied<C: RaftTypeConfig>(message: &MessageView) -> Option<Append<C>> {
-    let leader = C::LeaderId::new(convert(&message.term)?, convert(&message.from)?);
-    let id = |index: u64| Some(LogId::new(leader.to_committed(), index.checked_sub(1)?));
+    let vote = vote_of_leader::<C>(message.term, message.from)?;
+    let id = |index: u64| log_id_under::<C>(&vote, index.checked_sub(1)?);
     let (prev_log_id, leader_commit) = (id(message.index), id(message.commit));
-    Some(Append {
-        vote: VoteOf::<C>::from_leader_id(leader, true),
-        prev_log_id,
-        leader_commit,
-        entries: vec![],
-    })
+    Some(Append { vote, prev_log_id, leader_commit, entries: vec![] })
 }
 
 /// Returns a MsgApp with the first entries of `append`, and removes these entries from it. Returns None if
 /// the first entry fits into no message.
 ///
 /// Each part has the leader's commit, like the appends that openraft cuts itself. A follower commits only as
-/// far as it has accepted entries of this leader (`IOState::calculate_local_committed`).
+/// far as it has accepted entries of this leader (`IOState::calculate_local_committed`, and
+/// `FollowingHandler::commit_entries` in openraft 0.9).
 pub(crate) fn take_message<C: RaftTypeConfig>(
     stream: u64,
     append: &mut Append<C>,
@@ -71,7 +62,7 @@ pub(crate) fn take_message<C: RaftTypeConfig>(
     let term = term_of::<C>(&append.vote);
     let mut message = Message {
         kind: MSG_APP,
-        from: convert(append.vote.leader_id().node_id()).unwrap_or(0),
+        from: node_of::<C>(&append.vote).unwrap_or(0),
         to: stream,
         term,
         log_term: term,
@@ -103,8 +94,8 @@ pub(crate) fn take_message<C: RaftTypeConfig>(
         if bytes > limits.bytes && !message.entries.is_empty() {
             break;
         }
-        check.entry(entry, &data)?;
-        message.entries.push(Entry { term, index: entry.index() + 1, kind: 0, data });
+        check.entry::<C>(entry, &data)?;
+        message.entries.push(Entry { term, index: log_id_of::<C>(entry).index + 1, kind: 0, data });
         if bytes >= limits.part_bytes {
             break;
         }

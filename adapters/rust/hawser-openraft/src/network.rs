@@ -1,27 +1,24 @@
 //! The network that a program gives to openraft.
 
 use crate::addresses::AddressUse;
-use crate::backlog::Stalls;
 use crate::client::Client;
 use crate::endpoint::Endpoint;
 use crate::entry_check::EntryCheck;
 use crate::handles::{end_unused_rafts, NetworkHandle};
 use crate::inbox::Inboxes;
 use crate::limits::Limits;
-use crate::members::{AddressOf, Members};
+use crate::members::Members;
 use crate::memory::Memory;
 use crate::name_check::NameCheck;
 use crate::peer::Peers;
-use crate::promise::Promise;
+use crate::replica::Replica;
 use crate::router::{Router, Shared};
 use crate::server::{Membership, Server};
-use crate::settings::{self, lease_of, ServeError};
-use crate::voter::Voter;
-use crate::{warn, Address, DefaultHandler, SnapshotData};
+use crate::task::Task;
+use crate::version::{AnySnapshot, ClientState};
+use crate::{warn, Address, DefaultHandler};
 use futures::future::join_all;
 use hawser::{Error, Handler, Node, Options};
-use openraft::storage::{RaftLogReader, RaftLogStorage, RaftStateMachine};
-use openraft::{AnyError, Config, Raft, RaftNetworkFactory, RaftTypeConfig};
 use std::collections::hash_map::Entry;
 use std::collections::HashSet;
 use std::marker::PhantomData;
@@ -41,9 +38,9 @@ const DEFAULTS: [(&str, &str); 3] = [
 ///
 /// Entries travel as MsgApp, so the codec and compression apply to them, and the status shows how far each
 /// follower is behind. Heartbeats and votes overtake them: they wait about 1 ms on a full link, and up to about
-/// 20 ms on a slow or long one. openraft responds to a heartbeat only after its log has stored the entries that
-/// it got before, which can be 16 MiB. To keep `ReadIndex` and lease reads safe, the network can delay the last
-/// write of a burst by one round trip.
+/// 20 ms on a slow or long one. Before 0.10.2, openraft responds to a heartbeat only after its log has stored the
+/// entries that it got before, which can be 16 MiB. To keep `ReadIndex` and lease reads safe, the network can delay
+/// the last write of a burst by one round trip.
 ///
 /// A connected follower has at least 10 minutes to store entries or to install a snapshot. Its requests fail
 /// when it has been silent for `peer_silent_ms`. A snapshot fails after a minute without progress.
@@ -53,10 +50,28 @@ const DEFAULTS: [(&str, &str); 3] = [
 /// Each voter stays connected with all members. Former members become idle, because the default of `peer_idle_ms`
 /// is 5000 here. Peers for which the program calls [`Node::set_peer`] stay.
 ///
-/// The Rafts and the node end within a second after the program has dropped all Rafts and all networks of the
-/// node. That needs the feature `alpha` and openraft's `TokioRuntime`; [`Network::shutdown`] works without them.
+/// [`Network::shutdown`] ends the Rafts and the node. The node also ends within a second after the program has shut
+/// down all its Rafts, and dropped all its networks. With the feature `alpha` and openraft's `TokioRuntime`,
+/// it is enough to drop the Rafts.
+///
+/// # Memory
+///
+/// A leader sends a node up to 32 MiB of appends without a response, or an eighth of `memory_bytes_max`, for all
+/// groups together. Beyond that, each group can have about 16 KiB or one entry open. A follower refuses appends
+/// while those that wait for its logs take half of its `memory_bytes_max`. Each group may take as much as is left
+/// free, and one append at a time may exceed the limit. If that one waits for 2 s, an append of another group
+/// passes as well, up to four in all. In addition, the leader keeps the last append that it has read from each log,
+/// which openraft's `max_payload_entries` and your `limited_get_log_entries` limit, and the follower keeps the
+/// last heartbeat of each group.
+///
+/// # openraft 0.9
+///
+/// This version sends one append at a time, and waits for the response only for `heartbeat_interval`. If an append
+/// takes longer, openraft logs an error, but the append continues and is not sent again. Meanwhile, the network
+/// sends heartbeats. A snapshot is sent from its beginning, and received in what your `begin_receiving_snapshot`
+/// returns. It must implement `AsyncRead`, `AsyncWrite` and `AsyncSeek`.
 pub struct Network<D> {
-    id: u64,
+    pub(crate) id: u64,
     node: Node,
     shared: Arc<Shared>,
     peers: Arc<Peers>,
@@ -66,7 +81,7 @@ pub struct Network<D> {
     counting: Arc<Once>,
     /// The groups whose Raft has made a client, and is not known to have ended. None without `fast_election`.
     may_lead: Option<Arc<Mutex<HashSet<u64>>>>,
-    group: u64,
+    pub(crate) group: u64,
     check: EntryCheck,
     requires_names: bool,
     snapshots: PhantomData<fn(D)>,
@@ -84,6 +99,12 @@ impl<D> Network<D> {
     ///
     /// Groups can have different types. To delete a Raft, shut it down, and then call
     /// [`Network::stop_serving`].
+    ///
+    /// The groups do not wait for each other. If a node has moved, and some groups still have its old address,
+    /// the network dials all addresses that are in use. It sends a node 4 snapshots at a time; one that has not
+    /// moved for 2 s lets the next one begin, up to 64. If snapshots slow down the appends to that node, they pause
+    /// for up to three quarters of the time. openraft opens each snapshot before it waits, so prefer files to
+    /// snapshots in memory.
     pub fn group<E>(&self, group: u64) -> Network<E> {
         Network {
             id: self.id,
@@ -125,8 +146,11 @@ impl<D> Network<D> {
     }
 }
 
-impl<D: SnapshotData> Network<D> {
+impl<D: AnySnapshot> Network<D> {
     /// Creates a node, which starts to listen. Requests fail until [`Network::start_raft`] is called.
+    ///
+    /// With [`Options::dialer`], the program dials all addresses in the membership. Pass the connections that it
+    /// accepts to [`Node::accept`] of [`Network::node`].
     pub fn new(options: Options) -> Result<Self, Error> {
         Self::with_handler(options.set("endpoints", ""), DefaultHandler)
     }
@@ -158,7 +182,7 @@ impl<D: SnapshotData> Network<D> {
         Ok(Network {
             // The node has accepted this option.
             id: options.get("node_id").and_then(|id| id.parse().ok()).unwrap_or_default(),
-            peers: Arc::new(Peers::new(node.clone())),
+            peers: Arc::new(Peers::new(node.clone(), options.has_dialer())),
             memory: Arc::new(Memory::new(node.memory_bytes_max())),
             handle: Arc::new(NetworkHandle),
             counting: Arc::new(Once::new()),
@@ -172,99 +196,28 @@ impl<D: SnapshotData> Network<D> {
         })
     }
 
-    /// Creates the Raft of this group, with the id of the node, and passes the requests of other nodes to it.
-    ///
-    /// If the Raft was a follower or a candidate before, it takes part in no election for one lease, which is
-    /// `election_timeout_max`. That keeps `ReadPolicy::LeaseRead` safe when a voter restarts. If your type of
-    /// node has no address, call [`Node::set_peer`] for all members.
-    ///
-    /// With the option `fast_election`, the Raft takes part in fast elections:
-    ///
-    /// - `enable_pre_vote` is on and `enable_leader_restore` is off, if `config` leaves them open.
-    /// - If `config` has `enable_elect: false`, the Raft only votes. The network does not see changes through
-    ///   `runtime_config`. Joint configurations are left to openraft's timers.
-    /// - Those timers wait for the lease and an election timeout, which is 450 to 600 ms by default.
-    /// - A new leader finds the end of each follower's log by a binary search, so its first commit takes more
-    ///   round trips with a longer log.
-    ///
-    /// # Errors
-    ///
-    /// Fails if `config` contradicts the option, if the group has a Raft, or if the store fails.
-    pub async fn start_raft<C, M>(
+    /// Returns true if the node has the option `fast_election`.
+    pub(crate) fn elects_fast(&self) -> bool {
+        self.may_lead.is_some()
+    }
+
+    /// Returns true if the group has a Raft.
+    pub(crate) fn is_served(&self) -> bool {
+        self.shared.server(self.group).is_ok()
+    }
+
+    /// Serves `raft`, and calls `watch` for the task that follows its members. Returns false if the group has
+    /// another Raft.
+    pub(crate) fn add_server<R: Replica>(
         &self,
-        mut config: Config,
-        mut log: impl RaftLogStorage<C>,
-        state_machine: M,
-    ) -> Result<Raft<C, M>, ServeError>
-    where
-        C: RaftTypeConfig<NodeId = u64, Node: Address>,
-        M: RaftStateMachine<C, SnapshotData = D>,
-    {
-        if self.may_lead.is_some() {
-            settings::complete(&self.node, &mut config)?;
-        }
-        if self.shared.server(self.group).is_ok() {
-            return Err(ServeError::GroupInUse(self.group));
-        }
-        let stored = log.get_log_reader().await.read_vote().await;
-        let stored = stored.map_err(|error| ServeError::Raft(AnyError::new(&error)))?;
-        let promise = Promise::new::<C>(self.id, stored, lease_of(&config));
-        let raft = Raft::build(self.id, config.into(), self.clone(), log, state_machine).await;
-        let raft = raft.map_err(|error| ServeError::Raft(AnyError::new(&error)))?;
-        if !self.add_server(raft.clone(), Address::address, promise, self.may_lead.is_some()) {
-            return Err(ServeError::GroupInUse(self.group));
-        }
-        raft.run();
-        Ok(raft)
-    }
-
-    /// Like [`Network::try_serve`], but leaves elections to openraft's timers, and gives the node no addresses
-    /// for a follower. Logs a warning if the option `fast_election` is on.
-    #[deprecated(note = "use `start_raft`")]
-    pub fn serve<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData = D>>(&self, raft: Raft<C, M>) {
-        if self.may_lead.is_some() {
-            warn(&format!("group {} has no fast elections; create its Raft with start_raft", self.group));
-        }
-        self.add_server(raft, |_| None, Promise::default(), false);
-    }
-
-    /// Passes the requests of other nodes to `raft`. Has no effect while the group has another Raft.
-    ///
-    /// Unlike [`Network::start_raft`], this function sets nothing in the `Config`, and lets a restarted voter vote
-    /// at once. If you use `ReadPolicy::LeaseRead`, wait for one lease before you create the Raft.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the option `fast_election` is on, and the settings of `raft` contradict it. Shut `raft` down then.
-    #[deprecated(note = "use `start_raft`, which also keeps the lease when a voter restarts")]
-    pub fn try_serve<C, M>(&self, raft: Raft<C, M>) -> Result<(), ServeError>
-    where
-        C: RaftTypeConfig<NodeId = u64, Node: Address>,
-        M: RaftStateMachine<C, SnapshotData = D>,
-    {
-        if self.may_lead.is_some() {
-            settings::check(&self.node, raft.config())?;
-        }
-        self.add_server(raft, Address::address, Promise::default(), self.may_lead.is_some());
-        Ok(())
-    }
-
-    /// Serves `raft`. Returns false if the group has another Raft.
-    fn add_server<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData = D>>(
-        &self,
-        raft: Raft<C, M>,
-        address_of: AddressOf<C>,
-        promise: Promise,
-        elects_fast: bool,
+        raft: R,
+        watch: impl FnOnce(&R, Arc<Members>) -> Task,
     ) -> bool {
         let mut servers = self.shared.servers.lock().unwrap();
         let Entry::Vacant(place) = servers.entry(self.group) else { return false };
-        let (raft, promise, sender) = (Arc::new(raft), Arc::new(promise), self.node.sender());
-        let voter = elects_fast
-            .then(|| Arc::new(Voter::new(raft.clone(), self.group, sender.clone(), promise.clone())));
+        let sender = self.node.sender();
         let members = Members::new(self.group, sender.clone(), Arc::downgrade(&self.peers));
-        let _watcher = members.clone().watch(&raft, address_of, voter.clone());
-        let membership = Membership { members, _watcher, promise, voter };
+        let membership = Membership { _watcher: watch(&raft, members.clone()), members };
         let (directory, names) =
             (self.shared.snapshot_directory.clone(), NameCheck::new(self.requires_names));
         let mut server =
@@ -282,7 +235,8 @@ impl<D: SnapshotData> Network<D> {
     pub fn stop_serving(&self) {
         let server = self.shared.servers.lock().unwrap().remove(&self.group);
         // The server is dropped after the lock is released. Open requests can keep it for longer.
-        let has_ended = server.inspect(|server| server.leave()).is_some_and(|server| server.has_ended());
+        let has_ended =
+            server.inspect(|server| server.leave()).is_some_and(|server| server.raft().has_ended());
         if let Some(may_lead) = self.may_lead.as_ref().filter(|_| has_ended) {
             may_lead.lock().unwrap().remove(&self.group);
         }
@@ -292,14 +246,20 @@ impl<D: SnapshotData> Network<D> {
     /// and [`Node::shutdown`] each take at most `patience`. Create no further Raft on this node.
     ///
     /// The successor of a leader is the connected voter with the longest log. The handover waits for it at most
-    /// for `election_timeout_max`.
+    /// for `election_timeout_max`. openraft 0.9 has no handover.
     ///
     /// With `fast_election`, the node [resigns](Node::resign), unless a Raft that is not served may lead.
     pub async fn shutdown(&self, patience: Duration) {
         let servers = self.shared.all_servers();
-        join_all(servers.values().map(|server| server.shutdown(&self.node, patience))).await;
+        let results =
+            join_all(servers.values().map(|server| server.raft().shutdown(&self.node, patience))).await;
+        for (group, error) in
+            servers.keys().zip(results).filter_map(|(group, result)| Some((group, result.err()?)))
+        {
+            warn(&format!("the Raft of group {group} has not shut down: {error}"));
+        }
         if let Some(may_lead) = &self.may_lead {
-            let has_ended = |group: &u64| servers.get(group).is_some_and(|server| server.has_ended());
+            let has_ended = |group: &u64| servers.get(group).is_some_and(|server| server.raft().has_ended());
             if may_lead.lock().unwrap().iter().all(has_ended) {
                 self.node.resign();
             }
@@ -312,18 +272,17 @@ impl<D: SnapshotData> Network<D> {
         &self.node
     }
 
-    fn client<C>(&self, target: u64, node: &impl Address, appends: Endpoint) -> Client<C, D> {
+    pub(crate) fn client<C>(&self, target: u64, node: &impl Address) -> Client<C, D> {
         let peer = self.peers.get(target);
         if let Some(may_lead) = &self.may_lead {
             may_lead.lock().unwrap().insert(self.group);
         }
         Client {
             _address: node.address().and_then(|address| AddressUse::new(&peer, address)),
-            stalls: Arc::new(Stalls::new(peer.clone(), self.group)),
+            state: ClientState::new(&peer, self.group),
             peer,
             shared: self.shared.clone(),
             group: self.group,
-            appends,
             check: self.check,
             types: PhantomData,
         }
@@ -338,16 +297,4 @@ fn add_names(options: Options, option: &str, names: impl IntoIterator<Item = &'s
     }
     let list = list.join(",");
     options.set(option, &list)
-}
-
-impl<C: RaftTypeConfig<NodeId = u64, Node: Address>, D: SnapshotData> RaftNetworkFactory<C> for Network<D> {
-    type Network = Client<C, D>;
-
-    async fn new_client(&mut self, target: u64, node: &C::Node) -> Client<C, D> {
-        self.client(target, node, Endpoint::Append)
-    }
-
-    async fn new_heartbeat_client(&mut self, target: u64, node: &C::Node) -> Client<C, D> {
-        self.client(target, node, Endpoint::Heartbeat)
-    }
 }

@@ -27,12 +27,13 @@ pub(crate) struct Peer {
 
 pub(crate) struct Peers {
     node: Node,
+    has_dialer: bool,
     by_id: Mutex<HashMap<u64, Weak<Peer>>>,
 }
 
 impl Peers {
-    pub(crate) fn new(node: Node) -> Self {
-        Peers { node, by_id: Mutex::default() }
+    pub(crate) fn new(node: Node, has_dialer: bool) -> Self {
+        Peers { node, has_dialer, by_id: Mutex::default() }
     }
 
     pub(crate) fn get(&self, id: u64) -> Arc<Peer> {
@@ -44,7 +45,7 @@ impl Peers {
         let peer = Arc::new(Peer {
             id,
             node: self.node.clone(),
-            addresses: Addresses::default(),
+            addresses: Addresses::new(self.has_dialer),
             window: Arc::new(Window::new(self.node.memory_bytes_max())),
             backlogs: Backlogs::default(),
             snapshots: Transfers::default(),

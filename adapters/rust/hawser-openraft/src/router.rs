@@ -205,14 +205,14 @@ impl<H: Handler> Handler for Router<H> {
 
     fn leader_lost(&self, loss: LeaderLoss) {
         match self.shared.server(loss.group) {
-            Ok(server) => server.leader_lost(loss),
+            Ok(server) => server.raft().leader_lost(loss),
             Err(_) => self.program.leader_lost(loss),
         }
     }
 
     fn campaign(&self, group: u64, term: u64) {
         match self.shared.server(group) {
-            Ok(server) => server.campaign(term),
+            Ok(server) => server.raft().campaign(term),
             Err(_) => self.program.campaign(group, term),
         }
     }

@@ -3,7 +3,7 @@
 use crate::cluster::{config, server, server_with, start, Server};
 use futures::channel::mpsc as input;
 use futures::stream::{iter, BoxStream};
-use futures::{FutureExt, StreamExt};
+use futures::{FutureExt, Stream, StreamExt, TryStreamExt};
 use hawser::{Handler, Lane, Message, Node, Options, Request};
 use openraft::errors::RPCError;
 use openraft::network::{RPCOption, RaftNetworkV2};
@@ -54,9 +54,19 @@ pub async fn client_of(network: &Network, target: u64) -> Client {
     RaftNetworkFactory::<TypeConfig>::new_client(&mut network.clone(), target, &()).await
 }
 
+/// Returns the results of a stream, with the type that all versions of openraft 0.10 have.
+#[cfg_attr(feature = "alpha", allow(clippy::useless_conversion))]
+async fn stream(
+    client: &mut Client,
+    appends: impl Stream<Item = Append> + Send + Unpin + 'static,
+) -> Results<'_> {
+    let results = client.stream_append(appends, RPCOption::new(PATIENCE)).await.unwrap();
+    results.map_ok(|result| result.map_err(Into::into)).boxed()
+}
+
 /// Returns the results of a stream that ends after `appends`.
 pub async fn send(client: &mut Client, appends: Vec<Append>) -> Results<'_> {
-    client.stream_append(iter(appends), RPCOption::new(PATIENCE)).await.unwrap()
+    stream(client, iter(appends)).await
 }
 
 /// Passes on messages and calls with appends, and grants votes.
@@ -180,7 +190,7 @@ async fn full_window_does_not_leave_read_of_log_unfinished() {
     let writing = log.lock().await;
     let reading = log.clone().lock_owned().map(|_| append(9000..9001, None));
     let appends = iter((0..256).map(|n| append(10 * n..10 * n + 3, None))).chain(reading.into_stream());
-    let mut results = client.stream_append(appends.boxed(), RPCOption::new(PATIENCE)).await.unwrap();
+    let mut results = stream(&mut client, appends.boxed()).await;
     for _ in 0..256 {
         follower.receive(&mut results).await;
     }
@@ -219,7 +229,7 @@ async fn appends_are_merged_only_if_they_continue_each_other() {
 async fn further_appends_are_sent_without_any_response() {
     let (mut client, mut follower) = played_follower().await;
     let (appends, waiting) = input::unbounded();
-    let mut results = client.stream_append(waiting, RPCOption::new(PATIENCE)).await.unwrap();
+    let mut results = stream(&mut client, waiting).await;
     for index in 1..6 {
         appends.unbounded_send(append(index..index + 1, Some(index - 1))).unwrap();
         assert_eq!(follower.receive(&mut results).await.entries.len(), 1);
@@ -231,7 +241,7 @@ async fn further_appends_are_sent_without_any_response() {
 async fn response_does_not_confirm_later_append_without_entries() {
     let (mut client, mut follower) = played_follower().await;
     let (appends, waiting) = input::unbounded();
-    let mut results = client.stream_append(waiting, RPCOption::new(PATIENCE)).await.unwrap();
+    let mut results = stream(&mut client, waiting).await;
     appends.unbounded_send(append(5..7, None)).unwrap();
     let mut message = follower.receive(&mut results).await;
     for commit in [4, 5] {
@@ -252,7 +262,7 @@ async fn response_does_not_confirm_later_append_without_entries() {
 async fn follower_that_always_responds_after_commit_makes_progress() {
     let (mut client, mut follower) = played_follower().await;
     let (appends, waiting) = input::unbounded();
-    let mut results = client.stream_append(waiting, RPCOption::new(PATIENCE)).await.unwrap();
+    let mut results = stream(&mut client, waiting).await;
     for index in 1..5 {
         appends.unbounded_send(append(index..index + 1, Some(index - 1))).unwrap();
         let message = follower.receive(&mut results).await;
@@ -272,7 +282,7 @@ async fn response_of_old_follower_does_not_confirm_later_append_without_entries(
     let network = Network::new(Options::new(1, "test")).unwrap();
     let (mut client, mut old) = (client_of(&network, 2).await, Played::new(&network, 2, "append"));
     let (appends, waiting) = input::unbounded();
-    let mut results = client.stream_append(waiting, RPCOption::new(PATIENCE)).await.unwrap();
+    let mut results = stream(&mut client, waiting).await;
     appends.unbounded_send(append(5..7, None)).unwrap();
     let first = receive(&mut old.calls, &mut results).await;
     appends.unbounded_send(append(7..7, Some(4))).unwrap();
@@ -317,7 +327,7 @@ async fn old_follower_gets_calls_and_after_its_upgrade_messages() {
     let network = Network::new(Options::new(1, "test")).unwrap();
     let (mut client, mut old) = (client_of(&network, 2).await, Played::new(&network, 2, "append"));
     let (appends, waiting) = input::unbounded();
-    let mut results = client.stream_append(waiting, RPCOption::new(PATIENCE)).await.unwrap();
+    let mut results = stream(&mut client, waiting).await;
     appends.unbounded_send(append(0..0, None)).unwrap();
     confirm_call(receive(&mut old.calls, &mut results).await, None);
     assert_eq!(ended(results.next()).await, Some(Ok(Ok(None))));
@@ -542,7 +552,7 @@ async fn stream_to_unknown_node_does_not_fail_before_its_first_append() {
     let network = Network::new(Options::new(1, "test")).unwrap();
     let mut client = client_of(&network, 9).await;
     let (appends, waiting) = input::unbounded();
-    let mut results = client.stream_append(waiting, RPCOption::new(PATIENCE)).await.unwrap();
+    let mut results = stream(&mut client, waiting).await;
     assert!(results.next().now_or_never().is_none());
     assert!(network.node().call(9, "any", b"", Lane::Urgent, PATIENCE).await.is_err());
     assert!(results.next().now_or_never().is_none());

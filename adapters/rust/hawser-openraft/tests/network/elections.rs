@@ -117,7 +117,7 @@ impl Process {
     }
 
     async fn send(&self, to: u64, group: u64, append: AppendEntriesRequest<TypeConfig>) {
-        self.client(to, group).await.append_entries(append, RPCOption::new(PATIENCE)).await.unwrap();
+        let _ = self.client(to, group).await.append_entries(append, RPCOption::new(PATIENCE)).await.unwrap();
     }
 
     /// Returns whether the vote is granted, or why the request has failed.

@@ -139,7 +139,7 @@ async fn respond(requests: &mut UnboundedReceiver<Request>, response: &[u8]) -> 
     data
 }
 
-fn append(payloads: Vec<EntryPayload<Command, u64, Sparse>>) -> AppendEntriesRequest<Types> {
+fn append(payloads: Vec<<Types as RaftTypeConfig>::Payload>) -> AppendEntriesRequest<Types> {
     let entry = |(index, payload)| EntryOf::<Types> { log_id: log_id::<Types>(index), payload };
     AppendEntriesRequest {
         vote: Vote::new_committed(1, 1),
@@ -168,7 +168,7 @@ async fn old_follower_gets_entries_unchanged() {
         old.client.append_entries(sent.clone(), option()),
         respond(&mut old.requests, &response)
     );
-    result.unwrap();
+    let _ = result.unwrap();
     let mut rest = &data[..];
     let header: (VoteOf<Types>, Option<LogIdOf<Types>>, Option<LogIdOf<Types>>) =
         from_read(&mut rest).unwrap();

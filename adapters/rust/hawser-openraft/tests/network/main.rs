@@ -9,3 +9,4 @@ mod large_entries;
 mod programs;
 mod random_groups;
 mod stalls;
+mod types;

@@ -167,6 +167,20 @@ async fn snapshot_becomes_file_without_name_in_directory_that_was_missing() {
     assert_eq!(std::fs::read_dir(directory).unwrap().count(), 0);
 }
 
+#[tokio::test]
+async fn port_is_free_when_raft_is_shut_down_and_network_is_dropped() {
+    let Server { raft, network, .. } = server(1).await;
+    let address = network.node().address();
+    drop(network);
+    raft.shutdown().await.unwrap();
+    let until_free = async {
+        while std::net::TcpListener::bind(&address).is_err() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(TIMEOUT, until_free).await.unwrap();
+}
+
 #[cfg(feature = "alpha")]
 #[tokio::test]
 async fn last_handle_frees_port_and_store_and_each_other_handle_keeps_them() {

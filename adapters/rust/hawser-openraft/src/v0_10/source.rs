@@ -1,7 +1,7 @@
 //! Takes appends from openraft, and avoids those without entries while a slow follower stores entries.
 //!
-//! openraft reads the result "the follower has entry N" as the response to every append that it has made
-//! and that ends at N, and so as proof that the follower still followed when the last of them was made.
+//! An alpha of openraft reads the result "the follower has entry N" as the response to every append that it has
+//! made and that ends at N, and so as proof that the follower still followed when the last of them was made.
 //! Reads and leases rely on that time. If an append without entries was taken after the one that ends at
 //! N was sent, N can therefore be reported only after another round trip.
 

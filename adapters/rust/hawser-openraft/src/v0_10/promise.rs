@@ -1,10 +1,11 @@
 //! Keeps a restarted voter out of elections while the lease of its leader may run.
 //!
-//! By confirming an append, a follower promises not to vote for one lease. openraft forgets that in a restart.
+//! By confirming an append, a follower promises not to vote for one lease. The alphas of openraft forget
+//! that in a restart, and the releases forget it if they have stored a vote of their own.
 
-use crate::message::convert;
+use super::node_of;
 use openraft::raft::VoteRequest;
-use openraft::vote::{RaftLeaderId, RaftVote};
+use openraft::vote::RaftVote;
 use openraft::{type_config::alias::VoteOf, RaftTypeConfig};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
@@ -18,7 +19,7 @@ impl Promise {
     pub(crate) fn new<C: RaftTypeConfig>(own_id: u64, stored: Option<VoteOf<C>>, lease: Duration) -> Self {
         // A candidate can have one too: without pre-votes, openraft stores its own vote during the promise.
         let follows_or_campaigns = |vote: VoteOf<C>| {
-            let is_own = convert(vote.leader_id().node_id()) == Some(own_id);
+            let is_own = node_of::<C>(&vote) == Some(own_id);
             vote.is_committed() != is_own
         };
         Promise(Mutex::new(stored.is_some_and(follows_or_campaigns).then(|| Instant::now() + lease)))
@@ -31,7 +32,11 @@ impl Promise {
 
     /// Fails if this node must neither send nor grant `request`. A leader that hands over gives up its lease.
     pub(crate) fn check<C: RaftTypeConfig>(&self, request: &VoteRequest<C>) -> Result<(), &'static str> {
-        if request.leadership_transfer || self.0.lock().unwrap().is_none_or(|end| Instant::now() >= end) {
+        #[cfg(feature = "alpha")]
+        let is_handover = request.leadership_transfer;
+        #[cfg(not(feature = "alpha"))]
+        let is_handover = request.leadership_transfer_from.is_some();
+        if is_handover || self.0.lock().unwrap().is_none_or(|end| Instant::now() >= end) {
             return Ok(());
         }
         Err("a restarted voter waits until the lease of its leader has ended")

@@ -1,7 +1,9 @@
 //! Sends a stream of appends, inside the task of openraft that polls the results.
 
+use super::source::Source;
+use super::Rpc;
 use crate::backlog::{Stalls, STALLED};
-use crate::client::{Client, Rpc, PATIENCE};
+use crate::client::{Client, PATIENCE};
 use crate::encoding::decode;
 use crate::memory::{cost_of, NO_MEMORY};
 use crate::message::{index_of, Outcome};
@@ -9,7 +11,6 @@ use crate::outlet::Outlet;
 use crate::pace::Pace;
 use crate::peer::Peer;
 use crate::router::Shared;
-use crate::source::Source;
 use crate::window::Share;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{poll_fn, Stream};
@@ -39,7 +40,7 @@ struct Part<C: RaftTypeConfig> {
     /// The bytes for which the part counts in the window.
     cost: usize,
     sent: Instant,
-    /// True if openraft would take the confirmation for that of a later append: see [`crate::source`].
+    /// True if openraft would take the confirmation for that of a later append: see [`super::source`].
     is_repeated: bool,
 }
 
@@ -91,7 +92,7 @@ impl<C: RaftTypeConfig> Pipeline<C> {
             period: None,
             silence: Duration::ZERO,
             is_stalled: false,
-            stalls: client.stalls.clone(),
+            stalls: client.state.stalls.clone(),
             peer: client.peer.clone(),
             shared: client.shared.clone(),
             group: client.group,
@@ -256,7 +257,8 @@ impl<C: RaftTypeConfig> Pipeline<C> {
                 return Poll::Ready("the follower has not responded for 10 minutes");
             }
             // openraft purges only entries that are in a snapshot.
-            let snapshot_end = || self.shared.server(self.group).map_or(0, |server| server.snapshot_end());
+            let snapshot_end =
+                || self.shared.server(self.group).map_or(0, |server| server.raft().snapshot_end());
             if self.silence > self.stalls.silence_max() && snapshot_end() > oldest.previous {
                 self.is_stalled = true;
                 return Poll::Ready(STALLED);

@@ -4,9 +4,9 @@
 //! that lease, but for the rest of the term, in which the leader can return, even after a restart. The lease
 //! therefore stays, and is waived for single requests while the leader is lost.
 
-use crate::message::{convert, term_of};
-use crate::promise::Promise;
-use crate::settings::lease_of;
+use super::promise::Promise;
+use super::settings::lease_of;
+use super::{node_of, term_of};
 use futures::future::{maybe_done, FutureExt};
 use hawser::{LeaderLoss, Sender, VoterState};
 use openraft::async_runtime::watch::WatchReceiver;
@@ -14,7 +14,8 @@ use openraft::errors::RaftError;
 use openraft::raft::{VoteRequest, VoteResponse};
 use openraft::type_config::{alias::VoteOf, TypeConfigExt};
 use openraft::vote::{RaftLeaderId, RaftVote};
-use openraft::{storage::RaftStateMachine, Raft, RaftState, RaftTypeConfig};
+use openraft::{storage::RaftStateMachine, Membership, Raft, RaftState, RaftTypeConfig};
+use std::any::Any;
 use std::cmp::Ordering;
 use std::future::Future;
 use std::pin::pin;
@@ -22,14 +23,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::task::unconstrained;
-
-/// Spawns a task after its first poll, so that its place in the queue of a [`Voter`] is that of this call.
-pub(crate) fn spawn_in_order(task: impl Future<Output = ()> + Send + 'static) {
-    let mut task = Box::pin(task);
-    if unconstrained(&mut task).now_or_never().is_none() {
-        tokio::spawn(task);
-    }
-}
 
 #[derive(Clone, Copy, PartialEq)]
 enum Standing {
@@ -129,9 +122,12 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>> Voter<C, M> {
             drop(leader);
             return self.raft.vote(request).await;
         }
-        // The other versions of openraft have no `Voter`.
         #[cfg(feature = "alpha")]
         let request = VoteRequest { leadership_transfer: true, ..request };
+        // Raft ignores the lease only while it still follows this leader.
+        #[cfg(not(feature = "alpha"))]
+        let request =
+            VoteRequest { leadership_transfer_from: leader.as_ref().map(|it| it.vote.clone()), ..request };
         self.raft.vote(request).await
     }
 
@@ -161,7 +157,9 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>> Voter<C, M> {
 
 /// Returns the end of the log, or None unless Raft is a voter that follows `leader` in no joint configuration.
 fn state_under<C: RaftTypeConfig>(raft: &RaftState<C>, leader: &VoteOf<C>) -> Option<VoterState> {
-    let is_joint = raft.membership_state.effective().membership().get_joint_config().len() != 1;
+    // The node counts simple majorities. A program's own type of membership can have other quorums.
+    let membership: &dyn Any = raft.membership_state.effective().membership();
+    let is_joint = membership.downcast_ref::<Membership<C::NodeId, C::Node>>()?.get_joint_config().len() != 1;
     if is_joint || raft.vote_ref() != leader || !raft.server_state.is_follower() {
         return None;
     }
@@ -171,10 +169,6 @@ fn state_under<C: RaftTypeConfig>(raft: &RaftState<C>, leader: &VoteOf<C>) -> Op
     let last_log_term = if is_current { term_of::<C>(leader) } else { 0 };
     // The leader counts its lease from the sending of an append, so the time of the response does not matter.
     Some(VoterState { last_log_term, last_log_index: last.index() + 1, responded: None })
-}
-
-fn node_of<C: RaftTypeConfig>(vote: &VoteOf<C>) -> Option<u64> {
-    convert(vote.leader_id().node_id())
 }
 
 fn precedes<V: RaftVote>(earlier: &V, later: &V) -> bool {

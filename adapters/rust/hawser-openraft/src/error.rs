@@ -1,9 +1,7 @@
-//! Completes and checks the settings of a Raft whose node has the option `fast_election`.
+//! The error of starting a Raft.
 
-use hawser::Node;
-use openraft::{AnyError, Config};
+use openraft::AnyError;
 use std::fmt;
-use std::time::Duration;
 
 /// Explains why a Raft cannot be started or served.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,7 +11,7 @@ pub enum ServeError {
     LeaseTooLong(hawser::Error),
     /// With `fast_election`, `enable_pre_vote` is not `Some(true)`.
     NoPreVote,
-    /// With `fast_election`, the crate was built without the feature `alpha`.
+    /// With `fast_election`, the version of openraft is 0.9.
     UnsupportedVersion,
     /// With `fast_election`, `enable_leader_restore` is `Some(true)`.
     LeaderRestore,
@@ -32,8 +30,8 @@ impl fmt::Display for ServeError {
                  set openraft's enable_pre_vote to Some(true)",
             ),
             Self::UnsupportedVersion => f.write_str(
-                "fast_election needs openraft 0.10.0-alpha.37 and the feature alpha, because other \
-                 versions have other rules for votes during a lease",
+                "fast_election needs openraft 0.10, because a follower of 0.9 has no pre-votes and cannot vote \
+                 during the lease of its leader; remove the option",
             ),
             Self::LeaderRestore => f.write_str(
                 "with fast_election, a restarted leader that resumes its term can make the election fail; \
@@ -47,28 +45,3 @@ impl fmt::Display for ServeError {
     }
 }
 impl std::error::Error for ServeError {}
-
-/// Returns how long a leader serves reads after it has sent an append that a majority confirms.
-pub(crate) fn lease_of(config: &Config) -> Duration {
-    Duration::from_millis(config.election_timeout_max)
-}
-
-/// Sets what fast elections need and the program has left open, and checks the result.
-pub(crate) fn complete(node: &Node, config: &mut Config) -> Result<(), ServeError> {
-    config.enable_pre_vote.get_or_insert(true);
-    if *config.enable_leader_restore.get_or_insert(false) {
-        return Err(ServeError::LeaderRestore);
-    }
-    check(node, config)
-}
-
-/// Checks the settings without which fast elections are not safe.
-pub(crate) fn check(node: &Node, config: &Config) -> Result<(), ServeError> {
-    if !cfg!(feature = "alpha") {
-        return Err(ServeError::UnsupportedVersion);
-    }
-    if config.enable_pre_vote != Some(true) {
-        return Err(ServeError::NoPreVote);
-    }
-    node.check_fast_election(lease_of(config)).map(drop).map_err(ServeError::LeaseTooLong)
-}

@@ -1,0 +1,119 @@
+//! Creates a Raft of openraft 0.10, and its clients.
+
+use super::promise::Promise;
+use super::replica::RaftReplica;
+use super::settings::{self, lease_of};
+use super::AnySnapshot;
+use crate::endpoint::Endpoint;
+use crate::members::AddressOf;
+use crate::{warn, Address, Client, Network, ServeError};
+use openraft::storage::{RaftLogReader, RaftLogStorage, RaftStateMachine};
+use openraft::{AnyError, Config, Raft, RaftNetworkFactory, RaftTypeConfig};
+
+impl<D: AnySnapshot> Network<D> {
+    /// Creates the Raft of this group, with the id of the node, and passes the requests of other nodes to it.
+    ///
+    /// If the Raft was a follower or a candidate before, it takes part in no election for one lease, which is
+    /// `election_timeout_max`. That keeps `ReadPolicy::LeaseRead` safe when a voter restarts. If your type of
+    /// node has no address, call [`Node::set_peer`] for all members.
+    ///
+    /// With the option `fast_election`, the Raft takes part in fast elections:
+    ///
+    /// - `enable_pre_vote` is on and `enable_leader_restore` is off, if `config` leaves them open.
+    /// - If `config` has `enable_elect: false`, the Raft only votes. The network does not see changes through
+    ///   `runtime_config`. Joint configurations, and types of membership of your own, are left to openraft's timers.
+    /// - Those timers wait for the lease and an election timeout, which is 450 to 600 ms by default.
+    /// - A new leader finds the end of each follower's log by a binary search, so its first commit takes more
+    ///   round trips with a longer log.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `config` contradicts the option, if the group has a Raft, or if the store fails.
+    pub async fn start_raft<C, M>(
+        &self,
+        mut config: Config,
+        mut log: impl RaftLogStorage<C>,
+        state_machine: M,
+    ) -> Result<Raft<C, M>, ServeError>
+    where
+        C: RaftTypeConfig<NodeId = u64, Node: Address>,
+        M: RaftStateMachine<C, SnapshotData = D>,
+    {
+        if self.elects_fast() {
+            settings::complete(self.node(), &mut config)?;
+        }
+        if self.is_served() {
+            return Err(ServeError::GroupInUse(self.group));
+        }
+        let stored = log.get_log_reader().await.read_vote().await;
+        let stored = stored.map_err(|error| ServeError::Raft(AnyError::new(&error)))?;
+        let promise = Promise::new::<C>(self.id, stored, lease_of(&config));
+        let raft = Raft::build(self.id, config.into(), self.clone(), log, state_machine).await;
+        let raft = raft.map_err(|error| ServeError::Raft(AnyError::new(&error)))?;
+        if !self.add_raft(raft.clone(), Address::address, promise, self.elects_fast()) {
+            return Err(ServeError::GroupInUse(self.group));
+        }
+        raft.run();
+        Ok(raft)
+    }
+
+    /// Like [`Network::try_serve`], but leaves elections to openraft's timers, and gives the node no addresses
+    /// for a follower. Logs a warning if the option `fast_election` is on.
+    #[deprecated(note = "use `start_raft`")]
+    pub fn serve<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData = D>>(&self, raft: Raft<C, M>) {
+        if self.elects_fast() {
+            warn(&format!("group {} has no fast elections; create its Raft with start_raft", self.group));
+        }
+        self.add_raft(raft, |_| None, Promise::default(), false);
+    }
+
+    /// Passes the requests of other nodes to `raft`. Has no effect while the group has another Raft.
+    ///
+    /// Unlike [`Network::start_raft`], this function sets nothing in the `Config`, and lets a restarted voter vote
+    /// at once. If you use `ReadPolicy::LeaseRead`, wait for one lease before you create the Raft.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the option `fast_election` is on, and the settings of `raft` contradict it. Shut `raft` down then.
+    #[deprecated(note = "use `start_raft`, which also keeps the lease when a voter restarts")]
+    pub fn try_serve<C, M>(&self, raft: Raft<C, M>) -> Result<(), ServeError>
+    where
+        C: RaftTypeConfig<NodeId = u64, Node: Address>,
+        M: RaftStateMachine<C, SnapshotData = D>,
+    {
+        if self.elects_fast() {
+            settings::check(self.node(), raft.config())?;
+        }
+        self.add_raft(raft, Address::address, Promise::default(), self.elects_fast());
+        Ok(())
+    }
+
+    /// Serves `raft`. Returns false if the group has another Raft.
+    fn add_raft<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData = D>>(
+        &self,
+        raft: Raft<C, M>,
+        address_of: AddressOf<C>,
+        promise: Promise,
+        elects_fast: bool,
+    ) -> bool {
+        let mut replica = RaftReplica::new(raft, promise);
+        if elects_fast {
+            replica.add_voter(self.group, self.node().sender());
+        }
+        self.add_server(replica, |replica, members| replica.watch(members, address_of))
+    }
+}
+
+impl<C: RaftTypeConfig<NodeId = u64, Node: Address>, D: AnySnapshot> RaftNetworkFactory<C> for Network<D> {
+    type Network = Client<C, D>;
+
+    async fn new_client(&mut self, target: u64, node: &C::Node) -> Client<C, D> {
+        self.client(target, node)
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, node: &C::Node) -> Client<C, D> {
+        let mut client = self.client(target, node);
+        client.state.appends = Endpoint::Heartbeat;
+        client
+    }
+}

@@ -1,0 +1,84 @@
+//! The entries that are on their way to one follower.
+//!
+//! openraft 0.9 gives up an append after `heartbeat_interval`, and then makes it again. On a slow link, no attempt
+//! would end in time, and the copies would pile up. So a part of an append outlives the attempt that has sent it.
+
+use crate::memory::cost_of;
+use crate::message::{index_of, Outcome};
+use crate::outlet::Outlet;
+use crate::peer::Peer;
+use crate::window::Share;
+use openraft::{raft::AppendEntriesRequest as Append, RaftTypeConfig};
+use std::io;
+use std::sync::Arc;
+use std::task::{ready, Context, Poll};
+use std::time::{Duration, Instant};
+
+/// A message or a call without a response.
+struct Part {
+    /// The index of the last entry, as in messages.
+    last: u64,
+    entries: u64,
+    sent: Instant,
+    _share: Share,
+}
+
+/// A stream of appends with at most one open part.
+pub(super) struct Replication {
+    peer: Arc<Peer>,
+    /// None before the first part, and after an outcome that ends the stream.
+    pub(super) outlet: Option<Outlet>,
+    open: Option<Part>,
+    /// The outcome of the last part, until openraft has got a result for it.
+    pub(super) outcome: Option<Outcome>,
+}
+
+impl Replication {
+    pub(super) fn new(peer: Arc<Peer>) -> Self {
+        Replication { peer, outlet: None, open: None, outcome: None }
+    }
+
+    /// Returns for how long a part has been open, or None if none is.
+    pub(super) fn open_for(&self) -> Option<Duration> {
+        self.open.as_ref().map(|part| part.sent.elapsed())
+    }
+
+    /// Ends the stream. The responses to it are ignored.
+    pub(super) fn end(&mut self) {
+        (self.outlet, self.open, self.outcome) = (None, None, None);
+    }
+
+    /// Sends the first entries of `append` through `outlet`, and removes them from `append`.
+    pub(super) fn send<C: RaftTypeConfig>(
+        &mut self,
+        mut outlet: Outlet,
+        append: &mut Append<C>,
+    ) -> io::Result<()> {
+        let (mut share, before) = (Share::new(self.peer.window.clone()), append.entries.len());
+        let bytes = outlet.send(append, share.bytes_max())?;
+        let (last, entries) = (index_of::<C>(&append.prev_log_id), before - append.entries.len());
+        share.add(cost_of(bytes, entries));
+        self.open = Some(Part { last, entries: entries as u64, sent: Instant::now(), _share: share });
+        (self.outlet, self.outcome) = (Some(outlet), None);
+        Ok(())
+    }
+
+    /// Waits until the open part has an outcome, or the stream has ended.
+    pub(super) fn poll<C: RaftTypeConfig>(&mut self, context: &mut Context) -> Poll<()> {
+        while let Some(outlet) = &mut self.outlet {
+            let outcome = ready!(outlet.poll::<C>(context, usize::from(self.open.is_some())));
+            match (&outcome, &self.open) {
+                (Outcome::Stored(index), Some(part)) if *index == part.last => {
+                    self.peer.precedence.confirmed(part.entries)
+                }
+                (Outcome::Stored(_), _) => continue,
+                _ => self.outlet = None,
+            }
+            if self.open.take().is_some() {
+                self.outcome = Some(outcome);
+            }
+            break;
+        }
+        Poll::Ready(())
+    }
+}
