@@ -5,20 +5,23 @@
 
 mod entries;
 mod environment;
+#[cfg(not(feature = "hawser-only"))]
 #[path = "../../../bench/openraft/src/grpc.rs"]
 mod grpc;
+#[cfg(not(feature = "hawser-only"))]
 #[path = "../../../bench/openraft/src/paced.rs"]
 mod paced;
 mod settings;
 mod store;
 
-use openraft::async_runtime::WatchReceiver;
-use openraft::{BasicNode, ChangeMembers, Config, Raft, RaftMetrics, ReadPolicy};
-use settings::{config, listen_address, options};
+#[cfg(not(feature = "v0_9"))]
+use openraft::{async_runtime::WatchReceiver, ReadPolicy};
+use openraft::{BasicNode, ChangeMembers};
+use settings::{config, options};
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::time::{Duration, Instant};
-use store::{Command, Log, Store, Types};
+use store::{Command, Log, Raft, Store};
 use tokio::runtime::Handle;
 use tokio::signal::unix::{signal, SignalKind};
 use tokio::sync::oneshot;
@@ -30,20 +33,22 @@ const STOP_PATIENCE: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
 struct Member {
-    raft: Raft<Types, Store>,
+    raft: Raft,
     store: Store,
     network: Option<hawser_openraft::Network<tokio::fs::File>>,
 }
 
 /// Stands in for `Network::start_raft` when the member is built with an earlier release, which lacks it.
+#[cfg(feature = "alpha")]
 #[allow(dead_code)]
 trait EarlierNetwork {
-    async fn start_raft(&self, config: Config, log: Store, machine: Store) -> Result<Raft<Types, Store>>;
+    async fn start_raft(&self, config: openraft::Config, log: Store, machine: Store) -> Result<Raft>;
 }
 
+#[cfg(feature = "alpha")]
 #[allow(deprecated)]
 impl EarlierNetwork for hawser_openraft::Network<tokio::fs::File> {
-    async fn start_raft(&self, config: Config, log: Store, machine: Store) -> Result<Raft<Types, Store>> {
+    async fn start_raft(&self, config: openraft::Config, log: Store, machine: Store) -> Result<Raft> {
         let id = std::env::args().nth(2).ok_or("the member has no id")?.parse()?;
         let raft = Raft::new(id, config.into(), self.clone(), log, machine).await?;
         #[cfg(feature = "old-adapter")]
@@ -52,6 +57,19 @@ impl EarlierNetwork for hawser_openraft::Network<tokio::fs::File> {
         self.try_serve(raft.clone())?;
         Ok(raft)
     }
+}
+
+#[cfg(not(feature = "hawser-only"))]
+async fn start_with_tonic(transport: &str, id: u64, address: &str, store: &Store) -> Result<Raft> {
+    let network = paced::Network { is_paced: transport == "tuned" };
+    let raft = Raft::new(id, config(store.log).into(), network, store.clone(), store.clone()).await?;
+    grpc::serve(raft.clone(), &settings::listen_address(address))?;
+    Ok(raft)
+}
+
+#[cfg(feature = "hawser-only")]
+async fn start_with_tonic(_transport: &str, _id: u64, _address: &str, _store: &Store) -> Result<Raft> {
+    Err("this build of the member has only the transport hawser".into())
 }
 
 /// Runs `operation` with concurrent clients, `count` times or until `limit` has passed. Returns the
@@ -91,10 +109,7 @@ impl Member {
         let log = Log::from_environment();
         let (id, store) = (id.parse()?, Store::open(directory.as_ref(), log)?);
         let member = if transport != "hawser" {
-            let network = paced::Network { is_paced: transport == "tuned" };
-            let raft = Raft::new(id, config(log).into(), network, store.clone(), store.clone()).await?;
-            grpc::serve(raft.clone(), &listen_address(address))?;
-            Member { raft, store, network: None }
+            Member { raft: start_with_tonic(transport, id, address, &store).await?, store, network: None }
         } else {
             let network = hawser_openraft::Network::new(options(id, address, log)?)?;
             let raft = network.start_raft(config(log), store.clone(), store.clone()).await?;
@@ -125,6 +140,9 @@ impl Member {
             ["status"] => return self.status(),
             ["history"] => return Ok(self.store.state().history.clone()),
             ["length"] => {
+                #[cfg(feature = "v0_9")]
+                self.raft.ensure_linearizable().await?;
+                #[cfg(not(feature = "v0_9"))]
                 self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await?;
                 return Ok(vec![self.store.state().history.len() as u64]);
             }
@@ -166,8 +184,18 @@ impl Member {
         Ok(vec![])
     }
 
+    #[cfg(feature = "v0_9")]
+    fn metrics(&self) -> openraft::RaftMetrics<u64, BasicNode> {
+        self.raft.metrics().borrow().clone()
+    }
+
+    #[cfg(not(feature = "v0_9"))]
+    fn metrics(&self) -> openraft::RaftMetrics<store::Types> {
+        self.raft.metrics().borrow_watched().clone()
+    }
+
     fn status(&self) -> Result<Vec<u64>> {
-        let metrics = self.raft.metrics().borrow_watched().clone();
+        let metrics = self.metrics();
         metrics.running_state?;
         let applied = self.store.state().applied_and_stored();
         Ok(vec![metrics.state.is_leader().into(), metrics.current_term, applied])
@@ -192,7 +220,13 @@ impl Member {
         let raft = self.raft.clone();
         let verify = move |_| {
             let raft = raft.clone();
-            async move { Ok(raft.get_read_linearizer(ReadPolicy::ReadIndex).await.map(drop)?) }
+            async move {
+                #[cfg(feature = "v0_9")]
+                raft.get_read_log_id().await?;
+                #[cfg(not(feature = "v0_9"))]
+                drop(raft.get_read_linearizer(ReadPolicy::ReadIndex).await?);
+                Ok(())
+            }
         };
         repeat(limit, count, clients, verify).await
     }
@@ -204,7 +238,7 @@ impl Member {
 
     async fn snapshot(&self, ballast_mib: u64) -> Result<()> {
         self.store.state().ballast_mib = ballast_mib;
-        let applied = self.raft.metrics().borrow_watched().last_applied;
+        let applied = self.metrics().last_applied;
         self.raft.trigger().snapshot().await?;
         self.raft.wait(PATIENCE).metrics(|metrics| metrics.purged >= applied, "a shorter log").await?;
         Ok(())
@@ -226,19 +260,22 @@ impl Member {
             network.shutdown(STOP_PATIENCE).await;
             return Ok(());
         }
+        #[cfg(not(feature = "v0_9"))]
         if let Err(error) = self.hand_over().await {
             eprintln!("the leadership was not handed over: {error}");
         }
         self.shut_down().await
     }
 
+    #[cfg(not(feature = "v0_9"))]
     async fn hand_over(&self) -> Result<()> {
-        let metrics = self.raft.metrics().borrow_watched().clone();
+        let metrics = self.metrics();
         let Some(stored) = &metrics.replication else { return Ok(()) };
         let others = metrics.membership_config.voter_ids().filter(|id| *id != metrics.id);
         let successor = others.max_by_key(|id| stored.get(id)).ok_or("there is no other voter")?;
         self.raft.trigger().transfer_leader(successor).await?;
-        let is_replaced = |now: &RaftMetrics<Types>| now.current_leader.is_some_and(|id| id != now.id);
+        let is_replaced =
+            |now: &openraft::RaftMetrics<store::Types>| now.current_leader.is_some_and(|id| id != now.id);
         self.raft.wait(Some(STOP_PATIENCE)).metrics(is_replaced, "another leader").await?;
         Ok(())
     }

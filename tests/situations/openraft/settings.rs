@@ -10,11 +10,12 @@ pub fn config(log: Log) -> Config {
     let usual = Config {
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: 0,
+        #[cfg(not(feature = "v0_9"))]
+        enable_pre_vote: (!log.is_measured() || env::var("MEMBER_FAST_ELECTION").is_ok()).then_some(true),
         ..Default::default()
     };
     if log.is_measured() {
-        let enable_pre_vote = env::var("MEMBER_FAST_ELECTION").is_ok().then_some(true);
-        return Config { enable_pre_vote, ..usual };
+        return usual;
     }
     if log == Log::Durable {
         // The longest lease that the default of peer_suspect_ms permits. A follower waits for the lease and
@@ -23,7 +24,6 @@ pub fn config(log: Log) -> Config {
             heartbeat_interval: 100,
             election_timeout_min: 400,
             election_timeout_max: 500,
-            enable_pre_vote: Some(true),
             ..usual
         };
     }
@@ -32,8 +32,8 @@ pub fn config(log: Log) -> Config {
         heartbeat_interval: 200,
         election_timeout_min: 1000,
         election_timeout_max: 1500,
-        enable_pre_vote: Some(true),
         // The log does not store the commit index, so a leader that resumes its term could read old data.
+        #[cfg(not(feature = "v0_9"))]
         enable_leader_restore: Some(false),
         ..usual
     }

@@ -1,14 +1,17 @@
 //! A log in memory with a journal that survives the process, and a state machine that records the
 //! numbers of its entries.
 
+#[cfg_attr(feature = "v0_9", path = "store_0_9.rs")]
+#[cfg_attr(not(feature = "v0_9"), path = "store_0_10.rs")]
+mod version;
+
+pub use version::{Raft, Types};
+
 use crate::entries::{number_of, read_snapshot, write_snapshot};
-use futures::{Stream, TryStreamExt};
-use openraft::storage::*;
-use openraft::type_config::alias::*;
-use openraft::{entry::RaftEntry, EntryPayload, StoredMembership};
+use openraft::{EntryPayload, LogState, StoredMembership};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
-use std::fmt::{self, Debug};
+use std::fmt;
 use std::fs;
 use std::io::{copy, Error, Result, Write};
 use std::ops::RangeBounds;
@@ -17,6 +20,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 use tokio::fs::File;
 use tokio::task::spawn_blocking;
+use version::{report_flush, Entry, Flushed, LogId, SnapshotMeta, Vote};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Command(pub bytes::Bytes);
@@ -26,8 +30,6 @@ impl fmt::Display for Command {
         write!(f, "{} bytes", self.0.len())
     }
 }
-
-openraft::declare_raft_types!(pub Types: D = Command, R = ());
 
 /// How the log is stored.
 #[derive(Clone, Copy, PartialEq)]
@@ -59,18 +61,18 @@ impl Log {
 /// A record of the journal.
 #[derive(Serialize, Deserialize)]
 enum Change {
-    Vote(VoteOf<Types>),
-    Append(Vec<EntryOf<Types>>),
+    Vote(Vote),
+    Append(Vec<Entry>),
     TruncateFrom(u64),
-    Purge(LogIdOf<Types>),
-    Snapshot(SnapshotMetaOf<Types>),
+    Purge(LogId),
+    Snapshot(SnapshotMeta),
 }
 
 /// An append whose end was not reported yet.
 struct Flush {
     first: u64,
     entries: usize,
-    flushed: IOFlushed<Types>,
+    flushed: Flushed,
 }
 
 #[derive(Default)]
@@ -79,11 +81,11 @@ pub struct State {
     pub ballast_mib: u64,
     pub delay_per_entry: Duration,
     pub syncs: u64,
-    applied: SnapshotMetaOf<Types>,
-    vote: Option<VoteOf<Types>>,
-    entries: BTreeMap<u64, EntryOf<Types>>,
-    purged: Option<LogIdOf<Types>>,
-    snapshot: Option<SnapshotMetaOf<Types>>,
+    applied: SnapshotMeta,
+    vote: Option<Vote>,
+    entries: BTreeMap<u64, Entry>,
+    purged: Option<LogId>,
+    snapshot: Option<SnapshotMeta>,
     flushes: VecDeque<Flush>,
 }
 
@@ -98,7 +100,7 @@ impl State {
     fn apply(&mut self, change: Change) {
         match change {
             Change::Vote(vote) => self.vote = Some(vote),
-            Change::Append(all) => self.entries.extend(all.into_iter().map(|one| (one.index(), one))),
+            Change::Append(all) => self.entries.extend(all.into_iter().map(|one| (one.log_id.index, one))),
             Change::TruncateFrom(index) => drop(self.entries.split_off(&index)),
             Change::Purge(last) => {
                 self.entries = self.entries.split_off(&(last.index + 1));
@@ -162,7 +164,7 @@ impl Store {
                 }
             }
             let mut state = self.state();
-            state.flushes.pop_front().expect("only this task removes it").flushed.io_completed(Ok(()));
+            report_flush(state.flushes.pop_front().expect("only this task removes it").flushed);
             if state.flushes.is_empty() {
                 return;
             }
@@ -176,18 +178,18 @@ impl Store {
             self.journal.sync_data().expect("the disk works");
             let mut state = self.state();
             state.syncs += 1;
-            state.flushes.drain(..waiting).for_each(|flush| flush.flushed.io_completed(Ok(())));
+            state.flushes.drain(..waiting).for_each(|flush| report_flush(flush.flushed));
             waiting = state.flushes.len();
         }
     }
 
-    fn path_of(&self, meta: &SnapshotMetaOf<Types>) -> PathBuf {
+    fn path_of(&self, meta: &SnapshotMeta) -> PathBuf {
         self.directory.join(format!("snapshot-{}", meta.last_log_id.map_or(0, |last| last.index)))
     }
 
     fn save_snapshot(
         &self,
-        meta: &SnapshotMetaOf<Types>,
+        meta: &SnapshotMeta,
         write: impl FnOnce(&mut fs::File) -> Result<()>,
     ) -> Result<()> {
         let unfinished = self.path_of(meta).with_extension("new");
@@ -200,7 +202,7 @@ impl Store {
         self.record(Change::Snapshot(meta.clone()))
     }
 
-    fn restore(&self, meta: &SnapshotMetaOf<Types>, snapshot: &fs::File) -> Result<()> {
+    fn restore(&self, meta: &SnapshotMeta, snapshot: &fs::File) -> Result<()> {
         let history = read_snapshot(snapshot, !self.log.is_measured())?;
         let mut state = self.state();
         state.history = history;
@@ -208,7 +210,7 @@ impl Store {
         Ok(())
     }
 
-    fn install(&self, meta: &SnapshotMetaOf<Types>, mut received: fs::File) -> Result<()> {
+    fn install(&self, meta: &SnapshotMeta, mut received: fs::File) -> Result<()> {
         if self.log.is_measured() {
             received.sync_all()?;
             return self.restore(meta, &received);
@@ -218,38 +220,24 @@ impl Store {
     }
 }
 
-impl RaftLogReader<Types> for Store {
-    async fn try_get_log_entries<R>(&mut self, range: R) -> Result<Vec<EntryOf<Types>>>
-    where
-        R: RangeBounds<u64> + Clone + Debug + Send,
-    {
-        Ok(self.state().entries.range(range).map(|(_, entry)| entry.clone()).collect())
+/// The functions of openraft's traits, as far as its versions have them in common.
+impl Store {
+    fn entries(&self, range: impl RangeBounds<u64>) -> Vec<Entry> {
+        self.state().entries.range(range).map(|(_, entry)| entry.clone()).collect()
     }
 
-    async fn read_vote(&mut self) -> Result<Option<VoteOf<Types>>> {
-        Ok(self.state().vote)
-    }
-}
-
-impl RaftLogStorage<Types> for Store {
-    type LogReader = Self;
-
-    async fn get_log_state(&mut self) -> Result<LogState<Types>> {
+    fn log_state(&self) -> LogState<Types> {
         let state = self.state();
         let last = state.entries.last_key_value().map(|(_, entry)| entry.log_id);
-        Ok(LogState { last_purged_log_id: state.purged, last_log_id: last.or(state.purged) })
+        LogState { last_purged_log_id: state.purged, last_log_id: last.or(state.purged) }
     }
 
-    async fn get_log_reader(&mut self) -> Self {
-        self.clone()
-    }
-
-    async fn save_vote(&mut self, vote: &VoteOf<Types>) -> Result<()> {
+    async fn store_vote(&self, vote: Vote) -> Result<()> {
         // openraft requires that writes end in their order.
         while !self.state().flushes.is_empty() {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
-        self.record(Change::Vote(*vote))?;
+        self.record(Change::Vote(vote))?;
         if self.log == Log::Durable {
             let journal = self.journal.clone();
             spawn_blocking(move || journal.sync_data()).await??;
@@ -257,16 +245,12 @@ impl RaftLogStorage<Types> for Store {
         Ok(())
     }
 
-    async fn append<I>(&mut self, entries: I, flushed: IOFlushed<Types>) -> Result<()>
-    where
-        I: IntoIterator<Item = EntryOf<Types>, IntoIter: Send> + Send,
-    {
-        let entries = Vec::from_iter(entries);
-        let first = entries.first().map_or(u64::MAX, RaftEntry::index);
+    fn store_entries(&self, entries: Vec<Entry>, flushed: Flushed) -> Result<()> {
+        let first = entries.first().map_or(u64::MAX, |entry| entry.log_id.index);
         let flush = Flush { first, entries: entries.len(), flushed };
         self.record(Change::Append(entries))?;
         if self.log == Log::Memory {
-            flush.flushed.io_completed(Ok(()));
+            report_flush(flush.flushed);
             return Ok(());
         }
         let mut state = self.state();
@@ -281,19 +265,20 @@ impl RaftLogStorage<Types> for Store {
         Ok(())
     }
 
-    async fn truncate_after(&mut self, last: Option<LogIdOf<Types>>) -> Result<()> {
-        self.record(Change::TruncateFrom(last.map_or(0, |last| last.index + 1)))
+    fn apply_entry(&self, entry: Entry) {
+        let mut state = self.state();
+        state.applied.last_log_id = Some(entry.log_id);
+        match entry.payload {
+            EntryPayload::Normal(_) if self.log.is_measured() => state.history.push(0),
+            EntryPayload::Normal(command) => state.history.push(number_of(&command.0)),
+            EntryPayload::Membership(members) => {
+                state.applied.last_membership = StoredMembership::new(Some(entry.log_id), members);
+            }
+            EntryPayload::Blank => {}
+        }
     }
 
-    async fn purge(&mut self, last: LogIdOf<Types>) -> Result<()> {
-        self.record(Change::Purge(last))
-    }
-}
-
-impl RaftSnapshotBuilder<Types> for Store {
-    type SnapshotData = File;
-
-    async fn build_snapshot(&mut self) -> Result<SnapshotOf<Types, File>> {
+    async fn make_snapshot(&self) -> Result<(SnapshotMeta, File)> {
         let (meta, history, ballast_mib) = {
             let state = self.state();
             (state.applied.clone(), state.history.clone(), state.ballast_mib)
@@ -303,52 +288,18 @@ impl RaftSnapshotBuilder<Types> for Store {
             store.save_snapshot(&saved, |file| write_snapshot(file, &history, ballast_mib))
         })
         .await??;
-        Ok(Snapshot { snapshot: File::open(self.path_of(&meta)).await?, meta })
-    }
-}
-
-impl RaftStateMachine<Types> for Store {
-    type SnapshotData = File;
-    type SnapshotBuilder = Self;
-
-    async fn applied_state(&mut self) -> Result<(Option<LogIdOf<Types>>, StoredMembershipOf<Types>)> {
-        let applied = self.state().applied.clone();
-        Ok((applied.last_log_id, applied.last_membership))
+        let file = File::open(self.path_of(&meta)).await?;
+        Ok((meta, file))
     }
 
-    async fn apply<S>(&mut self, mut entries: S) -> Result<()>
-    where
-        S: Stream<Item = Result<EntryResponder<Types>>> + Unpin + Send,
-    {
-        while let Some((entry, responder)) = entries.try_next().await? {
-            let mut state = self.state();
-            state.applied.last_log_id = Some(entry.log_id);
-            match entry.payload {
-                EntryPayload::Normal(_) if self.log.is_measured() => state.history.push(0),
-                EntryPayload::Normal(command) => state.history.push(number_of(&command.0)),
-                EntryPayload::Membership(members) => {
-                    state.applied.last_membership = StoredMembership::new(Some(entry.log_id), members);
-                }
-                EntryPayload::Blank => {}
-            }
-            if let Some(responder) = responder {
-                responder.send(());
-            }
-        }
-        Ok(())
-    }
-
-    async fn get_snapshot_builder(&mut self) -> Self {
-        self.clone()
-    }
-
-    async fn install_snapshot(&mut self, meta: &SnapshotMetaOf<Types>, file: File) -> Result<()> {
+    async fn install_file(&self, meta: &SnapshotMeta, file: File) -> Result<()> {
         let (store, meta, file) = (self.clone(), meta.clone(), file.into_std().await);
         spawn_blocking(move || store.install(&meta, file)).await?
     }
 
-    async fn get_current_snapshot(&mut self) -> Result<Option<SnapshotOf<Types, File>>> {
+    async fn open_snapshot(&self) -> Result<Option<(SnapshotMeta, File)>> {
         let Some(meta) = self.state().snapshot.clone() else { return Ok(None) };
-        Ok(Some(Snapshot { snapshot: File::open(self.path_of(&meta)).await?, meta }))
+        let file = File::open(self.path_of(&meta)).await?;
+        Ok(Some((meta, file)))
     }
 }
