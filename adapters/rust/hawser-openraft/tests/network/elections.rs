@@ -122,7 +122,8 @@ impl Process {
 
     /// Returns whether the vote is granted, or why the request has failed.
     async fn ask(&self, voter: u64, group: u64) -> Result<bool, String> {
-        let request = VoteRequest::new(Vote::new(9, self.id), Some(log_id::<TypeConfig>(1, 1, 0)));
+        // The candidate is no leader, because openraft 0.10.2 lets a leader end its own lease.
+        let request = VoteRequest::new(Vote::new(9, 4), Some(log_id::<TypeConfig>(1, 1, 0)));
         let response = self.client(voter, group).await.vote(request, RPCOption::new(PATIENCE)).await;
         response.map(|response| response.vote_granted).map_err(|error| error.to_string())
     }

@@ -185,6 +185,9 @@ async fn follower_that_hangs_inside_probe_does_not_make_leader_read_purged_entri
     follower.confirm(&part);
     follower.flush().await;
     write(&leader, 1).await;
-    // The follower needs the snapshot, so only the commit can follow.
-    assert!(ended(follower.messages.recv()).await.unwrap().entries.is_empty());
+    // The alpha sends the snapshot, so only the commit can follow. openraft 0.10.2 first probes behind what it has
+    // purged.
+    let next = ended(follower.messages.recv()).await.unwrap();
+    let probes = !cfg!(feature = "alpha") && next.index == last;
+    assert!(next.entries.is_empty() || (probes && next.entries[0].index == last + 1), "{}", next.index);
 }
