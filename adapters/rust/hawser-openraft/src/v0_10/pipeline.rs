@@ -252,6 +252,10 @@ impl<C: RaftTypeConfig> Pipeline<C> {
         while let Some(oldest) = self.open.front() {
             ready!(self.period.get_or_insert_with(|| C::sleep(PERIOD).boxed()).poll_unpin(context));
             self.period = None;
+            // openraft 0.10.2 keeps the client, and so the node, and its reader of the log until the stream ends.
+            if self.pace.input().has_raft_ended(context) {
+                return Poll::Ready("the Raft has ended");
+            }
             self.silence = if self.outlet.has_moved() { Duration::ZERO } else { self.silence + PERIOD };
             if self.silence > PATIENCE {
                 return Poll::Ready("the follower has not responded for 10 minutes");

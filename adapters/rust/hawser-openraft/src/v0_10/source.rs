@@ -37,6 +37,8 @@ pub(crate) struct Source<C: RaftTypeConfig> {
     /// None if the Raft is not known. Appends are then taken whenever openraft has one.
     log_ends: Option<LogEnds>,
     log_end: u64,
+    /// True if `log_ends` has ended, which it does with its Raft.
+    has_raft_ended: bool,
     /// False if the last response has come within [`SLOW_RESPONSE`].
     is_slow: bool,
     /// The last entry that was taken, or 0 if the follower was not slow then.
@@ -59,6 +61,7 @@ impl<C: RaftTypeConfig> Source<C> {
             appends,
             log_ends,
             log_end: 0,
+            has_raft_ended: false,
             is_slow: true,
             taken: 0,
             confirmed: 0,
@@ -95,15 +98,28 @@ impl<C: RaftTypeConfig> Source<C> {
         self.is_single == Some(true)
     }
 
+    /// Returns true if the Raft is known to have ended.
+    pub(crate) fn has_raft_ended(&mut self, context: &mut Context) -> bool {
+        while self.log_ends.is_some() && self.poll_log_end(context).is_ready() {}
+        self.has_raft_ended
+    }
+
+    /// Waits for the next item of `log_ends`, or for its end.
+    fn poll_log_end(&mut self, context: &mut Context) -> Poll<()> {
+        if let Some(log_ends) = &mut self.log_ends {
+            match ready!(log_ends.poll_next_unpin(context)) {
+                Some(end) => self.log_end = end,
+                None => (self.log_ends, self.has_raft_ended) = (None, true),
+            }
+        }
+        Poll::Ready(())
+    }
+
     /// Waits until all entries are confirmed, or the log has further ones. This stays true until the next
     /// append is taken, so a read of the log that has begun is always finished.
     fn poll_needed(&mut self, context: &mut Context) -> Poll<()> {
-        while self.confirmed < self.taken && self.log_end <= self.taken {
-            let Some(log_ends) = &mut self.log_ends else { break };
-            match ready!(log_ends.poll_next_unpin(context)) {
-                Some(end) => self.log_end = end,
-                None => self.log_ends = None,
-            }
+        while self.log_ends.is_some() && self.confirmed < self.taken && self.log_end <= self.taken {
+            ready!(self.poll_log_end(context));
         }
         Poll::Ready(())
     }

@@ -191,3 +191,22 @@ async fn follower_that_hangs_inside_probe_does_not_make_leader_read_purged_entri
     let probes = !cfg!(feature = "alpha") && next.index == last;
     assert!(next.entries.is_empty() || (probes && next.entries[0].index == last + 1), "{}", next.index);
 }
+
+/// openraft 0.10.2 keeps a client and its reader of the log until the stream of appends ends.
+#[tokio::test]
+async fn follower_that_hangs_does_not_keep_port_of_leader_that_has_shut_down() {
+    let leader = server(1).await;
+    lead(&leader).await;
+    let mut follower = Played::new(&leader.network, 2, "openraft.hello");
+    leader.raft.add_learner(2, (), false).await.unwrap();
+    ended(follower.messages.recv()).await.unwrap();
+    let address = leader.network.node().address();
+    leader.raft.shutdown().await.unwrap();
+    drop(leader);
+    ended(async {
+        while std::net::TcpListener::bind(&address).is_err() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    })
+    .await;
+}
