@@ -53,8 +53,10 @@ impl AddressUse {
         let mut state = peer.addresses.0.lock().unwrap();
         if let Some((_, users)) = state.used.iter_mut().find(|(known, _)| known == address) {
             *users += 1;
-            // The program can have removed the peer.
-            if state.used.len() == 1 || state.last_set.is_none_or(|time| time.elapsed() >= SETTLED) {
+            // The program can have removed the peer. openraft 0.9 makes a client for each read, though, and setting
+            // an address also ends the pause between two dials.
+            let is_harmless = state.used.len() == 1 && !cfg!(feature = "v0_9");
+            if is_harmless || state.last_set.is_none_or(|time| time.elapsed() >= SETTLED) {
                 let _ = state.set(peer);
             }
         } else {

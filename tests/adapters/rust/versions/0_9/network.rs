@@ -1,13 +1,13 @@
 //! Tests what hawser-openraft does only for openraft 0.9.
 
 use futures::future::{try_join_all, Future};
-use hawser::{FastElection, Handler, Message, Node, Options, Request};
+use hawser::{FastElection, Handler, Lane, Message, Node, Options, Request};
 use hawser_openraft::ServeError;
 use openraft::network::{RPCOption, RaftNetwork};
 use openraft::raft::{AppendEntriesRequest as Append, AppendEntriesResponse as Response};
 use openraft::storage::Adaptor;
 use openraft::testing::{blank_ent, log_id};
-use openraft::{Config, LogId, Raft, RaftNetworkFactory, SnapshotMeta, Vote};
+use openraft::{BasicNode, Config, LogId, Raft, RaftNetworkFactory, SnapshotMeta, Vote};
 use openraft_memstore::{ClientRequest, MemStore, MemStoreStateMachine, TypeConfig};
 use std::collections::BTreeSet;
 use std::io::Cursor;
@@ -99,6 +99,32 @@ async fn port_is_free_when_raft_is_shut_down_and_network_is_dropped() {
         }
     };
     ended(until_free).await;
+}
+
+openraft::declare_raft_types!(WithAddresses: D = (), R = ());
+
+/// openraft makes a client for each linearizable read.
+#[tokio::test]
+async fn reads_do_not_keep_node_from_dialing_second_address() {
+    let (dials, mut dialed) = unbounded_channel();
+    let fails = move |address| {
+        let _ = dials.send(address);
+        async {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+            Err::<tokio::net::TcpStream, _>(std::io::Error::other("no route"))
+        }
+    };
+    let mut network = Network::new(Options::new(1, "test").dialer(fails)).unwrap();
+    let member = BasicNode::new("first,second");
+    let _replication = RaftNetworkFactory::<WithAddresses>::new_client(&mut network, 2, &member).await;
+    let _call = network.node().call(2, "heartbeat", b"", Lane::Urgent, PATIENCE);
+    ended(async {
+        while !dialed.try_recv().is_ok_and(|address| address == "second") {
+            RaftNetworkFactory::<WithAddresses>::new_client(&mut network, 2, &member).await;
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    })
+    .await;
 }
 
 /// Passes on messages and heartbeats.
