@@ -28,7 +28,7 @@ func (t *Transport) followConfiguration(node raft.Node) {
 	var known []hawser.Member
 	for {
 		status := node.Status()
-		if members := membersIn(&status); !reflect.DeepEqual(members, known) {
+		if members := t.withHawser(membersIn(&status)); !reflect.DeepEqual(members, known) {
 			t.node.SetMembers(0, members) // Fails only if the node has stopped.
 			known = members
 		}
@@ -59,4 +59,38 @@ func membersIn(status *raft.Status) []hawser.Member {
 	}
 	sort.Slice(members, func(i, j int) bool { return members[i].Node < members[j].Node })
 	return members
+}
+
+// withHawser leaves out the official members, whose state the node cannot know. If one of them is a
+// voter, the others lose their votes. The node then keeps their names, but has no verdict and no fast
+// elections.
+func (t *Transport) withHawser(members []hawser.Member) (rest []hawser.Member) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	lacksVoter := false
+	for _, member := range members {
+		if p := t.peers[types.ID(member.Node)]; p == nil || !p.isOfficial {
+			rest = append(rest, member)
+		} else if member.Votes {
+			lacksVoter = true
+		}
+	}
+	for i := range rest {
+		rest[i].Votes = rest[i].Votes && !lacksVoter
+	}
+	return rest
+}
+
+// setOfficial records whether a member lacks Hawser. Such a member is no peer of the node, which would
+// show it as down. Requires the lock.
+func (t *Transport) setOfficial(p *peer, isOfficial bool) {
+	if p.isOfficial == isOfficial {
+		return
+	}
+	if p.isOfficial = isOfficial; isOfficial {
+		t.node.RemovePeer(uint64(p.id))
+	} else {
+		t.node.SetPeer(uint64(p.id)) // lookUp repeats this with addresses, and logs an error.
+	}
+	wake(t.reconfigured)
 }

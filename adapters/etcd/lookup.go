@@ -38,7 +38,10 @@ const (
 	loopbackHost    = "127.0.0.1"
 )
 
-var errWithoutHawser = errors.New("the member does not use Hawser")
+var (
+	errWithoutHawser = errors.New("the member does not use Hawser")
+	errUnavailable   = errors.New("status 503") // Of a member that stops, or of its proxy.
+)
 
 // Handler returns the handler for requests below RaftPrefix.
 func (t *Transport) Handler() http.Handler {

@@ -41,6 +41,7 @@ func (t *Transport) noteRequest(from types.ID) bool {
 	p := t.peers[from]
 	if p != nil {
 		p.admitted = time.Now()
+		t.setOfficial(p, false) // Its link follows, which the node would refuse.
 	}
 	return p != nil && len(p.routes) > 0
 }

@@ -5,6 +5,7 @@ package rafthttp
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"math/rand"
 	"net/url"
 	"strconv"
@@ -24,6 +25,10 @@ import (
 // How long a member that responds at a peer URL may be without a connection before this is logged.
 const connectPatience = 3 * time.Second
 
+// How long a member may be absent from a peer URL before this is logged. etcd's own transport logs the
+// loss at once.
+const restartPatience = 10 * time.Second
+
 // peer is the state of another member. Transport.mu guards all fields that change.
 type peer struct {
 	id          types.ID
@@ -31,6 +36,7 @@ type peer struct {
 	addresses   string    // What the node was given last, separated by commas.
 	hasPort     bool      // True if one of these is a port of Hawser's own.
 	admitted    time.Time // When a request between the two members has last passed a peer port.
+	isOfficial  bool      // True if the member had no Hawser when it last responded or asked.
 	remote      bool
 	cut         bool
 	lost        bool               // True if the last evidence about the member was a loss.
@@ -52,6 +58,7 @@ type route struct {
 	url       url.URL
 	addresses []string      // The last response, or nil if the last request has failed.
 	current   bool          // The member has responded since its connection has last changed.
+	absent    time.Time     // Since when all requests have found no running member, or zero.
 	changed   chan struct{} // Ends a wait of follow.
 	cancel    context.CancelFunc
 }
@@ -162,7 +169,7 @@ func (t *Transport) follow(ctx context.Context, p *peer, r *route) {
 }
 
 // lookUp requests the addresses of a member and passes them to the node. Returns false if the member
-// has no Hawser, or if the request fails, which it logs.
+// has no Hawser, or if the request fails, which it logs unless the member may only be restarting.
 func (t *Transport) lookUp(ctx context.Context, p *peer, r *route) bool {
 	addresses, err := t.requestAddresses(ctx, r.url)
 	t.mu.Lock()
@@ -174,20 +181,37 @@ func (t *Transport) lookUp(ctx context.Context, p *peer, r *route) bool {
 	r.addresses = addresses
 	if err == nil {
 		p.admitted = time.Now()
+		t.setOfficial(p, false)
 		err = t.passAddresses(p)
 	} else if err == errWithoutHawser {
 		t.passAddresses(p) // The other URLs log what is wrong with their addresses.
+		t.setOfficial(p, p.addresses == "" && p.activeSince.IsZero())
 	}
 	if r.current = err == nil; err != nil {
 		r.addresses = nil
 	}
 	t.showFallback(p)
+	isExcused := r.noteAbsence(err) && (p.isOfficial || time.Since(r.absent) < restartPatience)
 	t.mu.Unlock()
-	if err != nil && err != errWithoutHawser {
+	if err != nil && err != errWithoutHawser && !isExcused {
 		t.warnings.limited("cannot get the Hawser address of a member", r.url.String()+kindOf(err),
 			zap.Stringer("remote-peer-id", p.id), zap.String("url", r.url.String()), zap.Error(err))
 	}
 	return err == nil
+}
+
+// noteAbsence records the result of a request. It returns true for the errors that a restart causes.
+// Requires Transport.mu.
+func (r *route) noteAbsence(err error) bool {
+	var failed *url.Error
+	isAbsent := errors.Is(err, errUnavailable) ||
+		(errors.As(err, &failed) && (kindOf(err) == "" || kindOf(err) == "connection refused"))
+	if !isAbsent {
+		r.absent = time.Time{}
+	} else if r.absent.IsZero() {
+		r.absent = time.Now()
+	}
+	return isAbsent
 }
 
 // kindOf returns the same text for errors that differ only in details, such as ports and times.

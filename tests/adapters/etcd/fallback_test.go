@@ -4,10 +4,13 @@ package rafthttp
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -56,6 +59,86 @@ func TestOfficialMemberExchangesMessagesAndSnapshots(t *testing.T) {
 	if count := a.warnings("Hawser"); count > 0 || a.ActivePeers() != 1 {
 		t.Errorf("%d members are active; the log has %v", a.ActivePeers(), a.log.All())
 	}
+}
+
+// expectView waits until the node has these numbers of voters and of peers.
+func (m *member) expectView(t *testing.T, voters, peers int) {
+	t.Helper()
+	waitUntil(t, fmt.Sprintf("the node has %d voters and %d peers", voters, peers), func() bool {
+		status := string(m.node.Describe())
+		var node struct{ Streams []struct{} }
+		check(t, json.Unmarshal([]byte(status), &node))
+		return strings.Count(status, `"votes":true`) == voters && len(node.Streams) == peers &&
+			strings.Contains(status, `"name":"1"`)
+	})
+}
+
+func TestVerdictAndFastElectionsPauseWhileVoterIsOfficial(t *testing.T) {
+	m := startFollower(t)
+	other := newMember(t, otherVoter, loopbackHost)
+	other.Raft = newSmallServer(t)
+	connect(t, m, other.start(t))
+	// All processes of the leader have the same peer URL.
+	var present atomic.Pointer[http.Handler]
+	use := func(handler http.Handler) { present.Store(&handler) }
+	use(http.NotFoundHandler())
+	port := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		(*present.Load()).ServeHTTP(w, r)
+	}))
+	defer port.Close()
+	m.AddPeer(oldLeader, []string{port.URL})
+	for term := uint64(oldTerm + 1); term <= oldTerm+2; term++ {
+		m.expectView(t, 0, 1)
+		leader := newMember(t, oldLeader, loopbackHost)
+		leader.Raft = newSmallServer(t)
+		use(leader.start(t).Handler())
+		leader.AddPeer(m.ID, m.urls)
+		m.expectView(t, 3, 2)
+		waitUntil(t, "the leader is watched", func() bool {
+			since, isLost := m.linkOf(oldLeader)
+			return !since.IsZero() && !isLost
+		})
+		losses := m.warnings("has lost its leader")
+		m.receive(raftpb.MsgHeartbeat, oldLeader, term)
+		m.settled()
+		time.Sleep(100 * time.Millisecond) // Evidence about the earlier process would act at once.
+		if m.warnings("has lost its leader") > losses {
+			t.Fatalf("a running leader is lost: %v", m.log.All())
+		}
+		leader.Stop()
+		waitUntil(t, "the leader is lost", func() bool { return m.warnings("has lost its leader") > losses })
+		use(http.NotFoundHandler())
+	}
+	m.expectView(t, 0, 1)
+}
+
+func TestOfficialLearnerIsLeftOut(t *testing.T) {
+	a := startMember(t, 1, loopbackHost)
+	a.AddPeer(2, []string{serve(t, http.StatusNotFound, "")})
+	waitUntil(t, "only the voter is left", func() bool {
+		rest := a.withHawser([]hawser.Member{{Node: 1, Votes: true}, {Node: 2}})
+		return len(rest) == 1 && rest[0].Votes
+	})
+}
+
+func TestRestartOfMemberIsNoFailureToGetItsAddress(t *testing.T) {
+	a, b := startPair(t, loopbackHost)
+	a.mu.RLock()
+	p, r := a.peers[2], a.peers[2].routes[0]
+	a.mu.RUnlock()
+	closeConnections := func() { b.listeners[0].Close(); a.client.CloseIdleConnections() }
+	for _, step := range []func(){b.Stop, closeConnections} {
+		step()
+		if a.lookUp(a.ctx, p, r) || a.warnings("cannot get the Hawser address") > 0 {
+			t.Fatalf("the log has %v", a.log.All())
+		}
+	}
+	waitUntil(t, "a long absence is logged", func() bool {
+		a.mu.Lock()
+		r.absent = time.Now().Add(-restartPatience)
+		a.mu.Unlock()
+		return a.warnings("cannot get the Hawser address") > 0
+	})
 }
 
 func TestMessagesTakeEtcdsTransportWhileOwnPortIsBlocked(t *testing.T) {
