@@ -64,11 +64,12 @@ func (m *members) follow() {
 		}
 		self, servers := m.configuration()
 		withHawser, lacksVoter := m.withHawser(self, servers)
-		if list := m.listOf(self, withHawser); lacksVoter {
-			m.publish(nil)
-		} else {
-			m.publish(list)
+		list := m.listOf(self, withHawser)
+		// Without voters, Hawser keeps the names, but has no verdict and no fast elections.
+		for i := range list {
+			list[i].Votes = list[i].Votes && !lacksVoter
 		}
+		m.publish(list)
 		if len(servers) > 0 || t.raft.Load() != nil {
 			recheck = time.After(recheckTime)
 		}

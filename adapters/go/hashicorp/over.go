@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"strings"
 	"time"
@@ -20,8 +21,8 @@ import (
 // transport closes that layer, unless NewOver fails. NewRaft then creates the Raft.
 //
 // With a server that lacks Hawser, the transport talks like a raft.NetworkTransport with this config,
-// so a cluster can move to Hawser and back one server after the other. While a voter lacks Hawser, the
-// status has no verdict, and Raft's timers start all elections. A non-voter that lacks it is left out.
+// so a cluster can move to Hawser and back one server after the other. The status leaves such servers
+// out. While one of them is a voter, it has no verdict, and Raft's timers start all elections.
 //
 // The options for TLS do not apply to these connections, and options.Listen must be empty. RDMA needs
 // the option rdma_listen_address. In all other respects, the options are those of New.
@@ -38,6 +39,7 @@ func NewOver(config *raft.NetworkTransportConfig, options hawser.Options) (*Tran
 	}
 	layer := newSharedLayer(config.Stream)
 	options.Listen, options.Dial = hawser.NoListener, layer.dialHawser
+	options.Logger = slog.New(probeLog{cmp.Or(options.Logger, slog.Default()).Handler()})
 	t, err := start(address, options.WithAdvertisedAddresses(hawser.AppAddress(address)), layer)
 	if err != nil {
 		return nil, err

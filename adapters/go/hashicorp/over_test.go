@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -60,9 +62,11 @@ func (l *logText) String() string {
 
 func TestServerWithoutHawserLogsNothingAndIsNoMember(t *testing.T) {
 	t.Parallel()
-	leader := newMember(t, newOver(t, anyPort, testOptions(t)), true)
+	var log, ownLog logText
+	options := testOptions(t)
+	options.Logger = slog.New(slog.NewTextHandler(&ownLog, nil))
+	leader := newMember(t, newOver(t, anyPort, options), true)
 	formCluster(t, leader.server)
-	var log logText
 	old := newServerWith(t, newOld(t, anyPort, &log))
 	id := raft.ServerID(old.address)
 	must(t, leader.AddNonvoter(id, old.address, 0, patience).Error())
@@ -71,12 +75,19 @@ func TestServerWithoutHawserLogsNothingAndIsNoMember(t *testing.T) {
 	until(t, "the probe has ended", func() bool { return leader.transport.layer.lacksHawser(string(old.address)) })
 	awaitList(t, []member{leader}, leader.as(true))
 	must(t, leader.AddVoter(id, old.address, 0, patience).Error())
-	awaitList(t, []member{leader})
+	awaitList(t, []member{leader}, leader.as(false))
+	until(t, "the status has the name and no voters", func() bool {
+		status := string(leader.transport.node.Describe())
+		return strings.Contains(status, `"name":"`+string(leader.address)) && !strings.Contains(status, `"voters"`)
+	})
 
 	before := dialsOf(leader.transport)
 	time.Sleep(time.Second) // The node would dial six times, and a search ten times.
 	if dials := dialsOf(leader.transport) - before; dials > 3 || log.String() != "" {
 		t.Errorf("after %d more connections, the server has logged: %s", dials, &log)
+	}
+	if text := ownLog.String(); strings.Contains(text, "WARN") || !strings.Contains(text, "has no Hawser") {
+		t.Error("the leader has logged: ", text)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
@@ -50,6 +51,17 @@ type probedServer struct {
 	usesOld     chan struct{} // Is closed while lacksHawser is true, or a probe is late.
 	reprobeAt   time.Time
 	spare       chan net.Conn // Offers a connection of reprobe.
+}
+
+// probeLog drops the node's warnings about dials to a server without Hawser, which are no fault.
+// sharedLayer.record logs such a server once.
+type probeLog struct{ slog.Handler }
+
+func (l probeLog) Handle(ctx context.Context, line slog.Record) error {
+	if line.Level == slog.LevelWarn && strings.HasSuffix(line.Message, errLacksHawser.Error()) {
+		return nil
+	}
+	return l.Handler.Handle(ctx, line)
 }
 
 // dialHawser is the Options.Dial of the node.
