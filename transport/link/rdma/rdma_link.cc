@@ -373,8 +373,9 @@ void RdmaLink::Arm() {
   const bool all = blocked_ || closed_ || refuses_solicited_;
   if (armed_ && (armed_for_all_ || !all)) return;
   if (const int error = RequestNotify(endpoint_.queue(), /*solicited_only=*/!all); error != 0) {
-    if (all || std::abs(error) != EOPNOTSUPP)
+    if (all || std::abs(error) != EOPNOTSUPP) {
       return Fail("cannot request notifications of completions");
+    }
     // Some cards, such as Azure's MANA, have only the notification for all completions.
     refuses_solicited_ = true;
     return Arm();
