@@ -32,6 +32,14 @@ void Finish(const Request& request, int status) {
   request.Fail(raft_strerror(status));
 }
 
+// Returns the role of `id` in the configuration of `server`, or -1 if it is no member.
+int RoleOf(const raft& server, raft_id id) {
+  for (unsigned i = 0; i < server.configuration.n; ++i) {
+    if (server.configuration.servers[i].id == id) return server.configuration.servers[i].role;
+  }
+  return -1;
+}
+
 // Executes a request `write` or `load`. Lives until its last proposal has ended, and then responds.
 class Load : public std::enable_shared_from_this<Load> {
  public:
@@ -128,6 +136,7 @@ class Member {
   void Handle(const Request& request);
   void Length(const Request& request);
   void Add(const Request& request);
+  void FinishChange(const Request& request, int status, bool is_in_configuration) const;
   void Remove(const Request& request);
   void Snapshot(const Request& request);
   void Trim(const Request& request);
@@ -293,10 +302,11 @@ void Member::Add(const Request& request) {
     return raft_assign(&raft_, change, id, RAFT_VOTER, done);
   };
   // The two errors mean that an earlier attempt has succeeded.
-  Change(add, [promote, request](int added) {
+  Change(add, [this, id, promote, request](int added) {
     if (added != 0 && added != RAFT_DUPLICATEID) return Finish(request, added);
-    Change(promote,
-           [request](int status) { Finish(request, status == RAFT_BADROLE ? 0 : status); });
+    Change(promote, [this, id, request](int status) {
+      FinishChange(request, status == RAFT_BADROLE ? 0 : status, RoleOf(raft_, id) == RAFT_VOTER);
+    });
   });
 }
 
@@ -304,7 +314,16 @@ void Member::Remove(const Request& request) {
   const auto remove = [&](raft_change* change, raft_change_cb done) {
     return raft_remove(&raft_, change, request.number(0), done);
   };
-  Change(remove, [request](int status) { Finish(request, status == RAFT_BADID ? 0 : status); });
+  Change(remove, [this, request](int status) {
+    FinishChange(request, status == RAFT_BADID ? 0 : status, RoleOf(raft_, request.number(0)) < 0);
+  });
+}
+
+// libraft reports success when it applies any configuration, also an earlier one after a restart.
+void Member::FinishChange(const Request& request, int status, bool is_in_configuration) const {
+  const bool is_done = is_in_configuration && raft_.configuration_uncommitted_index == 0;
+  if (status == 0 && !is_done) return request.Fail("the change is not committed");
+  Finish(request, status);
 }
 
 // libraft has no function for this. It takes a snapshot when it applies the next entry.
