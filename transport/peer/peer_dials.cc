@@ -97,12 +97,13 @@ void Peer::ScheduleRedial(const Session* link, CloseReason reason) {
   // FastElection::kDirect has no proxy, and needs the refusals.
   const bool direct = turn_->options().fast_election == FastElection::kDirect;
   if (reason == CloseReason::kLinkError && turn_->options().tls() && !direct) {
-    // A leader that cannot dial must be reached before its silence is evidence.
+    // A leader must be reached before its silence is evidence.
     const int64_t connect_ns = DialOrder::kStepNs + 2 * dialer.PatienceNs();
     const int64_t left_ns = turn_->options().peer_suspect_ms * kMs - link->keepalive().silent_ns();
+    const int64_t due_ns = liveness_.watches() ? now_ns + left_ns - connect_ns : kNever;
     NoteRoles();
-    dial_order_.OnReset(now_ns, shared_->followed_ns,
-                        liveness_.watches() ? now_ns + left_ns - connect_ns : kNever);
+    // A leader that has not made the link may be unable to dial.
+    dial_order_.OnReset(now_ns, shared_->followed_ns, link->dialed() ? now_ns : due_ns);
   }
   // Only a new connection can tell a reset from the end of the process.
   if (liveness_.watches() && reason == CloseReason::kLinkError) dialer.Hurry(now_ns);

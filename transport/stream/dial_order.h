@@ -48,7 +48,7 @@ class DialOrder {
  private:
   static constexpr int64_t kRoleNs = 500 * kMs;
   static constexpr int64_t kShortOutageNs = 100 * kMs;
-  static constexpr int64_t kOutageNs = 600 * kMs;
+  static constexpr int64_t kOutageNs = 500 * kMs;  // The shortest lease of the usual Rafts.
 
   static bool IsRecent(int64_t then_ns, int64_t now_ns, int64_t span_ns) {
     return then_ns != kNever && now_ns < then_ns + span_ns;

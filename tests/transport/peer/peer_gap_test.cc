@@ -322,7 +322,8 @@ TEST(PeerGapCasesTest, RdmaLinkThatRecoversAfterTheMoveIsKept) {
 // Three nodes with TLS behind a proxy that refuses all connections for a while.
 class ProxyRestart {
  public:
-  // `leader` sends heartbeats, unless it is 0. `can_dial` is false if it has no addresses.
+  // `leader` sends heartbeats, unless it is 0. Unless `can_dial`, it has no addresses. Otherwise
+  // it makes its links.
   explicit ProxyRestart(NodeId leader, bool can_dial = true) : leader_(leader) {
     for (const NodeId id : {1, 2, 3}) {
       Options options = FakeOptions(id);
@@ -333,13 +334,17 @@ class ProxyRestart {
     for (const auto& [a, b] : kPairs) {
       cluster_.network.SetDelay(FakeAddress(a), FakeAddress(b), 5 * kMs);
       cluster_.network.SetDelay(FakeAddress(b), FakeAddress(a), 5 * kMs);
+      // Only one node of a pair can make the first link.
+      const bool b_dials = can_dial ? b == leader : a == leader;
+      cluster_.network.RefuseDials(FakeAddress(b_dials ? b : a), true);
       EXPECT_TRUE(cluster_.Connect(nodes_[a - 1], nodes_[b - 1]));
+      cluster_.network.RefuseDials(FakeAddress(b_dials ? b : a), false);
       if (a == leader && !can_dial) nodes_[a - 1]->UpdatePeer(b, {});
     }
     Run(1000);
     for (const NodeId id : {1, 2, 3}) cluster_.network.RefuseDials(FakeAddress(id), true);
     for (const auto& [a, b] : kPairs) cluster_.network.Cut(FakeAddress(a), FakeAddress(b));
-    Run(400);
+    Run(300);
     for (const NodeId id : {1, 2, 3}) cluster_.network.RefuseDials(FakeAddress(id), false);
     connections_ = cluster_.network.connections();
   }
@@ -388,9 +393,9 @@ TEST(PeerGapCasesTest, AfterAProxyRestartNobodyWaitsWithoutALeader) {
   EXPECT_EQ(restart.CountLinks(), 3);
 }
 
-TEST(PeerGapCasesTest, LeaderThatCannotDialIsReachedBeforeItsSilenceIsEvidence) {
+TEST(PeerGapCasesTest, LeaderThatCannotDialIsReachedAtOnce) {
   ProxyRestart restart(/*leader=*/1, /*can_dial=*/false);
-  restart.Run(150);
+  restart.Run(100);
   EXPECT_EQ(restart.CountLinks(), 2);
 }
 
