@@ -103,7 +103,8 @@ void Peer::ScheduleRedial(const Session* link, CloseReason reason) {
     const int64_t due_ns = liveness_.watches() ? now_ns + left_ns - connect_ns : kNever;
     NoteRoles();
     // A leader that has not made the link may be unable to dial.
-    dial_order_.OnReset(now_ns, shared_->followed_ns, link->dialed() ? now_ns : due_ns);
+    dial_order_.OnReset(now_ns, shared_->followed_ns, link->dialed() ? now_ns : due_ns,
+                        shared_->voter.LeadsAnyGroup(node()));
   }
   // Only a new connection can tell a reset from the end of the process.
   if (liveness_.watches() && reason == CloseReason::kLinkError) dialer.Hurry(now_ns);

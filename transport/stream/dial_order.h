@@ -29,13 +29,16 @@ class DialOrder {
   }
 
   // Records that the link was reset. If the peer leads, the wait ends by `leader_due_ns`.
-  void OnReset(int64_t now_ns, int64_t node_followed_ns, int64_t leader_due_ns) {
+  // `peer_leads` is what the Raft has reported, which includes groups that sleep.
+  void OnReset(int64_t now_ns, int64_t node_followed_ns, int64_t leader_due_ns, bool peer_leads) {
     // The follower forgets its role before the leader does, so that one of the two dials.
     const bool follows = IsRecent(node_followed_ns, now_ns, kRoleNs);
     reset_ns_ = now_ns;
     wait_end_ns_ = follows && !IsRecent(led_ns_, now_ns, 2 * kRoleNs) ? now_ns + kOutageNs : 0;
     if (IsRecent(followed_ns_, now_ns, kRoleNs)) {
       wait_end_ns_ = std::min(wait_end_ns_, leader_due_ns);
+    } else if (peer_leads) {
+      wait_end_ns_ = 0;  // A leader whose groups sleep takes itself for a follower, and waits too.
     }
   }
 

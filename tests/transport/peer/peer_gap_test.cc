@@ -323,8 +323,8 @@ TEST(PeerGapCasesTest, RdmaLinkThatRecoversAfterTheMoveIsKept) {
 class ProxyRestart {
  public:
   // `leader` sends heartbeats, unless it is 0. Unless `can_dial`, it has no addresses. Otherwise
-  // it makes its links.
-  explicit ProxyRestart(NodeId leader, bool can_dial = true) : leader_(leader) {
+  // it makes its links. `sleeper` leads a group without messages, unless it is 0.
+  explicit ProxyRestart(NodeId leader, bool can_dial = true, NodeId sleeper = 0) : leader_(leader) {
     for (const NodeId id : {1, 2, 3}) {
       Options options = FakeOptions(id);
       options.tls_certificate_file = options.tls_key_file = options.tls_ca_file = "unread";
@@ -341,7 +341,13 @@ class ProxyRestart {
       cluster_.network.RefuseDials(FakeAddress(b_dials ? b : a), false);
       if (a == leader && !can_dial) nodes_[a - 1]->UpdatePeer(b, {});
     }
-    Run(1000);
+    Run(500);
+    for (FakeNode* const node : nodes_) {
+      if (sleeper == 0) continue;
+      EXPECT_TRUE(node->node()->SetMembers(9, {{1, true, ""}, {2, true, ""}, {3, true, ""}}).ok());
+      node->node()->ReportLeader(9, sleeper, /*term=*/1);
+    }
+    Run(500);
     for (const NodeId id : {1, 2, 3}) cluster_.network.RefuseDials(FakeAddress(id), true);
     for (const auto& [a, b] : kPairs) cluster_.network.Cut(FakeAddress(a), FakeAddress(b));
     Run(300);
@@ -389,6 +395,12 @@ TEST(PeerGapCasesTest, AfterAProxyRestartOnlyTheLeaderMakesHandshakesAtOnce) {
 
 TEST(PeerGapCasesTest, AfterAProxyRestartNobodyWaitsWithoutALeader) {
   ProxyRestart restart(/*leader=*/0);
+  restart.Run(100);
+  EXPECT_EQ(restart.CountLinks(), 3);
+}
+
+TEST(PeerGapCasesTest, AfterAProxyRestartNobodyWaitsForTheLeaderOfASleepingGroup) {
+  ProxyRestart restart(/*leader=*/1, /*can_dial=*/true, /*sleeper=*/2);
   restart.Run(100);
   EXPECT_EQ(restart.CountLinks(), 3);
 }
