@@ -69,18 +69,30 @@ bool Parse(absl::string_view value, FastElection* out) {
   return value == "on" || value == "direct" || value == "off";
 }
 
-// Changes `*option` only if `value` is valid.
+// Return the values that Parse accepts.
+const char* ValuesOf(const uint32_t& /*option*/) { return "a whole number below 2^32"; }
+const char* ValuesOf(const uint64_t& /*option*/) { return "a whole number"; }
+const char* ValuesOf(const bool& /*option*/) { return "true or false"; }
+const char* ValuesOf(const std::string& /*option*/) { return "any text"; }
+const char* ValuesOf(const std::vector<std::string>& /*option*/) { return "any texts"; }
+const char* ValuesOf(const std::vector<TlsIdentity>& /*option*/) { return "NAME:NODE,NAME:NODE"; }
+const char* ValuesOf(const LinkPolicy& /*option*/) { return "auto, grpc or rdma"; }
+const char* ValuesOf(const RdmaSecurity& /*option*/) { return "aead, mac or trust_fabric"; }
+const char* ValuesOf(const Compression& /*option*/) { return "off, on or auto"; }
+const char* ValuesOf(const FastElection& /*option*/) { return "off, on or direct"; }
+
+// Changes `*option` and returns nullptr if `value` is valid. Otherwise returns the valid values.
 template <typename Type>
-bool Assign(absl::string_view value, Type* option) {
+const char* Assign(absl::string_view value, Type* option) {
   Type parsed = *option;
-  if (!Parse(value, &parsed)) return false;
+  if (!Parse(value, &parsed)) return ValuesOf(parsed);
   *option = std::move(parsed);
-  return true;
+  return nullptr;
 }
 
 struct Setter {
   absl::string_view name;
-  bool (*set)(absl::string_view value, Options* options);
+  const char* (*set)(absl::string_view value, Options* options);
 };
 
 #define HAWSER_OPTION(name)                                                     \
@@ -171,9 +183,10 @@ constexpr Setter kSetters[] = {
 absl::Status Options::Set(absl::string_view name, absl::string_view value) {
   for (const Setter& setter : kSetters) {
     if (setter.name != name) continue;
-    if (setter.set(value, this)) return absl::OkStatus();
+    const char* const valid_values = setter.set(value, this);
+    if (valid_values == nullptr) return absl::OkStatus();
     return absl::InvalidArgumentError(
-        absl::StrCat("option ", name, " cannot have the value '", value, "'"));
+        absl::StrCat("option ", name, " cannot have the value '", value, "'; use ", valid_values));
   }
   return absl::InvalidArgumentError(absl::StrCat("unknown option '", name, "'"));
 }

@@ -18,6 +18,7 @@ struct Limit {
   uint64_t min;
   uint64_t max;
   absl::string_view unit;
+  uint64_t accepted_min = min;  // Values from here on are raised to `min` instead of being refused.
 };
 
 template <typename... Parts>
@@ -84,7 +85,7 @@ absl::Status ValidateLimits(const Options& o) {
       {"rdma_quarantine_ms", o.tuning.rdma_quarantine_ms, 1, 86400000, "ms"},
       {"provisional_peer_ms", o.tuning.provisional_peer_ms, 0, 3600000, "ms"},
       {"switch_timeout_ms", o.tuning.switch_timeout_ms, 10, 60000, "ms"},
-      {"peer_silent_ms", o.peer_silent_ms, 20, 600000, "ms"},
+      {"peer_silent_ms", o.peer_silent_ms, 300, 600000, "ms", /*accepted_min=*/20},
       {"peer_suspect_ms", o.peer_suspect_ms, 300, 600000, "ms"},
       {"urgent_queue_bytes_max", o.tuning.urgent_queue_bytes_max, 64 * kKiB, kTiB, "bytes"},
       {"append_queue_bytes_max", o.append_queue_bytes_max, 64 * kKiB, kTiB, "bytes"},
@@ -96,7 +97,7 @@ absl::Status ValidateLimits(const Options& o) {
     return Invalid("rdma_slot_bytes is ", o.rdma_slot_bytes, "; set it to 8192, 16384 or 65536");
   }
   for (const Limit& limit : limits) {
-    if (limit.value < limit.min || limit.value > limit.max) {
+    if (limit.value < limit.accepted_min || limit.value > limit.max) {
       return Invalid(limit.name, " is ", limit.value, " ", limit.unit, "; set it to ", limit.min,
                      " to ", limit.max, " ", limit.unit);
     }

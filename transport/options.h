@@ -171,8 +171,8 @@ struct Options {
 
   // If nothing arrives from a peer on any link for this time, the peer is reported as disconnected.
   // After a fifth of this time without frames on the gRPC link, a second connection is tried
-  // (docs/failover.md). An idle peer sends a frame every 100 ms, so values below 300 count as 300,
-  // with a warning in the log.
+  // (docs/failover.md). An idle peer sends a frame every 100 ms, so values from 20 to 299 count as
+  // 300, with a warning in the log.
   uint32_t peer_silent_ms = 5000;
 
   // Values that are right for almost every application. They can change with each version.

@@ -88,7 +88,6 @@ const std::vector<Limit>& Limits() {
       Row("redial_delay_ms_max", &Tuning::redial_delay_ms_max, 1, 600000, "ms"),
       Row("provisional_peer_ms", &Tuning::provisional_peer_ms, 0, 3600000, "ms"),
       Row("switch_timeout_ms", &Tuning::switch_timeout_ms, 10, 60000, "ms"),
-      Row("peer_silent_ms", &Options::peer_silent_ms, 20, 600000, "ms"),
   };
   return *limits;
 }
@@ -106,6 +105,21 @@ absl::Status ValidateWith(const Limit& limit, uint64_t value) {
 
 TEST(OptionsTest, DefaultsAreValidWithNodeIdAndClusterId) {
   EXPECT_EQ(Valid().Validate(), absl::OkStatus());
+}
+
+TEST(OptionsTest, ErrorOfPeerSilentMsRecommendsOnlyValuesThatAreUsed) {
+  const Limit limit = Row("peer_silent_ms", &Options::peer_silent_ms, 300, 600000, "ms");
+  EXPECT_EQ(ValidateWith(limit, 19).message(), RangeMessage(limit, 19));
+  EXPECT_EQ(ValidateWith(limit, 20), absl::OkStatus());
+  EXPECT_EQ(ValidateWith(limit, 600000), absl::OkStatus());
+  EXPECT_EQ(ValidateWith(limit, 600001).message(), RangeMessage(limit, 600001));
+}
+
+TEST(OptionsTest, ErrorOfSetNamesTheValuesOfTheOption) {
+  EXPECT_EQ(Valid().Set("fast_election", "yes").message(),
+            "option fast_election cannot have the value 'yes'; use off, on or direct");
+  EXPECT_EQ(Valid().Set("spin_us", "1ms").message(),
+            "option spin_us cannot have the value '1ms'; use a whole number below 2^32");
 }
 
 TEST(OptionsTest, MissingNodeIdIsRejected) {
@@ -295,7 +309,9 @@ TEST(OptionsTest, SetChangesAnOptionOnlyIfTheValueIsValid) {
   EXPECT_EQ(options.Set("rdma_security", "aead"), absl::OkStatus());
   EXPECT_EQ(options.Set("ack_delay_ms", "7"), absl::OkStatus());
   EXPECT_EQ(options.Set("rdma_security", "none"),
-            absl::InvalidArgumentError("option rdma_security cannot have the value 'none'"));
+            absl::InvalidArgumentError(
+                "option rdma_security cannot have the value 'none'; use aead, mac or "
+                "trust_fabric"));
   EXPECT_FALSE(options.Set("ack_delay_ms", "-1").ok());
   EXPECT_EQ(options.Set("color", ""), absl::InvalidArgumentError("unknown option 'color'"));
   EXPECT_EQ(options.rdma_security, RdmaSecurity::kAead);

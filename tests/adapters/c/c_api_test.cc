@@ -211,7 +211,7 @@ TEST(CApiOptionsTest, InvalidOptionIsNamed) {
   EXPECT_EQ(hawser_create("node_id=1\nspeed=9", error, sizeof error), nullptr);
   EXPECT_STREQ(error, "unknown option 'speed'");
   EXPECT_EQ(hawser_create("node_id=one", error, sizeof error), nullptr);
-  EXPECT_STREQ(error, "option node_id cannot have the value 'one'");
+  EXPECT_STREQ(error, "option node_id cannot have the value 'one'; use a whole number");
   EXPECT_EQ(hawser_create("node_id=1", error, sizeof error), nullptr);
   EXPECT_THAT(error, HasSubstr("cluster_id"));
 }
