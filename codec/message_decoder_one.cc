@@ -158,7 +158,8 @@ ABSL_ATTRIBUTE_NOINLINE DecodeError MessageDecoder::DecodeOneWithDelta(uint64_t 
   return DecodeOne<false, false, false>(word, current_, current_slot_, bytes, out);
 }
 
-DecodeError MessageDecoder::Decode(absl::string_view bytes, DecodedMessage* out) {
+ABSL_ATTRIBUTE_HOT DecodeError MessageDecoder::Decode(absl::string_view bytes,
+                                                      DecodedMessage* out) {
   if (bytes.size() >= 3 && static_cast<uint8_t>(bytes[0]) == kTagAppendResponse &&
       current_ != nullptr) {
     const auto byte = [&bytes](size_t at) { return uint32_t{static_cast<uint8_t>(bytes[at])}; };

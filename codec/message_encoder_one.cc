@@ -196,8 +196,8 @@ ABSL_ATTRIBUTE_NOINLINE size_t MessageEncoder::EncodeOneWide(const MessageView& 
 
 // Encodes a response to an append that is as predicted, and whose index differs by less than 128
 // from the last one. Otherwise returns 0.
-ABSL_ATTRIBUTE_NOINLINE size_t MessageEncoder::EncodeResponse(const MessageView& message, char* out,
-                                                              size_t capacity) {
+ABSL_ATTRIBUTE_HOT ABSL_ATTRIBUTE_NOINLINE size_t
+MessageEncoder::EncodeResponse(const MessageView& message, char* out, size_t capacity) {
   constexpr size_t kBytes = 3;
   SlotState& slot = *current_;
   const uint64_t delta = message.index - slot.index;
@@ -218,8 +218,9 @@ ABSL_ATTRIBUTE_NOINLINE size_t MessageEncoder::EncodeResponse(const MessageView&
   return kBytes;
 }
 
-size_t MessageEncoder::EncodePredicted(uint64_t group, const MessageView& message, char* out,
-                                       size_t capacity) {
+ABSL_ATTRIBUTE_HOT size_t MessageEncoder::EncodePredicted(uint64_t group,
+                                                          const MessageView& message, char* out,
+                                                          size_t capacity) {
   if (ABSL_PREDICT_FALSE(current_ == nullptr)) return 0;
   if (message.entries.size() != 1) {
     return current_->group == group ? EncodeResponse(message, out, capacity) : 0;

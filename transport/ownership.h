@@ -9,6 +9,8 @@
 #include <memory>
 #include <utility>
 
+#include "absl/base/attributes.h"
+
 namespace hawser {
 
 // Counts the received data that an application keeps. Implemented by LeaseAccount.
@@ -128,7 +130,7 @@ class Lease {
   }
 
   // Releases the data. The Lease is empty afterwards.
-  void Release() {
+  ABSL_ATTRIBUTE_HOT void Release() {
     ReceiveBuffer* const buffer = std::exchange(buffer_, nullptr);
     if (buffer != nullptr && !std::exchange(borrowed_, false)) buffer->Unref();
   }

@@ -5,6 +5,7 @@
 #include <system_error>
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "absl/base/call_once.h"
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
@@ -56,7 +57,7 @@ uint64_t RandomIncarnation() {
 
 // Returns `deadline` on the monotonic clock: 0 if it has passed, the largest number if it is
 // infinite.
-int64_t ToMonotonicNs(absl::Time deadline) {
+ABSL_ATTRIBUTE_HOT int64_t ToMonotonicNs(absl::Time deadline) {
   if (deadline == absl::InfiniteFuture()) return kNever;
   if (deadline == absl::InfinitePast()) return 0;
   const absl::Duration left = deadline - absl::Now();
@@ -284,7 +285,8 @@ void Transport::FailDial(uint64_t dial, absl::string_view reason, absl::string_v
   impl_->links.grpc->handover()->FailDial(dial, reason, refused_by);
 }
 
-SendResult Transport::Send(NodeId node, GroupId group, const MessageView& message, Hold hold) {
+ABSL_ATTRIBUTE_HOT SendResult Transport::Send(NodeId node, GroupId group,
+                                              const MessageView& message, Hold hold) {
   return impl_->node.Send(node, group, message, hold);
 }
 
@@ -380,7 +382,7 @@ absl::StatusOr<std::unique_ptr<MemoryRegistration>> Transport::RegisterMemory(
   return std::make_unique<Registration>(host_memory, *place);
 }
 
-int Transport::Poll(absl::Time deadline) {
+ABSL_ATTRIBUTE_HOT int Transport::Poll(absl::Time deadline) {
   if (impl_->options.loop_mode != LoopMode::kPoll) return -1;
   return impl_->node.Turn(ToMonotonicNs(deadline));
 }
@@ -393,7 +395,10 @@ bool Transport::SendTogether(absl::FunctionRef<void()> send) {
   return impl_->node.SendTogether(send);
 }
 
-void Transport::Wake() { impl_->node.Wake(); }
+void Transport::Wake() {
+  // After Stop, no turn takes the event of an earlier call, which the application may have had.
+  if (!impl_->node.Wake()) impl_->link_poller.WakeAgain();
+}
 
 int Transport::WaitFd() {
   return impl_->options.loop_mode == LoopMode::kPoll ? impl_->node.WaitFd() : -1;

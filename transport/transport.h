@@ -158,16 +158,16 @@ class Transport {
   // Takes a connection that the application has accepted, or has made for RaftHandler::OnDial. The
   // transport adds no TLS and believes the node id that the other end states, so the application
   // decides who may connect. Takes ownership of the descriptors, also after an error, and closes a
-  // connection whose dial has ended. The dialing end sends first, and begins with the byte 'P'.
-  // Errors: InvalidArgument (`socket` is no stream socket), Unavailable (it is not connected),
-  // ResourceExhausted (1024 connections wait for the event loop), FailedPrecondition (the transport
-  // has stopped). An error also ends the dial.
+  // dialed connection that it no longer needs. The dialing end sends first, and begins with the
+  // byte 'P'. Errors: InvalidArgument (`socket` is no stream socket), Unavailable (it is not
+  // connected), ResourceExhausted (1024 connections wait for the event loop), FailedPrecondition
+  // (the transport has stopped). An error also ends the dial.
   absl::Status AddConnection(const HandedConnection& connection);
 
   // Ends a dial of RaftHandler::OnDial without a connection. `reason` appears in the log and the
   // status. If the TCP connection itself was refused, `refused_by` is the "IP:port" that has
   // refused it. FastElection::kDirect counts that as evidence if the last dial has reached the peer
-  // at this IP address.
+  // at this IP address and port.
   void FailDial(uint64_t dial, absl::string_view reason, absl::string_view refused_by = {});
 
   // --- Messages ---
@@ -186,23 +186,14 @@ class Transport {
   // they share frames and writes, and need one wake-up (docs/many_groups.md).
   size_t SendBatch(absl::Span<BatchMessage> messages);
 
-  // Counts a message to `node` that the application has refused itself, for example because its own
-  // queue is full, like one that Send has refused (PeerStatus::refused). `reason` must be one of
-  // SendRefusal().
-  void CountRefused(NodeId node, SendResult reason);
-
-  // Inside RaftHandler::OnMessage, reports that the application has no memory for the message. The
-  // message is not acknowledged, its link is closed with CloseReason::kResourceExhausted, and the
-  // sender's OnUnreachable reports the loss. Has no effect elsewhere.
-  void RejectMessage();
-
   // --- Calls ---
   //
   // A call waits for a connection until its deadline, or for a minute if it has none; then it ends
   // with kNotSent. It fails immediately if the peer has refused the last connection. If the link
   // fails before the response has arrived, the call ends with kUnavailable, and it is unknown
   // whether the call was executed. At most calls_max calls to a peer can wait for a response;
-  // further calls end with kNotSent.
+  // further calls end with kNotSent. A call whose caller no longer waits counts until its response
+  // arrives, because the peer may be working on it.
   //
   // `done` runs exactly once, on the thread of the event loop, and not inside the method that
   // starts the call. Exception: after Stop, `done` runs inside that method.
@@ -215,9 +206,10 @@ class Transport {
               absl::Time deadline, CallDone done, Lane lane = Lane::kAppend);
 
   // Sends `message`, which must be a MsgApp, and waits for the response. Appends to one node and
-  // group arrive in the order in which they were sent, and so do responses of up to 1 KiB. `hold`
-  // is released exactly once in all cases, before or after `done` runs. OnUnreachable reports lost
-  // appends as well.
+  // group arrive in the order in which they were sent. So do responses of up to 1 KiB, even if the
+  // peer responds in another order. If an append is lost, the queued appends of its group behind it
+  // end with kNotSent, and OnUnreachable reports the loss as well. Unlike that of Send, `hold` is
+  // released exactly once in all cases, before or after `done` runs.
   CallId CallAppend(NodeId node, GroupId group, const MessageView& message, Hold hold,
                     absl::Time deadline, CallDone done);
 
@@ -240,6 +232,10 @@ class Transport {
   // the new snapshot is the same, it continues where the earlier one has ended
   // (RaftHandler::OnSnapshotResumed). Two snapshots are the same if all fields of their messages
   // except `from` and `term` are equal. If their contents differ, the new transfer fails once.
+  //
+  // `node` drops what it has received when the sender cancels or reaches its deadline, and 60 s
+  // after the sender has ended. So do not cancel a snapshot because the leader steps down: the next
+  // leader can continue it. `message` has at most 3 KiB.
   CallId SendSnapshot(NodeId node, GroupId group, const MessageView& message,
                       std::unique_ptr<ContentReader> content, absl::Time deadline, CallDone done,
                       ContentTimeouts timeouts = {});
@@ -317,17 +313,13 @@ class Transport {
   // left: then call it again, because WaitFd need not become readable. After false, new work causes
   // a new event, also in an edge-triggered event loop. Finding that out needs no system call.
   // Also returns true while the transport polls (Options::spin_us, RDMA), which can go on as long
-  // as the traffic does. So let the other work of the thread run between two calls.
+  // as the traffic does. So let the other work of the thread run between two calls. If WaitFd was
+  // called and another thread is sending, can return false without a turn; a new event follows.
   bool PollOnce();
 
-  // Calls `send`, which can call Send any number of times, and sends these messages before it
-  // returns, instead of in the next Poll. Returns false without calling `send` if another thread
-  // uses the event loop, or in LoopMode::kThread. Then call Send: that thread sends the messages.
-  // Callbacks other than OnMessage can run.
-  bool SendTogether(absl::FunctionRef<void()> send);
-
   // Makes the current Poll return, or the next Poll return without waiting. Use it if other threads
-  // have work for the polling thread.
+  // have work for the polling thread. After Stop, each call causes a new event of WaitFd, which
+  // then stays readable.
   void Wake();
 
   // Returns a file descriptor that is readable when Poll has work, which includes timers and
@@ -343,13 +335,35 @@ class Transport {
   // show in the state after the next turn.
   TransportStatus Describe();
 
-  // Lets the peers of this node read `status`, until the next call. A peer reads it by calling the
-  // endpoint kStatusEndpoint with an empty request. admin::AdminServer uses this.
-  void ShareStatus(std::string status);
-
   // Returns the address on which the transport listens. If the option listen_address has port 0,
   // the result contains the port that the kernel has chosen.
   const std::string& listen_address() const;
+
+  // --- For adapters and for interfaces of other languages ---
+
+  // Calls `send`, which can call Send any number of times, and sends these messages before it
+  // returns, instead of in the next Poll. Returns false without calling `send` if another thread
+  // uses the event loop, or in LoopMode::kThread. Then call Send: that thread sends the messages.
+  // Callbacks other than OnMessage can run.
+  bool SendTogether(absl::FunctionRef<void()> send);
+
+  // Counts a message to `node` that the application has refused itself, for example because its own
+  // queue is full, like one that Send has refused (PeerStatus::refused). `reason` must be one of
+  // SendRefusal().
+  void CountRefused(NodeId node, SendResult reason);
+
+  // Inside RaftHandler::OnMessage, reports that the application has no memory for the message. The
+  // message is not acknowledged, its link is closed with CloseReason::kResourceExhausted, and the
+  // sender's OnUnreachable reports the loss. Has no effect elsewhere.
+  //
+  // After a message of over 128 KiB, the sender loses messages of that size as
+  // LossReason::kOverPeerLimit for at least a second, and until this node has memory for two
+  // copies. With Options::merge_runs, the whole run is rejected.
+  void RejectMessage();
+
+  // Lets the peers of this node read `status`, until the next call. A peer reads it by calling the
+  // endpoint kStatusEndpoint with an empty request. admin::AdminServer uses this.
+  void ShareStatus(std::string status);
 
  private:
   struct Impl;

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/time/clock.h"
+#include "adapters/c/content_call.h"
 #include "adapters/c/content_protocol.h"
 #include "transport/content_io.h"
 
@@ -52,148 +52,94 @@ CallResult OutcomeIn(absl::string_view content) {
 
 }  // namespace
 
-// One call of the program, which consists of one call of the transport after the other.
-//
-// The callbacks of these calls own it. Cancel and Confirm can be called on any thread. The other
-// methods run one at a time.
-class ContentCaller::Call : public std::enable_shared_from_this<Call> {
- public:
-  Call(ContentCaller* caller, CallId id, Request request)
-      : caller_(caller),
-        transport_(caller->transport_),
-        id_(id),
-        confirmed_(std::exchange(request.confirmed, nullptr)),
-        request_(std::move(request)) {}
+void ContentCaller::Call::Start() {
+  if (request_.snapshot != nullptr) {
+    return SendSnapshot(request_.group, *request_.snapshot, &Call::OnSnapshotEnded);
+  }
+  const bool fits = request_.bytes.size() <= kStreamedCallBytesMax && !request_.endpoint.empty() &&
+                    request_.endpoint.size() <= kEndpointNameBytesMax;
+  return fits ? Stream() : AskForFile();
+}
 
-  void Start() {
-    if (request_.snapshot != nullptr) {
-      return SendSnapshot(request_.group, *request_.snapshot, &Call::OnSnapshotEnded);
-    }
-    const bool fits = request_.bytes.size() <= kStreamedCallBytesMax &&
-                      !request_.endpoint.empty() &&
-                      request_.endpoint.size() <= kEndpointNameBytesMax;
-    return fits ? Stream() : AskForFile();
-  }
+void ContentCaller::Call::Cancel() {
+  cancelled_ = true;
+  transport_->Cancel(current_);
+}
 
-  void Cancel() {
-    cancelled_ = true;
-    transport_->Cancel(current_);
-  }
+bool ContentCaller::Call::Confirm(uint64_t bytes) {
+  const std::shared_ptr<ConfirmedReader> reader = confirmed_.lock();
+  if (reader != nullptr) reader->Confirm(bytes);
+  return reader != nullptr;
+}
 
-  bool Confirm(uint64_t bytes) {
-    const std::shared_ptr<ConfirmedReader> reader = confirmed_.lock();
-    if (reader != nullptr) reader->Confirm(bytes);
-    return reader != nullptr;
-  }
+CallDone ContentCaller::Call::Then(void (Call::*step)(CallResult)) {
+  return [self = shared_from_this(), step](CallResult result) {
+    (self.get()->*step)(std::move(result));
+  };
+}
 
- private:
-  // Returns a callback that calls `step`.
-  CallDone Then(void (Call::*step)(CallResult)) {
-    return [self = shared_from_this(), step](CallResult result) {
-      (self.get()->*step)(std::move(result));
-    };
+void ContentCaller::Call::Track(CallId call) {
+  for (CallId seen = current_; seen < call && !current_.compare_exchange_weak(seen, call);) {
   }
-  // Records the call that Cancel must end. A later call, which has a higher id, can be recorded
-  // first.
-  void Track(CallId call) {
-    for (CallId seen = current_; seen < call && !current_.compare_exchange_weak(seen, call);) {
-    }
-    if (cancelled_) transport_->Cancel(call);
-  }
+  if (cancelled_) transport_->Cancel(call);
+}
 
-  void SendSnapshot(GroupId group, const MessageView& message, void (Call::*next)(CallResult)) {
-    Track(transport_->SendSnapshot(request_.node, group, message,
-                                   std::make_unique<PrefixedReader>("", request_.content),
-                                   absl::InfiniteFuture(), Then(next), request_.timeouts));
-  }
-  void OnSnapshotEnded(CallResult result) {
-    content_lost_ = result.status != CallStatus::kOk;
-    End(std::move(result));
-  }
+void ContentCaller::Call::SendSnapshot(GroupId group, const MessageView& message,
+                                       void (Call::*next)(CallResult)) {
+  Track(transport_->SendSnapshot(request_.node, group, message,
+                                 std::make_unique<PrefixedReader>("", request_.content),
+                                 absl::InfiniteFuture(), Then(next), request_.timeouts));
+}
 
-  void Stream() {
-    CallContent content;
-    // The transport reads only after the peer has accepted the call, and not after the call's end.
-    content.sent = std::make_unique<PrefixedReader>(request_.bytes, request_.content,
-                                                    [this] { accepted_ = true; });
-    content.received =
-        WriteMemory(1 + kStreamedCallBytesMax,
-                    [self = shared_from_this()](std::string outcome, ContentWriter::Done done) {
-                      self->outcome_ = std::move(outcome);
-                      // The peer can respond before it has all content.
-                      self->Cancel();
-                      std::move(done)(absl::OkStatus());
-                    });
-    Track(transport_->CallWithContent(
-        request_.node, request_.endpoint, absl::StrCat(request_.bytes.size()), std::move(content),
-        absl::InfiniteFuture(), Then(&Call::OnStreamEnded), request_.timeouts));
-  }
-  void OnStreamEnded(CallResult result) {
-    if (outcome_.has_value()) return End(OutcomeIn(*outcome_));
-    const bool no_stream =
-        result.status == CallStatus::kUnknownEndpoint || result.status == CallStatus::kRequestError;
-    if (accepted_ || !no_stream) return Lose(std::move(result));
-    AskForFile();
-  }
+void ContentCaller::Call::OnSnapshotEnded(CallResult result) {
+  content_lost_ = result.status != CallStatus::kOk;
+  End(std::move(result));
+}
 
-  // Makes a call that fails in any case. A program without kFileCallEndpoint must not get the
-  // content, because it would pass the snapshot to its Raft.
-  void AskForFile() {
-    has_file_ = caller_->BeginFile(request_.node);
-    // A receiver can drop the file of another call for each call of kFileCallEndpoint.
-    if (!has_file_) return Refuse("other content is on its way to the node through a file");
-    Track(transport_->Call(request_.node, kFileCallEndpoint, "",
-                           absl::Now() + request_.timeouts.stall, Then(&Call::SendFile)));
-  }
-  void SendFile(CallResult result) {
-    if (result.status == CallStatus::kOk) result.status = CallStatus::kUnknownEndpoint;
-    if (result.status == CallStatus::kUnknownEndpoint) return End(std::move(result));
-    if (result.status != CallStatus::kRequestError) return Lose(std::move(result));
-    MessageView message;
-    message.type = MessageType::kSnap;
-    // A node receives one snapshot for each group and replica at a time.
-    message.to = caller_->own_id_;
-    message.index = file_ = ++caller_->last_file_;
-    SendSnapshot(kFileCallGroup, message, &Call::CallWithFile);
-  }
-  void CallWithFile(CallResult result) {
-    if (result.status != CallStatus::kOk) return Lose(std::move(result));
-    Track(transport_->Call(request_.node, kFileCallEndpoint,
-                           EncodeFileCall({file_, request_.endpoint, request_.bytes}),
-                           absl::Now() + request_.timeouts.finish, Then(&Call::End)));
-  }
+void ContentCaller::Call::Stream() {
+  CallContent content;
+  // The transport reads only after the peer has accepted the call, and not after the call's end.
+  content.sent = std::make_unique<PrefixedReader>(request_.bytes, request_.content,
+                                                  [this] { accepted_ = true; });
+  content.received =
+      WriteMemory(1 + kStreamedCallBytesMax,
+                  [self = shared_from_this()](std::string outcome, ContentWriter::Done done) {
+                    self->outcome_ = std::move(outcome);
+                    // The peer can respond before it has all content.
+                    self->Cancel();
+                    std::move(done)(absl::OkStatus());
+                  });
+  Track(transport_->CallWithContent(
+      request_.node, request_.endpoint, absl::StrCat(request_.bytes.size()), std::move(content),
+      absl::InfiniteFuture(), Then(&Call::OnStreamEnded), request_.timeouts));
+}
 
-  void Refuse(absl::string_view reason) {
-    CallResult result;
-    result.status = CallStatus::kNotSent;
-    result.text = reason;
-    End(std::move(result));
-  }
-  // Ends the call with an error of the transfer.
-  void Lose(CallResult result) {
-    content_lost_ = true;
-    End(std::move(result));
-  }
-  void End(CallResult result) {
-    if (has_file_) caller_->EndFile(request_.node);
-    caller_->Forget(id_);
-    request_.content.reset();
-    std::move(request_.done)(result, content_lost_);
-  }
+void ContentCaller::Call::OnStreamEnded(CallResult result) {
+  if (outcome_.has_value()) return End(OutcomeIn(*outcome_));
+  const bool no_stream =
+      result.status == CallStatus::kUnknownEndpoint || result.status == CallStatus::kRequestError;
+  if (accepted_ || !no_stream) return Lose(std::move(result));
+  AskForFile();
+}
 
-  ContentCaller* const caller_;
-  Transport* const transport_;
-  const CallId id_;
-  const std::weak_ptr<ConfirmedReader> confirmed_;
-  Request request_;
-  std::atomic<CallId> current_{0};
-  std::atomic<bool> cancelled_{false};
-  bool accepted_ = false;               // The peer has accepted the stream.
-  std::optional<std::string> outcome_;  // The content of the peer, once it is complete.
-  bool has_file_ = false;               // BeginFile has returned true.
-  uint64_t file_ = 0;                   // The number of the file.
-  bool content_lost_ = false;
-};
+void ContentCaller::Call::Refuse(absl::string_view reason) {
+  CallResult result;
+  result.status = CallStatus::kNotSent;
+  result.text = reason;
+  End(std::move(result));
+}
+
+void ContentCaller::Call::Lose(CallResult result) {
+  content_lost_ = true;
+  End(std::move(result));
+}
+
+void ContentCaller::Call::End(CallResult result) {
+  if (has_file_) caller_->EndFile(request_.node);
+  caller_->Forget(id_);
+  request_.content.reset();
+  std::move(request_.done)(result, content_lost_);
+}
 
 ContentCaller::ContentCaller(Transport* transport, NodeId own_id)
     : transport_(transport), own_id_(own_id), last_file_(uint64_t{std::random_device()()} << 30) {}
@@ -227,16 +173,6 @@ std::shared_ptr<ContentCaller::Call> ContentCaller::Find(CallId id) {
 void ContentCaller::Forget(CallId id) {
   MutexLock lock(&mu_);
   calls_.erase(id);
-}
-
-bool ContentCaller::BeginFile(NodeId node) {
-  MutexLock lock(&mu_);
-  return file_receivers_.insert(node).second;
-}
-
-void ContentCaller::EndFile(NodeId node) {
-  MutexLock lock(&mu_);
-  file_receivers_.erase(node);
 }
 
 }  // namespace hawser

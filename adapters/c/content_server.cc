@@ -5,7 +5,6 @@
 #include <optional>
 #include <utility>
 
-#include "absl/algorithm/container.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "adapters/c/content_protocol.h"
@@ -126,15 +125,7 @@ absl::Status ContentServer::Register(const NodeOptions& options, Transport* tran
     if (!status.ok()) return status;
     endpoints_.push_back(name);
   }
-  writer_->DivertSnapshots(kFileCallGroup,
-                           [this](NodeId from, uint64_t index, const std::string& path) {
-                             KeepFile(from, index, path);
-                           });
-  const auto handle = [this](const Caller& caller, absl::string_view request,
-                             const Lease& /*lease*/, CallResponder responder) {
-    OnFileCall(caller.node, request, std::move(responder));
-  };
-  return transport->RegisterEndpoint(kFileCallEndpoint, handle, for_all);
+  return RegisterFileCalls(for_all, transport);
 }
 
 absl::StatusOr<CallContent> ContentServer::OnStream(NodeId from, const std::string& endpoint,
@@ -162,36 +153,6 @@ absl::StatusOr<CallContent> ContentServer::OnStream(NodeId from, const std::stri
   absl::string_view nothing = "";
   if (absl::Status status = writer->Collect(&nothing); !status.ok()) return status;
   return CallContent{std::make_unique<OutcomeReader>(outcome, end), std::move(writer)};
-}
-
-void ContentServer::KeepFile(NodeId from, uint64_t number, const std::string& path) {
-  File file = {number, ContentDescriptor::TakeFile(path)};
-  MutexLock lock(&mu_);
-  std::swap(files_[from], file);
-}
-
-ContentDescriptor ContentServer::TakeFile(NodeId from, uint64_t number) {
-  MutexLock lock(&mu_);
-  const auto found = files_.find(from);
-  if (found == files_.end() || found->second.number != number) return {};
-  return std::move(files_.extract(found).mapped().content);
-}
-
-void ContentServer::OnFileCall(NodeId from, absl::string_view bytes, CallResponder responder) {
-  FileCall call;
-  ContentDescriptor content;
-  if (DecodeFileCall(bytes, &call)) content = TakeFile(from, call.number);
-  if (content.empty()) {
-    return std::move(responder).Fail(CallStatus::kRequestError, "the data of the call is missing");
-  }
-  const bool takes_all = absl::c_linear_search(endpoints_, kFileCallEndpoint);
-  if (!takes_all && !absl::c_linear_search(endpoints_, call.endpoint)) {
-    return std::move(responder).Fail(CallStatus::kUnknownEndpoint, "there is no such endpoint");
-  }
-  if (writer_->limited()) {
-    return std::move(responder).Fail(CallStatus::kServerError, "the node is stopping");
-  }
-  AddCall(from, call.endpoint, call.request, std::move(content), std::move(responder));
 }
 
 void ContentServer::AddCall(NodeId from, absl::string_view endpoint, absl::string_view request,

@@ -40,14 +40,17 @@ class ContentServer {
 
   absl::StatusOr<CallContent> OnStream(NodeId from, const std::string& endpoint,
                                        absl::string_view header);
+  // Passes a call to the program.
+  void AddCall(NodeId from, absl::string_view endpoint, absl::string_view request,
+               ContentDescriptor content, CallResponder responder);
+
+  // compat_file_server.cc
+  absl::Status RegisterFileCalls(const EndpointOptions& for_all, Transport* transport);
   // Takes over the file at `path`, in place of an earlier one of the same node. Any thread.
   void KeepFile(NodeId from, uint64_t number, const std::string& path);
   // Returns an empty descriptor if there is no such file.
   ContentDescriptor TakeFile(NodeId from, uint64_t number);
   void OnFileCall(NodeId from, absl::string_view bytes, CallResponder responder);
-  // Passes a call to the program.
-  void AddCall(NodeId from, absl::string_view endpoint, absl::string_view request,
-               ContentDescriptor content, CallResponder responder);
 
   OpenCalls* const calls_;
   RecordWriter* const writer_;

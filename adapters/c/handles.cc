@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "absl/cleanup/cleanup.h"
 #include "base/large_blocks.h"
 #include "base/mutex.h"
@@ -14,8 +15,13 @@ namespace {
 constexpr uint64_t kOpen = 1;
 constexpr uint64_t kOneUser = 2;
 
+// The address of the table's entries; 0 until there is a table.
+std::atomic<uintptr_t> first_handle{0};
+
 // The table of handles. Never destroyed, because threads can use handles while the process exits.
 struct Table {
+  Table() { first_handle.store(reinterpret_cast<uintptr_t>(entries.data())); }
+
   std::array<hawser_node, kHandlesMax> entries;
   Mutex mu;
   CondVar unused;  // Used with mu. Notified when the last user of a closed handle has left.
@@ -28,15 +34,18 @@ Table& Handles() {
 }
 
 bool IsHandle(const hawser_node* handle) {
-  const auto first = reinterpret_cast<uintptr_t>(Handles().entries.data());
+  const uintptr_t first = first_handle.load(std::memory_order_acquire);
   const uintptr_t offset = reinterpret_cast<uintptr_t>(handle) - first;
-  return offset < sizeof(Handles().entries) && offset % sizeof(hawser_node) == 0;
+  return first != 0 && offset < sizeof(Table::entries) && offset % sizeof(hawser_node) == 0;
+}
+
+ABSL_ATTRIBUTE_COLD ABSL_ATTRIBUTE_NOINLINE void NotifyUnused() {
+  MutexLock lock(&Handles().mu);
+  Handles().unused.NotifyAll();
 }
 
 void Leave(hawser_node* handle) {
-  if (handle->state.fetch_sub(kOneUser) != kOneUser) return;
-  MutexLock lock(&Handles().mu);
-  Handles().unused.NotifyAll();
+  if (handle->state.fetch_sub(kOneUser) == kOneUser) NotifyUnused();
 }
 
 }  // namespace

@@ -38,7 +38,7 @@
 #include <stdint.h>
 
 /* The version of this header, as major * 10000 + minor * 100 + patch. Version 0.1 lacks it. */
-#define HAWSER_VERSION_NUMBER 202
+#define HAWSER_VERSION_NUMBER 300
 
 #ifdef __cplusplus
 extern "C" {
@@ -544,8 +544,8 @@ int64_t hawser_borrow(hawser_node* node, const void** records, int timeout_ms);
 /* Like hawser_borrow with a timeout of 0, for programs that wait for hawser_descriptor. Sets
  * `*more` to 1 if the program must call it again before it waits, and to 0 if new work causes a new
  * event. That needs no system call. Large entries are not copied (HAWSER_AT_ADDRESS). While another
- * thread writes to the network in hawser_send, returns 0 at once, and a new event follows. `*more`
- * is also 1 while the node polls (spin_us, RDMA), so let other work run between two calls
+ * thread writes to the network in hawser_send, does not wait for it, and a new event follows.
+ * `*more` is also 1 while the node polls (spin_us, RDMA), so let other work run between two calls
  * (uv_idle, call_soon). It can be 1 although no record was returned.
  *
  * In Go and with tokio, this is the fastest way: a goroutine that waits inside hawser_borrow blocks

@@ -1,11 +1,8 @@
 #include "adapters/c/node.h"
 
 #include <poll.h>
-#include <sys/epoll.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
 
-#include <cerrno>
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -17,6 +14,8 @@ namespace {
 
 // How many turns of the event loop a call runs at most after its time has passed.
 constexpr int kLateTurnsMax = 16;
+// How often Stop checks whether the thread that receives has left.
+constexpr absl::Duration kOwnerLookInterval = absl::Microseconds(50);
 
 absl::Time DeadlineOf(int timeout_ms) {
   if (timeout_ms == 0) return absl::InfinitePast();
@@ -33,19 +32,6 @@ size_t HeldBytes(const std::vector<Lease>& leases) {
 bool HasMoreWork(int descriptor) {
   pollfd polled = {descriptor, POLLIN, 0};
   return descriptor >= 0 && poll(&polled, 1, 0) > 0;
-}
-
-// Makes the descriptor of `transport` readable until the returned descriptor is closed.
-// REQUIRES: nothing polls the transport any more.
-int KeepDescriptorReadable(Transport* transport) {
-  // Transport::Wake is not sufficient. It causes no event if it was called before and nobody has
-  // polled since, but an edge-triggered event loop may already have had that event.
-  const int ended = eventfd(1, EFD_CLOEXEC);
-  epoll_event event = {};
-  event.events = EPOLLIN;
-  const int descriptor = transport->WaitFd();
-  if (epoll_ctl(descriptor, EPOLL_CTL_ADD, ended, &event) != 0) transport->Wake();
-  return ended;
 }
 
 absl::Status StartAdmin(Transport* transport, const admin::AdminOptions& options,
@@ -104,45 +90,56 @@ void CNode::SetStatus(absl::string_view text) {
 CNode::~CNode() {
   // A snapshot that was just completed, or a log line, could still wake the transport.
   writer_.SetWake(nullptr);
-  if (ended_event_ >= 0) close(ended_event_);
 }
 
 void CNode::Stop(absl::Duration patience) {
-  stopping_ = true;
+  std::call_once(stop_once_, [&] {
+    // The thread that receives leaves soon, and stays out until the node has stopped.
+    stopping_ = true;
+    transport_->Wake();
+    while (!writer_.TryOwn()) absl::SleepFor(kOwnerLookInterval);
+    writer_.LimitRecords();
+    transport_->Stop(patience);
+    writer_.Disown();
+    MutexLock lock(&stop_mu_);
+    stopped_ = true;
+    stop_ended_.NotifyAll();
+  });
+  // A call before the end could have used up an earlier event, and returned 0.
   transport_->Wake();
-  MutexLock lock(&loop_mu_);
-  // Until the end of Transport::Stop, no call can return the records.
-  writer_.LimitRecords();
-  transport_->Stop(patience);
-  // From now on, calls wait for the lock. Before, a call could use up the event and return 0.
-  if (!stopped_.exchange(true)) ended_event_ = KeepDescriptorReadable(transport_.get());
-  stop_ended_.NotifyAll();
 }
 
-bool CNode::EnterLoop(int timeout_ms) {
-  if (loop_mu_.TryLock()) return true;
-  if (timeout_ms == 0 && stopping_ && !stopped_) return false;
-  loop_mu_.Lock();
+bool CNode::WaitUntilStopped(absl::Time deadline) {
+  MutexLock lock(&stop_mu_);
+  while (!stopped_) {
+    const absl::Duration left = deadline - absl::Now();
+    if (left <= absl::ZeroDuration()) return false;
+    stop_ended_.WaitFor(&stop_mu_, absl::ToChronoNanoseconds(std::min(left, absl::Hours(1))));
+  }
   return true;
 }
 
-bool CNode::EnterTurn() {
-  if (loop_mu_.TryLock()) return true;
-  if (stopping_ || !missed_turn_.Record()) return EnterLoop(/*timeout_ms=*/0);
-  // The sender can have left before it could see the record.
-  return loop_mu_.TryLock();
-}
-
-void CNode::WaitUntilStopped(absl::Time deadline) {
-  while (!stopped_) {
-    const absl::Duration left = deadline - absl::Now();
-    if (left <= absl::ZeroDuration()) return;
-    stop_ended_.WaitFor(&loop_mu_, absl::ToChronoNanoseconds(std::min(left, absl::Hours(1))));
+template <typename Take>
+int64_t CNode::TakeRecords(absl::Time deadline, Take take) {
+  for (;;) {
+    const bool stopped = stopping_;
+    if (stopped && !WaitUntilStopped(deadline)) return 0;
+    if (writer_.TryOwn()) {
+      // The records of the last call must not keep their memory while this one waits.
+      borrowed_.Clear();
+      lent_.clear();
+      const int64_t result = take();
+      writer_.Disown();
+      if (result != 0) return result;
+      if (stopped) return HAWSER_END;
+      if (!stopping_) return 0;
+    } else if (stopped || !stopping_) {
+      return HAWSER_BUSY;
+    }
   }
 }
 
-void CNode::RunUntilRecord(int timeout_ms) {
-  const absl::Time deadline = DeadlineOf(timeout_ms);
+void CNode::RunUntilRecord(absl::Time deadline) {
   int late_turns = 0;
   writer_.AddWhatWaited();
   while (!writer_.has_records() && !stopping_) {
@@ -151,80 +148,50 @@ void CNode::RunUntilRecord(int timeout_ms) {
     ReleaseIdleBlocks(kIdleBlockNs);
     writer_.AddWhatWaited();
     const bool woken = woken_.load() && woken_.exchange(false);
-    if (!woken && timeout_ms != 0 && absl::Now() < deadline) continue;
+    if (!woken && deadline != absl::InfinitePast() && absl::Now() < deadline) continue;
     // An edge-triggered event loop gets no event for work that is left here.
     if (writer_.has_records() || !HasMoreWork(descriptor_)) return;
     if (woken || ++late_turns == kLateTurnsMax) return transport_->Wake();
   }
-  if (writer_.has_records()) return;
-  WaitUntilStopped(deadline);
-  writer_.AddWhatWaited();
-}
-
-void CNode::WakeForRecords() {
-  writer_.AddWhatWaited();
-  if (writer_.has_records()) transport_->Wake();
 }
 
 int64_t CNode::Receive(char* buffer, size_t bytes, int timeout_ms) {
-  if (receiving_.exchange(true)) return HAWSER_BUSY;
-  int64_t result = 0;
-  if (EnterLoop(timeout_ms)) {
-    BeginReceiving();
+  const absl::Time deadline = DeadlineOf(timeout_ms);
+  return TakeRecords(deadline, [&] {
     writer_.WriteTo(buffer, buffer == nullptr ? 0 : bytes);
-    RunUntilRecord(timeout_ms);
-    result = writer_.EndWriting();
+    RunUntilRecord(deadline);
+    const int64_t result = writer_.EndWriting();
     if (writer_.has_records()) transport_->Wake();
-    if (result == 0 && stopped_) result = HAWSER_END;
-    loop_mu_.Unlock();
-  }
-  receiving_.store(false, std::memory_order_release);
-  return result;
+    return result;
+  });
 }
 
 int64_t CNode::Borrow(const void** records, int timeout_ms) {
-  if (receiving_.exchange(true)) return HAWSER_BUSY;
-  int64_t result = 0;
-  if (EnterLoop(timeout_ms)) {
-    BeginReceiving();
-    RunUntilRecord(timeout_ms);
-    result = Lend(records);
-    loop_mu_.Unlock();
-  }
-  receiving_.store(false, std::memory_order_release);
-  return result;
+  const absl::Time deadline = DeadlineOf(timeout_ms);
+  return TakeRecords(deadline, [&] {
+    RunUntilRecord(deadline);
+    return Lend(records);
+  });
 }
 
 int64_t CNode::Turn(const void** records, int* more) {
-  if (receiving_.exchange(true)) return HAWSER_BUSY;
-  int64_t result = 0;
-  if (EnterTurn()) {
-    BeginReceiving();
+  return TakeRecords(absl::InfinitePast(), [&] {
     writer_.LendTo(&lent_);
     const bool due = !stopping_ && transport_->PollOnce();
     writer_.LendTo(nullptr);
     ReleaseIdleBlocks(kIdleBlockNs);
     if (woken_.load()) woken_ = false;
     writer_.AddWhatWaited();
-    result = Lend(records);
+    const int64_t result = Lend(records);
     // After the last records, HAWSER_END follows without an event.
     *more = due || (stopping_ && result > 0) || HeldBytes(lent_) > lent_bytes_max_ ? 1 : 0;
-    loop_mu_.Unlock();
-  }
-  receiving_.store(false, std::memory_order_release);
-  return result;
-}
-
-void CNode::BeginReceiving() {
-  missed_turn_.OnEntered();
-  borrowed_.Clear();
-  lent_.clear();
+    return result;
+  });
 }
 
 int64_t CNode::Lend(const void** records) {
   writer_.TakeKept(&borrowed_);
   *records = borrowed_.data();
-  if (borrowed_.size() == 0 && stopped_) return HAWSER_END;
   return static_cast<int64_t>(borrowed_.size());
 }
 
@@ -233,10 +200,6 @@ void CNode::Wake() {
   transport_->Wake();
 }
 
-int CNode::Descriptor() {
-  const int descriptor = transport_->WaitFd();
-  if (descriptor_.exchange(descriptor) < 0) missed_turn_.AttachTo(descriptor);
-  return descriptor;
-}
+int CNode::Descriptor() { return descriptor_ = transport_->WaitFd(); }
 
 }  // namespace hawser

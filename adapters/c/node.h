@@ -7,11 +7,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
@@ -19,7 +19,6 @@
 #include "adapters/c/content_caller.h"
 #include "adapters/c/content_server.h"
 #include "adapters/c/find_admin.h"
-#include "adapters/c/missed_turn.h"
 #include "adapters/c/open_calls.h"
 #include "adapters/c/options.h"
 #include "adapters/c/record_buffer.h"
@@ -36,7 +35,8 @@ namespace hawser {
 // hawser.h describes the methods that have the names of its functions. There is one CNode per
 // handle, which owns it.
 //
-// Threads: any. loop_mu_ is held while the event loop runs, because callbacks use the writer.
+// Threads: any. The transport decides who runs the event loop. A thread that receives or stops owns
+// the records of the writer, and the members that say so.
 class CNode {
  public:
   // Creates a node from the text of its options.
@@ -72,28 +72,22 @@ class CNode {
   absl::Status Start(const NodeOptions& options);
   absl::Status RegisterEndpoints(const NodeOptions& options);
 
-  // Prepares the calling thread to run the event loop. Returns false if `timeout_ms` is 0 and
-  // another thread stops the node, which can take long.
-  bool EnterLoop(int timeout_ms)
-      ABSL_EXCLUSIVE_TRYLOCK_FUNCTION(true, loop_mu_) ABSL_NO_THREAD_SAFETY_ANALYSIS;
-  // Like EnterLoop(0), but returns false instead of waiting for a thread that sends. That thread
-  // then causes a new event.
-  bool EnterTurn() ABSL_EXCLUSIVE_TRYLOCK_FUNCTION(true, loop_mu_) ABSL_NO_THREAD_SAFETY_ANALYSIS;
-  // Frees the records of the last call, whose memory must not stay while the next call waits, and
-  // ends the priority of missed turns.
-  void BeginReceiving() ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
-  // Passes all records to the application. Returns their size, or HAWSER_END.
-  int64_t Lend(const void** records) ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
-  // Runs the event loop until there is a record, until Wake, or until the time has passed.
-  void RunUntilRecord(int timeout_ms) ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
-  // Waits until another thread has stopped the node, at most until `deadline`.
-  void WaitUntilStopped(absl::Time deadline) ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
-  // Makes the descriptor readable if there are records that no call has returned yet.
-  void WakeForRecords() ABSL_EXCLUSIVE_LOCKS_REQUIRED(loop_mu_);
+  // Calls `take` as the owner of the records. Returns its result, or HAWSER_BUSY, or HAWSER_END if
+  // there will be no more records. While the node stops, waits at most until `deadline`.
+  template <typename Take>
+  int64_t TakeRecords(absl::Time deadline, Take take);
+  // Passes all records to the application. Returns their size. Only for the owner.
+  int64_t Lend(const void** records);
+  // Runs the event loop until there is a record, until Wake or Stop, or until `deadline`. Only for
+  // the owner.
+  void RunUntilRecord(absl::Time deadline);
+  // Waits until another thread has stopped the node. Returns false if `deadline` comes first.
+  bool WaitUntilStopped(absl::Time deadline);
 
-  // Send a record other than a HAWSER_MESSAGE, or its parts. Return HAWSER_ACCEPTED or the reason
-  // of a refusal.
-  uint16_t SendRecord(absl::string_view record, RecordReader* reader);
+  // Sends all `records`. Returns the result of hawser_send.
+  int64_t SendAll(char* records, size_t bytes);
+  // Send any record, or its parts. Return HAWSER_ACCEPTED or the reason of a refusal.
+  uint16_t SendRecord(absl::string_view record);
   uint16_t SendCall(CallView* call);
   uint16_t SendResponse(const CallView& response);
   void Cancel(const CallView& cancellation);
@@ -102,24 +96,22 @@ class CNode {
   void WarnOfPipe(int fd, absl::string_view function);
 
   Options options_;  // Set by Start.
-  Mutex loop_mu_;
-  CondVar stop_ended_;  // Used with loop_mu_.
   RecordWriter writer_;
-  RecordBuffer borrowed_ ABSL_GUARDED_BY(loop_mu_);
-  std::vector<Lease> lent_ ABSL_GUARDED_BY(loop_mu_);  // Keeps the entries of borrowed_.
+  RecordBuffer borrowed_;    // Only for the owner.
+  std::vector<Lease> lent_;  // Keeps the entries of borrowed_. Only for the owner.
   // If lent_ keeps more, the next turn must not wait for an event, because peers may need credit.
   uint64_t lent_bytes_max_ = 0;
   OpenCalls open_calls_;
   ContentServer content_server_{&open_calls_, &writer_};
   std::optional<ContentCaller> content_caller_;  // Set by Start.
-  std::atomic<bool> receiving_{false};           // True if a thread is inside Receive or Borrow.
   std::atomic<bool> woken_{false};
-  std::atomic<bool> stopping_{false};               // True if Stop was called.
-  std::atomic<bool> stopped_{false};                // True if Stop has done its work.
-  int ended_event_ ABSL_GUARDED_BY(loop_mu_) = -1;  // A readable descriptor, after Stop.
-  std::atomic<int> descriptor_{-1};                 // -1 until the application has asked for it.
-  std::atomic<uint64_t> unconfirmed_pipes_{0};      // See WarnOfPipe.
-  MissedTurn missed_turn_;
+  std::once_flag stop_once_;
+  std::atomic<bool> stopping_{false};  // True if Stop was called.
+  std::atomic<bool> stopped_{false};  // True if Stop has done its work. Changed only with stop_mu_.
+  Mutex stop_mu_;
+  CondVar stop_ended_;                          // Used with stop_mu_.
+  std::atomic<int> descriptor_{-1};             // -1 until the application has asked for it.
+  std::atomic<uint64_t> unconfirmed_pipes_{0};  // See WarnOfPipe.
   OneThread snapshot_writes_;
   std::unique_ptr<Transport> transport_;
   RunningAdmin admin_;  // Has no server without an admin address.

@@ -6,9 +6,12 @@
 #include <cstring>
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "absl/strings/str_cat.h"
-#include "adapters/c/content_protocol.h"
+#include "adapters/c/compat_file_call.h"
 #include "adapters/c/node.h"
+#include "adapters/c/plain_record.h"
+#include "adapters/c/record_fields.h"
 #include "base/log.h"
 #include "transport/content_io.h"
 
@@ -58,6 +61,13 @@ T Load(const char* in) {
   T value;
   std::memcpy(&value, in, sizeof(value));
   return value;
+}
+
+// Returns the size of the first of `records`, or 0 if they do not begin with a record.
+size_t FirstRecordBytes(absl::string_view records) {
+  if (records.size() < sizeof(hawser_record)) return 0;
+  const size_t bytes = Load<hawser_record>(records.data()).bytes;
+  return bytes >= sizeof(hawser_record) && bytes <= records.size() && bytes % 8 == 0 ? bytes : 0;
 }
 
 // Read the record of a transfer. Return false if it is malformed, or of another kind.
@@ -135,46 +145,48 @@ uint16_t SendHeld(absl::string_view record, RecordReader* reader, RecordWriter* 
 }  // namespace
 
 int64_t CNode::Send(char* records, size_t bytes) {
-  int64_t refused = 0;
-  size_t at = 0;
-  // Sends the records that were not sent yet.
-  const auto send = [&] {
-    thread_local RecordReader own_reader;
-    RecordReader* const reader = &own_reader;
-    while (at < bytes) {
-      hawser_record header = {};
-      const size_t left = bytes - at;
-      if (left >= sizeof(header)) std::memcpy(&header, records + at, sizeof(header));
-      if (header.bytes < sizeof(header) || header.bytes > left || header.bytes % 8 != 0) {
-        refused = -1;
-        return;
-      }
-      const absl::string_view record(records + at, header.bytes);
-      const uint16_t result = header.kind == HAWSER_MESSAGE
-                                  ? SendMessage(record, reader, transport_.get())
-                                  : SendRecord(record, reader);
-      Store(result, records + at + offsetof(hawser_record, result));
-      if (result != HAWSER_ACCEPTED) ++refused;
-      at += header.bytes;
-    }
-  };
   // Another thread can run the event loop while large messages are copied.
-  if (bytes >= kSlowCopyBytes) send();
-  // Messages are sent at once, unless another thread runs the event loop and sends them.
-  if (!missed_turn_.HasPriority() && loop_mu_.TryLock()) {
-    transport_->SendTogether(send);
-    WakeForRecords();
-    loop_mu_.Unlock();
-    missed_turn_.Repeat();
+  if (bytes >= kSlowCopyBytes) {
+    const int64_t refused = SendAll(records, bytes);
+    transport_->SendTogether([] {});
+    return refused;
   }
-  if (at < bytes) send();
+  // Messages are sent at once, unless another thread runs the event loop and sends them.
+  int64_t refused = 0;
+  const auto send = [&] { refused = SendAll(records, bytes); };
+  if (!transport_->SendTogether(send)) send();
   return refused;
 }
 
-uint16_t CNode::SendRecord(absl::string_view record, RecordReader* reader) {
-  hawser_record header;
-  std::memcpy(&header, record.data(), sizeof(header));
-  if (header.kind == HAWSER_HELD_MESSAGE) return SendHeld(record, reader, &writer_, transport());
+int64_t CNode::SendAll(char* records, size_t bytes) {
+  using record_fields::Get;
+  int64_t refused = 0;
+  PlainReader plain;
+  for (char* const end = records + bytes; records != end;) {
+    const absl::string_view rest(records, static_cast<size_t>(end - records));
+    size_t record_bytes = plain.Read(rest);
+    uint16_t result;
+    if (record_bytes != 0) {
+      result = static_cast<uint16_t>(
+          transport_->Send(Get<NodeId>(records, offsetof(hawser_record, node)),
+                           Get<GroupId>(records, offsetof(hawser_record, group)), plain.message()));
+    } else {
+      record_bytes = FirstRecordBytes(rest);
+      if (record_bytes == 0) return -1;
+      result = SendRecord({records, record_bytes});
+    }
+    Store(result, records + offsetof(hawser_record, result));
+    if (result != HAWSER_ACCEPTED) ++refused;
+    records += record_bytes;
+  }
+  return refused;
+}
+
+ABSL_ATTRIBUTE_NOINLINE uint16_t CNode::SendRecord(absl::string_view record) {
+  thread_local RecordReader reader;
+  const auto header = Load<hawser_record>(record.data());
+  if (header.kind == HAWSER_MESSAGE) return SendMessage(record, &reader, transport());
+  if (header.kind == HAWSER_HELD_MESSAGE) return SendHeld(record, &reader, &writer_, transport());
   CallView call;
   if (header.kind < HAWSER_CALL || header.kind > HAWSER_CANCEL || !ReadCall(record, &call)) {
     return HAWSER_MALFORMED;

@@ -29,7 +29,11 @@ class RecordBuffer {
   // Returns memory for `bytes` further bytes, aligned to 8 bytes if all sizes are multiples of 8.
   // Returns nullptr and changes nothing if there is no memory.
   char* Extend(size_t bytes) {
-    if (bytes > capacity_ - size_ && !Grow(size_ + bytes)) return nullptr;
+    return bytes <= capacity_ - size_ || Grow(size_ + bytes) ? ExtendInPlace(bytes) : nullptr;
+  }
+  // Like Extend, but returns nullptr instead of allocating memory.
+  char* ExtendInPlace(size_t bytes) {
+    if (bytes > capacity_ - size_) return nullptr;
     size_ += bytes;
     return data_ + size_ - bytes;
   }

@@ -7,8 +7,10 @@
 #include <system_error>
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "absl/strings/str_cat.h"
 #include "adapters/c/hawser.h"
+#include "adapters/c/plain_record.h"
 #include "adapters/c/records.h"
 #include "base/log.h"
 #include "base/partial_file.h"
@@ -31,13 +33,17 @@ bool HasLargeEntry(const MessageView& message) {
   });
 }
 
+std::string MessageRecord(NodeId node, GroupId group, const MessageView& message) {
+  std::string record(RecordBytes(message), '\0');
+  WriteRecord(node, group, message, record.data(), record.size());
+  return record;
+}
+
 // Returns bytes that are equal for equal snapshots, whichever node sends them.
 std::string SnapshotKey(GroupId group, MessageView message) {
   message.from = 0;
   message.term = 0;
-  std::string key(RecordBytes(message), '\0');
-  WriteRecord(/*node=*/0, group, message, key.data(), key.size());
-  return key;
+  return MessageRecord(/*node=*/0, group, message);
 }
 
 // Creates `path` and its parents if they are missing. Creating a file there reports a failure.
@@ -119,6 +125,11 @@ void RecordWriter::TakeKept(RecordBuffer* records) {
 }
 
 bool RecordWriter::AddCall(const CallView& call) {
+  if (!IsOwner()) {
+    AddLater(CallRecord(call));
+    return true;
+  }
+  AddWhatWaited();
   char* const out = Extend(RecordBytes(call));
   if (out != nullptr) WriteRecord(call, out);
   return out != nullptr;
@@ -150,10 +161,10 @@ void RecordWriter::TakeLater() {
     records.swap(later_);
     std::swap(log_lines, log_lines_);
   }
-  for (std::string& record : records) Add(std::move(record));
+  for (std::string& record : records) Append(std::move(record));
   if (log_lines > kLogLinesMax) {
-    Add(EventRecord(HAWSER_LOG, 0, 0, static_cast<uint64_t>(LogLevel::kWarning), false,
-                    absl::StrCat(log_lines - kLogLinesMax, " log lines were lost")));
+    Append(EventRecord(HAWSER_LOG, 0, 0, static_cast<uint64_t>(LogLevel::kWarning), false,
+                       absl::StrCat(log_lines - kLogLinesMax, " log lines were lost")));
   }
 }
 
@@ -185,14 +196,25 @@ absl::Status RecordWriter::StoreSnapshots(const std::string& directory, CallExec
 }
 
 void RecordWriter::OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) {
+  const size_t bytes = PlainRecordBytes(message);
+  const bool is_next = bytes != 0 && IsOwner() && !has_later_.load(std::memory_order_relaxed);
+  char* const out = is_next ? ExtendInPlace(bytes) : nullptr;
+  if (out == nullptr) return AddMessage(from, group, message, &lease);
+  WritePlainRecord(from, group, message, out, bytes);
+}
+
+ABSL_ATTRIBUTE_NOINLINE void RecordWriter::AddMessage(NodeId from, GroupId group,
+                                                      const MessageView& message, Lease* lease) {
+  if (!IsOwner()) return AddLater(MessageRecord(from, group, message));
+  AddWhatWaited();
   if (limited_ && kept_.size() > kLimitedBytesMax) return;
-  const bool lends = leases_ != nullptr && !lease.empty() && HasLargeEntry(message);
+  const bool lends = leases_ != nullptr && !lease->empty() && HasLargeEntry(message);
   const EntryData where = lends ? EntryData::kAtAddress : EntryData::kInRecord;
   const size_t bytes = RecordBytes(message, where);
   char* const out = Extend(bytes);
   if (out == nullptr) return reject_();
   WriteRecord(from, group, message, out, bytes, where);
-  if (lends) leases_->push_back(std::move(lease));
+  if (lends) leases_->push_back(std::move(*lease));
 }
 
 void RecordWriter::OnUnreachable(NodeId node, const LossReport& report) {
@@ -241,8 +263,7 @@ std::unique_ptr<ContentWriter> RecordWriter::OnSnapshot(NodeId from, GroupId gro
   file.data = path;
   MessageView with_path = message;
   with_path.snapshot = &file;
-  const auto record = std::make_shared<std::string>(RecordBytes(with_path), '\0');
-  WriteRecord(from, group, with_path, record->data(), record->size());
+  const auto record = std::make_shared<std::string>(MessageRecord(from, group, with_path));
   reinterpret_cast<hawser_record*>(record->data())->kind = HAWSER_SNAPSHOT_FILE;
   absl::erase_if(snapshot_records_, [](const auto& entry) { return entry.second.expired(); });
   snapshot_records_[SnapshotKey(group, message)] = record;
@@ -309,15 +330,13 @@ bool RecordWriter::IsRemoved(NodeId node) {
   return std::find(removed_.begin(), removed_.end(), node) != removed_.end();
 }
 
-char* RecordWriter::Extend(size_t bytes) {
-  if (kept_.size() == 0 && bytes <= room_ - written_) {
-    written_ += bytes;
-    return out_ + written_ - bytes;
-  }
-  return kept_.Extend(bytes);
+void RecordWriter::Add(std::string record) {
+  if (!IsOwner()) return AddLater(std::move(record));
+  AddWhatWaited();
+  Append(std::move(record));
 }
 
-void RecordWriter::Add(std::string record) {
+void RecordWriter::Append(std::string record) {
   char* const out = Extend(record.size());
   if (out == nullptr) return AddLater(std::move(record));
   record.copy(out, record.size());

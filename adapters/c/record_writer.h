@@ -20,6 +20,7 @@
 #include "adapters/c/records.h"
 #include "base/log.h"
 #include "base/mutex.h"
+#include "base/this_thread.h"
 #include "transport/call.h"
 #include "transport/raft_handler.h"
 
@@ -40,10 +41,19 @@ CallView ResponseOf(NodeId node, uint64_t tag, const CallResult& result);
 //
 // There is one per node.
 //
-// Threads: the one that runs the event loop, except for SetRemoved, AddLater, AddLogLine and
-// IsRemoved, which can be called on any thread.
+// Threads: the records belong to one thread at a time, the owner. Callbacks can also run on a
+// thread that sends; their records wait in a list, from which the owner takes them before it adds
+// another. So the writer needs no lock for the event loop. The methods from WriteTo to LendTo, and
+// AddWhatWaited, are only for the owner.
 class RecordWriter : public RaftHandler {
  public:
+  // Makes the calling thread the owner until it calls Disown. Returns false if there is an owner.
+  bool TryOwn() {
+    uintptr_t nobody = 0;
+    return owner_.compare_exchange_strong(nobody, ThisThread());
+  }
+  void Disown() { owner_.store(0, std::memory_order_release); }
+
   // Writes further records to `out`, after those that were kept.
   void WriteTo(char* out, size_t bytes);
   // Stops writing there. Returns the number of bytes that were written, or the negative size of the
@@ -59,15 +69,14 @@ class RecordWriter : public RaftHandler {
   bool limited() const { return limited_; }
   static constexpr size_t kLimitedBytesMax = 16 * 1024 * 1024;
 
-  // Adds a call or a response. Returns false if there is no memory for it.
-  bool AddCall(const CallView& call);
-  // Adds a small record. If there is no memory for it, AddWhatWaited tries again.
-  void Add(std::string record);
-
   // From now on, large entries stay where they have arrived, and `leases` keeps them there. With
   // nullptr, all entries are copied.
   void LendTo(std::vector<Lease>* leases) { leases_ = leases; }
 
+  // Adds a call or a response. Returns false if there is no memory for it.
+  bool AddCall(const CallView& call);
+  // Adds a small record. If there is no memory for it, AddWhatWaited tries again.
+  void Add(std::string record);
   // Adds a record at the next call of AddWhatWaited, and wakes the event loop.
   void AddLater(std::string record);
   // Does the same with a log line, unless too many of them wait.
@@ -110,18 +119,33 @@ class RecordWriter : public RaftHandler {
   bool OnDial(const DialRequest& request) override;
 
  private:
-  // Returns memory for the next record, or nullptr if there is none.
-  char* Extend(size_t bytes);
+  bool IsOwner() const { return owner_.load(std::memory_order_relaxed) == ThisThread(); }
+  // Return memory for the next record, or nullptr if there is none. ExtendInPlace allocates
+  // nothing. Only for the owner.
+  char* ExtendInPlace(size_t bytes) {
+    if (bytes > room_ - written_ || kept_.size() != 0) return kept_.ExtendInPlace(bytes);
+    written_ += bytes;
+    return out_ + written_ - bytes;
+  }
+  char* Extend(size_t bytes) {
+    char* const out = ExtendInPlace(bytes);
+    return out != nullptr ? out : kept_.Extend(bytes);
+  }
+  // Implements Add for the owner, without taking the records that wait.
+  void Append(std::string record);
+  // Implements OnMessage for all cases. Can take `lease`.
+  void AddMessage(NodeId from, GroupId group, const MessageView& message, Lease* lease);
   // Adds the records of AddLater and AddLogLine.
   void TakeLater();
 
+  std::atomic<uintptr_t> owner_{0};  // ThisThread of the owner; 0 if there is none.
   char* out_ = nullptr;
   size_t room_ = 0;
   size_t written_ = 0;
   // Records for the next call. The first kept_read_ bytes were already passed on.
   RecordBuffer kept_;
   size_t kept_read_ = 0;
-  bool limited_ = false;
+  std::atomic<bool> limited_{false};
   std::vector<Lease>* leases_ = nullptr;
   std::function<void()> reject_ = [] {};
 

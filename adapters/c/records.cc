@@ -4,35 +4,14 @@
 #include <cstdint>
 #include <cstring>
 
-#include "absl/base/attributes.h"
-#include "absl/base/optimization.h"
+#include "adapters/c/record_fields.h"
 
 namespace hawser {
 namespace {
 
-constexpr size_t Padded(size_t bytes) { return (bytes + 7) / 8 * 8; }
-
-// The numbers from `to` to `vote` are copied together.
-constexpr size_t kNumbersBytes = 8 * sizeof(uint64_t);
-#define HAWSER_SAME_PLACE(field)                               \
-  (offsetof(MessageView, field) - offsetof(MessageView, to) == \
-   offsetof(hawser_message, field) - offsetof(hawser_message, to))
-static_assert(HAWSER_SAME_PLACE(from) && HAWSER_SAME_PLACE(term) && HAWSER_SAME_PLACE(log_term) &&
-              HAWSER_SAME_PLACE(index) && HAWSER_SAME_PLACE(commit) &&
-              HAWSER_SAME_PLACE(reject_hint) && HAWSER_SAME_PLACE(vote));
-#undef HAWSER_SAME_PLACE
-
-// Write and read a field of a record, which need not be aligned.
-template <typename T>
-void Put(T value, char* record, size_t offset) {
-  std::memcpy(record + offset, &value, sizeof(value));
-}
-
-uint32_t Get32(const char* record, size_t offset) {
-  uint32_t value;
-  std::memcpy(&value, record + offset, sizeof(value));
-  return value;
-}
+using record_fields::Get;
+using record_fields::Padded;
+using record_fields::Put;
 
 // Copies `bytes` to `out` and fills the rest of the last 8 bytes with zeros. Returns the end.
 char* WritePadded(absl::string_view bytes, char* out) {
@@ -62,10 +41,7 @@ bool IsAtAddress(const EntryView& entry, EntryData where) {
 char* WriteEntry(const EntryView& entry, EntryData where, char* out) {
   const bool at_address = IsAtAddress(entry, where);
   const uint32_t type = static_cast<uint32_t>(entry.type) + (at_address ? HAWSER_AT_ADDRESS : 0);
-  Put(entry.term, out, offsetof(hawser_entry, term));
-  Put(entry.index, out, offsetof(hawser_entry, index));
-  Put(type, out, offsetof(hawser_entry, type));
-  Put(static_cast<uint32_t>(entry.data.size()), out, offsetof(hawser_entry, data_bytes));
+  record_fields::WriteEntryHeader(entry, type, out);
   out += sizeof(hawser_entry);
   if (!at_address) return WritePadded(entry.data, out);
   Put<uint64_t>(reinterpret_cast<uintptr_t>(entry.data.data()), out, 0);
@@ -115,7 +91,7 @@ char* WriteFields(uint32_t owner, absl::string_view fields, char* out) {
 }
 
 // Writes what follows the entries of `message` to `out`, and its sizes to the header of `record`.
-ABSL_ATTRIBUTE_NOINLINE void WriteRest(const MessageView& message, char* record, char* out) {
+void WriteRest(const MessageView& message, char* record, char* out) {
   const SnapshotView snapshot = message.snapshot == nullptr ? SnapshotView() : *message.snapshot;
   const auto write = [&](absl::string_view bytes, size_t size_offset) {
     Put(static_cast<uint32_t>(bytes.size()), record, size_offset);
@@ -151,20 +127,10 @@ size_t RecordBytes(const MessageView& message, EntryData where) {
 void WriteRecord(NodeId node, GroupId group, const MessageView& message, char* out, size_t bytes,
                  EntryData where) {
   char* const record = out;
-  Put(static_cast<uint32_t>(bytes), record, offsetof(hawser_record, bytes));
-  Put<uint16_t>(HAWSER_MESSAGE, record, offsetof(hawser_record, kind));
-  Put<uint16_t>(0, record, offsetof(hawser_record, result));
-  Put(node, record, offsetof(hawser_record, node));
-  Put(group, record, offsetof(hawser_record, group));
-  Put(static_cast<uint32_t>(message.type), record, offsetof(hawser_message, type));
-  Put<uint32_t>(message.reject ? 1 : 0, record, offsetof(hawser_message, reject));
-  std::memcpy(record + offsetof(hawser_message, to),
-              reinterpret_cast<const char*>(&message) + offsetof(MessageView, to), kNumbersBytes);
-  Put(static_cast<uint32_t>(message.entries.size()), record, offsetof(hawser_message, entries));
-  std::memset(record + offsetof(hawser_message, context_bytes), 0, 3 * sizeof(uint32_t));
+  record_fields::WriteHeader(node, group, message, bytes, record);
   out += sizeof(hawser_message);
   for (const EntryView& entry : message.entries) out = WriteEntry(entry, where, out);
-  if (ABSL_PREDICT_FALSE(out != record + bytes)) WriteRest(message, record, out);
+  if (out != record + bytes) WriteRest(message, record, out);
 }
 
 bool RecordReader::ReadFields(absl::string_view rest) {
@@ -193,12 +159,12 @@ bool RecordReader::ReadFields(absl::string_view rest) {
   return true;
 }
 
-ABSL_ATTRIBUTE_NOINLINE bool RecordReader::ReadRest(const char* record, absl::string_view rest) {
-  const uint32_t metadata_bytes = Get32(record, offsetof(hawser_message, metadata_bytes));
-  const uint32_t snapshot_bytes = Get32(record, offsetof(hawser_message, snapshot_bytes));
+bool RecordReader::ReadRest(const char* record, absl::string_view rest) {
+  const uint32_t metadata_bytes = Get<uint32_t>(record, offsetof(hawser_message, metadata_bytes));
+  const uint32_t snapshot_bytes = Get<uint32_t>(record, offsetof(hawser_message, snapshot_bytes));
   snapshot_.unknown_fields = absl::string_view();
   if (metadata_bytes > 0 || snapshot_bytes > 0) message_.snapshot = &snapshot_;
-  return TakePadded(Get32(record, offsetof(hawser_message, context_bytes)), &rest,
+  return TakePadded(Get<uint32_t>(record, offsetof(hawser_message, context_bytes)), &rest,
                     &message_.context) &&
          TakePadded(metadata_bytes, &rest, &snapshot_.metadata) &&
          TakePadded(snapshot_bytes, &rest, &snapshot_.data) && ReadFields(rest);
@@ -208,25 +174,19 @@ bool RecordReader::Read(absl::string_view record, EntryData where) {
   if (record.size() < sizeof(hawser_message)) return false;
   const char* const header = record.data();
   absl::string_view rest(header + sizeof(hawser_message), record.size() - sizeof(hawser_message));
-  const uint32_t type = Get32(header, offsetof(hawser_message, type));
-  const uint64_t count = Get32(header, offsetof(hawser_message, entries));
+  const uint32_t type = Get<uint32_t>(header, offsetof(hawser_message, type));
+  const uint64_t count = Get<uint32_t>(header, offsetof(hawser_message, entries));
   if (count * sizeof(hawser_entry) > rest.size() || type >= kMessageTypeCount) return false;
   if (count > entries_.size()) entries_.resize(count);
   const absl::Span<EntryView> entries(entries_.data(), count);
   for (EntryView& entry : entries) {
     if (!TakeEntry(where, &rest, &entry)) return false;
   }
-  message_.type = static_cast<MessageType>(type);
-  message_.reject = Get32(header, offsetof(hawser_message, reject)) != 0;
-  std::memcpy(reinterpret_cast<char*>(&message_) + offsetof(MessageView, to),
-              header + offsetof(hawser_message, to), kNumbersBytes);
+  record_fields::ReadHeader(header, &message_);
   message_.entries = entries;
   message_.context = message_.unknown_fields = absl::string_view();
   message_.snapshot = nullptr;
-  const uint32_t sizes = Get32(header, offsetof(hawser_message, context_bytes)) |
-                         Get32(header, offsetof(hawser_message, metadata_bytes)) |
-                         Get32(header, offsetof(hawser_message, snapshot_bytes));
-  return ABSL_PREDICT_TRUE(sizes == 0 && rest.empty()) || ReadRest(header, rest);
+  return ReadRest(header, rest);
 }
 
 size_t RecordBytes(const CallView& call) {

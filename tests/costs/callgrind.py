@@ -4,6 +4,7 @@ import re
 import subprocess
 import tempfile
 from collections import Counter, defaultdict
+from dataclasses import dataclass
 from pathlib import Path
 
 COLUMNS = ("instructions", "indirect", "atomics", "clock", "syscalls", "mallocs")
@@ -19,15 +20,24 @@ CALLS = {
         r"syscall|__lll_lock_wa(it|ke)|pthread_cond_(signal|broadcast))(@|$)"),
 }
 
+PAGE_BYTES = 4096
+
 Table = dict[str, list[float]]
 
 
-def _read_row(path: Path) -> tuple[str, list[float]]:
-    """Returns the name and the COLUMNS of a dump."""
+@dataclass(frozen=True)
+class Dump:
+    name: str
+    row: list[float]  # The COLUMNS.
+    pages: int  # The pages of code that each entry needs.
+
+
+def _read_dump(path: Path) -> Dump:
     total: Counter[str] = Counter()
     # Callgrind counts calls and system calls while it is paused, too. The calls of a function are
     # therefore taken from the count of its first instruction.
     executed: dict[str, Counter[int]] = defaultdict(Counter)
+    places: Counter[tuple[str, int]] = Counter()
     lines = iter(path.read_text(errors="replace").splitlines())
     for line in lines:
         key, _, value = line.partition("=")
@@ -36,6 +46,7 @@ def _read_row(path: Path) -> tuple[str, list[float]]:
         elif line.startswith("events:"):
             events = line.split()[1:]
         elif key == "ob":
+            library = value
             is_counted = not NOT_COUNTED.search(value)
         elif key == "fn":
             function = value
@@ -46,15 +57,18 @@ def _read_row(path: Path) -> tuple[str, list[float]]:
             costs = dict(zip(events, map(int, numbers)))
             total.update(costs)
             executed[function][int(address, 16)] += costs.get("Ir", 0)
+            places[library, int(address, 16)] += costs.get("Ir", 0)
     for column, functions in CALLS.items():
         total[column] = sum(counts[min(counts)] for function, counts in executed.items()
                             if functions.match(function))
     row = (total["Ir"], total["Bi"], total["Ge"], int(clock_reads), total["syscalls"],
            total["mallocs"])
-    return name, [float(f"{count / int(entries):.5g}") for count in row]
+    pages = {(library, address // PAGE_BYTES) for (library, address), count in places.items()
+             if count >= int(entries)}
+    return Dump(name, [float(f"{count / int(entries):.5g}") for count in row], len(pages))
 
 
-def count(program: str, variant: str, cwd: str, environment: dict[str, str]) -> Table:
+def count(program: str, variant: str, cwd: str, environment: dict[str, str]) -> list[Dump]:
     with tempfile.TemporaryDirectory() as dumps:
         subprocess.run(
             ["valgrind", "-q", "--tool=callgrind", "--vgdb=no", "--instr-atstart=no",
@@ -62,4 +76,4 @@ def count(program: str, variant: str, cwd: str, environment: dict[str, str]) -> 
              "--branch-sim=yes", "--collect-bus=yes", "--dump-instr=yes", "--dump-line=no",
              f"--callgrind-out-file={dumps}/out", program, variant],
             cwd=cwd, env={**environment, "LD_BIND_NOW": "1"}, check=True)
-        return dict(map(_read_row, Path(dumps).glob("out.*")))
+        return list(map(_read_dump, Path(dumps).glob("out.*")))

@@ -12,13 +12,15 @@ import unittest
 from pathlib import Path
 
 import callgrind
-from callgrind import COLUMNS, Table
+from callgrind import COLUMNS, Dump, Table
 
 sys.path[:0] = [os.path.abspath("tests/packaging"), os.path.abspath("tests/situations")]
 import installed  # noqa: E402
 from certificates import Authority  # noqa: E402
 
 TOLERANCE = 0.01
+# Where the linker puts the code changes the count by a page or two.
+PAGES_MAX = 24
 WRITE = "bazel run --config=opt //tests/costs:costs_test -- --write"
 
 
@@ -30,19 +32,25 @@ def name_of_table() -> str:
     return f"{platform.machine()}_{words[0]}{words[-1]}_{''.join(platform.libc_ver())}.txt"
 
 
-def measure() -> Table:
+def measure() -> list[Dump]:
     program = os.path.abspath("tests/costs/lockstep")
     with installed.temporary_installation() as (scratch, prefix):
         authority = Authority(Path(scratch))
         for node in (1, 2, 3):
             authority.issue(Path(scratch, str(node)), node, "127.0.0.1")
         environment = {"PATH": os.environ["PATH"], "LD_LIBRARY_PATH": f"{prefix}/lib"}
-        card = {"LD_PRELOAD": os.path.abspath("bench/card/libhawser_card.so"),
-                "HAWSER_CARD": tempfile.mkdtemp(dir=scratch)}
-        table = callgrind.count(program, "card", scratch, {**environment, **card})
+        dumps = []
+        for variant in ("card", "card_thread"):
+            card = {"LD_PRELOAD": os.path.abspath("bench/card/libhawser_card.so"),
+                    "HAWSER_CARD": tempfile.mkdtemp(dir=scratch)}
+            dumps += callgrind.count(program, variant, scratch, {**environment, **card})
         for variant in ("c++", "c", "c_turn", "thread", "other_thread", "tls"):
-            table |= callgrind.count(program, variant, scratch, environment)
-        return table
+            dumps += callgrind.count(program, variant, scratch, environment)
+        return dumps
+
+
+def rows_of(dumps: list[Dump]) -> Table:
+    return {dump.name: dump.row for dump in dumps}
 
 
 def text_of(table: Table) -> str:
@@ -68,12 +76,15 @@ class CostsTest(unittest.TestCase):
     maxDiff = None
 
     def test_costs_are_those_of_the_table(self) -> None:
-        path, measured = Path("tests/costs", name_of_table()), measure()
-        print(text_of(measured))
+        dumps = measure()
+        path, measured = Path("tests/costs", name_of_table()), rows_of(dumps)
+        pages = next(dump.pages for dump in dumps if dump.name == "c++/1x1/follower")
+        print(f"{text_of(measured)}pages of code in a follower's turn: {pages}")
         if not path.exists():
             self.skipTest(f"no table of costs for {path.stem}; this writes one: {WRITE}")
         self.assertEqual([], differences(table_of(path.read_text()), measured),
                          f"If the change is intended, commit the result of: {WRITE}")
+        self.assertLessEqual(pages, PAGES_MAX, "mark new functions of the turn ABSL_ATTRIBUTE_HOT")
 
     def test_debian_12_has_a_table(self) -> None:
         self.assertTrue(Path("tests/costs/x86_64_gcc12_glibc2.36.txt").exists())
@@ -90,6 +101,6 @@ class CostsTest(unittest.TestCase):
 if __name__ == "__main__":
     if sys.argv[1:] == ["--write"]:
         tree = Path(os.environ["BUILD_WORKSPACE_DIRECTORY"])
-        (tree / "tests/costs" / name_of_table()).write_text(text_of(measure()))
+        (tree / "tests/costs" / name_of_table()).write_text(text_of(rows_of(measure())))
     else:
         installed.main("openssl", "readelf", "valgrind")

@@ -3,7 +3,7 @@
 //     lockstep VARIANT
 //
 // The variant tls needs a directory for each member, named by its id, with cert.pem, key.pem and
-// ca.pem. The variant card needs the card in shared memory.
+// ca.pem. The variants card and card_thread need the card in shared memory.
 
 #include <unistd.h>
 #include <valgrind/callgrind.h>
@@ -29,20 +29,23 @@ std::unique_ptr<Member> MakeMember(const std::string& variant, uint64_t id) {
   options.cluster_id = "situations";  // The certificates have this name.
   options.loop_mode = hawser::LoopMode::kPoll;
   options.link_policy = hawser::LinkPolicy::kGrpc;
-  if (variant == "thread" || variant == "other_thread") {
+  const bool other_thread = variant == "other_thread" || variant == "card_thread";
+  if (variant == "thread" || other_thread) {
     options.loop_mode = hawser::LoopMode::kThread;
-  } else if (variant == "tls") {
+    options.tuning.rdma_spin_us_max = 0;  // Polling would not end while the clock stands still.
+  }
+  if (variant == "tls") {
     options.tls_certificate_file = absl::StrCat(id, "/cert.pem");
     options.tls_key_file = absl::StrCat(id, "/key.pem");
     options.tls_ca_file = absl::StrCat(id, "/ca.pem");
-  } else if (variant == "card") {
+  } else if (variant == "card" || variant == "card_thread") {
     options.link_policy = hawser::LinkPolicy::kRdma;
     options.rdma_listen_address = "192.0.2.1:0";  // Exists only on the card (bench/card/card.h).
     options.allow_insecure_network = true;
   } else {
-    Check(variant == "c++", "unknown variant " + variant);
+    Check(variant == "c++" || options.loop_mode == hawser::LoopMode::kThread, "unknown variant " + variant);
   }
-  return MakeCppMember(options, variant == "other_thread" ? Sender::kOther : Sender::kLoop);
+  return MakeCppMember(options, other_thread ? Sender::kOther : Sender::kLoop);
 }
 
 // Three connected members. They are never stopped, because a stop waits for the clock.

@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 #include <poll.h>
+#include <sys/epoll.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
@@ -273,6 +275,26 @@ TEST_F(ThreadsTest, MessagesSentTogetherByManyThreadsArriveInOrder) {
   a_->Stop(absl::Seconds(1));
   EXPECT_EQ(raft_b_.Seen().messages.size(), 3u * kBatches * kThreads);
   ExpectInOrder();
+}
+
+TEST_F(ThreadsTest, PollOnceDoesNotWaitForASenderButGetsItsTurn) {
+  Open(LoopMode::kPoll);
+  const int epoll = epoll_create1(EPOLL_CLOEXEC);
+  epoll_event event = {EPOLLIN | EPOLLET, {}};
+  ASSERT_EQ(epoll_ctl(epoll, EPOLL_CTL_ADD, a_->WaitFd(), &event), 0);
+  const auto miss_turn = [&] {
+    // No turn has taken the event of WaitFd, so Wake alone would cause no new one.
+    epoll_wait(epoll, &event, 1, 0);
+    std::thread([&] { EXPECT_FALSE(a_->PollOnce()); }).join();
+  };
+  for (int missed = 0; missed < 2; ++missed) {
+    EXPECT_TRUE(a_->SendTogether(miss_turn));
+    EXPECT_EQ(epoll_wait(epoll, &event, 1, 0), 1);
+  }
+  EXPECT_FALSE(a_->SendTogether([] {})) << "senders stay out after two missed turns";
+  a_->PollOnce();
+  EXPECT_TRUE(a_->SendTogether([] {}));
+  close(epoll);
 }
 
 TEST_F(ThreadsTest, WakeEndsWaitingPoll) {

@@ -188,6 +188,14 @@ class LinkEvents {
   // and others.
   virtual void OnFrame(ReceiveBuffer* buffer, absl::string_view frame) = 0;
 
+  // Returns where the body of the next frame belongs, or nullptr. A link that must transform the
+  // bytes can save a copy by writing them there. `frame` is valid only up to the end of its header,
+  // and need not be authentic: the memory has no meaning before OnPlacedFrame.
+  virtual char* PlaceOfBody(absl::string_view frame) { return nullptr; }
+
+  // Called instead of OnFrame if the link has written the body to the result of PlaceOfBody.
+  virtual void OnPlacedFrame(ReceiveBuffer* buffer, absl::string_view frame, const char* body) {}
+
   // Called when bytes have arrived that do not complete a frame. They show that the peer is alive
   // while it sends a large frame.
   virtual void OnPartialFrame() {}
@@ -267,6 +275,10 @@ class LinkProvider {
   // Returns true if PollOnce would handle events now.
   virtual bool HasWork() const { return false; }
 
+  // Returns true if something that was sent since the last PrepareSleep has left work for which no
+  // descriptor may become readable, such as a failed write.
+  virtual bool NeedsPoll() const { return HasWork(); }
+
   // Returns true if there are links whose events are announced only after PrepareSleep.
   virtual bool HasPolledLinks() const { return false; }
 
@@ -306,6 +318,13 @@ class LinkWaiter {
   // Ends the wait of the current call of Poll, or of the next one. Any thread.
   virtual void Wake() = 0;
 
+  // Like Wake, but causes a new event of WaitFd even if no Poll has followed the last call. Any
+  // thread.
+  virtual void WakeAgain() { Wake(); }
+
+  // Returns true if LinkProvider::NeedsPoll is true for any kind of link.
+  virtual bool AnyNeedsPoll() const { return false; }
+
   // Returns true if Wake was called, and the last poll has noticed that or none has yet.
   virtual bool woken() const { return false; }
 
@@ -315,6 +334,9 @@ class LinkWaiter {
   // Makes WaitFd readable at `deadline_ns`. Must be called before the application waits on WaitFd.
   // Returns false instead if there are events that make no file descriptor readable.
   virtual bool PrepareWaitFd(int64_t deadline_ns) { return true; }
+
+  // Like PrepareWaitFd, if frames were only sent since its last call. Reports no events of links.
+  virtual bool KeepWaitFd(int64_t deadline_ns) { return PrepareWaitFd(deadline_ns); }
 
   // Returns true if the last Poll has handled all that made WaitFd readable, so that an
   // edge-triggered event loop gets a new event for each further one. Makes no system call.

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/algorithm/container.h"
+#include "absl/base/attributes.h"
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "base/monotonic.h"
@@ -76,7 +77,7 @@ void EpollPoller::Forget(int descriptor, DescriptorEvents* user) {
   }
 }
 
-int EpollPoller::Wait(int64_t deadline_ns) {
+ABSL_ATTRIBUTE_HOT int EpollPoller::Wait(int64_t deadline_ns) {
   HAWSER_CHECK(first_ == count_);
   first_ = 0;
   was_woken_ = interrupted_ = false;
@@ -108,7 +109,7 @@ int EpollPoller::Wait(int64_t deadline_ns) {
   return ready;
 }
 
-int EpollPoller::Dispatch() {
+ABSL_ATTRIBUTE_HOT int EpollPoller::Dispatch() {
   int handled = 0;
   while (first_ < count_) {
     const epoll_event event = events_[first_++];
@@ -119,7 +120,10 @@ int EpollPoller::Dispatch() {
 }
 
 void EpollPoller::Wake() {
-  if (woken_.exchange(true)) return;
+  if (!woken_.exchange(true)) WakeAgain();
+}
+
+void EpollPoller::WakeAgain() {
   const uint64_t one = 1;
   HAWSER_CHECK(write(wake_, &one, sizeof(one)) == sizeof(one));
 }
@@ -153,9 +157,14 @@ int LinkPoller::PrepareSleep() {
   return handled;
 }
 
-bool LinkPoller::HasWork() const {
+ABSL_ATTRIBUTE_HOT bool LinkPoller::HasWork() const {
   return std::any_of(providers_.begin(), providers_.end(),
                      [](const LinkProvider* provider) { return provider->HasWork(); });
+}
+
+bool LinkPoller::AnyNeedsPoll() const {
+  return std::any_of(providers_.begin(), providers_.end(),
+                     [](const LinkProvider* provider) { return provider->NeedsPoll(); });
 }
 
 bool LinkPoller::HasPolledLinks() const {
@@ -163,7 +172,7 @@ bool LinkPoller::HasPolledLinks() const {
                      [](const LinkProvider* provider) { return provider->HasPolledLinks(); });
 }
 
-int64_t LinkPoller::SpinUntilNs() const {
+ABSL_ATTRIBUTE_HOT int64_t LinkPoller::SpinUntilNs() const {
   int64_t until_ns = 0;
   for (const LinkProvider* provider : providers_) {
     until_ns = std::max(until_ns, provider->SpinUntilNs());
@@ -171,7 +180,7 @@ int64_t LinkPoller::SpinUntilNs() const {
   return until_ns;
 }
 
-int64_t LinkPoller::NextDeadlineNs() const {
+ABSL_ATTRIBUTE_HOT int64_t LinkPoller::NextDeadlineNs() const {
   int64_t deadline_ns = kNever;
   for (const LinkProvider* provider : providers_) {
     deadline_ns = std::min(deadline_ns, provider->NextDeadlineNs());
@@ -179,7 +188,7 @@ int64_t LinkPoller::NextDeadlineNs() const {
   return deadline_ns;
 }
 
-int LinkPoller::WaitAndDispatch(int64_t deadline_ns) {
+ABSL_ATTRIBUTE_HOT int LinkPoller::WaitAndDispatch(int64_t deadline_ns) {
   waited_ = true;
   if (deadline_ns != kAtOnce && acceptor_ != nullptr && !acceptor_->BeforeSleep()) {
     deadline_ns = kAtOnce;
@@ -191,7 +200,7 @@ int LinkPoller::WaitAndDispatch(int64_t deadline_ns) {
   return poller_->Dispatch();
 }
 
-int LinkPoller::Poll(int64_t deadline_ns) {
+ABSL_ATTRIBUTE_HOT int LinkPoller::Poll(int64_t deadline_ns) {
   waited_ = false;
   if (std::exchange(calm_, false) && deadline_ns > 0 && !HasWork() && !HasPolledLinks()) {
     const int handled = WaitAndDispatch(std::min(deadline_ns, NextDeadlineNs()));
@@ -226,6 +235,12 @@ int LinkPoller::PollMemory(int64_t now_ns) {
 bool LinkPoller::PrepareWaitFd(int64_t deadline_ns) {
   // The events that PrepareSleep handled may have produced frames to send.
   if (PrepareSleep() > 0 || HasWork()) return false;
+  poller_->SetTimer(std::min(deadline_ns, NextDeadlineNs()));
+  return true;
+}
+
+bool LinkPoller::KeepWaitFd(int64_t deadline_ns) {
+  if (AnyNeedsPoll()) return false;
   poller_->SetTimer(std::min(deadline_ns, NextDeadlineNs()));
   return true;
 }

@@ -36,7 +36,8 @@ class DescriptorEvents {
 // Each transport has one instance, which watches both its sockets and its RDMA channels. RDMA tests
 // use an implementation with virtual time.
 //
-// Threads: Wake may be called from any thread, all other methods only from the thread that polls.
+// Threads: Wake and WakeAgain may be called from any thread, all other methods only from the thread
+// that polls.
 class Poller {
  public:
   virtual ~Poller() = default;
@@ -75,6 +76,9 @@ class Poller {
   // thread.
   virtual void Wake() = 0;
 
+  // Like Wake, but causes a new event of descriptor() even if no Wait has followed the last call.
+  virtual void WakeAgain() { Wake(); }
+
   // Returns a descriptor for the event loop of an application. The descriptor is readable while
   // Wait would return immediately, and once the time given to SetTimer has passed.
   virtual int descriptor() const = 0;
@@ -105,6 +109,7 @@ class EpollPoller final : public Poller {
   bool interrupted() const override { return interrupted_; }
   bool found_all() const override { return found_all_; }
   void Wake() override;
+  void WakeAgain() override;
   int descriptor() const override { return epoll_; }
   void SetTimer(int64_t deadline_ns) override;
   int64_t NowNs() const override;
@@ -147,9 +152,12 @@ class LinkPoller final : public LinkWaiter {
   int PollMemory(int64_t now_ns) override;
   int64_t SpinUntilNs() const override;
   void Wake() override { poller_->Wake(); }
+  void WakeAgain() override { poller_->WakeAgain(); }
+  bool AnyNeedsPoll() const override;
   bool woken() const override { return poller_->wake_pending() || (waited_ && poller_->woken()); }
   int WaitFd() override { return poller_->descriptor(); }
   bool PrepareWaitFd(int64_t deadline_ns) override;
+  bool KeepWaitFd(int64_t deadline_ns) override;
   bool TookAllEvents() const override { return waited_ && poller_->found_all(); }
   void Shutdown() override;
 

@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "base/check.h"
 #include "base/erase_if.h"
 #include "base/large_blocks.h"
@@ -277,7 +278,7 @@ void Core::Cancel(CallId call) {
 
 // --- Turns ---
 
-void Core::FinishTurn(bool has_read) {
+ABSL_ATTRIBUTE_HOT void Core::FinishTurn(bool has_read) {
   if (turn_.now_ns() >= turn_.next_deadline_ns()) RunTimers(has_read);
   turn_.RunWorkAtEnd();
   if (shared_.compressor != nullptr && shared_.compressor->TakeReady()) {

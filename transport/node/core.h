@@ -136,8 +136,6 @@ class Core {
   bool IsQuiet() const;
   // Returns true if the messages of a peer travel over gRPC.
   bool HasPeerOnGrpc() const;
-  // Returns true if a gRPC link has an event that no descriptor reports, such as a failed write.
-  bool GrpcHasWork() const { return shared_.grpc->HasWork(); }
   // Returns true if FinishTurn has Holds to release.
   bool has_due_holds() const { return shared_.messages->has_due_holds(); }
   // Must be called after FinishTurn in turns that read the links. An application that only sends

@@ -5,6 +5,7 @@
 #include <system_error>
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "base/check.h"
 #include "transport/stream/turn.h"
 
@@ -39,7 +40,7 @@ bool Loop::Start() {
   return true;
 }
 
-void Loop::TakeInbox() {
+void Loop::StepBacklog() {
   backlog_->Take(this);
   if (backlog_->empty()) return;
   if (backlog_->has_messages()) {
@@ -56,17 +57,14 @@ bool Loop::TurnOnce() {
   return more;
 }
 
-int Loop::EnterTurn(int64_t deadline_ns, bool* more) {
+ABSL_ATTRIBUTE_HOT int Loop::EnterTurn(int64_t deadline_ns, bool* more) {
   const LogScope log = core_->turn()->MakeLogScope();
   if (turning_.exchange(true)) return -1;
-  // A thread that is here between turns leaves soon. A thread that stops the loop may take long.
-  while (!TryEnter()) {
-    if (stop_deadline_ns_.load() >= 0) {
-      turning_.store(false);
-      return 0;
-    }
-    std::this_thread::yield();
+  if (!TryEnter() && !AwaitEntry(/*may_miss=*/more != nullptr && sleeps_on_fd_.load())) {
+    turning_.store(false);
+    return 0;
   }
+  missed_turns_.store(0, std::memory_order_relaxed);
   const int events = ended() ? 0 : RunTurn(deadline_ns, more);
   Leave();
   turning_.store(false);
@@ -75,7 +73,22 @@ int Loop::EnterTurn(int64_t deadline_ns, bool* more) {
   return events;
 }
 
-int Loop::RunTurn(int64_t deadline_ns, bool* more) {
+bool Loop::AwaitEntry(bool may_miss) {
+  if (may_miss && !IsTurnOverdue()) {
+    missed_turns_.fetch_add(1, std::memory_order_relaxed);
+    owes_event_.store(true);
+    // The other thread can have left before it could see that.
+    return TryEnter();
+  }
+  // A thread that is here between turns leaves soon. A thread that stops the loop may take long.
+  while (!TryEnter()) {
+    if (stop_deadline_ns_.load() >= 0) return false;
+    std::this_thread::yield();
+  }
+  return true;
+}
+
+ABSL_ATTRIBUTE_HOT int Loop::RunTurn(int64_t deadline_ns, bool* more) {
   in_turn_ = true;
   Awake();
   // Between the turns of its own thread, the event loop gets work only through the inbox.
@@ -114,7 +127,12 @@ void Loop::SendTogether(absl::FunctionRef<void()> send) {
     TakeInbox();
     core_->FinishTurn();
   }
-  EndTurn(/*more=*/nullptr);
+  // The last turn has prepared the descriptor. Doing so again could deliver messages.
+  if (sleeps_on_fd_.load(std::memory_order_relaxed) &&
+      (!MaySleep() || !links_->KeepWaitFd(core_->turn()->next_deadline_ns()))) {
+    links_->Wake();
+  }
+  unsent_ = in_turn_ = false;
 }
 
 bool Loop::WriteDuringSleep(AdmissionControl* admission, Lane lane, GroupId group,
@@ -122,13 +140,16 @@ bool Loop::WriteDuringSleep(AdmissionControl* admission, Lane lane, GroupId grou
   if (!admission->seems_idle() || HasMessages() || !loan_.TryBorrow()) return false;
   const LogScope log = core_->turn()->MakeLogScope();
   // The message must not overtake those of the inbox.
-  bool written = admission->open() && !InboxWaits() && admission->peer->IsIdleOnGrpc();
+  bool written = admission->open() && !InboxWaits() && admission->peer->IsIdle();
   if (written) {
     core_->turn()->set_now(clock_->NowNs());
     written = admission->peer->Write(lane, group, message, hold);
   }
-  // A signal that Return lets through can pause this thread.
-  if (written && core_->GrpcHasWork()) links_->Wake();
+  // If polling for the response pays, the loop wakes up while the message is on its way. This comes
+  // first, because a signal that Return lets through can pause this thread.
+  if (written && (links_->AnyNeedsPoll() || links_->SpinUntilNs() > core_->turn()->now_ns())) {
+    links_->Wake();
+  }
   loan_.Return();
   return written;
 }
@@ -136,10 +157,10 @@ bool Loop::WriteDuringSleep(AdmissionControl* admission, Lane lane, GroupId grou
 void Loop::ShowLife() {
   const LogScope log = core_->turn()->MakeLogScope();
   core_->ShowLife(turning_);
-  if (core_->GrpcHasWork() || core_->has_due_holds()) links_->Wake();
+  if (links_->AnyNeedsPoll() || core_->has_due_holds()) links_->Wake();
 }
 
-void Loop::EndTurn(bool* more) {
+ABSL_ATTRIBUTE_HOT void Loop::EndTurn(bool* more) {
   unsent_ = false;
   if (sleeps_on_fd_.load(std::memory_order_relaxed)) {
     const bool spins = more != nullptr && spinner_.IsActive();
@@ -154,7 +175,7 @@ void Loop::EndTurn(bool* more) {
   in_turn_ = false;
 }
 
-bool Loop::MaySleep() {
+ABSL_ATTRIBUTE_HOT bool Loop::MaySleep() {
   return !core_->has_due_holds() && (Sleep() || core_->turn()->HasBug(PlantedBug::kLostWakeup));
 }
 
@@ -199,7 +220,7 @@ void Loop::RunDown() {
   ended_changed_.NotifyAll();
 }
 
-void Loop::RunDownIfStopped() {
+ABSL_ATTRIBUTE_HOT void Loop::RunDownIfStopped() {
   if (stop_deadline_ns_.load() < 0) return;
   AwaitVisitors();
   if (!TryEnter()) return;
@@ -210,6 +231,7 @@ void Loop::RunDownIfStopped() {
 
 void Loop::Stop(int64_t deadline_ns) {
   if (!ended()) {
+    stop_waits_.store(true);
     StopAtEndOfTurn(deadline_ns);
     links_->Wake();
   }

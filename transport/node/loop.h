@@ -25,6 +25,10 @@ namespace hawser {
 // Each node has one instance. A turn handles messages and commands of other threads, sends what is
 // due, handles the events of links, and sends what these have caused. Only the Loop reads the clock
 // for the Core. The comments of the methods say where they can be called.
+//
+// TryEnter alone decides who may run the loop, for all interfaces. A thread that sends or describes
+// never waits for it, and uses the inbox instead. A turn waits for such a thread, which leaves
+// soon, or has it repeat the event of WaitFd. Stop waits until the loop has ended.
 class Loop final : public LoopThread, public LinkAcceptor {
  public:
   // All pointers must outlive the Loop, except that it does not use `core` in its destructor.
@@ -37,7 +41,10 @@ class Loop final : public LoopThread, public LinkAcceptor {
     uintptr_t nobody = 0;
     return thread_id_.compare_exchange_strong(nobody, ThisThread());
   }
-  void Leave() { thread_id_.store(0); }
+  void Leave() {
+    thread_id_.store(0);
+    if (owes_event_.load() && owes_event_.exchange(false)) links_->WakeAgain();
+  }
   // Like TryEnter, for a thread that uses the Core outside of a turn.
   bool TryEnterBetweenTurns() {
     if (!TryEnter()) return false;
@@ -65,11 +72,17 @@ class Loop final : public LoopThread, public LinkAcceptor {
   // link events, or -1 if another thread is inside Turn. LoopMode::kPoll only. Any thread.
   int Turn(int64_t deadline_ns) { return EnterTurn(deadline_ns, /*more=*/nullptr); }
   // Runs a turn that does not wait. Returns true if work may be left that causes no new event of
-  // WaitFd. LoopMode::kPoll only. Any thread.
+  // WaitFd. If another thread has entered between turns, can return false at once: that thread then
+  // causes a new event when it leaves. LoopMode::kPoll only. Any thread.
   bool TurnOnce();
+  // Returns true if threads that send must stay out, because they would keep all turns out. Any
+  // thread.
+  bool IsTurnOverdue() const {
+    return missed_turns_.load(std::memory_order_relaxed) >= kMissedTurnsMax;
+  }
 
   // Runs `send`, and sends the messages that it has queued. REQUIRES: the calling thread has
-  // entered between turns. Call RunDownIfStopped after Leave.
+  // entered between turns. Call RunDownIfStoppedInTurn after Leave.
   void SendTogether(absl::FunctionRef<void()> send);
   // Writes a message that was checked on the calling thread, and returns true, if that saves the
   // loop's own thread a wake-up. Runs no callback. Must not be called on the loop thread.
@@ -81,6 +94,10 @@ class Loop final : public LoopThread, public LinkAcceptor {
   // Closes everything if Stop was called. If another thread is the loop thread, that thread does
   // it. REQUIRES: the calling thread is no visitor.
   void RunDownIfStopped();
+  // Like RunDownIfStopped, but leaves the work to a thread that waits inside Stop.
+  void RunDownIfStoppedInTurn() {
+    if (stop_deadline_ns_.load() >= 0 && !stop_waits_.load()) RunDownIfStopped();
+  }
 
   // Returns when Turn must be called even if there are no link events.
   int64_t NextDeadlineNs() const;
@@ -101,6 +118,9 @@ class Loop final : public LoopThread, public LinkAcceptor {
   bool ended() const { return ended_.load(); }
 
  private:
+  // After this many turns in a row have left the loop to another thread, the next one waits.
+  static constexpr int kMissedTurnsMax = 2;
+
   LinkEvents* OnAccepted(Link* link) override { return core_->OnAccepted(link); }
   void BeforeEvents() override {
     Awake();
@@ -118,7 +138,10 @@ class Loop final : public LoopThread, public LinkAcceptor {
   }
   void OnRefused(CloseReason reason) override { core_->CountRefused(reason); }
   // Handles a limited part of the messages and commands of other threads.
-  void TakeInbox();
+  void TakeInbox() {
+    if (InboxWaits() || !backlog_->empty()) StepBacklog();
+  }
+  void StepBacklog();
   // Announces that the loop will wait. Returns false if it must not, because there are new
   // messages, or Holds to release.
   bool MaySleep();
@@ -129,6 +152,9 @@ class Loop final : public LoopThread, public LinkAcceptor {
   void RunThread();
   // Implements Turn and TurnOnce. See EndTurn for `more`.
   int EnterTurn(int64_t deadline_ns, bool* more);
+  // Waits until the calling thread, which is the only one inside EnterTurn, can become the loop
+  // thread. Returns false instead if the loop stops, or if `may_miss` and a new event will follow.
+  bool AwaitEntry(bool may_miss);
   int RunTurn(int64_t deadline_ns, bool* more = nullptr);
   // Prepares the descriptor of WaitFd, so that it becomes readable when the next turn is due. If
   // `more` is not null, sets it instead if the next turn is due already, or if the loop polls.
@@ -143,7 +169,10 @@ class Loop final : public LoopThread, public LinkAcceptor {
   Spinner spinner_;
   std::atomic<bool> turning_{false};           // True if a thread is inside Turn.
   std::atomic<int64_t> stop_deadline_ns_{-1};  // -1 if Stop was not called.
+  std::atomic<bool> stop_waits_{false};        // True if Stop was called outside of a turn.
   std::atomic<bool> ended_{false};
+  std::atomic<bool> owes_event_{false};  // True if Leave must cause an event of WaitFd.
+  std::atomic<int> missed_turns_{0};     // Since the last turn that has run.
   Loan loan_{clock_};
   Mutex mu_;
   CondVar ended_changed_;  // Used with mu_.

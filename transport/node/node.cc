@@ -72,9 +72,11 @@ void Node::Stop(int64_t deadline_ns) {
   loop_.Stop(deadline_ns);
 }
 
-void Node::Wake() {
+bool Node::Wake() {
   Visit visit(this);
-  if (state_.load() != State::kStopped) links_->Wake();
+  if (state_.load() == State::kStopped) return false;
+  links_->Wake();
+  return true;
 }
 
 absl::Status Node::Command(NodeId node, std::function<void(Peer*)> command) {
@@ -236,7 +238,8 @@ ABSL_ATTRIBUTE_NOINLINE SendResult Node::SendFromOutside(NodeId node, GroupId gr
              : SendFromOtherThread(node, group, message, hold);
 }
 
-SendResult Node::SendHere(NodeId node, GroupId group, const MessageView& message, Hold hold) {
+ABSL_ATTRIBUTE_HOT SendResult Node::SendHere(NodeId node, GroupId group, const MessageView& message,
+                                             Hold hold) {
   AdmissionControl* const admission = directory_.Find(node);
   // The message must not overtake those of other threads.
   const bool direct = admission != nullptr && admission->open() && !loop_.InboxWaits() &&
@@ -298,12 +301,13 @@ SendResult Node::Queue(AdmissionControl* admission, const Sending& sending,
 bool Node::SendTogether(absl::FunctionRef<void()> send) {
   {
     Visit visit(this);
-    if (state_.load() != State::kRunning || loop_.OnLoopThread() || !visit.TryEnterLoop()) {
+    if (state_.load() != State::kRunning || loop_.OnLoopThread() || loop_.IsTurnOverdue() ||
+        !visit.TryEnterLoop()) {
       return false;
     }
     loop_.SendTogether(send);
   }
-  loop_.RunDownIfStopped();
+  loop_.RunDownIfStoppedInTurn();
   return true;
 }
 

@@ -109,8 +109,8 @@ class Node final {
   // thread uses the event loop. LoopMode::kPoll only. Must not be called on the loop thread.
   bool ShowLife();
 
-  // Makes Turn return if it waits.
-  void Wake();
+  // Makes Turn return if it waits. Returns false and does nothing after Stop.
+  bool Wake();
   // Runs one turn of the event loop. See Transport::Poll for the result. LoopMode::kPoll only.
   int Turn(int64_t deadline_ns) {
     return state_.load() == State::kNew || loop_.InTurn() ? 0 : loop_.Turn(deadline_ns);

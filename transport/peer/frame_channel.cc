@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <vector>
 
+#include "absl/base/attributes.h"
+
 namespace hawser {
 namespace {
 
@@ -101,7 +103,7 @@ bool FrameChannel::SendControl(FrameType type, absl::string_view body) {
   return true;
 }
 
-FrameBuffer FrameChannel::Allocate(size_t bytes) {
+ABSL_ATTRIBUTE_HOT FrameBuffer FrameChannel::Allocate(size_t bytes) {
   FrameBuffer frame = link_->Allocate(bytes + trailer_bytes());
   frame.capacity = bytes;
   send_credit_.Spend(UnitsOf(bytes));
@@ -114,7 +116,8 @@ void FrameChannel::WriteHeader(FrameHeader* header, char* frame) {
   EncodeFrameHeader(*header, frame);
 }
 
-void FrameChannel::SendFrame(FrameHeader header, FrameBuffer frame, size_t bytes) {
+ABSL_ATTRIBUTE_HOT void FrameChannel::SendFrame(FrameHeader header, FrameBuffer frame,
+                                                size_t bytes) {
   if (!IsSequenced(header.type)) header.sequence = send_.sent();
   WriteHeader(&header, frame.data);
   if (checksums_) WriteChecksum(send_seed_, frame.data, bytes);
@@ -192,7 +195,8 @@ CloseReason FrameChannel::Decode(absl::string_view frame, bool has_trailer, Fram
                                                                             : reason;
 }
 
-CloseReason FrameChannel::AcceptCredit(const FrameHeader& header, size_t frame_bytes) {
+ABSL_ATTRIBUTE_HOT CloseReason FrameChannel::AcceptCredit(const FrameHeader& header,
+                                                          size_t frame_bytes) {
   if (!receive_credit_.OnReceived(frame_bytes)) return CloseReason::kCreditOverrun;
   if (!send_credit_.OnGrant(header.credit)) return CloseReason::kBadAck;
   // The credit of a control frame is returned before the frame is handled, so that a PONG can

@@ -114,7 +114,9 @@ class FrameChannel {
   void SendGathered(FrameHeader header, FrameBuffer frame, size_t bytes,
                     absl::Span<const GatherSegment> segments, QueuedMessage* message);
   // Returns how many segments SendGathered accepts; 0 if every frame must be contiguous.
-  size_t gather_max() const { return checksums_ || recorder_ != nullptr ? 0 : link_->gather_max(); }
+  size_t gather_max() const { return needs_whole_frames() ? 0 : link_->gather_max(); }
+  // Returns true if each frame must be contiguous, because all its bytes are read here.
+  bool needs_whole_frames() const { return checksums_ || recorder_ != nullptr; }
   // Sends a control frame. Returns false if there is too little credit.
   bool SendControl(FrameType type, absl::string_view body);
   // Returns how many bytes may be sent before the next Flush, and makes the link hold as few.

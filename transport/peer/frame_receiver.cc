@@ -55,8 +55,9 @@ bool FrameReceiver::has_fragments() const {
                      [](const FragmentJoiner& joiner) { return joiner.busy(); });
 }
 
-CloseReason FrameReceiver::Receive(const FrameHeader& header, absl::string_view body,
-                                   ReceiveBuffer* buffer) {
+ABSL_ATTRIBUTE_HOT CloseReason FrameReceiver::Receive(const FrameHeader& header,
+                                                      absl::string_view body,
+                                                      ReceiveBuffer* buffer) {
   const CloseReason reason = header.type == FrameType::kData ? ReceiveData(header, body, buffer)
                                                              : ReceiveFragment(header, body);
   if (reason == CloseReason::kNone && buffer->shared()) buffer->ChargeTo(leases_);

@@ -45,6 +45,11 @@ class FrameReceiver {
   // `buffer`. Returns why the link must be closed, or kNone.
   CloseReason Receive(const FrameHeader& header, absl::string_view body, ReceiveBuffer* buffer);
 
+  // See FragmentJoiner::PlaceOfNext.
+  char* PlaceOfFragment(Lane lane, size_t bytes) const {
+    return joiners_[static_cast<int>(lane)].PlaceOfNext(bytes);
+  }
+
   // Starts an epoch, in which no message refers to an earlier one.
   void BeginEpoch() {
     for (MessageDecoder& decoder : decoders_) decoder.Reset();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "base/little_endian.h"
@@ -93,7 +94,7 @@ size_t FrameSender::FrameBytesMax(Lane lane) const {
                                : std::min(bytes_max, frames().window().frame_bytes_max());
 }
 
-size_t FrameSender::RoomFor(Lane lane, size_t bytes, size_t wanted) {
+ABSL_ATTRIBUTE_HOT size_t FrameSender::RoomFor(Lane lane, size_t bytes, size_t wanted) {
   size_t bytes_max = FrameBytesMax(lane);
   if (bytes > bytes_max) return 0;
   const uint64_t unacked = stream_->unacked_bytes(lane);
@@ -123,10 +124,8 @@ size_t FrameSender::RoomFor(Lane lane, size_t bytes, size_t wanted) {
   return frames().MaySend(lane, bytes) ? bytes : 0;
 }
 
-void FrameSender::CloseFrame(Lane lane, int64_t accepted_ns) {
-  FrameWriter& writer = stream_->writer(lane);
-  if (!writer.is_open()) return;
-  const FrameWriter::Frame frame = writer.Close();
+ABSL_ATTRIBUTE_HOT void FrameSender::SendOpenFrame(Lane lane, int64_t accepted_ns) {
+  const FrameWriter::Frame frame = stream_->writer(lane).Close();
   const FrameBuffer memory = {frame.data, frame.capacity};
   if (frame.count == 0) return frames().Discard(memory);
   FrameHeader header;
@@ -151,7 +150,7 @@ void FrameSender::StartTimers(Lane lane, uint32_t sequence, int64_t accepted_ns)
   append_timer_->OnSent(stream_->current().link, sequence, accepted_ns);
 }
 
-void FrameSender::CountFrame(const FrameHeader& header, size_t bytes) {
+ABSL_ATTRIBUTE_HOT void FrameSender::CountFrame(const FrameHeader& header, size_t bytes) {
   stream_->in_flight_lane(header.lane)->ForEachOpenRun([this](const InFlightMessages& run) {
     if (static_cast<int>(run.type) >= kMessageTypeCount) return;  // Calls belong to no group.
     groups_->Count(run.group, run.tally);
@@ -165,7 +164,7 @@ void FrameSender::CountFrame(const FrameHeader& header, size_t bytes) {
 
 // --- Messages that need not wait ---
 
-bool FrameSender::OpenFrame(Lane lane, size_t bytes) {
+ABSL_ATTRIBUTE_HOT bool FrameSender::OpenFrame(Lane lane, size_t bytes) {
   CloseFrame(lane, turn_->now_ns());
   if (stream_->closed() || outbox_->front(lane) != nullptr || !frames().writable() ||
       IsStricter(remote(), turn_->options()) || bytes_sent_ - bytes_before_ >= kUnqueuedBytesMax ||

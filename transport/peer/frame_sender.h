@@ -127,7 +127,10 @@ class FrameSender {
   // Returns 0 if the frame must wait.
   size_t RoomFor(Lane lane, size_t bytes, size_t wanted);
   // Completes a frame whose first message was accepted at `accepted_ns`.
-  void CloseFrame(Lane lane, int64_t accepted_ns);
+  void CloseFrame(Lane lane, int64_t accepted_ns) {
+    if (stream_->writer(lane).is_open()) SendOpenFrame(lane, accepted_ns);
+  }
+  void SendOpenFrame(Lane lane, int64_t accepted_ns);
   // Records a frame of `bytes` bytes, which the caller sends.
   void CountFrame(const FrameHeader& header, size_t bytes);
   // Starts to measure the last message of the frame `sequence` if it is an append with new entries,

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/base/attributes.h"
 #include "absl/container/flat_hash_map.h"
 #include "absl/container/flat_hash_set.h"
 
@@ -67,7 +68,7 @@ void Outbox::Sent(Lane lane, Tally tally) {
   }
 }
 
-void Outbox::Acknowledge(const InFlightMessages& messages) {
+ABSL_ATTRIBUTE_HOT void Outbox::Acknowledge(const InFlightMessages& messages) {
   ledger_.Acknowledge(messages.tally);
   const uint64_t entries = RaftEntries(messages.type, messages.entries);
   entries_.waiting -= entries;

@@ -60,11 +60,11 @@ class Peer {
     MarkBusy();
     return true;
   }
-  // Returns true if the stream is settled on gRPC, and nothing waits or is in flight. While the
+  // Returns true if the stream is settled on a link, and nothing waits or is in flight. While the
   // peer has messages to acknowledge, further ones are better collected into one write.
-  bool IsIdleOnGrpc() const { return reported_link_ == LinkKind::kGrpc && !links_due_ && quiet(); }
+  bool IsIdle() const { return reported_link_ != LinkKind::kNone && !links_due_ && quiet(); }
   // Like SendNow, but also writes the message to the link. Runs no callback of the application:
-  // the next turn releases `hold`. REQUIRES: IsIdleOnGrpc().
+  // the next turn releases `hold`. REQUIRES: IsIdle().
   bool Write(Lane lane, GroupId group, const MessageView& message, Hold hold);
   // Queues a message that the admission has accepted.
   void Enqueue(QueuedMessage* message);
@@ -140,6 +140,9 @@ class Peer {
   // Handles a frame with messages, and its acknowledgement.
   CloseReason OnSequenced(Session* link, const FrameHeader& header, absl::string_view body,
                           absl::string_view frame, ReceiveBuffer* buffer);
+  // Returns where the body of a further fragment of `lane` belongs if it arrives on `link` now, or
+  // nullptr.
+  char* PlaceOfFragment(Session* link, Lane lane, size_t bytes);
   // Handles the acknowledgement of a control frame.
   CloseReason OnAck(Session* link, uint32_t ack);
   CloseReason OnFence(Session* link, uint32_t epoch, uint32_t sequence, uint32_t fence);

@@ -3,13 +3,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "transport/peer/peer.h"
 
 namespace hawser {
 
 // --- Sending ---
 
-void Peer::Pump() {
+ABSL_ATTRIBUTE_HOT void Peer::Pump() {
   outbox_.ReportWritable();
   const bool links_due = std::exchange(links_due_, false);
   if (links_due) PumpLinks();
@@ -28,8 +29,8 @@ void Peer::Pump() {
   }
   if (links_due) CheckDrain();
   if (liveness_.has_arrival()) MeasureSilence();
-  // IsIdleOnGrpc would cost each turn 1 % of its instructions.
-  admission_->set_seems_idle(acked == nullptr && reported_link_ == LinkKind::kGrpc);
+  // IsIdle would cost each turn 1 % of its instructions.
+  admission_->set_seems_idle(acked == nullptr);
 }
 
 bool Peer::Write(Lane lane, GroupId group, const MessageView& message, Hold hold) {
@@ -112,7 +113,7 @@ void Peer::TrySwitch() {
 
 // --- Receiving ---
 
-CloseReason Peer::OnAck(Session* link, uint32_t ack) {
+ABSL_ATTRIBUTE_HOT CloseReason Peer::OnAck(Session* link, uint32_t ack) {
   FrameChannel& frames = link->frames();
   if (ack == frames.send().acked()) return CloseReason::kNone;
   if (!frames.send().OnAck(ack)) return CloseReason::kBadAck;
@@ -230,6 +231,13 @@ CloseReason Peer::OnSequenced(Session* link, const FrameHeader& header, absl::st
   return CloseReason::kNone;
 }
 
+char* Peer::PlaceOfFragment(Session* link, Lane lane, size_t bytes) {
+  // A frame that is held for a switch does not continue the message that is being joined.
+  const bool consumed =
+      !link->role.discarding && epochs_.receive().RouteOf(link) == ReceiveStream::Route::kConsume;
+  return consumed ? receiver_.PlaceOfFragment(lane, bytes) : nullptr;
+}
+
 uint64_t Peer::WindowBytes() const {
   const Options& options = turn_->options();
   const uint64_t grpc_bytes = options.receive_window_bytes;
@@ -238,8 +246,9 @@ uint64_t Peer::WindowBytes() const {
   return std::max(grpc_bytes, slots * options.rdma_slot_bytes);
 }
 
-CloseReason Peer::Consume(Session* link, const FrameHeader& header, absl::string_view body,
-                          size_t frame_bytes, ReceiveBuffer* buffer) {
+ABSL_ATTRIBUTE_HOT CloseReason Peer::Consume(Session* link, const FrameHeader& header,
+                                             absl::string_view body, size_t frame_bytes,
+                                             ReceiveBuffer* buffer) {
   const bool limited = header.lane != Lane::kUrgent;
   if (limited && leases_->bytes() != 0 && leases_->BeyondWindows(LinkSet::kKinds * WindowBytes())) {
     return CloseReason::kLeaseLimit;

@@ -1,7 +1,9 @@
 #include "transport/peer/session.h"
 
+#include <optional>
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "absl/base/optimization.h"
 #include "absl/strings/str_cat.h"
 #include "base/little_endian.h"
@@ -36,7 +38,23 @@ const std::string& Session::remote_address() const {
 
 // --- Received frames ---
 
-void Session::OnFrame(ReceiveBuffer* buffer, absl::string_view frame) {
+ABSL_ATTRIBUTE_HOT void Session::OnFrame(ReceiveBuffer* buffer, absl::string_view frame) {
+  HandleFrame(buffer, frame, /*placed_body=*/nullptr);
+}
+
+char* Session::PlaceOfBody(absl::string_view frame) {
+  if (!attached() || !resumption_.IsNext() || frames_.needs_whole_frames()) return nullptr;
+  const std::optional<Lane> lane = LaneOfLaterFragment(frame);
+  return lane.has_value() ? peer_->PlaceOfFragment(this, *lane, frame.size() - kFrameHeaderBytes)
+                          : nullptr;
+}
+
+void Session::OnPlacedFrame(ReceiveBuffer* buffer, absl::string_view frame, const char* body) {
+  HandleFrame(buffer, frame, body);
+}
+
+ABSL_ATTRIBUTE_HOT void Session::HandleFrame(ReceiveBuffer* buffer, absl::string_view frame,
+                                             const char* placed_body) {
   if (state_ == SessionState::kClosed) return;
   keepalive_.OnArrival();
   if (ABSL_PREDICT_FALSE(!resumption_.IsNext())) {
@@ -48,6 +66,7 @@ void Session::OnFrame(ReceiveBuffer* buffer, absl::string_view frame) {
   // A node that gives up its connection may not know yet that frames have trailers.
   const bool has_trailer = state_ != SessionState::kDeciding;
   CloseReason reason = frames_.Decode(frame, has_trailer, &header, &body);
+  if (placed_body != nullptr) body = {placed_body, body.size()};
   if (reason == CloseReason::kNone) {
     reason = state_ == SessionState::kAttached ? DispatchAttached(header, body, frame, buffer)
                                                : Dispatch(header, body, frame);

@@ -110,6 +110,8 @@ class Session final : public LinkEvents {
   // Implements LinkEvents.
   void OnLinkUp() override;
   void OnFrame(ReceiveBuffer* buffer, absl::string_view frame) override;
+  char* PlaceOfBody(absl::string_view frame) override;
+  void OnPlacedFrame(ReceiveBuffer* buffer, absl::string_view frame, const char* body) override;
   void OnPartialFrame() override;
   void OnProtocolError(absl::string_view what) override { End(CloseReason::kBadFrame, what); }
   void OnLinkWritable() override;
@@ -192,6 +194,8 @@ class Session final : public LinkEvents {
   void SetState(SessionState next) {
     turn_->transitions()->Change(Machine::kSession, &state_, next);
   }
+  // Implements OnFrame, and OnPlacedFrame if `placed_body` is not null.
+  void HandleFrame(ReceiveBuffer* buffer, absl::string_view frame, const char* placed_body);
   CloseReason Dispatch(const FrameHeader& header, absl::string_view body, absl::string_view frame);
   CloseReason DispatchAttached(const FrameHeader& header, absl::string_view body,
                                absl::string_view frame, ReceiveBuffer* buffer);

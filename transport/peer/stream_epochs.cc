@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "absl/base/attributes.h"
 #include "absl/strings/string_view.h"
 #include "base/little_endian.h"
 #include "transport/wire/frame_bodies.h"
@@ -171,7 +172,7 @@ bool StreamEpochs::TrySwitch(Session* link) {
   return true;
 }
 
-bool StreamEpochs::CheckSwitchDone() {
+ABSL_ATTRIBUTE_HOT bool StreamEpochs::CheckSwitchDone() {
   if (send_.state() != SendState::kSwitching || !send_.previous().empty() ||
       !send_.previous().link->keepalive().HasPong(switch_ping_)) {
     return false;

@@ -3,8 +3,6 @@
 
 // LoopThread is the thread of an event loop, as other threads and lower layers see it.
 
-#include <pthread.h>
-
 #include <array>
 #include <atomic>
 #include <cstddef>
@@ -12,8 +10,10 @@
 #include <utility>
 #include <vector>
 
+#include "absl/base/attributes.h"
 #include "absl/functional/any_invocable.h"
 #include "base/mutex.h"
+#include "base/this_thread.h"
 #include "transport/lane.h"
 #include "transport/link/link.h"
 #include "transport/memory/message_pool.h"
@@ -80,7 +80,7 @@ class LoopThread {
            has_commands_.load(std::memory_order_relaxed);
   }
   // Records that the loop thread has queued a message, possibly outside of a turn.
-  void set_unsent() {
+  ABSL_ATTRIBUTE_HOT void set_unsent() {
     if (!in_turn_ && !unsent_ && sleeps_on_fd_.load(std::memory_order_relaxed) &&
         sleeping_.load(std::memory_order_relaxed)) {
       links_->Wake();
@@ -110,15 +110,6 @@ class LoopThread {
   }
 
  protected:
-  // Returns a number for the calling thread, which is not 0. Avoids a call where the compiler can.
-  static uintptr_t ThisThread() {
-#if __GNUC__ >= 11
-    return reinterpret_cast<uintptr_t>(__builtin_thread_pointer());
-#else
-    return pthread_self();
-#endif
-  }
-
   // Must be called before the event loop waits. Returns false if there are messages or commands.
   // Then the loop must not wait.
   bool Sleep() {

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "absl/base/attributes.h"
 #include "absl/strings/string_view.h"
 #include "base/ring.h"
 #include "transport/ownership.h"
@@ -48,7 +49,7 @@ class ResendLog {
   }
   // Adds a frame whose credit was spent. `bytes` stays valid until the log releases `hold`.
   // REQUIRES: active().
-  void Add(const FrameHeader& header, absl::string_view bytes, Hold hold) {
+  ABSL_ATTRIBUTE_HOT void Add(const FrameHeader& header, absl::string_view bytes, Hold hold) {
     const bool control = !IsSequenced(header.type);
     // On an idle link, no acknowledgement releases frames.
     if (control) ReleaseGranted();

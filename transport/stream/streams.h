@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
 #include "base/ring.h"
@@ -202,7 +203,7 @@ class SendStream {
 
  private:
   template <typename Take>
-  static void AcknowledgeIn(Epoch* epoch, uint32_t ack, Take take) {
+  ABSL_ATTRIBUTE_HOT static void AcknowledgeIn(Epoch* epoch, uint32_t ack, Take take) {
     epoch->acked = ack;
     for (InFlightLane& lane : epoch->in_flight) {
       if (!lane.empty()) lane.Acknowledge(ack, take);

@@ -50,11 +50,18 @@ class FragmentJoiner {
     if (header.count != next_ || body.size() > block_->size() - filled_) {
       return CloseReason::kBadFrame;
     }
-    std::memcpy(block_->data() + filled_, body.data(), body.size());
+    char* const place = block_->data() + filled_;
+    if (body.data() != place) std::memcpy(place, body.data(), body.size());
     filled_ += body.size();
     ++next_;
     // The last fragment must complete the message, and no other fragment may.
     return header.last == complete() ? CloseReason::kNone : CloseReason::kBadFrame;
+  }
+
+  // Returns the memory to which Add would copy a further fragment of `bytes` bytes, or nullptr. Add
+  // does not copy a body that is there already.
+  char* PlaceOfNext(size_t bytes) const {
+    return busy() && bytes <= block_->size() - filled_ ? block_->data() + filled_ : nullptr;
   }
 
   // Returns true after the last fragment. Then Take returns the block, with one reference, and sets

@@ -1,5 +1,6 @@
 #include "transport/wire/frame.h"
 
+#include "absl/base/attributes.h"
 #include "base/little_endian.h"
 #include "codec/crc32c.h"
 
@@ -82,7 +83,7 @@ const char* FrameTypeName(FrameType type) {
 
 int FixedBodyBytes(FrameType type) { return RowOf(type).body_bytes; }
 
-void EncodeFrameHeader(const FrameHeader& header, char* out) {
+ABSL_ATTRIBUTE_HOT void EncodeFrameHeader(const FrameHeader& header, char* out) {
   uint8_t flags = IsSequenced(header.type) ? static_cast<uint8_t>(header.lane) : kNoLane;
   if (header.first) flags |= kFlagFirst;
   if (header.last) flags |= kFlagLast;
@@ -118,7 +119,8 @@ CloseReason DecodeSealedFrame(uint32_t seed, absl::string_view frame, FrameHeade
   return DecodeWithoutTrailer(checked, header, body);
 }
 
-CloseReason DecodeFrame(absl::string_view frame, FrameHeader* header, absl::string_view* body) {
+ABSL_ATTRIBUTE_HOT CloseReason DecodeFrame(absl::string_view frame, FrameHeader* header,
+                                           absl::string_view* body) {
   constexpr char kData = kWireVersion << 4 | static_cast<char>(FrameType::kData);
   // Almost all frames are DATA frames, whose only flags are the lane.
   if (frame.size() > kFrameHeaderBytes && frame[0] == kData &&
@@ -131,6 +133,14 @@ CloseReason DecodeFrame(absl::string_view frame, FrameHeader* header, absl::stri
     return header->count > 0 ? CloseReason::kNone : CloseReason::kBadFrame;
   }
   return HasTrailer(frame) ? CloseReason::kBadFrame : DecodeWithoutTrailer(frame, header, body);
+}
+
+std::optional<Lane> LaneOfLaterFragment(absl::string_view frame) {
+  FrameHeader header;
+  absl::string_view body;
+  const bool is_later = DecodeFrame(frame, &header, &body) == CloseReason::kNone &&
+                        header.type == FrameType::kFragment && !header.first && !header.compressed;
+  return is_later ? std::make_optional(header.lane) : std::nullopt;
 }
 
 }  // namespace hawser

@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 
 #include "absl/strings/string_view.h"
 #include "transport/close_reason.h"
@@ -85,6 +86,10 @@ void WriteChecksum(uint32_t seed, char* frame, size_t bytes);
 // Decodes a complete frame without a trailer. Returns kNone, or kBadFrame if the frame violates the
 // format. `*body` refers to `frame`.
 CloseReason DecodeFrame(absl::string_view frame, FrameHeader* header, absl::string_view* body);
+
+// Returns the lane of `frame` if it is a valid fragment other than the first one. Reads only the
+// header.
+std::optional<Lane> LaneOfLaterFragment(absl::string_view frame);
 
 // Decodes a complete frame with a checksum. Returns kNone, or kBadFrame if the frame violates the
 // format or the checksum is wrong. `*body` refers to `frame`.

@@ -235,29 +235,5 @@ TEST(CTurnTest, TurnDoesNotWaitForSenderAndGetsAnotherEvent) {
   hawser_destroy(node);
 }
 
-TEST(CTurnTest, SenderStaysOutOfTheLoopAfterTwoMissedTurns) {
-  hawser_node* const node = CreateNode(1, "");
-  ASSERT_GE(hawser_descriptor(node), 0);
-  const std::string record = CallRecord(HAWSER_RESPONSE, {}, "", "");
-  std::vector<bool> has_run;
-  for (int i = 0; i < 4; ++i) {
-    // The call fails, so a turn that runs returns a record.
-    hawser_call header = {};
-    header.record.node = 9;
-    std::string call = CallRecord(HAWSER_CALL, header, "any", "");
-    ASSERT_EQ(hawser_send(node, call.data(), call.size()), 0);
-    const StoppingPage memory(record);
-    std::thread sender([&] { hawser_send(node, StoppingPage::page, record.size()); });
-    while (!StoppingPage::has_writer) std::this_thread::yield();
-    const void* records = nullptr;
-    int more = 0;
-    has_run.push_back(hawser_turn(node, &records, &more) > 0);
-    StoppingPage::Continue();
-    sender.join();
-  }
-  EXPECT_EQ(has_run, (std::vector<bool>{false, false, true, false}));
-  hawser_destroy(node);
-}
-
 }  // namespace
 }  // namespace hawser

@@ -1,6 +1,7 @@
 #include "adapters/c/record_writer.h"
 
 #include <string>
+#include <thread>
 #include <tuple>
 #include <vector>
 
@@ -31,6 +32,7 @@ std::vector<Event> TakeEvents(RecordWriter* writer) {
 // Nobody takes the records while a node stops, which can last long.
 TEST(RecordWriterTest, MessagesOfStoppingNodeAreLimited) {
   RecordWriter writer;
+  ASSERT_TRUE(writer.TryOwn());
   const std::string data(1 << 20, 'd');
   EntryView entry;
   entry.data = data;
@@ -53,6 +55,7 @@ TEST(RecordWriterTest, MessagesOfStoppingNodeAreLimited) {
 
 TEST(RecordWriterTest, MessageOverThePeersLimitIsReportedWithTheOptions) {
   RecordWriter writer;
+  ASSERT_TRUE(writer.TryOwn());
   LossReport report;
   const GroupLoss losses[] = {{7, 1, false, LossReason::kOverPeerLimit}};
   report.groups = losses;
@@ -66,6 +69,7 @@ TEST(RecordWriterTest, MessageOverThePeersLimitIsReportedWithTheOptions) {
 
 TEST(RecordWriterTest, EachCallbackBecomesARecord) {
   RecordWriter writer;
+  ASSERT_TRUE(writer.TryOwn());
   LossReport report;
   writer.OnUnreachable(2, report);
   const GroupLoss losses[] = {{7, 30, false}, {8, 1, true, LossReason::kExpired}};
@@ -89,6 +93,7 @@ TEST(RecordWriterTest, EachCallbackBecomesARecord) {
 
 TEST(RecordWriterTest, LogLinesThatNobodyTakesAreCounted) {
   RecordWriter writer;
+  ASSERT_TRUE(writer.TryOwn());
   int wakes = 0;
   writer.SetWake([&] { ++wakes; });
   LogLine line;
@@ -107,6 +112,7 @@ TEST(RecordWriterTest, LogLinesThatNobodyTakesAreCounted) {
 // A program can alternate between hawser_receive with a small buffer and hawser_borrow.
 TEST(RecordWriterTest, RecordsThatDidNotFitAreReturnedOnceAndInOrder) {
   RecordWriter writer;
+  ASSERT_TRUE(writer.TryOwn());
   const auto writable = [](uint64_t node) { return Event(HAWSER_WRITABLE, node, 0, 0, 0, ""); };
   hawser_event buffer[2] = {};
   const auto receive = [&](size_t records) {
@@ -127,11 +133,33 @@ TEST(RecordWriterTest, RecordsThatDidNotFitAreReturnedOnceAndInOrder) {
   EXPECT_EQ(TakeEvents(&writer), std::vector<Event>({writable(5)}));
 }
 
+// A loss must be reported before the messages that follow it, whichever thread has noticed it.
+TEST(RecordWriterTest, RecordOfAnotherThreadComesBeforeLaterMessages) {
+  RecordWriter writer;
+  ASSERT_TRUE(writer.TryOwn());
+  int wakes = 0;
+  writer.SetWake([&] { ++wakes; });
+  alignas(8) char buffer[1024];
+  writer.WriteTo(buffer, sizeof(buffer));
+  std::thread([&] {
+    EXPECT_FALSE(writer.TryOwn());
+    writer.OnUnreachable(2, LossReport());
+  }).join();
+  EXPECT_FALSE(writer.has_records());
+  EXPECT_EQ(wakes, 1);
+  writer.OnMessage(2, 0, MessageView(), Lease());
+  std::vector<int> kinds;
+  ForEachRecord(buffer, writer.EndWriting(),
+                [&](const char*, const hawser_record& record) { kinds.push_back(record.kind); });
+  EXPECT_EQ(kinds, (std::vector<int>{HAWSER_UNREACHABLE, HAWSER_MESSAGE}));
+}
+
 TEST(RecordWriterTest, SnapshotWithoutDirectoryIsRefusedAndLogged) {
   std::string log;
   const LogSink sink = [&](const LogLine& line) { log += std::string(line.text); };
   const LogScope scope(1, &sink);
   RecordWriter writer;
+  ASSERT_TRUE(writer.TryOwn());
   EXPECT_TRUE(writer.OnSnapshot(2, 0, MessageView()) == nullptr);
   EXPECT_NE(log.find("snapshot_directory is not set"), std::string::npos) << log;
 }

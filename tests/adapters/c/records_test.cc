@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "adapters/c/plain_record.h"
 #include "gtest/gtest.h"
 
 namespace hawser {
@@ -136,6 +137,61 @@ TEST(RecordsTest, DamagedRecordIsRefusedOrStaysInItsBounds) {
       }
     }
   }
+}
+
+// Returns a message that has each optional part with a small probability.
+MessageView RandomMessage(std::mt19937_64* random, absl::string_view data, EntryView* entries,
+                          const SnapshotView* snapshot) {
+  const auto seldom = [&](absl::string_view bytes) { return (*random)() % 16 == 0 ? bytes : ""; };
+  MessageView message;
+  message.type = static_cast<MessageType>((*random)() % kMessageTypeCount);
+  message.reject = (*random)() % 2 == 0;
+  for (uint64_t* number : {&message.to, &message.from, &message.term, &message.log_term,
+                           &message.index, &message.commit, &message.reject_hint, &message.vote}) {
+    *number = (*random)();
+  }
+  message.entries = {entries, (*random)() % 3};
+  entries[0] = {(*random)(),
+                (*random)(),
+                static_cast<EntryType>((*random)() % 256),
+                0,
+                data.substr(0, (*random)() % 20),
+                seldom("fields")};
+  message.context = seldom("context");
+  message.unknown_fields = seldom("fields");
+  if ((*random)() % 16 == 0) message.snapshot = snapshot;
+  return message;
+}
+
+TEST(RecordsTest, PlainRecordsAreWrittenAndReadLikeAllOthers) {
+  std::mt19937_64 random(2);
+  EntryView entries[2];
+  const SnapshotView snapshot = {"data", "", ""};
+  PlainReader plain;
+  RecordReader general;
+  int written = 0;
+  int read = 0;
+  for (int i = 0; i < 50'000; ++i) {
+    const MessageView message = RandomMessage(&random, "abcdefghijklmnopqrst", entries, &snapshot);
+    std::string record = RecordOf(message);
+    if (const size_t bytes = PlainRecordBytes(message); bytes != 0) {
+      std::string same(bytes, 'x');
+      WritePlainRecord(7, 70, message, same.data(), bytes);
+      ASSERT_EQ(same, record);
+      ++written;
+    }
+    if (i % 2 == 0) record[random() % record.size()] = static_cast<char>(random() % 32 * 8);
+    if (i % 7 == 0) record.resize(random() % record.size());
+    record.shrink_to_fit();
+    const size_t bytes = plain.Read(record);
+    if (bytes == 0) continue;
+    ASSERT_LE(bytes, record.size());
+    ASSERT_TRUE(general.Read({record.data(), bytes}));
+    ASSERT_TRUE(plain.message() == general.message());
+    ++read;
+  }
+  EXPECT_GT(written, 20'000);
+  EXPECT_GT(read, 15'000);
 }
 
 TEST(RecordsTest, RejectionIsOneAndPaddingIsZero) {

@@ -13,6 +13,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "absl/base/attributes.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "base/check.h"
@@ -92,7 +93,7 @@ IoResult ByteStream::FailedCall(const char* call) {
   return Fail(absl::StrCat(call, ": ", std::strerror(errno)));
 }
 
-IoResult ByteStream::Read(ReadBuffer* buffer, size_t room) {
+ABSL_ATTRIBUTE_HOT IoResult ByteStream::Read(ReadBuffer* buffer, size_t room) {
   const ssize_t count = recv(socket_, buffer->end(), room, 0);
   if (count < 0) return FailedCall("cannot receive");
   if (count == 0) return IoResult::kClosed;
@@ -101,7 +102,7 @@ IoResult ByteStream::Read(ReadBuffer* buffer, size_t room) {
   return static_cast<size_t>(count) == room ? IoResult::kDone : IoResult::kBlocked;
 }
 
-IoResult ByteStream::Write(OutputQueue* queue) {
+ABSL_ATTRIBUTE_HOT IoResult ByteStream::Write(OutputQueue* queue) {
   std::array<iovec, kVectorsMax> vectors;
   while (!queue->empty()) {
     msghdr message{};

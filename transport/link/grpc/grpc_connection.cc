@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 
@@ -57,7 +58,7 @@ GrpcLink* GrpcConnection::AddLink(LinkEvents* events, int64_t earlier_attempts_n
 
 // --- Receiving ---
 
-int GrpcConnection::OnReady(uint32_t events) {
+ABSL_ATTRIBUTE_HOT int GrpcConnection::OnReady(uint32_t events) {
   constexpr uint32_t kEnded = EPOLLRDHUP | EPOLLHUP | EPOLLERR;
   peer_ended_ = peer_ended_ || (events & kEnded) != 0;
   if (state_ == State::kOpening) {
@@ -91,11 +92,11 @@ void GrpcConnection::PrepareBuffer() {
   if (missing > 0) part->MovePartTo(buffer_);
 }
 
-void GrpcConnection::ReleaseBuffer() {
+ABSL_ATTRIBUTE_HOT void GrpcConnection::ReleaseBuffer() {
   if (buffer_ != nullptr) shared_.read_memory->Return(std::exchange(buffer_, nullptr));
 }
 
-void GrpcConnection::Read() {
+ABSL_ATTRIBUTE_HOT void GrpcConnection::Read() {
   PrepareBuffer();
   const char* const begin = buffer_->end();
   const size_t room = buffer_->room();
@@ -217,14 +218,14 @@ void GrpcConnection::OnRequest(const Http2Event& event) {
 
 // --- Sending ---
 
-void GrpcConnection::Flush(GrpcLink* link) {
+ABSL_ATTRIBUTE_HOT void GrpcConnection::Flush(GrpcLink* link) {
   // While the end of the connection is being reported, users of other links may still send.
   if (state_ != State::kOpen) return;
   Write();
   if (link->notice_due()) owner_->AddWork(this);
 }
 
-void GrpcConnection::Write() {
+ABSL_ATTRIBUTE_HOT void GrpcConnection::Write() {
   if (blocked_ || failed_) return;
   if (!http2_->Write()) return Fail(CloseReason::kLinkError, "the HTTP/2 session cannot send");
   const IoResult result = stream_->Write(&out_);

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "base/big_endian.h"
 
 namespace hawser {
@@ -10,7 +11,7 @@ namespace {
 // Writes the head of a gRPC message that contains one frame of `bytes` bytes, so that it ends at
 // `end`. Returns the first byte of the head: 0 for "not compressed", the length of the message, and
 // tag and length of field 1 of `Frames`.
-char* WriteMessageHead(size_t bytes, char* end) {
+ABSL_ATTRIBUTE_HOT char* WriteMessageHead(size_t bytes, char* end) {
   constexpr uint8_t kFrameTag = 0x0a;
   size_t length_bytes = 1;
   for (size_t rest = bytes >> 7; rest != 0; rest >>= 7) ++length_bytes;
@@ -26,7 +27,7 @@ char* WriteMessageHead(size_t bytes, char* end) {
 
 }  // namespace
 
-void GrpcLink::Send(FrameBuffer frame, size_t bytes) {
+ABSL_ATTRIBUTE_HOT void GrpcLink::Send(FrameBuffer frame, size_t bytes) {
   TakeOver(frame);
   char* const begin = WriteMessageHead(bytes, frame.data);
   source_.unsent.Push({begin, static_cast<size_t>(frame.data - begin) + bytes, frame.data, {}});
@@ -47,7 +48,7 @@ void GrpcLink::SendGathered(FrameBuffer frame, size_t bytes,
   }
 }
 
-void GrpcLink::Flush() {
+ABSL_ATTRIBUTE_HOT void GrpcLink::Flush() {
   if (!up_ || source_.unsent.empty()) return;
   owner_->Flush(this);
   was_blocked_ = was_blocked_ || !source_.unsent.empty() || owner_->blocked();

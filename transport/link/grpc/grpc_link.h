@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/base/attributes.h"
 #include "absl/strings/string_view.h"
 #include "base/check.h"
 #include "transport/link/grpc/byte_stream.h"
@@ -65,13 +66,13 @@ class GrpcLink final : public Link {
   PathProperties path() const override {
     return socket_ == nullptr ? PathProperties() : socket_->path();
   }
-  bool writable() const override {
+  ABSL_ATTRIBUTE_HOT bool writable() const override {
     return up_ && !owner_->blocked() && (!was_blocked_ || source_.unsent.empty());
   }
   void set_unsent_bytes_max(size_t bytes) override {
     if (socket_ != nullptr) socket_->set_unsent_bytes_max(bytes);
   }
-  FrameBuffer Allocate(size_t bytes) override {
+  ABSL_ATTRIBUTE_HOT FrameBuffer Allocate(size_t bytes) override {
     const FrameBuffer frame = memory_->Allocate(bytes);
     open_.push_back(frame.data);
     return frame;
@@ -87,7 +88,7 @@ class GrpcLink final : public Link {
                     Hold done) override;
   void Flush() override;
   bool resumable() const override { return true; }
-  Hold Keep(FrameBuffer frame) override { return SendMemory::Keep(frame.data); }
+  ABSL_ATTRIBUTE_HOT Hold Keep(FrameBuffer frame) override { return SendMemory::Keep(frame.data); }
   void set_events(LinkEvents* events) override { events_ = events; }
   bool RepeatDial(int64_t patience_ns) override { return owner_->RepeatDial(patience_ns); }
   void ConfirmAddress() override { owner_->ConfirmAddress(); }
@@ -135,7 +136,7 @@ class GrpcLink final : public Link {
 
  private:
   // Records that a frame is no longer being built.
-  void TakeOver(FrameBuffer frame) {
+  ABSL_ATTRIBUTE_HOT void TakeOver(FrameBuffer frame) {
     // Usually, only one frame is open.
     if (!open_.empty() && open_.back() == frame.data) return open_.pop_back();
     const auto found = std::find(open_.begin(), open_.end(), frame.data);

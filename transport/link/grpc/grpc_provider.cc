@@ -8,6 +8,7 @@
 #include <cstring>
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "base/log.h"
@@ -314,7 +315,7 @@ void GrpcProvider::OnRefused(CloseReason reason, absl::string_view remote, absl:
   acceptor_->OnRefused(reason);
 }
 
-int64_t GrpcProvider::NextDeadlineNs() const {
+ABSL_ATTRIBUTE_HOT int64_t GrpcProvider::NextDeadlineNs() const {
   return listener_ == nullptr ? next_deadline_ns_
                               : std::min(next_deadline_ns_, listener_->next_deadline_ns());
 }
@@ -335,7 +336,7 @@ void GrpcProvider::TakeNews(int64_t now_ns) {
   }
 }
 
-int GrpcProvider::PollOnce(int64_t now_ns) {
+ABSL_ATTRIBUTE_HOT int GrpcProvider::PollOnce(int64_t now_ns) {
   if (notified_.load(std::memory_order_relaxed)) TakeNews(now_ns);
   if (now_ns >= NextDeadlineNs()) Tick(now_ns);
   if (!has_work_) return 0;
@@ -360,9 +361,14 @@ int GrpcProvider::DoWork(int64_t now_ns) {
 int GrpcProvider::DoHandshake(int64_t now_ns) {
   GrpcConnection* const connection = handshakes_.Next(now_ns);
   if (connection == nullptr) return 0;
+  const int64_t begin_ns = poller_->NowNs();
   const int handled = connection->Work(now_ns);
-  handshakes_.OnStepMade(poller_->NowNs());
-  if (connection->state() != GrpcConnection::State::kOpening) handshakes_.Remove(connection);
+  const int64_t end_ns = poller_->NowNs();
+  handshakes_.OnStepMade(end_ns, connection, end_ns - begin_ns);
+  if (connection->state() == GrpcConnection::State::kOpen) handshakes_.Remove(connection);
+  if (connection->state() == GrpcConnection::State::kClosed) {
+    handshakes_.RemoveClosed(connection, end_ns);
+  }
   return handled;
 }
 
@@ -373,9 +379,9 @@ void GrpcProvider::Tick(int64_t now_ns) {
     const int64_t deadline_ns = connections_[i]->Tick(now_ns);
     next_deadline_ns_ = std::min(next_deadline_ns_, deadline_ns);
   }
-  EraseIf(&connections_, [this](const std::unique_ptr<GrpcConnection>& connection) {
+  EraseIf(&connections_, [this, now_ns](const std::unique_ptr<GrpcConnection>& connection) {
     if (!connection->over()) return false;
-    handshakes_.Remove(connection.get());
+    handshakes_.RemoveClosed(connection.get(), now_ns);
     return true;
   });
   ScheduleHandshake(now_ns);

@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/base/attributes.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "base/erase_if.h"
@@ -94,7 +95,8 @@ class Listener final : private DescriptorEvents {
 // the other node between them. If all handshakes of a node advanced together, all of them would end
 // late, and on a slow machine none would end in time. Therefore, handshakes that have begun come
 // first, above all the accepted ones: the other node has done its part, and waits for the response.
-// A node that is busy with handshakes accepts only some at the same time.
+// A node that is busy with handshakes accepts only some at the same time. Accepted handshakes that
+// fail get a limited share of the time, so that unauthenticated clients do not slow down the rest.
 //
 // Each GrpcProvider has one instance. Performs no I/O and does not use the connections. Loop thread
 // only.
@@ -104,6 +106,11 @@ class HandshakeQueue {
   // another one can begin, because the others wait for a slow network or a hostile client.
   static constexpr int kBegunMax = 8;
   static constexpr int64_t kIdleNs = 5 * kMs;
+  // Failed handshakes may take one part in kFailedShare of the last kFailedWindowNs. Beyond that,
+  // new ones wait, but for at most kFailedDelayNsMax after a failure.
+  static constexpr int kFailedShare = 4;
+  static constexpr int64_t kFailedWindowNs = 1000 * kMs;
+  static constexpr int64_t kFailedDelayNsMax = 50 * kMs;
 
   // Records that the next step of the handshake of `connection` is possible. `accepted` means that
   // the other node has connected.
@@ -120,6 +127,16 @@ class HandshakeQueue {
   // Removes a handshake that has ended. Does nothing if it is not in the queue.
   void Remove(const GrpcConnection* connection) {
     EraseIf(&handshakes_, [&](const Handshake& other) { return other.connection == connection; });
+  }
+
+  // Like Remove for a connection that was closed, which counts as a failure if it is in the queue.
+  void RemoveClosed(const GrpcConnection* connection, int64_t now_ns) {
+    for (const Handshake& failed : handshakes_) {
+      if (failed.connection != connection || !failed.accepted) continue;
+      resume_ns_ = std::max(resume_ns_, now_ns - kFailedWindowNs) + kFailedShare * failed.spent_ns;
+      resume_ns_ = std::min(resume_ns_, now_ns + kFailedDelayNsMax);
+    }
+    Remove(connection);
   }
 
   // Returns the connection whose step must be done now, or nullptr if there is none.
@@ -139,8 +156,14 @@ class HandshakeQueue {
     next->begun = true;
     return next->connection;
   }
-  // Must be called at the end of the step.
-  void OnStepMade(int64_t now_ns) { idle_since_ns_ = now_ns; }
+  // Must be called at the end of the step of `connection`, which has taken `spent_ns`.
+  void OnStepMade(int64_t now_ns, const GrpcConnection* connection = nullptr,
+                  int64_t spent_ns = 0) {
+    idle_since_ns_ = now_ns;
+    for (Handshake& handshake : handshakes_) {
+      if (handshake.connection == connection) handshake.spent_ns += spent_ns;
+    }
+  }
   // Returns when Next will return a connection if nothing changes: 0 for now, or the maximum value.
   int64_t DueNs() const {
     bool waiting = false;
@@ -151,7 +174,7 @@ class HandshakeQueue {
       if (handshake.accepted && handshake.begun) ++in_progress;
     }
     if (!waiting) return kNever;
-    return in_progress < kBegunMax ? 0 : idle_since_ns_ + kIdleNs;
+    return std::max(resume_ns_, in_progress < kBegunMax ? 0 : idle_since_ns_ + kIdleNs);
   }
 
  private:
@@ -160,6 +183,7 @@ class HandshakeQueue {
     bool accepted;
     bool ready = false;  // True if the next step is possible.
     bool begun = false;
+    int64_t spent_ns = 0;
 
     // Returns true if the next step does not have to wait until other handshakes have ended. The
     // first step of the node that connects takes little time.
@@ -167,6 +191,7 @@ class HandshakeQueue {
   };
 
   int64_t idle_since_ns_ = 0;
+  int64_t resume_ns_ = 0;              // No accepted handshake begins before this time.
   std::vector<Handshake> handshakes_;  // In the order in which they were added.
 };
 
@@ -202,7 +227,7 @@ class GrpcProvider final : public LinkProvider, private GrpcConnectionOwner {
   Link* Dial(const std::string& address, LinkEvents* events) override;
   void Shutdown() override;
   int PollOnce(int64_t now_ns) override;
-  bool HasWork() const override { return has_work_ || notified_.load(); }
+  ABSL_ATTRIBUTE_HOT bool HasWork() const override { return has_work_ || notified_.load(); }
   int64_t NextDeadlineNs() const override;
   bool Lingers() const override {
     return std::any_of(connections_.begin(), connections_.end(),

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "absl/base/attributes.h"
 #include "base/big_endian.h"
 
 namespace hawser {
@@ -23,7 +24,7 @@ SendMemory::~SendMemory() {
   }
 }
 
-FrameBuffer SendMemory::Allocate(size_t bytes) {
+ABSL_ATTRIBUTE_HOT FrameBuffer SendMemory::Allocate(size_t bytes) {
   size_t size_class = 0;
   while (size_class < kClassBytes.size() && kClassBytes[size_class] < bytes) ++size_class;
   const bool pooled = size_class < kClassBytes.size();
@@ -40,7 +41,7 @@ FrameBuffer SendMemory::Allocate(size_t bytes) {
   return {reinterpret_cast<char*>(block) + kDataOffset, block->capacity};
 }
 
-void SendMemory::Free(char* data) {
+ABSL_ATTRIBUTE_HOT void SendMemory::Free(char* data) {
   Block* const block = BlockOf(data);
   if (block->holds != 0) {
     --block->holds;
@@ -53,7 +54,7 @@ void SendMemory::Free(char* data) {
   std::free(block);
 }
 
-Hold SendMemory::Keep(char* data) {
+ABSL_ATTRIBUTE_HOT Hold SendMemory::Keep(char* data) {
   ++BlockOf(data)->holds;
   const auto release = [](void* argument) {
     char* const kept = static_cast<char*>(argument);
@@ -62,7 +63,7 @@ Hold SendMemory::Keep(char* data) {
   return {release, data};
 }
 
-void OutputQueue::Push(const OutputSegment& segment) {
+ABSL_ATTRIBUTE_HOT void OutputQueue::Push(const OutputSegment& segment) {
   if (segment.bytes == 0) return Release(segment);
   segments_.push_back(segment);
   bytes_ += segment.bytes;
@@ -86,7 +87,7 @@ char* OutputQueue::Prepend(size_t count) {
   return begin;
 }
 
-size_t OutputQueue::Describe(absl::Span<iovec> vectors) {
+ABSL_ATTRIBUTE_HOT size_t OutputQueue::Describe(absl::Span<iovec> vectors) {
   const size_t count = std::min(segments_.size(), vectors.size());
   for (size_t i = 0; i < count; ++i) {
     const OutputSegment& segment = segments_[i];
@@ -105,7 +106,7 @@ size_t OutputQueue::CopyFront(absl::Span<char> out) {
   return copied;
 }
 
-void OutputQueue::Remove(size_t count) {
+ABSL_ATTRIBUTE_HOT void OutputQueue::Remove(size_t count) {
   bytes_ -= count;
   while (count > 0) {
     OutputSegment& first = segments_.front();
@@ -187,7 +188,7 @@ bool FramesReader::TakeHead(absl::string_view* bytes) {
   return parsed != 0;
 }
 
-size_t FramesReader::ParseHead(absl::string_view bytes) {
+ABSL_ATTRIBUTE_HOT size_t FramesReader::ParseHead(absl::string_view bytes) {
   const char* at = bytes.data();
   const char* const end = at + bytes.size();
   uint32_t left = message_bytes_;

@@ -31,7 +31,7 @@ const OSSL_DISPATCH* EntryOf(const OSSL_DISPATCH* table, int function) {
 }
 
 // Returns parameters that refer to a tag.
-std::array<OSSL_PARAM, 2> TagAt(unsigned char* tag) {
+std::array<OSSL_PARAM, 2> TagAt(char* tag) {
   return {{OSSL_PARAM_octet_string(OSSL_CIPHER_PARAM_AEAD_TAG, tag, AesGcm::kTagBytes),
            OSSL_PARAM_END}};
 }
@@ -80,25 +80,31 @@ void AesGcm::SetKey(const unsigned char* key) {
   HAWSER_CHECK(functions_->encrypt(context_, key, kKeyBytes, nullptr, 0, nullptr) == 1);
 }
 
-void AesGcm::Encrypt(const Nonce& nonce, unsigned char* message, size_t bytes) {
-  const Functions& gcm = *functions_;
-  std::array<OSSL_PARAM, 2> tag = TagAt(message + bytes);
-  size_t written = 0;
-  // GCM writes as many bytes as it reads, so there is nothing left for `finish` to write.
-  HAWSER_CHECK(gcm.encrypt(context_, nullptr, 0, nonce.data(), nonce.size(), nullptr) == 1 &&
-               gcm.update(context_, message, &written, bytes, message, bytes) == 1 &&
-               written == bytes && gcm.finish(context_, message + bytes, &written, 0) == 1 &&
-               gcm.get(context_, tag.data()) == 1);
+void AesGcm::BeginEncrypting(const Nonce& nonce) {
+  HAWSER_CHECK(functions_->encrypt(context_, nullptr, 0, nonce.data(), nonce.size(), nullptr) == 1);
 }
 
-bool AesGcm::Decrypt(const Nonce& nonce, unsigned char* message, size_t bytes) {
-  const Functions& gcm = *functions_;
-  const std::array<OSSL_PARAM, 2> tag = TagAt(message + bytes);
+void AesGcm::BeginDecrypting(const Nonce& nonce, char* tag) {
+  HAWSER_CHECK(functions_->decrypt(context_, nullptr, 0, nonce.data(), nonce.size(),
+                                   TagAt(tag).data()) == 1);
+}
+
+void AesGcm::Update(const char* in, size_t bytes, char* out) {
   size_t written = 0;
-  HAWSER_CHECK(gcm.decrypt(context_, nullptr, 0, nonce.data(), nonce.size(), tag.data()) == 1 &&
-               gcm.update(context_, message, &written, bytes, message, bytes) == 1 &&
+  HAWSER_CHECK(functions_->update(context_, reinterpret_cast<unsigned char*>(out), &written, bytes,
+                                  reinterpret_cast<const unsigned char*>(in), bytes) == 1 &&
                written == bytes);
-  return gcm.finish(context_, message + bytes, &written, 0) == 1;
+}
+
+void AesGcm::EndEncrypting(char* tag) {
+  HAWSER_CHECK(Finish() && functions_->get(context_, TagAt(tag).data()) == 1);
+}
+
+bool AesGcm::Finish() {
+  // GCM writes as many bytes as it reads, so there is nothing left to write.
+  unsigned char nothing = 0;
+  size_t written = 0;
+  return functions_->finish(context_, &nothing, &written, 0) == 1;
 }
 
 }  // namespace hawser

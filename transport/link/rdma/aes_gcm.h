@@ -9,7 +9,7 @@
 
 namespace hawser {
 
-// Encrypts or decrypts messages in place, without additional data.
+// Encrypts or decrypts messages in any number of parts, without additional data.
 //
 // Uses the implementation that OpenSSL's configuration selects, through the functions of its
 // provider (provider-cipher(7)). For each message, the EVP functions would look up the size of the
@@ -30,13 +30,20 @@ class AesGcm {
 
   // Sets the key, which has kKeyBytes bytes. Must be called before the first message.
   void SetKey(const unsigned char* key);
-  // Encrypts `bytes` bytes, and writes the tag after them.
-  void Encrypt(const Nonce& nonce, unsigned char* message, size_t bytes);
-  // Decrypts `bytes` bytes. Returns false if the tag after them is wrong.
-  bool Decrypt(const Nonce& nonce, unsigned char* message, size_t bytes);
+  // Begin a message. `tag` has kTagBytes bytes.
+  void BeginEncrypting(const Nonce& nonce);
+  void BeginDecrypting(const Nonce& nonce, char* tag);
+  // Transforms the next `bytes` bytes of the message. `out` is `in`, or does not overlap it.
+  void Update(const char* in, size_t bytes, char* out);
+  // Ends a message that was encrypted, and writes its tag.
+  void EndEncrypting(char* tag);
+  // Ends a message that was decrypted. Returns false if its tag is wrong.
+  bool EndDecrypting() { return Finish(); }
 
  private:
   struct Functions;
+
+  bool Finish();
 
   const std::unique_ptr<const Functions> functions_;
   void* const context_;

@@ -41,7 +41,14 @@ void Derive(TicketKey* secret, std::string* salt, absl::Span<unsigned char> outp
   EVP_KDF_CTX_free(context);
 }
 
-unsigned char* Unsigned(char* bytes) { return reinterpret_cast<unsigned char*>(bytes); }
+// Returns the result of FrameProtection::Restore for a frame that was decrypted.
+const char* RemoveTag(bool is_authentic, uint32_t* bytes) {
+  if (!is_authentic) {
+    return "a frame cannot be decrypted, because it was changed, repeated, or sent by another node";
+  }
+  *bytes -= FrameCipher::kTagBytes;
+  return nullptr;
+}
 
 // Adds a MAC to every frame except HELLO, and except a GOAWAY that is sent instead of HELLO.
 class MacProtection : public FrameProtection {
@@ -85,32 +92,6 @@ class MacProtection : public FrameProtection {
   // Cover the HELLO of the sender and one other frame.
   std::unique_ptr<Hmac> send_;
   std::unique_ptr<Hmac> receive_;
-};
-
-// Encrypts all frames.
-class Encryption : public FrameProtection {
- public:
-  Encryption(const TicketKey& key, absl::string_view own_proof, absl::string_view remote_proof,
-             uint64_t frames_per_key)
-      : send_(key, own_proof, frames_per_key), receive_(key, remote_proof, frames_per_key) {}
-
-  size_t Protect(char* frame, size_t bytes) override {
-    send_.Encrypt(frame, bytes);
-    return bytes + FrameCipher::kTagBytes;
-  }
-
-  const char* Restore(char* frame, uint32_t* bytes) override {
-    if (!receive_.Decrypt(frame, *bytes)) {
-      return "a frame cannot be decrypted, because it was changed, repeated, or sent by another "
-             "node";
-    }
-    *bytes -= FrameCipher::kTagBytes;
-    return nullptr;
-  }
-
- private:
-  FrameCipher send_;
-  FrameCipher receive_;
 };
 
 }  // namespace
@@ -179,13 +160,50 @@ FrameCipher::Nonce FrameCipher::NextNonce() {
   return nonce;
 }
 
-void FrameCipher::Encrypt(char* frame, size_t bytes) {
-  cipher_.Encrypt(NextNonce(), Unsigned(frame), bytes);
+size_t FrameCipher::Encrypt(char* frame, size_t bytes, absl::Span<const GatherSegment> rest) {
+  cipher_.BeginEncrypting(NextNonce());
+  cipher_.Update(frame, bytes, frame);
+  for (const GatherSegment& segment : rest) {
+    cipher_.Update(segment.bytes.data(), segment.bytes.size(), frame + bytes);
+    bytes += segment.bytes.size();
+  }
+  cipher_.EndEncrypting(frame + bytes);
+  return bytes + kTagBytes;
 }
 
 bool FrameCipher::Decrypt(char* frame, size_t bytes) {
   const Nonce nonce = NextNonce();
-  return bytes > kTagBytes && cipher_.Decrypt(nonce, Unsigned(frame), bytes - kTagBytes);
+  if (bytes <= kTagBytes) return false;
+  cipher_.BeginDecrypting(nonce, frame + bytes - kTagBytes);
+  cipher_.Update(frame, bytes - kTagBytes, frame);
+  return cipher_.EndDecrypting();
+}
+
+bool FrameCipher::Decrypt(char* frame, size_t bytes, Place place) {
+  HAWSER_CHECK(bytes > kFrameHeaderBytes + kTagBytes);
+  bytes -= kTagBytes;
+  cipher_.BeginDecrypting(NextNonce(), frame + bytes);
+  cipher_.Update(frame, kFrameHeaderBytes, frame);
+  char* const body = frame + kFrameHeaderBytes;
+  char* const placed = place({frame, bytes});
+  cipher_.Update(body, bytes - kFrameHeaderBytes, placed != nullptr ? placed : body);
+  return cipher_.EndDecrypting();
+}
+
+size_t FrameEncryption::ProtectGathered(absl::Span<char> slot, size_t bytes,
+                                        absl::Span<const GatherSegment> rest) {
+  size_t whole = bytes + FrameCipher::kTagBytes;
+  for (const GatherSegment& segment : rest) whole += segment.bytes.size();
+  HAWSER_CHECK(whole <= slot.size());
+  return send_.Encrypt(slot.data(), bytes, rest);
+}
+
+const char* FrameEncryption::Restore(char* frame, uint32_t* bytes) {
+  return RemoveTag(receive_.Decrypt(frame, *bytes), bytes);
+}
+
+const char* FrameEncryption::RestoreTo(char* frame, uint32_t* bytes, FrameCipher::Place place) {
+  return RemoveTag(receive_.Decrypt(frame, *bytes, place), bytes);
 }
 
 std::unique_ptr<FrameProtection> FrameProtection::Create(RdmaSecurity security,
@@ -195,7 +213,7 @@ std::unique_ptr<FrameProtection> FrameProtection::Create(RdmaSecurity security,
                                                          uint64_t frames_per_key) {
   if (security == RdmaSecurity::kMac) return std::make_unique<MacProtection>(key);
   if (security != RdmaSecurity::kAead) return nullptr;
-  return std::make_unique<Encryption>(key, own_proof, remote_proof, frames_per_key);
+  return std::make_unique<FrameEncryption>(key, own_proof, remote_proof, frames_per_key);
 }
 
 }  // namespace hawser

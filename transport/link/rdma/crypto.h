@@ -10,8 +10,10 @@
 #include <memory>
 #include <string>
 
+#include "absl/functional/function_ref.h"
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
+#include "transport/link/link.h"
 #include "transport/link/rdma/aes_gcm.h"
 #include "transport/options.h"
 
@@ -46,7 +48,7 @@ bool SameMac(absl::string_view a, absl::string_view b);
 // Fills `bytes` with random bytes. Returns false if the system cannot provide them.
 bool RandomBytes(absl::Span<uint8_t> bytes);
 
-// Encrypts or decrypts the frames of one direction of a link, in place, with AES-256-GCM.
+// Encrypts or decrypts the frames of one direction of a link with AES-256-GCM.
 //
 // The nonce of a frame depends on the number of frames before it. Links deliver frames in order and
 // exactly once, so both nodes count the same. After a fixed number of frames, both nodes derive the
@@ -72,11 +74,17 @@ class FrameCipher {
   FrameCipher(const FrameCipher&) = delete;
   FrameCipher& operator=(const FrameCipher&) = delete;
 
-  // Encrypts the next frame, which has `bytes` bytes, and writes kTagBytes bytes after it.
-  void Encrypt(char* frame, size_t bytes);
-  // Decrypts the next frame, which has `bytes` bytes including the tag. Returns false if these are
-  // not the bytes that the sender has encrypted as its next frame.
+  // Encrypts the next frame in place, and returns its size with the tag of kTagBytes bytes that
+  // follows it. The frame consists of the `bytes` bytes at `frame`, and of `rest`, which is
+  // encrypted to the memory behind them.
+  size_t Encrypt(char* frame, size_t bytes, absl::Span<const GatherSegment> rest = {});
+  // Decrypts the next frame in place, which has `bytes` bytes including the tag. Returns false if
+  // these are not the bytes that the sender has encrypted as its next frame.
   bool Decrypt(char* frame, size_t bytes);
+  // Like Decrypt, but writes the body to the memory that `place` returns unless that is null (see
+  // LinkEvents::PlaceOfBody). REQUIRES: the frame is longer than a header and a tag.
+  using Place = absl::FunctionRef<char*(absl::string_view frame)>;
+  bool Decrypt(char* frame, size_t bytes, Place place);
 
  private:
   using Nonce = AesGcm::Nonce;
@@ -99,6 +107,8 @@ inline constexpr uint32_t kFrameProtectionBytes = 16;
 static_assert(kMacBytes <= kFrameProtectionBytes, "a MAC follows the frame");
 static_assert(FrameCipher::kTagBytes <= kFrameProtectionBytes, "a tag follows the frame");
 
+class FrameEncryption;
+
 // Protects the frames of one link in both directions. Both nodes must handle all frames in the
 // order in which they are sent.
 //
@@ -119,6 +129,30 @@ class FrameProtection {
   // Restores the next received frame in place, and sets `*bytes` to its original size. Returns
   // nullptr, or an error text if the peer has not sent these bytes as its next frame.
   virtual const char* Restore(char* frame, uint32_t* bytes) = 0;
+
+  // Returns this object if it encrypts, otherwise nullptr.
+  virtual FrameEncryption* encryption() { return nullptr; }
+};
+
+// Encrypts all frames. That passes each byte anyway, so it can take the place of a copy.
+class FrameEncryption final : public FrameProtection {
+ public:
+  FrameEncryption(const TicketKey& key, absl::string_view own_proof, absl::string_view remote_proof,
+                  uint64_t frames_per_key)
+      : send_(key, own_proof, frames_per_key), receive_(key, remote_proof, frames_per_key) {}
+
+  size_t Protect(char* frame, size_t bytes) override { return send_.Encrypt(frame, bytes); }
+  const char* Restore(char* frame, uint32_t* bytes) override;
+  FrameEncryption* encryption() override { return this; }
+
+  // Like Protect for a frame that consists of the first `bytes` bytes of `slot`, and of `rest`.
+  size_t ProtectGathered(absl::Span<char> slot, size_t bytes, absl::Span<const GatherSegment> rest);
+  // Like Restore, with the `place` of FrameCipher::Decrypt.
+  const char* RestoreTo(char* frame, uint32_t* bytes, FrameCipher::Place place);
+
+ private:
+  FrameCipher send_;
+  FrameCipher receive_;
 };
 
 }  // namespace hawser

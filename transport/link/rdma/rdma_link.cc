@@ -24,6 +24,8 @@ constexpr int kPollMax = 64;
 constexpr int64_t kPollNs = 5 * kMs;
 // How many frames may wait for a send slot. Credit allows fewer.
 constexpr size_t kBacklogMax = 8192;
+// Copying a smaller frame costs less than decrypting its header and its body separately.
+constexpr uint32_t kPlacedBytesMin = 2048;
 
 // The id of a request identifies a receive slot, or the sends before the frame number `up_to`. All
 // other fields of a failed completion are unreliable.
@@ -68,6 +70,7 @@ void RdmaLink::Agree(const Terms& terms) {
   identity_.node = terms.peer;
   protection_ = FrameProtection::Create(terms.security, terms.key, terms.own_proof,
                                         terms.remote_proof, terms.frames_per_key);
+  encryption_ = protection_ == nullptr ? nullptr : protection_->encryption();
   own_proof_ = terms.own_proof;
   remote_proof_ = terms.remote_proof;
   frame_bytes_max_ = std::min(options_.slot_bytes, terms.remote_slot_bytes) -
@@ -173,18 +176,22 @@ void RdmaLink::Send(FrameBuffer frame, size_t bytes) {
 
 void RdmaLink::SendGathered(FrameBuffer frame, size_t bytes,
                             absl::Span<const GatherSegment> segments, Hold done) {
-  HAWSER_CHECK(backlog_.empty() && segments.size() < endpoint_.segments_max() &&
-               protection_ == nullptr);
+  HAWSER_CHECK(backlog_.empty() && segments.size() <= gather_max());
   HAWSER_CHECK(CloseSlot(frame.data, /*sends=*/true));
-  Gathered& gathered = gathered_[send_head_ % options_.send_slots];
-  for (const GatherSegment& segment : segments) {
-    ibv_sge& place = gathered.segments[gathered.count++];
-    place.addr = reinterpret_cast<uint64_t>(segment.bytes.data());
-    place.length = static_cast<uint32_t>(segment.bytes.size());
-    place.lkey = segment.key;
+  if (encryption_ != nullptr) {
+    bytes = encryption_->ProtectGathered({frame.data, options_.slot_bytes}, bytes, segments);
+    done.release(done.argument);
+  } else {
+    Gathered& gathered = gathered_[send_head_ % options_.send_slots];
+    for (const GatherSegment& segment : segments) {
+      ibv_sge& place = gathered.segments[gathered.count++];
+      place.addr = reinterpret_cast<uint64_t>(segment.bytes.data());
+      place.length = static_cast<uint32_t>(segment.bytes.size());
+      place.lkey = segment.key;
+    }
+    gathered.done = done;
+    ++gathers_;
   }
-  gathered.done = done;
-  ++gathers_;
   ++counters_.gathered;
   has_messages_ = true;
   Enqueue(bytes);
@@ -331,11 +338,7 @@ void RdmaLink::OnReceived(ReceiveSlot* slot, uint32_t bytes) {
   spin_.OnReceived([this] { return verbs_->NowNs(); });
   if (events_ == nullptr && !closed_) provider_->OnAccepted(this);
   if (events_ == nullptr) return Repost(slot);
-  if (const char* const error =
-          protection_ ? protection_->Restore(slot->data(), &bytes) : nullptr) {
-    events_->OnProtocolError(error);
-    return Repost(slot);
-  }
+  if (protection_ != nullptr && !Unprotect(slot, &bytes)) return Repost(slot);
   if (spare_ == nullptr) spare_ = endpoint_.memory()->Take();
   const absl::string_view frame(slot->data(), bytes);
   if (spare_ == nullptr) {
@@ -350,6 +353,21 @@ void RdmaLink::OnReceived(ReceiveSlot* slot, uint32_t bytes) {
   // The frame is still referenced, so the spare slot is posted instead.
   slot->Unref();
   Repost(std::exchange(spare_, nullptr));
+}
+
+bool RdmaLink::Unprotect(ReceiveSlot* slot, uint32_t* bytes) {
+  char* body = nullptr;
+  const auto place = [&](absl::string_view frame) { return body = events_->PlaceOfBody(frame); };
+  const char* const error = encryption_ != nullptr && *bytes >= kPlacedBytesMin
+                                ? encryption_->RestoreTo(slot->data(), bytes, place)
+                                : protection_->Restore(slot->data(), bytes);
+  if (error != nullptr) {
+    events_->OnProtocolError(error);
+  } else if (body != nullptr) {
+    ++counters_.placed;
+    events_->OnPlacedFrame(slot, {slot->data(), *bytes}, body);
+  }
+  return error == nullptr && body == nullptr;
 }
 
 void RdmaLink::DeliverCopy(absl::string_view frame) {

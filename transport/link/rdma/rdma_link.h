@@ -31,6 +31,7 @@ struct RdmaCounters {
   uint64_t send_completions = 0;
   uint64_t inlined = 0;
   uint64_t gathered = 0;    // Frames whose payload was sent without a copy.
+  uint64_t placed = 0;      // Frames that were decrypted straight into their message.
   uint64_t backlogged = 0;  // Frames that were copied to wait for a free send slot.
   uint64_t copied_out = 0;  // Received frames that were copied because all spare slots were leased.
   uint64_t wakes = 0;       // Notifications of the completion channel.
@@ -87,9 +88,14 @@ class RdmaLink : public Link, public DescriptorEvents {
   FrameBuffer Allocate(size_t bytes) override;
   void Send(FrameBuffer frame, size_t bytes) override;
   void Discard(FrameBuffer frame) override;
-  size_t gather_max() const override { return has_trailer() ? 0 : endpoint_.segments_max() - 1; }
+  // A link that encrypts reads the segments itself, so they can be in any memory.
+  size_t gather_max() const override {
+    if (encryption_ != nullptr) return kGatherSegmentsMax;
+    return has_trailer() ? 0 : endpoint_.segments_max() - 1;
+  }
   bool MayGather(GatherSegment* segment) const override {
-    return endpoint_.device()->host_regions()->Find(segment->bytes, &segment->key);
+    return encryption_ != nullptr ||
+           endpoint_.device()->host_regions()->Find(segment->bytes, &segment->key);
   }
   void SendGathered(FrameBuffer frame, size_t bytes, absl::Span<const GatherSegment> segments,
                     Hold done) override;
@@ -137,6 +143,10 @@ class RdmaLink : public Link, public DescriptorEvents {
   // Requests a notification for the next completion that needs attention. There is none for
   // completions that are already in the queue, so Poll must be called once more after Arm.
   void Arm();
+  // Returns true if the link waits for something that the last Arm has not requested.
+  bool NeedsPoll() const {
+    return !released && (failed_ || closed_ || (blocked_ && !(armed_ && armed_for_all_)));
+  }
 
   // Called when the connection has failed or the peer has closed it. Delivers the frames that have
   // arrived, then notifies the user. `unauthenticated` means that the peer has not proven its
@@ -191,6 +201,9 @@ class RdmaLink : public Link, public DescriptorEvents {
   void OnCompletion(const ibv_wc& completion);
   void OnSendCompleted(uint64_t up_to);
   void OnReceived(ReceiveSlot* slot, uint32_t bytes);
+  // Restores the frame in `slot` and sets `*bytes` to its size. Returns false if it needs no
+  // OnFrame, because it is not authentic or was delivered with OnPlacedFrame.
+  bool Unprotect(ReceiveSlot* slot, uint32_t* bytes);
   void DeliverCopy(absl::string_view frame);
 
   Verbs* const verbs_;
@@ -246,6 +259,7 @@ class RdmaLink : public Link, public DescriptorEvents {
   bool armed_twice_ = false;        // True if OnReady must read more than one notification.
 
   std::unique_ptr<FrameProtection> protection_;  // nullptr if frames are not protected.
+  FrameEncryption* encryption_ = nullptr;        // protection_ if it encrypts.
 
   RdmaCounters& counters_;  // Of the provider.
 };

@@ -81,6 +81,11 @@ int RdmaProvider::PollOnce(int64_t now_ns) {
   return handled;
 }
 
+bool RdmaProvider::NeedsPoll() const {
+  return HasWork() || std::any_of(links_.begin(), links_.end(),
+                                  [](const auto& link) { return link->NeedsPoll(); });
+}
+
 int64_t RdmaProvider::SpinUntilNs() const {
   int64_t until_ns = spin_.until_ns();
   for (const auto& link : links_) until_ns = std::max(until_ns, link->spin_until_ns());

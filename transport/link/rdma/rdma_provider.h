@@ -58,6 +58,7 @@ class RdmaProvider : public LinkProvider, public LinkTickets, private Descriptor
   void Shutdown() override;
   int PollOnce(int64_t now_ns) override;
   bool HasWork() const override { return notified_ || device_calls_->has_results(); }
+  bool NeedsPoll() const override;
   bool HasPolledLinks() const override { return !links_.empty(); }
   int64_t SpinUntilNs() const override;
   int PrepareSleep() override;

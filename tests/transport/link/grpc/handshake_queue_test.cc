@@ -67,5 +67,24 @@ TEST(HandshakeQueueTest, NumberOfAcceptedHandshakesInProgressIsLimited) {
   EXPECT_EQ(queue.Next(200 * kMs), Connection(max + 2));
 }
 
+// Returns how many accepted handshakes of a millisecond begin in ten seconds if one always waits.
+int HandshakesInTenSeconds(bool fail) {
+  HandshakeQueue queue;
+  int begun = 0;
+  for (int64_t now_ns = 5000 * kMs; now_ns < 15000 * kMs; now_ns += kMs) {
+    queue.Add(Connection(1), /*accepted=*/true);
+    if (queue.Next(now_ns) == nullptr) continue;
+    ++begun;
+    queue.OnStepMade(now_ns + kMs, Connection(1), kMs);
+    fail ? queue.RemoveClosed(Connection(1), now_ns + kMs) : queue.Remove(Connection(1));
+  }
+  return begun;
+}
+
+TEST(HandshakeQueueTest, OnlyFailedHandshakesAreLimitedToAShareOfTheTime) {
+  EXPECT_EQ(HandshakesInTenSeconds(/*fail=*/false), 10000);
+  EXPECT_NEAR(HandshakesInTenSeconds(/*fail=*/true), 11000.0 / HandshakeQueue::kFailedShare, 2);
+}
+
 }  // namespace
 }  // namespace hawser

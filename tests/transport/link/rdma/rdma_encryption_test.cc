@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <random>
 #include <string>
 #include <vector>
 
@@ -172,6 +173,74 @@ TEST(RdmaEncryptedNodesTest, TransmissionsContainNothingReadable) {
               readable);
     EXPECT_EQ(CountWith(transmitted, absl::string_view("\x14\x03\x00\x00\x00\x00\x00\x00", 8)) > 0,
               readable);
+  }
+}
+
+std::string RandomData(size_t bytes, std::mt19937* random) {
+  std::string data(bytes, '\0');
+  for (char& byte : data) byte = static_cast<char>((*random)());
+  return data;
+}
+
+// Runs the nodes until the receiver has `messages` messages.
+void RunUntilReceived(RdmaNodes* nodes, uint64_t messages) {
+  for (int i = 0; i < 2000 && nodes->b.raft.messages < messages; ++i) nodes->Turns();
+}
+
+TEST(RdmaEncryptedNodesTest, LargeEntryIsEncryptedAndDecryptedInsteadOfCopied) {
+  RdmaNodes nodes(/*wires=*/1, RdmaSecurity::kAead);
+  std::mt19937 random(1);
+  std::string seen;
+  nodes.b.raft.on_message = [&](const MessageView& in) { seen = std::string(in.entries[0].data); };
+  const std::string data = RandomData(50000, &random);
+  const TestAppend append(0, data);
+  HoldCounter holds;
+  nodes.a.Send(append.view(), holds.Next());
+  RunUntilReceived(&nodes, 1);
+  EXPECT_TRUE(seen == data);
+  EXPECT_EQ(holds.released(), 1);
+  // Of seven fragments, the last one is short, and the first one arrives before there is a message.
+  EXPECT_EQ(nodes.a.rdma->counters().gathered, 6u);
+  EXPECT_EQ(nodes.b.rdma->counters().placed, 5u);
+}
+
+TEST(RdmaEncryptedNodesTest, EntriesOfAllSizesArriveUnchanged) {
+  RdmaNodes nodes(/*wires=*/1, RdmaSecurity::kAead);
+  std::mt19937 random(2);
+  std::vector<std::string> seen;
+  nodes.b.raft.on_message = [&](const MessageView& message) {
+    for (const EntryView& entry : message.entries) seen.emplace_back(entry.data);
+  };
+  std::vector<std::string> sent;
+  for (uint64_t messages = 1; messages <= 200; ++messages) {
+    std::vector<EntryView> entries(1 + random() % 5);
+    for (size_t i = 0; i < entries.size(); ++i) {
+      // Sizes near multiples of half a slot, and any others.
+      const size_t near = (1 + random() % 6) * 4096 - random() % 80;
+      sent.push_back(RandomData(random() % 2 == 0 ? near : 1 + random() % 12000, &random));
+    }
+    for (size_t i = 0; i < entries.size(); ++i) entries[i].data = sent.end()[-1 - i];
+    MessageView append = TestMessage(MessageType::kApp);
+    append.entries = entries;
+    nodes.a.Send(append);
+    std::reverse(sent.end() - entries.size(), sent.end());
+    if (messages % 4 == 0) RunUntilReceived(&nodes, messages);
+  }
+  EXPECT_TRUE(seen == sent);
+}
+
+// The changed bytes reach the memory of the message before the tag shows them.
+TEST(RdmaEncryptedNodesTest, MessageWithAChangedFragmentIsNotDelivered) {
+  for (const size_t at : {0, 1, 2, 5, 100, 8191}) {
+    int full_frames = 0;
+    RdmaNodes nodes(/*wires=*/1, RdmaSecurity::kAead, [&](const std::string&, std::string* bytes) {
+      if (bytes->size() == 8192 && ++full_frames == 3) (*bytes)[at] ^= 1;
+    });
+    const TestAppend append(0, std::string(50000, 'x'));
+    nodes.a.Send(append.view());
+    for (int i = 0; i < 100; ++i) nodes.Turns();
+    EXPECT_EQ(nodes.b.raft.messages, 0u) << at;
+    EXPECT_EQ(nodes.b.Status().rdma_text.find("bad_frame: a frame cannot be decrypted"), 0u) << at;
   }
 }
 

@@ -1,5 +1,5 @@
 // Limits what an append with one entry costs over RDMA, for entries of 64 bytes to 1 MiB. Prints
-// the table in docs/rdma_internals.md:
+// a table of the counts:
 //
 //   HAWSER_ALL_SIZES=1 GLIBC_TUNABLES=glibc.cpu.x86_rep_movsb_threshold=1000000000
 //   bazel test --config=opt --test_output=all --test_env=HAWSER_ALL_SIZES --test_env=GLIBC_TUNABLES
@@ -117,10 +117,10 @@ TEST(RdmaEntryCostTest, EntryTakesFewRequestsAndCopies) {
   const Row rows[] = {
       {64, kPlain, false, 1, 1, 0.5},        {64, kAead, false, 1, 1, 0.5},
       {4096, kPlain, false, 1, 1, 1.1},      {4096, kPlain, true, 1, 1, 0.1},
-      {4096, kAead, false, 1, 1, 1.1},       {65536, kPlain, false, 9, 1, 1.1},
-      {65536, kPlain, true, 9, 1, 0.1},      {65536, kAead, false, 9, 1, 1.1},
+      {4096, kAead, false, 1, 1, 0.1},       {65536, kPlain, false, 9, 1, 1.1},
+      {65536, kPlain, true, 9, 1, 0.1},      {65536, kAead, false, 9, 1, 0.1},
       {1 << 20, kPlain, false, 129, 9, 1.1}, {1 << 20, kPlain, true, 129, 9, 0.1},
-      {1 << 20, kAead, false, 129, 9, 1.1},
+      {1 << 20, kAead, false, 129, 9, 0.1},
   };
   std::printf(
       "| entry, bytes | encrypted | registered | requests | doorbells | copies: leader | follower "
@@ -140,7 +140,9 @@ TEST(RdmaEntryCostTest, EntryTakesFewRequestsAndCopies) {
     EXPECT_LE(leader.requests, row.requests_max);
     EXPECT_LE(leader.doorbells, row.doorbells_max);
     EXPECT_LE(leader.copies, row.copies_max);
-    EXPECT_LE(follower.copies, row.bytes > 8192 ? 1.1 : 0.5);
+    // With encryption, only the first fragment and a short last one are copied.
+    const double joined_copies_max = row.security == kAead ? 0.2 : 1.1;
+    EXPECT_LE(follower.copies, row.bytes > 8192 ? joined_copies_max : 0.5);
   }
 }
 
