@@ -343,8 +343,8 @@ class Transport {
 
   // Calls `send`, which can call Send any number of times, and sends these messages before it
   // returns, instead of in the next Poll. Returns false without calling `send` if another thread
-  // uses the event loop, or in LoopMode::kThread. Then call Send: that thread sends the messages.
-  // Callbacks other than OnMessage can run.
+  // uses the event loop or waits for it, or in LoopMode::kThread. Then call Send: that thread sends
+  // the messages. Callbacks other than OnMessage can run.
   bool SendTogether(absl::FunctionRef<void()> send);
 
   // Counts a message to `node` that the application has refused itself, for example because its own

@@ -197,7 +197,8 @@ absl::Status RecordWriter::StoreSnapshots(const std::string& directory, CallExec
 
 void RecordWriter::OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) {
   const size_t bytes = PlainRecordBytes(message);
-  const bool is_next = bytes != 0 && IsOwner() && !has_later_.load(std::memory_order_relaxed);
+  const bool is_next =
+      bytes != 0 && IsOwner() && !limited_ && !has_later_.load(std::memory_order_relaxed);
   char* const out = is_next ? ExtendInPlace(bytes) : nullptr;
   if (out == nullptr) return AddMessage(from, group, message, &lease);
   WritePlainRecord(from, group, message, out, bytes);

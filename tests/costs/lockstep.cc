@@ -43,7 +43,8 @@ std::unique_ptr<Member> MakeMember(const std::string& variant, uint64_t id) {
     options.rdma_listen_address = "192.0.2.1:0";  // Exists only on the card (bench/card/card.h).
     options.allow_insecure_network = true;
   } else {
-    Check(variant == "c++" || options.loop_mode == hawser::LoopMode::kThread, "unknown variant " + variant);
+    Check(variant == "c++" || options.loop_mode == hawser::LoopMode::kThread,
+          "unknown variant " + variant);
   }
   return MakeCppMember(options, other_thread ? Sender::kOther : Sender::kLoop);
 }

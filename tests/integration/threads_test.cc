@@ -297,6 +297,27 @@ TEST_F(ThreadsTest, PollOnceDoesNotWaitForASenderButGetsItsTurn) {
   close(epoll);
 }
 
+TEST_F(ThreadsTest, PollOnceNeverWaitsForAPausedSenderAndPollSleeps) {
+  Open(LoopMode::kPoll);
+  ASSERT_GE(a_->WaitFd(), 0);
+  std::thread poller;
+  int64_t poll_cpu_ms = -1;
+  EXPECT_TRUE(a_->SendTogether([&] {
+    std::thread([&] {
+      for (int i = 0; i < 10; ++i) EXPECT_FALSE(a_->PollOnce());
+    }).join();
+    poller = std::thread([&] {
+      a_->Poll(absl::InfinitePast());
+      timespec used = {};
+      clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+      poll_cpu_ms = absl::ToInt64Milliseconds(absl::DurationFromTimespec(used));
+    });
+    absl::SleepFor(absl::Milliseconds(500));  // The pause of the sender.
+  }));
+  poller.join();
+  EXPECT_LT(poll_cpu_ms, 100);
+}
+
 TEST_F(ThreadsTest, WakeEndsWaitingPoll) {
   Open(LoopMode::kPoll);
   while (a_->Poll(absl::Now() + absl::Milliseconds(50)) > 0 || raft_a_.Seen().up.empty()) {

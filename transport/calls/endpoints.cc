@@ -114,7 +114,7 @@ void Endpoints::CheckTime(EndpointStatus* status, int64_t took_ns) {
     Log(LogLevel::kWarning,
         absl::StrCat("endpoint ", status->name, ": the handler has blocked the event loop for ",
                      took_us, " us (", status->slow,
-                     " times over 1 ms); do long work on another thread"));
+                     " so far over 1 ms); do long work on another thread"));
   }
 }
 

@@ -74,18 +74,28 @@ ABSL_ATTRIBUTE_HOT int Loop::EnterTurn(int64_t deadline_ns, bool* more) {
 }
 
 bool Loop::AwaitEntry(bool may_miss) {
-  if (may_miss && !IsTurnOverdue()) {
-    missed_turns_.fetch_add(1, std::memory_order_relaxed);
-    owes_event_.store(true);
-    // The other thread can have left before it could see that.
+  // The other thread can leave before it sees the waiter, so each store is followed by TryEnter.
+  if (may_miss) {
+    if (!IsTurnOverdue()) missed_turns_.fetch_add(1, std::memory_order_relaxed);
+    waiter_.store(Waiter::kOnWaitFd);
     return TryEnter();
   }
-  // A thread that is here between turns leaves soon. A thread that stops the loop may take long.
-  while (!TryEnter()) {
+  missed_turns_.store(kMissedTurnsMax, std::memory_order_relaxed);
+  MutexLock lock(&mu_);
+  for (;; left_.Wait(&mu_)) {
+    waiter_.store(Waiter::kInTurn);
+    if (TryEnter()) return true;
+    // A thread that is here between turns leaves soon. A thread that stops the loop may take long.
     if (stop_deadline_ns_.load() >= 0) return false;
-    std::this_thread::yield();
   }
-  return true;
+}
+
+void Loop::NotifyWaiter() {
+  const Waiter waiter = waiter_.exchange(Waiter::kNone);
+  if (waiter == Waiter::kOnWaitFd) links_->WakeAgain();
+  if (waiter != Waiter::kInTurn) return;
+  MutexLock lock(&mu_);
+  left_.NotifyAll();
 }
 
 ABSL_ATTRIBUTE_HOT int Loop::RunTurn(int64_t deadline_ns, bool* more) {

@@ -43,7 +43,7 @@ class Loop final : public LoopThread, public LinkAcceptor {
   }
   void Leave() {
     thread_id_.store(0);
-    if (owes_event_.load() && owes_event_.exchange(false)) links_->WakeAgain();
+    if (waiter_.load() != Waiter::kNone) NotifyWaiter();
   }
   // Like TryEnter, for a thread that uses the Core outside of a turn.
   bool TryEnterBetweenTurns() {
@@ -118,8 +118,10 @@ class Loop final : public LoopThread, public LinkAcceptor {
   bool ended() const { return ended_.load(); }
 
  private:
-  // After this many turns in a row have left the loop to another thread, the next one waits.
+  // After this many turns in a row have left the loop to another thread, senders stay out.
   static constexpr int kMissedTurnsMax = 2;
+  // How a turn waits for the thread that has entered between turns.
+  enum class Waiter : uint8_t { kNone, kOnWaitFd, kInTurn };
 
   LinkEvents* OnAccepted(Link* link) override { return core_->OnAccepted(link); }
   void BeforeEvents() override {
@@ -155,6 +157,7 @@ class Loop final : public LoopThread, public LinkAcceptor {
   // Waits until the calling thread, which is the only one inside EnterTurn, can become the loop
   // thread. Returns false instead if the loop stops, or if `may_miss` and a new event will follow.
   bool AwaitEntry(bool may_miss);
+  void NotifyWaiter();
   int RunTurn(int64_t deadline_ns, bool* more = nullptr);
   // Prepares the descriptor of WaitFd, so that it becomes readable when the next turn is due. If
   // `more` is not null, sets it instead if the next turn is due already, or if the loop polls.
@@ -171,11 +174,12 @@ class Loop final : public LoopThread, public LinkAcceptor {
   std::atomic<int64_t> stop_deadline_ns_{-1};  // -1 if Stop was not called.
   std::atomic<bool> stop_waits_{false};        // True if Stop was called outside of a turn.
   std::atomic<bool> ended_{false};
-  std::atomic<bool> owes_event_{false};  // True if Leave must cause an event of WaitFd.
-  std::atomic<int> missed_turns_{0};     // Since the last turn that has run.
+  std::atomic<Waiter> waiter_{Waiter::kNone};
+  std::atomic<int> missed_turns_{0};  // Since the last turn that has run.
   Loan loan_{clock_};
   Mutex mu_;
   CondVar ended_changed_;  // Used with mu_.
+  CondVar left_;           // Used with mu_. Notified for Waiter::kInTurn.
   std::thread thread_;
   std::atomic<int> visitors_{0};  // Away from the members above, because each Send changes it.
 };

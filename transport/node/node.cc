@@ -301,8 +301,7 @@ SendResult Node::Queue(AdmissionControl* admission, const Sending& sending,
 bool Node::SendTogether(absl::FunctionRef<void()> send) {
   {
     Visit visit(this);
-    if (state_.load() != State::kRunning || loop_.OnLoopThread() || loop_.IsTurnOverdue() ||
-        !visit.TryEnterLoop()) {
+    if (state_.load() != State::kRunning || loop_.OnLoopThread() || !visit.TryEnterLoop()) {
       return false;
     }
     loop_.SendTogether(send);
@@ -314,7 +313,7 @@ bool Node::SendTogether(absl::FunctionRef<void()> send) {
 bool Node::ShowLife() {
   Visit visit(this);
   if (state_.load() != State::kRunning) return true;
-  if (!visit.TryEnterLoop()) return false;
+  if (!visit.TryEnterBeforeTurn()) return false;
   loop_.ShowLife();
   return true;
 }
@@ -323,7 +322,7 @@ bool Node::DescribeHere(TransportStatus* status) {
   Visit visit(this);
   const bool idle = state_.load() == State::kNew || loop_.ended();
   if (!idle && !loop_.OnLoopThread() &&
-      (state_.load() != State::kRunning || !visit.TryEnterLoop())) {
+      (state_.load() != State::kRunning || !visit.TryEnterBeforeTurn())) {
     return false;
   }
   core_.Describe(status);

@@ -157,8 +157,11 @@ class Node final {
     // Returns true if the calling thread is the loop thread, or can become it. Returns false in
     // LoopMode::kThread on other threads, and if there is another loop thread.
     bool OnLoop() { return node_->loop_.OnLoopThread() || TryEnterLoop(); }
-    // Makes the calling thread, which is not the loop thread, the loop thread if that is possible.
-    bool TryEnterLoop() {
+    // Makes the calling thread, which is not the loop thread, the loop thread if that is possible,
+    // and no turn is overdue.
+    bool TryEnterLoop() { return !node_->loop_.IsTurnOverdue() && TryEnterBeforeTurn(); }
+    // Like TryEnterLoop, for rare work that must not depend on the next turn.
+    bool TryEnterBeforeTurn() {
       entered_ =
           node_->options_.loop_mode == LoopMode::kPoll && node_->loop_.TryEnterBetweenTurns();
       return entered_;

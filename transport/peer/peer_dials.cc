@@ -145,7 +145,7 @@ void Peer::OnOpenFailed(const Session* link, CloseReason reason, absl::string_vi
   } else if (failures > 0 && LogThis(found ? failures - 1 : failures)) {
     Log(LogLevel::kWarning, absl::StrCat("peer ", turn_->NameOf(node()), ": cannot connect over ",
                                          LinkKindName(link->kind()), " (", failures,
-                                         " times): ", CloseReasonName(reason), ": ", text));
+                                         " so far): ", CloseReasonName(reason), ": ", text));
   }
   if (!links_.empty()) return;
   SetState(PeerState::kIdle, reason, text);

@@ -53,6 +53,29 @@ TEST(RecordWriterTest, MessagesOfStoppingNodeAreLimited) {
   EXPECT_LT(limited, kLimit + 2 * data.size());
 }
 
+TEST(RecordWriterTest, StoppingNodeKeepsNoSmallMessageBehindADroppedOne) {
+  RecordWriter writer;
+  ASSERT_TRUE(writer.TryOwn());
+  writer.LimitRecords();
+  const std::string data(100'000, 'd');
+  EntryView entry;
+  MessageView message;
+  message.entries = {&entry, 1};
+  for (; message.index < 400; ++message.index) {
+    entry.data = absl::string_view(data).substr(0, message.index % 2 == 0 ? data.size() : 100);
+    writer.OnMessage(1, 0, message, Lease());
+  }
+  RecordBuffer records;
+  writer.TakeKept(&records);
+  uint64_t kept = 0;
+  ForEachRecord(records.data(), static_cast<int64_t>(records.size()),
+                [&](const char* at, const hawser_record&) {
+                  EXPECT_EQ(reinterpret_cast<const hawser_message*>(at)->index, kept++);
+                });
+  EXPECT_GT(kept, 300u);
+  EXPECT_LT(kept, 400u);
+}
+
 TEST(RecordWriterTest, MessageOverThePeersLimitIsReportedWithTheOptions) {
   RecordWriter writer;
   ASSERT_TRUE(writer.TryOwn());

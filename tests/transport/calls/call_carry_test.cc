@@ -219,7 +219,7 @@ TEST_F(CallCarryTest, FirstRefusedCallAndFirstSlowCallAreLogged) {
   cluster_.RunFor(20);
   EXPECT_EQ(log.size(), 2u);
   EXPECT_EQ(log.at(0), "endpoint private: node 1 must not call it (refused so far: 1)");
-  EXPECT_TRUE(absl::StrContains(log.at(1), "for 3000 us (1 times")) << log[1];
+  EXPECT_TRUE(absl::StrContains(log.at(1), "for 3000 us (1 so far")) << log[1];
   b_->Stop();
 }
 

@@ -259,7 +259,7 @@ TEST_F(ScriptedOpenTest, FailuresToConnectAreLoggedOnceForEachOutage) {
   StartNode({kPeerAddress});
   FailDials(3);
   EXPECT_EQ(Logged("cannot connect"), 1);
-  EXPECT_EQ(Logged("peer 1: cannot connect over grpc (1 times): link_error"), 1);
+  EXPECT_EQ(Logged("peer 1: cannot connect over grpc (1 so far): link_error"), 1);
   ScriptedLink* const link = Open();
   EXPECT_EQ(Logged("connected again"), 0);
   link->Fail();
@@ -281,7 +281,7 @@ TEST_F(ScriptedOpenTest, SuccessfulConnectionResetsDelayBetweenAttempts) {
 TEST_F(ScriptedOpenTest, OtherNodeAtAddressOfPeerIsReportedOnBothSides) {
   StartNode({kPeerAddress});
   EXPECT_EQ(DialReachesNode7()->reason, CloseReason::kUnauthenticated);
-  EXPECT_EQ(Logged("(1 times): unauthenticated: the certificate is of node 7"), 1);
+  EXPECT_EQ(Logged("(1 so far): unauthenticated: the certificate is of node 7"), 1);
 }
 
 TEST_F(ScriptedOpenTest, OtherNodeAtAddressOfPeerOnDemandIsAFailureOnlyIfTheAddressStays) {
@@ -294,7 +294,7 @@ TEST_F(ScriptedOpenTest, OtherNodeAtAddressOfPeerOnDemandIsAFailureOnlyIfTheAddr
   DialReachesNode7();
   DialReachesNode7();
   EXPECT_EQ(Logged("cannot connect"), 1);
-  EXPECT_EQ(Logged("(2 times): unauthenticated: the certificate is of node 7"), 1);
+  EXPECT_EQ(Logged("(2 so far): unauthenticated: the certificate is of node 7"), 1);
 }
 
 TEST_F(ScriptedOpenTest, CallsFailAfterRefusalUntilPeerIsUpdated) {

@@ -187,7 +187,7 @@ void RdmaProvider::OnAcceptFailed(RdmaLink* link, const absl::Status& status) {
   if (LogThis(++failed_accepts_)) {
     Log(LogLevel::kWarning,
         absl::StrCat("rdma: cannot accept a link from node ", link->identity().node, " (",
-                     failed_accepts_, " times): ", status.message()));
+                     failed_accepts_, " so far): ", status.message()));
   }
   link->Down(status.message());
 }

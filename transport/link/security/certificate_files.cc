@@ -167,7 +167,7 @@ void CertificateFiles::Take(absl::StatusOr<std::shared_ptr<CertificateBundle>> b
     refusal_ = std::string(bundle.status().message());
     return Log(LogLevel::kError,
                absl::StrCat("tls: changed certificate files refused (", ++refused_,
-                            " times so far), the previous ones stay in use: ", refusal_));
+                            " so far), the previous ones stay in use: ", refusal_));
   }
   refusal_.clear();
   CheckKeyMode();
