@@ -69,8 +69,7 @@ PARTS = (
          _below("tests/costs")),
     Part("bench", "the benchmarks", _below("bench", "tests/bench")),
     Part("packaging", "installations, examples, Debian packages, CMake and other Bazel projects",
-         (*_below("docs", "examples", "tools/packaging", "tests/packaging", "tests/sketches"),
-          "//:all", _ARM64_TEST),
+         (*_below("docs", "examples", "tools/packaging", "tests/packaging"), "//:all", _ARM64_TEST),
          without=(_CODE_BLOCKS_TEST,)),
     Part("rdma", "RDMA links in a virtual machine", _below("tests/rdma_vm")),
     Part("asan", "the C++ tests with AddressSanitizer and UndefinedBehaviorSanitizer"),
@@ -105,7 +104,7 @@ THREADED_TESTS = [
     "-//tests/integration/libraft/...",
     "//tests/adapters/libraft:raft_io_loop_test",
     "//tests/bench/card:sweep_test",
-    "//tests/sketches/...", "//tests/transport/link/...",
+    "//tests/transport/link/...",
     # The simulated NIC and the nodes that use it run on one thread.
     "-//tests/transport/link/rdma/...",
     # These parts of links start no thread and share nothing.

@@ -3,7 +3,7 @@
 
     tools/ci/structure.py [DIRECTORY]       (default: the source tree that contains this file)
 
-Needs no build. tools/ci/tidy.py checks the limits.
+Needs no build.
 """
 
 import os

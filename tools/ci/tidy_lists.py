@@ -46,7 +46,6 @@ CLOCK_READERS = {
     "transport/link/grpc/grpc_connection_open.cc": "certificates expire at wall-clock times",
     "transport/link/security/certificate_files.cc": "certificates expire at wall-clock times",
     "bench/": "measures time",
-    "docs/sketches/": "example applications",
     "examples/": "example applications",
     "tests/": "tests wait with a deadline",
     "tools/": "measures time",

@@ -26,7 +26,7 @@ def interfaces(tree) -> Dict[Tuple[str, str], int]:
              for entry in tidy_cpp.inheritance(tree.text(path))]
     derived = collections.Counter(base for _, _, bases, _ in found for base in bases)
     return {(path, name): derived[name] for path, name, _, pure in found
-            if pure and not path.startswith(("tests/", "bench/", "docs/"))}
+            if pure and not path.startswith(("tests/", "bench/"))}
 
 
 def _layer(path):
