@@ -35,24 +35,6 @@ bool LargeEntrySender::MustSend(NodeId node, const raft_append_entries& append,
   return io_->time(io_) >= follower.retry_ms;
 }
 
-bool LargeEntrySender::MajorityRefuses(const raft_append_entries& append) const {
-  const raft_configuration& configuration = server().configuration;
-  unsigned voters = 0;
-  unsigned refusing = 0;
-  for (unsigned i = 0; i < configuration.n; ++i) {
-    if (configuration.servers[i].role != RAFT_VOTER) continue;
-    ++voters;
-    const auto found = followers_.find(configuration.servers[i].id);
-    if (found == followers_.end()) continue;
-    const Follower& follower = found->second;
-    if (follower.too_old && follower.leader_term == append.term &&
-        follower.sent.index > append.leader_commit) {
-      ++refusing;
-    }
-  }
-  return refusing > voters / 2;
-}
-
 void LargeEntrySender::Send(Transport* transport, GroupId group, const MessageView& append,
                             SendRequest* request) {
   Follower& follower = followers_[request->node];

@@ -413,11 +413,7 @@ void RaftNetwork::OnMessage(NodeId from, GroupId group, const MessageView& view,
   raft_message message;
   if (!ReadWithinMemory(from, group, view, &message)) return;
   received_ = true;
-  if (message.type == RAFT_IO_INSTALL_SNAPSHOT) {
-    // Earlier versions of Hawser send a snapshot as one message.
-    OwnedRaftMessage snapshot(new raft_message(message));
-    return snapshot_installer_.Add(std::move(snapshot), [](const absl::Status&) {});
-  }
+  if (message.type == RAFT_IO_INSTALL_SNAPSHOT) return ReceiveSnapshotInMessage(message);
   // libraft must learn that an append was cut before it gets the result, or it waits for a timer.
   if (message.type == RAFT_IO_APPEND_ENTRIES_RESULT) requests_.Fire();
   if (message.type == RAFT_IO_APPEND_ENTRIES_RESULT &&

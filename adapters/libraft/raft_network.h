@@ -107,6 +107,8 @@ class RaftNetwork final : public RaftHandler {
   // Handles a call to kLargeEntryEndpoint.
   absl::StatusOr<CallContent> OnLargeEntry(NodeId from, absl::string_view request);
   void ReceiveAppend(raft_message* message);
+  // Takes the memory of `message`, a snapshot that an earlier release has sent as one message.
+  void ReceiveSnapshotInMessage(const raft_message& message);
   // Passes an append without entries to the transport.
   SendResult PassHeartbeat(const raft_message& heartbeat);
   // Passes `view` to the transport. If the receiver is not a peer, adds it first.
