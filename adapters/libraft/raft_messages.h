@@ -6,7 +6,8 @@
 // - AppendEntries is a MsgApp with `index` and `log_term` of the entry before, and `commit`.
 //   Entries have the types 0 (command), 1 (barrier) and 2 (change).
 // - AppendEntriesResult is a MsgAppResp whose `index` is last_log_index. In a rejection, `reject`
-//   is set, `index` is `rejected`, and `reject_hint` is last_log_index.
+//   is set, `index` is `rejected`, and `reject_hint` is last_log_index. The context "disk full"
+//   is that of disk_capacity.h.
 // - RequestVote is a MsgVote or MsgPreVote whose `vote` is the candidate. The context
 //   "CampaignTransfer" stands for disrupt_leader.
 // - RequestVoteResult is a MsgVoteResp or MsgPreVoteResp, with the context "pre-vote unknown" if

@@ -269,6 +269,7 @@ void RaftNetwork::SendSmall(SendRequest* request, const raft_message& message) {
   const absl::Status shown =
       ViewOfRaftMessage(options_.transport.node_id, message, 0, &parts_, &view);
   if (!shown.ok()) return Refuse(request, message, shown.message());
+  disk_capacity_.Mark(&view);
   const SendResult result = Pass(message, view, Hold());
   if (result != SendResult::kAccepted) return Refuse(request, message, SendResultName(result));
   requests_.Finish(request, 0);
@@ -315,6 +316,7 @@ void RaftNetwork::AddPeer(NodeId node, const char* address) {
 void RaftNetwork::BeforeTick() {
   const LogScope log(options_.transport.node_id, &options_.transport.log_sink);
   UpdateMembers();
+  disk_capacity_.Observe(*server());
   follower_limits_.Raise(io_->time(io_));
   large_entry_sender_.CancelOutdated(transport_.get());
   snapshot_sender_.RestartTimeLimits(transport_.get());
@@ -414,16 +416,15 @@ void RaftNetwork::OnMessage(NodeId from, GroupId group, const MessageView& view,
   if (!ReadWithinMemory(from, group, view, &message)) return;
   received_ = true;
   if (message.type == RAFT_IO_INSTALL_SNAPSHOT) return ReceiveSnapshotInMessage(message);
-  // libraft must learn that an append was cut before it gets the result, or it waits for a timer.
-  if (message.type == RAFT_IO_APPEND_ENTRIES_RESULT) requests_.Fire();
-  if (message.type == RAFT_IO_APPEND_ENTRIES_RESULT &&
-      message.append_entries_result.rejected != 0) {
-    large_entry_sender_.OnRejection(from, message.append_entries_result.rejected);
-    AmendRejection(&message);
-    return leader_watch_.PassRejection(receive_, &message);
-  }
   if (message.type == RAFT_IO_APPEND_ENTRIES) return ReceiveAppend(&message);
-  receive_(io_, &message);
+  if (message.type != RAFT_IO_APPEND_ENTRIES_RESULT) return receive_(io_, &message);
+  // libraft must learn that an append was cut before it gets the result, or it waits for a timer.
+  requests_.Fire();
+  disk_capacity_.Read(view, &message.append_entries_result);
+  if (message.append_entries_result.rejected == 0) return receive_(io_, &message);
+  large_entry_sender_.OnRejection(from, message.append_entries_result.rejected);
+  AmendRejection(&message);
+  leader_watch_.PassRejection(receive_, &message);
 }
 
 void RaftNetwork::ReceiveAppend(raft_message* message) {

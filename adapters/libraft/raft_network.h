@@ -10,6 +10,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "adapters/libraft/disk_backlog.h"
+#include "adapters/libraft/disk_capacity.h"
 #include "adapters/libraft/follower_limits.h"
 #include "adapters/libraft/large_entry_sender.h"
 #include "adapters/libraft/leader_watch.h"
@@ -128,6 +129,7 @@ class RaftNetwork final : public RaftHandler {
   FollowerLimits follower_limits_;
   LargeEntrySender large_entry_sender_;
   DiskBacklog disk_backlog_;
+  DiskCapacity disk_capacity_;
   SnapshotSender snapshot_sender_;
   SnapshotInstaller snapshot_installer_;
   LeaderWatch leader_watch_;

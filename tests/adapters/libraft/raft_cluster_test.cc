@@ -1,5 +1,6 @@
 #include "tests/adapters/libraft/raft_cluster.h"
 
+#include <cstdint>
 #include <memory>
 #include <string>
 
@@ -46,7 +47,36 @@ TEST_F(RaftClusterTest, CommandsSurviveRestartOfAllServers) {
   ExpectAllApplied();
 }
 
-#ifndef HAWSER_LIBRAFT_0_22  // A leader of libraft 0.22 cannot continue after the refusal.
+#ifdef HAWSER_LIBRAFT_0_22
+TEST_F(RaftClusterTest, LeaderRefusesEntriesWhileMajorityHasFullDisks) {
+  MakeCluster({});
+  RaftNode* const leader = AwaitLeader();
+  ASSERT_NE(leader, nullptr);
+  // Proposes one command at a time, and returns true as soon as `wanted` is the outcome.
+  const auto reaches = [&, open = std::make_shared<bool>(false)](bool wanted, absl::Duration time) {
+    bool reached = false;
+    const auto propose = [&] {
+      if (reached || *open) return reached;
+      *open = leader->Apply("12345678", [open](int) { *open = false; });
+      return reached = *open == wanted;
+    };
+    return loop_.RunUntil(propose, time);
+  };
+  const auto set_threshold = [&](RaftNode* node, uint16_t kib) {
+    raft_set_capacity_threshold(node->server(), kib);
+  };
+  RaftNode* const first = FollowerOf(leader);
+  set_threshold(first, UINT16_MAX);  // No disk reserves that much.
+  EXPECT_FALSE(reaches(/*wanted=*/false, absl::Seconds(2)));
+  for (RaftNode* node : All()) {
+    if (node != leader) set_threshold(node, UINT16_MAX);
+  }
+  EXPECT_TRUE(reaches(/*wanted=*/false, absl::Seconds(20)));
+  EXPECT_TRUE(leader->leads());
+  set_threshold(first, 1);
+  EXPECT_TRUE(reaches(/*wanted=*/true, absl::Seconds(20)));
+}
+#else  // A leader of libraft 0.22 cannot continue after the refusal.
 TEST_F(RaftClusterTest, CommandOfOddLengthIsRefusedAndTheLogStaysReadable) {
   MakeCluster({});
   RaftNode* leader = AwaitLeader();
