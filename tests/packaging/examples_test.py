@@ -13,6 +13,14 @@ EXAMPLES = os.path.abspath("examples")
 VERSION_0_1 = os.path.abspath("tests/packaging/version_0_1/program.cc")
 CXX = ["g++", "-std=c++17"]
 
+PROJECT_WITHOUT_CPP = """cmake_minimum_required(VERSION 3.16)
+project(only_c C)
+find_package(hawser REQUIRED)
+link_libraries(hawser::raft_static)
+add_executable(one_server ${EXAMPLES}/one_server.c)
+add_library(plug_in MODULE ${EXAMPLES}/one_server.c)
+"""
+
 # An application with its own raftpb messages, gRPC and base/mutex.h that uses all libraries of
 # Hawser.
 APPLICATION_FILES = {
@@ -149,6 +157,24 @@ class ExamplesTest(unittest.TestCase):
         return installed.run(["cmake", "-S", directory, "-B", directory,
                               f"-DCMAKE_PREFIX_PATH={self.prefix}"])
 
+    def test_static_libraries_link_in_a_project_without_cpp(self):
+        directory = os.path.join(self.scratch, "only_c")
+        os.mkdir(directory)
+        with open(os.path.join(directory, "CMakeLists.txt"), "w", encoding="utf-8") as file:
+            file.write(PROJECT_WITHOUT_CPP)
+        installed.run(["cmake", "-S", directory, "-B", directory, f"-DEXAMPLES={EXAMPLES}",
+                       f"-DCMAKE_PREFIX_PATH={self.prefix}"])
+        installed.run(["cmake", "--build", directory])
+        self.check_one_server(os.path.join(directory, "one_server"))
+        plug_in = os.path.join(directory, "libplug_in.so")
+        self.assertIn("NODELETE", installed.run(["readelf", "-d", plug_in]))
+
+    def test_plug_in_with_static_library_stays_loaded(self):
+        compiled = self.compile(["gcc", "-fPIC"], os.path.join(EXAMPLES, "one_server.c"),
+                                "hawser-raft-static")
+        plug_in = self.link("gcc", [compiled, "-shared"], "hawser-raft-static")
+        self.assertIn("NODELETE", installed.run(["readelf", "-d", plug_in]))
+
     def test_cmake_targets(self):
         """Checks that the library of every CMake target is installed."""
         names = ("hawser", "hawser_static", "admin", "admin_static", "c", "c_static", "raft",
@@ -162,7 +188,7 @@ class ExamplesTest(unittest.TestCase):
             self.assertTrue(location.startswith(self.prefix) and os.path.exists(location), location)
 
     def test_cmake_versions(self):
-        wanted = {"0.1": "1", "0.1.0": "1", "0": "1", "0.2": "1", "0.0": "1", "0.2.99": "0",
+        wanted = {"0.1": "1", "0.1.0": "1", "0": "1", "0.2": "1", "0.0": "1", "0.99": "0",
                   "1": "0", "0.1...0.3": "1", "0.1...<0.2": "0", "0...0.1": "0", "0.1...<1": "1",
                   "0.1 COMPONENTS raft": "1", "0.1 COMPONENTS rdma": "0"}
         output = self.configure("versions", *(

@@ -15,6 +15,9 @@ ABSL = ("absl_any_invocable absl_core_headers absl_span absl_status absl_statuso
 ABSL_OF_ARCHIVE = f"{ABSL} absl_flat_hash_map"
 TRANSPORT_NEEDS = "libnghttp2 libzstd protobuf libssl libcrypto"
 STATUS_PAGE_NEEDS = "gnutls libmicrohttpd prometheus-cpp-core"
+# Threads that wait for a source or a name server can outlive their transport, so dlclose must not
+# remove a plug-in that contains their code.
+STAY_LOADED = "-Wl,-z,nodelete"
 
 DESCRIPTIONS = {
     "hawser": "A transport for Raft messages, over RDMA and gRPC",
@@ -88,7 +91,7 @@ def static_c_package(with_admin: bool) -> Fields:
 def static_packages(layout: Layout) -> dict[str, Fields]:
     return {
         "hawser": {"Requires": f"{ABSL_OF_ARCHIVE} {TRANSPORT_NEEDS}",
-                   "Libs": "${libdir}/libhawser.a -ldl -pthread"},
+                   "Libs": f"${{libdir}}/libhawser.a -ldl -pthread {STAY_LOADED}"},
         "hawser-admin": {"Requires": f"hawser-static grpc++ protobuf {STATUS_PAGE_NEEDS}",
                          "Libs": "${libdir}/libhawser_admin.a"},
         "hawser-c": static_c_package(with_admin="hawser-admin" not in layout.missing),

@@ -94,11 +94,13 @@ function(hawser_library target name soversion)
   endif()
   set_target_properties(${target} PROPERTIES
     EXPORT_NAME ${name} VERSION ${version} SOVERSION ${soversion})
+  # Threads that wait for a source or a name server can outlive their transport, so dlclose must not
+  # remove their code: neither a shared library, nor a plug-in that contains a static one.
   if(BUILD_SHARED_LIBS)
-    # Threads that wait for a source or a name server can outlive their transport, so dlclose must
-    # not remove their code.
     target_link_options(${target} PRIVATE "LINKER:-z,nodelete" "LINKER:--as-needed")
     set_property(TARGET ${target} APPEND PROPERTY INSTALL_RPATH "$ORIGIN")
+  else()
+    target_link_libraries(${target} INTERFACE -Wl,-z,nodelete)
   endif()
   set_property(DIRECTORY APPEND PROPERTY hawser_libraries ${target})
 endfunction()
