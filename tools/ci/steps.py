@@ -84,7 +84,7 @@ def python_checks() -> list[Step]:
     # The distribution's packages install the checkers for this interpreter. A newer one can come
     # first in PATH.
     python = "/usr/bin/python3"
-    files = files_of_git("*.py")
+    files = files_of_git("*.py", "tools/rdma_vm")
     checks = [Step("flake8", [python, "-m", "flake8", "--max-line-length=100", *files])]
     # Two directories can have modules with the same name.
     for directory in sorted({os.path.dirname(path) for path in files}):
