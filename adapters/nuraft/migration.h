@@ -82,8 +82,8 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
 
   // The last step, when all servers have a NuRaftMigration: returns a NuRaftTransport at Hawser's
   // port of the migration, so the endpoints stay as they are. NuRaft's port stays closed, and
-  // fast_election can be set. Servers can change to it one after the other, and back. Arguments and
-  // errors are those of Create.
+  // fast_election can be set. Servers can change to it one after the other, and back. There is a
+  // lease when the leader and a majority have changed. Arguments and errors are those of Create.
   static absl::StatusOr<std::shared_ptr<NuRaftTransport>> Finish(
       Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
       ::nuraft::asio_service::options asio_options, int port_distance = kPortDistance) {

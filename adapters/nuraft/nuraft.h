@@ -79,10 +79,12 @@ namespace hawser {
 //   requests end after auto_forwarding_req_timeout_, and pre-votes before the next election.
 // - A forwarded request ends when its leader is replaced (forwards.h). With fast_election, a
 //   forwarded write whose connection has ended waits for that, or until the leader is heard again.
+//   A write above message_bytes_max then always ends with FAILED, and never with NOT_LEADER.
 // - If NuRaft refuses a request or throws an exception, the request ends with server_error and the
 //   text of the exception. An exception of read_resp_meta_ also ends it with its text.
-// - A request or response above message_bytes_max travels as content. If the other server has a
-//   release without that, the request ends with an error, and the log has a warning.
+// - A request or response above message_bytes_max travels as content, behind all other messages,
+//   and later requests of its group to that server wait for it. If the other server has a release
+//   without that, the request ends with an error, and the log has a warning.
 // - If the open requests have reached their share of memory_bytes_max (budget.h), or a thread
 //   cannot be started, a request ends with that reason. NuRaft repeats all but forwarded requests.
 // - If a server leaves too many requests of a group without a response (open_requests.h), further
@@ -157,8 +159,9 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   }
 
   // Returns true if the raft_server may serve a linearizable read from its state machine now,
-  // without a round trip. Call it for each read, before the read. The server must lead, and a
-  // majority must have accepted appends that were sent within the lease.
+  // without a round trip. Call it for each read, before the read. The server must lead, must have
+  // applied the entries of earlier terms, and a majority must have accepted appends that were sent
+  // within the lease.
   //
   // The lease is leadership_expiry_, and at most 5/6 of election_timeout_lower_bound_. There is
   // none if the expiry is negative, or above that timeout as by default. All servers need the same
