@@ -10,6 +10,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "adapters/libraft/disk_backlog.h"
+#include "adapters/libraft/disk_capacity.h"
 #include "adapters/libraft/follower_limits.h"
 #include "adapters/libraft/large_entry_sender.h"
 #include "adapters/libraft/leader_watch.h"
@@ -107,6 +108,8 @@ class RaftNetwork final : public RaftHandler {
   // Handles a call to kLargeEntryEndpoint.
   absl::StatusOr<CallContent> OnLargeEntry(NodeId from, absl::string_view request);
   void ReceiveAppend(raft_message* message);
+  // Takes the memory of `message`, a snapshot that an earlier release has sent as one message.
+  void ReceiveSnapshotInMessage(const raft_message& message);
   // Passes an append without entries to the transport.
   SendResult PassHeartbeat(const raft_message& heartbeat);
   // Passes `view` to the transport. If the receiver is not a peer, adds it first.
@@ -126,6 +129,7 @@ class RaftNetwork final : public RaftHandler {
   FollowerLimits follower_limits_;
   LargeEntrySender large_entry_sender_;
   DiskBacklog disk_backlog_;
+  DiskCapacity disk_capacity_;
   SnapshotSender snapshot_sender_;
   SnapshotInstaller snapshot_installer_;
   LeaderWatch leader_watch_;
