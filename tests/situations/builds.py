@@ -82,7 +82,7 @@ class Build:
 
     def _build_crate(self, member: Path, name: str) -> None:
         environment = toolchains.cargo_environment(str(self.prefix))
-        workspace = self.sources / "adapters/rust"
+        workspace = self.sources / "tests/situations"
         with toolchains.cargo_target(str(workspace), environment):
             run("cargo", "build", "--workspace", f"--features={self.crate_features}", "--bin", name,
                 cwd=workspace, env=environment)

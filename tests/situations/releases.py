@@ -9,9 +9,7 @@ nothing. A release that the repository lacks is an error only in CI, which must 
 """
 
 import hashlib
-import json
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -34,7 +32,7 @@ EXAMPLE, EXAMPLE_COMMIT = "examples/many_groups/src", "72ba95b"
 # The files and directories of this checkout from which the member of each Raft is built.
 _HEADERS = ("tests/situations/entries.h", "tests/situations/member.h")
 _CRATES = ("tests/situations/openraft", "tests/situations/raft_rs", "examples/many_groups",
-           "bench/openraft", PACE, "adapters/rust/Cargo.lock")
+           "bench/openraft", PACE, "tests/situations/Cargo.lock", "tests/situations/Cargo.toml")
 INPUTS = {"hashicorp": ("tests/situations/hashicorp",),
           "etcd": ("tests/situations/etcd", "adapters/etcd/overlay.py"),
           "libraft": ("tests/situations/libraft", *_HEADERS),
@@ -122,14 +120,12 @@ def _copy_members(release: Build) -> None:
                         ignore=shutil.ignore_patterns("target"))
     if not (sources / PACE).exists():
         shutil.copy2(ROOT / PACE, sources / PACE)
-    shutil.copy2(ROOT / "adapters/rust/Cargo.lock", sources / "adapters/rust")
-    members = ["hawser", "hawser-openraft", "../../tests/situations/openraft"]
     if can_run(release.directory.name, "raft-rs"):
         _extract(_commit_of_example(release.directory.name), EXAMPLE, sources)
-        members += ["../../examples/many_groups", "../../tests/situations/raft_rs"]
-    manifest = sources / "adapters/rust/Cargo.toml"
-    manifest.write_text(re.sub(r"(?m)^members = \[[^]]*\]", f"members = {json.dumps(members)}",
-                               manifest.read_text(encoding="utf-8")), encoding="utf-8")
+    else:
+        manifest = sources / "tests/situations/Cargo.toml"
+        manifest.write_text(manifest.read_text(encoding="utf-8").replace(', "raft_rs"', ""),
+                            encoding="utf-8")
 
 
 def build(release: Build, rafts: list[str]) -> None:

@@ -85,10 +85,11 @@ def cargo_target(workspace: str, environment: dict[str, str]) -> Iterator[None]:
         last_workspace.seek(0)
         if last_workspace.read() != workspace:
             last_workspace.truncate(0)
-            metadata = subprocess.run(["cargo", "metadata", "--no-deps", "--format-version=1"],
-                                      cwd=workspace, env=environment, check=True,
-                                      stdout=subprocess.PIPE).stdout
-            own = [f"--package={each['name']}" for each in json.loads(metadata)["packages"]]
+            tree = subprocess.run(["cargo", "tree", "--workspace", "--prefix=none"], cwd=workspace,
+                                  env=environment, check=True, stdout=subprocess.PIPE, text=True)
+            # Only our crates are listed with a directory.
+            own = {f"--package={line.split()[0]}" for line in tree.stdout.splitlines()
+                   if " (/" in line}
             subprocess.run(["cargo", "clean", "--quiet", *own], cwd=workspace, env=environment,
                            check=True)
             print(workspace, end="", file=last_workspace, flush=True)

@@ -10,8 +10,8 @@ sys.path[:0] = [os.path.abspath("tests/packaging"), os.path.abspath("tests/situa
 import installed  # noqa: E402
 import toolchains  # noqa: E402
 
-# The same options for each command, so that Cargo builds each dependency once. Cargo.lock has a
-# version 0.10.0-alpha of openraft.
+# The same options for each command, so that Cargo builds each dependency once. The lock files
+# have a version 0.10.0-alpha of openraft.
 OPTIONS = ("--locked", "--workspace", "--features=alpha")
 
 
@@ -26,20 +26,28 @@ def copy_program(artifact: dict, out: str) -> None:
         shutil.copy(path, os.path.join(directory, each))
 
 
+def cargo(command: tuple[str, ...], workspace: str, environment: dict[str, str], out: str) -> None:
+    """Runs a command of Cargo, and copies the programs that it has built to `out`."""
+    messages = subprocess.run(
+        ["cargo", *command, *OPTIONS, "-q", "--message-format=json-render-diagnostics"],
+        cwd=workspace, env=environment, check=True, stdout=subprocess.PIPE).stdout
+    for message in map(json.loads, messages.splitlines()):
+        if message.get("executable"):
+            copy_program(message, out)
+
+
 def build(out: str, sources: str, prefix: str) -> None:
     installed.copy_sources(sources, "adapters/rust", "bench/openraft", "examples/many_groups",
                            "tests/bench/card", "tests/situations")
-    workspace, environment = f"{sources}/adapters/rust", toolchains.cargo_environment(prefix)
-    # The workspace is new, so clippy sees all our crates.
-    with toolchains.cargo_target(workspace, environment):
-        for command in (("build", "--bins", "--examples"), ("test", "--no-run")):
-            messages = subprocess.run(
-                ["cargo", *command, *OPTIONS, "-q", "--message-format=json-render-diagnostics"],
-                cwd=workspace, env=environment, check=True, stdout=subprocess.PIPE).stdout
-            for message in map(json.loads, messages.splitlines()):
-                if message.get("executable"):
-                    copy_program(message, out)
-        installed.run(["cargo", "test", "--doc", *OPTIONS], cwd=workspace, env=environment)
+    crates, members = f"{sources}/adapters/rust", f"{sources}/tests/situations"
+    environment = toolchains.cargo_environment(prefix)
+    # The workspaces are new, so clippy sees all our crates.
+    with toolchains.cargo_target(crates, environment):
+        cargo(("build", "--bins", "--examples"), crates, environment, out)
+        cargo(("test", "--no-run"), crates, environment, out)
+        installed.run(["cargo", "test", "--doc", *OPTIONS], cwd=crates, env=environment)
+    with toolchains.cargo_target(members, environment):
+        cargo(("build", "--bins"), members, environment, out)
 
 
 if __name__ == "__main__":

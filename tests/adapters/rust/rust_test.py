@@ -61,7 +61,7 @@ class RustTest(unittest.TestCase):
         benchmark, workspace = (
             {(each["name"], each["version"])
              for each in read_toml(f"{directory}/Cargo.lock")["package"]}
-            for directory in ("bench/openraft", "adapters/rust"))
+            for directory in ("bench/openraft", "tests/situations"))
         self.assertEqual(benchmark - workspace, {("openraft-bench", "0.0.0")})
         benchmark, member = (
             {name: {**needed, "path": ""} if isinstance(needed, dict) else needed
