@@ -1,6 +1,6 @@
 //! Sends the messages of many groups to many nodes with one call.
 
-use crate::node::Core;
+use crate::node_core::Core;
 use crate::record::{Reader, Writer};
 use crate::{ffi, EntryWriter, Message, MessageView, Node, Refusal, Sender};
 use std::collections::VecDeque;

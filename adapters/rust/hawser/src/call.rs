@@ -1,88 +1,15 @@
-use crate::node::{Core, Node, Response, STOPPED};
-use crate::record::Writer;
-use crate::{ffi, Refusal, SendError};
+//! The calls that a node makes.
+
+use crate::node_core::Core;
+use crate::status::{Response, STOPPED};
+use crate::{ffi, CallError, Lane, Node, Refusal, Status};
 use std::fmt;
-use std::fs::File;
 use std::future::Future;
-use std::os::unix::net::UnixStream;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::sync::oneshot;
-
-/// The size to which the text of an error is cut.
-const TEXT_BYTES_MAX: usize = 256;
-
-/// The priority of a call. Calls of one lane to one node arrive in order.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Lane {
-    #[default]
-    Normal = 0,
-    /// Overtakes the other lanes.
-    Urgent = 1,
-    /// For large requests that are not urgent.
-    Bulk = 2,
-}
-
-/// The reason for which a call has failed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Status {
-    RequestError = 1,
-    ServerError = 2,
-    UnknownEndpoint = 3,
-    PermissionDenied = 4,
-    /// The link was lost. The call may have been executed.
-    Unavailable = 5,
-    DeadlineExceeded = 6,
-    Cancelled = 7,
-    NotSent = 8,
-}
-
-impl From<u32> for Status {
-    fn from(number: u32) -> Self {
-        match number {
-            1 => Status::RequestError,
-            3 => Status::UnknownEndpoint,
-            4 => Status::PermissionDenied,
-            5 => Status::Unavailable,
-            6 => Status::DeadlineExceeded,
-            7 => Status::Cancelled,
-            8 => Status::NotSent,
-            _ => Status::ServerError,
-        }
-    }
-}
-
-/// The error of a call that has failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CallError {
-    pub status: Status,
-    pub text: String,
-}
-
-impl CallError {
-    pub(crate) fn new(status: Status, text: impl ToString) -> Self {
-        CallError { status, text: text.to_string() }
-    }
-
-    /// Returns the error of a call or a snapshot whose record was refused.
-    pub(crate) fn refused(error: Refusal) -> Self {
-        let text = match error {
-            Refusal::TooLarge => "the request is too large for message_bytes_max or for the memory",
-            Refusal::Stopped => STOPPED,
-            _ => return CallError::new(Status::NotSent, SendError::from(error)),
-        };
-        CallError::new(Status::NotSent, text)
-    }
-}
-
-impl fmt::Display for CallError {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        write!(f, "the call has failed ({:?}): {}", self.status, self.text)
-    }
-}
-impl std::error::Error for CallError {}
 
 /// The future response to a call. Cancels the call if it is dropped.
 #[must_use = "dropping a call cancels it"]
@@ -119,33 +46,6 @@ impl Drop for Call {
     fn drop(&mut self) {
         if self.id != 0 {
             self.core.cancel(self.id);
-        }
-    }
-}
-
-impl Core {
-    /// Cancels a call or a transfer.
-    fn cancel(&self, id: u64) {
-        let record = ffi::Record { kind: ffi::CANCEL, ..Default::default() };
-        let header = ffi::CallHeader { record, id, ..Default::default() };
-        let _ = self.send_call(header, "", &[]);
-    }
-
-    /// Sends a call, a response or a cancellation, and returns the header that Hawser has completed.
-    fn send_call(
-        &self,
-        header: ffi::CallHeader,
-        endpoint: &str,
-        data: &[u8],
-    ) -> Result<ffi::CallHeader, Refusal> {
-        self.send(Writer::call(header, endpoint, data)?)
-    }
-
-    /// Passes its result to a call, unless the call has ended.
-    pub(crate) fn end_call(&self, tag: u64, response: Response) {
-        let call = self.state.lock().unwrap().calls.remove(&tag);
-        if let Some(call) = call {
-            let _ = call.send(response);
         }
     }
 }
@@ -208,75 +108,6 @@ impl Node {
             Err(error) => self.core.end_call(tag, Err(CallError::refused(error))),
         }
         call
-    }
-}
-
-/// A call of another node. Fails if it is dropped without a response.
-pub struct Request {
-    pub from: u64,
-    pub endpoint: String,
-    pub data: Vec<u8>,
-    /// The content of the call, if it has gone through a file: see [`Node::call_with_content`].
-    pub file: Option<File>,
-    /// The content of the call, if it arrives as a stream.
-    pub(crate) socket: Option<UnixStream>,
-    pub(crate) core: Arc<Core>,
-    pub(crate) id: u64, // 0 if there was a response.
-}
-
-impl Request {
-    pub(crate) fn new(core: Arc<Core>, header: &ffi::CallHeader, endpoint: String, data: Vec<u8>) -> Self {
-        Request { from: header.record.node, endpoint, data, file: None, socket: None, core, id: header.id }
-    }
-
-    /// Sends the response. If it is too large, the caller gets [`Status::ServerError`].
-    pub fn respond(mut self, response: &[u8]) {
-        self.end(0, response);
-    }
-
-    /// Responds with an error, whose text is cut to 256 bytes. Only the caller's own node reports
-    /// `Unavailable`, `DeadlineExceeded`, `Cancelled` and `NotSent`, so these arrive as `ServerError`.
-    pub fn fail(mut self, status: Status, text: &str) {
-        let mut bytes = text.len().min(TEXT_BYTES_MAX);
-        while !text.is_char_boundary(bytes) {
-            bytes -= 1;
-        }
-        self.end(status as u32, &text.as_bytes()[..bytes]);
-    }
-
-    fn end(&mut self, status: u32, data: &[u8]) {
-        let mut header = ffi::CallHeader {
-            record: ffi::Record { kind: ffi::RESPONSE, ..Default::default() },
-            id: std::mem::take(&mut self.id),
-            status,
-            ..Default::default()
-        };
-        if let Err(error) = self.core.send_call(header, "", data) {
-            // A call whose response was refused is still open, and its caller waits.
-            header.status = Status::ServerError as u32;
-            let text = format!("the response of {} bytes cannot be sent: {error:?}", data.len());
-            let _ = self.core.send_call(header, "", text.as_bytes());
-        }
-    }
-}
-
-impl fmt::Debug for Request {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.debug_struct("Request")
-            .field("from", &self.from)
-            .field("endpoint", &self.endpoint)
-            .field("bytes", &self.data.len())
-            .finish_non_exhaustive()
-    }
-}
-
-impl Drop for Request {
-    fn drop(&mut self) {
-        if self.id == 0 {
-            return;
-        }
-        let text = if std::thread::panicking() { "the handler has panicked" } else { "the call was dropped" };
-        self.end(Status::ServerError as u32, text.as_bytes());
     }
 }
 

@@ -1,6 +1,6 @@
 //! Certificates that come from memory.
 
-use crate::{Error, ErrorKind, Node, Options};
+use crate::{Error, ErrorKind};
 use std::fmt;
 use std::fs::{File, Permissions};
 use std::io::{self, Write};
@@ -43,17 +43,27 @@ impl fmt::Debug for Certificates {
 pub(crate) struct PemFiles(Mutex<[File; 3]>);
 
 impl PemFiles {
-    /// Returns files with the certificates, and the options with their paths.
-    pub(crate) fn open(certificates: &Certificates, options: Options) -> Result<(Self, Options), Error> {
-        let files = certificates.to_files()?;
-        let [certificate, key, ca] =
-            files.each_ref().map(|file| format!("/proc/self/fd/{}", file.as_raw_fd()));
-        let options = options.tls_certificate_file(certificate).tls_key_file(key).tls_ca_file(ca);
-        Ok((PemFiles(Mutex::new(files)), options))
+    pub(crate) fn open(certificates: &Certificates) -> Result<Self, Error> {
+        Ok(PemFiles(Mutex::new(certificates.to_files()?)))
+    }
+
+    /// Returns the paths of the certificate, the key and the CA.
+    pub(crate) fn paths(&self) -> [String; 3] {
+        self.0.lock().unwrap().each_ref().map(|file| format!("/proc/self/fd/{}", file.as_raw_fd()))
+    }
+
+    /// Returns an error of the library without the options for files, which the program has not set.
+    pub(crate) fn reword(error: &Error) -> Error {
+        let text = error
+            .to_string()
+            .replace("tls_certificate_file", "the certificate of Options::certificates")
+            .replace("tls_key_file", "the key of Options::certificates")
+            .replace("tls_ca_file", "the CA of Options::certificates");
+        Error::new(error.kind(), text)
     }
 
     /// Changes each file in one step, so that Hawser never reads a part of it.
-    fn replace(&self, certificates: &Certificates) -> Result<(), Error> {
+    pub(crate) fn replace(&self, certificates: &Certificates) -> Result<(), Error> {
         let next = certificates.to_files()?;
         for (file, next) in self.0.lock().unwrap().iter().zip(&next) {
             // SAFETY: both descriptors are open, and the second one stays open.
@@ -62,20 +72,6 @@ impl PemFiles {
             }
         }
         Ok(())
-    }
-}
-
-impl Node {
-    /// Replaces the certificates of a node that was created with [`Options::certificates`]. The node treats
-    /// them like changed files: it uses them after two periods of `tls_reload_ms`, or logs why it keeps the
-    /// previous ones.
-    pub fn set_certificates(&self, certificates: &Certificates) -> Result<(), Error> {
-        match &self.core.pem_files {
-            Some(files) => files.replace(certificates),
-            None => {
-                Err(Error::new(ErrorKind::Options, "the node was not created with Options::certificates"))
-            }
-        }
     }
 }
 

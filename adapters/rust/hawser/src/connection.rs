@@ -1,15 +1,17 @@
 //! Connections that the program has made for a node (docs/connections.md).
 
-use crate::node::Core;
 use crate::relay::{self, Stream};
-use crate::{ffi, Error, ErrorKind, Node};
 use std::any::Any;
-use std::os::fd::{AsFd, IntoRawFd, OwnedFd};
-use std::{fmt, io, ptr};
+use std::future::Future;
+use std::os::fd::{AsFd, IntoRawFd, OwnedFd, RawFd};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::{fmt, io};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, UnixStream};
+use tokio::runtime::Handle;
 
-/// A connection for [`Node::accept`], or from [`crate::Options::dialer`]. Any stream of tokio converts into one.
+/// A connection for [`crate::Node::accept`], or from [`crate::Options::dialer`]. Any stream of tokio converts into one.
 ///
 /// The node takes over the socket of a [`TcpStream`] or a [`UnixStream`], which costs nothing afterwards. A task
 /// copies the bytes of any other stream, and needs a runtime with timers. For TLS, use [`Connection::over_tcp`].
@@ -66,41 +68,29 @@ impl Connection {
             ..connection
         })
     }
-}
 
-impl Core {
-    /// Hands over the result of a dial, or with `dial` 0 an accepted connection.
-    pub(crate) fn add_connection(&self, dial: u64, connection: Connection) -> Result<(), Error> {
-        let socket = match connection.kind {
+    /// Returns the socket for the library, and the TCP socket below it or -1. The caller must close both.
+    pub(crate) fn into_descriptors(self, runtime: &Handle) -> io::Result<(RawFd, RawFd)> {
+        let socket = match self.kind {
             Kind::Socket(socket) => socket,
-            Kind::Copied(stream) => relay::start(&self.runtime, stream),
+            Kind::Copied(stream) => relay::start(runtime, stream),
         };
-        let fd = socket.map_err(|error| Error::new(ErrorKind::System, error))?.into_raw_fd();
-        let network_fd = connection.network.map_or(-1, IntoRawFd::into_raw_fd);
-        let mut reason = [0; 512];
-        let (error, bytes) = (reason.as_mut_ptr(), reason.len());
-        // SAFETY: the library takes both descriptors, and the buffer has this size.
-        match unsafe {
-            ffi::hawser_add_connection(self.pointer(), dial, fd, network_fd, ptr::null(), error, bytes)
-        } {
-            0 => Ok(()),
-            _ => Err(Error::from_c(ErrorKind::Connection, &reason)),
-        }
+        Ok((socket?.into_raw_fd(), self.network.map_or(-1, IntoRawFd::into_raw_fd)))
     }
 }
 
-impl Node {
-    /// Gives the node a connection that the program has accepted from another node. That node sends first, and
-    /// begins with the byte `P`, so [`TcpStream::peek`] tells it from other protocols on the same port.
-    ///
-    /// The node adds no TLS, and **believes the node id that the other side states**. Pass only connections of
-    /// peers that you trust.
-    ///
-    /// # Errors
-    ///
-    /// Closes the connection, and fails, if the node has stopped, if the connection has ended, or if 1024
-    /// connections wait for the event loop.
-    pub fn accept(&self, connection: impl Into<Connection>) -> Result<(), Error> {
-        self.core.add_connection(0, connection.into())
+pub(crate) type Dialing = Pin<Box<dyn Future<Output = io::Result<Connection>> + Send>>;
+
+/// The function of [`crate::Options::dialer`].
+#[derive(Clone)]
+pub(crate) struct Dialer(pub(crate) Arc<dyn Fn(String) -> Dialing + Send + Sync>);
+
+// `Options` can cross `catch_unwind`. The node keeps no state of a dialer that a panic could leave half changed.
+impl std::panic::UnwindSafe for Dialer {}
+impl std::panic::RefUnwindSafe for Dialer {}
+
+impl fmt::Debug for Dialer {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.debug_struct("Dialer").finish_non_exhaustive()
     }
 }

@@ -1,6 +1,6 @@
 //! Receives the content of calls.
 
-use crate::node::Core;
+use crate::node_core::Core;
 use crate::{ffi, Request, Sender};
 use std::fs::File;
 use std::io;
@@ -76,9 +76,10 @@ impl Core {
     }
 }
 
+#[allow(deprecated)] // Programs that read `file` must still find their content there.
 impl Request {
     /// Takes the content of a call of [`crate::Node::call_with_content`], whether it arrives as a stream or
-    /// has arrived as [`Request::file`]. Fails if there is none. Must be called inside a tokio runtime.
+    /// has gone through a file. Fails if there is none. Must be called inside a tokio runtime.
     pub fn take_content(&mut self) -> io::Result<Content> {
         if let Some(file) = self.file.take() {
             return Ok(Content(Source::File(file.into())));

@@ -1,28 +1,14 @@
 //! Lets the program dial the addresses that begin with `app://`.
 
-use crate::node::{terminated, Core};
-use crate::{ffi, Connection, Options};
+use crate::connection::Dialer;
+use crate::node_core::Core;
+use crate::record::terminated;
+use crate::{ffi, Connection, Error, ErrorKind, Options};
 use std::future::Future;
 use std::net::SocketAddr;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fmt, io, ptr};
-
-type Dialing = Pin<Box<dyn Future<Output = io::Result<Connection>> + Send>>;
-
-#[derive(Clone)]
-pub(crate) struct Dialer(Arc<dyn Fn(String) -> Dialing + Send + Sync>);
-
-// `Options` can cross `catch_unwind`. The node keeps no state of a dialer that a panic could leave half changed.
-impl std::panic::UnwindSafe for Dialer {}
-impl std::panic::RefUnwindSafe for Dialer {}
-
-impl fmt::Debug for Dialer {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.debug_struct("Dialer").finish_non_exhaustive()
-    }
-}
+use std::{io, ptr};
 
 impl Options {
     /// Sets the function that connects to a peer with the address `app://TEXT`. It gets TEXT, which has no comma and
@@ -38,7 +24,6 @@ impl Options {
     ///
     /// ```
     /// let options = hawser::Options::new(1, "orders").listen_address("none").dialer(tokio::net::TcpStream::connect);
-    /// assert!(options.has_dialer());
     /// ```
     #[must_use]
     pub fn dialer<F, S>(mut self, dial: impl Fn(String) -> F + Send + Sync + 'static) -> Self
@@ -52,15 +37,25 @@ impl Options {
         })));
         self
     }
-
-    /// Returns true if [`Options::dialer`] was called. An adapter then puts `app://` before its Raft's addresses.
-    #[must_use]
-    pub fn has_dialer(&self) -> bool {
-        self.dialer.is_some()
-    }
 }
 
 impl Core {
+    /// Hands over the result of a dial, or with `dial` 0 an accepted connection.
+    pub(crate) fn add_connection(&self, dial: u64, connection: Connection) -> Result<(), Error> {
+        let (fd, network_fd) = connection
+            .into_descriptors(&self.runtime)
+            .map_err(|error| Error::new(ErrorKind::System, error))?;
+        let mut reason = [0; 512];
+        let (error, bytes) = (reason.as_mut_ptr(), reason.len());
+        // SAFETY: the library takes both descriptors, and the buffer has this size.
+        match unsafe {
+            ffi::hawser_add_connection(self.pointer(), dial, fd, network_fd, ptr::null(), error, bytes)
+        } {
+            0 => Ok(()),
+            _ => Err(Error::from_c(ErrorKind::Connection, &reason)),
+        }
+    }
+
     /// Starts the dial that the library has asked for.
     pub(crate) fn dial(self: &Arc<Self>, id: u64, address: String, limit: Duration) {
         let Some(Dialer(dial)) = self.dialer.clone() else {

@@ -1,9 +1,10 @@
 //! The event loop of a node, on tokio's poller.
 
-use crate::call::{CallError, Request, Status};
-use crate::node::{Core, STOPPED};
+use crate::handler::{log, ERROR};
+use crate::node_core::Core;
 use crate::record::Reader;
-use crate::{ffi, EntryViews, Evidence, Handler, LeaderLoss, MessageView};
+use crate::status::STOPPED;
+use crate::{ffi, CallError, Evidence, Handler, LeaderLoss, MessageView, Request, Status};
 use std::any::Any;
 use std::ffi::OsStr;
 use std::io;
@@ -17,10 +18,6 @@ use std::time::Duration;
 use tokio::io::unix::AsyncFd;
 use tokio::io::Interest;
 use tokio::sync::watch;
-
-/// The levels of log lines.
-const WARNING: u8 = 1;
-const ERROR: u8 = 2;
 
 /// Passes the records of a node to its handler. One task owns it. Dropping it stops the node, because
 /// a node without an event loop neither responds nor notices that a deadline has passed.
@@ -128,22 +125,6 @@ fn handle_all(core: &Arc<Core>, handler: &mut Option<impl Handler>, mut records:
 fn text_of(panic: &(dyn Any + Send)) -> &str {
     let formatted = panic.downcast_ref::<String>().map(String::as_str);
     formatted.or(panic.downcast_ref::<&str>().copied()).unwrap_or("no message")
-}
-
-/// Passes a line to the handler. A panic loses only the line, because `eprintln!` panics if a disk is full.
-fn log(handler: &(impl Handler + ?Sized), level: u8, text: &str) {
-    let _ = catch_unwind(AssertUnwindSafe(|| handler.log(level, text)));
-}
-
-/// Logs a warning, once for each node, if a message has unknown fields that the handler cannot see.
-pub(crate) fn warn_of_dropped_fields(handler: &(impl Handler + ?Sized), from: u64, entries: &EntryViews) {
-    if entries.drop_fields() {
-        let text = format!(
-            "a message of node {from} has unknown fields, such as the context of an entry, which the handler \
-             drops; implement Handler::message_view and Handler::snapshot_view (not logged again)"
-        );
-        log(handler, WARNING, &text);
-    }
 }
 
 fn handle(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, record: &[u8]) {

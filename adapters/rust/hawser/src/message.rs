@@ -1,5 +1,5 @@
 use crate::record::{length, total_bytes, Writer, PADDING_MAX};
-use crate::{ffi, EntryView, EntryViews, MessageView, Refusal};
+use crate::{ffi, EntryView, MessageView, Refusal};
 
 /// The size from which an entry of a held message is not copied.
 const HELD_BYTES_MIN: usize = 32 << 10;
@@ -53,41 +53,6 @@ impl Entry {
         }
     }
 }
-
-/// An entry of a received message, whose data is in the memory of the node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct BorrowedEntry<'a> {
-    pub term: u64,
-    pub index: u64,
-    /// [`Entry::NORMAL`], [`Entry::CONF_CHANGE`], ...
-    pub kind: u32,
-    pub data: &'a [u8],
-}
-
-impl From<BorrowedEntry<'_>> for Entry {
-    fn from(entry: BorrowedEntry) -> Self {
-        Entry { term: entry.term, index: entry.index, kind: entry.kind, data: entry.data.to_vec() }
-    }
-}
-
-/// The entries of a received message.
-#[derive(Clone, Debug)]
-pub struct Entries<'a>(pub(crate) EntryViews<'a>);
-
-impl<'a> Iterator for Entries<'a> {
-    type Item = BorrowedEntry<'a>;
-
-    fn next(&mut self) -> Option<BorrowedEntry<'a>> {
-        let EntryView { term, index, kind, data, .. } = self.0.next()?;
-        Some(BorrowedEntry { term, index, kind, data })
-    }
-
-    fn size_hint(&self) -> (usize, Option<usize>) {
-        self.0.size_hint()
-    }
-}
-
-impl ExactSizeIterator for Entries<'_> {}
 
 impl Message {
     /// Returns a copy of a view, without entries and unknown fields.

@@ -1,7 +1,7 @@
 //! The options of a node.
 
 use crate::certificates::PemFiles;
-use crate::dialer::Dialer;
+use crate::connection::Dialer;
 use crate::{Certificates, Error, ErrorKind};
 use std::ffi::CString;
 use std::path::Path;
@@ -61,7 +61,7 @@ impl Options {
     }
 
     /// Turns on TLS with certificates from memory, instead of the TLS files. Nothing is written to a disk.
-    /// The library reads them through `/proc`, which must be mounted. Its errors name the options for the files.
+    /// The library reads them through `/proc`, which must be mounted. Its log calls them by the options for the files.
     #[must_use]
     pub fn certificates(mut self, certificates: Certificates) -> Self {
         self.certificates = Some(certificates);
@@ -112,7 +112,10 @@ impl Options {
         let Some(certificates) = &self.certificates else {
             return Ok((self.to_c()?, None));
         };
-        let (files, options) = PemFiles::open(certificates, self.clone())?;
+        let files = PemFiles::open(certificates)?;
+        let names = ["tls_certificate_file", "tls_key_file", "tls_ca_file"];
+        let set = |options: Options, (name, path): (&str, String)| options.set(name, &path);
+        let options = names.into_iter().zip(files.paths()).fold(self.clone(), set);
         Ok((options.to_c()?, Some(files)))
     }
 

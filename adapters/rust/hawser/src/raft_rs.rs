@@ -4,9 +4,9 @@
 //! snapshot or its metadata that is set but empty arrives as not set. [`decode_with`] lets small entries
 //! share an allocation.
 //!
-//! A small snapshot can be in the batch. For a large one, pass [`Encoder::view`] and the data to
-//! [`crate::Node::send_snapshot_view`], and [`decode`] it in [`crate::Handler::snapshot_view`]. In both cases,
-//! call `report_snapshot` afterwards.
+//! A small snapshot can be in the batch. For a large one, call [`crate::Node::call_with_content`] with the
+//! protobuf of the message as the request, and the data as the content. In both cases, call `report_snapshot`
+//! afterwards.
 //!
 //! An append above `message_bytes_max` of either node cannot be in a batch. Send its protobuf with
 //! [`crate::Node::call_with_content`], and drop its repetitions meanwhile, as examples/many_groups does.

@@ -157,3 +157,8 @@ impl<'a> Reader<'a> {
         &taken[..bytes as usize]
     }
 }
+
+/// Returns a text for the library, which reads it up to the first 0.
+pub(crate) fn terminated(text: &str) -> Vec<u8> {
+    [text.as_bytes(), &[0]].concat()
+}

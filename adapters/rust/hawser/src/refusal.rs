@@ -80,7 +80,8 @@ impl From<Refusal> for SendError {
 
 impl fmt::Display for SendError {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        write!(f, "the message was refused: {self:?}")
+        let other = if *self == SendError::Stopped { ", or the stream to the peer is drained" } else { "" };
+        write!(f, "the message was refused: {self:?}{other}")
     }
 }
 impl std::error::Error for SendError {}

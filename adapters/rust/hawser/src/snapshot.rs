@@ -3,10 +3,11 @@
 //! The end of the pipe proves nothing. Content is complete only after [`copy`] has seen the end of its source
 //! and has confirmed the size, so a source that fails, panics or is dropped needs no care.
 
-use crate::call::{timeout_ms, Call, CallError, Lane, Status};
-use crate::node::{Core, Node, Response};
+use crate::call::timeout_ms;
+use crate::node_core::{Core, OpenSnapshot};
 use crate::record::Writer;
-use crate::{ffi, Entry, EntryWriter, Message, MessageView, Refusal};
+use crate::status::Response;
+use crate::{ffi, Call, CallError, Entry, EntryWriter, Lane, MessageView, Node, Refusal, Status};
 use std::io;
 use std::os::fd::{IntoRawFd, OwnedFd};
 use std::time::Duration;
@@ -20,14 +21,6 @@ const COPY_BYTES: usize = 256 << 10;
 const ENDPOINT_BYTES_MAX: usize = 255;
 /// The largest MsgSnap that can have content.
 const MESSAGE_BYTES_MAX: usize = 3 << 10;
-
-/// A snapshot whose result has not arrived.
-pub(crate) struct OpenSnapshot {
-    /// The node and the group.
-    to: (u64, u64),
-    /// Closed if the snapshot was cancelled.
-    pub(crate) ends: oneshot::Sender<Response>,
-}
 
 /// Returns the end of a pipe for this crate, and the end for Hawser.
 fn open_pipe() -> Result<(pipe::Sender, OwnedFd), CallError> {
@@ -106,45 +99,16 @@ async fn copy(
 }
 
 impl Node {
-    /// Sends a MsgSnap, and everything that can be read from `data` as its content. Returns when the
-    /// peer has all of it. One snapshot of each group can be sent to a node at a time. The peer needs
-    /// the option `snapshot_directory`. If the future is dropped, the snapshot is cancelled.
-    ///
-    /// The peer gets the snapshot only after `data` has reported its end; an error or a panic of `data` cancels
-    /// it. A source that stalls holds up only its own snapshot, which has no time limit while the peer is
-    /// connected. To set one, use `tokio::time::timeout`.
-    ///
-    /// The message has at most 3 KiB. `data` takes the place of its field `snapshot`.
-    pub async fn send_snapshot(
-        &self,
-        node: u64,
-        group: u64,
-        message: &Message,
-        data: &mut (impl AsyncRead + Unpin),
-    ) -> Result<(), CallError> {
-        let record = snapshot_record(node, group, &message.view(), &message.entries)?;
-        self.send_snapshot_record(node, group, record, data).await
-    }
-
-    /// Like [`Node::send_snapshot`], for a MsgSnap that can have unknown fields.
-    pub async fn send_snapshot_view(
+    /// Sends a MsgSnap with these entries, and `data` as its content.
+    pub(crate) async fn send_snapshot_with(
         &self,
         node: u64,
         group: u64,
         message: &MessageView<'_>,
+        entries: &[Entry],
         data: &mut (impl AsyncRead + Unpin),
     ) -> Result<(), CallError> {
-        let record = snapshot_record(node, group, message, &[])?;
-        self.send_snapshot_record(node, group, record, data).await
-    }
-
-    async fn send_snapshot_record(
-        &self,
-        node: u64,
-        group: u64,
-        record: Writer,
-        data: &mut (impl AsyncRead + Unpin),
-    ) -> Result<(), CallError> {
+        let record = snapshot_record(node, group, message, entries)?;
         let (pipe, receiver) = open_pipe()?;
         let transfer = self.start_snapshot((node, group), record, receiver)?;
         provide(&self.core, transfer, pipe, data).await.map(drop)
@@ -168,8 +132,9 @@ impl Node {
         Ok(Call::new(self.core.clone(), id, ended))
     }
 
-    /// Sends a request and content of any size, and waits for the response. Other messages overtake the
-    /// content, and it continues after a lost link. If the future is dropped, the call is cancelled.
+    /// Sends a request and content of any size, such as a snapshot, and waits for the response. Other messages
+    /// overtake the content, and it continues after a lost link. The peer gets its end only after `content` has
+    /// reported it. If the future is dropped, the call is cancelled.
     ///
     /// The call fails if no content has moved for `stall`, or if there is no response `timeout` after the
     /// peer has all of it.
@@ -195,19 +160,6 @@ impl Node {
         });
         provide(&self.core, call, pipe, content).await
     }
-
-    /// Calls [`Node::call_with_content`] with `timeout` as both limits.
-    #[deprecated(note = "use `call_with_content`, and pass the timeout as both limits")]
-    pub async fn call_with_data(
-        &self,
-        node: u64,
-        endpoint: &str,
-        request: &[u8],
-        data: &mut (impl AsyncRead + Unpin),
-        timeout: Duration,
-    ) -> Response {
-        self.call_with_content(node, endpoint, request, data, timeout, timeout).await
-    }
 }
 
 impl Core {
@@ -220,17 +172,5 @@ impl Core {
             ffi::hawser_start_content(self.pointer(), first.cast(), content.into_raw_fd(), stall_ms, &mut id)
         };
         record.result().map(|()| id)
-    }
-
-    /// Passes its result to the snapshot `id`. Returns the node and the group if the snapshot has failed.
-    pub(crate) fn end_snapshot(&self, id: u64, result: Response) -> Option<(u64, u64)> {
-        let OpenSnapshot { to, ends } = self.state.lock().unwrap().snapshots.remove(&id)?;
-        let failed = result.is_err().then_some(to);
-        // Programs rely on one status for all snapshots that have begun and failed.
-        let unavailable = |error: CallError| {
-            CallError::new(Status::Unavailable, format!("{:?}: {}", error.status, error.text))
-        };
-        let _ = ends.send(result.map_err(unavailable));
-        failed
     }
 }

@@ -1,6 +1,6 @@
 //! Tests evidence, reports and campaigns with three nodes in one process.
 
-use hawser::{Evidence, Handler, LeaderLoss, LostLeader, Member, Node, Options, VoterState};
+use hawser::{Evidence, Handler, LeaderLoss, Member, Node, Options, VoterState};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
@@ -154,8 +154,14 @@ async fn voters_that_report_their_lost_leader_themselves_campaign() {
     }
     leader.resign();
     leader.shutdown(PATIENCE).await;
-    let lost =
-        LostLeader { group: 7, leader: 1, incarnation, term: 4, voters: vec![1, 2, 3], ..Default::default() };
+    let lost = hawser::LostLeader {
+        group: 7,
+        leader: 1,
+        incarnation,
+        term: 4,
+        voters: vec![1, 2, 3],
+        ..Default::default()
+    };
     for (node, witness) in &voters {
         witness.wait(|seen| seen.evidence == Some((Evidence::Stopped, incarnation))).await;
         node.sender().report_lost_leader(&lost);

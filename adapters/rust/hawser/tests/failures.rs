@@ -1,6 +1,8 @@
 //! Tests that every operation ends when a handler, a runtime or a source fails, and that nothing is sent
 //! of a request that is too large.
 
+#![allow(deprecated)] // The deprecated functions must keep working.
+
 use hawser::{Batch, EntryView, MessageView};
 use hawser::{CallError, Entry, Handler, Lane, Message, Node, Options, Reason, Request, SendError, Status};
 use std::future::Future;
@@ -147,7 +149,6 @@ impl Pair {
     }
 
     /// Checks that node 1 has stopped for `reason` while it waited for `call`, and that node 2 notices.
-    #[allow(deprecated)]
     async fn expect_stopped(&self, call: hawser::Call, reason: &str) {
         expect_error(ended(call).await, Status::Unavailable, reason);
         expect_error(ended(self.a.call(2, "ok", b"", Lane::Normal, LONG)).await, Status::NotSent, reason);
@@ -277,7 +278,6 @@ async fn huge_response_ends_call() {
 }
 
 #[tokio::test]
-#[allow(deprecated)]
 async fn nothing_of_huge_request_or_message_is_sent() {
     let pair = pair().await;
     let huge = || vec![0; HUGE];
@@ -319,7 +319,6 @@ async fn no_node_accepts_messages_above_500_mib() {
 }
 
 #[tokio::test]
-#[allow(deprecated)]
 async fn call_with_data_refuses_endpoint_above_255_bytes() {
     let pair = pair().await;
     let (longest, cut_to_ok) = ("x".repeat(255), format!("ok{}", "x".repeat(256)));
@@ -330,7 +329,6 @@ async fn call_with_data_refuses_endpoint_above_255_bytes() {
 }
 
 #[tokio::test]
-#[allow(deprecated)]
 async fn data_of_one_caller_does_not_end_that_of_another() {
     let pair = pair().await;
     let third = Node::new(&options(3), Server::default()).unwrap();
@@ -390,7 +388,6 @@ async fn content_of_node_whose_handler_panics_never_looks_complete() {
 }
 
 #[tokio::test]
-#[allow(deprecated)]
 async fn content_that_has_gone_through_file_is_read_like_stream() {
     let pair = pair().await;
     let mut source = &b"data"[..];
@@ -405,7 +402,6 @@ async fn content_that_has_gone_through_file_is_read_like_stream() {
 }
 
 #[tokio::test]
-#[allow(deprecated)]
 async fn content_without_progress_ends_call() {
     let pair = pair().await;
     let ((_writer, mut stalled), limit) = (tokio::io::duplex(16), Duration::from_millis(100));
@@ -592,7 +588,6 @@ async fn stalled_source_does_not_hold_up_shutdown() {
 
 /// A node that shuts down accepts no cancellation, and the end of the pipe must not complete the snapshot.
 #[tokio::test]
-#[allow(deprecated)]
 async fn snapshot_that_is_dropped_during_shutdown_does_not_arrive() {
     let pair = pair().await;
     let (stalled, _writer) = stall_snapshot(&pair.a, 1).await;

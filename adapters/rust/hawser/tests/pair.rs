@@ -1,5 +1,7 @@
 //! Tests the crate with two nodes in one process.
 
+#![allow(deprecated)] // The deprecated functions must keep working.
+
 use hawser::{Entry, Handler, Lane, Message, Node, Options, Request, SendError, Status};
 use std::io::Read;
 use std::path::PathBuf;
@@ -66,7 +68,6 @@ fn pair(test: &str) -> Pair {
 }
 
 #[tokio::test]
-#[allow(deprecated)]
 async fn message_arrives_unchanged() {
     let mut pair = pair("message");
     let entry = Entry { term: 3, index: 10, data: b"entry".to_vec(), ..Default::default() };
@@ -167,7 +168,6 @@ async fn node_describes_its_peers() {
 }
 
 #[tokio::test]
-#[allow(deprecated)]
 async fn data_arrives_before_its_call() {
     let pair = pair("data");
     let response = pair.a.call_with_data(2, "echo", b"got ", &mut &b"data"[..], PATIENCE).await;

@@ -167,6 +167,8 @@ async fn certificates_come_from_memory_and_can_be_replaced() {
     };
     assert!(format!("{:?}", with(1, old_1.clone())).contains("Certificates { .. }"));
     expect_error(Node::new(&with(1, old_2), Quiet), ErrorKind::Options, "it is of node 2");
+    let error = Node::new(&with(1, Certificates::from_pem("a", "b", "c")), Quiet).unwrap_err().to_string();
+    assert!(error.contains("Options::certificates") && !error.contains("_file"), "{error}");
     let one = Node::new(&with(1, old_1), Quiet).unwrap();
     let two = Node::new(&with(2, current_2), Quiet).unwrap();
     // The nodes can connect only when they have the same CA.

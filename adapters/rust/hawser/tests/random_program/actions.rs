@@ -4,7 +4,7 @@ use crate::ledger::Item;
 use crate::plan::{Way, WAYS};
 use crate::source::{End, Source};
 use crate::world::{World, PATIENCE};
-use hawser::{Batch, CallError, Evidence, LeaderLoss, LostLeader, Member, Node, Status, VoterState};
+use hawser::{Batch, CallError, Evidence, LeaderLoss, Member, Node, Status, VoterState};
 use std::future::{poll_fn, Future};
 use std::panic::{catch_unwind, resume_unwind, AssertUnwindSafe};
 use std::pin::Pin;
@@ -46,7 +46,8 @@ fn manage(world: &Arc<World>, id: u64, node: &Node) {
         6 => drop(node.check_fast_election(Duration::ZERO)),
         7 => {
             let voters = Vec::from_iter(1..=world.nodes);
-            let lost = LostLeader { group: 1, leader: peer, term: 3, voters, ..Default::default() };
+            #[allow(deprecated)]
+            let lost = hawser::LostLeader { group: 1, leader: peer, term: 3, voters, ..Default::default() };
             #[allow(deprecated)]
             node.sender().report_lost_leader(&lost);
         }
@@ -120,6 +121,7 @@ async fn transfer(node: Node, item: Arc<Item>, mut source: Source) -> Response {
     let (plan, source) = (&item.plan, &mut source);
     let (to, request) = (plan.to, plan.numbered_request());
     let sent = match plan.way {
+        #[allow(deprecated)]
         Way::Snapshot => node.send_snapshot(to, plan.group, &plan.owned_message(), source).await,
         Way::SnapshotView => node.send_snapshot_view(to, plan.group, &plan.message, source).await,
         #[allow(deprecated)]

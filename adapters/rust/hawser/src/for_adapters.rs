@@ -1,0 +1,71 @@
+//! The functions that only the adapter of a Raft library needs.
+
+use crate::{ffi, CallError, Entry, Error, Message, MessageView, Node, Options, SendError, Sender};
+use tokio::io::AsyncRead;
+
+/// # For adapters
+///
+/// An adapter connects an existing Raft library with Hawser. Other programs rarely need these functions.
+impl Node {
+    /// Like [`Node::set_peer`], for a peer that becomes idle while nothing uses it (the option
+    /// `peer_idle_ms`), unless `set_peer` is called for it as well.
+    pub fn set_peer_on_demand(&self, peer: u64, addresses: &str) -> Result<(), Error> {
+        self.set_peer_with(ffi::hawser_set_peer_on_demand, peer, addresses)
+    }
+
+    /// Returns the option `memory_bytes_max`, or the value that applies if it is not set. An adapter that
+    /// keeps received messages for its Raft needs it to limit them.
+    pub fn memory_bytes_max(&self) -> u64 {
+        // SAFETY: the handle stays valid as long as the core.
+        unsafe { ffi::hawser_memory_bytes_max(self.core.pointer()) }
+    }
+
+    /// Sends a MsgSnap, and everything that can be read from `data` as its content. Returns when the
+    /// peer has all of it. One snapshot of each group can be sent to a node at a time. The peer needs
+    /// the option `snapshot_directory`. If the future is dropped, the snapshot is cancelled.
+    ///
+    /// Success does not mean that the peer has installed the snapshot. Prefer [`Node::call_with_content`], whose
+    /// response can mean that, unless the peer expects a MsgSnap in [`crate::Handler::snapshot_view`].
+    ///
+    /// The peer gets the snapshot only after `data` has reported its end; an error or a panic of `data` cancels
+    /// it. A source that stalls holds up only its own snapshot, which has no time limit while the peer is
+    /// connected. To set one, use `tokio::time::timeout`.
+    ///
+    /// The message has at most 3 KiB. `data` takes the place of its field `snapshot`.
+    pub async fn send_snapshot_view(
+        &self,
+        node: u64,
+        group: u64,
+        message: &MessageView<'_>,
+        data: &mut (impl AsyncRead + Unpin),
+    ) -> Result<(), CallError> {
+        self.send_snapshot_with(node, group, message, &[], data).await
+    }
+}
+
+/// # For adapters
+impl Sender {
+    /// Sends a message like [`Node::try_send`], but does not copy entries of 32 KiB or more. Reports a
+    /// drained peer as [`SendError::Stopped`].
+    pub fn send(&self, node: u64, group: u64, message: Message) -> Result<(), SendError> {
+        let core = &self.0;
+        if !message.entries.iter().any(Entry::is_large) {
+            return Ok(core.send_copy(node, group, &message)?);
+        }
+        let tag = core.state.lock().unwrap().new_tag();
+        let record = message.write(node, group, Some(tag))?;
+        // Moving the entries does not move their data, whose addresses are in the record.
+        core.state.lock().unwrap().held.insert(tag, message.entries);
+        core.send::<ffi::Record>(record).inspect_err(|_| core.release(tag))?;
+        Ok(())
+    }
+}
+
+/// # For adapters
+impl Options {
+    /// Returns true if [`Options::dialer`] was called. An adapter then puts `app://` before its Raft's addresses.
+    #[must_use]
+    pub fn has_dialer(&self) -> bool {
+        self.dialer.is_some()
+    }
+}
