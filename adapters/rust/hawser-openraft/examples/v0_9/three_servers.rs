@@ -7,17 +7,20 @@ use std::collections::BTreeSet;
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let address = |id| format!("127.0.0.1:{}", 7410 + id);
-    let mut servers = Vec::new();
+    let (mut servers, mut nodes) = (Vec::new(), Vec::new());
     for id in 1..=3 {
         let (log, state_machine) = Adaptor::new(MemStore::new_async().await);
         let options = hawser::Options::new(id, "example").listen_address(&address(id));
         let network = hawser_openraft::Network::new(options)?;
         let raft = network.start_raft(Config::default(), log, state_machine).await?;
-        // The nodes of this store have no addresses. With openraft's BasicNode, this loop is not needed.
-        for peer in (1..=3).filter(|peer| *peer != id) {
-            network.node().set_peer(peer, &address(peer))?;
-        }
+        nodes.push(network.node().clone());
         servers.push(raft);
+    }
+    // The nodes of this store have no addresses. With openraft's BasicNode, this loop is not needed.
+    for (id, node) in (1..).zip(&nodes) {
+        for peer in (1..=3).filter(|peer| *peer != id) {
+            node.set_peer(peer, &address(peer))?;
+        }
     }
     servers[0].initialize(BTreeSet::from([1])).await?;
     // A new leader accepts changes of the membership when it has committed its own first entry.
