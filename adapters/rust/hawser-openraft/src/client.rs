@@ -1,17 +1,15 @@
 //! Sends the requests of one Raft to another one. Each version of openraft adds its trait.
 
-use crate::addresses::AddressUse;
 use crate::encoding::{self, encode};
 use crate::endpoint::{Endpoint, HELLO};
 use crate::entry_check::EntryCheck;
 use crate::inbox::Accepts;
+use crate::limits::PATIENCE;
 use crate::outlet::Outlet;
-use crate::peer::Peer;
+use crate::peer::{AddressUse, Peer};
 use crate::precedence::Pausing;
 use crate::router::Shared;
-use crate::version::{
-    ClientState, NetworkError, RPCError, Rpc, SnapshotMetaOf, SnapshotResponseOf, Unreachable, VoteOf,
-};
+use crate::version::{NetworkError, RPCError, Rpc, SnapshotMetaOf, SnapshotResponseOf, Unreachable, VoteOf};
 use futures::future::BoxFuture;
 use hawser::{CallError, Lane, Status};
 use openraft::{network::RPCOption, RaftTypeConfig};
@@ -20,9 +18,6 @@ use std::sync::atomic::AtomicU64;
 use std::{io, marker::PhantomData, sync::Arc, time::Duration};
 use tokio::io::AsyncRead;
 
-/// The time for the response to entries or a snapshot. Hawser notices much earlier if a node is silent.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(600);
-
 /// Sends requests to one node.
 pub struct Client<C, D> {
     pub(crate) peer: Arc<Peer>,
@@ -30,7 +25,14 @@ pub struct Client<C, D> {
     pub(crate) shared: Arc<Shared>,
     pub(crate) group: u64,
     pub(crate) check: EntryCheck,
-    pub(crate) state: ClientState,
+    #[cfg(not(feature = "v0_9"))]
+    pub(crate) stalls: Arc<crate::stalls::Stalls>,
+    /// `Append`, or `Heartbeat` in the clients that openraft uses only for heartbeats.
+    #[cfg(not(feature = "v0_9"))]
+    pub(crate) appends: Endpoint,
+    /// The mutex only makes the client `Sync`.
+    #[cfg(feature = "v0_9")]
+    pub(crate) replication: std::sync::Mutex<crate::replication::Replication>,
     pub(crate) types: PhantomData<fn(C, D)>,
 }
 
@@ -91,7 +93,7 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
             Some(known) => known,
             None => self.say_hello(option).await.inspect(|accepts| inbox.set_accepts(*accepts))?,
         };
-        Ok(Outlet::new(self, inbox, accepts))
+        Ok(Outlet::new(self.peer.clone(), self.group, self.shared.limits, self.check, inbox, accepts))
     }
 
     /// Sends a snapshot when it has its turn.
@@ -106,6 +108,8 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
         let name = Endpoint::Install.address(self.group, &mut request);
         let turn = self.peer.snapshots.turn().await;
         let content = Pausing::new(data, &self.peer.precedence);
-        decode::<C, _>(turn.call(&self.peer, name, &request, content, &AtomicU64::new(0)).await)
+        decode::<C, _>(
+            turn.call(&self.peer.node, self.peer.id, name, &request, content, &AtomicU64::new(0)).await,
+        )
     }
 }

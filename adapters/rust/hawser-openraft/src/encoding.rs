@@ -4,17 +4,10 @@
 //! skips shifts the others. Maps and arrays are both read, because a cluster can have members that write
 //! arrays. Those members read maps, too.
 
-use crate::entry_check::EntryCheck;
-use crate::limits::{Limits, MESSAGE_OVERHEAD};
-use crate::version::log_id_of;
-use openraft::raft::AppendEntriesRequest;
-use openraft::RaftTypeConfig;
 use serde::{de::DeserializeOwned, Serialize};
 use std::io::{self, Write};
 use std::panic::{catch_unwind, AssertUnwindSafe};
 
-/// Larger appends are split, so that the follower stores one part while the next one is sent.
-pub(crate) const PART_BYTES: usize = 1 << 20;
 /// The largest encoding. rmp_serde would cut a greater length to 32 bits.
 const ENCODED_BYTES_MAX: usize = u32::MAX as usize;
 
@@ -57,7 +50,7 @@ fn write_within(bytes: &mut Vec<u8>, value: &impl Serialize, bytes_max: usize) -
 }
 
 /// Appends a value to `bytes`.
-fn write(bytes: &mut Vec<u8>, value: &impl Serialize) -> io::Result<()> {
+pub(crate) fn write(bytes: &mut Vec<u8>, value: &impl Serialize) -> io::Result<()> {
     if !write_within(bytes, value, ENCODED_BYTES_MAX)? {
         return Err(io::Error::other("a value is too large: MessagePack holds less than 4 GiB"));
     }
@@ -65,7 +58,7 @@ fn write(bytes: &mut Vec<u8>, value: &impl Serialize) -> io::Result<()> {
 }
 
 /// Takes a value from the beginning of `bytes`.
-fn read<T: DeserializeOwned>(bytes: &mut &[u8]) -> io::Result<T> {
+pub(crate) fn read<T: DeserializeOwned>(bytes: &mut &[u8]) -> io::Result<T> {
     guarded(|| rmp_serde::from_read(bytes))
 }
 
@@ -104,60 +97,16 @@ pub(crate) fn decode<T: DeserializeOwned>(mut bytes: &[u8]) -> io::Result<T> {
     Ok(value)
 }
 
-/// Encodes the vote, the previous entry and the committed entry, with which each part of an append begins.
-pub(crate) fn encode_header<C: RaftTypeConfig>(append: &AppendEntriesRequest<C>) -> io::Result<Vec<u8>> {
-    encode(&(&append.vote, &append.prev_log_id, &append.leader_commit))
-}
-
-/// Encodes the header and the first entries of `append`, and removes these entries from it.
-pub(crate) fn take_part<C: RaftTypeConfig>(
-    append: &mut AppendEntriesRequest<C>,
-    limits: Limits,
-    check: EntryCheck,
-) -> io::Result<Vec<u8>> {
-    let mut part = encode_header(append)?;
-    let mut taken = 0;
-    while taken < append.entries.len() && (taken == 0 || part.len() < limits.part_bytes) {
-        let before = part.len();
-        write(&mut part, &append.entries[taken])?;
-        if taken > 0 && part.len() + MESSAGE_OVERHEAD > limits.bytes {
-            part.truncate(before);
-            break;
-        }
-        check.entry::<C>(&append.entries[taken], &part[before..])?;
-        taken += 1;
-    }
-    remove_entries(append, taken);
-    Ok(part)
-}
-
-/// Removes the first entries of `append`. Afterwards, `append.prev_log_id` is the last entry that the
-/// follower has if it accepts them.
-pub(crate) fn remove_entries<C: RaftTypeConfig>(append: &mut AppendEntriesRequest<C>, count: usize) {
-    if let Some(last) = append.entries.drain(..count).next_back() {
-        append.prev_log_id = Some(log_id_of::<C>(&last));
-    }
-}
-
-/// Decodes a part of an append.
-pub(crate) fn decode_part<C: RaftTypeConfig>(mut part: &[u8]) -> io::Result<AppendEntriesRequest<C>> {
-    let (vote, prev_log_id, leader_commit) = read(&mut part)?;
-    let mut entries = Vec::new();
-    while !part.is_empty() {
-        entries.push(read(&mut part)?);
-    }
-    Ok(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit })
-}
-
-/// Returns true if `request`, which begins with a tuple of `vote` and more, has no names of fields.
-pub(crate) fn is_positional(request: &[u8], vote: &impl Serialize) -> bool {
-    encode(vote).is_ok_and(|named| !request.get(1..).is_some_and(|rest| rest.starts_with(&named)))
+/// Converts between `u64` and the types of terms and node ids, which have only serde's traits for that.
+pub(crate) fn convert<T: DeserializeOwned>(number: &impl Serialize) -> Option<T> {
+    let mut bytes = [0; 16];
+    rmp_serde::encode::write(&mut &mut bytes[..], number).ok()?;
+    decode_first(&bytes).ok()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use openraft_memstore::TypeConfig;
     use serde::{Deserialize, Deserializer};
     use std::net::Ipv4Addr;
 
@@ -210,15 +159,5 @@ mod tests {
             }
         }
         assert!(sent_as::<Panics>(()).is_err());
-    }
-
-    #[test]
-    fn append_without_names_is_recognized() {
-        let vote = openraft::Vote::new_committed(1, 1);
-        let positional = rmp_serde::to_vec(&(&vote, (), ())).unwrap();
-        let mut append = decode_part::<TypeConfig>(&positional).unwrap();
-        assert_eq!(append.vote, vote);
-        assert!(is_positional(&positional, &vote));
-        assert!(!is_positional(&take_part(&mut append, Limits::NONE, EntryCheck::new(true)).unwrap(), &vote));
     }
 }

@@ -4,8 +4,8 @@
 //! variant of an untagged enum give the same bytes. openraft requires no `PartialEq`, but it requires `Debug`.
 
 use crate::encoding::{decode_first, encode};
+use crate::logging::warn;
 use crate::version::log_id_of;
-use crate::warn;
 use openraft::RaftTypeConfig;
 use serde::{de::DeserializeOwned, Serialize};
 use std::collections::HashSet;

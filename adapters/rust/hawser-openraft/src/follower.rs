@@ -179,7 +179,8 @@ mod tests {
     /// After a fatal error, the append that notices it first finds out the reason for all others.
     #[tokio::test]
     async fn oldest_append_ends_if_it_waits_for_later_one() {
-        let node = hawser::Node::new(&hawser::Options::new(1, "test"), crate::DefaultHandler).unwrap();
+        let node =
+            hawser::Node::new(&hawser::Options::new(1, "test"), crate::logging::DefaultHandler).unwrap();
         let follower = Follower::<TypeConfig>::new(node.sender());
         let [(stop, stopped), (report, reported), (end, ended)] = [(); 3].map(|()| oneshot::channel());
         for (cause, effect) in [(reported, end), (stopped, report)] {

@@ -2,31 +2,24 @@
 //!
 //! The content is an append with that one entry, encoded like the request of a call of `append`.
 
-use crate::client::PATIENCE;
-use crate::encoding::{take_part, PART_BYTES};
-use crate::endpoint::{LARGE_ASK, LARGE_ENTRY};
+use crate::compat_large_entries::REFUSAL_PAUSE;
+use crate::endpoint::LARGE_ENTRY;
 use crate::entry_check::EntryCheck;
-use crate::limits::Limits;
+use crate::limits::{Limits, PART_BYTES};
 use crate::memory::NO_MEMORY;
 use crate::message::Outcome;
+use crate::part::take_part;
 use crate::peer::Peer;
 use crate::version::log_id_of;
-use crate::warn;
 use futures::future::{BoxFuture, FutureExt};
-use hawser::{Content, Lane, Status};
+use hawser::Content;
 use openraft::{raft::AppendEntriesRequest as Append, RaftTypeConfig};
 use std::io::{self, Cursor};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use std::time::{Duration, Instant};
 use tokio::io::AsyncReadExt;
 use tokio::task::spawn_blocking;
-
-/// The pause before a follower that accepts no large entries is asked again. Each attempt reads the entry.
-const REFUSAL_PAUSE: Duration = Duration::from_secs(2);
-/// The shortest time between two warnings about such a follower.
-const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The transfer of one entry, which begins with its first poll.
 pub(crate) struct LargeEntry {
@@ -78,34 +71,17 @@ async fn send<C: RaftTypeConfig>(
     reads: &AtomicU64,
 ) -> io::Result<Outcome> {
     let group = group.to_le_bytes();
-    // A node without the endpoint would store all content in a file before it refuses the call.
-    match peer.node.call(peer.id, LARGE_ASK, &group, Lane::Urgent, PATIENCE).await {
-        Err(error) if error.status == Status::UnknownEndpoint => {
-            let text = warn_of_old_follower(peer, log_id_of::<C>(&part.entries[0]).index);
-            drop(part);
-            tokio::time::sleep(REFUSAL_PAUSE).await;
-            return Ok(Outcome::Failed(text));
-        }
-        response => response.map_err(io::Error::other)?,
-    };
+    let index = log_id_of::<C>(&part.entries[0]).index;
+    if let Some(text) = peer.large_entry_check.ask(&peer.node, peer.id, &group, index).await? {
+        drop(part);
+        tokio::time::sleep(REFUSAL_PAUSE).await;
+        return Ok(Outcome::Failed(text));
+    }
     let turn = peer.large_entries.turn().await;
     let content = spawn_blocking(move || take_part(&mut part, Limits::NONE, check)).await??;
-    Ok(Outcome::of_call::<C>(turn.call(peer, LARGE_ENTRY, &group, Cursor::new(content), reads).await))
-}
-
-/// Returns why an entry cannot be sent, and logs it unless that was done recently.
-fn warn_of_old_follower(peer: &Peer, index: u64) -> String {
-    let text = format!(
-        "entry {index} exceeds message_bytes_max, and node {} is too old to accept it as content; upgrade that \
-         node, or raise the option at both nodes",
-        peer.id
-    );
-    let mut warned = peer.warned.lock().unwrap();
-    if warned.is_none_or(|time| time.elapsed() >= WARNING_INTERVAL) {
-        *warned = Some(Instant::now());
-        warn(&text);
-    }
-    text
+    Ok(Outcome::of_call::<C>(
+        turn.call(&peer.node, peer.id, LARGE_ENTRY, &group, Cursor::new(content), reads).await,
+    ))
 }
 
 /// Returns the complete content. Passes the size of each read to `charge`, and fails if that returns false.

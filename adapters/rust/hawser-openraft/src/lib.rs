@@ -1,6 +1,8 @@
 //! The network of openraft over Hawser. Votes and heartbeats overtake entries, and entries overtake
 //! snapshots. The node ids of openraft are those of Hawser. examples/ has a complete program.
 //!
+//! Most programs need only [`Network::new`], [`Network::start_raft`] and [`Network::shutdown`].
+//!
 //! | openraft | features of this crate |
 //! |---|---|
 //! | 0.10 | the default |
@@ -23,6 +25,9 @@ extern crate openraft_0_9 as openraft;
 mod addresses;
 mod backlog;
 mod client;
+mod compat_calls;
+mod compat_field_names;
+mod compat_large_entries;
 mod encoding;
 mod endpoint;
 mod entry_check;
@@ -32,60 +37,43 @@ mod handles;
 mod inbox;
 mod large_entry;
 mod limits;
+mod logging;
 mod members;
 mod memory;
 mod message;
-mod name_check;
 mod network;
 mod outlet;
 #[cfg(not(feature = "v0_9"))]
 mod pace;
+mod part;
 mod peer;
 mod precedence;
+#[cfg(not(feature = "v0_9"))]
+mod promise;
 mod replica;
+#[cfg(feature = "v0_9")]
+mod replication;
 mod router;
 mod server;
+#[cfg(not(feature = "v0_9"))]
+mod stalls;
 mod task;
 mod transfer;
-// The same names for each version of openraft, and the code that only one of them needs.
-#[cfg_attr(feature = "v0_9", path = "v0_9/mod.rs")]
-#[cfg_attr(not(feature = "v0_9"), path = "v0_10/mod.rs")]
+// The same names for the types of each version of openraft.
+#[cfg_attr(feature = "v0_9", path = "version/v0_9.rs")]
+#[cfg_attr(not(feature = "v0_9"), path = "version/v0_10.rs")]
 mod version;
 mod window;
 
+// The traits of each version of openraft. No other module imports from these two.
+#[cfg(not(feature = "v0_9"))]
+mod v0_10;
+#[cfg(feature = "v0_9")]
+mod v0_9;
+
+pub use addresses::Address;
 pub use client::Client;
 pub use error::ServeError;
 pub use network::Network;
 #[cfg(not(feature = "v0_9"))]
 pub use version::SnapshotData;
-
-/// A node of openraft, which can have an address.
-pub trait Address {
-    /// Returns `host:port`, or several with commas. With None, call [`hawser::Node::set_peer`] yourself.
-    fn address(&self) -> Option<&str> {
-        None
-    }
-}
-
-impl Address for () {}
-impl Address for openraft::EmptyNode {}
-impl Address for openraft::BasicNode {
-    fn address(&self) -> Option<&str> {
-        Some(&self.addr)
-    }
-}
-#[cfg(not(feature = "v0_9"))]
-impl Address for openraft::NodeInfo {
-    fn address(&self) -> Option<&str> {
-        Some(&self.raft_addr)
-    }
-}
-
-/// Refuses calls, and writes the log to stderr.
-struct DefaultHandler;
-impl hawser::Handler for DefaultHandler {}
-
-/// Writes a warning to stderr. Never blocks.
-fn warn(text: &str) {
-    hawser::Handler::log(&DefaultHandler, 1, text);
-}

@@ -1,8 +1,14 @@
-//! The sizes of the messages that two nodes accept.
+//! The sizes of the messages that two nodes accept, and the time for a response.
 
-use crate::encoding::{decode, encode, PART_BYTES};
+use crate::encoding::{decode, encode};
 use hawser::Options;
+use std::time::Duration;
 
+/// The time for the response to entries or a snapshot. Hawser notices much earlier if a node is silent.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(600);
+
+/// Larger appends are split, so that the follower stores one part while the next one is sent.
+pub(crate) const PART_BYTES: usize = 1 << 20;
 /// The most entries in one message. This is far below the default of `message_entries_max`.
 const PART_ENTRIES_MAX: usize = 4096;
 /// The default of `message_bytes_max`.

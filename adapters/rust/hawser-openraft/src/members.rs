@@ -1,10 +1,9 @@
 //! Passes the membership of one Raft to its node, which keeps the voters connected and judges the cluster.
 
-use crate::addresses::AddressUse;
-use crate::message::convert;
-use crate::peer::Peers;
+use crate::encoding::convert;
+use crate::logging::warn;
+use crate::peer::{AddressUse, Peers};
 use crate::version::{nodes_of, StoredMembershipOf};
-use crate::warn;
 use hawser::{Member, Sender};
 use openraft::RaftTypeConfig;
 use std::sync::{Arc, Mutex, Weak};

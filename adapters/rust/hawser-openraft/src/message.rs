@@ -12,16 +12,16 @@
 //! `log_term` and the terms of the entries are always `term`, so that the codec can omit them. A message
 //! does not depend on earlier ones, so the loss of one cannot change the meaning of another.
 
-use crate::encoding::{decode, decode_first, encode_header, encode_within, remove_entries};
+use crate::encoding::{decode, decode_first, encode_within};
 use crate::entry_check::EntryCheck;
 use crate::limits::{Limits, ENTRY_OVERHEAD, MESSAGE_OVERHEAD, SINGLE_ENTRY_OVERHEAD};
 use crate::memory::NO_MEMORY;
+use crate::part::{encode_header, remove_entries};
 use crate::version::{
     log_id_of, log_id_under, node_of, term_of, vote_of_leader, LogIdOf, StreamAppendResult,
 };
 use hawser::{CallError, Entry, EntryViews, Message, MessageView, Status};
 use openraft::{raft::AppendEntriesRequest as Append, RaftTypeConfig};
-use serde::{de::DeserializeOwned, Serialize};
 use std::io;
 
 pub(crate) const MSG_APP: u32 = 3;
@@ -30,13 +30,6 @@ pub(crate) const MSG_APP_RESP: u32 = 4;
 /// Returns the index of an entry in messages.
 pub(crate) fn index_of<C: RaftTypeConfig>(id: &Option<LogIdOf<C>>) -> u64 {
     id.as_ref().map_or(0, |id| id.index + 1)
-}
-
-/// Converts between `u64` and the types of terms and node ids, which have only serde's traits for that.
-pub(crate) fn convert<T: DeserializeOwned>(number: &impl Serialize) -> Option<T> {
-    let mut bytes = [0; 16];
-    rmp_serde::encode::write(&mut &mut bytes[..], number).ok()?;
-    decode_first(&bytes).ok()
 }
 
 /// Returns the append without entries that `message` expresses if it has no context.

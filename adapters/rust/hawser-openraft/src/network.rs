@@ -1,22 +1,22 @@
 //! The network that a program gives to openraft.
 
-use crate::addresses::AddressUse;
 use crate::client::Client;
+use crate::compat_field_names::NameCheck;
 use crate::endpoint::Endpoint;
 use crate::entry_check::EntryCheck;
 use crate::handles::{end_unused_rafts, NetworkHandle};
 use crate::inbox::Inboxes;
 use crate::limits::Limits;
+use crate::logging::{warn, DefaultHandler};
 use crate::members::Members;
 use crate::memory::Memory;
-use crate::name_check::NameCheck;
-use crate::peer::Peers;
+use crate::peer::{AddressUse, Peers};
 use crate::replica::Replica;
 use crate::router::{Router, Shared};
 use crate::server::{Membership, Server};
 use crate::task::Task;
-use crate::version::{AnySnapshot, ClientState};
-use crate::{warn, Address, DefaultHandler};
+use crate::version::AnySnapshot;
+use crate::Address;
 use futures::future::join_all;
 use hawser::{Error, Handler, Node, Options};
 use std::collections::hash_map::Entry;
@@ -279,7 +279,12 @@ impl<D: AnySnapshot> Network<D> {
         }
         Client {
             _address: node.address().and_then(|address| AddressUse::new(&peer, address)),
-            state: ClientState::new(&peer, self.group),
+            #[cfg(not(feature = "v0_9"))]
+            stalls: Arc::new(crate::stalls::Stalls::new(peer.clone(), self.group)),
+            #[cfg(not(feature = "v0_9"))]
+            appends: Endpoint::Append,
+            #[cfg(feature = "v0_9")]
+            replication: Mutex::new(crate::replication::Replication::new(peer.clone())),
             peer,
             shared: self.shared.clone(),
             group: self.group,

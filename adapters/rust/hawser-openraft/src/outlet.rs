@@ -1,18 +1,14 @@
-//! Sends the parts of appends to one follower, as messages or as calls, and returns their outcomes.
+//! Sends the parts of appends to one follower, and returns their outcomes.
 
-use crate::client::{Client, PATIENCE};
-use crate::encoding::{take_part, PART_BYTES};
-use crate::endpoint::Endpoint;
+use crate::compat_calls::{Calls, CALLS_MAX};
 use crate::entry_check::EntryCheck;
 use crate::inbox::{Accepts, Inbox};
 use crate::large_entry::LargeEntry;
-use crate::limits::Limits;
+use crate::limits::{Limits, PART_BYTES};
 use crate::message::{take_message, Outcome};
 use crate::peer::Peer;
-use futures::FutureExt;
-use hawser::{Call, Lane, Sender};
+use hawser::Sender;
 use openraft::{raft::AppendEntriesRequest as Append, RaftTypeConfig};
-use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 use std::task::{ready, Context, Poll};
@@ -20,13 +16,10 @@ use std::task::{ready, Context, Poll};
 /// The most messages that wait for a response. They are sent at least a millisecond apart unless they are
 /// large, so this limits only links whose round trip is longer than a quarter of a second.
 const MESSAGES_MAX: usize = 256;
-/// The most calls that wait for a response. They count for `calls_max`.
-const CALLS_MAX: usize = 16;
 
 enum Way {
     Messages(Sender),
-    /// The calls without a response.
-    Calls(VecDeque<Call>),
+    Calls(Calls),
 }
 
 /// The connection of one stream of appends.
@@ -43,20 +36,20 @@ pub(crate) struct Outlet {
 }
 
 impl Outlet {
-    pub(crate) fn new<C, D>(client: &Client<C, D>, inbox: Inbox, accepts: Accepts) -> Self {
+    /// Returns the outlet of a group. `own_limits` are those of this node.
+    pub(crate) fn new(
+        peer: Arc<Peer>,
+        group: u64,
+        own_limits: Limits,
+        check: EntryCheck,
+        inbox: Inbox,
+        accepts: Accepts,
+    ) -> Self {
         let (way, limits) = match accepts {
-            Accepts::Messages(limits) => (Way::Messages(client.peer.node.sender()), limits),
-            Accepts::Calls => (Way::Calls(VecDeque::new()), client.shared.limits),
+            Accepts::Messages(limits) => (Way::Messages(peer.node.sender()), limits),
+            Accepts::Calls => (Way::Calls(Calls::default()), own_limits),
         };
-        Outlet {
-            way,
-            large: None,
-            peer: client.peer.clone(),
-            group: client.group,
-            limits,
-            check: client.check,
-            inbox,
-        }
+        Outlet { way, large: None, peer, group, limits, check, inbox }
     }
 
     /// Returns true if the follower has reported which sizes it accepts.
@@ -97,12 +90,7 @@ impl Outlet {
                 sender.send(self.peer.id, self.group, message).map_err(io::Error::other)?;
                 Ok(bytes)
             }
-            Way::Calls(calls) => {
-                let mut part = take_part(append, limits, self.check)?;
-                let name = Endpoint::Append.address(self.group, &mut part);
-                calls.push_back(self.peer.node.call(self.peer.id, name, &part, Lane::Normal, PATIENCE));
-                Ok(part.len())
-            }
+            Way::Calls(calls) => calls.send(&self.peer, self.group, append, limits, self.check),
         }
     }
 
@@ -125,7 +113,7 @@ impl Outlet {
             return Poll::Ready(outcome);
         }
         if let Way::Calls(calls) = &mut self.way {
-            if let Poll::Ready(outcome) = poll_oldest::<C>(calls, context) {
+            if let Poll::Ready(outcome) = calls.poll_oldest::<C>(context) {
                 return Poll::Ready(outcome);
             }
         }
@@ -133,13 +121,4 @@ impl Outlet {
         // that accepts messages.
         self.inbox.poll(context)
     }
-}
-
-fn poll_oldest<C: RaftTypeConfig>(calls: &mut VecDeque<Call>, context: &mut Context) -> Poll<Outcome> {
-    let Some(oldest) = calls.front_mut() else {
-        return Poll::Pending;
-    };
-    let response = ready!(oldest.poll_unpin(context));
-    calls.pop_front();
-    Poll::Ready(Outcome::of_call::<C>(response))
 }

@@ -2,13 +2,13 @@
 
 use crate::addresses::Addresses;
 use crate::backlog::Backlogs;
+use crate::compat_large_entries::LargeEntryCheck;
 use crate::precedence::Precedence;
 use crate::transfer::Transfers;
 use crate::window::Window;
 use hawser::Node;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, Weak};
-use std::time::Instant;
 
 /// Another node. It exists as long as a client or a membership uses it.
 pub(crate) struct Peer {
@@ -21,8 +21,26 @@ pub(crate) struct Peer {
     pub(crate) precedence: Precedence,
     /// Separate from `snapshots`, so that no write waits until a new node is filled.
     pub(crate) large_entries: Transfers,
-    /// The time of the last warning that the peer accepts no large entries.
-    pub(crate) warned: Mutex<Option<Instant>>,
+    pub(crate) large_entry_check: LargeEntryCheck,
+}
+
+/// Keeps an address among those of a peer.
+pub(crate) struct AddressUse {
+    peer: Arc<Peer>,
+    address: String,
+}
+
+impl AddressUse {
+    /// Passes the address of a member to the node. Returns None if the address is wrong.
+    pub(crate) fn new(peer: &Arc<Peer>, address: &str) -> Option<Self> {
+        peer.addresses.add(address).then(|| AddressUse { peer: peer.clone(), address: address.into() })
+    }
+}
+
+impl Drop for AddressUse {
+    fn drop(&mut self) {
+        self.peer.addresses.remove(&self.address);
+    }
 }
 
 pub(crate) struct Peers {
@@ -45,13 +63,13 @@ impl Peers {
         let peer = Arc::new(Peer {
             id,
             node: self.node.clone(),
-            addresses: Addresses::new(self.has_dialer),
+            addresses: Addresses::new(self.node.clone(), id, self.has_dialer),
             window: Arc::new(Window::new(self.node.memory_bytes_max())),
             backlogs: Backlogs::default(),
             snapshots: Transfers::default(),
             precedence: Precedence::default(),
             large_entries: Transfers::default(),
-            warned: Mutex::default(),
+            large_entry_check: LargeEntryCheck::default(),
         });
         by_id.insert(id, Arc::downgrade(&peer));
         peer

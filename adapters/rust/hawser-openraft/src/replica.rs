@@ -3,7 +3,7 @@
 use crate::endpoint::Endpoint;
 use crate::follower::Appended;
 #[cfg(not(feature = "v0_9"))]
-use crate::version::{LogEnds, Promise};
+use crate::promise::Promise;
 use crate::version::{SnapshotMetaOf, SnapshotResponseOf, VoteOf};
 use futures::future::{BoxFuture, Future};
 use hawser::{LeaderLoss, Node, Request};
@@ -12,6 +12,10 @@ use std::path::Path;
 use std::time::Duration;
 
 pub(crate) type Handled<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
+
+/// The index of the last entry in the log of a Raft, as in messages: at once, and after each change.
+#[cfg(not(feature = "v0_9"))]
+pub(crate) type LogEnds = futures::stream::BoxStream<'static, u64>;
 
 /// The functions of a Raft that do not depend on its types, which can differ between the groups of a node.
 pub(crate) trait Control: Send + Sync {

@@ -232,7 +232,7 @@ impl<H> Drop for Router<H> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::DefaultHandler;
+    use crate::logging::DefaultHandler;
     use hawser::{Node, Options};
     use std::time::Duration;
     use tokio::sync::mpsc::{unbounded_channel, UnboundedSender};

@@ -1,13 +1,14 @@
 //! Passes the requests of other nodes to one Raft.
 
-use crate::encoding::{decode, decode_part, encode};
+use crate::compat_field_names::NameCheck;
+use crate::encoding::{decode, encode};
 use crate::endpoint::Endpoint;
 use crate::follower::{Follower, Reply};
 use crate::large_entry;
 use crate::members::Members;
 use crate::memory::{cost_of, Charge, Memory, NO_MEMORY};
 use crate::message::{index_of, read_append, Origin, Outcome};
-use crate::name_check::NameCheck;
+use crate::part::decode_part;
 use crate::replica::{Control, Handled, Replica};
 use crate::task::{spawn_in_order, Task};
 use crate::version::{term_of, SnapshotMetaOf, VoteOf};

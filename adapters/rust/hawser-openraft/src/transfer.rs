@@ -1,9 +1,8 @@
 //! Lets calls with content to one node take turns. Each one that has begun needs descriptors, a thread and
 //! buffers at both nodes.
 
-use crate::client::PATIENCE;
-use crate::peer::Peer;
-use hawser::CallError;
+use crate::limits::PATIENCE;
+use hawser::{CallError, Node};
 use std::io;
 use std::pin::{pin, Pin};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -50,15 +49,15 @@ impl Turn<'_> {
     /// Makes a call with content, and counts the reads of the content in `reads`.
     pub(crate) async fn call(
         mut self,
-        peer: &Peer,
+        node: &Node,
+        peer: u64,
         endpoint: &str,
         request: &[u8],
         content: impl AsyncRead + Unpin,
         reads: &AtomicU64,
     ) -> Result<Vec<u8>, CallError> {
         let mut content = Counted { content: Some(content), reads };
-        let mut call =
-            pin!(peer.node.call_with_content(peer.id, endpoint, request, &mut content, STALL, PATIENCE));
+        let mut call = pin!(node.call_with_content(peer, endpoint, request, &mut content, STALL, PATIENCE));
         while self.moving.is_some() {
             let before = reads.load(Ordering::Relaxed);
             if let Ok(response) = tokio::time::timeout(PAUSE, &mut call).await {

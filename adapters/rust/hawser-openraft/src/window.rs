@@ -3,7 +3,7 @@
 //! Each stream may take as much as is left free, so stalled groups leave room for the others. No stream waits
 //! for another one: it can always have one part open, and so its own responses wake it.
 
-use crate::encoding::PART_BYTES;
+use crate::limits::PART_BYTES;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 

@@ -1,7 +1,8 @@
 //! Sends and receives an append above `message_bytes_max` as the content of a call.
 
+use super::compat_ask;
 use crate::Result;
-use hawser::{Lane, Node, Request, Status};
+use hawser::{Node, Request};
 use protobuf::Message as _;
 use raft::prelude::{Message, MessageType};
 use std::time::Duration;
@@ -11,8 +12,6 @@ use tokio::task::spawn_blocking;
 
 /// Takes a MsgAppend in protobuf as content. The request is the number of the group.
 pub const ENDPOINT: &str = "raft.large";
-/// Shows that a node has [`ENDPOINT`]. One without it would store all content in a file before it refuses the call.
-pub const ASK_ENDPOINT: &str = "raft.large.ask";
 /// The most transfers to one node. Each needs a copy of its append, descriptors and a thread.
 pub const TRANSFERS_MAX: usize = 4;
 /// The time after which a call fails that makes no progress.
@@ -26,12 +25,7 @@ pub async fn send(node: &Node, turns: &Semaphore, group: u64, append: Message, b
     if bytes > BYTES_MAX {
         return Err("protobuf holds less than 2 GiB".into());
     }
-    match node.call(to, ASK_ENDPOINT, &[], Lane::Urgent, STALL).await {
-        Err(error) if error.status == Status::UnknownEndpoint => {
-            return Err("the node is too old; upgrade it, or raise message_bytes_max at both nodes".into());
-        }
-        response => response?,
-    };
+    compat_ask::ask(node, to, STALL).await?;
     let _turn = turns.acquire().await?;
     let content = spawn_blocking(move || append.write_to_bytes()).await??;
     node.call_with_content(to, ENDPOINT, &group.to_le_bytes(), &mut &content[..], STALL, STALL).await?;

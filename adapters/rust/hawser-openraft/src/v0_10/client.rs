@@ -2,12 +2,12 @@
 
 use super::pipeline::Pipeline;
 use super::source::Source;
-use super::{AnySnapshot, Rpc};
-use crate::backlog::{Stalls, SILENCE, STALLED};
 use crate::client::{Client, Later};
-use crate::encoding::{encode, take_part};
+use crate::encoding::encode;
 use crate::endpoint::Endpoint;
-use crate::peer::Peer;
+use crate::part::take_part;
+use crate::stalls::{SILENCE, STALLED};
+use crate::version::{AnySnapshot, Rpc};
 use futures::future::{ready, BoxFuture, Future};
 use futures::stream::{empty, once, BoxStream, Stream, StreamExt, TryStreamExt};
 use openraft::errors::{NetworkError, ReplicationClosed, StreamingError, Unreachable};
@@ -17,23 +17,10 @@ use openraft::raft::{AppendEntriesResponse as Single, StreamAppendResult as Stre
 use openraft::raft::{AppendResult as Single, AppendResult as Streamed};
 use openraft::{network::*, raft::*, type_config::alias::*};
 use openraft::{type_config::TypeConfigExt, AnyError};
-use std::{io, sync::Arc};
+use std::io;
 
 type Append<C> = AppendEntriesRequest<C>;
 type Results<'s, C> = BoxStream<'s, Rpc<C, StreamAppendResult<C>>>;
-
-/// The part of a [`Client`] that depends on the version of openraft.
-pub(crate) struct ClientState {
-    pub(super) stalls: Arc<Stalls>,
-    /// `Append`, or `Heartbeat` in the clients that openraft uses only for heartbeats.
-    pub(super) appends: Endpoint,
-}
-
-impl ClientState {
-    pub(crate) fn new(peer: &Arc<Peer>, group: u64) -> Self {
-        ClientState { stalls: Arc::new(Stalls::new(peer.clone(), group)), appends: Endpoint::Append }
-    }
-}
 
 impl<C: RaftTypeConfig, D: AnySnapshot> Client<C, D> {
     /// Encodes a request for a vote. A candidate votes for itself, so its promise can forbid the request.
@@ -46,11 +33,11 @@ impl<C: RaftTypeConfig, D: AnySnapshot> Client<C, D> {
 
     /// Sends the first entries of an append at once.
     fn call_append(&self, mut append: Append<C>, option: &RPCOption) -> Later<C, StreamAppendResult<C>> {
-        let limit = match self.state.appends {
+        let limit = match self.appends {
             Endpoint::Append => self.limit_of_append(option),
             _ => option.soft_ttl(),
         };
-        self.call(self.state.appends, take_part(&mut append, self.shared.limits, self.check), limit)
+        self.call(self.appends, take_part(&mut append, self.shared.limits, self.check), limit)
     }
 
     /// Sends a stream of appends.
@@ -107,7 +94,7 @@ impl<C: RaftTypeConfig, D: AnySnapshot> RaftNetworkV2<C> for Client<C, D> {
         input: S,
         option: RPCOption,
     ) -> BoxFuture<'s, Rpc<C, BoxStream<'s, Rpc<C, Streamed<C>>>>> {
-        let results = match self.state.appends {
+        let results = match self.appends {
             Endpoint::Heartbeat => input.then(move |heartbeat| self.call_append(heartbeat, &option)).boxed(),
             _ => once(self.replicate(input.boxed(), option)).try_flatten().boxed(),
         };

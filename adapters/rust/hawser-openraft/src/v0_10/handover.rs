@@ -1,6 +1,6 @@
 //! Hands over the leadership before a planned stop.
 
-use crate::message::convert;
+use crate::encoding::convert;
 use hawser::Node;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::{storage::RaftStateMachine, Raft, RaftMetrics, RaftTypeConfig};

@@ -1,16 +1,17 @@
 //! Sends a stream of appends, inside the task of openraft that polls the results.
 
 use super::source::Source;
-use super::Rpc;
-use crate::backlog::{Stalls, STALLED};
-use crate::client::{Client, PATIENCE};
+use crate::client::Client;
 use crate::encoding::decode;
+use crate::limits::PATIENCE;
 use crate::memory::{cost_of, NO_MEMORY};
 use crate::message::{index_of, Outcome};
 use crate::outlet::Outlet;
 use crate::pace::Pace;
 use crate::peer::Peer;
 use crate::router::Shared;
+use crate::stalls::{Stalls, STALLED};
+use crate::version::Rpc;
 use crate::window::Share;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{poll_fn, Stream};
@@ -92,7 +93,7 @@ impl<C: RaftTypeConfig> Pipeline<C> {
             period: None,
             silence: Duration::ZERO,
             is_stalled: false,
-            stalls: client.state.stalls.clone(),
+            stalls: client.stalls.clone(),
             peer: client.peer.clone(),
             shared: client.shared.clone(),
             group: client.group,

@@ -1,17 +1,17 @@
 //! Passes requests to a Raft of openraft 0.10.
 
 use super::handover::hand_over;
-use super::promise::Promise;
-use super::source::{log_ends, LogEnds};
+use super::source::log_ends;
 use super::voter::Voter;
-use super::{AnySnapshot, SnapshotMetaOf, VoteOf};
 use crate::encoding::{decode, encode};
 use crate::endpoint::Endpoint;
 use crate::follower::Appended;
 use crate::members::{AddressOf, Members};
 use crate::message::index_of;
-use crate::replica::{Control, Handled, Replica};
+use crate::promise::Promise;
+use crate::replica::{Control, Handled, LogEnds, Replica};
 use crate::task::{spawn_in_order, Task};
+use crate::version::{AnySnapshot, SnapshotMetaOf, VoteOf};
 use futures::future::{BoxFuture, FutureExt};
 use hawser::{LeaderLoss, Node, Request, Sender};
 use openraft::async_runtime::watch::WatchReceiver;

@@ -6,6 +6,7 @@
 //! N was sent, N can therefore be reported only after another round trip.
 
 use crate::message::index_of;
+use crate::replica::LogEnds;
 use futures::stream::{unfold, BoxStream, Stream, StreamExt};
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::entry::RaftEntry;
@@ -16,9 +17,6 @@ use std::time::Duration;
 
 /// With a shorter response time, another round trip costs less than being woken by each change of the metrics.
 const SLOW_RESPONSE: Duration = Duration::from_millis(4);
-
-/// The index of the last entry in the log of a Raft, as in messages: at once, and after each change.
-pub(crate) type LogEnds = BoxStream<'static, u64>;
 
 pub(crate) fn log_ends<C: RaftTypeConfig>(raft: &Raft<C, impl RaftStateMachine<C>>) -> LogEnds {
     let ends = unfold((raft.data_metrics(), false), |(mut metrics, has_begun)| async move {

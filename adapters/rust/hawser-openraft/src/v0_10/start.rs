@@ -1,12 +1,12 @@
 //! Creates a Raft of openraft 0.10, and its clients.
 
-use super::promise::Promise;
 use super::replica::RaftReplica;
 use super::settings::{self, lease_of};
-use super::AnySnapshot;
 use crate::endpoint::Endpoint;
 use crate::members::AddressOf;
-use crate::{warn, Address, Client, Network, ServeError};
+use crate::promise::Promise;
+use crate::version::AnySnapshot;
+use crate::{Address, Client, Network, ServeError};
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftStateMachine};
 use openraft::{AnyError, Config, Raft, RaftNetworkFactory, RaftTypeConfig};
 
@@ -15,7 +15,7 @@ impl<D: AnySnapshot> Network<D> {
     ///
     /// If the Raft was a follower or a candidate before, it takes part in no election for one lease, which is
     /// `election_timeout_max`. That keeps `ReadPolicy::LeaseRead` safe when a voter restarts. If your type of
-    /// node has no address, call [`Node::set_peer`] for all members.
+    /// node has no address, call [`hawser::Node::set_peer`] for all members.
     ///
     /// With the option `fast_election`, the Raft takes part in fast elections:
     ///
@@ -57,39 +57,8 @@ impl<D: AnySnapshot> Network<D> {
         Ok(raft)
     }
 
-    /// Like [`Network::try_serve`], but leaves elections to openraft's timers, and gives the node no addresses
-    /// for a follower. Logs a warning if the option `fast_election` is on.
-    #[deprecated(note = "use `start_raft`")]
-    pub fn serve<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData = D>>(&self, raft: Raft<C, M>) {
-        if self.elects_fast() {
-            warn(&format!("group {} has no fast elections; create its Raft with start_raft", self.group));
-        }
-        self.add_raft(raft, |_| None, Promise::default(), false);
-    }
-
-    /// Passes the requests of other nodes to `raft`. Has no effect while the group has another Raft.
-    ///
-    /// Unlike [`Network::start_raft`], this function sets nothing in the `Config`, and lets a restarted voter vote
-    /// at once. If you use `ReadPolicy::LeaseRead`, wait for one lease before you create the Raft.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the option `fast_election` is on, and the settings of `raft` contradict it. Shut `raft` down then.
-    #[deprecated(note = "use `start_raft`, which also keeps the lease when a voter restarts")]
-    pub fn try_serve<C, M>(&self, raft: Raft<C, M>) -> Result<(), ServeError>
-    where
-        C: RaftTypeConfig<NodeId = u64, Node: Address>,
-        M: RaftStateMachine<C, SnapshotData = D>,
-    {
-        if self.elects_fast() {
-            settings::check(self.node(), raft.config())?;
-        }
-        self.add_raft(raft, Address::address, Promise::default(), self.elects_fast());
-        Ok(())
-    }
-
     /// Serves `raft`. Returns false if the group has another Raft.
-    fn add_raft<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData = D>>(
+    pub(super) fn add_raft<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData = D>>(
         &self,
         raft: Raft<C, M>,
         address_of: AddressOf<C>,
@@ -113,7 +82,7 @@ impl<C: RaftTypeConfig<NodeId = u64, Node: Address>, D: AnySnapshot> RaftNetwork
 
     async fn new_heartbeat_client(&mut self, target: u64, node: &C::Node) -> Client<C, D> {
         let mut client = self.client(target, node);
-        client.state.appends = Endpoint::Heartbeat;
+        client.appends = Endpoint::Heartbeat;
         client
     }
 }

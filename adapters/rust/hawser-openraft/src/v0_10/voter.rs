@@ -4,9 +4,9 @@
 //! that lease, but for the rest of the term, in which the leader can return, even after a restart. The lease
 //! therefore stays, and is waived for single requests while the leader is lost.
 
-use super::promise::Promise;
 use super::settings::lease_of;
-use super::{node_of, term_of};
+use crate::promise::Promise;
+use crate::version::{node_of, term_of};
 use futures::future::{maybe_done, FutureExt};
 use hawser::{LeaderLoss, Sender, VoterState};
 use openraft::async_runtime::watch::WatchReceiver;

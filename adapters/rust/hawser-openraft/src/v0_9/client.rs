@@ -3,15 +3,15 @@
 //! openraft takes a result as proof that the follower still followed when the attempt began. So a result always
 //! comes from a request of the same attempt: entries that were stored late are confirmed by a heartbeat.
 
-use super::replication::Replication;
-use super::{log_id_of, AnySnapshot, LogIdOf, NodeIdOf, RPCError, Rpc, SnapshotResponseOf};
-use super::{StreamAppendError, StreamAppendResult, VoteOf};
-use crate::client::{Client, Later, PATIENCE};
+use crate::client::{Client, Later};
 use crate::encoding::{decode, encode};
 use crate::endpoint::Endpoint;
+use crate::limits::PATIENCE;
 use crate::memory::NO_MEMORY;
 use crate::message::Outcome;
-use crate::peer::Peer;
+use crate::replication::Replication;
+use crate::version::{log_id_of, AnySnapshot, LogIdOf, NodeIdOf, RPCError, Rpc, SnapshotResponseOf};
+use crate::version::{StreamAppendError, StreamAppendResult, VoteOf};
 use futures::future::{join, poll_fn, Future, FutureExt};
 use openraft::error::{self, Fatal, InstallSnapshotError, RaftError, ReplicationClosed, StreamingError};
 use openraft::error::{NetworkError, Unreachable};
@@ -19,7 +19,6 @@ use openraft::network::{Backoff, RPCOption, RaftNetwork};
 use openraft::raft::{AppendEntriesRequest as Append, AppendEntriesResponse};
 use openraft::raft::{InstallSnapshotRequest, InstallSnapshotResponse, VoteRequest, VoteResponse};
 use openraft::{AnyError, RaftTypeConfig, Snapshot};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::io::AsyncSeekExt;
 
@@ -29,18 +28,9 @@ const BACKOFF: Duration = Duration::from_millis(50);
 
 type Response<C> = Rpc<C, AppendEntriesResponse<NodeIdOf<C>>>;
 
-/// The part of a [`Client`] that depends on the version of openraft. The mutex only makes it `Sync`.
-pub(crate) struct ClientState(Mutex<Replication>);
-
-impl ClientState {
-    pub(crate) fn new(peer: &Arc<Peer>, _group: u64) -> Self {
-        ClientState(Mutex::new(Replication::new(peer.clone())))
-    }
-}
-
 impl<C: RaftTypeConfig, D> Client<C, D> {
     fn replication(&mut self) -> &mut Replication {
-        self.state.0.get_mut().unwrap()
+        self.replication.get_mut().unwrap()
     }
 
     /// Sends a heartbeat with the vote and the commit of `append`, which asks whether the follower has `last`.

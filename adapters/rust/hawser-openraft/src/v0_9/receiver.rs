@@ -3,8 +3,8 @@
 //! State machines rely on that: many return the same file from each `begin_receiving_snapshot`, and rename it in
 //! `install_snapshot`. So one snapshot arrives at a time, and a later one ends the transfer of an earlier one.
 
-use super::{AnySnapshot, SnapshotMetaOf, SnapshotResponseOf, VoteOf};
 use crate::replica::Handled;
+use crate::version::{AnySnapshot, SnapshotMetaOf, SnapshotResponseOf, VoteOf};
 use hawser::Content;
 use openraft::{raft::SnapshotResponse, Raft, RaftTypeConfig, Snapshot};
 use std::io;

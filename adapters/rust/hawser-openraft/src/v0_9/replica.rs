@@ -1,13 +1,13 @@
 //! Passes requests to a Raft of openraft 0.9.
 
 use super::receiver::Receiver;
-use super::{log_id_of, AnySnapshot, SnapshotMetaOf, SnapshotResponseOf, StreamAppendError, VoteOf};
 use crate::encoding::{decode, encode};
 use crate::endpoint::Endpoint;
 use crate::follower::Appended;
 use crate::members::{AddressOf, Members};
 use crate::replica::{Control, Handled, Replica};
 use crate::task::Task;
+use crate::version::{log_id_of, AnySnapshot, SnapshotMetaOf, SnapshotResponseOf, StreamAppendError, VoteOf};
 use futures::future::BoxFuture;
 use hawser::{Node, Request};
 use openraft::raft::{AppendEntriesRequest as Append, AppendEntriesResponse};

@@ -1,7 +1,7 @@
 //! Creates a Raft of openraft 0.9, and its clients.
 
 use super::replica::RaftReplica;
-use super::AnySnapshot;
+use crate::version::AnySnapshot;
 use crate::{Address, Client, Network, ServeError};
 use openraft::storage::{RaftLogStorage, RaftStateMachine};
 use openraft::{AnyError, Config, Raft, RaftNetworkFactory, RaftTypeConfig};

@@ -3,7 +3,7 @@
 //! By confirming an append, a follower promises not to vote for one lease. The alphas of openraft forget
 //! that in a restart, and the releases forget it if they have stored a vote of their own.
 
-use super::node_of;
+use crate::version::node_of;
 use openraft::raft::VoteRequest;
 use openraft::vote::RaftVote;
 use openraft::{type_config::alias::VoteOf, RaftTypeConfig};

@@ -1,5 +1,6 @@
 //! The types in which snapshots are sent and received.
 
+use super::compat_snapshot_file::take_file;
 use hawser::{Content, Request};
 use std::fs::File;
 use std::future::Future;
@@ -69,7 +70,7 @@ impl<D: SnapshotData> AnySnapshot for D {
     }
 
     async fn receive(request: &mut Request, directory: &Path) -> io::Result<Self> {
-        match request.file.take() {
+        match take_file(request) {
             Some(file) => spawn_blocking(|| D::from_file(file)).await?,
             None => D::from_stream(request.take_content()?, directory).await,
         }

@@ -1,7 +1,7 @@
-//! Handles leaders that write structs without the names of their fields.
+//! Handles the leaders of earlier releases, which write structs without the names of their fields.
 
-use crate::encoding::is_positional;
-use crate::warn;
+use crate::encoding::encode;
+use crate::logging::warn;
 use serde::Serialize;
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -36,5 +36,29 @@ impl NameCheck {
             return Err(io::Error::other(text()));
         }
         Ok(())
+    }
+}
+
+/// Returns true if `request`, which begins with a tuple of `vote` and more, has no names of fields.
+fn is_positional(request: &[u8], vote: &impl Serialize) -> bool {
+    encode(vote).is_ok_and(|named| !request.get(1..).is_some_and(|rest| rest.starts_with(&named)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::entry_check::EntryCheck;
+    use crate::limits::Limits;
+    use crate::part::{decode_part, take_part};
+    use openraft_memstore::TypeConfig;
+
+    #[test]
+    fn append_without_names_is_recognized() {
+        let vote = openraft::Vote::new_committed(1, 1);
+        let positional = rmp_serde::to_vec(&(&vote, (), ())).unwrap();
+        let mut append = decode_part::<TypeConfig>(&positional).unwrap();
+        assert_eq!(append.vote, vote);
+        assert!(is_positional(&positional, &vote));
+        assert!(!is_positional(&take_part(&mut append, Limits::NONE, EntryCheck::new(true)).unwrap(), &vote));
     }
 }

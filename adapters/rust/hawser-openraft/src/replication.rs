@@ -1,4 +1,4 @@
-//! The entries that are on their way to one follower.
+//! The entries that are on their way to one follower of openraft 0.9.
 //!
 //! openraft 0.9 gives up an append after `heartbeat_interval`, and then makes it again. On a slow link, no attempt
 //! would end in time, and the copies would pile up. So a part of an append outlives the attempt that has sent it.
@@ -24,32 +24,32 @@ struct Part {
 }
 
 /// A stream of appends with at most one open part.
-pub(super) struct Replication {
+pub(crate) struct Replication {
     peer: Arc<Peer>,
     /// None before the first part, and after an outcome that ends the stream.
-    pub(super) outlet: Option<Outlet>,
+    pub(crate) outlet: Option<Outlet>,
     open: Option<Part>,
     /// The outcome of the last part, until openraft has got a result for it.
-    pub(super) outcome: Option<Outcome>,
+    pub(crate) outcome: Option<Outcome>,
 }
 
 impl Replication {
-    pub(super) fn new(peer: Arc<Peer>) -> Self {
+    pub(crate) fn new(peer: Arc<Peer>) -> Self {
         Replication { peer, outlet: None, open: None, outcome: None }
     }
 
     /// Returns for how long a part has been open, or None if none is.
-    pub(super) fn open_for(&self) -> Option<Duration> {
+    pub(crate) fn open_for(&self) -> Option<Duration> {
         self.open.as_ref().map(|part| part.sent.elapsed())
     }
 
     /// Ends the stream. The responses to it are ignored.
-    pub(super) fn end(&mut self) {
+    pub(crate) fn end(&mut self) {
         (self.outlet, self.open, self.outcome) = (None, None, None);
     }
 
     /// Sends the first entries of `append` through `outlet`, and removes them from `append`.
-    pub(super) fn send<C: RaftTypeConfig>(
+    pub(crate) fn send<C: RaftTypeConfig>(
         &mut self,
         mut outlet: Outlet,
         append: &mut Append<C>,
@@ -64,7 +64,7 @@ impl Replication {
     }
 
     /// Waits until the open part has an outcome, or the stream has ended.
-    pub(super) fn poll<C: RaftTypeConfig>(&mut self, context: &mut Context) -> Poll<()> {
+    pub(crate) fn poll<C: RaftTypeConfig>(&mut self, context: &mut Context) -> Poll<()> {
         while let Some(outlet) = &mut self.outlet {
             let outcome = ready!(outlet.poll::<C>(context, usize::from(self.open.is_some())));
             match (&outcome, &self.open) {

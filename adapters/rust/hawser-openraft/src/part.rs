@@ -1,0 +1,54 @@
+//! Encodes the first entries of an append as the request or the content of a call.
+
+use crate::encoding::{encode, read, write};
+use crate::entry_check::EntryCheck;
+use crate::limits::{Limits, MESSAGE_OVERHEAD};
+use crate::version::log_id_of;
+use openraft::raft::AppendEntriesRequest;
+use openraft::RaftTypeConfig;
+use std::io;
+
+/// Encodes the vote, the previous entry and the committed entry, with which each part of an append begins.
+pub(crate) fn encode_header<C: RaftTypeConfig>(append: &AppendEntriesRequest<C>) -> io::Result<Vec<u8>> {
+    encode(&(&append.vote, &append.prev_log_id, &append.leader_commit))
+}
+
+/// Encodes the header and the first entries of `append`, and removes these entries from it.
+pub(crate) fn take_part<C: RaftTypeConfig>(
+    append: &mut AppendEntriesRequest<C>,
+    limits: Limits,
+    check: EntryCheck,
+) -> io::Result<Vec<u8>> {
+    let mut part = encode_header(append)?;
+    let mut taken = 0;
+    while taken < append.entries.len() && (taken == 0 || part.len() < limits.part_bytes) {
+        let before = part.len();
+        write(&mut part, &append.entries[taken])?;
+        if taken > 0 && part.len() + MESSAGE_OVERHEAD > limits.bytes {
+            part.truncate(before);
+            break;
+        }
+        check.entry::<C>(&append.entries[taken], &part[before..])?;
+        taken += 1;
+    }
+    remove_entries(append, taken);
+    Ok(part)
+}
+
+/// Removes the first entries of `append`. Afterwards, `append.prev_log_id` is the last entry that the
+/// follower has if it accepts them.
+pub(crate) fn remove_entries<C: RaftTypeConfig>(append: &mut AppendEntriesRequest<C>, count: usize) {
+    if let Some(last) = append.entries.drain(..count).next_back() {
+        append.prev_log_id = Some(log_id_of::<C>(&last));
+    }
+}
+
+/// Decodes a part of an append.
+pub(crate) fn decode_part<C: RaftTypeConfig>(mut part: &[u8]) -> io::Result<AppendEntriesRequest<C>> {
+    let (vote, prev_log_id, leader_commit) = read(&mut part)?;
+    let mut entries = Vec::new();
+    while !part.is_empty() {
+        entries.push(read(&mut part)?);
+    }
+    Ok(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit })
+}
