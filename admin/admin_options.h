@@ -35,9 +35,9 @@ struct AdminOptions {
   // --- Permissions (docs/security.md, "Admin") ---
 
   // Callers that send the token in this file may read and change streams. The file must belong to
-  // the user of this process or to root, have mode 0600 or stricter, and contain 16 to 4096
-  // printable characters. If change_token_file and changers are both empty, no caller may change
-  // streams.
+  // the user of this process and have mode 0600 or stricter, or to root with 0640 or stricter. It
+  // must contain 16 to 4096 printable characters. If change_token_file and changers are both empty,
+  // no caller may change streams.
   std::string change_token_file;
   // Callers whose certificate has one of these URI or DNS names may read and change streams. Needs
   // TLS.

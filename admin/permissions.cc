@@ -48,7 +48,9 @@ absl::Status CheckFile(const std::string& path, const struct stat& file) {
   if (file.st_uid != geteuid() && file.st_uid != 0) {
     return WrongFile(path, "the file must belong to the user of this process or to root");
   }
-  if ((file.st_mode & kOthers) != 0) {
+  // Root shares a secret with a service through its group, as Kubernetes does with fsGroup.
+  const mode_t forbidden = file.st_uid == 0 ? kOthers & ~mode_t{S_IRGRP} : kOthers;
+  if ((file.st_mode & forbidden) != 0) {
     return WrongFile(path, absl::StrFormat("mode %04o lets other users access it; run chmod 0600",
                                            file.st_mode & 07777));
   }

@@ -61,7 +61,8 @@ class Permissions {
 };
 
 // Returns the token in a file, without trailing white space. Returns InvalidArgument if other users
-// may access the file, or if the token is too short, too long or not printable.
+// may access the file, or if the token is too short, too long or not printable. The group of a file
+// that belongs to root may read it.
 absl::StatusOr<std::string> ReadTokenFile(const std::string& path);
 
 }  // namespace hawser::admin

@@ -177,10 +177,16 @@ void ExpectBadFile(const std::string& path, const std::string& why) {
 }
 
 TEST(TokenFileTest, FileAccessibleToOtherUsersIsRefused) {
-  for (const mode_t mode : {0644, 0640, 0604, 0660, 0601, 0610}) {
+  for (const mode_t mode : {0644, 0604, 0660, 0601, 0610}) {
     ExpectBadFile(WriteToken("loose", kToken, mode), "chmod 0600");
   }
   EXPECT_TRUE(ReadTokenFile(WriteToken("tight", kToken, 0400)).ok());
+}
+
+TEST(TokenFileTest, OnlyRootMayLetAGroupReadTheFile) {
+  for (const mode_t mode : {0440, 0640}) {
+    EXPECT_EQ(ReadTokenFile(WriteToken("shared", kToken, mode)).ok(), geteuid() == 0);
+  }
 }
 
 TEST(TokenFileTest, TokenIsFoundInFilesOfAllEditors) {
