@@ -31,15 +31,15 @@ class Examination {
   Report Take() {
     if (facts_.devices.empty()) {
       NoDevice();
-    } else {
-      for (const RdmaDevice& device : facts_.devices) {
-        if (IsUsable(device)) Device(device);
-      }
-      ConnectionManager();
-      Ports();
-      SharedSubnets();
-      TrafficClass();
+      return report_;
     }
+    for (const RdmaDevice& device : facts_.devices) {
+      if (IsUsable(device)) Device(device);
+    }
+    ConnectionManager();
+    Ports();
+    SharedSubnets();
+    TrafficClass();
     Libraries();
     LockedMemory();
     report_.rdma = std::none_of(report_.findings.begin(), report_.findings.end(),
@@ -85,20 +85,21 @@ class Examination {
   void NoDevice() {
     const std::string add = absl::StrCat("rdma link add rxe0 type rxe netdev ", AnyInterface());
     if (StateOf("rdma_rxe") == KernelModule::State::kLoaded) {
-      return Bad("there is no RDMA device; soft-RoCE can create one on any network interface", add);
+      return Note("there is no RDMA device; soft-RoCE can create one on any network interface",
+                  add);
     }
     if (StateOf("rdma_rxe") == KernelModule::State::kThere) {
-      return Bad("there is no RDMA device; soft-RoCE can create one on any network interface",
-                 absl::StrCat("modprobe rdma_rxe && ", add));
+      return Note("there is no RDMA device; soft-RoCE can create one on any network interface",
+                  absl::StrCat("modprobe rdma_rxe && ", add));
     }
     if (StateOf("rdma_rxe") == KernelModule::State::kUnknown) {
-      return Bad(absl::StrCat("there is no RDMA device, and the modules of kernel ", facts_.kernel,
-                              " cannot be listed"),
-                 absl::StrCat("modprobe rdma_rxe && ", add, "    # in a container: on the host"));
+      return Note(absl::StrCat("there is no RDMA device, and the modules of kernel ", facts_.kernel,
+                               " cannot be listed"),
+                  absl::StrCat("modprobe rdma_rxe && ", add, "    # in a container: on the host"));
     }
-    Bad(absl::StrCat("there is no RDMA device, and kernel ", facts_.kernel,
-                     " has no module rdma_rxe (soft-RoCE) to create one"),
-        "apt-get install linux-image-amd64 && reboot    # Debian's cloud kernels lack the module");
+    Note(absl::StrCat("there is no RDMA device, and kernel ", facts_.kernel,
+                      " has no module rdma_rxe (soft-RoCE) to create one"),
+         "apt-get install linux-image-amd64 && reboot    # Debian's cloud kernels lack the module");
   }
 
   // Amazon's EFA has neither reliable connections nor a connection manager.
@@ -213,7 +214,8 @@ class Examination {
     for (const RdmaGid& gid : port.gids) {
       if (std::count(types.begin(), types.end(), gid.type) == 0) types.push_back(gid.type);
     }
-    return absl::StrCat(port.gids.size(), " GIDs (", absl::StrJoin(types, ", "), ")");
+    return absl::StrCat(port.gids.size(), port.gids.size() == 1 ? " GID (" : " GIDs (",
+                        absl::StrJoin(types, ", "), ")");
   }
 
   void Libraries() {
@@ -356,6 +358,7 @@ std::string ReportText(const Report& report, const SelfTest& test) {
     return text;
   }
   const Finding* const why = FirstBad(report);
+  if (why == nullptr) return text + "Hawser uses gRPC on this machine. It does not need RDMA.\n";
   absl::StrAppend(&text, "Only gRPC can be used: ", why->text, ".\n");
   if (!why->command.empty()) absl::StrAppend(&text, "To solve this: ", why->command, "\n");
   return text;
@@ -365,7 +368,10 @@ std::string ReportJson(const HostFacts& facts, const Report& report, const SelfT
   Value json;
   Struct& out = *json.mutable_struct_value();
   Set("link", report.rdma ? "rdma" : "grpc", &out);
-  if (!report.rdma) Set("why", FirstBad(report)->text, &out);
+  if (!report.rdma) {
+    const Finding* const bad = FirstBad(report);
+    Set("why", bad != nullptr ? bad->text : report.findings.front().text, &out);
+  }
   ListValue* const findings = List("findings", &out);
   for (const Finding& finding : report.findings) {
     Struct* const each = findings->add_values()->mutable_struct_value();

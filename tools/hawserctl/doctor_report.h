@@ -41,6 +41,7 @@ struct Report {
 };
 
 // Returns the findings. If RDMA cannot be used, the first finding of kind kBad is the reason.
+// Nothing is bad on a machine without an RDMA device: its only finding is a note.
 Report Diagnose(const HostFacts& facts);
 
 // Adds the results of the self-test. If RDMA failed in the self-test, it cannot be used.

@@ -84,37 +84,58 @@ TEST(DoctorReportTest, HealthyMachineCanUseRdma) {
             "fd00::1, with a port.\n");
 }
 
+// Expects that RDMA cannot be used, and that the only finding is a note.
+void ExpectOnlyNote(const HostFacts& facts, const std::string& text, const std::string& command) {
+  const Report report = Diagnose(facts);
+  EXPECT_FALSE(report.rdma);
+  ASSERT_EQ(report.findings.size(), 1u);
+  EXPECT_EQ(report.findings[0].kind, Finding::Kind::kNote);
+  EXPECT_EQ(report.findings[0].text, text);
+  EXPECT_EQ(report.findings[0].command, command);
+}
+
 TEST(DoctorReportTest, MissingDeviceIsReportedWithSoftRoceCommand) {
   HostFacts facts = GoodHost();
   facts.devices.clear();
   const char text[] = "there is no RDMA device; soft-RoCE can create one on any network interface";
-  ExpectFirstBad(facts, text, "modprobe rdma_rxe && rdma link add rxe0 type rxe netdev eth0");
+  ExpectOnlyNote(facts, text, "modprobe rdma_rxe && rdma link add rxe0 type rxe netdev eth0");
   facts.modules.back().state = KernelModule::State::kLoaded;
-  ExpectFirstBad(facts, text, "rdma link add rxe0 type rxe netdev eth0");
+  ExpectOnlyNote(facts, text, "rdma link add rxe0 type rxe netdev eth0");
   facts.modules.back().state = KernelModule::State::kMissing;
-  ExpectFirstBad(facts,
+  ExpectOnlyNote(facts,
                  "there is no RDMA device, and kernel 6.1.0-56-amd64 has no module rdma_rxe "
                  "(soft-RoCE) to create one",
                  "apt-get install linux-image-amd64 && reboot    # Debian's cloud kernels lack the "
                  "module");
   facts.modules.back().state = KernelModule::State::kUnknown;
-  ExpectFirstBad(
+  ExpectOnlyNote(
       facts, "there is no RDMA device, and the modules of kernel 6.1.0-56-amd64 cannot be listed",
       "modprobe rdma_rxe && rdma link add rxe0 type rxe netdev eth0    # in a container: "
       "on the host");
 }
 
-TEST(DoctorReportTest, TextEndsWithReasonAndCommand) {
+TEST(DoctorReportTest, NothingIsBadOnAMachineWithoutDevice) {
   HostFacts facts = GoodHost();
   facts.devices.clear();
+  facts.missing_libraries = {"libibverbs.so.1"};
+  facts.locked_bytes_max = 0;
+  const std::string text = ReportText(Diagnose(facts), {});
+  EXPECT_EQ(text.find("bad"), std::string::npos) << text;
+  EXPECT_NE(text.find("\nHawser uses gRPC on this machine."), std::string::npos) << text;
+  const std::string json = ReportJson(facts, Diagnose(facts), {});
+  EXPECT_NE(json.find("\"why\": \"there is no RDMA device"), std::string::npos) << json;
+}
+
+TEST(DoctorReportTest, TextEndsWithReasonAndCommand) {
+  HostFacts facts = GoodHost();
+  facts.devices[0].ports[0].state = "DOWN";
   SelfTest test = GoodTest();
   test.rdma = LinkTimes();
   const std::string text = ReportText(Diagnose(facts), test);
   const std::string end =
       "  grpc  minimum 40.0 us, median 55.0 us\n"
-      "Only gRPC can be used: there is no RDMA device; soft-RoCE can create one on any network "
-      "interface.\n"
-      "To solve this: modprobe rdma_rxe && rdma link add rxe0 type rxe netdev eth0\n";
+      "Only gRPC can be used: mlx5_0 port 1 is DOWN.\n"
+      "To solve this: ip link set eth1 up    # and check the cable\n";
   ASSERT_GE(text.size(), end.size());
   EXPECT_EQ(text.substr(text.size() - end.size()), end);
 }

@@ -13,7 +13,9 @@ TEST(DoctorTest, TextNamesUsableLink) {
   const std::string text = Doctor(/*json=*/false, &rdma);
   EXPECT_NE(text.find("  grpc  minimum "), std::string::npos) << text;
   EXPECT_EQ(rdma, text.find("RDMA can be used.") != std::string::npos) << text;
-  EXPECT_EQ(rdma, text.find("Only gRPC can be used: ") == std::string::npos) << text;
+  const bool grpc = text.find("Only gRPC can be used: ") != std::string::npos ||
+                    text.find("Hawser uses gRPC on this machine.") != std::string::npos;
+  EXPECT_NE(rdma, grpc) << text;
   // The machine of tools/rdma_vm has RDMA.
   if (std::getenv("HAWSER_RDMA_VM") == nullptr) return;
   EXPECT_TRUE(rdma) << text;
