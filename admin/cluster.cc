@@ -8,13 +8,16 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "admin/health.h"
 #include "admin/members.h"
 
 namespace hawser::admin {
 namespace {
 
-constexpr char kNoVerdict[] = "There is no verdict: the program has not told Hawser its members.";
+constexpr char kNoMembers[] = "There is no verdict: the program has not told Hawser its members.";
+constexpr char kNoVoters[] =
+    "There is no verdict: the program has named no voters. Some of them may not use Hawser yet.";
 // Reports are up to 3 s old when they arrive, and their node notices after 2.5 s that a peer is
 // silent.
 constexpr int64_t kReportDelayMs = 6000;
@@ -69,7 +72,8 @@ class ClusterBuilder {
     const bool known = KnowsMembers(list_.node());
     FindCuts(/*one_report_suffices=*/known && verdict.split);
     cluster_.set_voters(known ? verdict.voters : 0);
-    cluster_.set_summary(known ? verdict.text : kNoVerdict);
+    const char* const no_verdict = list_.node().members().empty() ? kNoMembers : kNoVoters;
+    cluster_.set_summary(known ? verdict.text : no_verdict);
     cluster_.set_working(verdict.working);
     cluster_.set_needed(verdict.needed);
     cluster_.set_healthy(verdict.working >= verdict.needed);
@@ -220,7 +224,7 @@ class ClusterBuilder {
   void AddCertificate() {
     const Member* first = nullptr;
     for (const Member& member : cluster_.members()) {
-      if (member.certificate_expires_s() == 0) continue;
+      if (!HasExpiry(member.certificate_expires_s(), now_)) continue;
       if (first == nullptr || member.certificate_expires_s() < first->certificate_expires_s()) {
         first = &member;
       }
@@ -266,11 +270,22 @@ Cluster ClusterOf(const StreamList& list, const NodeReports& reports, absl::Time
   return ClusterBuilder(list, WithPeersAsMembers(list), reports, now).Build();
 }
 
-std::string RoleText(const NodeReport& report) {
-  const std::string& text = report.application().text();
-  const bool follows = absl::StartsWith(text, "follower") || absl::StartsWith(text, "candidate");
+std::string RoleText(const Member& member, const Cluster& cluster) {
+  const std::string& text = member.report().application().text();
+  if (!member.report().leads()) return text;
+  const bool cut_off = HasLostMajority(member, cluster);
+  const char* const leader = cut_off ? "leader without a majority" : "leader";
+  if (text.empty() || text == "leader") return leader;
+  if (absl::string_view rest = text; absl::ConsumePrefix(&rest, "leader,")) {
+    return absl::StrCat(leader, ",", rest);
+  }
   // A node with several groups can have both roles.
-  return report.leads() && follows && !absl::StrContains(text, "lead") ? "" : text;
+  if (absl::StrContains(text, "lead")) return cut_off ? text + ", without a majority" : text;
+  if (absl::StartsWith(text, "follower") || absl::StartsWith(text, "candidate")) {
+    // Hawser learns that a leader has stepped down only from a later term, which needs a majority.
+    return cut_off ? text : leader;
+  }
+  return absl::StrCat(text, ", ", leader);
 }
 
 bool IsFound(const Problem& problem, const Cluster& cluster) {

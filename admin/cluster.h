@@ -24,9 +24,9 @@ NodeReport ReportOf(const StreamList& list);
 // node. If it has no members, this node and its peers take their place.
 Cluster ClusterOf(const StreamList& list, const NodeReports& reports, absl::Time now);
 
-// Returns the status text of the application, unless that is from before the node became the
-// leader.
-std::string RoleText(const NodeReport& report);
+// Returns the status text of the application of `member`, and whether it leads, or "" if neither is
+// known. Leaves out a text from before the member became the leader.
+std::string RoleText(const Member& member, const Cluster& cluster);
 
 // Returns true if `problem` is about the state of a member whose problem `cluster` contains.
 bool IsFound(const Problem& problem, const Cluster& cluster);

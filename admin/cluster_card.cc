@@ -8,6 +8,7 @@
 #include "admin/cluster.h"
 #include "admin/html.h"
 #include "admin/members.h"
+#include "admin/wording.h"
 
 namespace hawser::admin {
 namespace {
@@ -56,14 +57,16 @@ std::string NodeCell(const Member& member, const StreamList& list) {
   return NameCell("", absl::StrCat("<b>", name, "</b>"), absl::StrJoin(notes, ", "));
 }
 
-std::string RoleCell(const NodeReport& report) {
+std::string RoleCell(const Member& member, const Cluster& cluster) {
   std::string figures;
-  for (const Figure& figure : report.application().figures()) {
+  for (const Figure& figure : member.report().application().figures()) {
     absl::StrAppendFormat(&figures, "%s%s %.10g", figures.empty() ? "" : ", ", figure.name(),
                           figure.value());
   }
-  const std::string text = RoleText(report);
-  return Cell("Role", !text.empty() ? text : report.leads() ? "leader" : "-", figures);
+  const std::string text = RoleText(member, cluster);
+  const bool responds = member.state() == kMemberUp || member.state() == kMemberBehind;
+  const bool follows = responds && member.has_behind() && !member.behind().unknown();
+  return Cell("Role", !text.empty() ? text : follows ? "follower" : kNoValue, figures);
 }
 
 // Returns the state of `member`, which has no color if it is neither known to be good nor bad.
@@ -81,8 +84,9 @@ std::string MemberRow(const Member& member, const StreamList& list) {
           ? ""
           : absl::StrCat("<small class=bad>", EscapeHtml(member.problem()), "</small>");
   return absl::StrCat("<tr>", NodeCell(member, list), "<td class=text data-label=State><div>",
-                      StateBadge(member), problem, "</div></td>", RoleCell(member.report()),
-                      BehindCell(member.behind()), DelayCell(member.delay()), "</tr>\n");
+                      StateBadge(member), problem, "</div></td>", RoleCell(member, list.cluster()),
+                      BehindCell(member.has_behind() ? &member.behind() : nullptr),
+                      DelayCell(member.delay()), "</tr>\n");
 }
 
 }  // namespace

@@ -139,8 +139,8 @@ std::vector<Event> FindEvents(const TransportStatus& before, const TransportStat
     // The first status has no state before it.
     if (before.node != 0 && Find(before, peer.node) == nullptr) {
       // It was added before it was connected.
-      list.Add("added", peer.provisional ? "not a peer yet" : "", /*problem=*/false, 1,
-               std::max(peer.since_ms, peer.down_ms));
+      list.Add("added", peer.provisional ? "it has connected to this node" : "", /*problem=*/false,
+               1, std::max(peer.since_ms, peer.down_ms));
     }
     FindPeerEvents(Earlier(before, peer), peer, &list);
   }

@@ -3,15 +3,18 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "admin/members.h"
+#include "admin/wording.h"
 #include "base/units_text.h"
 
 namespace hawser::admin {
 namespace {
 
 constexpr absl::Duration kExpiresSoon = absl::Hours(7 * 24);
+constexpr absl::Duration kExpiresNever = absl::Hours(100 * 365 * 24);
 constexpr int64_t kBehindMs = 10000;
 constexpr double kSlowCommitMs = 50;
 // Frames arrive every 100 ms, or every 2 s from a busy peer with little credit.
@@ -112,8 +115,8 @@ std::string SlowText(const Behind& behind, const Delay& delay) {
   const std::string cause = CauseText(delay);
   if (IsBehind(behind)) {
     return absl::StrCat(
-        "is ", behind.entries(), behind.entries() == 1 ? " entry (" : " entries (",
-        BytesText(behind.bytes()), ") behind for ", AgeText(behind.age_ms()),
+        "is ", Counted(behind.entries(), "entry"), " (", BytesText(behind.bytes()), ") behind for ",
+        AgeText(behind.age_ms()),
         behind.group() == 0 ? "" : absl::StrCat(", furthest in group ", behind.group()),
         cause.empty() ? "" : ": ", cause);
   }
@@ -143,6 +146,10 @@ std::string SlowLeaderText(const Application& application, const std::vector<Del
   if (commit_us < 2 * response_us) return "";
   return absl::StrCat("takes ", DurationText(commit_us), " to commit an entry, and its followers ",
                       DurationText(response_us), " to store it: its own disk or Raft is slow");
+}
+
+bool HasExpiry(int64_t expires_s, absl::Time now) {
+  return expires_s != 0 && absl::FromUnixSeconds(expires_s) - now < kExpiresNever;
 }
 
 bool ExpiresSoon(int64_t expires_s, absl::Time now) {
@@ -196,6 +203,22 @@ std::vector<Problem> FindProblems(const StreamList& list, absl::Time now) {
 std::vector<std::string> ProblemsOf(const StreamList& list, absl::Time now) {
   std::vector<std::string> texts;
   for (Problem& problem : FindProblems(list, now)) texts.push_back(std::move(problem.text));
+  return texts;
+}
+
+std::vector<std::string> ProblemsElsewhere(const StreamList& list, absl::Time now) {
+  const std::vector<Problem> own = FindProblems(list, now);
+  std::vector<std::string> texts;
+  for (const Member& member : list.cluster().members()) {
+    const bool seen_here = absl::c_any_of(own, [&](const Problem& problem) {
+      return problem.about == Problem::About::kMember && problem.node == member.node();
+    });
+    // A drain is intended, and each node shows its own.
+    const Stream* const stream = StreamTo(list, member.node());
+    const bool drained = stream != nullptr && !DrainText(*stream).empty();
+    if (member.problem().empty() || seen_here || drained) continue;
+    texts.push_back(absl::StrCat("node ", NameOf(member), " ", member.problem()));
+  }
   return texts;
 }
 

@@ -36,6 +36,9 @@ struct Problem {
 std::vector<Problem> FindProblems(const StreamList& list, absl::Time now);
 // Returns the texts of these problems.
 std::vector<std::string> ProblemsOf(const StreamList& list, absl::Time now);
+// Returns a text for each problem of a member that only other nodes can see, such as a slow
+// follower if this node does not lead. These do not make this node unhealthy.
+std::vector<std::string> ProblemsElsewhere(const StreamList& list, absl::Time now);
 
 // Returns true if the peer is connected, and not silent for longer than busy nodes are.
 bool Responds(const Stream& stream);
@@ -65,6 +68,9 @@ std::string SlowLeaderText(const Application& application, const std::vector<Del
 bool HasDistance(const Behind& behind);
 // Returns true if the follower is so far behind that it cannot take part in a majority.
 bool IsBehind(const Behind& behind);
+// Returns true if there is a certificate, and its end matters to an operator. A program that makes
+// its own certificates, as the adapter for etcd does, lets them last for more than a century.
+bool HasExpiry(int64_t expires_s, absl::Time now);
 // Returns true if a certificate has expired or expires within a week.
 bool ExpiresSoon(int64_t expires_s, absl::Time now);
 // Returns how much of the content this node has sent: "12.0 MiB of 42.0 MiB (28%)".

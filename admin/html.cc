@@ -2,6 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "admin/wording.h"
 #include "base/units_text.h"
 
 namespace hawser::admin {
@@ -37,26 +38,27 @@ std::string Badge(bool good, absl::string_view text) {
                       "</span>");
 }
 
-std::string UsText(double us) { return us == 0 ? "-" : DurationText(static_cast<int64_t>(us)); }
+std::string UsText(double us) {
+  return us == 0 ? kNoValue : DurationText(static_cast<int64_t>(us));
+}
 std::string RateText(double per_s) { return absl::StrCat(CountOfText(per_s), "/s"); }
 std::string ByteRateText(double per_s) {
   return absl::StrCat(BytesText(static_cast<uint64_t>(per_s)), "/s");
 }
 std::string CountOfText(double count) { return CountText(static_cast<uint64_t>(count)); }
 
-std::string BehindCell(const Behind& behind) {
-  if (behind.age_ms() < kBehindMsMin) return Cell("Behind", behind.unknown() ? "unknown" : "-");
-  return Cell("Behind",
-              absl::StrCat(behind.entries(), behind.entries() == 1 ? " entry" : " entries"),
-              absl::StrCat(BytesText(behind.bytes()), ", ", AgeText(behind.age_ms()),
-                           behind.group() == 0 ? "" : absl::StrCat(", group ", behind.group())));
+std::string BehindCell(const Behind* behind) {
+  if (behind == nullptr) return Cell("Behind", kNoValue);
+  if (behind->age_ms() < kBehindMsMin) {
+    return Cell("Behind", behind->unknown() ? "unknown" : "up to date");
+  }
+  return Cell("Behind", Counted(behind->entries(), "entry"),
+              absl::StrCat(BytesText(behind->bytes()), ", ", AgeText(behind->age_ms()),
+                           behind->group() == 0 ? "" : absl::StrCat(", group ", behind->group())));
 }
 
 std::string DelayCell(const Delay& delay) {
-  return Cell("Response", UsText(static_cast<double>(delay.response_us())),
-              delay.cause().empty()
-                  ? ""
-                  : absl::StrCat("slow: ", absl::StrReplaceAll(delay.cause(), {{"_", " "}})));
+  return Cell("Response", UsText(static_cast<double>(delay.response_us())), SlowNote(delay));
 }
 
 }  // namespace hawser::admin

@@ -25,14 +25,15 @@ std::string NameCell(absl::string_view label, absl::string_view html, absl::stri
 
 std::string Badge(bool good, absl::string_view text);
 
-// Format values for people. UsText returns "-" for 0.
+// Format values for people. UsText returns kNoValue for 0, which means "not measured".
 std::string UsText(double us);
 std::string RateText(double per_s);
 std::string ByteRateText(double per_s);
 std::string CountOfText(double count);
 
-// Returns the cell that says how far a follower is behind.
-std::string BehindCell(const Behind& behind);
+// Returns the cell that says how far a follower is behind. `behind` is nullptr if the row is not
+// about a follower.
+std::string BehindCell(const Behind* behind);
 // Returns the cell that says how long a follower takes to respond to an append, and why.
 std::string DelayCell(const Delay& delay);
 

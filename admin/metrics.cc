@@ -166,7 +166,7 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
      [](const Stream& stream, Emit emit) { emit("", D(stream.fallbacks())); }},
     {"hawser_behind_entries", kGauge, nullptr,
      "Entries of the leader's log that the follower does not have, in all Raft groups. "
-     "Missing if this node does not know the distance.",
+     "Missing if this node does not know the number.",
      [](const Stream& stream, Emit emit) {
        if (HasDistance(stream.behind())) emit("", D(stream.behind().entries()));
      }},
@@ -288,10 +288,11 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
        for (const ReasonCount& done : stream.calls().done()) emit(done.reason(), D(done.count()));
      }},
     {"hawser_snapshots_total", kCounter, "result",
-     "Snapshots that were sent to the peer. too_large is always 0.",
+     "Snapshots that were sent to the peer, and that it has handled or that have failed.",
      [](const Stream& stream, Emit emit) {
        emit("handled", D(stream.snapshots().handled()));
        emit("failed", D(stream.snapshots().failed()));
+       // Always 0. Dashboards of earlier versions query it.
        emit("too_large", D(stream.snapshots().too_large()));
      }},
     {"hawser_peer_certificate_expiry_timestamp_seconds", kGauge, nullptr,

@@ -16,6 +16,7 @@
 #include "admin/members.h"
 #include "admin/metrics.h"
 #include "admin/page_files.h"
+#include "admin/wording.h"
 #include "base/units_text.h"
 
 namespace hawser::admin {
@@ -25,7 +26,7 @@ constexpr char kHtml[] = "text/html; charset=utf-8";
 constexpr int kEventsShown = 25;
 
 std::string LinkName(LinkKind kind) {
-  return kind == LINK_RDMA ? "RDMA" : kind == LINK_GRPC ? "gRPC" : "-";
+  return kind == LINK_RDMA ? "RDMA" : kind == LINK_GRPC ? "gRPC" : kNoValue;
 }
 
 // The state of a stream, and how long it has lasted.
@@ -46,7 +47,17 @@ ShownState ShownStateOf(const Stream& stream) {
   return {StateWord(stream), age};
 }
 
-std::string StreamRow(const Stream& stream, const History& history, int64_t now_ms) {
+std::string LinkCell(const Stream& stream) {
+  std::string note = LinkNote(stream);
+  if (stream.lacks_fast_election()) {
+    absl::StrAppend(&note, note.empty() ? "" : "; ", "the peer lacks fast_election");
+  }
+  return Cell("Link", LinkName(stream.link()), note);
+}
+
+std::string StreamRow(const Node& node, const Stream& stream, const History& history,
+                      int64_t now_ms) {
+  const bool has_behind = node.leads() || HasDistance(stream.behind());
   const StreamSample newest = NewestOf(history, stream.node());
   const ShownState state = ShownStateOf(stream);
   return absl::StrCat(
@@ -57,10 +68,8 @@ std::string StreamRow(const Stream& stream, const History& history, int64_t now_
                stream.not_member() ? "not a member" : ""),
       HtmlCell("State", absl::StrCat(Badge(Responds(stream) && !stream.stalled(), state.name),
                                      "<small>", state.age, "</small>")),
-      Cell("Link", LinkName(stream.link()),
-           absl::StrCat(stream.link_reason(),
-                        stream.lacks_fast_election() ? "; the peer lacks fast_election" : "")),
-      BehindCell(stream.behind()), DelayCell(stream.delay()),
+      LinkCell(stream), BehindCell(has_behind ? &stream.behind() : nullptr),
+      DelayCell(stream.delay()),
       PlotCell(history, stream.node(), now_ms, "response p99 in the last 10 minutes",
                &ResponseP99Us),
       Cell("Messages", RateText(newest.messages_per_s()), ByteRateText(newest.sent_bytes_per_s())),
@@ -71,14 +80,17 @@ std::string StreamRow(const Stream& stream, const History& history, int64_t now_
 
 std::string StreamsCard(const StreamList& list, const History& history, int64_t now_ms) {
   std::string rows;
-  for (const Stream& stream : list.streams()) rows += StreamRow(stream, history, now_ms);
+  for (const Stream& stream : list.streams()) {
+    rows += StreamRow(list.node(), stream, history, now_ms);
+  }
   if (list.streams().empty()) rows = "<tr><td colspan=9>This node has no peers.</td></tr>";
-  return absl::StrCat(
-      "<section class=card><h2>Streams of this node</h2><table class=rows "
-      "id=streams><tr><th><th>State<th>Link<th>Behind"
-      "<th>Response<th><span class=quiet>p99, 10 minutes</span><th>Messages<th>"
-      "<span class=quiet>10 minutes</span><th>Lost</tr>\n",
-      rows, "</table></section>\n");
+  const std::string note = LinksNote(list);
+  return absl::StrCat("<section class=card><h2>Streams of this node",
+                      note.empty() ? "" : absl::StrCat(" <span class=quiet>", note, "</span>"),
+                      "</h2><table class=rows id=streams><tr><th><th>State<th>Link<th>Behind"
+                      "<th>Response<th><span class=quiet>p99, 10 minutes</span><th>Messages<th>"
+                      "<span class=quiet>10 minutes</span><th>Lost</tr>\n",
+                      rows, "</table></section>\n");
 }
 
 std::string ClockText(int64_t time_ms) {
@@ -169,7 +181,7 @@ HttpResponse FrontPage(const StreamList& list, const History& history, absl::Tim
 
 std::string StateCard(const Stream& stream) {
   const auto reason = [](const std::string& name, const std::string& text) {
-    return name.empty() || name == "none" ? "-" : absl::StrCat(name, ": ", text);
+    return name.empty() || name == "none" ? kNoValue : absl::StrCat(name, ": ", text);
   };
   const ShownState state = ShownStateOf(stream);
   std::string rows = absl::StrCat(
@@ -177,7 +189,8 @@ std::string StateCard(const Stream& stream) {
       "</tr><tr><td>Why the last connection ended</td><td class=text>",
       EscapeHtml(reason(stream.down_reason(), stream.down_text())),
       "</td></tr><tr><td>Why there is no connection now</td><td class=text>",
-      EscapeHtml(stream.state() == "up" ? "-" : reason(stream.state_reason(), stream.state_text())),
+      EscapeHtml(stream.state() == "up" ? kNoValue
+                                        : reason(stream.state_reason(), stream.state_text())),
       "</td></tr><tr><td>Link</td>", Cell("", LinkName(stream.link()), stream.link_reason()),
       "</tr>");
   if (!stream.rdma_text().empty()) {
@@ -234,7 +247,7 @@ std::string FiguresCard(const StreamList& list, const std::string& node) {
     }
   }
   return absl::StrCat(
-      "<section class=card><h2>Figures <span class=quiet>that are not 0; all are on "
+      "<section class=card><h2>Metrics <span class=quiet>that are not 0; all are on "
       "<a href=/metrics>/metrics</a></span></h2><table id=figures>",
       rows, "</table></section>\n");
 }

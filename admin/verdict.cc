@@ -155,6 +155,18 @@ bool HasLost(const Member& from, const Member& to) {
          !absl::c_linear_search(to.report().connected(), from.node());
 }
 
+bool HasLostMajority(const Member& member, const Cluster& cluster) {
+  uint32_t voters = 0;
+  uint32_t reached = 0;
+  for (const Member& other : cluster.members()) {
+    if (other.non_voter()) continue;
+    ++voters;
+    const bool absent = other.state() == kMemberDown || other.state() == kMemberDrained;
+    if (!absent && !HasLost(member, other)) ++reached;
+  }
+  return voters == cluster.voters() && reached < cluster.needed();
+}
+
 bool HasUnknownDistance(const Member& member) {
   return member.state() == kMemberUp && !member.report().leads() && member.behind().unknown();
 }

@@ -32,6 +32,10 @@ Verdict VerdictOf(const Cluster& cluster, const google::protobuf::RepeatedPtrFie
 // Returns true if `from` reports that it has lost `to`, and `to` does not report the opposite.
 bool HasLost(const Member& from, const Member& to);
 
+// Returns true if `member` has lost so many voters that it cannot commit. Returns false if the
+// voters are not known, or differ between groups.
+bool HasLostMajority(const Member& member, const Cluster& cluster);
+
 // Returns true if `member` responds and does not lead, and no leader knows how far it is behind.
 bool HasUnknownDistance(const Member& member);
 

@@ -242,6 +242,26 @@ TEST_F(ClusterTest, CertificateThatExpiresFirstIsNamed) {
             "it: less than a week is left, which counts as a problem.");
 }
 
+TEST_F(ClusterTest, CertificateThatLastsForCenturiesIsNotNamed) {
+  list_.mutable_node()->set_certificate_expires_s(7258118400);  // The year 2200.
+  EXPECT_EQ(Judge().findings_size(), 1);
+}
+
+TEST_F(ClusterTest, FollowerKnowsThatAnotherOneIsSlowAndStaysHealthy) {
+  const absl::Time now = absl::FromUnixSeconds(kNowS);
+  Delay* const delay = reports_[2].mutable_followers(1)->mutable_delay();
+  delay->set_cause("disk");
+  delay->set_response_us(80000);
+  *list_.mutable_cluster() = Judge();
+  EXPECT_TRUE(ProblemsOf(list_, now).empty());
+  ASSERT_EQ(ProblemsElsewhere(list_, now).size(), 1u);
+  EXPECT_EQ(ProblemsElsewhere(list_, now)[0],
+            "node 3 takes 80.0 ms to store an entry: its disk or its Raft is slow");
+  Lose(1, "Connection refused");
+  *list_.mutable_cluster() = Judge();
+  EXPECT_TRUE(ProblemsElsewhere(list_, now).empty());
+}
+
 TEST(HostPortTest, SchemesAndPathAreRemoved) {
   for (const char* address : {"[::1]:7", "app://[::1]:7", "app://https://[::1]:7/peers"}) {
     EXPECT_EQ(HostPortOf(address), "[::1]:7");

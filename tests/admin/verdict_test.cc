@@ -222,6 +222,31 @@ TEST_F(VerdictTest, WithoutMembersOnlyJsonAndMetricsCountThePeers) {
   EXPECT_TRUE(Shows("/", "<li>peer 2 has not been connected for 3s</li>"));
 }
 
+TEST_F(VerdictTest, MembersWithoutVotersAreNotCalledMissing) {
+  EXPECT_TRUE(absl::StrContains(Judge().summary(), "has not told Hawser its members"));
+  SetMembers({}, {1, 2});
+  list_.mutable_node()->clear_voter_sets();
+  EXPECT_TRUE(absl::StrContains(Judge().summary(), "the program has named no voters"));
+}
+
+TEST_F(VerdictTest, PageOfAFollowerHasRolesAndLags) {
+  SetMembers({1, 2, 3});
+  list_.mutable_streams(0)->mutable_behind()->set_unknown(true);
+  reports_[2].add_connected(3);
+  EXPECT_TRUE(Shows("/", "<div>follower</div></td><td data-label=\"Behind\"><div>up to date<"));
+  EXPECT_TRUE(Shows("/", "<div>leader</div></td><td data-label=\"Behind\"><div>-<"));
+  EXPECT_FALSE(Shows("/", "unknown"));
+}
+
+TEST_F(VerdictTest, LeaderThatReachesOnlyThisNodeHasNoMajority) {
+  SetMembers({1, 2, 3, 4, 5});
+  for (const uint64_t node : {3, 4, 5}) Connect(node);
+  for (const uint64_t node : {3, 4}) reports_[2].add_disconnected(node);
+  EXPECT_TRUE(Shows("/", "<div>leader</div>"));
+  reports_[2].add_disconnected(5);
+  EXPECT_TRUE(Shows("/", "<div>leader without a majority</div>"));
+}
+
 TEST_F(VerdictTest, NamesAreEscaped) {
   SetMembers({1, 2, 3});
   for (ListedMember& member : *list_.mutable_node()->mutable_members()) member.set_name("<i>\"");

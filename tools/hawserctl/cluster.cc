@@ -180,6 +180,10 @@ int RunHealth(const ToolFlags& flags, Arguments arguments) {
     PrintJson(report, /*compact=*/false);
   } else {
     std::puts(problems.empty() ? "healthy" : absl::StrJoin(problems, "\n").c_str());
+    std::fflush(stdout);
+    for (const std::string& problem : admin::ProblemsElsewhere(list, absl::Now())) {
+      std::fprintf(stderr, "elsewhere in the cluster: %s\n", problem.c_str());
+    }
   }
   return problems.empty() ? kExitOk : kExitFailed;
 }

@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <set>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "admin/cluster.h"
 #include "admin/health.h"
 #include "admin/members.h"
 #include "admin/stream_proto.h"
+#include "admin/wording.h"
 #include "base/units_text.h"
 #include "tools/hawserctl/compat_cluster.h"
 
@@ -37,28 +37,32 @@ bool IsNews(uint64_t node, const admin::Problem& problem, const admin::Cluster& 
   }
 }
 
-std::string MemberText(const admin::Member& member, const NodeResponse& response) {
-  const std::string address = response.address.empty() ? "address unknown" : response.address;
+std::string MemberText(const admin::Member& member, const admin::Cluster& cluster,
+                       const NodeResponse& response) {
+  const bool found = !response.address.empty();
   std::string text =
-      absl::StrCat("node ", admin::NameOf(member), " (", address, "): ", member.state());
+      absl::StrCat("node ", admin::NameOf(member),
+                   found ? absl::StrCat(" (", response.address, ")") : "", ": ", member.state());
   if (member.non_voter()) text += ", no vote";
-  const std::string role = admin::RoleText(member.report());
+  const std::string role = admin::RoleText(member, cluster);
   if (!role.empty()) absl::StrAppend(&text, ", ", role);
-  if (member.report().leads() && !absl::StrContains(role, "lead")) text += ", leader";
   if (member.behind().entries() > 0) {
-    absl::StrAppend(&text, ", ", member.behind().entries(),
-                    member.behind().entries() == 1 ? " entry behind" : " entries behind");
+    absl::StrAppend(&text, ", ", admin::Counted(member.behind().entries(), "entry"), " behind");
     if (member.behind().group() != 0) {
       absl::StrAppend(&text, " (group ", member.behind().group(), ")");
     }
   } else if (admin::HasUnknownDistance(member)) {
-    absl::StrAppend(&text, ", distance unknown");
+    absl::StrAppend(&text, ", lag unknown");
   }
   if (member.delay().response_us() > 0) {
     absl::StrAppend(&text, ", responds to appends in ", DurationText(member.delay().response_us()));
   }
-  if (!response.error.empty()) {
+  const std::string slow = admin::SlowNote(member.delay());
+  if (!slow.empty()) absl::StrAppend(&text, " (", slow, ")");
+  if (found && !response.error.empty()) {
     absl::StrAppend(&text, "; no response from its admin server: ", response.error);
+  } else if (!response.error.empty() && member.state() != admin::kMemberDown) {
+    text += "; its admin server was not found";
   }
   return absl::StrCat(text, "\n");
 }
@@ -163,7 +167,7 @@ std::string ClusterText(const admin::Cluster& cluster, const Responses& response
   for (const admin::Member& member : cluster.members()) {
     members.insert(member.node());
     const auto response = responses.find(member.node());
-    text += MemberText(member, response == responses.end() ? not_asked : response->second);
+    text += MemberText(member, cluster, response == responses.end() ? not_asked : response->second);
   }
   if (cluster.voters() == 0) return text;
   for (const auto& [node, response] : responses) {

@@ -31,6 +31,7 @@ struct ToolFlags {
   bool release = false;
   bool counters = false;
   bool strict = false;
+  bool wide = false;
   int updates = 0;
   double timeout_seconds = 5;
 };

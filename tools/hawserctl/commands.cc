@@ -9,10 +9,11 @@ namespace {
 
 constexpr Command kCommands[] = {
     {"streams", "", "lists all streams of the node",
-     "Each line shows the peer, the state of the stream, its link and the reason for this link,\n"
-     "queued and in-flight messages, round-trip times, savings of the codec, and losses.\n"
-     "SAVED compares the encoded messages with raftpb. UP/FALL counts the moves from gRPC to RDMA\n"
-     "and the fallbacks after a link has failed.\n",
+     "Each line shows a peer, the state of its stream, the link and its age, the median round\n"
+     "trip, and the messages that are queued and lost. WHY explains what is unusual. Endpoints\n"
+     "are listed if they were slow, or if calls to them were refused or have expired.\n"
+     "--wide prints all columns and all endpoints. SAVED compares the encoded messages with\n"
+     "raftpb. UP/FALL counts the switches from gRPC to RDMA, and the fallbacks after a failure.\n",
      &RunStreams},
     {"stream", "NODE", "shows all details of the stream to one peer", "", &RunStream},
     {"top", "", "shows rates, latencies and the busiest groups every 2 seconds",
@@ -23,15 +24,14 @@ constexpr Command kCommands[] = {
      "with their number.\n",
      &RunEvents},
     {"health", "", "reports the problems of the node; exits with 1 if there are any",
-     "A peer that is not connected, a stream that uses gRPC because RDMA has failed,\n"
-     "and a certificate that expires within a week are problems.\n",
+     "A peer that is not connected or slow, a stream that uses gRPC because RDMA has failed,\n"
+     "and a certificate that expires within a week are problems. Those that only other nodes\n"
+     "can see are printed to stderr, and do not change the exit code.\n",
      &RunHealth},
-    {"cluster", "", "reports the problems of all nodes; exits with 1 if there are any",
-     "Asks the servers in --address, which can be a list with commas, and then the peers that "
-     "they\n"
-     "name, on the same host as their streams and with the port of the first that responds.\n"
-     "With --strict, also exits with 1 if the program has set no members, or if it is not known\n"
-     "how far a voter is behind.\n",
+    {"cluster", "", "says which nodes are down, behind or slow; exits with 1 if any is",
+     "Works at any member. Asks the servers in --address, which can be a list with commas, and\n"
+     "then those of the other members. With --strict, also exits with 1 if there is no verdict,\n"
+     "or if it is not known how far a voter is behind.\n",
      &RunCluster},
     {"metrics", "", "prints all metrics in the text format of Prometheus", "", &RunMetrics},
     {"watch", "[NODE...]", "prints changes of the streams until it is interrupted",

@@ -33,6 +33,7 @@ ABSL_FLAG(bool, json, false, "print JSON; watch: print each update on one line")
 ABSL_FLAG(bool, release, false, "pin: let the transport choose the link again");
 ABSL_FLAG(bool, counters, false, "watch: print all streams at each interval");
 ABSL_FLAG(bool, strict, false, "cluster: also exit with 1 if it is not known whether all is well");
+ABSL_FLAG(bool, wide, false, "streams: print all columns and all endpoints");
 ABSL_FLAG(int, updates, 0, "watch, top: exit after this number of updates; 0: do not exit");
 ABSL_FLAG(double, timeout_seconds, 5, "time limit for a response of the server");
 
@@ -64,6 +65,7 @@ ToolFlags FlagsAsGiven() {
   flags.release = absl::GetFlag(FLAGS_release);
   flags.counters = absl::GetFlag(FLAGS_counters);
   flags.strict = absl::GetFlag(FLAGS_strict);
+  flags.wide = absl::GetFlag(FLAGS_wide);
   flags.updates = absl::GetFlag(FLAGS_updates);
   flags.timeout_seconds = absl::GetFlag(FLAGS_timeout_seconds);
   return flags;
@@ -80,11 +82,12 @@ std::string Usage() {
   }
   absl::StrAppend(&text, "    help COMMAND             explains a command\n",
                   "    --version                prints the version\n\n",
-                  "NODE is the name or the id of a node.\n\n", "Flags are also read from ",
-                  kFlagFile, ", or from the file that ", kFlagFileVariable,
+                  "Begin with cluster. NODE is the name or the id of a node.\n\n",
+                  "Flags are also read from ", kFlagFile, ", or from the file that ",
+                  kFlagFileVariable,
                   "\nnames, one on each line. Those on the command line "
                   "have priority.\n\n"
-                  "Exit codes: 0 success, 1 the server returned an error, 2 invalid command line,\n"
+                  "Exit codes: 0 success, 1 an error or a problem, 2 invalid command line,\n"
                   "3 no response from a server, 4 no permission.");
   return text;
 }

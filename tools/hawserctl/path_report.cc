@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
@@ -11,6 +12,7 @@
 #include "absl/strings/substitute.h"
 #include "admin/health.h"
 #include "admin/members.h"
+#include "admin/wording.h"
 #include "base/units_text.h"
 #include "tools/hawserctl/stream_text.h"
 #include "transport/link_reason.h"
@@ -97,6 +99,13 @@ std::string Direction(const admin::Diagnosis& from, size_t columns = 0) {
                       FittingName(admin::NameOf(from.stream()), columns));
 }
 
+// Returns true if no node of `report` has RDMA, or may use it.
+bool IsWithoutRdma(const admin::PathReport& report) {
+  return absl::c_all_of(report.nodes(), [](const admin::Diagnosis& node) {
+    return admin::IsGrpcOnly(node.stream());
+  });
+}
+
 // Derives findings from what one node reports.
 class PathExamination {
  public:
@@ -145,6 +154,7 @@ class PathExamination {
       if (stream_.rdma_text().empty()) return Add(kOk, "RDMA is used", "");
       return Add(kNote, absl::StrCat("RDMA is used, but ", stream_.rdma_text()), "");
     }
+    if (IsWithoutRdma(*report_)) return Add(kOk, "gRPC is used", "");
     const std::string& reason = stream_.link_reason();
     std::string text = absl::StrCat("gRPC is used: ", reason);
     const auto* known = std::find_if(
@@ -221,7 +231,8 @@ class PathExamination {
     }
     if (measured.retransmissions() * 1000 > stream_.sent().frames()) {
       Add(kNote,
-          absl::StrCat("TCP has sent ", measured.retransmissions(), " segments again after losses"),
+          absl::StrCat("TCP has sent ", admin::Counted(measured.retransmissions(), "segment"),
+                       " again after losses"),
           "look for drops on the switches and interfaces: ip -s link");
     }
   }
@@ -285,6 +296,7 @@ constexpr const char* kRows[] = {"",
                                  "      round trip",
                                  "      bandwidth",
                                  "      largest packet"};
+constexpr size_t kRdmaRows = 4;  // The last ones.
 
 }  // namespace
 
@@ -314,6 +326,7 @@ std::string PathText(const admin::PathReport& report, size_t columns) {
     const std::vector<std::string> cells = Cells(node, columns);
     for (size_t i = 0; i < rows.size(); ++i) rows[i].push_back(cells[i]);
   }
+  if (IsWithoutRdma(report)) rows.resize(rows.size() - kRdmaRows);
   std::string text = Table(rows) + "\n";
   for (const admin::Finding& finding : report.findings()) {
     absl::StrAppend(&text, absl::StrFormat("  %-4s  %s\n", finding.kind(), finding.text()));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
@@ -10,6 +11,7 @@
 #include "absl/time/time.h"
 #include "admin/health.h"
 #include "admin/members.h"
+#include "admin/wording.h"
 #include "base/units_text.h"
 #include "transport/close_reason.h"
 #include "transport/connection.h"
@@ -39,7 +41,7 @@ admin::Tally Queued(const admin::Stream& stream) {
 }
 
 std::string SavedText(const admin::Traffic& traffic) {
-  if (traffic.raftpb_bytes() == 0) return "-";
+  if (traffic.raftpb_bytes() == 0) return admin::kNoValue;
   return absl::StrFormat("%.0f%%", 100.0 * static_cast<double>(traffic.bytes_saved()) /
                                        static_cast<double>(traffic.raftpb_bytes()));
 }
@@ -54,12 +56,19 @@ bool IsIntendedReason(const std::string& name) {
   return false;
 }
 
+// Returns why the last connection has ended or failed, or "" if an operator need not know.
+std::string ReasonText(const admin::Stream& stream) {
+  const std::string& reason = stream.state_reason();
+  // Two nodes that connect to each other at the same time close one of the connections.
+  if (reason.empty() || reason == "none" || reason == CloseReasonName(CloseReason::kTieLost)) {
+    return "";
+  }
+  return absl::StrCat(reason, ": ", stream.state_text());
+}
+
 std::string StateText(const admin::Stream& stream) {
-  const std::string why =
-      stream.state_reason() == "none" || stream.state_reason().empty()
-          ? ""
-          : absl::StrCat(" (", stream.state_reason(), ": ", stream.state_text(), ")");
-  return absl::StrCat(StateName(stream), why);
+  const std::string why = ReasonText(stream);
+  return absl::StrCat(StateName(stream), why.empty() ? "" : absl::StrCat(" (", why, ")"));
 }
 
 // Returns what is unusual about a stream, such as a pin or a drain, in brackets.
@@ -76,10 +85,12 @@ std::string WishText(const admin::Stream& stream) {
 }
 
 void AppendTraffic(const char* name, const admin::Traffic& traffic, std::string* text) {
-  absl::StrAppend(text, name, ": ", traffic.messages(), " messages in ", traffic.frames(),
-                  " frames, ", BytesText(traffic.frame_bytes()), " on the wire");
+  absl::StrAppend(text, name, ": ", admin::Counted(traffic.messages(), "message"), " in ",
+                  admin::Counted(traffic.frames(), "frame"), ", ", BytesText(traffic.frame_bytes()),
+                  " on the wire");
   if (traffic.ack_frames() > 0) {
-    absl::StrAppend(text, ", and ", traffic.ack_frames(), " frames with only acknowledgements");
+    absl::StrAppend(text, ", and ", admin::Counted(traffic.ack_frames(), "frame"),
+                    " with only acknowledgements");
   }
   absl::StrAppend(text, "\n");
   if (traffic.kinds().empty()) return;
@@ -102,22 +113,23 @@ void AppendLinks(const admin::Stream& stream, std::string* text) {
   for (const admin::Link& link : stream.links()) {
     const admin::Durations& rtt = link.rtt();
     const auto round_trip = [&](int64_t us) {
-      return rtt.count() == 0 ? std::string("-") : DurationText(us);
+      return rtt.count() == 0 ? std::string(admin::kNoValue) : DurationText(us);
     };
     rows.push_back(
         {absl::StrCat(link.kind() == stream.link() ? "* " : "  ", LinkText(link.kind())),
-         link.up() ? "yes" : "no", link.remote_address().empty() ? "-" : link.remote_address(),
+         link.up() ? "yes" : "no",
+         link.remote_address().empty() ? admin::kNoValue : link.remote_address(),
          absl::StrCat(link.frames_unacknowledged()), absl::StrCat(link.credit_units_left()),
-         link.up() ? round_trip(rtt.last_us()) : "-", round_trip(rtt.min_us()),
+         link.up() ? round_trip(rtt.last_us()) : admin::kNoValue, round_trip(rtt.min_us()),
          round_trip(rtt.p50_us()), round_trip(rtt.p99_us()), round_trip(rtt.max_us())});
   }
   absl::StrAppend(text, Table(rows));
   for (const admin::Link& link : stream.links()) {
     if (link.segments_retransmitted() > 0) {
       absl::StrAppend(text, "TCP has retransmitted ", link.segments_retransmitted(), " of ",
-                      link.segments_sent(), " segments\n");
+                      admin::Counted(link.segments_sent(), "segment"), "\n");
     }
-    if (link.certificate_expires_s() == 0) continue;
+    if (!admin::HasExpiry(link.certificate_expires_s(), absl::Now())) continue;
     absl::StrAppend(text, "certificate of the peer on ", LinkText(link.kind()), " ",
                     admin::ExpiryText(link.certificate_expires_s(), absl::Now()), "\n");
   }
@@ -149,18 +161,19 @@ void AppendCalls(const admin::Calls& calls, std::string* text) {
                   " waiting\n");
 }
 
-// Returns a table of the node's endpoints, or an empty string if there are none.
-std::string EndpointsText(const admin::Node& node) {
-  if (node.endpoints().empty()) return "";
-  std::vector<std::vector<std::string>> rows = {
-      {"ENDPOINT", "CALLS", "NOT PERMITTED", "EXPIRED", "OVER 1 MS", "SLOWEST"}};
+// Returns a table of the node's endpoints, or an empty string if there are none. Without `all`,
+// leaves out those at which nothing is wrong.
+std::string EndpointsText(const admin::Node& node, bool all) {
+  Rows rows = {{"ENDPOINT", "CALLS", "NOT PERMITTED", "EXPIRED", "OVER 1 MS", "SLOWEST"}};
   for (const admin::Endpoint& endpoint : node.endpoints()) {
+    if (!all && endpoint.refused() + endpoint.expired() + endpoint.slow() == 0) continue;
+    const char* const not_slow = endpoint.calls() == 0 ? admin::kNoValue : "under 1 ms";
     rows.push_back({endpoint.name(), absl::StrCat(endpoint.calls()),
                     absl::StrCat(endpoint.refused()), absl::StrCat(endpoint.expired()),
                     absl::StrCat(endpoint.slow()),
-                    endpoint.slow() == 0 ? "-" : DurationText(endpoint.slowest_us())});
+                    endpoint.slow() == 0 ? not_slow : DurationText(endpoint.slowest_us())});
   }
-  return Table(rows);
+  return rows.size() == 1 ? "" : Table(rows);
 }
 
 // Returns a table of the transfers that are running, or an empty string if there are none.
@@ -181,7 +194,7 @@ std::string PathsText(const admin::Stream& stream) {
   if (stream.rdma_paths_size() < 2) return "";
   std::vector<std::vector<std::string>> rows = {{"  RDMA FROM", "TO", "STATE"}};
   for (const admin::RdmaPath& path : stream.rdma_paths()) {
-    std::string state = path.in_use() ? "in use" : "-";
+    std::string state = path.in_use() ? "in use" : "not in use";
     if (!path.in_use() && !path.failure().empty()) {
       state = absl::StrCat("failed ", AgeText(path.failed_age_ms()), " ago: ", path.failure());
     }
@@ -190,11 +203,60 @@ std::string PathsText(const admin::Stream& stream) {
   return Table(rows);
 }
 
+// Returns the lines above the table of streams.
+std::string HeadText(const admin::StreamList& list) {
+  const admin::Node& node = list.node();
+  const std::string links = admin::LinksNote(list);
+  std::string text = absl::StrCat("node ", admin::NameOf(node), " of ", node.cluster_id(),
+                                  node.listen_address() == kNoListener
+                                      ? ", on the connections of its application"
+                                      : absl::StrCat(", listening on ", node.listen_address()),
+                                  links.empty() ? "" : ", ", links, "\n");
+  const absl::Time now = absl::Now();
+  if (admin::HasExpiry(node.certificate_expires_s(), now)) {
+    absl::StrAppend(&text, "certificate ", admin::ExpiryText(node.certificate_expires_s(), now),
+                    "\n");
+  }
+  for (const admin::ReasonCount& refused : node.refused()) {
+    if (IsIntendedReason(refused.reason())) continue;
+    absl::StrAppend(&text, "connections refused, ", refused.reason(), ": ", refused.count(), "\n");
+  }
+  return text;
+}
+
+// Returns the cells NODE, STATE, LINK and SINCE, followed by `more`.
+std::vector<std::string> StreamCells(const admin::Stream& stream, size_t columns,
+                                     const std::vector<std::string>& more) {
+  std::vector<std::string> cells = {
+      FittingName(admin::NameOf(stream), columns), StateName(stream), LinkText(stream.link()),
+      AgeText(CurrentLink(stream) == nullptr ? stream.down_ms() : stream.link_age_ms())};
+  cells.insert(cells.end(), more.begin(), more.end());
+  return cells;
+}
+
+// Returns what is unusual about a stream: why it is down, why it does not use RDMA, or a drain.
+std::string WhyText(const admin::Stream& stream) {
+  const std::string why = stream.state() == "up" ? admin::LinkNote(stream) : ReasonText(stream);
+  return std::string(absl::StripLeadingAsciiWhitespace(why + WishText(stream)));
+}
+
+// Returns a line for each problem of a member that the table of streams does not show.
+std::string MemberProblemsText(const admin::StreamList& list, size_t columns) {
+  std::string text;
+  for (const admin::Member& member : list.cluster().members()) {
+    const admin::Stream* const stream = admin::StreamTo(list, member.node());
+    if (member.problem().empty() || (stream != nullptr && !admin::Responds(*stream))) continue;
+    text += FittingTable({{absl::StrCat("node ", admin::NameOf(member), " ", member.problem())}},
+                         columns, {});
+  }
+  return text;
+}
+
 }  // namespace
 
 std::string LinkText(admin::LinkKind kind) {
   if (kind == admin::LINK_GRPC) return "grpc";
-  return kind == admin::LINK_RDMA ? "rdma" : "-";
+  return kind == admin::LINK_RDMA ? "rdma" : admin::kNoValue;
 }
 
 std::string StateName(const admin::Stream& stream) {
@@ -205,41 +267,39 @@ std::string StateName(const admin::Stream& stream) {
 }
 
 std::string StreamsText(const admin::StreamList& list, size_t columns) {
-  std::string text =
-      absl::StrCat("node ", admin::NameOf(list.node()), " of ", list.node().cluster_id(),
-                   list.node().listen_address() == kNoListener
-                       ? ", on the connections of its application"
-                       : absl::StrCat(", listening on ", list.node().listen_address()),
-                   "\n");
-  if (list.node().certificate_expires_s() != 0) {
-    absl::StrAppend(&text, "certificate ",
-                    admin::ExpiryText(list.node().certificate_expires_s(), absl::Now()), "\n");
-  }
-  for (const admin::ReasonCount& refused : list.node().refused()) {
-    if (IsIntendedReason(refused.reason())) continue;
-    absl::StrAppend(&text, "connections refused, ", refused.reason(), ": ", refused.count(), "\n");
-  }
-  std::vector<std::vector<std::string>> rows = {{"NODE", "STATE", "LINK", "SINCE", "QUEUED",
-                                                 "IN FLIGHT", "RTT P50", "P99", "SENT", "SAVED",
-                                                 "LOST", "UP/FALL", "WHY"}};
+  Rows rows = {{"NODE", "STATE", "LINK", "SINCE", "RTT", "QUEUED", "LOST", ""}};
   for (const admin::Stream& stream : list.streams()) {
     const admin::Link* const link = CurrentLink(stream);
-    const bool stranger = stream.provisional() && !admin::KnowsMembers(list.node());
-    rows.push_back({absl::StrCat(FittingName(admin::NameOf(stream), columns), stranger ? "?" : ""),
-                    StateName(stream), LinkText(stream.link()),
-                    AgeText(link == nullptr ? stream.down_ms() : stream.link_age_ms()),
-                    TallyText(Queued(stream)), TallyText(stream.ledger().in_flight()),
-                    link == nullptr ? "-" : DurationText(link->rtt().p50_us()),
-                    link == nullptr ? "-" : DurationText(link->rtt().p99_us()),
-                    absl::StrCat(stream.sent().messages()), SavedText(stream.sent()),
-                    absl::StrCat(stream.ledger().lost_total().messages()),
-                    absl::StrCat(stream.upgrades(), "/", stream.fallbacks()),
-                    absl::StrCat(stream.link_reason(), WishText(stream))});
+    const bool measured = link != nullptr && link->rtt().count() > 0;
+    rows.push_back(
+        StreamCells(stream, columns,
+                    {measured ? DurationText(link->rtt().p50_us()) : admin::kNoValue,
+                     absl::StrCat(Queued(stream).messages()),
+                     absl::StrCat(stream.ledger().lost_total().messages()), WhyText(stream)}));
+    if (!rows.back().back().empty()) rows.front().back() = "WHY";
   }
-  return absl::StrCat(text,
-                      FittingTable(std::move(rows), columns,
-                                   {"UP/FALL", "SAVED", "SENT", "IN FLIGHT", "P99", "QUEUED"}),
-                      TransfersText(list, columns), EndpointsText(list.node()));
+  return absl::StrCat(HeadText(list), FittingTable(std::move(rows), columns, {"QUEUED", "RTT"}),
+                      MemberProblemsText(list, columns), TransfersText(list, columns),
+                      EndpointsText(list.node(), /*all=*/false));
+}
+
+std::string WideStreamsText(const admin::StreamList& list, size_t columns) {
+  Rows rows = {{"NODE", "STATE", "LINK", "SINCE", "QUEUED", "IN FLIGHT", "RTT P50", "P99", "SENT",
+                "SAVED", "LOST", "UP/FALL", "WHY"}};
+  for (const admin::Stream& stream : list.streams()) {
+    const admin::Link* const link = CurrentLink(stream);
+    rows.push_back(
+        StreamCells(stream, columns,
+                    {TallyText(Queued(stream)), TallyText(stream.ledger().in_flight()),
+                     link == nullptr ? admin::kNoValue : DurationText(link->rtt().p50_us()),
+                     link == nullptr ? admin::kNoValue : DurationText(link->rtt().p99_us()),
+                     absl::StrCat(stream.sent().messages()), SavedText(stream.sent()),
+                     absl::StrCat(stream.ledger().lost_total().messages()),
+                     absl::StrCat(stream.upgrades(), "/", stream.fallbacks()),
+                     absl::StrCat(stream.link_reason(), WishText(stream))}));
+  }
+  return absl::StrCat(HeadText(list), Table(rows), TransfersText(list, columns),
+                      EndpointsText(list.node(), /*all=*/true));
 }
 
 std::string StreamText(const admin::Stream& stream) {
@@ -271,21 +331,24 @@ std::string StreamText(const admin::Stream& stream) {
   if (const admin::Compression& counts = stream.compression(); counts.messages() > 0) {
     absl::StrAppend(&text, "compression: ", BytesText(counts.payload_bytes()),
                     " of payloads sent as ", BytesText(counts.sent_bytes()), "; ",
-                    counts.messages_plain(), " of ", counts.messages(),
-                    " messages sent as they are\n");
+                    counts.messages_plain(), " of ", admin::Counted(counts.messages(), "message"),
+                    " not compressed\n");
   }
   AppendCalls(stream.calls(), &text);
   absl::StrAppend(&text, "connects ", stream.connects(), ", disconnects ", stream.disconnects(),
-                  ", switches ", stream.switches(), ", upgrades ", stream.upgrades(),
-                  ", fallbacks ", stream.fallbacks(), "; leased memory ",
+                  ", switches ", stream.switches(), " (", stream.upgrades(),
+                  " to RDMA), fallbacks ", stream.fallbacks(), "; leased memory ",
                   BytesText(stream.leased_bytes()), ", copied messages ",
                   stream.messages_copied_out(), "\n");
   return text;
 }
 
 std::string ChangeText(const admin::Stream& stream) {
-  return absl::StrCat("node ", admin::NameOf(stream), "  ", LinkText(stream.link()), "  ",
-                      stream.link_state(), ": ", stream.link_reason(), WishText(stream), "  ",
+  std::string link = LinkText(stream.link());
+  if (!admin::IsGrpcOnly(stream)) {
+    absl::StrAppend(&link, "  ", stream.link_state(), ": ", stream.link_reason());
+  }
+  return absl::StrCat("node ", admin::NameOf(stream), "  ", link, WishText(stream), "  ",
                       StateText(stream), "  epochs ", stream.send_epoch(), "/",
                       stream.receive_epoch(), "  lost ", stream.ledger().lost_total().messages());
 }

@@ -18,8 +18,10 @@ std::string LinkText(admin::LinkKind kind);
 // Returns the state of a stream for a table, such as "up", "up, silent" or "down".
 std::string StateName(const admin::Stream& stream);
 
-// Returns a table with a line for each stream, and the state of the node.
+// Returns the state of the node, a table with a line for each stream, and what is slow.
 std::string StreamsText(const admin::StreamList& list, size_t columns = 0);
+// Returns the state of the node, and tables with all columns of its streams and all endpoints.
+std::string WideStreamsText(const admin::StreamList& list, size_t columns = 0);
 
 // Returns all details of a stream.
 std::string StreamText(const admin::Stream& stream);

@@ -10,6 +10,7 @@
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "admin/members.h"
+#include "admin/wording.h"
 #include "tools/hawserctl/client.h"
 #include "tools/hawserctl/command.h"
 #include "tools/hawserctl/stream_text.h"
@@ -26,7 +27,7 @@ void Print(const std::string& text) {
 void PrintUpdate(const admin::StreamsUpdate& update, std::map<uint64_t, std::string>* names) {
   const std::string time = absl::FormatTime("%H:%M:%E3S", absl::Now(), absl::UTCTimeZone());
   if (update.skipped() > 0) {
-    Print(absl::StrCat(time, "  (", update.skipped(), " snapshots skipped)\n"));
+    Print(absl::StrCat(time, "  (", admin::Counted(update.skipped(), "update"), " skipped)\n"));
   }
   for (const admin::Stream& stream : update.streams()) {
     (*names)[stream.node()] = stream.name();
@@ -59,7 +60,8 @@ int RunStreams(const ToolFlags& flags, Arguments arguments) {
   if (flags.json) {
     PrintJson(list, /*compact=*/false);
   } else {
-    Print(StreamsText(list, TerminalColumns()));
+    Print(flags.wide ? WideStreamsText(list, TerminalColumns())
+                     : StreamsText(list, TerminalColumns()));
   }
   return kExitOk;
 }

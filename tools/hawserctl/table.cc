@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 
@@ -70,10 +71,11 @@ std::string Table(const Rows& rows) {
   const std::vector<size_t> widths = WidthsOf(rows);
   std::string text;
   for (const std::vector<std::string>& row : rows) {
-    for (size_t i = 0; i + 1 < row.size(); ++i) {
-      absl::StrAppend(&text, row[i], std::string(widths[i] - WidthOf(row[i]) + kGap, ' '));
+    std::string line;
+    for (size_t i = 0; i < row.size(); ++i) {
+      absl::StrAppend(&line, row[i], std::string(widths[i] - WidthOf(row[i]) + kGap, ' '));
     }
-    absl::StrAppend(&text, row.empty() ? "" : row.back(), "\n");
+    absl::StrAppend(&text, absl::StripTrailingAsciiWhitespace(line), "\n");
   }
   return text;
 }

@@ -4,9 +4,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "admin/health.h"
 #include "admin/members.h"
+#include "admin/wording.h"
 #include "base/units_text.h"
 #include "tools/hawserctl/stream_text.h"
 
@@ -95,26 +97,39 @@ std::string RateText(double per_second) { return absl::StrCat(static_cast<uint64
 
 std::string ByteRateText(double per_second) { return BytesText(static_cast<uint64_t>(per_second)); }
 
-std::string TimeText(int64_t us) { return us == 0 ? "-" : DurationText(us); }
+std::string TimeText(int64_t us) { return us == 0 ? admin::kNoValue : DurationText(us); }
 
 std::string BehindText(const admin::Behind& behind) {
-  if (behind.entries() == 0) return behind.unknown() ? "?" : "-";
+  if (behind.entries() == 0) return behind.unknown() ? "unknown" : "0";
   return absl::StrCat(behind.entries(), " (", BytesText(behind.bytes()), ", ",
                       AgeText(behind.age_ms()),
                       behind.group() == 0 ? "" : absl::StrCat(", group ", behind.group()), ")");
 }
 
-// Returns where the distances of the followers are shown, or "" unless another node leads.
-std::string LeaderNote(const admin::StreamList& list) {
+std::string SlowCell(const admin::Delay& delay) {
+  if (!delay.cause().empty()) return delay.cause();
+  return delay.response_us() == 0 ? admin::kNoValue : "no";
+}
+
+// Returns a table of the followers as their leaders report them, or "" unless another node leads.
+std::string FollowersText(const admin::StreamList& list, size_t columns) {
   if (list.node().leads()) return "";
+  std::vector<std::string> leaders;
+  Rows rows = {{"FOLLOWER", "STATE", "BEHIND", "RESPONSE", "SLOW"}};
   for (const admin::Member& member : list.cluster().members()) {
-    if (!member.report().leads()) continue;
+    const std::string name = FittingName(admin::NameOf(member), columns);
     const std::string& address = member.report().admin_address();
-    return absl::StrCat("node ", admin::NameOf(member),
-                        " leads, and knows how far followers are behind",
-                        address.empty() ? "" : ": --address=", address);
+    if (member.report().leads()) {
+      leaders.push_back(absl::StrCat("node ", name, address.empty() ? "" : " at ", address));
+    }
+    if (!member.has_behind()) continue;
+    rows.push_back({name, member.state(), BehindText(member.behind()),
+                    TimeText(member.delay().response_us()), SlowCell(member.delay())});
   }
-  return "";
+  if (leaders.empty()) return "";
+  const std::string title = absl::StrCat(
+      "as seen by the leader", leaders.size() == 1 ? ", " : "s, ", absl::StrJoin(leaders, ", "));
+  return absl::StrCat("\n", FittingTable({{title}}, columns, {}), Table(rows));
 }
 
 }  // namespace
@@ -137,23 +152,28 @@ std::string TopText(const admin::StreamList& before, const admin::StreamList& af
   for (int i = 0; i < after.streams_size(); ++i) {
     const admin::Stream& stream = after.streams(i);
     const admin::StreamSample& rates = sample.streams(i);
-    rows.push_back(
-        {FittingName(admin::NameOf(stream), columns), StateName(stream), LinkText(stream.link()),
-         RateText(PerSecond(FindStream(before, stream.node()).entries_acknowledged(),
-                            stream.entries_acknowledged(), seconds)),
-         RateText(rates.messages_per_s()), ByteRateText(rates.sent_bytes_per_s()),
-         ByteRateText(rates.received_bytes_per_s()), TimeText(rates.append_p50_us()),
-         TimeText(rates.append_p99_us()), TimeText(rates.rtt_p50_us()), BehindText(stream.behind()),
-         absl::StrCat(stream.ledger().lost_total().messages()), TimeText(rates.response_p50_us()),
-         stream.delay().cause().empty() ? "-" : stream.delay().cause()});
+    const bool has_behind = after.node().leads() || admin::HasDistance(stream.behind());
+    rows.push_back({FittingName(admin::NameOf(stream), columns), StateName(stream),
+                    LinkText(stream.link()),
+                    RateText(PerSecond(FindStream(before, stream.node()).entries_acknowledged(),
+                                       stream.entries_acknowledged(), seconds)),
+                    RateText(rates.messages_per_s()), ByteRateText(rates.sent_bytes_per_s()),
+                    ByteRateText(rates.received_bytes_per_s()), TimeText(rates.append_p50_us()),
+                    TimeText(rates.append_p99_us()), TimeText(rates.rtt_p50_us()),
+                    has_behind ? BehindText(stream.behind()) : admin::kNoValue,
+                    absl::StrCat(stream.ledger().lost_total().messages()),
+                    TimeText(rates.response_p50_us()), SlowCell(stream.delay())});
   }
   std::string text = absl::StrCat(
       "node ", admin::NameOf(after.node()), " of ", after.node().cluster_id(), "\n",
       FittingTable(std::move(rows), columns,
                    {"RECEIVED/S", "MESSAGES/S", "SENT/S", "P99", "LOST", "RTT P50", "LINK"}));
+  text += FollowersText(after, columns);
   std::vector<std::string> notes = admin::ProblemsOf(after, absl::Now());
+  for (std::string& problem : admin::ProblemsElsewhere(after, absl::Now())) {
+    notes.push_back(std::move(problem));
+  }
   if (!after.node().behind_note().empty()) notes.push_back(after.node().behind_note());
-  if (std::string note = LeaderNote(after); !note.empty()) notes.push_back(std::move(note));
   for (const std::string& note : notes) text += FittingTable({{note}}, columns, {});
   if (sample.groups().empty()) return text;
   Rows groups = {{"GROUP", "MESSAGES/S", "PAYLOAD/S"}};

@@ -6,6 +6,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "admin/cluster.h"
 #include "admin/stream_proto.h"
 
 namespace hawser::ctl {
@@ -126,7 +127,7 @@ TEST(ClusterTextTest, NodesAreNotSaidToWorkWithoutLeader) {
   SetVoters(1, {1, 2, 3}, &all);
   const std::string text = ClusterText(JudgeCluster(1, all, kNow), all);
   EXPECT_TRUE(absl::StartsWith(text, "3 of 3 nodes respond, but it is not known")) << text;
-  EXPECT_TRUE(absl::StrContains(text, "\nnode n2 (10.0.0.2:7101): up, distance unknown\n")) << text;
+  EXPECT_TRUE(absl::StrContains(text, "\nnode n2 (10.0.0.2:7101): up, lag unknown\n")) << text;
 }
 
 TEST(ClusterTextTest, NewLeaderIsNotCalledAFollower) {
@@ -135,6 +136,27 @@ TEST(ClusterTextTest, NewLeaderIsNotCalledAFollower) {
   all[2].list.mutable_node()->mutable_application()->set_text("follower, term 5");
   const std::string text = ClusterText(JudgeCluster(1, all, kNow), all);
   EXPECT_TRUE(absl::StrContains(text, "\nnode 2 (10.0.0.2:7101): up, leader\n")) << text;
+}
+
+TEST(ClusterTextTest, LeaderThatHasLostItsMajorityIsMarked) {
+  Responses all = ThreeNodes(3);
+  SetVoters(1, {1, 2, 3}, &all);
+  admin::Node* const leader = all[1].list.mutable_node();
+  leader->set_leads(true);
+  const auto role = [&](const char* status) {
+    leader->mutable_application()->set_text(status);
+    const admin::Cluster cluster = JudgeCluster(1, all, kNow);
+    return admin::RoleText(cluster.members(0), cluster);
+  };
+  EXPECT_EQ(role("leader, term 4"), "leader, term 4");
+  all[2] = {"", "it was not found", {}};
+  all[1].list.mutable_streams(0)->set_state("idle");
+  EXPECT_EQ(role("leader, term 4"), "leader without a majority, term 4");
+  EXPECT_EQ(role("candidate, term 4"), "candidate, term 4");
+  EXPECT_EQ(role("log in memory"), "log in memory, leader without a majority");
+  EXPECT_EQ(role(""), "leader without a majority");
+  const std::string text = ClusterText(JudgeCluster(1, all, kNow), all);
+  EXPECT_TRUE(absl::StrContains(text, "up, leader without a majority\nnode n2: down\n")) << text;
 }
 
 TEST(ClusterTextTest, LeaderIsKnownBeforeItsReportHasArrived) {

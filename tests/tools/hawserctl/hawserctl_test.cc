@@ -68,7 +68,7 @@ TEST_F(HawserctlTest, StreamsPrintsTableAndJson) {
   ASSERT_TRUE(pair_.Delivers(10));
   Expect(Run("streams"), 0, "node 1 of test, listening on 127.0.0.1:");
   Expect(Run("streams"), 0, "grpc");
-  Expect(Run("streams"), 0, "\necho");
+  Expect(Run("streams --wide"), 0, "\necho");
   const Outcome json = Run("streams --json");
   EXPECT_EQ(json.exit_code, 0);
   admin::StreamList list;
@@ -120,7 +120,7 @@ TEST_F(HawserctlTest, ClusterDoesNotShowANodeWithTheAddressOfAnotherOne) {
   // Node 2 has no admin server, and its host is that of node 1.
   const std::string own = pair_.admin->listen_address();
   const std::string text = RunAt(absl::StrCat("--address=127.0.0.1:1,", own, " cluster")).output;
-  EXPECT_TRUE(absl::StrContains(text, "\nnode 2 (address unknown): ")) << text;
+  EXPECT_TRUE(absl::StrContains(text, "\nnode 2: up")) << text;
   EXPECT_TRUE(absl::StrContains(text, "\nno response from an admin server at 127.0.0.1:1: "))
       << text;
 }
@@ -140,7 +140,7 @@ TEST_F(HawserctlTest, NodeOfAnotherClusterIsNotTakenForThePeer) {
   admin_options.listen_address = absl::StrCat("127.0.0.2", own.substr(own.rfind(':')));
   const auto other = admin::AdminServer::Start(transport.get(), admin_options);
   ASSERT_TRUE(other.ok()) << other.status();
-  for (const auto& [command, text] : {std::pair{"cluster", "\nnode 2 (address unknown): "},
+  for (const auto& [command, text] : {std::pair{"cluster", "\nnode 2: up"},
                                       {"doctor 2", "the admin server of the peer was not found"}}) {
     const std::string output = Run(command).output;
     EXPECT_TRUE(absl::StrContains(output, text)) << output;

@@ -93,6 +93,19 @@ TEST(PathReportTest, ReasonsForGrpcHaveAdvice) {
                 "hawserctl doctor    # on both machines\n");
 }
 
+TEST(PathReportTest, MissingRdmaIsNotedOnlyIfTheOtherNodeHasIt) {
+  const admin::Diagnosis node = OnGrpc(LinkReason::kNoRdmaHere, "");
+  ExpectFinding(node, "  note  node 1 to node 2: gRPC is used: this node has no rdma\n",
+                "hawserctl doctor    # on the machine of node 1\n");
+  admin::PathReport report;
+  *report.add_nodes() = node;
+  *report.add_nodes() = node;
+  AddFindings(&report);
+  EXPECT_THAT(PathText(report), HasSubstr("  ok    node 1 to node 2: gRPC is used\n"));
+  EXPECT_THAT(PathText(report), Not(HasSubstr("note")));
+  EXPECT_THAT(PathText(report), Not(HasSubstr("RDMA")));
+}
+
 TEST(PathReportTest, MissingConnectionIsExplained) {
   admin::Diagnosis node = Healthy(1, 2);
   node.mutable_stream()->set_state("idle");

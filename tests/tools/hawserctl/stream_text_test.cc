@@ -4,6 +4,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_split.h"
+#include "transport/link_reason.h"
 
 namespace hawser::ctl {
 namespace {
@@ -70,12 +71,51 @@ TEST(StreamTextTest, TablesFitIntoEightyColumns) {
   }
 }
 
-TEST(StreamTextTest, StreamsTextHasLineForEachStream) {
+TEST(StreamTextTest, NodeWithoutRdmaSaysSoOnce) {
+  admin::StreamList list;
+  list.mutable_node()->set_node(1);
+  list.mutable_node()->set_cluster_id("orders");
+  list.mutable_node()->set_listen_address("10.0.0.1:7001");
+  list.mutable_node()->set_certificate_expires_s(253402300799);  // The end of the year 9999.
+  admin::Stream* const up = list.add_streams();
+  *up = AStream();
+  up->set_link(admin::LINK_GRPC);
+  up->mutable_links(0)->set_kind(admin::LINK_GRPC);
+  up->set_link_reason(LinkReasonText(LinkReason::kNoRdmaHere));
+  EXPECT_EQ(StreamsText(list),
+            "node 1 of orders, listening on 10.0.0.1:7001, without RDMA\n"
+            "NODE  STATE  LINK  SINCE  RTT    QUEUED  LOST\n"
+            "2     up     grpc  2h     12 us  0       0\n");
+  EXPECT_EQ(ChangeText(*up), "node 2  grpc  up  epochs 0/0  lost 0");
+  up->set_link_reason(LinkReasonText(LinkReason::kNoRdmaThere));
+  EXPECT_TRUE(absl::EndsWith(StreamsText(list), "  0     the peer offers no rdma\n"));
+}
+
+TEST(StreamTextTest, TableSaysWhyAStreamIsDown) {
+  admin::StreamList list;
+  admin::Stream* const stream = list.add_streams();
+  stream->set_state("idle");
+  stream->set_state_reason("link_error");
+  stream->set_state_text("Connection refused");
+  const std::string text = StreamsText(list);
+  EXPECT_TRUE(absl::StrContains(text, "LOST  WHY\n")) << text;
+  EXPECT_TRUE(absl::EndsWith(text, "  link_error: Connection refused\n")) << text;
+}
+
+TEST(StreamTextTest, OneMessageIsSingular) {
+  admin::Stream stream = AStream();
+  stream.mutable_sent()->set_messages(1);
+  stream.mutable_sent()->set_frames(1);
+  EXPECT_TRUE(absl::StrContains(StreamText(stream), "sent: 1 message in 1 frame, "));
+  EXPECT_TRUE(absl::StrContains(StreamText(stream), "received: 0 messages in 0 frames, "));
+}
+
+TEST(StreamTextTest, WideTableHasAllColumns) {
   admin::StreamList list;
   list.mutable_node()->set_node(1);
   list.mutable_node()->set_cluster_id("orders");
   *list.add_streams() = AStream();
-  const std::string text = StreamsText(list);
+  const std::string text = WideStreamsText(list);
   EXPECT_TRUE(absl::StrContains(text, "node 1 of orders")) << text;
   EXPECT_TRUE(absl::StrContains(text, "\n2     up     rdma  2h")) << text;
   EXPECT_TRUE(absl::StrContains(text, "12 us    1.5 ms  1000  40%")) << text;
@@ -120,17 +160,35 @@ TEST(StreamTextTest, TopShowsThatAPeerIsSilent) {
   EXPECT_TRUE(absl::StrContains(TopText(list, list, 2, 8, 0), "\n2     up, silent "));
 }
 
-TEST(StreamTextTest, TopOfFollowerNamesLeader) {
+TEST(StreamTextTest, FollowerShowsWhichOtherFollowerIsSlow) {
   admin::StreamList list;
-  admin::Member* const leader = list.mutable_cluster()->add_members();
-  leader->set_node(2);
-  leader->mutable_report()->set_leads(true);
-  leader->mutable_report()->set_admin_address("10.0.0.2:7101");
-  EXPECT_TRUE(absl::StrContains(
-      TopText(list, list, 2, 8, 0),
-      "\nnode 2 leads, and knows how far followers are behind: --address=10.0.0.2:7101\n"));
+  list.mutable_node()->set_node(1);
+  for (const uint64_t node : {1, 2, 3}) {
+    admin::Member* const member = list.mutable_cluster()->add_members();
+    member->set_node(node);
+    member->set_state("up");
+    if (node != 2) member->mutable_behind();
+    if (node != 2) member->mutable_delay()->set_response_us(node == 3 ? 80000 : 900);
+    if (node == 1) continue;
+    *list.add_streams() = AStream();
+    list.mutable_streams()->rbegin()->set_node(node);
+  }
+  admin::NodeReport* const leader = list.mutable_cluster()->mutable_members(1)->mutable_report();
+  leader->set_leads(true);
+  leader->set_admin_address("10.0.0.2:7101");
+  list.mutable_cluster()->mutable_members(2)->mutable_delay()->set_cause("disk");
+  list.mutable_cluster()->mutable_members(2)->set_problem("is slow");
+  const std::string top = TopText(list, list, 2, 8, 0);
+  EXPECT_TRUE(absl::EndsWith(top,
+                             "\nas seen by the leader, node 2 at 10.0.0.2:7101\n"
+                             "FOLLOWER  STATE  BEHIND  RESPONSE  SLOW\n"
+                             "1         up     0       900 us    no\n"
+                             "3         up     0       80.0 ms   disk\n"
+                             "node 3 is slow\n"))
+      << top;
+  EXPECT_TRUE(absl::EndsWith(StreamsText(list), "\nnode 3 is slow\n"));
   list.mutable_node()->set_leads(true);
-  EXPECT_FALSE(absl::StrContains(TopText(list, list, 2, 8, 0), "leads"));
+  EXPECT_FALSE(absl::StrContains(TopText(list, list, 2, 8, 0), "FOLLOWER"));
 }
 
 TEST(StreamTextTest, ConnectionsThatLostATieAreNotListedAsRefused) {
@@ -143,6 +201,9 @@ TEST(StreamTextTest, ConnectionsThatLostATieAreNotListedAsRefused) {
   const std::string text = StreamsText(list);
   EXPECT_TRUE(absl::StrContains(text, "connections refused, wrong_cluster: 2\n")) << text;
   EXPECT_FALSE(absl::StrContains(text, "tie_lost")) << text;
+  admin::Stream stream = AStream();
+  stream.set_state_reason("tie_lost");
+  EXPECT_FALSE(absl::StrContains(StreamText(stream), "tie_lost"));
 }
 
 TEST(StreamTextTest, CallsArePrintedIfThereAreAny) {
@@ -161,12 +222,14 @@ TEST(StreamTextTest, CallsArePrintedIfThereAreAny) {
   EXPECT_TRUE(absl::StrContains(text, "from the peer: 7 received, 1 waiting\n")) << text;
 }
 
-TEST(StreamTextTest, EndpointsArePrintedIfThereAreAny) {
+TEST(StreamTextTest, EndpointsArePrintedIfSomethingIsWrong) {
   admin::StreamList list;
   EXPECT_FALSE(absl::StrContains(StreamsText(list), "ENDPOINT"));
   admin::Endpoint* const endpoint = list.mutable_node()->add_endpoints();
   endpoint->set_name("kv.put");
   endpoint->set_calls(12);
+  EXPECT_FALSE(absl::StrContains(StreamsText(list), "ENDPOINT"));
+  EXPECT_TRUE(absl::StrContains(WideStreamsText(list), "\nkv.put    12 "));
   endpoint->set_slow(3);
   endpoint->set_slowest_us(2500);
   const std::string text = StreamsText(list);
