@@ -126,6 +126,7 @@ func (q *largeQueue) advance(parent context.Context, hasFailed bool,
 // drainLarge sends the messages of a queue until it is inactive.
 func (t *Transport) drainLarge(p *peer, q *largeQueue) {
 	defer t.running.Done()
+	t.flush() // The earlier appends must not be overtaken.
 	for hasFailed := false; ; {
 		ctx, m, ok := q.advance(t.ctx, hasFailed)
 		if !ok {

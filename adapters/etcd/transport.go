@@ -21,7 +21,6 @@ import (
 	stats "go.etcd.io/etcd/etcdserver/api/v2stats"
 	"go.etcd.io/etcd/pkg/transport"
 	"go.etcd.io/etcd/pkg/types"
-	"go.etcd.io/etcd/raft"
 	"go.etcd.io/etcd/raft/raftpb"
 
 	"go.uber.org/zap"
@@ -60,6 +59,7 @@ type Transport struct {
 	memory     sharedMemory
 	messages   receiveQueue // With fast_election, only its memory is used, for the voter's inputs.
 	proposals  receiveQueue
+	outbox     outbox
 	committed  commitBound
 	identity   *identity // nil without TLS
 	client     *http.Client
@@ -99,6 +99,7 @@ func (t *Transport) Start() error {
 	t.messages.init(&t.memory)
 	t.proposals.init(&t.memory)
 	t.reconfigured = make(chan struct{}, 1)
+	t.outbox.filled = make(chan struct{}, 1)
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	if t.DialRetryFrequency == 0 {
 		t.DialRetryFrequency = rate.Every(100 * time.Millisecond)
@@ -111,7 +112,8 @@ func (t *Transport) Start() error {
 		t.releaseNode()
 		return err
 	}
-	t.running.Add(3)
+	t.running.Add(4)
+	go t.sendOutbox()
 	if t.voter == nil {
 		go t.process(&t.messages, t.Raft.Process)
 		go t.process(&t.proposals, t.Raft.Process)
@@ -169,6 +171,7 @@ func (t *Transport) Stop() {
 	t.peers = nil
 	t.cancel()
 	t.mu.Unlock()
+	t.flush()
 	if t.voter != nil && t.voter.raft.hasEnded() {
 		t.node.Resign()
 	}
@@ -182,7 +185,7 @@ func (t *Transport) Stop() {
 
 // Send sends messages to the members in their To fields. Their entries must not change afterwards.
 func (t *Transport) Send(msgs []message) {
-	accepted := make([]hawser.Envelope, 0, len(msgs))
+	var isFilled, isFull bool
 	var overHTTP []message
 	var afterwards []func()
 	t.mu.RLock()
@@ -201,7 +204,7 @@ func (t *Transport) Send(msgs []message) {
 		}
 		switch p.offer(&m) {
 		case offerBypassed:
-			accepted = append(accepted, hawser.Envelope{Node: m.To, Message: m})
+			isFilled, isFull = true, t.outbox.add(&m)
 		case offerActivated:
 			t.running.Add(1)
 			q := p.queueFor(&m)
@@ -218,22 +221,14 @@ func (t *Transport) Send(msgs []message) {
 		p.sent.Add(float64(m.Size()))
 	}
 	t.mu.RUnlock()
-	t.sendAccepted(accepted)
+	if isFull {
+		t.flush()
+	} else if isFilled {
+		wake(t.outbox.filled)
+	}
 	t.http.Send(overHTTP)
 	for _, step := range afterwards {
 		step()
-	}
-}
-
-// sendAccepted passes messages to the node, and reports those that it refuses.
-func (t *Transport) sendAccepted(accepted []hawser.Envelope) {
-	for i, err := range t.node.SendBatch(accepted) {
-		if m := &accepted[i].Message; err != nil {
-			t.reportUnsent(m.To)
-			if m.Type == uint32(raftpb.MsgSnap) {
-				t.Raft.ReportSnapshot(m.To, raft.SnapshotFailure)
-			}
-		}
 	}
 }
 
@@ -304,6 +299,7 @@ func (t *Transport) UpdatePeer(id types.ID, urls []string) {
 // RemovePeer closes the connection to a member. If the member was removed from the cluster for good,
 // it is told so.
 func (t *Transport) RemovePeer(id types.ID) {
+	t.flush() // The last append lets the member commit its removal.
 	t.http.RemovePeer(id)
 	t.mu.Lock()
 	defer t.mu.Unlock()
