@@ -59,6 +59,8 @@ type batch struct {
 	end      uint64 // The index at which the last append ends.
 	endTerm  uint64
 
+	firstEntry [1]*raft.Log // The memory of request.Entries, unless there are more.
+
 	leaderCommit uint64      // Above that of request while the last append lacks parts.
 	restTimer    *time.Timer // Ends the wait for these parts. Nil before the wait.
 	isOverdue    bool        // restTimer has expired.
@@ -244,7 +246,7 @@ func (in *inbox) send(node uint64, response *hawser.Message) {
 
 // newBatch returns an empty batch that begins where an append begins.
 func newBatch(from *origin, m *hawser.Message, bytesMax int) *batch {
-	return &batch{
+	b := &batch{
 		request: raft.AppendEntriesRequest{
 			RPCHeader: from.header.RPCHeader,
 			//lint:ignore SA1019 Older versions of hashicorp/raft read this field.
@@ -257,6 +259,10 @@ func newBatch(from *origin, m *hawser.Message, bytesMax int) *batch {
 		bytes:    from.header.size(),
 		bytesMax: bytesMax,
 	}
+	if len(m.Entries) > 0 {
+		b.request.Entries = b.firstEntry[:0]
+	}
+	return b
 }
 
 // canJoin returns true if an append continues the batch, and the batch has room for it.

@@ -48,7 +48,7 @@ func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest,
 	f.hidesLoss = p.transport.elections != nil
 	p.stream.send(f)
 	// The wait follows the append, so that the next one has all entries that arrive meanwhile.
-	if err := p.stream.awaitRoom(&p.closed); err != nil {
+	if err := p.stream.awaitRoom(len(request.Entries), &p.closed); err != nil {
 		if p.transport.open.Err() != nil {
 			return nil, raft.ErrPipelineShutdown
 		}
@@ -147,4 +147,13 @@ func (r *responseTimes) depth() int {
 	}
 	steps := min(r.shortest, r.shortestBefore) / depthStep
 	return int(min(steps+1, depthMax))
+}
+
+// depthAfter is depth after an append with so many entries. A single entry shows that Raft has
+// nothing to collect, so a wait for its response would only cost a wake-up of Raft's goroutine.
+func (r *responseTimes) depthAfter(entries int) int {
+	if entries <= 1 {
+		return max(r.depth(), 2)
+	}
+	return r.depth()
 }

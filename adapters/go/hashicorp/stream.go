@@ -200,12 +200,12 @@ func (s *stream) hasEarlierPart() bool {
 	return len(s.flight) > 1
 }
 
-// awaitRoom waits until another append should be sent. Returns an error if the stream has failed,
-// or if closed is set and wake is called.
-func (s *stream) awaitRoom(closed *atomic.Bool) error {
+// awaitRoom waits until an append should follow one with so many entries. Returns an error if the
+// stream has failed, or if closed is set and wake is called.
+func (s *stream) awaitRoom(entries int, closed *atomic.Bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for len(s.flight) >= s.times.depth() {
+	for len(s.flight) >= s.times.depthAfter(entries) {
 		if closed.Load() {
 			return raft.ErrPipelineShutdown
 		}
