@@ -2,6 +2,7 @@ package hawser
 
 import (
 	"encoding/binary"
+	"reflect"
 	"runtime"
 	"syscall"
 	"testing"
@@ -11,7 +12,7 @@ import (
 
 const (
 	copiedBytes = 64 << 20
-	markBytes   = 1 << 20 // The distance between two marks. The first one follows a record's header.
+	markBytes   = 1 << 20 // The distance between two marks.
 )
 
 // pausesDuring repeatedly stops all goroutines, as the garbage collector does, while duplicate copies
@@ -35,8 +36,31 @@ func pausesDuring(source []byte, duplicate func() []byte) int {
 }
 
 // callWithRecord converts memory to a type of C, which a test cannot name.
-func callWithRecord[Record any](function func(*Record) []byte, memory []byte) []byte {
+func callWithRecord[Record any](function func(*Record) *Envelope, memory []byte) *Envelope {
 	return function((*Record)(unsafe.Pointer(&memory[0])))
+}
+
+func TestReceivedMessageCopiesOnlyItsDataAndOutlivesItsRecord(t *testing.T) {
+	entry := Entry{Term: 1, Index: 2, Data: []byte("an entry")}
+	for _, test := range []struct {
+		sent        Envelope
+		allocations float64
+	}{
+		{Envelope{Message: Message{Type: MsgAppResp, Index: 2}}, 1},
+		{Envelope{Message: Message{Type: MsgHeartbeat, Context: []byte("read")}}, 2},
+		{Envelope{Message: Message{Type: MsgApp, Entries: []Entry{entry}}}, 2},
+		{Envelope{Message: Message{Type: MsgApp, Entries: []Entry{{}, entry, entry}, Context: []byte("c")},
+			Unknown: UnknownFields{Message: []byte{0x70, 1}}}, 3},
+	} {
+		b := newBuffer(test.sent.parcel().size())
+		b.addMessage(test.sent.parcel())
+		var received *Envelope
+		allocations := testing.AllocsPerRun(100, func() { received = callWithRecord(readEnvelope, b.bytes()) })
+		clear(b.words)
+		if !reflect.DeepEqual(*received, test.sent) || allocations != test.allocations {
+			t.Errorf("%+v arrives as %+v, with %v allocations", test.sent, *received, allocations)
+		}
+	}
 }
 
 func TestCopyOfLargeEntryDoesNotDelayGarbageCollector(t *testing.T) {
@@ -47,13 +71,12 @@ func TestCopyOfLargeEntryDoesNotDelayGarbageCollector(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer syscall.Munmap(source)
-	binary.NativeEndian.PutUint32(source, copiedBytes) // The size of the record.
 	address := binary.NativeEndian.AppendUint64(nil, uint64(uintptr(unsafe.Pointer(&source[0]))))
 	for name, duplicate := range map[string]func() []byte{
 		"received at an address": func() []byte {
 			return (&reader{record: address}).dataAtAddress(copiedBytes)
 		},
-		"received in a record": func() []byte { return callWithRecord(copied, source) },
+		"received in a record": func() []byte { return (&reader{record: source}).data(copiedBytes) },
 		"sent": func() []byte {
 			p := parcelOf(1, 0, &Message{Entries: []Entry{{Data: source}}})
 			b := newBuffer(p.size())

@@ -73,27 +73,3 @@ func (b *buffer) addUnknownFields(u *UnknownFields) {
 		b.add(fields)
 	})
 }
-
-// readEnvelope returns a copy of the message in a record of the library, with all its fields.
-func readEnvelope(record *C.hawser_record) *Envelope {
-	e := &Envelope{Node: uint64(record.node), Group: uint64(record.group)}
-	r := reader{record: copied(record)}
-	r.message(&e.Message)
-	for r.used < len(r.record) {
-		header := next[C.hawser_fields](&r)
-		switch owner := int64(header.owner); {
-		case owner == C.HAWSER_OF_MESSAGE:
-			e.Unknown.Message = r.data(header.bytes)
-		case owner == C.HAWSER_OF_SNAPSHOT:
-			e.Unknown.Snapshot = r.data(header.bytes)
-		case owner < int64(len(e.Message.Entries)):
-			if e.Unknown.Entries == nil {
-				e.Unknown.Entries = make([][]byte, len(e.Message.Entries))
-			}
-			e.Unknown.Entries[owner] = r.data(header.bytes)
-		default:
-			return e // A later library has added something else.
-		}
-	}
-	return e
-}

@@ -99,11 +99,9 @@ func (n *Node) handle(record *C.hawser_record) {
 		if n.handler.Envelope != nil {
 			n.handler.Envelope(readEnvelope(record))
 		} else if n.handler.Message != nil {
-			m, hasUnknownFields := readMessage(record)
-			if hasUnknownFields {
-				n.logDroppedFields(uint64(record.node), "Message", "Envelope")
-			}
-			n.handler.Message(uint64(record.node), uint64(record.group), m)
+			e := readEnvelope(record)
+			n.logDroppedFields(e, "Message", "Envelope")
+			n.handler.Message(e.Node, e.Group, &e.Message)
 		}
 	case C.HAWSER_SNAPSHOT_FILE:
 		n.handleSnapshot(readEnvelope(record))
@@ -122,9 +120,7 @@ func (n *Node) handleSnapshot(e *Envelope) {
 	case n.handler.SnapshotEnvelope != nil:
 		n.handler.SnapshotEnvelope(e, path)
 	case n.handler.Snapshot != nil:
-		if len(e.Unknown.Message)+len(e.Unknown.Snapshot)+len(e.Unknown.Entries) > 0 {
-			n.logDroppedFields(e.Node, "Snapshot", "SnapshotEnvelope")
-		}
+		n.logDroppedFields(e, "Snapshot", "SnapshotEnvelope")
 		n.handler.Snapshot(e.Node, e.Group, &e.Message, path)
 	default:
 		_ = os.Remove(path)
@@ -132,23 +128,14 @@ func (n *Node) handleSnapshot(e *Envelope) {
 }
 
 // logDroppedFields logs the first message whose unknown fields the handler does not get.
-func (n *Node) logDroppedFields(from uint64, used, needed string) {
+func (n *Node) logDroppedFields(e *Envelope, used, needed string) {
+	if len(e.Unknown.Message)+len(e.Unknown.Snapshot)+len(e.Unknown.Entries) == 0 {
+		return
+	}
 	n.droppedFields.Do(func() {
 		n.log.add(logLevelWarning, fmt.Sprintf("Handler.%s drops the unknown fields of a message "+
-			"of node %s; set Handler.%s to get them (this is logged once)", used, n.nameOf(from), needed))
+			"of node %s; set Handler.%s to get them (this is logged once)", used, n.nameOf(e.Node), needed))
 	})
-}
-
-// copied returns a copy of a record. Its words are aligned like the fields of the record.
-func copied(record *C.hawser_record) []byte {
-	if record.bytes > copyStepBytes {
-		large := buffer{words: make([]uint64, record.bytes/8)}
-		large.addInSteps(unsafe.Slice((*byte)(unsafe.Pointer(record)), record.bytes))
-		return large.bytes()
-	}
-	words := make([]uint64, record.bytes/8)
-	copy(words, unsafe.Slice((*uint64)(unsafe.Pointer(record)), len(words)))
-	return unsafe.Slice((*byte)(unsafe.Pointer(&words[0])), len(words)*8)
 }
 
 func (n *Node) handleCall(record *C.hawser_record) {

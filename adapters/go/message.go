@@ -6,7 +6,6 @@ import "C"
 import (
 	"math/bits"
 	"sync"
-	"syscall"
 	"unsafe"
 )
 
@@ -180,83 +179,4 @@ func (n *Node) send(p parcel) error {
 	defer b.free()
 	b.addMessage(p)
 	return b.send(n)
-}
-
-// reader reads a record, which is a copy that belongs to the message.
-type reader struct {
-	record []byte
-	used   int
-}
-
-func next[T any](r *reader) *T {
-	part := (*T)(unsafe.Pointer(&r.record[r.used]))
-	r.used += int(unsafe.Sizeof(*part))
-	return part
-}
-
-func (r *reader) data(bytes C.uint32_t) []byte {
-	if bytes == 0 {
-		return nil
-	}
-	begin, end := r.used, r.used+int(bytes)
-	r.used += padded(int(bytes))
-	return r.record[begin:end:end]
-}
-
-const (
-	populatedBytesMin    = 256 << 10
-	madvisePopulateWrite = 23 // MADV_POPULATE_WRITE of Linux 5.14.
-)
-
-// dataAtAddress returns a copy of data of which the record has only the address.
-func (r *reader) dataAtAddress(bytes C.uint32_t) []byte {
-	first := *(**byte)(unsafe.Pointer(next[uint64](r)))
-	borrowed := unsafe.Slice(first, bytes)
-	data := make([]byte, len(borrowed))
-	if len(data) >= populatedBytesMin {
-		// Without this call, which older kernels refuse, the copy causes a fault for each new page.
-		_ = syscall.Madvise(data, madvisePopulateWrite)
-	}
-	copyInSteps(data, borrowed)
-	return data
-}
-
-func (r *reader) entry() Entry {
-	header := next[C.hawser_entry](r)
-	e := Entry{Term: uint64(header.term), Index: uint64(header.index),
-		Type: uint32(header._type &^ C.HAWSER_AT_ADDRESS)}
-	if header._type&C.HAWSER_AT_ADDRESS != 0 {
-		e.Data = r.dataAtAddress(header.data_bytes)
-	} else {
-		e.Data = r.data(header.data_bytes)
-	}
-	return e
-}
-
-// readMessage returns a copy of the message in a record of the library, without unknown fields.
-func readMessage(record *C.hawser_record) (m *Message, hasUnknownFields bool) {
-	m = new(Message)
-	r := reader{record: copied(record)}
-	r.message(m)
-	return m, r.used < len(r.record)
-}
-
-// message reads everything before the unknown fields.
-func (r *reader) message(m *Message) {
-	header := next[C.hawser_message](r)
-	*m = Message{
-		Type: uint32(header._type), Reject: header.reject != 0, To: uint64(header.to),
-		From: uint64(header.from), Term: uint64(header.term), LogTerm: uint64(header.log_term),
-		Index: uint64(header.index), Commit: uint64(header.commit),
-		RejectHint: uint64(header.reject_hint), Vote: uint64(header.vote),
-	}
-	if header.entries > 0 {
-		m.Entries = make([]Entry, header.entries)
-	}
-	for i := range m.Entries {
-		m.Entries[i] = r.entry()
-	}
-	m.Context = r.data(header.context_bytes)
-	m.Metadata = r.data(header.metadata_bytes)
-	m.Snapshot = r.data(header.snapshot_bytes)
 }
