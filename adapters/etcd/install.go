@@ -37,7 +37,8 @@ type installation struct {
 	err   error
 }
 
-func (t *Transport) onSnapshot(from, _ uint64, header *hawser.Message, path string) {
+func (t *Transport) onSnapshot(e *hawser.Envelope, path string) {
+	from, header := e.Node, &e.Message
 	m, err := fromHawser(header)
 	if _, accepted := t.sender(from); !accepted || err != nil || !isSnapshot(&m) {
 		os.Remove(path)

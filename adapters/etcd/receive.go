@@ -14,14 +14,14 @@ import (
 
 func (t *Transport) handler() hawser.Handler {
 	return hawser.Handler{
-		Message:       t.onMessage,
-		Snapshot:      t.onSnapshot,
-		SnapshotEnded: func(node, _ uint64, err error) { t.reportSnapshot(node, err) },
-		Unreachable:   func(node, _ uint64) { t.reportUnreachable(node) },
-		Closed:        t.checkRemoved,
-		LeaderLost:    t.onLeaderLost,
-		Campaign:      t.onCampaign,
-		Unwatched:     func(node, _ uint64) { t.setLost(node, false) },
+		Envelope:         t.onMessage,
+		SnapshotEnvelope: t.onSnapshot,
+		SnapshotEnded:    func(node, _ uint64, err error) { t.reportSnapshot(node, err) },
+		Unreachable:      func(node, _ uint64) { t.reportUnreachable(node) },
+		Closed:           t.checkRemoved,
+		LeaderLost:       t.onLeaderLost,
+		Campaign:         t.onCampaign,
+		Unwatched:        func(node, _ uint64) { t.setLost(node, false) },
 		Evidence: func(node uint64, evidence hawser.Evidence, _ uint64) {
 			t.setLost(node, evidence != hawser.EvidenceHeard)
 		},
@@ -109,7 +109,8 @@ func (t *Transport) sender(from uint64) (*peer, bool) {
 	return p, !t.isCut(p) && (p == nil || !t.isBarred(p))
 }
 
-func (t *Transport) onMessage(from, _ uint64, received *hawser.Message) {
+func (t *Transport) onMessage(e *hawser.Envelope) {
+	from, received := e.Node, &e.Message
 	p, accepted := t.sender(from)
 	if !accepted {
 		return

@@ -129,7 +129,8 @@ func (t *Transport) deliver(ctx context.Context, header *hawser.Message, m outgo
 		exceeded <- t.watchSnapshot(watched, header.To, source, size)
 		cancel()
 	}()
-	err := t.node.SendSnapshot(watched, header.To, 0, header, source, size)
+	err := t.node.SendSnapshotEnvelope(watched, &hawser.Envelope{Node: header.To, Message: *header},
+		source, size)
 	if err == nil {
 		err = t.awaitInstallation(watched, header.To, snapshotIndex(&m.Message))
 	}

@@ -15,20 +15,6 @@ func (n *Node) SendBatch(batch []Envelope) []error {
 	return n.sendParcels(len(batch), func(i int) parcel { return batch[i].parcel() })
 }
 
-// SendAll is SendBatch for messages of one group to the nodes in their To fields.
-// It returns ErrStopped instead of ErrDrained.
-//
-// Deprecated: Use SendBatch.
-func (n *Node) SendAll(group uint64, messages []Message) []error {
-	results := n.sendParcels(len(messages), func(i int) parcel {
-		return parcelOf(messages[i].To, group, &messages[i])
-	})
-	for i, err := range results {
-		results[i] = drainedAsStopped(err)
-	}
-	return results
-}
-
 // batchResults has the results of a batch, and needs no memory until a message is refused.
 type batchResults struct {
 	count int

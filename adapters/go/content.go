@@ -28,8 +28,12 @@ type ContentTimeouts struct {
 }
 
 // CallWithContent sends a request and everything that content provides, and waits for the response.
-// The content can have any size, is Request.File at the peer, and continues after a lost link. It
-// is read like the data of SendSnapshot.
+// The content can have any size, is Request.File at the peer, and continues after a lost link.
+//
+// Another goroutine reads content, and never closes it. Before the call returns an error, it waits
+// 200 ms for a Read that is running. A Read that takes longer outlives the call; its result is
+// discarded, and no other Read follows. After an error, close content to end such a Read, and use a
+// new reader for the next attempt.
 //
 // The call fails when ctx or one of the timeouts ends, content fails, the peer restarts or has been
 // away for 60 s, or the node stops. Without timeouts, only ctx limits the wait for a reader that
@@ -45,27 +49,6 @@ func (n *Node) CallWithContent(ctx context.Context, node uint64, endpoint string
 		content)
 	if err != nil {
 		return nil, err
-	}
-	return call.Response, call.Err
-}
-
-// CallWithData is CallWithContent without timeouts, for exactly size bytes. Like io.CopyN, it reads
-// nothing after them, and fails if there are fewer. If the transfer of the data fails, the error is
-// a *SnapshotError instead of a *CallError. A negative size is such an error.
-//
-// Deprecated: Use CallWithContent, which has timeouts and needs no size.
-func (n *Node) CallWithData(ctx context.Context, node uint64, endpoint string, request []byte,
-	data io.Reader, size int64) ([]byte, error) {
-	if size < 0 {
-		return nil, errNegativeSize(size)
-	}
-	call, err := n.callWithContent(ctx, &contentCall{node, endpoint, request, size, ContentTimeouts{}},
-		data)
-	if err != nil {
-		return nil, err
-	}
-	if failed, ok := call.Err.(*CallError); ok && call.contentLost {
-		return nil, snapshotErrorOf(failed.Status, failed.Text)
 	}
 	return call.Response, call.Err
 }

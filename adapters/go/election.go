@@ -55,17 +55,6 @@ type VoterState struct {
 	Responded time.Time
 }
 
-// LostLeader is the argument of Node.ReportLostLeader.
-type LostLeader struct {
-	Group        uint64
-	Leader       uint64   // The node that the evidence was about.
-	Incarnation  uint64   // The process that the evidence was about.
-	Term         uint64   // The term in which Leader has led.
-	LastLogTerm  uint64   // The term of the last entry in the log of this voter.
-	LastLogIndex uint64   // The index of the last entry in the log of this voter.
-	Voters       []uint64 // The nodes of all voters, including this node and a leader that votes.
-}
-
 // CheckFastElection returns true if the option fast_election is set. It returns an error instead if
 // a silent leader could be replaced within its lease, which is 0 for a Raft without leases.
 func (n *Node) CheckFastElection(lease time.Duration) (bool, error) {
@@ -102,27 +91,6 @@ func (n *Node) ConfirmLoss(loss LeaderLoss, state VoterState) bool {
 	}
 	return C.hawser_confirm_loss(
 		n.c, &event, C.uint64_t(state.LastLogTerm), C.uint64_t(state.LastLogIndex), C.uint64_t(sinceMs)) != 0
-}
-
-// ReportLostLeader notifies the other voters, which must be connected peers, that this voter has
-// forgotten its leader after Handler.Evidence. The report ends with ReportLeader, or when the
-// evidence is taken back. It has no effect if this node is no voter, or has no such evidence.
-//
-// Deprecated: Use SetMembers, ReportLeader and ConfirmLoss.
-func (n *Node) ReportLostLeader(lost LostLeader) {
-	if len(lost.Voters) == 0 {
-		return
-	}
-	report := C.hawser_lost_leader{
-		group:          C.uint64_t(lost.Group),
-		leader:         C.uint64_t(lost.Leader),
-		incarnation:    C.uint64_t(lost.Incarnation),
-		term:           C.uint64_t(lost.Term),
-		last_log_term:  C.uint64_t(lost.LastLogTerm),
-		last_log_index: C.uint64_t(lost.LastLogIndex),
-	}
-	voters := (*C.uint64_t)(&lost.Voters[0])
-	C.hawser_report_lost_leader(n.c, &report, voters, C.size_t(len(lost.Voters)))
 }
 
 // ReportLeader reports that leader, which can be this node, leads a group in a term. Call it

@@ -8,10 +8,33 @@
 //	heartbeat := hawser.Message{Type: hawser.MsgHeartbeat, To: 2, From: 1, Term: 3}
 //	node.SendEnvelope(&hawser.Envelope{Node: 2, Message: heartbeat})
 //
-// Most programs need only New, SetPeer, SendEnvelope, SendBatch, Call, CallWithContent and Close.
-//
 // The package needs cgo and an installed Hawser, which pkg-config finds. The build tag hawser_static
 // links Hawser's static libraries.
+//
+// # What a Raft needs
+//
+//   - [New] starts a node, [Node.SetPeer] names its peers, and [Node.Close] stops it.
+//   - [Node.SendEnvelope] sends a message, and [Node.SendBatch] many. They arrive in Handler.Envelope.
+//   - [Node.Call] makes a request. It arrives in Handler.Endpoints.
+//   - [Node.CallWithContent] sends a snapshot of any size. It arrives in Handler.ContentEndpoints.
+//
+// # For operators and fast elections
+//
+// [Node.SetMembers], [Node.SetStatus] and [Node.Describe] serve the status pages, and
+// [Node.SetCertificates] renews certificates. Fast elections need [Node.CheckFastElection],
+// [Node.ReportLeader], [Node.ConfirmLoss] and [Node.Resign].
+//
+// # For adapters
+//
+// These functions let an adapter behave like the transport that it replaces:
+//
+//   - [Node.Go] and [Node.GoAppend] make a call in a chosen [Lane], and do not wait for it.
+//   - [Node.SendHeld] sends large entries without a copy.
+//   - [Node.SendSnapshotEnvelope] sends a snapshot that arrives as a MsgSnap with a file.
+//   - [Node.SetPeerOnDemand], [Node.RemovePeer], [Node.SetRemoved] and [IDOf] manage peers.
+//   - [Node.Accept] and [AppAddress] use the connections of the program.
+//   - [Node.MemoryBytesMax] and [Message.Size] limit the queues of received messages.
+//   - [Node.Shutdown] lets the last messages arrive.
 package hawser
 
 // #include <stdlib.h>
@@ -24,7 +47,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 	"unsafe"
 )
 
@@ -43,8 +65,8 @@ type Options struct {
 	Logger logger
 	// Further options of hawser_create by name, such as tls_key_file. Received snapshots are files
 	// in snapshot_directory, which is the directory for temporary files unless it is set. If that
-	// default is not writable, a node without Handler.Snapshot starts, and refuses snapshots and
-	// the content for Handler.Endpoints.
+	// default is not writable, a node without Handler.SnapshotEnvelope starts, and refuses
+	// snapshots and the content for Handler.Endpoints.
 	More map[string]string
 	// Dial connects to a peer that has an AppAddress, where the program must pass the connection to
 	// Node.Accept. Each call has a goroutine of its own, and several can run for one address. ctx ends
@@ -57,17 +79,21 @@ type Options struct {
 // must not block, for example in Call. Functions can be nil, and can call Node.Close. A panic in a
 // function ends the program. runtime.Goexit, which testing.T.Fatal calls, stops the node.
 type Handler struct {
-	// Message handles a message without its unknown fields; the node logs a warning when it first
-	// drops some. The message and its data belong to the handler.
-	Message func(from, group uint64, m *Message)
-	// Snapshot handles a complete snapshot without its unknown fields. The file at path belongs to
-	// the handler.
-	Snapshot func(from, group uint64, m *Message, path string)
-	// SnapshotEnded reports whether a node has handled a MsgSnap from SendEnvelope or SendBatch.
-	SnapshotEnded func(node, group uint64, err error)
+	// Envelope handles a message. The envelope and its data belong to the handler.
+	Envelope func(e *Envelope)
+	// Endpoints handle the calls of other nodes, by name. If a call has content, Request.File is a
+	// complete file. A name has at most 64 bytes, and no comma, NUL or line break.
+	Endpoints map[string]func(*Request)
+	// ContentEndpoints handle calls with content, by name, as soon as the request has arrived.
+	// Another goroutine must read Request.File, which returns io.EOF only after the whole content.
+	// A name cannot be in Endpoints as well.
+	ContentEndpoints map[string]func(*Request)
 	// Unreachable reports that messages to a node were lost, once for each group that has lost
 	// some. Raft should probe the node.
 	Unreachable func(node, group uint64)
+	// Lost precedes Unreachable if messages of a group were lost, with their number and the reason.
+	Lost func(node, group, messages uint64, reason LossReason)
+
 	// Writable reports that a node accepts messages again after ErrQueueFull.
 	Writable func(node uint64)
 	// Connected reports that a node is connected or disconnected, and its link or the reason.
@@ -76,34 +102,38 @@ type Handler struct {
 	Refused func(node uint64, reason string)
 	// Closed follows Refused and each report of a disconnected node, with the reason as a code.
 	Closed func(node uint64, reason Reason)
-	// Endpoints handle the calls of other nodes, by name. If a call has content, Request.File is a
-	// complete file. A name has at most 64 bytes, and no comma, NUL or line break.
-	Endpoints map[string]func(*Request)
-	// ContentEndpoints handle calls with content, by name, as soon as the request has arrived.
-	// Another goroutine must read Request.File, which returns io.EOF only after the whole content.
-	// A name cannot be in Endpoints as well.
-	ContentEndpoints map[string]func(*Request)
+
+	// LeaderLost reports evidence against the leader that Node.ReportLeader has named, in a group in
+	// which this node votes. It follows the last message of that leader. When Raft has handled these
+	// messages, and is still in that term, it calls Node.ConfirmLoss.
+	LeaderLost func(loss LeaderLoss)
+	// Campaign reports that a majority of a group has lost the leader of a term. Raft should start
+	// an election now, unless it has a later term or has heard a leader since ConfirmLoss.
+	Campaign func(group, term uint64)
 	// Evidence reports what is known about the process incarnation of a node, if both nodes have the
 	// option fast_election. Evidence of a loss follows the last message of that process. Each
 	// process that was heard ends in such evidence, or in Unwatched. Elections need only LeaderLost
 	// and Campaign.
 	Evidence func(node uint64, evidence Evidence, incarnation uint64)
-	// Campaign reports that a majority of a group has lost the leader of a term. Raft should start
-	// an election now, unless it has a later term or has heard a leader since ConfirmLoss.
-	Campaign func(group, term uint64)
-	// Envelope handles a message with its unknown fields. If it is set, Message is not called.
-	Envelope func(e *Envelope)
-	// SnapshotEnvelope handles a snapshot with its unknown fields. If it is set, Snapshot is not called.
-	SnapshotEnvelope func(e *Envelope, path string)
-	// Lost precedes Unreachable if messages of a group were lost, with their number and the reason.
-	Lost func(node, group, messages uint64, reason LossReason)
-	// LeaderLost reports evidence against the leader that Node.ReportLeader has named, in a group in
-	// which this node votes. It follows the last message of that leader. When Raft has handled these
-	// messages, and is still in that term, it calls Node.ConfirmLoss.
-	LeaderLost func(loss LeaderLoss)
 	// Unwatched reports that no evidence will come about the process incarnation of a node. It lacks
 	// the option fast_election, or another process has taken its place while it led no group.
 	Unwatched func(node, incarnation uint64)
+
+	// SnapshotEnvelope handles a complete snapshot of Node.SendSnapshotEnvelope. The file at path
+	// belongs to the handler.
+	SnapshotEnvelope func(e *Envelope, path string)
+	// SnapshotEnded reports whether a node has handled a MsgSnap from SendEnvelope or SendBatch.
+	SnapshotEnded func(node, group uint64, err error)
+
+	// Message is Envelope without unknown fields, and is called only if Envelope is nil. The node logs
+	// a warning when it first drops such fields.
+	//
+	// Deprecated: Use Envelope, which gets all fields of a message.
+	Message func(from, group uint64, m *Message)
+	// Snapshot is SnapshotEnvelope without unknown fields, and is called only if that is nil.
+	//
+	// Deprecated: Use ContentEndpoints, or SnapshotEnvelope for peers that send a MsgSnap.
+	Snapshot func(from, group uint64, m *Message, path string)
 }
 
 // Node is a member of a cluster. All methods can be called by any goroutine.
@@ -134,7 +164,7 @@ type Node struct {
 	lastTag   uint64
 	calls     map[uint64]*Call             // Without a response, by tag.
 	snapshots map[uint64]*snapshotTransfer // Without a result, by id.
-	sendingTo map[destination]bool         // Of the calls of SendSnapshot that are running.
+	sendingTo map[destination]bool         // Of the calls of sendSnapshot that are running.
 	connected map[uint64]bool              // The connected nodes.
 	names     map[uint64]string            // Of SetMembers, by node.
 }
@@ -237,39 +267,6 @@ func (n *Node) Connected(id uint64) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.connected[id]
-}
-
-// WhileConnected returns a context that ends when a peer has not been connected for patience, or
-// when the node stops.
-//
-// Deprecated: Use Handler.Connected. Calls and snapshots end by themselves when their peer has been
-// away for a minute.
-func (n *Node) WhileConnected(id uint64, patience time.Duration) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(context.Background())
-	interval := patience / 4
-	if interval < time.Millisecond {
-		interval = time.Millisecond
-	}
-	go func() {
-		defer cancel()
-		ticker := time.NewTicker(interval)
-		defer ticker.Stop()
-		for seen := time.Now(); ; {
-			if n.Connected(id) {
-				seen = time.Now()
-			} else if time.Since(seen) >= patience {
-				return
-			}
-			select {
-			case <-ctx.Done():
-				return
-			case <-n.stopped:
-				return
-			case <-ticker.C:
-			}
-		}
-	}()
-	return ctx, cancel
 }
 
 // RemovePeer closes the connection to a peer and forgets it.

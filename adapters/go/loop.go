@@ -127,17 +127,6 @@ func (n *Node) handleSnapshot(e *Envelope) {
 	}
 }
 
-// logDroppedFields logs the first message whose unknown fields the handler does not get.
-func (n *Node) logDroppedFields(e *Envelope, used, needed string) {
-	if len(e.Unknown.Message)+len(e.Unknown.Snapshot)+len(e.Unknown.Entries) == 0 {
-		return
-	}
-	n.droppedFields.Do(func() {
-		n.log.add(logLevelWarning, fmt.Sprintf("Handler.%s drops the unknown fields of a message "+
-			"of node %s; set Handler.%s to get them (this is logged once)", used, n.nameOf(e.Node), needed))
-	})
-}
-
 func (n *Node) handleCall(record *C.hawser_record) {
 	header := (*C.hawser_call)(unsafe.Pointer(record))
 	name := unsafe.Slice((*byte)(unsafe.Add(unsafe.Pointer(header), unsafe.Sizeof(*header))), header.endpoint_bytes)

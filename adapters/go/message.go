@@ -157,14 +157,6 @@ func (m *Message) Size() int {
 	return bytes
 }
 
-// Send is SendEnvelope for a message without unknown fields. It returns ErrStopped instead of
-// ErrDrained.
-//
-// Deprecated: Use SendEnvelope, which tells a drained peer from a node that has stopped.
-func (n *Node) Send(node, group uint64, m *Message) error {
-	return drainedAsStopped(n.send(parcelOf(node, group, m)))
-}
-
 // SendEnvelope sends a copy of a message, and never blocks. If it refuses the message, it returns
 // the reason, such as ErrQueueFull. Handler.Unreachable reports messages that are lost later.
 //

@@ -52,7 +52,7 @@ func (o *Options) lines(handler Handler) (string, error) {
 	if o.Listen != "" {
 		lines = append(lines, "listen_address="+o.Listen)
 	}
-	// Without Handler.Snapshot, the node starts even if it has no place for snapshots.
+	// Without a handler for them, the node starts even if it has no place for snapshots.
 	_, hasDirectory := o.find("snapshot_directory")
 	takesSnapshots := handler.Snapshot != nil || handler.SnapshotEnvelope != nil
 	if !hasDirectory && (takesSnapshots || canCreateTempFile()) {

@@ -20,30 +20,22 @@ func snapshotErrorOf(status Status, text string) error {
 	return &SnapshotError{strings.ReplaceAll(status.String(), " ", "_") + ": " + text}
 }
 
-// snapshotTransfer is a snapshot of SendSnapshot that the library has accepted.
+// snapshotTransfer is a snapshot that the library has accepted.
 type snapshotTransfer struct {
 	destination
 	ended  chan struct{} // Closed when the library has reported the result.
 	result error         // Valid after ended.
 }
 
-// SendSnapshot sends a MsgSnap, and size bytes of data as its content. Returns nil when the peer
-// has all of it. Returns an error when ctx ends, the node stops, data fails, size is negative, or
-// the peer refuses the snapshot or has been away for 60 s.
+// SendSnapshotEnvelope sends a MsgSnap, and size bytes of data as its content. Returns nil when the
+// peer has all of it, which can be before its Raft has installed it. Returns an error when ctx ends,
+// the node stops, data fails, size is negative, or the peer refuses the snapshot or has been away for
+// 60 s. Most programs use CallWithContent, which needs no file at the peer.
 //
 // One snapshot of each group can be sent to a node at a time. The peer needs the option
-// snapshot_directory, and its Handler.Snapshot gets a file. Like io.CopyN, it reads nothing after
-// size bytes, and fails if there are fewer.
-//
-// Another goroutine reads data, and never closes it. Before SendSnapshot returns an error, it waits
-// 200 ms for a Read that is running. A Read that takes longer outlives the call; its result is
-// discarded, and no other Read follows. After an error, close data to end such a Read, and use a
-// new reader for the next attempt.
-func (n *Node) SendSnapshot(ctx context.Context, node, group uint64, m *Message, data io.Reader, size int64) error {
-	return n.sendSnapshot(ctx, parcelOf(node, group, m), data, size)
-}
-
-// SendSnapshotEnvelope is SendSnapshot for a MsgSnap that can have unknown fields.
+// snapshot_directory, and its Handler.SnapshotEnvelope gets a file. data is read like the content of
+// CallWithContent. Like io.CopyN, the function reads nothing after size bytes, and fails if there are
+// fewer.
 func (n *Node) SendSnapshotEnvelope(ctx context.Context, e *Envelope, data io.Reader, size int64) error {
 	return n.sendSnapshot(ctx, e.parcel(), data, size)
 }
@@ -117,7 +109,7 @@ func (n *Node) startSnapshot(p parcel, source *pipeSource) (*snapshotTransfer, e
 	return s, nil
 }
 
-// endSnapshot passes a response of the library to the SendSnapshot that it names.
+// endSnapshot passes a response of the library to the sendSnapshot that it names.
 func (n *Node) endSnapshot(id uint64, status Status, text string) {
 	n.startingSnapshot.Lock()
 	n.mu.Lock()

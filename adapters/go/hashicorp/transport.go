@@ -166,9 +166,9 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 	t.node, err = hawser.New(options, hawser.Handler{
 		Endpoints:        delayedUntil(started, t.endpoints()),
 		ContentEndpoints: delayedUntil(started, t.contentEndpoints()),
-		Message: func(from, _ uint64, m *hawser.Message) {
+		Envelope: func(e *hawser.Envelope) {
 			<-started
-			t.onMessage(from, m)
+			t.onMessage(e.Node, &e.Message)
 		},
 		Connected:   t.onConnected,
 		Unreachable: t.onUnreachable,
