@@ -13,21 +13,14 @@ import (
 
 // The names of the endpoints are sent on the wire and must not change.
 const (
-	helloEndpoint      = "hello" // Has the caller's address. See putHello.
-	appendEndpoint     = "append"
+	helloEndpoint      = "hello"  // Has the caller's address. See putHello.
+	appendEndpoint     = "append" // See compat_calls.go.
 	heartbeatEndpoint  = "heartbeat"
 	voteEndpoint       = "vote"
 	preVoteEndpoint    = "prevote"
 	timeoutNowEndpoint = "timeout"
 	snapshotEndpoint   = "install"
 	entryEndpoint      = "entry" // See large_entries.go.
-)
-
-const (
-	// appendCallsMax limits the appends that have arrived as calls and wait for Raft.
-	appendCallsMax = 1024
-	// callPartBytes is the size of the parts of an append that is sent as calls.
-	callPartBytes = 4 << 20
 )
 
 // call sends a request and waits for the response.
@@ -47,23 +40,6 @@ func (c *connection) call(endpoint string, lane hawser.Lane, request, response a
 		return err
 	}
 	return decode(call.Response, response)
-}
-
-// appendWithCalls sends an append to a server that does not take messages. Returns the result of
-// the last part, or of the first one that is not a success.
-func (c *connection) appendWithCalls(request *raft.AppendEntriesRequest,
-	response *raft.AppendEntriesResponse) error {
-	for rest := *request; ; {
-		part, isLast := cutPart(&rest, min(callPartBytes, c.transport.limits.messageBytes/2))
-		var result raft.AppendEntriesResponse
-		if err := c.call(appendEndpoint, hawser.Normal, &part, &result); err != nil {
-			return err
-		}
-		if isLast || !result.Success {
-			*response = result
-			return nil
-		}
-	}
 }
 
 func hasStatus(err error, status hawser.Status) bool {
@@ -135,34 +111,6 @@ func (t *Transport) handleUnordered(rpc raft.RPC) {
 		t.elections.handle(rpc)
 	} else {
 		t.deliver(rpc)
-	}
-}
-
-func (t *Transport) enqueueAppendCall(r *hawser.Request) {
-	// Only the event loop adds to the queue.
-	if len(t.appendCalls) == appendCallsMax || t.appendCallBytes.Load() >= t.queueBytesMax {
-		r.Fail(hawser.ServerError, errInboxFull.Error())
-		return
-	}
-	t.appendCallBytes.Add(int64(len(r.Data)))
-	t.appendCalls <- r
-}
-
-// serveAppendCalls passes the appends that arrive as calls to Raft in their order, until Close.
-func (t *Transport) serveAppendCalls() {
-	for {
-		select {
-		case r := <-t.appendCalls:
-			t.appendCallBytes.Add(-int64(len(r.Data)))
-			if t.admit(r) {
-				request := &raft.AppendEntriesRequest{}
-				result := t.serve(r, request, t.deliver)
-				t.elections.finish(r.From, leaderTerm(request, result))
-				t.members.seen.receiveAppend(request, result)
-			}
-		case <-t.open.Done():
-			return
-		}
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"log/slog"
 	"math"
 	"math/rand/v2"
 	"runtime"
@@ -35,8 +34,6 @@ const (
 var (
 	errEntryMissing    = errors.New("hawser: the large entry of the append is missing")
 	errEntryIncomplete = errors.New("hawser: the large entry does not have the announced size")
-	errTakesNoContent  = errors.New("an entry exceeds message_bytes_max, " +
-		"and the server needs Hawser 0.2.2 or later to receive it")
 )
 
 // outgoingEntries sends large entries. A transport has one. Any goroutine can use it.
@@ -108,17 +105,6 @@ func (o *outgoingEntries) spend(node, ticket uint64) {
 	if last := o.latest[node]; last != nil && last.ticket == ticket {
 		delete(o.latest, node)
 	}
-}
-
-// refuse returns the error for an entry that a node cannot receive. Raft repeats the entry, so only
-// powers of two are logged.
-func (o *outgoingEntries) refuse(node uint64) error {
-	if count := o.refusals.Add(1); count&(count-1) == 0 {
-		o.transport.log(slog.LevelError, "cannot replicate to a server",
-			"server", o.transport.members.nameOf(node), "peer", node, "error", errTakesNoContent,
-			"count", count, "component", "hawser")
-	}
-	return errTakesNoContent
 }
 
 // arrivedEntries has the large entries that wait for their appends. A transport has one. Any

@@ -6,7 +6,8 @@
 // node behind an address. attach.go creates the Raft, members.go passes its configuration to Hawser,
 // elections.go implements the option fast_election, and lease.go reads without a round trip.
 // over.go, layer.go and probes.go use the connections of the program, and beside.go and
-// old_requests.go the transport of servers without Hawser.
+// old_requests.go the transport of servers without Hawser. The files compat_*.go serve servers with
+// earlier releases of Hawser.
 package hashicorp
 
 import (
