@@ -163,7 +163,7 @@ func TestAppendIsSuccessOnlyIfAllItsPartsAre(t *testing.T) {
 }
 
 func TestLowLimitsForMessagesAtOneServerDoNotStopAppends(t *testing.T) {
-	limited := newTransport(t, "message_entries_max=1", "message_bytes_max=65536")
+	limited := newTransport(t, "message_entries_max=1", "merge_runs=true", "message_bytes_max=65536")
 	usual := newTransport(t)
 	for leader, follower := range map[*Transport]*Transport{limited: usual, usual: limited} {
 		request := appendOf(1, slices.Repeat([]int{1000}, 100)...)
@@ -313,6 +313,30 @@ func openPipeline(t *testing.T, leader, follower *Transport) raft.AppendPipeline
 func appendTo(pipeline raft.AppendPipeline, request *raft.AppendEntriesRequest) error {
 	_, err := pipeline.AppendEntries(request, &raft.AppendEntriesResponse{})
 	return err
+}
+
+func TestPipelineOfShortLinkWaitsOnlyAfterSeveralEntries(t *testing.T) {
+	for entries, inFlight := range map[int]int{0: 2, 1: 2, 2: 1} {
+		leader, follower := newPair(t)
+		pipeline, s := openPipeline(t, leader, follower), connect(t, leader, follower).openStream()
+		s.mu.Lock()
+		s.times.add(time.Microsecond, time.Now())
+		s.mu.Unlock()
+		request := func() *raft.AppendEntriesRequest { return appendOf(1, make([]int, entries)...) }
+		for range inFlight - 1 {
+			must(t, receive(t, inBackground(func() error { return appendTo(pipeline, request()) })))
+		}
+		waiting := inBackground(func() error { return appendTo(pipeline, request()) })
+		until(t, "the appends are in flight", func() bool {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			return len(s.flight) == inFlight
+		})
+		must(t, pipeline.Close())
+		if err := receive(t, waiting); err != raft.ErrPipelineShutdown {
+			t.Errorf("append %d with %d entries has not waited: %v", inFlight, entries, err)
+		}
+	}
 }
 
 func TestClosingFullPipelineEndsItsWait(t *testing.T) {

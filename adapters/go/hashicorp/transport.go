@@ -117,7 +117,7 @@ var errClosed = &hawser.CallError{Status: hawser.Unavailable, Text: "the transpo
 //
 // The default of queue_delay_us is 10000 here, because a wait for Go's scheduler would otherwise look
 // like a queue in the network. Heartbeats and votes therefore wait up to about 10 ms on a full link.
-// New refuses the option merge_runs, and ignores message_entries_max.
+// The options merge_runs and message_entries_max have no effect here, and cause a warning.
 func New(address string, options hawser.Options) (*Transport, error) {
 	options.Listen = cmp.Or(options.Listen, address)
 	if !hasPort0(address) {
@@ -132,9 +132,7 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 	if err != nil {
 		return nil, err
 	}
-	if options.More, err = withDefaults(options.More); err != nil {
-		return nil, err
-	}
+	options.More = withDefaults(options.More)
 	options.NodeID = cmp.Or(nodeOfCertificate(&options), hawser.IDOf(address))
 	t := &Transport{
 		Timeout:     defaultTimeout,
@@ -146,6 +144,7 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 		appendCalls: make(chan *hawser.Request, appendCallsMax),
 	}
 	t.open, t.close = context.WithCancel(context.Background())
+	t.removeUnusable(options.More)
 	t.peers.init(t)
 	t.routes.init(t)
 	t.members.init(t)
@@ -206,17 +205,26 @@ func (t *Transport) setLimits(options map[string]string, memoryBytes uint64) {
 }
 
 // withDefaults returns a copy of options, with the values that the transport needs.
-func withDefaults(options map[string]string) (map[string]string, error) {
+func withDefaults(options map[string]string) map[string]string {
 	more := map[string]string{"peer_idle_ms": peerIdleMs, "queue_delay_us": queueDelayUs}
 	for name, value := range options {
 		more[strings.TrimSpace(name)] = strings.TrimSpace(value)
 	}
-	if cmp.Or(more["merge_runs"], "false") != "false" {
-		return nil, errors.New("hawser: remove the option merge_runs; this transport joins appends")
+	return more
+}
+
+// removeUnusable removes the options that would stop the appends, and logs each one.
+func (t *Transport) removeUnusable(options map[string]string) {
+	for name, reason := range map[string]string{
+		"merge_runs":          "the transport joins appends itself",
+		"message_entries_max": "Raft's MaxAppendEntries limits the entries of an append",
+	} {
+		if value, isSet := options[name]; isSet && value != "false" {
+			t.log(slog.LevelWarn, "an option has no effect", "option", name, "reason", reason,
+				"component", "hawser")
+		}
+		delete(options, name)
 	}
-	// Raft chooses the entries of an append, and would repeat one that is refused.
-	delete(more, "message_entries_max")
-	return more, nil
 }
 
 func (t *Transport) onMessage(from uint64, m *hawser.Message) {

@@ -86,10 +86,20 @@ func TestSnapshotToMissingServerFails(t *testing.T) {
 	})
 }
 
-func TestOptionMergeRunsIsRefused(t *testing.T) {
-	_, err := New("127.0.0.1:0", testOptions(t, "merge_runs=true"))
-	if err == nil || !strings.Contains(err.Error(), "merge_runs") {
-		t.Error(err)
+type linesWriter chan string
+
+func (w linesWriter) Write(line []byte) (int, error) { w <- string(line); return len(line), nil }
+
+func TestOptionsWithoutEffectAreLogged(t *testing.T) {
+	for name, value := range map[string]string{"merge_runs": "true", "message_entries_max": "1"} {
+		lines, options := make(linesWriter, 16), testOptions(t, name+"="+value)
+		options.Logger = slog.New(slog.NewTextHandler(lines, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		transport, err := New("127.0.0.1:0", options)
+		must(t, err)
+		if line := receive(t, lines); !strings.Contains(line, "option="+name) {
+			t.Error(line)
+		}
+		must(t, transport.Close())
 	}
 }
 
