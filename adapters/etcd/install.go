@@ -106,7 +106,7 @@ func (t *Transport) install(from uint64, path string, size []byte) error {
 
 // readSnapshot stores the database in the file of a snapshot, and deletes the file.
 func (t *Transport) readSnapshot(path string, size []byte) (m message, err error) {
-	file, err := os.Open(path)
+	file, err := os.OpenFile(path, os.O_RDWR, 0)
 	os.Remove(path) // The file exists until it is closed, or the process is killed.
 	if err != nil {
 		return m, err
@@ -127,7 +127,7 @@ func (t *Transport) readSnapshot(path string, size []byte) (m message, err error
 	if m, err = readSnapshotMessage(file, info.Size()); err != nil {
 		return m, err
 	}
-	_, err = t.Snapshotter.SaveDBFrom(readerUntil{t.ctx, file}, snapshotIndex(&m))
+	_, err = t.Snapshotter.SaveDBFrom(readerUntil{t.ctx, &shrinkingFile{file: file}}, snapshotIndex(&m))
 	return m, err
 }
 

@@ -3,11 +3,14 @@ package rafthttp
 // Tests when snapshots end, and where their files are.
 
 import (
+	"bytes"
+	"crypto/rand"
 	"encoding/binary"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -116,9 +119,9 @@ func TestSnapshotThatFollowerDropsFails(t *testing.T) {
 
 func TestSnapshotToMemberWithoutEndpointSucceeds(t *testing.T) {
 	arrived := make(chan struct{}, 1)
-	onSnapshot := func(_, _ uint64, _ *hawser.Message, _ string) { arrived <- struct{}{} }
+	onSnapshot := func(*hawser.Envelope, string) { arrived <- struct{}{} }
 	earlier := startEarlierRelease(t, map[string]string{"snapshot_directory": t.TempDir()},
-		hawser.Handler{Snapshot: onSnapshot})
+		hawser.Handler{SnapshotEnvelope: onSnapshot})
 	a := startMember(t, 1, "127.0.0.1")
 	a.AddPeer(2, []string{earlier})
 	waitUntil(t, "there is a link", func() bool { return a.hasLinkTo(2) })
@@ -267,4 +270,28 @@ func TestMembersWithoutSnapshotterExchangeMessages(t *testing.T) {
 	a.sendSmallSnapshot(1)
 	a.expectReport(t, raft.SnapshotFailure)
 	expectHeartbeat(t, a, b)
+}
+
+func TestArrivedSnapshotShrinksWhileItIsCopied(t *testing.T) {
+	const skipped = 100 // The message.
+	content := make([]byte, skipped+2*shrinkStepBytes+5000)
+	rand.Read(content)
+	file, err := os.Create(filepath.Join(t.TempDir(), "arrived"))
+	check(t, err)
+	defer file.Close()
+	_, err = file.WriteAt(content, 0)
+	check(t, err)
+	_, err = file.Seek(skipped, io.SeekStart)
+	check(t, err)
+	copied := bytes.NewBuffer(make([]byte, 0, len(content)))
+	_, err = io.Copy(struct{ io.Writer }{copied}, &shrinkingFile{file: file})
+	check(t, err)
+	if !bytes.Equal(copied.Bytes(), content[skipped:]) {
+		t.Error("the copy has other bytes")
+	}
+	info, err := file.Stat()
+	check(t, err)
+	if used := 512 * info.Sys().(*syscall.Stat_t).Blocks; used >= shrinkStepBytes {
+		t.Errorf("%d of %d bytes are still on the disk", used, len(content))
+	}
 }
