@@ -14,7 +14,7 @@ import (
 
 func (t *Transport) handler() hawser.Handler {
 	return hawser.Handler{
-		Envelope:         t.onMessage,
+		Envelope:         func(e *hawser.Envelope) { t.onMessage(e.Node, &e.Message) },
 		SnapshotEnvelope: t.onSnapshot,
 		SnapshotEnded:    func(node, _ uint64, err error) { t.reportSnapshot(node, err) },
 		Unreachable:      func(node, _ uint64) { t.reportUnreachable(node) },
@@ -109,8 +109,7 @@ func (t *Transport) sender(from uint64) (*peer, bool) {
 	return p, !t.isCut(p) && (p == nil || !t.isBarred(p))
 }
 
-func (t *Transport) onMessage(e *hawser.Envelope) {
-	from, received := e.Node, &e.Message
+func (t *Transport) onMessage(from uint64, received *hawser.Message) {
 	p, accepted := t.sender(from)
 	if !accepted {
 		return

@@ -183,7 +183,8 @@ func (t *Transport) Stop() {
 	t.client.CloseIdleConnections()
 }
 
-// Send sends messages to the members in their To fields. Their entries must not change afterwards.
+// Send sends messages to the members in their To fields. Their entries must not change afterwards,
+// because another goroutine copies them.
 func (t *Transport) Send(msgs []message) {
 	var isFilled, isFull bool
 	var overHTTP []message
@@ -308,6 +309,7 @@ func (t *Transport) RemovePeer(id types.ID) {
 
 // RemoveAllPeers closes the connections to all members.
 func (t *Transport) RemoveAllPeers() {
+	t.flush()
 	t.http.RemoveAllPeers()
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -301,7 +301,7 @@ func TestAppendFromEtcdsTransportStaysWholeAndRaisesTheBound(t *testing.T) {
 	}
 	run := appendOf(11, 17, 15)
 	received := toHawser(&run)
-	b.onMessage(1, 0, &received)
+	b.onMessage(1, &received)
 	b.expect(t, appendOf(11, 15, 15))
 	b.expect(t, appendOf(15, 17, 15))
 }

@@ -231,7 +231,7 @@ func TestProposalsForStalledRaftTakeHalfOfMemory(t *testing.T) {
 	b, sent := startStalled(t), proposalWith(1<<20)
 	for i := 0; i < 100; i++ {
 		m := toHawser(&sent)
-		b.onMessage(1, 0, &m)
+		b.onMessage(1, &m)
 	}
 	if count := len(b.proposals.waiting); count < 7 || count > 8 {
 		t.Errorf("%d proposals of 1 MiB wait", count)
@@ -256,7 +256,7 @@ func TestSmallProposalsPassWhileLargeAppendTakesAllMemory(t *testing.T) {
 	sent := proposalWith(100)
 	for i := 0; i < count; i++ {
 		m := toHawser(&sent)
-		b.onMessage(1, 0, &m)
+		b.onMessage(1, &m)
 	}
 	if waiting := len(b.proposals.waiting); waiting < count-1 { // Raft can have one.
 		t.Errorf("%d of %d proposals wait", waiting, count)
@@ -269,7 +269,7 @@ func TestAppendsForStalledRaftWaitAtHalfOfMemory(t *testing.T) {
 	go func() {
 		for i := 0; i < count; i++ {
 			m := toHawser(&sent)
-			b.onMessage(1, 0, &m)
+			b.onMessage(1, &m)
 		}
 	}()
 	waitUntil(t, "the queue is full", func() bool { return !b.messages.memory.hasRoom() })

@@ -119,7 +119,7 @@ func TestConsecutiveAppendsReachRaftAsOne(t *testing.T) {
 	})
 }
 
-func TestEntriesOfAllSizesAreCopiedBySend(t *testing.T) {
+func TestEntriesOfAllSizesAreCopiedWhenTheyLeaveOutbox(t *testing.T) {
 	a, b := startPair(t, "127.0.0.1")
 	for bits := 0; bits <= 18; bits++ {
 		var expected [][]byte
@@ -130,6 +130,7 @@ func TestEntriesOfAllSizesAreCopiedBySend(t *testing.T) {
 			m := appendOf(uint64(len(expected)), uint64(len(expected)+1), 0)
 			m.Entries[0].Data = buffer[:size]
 			a.Send([]raftpb.Message{m})
+			a.flush()
 		}
 		for len(expected) > 0 {
 			for _, entry := range (<-b.raft.received).Entries {
@@ -169,10 +170,10 @@ func TestRaftAcceptsRunThatBeginsBelowItsCommitIndex(t *testing.T) {
 		// The run has what the leader has sent again, and two new entries.
 		for _, m := range append(earlier, appendOf(11, 16, 14)) {
 			received := toHawser(&m)
-			b.onMessage(1, 0, &received)
+			b.onMessage(1, &received)
 		}
 		vote := toHawser(&raftpb.Message{Type: raftpb.MsgVote}) // Marks the end.
-		b.onMessage(1, 0, &vote)
+		b.onMessage(1, &vote)
 		for m := <-b.raft.received; m.Type != raftpb.MsgVote; m = <-b.raft.received {
 			check(t, follower.Step(m))
 		}

@@ -70,7 +70,7 @@ func startFollower(t *testing.T) *member {
 
 // receive passes a message from a member whose log has only the first entry.
 func (m *member) receive(kind raftpb.MessageType, from, term uint64, entries ...hawser.Entry) {
-	m.onMessage(from, 0, &hawser.Message{Type: uint32(kind), From: from, To: 1, Term: term,
+	m.onMessage(from, &hawser.Message{Type: uint32(kind), From: from, To: 1, Term: term,
 		LogTerm: 1, Index: 1, Entries: entries})
 }
 

@@ -132,7 +132,7 @@ func (s *writeScene) expectFailure(id uint64) {
 }
 
 func (s *writeScene) notify(from uint64, notice lossNotice) {
-	s.onMessage(from, 0, notice.message(from, 1))
+	s.onMessage(from, notice.message(from, 1))
 }
 
 // bind lets oldLeader respond to a probe.
@@ -147,7 +147,7 @@ func (s *writeScene) appendAfter(index, indexTerm uint64, entries ...hawser.Entr
 		entries[i].Index = index + 1 + uint64(i)
 	}
 	last := entries[len(entries)-1]
-	s.onMessage(otherVoter, 0, &hawser.Message{Type: uint32(raftpb.MsgApp), From: otherVoter, To: 1,
+	s.onMessage(otherVoter, &hawser.Message{Type: uint32(raftpb.MsgApp), From: otherVoter, To: 1,
 		Term: last.Term, LogTerm: indexTerm, Index: index, Commit: last.Index, Entries: entries})
 }
 
@@ -181,7 +181,7 @@ func (s *writeScene) forward(term, number uint64, id byte) {
 	if id != 0 {
 		w.data = putWithID(id)
 	}
-	s.onMessage(oldLeader, 0, w.message(oldLeader, 1))
+	s.onMessage(oldLeader, w.message(oldLeader, 1))
 }
 
 func (s *writeScene) expectNotice(first, end uint64) {
