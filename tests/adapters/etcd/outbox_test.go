@@ -25,16 +25,22 @@ func expectEntriesUpTo(t *testing.T, m *member, last uint64) {
 	}
 }
 
-func TestSendDoesNotWaitForNodeAndKeepsOrderWithLargeAppends(t *testing.T) {
+func TestSendDoesNotWaitForNode(t *testing.T) {
+	a, b := startPair(t, "127.0.0.1")
+	a.outbox.flushing.Lock() // As while the node writes.
+	a.Send(appendAfter(1, 10))
+	a.Send(appendAfter(2, 10))
+	a.outbox.flushing.Unlock()
+	expectEntriesUpTo(t, b, 3)
+}
+
+func TestLargeAppendDoesNotOvertakeOutbox(t *testing.T) {
 	t.Setenv("HAWSER_OPTIONS", "message_bytes_max=65536")
 	a, b := startPair(t, "127.0.0.1")
-	sizes := []int{10, 10, 100000, 10}
-	a.outbox.flushing.Lock() // As while the node writes.
-	for i, bytes := range sizes {
-		a.Send(appendAfter(uint64(1+i), bytes))
-	}
-	a.outbox.flushing.Unlock()
-	expectEntriesUpTo(t, b, uint64(1+len(sizes)))
+	m := toHawser(&appendAfter(1, 10)[0])
+	a.outbox.add(&m) // Wakes no goroutine.
+	a.Send(appendAfter(2, 100000))
+	expectEntriesUpTo(t, b, 3)
 }
 
 func TestOutboxIsFlushedBeforeConnectionIsClosed(t *testing.T) {
