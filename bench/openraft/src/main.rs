@@ -4,10 +4,6 @@
 //!
 //!     openraft-bench [ROUNDS [CONTEST]]
 
-// The smallest store for openraft, from which experiments can start.
-#[allow(dead_code)]
-mod store;
-
 use std::env;
 use std::path::Path;
 use std::process::{Command, Stdio};

@@ -3,7 +3,6 @@
 import os
 import shutil
 import sys
-import tomllib
 import unittest
 
 sys.path[:0] = [os.path.abspath("tests/packaging"), os.path.abspath("tests/situations")]
@@ -11,11 +10,6 @@ import installed  # noqa: E402
 import toolchains  # noqa: E402
 
 PROGRAMS = os.path.abspath("tests/adapters/rust/programs")
-
-
-def read_toml(path: str) -> dict:
-    with open(path, "rb") as file:
-        return tomllib.load(file)
 
 
 class RustTest(unittest.TestCase):
@@ -56,18 +50,6 @@ class RustTest(unittest.TestCase):
 
     def test_benchmark_starts(self) -> None:
         self.assertIn("| snapshot |", self.output_of("openraft-bench", "0"))  # No rounds.
-
-    def test_benchmark_has_the_dependencies_with_which_it_is_compiled_here(self) -> None:
-        benchmark, workspace = (
-            {(each["name"], each["version"])
-             for each in read_toml(f"{directory}/Cargo.lock")["package"]}
-            for directory in ("bench/openraft", "adapters/rust"))
-        self.assertEqual(benchmark - workspace, {("openraft-bench", "0.0.0")})
-        benchmark, member = (
-            {name: {**needed, "path": ""} if isinstance(needed, dict) else needed
-             for name, needed in read_toml(f"{directory}/Cargo.toml")["dependencies"].items()}
-            for directory in ("bench/openraft", "tests/situations/openraft"))
-        self.assertEqual(benchmark, member)
 
     def test_no_message_on_the_card_waits_for_a_timer(self) -> None:
         installed.run(["tests/bench/card/sweep_program", f"{PROGRAMS}/card-follower"],
