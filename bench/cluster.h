@@ -33,8 +33,7 @@ struct ClusterPlan {
 
 // A Cluster holds the connected processes of one measurement.
 //
-// The coordinator has at most one at a time. The Cluster owns the processes; the destructor ends
-// them.
+// The Cluster owns the processes; the destructor ends them.
 //
 // Threads: the coordinator's.
 class Cluster {

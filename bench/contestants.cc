@@ -27,6 +27,8 @@ std::vector<Contestant> ListContestants() {
        MakeTcpPollLeader, MakeTcpPollFollower},
       {"tcp_merged", "tcp, whose followers handle all appends that have arrived as one", true, true,
        true, false, MakeTcpLeader, MakeTcpFollower},
+      {"tcp_short", "tcp_poll with varints in its headers", true, false, true, false,
+       MakeTcpShortLeader, MakeTcpShortFollower},
       {"etcd", "tcp_poll with etcd's stream formats", true, false, true, false, MakeEtcdLeader,
        MakeEtcdFollower},
   };

@@ -67,6 +67,9 @@ ABSL_FLAG(int64_t, entries, 0,
           "number of entries to commit in each measurement; 0: measure for --seconds instead");
 ABSL_FLAG(double, seconds, 0.5, "duration of each measurement; a warm-up takes a fifth more");
 ABSL_FLAG(int, rounds, 3, "number of rounds; each round runs all measurements once");
+ABSL_FLAG(int, turns, 1,
+          "number of measurements of each case in a round. With more than one, all clusters of a "
+          "round run at once and take turns, so that short measurements meet the same noise");
 ABSL_FLAG(std::vector<std::string>, contestants, {},
           "contestants to run; default: all that can run here");
 ABSL_FLAG(std::string, placement, "",
@@ -120,6 +123,7 @@ ReplicateFlags ReadFlags() {
   flags.entries = absl::GetFlag(FLAGS_entries);
   flags.seconds = absl::GetFlag(FLAGS_seconds);
   flags.rounds = absl::GetFlag(FLAGS_rounds);
+  flags.turns = absl::GetFlag(FLAGS_turns);
   flags.contestants = absl::GetFlag(FLAGS_contestants);
   flags.placement = absl::GetFlag(FLAGS_placement);
   flags.storage = absl::GetFlag(FLAGS_storage);
@@ -162,58 +166,85 @@ absl::StatusOr<std::string> MakeRecordDirectory(const Workload& workload, int ro
       absl::StrCat("--record: cannot create ", path, ": ", std::strerror(errno)));
 }
 
-absl::StatusOr<Measurement> Measure(const ReplicateOptions& options, const Workload& workload,
-                                    int round, std::vector<Host>* hosts) {
+// Returns a cluster that has finished its warm-up.
+absl::StatusOr<std::unique_ptr<Cluster>> StartCluster(const ReplicateOptions& options,
+                                                      const Workload& workload, int round) {
   const absl::StatusOr<std::string> record = MakeRecordDirectory(workload, round);
   if (!record.ok()) return record.status();
   absl::StatusOr<std::unique_ptr<Cluster>> cluster =
       Cluster::Start(options.cluster, workload, *record);
-  if (!cluster.ok()) return cluster.status();
-  *hosts = (*cluster)->Hosts();
-  absl::StatusOr<Measurement> warm = (*cluster)->RunPhase(options.warm_up, options.timeout_ms);
+  if (!cluster.ok()) return cluster;
+  const absl::StatusOr<Measurement> warm =
+      (*cluster)->RunPhase(options.warm_up, options.timeout_ms);
   if (!warm.ok()) return warm.status();
-  absl::StatusOr<Measurement> result = (*cluster)->RunPhase(options.goal, options.timeout_ms);
-  if (!result.ok()) return result.status();
-  if (absl::Status stopped = (*cluster)->Stop(); !stopped.ok()) return stopped;
-  result->set_round(round);
-  AddRates(&*result);
-  return result;
+  return cluster;
+}
+
+absl::Status WithCase(const absl::Status& status, const Workload& workload, int round) {
+  return absl::Status(status.code(), absl::StrCat(workload.contestant(), ", ", EntryBytes(workload),
+                                                  " B, round ", round, ": ", status.message()));
+}
+
+// Adds a measurement to `run`. Prints the header with the first one, because the machines of other
+// hosts are known then.
+void Record(const ReplicateOptions& options, const Cluster& cluster, Measurement measurement,
+            Results* run) {
+  if (run->hosts().empty()) {
+    const std::vector<Host> hosts = cluster.Hosts();
+    run->mutable_hosts()->Assign(hosts.begin(), hosts.end());
+    run->set_optimized(std::all_of(hosts.begin(), hosts.end(),
+                                   [](const Host& host) { return host.build() == "opt"; }));
+    std::fputs(FormatHeader(*run, measurement.workload()).c_str(), stdout);
+    std::fflush(stdout);
+  }
+  AddRates(&measurement);
+  *run->add_measurements() = measurement;
+  if (!absl::GetFlag(FLAGS_progress) || measurement.workload().has_overview()) return;
+  const size_t total = options.workloads.size() * static_cast<size_t>(options.rounds) *
+                       static_cast<size_t>(options.turns);
+  std::fputs(FormatProgress(measurement, *run, total).c_str(), stderr);
+}
+
+// Starts a cluster for each of the workloads, lets them take turns, and adds the results to `run`.
+absl::Status MeasureTogether(const ReplicateOptions& options,
+                             const std::vector<Workload>& workloads, int round, Results* run) {
+  std::vector<std::unique_ptr<Cluster>> clusters;
+  for (const Workload& workload : workloads) {
+    absl::StatusOr<std::unique_ptr<Cluster>> cluster = StartCluster(options, workload, round);
+    if (!cluster.ok()) return WithCase(cluster.status(), workload, round);
+    clusters.push_back(*std::move(cluster));
+  }
+  for (int turn = 0; turn < options.turns; ++turn) {
+    for (size_t i = 0; i < clusters.size(); ++i) {
+      absl::StatusOr<Measurement> result = clusters[i]->RunPhase(options.goal, options.timeout_ms);
+      if (!result.ok()) return WithCase(result.status(), workloads[i], round);
+      result->set_round(round);
+      Record(options, *clusters[i], *std::move(result), run);
+    }
+  }
+  for (size_t i = 0; i < clusters.size(); ++i) {
+    if (absl::Status s = clusters[i]->Stop(); !s.ok()) return WithCase(s, workloads[i], round);
+  }
+  return absl::OkStatus();
 }
 
 // The first rate of a sweep that could not be followed, for each contestant and entry size. Later
 // rounds end with the same rate.
 using SaturatedRates = std::map<std::pair<std::string, std::string>, int>;
 
-// Measures each workload once and adds the results to `run`. Prints the header when the first
-// measurement of the run is done, because the machines of other hosts are known then.
+// Measures each workload, and adds the results to `run`.
 absl::Status MeasureRound(const ReplicateOptions& options, int round, SaturatedRates* saturated,
                           Results* run) {
+  if (options.turns > 1) return MeasureTogether(options, options.workloads, round, run);
   for (const Workload& workload : options.workloads) {
     const std::pair<std::string, std::string> swept = {workload.contestant(), EntryBytes(workload)};
     const auto found = saturated->find(swept);
     if (found != saturated->end() && workload.rate() > found->second) continue;
-    std::vector<Host> hosts;
-    const absl::StatusOr<Measurement> measurement = Measure(options, workload, round, &hosts);
-    if (!measurement.ok()) {
-      return absl::Status(measurement.status().code(),
-                          absl::StrCat(workload.contestant(), ", ", EntryBytes(workload),
-                                       " B, round ", round, ": ", measurement.status().message()));
-    }
-    if (run->hosts().empty()) {
-      run->mutable_hosts()->Assign(hosts.begin(), hosts.end());
-      run->set_optimized(std::all_of(hosts.begin(), hosts.end(),
-                                     [](const Host& host) { return host.build() == "opt"; }));
-      std::fputs(FormatHeader(*run, workload).c_str(), stdout);
-      std::fflush(stdout);
-    }
-    *run->add_measurements() = *measurement;
-    if (options.is_sweep &&
-        measurement->metrics().entries_per_second() < kSaturatedPart * workload.rate()) {
+    if (absl::Status s = MeasureTogether(options, {workload}, round, run); !s.ok()) return s;
+    const double reached = run->measurements().rbegin()->metrics().entries_per_second();
+    if (options.is_sweep && reached < kSaturatedPart * workload.rate()) {
       saturated->emplace(swept, workload.rate());
     }
-    if (!absl::GetFlag(FLAGS_progress) || workload.has_overview()) continue;
-    const size_t total = options.workloads.size() * static_cast<size_t>(options.rounds);
-    std::fputs(FormatProgress(*measurement, *run, total).c_str(), stderr);
   }
   return absl::OkStatus();
 }

@@ -257,6 +257,15 @@ absl::Status ParsePlaces(const ReplicateFlags& flags, const Machine& machine, in
   return absl::OkStatus();
 }
 
+// Returns an error if the clusters of a round cannot wait for their turns side by side.
+absl::Status CheckTurns(const ReplicateFlags& flags, const ReplicateOptions& options) {
+  const bool conflicts =
+      options.is_sweep || options.placement == Placement::kSpin || !flags.admin_address.empty();
+  if (options.turns == 1 || !conflicts) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "--turns cannot be combined with --rate=sweep, --placement=spin or --admin_address");
+}
+
 }  // namespace
 
 absl::StatusOr<ReplicateOptions> ParseReplicateOptions(const ReplicateFlags& flags,
@@ -268,6 +277,7 @@ absl::StatusOr<ReplicateOptions> ParseReplicateOptions(const ReplicateFlags& fla
   absl::Status status;
   status.Update(CheckRange("followers", followers, 1, kMaxFollowers));
   status.Update(CheckRange("rounds", flags.rounds, 1, kMaxRounds));
+  status.Update(CheckRange("turns", flags.turns, 1, kMaxRounds));
   status.Update(CheckRange("entries_per_message", flags.entries_per_message, 1, kMaxDepth));
   status.Update(CheckRange("ack_every", flags.ack_every, 1, kMaxDepth));
   status.Update(CheckRange("groups", flags.groups, 1, kMaxGroups));
@@ -275,6 +285,7 @@ absl::StatusOr<ReplicateOptions> ParseReplicateOptions(const ReplicateFlags& fla
   status.Update(CheckRange("timeout_seconds", flags.timeout_seconds, 1.0, 2 * kMaxSeconds));
   if (!status.ok()) return status;
   options.rounds = flags.rounds;
+  options.turns = flags.turns;
   options.tls = flags.tls;
   options.cluster.admin_address = flags.admin_address;
   options.cluster.count_system_calls = flags.count_system_calls;
@@ -282,6 +293,7 @@ absl::StatusOr<ReplicateOptions> ParseReplicateOptions(const ReplicateFlags& fla
   options.timeout_ms = static_cast<int>((flags.timeout_seconds + options.goal.seconds()) * 1000);
   if (status = ParsePlaces(flags, machine, followers, &options); !status.ok()) return status;
   if (status = ParseWorkloads(flags, machine, followers, &options); !status.ok()) return status;
+  if (status = CheckTurns(flags, options); !status.ok()) return status;
   return options;
 }
 

@@ -27,6 +27,7 @@ struct ReplicateFlags {
   int64_t entries = 0;
   double seconds = 0.5;
   int rounds = 3;
+  int turns = 1;
   // Empty: all contestants that can run.
   std::vector<std::string> contestants;
   // Empty: "one" for one host, "free" for several.
@@ -63,6 +64,8 @@ struct ReplicateOptions {
   PhaseGoal warm_up;
   PhaseGoal goal;
   int rounds = 0;
+  // The measurements of each workload in a round.
+  int turns = 1;
   int timeout_ms = 0;
 };
 

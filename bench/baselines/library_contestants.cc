@@ -6,6 +6,7 @@
 #include "bench/baselines/callback_stream.h"
 #include "bench/baselines/libraft_transport.h"
 #include "bench/baselines/sync_stream.h"
+#include "bench/c_interface/contestant.h"
 #include "google/protobuf/stubs/common.h"
 #include "grpcpp/grpcpp.h"
 
@@ -13,6 +14,8 @@ namespace hawser::bench {
 
 std::vector<Contestant> LibraryContestants() {
   return {
+      {"hawser_c", "hawser_poll through the C interface", true, false, true, false,
+       MakeCInterfaceLeader, MakeCInterfaceFollower},
       {"libraft", "C-Raft's TCP transport and libuv, on the member's thread", true, false, false,
        false, MakeLibraftLeader, MakeLibraftFollower},
       {"grpc_batch", "gRPC stream with all ready raftpb messages in each write", false, false,

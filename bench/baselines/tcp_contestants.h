@@ -1,10 +1,10 @@
 #ifndef HAWSER_BENCH_BASELINES_TCP_CONTESTANTS_H_
 #define HAWSER_BENCH_BASELINES_TCP_CONTESTANTS_H_
 
-// Contestants tcp, tcp_poll and etcd: replication over plain TCP connections and epoll.
+// Contestants tcp, tcp_poll, tcp_short and etcd: replication over plain TCP and epoll.
 //
 // tcp uses threads like contestant hawser: a separate thread receives, replicates and sends.
-// tcp_poll and etcd use threads like hawser_poll: the member's thread does everything. tcp_merged
+// The others use threads like hawser_poll: the member's thread does everything. tcp_merged
 // has the factories of tcp, and differs by MergesRuns().
 
 #include <memory>
@@ -15,9 +15,11 @@ namespace hawser::bench {
 
 std::unique_ptr<LeaderSide> MakeTcpLeader(const Setup& setup, FailFn fail);
 std::unique_ptr<LeaderSide> MakeTcpPollLeader(const Setup& setup, FailFn fail);
+std::unique_ptr<LeaderSide> MakeTcpShortLeader(const Setup& setup, FailFn fail);
 std::unique_ptr<LeaderSide> MakeEtcdLeader(const Setup& setup, FailFn fail);
 std::unique_ptr<FollowerSide> MakeTcpFollower(const Setup& setup, FailFn fail);
 std::unique_ptr<FollowerSide> MakeTcpPollFollower(const Setup& setup, FailFn fail);
+std::unique_ptr<FollowerSide> MakeTcpShortFollower(const Setup& setup, FailFn fail);
 std::unique_ptr<FollowerSide> MakeEtcdFollower(const Setup& setup, FailFn fail);
 
 }  // namespace hawser::bench

@@ -137,6 +137,11 @@ std::unique_ptr<FollowerSide> MakeTcpPollFollower(const Setup& setup, FailFn fai
                                        std::move(fail));
 }
 
+std::unique_ptr<FollowerSide> MakeTcpShortFollower(const Setup& setup, FailFn fail) {
+  return std::make_unique<TcpFollower>(setup, FollowerThread::kMembers, MakeShortFollowerFraming,
+                                       std::move(fail));
+}
+
 std::unique_ptr<FollowerSide> MakeEtcdFollower(const Setup& setup, FailFn fail) {
   return std::make_unique<TcpFollower>(setup, FollowerThread::kMembers, MakeEtcdFollowerFraming,
                                        std::move(fail));

@@ -55,6 +55,10 @@ using MakeFollowerFraming = std::unique_ptr<FollowerFraming> (*)(const Workload&
 std::unique_ptr<LeaderFraming> MakeBinaryLeaderFraming(const Workload& workload, uint64_t node);
 std::unique_ptr<FollowerFraming> MakeBinaryFollowerFraming(const Workload& workload, uint64_t node);
 
+// The format of tcp_short: the same fields as varints.
+std::unique_ptr<LeaderFraming> MakeShortLeaderFraming(const Workload& workload, uint64_t node);
+std::unique_ptr<FollowerFraming> MakeShortFollowerFraming(const Workload& workload, uint64_t node);
+
 // The formats of etcd: appends as in its msgappv2 stream, responses as in its message stream.
 std::unique_ptr<LeaderFraming> MakeEtcdLeaderFraming(const Workload& workload, uint64_t node);
 std::unique_ptr<FollowerFraming> MakeEtcdFollowerFraming(const Workload& workload, uint64_t node);

@@ -167,6 +167,11 @@ std::unique_ptr<LeaderSide> MakeTcpPollLeader(const Setup& setup, FailFn fail) {
                                      std::move(fail));
 }
 
+std::unique_ptr<LeaderSide> MakeTcpShortLeader(const Setup& setup, FailFn fail) {
+  return std::make_unique<TcpLeader>(setup, LeaderThread::kMembers, MakeShortLeaderFraming,
+                                     std::move(fail));
+}
+
 std::unique_ptr<LeaderSide> MakeEtcdLeader(const Setup& setup, FailFn fail) {
   return std::make_unique<TcpLeader>(setup, LeaderThread::kMembers, MakeEtcdLeaderFraming,
                                      std::move(fail));

@@ -6,8 +6,8 @@
 //
 // hawser: The transport runs its own thread and calls OnMessage() there, which contains the logic
 // of leader and follower. hawser_poll: The member's thread does everything inside
-// Transport::Poll(). Entries are sent with a Hold on memory that never changes, so each entry is
-// copied once, into a frame. hawser_rdma: The same as hawser, but over RDMA instead of gRPC.
+// Transport::Poll(). Long entries are sent with a Hold on memory that never changes, and short
+// ones are copied into a frame. hawser_rdma: The same as hawser, but over RDMA instead of gRPC.
 
 #include <memory>
 

@@ -30,6 +30,7 @@ class HawserLeader : public LeaderSide, private RaftHandler {
       : LeaderSide(std::move(fail)),
         workload_(setup.workload()),
         data_(workload_),
+        is_copied_(int64_t{workload_.entries_per_message()} * workload_.max_entry_bytes() <= 1024),
         entries_(static_cast<size_t>(workload_.entries_per_message())),
         groups_(workload_.groups(), workload_.entries_per_message()),
         node_(setup, mode, link) {
@@ -127,9 +128,9 @@ class HawserLeader : public LeaderSide, private RaftHandler {
   }
 
   void SendWhatIsReady() override ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
-    for (bool sent = true; sent;) {
-      sent = false;
-      for (int i = 0; i < workload_.followers(); ++i) sent |= SendOne(i);
+    for (int i = 0; i < workload_.followers(); ++i) {
+      while ((refused_[i].first_index != 0 || leader_->HasMessage(i)) && SendOne(i)) {
+      }
     }
   }
 
@@ -149,8 +150,8 @@ class HawserLeader : public LeaderSide, private RaftHandler {
       entry.index = index++;
       entry.data = data_.Of(log_index++);
     }
-    const SendResult result =
-        node_.transport().Send(append_.to, group, append_, Hold{KeepPayload, nullptr});
+    const SendResult result = node_.transport().Send(
+        append_.to, group, append_, is_copied_ ? Hold() : Hold{KeepPayload, nullptr});
     refused = AppendRange();
     if (result == SendResult::kAccepted) return true;
     if (result != SendResult::kQueueMessages && result != SendResult::kQueueBytes) {
@@ -163,6 +164,8 @@ class HawserLeader : public LeaderSide, private RaftHandler {
 
   const Workload workload_;
   const EntryData data_;
+  // True if short data is passed without a Hold, which would cost a call. tcp copies it too.
+  const bool is_copied_;
   // The entries of append_, which is sent repeatedly with different indexes.
   std::vector<EntryView> entries_ ABSL_GUARDED_BY(mu_);
   const GroupMap groups_;

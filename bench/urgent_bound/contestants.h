@@ -51,6 +51,11 @@ UrgentBoundResult MeasureHawser(const UrgentBoundCase& c);
 void RespondWithFifo(const UrgentBoundCase& c);
 UrgentBoundResult MeasureFifo(const UrgentBoundCase& c);
 
+// Run the responding and the measuring process over two TCP connections, of which one carries only
+// the heartbeats. RespondWithTwoTcp() runs until its process is killed.
+void RespondWithTwoTcp(const UrgentBoundCase& c);
+UrgentBoundResult MeasureTwoTcp(const UrgentBoundCase& c);
+
 }  // namespace hawser::bench
 
 #endif  // HAWSER_BENCH_URGENT_BOUND_CONTESTANTS_H_

@@ -1,5 +1,5 @@
 // bench/urgent_bound: measures how long a heartbeat takes over a link of a given rate, without and
-// with other traffic. Compares Hawser with a single first-in-first-out stream. See
+// with other traffic. Compares Hawser with a second TCP connection for heartbeats. See
 // docs/benchmarking.md.
 
 #include <unistd.h>
@@ -27,8 +27,8 @@ ABSL_FLAG(std::vector<std::string>, loads,
           std::vector<std::string>({"idle", "bulk", "appends", "content", "appends+content"}),
           "other traffic: idle; bulk: snapshots; appends; content: a snapshot without an end; "
           "appends+content");
-ABSL_FLAG(std::vector<std::string>, contestants, std::vector<std::string>({"hawser", "fifo"}),
-          "contestants to run: hawser, hawser_zstd (with the option compression), fifo");
+ABSL_FLAG(std::vector<std::string>, contestants, std::vector<std::string>({"hawser", "two_tcp"}),
+          "contestants to run: hawser, hawser_zstd (with the option compression), two_tcp, fifo");
 ABSL_FLAG(int, append_kib, 64, "size of the appends of the load, up to 1024");
 ABSL_FLAG(std::string, records, "",
           "file whose parts are the data of all messages of Hawser; default: the letter x");
@@ -45,7 +45,10 @@ struct Contestant {
 constexpr Contestant kContestants[] = {
     {"hawser", &RespondWithHawser, &MeasureHawser, Compression::kOff},
     {"hawser_zstd", &RespondWithHawser, &MeasureHawser, Compression::kOn},
-    {"fifo", &RespondWithFifo, &MeasureFifo, Compression::kOff}};
+#ifndef HAWSER_BENCH_WITHOUT_GRPC
+    {"fifo", &RespondWithFifo, &MeasureFifo, Compression::kOff},
+#endif
+    {"two_tcp", &RespondWithTwoTcp, &MeasureTwoTcp, Compression::kOff}};
 
 struct LoadRow {
   const char* name;

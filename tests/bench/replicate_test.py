@@ -91,7 +91,7 @@ class ReplicateTest(unittest.TestCase):
         done, results, path = self.run_to_json("--entries=100", "--rounds=2", "--depth=1,16")
         contestants = {case["workload"]["contestant"] for case in results["summary"]}
         self.assertLessEqual({"tcp", "tcp_poll", "etcd", "libraft", "hawser", "hawser_poll",
-                              "grpc_batch", "grpc_sync"}, contestants)
+                              "hawser_c", "tcp_short", "grpc_batch", "grpc_sync"}, contestants)
         self.assertEqual(len(results["summary"]), 2 * len(contestants))
         self.assertEqual(len(results["measurements"]), 4 * len(contestants))
         self.assertEqual([m["round"] for m in results["measurements"]],
@@ -154,6 +154,23 @@ class ReplicateTest(unittest.TestCase):
                                          "--ack_every=5", "--entry_bytes=1000", "--placement=free")
         self.check_measurements(results)
 
+    def test_clusters_take_turns_and_short_headers_save_bytes(self):
+        names = ["tcp", "tcp_short"]
+        _, results, _ = self.run_to_json("--entries=1000", "--rounds=1", "--turns=3", "--depth=256",
+                                         f"--contestants={','.join(names)}")
+        self.check_measurements(results)
+        self.assertEqual([each["workload"]["contestant"] for each in results["measurements"]],
+                         names * 3)
+        if "of its own" in results["counted_traffic"]:
+            fixed, short = (case["median"]["bytes_per_entry"] for case in results["summary"])
+            self.assertLess(short, 0.6 * fixed)
+
+    def test_c_interface_sends_again_what_a_full_queue_has_refused(self):
+        _, results, _ = self.run_to_json("--contestants=hawser_c", "--entries=160", "--rounds=1",
+                                         "--followers=1", "--depth=160", "--entry_bytes=2097152")
+        self.assertGreaterEqual(results["measurements"][0]["committed"], 160)
+        self.assertGreater(results["measurements"][0]["metrics"]["drops"], 0)
+
     def test_large_entries_at_high_depth(self):
         _, results, _ = self.run_to_json("--entries=600", "--rounds=1", "--depth=256",
                                          "--followers=1", "--entry_bytes=65536")
@@ -169,7 +186,7 @@ class ReplicateTest(unittest.TestCase):
     def test_appends_that_arrive_together_share_a_sync(self):
         for contestant in ("hawser", "hawser_poll", "tcp", "tcp_poll", "etcd", "libraft",
                            "grpc_batch", "grpc_sync", "grpc_sync_hint", "grpc_callback",
-                           "grpc_bytes"):
+                           "grpc_bytes", "hawser_c"):
             with self.subTest(contestant):
                 self.assertLess(self.syncs_per_entry(contestant, depth=32, entries=320), 0.5)
                 # No response is sent without a sync.
@@ -306,6 +323,7 @@ class ReplicateTest(unittest.TestCase):
                            "--hosts=192.0.2.1")
         self.check_refused("etcd cannot use TLS", "--tls", "--contestants=etcd")
         self.check_refused("unknown contestant 'nobody'", "--contestants=nobody")
+        self.check_refused("--turns cannot be combined", "--turns=2", "--rate=sweep")
         self.check_refused("unexpected argument 'fast'", "fast")
         self.check_refused("cannot write /no/such/directory", "--json=/no/such/directory/x.json")
 
