@@ -165,6 +165,15 @@ class Member:
             raise OSError(error, os.strerror(error))
         return time.clock_gettime(clock.value)
 
+    def sleeps(self) -> int:
+        """Returns how often the threads of the process that still run have gone to sleep."""
+        total = 0
+        for status in Path(f"/proc/{self.pid}/task").glob("*/status"):
+            with suppress(OSError):
+                text = status.read_text(encoding="utf-8")
+                total += int(text.partition("\nvoluntary_ctxt_switches:")[2].split()[0])
+        return total
+
     def request(self, *words: object, timeout_s: float = 5) -> list[int]:
         """Returns the numbers in the response. Raises NotYet if the request has failed."""
         process = self.process

@@ -2,9 +2,11 @@
 
 import ctypes
 import os
+import random
+import socket
 import subprocess
 import sys
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Callable, Iterator
 
@@ -70,8 +72,8 @@ def _received_bytes(pid: int, device: str) -> int:
 class LoopbackHost:
     """A port on the loopback device of the driver."""
 
-    def __init__(self, number: int) -> None:
-        self.ip = "127.0.0.1"
+    def __init__(self, number: int, ip: str = "127.0.0.1") -> None:
+        self.ip = ip
         self.address = f"{self.ip}:{RAFT_PORT + number}"
         self.listen_address = self.address
         self.admin_address = f"127.0.0.1:{RAFT_PORT + number + ADMIN_PORT_OFFSET}"
@@ -85,6 +87,17 @@ class LoopbackHost:
 
     def close(self) -> None:
         pass
+
+
+def host_with_free_port(_: int) -> LoopbackHost:
+    """Returns a host for a driver without a namespace. It has no room for an admin server."""
+    for _attempt in range(100):
+        # The kernel gives higher ports to connections, also while a member is away.
+        host = LoopbackHost(random.SystemRandom().randrange(10000, 25000))
+        with socket.socket() as probe, suppress(OSError):
+            probe.bind((host.ip, int(host.address.partition(":")[2])))
+            return host
+    raise Broken("cannot find a free port on the loopback device")
 
 
 def address_of_host(number: int) -> str:

@@ -5,12 +5,12 @@ import tempfile
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Iterator
+from typing import Callable, Iterator
 
 from certificates import Authority
 from cluster import MEMBERS, Cluster
 from member import Program
-from network import Host
+from network import AnyHost, Host
 from sidecars import ProxiedHost
 from waiting import Broken
 
@@ -25,6 +25,7 @@ class Setup:
     keep_files: bool = False
     tls: bool = True
     log: str = "durable"
+    make_host: Callable[[int], AnyHost] = Host  # Without proxies.
 
     def with_option(self, fast_election: str) -> "Setup":
         return replace(self, program=replace(self.program, fast_election=fast_election))
@@ -42,8 +43,8 @@ class Setup:
         def complete(program: Program) -> Program:
             return replace(program, log=self.log, authority=authority)
 
-        def make_host(number: int) -> Host:
-            return ProxiedHost(directory, number) if self.proxies else Host(number)
+        def make_host(number: int) -> AnyHost:
+            return ProxiedHost(directory, number) if self.proxies else self.make_host(number)
 
         cluster = Cluster(complete(self.program), directory, make_host)
         try:

@@ -12,10 +12,14 @@
 #include <utility>
 
 #include "hawser/adapters/libraft/raft_io.h"
-#include "hawser/admin/admin_server.h"
 #include "tests/situations/entries.h"
 #include "tests/situations/libraft/memory_log.h"
 #include "tests/situations/libraft/slow_disk.h"
+
+// tools/benchmark builds Hawser without the admin server, which would double the time.
+#ifndef MEMBER_WITHOUT_ADMIN
+#include "hawser/admin/admin_server.h"
+#endif
 
 namespace hawser::situations {
 namespace {
@@ -162,7 +166,7 @@ class Member {
   raft raft_{};
   SlowDisk disk_;
   MemoryLog memory_log_;
-  std::unique_ptr<admin::AdminServer> admin_;
+  std::shared_ptr<void> admin_;
   std::vector<uint64_t> history_;
   uv_timer_t snapshot_timer_{};
   std::optional<Request> snapshot_request_;
@@ -209,10 +213,12 @@ void Member::OpenRaft() {
   raft_set_snapshot_trailing(&raft_, kTrailingEntries);
   if (command_line_.founds) Bootstrap();
   if (raft_start(&raft_) != 0) Die(raft_errmsg(&raft_));
+#ifndef MEMBER_WITHOUT_ADMIN
   if (!command_line_.over_hawser) return;
   admin::AdminOptions options;
   options.listen_address = command_line_.admin_address();
   admin_ = admin::AdminServer::Start(libraft::TransportOf(&io_), options).value();
+#endif
 }
 
 void Member::Bootstrap() {

@@ -28,7 +28,7 @@ def has_nuraft() -> bool:
         sys.exit(f"tools/soak: {error}")
 
 
-def _build_card(card: Path) -> None:
+def build_card(card: Path) -> None:
     run("bazel", "build", "--config=opt", f"//bench/card:{card.name}")
     built = Path(run("bazel", "info", "--config=opt", "bazel-bin").strip(), "bench/card")
     card.unlink(missing_ok=True)
@@ -61,7 +61,7 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
         print(run("tools/setup", "--for", *parts), end="", flush=True)
         current.install()
         if card:
-            _build_card(card)
+            build_card(card)
         if release and with_release:
             releases.build(release, list(with_release))
         for raft in rafts:

@@ -1,0 +1,44 @@
+#!/usr/bin/env python3
+"""Measures how long clients wait after kill -9 of the leader, for tools/benchmark.
+
+This is the case `kill` of `failover.py waits` on loopback, so it needs no network namespaces.
+MEMBER has no admin server, and its Raft does not forward writes. The JSON has the waits in ms
+of the clients of the surviving members, for the variants "fast" and "own".
+"""
+
+import argparse
+import json
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import network
+import pauses
+import waits
+from member import Program
+from setups import Setup
+from wait_table import SURVIVING
+
+
+def measure(program: Program, count: int) -> list[float]:
+    setup = Setup(program, tls=False, make_host=network.host_with_free_port)
+    faults = waits.measure(program.transport, setup, pauses.KINDS["kill"], count, forwards=False)
+    return [wait.ms for fault in faults for wait in fault if wait.member == SURVIVING]
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("member", type=Path, help="the member program")
+    parser.add_argument("--faults", type=int, default=5)
+    parser.add_argument("--json", type=Path, required=True, help="the file for the results")
+    arguments = parser.parse_args()
+    member = arguments.member.absolute()
+    programs = {"fast": Program(member.parent, member, "hawser", fast_election="direct"),
+                "own": Program(member.parent, member, "own")}
+    with ThreadPoolExecutor() as pool:
+        runs = {name: pool.submit(measure, program, arguments.faults)
+                for name, program in programs.items()}
+        arguments.json.write_text(json.dumps({name: run.result() for name, run in runs.items()}))
+
+
+if __name__ == "__main__":
+    main()
