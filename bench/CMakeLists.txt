@@ -1,22 +1,44 @@
-# Builds the replication benchmark for tools/benchmark, without the admin server and without the
-# contestants that need gRPC's library or C-Raft. `bazel build //bench:replicate` has all of them.
+# Builds the programs of tools/benchmark, without the admin server and without the contestants that
+# need gRPC's library, C-Raft or the C interface. Bazel builds all of them.
 
-file(GLOB sources CONFIGURE_DEPENDS *.cc contestants/*.cc baselines/*_framing.cc baselines/tcp_*.cc)
-list(APPEND sources baselines/epoll_set.cc baselines/msgapp_v2.cc baselines/tls_stream.cc
-  ${hawser_tree}/tools/packaging/cmake/without_admin/admin_server.cc
-  ${hawser_tree}/tools/packaging/cmake/without_libraries/library_contestants.cc)
+# hawser_benchmark(TARGET): compiles a program or a library as one translation unit, which takes
+# less time, and lets the compiler inline within the baselines as it does within Hawser.
+function(hawser_benchmark target)
+  set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
+  add_dependencies(${target} replicate_proto)
+  target_include_directories(${target} PRIVATE ${hawser_tree} ${hawser_generated})
+  target_link_libraries(${target} PRIVATE hawser::hawser absl::flags absl::flags_parse
+    absl::flags_usage absl::str_format absl::synchronization protobuf::libprotobuf Threads::Threads)
+endfunction()
+
 hawser_generate(proto_source "" bench/replicate.proto)
 # Without a target of its own, protoc and the compiler would wait until the library is linked.
 add_custom_target(replicate_proto DEPENDS ${proto_source})
 
-# One translation unit lets the compiler inline within the baselines as it does within Hawser.
-add_executable(replicate ${sources} ${proto_source})
-add_dependencies(replicate replicate_proto)
-set_target_properties(replicate PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
-target_include_directories(replicate PRIVATE ${hawser_tree} ${hawser_generated})
-target_link_libraries(replicate PRIVATE hawser::hawser absl::flags absl::flags_parse
-  absl::flags_usage absl::str_format absl::synchronization protobuf::libprotobuf OpenSSL::SSL
-  OpenSSL::Crypto Threads::Threads)
+# What the programs share. None of it runs during a measurement, so it is optimized less.
+set(support command_line.cc json_file.cc net_pair.cc network.cc overview_report.cc placement.cc
+  process.cc report.cc summary.cc table.cc)
+list(TRANSFORM support PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
+add_library(bench_support STATIC ${support} ${proto_source})
+hawser_benchmark(bench_support)
+target_compile_options(bench_support PRIVATE -Og)
+
+file(GLOB sources CONFIGURE_DEPENDS *.cc contestants/*.cc baselines/*_framing.cc baselines/tcp_*.cc)
+list(REMOVE_ITEM sources ${support})
+add_executable(replicate ${sources} baselines/epoll_set.cc baselines/msgapp_v2.cc
+  baselines/tls_stream.cc ${hawser_tree}/tools/packaging/cmake/without_admin/admin_server.cc
+  ${hawser_tree}/tools/packaging/cmake/without_libraries/library_contestants.cc)
+target_link_libraries(replicate PRIVATE bench_support OpenSSL::SSL OpenSSL::Crypto)
+hawser_benchmark(replicate)
+
+add_executable(urgent_bound urgent_bound/hawser.cc urgent_bound/main.cc urgent_bound/two_tcp.cc
+  latency_histogram.cc workload.cc)
+target_link_libraries(urgent_bound PRIVATE bench_support)
+hawser_benchmark(urgent_bound)
+target_compile_definitions(urgent_bound PRIVATE HAWSER_BENCH_WITHOUT_GRPC)
+
+# The programs of bench/first_table.py, which leaves out the rows of those that are missing.
+add_custom_target(first_table DEPENDS replicate urgent_bound)
 
 # The RDMA card in shared memory, and the program of tools/benchmark --card.
 if(HAWSER_RDMA)
@@ -28,9 +50,19 @@ if(HAWSER_RDMA)
   target_link_libraries(hawser_card PRIVATE Threads::Threads ${CMAKE_DL_LIBS})
 
   file(GLOB sources CONFIGURE_DEPENDS card/commit/*.cc)
-  add_executable(card_commit ${sources} command_line.cc placement.cc process.cc table.cc)
-  set_target_properties(card_commit PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
-  target_include_directories(card_commit PRIVATE ${hawser_tree})
-  target_link_libraries(card_commit PRIVATE hawser_card hawser::hawser absl::flags
-    absl::flags_parse absl::flags_usage absl::str_format absl::synchronization Threads::Threads)
+  add_executable(card_commit ${sources})
+  target_link_libraries(card_commit PRIVATE hawser_card bench_support)
+  hawser_benchmark(card_commit)
+  add_dependencies(first_table card_commit)
+endif()
+
+# A server of C-Raft, over Hawser and over its own transport. Only its waits are measured.
+set(member_source ${hawser_tree}/tests/situations/libraft/member.cc)
+if(hawser_with_libraft AND EXISTS ${member_source})
+  add_executable(libraft_member ${member_source})
+  target_compile_definitions(libraft_member PRIVATE MEMBER_WITHOUT_ADMIN)
+  target_compile_options(libraft_member PRIVATE -O0)
+  target_include_directories(libraft_member PRIVATE ${hawser_tree})
+  target_link_libraries(libraft_member PRIVATE hawser::raft hawser::hawser)
+  add_dependencies(first_table libraft_member)
 endif()

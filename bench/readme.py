@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the benchmarks behind the headlines of README.md, and stores the results.
+"""Runs the benchmarks behind the tables about loopback in bench/RESULTS.md, and stores the results.
 
     bench/readme.py DIRECTORY     # the directory with the built benchmarks
 
@@ -9,10 +9,12 @@ tools/benchmark_readme builds the benchmarks and runs both programs.
 
 import json
 import os
+import platform
 import re
 import subprocess
 import sys
 import tempfile
+import time
 from typing import Any
 
 import report
@@ -32,7 +34,7 @@ RUNS = {
 WORKLOAD = ("contestant", "followers", "depth", "rate")
 METRICS = ("p50_us", "p99_us", "entries_per_second", "cpu_seconds_per_million_entries",
            "bytes_per_entry", "foreign_cores")
-HEARTBEATS = ["--loads=idle,bulk,appends,content", "--mbit=1000", "--seconds=2", "--rounds=3"]
+BUSY_SHARE = 0.2
 
 
 def run(program: str, *arguments: str) -> str:
@@ -56,18 +58,24 @@ def replicate(directory: str, flags: list[str]) -> dict[str, Any]:
             "cases": cases}
 
 
-def heartbeats(directory: str) -> dict[str, Any]:
-    """Returns the rows of the table that bench/urgent_bound prints."""
-    text = run(os.path.join(directory, "urgent_bound/urgent_bound"), *HEARTBEATS)
-    table = [[cell.strip() for cell in line.strip("|").split("|")]
-             for line in text.splitlines() if line.startswith("|")]
-    return {"flags": " ".join(HEARTBEATS), "cases": [dict(zip(table[0], row)) for row in table[2:]]}
+def machine() -> str:
+    with open("/proc/cpuinfo", encoding="utf-8") as file:
+        model = re.search(r"^model name\s*: (.*)", file.read(), re.MULTILINE)
+    cores = len(os.sched_getaffinity(0))
+    return f"{cores} core{'s' * (cores > 1)} of {model[1] if model else platform.machine()}"
 
 
-def score() -> list[str]:
-    """Returns the lines in which the first command of the README sums up its results."""
-    text = run(os.path.join(ROOT, "tools/benchmark"))
-    return [line for line in text.splitlines() if line.startswith("Against ")]
+def machine_is_busy() -> bool:
+    """Returns true if other programs use so much of the machine that they disturb the times."""
+    def ticks() -> tuple[int, int]:
+        with open("/proc/stat", encoding="ascii") as file:
+            counts = [int(word) for word in file.readline().split()[1:9]]
+        return sum(counts), counts[3] + counts[4]
+
+    before = ticks()
+    time.sleep(0.5)
+    total, idle = (late - early for late, early in zip(ticks(), before))
+    return total - idle > BUSY_SHARE * total
 
 
 def version() -> str:
@@ -79,8 +87,8 @@ def main() -> None:
     if len(sys.argv) != 2 or not os.path.isdir(sys.argv[1]):
         sys.exit(__doc__)
     directory = os.path.abspath(sys.argv[1])
-    results = {"version": version(), "score": score(), "heartbeats": heartbeats(directory),
-               **{name: replicate(directory, flags) for name, flags in RUNS.items()}}
+    results: dict[str, Any] = {"version": version()}
+    results.update((name, replicate(directory, flags)) for name, flags in RUNS.items())
     # Each case gets one line, so that the differences between two runs are easy to read.
     text = re.sub(r"\{[^{}]*\}", lambda case: json.dumps(json.loads(case[0])),
                   json.dumps(results, indent=2))

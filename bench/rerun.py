@@ -5,12 +5,11 @@
 
 Each file begins with its commands. This program runs them in the root of the source tree, and
 writes the date, the version, the machine and the tables that they have printed below them.
-tools/ci/references.py then makes the tables of bench/RESULTS.md from the files. The commands for
-Rafts need the variables PREFIX and MEMBERS of docs/benchmarking.md.
+tools/ci/references.py then makes the tables of bench/RESULTS.md and README.md from the files. The
+commands for Rafts need the variables PREFIX and MEMBERS of docs/benchmarking.md.
 """
 
 import datetime
-import os
 import pathlib
 import re
 import subprocess
@@ -20,12 +19,8 @@ import readme
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 DIRECTORY = ROOT / "bench/results"
-
-
-def machine() -> str:
-    cpuinfo = pathlib.Path("/proc/cpuinfo").read_text(encoding="utf-8")
-    model = re.search(r"^model name\s*: (.*)", cpuinfo, re.MULTILINE)
-    return f"{len(os.sched_getaffinity(0))} cores of {model[1] if model else 'unknown'}"
+# These results keep the text around their table, because the README shows it.
+WHOLE_TEXTS = ("first_table",)
 
 
 def tables_of(output: str) -> str:
@@ -33,18 +28,24 @@ def tables_of(output: str) -> str:
     return "".join(f"\n{table}" for table in re.findall(r"(?:^\|.*\n)+", output, re.MULTILINE))
 
 
+def text_of(output: str) -> str:
+    """Returns what a program has printed after its last line of progress."""
+    return re.split(r"^== .*\n", output, flags=re.MULTILINE)[-1]
+
+
 def rerun(path: pathlib.Path) -> bool:
     """Runs the commands of a file. Returns false and leaves the file unchanged if one fails."""
     commands = re.findall(r"^command: (.*)", path.read_text(encoding="utf-8"), re.MULTILINE)
+    warning = " (busy with other programs)" if readme.machine_is_busy() else ""
     run = subprocess.run(["bash", "-euxc", "\n".join(commands)], cwd=ROOT, text=True,
                          stdout=subprocess.PIPE, check=False)
     print(run.stdout, flush=True)
-    tables = tables_of(run.stdout)
+    tables = text_of(run.stdout) if path.stem in WHOLE_TEXTS else tables_of(run.stdout)
     if run.returncode != 0 or not tables:
         print(f"{path.name} is unchanged: its commands have failed", file=sys.stderr)
         return False
     head = [*(f"command: {command}" for command in commands), f"date: {datetime.date.today()}",
-            f"version: {readme.version()}", f"machine: {machine()}"]
+            f"version: {readme.version()}", f"machine: {readme.machine()}{warning}"]
     path.write_text("\n".join([*head, tables]), encoding="utf-8")
     return True
 

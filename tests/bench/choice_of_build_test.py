@@ -16,6 +16,7 @@ FAKES = {
     "bin/bazel": LOG + 'echo "$HOME/k8-optopt/bin"\n',
     "bin/replicate": LOG,
     "bin/card_commit": LOG,
+    "bin/python3": LOG,
     "k8-optopt/bin/bench/replicate": LOG,
 }
 
@@ -52,8 +53,11 @@ class ChoiceOfBuildTest(unittest.TestCase):
             self.assertEqual(last.split(),
                              ["replicate", *(line if passed is None else passed).split()])
 
-    def test_no_arguments_run_the_overview_of_cmake(self):
-        self.check("", "setup --for first-benchmark", "cmake", passed="--overview")
+    def test_no_arguments_print_the_first_table_with_the_programs_of_cmake(self):
+        calls = self.calls()
+        self.assertEqual(calls[0], "setup --for first-benchmark")
+        self.assertRegex(calls[-2], "^cmake .* --target first_table$")
+        self.assertRegex(calls[-1], "^python3 bench/first_table.py /.*/out/benchmark/bench$")
 
     def test_contestants_without_libraries_need_only_cmake(self):
         for line in ("--overview --rounds=20", "--contestants=hawser,tcp --tls", "--helpfull",
@@ -64,7 +68,7 @@ class ChoiceOfBuildTest(unittest.TestCase):
         for line in ("--rate=sweep", "--serve=127.0.0.2", "--contestants=", "--contestants=libraft",
                      "--contestants=hawser,grpc_batch", "-contestants grpc_sync,tcp",
                      "--contestants=hawser --admin_address=127.0.0.1:7101",
-                     "--contestants=tcp --flagfile=flags"):
+                     "--contestants=tcp --flagfile=flags", "--contestants=tcp,hawser_c"):
             self.check(line, "setup", "bazel")
 
     def test_help_lists_the_flags_without_a_build(self):

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Runs tools/benchmark briefly, which builds the benchmark with CMake in out/benchmark."""
+"""Runs tools/benchmark, which builds its programs with CMake in out/benchmark."""
 
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -23,6 +24,23 @@ class FirstBenchmarkTest(unittest.TestCase):
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         self.assertEqual(done.returncode, 0, done.stdout)
         return done.stdout
+
+    def test_first_table_has_each_row_or_the_reason_for_its_lack(self):
+        output = self.run_program(f"{ROOT}/tools/benchmark")
+        report = output[output.rindex("\nHawser "):]
+        self.assertRegex(report, r"Hawser [\d.]+ on \d+ cores? of \w")
+        self.assertLessEqual(max(map(len, report.splitlines())), 110, report)
+        rows = re.findall(r"^\| (.*?) +\| +([\d.,]+) \| +([\d.,]+) \|.*(?:better|worse|same) \|$",
+                          report, re.MULTILINE)
+        names = "\n".join(name for name, _, _ in rows)
+        left_out = " ".join(report.partition("Left out: ")[2].split())
+        for row, subject, count in (("gap", "a gap", 1), ("per second", "rates", 4),
+                                    ("heartbeat", "heartbeats", 2), ("RDMA", "RDMA", 2)):
+            self.assertEqual(names.count(row), 0 if subject in left_out else count, report)
+        self.assertEqual(names.count("CPU us"), 2, report)
+        name, ours, theirs = (cell.replace(",", "") for cell in rows[0])
+        self.assertIn("kill -9", name)
+        self.assertLess(float(ours), float(theirs), report)
 
     def test_overview_measures_each_row_and_names_the_winners(self):
         output = self.run_program(f"{ROOT}/tools/benchmark", "--overview", "--rounds=6",

@@ -95,8 +95,7 @@ class ReferencesTest(unittest.TestCase):
         def changed(page: str) -> str:
             return page_after_change(page, "bench/results.json", read("bench/results.json"),
                                      json.dumps(results))
-        self.assertIn("| 1,234,567 | 2,469,134 over plain TCP", changed("README.md"))
-        self.assertIn("| 1,234,567 | 0.50 |", changed("bench/RESULTS.md"))
+        self.assertIn("| 1,230,000 | 0.5 |", changed("bench/RESULTS.md"))
         plot = changed("docs/replication.svg")
         self.assertIn(">gRPC stream with batches<", plot)
         # Only the rates of 1,000 and 2,000 are left, at which the transports have kept up.
@@ -107,10 +106,20 @@ class ReferencesTest(unittest.TestCase):
         path = "bench/results/rates_nuraft.txt"
         row = re.findall(r"\| 16 clients \|(?:[^|]*\|){4}", read(path))[0]
         new = "| 16 clients | 12345 | 24690 | 0.50 | 0.40 to 0.60 |"
-        self.assertIn("| NuRaft: 16 clients | 12,345 | 24,690 | 0.50 | 0.40 to 0.60 |",
+        self.assertIn("| NuRaft: 16 clients | 12,300 | 24,700 | 0.5 (0.4 to 0.6) |",
                       page_after_change("bench/RESULTS.md", path, row, new))
-        self.assertRegex(page_after_change("README.md", path, row, new),
-                         r"rate with many clients.* \| \*\*0\.50\*\* \|")
+        path = "bench/results/waits_libraft.txt"
+        row = re.findall(r"\| kill \| 3 \| surviving \|[^|]*", read(path))[0]
+        self.assertRegex(
+            page_after_change("README.md", path, row, "| kill | 3 | surviving | 1234 (9999) "),
+            r"fast_election=direct.* \| 1,200 \|\n")
+
+    def test_readme_has_two_generated_blocks_that_fit_the_page(self) -> None:
+        blocks = dict(re.findall(r"<!-- (\w+): begin -->\n(.*?)<!-- \1: end -->",
+                                 read("README.md"), re.DOTALL))
+        self.assertEqual({"pauses", "benchmark"}, set(blocks))
+        self.assertLessEqual(max(map(len, blocks["benchmark"].splitlines())), 110)
+        self.assertNotIn("Left out", blocks["benchmark"])
 
     def test_each_table_of_results_is_generated(self) -> None:
         by_hand = re.sub(r"<!-- (\w+): begin -->.*?<!-- \1: end -->", "", read("bench/RESULTS.md"),
@@ -123,7 +132,8 @@ class ReferencesTest(unittest.TestCase):
         def read_noting(path: str) -> str:
             used.add(path)
             return read(path)
-        references.current_page("bench/RESULTS.md", read_noting)
+        for page in ("bench/RESULTS.md", "README.md"):
+            references.current_page(page, read_noting)
         for name in os.listdir(os.path.join(references.ROOT, "bench/results")):
             self.assertIn(f"bench/results/{name}", used)
 

@@ -6,7 +6,7 @@ import re
 import sys
 from typing import Any, Callable
 
-from stored_results import Read, code_block
+from stored_results import Read, code_block, ratio, rounded
 
 sys.path.append(os.path.join(os.path.dirname(os.path.realpath(__file__)), "../../bench"))
 import plots  # noqa: E402
@@ -21,9 +21,6 @@ _TRANSPORTS = {
     "hawser_merged": "Hawser with `merge_runs`",
     "tcp_merged": "plain TCP with merged appends",
 }
-
-_LOADS = {"idle": "none", "appends": "appends of 64 KiB", "bulk": "snapshots of 1 MiB",
-          "content": "one endless snapshot"}
 
 # A transport keeps up with a rate if it commits this share of it, as in bench/replicate.
 _KEEPS_UP = 0.95
@@ -51,32 +48,9 @@ def machine(read: Read) -> str:
     results = _results(read)
     date, host = results["depths"]["date"], results["depths"]["host"]
     processor = re.sub(r"\((R|TM)\)| Processor", "", host["cpu_model"])
-    return (f"`tools/benchmark_readme` measured this section and the next two on {date}, with "
+    return (f"`tools/benchmark_readme` measured this section and the next one on {date}, with "
             f"version {results['version']}.\nThe machine had {host['cores']} cores ({processor}) "
             f"and {host['os']}.\n")
-
-
-def score(read: Read) -> str:
-    return "\n".join(["```text", *_results(read)["score"], "```", ""])
-
-
-def headlines(read: Read) -> str:
-    results = _results(read)
-    ours, fifo = (_case(results["heartbeats"], load="bulk", contestant=name)["p99 ms"]
-                  for name in ("hawser", "fifo"))
-    cases = {name: _case(results["depths"], contestant=name, depth=256) for name in _TRANSPORTS}
-    size = {name: f"{case['bytes_per_entry'] / case['followers']:.0f}"
-            for name, case in cases.items()}
-    rate = {name: f"{case['entries_per_second']:,.0f}" for name, case in cases.items()}
-    return "".join([
-        "| on one machine, without RDMA | Hawser | baseline |\n|---|--:|--:|\n",
-        _row("heartbeat round trip (p99) while snapshots fill a 1 Gbit/s link", f"{ours} ms",
-             f"{fifo} ms over one gRPC stream"),
-        _row("bytes on the network for a 64-byte log entry to one follower, its response and all "
-             "headers", size["hawser"], f"{size['etcd']} in etcd's stream formats"),
-        _row("64-byte log entries that three nodes commit per second, 256 in flight",
-             rate["hawser"],
-             f"{rate['tcp']} over plain TCP, {rate['grpc_batch']} over gRPC with batches")])
 
 
 def commits(name: str) -> Callable[[Read], str]:
@@ -91,22 +65,11 @@ def commits(name: str) -> Callable[[Read], str]:
             rate = case["entries_per_second"]
             baseline = _case(run, contestant="tcp", depth=case["depth"])["entries_per_second"]
             text += _row(str(case["depth"]), _TRANSPORTS[case["contestant"]],
-                         plots.short(case["p50_us"]), plots.short(case["p99_us"]), f"{rate:,.0f}",
-                         f"{rate / baseline:.2f}",
-                         plots.short(case["cpu_seconds_per_million_entries"]),
+                         rounded(case["p50_us"]), rounded(case["p99_us"]), rounded(rate),
+                         ratio(rate, baseline), rounded(case["cpu_seconds_per_million_entries"]),
                          f"{case['bytes_per_entry']:,.0f}")
         return text + _command("//bench:replicate", run)
     return table
-
-
-def heartbeats(read: Read) -> str:
-    run = _results(read)["heartbeats"]
-    text = ("| round trip, by other traffic on 1 Gbit/s | Hawser, p50 ms | p99 ms "
-            "| one gRPC stream, p50 ms | p99 ms |\n|---|--:|--:|--:|--:|\n")
-    for load, words in _LOADS.items():
-        text += _row(words, *(_case(run, load=load, contestant=name)[column]
-                              for name in ("hawser", "fifo") for column in ("p50 ms", "p99 ms")))
-    return text + _command("//bench/urgent_bound", run)
 
 
 def plot_command(read: Read) -> str:

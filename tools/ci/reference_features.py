@@ -1,6 +1,6 @@
-"""Makes the tables about single features in bench/RESULTS.md from stored results."""
+"""Makes the tables about single features in bench/RESULTS.md and the README."""
 
-from stored_results import Read, find, footer, load, ratio, table, whole
+from stored_results import Read, find, footer, load, ratio, rounded, table, tenths, whole
 
 # The words for the rows of each table, by the first cells of the rows that the benchmark prints.
 _CODECS = {
@@ -16,6 +16,7 @@ _COMPRESSION = {
     "hawser_auto": "Hawser, `compression` auto",
 }
 _LOADS = {"content": "a snapshot", "appends": "appends of 1 MiB"}
+_TRAFFIC = {"idle": "none", "appends": "appends of 64 KiB", "content": "a snapshot"}
 _CARD = {
     "both nodes poll": "`spin_us` = 200, commits back to back",
     "both poll, with encryption": "`spin_us` = 200, with encryption",
@@ -34,6 +35,35 @@ _SNAPSHOTS = {
     "C interface, pipe to file": "C interface, from a pipe to a file",
     "tcp, file to file": "TCP, from file to file",
 }
+
+
+def first_table(read: Read) -> str:
+    """Returns the output of tools/benchmark as a block of text."""
+    load(read, "first_table")
+    output = read("bench/results/first_table.txt").partition("\n\n")[2]
+    return f"```text\n{output}```\n"
+
+
+def c_interface(read: Read) -> str:
+    result = load(read, "c_interface")
+    rows = []
+    for depth, lines in zip(("1", "256"), result.tables):
+        cpp, c = (find(lines, name)["CPU s/M"] for name in ("hawser_poll", "hawser_c"))
+        rows.append([depth, rounded(cpp), rounded(c), ratio(c, cpp)])
+    return table(("entries in flight", "CPU µs per entry: C++", "C interface", "ratio"),
+                 rows) + footer(result)
+
+
+def heartbeats(read: Read) -> str:
+    result = load(read, "heartbeats")
+    return table(
+        ("round trip, by link and other traffic", "Hawser, p50 ms", "p99 ms",
+         "a second TCP connection, p50 ms", "p99 ms"),
+        ([f"{link}, {words}", *(rounded(find(rows, name, transport)[title])
+                                for transport in ("hawser", "two_tcp")
+                                for title in ("p50 ms", "p99 ms"))]
+         for link, rows in zip(("1 Gbit/s", "100 Mbit/s"), result.tables)
+         for name, words in _TRAFFIC.items())) + footer(result)
 
 
 def codec(read: Read) -> str:
@@ -60,7 +90,7 @@ def compression_heartbeats(read: Read) -> str:
     return table(
         ("other traffic", "heartbeat, p99 ms", "with compression", "append of 256 bytes, p99 ms",
          "with compression", "MB/s of data", "with compression"),
-        ([f"{link}, {words}", *(find(rows, name, contestant)[title]
+        ([f"{link}, {words}", *(rounded(find(rows, name, contestant)[title])
                                 for title in ("p99 ms", "append p99", "load MB/s")
                                 for contestant in ("hawser", "hawser_zstd"))]
          for link, rows in zip(("100 Mbit/s", "1 Gbit/s"), result.tables)
@@ -74,7 +104,7 @@ def libraft(read: Read) -> str:
     for ours in (row for row in result.tables[0] if row["transport"] == "hawser"):
         own = find(result.tables[0], ours["log"], ours["entry"], "tcp")
         rows.append([f"{ours['log']}, {ours['entry']}", ours[latency], own[latency],
-                     ratio(ours[latency], own[latency]), whole(ours[rate]), whole(own[rate]),
+                     ratio(ours[latency], own[latency]), rounded(ours[rate]), rounded(own[rate]),
                      ratio(ours[rate], own[rate])])
     return table(("log, entry", "Hawser, p50 µs", "C-Raft's TCP", "ratio", "Hawser, commits/s",
                   "C-Raft's TCP", "ratio"), rows) + footer(result)
@@ -86,7 +116,7 @@ def card(read: Read) -> str:
     return table(
         ("one commit of 64 bytes, one follower", "p50 µs", "p99 µs",
          "system calls: leader / follower"),
-        ([words, find(times, name)["p50 us"], find(times, name)["p99 us"],
+        ([words, rounded(find(times, name)["p50 us"]), rounded(find(times, name)["p99 us"]),
           find(counts, name)["system calls"]] for name, words in _CARD.items())) + footer(result)
 
 
@@ -96,5 +126,5 @@ def snapshots(read: Read) -> str:
     return table(
         ("1 GiB over the loopback device", "MB/s", "CPU s/GB", "sender, peak MiB",
          "receiver, peak MiB"),
-        ([words, *(find(result.tables[0], name)[title] for title in titles)]
+        ([words, *(tenths(find(result.tables[0], name)[title]) for title in titles)]
          for name, words in _SNAPSHOTS.items())) + footer(result)

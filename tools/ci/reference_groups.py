@@ -1,15 +1,9 @@
-"""Makes the tables about many groups in bench/RESULTS.md and the README from stored results."""
+"""Makes the tables about many groups in bench/RESULTS.md from stored results."""
 
-from stored_results import Read, Row, find, first_cell, footer, load, table, whole
+from stored_results import Read, Row, find, first_cell, footer, load, rounded, table, tenths, whole
 
 _GROUPS = ("1000", "10000", "100000")
 _PEERS = ("2", "12", "120")
-
-
-def _rounded(number: str) -> str:
-    """Returns a number with three significant digits."""
-    value = float(f"{float(number):.3g}")
-    return whole(value) if value >= 100 else f"{value:.1f}"
 
 
 def costs(read: Read) -> str:
@@ -18,9 +12,11 @@ def costs(read: Read) -> str:
     for row in dead_peer.tables[0]:
         burst = find(election.tables[0], row["groups"], row["peers"])
         rows.append([whole(row["groups"]), row["peers"], row["bytes of a heartbeat"],
-                     row["event loop, % of a core"], row["ratio"], whole(burst["refused"]),
+                     tenths(row["event loop, % of a core"]), tenths(row["ratio"]),
+                     whole(burst["refused"]),
                      whole(burst["ms until all responses"]),
-                     f"{burst['MiB before']}, {burst['at the peak']}, {burst['afterwards']}"])
+                     ", ".join(whole(burst[title])
+                               for title in ("MiB before", "at the peak", "afterwards"))])
     return table(
         ("groups", "peers", "bytes of a heartbeat", "event loop, % of a core",
          "with a dead peer / without", "all groups elect: refused", "ms until all responses",
@@ -40,8 +36,8 @@ def overload(read: Read) -> str:
     return table(
         ("groups", "2 peers: capacity", "when four times that is offered", "12 peers: capacity",
          "four times", "120 peers: capacity", "four times"),
-        ([whole(groups), *(find(result.tables[0], groups, peers)[title] for peers in _PEERS
-                           for title in ("capacity, million/s", "delivered"))]
+        ([whole(groups), *(tenths(find(result.tables[0], groups, peers)[title])
+                           for peers in _PEERS for title in ("capacity, million/s", "delivered"))]
          for groups in _GROUPS)) + footer(result)
 
 
@@ -50,13 +46,12 @@ def _label(row: Row) -> str:
 
 
 def _both(row: Row) -> list[str]:
-    return [_rounded(row["Hawser"]), _rounded(row["gRPC"])]
+    return [rounded(row["Hawser"]), rounded(row["gRPC"])]
 
 
 def _ratio_with_range(row: Row) -> str:
-    least, most = (f"{float(end):.2f}" for end in row["range"].split(" to "))
-    ends = least if least == most else f"{least} to {most}"
-    return f"{float(row['Hawser / gRPC']):.2f} ({ends})"
+    least, most = tenths(row["range"]).split(" to ")
+    return f"{tenths(row['Hawser / gRPC'])} ({least if least == most else f'{least} to {most}'})"
 
 
 def raft_rs(read: Read) -> str:
@@ -71,10 +66,3 @@ def raft_rs(read: Read) -> str:
                     *map(_ratio_with_range, rows_named("commits/s"))])
     return table(("Hawser / gRPC", *(f"{whole(groups)} groups" for groups in _GROUPS)),
                  rows) + footer(*results)
-
-
-def summary(read: Read) -> str:
-    """Returns the README's table of raft-rs."""
-    return table(
-        ("10,000 groups of raft-rs on three nodes", "Hawser", "a gRPC stream with batches"),
-        ([_label(row), *_both(row)] for row in load(read, "raft_rs_10000").tables[0]))

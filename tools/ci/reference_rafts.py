@@ -1,39 +1,24 @@
 """Makes the tables of the five Rafts in bench/RESULTS.md and the README from stored results."""
 
-from typing import Iterator, NamedTuple, Optional
+from typing import Iterator, NamedTuple
 
-from stored_results import Read, Row, Stored, find, first_cell, footer, load, table, whole
+from stored_results import (Read, Row, Stored, find, first_cell, footer, load, rounded, table,
+                            tenths, whole)
 
 
 class _Raft(NamedTuple):
     title: str
     name: str  # In tests/situations and bench/results.
-    many: str  # The workload with many clients.
-    on_disk: str = "1 ms, disk, 16 clients"
 
 
-_RAFTS = (
-    _Raft("hashicorp/raft", "hashicorp", "64 clients", "1 ms, raft-boltdb, 16 clients"),
-    _Raft("etcd", "etcd", "100 clients"),
-    _Raft("openraft", "openraft", "64 clients"),
-    _Raft("NuRaft", "nuraft", "16 clients"),
-    _Raft("C-Raft", "libraft", "64 clients"),
-)
+_RAFTS = (_Raft("hashicorp/raft", "hashicorp"), _Raft("etcd", "etcd"),
+          _Raft("openraft", "openraft"), _Raft("NuRaft", "nuraft"), _Raft("C-Raft", "libraft"))
+# The rates of these Rafts with a single client are stored apart, so that they are quick to repeat.
+_WITH_SINGLE = ("hashicorp", "etcd")
 
 _FAULTS = {"kill": "`kill -9`", "freeze": "freeze", "cut": "cut"}
 _WAITS = ("fast: ms, median (maximum)", "own: ms, median (maximum)")
 _WAITS_AND_ERRORS = (_WAITS[0], "fast: errors", _WAITS[1], "own: errors")
-
-_LABELS = (
-    "rate with 1 client, log in memory",
-    "rate with many clients, log in memory",
-    "rate with 16 clients, log on disk, round trip of 1 ms",
-    "rate of a snapshot",
-    "bytes on the network for a request, with many clients (own transport)",
-    "median ms for a round of heartbeats while entries fill 100 Mbit/s (own transport)",
-    "median ms that a client at a surviving member waits after `kill -9` of the leader, with "
-    "`fast_election=direct` (own transport)",
-)
 
 
 def _load_all(read: Read, kind: str) -> dict[_Raft, Stored]:
@@ -44,31 +29,51 @@ def _cells(row: Row, *titles: str) -> list[str]:
     return [row.get(title, "") for title in titles]
 
 
-def _whole_cells(row: Row, *titles: str) -> list[str]:
-    return [cell and whole(cell) for cell in _cells(row, *titles)]
+def _rounded_cells(row: Row, *titles: str) -> list[str]:
+    return [cell and rounded(cell).removesuffix(".0") for cell in _cells(row, *titles)]
+
+
+def _ratio_with_range(row: Row, ratio: str, ends: str) -> str:
+    return tenths(f"{row[ratio]} ({row[ends]})")
 
 
 def rates(read: Read) -> str:
     def cells(raft: _Raft, row: Row) -> list[str]:
         tuned = "".join(cell for title, cell in row.items() if title.startswith("ratio of "))
         return [f"{raft.title}: {first_cell(row)}",
-                *_whole_cells(row, "per s: Hawser", "per s: own"), *_cells(row, "ratio", "range"),
-                tuned, *_whole_cells(row, "µs: Hawser", "µs: own", "bytes: Hawser", "bytes: own"),
-                *_cells(row, "short form, %")]
+                *_rounded_cells(row, "per s: Hawser", "per s: own"),
+                _ratio_with_range(row, "ratio", "range"), tenths(tuned),
+                *_rounded_cells(row, "µs: Hawser", "µs: own", "bytes: Hawser", "bytes: own")]
 
-    results = _load_all(read, "rates")
+    results = [(raft, load(read, f"{kind}_{raft.name}")) for raft in _RAFTS
+               for kind in ("single", "rates") if kind == "rates" or raft.name in _WITH_SINGLE]
     return table(
-        ("workload", "per second: Hawser", "own", "ratio", "range of the ratio",
-         "ratio of own, tuned", "median latency, µs: Hawser", "own", "bytes: Hawser", "own",
-         "appends in a short form, %"),
-        (cells(raft, row) for raft, result in results.items() for row in result.tables[0])
-    ) + footer(*results.values())
+        ("workload", "per second: Hawser", "own", "ratio (range)", "ratio of own, tuned",
+         "median latency, µs: Hawser", "own", "bytes: Hawser", "own"),
+        (cells(raft, row) for raft, result in results for row in result.tables[0])
+    ) + footer(*(result for _, result in results))
+
+
+def over_card(read: Read) -> str:
+    def cells(raft: _Raft, row: Row) -> list[str]:
+        sleeps = [row[f"sleeps: {link}"] for link in ("own", "gRPC", "RDMA")]
+        return [f"{raft.title}: {first_cell(row)}", rounded(row["per s: own"]),
+                *(_ratio_with_range(row, f"ratio of {link}", f"range of {link}")
+                  for link in ("gRPC", "RDMA")), *map(tenths, sleeps)]
+
+    results = _load_all(read, "card")
+    return table(
+        ("workload", "commits/s, own transport", "ratio (range): gRPC", "RDMA",
+         "sleeps for a commit: own", "gRPC", "RDMA"),
+        (cells(raft, row) for raft, result in results.items() for rows in result.tables
+         for row in rows)) + footer(*results.values())
 
 
 def followers(read: Read) -> str:
     titles = ("CPU µs per entry: 2 followers", "4 followers", "ratio")
-    return table(("Raft", *titles), ([raft.title, *_cells(result.tables[1][0], *titles)]
-                                     for raft, result in _load_all(read, "rates").items()))
+    return table(("Raft", *titles), (
+        [raft.title, *map(tenths, _cells(result.tables[1][0], *titles))]
+        for raft, result in _load_all(read, "rates").items()))
 
 
 def heartbeats(read: Read) -> str:
@@ -102,37 +107,15 @@ def waits(read: Read) -> str:
     ) + footer(*results.values())
 
 
-def _ratio(row: Optional[Row]) -> str:
-    if row is None:
-        return "-"
-    least, most = (float(end) for end in row["range"].split(" to "))
-    if least <= 1 <= most:
-        return f"≈ {row['ratio']}"
-    return f"**{row['ratio']}**" if most < 1 else row["ratio"]
+def pauses(read: Read) -> str:
+    """Returns the README's table of how long clients wait after kill -9 of the leader."""
+    rows = [find(result.tables[0], "kill", "3", "surviving")
+            for result in _load_all(read, "waits").values()]
 
+    def medians(title: str) -> list[str]:
+        return [whole(f"{float(row[title].split()[0]):.2g}") for row in rows]
 
-def _cost(ours: str, own: str) -> str:
-    """Returns two values of which the smaller one is better."""
-    if not own:
-        return "-"
-    return (f"**{ours}**" if float(ours) > float(own) else ours) + f" ({own})"
-
-
-def _summary(read: Read, raft: _Raft) -> list[str]:
-    """Returns the cells of a Raft for _LABELS."""
-    rows = {first_cell(row): row for row in load(read, f"rates_{raft.name}").tables[0]}
-    beat = find(load(read, f"heartbeats_{raft.name}").tables[0], "heartbeats, 100 Mbit/s, 1 MiB")
-    kill = find(load(read, f"waits_{raft.name}").tables[0], "kill", "3", "surviving")
-    return [*(_ratio(rows.get(name)) for name in ("1 client", raft.many, raft.on_disk, "snapshot")),
-            _cost(*_cells(rows[raft.many], "bytes: Hawser", "bytes: own")),
-            _cost(*_cells(beat, "verify, p50 ms: Hawser", "verify, p50 ms: own")),
-            _cost(*(f"{float(cell.split()[0]):.0f}" for cell in _cells(kill, *_WAITS)))]
-
-
-def summary(read: Read) -> str:
-    """Returns the README's table of what each Raft gains and loses."""
-    columns = [_summary(read, raft) for raft in _RAFTS]
-    # A cell must not be broken into lines, however narrow its column is.
-    return table(("", *(raft.title for raft in _RAFTS)),
-                 ([label, *(cell.replace(" ", "&nbsp;") for cell in cells)]
-                  for label, cells in zip(_LABELS, zip(*columns))))
+    return table(
+        ("a client's wait after `kill -9` of the leader, ms", *(raft.title for raft in _RAFTS)),
+        (["over the Raft's own transport", *medians(_WAITS[1])],
+         ["over Hawser, with `fast_election=direct`", *medians(_WAITS[0])]))

@@ -56,8 +56,19 @@ def whole(number: "str | float") -> str:
     return f"{float(number):,.0f}"
 
 
-def ratio(numerator: str, denominator: str) -> str:
-    return f"{float(numerator) / float(denominator):.2f}"
+def rounded(number: "str | float") -> str:
+    """Returns a measured value with three significant digits, and at most one decimal."""
+    value = float(f"{float(number):.3g}")
+    return whole(value) if value >= 100 else f"{value:.1f}"
+
+
+def tenths(text: str) -> str:
+    """Rounds each number in a text to one decimal, because the second differs in the next run."""
+    return re.sub(r"\d+\.\d+", lambda number: f"{float(number[0]):.1f}", text)
+
+
+def ratio(numerator: "str | float", denominator: "str | float") -> str:
+    return f"{float(numerator) / float(denominator):.1f}"
 
 
 def table(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> str:

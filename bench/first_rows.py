@@ -1,0 +1,186 @@
+"""Measures the rows of bench/first_table.py."""
+
+import json
+import os
+import shutil
+import statistics
+import subprocess
+import sys
+import tempfile
+from functools import partial
+from pathlib import Path
+from typing import Any, Callable, NamedTuple, Sequence
+
+SITUATIONS = Path(__file__).resolve().parents[1] / "tests/situations"
+TIME_LIMIT_S = 300
+FAULTS = 5
+GAP_MS = 300
+LINKS = {1000: "1 Gbit/s", 100: "100 Mbit/s"}
+
+
+class Unavailable(Exception):
+    """The machine lacks what a measurement needs."""
+
+
+class Failed(Exception):
+    """A measurement has failed."""
+
+
+class Row(NamedTuple):
+    name: str
+    baseline: str
+    ours: float
+    theirs: float
+    ratio: float  # Ours to theirs.
+    more_is_better: bool = False
+
+
+class Question(NamedTuple):
+    subject: str
+    measure: Callable[[Path], list[Row]]  # Gets the directory with the programs.
+
+
+def compared(name: str, baseline: str, ours: Sequence[float], theirs: Sequence[float]) -> Row:
+    """Returns the row for two series of times."""
+    if not ours or not theirs or min(statistics.median(ours), statistics.median(theirs)) <= 0:
+        raise Unavailable("the machine was too busy")
+    medians = statistics.median(ours), statistics.median(theirs)
+    return Row(name, baseline, *medians, medians[0] / medians[1])
+
+
+def paired(name: str, baseline: str, ours: Sequence[float], theirs: Sequence[float]) -> Row:
+    """Returns the row for two series that took turns. The ratio is the median of the turns."""
+    ratios = [one / other for one, other in zip(ours, theirs) if one > 0 and other > 0]
+    return compared(name, baseline, ours, theirs)._replace(ratio=statistics.median(ratios))
+
+
+def _run(*command: object, result: Path | None = None) -> str:
+    """Returns the output of a command, or the file `result` if the command has written it."""
+    words = [str(word) for word in command]
+    try:
+        done = subprocess.run(words, capture_output=True, text=True, check=False,
+                              timeout=TIME_LIMIT_S)
+    except subprocess.TimeoutExpired:
+        raise Failed(f"the measurement has not ended within {TIME_LIMIT_S} s") from None
+    if result and result.exists() and result.stat().st_size:
+        return result.read_text(encoding="utf-8")
+    if done.returncode != 0:
+        print(*words, f"\n{done.stdout}{done.stderr}", file=sys.stderr)
+        raise Failed("the measurement has failed with the messages above")
+    return done.stdout
+
+
+def _json_of(*command: object) -> Any:
+    with tempfile.TemporaryDirectory() as directory:
+        result = Path(directory, "result.json")
+        return json.loads(_run(*command, f"--json={result}", result=result))
+
+
+def _column(output: str, key: str, title: str) -> dict[str, float]:
+    """Returns the column `title` of a printed table, by the column `key`."""
+    head, _, *rows = ([cell.strip() for cell in line.split("|")[1:-1]]
+                      for line in output.splitlines() if line.startswith("|"))
+    return {row[head.index(key)]: float(row[head.index(title)]) for row in rows}
+
+
+def _need_network(feature: str, probe: str) -> None:
+    """Raises Unavailable unless `probe` succeeds in a new network namespace."""
+    def works(script: str) -> bool:
+        return any(subprocess.run([*unshare, "sh", "-ec", script], capture_output=True,
+                                  check=False).returncode == 0
+                   for unshare in (["unshare", "-n"], ["unshare", "-r", "-n"]))
+
+    if not shutil.which("unshare") or not works("true"):
+        raise Unavailable("this user cannot create network namespaces (unshare -r -n)")
+    if not works(f"ip link add near type veth peer name far; {probe}"):
+        raise Unavailable(f"a network namespace has no veth or no {feature} here")
+
+
+def _need_slow_links() -> None:
+    _need_network("tbf", "tc qdisc add dev near root tbf rate 1gbit burst 64kb limit 1mb")
+
+
+def _member(programs: Path) -> Path:
+    if not (programs / "libraft_member").exists():
+        raise Unavailable("CMake has not found C-Raft")
+    return programs / "libraft_member"
+
+
+def crash(programs: Path) -> list[Row]:
+    waits = _json_of(sys.executable, SITUATIONS / "crash.py", _member(programs),
+                     f"--faults={FAULTS}")
+    return [compared("C-Raft: ms without writes after kill -9", "its own transport",
+                     waits["fast"], waits["own"])]
+
+
+def gap(programs: Path) -> list[Row]:
+    _need_network("routing", "echo 1 > /proc/sys/net/ipv4/ip_forward; ip rule add table 79")
+    cells = _json_of(sys.executable, SITUATIONS / "failover.py", "gaps", "libraft", programs,
+                     _member(programs), "leader", "--variants=on,own", f"--faults={FAULTS}",
+                     f"--lengths-ms={GAP_MS}", f"--directory={tempfile.gettempdir()}")
+    waits = {cell["variant"]: [trial["actual_ms"] + trial["ms"] for trial in cell["trials"]
+                               if not trial["discarded"]] for cell in cells}
+    return [compared(f"C-Raft: ms without writes, {GAP_MS} ms network gap", "its own transport",
+                     waits["on"], waits["own"])]
+
+
+def _replicate(programs: Path, metric: str, *flags: str) -> dict[str, list[float]]:
+    """Returns a metric in each turn, for each transport."""
+    series: dict[str, list[float]] = {}
+    for each in _json_of(programs / "replicate", "--progress=false", *flags)["measurements"]:
+        series.setdefault(each["workload"]["contestant"], []).append(each["metrics"][metric])
+    return series
+
+
+def rates(programs: Path) -> list[Row]:
+    _need_slow_links()
+    rows = []
+    for mbit, link in LINKS.items():
+        series = _replicate(programs, "entries_per_second", f"--line={mbit}mbit", "--depth=256",
+                            "--contestants=hawser_poll,tcp_short,etcd", "--seconds=0.08",
+                            "--rounds=2", "--turns=5")
+        rows += [paired(f"entries per second on {link}", words, series["hawser_poll"],
+                        series[name])._replace(more_is_better=True)
+                 for name, words in (("etcd", "etcd's formats"), ("tcp_short", "TCP with varints"))]
+    return rows
+
+
+def heartbeats(programs: Path) -> list[Row]:
+    _need_slow_links()
+    rows = []
+    for mbit, link in LINKS.items():
+        output = _run(programs / "urgent_bound", "--loads=bulk", "--contestants=hawser,two_tcp",
+                      f"--mbit={mbit}", "--seconds=0.5", "--rounds=3")
+        times = _column(output, "contestant", "p50 ms")
+        rows.append(compared(f"ms for a heartbeat while data fills {link}", "a second socket",
+                             [times["hawser"]], [times["two_tcp"]]))
+    return rows
+
+
+def card(programs: Path) -> list[Row]:
+    if not (programs / "card_commit").exists():
+        raise Unavailable("CMake has not found the headers of rdma-core")
+    if len(os.sched_getaffinity(0)) < 2:
+        raise Unavailable("two nodes that poll need two cores")
+    cases = {"polling": "spin_us=200", "sleeping": "loop=edge,gap_us=100"}
+    output = _run(programs / "card_commit", "--rounds=7", "--seconds=0.04",
+                  "--cases=" + " ".join(f"{case} {case},grpc" for case in cases.values()))
+    times = _column(output, "one commit of 64 bytes", "p50 us")
+    return [compared(f"us for a commit on the RDMA card, {words}", "Hawser, loopback",
+                     [times[case]], [times[f"{case},grpc"]]) for words, case in cases.items()]
+
+
+def cpu_time(depth: int, programs: Path) -> list[Row]:
+    series = _replicate(programs, "cpu_seconds_per_million_entries", "--contestants=hawser,tcp",
+                        f"--depth={depth}", "--seconds=0.01", "--rounds=3", "--turns=20")
+    return [paired(f"CPU us per entry on loopback, {depth} in flight", "plain TCP",
+                   series["hawser"], series["tcp"])]
+
+
+# The questions of one step are measured at the same time, which suits only those that mostly wait.
+STEPS = ([Question("the wait after a crash", crash), Question("the wait after a gap", gap)],
+         [Question("rates on slow links", rates)],
+         [Question("heartbeats on full links", heartbeats)],
+         [Question("the RDMA card", card)],
+         *([Question(f"CPU time with {depth} in flight", partial(cpu_time, depth))]
+           for depth in (1, 256)))

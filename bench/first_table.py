@@ -1,0 +1,93 @@
+#!/usr/bin/env python3
+"""Measures and prints the table of tools/benchmark. docs/benchmarking.md describes the rows.
+
+    bench/first_table.py DIRECTORY     # the programs that CMake has built for it
+
+Rows for which the machine lacks something are left out, with the reason. So are those whose
+measurement fails, and the exit status is then 1.
+"""
+
+import os
+import pathlib
+import sys
+import textwrap
+from concurrent.futures import ThreadPoolExecutor
+from typing import Sequence
+
+import first_rows
+import readme
+from first_rows import Failed, Question, Row, Unavailable
+
+COLUMNS = 110
+NOTES = """\
+Over Hawser, C-Raft runs with fast_election, which is off by default. The other rows have no Raft
+and no disk. Entries have 64 bytes. The RDMA card is shared memory: its rows show Hawser's own time,
+not that of hardware. docs/benchmarking.md describes each row, and --help the other runs."""
+
+
+def rounded(value: float) -> str:
+    """Returns a number with two significant digits, since the third differs in the next run."""
+    value = float(f"{value:.2g}")
+    return f"{value:,.0f}" if value >= 10 else f"{value:.1f}"
+
+
+def factor(row: Row) -> str:
+    gain = row.ratio if row.more_is_better else 1 / row.ratio
+    size = rounded(max(gain, 1 / gain))
+    return "the same" if size == "1.0" else f"{size}x {'better' if gain > 1 else 'worse'}"
+
+
+def table(rows: Sequence[Row]) -> str:
+    lines = [("", "Hawser", "baseline", "which is", "Hawser is"),
+             *((row.name, rounded(row.ours), rounded(row.theirs), row.baseline, factor(row))
+               for row in rows)]
+    widths = [max(map(len, column)) for column in zip(*lines)]
+    sides = "<>><>"
+    head, *body = ("| " + " | ".join(f"{cell:{side}{width}}" for cell, side, width
+                                     in zip(line, sides, widths)) + " |" for line in lines)
+    rule = "".join(f"|-{'-' * width}{':' if side == '>' else '-'}"
+                   for side, width in zip(sides, widths))
+    return "\n".join([head, rule + "|", *body])
+
+
+def report(answers: dict[str, list[Row] | Exception], is_busy: bool) -> str:
+    """Returns the text for the rows of each subject, or the reasons why there are none."""
+    rows: list[Row] = []
+    left_out: dict[str, list[str]] = {}
+    for subject, answer in answers.items():
+        if isinstance(answer, Exception):
+            left_out.setdefault(str(answer), []).append(subject)
+        else:
+            rows += answer
+    notes = [NOTES, *(f"Left out: {'; '.join(subjects)}. Reason: {reason}."
+                      for reason, subjects in left_out.items())]
+    if is_busy:
+        notes.append("Other programs were running, so the times are not reliable.")
+    return "\n\n".join([f"Hawser {readme.version()} on {readme.machine()}", table(rows),
+                        *(textwrap.fill(note, COLUMNS, break_on_hyphens=False) for note in notes)])
+
+
+def answer(question: Question, programs: pathlib.Path) -> list[Row] | Exception:
+    try:
+        return question.measure(programs)
+    except (Unavailable, Failed) as reason:
+        return reason
+
+
+def main() -> int:
+    if len(sys.argv) != 2 or not os.path.isdir(sys.argv[1]):
+        sys.exit(__doc__)
+    programs = pathlib.Path(sys.argv[1]).absolute()
+    os.environ["PATH"] += ":/usr/sbin"  # For tc.
+    answers: dict[str, list[Row] | Exception] = {}
+    for questions in first_rows.STEPS:
+        subjects = [question.subject for question in questions]
+        print(f"== benchmark: measuring {' and '.join(subjects)}", flush=True)
+        with ThreadPoolExecutor() as pool:
+            answers.update(zip(subjects, pool.map(lambda each: answer(each, programs), questions)))
+    print(f"\n{report(answers, readme.machine_is_busy())}")
+    return 1 if any(isinstance(each, Failed) for each in answers.values()) else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,44 @@
+#!/usr/bin/env python3
+"""Tests how the table of tools/benchmark computes its factors and reports missing rows."""
+
+import os
+import pathlib
+import sys
+import unittest
+import unittest.mock
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.realpath(__file__)), "../../bench"))
+import first_rows  # noqa: E402
+import first_table  # noqa: E402
+
+
+class FirstTableTest(unittest.TestCase):
+
+    def test_factor_follows_the_direction_of_the_row(self):
+        time = first_rows.compared("", "", [60, 70, 900], [1900])
+        self.assertEqual(first_table.factor(time), "27x better")
+        self.assertEqual(first_table.factor(time._replace(more_is_better=True)), "27x worse")
+        self.assertEqual(first_table.factor(time._replace(ratio=1.04)), "the same")
+        self.assertEqual(first_table.factor(time._replace(ratio=1.26)), "1.3x worse")
+
+    def test_ratio_of_turns_ignores_noise_that_both_have_met(self):
+        self.assertEqual(first_rows.paired("", "", [2, 20, 20], [1, 1, 10]).ratio, 2)
+
+    def test_rows_that_need_namespaces_are_left_out_with_one_reason(self):
+        with unittest.mock.patch.dict(os.environ, PATH="/nowhere"):
+            answers = {question.subject: first_table.answer(question, pathlib.Path("/nowhere"))
+                       for question in (first_rows.STEPS[0][1], *first_rows.STEPS[1])}
+        answers["CPU time"] = [first_rows.compared("CPU us", "plain TCP", [1234], [3.21])]
+        text = " ".join(first_table.report(answers, is_busy=False).split())
+        self.assertIn("| CPU us | 1,200 | 3.2 | plain TCP | 380x worse |", text)
+        self.assertIn("Left out: the wait after a gap; rates on slow links. Reason: this user "
+                      "cannot create network namespaces", text)
+
+    def test_failed_program_leaves_its_rows_out(self):
+        with unittest.mock.patch("sys.stderr"), self.assertRaises(first_rows.Failed):
+            first_rows._run("false")
+
+
+if __name__ == "__main__":
+    unittest.main()
