@@ -149,8 +149,9 @@ def heartbeats(programs: Path) -> list[Row]:
     _need_slow_links()
     rows = []
     for mbit, link in LINKS.items():
+        # In shorter runs, the queue from the start of a TCP connection would decide.
         output = _run(programs / "urgent_bound", "--loads=bulk", "--contestants=hawser,two_tcp",
-                      f"--mbit={mbit}", "--seconds=0.5", "--rounds=3")
+                      f"--mbit={mbit}", "--seconds=1.5", "--rounds=2")
         times = _column(output, "contestant", "p50 ms")
         rows.append(compared(f"ms for a heartbeat while data fills {link}", "a second socket",
                              [times["hawser"]], [times["two_tcp"]]))
