@@ -29,7 +29,9 @@ struct AdminOptions {
   std::string tls_certificate_file;
   std::string tls_key_file;
   std::string tls_ca_file;
+  // The nodes whose certificates do not contain the URI hawser://<cluster>/<node>.
   std::vector<TlsIdentity> tls_identities;
+  // How often the TLS files are checked for changes.
   uint32_t tls_reload_ms = 1000;
 
   // --- Permissions (docs/security.md, "Admin") ---

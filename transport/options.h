@@ -36,14 +36,14 @@ enum class LinkPolicy : uint8_t {
   kRdma,  // Only RDMA. If there is no RDMA link, no message is sent in either direction.
 };
 
-// How frames on RDMA links are protected. If two nodes differ, the stricter value applies. The
-// numbers are sent on the wire and must not change.
+// How frames on RDMA links are protected. If two nodes differ, the stricter value applies.
 enum class RdmaSecurity : uint8_t {
   kUnset,        // kAead with TLS or without a listener, and otherwise kTrustFabric.
   kTrustFabric,  // Frames are not protected. Nobody on the fabric may read or forge them.
   kMac,          // Each frame has a keyed MAC. Eavesdroppers can read the frames.
   kAead,         // Frames are encrypted and authenticated with AES-256-GCM.
 };
+static_assert(static_cast<int>(RdmaSecurity::kAead) == 3, "the numbers are sent on the wire");
 
 // Whether payloads are compressed with zstd. Both nodes must have another value than kOff.
 enum class Compression : uint8_t {
@@ -189,12 +189,11 @@ struct Options {
   // (docs/security.md).
   Compression compression = Compression::kOff;
 
-  // A peer from Transport::SetPeerOnDemand that nothing has used for this time becomes idle if it
-  // is not connected: it is not dialed, and not part of the status. A connected peer becomes idle
-  // after half of provisional_peer_ms if that is longer, and its links are closed with
-  // CloseReason::kDrained. The next message or call, or a connection from the peer, makes it active
-  // again. A node that has connected without being a peer is forgotten if it is neither connected
-  // nor used for this time. With 0, no peer becomes idle, and all count for peers_max.
+  // How long an unused peer from Transport::SetPeerOnDemand stays active. A connected one stays for
+  // at least half of provisional_peer_ms, and is then drained. An idle peer is neither dialed nor
+  // shown, until the next message, call or connection. A node that has connected without being a
+  // peer is forgotten after this time without a connection or use. With 0, no peer becomes idle,
+  // and all count for peers_max.
   uint32_t peer_idle_ms = 0;
 
   // Delivers consecutive appends that have arrived together as one append, and only the last of
@@ -210,13 +209,13 @@ struct Options {
   // queue, and reduces the rate of large entries.
   uint32_t queue_delay_us = 750;
 
-  // Replaces a leader as soon as a majority of the voters has evidence that it has gone, instead of
+  // Replaces a leader as soon as a majority of the voters has evidence against it, instead of
   // after an election timeout (docs/elections.md). All voters must set this option.
   // Reads from a lease stay safe if the rates of the clocks differ by at most 5 %, and a node id
   // belongs to one process at a time. Use kOn behind a sidecar, a proxy, a port mapping or a
   // firewall that rejects: kDirect would take their refusal for the end of the leader.
   FastElection fast_election = FastElection::kOff;
-  // With fast_election, a peer counts as gone after this silence. Must be at least 1.2 times the
+  // With fast_election, a peer counts as silent after this time. Must be at least 1.2 times the
   // lease of the Raft's leader. A leader whose process pauses for 100 ms less than this can be
   // replaced. An application that polls late does not count as paused for up to peer_silent_ms.
   uint32_t peer_suspect_ms = 600;

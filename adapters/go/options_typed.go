@@ -201,8 +201,7 @@ func (o Options) WithCompression(value Compression) Options {
 	return o.with("compression", string(value))
 }
 
-// WithPeerIdle sets peer_idle_ms. A peer that is set on demand that nothing has used for this time
-// becomes idle if it is not connected: it is not dialed, and not part of the status.
+// WithPeerIdle sets peer_idle_ms. How long an unused peer that is set on demand stays active.
 func (o Options) WithPeerIdle(value time.Duration) Options {
 	return o.withDuration("peer_idle_ms", value, time.Millisecond)
 }
@@ -235,13 +234,13 @@ const FastElectionOn FastElection = "on"
 const FastElectionDirect FastElection = "direct"
 
 // WithFastElection sets fast_election. Replaces a leader as soon as a majority of the voters has
-// evidence that it has gone, instead of after an election timeout (docs/elections.md).
+// evidence against it, instead of after an election timeout (docs/elections.md).
 func (o Options) WithFastElection(value FastElection) Options {
 	return o.with("fast_election", string(value))
 }
 
-// WithPeerSuspect sets peer_suspect_ms. With fast_election, a peer counts as gone after this
-// silence.
+// WithPeerSuspect sets peer_suspect_ms. With fast_election, a peer counts as silent after this
+// time.
 func (o Options) WithPeerSuspect(value time.Duration) Options {
 	return o.withDuration("peer_suspect_ms", value, time.Millisecond)
 }

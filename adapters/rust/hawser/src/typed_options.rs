@@ -274,8 +274,7 @@ impl Options {
         self.set("compression", value.as_str())
     }
 
-    /// Sets `peer_idle_ms`. A peer that is set on demand that nothing has used for this time
-    /// becomes idle if it is not connected: it is not dialed, and not part of the status.
+    /// Sets `peer_idle_ms`. How long an unused peer that is set on demand stays active.
     #[must_use]
     pub fn peer_idle(self, value: Duration) -> Self {
         self.set_duration("peer_idle_ms", value, Duration::from_millis(1))
@@ -297,13 +296,13 @@ impl Options {
     }
 
     /// Sets `fast_election`. Replaces a leader as soon as a majority of the voters has evidence
-    /// that it has gone, instead of after an election timeout (docs/elections.md).
+    /// against it, instead of after an election timeout (docs/elections.md).
     #[must_use]
     pub fn fast_election(self, value: FastElection) -> Self {
         self.set("fast_election", value.as_str())
     }
 
-    /// Sets `peer_suspect_ms`. With `fast_election`, a peer counts as gone after this silence.
+    /// Sets `peer_suspect_ms`. With `fast_election`, a peer counts as silent after this time.
     #[must_use]
     pub fn peer_suspect(self, value: Duration) -> Self {
         self.set_duration("peer_suspect_ms", value, Duration::from_millis(1))
