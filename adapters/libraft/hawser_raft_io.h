@@ -35,8 +35,9 @@
  *
  * Disks. A leader of libraft 0.22 refuses entries with RAFT_NOSPACE while a majority has reserved
  * less than raft_set_capacity_threshold. Each follower applies its own threshold, from the time at
- * which it has first reached it. A single server refuses entries for some milliseconds after its
- * start, until its disk has prepared a segment.
+ * which it has first reached it. This needs segments of at least half the threshold, and at most
+ * 21 MiB. A single server refuses entries for some milliseconds after its start, until its disk has
+ * prepared a segment.
  *
  * Snapshots. The leader and the follower each hold a snapshot in memory once, in addition to what
  * raft_uv needs to compress it. A transfer ends only if it makes no progress for libraft's

@@ -73,6 +73,7 @@ class RaftIo {
 
   raft_io* const outer_;
   uv_loop_t* const loop_;
+  std::string directory_;
   Disk disk_{};
   decltype(raft_io::append) unchecked_append_ = nullptr;  // The function of raft_uv.
   uint64_t refused_appends_ = 0;
@@ -111,6 +112,7 @@ int RaftIo::InitDisk(const char* directory) {
   disk_.owner = this;
   const int status = raft_uv_init(&disk_.io, loop_, directory, &no_transport_);
   if (status != 0) return status;
+  directory_ = directory;
   // The check is a part of the disk, so it does not apply if the application replaces the log.
   unchecked_append_ = disk_.io.append;
   disk_.io.append = [](raft_io* disk, raft_io_append* request, const raft_entry* entries,
@@ -208,7 +210,9 @@ int RaftIo::Start(unsigned msecs, raft_io_tick_cb tick, raft_io_recv_cb receive)
     self->tick_(self->outer_);
   };
   // raft_uv has no connection and never calls the receive callback.
-  return ForwardStatus(disk_.io.start(disk(), msecs, on_tick, [](raft_io*, raft_message*) {}));
+  const int status = disk_.io.start(disk(), msecs, on_tick, [](raft_io*, raft_message*) {});
+  network_.disk_capacity()->ReadSegmentSize(directory_);
+  return ForwardStatus(status);
 }
 
 int RaftIo::Append(raft_io_append* request, const raft_entry* entries, unsigned n,

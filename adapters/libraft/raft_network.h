@@ -73,6 +73,7 @@ class RaftNetwork final : public RaftHandler {
   // Returns nullptr before Open and after Close.
   Transport* transport() { return transport_.get(); }
   DiskBacklog* disk_backlog() { return &disk_backlog_; }
+  DiskCapacity* disk_capacity() { return &disk_capacity_; }
   // Returns the options of the transport, which can be changed until Open.
   Options* transport_options() { return &options_.transport; }
 

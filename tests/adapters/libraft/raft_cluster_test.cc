@@ -76,6 +76,30 @@ TEST_F(RaftClusterTest, LeaderRefusesEntriesWhileMajorityHasFullDisks) {
   set_threshold(first, 1);
   EXPECT_TRUE(reaches(/*wanted=*/true, absl::Seconds(20)));
 }
+
+// With these segments, libraft's figure falls below its threshold although the disk has room.
+class SegmentSizeTest : public RaftClusterTest {
+ protected:
+  void ExpectCommitsAfter(size_t segment_bytes, int commands, size_t command_bytes) {
+    RaftNode::Settings settings;
+    settings.segment_bytes = segment_bytes;
+    MakeCluster(settings);
+    RaftNode* const leader = AwaitLeader();
+    ASSERT_NE(leader, nullptr);
+    // A follower reports its disk after five ticks, and there is nothing to observe if it does not.
+    const auto pass_ticks = [&] { loop_.RunUntil([] { return false; }, absl::Seconds(1)); };
+    Commit(leader, 1);
+    pass_ticks();
+    for (int i = 0; i < commands && !HasFailure(); ++i) Commit(leader, 1, command_bytes);
+    pass_ticks();
+    EXPECT_LT(leader->server()->capacity, leader->server()->capacity_threshold);
+    EXPECT_TRUE(leader->Apply("12345678"));
+  }
+};
+
+TEST_F(SegmentSizeTest, SmallSegmentsAreNoFullDisk) { ExpectCommitsAfter(1536 << 10, 1, 1 << 20); }
+
+TEST_F(SegmentSizeTest, LargeSegmentsAreNoFullDisk) { ExpectCommitsAfter(32 << 20, 29, 1 << 20); }
 #else  // A leader of libraft 0.22 cannot continue after the refusal.
 TEST_F(RaftClusterTest, CommandOfOddLengthIsRefusedAndTheLogStaysReadable) {
   MakeCluster({});

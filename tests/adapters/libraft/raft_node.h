@@ -43,6 +43,7 @@ class RaftNode {
     unsigned snapshot_threshold = 1024;
     unsigned snapshot_trailing = 128;
     unsigned install_snapshot_timeout_ms = 30000;
+    size_t segment_bytes = 0;  // 0: the default of raft_uv.
   };
 
   RaftNode(TestLoop* loop, raft_id id, const Settings& settings);
