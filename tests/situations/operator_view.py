@@ -92,6 +92,20 @@ def await_link(cluster: Cluster, link: str) -> None:
     until(f"messages on {link}", look)
 
 
+def await_any_rdma(cluster: Cluster) -> None:
+    """Waits until some member sends over RDMA. The members can have different releases."""
+    def look() -> None:
+        seen = set()
+        for member in cluster.members:
+            for stream in _streams(member).get("streams", []):
+                if stream.get("link") == "LINK_RDMA":
+                    return
+                seen.add(f"{stream.get('link')}: {stream.get('link_reason')}")
+        raise NotYet(f"the members send on {'; '.join(sorted(seen))}")
+
+    until("messages over RDMA", look)
+
+
 def appends_in_short_form(*members: Member) -> tuple[int, int]:
     """Returns how many appends the members have sent in a short form, and in any form."""
     kinds = [kind for member in members for stream in _streams(member)["streams"]

@@ -80,9 +80,6 @@ def measure(arguments: argparse.Namespace) -> dict[str, list[results.Round]]:
     over_grpc = Program(arguments.prefix, arguments.member, "hawser")
     programs = {"own": Program(arguments.prefix, arguments.own or arguments.member, "own"),
                 "grpc": over_grpc, "rdma": replace(over_grpc, card=Card(arguments.card))}
-    if arguments.raft == "etcd":  # Hawser shares etcd's port, so it uses RDMA only on request.
-        programs["rdma"] = replace(
-            programs["rdma"], variables={"MEMBER_OPTIONS": f"rdma_listen_address={ADDRESS}:0"})
     rows = {}
     with ExitStack() as stack:
         clusters = {name: start(stack, program, arguments.members, 20 * number)

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import faults
 import leaks
+import operator_view
 from card import Card
 from certificates import Authority
 from cluster import Cluster
@@ -133,6 +134,8 @@ class Trial:
         self._note(f"seed {self.plan.seed}: {self.plan}")
         cluster.start(self.plan.members, self._odd_program())
         cluster.start_clients()
+        if self.plan.card:
+            operator_view.await_any_rdma(cluster)
         cluster.check_histories()
 
     def _odd_program(self) -> Program | None:
