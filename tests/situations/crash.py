@@ -8,19 +8,21 @@ of the clients of the surviving members, for the variants "fast" and "own".
 
 import argparse
 import json
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 import network
 import pauses
 import waits
+from cluster import MEMBERS
 from member import Program
 from setups import Setup
 from wait_table import SURVIVING
 
 
-def measure(program: Program, count: int) -> list[float]:
-    setup = Setup(program, tls=False, make_host=network.host_with_free_port)
+def measure(program: Program, count: int, offset: int) -> list[float]:
+    setup = Setup(program, tls=False,
+                  make_host=lambda number: network.host_with_free_port(offset + number))
     faults = waits.measure(program.transport, setup, pauses.KINDS["kill"], count, forwards=False)
     return [wait.ms for fault in faults for wait in fault if wait.member == SURVIVING]
 
@@ -34,9 +36,10 @@ def main() -> None:
     member = arguments.member.absolute()
     programs = {"fast": Program(member.parent, member, "hawser", fast_election="direct"),
                 "own": Program(member.parent, member, "own")}
-    with ThreadPoolExecutor() as pool:
-        runs = {name: pool.submit(measure, program, arguments.faults)
-                for name, program in programs.items()}
+    # Ctrl-C does not interrupt a thread, which would go on waiting for its members.
+    with ProcessPoolExecutor(len(programs)) as pool:
+        runs = {name: pool.submit(measure, program, arguments.faults, offset)
+                for (name, program), offset in zip(programs.items(), (0, MEMBERS))}
         arguments.json.write_text(json.dumps({name: run.result() for name, run in runs.items()}))
 
 

@@ -89,11 +89,14 @@ class LoopbackHost:
         pass
 
 
-def host_with_free_port(_: int) -> LoopbackHost:
-    """Returns a host for a driver without a namespace. It has no room for an admin server."""
+def host_with_free_port(number: int) -> LoopbackHost:
+    """Returns a host for a driver without a namespace. It has no room for an admin server.
+
+    Different numbers below 10 get different ports, even before their members listen.
+    """
     for _attempt in range(100):
         # The kernel gives higher ports to connections, also while a member is away.
-        host = LoopbackHost(random.SystemRandom().randrange(10000, 25000))
+        host = LoopbackHost(random.SystemRandom().randrange(10000, 25000, 10) + number)
         with socket.socket() as probe, suppress(OSError):
             probe.bind((host.ip, int(host.address.partition(":")[2])))
             return host
