@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import statistics
 import subprocess
@@ -16,6 +17,10 @@ TIME_LIMIT_S = 300
 FAULTS = 5
 GAP_MS = 300
 LINKS = {1000: "1 Gbit/s", 100: "100 Mbit/s"}
+# Data fills a link if it has this share of the rate. Headers take about 5 %.
+FULL_SHARE = 0.85
+# What failover.py prints after a failed check or a crash. Discarded trials alone are no failure.
+BROKEN = re.compile("^(FAILED (?!or incomplete)|Traceback)", re.MULTILINE)
 
 
 class Unavailable(Exception):
@@ -25,6 +30,10 @@ class Unavailable(Exception):
 class Failed(Exception):
     """A measurement has failed."""
 
+    def __init__(self, reason: str, output: str = "") -> None:
+        super().__init__(reason)
+        self.output = output
+
 
 class Row(NamedTuple):
     name: str
@@ -33,6 +42,7 @@ class Row(NamedTuple):
     theirs: float
     ratio: float  # Ours to theirs.
     more_is_better: bool = False
+    note: str = ""
 
 
 class Question(NamedTuple):
@@ -62,11 +72,12 @@ def _run(*command: object, result: Path | None = None) -> str:
                               timeout=TIME_LIMIT_S)
     except subprocess.TimeoutExpired:
         raise Failed(f"the measurement has not ended within {TIME_LIMIT_S} s") from None
-    if result and result.exists() and result.stat().st_size:
+    is_broken = done.returncode != 0 and BROKEN.search(f"{done.stdout}\n{done.stderr}")
+    if result and result.exists() and result.stat().st_size and not is_broken:
         return result.read_text(encoding="utf-8")
     if done.returncode != 0:
-        print(*words, f"\n{done.stdout}{done.stderr}", file=sys.stderr)
-        raise Failed("the measurement has failed with the messages above")
+        raise Failed("the measurement has failed with the messages above",
+                     f"{' '.join(words)}\n{done.stdout}{done.stderr}")
     return done.stdout
 
 
@@ -145,16 +156,26 @@ def rates(programs: Path) -> list[Row]:
     return rows
 
 
+def heartbeat_row(mbit: int, output: str) -> Row:
+    """Returns the row for a table of urgent_bound."""
+    times, loads = (_column(output, "contestant", title) for title in ("p50 ms", "load MB/s"))
+    row = compared(f"ms for a heartbeat while data fills {LINKS[mbit]}", "a second socket",
+                   [times["hawser"]], [times["two_tcp"]])
+    ours, theirs = (8 * loads[name] / mbit for name in ("hawser", "two_tcp"))
+    if min(ours, theirs) >= FULL_SHARE:
+        return row
+    return row._replace(note=f"The heartbeats on {LINKS[mbit]} are not comparable: Hawser's data "
+                             f"filled {ours:.0%} of the link, and the baseline's {theirs:.0%}.")
+
+
 def heartbeats(programs: Path) -> list[Row]:
     _need_slow_links()
     rows = []
-    for mbit, link in LINKS.items():
+    for mbit in LINKS:
         # In shorter runs, the queue from the start of a TCP connection would decide.
         output = _run(programs / "urgent_bound", "--loads=bulk", "--contestants=hawser,two_tcp",
                       f"--mbit={mbit}", "--seconds=1.5", "--rounds=2")
-        times = _column(output, "contestant", "p50 ms")
-        rows.append(compared(f"ms for a heartbeat while data fills {link}", "a second socket",
-                             [times["hawser"]], [times["two_tcp"]]))
+        rows.append(heartbeat_row(mbit, output))
     return rows
 
 

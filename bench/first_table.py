@@ -9,6 +9,7 @@ measurement fails, and the exit status is then 1.
 
 import os
 import pathlib
+import signal
 import sys
 import textwrap
 from concurrent.futures import ThreadPoolExecutor
@@ -59,8 +60,9 @@ def report(answers: dict[str, list[Row] | Exception], is_busy: bool) -> str:
             left_out.setdefault(str(answer), []).append(subject)
         else:
             rows += answer
-    notes = [NOTES, *(f"Left out: {'; '.join(subjects)}. Reason: {reason}."
-                      for reason, subjects in left_out.items())]
+    notes = [NOTES, *(row.note for row in rows if row.note),
+             *(f"Left out: {'; '.join(subjects)}. Reason: {reason}."
+               for reason, subjects in left_out.items())]
     if is_busy:
         notes.append("Other programs were running, so the times are not reliable.")
     return "\n\n".join([f"Hawser {readme.version()} on {readme.machine()}", table(rows),
@@ -85,9 +87,15 @@ def main() -> int:
         print(f"== benchmark: measuring {' and '.join(subjects)}", flush=True)
         with ThreadPoolExecutor() as pool:
             answers.update(zip(subjects, pool.map(lambda each: answer(each, programs), questions)))
+    failures = [each for each in answers.values() if isinstance(each, Failed)]
+    for failure in failures:
+        print(failure.output, file=sys.stderr)
     print(f"\n{report(answers, readme.machine_is_busy())}")
-    return 1 if any(isinstance(each, Failed) for each in answers.values()) else 0
+    return 1 if failures else 0
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    try:
+        sys.exit(main())
+    except KeyboardInterrupt:
+        sys.exit(128 + signal.SIGINT)

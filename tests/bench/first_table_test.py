@@ -36,8 +36,26 @@ class FirstTableTest(unittest.TestCase):
                       "cannot create network namespaces", text)
 
     def test_failed_program_leaves_its_rows_out(self):
-        with unittest.mock.patch("sys.stderr"), self.assertRaises(first_rows.Failed):
+        with self.assertRaises(first_rows.Failed):
             first_rows._run("false")
+
+    def test_results_count_after_discarded_trials_but_not_after_a_failed_check(self):
+        def run(line):
+            return first_rows._json_of("sh", "-c", f'echo [1] > "${{0#*=}}"; echo {line}; exit 1')
+
+        self.assertEqual(run("FAILED or incomplete: leader"), [1])
+        with self.assertRaises(first_rows.Failed) as failure:
+            run("FAILED leader: a write is missing")
+        self.assertIn("\nFAILED leader: a write is missing", failure.exception.output)
+
+    def test_heartbeats_on_a_link_that_was_not_full_get_a_note(self):
+        def report(load):
+            row = first_rows.heartbeat_row(1000, "| contestant | p50 ms | load MB/s |\n|-|-|-|\n"
+                                           f"| hawser | 2 | {load} |\n| two_tcp | 3 | 119 |\n")
+            return " ".join(first_table.report({"": [row]}, is_busy=False).split())
+
+        self.assertNotIn("not comparable", report(118))
+        self.assertIn("Hawser's data filled 60% of the link, and the baseline's 95%", report(75))
 
 
 if __name__ == "__main__":
