@@ -273,25 +273,30 @@ func TestMembersWithoutSnapshotterExchangeMessages(t *testing.T) {
 }
 
 func TestArrivedSnapshotShrinksWhileItIsCopied(t *testing.T) {
-	const skipped = 100 // The message.
-	content := make([]byte, skipped+2*shrinkStepBytes+5000)
-	rand.Read(content)
-	file, err := os.Create(filepath.Join(t.TempDir(), "arrived"))
+	a := startMember(t, 1, "127.0.0.1")
+	database := make([]byte, 2*shrinkStepBytes+5000)
+	rand.Read(database)
+	message := snapshotMessage(1)
+	encoded := encode(&message)
+	content := append(binary.BigEndian.AppendUint64(nil, uint64(len(encoded))), encoded...)
+	path := filepath.Join(t.TempDir(), "arrived")
+	check(t, os.WriteFile(path, append(content, database...), 0600))
+	arrived, err := os.Open(path) // Keeps the file after its removal.
 	check(t, err)
-	defer file.Close()
-	_, err = file.WriteAt(content, 0)
+	defer arrived.Close()
+
+	_, err = a.readSnapshot(path, nil)
 	check(t, err)
-	_, err = file.Seek(skipped, io.SeekStart)
+	stored, err := a.Snapshotter.DBFilePath(1)
 	check(t, err)
-	copied := bytes.NewBuffer(make([]byte, 0, len(content)))
-	_, err = io.Copy(struct{ io.Writer }{copied}, &shrinkingFile{file: file})
+	copied, err := os.ReadFile(stored)
 	check(t, err)
-	if !bytes.Equal(copied.Bytes(), content[skipped:]) {
+	if !bytes.Equal(copied, database) {
 		t.Error("the copy has other bytes")
 	}
-	info, err := file.Stat()
+	info, err := arrived.Stat()
 	check(t, err)
 	if used := 512 * info.Sys().(*syscall.Stat_t).Blocks; used >= shrinkStepBytes {
-		t.Errorf("%d of %d bytes are still on the disk", used, len(content))
+		t.Errorf("%d of %d bytes are still on the disk", used, info.Size())
 	}
 }
