@@ -19,7 +19,7 @@ import (
 type outbox struct {
 	filled chan struct{} // Ends a wait of sendOutbox.
 
-	flushing sync.Mutex        // Keeps the batches in their order. Precedes mu and Transport.mu.
+	flushing sync.Mutex        // Keeps the batches in their order. Precedes mu.
 	spare    []hawser.Envelope // Empty memory for waiting. flushing guards it.
 
 	mu      sync.Mutex
@@ -48,25 +48,32 @@ func (t *Transport) sendOutbox() {
 }
 
 // flush returns when the node has got all messages that were in the outbox. It must not be called with
-// Transport.mu.
+// Transport.mu. Raft gets the reports without a lock, so that it can call the transport.
 func (t *Transport) flush() {
-	o := &t.outbox
+	for _, m := range t.outbox.passTo(t.node) {
+		t.reportUnsent(m.To)
+		if m.Type == uint32(raftpb.MsgSnap) {
+			t.Raft.ReportSnapshot(m.To, raft.SnapshotFailure)
+		}
+	}
+}
+
+// passTo gives all waiting messages to a node, and returns those that it refuses.
+func (o *outbox) passTo(node *hawser.Node) (refused []hawser.Message) {
 	o.flushing.Lock()
 	defer o.flushing.Unlock()
 	o.mu.Lock()
 	batch := o.waiting
 	o.waiting = o.spare
 	o.mu.Unlock()
-	for i, err := range t.node.SendBatch(batch) {
-		if m := &batch[i].Message; err != nil {
-			t.reportUnsent(m.To)
-			if m.Type == uint32(raftpb.MsgSnap) {
-				t.Raft.ReportSnapshot(m.To, raft.SnapshotFailure)
-			}
+	for i, err := range node.SendBatch(batch) {
+		if err != nil {
+			refused = append(refused, batch[i].Message)
 		}
 	}
 	for i := range batch {
 		batch[i] = hawser.Envelope{}
 	}
 	o.spare = batch[:0]
+	return refused
 }

@@ -183,8 +183,8 @@ func (t *Transport) Stop() {
 	t.client.CloseIdleConnections()
 }
 
-// Send sends messages to the members in their To fields. Their entries must not change afterwards,
-// because another goroutine copies them.
+// Send sends messages to the members in their To fields. The bytes that they refer to must not change
+// afterwards, because another goroutine copies them.
 func (t *Transport) Send(msgs []message) {
 	var isFilled, isFull bool
 	var overHTTP []message

@@ -2,7 +2,9 @@ package rafthttp
 
 import (
 	"testing"
+	"time"
 
+	"go.etcd.io/etcd/raft"
 	"go.etcd.io/etcd/raft/raftpb"
 )
 
@@ -25,6 +27,12 @@ func expectEntriesUpTo(t *testing.T, m *member, last uint64) {
 	}
 }
 
+func (o *outbox) length() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.waiting)
+}
+
 func TestSendDoesNotWaitForNode(t *testing.T) {
 	a, b := startPair(t, "127.0.0.1")
 	a.outbox.flushing.Lock() // As while the node writes.
@@ -32,6 +40,50 @@ func TestSendDoesNotWaitForNode(t *testing.T) {
 	a.Send(appendAfter(2, 10))
 	a.outbox.flushing.Unlock()
 	expectEntriesUpTo(t, b, 3)
+}
+
+func TestSendWaitsAtFullOutboxAndLosesNothing(t *testing.T) {
+	const last = 3 * queueLength
+	a, b := startPair(t, "127.0.0.1")
+	a.outbox.flushing.Lock() // As while the node writes.
+	go func() {
+		for index := uint64(1); index < last; index++ {
+			a.Send(appendAfter(index, 10))
+		}
+	}()
+	waitUntil(t, "the outbox is full", func() bool { return a.outbox.length() >= queueLength })
+	time.Sleep(20 * time.Millisecond) // A Send that does not wait would go on.
+	if length := a.outbox.length(); length != queueLength {
+		t.Errorf("%d messages wait", length)
+	}
+	a.outbox.flushing.Unlock()
+	expectEntriesUpTo(t, b, last)
+}
+
+// reactingRaft calls a function for each report of an unreachable member.
+type reactingRaft struct {
+	*fakeRaft
+	onUnreachable func(id uint64)
+}
+
+func (r reactingRaft) ReportUnreachable(id uint64) { r.onUnreachable(id) }
+
+func TestRefusedMessageIsReportedToRaftThatCallsBack(t *testing.T) {
+	t.Setenv("HAWSER_OPTIONS", lowLimitOption)
+	a := newMember(t, 1, "127.0.0.1")
+	unreachable := make(chan uint64, 10)
+	a.Raft = reactingRaft{a.raft, func(id uint64) {
+		a.RemoveAllPeers()
+		unreachable <- id
+	}}
+	connect(t, a.start(t), startMember(t, 2, "127.0.0.1"))
+	tooLarge := snapshotMessage(1)
+	tooLarge.Snapshot.Data = make([]byte, 2*lowLimit)
+	a.Send([]raftpb.Message{tooLarge})
+	a.expectReport(t, raft.SnapshotFailure)
+	if len(unreachable) == 0 || <-unreachable != 2 {
+		t.Error("the member is not reported as unreachable")
+	}
 }
 
 func TestLargeAppendDoesNotOvertakeOutbox(t *testing.T) {
@@ -52,7 +104,7 @@ func TestOutboxIsFlushedBeforeConnectionIsClosed(t *testing.T) {
 		a, b := startPair(t, "127.0.0.1")
 		m := toHawser(&appendAfter(1, 10)[0])
 		a.outbox.add(&m) // Wakes no goroutine.
-		if step(a); len(a.outbox.waiting) > 0 {
+		if step(a); a.outbox.length() > 0 {
 			t.Errorf("%s leaves a message in the outbox", name)
 		}
 		if name == "Stop" { // The others do not wait for the network.
