@@ -25,6 +25,14 @@ int64_t MedianUs(const TimeHistogram& now, const TimeHistogram& before, int64_t 
   return std::max(now.Since(before).QuantileUs(0.5), 1000 * waiting_ms);
 }
 
+// Returns true if the peer's process responds much later than its machine. That machine then delays
+// its acknowledgements, which makes the network seem busy.
+bool IsPaused(const PeerStatus& peer, const TimeHistogram& pings) {
+  int64_t tcp_rtt_us = 0;
+  for (const LinkStatus& link : peer.links) tcp_rtt_us = std::max(tcp_rtt_us, link.tcp_rtt_us);
+  return tcp_rtt_us > 0 && pings.QuantileUs(0.75) >= std::max(kSlowUs, 2 * tcp_rtt_us);
+}
+
 }  // namespace
 
 AppendDelay::Totals AppendDelay::TotalsOf(const PeerStatus& peer, int64_t now_ms) {
@@ -99,7 +107,8 @@ void AppendDelay::Fill(const PeerStatus& peer, Delay* delay) const {
   // The links may have been opened since the window began.
   const int64_t busy_us = now.busy_us < begin.busy_us ? now.busy_us : now.busy_us - begin.busy_us;
   const double busy_us_min = kBusyShare * 1000 * static_cast<double>(now_ms_ - begin.time_ms);
-  const bool busy = static_cast<double>(busy_us) >= busy_us_min;
+  const bool busy = static_cast<double>(busy_us) >= busy_us_min &&
+                    !IsPaused(peer, now.round_trips.Since(begin.round_trips));
   // A follower that is far behind gets snapshots and repeated appends, which are not measured.
   if (busy && found->second.backlog_ms >= begin.time_ms) return delay->set_cause("network");
   if (std::max(handled_us, response_us) < kSlowUs) return;

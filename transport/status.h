@@ -87,6 +87,9 @@ struct LinkStatus {
   // have repeated a lost one. 0 for RDMA.
   uint64_t segments_sent = 0;
   uint64_t segments_retransmitted = 0;
+  // TCP's average round trip to the machine of the peer, which responds even while the process is
+  // paused. 0 for RDMA, and if it is unknown.
+  int64_t tcp_rtt_us = 0;
 };
 
 inline constexpr int kLinkStatusCount = 2;

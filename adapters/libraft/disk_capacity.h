@@ -68,7 +68,7 @@ class DiskCapacity {
 
   int64_t segment_kib_ = 0;
   uint64_t low_ticks_ = 0;
-  bool takes_part_ = false;
+  [[maybe_unused]] bool takes_part_ = false;
 };
 
 }  // namespace hawser::libraft

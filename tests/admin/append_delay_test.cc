@@ -47,6 +47,24 @@ TEST(AppendDelayTest, CauseIsWhereTheTimeIsSpent) {
   EXPECT_EQ(CauseOf(200, 210, 50), "handler");
 }
 
+TEST(AppendDelayTest, PausedProcessIsNotTakenForASlowNetwork) {
+  for (const int64_t tcp_rtt_ms : {30, 190}) {
+    Leader leader;
+    LinkStatus& link = leader.status.peers[0].links[0];
+    link.tcp_rtt_us = 1000 * tcp_rtt_ms;
+    AppendDelay delays;
+    for (int second = 0; second < 12; ++second) {
+      delays.Update(leader.status, 1000 * second);
+      link.append_times.Add(200 * kMs);
+      link.rtt.Add(190 * kMs);
+      link.busy_us += 900'000;
+    }
+    Delay delay;
+    delays.Fill(leader.status.peers[0], &delay);
+    EXPECT_EQ(delay.cause(), tcp_rtt_ms == 30 ? "handler" : "network");
+  }
+}
+
 TEST(AppendDelayTest, SlowAppendsOfTheFirstSecondsHaveNoCause) {
   EXPECT_EQ(CauseOf(1, 62, 20, /*seconds=*/5), "");
   EXPECT_EQ(CauseOf(1, 62, 20, /*seconds=*/6), "disk");

@@ -304,7 +304,9 @@ TEST_F(ThreadsTest, PollOnceNeverWaitsForAPausedSenderAndPollSleeps) {
   int64_t poll_cpu_ms = -1;
   EXPECT_TRUE(a_->SendTogether([&] {
     std::thread([&] {
-      for (int i = 0; i < 10; ++i) EXPECT_FALSE(a_->PollOnce());
+      for (int i = 0; i < 10; ++i) {
+        EXPECT_FALSE(a_->PollOnce());
+      }
     }).join();
     poller = std::thread([&] {
       a_->Poll(absl::InfinitePast());

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <set>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "admin/cluster.h"
 #include "admin/health.h"
 #include "admin/members.h"
@@ -114,6 +116,19 @@ admin::NodeReports ReportsOf(const admin::StreamList& list, const Responses& res
   return reports;
 }
 
+// Returns true if a follower repeats what its leader has reported about it some seconds ago, and
+// `cluster` has the leader's own measurement.
+bool IsHearsay(const admin::Node& node, const admin::Problem& problem,
+               const admin::Cluster& cluster) {
+  if (node.leads() || problem.about != admin::Problem::About::kMember ||
+      problem.node != node.node()) {
+    return false;
+  }
+  return absl::c_any_of(cluster.members(), [&](const admin::Member& member) {
+    return member.node() == node.node() && member.delay().response_us() > 0;
+  });
+}
+
 // Adds the problems in `response` that `cluster`, which is the view of the node `first`, lacks.
 void AddNews(uint64_t first, const NodeResponse& response, absl::Time now,
              admin::Cluster* cluster) {
@@ -127,8 +142,9 @@ void AddNews(uint64_t first, const NodeResponse& response, absl::Time now,
     // healthy cluster, so that is only a warning.
     if (problem.about == admin::Problem::About::kStream && problem.node == node.node()) {
       cluster->add_findings(absl::StrCat("Node ", admin::NameOf(node), ": ", problem.text, "."));
-    } else if (IsNews(node.node(), problem, *cluster)) {
-      add(absl::StrCat(": ", problem.text, "."));
+    } else if (IsNews(node.node(), problem, *cluster) && !IsHearsay(node, problem, *cluster)) {
+      absl::string_view text = problem.text;
+      add(absl::StrCat(absl::ConsumePrefix(&text, "this node ") ? " " : ": ", text, "."));
     }
   }
   for (const admin::Stream& stream : response.list.streams()) {

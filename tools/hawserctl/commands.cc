@@ -28,7 +28,7 @@ constexpr Command kCommands[] = {
      "and a certificate that expires within a week are problems. Those that only other nodes\n"
      "can see are printed to stderr, and do not change the exit code.\n",
      &RunHealth},
-    {"cluster", "", "says which nodes are down, behind or slow; exits with 1 if any is",
+    {"cluster", "", "says which nodes are down, behind or slow; exits with 1 on a problem",
      "Works at any member. Asks the servers in --address, which can be a list with commas, and\n"
      "then those of the other members. With --strict, also exits with 1 if there is no verdict,\n"
      "or if it is not known how far a voter is behind.\n",

@@ -36,6 +36,7 @@ void FillLink(const Session& link, LinkStatus* status) {
   if (link.kind() != LinkKind::kGrpc) return;
   const PathProperties path = link.frames().link()->path();
   status->busy_us = path.busy_us;
+  status->tcp_rtt_us = path.shortest_round_trip_us + path.queued_us;
   status->segments_sent = path.segments_sent;
   status->segments_retransmitted = path.segments_retransmitted;
 }

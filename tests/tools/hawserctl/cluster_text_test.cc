@@ -104,6 +104,18 @@ TEST(ClusterTextTest, AcceptedPlainTextIsShownAndDoesNotStopARollingRestart) {
   EXPECT_TRUE(absl::StrContains(ClusterText(cluster, all), "n3: this node accepts plain text"));
 }
 
+TEST(ClusterTextTest, OldReportAtAFollowerDoesNotContradictItsLeader) {
+  Responses all = ThreeNodes(0);
+  SetVoters(1, {1, 2, 3}, &all);
+  all[1].list.mutable_node()->set_leads(true);
+  admin::Member* const reported = all[2].list.mutable_cluster()->add_members();
+  reported->set_node(2);
+  reported->set_problem("is 89 entries behind");
+  EXPECT_TRUE(absl::StrContains(ClusterText(JudgeCluster(1, all, kNow), all), "2 is 89 entries"));
+  all[1].list.mutable_streams(0)->mutable_delay()->set_response_us(300);
+  EXPECT_TRUE(JudgeCluster(1, all, kNow).healthy());
+}
+
 TEST(ClusterTextTest, RemovedNodeDoesNotJudgeTheCluster) {
   Responses all = ThreeNodes(0);
   all[2].list.mutable_node()->set_leads(true);
