@@ -144,7 +144,8 @@ void AddNews(uint64_t first, const NodeResponse& response, absl::Time now,
       cluster->add_findings(absl::StrCat("Node ", admin::NameOf(node), ": ", problem.text, "."));
     } else if (IsNews(node.node(), problem, *cluster) && !IsHearsay(node, problem, *cluster)) {
       absl::string_view text = problem.text;
-      add(absl::StrCat(absl::ConsumePrefix(&text, "this node ") ? " " : ": ", text, "."));
+      const bool is_about_itself = absl::ConsumePrefix(&text, "this node ");
+      add(absl::StrCat(is_about_itself ? " " : ": ", text, "."));
     }
   }
   for (const admin::Stream& stream : response.list.streams()) {
