@@ -2,7 +2,6 @@
 
 #include <pthread.h>
 
-#include <cerrno>
 #include <cstddef>
 #include <deque>
 #include <memory>
@@ -16,8 +15,16 @@ namespace {
 
 using Work = absl::AnyInvocable<void() &&>;
 
-// Each transfer can have a thread, and the usual stack takes 8 MiB of address space.
-constexpr size_t kStackBytes = size_t{1} << 20;
+// Returns the size of the stack that the application's own threads get. Its code runs on detached
+// threads as well.
+size_t DefaultStackBytes() {
+  pthread_attr_t defaults;
+  pthread_attr_init(&defaults);
+  size_t bytes = 0;
+  pthread_attr_getstacksize(&defaults, &bytes);
+  pthread_attr_destroy(&defaults);
+  return bytes;
+}
 
 // The functions that wait. The executors and the thread share one instance. Thread-safe.
 class WorkQueue : public std::enable_shared_from_this<WorkQueue> {
@@ -41,14 +48,7 @@ class WorkQueue : public std::enable_shared_from_this<WorkQueue> {
   bool Start() {
     auto* const self = new std::shared_ptr<WorkQueue>(shared_from_this());
     pthread_t thread;
-    pthread_attr_t small;
-    pthread_attr_init(&small);
-    pthread_attr_setstacksize(&small, kStackBytes);
-    int error = CanMapMemory(kStackBytes) ? pthread_create(&thread, &small, &Run, self) : EAGAIN;
-    pthread_attr_destroy(&small);
-    // The thread-local variables of the application can be too large for a small stack.
-    if (error == EINVAL) error = pthread_create(&thread, nullptr, &Run, self);
-    if (error != 0) {
+    if (!CanMapMemory(DefaultStackBytes()) || pthread_create(&thread, nullptr, &Run, self) != 0) {
       delete self;
       return false;
     }

@@ -12,6 +12,7 @@
 #include "base/large_blocks.h"
 #include "base/mutex.h"
 #include "base/partial_file.h"
+#include "base/path_claim.h"
 #include "transport/content_io.h"
 #include "transport/memory/content_share.h"
 
@@ -31,6 +32,11 @@ class ReceivedFile {
 
   ReceivedFile(std::string path, FileFinished finished)
       : path_(std::move(path)), finished_(std::move(finished)) {}
+
+  const std::string& path() const { return path_; }
+  // Returns a replacement for `done` of Finish. `claim` lasts until the replacement has been called
+  // or destroyed, and `finished_` has returned.
+  Done KeepClaim(PathClaim claim, Done done);
 
   // Adds content, which ends if `end` is true. Calls `done` now or later. Returns true if the
   // executor must call Store.
@@ -63,7 +69,18 @@ class ReceivedFile {
   bool ended_ ABSL_GUARDED_BY(mu_) = false;
   absl::Status status_ ABSL_GUARDED_BY(mu_);
   Done waiting_ ABSL_GUARDED_BY(mu_);  // Of a Write that is too much, or of Finish.
+  std::weak_ptr<const void> claim_ ABSL_GUARDED_BY(mu_);
 };
+
+ReceivedFile::Done ReceivedFile::KeepClaim(PathClaim claim, Done done) {
+  MutexLock lock(&mu_);
+  claim_ = claim;
+  return [claim = std::move(claim), done = std::move(done)](absl::Status status) mutable {
+    // The application can keep this function after the call.
+    const PathClaim ending = std::move(claim);
+    std::move(done)(std::move(status));
+  };
+}
 
 void ReceivedFile::Collect(absl::string_view bytes) {
   write_bytes_ = ContentShare::Current().write_bytes();
@@ -118,9 +135,11 @@ void ReceivedFile::Store() {
     if (status.ok() && end) status = file_.Publish();
   }
   if (status.ok() && finished_) {
+    PathClaim claim;  // `finished_` can use the path after it has called `done`.
     Done done;
     {
       MutexLock lock(&mu_);
+      claim = claim_.lock();
       done = std::exchange(waiting_, nullptr);
     }
     return std::move(finished_)(std::move(done));
@@ -149,15 +168,20 @@ class FileWriter final : public ContentWriter {
   }
 
   void Write(absl::string_view bytes, Lease /*lease*/, Done done) override {
-    Add(bytes, /*end=*/false, std::move(done));
+    if (file_->Add(bytes, /*end=*/false, std::move(done))) StoreOn(executor_, file_);
   }
-  void Finish(Done done) override { Add({}, /*end=*/true, std::move(done)); }
+  // Waits for the path, at which the application may still install an earlier file.
+  void Finish(Done done) override {
+    ClaimPath(file_->path(), [file = file_, executor = executor_,
+                              done = std::move(done)](PathClaim claim) mutable {
+      Done releasing = file->KeepClaim(std::move(claim), std::move(done));
+      if (file->Add({}, /*end=*/true, std::move(releasing))) StoreOn(executor, file);
+    });
+  }
 
  private:
-  void Add(absl::string_view bytes, bool end, Done done) {
-    if (!file_->Add(bytes, end, std::move(done))) return;
-    executor_([file = file_,
-               dropped = absl::MakeCleanup([file = file_] { file->OnStoreDropped(); })]() mutable {
+  static void StoreOn(const CallExecutor& executor, const std::shared_ptr<ReceivedFile>& file) {
+    executor([file, dropped = absl::MakeCleanup([file] { file->OnStoreDropped(); })]() mutable {
       std::move(dropped).Cancel();
       file->Store();
     });

@@ -60,9 +60,13 @@ std::unique_ptr<ContentReader> ReadDescriptor(int fd, CallExecutor executor,
 // synchronized with the disk and appears at `path`. Then the writer calls `finished`, if there is
 // one. All work is done on `executor`, or on a thread of the writer if that is empty.
 //
-// Until then, the data is in a file whose name begins with `path` + ".partial". Several writers can
-// use the same path at the same time: the last one that completes replaces the file. What a process
-// has left that died is removed when the next writer of `path` begins.
+// Until then, the data is in a file whose name begins with `path` + ".partial". What a process has
+// left that died is removed when the next writer of `path` begins.
+//
+// Several writers of a process can use the same path. They replace the file in the order in which
+// their content was complete, and each waits until `finished` of the one before has returned and
+// its `done` has been called. Complete content is stored even if the transport stops meanwhile, so
+// what `finished` uses must exist until that function is destroyed.
 std::unique_ptr<ContentWriter> WriteFile(std::string path, CallExecutor executor,
                                          FileFinished finished = nullptr);
 

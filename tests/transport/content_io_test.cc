@@ -3,12 +3,14 @@
 #include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <pthread.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <atomic>
 #include <chrono>
+#include <deque>
 #include <filesystem>
 #include <functional>
 #include <future>
@@ -300,6 +302,70 @@ TEST(WriteFileTest, WritersOfOnePathDoNotMixTheirContent) {
   EXPECT_TRUE(Finish(second.get()).ok());
   EXPECT_TRUE(installed == second_content);
   EXPECT_THAT(directory.Names(), ElementsAre("a"));
+}
+
+// Returns a writer that has got all of `content`. Its result is ignored.
+std::unique_ptr<ContentWriter> WriteWhole(const std::string& path, absl::string_view content,
+                                          CallExecutor executor, FileFinished finished = nullptr) {
+  std::unique_ptr<ContentWriter> writer = WriteFile(path, std::move(executor), std::move(finished));
+  EXPECT_TRUE(Write(writer.get(), content).ok());
+  writer->Finish([](const absl::Status&) {});
+  return writer;
+}
+
+TEST(WriteFileTest, FileIsNotReplacedUntilItsDoneIsCalledOrDestroyed) {
+  const TestDirectory directory;
+  std::deque<ContentWriter::Done> installing;
+  const auto install = [&](ContentWriter::Done done) { installing.push_back(std::move(done)); };
+  const auto first = WriteWhole(directory.Path("a"), "first", &RunNow, install);
+  const auto second = WriteWhole(directory.Path("./a"), "second", &RunNow, install);
+  const auto third = WriteWhole(directory.Path("a"), "third", &RunNow);
+  const auto other = WriteWhole(directory.Path("b"), "other", &RunNow);
+  EXPECT_EQ(directory.Read("b"), "other");
+  EXPECT_EQ(directory.Read("a"), "first");
+  std::move(installing.at(0))(absl::OkStatus());
+  EXPECT_EQ(directory.Read("a"), "second");
+  installing.at(1) = nullptr;
+  EXPECT_EQ(directory.Read("a"), "third");
+}
+
+TEST(WriteFileTest, FileIsNotReplacedUntilFinishedReturns) {
+  const TestDirectory directory;
+  std::unique_ptr<ContentWriter> second;
+  const auto first = WriteWhole(directory.Path("a"), "first", &RunNow, [&](auto done) {
+    std::move(done)(absl::OkStatus());
+    second = WriteWhole(directory.Path("a"), "second", &RunNow);
+    EXPECT_EQ(directory.Read("a"), "first");
+  });
+  EXPECT_EQ(directory.Read("a"), "second");
+}
+
+TEST(WriteFileTest, SlowWriterDoesNotReplaceContentThatWasCompleteLater) {
+  const TestDirectory directory;
+  std::vector<absl::AnyInvocable<void() &&>> work;
+  const auto first = WriteWhole(directory.Path("a"), "first",
+                                [&](auto added) { work.push_back(std::move(added)); });
+  const auto second = WriteWhole(directory.Path("a"), "second", &RunNow);
+  std::move(work.at(0))();
+  EXPECT_EQ(directory.Read("a"), "second");
+}
+
+size_t StackBytesOfThisThread() {
+  pthread_attr_t attributes;
+  size_t bytes = 0;
+  EXPECT_EQ(pthread_getattr_np(pthread_self(), &attributes), 0);
+  pthread_attr_getstacksize(&attributes, &bytes);
+  pthread_attr_destroy(&attributes);
+  return bytes;
+}
+
+TEST(WriteFileTest, FinishedHasTheStackOfAnOrdinaryThread) {
+  const TestDirectory directory;
+  std::atomic<size_t> bytes{0};
+  const auto writer = WriteWhole(directory.Path("stack"), "content", nullptr,
+                                 [&](ContentWriter::Done) { bytes = StackBytesOfThisThread(); });
+  ASSERT_TRUE(WaitUntil([&] { return bytes > 0; }));
+  EXPECT_GE(bytes, std::async(std::launch::async, &StackBytesOfThisThread).get());
 }
 
 TEST(WriteFileTest, UnfinishedFileIsRemoved) {
