@@ -71,7 +71,7 @@ void Elections::OnLinksChanged(NodeId node) { NoteChange(node, /*relinked=*/true
 void Elections::OnVotersChanged(GroupId group) {
   const auto found = vacancies_.find(group);
   if (found != vacancies_.end()) Withdraw(&found->second);
-  shared_->voter.Repeat(group, now_ns());
+  shared_->voter.Reconsider(group);
   WakeForVoter();
 }
 

@@ -43,6 +43,12 @@ void LocalVoter::Repeat(GroupId group, int64_t at_ns) {
   if (lead != leads_.end() && lead->second.is_lost()) repeats_.insert({at_ns, group});
 }
 
+void LocalVoter::Reconsider(GroupId group) {
+  const auto lead = leads_.find(group);
+  if (lead == leads_.end() || !lead->second.is_lost()) return;
+  OnLeader(group, lead->second.leader, lead->second.term);
+}
+
 std::vector<LeaderLoss> LocalVoter::TakeLosses(int64_t now_ns) {
   std::vector<LeaderLoss> losses;
   for (int i = 0; i < kStepsMax && DueNs() <= now_ns; ++i) {
@@ -55,7 +61,10 @@ std::vector<LeaderLoss> LocalVoter::TakeLosses(int64_t now_ns) {
     const auto found = leads_.find(group);
     if (found == leads_.end() || !found->second.is_lost()) continue;
     const Lead& lead = found->second;
-    losses.push_back({group, lead.leader, lead.term, lead.absence->finding.evidence});
+    // A later process may have renewed the lease, which only the time since a response rules out.
+    const bool has_successor = lead.absence->last_lead != UINT64_MAX;
+    const Evidence evidence = has_successor ? Evidence::kSilent : lead.absence->finding.evidence;
+    losses.push_back({group, lead.leader, lead.term, evidence});
   }
   return losses;
 }

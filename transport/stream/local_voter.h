@@ -48,6 +48,9 @@ class LocalVoter {
   void OnLeader(GroupId group, NodeId leader, uint64_t term);
   // Makes TakeLosses return the loss in `group` again at `at_ns`, if it still holds then.
   void Repeat(GroupId group, int64_t at_ns);
+  // Repeats the loss in `group` if the leader's last process is absent, and else watches that
+  // process. It may have continued the term, which a learner has no reason to report.
+  void Reconsider(GroupId group);
 
   // Returns losses that are new, or whose repetition is due.
   std::vector<LeaderLoss> TakeLosses(int64_t now_ns);

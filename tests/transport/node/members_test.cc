@@ -171,6 +171,34 @@ TEST_F(MembersTest, NewProcessOfTheLostLeaderCanLead) {
   EXPECT_EQ(Losses(2, 700).size(), 1u);
 }
 
+TEST_F(MembersTest, PromotedLearnerWatchesTheProcessThatContinuesTheTerm) {
+  OpenGroups(FastElection::kOn);
+  ASSERT_TRUE(nodes_[2]->node()->SetMembers(0, {{1, true, ""}, {2, false, ""}}).ok());
+  cluster_.Settle();
+  nodes_[kLeader]->Kill();
+  Start(kLeader, FastElection::kOn);
+  cluster_.RunFor(2000);
+  ASSERT_TRUE(nodes_[2]->node()->SetMembers(0, ThreeVoters()).ok());
+  EXPECT_TRUE(Losses(2, 2000).empty());
+  Stall(2, true);
+  const std::vector<LeaderLoss> losses = Losses(2, 700);
+  ASSERT_EQ(losses.size(), 1u);
+  EXPECT_EQ(losses[0].evidence, Evidence::kSilent);
+}
+
+TEST_F(MembersTest, RepeatedLossDoesNotEndThePromiseToALaterProcess) {
+  OpenGroups(FastElection::kOn);
+  nodes_[kLeader]->Kill();
+  std::vector<LeaderLoss> losses = Losses(2, 700);
+  ASSERT_EQ(losses.size(), 1u);
+  ASSERT_FALSE(nodes_[2]->node()->ConfirmLoss(losses[0], {kTerm, 100, 100}));
+  Start(kLeader, FastElection::kOn);
+  losses = Losses(2, 600);
+  ASSERT_EQ(losses.size(), 1u);
+  EXPECT_FALSE(nodes_[2]->node()->ConfirmLoss(losses[0], {kTerm, 100, 1}));
+  EXPECT_TRUE(nodes_[2]->node()->ConfirmLoss(losses[0], {kTerm, 100, 600}));
+}
+
 TEST_F(MembersTest, AllLossesPrecedeTheNewProcessOfTheLeader) {
   constexpr GroupId kGroups = 30000;
   OpenGroups(FastElection::kOn, kGroups);
