@@ -37,6 +37,26 @@ TEST_F(ContainerMemoryTest, Version1IsFoundIfOnlyItsOwnCgroupIsMounted) {
   EXPECT_EQ(Bytes(), 60000000u);
 }
 
+TEST_F(ContainerMemoryTest, LimitAtWhichTheKernelThrottlesApplies) {
+  Write("proc/self/cgroup", "0::/service\n");
+  Write("sys/fs/cgroup/service/memory.max", "max\n");
+  Write("sys/fs/cgroup/service/memory.high", "40000000\n");
+  EXPECT_EQ(Bytes(), 40000000u);
+}
+
+TEST_F(ContainerMemoryTest, Version1IsFoundInASharedHierarchy) {
+  Write("proc/self/cgroup", "4:cpu,memory:/a\n");
+  Write("sys/fs/cgroup/cpu,memory/a/memory.limit_in_bytes", "60000000\n");
+  EXPECT_EQ(Bytes(), 60000000u);
+}
+
+TEST_F(ContainerMemoryTest, ServiceIsFoundInAContainerWithoutACgroupNamespace) {
+  Write("proc/self/cgroup", "4:memory:/docker/1f/system.slice/db\n");
+  Write("sys/fs/cgroup/memory/memory.limit_in_bytes", "90000000\n");
+  Write("sys/fs/cgroup/memory/system.slice/db/memory.limit_in_bytes", "60000000\n");
+  EXPECT_EQ(Bytes(), 60000000u);
+}
+
 TEST_F(ContainerMemoryTest, MachineIsTheLimitWithoutALowerOne) {
   const uint64_t machine = Bytes();
   EXPECT_GT(machine, 90000000u);

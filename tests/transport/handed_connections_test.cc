@@ -185,6 +185,30 @@ TEST_F(HandedConnectionsTest, TcpSocketCarriesEntriesAndShowsItsPath) {
   EXPECT_TRUE(absl::StrContains(a_.peer().rdma_text, "rdma_listen_address")) << a_.peer().rdma_text;
 }
 
+TEST_F(HandedConnectionsTest, SocketWithALowWaterMarkCarriesSmallFrames) {
+  ASSERT_NO_FATAL_FAILURE(Connect([] {
+    const Sockets ends = TcpPair();
+    const int bytes = 4096;
+    EXPECT_EQ(setsockopt(ends[0], SOL_SOCKET, SO_RCVLOWAT, &bytes, sizeof(bytes)), 0);
+    return ends;
+  }));
+  ExpectEntriesInBothDirections();
+}
+
+TEST_F(HandedConnectionsTest, NeitherSocketLingersOnTheEventLoop) {
+  b_.Start(1, {});
+  const Sockets ends = TcpPair();
+  linger time = {1, 30};
+  socklen_t bytes = sizeof(time);
+  for (const int end : ends) ASSERT_EQ(setsockopt(end, SOL_SOCKET, SO_LINGER, &time, bytes), 0);
+  ASSERT_TRUE(b_.transport->AddConnection({0, dup(ends[0]), dup(ends[1]), ""}).ok());
+  for (const int end : ends) {
+    ASSERT_EQ(getsockopt(end, SOL_SOCKET, SO_LINGER, &time, &bytes), 0);
+    EXPECT_EQ(time.l_onoff, 0);
+    close(end);
+  }
+}
+
 TEST_F(HandedConnectionsTest, SocketPairCarriesEntries) {
   ASSERT_NO_FATAL_FAILURE(Connect(&LocalPair));
   ExpectEntriesInBothDirections();

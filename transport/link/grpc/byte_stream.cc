@@ -60,6 +60,8 @@ PathProperties ByteStream::path() const {
   tcp_info info{};
   socklen_t bytes = sizeof(info);
   if (getsockopt(tcp_socket(), IPPROTO_TCP, TCP_INFO, &info, &bytes) != 0) return {};
+  // gVisor reports success, but leaves the measurements at 0.
+  if (info.tcpi_snd_mss == 0) return {};
   PathProperties path;
   path.mtu = info.tcpi_pmtu;
   path.retransmissions = info.tcpi_total_retrans;

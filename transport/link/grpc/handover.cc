@@ -1,6 +1,8 @@
 #include "transport/link/grpc/handover.h"
 
 #include <fcntl.h>
+#include <linux/tcp.h>
+#include <netinet/in.h>
 #include <sys/socket.h>
 
 #include <cerrno>
@@ -42,9 +44,23 @@ absl::Status CheckSocket(absl::string_view name, int socket, SocketAddress* remo
   return absl::OkStatus();
 }
 
+// Turns off the options of the application that would stall the event loop or the link.
+void ResetOptions(int socket) {
+  // With a time to linger, close waits for the peer, even if the socket does not block.
+  const linger off = {};
+  setsockopt(socket, SOL_SOCKET, SO_LINGER, &off, sizeof(off));
+  // These two hold back small frames.
+  const int one = 1;
+  setsockopt(socket, SOL_SOCKET, SO_RCVLOWAT, &one, sizeof(one));
+  const int zero = 0;
+  setsockopt(socket, IPPROTO_TCP, TCP_CORK, &zero, sizeof(zero));
+}
+
 // Checks the sockets of `connected`, and fills in its other fields.
 absl::Status Prepare(absl::string_view remote_address, ConnectedSocket* connected) {
   const int socket = connected->socket.get();
+  ResetOptions(socket);
+  if (connected->network.valid()) ResetOptions(connected->network.get());
   SocketAddress remote;
   absl::Status status = CheckSocket("the socket", socket, &remote);
   connected->is_local = remote.storage.ss_family == AF_UNIX;

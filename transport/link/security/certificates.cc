@@ -117,8 +117,10 @@ Owned<SSL_CTX> MakeContext() {
   Owned<SSL_CTX> owned(SSL_CTX_new(TLS_method()));
   SSL_CTX* const context = owned.get();
   HAWSER_CHECK(context != nullptr);
-  SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
-  SSL_CTX_set_cipher_list(context, "ECDHE+AESGCM:ECDHE+CHACHA20");
+  // The context has the policy of the system (openssl.cnf), which must not become weaker.
+  if (SSL_CTX_get_min_proto_version(context) < TLS1_2_VERSION) {
+    SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
+  }
   SSL_CTX_set_options(context, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
   SSL_CTX_set_num_tickets(context, 0);
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
@@ -133,8 +135,27 @@ Owned<SSL_CTX> MakeContext() {
 
 bool IsTls13Suite(absl::string_view name) { return !absl::StrContains(name, "_WITH_"); }
 
-// Returns the suites of `context` for TLS 1.3 or 1.2 that `limits` allows, as a list for OpenSSL.
+// True if `suite` has ephemeral keys and authenticated encryption.
+bool IsStrongSuite(const SSL_CIPHER* suite) {
+  if (IsTls13Suite(SSL_CIPHER_standard_name(suite))) return true;
+  const int cipher = SSL_CIPHER_get_cipher_nid(suite);
+  return SSL_CIPHER_get_kx_nid(suite) == NID_kx_ecdhe &&
+         (cipher == NID_aes_128_gcm || cipher == NID_aes_256_gcm ||
+          cipher == NID_chacha20_poly1305);
+}
+
+bool AllowsVersion(SSL_CTX* context, bool tls13) {
+  const int version = tls13 ? TLS1_3_VERSION : TLS1_2_VERSION;
+  const auto highest = SSL_CTX_get_max_proto_version(context);  // 0 means no limit.
+  return version >= SSL_CTX_get_min_proto_version(context) &&
+         (highest == 0 || version <= highest) &&
+         (SSL_CTX_get_options(context) & (tls13 ? SSL_OP_NO_TLSv1_3 : SSL_OP_NO_TLSv1_2)) == 0;
+}
+
+// Returns the strong suites of `context` for TLS 1.3 or 1.2 that `limits` allows, as a list for
+// OpenSSL.
 std::string AllowedSuites(SSL_CTX* context, const TlsLimits& limits, bool tls13) {
+  if (!AllowsVersion(context, tls13)) return "";
   if (!limits.versions.empty() && !absl::c_linear_search(limits.versions, tls13 ? "1.3" : "1.2")) {
     return "";
   }
@@ -146,6 +167,7 @@ std::string AllowedSuites(SSL_CTX* context, const TlsLimits& limits, bool tls13)
   std::string list;
   for (int i = 0; i < sk_SSL_CIPHER_num(suites); ++i) {
     const SSL_CIPHER* const suite = sk_SSL_CIPHER_value(suites, i);
+    if (!IsStrongSuite(suite)) continue;
     const char* const name = SSL_CIPHER_standard_name(suite);
     if (is_of_version(name) && (!limited || absl::c_linear_search(limits.cipher_suites, name))) {
       absl::StrAppend(&list, list.empty() ? "" : ":", SSL_CIPHER_get_name(suite));
@@ -154,9 +176,9 @@ std::string AllowedSuites(SSL_CTX* context, const TlsLimits& limits, bool tls13)
   return list;
 }
 
-// Removes the versions and cipher suites from `context` that `limits` does not allow.
+// Removes the versions and cipher suites from `context` that are weak, or that `limits` does not
+// allow.
 absl::Status Restrict(const TlsLimits& limits, SSL_CTX* context) {
-  if (limits.versions.empty() && limits.cipher_suites.empty()) return absl::OkStatus();
   for (const std::string& name : limits.cipher_suites) {
     // OpenSSL does not know all weak suites, which are never used anyway.
     const bool weak = absl::StrContains(name, "_RC4_") || absl::StrContains(name, "_3DES_");
@@ -169,7 +191,8 @@ absl::Status Restrict(const TlsLimits& limits, SSL_CTX* context) {
   const std::string tls13 = AllowedSuites(context, limits, /*tls13=*/true);
   if (tls12.empty() && tls13.empty()) {
     return Bad("tls_cipher_suites",
-               "no suite is left for tls_versions; name one with ECDHE and AES-GCM or ChaCha20");
+               "no suite is left for tls_versions and the policy in openssl.cnf; TLS 1.2 needs "
+               "one with ECDHE and AES-GCM or ChaCha20");
   }
   HAWSER_CHECK(tls12.empty() ? SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) == 1
                              : SSL_CTX_set_cipher_list(context, tls12.c_str()) == 1);

@@ -201,10 +201,19 @@ TEST_F(TlsStreamTest, ServerThatClosesDuringHandshakeHasRefusedCertificate) {
   EXPECT_TRUE(client_->unauthenticated());
 }
 
+TEST(ByteStreamTest, PathIsUnknownIfTheKernelMeasuresNothing) {
+  const ByteStream stream(socket(AF_UNIX, SOCK_STREAM, 0));
+  const tcp_info info{};
+  fake_tcp_info = &info;
+  EXPECT_EQ(stream.path().machine_silent_ms, -1);
+  fake_tcp_info = nullptr;
+}
+
 TEST(ByteStreamTest, PathIsDerivedFromCountersOfKernel) {
   const ByteStream stream(socket(AF_UNIX, SOCK_STREAM, 0));
   EXPECT_EQ(stream.path().machine_silent_ms, -1);
   tcp_info info{};
+  info.tcpi_snd_mss = 1448;
   info.tcpi_pmtu = 1500;
   info.tcpi_total_retrans = 7;
   info.tcpi_dsack_dups = 2;

@@ -1,9 +1,11 @@
 #include "transport/link/security/certificates.h"
 
 #include <gtest/gtest.h>
+#include <openssl/conf.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
+#include <fstream>
 #include <memory>
 #include <string>
 
@@ -270,6 +272,43 @@ TEST_F(TlsSettingsTest, LimitsThatLeaveNoCipherSuiteAreRefused) {
                                   "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"}) {
     const absl::Status status = CheckCertificates(good_, {{"1.2"}, {suite}}).status();
     EXPECT_EQ(status.message().find("tls_cipher_suites: "), 0u) << status;
+  }
+}
+
+class SystemPolicyTest : public TlsSettingsTest {
+ protected:
+  ~SystemPolicyTest() override { CONF_modules_finish(); }
+
+  // Gives the node its settings on a system whose openssl.cnf has the line `policy`.
+  absl::Status UsePolicy(const std::string& policy, const TlsLimits& limits = {}) {
+    const std::string path = ::testing::TempDir() + "/policy.cnf";
+    std::ofstream(path) << "openssl_conf=init\n[init]\nssl_conf=ssl\n[ssl]\n"
+                        << "system_default=policy\n[policy]\n"
+                        << policy << "\n";
+    EXPECT_EQ(CONF_modules_load_file(path.c_str(), nullptr, 0), 1);
+    const auto facts = CheckCertificates(good_, limits);
+    if (facts.ok()) node_ = facts->tls;
+    return facts.status();
+  }
+};
+
+TEST_F(SystemPolicyTest, MinimumVersionIsKept) {
+  ASSERT_TRUE(UsePolicy("MinProtocol=TLSv1.3").ok());
+  EXPECT_FALSE(Connect(TLS1_2_VERSION));
+  EXPECT_TRUE(Connect(TLS1_3_VERSION));
+}
+
+TEST_F(SystemPolicyTest, OnlyTheStrongSuitesOfThePolicyAreUsed) {
+  ASSERT_TRUE(UsePolicy("CipherString=ECDHE+AES256").ok());
+  EXPECT_TRUE(Connect(TLS1_2_VERSION, "ECDHE-ECDSA-AES256-GCM-SHA384"));
+  EXPECT_FALSE(Connect(TLS1_2_VERSION, "ECDHE-ECDSA-CHACHA20-POLY1305"));
+  EXPECT_FALSE(Connect(TLS1_2_VERSION, "ECDHE-ECDSA-AES256-SHA"));
+}
+
+TEST_F(SystemPolicyTest, OptionsThatThePolicyForbidsAreRefused) {
+  for (const char* const policy : {"MinProtocol=TLSv1.3", "Protocol=-TLSv1.2"}) {
+    const absl::Status status = UsePolicy(policy, {{"1.2"}, {}});
+    EXPECT_NE(status.message().find("openssl.cnf"), std::string::npos) << status;
   }
 }
 
