@@ -1,24 +1,17 @@
 #!/usr/bin/env python3
-"""Runs three libraft servers over Hawser as processes and injects faults while clients write.
+"""Runs three libraft servers on soft-RoCE, and injects faults while clients write.
 
-    libraft_cluster_test.py SERVER [--rounds=N] [--seed=S] [--kinds=KIND,...] [--rdma]
-                            [--fast_election]
+    libraft_cluster_test.py SERVER
 
-SERVER is the program tests/integration/libraft:libraft_server. Without --rounds, the test injects
-each kind of fault once; with --rounds, it injects N random faults. Each server runs in its own
-network namespace. On machines that do not permit namespaces, all servers run on the loopback device
-and are not disconnected. With --rdma, which requires the virtual machine of docs/rdma_vm.md, the
-test uses the RDMA ports of that machine and interrupts the wire. Without --seed, the seed follows
-from the bytes of the server's program.
+SERVER is the program tests/integration/libraft:libraft_server. The test needs the virtual machine
+of docs/rdma_vm.md. tests/situations has the faults that need no RDMA.
 
 After each fault the test compares the histories of all servers. They must be equal and contain
 every acknowledged word exactly once. If a word was acknowledged before another was sent, it must
 precede the other one. The history after a fault must begin with the history before it.
 """
 
-import argparse
 import os
-import random
 import shutil
 import socket
 import subprocess
@@ -27,16 +20,10 @@ import tempfile
 import threading
 import time
 
-from libraft_networks import SERVERS, Broken, Loopback, Router, Wire, await_that, die_with_parent
+from libraft_networks import SERVERS, Broken, Wire, await_that, die_with_parent
 
 WRITERS = 4
-SILENT_MS = 2000  # How soon a partition is noticed. The virtual machine has a longer time.
 PAUSE_S = 0.03  # Delay between two words of a writer. Keeps the histories short.
-# The snapshot of slow_snapshot takes about 3 s, and libraft_server has a time limit of 500 ms. The
-# snapshot is larger than the 4 MiB that the transport sends ahead.
-SLOW_WORDS = 96
-SLOW_WORD_BYTES = 64 << 10
-SLOW_RATE = "16mbit"
 
 
 class Line:
@@ -66,9 +53,8 @@ class Line:
 class Cluster:
     """The server processes, each with a directory and a socket."""
 
-    def __init__(self, program, directory, network, flags):
+    def __init__(self, program, directory, network):
         self.program = program
-        self.flags = flags
         self.directory = directory
         self.network = network
         self.processes = {}
@@ -86,7 +72,7 @@ class Cluster:
         command = self.network.wrap(number, [
             self.program, f"--id={number}", f"--addresses={','.join(self.network.addresses)}",
             f"--directory={self.directory}/{number}", f"--socket={self.socket_of(number)}",
-            f"--peer_silent_ms={SILENT_MS}", *self.flags, *arguments])
+            *arguments])
         with open(f"{self.directory}/{number}.log", "ab") as log:
             self.processes[number] = subprocess.Popen(command, stdout=log, stderr=log,
                                                       preexec_fn=die_with_parent)
@@ -95,10 +81,6 @@ class Cluster:
         process = self.processes.pop(number)
         process.kill()
         process.wait()
-
-    def wipe(self, number):
-        shutil.rmtree(f"{self.directory}/{number}")
-        os.mkdir(f"{self.directory}/{number}")
 
     def request(self, number, what, timeout_s=10):
         """Sends a request. Returns the lines of the response, or None if there is none."""
@@ -242,68 +224,14 @@ class Faults:
         self.cluster = cluster
         self.writers = writers
 
-    def any_follower(self):
-        leader = self.cluster.leader()
-        return random.choice([n for n in SERVERS if n != leader])
-
-    def kill(self, number):
+    def leader_kill(self):
+        number = self.cluster.leader()
         self.cluster.kill(number)
         # libraft 0.15 counts entries that only a former leader has as replicated, unless the next
         # leader has written an entry in the meantime.
-        self.writers.await_more(self.some())
+        self.writers.await_more(30)
         self.cluster.start(number)
-        self.writers.await_more(self.some())
-
-    @staticmethod
-    def some():
-        return random.randrange(5, 60)
-
-    def leader_kill(self):
-        self.kill(self.cluster.leader())
-
-    def follower_kill(self):
-        self.kill(self.any_follower())
-
-    def partition(self, number):
-        self.cluster.network.cut(number)
-        await_that("the loss of the connections", lambda: self.links(number, "none"))
-        self.writers.await_more(self.some())
-        self.cluster.network.restore(number)
-        self.writers.await_more(self.some())
-
-    def leader_partition(self):
-        self.partition(self.cluster.leader())
-
-    def follower_partition(self):
-        self.partition(self.any_follower())
-
-    def wipe(self):
-        number = self.any_follower()
-        self.cluster.kill(number)
-        # Writes more entries than the leader keeps in its log.
-        self.writers.await_more(100)
-        self.cluster.wipe(number)
-        self.cluster.start(number)
-        self.writers.await_more(20)
-        await_that("a snapshot", lambda: self.cluster.status(number)["snapshots"] > 0)
-
-    def slow_snapshot(self):
-        """A follower needs snapshots that take longer than libraft's time limit."""
-        leader = self.cluster.leader()
-        number = next(n for n in SERVERS if n != leader)
-        self.cluster.kill(number)
-        for _ in range(SLOW_WORDS):
-            word = f"{time.monotonic()}-{'x' * SLOW_WORD_BYTES}"
-            self.cluster.request(leader, f"append {word}")
-        self.writers.await_more(100)
-        self.cluster.network.slow_down(number, SLOW_RATE)
-        self.cluster.start(number)
-        # Newer snapshots are taken before one has arrived, because the writers continue. The first
-        # one can be small.
-        await_that("a snapshot", lambda: self.cluster.status(number)["snapshots"] > 1)
-        self.kill(self.cluster.leader())
-        await_that("another one", lambda: self.cluster.status(number)["snapshots"] > 2)
-        self.cluster.network.speed_up(number)
+        self.writers.await_more(30)
 
     def links(self, number, kind):
         links = self.cluster.status(number)["links"]
@@ -319,73 +247,37 @@ class Faults:
         await_that("RDMA again", lambda: all(self.links(n, "rdma") for n in SERVERS))
         self.writers.await_more(10)
 
-    def kinds(self, names):
-        cuts = self.cluster.network.cuts
-        return [getattr(self, name) for name in names or (
-            "leader_kill", "follower_kill", "wipe", *cuts)]
 
-
-def run(options, network, directory):
-    started = time.monotonic()
-    flags = ["--fast_election"] if options.fast_election else []
-    cluster = Cluster(options.server, directory, network, flags)
+def run(server, directory):
+    cluster = Cluster(server, directory, Wire())
     writers = Writers(cluster)
     faults = Faults(cluster, writers)
     checker = Checker(cluster, writers)
-    kinds = faults.kinds(options.kinds.split(",") if options.kinds else [])
-    rounds = [random.choice(kinds) for _ in range(options.rounds)] if options.rounds else kinds
-    tally = {}
     try:
         writers.await_more(20)
-        for number, fault in enumerate(rounds, 1):
+        for fault in (faults.rdma_loss, faults.leader_kill):
             begun = time.monotonic()
             fault()
             length = checker.check()
-            tally[fault.__name__] = tally.get(fault.__name__, 0) + 1
-            print(f"round {number}: {fault.__name__}, {time.monotonic() - begun:.1f} s; "
+            print(f"{fault.__name__}, {time.monotonic() - begun:.1f} s; "
                   f"{length} words on all servers, {len(writers.acknowledged)} acknowledged",
                   flush=True)
     except Broken as broken:
-        flags = " ".join([*sys.argv[2:], f"--seed={options.seed}"])
-        print(f"{broken}\nTo inject the same faults again: bazel run --config=opt "
-              f"//tests/integration/libraft:libraft_cluster_test -- {flags}", file=sys.stderr)
+        print(broken, file=sys.stderr)
         for n in SERVERS:
             print(f"server {n}: {cluster.status(n)}", file=sys.stderr)
             with open(f"{directory}/{n}.log", errors="replace", encoding="utf-8") as log:
                 sys.stderr.writelines(log.readlines()[-15:])
         return 1
-    kinds_text = ", ".join(f"{count} {name}" for name, count in sorted(tally.items()))
-    print(f"{len(rounds)} rounds in {time.monotonic() - started:.0f} s ({kinds_text}), seed "
-          f"{options.seed}: {writers.sent} sent, {len(writers.acknowledged)} acknowledged, "
-          "0 lost, all histories equal")
     return 0
 
 
 def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("server")
-    parser.add_argument("--rounds", type=int, default=0)
-    parser.add_argument("--seed", type=int)
-    parser.add_argument("--kinds", default="")
-    parser.add_argument("--rdma", action="store_true")
-    parser.add_argument("--fast_election", action="store_true")
-    options = parser.parse_args()
-    options.server = os.path.abspath(options.server)
-    if options.seed is None:
-        with open(options.server, "rb") as program:
-            options.seed = random.Random(program.read()).randrange(1 << 30)
-    random.seed(options.seed)
-    if options.rdma:
-        network = Wire()
-    elif Router.enter():
-        network = Router()
-    else:
-        print("cannot create network namespaces; servers are not disconnected")
-        network = Loopback()
+    server = os.path.abspath(sys.argv[1])
     with tempfile.TemporaryDirectory(prefix="libraft_", dir=os.environ.get("TEST_TMPDIR"),
                                      ignore_cleanup_errors=True) as directory:
         os.chdir(directory)
-        status = run(options, network, directory)
+        status = run(server, directory)
         sys.stdout.flush()
         sys.stderr.flush()
         shutil.rmtree(directory, ignore_errors=True)

@@ -17,7 +17,7 @@ TEST(LibraftRdmaTest, NoCommandIsLostWhenWireIsCutAndRestored) {
   if (!InRdmaVm()) GTEST_SKIP() << "requires the virtual machine of tools/rdma_vm";
   const ProgramResult result = RunScript(
       "cd tests/integration/libraft && /usr/bin/python3 -E -s libraft_cluster_test.py "
-      "./libraft_server --rdma --kinds=rdma_loss,leader_kill",
+      "./libraft_server",
       kSecondsMax);
   std::printf("%s", result.output.c_str());
   EXPECT_EQ(result.exit_code, 0);

@@ -32,7 +32,6 @@ ABSL_FLAG(bool, bootstrap, false, "create a new cluster of all servers");
 ABSL_FLAG(std::string, rdma_address, "", "IP address of the RDMA port; if empty, uses gRPC only");
 ABSL_FLAG(int, peer_silent_ms, 0, "Options::peer_silent_ms; 0 uses the default");
 ABSL_FLAG(int, election_ms, 1000, "election timeout of libraft, in milliseconds");
-ABSL_FLAG(bool, fast_election, false, "sets Options::fast_election to kDirect");
 
 namespace hawser::libraft {
 namespace {
@@ -151,7 +150,6 @@ int Server::OpenRaft() {
   if (!rdma.empty()) options.transport.rdma_listen_address = rdma + ":0";
   const int silent_ms = absl::GetFlag(FLAGS_peer_silent_ms);
   if (silent_ms > 0) options.transport.peer_silent_ms = static_cast<uint32_t>(silent_ms);
-  if (absl::GetFlag(FLAGS_fast_election)) options.transport.fast_election = FastElection::kDirect;
   // Makes the node return to RDMA soon after the wire is restored, however often it was cut.
   options.transport.tuning.rdma_retry_ms_max = 1000;
   options.transport.tuning.rdma_flap_window_ms = 100;
