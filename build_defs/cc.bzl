@@ -114,13 +114,21 @@ def hawser_cc_checked_only(name, srcs, deps):
 
 _TEST_LIBRARIES = ["//base:sanitizer_defaults", "@debian//:gtest"]
 
-# Tests that count costs, and tests for the virtual machine. --config=opt optimizes no other tests.
+# Tests that count costs, and tests for the virtual machine.
 _TAGS_OF_SEPARATE_TESTS = ["counts", "manual", "optimized"]
 
 def _unique(labels):
     return {label: True for label in labels}.keys()
 
-def hawser_cc_test(name, srcs, deps = [], copts = [], size = "small", joined = None, **kwargs):
+def hawser_cc_test(
+        name,
+        srcs,
+        deps = [],
+        copts = [],
+        size = "small",
+        joined = None,
+        optimize = None,
+        **kwargs):
     """A test that is linked with GoogleTest's main and the sanitizer defaults.
 
     Args:
@@ -131,11 +139,15 @@ def hawser_cc_test(name, srcs, deps = [], copts = [], size = "small", joined = N
       size: the size of the test.
       joined: whether the test is compiled with those of the package (joined.bzl). By default,
         tests that count costs, and tests for the virtual machine, are not.
+      optimize: whether --config=opt optimizes a test that is not joined. By default, only tests
+        with the tag "optimized" and tests for the virtual machine are.
       **kwargs: passed to the test rule.
     """
     separate = any([tag in _TAGS_OF_SEPARATE_TESTS for tag in kwargs.get("tags", [])])
     if joined == None:
         joined = not separate
+    if optimize == None:
+        optimize = separate and "counts" not in kwargs["tags"]
     alone = _unique(deps + _TEST_LIBRARIES + ["@debian//:gtest_main"])
     if "manual" in kwargs.get("tags", []):
         hawser_cc_checked_only(name + ".checked", srcs, alone)  # No pattern matches the test.
@@ -145,8 +157,8 @@ def hawser_cc_test(name, srcs, deps = [], copts = [], size = "small", joined = N
             size = size,
             srcs = srcs,
             linkopts = kwargs.pop("linkopts", []) + _link_options(lto = False),
-            copts = HAWSER_COPTS + copts + precompiled_copts(optimize = separate),
-            deps = alone + precompiled_deps(optimize = separate),
+            copts = HAWSER_COPTS + copts + precompiled_copts(optimize),
+            deps = alone + precompiled_deps(optimize),
             **kwargs
         )
         return
@@ -201,7 +213,7 @@ def hawser_joined():
     )
 
 def hawser_cc_fuzz_test(name, copts = [], deps = [], **kwargs):
-    """A libFuzzer target. Without --config=fuzz, it is a test that replays the corpus.
+    """A libFuzzer target. Without --config=fuzz, it is a test with mutations of the corpus.
 
     Args:
       name: name of the target. Its corpus is in corpus/<name>/.
@@ -214,6 +226,7 @@ def hawser_cc_fuzz_test(name, copts = [], deps = [], **kwargs):
         size = "small",
         linkopts = _link_options(lto = False),
         copts = HAWSER_COPTS + copts + precompiled_copts(),
+        tags = ["sanitized"],
         args = ["tests/fuzz/corpus/" + name],
         data = native.glob(["corpus/" + name + "/**"], allow_empty = True),
         deps = deps + select({

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Builds earlier releases from the history of the repository, with a member of each Raft.
 
-    tests/situations/releases.py RAFT...
+    tests/situations/releases.py [--latest] RAFT...
     tests/situations/releases.py --check
 
 The builds stay in the user's cache. The member programs are those of this checkout. --check builds
@@ -19,9 +19,11 @@ import toolchains
 from builds import ROOT, Build, run
 
 # The releases beside which the tests run members, oldest first.
-COMMITS = ("03f2413", "b5172b0")
+COMMITS = ("03f2413", "b5172b0", "d159e3a")
 # This release has no forms for raft-rs, and its adapter for openraft has no fast elections.
 OLDEST = COMMITS[0]
+# These releases support only an alpha of openraft.
+CRATE_FEATURES = {OLDEST: "alpha,old-adapter", "b5172b0": "alpha"}
 
 MEMBER_SOURCES = ("tests/situations", "examples/many_groups", "bench/openraft")
 # The member of openraft shares this file with the adapter.
@@ -54,8 +56,7 @@ def find(commit: str) -> Build | None:
         return None
     directory = Path(toolchains.CACHE, "releases", found.stdout.strip())
     release = Build(directory / "sources", directory)
-    if directory.name.startswith(OLDEST):
-        release.crate_features += ",old-adapter"
+    release.crate_features = CRATE_FEATURES.get(directory.name[:len(OLDEST)], "")
     return release
 
 
@@ -144,12 +145,12 @@ def build(release: Build, rafts: list[str]) -> None:
 
 
 def main() -> None:
-    rafts = [] if sys.argv[1:] == ["--check"] else sys.argv[1:]
+    rafts = [word for word in sys.argv[1:] if word not in ("--check", "--latest")]
     if unknown := set(rafts) - INPUTS.keys():
         sys.exit(f"unknown Raft {min(unknown)}; there are: {', '.join(INPUTS)}")
     rafts = [raft for raft in rafts
              if raft != "nuraft" or toolchains.flags_for_nuraft() is not None]
-    for commit in COMMITS:
+    for commit in COMMITS[-1:] if "--latest" in sys.argv else COMMITS:
         release = find(commit)
         if not release:
             print(f"No test can run an earlier release: {describe_lack(commit)}", flush=True)

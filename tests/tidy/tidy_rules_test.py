@@ -15,7 +15,6 @@ import tidy_lists  # noqa: E402
 import tidy_rules  # noqa: E402
 
 MARK = "TO" + "DO"
-PRIVATE = "/wo" + "rk/main"
 SKIP = 'if (kFreedIsKept) GTEST_SKIP() << "sanitizers abort";\n'
 
 GOOD_HEADER = """#ifndef HAWSER_CODEC_GOOD_H_
@@ -65,8 +64,6 @@ CASES = {
     "argument_order": ({"codec/a.cc": "void F() { G(a.size(), std::move(a)); }\n"},
                        {"codec/a.cc": "void F() { G(b.size(), std::move(a)); }\n"}),
     "leftovers": ({"docs/a.md": f"# A\n\n{MARK}: more\n"}, {"docs/a.md": f"# A\n\n{MARK}S\n"}),
-    "private_paths": ({"docs/a.md": f"# A\n\nsee {PRIVATE}\n"},
-                      {"docs/a.md": f"# A\n\nsee {PRIVATE.replace('/main', 'er/main')}\n"}),
     "markdown_title": ({"docs/a.md": "# A\n\n# B\n"},
                        {"docs/a.md": "# A\n\n```sh\n# comment\n```\n"}),
     "private_targets": (

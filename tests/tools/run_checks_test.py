@@ -50,9 +50,26 @@ class ArgumentsTest(unittest.TestCase):
     def test_quick_leaves_out_only_the_sanitizers(self):
         self.assertEqual({"asan", "tsan"}, set(parts.NAMES) - set(listed("--quick")[0]))
 
-    def test_flag_all_adds_fuzzers_and_single_files(self):
-        self.assertEqual([*listed("all")[1], "fuzzers build", "build of single files"],
-                         listed("--all")[1])
+    def test_release_adds_fuzzers_and_single_files(self):
+        self.assertEqual([*listed("all")[1], "fuzzers", "build of single files"],
+                         listed("release")[1])
+        self.assertEqual(listed("release"), listed("--all"))
+
+    def test_release_can_be_limited_to_parts(self):
+        self.assertEqual(listed("packaging"), listed("release", "packaging"))
+
+    def test_only_release_has_its_tests_and_the_older_releases(self):
+        for release in (False, True):
+            build, earlier, tests = steps.optimized_steps(parts.named(["rust"]), release)
+            self.assertEqual(release, "--latest" not in earlier.command)
+            for word in build.command + tests.command:
+                if "_tag_filters=" in word:
+                    self.assertEqual(release, "-release" not in word, word)
+
+    def test_unit_tests_leave_the_optimized_build_only_if_asan_runs_them(self):
+        self.assertNotIn("optimized", steps.optimized_tags(parts.named(["core", "tsan"]), False))
+        self.assertIn("optimized", steps.optimized_tags(parts.named(["core", "asan"]), False))
+        self.assertNotIn("optimized", steps.optimized_tags(list(parts.PARTS), True))
 
     def test_unknown_part_is_refused(self):
         result = subprocess.run([os.path.join(ROOT, "tools", "test"), "cobol"], check=False,
@@ -96,7 +113,7 @@ class GateTest(unittest.TestCase):
 
 class SourceDigestTest(unittest.TestCase):
 
-    def test_each_change_except_that_of_a_page_changes_the_digest(self):
+    def test_only_inputs_of_the_builds_change_the_digest(self):
         with tempfile.TemporaryDirectory() as tree:
             def digest_after(script):
                 return subprocess.run(
@@ -104,9 +121,11 @@ class SourceDigestTest(unittest.TestCase):
                     check=True, stdout=subprocess.PIPE).stdout
 
             first = digest_after("git init --quiet; echo 1 > a.cc")
-            self.assertEqual(first, digest_after("echo 1 > a.md"))
-            later = map(digest_after, ("echo 2 > a.cc", "mv a.cc b.cc", "chmod +x b.cc"))
-            self.assertEqual(4, len({first, *later}))
+            self.assertEqual(first, digest_after(
+                "mkdir -p tests/sim tests/packaging; touch a.md a_test.go a.rs tests/sim/a.cc"))
+            later = map(digest_after, ("echo 2 > a.cc", "mv a.cc b.cc", "chmod +x b.cc",
+                                       "touch tests/packaging/a.py"))
+            self.assertEqual(5, len({first, *later}))
 
 
 class ResultsTest(unittest.TestCase):
@@ -141,6 +160,10 @@ class ResultsTest(unittest.TestCase):
         self.assertEqual([f"//t:{number}" for number in range(12, 2, -1)],
                          [line.split()[-1] for line in lines if "//t:" in line])
         self.assertIn("== parts that were left out: go, rust", lines)
+
+    def test_output_has_the_time_of_each_step(self):
+        results = run_checks.run_steps([steps.Step("one", ["true"]), steps.Step("two", ["false"])])
+        self.assertRegex("\n".join(results.lines(1, [])), r"0m\d\ds  one\n +0m\d\ds  two\n")
 
 
 class VirtualMachineStepTest(unittest.TestCase):

@@ -25,13 +25,22 @@ def query(expression: str) -> set[str]:
     return lines_of("bazel", "query", "--noshow_progress", expression)
 
 
+def union_of(selected: list[parts.Part]) -> str:
+    """Returns a query for the targets of the parts."""
+    union = "set()"
+    for pattern in parts.patterns_of(selected):
+        union += f" - {pattern[1:]}" if pattern.startswith("-") else f" + {pattern}"
+    return union
+
+
 def problems() -> list[str]:
     """Returns a line for each target that tools/test would not build or run."""
-    covered = "set()"
-    for pattern in parts.patterns_of(list(parts.PARTS)):
-        covered += f" - {pattern[1:]}" if pattern.startswith("-") else f" + {pattern}"
+    covered = union_of(list(parts.PARTS))
     found = [f"{label} belongs to no part in tools/ci/parts.py"
              for label in query(f"//... - ({covered})")]
+    compiling = union_of([part for part in parts.PARTS if part.compiles])
+    found += [f"{label} has the tag compiles, but its part lacks compiles=True"
+              for label in query(rf'attr(tags, "\bcompiles\b", tests(//...)) - ({compiling})')]
     # Patterns do not match tests that have the tag "manual".
     manual = query(r'attr(tags, "\bmanual\b", tests(//...))')
     found += [f"{label} has the tag manual, but does not run in the virtual machine"

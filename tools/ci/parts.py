@@ -17,6 +17,8 @@ class Part:
     without: tuple[str, ...] = ()
     # The Rafts whose tests run members of earlier releases.
     rafts: tuple[str, ...] = ()
+    # Whether the part has tests with the tag "compiles".
+    compiles: bool = False
 
 
 def _below(*directories: str) -> tuple[str, ...]:
@@ -33,6 +35,12 @@ _RUST_SITUATIONS = _situations("openraft_test", "raft_rs_test")
 _ETCD_SITUATIONS = _situations("etcd_test")
 # Needs a compiler for another architecture.
 _ARM64_TEST = "//tests/codec:crc32c_arm64_test"
+# Builds with CMake, as a user does.
+_FIRST_BENCHMARK_TEST = "//tests/bench:first_benchmark_test"
+# The tests below tests/codec and tests/transport that count instructions.
+_INSTRUCTION_TESTS = ("//tests/codec:codec_instructions_test", *(
+    f"//tests/transport/link/rdma:rdma_{name}_test"
+    for name in ("entry_cost", "instructions", "security_cost")))
 # Reads only the source tree.
 _CODE_BLOCKS_TEST = "//tests/packaging:code_blocks_test"
 
@@ -41,7 +49,7 @@ PARTS = (
          _below("base", "build_defs", "codec", "raftpb", "third_party", "transport", "tests/base",
                 "tests/codec", "tests/fuzz", "tests/golden", "tests/sim", "tests/support",
                 "tests/transport"),
-         without=(_ARM64_TEST,)),
+         without=(_ARM64_TEST, *_INSTRUCTION_TESTS)),
     Part("integration", "nodes with real sockets, TLS, proxies and other gRPC implementations",
          _below("tools/streamdump", "tests/integration", "tests/tools/streamdump"),
          without=_below("tests/integration/libraft")),
@@ -51,11 +59,11 @@ PARTS = (
     Part("c", "the C interface", _below("adapters/c", "tests/adapters/c")),
     Part("go", "the Go modules and hashicorp/raft",
          (*_below("adapters/go", "bench/hashicorp", "tests/adapters/go"), *_GO_SITUATIONS),
-         rafts=("hashicorp",)),
+         rafts=("hashicorp",), compiles=True),
     Part("rust", "the crates, openraft and raft-rs",
          (*_below("adapters/rust", "bench/openraft", "examples/many_groups", "tests/adapters/rust"),
           *_RUST_SITUATIONS),
-         rafts=("openraft", "raft-rs")),
+         rafts=("openraft", "raft-rs"), compiles=True),
     Part("etcd", "etcd over Hawser",
          (*_below("adapters/etcd", "bench/etcd", "tests/adapters/etcd"), *_ETCD_SITUATIONS),
          rafts=("etcd",)),
@@ -65,12 +73,15 @@ PARTS = (
          without=(*_GO_SITUATIONS, *_RUST_SITUATIONS, *_ETCD_SITUATIONS), rafts=("libraft",)),
     Part("nuraft", "NuRaft over Hawser, with your copy of NuRaft (docs/nuraft.md)",
          _below("adapters/nuraft", "tests/adapters/nuraft"), rafts=("nuraft",)),
+    Part("lease", "the formal model of leader leases and fast elections", _below("tests/lease")),
     Part("costs", "instructions, system calls, atomics and allocations for each entry",
-         _below("tests/costs")),
-    Part("bench", "the benchmarks", _below("bench", "tests/bench")),
+         (*_below("tests/costs"), *_INSTRUCTION_TESTS)),
+    Part("bench", "the benchmarks", _below("bench", "tests/bench"),
+         without=(_FIRST_BENCHMARK_TEST,)),
     Part("packaging", "installations, examples, Debian packages, CMake and other Bazel projects",
-         (*_below("docs", "examples", "tools/packaging", "tests/packaging"), "//:all", _ARM64_TEST),
-         without=(_CODE_BLOCKS_TEST,)),
+         (*_below("docs", "examples", "tools/packaging", "tests/packaging"), "//:all", _ARM64_TEST,
+          _FIRST_BENCHMARK_TEST),
+         without=(_CODE_BLOCKS_TEST,), compiles=True),
     Part("rdma", "RDMA links in a virtual machine", _below("tests/rdma_vm")),
     Part("asan", "the C++ tests with AddressSanitizer and UndefinedBehaviorSanitizer"),
     Part("tsan", "the C++ tests that use threads, with ThreadSanitizer"),
@@ -101,7 +112,6 @@ THREADED_TESTS = [
     "//tests/adapters/c:c_content_test", "//tests/adapters/c:c_turn_test",
     "//tests/admin:status_poller_test", "//tests/integration/...",
     # The libraft adapter runs on one thread; only this test of it uses several.
-    "-//tests/integration/libraft/...",
     "//tests/adapters/libraft:raft_io_loop_test",
     "//tests/bench/card:sweep_test",
     "//tests/transport/link/...",

@@ -14,12 +14,13 @@ def minutes(seconds: float) -> str:
 
 @dataclass
 class Results:
-    """The number of passed cases, lines for failed and skipped cases, and the times of tests."""
+    """The number of passed cases, lines for failed and skipped cases, and the times taken."""
     in_ci: bool
     passed: int = 0
     failed: list[str] = field(default_factory=list)
     skipped: list[str] = field(default_factory=list)
     seconds: dict[str, float] = field(default_factory=dict)
+    step_seconds: dict[str, float] = field(default_factory=dict)
 
     def add(self, step: str, cases: list[Case]) -> None:
         for case in cases:
@@ -42,6 +43,8 @@ class Results:
         slowest = sorted(self.seconds, key=lambda test: -self.seconds[test])[:SLOWEST_SHOWN]
         lines = ["== the slowest tests"] if slowest else []
         lines += [f"{self.seconds[test]:7.1f} s  {test}" for test in slowest]
+        lines.append("== the steps")
+        lines += [f"{minutes(time):>9}  {step}" for step, time in self.step_seconds.items()]
         lines.append(f"== all steps took {minutes(seconds)}")
         if left_out:
             lines += [f"== parts that were left out: {', '.join(left_out)}",

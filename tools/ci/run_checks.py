@@ -21,13 +21,11 @@ import bazel_events
 import parts
 from bazel_events import Case
 from results import Results, minutes
-from steps import Kind, Step, needs_version_14, slow_steps, steps_of
-from workspace_status import machine_digest, source_digest
+from steps import Kind, Step, needs_version_14, steps_of
+from workspace_status import NOT_IN_VIRTUAL_MACHINE, machine_digest, source_digest
 
 # A step that takes longer is killed and counts as a failure.
 STEP_SECONDS_MAX = 60 * 60
-# The exit code of `bazel test` if the build has succeeded, but no test was selected.
-NO_TESTS_FOUND = 4
 
 
 def end(process: subprocess.Popen) -> None:
@@ -68,8 +66,6 @@ def run_bazel_test(step: Step, scratch: str, results: Results) -> list[Case]:
     code = run_command([*step.command[:2], f"--build_event_json_file={events}", *step.command[2:]])
     cases = bazel_events.read_cases(events)
     results.add_times(step.name, bazel_events.read_seconds(events))
-    if step.may_be_empty and code == NO_TESTS_FOUND:
-        code = 0
     if code != 0 and not any(case.outcome == "failed" for case in cases):
         cases.append(Case("bazel test", "failed", reason_of(code)))
     return cases
@@ -95,7 +91,7 @@ def run_in_vm(step: Step, scratch: str, results: Results) -> list[Case]:
 
 def run_in_vm_unless_passed(step: Step, scratch: str, results: Results) -> list[Case]:
     """Returns the cases of an earlier run with the same sources and packages, if all passed."""
-    name = f"{source_digest()}_{machine_digest()}.json"
+    name = f"{source_digest(NOT_IN_VIRTUAL_MACHINE)}_{machine_digest()}.json"
     kept = os.path.expanduser(f"~/.cache/hawser/rdma_vm/passed/{name}")
     if os.path.exists(kept):
         print(f"The sources and packages have not changed since the run in {kept}.", flush=True)
@@ -131,8 +127,9 @@ def run_steps(steps: list[Step]) -> Results:
         cases = run_step(step, results)
         results.add(step.name, cases)
         outcome = "FAILED" if len(results.failed) > failed_before else "ok"
-        print(f"== {step.name}: {outcome}, {len(cases)} run, "
-              f"{minutes(time.monotonic() - started)}", flush=True)
+        seconds = time.monotonic() - started
+        results.step_seconds[step.name] = seconds
+        print(f"== {step.name}: {outcome}, {len(cases)} run, {minutes(seconds)}", flush=True)
         if step.is_gate and results.failed and number < len(steps):
             print(f"== the other {len(steps) - number} steps do not run", flush=True)
             break
@@ -142,7 +139,7 @@ def run_steps(steps: list[Step]) -> Results:
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tools/test")
     parser.add_argument("parts", nargs="+", choices=parts.NAMES, metavar="PART")
-    parser.add_argument("--slow", action="store_true", help="add the steps of tools/test --all")
+    parser.add_argument("--release", action="store_true", help="add the tests for a release")
     parser.add_argument("--list", action="store_true", help="list parts and steps")
     return parser.parse_args()
 
@@ -151,7 +148,7 @@ def main() -> int:
     arguments = parse_arguments()
     os.chdir(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", ".."))
     selected = parts.named(arguments.parts)
-    steps = steps_of(selected) + (slow_steps() if arguments.slow else [])
+    steps = steps_of(selected, arguments.release)
     if arguments.list:
         for part in selected:
             print(f"part {part.name}: {part.subject}")

@@ -13,8 +13,11 @@ BAZEL_OUTPUT = ["--color=no", "--curses=no", "--show_progress_rate_limit=20", "-
 # Tests with the tag "once" check the source tree or tools, so their results do not depend on the
 # build. Tests with the tag "optimized" are meaningful only without sanitizers.
 WITH_SANITIZERS = ["--build_tests_only", "--test_tag_filters=-once,-optimized"]
-# The number of tests is that of the cores, because these tests do not wait.
-TESTS_THAT_COMPILE = ["--test_tag_filters=compiles", "--local_test_jobs=HOST_CPUS"]
+# The tags of the tests that the build with AddressSanitizer cannot replace.
+NEEDS_OPTIMIZED_BUILD = ["counts", "once", "optimized"]
+# .bazelrc has this option only for tests. Without it, they would build their programs again.
+WITH_DIGESTS = "--workspace_status_command=tools/ci/workspace_status.py"
+FUZZ_SECONDS = 20
 
 
 class Kind(enum.Enum):
@@ -34,8 +37,6 @@ class Step:
     clang_tool: str = ""
     # Whether the run ends behind this step if anything has failed until then.
     is_gate: bool = False
-    # Whether a step with Bazel's tests succeeds if it selects no test.
-    may_be_empty: bool = False
 
 
 def files_of_git(*patterns: str) -> list[str]:
@@ -114,7 +115,15 @@ def lint_steps() -> list[Step]:
             replace(scripts, is_gate=True)]
 
 
-def optimized_steps(selected: list[parts.Part]) -> list[Step]:
+def optimized_tags(selected: list[parts.Part], release: bool) -> list[str]:
+    """Returns Bazel's filter for the targets of the optimized build."""
+    if release:
+        return ["-sanitized"]
+    has_asan = any(part.name == "asan" for part in selected)
+    return [*(NEEDS_OPTIMIZED_BUILD if has_asan else []), "-sanitized", "-release"]
+
+
+def optimized_steps(selected: list[parts.Part], release: bool) -> list[Step]:
     """Returns the steps of the parts that share the optimized build.
 
     No compiler runs beside a test with real timers: the first step builds all targets, and runs the
@@ -123,10 +132,20 @@ def optimized_steps(selected: list[parts.Part]) -> list[Step]:
     targets = parts.patterns_of(selected)
     if not targets:
         return []
-    steps = [replace(bazel_test("build", "opt", targets, *TESTS_THAT_COMPILE), may_be_empty=True)]
+    tags = ",".join(optimized_tags(selected, release))
+    built = f"--build_tag_filters={tags}"
+    if any(part.compiles for part in selected):
+        compiling = "compiles" if release else "compiles,-release"
+        # The number of tests is that of the cores, because these tests do not wait.
+        steps = [bazel_test("build", "opt", targets, built, f"--test_tag_filters={compiling}",
+                            "--local_test_jobs=HOST_CPUS")]
+    else:
+        steps = [Step("build", bazel("build", "opt", targets, built, WITH_DIGESTS))]
     if rafts := [raft for part in selected for raft in part.rafts]:
-        steps.append(Step("earlier releases", ["tests/situations/releases.py", *rafts]))
-    return [*steps, bazel_test("tests", "opt", targets, "--test_tag_filters=-compiles,-sanitized")]
+        which = [] if release else ["--latest"]
+        steps.append(Step("earlier releases", ["tests/situations/releases.py", *which, *rafts]))
+    tests = bazel_test("tests", "opt", targets, built, f"--test_tag_filters={tags},-compiles")
+    return [*steps, tests]
 
 
 def sanitizer_steps(name: str, config: str, targets: list[str]) -> list[Step]:
@@ -134,7 +153,7 @@ def sanitizer_steps(name: str, config: str, targets: list[str]) -> list[Step]:
     return [Step(f"build for {name}", bazel("build", config, targets, *WITH_SANITIZERS)), tests]
 
 
-def steps_of(selected: list[parts.Part]) -> list[Step]:
+def steps_of(selected: list[parts.Part], release: bool = False) -> list[Step]:
     """Returns the steps that run these parts, with the quickest first."""
     others = [part for part in selected if part.name != "lint"]
     names = [part.name for part in others]
@@ -145,7 +164,7 @@ def steps_of(selected: list[parts.Part]) -> list[Step]:
     if "clang-tidy" in names:
         steps.append(Step("clang-tidy", bazel("build", "clang-tidy", ["//..."]),
                           clang_tool="clang-tidy", is_gate=True))
-    steps += optimized_steps(others)
+    steps += optimized_steps(others, release)
     if "rdma" in names:
         # Runs alone, because its two machines need two cores and have real timers.
         steps.append(Step("rdma", ["tools/vm/checks.py", "--config=opt"], Kind.RDMA_VM))
@@ -155,12 +174,19 @@ def steps_of(selected: list[parts.Part]) -> list[Step]:
         steps += sanitizer_steps("tsan", "clang-tsan", parts.THREADED_TESTS)
     if any(part.rafts for part in selected):
         steps.insert(0, Step("history", ["tests/situations/releases.py", "--check"], is_gate=True))
+    return steps + (release_steps(names) if release else [])
+
+
+def release_steps(names: list[str]) -> list[Step]:
+    """Returns the further builds of these parts that only `tools/test release` makes."""
+    steps = []
+    if "asan" in names:
+        # libFuzzer adds to the corpus, which is a copy only in the sandbox.
+        steps.append(bazel_test("fuzzers", "fuzz", ["//tests/fuzz/..."],
+                                "--strategy=TestRunner=sandboxed",
+                                f"--test_arg=-max_total_time={FUZZ_SECONDS}"))
+    if "clang-tidy" in names:
+        # The step clang-tidy checks only the syntax of single files, and links nothing.
+        build = bazel("build", "clang", ["//tools/packaging:files"], "--define=joined=no")
+        steps.append(Step("build of single files", build))
     return steps
-
-
-def slow_steps() -> list[Step]:
-    """Returns the steps that only `tools/test --all` runs."""
-    return [Step("fuzzers build", bazel("build", "fuzz", ["//tests/fuzz/..."])),
-            # The step clang-tidy checks only the syntax of single files, and links nothing.
-            Step("build of single files",
-                 bazel("build", "clang", ["//tools/packaging:files"], "--define=joined=no"))]

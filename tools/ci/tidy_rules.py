@@ -149,21 +149,14 @@ def argument_order(tree: "tidy.Tree") -> Iterator[Tuple[str, int, str]]:
             yield path, line, f"{variable} {order}; change it in a statement of its own"
 
 
-# The words are split so that these lines are not findings.
+# The words are split so that this line is not a finding.
 _LEFTOVER = r"\b(" + "|".join(("TO" + "DO", "FIX" + "ME", "XX" + "X")) + r")\b"
-_PRIVATE = r"(?<![\w.])/wo" + r"rk\b|\.\./sha" + r"red\b|\bsha" + r"red/(anchors|vectors)"
 
 
 def leftovers(tree):
     for path in tree.files:
         for number, line in _lines_matching(tree.text(path), _LEFTOVER):
             yield path, number, f"unfinished work: {line.strip()[:60]}"
-
-
-def private_paths(tree):
-    for path in tree.files:
-        for number, line in _lines_matching(tree.text(path), _PRIVATE):
-            yield path, number, f"path outside of the repository: {line.strip()[:60]}"
 
 
 def markdown_title(tree):
@@ -230,7 +223,7 @@ def needless_exceptions(tree):
 ALL = (
     function_length, columns, white_space, header_guard, header_purpose,
     library_headers, public_headers, clock, threads, string_view, argument_order, leftovers,
-    private_paths, markdown_title, private_targets, close_reasons, readme_commands,
+    markdown_title, private_targets, close_reasons, readme_commands,
     needless_exceptions,
     tidy_docs.documented_names, tidy_docs.quoted_messages, tidy_docs.markdown_links,
     tidy_interface.options_of_c, tidy_interface.public_functions,

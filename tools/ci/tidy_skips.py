@@ -41,7 +41,11 @@ def unlisted_skips(tree: "tidy.Tree") -> Iterator[tuple[str, int, str]]:
             label, rule = _test_of(tree, path)
             cases = re.findall(r"(?m)^TEST\w*\((\w+),\s*(\w+)\)", code[:skip.start()])
             case = f"{label} {'.'.join(cases[-1]) if cases else ''}"
-            if not (any(f'"{tag}"' in rule for tag in tags) or
-                    skips.is_allowed(step, case, skip[2], in_ci=True)):
-                yield (path, code.count("\n", 0, skip.start()) + 1,
+            if any(f'"{tag}"' in rule for tag in tags):
+                continue
+            line = code.count("\n", 0, skip.start()) + 1
+            if not skips.is_allowed(step, case, skip[2], in_ci=True):
+                yield (path, line,
                        f'the step {step} skips "{skip[2]}", which tools/ci/skips.py does not allow')
+            elif step == "asan" and rule and '"counts"' not in rule:
+                yield path, line, "CI never runs this case; give its test the tag counts"

@@ -9,17 +9,25 @@ import os
 import subprocess
 import uuid
 
+# Patterns of Git for the files that no build or test of C++ reads.
+_WITHOUT_CPP = ("*.md", "*.go", "*/go.mod", "*/go.sum", "*.rs", "*/Cargo.*", ".ci", "adapters/etcd")
+# What the builds of users do not read. The tests of these builds are in tests/packaging.
+NOT_IN_BUILDS = (*_WITHOUT_CPP, "tools/ci", "tools/vm", "tests/[!p]*")
+NOT_IN_VIRTUAL_MACHINE = (*_WITHOUT_CPP, "adapters/nuraft", "tests/adapters", "tests/lease",
+                          "tests/packaging", "tests/situations", "tests/tidy")
 
-def source_digest() -> str:
-    """Returns a digest of the current directory without pages. It is random if git lists none."""
+
+def source_digest(excluded: tuple[str, ...]) -> str:
+    """Returns a digest of the files in the current directory. It is random if git lists none."""
     listing = subprocess.run(
-        ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"],
+        ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", "--",
+         *(f":(exclude){pattern}" for pattern in excluded)],
         capture_output=True, check=False)
     if not listing.stdout:
         return uuid.uuid4().hex
     digest = hashlib.sha256()
     for path in sorted(listing.stdout.split(b"\0")):
-        if os.path.isfile(path) and not path.endswith(b".md"):
+        if os.path.isfile(path):
             with open(path, "rb") as file:
                 digest.update(b"%s %d " % (path, os.access(path, os.X_OK)))
                 digest.update(hashlib.sha256(file.read()).digest())
@@ -36,5 +44,5 @@ def machine_digest() -> str:
 
 
 if __name__ == "__main__":
-    print("STABLE_SOURCES", source_digest())
+    print("STABLE_SOURCES", source_digest(NOT_IN_BUILDS))
     print("STABLE_MACHINE", machine_digest())

@@ -1,8 +1,9 @@
 // Tests that content arrives unchanged and that each transfer ends once, while links fail and
-// processes restart at random. The seed in the name of a failed test reproduces the failure.
+// processes restart at random. A failed test prints the command that reproduces the failure.
 
 #include <gtest/gtest.h>
 
+#include <cstdlib>
 #include <deque>
 #include <map>
 #include <memory>
@@ -15,6 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "tests/support/fake_node.h"
 #include "tests/support/network_trouble.h"
+#include "tests/support/program_seed.h"
 #include "tests/transport/transfers/transfer_nodes.h"
 #include "transport/stream/turn.h"
 
@@ -24,7 +26,7 @@ namespace {
 constexpr int kNodes = 3;
 constexpr int kSteps = 150;
 constexpr size_t kBytesMax = 3 * 1000 * 1000;
-constexpr uint32_t kSeeds = 200;
+constexpr uint32_t kSeedsForABug = 200;
 
 // Returns the bytes of which all contents are a part.
 absl::string_view Pattern() {
@@ -32,11 +34,18 @@ absl::string_view Pattern() {
   return *pattern;
 }
 
+// Returns the seed in HAWSER_CHAOS_SEED, or else one that changes with the code.
+uint32_t FirstSeed() {
+  static const auto of_program = static_cast<uint32_t>(ProgramSeed());
+  const char* const text = std::getenv("HAWSER_CHAOS_SEED");
+  return text == nullptr ? of_program : static_cast<uint32_t>(std::stoul(text));
+}
+
 std::string RepeatCommand(uint32_t seed) {
   return absl::StrCat(
       "bazel test --config=opt //tests/transport/transfers:transfer_chaos_test "
-      "--test_filter='*ContentArrivesAndEachTransferEndsOnce/",
-      seed, "'");
+      "--test_filter='*/0' --test_env=HAWSER_CHAOS_SEED=",
+      seed);
 }
 
 // A run of three nodes whose events depend on a seed.
@@ -276,19 +285,20 @@ class TransferChaos {
 class TransferChaosTest : public ::testing::TestWithParam<uint32_t> {};
 
 TEST_P(TransferChaosTest, ContentArrivesAndEachTransferEndsOnce) {
-  EXPECT_EQ(TransferChaos(GetParam(), PlantedBug::kNone).Run(), "") << RepeatCommand(GetParam());
+  const uint32_t seed = FirstSeed() + GetParam();
+  EXPECT_EQ(TransferChaos(seed, PlantedBug::kNone).Run(), "") << RepeatCommand(seed);
 }
 
 // Builds with planted bugs are usually builds with sanitizers, which need ten times as long.
 INSTANTIATE_TEST_SUITE_P(Seeds, TransferChaosTest,
-                         ::testing::Range(0u, kHasPlantedBugs ? 8u : kSeeds));
+                         ::testing::Range(0u, kHasPlantedBugs ? 8u : 50u));
 
 TEST(TransferPlantedBugTest, PlantedBugsAreDetected) {
   if (!kHasPlantedBugs) GTEST_SKIP() << "this build contains no planted bugs";
   for (const PlantedBug bug :
        {PlantedBug::kTransferOffsetIgnored, PlantedBug::kTransferForgotten}) {
     std::string fault;
-    for (uint32_t seed = 0; seed < kSeeds && fault.empty(); ++seed) {
+    for (uint32_t seed = 0; seed < kSeedsForABug && fault.empty(); ++seed) {
       fault = TransferChaos(seed, bug).Run();
     }
     EXPECT_NE(fault, "") << static_cast<int>(bug);

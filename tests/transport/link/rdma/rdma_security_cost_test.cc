@@ -1,6 +1,6 @@
-// Measures what the protection of frames costs on RDMA links, without the NIC. Prints the times and
-// the numbers of instructions, which depend on the processor. Needs an optimized build:
-// bazel test --config=opt --test_output=all //tests/transport/link/rdma:rdma_security_cost_test
+// Measures what the protection of frames costs on RDMA links, without the NIC. Prints the times,
+// and limits the instructions that do not depend on the processor. Needs an optimized build: bazel
+// test --config=opt --test_output=all //tests/transport/link/rdma:rdma_security_cost_test
 
 #include <gtest/gtest.h>
 
@@ -19,6 +19,7 @@ namespace {
 
 constexpr int kTogether = 4;  // The number of frames that are sent with one flush.
 constexpr int kRounds = 101;
+constexpr size_t kFrameSizes[] = {64, 1024, 8176};
 
 int64_t nic_ns = 0;  // The time that was spent in the simulated NICs.
 
@@ -101,14 +102,22 @@ class MeasuredLink {
 
 TEST(RdmaSecurityCostTest, UnprotectedFrameStaysWithinInstructionLimit) {
   if (!InstructionsMatter()) GTEST_SKIP() << "only with --config=opt";
+  if (CountInstructions([] {}) < 0) GTEST_SKIP() << "cannot count instructions on this machine";
+  for (const size_t bytes : kFrameSizes) {
+    const auto [send, receive] = MeasuredLink(RdmaSecurity::kTrustFabric, bytes).CountBoth();
+    EXPECT_GT(std::min(send, receive), 0) << bytes;
+    EXPECT_LE(send, 300) << bytes;
+    EXPECT_LE(receive, 250) << bytes;
+  }
+}
+
+TEST(RdmaSecurityCostTest, TimedFramesArriveWithEachProtection) {
   const std::pair<const char*, RdmaSecurity> kinds[] = {
       {"trust_fabric", RdmaSecurity::kTrustFabric},
       {"mac", RdmaSecurity::kMac},
       {"aead", RdmaSecurity::kAead}};
-  std::printf(
-      "| frame | rdma_security | send ns | receive ns | instructions to send | to receive |\n"
-      "|--:|---|--:|--:|--:|--:|\n");
-  for (const size_t bytes : {64, 1024, 8176}) {
+  std::printf("| frame | rdma_security | send ns | receive ns |\n|--:|---|--:|--:|\n");
+  for (const size_t bytes : kFrameSizes) {
     std::vector<std::unique_ptr<MeasuredLink>> links;
     for (const auto& kind : kinds) {
       links.push_back(std::make_unique<MeasuredLink>(kind.second, bytes));
@@ -117,13 +126,9 @@ TEST(RdmaSecurityCostTest, UnprotectedFrameStaysWithinInstructionLimit) {
       for (const auto& link : links) link->MeasureTimes();
     }
     for (size_t i = 0; i < links.size(); ++i) {
-      const std::array<double, 2> counts = links[i]->CountBoth();
-      std::printf("| %zu | %s | %.0f | %.0f | %.0f | %.0f |\n", bytes, kinds[i].first,
-                  links[i]->send_ns(), links[i]->receive_ns(), counts[0], counts[1]);
+      std::printf("| %zu | %s | %.0f | %.0f |\n", bytes, kinds[i].first, links[i]->send_ns(),
+                  links[i]->receive_ns());
       EXPECT_EQ(links[i]->received(), 1u + (100 + kRounds) * kTogether);
-      if (kinds[i].second != RdmaSecurity::kTrustFabric) continue;
-      EXPECT_LE(counts[0], 300);
-      EXPECT_LE(counts[1], 250);
     }
   }
 }
