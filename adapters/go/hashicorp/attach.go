@@ -42,6 +42,16 @@ var (
 // The tests check fast elections with hashicorp/raft 1.7.3 and 1.8.0.
 func (t *Transport) NewRaft(config *raft.Config, fsm raft.FSM, logs raft.LogStore,
 	stable raft.StableStore, snapshots raft.SnapshotStore) (*raft.Raft, error) {
+	return t.NewRaftWith(config, fsm, logs, stable, snapshots, t)
+}
+
+// NewRaftWith is NewRaft for a program that wraps the transport. Raft uses the wrapper, which must make
+// and receive all requests through this transport. With fast_election, it must have RequestPreVote.
+func (t *Transport) NewRaftWith(config *raft.Config, fsm raft.FSM, logs raft.LogStore,
+	stable raft.StableStore, snapshots raft.SnapshotStore, wrapper raft.Transport) (*raft.Raft, error) {
+	if _, hasPreVote := wrapper.(raft.WithPreVote); t.elections != nil && !hasPreVote {
+		return nil, errors.New("hawser: fast_election needs Raft's pre-vote; add RequestPreVote to the wrapper")
+	}
 	if t.raft.Load() != nil {
 		return nil, errAttached
 	}
@@ -49,7 +59,8 @@ func (t *Transport) NewRaft(config *raft.Config, fsm raft.FSM, logs raft.LogStor
 		return nil, err
 	}
 	t.lease.start(config.LeaderLeaseTimeout)
-	r, err := raft.NewRaft(config, fsm, logs, stable, snapshots, t)
+	t.own.Store(&ownServer{id: config.LocalID, promise: config.LeaderLeaseTimeout, isWrapped: wrapper != t})
+	r, err := raft.NewRaft(config, fsm, logs, stable, snapshots, wrapper)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +76,7 @@ func (t *Transport) NewRaft(config *raft.Config, fsm raft.FSM, logs raft.LogStor
 // a second also those of its leader. Attach then returns the errors of NewRaft, after which the Raft
 // must be shut down. Without the option, it returns nil.
 //
-// Deprecated: Use NewRaft, unless the program wraps the transport in one of its own.
+// Deprecated: Use NewRaft or NewRaftWith, with which ReadBarrier has a lease.
 func (t *Transport) Attach(r *raft.Raft, config *raft.Config) error {
 	err := errors.New("hawser: Attach needs the result of raft.NewRaft and its config")
 	if r != nil && config != nil {
@@ -100,6 +111,8 @@ func (t *Transport) attach(r *raft.Raft, config *raft.Config) bool {
 	if !t.raft.CompareAndSwap(nil, attached) {
 		return false
 	}
+	t.noteProtocol(config.ProtocolVersion)
+	t.own.CompareAndSwap(nil, &ownServer{id: config.LocalID, isWrapped: true})
 	go t.watch(attached)
 	return true
 }

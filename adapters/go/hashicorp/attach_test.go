@@ -172,25 +172,6 @@ func TestFastElectionRefusesUnsafeSettings(t *testing.T) {
 	expectErrorWith(t, err, "old transport")
 }
 
-func TestFastElectionStartsNoRaftWithUnsafeSettings(t *testing.T) {
-	t.Parallel()
-	v := newVoter(t, time.Second)
-	newRaft := func(config raft.Config) error {
-		_, err := v.transport.NewRaft(&config, &raft.MockFSM{}, v.store, v.store, raft.NewInmemSnapshotStore())
-		return err
-	}
-	config := *v.config
-	config.LeaderLeaseTimeout += time.Millisecond
-	expectErrorWith(t, newRaft(config), "LeaderLeaseTimeout")
-	config.PreVoteDisabled = true
-	expectErrorWith(t, newRaft(config), "PreVoteDisabled")
-	if *v.transport.heartbeats.handle.Load() != nil {
-		t.Error("a Raft was started")
-	}
-	v.create(t, v.transport)
-	expectErrorWith(t, newRaft(*v.config), "already")
-}
-
 func TestFastElectionWithoutAttachNeitherLeadsNorFollows(t *testing.T) {
 	t.Parallel()
 	const reason = "use Transport.NewRaft"
@@ -249,8 +230,7 @@ func TestFastElectionFollowsShutdownOfLeader(t *testing.T) {
 	t.Parallel()
 	expectSuccessor(t, "stopped", func() (a, b *voter) {
 		leader, a, b := newVoters(t, longLease)
-		must(t, leader.timeoutFrom(a.transport))
-		until(t, "both follow", func() bool { return a.LastIndex() == 2 && b.LastIndex() == 2 })
+		leader.lead(t, a, b)
 		// The election must not wait for a request to a server that never responds.
 		mute := newTransport(t)
 		must(t, leader.AddNonvoter(idOf(mute), mute.LocalAddr(), 0, patience).Error())

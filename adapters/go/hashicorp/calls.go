@@ -13,7 +13,7 @@ import (
 
 // The names of the endpoints are sent on the wire and must not change.
 const (
-	helloEndpoint      = "hello"  // Has the caller's address. See putHello.
+	helloEndpoint      = "hello"  // See greeting.go.
 	appendEndpoint     = "append" // See compat_calls.go.
 	heartbeatEndpoint  = "heartbeat"
 	voteEndpoint       = "vote"
@@ -28,8 +28,12 @@ func (c *connection) call(endpoint string, lane hawser.Lane, request, response a
 	write := func(to []byte) []byte { return encode(to, request) }
 	t := c.transport
 	call := t.node.GoAppend(c.node, endpoint, roomFor(request), write, lane, t.Timeout)
-	<-call.Done
-	if hasStatus(call.Err, hawser.NotSent) {
+	select {
+	case <-call.Done:
+	case <-c.ended: // The call can wait for the next link, whose response would not count.
+		return c.err()
+	}
+	if hasStatus(call.Err, hawser.NotSent) || isNotAdmitted(call.Err) {
 		t.routes.lose(c.node, call.Err)
 	}
 	if call.Err != nil {
@@ -40,6 +44,10 @@ func (c *connection) call(endpoint string, lane hawser.Lane, request, response a
 		return err
 	}
 	return decode(call.Response, response)
+}
+
+func isNotAdmitted(err error) bool {
+	return err != nil && errorOfRaft(err).Error() == errNotAdmitted.Error()
 }
 
 func hasStatus(err error, status hawser.Status) bool {
@@ -83,13 +91,6 @@ func (t *Transport) contentEndpoints() endpointsByName {
 	return endpointsByName{snapshotEndpoint: t.receiveSnapshot, entryEndpoint: t.arrived.receive}
 }
 
-// greetBack responds with the server's limits and its address.
-func (t *Transport) greetBack(r *hawser.Request) {
-	t.routes.remember(r.From, string(r.Data))
-	t.layer.onGreeting()
-	r.Respond(putHello(nil, t.limits, t.address))
-}
-
 // endpointFor returns an endpoint for a kind of request whose order does not matter.
 func endpointFor[Command any](t *Transport) func(*hawser.Request) {
 	return func(r *hawser.Request) {
@@ -105,7 +106,7 @@ func endpointFor[Command any](t *Transport) func(*hawser.Request) {
 
 // handleUnordered passes a RequestVote, RequestPreVote or TimeoutNow to Raft.
 func (t *Transport) handleUnordered(rpc raft.RPC) {
-	if offer, ok := rpc.Command.(*raft.TimeoutNowRequest); ok && t.isOutdated(offer) {
+	if offer, ok := rpc.Command.(*raft.TimeoutNowRequest); ok && !t.acceptOffer(offer) {
 		rpc.Respond(nil, errOutdatedOffer)
 	} else if t.elections != nil {
 		t.elections.handle(rpc)
@@ -132,7 +133,7 @@ func (t *Transport) serve(r *hawser.Request, command any, handle func(raft.RPC))
 	} else {
 		handle(rpc)
 	}
-	result := t.keepPromise(command, t.await(results))
+	result := t.withOwnID(t.keepPromise(command, t.await(results)))
 	respond(r, result)
 	return result
 }

@@ -43,8 +43,6 @@ type elections struct {
 	ignoring      int  // The requests with which Raft is about to ignore the forgotten leader.
 	hasTurn       bool // Hawser has asked for a campaign, which has not begun.
 	isCampaigning bool // Raft has a TimeoutNow of this transport, and may still be in term.
-	hasCampaigned bool
-	transferTerm  uint64 // The term for which a leader has last asked this server to campaign.
 }
 
 // admit must precede each append, heartbeat and snapshot, in the order of their arrival. Unless it
@@ -192,18 +190,12 @@ func (e *elections) prepare(command any) bool {
 	defer e.mu.Unlock()
 	e.others++
 	r := e.transport.raft.Load()
-	switch request := command.(type) {
-	case *raft.TimeoutNowRequest:
-		if r != nil {
-			e.transferTerm = r.CurrentTerm() + 1
-		}
-	case *raft.RequestVoteRequest:
-		// With a later term, the request could depose a new leader whose heartbeat overtakes it.
-		if e.isForgotten && request.Term == e.term+1 && r.CurrentTerm() == e.term {
-			request.LeadershipTransfer = true
-			e.ignoring++
-			return true
-		}
+	// With a later term, the request could depose a new leader whose heartbeat overtakes it.
+	request, isVote := command.(*raft.RequestVoteRequest)
+	if isVote && e.isForgotten && request.Term == e.term+1 && r.CurrentTerm() == e.term {
+		request.LeadershipTransfer = true
+		e.ignoring++
+		return true
 	}
 	return false
 }
@@ -216,22 +208,6 @@ func (e *elections) finishOther(ignoresLeader bool) {
 	}
 	e.others--
 	e.advance()
-}
-
-// outgoing returns a request for a vote as it is sent. Only in a real transfer of the leadership may
-// it ask the voters to ignore their leader.
-func (e *elections) outgoing(request *raft.RequestVoteRequest) *raft.RequestVoteRequest {
-	if e == nil {
-		return request
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if !e.hasCampaigned || request.Term == e.transferTerm {
-		return request
-	}
-	plain := *request // Raft shares the request among its goroutines.
-	plain.LeadershipTransfer = false
-	return &plain
 }
 
 // setLeader requires the lock.
@@ -253,7 +229,7 @@ func (e *elections) advance() {
 	if e.loss != nil {
 		state := hawser.VoterState{Responded: e.responded} // Raft counts its lease from responses.
 		state.LastLogTerm, state.LastLogIndex = r.lastEntry()
-		if e.isOverOld { // The leader can run, whatever has happened to its links.
+		if e.leaderCanRun() {
 			e.loss.Evidence = hawser.EvidenceSilent
 		}
 		if e.transport.node.ConfirmLoss(*e.loss, state) {
@@ -274,6 +250,13 @@ func (e *elections) advance() {
 	}
 }
 
+// leaderCanRun returns true if only silence counts against the leader. That is so if it was last heard
+// over the old transport, or if a process has taken its node id that may just have the same address.
+// Requires the lock and a loss.
+func (e *elections) leaderCanRun() bool {
+	return e.isOverOld || (e.loss.Evidence == hawser.EvidenceRestarted && !e.transport.hasCertifiedIDs)
+}
+
 // endPreVote makes Raft a follower without a leader, because TimeoutNow has no effect on a candidate
 // that its own timer has started. Has the requirements of campaign.
 func (e *elections) endPreVote(r *attachedRaft) {
@@ -290,7 +273,7 @@ func (e *elections) endPreVote(r *attachedRaft) {
 // campaign makes Raft a candidate. Requires the lock, and that no request is pending, so that the
 // consumer has room.
 func (e *elections) campaign(r *attachedRaft) {
-	e.hasTurn, e.isCampaigning, e.hasCampaigned = false, true, true
+	e.hasTurn, e.isCampaigning = false, true
 	results := e.inject(&raft.TimeoutNowRequest{RPCHeader: r.header()})
 	go func() {
 		// Raft responds to TimeoutNow before it begins the new term. Its main loop handles

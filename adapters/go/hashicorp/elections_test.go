@@ -69,6 +69,19 @@ func (v *voter) timeoutFrom(leader *Transport) error {
 	return leader.TimeoutNow("", v.transport.LocalAddr(), request, &raft.TimeoutNowResponse{})
 }
 
+// follows returns true if the voter accepts entries or a heartbeat of a term.
+func (v *voter) follows(leader *Transport, term uint64, entries ...*raft.Log) bool {
+	request := &raft.AppendEntriesRequest{RPCHeader: headerFrom(leader), Term: term, Entries: entries}
+	var response raft.AppendEntriesResponse
+	return leader.AppendEntries("", v.transport.LocalAddr(), request, &response) == nil && response.Success
+}
+
+// takeOverFrom makes a server the leader of the voter's term, and lets it offer the leadership.
+func (v *voter) takeOverFrom(t *testing.T, leader *Transport) {
+	until(t, "the voter follows", func() bool { return v.follows(leader, v.CurrentTerm()) })
+	must(t, v.timeoutFrom(leader))
+}
+
 // loneVoter follows a leader of term 2. The test plays that leader, another voter, and Hawser.
 type loneVoter struct {
 	*voter
@@ -160,7 +173,10 @@ func TestFastElectionVoteNeedsCurrentEvidence(t *testing.T) {
 	must(t, v.appendEntry())
 	v.expectLoyalty()
 
-	v.find(hawser.EvidenceRestarted)
+	v.find(hawser.EvidenceRestarted) // Another server can have got the leader's address.
+	v.expectLoyalty()
+
+	v.find(hawser.EvidenceStopped)
 	if v.grantsVote(4) {
 		t.Error("the evidence counts for a later term")
 	}
@@ -191,7 +207,7 @@ func TestFastElectionCampaignExcludesOldLeaderAndIsNoTransfer(t *testing.T) {
 
 	rpc.Respond(&raft.RequestVoteResponse{Term: 4}, nil)
 	until(t, "the campaign has ended", func() bool { return v.CurrentTerm() == 4 })
-	must(t, v.timeoutFrom(v.other))
+	v.takeOverFrom(t, v.other)
 	rpc = receive(t, v.other.Consumer())
 	if vote := rpc.Command.(*raft.RequestVoteRequest); vote.Term != 5 || !vote.LeadershipTransfer {
 		t.Errorf("the request of a real transfer is %+v", vote)

@@ -20,8 +20,8 @@ const repeatTime = 20 * time.Millisecond
 // VerifyLeader sends heartbeats for each consistent read, so they can be as frequent as appends.
 // Raft's handler blocks only if the term, the role or the leader changes: it then writes to the
 // disk and notifies observers. A heartbeat that repeats the last one changes none of them, so the
-// event loop handles it without a goroutine. The handler also calls EncodePeer, so this applies only
-// if that function runs no code of the program.
+// event loop handles it without a goroutine. This applies only if no code of the program can run, in
+// EncodePeer or in a wrapper of the transport.
 type heartbeats struct {
 	transport *Transport
 	handle    atomic.Pointer[func(raft.RPC)] // Points to nil if the consumer gets heartbeats.
@@ -53,7 +53,7 @@ func (h *heartbeats) receive(r *hawser.Request) {
 	t.snapshots.dropInterrupted()
 	handle := *h.handle.Load()
 	request := h.repeated(r.Data)
-	if handle == nil || request == nil || t.ServerAddressProvider != nil || t.hasSecondPort() {
+	if handle == nil || request == nil || t.handlerRunsProgram() {
 		go h.serve(r, handle)
 		return
 	}
@@ -74,6 +74,12 @@ func (h *heartbeats) receive(r *hawser.Request) {
 			t.elections.finish(r.From, leaderTerm(request, result))
 		}()
 	}
+}
+
+// handlerRunsProgram returns true if the handler for heartbeats can run code of the program.
+func (t *Transport) handlerRunsProgram() bool {
+	own := t.own.Load()
+	return own == nil || own.isWrapped || t.ServerAddressProvider != nil || t.hasSecondPort()
 }
 
 // serve handles a heartbeat on a goroutine that can block.

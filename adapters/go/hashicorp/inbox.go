@@ -96,6 +96,9 @@ func (in *inbox) dropUnfinishedOf(node uint64) {
 }
 
 func (in *inbox) add(node uint64, m *hawser.Message) error {
+	if !in.transport.admission.admits(node) {
+		return errNotAdmitted
+	}
 	header, entries, ticket, err := decodeAppend(m)
 	if err != nil {
 		return err

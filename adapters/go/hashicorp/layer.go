@@ -7,6 +7,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -28,6 +29,7 @@ type sharedLayer struct {
 	forOld    chan acceptance
 	closed    chan struct{}
 	probes    probes
+	resets    atomic.Uint64 // The calls of CloseStreams.
 }
 
 // acceptance is a result of Accept.
@@ -80,6 +82,7 @@ func (l *sharedLayer) passToOld(next acceptance) {
 
 // sort gives a connection to the node or to the old transport.
 func (l *sharedLayer) sort(conn net.Conn) {
+	resets := l.resets.Load()
 	// A deadline would replace one that the layer has set.
 	ctx, cancel := context.WithTimeout(l.transport.open, firstByteTime)
 	defer cancel()
@@ -88,8 +91,13 @@ func (l *sharedLayer) sort(conn net.Conn) {
 	if err == nil && first == probe[0] {
 		whole, first, err = respondToProbe(whole)
 	}
+	// A connection from before CloseStreams has passed the earlier rules of the layer.
+	isOutdated := l.resets.Load() != resets && (first == hawserByte || first == tokenByte)
+	if first == tokenByte && !isOutdated {
+		l.transport.admission.serveToken(whole)
+	}
 	switch {
-	case !keep() || err == io.EOF:
+	case !keep() || err == io.EOF || isOutdated || first == tokenByte:
 		conn.Close()
 	case err == nil && first == hawserByte:
 		_ = l.transport.node.Accept(whole) // The other node connects again.

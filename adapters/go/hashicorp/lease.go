@@ -10,10 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-var (
-	errLaterTerm     = errors.New("the server has begun a later term")
-	errOutdatedOffer = errors.New("the server has another leader")
-)
+var errLaterTerm = errors.New("the server has begun a later term")
 
 // ReadBarrier returns nil if this server leads, and its state machine has every write that any
 // server has acknowledged before the call. A read that follows is linearizable.
@@ -23,9 +20,9 @@ var (
 // and returns its error, such as raft.ErrNotLeader. Barrier is also used for the first read of a
 // term, after a failed LeadershipTransfer until the next term, and with NewBeside or Attach.
 //
-// All servers with Hawser must use NewRaft with the same LeaderLeaseTimeout, and their clocks must keep
-// running. With NewOver, servers without Hawser do not count for the majority. A server that leaves
-// Hawser must stay down for that timeout, because Raft alone votes at once after a restart.
+// Only the servers that use NewRaft or NewRaftWith count for the majority, each for at most its own
+// LeaderLeaseTimeout. The clocks must keep running. A server that lowers that timeout or leaves
+// Hawser must stay down for the earlier timeout, because it forgets its promise in a restart.
 //
 // Raft's State does not suffice for a read with any transport. Raft counts its lease from the arrival
 // of responses, and checks it in the loop that writes the log, so a pause or a slow disk leaves a
@@ -55,7 +52,7 @@ type lease struct {
 	duration     time.Duration // 0 without NewRaft.
 	promised     time.Time     // The last accepted heartbeat, or else the start of the transport.
 	term         uint64
-	accepted     map[raft.ServerID]time.Time // When the last accepted append of term was sent.
+	supportEnds  map[raft.ServerID]time.Time // Until when each server counts for the lease of term.
 	interrupted  time.Time                   // Appends that were sent before do not count.
 	appliedTerm  uint64                      // The state machine has an entry of this term.
 	transferTerm uint64                      // The leadership of this term was offered to a server.
@@ -117,26 +114,16 @@ func (t *Transport) delayVote(request *raft.RequestVoteRequest) error {
 	}
 }
 
-// isOutdated returns true for the offer of a server that no longer leads. The request has no term,
-// and its campaign would make the voters ignore the lease of the current leader.
-func (t *Transport) isOutdated(offer *raft.TimeoutNowRequest) bool {
-	r := t.raft.Load()
-	if r == nil || len(offer.ID) == 0 {
-		return false
-	}
-	_, leader := r.LeaderWithID()
-	return leader != "" && leader != raft.ServerID(offer.ID)
-}
-
-// renew records that a server has accepted an append.
-func (l *lease) renew(id raft.ServerID, term uint64, sent time.Time) {
+// renew records that a server has accepted a heartbeat, after which it withholds its vote for `promise`.
+func (l *lease) renew(id raft.ServerID, term uint64, sent time.Time, promise time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if term > l.term || l.accepted == nil {
-		l.term, l.accepted = term, map[raft.ServerID]time.Time{}
+	if term > l.term || l.supportEnds == nil {
+		l.term, l.supportEnds = term, map[raft.ServerID]time.Time{}
 	}
-	if term == l.term && sent.After(l.accepted[id]) {
-		l.accepted[id] = sent
+	end := sent.Add(min(promise, l.duration) / 10 * 9) // The clocks can have different rates.
+	if term == l.term && sent.After(l.interrupted) && end.After(l.supportEnds[id]) {
+		l.supportEnds[id] = end
 	}
 }
 
@@ -145,6 +132,7 @@ func (l *lease) interrupt() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.interrupted = time.Now()
+	clear(l.supportEnds)
 }
 
 func (l *lease) setApplied(term uint64) {
@@ -154,14 +142,15 @@ func (l *lease) setApplied(term uint64) {
 }
 
 // giveUp ends the lease for the current term. The voters do not wait for a lease in a transfer of
-// the leadership, and a TimeoutNow without a response can still arrive.
-func (l *lease) giveUp(r *attachedRaft) {
+// the leadership, and a TimeoutNow without a response can still arrive. Returns that term, or 0.
+func (l *lease) giveUp(r *attachedRaft) uint64 {
 	if r == nil {
-		return
+		return 0
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.transferTerm = r.CurrentTerm()
+	return l.transferTerm
 }
 
 func (l *lease) isValid(r *attachedRaft) bool {
@@ -171,17 +160,14 @@ func (l *lease) isValid(r *attachedRaft) bool {
 	if l.duration == 0 || term == l.transferTerm || r.State() != raft.Leader || r.CurrentTerm() != term {
 		return false
 	}
-	oldest := time.Now().Add(-l.duration / 10 * 9) // The clocks can have different rates.
-	if l.interrupted.After(oldest) {
-		oldest = l.interrupted
-	}
+	now := time.Now()
 	voters, supporters := 0, 0
 	for _, server := range r.GetConfiguration().Configuration().Servers {
 		if server.Suffrage != raft.Voter {
 			continue
 		}
 		voters++
-		if server.ID == r.id || (l.term == term && l.accepted[server.ID].After(oldest)) {
+		if server.ID == r.id || (l.term == term && l.supportEnds[server.ID].After(now)) {
 			supporters++
 		}
 	}

@@ -8,13 +8,31 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+const shortLease = 500 * time.Millisecond
+
 // newLeader returns the leader of term 2 and its followers. No heartbeat is sent unless a test does.
 func newLeader(t *testing.T) (leader, a, b *voter) {
 	t.Parallel()
 	leader, a, b = newVoters(t, longLease)
-	must(t, leader.timeoutFrom(a.transport))
-	until(t, "both follow", func() bool { return a.LastIndex() == 2 && b.LastIndex() == 2 })
+	leader.lead(t, a, b)
 	return leader, a, b
+}
+
+// lead makes a voter the leader of term 2, and waits until it knows the promises of its followers.
+func (v *voter) lead(t *testing.T, a, b *voter) {
+	for _, follower := range []*voter{a, b} {
+		c := connect(t, v.transport, follower.transport)
+		until(t, "the follower is known", func() bool { return len(c.greeting.Load().server) > 0 })
+	}
+	v.takeOverFrom(t, a.transport)
+	until(t, "both follow", func() bool { return a.LastIndex() == 2 && b.LastIndex() == 2 })
+}
+
+func (v *voter) awaitLeaseFrom(t *testing.T, follower *voter) {
+	t.Helper()
+	until(t, "a heartbeat gives a lease", func() bool {
+		return v.sendHeartbeatTo(follower.transport) == nil && v.transport.lease.isValid(v.transport.raft.Load())
+	})
 }
 
 // expectRead checks whether a read needs an entry.
@@ -27,86 +45,56 @@ func (v *voter) expectRead(t *testing.T, fromLease bool) {
 	}
 }
 
-// ageLease moves the times of sending into the past.
-func (v *voter) ageLease(by time.Duration) {
-	l := &v.transport.lease
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for id, sent := range l.accepted {
-		l.accepted[id] = sent.Add(-by)
-	}
-}
-
 func (v *voter) sendHeartbeatTo(follower *Transport) error {
 	request := &raft.AppendEntriesRequest{RPCHeader: headerFrom(v.transport), Term: 2}
 	return v.transport.AppendEntries(idOf(follower), follower.LocalAddr(), request, &raft.AppendEntriesResponse{})
 }
 
-func TestFastElectionReadNeedsEntryOfTermAndRecentMajorityOfVoters(t *testing.T) {
-	leader, a, b := newLeader(t)
+func TestFastElectionReadNeedsEntryOfTerm(t *testing.T) {
+	leader, a, _ := newLeader(t)
 	if err := a.transport.ReadBarrier(patience); !errors.Is(err, raft.ErrNotLeader) {
 		t.Errorf("at a follower: %v", err)
 	}
 	must(t, leader.sendHeartbeatTo(a.transport))
 	leader.expectRead(t, false)
 	leader.expectRead(t, true)
+	expectErrorWith(t, newTransport(t).ReadBarrier(patience), "NewRaft")
+}
 
-	must(t, leader.DemoteVoter(idOf(b.transport), 0, patience).Error())
-	until(t, "both use pipelines", func() bool { return a.LastIndex() == 4 && b.LastIndex() == 4 })
-	leader.ageLease(longLease * 9 / 10)
-	must(t, leader.sendHeartbeatTo(b.transport))
+func TestFastElectionWrappedTransportHasLeaseFromServersThatPromise(t *testing.T) {
+	t.Parallel()
+	leader, wrapped, attached := newVoter(t, longLease), newVoter(t, longLease), newVoter(t, longLease)
+	all := []*Transport{leader.transport, wrapped.transport, attached.transport}
+	for _, v := range []*voter{leader, wrapped} {
+		fsm, snapshots := &raft.MockFSM{}, v.bootstrap(t, all...)
+		lacksPreVote := struct{ raft.Transport }{v.transport}
+		_, err := v.transport.NewRaftWith(v.config, fsm, v.store, v.store, snapshots, lacksPreVote)
+		expectErrorWith(t, err, "RequestPreVote")
+		v.Raft, err = v.transport.NewRaftWith(v.config, fsm, v.store, v.store, snapshots, watched(t, v.transport))
+		must(t, err)
+		t.Cleanup(func() { must(t, v.Shutdown().Error()) })
+	}
+	attached.start(t, all...)
+	leader.lead(t, wrapped, attached)
 	leader.expectRead(t, false)
-	must(t, leader.sendHeartbeatTo(a.transport))
+	must(t, leader.sendHeartbeatTo(attached.transport))
+	leader.expectRead(t, false)
+	must(t, leader.sendHeartbeatTo(wrapped.transport))
 	leader.expectRead(t, true)
 }
 
-func TestFastElectionReadUsesNoLeaseAfterOfferOfLeadership(t *testing.T) {
-	leader, a, _ := newLeader(t)
-	leader.expectRead(t, false)
-	mute := newTransport(t)
-	connect(t, leader.transport, mute)
-	go leader.transport.TimeoutNow("", mute.LocalAddr(), &raft.TimeoutNowRequest{}, &raft.TimeoutNowResponse{})
-	receive(t, mute.Consumer())
-	must(t, leader.sendHeartbeatTo(a.transport))
-	leader.expectRead(t, false)
-}
-
-func TestLeaseCountsFromSendingOfHeartbeat(t *testing.T) {
-	leader, follower := newPair(t)
-	ended := inBackground(func() error { return sendHeartbeat(leader, follower, 2) })
-	rpc := receive(t, follower.Consumer())
-	arrived := time.Now()
-	rpc.Respond(&raft.AppendEntriesResponse{Term: 2, Success: true}, nil)
-	must(t, receive(t, ended))
-	if sent := leader.lease.accepted[""]; sent.IsZero() || sent.After(arrived) {
-		t.Errorf("a heartbeat that has arrived at %v counts from %v", arrived, sent)
+func TestFastElectionLeaseEndsWithShorterPromiseOfFollower(t *testing.T) {
+	t.Parallel()
+	leader, a, b := newVoter(t, longLease), newVoter(t, longLease), newVoter(t, longLease)
+	a.config.LeaderLeaseTimeout = shortLease
+	for _, v := range []*voter{leader, a, b} {
+		v.create(t, leader.transport, a.transport, b.transport)
 	}
-	expectErrorWith(t, leader.ReadBarrier(patience), "NewRaft")
-}
-
-func TestRestartedServerVotesOnlyAfterLease(t *testing.T) {
-	const lease = 500 * time.Millisecond
-	for name, isEarly := range map[string]bool{"before NewRaft": true, "after NewRaft": false} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			candidate, begin := newTransport(t), time.Now()
-			v := &loneVoter{voter: newVoter(t, lease), t: t, other: candidate}
-			connect(t, candidate, v.transport)
-			var voted <-chan error
-			if isEarly {
-				voted = inBackground(v.expectVote)
-				until(t, "the request waits", func() bool { return len(v.transport.consumer) == 1 })
-			}
-			v.create(t, v.transport, candidate)
-			if !isEarly {
-				voted = inBackground(v.expectVote)
-			}
-			must(t, receive(t, voted))
-			if waited := time.Since(begin); waited < lease {
-				t.Errorf("the vote follows the start after %v", waited)
-			}
-		})
-	}
+	leader.lead(t, a, b)
+	leader.expectRead(t, false)
+	leader.awaitLeaseFrom(t, a)
+	time.Sleep(shortLease * 9 / 10)
+	leader.expectRead(t, false)
 }
 
 // newSettledVoter returns a voter of term 2 that knows no leader, and whose start was long ago.
@@ -120,28 +108,6 @@ func newSettledVoter(t *testing.T, lease time.Duration) *loneVoter {
 		t.Fatal("the voter refuses its first vote")
 	}
 	return v
-}
-
-func TestFastElectionVoteWaitsForLeaseOfHeartbeatDuringItsWrite(t *testing.T) {
-	const lease = 500 * time.Millisecond
-	v := newSettledVoter(t, lease)
-	release := v.store.holdUp(t, v.expectVote)
-	sent := time.Now()
-	must(t, v.appendFrom(v.leader))
-	release()
-	if waited := time.Since(sent); waited < lease {
-		t.Errorf("the vote follows an accepted heartbeat after %v", waited)
-	}
-}
-
-func TestFastElectionOfferOfFormerLeaderIsRefused(t *testing.T) {
-	v := newSettledVoter(t, 500*time.Millisecond)
-	must(t, v.appendFrom(v.leader))
-	if err := v.timeoutFrom(v.other); err == nil {
-		t.Fatal("the voter campaigns within the lease of its leader")
-	}
-	must(t, v.timeoutFrom(v.leader))
-	until(t, "the voter campaigns", func() bool { return v.CurrentTerm() == 3 })
 }
 
 func TestFastElectionRestartedServerCampaignsOnlyAfterLease(t *testing.T) {

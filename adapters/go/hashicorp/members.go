@@ -91,13 +91,22 @@ func (m *members) withHawser(self raft.ServerID, servers []raft.Server) (rest []
 		return servers, false
 	}
 	for _, server := range servers {
-		if server.ID == self || !t.layer.lacksHawser(string(t.providedAddress(server.ID, server.Address))) {
+		if server.ID == self || !m.usesStock(t.locate(server.ID, server.Address)) {
 			rest = append(rest, server)
 		} else if server.Suffrage == raft.Voter {
 			lacksVoter = true
 		}
 	}
 	return rest, lacksVoter
+}
+
+// usesStock returns true if a server lacks Hawser, or reports the same address as this one.
+func (m *members) usesStock(server serverAt) bool {
+	t := m.transport
+	if t.layer.lacksHawser(server.address) {
+		return true
+	}
+	return t.routes.missesOf(server).hasOwnID && !t.routes.find(server, t.Timeout).isUsable()
 }
 
 // listOf returns the members for a configuration, or nil if there should be no verdict.
@@ -116,9 +125,12 @@ func (m *members) listOf(self raft.ServerID, servers []raft.Server) []hawser.Mem
 		if i == own {
 			continue
 		}
-		at := serverAt{server.ID, t.hawserAddress(t.providedAddress(server.ID, server.Address))}
+		at := t.locate(server.ID, server.Address)
 		nodes[at] = m.find(at, list[i].Votes || servers[own].Suffrage == raft.Voter)
 		list[i].Node, guesses[i] = nodes[at], t.routes.likelyNode(at.address)
+		if t.routes.belongsToOther(at, guesses[i]) {
+			guesses[i] = unknownNode(list[i].Name)
+		}
 	}
 	m.nodes = nodes
 	// A server that Hawser has never reached can work over the old transport.
@@ -134,9 +146,12 @@ func (m *members) listOf(self raft.ServerID, servers []raft.Server) []hawser.Mem
 func (m *members) find(server serverAt, needsRoute bool) uint64 {
 	t, last := m.transport, m.nodes[server]
 	if last == 0 || needsRoute {
-		if route := t.routes.find(server.id, server.address, t.Timeout); route.isUsable() {
+		if route := t.routes.find(server, t.Timeout); route.isUsable() {
 			return route.connection.node
 		}
+	}
+	if t.routes.belongsToOther(server, last) {
+		return 0
 	}
 	return last
 }
@@ -153,11 +168,14 @@ func completeNodes(list []hawser.Member, own int, guesses []uint64) {
 	for i := range list {
 		node := cmp.Or(list[i].Node, guesses[i])
 		if owner, isTaken := owners[node]; isTaken && owner != i {
-			node = hawser.IDOf("who is " + list[i].Name)
+			node = unknownNode(list[i].Name)
 		}
 		list[i].Node, owners[node] = node, i
 	}
 }
+
+// unknownNode returns an id for a server that no node has.
+func unknownNode(name string) uint64 { return hawser.IDOf("who is " + name) }
 
 func (m *members) publish(list []hawser.Member) {
 	m.mu.Lock()

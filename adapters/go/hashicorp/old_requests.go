@@ -28,6 +28,10 @@ func (t *Transport) forwardOldRequests() {
 
 // serveOld passes a request to handle, and responds later.
 func (t *Transport) serveOld(rpc raft.RPC, handle func(raft.RPC)) {
+	if own := t.own.Load(); own != nil && own.id == raft.ServerID(headerOf(rpc.Command).ID) {
+		go refuseOld(rpc, errOwnRequest) // A leader would step down for its own heartbeat.
+		return
+	}
 	t.heartbeats.expectChange()
 	t.snapshots.dropInterrupted()
 	switch request := rpc.Command.(type) {
@@ -44,18 +48,13 @@ func (t *Transport) serveOld(rpc raft.RPC, handle func(raft.RPC)) {
 // with its response, because ReadBarrier counts only the responses over Hawser.
 func (t *Transport) serveOldLeader(rpc raft.RPC, term uint64, handle func(raft.RPC)) {
 	if err := t.elections.admitOld(term); err != nil {
-		go func() {
-			if rpc.Reader != nil { // The old transport would take the rest for the next request.
-				_, _ = io.Copy(io.Discard, rpc.Reader)
-			}
-			rpc.Respond(nil, err)
-		}()
+		go refuseOld(rpc, err)
 		return
 	}
 	results := make(chan raft.RPCResponse, 1)
 	handle(raft.RPC{Command: rpc.Command, Reader: rpc.Reader, RespChan: results})
 	go func() {
-		result := t.await(results)
+		result := t.withOwnID(t.await(results))
 		t.respondOld(rpc, result)
 		switch request := rpc.Command.(type) {
 		case *raft.AppendEntriesRequest:
@@ -66,6 +65,13 @@ func (t *Transport) serveOldLeader(rpc raft.RPC, term uint64, handle func(raft.R
 			t.members.seen.receiveSnapshot(request, result)
 		}
 	}()
+}
+
+func refuseOld(rpc raft.RPC, reason error) {
+	if rpc.Reader != nil { // The old transport would take the rest for the next request.
+		_, _ = io.Copy(io.Discard, rpc.Reader)
+	}
+	rpc.Respond(nil, reason)
 }
 
 // serveOldUnordered is serveOld for a RequestVote, RequestPreVote or TimeoutNow. The vote waits for a

@@ -20,9 +20,13 @@ import (
 // config.Stream, which keeps its port, its addresses and its TLS, and decides who may connect. The
 // transport closes that layer, unless NewOver fails. NewRaft then creates the Raft.
 //
-// With a server that lacks Hawser, the transport talks like a raft.NetworkTransport with this config,
-// so a cluster can move to Hawser and back one server after the other. The status leaves such servers
-// out. While one of them is a voter, it has no verdict, and Raft's timers start all elections.
+// While there is no link to a server, the transport talks like a raft.NetworkTransport with this config,
+// so a cluster can move to Hawser and back one server after the other. That is also the case between
+// two servers whose layers have the same Addr. The status leaves out both kinds of servers. While one
+// of them is a voter, it has no verdict, and Raft's timers start all elections.
+//
+// A server can make requests only if the layer has accepted a connection from it, whichever of the two
+// has dialed their link.
 //
 // The options for TLS do not apply to these connections, and options.Listen must be empty. RDMA needs
 // the option rdma_listen_address. In all other respects, the options are those of New.
@@ -46,6 +50,7 @@ func NewOver(config *raft.NetworkTransportConfig, options hawser.Options) (*Tran
 	}
 	t.Timeout = cmp.Or(config.Timeout, defaultTimeout)
 	t.ServerAddressProvider = config.ServerAddressProvider
+	t.clients = &stockClients{config: *config, byServer: map[raft.ServerID]*raft.NetworkTransport{}}
 	shared := *config
 	shared.Stream = layer
 	t.beside = &beside{
@@ -88,7 +93,9 @@ func (l *tcpLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 // connection by removing the peer for a moment.
 func (t *Transport) CloseStreams() {
 	t.beside.closeStreams()
+	t.clients.dropAll()
 	if t.layer != nil {
+		t.layer.resets.Add(1)
 		t.layer.probes.dropSpares()
 	}
 	t.peers.reconnectAll()

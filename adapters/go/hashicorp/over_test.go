@@ -48,6 +48,11 @@ func newOver(t *testing.T, address raft.ServerAddress, options hawser.Options) *
 	return transport
 }
 
+// overIn returns the argument of newVoterWith for a voter of NewOver.
+func overIn(t *testing.T) func(hawser.Options) *Transport {
+	return func(options hawser.Options) *Transport { return newOver(t, anyPort, options) }
+}
+
 func newOld(t *testing.T, address raft.ServerAddress, log io.Writer) *raft.NetworkTransport {
 	transport := raft.NewNetworkTransportWithConfig(configAt(t, address, log))
 	t.Cleanup(func() { transport.Close() })
@@ -119,9 +124,24 @@ func TestHeartbeatsReachServerWhoseRaftDoesNotRespondToProbe(t *testing.T) {
 	until(t, "a heartbeat arrives", func() bool {
 		return over.AppendEntries("", old.LocalAddr(), request, &raft.AppendEntriesResponse{}) == nil
 	})
-	if len(over.lease.accepted) != 0 {
+	if len(over.lease.supportEnds) != 0 {
 		t.Error("a server without Hawser counts for the lease")
 	}
+}
+
+func TestStalledRequestOverStockTransportEndsWithRouteOrClose(t *testing.T) {
+	t.Parallel()
+	over, mute := newOver(t, anyPort, testOptions(t)), newOver(t, anyPort, testOptions(t))
+	stalled := func(to raft.Transport) error {
+		return overStock(over, raft.Transport.RequestVote, "", to.LocalAddr(),
+			&raft.RequestVoteRequest{}, &raft.RequestVoteResponse{})
+	}
+	expectErrorWith(t, stalled(mute), errHasRoute.Error())
+	old := newOld(t, anyPort, io.Discard)
+	ended := inBackground(func() error { return stalled(old) })
+	receive(t, old.Consumer())
+	must(t, over.Close())
+	expectErrorWith(t, receive(t, ended), hawser.ErrStopped.Error())
 }
 
 // slowLayer needs more time for a dial than the node allows, as with a name server that is down.
@@ -204,7 +224,7 @@ type sharedVoter struct {
 
 func newSharedVoter(t *testing.T, lease time.Duration) sharedVoter {
 	t.Parallel()
-	follower := newVoterWith(t, lease, func(options hawser.Options) *Transport { return newOver(t, anyPort, options) })
+	follower := newVoterWith(t, lease, overIn(t))
 	v := &loneVoter{voter: follower, t: t, leader: newTransport(t), other: newTransport(t)}
 	v.create(t, v.transport, v.leader, v.other)
 	connect(t, v.leader, v.transport)
@@ -278,9 +298,7 @@ func TestFastElectionVoteOverOldTransportWaitsForLease(t *testing.T) {
 
 func TestFastElectionCampaignIsNoTransferOverOldTransport(t *testing.T) {
 	v := newSharedVoter(t, longLease)
-	v.transport.elections.mu.Lock()
-	v.transport.elections.hasCampaigned = true
-	v.transport.elections.mu.Unlock()
+	v.transport.lease.setPromised(time.Time{}) // As after the loss of a leader.
 	request := &raft.RequestVoteRequest{Term: 3, LeadershipTransfer: true}
 	go v.transport.RequestVote("", v.old.LocalAddr(), request, &raft.RequestVoteResponse{})
 	for vote := (&raft.RequestVoteRequest{}); vote.Term != 3; {
@@ -295,15 +313,12 @@ func TestFastElectionCampaignIsNoTransferOverOldTransport(t *testing.T) {
 // newSharedLeader is newLeader for servers of NewOver.
 func newSharedLeader(t *testing.T) (leader, a, b *voter) {
 	t.Parallel()
-	create := func(options hawser.Options) *Transport { return newOver(t, anyPort, options) }
+	create := overIn(t)
 	leader, a, b = newVoterWith(t, longLease, create), newVoterWith(t, longLease, create), newVoterWith(t, longLease, create)
 	for _, v := range []*voter{leader, a, b} {
 		v.create(t, leader.transport, a.transport, b.transport)
 	}
-	connect(t, leader.transport, a.transport)
-	connect(t, leader.transport, b.transport)
-	must(t, leader.timeoutFrom(a.transport))
-	until(t, "both follow", func() bool { return a.LastIndex() == 2 && b.LastIndex() == 2 })
+	leader.lead(t, a, b)
 	return leader, a, b
 }
 

@@ -26,13 +26,14 @@ const (
 type pipeline struct {
 	transport *Transport
 	stream    *stream
+	server    raft.ServerID
 	ended     chan raft.AppendFuture
 	closed    atomic.Bool
 }
 
-func newPipeline(t *Transport, s *stream) *pipeline {
+func newPipeline(t *Transport, s *stream, server raft.ServerID) *pipeline {
 	ended := make(chan raft.AppendFuture, unreadFuturesMax+depthMax)
-	return &pipeline{transport: t, stream: s, ended: ended}
+	return &pipeline{transport: t, stream: s, server: server, ended: ended}
 }
 
 func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest,
@@ -40,11 +41,15 @@ func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest,
 	if p.closed.Load() {
 		return nil, raft.ErrPipelineShutdown
 	}
+	if err := p.stream.checkResponder(p.server); err != nil {
+		return nil, err
+	}
 	if len(p.ended) >= unreadFuturesMax {
 		return nil, errors.New("hawser: nobody reads the responses of the pipeline")
 	}
 	p.transport.members.seen.sendAppend(request)
 	f := newFuture(request, response, p.ended)
+	f.server = p.server
 	f.hidesLoss = p.transport.elections != nil
 	p.stream.send(f)
 	// The wait follows the append, so that the next one has all entries that arrive meanwhile.
@@ -71,6 +76,7 @@ type future struct {
 	request  *raft.AppendEntriesRequest
 	response *raft.AppendEntriesResponse
 	consumer chan<- raft.AppendFuture // Gets the future at its end. Can be nil.
+	server   raft.ServerID            // If set, only this server may respond.
 	pending  sync.WaitGroup
 	// hidesLoss keeps the future from the consumer if no response has arrived. Raft renews its lease
 	// with each future that it reads. It learns of the loss from its next append instead.

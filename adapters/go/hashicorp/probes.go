@@ -25,9 +25,6 @@ const (
 	// MessagePack, with the ProtocolVersion -1.
 	probe         = "\x01\x81\xafProtocolVersion\xff"
 	hasHawserByte = 'H'
-	// lateProbeTime is how long Raft's requests wait for the response to a probe. Without Hawser, it
-	// comes from Raft's main loop, which can wait for the disk while the server accepts heartbeats.
-	lateProbeTime = 250 * time.Millisecond
 	// reprobeTime is the interval at which a server without Hawser is probed. A server that gets Hawser
 	// usually connects by itself.
 	reprobeTime = 10 * time.Second
@@ -47,10 +44,10 @@ type probes struct {
 }
 
 type probedServer struct {
-	lacksHawser bool
-	usesOld     chan struct{} // Is closed while lacksHawser is true, or a probe is late.
-	reprobeAt   time.Time
-	spare       chan net.Conn // Offers a connection of reprobe.
+	lacksHawser   bool
+	hasOnlyHawser bool
+	reprobeAt     time.Time
+	spare         chan net.Conn // Offers a connection of reprobe.
 }
 
 // probeLog drops the node's warnings about dials to a server without Hawser, which are no fault.
@@ -103,14 +100,7 @@ func (l *sharedLayer) dialAndProbe(ctx context.Context, address string) (net.Con
 		return nil, err
 	}
 	keep := context.AfterFunc(ctx, func() { conn.Close() })
-	result := make(chan error, 1)
-	go func() { result <- sendProbe(conn) }()
-	select {
-	case err = <-result:
-	case <-time.After(lateProbeTime):
-		l.probes.setLate(address)
-		err = <-result
-	}
+	err = sendProbe(conn)
 	if !keep() {
 		err = errors.New("the server has accepted the connection, but does not respond")
 	}
@@ -143,16 +133,12 @@ func sendProbe(conn net.Conn) error {
 
 // record remembers the result of a probe.
 func (l *sharedLayer) record(address string, result error) {
-	hasChanged, othersLack := l.probes.record(address, result)
-	if !hasChanged {
+	if !l.probes.record(address, result) {
 		return
 	}
 	t, text := l.transport, errLacksHawser.Error()
 	if result != errLacksHawser {
 		text = "the server has got Hawser"
-		if !othersLack {
-			t.beside.closeStreams() // Nothing else would close the pool of the old transport.
-		}
 	}
 	t.log(slog.LevelInfo, text, "address", address, "component", "hawser")
 	t.members.wake()
@@ -215,11 +201,15 @@ func (l *sharedLayer) onGreeting() {
 	l.transport.members.wake()
 }
 
-// usesOld returns a channel that is closed when requests to an address should use the old transport.
-func (p *probes) usesOld(address string) <-chan struct{} {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.serverAt(address).usesOld
+// hasStockPort returns true unless the server at an address is known to have a port only for Hawser.
+// It returns false if l is nil.
+func (l *sharedLayer) hasStockPort(address string) bool {
+	if l == nil {
+		return false
+	}
+	l.probes.mu.Lock()
+	defer l.probes.mu.Unlock()
+	return !l.probes.serverAt(address).hasOnlyHawser
 }
 
 func (p *probes) spare(address string) chan net.Conn {
@@ -237,47 +227,24 @@ func (p *probes) dropSpares() {
 	}
 }
 
-func (p *probes) setLate(address string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.serverAt(address).setUsesOld(true)
-}
-
-// record returns whether the result changes what is known, and whether other servers lack Hawser.
-func (p *probes) record(address string, result error) (hasChanged, othersLack bool) {
+// record returns true if the result changes whether the server lacks Hawser.
+func (p *probes) record(address string, result error) (hasChanged bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	server := p.serverAt(address)
 	if lacks := result == errLacksHawser; lacks || result == nil || result == errOnlyHawser {
+		server.hasOnlyHawser = result == errOnlyHawser
 		if hasChanged = lacks != server.lacksHawser; hasChanged {
 			server.lacksHawser, server.reprobeAt = lacks, time.Now().Add(reprobeTime)
 		}
 	}
-	server.setUsesOld(server.lacksHawser)
-	for _, other := range p.servers {
-		othersLack = othersLack || (other != server && other.lacksHawser)
-	}
-	return hasChanged, othersLack
+	return hasChanged
 }
 
 // serverAt requires the lock.
 func (p *probes) serverAt(address string) *probedServer {
 	if p.servers[address] == nil {
-		p.servers[address] = &probedServer{usesOld: make(chan struct{}), spare: make(chan net.Conn)}
+		p.servers[address] = &probedServer{spare: make(chan net.Conn)}
 	}
 	return p.servers[address]
-}
-
-// setUsesOld requires the lock.
-func (s *probedServer) setUsesOld(usesOld bool) {
-	select {
-	case <-s.usesOld:
-		if !usesOld {
-			s.usesOld = make(chan struct{})
-		}
-	default:
-		if usesOld {
-			close(s.usesOld)
-		}
-	}
 }

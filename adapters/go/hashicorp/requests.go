@@ -16,7 +16,7 @@ import (
 // errUseOldTransport is the result of connect for a server that only the old transport reaches.
 var errUseOldTransport = errors.New("hawser: the server is not connected")
 
-// connect returns the connection to a server. Waits for it unless the old transport is to be used.
+// connect returns the connection to a server. It waits only if the old transport cannot reach the server.
 func (t *Transport) connect(id raft.ServerID, to raft.ServerAddress) (*connection, error) {
 	if t.open.Err() != nil {
 		return nil, hawser.ErrStopped
@@ -29,21 +29,23 @@ func (t *Transport) connect(id raft.ServerID, to raft.ServerAddress) (*connectio
 	if t.layer.lacksHawser(address) {
 		return nil, errUseOldTransport
 	}
-	r := t.routes.find(id, address, t.Timeout)
-	var usesOld <-chan struct{}
-	switch {
-	case r.isUsable():
-	case t.layer != nil:
-		usesOld = t.layer.probes.usesOld(address)
-	case address != string(to):
+	r := t.routes.find(serverAt{id, address}, t.Timeout)
+	if !r.isUsable() && (address != string(to) || t.layer.hasStockPort(address)) {
 		return nil, errUseOldTransport
 	}
-	select {
-	case <-r.done:
-		return r.connection, r.err
-	case <-usesOld:
-		return nil, errUseOldTransport
-	}
+	<-r.done
+	return r.connection, r.err
+}
+
+// expectsRoute returns true with NewOver if nothing is known that keeps a server from getting a route.
+func (t *Transport) expectsRoute(id raft.ServerID, to raft.ServerAddress) bool {
+	server := t.locate(id, to)
+	return t.layer != nil && !t.layer.lacksHawser(server.address) && t.routes.missesOf(server).pause == 0
+}
+
+// locate returns a server of Raft's configuration with the address of its Hawser.
+func (t *Transport) locate(id raft.ServerID, to raft.ServerAddress) serverAt {
+	return serverAt{id, t.hawserAddress(t.providedAddress(id, to))}
 }
 
 // AppendEntriesPipeline implements raft.Transport.
@@ -52,35 +54,31 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 	c, err := t.connect(id, to)
 	switch {
 	case err == errUseOldTransport:
-		return t.openOldPipeline(id, to)
+		return t.openStockPipeline(id, to)
 	case err != nil:
 		return nil, err
 	case !c.takesMessages.Load():
 		return nil, raft.ErrPipelineReplicationNotSupported
 	}
-	if err := c.checkServer(id); err != nil {
-		return nil, err
-	}
-	return newPipeline(t, c.openStream()), nil
+	return newPipeline(t, c.openStream(), t.expected(id)), nil
 }
 
 // AppendEntries implements raft.Transport.
 func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) error {
+	t.noteProtocol(request.ProtocolVersion)
 	t.members.seen.sendAppend(request)
 	c, err := t.connect(id, to)
 	switch {
 	case err == errUseOldTransport:
-		return t.beside.old.AppendEntries(id, to, request, response)
+		return overStock(t, raft.Transport.AppendEntries, id, to, request, response)
 	case err != nil:
 		return err
 	}
 	sent := time.Now()
 	err = c.checkResponse(id, &response.RPCHeader, c.appendEntries(request, response))
-	// Only a heartbeat delays a vote. For other appends, Raft refuses the vote, but not to a server
-	// without Hawser that has accepted an outdated offer of the leadership.
-	if err == nil && response.Success && (t.layer == nil || isHeartbeat(request)) {
-		t.lease.renew(id, request.Term, sent)
+	if err == nil && response.Success && isHeartbeat(request) { // Only a heartbeat delays a vote.
+		t.lease.renew(id, request.Term, sent, c.promise())
 	}
 	return err
 }
@@ -101,29 +99,32 @@ func (c *connection) appendEntries(request *raft.AppendEntriesRequest,
 // RequestVote implements raft.Transport.
 func (t *Transport) RequestVote(id raft.ServerID, to raft.ServerAddress,
 	request *raft.RequestVoteRequest, response *raft.RequestVoteResponse) error {
+	t.noteProtocol(request.ProtocolVersion)
 	t.heartbeats.expectChange()
+	request = t.voteToSend(request)
 	if err := t.delayVote(request); err != nil {
 		return err
 	}
 	c, err := t.connect(id, to)
 	switch {
 	case err == errUseOldTransport:
-		return t.beside.old.RequestVote(id, to, t.elections.outgoing(request), response)
+		return overStock(t, raft.Transport.RequestVote, id, to, request, response)
 	case err != nil:
 		return err
 	}
-	err = c.call(voteEndpoint, hawser.Urgent, t.elections.outgoing(request), response)
+	err = c.call(voteEndpoint, hawser.Urgent, request, response)
 	return c.checkResponse(id, &response.RPCHeader, err)
 }
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress,
 	request *raft.RequestPreVoteRequest, response *raft.RequestPreVoteResponse) error {
+	t.noteProtocol(request.ProtocolVersion)
 	t.heartbeats.expectChange()
 	c, err := t.connect(id, to)
 	switch {
 	case err == errUseOldTransport:
-		return t.beside.requestPreVote(id, to, request, response)
+		return overStock(t, requestPreVote, id, to, request, response)
 	case err != nil:
 		return err
 	}
@@ -134,12 +135,12 @@ func (t *Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress,
 // TimeoutNow implements raft.Transport.
 func (t *Transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress,
 	request *raft.TimeoutNowRequest, response *raft.TimeoutNowResponse) error {
-	t.lease.giveUp(t.raft.Load())
+	request = t.makeOffer(request)
 	defer t.lease.giveUp(t.raft.Load()) // The request can wait until a later term.
 	c, err := t.connect(id, to)
 	switch {
 	case err == errUseOldTransport:
-		return t.beside.old.TimeoutNow(id, to, request, response)
+		return overStock(t, raft.Transport.TimeoutNow, id, to, request, response)
 	case err != nil:
 		return err
 	}
@@ -150,13 +151,41 @@ func (t *Transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress,
 func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress,
 	request *raft.InstallSnapshotRequest, response *raft.InstallSnapshotResponse,
 	data io.Reader) error {
+	t.noteProtocol(request.ProtocolVersion)
 	t.members.seen.sendSnapshot(request)
+	if t.expectsRoute(id, to) { // No timer runs for a snapshot, and over a link it can be resumed.
+		<-t.routes.find(t.locate(id, to), t.Timeout).done
+	}
 	c, err := t.connect(id, to)
-	switch {
-	case err == errUseOldTransport:
-		return t.beside.old.InstallSnapshot(id, to, request, response, data)
-	case err != nil:
+	if err == nil || err == errUseOldTransport {
+		err = t.identify(c, id, to, request)
+	}
+	if err != nil {
 		return errorOfSnapshot(err)
 	}
+	if c == nil {
+		err = t.clientFor(id).InstallSnapshot(id, to, request, response, data)
+		return t.checkStockResponse(id, response, err)
+	}
 	return c.checkResponse(id, &response.RPCHeader, c.installSnapshot(request, response, data))
+}
+
+// identify returns an error if a snapshot would reach another server, over c or else over the old
+// transport. Raft's response to a snapshot has no id, so an unknown server first gets a heartbeat.
+func (t *Transport) identify(c *connection, id raft.ServerID, to raft.ServerAddress,
+	snapshot *raft.InstallSnapshotRequest) error {
+	if t.expected(id) == "" || len(snapshot.ID) == 0 {
+		return nil
+	}
+	heartbeat := &raft.AppendEntriesRequest{RPCHeader: snapshot.RPCHeader, Term: snapshot.Term}
+	//lint:ignore SA1019 Older versions of hashicorp/raft read this field.
+	heartbeat.Leader = snapshot.Leader
+	var response raft.AppendEntriesResponse
+	switch {
+	case c == nil:
+		return overStock(t, raft.Transport.AppendEntries, id, to, heartbeat, &response)
+	case c.server.get() == nil:
+		return c.checkResponse(id, &response.RPCHeader, c.appendEntries(heartbeat, &response))
+	}
+	return checkResponder(id, c.server.get())
 }

@@ -5,21 +5,17 @@ package hashicorp
 // certificate. The attempt to connect is then refused, and the call names the node that is
 // there.
 //
-// A route ends with its connection, because another server can be at the address afterwards. Raft
-// would count the responses of that server twice. For the same reason, a node that was found
-// instead of the usual one must respond with the ServerID that Raft expects.
+// An address is no identity. A route belongs to one ServerID, and ends when its node states another
+// one. It also ends with its connection, because another server can be at the address afterwards.
 
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"log/slog"
 	"maps"
+	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"hawser"
 )
@@ -30,6 +26,9 @@ const (
 	// searchAttempts is more than 1, because the loss of an earlier connection can be reported
 	// during a search.
 	searchAttempts = 3
+	// missPause precedes the search after a miss. It doubles with each further one, up to connectTime,
+	// or up to reprobeTime with NewOver, whose requests do not wait.
+	missPause = 25 * time.Millisecond
 )
 
 var errConnectionLost error = &hawser.CallError{
@@ -46,7 +45,8 @@ type routes struct {
 	transport *Transport
 
 	mu          sync.Mutex
-	byAddress   map[string]*route      // Those that are usable, or are being searched.
+	misses      map[serverAt]misses
+	byServer    map[serverAt]*route    // Those that are usable, or are being searched.
 	connections map[uint64]*connection // By node.
 	lastNodes   map[string]uint64      // By address, if the node was not the usual one.
 }
@@ -58,23 +58,16 @@ type route struct {
 	err        error
 }
 
-// connection is a node from the time at which it was found until its link is lost.
-type connection struct {
-	transport     *Transport
-	node          uint64
-	takesMessages atomic.Bool                   // False if the node accepts appends only as calls.
-	limits        atomic.Pointer[limits]        // Of both nodes. Nil unless takesMessages is set.
-	isUnusual     atomic.Bool                   // The node is at an address from which its id is not derived.
-	responder     atomic.Pointer[raft.ServerID] // Of the last response, if the node is unusual.
-
-	mu     sync.Mutex
-	stream *stream
-	lost   error
+// misses are the searches in a row that have reached a node which the server's requests cannot use.
+type misses struct {
+	pause    time.Duration
+	hasOwnID bool // The last node had the id of this one.
 }
 
 func (r *routes) init(t *Transport) {
 	r.transport = t
-	r.byAddress = map[string]*route{}
+	r.misses = map[serverAt]misses{}
+	r.byServer = map[serverAt]*route{}
 	r.connections = map[uint64]*connection{}
 	r.lastNodes = map[string]uint64{}
 }
@@ -91,33 +84,89 @@ func (r *route) isUsable() bool {
 
 // find returns the route to the address of a server. Starts a search if there is none, and does not
 // wait for it.
-func (r *routes) find(id raft.ServerID, address string, timeout time.Duration) *route {
+func (r *routes) find(server serverAt, timeout time.Duration) *route {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	found := r.byAddress[address]
+	found := r.byServer[server]
+	if found != nil && found.isUsable() {
+		if r.check(server, found.connection) != nil {
+			r.dropWrong(server, found.connection.node)
+			found = nil
+		} else if found.connection.server.get() != nil {
+			delete(r.misses, server)
+		}
+	}
 	if found == nil {
-		found = &route{done: make(chan struct{})}
-		r.byAddress[address] = found
-		go r.complete(found, id, address, timeout)
+		found = r.usableAt(server.address)
+		if found == nil || r.check(server, found.connection) != nil {
+			found = &route{done: make(chan struct{})}
+			go r.complete(found, server, r.misses[server].pause, timeout)
+		}
+		r.byServer[server] = found
 	}
 	return found
+}
+
+// check returns an error if a connection is known to lead to another server.
+func (r *routes) check(server serverAt, c *connection) error {
+	return checkResponder(r.transport.expected(server.id), c.server.get())
+}
+
+// belongsToOther returns true if a connected node has stated that it is not this server.
+func (r *routes) belongsToOther(server serverAt, node uint64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c := r.connections[node]
+	return c != nil && r.check(server, c) != nil
+}
+
+// dropWrong ends the route of a server to the node of another one. Requires the lock.
+func (r *routes) dropWrong(server serverAt, node uint64) {
+	delete(r.byServer, server)
+	delete(r.lastNodes, server.address)
+	r.addMiss(server, false)
+	if others := r.serversOf(node); len(others) > 0 { // The search has replaced the node's address.
+		_ = r.transport.peers.set(node, others[0].address)
+	}
+}
+
+// addMiss requires the lock.
+func (r *routes) addMiss(server serverAt, hasOwnID bool) {
+	longest := connectTime
+	if r.transport.layer != nil {
+		longest = reprobeTime
+	}
+	r.misses[server] = misses{min(max(2*r.misses[server].pause, missPause), longest), hasOwnID}
+}
+
+func (r *routes) missesOf(server serverAt) misses {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.misses[server]
 }
 
 // hasUsable returns true if an address has a route. It starts no search.
 func (r *routes) hasUsable(address string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	found := r.byAddress[address]
-	return found != nil && found.isUsable()
+	return r.usableAt(address) != nil
 }
 
-// complete searches the node of a route. A failure is not remembered.
-func (r *routes) complete(found *route, id raft.ServerID, address string, timeout time.Duration) {
-	var c *connection
-	err := errConnectionLost
-	for attempt := 0; attempt < searchAttempts && err == errConnectionLost; attempt++ {
-		c, err = r.search(address, timeout)
+// usableAt returns a route to an address, or nil. Requires the lock.
+func (r *routes) usableAt(address string) *route {
+	for server, found := range r.byServer {
+		if server.address == address && found.isUsable() {
+			return found
+		}
 	}
+	return nil
+}
+
+// complete searches the node of a route after a pause. A route that fails is not kept.
+func (r *routes) complete(found *route, server serverAt, pause, timeout time.Duration) {
+	t, address := r.transport, server.address
+	t.sleep(pause)
+	c, err := r.reach(server, timeout)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	defer close(found.done)
@@ -127,20 +176,58 @@ func (r *routes) complete(found *route, id raft.ServerID, address string, timeou
 	if err == nil || hasStatus(err, hawser.NotSent) {
 		delete(r.lastNodes, address) // Some node has responded, or refused the connection.
 	}
-	if err != nil {
-		found.err = err
-		delete(r.byAddress, address)
+	if found.err = err; err != nil {
+		r.fail(server, err)
+		return
+	}
+	if found.err = r.check(server, c); found.err != nil {
+		r.dropWrong(server, c.node)
 		return
 	}
 	if c.node != hawser.IDOf(address) {
-		c.isUnusual.Store(true)
 		r.lastNodes[address] = c.node
 	}
 	found.connection = c
-	r.transport.members.wake()
-	r.transport.log(slog.LevelInfo, "a server is a peer",
-		"server", string(id), "address", address, "peer", c.node, "component", "hawser")
+	go c.awaitName()
+	t.clients.drop(server.id)
+	t.members.wake()
+	t.log(slog.LevelInfo, "a server is a peer",
+		"server", string(server.id), "address", address, "peer", c.node, "component", "hawser")
 }
+
+// reach returns a connection to the node at the address of a server. Unless that node is known to be
+// another server, it has admitted this one.
+func (r *routes) reach(server serverAt, timeout time.Duration) (c *connection, err error) {
+	err = errConnectionLost
+	for attempt := 0; attempt < searchAttempts && err == errConnectionLost; attempt++ {
+		c, err = r.search(server.address, timeout)
+	}
+	if err != nil || r.transport.layer == nil || r.check(server, c) != nil {
+		return c, err
+	}
+	if token := c.greeting.Load().token; len(token) > 0 {
+		err = r.transport.layer.presentToken(server.address, token)
+	}
+	return c, err
+}
+
+// fail records a search that has ended with an error. Requires the lock.
+func (r *routes) fail(server serverAt, err error) {
+	delete(r.byServer, server)
+	hasOwnID := isOwnID(err)
+	if hasOwnID && !r.misses[server].hasOwnID {
+		r.transport.log(slog.LevelWarn, "Hawser cannot connect two servers that report the same address",
+			"server", string(server.id), "reported", r.transport.address, "component", "hawser")
+	}
+	if hasOwnID || errors.Is(err, errNotAdmitted) || strings.Contains(err.Error(), "duplicate_node") {
+		r.addMiss(server, hasOwnID)
+	} else {
+		delete(r.misses, server)
+	}
+}
+
+// isOwnID returns true for the error of a call that has found a node with the id of this one.
+func isOwnID(err error) bool { return err != nil && strings.Contains(err.Error(), "own_id") }
 
 // remember records the address that a node has for itself. A follower that becomes the leader then
 // knows the id of its former leader, although it may never reach it.
@@ -210,6 +297,9 @@ func (r *routes) search(address string, timeout time.Duration) (*connection, err
 			}
 			return c, err
 		}
+		if isOwnID(err) {
+			r.transport.peers.forgetAddress(guess)
+		}
 		if err != nil || ownAddress == address {
 			return c, err
 		}
@@ -234,50 +324,38 @@ func (r *routes) greet(node uint64, address string, timeout time.Duration,
 func (r *routes) ask(node uint64, address string, timeout time.Duration,
 ) (c *connection, ownAddress string, err error) {
 	c = r.connectionTo(node)
-	call := r.transport.node.Go(node, helloEndpoint, []byte(r.transport.address), hawser.Urgent, timeout)
-	<-call.Done
-	switch {
-	case hasStatus(call.Err, hawser.UnknownEndpoint):
-		// A server without this endpoint always has the id of its own address.
-		return c, address, c.err()
-	case call.Err != nil:
-		r.lose(node, call.Err)
-		if call.OtherNode != 0 {
-			return nil, "", otherNodeError{call.Err, call.OtherNode}
-		}
-		return nil, "", call.Err
+	g, err := c.greet(address, timeout)
+	if other, ok := err.(otherNodeError); ok {
+		r.lose(node, other.error)
+		return nil, "", err
+	} else if err != nil {
+		r.lose(node, err)
+		return nil, "", err
 	}
-	hello := reader{rest: call.Response}
-	both, ownAddress := hello.readHello(r.transport.limits)
-	if hello.err != nil {
-		return nil, "", errMalformed
-	}
-	c.limits.Store(&both)
-	c.takesMessages.Store(true)
-	return c, ownAddress, c.err()
+	return c, g.address, c.err()
 }
 
 func (r *routes) hasRouteTo(node uint64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.addressesOf(node)) > 0
+	return len(r.serversOf(node)) > 0
 }
 
-// addressesOf returns the addresses of the routes to a node. Requires the lock.
-func (r *routes) addressesOf(node uint64) (addresses []string) {
-	for address, route := range r.byAddress {
+// serversOf returns the servers with a route to a node. Requires the lock.
+func (r *routes) serversOf(node uint64) (servers []serverAt) {
+	for server, route := range r.byServer {
 		if route.connection != nil && route.connection.node == node {
-			addresses = append(addresses, address)
+			servers = append(servers, server)
 		}
 	}
-	return addresses
+	return servers
 }
 
 func (r *routes) connectionTo(node uint64) *connection {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.connections[node] == nil {
-		r.connections[node] = &connection{transport: r.transport, node: node}
+		r.connections[node] = &connection{transport: r.transport, node: node, ended: make(chan struct{})}
 	}
 	return r.connections[node]
 }
@@ -312,64 +390,11 @@ func (r *routes) loseAll(reason error) {
 
 // remove is lose for a caller that has the lock.
 func (r *routes) remove(node uint64, reason error) {
-	for _, address := range r.addressesOf(node) {
-		delete(r.byAddress, address)
+	for _, server := range r.serversOf(node) {
+		delete(r.byServer, server)
 	}
 	if c := r.connections[node]; c != nil {
 		delete(r.connections, node)
 		c.end(reason)
-	}
-}
-
-// openStream returns the stream for appends, which is a new one if the last one has failed.
-func (c *connection) openStream() *stream {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.stream == nil || c.stream.hasFailed() {
-		c.stream = newStream(c.transport, c.node, *c.limits.Load())
-		if c.lost != nil {
-			c.stream.abort(c.lost)
-		}
-	}
-	return c.stream
-}
-
-// checkResponse returns err, or else an error if a response is not that of the server id.
-func (c *connection) checkResponse(id raft.ServerID, response *raft.RPCHeader, err error) error {
-	if err != nil || !c.isUnusual.Load() {
-		return err
-	}
-	responder := raft.ServerID(response.ID)
-	c.responder.Store(&responder)
-	return c.checkServer(id)
-}
-
-// checkServer returns an error unless the node is the usual one, or has responded as the server id.
-func (c *connection) checkServer(id raft.ServerID) error {
-	responder := c.responder.Load()
-	switch {
-	case !c.isUnusual.Load() || id == "":
-		return nil
-	case responder == nil:
-		return fmt.Errorf("hawser: the server at the address of %q has not responded yet", id)
-	case *responder != id && *responder != "":
-		return fmt.Errorf("hawser: the server %.100q is at the address of %q", *responder, id)
-	}
-	return nil
-}
-
-// err returns why the connection has ended, or nil.
-func (c *connection) err() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.lost
-}
-
-func (c *connection) end(reason error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.lost = reason
-	if c.stream != nil {
-		c.stream.abort(reason)
 	}
 }

@@ -39,24 +39,6 @@ func TestServerIsFoundUnderOtherSpellingAlsoAfterItChangesItsOwn(t *testing.T) {
 	}
 }
 
-func TestServerAtAddressOfAnotherOneIsNotCountedTwice(t *testing.T) {
-	leader, follower := newPair(t)
-	reused := byName(follower.LocalAddr())
-	connectTo(t, leader, reused)
-	for _, id := range []raft.ServerID{"dead", "follower", "dead"} {
-		ended := inBackground(func() error {
-			return leader.AppendEntries(id, reused, appendOf(1, 1), &raft.AppendEntriesResponse{})
-		})
-		accept(receive(t, follower.Consumer()))
-		if err := receive(t, ended); (err == nil) != (id == "follower") {
-			t.Errorf("append to %s: %v", id, err)
-		}
-		if _, err := leader.AppendEntriesPipeline(id, reused); (err == nil) != (id == "follower") {
-			t.Errorf("pipeline to %s: %v", id, err)
-		}
-	}
-}
-
 func TestPort0BecomesPortOfAddressAndOfListenAddress(t *testing.T) {
 	options := testOptions(t)
 	options.Listen = "127.0.0.1:0"

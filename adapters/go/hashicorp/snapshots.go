@@ -34,13 +34,53 @@ func snapshotTimeouts(timeout time.Duration, size int64) hawser.ContentTimeouts 
 func (c *connection) installSnapshot(request *raft.InstallSnapshotRequest,
 	response *raft.InstallSnapshotResponse, data io.Reader) error {
 	t := c.transport
+	source := &snapshotSource{data: io.LimitedReader{R: data, N: request.Size}}
+	defer source.end()
 	encoded, err := t.node.CallWithContent(context.Background(), c.node, snapshotEndpoint,
-		encode(nil, request), io.LimitReader(data, request.Size),
-		snapshotTimeouts(t.Timeout, request.Size))
+		encode(nil, request), source, snapshotTimeouts(t.Timeout, request.Size))
 	if err != nil {
 		return errorOfSnapshot(err)
 	}
 	return decode(encoded, response)
+}
+
+// snapshotSource reads a snapshot as raft.NetworkTransport does: up to its end, where a store can
+// report a wrong checksum, and never after InstallSnapshot has returned, when Raft closes it.
+type snapshotSource struct {
+	mu       sync.Mutex
+	data     io.LimitedReader
+	hasEnded bool
+}
+
+func (s *snapshotSource) Read(to []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.hasEnded:
+		return 0, io.ErrClosedPipe
+	case s.data.N > 0:
+		return s.data.Read(to)
+	}
+	_, err := s.data.R.Read(to) // The receiver gets nothing beyond the announced size.
+	return 0, err
+}
+
+// end waits for a running Read, and makes later ones fail.
+func (s *snapshotSource) end() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hasEnded = true
+}
+
+// withOwnID adds the ServerID to the response to a snapshot, in which Raft leaves it out.
+func (t *Transport) withOwnID(result raft.RPCResponse) raft.RPCResponse {
+	response, _ := result.Response.(*raft.InstallSnapshotResponse)
+	if own := t.own.Load(); own != nil && response != nil {
+		named := *response
+		named.ID = []byte(own.id)
+		result.Response = &named
+	}
+	return result
 }
 
 // errorOfSnapshot returns a *hawser.SnapshotError unless the error is one of the other server, of

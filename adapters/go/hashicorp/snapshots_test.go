@@ -6,6 +6,7 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -46,6 +47,19 @@ func TestSnapshotNeedsNoDirectoryAndHasAtMostItsSize(t *testing.T) {
 	}
 }
 
+func TestErrorAtEndOfSnapshotFailsBothEnds(t *testing.T) {
+	leader, follower := newPair(t)
+	arrived, writer := io.Pipe() // The error follows the arrival of the request.
+	data := io.MultiReader(strings.NewReader("state"), arrived, iotest.ErrReader(errors.New("wrong checksum")))
+	ended := installInBackground(leader, follower, 5, data)
+	rpc := receive(t, follower.Consumer())
+	writer.Close()
+	if _, err := io.ReadAll(rpc.Reader); err == nil {
+		t.Fatal("the snapshot has a clean end")
+	}
+	expectErrorWith(t, receive(t, ended), "wrong checksum")
+}
+
 func TestRequestOfOtherServerEndsSnapshotOnlyIfItsSenderIsGone(t *testing.T) {
 	leader, follower := newPair(t)
 	candidate := newTransport(t)
@@ -76,6 +90,12 @@ func TestStalledSnapshotFailsAtBothEnds(t *testing.T) {
 	defer writer.Close()
 	ended := installInBackground(leader, follower, 1000, data)
 	_, err := io.ReadAll(receive(t, follower.Consumer()).Reader)
+	select {
+	case <-ended:
+		t.Fatal("Raft would close the snapshot during a Read")
+	case <-time.After(500 * time.Millisecond):
+		writer.Close()
+	}
 	sent := receive(t, ended)
 	lost, isLost := sent.(*hawser.SnapshotError)
 	if err != hawser.ErrContentBroken || !isLost || !strings.Contains(lost.Text, "deadline exceeded") {

@@ -241,7 +241,10 @@ func (s *stream) receive(m *hawser.Message) {
 	for i, part := range parts {
 		s.flightBytes -= part.bytes
 		response := s.responseTo(&part, i == 0, m.Term, &o)
-		if part.isLast || !response.Success {
+		if err := checkResponder(part.future.server, response.ID); err != nil {
+			part.future.hidesLoss = true
+			part.future.lose(err)
+		} else if part.isLast || !response.Success {
 			part.future.end(response, o.err)
 		}
 	}
@@ -292,6 +295,16 @@ func (s *stream) timeoutsAllowed() int {
 		}
 	}
 	return 1 + bytes/flightBytesMax
+}
+
+// checkResponder returns an error if a server other than the expected one has responded.
+func (s *stream) checkResponder(expected raft.ServerID) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.header == nil {
+		return nil
+	}
+	return checkResponder(expected, s.header.ID)
 }
 
 func (s *stream) hasFailed() bool {

@@ -5,8 +5,9 @@
 // fit into no message. All other requests are calls (calls.go, snapshots.go). routes.go finds the
 // node behind an address. attach.go creates the Raft, members.go passes its configuration to Hawser,
 // elections.go implements the option fast_election, and lease.go reads without a round trip.
-// over.go, layer.go and probes.go use the connections of the program, and beside.go and
-// old_requests.go the transport of servers without Hawser. The files compat_*.go serve servers with
+// connection.go and greeting.go know which server a node is, and transfer.go checks leadership transfers.
+// over.go, layer.go, probes.go and admission.go use the connections of the program. beside.go,
+// fallback*.go and old_requests.go use the stock transport. The files compat_*.go serve servers with
 // earlier releases of Hawser.
 package hashicorp
 
@@ -14,6 +15,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync/atomic"
@@ -43,8 +45,8 @@ import (
 // raft.NewRaft instead of NewRaft, the transport knows only a configuration that it has carried in an
 // entry or a snapshot since its start. Until then, the status has no verdict and no names.
 type Transport struct {
-	// Timeout limits the wait for the response to a request. The default is 10 s. A request to a
-	// server that is not connected fails after 1 s. A snapshot fails if it does not advance for twice
+	// Timeout limits the wait for the response to a request. The default is 10 s. With New, a request
+	// to a server that is not connected fails after 1 s. A snapshot fails if it does not advance for twice
 	// the timeout. Its installation can take the timeout for each 256 KiB, and at least twice the
 	// timeout. An entry above message_bytes_max fails if it does not advance for the timeout, and
 	// storing it can take one more timeout for each 32 MiB. Without fast_election, Raft's Shutdown
@@ -59,8 +61,10 @@ type Transport struct {
 	node       *hawser.Node
 	nodeID     uint64
 	logger     *slog.Logger
-	beside     *beside      // Nil if New has created the transport.
-	layer      *sharedLayer // Nil unless NewOver has created the transport.
+	beside     *beside       // Nil if New has created the transport.
+	layer      *sharedLayer  // Nil unless NewOver has created the transport.
+	admission  *admission    // Nil without a layer.
+	clients    *stockClients // Nil without a layer.
 	peers      peers
 	routes     routes
 	members    members
@@ -77,6 +81,11 @@ type Transport struct {
 
 	elections *elections                   // Nil without the option fast_election.
 	raft      atomic.Pointer[attachedRaft] // Nil before NewRaft or Attach.
+	own       atomic.Pointer[ownServer]    // Like raft, but NewRaft sets it before Raft starts.
+
+	hasCertifiedIDs bool          // The node ids are from certificates, and not from addresses.
+	lacksIDs        atomic.Bool   // Raft's configuration has addresses in place of ids.
+	offeredTerm     atomic.Uint64 // The term for which a leader has last asked this server to campaign.
 
 	consumer    chan raft.RPC
 	appendCalls chan *hawser.Request // Of servers that do not send appends as messages.
@@ -106,7 +115,7 @@ var errClosed = &hawser.CallError{Status: hawser.Unavailable, Text: "the transpo
 // New creates a transport for the server that the others reach at address ("host:port"). Without
 // options.Listen, it listens at this address. With port 0, it chooses a port, which LocalAddr
 // returns. NewRaft then creates the Raft. The address must not be a wildcard such as 0.0.0.0, but
-// options.Listen can be one.
+// options.Listen can be one. With options.Listen, a name in the address need not resolve yet.
 //
 // The id of the node is the one that its certificate names, in a URI or through tls_identities, and
 // without TLS hawser.IDOf(address). options.NodeID is ignored. Raft's configuration can spell an
@@ -119,11 +128,16 @@ var errClosed = &hawser.CallError{Status: hawser.Unavailable, Text: "the transpo
 // like a queue in the network. Heartbeats and votes therefore wait up to about 10 ms on a full link.
 // The options merge_runs and message_entries_max have no effect here, and cause a warning.
 func New(address string, options hawser.Options) (*Transport, error) {
+	listensAtAddress := options.Listen == ""
 	options.Listen = cmp.Or(options.Listen, address)
-	if !hasPort0(address) {
-		return start(address, options, nil)
+	if hasPort0(address) {
+		return startAtFreePort(address, options)
 	}
-	return startAtFreePort(address, options)
+	t, err := start(address, options, nil)
+	if listensAtAddress && errors.Is(err, hawser.ErrListen) {
+		err = fmt.Errorf("%w; if the address does not lead to this machine yet, set Options.Listen", err)
+	}
+	return t, err
 }
 
 // start creates a transport at an address whose port is known. layer can be nil.
@@ -143,6 +157,7 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 		consumer:    make(chan raft.RPC, consumerRequestsMax),
 		appendCalls: make(chan *hawser.Request, appendCallsMax),
 	}
+	t.hasCertifiedIDs = layer == nil && t.nodeID != hawser.IDOf(address)
 	t.open, t.close = context.WithCancel(context.Background())
 	t.removeUnusable(options.More)
 	t.peers.init(t)
@@ -155,6 +170,7 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 	t.arrived.init(t)
 	if layer != nil {
 		layer.transport = t
+		t.admission = &admission{transport: t, tokens: map[uint64]string{}}
 	}
 	if hasFastElection(options.More) {
 		t.elections = &elections{transport: t}
@@ -164,8 +180,8 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 	started := make(chan struct{})
 	defer close(started)
 	t.node, err = hawser.New(options, hawser.Handler{
-		Endpoints:        delayedUntil(started, t.endpoints()),
-		ContentEndpoints: delayedUntil(started, t.contentEndpoints()),
+		Endpoints:        t.guarded(started, t.endpoints()),
+		ContentEndpoints: t.guarded(started, t.contentEndpoints()),
 		Envelope: func(e *hawser.Envelope) {
 			<-started
 			t.onMessage(e.Node, &e.Message)
@@ -188,12 +204,16 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 	return t, nil
 }
 
-// delayedUntil makes endpoints wait until started is closed.
-func delayedUntil(started <-chan struct{}, endpoints endpointsByName) endpointsByName {
+// guarded makes endpoints wait until started is closed, and refuse the nodes that are not admitted.
+func (t *Transport) guarded(started <-chan struct{}, endpoints endpointsByName) endpointsByName {
 	for name, handle := range endpoints {
 		endpoints[name] = func(r *hawser.Request) {
 			<-started
-			handle(r)
+			if name == helloEndpoint || t.admission.admits(r.From) {
+				handle(r)
+			} else {
+				r.Fail(hawser.ServerError, errNotAdmitted.Error())
+			}
 		}
 	}
 	return endpoints
@@ -245,6 +265,7 @@ func (t *Transport) onConnected(node uint64, connected bool, _ string) {
 		return
 	}
 	t.peers.connected.Delete(node)
+	t.admission.forget(node)
 	if t.layer != nil {
 		t.lease.interrupt() // The server can return without Hawser, and then keeps no promise.
 	}
@@ -276,6 +297,16 @@ func (t *Transport) dropRequestsOf(node uint64) {
 	t.inbox.dropUnfinishedOf(node)
 }
 
+// sleep returns true after a pause, or false at Close.
+func (t *Transport) sleep(pause time.Duration) bool {
+	select {
+	case <-time.After(pause):
+		return true
+	case <-t.open.Done():
+		return false
+	}
+}
+
 // log writes a line without making Raft depend on a logger that blocks or panics.
 func (t *Transport) log(level slog.Level, text string, attributes ...any) {
 	go func() {
@@ -295,6 +326,7 @@ func (t *Transport) Close() error {
 	if t.beside != nil {
 		err = errors.Join(err, t.beside.close())
 		t.beside.closeStreams()
+		t.clients.dropAll()
 	}
 	return err
 }

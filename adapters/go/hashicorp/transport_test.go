@@ -115,6 +115,7 @@ func isOnEventLoop() bool {
 
 func TestOnlyRepeatedHeartbeatIsHandledOnEventLoop(t *testing.T) {
 	leader, follower := newPair(t)
+	follower.own.Store(&ownServer{})
 	onLoop := make(chan bool, 1)
 	follower.SetHeartbeatHandler(func(rpc raft.RPC) {
 		onLoop <- isOnEventLoop()
@@ -132,23 +133,28 @@ func TestOnlyRepeatedHeartbeatIsHandledOnEventLoop(t *testing.T) {
 	}
 }
 
-// Raft's handler calls EncodePeer, and thus the provider, which can block.
-func TestHeartbeatIsNotHandledOnEventLoopWithServerAddressProvider(t *testing.T) {
-	leader, follower := newPair(t)
-	follower.ServerAddressProvider = addressesByID{}
-	follower.SetHeartbeatHandler(func(rpc raft.RPC) {
-		if isOnEventLoop() {
-			t.Error("the event loop calls the handler")
+// Raft's handler calls EncodePeer, and thus a provider or a wrapper, which can block.
+func TestHeartbeatIsNotHandledOnEventLoopWithCodeOfProgram(t *testing.T) {
+	for name, own := range map[string]*ownServer{"provider": {}, "wrapper": {isWrapped: true}, "raft.NewRaft": nil} {
+		leader, follower := newPair(t)
+		if follower.own.Store(own); name == "provider" {
+			follower.ServerAddressProvider = addressesByID{}
 		}
-		rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
-	})
-	for range 100 {
-		must(t, sendHeartbeat(leader, follower, 1))
+		follower.SetHeartbeatHandler(func(rpc raft.RPC) {
+			if isOnEventLoop() {
+				t.Errorf("%s: the event loop calls the handler", name)
+			}
+			rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
+		})
+		for range 100 {
+			must(t, sendHeartbeat(leader, follower, 1))
+		}
 	}
 }
 
 func TestHeartbeatHandlerCanRespondAfterItHasReturned(t *testing.T) {
 	leader, follower := newPair(t)
+	follower.own.Store(&ownServer{})
 	returned := make(chan raft.RPC, 1)
 	wasOnLoop := false
 	follower.SetHeartbeatHandler(func(rpc raft.RPC) {

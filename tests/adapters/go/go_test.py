@@ -20,6 +20,7 @@ class GoTest(unittest.TestCase):
         cls.addClassCleanup(shutil.rmtree, cls.scratch)
         cls.environment = {**toolchains.environment_for(installed.make_prefix(cls.scratch)),
                            "HAWSER_SELF_CHECK": "1",
+                           "HAWSER_LEASE_RULES": os.path.abspath("tests/lease/rules.txt"),
                            "HAWSER_DIGEST": installed.digest_of("adapters/go")}
 
     def check(self, program: str, *arguments: str) -> None:

@@ -1,0 +1,150 @@
+package hashicorp
+
+// Who may make requests with NewOver. A raft.NetworkTransport serves only the connections that the
+// program's layer has accepted, but a link carries requests in both directions.
+//
+// So a node that this server has dialed gets a random token with its greeting. It must dial this
+// server, and present the token there, before it can make requests. The connection has tokenByte and
+// the token, and tokenByte as the response. An earlier release or a transport of New cannot do that,
+// and must dial the link itself. An admission ends with the link, which CloseStreams closes.
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/subtle"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+
+	"hawser"
+)
+
+const (
+	tokenByte  = 'T'
+	tokenBytes = 32
+)
+
+// The text of errNotAdmitted is sent on the wire and must not change.
+var errNotAdmitted = errors.New("hawser: the server has accepted no connection from this one")
+
+// admission knows the nodes that have passed the Accept of the program's layer. A transport of NewOver
+// has one. The others have nil, which admits all nodes. Except for serveToken, the methods run on the
+// goroutine of the event loop.
+type admission struct {
+	transport *Transport
+
+	mu     sync.Mutex
+	tokens map[uint64]string // By connected node. The token of an admitted node is "".
+}
+
+// tokenFor returns the token that a node must present, or "" if the node is admitted.
+func (a *admission) tokenFor(node uint64) string {
+	if a == nil {
+		return ""
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	token, isKnown := a.tokens[node]
+	if isKnown {
+		return token
+	}
+	if !hasAcceptedLink(a.transport.node, node) {
+		random := make([]byte, tokenBytes/2)
+		rand.Read(random)
+		token = hex.EncodeToString(random)
+	}
+	a.tokens[node] = token
+	return token
+}
+
+// admits returns true if a node may make a request.
+func (a *admission) admits(node uint64) bool {
+	if a.tokenFor(node) == "" {
+		return true
+	}
+	// The first releases send no address with their greeting, or no greeting.
+	if g := a.transport.routes.connectionTo(node).greeting.Load(); g != nil && !g.isExtended {
+		a.transport.peers.letDial(node)
+	}
+	return false
+}
+
+// forget ends the admission of a node whose link has ended.
+func (a *admission) forget(node uint64) {
+	if a == nil {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.tokens, node)
+}
+
+// serveToken admits the node whose token is in an accepted connection.
+func (a *admission) serveToken(conn net.Conn) {
+	presented := make([]byte, 1+tokenBytes)
+	if _, err := io.ReadFull(conn, presented); err == nil && a.redeem(presented[1:]) {
+		_, _ = conn.Write([]byte{tokenByte}) // Without this response, the node greets again.
+	}
+}
+
+func (a *admission) redeem(presented []byte) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for node, token := range a.tokens {
+		if subtle.ConstantTimeCompare([]byte(token), presented) == 1 {
+			a.tokens[node] = ""
+			return true
+		}
+	}
+	return false
+}
+
+// hasAcceptedLink returns true if the gRPC link to a peer is one that the peer has dialed. A link
+// that this node has dialed shows its AppAddress.
+func hasAcceptedLink(node *hawser.Node, peer uint64) bool {
+	var status struct {
+		Streams []struct {
+			Node  string
+			Links []struct {
+				Kind   string
+				Remote string `json:"remote_address"`
+			}
+		}
+	}
+	if json.Unmarshal(node.Describe(), &status) != nil {
+		return false
+	}
+	for _, stream := range status.Streams {
+		for _, link := range stream.Links {
+			if stream.Node == strconv.FormatUint(peer, 10) && link.Kind == "LINK_GRPC" {
+				return link.Remote != "" && !strings.HasPrefix(link.Remote, hawser.AppAddress(""))
+			}
+		}
+	}
+	return false
+}
+
+// presentToken returns nil when the server at an address has admitted this one.
+func (l *sharedLayer) presentToken(address string, token []byte) error {
+	ctx, cancel := context.WithTimeout(l.transport.open, max(firstByteTime, l.transport.Timeout))
+	defer cancel()
+	conn, err := l.dialUntil(ctx, address)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errNotAdmitted, err)
+	}
+	context.AfterFunc(ctx, func() { conn.Close() })
+	response := make([]byte, 1)
+	if _, err = conn.Write(append([]byte{tokenByte}, token...)); err == nil {
+		_, err = io.ReadFull(conn, response)
+	}
+	if err != nil || response[0] != tokenByte {
+		return errNotAdmitted
+	}
+	return nil
+}

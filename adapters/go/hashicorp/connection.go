@@ -1,0 +1,122 @@
+package hashicorp
+
+// The connection to a node, and the server that is behind it.
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// connection is a node from the time at which it was found until its link is lost. It thus stands for
+// one process. Any goroutine can use it.
+type connection struct {
+	transport     *Transport
+	node          uint64
+	takesMessages atomic.Bool              // False if the node accepts appends only as calls.
+	limits        atomic.Pointer[limits]   // Of both nodes. Nil unless takesMessages is set.
+	greeting      atomic.Pointer[greeting] // The latest one. Not nil if the connection has a route.
+	server        serverName
+	awaitsName    atomic.Bool   // awaitName has been started.
+	ended         chan struct{} // Closed when lost is set.
+
+	mu     sync.Mutex
+	stream *stream
+	lost   error
+}
+
+// openStream returns the stream for appends, which is a new one if the last one has failed.
+func (c *connection) openStream() *stream {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.stream == nil || c.stream.hasFailed() {
+		c.stream = newStream(c.transport, c.node, *c.limits.Load())
+		if c.lost != nil {
+			c.stream.abort(c.lost)
+		}
+	}
+	return c.stream
+}
+
+// checkResponse returns err, or else an error if a response is not that of the server id.
+func (c *connection) checkResponse(id raft.ServerID, response *raft.RPCHeader, err error) error {
+	if err != nil {
+		return err
+	}
+	c.server.learn(response.ID)
+	return checkResponder(c.transport.expected(id), response.ID)
+}
+
+// promise returns for how long the server withholds its vote after a heartbeat. An earlier release
+// does not announce that. It keeps no promise if its program, like this one, wraps the transport.
+func (c *connection) promise() time.Duration {
+	if g := c.greeting.Load(); g.isExtended {
+		return g.promise
+	}
+	if own := c.transport.own.Load(); own != nil && !own.isWrapped {
+		return own.promise
+	}
+	return 0
+}
+
+// err returns why the connection has ended, or nil.
+func (c *connection) err() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.lost
+}
+
+func (c *connection) end(reason error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lost = reason
+	close(c.ended)
+	if c.stream != nil {
+		c.stream.abort(reason)
+	}
+}
+
+// serverName is the ServerID that a process has stated. Any goroutine can use it.
+type serverName struct{ id atomic.Pointer[[]byte] }
+
+// get returns nil if the process has stated none.
+func (n *serverName) get() []byte {
+	if id := n.id.Load(); id != nil {
+		return *id
+	}
+	return nil
+}
+
+func (n *serverName) learn(id []byte) {
+	if len(id) > 0 && string(id) != string(n.get()) {
+		own := []byte(string(id))
+		n.id.Store(&own)
+	}
+}
+
+// expected returns the id with which a server must respond, or "" if any will do. Before version 3 of
+// Raft's protocol, a configuration has addresses in place of ids.
+func (t *Transport) expected(id raft.ServerID) raft.ServerID {
+	if t.lacksIDs.Load() {
+		return ""
+	}
+	return id
+}
+
+// noteProtocol records the version of Raft's protocol that this server has. Raft never uses 0.
+func (t *Transport) noteProtocol(version raft.ProtocolVersion) {
+	if version == 1 || version == 2 {
+		t.lacksIDs.Store(true)
+	}
+}
+
+// checkResponder returns an error if both ids are known, and differ.
+func checkResponder(expected raft.ServerID, responder []byte) error {
+	if expected == "" || len(responder) == 0 || string(responder) == string(expected) {
+		return nil
+	}
+	return fmt.Errorf("hawser: the server %.100q is at the address of %q", responder, expected)
+}

@@ -1,0 +1,149 @@
+package hashicorp
+
+// The requests that take the stock transport, because their server has no route. Raft does not check
+// who has responded, so that is done here as well.
+
+import (
+	"errors"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"hawser"
+)
+
+var (
+	errHasRoute   = errors.New("hawser: the server is connected, so replication moves to Hawser")
+	errOwnRequest = errors.New("hawser: this server itself is at the address of the other one")
+)
+
+// stockClients has a raft.NetworkTransport for the requests to each server, because such a transport
+// cannot close the connections to a single one. A transport of NewOver has one. Any goroutine can use it.
+type stockClients struct {
+	config raft.NetworkTransportConfig
+
+	mu       sync.Mutex
+	byServer map[raft.ServerID]*raft.NetworkTransport
+}
+
+// dialingLayer is a raft.StreamLayer that accepts nothing.
+type dialingLayer struct {
+	raft.StreamLayer
+	closed chan struct{}
+}
+
+func (l dialingLayer) Accept() (net.Conn, error) {
+	<-l.closed
+	return nil, net.ErrClosed
+}
+
+func (l dialingLayer) Close() error {
+	close(l.closed)
+	return nil
+}
+
+// clientFor returns the stock transport for the requests to a server.
+func (t *Transport) clientFor(id raft.ServerID) raft.Transport {
+	clients := t.clients
+	if clients == nil {
+		return t.beside.old
+	}
+	clients.mu.Lock()
+	defer clients.mu.Unlock()
+	if t.open.Err() != nil { // Nothing would close a new one.
+		return t.beside.old
+	}
+	if clients.byServer[id] == nil {
+		config := clients.config
+		config.Stream = dialingLayer{config.Stream, make(chan struct{})}
+		clients.byServer[id] = raft.NewNetworkTransportWithConfig(&config)
+	}
+	return clients.byServer[id]
+}
+
+// drop closes the connections to a server, each after its request. s can be nil.
+func (s *stockClients) drop(id raft.ServerID) {
+	s.dropIf(func(server raft.ServerID) bool { return server == id })
+}
+
+// dropAll closes the connections to all servers, each after its request. s can be nil.
+func (s *stockClients) dropAll() { s.dropIf(func(raft.ServerID) bool { return true }) }
+
+func (s *stockClients) dropIf(isUnwanted func(raft.ServerID) bool) {
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, client := range s.byServer {
+		if isUnwanted(id) {
+			delete(s.byServer, id)
+			_ = client.Close()
+			go client.CloseStreams() // The Close of a connection can block.
+		}
+	}
+}
+
+// stockMethod is a method of raft.Transport that makes a request.
+type stockMethod[Request, Response any] func(
+	raft.Transport, raft.ServerID, raft.ServerAddress, *Request, *Response) error
+
+// overStock makes a request over the stock transport. That transport can wait for its whole timeout
+// after an outage, so a slow request is given up when the server has a route, and at Close.
+func overStock[Request, Response any](t *Transport, method stockMethod[Request, Response],
+	id raft.ServerID, to raft.ServerAddress, request *Request, response *Response) error {
+	sent, received := *request, new(Response) // Raft reuses its own.
+	ended := make(chan error, 1)
+	go func() { ended <- method(t.clientFor(id), id, to, &sent, received) }()
+	for patience := connectTime; ; patience = recheckTime {
+		select {
+		case err := <-ended:
+			if err = t.checkStockResponse(id, received, err); err == nil {
+				*response = *received
+			}
+			return err
+		case <-time.After(patience):
+			if _, err := t.connect(id, to); err == nil {
+				return errHasRoute
+			}
+		case <-t.open.Done():
+			return hawser.ErrStopped
+		}
+	}
+}
+
+// checkStockResponse returns err, or else an error if another server has responded. It then closes the
+// connections, because the address can lead to the right server by now.
+func (t *Transport) checkStockResponse(id raft.ServerID, response any, err error) error {
+	if err == nil {
+		err = checkResponder(t.expected(id), headerOf(response).ID)
+	} else if err.Error() != errOwnRequest.Error() {
+		return err
+	}
+	if err != nil && t.clients != nil {
+		t.clients.drop(id)
+	} else if err != nil {
+		t.beside.closeStreams()
+	}
+	return err
+}
+
+// headerOf returns the header of a pointer to one of Raft's requests or responses.
+func headerOf(message any) raft.RPCHeader {
+	if message, ok := message.(raft.WithRPCHeader); ok {
+		return message.GetRPCHeader()
+	}
+	return raft.RPCHeader{}
+}
+
+// requestPreVote is the stockMethod for a pre-vote.
+func requestPreVote(stock raft.Transport, id raft.ServerID, to raft.ServerAddress,
+	request *raft.RequestPreVoteRequest, response *raft.RequestPreVoteResponse) error {
+	if stock, ok := stock.(raft.WithPreVote); ok {
+		return stock.RequestPreVote(id, to, request, response)
+	}
+	// Raft recognizes a server without pre-vote by this text.
+	return errors.New("unexpected command")
+}

@@ -1,0 +1,62 @@
+package hashicorp
+
+// Leadership transfers. The voters do not wait for a lease in such a campaign, because the leader has
+// given it up. But that holds only for the term of the offer, and Raft's TimeoutNow has no term.
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/hashicorp/raft"
+)
+
+// termMark and the leader's term follow the Addr of an offer, which Raft does not read. So the term
+// passes both transports. The mark is sent on the wire and must not change.
+const termMark = "\x00term="
+
+var errOutdatedOffer = errors.New("the server has another leader or term")
+
+// makeOffer ends the lease, and returns the offer as it is sent.
+func (t *Transport) makeOffer(offer *raft.TimeoutNowRequest) *raft.TimeoutNowRequest {
+	term := t.lease.giveUp(t.raft.Load())
+	if term == 0 {
+		return offer
+	}
+	marked := *offer
+	marked.Addr = fmt.Appendf(nil, "%s%s%d", offer.Addr, termMark, term)
+	return &marked
+}
+
+// acceptOffer removes the term from an offer. It returns false unless the offer is from the leader of
+// the current term.
+func (t *Transport) acceptOffer(offer *raft.TimeoutNowRequest) bool {
+	address, offered, hasTerm := bytes.Cut(offer.Addr, []byte(termMark))
+	offer.Addr = address
+	r := t.raft.Load()
+	if r == nil {
+		return true
+	}
+	term := r.CurrentTerm()
+	if hasTerm && string(offered) != strconv.FormatUint(term, 10) {
+		return false
+	}
+	if address, leader := r.LeaderWithID(); address == "" || leader != raft.ServerID(offer.ID) {
+		return false
+	}
+	t.offeredTerm.Store(term + 1)
+	return true
+}
+
+// voteToSend returns a request for a vote as it is sent. It may ask the voters to ignore their leader
+// only in the term that this server was offered. Raft also does so in a fast election, and if a later
+// term has begun while the offer has waited for its main loop.
+func (t *Transport) voteToSend(request *raft.RequestVoteRequest) *raft.RequestVoteRequest {
+	if t.own.Load() == nil || request.Term == t.offeredTerm.Load() {
+		return request
+	}
+	plain := *request // Raft shares the request among its goroutines.
+	plain.LeadershipTransfer = false
+	return &plain
+}
