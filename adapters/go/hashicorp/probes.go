@@ -51,11 +51,13 @@ type probedServer struct {
 }
 
 // probeLog drops the node's warnings about dials to a server without Hawser, which are no fault.
-// sharedLayer.record logs such a server once.
+// sharedLayer.record logs such a server once, and routes.fail one with the same node id.
 type probeLog struct{ slog.Handler }
 
 func (l probeLog) Handle(ctx context.Context, line slog.Record) error {
-	if line.Level == slog.LevelWarn && strings.HasSuffix(line.Message, errLacksHawser.Error()) {
+	isLogged := strings.HasSuffix(line.Message, errLacksHawser.Error()) ||
+		strings.Contains(line.Message, "): "+ownIDReason)
+	if line.Level == slog.LevelWarn && isLogged {
 		return nil
 	}
 	return l.Handler.Handle(ctx, line)

@@ -31,6 +31,12 @@ const (
 	missPause = 25 * time.Millisecond
 )
 
+// The reasons in the error of a call, if the other node has the id of this one or of a connected one.
+const (
+	ownIDReason     = "own_id"
+	duplicateReason = "duplicate_node"
+)
+
 var errConnectionLost error = &hawser.CallError{
 	Status: hawser.Unavailable, Text: "the connection to the server was lost"}
 
@@ -219,7 +225,7 @@ func (r *routes) fail(server serverAt, err error) {
 		r.transport.log(slog.LevelWarn, "Hawser cannot connect two servers that report the same address",
 			"server", string(server.id), "reported", r.transport.address, "component", "hawser")
 	}
-	if hasOwnID || errors.Is(err, errNotAdmitted) || strings.Contains(err.Error(), "duplicate_node") {
+	if hasOwnID || errors.Is(err, errNotAdmitted) || strings.Contains(err.Error(), duplicateReason) {
 		r.addMiss(server, hasOwnID)
 	} else {
 		delete(r.misses, server)
@@ -227,7 +233,7 @@ func (r *routes) fail(server serverAt, err error) {
 }
 
 // isOwnID returns true for the error of a call that has found a node with the id of this one.
-func isOwnID(err error) bool { return err != nil && strings.Contains(err.Error(), "own_id") }
+func isOwnID(err error) bool { return err != nil && strings.Contains(err.Error(), ownIDReason) }
 
 // remember records the address that a node has for itself. A follower that becomes the leader then
 // knows the id of its former leader, although it may never reach it.
