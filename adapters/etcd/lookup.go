@@ -31,6 +31,8 @@ const (
 	addressesHeader = "X-Hawser-Addresses"
 	// upgradesHeader is in the requests and responses of members that have upgrade.go.
 	upgradesHeader = "X-Hawser-Upgrades"
+	// memberHeader has the id of the member that responds. Earlier releases lack it.
+	memberHeader = "X-Hawser-Member"
 )
 
 const (
@@ -78,6 +80,7 @@ func (t *Transport) serveAddress(w http.ResponseWriter, r *http.Request) {
 	}
 	isKnown, upgrades := t.noteRequest(from), r.Header.Get(upgradesHeader) != ""
 	w.Header().Set(upgradesHeader, upgradeProtocol)
+	w.Header().Set(memberHeader, t.ID.String())
 	if !t.hasPort {
 		if !upgrades {
 			t.serveEarlierRelease(w, r, from, isKnown)
@@ -123,8 +126,9 @@ func (t *Transport) trustSender(from types.ID, r *http.Request) error {
 	return t.identity.trust(from, body)
 }
 
-// requestAddresses returns the addresses of the Hawser of the member with this peer URL.
-func (t *Transport) requestAddresses(ctx context.Context, u url.URL) ([]string, error) {
+// requestAddresses returns the addresses of the Hawser of a member, from one of its peer URLs.
+func (t *Transport) requestAddresses(ctx context.Context, id types.ID, u url.URL,
+) ([]string, error) {
 	request, err := t.newRequest(ctx, u.String()+addressPath, t.certificate())
 	if err != nil {
 		return nil, err
@@ -137,6 +141,9 @@ func (t *Transport) requestAddresses(ctx context.Context, u url.URL) ([]string, 
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
 		return nil, refusalIn(response)
+	}
+	if found := response.Header.Get(memberHeader); found != "" && found != id.String() {
+		return nil, fmt.Errorf("member ID mismatch: %.16q is at the URL of %q", found, id)
 	}
 	addresses, err := t.ownPortIn(ctx, response, u)
 	// The member has no port, or only one of the two members has TLS.

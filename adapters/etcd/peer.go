@@ -171,7 +171,7 @@ func (t *Transport) follow(ctx context.Context, p *peer, r *route) {
 // lookUp requests the addresses of a member and passes them to the node. Returns false if the member
 // has no Hawser, or if the request fails, which it logs unless the member may only be restarting.
 func (t *Transport) lookUp(ctx context.Context, p *peer, r *route) bool {
-	addresses, err := t.requestAddresses(ctx, r.url)
+	addresses, err := t.requestAddresses(ctx, p.id, r.url)
 	t.mu.Lock()
 	// The lock keeps a member that was just removed from becoming a peer of the node again.
 	if ctx.Err() != nil {

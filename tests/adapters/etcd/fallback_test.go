@@ -327,3 +327,30 @@ func TestLinkReturnsAfterPeersAreReplaced(t *testing.T) {
 		})
 	}
 }
+
+func TestOtherMemberAtPeerURLAdmitsNoLink(t *testing.T) {
+	shortenBarringDelay(t)
+	a, b := startPairWith(t, ownPortOption, "")
+	other := startMember(t, 3, loopbackHost)
+	a.isClosed.Store(true)
+	a.UpdatePeer(b.ID, other.urls)
+	a.expectFallback(t, b, 1)
+	a.expectWarning(t, "member ID mismatch")
+	a.UpdatePeer(b.ID, b.urls)
+	expectHeartbeatOverHawser(t, a, b)
+}
+
+// etcd's own transport reads messages from the streams that it has dialed, so a link may do the same.
+func TestMemberThatRefusesAllRequestsStillGetsMessagesWithBothTransports(t *testing.T) {
+	for _, isOfficial := range []bool{true, false} {
+		sender, closed := startMember(t, 1, loopbackHost), newMember(t, 2, loopbackHost)
+		closed.isClosed.Store(true)
+		if isOfficial {
+			closed.startOfficial(t, sender)
+		} else {
+			connect(t, sender, closed.start(t))
+		}
+		expectHeartbeat(t, sender, closed)
+		sender.Stop()
+	}
+}

@@ -264,7 +264,7 @@ func TestEachReasonForUnreachedMemberIsLogged(t *testing.T) {
 		"connect: connection refused":  fmt.Sprint("http://127.0.0.1:", reservedPort(t)),
 		"instead of a port":            serve(t, http.StatusOK, "<html>"),
 		"cannot connect to the Hawser": serve(t, http.StatusOK, fmt.Sprintln(reservedPort(t))),
-		"wrong_node":                   startMember(t, 2, "127.0.0.1").urls[0],
+		"member ID mismatch":           startMember(t, 2, "127.0.0.1").urls[0],
 	}
 	id := types.ID(10)
 	for _, u := range reasons {
