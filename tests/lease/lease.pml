@@ -9,7 +9,8 @@
  * pre-votes, and whatever the reports decide. Further candidates would only take votes from it.
  *
  * The model leaves out the log, and the rates of clocks. All servers know the same voters, which
- * stands for Raft's guarantee that the majorities of consecutive configurations overlap.
+ * stands for Raft's guarantee that the majorities of consecutive configurations overlap. A leader
+ * that votes has left its term and has no lease, so its vote is left out as well.
  */
 
 #define RULE(name) (WITHOUT != name)

@@ -137,7 +137,7 @@ bool IsTls13Suite(absl::string_view name) { return !absl::StrContains(name, "_WI
 
 // True if `suite` has ephemeral keys and authenticated encryption.
 bool IsStrongSuite(const SSL_CIPHER* suite) {
-  if (IsTls13Suite(SSL_CIPHER_standard_name(suite))) return true;
+  if (SSL_CIPHER_get_kx_nid(suite) == NID_kx_any) return true;  // TLS 1.3.
   const int cipher = SSL_CIPHER_get_cipher_nid(suite);
   return SSL_CIPHER_get_kx_nid(suite) == NID_kx_ecdhe &&
          (cipher == NID_aes_128_gcm || cipher == NID_aes_256_gcm ||
