@@ -26,13 +26,14 @@ _built_directory = rule(
     attrs = {"script": attr.label(executable = True, cfg = "target", mandatory = True)},
 )
 
-def hawser_programs(name, script, data = []):
+def hawser_programs(name, script, data = [], tags = []):
     """Creates the directory `name`, which a script fills.
 
     Args:
       name: name of the target.
       script: a Python program that gets the path of the directory.
       data: what the script reads, apart from an installation of Hawser and the member programs.
+      tags: the tags of the directory.
     """
     py_binary(
         name = name + "_script",
@@ -50,5 +51,6 @@ def hawser_programs(name, script, data = []):
         name = name,
         testonly = True,
         script = name + "_script",
+        tags = tags,
         visibility = ["//tests:__subpackages__"],
     )

@@ -1,6 +1,6 @@
-"""Checks the adapter, and builds Debian's etcd and the newest supported one over Hawser.
+"""Checks the adapter, and builds Debian's etcd over Hawser.
 
-The programs of the newest etcd are in the directory newest/.
+For the directory newest_programs, builds the newest supported etcd instead.
 """
 
 import glob
@@ -89,7 +89,7 @@ def build_debian(out: str, scratch: str, prefix: str) -> None:
 
 def build_newest(out: str, directory: str, prefix: str) -> None:
     """Makes a module as docs/etcd.md does."""
-    os.makedirs(out)
+    os.makedirs(out, exist_ok=True)
     os.mkdir(directory)
     Path(directory, "main.go").write_text(MAIN)
     # With -trimpath, the builds of the dependencies do not depend on the directory.
@@ -106,5 +106,7 @@ def build_newest(out: str, directory: str, prefix: str) -> None:
 
 if __name__ == "__main__":
     with installed.temporary_installation() as (temporary, installation):
-        build_debian(sys.argv[1], temporary, installation)
-        build_newest(f"{sys.argv[1]}/newest", f"{temporary}/newest", installation)
+        if os.path.basename(sys.argv[1]) == "newest_programs":
+            build_newest(sys.argv[1], f"{temporary}/newest", installation)
+        else:
+            build_debian(sys.argv[1], temporary, installation)

@@ -66,7 +66,7 @@ def write_until_healthy(members, number):
 
 
 class NewestEtcdTest(unittest.TestCase):
-    programs = f"{PROGRAMS}/newest"
+    programs = os.path.abspath("tests/adapters/etcd/newest_programs")
 
     @classmethod
     def setUpClass(cls):
