@@ -111,7 +111,6 @@ func (t *Transport) attach(r *raft.Raft, config *raft.Config) bool {
 	if !t.raft.CompareAndSwap(nil, attached) {
 		return false
 	}
-	t.noteProtocol(config.ProtocolVersion)
 	t.own.CompareAndSwap(nil, &ownServer{id: config.LocalID, isWrapped: true})
 	go t.watch(attached)
 	return true

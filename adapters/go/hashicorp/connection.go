@@ -47,7 +47,7 @@ func (c *connection) checkResponse(id raft.ServerID, response *raft.RPCHeader, e
 		return err
 	}
 	c.server.learn(response.ID)
-	return checkResponder(c.transport.expected(id), response.ID)
+	return checkResponder(id, response.ID)
 }
 
 // promise returns for how long the server withholds its vote after a heartbeat. An earlier release
@@ -94,22 +94,6 @@ func (n *serverName) learn(id []byte) {
 	if len(id) > 0 && string(id) != string(n.get()) {
 		own := []byte(string(id))
 		n.id.Store(&own)
-	}
-}
-
-// expected returns the id with which a server must respond, or "" if any will do. Before version 3 of
-// Raft's protocol, a configuration has addresses in place of ids.
-func (t *Transport) expected(id raft.ServerID) raft.ServerID {
-	if t.lacksIDs.Load() {
-		return ""
-	}
-	return id
-}
-
-// noteProtocol records the version of Raft's protocol that this server has. Raft never uses 0.
-func (t *Transport) noteProtocol(version raft.ProtocolVersion) {
-	if version == 1 || version == 2 {
-		t.lacksIDs.Store(true)
 	}
 }
 

@@ -118,7 +118,7 @@ func overStock[Request, Response any](t *Transport, method stockMethod[Request, 
 // connections, because the address can lead to the right server by now.
 func (t *Transport) checkStockResponse(id raft.ServerID, response any, err error) error {
 	if err == nil {
-		err = checkResponder(t.expected(id), headerOf(response).ID)
+		err = checkResponder(id, headerOf(response).ID)
 	} else if err.Error() != errOwnRequest.Error() {
 		return err
 	}

@@ -142,11 +142,17 @@ func TestResponseCountsOnlyForServerThatSentIt(t *testing.T) {
 	}
 }
 
-func TestAddressIsNoIDBeforeProtocolVersion3(t *testing.T) {
+// In version 2 of Raft's protocol, the id of a server is its own address.
+func TestResponderIsCheckedInProtocolVersion2(t *testing.T) {
 	leader, follower := newPair(t)
-	respondAs(t, follower, "has version 3")
-	request := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 2}, Term: 2}
-	must(t, leader.AppendEntries(idOf(follower), follower.LocalAddr(), request, &raft.AppendEntriesResponse{}))
+	respondAs(t, follower, follower.address)
+	heartbeat := func(s target) error {
+		request := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 2}, Term: 2}
+		return leader.AppendEntries(s.id, s.at, request, &raft.AppendEntriesResponse{})
+	}
+	target{leader, idOf(follower), follower.LocalAddr()}.await(t, heartbeat)
+	outdated := byName(follower.LocalAddr())
+	target{leader, raft.ServerID(outdated), outdated}.expectOtherServer(t, heartbeat)
 }
 
 // namingLayer dials only the names that it knows, and can report another address for itself.

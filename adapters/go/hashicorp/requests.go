@@ -60,13 +60,12 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 	case !c.takesMessages.Load():
 		return nil, raft.ErrPipelineReplicationNotSupported
 	}
-	return newPipeline(t, c.openStream(), t.expected(id)), nil
+	return newPipeline(t, c.openStream(), id), nil
 }
 
 // AppendEntries implements raft.Transport.
 func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) error {
-	t.noteProtocol(request.ProtocolVersion)
 	t.members.seen.sendAppend(request)
 	c, err := t.connect(id, to)
 	switch {
@@ -99,7 +98,6 @@ func (c *connection) appendEntries(request *raft.AppendEntriesRequest,
 // RequestVote implements raft.Transport.
 func (t *Transport) RequestVote(id raft.ServerID, to raft.ServerAddress,
 	request *raft.RequestVoteRequest, response *raft.RequestVoteResponse) error {
-	t.noteProtocol(request.ProtocolVersion)
 	t.heartbeats.expectChange()
 	request = t.voteToSend(request)
 	if err := t.delayVote(request); err != nil {
@@ -119,7 +117,6 @@ func (t *Transport) RequestVote(id raft.ServerID, to raft.ServerAddress,
 // RequestPreVote implements raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress,
 	request *raft.RequestPreVoteRequest, response *raft.RequestPreVoteResponse) error {
-	t.noteProtocol(request.ProtocolVersion)
 	t.heartbeats.expectChange()
 	c, err := t.connect(id, to)
 	switch {
@@ -151,7 +148,6 @@ func (t *Transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress,
 func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress,
 	request *raft.InstallSnapshotRequest, response *raft.InstallSnapshotResponse,
 	data io.Reader) error {
-	t.noteProtocol(request.ProtocolVersion)
 	t.members.seen.sendSnapshot(request)
 	if t.expectsRoute(id, to) { // No timer runs for a snapshot, and over a link it can be resumed.
 		<-t.routes.find(t.locate(id, to), t.Timeout).done
@@ -174,7 +170,7 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress,
 // transport. Raft's response to a snapshot has no id, so an unknown server first gets a heartbeat.
 func (t *Transport) identify(c *connection, id raft.ServerID, to raft.ServerAddress,
 	snapshot *raft.InstallSnapshotRequest) error {
-	if t.expected(id) == "" || len(snapshot.ID) == 0 {
+	if id == "" || len(snapshot.ID) == 0 {
 		return nil
 	}
 	heartbeat := &raft.AppendEntriesRequest{RPCHeader: snapshot.RPCHeader, Term: snapshot.Term}

@@ -115,7 +115,7 @@ func (r *routes) find(server serverAt, timeout time.Duration) *route {
 
 // check returns an error if a connection is known to lead to another server.
 func (r *routes) check(server serverAt, c *connection) error {
-	return checkResponder(r.transport.expected(server.id), c.server.get())
+	return checkResponder(server.id, c.server.get())
 }
 
 // belongsToOther returns true if a connected node has stated that it is not this server.

@@ -84,7 +84,6 @@ type Transport struct {
 	own       atomic.Pointer[ownServer]    // Like raft, but NewRaft sets it before Raft starts.
 
 	hasCertifiedIDs bool          // The node ids are from certificates, and not from addresses.
-	lacksIDs        atomic.Bool   // Raft's configuration has addresses in place of ids.
 	offeredTerm     atomic.Uint64 // The term for which a leader has last asked this server to campaign.
 
 	consumer    chan raft.RPC
