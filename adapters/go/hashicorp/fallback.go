@@ -31,7 +31,16 @@ type stockClients struct {
 // dialingLayer is a raft.StreamLayer that accepts nothing.
 type dialingLayer struct {
 	raft.StreamLayer
+	mark   clusterMark
 	closed chan struct{}
+}
+
+func (l dialingLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	conn, err := l.StreamLayer.Dial(address, timeout)
+	if err != nil {
+		return nil, err
+	}
+	return &markingConn{conn, l.mark}, nil
 }
 
 func (l dialingLayer) Accept() (net.Conn, error) {
@@ -57,7 +66,7 @@ func (t *Transport) clientFor(id raft.ServerID) raft.Transport {
 	}
 	if clients.byServer[id] == nil {
 		config := clients.config
-		config.Stream = dialingLayer{config.Stream, make(chan struct{})}
+		config.Stream = dialingLayer{config.Stream, t.layer.mark, make(chan struct{})}
 		clients.byServer[id] = raft.NewNetworkTransportWithConfig(&config)
 	}
 	return clients.byServer[id]

@@ -26,6 +26,7 @@ const (
 type sharedLayer struct {
 	raft.StreamLayer
 	transport *Transport
+	mark      clusterMark
 	forOld    chan acceptance
 	closed    chan struct{}
 	probes    probes
@@ -38,9 +39,9 @@ type acceptance struct {
 	err  error
 }
 
-func newSharedLayer(layer raft.StreamLayer) *sharedLayer {
-	return &sharedLayer{StreamLayer: layer, forOld: make(chan acceptance), closed: make(chan struct{}),
-		probes: probes{servers: map[string]*probedServer{}}}
+func newSharedLayer(layer raft.StreamLayer, cluster string) *sharedLayer {
+	return &sharedLayer{StreamLayer: layer, mark: markOf(cluster), forOld: make(chan acceptance),
+		closed: make(chan struct{}), probes: probes{servers: map[string]*probedServer{}}}
 }
 
 // Accept returns the next connection for the old transport.
@@ -96,8 +97,12 @@ func (l *sharedLayer) sort(conn net.Conn) {
 	if first == tokenByte && !isOutdated {
 		l.transport.admission.serveToken(whole)
 	}
+	isForeign := false
+	if err == nil && first <= lastRequestType {
+		whole, isForeign = l.mark.check(whole) // The nodes log that their clusters differ.
+	}
 	switch {
-	case !keep() || err == io.EOF || isOutdated || first == tokenByte:
+	case !keep() || err == io.EOF || isOutdated || isForeign || first == tokenByte:
 		conn.Close()
 	case err == nil && first == hawserByte:
 		_ = l.transport.node.Accept(whole) // The other node connects again.

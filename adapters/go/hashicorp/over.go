@@ -41,7 +41,7 @@ func NewOver(config *raft.NetworkTransportConfig, options hawser.Options) (*Tran
 	if strings.Contains(address, ",") {
 		return nil, fmt.Errorf("hawser: the address %q of the server contains a comma", address)
 	}
-	layer := newSharedLayer(config.Stream)
+	layer := newSharedLayer(config.Stream, cmp.Or(withDefaults(options.More)["cluster_id"], options.Cluster))
 	options.Listen, options.Dial = hawser.NoListener, layer.dialHawser
 	options.Logger = slog.New(probeLog{cmp.Or(options.Logger, slog.Default()).Handler()})
 	t, err := start(address, options.WithAdvertisedAddresses(hawser.AppAddress(address)), layer)
