@@ -33,7 +33,10 @@ func (t *Transport) serveOld(rpc raft.RPC, handle func(raft.RPC)) {
 		return
 	}
 	t.heartbeats.expectChange()
-	t.snapshots.dropInterrupted()
+	// The sender of a snapshot sends its heartbeats this way until its link is back.
+	if request, isAppend := rpc.Command.(*raft.AppendEntriesRequest); !isAppend || !isHeartbeat(request) {
+		t.snapshots.dropInterrupted()
+	}
 	switch request := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
 		t.serveOldLeader(rpc, request.Term, handle)
