@@ -66,6 +66,7 @@ func (t *Transport) clientFor(id raft.ServerID) raft.Transport {
 	}
 	if clients.byServer[id] == nil {
 		config := clients.config
+		config.Timeout, config.ServerAddressProvider = t.Timeout, t.ServerAddressProvider
 		config.Stream = dialingLayer{config.Stream, t.layer.mark, make(chan struct{})}
 		clients.byServer[id] = raft.NewNetworkTransportWithConfig(&config)
 	}

@@ -5,6 +5,7 @@ package hashicorp
 import (
 	"io"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -46,4 +47,16 @@ func TestOnlyHeartbeatOverStockTransportLetsInterruptedSnapshotContinue(t *testi
 	if receive(t, inBackground(func() error { _, err := io.ReadAll(snapshot.Reader); return err })) == nil {
 		t.Error("the snapshot has a clean end")
 	}
+}
+
+func TestFieldsOfTransportApplyToStockTransport(t *testing.T) {
+	t.Parallel()
+	config := configAt(t, anyPort, io.Discard)
+	config.Timeout = 0
+	leader, err := NewOver(config, testOptions(t))
+	must(t, err)
+	defer leader.Close()
+	leader.Timeout = 100 * time.Millisecond
+	leader.ServerAddressProvider = addressesByID{"mute": newOld(t, anyPort, io.Discard).LocalAddr()}
+	expectErrorWith(t, receive(t, inBackground(target{leader, "mute", "outdated"}.vote)), "timeout")
 }
