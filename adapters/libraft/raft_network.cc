@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "adapters/libraft/follower_progress.h"
 #include "adapters/libraft/large_entry.h"
@@ -98,6 +99,19 @@ raft_message HeartbeatAfter(raft_message message) {
   return message;
 }
 
+// Creates a transport that reports `address` to its peers, as raft_uv does. A server that joins has
+// no other source for raft_leader, and behind sidecars all servers listen at the same address.
+absl::StatusOr<std::unique_ptr<Transport>> CreateTransport(const Options& options,
+                                                           const char* address,
+                                                           RaftHandler* handler) {
+  Options advertising = options;
+  if (options.advertised_addresses.empty()) advertising.advertised_addresses = {address};
+  auto transport = Transport::Create(advertising, handler);
+  // libraft allows addresses that no peer can dial, such as one with port 0.
+  if (absl::IsInvalidArgument(transport.status())) return Transport::Create(options, handler);
+  return transport;
+}
+
 }  // namespace
 
 RaftNetwork::RaftNetwork(raft_io* io, const RaftIoOptions& options)
@@ -119,7 +133,7 @@ absl::Status RaftNetwork::Open(raft_id id, const char* address) {
       std::min(options_.append_bytes_max, options_.transport.message_bytes_max / 2);
   options_.transport.node_id = id;
   if (options_.transport.listen_address.empty()) options_.transport.listen_address = address;
-  auto transport = Transport::Create(options_.transport, this);
+  auto transport = CreateTransport(options_.transport, address, this);
   if (!transport.ok()) return transport.status();
   transport_ = *std::move(transport);
   // Like a queue of the transport, entries or snapshots for a stalled disk leave half of it free.

@@ -83,6 +83,30 @@ class RaftIoTest : public ScriptedServerTest {
   hawser_raft_io_options c_options_;
 };
 
+TEST_F(RaftIoTest, ServerBehindAProxyReportsItsAddressInLibraft) {
+  struct Joiner : RecordingRaft {
+    UnknownPeerVerdict OnUnknownPeer(NodeId, absl::Span<const std::string> addresses) override {
+      reported.assign(addresses.begin(), addresses.end());
+      return UnknownPeerVerdict::kRefuse;
+    }
+    std::vector<std::string> reported;
+  } joiner;
+  options_.transport.listen_address = "127.0.0.1:0";
+  Start();
+  Options options;
+  options.node_id = 3;
+  options.cluster_id = "test";
+  options.loop_mode = LoopMode::kPoll;
+  const std::unique_ptr<Transport> third = *Transport::Create(options, &joiner);
+  ASSERT_TRUE(third->Start().ok());
+  Configure({address_, peer_->listen_address(), third->listen_address()});
+  ASSERT_TRUE(RunUntil([&] {
+    third->PollOnce();
+    return !joiner.reported.empty();
+  }));
+  EXPECT_EQ(joiner.reported, std::vector<std::string>{address_});
+}
+
 TEST_F(RaftIoTest, TermVoteAndRecoveredConfigurationAreStored) {
   Open();
   Configure({address_});
