@@ -2,6 +2,7 @@
 
 import struct
 import tempfile
+import threading
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Iterator
@@ -13,6 +14,8 @@ class Card:
     def __init__(self, library: Path) -> None:
         self._library = library
         self._directory = tempfile.TemporaryDirectory(prefix="card_")
+        self._lock = threading.Lock()
+        self._cuts = 0
 
     def environment(self) -> dict[str, str]:
         """Returns the variables that give the card to a process."""
@@ -20,13 +23,14 @@ class Card:
 
     @contextmanager
     def cut(self) -> Iterator[None]:
-        """Cuts the wire between all processes for a `with` block."""
-        self._set_cut(True)
+        """Cuts the wire between all processes for a `with` block. Cuts can overlap."""
+        self._add_cuts(1)
         try:
             yield
         finally:
-            self._set_cut(False)
+            self._add_cuts(-1)
 
-    def _set_cut(self, cut: bool) -> None:
-        with Path(self._directory.name, "switches").open("r+b") as switches:
-            switches.write(struct.pack("=I", cut))
+    def _add_cuts(self, count: int) -> None:
+        with self._lock, Path(self._directory.name, "switches").open("r+b") as switches:
+            self._cuts += count
+            switches.write(struct.pack("=I", self._cuts > 0))

@@ -5,6 +5,7 @@ import subprocess
 from pathlib import Path
 
 CLUSTER_ID = "situations"
+DOMAIN = "soak.test"  # Of the host names of members.
 
 
 def _create(name: str, key: Path, certificate: Path, *arguments: str | Path) -> None:
@@ -29,7 +30,7 @@ class Authority:
             shutil.copy(self._certificate, directory)
         key, certificate = directory / "key.new", directory / "cert.new"
         # etcd checks the address of a client, and a proxy connects from loopback.
-        names = f"URI:hawser://{CLUSTER_ID}/{node},IP:{ip},IP:127.0.0.1"
+        names = f"URI:hawser://{CLUSTER_ID}/{node},IP:{ip},IP:127.0.0.1,DNS:*.{DOMAIN}"
         _create(f"member {node}", key, certificate, "-CA", self._certificate, "-CAkey", self._key,
                 "-addext", f"subjectAltName={names}",
                 "-addext", "basicConstraints=CA:FALSE",

@@ -1,13 +1,8 @@
 """Tests the parts of compare.py that decide whether its figures are right."""
 
-import os
-import socket
-import threading
-import time
 import unittest
 
 import contests
-import delay
 import results
 
 
@@ -51,25 +46,6 @@ class ContestsTest(unittest.TestCase):
         for text in ("client=8", "clients", "clients=0", "log=tape", "entry_bytes=4"):
             with self.subTest(text), self.assertRaises(ValueError):
                 contests.parse(text)
-
-
-class DelayTest(unittest.TestCase):
-
-    def test_packets_return_in_order_and_not_early(self):
-        near, device = socket.socketpair(type=socket.SOCK_DGRAM)
-        near.settimeout(60)
-        device.setblocking(False)
-        stop, stopper = os.pipe()
-        echo = threading.Thread(target=delay.echo_late, args=(device.fileno(), 0.05, stop))
-        echo.start()
-        for cleanup in (near.close, device.close, echo.join, lambda: os.close(stopper)):
-            self.addCleanup(cleanup)
-        packets, begin = [b"first", b"large" * 10000, b"last"], time.monotonic()
-        for packet in packets:
-            near.send(packet)
-        self.assertEqual(near.recv(1 << 16), packets[0])
-        self.assertGreaterEqual(time.monotonic() - begin, 0.05)
-        self.assertEqual([near.recv(1 << 16) for _ in packets[1:]], packets[1:])
 
 
 if __name__ == "__main__":

@@ -151,7 +151,7 @@ def run_living(arguments: argparse.Namespace) -> list[str]:
 def _history_jobs(arguments: argparse.Namespace, variant: str) -> dict[str, Job[Verdict]]:
     """Returns the clusters that share the faults of one variant. Their sizes alternate."""
     option, proxies = NETWORKS[variant]
-    total = arguments.faults or (150 if variant == "unsafe" else 500)
+    total = FAULTS_PER_HISTORY if variant == "unsafe" else arguments.faults or 500
     sizes = itertools.cycle(arguments.members or (3, 5))
     jobs: dict[str, Job[Verdict]] = {}
     for done in range(0, total, FAULTS_PER_HISTORY):
@@ -160,7 +160,8 @@ def _history_jobs(arguments: argparse.Namespace, variant: str) -> dict[str, Job[
             setup = replace(setup, other=_other_program(arguments))
         name = f"{variant} {len(jobs) + 1}, {setup.members} members"
         count = min(FAULTS_PER_HISTORY, total - done)
-        jobs[name] = partial(lease_reads.check, name, setup, count, arguments.checker)
+        jobs[name] = partial(lease_reads.check, name, setup, count, arguments.checker,
+                             is_control=variant == "unsafe")
     return jobs
 
 
@@ -263,7 +264,7 @@ def parse_arguments() -> argparse.Namespace:
                         help="mixed, reads: the version of a member without the option")
     parser.add_argument("--card", type=path, metavar="LIBRARY", help="living: libhawser_card.so")
     parser.add_argument("--attempts", type=positive, default=1,
-                        help="living: how often to try a case, on a machine that stalls")
+                        help="living: how often to try a case that fails while a process stalls")
     parser.add_argument("--checker", type=path, help="reads: the program of porcupine/")
     parser.add_argument("--directory", type=path, help="a directory on the disk for the logs",
                         default=os.environ.get("TMPDIR") or "/var/tmp")

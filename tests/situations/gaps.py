@@ -7,12 +7,13 @@ from functools import partial
 from typing import Callable, Iterator, NamedTuple
 
 import drops
+import emulated_path
 import faults
 import gap_table
-import network
 import operator_view
 import sidecars
 from cluster import CLIENT_TIMEOUT_S, Cluster
+from emulated_path import Shape
 from gap_table import Gap, Loss, Trial
 from member import Member
 from pauses import POLL_SHARE, SHORT_POLL_S
@@ -39,7 +40,7 @@ def _sleep_until(moment: float) -> None:
 class Trials:
     """Disturbs one cluster. Each public method runs one trial."""
 
-    def __init__(self, cluster: Cluster, lose: Callable[[float], None] | None) -> None:
+    def __init__(self, cluster: Cluster, lose: Callable[[float], None]) -> None:
         self._cluster = cluster
         self._lose = lose
         self._term = 0
@@ -74,7 +75,6 @@ class Trials:
         return Gap(length_ms, _ms(end - begin), self._await_write(end), *self._end(end))
 
     def lose_packets(self, percent: int) -> Loss:
-        assert self._lose
         before = self._disconnects()
         self._begin()
         begin = time.monotonic()
@@ -146,12 +146,11 @@ def measure(name: str, setup: Setup, case: Case, round_trip_ms: float,
     """Yields `count` trials for each amount of a case in one cluster, and the discarded ones."""
     with ExitStack() as stack:
         delay_ms = round_trip_ms if round_trip_ms > ROUTER_ROUND_TRIP_MS else 0
-        lose = None
         if delay_ms or case.loses_packets:
-            lose = stack.enter_context(network.delayed(delay_ms / 2000))
+            reshape = stack.enter_context(emulated_path.between_hosts(Shape(delay_ms)))
         drops.prepare()
         cluster = stack.enter_context(setup.started(name))
         cluster.start_clients()
-        trials = Trials(cluster, lose)
+        trials = Trials(cluster, lambda share: reshape(Shape(delay_ms, loss=share)))
         for amount in case.amounts * count:
             yield from gap_table.repeated_if_discarded(partial(case.run, trials, amount))

@@ -1,13 +1,8 @@
 """Tests the parts of `failover.py gaps` that need no cluster."""
 
 import json
-import os
-import socket
-import threading
 import unittest
-from unittest import mock
 
-import delay
 import gap_table
 from gap_table import Cell, Gap, Loss, Table
 
@@ -68,24 +63,6 @@ class TrialTest(unittest.TestCase):
 
     def test_write_belongs_to_the_period_in_which_it_was_sent(self) -> None:
         self.assertEqual(gap_table.latencies_ms(self.WRITES, 2.5, 5.8), ([4000, 500], 1))
-
-
-class LossTest(unittest.TestCase):
-
-    def test_device_loses_the_share_of_packets_that_was_requested_last(self) -> None:
-        near, device = socket.socketpair(type=socket.SOCK_DGRAM)
-        near.settimeout(60)
-        device.setblocking(False)
-        control, requests = os.pipe()
-        os.write(requests, b"1\n0.5\n")
-        for number in range(8):
-            near.send(bytes([number]))
-        echo = threading.Thread(target=delay.echo_late, args=(device.fileno(), 0, control))
-        for cleanup in (near.close, device.close, echo.join, lambda: os.close(requests)):
-            self.addCleanup(cleanup)
-        with mock.patch("random.random", side_effect=[0.4, 0.6, 0, 0.9, 0.1, 0.2, 0.3, 0.5]):
-            echo.start()
-            self.assertEqual([near.recv(1)[0] for _ in range(3)], [1, 3, 7])
 
 
 if __name__ == "__main__":

@@ -38,7 +38,7 @@ def most_resources(cluster: Cluster) -> Resources:
     return Resources(*(max(amounts) for amounts in zip(*used)))
 
 
-def check(cluster: Cluster, at_first: Resources) -> None:
+def check(cluster: Cluster, at_first: Resources, patience_s: float | None = None) -> None:
     """Waits until no member has much more than `at_first`."""
     def look() -> None:
         for member in cluster.members:
@@ -46,4 +46,4 @@ def check(cluster: Cluster, at_first: Resources) -> None:
                                                 GROWTH_MAX):
                 expect(now <= first + growth, f"{member} has {now} {name}, and at first {first}")
 
-    until("the release of resources", look)
+    until("the release of resources", look, patience_s)

@@ -97,6 +97,21 @@ def _cause_faults(cluster: Cluster, clients: Clients, kinds: dict[str, Fault],
     return caused
 
 
+def _stale_reads(cluster: Cluster, clients: Clients) -> list[Read]:
+    reads = list(clients.reads)
+    leader, _ = cluster.settle()
+    entries = until("the history", lambda: leader.request("history"))
+    return register.stale_reads(cluster.writes.times(), reads, entries)
+
+
+def _provoke_stale_read(cluster: Cluster, clients: Clients, count: int) -> dict[float, str]:
+    """Repeats the fault that makes a living leader look dead, until a read is stale."""
+    caused: dict[float, str] = {}
+    while len(caused) < count and not _stale_reads(cluster, clients):
+        caused |= _cause_faults(cluster, clients, {"outage": sidecars.outage}, 1)
+    return caused
+
+
 def _describe(stale: list[Read], caused: dict[float, str]) -> str:
     def last_fault(read: Read) -> str:
         earlier = [name for at, name in caused.items() if at < read.end]
@@ -106,8 +121,12 @@ def _describe(stale: list[Read], caused: dict[float, str]) -> str:
     return "".join(f"; {count} stale reads after {name}" for name, count in counts.items())
 
 
-def check(name: str, setup: Setup, count: int, checker: Path) -> Iterator[Verdict]:
-    """Yields the verdict on the history of one cluster with `count` faults."""
+def check(name: str, setup: Setup, count: int, checker: Path,
+          is_control: bool = False) -> Iterator[Verdict]:
+    """Yields the verdict on the history of one cluster with `count` faults.
+
+    A control has an unsafe setup, and ends at its first stale read.
+    """
     with setup.started(name) as cluster:
         _, first_term = cluster.settle()
         log = ElectionLog(member.log for member in cluster.members)
@@ -115,13 +134,14 @@ def check(name: str, setup: Setup, count: int, checker: Path) -> Iterator[Verdic
         with clients.running():
             clients.await_read()
             kinds = PROXY_FAULTS | FAULTS if setup.proxies else FAULTS
-            caused = _cause_faults(cluster, clients, kinds, count)
+            caused = (_provoke_stale_read(cluster, clients, count) if is_control
+                      else _cause_faults(cluster, clients, kinds, count))
         leader, term = cluster.settle()
-        entries = until("the history", lambda: leader.request("history"))
         writes = cluster.writes.times()
         history = leader.log.with_name("history.json")
         is_linearizable = register.is_linearizable(writes, clients.reads, checker, history)
-        stale = register.stale_reads(writes, clients.reads, entries)
-        text = (f"{count} faults, {term - first_term} terms, {log.lines().campaigns} campaigns, "
+        stale = _stale_reads(cluster, clients)
+        text = (f"{len(caused)} faults, {term - first_term} terms, "
+                f"{log.lines().campaigns} campaigns, "
                 f"{cluster.writes.acknowledged_count()} writes, {len(clients.reads)} reads")
         yield Verdict(is_linearizable, len(stale), text + _describe(stale, caused))

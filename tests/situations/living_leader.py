@@ -10,6 +10,7 @@ from typing import Callable, Iterator, NamedTuple
 import faults
 import sidecars
 import situations
+import stalls
 from cluster import LONG_TIMEOUT_S, Cluster
 from election_log import ElectionLog, Lines
 from faults import MIB, Fault
@@ -24,6 +25,8 @@ CUTS_S = (0.9, 3, 6)
 FILL_MIB = 32
 FILL_RATE = "100mbit"
 RUNS_WITHOUT_OPTION = 3
+# Stalls of the leader and of a proxy can add up to peer_suspect_ms, which is twice this time.
+STALL_S = 0.3
 
 
 def _resets(cluster: Cluster, count: int) -> str:
@@ -131,20 +134,24 @@ class Outcome(NamedTuple):
     remark: str
     terms: int  # A term has one leader, so 0 also means that the leader is the same.
     lines: Lines
+    stall_s: float  # The longest time for which a process has not responded.
 
     def __str__(self) -> str:
-        return f"{self.remark}; {self.terms} new terms; Hawser has logged {self.lines}"
+        return (f"{self.remark}; {self.terms} new terms; Hawser has logged {self.lines}; "
+                f"longest stall {self.stall_s:.2f} s")
 
 
 def _observe(name: str, setup: Setup, count: int) -> Outcome:
     with setup.started(name) as cluster:
         cluster.start_clients()
-        _, term_before = cluster.settle()
-        log = ElectionLog(member.log for member in cluster.members)
-        remark = DISTURBANCES[name].cause(cluster, count)
-        cluster.await_writes()
-        _, term = cluster.settle()
-        outcome = Outcome(remark, term - term_before, log.lines())
+        with stalls.measured(cluster) as intervals:
+            _, term_before = cluster.settle()
+            log = ElectionLog(member.log for member in cluster.members)
+            remark = DISTURBANCES[name].cause(cluster, count)
+            cluster.await_writes()
+            _, term = cluster.settle()
+            lines = log.lines()
+        outcome = Outcome(remark, term - term_before, lines, max(intervals))
         if setup.program.fast_election != "off":
             _check_option_works(cluster)
     return outcome
@@ -163,10 +170,8 @@ def _check_option_works(cluster: Cluster) -> None:
     until("a fast election after the leader was killed", look)
 
 
-def _judge(name: str, setup: Setup, count: int) -> tuple[bool, str]:
+def _judge(name: str, setup: Setup, count: int, outcome: Outcome) -> tuple[bool, str]:
     """Returns whether the option has done no harm, and what was seen."""
-    # "direct" accepts all kinds of evidence. It is safe here, because no proxy refuses.
-    outcome = _observe(name, setup.with_option("direct"), count)
     if outcome.lines.campaigns or (outcome.lines.losses and not DISTURBANCES[name].silences_leader):
         return False, str(outcome)
     if not outcome.terms:
@@ -178,13 +183,17 @@ def _judge(name: str, setup: Setup, count: int) -> tuple[bool, str]:
 
 
 def check(name: str, setup: Setup, count: int, attempts: int) -> Iterator[str]:
-    """Yields what one disturbance has caused. Raises Broken if it fails in all attempts."""
+    """Yields what one disturbance has caused. Only a stall permits a further attempt."""
     setup = replace(setup, proxies=DISTURBANCES[name].proxies)
     failures: list[str] = []
     for _ in range(attempts):
-        is_harmless, seen = _judge(name, setup, count)
+        # "direct" accepts all kinds of evidence. It is safe here, because no proxy refuses.
+        outcome = _observe(name, setup.with_option("direct"), count)
+        is_harmless, seen = _judge(name, setup, count, outcome)
         if is_harmless:
             yield f"{seen}; failed attempts: {failures}" if failures else seen
             return
         failures.append(seen)
+        if outcome.stall_s < STALL_S:
+            break
     raise Broken("\n    ".join(failures))

@@ -14,10 +14,12 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <initializer_list>
 #include <map>
 #include <optional>
 #include <sstream>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "hawser/adapters/c/hawser.h"  // For the version.
@@ -26,6 +28,8 @@
 namespace hawser::situations {
 
 constexpr int kAdminPortOffset = 100;
+// The one name in MEMBER_OPTIONS that belongs to the admin server.
+constexpr char kTokenOption[] = "change_token_file";
 
 [[noreturn]] inline void Die(const std::string& reason) {
   std::fprintf(stderr, "%s\n", reason.c_str());
@@ -35,6 +39,20 @@ constexpr int kAdminPortOffset = 100;
 inline std::string FromEnvironment(const char* name) {
   const char* const value = std::getenv(name);
   return value == nullptr ? "" : value;
+}
+
+// Reports the fields of an applied entry, if the driver compares them. Thread-safe.
+inline void ReportFields(uint64_t index,
+                         std::initializer_list<std::pair<const char*, uint64_t>> fields) {
+  static const std::string path = FromEnvironment("MEMBER_FIELDS");
+  if (path.empty()) return;
+  static const int file = open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  std::string line = std::to_string(index);
+  for (const auto& [name, value] : fields) {
+    line.append(" ").append(name).append("=").append(std::to_string(value));
+  }
+  line += '\n';
+  if (write(file, line.data(), line.size()) < 0) Die("cannot write to " + path);
 }
 
 // Returns the pairs NAME=VALUE of MEMBER_OPTIONS.
@@ -75,7 +93,7 @@ inline void SetOption(const std::string& name, const std::string& value, Options
     *numbers.at(name) = static_cast<uint32_t>(std::stoul(value));
   } else if (large_numbers.count(name) != 0) {
     *large_numbers.at(name) = std::stoull(value);
-  } else {
+  } else if (name != kTokenOption) {
     Die("MEMBER_OPTIONS has the unknown option " + name);
   }
 }

@@ -16,8 +16,9 @@ from typing import Callable, NamedTuple
 
 from card import Card
 from certificates import Authority
-from network import AnyHost
-from waiting import Broken, Crashed, NotYet
+from names import HostsFile, name_of
+from network import RAFT_PORT, AnyHost
+from waiting import Broken, Crashed, NotYet, Stalled
 
 # hashicorp/raft waits for its running requests, and a snapshot that stalls ends after 20 s.
 SHUTDOWN_S = 30
@@ -46,6 +47,8 @@ class Program:
     authority: Authority | None = None  # Turns TLS on.
     election_ms: int | None = None  # Replaces the shortest election timeout of the Raft.
     variables: dict[str, str] = field(default_factory=dict)  # Of the environment.
+    has_names: bool = False  # The Raft knows the members by host names.
+    reports_fields: bool = False
 
 
 class Status(NamedTuple):
@@ -119,6 +122,8 @@ class Member:
         self.temporary = parent / f"{number}.tmp"
         self.log = parent / f"{number}.log"
         self.certificates = parent / f"{number}.tls"
+        self.hosts_file = HostsFile(parent / f"{number}.hosts") if program.has_names else None
+        self.field_files: list[Path] = []  # One for each process.
         self.process: Process | None = None
         self.directory.mkdir()
         self.temporary.mkdir()
@@ -126,6 +131,11 @@ class Member:
 
     def __str__(self) -> str:
         return f"member {self.number}"
+
+    @property
+    def address(self) -> str:
+        """Returns the address of the member in the configuration of the Raft."""
+        return f"{name_of(self.number)}:{RAFT_PORT}" if self.hosts_file else self.host.address
 
     def certify(self) -> None:
         """Gives a member that uses TLS a new key and a new certificate."""
@@ -135,8 +145,10 @@ class Member:
     def start(self, mode: str, members: "list[Member]") -> None:
         """Starts the process. `mode` is "found", "join" or "restart"."""
         command = self.host.inside(
-            str(self.program.path), self.program.transport, str(self.number), self.host.address,
-            str(self.directory), mode, *(f"{each.number}={each.host.address}" for each in members))
+            str(self.program.path), self.program.transport, str(self.number), self.address,
+            str(self.directory), mode, *(f"{each.number}={each.address}" for each in members))
+        if self.hosts_file:
+            command = self.hosts_file.around(command)
         libraries = [str(self.program.prefix / "lib"), os.environ.get("LD_LIBRARY_PATH", "")]
         environment = {**os.environ, "TMPDIR": str(self.temporary),
                        "LD_LIBRARY_PATH": ":".join(filter(None, libraries)),
@@ -149,8 +161,13 @@ class Member:
             environment["MEMBER_ELECTION_MS"] = str(self.program.election_ms)
         if self.program.authority:
             environment["MEMBER_TLS"] = str(self.certificates)
-        if self.host.listen_address != self.host.address:
+        if self.host.listen_address != self.address:
             environment["MEMBER_LISTEN"] = self.host.listen_address
+        if self.program.reports_fields:
+            fields = self.log.with_suffix(f".{len(self.field_files) + 1}.fields")
+            fields.touch()
+            self.field_files.append(fields)
+            environment["MEMBER_FIELDS"] = str(fields)
         self.process = Process(command, environment, self.log)
 
     @property
@@ -164,6 +181,14 @@ class Member:
         if error := ctypes.CDLL(None).clock_getcpuclockid(self.pid, ctypes.byref(clock)):
             raise OSError(error, os.strerror(error))
         return time.clock_gettime(clock.value)
+
+    def peak_memory_bytes(self) -> int:
+        """Returns the most memory that the process has had, or 0 if none runs."""
+        if process := self.process:
+            with suppress(OSError, IndexError):
+                text = Path(f"/proc/{process.popen.pid}/status").read_text(encoding="utf-8")
+                return int(text.partition("\nVmHWM:")[2].split()[0]) << 10
+        return 0
 
     def sleeps(self) -> int:
         """Returns how often the threads of the process that still run have gone to sleep."""
@@ -234,15 +259,18 @@ class Member:
 
     def await_end(self) -> None:
         """Waits for a process that shuts down. Raises Broken if it is late or reports an error."""
-        assert self.process
+        process = self.process
+        assert process
         try:
-            code = self.process.popen.wait(SHUTDOWN_S)
+            code = process.popen.wait(SHUTDOWN_S)
         except subprocess.TimeoutExpired:
-            self.process.popen.send_signal(signal.SIGQUIT)  # Go writes its stacks to the log.
+            self.process = None  # Its end is no crash.
+            process.popen.send_signal(signal.SIGQUIT)  # Go writes its stacks to the log.
             with suppress(subprocess.TimeoutExpired):
-                self.process.popen.wait(1)
-            raise Broken(f"{self} has not shut down within {SHUTDOWN_S} s") from None
-        self.process.input.close()
+                process.popen.wait(1)
+            process.popen.kill()
+            raise Stalled("shutdown", f"{self} has not shut down within {SHUTDOWN_S} s") from None
+        process.input.close()
         self.process = None
         if code != 0:
             raise Broken(f"{self} has shut down with the exit code {code}")

@@ -6,17 +6,17 @@ import random
 import socket
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Callable, Iterator
 
+import emulated_path
 from waiting import Broken, expect, until
 
 RAFT_PORT = 7001
 # The admin server of a member listens on loopback, at its port for the Raft plus this number.
 ADMIN_PORT_OFFSET = 100
-# The device that delays packets, and the routing table that leads to it.
-DELAY_DEVICE, DELAY_TABLE = "slow", "78"
 CUT_TABLE = "79"  # Drops all packets.
 # The packets of a host that a cut drops.
 BOTH_DIRECTIONS = ("from", "to")
@@ -103,9 +103,13 @@ def host_with_free_port(number: int) -> LoopbackHost:
     raise Broken("cannot find a free port on the loopback device")
 
 
+def ip_of_host(number: int) -> str:
+    return f"10.78.{number}.1"
+
+
 def address_of_host(number: int) -> str:
     """Returns the address that the Raft has on the Host with this number."""
-    return f"10.78.{number}.1:{RAFT_PORT}"
+    return f"{ip_of_host(number)}:{RAFT_PORT}"
 
 
 class Host:
@@ -113,7 +117,7 @@ class Host:
 
     def __init__(self, number: int) -> None:
         self.address = address_of_host(number)
-        self.ip = self.address.partition(":")[0]
+        self.ip = ip_of_host(number)
         self.listen_address = self.address
         self.admin_address = f"127.0.0.1:{RAFT_PORT + ADMIN_PORT_OFFSET}"
         self._subnet = f"10.78.{number}"
@@ -136,6 +140,21 @@ class Host:
     def inside(self, *command: str) -> list[str]:
         """Returns a command that runs `command` on this host."""
         return ["nsenter", "-t", str(self._holder.pid), "-n", *command]
+
+    def open_socket(self) -> socket.socket:
+        """Returns a TCP socket of this host."""
+        def enter_and_open() -> socket.socket:
+            with open(f"/proc/{self._holder.pid}/ns/net", "rb") as namespace:
+                if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), CLONE_NEWNET) != 0:
+                    raise Broken(f"cannot enter {self.ip}: {os.strerror(ctypes.get_errno())}")
+            return socket.socket()
+
+        with ThreadPoolExecutor(1) as thread:  # Only that thread changes its namespace.
+            return thread.submit(enter_and_open).result()
+
+    def use_congestion_control(self, name: str) -> None:
+        _run(*self.inside("ip", "route", "change", "default", "via", f"{self._subnet}.254",
+                          "congctl", name))
 
     def set_cut(self, cut: bool, directions: tuple[str, ...] = BOTH_DIRECTIONS) -> None:
         """Makes the router drop the packets from and to this host, without reporting it."""
@@ -193,32 +212,6 @@ def received_bytes(all_hosts: list[AnyHost]) -> int:
 
 
 @contextmanager
-def delayed(seconds: float) -> Iterator[Callable[[float], None]]:
-    """Lets the router delay each packet. Yields a function that sets the share of lost packets."""
-    def lose(share: float) -> None:
-        assert process.stdin
-        process.stdin.write(f"{share}\n".encode())
-        process.stdin.flush()
-
-    program = Path(__file__).with_name("delay.py")
-    command = [sys.executable, str(program), DELAY_DEVICE, str(seconds)]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
-        if not (process.stdout and process.stdout.readline()):
-            raise Broken("cannot delay packets, which needs access to /dev/net/tun")
-        # Packets go to the device, unless they come from it. The route ends with the device.
-        _run("sh", "-ec", f"""
-            echo 0 | tee /proc/sys/net/ipv4/conf/*/rp_filter > /dev/null
-            ip link set dev {DELAY_DEVICE} txqueuelen 30000 up
-            ip route add default dev {DELAY_DEVICE} table {DELAY_TABLE}
-            ip rule add preference 1 iif {DELAY_DEVICE} table main
-            ip rule add preference 2 table {DELAY_TABLE}""")
-        try:
-            yield lose
-        finally:
-            _run("sh", "-ec", "ip rule delete preference 1; ip rule delete preference 2")
-
-
-@contextmanager
 def hosts(round_trip_ms: float, mbit: int) -> Iterator[Callable[[int], AnyHost]]:
     """Yields a function that makes hosts with such links. Without both, the hosts use loopback."""
     def make(number: int) -> AnyHost:
@@ -231,5 +224,5 @@ def hosts(round_trip_ms: float, mbit: int) -> Iterator[Callable[[int], AnyHost]]
 
     with ExitStack() as stack:
         if round_trip_ms:
-            stack.enter_context(delayed(round_trip_ms / 2000))
+            stack.enter_context(emulated_path.between_hosts(emulated_path.Shape(round_trip_ms)))
         yield make

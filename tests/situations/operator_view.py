@@ -10,6 +10,7 @@ from cluster import Cluster
 from member import Member
 from waiting import Broken, NotYet, expect, until
 
+TOKEN_FILE = "admin.token"  # In the directory of a cluster.
 SHORT_FORM_SHARE_MIN = 0.9
 # The members and hawserctl are asked at different times, and count different entries of the Raft.
 DISTANCE_TOLERANCE = 0.1
@@ -17,11 +18,15 @@ DISTANCE_TOLERANCE = 0.1
 SLOWNESS = re.compile("to store an entry|responds to appends after")
 
 
+def _run(member: Member, *arguments: str) -> subprocess.CompletedProcess[str]:
+    program = str(member.program.prefix / "bin/hawserctl")
+    words = member.host.inside(program, f"--address={member.host.admin_address}", *arguments)
+    return subprocess.run(words, capture_output=True, check=False, text=True)
+
+
 def _hawserctl(member: Member, command: str) -> tuple[int, Any]:
     """Returns the exit code and the output of hawserctl on the host of a member."""
-    program = str(member.program.prefix / "bin/hawserctl")
-    words = member.host.inside(program, f"--address={member.host.admin_address}", "--json", command)
-    done = subprocess.run(words, capture_output=True, check=False, text=True)
+    done = _run(member, "--json", command)
     if not done.stdout:
         raise NotYet(f"hawserctl {command} at {member}: {done.stderr}")
     return done.returncode, json.loads(done.stdout)
@@ -30,6 +35,25 @@ def _hawserctl(member: Member, command: str) -> tuple[int, Any]:
 def _node_of(member: Member) -> str:
     """Returns Hawser's id of a member, which some adapters choose themselves."""
     return str(_hawserctl(member, "streams")[1]["node"]["node"])
+
+
+def peers_of(member: Member) -> list[str]:
+    return [stream["node"] for stream in _hawserctl(member, "streams")[1].get("streams", [])]
+
+
+def metrics_of(member: Member) -> str:
+    """Returns the metrics of a member, or nothing if it does not respond."""
+    return _run(member, "metrics").stdout
+
+
+def change_stream(member: Member, command: str, peer: str, *arguments: str) -> None:
+    """Repeats a command such as `drain` until it succeeds, or the peer is gone."""
+    def look() -> None:
+        token = member.log.with_name(TOKEN_FILE)
+        done = _run(member, f"--token_file={token}", command, peer, *arguments)
+        expect(done.returncode == 0 or peer not in peers_of(member), done.stderr)
+
+    until(f"hawserctl {command} {peer} at {member}", look)
 
 
 def check_healthy(cluster: Cluster) -> None:

@@ -4,6 +4,7 @@
 
 Requests and responses have the format of the member programs. The program ends with its input.
 
+    status          only responds
     listen          accepts connections from all addresses
     refuse          closes the ports
     reject IP       resets new connections from IP
@@ -55,7 +56,7 @@ class Proxy:
                 self._servers.pop().close()
         elif command == "reject":
             self._rejected = source
-        else:
+        elif command != "status":
             return "unsupported"
         return "ok"
 

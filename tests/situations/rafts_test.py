@@ -12,13 +12,14 @@ import installed  # noqa: E402
 import network  # noqa: E402
 import releases  # noqa: E402
 
+CARD = "--card=bench/card/libhawser_card.so"
 
-class Cluster(unittest.TestCase):
-    """The tests for each Raft."""
+
+class Installation(unittest.TestCase):
+    """Runs the drivers with the member of one Raft."""
     raft: str
     programs: str  # The directory of the member program.
     variables: dict[str, str] = {}  # For the members.
-    soak_seed = 1
     scratch: str
     prefix: str
     member: str
@@ -43,24 +44,41 @@ class Cluster(unittest.TestCase):
         return self.drive("failover.py", command, self.raft, self.prefix, self.member,
                           "--members=3", "--jobs=3", *arguments)
 
-    def soak(self, *arguments: str) -> str:
-        return self.drive("run_soak.py", self.raft, "--built", self.prefix, self.member,
-                          "--minutes=0.15", *arguments)
+    def run_beside(self, commit: str) -> None:
+        release = releases.find(commit)
+        if not release:
+            self.skipTest(releases.describe_lack(commit))
+        member = release.member(self.raft)
+        self.assertTrue(member.exists(), f"run tests/situations/releases.py {self.raft}")
+        self.situations("other_version", "--other", release.prefix, member)
 
-    def test_soak(self) -> None:
-        self.soak(f"--seed={self.soak_seed}")
+
+class OlderReleases(Installation):
+    """The test that runs only before a release."""
 
     def test_members_of_earlier_releases_work_beside_current_ones(self) -> None:
-        for commit in releases.COMMITS:
-            if not releases.can_run(commit, self.raft):
-                continue
-            with self.subTest(commit):
-                release = releases.find(commit)
-                if not release:
-                    self.skipTest(releases.describe_lack(commit))
-                member = release.member(self.raft)
-                self.assertTrue(member.exists(), f"run tests/situations/releases.py {self.raft}")
-                self.situations("other_version", "--other", release.prefix, member)
+        for commit in releases.COMMITS[:-1]:
+            if releases.can_run(commit, self.raft):
+                with self.subTest(commit):
+                    self.run_beside(commit)
+
+
+class Cluster(Installation):
+    """The tests for each Raft."""
+    soak_flags: tuple[str, ...]
+    soak_properties: str  # A pattern for the cluster that the seed has been chosen for.
+
+    def soak(self, properties: str, *arguments: str) -> None:
+        # Other tests run at the same time, so only a long outage counts.
+        output = self.drive("run_soak.py", self.raft, "--built", self.prefix, self.member,
+                            "--minutes=0.15", "--outage-s=40", *arguments)
+        self.assertRegex(output, properties)
+
+    def test_soak(self) -> None:
+        self.soak(self.soak_properties, *self.soak_flags)
+
+    def test_members_of_earlier_releases_work_beside_current_ones(self) -> None:
+        self.run_beside(releases.COMMITS[-1])
 
 
 class Adapter(Cluster):
@@ -80,25 +98,26 @@ class Adapter(Cluster):
 class OnCard(Cluster):
 
     def test_commits_leave_a_cut_card_and_return(self) -> None:
-        self.situations("card_cut", "--card=bench/card/libhawser_card.so")
+        self.situations("card_cut", CARD)
 
 
 class WithLeaseReads(Cluster):
 
     def test_reads_are_linearizable_with_fast_elections(self) -> None:
-        output = self.failover("reads", "on", "direct", "--faults=8",
+        output = self.failover("reads", "on", "direct", "unsafe", "--faults=8",
                                "--checker=tests/situations/checker/checker")
         self.assertEqual(2, output.count(": linearizable; "))
-        self.assertRegex(output, r" [1-9]\d* campaigns", "no election was fast")
+        self.assertRegex(output, "unsafe .*: NOT linearizable; .* stale reads")
+        self.assertRegex(output, r": linearizable; .* [1-9]\d* campaigns", "no election was fast")
 
 
 class Hashicorp(Adapter, OnCard, WithLeaseReads):
     raft, programs = "hashicorp", "tests/adapters/go/programs"
-    soak_seed = 2  # Hawser has a port of its own.
+    soak_flags, soak_properties = ("--seed=17",), "TLS, host names.*memory_bytes_max"
 
     def test_soak_with_members_that_move_in_and_out(self) -> None:
-        output = self.soak("--seed=4", f"--own={self.member}")
-        self.assertIn("TLS, handed connections, moves in and out", output)
+        self.soak("TLS, card, handed connections, moves in and out", "--seed=24", CARD,
+                  f"--own={self.member}")
 
     def test_rdma_works_beside_handed_connections(self) -> None:
         self.variables = {"MEMBER_HANDED": "1"}
@@ -115,15 +134,18 @@ class Hashicorp(Adapter, OnCard, WithLeaseReads):
 
 class Etcd(Adapter, WithLeaseReads):
     raft, programs = "etcd", "tests/adapters/etcd/programs"
+    soak_flags, soak_properties = ("--seed=29",), "TLS.*host names.*memory_bytes_max"
     contest_flags = ("--transports=hawser",)
 
 
 class Openraft(Adapter, OnCard):
     raft, programs = "openraft", "tests/adapters/rust/programs"
+    soak_flags, soak_properties = ("--seed=9", CARD), "card, host names, lease reads"
 
 
 class RaftRs(Cluster):
     raft, programs = "raft-rs", "tests/adapters/rust/programs"
+    soak_flags, soak_properties = ("--seed=8",), "TLS.*memory_bytes_max"
     variables = {"MEMBER_NODES": ",".join(map(network.address_of_host, (1, 2, 3)))}
 
     # Snapshots travel beside the earlier release. snapshot_slow needs a large one, but this member
@@ -134,10 +156,12 @@ class RaftRs(Cluster):
 
 class Nuraft(Adapter):
     raft, programs = "nuraft", os.environ.get("PROGRAMS", "")  # nuraft_test.py builds them.
+    soak_flags, soak_properties = ("--seed=29",), "host names, lease reads"
 
 
 class Libraft(Adapter):
     raft, programs = "libraft", "tests/situations/programs"
+    soak_flags, soak_properties = ("--seed=23",), "fast_election=direct.*memory_bytes_max"
 
     def pauses(self, command: str, *arguments: str) -> list[dict]:
         results = Path(self.scratch, "pauses.json")
@@ -157,7 +181,7 @@ class Libraft(Adapter):
             self.assertLess(pause["ms"], 0.9 * election_ms, cell)
 
     def test_living_leader_stays(self) -> None:
-        # An overloaded machine can stall a leader for so long that it is rightly replaced.
+        # A stalled leader is rightly replaced, so only a run with a stall gets another attempt.
         self.failover("living", "resets", "follower_deaf", "--faults=10", "--attempts=4")
 
     def test_cluster_with_a_member_without_the_option_is_not_slower_and_loses_no_write(
@@ -165,6 +189,31 @@ class Libraft(Adapter):
         # The command fails if 125 of the 144 pairs of pauses are slower (pause_table.py).
         cells = self.pauses("mixed", "kill", "--faults=12")
         self.assertEqual([12, 12], [len(cell["pauses"]) for cell in cells])
+
+
+class HashicorpReleases(OlderReleases):
+    raft, programs = Hashicorp.raft, Hashicorp.programs
+
+
+class EtcdReleases(OlderReleases):
+    raft, programs = Etcd.raft, Etcd.programs
+
+
+class OpenraftReleases(OlderReleases):
+    raft, programs = Openraft.raft, Openraft.programs
+
+
+class RaftRsReleases(OlderReleases):
+    raft, programs = RaftRs.raft, RaftRs.programs
+    variables = RaftRs.variables
+
+
+class NuraftReleases(OlderReleases):
+    raft, programs = Nuraft.raft, Nuraft.programs
+
+
+class LibraftReleases(OlderReleases):
+    raft, programs = Libraft.raft, Libraft.programs
 
 
 if __name__ == "__main__":

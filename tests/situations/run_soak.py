@@ -9,8 +9,10 @@ import itertools
 import os
 import random
 import shlex
+import shutil
 import sys
 import time
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Iterator
@@ -21,14 +23,18 @@ import toolchains
 import waiting
 from member import Program
 from soak import builds, groups
-from soak.plan import plan_of
+from soak.plan import ROTATION, Plan, Scope, plan_of
+from soak.progress import OUTAGE_S
 from soak.rafts import RAFTS, Raft
-from soak.trial import Programs, Tally, Trial
-from waiting import Broken, Crashed
+from soak.site import Programs
+from soak.trial import Tally, Trial
+from waiting import Broken, Crashed, Stalled
 
-# etcd and hashicorp/raft look for the end of a follower's valid log entry by entry, and send a
-# whole append for each step.
-PATIENCE_S = 150
+# For each step of the driver, and for a follower that stands still. It grows with --outage-s.
+PATIENCE_S = 40
+MINUTES = 3
+# How long a soak goes on after its time if no cluster has passed yet.
+OVERTIME_S = 150
 
 
 def command_for(raft: Raft, seed: int, arguments: argparse.Namespace) -> str:
@@ -42,6 +48,12 @@ def command_for(raft: Raft, seed: int, arguments: argparse.Namespace) -> str:
         words += ["--built", *arguments.built]
     if arguments.own:
         words += ["--own", arguments.own]
+    if arguments.card:
+        words += ["--card", arguments.card]
+    if arguments.rough_networks:
+        words += ["--rough-networks"]
+    if arguments.outage_s != OUTAGE_S:
+        words += ["--outage-s", arguments.outage_s]
     return shlex.join(map(str, words))
 
 
@@ -55,37 +67,82 @@ def soak_groups(raft: Raft, programs: Programs, seed: int, arguments: argparse.N
                      f"    To repeat the run: {command_for(raft, seed, arguments)}") from None
 
 
+def possible_plan(raft: Raft, seed: int, programs: Programs, rough_networks: bool) -> Plan:
+    """Returns the plan of a seed, without the parts for which a program is missing."""
+    plan = plan_of(raft, seed, Scope(programs.earlier_is_old, rough_networks))
+    if programs.current.transport == "own":
+        return plan  # The faults stay the same.
+    return replace(plan, card=plan.card and programs.card is not None,
+                   earlier_member=plan.earlier_member and programs.earlier is not None,
+                   moves=plan.moves and programs.own is not None)
+
+
+def stalls_without_hawser(stall: Stalled, plan: Plan, programs: Programs, seconds: float,
+                          outage_s: float) -> bool:
+    """True if the same cluster stalls in the same way over the Raft's stock transport."""
+    if not (stock := programs.over_stock_transport()):
+        return False
+    print(f"    {stall}; repeating seed {plan.seed} over the stock transport", flush=True)
+    trial = Trial(plan, stock, outage_s)
+    try:
+        trial.run(seconds)
+        print(f"    Over the stock transport: {trial.tally()}", flush=True)
+        return False
+    except Broken as broken:
+        print(f"    Over the stock transport: {broken}", flush=True)
+        return isinstance(broken, Stalled) and broken.kind == stall.kind
+    finally:
+        trial.close(keep_files=False)
+
+
+def run_cluster(plan: Plan, programs: Programs, seconds: float, outage_s: float) -> Tally:
+    """Raises Broken if the cluster fails, unless the Raft has the same fault without Hawser."""
+    trial, name = Trial(plan, programs, outage_s), plan.raft.name
+    failure = None
+    try:
+        trial.run(seconds)
+        return trial.tally()
+    except Broken as broken:
+        if fault := isinstance(broken, Crashed) and trial.crash_of_raft():
+            print(f"    This cluster has met a fault of {name}: {fault}", flush=True)
+            return Tally()
+        failure = broken
+    except KeyboardInterrupt:
+        print(f"    {name} was interrupted after: {trial.last_note}", flush=True)
+        raise
+    finally:
+        trial.close(keep_files=failure is not None)
+    if isinstance(failure, Stalled) and stalls_without_hawser(failure, plan, programs, seconds,
+                                                              outage_s):
+        shutil.rmtree(trial.directory)
+        return Tally(excused=1)
+    raise Broken(f"{failure}\n    The logs of the members and faults.log are in {trial.directory}.")
+
+
 def soak(raft: Raft, programs: Programs, arguments: argparse.Namespace) -> Iterator[Tally]:
     """Runs the clusters of one seed after the other, until the time is over or one fails."""
     begin = time.monotonic()
     deadline = begin + 60 * arguments.minutes
-    for seed in itertools.count(arguments.seed):
-        trial = Trial(plan_of(raft, seed), programs)
-        over = "" if arguments.transport == "hawser" else "its own transport, with the faults of "
-        print(f"{raft.name} seed {seed}: {over}{trial.plan}", flush=True)
-        keep_files = False
+    seeds_min = ROTATION if arguments.minutes >= MINUTES else 1
+    over = "" if arguments.transport == "hawser" else "the stock transport, with the faults of "
+    passed = 0
+    for count, seed in enumerate(itertools.count(arguments.seed), 1):
+        plan = possible_plan(raft, seed, programs, arguments.rough_networks)
+        print(f"{raft.name} seed {seed}: {over}{plan}", flush=True)
+        seconds = max(0, deadline - time.monotonic()) / max(1, seeds_min - count + 1)
         try:
-            trial.run(deadline)
+            tally = run_cluster(plan, programs, seconds, arguments.outage_s)
         except Broken as broken:
-            fault = isinstance(broken, Crashed) and trial.crash_of_raft()
-            if fault and time.monotonic() < deadline + PATIENCE_S:
-                print(f"    This cluster has met a fault of {raft.name}: {fault}", flush=True)
-                continue
-            keep_files = True
-            raise Broken(
-                f"after {(time.monotonic() - begin) / 60:.1f} minutes: {broken}\n"
-                f"    The logs of the members and faults.log are in {trial.directory}.\n"
-                f"    To repeat the run: {command_for(raft, seed, arguments)}") from None
-        except KeyboardInterrupt:
-            print(f"    {raft.name} was interrupted after: {trial.last_note}", flush=True)
-            raise
-        finally:
-            trial.close(keep_files)
-        yield trial.tally()
+            raise Broken(f"after {time.monotonic() - begin:.0f} s: {broken}\n"
+                         f"    To repeat the run: {command_for(raft, seed, arguments)}") from None
+        yield tally
+        passed += tally.clusters
         if programs.groups and seed % groups.SEED_STEP == 0:
             soak_groups(raft, programs, seed, arguments)
-        if time.monotonic() > deadline:
+        if time.monotonic() > deadline and count >= seeds_min and passed:
             return
+        if time.monotonic() > deadline + OVERTIME_S and not passed:
+            raise Broken("each cluster has met a fault of the Raft, or the machine is too busy")
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -95,12 +152,17 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tools/soak", description=__doc__)
     parser.add_argument("rafts", nargs="*", metavar="RAFT",
                         help=f"{', '.join(RAFTS)}; by default all")
-    parser.add_argument("--minutes", type=float, default=3, metavar="N",
-                        help="for each Raft (default: 3)")
+    parser.add_argument("--minutes", type=float, default=MINUTES, metavar="N",
+                        help=f"for each Raft (default: {MINUTES})")
     parser.add_argument("--seed", type=int, metavar="N",
                         help="of the first cluster (default: a new one)")
     parser.add_argument("--transport", choices=("hawser", "own"), default="hawser",
                         help="own: without Hawser, to tell the Raft's faults from Hawser's")
+    parser.add_argument("--rough-networks", action="store_true",
+                        help="uses long paths with competing flows, much jitter or loss")
+    parser.add_argument("--outage-s", type=float, default=OUTAGE_S, metavar="N",
+                        help="how long an undisturbed majority may serve no request; raise it on "
+                             f"a busy machine (default: {OUTAGE_S})")
     parser.add_argument("--jobs", type=int, default=1, metavar="N",
                         help="how many Rafts run at a time (default: 1)")
     parser.add_argument("--earlier", default=builds.LAST_RELEASE, metavar="COMMIT",
@@ -109,16 +171,19 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--built", nargs=2, type=path, metavar=("PREFIX", "MEMBER"),
                         help="builds nothing, and runs this installation and member of one Raft")
     parser.add_argument("--own", type=path, metavar="MEMBER",
-                        help="with --built: the member with which hashicorp or etcd leaves Hawser")
+                        help="with --built: the member for the stock transport")
+    parser.add_argument("--card", type=path, metavar="LIBRARY",
+                        help="with --built: libhawser_card.so")
     arguments = parser.parse_intermixed_args()
     if unknown := set(arguments.rafts) - RAFTS.keys():
         parser.error(f"unknown Raft {min(unknown)}; there are: {', '.join(RAFTS)}")
-    if not arguments.minutes > 0 or arguments.jobs < 1:
-        parser.error("--minutes and --jobs must be positive")
+    if not (arguments.minutes > 0 and arguments.outage_s > 0) or arguments.jobs < 1:
+        parser.error("--minutes, --outage-s and --jobs must be positive")
     if arguments.built and len(arguments.rafts) != 1:
         parser.error("--built needs the name of one Raft")
-    if arguments.own and not (arguments.built and arguments.transport == "hawser"):
-        parser.error("--own needs --built and the transport hawser")
+    is_built_hawser = arguments.built and arguments.transport == "hawser"
+    if (arguments.own or arguments.card) and not is_built_hawser:
+        parser.error("--own and --card need --built and the transport hawser")
     if arguments.built:
         prefix, member = arguments.built
         if not (prefix / "lib/libhawser.so").exists():
@@ -135,7 +200,7 @@ def find_programs(arguments: argparse.Namespace) -> tuple[dict[str, Programs], i
     if arguments.built:
         prefix, member = arguments.built
         program = Program(prefix, member, arguments.transport)
-        return {arguments.rafts[0]: Programs(program, own=arguments.own)}, 0
+        return {arguments.rafts[0]: Programs(program, card=arguments.card, own=arguments.own)}, 0
     names = list(dict.fromkeys(arguments.rafts or RAFTS))
     skipped = "nuraft" in names and not builds.has_nuraft()
     if skipped:
@@ -156,7 +221,7 @@ def main() -> int:
     except KeyboardInterrupt:
         sys.exit("interrupted")
     network.enter_own_namespace()
-    waiting.PATIENCE_S = PATIENCE_S
+    waiting.PATIENCE_S = PATIENCE_S * max(1, arguments.outage_s / OUTAGE_S)
     tallies = {name: Tally() for name in programs}
 
     def add(name: str, tally: Tally) -> None:

@@ -1,5 +1,6 @@
 """Tests the parts of the soak that need no cluster."""
 
+import itertools
 import random
 import tempfile
 import time
@@ -9,7 +10,8 @@ from unittest import mock
 
 from soak import groups
 from soak.commands import Commands, Read, recorded_as
-from soak.plan import COMMAND_BYTES_MAX, plan_of
+from soak.fields import Fields
+from soak.plan import COMMAND_BYTES_MAX, ROTATION, Scope, plan_of
 from soak.rafts import RAFTS
 from soak.snapshot_waits import BEGIN, END, USELESS_OFFERS, SnapshotWaits
 from waiting import Broken, NotYet
@@ -79,8 +81,46 @@ class CommandsTest(unittest.TestCase):
         with self.assertRaisesRegex(Broken, "stale"):
             self.commands.check_reads()
 
+    def test_run_without_a_successful_read_fails(self) -> None:
+        self.assertRaisesRegex(Broken, "no read", self.commands.check_reads)
+
+
+class FieldsTest(unittest.TestCase):
+
+    def setUp(self) -> None:
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.fields = Fields()
+
+    def report(self, member: str, text: str) -> None:
+        with (self.directory / member).open("a") as file:
+            file.write(text)
+        self.fields.compare(member, self.directory / member)
+
+    def test_members_that_differ_in_a_field_fail(self) -> None:
+        self.report("a", "1 term=1 time=5\n2 term=1 time=6\n")
+        with self.assertRaisesRegex(Broken, "entry 2 differ: b has term=1 time=7"):
+            self.report("b", "2 term=1 time=7\n")
+
+    def test_line_counts_once_when_it_is_complete(self) -> None:
+        self.report("a", "1 term=12\n")
+        for text in ("1 term=1", "2\n", ""):
+            self.report("b", text)
+        self.assertEqual(1, self.fields.comparisons)
+
 
 class PlanTest(unittest.TestCase):
+
+    def test_each_rotation_has_rdma_tls_small_limits_and_a_path(self) -> None:
+        for raft, is_old, first in itertools.product(RAFTS.values(), (False, True), range(60)):
+            plans = [plan_of(raft, first + turn, Scope(is_old)) for turn in range(ROTATION)]
+            for name in ("card", "tls", "path"):
+                self.assertTrue(any(getattr(plan, name) for plan in plans), name)
+            self.assertTrue(any("memory_bytes_max" in plan.options for plan in plans))
+
+    def test_only_old_releases_are_spared_large_commands(self) -> None:
+        plans = [plan_of(RAFTS["etcd"], 15, Scope(is_old)) for is_old in (False, True)]
+        self.assertEqual([(True, COMMAND_BYTES_MAX), (True, 16384)],
+                         [(plan.earlier_member, plan.command_bytes_max()) for plan in plans])
 
     def test_seed_determines_the_options(self):
         plans = [str(plan_of(RAFTS["etcd"], seed)) for seed in (5, 5, 6, 7, 8)]

@@ -17,6 +17,14 @@ class Crashed(Broken):
     """The process of a member has ended by itself."""
 
 
+class Stalled(Broken):
+    """A cluster has made no progress, for which the Raft or the machine can be the reason too."""
+
+    def __init__(self, kind: str, text: str) -> None:
+        super().__init__(text)
+        self.kind = kind
+
+
 class NotYet(Exception):
     """A condition is not met, but can be met later. The text states what was seen instead."""
 

@@ -188,6 +188,10 @@ func (s *server) local(prefix string) (numbers []uint64, err error) {
 		}
 		for _, pair := range response.Kvs {
 			numbers = append(numbers, numberOf(pair.Value))
+			if fieldsFile != nil {
+				must(fmt.Fprintf(fieldsFile, "%d Key=%s CreateRevision=%d Version=%d Lease=%d\n",
+					pair.ModRevision, pair.Key, pair.CreateRevision, pair.Version, pair.Lease))
+			}
 			if prefix == entryPrefix && pair.Version > 1 { // The entry was applied twice.
 				numbers = append(numbers, numberOf(pair.Value))
 			}

@@ -69,6 +69,15 @@ var (
 	tlsDirectory = os.Getenv("MEMBER_TLS")
 )
 
+// fieldsFile is nil unless the driver compares the fields of entries.
+var fieldsFile = func() *os.File {
+	path := os.Getenv("MEMBER_FIELDS")
+	if path == "" {
+		return nil
+	}
+	return must(os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600))
+}()
+
 // tlsFile returns the path of the file "ca", "cert" or "key".
 func tlsFile(name string) string { return filepath.Join(tlsDirectory, name+".pem") }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"io"
 	"log"
 	"sync"
@@ -37,10 +38,21 @@ func (m *machine) Apply(entry *raft.Log) any {
 	if !isMeasured && bytes.Equal(entry.Extensions, extensionsOf(entry.Data)) {
 		number = numberOf(entry.Data)
 	}
+	if fieldsFile != nil {
+		must(fmt.Fprintf(fieldsFile, "%d Term=%d Type=%d AppendedAt=%d Extensions=%x Data=%d\n", entry.Index,
+			entry.Term, entry.Type, entry.AppendedAt.UnixNano(), entry.Extensions, number))
+	}
 	m.mutex.Lock()
 	defer m.mutex.Unlock()
 	m.history = append(m.history, number)
 	return nil
+}
+
+// StoreConfiguration implements raft.ConfigurationStore.
+func (m *machine) StoreConfiguration(index uint64, configuration raft.Configuration) {
+	if fieldsFile != nil {
+		must(fmt.Fprintln(fieldsFile, index, configuration.Servers))
+	}
 }
 
 func (m *machine) Snapshot() (raft.FSMSnapshot, error) {

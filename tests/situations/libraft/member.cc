@@ -217,6 +217,7 @@ void Member::OpenRaft() {
   if (!command_line_.over_hawser) return;
   admin::AdminOptions options;
   options.listen_address = command_line_.admin_address();
+  options.change_token_file = FurtherOptions()[kTokenOption];
   admin_ = admin::AdminServer::Start(libraft::TransportOf(&io_), options).value();
 #endif
 }
@@ -392,6 +393,7 @@ int Member::Apply(raft_fsm* fsm, const raft_buffer* entry, void** result) {
   Member* const self = Of(fsm);
   const bool is_measured = self->command_line_.is_measured();
   self->history_.push_back(is_measured ? 0 : NumberOf(entry->base, entry->len));
+  ReportFields(raft_last_applied(&self->raft_) + 1, {{"data", self->history_.back()}});
   return 0;
 }
 

@@ -25,13 +25,22 @@ class Machine final : public nuraft::state_machine {
     return history_;
   }
 
+  size_t length() {
+    const Lock lock(mu_);
+    return history_.size();
+  }
+
   ptr<buffer> commit(ulong index, buffer& entry) override {
+    if (!is_measured_) log_->ReportFieldsAt(index);
     const Lock lock(mu_);
     history_.push_back(is_measured_ ? 0 : NumberOf(entry.data_begin(), entry.size()));
     committed_ = index;
     return nullptr;
   }
-  void commit_config(ulong index, ptr<nuraft::cluster_config>&) override { committed_ = index; }
+  void commit_config(ulong index, ptr<nuraft::cluster_config>&) override {
+    log_->ReportFieldsAt(index);
+    committed_ = index;
+  }
   ulong last_commit_index() override { return committed_; }
 
   // NuRaft commits an entry of an earlier term as soon as a majority has it, although a later

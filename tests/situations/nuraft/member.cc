@@ -67,6 +67,8 @@ struct SnapshotLocks : nuraft::raft_server {
   }
 };
 
+bool UsesLease() { return !FromEnvironment("MEMBER_LEASE").empty(); }
+
 nuraft::raft_params Parameters(const CommandLine& command_line) {
   nuraft::raft_params parameters;
   if (!command_line.is_durable()) {
@@ -80,6 +82,11 @@ nuraft::raft_params Parameters(const CommandLine& command_line) {
     // As with NuRaft's defaults, the leadership expires too late to be a lease.
     parameters.leadership_expiry_ = 5 * *election_ms;
   }
+  if (UsesLease()) {
+    parameters.leadership_expiry_ = parameters.election_timeout_lower_bound_;
+    // A stalled disk then keeps a leader from stepping down, so that only its lease protects reads.
+    parameters.locking_method_type_ = nuraft::raft_params::single_mutex;
+  }
   parameters.client_req_timeout_ = 10000;
   parameters.reserved_log_items_ = 2;
   parameters.log_sync_stop_gap_ = 0;
@@ -90,6 +97,7 @@ nuraft::raft_params Parameters(const CommandLine& command_line) {
 // NuRaft's transport checks only the certificates of the servers to which it connects.
 nuraft::asio_service::options AsioOptions(const CommandLine& command_line) {
   nuraft::asio_service::options options;
+  options.replicate_log_timestamp_ = !command_line.is_measured();
   if (command_line.tls.empty()) return options;
   options.enable_ssl_ = true;
   options.root_cert_file_ = command_line.tls + "/ca.pem";
@@ -138,6 +146,7 @@ class Member {
  private:
   void StartOverHawser(const CommandLine& command_line,
                        const nuraft::raft_server::init_options& init);
+  void ReadFromLease(const Request& request);
   void Write(const Request& request);
   bool WriteOne(uint64_t number, size_t bytes);
   void ChangeMember(const Request& request, bool add);
@@ -157,6 +166,12 @@ void Member::StartOverHawser(const CommandLine& command_line,
                              const nuraft::raft_server::init_options& init) {
   Options options;
   command_line.Configure(&options);
+#if HAWSER_VERSION_NUMBER >= 202
+  if (UsesLease()) {
+    options.peer_suspect_ms =
+        static_cast<uint32_t>(NuRaftLeaseMs(Parameters(command_line)) * 6 / 5);
+  }
+#endif
   transport_ = NuRaftTransport::Create(options, state_).value();
   auto* const context = new nuraft::context(state_, machine_, transport_, logger_, transport_,
                                             transport_, Parameters(command_line));
@@ -164,15 +179,18 @@ void Member::StartOverHawser(const CommandLine& command_line,
   transport_->listen(server_);
   admin::AdminOptions admin_options;
   admin_options.listen_address = command_line.admin_address();
+  admin_options.change_token_file = FurtherOptions()[kTokenOption];
   admin_ = admin::AdminServer::Start(transport_->transport(), admin_options).value();
 }
 
 void Member::Handle(const Request& request) {
   const std::string& command = request.command();
   if (command == "status") {
-    request.Succeed({server_->is_leader(), server_->get_term(), machine_->history().size()});
+    request.Succeed({server_->is_leader(), server_->get_term(), machine_->length()});
   } else if (command == "history") {
     request.Succeed(machine_->history());
+  } else if (command == "leased_length") {
+    ReadFromLease(request);
   } else if (command == "write" || command == "load") {
     Write(request);
   } else if (command == "add" || command == "remove") {
@@ -194,7 +212,18 @@ void Member::Handle(const Request& request) {
   }
 }
 
+void Member::ReadFromLease(const Request& request) {
+#if HAWSER_VERSION_NUMBER >= 202
+  if (transport_ != nullptr && UsesLease()) {
+    if (!transport_->HasLease()) return request.Fail("the member has no lease");
+    return request.Succeed({machine_->length()});
+  }
+#endif
+  request.Refuse();
+}
+
 void Member::HandOver() {
+  state_->log().ms_per_entry = 0;
   using Follower = nuraft::raft_server::peer_info;
   const std::vector<Follower> followers = server_->get_peer_info_all();  // Empty unless it leads.
   if (followers.empty()) return;

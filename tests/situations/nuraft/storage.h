@@ -104,12 +104,12 @@ class FileLog final : public nuraft::log_store {
     if (command_line.log == "disk") synced_.reset(std::fopen((directory_ / "log").c_str(), "w"));
     if (const ptr<buffer> start = LoadFile(directory_ / "start")) start_ = start->get_ulong();
     while (const ptr<buffer> entry = LoadFile(PathOf(next_slot()))) {
-      entries_.push_back(log_entry::deserialize(*entry));
+      entries_.push_back(Decode(*entry));
     }
     if (!command_line.is_durable()) return;
     journal_.emplace(directory_ / "entries", [this](ulong index, buffer& entry) {
       entries_.resize(index < start_ ? 0 : index - start_);
-      if (index >= start_) entries_.push_back(log_entry::deserialize(entry));
+      if (index >= start_) entries_.push_back(Decode(entry));
     });
   }
 
@@ -153,9 +153,9 @@ class FileLog final : public nuraft::log_store {
       std::filesystem::remove(PathOf(next_slot() - 1));
     }
     if (journal_.has_value()) {
-      journal_->Append(index, *entry->serialize());
+      journal_->Append(index, *Encode(*entry));
     } else if (!is_measured_) {
-      SaveFile(PathOf(index), *entry->serialize());
+      SaveFile(PathOf(index), *Encode(*entry));
     }
     entry->get_buf().pos(0);
     entries_.push_back(CopyOf(*entry));
@@ -195,6 +195,17 @@ class FileLog final : public nuraft::log_store {
   ptr<buffer> pack(ulong, nuraft::int32) override { Die("NuRaft has called pack"); }
   void apply_pack(ulong, buffer&) override { Die("NuRaft has called apply_pack"); }
 
+  // Reports the fields that a state machine can look up, unless a snapshot has replaced the entry.
+  void ReportFieldsAt(ulong index) const {
+    const Lock lock(mu_);
+    if (!Has(index)) return;
+    const log_entry& entry = *entries_[index - start_];
+    ReportFields(index, {{"term", entry.get_term()},
+                         {"type", entry.get_val_type()},
+                         {"timestamp", entry.get_timestamp()},
+                         {"crc", entry.get_crc32()}});
+  }
+
   std::atomic<uint64_t> ms_per_entry{0};
   std::atomic<uint64_t> syncs{0};
 
@@ -204,10 +215,26 @@ class FileLog final : public nuraft::log_store {
   Path PathOf(ulong index) const { return directory_ / std::to_string(index); }
   bool Has(ulong index) const { return index >= start_ && index < next_slot(); }
 
+  // log_entry::serialize omits the timestamp.
+  static ptr<buffer> Encode(log_entry& entry) {
+    const ptr<buffer> rest = entry.serialize();
+    ptr<buffer> record = buffer::alloc(sizeof(ulong) + rest->size());
+    record->put(ulong{entry.get_timestamp()});
+    record->put(*rest);
+    return record;
+  }
+  static ptr<log_entry> Decode(buffer& record) {
+    const ulong timestamp = record.get_ulong();
+    ptr<log_entry> entry = log_entry::deserialize(record);
+    entry->set_timestamp(timestamp);
+    return entry;
+  }
+
   // NuRaft changes the position in the buffer of an entry.
   static ptr<log_entry> CopyOf(const log_entry& entry) {
-    return cs_new<log_entry>(entry.get_term(), buffer::clone(entry.get_buf()),
-                             entry.get_val_type());
+    return cs_new<log_entry>(entry.get_term(), buffer::clone(entry.get_buf()), entry.get_val_type(),
+                             entry.get_timestamp(), entry.has_crc32(), entry.get_crc32(),
+                             /*compute_crc=*/!entry.has_crc32());
   }
   ptr<log_entry> CopyOf(ulong index) const {
     const Lock lock(mu_);

@@ -3,6 +3,7 @@
 import hashlib
 import os
 import shutil
+import subprocess
 import sys
 from pathlib import Path
 
@@ -11,10 +12,10 @@ import toolchains
 from builds import ROOT, Build, run
 from member import Program
 from soak import groups
-from soak.rafts import RAFTS
-from soak.trial import Programs
+from soak.site import Programs
 
 LAST_RELEASE = releases.COMMITS[-1]
+RELEASE_0_3_0 = "d159e3a"
 
 # The part of tools/test whose packages a member needs.
 PACKAGE_GROUPS = {"hashicorp": "go", "openraft": "rust", "raft-rs": "rust", "nuraft": "nuraft",
@@ -26,6 +27,11 @@ def has_nuraft() -> bool:
         return toolchains.flags_for_nuraft() is not None
     except ValueError as error:
         sys.exit(f"tools/soak: {error}")
+
+
+def _is_old(commit: str) -> bool:
+    return subprocess.run(["git", "merge-base", "--is-ancestor", RELEASE_0_3_0, commit], cwd=ROOT,
+                          capture_output=True, check=False).returncode != 0
 
 
 def build_card(card: Path) -> None:
@@ -49,8 +55,7 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
                     if release and releases.can_run(release.directory.name, raft)}
 
     def own(raft: str) -> Path | None:
-        moves = transport == "hawser" and RAFTS[raft].shares_port
-        return current.member(raft, "own") if moves else None
+        return current.member(raft, "own") if transport == "hawser" else None
 
     if not is_built:
         if wants_release and not release:
@@ -78,5 +83,5 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
                            program(with_release[raft], raft) if raft in with_release else None,
                            card,
                            groups.program_of(current, raft) if transport == "hawser" else None,
-                           own(raft))
+                           own(raft), release is not None and _is_old(earlier))
             for raft in rafts}

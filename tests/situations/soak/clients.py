@@ -10,7 +10,8 @@ from typing import Callable
 from cluster import Cluster
 from member import Member
 from soak.commands import SIZE_SHIFT, Commands, Read
-from soak.plan import MIB, Plan, log_uniform
+from soak.plan import KIB, MIB, Plan, log_uniform
+from soak.progress import Service
 from soak.watcher import Watcher
 from waiting import NotYet
 
@@ -18,7 +19,7 @@ from waiting import NotYet
 WRITERS = 3
 CLIENTS = (1, 1, 4, 16, 64, 64)
 BURST_COMMANDS_MAX = 128
-BURST_BYTES_MAX = 2 * MIB
+BURST_S = 0.25  # A burst has at most the bytes that the writers may send in this time.
 BURST_TIMEOUT_S = 1.5
 # The members keep their logs in memory, and the driver checks each command many times.
 BYTES_PER_S_MAX = 8 * MIB
@@ -27,13 +28,21 @@ COMMANDS_PER_S_MAX = 4000
 BURSTS_OF_SIZES_MAX = 8
 RETRY_PAUSE_S = 0.05
 READ_PAUSE_S = 0.03
+# The steady writer waits for no response, like the many independent clients of a service.
+STEADY_PER_S, PATH_STEADY_PER_S = 8, 25
+STEADY_BYTES = 64
+# On an emulated path, the writers use these shares of what TCP can carry to each follower.
+PATH_STEADY_SHARE, PATH_BURST_SHARE = 0.45, 0.15
+# After so many bytes, bursts have only small commands. A follower can need minutes to catch up.
+BUDGET_BYTES = 300 * MIB
 
 
 class Clients:
     """Writes and reads with threads of its own, inside a `with` block."""
 
     def __init__(self, cluster: Cluster, commands: Commands, watcher: Watcher, plan: Plan,
-                 name: str) -> None:
+                 name: str, service: Service) -> None:
+        self._service = service
         self._cluster = cluster
         self._commands = commands
         self._watcher = watcher
@@ -43,7 +52,12 @@ class Clients:
         self._rng = plan.generator(f"{name} sizes")
         self._bursts: list[tuple[int, int, int]] = []
         self._allowed_at = 0.0
-        self._work: list[Callable[[], None]] = [self._read]
+        self._sent_bytes_max = commands.sent_bytes + BUDGET_BYTES
+        self._bytes_per_s = PATH_BURST_SHARE * self._capacity() if plan.path else BYTES_PER_S_MAX
+        self._steady = (STEADY_BYTES, STEADY_PER_S)
+        self._work: list[Callable[[], None]] = [self._write_steadily, self._check_service]
+        self._work += [partial(self._read, request)
+                       for request in plan.read_requests(cluster.program.transport)]
         self._work += [partial(self._write, plan.generator(f"{name} writer {number}"))
                        for number in range(WRITERS)]
         self._threads: list[threading.Thread] = []
@@ -56,6 +70,18 @@ class Clients:
         for thread in self._threads:
             thread.join()
 
+    def fill_path(self, seconds: float) -> None:
+        """Lets the steady writer use its share of the emulated path for a time."""
+        usual = self._steady
+        size = int(PATH_STEADY_SHARE * self._capacity() / PATH_STEADY_PER_S)
+        self._steady = (min(size - size % 8, self._plan.command_bytes_max()), PATH_STEADY_PER_S)
+        self._watcher.ending.wait(seconds)
+        self._steady = usual
+
+    def _capacity(self) -> float:
+        assert self._plan.path
+        return self._plan.path.tcp_bytes_per_s(self._plan.members - 1 + self._plan.competing_flow)
+
     def _next_burst(self) -> tuple[int, int, int]:
         """Returns the size of the commands, their number, and how many are written at a time."""
         with self._lock:
@@ -64,8 +90,10 @@ class Clients:
                 sizes = [self._plan.choose_size(rng) for _ in range(rng.choice((1, 1, 2, 3)))]
                 for _ in range(rng.randint(2, BURSTS_OF_SIZES_MAX)):
                     size, clients = rng.choice(sizes), rng.choice(CLIENTS)
+                    if self._commands.sent_bytes > self._sent_bytes_max:
+                        size = min(size, KIB)
                     count = int(log_uniform(rng, clients, min(16 * clients, BURST_COMMANDS_MAX)))
-                    count = max(1, min(count, BURST_BYTES_MAX // max(size, 1)))
+                    count = max(1, min(count, int(BURST_S * self._bytes_per_s / max(size, 1))))
                     self._bursts.append((size, count, min(clients, count)))
             return self._bursts.pop()
 
@@ -73,7 +101,7 @@ class Clients:
         """Waits so that the limits for the rate hold on average, but bursts still overlap."""
         with self._lock:
             now = time.monotonic()
-            seconds = max(count * size / BYTES_PER_S_MAX, count / COMMANDS_PER_S_MAX)
+            seconds = max(count * size / self._bytes_per_s, count / COMMANDS_PER_S_MAX)
             self._allowed_at = max(self._allowed_at, now - 1) + seconds
             pause_s = self._allowed_at - now
         self._ending.wait(pause_s)
@@ -90,6 +118,8 @@ class Clients:
                 self._commands.acknowledge(serials)
                 self._pace(size, count)
             except NotYet:
+                if self._plan.path:  # The commands can still take their share of the path.
+                    self._pace(size, count)
                 self._ending.wait(RETRY_PAUSE_S)
                 # Some Rafts forward the commands that a follower gets.
                 asks_anybody = rng.random() < 0.2
@@ -98,14 +128,33 @@ class Clients:
     def _members(self) -> list[Member]:
         return list(self._cluster.members)
 
-    def _read(self) -> None:
+    def _write_steadily(self) -> None:
+        def record(serials: range, begin: float, _: list[int]) -> None:
+            self._commands.acknowledge(serials)
+            self._service.record_success("write", begin)
+
+        per_s = STEADY_PER_S
+        while not self._ending.wait(1 / per_s):
+            size, per_s = self._steady
+            serials = self._commands.begin_sized(1, size)
+            self._watcher.leader.send("write", size << SIZE_SHIFT | serials[0], 1, size, 1,
+                                      on_success=partial(record, serials, time.monotonic()))
+
+    def _read(self, request: str) -> None:
         """Asks each member in turn, also one that is frozen or cut off."""
         def record(begin: float, numbers: list[int]) -> None:
             self._commands.reads.append(Read(begin, time.monotonic(), numbers[0]))
+            self._service.record_success(request, begin)
 
         for turn in itertools.count():
             if self._ending.wait(READ_PAUSE_S):
                 return
             members = self._members()
-            members[turn % len(members)].send("length",
-                                              on_success=partial(record, time.monotonic()))
+            members[turn % len(members)].send(request, on_success=partial(record, time.monotonic()))
+
+    def _check_service(self) -> None:
+        watcher = self._watcher
+        while not self._ending.wait(RETRY_PAUSE_S):
+            now = time.monotonic()
+            calm_since = watcher.disturbances.calm_since(self._members(), watcher.leader, now)
+            self._service.check(calm_since, now)

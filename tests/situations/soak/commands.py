@@ -7,6 +7,7 @@ A command of less than 8 bytes has only the start of its number, which other com
 import bisect
 import itertools
 import threading
+import time
 from collections import Counter
 from typing import NamedTuple
 
@@ -98,10 +99,17 @@ class Commands(Writes):
         return [number & SERIAL_MASK for number in numbers]
 
     def check_reads(self) -> None:
+        """Raises Broken if no read has succeeded, or one is stale."""
+        if not self.reads:
+            raise Broken("no read has succeeded")
+        self.check_staleness()
+
+    def check_staleness(self) -> None:
         """Raises Broken if a read lacks what a write or a read had reported before it began."""
-        times, reads = self.times(), list(self.reads)
+        reads = list(self.reads)
         reports = [(read.end, read.length) for read in reads]
         with self._checking:
+            times = self.times()
             for length, recorded in enumerate(self._agreed, 1):
                 if not recorded & SHORT_MARK and (at := times[recorded & SERIAL_MASK][1]):
                     reports.append((at, length))
@@ -110,5 +118,7 @@ class Commands(Writes):
         for read in reads:
             length = known[bisect.bisect(reports, (read.begin,))]
             if read.length < length:
+                began = time.gmtime(time.time() - time.monotonic() + read.begin)
                 raise Broken(f"a read is stale: it has seen {read.length} commands, although "
-                             f"command {length} was reported before it began")
+                             f"command {length} was reported before it began, "
+                             f"at {time.strftime('%H:%M:%S', began)}")

@@ -36,7 +36,7 @@ def _build_for_nuraft(build: Build, program: Path) -> None:
 
 def _build_for_openraft(build: Build, program: Path) -> None:
     environment = toolchains.cargo_environment(str(build.prefix))
-    workspace = ROOT / "adapters/rust"
+    workspace = ROOT / "tests/situations"
     with toolchains.cargo_target(str(workspace), environment):
         messages = run("cargo", "test", "--workspace", f"--features={build.crate_features}",
                        "--test=network", "--no-run", "--message-format=json-render-diagnostics",

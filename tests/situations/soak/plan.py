@@ -4,12 +4,17 @@ import math
 import random
 from dataclasses import dataclass, field
 
+from emulated_path import Shape
 from soak.rafts import Raft
+
+STORMS = 2
+# So many consecutive seeds include RDMA, TLS, small limits and an emulated path.
+ROTATION = 3
 
 KIB, MIB = 1 << 10, 1 << 20
 COMMAND_BYTES_MAX = 5 * MIB
-# The earlier releases change some larger commands (SECURITY.md).
-EARLIER_COMMAND_BYTES_MAX = 16 * KIB
+PATH_COMMAND_BYTES_MAX = 256 * KIB
+OLD_COMMAND_BYTES_MAX = 16 * KIB
 # How far a size can be from its power of two. Headers move the thresholds of the code that far.
 DISTANCE_MAX = 300
 
@@ -46,6 +51,14 @@ class Plan:
     tls: bool = False
     card: bool = False
     earlier_member: bool = False
+    # That member's release is before 0.3.0. Such releases change some large commands
+    # (SECURITY.md), and can stall with small limits.
+    old_release: bool = False
+    names: bool = False  # The members have host names, and exchange their addresses.
+    proxies: bool = False
+    path: Shape | None = None
+    competing_flow: bool = False  # On the uplink of the first leader.
+    lease: bool = False  # The clients use the request `leased_length`.
     handed: bool = False  # Hawser uses the connections of the program.
     moves: bool = False  # Members restart with the Raft's own transport, and with Hawser again.
     self_check: bool = False
@@ -59,7 +72,9 @@ class Plan:
     def __str__(self) -> str:
         flags = {"TLS": self.tls, "card": self.card, "earlier release": self.earlier_member,
                  "handed connections": self.handed, "moves in and out": self.moves,
-                 "self-check": self.self_check}
+                 "self-check": self.self_check, "host names": self.names, "proxies": self.proxies,
+                 "lease reads": self.lease, f"path ({self.path})": self.path,
+                 "competing flow": self.competing_flow}
         values: dict[str, object] = {
             "compression": self.compression, "fast_election": self.fast_election,
             "election_ms": self.election_ms, "append_bytes_max": self.append_bytes, **self.options,
@@ -73,7 +88,13 @@ class Plan:
         return random.Random(f"{self.raft.name} {self.seed} {purpose}")
 
     def command_bytes_max(self) -> int:
-        return EARLIER_COMMAND_BYTES_MAX if self.earlier_member else COMMAND_BYTES_MAX
+        if self.old_release:
+            return OLD_COMMAND_BYTES_MAX
+        return PATH_COMMAND_BYTES_MAX if self.path else COMMAND_BYTES_MAX
+
+    def read_requests(self, transport: str) -> list[str]:
+        has_lease = self.lease and (transport == "hawser" or self.raft.lease == "raft")
+        return ["length"] * self.raft.has_reads + ["leased_length"] * has_lease
 
     def choose_size(self, rng: random.Random) -> int:
         """Returns the size of a command. Three of four sizes are close to a power of two."""
@@ -87,6 +108,13 @@ class Plan:
         return max(self.raft.bytes_min, size - size % self.raft.bytes_step)
 
 
+@dataclass(frozen=True)
+class Scope:
+    """What the plans of a soak may use."""
+    old_release: bool = False  # See Plan.old_release.
+    rough_networks: bool = False
+
+
 def _small_limits(rng: random.Random) -> dict[str, object]:
     limits: dict[str, object] = {name: rng.choice(values) for name, values in SMALL_LIMITS.items()
                                  if rng.random() < 0.5}
@@ -95,7 +123,47 @@ def _small_limits(rng: random.Random) -> dict[str, object]:
     return limits
 
 
-def plan_of(raft: Raft, seed: int) -> Plan:
+def _choose_path(plan: Plan, is_rough: bool) -> None:
+    """Gives a path one main trouble: a competing flow, jitter or loss."""
+    rng = plan.generator("path")
+    trouble = rng.choice(("flow", "flow", "jitter", "jitter", "loss"))
+    round_trip_ms = rng.choice((30, 70, 100) if is_rough else (2, 5, 10))
+    jitter_ms, loss = (rng.choice((20, 30)), 0.01) if is_rough else (3, rng.choice((0.001, 0.01)))
+    mbit = rng.choice((50, 100) if is_rough else (20, 50))
+    plan.competing_flow = trouble == "flow"
+    plan.path = Shape(round_trip_ms, mbit, queue_ms=max(round_trip_ms, 10),
+                      jitter_ms=jitter_ms if trouble == "jitter" else 0,
+                      loss=loss if trouble == "loss" else 0)
+
+
+def _choose_network(plan: Plan, scope: Scope) -> None:
+    rng, turn = plan.generator("network"), plan.seed % ROTATION
+    plan.card = turn == 0
+    if turn == 1 or (turn == 2 and scope.rough_networks):
+        _choose_path(plan, scope.rough_networks)
+    if not plan.raft.is_example:
+        # The earlier releases can take one server for another (SECURITY.md).
+        plan.names = plan.seed % 2 == 1 and not plan.earlier_member
+        plan.proxies = rng.random() < 0.6 and not (plan.names or plan.card or plan.earlier_member)
+    if plan.proxies and plan.fast_election == "direct":
+        plan.fast_election = "on"
+    if plan.raft.shares_port and not plan.old_release:
+        plan.handed = rng.random() < 2 / 3 or not plan.raft.has_own_port
+        plan.moves = plan.handed and not (plan.names or plan.earlier_member)
+
+
+def _choose_limits(plan: Plan) -> None:
+    rng, is_due = plan.generator("limits"), plan.seed % ROTATION == 2
+    if plan.old_release or not (is_due or rng.random() < 0.25):
+        return
+    plan.options.update(_small_limits(rng))
+    if is_due:
+        plan.options["memory_bytes_max"] = SMALL_LIMITS["memory_bytes_max"][0]
+    if "message_bytes_max" not in plan.options and rng.random() < 0.5:
+        plan.lower_limit = MIB
+
+
+def plan_of(raft: Raft, seed: int, scope: Scope = Scope()) -> Plan:
     """Returns the cluster of a seed."""
     plan = Plan(raft, seed)
     rng = plan.generator("options")
@@ -103,21 +171,16 @@ def plan_of(raft: Raft, seed: int) -> Plan:
     plan.compression = rng.choice(("off", "on"))
     plan.fast_election = rng.choice(raft.fast_election)
     plan.election_ms = rng.choice(raft.election_ms)
-    plan.tls = rng.random() < 0.4
-    plan.card = rng.random() < 0.2
-    plan.earlier_member = rng.random() < 0.15
+    plan.tls = seed % 4 < 2
+    plan.earlier_member = seed % 5 == 0 and not (scope.old_release and seed % ROTATION == 2)
+    plan.old_release = plan.earlier_member and scope.old_release
     plan.self_check = rng.random() < 0.5
-    # The earlier releases can stall with small limits.
-    if rng.random() < 0.5 and not plan.earlier_member:
-        plan.options.update(_small_limits(rng))
-        if "message_bytes_max" not in plan.options and plan.generator("limit").random() < 0.5:
-            plan.lower_limit = MIB
+    # The leases of earlier releases have known faults (SECURITY.md).
+    plan.lease = raft.lease is not None and not plan.earlier_member
+    _choose_network(plan, scope)
+    _choose_limits(plan)
     if rng.random() < 0.3:
         plan.options["checksums"] = "true"
-    if raft.shares_port and not plan.earlier_member:
-        sharing = plan.generator("port")
-        plan.handed = sharing.random() < 2 / 3 or not raft.has_own_port
-        plan.moves = plan.handed and sharing.random() < 2 / 3
     if raft.merge_runs:
         plan.options["merge_runs"] = rng.choice(raft.merge_runs)
     if raft.name == "libraft":

@@ -16,8 +16,8 @@ class Raft:
     election_ms: tuple[int | None, ...] = (None,)
     # True if the state machine stores whole commands, so that a member grows with each of them.
     stores_commands: bool = False
-    # True if slow disks and restarts can break the adapter of an earlier release (SECURITY.md).
-    earlier_release_is_fragile: bool = False
+    # True if slow disks and restarts can break the adapter of an old release (SECURITY.md).
+    old_release_is_fragile: bool = False
     # A text in the log of a member that the Raft ends because of its own fault, and that fault.
     own_crash: tuple[str, str] | None = None
     # True if a follower whose snapshot was interrupted refuses entries until it gets a newer one.
@@ -26,18 +26,26 @@ class Raft:
     shares_port: bool = False
     # True if a member gives Hawser a port of its own, unless the variable MEMBER_HANDED is set.
     has_own_port: bool = True
+    # True if the member has the request `length`. hashicorp/raft serves it from its leader lease.
+    has_reads: bool = True
+    # Who implements the leader lease behind the request `leased_length`: "raft" or "adapter".
+    lease: str | None = None
+    # True if the member is the example for many groups. It takes only IP addresses, listens at its
+    # own, and gives its state machine only the data of an entry.
+    is_example: bool = False
 
 
 RAFTS = {raft.name: raft for raft in (
     Raft("hashicorp", shares_port=True),
-    Raft("openraft"),
-    Raft("nuraft", election_ms=(600, 1000), awaits_snapshots=True,
+    Raft("openraft", lease="raft"),
+    Raft("nuraft", election_ms=(600, 1000), awaits_snapshots=True, has_reads=False, lease="adapter",
          own_crash=("snapshot doesn't contais lastLogIndex: 1",
                     "a new leader gives up if a follower that was receiving a snapshot has a "
                     "longer log than the leader's own snapshot (create_sync_snapshot_req)")),
     Raft("etcd", stores_commands=True, shares_port=True, has_own_port=False),
     Raft("libraft", bytes_min=8, bytes_step=8, merge_runs=("true", "false"),
-         election_ms=(400, 1000), earlier_release_is_fragile=True),
+         election_ms=(400, 1000), old_release_is_fragile=True),
     # An entry without data begins the term of a leader. Groups that sleep need evidence.
-    Raft("raft-rs", bytes_min=1, merge_runs=("true", "false"), fast_election=("on", "direct")),
+    Raft("raft-rs", bytes_min=1, merge_runs=("true", "false"), fast_election=("on", "direct"),
+         has_reads=False, is_example=True),
 )}

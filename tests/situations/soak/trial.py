@@ -2,7 +2,6 @@
 
 import shutil
 import tempfile
-import threading
 import time
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -12,35 +11,28 @@ from pathlib import Path
 import faults
 import leaks
 import operator_view
-from card import Card
-from certificates import Authority
-from cluster import Cluster
-from member import Program
-from network import address_of_host
+import waiting
+from soak import schedule
 from soak.clients import Clients
 from soak.commands import Commands
-from soak.plan import MIB, Plan
+from soak.memory import MemoryLimit
+from soak.plan import MIB, STORMS, Plan
+from soak.progress import CatchUp, Position, Service
+from soak.site import Programs, Site
 from soak.snapshot_waits import SnapshotWaits
 from soak.storm import Storm
-from soak.watcher import Watcher
-from waiting import Broken, NotYet
+from soak.watcher import STATUS_PAUSE_S, Watcher
+from waiting import Broken, NotYet, Stalled
 
-STORMS = 2
-STORM_S = 20
+STORM_S = 22
 STORM_S_MIN = 5
+# On an emulated path, the load first runs without faults, so that a queue has time to grow.
+CALM_S = 25
 HISTORY_PAUSE_S = 0.6
+MEMORY_PAUSE_S = 1
 SNAPSHOT_WAIT_S = 2
+LEAK_PATIENCE_S = 150  # Hawser keeps an interrupted transfer for 60 s.
 COMPRESSION_CACHE_MIB = 32  # See "Memory" in docs/production.md.
-
-
-@dataclass(frozen=True)
-class Programs:
-    """What a soak runs."""
-    current: Program
-    earlier: Program | None = None  # The member program with an earlier release of Hawser.
-    card: Path | None = None  # libhawser_card.so
-    groups: Path | None = None  # The random test with many groups.
-    own: Path | None = None  # The member program for the Raft's own transport, if members can move.
 
 
 @dataclass
@@ -53,53 +45,41 @@ class Tally:
     faults: int = 0
     leaders: int = 0
     moves: int = 0
+    shutdowns: int = 0
+    excused: int = 0  # Clusters that have stalled over the stock transport too.
+    outage_s: float = 0
+    peak_mib: int = 0
 
     def __add__(self, other: "Tally") -> "Tally":
-        return Tally(**{name: value + vars(other)[name] for name, value in vars(self).items()})
+        sums = Tally(**{name: value + vars(other)[name] for name, value in vars(self).items()})
+        return replace(sums, outage_s=max(self.outage_s, other.outage_s),
+                       peak_mib=max(self.peak_mib, other.peak_mib))
 
     def __str__(self) -> str:
+        rare = {"moves": self.moves, "stalls over both transports": self.excused}
         return (f"passed clusters: {self.clusters}, commands: {self.commands:,} "
                 f"({self.mib:,.0f} MiB), reads: {self.reads:,}, faults: {self.faults:,}, "
-                f"leaders: {self.leaders:,}" + (f", moves: {self.moves:,}" if self.moves else ""))
-
-
-def _text_of(options: dict[str, object]) -> str:
-    return " ".join(f"{name}={value}" for name, value in options.items())
+                f"leaders: {self.leaders:,}, shutdowns: {self.shutdowns:,}, "
+                f"longest outage: {self.outage_s:.1f} s, peak memory: {self.peak_mib:,} MiB"
+                + "".join(f", {name}: {count:,}" for name, count in rare.items() if count))
 
 
 class Trial:
     """Owns one cluster and its directory."""
 
-    def __init__(self, plan: Plan, programs: Programs) -> None:
-        self.plan = replace(plan, card=plan.card and programs.card is not None,
-                            earlier_member=plan.earlier_member and programs.earlier is not None,
-                            moves=plan.moves and programs.own is not None)
+    def __init__(self, plan: Plan, programs: Programs, outage_s: float) -> None:
+        self.plan = plan
         self.directory = Path(tempfile.mkdtemp(prefix=f"soak_{plan.raft.name}_{plan.seed}_"))
         self.last_note = ""
-        self._earlier = programs.earlier if self.plan.earlier_member else None
-        self._own = programs.own if self.plan.moves else None
+        self._own = programs.own if plan.moves else None
+        self._outage_s = outage_s
+        self._longest_outage_s = 0.0
+        self._reads = plan.read_requests(programs.current.transport)
         self._commands = Commands()
-        self._cluster = Cluster(self._configured(programs), self.directory)
+        self._site = Site(plan, programs, self.directory)
+        self._cluster = self._site.cluster
         self._cluster.writes = self._commands
         self._watcher: Watcher | None = None
-
-    def _configured(self, programs: Programs) -> Program:
-        plan = self.plan
-        variables = {
-            "MEMBER_OPTIONS": _text_of(plan.options),
-            "MEMBER_NODES": ",".join(map(address_of_host, range(1, plan.members + STORMS + 1))),
-            "MEMBER_HANDED": "1" if plan.handed else "",
-            "MEMBER_APPEND_BYTES": str(plan.append_bytes or ""),
-            "HAWSER_SELF_CHECK": "1" if plan.self_check else "0",
-            # Memory that is used after it was freed has other bytes.
-            "MALLOC_PERTURB_": "165" if plan.self_check else "0",
-            # malloc_trim does not shrink the further arenas, which would look like a leak.
-            "MALLOC_ARENA_MAX": "1"}
-        return replace(
-            programs.current, compression=plan.compression, fast_election=plan.fast_election,
-            election_ms=plan.election_ms, variables=variables,
-            authority=Authority(self.directory) if plan.tls else None,
-            card=Card(programs.card) if plan.card and programs.card else None)
 
     def _note(self, text: str) -> None:
         self.last_note = text
@@ -108,9 +88,11 @@ class Trial:
             print(f"{time.strftime('%H:%M:%S', time.gmtime(now))}.{int(now % 1 * 1000):03} {text}",
                   file=log)
 
-    def run(self, deadline: float) -> None:
-        """Raises Broken if a check fails. Starts no storm after `deadline`, except the first."""
-        self._start()
+    def run(self, seconds: float) -> None:
+        """Raises Broken if a check fails. Starts no storm after `seconds`, except the first."""
+        deadline = time.monotonic() + seconds
+        self._note(f"seed {self.plan.seed}: {self.plan}")
+        self._site.start()
         at_first = leaks.most_resources(self._cluster)
         # A member that stores its commands keeps a wrong one, and needs long to check them all.
         pause_s = STORM_S if self.plan.raft.stores_commands else HISTORY_PAUSE_S
@@ -118,62 +100,85 @@ class Trial:
 
         def go_through() -> None:
             for number in range(STORMS):
-                self._storm(f"storm {number + 1}", watcher, deadline - time.monotonic())
+                calm_s = min(CALM_S, seconds / 2) if self.plan.path and number == 0 else 0
+                self._storm(f"storm {number + 1}", watcher, calm_s, deadline)
+                self._check_safety(watcher)
                 if time.monotonic() > deadline:
                     break
             self._check_leaks(at_first)
             watcher.ending.set()
 
+        if self.plan.raft.awaits_snapshots:
+            watcher.start_thread(partial(self._supply_snapshots, watcher))
+        if "memory_bytes_max" in self.plan.options and self._cluster.is_observable():
+            watcher.start_thread(partial(self._watch_memory, watcher, at_first.memory_mib))
         # A crash or a wrong history ends the trial at once, whatever that thread waits for.
         watcher.start_thread(go_through)
         watcher.ending.wait()
+        if isinstance(watcher.failure, Stalled):  # A stall can be excused, and must hide nothing.
+            self._note(str(watcher.failure))
+            self._commands.check_staleness()
+            watcher.compare_fields()
         watcher.raise_failure()
 
-    def _start(self) -> None:
-        cluster = self._cluster
-        self._note(f"seed {self.plan.seed}: {self.plan}")
-        cluster.start(self.plan.members, self._odd_program())
-        cluster.start_clients()
-        if self.plan.card:
-            operator_view.await_any_rdma(cluster)
-        cluster.check_histories()
-
-    def _odd_program(self) -> Program | None:
-        """Returns the program of the member that differs from the others, if there is one."""
-        program = self._cluster.program
-        if self._earlier:
-            return replace(program, prefix=self._earlier.prefix, path=self._earlier.path)
-        if self.plan.lower_limit:
-            options = _text_of({**self.plan.options, "message_bytes_max": self.plan.lower_limit})
-            return replace(program, variables={**program.variables, "MEMBER_OPTIONS": options})
-        return None
-
-    def _storm(self, name: str, watcher: Watcher, seconds_left: float) -> None:
-        self._note(name)
+    def _storm(self, name: str, watcher: Watcher, calm_s: float, deadline: float) -> None:
         storm = Storm(self._cluster, watcher, self.plan, name, self._note, self._own)
-        waits = SnapshotWaits(member.log for member in self._cluster.members)
-        with Clients(self._cluster, self._commands, watcher, self.plan, name):
-            storm.run(min(STORM_S, max(STORM_S_MIN, seconds_left)))
-        recovered = threading.Event()
-        if self.plan.raft.awaits_snapshots:
-            # Each of the following steps can need the member that waits.
-            watcher.start_thread(partial(self._supply_snapshots, watcher, waits, recovered))
-        try:
-            storm.repair()
+        service = Service(["write", *self._reads], self._outage_s, time.monotonic())
+        clients = Clients(self._cluster, self._commands, watcher, self.plan, name, service)
+        with clients:
+            if calm_s:
+                clients.fill_path(calm_s)
+            self._await_service(watcher, service)
+            self._note(name)
+            schedule.run(storm, min(STORM_S, max(STORM_S_MIN, deadline - time.monotonic())))
             self._note("all faults have ended")
-            self._cluster.await_writes()
-            self._cluster.check_histories()
-        finally:
-            recovered.set()
-        self._commands.check_reads()
+            self._await_service(watcher, service)
+            self._await_followers(watcher)
+        self._longest_outage_s = max(self._longest_outage_s, service.longest_s)
+        storm.restore_transports()
 
-    def _supply_snapshots(self, watcher: Watcher, waits: SnapshotWaits,
-                          recovered: threading.Event) -> None:
+    @staticmethod
+    def _await_service(watcher: Watcher, service: Service) -> None:
+        """Waits until each kind of request has succeeded, or the clients report an outage."""
+        begin = time.monotonic()
+        while service.unserved_since(begin) and not watcher.ending.wait(STATUS_PAUSE_S):
+            pass
+        watcher.raise_failure()
+
+    def _await_followers(self, watcher: Watcher) -> None:
+        def positions() -> dict[str, Position]:
+            return {str(each): Position(watcher.applied.get(each, 0), each.host.received_bytes())
+                    for each in self._cluster.members}
+
+        catch_up = CatchUp(self._outage_s, waiting.PATIENCE_S)
+        while not catch_up.is_done(positions(), time.monotonic()):
+            watcher.ending.wait(STATUS_PAUSE_S)
+            watcher.raise_failure()
+
+    def _check_safety(self, watcher: Watcher) -> None:
+        self._cluster.await_writes()
+        self._cluster.check_histories()
+        if self._reads:
+            self._commands.check_reads()
+        watcher.compare_fields()
+        if not watcher.fields.comparisons and not self.plan.raft.is_example:
+            raise Broken("the members have reported no fields of their entries")
+
+    def _watch_memory(self, watcher: Watcher, at_first_mib: int) -> None:
+        limit, rng = MemoryLimit(self.plan, at_first_mib), self.plan.generator("memory")
+        while not watcher.ending.wait(MEMORY_PAUSE_S):
+            asked = rng.choice((watcher.leader, rng.choice(list(self._cluster.members))))
+            limit.check_metrics(str(asked), operator_view.metrics_of(asked))
+            for member, peak_bytes in list(watcher.peak_bytes.items()):
+                limit.check_peak(str(member), peak_bytes, self._commands.sent_bytes)
+
+    def _supply_snapshots(self, watcher: Watcher) -> None:
         """Lets the leader take a snapshot if a member cannot go on without a newer one."""
+        waits = SnapshotWaits(member.log for member in self._cluster.members)
         while True:
             sizes = {member: member.log.stat().st_size for member in list(self._cluster.created)
                      if member.process}
-            if recovered.wait(SNAPSHOT_WAIT_S) or watcher.ending.is_set():
+            if watcher.ending.wait(SNAPSHOT_WAIT_S):
                 return
             if names := ", ".join(str(member) for member, size in sizes.items()
                                   if waits.needs_newer_snapshot(member.log, size)):
@@ -190,7 +195,8 @@ class Trial:
         else:
             self._cluster.write(300, 64, 16)  # More than a member keeps after a snapshot.
             faults.drop_logs(self._cluster, 0)
-        leaks.check(self._cluster, at_first._replace(memory_mib=at_first.memory_mib + kept_mib))
+        leaks.check(self._cluster, at_first._replace(memory_mib=at_first.memory_mib + kept_mib),
+                    LEAK_PATIENCE_S)
 
     def crash_of_raft(self) -> str | None:
         """Returns the known fault of the Raft itself that has ended a member, if there is one."""
@@ -208,11 +214,12 @@ class Trial:
         commands = self._commands
         return Tally(1, commands.acknowledged_count(), commands.acknowledged_bytes() / MIB,
                      len(commands.reads), self._watcher.faults, self._watcher.leaders,
-                     self._watcher.moves)
+                     self._watcher.moves, self._watcher.shutdowns, outage_s=self._longest_outage_s,
+                     peak_mib=max(self._watcher.peak_bytes.values()) // MIB)
 
     def close(self, keep_files: bool) -> None:
         if self._watcher:
-            self._watcher.fail(Broken("the cluster is closed"))
-        self._cluster.close()
+            self._watcher.close()
+        self._site.close()
         if not keep_files:
             shutil.rmtree(self.directory)

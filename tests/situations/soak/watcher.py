@@ -8,9 +8,12 @@ from typing import Callable
 from cluster import Cluster
 from member import Member, Process
 from soak.commands import Commands
+from soak.fields import Fields
+from soak.progress import Disturbances
 from waiting import Broken, Crashed
 
 STATUS_PAUSE_S = 0.2
+CLOSE_S = 3
 
 
 class Watcher:
@@ -21,6 +24,11 @@ class Watcher:
         self.leaders = 1  # How many leaders there were.
         self.faults = 0
         self.moves = 0  # To Hawser, or out of it.
+        self.shutdowns = 0  # Those that had to finish.
+        self.peak_bytes: dict[Member, int] = {}
+        self.applied: dict[Member, int] = {}
+        self.disturbances = Disturbances()
+        self.fields = Fields()
         self.failure: Exception | None = None
         self.ending = threading.Event()  # Is set at a failure, too.
         self.may_exit: set[Process] = set()
@@ -29,6 +37,7 @@ class Watcher:
         self._history_pause_s = history_pause_s
         self._term = 0
         self._asked: set[tuple[Process, str]] = set()
+        self._threads: list[threading.Thread] = []
         self.start_thread(self._run)
 
     def fail(self, failure: Exception) -> None:
@@ -49,7 +58,20 @@ class Watcher:
 
         thread = threading.Thread(target=run, daemon=True)
         thread.start()
+        self._threads.append(thread)
         return thread
+
+    def close(self) -> None:
+        """Gives the faults time to end, because the next cluster has the same router."""
+        self.fail(Broken("the cluster is closed"))
+        end = time.monotonic() + CLOSE_S
+        for thread in self._threads:
+            thread.join(max(0, end - time.monotonic()))
+
+    def compare_fields(self) -> None:
+        for member in list(self._cluster.created):
+            for path in list(member.field_files):
+                self.fields.compare(str(member), path)
 
     def check_exit(self, member: Member) -> None:
         """Records a failure if the process of the member has ended by itself or with an error."""
@@ -65,8 +87,11 @@ class Watcher:
             compares = time.monotonic() > compared_at + self._history_pause_s
             if compares:
                 compared_at = time.monotonic()
+                self.compare_fields()
             for member in list(self._cluster.members):
                 self.check_exit(member)
+                self.peak_bytes[member] = max(self.peak_bytes.get(member, 0),
+                                              member.peak_memory_bytes())
                 if compares:
                     self._ask(member, "history")
                 self._ask(member, "status")
@@ -88,6 +113,8 @@ class Watcher:
                 self._commands.compare(numbers)
             except Broken as broken:
                 self.fail(Broken(f"{member}: {broken}"))
-        elif numbers[0] and numbers[1] >= self._term:
+            return
+        self.applied[member] = numbers[2]
+        if numbers[0] and numbers[1] >= self._term:
             self.leaders += member is not self.leader
             self.leader, self._term = member, numbers[1]

@@ -1,0 +1,144 @@
+"""Tests the checks of progress and memory, and which failures are excused, without a cluster."""
+
+import tempfile
+import unittest
+from pathlib import Path
+from typing import Callable
+from unittest import mock
+
+import living_leader
+import member
+import run_soak
+from election_log import Lines
+from member import Member, Process, Program
+from network import LoopbackHost
+from setups import Setup
+from soak.memory import MemoryLimit
+from soak.plan import MIB, Plan
+from soak.progress import CatchUp, Disturbances, Position, Service
+from soak.rafts import RAFTS
+from soak.site import Programs
+from soak.trial import Tally
+from waiting import Broken, Stalled
+
+PROGRAM = Program(Path("prefix"), Path("member"), "hawser")
+PLAN = Plan(RAFTS["hashicorp"], 1, options={"memory_bytes_max": 16 * MIB})
+
+
+class ServiceTest(unittest.TestCase):
+
+    def setUp(self) -> None:
+        self.service = Service(["write", "length"], 10, now=0)
+        self.faults = Disturbances()
+
+    def check(self, now: float) -> None:
+        self.service.check(self.faults.calm_since("abc", "a", now), now)
+
+    def test_each_kind_of_request_must_succeed(self) -> None:
+        self.service.record_success("write", 9)
+        self.check(10)
+        self.assertRaisesRegex(Stalled, "`length`", self.check, 11)
+
+    def test_responses_that_come_later_and_later_are_an_outage(self) -> None:
+        with self.assertRaises(Stalled):
+            for now in range(30):
+                for request in ("write", "length"):
+                    self.service.record_success(request, now / 2)
+                self.check(now)
+        self.assertEqual(21, now)
+
+    def test_silent_leader_or_slow_follower_is_no_excuse(self) -> None:
+        for victim, silences in (("a", True), ("b", False)):
+            self.setUp()
+            self.faults.begin(victim, silences)
+            self.assertRaises(Stalled, self.check, 11)
+
+    def test_time_counts_from_the_return_of_a_majority_or_of_a_slow_leader(self) -> None:
+        for victims in ("bc", "a"):
+            self.setUp()
+            for victim in victims:
+                self.faults.begin(victim, False)
+            self.check(100)
+            self.faults.end(victims[0], False, 100)
+            self.check(110)
+            self.assertRaises(Stalled, self.check, 111)
+
+
+class CatchUpTest(unittest.TestCase):
+
+    def seconds_for(self, follower: Callable[[int], Position]) -> int:
+        catch_up = CatchUp(lag_s=10, standstill_s=30)
+        return next(now for now in range(1000) if catch_up.is_done(
+            {"leader": Position(1000 + 10 * now, 0), "follower": follower(now)}, now))
+
+    def test_follower_that_gains_on_the_leader_passes(self) -> None:
+        self.assertEqual(90, self.seconds_for(lambda now: Position(20 * now, 0)))
+
+    def test_follower_may_receive_a_long_snapshot(self) -> None:
+        self.assertEqual(99, self.seconds_for(lambda now: Position(now // 99 * 1990, now * MIB)))
+
+    def test_follower_that_gets_only_heartbeats_fails(self) -> None:
+        with self.assertRaisesRegex(Stalled, "has not advanced for 30 s"):
+            self.seconds_for(lambda now: Position(5, now * 5000))
+
+    def test_follower_that_keeps_its_distance_fails(self) -> None:
+        with self.assertRaisesRegex(Stalled, "has not caught up"):
+            self.seconds_for(lambda now: Position(10 * now, 0))
+
+
+class ShutdownTest(unittest.TestCase):
+
+    def test_process_that_does_not_end_is_a_stall(self) -> None:
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        hanging = Member(1, LoopbackHost(1), PROGRAM, directory)
+        hanging.process = Process(["sleep", "60"], {}, hanging.log)
+        with mock.patch.object(member, "SHUTDOWN_S", 0.01):
+            self.assertRaisesRegex(Stalled, "has not shut down", hanging.shut_down)
+
+
+class MemoryTest(unittest.TestCase):
+
+    def test_bytes_of_all_peers_add_up(self) -> None:
+        limit = MemoryLimit(PLAN, 20)
+        for metric in ("hawser_bytes_waiting", "hawser_leased_bytes"):
+            line = f'{metric}{{peer="2"}} {50 * MIB}\n'
+            limit.check_metrics("member", line)
+            self.assertRaisesRegex(Broken, "150 MiB", limit.check_metrics, "member", 3 * line)
+
+    def test_only_commands_explain_a_high_peak(self) -> None:
+        limit = MemoryLimit(PLAN, 20)
+        limit.check_peak("member", 500 * MIB, 100 * MIB)
+        self.assertRaisesRegex(Broken, "500 MiB", limit.check_peak, "member", 500 * MIB, 10 * MIB)
+
+
+class ExcusesTest(unittest.TestCase):
+    OUTAGE = Stalled("outage", "no writes")
+
+    def soak(self, *failures: Broken | None) -> Tally:
+        with mock.patch.object(run_soak, "Trial") as trial, mock.patch("shutil.rmtree"):
+            trial.return_value.run.side_effect = failures
+            tally = run_soak.run_cluster(PLAN, Programs(PROGRAM, own=Path("own")), 1, 10)
+        self.assertEqual("own", trial.call_args.args[1].current.transport)
+        return tally
+
+    def test_only_the_same_stall_over_the_stock_transport_is_an_excuse(self) -> None:
+        self.assertEqual(Tally(excused=1), self.soak(self.OUTAGE, self.OUTAGE))
+        for stock in (None, Stalled("shutdown", "it hangs"), Broken("a crash")):
+            self.assertRaisesRegex(Broken, "no writes", self.soak, self.OUTAGE, stock)
+
+    def test_wrong_data_has_no_excuse(self) -> None:
+        self.assertRaisesRegex(Broken, "stale", self.soak, Broken("stale"), Broken("stale"))
+
+    def test_false_election_is_excused_only_after_a_stall(self) -> None:
+        def check(stall_s: float) -> list[str]:
+            outcomes = [living_leader.Outcome("", 1, Lines(2, 1, 1), stall_s),
+                        living_leader.Outcome("", 0, Lines(0, 0, 0), 0)]
+            with mock.patch.object(living_leader, "_observe", side_effect=outcomes):
+                return list(living_leader.check("resets", Setup(PROGRAM), 10, attempts=4))
+
+        self.assertEqual(1, len(check(0.6)))
+        self.assertRaisesRegex(Broken, "1 campaigns", check, 0.1)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,120 @@
+"""What an operator or an orchestrator does to a running cluster."""
+
+import random
+from contextlib import contextmanager, suppress
+from typing import Iterator
+
+import operator_view
+from cluster import LONG_TIMEOUT_S
+from member import Member
+from soak.plan import log_uniform
+from soak.progress import CATCH_UP_S
+from soak.storm import Storm
+from waiting import NotYet, expect, until
+
+NAMES_LATE_S = (0.3, 4)
+
+
+def renew_certificates(storm: Storm, _: random.Random, __: Member, seconds: float) -> None:
+    for member in list(storm.cluster.members):
+        with storm.claimed(member) as is_in_time:  # A start needs a key that fits its certificate.
+            if is_in_time:
+                with storm.noted(member, "new certificate", disturbs=[]):
+                    member.certify()
+        storm.ending.wait(seconds)
+
+
+@contextmanager
+def _peer_of(storm: Storm, rng: random.Random, member: Member) -> Iterator[str | None]:
+    """Claims a member, and yields Hawser's id of one of its peers, if it has any."""
+    position = rng.random()
+    with storm.claimed(member) as is_in_time:
+        peers = []
+        if is_in_time and member.program.transport == "hawser":
+            with suppress(NotYet):
+                peers = operator_view.peers_of(member)
+        yield peers[int(position * len(peers))] if peers else None
+
+
+def drain(storm: Storm, rng: random.Random, member: Member, seconds: float) -> None:
+    with _peer_of(storm, rng, member) as peer:
+        if peer:
+            with storm.noted(member, f"drain {peer}"):
+                operator_view.change_stream(member, "drain", peer)
+                storm.ending.wait(seconds)
+                operator_view.change_stream(member, "resume", peer)
+
+
+def pin(storm: Storm, rng: random.Random, member: Member, seconds: float) -> None:
+    link = rng.choice(("grpc", "grpc", "rdma")) if storm.plan.card else "grpc"
+    with _peer_of(storm, rng, member) as peer:
+        if peer:
+            with storm.noted(member, f"pin {peer} {link}", disturbs=[]):
+                operator_view.change_stream(member, "pin", peer, link)
+                storm.ending.wait(seconds)
+                operator_view.change_stream(member, "release", peer)
+
+
+def _publish(reader: Member, members: list[Member]) -> None:
+    assert reader.hosts_file
+    reader.hosts_file.update({member.number: member.host.ip for member in members})
+
+
+def exchange_addresses(storm: Storm, rng: random.Random) -> None:
+    """Restarts members at each other's addresses. Each member learns of that at another time.
+
+    No other fault may be under way, because it would end at the wrong host.
+    """
+    members = storm.cluster.members
+    movers = rng.sample(members, rng.choice((2, len(members))))
+    hosts = [member.host for member in movers]
+    late_s = log_uniform(rng, *NAMES_LATE_S)
+    fault = f"exchange of addresses with {', '.join(map(str, movers[1:]))}"
+    with storm.noted(movers[0], fault, disturbs=members):
+        for member, host in zip(movers, hosts[1:] + hosts[:1]):
+            storm.kill(member)
+            member.host = host
+            member.certify()
+        for member in members:
+            # With outdated names, a stock transport can count one follower twice.
+            _publish(member, [member] if member.program.transport == "hawser" else members)
+        storm.restart(*movers)
+        storm.ending.wait(late_s / 2)
+        for member in rng.sample(members, len(members)):
+            storm.ending.wait(late_s / 2 / len(members))
+            _publish(member, members)
+
+
+def replace_member(storm: Storm, rng: random.Random, seconds: float) -> None:
+    """Adds a member and removes another one. This can go on after the other faults."""
+    if storm.ending.wait(rng.uniform(0, seconds / 2)):
+        return
+    cluster = storm.cluster
+    new = cluster.new_member(cluster.new_host())
+    if new.hosts_file:
+        _publish(new, cluster.created)
+
+    def change(*words: object) -> None:
+        storm.watcher.raise_failure()
+        storm.watcher.leader.request(*words, timeout_s=LONG_TIMEOUT_S / 4)
+
+    def add() -> None:
+        # The watcher does not know a leader that is not among the members yet.
+        with suppress(NotYet):
+            if new.status().leads and new.status().applied:
+                return
+        change("add", new.number, new.address)
+        expect(new.status().applied, "it has applied nothing")
+
+    # During a change, the driver does not know which members are a majority.
+    with storm.noted(new, "joining", disturbs=[*cluster.members, new]):
+        new.start("join", [*cluster.members, new])
+        until(f"{new} to join", add, CATCH_UP_S)
+    cluster.members.append(new)
+    leaving = storm.victim(rng)
+    with storm.claimed(leaving), storm.noted(leaving, "removal", disturbs=cluster.members):
+        until(f"the removal of {leaving}", lambda: change("remove", leaving.number), CATCH_UP_S)
+        cluster.members.remove(leaving)
+        storm.ending.wait(rng.uniform(0, 3))
+        leaving.kill()
+    storm.removed.append(leaving)
