@@ -17,6 +17,10 @@ class Crashed(Broken):
     """The process of a member has ended by itself."""
 
 
+class Late(Broken):
+    """A condition was not met in time."""
+
+
 class Stalled(Broken):
     """A cluster has made no progress, for which the Raft or the machine can be the reason too."""
 
@@ -44,7 +48,7 @@ def until(what: str, look: Callable[[], T], patience_s: float | None = None) -> 
         except NotYet as not_yet:
             seen = f": {not_yet}"
             if time.monotonic() - begin > patience_s:
-                raise Broken(f"waited {patience_s} s for {what}{seen}") from None
+                raise Late(f"waited {patience_s} s for {what}{seen}") from None
         time.sleep(pause_s)
         pause_s = min(pause_s * 1.3, 0.5)
 

@@ -1,9 +1,11 @@
 """The clients of a soak: they write bursts of similar commands, and read."""
 
 import itertools
+import queue
 import random
 import threading
 import time
+from contextlib import suppress
 from functools import partial
 from typing import Callable
 
@@ -13,7 +15,6 @@ from soak.commands import SIZE_SHIFT, Commands, Read
 from soak.plan import KIB, MIB, Plan, log_uniform
 from soak.progress import Service
 from soak.watcher import Watcher
-from waiting import NotYet
 
 # Each writer stands for up to 64 clients.
 WRITERS = 3
@@ -41,7 +42,8 @@ class Clients:
     """Writes and reads with threads of its own, inside a `with` block."""
 
     def __init__(self, cluster: Cluster, commands: Commands, watcher: Watcher, plan: Plan,
-                 name: str, service: Service) -> None:
+                 name: str, service: Service, is_storming: Callable[[], bool]) -> None:
+        self._is_storming = is_storming
         self._service = service
         self._cluster = cluster
         self._commands = commands
@@ -111,19 +113,31 @@ class Clients:
         member = self._watcher.leader
         while not self._ending.is_set():
             size, count, clients = self._next_burst()
-            serials = self._commands.begin_sized(count, size)
-            try:
-                member.request("write", size << SIZE_SHIFT | serials[0], count, size, clients,
-                               timeout_s=BURST_TIMEOUT_S)
-                self._commands.acknowledge(serials)
+            has_succeeded = self._write_burst(member, size, count, clients)
+            if has_succeeded or self._plan.path:  # Failed commands can fill a path too.
                 self._pace(size, count)
-            except NotYet:
-                if self._plan.path:  # The commands can still take their share of the path.
-                    self._pace(size, count)
+            if not has_succeeded:
                 self._ending.wait(RETRY_PAUSE_S)
                 # Some Rafts forward the commands that a follower gets.
                 asks_anybody = rng.random() < 0.2
                 member = rng.choice(self._members()) if asks_anybody else self._watcher.leader
+
+    def _write_burst(self, member: Member, size: int, count: int, clients: int) -> bool:
+        """Gives up only during faults. Otherwise, further bursts would overload a slow machine."""
+        def acknowledge(_: list[int]) -> None:
+            self._commands.acknowledge(serials)
+            results.put(True)
+
+        results: queue.SimpleQueue[bool] = queue.SimpleQueue()
+        serials = self._commands.begin_sized(count, size)
+        member.send("write", size << SIZE_SHIFT | serials[0], count, size, clients,
+                    on_success=acknowledge, on_failure=lambda: results.put(False))
+        while True:
+            with suppress(queue.Empty):
+                return results.get(timeout=BURST_TIMEOUT_S)
+            if (self._ending.is_set() or member is not self._watcher.leader
+                    or (self._watcher.disturbances.has_fault(member) and self._is_storming())):
+                return False
 
     def _members(self) -> list[Member]:
         return list(self._cluster.members)

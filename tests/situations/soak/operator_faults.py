@@ -2,7 +2,7 @@
 
 import random
 from contextlib import contextmanager, suppress
-from typing import Iterator
+from typing import Callable, Iterator
 
 import operator_view
 from cluster import LONG_TIMEOUT_S
@@ -10,7 +10,7 @@ from member import Member
 from soak.plan import log_uniform
 from soak.progress import CATCH_UP_S
 from soak.storm import Storm
-from waiting import NotYet, expect, until
+from waiting import Late, NotYet, Stalled, expect, until
 
 NAMES_LATE_S = (0.3, 4)
 
@@ -85,6 +85,13 @@ def exchange_addresses(storm: Storm, rng: random.Random) -> None:
             _publish(member, members)
 
 
+def _await_change(what: str, look: Callable[[], None]) -> None:
+    try:
+        until(what, look, CATCH_UP_S)
+    except Late as late:
+        raise Stalled("lag", str(late)) from None
+
+
 def replace_member(storm: Storm, rng: random.Random, seconds: float) -> None:
     """Adds a member and removes another one. This can go on after the other faults."""
     if storm.ending.wait(rng.uniform(0, seconds / 2)):
@@ -109,11 +116,11 @@ def replace_member(storm: Storm, rng: random.Random, seconds: float) -> None:
     # During a change, the driver does not know which members are a majority.
     with storm.noted(new, "joining", disturbs=[*cluster.members, new]):
         new.start("join", [*cluster.members, new])
-        until(f"{new} to join", add, CATCH_UP_S)
+        _await_change(f"{new} to join", add)
     cluster.members.append(new)
     leaving = storm.victim(rng)
     with storm.claimed(leaving), storm.noted(leaving, "removal", disturbs=cluster.members):
-        until(f"the removal of {leaving}", lambda: change("remove", leaving.number), CATCH_UP_S)
+        _await_change(f"the removal of {leaving}", lambda: change("remove", leaving.number))
         cluster.members.remove(leaving)
         storm.ending.wait(rng.uniform(0, 3))
         leaving.kill()

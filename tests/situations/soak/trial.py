@@ -124,7 +124,8 @@ class Trial:
     def _storm(self, name: str, watcher: Watcher, calm_s: float, deadline: float) -> None:
         storm = Storm(self._cluster, watcher, self.plan, name, self._note, self._own)
         service = Service(["write", *self._reads], self._outage_s, time.monotonic())
-        clients = Clients(self._cluster, self._commands, watcher, self.plan, name, service)
+        clients = Clients(self._cluster, self._commands, watcher, self.plan, name, service,
+                          lambda: not storm.ending.is_set())
         with clients:
             if calm_s:
                 clients.fill_path(calm_s)
