@@ -116,7 +116,7 @@ class Hashicorp(Adapter, OnCard, WithLeaseReads):
     soak_flags, soak_properties = ("--seed=17",), "TLS, host names.*memory_bytes_max"
 
     def test_soak_with_members_that_move_in_and_out(self) -> None:
-        self.soak("TLS, card, handed connections, moves in and out", "--seed=24", CARD,
+        self.soak("(?s)TLS, card, handed connections.*, moves: ", "--seed=24", CARD,
                   f"--own={self.member}")
 
     def test_rdma_works_beside_handed_connections(self) -> None:
@@ -140,7 +140,7 @@ class Etcd(Adapter, WithLeaseReads):
 
 class Openraft(Adapter, OnCard):
     raft, programs = "openraft", "tests/adapters/rust/programs"
-    soak_flags, soak_properties = ("--seed=9", CARD), "card, host names, lease reads"
+    soak_flags, soak_properties = ("--seed=12", CARD), "TLS, card, lease reads"
 
 
 class RaftRs(Cluster):

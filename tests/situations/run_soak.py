@@ -27,7 +27,7 @@ from soak.plan import ROTATION, Plan, Scope, plan_of
 from soak.progress import OUTAGE_S
 from soak.rafts import RAFTS, Raft
 from soak.site import Programs
-from soak.trial import Tally, Trial
+from soak.trial import CALM_S, Tally, Trial
 from waiting import Broken, Crashed, Stalled
 
 # For each step of the driver, and for a follower that stands still. It grows with --outage-s.
@@ -98,7 +98,7 @@ def stalls_without_hawser(stall: Stalled, plan: Plan, programs: Programs, second
 def run_cluster(plan: Plan, programs: Programs, seconds: float, outage_s: float) -> Tally:
     """Raises Broken if the cluster fails, unless the Raft has the same fault without Hawser."""
     trial, name = Trial(plan, programs, outage_s), plan.raft.name
-    failure = None
+    begin, failure = time.monotonic(), None
     try:
         trial.run(seconds)
         return trial.tally()
@@ -112,6 +112,8 @@ def run_cluster(plan: Plan, programs: Programs, seconds: float, outage_s: float)
         raise
     finally:
         trial.close(keep_files=failure is not None)
+    # A much longer repetition could meet an unrelated stall.
+    seconds = min(seconds, time.monotonic() - begin + 2 * CALM_S)
     if isinstance(failure, Stalled) and stalls_without_hawser(failure, plan, programs, seconds,
                                                               outage_s):
         shutil.rmtree(trial.directory)

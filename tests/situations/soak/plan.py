@@ -32,6 +32,9 @@ SMALL_LIMITS = {
     "rdma_slot_bytes": (16 * KIB, 64 * KIB),
     "receive_window_bytes": (512 * KIB,),
 }
+# With small values of these options, nobody expects a long path to carry its load.
+LIMITS_PER_ROUND_TRIP = ("append_queue_bytes_max", "append_queue_messages_max", "leased_bytes_max",
+                         "message_bytes_max", "receive_window_bytes")
 
 
 def log_uniform(rng: random.Random, low: float, high: float) -> float:
@@ -152,11 +155,14 @@ def _choose_network(plan: Plan, scope: Scope) -> None:
         plan.moves = plan.handed and not (plan.names or plan.earlier_member)
 
 
-def _choose_limits(plan: Plan) -> None:
+def _choose_limits(plan: Plan, scope: Scope) -> None:
     rng, is_due = plan.generator("limits"), plan.seed % ROTATION == 2
     if plan.old_release or not (is_due or rng.random() < 0.25):
         return
     plan.options.update(_small_limits(rng))
+    if plan.path and scope.rough_networks:
+        for name in LIMITS_PER_ROUND_TRIP:
+            plan.options.pop(name, None)
     if is_due:
         plan.options["memory_bytes_max"] = SMALL_LIMITS["memory_bytes_max"][0]
     if "message_bytes_max" not in plan.options and rng.random() < 0.5:
@@ -178,7 +184,7 @@ def plan_of(raft: Raft, seed: int, scope: Scope = Scope()) -> Plan:
     # The leases of earlier releases have known faults (SECURITY.md).
     plan.lease = raft.lease is not None and not plan.earlier_member
     _choose_network(plan, scope)
-    _choose_limits(plan)
+    _choose_limits(plan, scope)
     if rng.random() < 0.3:
         plan.options["checksums"] = "true"
     if raft.merge_runs:

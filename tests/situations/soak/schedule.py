@@ -94,6 +94,8 @@ def _choose(storm: Storm, seconds: float) -> list[Callable[[], None]]:
 def run(storm: Storm, seconds: float) -> None:
     """Returns when all faults have ended, all members run, and none joins or leaves."""
     watcher, rng = storm.watcher, storm.generator("opening")
+    if storm.plan.moves:
+        storm.move(rng, storm.follower(rng, watcher.leader), 0)
     timer = watcher.start_thread(partial(_end_after, storm, seconds))
     # Among the other faults, the followers are seldom well enough to replace a leader unnoticed.
     LOST_LEADER.hit(storm, rng, watcher.leader)

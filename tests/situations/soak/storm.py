@@ -126,7 +126,8 @@ class Storm:
     def _choose_transport(self, member: Member, own: Path) -> None:
         """Chooses the program for the next start. After the storm, that is the one with Hawser."""
         usual = self.cluster.program
-        leaves = not self.ending.is_set() and self._transports.random() < OWN_TRANSPORT_SHARE
+        is_due = not self.watcher.moves or self._transports.random() < OWN_TRANSPORT_SHARE
+        leaves = is_due and not self.ending.is_set()
         path, transport = (own, "own") if leaves else (usual.path, usual.transport)
         if transport != member.program.transport:
             self.note(f"{member}: moves {'out of' if leaves else 'to'} Hawser")

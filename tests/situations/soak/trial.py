@@ -117,6 +117,8 @@ class Trial:
         watcher.ending.wait()
         if isinstance(watcher.failure, Stalled):  # A stall can be excused, and must hide nothing.
             self._note(str(watcher.failure))
+            metrics = operator_view.metrics_of(watcher.leader)
+            watcher.leader.log.with_suffix(".metrics").write_text(metrics, encoding="utf-8")
             self._commands.check_staleness()
             watcher.compare_fields()
         watcher.raise_failure()
