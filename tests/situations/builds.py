@@ -9,6 +9,7 @@ from pathlib import Path
 import toolchains
 
 ROOT = Path(__file__).resolve().parents[2]
+OPENRAFT_ALPHA = "0.10.0-alpha.37"
 
 
 def run(*command: object, cwd: Path = ROOT, env: dict[str, str] | None = None) -> str:
@@ -27,7 +28,8 @@ class Build:
         self.sources = sources
         self.directory = directory
         self.prefix = prefix or directory / "prefix"
-        self.crate_features = "alpha"
+        # "alpha" changes the lock file in `sources`, so it is only for copies of earlier releases.
+        self.crate_features = ""
         self._environment = toolchains.environment_for(str(self.prefix))
 
     def member(self, raft: str, transport: str = "hawser") -> Path:
@@ -83,8 +85,14 @@ class Build:
     def _build_crate(self, member: Path, name: str) -> None:
         environment = toolchains.cargo_environment(str(self.prefix))
         workspace = self.sources / "tests/situations"
+        features = self.crate_features
+        if "alpha" in features.split(","):
+            features += ",hawser-openraft/alpha"
+            for crate in ("openraft", "openraft-rt-tokio", "openraft-rt"):
+                run("cargo", "update", crate, f"--precise={OPENRAFT_ALPHA}", cwd=workspace,
+                    env=environment)
         with toolchains.cargo_target(str(workspace), environment):
-            run("cargo", "build", "--workspace", f"--features={self.crate_features}", "--bin", name,
+            run("cargo", "build", "--workspace", f"--features={features}", "--bin", name,
                 cwd=workspace, env=environment)
             member.unlink(missing_ok=True)
             shutil.copy(Path(toolchains.CARGO_TARGET, "debug", name), member)

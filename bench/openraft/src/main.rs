@@ -18,13 +18,12 @@ fn run(command: &mut Command) -> Result<String> {
     Ok(String::from_utf8(output.stdout)?)
 }
 
-/// Builds the member beside this program, with the same profile and features.
+/// Builds the member beside this program, with the same profile.
 fn build_member(cargo: &str, driver: &Path, member: &Path) -> Result<String> {
     let mut build = Command::new(cargo);
     build.current_dir(driver.join("openraft")).args(["build", "--bin=openraft-member"]);
     build.arg("--target-dir").arg(member.ancestors().nth(2).ok_or("no target directory")?);
-    build.args((!cfg!(debug_assertions)).then_some("--release"));
-    run(build.args(cfg!(feature = "alpha").then_some("--features=alpha")))
+    run(build.args((!cfg!(debug_assertions)).then_some("--release")))
 }
 
 fn main() -> Result<()> {

@@ -10,9 +10,10 @@ sys.path[:0] = [os.path.abspath("tests/packaging"), os.path.abspath("tests/situa
 import installed  # noqa: E402
 import toolchains  # noqa: E402
 
-# The same options for each command, so that Cargo builds each dependency once. The lock files
-# have a version 0.10.0-alpha of openraft.
-OPTIONS = ("--locked", "--workspace", "--features=alpha")
+# Each workspace has the same options for all commands, so that Cargo builds a dependency once.
+OPTIONS = ("--locked", "--workspace")
+# The workspace of the members tests these crates, with a release of openraft.
+WITHOUT_OPENRAFT = ("--exclude=hawser-openraft", "--exclude=hawser-example-store")
 
 
 def copy_program(artifact: dict, out: str) -> None:
@@ -38,16 +39,18 @@ def cargo(command: tuple[str, ...], workspace: str, environment: dict[str, str],
 
 def build(out: str, sources: str, prefix: str) -> None:
     installed.copy_sources(sources, "adapters/rust", "bench/openraft", "examples/many_groups",
-                           "tests/bench/card", "tests/situations")
+                           "tests/bench/card", "tests/lease", "tests/situations")
     crates, members = f"{sources}/adapters/rust", f"{sources}/tests/situations"
     environment = toolchains.cargo_environment(prefix)
     # The workspaces are new, so clippy sees all our crates.
     with toolchains.cargo_target(crates, environment):
-        cargo(("build", "--bins", "--examples"), crates, environment, out)
-        cargo(("test", "--no-run"), crates, environment, out)
-        installed.run(["cargo", "test", "--doc", *OPTIONS], cwd=crates, env=environment)
+        cargo(("build", "--bins", "--examples", *WITHOUT_OPENRAFT), crates, environment, out)
+        cargo(("test", "--no-run", *WITHOUT_OPENRAFT), crates, environment, out)
+        installed.run(["cargo", "test", "--doc", *OPTIONS, *WITHOUT_OPENRAFT], cwd=crates,
+                      env=environment)
     with toolchains.cargo_target(members, environment):
-        cargo(("build", "--bins"), members, environment, out)
+        cargo(("build", "--bins", "--examples"), members, environment, out)
+        cargo(("test", "--no-run"), members, environment, out)
 
 
 if __name__ == "__main__":

@@ -29,8 +29,9 @@ class RustTest(unittest.TestCase):
 
     def test_crates(self) -> None:
         names = sorted(os.listdir(f"{PROGRAMS}/tests"))
-        self.assertLessEqual({"batch", "network", "program", "random_program"},
-                             {name.rpartition("-")[0] for name in names})
+        self.assertLessEqual(
+            {"batch", "hawser_openraft_units", "network", "program", "random_program"},
+            {name.rpartition("-")[0] for name in names})
         outputs = []
         for name in names:
             with self.subTest(name):

@@ -1,15 +1,16 @@
 //! What the member programs in Rust need from their process: its variables and its allocator.
 
 use std::env;
-use std::net::SocketAddr;
 
 const ADMIN_PORT_OFFSET: u16 = 100;
 
 /// Returns the names and the values of the options for the member with this address
 /// (docs/situations.md).
-pub fn hawser_options(address: SocketAddr) -> Vec<(String, String)> {
+pub fn hawser_options(address: &str) -> Vec<(String, String)> {
+    let port = address.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
+    let port = port.expect("the address of the member has a port");
     let mut options = vec![
-        ("admin_address", format!("127.0.0.1:{}", address.port() + ADMIN_PORT_OFFSET)),
+        ("admin_address", format!("127.0.0.1:{}", port + ADMIN_PORT_OFFSET)),
         ("cluster_id", "situations".into()),
         ("compression", env::var("MEMBER_COMPRESSION").unwrap_or("off".into())),
     ];

@@ -5,6 +5,7 @@
 
 mod entries;
 mod environment;
+mod fields;
 #[cfg(not(feature = "hawser-only"))]
 #[path = "../../../bench/openraft/src/grpc.rs"]
 mod grpc;
@@ -146,6 +147,12 @@ impl Member {
                 self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await?;
                 return Ok(vec![self.store.state().history.len() as u64]);
             }
+            // The releases of Hawser that need the alpha do not keep a lease when a voter restarts.
+            #[cfg(not(any(feature = "v0_9", feature = "alpha")))]
+            ["leased_length"] => {
+                self.raft.ensure_linearizable(ReadPolicy::LeaseRead).await?;
+                return Ok(vec![self.store.state().history.len() as u64]);
+            }
             ["trim"] => {
                 environment::free_unused_memory();
                 return Ok(vec![Handle::current().metrics().num_alive_tasks() as u64]);
@@ -255,6 +262,7 @@ impl Member {
 
     /// Hands over the leadership, and shuts down.
     async fn stop_as_planned(self) -> Result<()> {
+        self.store.state().delay_per_entry = Duration::ZERO;
         #[cfg(not(feature = "old-adapter"))]
         if let Some(network) = &self.network {
             network.shutdown(STOP_PATIENCE).await;

@@ -49,7 +49,5 @@ pub fn options(id: u64, address: &str, log: Log) -> Result<hawser::Options> {
         let suspect_ms = config(log).election_timeout_max * 6 / 5;
         options = options.set("peer_suspect_ms", &suspect_ms.to_string());
     }
-    Ok(hawser_options(address.parse()?)
-        .iter()
-        .fold(options, |options, (name, value)| options.set(name, value)))
+    Ok(hawser_options(address).iter().fold(options, |options, (name, value)| options.set(name, value)))
 }

@@ -5,7 +5,7 @@
 #[cfg_attr(not(feature = "v0_9"), path = "store_0_10.rs")]
 mod version;
 
-pub use version::{Raft, Types};
+pub use version::{Entry, Raft, Types};
 
 use crate::entries::{number_of, read_snapshot, write_snapshot};
 use openraft::{EntryPayload, LogState, StoredMembership};
@@ -20,7 +20,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 use tokio::fs::File;
 use tokio::task::spawn_blocking;
-use version::{report_flush, Entry, Flushed, LogId, SnapshotMeta, Vote};
+use version::{report_flush, Flushed, LogId, SnapshotMeta, Vote};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Command(pub bytes::Bytes);
@@ -266,6 +266,7 @@ impl Store {
     }
 
     fn apply_entry(&self, entry: Entry) {
+        crate::fields::record(&entry);
         let mut state = self.state();
         state.applied.last_log_id = Some(entry.log_id);
         match entry.payload {

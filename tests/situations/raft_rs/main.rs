@@ -49,6 +49,6 @@ fn main() -> Result<()> {
         network: if transport == "hawser" { network::Kind::Hawser } else { network::Kind::Grpc },
         wal: Some(Path::new(directory).join("wal")),
         tick_ms: TICK_MS,
-        settings: environment::hawser_options(address.parse()?),
+        settings: environment::hawser_options(address),
     })
 }
