@@ -2,7 +2,7 @@
 
 use super::handover::hand_over;
 use super::source::log_ends;
-use super::voter::Voter;
+use super::voter::{precedes, Voter};
 use crate::encoding::{decode, encode};
 use crate::endpoint::Endpoint;
 use crate::follower::Appended;
@@ -15,7 +15,7 @@ use crate::version::{AnySnapshot, SnapshotMetaOf, VoteOf};
 use futures::future::{BoxFuture, FutureExt};
 use hawser::{LeaderLoss, Node, Request, Sender};
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::raft::{AppendEntriesRequest as Append, SnapshotResponse};
+use openraft::raft::{AppendEntriesRequest as Append, SnapshotResponse, TransferLeaderRequest, VoteRequest};
 use openraft::{storage::RaftStateMachine, Raft, RaftTypeConfig, Snapshot};
 use std::path::Path;
 use std::sync::Arc;
@@ -124,26 +124,33 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: AnySnapshot>> Repli
     type Types = C;
 
     fn append(&self, request: Append<C>) -> BoxFuture<'static, Appended<C>> {
-        let raft = self.raft.clone();
+        let (raft, promise) = (self.raft.clone(), self.promise.clone());
         match self.voter.clone() {
             Some(voter) => {
-                async move { voter.follow(request.vote.clone(), append(raft, request)).await }.boxed()
+                async move { voter.follow(request.vote.clone(), append(raft, promise, request)).await }
+                    .boxed()
             }
-            None => append(raft, request).boxed(),
+            None => append(raft, promise, request).boxed(),
         }
     }
 
     async fn elect(&self, endpoint: Endpoint, request: &[u8]) -> Handled<Vec<u8>> {
         if endpoint == Endpoint::Transfer {
-            return Ok(encode(&self.raft.handle_transfer_leader(decode(request)?).await?)?);
+            let offer: TransferLeaderRequest<C> = decode(request)?;
+            self.promise.release::<C>(offer.from_leader());
+            return Ok(encode(&self.raft.handle_transfer_leader(offer).await?)?);
         }
-        let request = decode(request)?;
-        self.promise.check(&request)?;
+        let request: VoteRequest<C> = decode(request)?;
+        self.promise.check_inherited(&request)?;
         let response = match (endpoint, &self.voter) {
-            (Endpoint::PreVote, _) => self.raft.pre_vote(request).await?,
-            (_, Some(voter)) => voter.vote(request).await?,
-            (_, None) => self.raft.vote(request).await?,
+            (Endpoint::PreVote, _) => self.raft.pre_vote(request.clone()).await?,
+            (_, Some(voter)) => voter.vote(request.clone()).await?,
+            (_, None) => self.raft.vote(request.clone()).await?,
         };
+        // A refusal is left to Raft, because the candidate learns its vote and its log from that.
+        if response.vote_granted {
+            self.promise.check(&request)?;
+        }
         Ok(encode(&response)?)
     }
 
@@ -165,8 +172,12 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: AnySnapshot>> Repli
 /// Passes one append to Raft.
 async fn append<C: RaftTypeConfig>(
     raft: Arc<Raft<C, impl RaftStateMachine<C>>>,
+    promise: Arc<Promise>,
     append: Append<C>,
 ) -> Appended<C> {
+    if !precedes(&append.vote, &raft.server_metrics().borrow_watched().vote) {
+        promise.renew::<C>(&append.vote);
+    }
     #[cfg(feature = "alpha")]
     let (previous, last) = {
         let last = append.entries.last().map(openraft::entry::RaftEntry::log_id);

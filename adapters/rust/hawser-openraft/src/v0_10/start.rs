@@ -14,8 +14,9 @@ impl<D: AnySnapshot> Network<D> {
     /// Creates the Raft of this group, with the id of the node, and passes the requests of other nodes to it.
     ///
     /// If the Raft was a follower or a candidate before, it takes part in no election for one lease, which is
-    /// `election_timeout_max`. That keeps `ReadPolicy::LeaseRead` safe when a voter restarts. If your type of
-    /// node has no address, call [`hawser::Node::set_peer`] for all members.
+    /// `election_timeout_max`. That keeps `ReadPolicy::LeaseRead` safe when a voter restarts. For the same reason,
+    /// `trigger().elect` wins no election within a lease. If your type of node has no address, call
+    /// [`hawser::Node::set_peer`] for all members.
     ///
     /// With the option `fast_election`, the Raft takes part in fast elections:
     ///

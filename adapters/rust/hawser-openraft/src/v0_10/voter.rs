@@ -171,6 +171,6 @@ fn state_under<C: RaftTypeConfig>(raft: &RaftState<C>, leader: &VoteOf<C>) -> Op
     Some(VoterState { last_log_term, last_log_index: last.index() + 1, responded: None })
 }
 
-fn precedes<V: RaftVote>(earlier: &V, later: &V) -> bool {
+pub(super) fn precedes<V: RaftVote>(earlier: &V, later: &V) -> bool {
     RaftVote::partial_cmp(earlier, later) == Some(Ordering::Less)
 }
