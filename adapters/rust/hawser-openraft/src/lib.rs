@@ -55,6 +55,7 @@ mod replica;
 mod replication;
 mod router;
 mod server;
+mod snapshot_reader;
 #[cfg(not(feature = "v0_9"))]
 mod stalls;
 mod task;

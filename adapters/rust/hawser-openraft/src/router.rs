@@ -188,6 +188,8 @@ impl<H: Handler> Handler for Router<H> {
 
     fn connected(&self, node: u64, connected: bool, text: &str) {
         self.notify_broken(node);
+        // The check starts now, so that no election waits for it.
+        drop(self.shared.sender.get().map(|sender| sender.check_admission(node)));
         self.program.connected(node, connected, text);
     }
 

@@ -15,10 +15,10 @@ impl hawser::Handler for Echo {
 type Outcome<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 async fn handle(node: hawser::Node, mut stream: TcpStream) -> Outcome<()> {
-    let mut first = [0];
+    let mut first = [0; 3];
     stream.peek(&mut first).await?;
     match &first {
-        b"P" => node.accept(stream)?,
+        b"PRI" => node.accept(stream)?,
         _ => stream.write_all(b"the program's own protocol\n").await?,
     }
     Ok(())

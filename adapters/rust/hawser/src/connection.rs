@@ -69,6 +69,15 @@ impl Connection {
         })
     }
 
+    /// Returns the stream of a connection that the library does not get.
+    pub(crate) fn into_stream(self) -> io::Result<Box<dyn Stream>> {
+        match self.kind {
+            // Reading and writing are the same for each kind of stream socket.
+            Kind::Socket(socket) => Ok(Box::new(UnixStream::from_std(socket?.into())?)),
+            Kind::Copied(stream) => Ok(stream),
+        }
+    }
+
     /// Returns the socket for the library, and the TCP socket below it or -1. The caller must close both.
     pub(crate) fn into_descriptors(self, runtime: &Handle) -> io::Result<(RawFd, RawFd)> {
         let socket = match self.kind {

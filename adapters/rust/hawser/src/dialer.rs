@@ -61,6 +61,7 @@ impl Core {
         let Some(Dialer(dial)) = self.dialer.clone() else {
             return self.fail_dial(id, "the program has not called Options::dialer", None);
         };
+        self.admissions.on_dial(&address);
         let (core, mut ended) = (self.clone(), self.ended.clone());
         self.runtime.spawn(async move {
             let target = address.parse().ok();

@@ -178,6 +178,7 @@ fn handle_event(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, 
     match header.kind {
         ffi::CONNECTED => {
             core.state.lock().unwrap().connected.insert(header.node);
+            core.admissions.on_connected(header.node);
             handler.connected(header.node, true, &text);
         }
         ffi::DISCONNECTED => {

@@ -1,6 +1,8 @@
 //! The functions that only the adapter of a Raft library needs.
 
-use crate::{ffi, CallError, Entry, Error, Message, MessageView, Node, Options, SendError, Sender};
+use crate::status::STOPPED;
+use crate::{ffi, CallError, Entry, Error, Message, MessageView, Node, Options, SendError, Sender, Status};
+use std::future::Future;
 use tokio::io::AsyncRead;
 
 /// # For adapters
@@ -45,6 +47,25 @@ impl Node {
 
 /// # For adapters
 impl Sender {
+    /// Fails unless the program of `peer` accepts connections of this node. Await it before a request that must not
+    /// bypass that check on a connection which `peer` has dialed.
+    ///
+    /// Makes a connection with [`Options::dialer`], even if the future is dropped. After a success, the future is ready
+    /// at once, and the check is repeated in the background for each new link. Always succeeds if `peer` has no address,
+    /// or one that the program does not dial.
+    pub fn check_admission(&self, peer: u64) -> impl Future<Output = Result<(), CallError>> + Send + 'static {
+        let core = &self.0;
+        let probe =
+            core.dialer.as_ref().and_then(|dialer| core.admissions.check(peer, dialer, &core.runtime));
+        async move {
+            let Some(mut probe) = probe else { return Ok(()) };
+            let result = probe.wait_for(Option::is_some).await.ok().and_then(|result| result.clone());
+            result.unwrap_or_else(|| Err(STOPPED.into())).map_err(|reason| {
+                CallError::new(Status::NotSent, format!("node {peer} does not accept a connection: {reason}"))
+            })
+        }
+    }
+
     /// Sends a message like [`Node::try_send`], but does not copy entries of 32 KiB or more. Reports a
     /// drained peer as [`SendError::Stopped`].
     pub fn send(&self, node: u64, group: u64, message: Message) -> Result<(), SendError> {

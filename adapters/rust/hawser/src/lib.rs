@@ -60,6 +60,7 @@ mod relay;
 mod typed_options;
 
 // The node of the library, and what it receives.
+mod admission;
 mod content;
 mod dialer;
 mod event_loop;

@@ -64,7 +64,10 @@ impl Node {
         let mut reason = [0; 512];
         // SAFETY: the buffer has this size.
         match unsafe { set(self.core.pointer(), peer, text.as_ptr(), reason.as_mut_ptr(), reason.len()) } {
-            0 => Ok(()),
+            0 => {
+                self.core.admissions.set_addresses(peer, addresses);
+                Ok(())
+            }
             _ => Err(Error::from_c(ErrorKind::Peer, &reason)),
         }
     }
@@ -88,6 +91,7 @@ impl Node {
     pub fn remove_peer(&self, peer: u64) {
         // SAFETY: the node exists.
         unsafe { ffi::hawser_remove_peer(self.core.pointer(), peer) };
+        self.core.admissions.set_addresses(peer, "");
     }
 
     /// Sets the nodes that were permanently removed from the cluster. They are refused, so that they can
@@ -127,10 +131,12 @@ impl Node {
     }
 
     /// Gives the node a connection that the program has accepted from another node. That node sends first, and
-    /// begins with the byte `P`, so [`tokio::net::TcpStream::peek`] tells it from other protocols on the same port.
+    /// begins with `PRI`, so [`tokio::net::TcpStream::peek`] tells it from HTTP/1 and most other protocols. Every
+    /// client of HTTP/2 begins like that, so gRPC needs another port.
     ///
     /// The node adds no TLS, and **believes the node id that the other side states**. Pass only connections of
-    /// peers that you trust.
+    /// peers that you trust. A connection that this node has dialed carries the requests of the other side too; see
+    /// [`Sender::check_admission`].
     ///
     /// # Errors
     ///

@@ -1,5 +1,6 @@
 //! Owns a node of the library, and keeps what waits for it.
 
+use crate::admission::Admissions;
 use crate::certificates::PemFiles;
 use crate::connection::Dialer;
 use crate::record::Writer;
@@ -25,6 +26,7 @@ pub(crate) struct Core {
     pub(crate) has_dropped_fields: AtomicBool,
     pub(crate) pem_files: Option<PemFiles>,
     pub(crate) dialer: Option<Dialer>,
+    pub(crate) admissions: Admissions,
     /// The runtime of the event loop, which also dials and copies.
     pub(crate) runtime: tokio::runtime::Handle,
     /// Closed when the event loop has ended.
@@ -105,8 +107,19 @@ impl Core {
             let error = Error::of_creation(&reason);
             return Err(if pem_files.is_some() { PemFiles::reword(&error) } else { error });
         }
-        let (state, stopping, stop_lock, has_dropped_fields) = Default::default();
-        Ok(Core { node, state, stopping, stop_lock, has_dropped_fields, pem_files, dialer, runtime, ended })
+        let (state, stopping, stop_lock, has_dropped_fields, admissions) = Default::default();
+        Ok(Core {
+            node,
+            state,
+            stopping,
+            stop_lock,
+            has_dropped_fields,
+            pem_files,
+            dialer,
+            admissions,
+            runtime,
+            ended,
+        })
     }
 
     pub(crate) fn pointer(&self) -> *mut ffi::HawserNode {

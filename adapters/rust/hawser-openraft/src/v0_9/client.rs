@@ -177,7 +177,7 @@ impl<C: RaftTypeConfig<SnapshotData = D>, D: AnySnapshot> RaftNetwork<C> for Cli
     ) -> Result<SnapshotResponseOf<C>, StreamingError<C, Fatal<C::NodeId>>> {
         snapshot.snapshot.rewind().await.map_err(|error| Unreachable::new(&error))?;
         let response = tokio::select! {
-            response = self.send_snapshot(vote, snapshot.meta, snapshot.snapshot) => response,
+            response = self.send_snapshot(vote, snapshot.meta, *snapshot.snapshot) => response,
             closed = cancel => return Err(closed.into()),
         };
         response.map_err(|error| match error {

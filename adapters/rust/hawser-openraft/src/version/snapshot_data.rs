@@ -12,7 +12,8 @@ use tokio::task::spawn_blocking;
 /// The most bytes that are written to a file at a time.
 const COPY_BYTES: usize = 1 << 20;
 
-/// The data of a snapshot, which is sent from its current position to its end.
+/// The data of a snapshot. A `Cursor` or a `File` is sent from its first byte, whatever its position is. A type of
+/// your own is a stream: reading it must give the whole snapshot.
 ///
 /// A snapshot can also be a `Vec<u8>` or a `String`, which need no implementation of this trait.
 pub trait SnapshotData: AsyncRead + Unpin + Send + Sized + 'static {
@@ -58,14 +59,14 @@ impl SnapshotData for Cursor<Vec<u8>> {
 
 /// A [`SnapshotData`], a `Vec<u8>` or a `String`. Programs cannot name this trait.
 pub trait AnySnapshot: Send + Sized + 'static {
-    fn into_reader(self) -> impl AsyncRead + Unpin + Send;
+    fn into_reader(self) -> impl AsyncRead + Unpin + Send + 'static;
 
     /// Receives the content of `request`.
     fn receive(request: &mut Request, directory: &Path) -> impl Future<Output = io::Result<Self>> + Send;
 }
 
 impl<D: SnapshotData> AnySnapshot for D {
-    fn into_reader(self) -> impl AsyncRead + Unpin + Send {
+    fn into_reader(self) -> impl AsyncRead + Unpin + Send + 'static {
         self
     }
 
@@ -78,7 +79,7 @@ impl<D: SnapshotData> AnySnapshot for D {
 }
 
 impl AnySnapshot for Vec<u8> {
-    fn into_reader(self) -> impl AsyncRead + Unpin + Send {
+    fn into_reader(self) -> impl AsyncRead + Unpin + Send + 'static {
         Cursor::new(self)
     }
 
@@ -88,7 +89,7 @@ impl AnySnapshot for Vec<u8> {
 }
 
 impl AnySnapshot for String {
-    fn into_reader(self) -> impl AsyncRead + Unpin + Send {
+    fn into_reader(self) -> impl AsyncRead + Unpin + Send + 'static {
         Cursor::new(self)
     }
 

@@ -1,5 +1,6 @@
 //! The tests are one program, because each program with a Raft is slow to compile.
 
+mod admission;
 mod appends;
 mod cluster;
 mod elections;

@@ -2,10 +2,12 @@
 
 use crate::appends::{ended, PATIENCE};
 use hawser::{Handler, Lane, Node, Options, Request};
-use hawser_openraft::{Address, Network};
+use hawser_openraft::{Address, Network, SnapshotData};
 use openraft::network::{RPCOption, RaftNetworkV2};
 use openraft::raft::SnapshotResponse;
 use openraft::{EmptyNode, NodeInfo, RaftNetworkFactory, Snapshot, Vote};
+use std::io::{Cursor, Write};
+use tokio::fs::File;
 use tokio::io::AsyncReadExt;
 use tokio::net::{TcpListener, TcpStream};
 
@@ -59,4 +61,40 @@ async fn bytes_and_text_are_sent_as_snapshots() {
     ended(client.full_snapshot(vote, snapshot, std::future::pending(), RPCOption::new(PATIENCE)))
         .await
         .unwrap();
+}
+
+/// Sends a snapshot to a new follower, which expects all of [`state`].
+async fn send_snapshot<D: SnapshotData>(snapshot: D) {
+    let follower = Node::new(&Options::new(2, "test").content_endpoints(["install"]), Installer).unwrap();
+    let (member, vote) = (NodeInfo::new(follower.address(), ""), Vote::new_committed(3, 1));
+    let mut network = Network::<D>::new(Options::new(1, "test")).unwrap();
+    let mut client = RaftNetworkFactory::<Types>::new_client(&mut network, 2, &member).await;
+    let snapshot = Snapshot { meta: Default::default(), snapshot };
+    ended(client.full_snapshot(vote, snapshot, std::future::pending(), RPCOption::new(PATIENCE)))
+        .await
+        .unwrap();
+}
+
+#[tokio::test]
+async fn cursor_is_sent_whole_from_any_position() {
+    for position in [1, state().len()] {
+        let mut cursor = Cursor::new(state().into_bytes());
+        cursor.set_position(position as u64);
+        send_snapshot(cursor).await;
+    }
+}
+
+#[tokio::test]
+async fn clones_of_written_file_are_sent_whole_at_the_same_time() {
+    let mut file = tempfile::tempfile().unwrap();
+    file.write_all(state().as_bytes()).unwrap();
+    let send = || send_snapshot(File::from(file.try_clone().unwrap()));
+    tokio::join!(send(), send(), send());
+}
+
+#[tokio::test]
+async fn file_that_is_a_pipe_is_sent() {
+    let (reader, mut writer) = std::io::pipe().unwrap();
+    std::thread::spawn(move || writer.write_all(state().as_bytes()));
+    send_snapshot(File::from_std(std::os::fd::OwnedFd::from(reader).into())).await;
 }
