@@ -36,15 +36,36 @@
 #include <algorithm>
 #include <cstdint>
 #include <libnuraft/nuraft.hxx>
+#include <memory>
 #include <string>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "adapters/nuraft/peers.h"
 #include "base/log.h"
 #include "transport/options.h"
+#include "transport/transport.h"
 
 namespace hawser {
+
+// True if the application has left listen_address to the adapter.
+inline bool NuRaftListensAtEndpoint(const Options& options) {
+  return options.listen_address == Options().listen_address;
+}
+
+// Creates a transport on all interfaces, as NuRaft does, after listening at the endpoint has failed
+// with `error`. The name of a new pod resolves late, or still to its last address. Returns `error`
+// if the port is in use, or if `options` allows only loopback.
+inline absl::StatusOr<std::unique_ptr<Transport>> NuRaftListenEverywhere(
+    Options options, RaftHandler* handler, const absl::Status& error) {
+  options.listen_address = absl::StrCat("0.0.0.0:", NuRaftEndpoint(options.listen_address).port);
+  auto transport = Transport::Create(options, handler);
+  if (!transport.ok()) return error;
+  Log(LogLevel::kWarning, absl::StrCat(error.message(), "; listening on ", options.listen_address,
+                                       " instead; set listen_address to choose an interface"));
+  return transport;
+}
 
 // Returns InvalidArgument if `asio` requires something that `options` does not contain.
 inline absl::Status NuRaftCheckOptions(const Options& options,
@@ -53,7 +74,7 @@ inline absl::Status NuRaftCheckOptions(const Options& options,
     return absl::InvalidArgumentError(
         "enable_ssl_ is set; set tls_certificate_file, tls_key_file and tls_ca_file as well");
   }
-  if (asio.custom_resolver_ && options.listen_address == Options().listen_address) {
+  if (asio.custom_resolver_ && NuRaftListensAtEndpoint(options)) {
     return absl::InvalidArgumentError("custom_resolver_ is set; set listen_address as well");
   }
   return absl::OkStatus();
@@ -76,7 +97,7 @@ inline Options NuRaftCompleteOptions(Options options, ::nuraft::state_mgr* state
   const auto self = config == nullptr ? nullptr : config->get_server(state_manager->server_id());
   if (self != nullptr && !asio.custom_resolver_) {
     const std::string address = NuRaftAddress(self->get_endpoint());
-    if (options.listen_address == Options().listen_address) options.listen_address = address;
+    if (NuRaftListensAtEndpoint(options)) options.listen_address = address;
     if (options.advertised_addresses.empty()) options.advertised_addresses = {address};
   }
   return options;

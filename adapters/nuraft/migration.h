@@ -88,11 +88,13 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
       Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
       ::nuraft::asio_service::options asio_options, int port_distance = kPortDistance) {
     if (absl::Status status = Check(options, asio_options); !status.ok()) return status;
+    const bool listens_at_endpoint = NuRaftListensAtEndpoint(options);
     const absl::StatusOr<uint16_t> port = ChoosePorts(
         state_manager.get(), asio_options.custom_resolver_ != nullptr, port_distance, &options);
     if (!port.ok()) return port.status();
     asio_options.custom_resolver_ = ShiftPorts(asio_options.custom_resolver_, port_distance);
-    auto transport = NuRaftTransport::Create(std::move(options), state_manager, asio_options);
+    auto transport =
+        NuRaftTransport::Open(std::move(options), state_manager, asio_options, listens_at_endpoint);
     if (!transport.ok()) return transport.status();
     if (absl::Status status = (*transport)->RequireMetadata(); !status.ok()) return status;
     if (absl::Status status = (*transport)->FinishMigration(); !status.ok()) return status;
@@ -193,13 +195,15 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
     ::nuraft::asio_service::options asio_options;
     if (known != nullptr) asio_options = *known;
     if (absl::Status status = Check(options, asio_options); !status.ok()) return status;
+    const bool listens_at_endpoint = NuRaftListensAtEndpoint(options);
     const absl::StatusOr<uint16_t> port = ChoosePorts(
         state_manager.get(), asio_options.custom_resolver_ != nullptr, port_distance, &options);
     if (!port.ok()) return port.status();
     if (known == nullptr) asio_options.enable_ssl_ = NuRaftAsioProbe::ReportsSsl(asio.get(), *port);
 
     asio_options.custom_resolver_ = ShiftPorts(asio_options.custom_resolver_, port_distance);
-    auto transport = NuRaftTransport::Create(std::move(options), state_manager, asio_options);
+    auto transport =
+        NuRaftTransport::Open(std::move(options), state_manager, asio_options, listens_at_endpoint);
     if (!transport.ok()) return transport.status();
     (*transport)->migrates_ = true;  // Votes on NuRaft's transport would ignore a lease.
     if (known == nullptr) {
@@ -260,7 +264,7 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
     const uint16_t hawser_port = Shifted(endpoint.port, distance);
     if (hawser_port == 0) return no_port(self->get_endpoint());
     const std::string address = absl::StrCat(endpoint.host, ":", hawser_port);
-    if (options->listen_address == Options().listen_address) options->listen_address = address;
+    if (NuRaftListensAtEndpoint(*options)) options->listen_address = address;
     if (options->advertised_addresses.empty()) options->advertised_addresses = {address};
     return Shifted(endpoint.port, 0);
   }

@@ -111,32 +111,17 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
  public:
   // Opens the port. Uses the id of the server in `state_manager` as node_id. Its endpoint is the
   // address for the other servers, and also the listen_address unless `options` contains another
-  // one. Connections are accepted after listen or the first request of this server, so that other
-  // servers wait until NuRaft can handle their requests. `asio` can contain callbacks for metadata
-  // and a resolver; asio_options.h describes its other options. Errors are those of
+  // one. If the endpoint is not an address of this machine yet, the port is opened on all
+  // interfaces. Connections are accepted after listen or the first request of this server, so that
+  // other servers wait until NuRaft can handle their requests. `asio` can contain callbacks for
+  // metadata and a resolver; asio_options.h describes its other options. Errors are those of
   // Transport::Create, InvalidArgument if `asio` requires something that `options` does not
   // contain, and ResourceExhausted if a thread cannot be started.
   static absl::StatusOr<std::shared_ptr<NuRaftTransport>> Create(
       Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
       const ::nuraft::asio_service::options& asio = {}) {
-    if (absl::Status status = NuRaftCheckOptions(options, asio); !status.ok()) return status;
-    options = NuRaftCompleteOptions(std::move(options), state_manager.get(), asio);
-    std::shared_ptr<NuRaftTransport> made(new NuRaftTransport(options, asio));
-    if (!made->StartTimers() || !made->own_timers_.StartTimers() || !made->loop_.StartThreads()) {
-      return absl::ResourceExhaustedError(kNuRaftNoThread);
-    }
-    // This option protects frames, but does not compare the CRCs that entries have from the log.
-    options.checksums = options.checksums || asio.crc_on_entire_message_;
-    auto transport = Transport::Create(options, made.get());
-    if (!transport.ok()) return transport.status();
-    const LogScope scope = made->Scope();
-    NuRaftLogUnusedOptions(asio);
-    made->transport_ = *std::move(transport);
-    made->peers_.Init(made->transport_.get(), asio.custom_resolver_ != nullptr);
-    if (absl::Status status = made->Init(); !status.ok()) return status;
-    // Clients refer to `made`. The application and NuRaft refer to the result.
-    return std::shared_ptr<NuRaftTransport>(
-        made.get(), [made](NuRaftTransport* transport) { transport->shutdown(); });
+    const bool listens_at_endpoint = NuRaftListensAtEndpoint(options);
+    return Open(std::move(options), state_manager, asio, listens_at_endpoint);
   }
 
   ~NuRaftTransport() override { Stop(); }
@@ -181,8 +166,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   bool Connect(int32_t id, const std::string& endpoint) {
     Start();
     const LogScope scope = Scope();
-    NuRaftPeers::Peer* const peer =
-        peers_.Use(id, NuRaftAddress(endpoint), id == 0 ? servers_.Configuration(0) : nullptr);
+    NuRaftPeers::Peer* const peer = UsePeer(/*group=*/0, id, NuRaftAddress(endpoint));
     if (peer == nullptr) return false;
     if (resolver_) Resolve(peer);
     peers_.Release(peer);
@@ -225,6 +209,9 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       if (!executor_) return owner_->Refuse(request, when_done, kNuRaftNoThread);
       NuRaftPeers::Peer* const peer = PeerFor(*request);
       if (peer == nullptr) return owner_->Refuse(request, when_done, "no server has this address");
+      if (!owner_->servers_.MaySend(group_, request.get())) {
+        return owner_->Refuse(request, when_done, "the leader can still have its lease");
+      }
       if (FollowsLoss(peer, *request)) {
         return owner_->Refuse(request, when_done, "the connection was lost after the last append");
       }
@@ -242,9 +229,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       const std::lock_guard<std::mutex> lock(mu_);
       if (peer_ == nullptr) {
         const LogScope scope = owner_->Scope();
-        const int32_t server = request.get_dst();
-        peer_ = owner_->peers_.Use(server, address_,
-                                   server == 0 ? owner_->servers_.Configuration(group_) : nullptr);
+        peer_ = owner_->UsePeer(group_, request.get_dst(), address_);
       }
       return peer_;
     }
@@ -286,6 +271,33 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
         sender_(&options_, &peers_, budget_.get()),
         servers_(&options_, metadata_, &loop_, budget_.get(), large_responses_.get(), &own_timers_),
         large_requests_(&options_, &servers_, budget_.get(), &own_timers_) {}
+
+  // Implements Create. `listens_at_endpoint` is true unless the application has set listen_address.
+  static absl::StatusOr<std::shared_ptr<NuRaftTransport>> Open(
+      Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
+      const ::nuraft::asio_service::options& asio, bool listens_at_endpoint) {
+    if (absl::Status status = NuRaftCheckOptions(options, asio); !status.ok()) return status;
+    options = NuRaftCompleteOptions(std::move(options), state_manager.get(), asio);
+    std::shared_ptr<NuRaftTransport> made(new NuRaftTransport(options, asio));
+    if (!made->StartTimers() || !made->own_timers_.StartTimers() || !made->loop_.StartThreads()) {
+      return absl::ResourceExhaustedError(kNuRaftNoThread);
+    }
+    // This option protects frames, but does not compare the CRCs that entries have from the log.
+    options.checksums = options.checksums || asio.crc_on_entire_message_;
+    auto transport = Transport::Create(options, made.get());
+    const LogScope scope = made->Scope();
+    if (listens_at_endpoint && absl::IsUnavailable(transport.status())) {
+      transport = NuRaftListenEverywhere(options, made.get(), transport.status());
+    }
+    if (!transport.ok()) return transport.status();
+    NuRaftLogUnusedOptions(asio);
+    made->transport_ = *std::move(transport);
+    made->peers_.Init(made->transport_.get(), asio.custom_resolver_ != nullptr);
+    if (absl::Status status = made->Init(); !status.ok()) return status;
+    // Clients refer to `made`. The application and NuRaft refer to the result.
+    return std::shared_ptr<NuRaftTransport>(
+        made.get(), [made](NuRaftTransport* transport) { transport->shutdown(); });
+  }
 
   // Determines where this thread writes log lines.
   LogScope Scope() const { return LogScope(options_.node_id, &options_.log_sink); }
@@ -429,6 +441,11 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   }
 
   // --- Requests of this server ---
+
+  // Calls NuRaftPeers::Use. `server` is 0 for a forwarded request.
+  NuRaftPeers::Peer* UsePeer(GroupId group, int32_t server, const std::string& address) {
+    return peers_.Use(server == 0 ? servers_.ServerAt(group, address) : server, address);
+  }
 
   // Ends `request` with an error, without sending it.
   void Refuse(const ::nuraft::ptr<::nuraft::req_msg>& request,

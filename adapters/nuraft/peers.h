@@ -89,15 +89,8 @@ class NuRaftPeers {
     custom_resolver_ = custom_resolver;
   }
 
-  // Returns the server with the id `server`, and connects to it. If `server` is 0, `config`
-  // determines which server has the address. Returns null if there is none.
-  Peer* Use(int32_t server, const std::string& address,
-            const ::nuraft::ptr<::nuraft::cluster_config>& config) {
-    if (server == 0 && config != nullptr) {
-      for (const auto& member : config->get_servers()) {
-        if (NuRaftAddress(member->get_endpoint()) == address) server = member->get_id();
-      }
-    }
+  // Returns the server with the id `server`, and connects to it. Returns null if `server` is 0.
+  Peer* Use(int32_t server, const std::string& address) {
     if (server == 0) return nullptr;
     const std::lock_guard<std::mutex> lock(mu_);
     Peer* peer = Find(NuRaftNode(server));

@@ -180,6 +180,10 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
                        "the request names another server as its source");
     }
     if (server == nullptr) return FailWithoutServer(std::move(open.responder));
+    // NuRaft counts a response for the server that it names.
+    if (NuRaftNode(server->get_id()) != options_.node_id) {
+      return open.Fail(CallStatus::kServerError, "the id of the server differs between its groups");
+    }
     open.from = from;
     if (request->get_type() == ::nuraft::append_entries_request) {
       open.append_number = refusals_.OnReceived();

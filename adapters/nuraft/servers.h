@@ -26,6 +26,7 @@
 #include "adapters/nuraft/loop.h"
 #include "adapters/nuraft/messages.h"
 #include "adapters/nuraft/metadata.h"
+#include "adapters/nuraft/peers.h"
 #include "adapters/nuraft/read_lease.h"
 #include "adapters/nuraft/requests.h"
 #include "adapters/nuraft/timers.h"
@@ -98,10 +99,18 @@ class NuRaftServers {
     for (const Member& member : Members()) member.requests->Stop();
   }
 
-  // Returns null if the group has no server.
-  ::nuraft::ptr<::nuraft::cluster_config> Configuration(GroupId group) const {
+  // Returns the server for a request that `group` forwards to `address`, or 0. The leader can share
+  // its address with another member, for example with a failed one whose machine it has taken over.
+  int32_t ServerAt(GroupId group, const std::string& address) const {
     const ::nuraft::ptr<::nuraft::raft_server> server = Find(group).server;
-    return server == nullptr ? nullptr : server->get_config();
+    if (server == nullptr) return 0;
+    const ::nuraft::ptr<::nuraft::cluster_config> config = server->get_config();
+    int32_t found = 0;
+    for (const auto& member : config->get_servers()) {
+      if (NuRaftAddress(member->get_endpoint()) != address) continue;
+      if (found == 0 || member->get_id() == server->get_leader()) found = member->get_id();
+    }
+    return found;
   }
   // Returns the configurations of all groups that have a server.
   std::vector<::nuraft::ptr<::nuraft::cluster_config>> Configurations() const {
@@ -215,6 +224,12 @@ class NuRaftServers {
   }
   // Returns null if the group has no server.
   std::shared_ptr<NuRaftForwards> Forwards(GroupId group) const { return Find(group).forwards; }
+  // Returns false if the server of `group` must not send `request`. See NuRaftVoter::MayVote.
+  bool MaySend(GroupId group, ::nuraft::req_msg* request) const {
+    if (request->get_type() != ::nuraft::request_vote_request) return true;
+    const std::shared_ptr<NuRaftVoter> voter = Find(group).voter;
+    return voter == nullptr || voter->MayVote(request);
+  }
   bool HasLease(GroupId group) const {
     const Member member = Find(group);
     return member.server != nullptr && member.lease->Holds(*member.server);

@@ -90,10 +90,14 @@ class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
     if (from_leader) Regain(*request);
     // NuRaft obeys a transfer of an earlier term, whose votes would ignore the present lease.
     if (request->get_type() == ::nuraft::custom_notification_request) return !IsOutdated(*request);
+    return request->get_type() != ::nuraft::request_vote_request || MayVote(request);
+  }
+
+  // Returns false if the server must neither grant nor send `request` for a vote. A candidate votes
+  // for itself, and late pre-votes can make it one after it has renewed a lease.
+  bool MayVote(::nuraft::req_msg* request) {
     // Only the successor of a leader that has stepped down requests votes with an entry.
-    const bool is_vote =
-        request->get_type() == ::nuraft::request_vote_request && request->log_entries().empty();
-    return !is_vote || !HasRenewedLease();
+    return !request->log_entries().empty() || !HasRenewedLease();
   }
 
   // Must be called when NuRaft has handled `request` of the leader. Its election timer can have
@@ -101,6 +105,9 @@ class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
   // would renew the lease of a leader that it is about to replace.
   bool BeforeResponse(const ::nuraft::req_msg& request) {
     Regain(request);
+    // If another thread starts an election, MayVote sees this time, or IsOutdated sees the term.
+    const std::lock_guard<std::mutex> lock(mu_);
+    responded_ = Clock::now();
     return !IsOutdated(request);
   }
 

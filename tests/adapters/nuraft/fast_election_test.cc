@@ -4,7 +4,6 @@
 
 #include <chrono>
 #include <memory>
-#include <stdexcept>
 #include <string>
 #include <thread>
 #include <vector>
@@ -135,53 +134,6 @@ TEST_F(NuRaftFastElectionTest, OnlyTheLeaderHasTheLease) {
   process(1).Stop();
   ASSERT_EQ(2, Successor(1));
   EXPECT_TRUE(Until([&] { return process(2).groups[0]->HasLease(); }));
-}
-
-TEST_F(NuRaftFastElectionTest, LeaseCountsFromTheSendingOfAnAcceptedAppend) {
-  params_.leadership_expiry_ = 40000;
-  ASSERT_NO_FATAL_FAILURE(Start());
-  nuraft::raft_server& leader = *process(1).rafts[0];
-  const auto lease = std::make_shared<NuRaftReadLease>(&options_);
-  // Returns whether the lease holds after a response that takes `delay_ms`.
-  const auto holds_after = [&](uint64_t term, bool accepted, int delay_ms) {
-    const nuraft::req_msg append(term, nuraft::append_entries_request, 1, 2, 0, 0, 0);
-    const nuraft::rpc_handler handler = lease->Watch(params_, append, [](auto&, auto&) {});
-    std::this_thread::sleep_for(std::chrono::milliseconds(delay_ms));
-    auto response = std::make_shared<nuraft::resp_msg>(term, nuraft::append_entries_response, 2, 1,
-                                                       0, accepted);
-    ptr<nuraft::rpc_exception> no_error;
-    handler(response, no_error);
-    return lease->Holds(leader);
-  };
-  EXPECT_FALSE(holds_after(/*term=*/0, /*accepted=*/true, /*delay_ms=*/0));
-  EXPECT_FALSE(holds_after(/*term=*/1, /*accepted=*/false, /*delay_ms=*/0));
-  params_.leadership_expiry_ = 100;
-  EXPECT_FALSE(holds_after(/*term=*/1, /*accepted=*/true, /*delay_ms=*/101));
-  params_.leadership_expiry_ = 40000;
-  EXPECT_TRUE(holds_after(/*term=*/1, /*accepted=*/true, /*delay_ms=*/0));
-  params_.leadership_expiry_ = -1;
-  leader.update_params(params_);
-  EXPECT_FALSE(lease->Holds(leader));
-}
-
-TEST_F(NuRaftFastElectionTest, ListenRefusesTooLongLease) {
-  params_.leadership_expiry_ = options_.peer_suspect_ms;
-  const ptr<NuRaftTransport> transport = NuRaftTransport::Create(options_, NewState(1)).value();
-  const auto refusal = [this](const auto& connector) -> std::string {
-    try {
-      NewServer(1, connector)->shutdown();
-    } catch (const std::invalid_argument& error) {
-      return error.what();
-    }
-    return "";
-  };
-  const ptr<NuRaftTransport::Group> group = transport->ForGroup(1);
-  EXPECT_TRUE(absl::StrContains(refusal(transport), "leadership_expiry_"));
-  EXPECT_TRUE(absl::StrContains(refusal(group), "leadership_expiry_"));
-  params_.leadership_expiry_ /= 2;
-  EXPECT_EQ("", refusal(transport));
-  group->shutdown();
-  transport->shutdown();
 }
 
 TEST(NuRaftMigrationTest, FastElectionIsRefused) {

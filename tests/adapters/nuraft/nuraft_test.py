@@ -82,15 +82,11 @@ class NuRaftTest(unittest.TestCase):
 
     def test_adapter(self):
         installed.run(["sh", "-ec", CERTIFICATES], cwd=self.scratch)
-        for name in ("appends_test.cc", "election_test.cc", "fast_election_test.cc",
-                     "forwards_test.cc", "groups_test.cc", "isolation_test.cc", "large_test.cc",
-                     "messages_test.cc", "migration_options_test.cc", "migration_test.cc",
-                     "random_groups_test.cc", "server_test.cc", "snapshot_test.cc",
-                     "transport_test.cc", "voter_test.cc"):
-            with self.subTest(name):
+        installed.copy_sources(self.scratch, "tests/lease")
+        for path in sorted(glob.glob("tests/adapters/nuraft/*_test.cc")):
+            with self.subTest(os.path.basename(path)):
                 self.assertIn("PASSED", self.output_of(
-                    [f"tests/adapters/nuraft/{name}"], "-Wall", "-Werror", "-I.",
-                    "-lgtest", "-lgtest_main", timeout=180))
+                    [path], "-Wall", "-Werror", "-I.", "-lgtest", "-lgtest_main", timeout=180))
 
     def test_state_machine_of_the_member(self):
         self.assertIn("PASSED", self.output_of(["tests/situations/nuraft/machine_test.cc"], "-I.",

@@ -5,111 +5,19 @@
 
 #include <gtest/gtest.h>
 
-#include <atomic>
 #include <chrono>
 #include <future>
-#include <libnuraft/raft_server_handler.hxx>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "absl/strings/match.h"
 #include "hawser/adapters/nuraft/nuraft.h"
-#include "tests/adapters/nuraft/memory_state.h"
 #include "tests/adapters/nuraft/migrating_server.h"
+#include "tests/adapters/nuraft/single_voter.h"
 
 namespace hawser {
 namespace {
-
-constexpr int kNeverMs = 1000000;
-constexpr int kLeader = 1;
-constexpr int kSelf = 2;
-constexpr int kOther = 3;
-constexpr uint64_t kTerm = 5;
-
-// Runs server 2 of three. The other two do not exist.
-class NuRaftVoterTest : public testing::Test, protected nuraft::raft_server_handler {
- protected:
-  NuRaftVoterTest() {
-    options_.fast_election = FastElection::kOn;
-    options_.peer_suspect_ms = kNeverMs;
-    params_.with_election_timeout_lower(kNeverMs).with_election_timeout_upper(2 * kNeverMs);
-    params_.leadership_expiry_ = -1;
-  }
-  ~NuRaftVoterTest() override {
-    raft_->shutdown();
-    transport_->shutdown();
-  }
-
-  void Start() {
-    nuraft::asio_service::options asio;
-    asio.write_req_meta_ = [this](const nuraft::asio_service::meta_cb_params& about) {
-      if (about.msg_type_ == nuraft::pre_vote_request) ++pre_votes_;
-      return "";
-    };
-    Options plain;
-    plain.cluster_id = "voter";
-    transport_ = NuRaftTransport::Create(plain, state_, asio).value();
-    raft_ = std::make_shared<nuraft::raft_server>(
-        new nuraft::context(state_, std::make_shared<MemoryMachine>(), transport_, nullptr,
-                            transport_, transport_, params_));
-    voter_ = std::make_shared<NuRaftVoter>(&options_, transport_->transport(), /*group=*/0, raft_,
-                                           transport_.get());
-    voter_->FollowConfiguration();
-    if (raft_->get_term() == 0) {
-      ASSERT_TRUE(Heartbeat());
-    }
-  }
-
-  // Returns true if the server accepts a request.
-  bool Accepts(nuraft::msg_type type, int from, uint64_t term) {
-    nuraft::req_msg request(term, type, from, kSelf, 0, 0, 0);
-    return Handle(&request, voter_->OnReceived(request));
-  }
-  bool Handle(nuraft::req_msg* request, bool from_leader) {
-    if (!voter_->Admit(request, from_leader)) return false;
-    const bool accepted = process_req(raft_.get(), *request)->get_accepted();
-    if (from_leader) voter_->BeforeResponse(*request);
-    if (from_leader) voter_->OnHandled();
-    return accepted;
-  }
-  bool Heartbeat() { return Accepts(nuraft::append_entries_request, kLeader, kTerm); }
-  bool GrantsVote() { return Accepts(nuraft::request_vote_request, kOther, kTerm + 1); }
-  bool GrantsPreVote() {
-    FinishTasks();
-    return Accepts(nuraft::pre_vote_request, kOther, kTerm);
-  }
-
-  // Returns true if the server requests pre-votes at its turn.
-  bool Campaigns(uint64_t term) {
-    voter_->OnCampaign(term);
-    FinishTasks();
-    return pre_votes_ > 0;
-  }
-
-  void Lose(Evidence evidence, uint64_t term = kTerm) {
-    voter_->OnLeaderLost({/*group=*/0, kLeader, term, evidence});
-    FinishTasks();
-  }
-
-  // Waits for the tasks that are due.
-  void FinishTasks() {
-    const auto done = std::make_shared<std::atomic<bool>>(false);
-    ptr<nuraft::delayed_task> task = std::make_shared<NuRaftTask>([done] { *done = true; });
-    transport_->schedule(task, 0);
-    ASSERT_TRUE(Until([&] { return done->load(); }));
-  }
-
-  nuraft::srv_config& Config(int id) { return *state_->load_config()->get_server(id); }
-
-  Options options_;
-  nuraft::raft_params params_;
-  std::atomic<int> pre_votes_{0};
-  const ptr<MemoryState> state_ = std::make_shared<MemoryState>(kSelf, 3, 7190);
-  ptr<NuRaftTransport> transport_;
-  ptr<nuraft::raft_server> raft_;
-  std::shared_ptr<NuRaftVoter> voter_;
-};
 
 TEST_F(NuRaftVoterTest, OnlyTheLossOfThePresentLeaderAllowsPreVotes) {
   Start();
@@ -196,17 +104,6 @@ TEST_F(NuRaftVoterTest, SilenceCountsOnlyALeaseAfterTheLastResponse) {
   EXPECT_GE(std::chrono::steady_clock::now() - before, std::chrono::milliseconds(200 + 125));
 }
 
-TEST_F(NuRaftVoterTest, VoterThatRenewsTheLeaseAfterItsPreVoteRefusesTheVote) {
-  params_.leadership_expiry_ = kNeverMs / 2;
-  Start();
-  Lose(Evidence::kRefused);
-  EXPECT_TRUE(GrantsPreVote());
-  EXPECT_TRUE(Heartbeat());
-  EXPECT_FALSE(GrantsVote());
-  Lose(Evidence::kRefused);
-  EXPECT_TRUE(GrantsVote());
-}
-
 TEST_F(NuRaftVoterTest, CandidateThatRenewsTheLeaseEndsItsPreVoteWithoutTheOption) {
   options_.fast_election = FastElection::kOff;
   params_.leadership_expiry_ = kNeverMs / 2;
@@ -216,36 +113,6 @@ TEST_F(NuRaftVoterTest, CandidateThatRenewsTheLeaseEndsItsPreVoteWithoutTheOptio
   EXPECT_TRUE(Heartbeat());
   EXPECT_FALSE(GrantsPreVote());
   EXPECT_FALSE(GrantsVote());
-}
-
-TEST_F(NuRaftVoterTest, TransferOfAnEarlierTermStartsNoElectionWithinALease) {
-  params_.leadership_expiry_ = kNeverMs / 2;
-  Start();
-  const auto transfer = [&](int from, uint64_t term) {
-    // NuRaft's custom_notification_msg is not public: version, leadership_takeover, no context.
-    ptr<nuraft::buffer> takeover = nuraft::buffer::alloc(6);
-    nuraft::buffer_serializer out(takeover);
-    out.put_u8(0);
-    out.put_u8(2);
-    out.put_u32(0);
-    nuraft::req_msg request(term, nuraft::custom_notification_request, from, kSelf, 0, 0, 0);
-    request.log_entries().push_back(
-        std::make_shared<nuraft::log_entry>(0, takeover, nuraft::log_val_type::custom));
-    Handle(&request, voter_->OnReceived(request));
-    return raft_->get_term();
-  };
-  EXPECT_EQ(kTerm, transfer(kOther, kTerm - 1));
-  EXPECT_EQ(kTerm + 1, transfer(kLeader, kTerm));
-}
-
-TEST_F(NuRaftVoterTest, AppendRenewsNoLeaseIfTheTermHasEndedBeforeItsResponse) {
-  params_.leadership_expiry_ = kNeverMs / 2;
-  Start();
-  const nuraft::req_msg append(kTerm, nuraft::append_entries_request, kLeader, kSelf, 0, 0, 0);
-  EXPECT_TRUE(voter_->BeforeResponse(append));
-  nuraft::req_msg vote(kTerm + 1, nuraft::request_vote_request, kOther, kSelf, 0, 0, 0);
-  process_req(raft_.get(), vote);
-  EXPECT_FALSE(voter_->BeforeResponse(append));
 }
 
 TEST_F(NuRaftVoterTest, ServerWhoseTermHasFallenForwardsToItsLeader) {
@@ -258,18 +125,6 @@ TEST_F(NuRaftVoterTest, ServerWhoseTermHasFallenForwardsToItsLeader) {
   out->call.node = kLeader;
   EXPECT_TRUE(forwards->Add(out, /*refuse=*/[] {}));
   forwards->Close();
-}
-
-TEST_F(NuRaftVoterTest, RestartedVoterRefusesVotesForALease) {
-  params_.leadership_expiry_ = kNeverMs / 2;
-  nuraft::srv_state stored;
-  stored.set_term(kTerm);
-  state_->save_state(stored);
-  Start();
-  EXPECT_FALSE(GrantsVote());
-  params_.leadership_expiry_ = 1;
-  raft_->update_params(params_);
-  EXPECT_TRUE(Until([&] { return GrantsVote(); }));
 }
 
 TEST_F(NuRaftVoterTest, RenewedLeaseDoesNotDelayAnElectionByTheTimers) {
