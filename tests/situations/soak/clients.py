@@ -12,7 +12,7 @@ from typing import Callable
 from cluster import Cluster
 from member import Member
 from soak.commands import SIZE_SHIFT, Commands, Read
-from soak.plan import KIB, MIB, Plan, log_uniform
+from soak.plan import MIB, Plan, log_uniform
 from soak.progress import Service
 from soak.watcher import Watcher
 
@@ -34,8 +34,8 @@ STEADY_PER_S, PATH_STEADY_PER_S = 8, 25
 STEADY_BYTES = 64
 # On an emulated path, the writers use these shares of what TCP can carry to each follower.
 PATH_STEADY_SHARE, PATH_BURST_SHARE = 0.45, 0.15
-# After so many bytes, bursts have only small commands. A follower can need minutes to catch up.
-BUDGET_BYTES = 300 * MIB
+# After a storm, the load leaves room for a follower to catch up, also with small limits.
+RECOVERY_BYTES_PER_S, RECOVERY_COMMANDS_PER_S = MIB // 2, 250
 
 
 class Clients:
@@ -54,7 +54,6 @@ class Clients:
         self._rng = plan.generator(f"{name} sizes")
         self._bursts: list[tuple[int, int, int]] = []
         self._allowed_at = 0.0
-        self._sent_bytes_max = commands.sent_bytes + BUDGET_BYTES
         self._bytes_per_s = PATH_BURST_SHARE * self._capacity() if plan.path else BYTES_PER_S_MAX
         self._steady = (STEADY_BYTES, STEADY_PER_S)
         self._work: list[Callable[[], None]] = [self._write_steadily, self._check_service]
@@ -92,8 +91,6 @@ class Clients:
                 sizes = [self._plan.choose_size(rng) for _ in range(rng.choice((1, 1, 2, 3)))]
                 for _ in range(rng.randint(2, BURSTS_OF_SIZES_MAX)):
                     size, clients = rng.choice(sizes), rng.choice(CLIENTS)
-                    if self._commands.sent_bytes > self._sent_bytes_max:
-                        size = min(size, KIB)
                     count = int(log_uniform(rng, clients, min(16 * clients, BURST_COMMANDS_MAX)))
                     count = max(1, min(count, int(BURST_S * self._bytes_per_s / max(size, 1))))
                     self._bursts.append((size, count, min(clients, count)))
@@ -104,6 +101,9 @@ class Clients:
         with self._lock:
             now = time.monotonic()
             seconds = max(count * size / self._bytes_per_s, count / COMMANDS_PER_S_MAX)
+            if not self._is_storming():
+                seconds = max(seconds, count * size / RECOVERY_BYTES_PER_S,
+                              count / RECOVERY_COMMANDS_PER_S)
             self._allowed_at = max(self._allowed_at, now - 1) + seconds
             pause_s = self._allowed_at - now
         self._ending.wait(pause_s)

@@ -11,6 +11,8 @@ FREE_LEASE_BYTES = 20 * MIB
 KEPT_BYTES = (10 + 64 + 32) * MIB
 # A member has its log in memory, reads its journal at once, and can have a garbage collector.
 COPIES_OF_COMMAND = 4
+# etcd also maps its database, and copies all values for each request `history`.
+COPIES_OF_STORED_COMMAND = 8
 
 
 def _sum_of(metric: str, metrics: str) -> float:
@@ -26,6 +28,7 @@ class MemoryLimit:
         peers = plan.members  # One member can be joining.
         self._sending = peers * (window + plan.command_bytes_max())
         self._receiving = self._sending + peers * FREE_LEASE_BYTES
+        self._copies = COPIES_OF_STORED_COMMAND if plan.raft.stores_commands else COPIES_OF_COMMAND
         self._at_first = at_first_mib * MIB
 
     def check_metrics(self, member: str, metrics: str) -> None:
@@ -36,7 +39,7 @@ class MemoryLimit:
 
     def check_peak(self, member: str, peak_bytes: int, command_bytes: int) -> None:
         """Raises Broken if the process has ever had more than Hawser and the Raft can explain."""
-        of_program = self._at_first + COPIES_OF_COMMAND * command_bytes
+        of_program = self._at_first + self._copies * command_bytes
         self._check(member, "process", peak_bytes,
                     of_program + KEPT_BYTES + self._sending + self._receiving)
 
