@@ -58,15 +58,6 @@ def cut(_: Cluster, member: Member,
         namespace(member).set_cut(False, directions)
 
 
-@contextmanager
-def cut_between(one: Member, other: Member) -> Iterator[None]:
-    namespace(one).set_cut_to(namespace(other), True)
-    try:
-        yield
-    finally:
-        namespace(one).set_cut_to(namespace(other), False)
-
-
 def deaf(cluster: Cluster, member: Member) -> ContextManager[None]:
     return cut(cluster, member, ("to",))
 

@@ -161,14 +161,6 @@ class Host:
         for direction in directions:
             _run("ip", "rule", "add" if cut else "delete", direction, self.ip, "blackhole")
 
-    def set_cut_to(self, other: "Host", cut: bool) -> None:
-        """Makes the router drop the packets between this host and another one."""
-        # set_cut would also delete a rule that is itself a blackhole.
-        _run("ip", "route", "replace", "blackhole", "default", "table", CUT_TABLE)
-        for source, destination in ((self, other), (other, self)):
-            _run("ip", "rule", "add" if cut else "delete", "from", source.ip, "to", destination.ip,
-                 "table", CUT_TABLE)
-
     def connections(self) -> dict[tuple[str, str], int]:
         """Returns the ends of each TCP connection, and how often it has repeated a lost segment."""
         found = {}

@@ -115,7 +115,7 @@ class ExcusesTest(unittest.TestCase):
     OUTAGE = Stalled("outage", "no writes")
 
     def soak(self, *failures: Broken | None) -> Tally:
-        with mock.patch.object(run_soak, "Trial") as trial, mock.patch("shutil.rmtree"):
+        with mock.patch.object(run_soak, "Trial") as trial:
             trial.return_value.run.side_effect = failures
             tally = run_soak.run_cluster(PLAN, Programs(PROGRAM, own=Path("own")), 1, 10)
         self.assertEqual("own", trial.call_args.args[1].current.transport)

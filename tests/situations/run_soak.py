@@ -9,7 +9,6 @@ import itertools
 import os
 import random
 import shlex
-import shutil
 import sys
 import time
 from dataclasses import replace
@@ -17,6 +16,7 @@ from functools import partial
 from pathlib import Path
 from typing import Iterator
 
+import member
 import network
 import side_by_side
 import toolchains
@@ -116,7 +116,7 @@ def run_cluster(plan: Plan, programs: Programs, seconds: float, outage_s: float)
     seconds = min(seconds, time.monotonic() - begin + 2 * CALM_S)
     if isinstance(failure, Stalled) and stalls_without_hawser(failure, plan, programs, seconds,
                                                               outage_s):
-        shutil.rmtree(trial.directory)
+        print(f"    The stall does not count. Its logs are in {trial.directory}.", flush=True)
         return Tally(excused=1)
     raise Broken(f"{failure}\n    The logs of the members and faults.log are in {trial.directory}.")
 
@@ -187,11 +187,11 @@ def parse_arguments() -> argparse.Namespace:
     if (arguments.own or arguments.card) and not is_built_hawser:
         parser.error("--own and --card need --built and the transport hawser")
     if arguments.built:
-        prefix, member = arguments.built
+        prefix, program = arguments.built
         if not (prefix / "lib/libhawser.so").exists():
             parser.error(f"--built: {prefix} is no installation of Hawser")
-        if not (member.is_file() and os.access(member, os.X_OK)):
-            parser.error(f"--built: {member} is no program")
+        if not (program.is_file() and os.access(program, os.X_OK)):
+            parser.error(f"--built: {program} is no program")
     if arguments.seed is None:
         arguments.seed = random.randrange(10 ** 9)
     return arguments
@@ -200,8 +200,8 @@ def parse_arguments() -> argparse.Namespace:
 def find_programs(arguments: argparse.Namespace) -> tuple[dict[str, Programs], int]:
     """Returns the programs by the name of their Raft, and the number of Rafts that are skipped."""
     if arguments.built:
-        prefix, member = arguments.built
-        program = Program(prefix, member, arguments.transport)
+        prefix, path = arguments.built
+        program = Program(prefix, path, arguments.transport)
         return {arguments.rafts[0]: Programs(program, card=arguments.card, own=arguments.own)}, 0
     names = list(dict.fromkeys(arguments.rafts or RAFTS))
     skipped = "nuraft" in names and not builds.has_nuraft()
@@ -223,7 +223,9 @@ def main() -> int:
     except KeyboardInterrupt:
         sys.exit("interrupted")
     network.enter_own_namespace()
-    waiting.PATIENCE_S = PATIENCE_S * max(1, arguments.outage_s / OUTAGE_S)
+    slowness = max(1, arguments.outage_s / OUTAGE_S)
+    waiting.PATIENCE_S = PATIENCE_S * slowness
+    member.SHUTDOWN_S *= slowness
     tallies = {name: Tally() for name in programs}
 
     def add(name: str, tally: Tally) -> None:

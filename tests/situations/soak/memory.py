@@ -3,8 +3,9 @@
 import re
 
 from soak.plan import MIB, Plan
-from waiting import Broken
+from waiting import Broken, expect
 
+QUEUED, LEASED = "hawser_bytes_waiting", "hawser_leased_bytes"
 RECEIVE_WINDOW_BYTES = 16 * MIB  # The default.
 FREE_LEASE_BYTES = 20 * MIB
 # Buffers, freed messages, and the cache for compression.
@@ -17,6 +18,12 @@ COPIES_OF_STORED_COMMAND = 8
 
 def _sum_of(metric: str, metrics: str) -> float:
     return sum(map(float, re.findall(rf"(?m)^{metric}\{{.*\}} (\S+)$", metrics)))
+
+
+def expect_metrics(metrics: str) -> None:
+    """Raises NotYet if a metric is missing. In a storm, a missing one counts as 0."""
+    for metric in (QUEUED, LEASED):
+        expect(f"\n{metric}{{" in metrics, f"{metric} is missing")
 
 
 class MemoryLimit:
@@ -33,9 +40,8 @@ class MemoryLimit:
 
     def check_metrics(self, member: str, metrics: str) -> None:
         """Raises Broken if Hawser itself reports too many bytes."""
-        self._check(member, "queues", _sum_of("hawser_bytes_waiting", metrics), self._sending)
-        self._check(member, "buffer leases", _sum_of("hawser_leased_bytes", metrics),
-                    self._receiving)
+        self._check(member, "queues", _sum_of(QUEUED, metrics), self._sending)
+        self._check(member, "buffer leases", _sum_of(LEASED, metrics), self._receiving)
 
     def check_peak(self, member: str, peak_bytes: int, command_bytes: int) -> None:
         """Raises Broken if the process has ever had more than Hawser and the Raft can explain."""

@@ -28,20 +28,14 @@ def _await_connection(member: Member) -> None:
 
 
 def cut(storm: Storm, rng: random.Random, member: Member, seconds: float) -> None:
-    other = storm.victim(rng)
-    cuts: list[faults.Fault | None] = [*3 * [faults.cut], faults.deaf, faults.mute, None]
-    fault = rng.choice(cuts)
-    if fault or other is member:
-        fault = fault or faults.cut
-        with storm.noted(member, fault.__name__, fault is faults.cut), fault(storm.cluster, member):
-            storm.ending.wait(seconds)
-    else:
-        with storm.noted(member, f"cut to {other}"), faults.cut_between(member, other):
-            storm.ending.wait(seconds)
+    packets, flows = _flows(storm, rng, member)
+    silences = flows == drops.both_directions(member.host.ip)
+    with storm.noted(member, f"cut {packets}", silences), drops.dropped(flows):
+        storm.ending.wait(seconds)
 
 
 def _flows(storm: Storm, rng: random.Random, member: Member) -> tuple[str, list[drops.Flow]]:
-    """Chooses the packets that a gap drops. Returns their description, and their flows."""
+    """Chooses the packets that a cut drops. Returns their description, and their flows."""
     other, is_for_one = storm.victim(rng), rng.random() < 0.3
     peers, ip = "all", drops.ALL_HOSTS
     if is_for_one and other is not member:
@@ -50,12 +44,6 @@ def _flows(storm: Storm, rng: random.Random, member: Member) -> tuple[str, list[
     directions, flows = rng.choice([*2 * [("to and from", [sent, received])],
                                     ("to", [sent]), ("from", [received])])
     return f"{directions} {peers}", flows
-
-
-def gap(storm: Storm, rng: random.Random, member: Member, seconds: float) -> None:
-    packets, flows = _flows(storm, rng, member)
-    with storm.noted(member, f"gap {packets}"), drops.dropped(flows):
-        storm.ending.wait(seconds)
 
 
 def gaps(storm: Storm, rng: random.Random, member: Member, seconds: float) -> None:

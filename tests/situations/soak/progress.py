@@ -111,7 +111,7 @@ class CatchUp:
 
     def _last_advance(self, member: str, position: Position, now: float) -> float:
         _, last = self._advances.setdefault(member, (now, position))
-        if (position.applied > last.applied
+        if (position.applied != last.applied  # A restart lowers it.
                 or position.received_bytes > last.received_bytes + ADVANCE_BYTES):
             self._advances[member] = (now, position)
         return self._advances[member][0]

@@ -5,6 +5,7 @@ import time
 from contextlib import ExitStack, contextmanager, suppress
 from typing import Iterator
 
+import drops
 import faults
 from member import Member
 from soak.network_faults import limited
@@ -54,7 +55,7 @@ def isolate_leader(storm: Storm, rng: random.Random, _: Member, seconds: float) 
         if not is_in_time:
             return
         stack.enter_context(storm.noted(leader, f"isolation, {state}", silences=True))
-        stack.enter_context(faults.cut(cluster, leader))
+        stack.enter_context(drops.dropped(drops.both_directions(leader.host.ip)))
         if cluster.program.card:
             stack.enter_context(cluster.program.card.cut())
         if state == "frozen":

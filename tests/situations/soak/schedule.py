@@ -14,9 +14,10 @@ MOVE_PAUSE_S = 5
 DISK = Kind(raft_faults.disk, lambda rng: rng.uniform(0.5, 10))
 SHORT_DISK = Kind(raft_faults.disk, lambda rng: rng.uniform(0.2, 2))
 PROCESS = Kind(Storm.stop_process, lambda rng: log_uniform(rng, 0.05, 4))
+SHUTDOWN = Kind(Storm.shut_down, lambda _: 0)
 MOVE = Kind(Storm.move, lambda rng: log_uniform(rng, 0.05, 1))
 CUT = Kind(network_faults.cut, lambda rng: rng.uniform(0.5, 6))
-GAP = Kind(network_faults.gap, lambda rng: log_uniform(rng, 0.02, 3))
+GAP = Kind(network_faults.cut, lambda rng: log_uniform(rng, 0.02, 3))
 GAPS = Kind(network_faults.gaps, lambda rng: rng.uniform(0.5, 3))
 LARGE_ENTRY_GAP = Kind(partial(network_faults.in_large_entry, [GAP, GAPS]), lambda _: 3)
 SLOW_LINK = Kind(network_faults.slow_link, lambda rng: rng.uniform(0.5, 6))
@@ -59,7 +60,8 @@ def _pile_up(storm: Storm) -> None:
 
 def _background(plan: Plan) -> list[Kind]:
     """Returns the kinds that any storm of a cluster can have."""
-    possible = {GAP: True, GAPS: True, CUT_CARD: plan.card, RESETS: plan.proxies,
+    possible = {GAP: True, GAPS: True, SHUTDOWN: not plan.old_release,
+                CUT_CARD: plan.card, RESETS: plan.proxies,
                 CERTIFICATES: plan.tls, DRAIN: not plan.old_release, PIN: not plan.old_release}
     return [kind for kind, is_possible in possible.items() if is_possible]
 

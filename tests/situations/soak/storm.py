@@ -98,6 +98,9 @@ class Storm:
         fault = rng.choice((*2 * (self._kill, self._freeze), self._terminate, self._interrupt))
         self._stop(self._freeze if self.is_fragile(member) else fault, member, seconds)
 
+    def shut_down(self, _: random.Random, member: Member, seconds: float) -> None:
+        self._stop(self._terminate, member, seconds)
+
     def move(self, rng: random.Random, member: Member, seconds: float) -> None:
         """Restarts a member as an operator does. The restart chooses its transport."""
         self._stop(rng.choice((self._terminate, self._interrupt)), member, seconds)

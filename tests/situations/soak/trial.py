@@ -15,14 +15,14 @@ import waiting
 from soak import schedule
 from soak.clients import Clients
 from soak.commands import Commands
-from soak.memory import MemoryLimit
+from soak.memory import MemoryLimit, expect_metrics
 from soak.plan import MIB, STORMS, Plan
 from soak.progress import CatchUp, Position, Service
 from soak.site import Programs, Site
 from soak.snapshot_waits import SnapshotWaits
 from soak.storm import Storm
 from soak.watcher import STATUS_PAUSE_S, Watcher
-from waiting import Broken, NotYet, Stalled
+from waiting import Broken, Crashed, NotYet, Stalled
 
 STORM_S = 22
 STORM_S_MIN = 5
@@ -93,6 +93,10 @@ class Trial:
         deadline = time.monotonic() + seconds
         self._note(f"seed {self.plan.seed}: {self.plan}")
         self._site.start()
+        limits_memory = "memory_bytes_max" in self.plan.options and self._cluster.is_observable()
+        if limits_memory:
+            waiting.until("the metrics of memory",
+                          lambda: expect_metrics(operator_view.metrics_of(self._cluster.leader())))
         at_first = leaks.most_resources(self._cluster)
         # A member that stores its commands keeps a wrong one, and needs long to check them all.
         pause_s = STORM_S if self.plan.raft.stores_commands else HISTORY_PAUSE_S
@@ -110,12 +114,12 @@ class Trial:
 
         if self.plan.raft.awaits_snapshots:
             watcher.start_thread(partial(self._supply_snapshots, watcher))
-        if "memory_bytes_max" in self.plan.options and self._cluster.is_observable():
+        if limits_memory:
             watcher.start_thread(partial(self._watch_memory, watcher, at_first.memory_mib))
         # A crash or a wrong history ends the trial at once, whatever that thread waits for.
         watcher.start_thread(go_through)
         watcher.ending.wait()
-        if isinstance(watcher.failure, Stalled):  # A stall can be excused, and must hide nothing.
+        if isinstance(watcher.failure, (Stalled, Crashed)):  # These can be excused.
             self._note(str(watcher.failure))
             metrics = operator_view.metrics_of(watcher.leader)
             watcher.leader.log.with_suffix(".metrics").write_text(metrics, encoding="utf-8")
