@@ -11,6 +11,7 @@ package rafthttp
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"go.etcd.io/etcd/pkg/types"
@@ -129,9 +130,12 @@ func (r httpReceiver) Process(ctx context.Context, m message) error {
 	if !accepted {
 		return nil
 	}
+	// Outdated DNS can lead here, and Raft would commit up to the index that is meant for another log.
+	if to := types.ID(received.To); to != t.ID {
+		return fmt.Errorf("hawser: member %s has received a message for member %s", t.ID, to)
+	}
 	// etcd's transport responds with the result of a snapshot, and with the server's refusals.
-	if received.Type == uint32(raftpb.MsgSnap) || received.To != uint64(t.ID) ||
-		r.IsIDRemoved(received.From) {
+	if received.Type == uint32(raftpb.MsgSnap) || r.IsIDRemoved(received.From) {
 		return r.Raft.Process(ctx, m)
 	}
 	if p != nil {

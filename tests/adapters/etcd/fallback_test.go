@@ -286,6 +286,17 @@ func TestMessageOfRemovedMemberIsRefusedByServerItself(t *testing.T) {
 	}
 }
 
+func TestMessageForAnotherMemberIsRefused(t *testing.T) {
+	a := startMember(t, 1, loopbackHost)
+	heartbeat := raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 3, Term: 1}
+	if a.http.Raft.Process(a.ctx, heartbeat) == nil {
+		t.Error("etcd's transport gets no error")
+	}
+	heartbeat.To = 1
+	check(t, a.http.Raft.Process(a.ctx, heartbeat))
+	a.expect(t, heartbeat)
+}
+
 type refusingRaft struct{ *fakeRaft }
 
 func (refusingRaft) Process(context.Context, raftpb.Message) error {
