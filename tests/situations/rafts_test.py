@@ -168,6 +168,10 @@ class Libraft(Adapter):
         self.failover(command, f"--json={results}", *arguments)
         return json.loads(results.read_text())
 
+    def test_histories_agree_after_partitions_and_lost_data(self) -> None:
+        self.situations("follower_killed", "wiped", "leader_cut", "follower_cut",
+                        "snapshot_sender_killed")
+
     def test_each_fault_of_the_leader_causes_a_fast_election_and_loses_no_write(self) -> None:
         election_ms = 5000
         cells = self.pauses("pauses", "--variants=fast", "--faults=1", "--jobs=6",

@@ -106,6 +106,8 @@ def main() -> int:
     other = Program(arguments.other[0], arguments.other[1], "hawser") if arguments.other else None
     card = Card(arguments.card) if arguments.card else None
     known = situations.by_name(other, card)
+    if "wiped" in arguments.names:
+        known["wiped"] = situations.wiped
     names: list[str] = []
     for pattern in SHORT_FORM if arguments.short else arguments.names:
         matching = fnmatch.filter(known, pattern)

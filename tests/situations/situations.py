@@ -1,5 +1,6 @@
 """The situations. Each begins and ends with three running members, and can return a remark."""
 
+import shutil
 import time
 from contextlib import suppress
 from functools import partial
@@ -84,6 +85,16 @@ def replaced(cluster: Cluster) -> None:
     _remove(cluster, dead)
     faults.drop_logs(cluster, 1)
     _add(cluster, dead.host)
+
+
+def wiped(cluster: Cluster) -> None:
+    """A follower keeps its id, and returns without its data. Not every Raft allows that."""
+    member = cluster.follower()
+    member.kill()
+    faults.drop_logs(cluster, 1)
+    shutil.rmtree(member.directory)
+    member.directory.mkdir()
+    member.start("join", cluster.members)
 
 
 def renamed(cluster: Cluster) -> None:

@@ -13,7 +13,7 @@ class Skip(NamedTuple):
 
 ALLOWED = (
     # NuRaft is in no package. `tools/test nuraft` takes a copy that the user provides.
-    Skip("tests", "//tests/adapters/nuraft:nuraft_test *", "NuRaft is in no package; *"),
+    Skip("tests", "//tests/adapters/nuraft:*", "NuRaft is in no package; *"),
     Skip("tests", "//tests/adapters/nuraft:nuraft_test *", "HAWSER_NURAFT_SOURCE is not set"),
     Skip("tests", "//tests/adapters/nuraft:nuraft_test *", "needs version 14, *"),
 

@@ -40,7 +40,7 @@ done
 """
 
 
-class NuRaftTest(unittest.TestCase):
+class WithNuRaft(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
@@ -53,6 +53,24 @@ class NuRaftTest(unittest.TestCase):
     @classmethod
     def tearDownClass(cls):
         shutil.rmtree(cls.scratch)
+
+    def run_situations(self, cases):
+        Build(Path.cwd(), Path(self.scratch), Path(self.prefix)).build_member("nuraft")
+        results = os.path.join(self.scratch, "situations.xml")
+        installed.run([sys.executable, "tests/situations/rafts_test.py", cases],
+                      env={**os.environ, "PROGRAMS": self.scratch, "XML_OUTPUT_FILE": results})
+        for skipped in ElementTree.parse(results).iter("skipped"):
+            with self.subTest():
+                self.skipTest(skipped.get("message"))
+
+
+class ReleasesTest(WithNuRaft):
+
+    def test_members_of_older_releases(self):
+        self.run_situations("NuraftReleases")
+
+
+class NuRaftTest(WithNuRaft):
 
     def output_of(self, sources, *flags, timeout=60):
         """Compiles and runs a program and returns its output."""
@@ -93,13 +111,7 @@ class NuRaftTest(unittest.TestCase):
                                                "-lgtest", "-lgtest_main"))
 
     def test_situations(self):
-        Build(Path.cwd(), Path(self.scratch), Path(self.prefix)).build_member("nuraft")
-        results = os.path.join(self.scratch, "situations.xml")
-        installed.run([sys.executable, "tests/situations/rafts_test.py", "Nuraft"],
-                      env={**os.environ, "PROGRAMS": self.scratch, "XML_OUTPUT_FILE": results})
-        for skipped in ElementTree.parse(results).iter("skipped"):
-            with self.subTest():
-                self.skipTest(skipped.get("message"))
+        self.run_situations("Nuraft")
 
     def test_tests_of_nuraft(self):
         source = os.environ.get("HAWSER_NURAFT_SOURCE")
