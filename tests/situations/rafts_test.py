@@ -145,7 +145,7 @@ class Openraft(Adapter, OnCard):
 
 class RaftRs(Cluster):
     raft, programs = "raft-rs", "tests/adapters/rust/programs"
-    soak_flags, soak_properties = ("--seed=8",), "TLS.*memory_bytes_max"
+    soak_flags, soak_properties = ("--seed=32",), "TLS.*memory_bytes_max"
     variables = {"MEMBER_NODES": ",".join(map(network.address_of_host, (1, 2, 3)))}
 
     # Snapshots travel beside the earlier release. snapshot_slow needs a large one, but this member

@@ -33,6 +33,7 @@ class Raft:
     # True if the member is the example for many groups. It takes only IP addresses, listens at its
     # own, and gives its state machine only the data of an entry.
     is_example: bool = False
+    stock_resolves_names: bool = True
 
 
 RAFTS = {raft.name: raft for raft in (
@@ -44,7 +45,7 @@ RAFTS = {raft.name: raft for raft in (
                     "longer log than the leader's own snapshot (create_sync_snapshot_req)")),
     Raft("etcd", stores_commands=True, shares_port=True, has_own_port=False),
     Raft("libraft", bytes_min=8, bytes_step=8, merge_runs=("true", "false"),
-         election_ms=(400, 1000), old_release_is_fragile=True),
+         election_ms=(400, 1000), old_release_is_fragile=True, stock_resolves_names=False),
     # An entry without data begins the term of a leader. Groups that sleep need evidence.
     Raft("raft-rs", bytes_min=1, merge_runs=("true", "false"), fast_election=("on", "direct"),
          has_reads=False, is_example=True),

@@ -68,6 +68,8 @@ class Trial:
     """Owns one cluster and its directory."""
 
     def __init__(self, plan: Plan, programs: Programs, outage_s: float) -> None:
+        if programs.current.transport == "own" and not plan.raft.stock_resolves_names:
+            plan = replace(plan, names=False)
         self.plan = plan
         self.directory = Path(tempfile.mkdtemp(prefix=f"soak_{plan.raft.name}_{plan.seed}_"))
         self.last_note = ""
