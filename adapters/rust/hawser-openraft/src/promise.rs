@@ -1,8 +1,8 @@
 //! Keeps a voter out of elections while the lease of its leader may run.
 //!
-//! By confirming an append, a follower promises not to vote for one lease. openraft forgets that when the program
-//! triggers an election. Its alphas also forget it in a restart, and its releases if they have stored a vote of
-//! their own.
+//! By confirming an append or a snapshot, a follower promises not to vote for one lease. openraft forgets that when
+//! the program triggers an election. Its alphas also forget it in a restart, and its releases if they have stored a
+//! vote of their own.
 
 use crate::version::{node_of, term_of};
 use openraft::raft::VoteRequest;
@@ -20,7 +20,7 @@ pub(crate) struct Promise {
     latest: Mutex<Option<Renewal>>,
 }
 
-/// The promise for the last append of the latest leader.
+/// The promise for the last request of the latest leader.
 #[derive(Clone, Copy)]
 struct Renewal {
     leader: Option<u64>,
@@ -40,7 +40,7 @@ impl Promise {
         Promise { lease, inherited: Mutex::new(inherited), latest: Mutex::default() }
     }
 
-    /// Renews the promise before Raft gets an append of `leader`, so that it ends no later than Raft's own.
+    /// Renews the promise before Raft gets a request of `leader`, so that it ends no later than Raft's own.
     pub(crate) fn renew<C: RaftTypeConfig>(&self, leader: &VoteOf<C>) {
         let renewal = Renewal {
             leader: node_of::<C>(leader),

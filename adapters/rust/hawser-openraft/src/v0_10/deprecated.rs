@@ -22,7 +22,8 @@ impl<D: AnySnapshot> Network<D> {
     /// Passes the requests of other nodes to `raft`. Has no effect while the group has another Raft.
     ///
     /// Unlike [`Network::start_raft`], this function sets nothing in the `Config`, and lets a restarted voter vote
-    /// at once. If you use `ReadPolicy::LeaseRead`, wait for one lease before you create the Raft.
+    /// at once. If you use `ReadPolicy::LeaseRead`, wait for one lease before you create the Raft, and do not call
+    /// `trigger().elect`.
     ///
     /// # Errors
     ///

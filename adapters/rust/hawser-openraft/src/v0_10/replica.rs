@@ -165,7 +165,15 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData: AnySnapshot>> Repli
             voter.hear(vote.clone()).await;
         }
         let snapshot = M::SnapshotData::receive(request, directory).await?;
+        renew(&self.raft, &self.promise, &vote);
         Ok(self.raft.install_full_snapshot(vote, Snapshot { meta, snapshot }).await?)
+    }
+}
+
+/// Renews the promise, unless Raft will refuse `leader`.
+fn renew<C: RaftTypeConfig>(raft: &Raft<C, impl RaftStateMachine<C>>, promise: &Promise, leader: &VoteOf<C>) {
+    if !precedes(leader, &raft.server_metrics().borrow_watched().vote) {
+        promise.renew::<C>(leader);
     }
 }
 
@@ -175,9 +183,7 @@ async fn append<C: RaftTypeConfig>(
     promise: Arc<Promise>,
     append: Append<C>,
 ) -> Appended<C> {
-    if !precedes(&append.vote, &raft.server_metrics().borrow_watched().vote) {
-        promise.renew::<C>(&append.vote);
-    }
+    renew(&raft, &promise, &append.vote);
     #[cfg(feature = "alpha")]
     let (previous, last) = {
         let last = append.entries.last().map(openraft::entry::RaftEntry::log_id);

@@ -1,6 +1,6 @@
 //! Runs a scenario for each rule in tests/lease/rules.txt, which describes them.
 
-use crate::appends::ended;
+use crate::appends::{client_of, ended};
 use crate::cluster::MemRaft;
 use crate::process::{config, processes, until, Process, LONG_MS, PATIENCE, VOTERS};
 use crate::proxy::Proxy;
@@ -10,7 +10,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::network::{RPCOption, RaftNetworkV2};
 use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest};
 use openraft::testing::log_id;
-use openraft::{Config, Entry, EntryPayload, Membership, ReadPolicy, Vote};
+use openraft::{Config, Entry, EntryPayload, Membership, ReadPolicy, Snapshot, Vote};
 use openraft_memstore::{ClientRequest, IntoMemClientRequest, TypeConfig};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -202,6 +202,19 @@ async fn no_own_vote() {
     assert_ne!(two.ask(3, 0).await, Ok(true));
     // openraft has forgotten its leader.
     assert_ne!(three.ask(2, 0).await, Ok(true));
+}
+
+/// A leader also renews its lease with the response to a snapshot.
+#[tokio::test]
+async fn snapshot_renews_promise() {
+    let [one, two, three] = processes(LONG_MS).await;
+    let _rafts = (two.serve(0, config(LONG_MS)).await, three.serve(0, config(LONG_MS)).await);
+    let snapshot = Snapshot { meta: Default::default(), snapshot: Default::default() };
+    let (mut client, vote) = (client_of(&one.network, 2).await, Vote::new_committed(1, 1));
+    ended(client.full_snapshot(vote, snapshot, std::future::pending(), RPCOption::new(PATIENCE)))
+        .await
+        .unwrap();
+    assert_ne!(two.ask(3, 0).await, Ok(true));
 }
 
 async fn no_promise_after_vote() {
