@@ -61,7 +61,7 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
         }
     }
 
-    /// Sends a request at once, unless the node must first accept a connection.
+    /// Sends a request at once.
     pub(crate) fn call<R: DeserializeOwned>(
         &self,
         endpoint: Endpoint,
@@ -69,22 +69,12 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
         limit: Duration,
     ) -> Later<C, R> {
         let lane = if endpoint == Endpoint::Append { Lane::Normal } else { Lane::Urgent };
-        let mut data = match data {
-            Ok(data) => data,
-            // A value that cannot be encoded fails again, so openraft should wait before it tries again.
-            Err(error) => return Box::pin(async move { Err(Unreachable::new(&error).into()) }),
-        };
-        let name = endpoint.address(self.group, &mut data);
-        let send = move |peer: &Peer| peer.node.call(peer.id, name, &data, lane, limit);
-        if self.peer.admits() {
-            let call = send(&self.peer);
-            return Box::pin(async { decode::<C, R>(call.await) });
-        }
-        let peer = self.peer.clone();
-        Box::pin(async move {
-            peer.admission(limit).await.map_err(rpc_error::<C>)?;
-            decode::<C, R>(send(&peer).await)
-        })
+        let call = data.map(|mut data| {
+            let name = endpoint.address(self.group, &mut data);
+            self.peer.node.call(self.peer.id, name, &data, lane, limit)
+        });
+        // A value that cannot be encoded fails again, so openraft should wait before it tries again.
+        Box::pin(async { decode::<C, R>(call.map_err(|error| Unreachable::new(&error))?.await) })
     }
 
     /// Waits for the connection, and returns how the node accepts appends.
@@ -99,7 +89,6 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
 
     /// Opens a stream that sends appends as messages if the node accepts that, and as calls otherwise.
     pub(crate) async fn open_outlet(&self, option: &RPCOption) -> Rpc<C, Outlet> {
-        self.peer.admission(self.limit_of_append(option)).await.map_err(rpc_error::<C>)?;
         let inbox = self.shared.inboxes.open(self.peer.id);
         let accepts = match inbox.accepts() {
             Some(known) => known,
@@ -119,7 +108,6 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
         let mut request = encode(&(vote, meta)).map_err(|error| Unreachable::new(&error))?;
         let name = Endpoint::Install.address(self.group, &mut request);
         let turn = self.peer.snapshots.turn().await;
-        self.peer.admission(PATIENCE).await.map_err(rpc_error::<C>)?;
         let data = from_start(data).await.map_err(|error| Unreachable::new(&error))?;
         let content = Pausing::new(data, &self.peer.precedence);
         decode::<C, _>(

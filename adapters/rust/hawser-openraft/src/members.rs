@@ -50,9 +50,14 @@ impl Members {
         let mut addresses = self.addresses.lock().unwrap();
         let (Some(addresses), Some(peers)) = (addresses.as_mut(), self.peers.upgrade()) else { return };
         let votes = members.iter().any(|(member, _)| member.votes && Some(member.node) == own_id);
-        *addresses = members
-            .iter()
-            .filter(|(member, _)| Some(member.node) != own_id && (votes || member.votes))
+        let own_address =
+            members.iter().find(|(member, _)| Some(member.node) == own_id).and_then(|own| own.1);
+        let linked =
+            members.iter().filter(|(member, _)| Some(member.node) != own_id && (votes || member.votes));
+        for (member, _) in linked.clone() {
+            self.sender.__set_can_dial(member.node, own_address.is_some_and(|address| !address.is_empty()));
+        }
+        *addresses = linked
             .filter_map(|(member, address)| AddressUse::new(&peers.get(member.node), (*address)?))
             .collect();
         let members = Vec::from_iter(members.into_iter().map(|(member, _)| member));

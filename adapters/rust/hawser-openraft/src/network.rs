@@ -18,7 +18,7 @@ use crate::task::Task;
 use crate::version::AnySnapshot;
 use crate::Address;
 use futures::future::join_all;
-use hawser::{Error, Handler, Node, Options};
+use hawser::{Error, Handler, Node, Options, Sender};
 use std::collections::hash_map::Entry;
 use std::collections::HashSet;
 use std::marker::PhantomData;
@@ -150,7 +150,7 @@ impl<D: AnySnapshot> Network<D> {
     /// Creates a node, which starts to listen. Requests fail until [`Network::start_raft`] is called.
     ///
     /// With [`Options::dialer`], the program dials all addresses in the membership. Pass the connections that it
-    /// accepts to [`Node::accept`] of [`Network::node`].
+    /// accepts to [`Node::accept`] of [`Network::node`]. A member can make requests only after such a connection.
     pub fn new(options: Options) -> Result<Self, Error> {
         Self::with_handler(options.set("endpoints", ""), DefaultHandler)
     }
@@ -159,7 +159,7 @@ impl<D: AnySnapshot> Network<D> {
     /// the events and the log of the node to `handler`. Make calls with [`Network::node`].
     ///
     /// The names `append`, `heartbeat`, `vote`, `prevote`, `transfer` and `install`, names that begin with
-    /// `openraft.`, and messages of the kinds MsgApp and MsgAppResp belong to the network.
+    /// `openraft.` or `hawser.`, and messages of the kinds MsgApp and MsgAppResp belong to the network.
     pub fn with_handler(mut options: Options, handler: impl Handler) -> Result<Self, Error> {
         for (name, value) in DEFAULTS {
             if options.get(name).is_none() {
@@ -167,6 +167,9 @@ impl<D: AnySnapshot> Network<D> {
             }
         }
         options = add_names(options, "endpoints", Endpoint::names_without_content());
+        if options.has_dialer() {
+            options = add_names(options, "endpoints", [Sender::__ADMISSION_ENDPOINT]);
+        }
         options = add_names(options, "content_endpoints", Endpoint::names_with_content());
         let shared = Arc::new(Shared {
             servers: Default::default(),

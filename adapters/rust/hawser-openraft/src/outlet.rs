@@ -6,7 +6,7 @@ use crate::inbox::{Accepts, Inbox};
 use crate::large_entry::LargeEntry;
 use crate::limits::{Limits, PART_BYTES};
 use crate::message::{take_message, Outcome};
-use crate::peer::{Peer, NOT_ADMITTED};
+use crate::peer::Peer;
 use hawser::Sender;
 use openraft::{raft::AppendEntriesRequest as Append, RaftTypeConfig};
 use std::io;
@@ -78,9 +78,6 @@ impl Outlet {
         append: &mut Append<C>,
         bytes_max: usize,
     ) -> io::Result<usize> {
-        if !self.peer.admits() {
-            return Err(io::Error::other(NOT_ADMITTED));
-        }
         let limits = Limits { part_bytes: bytes_max.min(PART_BYTES), ..self.limits };
         match &mut self.way {
             Way::Messages(sender) => {

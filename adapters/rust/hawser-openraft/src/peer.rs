@@ -6,13 +6,9 @@ use crate::compat_large_entries::LargeEntryCheck;
 use crate::precedence::Precedence;
 use crate::transfer::Transfers;
 use crate::window::Window;
-use futures::FutureExt;
-use hawser::{CallError, Node, Status};
+use hawser::Node;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, Weak};
-use std::time::Duration;
-
-pub(crate) const NOT_ADMITTED: &str = "the node has not accepted a connection";
 
 /// Another node. It exists as long as a client or a membership uses it.
 pub(crate) struct Peer {
@@ -26,22 +22,6 @@ pub(crate) struct Peer {
     /// Separate from `snapshots`, so that no write waits until a new node is filled.
     pub(crate) large_entries: Transfers,
     pub(crate) large_entry_check: LargeEntryCheck,
-}
-
-impl Peer {
-    /// Returns true if the program of the peer is known to accept this node.
-    pub(crate) fn admits(&self) -> bool {
-        self.node.sender().check_admission(self.id).now_or_never() == Some(Ok(()))
-    }
-
-    /// Waits at most `limit` for the program of the peer to accept this node.
-    pub(crate) async fn admission(&self, limit: Duration) -> Result<(), CallError> {
-        if self.admits() {
-            return Ok(());
-        }
-        let late = |_| CallError { status: Status::DeadlineExceeded, text: NOT_ADMITTED.into() };
-        tokio::time::timeout(limit, self.node.sender().check_admission(self.id)).await.map_err(late)?
-    }
 }
 
 /// Keeps an address among those of a peer.

@@ -62,7 +62,8 @@ impl<H> Router<H> {
     }
 
     fn on_append(&self, origin: Origin, message: &MessageView, entries: EntryViews) {
-        let server = match self.shared.server(origin.group) {
+        let admitted = self.shared.sender.get().map_or(Ok(()), |sender| sender.__admit(origin.node));
+        let server = match admitted.map_err(String::from).and_then(|()| self.shared.server(origin.group)) {
             Ok(server) => server,
             // The other node chooses the group, so only a limited number is remembered.
             Err(text) if self.received.lock().unwrap().len() >= STREAMS_MAX => {
@@ -188,8 +189,6 @@ impl<H: Handler> Handler for Router<H> {
 
     fn connected(&self, node: u64, connected: bool, text: &str) {
         self.notify_broken(node);
-        // The check starts now, so that no election waits for it.
-        drop(self.shared.sender.get().map(|sender| sender.check_admission(node)));
         self.program.connected(node, connected, text);
     }
 

@@ -3,7 +3,7 @@
 use crate::relay::{self, Stream};
 use std::any::Any;
 use std::future::Future;
-use std::os::fd::{AsFd, IntoRawFd, OwnedFd, RawFd};
+use std::os::fd::{AsFd, OwnedFd};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::{fmt, io};
@@ -78,13 +78,13 @@ impl Connection {
         }
     }
 
-    /// Returns the socket for the library, and the TCP socket below it or -1. The caller must close both.
-    pub(crate) fn into_descriptors(self, runtime: &Handle) -> io::Result<(RawFd, RawFd)> {
+    /// Returns the socket for the library, and the TCP socket below it.
+    pub(crate) fn into_descriptors(self, runtime: &Handle) -> io::Result<(OwnedFd, Option<OwnedFd>)> {
         let socket = match self.kind {
             Kind::Socket(socket) => socket,
             Kind::Copied(stream) => relay::start(runtime, stream),
         };
-        Ok((socket?.into_raw_fd(), self.network.map_or(-1, IntoRawFd::into_raw_fd)))
+        Ok((socket?, self.network))
     }
 }
 

@@ -1,11 +1,13 @@
 //! Lets the program dial the addresses that begin with `app://`.
 
+use crate::admission::Admission;
 use crate::connection::Dialer;
 use crate::node_core::Core;
 use crate::record::terminated;
-use crate::{ffi, Connection, Error, ErrorKind, Options};
+use crate::{ffi, token, Connection, Error, ErrorKind, Options};
 use std::future::Future;
 use std::net::SocketAddr;
+use std::os::fd::{IntoRawFd, OwnedFd};
 use std::sync::Arc;
 use std::time::Duration;
 use std::{io, ptr};
@@ -40,11 +42,39 @@ impl Options {
 }
 
 impl Core {
+    /// Hands over an accepted connection, unless it has a token.
+    pub(crate) fn accept(self: &Arc<Self>, connection: Connection) -> Result<(), Error> {
+        let (socket, network) = self.descriptors_of(connection)?;
+        if !self.admission.as_ref().is_some_and(Admission::expects_token) {
+            return self.add_connection(0, socket, network);
+        }
+        let core = self.clone();
+        self.runtime.spawn(async move {
+            let redeem = |token| core.admission.as_ref().is_some_and(|admission| admission.redeem(token));
+            let received = tokio::time::timeout(token::TIME_LIMIT, token::receive(socket, redeem)).await;
+            if let Ok(Ok(Some(link))) = received {
+                // An error closes the connection, and the peer dials again.
+                let _ = core.add_connection(0, link, network);
+            }
+        });
+        Ok(())
+    }
+
+    fn add_dialed(&self, dial: u64, address: &String, connection: Connection) -> Result<(), Error> {
+        let (socket, network) = self.descriptors_of(connection)?;
+        if let Some(admission) = &self.admission {
+            admission.dialed.add_socket(address, &socket);
+        }
+        self.add_connection(dial, socket, network)
+    }
+
+    fn descriptors_of(&self, connection: Connection) -> Result<(OwnedFd, Option<OwnedFd>), Error> {
+        connection.into_descriptors(&self.runtime).map_err(|error| Error::new(ErrorKind::System, error))
+    }
+
     /// Hands over the result of a dial, or with `dial` 0 an accepted connection.
-    pub(crate) fn add_connection(&self, dial: u64, connection: Connection) -> Result<(), Error> {
-        let (fd, network_fd) = connection
-            .into_descriptors(&self.runtime)
-            .map_err(|error| Error::new(ErrorKind::System, error))?;
+    fn add_connection(&self, dial: u64, socket: OwnedFd, network: Option<OwnedFd>) -> Result<(), Error> {
+        let (fd, network_fd) = (socket.into_raw_fd(), network.map_or(-1, IntoRawFd::into_raw_fd));
         let mut reason = [0; 512];
         let (error, bytes) = (reason.as_mut_ptr(), reason.len());
         // SAFETY: the library takes both descriptors, and the buffer has this size.
@@ -61,17 +91,19 @@ impl Core {
         let Some(Dialer(dial)) = self.dialer.clone() else {
             return self.fail_dial(id, "the program has not called Options::dialer", None);
         };
-        self.admissions.on_dial(&address);
+        if self.admission.as_ref().is_some_and(|admission| admission.dialed.is_paused(&address)) {
+            return self.fail_dial(id, "the peer must dial, so that the program can accept it", None);
+        }
         let (core, mut ended) = (self.clone(), self.ended.clone());
         self.runtime.spawn(async move {
             let target = address.parse().ok();
             let dialed = tokio::select! {
-                dialed = tokio::time::timeout(limit, dial(address)) => dialed,
+                dialed = tokio::time::timeout(limit, dial(address.clone())) => dialed,
                 _ = ended.changed() => return,
             };
             match dialed.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
                 Ok(connection) => {
-                    if let Err(error) = core.add_connection(id, connection) {
+                    if let Err(error) = core.add_dialed(id, &address, connection) {
                         core.fail_dial(id, &error.to_string(), None);
                     }
                 }

@@ -72,6 +72,9 @@ impl<H: Handler> Drop for EventLoop<H> {
         self.core.stop_because("the node has stopped, because its tokio runtime has ended");
         // The remaining records can name files of snapshots.
         while turn(&self.core, &mut None::<H>) == Next::Turn {}
+        if let Some(admission) = &self.core.admission {
+            admission.close();
+        }
     }
 }
 
@@ -155,7 +158,11 @@ fn handle_call(core: &Arc<Core>, handler: &impl Handler, record: &[u8]) {
                 return request.fail(Status::ServerError, &error.to_string());
             }
         }
-        return handler.call(request);
+        let admitted = match &core.admission {
+            Some(admission) => admission.on_call(core, request),
+            None => Some(request),
+        };
+        return admitted.into_iter().for_each(|request| handler.call(request));
     }
     let response = match header.status {
         0 => Ok(data),
@@ -163,6 +170,12 @@ fn handle_call(core: &Arc<Core>, handler: &impl Handler, record: &[u8]) {
             Err(CallError { status: Status::from(status), text: String::from_utf8_lossy(&data).into_owned() })
         }
     };
+    if let Some(admission) = &core.admission {
+        admission
+            .on_response(core, header.tag, &response)
+            .into_iter()
+            .for_each(|request| handler.call(request));
+    }
     // The record of a snapshot has no tag.
     if header.tag != 0 {
         core.end_call(header.tag, response);
@@ -178,11 +191,16 @@ fn handle_event(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, 
     match header.kind {
         ffi::CONNECTED => {
             core.state.lock().unwrap().connected.insert(header.node);
-            core.admissions.on_connected(header.node);
+            if let Some(admission) = &core.admission {
+                admission.on_connected(core, header.node);
+            }
             handler.connected(header.node, true, &text);
         }
         ffi::DISCONNECTED => {
             core.state.lock().unwrap().connected.remove(&header.node);
+            if let Some(admission) = &core.admission {
+                admission.forget(header.node);
+            }
             handler.disconnected(header.node, header.result.into(), &text);
         }
         ffi::UNREACHABLE => {

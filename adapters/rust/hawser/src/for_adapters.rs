@@ -1,8 +1,8 @@
 //! The functions that only the adapter of a Raft library needs.
 
-use crate::status::STOPPED;
-use crate::{ffi, CallError, Entry, Error, Message, MessageView, Node, Options, SendError, Sender, Status};
-use std::future::Future;
+use crate::{
+    admission, ffi, CallError, Entry, Error, Message, MessageView, Node, Options, SendError, Sender,
+};
 use tokio::io::AsyncRead;
 
 /// # For adapters
@@ -47,25 +47,6 @@ impl Node {
 
 /// # For adapters
 impl Sender {
-    /// Fails unless the program of `peer` accepts connections of this node. Await it before a request that must not
-    /// bypass that check on a connection which `peer` has dialed.
-    ///
-    /// Makes a connection with [`Options::dialer`], even if the future is dropped. After a success, the future is ready
-    /// at once, and the check is repeated in the background for each new link. Always succeeds if `peer` has no address,
-    /// or one that the program does not dial.
-    pub fn check_admission(&self, peer: u64) -> impl Future<Output = Result<(), CallError>> + Send + 'static {
-        let core = &self.0;
-        let probe =
-            core.dialer.as_ref().and_then(|dialer| core.admissions.check(peer, dialer, &core.runtime));
-        async move {
-            let Some(mut probe) = probe else { return Ok(()) };
-            let result = probe.wait_for(Option::is_some).await.ok().and_then(|result| result.clone());
-            result.unwrap_or_else(|| Err(STOPPED.into())).map_err(|reason| {
-                CallError::new(Status::NotSent, format!("node {peer} does not accept a connection: {reason}"))
-            })
-        }
-    }
-
     /// Sends a message like [`Node::try_send`], but does not copy entries of 32 KiB or more. Reports a
     /// drained peer as [`SendError::Stopped`].
     pub fn send(&self, node: u64, group: u64, message: Message) -> Result<(), SendError> {
@@ -88,5 +69,27 @@ impl Options {
     #[must_use]
     pub fn has_dialer(&self) -> bool {
         self.dialer.is_some()
+    }
+}
+
+/// Only for hawser-openraft of the same release. These items can change at any time.
+#[doc(hidden)]
+impl Sender {
+    /// With this name among its `endpoints`, a node gets calls only from peers that the program has accepted.
+    pub const __ADMISSION_ENDPOINT: &str = admission::ENDPOINT;
+
+    /// Fails if a message of `peer` must not be served. Only the handler may call this function.
+    pub fn __admit(&self, peer: u64) -> Result<(), &'static str> {
+        match &self.0.admission {
+            Some(admission) if !admission.check(&self.0, peer) => Err(admission::NOT_ADMITTED),
+            _ => Ok(()),
+        }
+    }
+
+    /// Sets whether `peer` is known to have an address of this node. Otherwise it is believed if it denies that.
+    pub fn __set_can_dial(&self, peer: u64, can_dial: bool) {
+        if let Some(admission) = &self.0.admission {
+            admission.set_can_dial(peer, can_dial);
+        }
     }
 }

@@ -62,12 +62,14 @@ mod typed_options;
 // The node of the library, and what it receives.
 mod admission;
 mod content;
+mod dialed;
 mod dialer;
 mod event_loop;
 mod handler;
 mod node_core;
 mod request;
 mod sender;
+mod token;
 
 mod node;
 

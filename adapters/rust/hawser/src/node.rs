@@ -65,7 +65,9 @@ impl Node {
         // SAFETY: the buffer has this size.
         match unsafe { set(self.core.pointer(), peer, text.as_ptr(), reason.as_mut_ptr(), reason.len()) } {
             0 => {
-                self.core.admissions.set_addresses(peer, addresses);
+                if let Some(admission) = &self.core.admission {
+                    admission.dialed.set_addresses(peer, addresses);
+                }
                 Ok(())
             }
             _ => Err(Error::from_c(ErrorKind::Peer, &reason)),
@@ -91,7 +93,10 @@ impl Node {
     pub fn remove_peer(&self, peer: u64) {
         // SAFETY: the node exists.
         unsafe { ffi::hawser_remove_peer(self.core.pointer(), peer) };
-        self.core.admissions.set_addresses(peer, "");
+        if let Some(admission) = &self.core.admission {
+            admission.forget(peer);
+            admission.dialed.remove(peer);
+        }
     }
 
     /// Sets the nodes that were permanently removed from the cluster. They are refused, so that they can
@@ -111,16 +116,7 @@ impl Node {
     /// Returns the state of the node as JSON.
     #[must_use]
     pub fn describe(&self) -> String {
-        let mut text = vec![0u8; 16384];
-        loop {
-            // SAFETY: the buffer has this size.
-            let used =
-                unsafe { ffi::hawser_describe(self.core.pointer(), text.as_mut_ptr().cast(), text.len()) };
-            if used < text.len() {
-                return String::from_utf8_lossy(&text[..used]).into_owned();
-            }
-            text.resize(used + 4096, 0);
-        }
+        self.core.describe()
     }
 
     /// Adds lines such as `leader, term 4` and figures such as `commit_ms=3.5` to the status of this node,
@@ -135,15 +131,14 @@ impl Node {
     /// client of HTTP/2 begins like that, so gRPC needs another port.
     ///
     /// The node adds no TLS, and **believes the node id that the other side states**. Pass only connections of
-    /// peers that you trust. A connection that this node has dialed carries the requests of the other side too; see
-    /// [`Sender::check_admission`].
+    /// peers that you trust. A connection that this node has dialed carries the requests of the other side too.
     ///
     /// # Errors
     ///
     /// Closes the connection, and fails, if the node has stopped, if the connection has ended, or if 1024
     /// connections wait for the event loop.
     pub fn accept(&self, connection: impl Into<Connection>) -> Result<(), Error> {
-        self.core.add_connection(0, connection.into())
+        self.core.accept(connection.into())
     }
 
     /// Replaces the certificates of a node that was created with [`Options::certificates`]. The node treats

@@ -1,6 +1,6 @@
 //! Owns a node of the library, and keeps what waits for it.
 
-use crate::admission::Admissions;
+use crate::admission::Admission;
 use crate::certificates::PemFiles;
 use crate::connection::Dialer;
 use crate::record::Writer;
@@ -26,7 +26,8 @@ pub(crate) struct Core {
     pub(crate) has_dropped_fields: AtomicBool,
     pub(crate) pem_files: Option<PemFiles>,
     pub(crate) dialer: Option<Dialer>,
-    pub(crate) admissions: Admissions,
+    /// None if the node serves all peers.
+    pub(crate) admission: Option<Admission>,
     /// The runtime of the event loop, which also dials and copies.
     pub(crate) runtime: tokio::runtime::Handle,
     /// Closed when the event loop has ended.
@@ -107,7 +108,7 @@ impl Core {
             let error = Error::of_creation(&reason);
             return Err(if pem_files.is_some() { PemFiles::reword(&error) } else { error });
         }
-        let (state, stopping, stop_lock, has_dropped_fields, admissions) = Default::default();
+        let (state, stopping, stop_lock, has_dropped_fields) = Default::default();
         Ok(Core {
             node,
             state,
@@ -116,7 +117,7 @@ impl Core {
             has_dropped_fields,
             pem_files,
             dialer,
-            admissions,
+            admission: Admission::of(options),
             runtime,
             ended,
         })
@@ -124,6 +125,18 @@ impl Core {
 
     pub(crate) fn pointer(&self) -> *mut ffi::HawserNode {
         self.node
+    }
+
+    pub(crate) fn describe(&self) -> String {
+        let mut text = vec![0u8; 16384];
+        loop {
+            // SAFETY: the buffer has this size.
+            let used = unsafe { ffi::hawser_describe(self.node, text.as_mut_ptr().cast(), text.len()) };
+            if used < text.len() {
+                return String::from_utf8_lossy(&text[..used]).into_owned();
+            }
+            text.resize(used + 4096, 0);
+        }
     }
 
     /// Sends a record, and returns the header that Hawser has completed.

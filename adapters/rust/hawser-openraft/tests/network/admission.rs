@@ -4,7 +4,7 @@ use crate::appends::{append, client_of, ended, send, Network, PATIENCE};
 use crate::cluster::{config, start, Server};
 use crate::process::until;
 use futures::StreamExt;
-use hawser::Options;
+use hawser::{Connection, Handler, Lane, Message, Node, Options};
 use openraft::network::{RPCOption, RaftNetworkV2};
 use openraft::raft::VoteRequest;
 use openraft::{Snapshot, Vote};
@@ -13,19 +13,27 @@ use std::os::fd::AsFd;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use tokio::io::BufStream;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::mpsc::{unbounded_channel, UnboundedSender};
 
 /// What a program knows of its connections.
 #[derive(Default)]
 struct Port {
     refuses: AtomicBool,
+    /// True if the node must copy the streams, as with TLS.
+    is_layered: bool,
     sockets: Mutex<Vec<std::net::TcpStream>>,
 }
 
 impl Port {
-    fn keep(&self, stream: TcpStream) -> TcpStream {
+    fn keep(&self, stream: TcpStream) -> Connection {
         self.sockets.lock().unwrap().push(stream.as_fd().try_clone_to_owned().unwrap().into());
-        stream
+        if self.is_layered {
+            BufStream::new(stream).into()
+        } else {
+            stream.into()
+        }
     }
 
     fn revoke(&self) {
@@ -36,16 +44,19 @@ impl Port {
     }
 }
 
-/// Returns a network on the connections of `port`, and its address.
-async fn open(id: u64, port: Arc<Port>) -> (Network, String) {
-    let dialing = port.clone();
-    let options = Options::new(id, "test").listen_address("none").dialer(move |address| {
-        let port = dialing.clone();
+/// Returns the options of a node that dials through `port`.
+fn options(id: u64, port: &Arc<Port>) -> Options {
+    let port = port.clone();
+    Options::new(id, "test").listen_address("none").dialer(move |address| {
+        let port = port.clone();
         async move { Ok(port.keep(TcpStream::connect(address).await?)) }
-    });
-    let network = Network::new(options).unwrap();
+    })
+}
+
+/// Passes the connections that `port` accepts to `node`, and returns its address.
+async fn listen(node: Node, port: Arc<Port>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, node) = (format!("app://{}", listener.local_addr().unwrap()), network.node().clone());
+    let address = format!("app://{}", listener.local_addr().unwrap());
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             if !port.refuses.load(SeqCst) {
@@ -53,17 +64,40 @@ async fn open(id: u64, port: Arc<Port>) -> (Network, String) {
             }
         }
     });
-    (network, address)
+    address
 }
 
-/// Returns the network of node 1, and server 2, which has `port`.
+/// Returns server 2, which has `port`, and has dialed node 1. With `both_dial`, node 1 is a member with its address.
+async fn dialing_server(one: &Node, port: &Arc<Port>, both_dial: bool) -> Server {
+    let two = Network::new(options(2, port)).unwrap();
+    // The nodes of the store have no addresses.
+    two.node().sender().__set_can_dial(1, both_dial);
+    two.node().set_peer(1, &listen(one.clone(), Arc::default()).await).unwrap();
+    until("a connection", || one.is_connected(2)).await;
+    // After this call, node 1 has responded to its first challenge.
+    two.node().call(1, "none", b"", Lane::Urgent, PATIENCE).await.unwrap_err();
+    let address = listen(two.node().clone(), port.clone()).await;
+    one.set_peer(2, if both_dial { &address } else { "" }).unwrap();
+    start(2, two, config()).await
+}
+
 async fn pair(port: &Arc<Port>, both_dial: bool) -> (Network, Server) {
-    let (one, address_of_one) = open(1, Arc::default()).await;
-    let (two, address_of_two) = open(2, port.clone()).await;
-    one.node().set_peer(2, if both_dial { &address_of_two } else { "" }).unwrap();
-    two.node().set_peer(1, &address_of_one).unwrap();
-    until("a connection", || one.node().is_connected(2)).await;
-    (one, start(2, two, config()).await)
+    let one = Network::new(options(1, &Arc::default())).unwrap();
+    let two = dialing_server(one.node(), port, both_dial).await;
+    (one, two)
+}
+
+/// Plays an earlier release, which has no endpoint for tokens. Passes on the messages that it gets.
+struct Earlier(UnboundedSender<Message>);
+
+impl Handler for Earlier {
+    fn message(&self, _from: u64, _group: u64, message: Message) {
+        let _ = self.0.send(message);
+    }
+}
+
+async fn is_served(node: &Node) -> bool {
+    node.call(2, "openraft.hello", b"", Lane::Normal, PATIENCE).await.is_ok()
 }
 
 async fn can_append(network: &Network) -> bool {
@@ -83,7 +117,7 @@ async fn refused_server_makes_no_request_until_it_is_accepted() {
     let port = Arc::new(Port::default());
     port.revoke();
     let (one, _two) = pair(&port, true).await;
-    assert!(vote(&one).await.unwrap_err().contains("does not accept"));
+    assert!(vote(&one).await.unwrap_err().contains("accepted no connection"));
     assert!(!can_append(&one).await);
     let snapshot = Snapshot { meta: Default::default(), snapshot: Default::default() };
     let mut client = client_of(&one, 2).await;
@@ -93,7 +127,7 @@ async fn refused_server_makes_no_request_until_it_is_accepted() {
         std::future::pending(),
         RPCOption::new(PATIENCE),
     );
-    assert!(ended(sent).await.unwrap_err().to_string().contains("does not accept"));
+    assert!(ended(sent).await.unwrap_err().to_string().contains("accepted no connection"));
     port.refuses.store(false, SeqCst);
     ended(async { while !can_append(&one).await {} }).await;
     vote(&one).await.unwrap();
@@ -101,12 +135,12 @@ async fn refused_server_makes_no_request_until_it_is_accepted() {
 
 #[tokio::test]
 async fn server_whose_connections_are_closed_must_be_accepted_again() {
-    let port = Arc::new(Port::default());
+    let port = Arc::new(Port { is_layered: true, ..Port::default() });
     let (one, _two) = pair(&port, true).await;
     assert!(can_append(&one).await);
     port.revoke();
     ended(async {
-        while !vote(&one).await.is_err_and(|error| error.contains("does not accept")) {
+        while !vote(&one).await.is_err_and(|error| error.contains("accepted no connection")) {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     })
@@ -119,4 +153,22 @@ async fn server_whose_connections_are_closed_must_be_accepted_again() {
 async fn server_without_address_of_its_peer_uses_connection_of_that_peer() {
     let (one, _two) = pair(&Arc::default(), false).await;
     assert!(can_append(&one).await);
+}
+
+#[tokio::test]
+async fn earlier_release_is_served_only_on_link_that_it_has_dialed() {
+    for is_layered in [false, true] {
+        let port = Arc::new(Port { is_layered, ..Port::default() });
+        port.revoke();
+        let (sender, mut responses) = unbounded_channel();
+        let one = Node::new(&options(1, &Arc::default()), Earlier(sender)).unwrap();
+        let _two = dialing_server(&one, &port, true).await;
+        let append = Message { kind: 3, to: 7, term: 3, ..Default::default() };
+        one.try_send(2, 0, &append).unwrap();
+        let response = ended(responses.recv()).await.unwrap();
+        assert!(String::from_utf8_lossy(&response.context).contains("accepted no connection"));
+        assert!(!is_served(&one).await);
+        port.refuses.store(false, SeqCst);
+        ended(async { while !is_served(&one).await {} }).await;
+    }
 }
