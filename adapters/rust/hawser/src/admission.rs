@@ -19,6 +19,8 @@ use tokio::task::AbortHandle;
 /// The endpoint for challenges. A node that has it checks its own peers too.
 pub(crate) const ENDPOINT: &str = "hawser.admission";
 pub(crate) const NOT_ADMITTED: &str = "the program has accepted no connection from the sender";
+/// The response of a peer that cannot dial. Its link stays, because the address may have to arrive on it.
+const NO_ADDRESS: &[u8] = b"no address";
 /// With this many bytes in the waiting calls of a peer, further ones fail.
 const WAITING_BYTES_MAX: usize = 16 << 20;
 
@@ -146,8 +148,9 @@ impl Admission {
         let Some((peer, challenge)) = peer.and_then(|peer| peers.challenges.remove_entry(&peer)) else {
             return Vec::new();
         };
-        let is_unable = challenge.has_request
-            && response.as_ref().is_err_and(|error| error.status == Status::UnknownEndpoint);
+        let lacks_endpoint = response.as_ref().is_err_and(|error| error.status == Status::UnknownEndpoint);
+        let lacks_address = response.as_ref().is_ok_and(|data| data == NO_ADDRESS);
+        let is_unable = challenge.has_request && (lacks_endpoint || lacks_address);
         if is_unable {
             peers.standings.entry(peer).or_insert(Standing::Unable);
         }
@@ -155,7 +158,7 @@ impl Admission {
             return challenge.waiting;
         }
         challenge.waiting.into_iter().for_each(refuse);
-        if is_unable {
+        if is_unable && lacks_endpoint {
             self.dialed.let_dial(peer);
         }
         Vec::new()
@@ -167,7 +170,7 @@ impl Admission {
             return request.fail(Status::RequestError, "the request is no token");
         };
         let Some(dialer) = core.dialer.clone().filter(|_| !addresses.is_empty()) else {
-            return request.fail(Status::UnknownEndpoint, "the program does not dial the caller");
+            return request.respond(NO_ADDRESS);
         };
         let task = core.runtime.spawn(async move {
             token::present(token, dialer, addresses).await;

@@ -155,6 +155,25 @@ async fn server_without_address_of_its_peer_uses_connection_of_that_peer() {
     assert!(can_append(&one).await);
 }
 
+/// A new member can forward a write before the membership has arrived, for which it needs the link.
+#[tokio::test]
+async fn call_of_member_that_has_no_address_yet_does_not_end_link() {
+    let port = Arc::new(Port::default());
+    let (one, two) =
+        (Network::new(options(1, &Arc::default())).unwrap(), Network::new(options(2, &port)).unwrap());
+    two.node().sender().__set_can_dial(1, true);
+    two.node().set_peer(1, &listen(one.node().clone(), Arc::default()).await).unwrap();
+    until("a connection", || one.node().is_connected(2)).await;
+    let dials = port.sockets.lock().unwrap().len();
+    for _ in 0..3 {
+        assert!(!is_served(one.node()).await);
+        two.node().call(1, "openraft.hello", b"", Lane::Normal, PATIENCE).await.unwrap();
+    }
+    assert_eq!(port.sockets.lock().unwrap().len(), dials);
+    one.node().set_peer(2, &listen(two.node().clone(), port).await).unwrap();
+    assert!(is_served(one.node()).await);
+}
+
 #[tokio::test]
 async fn earlier_release_is_served_only_on_link_that_it_has_dialed() {
     for is_layered in [false, true] {
