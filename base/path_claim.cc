@@ -49,11 +49,25 @@ class ClaimedPaths {
   std::map<std::string, std::deque<Granted>> waiting_ ABSL_GUARDED_BY(mu_);
 };
 
+thread_local const std::shared_ptr<const void>* current_path_owner = nullptr;
+
 }  // namespace
+
+PathOwnerScope::PathOwnerScope(std::shared_ptr<const void> owner)
+    : owner_(std::move(owner)), before_(std::exchange(current_path_owner, &owner_)) {}
+
+PathOwnerScope::~PathOwnerScope() { current_path_owner = before_; }
 
 void ClaimPath(const std::string& path, absl::AnyInvocable<void(PathClaim) &&> granted) {
   // Is never destroyed, because a detached thread can have a claim when the process exits.
   static auto* const paths = new ClaimedPaths;
+  if (current_path_owner != nullptr) {
+    auto if_owned = [owner = std::weak_ptr<const void>(*current_path_owner),
+                     inner = std::move(granted)](PathClaim claim) mutable {
+      std::move(inner)(owner.expired() ? nullptr : std::move(claim));
+    };
+    granted = std::move(if_owned);
+  }
   std::error_code error;
   const std::filesystem::path absolute = std::filesystem::absolute(path, error);
   paths->Claim(error ? path : absolute.lexically_normal().string(), std::move(granted));

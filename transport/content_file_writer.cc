@@ -174,6 +174,10 @@ class FileWriter final : public ContentWriter {
   void Finish(Done done) override {
     ClaimPath(file_->path(), [file = file_, executor = executor_,
                               done = std::move(done)](PathClaim claim) mutable {
+      if (claim == nullptr) {
+        file.reset();  // The destructor of the writer removes the file on the executor.
+        return std::move(done)(absl::CancelledError("the transfer has ended"));
+      }
       Done releasing = file->KeepClaim(std::move(claim), std::move(done));
       if (file->Add({}, /*end=*/true, std::move(releasing))) StoreOn(executor, file);
     });

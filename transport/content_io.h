@@ -66,8 +66,8 @@ std::unique_ptr<ContentReader> ReadDescriptor(int fd, CallExecutor executor,
 // Several writers of a process can use the same path. They replace the file in the order in which
 // their content was complete, and each waits until `finished` of the one before has returned and
 // its `done` has been called or destroyed. `done` can thus call the executor of the next writer.
-// Complete content is stored even if the transport stops meanwhile, so what `finished` uses must
-// exist until that function is destroyed.
+// A writer whose transfer ends during that wait stores nothing. One whose turn has come goes on
+// even if the transport stops, so what `finished` uses must exist until that function is destroyed.
 std::unique_ptr<ContentWriter> WriteFile(std::string path, CallExecutor executor,
                                          FileFinished finished = nullptr);
 

@@ -2,6 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
+#include "base/path_claim.h"
 #include "transport/memory/checked_hold.h"
 
 namespace hawser {
@@ -209,6 +210,7 @@ void ContentSink::Continue() {
       const ContentShare::Scope share(limits_->share());
       writer_->Write(step.bytes, std::move(step.lease), MakeDone());
     } else {
+      const PathOwnerScope owner(self);
       writer_->Finish(MakeDone());
     }
   }

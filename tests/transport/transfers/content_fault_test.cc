@@ -139,6 +139,19 @@ class ContentFaultTest : public TransferTest {
   std::function<TransferOutcome*()> send_;
 };
 
+TEST_F(ContentFaultTest, SnapshotThatWaitsForItsPathIsNotInstalledAfterAStop) {
+  const auto earlier = WriteFile(
+      directory_.Path("copy"), [](auto work) { std::move(work)(); },
+      [this](ContentWriter::Done done) { waiting_.push_back(std::move(done)); });
+  earlier->Finish([](const absl::Status&) {});
+  EXPECT_FALSE(Ends(send_()));
+  b_->Stop();
+  waiting_.clear();
+  EXPECT_EQ(installed_, 0);
+  EXPECT_EQ(directory_.Read("copy"), "");
+  EXPECT_THAT(directory_.Names(), Each(Not(HasSubstr("partial"))));
+}
+
 TEST_F(ContentFaultTest, EachFailedCallIsReported) {
   const std::pair<const char*, std::vector<int>> functions[] = {
       {"open", {EMFILE, EINTR}}, {"mkostemp", {EACCES}},     {"flock", {EIO, EINTR}},
