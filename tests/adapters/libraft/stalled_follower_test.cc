@@ -47,7 +47,9 @@ class StalledFollowerTest : public RaftClusterTest {
   static constexpr size_t kMiB = 1 << 20;
 
   // Commits 16 MiB while the disk of a follower stalls, and returns how much has waited for it.
-  size_t BytesForStalledDisk(uint64_t memory_bytes_max) {
+  // Awaits each of the first `expected_mib` there, or the other follower could set a pace at which
+  // the leader's queue overflows.
+  size_t BytesForStalledDisk(uint64_t memory_bytes_max, size_t expected_mib) {
     RaftNode::Settings settings;
     settings.io.transport.memory_bytes_max = memory_bytes_max;
     settings.io.transport.link_policy = LinkPolicy::kGrpc;
@@ -60,7 +62,11 @@ class StalledFollowerTest : public RaftClusterTest {
     size_t bytes = 0;
     {
       const StalledDisk disk(follower);
-      for (int i = 0; i < 16; ++i) Commit(leader, 1, kMiB);
+      for (size_t mib = 1; mib <= 16; ++mib) {
+        Commit(leader, 1, kMiB);
+        if (mib > expected_mib) continue;
+        EXPECT_TRUE(loop_.RunUntil([&] { return disk.bytes() >= mib * kMiB; })) << mib;
+      }
       // Two heartbeats later, the follower has got all that it accepts.
       for (int i = 0; i < 2; ++i) {
         const raft_time heard_ms = follower->server()->election_timer_start;
@@ -77,13 +83,13 @@ class StalledFollowerTest : public RaftClusterTest {
 };
 
 TEST_F(StalledFollowerTest, StalledDiskGetsHalfOfTheMemoryAndCatchesUp) {
-  const size_t bytes = BytesForStalledDisk(16 * kMiB);
+  const size_t bytes = BytesForStalledDisk(16 * kMiB, 8);
   EXPECT_GE(bytes, 8 * kMiB);
   EXPECT_LE(bytes, 9 * kMiB);
 }
 
 TEST_F(StalledFollowerTest, StalledDiskGetsAllEntriesByDefault) {
-  EXPECT_GT(BytesForStalledDisk(0), 12 * kMiB);
+  EXPECT_GT(BytesForStalledDisk(0, 13), 12 * kMiB);
 }
 
 // Calls the raft_io of a server that does not lead, as a leader of either version would.
