@@ -6,35 +6,25 @@
 //!
 //! An earlier release knows no challenge, and must dial the link itself.
 
-use crate::call::timeout_ms;
 use crate::dialed::Dialed;
-use crate::node_core::Core;
-use crate::status::Response;
-use crate::token::{self, Token};
-use crate::{ffi, Lane, Options, Request, Status};
+use crate::token::Token;
+use crate::Options;
 use std::collections::{HashMap, HashSet};
 use std::sync::{Mutex, MutexGuard};
 use tokio::task::AbortHandle;
 
 /// The endpoint for challenges. A node that has it checks its own peers too.
 pub(crate) const ENDPOINT: &str = "hawser.admission";
-pub(crate) const NOT_ADMITTED: &str = "the program has accepted no connection from the sender";
-/// The response of a peer that cannot dial. Its link stays, because the address may have to arrive on it.
-const NO_ADDRESS: &[u8] = b"no address";
-/// With this many bytes in the waiting calls of a peer, further ones fail.
-const WAITING_BYTES_MAX: usize = 16 << 20;
 
-struct Challenge {
-    token: Token,
+pub(crate) struct Challenge {
+    pub(crate) token: Token,
     /// The tag of the call that has the token.
-    tag: u64,
+    pub(crate) tag: u64,
     /// False while the peer only responds, as a new member does that has no address to dial yet.
-    has_request: bool,
-    waiting: Vec<Request>,
-    waiting_bytes: usize,
+    pub(crate) has_request: bool,
 }
 
-enum Standing {
+pub(crate) enum Standing {
     Accepted,
     /// The peer says that it cannot present a token.
     Unable,
@@ -42,47 +32,27 @@ enum Standing {
 
 /// All keys are node ids.
 #[derive(Default)]
-struct Peers {
-    standings: HashMap<u64, Standing>,
-    challenges: HashMap<u64, Challenge>,
+pub(crate) struct Peers {
+    pub(crate) standings: HashMap<u64, Standing>,
+    pub(crate) challenges: HashMap<u64, Challenge>,
     /// The peers that are known to have an address of this node. With the others, a program may dial in only one
     /// direction.
     can_dial: HashSet<u64>,
     /// The tasks that present the tokens of peers.
-    presenting: HashMap<u64, AbortHandle>,
+    pub(crate) presenting: HashMap<u64, AbortHandle>,
 }
 
 impl Peers {
-    fn admits(&self, peer: u64) -> bool {
+    pub(crate) fn admits(&self, peer: u64) -> bool {
         match self.standings.get(&peer) {
             Some(Standing::Accepted) => true,
             Some(Standing::Unable) => !self.can_dial.contains(&peer),
             None => false,
         }
     }
-
-    /// Like `admits`, but also finds out who has dialed the link.
-    fn admits_now(&mut self, core: &Core, peer: u64) -> bool {
-        if !self.admits(peer) && has_accepted_link(&core.describe(), peer) {
-            self.standings.insert(peer, Standing::Accepted);
-        }
-        self.admits(peer)
-    }
-
-    fn challenge_unless_admitted(&mut self, core: &Core, peer: u64) {
-        if !self.challenges.contains_key(&peer) && !self.admits_now(core, peer) {
-            self.challenges.extend(send_challenge(core, peer).map(|challenge| (peer, challenge)));
-        }
-    }
-
-    fn check_request(&mut self, core: &Core, peer: u64) -> bool {
-        self.challenge_unless_admitted(core, peer);
-        self.challenges.entry(peer).and_modify(|challenge| challenge.has_request = true);
-        self.admits(peer)
-    }
 }
 
-/// Knows which peers may make requests. Only the event loop calls the methods that take the core.
+/// Knows which peers may make requests. challenge.rs has the methods that make and handle calls.
 #[derive(Default)]
 pub(crate) struct Admission {
     peers: Mutex<Peers>,
@@ -95,7 +65,7 @@ impl Admission {
         options.get("endpoints")?.split(',').any(|name| name == ENDPOINT).then(Self::default)
     }
 
-    fn peers(&self) -> MutexGuard<'_, Peers> {
+    pub(crate) fn peers(&self) -> MutexGuard<'_, Peers> {
         self.peers.lock().unwrap()
     }
 
@@ -104,80 +74,6 @@ impl Admission {
             self.peers().can_dial.insert(peer);
         } else {
             self.peers().can_dial.remove(&peer);
-        }
-    }
-
-    /// Returns true if a message of a peer may be served, and challenges the peer otherwise.
-    pub(crate) fn check(&self, core: &Core, peer: u64) -> bool {
-        self.peers().check_request(core, peer)
-    }
-
-    /// Checks a peer before its first request, so that no election waits for that.
-    pub(crate) fn on_connected(&self, core: &Core, peer: u64) {
-        let mut peers = self.peers();
-        peers.challenge_unless_admitted(core, peer);
-        if peers.admits(peer) {
-            self.dialed.resume(peer);
-        }
-    }
-
-    /// Returns `request` if the handler may have it now.
-    pub(crate) fn on_call(&self, core: &Core, request: Request) -> Option<Request> {
-        if request.endpoint == ENDPOINT {
-            self.on_challenge(core, request);
-            return None;
-        }
-        let mut peers = self.peers();
-        let is_admitted = peers.check_request(core, request.from);
-        match peers.challenges.get_mut(&request.from) {
-            None if is_admitted => return Some(request),
-            // Also after the token has arrived, so that the calls stay in order.
-            Some(challenge) if challenge.waiting_bytes < WAITING_BYTES_MAX => {
-                challenge.waiting_bytes += size_of::<Request>() + request.data.len();
-                challenge.waiting.push(request);
-            }
-            _ => refuse(request),
-        }
-        None
-    }
-
-    /// Ends the challenge with this tag, if there is one. Returns the calls that the handler may have now.
-    pub(crate) fn on_response(&self, core: &Core, tag: u64, response: &Response) -> Vec<Request> {
-        let mut peers = self.peers();
-        let peer = peers.challenges.iter().find(|(_, challenge)| challenge.tag == tag).map(|(peer, _)| *peer);
-        let Some((peer, challenge)) = peer.and_then(|peer| peers.challenges.remove_entry(&peer)) else {
-            return Vec::new();
-        };
-        let lacks_endpoint = response.as_ref().is_err_and(|error| error.status == Status::UnknownEndpoint);
-        let lacks_address = response.as_ref().is_ok_and(|data| data == NO_ADDRESS);
-        let is_unable = challenge.has_request && (lacks_endpoint || lacks_address);
-        if is_unable {
-            peers.standings.entry(peer).or_insert(Standing::Unable);
-        }
-        if peers.admits_now(core, peer) {
-            return challenge.waiting;
-        }
-        challenge.waiting.into_iter().for_each(refuse);
-        if is_unable && lacks_endpoint {
-            self.dialed.let_dial(peer);
-        }
-        Vec::new()
-    }
-
-    fn on_challenge(&self, core: &Core, request: Request) {
-        let (peer, addresses) = (request.from, self.dialed.addresses_of(request.from));
-        let Ok(token) = Token::try_from(&request.data[..]) else {
-            return request.fail(Status::RequestError, "the request is no token");
-        };
-        let Some(dialer) = core.dialer.clone().filter(|_| !addresses.is_empty()) else {
-            return request.respond(NO_ADDRESS);
-        };
-        let task = core.runtime.spawn(async move {
-            token::present(token, dialer, addresses).await;
-            request.respond(&[]);
-        });
-        if let Some(earlier) = self.peers().presenting.insert(peer, task.abort_handle()) {
-            earlier.abort();
         }
     }
 
@@ -208,34 +104,4 @@ impl Admission {
         std::mem::take(&mut *self.peers()).presenting.values().for_each(AbortHandle::abort);
         self.dialed.release_ended();
     }
-}
-
-fn refuse(request: Request) {
-    request.fail(Status::PermissionDenied, NOT_ADMITTED);
-}
-
-fn send_challenge(core: &Core, node: u64) -> Option<Challenge> {
-    let (token, tag) = (token::random()?, core.state.lock().unwrap().new_tag());
-    let header = ffi::CallHeader {
-        record: ffi::Record { kind: ffi::CALL, node, ..Default::default() },
-        tag,
-        timeout_ms: timeout_ms(token::TIME_LIMIT),
-        lane: Lane::Urgent as u32,
-        ..Default::default()
-    };
-    core.send_call(header, ENDPOINT, &token).ok()?;
-    Some(Challenge { token, tag, has_request: false, waiting: Vec::new(), waiting_bytes: 0 })
-}
-
-/// Returns true if `status` has a gRPC link to `peer` that the program has not dialed.
-///
-/// The JSON has no spaces, and its fields are in the order of admin/stream.proto. No text of a peer can imitate a
-/// field, because its quotes are escaped.
-fn has_accepted_link(status: &str, peer: u64) -> bool {
-    let id = format!("{peer}\"");
-    let streams = status.split(r#"{"node":""#).filter(|stream| stream.starts_with(&id));
-    streams
-        .flat_map(|stream| stream.split(r#"{"kind":"LINK_GRPC""#).skip(1))
-        .filter_map(|link| link.split(['{', '}']).next()?.split_once(r#""remote_address":""#))
-        .any(|(_, address)| !address.starts_with("app://"))
 }

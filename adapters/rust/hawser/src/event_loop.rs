@@ -1,5 +1,6 @@
 //! The event loop of a node, on tokio's poller.
 
+use crate::challenge::WaitingCalls;
 use crate::handler::{log, ERROR};
 use crate::node_core::Core;
 use crate::record::Reader;
@@ -27,6 +28,7 @@ pub(crate) struct EventLoop<H: Handler> {
     descriptor: AsyncFd<OwnedFd>,
     /// None after a panic, which can leave the state of the handler half changed.
     handler: Option<H>,
+    waiting: WaitingCalls,
     /// Dropped last, which ends [`crate::Node::shutdown`].
     _ends: watch::Sender<bool>,
 }
@@ -48,14 +50,20 @@ impl<H: Handler> EventLoop<H> {
         let own = own.try_clone_to_owned()?;
         // SAFETY: an `OwnedFd` has the same descriptor until it is dropped.
         let descriptor = unsafe { AsyncFd::register_with_interest(own, Interest::READABLE) }?;
-        Ok(EventLoop { core, descriptor, handler: Some(handler), _ends: ends })
+        Ok(EventLoop {
+            core,
+            descriptor,
+            handler: Some(handler),
+            waiting: WaitingCalls::default(),
+            _ends: ends,
+        })
     }
 
     /// Runs until the node has stopped.
     pub(crate) async fn run(mut self) {
         while let Ok(mut ready) = self.descriptor.readable().await {
             loop {
-                match turn(&self.core, &mut self.handler) {
+                match turn(&self.core, &mut self.waiting, &mut self.handler) {
                     Next::Turn => tokio::task::yield_now().await,
                     Next::Wait => break,
                     Next::End => return self.core.fail(STOPPED),
@@ -71,7 +79,7 @@ impl<H: Handler> Drop for EventLoop<H> {
     fn drop(&mut self) {
         self.core.stop_because("the node has stopped, because its tokio runtime has ended");
         // The remaining records can name files of snapshots.
-        while turn(&self.core, &mut None::<H>) == Next::Turn {}
+        while turn(&self.core, &mut self.waiting, &mut None::<H>) == Next::Turn {}
         if let Some(admission) = &self.core.admission {
             admission.close();
         }
@@ -86,7 +94,7 @@ enum Next {
     End,
 }
 
-fn turn(core: &Arc<Core>, handler: &mut Option<impl Handler>) -> Next {
+fn turn(core: &Arc<Core>, waiting: &mut WaitingCalls, handler: &mut Option<impl Handler>) -> Next {
     let (mut first, mut more) = (ptr::null(), 0);
     // SAFETY: the node exists as long as its core.
     let bytes = unsafe { ffi::hawser_turn(core.pointer(), &mut first, &mut more) };
@@ -95,7 +103,7 @@ fn turn(core: &Arc<Core>, handler: &mut Option<impl Handler>) -> Next {
     };
     if bytes > 0 {
         // SAFETY: the records are valid until the next turn.
-        handle_all(core, handler, unsafe { std::slice::from_raw_parts(first.cast(), bytes) });
+        handle_all(core, waiting, handler, unsafe { std::slice::from_raw_parts(first.cast(), bytes) });
     }
     if more != 0 {
         Next::Turn
@@ -105,16 +113,22 @@ fn turn(core: &Arc<Core>, handler: &mut Option<impl Handler>) -> Next {
 }
 
 /// Passes records to the handler. If the handler panics, stops the node and drops the handler.
-fn handle_all(core: &Arc<Core>, handler: &mut Option<impl Handler>, mut records: &[u8]) {
+fn handle_all(
+    core: &Arc<Core>,
+    waiting: &mut WaitingCalls,
+    handler: &mut Option<impl Handler>,
+    mut records: &[u8],
+) {
     while !records.is_empty() {
         let header: ffi::Record = Reader::new(records).header();
         let (record, rest) = records.split_at(header.bytes as usize);
         records = rest;
         let Some(current) = handler else {
-            handle(core, &NoHandler, &header, record);
+            handle(core, waiting, &NoHandler, &header, record);
             continue;
         };
-        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| handle(core, current, &header, record))) {
+        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| handle(core, waiting, current, &header, record)))
+        {
             let reason =
                 format!("the node has stopped, because its handler has panicked: {}", text_of(&*panic));
             core.stop_because(&reason);
@@ -130,7 +144,13 @@ fn text_of(panic: &(dyn Any + Send)) -> &str {
     formatted.or(panic.downcast_ref::<&str>().copied()).unwrap_or("no message")
 }
 
-fn handle(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, record: &[u8]) {
+fn handle(
+    core: &Arc<Core>,
+    waiting: &mut WaitingCalls,
+    handler: &impl Handler,
+    header: &ffi::Record,
+    record: &[u8],
+) {
     match header.kind {
         ffi::MESSAGE => {
             let (message, entries) = MessageView::read(record, &core.has_dropped_fields);
@@ -141,12 +161,12 @@ fn handle(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, record
             let path = PathBuf::from(OsStr::from_bytes(std::mem::take(&mut message.snapshot)));
             handler.snapshot_view(header.node, header.group, message, entries, path);
         }
-        ffi::CALL | ffi::CONTENT_CALL | ffi::RESPONSE => handle_call(core, handler, record),
+        ffi::CALL | ffi::CONTENT_CALL | ffi::RESPONSE => handle_call(core, waiting, handler, record),
         _ => handle_event(core, handler, header, record),
     }
 }
 
-fn handle_call(core: &Arc<Core>, handler: &impl Handler, record: &[u8]) {
+fn handle_call(core: &Arc<Core>, waiting: &mut WaitingCalls, handler: &impl Handler, record: &[u8]) {
     let mut reader = Reader::new(record);
     let header: ffi::CallHeader = reader.header();
     let endpoint = String::from_utf8_lossy(reader.bytes(header.endpoint_bytes)).into_owned();
@@ -159,7 +179,7 @@ fn handle_call(core: &Arc<Core>, handler: &impl Handler, record: &[u8]) {
             }
         }
         let admitted = match &core.admission {
-            Some(admission) => admission.on_call(core, request),
+            Some(admission) => admission.on_call(core, waiting, request),
             None => Some(request),
         };
         return admitted.into_iter().for_each(|request| handler.call(request));
@@ -172,7 +192,7 @@ fn handle_call(core: &Arc<Core>, handler: &impl Handler, record: &[u8]) {
     };
     if let Some(admission) = &core.admission {
         admission
-            .on_response(core, header.tag, &response)
+            .on_response(core, waiting, header.tag, &response)
             .into_iter()
             .for_each(|request| handler.call(request));
     }

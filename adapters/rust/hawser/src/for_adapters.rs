@@ -1,7 +1,8 @@
 //! The functions that only the adapter of a Raft library needs.
 
 use crate::{
-    admission, ffi, CallError, Entry, Error, Message, MessageView, Node, Options, SendError, Sender,
+    admission, challenge, ffi, CallError, Entry, Error, Message, MessageView, Node, Options, SendError,
+    Sender,
 };
 use tokio::io::AsyncRead;
 
@@ -81,7 +82,7 @@ impl Sender {
     /// Fails if a message of `peer` must not be served. Only the handler may call this function.
     pub fn __admit(&self, peer: u64) -> Result<(), &'static str> {
         match &self.0.admission {
-            Some(admission) if !admission.check(&self.0, peer) => Err(admission::NOT_ADMITTED),
+            Some(admission) if !admission.check(&self.0, peer) => Err(challenge::NOT_ADMITTED),
             _ => Ok(()),
         }
     }

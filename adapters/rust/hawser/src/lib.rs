@@ -61,6 +61,7 @@ mod typed_options;
 
 // The node of the library, and what it receives.
 mod admission;
+mod challenge;
 mod content;
 mod dialed;
 mod dialer;
