@@ -160,6 +160,9 @@ def _choose_limits(plan: Plan, scope: Scope) -> None:
     if plan.old_release or not (is_due or rng.random() < 0.25):
         return
     plan.options.update(_small_limits(rng))
+    if plan.path:
+        # One retransmission overflows so short a queue, which no stock transport has.
+        plan.options.pop("append_queue_messages_max", None)
     if plan.path and scope.rough_networks:
         for name in LIMITS_PER_ROUND_TRIP:
             plan.options.pop(name, None)
