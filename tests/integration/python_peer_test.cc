@@ -57,7 +57,9 @@ class PythonPeerTest : public ::testing::TestWithParam<Role> {
     Options options;
     options.node_id = 1;
     options.cluster_id = "test";
-    options.peer_silent_ms = 20000;  // The interpreter is slow on a busy machine.
+    // The interpreter is slow on a busy machine. After a fifth of this time, the node would open a
+    // second connection, which the script does not support.
+    options.peer_silent_ms = 60000;
     options.tuning.redial_delay_ms_max = 100;
     std::string arguments = GetParam().serves ? " --serve" : "";
     if (GetParam().tls) {
