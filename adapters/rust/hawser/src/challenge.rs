@@ -158,7 +158,7 @@ fn send_challenge(core: &Core, node: u64) -> Option<Challenge> {
     let header = ffi::CallHeader {
         record: ffi::Record { kind: ffi::CALL, node, ..Default::default() },
         tag,
-        timeout_ms: token::TIME_LIMIT.as_millis() as u32,
+        timeout_ms: token::TIME_LIMIT.as_millis().try_into().ok()?,
         lane: Lane::Urgent as u32,
         ..Default::default()
     };
