@@ -156,7 +156,8 @@ TEST_F(RdmaTrafficTest, SlowReceiverCausesBackPressure) {
   raft_b_.pause_us = 500;
   SendMixed(3000);
   EXPECT_GT(full_, 0u);
-  EXPECT_GT(raft_a_.writable, 0u);
+  // The sender refills the queue at once, so it may become half empty only after the last message.
+  EXPECT_TRUE(WaitUntil([&] { return raft_a_.writable > 0; }, absl::FromChrono(kRdmaPatience)));
   raft_b_.pause_us = 0;
   ExpectAll(kRdmaPatience);
   EXPECT_EQ(NotReady(), not_ready);
