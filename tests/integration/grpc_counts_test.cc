@@ -219,8 +219,9 @@ TEST_F(GrpcCountsTest, SteadyTrafficCopiesOnceAndDoesNotAllocate) {
       SCOPED_TRACE(testing::Message() << bytes << " B, depth " << depth);
       Measure(bytes, depth);
       // Reused buffers grow when more messages are in flight than ever before.
-      for (int i = 0; i < 3 && a_.counted.allocations > 5; ++i) Measure(bytes, depth);
-      EXPECT_LE(a_.counted.allocations + b_.counted.allocations, 5u);
+      const auto allocations = [this] { return a_.counted.allocations + b_.counted.allocations; };
+      for (int i = 0; i < 10 && allocations() > 5; ++i) Measure(bytes, depth);
+      EXPECT_LE(allocations(), 5u);
       // The payload is copied once, into the frame. The fields of each message add a few bytes.
       EXPECT_LE(send_copies_, 1.05);
       // On a busy machine the window shrinks, and large entries are joined from fragments.

@@ -152,6 +152,7 @@ void StalledReceiver::SendDuringStall(Transport* from, Transport* to, double sec
   int64_t urgent_ns = began_ns;
   int64_t snapshot_ns = began_ns;
   int64_t sample_ns = began_ns;
+  uint64_t sampled_appends = appends_;
   for (int64_t now_ns; (now_ns = SteadyNowNs()) < middle_ns + half_ns;) {
     if (now_ns >= urgent_ns) {
       urgent_ns = now_ns + kUrgentEveryNs;
@@ -165,7 +166,9 @@ void StalledReceiver::SendDuringStall(Transport* from, Transport* to, double sec
     }
     if (now_ns >= sample_ns) {
       sample_ns = now_ns + kSampleEveryNs;
-      Sample(from, to, now_ns < middle_ns);
+      // A pause of the machine can skip all samples between the last append and the middle.
+      const bool has_grown = std::exchange(sampled_appends, appends_) != appends_;
+      Sample(from, to, now_ns < middle_ns || (has_grown && middle_ns < middle_ns_max));
     }
     if (TryAppend(from)) {
       // The first half lasts until the queue stays full, which takes longer on a slow machine.
