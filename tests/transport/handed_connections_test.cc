@@ -326,8 +326,10 @@ TEST_F(HandedConnectionsTest, DialWithoutAResultIsRepeatedAfterALossAndLateOnesA
   ASSERT_TRUE(WaitUntil([&] { return a_.dials >= before + 3; }) && a_.GetsUp());
   a_.SetDial(nullptr);
   const Sockets late = LocalPair();
+  const int duplicate = dup(late[0]);
   EXPECT_TRUE(a_.transport->AddConnection({open[0], late[0], -1, ""}).ok());
   EXPECT_TRUE(GetsClosed(late[1]));
+  EXPECT_TRUE(GetsClosed(duplicate));
 }
 
 TEST_F(HandedConnectionsTest, DialThatTakesLongerThanAnAttemptConnects) {

@@ -3,6 +3,7 @@
 
 // Connected sockets, and the interface of the classes that make them.
 
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <cstdint>
@@ -36,6 +37,14 @@ class OwnedSocket {
 
 // A non-blocking stream socket that is connected.
 struct ConnectedSocket {
+  ConnectedSocket() = default;
+  // Closing an unused socket does not end the connection if the application has kept a duplicate.
+  ~ConnectedSocket() {
+    if (handed && socket.valid()) shutdown(socket.get(), SHUT_RDWR);
+  }
+  ConnectedSocket(ConnectedSocket&&) = default;
+  ConnectedSocket& operator=(ConnectedSocket&&) = default;
+
   OwnedSocket socket;
   OwnedSocket network;    // See HandedConnection::network_socket.
   SocketAddress remote;   // Empty if it is unknown.
