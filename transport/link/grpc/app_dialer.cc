@@ -13,18 +13,33 @@ namespace {
 constexpr int64_t kAppRepeatNs = 50 * kMs;
 // How long a repeated dial may take, in addition to its round trips.
 constexpr int64_t kAppHandshakeNs = 250 * kMs;
+// The pause before a repetition is at least this share of the time without a result.
+constexpr int64_t kAppWaitShare = 4;
+// How many ended attempts make an address mute.
+constexpr int64_t kMuteAttempts = 2;
+constexpr int64_t kMuteRepeatNs = 1000 * kMs;
+// The first dial to a mute address gets this share of the time, which is about that of an attempt.
+constexpr int64_t kMuteTimeoutShare = 5;
 
 }  // namespace
 
 uint64_t AppDials::Add(AppDialer* dialer, const std::string& address, int64_t now_ns,
-                       int64_t timeout_ns) {
+                       int64_t timeout_ns, bool is_first) {
   for (auto entry = open_.begin(); entry != open_.end();) {
     const bool over = entry->second.dialer == nullptr && now_ns >= entry->second.end_ns;
     entry = over ? open_.erase(entry) : std::next(entry);
   }
-  open_[++last_id_] = {dialer, address, now_ns + timeout_ns};
+  open_[++last_id_] = {dialer, address, now_ns + timeout_ns, is_first};
   unasked_.push_back({last_id_, address, absl::Nanoseconds(timeout_ns)});
   return last_id_;
+}
+
+bool AppDials::IsMute(const std::string& address, int64_t now_ns) const {
+  return std::count_if(open_.begin(), open_.end(), [&](const auto& entry) {
+           const Dial& dial = entry.second;
+           return dial.counts_as_mute && dial.dialer == nullptr && now_ns < dial.end_ns &&
+                  dial.address == address;
+         }) >= kMuteAttempts;
 }
 
 void AppDials::Forget(const AppDialer* dialer) {
@@ -51,6 +66,11 @@ void AppDials::OnResult(Handed result) {
   const auto entry = open_.extract(result.dial);
   if (entry.empty()) return;
   const Dial& ended = entry.mapped();
+  if (result.connection.socket.valid()) {
+    for (auto& [id, dial] : open_) {
+      if (dial.address == ended.address) dial.counts_as_mute = false;
+    }
+  }
   if (ended.dialer != nullptr) return ended.dialer->OnResult(std::move(result));
   if (!result.connection.socket.valid()) return;
   const auto next = std::find_if(open_.rbegin(), open_.rend(), [&ended](const auto& other) {
@@ -69,17 +89,21 @@ AppDialer::AppDialer(AppDials* dials, const std::string& address, std::string re
 
 SocketDialer::State AppDialer::Advance(int64_t now_ns) {
   if (first_ == 0) {
-    first_ = dials_->Add(this, address_, now_ns, timeout_ns_);
-    asked_ns_ = now_ns;
+    is_mute_ = dials_->IsMute(address_, now_ns);
+    const int64_t timeout_ns = is_mute_ ? timeout_ns_ / kMuteTimeoutShare : timeout_ns_;
+    first_ = dials_->Add(this, address_, now_ns, timeout_ns, /*is_first=*/true);
+    begun_ns_ = asked_ns_ = now_ns;
   }
   return state_;
 }
 
 bool AppDialer::Repeat(int64_t now_ns, int64_t patience_ns) {
   if (state_ != State::kConnecting) return false;
-  if (first_ == 0 || now_ns < asked_ns_ + std::max(kAppRepeatNs, patience_ns)) return true;
+  const int64_t pause_ns = std::max({is_mute_ ? kMuteRepeatNs : kAppRepeatNs, patience_ns,
+                                     (asked_ns_ - begun_ns_) / kAppWaitShare});
+  if (first_ == 0 || now_ns < asked_ns_ + pause_ns) return true;
   // `patience_ns` has two round trips, and the handshakes of the application can take four more.
-  dials_->Add(this, address_, now_ns, kAppHandshakeNs + 3 * patience_ns);
+  dials_->Add(this, address_, now_ns, kAppHandshakeNs + 3 * patience_ns, /*is_first=*/false);
   asked_ns_ = now_ns;
   changed_();
   return true;

@@ -27,8 +27,12 @@ class AppDialer;
 // Each GrpcProvider has one instance, which must outlive its AppDialers. Loop thread only.
 class AppDials {
  public:
-  // Returns the id of a new request.
-  uint64_t Add(AppDialer* dialer, const std::string& address, int64_t now_ns, int64_t timeout_ns);
+  // Returns the id of a new request. `is_first` is false for a repetition.
+  uint64_t Add(AppDialer* dialer, const std::string& address, int64_t now_ns, int64_t timeout_ns,
+               bool is_first);
+  // Returns true if the first dials of several ended attempts to `address` still have no result,
+  // and no dial to it has succeeded since they began.
+  bool IsMute(const std::string& address, int64_t now_ns) const;
   // Drops the failures of the requests of `dialer`, and the requests that were not passed on yet.
   void Forget(const AppDialer* dialer);
 
@@ -42,6 +46,7 @@ class AppDials {
     AppDialer* dialer;  // nullptr after Forget.
     std::string address;
     int64_t end_ns;  // When the application gives up.
+    bool counts_as_mute;
   };
 
   uint64_t last_id_ = 0;
@@ -51,12 +56,16 @@ class AppDials {
 
 // Asks the application to dial, and asks again for each Repeat. The first connection is used.
 //
+// A dial without a result may have lost its SYN, or may occupy a connection of a server that is
+// slow to respond. The application does not report which, so the repetitions become rarer with
+// time, and a mute address gets only short dials at long intervals.
+//
 // Performs no I/O and reads no clock. Threads: see SocketDialer.
 class AppDialer final : public SocketDialer {
  public:
   // `address` has kAppAddressPrefix. `reached_at` is the "IP:port" at which the last dial has
-  // reached the peer, or empty. The first dial gets `timeout_ns`. `changed` is called when the
-  // caller should call Advance.
+  // reached the peer, or empty. The first dial gets `timeout_ns`, unless the address is mute.
+  // `changed` is called when the caller should call Advance.
   AppDialer(AppDials* dials, const std::string& address, std::string reached_at, int64_t timeout_ns,
             std::function<void()> changed);
   ~AppDialer() override { dials_->Forget(this); }
@@ -82,7 +91,9 @@ class AppDialer final : public SocketDialer {
   const std::function<void()> changed_;
   State state_ = State::kConnecting;
   uint64_t first_ = 0;    // The id of the first request, or 0 before Advance.
+  int64_t begun_ns_ = 0;  // The time of the first request.
   int64_t asked_ns_ = 0;  // The time of the last request.
+  bool is_mute_ = false;  // AppDials::IsMute at the first request.
   ConnectedSocket connection_;
   std::string error_;
   bool refused_ = false;
