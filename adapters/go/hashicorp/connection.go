@@ -20,8 +20,9 @@ type connection struct {
 	limits        atomic.Pointer[limits]   // Of both nodes. Nil unless takesMessages is set.
 	greeting      atomic.Pointer[greeting] // The latest one. Not nil if the connection has a route.
 	server        serverName
-	awaitsName    atomic.Bool   // awaitName has been started.
-	ended         chan struct{} // Closed when lost is set.
+	awaitsName    atomic.Bool               // awaitName has been started.
+	stockFailed   atomic.Pointer[time.Time] // When a heartbeat has last failed over the stock transport.
+	ended         chan struct{}             // Closed when lost is set.
 
 	mu     sync.Mutex
 	stream *stream

@@ -8,7 +8,8 @@ package hashicorp
 //
 // Raft handles heartbeats concurrently with both. A response between the decision and its effect
 // would renew the lease of the old leader, so every request of a leader passes admit and finish.
-// That includes the requests over the old transport, whose sender is known only by its term.
+// That includes the requests over the old transport, whose sender is known only by its term unless
+// stock_heartbeats.go names it.
 
 import (
 	"errors"
@@ -34,7 +35,7 @@ type elections struct {
 	leader, term uint64    // The node that Raft has last taken as its leader, or 0, and its term.
 	isReported   bool      // Hawser watches that leader, and has not reported its loss.
 	responded    time.Time // When the leader has last got a response.
-	isOverOld    bool      // That response has used the old transport.
+	isOverOld    bool      // That response has used the old transport in place of a link.
 	appends      int       // The admitted requests to which Raft has not responded.
 	others       int       // The other requests to which Raft has not responded.
 

@@ -1,7 +1,7 @@
 package hashicorp
 
-// The requests that take the stock transport, because their server has no route. Raft does not check
-// who has responded, so that is done here as well.
+// The requests that take the stock transport, mostly because their server has no route. Raft does not
+// check who has responded, so that is done here as well.
 
 import (
 	"errors"
@@ -67,6 +67,7 @@ func (t *Transport) clientFor(id raft.ServerID) raft.Transport {
 	if clients.byServer[id] == nil {
 		config := clients.config
 		config.Timeout, config.ServerAddressProvider = t.Timeout, t.ServerAddressProvider
+		config.MaxPool = max(config.MaxPool, 1) // Each heartbeat would dial.
 		config.Stream = dialingLayer{config.Stream, t.layer.mark, make(chan struct{})}
 		clients.byServer[id] = raft.NewNetworkTransportWithConfig(&config)
 	}

@@ -22,6 +22,8 @@ type greeting struct {
 	server     []byte        // The ServerID. Empty before NewRaft or Attach.
 	promise    time.Duration // How long the server withholds its vote after a heartbeat.
 	token      []byte        // Not empty if the caller must present it before its requests.
+
+	takesStockHeartbeats bool // See stock_heartbeats.go.
 }
 
 // ownServer is what a transport knows about its server from NewRaft, NewRaftWith or Attach.
@@ -46,7 +48,8 @@ func (t *Transport) greetBack(r *hawser.Request) {
 		own = &ownServer{}
 	}
 	response := putNumbers(putHello(nil, t.limits, t.address), uint64(own.promise))
-	r.Respond(putBytes(response, []byte(own.id), []byte(token)))
+	response = putBytes(response, []byte(own.id), []byte(token))
+	r.Respond(putNumbers(response, numberOf(t.layer != nil)))
 }
 
 // greet calls helloEndpoint, and stores the response. A server that lacks this endpoint always has the
@@ -83,6 +86,7 @@ func (c *connection) readGreeting(response []byte, g *greeting) error {
 		g.promise = time.Duration(hello.number())
 		g.server = hello.bytes()
 		g.token = hello.bytes()
+		g.takesStockHeartbeats = len(hello.rest) > 0 && hello.number() == 1
 	}
 	if hello.err != nil {
 		return errMalformed

@@ -33,6 +33,10 @@ func (t *Transport) serveOld(rpc raft.RPC, handle func(raft.RPC)) {
 		return
 	}
 	t.heartbeats.expectChange()
+	if node := t.linkedSender(rpc.Command); node != 0 {
+		t.serveLinkedHeartbeat(rpc, node, handle)
+		return
+	}
 	// The sender of a snapshot sends its heartbeats this way until its link is back.
 	if request, isAppend := rpc.Command.(*raft.AppendEntriesRequest); !isAppend || !isHeartbeat(request) {
 		t.snapshots.dropInterrupted()
@@ -48,7 +52,7 @@ func (t *Transport) serveOld(rpc raft.RPC, handle func(raft.RPC)) {
 }
 
 // serveOldLeader is serveOld for an append, a heartbeat or a snapshot. The server promises nothing
-// with its response, because ReadBarrier counts only the responses over Hawser.
+// with its response, because ReadBarrier counts only the servers with a link.
 func (t *Transport) serveOldLeader(rpc raft.RPC, term uint64, handle func(raft.RPC)) {
 	if err := t.elections.admitOld(term); err != nil {
 		go refuseOld(rpc, err)

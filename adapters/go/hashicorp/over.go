@@ -25,6 +25,9 @@ import (
 // two servers whose layers have the same Addr. The status leaves out both kinds of servers. While one
 // of them is a voter, it has no verdict, and Raft's timers start all elections.
 //
+// Heartbeats take that transport although there is a link, so that they never wait behind entries. They
+// take the link if that fails, or if the other server uses New or Hawser 0.3.0.
+//
 // A server can make requests only if the layer has accepted a connection from it, whichever of the two
 // has dialed their link.
 //

@@ -74,10 +74,13 @@ func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	case err != nil:
 		return err
 	}
+	if !isHeartbeat(request) { // Only a heartbeat delays a vote.
+		return c.checkResponse(id, &response.RPCHeader, c.appendEntries(request, response))
+	}
 	sent := time.Now()
-	err = c.checkResponse(id, &response.RPCHeader, c.appendEntries(request, response))
-	if err == nil && response.Success && isHeartbeat(request) { // Only a heartbeat delays a vote.
-		t.lease.renew(id, request.Term, sent, c.promise())
+	promise, err := c.heartbeat(id, to, request, response)
+	if err == nil && response.Success {
+		t.lease.renew(id, request.Term, sent, promise)
 	}
 	return err
 }
@@ -105,7 +108,8 @@ func (t *Transport) RequestVote(id raft.ServerID, to raft.ServerAddress,
 	}
 	c, err := t.connect(id, to)
 	switch {
-	case err == errUseOldTransport:
+	// Over the stock transport, the vote of a transfer would wait for the lease.
+	case err == errUseOldTransport, err == nil && !request.LeadershipTransfer && c.delaysVote():
 		return overStock(t, raft.Transport.RequestVote, id, to, request, response)
 	case err != nil:
 		return err
@@ -120,7 +124,7 @@ func (t *Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress,
 	t.heartbeats.expectChange()
 	c, err := t.connect(id, to)
 	switch {
-	case err == errUseOldTransport:
+	case err == errUseOldTransport, err == nil && c.delaysVote():
 		return overStock(t, requestPreVote, id, to, request, response)
 	case err != nil:
 		return err

@@ -195,7 +195,9 @@ func (r *routes) complete(found *route, server serverAt, pause, timeout time.Dur
 	}
 	found.connection = c
 	go c.awaitName()
-	t.clients.drop(server.id)
+	if !c.hasStockPath() {
+		t.clients.drop(server.id)
+	}
 	t.members.wake()
 	t.log(slog.LevelInfo, "a server is a peer",
 		"server", string(server.id), "address", address, "peer", c.node, "component", "hawser")

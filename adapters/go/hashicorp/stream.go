@@ -193,6 +193,12 @@ func (s *stream) addToFlight(f *future, part *raft.AppendEntriesRequest, isLast,
 	return true
 }
 
+func (s *stream) hasFlight() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.flight) > 0
+}
+
 // hasEarlierPart returns true if a part before the newest one is in flight.
 func (s *stream) hasEarlierPart() bool {
 	s.mu.Lock()

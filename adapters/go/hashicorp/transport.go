@@ -7,8 +7,8 @@
 // elections.go implements the option fast_election, and lease.go reads without a round trip.
 // connection.go and greeting.go know which server a node is, and transfer.go checks leadership transfers.
 // over.go, layer.go, probes.go and admission.go use the connections of the program. beside.go,
-// fallback*.go, cluster_mark.go and old_requests.go use the stock transport. The files compat_*.go serve
-// servers with earlier releases of Hawser.
+// fallback*.go, cluster_mark.go, old_requests.go and stock_heartbeats.go use the stock transport. The
+// files compat_*.go serve servers with earlier releases of Hawser.
 package hashicorp
 
 import (
