@@ -22,10 +22,18 @@ var (
 // stockClients has a raft.NetworkTransport for the requests to each server, because such a transport
 // cannot close the connections to a single one. A transport of NewOver has one. Any goroutine can use it.
 type stockClients struct {
-	config raft.NetworkTransportConfig
+	config  raft.NetworkTransportConfig
+	overlap time.Duration // How long a retired client carries heartbeats.
 
 	mu       sync.Mutex
-	byServer map[raft.ServerID]*raft.NetworkTransport
+	byServer clientsByServer
+	retired  clientsByServer
+}
+
+type clientsByServer map[raft.ServerID]*raft.NetworkTransport
+
+func newStockClients(config *raft.NetworkTransportConfig) *stockClients {
+	return &stockClients{config: *config, overlap: connectTime, byServer: clientsByServer{}}
 }
 
 // dialingLayer is a raft.StreamLayer that accepts nothing.
@@ -74,13 +82,49 @@ func (t *Transport) clientFor(id raft.ServerID) raft.Transport {
 	return clients.byServer[id]
 }
 
+// clientForRequest is clientFor, except for a heartbeat to a server with a retired client.
+func (t *Transport) clientForRequest(id raft.ServerID, request any) raft.Transport {
+	if request, ok := request.(*raft.AppendEntriesRequest); ok && isHeartbeat(request) && t.clients != nil {
+		t.clients.mu.Lock()
+		retired := t.clients.retired[id]
+		t.clients.mu.Unlock()
+		if retired != nil {
+			return retired
+		}
+	}
+	return t.clientFor(id)
+}
+
+// retireAll is dropAll, except that heartbeats keep their connections while the other requests dial.
+// On a long path, a leader without any connection would lose its lease. s can be nil.
+func (s *stockClients) retireAll() {
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.retired != nil {
+		s.byServer.closeIf(anyServer)
+		return
+	}
+	s.retired, s.byServer = s.byServer, clientsByServer{}
+	time.AfterFunc(s.overlap, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.retired.closeIf(anyServer)
+		s.retired = nil
+	})
+}
+
 // drop closes the connections to a server, each after its request. s can be nil.
 func (s *stockClients) drop(id raft.ServerID) {
 	s.dropIf(func(server raft.ServerID) bool { return server == id })
 }
 
 // dropAll closes the connections to all servers, each after its request. s can be nil.
-func (s *stockClients) dropAll() { s.dropIf(func(raft.ServerID) bool { return true }) }
+func (s *stockClients) dropAll() { s.dropIf(anyServer) }
+
+func anyServer(raft.ServerID) bool { return true }
 
 func (s *stockClients) dropIf(isUnwanted func(raft.ServerID) bool) {
 	if s == nil {
@@ -88,9 +132,14 @@ func (s *stockClients) dropIf(isUnwanted func(raft.ServerID) bool) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for id, client := range s.byServer {
+	s.byServer.closeIf(isUnwanted)
+	s.retired.closeIf(isUnwanted)
+}
+
+func (clients clientsByServer) closeIf(isUnwanted func(raft.ServerID) bool) {
+	for id, client := range clients {
 		if isUnwanted(id) {
-			delete(s.byServer, id)
+			delete(clients, id)
 			_ = client.Close()
 			go client.CloseStreams() // The Close of a connection can block.
 		}
@@ -107,7 +156,7 @@ func overStock[Request, Response any](t *Transport, method stockMethod[Request, 
 	id raft.ServerID, to raft.ServerAddress, request *Request, response *Response) error {
 	sent, received := *request, new(Response) // Raft reuses its own.
 	ended := make(chan error, 1)
-	go func() { ended <- method(t.clientFor(id), id, to, &sent, received) }()
+	go func() { ended <- method(t.clientForRequest(id, &sent), id, to, &sent, received) }()
 	for patience := connectTime; ; patience = recheckTime {
 		select {
 		case err := <-ended:

@@ -4,6 +4,7 @@ package hashicorp
 
 import (
 	"io"
+	"net"
 	"testing"
 	"time"
 
@@ -59,4 +60,62 @@ func TestFieldsOfTransportApplyToStockTransport(t *testing.T) {
 	leader.Timeout = 100 * time.Millisecond
 	leader.ServerAddressProvider = addressesByID{"mute": newOld(t, anyPort, io.Discard).LocalAddr()}
 	expectErrorWith(t, receive(t, inBackground(target{leader, "mute", "outdated"}.vote)), "timeout")
+}
+
+// muteLayer accepts the connections of the stock transport, and never responds to a probe.
+type muteLayer struct{ raft.StreamLayer }
+
+func (l muteLayer) Accept() (net.Conn, error) {
+	conn, err := l.StreamLayer.Accept()
+	return muteConn{conn}, err
+}
+
+type muteConn struct{ net.Conn }
+
+func (c muteConn) Write(data []byte) (int, error) {
+	if len(data) == 1 && data[0] == hasHawserByte {
+		return 1, nil
+	}
+	return c.Conn.Write(data)
+}
+
+func TestFirstRequestsWaitForNoHandshakeOfHawser(t *testing.T) {
+	t.Parallel()
+	config := configAt(t, anyPort, io.Discard)
+	config.Stream = muteLayer{config.Stream}
+	follower, err := NewOver(config, testOptions(t))
+	must(t, err)
+	defer follower.Close()
+	respondAs(t, follower, "follower")
+	leader, layer := newWatchedOver(t, testOptions(t))
+	server := target{leader, "follower", follower.LocalAddr()}
+	for range 2 {
+		for _, request := range []func() error{server.heartbeat, server.append, server.preVote, server.vote} {
+			before := layer.writes.Load()
+			must(t, request())
+			if writes := layer.writes.Load() - before; writes != 1 {
+				t.Errorf("a request needs %d writes", writes)
+			}
+		}
+		leader.CloseStreams()
+	}
+}
+
+func TestHeartbeatsNeedNoDialDirectlyAfterCloseStreams(t *testing.T) {
+	t.Parallel()
+	for _, overlap := range []time.Duration{time.Hour, time.Millisecond} {
+		server, layer := newLinked(t, newOver(t, anyPort, testOptions(t)))
+		server.from.clients.overlap = overlap
+		until(t, "heartbeats have a connection", func() bool { return layer.takesStock(t, server.heartbeat) })
+		layer.failsDials.Store(true)
+		server.from.CloseStreams()
+		if server.append() == nil {
+			t.Error("an append has taken an earlier connection")
+		}
+		if overlap == time.Hour {
+			server.await(t, target.heartbeat)
+		} else {
+			until(t, "the earlier connection is closed", func() bool { return server.heartbeat() != nil })
+		}
+	}
 }

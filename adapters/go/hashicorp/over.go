@@ -53,7 +53,7 @@ func NewOver(config *raft.NetworkTransportConfig, options hawser.Options) (*Tran
 	}
 	t.Timeout = cmp.Or(config.Timeout, defaultTimeout)
 	t.ServerAddressProvider = config.ServerAddressProvider
-	t.clients = &stockClients{config: *config, byServer: map[raft.ServerID]*raft.NetworkTransport{}}
+	t.clients = newStockClients(config)
 	shared := *config
 	shared.Stream = layer
 	t.beside = &beside{
@@ -92,11 +92,12 @@ func (l *tcpLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 
 // CloseStreams closes the connections to all servers, like the method of raft.NetworkTransport. Call
 // it when the layer has new TLS settings. The servers connect again at once, and Raft repeats the
-// requests that were under way. Both sides log the reason unknown_peer, because the node closes a
+// requests that were under way. With NewOver, the connections that this server has dialed carry its
+// heartbeats for one more second. Both sides log the reason unknown_peer, because the node closes a
 // connection by removing the peer for a moment.
 func (t *Transport) CloseStreams() {
 	t.beside.closeStreams()
-	t.clients.dropAll()
+	t.clients.retireAll()
 	if t.layer != nil {
 		t.layer.resets.Add(1)
 		t.layer.probes.dropSpares()
