@@ -14,9 +14,13 @@ import (
 	"hawser"
 )
 
-// recheckTime is the interval at which a server without a route is searched, and at which the
-// configuration is read. Raft does not report every change of it.
-const recheckTime = 100 * time.Millisecond
+const (
+	// recheckTime is the interval at which a server without a route is searched.
+	recheckTime = 100 * time.Millisecond
+	// idleRecheckTime is the longest interval at which the configuration and the addresses are read.
+	// Raft does not report every change of them, and reports some before they take effect.
+	idleRecheckTime = 2 * time.Second
+)
 
 // members finds the node of each server, and passes the list to Hawser, which keeps these nodes
 // connected. They remain peers on demand, so that a removed server becomes idle and can return
@@ -25,7 +29,10 @@ type members struct {
 	transport *Transport
 	changed   chan struct{}
 	seen      seenConfiguration
-	nodes     map[serverAt]uint64 // Those that were last found. Only follow uses the map.
+
+	// Only follow uses these fields.
+	nodes       map[serverAt]uint64 // Those that were last found.
+	isSearching bool                // The last round has missed a route.
 
 	mu   sync.Mutex
 	list []hawser.Member // The argument of the last SetMembers.
@@ -55,13 +62,16 @@ func (m *members) wake() {
 func (m *members) follow() {
 	t := m.transport
 	var recheck <-chan time.Time
-	for {
+	for pause := recheckTime; ; {
 		select {
 		case <-m.changed:
+			pause = recheckTime
 		case <-recheck:
+			pause = min(2*pause, idleRecheckTime)
 		case <-t.open.Done():
 			return
 		}
+		m.isSearching = false
 		self, servers := m.configuration()
 		withHawser, lacksVoter := m.withHawser(self, servers)
 		list := m.listOf(self, withHawser)
@@ -70,8 +80,11 @@ func (m *members) follow() {
 			list[i].Votes = list[i].Votes && !lacksVoter
 		}
 		m.publish(list)
+		if m.isSearching {
+			pause = recheckTime
+		}
 		if len(servers) > 0 || t.raft.Load() != nil {
-			recheck = time.After(recheckTime)
+			recheck = time.After(pause)
 		}
 	}
 }
@@ -149,6 +162,7 @@ func (m *members) find(server serverAt, needsRoute bool) uint64 {
 		if route := t.routes.find(server, t.Timeout); route.isUsable() {
 			return route.connection.node
 		}
+		m.isSearching = true
 	}
 	if t.routes.belongsToOther(server, last) {
 		return 0

@@ -3,7 +3,9 @@ package hashicorp
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -165,4 +167,28 @@ func TestLeaderIgnoresConfigurationThatLaterOneCanFollow(t *testing.T) {
 	send(change(9, 3, "own"))
 	send(change(7, 2, "inherited"), &raft.Log{Index: 8, Term: 3})
 	o.expect("own")
+}
+
+// lookupTimes is a raft.ServerAddressProvider that knows the interval between its last two calls.
+type lookupTimes struct {
+	last     atomic.Pointer[time.Time]
+	interval atomic.Int64
+}
+
+func (l *lookupTimes) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
+	now := time.Now()
+	if last := l.last.Swap(&now); last != nil {
+		l.interval.Store(int64(now.Sub(*last)))
+	}
+	return raft.ServerAddress(id), nil
+}
+
+func TestIdleServerRarelyReadsMembersAndStillRestoresLostRoute(t *testing.T) {
+	t.Parallel()
+	v, other, lookups := newVoter(t, longLease), newTransport(t), &lookupTimes{}
+	v.transport.ServerAddressProvider = lookups
+	v.create(t, v.transport, other)
+	until(t, "the server pauses", func() bool { return time.Duration(lookups.interval.Load()) > 7*recheckTime })
+	v.transport.routes.lose(other.nodeID, errConnectionLost)
+	v.awaitRoutes(t, other)
 }

@@ -400,6 +400,7 @@ func (r *routes) loseAll(reason error) {
 func (r *routes) remove(node uint64, reason error) {
 	for _, server := range r.serversOf(node) {
 		delete(r.byServer, server)
+		time.AfterFunc(recheckTime, r.transport.members.wake) // A search would restart the node's own dials.
 	}
 	if c := r.connections[node]; c != nil {
 		delete(r.connections, node)
