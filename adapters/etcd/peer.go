@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"math/rand"
 	"net/url"
 	"strconv"
 	"strings"
@@ -178,13 +177,14 @@ func (t *Transport) lookUp(ctx context.Context, p *peer, r *route) bool {
 		t.mu.Unlock()
 		return false
 	}
+	hasReturned := r.addresses == nil
 	r.addresses = addresses
 	if err == nil {
 		p.admitted = time.Now()
 		t.setOfficial(p, false)
-		err = t.passAddresses(p)
+		err = t.passAddresses(p, hasReturned)
 	} else if err == errWithoutHawser {
-		t.passAddresses(p) // The other URLs log what is wrong with their addresses.
+		t.passAddresses(p, false) // The other URLs log what is wrong with their addresses.
 		t.setOfficial(p, p.addresses == "" && p.activeSince.IsZero())
 	}
 	if r.current = err == nil; err != nil {
@@ -226,10 +226,9 @@ func kindOf(err error) string {
 	return ""
 }
 
-// passAddresses gives the node the addresses from all URLs at which a member responds. The node begins
-// with the first address whenever it gets a list, so a list that is repeated is shuffled. Requires the
-// lock.
-func (t *Transport) passAddresses(p *peer) error {
+// passAddresses gives the node the addresses from all URLs at which a member responds. A list ends the
+// node's backoff, so the same one is repeated only if the member has returned. Requires the lock.
+func (t *Transport) passAddresses(p *peer, hasReturned bool) error {
 	var all []string
 	hasPort, seen := false, make(map[string]bool)
 	for _, r := range p.routes {
@@ -241,11 +240,8 @@ func (t *Transport) passAddresses(p *peer) error {
 		}
 	}
 	joined := strings.Join(all, ",")
-	if joined == p.addresses {
-		if len(all) == 0 || !p.activeSince.IsZero() {
-			return nil
-		}
-		rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	if joined == p.addresses && (!hasReturned || !p.activeSince.IsZero()) {
+		return nil
 	}
 	if err := t.node.SetPeer(uint64(p.id), all...); err != nil {
 		return err

@@ -105,6 +105,36 @@ func TestUpgradeIsRefusedForOtherClusterAndWithoutHeaders(t *testing.T) {
 	}
 }
 
+func TestPausesBetweenRefusedUpgradesGrow(t *testing.T) {
+	a, b := startMember(t, 1, loopbackHost), startMember(t, 2, loopbackHost)
+	var upgrades, lookUps atomic.Int64
+	handler := b.Handler()
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case upgradePath:
+			upgrades.Add(1)
+			r.Header.Del("Upgrade")
+		case addressPath:
+			lookUps.Add(1)
+		}
+		handler.ServeHTTP(w, r)
+	}))
+	defer proxy.Close()
+	defer a.Stop()
+	a.AddPeer(2, []string{proxy.URL})
+	waitUntil(t, "an upgrade is refused", func() bool { return upgrades.Load() > 0 })
+	// With a pause of 20 ms at first, the node needs over 2 s for so many further attempts.
+	const attempts = 10
+	begin := time.Now()
+	for lookUps.Load() < 2*attempts && time.Since(begin) < 2*time.Second {
+		a.hurryLookUp(2)
+		time.Sleep(10 * time.Millisecond)
+	}
+	if count, took := upgrades.Load(), time.Since(begin); count > attempts+int64(took/time.Second) {
+		t.Errorf("%d upgrades were refused in %v", count, took)
+	}
+}
+
 func TestOwnPortHasVersionsAndSuitesOfEtcd(t *testing.T) {
 	const allowed = tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384
 	t.Setenv("HAWSER_OPTIONS", ownPortOption)
