@@ -13,8 +13,12 @@ import (
 	"hawser"
 )
 
-// etcd calls its transport neither when a learner is promoted, nor when this member is added.
-const configurationInterval = 100 * time.Millisecond
+const (
+	// etcd calls its transport neither when a learner is promoted, nor when this member is added.
+	configurationInterval = 100 * time.Millisecond
+	// The longest interval while neither can happen. Raft can apply a change after the call.
+	idleConfigurationInterval = 2 * time.Second
+)
 
 // followConfiguration runs until the transport stops. It returns at once in a program other than
 // etcd's server, whose node then has no list of members.
@@ -23,18 +27,24 @@ func (t *Transport) followConfiguration(node raft.Node) {
 	if node == nil {
 		return
 	}
-	ticker := time.NewTicker(configurationInterval)
-	defer ticker.Stop()
 	var known []hawser.Member
-	for {
+	for pause := configurationInterval; ; {
 		status := node.Status()
-		if members := t.withHawser(membersIn(&status)); !reflect.DeepEqual(members, known) {
+		all := membersIn(&status)
+		if members := t.withHawser(all); !reflect.DeepEqual(members, known) {
 			t.node.SetMembers(0, members) // Fails only if the node has stopped.
 			known = members
 		}
+		if all == nil || len(status.Config.Learners) > 0 {
+			pause = configurationInterval
+		}
 		select {
-		case <-ticker.C:
+		case <-time.After(pause):
+			if pause *= 2; pause > idleConfigurationInterval {
+				pause = idleConfigurationInterval
+			}
 		case <-t.reconfigured:
+			pause = configurationInterval
 		case <-t.ctx.Done():
 			return
 		}

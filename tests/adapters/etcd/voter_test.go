@@ -221,6 +221,31 @@ func TestUnboundWriteWaitsOnlyAtTheBeginningOfTransfer(t *testing.T) {
 	m.expectForwarded(t, "early")
 }
 
+// statusTimes is a Raft that knows the interval between the last two calls of Status.
+type statusTimes struct {
+	raft.Node
+	last     time.Time
+	interval atomic.Int64
+}
+
+func (s *statusTimes) Status() raft.Status {
+	if !s.last.IsZero() {
+		s.interval.Store(int64(time.Since(s.last)))
+	}
+	s.last = time.Now()
+	return s.Node.Status()
+}
+
+func TestIdleMemberRarelyReadsItsConfiguration(t *testing.T) {
+	m, server := newMember(t, 1, loopbackHost), newSmallServer(t)
+	times := &statusTimes{Node: server.r.Node}
+	server.r.Node, m.Raft = times, server
+	m.start(t)
+	waitUntil(t, "the member pauses", func() bool {
+		return time.Duration(times.interval.Load()) > 7*configurationInterval
+	})
+}
+
 func TestMembersAreVotersAndLearnersWithHexadecimalNames(t *testing.T) {
 	server := newSmallServer(t)
 	const learner = 0xabc123
