@@ -222,6 +222,19 @@ func outdatedOfferDeposesNobody(t *testing.T) {
 		must(t, a.appendFrom(leader.transport))
 		expectErrorWith(t, a.timeoutFrom(leader.transport), errOutdatedOffer.Error())
 	})
+	t.Run("to a server without NewRaft", func(t *testing.T) {
+		t.Parallel()
+		plain := newTransport(t)
+		if !plain.acceptOffer(&raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{Addr: []byte(termMark + "1")}}) {
+			t.Fatal("the offer is refused")
+		}
+		for term, isTransfer := range map[uint64]bool{2: true, 3: false} {
+			vote := plain.voteToSend(&raft.RequestVoteRequest{Term: term, LeadershipTransfer: true})
+			if vote.LeadershipTransfer != isTransfer {
+				t.Errorf("the request for a vote is %+v", vote)
+			}
+		}
+	})
 	t.Run("that waits for the disk", func(t *testing.T) {
 		v := newSettledVoter(t, shortLease)
 		release := v.store.holdUp(t, v.appendEntry)

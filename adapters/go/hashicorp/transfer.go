@@ -4,10 +4,7 @@ package hashicorp
 // given it up. But that holds only for the term of the offer, and Raft's TimeoutNow has no term.
 
 import (
-	"bytes"
 	"errors"
-	"fmt"
-	"strconv"
 
 	"github.com/hashicorp/raft"
 )
@@ -25,21 +22,24 @@ func (t *Transport) makeOffer(offer *raft.TimeoutNowRequest) *raft.TimeoutNowReq
 		return offer
 	}
 	marked := *offer
-	marked.Addr = fmt.Appendf(nil, "%s%s%d", offer.Addr, termMark, term)
+	marked.Addr = withNote(offer.Addr, termMark, term)
 	return &marked
 }
 
 // acceptOffer removes the term from an offer. It returns false unless the offer is from the leader of
-// the current term.
+// the current term. Without a Raft that cannot be checked, so only voteToSend acts on the term.
 func (t *Transport) acceptOffer(offer *raft.TimeoutNowRequest) bool {
-	address, offered, hasTerm := bytes.Cut(offer.Addr, []byte(termMark))
-	offer.Addr = address
+	offered := cutNote(&offer.Addr, termMark)
 	r := t.raft.Load()
 	if r == nil {
+		if offered != 0 {
+			offered++
+		}
+		t.offeredTerm.Store(offered)
 		return true
 	}
 	term := r.CurrentTerm()
-	if hasTerm && string(offered) != strconv.FormatUint(term, 10) {
+	if offered != 0 && offered != term {
 		return false
 	}
 	if address, leader := r.LeaderWithID(); address == "" || leader != raft.ServerID(offer.ID) {
@@ -53,7 +53,8 @@ func (t *Transport) acceptOffer(offer *raft.TimeoutNowRequest) bool {
 // only in the term that this server was offered. Raft also does so in a fast election, and if a later
 // term has begun while the offer has waited for its main loop.
 func (t *Transport) voteToSend(request *raft.RequestVoteRequest) *raft.RequestVoteRequest {
-	if t.own.Load() == nil || request.Term == t.offeredTerm.Load() {
+	offered := t.offeredTerm.Load()
+	if request.Term == offered || (offered == 0 && t.own.Load() == nil) {
 		return request
 	}
 	plain := *request // Raft shares the request among its goroutines.
