@@ -83,6 +83,13 @@ class ArgumentsTest(unittest.TestCase):
             left_out = parts.named(names[:1])[0].without[0]
             self.assertLess(patterns.index(f"-{left_out}"), patterns.index(left_out))
 
+    def test_older_releases_of_a_raft_run_with_the_part_that_builds_them(self):
+        for part in parts.named(["go", "rust", "etcd"]):
+            for raft in part.rafts:
+                test = f"//tests/situations:{raft.replace('-', '_')}_releases_test"
+                self.assertIn(test, part.targets)
+                self.assertIn(test, parts.named(["libraft"])[0].without)
+
 
 class GateTest(unittest.TestCase):
 

@@ -29,10 +29,15 @@ def _situations(*names: str) -> tuple[str, ...]:
     return tuple(f"//tests/situations:{name}" for name in names)
 
 
+def _clusters(*rafts: str) -> tuple[str, ...]:
+    return _situations(*(f"{raft}{tier}_test" for raft in rafts for tier in ("", "_releases")))
+
+
 # The targets of tests/situations that need Go or Rust.
-_GO_SITUATIONS = _situations("checker", "checker_script", "hashicorp_test", "porcupine_test")
-_RUST_SITUATIONS = _situations("openraft_test", "raft_rs_test")
-_ETCD_SITUATIONS = _situations("etcd_test")
+_GO_SITUATIONS = (*_situations("checker", "checker_script", "porcupine_test"),
+                  *_clusters("hashicorp"))
+_RUST_SITUATIONS = _clusters("openraft", "raft_rs")
+_ETCD_SITUATIONS = _clusters("etcd")
 # Needs a compiler for another architecture.
 _ARM64_TEST = "//tests/codec:crc32c_arm64_test"
 # Builds with CMake, as a user does.
