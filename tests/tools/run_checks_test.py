@@ -129,10 +129,11 @@ class SourceDigestTest(unittest.TestCase):
 
             first = digest_after("git init --quiet; echo 1 > a.cc")
             self.assertEqual(first, digest_after(
-                "mkdir -p tests/sim tests/packaging; touch a.md a_test.go a.rs tests/sim/a.cc"))
+                "mkdir -p adapters/rust tests/sim tests/situations tests/packaging; "
+                "touch a.md a_test.go adapters/rust/a.rs tests/sim/a.cc"))
             later = map(digest_after, ("echo 2 > a.cc", "mv a.cc b.cc", "chmod +x b.cc",
-                                       "touch tests/packaging/a.py"))
-            self.assertEqual(5, len({first, *later}))
+                                       "touch tests/packaging/a.rs", "touch tests/situations/a.py"))
+            self.assertEqual(6, len({first, *later}))
 
 
 class ResultsTest(unittest.TestCase):
