@@ -142,6 +142,11 @@ class Member:
         if self.program.authority:
             self.program.authority.issue(self.certificates, self.number, self.host.ip)
 
+    def renew_certificate(self) -> None:
+        """Replaces the certificate of a running member. Most members watch their files."""
+        self.certify()
+        self.send("reload", on_success=lambda _: None)
+
     def start(self, mode: str, members: "list[Member]") -> None:
         """Starts the process. `mode` is "found", "join" or "restart"."""
         command = self.host.inside(

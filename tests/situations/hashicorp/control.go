@@ -212,6 +212,10 @@ func execute(m member, command string, arguments []string) ([]uint64, error) {
 		return nil, m.snapshot(number(0))
 	case "disk":
 		return nil, m.slowDisk(number(0))
+	case "reload":
+		if reloader, ok := m.(interface{ reload() error }); ok {
+			return nil, reloader.reload()
+		}
 	case "trim":
 		debug.FreeOSMemory()
 		return []uint64{uint64(runtime.NumGoroutine())}, nil

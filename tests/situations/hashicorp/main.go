@@ -29,9 +29,10 @@ var openDiskLog func(directory string) raft.LogStore
 var newOver func(commandLine, *raft.NetworkTransportConfig, net.Addr) raft.Transport
 
 type server struct {
-	raft    *raft.Raft
-	machine *machine
-	store   *store // Nil if the member is measured.
+	raft      *raft.Raft
+	transport raft.Transport
+	machine   *machine
+	store     *store // Nil if the member is measured.
 	// readBarrier returns nil if a read of the machine is linearizable.
 	readBarrier func(timeout time.Duration) error
 }
@@ -100,6 +101,7 @@ func start(c commandLine) *server {
 	snapshots := must(raft.NewFileSnapshotStore(c.directory, 1, os.Stderr))
 	logs, stable := s.openStores(c.directory, snapshots)
 	transport := newTransport(c)
+	s.transport = transport
 	if c.mode == "found" {
 		var founders raft.Configuration
 		for _, id := range slices.Sorted(maps.Keys(c.members)) {

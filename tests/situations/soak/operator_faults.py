@@ -20,7 +20,7 @@ def renew_certificates(storm: Storm, _: random.Random, __: Member, seconds: floa
         with storm.claimed(member) as is_in_time:  # A start needs a key that fits its certificate.
             if is_in_time:
                 with storm.noted(member, "new certificate", disturbs=[]):
-                    member.certify()
+                    member.renew_certificate()
         storm.ending.wait(seconds)
 
 
