@@ -41,6 +41,12 @@ inline std::string FromEnvironment(const char* name) {
   return value == nullptr ? "" : value;
 }
 
+// Returns the time that the driver adds to each sync of a measured log.
+inline uint64_t SyncDelayMs() {
+  static const uint64_t ms = std::strtoull(FromEnvironment("MEMBER_SYNC_MS").c_str(), nullptr, 10);
+  return ms;
+}
+
 // Reports the fields of an applied entry, if the driver compares them. Thread-safe.
 inline void ReportFields(uint64_t index,
                          std::initializer_list<std::pair<const char*, uint64_t>> fields) {

@@ -191,7 +191,7 @@ void Member::OpenIo() {
     raft_uv_tcp_set_bind_address(&tcp_, command_line_.listen_address().c_str());
     if (raft_uv_init(&io_, loop_, directory, &tcp_) != 0) Die(io_.errmsg);
   }
-  disk_.Install(disk, loop_);
+  disk_.Install(disk, loop_, SyncDelayMs());
   if (command_line_.log == "memory") memory_log_.Install(disk, loop_);
 }
 

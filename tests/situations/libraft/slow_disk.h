@@ -3,6 +3,7 @@
 
 // SlowDisk delays the completions of the appends of a raft_uv.
 
+#include <cstddef>
 #include <cstdint>
 #include <deque>
 
@@ -13,8 +14,10 @@ namespace hawser::situations {
 // There is one per process, which is used on the thread of the loop.
 class SlowDisk {
  public:
-  void Install(raft_io* disk, uv_loop_t* loop) {
+  // The appends that wait share a delay of `sync_ms`.
+  void Install(raft_io* disk, uv_loop_t* loop, uint64_t sync_ms) {
     instance_ = this;
+    sync_ms_ = sync_ms;
     uv_timer_init(loop, &timer_);
     real_append_ = disk->append;
     disk->append = &Append;
@@ -28,6 +31,7 @@ class SlowDisk {
 
   // Completes the appends that wait.
   void Close() {
+    sync_ms_ = 0;
     SetDelay(0);
     uv_close(reinterpret_cast<uv_handle_t*>(&timer_), nullptr);
   }
@@ -58,13 +62,14 @@ class SlowDisk {
   }
 
   void Continue() {
-    while (!written_.empty() && ms_per_entry_ == 0) CompleteFirst();
+    while (!written_.empty() && ms_per_entry_ == 0 && sync_ms_ == 0) CompleteFirst();
     if (written_.empty()) return;
+    due_ = ms_per_entry_ == 0 ? written_.size() : 1;
     const auto on_time = [](uv_timer_t*) {
-      instance_->CompleteFirst();
+      for (; instance_->due_ > 0; --instance_->due_) instance_->CompleteFirst();
       instance_->Continue();
     };
-    uv_timer_start(&timer_, on_time, ms_per_entry_ * written_.front()->entries, 0);
+    uv_timer_start(&timer_, on_time, sync_ms_ + ms_per_entry_ * written_.front()->entries, 0);
   }
 
   void CompleteFirst() {
@@ -78,7 +83,9 @@ class SlowDisk {
   decltype(raft_io::append) real_append_ = nullptr;
   uv_timer_t timer_{};
   uint64_t ms_per_entry_ = 0;
+  uint64_t sync_ms_ = 0;
   std::deque<Write*> written_;
+  size_t due_ = 0;  // How many of them the timer completes.
 };
 
 }  // namespace hawser::situations

@@ -169,6 +169,7 @@ class FileLog final : public nuraft::log_store {
       std::fwrite(entry->get_buf().data_begin(), 1, entry->get_buf().size(), synced_.get());
     }
     SyncFile(synced_.get());
+    std::this_thread::sleep_for(std::chrono::milliseconds(SyncDelayMs()));
     ++syncs;
   }
 

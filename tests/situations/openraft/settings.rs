@@ -6,6 +6,11 @@ use crate::Result;
 use openraft::{Config, SnapshotPolicy};
 use std::env;
 
+/// Returns the number in a variable of the environment.
+pub fn number_in(variable: &str) -> Option<u64> {
+    env::var(variable).ok()?.parse().ok()
+}
+
 pub fn config(log: Log) -> Config {
     let usual = Config {
         snapshot_policy: SnapshotPolicy::Never,
@@ -15,7 +20,14 @@ pub fn config(log: Log) -> Config {
         ..Default::default()
     };
     if log.is_measured() {
-        return usual;
+        let Some(ms) = number_in("MEMBER_ELECTION_MS") else { return usual };
+        // The proportions of the defaults. The heartbeat interval also limits the time of an append.
+        return Config {
+            heartbeat_interval: ms / 3,
+            election_timeout_min: ms,
+            election_timeout_max: 2 * ms,
+            ..usual
+        };
     }
     if log == Log::Durable {
         // The longest lease that the default of peer_suspect_ms permits. A follower waits for the lease and

@@ -8,6 +8,7 @@ mod version;
 pub use version::{Entry, Raft, Types};
 
 use crate::entries::{number_of, read_snapshot, write_snapshot};
+use crate::settings::number_in;
 use openraft::{EntryPayload, LogState, StoredMembership};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
@@ -173,9 +174,11 @@ impl Store {
 
     /// Syncs the journal once for all appends that wait, and reports their ends, until none is left.
     fn sync_in_groups(self) {
+        let delay = Duration::from_millis(number_in("MEMBER_SYNC_MS").unwrap_or(0));
         let mut waiting = self.state().flushes.len();
         while waiting > 0 {
             self.journal.sync_data().expect("the disk works");
+            std::thread::sleep(delay);
             let mut state = self.state();
             state.syncs += 1;
             state.flushes.drain(..waiting).for_each(|flush| report_flush(flush.flushed));
