@@ -5,6 +5,7 @@ import argparse
 import fnmatch
 import json
 import os
+import random
 import signal
 import sys
 from dataclasses import asdict
@@ -16,6 +17,7 @@ import measurements
 import network
 import results
 from contests import Contest, Raft
+from draws import plan, report, series
 from member import Program, Unsupported
 from results import Column, median, ratio
 from waiting import Broken, NotYet, until
@@ -82,6 +84,36 @@ def run_contest(arguments: argparse.Namespace, contest: Contest) -> list[results
     return results.interleave(transports, arguments.rounds, measure) if transports else []
 
 
+def add_draw_arguments(parser: argparse.ArgumentParser) -> None:
+    group = parser.add_argument_group("random draws, instead of the contests")
+    group.add_argument("--draws", type=int, metavar="N", help="compare in N random scenarios")
+    group.add_argument("--seed", type=int, metavar="N", help="of the first draw (default: new)")
+    group.add_argument("--fix", action="append", default=[], metavar="NAME=VALUE,...",
+                       help=f"do not draw these figures: {', '.join(plan.TYPES)}")
+    group.add_argument("--jobs", type=int, default=1, metavar="N",
+                       help="how many draws run at a time (default: 1)")
+    group.add_argument("--repeats", type=int, default=2, metavar="N",
+                       help="further runs of a draw that Hawser loses (default: 2)")
+
+
+def check_draw_arguments(parser: argparse.ArgumentParser, arguments: argparse.Namespace) -> None:
+    def given(*names: str) -> list[str]:
+        return [name for name in names if getattr(arguments, name) != parser.get_default(name)]
+
+    if arguments.draws is None:
+        if names := given("seed", "fix", "jobs", "repeats"):
+            parser.error(f"--{names[0]} needs --draws")
+        return
+    if names := given("names", "without", "contest", "short", "transports", "rounds", "seconds"):
+        parser.error(f"the argument {names[0]} is for contests; draws have --fix and --repeats")
+    if min(arguments.draws, arguments.jobs, arguments.repeats) < 1:
+        parser.error("--draws, --jobs and --repeats must be at least 1")
+    try:
+        arguments.fix = plan.parse(contests.RAFTS[arguments.raft], arguments.fix)
+    except ValueError as error:
+        parser.error(f"--fix: {error}")
+
+
 def parse_arguments() -> argparse.Namespace:
     def path(text: str) -> Path:
         return Path(text).absolute()
@@ -117,7 +149,9 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--directory", type=path, default=os.environ.get("TMPDIR") or "/var/tmp",
                         help="for logs and snapshots; it should be on a disk")
     parser.add_argument("--json", type=path, metavar="FILE", help="write the figures of all runs")
+    add_draw_arguments(parser)
     arguments = parser.parse_intermixed_args()
+    check_draw_arguments(parser, arguments)
     if arguments.raft == "etcd" and not arguments.own and arguments.transports != ["hawser"]:
         parser.error("the build of etcd's member decides its transport, so --own is needed")
     if arguments.seconds <= 0:
@@ -139,8 +173,26 @@ def choose_contests(arguments: argparse.Namespace) -> list[Contest]:
     return chosen
 
 
+def run_draws(arguments: argparse.Namespace) -> int:
+    network.enter_own_namespace()
+    raft = contests.RAFTS[arguments.raft]
+    first = random.randrange(10 ** 6) if arguments.seed is None else arguments.seed
+    drawn = [plan.draw_of(raft, seed, arguments.fix)
+             for seed in range(first, first + arguments.draws)]
+    programs = [Program(arguments.prefix, arguments.member, "hawser"),
+                Program(arguments.prefix, arguments.own or arguments.member, "own")]
+    draws = series.Series(raft, programs, arguments.directory, arguments.jobs)
+    records = draws.run(drawn, arguments.repeats)
+    print(report.summary(records))
+    if arguments.json:
+        arguments.json.write_text(json.dumps(list(map(report.as_json, records)), indent=1) + "\n")
+    return 0 if all(record.passes() for record in records) and not draws.is_interrupted else 1
+
+
 def main() -> int:
     arguments = parse_arguments()
+    if arguments.draws:
+        return run_draws(arguments)
     chosen = choose_contests(arguments)
     network.enter_own_namespace()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # Removes the files.

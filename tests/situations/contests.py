@@ -26,6 +26,9 @@ class Raft:
     contests: tuple[Contest, ...]
     can_verify: bool = False
     log_is_always_in_files: bool = False
+    own_has_tls: bool = True
+    can_delay_syncs: bool = True  # The member knows MEMBER_SYNC_MS.
+    renews_connections: bool = True  # New certificates cause new connections.
 
 
 def parse(text: str) -> Contest:
@@ -69,7 +72,7 @@ RAFTS = {
         *_writes("10 ms, raft-boltdb, ", (16, 64, 512), log="disk", round_trip_ms=10),
         *_writes("10 ms, 1 MiB, ", (16,), MIB, round_trip_ms=10),
         *_COMMON)),
-    "openraft": Raft("tonic", "paced tonic", can_verify=True, contests=(
+    "openraft": Raft("tonic", "paced tonic", can_verify=True, own_has_tls=False, contests=(
         *_writes("", (1, 16, 64)),
         *_writes("1 MiB, ", (1, 64), MIB),
         _SNAPSHOT,
@@ -83,8 +86,8 @@ RAFTS = {
     "etcd": Raft("rafthttp", "", can_verify=True, log_is_always_in_files=True, contests=(
         *_writes("", (1, 16, 100), 256),
         *_writes("1 ms, disk, ", (16,), 256, "disk", round_trip_ms=1),
-        *_COMMON)),
-    "libraft": Raft("libuv", "", contests=(
+        *_COMMON), can_delay_syncs=False, renews_connections=False),
+    "libraft": Raft("libuv", "", own_has_tls=False, contests=(
         *_writes("", (1, 64)),
         *_writes("1 ms, disk, ", (16,), log="disk", round_trip_ms=1),
         *_COMMON)),

@@ -45,13 +45,13 @@ Reshape = Callable[[Shape], None]
 
 
 @cache
-def _program() -> int:
+def program() -> int:
     """Compiles the emulator. Returns a descriptor of the program, so that no file stays behind."""
     with tempfile.TemporaryDirectory() as directory:
-        program = Path(directory, "path_emulator")
+        path = Path(directory, "path_emulator")
         source = Path(__file__).with_name("path_emulator.cc")
-        subprocess.run(["g++", "-std=c++17", "-O1", source, "-o", program], check=True)
-        return os.open(program, os.O_RDONLY)
+        subprocess.run(["g++", "-std=c++17", "-O1", source, "-o", path], check=True)
+        return os.open(path, os.O_RDONLY)
 
 
 @contextmanager
@@ -63,8 +63,8 @@ def emulator(device: int, shape: Shape) -> Iterator[Reshape]:
         if not process.stdout.readline():
             raise Broken("the emulator of the path has ended")
 
-    with subprocess.Popen(["path_emulator", str(device)], executable=f"/proc/self/fd/{_program()}",
-                          pass_fds=(device, _program()), bufsize=0, stdin=subprocess.PIPE,
+    with subprocess.Popen(["path_emulator", str(device)], executable=f"/proc/self/fd/{program()}",
+                          pass_fds=(device, program()), bufsize=0, stdin=subprocess.PIPE,
                           stdout=subprocess.PIPE) as process:
         reshape(shape)
         yield reshape

@@ -105,9 +105,9 @@ def requests(setup: Setup) -> Figures:
     return figures | figures_of_times(times_us, setup.contest.clients)
 
 
-def _take_snapshot(cluster: Cluster, leader: Member, mib: int) -> None:
+def take_snapshot(cluster: Cluster, leader: Member, mib: int) -> None:
     """Lets the leader drop its log. Some Rafts do that only while they apply entries."""
-    cluster.write_at(leader, 100, 64, 8, LONG_TIMEOUT_S)  # More than a Raft keeps of its log.
+    cluster.write_at(leader, 100, 64, 50, LONG_TIMEOUT_S)  # More than a Raft keeps of its log.
     with ThreadPoolExecutor() as pool:
         taken = pool.submit(lambda: until(
             "a snapshot", lambda: leader.request("snapshot", mib, timeout_s=LONG_TIMEOUT_S)))
@@ -131,7 +131,7 @@ def _poll(what: str, is_met: Callable[[], bool]) -> float:
 def _new_member(cluster: Cluster, mib: int) -> Iterator[tuple[Member, Future[float]]]:
     """Yields a member that has begun to receive a snapshot, and the time at which it has it."""
     leader = cluster.leader()
-    _take_snapshot(cluster, leader, mib)
+    take_snapshot(cluster, leader, mib)
     applied = leader.status().applied
     member = cluster.new_member(cluster.new_host())
     member.start("join", [*cluster.members, member])

@@ -33,6 +33,11 @@ def _work(name: str, job: Job[T], seed: int, results: Connection) -> None:
         sys.exit(1)
 
 
+def was_interrupted() -> bool:
+    """True if a signal has ended `run`, which then ignores further ones."""
+    return signal.getsignal(signal.SIGTERM) is signal.SIG_IGN
+
+
 def run(jobs: dict[str, Job[T]], width: int, seed: int,
         on_result: Callable[[str, T], None]) -> list[str]:
     """Runs `width` jobs at a time, and passes on what they yield, until SIGINT or SIGTERM.

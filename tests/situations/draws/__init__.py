@@ -1,0 +1,1 @@
+"""The random draws of compare.py. See docs/situations.md."""

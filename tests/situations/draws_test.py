@@ -1,0 +1,117 @@
+"""Tests how compare.py draws and judges, without a cluster."""
+
+import json
+import time
+import unittest
+from unittest import mock
+
+from contests import RAFTS
+from draws import plan, report
+from draws.plan import Draw, draw_of
+from draws.verdict import Pair, Record, Run
+from draws.writers import Writers
+
+HASHICORP = RAFTS["hashicorp"]
+STOCK = Run(per_s=100, p50_ms=10, elections=1)
+FAILED = Run(failure="no leader")
+TIE = Pair(STOCK, STOCK)
+SLOW = Pair(STOCK._replace(per_s=50), STOCK)
+DEPOSED = Pair(STOCK._replace(elections=2), STOCK)
+
+
+class PlanTest(unittest.TestCase):
+
+    def test_seed_and_raft_determine_the_draw(self):
+        self.assertEqual(draw_of(HASHICORP, 1, {}), draw_of(HASHICORP, 1, {}))
+        self.assertEqual(10, len({str(draw_of(raft, seed, {}))
+                                  for raft in RAFTS.values() for seed in (1, 2)}))
+
+    def test_draws_cover_their_ranges(self):
+        draws = [draw_of(HASHICORP, seed, {}) for seed in range(400)]
+        for name, low, high in (("round_trip_ms", 0.1, 150), ("mbit", 20, 1000), ("loss", 0, 0.01),
+                                ("jitter_ms", 0, 30), ("flows", 0, 3), ("sync_ms", 0, 25)):
+            values = [getattr(draw, name) for draw in draws]
+            self.assertTrue(low <= min(values) <= 1.2 * low, name)
+            self.assertTrue(0.8 * high <= max(values) <= high, name)
+        for name, choices in plan.CHOICES.items():
+            self.assertEqual(set(choices), {getattr(draw, name) for draw in draws})
+
+    def test_printed_draw_is_valid_and_fixes_all_figures(self):
+        for raft in RAFTS.values():
+            for seed in range(50):
+                draw = draw_of(raft, seed, {})
+                self.assertEqual(draw, Draw(seed, **plan.parse(raft, str(draw).split())))
+
+    def test_workload_suits_a_fixed_network(self):
+        fixed = plan.parse(HASHICORP, ["mbit=2,flows=0", "loss=0"])
+        for seed in range(50):
+            draw = draw_of(HASHICORP, seed, fixed)
+            self.assertEqual((2, 0, 0), (draw.mbit, draw.flows, draw.loss))
+            self.assertEqual(draw_of(HASHICORP, seed, {}).round_trip_ms, draw.round_trip_ms)
+            self.assertLessEqual(draw.clients * draw.entry_bytes, 62500)
+
+    def test_wrong_figures_are_refused(self):
+        for text in ("seed=1", "mbit", "mbit=0", "mbit=nan", "flows=-1", "loss=1", "tcp=reno",
+                     "entry_bytes=12", "log=memory,sync_ms=5", "tls=0,event=certificates"):
+            with self.subTest(text), self.assertRaises(ValueError):
+                plan.parse(HASHICORP, [text])
+        self.assertRaises(ValueError, plan.parse, RAFTS["etcd"], ["sync_ms=5"])
+
+
+class VerdictTest(unittest.TestCase):
+
+    def test_each_loss_begins_behind_its_limit(self):
+        for reason, name, limit, worse in (("rate", "per_s", 80, 79),
+                                           ("median", "p50_ms", 14, 14.1),
+                                           ("elections", "elections", 1, 2)):
+            self.assertEqual([], Pair(STOCK._replace(**{name: limit}), STOCK).losses())
+            self.assertEqual([reason], Pair(STOCK._replace(**{name: worse}), STOCK).losses())
+
+    def test_loss_repeats_if_most_repetitions_have_its_reason(self):
+        for pairs, repeated in (([SLOW], []), ([SLOW, SLOW, TIE], []), ([SLOW, SLOW, DEPOSED], []),
+                                ([SLOW, SLOW, SLOW], ["rate"]),
+                                ([SLOW, DEPOSED, TIE, DEPOSED], ["elections"])):
+            record = Record(Draw(1), pairs)
+            self.assertEqual((repeated, not repeated), (record.repeated_losses(), record.passes()))
+
+    def test_draw_in_which_hawser_always_fails_does_not_pass(self):
+        for own in (STOCK, FAILED):
+            self.assertTrue(Record(Draw(1), [Pair(FAILED, own)]).needs_repetition())
+            self.assertFalse(Record(Draw(1), 3 * [Pair(FAILED, own)]).passes())
+
+    def test_summary_has_the_worst_first_and_each_failed_run(self):
+        records = [Record(Draw(seed), pairs) for seed, pairs in enumerate((
+            [TIE], [SLOW, TIE, TIE], 3 * [DEPOSED], [Pair(STOCK, FAILED)], []))]
+        lines = report.summary(records).splitlines()
+        self.assertEqual(["2", "1", "0", "3"], [line.split()[1] for line in lines[2:6]])
+        self.assertIn("| 6 / 3 | elections 3 of 3 | elections |", lines[2])
+        self.assertEqual(lines[7:9], [
+            "failed run: seed 3, stock: no leader",
+            "5 draws: 3 compared, 2 lost at least once, 1 with a loss that repeats"])
+        stored = json.loads(json.dumps(report.as_json(records[2])))
+        self.assertEqual(["elections"], stored["repeated_losses"])
+
+
+class WritersTest(unittest.TestCase):
+
+    def await_requests(self, member, count):
+        deadline = time.monotonic() + 60
+        while member.send.call_count < count:
+            self.assertLess(time.monotonic(), deadline)
+            time.sleep(0.001)
+
+    def test_clients_wait_for_their_entries_until_the_leader_changes(self):
+        old, new = mock.Mock(), mock.Mock()
+        writers = Writers(Draw(1, entry_bytes=8, clients=4, per_s=200), old)
+        with writers.running():
+            self.await_requests(old, 2)
+            old.send.call_args.kwargs["on_success"]([0, 70, 10, 90])
+            self.await_requests(old, 3)
+            writers.follow(new)
+            self.await_requests(new, 2)
+        self.assertEqual((3, 2), (old.send.call_count, new.send.call_count))
+        self.assertEqual([70, 80], writers.latencies_us(0, time.monotonic()))
+
+
+if __name__ == "__main__":
+    unittest.main()
