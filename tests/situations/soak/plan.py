@@ -72,6 +72,10 @@ class Plan:
     # The message_bytes_max of one member, if that is lower than at the others.
     lower_limit: int | None = None
 
+    @property
+    def has_lease_of_adapter(self) -> bool:
+        return self.lease and self.raft.lease == "adapter"
+
     def __str__(self) -> str:
         flags = {"TLS": self.tls, "card": self.card, "earlier release": self.earlier_member,
                  "handed connections": self.handed, "moves in and out": self.moves,
@@ -166,6 +170,9 @@ def _choose_limits(plan: Plan, scope: Scope) -> None:
     if plan.path and scope.rough_networks:
         for name in LIMITS_PER_ROUND_TRIP:
             plan.options.pop(name, None)
+    if plan.has_lease_of_adapter:
+        # The leadership expires while a paced append is under way (docs/nuraft.md).
+        plan.options.pop("content_bytes_per_s_max", None)
     if is_due:
         plan.options["memory_bytes_max"] = SMALL_LIMITS["memory_bytes_max"][0]
     if "message_bytes_max" not in plan.options and rng.random() < 0.5:

@@ -51,6 +51,9 @@ def isolate_leader(storm: Storm, rng: random.Random, _: Member, seconds: float) 
     """
     leader, cluster = storm.watcher.leader, storm.cluster
     state = rng.choice(("stalled", "stalled", "frozen", "running"))
+    if storm.plan.has_lease_of_adapter:
+        # NuRaft's leader steps down by itself in the other states, before it serves a read.
+        state = "stalled"
     with storm.claimed(leader) as is_in_time, ExitStack() as stack:
         if not is_in_time:
             return
