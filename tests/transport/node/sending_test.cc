@@ -10,7 +10,6 @@
 #include "absl/strings/str_cat.h"
 #include "tests/transport/node/probed_node.h"
 #include "transport/stream/send_window.h"
-#include "transport/stream/write_limits.h"
 
 namespace hawser {
 namespace {
@@ -93,13 +92,13 @@ TEST_F(SendingTest, WriteThatStartsWithAnUrgentMessageIsShort) {
   EXPECT_EQ(b_->raft.messages.size(), 41u);
 }
 
-TEST_F(SendingTest, UnsentBytesOfTheSystemAreLimitedOnceIfThePathStays) {
+TEST_F(SendingTest, UnsentBytesOfTheSystemAreLimitedOnceToHalfAWrite) {
   Open();
   for (int i = 0; i < 3; ++i) {
-    Append(i, std::string(200000, 'x'));
-    cluster_.RunFor(100);
+    AppendFromOtherThread(i);
+    cluster_.RunFor(10);
   }
-  EXPECT_EQ(links_.probe.unsent_limits, std::vector<size_t>{WriteLimits().unsent_bytes});
+  EXPECT_EQ(links_.probe.unsent_limits, std::vector<size_t>{SendWindow(kMs).write_bytes_max() / 2});
 }
 
 TEST_F(SendingTest, WindowGrowsOnALongPathWithoutQueues) {

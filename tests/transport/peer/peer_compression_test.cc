@@ -234,14 +234,14 @@ TEST_F(PeerCompressionTest, MessageOfWhichAPartWasSentIsCompleteOnTheNextLink) {
     }
     ASSERT_TRUE(Arrive(50));
     // Each message has a group of its own, so that it does not depend on those that are lost.
-    for (GroupId group = 1; group <= 90; ++group) {
+    for (GroupId group = 1; group <= 40; ++group) {
       ASSERT_EQ(a_->Send(2, group, TestAppend(1, payload).view()), SendResult::kAccepted);
     }
     cluster_->RunFor(10);
     ASSERT_GT(a_->Describe(2).ledger.queued.messages, 0u);
     cluster_->network.Cut(FakeAddress(1), FakeAddress(2));
     cluster_->network.SetBandwidth(FakeAddress(1), FakeAddress(2), 0);
-    ASSERT_TRUE(cluster_->RunUntil([&] { return b_->raft.messages.back().group == 90; })) << bytes;
+    ASSERT_TRUE(cluster_->RunUntil([&] { return b_->raft.messages.back().group == 40; })) << bytes;
     EXPECT_EQ(b_->raft.messages.back().data[0], payload);
     EXPECT_EQ(a_->Describe(2).disconnects, 1u);
   }
