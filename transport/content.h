@@ -34,8 +34,8 @@ struct ContentSegment {
 // Provides the content that this node sends. Implemented by the application.
 //
 // The transport calls Read on the thread of the event loop, and not again before `done` was called.
-// It reads up to 4 MiB ahead of the receiver. It destroys the reader when the transfer has ended
-// and no `done` is outstanding, on any thread.
+// It reads up to 4 MiB ahead of the receiver, and up to 15 MiB if a round trip takes over 25 ms. It
+// destroys the reader when the transfer has ended and no `done` is outstanding, on any thread.
 class ContentReader {
  public:
   // Can be called on any thread, also after the transport has gone. If it is destroyed without a
@@ -66,8 +66,8 @@ class ContentWriter {
 
   virtual ~ContentWriter() = default;
 
-  // Takes the next bytes, which are valid while `lease` exists. Must not block. The sender gets no
-  // permission to send more than 4 MiB before `done` is called. An error ends the transfer.
+  // Takes the next bytes, which are valid while `lease` exists. Must not block. The sender waits
+  // for `done` when it is as far ahead as its reader may be. An error ends the transfer.
   virtual void Write(absl::string_view bytes, Lease lease, Done done) = 0;
 
   // Called after the last Write if the content is complete and its checksum is right. The transfer

@@ -171,7 +171,7 @@ struct Options {
 
   // If nothing arrives from a peer on any link for this time, the peer is reported as disconnected.
   // After a fifth of this time without frames on the gRPC link, a second connection is tried
-  // (docs/failover.md). An idle peer sends a frame every 100 ms, so values from 20 to 299 count as
+  // (docs/failover.md). Keepalives are at least 100 ms apart, so values from 20 to 299 count as
   // 300, with a warning in the log.
   uint32_t peer_silent_ms = 5000;
 
@@ -203,10 +203,8 @@ struct Options {
   bool merge_runs = false;
 
   // The queueing delay that appends and content may cause before this node sends less of them at a
-  // time. Heartbeats can wait 4/3 of it. Long links get up to 15 ms in any case, and links below
-  // 330 Mbit/s get what keeps them full, from 3 to 15 ms. Use about 10 ms if the event loops of the
-  // nodes often wait that long for a thread, as in a busy Go program: such a wait looks like a
-  // queue, and reduces the rate of large entries.
+  // time. A third of the round trip and the time between two acknowledgements come on top. The node
+  // sends less only while that does not reduce the rate, so few programs need another value.
   uint32_t queue_delay_us = 750;
 
   // Replaces a leader as soon as a majority of the voters has evidence against it, instead of

@@ -549,8 +549,7 @@ int64_t hawser_borrow(hawser_node* node, const void** records, int timeout_ms);
  * (uv_idle, call_soon). It can be 1 although no record was returned.
  *
  * In Go and with tokio, this is the fastest way: a goroutine that waits inside hawser_borrow blocks
- * a thread, and each message then wakes two threads. If a runtime often lets the loop wait for a
- * thread, see the option queue_delay_us. */
+ * a thread, and each message then wakes two threads. */
 int64_t hawser_turn(hawser_node* node, const void** records, int* more);
 
 /* Makes the current or the next hawser_receive or hawser_borrow return without waiting. */

@@ -136,6 +136,9 @@ void DrawSlowPath(SimRandom* random, Scenario* scenario) {
   scenario->handler_us = OneOf<int64_t>(random, {0, 0, 10, 70, 1000, 10000});
   scenario->actions[static_cast<int>(SimAction::kPause)] = OneOf<uint32_t>(random, {0, 0, 1});
   scenario->pause_ms_max = 1900;
+  scenario->other_flows_queue_ms = OneOf<int64_t>(random, {0, 0, 10, 100});
+  scenario->jitter_ms = OneOf<int64_t>(random, {0, 0, 2, 20});
+  scenario->poll_every_ms = OneOf<int64_t>(random, {0, 0, 0, 25});
   scenario->actions[static_cast<int>(SimAction::kPinLink)] =
       scenario->rdma_ports > 0 && random->Percent(50);
   scenario->actions[static_cast<int>(SimAction::kCertificates)] = random->Percent(20);
@@ -240,7 +243,9 @@ std::string DescribeScenario(const Scenario& scenario) {
   if (scenario.path_delivers || scenario.outages) {
     absl::StrAppend(&text, "\n  ", scenario.outages ? "outages" : "slow network", "; ",
                     scenario.bytes_per_second, " bytes/s, ", scenario.lost_segments_per_10000,
-                    " of 10000 segments lost, ", scenario.handler_us, " us for each message");
+                    " of 10000 segments lost, ", scenario.handler_us,
+                    " us for each message; queue ", scenario.other_flows_queue_ms, " ms, jitter ",
+                    scenario.jitter_ms, " ms, polls every ", scenario.poll_every_ms, " ms");
   }
   return text;
 }

@@ -83,6 +83,9 @@ struct Scenario {
   bool outages = false;
   uint32_t lost_segments_per_10000 = 0;  // TCP sends them again.
   int64_t handler_us = 0;                // Time that the handler needs for a message.
+  int64_t other_flows_queue_ms = 0;      // On the paths of gRPC; see ForeignDelay.
+  int64_t jitter_ms = 0;
+  int64_t poll_every_ms = 0;  // The first node handles what has arrived in batches.
   // The options of all nodes. The simulation sets ids and addresses.
   Options options;
   PlantedBug planted_bug = PlantedBug::kNone;

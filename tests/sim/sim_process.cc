@@ -35,6 +35,7 @@ SimProcess::SimProcess(SimWorld* world, uint32_t number, NodeId id, const std::s
   parts.handler = this;
   parts.planted_bug = world->scenario.planted_bug;
   parts.counters_start = CountersStartOf(world->scenario.seed);
+  if (id == 1) parts.poll_every_ns = std::max<int64_t>(world->scenario.poll_every_ms * kMs, 1);
   node_ = std::make_unique<FakeNode>(&world->network, OptionsOf(world->scenario, id),
                                      MixBits(number + world->scenario.seed) | 1, parts);
   handler_ns_ = world->scenario.handler_us * 1000;

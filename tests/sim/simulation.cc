@@ -42,6 +42,9 @@ Simulation::Simulation(const Scenario& scenario, bool trace)
         world_.network.SetBandwidth(from, to, too_slow ? 0 : scenario.bytes_per_second);
         world_.network.SetBuffered(from, to, scenario.path_delivers || scenario.outages);
       }
+      world_.network.SetForeignDelay(
+          FakeAddress(a), FakeAddress(b),
+          {scenario.other_flows_queue_ms * kMs, scenario.jitter_ms * kMs});
     }
   }
 }

@@ -23,7 +23,7 @@ import toolchains
 import waiting
 from member import Program
 from soak import builds, groups
-from soak.plan import ROTATION, Plan, Scope, plan_of
+from soak.plan import ROTATION, Plan, plan_of
 from soak.progress import OUTAGE_S
 from soak.rafts import RAFTS, Raft
 from soak.site import Programs
@@ -50,8 +50,6 @@ def command_for(raft: Raft, seed: int, arguments: argparse.Namespace) -> str:
         words += ["--own", arguments.own]
     if arguments.card:
         words += ["--card", arguments.card]
-    if arguments.rough_networks:
-        words += ["--rough-networks"]
     if arguments.outage_s != OUTAGE_S:
         words += ["--outage-s", arguments.outage_s]
     return shlex.join(map(str, words))
@@ -67,9 +65,9 @@ def soak_groups(raft: Raft, programs: Programs, seed: int, arguments: argparse.N
                      f"    To repeat the run: {command_for(raft, seed, arguments)}") from None
 
 
-def possible_plan(raft: Raft, seed: int, programs: Programs, rough_networks: bool) -> Plan:
+def possible_plan(raft: Raft, seed: int, programs: Programs) -> Plan:
     """Returns the plan of a seed, without the parts for which a program is missing."""
-    plan = plan_of(raft, seed, Scope(programs.earlier_is_old, rough_networks))
+    plan = plan_of(raft, seed, programs.earlier_is_old)
     if programs.current.transport == "own":
         return plan  # The faults stay the same.
     return replace(plan, card=plan.card and programs.card is not None,
@@ -129,7 +127,7 @@ def soak(raft: Raft, programs: Programs, arguments: argparse.Namespace) -> Itera
     over = "" if arguments.transport == "hawser" else "the stock transport, with the faults of "
     passed = 0
     for count, seed in enumerate(itertools.count(arguments.seed), 1):
-        plan = possible_plan(raft, seed, programs, arguments.rough_networks)
+        plan = possible_plan(raft, seed, programs)
         print(f"{raft.name} seed {seed}: {over}{plan}", flush=True)
         seconds = max(0, deadline - time.monotonic()) / max(1, seeds_min - count + 1)
         try:
@@ -160,8 +158,6 @@ def parse_arguments() -> argparse.Namespace:
                         help="of the first cluster (default: a new one)")
     parser.add_argument("--transport", choices=("hawser", "own"), default="hawser",
                         help="own: without Hawser, to tell the Raft's faults from Hawser's")
-    parser.add_argument("--rough-networks", action="store_true",
-                        help="uses long paths with competing flows, much jitter or loss")
     parser.add_argument("--outage-s", type=float, default=OUTAGE_S, metavar="N",
                         help="how long an undisturbed majority may serve no request; raise it on "
                              f"a busy machine (default: {OUTAGE_S})")

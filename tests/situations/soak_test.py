@@ -11,7 +11,7 @@ from unittest import mock
 from soak import groups
 from soak.commands import Commands, Read, recorded_as
 from soak.fields import Fields
-from soak.plan import COMMAND_BYTES_MAX, ROTATION, Scope, plan_of
+from soak.plan import COMMAND_BYTES_MAX, ROTATION, plan_of
 from soak.rafts import RAFTS
 from soak.snapshot_waits import BEGIN, END, USELESS_OFFERS, SnapshotWaits
 from waiting import Broken, NotYet
@@ -112,13 +112,13 @@ class PlanTest(unittest.TestCase):
 
     def test_each_rotation_has_rdma_tls_small_limits_and_a_path(self) -> None:
         for raft, is_old, first in itertools.product(RAFTS.values(), (False, True), range(60)):
-            plans = [plan_of(raft, first + turn, Scope(is_old)) for turn in range(ROTATION)]
-            for name in ("card", "tls", "path"):
+            plans = [plan_of(raft, first + turn, is_old) for turn in range(ROTATION)]
+            for name in ("card", "tls", "path", "path_is_long"):
                 self.assertTrue(any(getattr(plan, name) for plan in plans), name)
             self.assertTrue(any("memory_bytes_max" in plan.options for plan in plans))
 
     def test_only_old_releases_are_spared_large_commands(self) -> None:
-        plans = [plan_of(RAFTS["etcd"], 15, Scope(is_old)) for is_old in (False, True)]
+        plans = [plan_of(RAFTS["etcd"], 15, is_old) for is_old in (False, True)]
         self.assertEqual([(True, COMMAND_BYTES_MAX), (True, 16384)],
                          [(plan.earlier_member, plan.command_bytes_max()) for plan in plans])
 

@@ -18,6 +18,14 @@ constexpr int64_t kRetriesNs = 500 * int64_t{1000000};
 
 }  // namespace
 
+int64_t ForeignDelay::At(int64_t leaves_ns) const {
+  // The queue grows for two seconds, and then the flows lose a packet.
+  const int64_t queued_ns = queue_ns / 2 + queue_ns * (leaves_ns / kMs % 2000) / 4000;
+  uint64_t random = static_cast<uint64_t>(leaves_ns / (10 * kMs)) * 0x9e3779b97f4a7c15;
+  random = (random ^ random >> 29) * 0xbf58476d1ce4e5b9;
+  return queued_ns + jitter_ns * static_cast<int64_t>(random >> 54) / 1024;
+}
+
 FakeLink::FakeLink(FakeProvider* provider, std::string remote_address, LinkEvents* events)
     : network_(provider->network_),
       provider_(provider),
@@ -200,14 +208,15 @@ void FakeLink::TellWritable() {
 }
 
 int64_t FakeLink::Transmit(int64_t leaves_ns, int64_t extra_delay_ns) {
-  const int64_t due_ns = leaves_ns + out_->delay_ns;
+  const int64_t delay_ns = out_->delay_ns + out_->foreign.At(leaves_ns);
+  const int64_t due_ns = leaves_ns + delay_ns;
   // A packet behind a lost one waits for the retransmission of that one.
   const int64_t sent_ns =
       last_arrival_ns_ >= out_->drops_until_ns + out_->delay_ns
           ? leaves_ns
           : FakeNetwork::AfterDrops(*out_, leaves_ns,
                                     kTimeoutNsMin + in_->delay_ns + out_->delay_ns);
-  last_arrival_ns_ = std::max(last_arrival_ns_, sent_ns + out_->delay_ns + extra_delay_ns);
+  last_arrival_ns_ = std::max(last_arrival_ns_, sent_ns + delay_ns + extra_delay_ns);
   if (last_arrival_ns_ >= due_ns + kTimeoutNsMin) {
     if (leaves_ns >= stuck_until_ns_) stuck_since_ns_ = leaves_ns;
     stuck_until_ns_ = last_arrival_ns_;

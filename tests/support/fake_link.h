@@ -70,6 +70,15 @@ struct FakeBuffersHeld {
   std::atomic<size_t> bytes{0};
 };
 
+// Delays on a path that do not depend on what the nodes send.
+struct ForeignDelay {
+  // Returns the delay of a packet that leaves at `leaves_ns`.
+  int64_t At(int64_t leaves_ns) const;
+
+  int64_t queue_ns = 0;   // Other TCP flows keep a queue between half of this and all of it.
+  int64_t jitter_ns = 0;  // The limit of a further delay, which changes every 10 ms.
+};
+
 // Virtual time, the paths between addresses, and their faults.
 //
 // Each test has one instance, which must outlive its providers. A link delivers all frames in
@@ -94,6 +103,9 @@ class FakeNetwork final : public Clock {
 
   // Sets the latency of frames that are sent from now on. The default is 50 us.
   void SetDelay(const std::string& from, const std::string& to, int64_t delay_ns);
+  void SetForeignDelay(const std::string& from, const std::string& to, ForeignDelay delay) {
+    PathOf(from, to).foreign = delay;
+  }
   // Makes later connections continue earlier attempts to connect, which have taken `attempts_ns`.
   void SetEarlierAttempts(const std::string& from, const std::string& to, int64_t attempts_ns);
   // Sets how long a link is not writable after a write. With 0, the default, the link is writable
@@ -150,6 +162,7 @@ class FakeNetwork final : public Clock {
 
   struct Path {
     int64_t delay_ns = 50000;
+    ForeignDelay foreign;
     int64_t earlier_attempts_ns = 0;
     int64_t write_ns = 0;
     int64_t bytes_per_second = 0;

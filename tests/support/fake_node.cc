@@ -73,6 +73,7 @@ FakeNode::FakeNode(FakeNetwork* network, const Options& options, uint64_t incarn
     : network_(network),
       options_(PollingOptions(options)),
       clock_(this, parts.clock_percent),
+      poll_every_ns_(parts.poll_every_ns),
       grpc_(network, parts.address.empty() ? FakeAddress(options.node_id) : parts.address),
       rdma_(parts.rdma_ports > 0
                 ? std::make_unique<FakeProvider>(
@@ -176,7 +177,10 @@ int64_t FakeNode::NextTurnNs() const {
                                    : std::min(clock_.ToNetworkNs(node_->loop().NextDeadlineNs()),
                                               links_.First()->NextEventNs());
   if (!compressions_.empty()) next_ns = std::min(next_ns, compressed_ns_);
-  return std::max(next_ns, busy_until_ns_);
+  next_ns = std::max(next_ns, busy_until_ns_);
+  if (poll_every_ns_ == 1 || next_ns == kNever) return next_ns;
+  return (std::max(next_ns, network_->now_ns()) + poll_every_ns_ - 1) / poll_every_ns_ *
+         poll_every_ns_;
 }
 
 uint64_t FakeNode::NextTurnOrder() const {

@@ -104,6 +104,7 @@ struct FakeNodeParts {
   PlantedBug planted_bug = PlantedBug::kNone;
   uint32_t counters_start = 0;  // See NodeParts.
   int clock_percent = 100;      // See FakeMachineClock.
+  int64_t poll_every_ns = 1;    // The application takes its turns only at multiples of this time.
   PayloadCompressor::Hash payload_hash = &PayloadCompressor::DefaultHash;
 };
 
@@ -195,6 +196,7 @@ class FakeNode : public FakeParty, private Clock {
   FakeNetwork* const network_;
   const Options options_;
   const FakeMachineClock clock_;
+  const int64_t poll_every_ns_;
   FakeProvider grpc_;
   std::unique_ptr<FakeProvider> rdma_;    // nullptr if the node has no RDMA.
   std::unique_ptr<FakeTickets> tickets_;  // nullptr if the node has no RDMA.

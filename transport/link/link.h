@@ -57,6 +57,8 @@ struct PathProperties {
   // The bytes that were written, and that the peer's system has not acknowledged.
   uint64_t undelivered_bytes = 0;
   int64_t shortest_round_trip_us = 0;
+  int64_t round_trip_us = 0;  // The recent average.
+  uint64_t congestion_window_bytes = 0;
   // See LinkStatus.
   uint64_t segments_sent = 0;
   uint64_t segments_retransmitted = 0;

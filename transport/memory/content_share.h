@@ -34,12 +34,12 @@ class ContentShare {
   // Returns how far a reader may be ahead of its receiver before it reads another segment.
   size_t window_bytes() const { return bytes_ - segment_bytes(); }
   // Returns how much a writer should collect for one write. It can keep six times as much.
-  size_t write_bytes() const { return bytes_ / 8; }
+  size_t write_bytes() const { return std::min(bytes_ / 8, kSegmentBytesMax); }
 
  private:
   // Shares are powers of two, so that the sizes of buffers seldom change.
   static constexpr size_t kBytesMin = size_t{64} << 10;
-  static constexpr size_t kBytesMax = size_t{8} << 20;
+  static constexpr size_t kBytesMax = size_t{16} << 20;
   // Large segments need few context switches between an executor and the event loop.
   static constexpr size_t kSegmentBytesMax = size_t{1} << 20;
 

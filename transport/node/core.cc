@@ -279,7 +279,7 @@ void Core::Cancel(CallId call) {
 // --- Turns ---
 
 ABSL_ATTRIBUTE_HOT void Core::FinishTurn(bool has_read) {
-  if (turn_.now_ns() >= turn_.next_deadline_ns()) RunTimers(has_read);
+  if (turn_.timers_due()) RunTimers(has_read);
   turn_.RunWorkAtEnd();
   if (shared_.compressor != nullptr && shared_.compressor->TakeReady()) {
     for (const auto& [node, peer] : shared_.peers) peer->MarkBusy();
@@ -364,6 +364,15 @@ void Core::TrimMemory() {
 bool Core::IsQuiet() const {
   return std::all_of(shared_.peers.begin(), shared_.peers.end(),
                      [](const auto& entry) { return entry.second->quiet(); });
+}
+
+int64_t Core::ShortestRoundTripNs(NodeId node) const {
+  const Peer* const peer = shared_.FindPeer(node);
+  return peer == nullptr ? 0 : peer->ShortestRoundTripNs();
+}
+
+void Core::AskForAcks() {
+  for (const auto& [node, peer] : shared_.peers) peer->AskForAcks();
 }
 
 bool Core::HasPeerOnGrpc() const {

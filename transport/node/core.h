@@ -134,6 +134,10 @@ class Core {
   void CountRefused(CloseReason reason) { sessions_.CountRefused(reason); }
   // Returns true if no message is queued or in flight.
   bool IsQuiet() const;
+  // Implements TransferTable::RoundTrip.
+  int64_t ShortestRoundTripNs(NodeId node) const;
+  // Makes peers send the acknowledgements that they have kept for their next frame.
+  void AskForAcks();
   // Returns true if the messages of a peer travel over gRPC.
   bool HasPeerOnGrpc() const;
   // Returns true if FinishTurn has Holds to release.

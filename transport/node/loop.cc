@@ -219,6 +219,7 @@ void Loop::RunDown() {
   // Stop also waits for the messages that no peer has yet.
   empty_inbox();
   unsent_ = true;
+  core_->AskForAcks();
   while (!core_->IsQuiet() && clock_->NowNs() < deadline_ns) RunTurn(deadline_ns);
   empty_inbox();
   core_->Shutdown();

@@ -155,14 +155,19 @@ void FrameChannel::Resend(const ResendLog::Tail& tail) {
   unflushed_ = true;
 }
 
-size_t FrameChannel::LimitWrites() {
-  const size_t bytes = window_.write_bytes_max();
+void FrameChannel::UpdateWriteLimits() {
+  const int64_t now_ns = turn_->now_ns();
+  if (now_ns < limits_due_ns_) return;
+  limits_due_ns_ = now_ns + 20 * kMs;
+  const PathProperties path = kind_ == LinkKind::kGrpc ? link_->path() : PathProperties();
+  write_limits_ =
+      WriteLimits::For(window_, {path.congestion_window_bytes, path.round_trip_us * 1000}, now_ns);
+  const size_t bytes = write_limits_.unsent_bytes;
   // Each change takes a system call.
   if (bytes > 2 * unsent_bytes_max_ || 2 * bytes < unsent_bytes_max_) {
     unsent_bytes_max_ = bytes;
-    link_->set_unsent_bytes_max(bytes / 2);
+    link_->set_unsent_bytes_max(bytes);
   }
-  return bytes;
 }
 
 void FrameChannel::SendGathered(FrameHeader header, FrameBuffer frame, size_t bytes,

@@ -21,6 +21,7 @@
 #include "transport/stream/resend_log.h"
 #include "transport/stream/send_window.h"
 #include "transport/stream/turn.h"
+#include "transport/stream/write_limits.h"
 #include "transport/wire/frame.h"
 #include "transport/wire/frame_bodies.h"
 
@@ -65,6 +66,7 @@ class FrameChannel {
   void set_link(Link* link) {
     link_ = link;
     unsent_bytes_max_ = 0;
+    limits_due_ns_ = 0;
   }
   // Returns the number by which this process knows the link.
   uint64_t link_number() const { return link_number_; }
@@ -119,8 +121,10 @@ class FrameChannel {
   bool needs_whole_frames() const { return checksums_ || recorder_ != nullptr; }
   // Sends a control frame. Returns false if there is too little credit.
   bool SendControl(FrameType type, absl::string_view body);
-  // Returns how many bytes may be sent before the next Flush, and makes the link hold as few.
-  size_t LimitWrites();
+  // Adapts write_limits() to the path, and passes the limit for unsent bytes to the link. Takes a
+  // system call every 20 ms at most.
+  void UpdateWriteLimits();
+  const WriteLimits& write_limits() const { return write_limits_; }
   // Makes the link send the frames since the last Flush, if there are any.
   void Flush() {
     if (std::exchange(unflushed_, false) && link_ != nullptr) link_->Flush();
@@ -166,7 +170,9 @@ class FrameChannel {
   const uint64_t link_number_;
   Link* link_ = nullptr;
   uint32_t frame_bytes_max_ = 0;
-  size_t unsent_bytes_max_ = 0;  // What LimitWrites has passed to the link.
+  WriteLimits write_limits_;
+  int64_t limits_due_ns_ = 0;    // When UpdateWriteLimits looks at the path again.
+  size_t unsent_bytes_max_ = 0;  // What UpdateWriteLimits has passed to the link.
   bool unflushed_ = false;
   bool checksums_ = false;
   // The first bytes of each direction's checksums.

@@ -91,7 +91,7 @@ bool FrameSender::ExceedsPeerLimits(const QueuedMessage& message) const {
 size_t FrameSender::FrameBytesMax(Lane lane) const {
   const size_t bytes_max = frames().frame_bytes_max() - frames().trailer_bytes();
   return lane == Lane::kUrgent ? bytes_max
-                               : std::min(bytes_max, frames().window().frame_bytes_max());
+                               : std::min(bytes_max, frames().write_limits().frame_bytes());
 }
 
 ABSL_ATTRIBUTE_HOT size_t FrameSender::RoomFor(Lane lane, size_t bytes, size_t wanted) {
@@ -114,10 +114,7 @@ ABSL_ATTRIBUTE_HOT size_t FrameSender::RoomFor(Lane lane, size_t bytes, size_t w
   }
   // A frame that is larger than the whole window is sent when nothing is unacknowledged.
   if (unacked == 0) bytes_max = std::max(bytes_max, bytes);
-  if (bytes > bytes_max) {
-    frames().window().OnLimit();
-    return 0;
-  }
+  if (bytes > bytes_max) return 0;
   const size_t room = std::min(std::max(wanted, bytes), bytes_max);
   if (frames().MaySend(lane, room)) return room;
   // If there is little credit, the first message is sent alone.
@@ -157,7 +154,7 @@ ABSL_ATTRIBUTE_HOT void FrameSender::CountFrame(const FrameHeader& header, size_
     logs_->OnSent(run.group);
   });
   stream_->AddFrame(header.lane, header.sequence, static_cast<uint32_t>(bytes));
-  if (header.lane != Lane::kUrgent) frames().window().OnSent(header.sequence, turn_->now_ns());
+  if (header.lane != Lane::kUrgent) sent_ns_ = turn_->now_ns();
   ++frames_sent_;
   bytes_sent_ += bytes;
 }
@@ -204,16 +201,36 @@ void FrameSender::TakeBack() {
 void FrameSender::SendAll(bool switching) {
   CloseFrames();
   compressed_.Prepare(bytes_sent_);
-  if (!outbox_->empty() && frames().writable()) SendQueued(switching);
+  if (!outbox_->empty()) {
+    if (frames().writable()) SendQueued(switching);
+    NoteBacklog();
+  }
   bytes_before_ = bytes_sent_;
   // A deferred message is sent in the same turn.
   if (!deferred()) dequeued_ = {};
 }
 
+uint64_t FrameSender::acked_bytes() const {
+  uint64_t bytes = bytes_sent_;
+  for (const Lane lane : kLanes) bytes -= stream_->unacked_bytes(lane);
+  return bytes;
+}
+
+void FrameSender::NoteBacklog() {
+  const bool waits =
+      outbox_->front(Lane::kAppend) != nullptr || outbox_->front(Lane::kBulk) != nullptr;
+  SendSequence& sequence = frames().send();
+  if (waits && !deferred() && sent_ns_ == turn_->now_ns() && sequence.unacknowledged() != 0) {
+    frames().window().OnBacklog(sequence.sent(), acked_bytes(), sent_ns_);
+  }
+}
+
 void FrameSender::SendQueued(bool switching) {
   // A message that was deferred starts this write, even if there are urgent messages again.
   bool first_in_write = std::exchange(deferred_, false);
-  size_t write_bytes_max = frames().LimitWrites();
+  // Fewer bytes are within all limits.
+  if (outbox_->ledger().queued.bytes > kSegmentsBytesMin) frames().UpdateWriteLimits();
+  size_t write_bytes_max = frames().write_limits().write_bytes;
   for (const Lane lane : kLanes) {
     if (deferred_) return;
     if (outbox_->front(lane) == nullptr) continue;

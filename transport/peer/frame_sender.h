@@ -91,6 +91,8 @@ class FrameSender {
 
   uint64_t frames_sent() const { return frames_sent_; }
   uint64_t bytes_sent() const { return bytes_sent_; }
+  // Returns the part of bytes_sent() that is not in flight any more.
+  uint64_t acked_bytes() const;
   const CompressedSender& compressed() const { return compressed_; }
 
  private:
@@ -140,6 +142,8 @@ class FrameSender {
   // Returns true if the peer would refuse a queued message.
   bool ExceedsPeerLimits(const QueuedMessage& message) const;
   void SendQueued(bool switching);
+  // Lets the window measure the last frame, if it has just left and others must wait behind it.
+  void NoteBacklog();
   void SendLane(Lane lane, bool switching, size_t write_bytes_max, bool* first_in_write);
   // Returns true if `lane` has a message to send. Loses messages that the peer would refuse.
   bool HasSendable(Lane lane);
@@ -166,6 +170,7 @@ class FrameSender {
   uint64_t frames_sent_ = 0;
   uint64_t bytes_sent_ = 0;
   uint64_t bytes_before_ = 0;  // The value of bytes_sent_ at the end of the last SendAll.
+  int64_t sent_ns_ = 0;        // When the last frame was sent.
   bool deferred_ = false;
   std::array<uint64_t, kLaneCount> dequeued_{};  // The queued messages that this turn has sent.
   CompressedSender compressed_;

@@ -1,5 +1,6 @@
 #include "transport/peer/keepalive.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/string_view.h"
@@ -13,6 +14,13 @@ namespace {
 constexpr int64_t kPingIntervalNs = Turn::kBeatNs;
 constexpr int64_t kPingLateNs = 100 * kMs;
 constexpr int kSkippedPingsMax = 9;
+// A link is quiet if no beat of this time had more than kQuietFramesMax sequenced frames, and
+// unused if none had any.
+constexpr int64_t kRecentNs = 1000 * kMs;
+constexpr uint32_t kQuietFramesMax = 16;
+// An unused link may be silent for this part of Options::peer_silent_ms, up to a limit.
+constexpr int64_t kUnusedPart = 20;
+constexpr int64_t kUnusedNsMax = 250 * kMs;
 // Must be much less than Options::peer_silent_ms.
 constexpr int64_t kBusyIntervalNs = 500 * kMs;
 constexpr int64_t kBusyNs = 1000 * kMs;
@@ -65,19 +73,42 @@ bool Keepalive::OnPong(uint64_t timestamp) {
   ping_sent_ns_ = 0;
   frames_->window().OnPong(rtt_ns_);
   pongs_ = pings_sent_;
-  turn_->WakeAt(next_ping_ns_);
+  // Running the timers now saves the wake-ups that were to check for this PONG.
+  turn_->WakeAt(quiet_ ? turn_->now_ns() : next_ping_ns_);
   if (ping_requested_) SendPing();
   return true;
 }
 
+void Keepalive::PingSoon() {
+  busy_ns_ = turn_->now_ns();
+  next_ping_ns_ = std::min(next_ping_ns_, busy_ns_ + kMs);
+  turn_->WakeAt(next_ping_ns_);
+}
+
+bool Keepalive::MaySkipPing() {
+  const Options& options = turn_->options();
+  const int64_t now_ns = turn_->now_ns();
+  const uint32_t total = frames_->send().sent() + frames_->receive().received();
+  const uint32_t frames = total - std::exchange(frames_at_beat_, total);
+  if (frames > 0) used_ns_ = now_ns;
+  // A node that lacks credit gets it with a PONG.
+  if (frames > kQuietFramesMax || !frames_->send_credit().IsPlentiful()) busy_ns_ = now_ns;
+  // Fast elections need regular keepalives, and so does the check for a slow or failed RDMA path.
+  quiet_ = options.fast_election == FastElection::kOff && frames_->kind() == LinkKind::kGrpc &&
+           now_ns >= busy_ns_ + kRecentNs;
+  const bool has_sent_pong = std::exchange(skips_ping_, false);
+  if (skipped_pings_ >= kSkippedPingsMax) return false;
+  if (!quiet_) return has_sent_pong && frames == 0;
+  if (now_ns < used_ns_ + kRecentNs) return silent_ns() < kPingIntervalNs;
+  return silent_ns() < std::min(options.peer_silent_ms * kMs / kUnusedPart, kUnusedNsMax);
+}
+
 void Keepalive::OnBeat() {
   next_ping_ns_ = turn_->BeatAfter(turn_->now_ns());
-  const uint32_t frames = frames_->send().sent() + frames_->receive().received();
-  const bool idle = std::exchange(frames_at_beat_, frames) == frames;
-  const bool skips = std::exchange(skips_ping_, false) && idle;
+  const bool skips = MaySkipPing();
   if (ping_sent_ns_ != 0) {
     if (turn_->now_ns() >= next_sign_ns_) SendSignOfLife();
-  } else if (skips && skipped_pings_ < kSkippedPingsMax) {
+  } else if (skips) {
     ++skipped_pings_;
   } else {
     SendPing();
@@ -91,7 +122,8 @@ void Keepalive::Tick() {
   if (std::exchange(acked_seen_, acked) != acked) unanswered_.OnArrival();
   unanswered_.Look(now_ns);
   if (now_ns >= next_ping_ns_) OnBeat();
-  turn_->WakeAt(next_ping_ns_);
+  const bool may_wait = quiet_ && ping_sent_ns_ == 0;
+  turn_->WakeBetween(next_ping_ns_, next_ping_ns_ + (may_wait ? kPingIntervalNs : 0));
   // A PING that has left after its beat becomes late only after the next one.
   if (ping_sent_ns_ != 0 && waiting_ns() < kPingLateNs) turn_->WakeAt(ping_sent_ns_ + kPingLateNs);
 }

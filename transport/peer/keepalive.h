@@ -21,11 +21,20 @@ namespace hawser {
 // A PING and its PONG show both nodes that the other one is alive. On an idle link, one node
 // can therefore leave the PINGs to the other, which saves both a third of their wake-ups.
 //
+// Without Options::fast_election, a gRPC link that carries little more than heartbeats is *quiet*,
+// and hardly wakes the node. Any frame from the peer replaces the next PING, and timers wait up to
+// 100 ms for a turn that happens anyway. A link without messages may be silent for a tenth of
+// Options::peer_silent_ms. A PING is still sent once in ten beats, to measure the round trip.
+//
 // Each Session has one instance. Loop thread only.
 class Keepalive {
  public:
   Keepalive(Turn* turn, FrameChannel* frames)
-      : turn_(turn), frames_(frames), silence_(turn->now_ns()) {}
+      : turn_(turn),
+        frames_(frames),
+        silence_(turn->now_ns()),
+        busy_ns_(turn->now_ns()),
+        used_ns_(turn->now_ns()) {}
   Keepalive(const Keepalive&) = delete;
   Keepalive& operator=(const Keepalive&) = delete;
 
@@ -36,9 +45,11 @@ class Keepalive {
   void Tick();
   // Handles a PONG. Returns false if the PONG does not respond to the outstanding PING.
   bool OnPong(uint64_t timestamp);
-  // Lets a PONG that was just sent replace the next regular PING, if the link stays idle. A PING is
-  // still sent once in a second, to measure the round trip. Only one node of a link may call this.
+  // Lets a PONG that was just sent replace the next regular PING, if the link stays idle. Only one
+  // node of a link may call this.
   void SkipPing() { skips_ping_ = true; }
+  // Sends a PING after the frames of this turn, and ends the quiet time.
+  void PingSoon();
   // Sends an ACK if one is due, or if none was sent for some time. For turns that take long.
   void ShowLife();
   // Sends an ACK now, if there is credit for it.
@@ -52,6 +63,7 @@ class Keepalive {
   // Returns the number of the last PING that has its PONG.
   uint64_t pongs() const { return pongs_; }
 
+  bool quiet() const { return quiet_; }
   // Returns the last measured round-trip time; 0 if there is none.
   int64_t rtt_ns() const { return rtt_ns_; }
   int64_t silent_ns() const { return silence_.silent_ns(); }
@@ -68,6 +80,8 @@ class Keepalive {
 
  private:
   void SendPing();
+  // Returns true if the PING of this beat is not needed.
+  bool MaySkipPing();
   // Sends the regular PING, or the ACK that replaces it.
   void OnBeat();
   // Sends an ACK, and determines when the next one is due.
@@ -87,6 +101,9 @@ class Keepalive {
   uint32_t acked_seen_ = 0;        // The last acknowledgement that `unanswered_` accounts for.
   int64_t next_sign_ns_ = 0;       // When the next sign of life is due while a PING waits.
   bool skips_ping_ = false;
+  bool quiet_ = false;
+  int64_t busy_ns_;              // The last beat with more frames than a quiet link has.
+  int64_t used_ns_;              // The last beat with any sequenced frame.
   int skipped_pings_ = 0;        // Since the last PING.
   uint32_t frames_at_beat_ = 0;  // The sequenced frames in both directions until the last beat.
 };

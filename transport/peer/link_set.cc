@@ -286,8 +286,7 @@ void LinkSet::CheckGap(Session* grpc) {
   if (!gap.NeedsLook(silent_ns) || !grpc->attached()) return;
   const PathProperties path = grpc->frames().link()->path();
   const int64_t now_ns = turn_->now_ns();
-  turn_->WakeAt(gap.Look(now_ns, {path.machine_silent_ms * kMs, path.has_packets_in_flight,
-                                  path.shortest_round_trip_us * 1000}));
+  turn_->WakeAt(gap.Look(now_ns, GapPathOf(path)));
   if (!gap.late()) return;
   // A peer of an earlier release is dialed only when the link is doubtful, but as eagerly then.
   dialer(LinkKind::kGrpc).OnLost(now_ns - silent_ns, path.shortest_round_trip_us * 1000);

@@ -140,6 +140,8 @@ void Peer::CheckSettling() {
   const auto& links = links_.links();
   if (state_ != PeerState::kSettling || std::any_of(links.begin(), links.end(), is_busy)) {
     settling_.OnArrival();
+  } else {
+    turn_->WakeAt(turn_->BeatAfter(turn_->now_ns()));
   }
   settling_.Look(turn_->now_ns());
   const int64_t silent_ms = turn_->options().peer_silent_ms;

@@ -179,6 +179,14 @@ class Peer {
       if (link != nullptr) link->keepalive().SendAck();
     }
   }
+  // Makes the peer acknowledge soon what is sent in this turn.
+  void AskForAcks() {
+    if (epochs_.sending() != nullptr) epochs_.sending()->keepalive().PingSoon();
+  }
+  // Returns the shortest round trip of the link that carries messages, or 0.
+  int64_t ShortestRoundTripNs() const {
+    return epochs_.sending() == nullptr ? 0 : epochs_.sending()->frames().window().shortest_ns();
+  }
   // Implements Succession::RoundTrip.
   std::optional<int64_t> VoterRoundTripNs() const;
   // Returns true if the peer is connected, and takes part in elections.

@@ -75,12 +75,16 @@ void Peer::RepeatDialIfDue() {
   dialer.set_eager_peers(shared_->eager_peers);
   if (now_ns < dialer.RepeatNs()) return;
   Session* const attempt = dialer.attempt();
-  if (attempt->state() != SessionState::kDialing ||
-      !attempt->frames().link()->RepeatDial(dialer.PatienceNs())) {
-    return dialer.StopRepeating();
-  }
+  const bool connects = attempt->state() == SessionState::kDialing;
+  if (!connects && attempt->state() != SessionState::kHello) return dialer.StopRepeating();
+  Link* const link = attempt->frames().link();
+  const bool repeats = connects && link->RepeatDial(dialer.PatienceNs());
   dialer.ScheduleRepeat(now_ns);
-  if (dialer.IsNextAddressDue(now_ns)) {
+  // A handshake that has met another outage would wait for TCP, which a new attempt does not.
+  if (!repeats) attempt->role.gap.Look(now_ns, GapPathOf(link->path()));
+  const bool late = attempt->role.gap.late();
+  if (late && !dialer.MayReplaceHandshake()) return dialer.StopRepeating();
+  if (repeats ? dialer.IsNextAddressDue(now_ns) : late) {
     attempt->Close(CloseReason::kLinkError,
                    absl::StrCat("cannot connect to ", attempt->remote_address(), ": no response"));
   }
@@ -127,7 +131,8 @@ void Peer::OnOpenFailed(const Session* link, CloseReason reason, absl::string_vi
     UpdateChoice(/*rdma_not_made=*/true);
   } else {
     dialer.Retry(turn_->now_ns(), IsSlow(reason));
-    const bool soon = link->unanswered() || dial_order_.Hurries(turn_->now_ns());
+    const bool soon =
+        link->unanswered() || link->role.gap.late() || dial_order_.Hurries(turn_->now_ns());
     if (soon && !IsSlow(reason)) dialer.RetryAsRepeat();
     const bool refused = link->refused() && dialer.tried_current_address();
     Report(liveness_.OnDialFailed(refused, addresses().size()));

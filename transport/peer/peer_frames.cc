@@ -118,11 +118,12 @@ ABSL_ATTRIBUTE_HOT CloseReason Peer::OnAck(Session* link, uint32_t ack) {
   if (ack == frames.send().acked()) return CloseReason::kNone;
   if (!frames.send().OnAck(ack)) return CloseReason::kBadAck;
   frames.resend_log().OnAck(ack);
-  frames.window().OnAck(ack, turn_->now_ns());
   const int64_t append_ns = append_timer_.OnAck(link, ack, turn_->now_ns());
   if (append_ns >= 0) counters_.links[LinkSet::IndexOf(link->kind())].append_times.Add(append_ns);
   epochs_.send().Acknowledge(
       link, ack, [this](const InFlightMessages& messages) { outbox_.Acknowledge(messages); });
+  SendWindow& window = frames.window();
+  if (window.measures()) window.OnAck(ack, sender_.acked_bytes(), turn_->now_ns());
   if (epochs_.CheckSwitchDone()) UpdateChoice();
   return CloseReason::kNone;
 }
@@ -253,6 +254,7 @@ ABSL_ATTRIBUTE_HOT CloseReason Peer::Consume(Session* link, const FrameHeader& h
   if (limited && leases_->bytes() != 0 && leases_->BeyondWindows(LinkSet::kKinds * WindowBytes())) {
     return CloseReason::kLeaseLimit;
   }
+  const uint64_t payload_before = receiver_.received().bytes;
   const bool compressed = header.compressed && link->frames().compression() != nullptr;
   const CloseReason reason =
       compressed ? ReceiveCompressed(link, header, body) : receiver_.Receive(header, body, buffer);
@@ -263,7 +265,10 @@ ABSL_ATTRIBUTE_HOT CloseReason Peer::Consume(Session* link, const FrameHeader& h
     if (response_ns >= 0) counters_.response_times.Add(response_ns);
   }
   FrameChannel& frames = link->frames();
-  frames.receive().OnConsumed(header.sequence, frame_bytes, turn_->now_ns());
+  // The sender of heartbeats, responses and empty appends neither measures nor keeps anything.
+  const bool may_wait = link->keepalive().quiet() && header.type == FrameType::kData &&
+                        (!limited || receiver_.received().bytes == payload_before);
+  frames.receive().OnConsumed(header.sequence, frame_bytes, turn_->now_ns(), may_wait);
   epochs_.receive().OnConsumed(header.sequence);
   if (limited && leases_->AtLimit()) {
     frames.receive_credit().Withhold(frame_bytes);

@@ -33,6 +33,12 @@ enum class SessionState : uint8_t {
   kClosed,    // The link has ended. The session is deleted at the end of the turn.
 };
 
+// Returns what a GapWatch needs to know of `path`.
+inline GapWatch::Path GapPathOf(const PathProperties& path) {
+  return {path.machine_silent_ms * kMs, path.has_packets_in_flight,
+          path.shortest_round_trip_us * 1000};
+}
+
 // What the parts of a peer remember about each of its links.
 struct LinkRole {
   // Epochs (StreamEpochs).

@@ -92,6 +92,9 @@ class Dialer {
     repeat_ns_ = due_ns - due_ns % kRepeatStepNs;
   }
   void StopRepeating() { repeat_ns_ = kNever; }
+  // Counts a handshake whose packets stay unacknowledged, and returns true if a new attempt should
+  // replace it. That does not help on a path that drops large packets, so it happens only thrice.
+  bool MayReplaceHandshake() { return ++replaced_handshakes_ <= 3; }
   // Returns when the attempt must repeat its request to connect.
   int64_t RepeatNs() const { return attempt_ == nullptr ? kNever : repeat_ns_; }
   // Returns how long a response to a repeated request can take.
@@ -137,7 +140,7 @@ class Dialer {
   // Resets the delay after a successful attempt.
   void Succeeded() {
     delay_ns_ = delay_ns_min_;
-    failures_ = 0;
+    failures_ = replaced_handshakes_ = 0;
     heard_ns_ = repeat_ns_ = kNever;
   }
   // Returns how many attempts have failed in a row, including this one.
@@ -177,6 +180,7 @@ class Dialer {
   int64_t spacing_ns_ = 0;  // The shortest interval that the other peers leave to this one.
   int64_t repeat_ns_ = kNever;
   uint64_t failures_ = 0;
+  uint64_t replaced_handshakes_ = 0;
   Session* attempt_ = nullptr;
 };
 

@@ -54,12 +54,14 @@ class ReceiveSequence {
   // Records a sequenced frame. Returns false if frames are missing or the frame is repeated.
   bool OnFrame(uint32_t sequence) { return sequence == ++received_; }
   // Records that all frames up to `sequence` are consumed: the handler has returned for their
-  // messages.
-  void OnConsumed(uint32_t sequence, size_t frame_bytes, int64_t now_ns) {
+  // messages. With `may_wait`, the acknowledgement can wait for the next heartbeat.
+  void OnConsumed(uint32_t sequence, size_t frame_bytes, int64_t now_ns, bool may_wait = false) {
+    const int64_t due_ns = now_ns + (may_wait ? kWaitNs : tuning_.ack_delay_ms * kMs);
     if (consumed_ == acked_) {
-      oldest_ns_ = now_ns;
+      due_ns_ = due_ns;
       acked_frame_ns_ = newest_ns_ == 0 ? now_ns : newest_ns_;
     }
+    due_ns_ = std::min(due_ns_, due_ns);
     newest_ns_ = now_ns;
     consumed_ = sequence;
     unacked_bytes_ += frame_bytes;
@@ -80,9 +82,7 @@ class ReceiveSequence {
   }
   // Returns when the acknowledgement must be sent at the latest; the maximum value if everything is
   // acknowledged.
-  int64_t AckDeadline() const {
-    return consumed_ == acked_ ? kNever : oldest_ns_ + tuning_.ack_delay_ms * kMs;
-  }
+  int64_t AckDeadline() const { return consumed_ == acked_ ? kNever : due_ns_; }
   // Returns the acknowledgement for the header of the next frame.
   uint32_t TakeAck() {
     acked_ = consumed_;
@@ -94,14 +94,17 @@ class ReceiveSequence {
   uint32_t consumed() const { return consumed_; }
 
  private:
+  // More than the time between two beats of a quiet link (Keepalive), which then need no own timer.
+  static constexpr int64_t kWaitNs = 250 * kMs;
+
   const Tuning& tuning_;  // Must outlive the object.
   uint32_t received_;
   uint32_t consumed_;
   uint32_t acked_;
   size_t unacked_bytes_ = 0;
-  // When frames were consumed: the last acknowledged one, the one after it, and the last one.
+  int64_t due_ns_ = 0;  // When the consumed frames must be acknowledged.
+  // When frames were consumed: the last acknowledged one, and the last one.
   int64_t acked_frame_ns_ = 0;
-  int64_t oldest_ns_ = 0;
   int64_t newest_ns_ = 0;
 };
 
@@ -164,6 +167,8 @@ class SendCredit {
   // Returns credit that was reserved with Spend and not used.
   void Return(uint32_t units) { spent_ -= units; }
   uint32_t left() const { return granted_ - spent_; }
+  // Returns true if most of the first grant is left.
+  bool IsPlentiful() const { return left() > window_ - window_ / 4; }
   uint32_t spent() const { return spent_; }
   // Returns true if the grants show that the peer has received all frames that were sent when
   // spent() was `spent`. A receiver grants only the window and what it has received.

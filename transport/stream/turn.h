@@ -3,6 +3,7 @@
 
 // Turn contains the time of the event loop, and other things that all parts of a node use.
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -95,8 +96,15 @@ class Turn {
 
   // Makes timers run at `deadline_ns` or earlier.
   void WakeAt(int64_t deadline_ns) {
-    if (deadline_ns < next_deadline_ns_) next_deadline_ns_ = deadline_ns;
+    if (deadline_ns < next_deadline_ns_) WakeBetween(deadline_ns, deadline_ns);
   }
+  // Makes timers run in the first turn after `due_ns`, for which the node wakes up at `deadline_ns`
+  // unless something else wakes it.
+  void WakeBetween(int64_t due_ns, int64_t deadline_ns) {
+    due_ns_ = std::min(due_ns_, due_ns);
+    next_deadline_ns_ = std::min(next_deadline_ns_, deadline_ns);
+  }
+  bool timers_due() const { return now_ns_ >= due_ns_; }
   int64_t next_deadline_ns() const { return next_deadline_ns_; }
   // Returns the first beat after `time_ns`. The periodic timers of all links use the same beats, so
   // that a node wakes up once for them, however many peers it has. Each node has its own beats.
@@ -116,7 +124,7 @@ class Turn {
     }
   }
   // Forgets the deadline. Must be called before timers run and set the next one.
-  void ClearDeadline() { next_deadline_ns_ = kNever; }
+  void ClearDeadline() { due_ns_ = next_deadline_ns_ = kNever; }
 
   // --- Long turns ---
 
@@ -171,6 +179,7 @@ class Turn {
   const uint32_t counters_start_;
   const int64_t beat_phase_ns_;
   int64_t now_ns_ = 0;
+  int64_t due_ns_ = kNever;  // At most `next_deadline_ns_`.
   int64_t next_deadline_ns_ = kNever;
   uint32_t messages_ = 0;   // Number of messages delivered in this turn.
   uint32_t clock_due_ = 2;  // The number of the message before which the clock is read next.

@@ -82,7 +82,8 @@ absl::AnyInvocable<void(T) &&> CalledOnce(Function function, T dropped) {
   };
 }
 
-// The number of bytes that may be sent and not accepted. Also limits how far a reader is ahead.
+// The number of bytes that may be sent and not accepted, except on long paths. Also limits how far
+// a reader is ahead.
 inline constexpr uint64_t kContentWindowBytes = 4 * 1024 * 1024;
 // The limit for the content of all transfers of a node that was read and is not accepted.
 inline constexpr uint64_t kContentBytesMax = 64 * 1024 * 1024;
@@ -137,8 +138,8 @@ class ContentLimits {
   // Returns how many bytes each transfer can keep. A transfer can exceed this by one segment of its
   // reader.
   uint64_t window() const {
-    return std::min<uint64_t>({kContentWindowBytes, share().window_bytes(),
-                               kContentBytesMax / std::max<uint64_t>(sources_, 1)});
+    return std::min<uint64_t>(share().window_bytes(),
+                              kContentBytesMax / std::max<uint64_t>(sources_, 1));
   }
 
   // Returns true if the rate limits allow to send to `node` now. Otherwise, makes timers run later.
@@ -189,6 +190,8 @@ class ContentSource : public std::enable_shared_from_this<ContentSource> {
   void ReadOnDemand() {
     if (sent_ == read_ && read_ - accepted_ < kContentWindowBytes) ReadUpTo(read_ + 1);
   }
+  // Sets how far the reader may be ahead of the receiver if there is enough memory.
+  void set_window_bytes(uint64_t bytes) { window_bytes_ = bytes; }
   // Records that the receiver has accepted the first `offset` bytes. Returns false if it cannot
   // have done so.
   bool Accept(uint64_t offset);
@@ -222,7 +225,7 @@ class ContentSource : public std::enable_shared_from_this<ContentSource> {
   struct Segment;
 
   ContentReader::Done MakeDone();
-  void ReadAhead() { ReadUpTo(accepted_ + limits_->window()); }
+  void ReadAhead() { ReadUpTo(accepted_ + std::min(window_bytes_, limits_->window())); }
   void ReadUpTo(uint64_t offset);
   void Skip();
   // Returns the next bytes that were read, at most `bytes_max`.
@@ -237,6 +240,7 @@ class ContentSource : public std::enable_shared_from_this<ContentSource> {
   std::deque<Segment*> segments_;  // Those that were not completely accepted.
   ContentChecksum checksum_;
   absl::Status status_;
+  uint64_t window_bytes_ = kContentWindowBytes;
   uint64_t total_ = 0;
   uint64_t read_ = 0;
   uint64_t hashed_ = 0;
@@ -275,10 +279,7 @@ class ContentSink : public std::enable_shared_from_this<ContentSink> {
   ContentSink& operator=(const ContentSink&) = delete;
 
   // Returns how many bytes may wait for the writer now.
-  uint32_t window_bytes() const {
-    return static_cast<uint32_t>(
-        std::min<uint64_t>(kContentWindowBytes, limits_->share().window_bytes()));
-  }
+  uint32_t window_bytes() const { return static_cast<uint32_t>(limits_->share().window_bytes()); }
 
   // Adds the next bytes. Calls `done` when the writer has taken them, or with an error if Finish
   // was called before.

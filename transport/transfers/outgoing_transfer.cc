@@ -185,9 +185,9 @@ void OutgoingTransfer::CheckContent() {
 
 bool OutgoingTransfer::NextToSend(const TransferWindow& window, bool may_send, Request* request) {
   if (accepted_ || attempt_.trailer_sent) return false;
-  const uint64_t unaccepted = source_->sent() - source_->accepted();
-  if (may_send && unaccepted < std::min(window.bytes, attempt_.window_bytes) &&
-      attempt_.data_calls < window.calls) {
+  const uint64_t window_bytes = std::min(window.bytes, attempt_.window_bytes);
+  source_->set_window_bytes(std::max(window_bytes, kContentWindowBytes));
+  if (may_send && bytes_unaccepted() < window_bytes && attempt_.data_calls < window.calls) {
     request->bytes =
         source_->Next(std::min<uint64_t>(data_bytes_max_, attempt_.window_bytes), &request->hold);
     // Next may have skipped bytes.
@@ -219,7 +219,10 @@ bool OutgoingTransfer::NextToReceive(const TransferWindow& window, Request* requ
     return true;
   }
   const uint64_t expected = attempt_.reads * kTransferBytesMax + sink_->unwritten();
-  if (attempt_.reads >= window.calls || expected >= window.bytes) return false;
+  // The other node reads no further ahead than kContentWindowBytes.
+  if (attempt_.reads >= window.calls || expected >= std::min(window.bytes, kContentWindowBytes)) {
+    return false;
+  }
   ++attempt_.reads;
   request->name.verb = TransferVerb::kRead;
   return true;

@@ -158,6 +158,10 @@ class OutgoingTransfer {
   // and how many this node has received.
   uint64_t bytes_sent() const { return source_ == nullptr ? 0 : source_->accepted(); }
   uint64_t bytes_total() const { return source_ == nullptr ? 0 : source_->total(); }
+  // Returns how many bytes were sent and are not accepted.
+  uint64_t bytes_unaccepted() const {
+    return source_ == nullptr ? 0 : source_->sent() - source_->accepted();
+  }
   uint64_t bytes_received() const { return sink_ == nullptr ? 0 : sink_->received(); }
 
   // Used by the TransferTable.

@@ -12,8 +12,8 @@
 namespace hawser {
 namespace {
 
-// How many calls a transfer can have under way in each direction. Together they fill the window.
-constexpr uint64_t kCallsMax = kContentWindowBytes / kTransferBytesMax + 1;
+// The window of a long path holds a byte for this much of its round trip, which fills 1 Gbit/s.
+constexpr int64_t kWindowNsPerByte = 6;
 // The limit for the content of all transfers to a node that is sent and not accepted.
 constexpr uint64_t kWindowsBytesMax = 4 * kContentWindowBytes;
 // How many transfers can wait for one node.
@@ -39,11 +39,13 @@ std::string TransferTitle(const transport::v1::TransferHeader& header) {
 }  // namespace
 
 TransferTable::TransferTable(Turn* turn, RaftHandler* handler, Endpoints* endpoints,
-                             LoopThread* loop, CallInBulk call_in_bulk, uint64_t incarnation)
+                             LoopThread* loop, CallInBulk call_in_bulk, RoundTrip round_trip,
+                             uint64_t incarnation)
     : turn_(turn),
       handler_(handler),
       endpoints_(endpoints),
       call_in_bulk_(std::move(call_in_bulk)),
+      round_trip_(std::move(round_trip)),
       incarnation_(incarnation),
       relay_(std::make_shared<LoopRelay>(loop)),
       limits_(turn) {}
@@ -120,12 +122,23 @@ uint64_t TransferTable::CountTo(NodeId node) const {
   return static_cast<uint64_t>(std::count_if(outgoing_.begin(), outgoing_.end(), to_node));
 }
 
-TransferWindow TransferTable::WindowTo(NodeId node) const {
-  const uint64_t count = std::max<uint64_t>(CountTo(node), 1);
+TransferWindow TransferTable::WindowOf(const OutgoingTransfer& transfer) const {
+  uint64_t count = 1;
+  uint64_t left = kWindowsBytesMax;
+  for (const auto& [call, other] : outgoing_) {
+    if (other.get() == &transfer || other->node() != transfer.node()) continue;
+    ++count;
+    // A transfer that stalls keeps what it has sent when its share was larger.
+    left -= std::min(left, other->bytes_unaccepted());
+  }
+  const uint64_t path_bytes = std::clamp<uint64_t>(round_trip_(transfer.node()) / kWindowNsPerByte,
+                                                   kContentWindowBytes, kWindowsBytesMax);
   TransferWindow window;
-  window.bytes = std::min(limits_.window(), kWindowsBytesMax / count);
+  window.bytes = std::min({path_bytes, limits_.window(), kWindowsBytesMax / count,
+                           std::max(left, kWindowsBytesMax / kTransfersMax)});
   // Half of the calls are left for the application.
-  window.calls = std::clamp<uint64_t>(turn_->options().calls_max / (4 * count), 1, kCallsMax);
+  window.calls = std::clamp<uint64_t>(turn_->options().calls_max / (4 * count), 1,
+                                      path_bytes / kTransferBytesMax + 1);
   return window;
 }
 
@@ -135,7 +148,7 @@ void TransferTable::Advance(CallId call) {
   if (found == outgoing_.end() || found->second->busy) return;
   OutgoingTransfer* const transfer = found->second.get();
   const NodeId node = transfer->node();
-  const TransferWindow window = WindowTo(node);
+  const TransferWindow window = WindowOf(*transfer);
   transfer->busy = true;
   OutgoingTransfer::Request request;
   // A call that is refused at once starts a pause.

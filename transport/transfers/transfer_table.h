@@ -121,9 +121,12 @@ class TransferTable {
   using CallInBulk = std::function<void(NodeId node, absl::string_view name,
                                         absl::string_view request, Hold hold, CallDone done)>;
 
+  // Returns the shortest round trip to `node` in ns, or 0 if it is not known.
+  using RoundTrip = std::function<int64_t(NodeId node)>;
+
   // All pointers must outlive the table. `incarnation` is that of this node.
   TransferTable(Turn* turn, RaftHandler* handler, Endpoints* endpoints, LoopThread* loop,
-                CallInBulk call_in_bulk, uint64_t incarnation);
+                CallInBulk call_in_bulk, RoundTrip round_trip, uint64_t incarnation);
   ~TransferTable() { relay_->Detach(); }
   TransferTable(const TransferTable&) = delete;
   TransferTable& operator=(const TransferTable&) = delete;
@@ -167,7 +170,7 @@ class TransferTable {
   void Report(const OutgoingTransfer& transfer);
   void Reset(NodeId node, const TransferName& name);
   uint64_t CountTo(NodeId node) const;
-  TransferWindow WindowTo(NodeId node) const;
+  TransferWindow WindowOf(const OutgoingTransfer& transfer) const;
 
   // served_transfers.cc
   using ServedKey = std::pair<NodeId, uint64_t>;  // The caller, and the id of the transfer.
@@ -195,6 +198,7 @@ class TransferTable {
   RaftHandler* const handler_;
   Endpoints* const endpoints_;
   const CallInBulk call_in_bulk_;
+  const RoundTrip round_trip_;
   const uint64_t incarnation_;
   const std::shared_ptr<LoopRelay> relay_;
   ContentLimits limits_;

@@ -104,8 +104,6 @@ const (
 	consumerRequestsMax = 16
 	// peerIdleMs makes the node forget the servers that are no members, and that Raft does not use.
 	peerIdleMs = "5000"
-	// queueDelayUs keeps the send window open while Go's runtime lets an event loop wait.
-	queueDelayUs = "10000"
 )
 
 // errClosed ends the appends that are in flight during Close.
@@ -123,8 +121,6 @@ var errClosed = &hawser.CallError{Status: hawser.Unavailable, Text: "the transpo
 // that responds with the expected ServerID. The status shows a server that a leader has never
 // reached, or whose address is outdated, with hawser.IDOf of its address.
 //
-// The default of queue_delay_us is 10000 here, because a wait for Go's scheduler would otherwise look
-// like a queue in the network. Heartbeats and votes therefore wait up to about 10 ms on a full link.
 // The options merge_runs and message_entries_max have no effect here, and cause a warning.
 func New(address string, options hawser.Options) (*Transport, error) {
 	listensAtAddress := options.Listen == ""
@@ -225,7 +221,7 @@ func (t *Transport) setLimits(options map[string]string, memoryBytes uint64) {
 
 // withDefaults returns a copy of options, with the values that the transport needs.
 func withDefaults(options map[string]string) map[string]string {
-	more := map[string]string{"peer_idle_ms": peerIdleMs, "queue_delay_us": queueDelayUs}
+	more := map[string]string{"peer_idle_ms": peerIdleMs}
 	for name, value := range options {
 		more[strings.TrimSpace(name)] = strings.TrimSpace(value)
 	}

@@ -17,8 +17,9 @@ NAMES_LATE_S = (0.3, 4)
 
 def renew_certificates(storm: Storm, _: random.Random, __: Member, seconds: float) -> None:
     for member in list(storm.cluster.members):
-        with storm.claimed(member) as is_in_time:  # A start needs a key that fits its certificate.
-            if is_in_time:
+        with storm.claimed(member) as is_in_time, suppress(NotYet):
+            # A start needs a key that fits its certificate. A member without a term still starts.
+            if is_in_time and member.status().term > 0:
                 with storm.noted(member, "new certificate", disturbs=[]):
                     member.renew_certificate()
         storm.ending.wait(seconds)

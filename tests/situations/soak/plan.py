@@ -8,8 +8,10 @@ from emulated_path import Shape
 from soak.rafts import Raft
 
 STORMS = 2
-# So many consecutive seeds include RDMA, TLS, small limits and an emulated path.
+# So many consecutive seeds include RDMA, TLS, small limits and a long path.
 ROTATION = 3
+# One of so many seeds has its small limits on a short path.
+SHORT_PATH_STEP = 4 * ROTATION
 
 KIB, MIB = 1 << 10, 1 << 20
 COMMAND_BYTES_MAX = 5 * MIB
@@ -60,6 +62,7 @@ class Plan:
     names: bool = False  # The members have host names, and exchange their addresses.
     proxies: bool = False
     path: Shape | None = None
+    path_is_long: bool = False
     competing_flow: bool = False  # On the uplink of the first leader.
     lease: bool = False  # The clients use the request `leased_length`.
     handed: bool = False  # Hawser uses the connections of the program.
@@ -115,13 +118,6 @@ class Plan:
         return max(self.raft.bytes_min, size - size % self.raft.bytes_step)
 
 
-@dataclass(frozen=True)
-class Scope:
-    """What the plans of a soak may use."""
-    old_release: bool = False  # See Plan.old_release.
-    rough_networks: bool = False
-
-
 def _small_limits(rng: random.Random) -> dict[str, object]:
     limits: dict[str, object] = {name: rng.choice(values) for name, values in SMALL_LIMITS.items()
                                  if rng.random() < 0.5}
@@ -130,24 +126,25 @@ def _small_limits(rng: random.Random) -> dict[str, object]:
     return limits
 
 
-def _choose_path(plan: Plan, is_rough: bool) -> None:
+def _choose_path(plan: Plan) -> None:
     """Gives a path one main trouble: a competing flow, jitter or loss."""
-    rng = plan.generator("path")
+    rng, is_long = plan.generator("path"), plan.path_is_long
     trouble = rng.choice(("flow", "flow", "jitter", "jitter", "loss"))
-    round_trip_ms = rng.choice((30, 70, 100) if is_rough else (2, 5, 10))
-    jitter_ms, loss = (rng.choice((20, 30)), 0.01) if is_rough else (3, rng.choice((0.001, 0.01)))
-    mbit = rng.choice((50, 100) if is_rough else (20, 50))
+    round_trip_ms = rng.choice((30, 70, 100) if is_long else (2, 5, 10))
+    jitter_ms, loss = (rng.choice((20, 30)), 0.01) if is_long else (3, rng.choice((0.001, 0.01)))
+    mbit = rng.choice((50, 100) if is_long else (20, 50))
     plan.competing_flow = trouble == "flow"
     plan.path = Shape(round_trip_ms, mbit, queue_ms=max(round_trip_ms, 10),
                       jitter_ms=jitter_ms if trouble == "jitter" else 0,
                       loss=loss if trouble == "loss" else 0)
 
 
-def _choose_network(plan: Plan, scope: Scope) -> None:
+def _choose_network(plan: Plan) -> None:
     rng, turn = plan.generator("network"), plan.seed % ROTATION
     plan.card = turn == 0
-    if turn == 1 or (turn == 2 and scope.rough_networks):
-        _choose_path(plan, scope.rough_networks)
+    plan.path_is_long = turn == 1
+    if plan.path_is_long or plan.seed % SHORT_PATH_STEP == 2:
+        _choose_path(plan)
     if not plan.raft.is_example:
         # The earlier releases can take one server for another (SECURITY.md).
         plan.names = plan.seed % 2 == 1 and not plan.earlier_member
@@ -159,7 +156,7 @@ def _choose_network(plan: Plan, scope: Scope) -> None:
         plan.moves = plan.handed and not (plan.names or plan.earlier_member)
 
 
-def _choose_limits(plan: Plan, scope: Scope) -> None:
+def _choose_limits(plan: Plan) -> None:
     rng, is_due = plan.generator("limits"), plan.seed % ROTATION == 2
     if plan.old_release or not (is_due or rng.random() < 0.25):
         return
@@ -167,7 +164,7 @@ def _choose_limits(plan: Plan, scope: Scope) -> None:
     if plan.path:
         # One retransmission overflows so short a queue, which no stock transport has.
         plan.options.pop("append_queue_messages_max", None)
-    if plan.path and scope.rough_networks:
+    if plan.path_is_long:
         for name in LIMITS_PER_ROUND_TRIP:
             plan.options.pop(name, None)
     if plan.has_lease_of_adapter:
@@ -179,8 +176,8 @@ def _choose_limits(plan: Plan, scope: Scope) -> None:
         plan.lower_limit = MIB
 
 
-def plan_of(raft: Raft, seed: int, scope: Scope = Scope()) -> Plan:
-    """Returns the cluster of a seed."""
+def plan_of(raft: Raft, seed: int, earlier_is_old: bool = False) -> Plan:
+    """Returns the cluster of a seed. See Plan.old_release for `earlier_is_old`."""
     plan = Plan(raft, seed)
     rng = plan.generator("options")
     plan.members = rng.choice((3, 3, 3, 3, 5))
@@ -188,13 +185,13 @@ def plan_of(raft: Raft, seed: int, scope: Scope = Scope()) -> Plan:
     plan.fast_election = rng.choice(raft.fast_election)
     plan.election_ms = rng.choice(raft.election_ms)
     plan.tls = seed % 4 < 2
-    plan.earlier_member = seed % 5 == 0 and not (scope.old_release and seed % ROTATION == 2)
-    plan.old_release = plan.earlier_member and scope.old_release
+    plan.earlier_member = seed % 5 == 0 and not (earlier_is_old and seed % ROTATION == 2)
+    plan.old_release = plan.earlier_member and earlier_is_old
     plan.self_check = rng.random() < 0.5
     # The leases of earlier releases have known faults (SECURITY.md).
     plan.lease = raft.lease is not None and not plan.earlier_member
-    _choose_network(plan, scope)
-    _choose_limits(plan, scope)
+    _choose_network(plan)
+    _choose_limits(plan)
     if rng.random() < 0.3:
         plan.options["checksums"] = "true"
     if raft.merge_runs:

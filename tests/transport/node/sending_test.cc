@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "tests/transport/node/probed_node.h"
 #include "transport/stream/send_window.h"
+#include "transport/stream/write_limits.h"
 
 namespace hawser {
 namespace {
@@ -92,13 +93,13 @@ TEST_F(SendingTest, WriteThatStartsWithAnUrgentMessageIsShort) {
   EXPECT_EQ(b_->raft.messages.size(), 41u);
 }
 
-TEST_F(SendingTest, UnsentBytesOfTheSystemAreLimitedOnceToHalfAWrite) {
+TEST_F(SendingTest, UnsentBytesOfTheSystemAreLimitedOnceIfThePathStays) {
   Open();
   for (int i = 0; i < 3; ++i) {
-    AppendFromOtherThread(i);
-    cluster_.RunFor(10);
+    Append(i, std::string(200000, 'x'));
+    cluster_.RunFor(100);
   }
-  EXPECT_EQ(links_.probe.unsent_limits, std::vector<size_t>{SendWindow(kMs).write_bytes_max() / 2});
+  EXPECT_EQ(links_.probe.unsent_limits, std::vector<size_t>{WriteLimits().unsent_bytes});
 }
 
 TEST_F(SendingTest, WindowGrowsOnALongPathWithoutQueues) {

@@ -126,6 +126,20 @@ TEST_P(PeerGapTest, SecondGapAtAnyStepOfTheMoveLosesNothing) {
   }
 }
 
+TEST_P(PeerGapTest, HandshakeThatMeetsASecondGapIsRepeatedAsQuickly) {
+  // The request to connect passes, and the second gap begins before the HELLO has left.
+  for (int64_t between_ms = 10; between_ms <= 10 + GetParam() / 1000; between_ms += 10) {
+    SCOPED_TRACE(between_ms);
+    GapPair pair(GetParam());
+    // The old connection's next retransmission follows the end of the second gap.
+    pair.Gap(1800);
+    pair.SendFor(between_ms);
+    pair.Gap(800);
+    EXPECT_LE(pair.MeasureResumeMs(), AimMs());
+    pair.ExpectNothingLost();
+  }
+}
+
 TEST(PeerGapCasesTest, CallInFlightGetsItsResponse) {
   GapPair pair(100);
   pair.cluster.network.DropPackets(FakeAddress(1), FakeAddress(2),
@@ -236,7 +250,8 @@ TEST_F(HubGapTest, LatePeersShareOneRateOfDials) {
   // Each peer gets one request at once, and all share 400 repetitions in a second.
   EXPECT_LE(dials(), kPeers + 400 * 1200 / 1000);
   cluster_.RunFor(300);
-  for (const PeerStatus& peer : hub_->Describe().peers) EXPECT_LE(peer.silent_ms, 100) << peer.node;
+  // A link without messages can be silent for 300 ms, but not since the gap began.
+  for (const PeerStatus& peer : hub_->Describe().peers) EXPECT_LE(peer.silent_ms, 300) << peer.node;
   EXPECT_TRUE(hub_->raft.downs.empty());
 }
 

@@ -23,24 +23,47 @@ struct Line {
   double share_min;
   int64_t heartbeat_ms_max;          // In addition to half of a round trip.
   bool acknowledges_seldom = false;  // Only after 64 KiB or 5 ms, as version 0.2.2 does.
+  ForeignDelay foreign = {};         // Begins when the nodes are connected.
+  int64_t loss_every_ms = 0;         // A lost segment delays what follows by a round trip.
+  int64_t poll_every_ms = 0;         // Of the receiver.
+  LinkKind link = LinkKind::kGrpc;
 };
 
 std::ostream& operator<<(std::ostream& out, const Line& line) { return out << line.name; }
 
 class PeerLineTest : public ::testing::TestWithParam<Line> {};
 
+// Connects the nodes 1 and 2 over `line`. Returns the addresses of its ends.
+std::pair<std::string, std::string> Connect(const Line& line, FakeCluster* cluster, FakeNode** a,
+                                            FakeNode** b) {
+  FakeNodeParts parts;
+  parts.rdma_ports = line.link == LinkKind::kRdma ? 1 : 0;
+  *a = cluster->Add(FakeOptions(1), parts);
+  Options options = FakeOptions(2);
+  if (line.acknowledges_seldom) options.tuning.ack_bytes_max *= 4;
+  if (line.poll_every_ms != 0) parts.poll_every_ns = line.poll_every_ms * kMs;
+  *b = cluster->Add(options, parts);
+  const std::string suffix = line.link == LinkKind::kRdma ? "/rdma" : "";
+  const std::string one = FakeAddress(1) + suffix;
+  const std::string two = FakeAddress(2) + suffix;
+  for (const auto& [from, to] : {std::make_pair(one, two), std::make_pair(two, one)}) {
+    cluster->network.SetBandwidth(from, to, line.bytes_per_second);
+    cluster->network.SetBuffered(from, to, true);
+    cluster->network.SetDelay(from, to, line.round_trip_ms * kMs / 2);
+  }
+  EXPECT_TRUE(cluster->Connect(*a, *b));
+  EXPECT_TRUE((*a)->PinLink(2, line.link).ok());
+  EXPECT_TRUE(cluster->RunUntil([&] { return (*a)->Describe(2).link == line.link; }));
+  cluster->network.SetForeignDelay(one, two, line.foreign);
+  return {one, two};
+}
+
 TEST_P(PeerLineTest, BandwidthIsUsedAndHeartbeatsAreOnTime) {
   const Line& line = GetParam();
   FakeCluster cluster;
-  FakeNode* const a = cluster.Add(1);
-  Options options = FakeOptions(2);
-  if (line.acknowledges_seldom) options.tuning.ack_bytes_max *= 4;
-  FakeNode* const b = cluster.Add(options);
-  for (const auto& [from, to] : {std::make_pair(1, 2), std::make_pair(2, 1)}) {
-    cluster.network.SetBandwidth(FakeAddress(from), FakeAddress(to), line.bytes_per_second);
-    cluster.network.SetBuffered(FakeAddress(from), FakeAddress(to), true);
-    cluster.network.SetDelay(FakeAddress(from), FakeAddress(to), line.round_trip_ms * kMs / 2);
-  }
+  FakeNode* a = nullptr;
+  FakeNode* b = nullptr;
+  const auto ends = Connect(line, &cluster, &a, &b);
   std::map<uint64_t, int64_t> sent_ms;
   uint64_t bytes = 0;
   int64_t longest_ms = 0;
@@ -51,7 +74,6 @@ TEST_P(PeerLineTest, BandwidthIsUsedAndHeartbeatsAreOnTime) {
       bytes += PayloadBytes(message);
     }
   };
-  ASSERT_TRUE(cluster.Connect(a, b));
   const std::string payload(line.append_bytes, 'x');
   uint64_t index = 0;
   const auto run = [&](int64_t seconds) {
@@ -65,6 +87,10 @@ TEST_P(PeerLineTest, BandwidthIsUsedAndHeartbeatsAreOnTime) {
         heartbeat.commit = ++index;
         sent_ms[index] = cluster.now_ms();
         ASSERT_EQ(a->Send(2, 0, heartbeat), SendResult::kAccepted);
+      }
+      if (line.loss_every_ms != 0 && ms % line.loss_every_ms == 0) {
+        cluster.network.HoldUp(ends.first, ends.second,
+                               cluster.network.now_ns() + line.round_trip_ms * kMs * 3 / 2);
       }
       cluster.RunFor(1);
       b->raft.messages.clear();
@@ -100,6 +126,32 @@ INSTANTIATE_TEST_SUITE_P(
                       Line{"1 Gbit/s, 1 ms", 125000000, 1, 100000, 0.9, 20},
                       Line{"1 Gbit/s, 10 ms", 125000000, 10, 100000, 0.9, 20},
                       Line{"1 Gbit/s, 100 ms", 125000000, 100, 100000, 0.8, 100}),
+    [](const auto& info) { return std::to_string(info.index); });
+
+// A delay that the sender does not cause is no reason to send less.
+constexpr ForeignDelay kOtherFlows = {/*queue_ns=*/70 * kMs};
+constexpr ForeignDelay kJitter = {/*queue_ns=*/0, /*jitter_ns=*/30 * kMs};
+INSTANTIATE_TEST_SUITE_P(
+    DisturbedLines, PeerLineTest,
+    ::testing::Values(
+        Line{"other flows, 2 ms", 6250000, 2, 65536, 0.9, 400, false, kOtherFlows},
+        Line{"other flows, 70 ms", 6250000, 70, 65536, 0.9, 600, false, kOtherFlows},
+        Line{"jitter, 30 ms", 6250000, 30, 65536, 0.9, 300, false, kJitter},
+        Line{"loss, 100 ms", 6250000, 100, 65536, 0.9, 800, false, {}, /*loss_every_ms=*/250},
+        Line{"batches", 6250000, 1, 4000, 0.9, 300, false, {}, 0, /*poll_every_ms=*/25},
+        Line{"long batches", 6250000, 1, 4000, 0.9, 2400, false, {}, 0, /*poll_every_ms=*/200},
+        Line{"RDMA, batches", 62500000, 0, 4000, 0.9, 150, false, {}, 0, 25, LinkKind::kRdma},
+        Line{"RDMA, other flows",
+             62500000,
+             0,
+             4000,
+             0.9,
+             60,
+             false,
+             {10 * kMs},
+             0,
+             0,
+             LinkKind::kRdma}),
     [](const auto& info) { return std::to_string(info.index); });
 
 TEST(PeerCreditShareTest, AppendsAdvanceBesideMoreUrgentFramesThanTheWindowHasRoomFor) {

@@ -38,7 +38,8 @@ TEST_F(PeerResponseTimeTest, GroupsThatStopRespondingDoNotMakeThePeerSlow) {
   silent_up_to_ = 2;
   Append(1, 600);
   Append(2, 600);
-  EXPECT_NEAR(a_->Describe(2).response_waiting_ms, 1200, 100);
+  // The status has the time of the last turn, and a quiet link has a turn every 200 ms.
+  EXPECT_NEAR(a_->Describe(2).response_waiting_ms, 1100, 100);
   Append(3, 10);
   EXPECT_EQ(a_->Describe(2).response_waiting_ms, 0);
   EXPECT_EQ(a_->Describe(2).response_times.count(), 4u);

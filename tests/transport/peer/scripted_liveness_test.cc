@@ -66,6 +66,7 @@ TEST_F(ScriptedLivenessTest, AcksFollowUnansweredPingAndBecomeRarerAfterOneSecon
 }
 
 TEST_F(ScriptedLivenessTest, HigherIdLeavesPingsOfIdleLinkToPeerUntilTheyStop) {
+  options_.fast_election = FastElection::kOn;
   ScriptedLink* const link = Open();
   EXPECT_EQ(PingsBesideThoseOfPeer(link), 3u);
   const size_t before = link->Count(FrameType::kPing);
@@ -74,12 +75,20 @@ TEST_F(ScriptedLivenessTest, HigherIdLeavesPingsOfIdleLinkToPeerUntilTheyStop) {
 }
 
 TEST_F(ScriptedLivenessTest, LowerIdSendsAllPings) {
+  options_.fast_election = FastElection::kOn;
   peer_ = 3;
   EXPECT_EQ(PingsBesideThoseOfPeer(Open()), 30u);
 }
 
 TEST_F(ScriptedLivenessTest, LinkWithMessagesHasAllPings) {
+  options_.fast_election = FastElection::kOn;
   EXPECT_EQ(PingsBesideThoseOfPeer(Open(), /*with_messages=*/true), 30u);
+}
+
+TEST_F(ScriptedLivenessTest, FramesOfPeerReplacePingsWithoutFastElection) {
+  ScriptedLink* const link = Open();
+  RunFor(1100);
+  EXPECT_LE(PingsBesideThoseOfPeer(link, /*with_messages=*/true), 3u);
 }
 
 TEST_F(ScriptedLivenessTest, RdmaLinkHasAllPings) {
@@ -127,20 +136,19 @@ TEST_F(ScriptedLivenessTest, PingLeavesBeforeNextMessageIsHandled) {
   EXPECT_EQ(pings, before + 1);
 }
 
-// The PINGs have shown that the delay is not that of the path.
-TEST_F(ScriptedLivenessTest, SlowAcknowledgementsShrinkWhatIsInFlight) {
+// Sending less would not make such a peer any quicker.
+TEST_F(ScriptedLivenessTest, AcknowledgementsInBatchesDoNotShrinkWhatIsInFlight) {
   ScriptedLink* const link = Open();
   link->acknowledges = false;
-  for (int i = 0; i < 200; ++i) Send(TestAppend(i, std::string(8000, 'x')).view());
+  for (int i = 0; i < 400; ++i) Send(TestAppend(i, std::string(8000, 'x')).view());
   Settle();
-  for (int round = 0; round < 5; ++round) {
+  for (int round = 0; round < 2; ++round) {
     RunFor(150);
     link->ack = link->Last(FrameType::kData).header.sequence;
     link->Deliver(FrameType::kAck);
     Settle();
   }
-  EXPECT_GT(Status().ledger.queued.messages, 0u);
-  EXPECT_LE(Status().ledger.in_flight.bytes, 64u * 1024);
+  EXPECT_GE(Status().ledger.in_flight.bytes, 512u * 1024);
 }
 
 // --- Silence ---

@@ -1,130 +1,124 @@
+// Tests the steps of the window. tests/transport/peer/peer_line_test.cc tests their sum on paths.
+
 #include "transport/stream/send_window.h"
 
 #include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "transport/stream/write_limits.h"
 
 namespace hawser {
 namespace {
 
 class SendWindowTest : public ::testing::Test {
  protected:
-  // Sends one frame that is acknowledged after `ms`. `limited` means that the window was the limit.
-  void RoundTrip(int64_t ms, bool limited = true) {
-    if (limited) window_.OnLimit();
-    window_.OnSent(++sequence_, now_ns_);
-    now_ns_ += ms * kMs;
-    window_.OnAck(sequence_, now_ns_);
+  static constexpr int64_t kBytesPerMs = 10000;
+
+  // Delivers `bytes` in a round trip of `ms`, with an acknowledgement in each millisecond.
+  void RoundTrip(size_t bytes, int64_t ms) {
+    window_.OnBacklog(++sequence_, acked_, now_ns_);
+    for (int64_t i = 1; i < ms; ++i) window_.OnAck(sequence_ - 1, acked_, now_ns_ += kMs);
+    window_.OnAck(sequence_, acked_ += bytes, now_ns_ += kMs);
+  }
+  // Sends a whole window through a bottleneck, on a path whose round trip is at least `ms`.
+  void Saturate(int64_t ms) {
+    const size_t bytes = window_.bytes();
+    RoundTrip(bytes, std::max(ms, static_cast<int64_t>(bytes) / kBytesPerMs));
   }
 
-  // Like RoundTrip, but earlier frames are acknowledged in each millisecond.
-  void SteadyRoundTrip(int64_t ms) {
-    window_.OnLimit();
-    window_.OnSent(++sequence_, now_ns_);
-    for (int64_t i = 1; i <= ms; ++i) window_.OnAck(sequence_ - (i < ms ? 1 : 0), now_ns_ += kMs);
-  }
-
-  SendWindow window_{kMs * 3 / 4};
+  SendWindow window_{kMs};
   uint32_t sequence_ = 0xfffffffe;  // Overflows during the tests.
+  uint64_t acked_ = 0;
   int64_t now_ns_ = 1000 * kMs;
 };
 
-TEST_F(SendWindowTest, WindowChangesOnlyIfItWasTheLimit) {
-  window_.OnPong(kMs);
-  RoundTrip(1, /*limited=*/false);
-  RoundTrip(200, /*limited=*/false);
-  EXPECT_EQ(window_.bytes(), SendWindow::kStartBytes);
-  RoundTrip(1);
-  EXPECT_EQ(window_.bytes(), 2 * SendWindow::kStartBytes);
-}
-
-TEST_F(SendWindowTest, WindowShrinksByQuarterForEachRoundTripWithLongDelay) {
+TEST_F(SendWindowTest, WindowStaysAheadOfSlowStart) {
   window_.OnPong(100 * kMs);
-  RoundTrip(121);
-  EXPECT_EQ(window_.bytes(), SendWindow::kStartBytes * 3 / 4);
-  RoundTrip(121);
-  EXPECT_EQ(window_.bytes(), SendWindow::kStartBytes * 9 / 16);
-  for (int i = 0; i < 20; ++i) RoundTrip(121);
-  EXPECT_EQ(window_.bytes(), SendWindow::kFloorBytes);
-}
-
-TEST_F(SendWindowTest, WindowGrowsByEighthAfterFirstDelay) {
-  window_.OnPong(kMs);
-  RoundTrip(30);
-  const size_t before = window_.bytes();
-  RoundTrip(1);
-  EXPECT_EQ(window_.bytes(), before + before / 8);
-}
-
-TEST_F(SendWindowTest, ModerateDelayKeepsWindow) {
-  window_.OnPong(10 * kMs);
-  RoundTrip(28);
-  EXPECT_EQ(window_.bytes(), SendWindow::kStartBytes);
-}
-
-TEST_F(SendWindowTest, FastNetworkMayQueueForShorterTime) {
-  window_.OnPong(kMs);
-  for (int i = 0; i < 5; ++i) RoundTrip(1);
-  const size_t before = window_.bytes();
-  RoundTrip(3);
-  EXPECT_EQ(window_.bytes(), before - before / 4);
-}
-
-TEST_F(SendWindowTest, WindowOfFastNetworkFollowsTheChosenDelay) {
-  window_ = SendWindow(10 * kMs);
-  window_.OnPong(kMs);
-  for (int i = 0; i < 5; ++i) RoundTrip(1);
-  const size_t before = window_.bytes();
-  RoundTrip(14);
-  EXPECT_EQ(window_.bytes(), before);
-  RoundTrip(15);
-  EXPECT_EQ(window_.bytes(), before - before / 4);
-}
-
-TEST_F(SendWindowTest, SlowPathQueuesOnlyForThePausesBetweenAcknowledgements) {
-  window_ = SendWindow(10 * kMs);
-  window_.OnPong(kMs);
-  RoundTrip(10);
-  const size_t before = window_.bytes();
-  EXPECT_GT(before, SendWindow::kStartBytes);
-  for (int i = 0; i < 30; ++i) SteadyRoundTrip(15);
-  EXPECT_EQ(window_.bytes(), SendWindow::kFloorBytes);
-  EXPECT_EQ(window_.frame_bytes_max(), 8u * 1024);
-  EXPECT_EQ(window_.write_bytes_max(), 16u * 1024);
-  RoundTrip(10);
-  EXPECT_GT(window_.bytes(), SendWindow::kFloorBytes);
-}
-
-TEST_F(SendWindowTest, SingleSlowRoundTripsDoNotMakeWritesSmall) {
-  window_.OnPong(kMs);
-  for (int i = 0; i < 40; ++i) {
-    SteadyRoundTrip(i % 4 == 0 ? 1 : 10);
-    EXPECT_GE(window_.write_bytes_max(), 256u * 1024);
-    EXPECT_GT(window_.frame_bytes_max(), window_.bytes() / 4);
+  for (size_t bytes = 16384; bytes < 10000000; bytes *= 2) {
+    EXPECT_GT(window_.bytes(), bytes);
+    RoundTrip(bytes, 100);
   }
 }
 
-TEST_F(SendWindowTest, JitterOfLongPathIsAccepted) {
-  window_.OnPong(100 * kMs);
-  for (int i = 0; i < 5; ++i) RoundTrip(100);
-  const size_t before = window_.bytes();
-  RoundTrip(110);
-  EXPECT_GT(window_.bytes(), before);
+TEST_F(SendWindowTest, OwnQueueShrinksWhileThePathStaysFull) {
+  window_.OnPong(3 * kMs);
+  for (int i = 0; i < 100; ++i) Saturate(3);
+  for (int i = 0; i < 100; ++i) {
+    Saturate(3);
+    EXPECT_GE(window_.bytes(), 3u * kBytesPerMs);
+    EXPECT_LE(window_.bytes(), 10u * kBytesPerMs);
+  }
 }
 
-TEST_F(SendWindowTest, LongerRoundTripBecomesBaselineAfterTenSeconds) {
+TEST_F(SendWindowTest, DelayThatStaysDoublesTheWindow) {
   window_.OnPong(kMs);
-  for (int i = 0; i < 40; ++i) RoundTrip(100);
-  EXPECT_EQ(window_.bytes(), SendWindow::kFloorBytes);
-  for (int i = 0; i < 80; ++i) RoundTrip(100);
-  EXPECT_GT(window_.bytes(), SendWindow::kFloorBytes);
+  for (const size_t factor : {2, 1, 2, 4, 8}) {
+    RoundTrip(window_.bytes(), 100);
+    EXPECT_EQ(window_.bytes(), SendWindow::kStartBytes * 3 / 8 * factor);
+  }
 }
 
-TEST_F(SendWindowTest, AcknowledgementOfOlderFrameIsNotMeasured) {
-  window_.OnLimit();
-  window_.OnSent(5, now_ns_);
-  window_.OnAck(4, now_ns_ + kMs);
-  EXPECT_EQ(window_.bytes(), SendWindow::kStartBytes);
-  window_.OnAck(6, now_ns_ + kMs);
-  EXPECT_EQ(window_.bytes(), 2 * SendWindow::kStartBytes);
+TEST_F(SendWindowTest, WindowSeldomLimitsWhatTcpAllowsBesideOtherFlows) {
+  constexpr size_t kTcpBytes = 500000;
+  window_.OnPong(kMs);
+  int limited = 0;
+  for (int i = 0; i < 300; ++i) {
+    limited += window_.bytes() < kTcpBytes ? 1 : 0;
+    RoundTrip(std::min(window_.bytes(), kTcpBytes), 100);
+    EXPECT_LE(window_.bytes(), 6 * kTcpBytes);
+  }
+  EXPECT_LE(limited, 300 / 15);
+}
+
+TEST_F(SendWindowTest, WindowLeavesItsFloorWhenOtherFlowsArrive) {
+  window_.OnPong(kMs);
+  for (int i = 0; i < 50; ++i) {
+    RoundTrip(window_.bytes(), static_cast<int64_t>(window_.bytes()) / 500);
+  }
+  EXPECT_LT(window_.bytes(), 2 * SendWindow::kFloorBytes);
+  for (int i = 0; i < 6; ++i) RoundTrip(window_.bytes(), 300);
+  EXPECT_GT(window_.bytes(), SendWindow::kStartBytes);
+}
+
+TEST_F(SendWindowTest, HandlerThatBecomesSlowDoesNotDoubleTheWindow) {
+  window_.OnPong(kMs);
+  RoundTrip(window_.bytes(), 30);
+  const size_t before = window_.bytes();
+  RoundTrip(window_.bytes(), 500);
+  EXPECT_LT(window_.bytes(), before);
+}
+
+TEST_F(SendWindowTest, PauseOfAcknowledgementsIsNoQueue) {
+  window_.OnPong(kMs);
+  window_.OnBacklog(1, 0, now_ns_);
+  window_.OnAck(1, window_.bytes(), now_ns_ + 200 * kMs);
+  EXPECT_GT(window_.bytes(), SendWindow::kStartBytes);
+}
+
+TEST_F(SendWindowTest, ChosenDelayIsNoQueue) {
+  window_ = SendWindow(15 * kMs);
+  window_.OnPong(9 * kMs);
+  RoundTrip(window_.bytes(), 26);
+  EXPECT_GT(window_.bytes(), SendWindow::kStartBytes);
+}
+
+TEST_F(SendWindowTest, UnsentBytesTakeAnEighthOfALongRoundTripAnd4MsOfAShortOne) {
+  EXPECT_EQ(WriteLimits::For(window_, {}, now_ns_).unsent_bytes, WriteLimits::kUnsentBytesUsual);
+  EXPECT_EQ(WriteLimits::For(window_, {8000000, 100 * kMs}, now_ns_).unsent_bytes, 1000000u);
+  EXPECT_EQ(WriteLimits::For(window_, {50000, 5 * kMs}, now_ns_).unsent_bytes, 40000u);
+  EXPECT_EQ(WriteLimits::For(window_, {14000, 150 * kMs}, now_ns_).unsent_bytes,
+            WriteLimits::kUnsentBytesMin);
+  EXPECT_EQ(WriteLimits::For(window_, {640000, kMs / 10}, now_ns_).unsent_bytes,
+            WriteLimits::kUnsentBytesUsual);
+}
+
+TEST_F(SendWindowTest, WritesAreSmallOnlyWhileASlowPathHasABacklog) {
+  window_.OnPong(kMs);
+  for (int i = 0; i < 10; ++i) Saturate(1);
+  EXPECT_EQ(WriteLimits::For(window_, {}, now_ns_).write_bytes, WriteLimits::kWriteBytesMin);
+  EXPECT_EQ(WriteLimits::For(window_, {}, now_ns_ + 300 * kMs).write_bytes,
+            WriteLimits().write_bytes);
 }
 
 }  // namespace

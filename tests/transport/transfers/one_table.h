@@ -142,7 +142,8 @@ class OneTableTest : public ::testing::Test, private LoopThread, private Clock {
       if (!hold.empty()) hold.release(hold.argument);
     };
     LoopThread* const loop = this;
-    table_ = std::make_unique<TransferTable>(&turn_, &raft_, &endpoints_, loop, call_in_bulk, 1);
+    table_ = std::make_unique<TransferTable>(
+        &turn_, &raft_, &endpoints_, loop, call_in_bulk, [](NodeId) { return 0; }, 1);
   }
   void RunFor(int64_t ms) {
     const int64_t until_ns = turn_.now_ns() + ms * kMs;

@@ -96,7 +96,8 @@ TEST_P(TransferLineTest, BandwidthIsUsedAndHeartbeatsAreOnTime) {
 INSTANTIATE_TEST_SUITE_P(Lines, TransferLineTest,
                          ::testing::Values(Line{"5 Mbit/s, 1 ms", 625000, 1, 100},
                                            Line{"100 Mbit/s, 100 ms", 12500000, 100, 100},
-                                           Line{"1 Gbit/s, 1 ms", 125000000, 1, 20}),
+                                           Line{"1 Gbit/s, 1 ms", 125000000, 1, 20},
+                                           Line{"1 Gbit/s, 100 ms", 125000000, 100, 100}),
                          [](const auto& info) { return std::to_string(info.index); });
 
 }  // namespace

@@ -94,15 +94,15 @@ class TransferTest : public ::testing::Test {
     return outcomes_.back().get();
   }
   TransferOutcome* SendSnapshot(std::unique_ptr<ContentReader> content,
-                                int64_t deadline_ns = kNever) {
+                                int64_t deadline_ns = kNever, GroupId group = 7) {
     SnapshotView snapshot;
     snapshot.metadata = "metadata";
     MessageView message;
     message.type = MessageType::kSnap;
     message.snapshot = &snapshot;
     TransferOutcome* const outcome = NewOutcome();
-    call_ =
-        a_->node()->SendSnapshot(2, 7, message, std::move(content), deadline_ns, Record(outcome));
+    call_ = a_->node()->SendSnapshot(2, group, message, std::move(content), deadline_ns,
+                                     Record(outcome));
     return outcome;
   }
   TransferOutcome* Copy(absl::string_view sent, std::vector<std::string>* received) {

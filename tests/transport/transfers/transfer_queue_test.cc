@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "tests/support/test_messages.h"
 #include "tests/transport/transfers/transfer_nodes.h"
 
 namespace hawser {
@@ -180,6 +181,33 @@ TEST_F(TransferQueueTest, TransfersOfEndedProcessesAreLimitedAndLeaveRoomForTheN
     cluster_.RunFor(100);
     EXPECT_EQ(b_->Describe().transfers.size(), size_t{kTransfersMax});
   }
+}
+
+TEST_F(TransferTest, SnapshotsThatStallOneAfterTheOtherLeaveCreditForAppends) {
+  cluster_.network.SetDelay(FakeAddress(1), FakeAddress(2), 100 * kMs);
+  Open();
+  struct Keeper : ContentWriter {
+    void Write(absl::string_view, Lease lease, Done done) override {
+      kept->emplace_back(std::move(lease), std::move(done));
+    }
+    void Finish(Done) override {}
+    std::vector<std::pair<Lease, Done>>* kept = nullptr;
+  };
+  std::vector<std::pair<Lease, ContentWriter::Done>> kept;
+  b_->raft.on_snapshot = [&](NodeId, GroupId, const MessageView&) {
+    auto writer = std::make_unique<Keeper>();
+    writer->kept = &kept;
+    return writer;
+  };
+  static const auto* const content = new std::string(16 << 20, 'x');
+  for (GroupId group = 1; group <= 64; ++group) {
+    SendSnapshot(ReadMemory(*content, {}), kNever, group);
+    cluster_.RunFor(400);
+  }
+  EXPECT_EQ(kept.size(), 64u);
+  EXPECT_LT(b_->Describe(1).leased_bytes, 40u << 20);
+  ASSERT_EQ(a_->Send(2, 0, TestAppend(1, "entry").view()), SendResult::kAccepted);
+  EXPECT_TRUE(cluster_.RunUntil([&] { return b_->raft.messages.size() == 1; }, 200));
 }
 
 }  // namespace

@@ -50,6 +50,9 @@ ByteStream::~ByteStream() {
 }
 
 void ByteStream::set_unsent_bytes_max(size_t bytes) {
+  // The kernel checks the limit only when it starts a packet, which it fills up to 64 KiB unless a
+  // write ends it. Small writes must still share packets, because TCP's window counts packets.
+  ending_bytes_min_ = bytes < 64 * 1024 ? 8 * 1024 : SIZE_MAX;
   const int value = static_cast<int>(bytes);
   setsockopt(tcp_socket(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &value, sizeof(value));
   // Bytes that wait for the application's copy are unsent as well.
@@ -83,6 +86,8 @@ PathProperties ByteStream::path() const {
   path.undelivered_bytes =
       info.tcpi_notsent_bytes + sent_bytes - std::min<uint64_t>(sent_bytes, info.tcpi_bytes_acked);
   path.shortest_round_trip_us = info.tcpi_min_rtt;
+  path.round_trip_us = info.tcpi_rtt;
+  path.congestion_window_bytes = uint64_t{info.tcpi_snd_cwnd} * info.tcpi_snd_mss;
   if (info.tcpi_delivery_rate > 0) {
     path.queued_us +=
         static_cast<int64_t>(uint64_t{info.tcpi_notsent_bytes} * 1000000 / info.tcpi_delivery_rate);
@@ -110,9 +115,10 @@ ABSL_ATTRIBUTE_HOT IoResult ByteStream::Write(OutputQueue* queue) {
     msghdr message{};
     message.msg_iov = vectors.data();
     message.msg_iovlen = queue->Describe(absl::MakeSpan(vectors));
+    const int flags = SendFlags(queue->bytes());
     const ssize_t count = message.msg_iovlen == 1
-                              ? send(socket_, vectors[0].iov_base, vectors[0].iov_len, MSG_NOSIGNAL)
-                              : sendmsg(socket_, &message, MSG_NOSIGNAL);
+                              ? send(socket_, vectors[0].iov_base, vectors[0].iov_len, flags)
+                              : sendmsg(socket_, &message, flags);
     if (count < 0) return FailedCall("cannot send");
     queue->Remove(static_cast<size_t>(count));
   }
@@ -315,8 +321,8 @@ void TlsStream::CountRecord() {
 
 IoResult TlsStream::Flush() {
   while (sent_ < encrypted_.size()) {
-    const ssize_t count =
-        send(socket_, encrypted_.data() + sent_, encrypted_.size() - sent_, MSG_NOSIGNAL);
+    const size_t bytes = encrypted_.size() - sent_;
+    const ssize_t count = send(socket_, encrypted_.data() + sent_, bytes, SendFlags(bytes));
     if (count < 0) return FailedCall("cannot send");
     sent_ += static_cast<size_t>(count);
   }

@@ -3,6 +3,8 @@
 
 // ByteStream reads and writes a connected socket in plain text, and TlsStream with TLS.
 
+#include <sys/socket.h>
+
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -82,6 +84,10 @@ class ByteStream {
   // Returns kBlocked if errno allows to repeat the failed system call `call` later. Otherwise sets
   // error() and returns kFailed.
   IoResult FailedCall(const char* call);
+  // Returns the flags for a system call that sends `bytes` bytes.
+  int SendFlags(size_t bytes) const {
+    return bytes < ending_bytes_min_ ? MSG_NOSIGNAL : MSG_NOSIGNAL | MSG_EOR;
+  }
 
   int socket_;
   bool unauthenticated_ = false;
@@ -91,6 +97,7 @@ class ByteStream {
   int tcp_socket() const { return network_ >= 0 ? network_ : socket_; }
 
   const int network_;
+  size_t ending_bytes_min_ = SIZE_MAX;  // A write of this size shares no packet with the next one.
   std::string error_;
 };
 

@@ -126,6 +126,9 @@ class GrpcConnection final : public DescriptorEvents, private GrpcStreamOwner {
   void OnClosed(GrpcLink* link) override;
   bool RepeatDial(int64_t patience_ns) override;
   void ConfirmAddress() override;
+  PathProperties path() const override {
+    return stream_ == nullptr ? PathProperties() : stream_->path();
+  }
   bool blocked() const override { return blocked_; }
 
   void SetState(State state);

@@ -33,6 +33,8 @@ class GrpcStreamOwner {
   virtual bool RepeatDial(int64_t patience_ns) { return false; }
   // Implements Link::ConfirmAddress.
   virtual void ConfirmAddress() {}
+  // Implements Link::path, also during the TLS handshake.
+  virtual PathProperties path() const { return {}; }
   // Returns true if the socket accepts no more bytes at the moment.
   virtual bool blocked() const = 0;
 
@@ -63,9 +65,7 @@ class GrpcLink final : public Link {
   const std::string& remote_address() const override { return remote_address_; }
   const LinkIdentity& identity() const override { return identity_; }
   int64_t earlier_attempts_ns() const override { return earlier_attempts_ns_; }
-  PathProperties path() const override {
-    return socket_ == nullptr ? PathProperties() : socket_->path();
-  }
+  PathProperties path() const override { return owner_->path(); }
   ABSL_ATTRIBUTE_HOT bool writable() const override {
     return up_ && !owner_->blocked() && (!was_blocked_ || source_.unsent.empty());
   }

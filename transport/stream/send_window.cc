@@ -1,0 +1,87 @@
+#include "transport/stream/send_window.h"
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+namespace hawser {
+namespace {
+
+// The rate of a shorter time varies too much.
+constexpr int64_t kMeasurementNs = 25 * kMs;
+constexpr int kBackoffMax = 64;
+
+// Returns the change from `before` to `after`, relative to the smaller one.
+double Change(double before, double after) { return (after - before) / std::min(before, after); }
+
+}  // namespace
+
+void SendWindow::OnBacklog(uint32_t sequence, uint64_t acked_bytes, int64_t now_ns) {
+  // Only the last one of the frames that leave together shows the effect of a larger window.
+  if (measures() && now_ns != sent_ns_) return;
+  sequence_ = sequence;
+  acked_bytes_ = acked_bytes;
+  sent_ns_ = acked_ns_ = now_ns;
+  pause_ns_ = 0;
+}
+
+void SendWindow::OnAck(uint32_t sequence, uint64_t acked_bytes, int64_t now_ns) {
+  pause_ns_ = std::max(pause_ns_, now_ns - std::exchange(acked_ns_, now_ns));
+  const uint64_t bytes = acked_bytes - acked_bytes_;
+  const int64_t elapsed_ns = now_ns - sent_ns_;
+  // The path must stay busy while no acknowledgement arrives, and after the window has shrunk.
+  const int64_t queued_ns = elapsed_ns - (shortest_ns() * 4 / 3 + 2 * pause_ns_ + accepted_ns_);
+  // The window stays ahead of TCP's slow start, which doubles what it sends in each round trip.
+  if (!has_seen_queue_ && queued_ns <= 0) bytes_ = std::max<size_t>(bytes_, 3 * bytes);
+  if (static_cast<int32_t>(sequence - sequence_) < 0) return;
+  sent_ns_ = 0;
+  shortest_ns_ = std::min(shortest_ns_, elapsed_ns);
+  ++current_.round_trips;
+  current_.bytes += static_cast<double>(bytes);
+  current_.ns += elapsed_ns;
+  current_.queued_ns += queued_ns;
+  if (current_.ns < kMeasurementNs) return;
+  Adjust();
+  previous_ = std::exchange(current_, {});
+}
+
+bool SendWindow::RateFollows() const {
+  if (previous_.ns == 0) return false;
+  const double cause = Change(previous_.in_flight(), current_.in_flight());
+  if (std::abs(cause) < 0.2) return false;
+  const double effect = Change(previous_.rate(), current_.rate()) / cause;
+  // A much larger change of the rate has another cause.
+  return effect > 0.4 && effect < 2;
+}
+
+void SendWindow::Adjust() {
+  const auto in_flight = static_cast<size_t>(current_.in_flight());
+  const bool was_limit = in_flight > bytes_ - bytes_ / 4;
+  // TCP can send more at any time, and must not catch up with the window.
+  const bool may_grow = in_flight > bytes_ / 3;
+  const bool fell = previous_.ns != 0 && current_.rate() < previous_.rate();
+  const bool queued = current_.queued_ns > 0;
+  const bool starts = !std::exchange(has_seen_queue_, has_seen_queue_ || queued);
+  if (waits_ > 0) --waits_;
+  if (!starts && RateFollows() && (queued || !fell)) {
+    if (fell && was_limit) {
+      safe_bytes_ = 2 * bytes_;
+      waits_ = backoff_ = std::min(2 * backoff_ + 2, kBackoffMax);
+    }
+    if (may_grow) bytes_ *= 2;
+  } else if (!queued || bytes_ == kFloorBytes) {
+    if (was_limit) backoff_ /= 2;
+    if (may_grow) bytes_ += bytes_ / 4;
+  } else if (starts) {
+    bytes_ = std::max(kFloorBytes, std::min(in_flight * 3 / 2, bytes_ - bytes_ / 4));
+    // The bursts of the start have left the path idle, so the next rate is higher in any case.
+    current_ = {};
+  } else {
+    // Steps of a quarter would need many long round trips to drain a long queue.
+    const bool is_long = backoff_ == 0 && current_.queued_ns > current_.ns * 3 / 4;
+    const size_t smaller = is_long ? std::min(bytes_, in_flight) / 2 : bytes_ - bytes_ / 4;
+    bytes_ = std::max({smaller, kFloorBytes, waits_ > 0 ? std::min(bytes_, safe_bytes_) : 0});
+  }
+}
+
+}  // namespace hawser

@@ -1,0 +1,55 @@
+#ifndef HAWSER_TRANSPORT_STREAM_WRITE_LIMITS_H_
+#define HAWSER_TRANSPORT_STREAM_WRITE_LIMITS_H_
+
+// WriteLimits bounds the time for which an urgent message waits behind bytes that were written.
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+
+#include "base/clock.h"
+#include "transport/stream/send_window.h"
+
+namespace hawser {
+
+// The sizes of what an urgent message cannot overtake. The defaults are for an unknown path.
+//
+// Each FrameChannel has one instance. Performs no I/O and reads no clock.
+struct WriteLimits {
+  static constexpr size_t kWriteBytesMin = 16 * 1024;
+  static constexpr size_t kUnsentBytesMin = 8 * 1024;
+  static constexpr size_t kUnsentBytesUsual = 128 * 1024;
+
+  // What TCP knows about the path. 0 means unknown. See PathProperties.
+  struct Path {
+    uint64_t congestion_window_bytes = 0;
+    int64_t round_trip_ns = 0;
+  };
+
+  // Returns limits with which the unsent bytes take an eighth of a round trip, and a write a 32nd.
+  // On a short path, they take up to 4 ms, so that the event loop may be late, and 1 ms.
+  static WriteLimits For(const SendWindow& window, const Path& path, int64_t now_ns) {
+    WriteLimits limits;
+    if (path.congestion_window_bytes != 0 && path.round_trip_ns != 0) {
+      const uint64_t in_4_ms = path.congestion_window_bytes * 4 * kMs / path.round_trip_ns;
+      limits.unsent_bytes = std::max({std::min(kUnsentBytesUsual, in_4_ms),
+                                      path.congestion_window_bytes / 8, kUnsentBytesMin});
+    }
+    limits.write_bytes = 2 * limits.unsent_bytes;
+    if (const double rate = window.RecentRate(now_ns); rate > 0) {
+      const auto write_ns = static_cast<double>(std::max(kMs, window.shortest_ns() / 32));
+      limits.write_bytes =
+          std::clamp(static_cast<size_t>(rate * write_ns), kWriteBytesMin, limits.write_bytes);
+    }
+    return limits;
+  }
+
+  size_t frame_bytes() const { return write_bytes / 2; }
+
+  size_t unsent_bytes = kUnsentBytesUsual;     // What the kernel may hold and not have sent.
+  size_t write_bytes = 2 * kUnsentBytesUsual;  // What may be written at once.
+};
+
+}  // namespace hawser
+
+#endif  // HAWSER_TRANSPORT_STREAM_WRITE_LIMITS_H_
