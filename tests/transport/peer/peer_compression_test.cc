@@ -19,6 +19,8 @@ namespace {
 Options OptionsOf(NodeId id, Compression compression) {
   Options options = FakeOptions(id);
   options.compression = compression;
+  // A new connection waits behind the bytes that a cut one has left on a slow path.
+  options.tuning.no_link_append_ms = 1000;
   return options;
 }
 
