@@ -224,6 +224,14 @@ int64_t FakeLink::Transmit(int64_t leaves_ns, int64_t extra_delay_ns) {
   return last_arrival_ns_;
 }
 
+void FakeLink::LoseAcknowledgements() {
+  const int64_t now_ns = network_->now_ns();
+  if (last_arrival_ns_ <= now_ns || now_ns < stuck_until_ns_) return;
+  stuck_since_ns_ = now_ns;
+  stuck_until_ns_ =
+      FakeNetwork::AfterDrops(*out_, now_ns, kTimeoutNsMin + in_->delay_ns + out_->delay_ns);
+}
+
 void FakeLink::Travel(FakeBuffer* buffer, int64_t begins_ns, int64_t leaves_ns) {
   std::shared_ptr<FakeLink> other = other_.lock();
   if (buffer->view().size() > out_->frame_bytes_max) {

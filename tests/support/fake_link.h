@@ -138,9 +138,7 @@ class FakeNetwork final : public Clock {
   // Drops all packets between `a` and `b` until `until_ns`. As with TCP, a connection that loses a
   // packet continues at its first retransmission after that time, and the interval between
   // retransmissions doubles from 200 ms, or from 1 s for a request to connect.
-  void DropPackets(const std::string& a, const std::string& b, int64_t until_ns) {
-    PathOf(a, b).drops_until_ns = PathOf(b, a).drops_until_ns = until_ns;
-  }
+  void DropPackets(const std::string& a, const std::string& b, int64_t until_ns);
   // Sets whether later gRPC links can move to another connection. The default is true. Without it,
   // nodes behave as towards a peer without the feature RESUME.
   void set_resumable(bool resumable) { resumable_ = resumable; }

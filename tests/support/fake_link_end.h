@@ -104,6 +104,9 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
   }
   // Delays what is sent from now on, so that it arrives at `until_ns` at the earliest.
   void HoldUp(int64_t until_ns) { last_arrival_ns_ = std::max(last_arrival_ns_, until_ns); }
+  // Handles the start of a time in which packets are dropped. Those in flight arrive, but stay
+  // unacknowledged.
+  void LoseAcknowledgements();
   // Makes the link fail, and notifies its user after `notices_ns`. With `late`, frames in flight
   // are delivered until then.
   void Break(int64_t notices_ns, const char* text, bool late = false);

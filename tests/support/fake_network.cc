@@ -80,6 +80,17 @@ void FakeNetwork::Cut(const std::string& a, const std::string& b, int64_t a_noti
   }
 }
 
+void FakeNetwork::DropPackets(const std::string& a, const std::string& b, int64_t until_ns) {
+  for (const auto& [from, to] : {std::pair(a, b), std::pair(b, a)}) {
+    PathOf(from, to).drops_until_ns = until_ns;
+    FakeProvider* const provider = FindProvider(from);
+    if (provider == nullptr) continue;
+    for (const std::shared_ptr<FakeLink>& link : provider->links_) {
+      if (link->remote_address() == to) link->LoseAcknowledgements();
+    }
+  }
+}
+
 void FakeNetwork::RefuseDials(const std::string& to, bool refuse) { refused_dials_[to] = refuse; }
 
 int64_t FakeNetwork::AfterDrops(const Path& path, int64_t sent_ns, int64_t timeout_ns) {

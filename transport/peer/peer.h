@@ -105,6 +105,11 @@ class Peer {
     // While the link waits for evidence, a PONG of the old process can still refuse it.
     return AwaitsEvidence(link) ? Session::Verdict::kAccept : links_.OnWaitEnded(link);
   }
+  // Adds a FENCE to the HELLO with which `link` responds, if the peer has no link.
+  void AnnounceFence(Session* link, Hello* hello) {
+    const bool same_process = link->remote_hello().incarnation == links_.remote_incarnation();
+    if (links_.empty()) epochs_.AnnounceFence(link, same_process, hello);
+  }
   // Closes the links that `link` replaces. Their ends must be reported before Attach.
   void CloseReplacedBy(Session* link);
   // Adds a link whose handshake is complete.

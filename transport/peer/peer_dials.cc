@@ -58,7 +58,9 @@ void Peer::DialIfDue(LinkKind kind) {
   // The Core deletes a peer that has become idle in this turn.
   if (on_demand && IdleNs() <= turn_->now_ns()) return;
   Dialer& dialer = links_.dialer(kind);
-  if (links_.empty() && dial_order_.Waits(turn_->now_ns())) {
+  // A link of this node would replace one that the peer has dialed, and lose its messages.
+  if (shared_->sessions->IsDecidingAbout(node()) ||
+      (links_.empty() && dial_order_.Waits(turn_->now_ns()))) {
     return dialer.Postpone(turn_->now_ns() + DialOrder::kStepNs);
   }
   const std::string address = dialer.NextAddress(turn_->now_ns());

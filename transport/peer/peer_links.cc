@@ -97,6 +97,8 @@ void Peer::Attach(Session* link) {
   if (!calls_.TakeLimits(hello)) outbox_.LoseCalls(LossReason::kOverPeerLimit);
   ++counters_.connects;
   if (state_ != PeerState::kUp) SetState(PeerState::kSettling, CloseReason::kNone, "");
+  // The FENCE itself follows. If it is invalid, it closes the link then.
+  if (link->dialed()) OnFence(link, hello.fenced_epoch, hello.fenced_sequence, hello.fence);
   const bool fences = epochs_.OnAttached(link, links_.links());
   if (!fences && link->dialed()) {
     // The first frame of the node that has connected completes the handshake.

@@ -229,7 +229,6 @@ void Session::OnLinkRefused(absl::string_view text) {
 void Session::Close(CloseReason reason, absl::string_view text) {
   if (state_ == SessionState::kClosed) return;
   if (peer_ != nullptr) peer_->BeforeClose(this);
-  if (state_ == SessionState::kDeciding) EndWaitOfRival();
   const bool up = state_ != SessionState::kDialing;
   unanswered_ = !up && !refused_;
   SetState(SessionState::kClosed);

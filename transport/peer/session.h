@@ -47,6 +47,7 @@ struct LinkRole {
   bool fence_due = false;          // The newest FENCE must be sent on this link.
   uint32_t fence_carried = 0;      // The number of the newest FENCE that was sent on this link.
   bool fence_request_due = false;  // The peer must be asked for a FENCE.
+  uint32_t fence_announced = 0;    // The number of the FENCE in this node's HELLO; or 0.
 
   // Replacement by a newer link (LinkSet).
   bool expiring = false;     // A newer link of the same kind will replace this one without losses.
@@ -169,11 +170,6 @@ class Session final : public LinkEvents {
   // Continues the handshake, or ends it.
   void Obey(Verdict verdict);
   void AcceptHello();
-  // If the peer has dialed another link, which it may use already, waits until that link is
-  // attached or closed. Returns false if there is nothing to wait for.
-  bool AwaitRival();
-  // Ends the wait of the other link, because this one is attached or closed.
-  void EndWaitOfRival();
   // Closes one of two links that were opened at the same time. Returns true if this one stays.
   bool WinsTie();
   void Attach();
@@ -234,7 +230,6 @@ class Session final : public LinkEvents {
   std::string close_text_;
   std::string closed_address_;   // The remote address of a closed link.
   FrameTimeout timeout_{turn_};  // How long the state may last; not in kAttached.
-  bool awaits_rival_ = false;    // AwaitRival was called, and has waited.
   int64_t certificate_expires_s_ = 0;
   // When the expiry of the certificate must be logged.
   int64_t certificate_expires_ns_ = kNever;

@@ -66,6 +66,7 @@ void Session::SendHello() {
       kind() == LinkKind::kRdma ? options.rdma_slot_bytes : kGrpcCreditUnitBytes;
   hello.rdma_proof = frames_.link()->Proof();
   OfferToResume(peer, &hello);
+  if (!dialed() && peer != nullptr) peer->AnnounceFence(this, &hello);
   frames_.FitCreditToLink();
   frames_.SendControl(FrameType::kHello, EncodeHello(hello));
   frames_.Flush();
@@ -131,7 +132,7 @@ void Session::Obey(Verdict verdict) {
       }
       // The node that has connected decides that the link is used.
       if (!dialed()) return AcceptHello();
-      if (!AwaitRival() && WinsTie()) Commit();
+      if (WinsTie()) Commit();
       return;
     case Verdict::kWait:
       SetState(SessionState::kDoubting);
@@ -163,33 +164,12 @@ void Session::AcceptHello() {
   frames_.AgreeOnFeatures(remote_hello_);
 }
 
-bool Session::AwaitRival() {
-  if (turn_->HasBug(PlantedBug::kTieWrong)) return false;
-  const Session* const rival = shared_->sessions->FindRival(this);
-  if (rival == nullptr || rival->state() != SessionState::kDeciding || rival->dialed() ||
-      awaits_rival_) {
-    return false;
-  }
-  awaits_rival_ = true;
-  if (state_ != SessionState::kDoubting) SetState(SessionState::kDoubting);
-  timeout_.Start(turn_->options().peer_silent_ms * kMs);
-  return true;
-}
-
-void Session::EndWaitOfRival() {
-  Session* const rival = shared_->sessions->FindRival(this);
-  // The next Tick decides about the rival.
-  if (rival != nullptr && rival->awaits_rival_) rival->timeout_.Start(0);
-}
-
 bool Session::WinsTie() {
   constexpr absl::string_view kText = "both nodes have connected at the same time";
   Session* const rival = shared_->sessions->FindRival(this);
-  if (rival == nullptr || rival->dialed() == dialed()) return true;
-  // The link that the node with the lower id has made stays.
-  const bool own_wins =
-      (turn_->options().node_id < node_) != (turn_->HasBug(PlantedBug::kTieWrong) && dialed());
-  if (dialed() == own_wins) {
+  if (rival == nullptr || turn_->HasBug(PlantedBug::kTieWrong)) return true;
+  // The link that the node with the lower id has made stays, unless it has not sent its HELLO.
+  if (rival->state() == SessionState::kDialing || dialed() == (turn_->options().node_id < node_)) {
     rival->Close(CloseReason::kTieLost, kText);
     return true;
   }
@@ -205,7 +185,6 @@ void Session::NoteCertificate() {
 }
 
 void Session::Attach() {
-  EndWaitOfRival();
   SetState(SessionState::kAttached);
   NoteCertificate();
   Peer* const peer = shared_->FindPeer(node_);

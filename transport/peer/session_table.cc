@@ -52,15 +52,20 @@ Session* SessionTable::DialWithTicket(const TicketParties& parties, const Ticket
 
 Session* SessionTable::FindRival(const Session* session) const {
   for (const auto& other : sessions_) {
-    const bool is_opening = other->state() == SessionState::kHello ||
-                            other->state() == SessionState::kDoubting ||
-                            other->state() == SessionState::kDeciding;
-    if (other.get() != session && other->node() == session->node() &&
+    const bool is_opening = !other->attached() && other->state() != SessionState::kClosed;
+    if (other->dialed() != session->dialed() && other->node() == session->node() &&
         other->kind() == session->kind() && is_opening) {
       return other.get();
     }
   }
   return nullptr;
+}
+
+bool SessionTable::IsDecidingAbout(NodeId node) const {
+  return std::any_of(sessions_.begin(), sessions_.end(), [node](const auto& session) {
+    return session->node() == node && session->kind() == LinkKind::kGrpc &&
+           session->state() == SessionState::kDeciding;
+  });
 }
 
 void SessionTable::OnClosed(Session* session) {

@@ -35,9 +35,11 @@ class SessionTable {
   // Connects over RDMA to the node that accepts `ticket`. Returns nullptr if the ticket is invalid.
   Session* DialWithTicket(const TicketParties& parties, const TicketRequest& request,
                           const Ticket& ticket);
-  // Returns another session that is being opened with the same node, on the same kind of link; or
-  // nullptr.
+  // Returns a session that is being opened in the other direction, with the same node and on the
+  // same kind of link; or nullptr.
   Session* FindRival(const Session* session) const;
+  // Returns true if `node` has dialed a gRPC link that it may use already.
+  bool IsDecidingAbout(NodeId node) const;
 
   void OnClosed(Session* session);
   // Notifies the peers of closed sessions. Must be called at the end of each event.

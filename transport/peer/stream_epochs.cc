@@ -30,6 +30,13 @@ DecoderAbilities DecoderOf(const Hello& hello) {
 
 // --- Links ---
 
+void StreamEpochs::AnnounceFence(Session* link, bool same_process, Hello* hello) {
+  hello->fence = link->role.fence_announced = NextFence();
+  if (!same_process) return;
+  hello->fenced_epoch = receive_.consumed().epoch;
+  hello->fenced_sequence = receive_.consumed().sequence;
+}
+
 bool StreamEpochs::OnAttached(Session* link, const PeerLinks& links) {
   link->role.fence_request_due = failed_epoch_ != 0;
   if (!receive_.fenced()) return false;
@@ -38,7 +45,9 @@ bool StreamEpochs::OnAttached(Session* link, const PeerLinks& links) {
   const bool carried = std::any_of(links.begin(), links.end(), [this](const Session* other) {
     return other != nullptr && fence_sent_ != 0 && other->role.fence_carried == fence_sent_;
   });
-  if (!carried) fence_sent_ = NextFence();
+  // An announced FENCE holds if there is no later one, because nothing was consumed since then.
+  const bool announced = last_->fence != 0 && link->role.fence_announced == last_->fence;
+  if (!carried) fence_sent_ = announced ? last_->fence : NextFence();
   link->role.fence_due = true;
   return true;
 }

@@ -40,6 +40,9 @@ class StreamEpochs {
 
   // --- Links ---
 
+  // Adds the FENCE that `link` will carry to `hello`. `same_process` is false if the link leads to
+  // a new process of the peer. REQUIRES: the peer has no link.
+  void AnnounceFence(Session* link, bool same_process, Hello* hello);
   // Prepares a new link: decides which FENCE it must carry. `links` are the others. Returns false
   // if there is nothing to fence.
   bool OnAttached(Session* link, const PeerLinks& links);

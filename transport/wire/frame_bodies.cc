@@ -135,6 +135,9 @@ std::string EncodeHello(const Hello& hello) {
   proto.set_link_id(hello.link_id);
   proto.set_resumed_link_id(hello.resumed_link_id);
   proto.set_resumed_frames(hello.resumed_frames);
+  proto.set_fenced_epoch(hello.fenced_epoch);
+  proto.set_fenced_sequence(hello.fenced_sequence);
+  proto.set_fence(hello.fence);
   return proto.SerializeAsString();
 }
 
@@ -170,6 +173,9 @@ CloseReason DecodeHello(absl::string_view body, Hello* hello) {
   hello->link_id = proto.link_id();
   hello->resumed_link_id = proto.resumed_link_id();
   hello->resumed_frames = proto.resumed_frames();
+  hello->fenced_epoch = proto.fenced_epoch();
+  hello->fenced_sequence = proto.fenced_sequence();
+  hello->fence = proto.fence();
   return CloseReason::kNone;
 }
 

@@ -77,6 +77,9 @@ struct Hello {
   uint64_t link_id = 0;
   uint64_t resumed_link_id = 0;
   uint64_t resumed_frames = 0;
+  uint32_t fenced_epoch = 0;
+  uint32_t fenced_sequence = 0;
+  uint32_t fence = 0;
 };
 
 // Return the features that a node with these options offers, and those that it requires of its

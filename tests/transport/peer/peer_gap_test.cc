@@ -127,8 +127,8 @@ TEST_P(PeerGapTest, SecondGapAtAnyStepOfTheMoveLosesNothing) {
 }
 
 TEST_P(PeerGapTest, HandshakeThatMeetsASecondGapIsRepeatedAsQuickly) {
-  // The request to connect passes, and the second gap begins before the HELLO has left.
-  for (int64_t between_ms = 10; between_ms <= 10 + GetParam() / 1000; between_ms += 10) {
+  // The second gap begins at each step of the handshake.
+  for (int64_t between_ms = 10; between_ms <= AimMs(); between_ms += 10) {
     SCOPED_TRACE(between_ms);
     GapPair pair(GetParam());
     // The old connection's next retransmission follows the end of the second gap.
@@ -137,6 +137,29 @@ TEST_P(PeerGapTest, HandshakeThatMeetsASecondGapIsRepeatedAsQuickly) {
     pair.Gap(800);
     EXPECT_LE(pair.MeasureResumeMs(), AimMs());
     pair.ExpectNothingLost();
+  }
+}
+
+TEST(PeerGapCasesTest, FirstCallOnANewConnectionNeedsThreeRoundTrips) {
+  FakeCluster cluster;
+  cluster.network.SetDelay(FakeAddress(1), FakeAddress(2), 50 * kMs);
+  cluster.network.SetDelay(FakeAddress(2), FakeAddress(1), 50 * kMs);
+  FakeNode* const caller = cluster.Add(FakeOptions(1));
+  FakeNode* const server = cluster.Add(FakeOptions(2));
+  ASSERT_TRUE(server->RegisterEndpoint("echo", &Echo).ok());
+  caller->Start();
+  server->Start();
+  server->AddPeer(1, {});
+  caller->AddPeer(2);
+  for (const char* connection : {"first", "after a reset"}) {
+    ASSERT_TRUE(
+        cluster.RunUntil([&] { return caller->Describe(2).state == PeerState::kConnecting; }));
+    std::string response;
+    caller->Call(2, "echo", connection, /*deadline_ms=*/5000,
+                 [&](const CallResult& result) { response = std::string(result.response); });
+    EXPECT_TRUE(cluster.RunUntil([&] { return response == connection; }, 310)) << connection;
+    cluster.RunFor(1000);
+    cluster.network.Cut(FakeAddress(1), FakeAddress(2));
   }
 }
 

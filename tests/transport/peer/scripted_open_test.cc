@@ -229,28 +229,27 @@ TEST_F(ScriptedOpenTest, AttemptToConnectEndsWhenPeerHasConnected) {
 }
 
 // The peer may be sending messages on its link already.
-TEST_F(ScriptedOpenTest, OwnConnectionWaitsForLinkThatPeerMayHaveCommitted) {
+TEST_F(ScriptedOpenTest, NodeDoesNotConnectWhilePeerMayHaveCommittedALink) {
   peer_ = 3;
   StartNode({kPeerAddress});
   ScriptedLink* const other = Greet(Connect());
-  const ScriptedLink* const own = Greet(CompleteDial());
   RunFor(4000);
-  EXPECT_FALSE(own->closed || other->closed);
-  EXPECT_EQ(own->Count(FrameType::kFence), 0u);
+  ASSERT_EQ(network_.dials.size(), 1u);
+  EXPECT_TRUE(network_.dials[0]->closed);
+  EXPECT_FALSE(other->closed);
   StartEpochs(other);
-  EXPECT_EQ(own->reason, CloseReason::kTieLost);
+  EXPECT_EQ(Logged("cannot connect"), 0);
 }
 
-TEST_F(ScriptedOpenTest, WaitingConnectionIsCommittedAsSoonAsOtherLinkEnds) {
+TEST_F(ScriptedOpenTest, NodeConnectsSoonAfterUncommittedLinkOfPeerEnds) {
   peer_ = 3;
   StartNode({kPeerAddress});
   ScriptedLink* const other = Greet(Connect());
-  ScriptedLink* const own = Greet(CompleteDial());
-  RunFor(10);
+  RunFor(1000);
   other->Fail();
-  Settle();
-  EXPECT_EQ(own->Count(FrameType::kFence), 1u);
-  StartEpochs(own);
+  RunFor(25);
+  ASSERT_EQ(network_.dials.size(), 2u);
+  StartEpochs(Greet(CompleteDial()));
 }
 
 // --- Connecting again ---
