@@ -7,8 +7,9 @@
 namespace hawser {
 namespace {
 
-// The rate of a shorter time varies too much.
+// The rate varies too much in a shorter time, or in fewer batches of acknowledgements.
 constexpr int64_t kMeasurementNs = 25 * kMs;
+constexpr int64_t kMeasuredPauses = 6;
 constexpr int kBackoffMax = 64;
 
 // Returns the change from `before` to `after`, relative to the smaller one.
@@ -40,7 +41,7 @@ void SendWindow::OnAck(uint32_t sequence, uint64_t acked_bytes, int64_t now_ns) 
   current_.bytes += static_cast<double>(bytes);
   current_.ns += elapsed_ns;
   current_.queued_ns += queued_ns;
-  if (current_.ns < kMeasurementNs) return;
+  if (current_.ns < std::max(kMeasurementNs, kMeasuredPauses * pause_ns_)) return;
   Adjust();
   previous_ = std::exchange(current_, {});
 }
@@ -63,7 +64,7 @@ void SendWindow::Adjust() {
   const bool queued = current_.queued_ns > 0;
   const bool starts = !std::exchange(has_seen_queue_, has_seen_queue_ || queued);
   if (waits_ > 0) --waits_;
-  if (!starts && RateFollows() && (queued || !fell)) {
+  if (!starts && RateFollows()) {
     if (fell && was_limit) {
       safe_bytes_ = 2 * bytes_;
       waits_ = backoff_ = std::min(2 * backoff_ + 2, kBackoffMax);
