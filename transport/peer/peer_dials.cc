@@ -11,6 +11,9 @@
 namespace hawser {
 namespace {
 
+// TCP has repeated a lost response by then, and waits longer and longer.
+constexpr int64_t kHelloLateNs = 500 * kMs;
+
 uint64_t LeaderMessagesIn(const CodecCounters& counters) {
   const auto& appends = counters.kinds[static_cast<size_t>(MessageType::kApp)];
   const auto& heartbeats = counters.kinds[static_cast<size_t>(MessageType::kHeartbeat)];
@@ -84,7 +87,9 @@ void Peer::RepeatDialIfDue() {
   dialer.ScheduleRepeat(now_ns);
   // A handshake that has met another outage would wait for TCP, which a new attempt does not.
   if (!repeats) attempt->role.gap.Look(now_ns, GapPathOf(link->path()));
-  const bool late = attempt->role.gap.late();
+  // The outage can also begin between the acknowledgement of a HELLO and the response.
+  const bool late =
+      attempt->role.gap.late() || attempt->HelloWaitNs() > kHelloLateNs + dialer.PatienceNs();
   if (late && !dialer.MayReplaceHandshake()) return dialer.StopRepeating();
   if (repeats ? dialer.IsNextAddressDue(now_ns) : late) {
     attempt->Close(CloseReason::kLinkError,

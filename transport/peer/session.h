@@ -148,6 +148,8 @@ class Session final : public LinkEvents {
   bool AsksFor(const Session* old) const;
   // Returns true if the peer has closed the link because nothing has used the stream.
   bool closed_as_idle() const { return closed_as_idle_; }
+  // Returns for how long the peer's HELLO has been missing on the connection, or 0.
+  int64_t HelloWaitNs() { return state_ == SessionState::kHello ? timeout_.ElapsedNs() : 0; }
   int64_t opened_ns() const { return opened_ns_; }
   LinkKind kind() const { return frames_.kind(); }
   const std::string& remote_address() const;

@@ -92,7 +92,7 @@ class Dialer {
     repeat_ns_ = due_ns - due_ns % kRepeatStepNs;
   }
   void StopRepeating() { repeat_ns_ = kNever; }
-  // Counts a handshake whose packets stay unacknowledged, and returns true if a new attempt should
+  // Counts a handshake that is stuck, and returns true if a new attempt should
   // replace it. That does not help on a path that drops large packets, so it happens only thrice.
   bool MayReplaceHandshake() { return ++replaced_handshakes_ <= 3; }
   // Returns when the attempt must repeat its request to connect.

@@ -254,6 +254,19 @@ TEST_F(ScriptedOpenTest, NodeConnectsSoonAfterUncommittedLinkOfPeerEnds) {
 
 // --- Connecting again ---
 
+TEST_F(ScriptedOpenTest, HandshakeWithoutResponseIsReplacedThriceAfterALostLink) {
+  StartNode({kPeerAddress});
+  Open()->Fail();
+  for (int attempt = 0; attempt < 4; ++attempt) {
+    ASSERT_TRUE(RunUntil([&] { return !network_.dials.back()->closed; }));
+    const ScriptedLink* const own = CompleteDial();
+    RunFor(450);
+    EXPECT_FALSE(own->closed) << attempt;
+    RunFor(200);
+    EXPECT_EQ(own->closed, attempt < 3) << attempt;
+  }
+}
+
 TEST_F(ScriptedOpenTest, FailuresToConnectAreLoggedOnceForEachOutage) {
   StartNode({kPeerAddress});
   FailDials(3);
