@@ -131,7 +131,10 @@ void EpollPoller::WakeAgain() {
 void EpollPoller::SetTimer(int64_t deadline_ns) {
   // Transport::Poll converts the same absl::Time to a slightly different deadline in each call.
   constexpr int64_t kSlackNs = 5000;
-  if (deadline_ns >= timer_ns_ - kSlackNs) return;
+  // A timer that is early costs a wake-up. Only an idle node moves its deadline this far.
+  constexpr int64_t kIdleStepNs = 100 * kMs;
+  const bool far = deadline_ns != kNever && deadline_ns - kIdleStepNs >= timer_ns_;
+  if (deadline_ns >= timer_ns_ - kSlackNs && !far) return;
   timer_ns_ = deadline_ns;
   itimerspec time{};
   // The value 0 would disarm the timer.

@@ -84,7 +84,7 @@ class Poller {
   virtual int descriptor() const = 0;
 
   // Makes descriptor() readable at `deadline_ns` or earlier. Makes a system call only if the timer
-  // was set to a later time.
+  // was set to a later time, or to a much earlier one.
   virtual void SetTimer(int64_t deadline_ns) = 0;
 
   // Returns the time of the monotonic clock that deadlines refer to.
