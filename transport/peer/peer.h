@@ -108,7 +108,10 @@ class Peer {
   // Adds a FENCE to the HELLO with which `link` responds, if the peer has no link.
   void AnnounceFence(Session* link, Hello* hello) {
     const bool same_process = link->remote_hello().incarnation == links_.remote_incarnation();
-    if (links_.empty()) epochs_.AnnounceFence(link, same_process, hello);
+    // While the last link is being removed, a later FENCE can still be due.
+    if (links_.empty() && epochs_.receive().fenced()) {
+      epochs_.AnnounceFence(link, same_process, hello);
+    }
   }
   // Closes the links that `link` replaces. Their ends must be reported before Attach.
   void CloseReplacedBy(Session* link);

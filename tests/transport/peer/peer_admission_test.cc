@@ -121,6 +121,22 @@ TEST_F(PeerAdmissionTest, NewProcessIsAcceptedAfterOldOneHasDied) {
   EXPECT_LE(cluster_.now_ms() - before_ms, 510);
 }
 
+// The machine has restarted, and resets the old connection when the PING for the old process comes.
+TEST_F(PeerAdmissionTest, FirstMessageOfNewProcessArrivesIfOldLinkEndsWhileItWaits) {
+  a_ = cluster_.Add(1);
+  b_ = cluster_.Add(2);
+  ASSERT_TRUE(cluster_.Connect(a_, b_));
+  cluster_.network.Cut(FakeAddress(1), FakeAddress(2), /*a_notices_ns=*/10 * kMs, 0);
+  b_->Kill();
+  b_ = cluster_.Add(2);
+  b_->AddPeer(1);
+  b_->UpdatePeer(1, {FakeAddress(1)});
+  b_->Start();
+  ASSERT_EQ(b_->Send(1, 0, TestMessage(MessageType::kVote)), SendResult::kAccepted);
+  EXPECT_TRUE(cluster_.RunUntil([&] { return !a_->raft.messages.empty(); }, 1000));
+  EXPECT_EQ(b_->raft.unreachable, 0u);
+}
+
 TEST_F(PeerAdmissionTest, PeerFromWhichNothingArrivesIsReportedAsDown) {
   a_ = cluster_.Add(1);
   b_ = cluster_.Add(2);
