@@ -94,13 +94,15 @@ bool Keepalive::MaySkipPing() {
   // A node that lacks credit gets it with a PONG.
   if (frames > kQuietFramesMax || !frames_->send_credit().IsPlentiful()) busy_ns_ = now_ns;
   // Fast elections need regular keepalives, and so does the check for a slow or failed RDMA path.
+  // Without them, the silence also lasts for the round trip of a PING.
+  const int64_t part_ns = options.peer_silent_ms * kMs / kUnusedPart;
   quiet_ = options.fast_election == FastElection::kOff && frames_->kind() == LinkKind::kGrpc &&
-           now_ns >= busy_ns_ + kRecentNs;
+           now_ns >= busy_ns_ + kRecentNs && rtt_ns_ < part_ns;
   const bool has_sent_pong = std::exchange(skips_ping_, false);
   if (skipped_pings_ >= kSkippedPingsMax) return false;
   if (!quiet_) return has_sent_pong && frames == 0;
   if (now_ns < used_ns_ + kRecentNs) return silent_ns() < kPingIntervalNs;
-  return silent_ns() < std::min(options.peer_silent_ms * kMs / kUnusedPart, kUnusedNsMax);
+  return silent_ns() < std::min(part_ns, kUnusedNsMax);
 }
 
 void Keepalive::OnBeat() {

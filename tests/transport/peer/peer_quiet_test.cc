@@ -86,5 +86,30 @@ TEST_F(PeerQuietTest, HeartbeatsArriveSoonAfterABriefOutage) {
   }
 }
 
+TEST(PeerQuietCasesTest, LongRoundTripIsNoSilence) {
+  for (const auto& [silent_ms, round_trip_ms] :
+       {std::pair(300, 200), std::pair(1000, 200), std::pair(5000, 240), std::pair(5000, 900)}) {
+    SCOPED_TRACE(testing::Message() << silent_ms << " ms, round trip " << round_trip_ms << " ms");
+    FakeCluster cluster;
+    std::array<FakeNode*, 2> nodes{};
+    for (const NodeId id : {1, 2}) {
+      cluster.network.SetDelay(FakeAddress(id), FakeAddress(3 - id), round_trip_ms * kMs / 2);
+      Options options = FakeOptions(id);
+      options.peer_silent_ms = silent_ms;
+      nodes[id - 1] = cluster.Add(options);
+    }
+    ASSERT_TRUE(cluster.Connect(nodes[0], nodes[1]));
+    const uint64_t dials = cluster.network.dials();
+    for (const int pause_ms : {450, 950, 5000}) {
+      for (int i = 0; i < 10; ++i) {
+        nodes[0]->Send(2, 0, TestMessage(MessageType::kHeartbeat));
+        cluster.RunFor(pause_ms);
+      }
+    }
+    EXPECT_EQ(cluster.network.dials(), dials);
+    for (const FakeNode* node : nodes) EXPECT_TRUE(node->raft.downs.empty());
+  }
+}
+
 }  // namespace
 }  // namespace hawser
