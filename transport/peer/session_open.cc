@@ -190,6 +190,7 @@ void Session::Attach() {
   Peer* const peer = shared_->FindPeer(node_);
   // The peer must have removed the links that this one replaces.
   peer->CloseReplacedBy(this);
+  shared_->sessions->CloseOvertakenBy(this);
   shared_->sessions->ReportCloses();
   peer_ = peer;
   peer_->Attach(this);

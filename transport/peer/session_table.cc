@@ -68,6 +68,17 @@ bool SessionTable::IsDecidingAbout(NodeId node) const {
   });
 }
 
+void SessionTable::CloseOvertakenBy(const Session* newer) {
+  for (size_t i = 0; sessions_[i].get() != newer; ++i) {
+    Session* const older = sessions_[i].get();
+    if (older->state() == SessionState::kDeciding && older->node() == newer->node() &&
+        older->kind() == newer->kind() &&
+        older->remote_hello().incarnation == newer->remote_hello().incarnation) {
+      older->Close(CloseReason::kReplaced, "a newer link replaces it");
+    }
+  }
+}
+
 void SessionTable::OnClosed(Session* session) {
   closed_.push_back(session);
   // Timers delete the session.

@@ -163,6 +163,28 @@ TEST(PeerGapCasesTest, FirstCallOnANewConnectionNeedsThreeRoundTrips) {
   }
 }
 
+// The first frame on a connection that the gap has replaced arrives after the newer link is up.
+TEST(PeerGapCasesTest, GapAtAnyStepOfANewLinkLeavesOneLinkThatWorks) {
+  for (int64_t begin_ms = 0; begin_ms <= 130; begin_ms += 10) {
+    SCOPED_TRACE(begin_ms);
+    FakeCluster cluster;
+    cluster.network.SetDelay(FakeAddress(1), FakeAddress(2), 20 * kMs);
+    cluster.network.SetDelay(FakeAddress(2), FakeAddress(1), 20 * kMs);
+    FakeNode* const a = cluster.Add(1);
+    FakeNode* const b = cluster.Add(2);
+    ASSERT_TRUE(cluster.Connect(a, b));
+    b->UpdatePeer(1, {});
+    cluster.RunFor(1500);
+    cluster.network.Cut(FakeAddress(1), FakeAddress(2));
+    cluster.RunFor(begin_ms);
+    cluster.network.DropPackets(FakeAddress(1), FakeAddress(2),
+                                cluster.network.now_ns() + 300 * kMs);
+    cluster.RunFor(2000);
+    EXPECT_EQ(a->Describe(2).state, PeerState::kUp);
+    EXPECT_EQ(b->Describe(1).state, PeerState::kUp);
+  }
+}
+
 TEST(PeerGapCasesTest, CallInFlightGetsItsResponse) {
   GapPair pair(100);
   pair.cluster.network.DropPackets(FakeAddress(1), FakeAddress(2),
