@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "absl/time/time.h"
+#include "adapters/nuraft/alarm.h"
 #include "adapters/nuraft/timers.h"
 #include "transport/transport.h"
 
@@ -36,8 +37,9 @@ class NuRaftLoop {
   NuRaftLoop(const NuRaftLoop&) = delete;
   NuRaftLoop& operator=(const NuRaftLoop&) = delete;
 
-  // Starts both threads. Returns false if the system has no thread left.
+  // Starts both threads. Returns false if the system has no thread or descriptor left.
   bool StartThreads() {
+    if (!alarm_.ok()) return false;
     try {
       worker_ = std::thread([this] { RunWorker(); });
       standby_ = std::thread([this] { RunStandby(); });
@@ -51,7 +53,7 @@ class NuRaftLoop {
   void Poll(Transport* transport) {
     const std::lock_guard<std::mutex> lock(mu_);
     transport_ = transport;
-    standby_changed_.notify_one();
+    alarm_.Ring();
     worker_changed_.notify_one();
   }
 
@@ -72,7 +74,7 @@ class NuRaftLoop {
     }
     queue_.push_back(std::move(work));
     if (worker_polls_ && std::this_thread::get_id() != worker_id_) transport_->Wake();
-    Watch();
+    if (!watching_) SetWatching(true);
     lock.unlock();
     worker_changed_.notify_one();
   }
@@ -81,7 +83,7 @@ class NuRaftLoop {
   void EndPolling() {
     const std::lock_guard<std::mutex> lock(mu_);
     polling_ended_ = true;
-    standby_changed_.notify_one();
+    alarm_.Ring();
   }
 
   // Runs the remaining work and ends the threads. The transport must have stopped.
@@ -106,6 +108,9 @@ class NuRaftLoop {
   // How long the standby thread polls after slow work.
   static constexpr std::chrono::milliseconds kStandby{50};
 
+  // An idle server has so few batches in a row. Canceling the alarm after each saves two wake-ups.
+  static constexpr uint64_t kIdleBatchesMax = 8;
+
   // After so many calls of Poll without events, the transport may have stopped.
   static constexpr uint64_t kEmptyPollsMax = 1024;
 
@@ -129,12 +134,20 @@ class NuRaftLoop {
   // Makes the standby thread poll. Requires mu_, and that the worker does not poll.
   void HandOver() {
     standby_until_ = Clock::now() + kStandby;
-    if (!std::exchange(standby_polls_, true)) standby_changed_.notify_one();
+    if (!std::exchange(standby_polls_, true)) alarm_.Ring();
   }
 
-  // Makes the standby thread watch the worker. Requires mu_.
-  void Watch() {
-    if (!std::exchange(watching_, true)) standby_changed_.notify_one();
+  // Returns true if the standby thread has more to do than to watch the worker. Requires mu_.
+  bool IsStandbyNeeded() const {
+    return polling_ended_ || (standby_polls_ && transport_ != nullptr);
+  }
+
+  // Starts or stops to watch the worker, without waking the standby thread. Requires mu_.
+  void SetWatching(bool watching) {
+    watching_ = watching;
+    watched_batches_ = batches_;
+    if (IsStandbyNeeded()) return;
+    watching ? alarm_.RingAfter(kSlow) : alarm_.Cancel();
   }
 
   void RunWorker() {
@@ -164,10 +177,12 @@ class NuRaftLoop {
     const Clock::time_point begin = Clock::now();
     for (NuRaftWork& work : *batch) std::exchange(work, nullptr)();
     batch->clear();
-    const bool slow = Clock::now() - begin >= kSlow;
+    const Clock::time_point end = Clock::now();
     lock->lock();
     working_ = false;
-    if (slow) HandOver();
+    if (end - begin >= kSlow) HandOver();
+    if (begin - std::exchange(batch_end_, end) >= kSlow) burst_start_ = batches_;
+    if (queue_.empty() && batches_ - burst_start_ < kIdleBatchesMax) SetWatching(false);
   }
 
   void RunStandby() {
@@ -175,10 +190,8 @@ class NuRaftLoop {
     while (!polling_ended_) {
       if (standby_polls_ && transport_ != nullptr) {
         PollInstead(&lock);
-      } else if (watching_) {
-        WatchWorker(&lock);
       } else {
-        standby_changed_.wait(lock);
+        WatchWorker(&lock);
       }
     }
   }
@@ -191,13 +204,13 @@ class NuRaftLoop {
     worker_changed_.notify_one();
   }
 
-  // Waits for kSlow, and acts if the worker has begun no batch in this time.
+  // Waits for the alarm, and acts if the worker has begun no batch for kSlow.
   void WatchWorker(Lock* lock) {
-    const uint64_t batches = batches_;
-    const auto has_to_end = [this] {
-      return polling_ended_ || (standby_polls_ && transport_ != nullptr);
-    };
-    if (standby_changed_.wait_for(*lock, kSlow, has_to_end) || batches != batches_) return;
+    if (watching_) SetWatching(true);
+    lock->unlock();
+    alarm_.Wait();
+    lock->lock();
+    if (IsStandbyNeeded() || !watching_ || watched_batches_ != batches_) return;
     if (working_) return HandOver();
     watching_ = !queue_.empty();
     // Callbacks for errors can run before Poll begins to wait.
@@ -207,16 +220,19 @@ class NuRaftLoop {
   uint64_t empty_polls_ = 0;  // Only the thread that polls uses it.
   std::mutex mu_;             // Guards the members below, except the threads.
   std::condition_variable worker_changed_;
-  std::condition_variable standby_changed_;
+  NuRaftAlarm alarm_;               // Wakes the standby thread.
   Transport* transport_ = nullptr;  // Is set once.
   std::vector<NuRaftWork> queue_;
   std::thread::id worker_id_;
-  uint64_t batches_ = 0;        // How many batches of work have begun.
-  bool working_ = false;        // True while the worker runs a batch.
-  bool worker_polls_ = false;   // True while the worker is inside Poll.
-  bool standby_polls_ = false;  // True while only the standby thread may poll.
-  bool watching_ = false;       // False if there is no work that could become slow.
+  uint64_t batches_ = 0;          // How many batches of work have begun.
+  uint64_t watched_batches_ = 0;  // `batches_` when the alarm was set.
+  uint64_t burst_start_ = 0;      // The first batch after the last pause of kSlow.
+  bool working_ = false;          // True while the worker runs a batch.
+  bool worker_polls_ = false;     // True while the worker is inside Poll.
+  bool standby_polls_ = false;    // True while only the standby thread may poll.
+  bool watching_ = false;         // False if there is no work that could become slow.
   Clock::time_point standby_until_;
+  Clock::time_point batch_end_;
   bool shared_ = false;
   bool polling_ended_ = false;
   bool stopped_ = false;
