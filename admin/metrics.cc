@@ -279,6 +279,9 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
        emit("compressed", D(counts.messages() - counts.messages_plain()));
        emit("plain", D(counts.messages_plain()));
      }},
+    {"hawser_compression_history_bytes", kGauge, nullptr,
+     "Memory of the histories of compression=stream; 0 if no appends are compressed this way.",
+     [](const Stream& stream, Emit emit) { emit("", D(stream.compression().history_bytes())); }},
     {"hawser_leased_bytes", kGauge, nullptr, "Receive memory that the application holds.",
      [](const Stream& stream, Emit emit) { emit("", D(stream.leased_bytes())); }},
     {"hawser_calls_waiting", kGauge, nullptr, "Calls to the peer without a response.",

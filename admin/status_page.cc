@@ -208,7 +208,8 @@ std::string StateCard(const Stream& stream) {
   if (const Compression& counts = stream.compression(); counts.payload_bytes() > 0) {
     absl::StrAppend(&rows, "<tr><td>Compression</td>",
                     Cell("", absl::StrCat(counts.sent_bytes() * 100 / counts.payload_bytes(), " %"),
-                         absl::StrCat("of ", BytesText(counts.payload_bytes()), " of payloads")),
+                         absl::StrCat("of ", BytesText(counts.payload_bytes()), " of payloads",
+                                      counts.history_bytes() > 0 ? ", as a stream" : "")),
                     "</tr>");
   }
   if (!stream.name().empty()) {

@@ -291,6 +291,7 @@ void FillStream(const PeerStatus& peer, Stream* stream) {
   compression->set_sent_bytes(peer.compression.sent_bytes);
   compression->set_messages(peer.compression.messages);
   compression->set_messages_plain(peer.compression.messages_plain);
+  compression->set_history_bytes(peer.compression.history_bytes);
 }
 
 void ApplyMembers(StreamList* list) {

@@ -20,8 +20,9 @@ constexpr uint32_t kUselessMax = 8;
 
 constexpr size_t kDictionaryBytes = 32 * 1024;
 constexpr size_t kSampleBytes = 256 * 1024;
-// A dictionary hardly matters for larger payloads.
-constexpr size_t kSmallBytesMax = 2048;
+// A larger payload counts with this size for the schedule of trainings, because it gains less from
+// a dictionary, and such payloads come at higher rates.
+constexpr size_t kWeightBytesMax = 2048;
 // A new dictionary must save at least this part of what the payloads need without it.
 constexpr double kSavedMin = 0.05;
 // One of so many samples is not used for training but to test the result.
@@ -119,11 +120,12 @@ CompressionWorker::CompressionWorker(PayloadCompressor::Executor train, std::fun
 
 CompressionWorker::~CompressionWorker() { ZSTD_freeCCtx(context_); }
 
-bool CompressionWorker::Accept(uint64_t source, size_t bytes) {
+bool CompressionWorker::Accept(uint64_t source, size_t bytes, bool bulk) {
   std::atomic<uint32_t>& skip = HabitOf(source).skip;
   if (const uint32_t left = skip.load(std::memory_order_relaxed); left > 0) {
     skip.store(left - 1, std::memory_order_relaxed);
-    if (bytes <= kSmallBytesMax) skipped_bytes_.fetch_add(bytes, std::memory_order_relaxed);
+    const size_t weight = std::min(bytes, kWeightBytesMax);
+    if (!bulk) skipped_bytes_.fetch_add(weight, std::memory_order_relaxed);
     return false;
   }
   if (waiting_bytes_.load(std::memory_order_relaxed) + bytes > kQueuedBytesMax) return false;
@@ -131,13 +133,14 @@ bool CompressionWorker::Accept(uint64_t source, size_t bytes) {
   return true;
 }
 
-void CompressionWorker::Run(uint64_t source, const std::string& plain, CompressedBlock* block) {
+void CompressionWorker::Run(uint64_t source, const std::string& plain, bool bulk,
+                            CompressedBlock* block) {
   Compress(plain, block);
   const bool useless = block->bytes_.empty();
   Habit& habit = HabitOf(source);
   habit.useless = useless ? std::min(habit.useless + 1, kUselessMax) : 0;
-  // Small payloads are needed for the next dictionary, and may need it to shrink.
-  const bool needed = sampling_ && plain.size() <= kSmallBytesMax;
+  // Entries are needed for the next dictionary, and may need it to shrink.
+  const bool needed = sampling_ && !bulk;
   if (useless && !needed) habit.skip.store(1u << habit.useless, std::memory_order_relaxed);
   const size_t compressed = useless ? plain.size() : block->bytes_.size();
   const bool last = waiting_bytes_.fetch_sub(plain.size()) == plain.size();
@@ -155,7 +158,7 @@ void CompressionWorker::Run(uint64_t source, const std::string& plain, Compresse
     ready_.store(true);
     wake_();
   }
-  Sample(plain, compressed);
+  if (!bulk) Sample(plain, compressed);
 }
 
 void CompressionWorker::Compress(const std::string& plain, CompressedBlock* block) {
@@ -180,7 +183,6 @@ void CompressionWorker::Compress(const std::string& plain, CompressedBlock* bloc
 }
 
 void CompressionWorker::Sample(absl::string_view plain, size_t compressed_bytes) {
-  if (plain.size() > kSmallBytesMax) return;
   if (sampling_) {
     samples_.bytes.append(plain.data(), plain.size());
     samples_.sizes.push_back(plain.size());
@@ -194,7 +196,9 @@ void CompressionWorker::Sample(absl::string_view plain, size_t compressed_bytes)
   if (random_samples_.load(std::memory_order_relaxed)) schedule_.OnRandomSamples();
   // If the dictionary does not fit, almost all payloads are skipped.
   const uint64_t skipped_bytes = skipped_bytes_.exchange(0, std::memory_order_relaxed);
-  sampling_ = schedule_.Add(plain.size() + skipped_bytes, compressed_bytes + skipped_bytes);
+  const size_t weight = std::min(plain.size(), kWeightBytesMax);
+  sampling_ = schedule_.Add(weight + skipped_bytes,
+                            compressed_bytes * weight / plain.size() + skipped_bytes);
 }
 
 void CompressionWorker::Train(CompressionSamples samples) {

@@ -47,8 +47,8 @@ class CompressionWorker : public std::enable_shared_from_this<CompressionWorker>
 
   // Returns false if `bytes` more bytes of `source` should be sent as they are. Otherwise, Run must
   // be called with them.
-  bool Accept(uint64_t source, size_t bytes);
-  void Run(uint64_t source, const std::string& plain, CompressedBlock* block);
+  bool Accept(uint64_t source, size_t bytes, bool bulk);
+  void Run(uint64_t source, const std::string& plain, bool bulk, CompressedBlock* block);
 
   bool Await(const CompressedBlock& block) {
     if (block.number_ < awaited_.load()) awaited_.store(block.number_);
@@ -96,7 +96,7 @@ class CompressionWorker : public std::enable_shared_from_this<CompressionWorker>
   std::atomic<uint64_t> awaited_{kNothing};  // The number of the first block that is awaited.
   std::atomic<bool> ready_{false};
   std::atomic<uint64_t> newest_{0};  // The number of dictionary_, or 0.
-  // The size of the small payloads that Accept has skipped and that Sample has not counted yet.
+  // The weight of the payloads that Accept has skipped and that Sample has not counted yet.
   std::atomic<uint64_t> skipped_bytes_{0};
   std::atomic<bool> random_samples_{false};  // True if no dictionary could shrink the last samples.
 

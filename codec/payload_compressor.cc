@@ -42,7 +42,8 @@ uint64_t PayloadCompressor::DefaultHash(absl::string_view bytes) {
 }
 
 std::shared_ptr<const CompressedBlock> PayloadCompressor::Compress(uint64_t source,
-                                                                   absl::string_view bytes) {
+                                                                   absl::string_view bytes,
+                                                                   bool bulk) {
   HAWSER_CHECK(bytes.size() <= kBlockBytesMax);
   if (bytes.size() < kWorthwhileBytesMin) return nullptr;
   const uint64_t hash = hash_(bytes);
@@ -50,7 +51,7 @@ std::shared_ptr<const CompressedBlock> PayloadCompressor::Compress(uint64_t sour
     const Kept& candidate = *found->second;
     if (*candidate.plain == bytes && !worker_->IsOutdated(*candidate.block)) return candidate.block;
   }
-  if (!worker_->Accept(source, bytes.size())) return nullptr;
+  if (!worker_->Accept(source, bytes.size(), bulk)) return nullptr;
   auto plain = std::make_shared<const std::string>(bytes);
   auto block = std::make_shared<CompressedBlock>();
   block->number_ = ++last_number_;
@@ -58,8 +59,8 @@ std::shared_ptr<const CompressedBlock> PayloadCompressor::Compress(uint64_t sour
   newest_[hash] = &kept_.back();
   kept_bytes_ += bytes.size();
   while (kept_bytes_ > kKeptBytesMax || kept_.size() > kKeptBlocksMax) ForgetOldest();
-  compress_([worker = worker_, source, plain = std::move(plain), block] {
-    worker->Run(source, *plain, block.get());
+  compress_([worker = worker_, source, bulk, plain = std::move(plain), block] {
+    worker->Run(source, *plain, bulk, block.get());
   });
   return block;
 }

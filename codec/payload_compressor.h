@@ -108,8 +108,10 @@ class PayloadCompressor {
 
   // Returns the block for `bytes`, which are copied. There must be at most kBlockBytesMax bytes.
   // Returns nullptr if they should be sent as they are: because there are few, because too many
-  // others are waiting, or because bytes of the same `source` could not be compressed.
-  std::shared_ptr<const CompressedBlock> Compress(uint64_t source, absl::string_view bytes);
+  // others are waiting, or because bytes of the same `source` could not be compressed. `bulk`
+  // bytes, such as those of a snapshot, do not train dictionaries, which are meant for entries.
+  std::shared_ptr<const CompressedBlock> Compress(uint64_t source, absl::string_view bytes,
+                                                  bool bulk = false);
 
   // Returns true if `block` is pending. Then `wake` is called when it is complete, and TakeReady
   // returns true once. If several blocks are awaited, this happens for the first one.

@@ -9,7 +9,7 @@
 
 namespace hawser {
 
-// Watches how well small payloads shrink, one MiB at a time.
+// Watches how well payloads shrink, one MiB at a time.
 //
 // A training is due when the compressed part changes. A dictionary can also fit badly from the
 // start, for example if it was trained with an import. Another one is therefore tried after a
@@ -17,7 +17,7 @@ namespace hawser {
 // Each CompressionWorker has one instance. Not thread-safe.
 class TrainingSchedule {
  public:
-  // Records small payloads. Returns true if a training is due.
+  // Records payloads. Returns true if a training is due.
   bool Add(uint64_t plain_bytes, uint64_t sent_bytes) {
     plain_bytes_ += plain_bytes;
     sent_bytes_ += sent_bytes;

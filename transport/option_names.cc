@@ -56,10 +56,11 @@ bool Parse(absl::string_view value, RdmaSecurity* out) {
 }
 
 bool Parse(absl::string_view value, Compression* out) {
-  *out = value == "on"     ? Compression::kOn
-         : value == "auto" ? Compression::kAuto
-                           : Compression::kOff;
-  return value == "on" || value == "auto" || value == "off";
+  *out = value == "on"       ? Compression::kOn
+         : value == "auto"   ? Compression::kAuto
+         : value == "stream" ? Compression::kStream
+                             : Compression::kOff;
+  return *out != Compression::kOff || value == "off";
 }
 
 bool Parse(absl::string_view value, FastElection* out) {
@@ -78,7 +79,7 @@ const char* ValuesOf(const std::vector<std::string>& /*option*/) { return "any t
 const char* ValuesOf(const std::vector<TlsIdentity>& /*option*/) { return "NAME:NODE,NAME:NODE"; }
 const char* ValuesOf(const LinkPolicy& /*option*/) { return "auto, grpc or rdma"; }
 const char* ValuesOf(const RdmaSecurity& /*option*/) { return "aead, mac or trust_fabric"; }
-const char* ValuesOf(const Compression& /*option*/) { return "off, on or auto"; }
+const char* ValuesOf(const Compression& /*option*/) { return "off, on, auto or stream"; }
 const char* ValuesOf(const FastElection& /*option*/) { return "off, on or direct"; }
 
 // Changes `*option` and returns nullptr if `value` is valid. Otherwise returns the valid values.

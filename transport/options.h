@@ -48,8 +48,9 @@ static_assert(static_cast<int>(RdmaSecurity::kAead) == 3, "the numbers are sent 
 // Whether payloads are compressed with zstd. Both nodes must have another value than kOff.
 enum class Compression : uint8_t {
   kOff,
-  kAuto,  // While the network is the limit.
-  kOn,    // Always, except on RDMA links.
+  kAuto,    // While the network is the limit.
+  kOn,      // Always, except on RDMA links.
+  kStream,  // Always, and appends against earlier ones if the peer has this value too.
 };
 
 // Whether evidence about the leader's process starts elections (docs/elections.md).
@@ -184,9 +185,10 @@ struct Options {
   uint32_t rdma_traffic_class = 0;
 
   // Compresses the entries of appends and the content of snapshots on gRPC links, on a separate
-  // thread and once for all peers (docs/production.md). The receiver expands them on the event
-  // loop's thread. With TLS, the sizes of compressed payloads can reveal something about them
-  // (docs/security.md).
+  // thread and once for all peers (docs/production.md). With `stream`, the event loop compresses
+  // the appends for each peer against the last 2 MiB of them, which saves much more. With TLS, the
+  // sizes of compressed payloads can reveal something about them, and with `stream` also about
+  // other entries (docs/security.md).
   Compression compression = Compression::kOff;
 
   // How long an unused peer from Transport::SetPeerOnDemand stays active. A connected one stays for

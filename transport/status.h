@@ -152,12 +152,15 @@ struct OtherLogs {
   bool incomplete = false;  // True if groups may be missing, because of codec_groups_max.
 };
 
-// The payloads that were sent while Options::compression was in effect.
+// The payloads that were sent while Options::compression was in effect. With Compression::kStream,
+// the sizes include the few other bytes of the messages.
 struct CompressionCounts {
   uint64_t payload_bytes = 0;
   uint64_t sent_bytes = 0;      // What was sent for these payloads.
   uint64_t messages = 0;        // Messages with a payload.
   uint64_t messages_plain = 0;  // Those of them that were sent as they are.
+  // The memory of the histories of Compression::kStream in both directions; 0 if there is none.
+  uint64_t history_bytes = 0;
 };
 
 struct PeerStatus {
@@ -313,7 +316,8 @@ struct TransportStatus {
   // Up to 32 groups, the busiest first. If there have been more, only groups that have had about
   // 1/256 of the messages or more, so none if many groups have the same load.
   std::vector<GroupStatus> busiest_groups;
-  // The processor time that compressing payloads has taken, for all peers together.
+  // The processor time that compressing payloads has taken, for all peers together. Does not
+  // include the work of the event loop for Compression::kStream.
   int64_t compression_cpu_us = 0;
   ElectionStatus elections;
   // The groups that this node leads and that are not among busiest_groups. See OtherLogs.

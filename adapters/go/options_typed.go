@@ -195,6 +195,10 @@ const CompressionAuto Compression = "auto"
 // CompressionOn is compression=on. Always, except on RDMA links.
 const CompressionOn Compression = "on"
 
+// CompressionStream is compression=stream. Always, and appends against earlier ones if the peer has
+// this value too.
+const CompressionStream Compression = "stream"
+
 // WithCompression sets compression. Compresses the entries of appends and the content of snapshots
 // on gRPC links, on a separate thread and once for all peers (docs/production.md).
 func (o Options) WithCompression(value Compression) Options {

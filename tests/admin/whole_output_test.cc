@@ -86,7 +86,7 @@ void AddCounters(uint64_t n, PeerStatus* peer) {
   peer->calls_received = 73;
   peer->answers_late = 74;
   peer->snapshots = {75, 76, 77};
-  peer->compression = {7800, 790, 180, 81};
+  peer->compression = {7800, 790, 180, 81, 8200};
 }
 
 PeerStatus APeerThatIsUp(int n) {

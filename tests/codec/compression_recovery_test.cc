@@ -75,6 +75,18 @@ TEST_F(CompressionRecoveryTest, RecordsShrinkAfterLongTimeOfRandomPayloads) {
   EXPECT_LT(Send(Records(1), kMiB), 0.2);
 }
 
+TEST_F(CompressionRecoveryTest, LargeEntriesGetADictionaryButBulkDataDoesNot) {
+  const Source record = Records(1);
+  for (int i = 0; i < 200; ++i) {
+    compressor_.Compress(2, record() + std::string(3000, 'a'), /*bulk=*/true);
+  }
+  EXPECT_EQ(trainings_, 0);
+  const std::string common = Noise()() + Noise()();
+  const Source entry = [&] { return common + record(); };
+  Send(entry, kMiB / 2);
+  EXPECT_LT(Send(entry, kMiB / 2), 0.2);
+}
+
 TEST_F(CompressionRecoveryTest, SteadyPayloadsAreTrainedLessAndLessOften) {
   Send(Records(1), 27 * kMiB);
   EXPECT_EQ(trainings_, 3) << "at the start, and after pauses of 4 and 8 MiB";

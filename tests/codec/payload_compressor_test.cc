@@ -293,7 +293,7 @@ TEST_F(PayloadCompressorTest, OnlyBlocksOfLast16MiBAreKept) {
 TEST_F(PayloadCompressorTest, PauseDoublesWithEachPayloadThatCannotBeCompressed) {
   std::vector<uint32_t> tried;
   for (uint32_t i = 0; i < 20; ++i) {
-    if (compressor_.Compress(1, RandomBytes(3000, i)) != nullptr) tried.push_back(i);
+    if (compressor_.Compress(1, RandomBytes(3000, i), /*bulk=*/true) != nullptr) tried.push_back(i);
     Work();
   }
   EXPECT_EQ(tried, (std::vector<uint32_t>{0, 3, 8, 17}));

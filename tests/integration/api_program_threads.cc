@@ -531,6 +531,7 @@ Options RandomOptions(NodeId node, uint32_t seed) {
   options.tuning.redial_delay_ms_max = 20;
   options.peer_silent_ms = 60000;  // The threads compete for cores.
   options.compression = shared.Percent(30) ? Compression::kOn : Compression::kOff;
+  if (shared.Percent(25)) options.compression = Compression::kStream;
   options.loop_mode = (shared.Next() >> node & 1) != 0 ? LoopMode::kPoll : LoopMode::kThread;
   if (shared.Percent(25)) {
     static const auto* const ca = new TestCa;

@@ -108,8 +108,9 @@ struct Pair {
 };
 
 // Records a link with compressed messages in new directories, and compares what was recorded.
-void RecordCompressedMessages(int attempt, CompressionCounts* counts, size_t* recorded_bytes) {
-  Pair pair(absl::StrCat("compressed", attempt, "_"), false, Compression::kOn);
+void RecordCompressedMessages(Compression compression, int attempt, CompressionCounts* counts,
+                              size_t* recorded_bytes) {
+  Pair pair(absl::StrCat("compressed", attempt, "_"), false, compression);
   ASSERT_NO_FATAL_FAILURE(pair.Connect());
   std::vector<std::string> sent;
   for (uint64_t i = 0; i < 3000; ++i) {
@@ -139,10 +140,18 @@ TEST(RecordingIntegrationTest, CompressedMessagesAreRecorded) {
   int attempt = 0;
   // A payload is sent as it is if the compressor's thread gets no processor within 2 ms.
   ASSERT_TRUE(WaitUntil([&] {
-    RecordCompressedMessages(++attempt, &counts, &recorded_bytes);
+    RecordCompressedMessages(Compression::kOn, ++attempt, &counts, &recorded_bytes);
     return HasFailure() || counts.sent_bytes < counts.payload_bytes / 2;
   }));
   EXPECT_LT(recorded_bytes, counts.payload_bytes * 2 / 3);
+}
+
+TEST(RecordingIntegrationTest, MessagesWithAHistoryAreRecorded) {
+  CompressionCounts counts;
+  size_t recorded_bytes = 0;
+  RecordCompressedMessages(Compression::kStream, /*attempt=*/0, &counts, &recorded_bytes);
+  EXPECT_GT(counts.history_bytes, 0u);
+  EXPECT_LT(recorded_bytes, counts.payload_bytes / 2);
 }
 
 TEST(RecordingIntegrationTest, BothEndsRecordSentMessages) {

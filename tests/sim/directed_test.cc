@@ -78,7 +78,8 @@ TEST(DirectedTest, MessagesThatTheFunctionsOfHoldsSendKeepTheirOrder) {
     SendAllKinds(&scenario);
     Weight(&scenario, SimAction::kSend) = 20;
     Weight(&scenario, SimAction::kCut) = seed % 2;
-    if (seed % 4 < 2) scenario.options.compression = Compression::kOn;
+    if (seed % 4 == 0) scenario.options.compression = Compression::kOn;
+    if (seed % 4 == 1) scenario.options.compression = Compression::kStream;
     scenario.options.tuning.redial_delay_ms_max = 100;
     scenario.holds_percent = 90;
     scenario.sending_holds_percent = 80;

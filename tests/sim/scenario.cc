@@ -207,7 +207,8 @@ Scenario DrawScenario(uint64_t seed) {
   const uint64_t drawn = network_random.Below(100);
   if (drawn < 15) DrawSlowPath(&network_random, &scenario);
   if (drawn >= 90) DrawOutages(&network_random, &scenario);
-  if (seed % 4 < 2) scenario.options.compression = Compression::kOn;
+  if (seed % 4 == 0) scenario.options.compression = Compression::kOn;
+  if (seed % 4 == 1) scenario.options.compression = Compression::kStream;
   // Makes nodes connect more often, and sooner.
   if (seed % 7 == 2) scenario.options.fast_election = FastElection::kDirect;
   scenario.options.merge_runs = seed % 5 == 3;
@@ -238,6 +239,7 @@ std::string DescribeScenario(const Scenario& scenario) {
                   scenario.leases_percent, "%, holds ", scenario.holds_percent, "%, responses ",
                   scenario.responses_percent, "%",
                   o.compression == Compression::kOff ? "" : ", compression",
+                  o.compression == Compression::kStream ? " as a stream" : "",
                   o.merge_runs ? ", merged runs" : "",
                   o.fast_election == FastElection::kOff ? "" : ", fast_election");
   if (scenario.path_delivers || scenario.outages) {

@@ -1,9 +1,12 @@
 #include "tests/sim/wire_watch.h"
 
+#include <algorithm>
+
 #include "absl/hash/hash.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/little_endian.h"
+#include "codec/history_body.h"
 #include "transport/close_reason.h"
 #include "transport/wire/frame_bodies.h"
 
@@ -170,7 +173,9 @@ void WireWatch::OnNewFrame(const FrameWay& way, const FrameHeader& header, absl:
   if (header.type == FrameType::kHello) return OnHello(way, frame, half);
   if (header.type == FrameType::kGoaway) OnGoaway(way, header, frame, *half);
   if (half->hello_received) {
-    half->units_spent += UnitsOf(way, frame.size());
+    const bool compressed = (frame[1] & kFlagCompressed) != 0;
+    const size_t expanded = compressed ? HistoryExpander::ExpandedBytes(BodyOf(frame)) : 0;
+    half->units_spent += UnitsOf(way, std::max(frame.size(), expanded));
     if (static_cast<int32_t>(half->units_granted - half->units_spent) < 0) {
       Fail(way, header,
            absl::StrCat("has used ", half->units_spent, " credit units of ", half->units_granted));

@@ -71,6 +71,16 @@ inline std::map<std::string, std::string> FurtherOptions() {
   return options;
 }
 
+// Returns Compression::kStream, or kOn if the member is built with a version that lacks it.
+template <typename Enum>
+auto StreamOrOn(int /*preferred*/) -> decltype(Enum::kStream) {
+  return Enum::kStream;
+}
+template <typename Enum>
+Enum StreamOrOn(int64_t /*fallback*/) {
+  return Enum::kOn;
+}
+
 // Sets one of the options that the soak chooses. C++ has no function that takes their names.
 inline void SetOption(const std::string& name, const std::string& value, Options* options) {
   std::map<std::string, bool*> flags = {{"checksums", &options->checksums}};
@@ -144,7 +154,8 @@ struct CommandLine {
     options->listen_address = listen_address();
     if (!listen.empty()) options->advertised_addresses = {address};
     options->allow_insecure_network = tls.empty();
-    if (compresses) options->compression = Compression::kOn;
+    if (compression == "on") options->compression = Compression::kOn;
+    if (compression == "stream") options->compression = StreamOrOn<Compression>(0);
 #if __has_include("hawser/transport/election.h")  // Members are also built with other versions.
     if (fast_election == "on") options->fast_election = FastElection::kOn;
     if (fast_election == "direct") options->fast_election = FastElection::kDirect;
@@ -164,7 +175,7 @@ struct CommandLine {
   bool joins;
   std::map<int, std::string> members;
   std::string log = FromEnvironment("MEMBER_LOG");
-  bool compresses = FromEnvironment("MEMBER_COMPRESSION") == "on";
+  std::string compression = FromEnvironment("MEMBER_COMPRESSION");
   std::string fast_election = FromEnvironment("MEMBER_FAST_ELECTION");
   std::string tls = FromEnvironment("MEMBER_TLS");  // A directory with PEM files.
   std::string listen = FromEnvironment("MEMBER_LISTEN");

@@ -334,6 +334,9 @@ std::string StreamText(const admin::Stream& stream) {
                     counts.messages_plain(), " of ", admin::Counted(counts.messages(), "message"),
                     " not compressed\n");
   }
+  if (const uint64_t bytes = stream.compression().history_bytes(); bytes > 0) {
+    absl::StrAppend(&text, "compression: as a stream, with ", BytesText(bytes), " of memory\n");
+  }
   AppendCalls(stream.calls(), &text);
   absl::StrAppend(&text, "connects ", stream.connects(), ", disconnects ", stream.disconnects(),
                   ", switches ", stream.switches(), " (", stream.upgrades(),

@@ -109,6 +109,7 @@ std::string StreamWalker::TakeStart(absl::string_view body) {
   state_ = State::kStarted;
   for (MessageDecoder& decoder : decoders_) decoder.Reset();
   for (FragmentJoiner& joiner : joiners_) joiner.Reset();
+  history_.emplace();
   return "";
 }
 
@@ -135,9 +136,17 @@ std::string StreamWalker::TakeSequenced(absl::string_view body, size_t body_at, 
 }
 
 std::string StreamWalker::Expand(absl::string_view* body) {
-  expanded_.resize(BodyExpander::ExpandedBytes(*body));
-  if (expanded_.empty() || !expander_.Expand(*body, &expanded_[0])) {
-    return "bad_message: the body cannot be expanded";
+  const bool offered = (hello_.features & kFeatureHistory) != 0 && header_.lane == Lane::kAppend;
+  if (const size_t bytes = offered ? HistoryExpander::ExpandedBytes(*body) : 0; bytes != 0) {
+    expanded_.resize(bytes);
+    if (history_->Expand(*body, &expanded_[0]) != HistoryExpander::Result::kExpanded) {
+      return "bad_message: the body does not fit the history of the epoch";
+    }
+  } else {
+    expanded_.resize(BodyExpander::ExpandedBytes(*body));
+    if (expanded_.empty() || !expander_.Expand(*body, &expanded_[0])) {
+      return "bad_message: the body cannot be expanded";
+    }
   }
   *body = expanded_;
   return "";

@@ -6,11 +6,13 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "absl/functional/function_ref.h"
 #include "absl/strings/string_view.h"
 #include "codec/compressed_body.h"
+#include "codec/history_body.h"
 #include "codec/message_codec.h"
 #include "transport/lane.h"
 #include "transport/wire/fragment_joiner.h"
@@ -71,7 +73,8 @@ class StreamWalker {
   std::array<MessageDecoder, kLaneCount> decoders_;  // Indexed by lane.
   std::array<FragmentJoiner, kLaneCount> joiners_;   // Indexed by lane.
   BodyExpander expander_;
-  std::string expanded_;  // The last expanded body.
+  std::optional<HistoryExpander> history_;  // Exists from the first START on.
+  std::string expanded_;                    // The last expanded body.
 };
 
 }  // namespace hawser

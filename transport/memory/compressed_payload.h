@@ -31,9 +31,11 @@ class CompressedPayload {
     }
   };
 
-  // `compressor` and the data of `message` must outlive the object.
-  CompressedPayload(PayloadCompressor* compressor, uint64_t source, const MessageView& message)
-      : compressor_(compressor), source_(source) {
+  // `compressor` and the data of `message` must outlive the object. See
+  // PayloadCompressor::Compress for `source` and `bulk`.
+  CompressedPayload(PayloadCompressor* compressor, uint64_t source, const MessageView& message,
+                    bool bulk)
+      : compressor_(compressor), source_(source), bulk_(bulk) {
     if (message.snapshot != nullptr) Add(message.snapshot->data);
     for (const EntryView& entry : message.entries) Add(entry.data);
     Request();
@@ -89,13 +91,14 @@ class CompressedPayload {
   void Request() {
     for (; requested_ < parts_.size() && ahead_bytes_ < kAheadBytes; ++requested_) {
       Part& part = parts_[requested_];
-      part.block = compressor_->Compress(source_, part.plain);
+      part.block = compressor_->Compress(source_, part.plain, bulk_);
       ahead_bytes_ += part.plain.size();
     }
   }
 
   PayloadCompressor* const compressor_;
   const uint64_t source_;
+  const bool bulk_;
   std::vector<Part> parts_;
   size_t next_ = 0;         // The first part that was not sent.
   size_t requested_ = 0;    // The first part that was not passed to the compressor.

@@ -1,12 +1,15 @@
 #ifndef HAWSER_TRANSPORT_MEMORY_MEMORY_BUDGET_H_
 #define HAWSER_TRANSPORT_MEMORY_MEMORY_BUDGET_H_
 
-// MemoryBudget divides Options::memory_bytes_max among the queues and leases of all peers.
+// MemoryBudget divides Options::memory_bytes_max among the queues, leases and histories of all
+// peers.
 
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <limits>
+#include <memory>
+#include <utility>
 
 namespace hawser {
 
@@ -38,9 +41,40 @@ class MemoryBudget {
     return units != 0 && units_.load(std::memory_order_relaxed) + units > units_max_;
   }
 
+  // Returns true if the histories of Compression::kStream, which are one user together, would be
+  // within their share with `bytes` more. Loop thread only.
+  bool HasRoomForHistory(uint64_t bytes) const {
+    return !IsExceededBy(history_units_ + 2 * UnitsOf(bytes));
+  }
+  // Records that the histories have grown by `units`, which can be negative. Loop thread only.
+  void AddHistory(int64_t units) {
+    Change(history_units_, history_units_ + units);
+    history_units_ += units;
+  }
+
  private:
   const int64_t units_max_;
   std::atomic<int64_t> units_{0};
+  int64_t history_units_ = 0;
+};
+
+// Contains a history, and counts History::kMemoryBytesMax in a budget for as long as it exists.
+//
+// Each direction of a stream has at most one instance. Loop thread only.
+template <typename History>
+class ChargedHistory {
+ public:
+  explicit ChargedHistory(std::shared_ptr<MemoryBudget> budget) : budget_(std::move(budget)) {
+    budget_->AddHistory(MemoryBudget::UnitsOf(History::kMemoryBytesMax));
+  }
+  ~ChargedHistory() { budget_->AddHistory(-MemoryBudget::UnitsOf(History::kMemoryBytesMax)); }
+  ChargedHistory(const ChargedHistory&) = delete;
+  ChargedHistory& operator=(const ChargedHistory&) = delete;
+
+  History history;
+
+ private:
+  const std::shared_ptr<MemoryBudget> budget_;
 };
 
 }  // namespace hawser

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "base/little_endian.h"
 #include "transport/wire/frame_bodies.h"
 
@@ -19,21 +20,37 @@ constexpr uint64_t kWholeBytesMax = 32 * 1024;
 constexpr size_t kFrameExpandedBytesMax = 64 * 1024;
 // The payload of the largest message that is sent as it is in a frame with compressed ones.
 constexpr uint64_t kPlainBytesMax = 1024;
+// Smaller frames have hardly any payload, and are neither compressed against a history nor counted.
+constexpr size_t kHistoryFrameBytesMin = kFrameHeaderBytes + 24;
 
 // Returns true if all blocks of the payload must be ready before `message` is sent.
 bool IsWhole(const QueuedMessage& message) { return message.payload_bytes <= kWholeBytesMax; }
 
 }  // namespace
 
-bool CompressedSender::IsActive() const {
-  if (stream_->closed() || link() == nullptr) return false;
-  return turn_->options().compression == Compression::kOn ||
+ABSL_ATTRIBUTE_NOINLINE bool CompressedSender::UsesHistory(Lane lane) {
+  if (lane != Lane::kAppend || stream_->closed() || link() == nullptr) return false;
+  return link()->history && (history_.active() || history_.Begin());
+}
+
+ABSL_ATTRIBUTE_NOINLINE bool CompressedSender::CompressesPayloads(Lane lane) {
+  if (lane == Lane::kUrgent || stream_->closed() || link() == nullptr || UsesHistory(lane)) {
+    return false;
+  }
+  return turn_->options().compression != Compression::kAuto ||
          network_limit_.applies(turn_->now_ns());
+}
+
+CompressionCounts CompressedSender::counts() const {
+  CompressionCounts counts = counts_;
+  counts.history_bytes = history_.memory_bytes();
+  return counts;
 }
 
 void CompressedSender::Start(QueuedMessage* message) {
   ++counts_.messages;
-  auto payload = std::make_unique<CompressedPayload>(compressor_, message->group, message->view);
+  auto payload = std::make_unique<CompressedPayload>(compressor_, message->group, message->view,
+                                                     message->lane == Lane::kBulk);
   if (payload->has_blocks()) {
     message->compressed = payload.release();
     return;
@@ -189,6 +206,30 @@ size_t CompressedSender::WriteFragment(Lane lane, FrameBuffer memory, FrameHeade
     outbox_->Sent(lane, {1, message.payload_bytes});
   }
   return kFrameHeaderBytes + body.Finish();
+}
+
+// --- Frames with a history ---
+
+size_t CompressedSender::CompressFrame(FrameBuffer memory, size_t bytes, FrameHeader* header) {
+  if (bytes < kHistoryFrameBytesMin) return bytes;
+  const size_t plain_bytes = bytes - kFrameHeaderBytes;
+  const size_t body_bytes = history_.tries()
+                                ? history_.Compress(memory.data + kFrameHeaderBytes, plain_bytes,
+                                                    memory.capacity - kFrameHeaderBytes)
+                                : 0;
+  header->compressed = body_bytes != 0;
+  const size_t sent_bytes = header->compressed ? kFrameHeaderBytes + body_bytes : bytes;
+  if (header->compressed) frames().SpendForExpansion(sent_bytes, plain_bytes);
+  CountFrame(*header, bytes, sent_bytes);
+  return sent_bytes;
+}
+
+void CompressedSender::CountFrame(const FrameHeader& header, size_t bytes, size_t sent_bytes) {
+  const uint64_t messages = header.type == FrameType::kData ? header.count : header.first;
+  counts_.messages += messages;
+  if (sent_bytes >= bytes) counts_.messages_plain += messages;
+  counts_.payload_bytes += bytes - kFrameHeaderBytes;
+  counts_.sent_bytes += sent_bytes - kFrameHeaderBytes;
 }
 
 }  // namespace hawser

@@ -5,13 +5,17 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
+#include <utility>
 
 #include "codec/compressed_body.h"
 #include "codec/payload_compressor.h"
 #include "transport/lane.h"
 #include "transport/link/link.h"
 #include "transport/memory/compressed_payload.h"
+#include "transport/memory/memory_budget.h"
 #include "transport/memory/message_pool.h"
+#include "transport/peer/history_sender.h"
 #include "transport/peer/outbox.h"
 #include "transport/peer/session.h"
 #include "transport/status.h"
@@ -25,21 +29,35 @@ namespace hawser {
 // Decides which payloads are compressed, and writes the frames that contain them.
 //
 // The payload of a message is compressed on another thread while the message waits in the Outbox.
-// If this takes too long, the payload is sent as it is. Each FrameSender has one instance. Loop
-// thread only.
+// If this takes too long, the payload is sent as it is. If the epoch has a history, the frames of
+// lane APPEND are instead written as usual, and compressed when they are complete.
+// Each FrameSender has one instance. Loop thread only.
 class CompressedSender {
  public:
   // `compressor` is nullptr if payloads are never compressed.
-  CompressedSender(Turn* turn, PayloadCompressor* compressor, Outbox* outbox, SendStream* stream)
-      : turn_(turn), compressor_(compressor), outbox_(outbox), stream_(stream) {}
+  CompressedSender(Turn* turn, PayloadCompressor* compressor, std::shared_ptr<MemoryBudget> budget,
+                   Outbox* outbox, SendStream* stream)
+      : turn_(turn),
+        compressor_(compressor),
+        outbox_(outbox),
+        stream_(stream),
+        history_(turn, std::move(budget)) {}
   CompressedSender(const CompressedSender&) = delete;
   CompressedSender& operator=(const CompressedSender&) = delete;
 
-  // Returns true if the payloads of new messages must be compressed.
-  bool active() const { return compressor_ != nullptr && IsActive(); }
+  // Returns true if a new message of `lane` must be queued, because it cannot be compressed now.
+  bool MustQueue(Lane lane) {
+    return compressor_ != nullptr && (CompressesPayloads(lane) || MustYield(lane));
+  }
+  // Returns true if the queued messages of `lane` must wait for the next turn.
+  bool MustYield(Lane lane) {
+    return compressor_ != nullptr && UsesHistory(lane) && history_.turn_is_full();
+  }
   // Starts to compress the payload of a message that was queued, if necessary.
   void Compress(QueuedMessage* message) {
-    if (message->lane != Lane::kUrgent && message->payload_bytes > 0 && active()) Start(message);
+    if (compressor_ != nullptr && message->payload_bytes > 0 && CompressesPayloads(message->lane)) {
+      Start(message);
+    }
   }
   // Does what is due before messages are sent: sends a new dictionary, and looks at the network.
   // `sent_bytes` is the size of everything that was sent to the peer. REQUIRES: an epoch is open.
@@ -64,13 +82,28 @@ class CompressedSender {
   size_t WriteMessages(Lane lane, uint64_t messages_max, FrameBuffer memory, FrameHeader* header);
   size_t WriteFragment(Lane lane, FrameBuffer memory, FrameHeader* header);
 
-  const CompressionCounts& counts() const { return counts_; }
+  // Returns true if the frames of `lane` that FrameSender writes itself must be passed to
+  // CompressFrame or CountFrame.
+  bool HasHistory(Lane lane) const { return history_.active() && lane == Lane::kAppend; }
+  // Returns true if the next frame of `lane` should be contiguous, so that it can be compressed.
+  bool TriesHistory(Lane lane) const { return history_.tries() && lane == Lane::kAppend; }
+  // Compresses the complete frame of `bytes` bytes in `memory` if that is worth a try, and returns
+  // its new size. The frame must be sent next.
+  size_t CompressFrame(FrameBuffer memory, size_t bytes, FrameHeader* header);
+  // Records a frame of `bytes` bytes that has `sent_bytes` on the link.
+  void CountFrame(const FrameHeader& header, size_t bytes, size_t sent_bytes);
+  HistorySender& history() { return history_; }
+
+  CompressionCounts counts() const;
 
  private:
   FrameChannel& frames() const { return stream_->current().link->frames(); }
   LinkCompression* link() const { return frames().compression(); }
 
-  bool IsActive() const;
+  // Returns true if `lane` has a history. Starts one if the link and the memory limit allow it.
+  bool UsesHistory(Lane lane);
+  // Returns true if the payloads of new messages of `lane` must be passed to the compressor.
+  bool CompressesPayloads(Lane lane);
   void Start(QueuedMessage* message);
   void PrepareLink(uint64_t sent_bytes);
   void LookAtNetwork(uint64_t sent_bytes);
@@ -87,6 +120,7 @@ class CompressedSender {
   PayloadCompressor* const compressor_;
   Outbox* const outbox_;
   SendStream* const stream_;
+  HistorySender history_;
   NetworkLimit network_limit_;
   uint32_t acked_ = 0;  // The last acknowledged frame at the previous call of Prepare.
   CompressionCounts counts_;

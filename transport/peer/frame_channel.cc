@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "absl/base/attributes.h"
+#include "codec/history_body.h"
 
 namespace hawser {
 namespace {
@@ -77,6 +78,7 @@ void FrameChannel::AgreeOnFeatures(const Hello& remote) {
   if ((features & kForCompression) == kForCompression && kind_ != LinkKind::kRdma &&
       remote.frame_bytes_max >= kCompressedFrameBytesMin) {
     compression_ = std::make_unique<LinkCompression>();
+    compression_->history = (features & kFeatureHistory) != 0;
   }
 }
 
@@ -134,6 +136,11 @@ ABSL_ATTRIBUTE_HOT void FrameChannel::SendFrame(FrameHeader header, FrameBuffer 
   }
   link_->Send(frame, bytes);
   unflushed_ = true;
+}
+
+void FrameChannel::SpendForExpansion(size_t bytes, size_t expanded_bytes) {
+  const uint32_t units = UnitsOf(bytes);
+  send_credit_.Spend(std::max(send_credit_.UnitsOf(expanded_bytes), units) - units);
 }
 
 FrameBuffer FrameChannel::Shrink(FrameBuffer frame, size_t bytes) {
@@ -208,6 +215,22 @@ ABSL_ATTRIBUTE_HOT CloseReason FrameChannel::AcceptCredit(const FrameHeader& hea
   // return the credit of its PING.
   if (!IsSequenced(header.type)) receive_credit_.OnFreed(frame_bytes, /*sequenced=*/false);
   return CloseReason::kNone;
+}
+
+size_t FrameChannel::ExpandedWithHistory(const FrameHeader& header, absl::string_view body) const {
+  const bool allowed =
+      header.lane == Lane::kAppend && compression_ != nullptr && compression_->history;
+  return allowed ? HistoryExpander::ExpandedBytes(body) : 0;
+}
+
+ABSL_ATTRIBUTE_NOINLINE size_t FrameChannel::AcceptExpansion(const FrameHeader& header,
+                                                             absl::string_view body,
+                                                             size_t frame_bytes) {
+  const size_t expanded_bytes = ExpandedWithHistory(header, body);
+  const size_t charged_bytes =
+      size_t{CreditUnits(frame_bytes, kGrpcCreditUnitBytes)} * kGrpcCreditUnitBytes;
+  if (expanded_bytes <= charged_bytes) return frame_bytes;
+  return receive_credit_.OnReceived(expanded_bytes - charged_bytes) ? expanded_bytes : 0;
 }
 
 }  // namespace hawser

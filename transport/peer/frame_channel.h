@@ -37,6 +37,8 @@ struct LinkCompression {
            (number == previous && DictionaryId(previous) != DictionaryId(newest));
   }
 
+  bool history = false;  // True if appends can be compressed against earlier ones.
+
   // --- Sending ---
 
   uint64_t newest = 0;    // The number of the last dictionary that was sent completely, or 0.
@@ -111,6 +113,9 @@ class FrameChannel {
   }
   // Sends a frame whose body is complete. Sets the acknowledgement and the credit in the header.
   void SendFrame(FrameHeader header, FrameBuffer frame, size_t bytes);
+  // Spends the further credit for a frame of `bytes` bytes whose body was compressed from
+  // `expanded_bytes` against the history. Must be called just before SendFrame.
+  void SpendForExpansion(size_t bytes, size_t expanded_bytes);
   // Sends a frame that consists of `bytes` bytes in `frame` and the bytes in `segments`, which
   // belong to `message` and are read where they are. There must be 1 to gather_max() segments.
   void SendGathered(FrameHeader header, FrameBuffer frame, size_t bytes,
@@ -145,6 +150,11 @@ class FrameChannel {
   }
   // Charges the credit for a frame that was received, and accepts the credit that it grants.
   CloseReason AcceptCredit(const FrameHeader& header, size_t frame_bytes);
+  // Returns the size of the expanded body if a compressed frame has a history on this link, or 0.
+  size_t ExpandedWithHistory(const FrameHeader& header, absl::string_view body) const;
+  // Charges the further credit for a compressed frame. Returns the size for which its whole credit
+  // stands, or 0 if the peer has sent more than was granted.
+  size_t AcceptExpansion(const FrameHeader& header, absl::string_view body, size_t frame_bytes);
 
   SendSequence& send() { return send_; }
   const SendSequence& send() const { return send_; }

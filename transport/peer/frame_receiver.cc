@@ -37,7 +37,8 @@ ABSL_ATTRIBUTE_ALWAYS_INLINE inline Lease LeaseOn(ReceiveBuffer* buffer, uint64_
 }  // namespace
 
 FrameReceiver::FrameReceiver(Turn* turn, NodeId node, const CodecLimits& limits,
-                             std::shared_ptr<LeaseAccount> leases, RaftHandler* handler,
+                             std::shared_ptr<LeaseAccount> leases,
+                             std::shared_ptr<MemoryBudget> budget, RaftHandler* handler,
                              CallTable* calls)
     : turn_(turn),
       node_(node),
@@ -48,11 +49,20 @@ FrameReceiver::FrameReceiver(Turn* turn, NodeId node, const CodecLimits& limits,
       calls_(calls),
       decoders_{MessageDecoder(limits), MessageDecoder(limits), MessageDecoder(limits)},
       run_(limits),
-      limit_(turn->options().message_bytes_max, &CanMapMemory) {}
+      limit_(turn->options().message_bytes_max, &CanMapMemory),
+      budget_(std::move(budget)) {}
 
 bool FrameReceiver::has_fragments() const {
   return std::any_of(joiners_.begin(), joiners_.end(),
                      [](const FragmentJoiner& joiner) { return joiner.busy(); });
+}
+
+CloseReason FrameReceiver::ExpandWithHistory(absl::string_view body, char* out) {
+  if (expander_ == nullptr) expander_ = std::make_unique<ChargedHistory<HistoryExpander>>(budget_);
+  const HistoryExpander::Result result = expander_->history.Expand(body, out);
+  if (result == HistoryExpander::Result::kExpanded) return CloseReason::kNone;
+  return result == HistoryExpander::Result::kNoMemory ? CloseReason::kResourceExhausted
+                                                      : CloseReason::kBadMessage;
 }
 
 ABSL_ATTRIBUTE_HOT CloseReason FrameReceiver::Receive(const FrameHeader& header,

@@ -4,14 +4,17 @@
 // FrameReceiver turns the frames of a peer back into messages.
 
 #include <array>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "codec/history_body.h"
 #include "codec/message_codec.h"
 #include "transport/close_reason.h"
 #include "transport/lane.h"
+#include "transport/memory/memory_budget.h"
 #include "transport/memory/receive_memory.h"
 #include "transport/ownership.h"
 #include "transport/peer/call_table.h"
@@ -34,16 +37,20 @@ namespace hawser {
 // Each Peer has one instance. Loop thread only.
 class FrameReceiver {
  public:
-  // Receives the frames of `node`. `leases` counts the memory that the application keeps. All
-  // pointers must outlive the FrameReceiver.
+  // Receives the frames of `node`. `leases` counts the memory that the application keeps, and
+  // `budget` the history. All pointers must outlive the FrameReceiver.
   FrameReceiver(Turn* turn, NodeId node, const CodecLimits& limits,
-                std::shared_ptr<LeaseAccount> leases, RaftHandler* handler, CallTable* calls);
+                std::shared_ptr<LeaseAccount> leases, std::shared_ptr<MemoryBudget> budget,
+                RaftHandler* handler, CallTable* calls);
   FrameReceiver(const FrameReceiver&) = delete;
   FrameReceiver& operator=(const FrameReceiver&) = delete;
 
   // Delivers the messages that end in this frame, which must be DATA or FRAGMENT and lie in
   // `buffer`. Returns why the link must be closed, or kNone.
   CloseReason Receive(const FrameHeader& header, absl::string_view body, ReceiveBuffer* buffer);
+  // Writes the expanded `body` of a frame with a history to `out`, see HistoryExpander. Returns why
+  // the link must be closed, or kNone.
+  CloseReason ExpandWithHistory(absl::string_view body, char* out);
 
   // See FragmentJoiner::PlaceOfNext.
   char* PlaceOfFragment(Lane lane, size_t bytes) const {
@@ -53,6 +60,11 @@ class FrameReceiver {
   // Starts an epoch, in which no message refers to an earlier one.
   void BeginEpoch() {
     for (MessageDecoder& decoder : decoders_) decoder.Reset();
+    ForgetHistory();
+  }
+  void ForgetHistory() { expander_.reset(); }
+  size_t history_bytes() const {
+    return expander_ == nullptr ? 0 : HistoryExpander::kMemoryBytesMax;
   }
   void DropFragments() {
     for (FragmentJoiner& joiner : joiners_) joiner.Reset();
@@ -105,6 +117,8 @@ class FrameReceiver {
   Tally received_;
   uint64_t messages_copied_ = 0;
   ReceiveLimit limit_;
+  const std::shared_ptr<MemoryBudget> budget_;
+  std::unique_ptr<ChargedHistory<HistoryExpander>> expander_;  // Null if the epoch has no history.
 };
 
 }  // namespace hawser

@@ -4,10 +4,12 @@
 #include <utility>
 
 #include "absl/base/attributes.h"
+#include "absl/base/optimization.h"
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "base/little_endian.h"
 #include "base/log.h"
+#include "codec/history_body.h"
 #include "transport/calls/call_message.h"
 
 namespace hawser {
@@ -89,9 +91,12 @@ bool FrameSender::ExceedsPeerLimits(const QueuedMessage& message) const {
 // --- Frames ---
 
 size_t FrameSender::FrameBytesMax(Lane lane) const {
-  const size_t bytes_max = frames().frame_bytes_max() - frames().trailer_bytes();
-  return lane == Lane::kUrgent ? bytes_max
-                               : std::min(bytes_max, frames().write_limits().frame_bytes());
+  size_t bytes_max = frames().frame_bytes_max() - frames().trailer_bytes();
+  if (lane == Lane::kUrgent) return bytes_max;
+  if (ABSL_PREDICT_FALSE(compressed_.TriesHistory(lane))) {
+    bytes_max = std::min(bytes_max, HistorySender::kFrameBytesMax);
+  }
+  return std::min(bytes_max, frames().write_limits().frame_bytes());
 }
 
 ABSL_ATTRIBUTE_HOT size_t FrameSender::RoomFor(Lane lane, size_t bytes, size_t wanted) {
@@ -121,6 +126,13 @@ ABSL_ATTRIBUTE_HOT size_t FrameSender::RoomFor(Lane lane, size_t bytes, size_t w
   return frames().MaySend(lane, bytes) ? bytes : 0;
 }
 
+ABSL_ATTRIBUTE_NOINLINE void FrameSender::SendWithHistory(FrameHeader header, FrameBuffer memory,
+                                                          size_t bytes) {
+  bytes = compressed_.CompressFrame(memory, bytes, &header);
+  CountFrame(header, bytes + frames().trailer_bytes());
+  frames().SendFrame(header, memory, bytes);
+}
+
 ABSL_ATTRIBUTE_HOT void FrameSender::SendOpenFrame(Lane lane, int64_t accepted_ns) {
   const FrameWriter::Frame frame = stream_->writer(lane).Close();
   const FrameBuffer memory = {frame.data, frame.capacity};
@@ -131,6 +143,9 @@ ABSL_ATTRIBUTE_HOT void FrameSender::SendOpenFrame(Lane lane, int64_t accepted_n
   header.count = frame.count;
   header.sequence = frames().send().Next();
   StartTimers(lane, header.sequence, accepted_ns);
+  if (ABSL_PREDICT_FALSE(compressed_.HasHistory(lane))) {
+    return SendWithHistory(header, memory, frame.bytes);
+  }
   CountFrame(header, frame.bytes + frames().trailer_bytes());
   frames().SendFrame(header, memory, frame.bytes);
 }
@@ -165,7 +180,7 @@ ABSL_ATTRIBUTE_HOT bool FrameSender::OpenFrame(Lane lane, size_t bytes) {
   CloseFrame(lane, turn_->now_ns());
   if (stream_->closed() || outbox_->front(lane) != nullptr || !frames().writable() ||
       IsStricter(remote(), turn_->options()) || bytes_sent_ - bytes_before_ >= kUnqueuedBytesMax ||
-      (lane != Lane::kUrgent && compressed_.active())) {
+      compressed_.MustQueue(lane)) {
     return false;
   }
   const size_t room = RoomFor(lane, kFrameHeaderBytes + bytes, kFrameBytes);
@@ -207,7 +222,9 @@ void FrameSender::SendAll(bool switching) {
   }
   bytes_before_ = bytes_sent_;
   // A deferred message is sent in the same turn.
-  if (!deferred()) dequeued_ = {};
+  if (deferred()) return;
+  dequeued_ = {};
+  compressed_.history().EndTurn();
 }
 
 uint64_t FrameSender::acked_bytes() const {
@@ -256,7 +273,9 @@ void FrameSender::SendLane(Lane lane, bool switching, size_t write_bytes_max,
   uint64_t& dequeued = dequeued_[static_cast<int>(lane)];
   while (outbox_->front(lane) != nullptr && frames().writable() && may_start() &&
          HasSendable(lane)) {
-    if (dequeued >= kDequeuedMax) return turn_->WakeAt(turn_->now_ns());
+    if (dequeued >= kDequeuedMax || compressed_.MustYield(lane)) {
+      return turn_->WakeAt(turn_->now_ns());
+    }
     const QueuedMessage& first = *outbox_->front(lane);
     const bool compressed = compressed_.IsCompressed(outbox_->front(lane));
     const size_t whole =
@@ -363,15 +382,20 @@ void FrameSender::SendFragment(Lane lane, size_t room, bool whole) {
   if (whole || header.first) stream_->BeginFragments(*message);
   const auto left = static_cast<uint32_t>(fragments.left);
   const size_t head = kFrameHeaderBytes + (header.first ? kFragmentHeadBytes : 0);
-  const size_t bytes = std::min(room - head, fragments.left);
+  const bool tries_history = compressed_.TriesHistory(lane);
+  // A fragment that does not shrink needs more room as a part of the history.
+  const size_t spare = tries_history && !whole ? kHistoryHeadBytes : 0;
+  const size_t bytes = std::min(room - head - spare, fragments.left);
   const bool last = bytes == fragments.left;
   header.last = last && !whole;
 
   GatherSegment segments[kGatherSegmentsMax];
   size_t copied = bytes;
-  const size_t count = FindSegments(frames(), fragments, bytes, &copied, segments);
+  const size_t count =
+      tries_history ? 0 : FindSegments(frames(), fragments, bytes, &copied, segments);
   if (count == 0) copied = bytes;
-  const FrameBuffer memory = frames().Allocate(head + copied);
+  const FrameBuffer memory = frames().Allocate(
+      tries_history ? std::min(room, head + bytes + kHistoryHeadBytes) : head + copied);
   if (header.first) StoreLittle<uint32_t>(left, memory.data + kFrameHeaderBytes);
   fragments.Take(copied, memory.data + head);
   fragments.Skip(bytes - copied);
@@ -379,10 +403,13 @@ void FrameSender::SendFragment(Lane lane, size_t room, bool whole) {
     stream_->AddMessage(*message);
     StartTimers(lane, header.sequence, message->accepted_ns);
   }
-  if (count == 0) {
+  if (count == 0 && compressed_.HasHistory(lane)) {
+    SendWithHistory(header, memory, head + bytes);
+  } else if (count == 0) {
     CountFrame(header, head + bytes + frames().trailer_bytes());
     frames().SendFrame(header, memory, head + bytes);
   } else {
+    if (compressed_.HasHistory(lane)) compressed_.CountFrame(header, head + bytes, head + bytes);
     CountFrame(header, head + bytes);
     frames().SendGathered(header, memory, head + copied, absl::MakeConstSpan(segments, count),
                           message);

@@ -6,6 +6,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <utility>
 
 #include "absl/base/attributes.h"
@@ -13,6 +14,7 @@
 #include "codec/payload_compressor.h"
 #include "transport/lane.h"
 #include "transport/link/link.h"
+#include "transport/memory/memory_budget.h"
 #include "transport/memory/message_pool.h"
 #include "transport/peer/append_timer.h"
 #include "transport/peer/compressed_sender.h"
@@ -39,11 +41,12 @@ inline constexpr size_t kSegmentsBytesMin = 4096;
 // Each Peer has one instance. Loop thread only.
 class FrameSender {
  public:
-  // `compressor` is nullptr if payloads are never compressed. The timers measure the appends that
-  // are sent. `groups` and `logs` are notified of the messages of Raft in each frame.
-  FrameSender(Turn* turn, PayloadCompressor* compressor, Outbox* outbox, SendStream* stream,
-              AppendTimer* append_timer, ResponseTimer* response_timer, GroupLoad* groups,
-              FollowerLogs* logs)
+  // `compressor` is nullptr if payloads are never compressed. `budget` counts the history. The
+  // timers measure the appends that are sent. `groups` and `logs` are notified of the messages of
+  // Raft in each frame.
+  FrameSender(Turn* turn, PayloadCompressor* compressor, std::shared_ptr<MemoryBudget> budget,
+              Outbox* outbox, SendStream* stream, AppendTimer* append_timer,
+              ResponseTimer* response_timer, GroupLoad* groups, FollowerLogs* logs)
       : turn_(turn),
         outbox_(outbox),
         stream_(stream),
@@ -51,7 +54,7 @@ class FrameSender {
         response_timer_(response_timer),
         groups_(groups),
         logs_(logs),
-        compressed_(turn, compressor, outbox, stream) {}
+        compressed_(turn, compressor, std::move(budget), outbox, stream) {}
   FrameSender(const FrameSender&) = delete;
   FrameSender& operator=(const FrameSender&) = delete;
 
@@ -85,6 +88,8 @@ class FrameSender {
   // Queues the messages of the open frames again, so that the next link carries them. REQUIRES: the
   // epoch will end, and nothing is sent before.
   void TakeBack();
+  // Releases the history of the appends. Must be called when the epoch has changed.
+  void ForgetHistory() { compressed_.history().Forget(); }
   // Returns true if a message was too large for what was left of the last write, and can be the
   // first one of the next. REQUIRES: an epoch is open.
   bool deferred() const { return deferred_ && !outbox_->empty() && frames().writable(); }
@@ -133,6 +138,8 @@ class FrameSender {
     if (stream_->writer(lane).is_open()) SendOpenFrame(lane, accepted_ns);
   }
   void SendOpenFrame(Lane lane, int64_t accepted_ns);
+  // Compresses, records and sends a complete frame of `bytes` bytes, whose lane has a history.
+  void SendWithHistory(FrameHeader header, FrameBuffer memory, size_t bytes);
   // Records a frame of `bytes` bytes, which the caller sends.
   void CountFrame(const FrameHeader& header, size_t bytes);
   // Starts to measure the last message of the frame `sequence` if it is an append with new entries,

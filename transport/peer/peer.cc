@@ -39,11 +39,12 @@ Peer::Peer(NodeShared* shared, AdmissionControl* admission)
       meter_(turn_, &links_),
       drain_(turn_),
       logs_(turn_, &epochs_.send(), &receiver_, &response_timer_),
-      sender_(turn_, shared->compressor, &outbox_, &epochs_.send(), &append_timer_,
-              &response_timer_, &shared->groups, &logs_),
+      sender_(turn_, shared->compressor, admission->budget(), &outbox_, &epochs_.send(),
+              &append_timer_, &response_timer_, &shared->groups, &logs_),
       leases_(std::make_shared<LeaseAccount>(turn_->options().leased_bytes_max, admission->budget(),
                                              [links = shared->links] { links->Wake(); })),
-      receiver_(turn_, admission->node(), LimitsOf(turn_->options()), leases_, handler_, &calls_),
+      receiver_(turn_, admission->node(), LimitsOf(turn_->options()), leases_, admission->budget(),
+                handler_, &calls_),
       since_ns_(turn_->now_ns()),
       settling_(turn_->now_ns()),
       down_since_ns_(turn_->now_ns()),
@@ -108,6 +109,7 @@ void Peer::SendResponse(QueuedMessage* response) {
 void Peer::LoseInFlight(LossReason reason) {
   append_timer_.Cancel();
   response_timer_.Cancel();
+  sender_.ForgetHistory();
   epochs_.send().Drain(
       [&](const InFlightMessages& messages) { outbox_.LoseInFlight(messages, reason); });
   calls_.EndSent();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/base/attributes.h"
+#include "absl/base/optimization.h"
 #include "transport/peer/peer.h"
 
 namespace hawser {
@@ -92,6 +93,7 @@ void Peer::TryStart() {
   // The application must hear of the losses before anything of the next epoch is sent.
   outbox_.ReportLosses();
   epochs_.Start(link, links_.links());
+  sender_.ForgetHistory();
   admission_->set_connected(true);
   MarkDirty();
   CheckUp();
@@ -103,6 +105,7 @@ void Peer::TrySwitch() {
   Session* const to = choice_.link();
   sender_.CloseFrames();
   if (!epochs_.TrySwitch(to)) return;
+  sender_.ForgetHistory();
   ++counters_.switches;
   UpdateChoice();
   if (to->kind() != from) {
@@ -176,6 +179,7 @@ void Peer::Fence() {
   epochs_.Fence(links_.links());
   settling_.OnArrival();
   receiver_.DropFragments();
+  receiver_.ForgetHistory();
   calls_.EndSent();
   calls_.ForgetServed();
   outbox_.LoseResponses();
@@ -213,8 +217,13 @@ CloseReason Peer::OnSequenced(Session* link, const FrameHeader& header, absl::st
     return CloseReason::kBadEpoch;
   }
   if (!frames.receive().OnFrame(header.sequence)) return CloseReason::kBadSequence;
+  size_t frame_bytes = frame.size();
+  if (ABSL_PREDICT_FALSE(header.compressed)) {
+    frame_bytes = frames.AcceptExpansion(header, body, frame_bytes);
+    if (frame_bytes == 0) return CloseReason::kCreditOverrun;
+  }
   if (link->role.discarding) {
-    frames.receive_credit().OnFreed(frame.size(), /*sequenced=*/true);
+    frames.receive_credit().OnFreed(frame_bytes, /*sequenced=*/true);
     return CloseReason::kNone;
   }
   ++counters_.frames_received;
@@ -222,10 +231,10 @@ CloseReason Peer::OnSequenced(Session* link, const FrameHeader& header, absl::st
   if (route == ReceiveStream::Route::kConsume) {
     // The application gets an acknowledged payload back before it gets the response.
     if (shared_->messages->has_due_holds()) shared_->messages->ReleaseHolds();
-    return Consume(link, header, body, frame.size(), buffer);
+    return Consume(link, header, body, frame_bytes, buffer);
   }
   buffer->Ref();
-  receive.Hold({header, body, frame.size(), buffer, Lease(buffer)});
+  receive.Hold({header, body, frame_bytes, buffer, Lease(buffer)});
   if (turn_->HasBug(PlantedBug::kAckBeforeHandler)) {
     frames.receive().OnConsumed(header.sequence, frame.size(), turn_->now_ns());
   }
@@ -280,14 +289,19 @@ ABSL_ATTRIBUTE_HOT CloseReason Peer::Consume(Session* link, const FrameHeader& h
   return CloseReason::kNone;
 }
 
-CloseReason Peer::ReceiveCompressed(Session* link, const FrameHeader& header,
-                                    absl::string_view body) {
-  const size_t bytes = BodyExpander::ExpandedBytes(body);
+ABSL_ATTRIBUTE_NOINLINE CloseReason Peer::ReceiveCompressed(Session* link,
+                                                            const FrameHeader& header,
+                                                            absl::string_view body) {
+  const size_t with_history = link->frames().ExpandedWithHistory(header, body);
+  const size_t bytes = with_history != 0 ? with_history : BodyExpander::ExpandedBytes(body);
   if (bytes == 0) return CloseReason::kBadMessage;
   ReceiveBlock* const block = ReceiveBlock::Make(bytes);
   if (block == nullptr) return CloseReason::kResourceExhausted;
   const Lease lease(block);
-  if (!link->frames().compression()->expander.Expand(body, block->data())) {
+  if (with_history != 0) {
+    const CloseReason reason = receiver_.ExpandWithHistory(body, block->data());
+    if (reason != CloseReason::kNone) return reason;
+  } else if (!link->frames().compression()->expander.Expand(body, block->data())) {
     return CloseReason::kBadMessage;
   }
   return receiver_.Receive(header, absl::string_view(block->data(), bytes), block);

@@ -152,6 +152,7 @@ PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
   status.messages_copied_out = receiver_.messages_copied();
   status.refused = admission_->refused();
   status.compression = sender_.compressed().counts();
+  status.compression.history_bytes += receiver_.history_bytes();
   calls_.Describe(&status);
   for (int i = 0; i < kLinkStatusCount; ++i) {
     status.links[i].kind = LinkSet::KindOf(i);

@@ -37,6 +37,8 @@ class FragmentJoiner {
   CloseReason Add(const FrameHeader& header, absl::string_view body, size_t message_bytes_max) {
     if (header.first != (block_ == nullptr)) return CloseReason::kBadFrame;
     if (header.first) {
+      // DecodeFrame has not seen the size of a body that was expanded.
+      if (body.size() <= sizeof(uint32_t)) return CloseReason::kBadFrame;
       const uint32_t total = LoadLittle<uint32_t>(body.data());
       body.remove_prefix(sizeof(total));
       if (total > message_bytes_max) return CloseReason::kMessageTooLarge;

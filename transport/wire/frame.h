@@ -23,7 +23,7 @@ inline constexpr uint8_t kFlagTrailer = 0x10;
 inline constexpr size_t kChecksumBytes = 4;
 
 // The flag COMPRESSED, in the second byte of a DATA or FRAGMENT frame: the body is in the format of
-// codec/compressed_body.h. Ignored unless both nodes offer compression.
+// codec/compressed_body.h or codec/history_body.h. Ignored unless both nodes offer compression.
 inline constexpr uint8_t kFlagCompressed = 0x20;
 
 // The types of frames. The numbers are sent on the wire and must not change.

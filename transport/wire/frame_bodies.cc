@@ -100,6 +100,7 @@ void ReadDrain(const transport::v1::Drain& proto, Control* control) {
 uint64_t FeaturesOffered(const Options& options) {
   return kFeaturesOffered | (options.checksums ? kFeatureChecksum : 0) |
          (options.compression == Compression::kOff ? 0 : kFeatureCompression) |
+         (options.compression == Compression::kStream ? kFeatureHistory : 0) |
          (options.fast_election == FastElection::kOff
               ? 0
               : kFeatureElections | kFeatureLastingReports) |

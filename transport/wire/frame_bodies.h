@@ -41,6 +41,8 @@ inline constexpr uint64_t kFeatureExtendedCodec = 1u << 9;
 inline constexpr uint64_t kFeatureResume = 1u << 10;
 // A voter sends each report once. Offered together with kFeatureElections.
 inline constexpr uint64_t kFeatureLastingReports = 1u << 11;
+// Appends can be compressed against earlier ones. Offered together with kFeatureCompression.
+inline constexpr uint64_t kFeatureHistory = 1u << 12;
 
 // The features that this version always offers, and those that it always requires.
 inline constexpr uint64_t kFeaturesOffered =

@@ -261,6 +261,8 @@ TEST(CApiOptionsTest, IdentitiesAndCompressionAreParsed) {
   EXPECT_EQ(options.transport.tls_identities[1].node, 2u);
   ASSERT_TRUE(ParseNodeOptions("compression=auto", &options).ok());
   EXPECT_EQ(options.transport.compression, hawser::Compression::kAuto);
+  ASSERT_TRUE(ParseNodeOptions("compression=stream", &options).ok());
+  EXPECT_EQ(options.transport.compression, hawser::Compression::kStream);
   for (const char* const text : {"tls_identities=one", "tls_identities=a:b", "compression=yes"}) {
     EXPECT_FALSE(ParseNodeOptions(text, &options).ok()) << text;
   }

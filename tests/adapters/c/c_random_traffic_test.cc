@@ -361,7 +361,10 @@ TEST(CRandomTest, EveryByteArrivesInOrderAndOnlyConfirmedContentIsComplete) {
     const std::string options =
         "log_records=true\npeer_silent_ms=60000\nendpoints=echo\ncontent_endpoints=install\n"
         "snapshot_directory=" +
-        directory.Path("") + (seed % 3 == 0 ? "\ncompression=on" : "");
+        directory.Path("") +
+        (seed % 3 != 0   ? ""
+         : seed % 2 == 0 ? "\ncompression=on"
+                         : "\ncompression=stream");
     TrafficNode one(1, options);
     TrafficNode two(2, options);
     one.node().AddPeer(two.node());

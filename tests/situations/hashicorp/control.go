@@ -102,8 +102,8 @@ func (c commandLine) hawserOptions() map[string]string {
 		"allow_insecure_network": "true",
 		"admin_address":          c.localAddress(adminPortOffset),
 	}
-	if os.Getenv("MEMBER_COMPRESSION") == "on" {
-		options["compression"] = "on"
+	if mode := os.Getenv("MEMBER_COMPRESSION"); mode != "" {
+		options["compression"] = mode
 	}
 	if mode := os.Getenv("MEMBER_FAST_ELECTION"); mode != "" {
 		options["fast_election"] = mode

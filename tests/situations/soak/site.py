@@ -99,6 +99,8 @@ class Site:
         program, earlier = self.cluster.program, self._programs.earlier
         if self._plan.earlier_member and earlier:
             program = replace(program, prefix=earlier.prefix, path=earlier.path)
+            if program.compression == "stream":  # Earlier releases lack this value.
+                program = replace(program, compression="on")
         if self._plan.lower_limit:
             options = self._options(message_bytes_max=self._plan.lower_limit)
             program = replace(program, variables={**program.variables, "MEMBER_OPTIONS": options})

@@ -33,6 +33,7 @@ MEMORY_PAUSE_S = 1
 SNAPSHOT_WAIT_S = 2
 LEAK_PATIENCE_S = 150  # Hawser keeps an interrupted transfer for 60 s.
 COMPRESSION_CACHE_MIB = 32  # See "Memory" in docs/production.md.
+HISTORIES_MIB = 6  # For each peer.
 
 
 @dataclass
@@ -198,7 +199,9 @@ class Trial:
 
     def _check_leaks(self, at_first: leaks.Resources) -> None:
         self._note("looking for leaks")
-        kept_mib = COMPRESSION_CACHE_MIB if self.plan.compression == "on" else 0
+        kept_mib = 0 if self.plan.compression == "off" else COMPRESSION_CACHE_MIB
+        if self.plan.compression == "stream":
+            kept_mib += HISTORIES_MIB * self.plan.members
         if self.plan.raft.stores_commands:
             kept_mib += 3 * self._commands.sent_bytes // MIB
         else:

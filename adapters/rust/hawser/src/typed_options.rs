@@ -57,6 +57,8 @@ pub enum Compression {
     Auto,
     /// Always, except on RDMA links.
     On,
+    /// Always, and appends against earlier ones if the peer has this value too.
+    Stream,
 }
 
 impl Compression {
@@ -65,6 +67,7 @@ impl Compression {
             Self::Off => "off",
             Self::Auto => "auto",
             Self::On => "on",
+            Self::Stream => "stream",
         }
     }
 }

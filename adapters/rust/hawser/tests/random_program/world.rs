@@ -77,7 +77,7 @@ impl World {
             .set("content_endpoints", "stream")
             .set("snapshot_directory", self.directory.to_str().unwrap())
             .set("fast_election", "direct")
-            .set("compression", ["off", "auto", "on"][rng.usize(..3)]);
+            .set("compression", ["off", "auto", "on", "stream"][rng.usize(..4)]);
         let node = Node::new(&options, Member { world: self.clone(), id }).unwrap();
         let mut running = self.running.lock().unwrap();
         for (other_id, other) in running.iter() {

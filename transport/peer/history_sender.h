@@ -1,0 +1,63 @@
+#ifndef HAWSER_TRANSPORT_PEER_HISTORY_SENDER_H_
+#define HAWSER_TRANSPORT_PEER_HISTORY_SENDER_H_
+
+// HistorySender decides which frames are compressed against the earlier ones of their epoch.
+
+#include <cstddef>
+#include <cstdint>
+#include <limits>
+#include <memory>
+#include <utility>
+
+#include "codec/history_body.h"
+#include "transport/memory/memory_budget.h"
+#include "transport/stream/turn.h"
+
+namespace hawser {
+
+// Owns the history of the sending direction, and limits the time that the event loop spends on it.
+//
+// Only a part of the frames is tried while they do not shrink. The others are sent as they are, and
+// do not become a part of the history. Each CompressedSender has one instance. Loop thread only.
+class HistorySender {
+ public:
+  // The size of the largest frame that should be passed to Compress.
+  static constexpr size_t kFrameBytesMax = 32 * 1024;
+
+  HistorySender(const Turn* turn, std::shared_ptr<MemoryBudget> budget)
+      : turn_(turn), budget_(std::move(budget)) {}
+
+  // Starts a history. Returns false if Options::memory_bytes_max has no room for it.
+  bool Begin();
+  // Ends the history, if there is one, and releases its memory.
+  void Forget() { compressor_.reset(); }
+  bool active() const { return compressor_ != nullptr; }
+  size_t memory_bytes() const { return active() ? HistoryCompressor::kMemoryBytesMax : 0; }
+
+  // Returns true if the next frame should be passed to Compress.
+  bool tries() const { return active() && turn_->now_ns() >= next_try_ns_; }
+  // Replaces the `bytes` bytes at `body` by at most `capacity` bytes, and returns their number.
+  // Returns 0 if the body must be sent as it is. REQUIRES: tries().
+  size_t Compress(char* body, size_t bytes, size_t capacity);
+
+  // Returns true if further frames must wait for the next turn, so that urgent messages do not wait
+  // for their compression.
+  bool turn_is_full() const { return turn_bytes_ >= kTurnBytesMax; }
+  void EndTurn() { turn_bytes_ = 0; }
+
+ private:
+  static constexpr size_t kTurnBytesMax = 64 * 1024;
+
+  // Moves the next try after a frame of `bytes` bytes, which has shrunk or not.
+  void Pace(size_t bytes, bool shrunk);
+
+  const Turn* const turn_;
+  const std::shared_ptr<MemoryBudget> budget_;
+  std::unique_ptr<ChargedHistory<HistoryCompressor>> compressor_;
+  int64_t next_try_ns_ = std::numeric_limits<int64_t>::min();
+  size_t turn_bytes_ = 0;  // The size of the bodies that this turn has compressed.
+};
+
+}  // namespace hawser
+
+#endif  // HAWSER_TRANSPORT_PEER_HISTORY_SENDER_H_
