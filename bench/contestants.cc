@@ -21,6 +21,8 @@ std::vector<Contestant> ListContestants() {
        MakeHawserLeader, MakeHawserFollower, /*needs_records=*/true},
       {"hawser_auto", "hawser with the option compression auto", true, true, true, false,
        MakeHawserLeader, MakeHawserFollower, /*needs_records=*/true},
+      {"hawser_stream", "hawser with the option compression stream", true, true, true, false,
+       MakeHawserLeader, MakeHawserFollower, /*needs_records=*/true},
       {"tcp", "plain TCP and epoll, on a separate thread", true, true, true, false, MakeTcpLeader,
        MakeTcpFollower},
       {"tcp_poll", "plain TCP and epoll, on the member's thread", true, true, true, false,

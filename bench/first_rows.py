@@ -2,6 +2,7 @@
 
 import json
 import os
+import random
 import re
 import shutil
 import statistics
@@ -17,6 +18,8 @@ TIME_LIMIT_S = 300
 FAULTS = 5
 GAP_MS = 300
 LINKS = {1000: "1 Gbit/s", 100: "100 Mbit/s"}
+# Entries are random parts of so many bytes, which is much more than the history of a stream.
+ORDERS_BYTES = 32 << 20
 # Data fills a link if it has this share of the rate. Headers take about 5 %.
 FULL_SHARE = 0.85
 # What failover.py prints after a failed check or a crash. Discarded trials alone are no failure.
@@ -156,6 +159,34 @@ def rates(programs: Path) -> list[Row]:
     return rows
 
 
+def orders(size: int) -> bytes:
+    """Returns at least `size` bytes of orders in JSON, which are the same in each run."""
+    rng = random.Random(1)
+    text = bytearray()
+    while len(text) < size:
+        items = [{"article": f"A-{rng.randrange(5000)}", "count": rng.randrange(1, 6),
+                  "cents": rng.randrange(10000)} for _ in range(rng.randrange(1, 6))]
+        text += json.dumps({"order": rng.getrandbits(40), "customer": rng.randrange(100000),
+                            "state": rng.choice(("new", "paid", "shipped")),
+                            "items": items}).encode()
+    return bytes(text)
+
+
+def compression(programs: Path) -> list[Row]:
+    _need_slow_links()
+    with tempfile.NamedTemporaryFile() as records:
+        records.write(orders(ORDERS_BYTES))
+        records.flush()
+        series = _replicate(programs, "entries_per_second", "--line=10mbit", "--depth=64",
+                            "--contestants=hawser_stream,hawser_zstd,tcp", "--entry_bytes=512",
+                            f"--records={records.name}", "--seconds=0.5", "--rounds=3")
+    plain, each = (paired("JSON entries/s, 10 Mbit/s, compression=stream", words,
+                          series["hawser_stream"], series[name])._replace(more_is_better=True)
+                   for name, words in (("tcp", "plain TCP"), ("hawser_zstd", "compression=on")))
+    return [plain, each._replace(note="The JSON entries have 512 bytes, and this program has "
+                                      "generated them. Your data will shrink by another factor.")]
+
+
 def heartbeat_row(mbit: int, output: str) -> Row:
     """Returns the row for a table of urgent_bound."""
     times, loads = (_column(output, "contestant", title) for title in ("p50 ms", "load MB/s"))
@@ -202,6 +233,7 @@ def cpu_time(depth: int, programs: Path) -> list[Row]:
 # The questions of one step are measured at the same time, which suits only those that mostly wait.
 STEPS = ([Question("the wait after a crash", crash), Question("the wait after a gap", gap)],
          [Question("rates on slow links", rates)],
+         [Question("compression on a slow link", compression)],
          [Question("heartbeats on full links", heartbeats)],
          [Question("the RDMA card", card)],
          *([Question(f"CPU time with {depth} in flight", partial(cpu_time, depth))]

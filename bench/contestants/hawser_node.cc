@@ -24,6 +24,7 @@ constexpr uint32_t kPeerSilentMs = 20'000;
 
 Compression CompressionOf(absl::string_view contestant) {
   if (contestant == "hawser_zstd") return Compression::kOn;
+  if (contestant == "hawser_stream") return Compression::kStream;
   return contestant == "hawser_auto" ? Compression::kAuto : Compression::kOff;
 }
 

@@ -35,7 +35,8 @@ class FirstBenchmarkTest(unittest.TestCase):
         names = "\n".join(name for name, _, _ in rows)
         left_out = " ".join(report.partition("Left out: ")[2].split())
         for row, subject, count in (("gap", "a gap", 1), ("per second", "rates", 4),
-                                    ("heartbeat", "heartbeats", 2), ("RDMA", "RDMA", 2)):
+                                    ("JSON", "compression", 2), ("heartbeat", "heartbeats", 2),
+                                    ("RDMA", "RDMA", 2)):
             self.assertEqual(names.count(row), 0 if subject in left_out else count, report)
         self.assertEqual(names.count("CPU us"), 2, report)
         name, ours, theirs = (cell.replace(",", "") for cell in rows[0])
