@@ -207,7 +207,7 @@ struct Options {
   // The queueing delay that appends and content may cause before this node sends less of them at a
   // time. A third of the round trip and the time between two acknowledgements come on top. The node
   // sends less only while that does not reduce the rate, so few programs need another value.
-  uint32_t queue_delay_us = 750;
+  uint32_t queue_delay_us = 100;
 
   // Replaces a leader as soon as a majority of the voters has evidence against it, instead of
   // after an election timeout (docs/elections.md). All voters must set this option.
