@@ -23,6 +23,9 @@ constexpr size_t kSampleBytes = 256 * 1024;
 // A larger payload counts with this size for the schedule of trainings, because it gains less from
 // a dictionary, and such payloads come at higher rates.
 constexpr size_t kWeightBytesMax = 2048;
+// Such payloads become samples only after this many of their bytes, so that a few of them do not
+// displace the small ones.
+constexpr size_t kLargeUnsampledBytes = 4 * kSampleBytes;
 // A new dictionary must save at least this part of what the payloads need without it.
 constexpr double kSavedMin = 0.05;
 // One of so many samples is not used for training but to test the result.
@@ -184,10 +187,15 @@ void CompressionWorker::Compress(const std::string& plain, CompressedBlock* bloc
 
 void CompressionWorker::Sample(absl::string_view plain, size_t compressed_bytes) {
   if (sampling_) {
+    if (plain.size() > kWeightBytesMax && large_bytes_ < kLargeUnsampledBytes) {
+      large_bytes_ += plain.size();
+      return;
+    }
     samples_.bytes.append(plain.data(), plain.size());
     samples_.sizes.push_back(plain.size());
     if (samples_.bytes.size() < kSampleBytes) return;
     sampling_ = false;
+    large_bytes_ = 0;
     train_([self = shared_from_this(), samples = std::exchange(samples_, {})]() mutable {
       self->Train(std::move(samples));
     });

@@ -107,6 +107,7 @@ class CompressionWorker : public std::enable_shared_from_this<CompressionWorker>
   int64_t cpu_ns_ = 0;  // The processor time of the thread that was counted.
   CompressionSamples samples_;
   bool sampling_ = true;
+  size_t large_bytes_ = 0;  // The size of the large payloads that `samples_` has left out.
   TrainingSchedule schedule_;
 
   mutable Mutex mu_;

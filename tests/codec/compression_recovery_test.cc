@@ -77,14 +77,21 @@ TEST_F(CompressionRecoveryTest, RecordsShrinkAfterLongTimeOfRandomPayloads) {
 
 TEST_F(CompressionRecoveryTest, LargeEntriesGetADictionaryButBulkDataDoesNot) {
   const Source record = Records(1);
-  for (int i = 0; i < 200; ++i) {
+  for (int i = 0; i < 500; ++i) {
     compressor_.Compress(2, record() + std::string(3000, 'a'), /*bulk=*/true);
   }
   EXPECT_EQ(trainings_, 0);
   const std::string common = Noise()() + Noise()();
   const Source entry = [&] { return common + record(); };
-  Send(entry, kMiB / 2);
+  Send(entry, 3 * kMiB / 2);
   EXPECT_LT(Send(entry, kMiB / 2), 0.2);
+}
+
+TEST_F(CompressionRecoveryTest, FewLargeEntriesDoNotTakeTheDictionaryFromSmallOnes) {
+  const Source other = Records(2);
+  Send([&] { return other() + std::string(5000, 'a'); }, kMiB / 2);
+  Send(Records(1), 300 * 1024);
+  EXPECT_LT(Send(Records(1), 100 * 1024), 0.2);
 }
 
 TEST_F(CompressionRecoveryTest, SteadyPayloadsAreTrainedLessAndLessOften) {
