@@ -120,7 +120,9 @@ void Session::OnHello(const FrameHeader& header, absl::string_view body) {
                               remote_hello_.node_id, " of cluster \"", remote_hello_.cluster_id,
                               "\" to node ", remote_hello_.to_node_id, ", credit ", header.credit));
   }
-  Obey(shared_->FindPeer(node_)->OnHello(this));
+  // The peer has used a link whose first frame has not arrived, if it asks to resume that link.
+  if (Session* const used = shared_->sessions->FindAskedFor(this)) used->Attach();
+  if (state_ != SessionState::kClosed) Obey(shared_->FindPeer(node_)->OnHello(this));
 }
 
 void Session::Obey(Verdict verdict) {

@@ -68,6 +68,19 @@ bool SessionTable::IsDecidingAbout(NodeId node) const {
   });
 }
 
+Session* SessionTable::FindAskedFor(const Session* session) const {
+  const Hello& hello = session->remote_hello();
+  for (const auto& other : sessions_) {
+    if (other->state() == SessionState::kDeciding && other->role.fence_announced != 0 &&
+        other->frames().link_number() == hello.resumed_link_id &&
+        other->node() == session->node() &&
+        other->remote_hello().incarnation == hello.incarnation) {
+      return other.get();
+    }
+  }
+  return nullptr;
+}
+
 void SessionTable::CloseOvertakenBy(const Session* newer) {
   for (size_t i = 0; sessions_[i].get() != newer; ++i) {
     Session* const older = sessions_[i].get();

@@ -40,6 +40,9 @@ class SessionTable {
   Session* FindRival(const Session* session) const;
   // Returns true if `node` has dialed a gRPC link that it may use already.
   bool IsDecidingAbout(NodeId node) const;
+  // Returns the uncommitted link with an announced FENCE that the HELLO of `session` asks to
+  // resume, or nullptr.
+  Session* FindAskedFor(const Session* session) const;
   // Closes the uncommitted links of the same kind that the same process has dialed before `newer`.
   // A first frame that was delayed would make one of them replace `newer`.
   void CloseOvertakenBy(const Session* newer);

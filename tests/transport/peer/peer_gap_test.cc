@@ -185,6 +185,29 @@ TEST(PeerGapCasesTest, GapAtAnyStepOfANewLinkLeavesOneLinkThatWorks) {
   }
 }
 
+TEST(PeerGapCasesTest, GapAtAnyStepOfTheFirstHandshakeLosesNothingThatWasSent) {
+  for (int64_t begin_ms = 0; begin_ms <= 80; begin_ms += 4) {
+    FakeCluster cluster;
+    cluster.network.SetDelay(FakeAddress(1), FakeAddress(2), 10 * kMs);
+    cluster.network.SetDelay(FakeAddress(2), FakeAddress(1), 10 * kMs);
+    Options options = FakeOptions(1);
+    options.tuning.no_link_append_ms = 3000;
+    FakeNode* const sender = cluster.Add(options);
+    FakeNode* const receiver = cluster.Add(FakeOptions(2));
+    receiver->AddPeer(1, {});
+    sender->AddPeer(2);
+    sender->Start();
+    receiver->Start();
+    ASSERT_EQ(sender->Send(2, 0, TestAppend(1, "first").view()), SendResult::kAccepted);
+    cluster.RunFor(begin_ms);
+    cluster.network.DropPackets(FakeAddress(1), FakeAddress(2),
+                                cluster.network.now_ns() + 700 * kMs);
+    cluster.RunFor(4000);
+    EXPECT_EQ(receiver->raft.messages.size(), 1u) << begin_ms;
+    EXPECT_EQ(sender->raft.unreachable, 0u) << begin_ms;
+  }
+}
+
 TEST(PeerGapCasesTest, CallInFlightGetsItsResponse) {
   GapPair pair(100);
   pair.cluster.network.DropPackets(FakeAddress(1), FakeAddress(2),
