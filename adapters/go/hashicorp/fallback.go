@@ -19,21 +19,27 @@ var (
 	errOwnRequest = errors.New("hawser: this server itself is at the address of the other one")
 )
 
-// stockClients has a raft.NetworkTransport for the requests to each server, because such a transport
+// stockClients has separate raft.NetworkTransports for each server, because such a transport
 // cannot close the connections to a single one. A transport of NewOver has one. Any goroutine can use it.
 type stockClients struct {
 	config  raft.NetworkTransportConfig
 	overlap time.Duration // How long a retired client carries heartbeats.
 
-	mu       sync.Mutex
-	byServer clientsByServer
-	retired  clientsByServer
+	mu      sync.Mutex
+	byLane  clientsByLane
+	retired clientsByLane
 }
 
-type clientsByServer map[raft.ServerID]*raft.NetworkTransport
+// stockLane separates heartbeats and votes from entries, which would take their pooled connection.
+type stockLane struct {
+	server   raft.ServerID
+	isUrgent bool
+}
+
+type clientsByLane map[stockLane]*raft.NetworkTransport
 
 func newStockClients(config *raft.NetworkTransportConfig) *stockClients {
-	return &stockClients{config: *config, overlap: connectTime, byServer: clientsByServer{}}
+	return &stockClients{config: *config, overlap: connectTime, byLane: clientsByLane{}}
 }
 
 // dialingLayer is a raft.StreamLayer that accepts nothing.
@@ -61,38 +67,59 @@ func (l dialingLayer) Close() error {
 	return nil
 }
 
-// clientFor returns the stock transport for the requests to a server.
+// clientFor returns the stock transport for the entries and snapshots that a server gets.
 func (t *Transport) clientFor(id raft.ServerID) raft.Transport {
+	client, _ := t.stockClient(stockLane{server: id})
+	return client
+}
+
+// stockClient returns the stock transport of a lane, and true if it is new.
+func (t *Transport) stockClient(lane stockLane) (raft.Transport, bool) {
 	clients := t.clients
 	if clients == nil {
-		return t.beside.old
+		return t.beside.old, false
 	}
 	clients.mu.Lock()
 	defer clients.mu.Unlock()
 	if t.open.Err() != nil { // Nothing would close a new one.
-		return t.beside.old
+		return t.beside.old, false
 	}
-	if clients.byServer[id] == nil {
-		config := clients.config
-		config.Timeout, config.ServerAddressProvider = t.Timeout, t.ServerAddressProvider
-		config.MaxPool = max(config.MaxPool, 1) // Each heartbeat would dial.
-		config.Stream = dialingLayer{config.Stream, t.layer.mark, make(chan struct{})}
-		clients.byServer[id] = raft.NewNetworkTransportWithConfig(&config)
+	if client := clients.byLane[lane]; client != nil {
+		return client, false
 	}
-	return clients.byServer[id]
+	config := clients.config
+	config.Timeout, config.ServerAddressProvider = t.Timeout, t.ServerAddressProvider
+	config.MaxPool = max(config.MaxPool, 1) // Each heartbeat would dial.
+	config.Stream = dialingLayer{config.Stream, t.layer.mark, make(chan struct{})}
+	clients.byLane[lane] = raft.NewNetworkTransportWithConfig(&config)
+	return clients.byLane[lane], true
 }
 
-// clientForRequest is clientFor, except for a heartbeat to a server with a retired client.
-func (t *Transport) clientForRequest(id raft.ServerID, request any) raft.Transport {
-	if request, ok := request.(*raft.AppendEntriesRequest); ok && isHeartbeat(request) && t.clients != nil {
-		t.clients.mu.Lock()
-		retired := t.clients.retired[id]
-		t.clients.mu.Unlock()
-		if retired != nil {
-			return retired
-		}
+// clientForRequest returns the stock transport for a request. That is the retired one for a
+// heartbeat, of which a copy makes the connection for later heartbeats.
+func (t *Transport) clientForRequest(id raft.ServerID, to raft.ServerAddress, request any) raft.Transport {
+	heartbeat, isAppend := request.(*raft.AppendEntriesRequest)
+	if isAppend && !isHeartbeat(heartbeat) {
+		return t.clientFor(id)
 	}
-	return t.clientFor(id)
+	lane := stockLane{server: id, isUrgent: true}
+	client, isNew := t.stockClient(lane)
+	if !isAppend || t.clients == nil {
+		return client
+	}
+	t.clients.mu.Lock()
+	retired := t.clients.retired[lane]
+	t.clients.mu.Unlock()
+	if retired == nil {
+		return client
+	}
+	if copied := *heartbeat; isNew {
+		go func() {
+			var response raft.AppendEntriesResponse
+			_ = t.checkStockResponse(id, &response, client.AppendEntries(id, to, &copied, &response))
+		}()
+	}
+	return retired
 }
 
 // retireAll is dropAll, except that heartbeats keep their connections while the other requests dial.
@@ -104,10 +131,10 @@ func (s *stockClients) retireAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.retired != nil {
-		s.byServer.closeIf(anyServer)
+		s.byLane.closeIf(anyServer)
 		return
 	}
-	s.retired, s.byServer = s.byServer, clientsByServer{}
+	s.retired, s.byLane = s.byLane, clientsByLane{}
 	time.AfterFunc(s.overlap, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -132,14 +159,14 @@ func (s *stockClients) dropIf(isUnwanted func(raft.ServerID) bool) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.byServer.closeIf(isUnwanted)
+	s.byLane.closeIf(isUnwanted)
 	s.retired.closeIf(isUnwanted)
 }
 
-func (clients clientsByServer) closeIf(isUnwanted func(raft.ServerID) bool) {
-	for id, client := range clients {
-		if isUnwanted(id) {
-			delete(clients, id)
+func (clients clientsByLane) closeIf(isUnwanted func(raft.ServerID) bool) {
+	for lane, client := range clients {
+		if isUnwanted(lane.server) {
+			delete(clients, lane)
 			_ = client.Close()
 			go client.CloseStreams() // The Close of a connection can block.
 		}
@@ -156,7 +183,7 @@ func overStock[Request, Response any](t *Transport, method stockMethod[Request, 
 	id raft.ServerID, to raft.ServerAddress, request *Request, response *Response) error {
 	sent, received := *request, new(Response) // Raft reuses its own.
 	ended := make(chan error, 1)
-	go func() { ended <- method(t.clientForRequest(id, &sent), id, to, &sent, received) }()
+	go func() { ended <- method(t.clientForRequest(id, to, &sent), id, to, &sent, received) }()
 	for patience := connectTime; ; patience = recheckTime {
 		select {
 		case err := <-ended:

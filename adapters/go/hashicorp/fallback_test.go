@@ -101,6 +101,17 @@ func TestFirstRequestsWaitForNoHandshakeOfHawser(t *testing.T) {
 	}
 }
 
+func TestHeartbeatOverAnEarlierConnectionPreparesTheNextOne(t *testing.T) {
+	t.Parallel()
+	server, layer := newLinked(t, newOver(t, anyPort, testOptions(t)))
+	server.from.clients.overlap = time.Hour
+	until(t, "heartbeats have a connection", func() bool { return layer.takesStock(t, server.heartbeat) })
+	server.from.CloseStreams()
+	before := layer.stockConns.Load()
+	server.await(t, target.heartbeat)
+	until(t, "a heartbeat has passed a new connection", func() bool { return layer.stockConns.Load() > before })
+}
+
 func TestHeartbeatsNeedNoDialDirectlyAfterCloseStreams(t *testing.T) {
 	t.Parallel()
 	for _, overlap := range []time.Duration{time.Hour, time.Millisecond} {

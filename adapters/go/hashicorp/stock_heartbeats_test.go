@@ -17,6 +17,7 @@ import (
 type stockWatch struct {
 	raft.StreamLayer
 	writes      atomic.Int64
+	stockConns  atomic.Int64
 	failsWrites atomic.Bool
 	failsDials  atomic.Bool
 }
@@ -41,6 +42,9 @@ type watchedConn struct {
 func (c *watchedConn) Write(data []byte) (int, error) {
 	if !c.hasWritten {
 		c.hasWritten, c.isStock = true, bytes.Contains(data, []byte(clusterKey))
+		if c.isStock {
+			c.layer.stockConns.Add(1)
+		}
 	}
 	if c.isStock {
 		if c.layer.writes.Add(1); c.layer.failsWrites.Load() {
