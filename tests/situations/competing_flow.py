@@ -18,11 +18,15 @@ def _repeat(transfer: Callable[[bytearray], int]) -> None:
             pass
 
 
-@contextmanager
-def _flow(source: Host, listener: socket.socket) -> Iterator[None]:
+def _connect(source: Host, listener: socket.socket) -> tuple[socket.socket, socket.socket]:
     sender = source.open_socket()
     sender.connect(listener.getsockname())
-    receiver = listener.accept()[0]
+    sender.send(b"x")  # If the last packet of the handshake is lost, TCP repeats this byte.
+    return sender, listener.accept()[0]
+
+
+@contextmanager
+def _flow(sender: socket.socket, receiver: socket.socket) -> Iterator[None]:
     transfers = (sender.send, lambda block: receiver.recv_into(block, 0, socket.MSG_WAITALL))
     threads = [threading.Thread(target=_repeat, args=(each,)) for each in transfers]
     for thread in threads:
@@ -43,6 +47,7 @@ def leaving(source: Host, flows: int = 1) -> Iterator[Host]:
     with closing(Host(SINK_HOST)) as sink, sink.open_socket() as listener, ExitStack() as stack:
         listener.bind((sink.ip, 0))
         listener.listen()
-        for _ in range(flows):
-            stack.enter_context(_flow(source, listener))
+        # A flow that runs can fill a short queue, so that no handshake passes.
+        for ends in [_connect(source, listener) for _ in range(flows)]:
+            stack.enter_context(_flow(*ends))
         yield sink
