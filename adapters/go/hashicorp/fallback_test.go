@@ -98,6 +98,7 @@ func TestFirstRequestsWaitForNoHandshakeOfHawser(t *testing.T) {
 			}
 		}
 		leader.CloseStreams()
+		leader.clients.dropAll() // A heartbeat over an earlier connection would have a copy.
 	}
 }
 
