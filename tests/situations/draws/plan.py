@@ -75,7 +75,10 @@ def parse(raft: Raft, texts: list[str]) -> Fixed:
     for name, _, word in (each.partition("=") for text in texts for each in text.split(",")):
         if name not in TYPES:
             raise ValueError(f"{name} is none of {', '.join(TYPES)}")
-        value = fixed[name] = TYPES[name](word)
+        try:
+            value = fixed[name] = TYPES[name](word)
+        except ValueError:
+            raise ValueError(f"{name} is a number without a unit, not {word!r}") from None
         if name in CHOICES:
             if value not in CHOICES[name]:
                 raise ValueError(f"{name} is one of {', '.join(map(str, CHOICES[name]))}")
