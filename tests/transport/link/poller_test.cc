@@ -130,8 +130,8 @@ TEST_F(PollerTest, TimerMakesDescriptorReadableAtEarliestTime) {
   const int64_t now_ns = poller_->NowNs();
   poller_->SetTimer(now_ns + 3600 * 1000 * kMs);
   poller_->SetTimer(now_ns + 2 * kMs);
-  // Setting a later time has no effect.
-  poller_->SetTimer(now_ns + 1800 * 1000 * kMs);
+  // No time leaves the timer as it is.
+  poller_->SetTimer(kNever);
   pollfd waiting = {poller_->descriptor(), POLLIN, 0};
   EXPECT_EQ(poll(&waiting, 1, 10000), 1);
   EXPECT_GE(poller_->NowNs(), now_ns + 2 * kMs);
@@ -139,6 +139,15 @@ TEST_F(PollerTest, TimerMakesDescriptorReadableAtEarliestTime) {
   EXPECT_FALSE(Readable());
   poller_->SetTimer(0);
   EXPECT_EQ(poll(&waiting, 1, 10000), 1);
+}
+
+TEST_F(PollerTest, TimerMovesToAMuchLaterTime) {
+  const int64_t passed_ns = poller_->NowNs() - 200 * kMs;
+  pollfd waiting = {poller_->descriptor(), POLLIN, 0};
+  poller_->SetTimer(passed_ns);
+  ASSERT_EQ(poll(&waiting, 1, 10000), 1);
+  poller_->SetTimer(passed_ns + 3600 * 1000 * kMs);
+  EXPECT_FALSE(Readable());
 }
 
 TEST_F(PollerTest, CreateWithoutFreeDescriptorReturnsErrorThatNamesLimit) {
