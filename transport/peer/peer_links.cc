@@ -90,15 +90,19 @@ void Peer::CloseReplacedBy(Session* link) {
 
 void Peer::Attach(Session* link) {
   const Hello& hello = link->remote_hello();
-  if (hello.incarnation != links_.remote_incarnation()) OnOtherProcess();
+  const bool known = hello.incarnation == links_.remote_incarnation();
+  if (!known) OnOtherProcess();
   WatchProcess(link);
   links_.Add(link);
   settling_.OnArrival();
   if (!calls_.TakeLimits(hello)) outbox_.LoseCalls(LossReason::kOverPeerLimit);
   ++counters_.connects;
   if (state_ != PeerState::kUp) SetState(PeerState::kSettling, CloseReason::kNone, "");
-  // The FENCE itself follows. If it is invalid, it closes the link then.
-  if (link->dialed()) OnFence(link, hello.fenced_epoch, hello.fenced_sequence, hello.fence);
+  // The FENCE itself follows. If it is invalid, it closes the link then. A peer that this node has
+  // forgotten will request another FENCE, which would end the calls that were sent meanwhile.
+  if (link->dialed() && (known || hello.fenced_epoch == 0)) {
+    OnFence(link, hello.fenced_epoch, hello.fenced_sequence, hello.fence);
+  }
   const bool fences = epochs_.OnAttached(link, links_.links());
   if (!fences && link->dialed()) {
     // The first frame of the node that has connected completes the handshake.
