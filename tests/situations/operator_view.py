@@ -51,7 +51,9 @@ def change_stream(member: Member, command: str, peer: str, *arguments: str) -> N
     def look() -> None:
         token = member.log.with_name(TOKEN_FILE)
         done = _run(member, f"--token_file={token}", command, peer, *arguments)
-        expect(done.returncode == 0 or peer not in peers_of(member), done.stderr)
+        # A removed member can still have a stream, which is listed but belongs to no peer.
+        is_gone = "is not a peer" in done.stderr
+        expect(done.returncode == 0 or is_gone or peer not in peers_of(member), done.stderr)
 
     until(f"hawserctl {command} {peer} at {member}", look)
 
