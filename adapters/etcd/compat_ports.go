@@ -68,6 +68,7 @@ func (t *Transport) requestURLsOf(ctx context.Context, id types.ID, u url.URL) [
 	if err != nil {
 		return nil
 	}
+	request.Close = true // See requestAddresses.
 	response, err := t.client.Do(request)
 	if err != nil {
 		return nil

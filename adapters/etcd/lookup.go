@@ -134,6 +134,8 @@ func (t *Transport) requestAddresses(ctx context.Context, id types.ID, u url.URL
 		return nil, err
 	}
 	request.Header.Set(upgradesHeader, upgradeProtocol)
+	// A connection that was made with an outdated name would keep leading to another member.
+	request.Close = true
 	response, err := t.client.Do(request)
 	if err != nil {
 		return nil, err

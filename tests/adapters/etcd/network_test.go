@@ -281,6 +281,27 @@ func TestBodyOfResponseHasAdvertisedPortOfRequestedHost(t *testing.T) {
 	}
 }
 
+// The name in the URL can lead to the right member by the next lookup.
+func TestLookupKeepsNoConnectionToAnotherMember(t *testing.T) {
+	closes := make(chan bool, 1)
+	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(memberHeader, "3")
+		if r.URL.Path == addressPath {
+			select {
+			case closes <- r.Close:
+			default:
+			}
+		}
+	}))
+	t.Cleanup(other.Close)
+	a := startMember(t, 1, "127.0.0.1")
+	a.AddPeer(2, []string{other.URL})
+	a.expectWarning(t, "member ID mismatch")
+	if !<-closes {
+		t.Error("the connection stays in the pool")
+	}
+}
+
 func TestEachReasonForUnreachedMemberIsLogged(t *testing.T) {
 	other := newMember(t, 2, "127.0.0.1")
 	other.ClusterID = 8
