@@ -4,6 +4,7 @@ import json
 import re
 import subprocess
 from collections import Counter
+from threading import Event
 from typing import Any
 
 from cluster import Cluster
@@ -46,13 +47,13 @@ def metrics_of(member: Member) -> str:
     return _run(member, "metrics").stdout
 
 
-def change_stream(member: Member, command: str, peer: str, *arguments: str) -> None:
+def change_stream(member: Member, removal: Event, command: str, peer: str, *arguments: str) -> None:
     """Repeats a command such as `drain` until it succeeds, or the peer is gone."""
     def look() -> None:
         token = member.log.with_name(TOKEN_FILE)
         done = _run(member, f"--token_file={token}", command, peer, *arguments)
         # A removed member can still have a stream, which is listed but belongs to no peer.
-        is_gone = "is not a peer" in done.stderr
+        is_gone = removal.is_set() and "is not a peer" in done.stderr
         expect(done.returncode == 0 or is_gone or peer not in peers_of(member), done.stderr)
 
     until(f"hawserctl {command} {peer} at {member}", look)
