@@ -23,15 +23,20 @@ void SendWindow::OnBacklog(uint32_t sequence, uint64_t acked_bytes, int64_t now_
   sequence_ = sequence;
   acked_bytes_ = acked_bytes;
   sent_ns_ = acked_ns_ = now_ns;
-  pause_ns_ = 0;
+  pause_ns_ = shortest_pause_ns_ = 0;
 }
 
 void SendWindow::OnAck(uint32_t sequence, uint64_t acked_bytes, int64_t now_ns) {
-  pause_ns_ = std::max(pause_ns_, now_ns - std::exchange(acked_ns_, now_ns));
+  if (const int64_t pause_ns = now_ns - std::exchange(acked_ns_, now_ns); pause_ns > 0) {
+    shortest_pause_ns_ = pause_ns_ == 0 ? pause_ns : std::min(shortest_pause_ns_, pause_ns);
+    pause_ns_ = std::max(pause_ns_, pause_ns);
+  }
   const uint64_t bytes = acked_bytes - acked_bytes_;
   const int64_t elapsed_ns = now_ns - sent_ns_;
   // The path must stay busy while no acknowledgement arrives, and after the window has shrunk.
-  const int64_t queued_ns = elapsed_ns - (shortest_ns() * 4 / 3 + 2 * pause_ns_ + accepted_ns_);
+  // The frame also waits for its own acknowledgement, which takes at least the shortest pause.
+  const int64_t busy_ns = shortest_ns() * 4 / 3 + pause_ns_ + shortest_pause_ns_;
+  const int64_t queued_ns = elapsed_ns - busy_ns - accepted_ns_;
   // The window stays ahead of TCP's slow start, which doubles what it sends in each round trip.
   if (!has_seen_queue_ && queued_ns <= 0) bytes_ = std::max<size_t>(bytes_, 3 * bytes);
   if (static_cast<int32_t>(sequence - sequence_) < 0) return;

@@ -82,7 +82,9 @@ class SendWindow {
   int64_t sent_ns_ = 0;       // 0 if there is no such frame.
   uint64_t acked_bytes_ = 0;  // At `sent_ns_`.
   int64_t acked_ns_ = 0;      // The later one of `sent_ns_` and the last acknowledgement.
-  int64_t pause_ns_ = 0;      // The longest wait for an acknowledgement since `sent_ns_`.
+  // The longest and the shortest wait for an acknowledgement since `sent_ns_`.
+  int64_t pause_ns_ = 0;
+  int64_t shortest_pause_ns_ = 0;
 };
 
 }  // namespace hawser

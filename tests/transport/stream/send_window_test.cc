@@ -96,6 +96,15 @@ TEST_F(SendWindowTest, PauseOfAcknowledgementsIsNoQueue) {
   EXPECT_GT(window_.bytes(), SendWindow::kStartBytes);
 }
 
+TEST_F(SendWindowTest, OneLateAcknowledgementDoesNotHideAQueue) {
+  window_.OnPong(kMs);
+  window_.OnBacklog(1, 0, now_ns_);
+  window_.OnAck(0, 0, now_ns_ += 4 * kMs);
+  for (int i = 0; i < 4; ++i) window_.OnAck(0, 0, now_ns_ += kMs);
+  window_.OnAck(1, window_.bytes(), now_ns_ + kMs);
+  EXPECT_EQ(window_.bytes(), SendWindow::kStartBytes);
+}
+
 TEST_F(SendWindowTest, ChosenDelayIsNoQueue) {
   window_ = SendWindow(15 * kMs);
   window_.OnPong(9 * kMs);
