@@ -18,6 +18,7 @@
 #include "absl/time/time.h"
 #include "absl/types/span.h"
 #include "adapters/c/handles.h"
+#include "adapters/c/layer.h"
 #include "adapters/c/node.h"
 #include "admin/admin_server.h"
 #include "transport/transport.h"
@@ -92,6 +93,20 @@ int StartTransfer(hawser_node* handle, void* record, int fd, Start start) {
   return result;
 }
 
+void CloseSockets(const hawser::HandedConnection& connection) {
+  if (connection.socket >= 0) close(connection.socket);
+  if (connection.network_socket >= 0 && connection.network_socket != connection.socket) {
+    close(connection.network_socket);
+  }
+}
+
+absl::Status AddConnection(hawser_node* handle, const hawser::HandedConnection& connection) {
+  const NodeUse node(handle);
+  if (node.valid()) return node->transport()->AddConnection(connection);
+  CloseSockets(connection);
+  return absl::NotFoundError(kNoNode);
+}
+
 }  // namespace
 
 hawser_node* hawser_create(const char* options, char* error, size_t error_bytes) {
@@ -144,15 +159,23 @@ int hawser_remove_peer(hawser_node* handle, uint64_t peer) {
 
 int hawser_add_connection(hawser_node* handle, uint64_t dial, int fd, int network_fd,
                           const char* remote_address, char* error, size_t error_bytes) {
-  const NodeUse node(handle);
-  if (!node.valid()) {
-    if (fd >= 0) close(fd);
-    if (network_fd >= 0 && network_fd != fd) close(network_fd);
-    return ReturnError(absl::NotFoundError(kNoNode), error, error_bytes);
-  }
   const std::string remote(absl::NullSafeStringView(remote_address));
-  return ReturnError(node->transport()->AddConnection({dial, fd, network_fd, remote}), error,
-                     error_bytes);
+  return ReturnError(AddConnection(handle, {dial, fd, network_fd, remote}), error, error_bytes);
+}
+
+int hawser_add_layered_connection(hawser_node* handle, uint64_t dial, int fd, int network_fd,
+                                  const char* remote_address, const hawser_layer* layer,
+                                  char* error, size_t error_bytes) {
+  const std::string remote(absl::NullSafeStringView(remote_address));
+  const hawser::HandedConnection connection = {dial, fd, network_fd, remote,
+                                               hawser::CLayer::Create(layer)};
+  if (connection.layer != nullptr) {
+    return ReturnError(AddConnection(handle, connection), error, error_bytes);
+  }
+  constexpr char kIncomplete[] = "the layer or one of its functions is NULL";
+  CloseSockets(connection);
+  hawser_fail_dial(handle, dial, kIncomplete, /*refused_by=*/nullptr);
+  return ReturnError(absl::InvalidArgumentError(kIncomplete), error, error_bytes);
 }
 
 void hawser_fail_dial(hawser_node* handle, uint64_t dial, const char* text,

@@ -4,9 +4,9 @@
 /* The C interface of Hawser, for programs in C, Go, Rust, Java and other languages.
  *
  * Messages and events are records in a buffer: flat structs without pointers. One call sends or
- * receives many of them. There are no callbacks, and messages need no thread of the library: the
- * event loop runs inside hawser_receive and hawser_borrow, and hawser_send writes to the network
- * itself unless another thread runs the event loop.
+ * receives many of them. Messages need no callback and no thread of the library: the event loop
+ * runs inside hawser_receive and hawser_borrow, and hawser_send writes to the network itself unless
+ * another thread runs the event loop.
  *
  *     char error[256];
  *     hawser_node *node = hawser_create("node_id=1\ncluster_id=orders\n"
@@ -36,6 +36,7 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/uio.h>
 
 /* The version of this header, as major * 10000 + minor * 100 + patch. Version 0.1 lacks it. */
 #define HAWSER_VERSION_NUMBER 300
@@ -328,14 +329,34 @@ int hawser_remove_peer(hawser_node* node, uint64_t peer);
  * `dial`, or has accepted (`dial` is 0). The node adds no TLS and believes the node id that the
  * other end states, so the program decides who may connect (docs/connections.md).
  *
- * For its own TLS, the program passes one end of a socketpair, and copies the bytes of the other.
- * `network_fd` is then a duplicate of the TCP socket, whose state shows gaps and queues in the
+ * If `fd` is one end of a socketpair, and the program copies the bytes of the other end, then
+ * `network_fd` is a duplicate of the TCP socket, whose state shows outages and queues in the
  * network, and otherwise -1. `remote_address` is "IP:port"; if it is NULL, the node asks the TCP
  * socket. The node closes both descriptors, also after an error. Returns 0, or -1 if `fd` is not a
  * connected stream socket, if 1024 connections wait for the event loop, or if the node has
  * stopped. */
 int hawser_add_connection(hawser_node* node, uint64_t dial, int fd, int network_fd,
                           const char* remote_address, char* error, size_t error_bytes);
+
+/* Carries the bytes of a connection through a layer of the program, such as its TLS. The functions
+ * run one at a time, on any thread, and must not block or call the library. `read` and `write`
+ * return a number of bytes, 0 if they cannot continue now, or -1 if the connection has ended. */
+typedef struct hawser_layer {
+  uintptr_t context;
+  int64_t (*read)(uintptr_t context, void* bytes, size_t room);
+  /* Heartbeats wait behind accepted bytes, so return 0 while a few kilobytes are unsent. */
+  int64_t (*write)(uintptr_t context, const struct iovec* segments, size_t count);
+  /* Runs once, as the last one. The program should still deliver what `write` has accepted. */
+  void (*close)(uintptr_t context);
+} hawser_layer;
+
+/* Like hawser_add_connection, but the bytes pass `layer`, which is copied. After a function of the
+ * layer has returned 0, the node calls it again when `fd` has a new event. `fd` is a duplicate of
+ * the TCP socket below the layer, or an eventfd. Calls `close` also after an error. Returns -1 if
+ * the layer or one of its functions is NULL. */
+int hawser_add_layered_connection(hawser_node* node, uint64_t dial, int fd, int network_fd,
+                                  const char* remote_address, const hawser_layer* layer,
+                                  char* error, size_t error_bytes);
 
 /* Ends the HAWSER_DIAL `dial` without a connection. `text` has the reason. If the TCP connection
  * itself was refused, `refused_by` is the "IP:port" that has refused it, which can be evidence for

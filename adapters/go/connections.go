@@ -4,6 +4,18 @@ package hawser
 
 // #include <stdlib.h>
 // #include "hawser/adapters/c/hawser.h"
+//
+// int64_t hawserGoRelayRead(uintptr_t, void *, size_t);
+// int64_t hawserGoRelayWrite(uintptr_t, const struct iovec *, size_t);
+// void hawserGoRelayClose(uintptr_t);
+//
+// /* `relay` is a cgo.Handle, or 0 for a connection whose socket the library takes over. */
+// static int add_connection(hawser_node *node, uint64_t dial, int fd, int network_fd,
+//                           const char *remote, uintptr_t relay, char *error, size_t bytes) {
+//   const hawser_layer layer = {relay, hawserGoRelayRead, hawserGoRelayWrite, hawserGoRelayClose};
+//   if (relay == 0) return hawser_add_connection(node, dial, fd, network_fd, remote, error, bytes);
+//   return hawser_add_layered_connection(node, dial, fd, network_fd, remote, &layer, error, bytes);
+// }
 import "C"
 
 import (
@@ -12,6 +24,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"runtime/cgo"
 	"strings"
 	"syscall"
 	"time"
@@ -73,12 +86,12 @@ func (n *Node) addConnection(dial uint64, conn net.Conn) error {
 	}
 	remote := ipAndPort(conn.RemoteAddr())
 	defer C.free(unsafe.Pointer(remote))
-	fd, networkFD, err := n.descriptorsOf(conn)
+	fd, networkFD, relay, err := n.descriptorsOf(conn)
 	if err != nil {
 		return err
 	}
 	var reason [512]C.char
-	if C.hawser_add_connection(n.c, C.uint64_t(dial), C.int(fd), C.int(networkFD), remote,
+	if C.add_connection(n.c, C.uint64_t(dial), C.int(fd), C.int(networkFD), remote, C.uintptr_t(relay),
 		&reason[0], C.size_t(len(reason))) == 0 {
 		return nil
 	}
@@ -88,23 +101,21 @@ func (n *Node) addConnection(dial uint64, conn net.Conn) error {
 	return errors.New("hawser: " + C.GoString(&reason[0]))
 }
 
-// descriptorsOf returns the descriptors for hawser_add_connection. It closes the connection, or
+// descriptorsOf returns the descriptors and the relay for add_connection. It closes the connection, or
 // starts a relay that closes it later.
-func (n *Node) descriptorsOf(conn net.Conn) (fd, networkFD int, err error) {
+func (n *Node) descriptorsOf(conn net.Conn) (fd, networkFD int, handle cgo.Handle, err error) {
 	switch conn.(type) {
 	case *net.TCPConn, *net.UnixConn: // A wrapper can buffer or encrypt, although it has SyscallConn.
 		defer conn.Close()
 		fd, err = duplicate(conn.(syscall.Conn))
-		return fd, -1, err
+		return fd, -1, 0, err
 	}
-	networkFD = duplicateTCPBelow(conn)
-	if fd, err = n.relays.start(conn); err != nil {
-		if networkFD >= 0 {
-			syscall.Close(networkFD)
-		}
+	relay, fd, err := n.relays.start(conn)
+	if err != nil {
 		conn.Close()
+		return -1, -1, 0, err
 	}
-	return fd, networkFD, err
+	return fd, duplicateTCPBelow(conn), cgo.NewHandle(relay), nil
 }
 
 // duplicateTCPBelow returns a duplicate of the TCP socket that carries a connection, or -1.

@@ -162,22 +162,24 @@ func TestErrorOfDialIsInStatus(t *testing.T) {
 	}
 }
 
-// startRelay returns the socket of the library and the other end of the network, which has no buffer.
-func startRelay(t *testing.T) (all *relays, library int, far net.Conn) {
+// startRelay returns a relay and the other end of the network, which has no buffer.
+func startRelay(t *testing.T) (all *relays, r *relay, far net.Conn) {
 	t.Parallel()
 	all = &relays{closing: make(chan struct{})}
 	near, far := net.Pipe()
-	library, err := all.start(near)
+	r, event, err := all.start(near)
 	must(t, err)
+	syscall.Close(event)
 	must(t, far.SetDeadline(time.Now().Add(patience)))
-	return all, library, far
+	return all, r, far
 }
 
-// fill writes until a socket is full, and returns the number of bytes.
-func fill(socket int) (total int) {
+// fill writes until a relay accepts no more, and returns the number of bytes.
+func fill(r *relay) (total int) {
+	segment := syscall.Iovec{Base: &make([]byte, 4096)[0], Len: 4096}
 	for {
-		count, err := syscall.Write(socket, make([]byte, 4096))
-		if err != nil {
+		count := r.write([]syscall.Iovec{segment})
+		if count <= 0 {
 			return total
 		}
 		total += count
@@ -194,34 +196,61 @@ func awaitEnd(t *testing.T, all *relays) {
 }
 
 func TestRelayBuffersLittleAndDeliversLastBytes(t *testing.T) {
-	all, library, far := startRelay(t)
+	all, r, far := startRelay(t)
 	_, err := far.Write([]byte("never read"))
 	must(t, err)
-	written := fill(library)
-	syscall.Close(library)
-	if read, _ := io.ReadAll(far); len(read) != written || written > 4*relayBytes {
+	written := fill(r)
+	r.close()
+	if read, _ := io.ReadAll(far); len(read) != written || written > 2*unsentBytes {
 		t.Errorf("%d of %d bytes have arrived", len(read), written)
 	}
 	awaitEnd(t, all)
 }
 
 func TestRelayEndsAfterLibraryWhileNetworkIsStuck(t *testing.T) {
-	all, library, _ := startRelay(t)
-	fill(library)
-	syscall.Close(library)
+	all, r, _ := startRelay(t)
+	fill(r)
+	r.close()
 	awaitEnd(t, all)
 }
 
 func TestRelayEndsAfterNetworkAndKeepsItsLastBytes(t *testing.T) {
-	all, library, far := startRelay(t)
-	defer syscall.Close(library)
+	all, r, far := startRelay(t)
+	defer r.close()
 	_, err := far.Write([]byte("last"))
 	must(t, err)
 	far.Close()
 	awaitEnd(t, all)
-	for _, expected := range []int{4, 0} {
-		if count, err := syscall.Read(library, make([]byte, 16)); count != expected {
-			t.Errorf("the library reads %d bytes: %v", count, err)
+	for _, expected := range []int{4, relayEnded} {
+		if count := r.read(make([]byte, 16)); count != expected {
+			t.Errorf("the library reads %d bytes instead of %d", count, expected)
 		}
+	}
+}
+
+func TestRelayStopsReadingWhileItIsFull(t *testing.T) {
+	_, r, far := startRelay(t)
+	defer r.close()
+	sent := make([]byte, 3*relayBytes+1)
+	_, err := rand.Read(sent)
+	must(t, err)
+	_, err = far.Write(sent[:relayBytes])
+	must(t, err)
+	go func() {
+		_, _ = far.Write(sent[relayBytes:])
+		far.Close()
+	}()
+	var read []byte
+	buffer := make([]byte, len(sent))
+	deadline := time.Now().Add(patience)
+	for count := 0; count != relayEnded && time.Now().Before(deadline); count = r.read(buffer) {
+		if count > relayBytes {
+			t.Fatalf("the relay has held %d bytes", count)
+		}
+		read = append(read, buffer[:count]...)
+		time.Sleep(time.Millisecond)
+	}
+	if !bytes.Equal(read, sent) {
+		t.Errorf("%d bytes have arrived, which are not the %d that were sent", len(read), len(sent))
 	}
 }

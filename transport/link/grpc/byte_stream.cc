@@ -50,6 +50,7 @@ ByteStream::~ByteStream() {
 }
 
 void ByteStream::set_unsent_bytes_max(size_t bytes) {
+  unsent_bytes_max_ = bytes;
   // The kernel checks the limit only when it starts a packet, which it fills up to 64 KiB unless a
   // write ends it. Small writes must still share packets, because TCP's window counts packets.
   ending_bytes_min_ = bytes < 64 * 1024 ? 8 * 1024 : SIZE_MAX;
@@ -98,6 +99,12 @@ PathProperties ByteStream::path() const {
 IoResult ByteStream::FailedCall(const char* call) {
   if (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR) return IoResult::kBlocked;
   return Fail(absl::StrCat(call, ": ", std::strerror(errno)));
+}
+
+IoResult ByteStream::Peek(char* first) {
+  const ssize_t count = recv(socket_, first, 1, MSG_PEEK);
+  if (count < 0) return FailedCall("cannot receive");
+  return count == 0 ? IoResult::kClosed : IoResult::kDone;
 }
 
 ABSL_ATTRIBUTE_HOT IoResult ByteStream::Read(ReadBuffer* buffer, size_t room) {

@@ -57,6 +57,9 @@ class ByteStream {
   // kBlocked, call again when the socket is readable.
   virtual IoResult Handshake() { return IoResult::kDone; }
 
+  // Copies the first received byte to `*first`, and leaves it for Read.
+  virtual IoResult Peek(char* first);
+
   // Appends up to `room` received bytes to `buffer`. REQUIRES: 0 < room <= buffer->room().
   virtual IoResult Read(ReadBuffer* buffer, size_t room);
 
@@ -90,6 +93,7 @@ class ByteStream {
   }
 
   int socket_;
+  size_t unsent_bytes_max_ = SIZE_MAX;
   bool unauthenticated_ = false;
   bool peer_is_plain_ = false;
 

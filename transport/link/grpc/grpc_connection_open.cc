@@ -5,12 +5,12 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
-#include <cerrno>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "transport/link/grpc/byte_stream.h"
 #include "transport/link/grpc/grpc_connection.h"
+#include "transport/link/grpc/layer_stream.h"
 
 namespace hawser {
 namespace {
@@ -137,7 +137,9 @@ void GrpcConnection::MakeStream(ConnectedSocket connected, const std::string& ho
   const int network = connected.network.Release();
   const int one = 1;
   setsockopt(network >= 0 ? network : socket, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
-  if (tls_ == nullptr) {
+  if (connected.layer != nullptr) {
+    stream_ = std::make_unique<LayerStream>(socket, network, std::move(connected.layer));
+  } else if (tls_ == nullptr) {
     stream_ = std::make_unique<ByteStream>(socket, network);
   } else {
     auto stream = std::make_unique<TlsStream>(socket, tls_->facts.tls.get(), accepted_);
@@ -160,11 +162,11 @@ void GrpcConnection::Watch(bool writes) {
 // the end of its own handshake, and would take early bytes of this node with it.
 bool GrpcConnection::ChooseByFirstByte() {
   char first = 0;
-  const ssize_t count = recv(stream_->socket(), &first, 1, MSG_PEEK);
-  if (count < 0 && (errno == EAGAIN || errno == EINTR)) return false;
+  const IoResult result = stream_->Peek(&first);
+  if (result == IoResult::kBlocked) return false;
   awaits_first_byte_ = false;
   // The handshake reports the end of the connection.
-  if (tls_ == nullptr || count <= 0 || BeginsTls(first)) return true;
+  if (tls_ == nullptr || result != IoResult::kDone || BeginsTls(first)) return true;
   tls_ = nullptr;
   stream_ = std::make_unique<ByteStream>(stream_->ReleaseSocket());
   return true;

@@ -63,6 +63,7 @@ absl::Status Prepare(absl::string_view remote_address, ConnectedSocket* connecte
   if (connected->network.valid()) ResetOptions(connected->network.get());
   SocketAddress remote;
   absl::Status status = CheckSocket("the socket", socket, &remote);
+  if (connected->layer != nullptr && fcntl(socket, F_SETFD, FD_CLOEXEC) == 0) status = {};
   connected->is_local = remote.storage.ss_family == AF_UNIX;
   if (status.ok() && connected->network.valid()) {
     status = CheckSocket("the network socket", connected->network.get(), &remote);
@@ -81,6 +82,7 @@ absl::Status Handover::AddConnection(const HandedConnection& connection) {
   Handed handed;
   handed.dial = connection.dial;
   handed.connection.socket = OwnedSocket(connection.socket);
+  handed.connection.layer = connection.layer;
   if (connection.network_socket != connection.socket) {
     handed.connection.network = OwnedSocket(connection.network_socket);
   }

@@ -7,9 +7,11 @@
 #include <unistd.h>
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <utility>
 
+#include "transport/connection.h"
 #include "transport/link/address.h"
 
 namespace hawser {
@@ -50,6 +52,7 @@ struct ConnectedSocket {
   SocketAddress remote;   // Empty if it is unknown.
   bool handed = false;    // True if the application has made the connection.
   bool is_local = false;  // True for a Unix domain socket.
+  std::shared_ptr<ConnectionLayer> layer = nullptr;
 };
 
 // Makes one connection. Each connection that is being dialed has one instance. Loop thread only.
