@@ -30,6 +30,7 @@ class CmakeInstallation:
             return set(installed.files_below(os.path.join(prefix, directory)))
 
         self.test.assertEqual(set(), files(of_bazel, "include") - files(self.prefix, "include"))
+        self.test.assertEqual({"man1/hawserctl.1"}, files(self.prefix, "share/man"))
         self.test.assertEqual({name for name in files(of_bazel, "lib/pkgconfig")
                                if not (self.shared and "-static" in name)},
                               files(self.prefix, "lib/pkgconfig"))

@@ -65,6 +65,7 @@ class DebianPackagesTest(unittest.TestCase):
 
     def check_installation(self, usr: str) -> None:
         self.assertIn(self.version, installed.run([f"{usr}/bin/hawserctl", "--version"]))
+        self.assertEqual(["hawserctl.1.gz"], os.listdir(f"{usr}/share/man/man1"))
         for name in ("alerts.yml", "dashboard.json", "runbook.md"):
             self.assertTrue(os.path.exists(f"{usr}/share/hawser/{name}"), name)
         with open(f"{usr}/share/hawser/runbook.md", encoding="utf-8") as runbook:

@@ -43,18 +43,6 @@ def changelog(version: str) -> bytes:
                       f" -- {maintainer()}  {date}\n")
 
 
-def manual_page(help_text: str, version: str) -> bytes:
-    """Returns a manual page with the output of `hawserctl --help`."""
-    first, _, rest = help_text.partition("\n")
-    name, _, purpose = first.partition(": ")
-    # \& keeps a line that begins with a dot or an apostrophe from being a request.
-    lines = ["\\&" + line.replace("\\", "\\e").replace("-", "\\-")
-             for line in rest.strip("\n").splitlines()]
-    return compressed("\n".join([
-        f'.TH {name.upper()} 1 "" "Hawser {version}"', ".SH NAME", f"{name} \\- {purpose}",
-        ".SH DESCRIPTION", ".nf", *lines, ".fi", ""]))
-
-
 def shlibs(sonames: list[str], package: str, version: str) -> str:
     """Returns the dependency that dpkg-shlibdeps gives to programs which use these libraries."""
     return "".join(re.sub(r"\.so\.", " ", soname) + f" {package} (>= {version})\n"

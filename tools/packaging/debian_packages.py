@@ -189,16 +189,11 @@ def install_operating_files(installation: install_files.Installation) -> None:
         installation.write(f"share/hawser/{name}", text)
 
 
-def write_manual_page(stage: Stage) -> str:
-    """Writes the manual page of hawserctl, and returns its path in the stage."""
-    # The exit code of --help depends on the version of Abseil.
-    text = subprocess.run([os.path.join(stage.usr, "bin/hawserctl"), "--help"], check=False,
-                          stdout=subprocess.PIPE, text=True).stdout
-    if not text:
-        sys.exit("error: hawserctl --help prints nothing")
-    path = "share/man/man1/hawserctl.1.gz"
-    write(stage.usr, path, debian_files.manual_page(text, stage.version))
-    return path
+def compress(stage: Stage, path: str) -> str:
+    """Writes a compressed copy of a file in the stage, and returns its path."""
+    with open(os.path.join(stage.usr, path), encoding="utf-8") as file:
+        write(stage.usr, f"{path}.gz", debian_files.compressed(file.read()))
+    return f"{path}.gz"
 
 
 def make_all(built: str, out: str, build: str) -> list[str]:
@@ -211,8 +206,8 @@ def make_all(built: str, out: str, build: str) -> list[str]:
         os.mkdir(os.path.join(destdir, "DEBIAN"))
         stage = Stage(installation.root, libdir, debian_version(installation.version, build))
         # dpkg knows which files are installed.
-        left = [path for path in installation.installed if not path.endswith("/files.txt")]
-        left.append(write_manual_page(stage))
+        left = [compress(stage, path) if path == install_files.MAN_PAGE else path
+                for path in installation.installed if not path.endswith("/files.txt")]
         made = []
         for package in packages(installation.soversion, installation.c_soversion, stage):
             files = [path for path in left

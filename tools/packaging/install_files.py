@@ -15,6 +15,7 @@ import re
 import shutil
 import sys
 
+import man_page
 import pkg_config
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -60,6 +61,7 @@ def with_installed_links(text, source, installed):
 
 # The shared libraries with a C interface.
 C_LIBRARIES = ("libhawser_c.so", "libhawser_raft.so")
+MAN_PAGE = "share/man/man1/hawserctl.1"
 
 
 class Installation:
@@ -179,6 +181,7 @@ def install(built, prefix, libdir, destdir=""):
     installation.pkg_config(os.path.normpath(prefix))
     installation.cmake()
     installation.documentation()
+    installation.write(MAN_PAGE, man_page.generate(os.path.join(built, "bin/hawserctl")))
     installation.finish()
     return installation
 
