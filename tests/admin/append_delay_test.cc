@@ -1,6 +1,6 @@
 // Tests what is named as the cause of a slow follower.
 
-#include "admin/append_delay.h"
+#include "admin/diagnosis/append_delay.h"
 
 #include <gtest/gtest.h>
 

@@ -1,12 +1,12 @@
 // Tests the verdict for the whole cluster.
 
-#include "admin/cluster.h"
+#include "admin/diagnosis/cluster.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 
-#include "admin/members.h"
+#include "admin/diagnosis/members.h"
 
 namespace hawser::admin {
 namespace {

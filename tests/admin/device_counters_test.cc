@@ -1,6 +1,6 @@
 // Tests which counters of RDMA devices and network interfaces a diagnosis contains.
 
-#include "admin/device_counters.h"
+#include "admin/server/device_counters.h"
 
 #include <gtest/gtest.h>
 #include <linux/ethtool.h>

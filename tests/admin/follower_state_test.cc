@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "admin/replication_lag.h"
+#include "admin/diagnosis/replication_lag.h"
 
 namespace hawser::admin {
 namespace {

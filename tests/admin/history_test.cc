@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "admin/events.h"
-#include "admin/history_recorder.h"
-#include "admin/stream_proto.h"
+#include "admin/diagnosis/events.h"
+#include "admin/diagnosis/history_recorder.h"
+#include "admin/server/stream_proto.h"
 
 namespace hawser::admin {
 namespace {

@@ -1,13 +1,13 @@
 // Tests the names and values of the figures for Prometheus.
 
-#include "admin/metrics.h"
+#include "admin/pages/metrics.h"
 
 #include <gtest/gtest.h>
 
 #include <set>
 
 #include "absl/strings/match.h"
-#include "admin/stream_proto.h"
+#include "admin/server/stream_proto.h"
 
 namespace hawser::admin {
 namespace {

@@ -1,4 +1,4 @@
-#include "admin/permissions.h"
+#include "admin/server/permissions.h"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>

@@ -1,6 +1,6 @@
 // Tests the status of the application, and when nodes read the reports of each other.
 
-#include "admin/report_exchange.h"
+#include "admin/server/report_exchange.h"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // Tests the pages of the HTTP server without a server.
 
-#include "admin/status_page.h"
+#include "admin/pages/status_page.h"
 
 #include <gtest/gtest.h>
 
@@ -9,7 +9,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "admin/cluster.h"
+#include "admin/diagnosis/cluster.h"
 
 namespace hawser::admin {
 namespace {

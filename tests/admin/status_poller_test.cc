@@ -1,4 +1,4 @@
-#include "admin/status_poller.h"
+#include "admin/server/status_poller.h"
 
 #include <gtest/gtest.h>
 

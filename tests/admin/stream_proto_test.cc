@@ -1,4 +1,4 @@
-#include "admin/stream_proto.h"
+#include "admin/server/stream_proto.h"
 
 #include <gtest/gtest.h>
 

@@ -8,10 +8,10 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "admin/cluster.h"
-#include "admin/members.h"
-#include "admin/status_page.h"
-#include "admin/stream_proto.h"
+#include "admin/diagnosis/cluster.h"
+#include "admin/diagnosis/members.h"
+#include "admin/pages/status_page.h"
+#include "admin/server/stream_proto.h"
 
 namespace hawser::admin {
 namespace {

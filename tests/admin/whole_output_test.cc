@@ -14,11 +14,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "admin/cluster.h"
-#include "admin/history_recorder.h"
-#include "admin/metrics.h"
-#include "admin/status_page.h"
-#include "admin/stream_proto.h"
+#include "admin/diagnosis/cluster.h"
+#include "admin/diagnosis/history_recorder.h"
+#include "admin/pages/metrics.h"
+#include "admin/pages/status_page.h"
+#include "admin/server/stream_proto.h"
 
 namespace hawser::admin {
 namespace {

@@ -7,7 +7,7 @@
 #include <memory>
 #include <string>
 
-#include "admin/tls_credentials.h"
+#include "admin/server/tls_credentials.h"
 #include "tests/integration/admin_pair.h"
 #include "tests/support/test_certificates.h"
 

@@ -43,7 +43,7 @@ class ReferencesTest(unittest.TestCase):
             end = next(i for i, word in enumerate(words) if "=" not in word)
             kind = "histogram" if words[end] == "count" else words[end]
             exported.add((name, kind, tuple(word.split("=")[0] for word in words[:end])))
-        documented = reference_metrics.metrics_of(read("admin/metrics.cc"))
+        documented = reference_metrics.metrics_of(read("admin/pages/metrics.cc"))
         self.assertEqual(exported, {metric[:3] for metric in documented})
 
     def test_go_and_rust_name_the_message_types_that_can_be_sent(self) -> None:
@@ -148,7 +148,7 @@ class ReferencesTest(unittest.TestCase):
 
     def test_unreadable_metric_is_an_error(self) -> None:
         with self.assertRaisesRegex(ValueError, "hawser_new"):
-            reference_metrics.metrics_of(read("admin/metrics.cc") + 'Add("hawser_new");')
+            reference_metrics.metrics_of(read("admin/pages/metrics.cc") + 'Add("hawser_new");')
 
     def test_numbers_and_units(self) -> None:
         header = "inline constexpr uint32_t kUnit = 8 * 1024;"

@@ -1,4 +1,4 @@
-"""Makes the tables of docs/metrics.md from admin/metrics.cc."""
+"""Makes the tables of docs/metrics.md from admin/pages/metrics.cc."""
 
 import re
 from typing import Callable, NamedTuple
@@ -44,7 +44,7 @@ def metrics_of(code: str) -> list[Metric]:
 
 
 def tables(read: Callable[[str], str]) -> str:
-    metrics = metrics_of(read("admin/metrics.cc"))
+    metrics = metrics_of(read("admin/pages/metrics.cc"))
     text = ""
     for title, of_peer in (("The node and its cluster", False), ("Each peer", True)):
         text += f"\n## {title}\n\n| metric | type | labels | meaning |\n|---|---|---|---|\n"

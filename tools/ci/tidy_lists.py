@@ -30,7 +30,7 @@ LAYERS = (
 # Files that may read a clock. All other code gets the time as a parameter.
 CLOCK_READERS = {
     "admin/admin_server.cc": "the status page shows when events have happened",
-    "admin/status_poller.cc": "the history has the times of events",
+    "admin/server/status_poller.cc": "the history has the times of events",
     "codec/compression_worker.cc": "measures processor time",
     "base/log.cc": "log lines have a time",
     "base/monotonic.cc": "implements the clock of the event loops",
@@ -55,7 +55,7 @@ CLOCK_READERS = {
 THREAD_STARTERS = {
     "adapters/nuraft/loop.h": "polls the transport, also while NuRaft waits for a disk",
     "adapters/nuraft/timers.h": "runs the timers of NuRaft",
-    "admin/status_poller.h": "reads the transport's status without blocking the callers",
+    "admin/server/status_poller.h": "reads the transport's status without blocking the callers",
     "base/detached_thread.cc": "sources of snapshots, which can block for any time",
     "base/one_thread.h": "work that may block, for applications and adapters",
     "base/stderr_writer.cc": "writes log lines, which can block",

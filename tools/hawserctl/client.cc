@@ -15,7 +15,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "admin/members.h"
+#include "admin/diagnosis/members.h"
 #include "base/read_file.h"
 #include "tools/hawserctl/address.h"
 

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "admin/health.h"
+#include "admin/diagnosis/health.h"
 
 namespace hawser::ctl {
 namespace {

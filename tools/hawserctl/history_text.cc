@@ -4,7 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
-#include "admin/members.h"
+#include "admin/diagnosis/members.h"
 #include "tools/hawserctl/stream_text.h"
 
 namespace hawser::ctl {

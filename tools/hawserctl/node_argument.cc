@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
-#include "admin/members.h"
+#include "admin/diagnosis/members.h"
 
 namespace hawser::ctl {
 namespace {

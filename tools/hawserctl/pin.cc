@@ -4,7 +4,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "admin/members.h"
+#include "admin/diagnosis/members.h"
 #include "tools/hawserctl/client.h"
 #include "tools/hawserctl/command.h"
 

@@ -6,9 +6,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
-#include "admin/health.h"
-#include "admin/members.h"
-#include "admin/wording.h"
+#include "admin/diagnosis/health.h"
+#include "admin/diagnosis/members.h"
+#include "admin/diagnosis/wording.h"
 #include "base/units_text.h"
 #include "tools/hawserctl/stream_text.h"
 

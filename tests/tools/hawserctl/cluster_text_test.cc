@@ -6,8 +6,8 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "admin/cluster.h"
-#include "admin/stream_proto.h"
+#include "admin/diagnosis/cluster.h"
+#include "admin/server/stream_proto.h"
 
 namespace hawser::ctl {
 namespace {

@@ -25,7 +25,8 @@ if(DEFINED HAWSER_RDMA AND NOT HAWSER_RDMA)
 endif()
 
 # What both the admin server and the C interface need: //admin:status_json.
-set(hawser_describe_sources admin/admin_options.cc admin/status_json.cc admin/stream_proto.cc)
+set(hawser_describe_sources admin/admin_options.cc admin/server/status_json.cc
+  admin/server/stream_proto.cc)
 hawser_glob(hawser_admin_sources admin/*.cc)
 list(REMOVE_ITEM hawser_admin_sources ${hawser_describe_sources})
 

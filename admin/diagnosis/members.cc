@@ -1,0 +1,56 @@
+#include "admin/diagnosis/members.h"
+
+#include "absl/algorithm/container.h"
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+
+namespace hawser::admin {
+
+bool KnowsMembers(const Node& node) { return !node.voter_sets().empty(); }
+
+std::string HostPortOf(const std::string& address) {
+  const size_t scheme_end = address.rfind("://");
+  const size_t begin = scheme_end == std::string::npos ? 0 : scheme_end + 3;
+  return address.substr(begin, address.find('/', begin) - begin);
+}
+
+const ListedMember* FindListed(const Node& node, uint64_t id) {
+  const auto found =
+      absl::c_find_if(node.members(), [id](const ListedMember& each) { return each.node() == id; });
+  return found == node.members().end() ? nullptr : &*found;
+}
+
+bool MayVote(const Node& node, uint64_t id) {
+  const ListedMember* const member = FindListed(node, id);
+  return !KnowsMembers(node) || (member != nullptr && member->votes());
+}
+
+const Stream* StreamTo(const StreamList& list, uint64_t peer) {
+  const auto found =
+      absl::c_find_if(list.streams(), [peer](const Stream& each) { return each.node() == peer; });
+  return found == list.streams().end() ? nullptr : &*found;
+}
+
+std::string NameOrId(const std::string& name, uint64_t id) {
+  return name.empty() ? absl::StrCat(id) : name;
+}
+
+std::string NameIn(const StreamList& list, uint64_t id) {
+  if (const Stream* const stream = StreamTo(list, id)) return NameOf(*stream);
+  const ListedMember* const member = FindListed(list.node(), id);
+  return NameOrId(member == nullptr ? "" : member->name(), id);
+}
+
+std::string ArgumentFor(const Stream& peer) {
+  const std::string& name = peer.name();
+  const auto is_plain = [](char c) {
+    return absl::ascii_isalnum(c) || absl::StrContains("._-:/@", c);
+  };
+  const bool usable = !absl::c_all_of(name, absl::ascii_isdigit) && name[0] != '-' &&
+                      absl::c_all_of(name, is_plain) && !absl::StartsWith(name, "id:");
+  // A member can have taken over the name of a peer that has left.
+  return usable && !peer.not_member() ? name : absl::StrCat(peer.node());
+}
+
+}  // namespace hawser::admin

@@ -1,0 +1,192 @@
+#include "admin/diagnosis/replication_lag.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "absl/strings/match.h"
+
+namespace hawser::admin {
+namespace {
+
+constexpr size_t kEndsMax = 128;
+// A leader sends an append within this time to a follower that is behind and has connected.
+constexpr int64_t kFirstAppendMs = 5000;
+
+const LogStatus* FindLog(const PeerStatus& peer, GroupId group) {
+  const auto found = std::find_if(peer.logs.begin(), peer.logs.end(),
+                                  [group](const LogStatus& log) { return log.group == group; });
+  return found == peer.logs.end() ? nullptr : &*found;
+}
+
+bool HasAppends(const PeerStatus& peer) {
+  const int append = static_cast<int>(MessageType::kApp);
+  return peer.codec_sent[append].bytes + peer.codec_received[append].bytes > 0;
+}
+
+}  // namespace
+
+bool GetsSnapshot(const TransportStatus& status, NodeId peer) {
+  return std::any_of(status.transfers.begin(), status.transfers.end(), [peer](const auto& each) {
+    // The adapters for hashicorp/raft and openraft send snapshots as calls with content.
+    const bool is_snapshot =
+        each.name == "snapshot" || each.name == "install" || absl::EndsWith(each.name, ".install");
+    return each.node == peer && each.call != 0 && is_snapshot;
+  });
+}
+
+void ReplicationLag::Update(const TransportStatus& status, int64_t now_ms) {
+  now_ms_ = now_ms;
+  UpdateEntryBytes(status);
+  leads_others_ = status.other_groups_led > 0;
+  has_appends_ = std::any_of(status.peers.begin(), status.peers.end(), &HasAppends);
+  incomplete_ = std::any_of(status.peers.begin(), status.peers.end(),
+                            [](const PeerStatus& peer) { return peer.other_logs.incomplete; });
+  absl::flat_hash_map<GroupId, Log> logs;
+  for (const GroupStatus& group : status.busiest_groups) {
+    Log& log = logs[group.group];
+    const auto before = logs_.find(group.group);
+    if (before != logs_.end()) log = std::move(before->second);
+    UpdateLog(status, group.group, &log);
+  }
+  logs_ = std::move(logs);
+}
+
+void ReplicationLag::UpdateEntryBytes(const TransportStatus& status) {
+  absl::flat_hash_map<NodeId, Sent> sent;
+  uint64_t most = 0;
+  for (const PeerStatus& peer : status.peers) {
+    const Sent now = {peer.entries_acknowledged,
+                      peer.codec_sent[static_cast<int>(MessageType::kApp)].bytes};
+    const Sent before = sent_[peer.node];
+    const bool more = now.entries > before.entries && now.bytes > before.bytes;
+    const bool started_again = now.entries < before.entries;
+    sent[peer.node] = more || started_again ? now : before;
+    // The fastest follower has the newest entries.
+    if (!more || now.entries - before.entries <= most) continue;
+    most = now.entries - before.entries;
+    entry_bytes_ = (now.bytes - before.bytes) / most;
+  }
+  sent_ = std::move(sent);
+}
+
+void ReplicationLag::UpdateLog(const TransportStatus& status, GroupId group, Log* log) const {
+  LogStatus newest;
+  for (const PeerStatus& peer : status.peers) {
+    const LogStatus* const each = FindLog(peer, group);
+    if (each == nullptr) continue;
+    if (each->sent_term > newest.sent_term) newest.sent_index = 0;
+    if (each->sent_term >= newest.sent_term) {
+      newest.sent_term = each->sent_term;
+      newest.sent_index = std::max(newest.sent_index, each->sent_index);
+    }
+    newest.received_term = std::max(newest.received_term, each->received_term);
+    newest.received_index = std::max(newest.received_index, each->received_index);
+    newest.confirmed_index = std::max(newest.confirmed_index, each->confirmed_index);
+  }
+  const uint64_t term = std::max({log->term, newest.sent_term, newest.received_term});
+  // An idle leader may have sent no append since its connections were replaced.
+  const bool leads =
+      newest.sent_term == 0 ? log->leads && term == log->term : newest.sent_term == term;
+  if (!leads || term != log->term) log->ends.clear();
+  log->term = term;
+  log->leads = leads;
+  if (leads && newest.sent_index > log->last()) AddEnd(newest.sent_index, log);
+  for (const PeerStatus& peer : status.peers) {
+    const LogStatus* const each = FindLog(peer, group);
+    if (each != nullptr && each->left && !GetsSnapshot(status, peer.node)) {
+      log->followers.erase(peer.node);
+      continue;
+    }
+    if (leads && each != nullptr && each->confirmed_index != 0) {
+      log->followers[peer.node] = each->confirmed_index;
+    } else if (leads && each != nullptr && GetsSnapshot(status, peer.node)) {
+      log->followers[peer.node] = 0;  // It has lost its log.
+    } else if (peer.state != PeerState::kUp) {
+      log->followers.emplace(peer.node, leads ? log->last() : newest.received_index);
+    } else if (leads && each != nullptr && each->sent_index != 0 && newest.confirmed_index != 0) {
+      // Other followers confirm entries. This one lacks at least the last one that it was sent.
+      log->followers.emplace(peer.node, each->sent_index - 1);
+    } else if (!leads || UsesNoMessages(peer, each, *log)) {
+      log->followers.erase(peer.node);
+    }
+  }
+}
+
+bool ReplicationLag::UsesNoMessages(const PeerStatus& peer, const LogStatus* seen, const Log& log) {
+  // A peer that has received entries may never respond with messages of Raft.
+  if (seen != nullptr) return seen->sent_index != 0 && seen->received_term == 0;
+  // A peer may get the entries that it has missed as calls.
+  const auto found = log.followers.find(peer.node);
+  const bool lacks_entries = found != log.followers.end() && found->second < log.last();
+  return lacks_entries && peer.since_ms >= kFirstAppendMs;
+}
+
+void ReplicationLag::AddEnd(uint64_t index, Log* log) const {
+  const uint64_t bytes =
+      log->ends.empty() ? 0 : log->ends.back().bytes + (index - log->last()) * entry_bytes_;
+  log->ends.push_back({index, now_ms_, bytes});
+  if (log->ends.size() <= kEndsMax) return;
+  // Keeps the newest one and every second one of the others.
+  std::deque<End> fewer;
+  for (size_t i = 0; i < log->ends.size(); i += 2) fewer.push_back(log->ends[i]);
+  log->ends = std::move(fewer);
+}
+
+uint64_t ReplicationLag::BytesAfter(uint64_t index, const std::deque<End>::const_iterator& next,
+                                    const Log& log) const {
+  const uint64_t later = log.ends.back().bytes - next->bytes;
+  const uint64_t entries = next->index - index;
+  if (next == log.ends.begin()) return later + entries * entry_bytes_;
+  const End& before = *std::prev(next);
+  return later + (next->bytes - before.bytes) * entries / (next->index - before.index);
+}
+
+void ReplicationLag::Fill(const PeerStatus& peer, Behind* behind) const {
+  const OtherLogs& others = peer.other_logs;
+  behind->set_entries(others.entries);
+  behind->set_bytes(others.entries * entry_bytes_);
+  behind->set_age_ms(others.age_ms);
+  GroupDistance furthest = others.furthest;
+  bool known = others.groups > 0;
+  for (const auto& [group, log] : logs_) {
+    const auto follower = log.followers.find(peer.node);
+    if (!log.leads || follower == log.followers.end()) continue;
+    known = true;
+    const auto missing = std::find_if(log.ends.begin(), log.ends.end(),
+                                      [&](const End& end) { return end.index > follower->second; });
+    if (missing == log.ends.end()) continue;
+    const GroupDistance distance = {group, log.last() - follower->second,
+                                    now_ms_ - missing->time_ms};
+    behind->set_entries(behind->entries() + distance.entries);
+    behind->set_bytes(behind->bytes() + BytesAfter(follower->second, missing, log));
+    behind->set_age_ms(std::max(behind->age_ms(), distance.age_ms));
+    if (distance.IsFurtherThan(furthest)) furthest = distance;
+  }
+  behind->set_group(furthest.group);
+  behind->set_unknown(!known);
+  if (known || peer.entries_waiting == 0) return;
+  // The peer does not respond with messages of Raft.
+  const int append = static_cast<int>(hawser::Lane::kAppend);
+  behind->set_entries(peer.entries_waiting);
+  behind->set_age_ms(peer.append_waiting_ms);
+  behind->set_bytes(peer.queued[append].bytes + peer.in_flight[append].bytes);
+}
+
+bool ReplicationLag::leads() const {
+  return leads_others_ || std::any_of(logs_.begin(), logs_.end(),
+                                      [](const auto& entry) { return entry.second.leads; });
+}
+
+std::string ReplicationLag::Note() const {
+  const bool known = has_appends_ || std::any_of(logs_.begin(), logs_.end(), [](const auto& entry) {
+                       return entry.second.term != 0;
+                     });
+  if (!known) {
+    return "It is not known how far followers are behind: Raft has sent no appends as MsgApp.";
+  }
+  if (!incomplete_ || !leads()) return "";
+  return "How far followers are behind may not cover all Raft groups; raise codec_groups_max.";
+}
+
+}  // namespace hawser::admin

@@ -1,0 +1,47 @@
+#ifndef HAWSER_ADMIN_DIAGNOSIS_VERDICT_H_
+#define HAWSER_ADMIN_DIAGNOSIS_VERDICT_H_
+
+// Finds out from the states of the members how many failures a cluster survives. No I/O.
+
+#include <cstdint>
+#include <string>
+
+#include "admin/admin.pb.h"
+
+namespace hawser::admin {
+
+// The values of Member.state.
+inline constexpr char kMemberUp[] = "up";
+inline constexpr char kMemberDown[] = "down";
+inline constexpr char kMemberBehind[] = "behind";
+inline constexpr char kMemberDrained[] = "drained";
+inline constexpr char kMemberUnknown[] = "unknown";
+
+// The state of the set of voters that is closest to the loss of its majority.
+struct Verdict {
+  uint32_t voters = 0;
+  uint32_t working = 0;
+  uint32_t needed = 0;
+  bool split = false;  // True if enough voters work, but none is connected to a majority.
+  std::string text;
+};
+
+// REQUIRES: the members of `cluster` are ordered by node id, and `sets` is not empty.
+Verdict VerdictOf(const Cluster& cluster, const google::protobuf::RepeatedPtrField<VoterSet>& sets);
+
+// Returns true if `from` reports that it has lost `to`, and `to` does not report the opposite.
+bool HasLost(const Member& from, const Member& to);
+
+// Returns true if `member` has lost so many voters that it cannot commit. Returns false if the
+// voters are not known, or differ between groups.
+bool HasLostMajority(const Member& member, const Cluster& cluster);
+
+// Returns true if `member` responds and does not lead, and no leader knows how far it is behind.
+bool HasUnknownDistance(const Member& member);
+
+// Returns true if the members are known, and so are the state and the distance of each voter.
+bool IsCertain(const Cluster& cluster);
+
+}  // namespace hawser::admin
+
+#endif  // HAWSER_ADMIN_DIAGNOSIS_VERDICT_H_

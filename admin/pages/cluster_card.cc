@@ -1,0 +1,132 @@
+#include "admin/pages/cluster_card.h"
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/strip.h"
+#include "admin/diagnosis/cluster.h"
+#include "admin/diagnosis/members.h"
+#include "admin/diagnosis/wording.h"
+#include "admin/pages/html.h"
+
+namespace hawser::admin {
+namespace {
+
+// Returns the part of "host:port" before the port.
+absl::string_view HostOf(absl::string_view address) {
+  return address.substr(0, address.rfind(':'));
+}
+
+bool IsLoopbackHost(absl::string_view host) {
+  return absl::StartsWith(host, "127.") || host == "[::1]" || host == "localhost";
+}
+
+bool IsAnyHost(absl::string_view host) { return host == "0.0.0.0" || host == "[::]"; }
+
+// Returns the address of the status page of `member`, or "" if it is unknown or if only the machine
+// of the member can reach it.
+std::string PageOf(const Member& member, const StreamList& list) {
+  const std::string& address = member.report().http_address();
+  if (address.empty()) return "";
+  std::string host(HostOf(address));
+  const std::string port = address.substr(host.size());
+  for (const Member& own : list.cluster().members()) {
+    // Two nodes with the same port are on different machines.
+    if (own.node() == list.node().node() && own.node() != member.node() && IsLoopbackHost(host) &&
+        (!IsLoopbackHost(HostOf(own.report().http_address())) ||
+         absl::EndsWith(own.report().http_address(), port))) {
+      return "";
+    }
+  }
+  for (const Stream& stream : list.streams()) {
+    if (stream.node() != member.node() || !IsAnyHost(host)) continue;
+    for (const std::string& peer : stream.addresses()) host = std::string(HostOf(HostPortOf(peer)));
+  }
+  return absl::StrCat(member.report().uses_tls() ? "https://" : "http://", host, port, "/");
+}
+
+std::string NodeCell(const Member& member, const StreamList& list) {
+  const bool own = member.node() == list.node().node();
+  const std::string page = own ? "" : PageOf(member, list);
+  std::string name = absl::StrCat("Node ", EscapeHtml(NameOf(member)));
+  if (!page.empty()) name = absl::StrCat("<a href=\"", EscapeHtml(page), "\">", name, "</a>");
+  std::vector<absl::string_view> notes;
+  if (own) notes.emplace_back("this page");
+  if (member.non_voter()) notes.emplace_back("no vote");
+  return NameCell("", absl::StrCat("<b>", name, "</b>"), absl::StrJoin(notes, ", "));
+}
+
+std::string RoleCell(const Member& member, const Cluster& cluster) {
+  std::string figures;
+  for (const Figure& figure : member.report().application().figures()) {
+    absl::StrAppendFormat(&figures, "%s%s %.10g", figures.empty() ? "" : ", ", figure.name(),
+                          figure.value());
+  }
+  const std::string text = RoleText(member, cluster);
+  const bool responds = member.state() == kMemberUp || member.state() == kMemberBehind;
+  const bool follows = responds && member.has_behind() && !member.behind().unknown();
+  return Cell("Role", !text.empty() ? text : follows ? "follower" : kNoValue, figures);
+}
+
+// Returns the state of `member`, which has no color if it is neither known to be good nor bad.
+std::string StateBadge(const Member& member) {
+  if (member.problem().empty() &&
+      (member.state() == kMemberUnknown || HasUnknownDistance(member))) {
+    return absl::StrCat("<span class=badge>", EscapeHtml(member.state()), "</span>");
+  }
+  return Badge(member.state() == kMemberUp && member.problem().empty(), member.state());
+}
+
+std::string MemberRow(const Member& member, const StreamList& list) {
+  const std::string problem =
+      member.problem().empty()
+          ? ""
+          : absl::StrCat("<small class=bad>", EscapeHtml(member.problem()), "</small>");
+  return absl::StrCat("<tr>", NodeCell(member, list), "<td class=text data-label=State><div>",
+                      StateBadge(member), problem, "</div></td>", RoleCell(member, list.cluster()),
+                      BehindCell(member.has_behind() ? &member.behind() : nullptr),
+                      DelayCell(member.delay()), "</tr>\n");
+}
+
+}  // namespace
+
+std::string Banner(const StreamList& list, const std::vector<Problem>& problems) {
+  const Cluster& cluster = list.cluster();
+  std::string items;
+  for (const Member& member : cluster.members()) {
+    if (member.problem().empty()) continue;
+    const std::string name =
+        member.node() == list.node().node() ? "this node" : absl::StrCat("peer ", NameOf(member));
+    absl::StrAppend(&items, "<li>", EscapeHtml(name), " ", EscapeHtml(member.problem()), "</li>");
+  }
+  for (const Problem& problem : problems) {
+    if (IsFound(problem, cluster)) continue;
+    absl::StrAppend(&items, "<li>", EscapeHtml(problem.text), "</li>");
+  }
+  const std::string& verdict = cluster.summary();
+  if (items.empty() && !IsCertain(cluster)) {
+    return absl::StrCat("<div class=banner id=health><b>", EscapeHtml(verdict),
+                        "</b> This node sees no problem.</div>\n");
+  }
+  return absl::StrCat(
+      "<div class=\"banner ", items.empty() ? "good" : "bad", "\" id=health><b>",
+      EscapeHtml(verdict), "</b> ",
+      items.empty() ? "This node is healthy." : absl::StrCat("<ul>", items, "</ul>"), "</div>\n");
+}
+
+std::string ClusterCard(const StreamList& list) {
+  if (list.cluster().members().empty()) return "";
+  std::string rows;
+  for (const Member& member : list.cluster().members()) rows += MemberRow(member, list);
+  return absl::StrCat(
+      "<section class=card><h2>Cluster</h2><table class=rows id=cluster><tr><th><th>State<th>Role"
+      "<th>Behind<th>Response</tr>\n",
+      rows, "</table>",
+      list.node().behind_note().empty()
+          ? ""
+          : absl::StrCat("<p class=note>", EscapeHtml(list.node().behind_note()), "</p>"),
+      "</section>\n");
+}
+
+}  // namespace hawser::admin

@@ -1,0 +1,64 @@
+#include "admin/pages/html.h"
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "admin/diagnosis/wording.h"
+#include "base/units_text.h"
+
+namespace hawser::admin {
+namespace {
+
+// Entries that were just sent are not worth mentioning.
+constexpr int64_t kBehindMsMin = 500;
+
+}  // namespace
+
+std::string EscapeHtml(absl::string_view text) {
+  return absl::StrReplaceAll(
+      text, {{"&", "&amp;"}, {"<", "&lt;"}, {">", "&gt;"}, {"\"", "&quot;"}, {"'", "&#39;"}});
+}
+
+std::string HtmlCell(absl::string_view label, absl::string_view html) {
+  return absl::StrCat("<td data-label=\"", EscapeHtml(label), "\"><div>", html, "</div></td>");
+}
+
+std::string Cell(absl::string_view label, absl::string_view text, absl::string_view small) {
+  return HtmlCell(label, absl::StrCat(EscapeHtml(text), small.empty() ? "" : "<small>",
+                                      EscapeHtml(small), small.empty() ? "" : "</small>"));
+}
+
+std::string NameCell(absl::string_view label, absl::string_view html, absl::string_view small) {
+  return absl::StrCat("<td data-label=\"", EscapeHtml(label), "\"><div class=name>", html,
+                      small.empty() ? "" : absl::StrCat("<small>", EscapeHtml(small), "</small>"),
+                      "</div></td>");
+}
+
+std::string Badge(bool good, absl::string_view text) {
+  return absl::StrCat("<span class=\"badge ", good ? "good" : "bad", "\">", EscapeHtml(text),
+                      "</span>");
+}
+
+std::string UsText(double us) {
+  return us == 0 ? kNoValue : DurationText(static_cast<int64_t>(us));
+}
+std::string RateText(double per_s) { return absl::StrCat(CountOfText(per_s), "/s"); }
+std::string ByteRateText(double per_s) {
+  return absl::StrCat(BytesText(static_cast<uint64_t>(per_s)), "/s");
+}
+std::string CountOfText(double count) { return CountText(static_cast<uint64_t>(count)); }
+
+std::string BehindCell(const Behind* behind) {
+  if (behind == nullptr) return Cell("Behind", kNoValue);
+  if (behind->age_ms() < kBehindMsMin) {
+    return Cell("Behind", behind->unknown() ? "unknown" : "up to date");
+  }
+  return Cell("Behind", Counted(behind->entries(), "entry"),
+              absl::StrCat(BytesText(behind->bytes()), ", ", AgeText(behind->age_ms()),
+                           behind->group() == 0 ? "" : absl::StrCat(", group ", behind->group())));
+}
+
+std::string DelayCell(const Delay& delay) {
+  return Cell("Response", UsText(static_cast<double>(delay.response_us())), SlowNote(delay));
+}
+
+}  // namespace hawser::admin

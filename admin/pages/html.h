@@ -1,0 +1,42 @@
+#ifndef HAWSER_ADMIN_PAGES_HTML_H_
+#define HAWSER_ADMIN_PAGES_HTML_H_
+
+// Parts of the status pages that several cards use.
+
+#include <cstdint>
+#include <string>
+
+#include "absl/strings/string_view.h"
+#include "admin/admin.pb.h"
+
+namespace hawser::admin {
+
+// Replaces the characters that have a meaning in HTML.
+std::string EscapeHtml(absl::string_view text);
+
+// Returns a table cell. `label` is the title of the column, which narrow screens show in each row.
+// `small` is a second line in a smaller font, or "".
+std::string Cell(absl::string_view label, absl::string_view text, absl::string_view small = "");
+// Returns a table cell that contains `html`.
+std::string HtmlCell(absl::string_view label, absl::string_view html);
+// Returns a table cell with `html` that names a node. A long name gets several lines. `small` is a
+// further line in a smaller font, or "".
+std::string NameCell(absl::string_view label, absl::string_view html, absl::string_view small = "");
+
+std::string Badge(bool good, absl::string_view text);
+
+// Format values for people. UsText returns kNoValue for 0, which means "not measured".
+std::string UsText(double us);
+std::string RateText(double per_s);
+std::string ByteRateText(double per_s);
+std::string CountOfText(double count);
+
+// Returns the cell that says how far a follower is behind. `behind` is nullptr if the row is not
+// about a follower.
+std::string BehindCell(const Behind* behind);
+// Returns the cell that says how long a follower takes to respond to an append, and why.
+std::string DelayCell(const Delay& delay);
+
+}  // namespace hawser::admin
+
+#endif  // HAWSER_ADMIN_PAGES_HTML_H_

@@ -1,0 +1,293 @@
+#include "admin/pages/status_page.h"
+
+#include <prometheus/metric_family.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/strip.h"
+#include "admin/diagnosis/health.h"
+#include "admin/diagnosis/members.h"
+#include "admin/diagnosis/wording.h"
+#include "admin/pages/charts.h"
+#include "admin/pages/cluster_card.h"
+#include "admin/pages/html.h"
+#include "admin/pages/metrics.h"
+#include "admin/pages/page_files.h"
+#include "base/units_text.h"
+
+namespace hawser::admin {
+namespace {
+
+constexpr char kHtml[] = "text/html; charset=utf-8";
+constexpr int kEventsShown = 25;
+
+std::string LinkName(LinkKind kind) {
+  return kind == LINK_RDMA ? "RDMA" : kind == LINK_GRPC ? "gRPC" : kNoValue;
+}
+
+// The state of a stream, and how long it has lasted.
+struct ShownState {
+  std::string name;
+  std::string age;
+};
+
+ShownState ShownStateOf(const Stream& stream) {
+  const std::string age = absl::StrCat("for ", AgeText(StateAgeMs(stream)));
+  const bool up = stream.state() == "up";
+  // The status does not say when a stall or a drain has begun.
+  const std::string other_age = up ? absl::StrCat("connected ", age) : age;
+  if (stream.stalled()) return {"stalled", other_age};
+  if (up && !Responds(stream)) return {"silent", absl::StrCat("for ", AgeText(stream.silent_ms()))};
+  if (!stream.drain().empty()) return {stream.drain(), other_age};
+  if (stream.draining_there()) return {"drained by the peer", other_age};
+  return {StateWord(stream), age};
+}
+
+std::string LinkCell(const Stream& stream) {
+  std::string note = LinkNote(stream);
+  if (stream.lacks_fast_election()) {
+    absl::StrAppend(&note, note.empty() ? "" : "; ", "the peer lacks fast_election");
+  }
+  return Cell("Link", LinkName(stream.link()), note);
+}
+
+std::string StreamRow(const Node& node, const Stream& stream, const History& history,
+                      int64_t now_ms) {
+  const bool has_behind = node.leads() || HasDistance(stream.behind());
+  const StreamSample newest = NewestOf(history, stream.node());
+  const ShownState state = ShownStateOf(stream);
+  return absl::StrCat(
+      "<tr>",
+      NameCell("",
+               absl::StrCat("<b><a href=\"/peer/", stream.node(), "\">Peer ",
+                            EscapeHtml(NameOf(stream)), "</a></b>"),
+               stream.not_member() ? "not a member" : ""),
+      HtmlCell("State", absl::StrCat(Badge(Responds(stream) && !stream.stalled(), state.name),
+                                     "<small>", state.age, "</small>")),
+      LinkCell(stream), BehindCell(has_behind ? &stream.behind() : nullptr),
+      DelayCell(stream.delay()),
+      PlotCell(history, stream.node(), now_ms, "response p99 in the last 10 minutes",
+               &ResponseP99Us),
+      Cell("Messages", RateText(newest.messages_per_s()), ByteRateText(newest.sent_bytes_per_s())),
+      PlotCell(history, stream.node(), now_ms, "messages per second in the last 10 minutes",
+               &MessagesPerS),
+      Cell("Lost", absl::StrCat(stream.ledger().lost_total().messages())), "</tr>\n");
+}
+
+std::string StreamsCard(const StreamList& list, const History& history, int64_t now_ms) {
+  std::string rows;
+  for (const Stream& stream : list.streams()) {
+    rows += StreamRow(list.node(), stream, history, now_ms);
+  }
+  if (list.streams().empty()) rows = "<tr><td colspan=9>This node has no peers.</td></tr>";
+  const std::string note = LinksNote(list);
+  return absl::StrCat("<section class=card><h2>Streams of this node",
+                      note.empty() ? "" : absl::StrCat(" <span class=quiet>", note, "</span>"),
+                      "</h2><table class=rows id=streams><tr><th><th>State<th>Link<th>Behind"
+                      "<th>Response<th><span class=quiet>p99, 10 minutes</span><th>Messages<th>"
+                      "<span class=quiet>10 minutes</span><th>Lost</tr>\n",
+                      rows, "</table></section>\n");
+}
+
+std::string ClockText(int64_t time_ms) {
+  return absl::FormatTime("%H:%M:%S", absl::FromUnixMillis(time_ms), absl::UTCTimeZone());
+}
+
+std::string EventsCard(const History& history, uint64_t node, int64_t now_ms) {
+  std::string rows;
+  int shown = 0;
+  for (auto event = history.events().rbegin(); event != history.events().rend(); ++event) {
+    if (node != 0 && event->node() != node) continue;
+    if (++shown > kEventsShown) break;
+    const std::string peer = event->node() == 0 ? "" : absl::StrCat("peer ", NameOf(*event));
+    const std::string count = event->count() > 1 ? absl::StrCat(" (", event->count(), ")") : "";
+    absl::StrAppend(&rows, "<tr><td>", ClockText(event->time_ms()),
+                    event->last_ms() / 1000 > event->time_ms() / 1000
+                        ? absl::StrCat(" to ", ClockText(event->last_ms()))
+                        : "",
+                    "<small>", AgeText(now_ms - event->last_ms()), " ago</small></td>",
+                    NameCell("", EscapeHtml(peer)), "<td>",
+                    event->problem() ? "<span class=bad>" : "<span>", EscapeHtml(event->what()),
+                    count, "</span></td><td class=text>", EscapeHtml(event->why()), "</td></tr>\n");
+  }
+  if (rows.empty()) rows = "<tr><td>Nothing has happened in the last hour.</td></tr>";
+  return absl::StrCat(
+      "<section class=card><h2>Events <span class=quiet>UTC</span></h2>"
+      "<table id=events>",
+      rows, "</table></section>\n");
+}
+
+std::string GroupsCard(const History& history) {
+  if (history.samples().empty() || history.samples().rbegin()->groups().empty()) return "";
+  std::string rows;
+  for (const GroupSample& group : history.samples().rbegin()->groups()) {
+    absl::StrAppend(&rows, "<tr>", Cell("Raft group", absl::StrCat(group.group())),
+                    Cell("Messages", RateText(group.messages_per_s())),
+                    Cell("Payload", ByteRateText(group.bytes_per_s())), "</tr>");
+  }
+  return absl::StrCat(
+      "<section class=card><h2>Busiest groups</h2><table class=rows><tr><th>Raft group"
+      "<th>Messages<th>Payload</tr>",
+      rows, "</table></section>\n");
+}
+
+std::string TransfersCard(const StreamList& list) {
+  if (list.node().transfers().empty()) return "";
+  std::string rows;
+  for (const Transfer& transfer : list.node().transfers()) {
+    absl::StrAppend(&rows, "<tr>", Cell("Name", transfer.name()),
+                    NameCell("Peer", EscapeHtml(NameIn(list, transfer.node()))),
+                    Cell("Sent", ProgressText(transfer)),
+                    Cell("Received", BytesText(transfer.bytes_received())),
+                    Cell("Age", AgeText(transfer.age_ms())), "</tr>");
+  }
+  return absl::StrCat(
+      "<section class=card><h2>Snapshots and content</h2><table class=rows><tr><th>Name"
+      "<th>Peer<th>Sent<th>Received<th>Age</tr>",
+      rows, "</table></section>\n");
+}
+
+HttpResponse Page(const Node& node, const std::string& title, const std::string& main) {
+  return {
+      200, kHtml,
+      absl::StrCat("<!DOCTYPE html>\n<html lang=en><head><meta charset=utf-8>"
+                   "<meta name=viewport content=\"width=device-width\">"
+                   "<noscript><meta http-equiv=refresh content=10></noscript>"
+                   "<link rel=stylesheet href=/style.css><link rel=icon href=\"data:,\">"
+                   "<script src=/live.js defer></script><title>",
+                   EscapeHtml(title), "</title></head>\n<body><header><h1><a href=/>Node ",
+                   EscapeHtml(NameOf(node)), "</a></h1><span class=quiet>",
+                   EscapeHtml(node.cluster_id()), ", ", EscapeHtml(node.listen_address()),
+                   "</span></header>\n<div class=\"banner bad\" id=lost hidden>This node does not "
+                   "respond. The page shows its last state.</div>\n<main>",
+                   main, "</main></body></html>\n")};
+}
+
+HttpResponse FrontPage(const StreamList& list, const History& history, absl::Time now) {
+  const int64_t now_ms = absl::ToUnixMillis(now);
+  const std::vector<Problem> problems = FindProblems(list, now);
+  const std::string title = absl::StrCat(problems.empty() ? "" : "! ", "Node ", NameOf(list.node()),
+                                         ", ", list.node().cluster_id());
+  return Page(
+      list.node(), title,
+      absl::StrCat(Banner(list, problems), ClusterCard(list), StreamsCard(list, history, now_ms),
+                   "<div class=columns><div>", EventsCard(history, 0, now_ms), "</div><div>",
+                   TransfersCard(list), GroupsCard(history), "</div></div>"));
+}
+
+std::string StateCard(const Stream& stream) {
+  const auto reason = [](const std::string& name, const std::string& text) {
+    return name.empty() || name == "none" ? kNoValue : absl::StrCat(name, ": ", text);
+  };
+  const ShownState state = ShownStateOf(stream);
+  std::string rows = absl::StrCat(
+      "<tr><td>State</td>", Cell("", state.name, state.age),
+      "</tr><tr><td>Why the last connection ended</td><td class=text>",
+      EscapeHtml(reason(stream.down_reason(), stream.down_text())),
+      "</td></tr><tr><td>Why there is no connection now</td><td class=text>",
+      EscapeHtml(stream.state() == "up" ? kNoValue
+                                        : reason(stream.state_reason(), stream.state_text())),
+      "</td></tr><tr><td>Link</td>", Cell("", LinkName(stream.link()), stream.link_reason()),
+      "</tr>");
+  if (!stream.rdma_text().empty()) {
+    const bool has_rdma =
+        std::any_of(stream.links().begin(), stream.links().end(),
+                    [](const Link& l) { return l.kind() == LINK_RDMA && l.up(); });
+    absl::StrAppend(&rows, "<tr><td>", has_rdma ? "RDMA link" : "Why there is no RDMA link",
+                    "</td><td class=text>", EscapeHtml(stream.rdma_text()), "</td></tr>");
+  }
+  if (stream.lacks_fast_election()) {
+    rows +=
+        "<tr><td>Fast elections</td><td class=text>off wherever the peer votes: it lacks the "
+        "option fast_election</td></tr>";
+  }
+  if (const Compression& counts = stream.compression(); counts.payload_bytes() > 0) {
+    absl::StrAppend(&rows, "<tr><td>Compression</td>",
+                    Cell("", absl::StrCat(counts.sent_bytes() * 100 / counts.payload_bytes(), " %"),
+                         absl::StrCat("of ", BytesText(counts.payload_bytes()), " of payloads",
+                                      counts.history_bytes() > 0 ? ", as a stream" : "")),
+                    "</tr>");
+  }
+  if (!stream.name().empty()) {
+    absl::StrAppend(&rows, "<tr><td>Node id</td><td>", stream.node(), "</td></tr>");
+  }
+  absl::StrAppend(&rows, "<tr><td>Addresses</td><td class=text>",
+                  EscapeHtml(stream.addresses().empty() ? "none: the peer connects"
+                                                        : absl::StrJoin(stream.addresses(), ", ")),
+                  "</td></tr>");
+  return absl::StrCat("<section class=card><h2>Stream to node ", EscapeHtml(NameOf(stream)),
+                      "</h2><table>", rows, "</table></section>\n");
+}
+
+double ValueOf(const prometheus::ClientMetric& metric, prometheus::MetricType type) {
+  if (type == prometheus::MetricType::Counter) return metric.counter.value;
+  if (type == prometheus::MetricType::Gauge) return metric.gauge.value;
+  return static_cast<double>(metric.histogram.sample_count);
+}
+
+// Returns all figures of one stream that are not 0.
+std::string FiguresCard(const StreamList& list, const std::string& node) {
+  std::string rows;
+  for (const prometheus::MetricFamily& family : MetricsOf(list)) {
+    for (const prometheus::ClientMetric& metric : family.metric) {
+      if (metric.label.empty() || metric.label[0].name != "peer" || metric.label[0].value != node) {
+        continue;
+      }
+      const double value = ValueOf(metric, family.type);
+      if (value == 0) continue;
+      const char* const suffix = family.type == prometheus::MetricType::Histogram ? "_count" : "";
+      absl::StrAppend(
+          &rows, "<tr>",
+          Cell("", family.name + suffix, metric.label.size() > 1 ? metric.label[1].value : ""),
+          "<td class=number>", absl::StrFormat("%.15g", value), "</td><td class=\"text quiet\">",
+          EscapeHtml(family.help), "</td></tr>\n");
+    }
+  }
+  return absl::StrCat(
+      "<section class=card><h2>Metrics <span class=quiet>that are not 0; all are on "
+      "<a href=/metrics>/metrics</a></span></h2><table id=figures>",
+      rows, "</table></section>\n");
+}
+
+HttpResponse PeerPage(absl::string_view node, const StreamList& list, const History& history,
+                      absl::Time now) {
+  for (const Stream& stream : list.streams()) {
+    if (absl::StrCat(stream.node()) != node) continue;
+    const int64_t now_ms = absl::ToUnixMillis(now);
+    return Page(list.node(),
+                absl::StrCat("Node ", NameOf(list.node()), " to node ", NameOf(stream)),
+                absl::StrCat(Banner(list, FindProblems(list, now)), StateCard(stream),
+                             HourCard(history, stream.node(), now_ms),
+                             EventsCard(history, stream.node(), now_ms),
+                             FiguresCard(list, std::string(node))));
+  }
+  HttpResponse page = Page(list.node(), "Not found", "<p>This node is not a peer.</p>");
+  page.status = 404;
+  return page;
+}
+
+}  // namespace
+
+HttpResponse PageAt(const std::string& path, const StreamList& list,
+                    const HistoryRecorder& recorder, absl::Time now) {
+  if (path == "/") return FrontPage(list, recorder.Get(), now);
+  if (path == "/metrics") {
+    return {200, "text/plain; version=0.0.4; charset=utf-8", MetricsText(list)};
+  }
+  if (path == "/style.css") return {200, "text/css; charset=utf-8", kStyleSheet};
+  if (path == "/live.js") return {200, "text/javascript; charset=utf-8", kScript};
+  if (path == "/health") {
+    const std::vector<std::string> problems = ProblemsOf(list, now);
+    return {problems.empty() ? 200 : 503, "text/plain; charset=utf-8",
+            problems.empty() ? "healthy\n" : absl::StrCat(absl::StrJoin(problems, "\n"), "\n")};
+  }
+  absl::string_view node = path;
+  if (absl::ConsumePrefix(&node, "/peer/")) return PeerPage(node, list, recorder.Get(), now);
+  return {404, "text/plain; charset=utf-8", "there is no such page\n"};
+}
+
+}  // namespace hawser::admin
