@@ -11,15 +11,15 @@ import sys
 from typing import Dict
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-import tidy  # noqa: E402
 import tidy_cpp  # noqa: E402
 import tidy_structure  # noqa: E402
+from tidy_tree import Tree  # noqa: E402
 
 CLASSES = 10
 PARTS = ["transport/", "codec/", "admin/", "adapters/", "base/"]
 
 
-def print_parts(tree: tidy.Tree) -> None:
+def print_parts(tree: Tree) -> None:
     """Prints the size of each part of the product. Lines include comments and empty lines."""
     interfaces = tidy_structure.interfaces(tree)
     print("lines of C++  classes and structs  interfaces  directory")
@@ -35,14 +35,14 @@ def print_parts(tree: tidy.Tree) -> None:
         print(f"  {name} ({path})")
 
 
-def print_classes(tree: tidy.Tree) -> None:
+def print_classes(tree: Tree) -> None:
     print("\nmethods  data members  class")
     for methods, data, path, _, name in sorted(
             tidy_structure.classes(tree), key=lambda entry: (-entry[0], -entry[1]))[:CLASSES]:
         print(f"{methods:7}  {data:12}  {name} ({path})")
 
 
-def print_lines(tree: tidy.Tree) -> None:
+def print_lines(tree: Tree) -> None:
     """Prints the lines of C++, Python and shell files, with comments and empty lines."""
     lines: Dict[bool, int] = {True: 0, False: 0}
     for path in tree.code("cc", "h", "proto", "py", "sh"):
@@ -52,7 +52,7 @@ def print_lines(tree: tidy.Tree) -> None:
 
 def main() -> None:
     here = os.path.dirname(os.path.abspath(__file__))
-    tree = tidy.Tree(sys.argv[1] if len(sys.argv) > 1 else os.path.join(here, "..", ".."))
+    tree = Tree(sys.argv[1] if len(sys.argv) > 1 else os.path.join(here, "..", ".."))
     print_parts(tree)
     print_classes(tree)
     direct = [path for path in tree.files if os.path.dirname(path) == "transport"]

@@ -1,13 +1,11 @@
 """Rules about what applications use: the options, and the functions of public headers."""
 
 import re
-from typing import TYPE_CHECKING, Iterator, List, Tuple
+from typing import Iterator, List, Tuple
 
 import tidy_cpp
 import tidy_lists
-
-if TYPE_CHECKING:
-    import tidy
+from tidy_tree import Tree
 
 Findings = Iterator[Tuple[str, int, str]]
 
@@ -22,7 +20,7 @@ def _members(header: str, struct: str) -> List[str]:
     return re.findall(r"^  [\w:<> ]+ (\w+)(?: = [^;]*)?;", body[1], re.MULTILINE) if body else []
 
 
-def options_of_c(tree: "tidy.Tree") -> Findings:
+def options_of_c(tree: Tree) -> Findings:
     """Programs in all languages can set each option."""
     if OPTIONS_OF_C not in tree.files:
         return
@@ -33,7 +31,7 @@ def options_of_c(tree: "tidy.Tree") -> Findings:
                 yield path, 1, f"{OPTIONS_OF_C} does not know the option {name}"
 
 
-def public_functions(tree: "tidy.Tree") -> Findings:
+def public_functions(tree: Tree) -> Findings:
     """Each public function has a user: an adapter, a tool, an example or a benchmark."""
     users = "\n".join(tree.text(path) for path in tree.code("cc", "h")
                       if not path.startswith(("tests/", "transport/")))

@@ -6,7 +6,7 @@ The name of the function is the name of the rule.
 
 import ast
 import re
-from typing import TYPE_CHECKING, Iterator, Tuple
+from typing import Iterator, Tuple
 
 import tidy_cpp
 import tidy_docs
@@ -14,9 +14,7 @@ import tidy_interface
 import tidy_lists
 import tidy_skips
 import tidy_structure
-
-if TYPE_CHECKING:
-    import tidy
+from tidy_tree import Tree
 
 FUNCTION_LINES_MAX = 70
 COLUMNS_MAX = 100
@@ -141,7 +139,7 @@ def string_view(tree):
             yield path, number, "use absl::string_view, which does not convert to std::string_view"
 
 
-def argument_order(tree: "tidy.Tree") -> Iterator[Tuple[str, int, str]]:
+def argument_order(tree: Tree) -> Iterator[Tuple[str, int, str]]:
     for path in tree.code("cc", "h"):
         for line, variable, ordered in tidy_cpp.order_conflicts(tree.text(path)):
             order = ("is changed before another element of the list uses it" if ordered else

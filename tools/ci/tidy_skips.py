@@ -2,12 +2,10 @@
 
 import os
 import re
-from typing import TYPE_CHECKING, Iterator
+from typing import Iterator
 
 import skips
-
-if TYPE_CHECKING:
-    import tidy
+from tidy_tree import Tree
 
 _NOT_WITH_SANITIZERS = ("manual", "once", "optimized")
 # The conditions that are always true in a step of tools/test, with that step and the tags that keep
@@ -21,7 +19,7 @@ _CONDITIONS = {
 _SKIP = re.compile(r'\bif \((.*?)\)[\s{]*GTEST_SKIP\(\)\s*<<\s*"([^"]*)"')
 
 
-def _test_of(tree: "tidy.Tree", path: str) -> tuple[str, str]:
+def _test_of(tree: Tree, path: str) -> tuple[str, str]:
     """Returns the label of the test that has this source, and the text of its rule."""
     package, file = os.path.split(path)
     for rule in re.split(r"(?m)^\)", tree.files.get(f"{package}/BUILD.bazel", "")):
@@ -30,7 +28,7 @@ def _test_of(tree: "tidy.Tree", path: str) -> tuple[str, str]:
     return f"//{package}:{file.removesuffix('.cc')}", ""
 
 
-def unlisted_skips(tree: "tidy.Tree") -> Iterator[tuple[str, int, str]]:
+def unlisted_skips(tree: Tree) -> Iterator[tuple[str, int, str]]:
     """Finds tests that one of the builds always skips, although skips.py does not allow it."""
     for path in tree.code("cc"):
         code = tree.text(path)
