@@ -127,12 +127,6 @@ absl::Status ValidateRelations(const Options& o) {
     return Invalid("memory_bytes_max is ", o.memory_bytes_max, " bytes; set it to at least ",
                    kMemoryBytesMin, " bytes, or to 0 for the limit of the container");
   }
-  if (o.append_queue_bytes_max < o.message_bytes_max ||
-      o.bulk_queue_bytes_max < o.message_bytes_max) {
-    return Invalid("message_bytes_max is ", o.message_bytes_max,
-                   " bytes; append_queue_bytes_max and bulk_queue_bytes_max must hold at least "
-                   "one such message");
-  }
   return absl::OkStatus();
 }
 

@@ -159,7 +159,8 @@ struct Options {
 
   // --- Queues and windows of each peer ---
 
-  // The maximum payload of the queued messages of a lane. Send refuses further messages.
+  // The maximum payload of the queued messages of a lane. Send refuses further messages. A queue
+  // that is half empty accepts a message of any size.
   uint64_t append_queue_bytes_max = 256 * 1024 * 1024;
   uint64_t bulk_queue_bytes_max = 256 * 1024 * 1024;
   // How many bytes a peer may send on gRPC before this node has handled them, in units of 8 KiB.

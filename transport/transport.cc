@@ -294,6 +294,14 @@ size_t Transport::SendBatch(absl::Span<BatchMessage> messages) {
   return impl_->node.SendBatch(messages);
 }
 
+int64_t Transport::PayloadBytesMax(NodeId node, size_t entries) const {
+  return impl_->node.PayloadBytesMax(node, entries);
+}
+
+MemoryCharge Transport::Charge(NodeId node, GroupId group, uint64_t bytes) {
+  return impl_->node.Charge(node, group, bytes);
+}
+
 void Transport::CountRefused(NodeId node, SendResult reason) {
   impl_->node.CountRefused(node, reason);
 }

@@ -46,6 +46,10 @@
 
 namespace hawser {
 
+// Counts memory of the application for Options::memory_bytes_max until its last copy is destroyed,
+// which can happen on any thread, also after the transport has gone. See Transport::Charge.
+using MemoryCharge = std::shared_ptr<void>;
+
 // Sends and receives the Raft messages of one node.
 //
 // A process has one Transport for each node id, usually one in total. The application creates and
@@ -201,7 +205,7 @@ class Transport {
   // Calls `endpoint` of `node`. `request` is copied. Calls in one lane arrive in the order in which
   // they were made, and so do their responses. Requests and responses over 1 KiB
   // (kUrgentMessageBytesMax) use the lane kAppend instead of kUrgent. Use kBulk for large requests
-  // that are not urgent.
+  // that are not urgent: that lane pauses now and then if it slows down the appends to `node`.
   CallId Call(NodeId node, absl::string_view endpoint, absl::string_view request,
               absl::Time deadline, CallDone done, Lane lane = Lane::kAppend);
 
@@ -346,6 +350,22 @@ class Transport {
   // uses the event loop or waits for it, or in LoopMode::kThread. Then call Send: that thread sends
   // the messages. Callbacks other than OnMessage can run.
   bool SendTogether(absl::FunctionRef<void()> send);
+
+  // Returns how many bytes of payload fit into a message with `entries` entries to `node`, or -1 if
+  // that is too many entries. The payload is all data, contexts and unknown fields. A call or
+  // response is one entry, whose payload includes the name of the endpoint. Applies the limits of
+  // this node, and those that `node` has announced when it last connected, which are lower while it
+  // lacks memory. Takes no lock.
+  int64_t PayloadBytesMax(NodeId node, size_t entries) const;
+
+  // Counts `bytes` bytes that the application keeps for `group` and `node`, such as appends that
+  // wait for a disk, in the same budget as the transport's queues. Returns null if the group has
+  // used up its share: then refuse or drop the message, which Raft repeats.
+  //
+  // A group gets up to a third of what is free, and the groups of a node together half. A charge
+  // that is too large for that passes on top of the limit, unless the group already keeps more than
+  // `bytes`. Each node has one such charge at a time, or up to four if they last over 2 s.
+  MemoryCharge Charge(NodeId node, GroupId group, uint64_t bytes);
 
   // Counts a message to `node` that the application has refused itself, for example because its own
   // queue is full, like one that Send has refused (PeerStatus::refused). `reason` must be one of

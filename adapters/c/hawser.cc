@@ -316,6 +316,21 @@ uint64_t hawser_memory_bytes_max(hawser_node* handle) {
   return node.valid() ? node->options().memory_bytes_max : 0;
 }
 
+int64_t hawser_payload_bytes_max(hawser_node* handle, uint64_t peer, size_t entries) {
+  const NodeUse node(handle);
+  return node.valid() ? node->transport()->PayloadBytesMax(peer, entries) : -1;
+}
+
+uint64_t hawser_charge(hawser_node* handle, uint64_t peer, uint64_t group, uint64_t bytes) {
+  const NodeUse node(handle);
+  return node.valid() ? node->Charge(peer, group, bytes) : 0;
+}
+
+void hawser_uncharge(hawser_node* handle, uint64_t id) {
+  const NodeUse node(handle);
+  if (node.valid()) node->Uncharge(id);
+}
+
 uint64_t hawser_id_of(const char* name) {
   if (name == nullptr) return 0;
   uint64_t hash = 0xcbf29ce484222325;  // FNV-1a.

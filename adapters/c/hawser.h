@@ -574,9 +574,24 @@ size_t hawser_describe(hawser_node* node, char* text, size_t bytes);
  * admin_address and admin_http_address. */
 void hawser_set_status(hawser_node* node, const char* text);
 
-/* Returns the option memory_bytes_max, or the value that applies if it is not set. An adapter that
- * keeps received messages for its Raft needs it to limit them. Returns 0 for an unknown node. */
+/* Returns the option memory_bytes_max, or the value that applies if it is not set. Returns 0 for an
+ * unknown node. */
 uint64_t hawser_memory_bytes_max(hawser_node* node);
+
+/* Returns how many bytes of payload fit into a message with `entries` entries to `peer`, or -1 if
+ * that is too many entries. The payload is all data, contexts and hawser_fields. A call or response
+ * is one entry, whose payload includes the name of the endpoint. Applies the limits of this node,
+ * and those that `peer` has announced when it last connected, which are lower while it lacks
+ * memory. */
+int64_t hawser_payload_bytes_max(hawser_node* node, uint64_t peer, size_t entries);
+
+/* Counts `bytes` bytes that the program keeps for `group` and `peer`, such as appends that wait for
+ * a disk, for memory_bytes_max. Returns an id for hawser_uncharge, or 0 if the group has used up
+ * its share (docs/production.md): then refuse or drop the message, which Raft repeats. */
+uint64_t hawser_charge(hawser_node* node, uint64_t peer, uint64_t group, uint64_t bytes);
+
+/* Ends a charge. Has no effect if `id` is 0, or has already ended. */
+void hawser_uncharge(hawser_node* node, uint64_t id);
 
 /* Returns a node id for a system whose members have names or addresses instead of numbers. The same
  * name has the same id everywhere, and different names have different ids unless there are billions

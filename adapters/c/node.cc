@@ -83,6 +83,19 @@ absl::Status CNode::Start(const NodeOptions& options) {
   return absl::Status(status.code(), "admin server: " + std::string(status.message()));
 }
 
+uint64_t CNode::Charge(NodeId peer, GroupId group, uint64_t bytes) {
+  MemoryCharge charge = transport_->Charge(peer, group, bytes);
+  if (charge == nullptr) return 0;
+  MutexLock lock(&charges_mu_);
+  charges_.emplace(++last_charge_, std::move(charge));
+  return last_charge_;
+}
+
+void CNode::Uncharge(uint64_t id) {
+  MutexLock lock(&charges_mu_);
+  charges_.erase(id);
+}
+
 void CNode::SetStatus(absl::string_view text) {
   if (admin_.server != nullptr) admin_.module->set_status(admin_.server.get(), text);
 }

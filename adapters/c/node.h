@@ -12,6 +12,8 @@
 #include <string>
 #include <vector>
 
+#include "absl/base/thread_annotations.h"
+#include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
@@ -62,6 +64,8 @@ class CNode {
   void Wake();
   int Descriptor();
   void SetStatus(absl::string_view text);
+  uint64_t Charge(NodeId peer, GroupId group, uint64_t bytes);
+  void Uncharge(uint64_t id);
 
   Transport* transport() { return transport_.get(); }
   const Options& options() const { return options_; }
@@ -112,6 +116,9 @@ class CNode {
   CondVar stop_ended_;                          // Used with stop_mu_.
   std::atomic<int> descriptor_{-1};             // -1 until the application has asked for it.
   std::atomic<uint64_t> unconfirmed_pipes_{0};  // See WarnOfPipe.
+  Mutex charges_mu_;
+  absl::flat_hash_map<uint64_t, MemoryCharge> charges_ ABSL_GUARDED_BY(charges_mu_);  // By id.
+  uint64_t last_charge_ ABSL_GUARDED_BY(charges_mu_) = 0;
   OneThread snapshot_writes_;
   std::unique_ptr<Transport> transport_;
   RunningAdmin admin_;  // Has no server without an admin address.

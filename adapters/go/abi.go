@@ -4,7 +4,7 @@ package hawser
 // come first, or an old header is reported as a list of unknown names.
 
 // #include "hawser/adapters/c/hawser.h"
-// #if HAWSER_VERSION_NUMBER < 202
-// #error "the installed Hawser is too old for this package; install Hawser 0.2.2 or later"
+// #if HAWSER_VERSION_NUMBER < 300
+// #error "the installed Hawser is too old for this package; install a version of Hawser after 0.3.0"
 // #endif
 import "C"

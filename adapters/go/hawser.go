@@ -33,7 +33,8 @@
 //   - [Node.SendSnapshotEnvelope] sends a snapshot that arrives as a MsgSnap with a file.
 //   - [Node.SetPeerOnDemand], [Node.RemovePeer], [Node.SetRemoved] and [IDOf] manage peers.
 //   - [Node.Accept] and [AppAddress] use the connections of the program.
-//   - [Node.MemoryBytesMax] and [Message.Size] limit the queues of received messages.
+//   - [Node.PayloadBytesMax] returns what fits into a message to a peer.
+//   - [Node.Charge] and [Message.Size] limit the queues of received messages.
 //   - [Node.Shutdown] lets the last messages arrive.
 package hawser
 
@@ -302,9 +303,38 @@ func (n *Node) SetStatus(lines string) {
 	C.hawser_set_status(n.c, text)
 }
 
-// MemoryBytesMax returns the option memory_bytes_max, or the value that applies if it is not set. An
-// adapter that keeps received messages for its Raft needs it to limit them.
+// MemoryBytesMax returns the option memory_bytes_max, or the value that applies if it is not set.
 func (n *Node) MemoryBytesMax() uint64 { return uint64(C.hawser_memory_bytes_max(n.c)) }
+
+// PayloadBytesMax returns how many bytes of payload fit into a message with so many entries to peer,
+// or -1 if that is too many entries or the node is closed. The payload is all data, contexts and
+// unknown fields. A call or response is one entry, whose payload includes the name of the endpoint.
+// The limits of this node apply, and those that peer has announced when it last connected, which
+// are lower while it lacks memory.
+func (n *Node) PayloadBytesMax(peer uint64, entries int) int {
+	return int(C.hawser_payload_bytes_max(n.c, C.uint64_t(peer), C.size_t(entries)))
+}
+
+// A Charge is memory of the program that counts for memory_bytes_max until it is released.
+type Charge struct {
+	node *Node
+	id   C.uint64_t
+}
+
+// Charge counts bytes that the program keeps for a group and a peer, such as appends that wait for a
+// disk. It returns false if the group has used up its share (docs/production.md), or the node is
+// closed: then refuse or drop the message, which Raft repeats.
+func (n *Node) Charge(peer, group uint64, bytes int) (Charge, bool) {
+	id := C.hawser_charge(n.c, C.uint64_t(peer), C.uint64_t(group), C.uint64_t(bytes))
+	return Charge{n, id}, id != 0
+}
+
+// Release ends the charge. It has no effect on the zero Charge, or if it was called before.
+func (c Charge) Release() {
+	if c.id != 0 {
+		C.hawser_uncharge(c.node.c, c.id)
+	}
+}
 
 // IDOf returns a node id for a name or an address. The same name has the same id at all nodes.
 // A NUL ends the name, so binary names must be encoded, for example in hexadecimal.

@@ -6,7 +6,7 @@ package hawser
 //
 // /* The loader finds neither function in a program that has the static libraries. */
 // static int library_is_too_old(void) {
-//   return dlsym(RTLD_DEFAULT, "hawser_create") && !dlsym(RTLD_DEFAULT, "hawser_add_connection");
+//   return dlsym(RTLD_DEFAULT, "hawser_create") && !dlsym(RTLD_DEFAULT, "hawser_charge");
 // }
 import "C"
 
@@ -15,9 +15,6 @@ import (
 	"regexp"
 )
 
-// libraryVersionMin is the first version of the library that has all that this package uses.
-const libraryVersionMin = "0.2.2"
-
 // checkLibrary returns an error if the library lacks functions that this package calls. All
 // versions have the same SONAME, so the loader accepts such a library.
 func checkLibrary() error {
@@ -25,8 +22,8 @@ func checkLibrary() error {
 		return nil
 	}
 	return setupErrorf(ErrLibraryTooOld,
-		"the library %s is too old for this package; install Hawser %s or later",
-		libraryPath(), libraryVersionMin)
+		"the library %s is too old for this package; install a version of Hawser after 0.3.0",
+		libraryPath())
 }
 
 // libraryPath returns the file of the library that the process has loaded.

@@ -307,3 +307,31 @@ func TestUnusableTempDirectoryStopsOnlyReceiverOfSnapshots(t *testing.T) {
 		t.Errorf("a node that receives snapshots: %v", err)
 	}
 }
+
+func TestPayloadBytesMaxHasTheLimitsOfAMessage(t *testing.T) {
+	a, _ := recordingPair(t)
+	if bytes := a.PayloadBytesMax(2, 1); bytes != defaultMessageBytesMax-224-42 {
+		t.Errorf("one entry can have %d bytes", bytes)
+	}
+	for _, entries := range []int{-1, highestEntriesMax} {
+		if bytes := a.PayloadBytesMax(2, entries); bytes != -1 {
+			t.Errorf("%d entries can have %d bytes", entries, bytes)
+		}
+	}
+}
+
+func TestChargeBeyondTheShareIsRefusedUntilRelease(t *testing.T) {
+	a, _ := recordingPair(t)
+	all := int(a.MemoryBytesMax())
+	first, passes := a.Charge(2, 7, all)
+	refused, passesAgain := a.Charge(2, 7, all)
+	if _, small := a.Charge(2, 8, 100); !passes || passesAgain || !small {
+		t.Errorf("the results are %v, %v and %v", passes, passesAgain, small)
+	}
+	refused.Release()
+	Charge{}.Release()
+	first.Release()
+	if _, passes := a.Charge(2, 7, all); !passes {
+		t.Error("the memory is not free after Release")
+	}
+}

@@ -215,17 +215,10 @@ TEST(OptionsTest, WindowSmallerThanTwoFramesIsRejected) {
   EXPECT_EQ(options.Validate(), absl::OkStatus());
 }
 
-// A message that is larger than its queue could never be sent.
-TEST(OptionsTest, QueueSmallerThanLargestMessageIsRejected) {
-  for (const bool append : {true, false}) {
-    Options options = Valid();
-    (append ? options.append_queue_bytes_max : options.bulk_queue_bytes_max) =
-        options.message_bytes_max - 1;
-    const absl::Status status = options.Validate();
-    EXPECT_EQ(status.code(), absl::StatusCode::kInvalidArgument);
-    EXPECT_TRUE(absl::StartsWith(status.message(), "message_bytes_max is 268435456 bytes; "))
-        << status;
-  }
+TEST(OptionsTest, LargestMessageCanExceedTheQueues) {
+  Options options = Valid();
+  options.message_bytes_max = 500 << 20;
+  EXPECT_EQ(options.Validate(), absl::OkStatus());
 }
 
 Options ValidTls() {

@@ -81,6 +81,7 @@ class ServedCalls {
 
   struct Call {
     bool append = false;
+    bool of_transfer = false;  // The window of its transfer limits the memory of the response.
     GroupId group = 0;
     uint64_t number = 0;        // The number that was received.
     Lane lane = Lane::kUrgent;  // The lane of the response to a Call. The response to an append is

@@ -2,7 +2,7 @@
 #define HAWSER_TRANSPORT_MEMORY_MEMORY_BUDGET_H_
 
 // MemoryBudget divides Options::memory_bytes_max among the queues, leases and histories of all
-// peers.
+// peers, and what the application keeps for them.
 
 #include <algorithm>
 #include <atomic>
@@ -25,7 +25,7 @@ class MemoryBudget {
 
   // With 0, there is no limit.
   explicit MemoryBudget(uint64_t bytes_max)
-      : units_max_(bytes_max == 0 ? std::numeric_limits<int64_t>::max() : UnitsOf(bytes_max)) {}
+      : units_max_(UnitsOf(bytes_max == 0 ? std::numeric_limits<int64_t>::max() : bytes_max)) {}
 
   static int64_t UnitsOf(uint64_t bytes) { return static_cast<int64_t>(bytes >> kUnitBits); }
 
@@ -36,9 +36,15 @@ class MemoryBudget {
     const int64_t half = units_max_ / 2;
     units_.fetch_add(std::min(after, half) - std::min(before, half), std::memory_order_relaxed);
   }
-  // Returns true if a user whose `units` are recorded has more than its share.
-  bool IsExceededBy(int64_t units) const {
-    return units != 0 && units_.load(std::memory_order_relaxed) + units > units_max_;
+  // Returns true if a user has more than its share with `units`. `recorded` can include a further
+  // message, which does not count.
+  bool IsExceededBy(int64_t units, int64_t recorded = 0) const {
+    const int64_t further = std::max<int64_t>(std::min(recorded, units_max_ / 2) - units, 0);
+    return units != 0 && units_.load(std::memory_order_relaxed) - further + units > units_max_;
+  }
+  uint64_t free_bytes() const {
+    const int64_t units = std::max<int64_t>(units_max_ - units_.load(std::memory_order_relaxed), 0);
+    return static_cast<uint64_t>(units) << kUnitBits;
   }
 
   // Returns true if the histories of Compression::kStream, which are one user together, would be

@@ -84,6 +84,12 @@ inline uint64_t PayloadBytes(const MessageView& message) {
 // Returns the size of the structs to which a message refers: entries, snapshot and responses.
 size_t StructBytes(const MessageView& message);
 
+// Returns StructBytes, or 0 if the structs are as small as those of an append with one entry.
+inline int64_t ArrayBytes(const MessageView& message) {
+  const bool is_small = message.entries.size() + message.responses.size() <= 1;
+  return is_small ? 0 : static_cast<int64_t>(StructBytes(message));
+}
+
 // Copies the structs to which `*message` refers to `structs`, which must have StructBytes bytes and
 // the alignment of malloc. Copies the payload to `payload`, which must have PayloadBytes bytes, or
 // does not copy it if `payload` is nullptr. `*message` refers to the copies afterwards.

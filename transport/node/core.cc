@@ -265,6 +265,7 @@ void Core::Enqueue(QueuedMessage* message) {
               LossReasonName(LossReason::kPeerRemoved));
     });
   }
+  message->admission->AddArrays(message->lane, -ArrayBytes(message->view));
   message->admission->Leave(message->lane, {1, message->payload_bytes});
   shared_.messages->Release(message);
 }

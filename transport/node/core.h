@@ -75,6 +75,8 @@ class PeerDirectory {
     return &entry->admission;
   }
 
+  const std::shared_ptr<MemoryBudget>& budget() const { return budget_; }
+
  private:
   struct Entry {
     AdmissionControl admission;

@@ -33,6 +33,7 @@ Node::Node(const Options& options, const NodeParts& parts)
       clock_(parts.clock),
       links_(parts.links),
       directory_(options_),
+      charges_(std::make_shared<GroupCharges>(directory_.budget())),
       backlog_(options_.tuning),
       loop_(options_, &core_, &backlog_, links_, clock_),
       endpoints_(clock_,
@@ -189,6 +190,17 @@ absl::Status Node::MeasureLinks(NodeId node) {
   return posted ? absl::OkStatus() : Stopped();
 }
 
+int64_t Node::PayloadBytesMax(NodeId node, size_t entries) const {
+  const AdmissionControl* const admission = directory_.Find(node);
+  const MessageLimits peer = admission == nullptr ? MessageLimits() : admission->peer_limits();
+  if (entries > std::min<size_t>(limits_.entries_max, peer.entries_max)) return -1;
+  const size_t bytes_max = std::min<size_t>(limits_.message_bytes_max, peer.bytes_max);
+  MessageView shape;  // The bound depends only on the number of entries.
+  shape.entries = absl::Span<const EntryView>(nullptr, entries);
+  const size_t overhead = MessageEncoder::SizeBound(shape, /*payload_bytes=*/0);
+  return overhead > bytes_max ? -1 : static_cast<int64_t>(bytes_max - overhead);
+}
+
 void Node::LogTooLarge(const MessageView& message, size_t size_bound) {
   const uint64_t count = ++too_large_;
   if (!LogThis(count)) return;
@@ -281,6 +293,7 @@ SendResult Node::Queue(AdmissionControl* admission, const Sending& sending,
   if (queued == nullptr) {
     return admission->Refuse(sending.lane, payload_bytes, SendResult::kQueueBytes);
   }
+  admission->AddArrays(sending.lane, ArrayBytes(message));
   queued->admission = admission;
   queued->removals = admission->removals();
   queued->group = sending.group;

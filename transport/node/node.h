@@ -22,6 +22,7 @@
 #include "transport/batch.h"
 #include "transport/call.h"
 #include "transport/calls/endpoints.h"
+#include "transport/memory/group_charges.h"
 #include "transport/memory/message_pool.h"
 #include "transport/node/core.h"
 #include "transport/node/loop.h"
@@ -86,6 +87,10 @@ class Node final {
   void Resign();
   void ShareStatus(std::string status) {
     loop_.Post([this, status = std::move(status)] { endpoints_.set_status(status); });
+  }
+  int64_t PayloadBytesMax(NodeId node, size_t entries) const;
+  std::shared_ptr<void> Charge(NodeId node, GroupId group, uint64_t bytes) {
+    return charges_->Charge(node, group, bytes, clock_);
   }
   void CountRefused(NodeId node, SendResult reason) {
     AdmissionControl* const admission = directory_.Find(node);
@@ -238,6 +243,7 @@ class Node final {
   const Clock* const clock_;
   LinkWaiter* const links_;
   PeerDirectory directory_;
+  const std::shared_ptr<GroupCharges> charges_;
   MessagePool messages_;
   Backlog backlog_;
   Loop loop_;

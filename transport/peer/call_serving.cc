@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
+#include "absl/strings/match.h"
 #include "base/log.h"
 #include "base/mutex.h"
 #include "codec/raftpb_wire.h"
@@ -141,6 +142,7 @@ CloseReason CallTable::ServeCall(const MessageView& message, Lane lane, Lease le
   ServedCalls::Call call;
   call.number = request.number;
   call.lane = lane;
+  call.of_transfer = absl::StartsWith(request.endpoint, kTransferPrefix);
   const bool endless = request.time_ms == 0 || request.time_ms > kTimeMsMax;
   const int64_t deadline_ns =
       endless ? kNever : shared_->turn->now_ns() + static_cast<int64_t>(request.time_ms) * kMs;
@@ -172,12 +174,16 @@ QueuedMessage* CallTable::CheckResponse(const ServedCalls::Call& call) {
   QueuedMessage* const response = call.response;
   const bool is_message = response->view.type != kCallResponseType;
   const bool ok = is_message || response->view.log_term == static_cast<uint64_t>(CallStatus::kOk);
+  const size_t size_bound = MessageEncoder::SizeBound(response->view);
   absl::string_view error;
   if (ok && is_message != call.append) {
     error = call.append ? "the response to an append must be a message"
                         : "the response to a call must be bytes";
-  } else if (MessageEncoder::SizeBound(response->view) > remote_message_bytes_max_) {
+  } else if (size_bound > remote_message_bytes_max_) {
     error = "the response is larger than the caller accepts";
+  } else if (size_bound > kUrgentMessageBytesMax && !call.of_transfer &&
+             peer_->admission()->IsOverShare(LaneForBytes(call.lane, size_bound))) {
+    error = "there is no memory for the response: earlier ones have reached memory_bytes_max";
   }
   if (error.empty()) return response;
   shared_->messages->Release(response);

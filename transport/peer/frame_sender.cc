@@ -170,6 +170,7 @@ ABSL_ATTRIBUTE_HOT void FrameSender::CountFrame(const FrameHeader& header, size_
   });
   stream_->AddFrame(header.lane, header.sequence, static_cast<uint32_t>(bytes));
   if (header.lane != Lane::kUrgent) sent_ns_ = turn_->now_ns();
+  if (header.lane == Lane::kAppend) pace_.OnAppends(bytes);
   ++frames_sent_;
   bytes_sent_ += bytes;
 }
@@ -234,12 +235,21 @@ uint64_t FrameSender::acked_bytes() const {
 }
 
 void FrameSender::NoteBacklog() {
-  const bool waits =
-      outbox_->front(Lane::kAppend) != nullptr || outbox_->front(Lane::kBulk) != nullptr;
+  const bool waits = outbox_->front(Lane::kAppend) != nullptr || IsBulkDue();
   SendSequence& sequence = frames().send();
   if (waits && !deferred() && sent_ns_ == turn_->now_ns() && sequence.unacknowledged() != 0) {
     frames().window().OnBacklog(sequence.sent(), acked_bytes(), sent_ns_);
   }
+}
+
+bool FrameSender::IsBulkDue() {
+  const QueuedMessage* const first = outbox_->front(Lane::kBulk);
+  if (first == nullptr) return false;
+  // Small messages are mostly responses to the snapshots of the peer, which paces them itself.
+  if (first->payload_bytes <= kUrgentMessageBytesMax) return true;
+  const int64_t next_ns = pace_.NextNs(turn_->now_ns());
+  if (next_ns > turn_->now_ns()) turn_->WakeAt(next_ns);
+  return next_ns <= turn_->now_ns();
 }
 
 void FrameSender::SendQueued(bool switching) {
@@ -250,7 +260,7 @@ void FrameSender::SendQueued(bool switching) {
   size_t write_bytes_max = frames().write_limits().write_bytes;
   for (const Lane lane : kLanes) {
     if (deferred_) return;
-    if (outbox_->front(lane) == nullptr) continue;
+    if (lane == Lane::kBulk ? !IsBulkDue() : outbox_->front(lane) == nullptr) continue;
     const uint64_t lane_before = bytes_sent_;
     SendLane(lane, switching, write_bytes_max, &first_in_write);
     if (lane == Lane::kUrgent && bytes_sent_ != lane_before) {

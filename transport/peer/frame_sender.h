@@ -21,6 +21,7 @@
 #include "transport/peer/follower_logs.h"
 #include "transport/peer/outbox.h"
 #include "transport/peer/session.h"
+#include "transport/stream/bulk_pace.h"
 #include "transport/stream/group_load.h"
 #include "transport/stream/streams.h"
 #include "transport/stream/turn.h"
@@ -149,6 +150,8 @@ class FrameSender {
   // Returns true if the peer would refuse a queued message.
   bool ExceedsPeerLimits(const QueuedMessage& message) const;
   void SendQueued(bool switching);
+  // Returns true if the bulk lane has a message, and does not pause. Makes timers end a pause.
+  bool IsBulkDue();
   // Lets the window measure the last frame, if it has just left and others must wait behind it.
   void NoteBacklog();
   void SendLane(Lane lane, bool switching, size_t write_bytes_max, bool* first_in_write);
@@ -180,6 +183,7 @@ class FrameSender {
   int64_t sent_ns_ = 0;        // When the last frame was sent.
   bool deferred_ = false;
   std::array<uint64_t, kLaneCount> dequeued_{};  // The queued messages that this turn has sent.
+  BulkPace pace_;
   CompressedSender compressed_;
   uint64_t over_limit_passes_ = 0;  // How often messages over the peer's limits were removed.
 };

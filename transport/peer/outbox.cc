@@ -55,17 +55,19 @@ void Outbox::TakeBack(Lane lane, const DecodedMessage& message) {
   ledger_.in_flight.Subtract(tally);
   ledger_.queued.Add(tally);
   admission_->Enter(lane, tally.bytes);
+  admission_->AddArrays(lane, ArrayBytes(queued->view));
   queue_.Push(queued);
 }
 
 void Outbox::Sent(Lane lane, Tally tally) {
   ledger_.Post(tally);
-  Left(lane, tally);
   for (uint64_t i = 0; i < tally.messages; ++i) {
     QueuedMessage* const message = queue_.Pop(lane);
     if (message->role != CallRole::kNone) calls_->OnSent(message);
+    admission_->AddArrays(lane, -ArrayBytes(message->view));
     shared_->messages->Release(message);
   }
+  Left(lane, tally);
 }
 
 ABSL_ATTRIBUTE_HOT void Outbox::Acknowledge(const InFlightMessages& messages) {
@@ -106,8 +108,7 @@ void Outbox::Lose(QueuedMessage* message, LossReason reason) {
     outage_.Add(message->group, tally, message->view.type == MessageType::kSnap, reason);
   }
   if (message->role != CallRole::kNone) calls_->OnLost(message, reason);
-  Left(message->lane, tally);
-  shared_->messages->Release(message);
+  Drop(message);
 }
 
 template <typename Which>

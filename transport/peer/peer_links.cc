@@ -94,6 +94,7 @@ void Peer::Attach(Session* link) {
   if (!known) OnOtherProcess();
   WatchProcess(link);
   links_.Add(link);
+  NotePeerLimits();
   settling_.OnArrival();
   if (!calls_.TakeLimits(hello)) outbox_.LoseCalls(LossReason::kOverPeerLimit);
   ++counters_.connects;
@@ -131,6 +132,17 @@ void Peer::OnMoved(Session* link, const Session* opener) {
   MarkDirty();
 }
 
+void Peer::NotePeerLimits() {
+  if (links_.empty()) return;
+  MessageLimits limits;
+  for (const Session* link : links_.links()) {
+    if (link == nullptr) continue;
+    limits.bytes_max = std::min(limits.bytes_max, link->remote_hello().message_bytes_max);
+    limits.entries_max = std::min(limits.entries_max, link->remote_hello().message_entries_max);
+  }
+  admission_->set_peer_limits(limits);
+}
+
 void Peer::CheckReceiveLimit() {
   receiver_.limit().Tick(turn_->now_ns());
   const auto is_outdated = [this](const Session* link) {
@@ -159,6 +171,7 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
   const bool was_up = state_ == PeerState::kUp;
   const bool could_carry = links_.can_carry();
   const bool retiring = links_.Remove(link);
+  NotePeerLimits();
   ++counters_.disconnects;
   Log(IsIntended(reason) ? LogLevel::kInfo : LogLevel::kWarning,
       absl::StrCat("peer ", turn_->NameOf(node()), ": ", LinkKindName(kind),

@@ -3,6 +3,7 @@
 
 // AdmissionControl decides, on any thread, whether a message to a peer can be queued.
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cstdint>
@@ -21,14 +22,19 @@ namespace hawser {
 
 class Peer;
 
+// The options message_bytes_max and message_entries_max, as a peer has announced them.
+struct alignas(8) MessageLimits {
+  uint32_t bytes_max = UINT32_MAX;
+  uint32_t entries_max = UINT32_MAX;
+};
+
 // Counts the messages to one node that have been accepted and have not left the queues.
 //
 // The PeerDirectory makes an instance for each node that was ever a peer, and owns it.
-// Threads: TryEnter, Refuse, refused, Open, Remove, Drain and Resume can be called on any thread,
-// the other methods on the loop thread.
-// Invariant: messages and bytes of a lane are between 0 and their limits, except that an empty
-// queue accepts one larger message, and that responses to calls and the content of
-// transfers are always accepted.
+// Threads: TryEnter, AddArrays, Refuse, refused, Open, Remove, Drain and Resume can be called on
+// any thread, the other methods on the loop thread. Invariant: messages and bytes of a lane are
+// between 0 and their limits, except that a queue that is half empty accepts one message of any
+// size, and that responses to calls and the content of transfers are always accepted.
 class AdmissionControl {
  public:
   enum class State : uint8_t {
@@ -67,12 +73,16 @@ class AdmissionControl {
       if (queued.messages >= messages_max_[static_cast<int>(lane)]) {
         return Refuse(lane, bytes, SendResult::kQueueMessages);
       }
-      if (queued.bytes != 0 && queued.bytes + bytes > bytes_max_[static_cast<int>(lane)]) {
+      const uint64_t bytes_max = bytes_max_[static_cast<int>(lane)];
+      if (queued.bytes + std::min(bytes, bytes_max / 2) > bytes_max) {
         return Refuse(lane, bytes, SendResult::kQueueBytes);
       }
-      if (lane != Lane::kUrgent && UnitsOf(queued) != 0 &&
-          budget_->IsExceededBy(UnitsOf({queued.messages + 1, queued.bytes + bytes}))) {
-        queue.full_units.store(UnitsOf(queued), std::memory_order_relaxed);
+      // The new message does not count, or a large one would never enter a queue that is in use.
+      const int64_t units = queue.UnitsWith(queued);
+      if (lane != Lane::kUrgent && units != 0 &&
+          budget_->IsExceededBy(units,
+                                queue.UnitsWith({queued.messages + 1, queued.bytes + bytes}))) {
+        queue.full_units.store(units, std::memory_order_relaxed);
         return Refuse(lane, bytes, SendResult::kQueueBytes);
       }
     }
@@ -105,15 +115,29 @@ class AdmissionControl {
     queues_[static_cast<int>(lane)].Add({1, bytes}, budget_.get());
   }
 
+  // Returns true if the queue of `lane` has more than its share of the budget.
+  bool IsOverShare(Lane lane) const {
+    const Queue& queue = queues_[static_cast<int>(lane)];
+    return budget_->IsExceededBy(queue.UnitsWith(queue.tally()));
+  }
+
+  // Counts the ArrayBytes of a message that has entered. Before it leaves, `bytes` is negative.
+  void AddArrays(Lane lane, int64_t bytes) {
+    if (bytes == 0) return;
+    const int64_t before = queues_[static_cast<int>(lane)].array_bytes.fetch_add(bytes);
+    budget_->Change(before / int64_t{kUnitBytes}, (before + bytes) / int64_t{kUnitBytes});
+  }
+
   // Records that messages have left their queue. Returns true if the queue has refused a message
   // and is now half empty: then OnWritable must be called.
   bool Leave(Lane lane, Tally left) {
     Queue& queue = queues_[static_cast<int>(lane)];
     const Tally queued = queue.Subtract(left, budget_.get());
-    const bool writable = queue.refused.load(std::memory_order_relaxed) &&
-                          queued.messages <= messages_max_[static_cast<int>(lane)] / 2 &&
-                          queued.bytes <= bytes_max_[static_cast<int>(lane)] / 2 &&
-                          UnitsOf(queued) <= queue.full_units.load(std::memory_order_relaxed) / 2;
+    const bool writable =
+        queue.refused.load(std::memory_order_relaxed) &&
+        queued.messages <= messages_max_[static_cast<int>(lane)] / 2 &&
+        queued.bytes <= bytes_max_[static_cast<int>(lane)] / 2 &&
+        queue.UnitsWith(queued) <= queue.full_units.load(std::memory_order_relaxed) / 2;
     if (!writable) return false;
     queue.full_units.store(Queue::kNeverFull, std::memory_order_relaxed);
     return queue.refused.exchange(false, std::memory_order_relaxed);
@@ -191,6 +215,10 @@ class AdmissionControl {
         refused_[2].load(std::memory_order_relaxed), refused_[3].load(std::memory_order_relaxed)};
   }
 
+  // Returns the limits of the peer's last links. Any thread.
+  MessageLimits peer_limits() const { return peer_limits_.load(std::memory_order_relaxed); }
+  void set_peer_limits(MessageLimits limits) { peer_limits_.store(limits); }
+
   NodeId node() const { return node_; }
   const std::shared_ptr<MemoryBudget>& budget() const { return budget_; }
 
@@ -206,7 +234,7 @@ class AdmissionControl {
   static constexpr uint8_t kDrainingThere = 2;
 
   // What takes a unit of the MemoryBudget. Copies are rounded up to powers of two, so a payload
-  // counts twice. A message needs about 512 bytes besides.
+  // and an array of entries count twice. A message needs about 512 bytes besides.
   static constexpr uint64_t kUnitBytes = (uint64_t{1} << MemoryBudget::kUnitBits) / 2;
   static constexpr uint64_t kUnitMessages = (uint64_t{1} << MemoryBudget::kUnitBits) / 512;
   static int64_t UnitsOf(Tally queued) {
@@ -234,6 +262,10 @@ class AdmissionControl {
       budget->Change(UnitsOf(Unpack(before)), UnitsOf(Unpack(after)));
     }
     Tally tally() const { return Unpack(content.load()); }
+    // Returns the units of the queue if it contains `queued`.
+    int64_t UnitsWith(Tally queued) const {
+      return UnitsOf(queued) + array_bytes.load(std::memory_order_relaxed) / int64_t{kUnitBytes};
+    }
 
     static uint64_t Pack(Tally tally) { return tally.messages << kBytesBits | tally.bytes; }
     static Tally Unpack(uint64_t packed) {
@@ -243,6 +275,7 @@ class AdmissionControl {
     static constexpr int kBytesBits = 42;
     static constexpr int64_t kNeverFull = INT64_MAX;
     std::atomic<uint64_t> content{0};
+    std::atomic<int64_t> array_bytes{0};
     std::atomic<bool> refused{false};
     std::atomic<int64_t> full_units{kNeverFull};  // The size at which the budget has refused more.
   };
@@ -257,6 +290,7 @@ class AdmissionControl {
   std::atomic<uint8_t> draining_{0};  // A combination of kDrainingHere and kDrainingThere.
   std::atomic<bool> seems_idle_{false};
   std::atomic<uint32_t> removals_{0};
+  std::atomic<MessageLimits> peer_limits_{MessageLimits()};
   std::array<Queue, kLaneCount> queues_;
   std::array<std::atomic<uint64_t>, kSendRefusalCount> refused_{};
 };

@@ -68,6 +68,26 @@ TEST(CMisuseTest, InvalidHandlesBehaveLikeStoppedNodes) {
   ExpectStopped(node);
 }
 
+TEST(CMisuseTest, ChargeEndsOnlyOnceAndCanOutlastItsNode) {
+  hawser_node* const node = CreateNode(1);
+  EXPECT_EQ(hawser_payload_bytes_max(node, 2, 1), (256 << 20) - 224 - 42);
+  EXPECT_EQ(hawser_payload_bytes_max(node, 2, SIZE_MAX), -1);
+  const uint64_t all = hawser_memory_bytes_max(node);
+  const uint64_t first = hawser_charge(node, 2, 7, all);
+  EXPECT_NE(first, 0u);
+  EXPECT_EQ(hawser_charge(node, 2, 7, all), 0u);
+  hawser_uncharge(node, first);
+  const uint64_t second = hawser_charge(node, 2, 7, all);
+  EXPECT_NE(second, 0u);
+  hawser_uncharge(node, first);
+  hawser_uncharge(node, 0);
+  EXPECT_EQ(hawser_charge(node, 2, 7, all), 0u);
+  hawser_destroy(node);
+  hawser_uncharge(node, second);
+  EXPECT_EQ(hawser_charge(node, 2, 7, 1), 0u);
+  EXPECT_EQ(hawser_payload_bytes_max(node, 2, 1), -1);
+}
+
 TEST(CMisuseTest, NullArgumentsAreErrors) {
   EXPECT_EQ(hawser_create(nullptr, nullptr, 100), nullptr);
   hawser_node* const node = CreateNode(1);

@@ -2,7 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -32,7 +34,14 @@ class PeerBudgetTest : public ::testing::TestWithParam<GroupId> {
         ++received_[id];
         if (keeps_[id]) kept_.push_back(std::move(*lease));
       };
-      if (id == 1) continue;
+      if (id == 1) {
+        const auto read = [this](const Caller&, absl::string_view, Lease, CallResponder responder) {
+          std::move(responder).Reply(std::string(500000, 'x'));
+          queued_max_ = std::max(queued_max_, QueuedBytes(2));
+        };
+        ASSERT_TRUE(nodes_[1]->RegisterEndpoint("read", read).ok());
+        continue;
+      }
       ASSERT_TRUE(cluster_.Connect(nodes_[1], nodes_[id]));
     }
   }
@@ -56,6 +65,7 @@ class PeerBudgetTest : public ::testing::TestWithParam<GroupId> {
   bool keeps_[kLast + 1] = {true, true, true, true, true, true};
   uint64_t received_[kLast + 1] = {};
   uint64_t sent_ = 0;
+  uint64_t queued_max_ = 0;  // To node 2, after a response.
 };
 
 TEST_P(PeerBudgetTest, StalledPeersShareTheLimitAndLeaveRoomForAnotherOne) {
@@ -86,10 +96,60 @@ TEST_P(PeerBudgetTest, StalledPeersShareTheLimitAndLeaveRoomForAnotherOne) {
 
 TEST_P(PeerBudgetTest, LargeMessageForOnePeerLeavesRoomForAnotherOne) {
   Open(kLimit);
-  // Only a short queue takes a message of any size.
   ASSERT_EQ(nodes_[1]->Send(3, 0, TestAppend(1, std::string(kLimit, 'x')).view()),
             SendResult::kAccepted);
   for (int i = 0; i < 100; ++i) ASSERT_EQ(Send(1, 4), SendResult::kAccepted);
+}
+
+TEST_P(PeerBudgetTest, LargeMessageEntersQueueThatIsInUse) {
+  Open(kLimit);
+  while (QueuedBytes(2) < kLimit / 16) ASSERT_EQ(Send(1, 2), SendResult::kAccepted);
+  const std::string large(kLimit / 2, 'x');
+  EXPECT_EQ(nodes_[1]->Send(2, 0, TestAppend(1, large).view()), SendResult::kAccepted);
+  EXPECT_EQ(nodes_[1]->Send(2, 0, TestAppend(2, large).view()), SendResult::kQueueBytes);
+}
+
+TEST_P(PeerBudgetTest, ArraysOfSmallEntriesCountUntilTheyAreSent) {
+  Open(kLimit);
+  std::vector<EntryView> entries(64);
+  MessageView append;
+  append.type = MessageType::kApp;
+  append.entries = entries;
+  for (int round = 1; round <= 2; ++round) {
+    while (nodes_[1]->Send(2, 0, append) == SendResult::kAccepted) continue;
+    const uint64_t queued = nodes_[1]->Describe(2).ledger.queued.messages;
+    EXPECT_NEAR(2 * queued * entries.size() * sizeof(EntryView), kLimit / 2.0, kLimit / 16.0);
+    ReleaseAll();
+    EXPECT_EQ(nodes_[1]->raft.writable, round);
+  }
+}
+
+TEST_P(PeerBudgetTest, LargeResponsesBeyondTheShareFail) {
+  Open(kLimit);
+  std::vector<CallStatus> results;
+  const auto done = [&](CallResult result) { results.push_back(result.status); };
+  for (int i = 0; i < 100; ++i) nodes_[2]->Call(1, "read", "", 0, done);
+  ASSERT_TRUE(cluster_.RunUntil([&] { return results.size() == 100; }));
+  EXPECT_LT(queued_max_, kLimit / 3);
+  EXPECT_EQ(results.front(), CallStatus::kOk);
+  EXPECT_EQ(results.back(), CallStatus::kServerError);
+  nodes_[2]->Call(1, "read", "", 0, done);
+  ASSERT_TRUE(cluster_.RunUntil([&] { return results.size() == 101; }));
+  EXPECT_EQ(results.back(), CallStatus::kOk);
+}
+
+TEST_P(PeerBudgetTest, ChargesAndQueuesShareTheLimit) {
+  Open(kLimit);
+  std::vector<std::shared_ptr<void>> charges;
+  const auto charge_all = [&] {
+    while (auto charge = nodes_[1]->node()->Charge(3, 7, 4096)) charges.push_back(charge);
+    return static_cast<double>(4096 * charges.size());
+  };
+  EXPECT_NEAR(charge_all(), kLimit / 3.0, kLimit / 32.0);
+  while (Send(1, 2) == SendResult::kAccepted) continue;
+  EXPECT_NEAR(2 * QueuedBytes(2), kLimit / 3.0, kLimit / 16.0);
+  charges.clear();
+  EXPECT_NEAR(charge_all(), 2 * kLimit / 9.0, kLimit / 16.0);
 }
 
 TEST_P(PeerBudgetTest, LeasesOfAllPeersStopCreditWithinTheLimit) {

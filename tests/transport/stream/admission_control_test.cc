@@ -54,6 +54,14 @@ TEST_F(AdmissionControlTest, EmptyQueueAcceptsMessageOverByteLimit) {
   EXPECT_EQ(Enter(1), SendResult::kAccepted);
 }
 
+TEST_F(AdmissionControlTest, HalfEmptyQueueAcceptsMessageOfAnySize) {
+  EXPECT_EQ(Enter(50), SendResult::kAccepted);
+  EXPECT_EQ(Enter(1), SendResult::kAccepted);
+  EXPECT_EQ(Enter(1000), SendResult::kQueueBytes);
+  EXPECT_TRUE(Leave(1));
+  EXPECT_EQ(Enter(1000), SendResult::kAccepted);
+}
+
 TEST_F(AdmissionControlTest, RejectedMessagesAreCountedByReason) {
   admission_.set_connected(false);
   EXPECT_EQ(Enter(1), SendResult::kNotConnected);

@@ -166,7 +166,7 @@ extern "C" {
     pub fn hawser_descriptor(node: *mut HawserNode) -> c_int;
 }
 
-// Versions before 0.2.2 lack some or all of these functions.
+// Versions up to 0.3.0 lack some or all of these functions.
 late::functions! {
     pub fn hawser_set_peer_on_demand(
         node: *mut HawserNode,
@@ -231,6 +231,9 @@ late::functions! {
     pub fn hawser_fail_dial(node: *mut HawserNode, dial: u64, text: *const c_char, refused_by: *const c_char);
     pub fn hawser_report_leader(node: *mut HawserNode, group: u64, leader: u64, term: u64);
     pub fn hawser_memory_bytes_max(node: *mut HawserNode) -> u64;
+    pub fn hawser_payload_bytes_max(node: *mut HawserNode, peer: u64, entries: usize) -> i64;
+    pub fn hawser_charge(node: *mut HawserNode, peer: u64, group: u64, bytes: u64) -> u64;
+    pub fn hawser_uncharge(node: *mut HawserNode, id: u64);
     pub fn hawser_resign(node: *mut HawserNode);
     pub fn hawser_turn(node: *mut HawserNode, records: *mut *const c_void, more: *mut c_int) -> i64;
 }

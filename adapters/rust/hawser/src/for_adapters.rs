@@ -1,9 +1,11 @@
 //! The functions that only the adapter of a Raft library needs.
 
+use crate::node_core::Core;
 use crate::{
     admission, challenge, ffi, CallError, Entry, Error, Message, MessageView, Node, Options, SendError,
     Sender,
 };
+use std::sync::{Arc, Weak};
 use tokio::io::AsyncRead;
 
 /// # For adapters
@@ -16,8 +18,7 @@ impl Node {
         self.set_peer_with(ffi::hawser_set_peer_on_demand, peer, addresses)
     }
 
-    /// Returns the option `memory_bytes_max`, or the value that applies if it is not set. An adapter that
-    /// keeps received messages for its Raft needs it to limit them.
+    /// Returns the option `memory_bytes_max`, or the value that applies if it is not set.
     pub fn memory_bytes_max(&self) -> u64 {
         // SAFETY: the handle stays valid as long as the core.
         unsafe { ffi::hawser_memory_bytes_max(self.core.pointer()) }
@@ -61,6 +62,42 @@ impl Sender {
         core.state.lock().unwrap().held.insert(tag, message.entries);
         core.send::<ffi::Record>(record).inspect_err(|_| core.release(tag))?;
         Ok(())
+    }
+
+    /// Returns how many bytes of payload fit into a message with so many entries to `peer`, or None if that
+    /// is too many entries. The payload is all data, contexts and unknown fields. A call or response is one
+    /// entry, whose payload includes the name of the endpoint. The limits of this node apply, and those that
+    /// `peer` has announced when it last connected, which are lower while it lacks memory.
+    #[must_use]
+    pub fn payload_bytes_max(&self, peer: u64, entries: usize) -> Option<usize> {
+        // SAFETY: the handle stays valid as long as the core.
+        unsafe { ffi::hawser_payload_bytes_max(self.0.pointer(), peer, entries) }.try_into().ok()
+    }
+
+    /// Counts bytes that the program keeps for a group and a peer, such as appends that wait for a disk, for
+    /// `memory_bytes_max`. Returns None if the group has used up its share (docs/production.md): then refuse
+    /// or drop the message, which Raft repeats.
+    #[must_use]
+    pub fn charge(&self, peer: u64, group: u64, bytes: usize) -> Option<Charge> {
+        // SAFETY: the handle stays valid as long as the core.
+        let id = unsafe { ffi::hawser_charge(self.0.pointer(), peer, group, bytes as u64) };
+        (id != 0).then(|| Charge { core: Arc::downgrade(&self.0), id })
+    }
+}
+
+/// Memory of the program that counts for `memory_bytes_max` until this is dropped. See [`Sender::charge`].
+#[derive(Debug)]
+pub struct Charge {
+    core: Weak<Core>,
+    id: u64,
+}
+
+impl Drop for Charge {
+    fn drop(&mut self) {
+        if let Some(core) = self.core.upgrade() {
+            // SAFETY: the handle stays valid as long as the core.
+            unsafe { ffi::hawser_uncharge(core.pointer(), self.id) }
+        }
     }
 }
 

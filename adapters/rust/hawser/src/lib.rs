@@ -99,6 +99,7 @@ pub use deprecated_entries::{BorrowedEntry, Entries};
 pub use election::VoterState;
 pub use error::{Error, ErrorKind};
 pub use evidence::{Evidence, LeaderLoss};
+pub use for_adapters::Charge;
 pub use handler::Handler;
 pub use members::Member;
 pub use message::{Entry, Message};

@@ -2,9 +2,8 @@
 
 use crate::{ffi, Error, ErrorKind};
 
-/// The first version of the library that has all that this crate uses, and a function that it has added.
-const VERSION_MIN: &str = "0.2.2";
-const NEWEST_FUNCTION: &str = "hawser_add_connection";
+/// A function of the first version of the library that has all that this crate uses.
+const NEWEST_FUNCTION: &str = "hawser_charge";
 
 /// Fails if the library is too old. All versions have the same SONAME, so the loader accepts such a library.
 pub(crate) fn check() -> Result<(), Error> {
@@ -12,7 +11,7 @@ pub(crate) fn check() -> Result<(), Error> {
         return Ok(());
     }
     let text =
-        format!("the library {} is too old for this crate; install Hawser {VERSION_MIN} or later", path());
+        format!("the library {} is too old for this crate; install a version of Hawser after 0.3.0", path());
     Err(Error::new(ErrorKind::LibraryTooOld, text))
 }
 

@@ -178,3 +178,21 @@ async fn data_arrives_before_its_call() {
 fn ids_are_stable() {
     assert_eq!(hawser::id_of("a"), 0xaf63dc4c8601ec8c);
 }
+
+#[tokio::test]
+async fn payload_bytes_max_has_the_limits_of_a_message() {
+    let sender = pair("limits").a.sender();
+    assert_eq!(sender.payload_bytes_max(2, 1), Some((256 << 20) - 224 - 42));
+    assert_eq!(sender.payload_bytes_max(2, usize::MAX), None);
+}
+
+#[tokio::test]
+async fn charge_beyond_the_share_is_refused_until_another_is_dropped() {
+    let pair = pair("charge");
+    let (sender, all) = (pair.a.sender(), pair.a.memory_bytes_max() as usize);
+    let first = sender.charge(2, 7, all).unwrap();
+    assert!(sender.charge(2, 7, all).is_none());
+    assert!(sender.charge(2, 8, 100).is_some());
+    drop(first);
+    assert!(sender.charge(2, 7, all).is_some());
+}

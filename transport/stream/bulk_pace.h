@@ -1,0 +1,85 @@
+#ifndef HAWSER_TRANSPORT_STREAM_BULK_PACE_H_
+#define HAWSER_TRANSPORT_STREAM_BULK_PACE_H_
+
+// BulkPace pauses the snapshots to a peer if they slow down the appends to it.
+
+#include <algorithm>
+#include <cstdint>
+
+#include "base/clock.h"
+#include "transport/types.h"
+
+namespace hawser {
+
+// Alternates runs of the bulk lane with pauses, whose rate of appends shows what a run costs.
+//
+// On the link, appends overtake snapshots. But they also share threads and disks, which no link
+// sees. The more a run costs, the shorter the next one is. Without appends there is no pause.
+// Each FrameSender has one instance. Performs no I/O and reads no clock. Loop thread only.
+class BulkPace {
+ public:
+  // Records a frame of the append lane.
+  void OnAppends(uint64_t bytes) { appends_.Add(bytes); }
+
+  // Returns when bulk messages may be sent, which is `now_ns` unless there is a pause. Must be
+  // called whenever one waits.
+  int64_t NextNs(int64_t now_ns) {
+    if (now_ns >= forget_ns_) {
+      *this = BulkPace();
+      Begin(now_ns);
+    } else if (now_ns >= end_ns_) {
+      EndPhase(now_ns);
+    }
+    forget_ns_ = now_ns + kForgetNs;
+    return is_pause_ ? end_ns_ : now_ns;
+  }
+
+ private:
+  static constexpr int64_t kPauseNs = 100 * kMs;
+  static constexpr int64_t kFirstRunNs = 500 * kMs;
+  static constexpr int64_t kRunNsMax = 2000 * kMs;
+  // The rates are measured anew after this time without bulk messages.
+  static constexpr int64_t kForgetNs = 500 * kMs;
+  // The part of their rate that appends keep. Runs thus take at least a quarter of the time.
+  static constexpr double kKeptRate = 0.75;
+  // A pause with fewer frames of appends is too little to compare rates.
+  static constexpr uint64_t kFramesMin = 5;
+
+  void Begin(int64_t now_ns) {
+    began_ns_ = now_ns;
+    end_ns_ = now_ns + (is_pause_ ? kPauseNs : run_ns_);
+    appends_ = {};
+  }
+  void EndPhase(int64_t now_ns) {
+    const double rate =
+        static_cast<double>(appends_.bytes) / static_cast<double>(now_ns - began_ns_);
+    double& smoothed = is_pause_ ? rate_in_pauses_ : rate_in_runs_;
+    smoothed = smoothed == 0 ? rate : (3 * smoothed + rate) / 4;
+    if (is_pause_) {
+      run_ns_ = std::min(2 * run_ns_, kRunNsMax);
+      // What appends lack of their kept rate during a run, they must gain during a pause.
+      const double lacked = kKeptRate * rate_in_pauses_ - rate_in_runs_;
+      if (lacked > 0 && appends_.messages >= kFramesMin) {
+        const double run_ns = kPauseNs * (1 - kKeptRate) * rate_in_pauses_ / lacked;
+        run_ns_ = static_cast<int64_t>(std::min(run_ns, static_cast<double>(run_ns_)));
+      }
+    }
+    // A short run can have left no room for any append.
+    is_pause_ = !is_pause_ && (appends_.messages > 0 || run_ns_ < kFirstRunNs);
+    Begin(now_ns);
+  }
+
+  Tally appends_;  // The frames since began_ns_.
+  int64_t began_ns_ = 0;
+  int64_t end_ns_ = 0;
+  int64_t forget_ns_ = 0;
+  int64_t run_ns_ = kFirstRunNs;
+  bool is_pause_ = false;
+  // Smoothed bytes of appends per nanosecond.
+  double rate_in_runs_ = 0;
+  double rate_in_pauses_ = 0;
+};
+
+}  // namespace hawser
+
+#endif  // HAWSER_TRANSPORT_STREAM_BULK_PACE_H_
