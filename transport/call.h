@@ -13,6 +13,7 @@
 #include "absl/strings/string_view.h"
 #include "codec/message_view.h"
 #include "transport/ownership.h"
+#include "transport/send_result.h"
 #include "transport/types.h"
 
 namespace hawser {
@@ -49,6 +50,8 @@ struct CallResult {
   // If the call was not sent because another node of the cluster is at the peer's address: that
   // node, as its certificate or its refusal names it. Otherwise 0.
   NodeId other_node = 0;
+  // If Call or CallAppend was not sent for a reason for which Send refuses a message: that reason.
+  SendResult refusal = SendResult::kAccepted;
 };
 
 // Called exactly once for each call, even if the call was not sent. Runs on the thread of the event

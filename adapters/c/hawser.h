@@ -74,9 +74,7 @@ enum {
                             * of the evidence `result`. See hawser_confirm_loss. */
   HAWSER_UNWATCHED = 19,   /* No evidence will come about the process `messages` of `node`. It
                             * lacks fast_election, or was replaced while it led no group. */
-  HAWSER_DIAL = 20,        /* The program should connect to `text`, an address that was set as
-                            * "app://text", within `group` milliseconds. `messages` is the id for
-                            * hawser_add_connection or hawser_fail_dial. `node` is 0. */
+  HAWSER_DIAL = 20,        /* A hawser_dial: the program should make a connection. */
 };
 
 /* Added to the type of an entry whose data is not in the record. The hawser_entry is followed by
@@ -258,8 +256,8 @@ typedef struct hawser_call {
   uint32_t reserved; /* 0. */
 } hawser_call;
 
-/* Every record except messages and calls. It is followed by `text`, padded to a multiple of 8
- * bytes.
+/* Every record except messages, calls and dials. It is followed by `text`, padded to a multiple of
+ * 8 bytes.
  *
  * If the text of a HAWSER_UNREACHABLE begins with "over_peer_limit", sending the message again does
  * not help until the peer has a higher limit, or memory again. If `snapshot` is 1, the text has the
@@ -270,6 +268,18 @@ typedef struct hawser_event {
   uint32_t snapshot; /* HAWSER_UNREACHABLE: 1 if a MsgSnap was lost. */
   uint32_t text_bytes;
 } hawser_event;
+
+/* Asks the program to connect to an address that was set as "app://text". It is followed by `text`,
+ * padded to a multiple of 8 bytes. It has the layout of a hawser_event, and can be read as one. */
+typedef struct hawser_dial {
+  uint32_t bytes;      /* The size of the whole record. */
+  uint16_t kind;       /* HAWSER_DIAL. */
+  uint16_t unused[5];  /* 0. */
+  uint64_t timeout_ms; /* The time for the connection. */
+  uint64_t id;         /* For hawser_add_connection or hawser_fail_dial. */
+  uint32_t reserved;   /* 0. */
+  uint32_t text_bytes;
+} hawser_dial;
 
 typedef struct hawser_node hawser_node;
 

@@ -15,7 +15,6 @@
 #include "base/log.h"
 #include "base/partial_file.h"
 #include "transport/content_io.h"
-#include "transport/send_result.h"
 #include "transport/wire/clean_text.h"
 
 namespace hawser {
@@ -39,6 +38,18 @@ std::string MessageRecord(NodeId node, GroupId group, const MessageView& message
   return record;
 }
 
+// Returns `header`, whose size is not set yet, followed by `raw_text` as UTF-8.
+template <typename Header>
+std::string RecordWithText(Header header, absl::string_view raw_text) {
+  const std::string text = CleanText(raw_text, kEventTextBytesMax);
+  header.text_bytes = static_cast<uint32_t>(text.size());
+  std::string record(sizeof(header) + (text.size() + 7) / 8 * 8, '\0');
+  std::memcpy(record.data(), &header, sizeof(header));
+  reinterpret_cast<hawser_record*>(record.data())->bytes = static_cast<uint32_t>(record.size());
+  std::copy(text.begin(), text.end(), record.begin() + sizeof(header));
+  return record;
+}
+
 // Returns bytes that are equal for equal snapshots, whichever node sends them.
 std::string SnapshotKey(GroupId group, MessageView message) {
   message.from = 0;
@@ -55,21 +66,15 @@ void MakeDirectories(const std::string& path) {
 }  // namespace
 
 std::string EventRecord(uint16_t kind, NodeId node, GroupId group, uint64_t messages, bool snapshot,
-                        absl::string_view raw_text, uint16_t reason) {
-  const std::string text = CleanText(raw_text, kEventTextBytesMax);
-  std::string record(sizeof(hawser_event) + (text.size() + 7) / 8 * 8, '\0');
+                        absl::string_view text, uint16_t reason) {
   hawser_event event = {};
-  event.record.bytes = static_cast<uint32_t>(record.size());
   event.record.kind = kind;
   event.record.result = reason;
   event.record.node = node;
   event.record.group = group;
   event.messages = messages;
   event.snapshot = snapshot ? 1 : 0;
-  event.text_bytes = static_cast<uint32_t>(text.size());
-  std::memcpy(record.data(), &event, sizeof(event));
-  std::copy(text.begin(), text.end(), record.begin() + sizeof(event));
-  return record;
+  return RecordWithText(event, text);
 }
 
 std::string CallRecord(const CallView& call) {
@@ -85,14 +90,8 @@ CallView ResponseOf(NodeId node, uint64_t tag, const CallResult& result) {
   response.header.tag = tag;
   response.header.status = static_cast<uint32_t>(result.status);
   response.data = result.status == CallStatus::kOk ? result.response : result.text;
-  if (result.status != CallStatus::kNotSent) return response;
   response.header.record.group = result.other_node;
-  // The text of a call that was refused like a message is the name of the SendResult.
-  for (uint16_t refusal = HAWSER_UNKNOWN_PEER; refusal <= HAWSER_MALFORMED; ++refusal) {
-    if (result.text == SendResultName(static_cast<SendResult>(refusal))) {
-      response.header.record.result = refusal;
-    }
-  }
+  response.header.record.result = static_cast<uint16_t>(result.refusal);
   return response;
 }
 
@@ -321,8 +320,11 @@ void RecordWriter::OnUnwatched(NodeId node, uint64_t incarnation) {
 }
 
 bool RecordWriter::OnDial(const DialRequest& request) {
-  const auto timeout_ms = static_cast<uint64_t>(absl::ToInt64Milliseconds(request.timeout));
-  Add(EventRecord(HAWSER_DIAL, 0, timeout_ms, request.id, false, request.address));
+  hawser_dial dial = {};
+  dial.kind = HAWSER_DIAL;
+  dial.timeout_ms = static_cast<uint64_t>(absl::ToInt64Milliseconds(request.timeout));
+  dial.id = request.id;
+  Add(RecordWithText(dial, request.address));
   return true;
 }
 

@@ -238,7 +238,8 @@ func (n *Node) handleEvent(record *C.hawser_record) {
 			h.Unwatched(node, uint64(event.messages))
 		}
 	case C.HAWSER_DIAL:
-		go n.dial(uint64(event.messages), text, time.Duration(group)*time.Millisecond)
+		dial := (*C.hawser_dial)(unsafe.Pointer(record))
+		go n.dial(uint64(dial.id), text, time.Duration(dial.timeout_ms)*time.Millisecond)
 	case C.HAWSER_RELEASED:
 		n.held.release(uint64(event.messages))
 	case C.HAWSER_LOG:

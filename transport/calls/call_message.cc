@@ -22,8 +22,9 @@ bool IsCarrier(const MessageView& message) {
 
 }  // namespace
 
-void EndCall(CallDone done, CallStatus status, absl::string_view text) {
+void EndCall(CallDone done, CallStatus status, absl::string_view text, SendResult refusal) {
   CallResult result;
+  result.refusal = refusal;
   result.status = status;
   result.text = text;
   std::move(done)(std::move(result));

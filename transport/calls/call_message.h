@@ -36,7 +36,8 @@ struct OutgoingCall {
 };
 
 // Runs `done` for a call or transfer that has ended without a response.
-void EndCall(CallDone done, CallStatus status, absl::string_view text);
+void EndCall(CallDone done, CallStatus status, absl::string_view text,
+             SendResult refusal = SendResult::kAccepted);
 
 inline bool IsEndpointName(absl::string_view name) {
   return !name.empty() && name.size() <= kEndpointNameBytesMax;

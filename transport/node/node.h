@@ -229,7 +229,11 @@ class Node final {
                    int64_t deadline_ns, CallDone done);
   // Ends a call that was not sent, in the next turn of the event loop. After Stop, ends it
   // immediately.
-  void Refuse(Hold hold, CallDone done, const char* text);
+  void Refuse(Hold hold, CallDone done, const char* text,
+              SendResult refusal = SendResult::kAccepted);
+  void Refuse(Hold hold, CallDone done, SendResult refusal) {
+    Refuse(hold, std::move(done), SendResultName(refusal), refusal);
+  }
 
   CallId StartTransfer(NewTransfer transfer);
   void CallInBulk(NodeId node, absl::string_view name, absl::string_view request, Hold hold,

@@ -37,11 +37,11 @@ struct NamedHold {
 
 }  // namespace
 
-void Node::Refuse(Hold hold, CallDone done, const char* text) {
+void Node::Refuse(Hold hold, CallDone done, const char* text, SendResult refusal) {
   auto shared_done = std::make_shared<CallDone>(std::move(done));
-  const auto end = [hold, shared_done, text] {
+  const auto end = [hold, shared_done, text, refusal] {
     if (!hold.empty()) hold.release(hold.argument);
-    EndCall(std::move(*shared_done), CallStatus::kNotSent, text);
+    EndCall(std::move(*shared_done), CallStatus::kNotSent, text, refusal);
   };
   if (!loop_.Post(end)) end();
 }
@@ -67,7 +67,7 @@ CallId Node::StartCall(NodeId node, Sending sending, const MessageView& message,
     }
   }
   if (result != SendResult::kAccepted) {
-    Refuse(hold, std::move(call->done), SendResultName(result));
+    Refuse(hold, std::move(call->done), result);
     return id;
   }
   // The peer owns the call now.
@@ -86,7 +86,7 @@ CallId Node::Call(NodeId node, absl::string_view endpoint, absl::string_view req
     return id;
   }
   if (!limits_.Allow(message)) {
-    Refuse({}, std::move(done), SendResultName(SendResult::kTooLarge));
+    Refuse({}, std::move(done), SendResult::kTooLarge);
     return id;
   }
   lane = LaneForBytes(lane, MessageEncoder::SizeBound(message));
@@ -101,7 +101,7 @@ CallId Node::CallAppend(NodeId node, GroupId group, const MessageView& message, 
     checked = SendResult::kMalformed;
   }
   if (checked != SendResult::kAccepted) {
-    Refuse(hold, std::move(done), SendResultName(checked));
+    Refuse(hold, std::move(done), checked);
     return ++last_call_;
   }
   if (NeedsCheck(message, hold)) hold = CheckedHold(message, hold);
@@ -142,7 +142,7 @@ CallId Node::StartTransfer(NewTransfer transfer) {
   const CallId call = transfer.call;
   auto shared = std::make_shared<NewTransfer>(std::move(transfer));
   if (loop_.Post([this, shared] { transfers_.Start(std::move(*shared)); })) return call;
-  Refuse({}, std::move(shared->done), SendResultName(SendResult::kStopped));
+  Refuse({}, std::move(shared->done), SendResult::kStopped);
   return call;
 }
 

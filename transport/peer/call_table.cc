@@ -71,7 +71,8 @@ void CallTable::OnLost(QueuedMessage* message, LossReason reason) {
     return;
   }
   End(std::move(Take(std::exchange(message->caller, nullptr))->done), CallStatus::kNotSent,
-      LossReasonName(reason));
+      LossReasonName(reason),
+      reason == LossReason::kStopped ? SendResult::kStopped : SendResult::kAccepted);
 }
 
 std::unique_ptr<OutgoingCall> CallTable::Take(OutgoingCall* call) {
@@ -85,11 +86,12 @@ std::unique_ptr<OutgoingCall> CallTable::Take(OutgoingCall* call) {
   return taken;
 }
 
-void CallTable::End(CallDone done, CallStatus status, absl::string_view text) {
+void CallTable::End(CallDone done, CallStatus status, absl::string_view text, SendResult refusal) {
   if (!done) return;
   ++ended_[static_cast<int>(status)];
   CallResult result;
   result.status = status;
+  result.refusal = refusal;
   if (status == CallStatus::kNotSent && !refusal_.empty()) result.other_node = other_node_;
   shared_->turn->AtEnd(
       [done = std::move(done), result = std::move(result), text = std::string(text)]() mutable {

@@ -98,7 +98,8 @@ class CallTable {
   class ResponseRouter;
 
   // Makes `done` run at the end of the turn, unless it is empty.
-  void End(CallDone done, CallStatus status, absl::string_view text);
+  void End(CallDone done, CallStatus status, absl::string_view text,
+           SendResult refusal = SendResult::kAccepted);
   // Ends a call without removing it. Returns false if there is no such call, or it has ended.
   bool EndEarly(CallId id, CallStatus status, absl::string_view text);
   std::unique_ptr<OutgoingCall> Take(OutgoingCall* call);

@@ -42,8 +42,7 @@ bool Replaces(const NewTransfer& later, const NewTransfer& earlier) {
 
 bool IsRefusedForNow(const CallResult& result) {
   return result.status == CallStatus::kNotSent &&
-         (absl::EndsWith(result.text, kCallsWait) ||
-          result.text == SendResultName(SendResult::kQueueBytes));
+         (absl::EndsWith(result.text, kCallsWait) || result.refusal == SendResult::kQueueBytes);
 }
 
 std::string FormatTransferName(const TransferName& name) {

@@ -24,7 +24,11 @@ TEST(CConnectionsTest, ProgramIsAskedAgainAfterAFailureAndItsSocketsCarryMessage
   ASSERT_FALSE(failing.empty());
   EXPECT_EQ(TextOf(failing), "the second");
   EXPECT_EQ(PartOf<hawser_event>(failing).record.group, Options().tuning.hello_timeout_ms * 5);
-  hawser_fail_dial(first, PartOf<hawser_event>(failing).messages, nullptr, nullptr);
+  // Released programs read the record as an event.
+  EXPECT_EQ(PartOf<hawser_event>(failing).record.node, 0u);
+  EXPECT_EQ(PartOf<hawser_dial>(failing).timeout_ms, PartOf<hawser_event>(failing).record.group);
+  EXPECT_EQ(PartOf<hawser_dial>(failing).id, PartOf<hawser_event>(failing).messages);
+  hawser_fail_dial(first, PartOf<hawser_dial>(failing).id, nullptr, nullptr);
 
   const uint64_t dial = PartOf<hawser_event>(RecordOfKind(first, HAWSER_DIAL)).messages;
   int ends[2] = {};
