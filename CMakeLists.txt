@@ -49,6 +49,8 @@ if(NOT HAWSER_RDMA)
 endif()
 set(private_absl absl::btree absl::cleanup absl::flat_hash_map absl::flat_hash_set
   absl::function_ref absl::str_format)
+# With -Og, GCC cannot inline what xxhash.h demands. The hints gain nothing with -O2.
+target_compile_definitions(hawser PRIVATE XXH_NO_INLINE_HINTS=1)
 target_compile_features(hawser PUBLIC cxx_std_17)
 target_link_libraries(hawser
   PUBLIC absl::any_invocable absl::core_headers absl::span absl::status absl::statusor

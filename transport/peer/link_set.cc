@@ -85,8 +85,8 @@ bool LinkSet::IsUnwanted(const Session* link) const {
 }
 
 Session::Verdict LinkSet::OnHello(Session* link) {
+  if (link->remote_hello().incarnation == remote_incarnation_) hello_ns_ = turn_->now_ns();
   if (link->dialed()) {
-    if (link->remote_hello().incarnation == remote_incarnation_) hello_ns_ = turn_->now_ns();
     if (IsUnwanted(link)) return Session::Verdict::kRefuse;
     const Session* const old = this->link(link->kind());
     const bool waits = old != nullptr && old->role.doubtful && !IsWantedAtOnce(link, old);

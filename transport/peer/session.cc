@@ -43,7 +43,7 @@ ABSL_ATTRIBUTE_HOT void Session::OnFrame(ReceiveBuffer* buffer, absl::string_vie
 }
 
 char* Session::PlaceOfBody(absl::string_view frame) {
-  if (!attached() || !resumption_.IsNext() || frames_.needs_whole_frames()) return nullptr;
+  if (!attached() || frames_.needs_whole_frames()) return nullptr;
   const std::optional<Lane> lane = LaneOfLaterFragment(frame);
   return lane.has_value() ? peer_->PlaceOfFragment(this, *lane, frame.size() - kFrameHeaderBytes)
                           : nullptr;

@@ -6,7 +6,8 @@
 namespace hawser {
 namespace {
 
-// One round trip on RDMA that is shorter than this ends each suspicion.
+// So many round trips in a row on RDMA that are shorter than kLongRoundTripNs end a suspicion.
+constexpr int kShortRoundTripsMin = 4;
 constexpr int64_t kLongRoundTripNs = kMs;
 constexpr int64_t kFirstComparisonNs = 1000 * kMs;
 constexpr int64_t kNextComparisonNs = 500 * kMs;
@@ -25,9 +26,12 @@ constexpr int64_t kByteNs = 20;
 bool SlowRdmaCheck::OnRdmaPong(int64_t now_ns, int64_t rtt_ns, int64_t grpc_rtt_ns,
                                FrameTally unacked, FrameTally received) {
   if (rtt_ns < kLongRoundTripNs) {
-    *this = SlowRdmaCheck();
-    return false;
+    if (slow() || ++short_round_trips_ == kShortRoundTripsMin) *this = SlowRdmaCheck();
+    // A comparison is repeated until it meets a long round trip.
+    if (compares_) comparison_ = {unacked, received};
+    return compares_;
   }
+  short_round_trips_ = 0;
   if (std::exchange(compares_, false)) {
     score_ = BlamesPath(received) ? score_ + 1 : std::max(score_ - 1, 0);
   }

@@ -53,6 +53,7 @@ class SlowRdmaCheck {
   bool BlamesPath(FrameTally received) const;
 
   int64_t compare_ns_ = kNever;  // When the next comparison is due.
+  int short_round_trips_ = 0;    // In a row.
   bool compares_ = false;
   Comparison comparison_;
   int score_ = 0;  // The comparisons that have blamed the path, minus the others; at least 0.

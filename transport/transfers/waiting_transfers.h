@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -31,18 +32,23 @@ class WaitingTransfers {
   void Add(NewTransfer transfer, int64_t now_ns) {
     const CallId call = transfer.call;
     const Entry& entry = entries_[call] = {std::move(transfer), now_ns};
+    if (!entry.transfer.header.snapshot().empty()) snapshots_.insert(KeyOf(entry.transfer));
     look_ns_ = std::min(look_ns_, EndNs(entry));
   }
   // Removes the transfer of `call`, if it is here.
   std::optional<NewTransfer> Take(CallId call) {
     auto taken = entries_.extract(call);
     if (taken.empty()) return std::nullopt;
+    snapshots_.erase(KeyOf(taken.mapped().transfer));
     return std::move(taken.mapped().transfer);
   }
   // Removes a snapshot that the receiver would give up for `later`, if there is one.
   std::optional<NewTransfer> TakeReplacedBy(const NewTransfer& later) {
-    for (const auto& [call, entry] : entries_) {
-      if (Replaces(later, entry.transfer)) return Take(call);
+    if (later.header.snapshot().empty()) return std::nullopt;
+    const Replica replica = KeyOf(later).first;
+    for (auto next = snapshots_.lower_bound({replica, 0});
+         next != snapshots_.end() && next->first == replica; ++next) {
+      if (Replaces(later, entries_.at(next->second).transfer)) return Take(next->second);
     }
     return std::nullopt;
   }
@@ -73,6 +79,11 @@ class WaitingTransfers {
   const std::map<CallId, Entry>& entries() const { return entries_; }
 
  private:
+  using Replica = std::pair<GroupId, uint64_t>;
+
+  static std::pair<Replica, CallId> KeyOf(const NewTransfer& transfer) {
+    return {{transfer.header.group(), transfer.replica}, transfer.call};
+  }
   int64_t EndNs(const Entry& entry) const {
     const int64_t from_ns = std::max(entry.since_ns, moved_ns_);
     const int64_t stall_ns = absl::ToInt64Nanoseconds(entry.transfer.timeouts.stall);
@@ -80,6 +91,7 @@ class WaitingTransfers {
   }
 
   std::map<CallId, Entry> entries_;
+  std::set<std::pair<Replica, CallId>> snapshots_;  // An index of entries_.
   int64_t moved_ns_ = 0;
   int64_t look_ns_ = kNever;
 };

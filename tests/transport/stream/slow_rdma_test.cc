@@ -10,18 +10,19 @@ namespace {
 
 class SlowRdmaCheckTest : public ::testing::Test {
  protected:
+  void Ping() {
+    now_ns_ += compares_ ? rdma_ns_ : std::max(rdma_ns_, 100 * kMs);
+    const int64_t pongs = std::min(rdma_ns_ / grpc_ns_, grpc_pongs_max_);
+    for (int64_t i = 0; compares_ && i < pongs; ++i, ++grpc_pings_) {
+      compares_ = check_.OnGrpcPong(grpc_ns_);
+    }
+    received_.frames += arriving_.frames;
+    received_.bytes += arriving_.bytes;
+    compares_ = check_.OnRdmaPong(now_ns_, rdma_ns_, grpc_ns_, unacked_, received_);
+  }
   // Sends PINGs on RDMA for `ms`, or until the path counts as slow. Returns true in that case.
   bool IsSlowWithin(int64_t ms) {
-    for (const int64_t end_ns = now_ns_ + ms * kMs; now_ns_ < end_ns && !check_.slow();) {
-      now_ns_ += compares_ ? rdma_ns_ : std::max(rdma_ns_, 100 * kMs);
-      const int64_t pongs = std::min(rdma_ns_ / grpc_ns_, grpc_pongs_max_);
-      for (int64_t i = 0; compares_ && i < pongs; ++i, ++grpc_pings_) {
-        compares_ = check_.OnGrpcPong(grpc_ns_);
-      }
-      received_.frames += arriving_.frames;
-      received_.bytes += arriving_.bytes;
-      compares_ = check_.OnRdmaPong(now_ns_, rdma_ns_, grpc_ns_, unacked_, received_);
-    }
+    for (const int64_t end_ns = now_ns_ + ms * kMs; now_ns_ < end_ns && !check_.slow();) Ping();
     return check_.slow();
   }
 
@@ -60,13 +61,21 @@ TEST_F(SlowRdmaCheckTest, HealthyPathCostsNoPing) {
   EXPECT_EQ(grpc_pings_, 0);
 }
 
-TEST_F(SlowRdmaCheckTest, OneShortRoundTripEndsTheSuspicion) {
+TEST_F(SlowRdmaCheckTest, ShortRoundTripsInARowEndTheSuspicion) {
   for (int i = 0; i < 10; ++i) {
     rdma_ns_ = 10 * kMs;
     EXPECT_FALSE(IsSlowWithin(1900));
     rdma_ns_ = kMs / 2;
-    EXPECT_FALSE(IsSlowWithin(1));
+    EXPECT_FALSE(IsSlowWithin(400));
   }
+}
+
+TEST_F(SlowRdmaCheckTest, PathOnWhichEverySecondRoundTripIsLongIsFound) {
+  for (int i = 0; i < 50 && !check_.slow(); ++i) {
+    rdma_ns_ = i % 2 == 0 ? 70 * kMs : kMs / 2;
+    Ping();
+  }
+  EXPECT_TRUE(check_.slow());
 }
 
 TEST_F(SlowRdmaCheckTest, BytesOfEitherDirectionExplainAWait) {

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <ctime>
 #include <memory>
 #include <optional>
 #include <string>
@@ -10,6 +11,7 @@
 
 #include "tests/support/test_messages.h"
 #include "tests/transport/transfers/transfer_nodes.h"
+#include "transport/transfers/waiting_transfers.h"
 
 namespace hawser {
 namespace {
@@ -115,6 +117,30 @@ TEST_F(TransferQueueTest, NumberOfWaitingTransfersIsLimited) {
   EXPECT_EQ(outcomes_.back()->times, 1);
   EXPECT_EQ(outcomes_.back()->status, CallStatus::kNotSent);
   a_->Stop();
+}
+
+// Returns the CPU time of searches for a snapshot that none of `count` waiting ones replaces.
+std::clock_t TimeOfSearchesAmong(CallId count) {
+  const auto snapshot_of = [](GroupId group) {
+    NewTransfer transfer;
+    transfer.call = group;
+    transfer.header.set_group(group);
+    transfer.header.set_snapshot("message");
+    return transfer;
+  };
+  WaitingTransfers waiting;
+  for (GroupId group = 1; group <= count; ++group) waiting.Add(snapshot_of(group), 0);
+  const NewTransfer other = snapshot_of(count + 1);
+  const std::clock_t began = std::clock();
+  for (int i = 0; i < 100000; ++i) EXPECT_FALSE(waiting.TakeReplacedBy(other).has_value());
+  const std::clock_t ended = std::clock();
+  EXPECT_TRUE(waiting.TakeReplacedBy(snapshot_of(count)).has_value());
+  return ended - began;
+}
+
+TEST(WaitingTransfersTest, NewSnapshotIsNotComparedWithAllThatWait) {
+  // Comparing each would take 256 times as long.
+  EXPECT_LT(TimeOfSearchesAmong(4096), 50 * TimeOfSearchesAmong(16) + CLOCKS_PER_SEC / 20);
 }
 
 TEST_F(TransferQueueTest, AllSnapshotsArriveIfFewerCallsThanTransfersAreAllowed) {
