@@ -131,6 +131,7 @@ THREADED_TESTS = [
     "//tests/transport:handed_connections_test",
     "//tests/transport:ownership_test", "//tests/transport:payload_pool_test",
     "//tests/transport:transport_test", "//tests/transport/calls:transport_calls_test",
+    "//tests/transport/elections/...",
     "//tests/transport/memory:message_pool_test", "//tests/transport/node/...",
     "//tests/transport/stream:admission_control_test",
     "//tests/transport/wire:fragment_joiner_test",

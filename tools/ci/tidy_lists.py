@@ -16,6 +16,7 @@ LAYERS = (
     ("transport/node/",),
     ("transport/transfers/",),
     ("transport/peer/",),
+    ("transport/elections/",),
     ("transport/calls/",),
     ("transport/stream/",),
     ("transport/link/",),

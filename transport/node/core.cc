@@ -32,25 +32,25 @@ Core::Core(const NodeParts& parts, const Options& options, PeerDirectory* direct
     : directory_(directory),
       transfers_(transfers),
       turn_(&options, parts.clock, parts.incarnation, parts.planted_bug, parts.counters_start),
-      sessions_(&shared_) {
+      sessions_(&shared_),
+      elections_(
+          &turn_, parts.handler,
+          [this](NodeId node) {
+            const Peer* const peer = FindPeer(node);
+            return peer == nullptr ? RemoteVoter() : peer->AsVoter();
+          },
+          [this](NodeId node, absl::Span<const VoterReport> reports) {
+            return FindPeer(node)->SendReports(reports);
+          }) {
   static_cast<NodeParts&>(shared_) = parts;
   shared_.messages = messages;
   shared_.endpoints = endpoints;
   shared_.loop_thread = loop_thread;
   shared_.turn = &turn_;
   shared_.sessions = &sessions_;
+  shared_.elections = &elections_;
   shared_.admit = [this](const Hello& hello) { return Admit(hello); };
   shared_.on_process_ended = [this](NodeId node) { transfers_->OnCallerEnded(node); };
-  shared_.on_finding = [this](NodeId node, const Finding& finding) {
-    elections_.OnFinding(node, finding);
-  };
-  shared_.on_report = [this](NodeId from, const VoterReport& report) {
-    elections_.OnReport(from, report);
-  };
-  shared_.on_unwatched = [this](NodeId node, uint64_t incarnation) {
-    elections_.OnUnwatched(node, incarnation);
-  };
-  shared_.on_links_changed = [this](NodeId node) { elections_.OnLinksChanged(node); };
   if (options.link_policy == LinkPolicy::kGrpc) {
     shared_.rdma_obstacle = LinkReason::kGrpcOnly;
     shared_.rdma = nullptr;
@@ -76,7 +76,7 @@ Peer* Core::MakePeer(AdmissionControl* admission) {
   peer = std::make_unique<Peer>(&shared_, admission);
   admission->peer = peer.get();
   if (const auto departed = departed_.extract(admission->node())) {
-    peer->RestoreLiveness(departed.mapped());
+    peer->liveness() = departed.mapped();
   }
   turn_.WakeAt(turn_.now_ns());
   return peer.get();
@@ -118,7 +118,7 @@ void Core::DeletePeer(AdmissionControl* admission, CloseReason reason, absl::str
   sessions_.ReportCloses();
   admission->peer = nullptr;
   peer->LoseAll(LossReason::kPeerRemoved);
-  if (const Liveness liveness = peer->TakeLiveness(); liveness.alive()) {
+  if (const Liveness liveness = std::exchange(peer->liveness(), Liveness()); liveness.alive()) {
     departed_[admission->node()] = liveness;
     turn_.WakeAt(turn_.now_ns());
   }
@@ -155,7 +155,7 @@ void Core::RetireIdle() {
     if (peer->provisional_until_ns != 0) {
       admission->Expel();
     } else {
-      idle_[peer->node()] = {peer->addresses(), peer->ledger()};
+      idle_[peer->node()] = {peer->dialer().addresses(), peer->ledger()};
     }
     // Messages that the handler sends while the links close pass the inbox, and activate the peer.
     admission->peer = nullptr;
@@ -190,7 +190,7 @@ void Core::SetMembers(GroupId group, absl::Span<const GroupMember> members) {
 void Core::PaceDials() {
   shared_.eager_peers =
       std::count_if(shared_.peers.begin(), shared_.peers.end(),
-                    [](const auto& entry) { return entry.second->IsRedialedEagerly(); });
+                    [](const auto& entry) { return entry.second->dialer().IsEager(); });
   if (shared_.peers.size() <= kDialsMax) return;
   if (turn_.now_ns() >= dials_renewed_ns_) {
     dials_renewed_ns_ = turn_.now_ns() + kDialPeriodNs;
@@ -201,12 +201,13 @@ void Core::PaceDials() {
   for (const auto& [node, peer] : shared_.peers) {
     if (!peer->on_demand) continue;
     const int64_t due_ns = peer->GrpcDialNs();
-    peer->dial_allowed_ns = due_ns <= turn_.now_ns() ? dials_renewed_ns_ : 0;
+    peer->dialer().set_allowed_ns(due_ns <= turn_.now_ns() ? dials_renewed_ns_ : 0);
     if (due_ns <= turn_.now_ns()) due.emplace_back(peer->quiet(), due_ns, node);
   }
   const size_t count = std::min(due.size(), dials_left_);
   std::partial_sort(due.begin(), due.begin() + static_cast<ptrdiff_t>(count), due.end());
-  for (size_t i = 0; i < count; ++i) shared_.FindPeer(std::get<2>(due[i]))->dial_allowed_ns = 0;
+  for (size_t i = 0; i < count; ++i)
+    shared_.FindPeer(std::get<2>(due[i]))->dialer().set_allowed_ns(0);
   dials_left_ -= count;
 }
 

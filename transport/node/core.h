@@ -20,10 +20,10 @@
 #include "base/clock.h"
 #include "base/mutex.h"
 #include "transport/calls/endpoints.h"
+#include "transport/elections/elections.h"
 #include "transport/link/link.h"
 #include "transport/memory/memory_budget.h"
 #include "transport/memory/message_pool.h"
-#include "transport/node/elections.h"
 #include "transport/node/log_sweep.h"
 #include "transport/options.h"
 #include "transport/peer/node_shared.h"
@@ -201,7 +201,7 @@ class Core {
   Turn turn_;
   NodeShared shared_;  // Its peers use turn_ until they are deleted.
   SessionTable sessions_;
-  Elections elections_{&shared_};
+  Elections elections_;
   LogSweep log_sweep_{&shared_};
   std::vector<std::unique_ptr<Peer>> removed_;  // Deleted at the end of the turn.
   absl::flat_hash_map<NodeId, IdlePeer> idle_;

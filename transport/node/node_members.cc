@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "transport/elections/local_voter.h"
 #include "transport/node/node.h"
-#include "transport/stream/local_voter.h"
 #include "transport/wire/clean_text.h"
 
 namespace hawser {

@@ -15,7 +15,7 @@ void DrainProtocol::Start(const PeerLinks& links) {
 void DrainProtocol::Notify(const PeerLinks& links) {
   peer_is_done_ = false;
   for (Session* link : links) {
-    if (link != nullptr) link->role.drain_due = true;
+    if (link != nullptr) link->role.drain.due_ = true;
   }
 }
 
@@ -29,7 +29,7 @@ void DrainProtocol::OnControl(Session* link, DrainStep step, uint32_t number,
                               const PeerLinks& links) {
   switch (step) {
     case DrainStep::kAsk:
-      link->role.drain_asked = true;
+      link->role.drain.asked_ = true;
       response_due_ = true;
       asked_number_ = number;
       break;
@@ -38,7 +38,7 @@ void DrainProtocol::OnControl(Session* link, DrainStep step, uint32_t number,
       break;
     case DrainStep::kOff:
       for (Session* other : links) {
-        if (other != nullptr) other->role.drain_asked = false;
+        if (other != nullptr) other->role.drain.asked_ = false;
       }
       response_due_ = false;
       break;
@@ -47,8 +47,9 @@ void DrainProtocol::OnControl(Session* link, DrainStep step, uint32_t number,
 
 bool DrainProtocol::IsPeerDraining(const PeerLinks& links) const {
   // The peer asks on each link, so its drain is forgotten with the last of them.
-  return std::any_of(links.begin(), links.end(),
-                     [](const Session* link) { return link != nullptr && link->role.drain_asked; });
+  return std::any_of(links.begin(), links.end(), [](const Session* link) {
+    return link != nullptr && link->role.drain.asked_;
+  });
 }
 
 void DrainProtocol::SendDue(Session* link, bool nothing_left) {
@@ -56,7 +57,7 @@ void DrainProtocol::SendDue(Session* link, bool nothing_left) {
     return link->frames().SendControl(FrameType::kControl, EncodeDrain(step, number));
   };
   const DrainStep step = state_ == DrainState::kNone ? DrainStep::kOff : DrainStep::kAsk;
-  link->role.drain_due = link->role.drain_due && !send(step, number_);
+  link->role.drain.due_ = link->role.drain.due_ && !send(step, number_);
   response_due_ = response_due_ && !(nothing_left && send(DrainStep::kDone, asked_number_));
 }
 

@@ -32,7 +32,7 @@ class DrainProtocol {
     Notify(links);
   }
   // Records that a link was added or has ended.
-  void OnAttached(Session* link) const { link->role.drain_due = state_ != DrainState::kNone; }
+  void OnAttached(Session* link) const { link->role.drain.due_ = state_ != DrainState::kNone; }
   void OnLinkGone(const PeerLinks& links);
   void OnAllLinksGone() { peer_is_done_ = false; }
 

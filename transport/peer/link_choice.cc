@@ -121,10 +121,7 @@ void LinkChoice::CheckPaths() {
   if (shared_->rdma == nullptr) return;
   const std::vector<std::string>& own = shared_->rdma->addresses();
   Session* const grpc = links_->link(LinkKind::kGrpc);
-  if (grpc != nullptr && grpc->role.rdma_addresses != own &&
-      grpc->frames().SendControl(FrameType::kControl, EncodeRdmaAddresses(own))) {
-    grpc->role.rdma_addresses = own;
-  }
+  if (grpc != nullptr) grpc->AnnounceRdmaAddresses(own);
   if (own != paths_.own()) {
     UpdatePaths(own, paths_.remote());
     RetryNow();

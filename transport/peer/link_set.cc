@@ -49,7 +49,7 @@ std::string ExplainSilence(const Session* grpc, int64_t silent_ms) {
 // Returns true if `link`, which this node has made, was to resume `old`, and `old` is late or has
 // ended at the peer.
 bool IsWantedAtOnce(const Session* link, const Session* old) {
-  return link->AsksFor(old) && (old->role.gap.late() || link->remote_hello().resumed_link_id == 0);
+  return link->AsksFor(old) && (old->gap().late() || link->remote_hello().resumed_link_id == 0);
 }
 
 }  // namespace
@@ -67,7 +67,7 @@ bool LinkSet::empty() const {
 
 bool LinkSet::Renews(const Session* link) const {
   const Session* const old = links_[IndexOf(link->kind())];
-  return old != nullptr && (old->role.expiring || link->role.in_order) &&
+  return old != nullptr && (old->role.replacement.expiring_ || link->role.replacement.in_order_) &&
          link->remote_hello().incarnation == remote_incarnation_;
 }
 
@@ -76,12 +76,12 @@ bool LinkSet::IsUnwanted(const Session* link) const {
   const Session* const old = this->link(link->kind());
   if (old == nullptr) return false;
   if (IsWantedAtOnce(link, old)) return false;
-  if (old->role.doubtful) {
-    return !old->role.expiring && !old->keepalive().Stalled() &&
+  if (old->role.replacement.doubtful_) {
+    return !old->role.replacement.expiring_ && !old->keepalive().Stalled() &&
            old->keepalive().silent_ns() < patience_ns_;
   }
   // Only one link is replaced at a time, because messages may be in flight on all of them.
-  return !old->role.expiring || links_[kRetiring] != nullptr;
+  return !old->role.replacement.expiring_ || links_[kRetiring] != nullptr;
 }
 
 Session::Verdict LinkSet::OnHello(Session* link) {
@@ -89,7 +89,8 @@ Session::Verdict LinkSet::OnHello(Session* link) {
   if (link->dialed()) {
     if (IsUnwanted(link)) return Session::Verdict::kRefuse;
     const Session* const old = this->link(link->kind());
-    const bool waits = old != nullptr && old->role.doubtful && !IsWantedAtOnce(link, old);
+    const bool waits =
+        old != nullptr && old->role.replacement.doubtful_ && !IsWantedAtOnce(link, old);
     return waits ? Session::Verdict::kWait : Session::Verdict::kAccept;
   }
   if (!IsOtherProcess(link)) return Session::Verdict::kAccept;
@@ -98,7 +99,7 @@ Session::Verdict LinkSet::OnHello(Session* link) {
   }
   newcomer_ = link;
   for (Session* other : links_) {
-    if (other != nullptr) other->role.identity_ping = other->keepalive().RequestPing();
+    if (other != nullptr) other->role.replacement.identity_ping_ = other->keepalive().RequestPing();
   }
   return Session::Verdict::kWait;
 }
@@ -110,11 +111,12 @@ void LinkSet::ExtendPatience() {
   replaced_ns_ = now_ns;
 }
 
-void LinkSet::CloseReplacedBy(const Session* link) {
+void LinkSet::CloseReplacedBy(Session* link, bool in_order) {
+  link->role.replacement.in_order_ = in_order;
   const bool same_process = link->remote_hello().incarnation == remote_incarnation_;
   const bool renews = Renews(link);
   const Session* const replaced = this->link(link->kind());
-  if (same_process && replaced != nullptr && replaced->role.doubtful) ExtendPatience();
+  if (same_process && replaced != nullptr && replaced->role.replacement.doubtful_) ExtendPatience();
   for (int i = 0; i <= kRetiring; ++i) {
     Session* const old = links_[i];
     if (old == nullptr) continue;
@@ -142,11 +144,10 @@ void LinkSet::EndDialing(const Session* link) {
 
 void LinkSet::OnMoved(const Session* opener) {
   EndDialing(opener);
-  LinkRole& role = link(LinkKind::kGrpc)->role;
-  if (role.doubtful && !role.gap.late()) ExtendPatience();
-  role.gap.OnMoved();
-  role.moved_ns = turn_->now_ns();
-  role.doubtful = false;
+  Session* const grpc = link(LinkKind::kGrpc);
+  if (grpc->role.replacement.doubtful_ && !grpc->gap().late()) ExtendPatience();
+  grpc->gap().OnMoved();
+  grpc->role.replacement.doubtful_ = false;
 }
 
 void LinkSet::Add(Session* link) {
@@ -173,19 +174,20 @@ bool LinkSet::Remove(const Session* link) {
 }
 
 void LinkSet::OnPong(Session* link) {
-  if (link == this->link(LinkKind::kGrpc) && link->role.gap.late()) {
+  if (link == this->link(LinkKind::kGrpc) && link->gap().late()) {
     Dialer& grpc = dialer(LinkKind::kGrpc);
     grpc.Succeeded();
     if (grpc.attempt() != nullptr && grpc.attempt()->state() == SessionState::kDialing) {
       grpc.attempt()->Close(CloseReason::kTieLost, "the link works again");
     }
   }
-  link->role.gap.OnPong();
+  link->gap().OnPong();
   // CheckSilence waits for this response.
   if (follow_up_ping_ != 0) turn_->WakeAt(turn_->now_ns());
   for (const Session* old : links_) {
-    if (newcomer_ == nullptr || old == nullptr || old->role.identity_ping == 0) continue;
-    if (!old->keepalive().HasPong(old->role.identity_ping)) continue;
+    if (newcomer_ == nullptr || old == nullptr || old->role.replacement.identity_ping_ == 0)
+      continue;
+    if (!old->keepalive().HasPong(old->role.replacement.identity_ping_)) continue;
     std::exchange(newcomer_, nullptr)
         ->Close(CloseReason::kDuplicateNode, "another process with this node id is running");
   }
@@ -194,21 +196,28 @@ void LinkSet::OnPong(Session* link) {
 int64_t LinkSet::GrpcDialNs() const {
   const Session* const grpc = links_[0];
   const int64_t due_ns = dialers_[0].DueNs();
-  if (grpc == nullptr || grpc->role.doubtful || grpc->NeedsConnection()) return due_ns;
+  if (grpc == nullptr || grpc->role.replacement.doubtful_ || grpc->NeedsConnection()) return due_ns;
   // Only one link is replaced at a time.
-  const bool renew = grpc->role.expiring && renewal_ns_ != 0 && links_[kRetiring] == nullptr;
+  const bool renew =
+      grpc->role.replacement.expiring_ && renewal_ns_ != 0 && links_[kRetiring] == nullptr;
   return renew ? std::max(due_ns, renewal_ns_) : kNever;
 }
 
 void LinkSet::Renew(Session* link) {
   const bool can_dial = !dialer(link->kind()).addresses().empty();
-  link->role.renew_due = true;
-  link->role.please_dial = !can_dial;
+  link->role.replacement.renew_due_ = true;
+  link->role.replacement.please_dial_ = !can_dial;
   OnRenew(link, can_dial);
 }
 
+void LinkSet::SendDue(Session* link) {
+  ReplacementFlags& flags = link->role.replacement;
+  flags.renew_due_ = flags.renew_due_ && !link->frames().SendControl(
+                                             FrameType::kControl, EncodeRenew(flags.please_dial_));
+}
+
 void LinkSet::OnRenew(Session* link, bool please_dial) {
-  link->role.expiring = true;
+  link->role.replacement.expiring_ = true;
   if (please_dial && renewal_ns_ == 0) {
     // The node with the lower id connects first. If both did at the same time, one of the two links
     // would be closed although it may be in use already.
@@ -254,7 +263,7 @@ void LinkSet::CheckRdma() {
   Session* const rdma = link(LinkKind::kRdma);
   Session* const grpc = link(LinkKind::kGrpc);
   if (rdma == nullptr || grpc == nullptr || !rdma->keepalive().PingIsLate() ||
-      grpc->role.HasMovedWithin(kRdmaRecoveryNs, turn_->now_ns())) {
+      grpc->HasMovedWithin(kRdmaRecoveryNs)) {
     follow_up_ping_ = 0;
     return;
   }
@@ -281,7 +290,7 @@ void LinkSet::CheckRdma() {
 }
 
 void LinkSet::CheckGap(Session* grpc) {
-  GapWatch& gap = grpc->role.gap;
+  GapWatch& gap = grpc->gap();
   const int64_t silent_ns = grpc->keepalive().silent_ns();
   if (!gap.NeedsLook(silent_ns) || !grpc->attached()) return;
   const PathProperties path = grpc->frames().link()->path();
@@ -302,14 +311,14 @@ void LinkSet::CheckGrpc() {
       std::max(turn_->options().peer_silent_ms * kMs / kProbeFraction, kProbeNsMin);
   const bool stalled = grpc->keepalive().Stalled();
   const bool doubtful = stalled || grpc->keepalive().silent_ns() >= probe_ns;
-  if (doubtful && !grpc->role.doubtful) {
+  if (doubtful && !grpc->role.replacement.doubtful_) {
     patience_ns_ = std::max(patience_ns_, probe_ns);
     Log(LogLevel::kWarning, absl::StrCat("peer ", turn_->NameOf(peer_),
                                          stalled ? ": the peer acknowledges nothing on gRPC"
                                                  : ": nothing arrives on the gRPC link",
                                          "; trying a second connection"));
   }
-  grpc->role.doubtful = doubtful;
+  grpc->role.replacement.doubtful_ = doubtful;
   // The link that is being replaced may still carry an epoch, so it gets more time: a busy peer
   // that has little credit shows that it is alive only every 2 s.
   Session* const retiring = links_[kRetiring];

@@ -65,8 +65,9 @@ class LinkSet {
     return link->dialed() && IsUnwanted(link) ? Session::Verdict::kRefuse
                                               : Session::Verdict::kAccept;
   }
-  // Closes the links that `link` replaces. Their ends must be reported before Add.
-  void CloseReplacedBy(const Session* link);
+  // Closes the links that `link` replaces. Their ends must be reported before Add. `in_order`
+  // means that the peer still uses the link of the same kind.
+  void CloseReplacedBy(Session* link, bool in_order);
   // Adds a link whose handshake is complete.
   void Add(Session* link);
   // Handles that the gRPC link has moved to the connection of `opener`.
@@ -88,6 +89,8 @@ class LinkSet {
 
   // Requests a replacement for `link`, whose certificates have changed.
   void Renew(Session* link);
+  // Sends the request of Renew if it is due on `link`, and there is credit.
+  static void SendDue(Session* link);
   // Handles the peer's request for a replacement.
   void OnRenew(Session* link, bool please_dial);
   // Closes the retiring link when `used` has been false for a while.

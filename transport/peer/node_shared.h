@@ -14,6 +14,7 @@
 #include "codec/payload_compressor.h"
 #include "transport/calls/endpoints.h"
 #include "transport/close_reason.h"
+#include "transport/elections/elections.h"
 #include "transport/link/link.h"
 #include "transport/link/link_ticket.h"
 #include "transport/link/recording/link_recorder.h"
@@ -21,8 +22,6 @@
 #include "transport/memory/message_pool.h"
 #include "transport/raft_handler.h"
 #include "transport/stream/group_load.h"
-#include "transport/stream/liveness.h"
-#include "transport/stream/local_voter.h"
 #include "transport/stream/loop_thread.h"
 #include "transport/stream/turn.h"
 #include "transport/types.h"
@@ -66,27 +65,20 @@ struct NodeShared : NodeParts {
   LoopThread* loop_thread = nullptr;
   Turn* turn = nullptr;
   SessionTable* sessions = nullptr;
+  Elections* elections = nullptr;
   LinkReason rdma_obstacle = LinkReason::kNoLink;  // Why there is no RDMA; kNoLink if there is.
   // Decides whether the node that has sent a HELLO may connect, and makes it a peer for a while if
   // it is none. Returns why it is refused, or kNone.
   std::function<CloseReason(const Hello&)> admit;
   // Called when the process of a peer has said that it stops, or was replaced by another one.
   std::function<void(NodeId)> on_process_ended;
-  // Called with new evidence about a peer, and with each report of another voter.
-  std::function<void(NodeId, const Finding&)> on_finding;
-  std::function<void(NodeId, const VoterReport&)> on_report;
-  // Called when no evidence will come about a process.
-  std::function<void(NodeId, uint64_t incarnation)> on_unwatched;
-  // Called when a link to a peer was added or has ended.
-  std::function<void(NodeId)> on_links_changed;
 
   absl::btree_map<NodeId, std::unique_ptr<Peer>> peers;
   std::vector<Peer*> dirty;            // Peers whose Pump must run at the end of the turn.
   std::vector<Peer*> awaiting_leases;  // Peers with credit that Peer::ReleaseCredit must release.
   bool resigned = false;               // True after Transport::Resign.
   GroupLoad groups;
-  LocalVoter voter;
-  int64_t eager_peers = 0;       // How many had Peer::IsRedialedEagerly when timers last ran.
+  int64_t eager_peers = 0;       // How many had PeerDialer::IsEager when timers last ran.
   int64_t followed_ns = kNever;  // See DialOrder::Look.
 };
 

@@ -45,6 +45,7 @@ Peer::Peer(NodeShared* shared, AdmissionControl* admission)
                                              [links = shared->links] { links->Wake(); })),
       receiver_(turn_, admission->node(), LimitsOf(turn_->options()), leases_, admission->budget(),
                 handler_, &calls_),
+      dialer_(shared, admission->node(), &links_, &liveness_, &epochs_.send(), &receiver_),
       since_ns_(turn_->now_ns()),
       settling_(turn_->now_ns()),
       down_since_ns_(turn_->now_ns()),
@@ -156,12 +157,36 @@ void Peer::CheckSettling() {
   }
 }
 
+int64_t Peer::DialNs(LinkKind kind) const {
+  if (kind == LinkKind::kGrpc) return std::max(GrpcDialNs(), dialer_.allowed_ns());
+  if (drain_.drained()) return kNever;
+  // Making a queue pair blocks the thread for milliseconds, so the epochs are settled first.
+  const bool wanted =
+      choice_.selection().make_rdma && (links_.rdma_only() || state_ != PeerState::kSettling);
+  return wanted ? links_.dialer(kind).DueNs() : kNever;
+}
+
+void Peer::DialIfDue() {
+  if (turn_->now_ns() < DialNs(LinkKind::kGrpc)) return;
+  // The Core deletes a peer that has become idle in this turn.
+  if (on_demand && IdleNs() <= turn_->now_ns()) return;
+  if (dialer_.Dial() && state_ == PeerState::kIdle) {
+    SetState(PeerState::kConnecting, reason_, std::string(reason_text_));
+  }
+}
+
+void Peer::MeasureSilence() {
+  if (!liveness_.watches()) return;
+  const Session* const grpc = grpc_link();
+  // This process may have paused since the turn began, so the time of the turn can be too early.
+  Report(liveness_.Look(shared_->clock->NowNs(), grpc == nullptr ? 0 : grpc->gap().ResumeNs()));
+}
+
 void Peer::Tick() {
   choice_.CheckPaths();
-  NoteRoles();
-  RepeatDialIfDue();
-  DialIfDue(LinkKind::kGrpc);
-  DialIfDue(LinkKind::kRdma);
+  dialer_.Tick();
+  DialIfDue();
+  if (turn_->now_ns() >= DialNs(LinkKind::kRdma)) choice_.RequestTicket();
   links_.CheckSilence();
   CheckSettling();
   CheckReceiveLimit();

@@ -12,6 +12,7 @@
 
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
+#include "transport/elections/liveness.h"
 #include "transport/memory/receive_memory.h"
 #include "transport/peer/call_table.h"
 #include "transport/peer/drain_protocol.h"
@@ -24,13 +25,12 @@
 #include "transport/peer/node_shared.h"
 #include "transport/peer/outbox.h"
 #include "transport/peer/peer_accounts.h"
+#include "transport/peer/peer_dialer.h"
 #include "transport/peer/session.h"
 #include "transport/peer/stream_epochs.h"
 #include "transport/status.h"
 #include "transport/stream/admission_control.h"
-#include "transport/stream/dial_order.h"
 #include "transport/stream/link_counters.h"
-#include "transport/stream/liveness.h"
 #include "transport/wire/frame.h"
 #include "transport/wire/frame_bodies.h"
 
@@ -39,8 +39,9 @@ namespace hawser {
 // Connects the parts of a stream, and reports its state to the application.
 //
 // Messages go through Outbox and FrameSender to a link, and come through FrameReceiver. LinkSet
-// contains the links, and LinkChoice decides which one is used. StreamEpochs and DrainProtocol talk
-// to the peer. CallTable matches requests with responses.
+// contains the links, PeerDialer makes them, and LinkChoice decides which one is used. StreamEpochs
+// and DrainProtocol talk to the peer. CallTable matches requests with responses. Liveness finds
+// evidence about the peer's process.
 // The Core makes an instance for each peer, and owns it. Loop thread only.
 class Peer {
  public:
@@ -91,13 +92,14 @@ class Peer {
   // Session::OnOldProcessGone follows.
   Session::Verdict OnHello(Session* link) {
     used_ns_ = turn_->now_ns();
-    NoteReached(link);
+    dialer_.OnHello(link);
     return drain_.drained() ? Session::Verdict::kDrained : links_.OnHello(link);
   }
-  // Returns true if the peer was lost a moment ago, and is dialed at short intervals.
-  bool IsRedialedEagerly() const { return links_.dialer(LinkKind::kGrpc).IsEager(turn_->now_ns()); }
-  // Returns when the peer wants to connect over gRPC, without regard to dial_allowed_ns.
-  int64_t GrpcDialNs() const;
+  PeerDialer& dialer() { return dialer_; }
+  // Returns when the peer wants to connect over gRPC, without regard to PeerDialer::allowed_ns.
+  int64_t GrpcDialNs() const {
+    return drain_.drained() ? kNever : dialer_.WantedNs(/*is_up=*/state_ == PeerState::kUp);
+  }
   // Returns the message_bytes_max for a HELLO to the peer.
   uint32_t ReceiveBytesMax() { return receiver_.limit().bytes(); }
   // Decides about `link` after it has waited long enough. Does not return kWait.
@@ -163,22 +165,14 @@ class Peer {
 
   // Must be called before anything that has arrived on an attached link is handled.
   void OnArrival() {
-    if (liveness_.watches()) Hear();
+    if (liveness_.watches()) Report(liveness_.OnArrival());
   }
-  // Handles a GOAWAY that says that the transport of the peer has stopped.
-  void OnGoodbye(bool resigned) { liveness_.OnGoodbye(resigned); }
+  Liveness& liveness() { return liveness_; }
   // Must be called when timers run after the links were read.
   void MeasureSilence();
   // Returns true if the process of `link` must wait for evidence against the one before it, which
   // may still lead.
   bool AwaitsEvidence(const Session* link) const;
-  // Pass the observation of a process from a peer that is deleted to the next peer of its node.
-  Liveness TakeLiveness() { return std::exchange(liveness_, Liveness()); }
-  void RestoreLiveness(const Liveness& liveness) { liveness_ = liveness; }
-  // Returns true if the last process of the peer has connected without Options::fast_election.
-  bool lacks_fast_election() const {
-    return links_.remote_incarnation() != 0 && !liveness_.watches();
-  }
   // Returns true if the peer is connected, and takes the silence of this node as evidence.
   bool NeedsSignsOfLife() const { return liveness_.watches() && !links_.empty(); }
   // Sends an ACK on each link. Reads nothing, and runs no code of the application.
@@ -195,19 +189,17 @@ class Peer {
   int64_t ShortestRoundTripNs() const {
     return epochs_.sending() == nullptr ? 0 : epochs_.sending()->frames().window().shortest_ns();
   }
-  // Implements Succession::RoundTrip.
-  std::optional<int64_t> VoterRoundTripNs() const;
-  // Returns true if the peer is connected, and takes part in elections.
-  bool TakesReports() const { return liveness_.watches() && !links_.empty(); }
-  // Returns true if the peer takes reports, and lacks kFeatureLastingReports.
-  bool RepeatsReports() const { return TakesReports() && repeats_reports_; }
+  RemoteVoter AsVoter() const;
   // Sends up to kVoterReportsMax reports. Returns false if there is no link or no credit for them.
   bool SendReports(absl::Span<const VoterReport> reports);
 
   // --- Commands of the application ---
 
   // Changes the addresses of the peer, and connects to it unless there is a link.
-  void set_addresses(std::vector<std::string> addresses);
+  void set_addresses(std::vector<std::string> addresses) {
+    dialer_.set_addresses(std::move(addresses));
+    calls_.ForgetRefusal();
+  }
   // Sends on links of `kind` whenever there is one; kNone removes the restriction.
   void Pin(LinkKind kind) {
     choice_.Pin(kind);
@@ -250,9 +242,6 @@ class Peer {
   int64_t IdleNs();
   // Lets a peer without links become idle as soon as nothing is left to do.
   void ForgetUse();
-  const std::vector<std::string>& addresses() const {
-    return links_.dialer(LinkKind::kGrpc).addresses();
-  }
 
   NodeId node() const { return admission_->node(); }
   AdmissionControl* admission() const { return admission_; }
@@ -280,8 +269,7 @@ class Peer {
 
   // When a node that is not a peer yet is disconnected unless it sends a message; 0 for peers.
   int64_t provisional_until_ns = 0;
-  int64_t dial_allowed_ns = 0;  // A peer on demand does not connect over gRPC before this time.
-  bool on_demand = false;       // True if the peer can become idle.
+  bool on_demand = false;  // True if the peer can become idle.
   // Returns true if the node has sent a message since the last call.
   bool TakeHeard() {
     return std::exchange(frames_heard_, counters_.frames_received) != counters_.frames_received;
@@ -298,6 +286,12 @@ class Peer {
   // Closes the links if no epoch starts on them.
   void CheckSettling();
   void TickWithoutLink();
+  // Returns when to connect on links of this kind.
+  int64_t DialNs(LinkKind kind) const;
+  void DialIfDue();
+  void Report(const std::optional<Finding>& finding) {
+    if (finding.has_value()) shared_->elections->OnFinding(node(), *finding);
+  }
   bool NothingLeft() const { return admission_->empty() && quiet() && calls_.served() == 0; }
   void CheckDrain();
 
@@ -306,14 +300,6 @@ class Peer {
   // Returns the link that carries messages or is about to, or nullptr.
   const Session* CurrentLink() const;
   std::vector<RdmaPathStatus> DescribePaths(const Session* rdma) const;
-
-  // peer_dials.cc
-  // Returns when to connect on links of this kind.
-  int64_t DialNs(LinkKind kind) const;
-  void DialIfDue(LinkKind kind);
-  void RepeatDialIfDue();
-  // Schedules the next attempt to connect after the gRPC link `link` has ended for `reason`.
-  void ScheduleRedial(const Session* link, CloseReason reason);
 
   // peer_links.cc
   void UpdateChoice(bool rdma_not_made = false) {
@@ -327,18 +313,12 @@ class Peer {
   // Ends the epochs of `link`, which has ended for `reason`.
   void EndEpochs(const Session* link, CloseReason reason);
   void OnOtherProcess();
+  // Collects evidence about the process of `link`, which is about to be added.
+  void WatchProcess(const Session* link);
   void OnAllLinksGone();
   // Handles that no link is left on which messages may travel. `idle` means that the peer has
   // closed a stream that nothing has used.
   void OnDisconnected(bool idle);
-
-  // peer_evidence.cc
-  void Report(const std::optional<Finding>& finding);
-  void Hear();
-  // Collects evidence about the process of `link`, which is about to be added.
-  void WatchProcess(const Session* link);
-  // Records that the addresses of the peer lead to its process, if the HELLO of `link` shows that.
-  void NoteReached(const Session* link);
 
   // peer_frames.cc
   // Does what is due on the links, except for messages.
@@ -352,8 +332,6 @@ class Peer {
   void SendDue(Session* link);
   void SendAckIfDue(Session* link);
   int64_t AckDeadlineNs(const Session* link) const;
-  // Updates dial_order_.
-  void NoteRoles();
   void TryStart();
   void TrySwitch();
   // Ends the epochs of the receiving direction.
@@ -377,7 +355,6 @@ class Peer {
   CallTable calls_;
   Outbox outbox_;
   LinkSet links_;
-  DialOrder dial_order_;
   LinkChoice choice_;
   LinkMeter meter_;
   DrainProtocol drain_;
@@ -388,6 +365,7 @@ class Peer {
   FrameSender sender_;
   const std::shared_ptr<LeaseAccount> leases_;
   FrameReceiver receiver_;
+  PeerDialer dialer_;
 
   PeerState state_ = PeerState::kIdle;
   CloseReason reason_ = CloseReason::kNone;
@@ -397,10 +375,9 @@ class Peer {
   // the time in which this node was busy and could not handle a START, or in which the peer was
   // busy and may not have read the FENCE.
   SilenceClock settling_;
-  int64_t down_since_ns_;         // Since when there is no link for messages.
-  bool links_due_ = true;         // True if Pump must call PumpLinks.
-  bool repeats_reports_ = false;  // True if the last HELLO lacks kFeatureLastingReports.
-  bool outage_reported_ = false;  // The current outage was reported.
+  int64_t down_since_ns_;                     // Since when there is no link for messages.
+  bool links_due_ = true;                     // True if Pump must call PumpLinks.
+  bool outage_reported_ = false;              // The current outage was reported.
   LinkKind reported_link_ = LinkKind::kNone;  // The link that OnPeerChange has last reported.
   uint64_t fallback_at_ = 0;   // The number of connects at the last fallback: one link fails once.
   uint64_t frames_heard_ = 0;  // The number of received frames at the last TakeHeard.

@@ -64,10 +64,16 @@ bool Peer::IsSettled() const {
 
 void Peer::SendDue(Session* link) {
   epochs_.SendDue(link);
-  LinkRole& role = link->role;
-  role.renew_due = role.renew_due &&
-                   !link->frames().SendControl(FrameType::kControl, EncodeRenew(role.please_dial));
+  LinkSet::SendDue(link);
   drain_.SendDue(link, NothingLeft());
+}
+
+bool Peer::SendReports(absl::Span<const VoterReport> reports) {
+  // Reports must arrive in order, so they do not follow the messages from link to link.
+  Session* const link = grpc_link() != nullptr ? grpc_link() : links_.link(LinkKind::kRdma);
+  if (link == nullptr) return false;
+  MarkBusy();
+  return link->frames().SendControl(FrameType::kControl, EncodeVoterReports(reports));
 }
 
 void Peer::SendAckIfDue(Session* link) {
@@ -158,14 +164,16 @@ CloseReason Peer::OnStart(Session* link, uint32_t epoch, uint32_t fence) {
   if (!links_.MayCarry(link->kind())) return CloseReason::kBadEpoch;
   const CloseReason reason = epochs_.OnStart(link, epoch, fence);
   if (reason != CloseReason::kNone) return reason;
-  const bool begins = !link->role.discarding && epochs_.receive().state() == ReceiveState::kLive;
+  const bool begins =
+      !link->role.epochs.discarding() && epochs_.receive().state() == ReceiveState::kLive;
   if (begins && !turn_->HasBug(PlantedBug::kPredictorNotReset)) receiver_.BeginEpoch();
   CheckUp();
   return CloseReason::kNone;
 }
 
 CloseReason Peer::OnSwitch(Session* link, uint32_t next_epoch) {
-  if (link->role.discarding || turn_->HasBug(PlantedBug::kSwitchIgnored)) return CloseReason::kNone;
+  if (link->role.epochs.discarding() || turn_->HasBug(PlantedBug::kSwitchIgnored))
+    return CloseReason::kNone;
   if (receiver_.has_fragments()) return CloseReason::kBadFrame;
   const CloseReason reason = epochs_.OnSwitch(link, next_epoch);
   if (reason == CloseReason::kNone && epochs_.receive().state() == ReceiveState::kLive) {
@@ -209,11 +217,11 @@ CloseReason Peer::OnSequenced(Session* link, const FrameHeader& header, absl::st
   }
   ReceiveStream& receive = epochs_.receive();
   ReceiveStream::Route route = receive.RouteOf(link);
-  if (turn_->HasBug(PlantedBug::kNoEpochFence) && receive.fenced() && link->role.started) {
+  if (turn_->HasBug(PlantedBug::kNoEpochFence) && receive.fenced() && link->role.epochs.started()) {
     route = ReceiveStream::Route::kConsume;
   }
   FrameChannel& frames = link->frames();
-  if (!link->role.discarding && route == ReceiveStream::Route::kBadEpoch) {
+  if (!link->role.epochs.discarding() && route == ReceiveStream::Route::kBadEpoch) {
     return CloseReason::kBadEpoch;
   }
   if (!frames.receive().OnFrame(header.sequence)) return CloseReason::kBadSequence;
@@ -222,7 +230,7 @@ CloseReason Peer::OnSequenced(Session* link, const FrameHeader& header, absl::st
     frame_bytes = frames.AcceptExpansion(header, body, frame_bytes);
     if (frame_bytes == 0) return CloseReason::kCreditOverrun;
   }
-  if (link->role.discarding) {
+  if (link->role.epochs.discarding()) {
     frames.receive_credit().OnFreed(frame_bytes, /*sequenced=*/true);
     return CloseReason::kNone;
   }
@@ -243,8 +251,8 @@ CloseReason Peer::OnSequenced(Session* link, const FrameHeader& header, absl::st
 
 char* Peer::PlaceOfFragment(Session* link, Lane lane, size_t bytes) {
   // A frame that is held for a switch does not continue the message that is being joined.
-  const bool consumed =
-      !link->role.discarding && epochs_.receive().RouteOf(link) == ReceiveStream::Route::kConsume;
+  const bool consumed = !link->role.epochs.discarding() &&
+                        epochs_.receive().RouteOf(link) == ReceiveStream::Route::kConsume;
   return consumed ? receiver_.PlaceOfFragment(lane, bytes) : nullptr;
 }
 

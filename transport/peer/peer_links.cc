@@ -71,7 +71,8 @@ void Peer::OnControl(Session* link, const Control& control) {
       return;
     }
     case Control::Kind::kVoterReports:
-      for (const VoterReport& report : control.reports) shared_->on_report(node(), report);
+      for (const VoterReport& report : control.reports)
+        shared_->elections->OnReport(node(), report);
       return;
     default:
       choice_.OnControl(link, control);
@@ -83,9 +84,26 @@ void Peer::OnControl(Session* link, const Control& control) {
 
 void Peer::CloseReplacedBy(Session* link) {
   // A peer that has lost its older link begins with a new FENCE.
-  link->role.in_order = link->kind() == LinkKind::kGrpc && !link->dialed() &&
-                        !epochs_.IsNewFence(link->role.first_fence);
-  links_.CloseReplacedBy(link);
+  const bool in_order = link->kind() == LinkKind::kGrpc && !link->dialed() &&
+                        !epochs_.IsNewFence(link->first_fence());
+  links_.CloseReplacedBy(link, in_order);
+}
+
+bool Peer::AwaitsEvidence(const Session* link) const {
+  // An application that sets no members does not report every leader.
+  return liveness_.MayRunBeside(link->remote_hello().incarnation, link->opened_ns()) &&
+         (turn_->members().empty() || shared_->elections->LeadsAnyGroup(node()));
+}
+
+void Peer::WatchProcess(const Session* link) {
+  if (turn_->options().fast_election == FastElection::kOff) return;
+  const Hello& hello = link->remote_hello();
+  if (hello.incarnation != links_.remote_incarnation()) {
+    shared_->elections->OnProcessChange(
+        node(), liveness_.OnAttached(turn_->options(), hello, link->opened_ns(), turn_->now_ns()));
+  }
+  dialer_.OnWatched(link);
+  OnArrival();
 }
 
 void Peer::Attach(Session* link) {
@@ -115,8 +133,8 @@ void Peer::Attach(Session* link) {
   if (link->kind() == LinkKind::kRdma) SendProbe(link);
   choice_.RestartMeasuring();
   UpdateChoice();
-  if (link->role.expiring) links_.Renew(link);
-  shared_->on_links_changed(node());
+  if (link->has_old_certificates()) links_.Renew(link);
+  shared_->elections->OnLinksChanged(node());
 }
 
 void Peer::OnMoved(Session* link, const Session* opener) {
@@ -128,7 +146,7 @@ void Peer::OnMoved(Session* link, const Session* opener) {
           "peer ", turn_->NameOf(node()),
           ": the gRPC connection was silent; the link continues on a new one, without a loss"));
   OnArrival();
-  if (opener->role.expiring) links_.Renew(link);
+  if (opener->has_old_certificates()) links_.Renew(link);
   MarkDirty();
 }
 
@@ -146,8 +164,8 @@ void Peer::NotePeerLimits() {
 void Peer::CheckReceiveLimit() {
   receiver_.limit().Tick(turn_->now_ns());
   const auto is_outdated = [this](const Session* link) {
-    return link != nullptr && !link->role.expiring &&
-           link->role.message_bytes_max < ReceiveBytesMax();
+    return link != nullptr && !link->role.replacement.expiring() &&
+           link->announced_bytes_max() < ReceiveBytesMax();
   };
   if (Session* const grpc = links_.link(LinkKind::kGrpc); is_outdated(grpc)) Renew(grpc);
   // A peer cannot have two RDMA links, so messages that are in flight on this one are lost.
@@ -181,7 +199,7 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
     // LinkChoice decides when to try RDMA again.
     choice_.OnRdmaGone(reason, text);
   } else if (link->closed_as_idle() || !retiring) {
-    ScheduleRedial(link, reason);
+    dialer_.OnLinkGone(link, reason);
   }
   turn_->WakeAt(turn_->now_ns());
   EndEpochs(link, reason);
@@ -201,13 +219,40 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
   // A peer on demand connects again when it is used, and not because the other node was idle first.
   if (link->closed_as_idle() && on_demand && NothingLeft()) ForgetUse();
   if (could_carry && !links_.can_carry()) OnDisconnected(link->closed_as_idle());
-  shared_->on_links_changed(node());
+  shared_->elections->OnLinksChanged(node());
   if (!links_.empty()) return;
   if (turn_->HasBug(PlantedBug::kResetCounts)) liveness_.OnGoodbye(/*resigned=*/true);
   // The GOAWAY of a peer that stops can be on the other connection, or behind repeated frames.
-  const bool moving =
-      link->role.HasMovedWithin(turn_->options().peer_silent_ms * kMs, turn_->now_ns());
+  const bool moving = link->HasMovedWithin(turn_->options().peer_silent_ms * kMs);
   Report(liveness_.OnLastLinkGone(moving ? CloseReason::kReplaced : reason, turn_->now_ns()));
+}
+
+void Peer::OnOpenFailed(const Session* link, CloseReason reason, absl::string_view text) {
+  links_.OnOpenFailed(link);
+  // Without a HELLO, the peer has refused this process as a duplicate.
+  const uint64_t incarnation = link->remote_hello().incarnation;
+  if (reason == CloseReason::kDuplicateNode && incarnation != 0 &&
+      incarnation != liveness_.incarnation()) {
+    liveness_.OnTwin();
+  }
+  Dialer& dialer = links_.dialer(link->kind());
+  if (dialer.attempt() != link) return;
+  dialer.set_attempt(nullptr);
+  const bool rdma = link->kind() == LinkKind::kRdma;
+  if (rdma) {
+    choice_.OnRdmaGone(reason, text);
+    UpdateChoice(/*rdma_not_made=*/true);
+  } else {
+    Report(dialer_.OnFailed(link, reason));
+  }
+  turn_->WakeAt(turn_->now_ns());
+  if (links_.empty() || rdma) dialer_.LogFailure(link, reason, text, on_demand);
+  if (!links_.empty()) return;
+  SetState(PeerState::kIdle, reason, text);
+  if (!IsRefusal(reason)) return;
+  calls_.OnRefused(reason, text, link->other_node());
+  // The callers know that their calls are not executed.
+  outbox_.LoseCalls(LossReason::kExpired);
 }
 
 void Peer::EndEpochs(const Session* link, CloseReason reason) {

@@ -77,6 +77,19 @@ const Session* Peer::CurrentLink() const {
   return epochs_.sending() != nullptr ? epochs_.sending() : choice_.link();
 }
 
+RemoteVoter Peer::AsVoter() const {
+  RemoteVoter voter;
+  voter.lacks_option = links_.remote_incarnation() != 0 && !liveness_.watches();
+  for (const Session* link : links_.links()) {
+    if (link == nullptr || !liveness_.watches()) continue;
+    voter.takes_reports = true;
+    voter.repeats_reports = (link->remote_hello().features & kFeatureLastingReports) == 0;
+  }
+  const Session* const current = CurrentLink();
+  if (current != nullptr && liveness_.alive()) voter.round_trip_ns = current->keepalive().rtt_ns();
+  return voter;
+}
+
 PeerAccounts Peer::Accounts() const {
   PeerAccounts accounts;
   accounts.state = state_;
@@ -139,7 +152,7 @@ PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
   status.logs = logs_.Describe(groups);
   status.other_logs = logs_.other_logs();
   status.lacks_fast_election =
-      turn_->options().fast_election != FastElection::kOff && lacks_fast_election();
+      turn_->options().fast_election != FastElection::kOff && AsVoter().lacks_option;
   for (int i = 0; i < kLaneCount; ++i) {
     const Lane lane = static_cast<Lane>(i);
     status.in_flight[i] = send.in_flight(lane);

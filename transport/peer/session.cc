@@ -114,7 +114,7 @@ CloseReason Session::Dispatch(const FrameHeader& header, absl::string_view body,
   if (reason != CloseReason::kNone) return reason;
   if (IsSequenced(header.type)) return CloseReason::kBadEpoch;
   // The first frame after the HELLOs decides that both nodes use this link.
-  if (header.type == FrameType::kFence) role.first_fence = LoadLittle<uint32_t>(body.data() + 8);
+  if (header.type == FrameType::kFence) first_fence_ = LoadLittle<uint32_t>(body.data() + 8);
   if (header.type == FrameType::kFence || header.type == FrameType::kAck) Attach();
   return OnControlFrame(header, body);
 }
@@ -174,7 +174,7 @@ void Session::OnGoaway(absl::string_view body) {
     return Close(CloseReason::kBadFrame, "the GOAWAY is malformed");
   }
   if (reason == CloseReason::kWrongNode && sender != dialed_) other_node_ = sender;
-  if (reason == CloseReason::kPeerStop && peer_ != nullptr) peer_->OnGoodbye(resigned);
+  if (reason == CloseReason::kPeerStop && peer_ != nullptr) peer_->liveness().OnGoodbye(resigned);
   // A drain is announced, and a node that has drained a stream does not connect. A node that closes
   // an idle stream uses the same reason, but accepts the next connection.
   const Peer* const known = shared_->FindPeer(node_);
@@ -205,7 +205,7 @@ void Session::OnLinkWritable() {
 
 void Session::OnLinkExpiring() {
   // A link that is still being opened is replaced afterwards, because the peer may use it already.
-  role.expiring = true;
+  has_old_certificates_ = true;
   if (state_ == SessionState::kAttached) peer_->Renew(this);
 }
 

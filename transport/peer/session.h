@@ -12,6 +12,7 @@
 #include "transport/link/link.h"
 #include "transport/peer/frame_channel.h"
 #include "transport/peer/keepalive.h"
+#include "transport/peer/link_role.h"
 #include "transport/peer/node_shared.h"
 #include "transport/peer/resumption.h"
 #include "transport/stream/frame_timeout.h"
@@ -38,46 +39,6 @@ inline GapWatch::Path GapPathOf(const PathProperties& path) {
   return {path.machine_silent_ms * kMs, path.has_packets_in_flight,
           path.shortest_round_trip_us * 1000};
 }
-
-// What the parts of a peer remember about each of its links.
-struct LinkRole {
-  // Epochs (StreamEpochs).
-  bool started = false;            // The peer has started an epoch on this link.
-  bool discarding = false;         // Frames are dropped: they belong to an epoch that was fenced.
-  bool fence_due = false;          // The newest FENCE must be sent on this link.
-  uint32_t fence_carried = 0;      // The number of the newest FENCE that was sent on this link.
-  bool fence_request_due = false;  // The peer must be asked for a FENCE.
-  uint32_t fence_announced = 0;    // The number of the FENCE in this node's HELLO; or 0.
-
-  // Replacement by a newer link (LinkSet).
-  bool expiring = false;     // A newer link of the same kind will replace this one without losses.
-  uint32_t first_fence = 0;  // The number in the FENCE with which the peer has opened the link.
-  bool in_order = false;     // The peer still uses the link that this one replaces.
-  bool renew_due = false;    // The peer must be notified of that,
-  bool please_dial = false;  // and asked to connect.
-  bool doubtful = false;     // The peer is silent or stalled here; a second connection is tried.
-  uint64_t identity_ping = 0;  // A PING that shows whether the process at the other end still runs,
-                               // while another one with its id wants to connect; or 0.
-
-  // Moves to another connection (Session, LinkSet).
-  GapWatch gap;
-  int64_t moved_ns = kNever;  // When the link has last moved, or the peer was allowed to move it.
-  uint64_t offered_link = 0;  // The number of the link that this node's HELLO has named; or 0.
-
-  uint32_t message_bytes_max = 0;  // The limit in this node's HELLO (ReceiveLimit).
-
-  // RDMA (LinkChoice).
-  std::vector<std::string> rdma_addresses;  // This node's addresses that the peer was notified of.
-
-  // Drains (DrainProtocol).
-  bool drain_due = false;    // The state of this node's drain must be sent to the peer.
-  bool drain_asked = false;  // The peer drains.
-
-  bool HasMovedWithin(int64_t ns, int64_t now_ns) const {
-    return moved_ns != kNever && now_ns < moved_ns + ns;
-  }
-  bool due() const { return fence_due || fence_request_due || renew_due || drain_due; }
-};
 
 // Exchanges HELLOs, then passes the frames of the link to the peer.
 //
@@ -113,6 +74,8 @@ class Session final : public LinkEvents {
   // that has closed the session.
   void ReportClose();
   void Tick();
+  // Sends this node's RDMA addresses if the peer has got other ones, and there is credit.
+  void AnnounceRdmaAddresses(const std::vector<std::string>& addresses);
 
   // Implements LinkEvents.
   void OnLinkUp() override;
@@ -150,6 +113,16 @@ class Session final : public LinkEvents {
   bool closed_as_idle() const { return closed_as_idle_; }
   // Returns for how long the peer's HELLO has been missing on the connection, or 0.
   int64_t HelloWaitNs() { return state_ == SessionState::kHello ? timeout_.ElapsedNs() : 0; }
+  // Returns true if the link has moved, or the peer was allowed to move it, in the last `ns`.
+  bool HasMovedWithin(int64_t ns) const {
+    return moved_ns_ != kNever && turn_->now_ns() < moved_ns_ + ns;
+  }
+  // Returns true if this node's certificates have changed since the connection was made.
+  bool has_old_certificates() const { return has_old_certificates_; }
+  // Returns the number in the FENCE with which the peer has opened the link.
+  uint32_t first_fence() const { return first_fence_; }
+  // Returns the message_bytes_max in this node's HELLO (ReceiveLimit).
+  uint32_t announced_bytes_max() const { return announced_bytes_max_; }
   int64_t opened_ns() const { return opened_ns_; }
   LinkKind kind() const { return frames_.kind(); }
   const std::string& remote_address() const;
@@ -160,6 +133,8 @@ class Session final : public LinkEvents {
   const FrameChannel& frames() const { return frames_; }
   Keepalive& keepalive() { return keepalive_; }
   const Keepalive& keepalive() const { return keepalive_; }
+  GapWatch& gap() { return gap_; }
+  const GapWatch& gap() const { return gap_; }
 
   LinkRole role;
 
@@ -222,6 +197,13 @@ class Session final : public LinkEvents {
   bool unanswered_ = false;
   bool closed_as_idle_ = false;
   bool gave_connection_ = false;
+  bool has_old_certificates_ = false;
+  uint32_t first_fence_ = 0;
+  uint32_t announced_bytes_max_ = 0;
+  std::vector<std::string> announced_rdma_addresses_;
+  uint64_t offered_link_ = 0;  // The number of the link that this node's HELLO has named; or 0.
+  int64_t moved_ns_ = kNever;
+  GapWatch gap_;
   Resumption resumption_;
   FrameChannel frames_;
   Keepalive keepalive_;

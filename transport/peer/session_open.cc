@@ -39,6 +39,13 @@ void Session::OnLinkUp() {
   }
 }
 
+void Session::AnnounceRdmaAddresses(const std::vector<std::string>& addresses) {
+  if (announced_rdma_addresses_ != addresses &&
+      frames_.SendControl(FrameType::kControl, EncodeRdmaAddresses(addresses))) {
+    announced_rdma_addresses_ = addresses;
+  }
+}
+
 void Session::SendHello() {
   const Options& options = turn_->options();
   Hello hello;
@@ -54,11 +61,11 @@ void Session::SendHello() {
     hello.grpc_addresses.push_back(shared_->grpc->listen_address());
   }
   if (shared_->rdma != nullptr) hello.rdma_addresses = shared_->rdma->addresses();
-  role.rdma_addresses = hello.rdma_addresses;
+  announced_rdma_addresses_ = hello.rdma_addresses;
   hello.frame_bytes_max = frames_.own_frame_bytes_max();
   Peer* const peer = shared_->FindPeer(node_);
   hello.message_bytes_max = peer == nullptr ? options.message_bytes_max : peer->ReceiveBytesMax();
-  role.message_bytes_max = hello.message_bytes_max;
+  announced_bytes_max_ = hello.message_bytes_max;
   hello.message_entries_max = options.message_entries_max;
   hello.codec_groups_max = options.tuning.codec_groups_max;
   hello.calls_max = options.calls_max;

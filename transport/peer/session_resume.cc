@@ -11,7 +11,7 @@ namespace hawser {
 // --- The session of the new connection ---
 
 bool Session::AsksFor(const Session* old) const {
-  return old != nullptr && role.offered_link == old->frames_.link_number();
+  return old != nullptr && offered_link_ == old->frames_.link_number();
 }
 
 bool Session::IsAskedFor(const Session* old) const {
@@ -26,11 +26,11 @@ void Session::OfferToResume(const Peer* peer, Hello* hello) {
   hello->link_id = frames_.link_number();
   Session* const old = peer == nullptr ? nullptr : peer->grpc_link();
   if (dialed() ? old != nullptr && old->NeedsConnection() : IsAskedFor(old)) {
-    role.offered_link = old->frames_.link_number();
+    offered_link_ = old->frames_.link_number();
     hello->resumed_link_id = old->remote_hello_.link_id;
     hello->resumed_frames = old->resumption_.received();
     // The peer can move as soon as this HELLO arrives.
-    if (!dialed()) old->role.moved_ns = turn_->now_ns();
+    if (!dialed()) old->moved_ns_ = turn_->now_ns();
   }
 }
 
@@ -71,6 +71,7 @@ Link* Session::GiveConnectionTo(Session* old, uint64_t moves) {
   frames.Flush();
   old->NoteCertificate();
   old->keepalive_.OnArrival();
+  old->moved_ns_ = turn_->now_ns();
   gave_connection_ = true;
   Close(CloseReason::kReplaced, "an older link has moved to the connection");
   old->peer_->OnMoved(old, this);
@@ -81,8 +82,8 @@ Link* Session::GiveConnectionTo(Session* old, uint64_t moves) {
 
 bool Session::NeedsConnection() const {
   // A peer that sends frames and acknowledges nothing needs a new link.
-  const bool silent = role.doubtful && !keepalive_.Stalled();
-  return resumable() && role.gap.may_move() && (role.gap.late() || silent);
+  const bool silent = role.replacement.doubtful() && !keepalive_.Stalled();
+  return resumable() && gap_.may_move() && (gap_.late() || silent);
 }
 
 void Session::OnFrameAfterMove(absl::string_view frame) {

@@ -31,41 +31,41 @@ DecoderAbilities DecoderOf(const Hello& hello) {
 // --- Links ---
 
 void StreamEpochs::AnnounceFence(Session* link, bool same_process, Hello* hello) {
-  hello->fence = link->role.fence_announced = NextFence();
+  hello->fence = link->role.epochs.fence_announced_ = NextFence();
   if (!same_process) return;
   hello->fenced_epoch = receive_.consumed().epoch;
   hello->fenced_sequence = receive_.consumed().sequence;
 }
 
 bool StreamEpochs::OnAttached(Session* link, const PeerLinks& links) {
-  link->role.fence_request_due = failed_epoch_ != 0;
+  link->role.epochs.fence_request_due_ = failed_epoch_ != 0;
   if (!receive_.fenced()) return false;
   // The current FENCE is repeated if a link that has carried it is still open. Otherwise a new one
   // is needed, because the peer may have responded to the current one on a link that has ended.
   const bool carried = std::any_of(links.begin(), links.end(), [this](const Session* other) {
-    return other != nullptr && fence_sent_ != 0 && other->role.fence_carried == fence_sent_;
+    return other != nullptr && fence_sent_ != 0 && other->role.epochs.fence_carried_ == fence_sent_;
   });
   // An announced FENCE holds if there is no later one, because nothing was consumed since then.
-  const bool announced = last_->fence != 0 && link->role.fence_announced == last_->fence;
+  const bool announced = last_->fence != 0 && link->role.epochs.fence_announced_ == last_->fence;
   if (!carried) fence_sent_ = announced ? last_->fence : NextFence();
-  link->role.fence_due = true;
+  link->role.epochs.fence_due_ = true;
   return true;
 }
 
 void StreamEpochs::SendDue(Session* link) {
-  LinkRole& role = link->role;
-  if (role.fence_due) {
+  EpochFlags& flags = link->role.epochs;
+  if (flags.fence_due_) {
     char body[12];
     StoreLittle<uint32_t>(receive_.consumed().epoch, body);
     StoreLittle<uint32_t>(receive_.consumed().sequence, body + 4);
     StoreLittle<uint32_t>(fence_sent_, body + 8);
     const absl::string_view view(body, sizeof(body));
     if (!link->frames().SendControl(FrameType::kFence, view)) return;
-    role.fence_due = false;
-    role.fence_carried = fence_sent_;
+    flags.fence_due_ = false;
+    flags.fence_carried_ = fence_sent_;
   }
-  role.fence_request_due =
-      role.fence_request_due &&
+  flags.fence_request_due_ =
+      flags.fence_request_due_ &&
       !link->frames().SendControl(FrameType::kControl, EncodeFenceRequest(failed_epoch_));
 }
 
@@ -75,7 +75,7 @@ bool StreamEpochs::OnLinkGone(const Session* link, const PeerLinks& links) {
     failed_epoch_ = send_.current().number;
     send_.Fail();
     for (Session* other : links) {
-      if (other != nullptr) other->role.fence_request_due = true;
+      if (other != nullptr) other->role.epochs.fence_request_due_ = true;
     }
   }
   return receive_.OnLinkGone(link);
@@ -100,22 +100,23 @@ void StreamEpochs::Fence(const PeerLinks& links) {
   fence_sent_ = NextFence();
   for (Session* link : links) {
     if (link == nullptr) continue;
-    if (!turn_->HasBug(PlantedBug::kNoEpochFence)) link->role.discarding = link->role.started;
-    link->role.fence_due = true;
+    if (!turn_->HasBug(PlantedBug::kNoEpochFence))
+      link->role.epochs.discarding_ = link->role.epochs.started_;
+    link->role.epochs.fence_due_ = true;
   }
 }
 
 CloseReason StreamEpochs::OnStart(Session* link, uint32_t epoch, uint32_t fence) {
   if (fence_sent_ == 0 || EpochAfter(fence, fence_sent_)) return CloseReason::kBadEpoch;
-  link->role.started = true;
+  link->role.epochs.started_ = true;
   if (fence != fence_sent_) {
-    link->role.discarding = true;
+    link->role.epochs.discarding_ = true;
     return CloseReason::kNone;
   }
   const bool after_fence = receive_.fenced();
   const CloseReason reason = receive_.OnStart(link, epoch);
   if (reason != CloseReason::kNone) return reason;
-  link->role.discarding = false;
+  link->role.epochs.discarding_ = false;
   if (after_fence) link->frames().receive().SkipToReceived();
   if (receive_.state() != ReceiveState::kLive && turn_->HasBug(PlantedBug::kSwitchIgnored)) {
     receive_.OnSwitch(receive_.live(), epoch);
@@ -156,7 +157,7 @@ void StreamEpochs::Start(Session* link, const PeerLinks& links) {
   link->frames().SendControl(FrameType::kStart, StartBody(epoch, fence_seen_).view());
   start_due_ = false;
   for (Session* other : links) {
-    if (other != nullptr) other->role.fence_request_due = false;
+    if (other != nullptr) other->role.epochs.fence_request_due_ = false;
   }
   send_.Open(epoch, link, link->frames().send().sent(), DecoderOf(link->remote_hello()));
   link->frames().Flush();

@@ -1,5 +1,5 @@
-#ifndef HAWSER_TRANSPORT_STREAM_SUCCESSION_H_
-#define HAWSER_TRANSPORT_STREAM_SUCCESSION_H_
+#ifndef HAWSER_TRANSPORT_ELECTIONS_SUCCESSION_H_
+#define HAWSER_TRANSPORT_ELECTIONS_SUCCESSION_H_
 
 // Succession decides whether and when a voter that has lost its leader campaigns.
 
@@ -84,4 +84,4 @@ class Succession {
 
 }  // namespace hawser
 
-#endif  // HAWSER_TRANSPORT_STREAM_SUCCESSION_H_
+#endif  // HAWSER_TRANSPORT_ELECTIONS_SUCCESSION_H_

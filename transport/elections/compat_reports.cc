@@ -1,8 +1,7 @@
 // The methods of Elections for voters of version 0.2.1, which lack kFeatureLastingReports. Such a
 // voter repeats its report, and believes that of another voter only for a short time.
 
-#include "transport/node/elections.h"
-#include "transport/peer/peer.h"
+#include "transport/elections/elections.h"
 
 namespace hawser {
 namespace {
@@ -11,12 +10,10 @@ constexpr int64_t kReportRepeatNs = 100 * kMs;
 constexpr int64_t kReportValidNs = 250 * kMs;
 constexpr int64_t kReportRepeatsEndNs = 5000 * kMs;
 
-bool RepeatsReports(const Peer* peer) { return peer != nullptr && peer->RepeatsReports(); }
-
 }  // namespace
 
 int64_t Elections::ValidUntilNs(NodeId voter) const {
-  return RepeatsReports(shared_->FindPeer(voter)) ? now_ns() + kReportValidNs : kNever;
+  return find_voter_(voter).repeats_reports ? now_ns() + kReportValidNs : kNever;
 }
 
 void Elections::StartRepeating(Vacancy* vacancy) const {
@@ -30,7 +27,7 @@ int64_t Elections::RepeatReport(Vacancy* vacancy) {
   if (is_due) vacancy->repeat_ns = now_ns() + kReportRepeatNs;
   int64_t next_ns = kNever;
   for (const NodeId voter : vacancy->succession.lost().voters) {
-    if (!RepeatsReports(shared_->FindPeer(voter))) continue;
+    if (!find_voter_(voter).repeats_reports) continue;
     if (is_due) Enqueue(*vacancy, voter);
     next_ns = vacancy->repeat_ns;
   }

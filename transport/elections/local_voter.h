@@ -1,5 +1,5 @@
-#ifndef HAWSER_TRANSPORT_STREAM_LOCAL_VOTER_H_
-#define HAWSER_TRANSPORT_STREAM_LOCAL_VOTER_H_
+#ifndef HAWSER_TRANSPORT_ELECTIONS_LOCAL_VOTER_H_
+#define HAWSER_TRANSPORT_ELECTIONS_LOCAL_VOTER_H_
 
 // LocalVoter decides in which groups this node has lost its leader.
 
@@ -13,8 +13,8 @@
 #include "absl/container/btree_set.h"
 #include "base/clock.h"
 #include "transport/election.h"
+#include "transport/elections/liveness.h"
 #include "transport/options.h"
-#include "transport/stream/liveness.h"
 #include "transport/types.h"
 
 namespace hawser {
@@ -95,4 +95,4 @@ class LocalVoter {
 
 }  // namespace hawser
 
-#endif  // HAWSER_TRANSPORT_STREAM_LOCAL_VOTER_H_
+#endif  // HAWSER_TRANSPORT_ELECTIONS_LOCAL_VOTER_H_

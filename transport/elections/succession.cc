@@ -1,4 +1,4 @@
-#include "transport/stream/succession.h"
+#include "transport/elections/succession.h"
 
 #include <algorithm>
 #include <tuple>

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "tests/support/raw_peer.h"
-#include "tests/transport/node/election_cluster.h"
+#include "tests/transport/elections/election_cluster.h"
 #include "transport/wire/frame_bodies.h"
 
 namespace hawser {

@@ -1,14 +1,12 @@
-#include "transport/node/elections.h"
+#include "transport/elections/elections.h"
 
 #include <algorithm>
 #include <iterator>
-#include <optional>
 #include <vector>
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
-#include "transport/peer/peer.h"
 
 namespace hawser {
 namespace {
@@ -26,28 +24,34 @@ constexpr int64_t kReportRetryNs = 5 * kMs;
 // --- Events ---
 
 void Elections::OnFinding(NodeId node, const Finding& finding) {
-  LocalVoter& voter = shared_->voter;
   // A Raft can resume its term in a new process, whose messages must not overtake the losses.
-  if (finding.evidence == Evidence::kHeard && voter.IsAbsent(node) &&
-      voter.AbsenceOf(node, finding.incarnation) == nullptr) {
-    PassLosses(voter.TakeAllLosses(now_ns()));
+  if (finding.evidence == Evidence::kHeard && voter_.IsAbsent(node) &&
+      voter_.AbsenceOf(node, finding.incarnation) == nullptr) {
+    PassLosses(voter_.TakeAllLosses(now_ns()));
   }
-  voter.OnFinding(node, finding);
+  voter_.OnFinding(node, finding);
   WakeForVoter();
   NoteChange(node, /*relinked=*/false);
-  shared_->handler->OnEvidence(node, finding.evidence, finding.incarnation);
+  handler_->OnEvidence(node, finding.evidence, finding.incarnation);
 }
 
 void Elections::PassLosses(const std::vector<LeaderLoss>& losses) const {
   for (const LeaderLoss& loss : losses) {
-    if (shared_->turn->members().Votes(loss.group)) shared_->handler->OnLeaderLost(loss);
+    if (turn_->members().Votes(loss.group)) handler_->OnLeaderLost(loss);
+  }
+}
+
+void Elections::OnProcessChange(NodeId node, const ProcessChange& change) {
+  for (const ProcessChange::Outcome& outcome : {change.earlier, change.later}) {
+    if (outcome.finding.has_value()) OnFinding(node, *outcome.finding);
+    if (outcome.unwatched != 0) OnUnwatched(node, outcome.unwatched);
   }
 }
 
 void Elections::OnUnwatched(NodeId node, uint64_t incarnation) {
   // The application must not go on to treat the node as absent.
-  if (shared_->voter.IsAbsent(node)) OnFinding(node, {Evidence::kHeard, incarnation, now_ns()});
-  shared_->handler->OnUnwatched(node, incarnation);
+  if (voter_.IsAbsent(node)) OnFinding(node, {Evidence::kHeard, incarnation, now_ns()});
+  handler_->OnUnwatched(node, incarnation);
 }
 
 void Elections::OnReport(NodeId from, const VoterReport& report) {
@@ -71,21 +75,21 @@ void Elections::OnLinksChanged(NodeId node) { NoteChange(node, /*relinked=*/true
 void Elections::OnVotersChanged(GroupId group) {
   const auto found = vacancies_.find(group);
   if (found != vacancies_.end()) Withdraw(&found->second);
-  shared_->voter.Reconsider(group);
+  voter_.Reconsider(group);
   WakeForVoter();
 }
 
 // --- Commands of the application ---
 
 void Elections::ConfirmLoss(const LeaderLoss& loss, const VoterState& state) {
-  std::shared_ptr<Absence> absence = shared_->voter.AbsenceOf(loss);
+  std::shared_ptr<Absence> absence = voter_.AbsenceOf(loss);
   if (absence == nullptr) return;
-  const int64_t wait_ns = LocalVoter::LeaseLeftNs(shared_->turn->options(), loss.evidence, state);
+  const int64_t wait_ns = LocalVoter::LeaseLeftNs(turn_->options(), loss.evidence, state);
   if (wait_ns > 0) {
-    shared_->voter.Repeat(loss.group, now_ns() + wait_ns);
+    voter_.Repeat(loss.group, now_ns() + wait_ns);
     return WakeForVoter();
   }
-  const absl::Span<const NodeId> voters = shared_->turn->members().VotersOf(loss.group);
+  const absl::Span<const NodeId> voters = turn_->members().VotersOf(loss.group);
   LostLeader lost = {loss.group,
                      loss.leader,
                      absence->finding.incarnation,
@@ -97,13 +101,13 @@ void Elections::ConfirmLoss(const LeaderLoss& loss, const VoterState& state) {
 }
 
 void Elections::ReportLostLeader(LostLeader lost) {
-  std::shared_ptr<Absence> absence = shared_->voter.AbsenceOf(lost.leader, lost.incarnation);
+  std::shared_ptr<Absence> absence = voter_.AbsenceOf(lost.leader, lost.incarnation);
   if (absence != nullptr) Open(std::move(lost), std::move(absence));
 }
 
 void Elections::ReportLeader(GroupId group, NodeId leader, uint64_t term) {
-  if (shared_->turn->options().fast_election == FastElection::kOff) return;
-  shared_->voter.OnLeader(group, leader, term);
+  if (turn_->options().fast_election == FastElection::kOff) return;
+  voter_.OnLeader(group, leader, term);
   WakeForVoter();
   const auto found = vacancies_.find(group);
   if (found == vacancies_.end()) return;
@@ -122,12 +126,11 @@ void Elections::ReportLeader(GroupId group, NodeId leader, uint64_t term) {
 
 bool Elections::AllVotersTakePart(const LostLeader& lost, Absence* absence) const {
   for (const NodeId voter : lost.voters) {
-    const Peer* const peer = shared_->FindPeer(voter);
-    if (peer == nullptr || !peer->lacks_fast_election()) continue;
+    if (!find_voter_(voter).lacks_option) continue;
     if (!std::exchange(absence->logged, true)) {
       Log(LogLevel::kWarning,
           absl::StrCat("group ", lost.group, " has no fast election, because node ",
-                       shared_->turn->NameOf(voter), " lacks the option fast_election"));
+                       turn_->NameOf(voter), " lacks the option fast_election"));
     }
     return false;
   }
@@ -135,9 +138,9 @@ bool Elections::AllVotersTakePart(const LostLeader& lost, Absence* absence) cons
 }
 
 void Elections::Open(LostLeader lost, std::shared_ptr<Absence> absence) {
-  const NodeId self = shared_->turn->options().node_id;
+  const NodeId self = turn_->options().node_id;
   if (!absl::c_linear_search(lost.voters, self)) return;
-  if (shared_->turn->HasBug(PlantedBug::kOneVoterSuffices)) lost.voters = {self};
+  if (turn_->HasBug(PlantedBug::kOneVoterSuffices)) lost.voters = {self};
   const GroupId group = lost.group;
   auto found = vacancies_.find(group);
   if (found != vacancies_.end() && found->second.is_open() && found->second.absence == absence &&
@@ -152,9 +155,8 @@ void Elections::Open(LostLeader lost, std::shared_ptr<Absence> absence) {
     const bool logs = !std::exchange(absence->logged, true);
     if (logs) {
       Log(LogLevel::kWarning,
-          absl::StrCat("group ", group, " has lost its leader, node ",
-                       shared_->turn->NameOf(lost.leader), ", in term ", lost.term,
-                       "; evidence: ", EvidenceName(finding.evidence)));
+          absl::StrCat("group ", group, " has lost its leader, node ", turn_->NameOf(lost.leader),
+                       ", in term ", lost.term, "; evidence: ", EvidenceName(finding.evidence)));
     }
     if (found != vacancies_.end()) Withdraw(&found->second);
     Erase(group);
@@ -172,7 +174,7 @@ void Elections::Count(const Vacancy& vacancy, NodeId leader, uint64_t term) {
   const LostLeader& lost = vacancy.succession.lost();
   const Evidence evidence = vacancy.finding.evidence;
   const int64_t pause_us = (now_ns() - vacancy.finding.since_ns) / 1000;
-  const MemberTable& members = shared_->turn->members();
+  const MemberTable& members = turn_->members();
   status_.last = {lost.group,
                   lost.leader,
                   leader,
@@ -188,7 +190,7 @@ void Elections::Count(const Vacancy& vacancy, NodeId leader, uint64_t term) {
 
 void Elections::Tick() {
   // The commands of the handler run later, so they cannot change anything during a Tick.
-  PassLosses(shared_->voter.TakeLosses(now_ns()));
+  PassLosses(voter_.TakeLosses(now_ns()));
   WakeForVoter();
   Sweep();
   for (int i = 0; i < kAdvancesMax && !due_.empty() && due_.begin()->first <= now_ns(); ++i) {
@@ -197,7 +199,7 @@ void Elections::Tick() {
     vacancy.due_ns = kNever;
     Advance(&vacancy);
   }
-  if (!due_.empty()) shared_->turn->WakeAt(due_.begin()->first);
+  if (!due_.empty()) turn_->WakeAt(due_.begin()->first);
   SendReports();
 }
 
@@ -213,10 +215,8 @@ void Elections::Advance(Vacancy* vacancy) {
   if (held) return;
   const bool had_campaigned = succession.campaigned();
   const int64_t campaign_ns =
-      succession.CampaignNs(now_ns(), vacancy->absence->groups, [this](NodeId voter) {
-        const Peer* const peer = shared_->FindPeer(voter);
-        return peer == nullptr ? std::nullopt : peer->VoterRoundTripNs();
-      });
+      succession.CampaignNs(now_ns(), vacancy->absence->groups,
+                            [this](NodeId voter) { return find_voter_(voter).round_trip_ns; });
   if (succession.campaigned() != had_campaigned) Broadcast(*vacancy);
   Schedule(vacancy, RepeatReport(vacancy));
   if (now_ns() < campaign_ns) return Schedule(vacancy, campaign_ns);
@@ -231,7 +231,7 @@ void Elections::Campaign(Vacancy* vacancy) {
     Log(LogLevel::kInfo, absl::StrCat("this node campaigns in group ", lost.group,
                                       ": a majority has lost the leader of term ", lost.term));
   }
-  shared_->handler->OnCampaign(lost.group, lost.term);
+  handler_->OnCampaign(lost.group, lost.term);
 }
 
 void Elections::Withdraw(Vacancy* vacancy) {
@@ -242,7 +242,7 @@ void Elections::Withdraw(Vacancy* vacancy) {
 void Elections::NoteChange(NodeId node, bool relinked) {
   if (vacancies_.empty()) return;
   changes_[node] |= relinked;
-  shared_->turn->WakeAt(now_ns());
+  turn_->WakeAt(now_ns());
 }
 
 void Elections::Sweep() {
@@ -260,7 +260,7 @@ void Elections::Sweep() {
   } else {
     next_swept_ = next->first;
   }
-  if (!swept_changes_.empty() || !changes_.empty()) shared_->turn->WakeAt(now_ns());
+  if (!swept_changes_.empty() || !changes_.empty()) turn_->WakeAt(now_ns());
 }
 
 void Elections::ApplyChanges(Vacancy* vacancy) {
@@ -283,7 +283,7 @@ void Elections::Schedule(Vacancy* vacancy, int64_t due_ns) {
   due_.erase({vacancy->due_ns, group});
   vacancy->due_ns = due_ns;
   due_.insert({due_ns, group});
-  shared_->turn->WakeAt(due_ns);
+  turn_->WakeAt(due_ns);
 }
 
 void Elections::Erase(GroupId group) {
@@ -301,19 +301,18 @@ void Elections::Broadcast(const Vacancy& vacancy) {
 
 void Elections::Enqueue(const Vacancy& vacancy, NodeId voter) {
   const LostLeader& lost = vacancy.succession.lost();
-  if (voter == lost.leader || voter == shared_->turn->options().node_id) return;
+  if (voter == lost.leader || voter == turn_->options().node_id) return;
   VoterReport& report = unsent_[voter][lost.group] = vacancy.succession.ReportFor(voter);
   report.withdrawn = !vacancy.is_open() || vacancy.held;
-  shared_->turn->WakeAt(now_ns());
+  turn_->WakeAt(now_ns());
 }
 
 void Elections::SendReports() {
   std::vector<VoterReport> batch;
   for (auto entry = unsent_.begin(); entry != unsent_.end();) {
-    Peer* const peer = shared_->FindPeer(entry->first);
     auto& reports = entry->second;
     // The next link exchanges all reports again.
-    if (peer == nullptr || !peer->TakesReports()) reports.clear();
+    if (!find_voter_(entry->first).takes_reports) reports.clear();
     bool has_credit = true;
     for (int i = 0; i < kReportFramesMax && has_credit && !reports.empty(); ++i) {
       batch.clear();
@@ -321,10 +320,10 @@ void Elections::SendReports() {
       for (; end != reports.end() && batch.size() < kVoterReportsMax; ++end) {
         batch.push_back(end->second);
       }
-      has_credit = peer->SendReports(batch);
+      has_credit = send_to_voter_(entry->first, batch);
       if (has_credit) reports.erase(reports.begin(), end);
     }
-    if (!reports.empty()) shared_->turn->WakeAt(now_ns() + (has_credit ? 0 : kReportRetryNs));
+    if (!reports.empty()) turn_->WakeAt(now_ns() + (has_credit ? 0 : kReportRetryNs));
     entry = reports.empty() ? unsent_.erase(entry) : std::next(entry);
   }
 }

@@ -1,4 +1,4 @@
-#include "transport/stream/local_voter.h"
+#include "transport/elections/local_voter.h"
 
 namespace hawser {
 

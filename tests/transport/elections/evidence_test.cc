@@ -6,7 +6,7 @@
 
 #include "tests/support/raw_peer.h"
 #include "tests/support/test_messages.h"
-#include "tests/transport/node/election_cluster.h"
+#include "tests/transport/elections/election_cluster.h"
 
 namespace hawser {
 namespace {

@@ -1,5 +1,5 @@
-#ifndef HAWSER_TRANSPORT_STREAM_LIVENESS_H_
-#define HAWSER_TRANSPORT_STREAM_LIVENESS_H_
+#ifndef HAWSER_TRANSPORT_ELECTIONS_LIVENESS_H_
+#define HAWSER_TRANSPORT_ELECTIONS_LIVENESS_H_
 
 // Liveness decides what counts as evidence about the process of a peer.
 
@@ -12,6 +12,7 @@
 #include "transport/election.h"
 #include "transport/options.h"
 #include "transport/stream/link_counters.h"
+#include "transport/wire/frame_bodies.h"
 
 namespace hawser {
 
@@ -20,6 +21,18 @@ struct Finding {
   Evidence evidence = Evidence::kHeard;
   uint64_t incarnation = 0;
   int64_t since_ns = 0;  // Since when the process has been out of reach.
+};
+
+// What follows when a link is attached. Both parts are empty if its process is known.
+struct ProcessChange {
+  // Each process gets evidence, or a notice that none will come about the incarnation `unwatched`.
+  struct Outcome {
+    std::optional<Finding> finding;
+    uint64_t unwatched = 0;
+  };
+
+  Outcome earlier;
+  Outcome later;
 };
 
 // Turns the events of all links to one process into evidence. docs/elections.md has the rules.
@@ -60,11 +73,14 @@ class Liveness {
   // Records that another process with the same node id has run at the same time as this one. From
   // then on, neither a new process nor a refusal proves that this one has ended.
   void OnTwin() { has_twin_ = true; }
-  // Returns true if the process has ended, given that another one has opened a connection at
-  // `opened_ns`.
-  bool IsEndProvenBy(int64_t opened_ns) const;
-  // Handles that another process takes the place of this one on such a connection.
-  std::optional<Finding> OnReplaced(int64_t opened_ns);
+  // Returns true if the watched process may still run, although the process `incarnation` has
+  // opened a connection at `opened_ns`.
+  bool MayRunBeside(uint64_t incarnation, int64_t opened_ns) const {
+    return alive() && incarnation != incarnation_ && !IsEndProvenBy(opened_ns);
+  }
+  // Watches the sender of `hello` from now on, if it is another process that takes part.
+  ProcessChange OnAttached(const Options& options, const Hello& hello, int64_t opened_ns,
+                           int64_t now_ns);
 
   // --- Refusals ---
 
@@ -82,6 +98,11 @@ class Liveness {
   enum class Goodbye : uint8_t { kNone, kPlain, kResigned };
 
   std::optional<Finding> Find(Evidence evidence);
+  // Returns true if the process has ended, given that another one has opened a connection at
+  // `opened_ns`.
+  bool IsEndProvenBy(int64_t opened_ns) const;
+  // Handles that another process takes the place of this one on such a connection.
+  std::optional<Finding> OnReplaced(int64_t opened_ns);
   // Returns true if the links have ended as they do when a process dies, or when they are reset.
   bool MayHaveDied() const { return ended_ns_ != kNever && goodbye_ == Goodbye::kNone; }
 
@@ -105,4 +126,4 @@ class Liveness {
 
 }  // namespace hawser
 
-#endif  // HAWSER_TRANSPORT_STREAM_LIVENESS_H_
+#endif  // HAWSER_TRANSPORT_ELECTIONS_LIVENESS_H_

@@ -1,27 +1,39 @@
-#ifndef HAWSER_TRANSPORT_NODE_ELECTIONS_H_
-#define HAWSER_TRANSPORT_NODE_ELECTIONS_H_
+#ifndef HAWSER_TRANSPORT_ELECTIONS_ELECTIONS_H_
+#define HAWSER_TRANSPORT_ELECTIONS_ELECTIONS_H_
 
 // Elections connects the evidence of a node, the reports of other voters, and the application.
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/types/span.h"
 #include "base/clock.h"
 #include "transport/election.h"
-#include "transport/peer/node_shared.h"
-#include "transport/stream/liveness.h"
-#include "transport/stream/local_voter.h"
-#include "transport/stream/succession.h"
+#include "transport/elections/liveness.h"
+#include "transport/elections/local_voter.h"
+#include "transport/elections/succession.h"
+#include "transport/raft_handler.h"
+#include "transport/stream/turn.h"
 #include "transport/types.h"
 #include "transport/wire/frame_bodies.h"
 
 namespace hawser {
+
+// What the stream to another voter knows about it.
+struct RemoteVoter {
+  bool lacks_option = false;     // Its last process has connected without Options::fast_election.
+  bool takes_reports = false;    // It is connected, and takes part in elections.
+  bool repeats_reports = false;  // It takes reports, and lacks kFeatureLastingReports.
+  std::optional<int64_t> round_trip_ns;  // See Succession::RoundTrip.
+};
 
 // Reports the losses that the LocalVoter finds, runs a Succession for each one that the application
 // confirms, and counts the elections that follow.
@@ -31,13 +43,22 @@ namespace hawser {
 // The Core has one instance. Loop thread only.
 class Elections {
  public:
-  explicit Elections(NodeShared* shared) : shared_(shared) {}
+  using FindVoter = std::function<RemoteVoter(NodeId)>;
+  // Sends up to kVoterReportsMax reports to a voter that takes them. Returns false without credit.
+  using SendToVoter = std::function<bool(NodeId, absl::Span<const VoterReport>)>;
+
+  // `turn` and `handler` must outlive the object.
+  Elections(Turn* turn, RaftHandler* handler, FindVoter find_voter, SendToVoter send_to_voter)
+      : turn_(turn),
+        handler_(handler),
+        find_voter_(std::move(find_voter)),
+        send_to_voter_(std::move(send_to_voter)) {}
   Elections(const Elections&) = delete;
   Elections& operator=(const Elections&) = delete;
 
   // Records evidence about `node`, and passes it to the application.
   void OnFinding(NodeId node, const Finding& finding);
-  void OnUnwatched(NodeId node, uint64_t incarnation);
+  void OnProcessChange(NodeId node, const ProcessChange& change);
   void OnReport(NodeId from, const VoterReport& report);
   // Exchanges all reports with `node` again, because some may have been lost with a link.
   void OnLinksChanged(NodeId node);
@@ -52,6 +73,8 @@ class Elections {
   // Sends the reports and starts the campaigns that are due. Must be called whenever timers run.
   void Tick();
 
+  // Returns true if the application has reported `node` as the leader of a group.
+  bool LeadsAnyGroup(NodeId node) const { return voter_.LeadsAnyGroup(node); }
   const ElectionStatus& status() const { return status_; }
 
  private:
@@ -73,6 +96,7 @@ class Elections {
     int64_t repeats_end_ns = 0;
   };
 
+  void OnUnwatched(NodeId node, uint64_t incarnation);
   void PassLosses(const std::vector<LeaderLoss>& losses) const;
   // Reports to the other voters that this one has lost its leader.
   void Open(LostLeader lost, std::shared_ptr<Absence> absence);
@@ -106,10 +130,14 @@ class Elections {
   // Repeats the report for the voters that need that. Returns when to call it again.
   int64_t RepeatReport(Vacancy* vacancy);
 
-  void WakeForVoter() { shared_->turn->WakeAt(std::max(shared_->voter.DueNs(), now_ns())); }
-  int64_t now_ns() const { return shared_->turn->now_ns(); }
+  void WakeForVoter() { turn_->WakeAt(std::max(voter_.DueNs(), now_ns())); }
+  int64_t now_ns() const { return turn_->now_ns(); }
 
-  NodeShared* const shared_;
+  Turn* const turn_;
+  RaftHandler* const handler_;
+  const FindVoter find_voter_;
+  const SendToVoter send_to_voter_;
+  LocalVoter voter_;
   std::map<GroupId, Vacancy> vacancies_;
   std::set<std::pair<int64_t, GroupId>> due_;  // When each vacancy must advance.
   std::map<NodeId, absl::btree_map<GroupId, VoterReport>> unsent_;  // By receiver.
@@ -123,4 +151,4 @@ class Elections {
 
 }  // namespace hawser
 
-#endif  // HAWSER_TRANSPORT_NODE_ELECTIONS_H_
+#endif  // HAWSER_TRANSPORT_ELECTIONS_ELECTIONS_H_

@@ -1,5 +1,5 @@
-#ifndef HAWSER_TESTS_TRANSPORT_NODE_ELECTION_CLUSTER_H_
-#define HAWSER_TESTS_TRANSPORT_NODE_ELECTION_CLUSTER_H_
+#ifndef HAWSER_TESTS_TRANSPORT_ELECTIONS_ELECTION_CLUSTER_H_
+#define HAWSER_TESTS_TRANSPORT_ELECTIONS_ELECTION_CLUSTER_H_
 
 // A cluster with fast elections, whose nodes record what they learn about the leader.
 
@@ -89,4 +89,4 @@ class ElectionCluster : public ::testing::Test {
 
 }  // namespace hawser
 
-#endif  // HAWSER_TESTS_TRANSPORT_NODE_ELECTION_CLUSTER_H_
+#endif  // HAWSER_TESTS_TRANSPORT_ELECTIONS_ELECTION_CLUSTER_H_

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "tests/transport/node/election_cluster.h"
+#include "tests/transport/elections/election_cluster.h"
 #include "transport/wire/frame_bodies.h"
 
 namespace hawser {

@@ -1,4 +1,4 @@
-#include "transport/stream/liveness.h"
+#include "transport/elections/liveness.h"
 
 #include <algorithm>
 #include <utility>
@@ -62,6 +62,22 @@ bool Liveness::IsEndProvenBy(int64_t opened_ns) const {
 
 std::optional<Finding> Liveness::OnReplaced(int64_t opened_ns) {
   return IsEndProvenBy(opened_ns) ? Find(Evidence::kRestarted) : std::nullopt;
+}
+
+ProcessChange Liveness::OnAttached(const Options& options, const Hello& hello, int64_t opened_ns,
+                                   int64_t now_ns) {
+  ProcessChange change;
+  if (hello.incarnation == incarnation_) return change;
+  change.earlier.finding = OnReplaced(opened_ns);
+  if (alive()) change.earlier.unwatched = incarnation_;
+  if ((hello.features & kFeatureElections) == 0) {
+    *this = Liveness();
+    change.later.unwatched = hello.incarnation;
+  } else {
+    *this = Liveness(options, hello.incarnation, now_ns);
+    change.later.finding = Finding{Evidence::kHeard, hello.incarnation, now_ns};
+  }
+  return change;
 }
 
 bool Liveness::NeedsProbe(size_t addresses) const {
