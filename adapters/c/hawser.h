@@ -75,9 +75,7 @@ enum {
                             * of the evidence `result`. See hawser_confirm_loss. */
   HAWSER_UNWATCHED = 19,   /* No evidence will come about the process `messages` of `node`. It
                             * lacks fast_election, or was replaced while it led no group. */
-  HAWSER_DIAL = 20,        /* The program should connect to `text`, an address that was set as
-                            * "app://text", within `group` milliseconds. `messages` is the id for
-                            * hawser_add_connection or hawser_fail_dial. `node` is 0. */
+  HAWSER_DIAL = 20,        /* A hawser_dial: the program should make a connection. */
 };
 
 /* Added to the type of an entry whose data is not in the record. The hawser_entry is followed by
@@ -259,8 +257,8 @@ typedef struct hawser_call {
   uint32_t reserved; /* 0. */
 } hawser_call;
 
-/* Every record except messages and calls. It is followed by `text`, padded to a multiple of 8
- * bytes.
+/* Every record except messages, calls and dials. It is followed by `text`, padded to a multiple of
+ * 8 bytes.
  *
  * If the text of a HAWSER_UNREACHABLE begins with "over_peer_limit", sending the message again does
  * not help until the peer has a higher limit, or memory again. If `snapshot` is 1, the text has the
@@ -271,6 +269,18 @@ typedef struct hawser_event {
   uint32_t snapshot; /* HAWSER_UNREACHABLE: 1 if a MsgSnap was lost. */
   uint32_t text_bytes;
 } hawser_event;
+
+/* Asks the program to connect to an address that was set as "app://text". It is followed by `text`,
+ * padded to a multiple of 8 bytes. It has the layout of a hawser_event, and can be read as one. */
+typedef struct hawser_dial {
+  uint32_t bytes;      /* The size of the whole record. */
+  uint16_t kind;       /* HAWSER_DIAL. */
+  uint16_t unused[5];  /* 0. */
+  uint64_t timeout_ms; /* The time for the connection. */
+  uint64_t id;         /* For hawser_add_connection or hawser_fail_dial. */
+  uint32_t reserved;   /* 0. */
+  uint32_t text_bytes;
+} hawser_dial;
 
 typedef struct hawser_node hawser_node;
 
@@ -595,9 +605,24 @@ size_t hawser_describe(hawser_node* node, char* text, size_t bytes);
  * admin_address and admin_http_address. */
 void hawser_set_status(hawser_node* node, const char* text);
 
-/* Returns the option memory_bytes_max, or the value that applies if it is not set. An adapter that
- * keeps received messages for its Raft needs it to limit them. Returns 0 for an unknown node. */
+/* Returns the option memory_bytes_max, or the value that applies if it is not set. Returns 0 for an
+ * unknown node. */
 uint64_t hawser_memory_bytes_max(hawser_node* node);
+
+/* Returns how many bytes of payload fit into a message with `entries` entries to `peer`, or -1 if
+ * that is too many entries. The payload is all data, contexts and hawser_fields. A call or response
+ * is one entry, whose payload includes the name of the endpoint. Applies the limits of this node,
+ * and those that `peer` has announced when it last connected, which are lower while it lacks
+ * memory. */
+int64_t hawser_payload_bytes_max(hawser_node* node, uint64_t peer, size_t entries);
+
+/* Counts `bytes` bytes that the program keeps for `group` and `peer`, such as appends that wait for
+ * a disk, for memory_bytes_max. Returns an id for hawser_uncharge, or 0 if the group has used up
+ * its share (docs/production.md): then refuse or drop the message, which Raft repeats. */
+uint64_t hawser_charge(hawser_node* node, uint64_t peer, uint64_t group, uint64_t bytes);
+
+/* Ends a charge. Has no effect if `id` is 0, or has already ended. */
+void hawser_uncharge(hawser_node* node, uint64_t id);
 
 /* Returns a node id for a system whose members have names or addresses instead of numbers. The same
  * name has the same id everywhere, and different names have different ids unless there are billions
