@@ -16,23 +16,23 @@ hawser_generate(proto_source "" bench/replicate.proto)
 add_custom_target(replicate_proto DEPENDS ${proto_source})
 
 # What the programs share. None of it runs during a measurement, so it is optimized less.
-set(support command_line.cc json_file.cc net_pair.cc network.cc overview_report.cc placement.cc
-  process.cc report.cc summary.cc table.cc)
-list(TRANSFORM support PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
+file(GLOB support CONFIGURE_DEPENDS report/*.cc support/command_line.cc support/net*.cc
+  support/placement.cc support/process.cc)
 add_library(bench_support STATIC ${support} ${proto_source})
 hawser_benchmark(bench_support)
 target_compile_options(bench_support PRIVATE -Og)
 
-file(GLOB sources CONFIGURE_DEPENDS *.cc contestants/*.cc baselines/*_framing.cc baselines/tcp_*.cc)
+file(GLOB sources CONFIGURE_DEPENDS replication/*.cc support/*.cc contestants/*.cc
+  baselines/*_framing.cc baselines/tcp_*.cc)
 list(REMOVE_ITEM sources ${support})
-add_executable(replicate ${sources} baselines/epoll_set.cc baselines/msgapp_v2.cc
+add_executable(replicate ${sources} baselines/epoll_set.cc ${hawser_tree}/codec/msgapp_v2.cc
   baselines/tls_stream.cc ${hawser_tree}/tools/packaging/cmake/without_admin/admin_server.cc
   ${hawser_tree}/tools/packaging/cmake/without_libraries/library_contestants.cc)
 target_link_libraries(replicate PRIVATE bench_support OpenSSL::SSL OpenSSL::Crypto)
 hawser_benchmark(replicate)
 
 add_executable(urgent_bound urgent_bound/hawser.cc urgent_bound/main.cc urgent_bound/two_tcp.cc
-  latency_histogram.cc workload.cc)
+  support/latency_histogram.cc support/workload.cc)
 target_link_libraries(urgent_bound PRIVATE bench_support)
 hawser_benchmark(urgent_bound)
 target_compile_definitions(urgent_bound PRIVATE HAWSER_BENCH_WITHOUT_GRPC)

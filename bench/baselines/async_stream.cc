@@ -3,7 +3,7 @@
 #include <chrono>
 
 #include "bench/baselines/grpc_server.h"
-#include "bench/network.h"
+#include "bench/support/network.h"
 
 namespace hawser::bench {
 namespace {

@@ -15,8 +15,8 @@
 #include <utility>
 #include <vector>
 
-#include "bench/contestant.h"
-#include "bench/replica_follower.h"
+#include "bench/replication/contestant.h"
+#include "bench/replication/replica_follower.h"
 
 namespace hawser::bench {
 

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "bench/baselines/msgapp_v2.h"
 #include "bench/baselines/tcp_framing.h"
 #include "codec/message_view.h"
+#include "codec/msgapp_v2.h"
 #include "codec/raftpb_wire.h"
 
 namespace hawser::bench {

@@ -16,8 +16,8 @@
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/str_cat.h"
 #include "adapters/libraft/libraft.h"
-#include "bench/network.h"
-#include "bench/replica_follower.h"
+#include "bench/replication/replica_follower.h"
+#include "bench/support/network.h"
 
 namespace hawser::bench {
 namespace {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "bench/contestant.h"
+#include "bench/replication/contestant.h"
 
 namespace hawser::bench {
 

@@ -6,9 +6,9 @@
 
 #include <cstdint>
 
-#include "bench/replica_follower.h"
-#include "bench/replica_leader.h"
-#include "bench/workload.h"
+#include "bench/replication/replica_follower.h"
+#include "bench/replication/replica_leader.h"
+#include "bench/support/workload.h"
 #include "raftpb/hawser_raftpb.pb.h"
 
 namespace hawser::bench {

@@ -10,7 +10,7 @@
 #include "bench/baselines/grpc_server.h"
 #include "bench/baselines/naive_replicate.grpc.pb.h"
 #include "bench/baselines/raftpb_messages.h"
-#include "bench/sync_thread.h"
+#include "bench/replication/sync_thread.h"
 #include "grpcpp/client_context.h"
 #include "grpcpp/support/sync_stream.h"
 

@@ -11,7 +11,7 @@
 
 #include <memory>
 
-#include "bench/contestant.h"
+#include "bench/replication/contestant.h"
 
 namespace hawser::bench {
 

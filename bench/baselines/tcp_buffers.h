@@ -11,7 +11,7 @@
 
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
-#include "bench/workload.h"
+#include "bench/support/workload.h"
 
 namespace hawser::bench {
 

@@ -12,8 +12,8 @@
 #include "bench/baselines/tcp_contestants.h"
 #include "bench/baselines/tcp_framing.h"
 #include "bench/baselines/tls_stream.h"
-#include "bench/network.h"
-#include "bench/replica_follower.h"
+#include "bench/replication/replica_follower.h"
+#include "bench/support/network.h"
 
 namespace hawser::bench {
 namespace {

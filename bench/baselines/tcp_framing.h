@@ -11,9 +11,9 @@
 
 #include "absl/strings/string_view.h"
 #include "bench/baselines/tcp_buffers.h"
-#include "bench/replica_follower.h"
-#include "bench/replica_leader.h"
-#include "bench/workload.h"
+#include "bench/replication/replica_follower.h"
+#include "bench/replication/replica_leader.h"
+#include "bench/support/workload.h"
 
 namespace hawser::bench {
 

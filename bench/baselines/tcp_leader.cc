@@ -13,7 +13,7 @@
 #include "bench/baselines/tcp_contestants.h"
 #include "bench/baselines/tcp_framing.h"
 #include "bench/baselines/tls_stream.h"
-#include "bench/network.h"
+#include "bench/support/network.h"
 
 namespace hawser::bench {
 namespace {

@@ -12,7 +12,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
-#include "bench/tls_files.h"
+#include "bench/support/tls_files.h"
 
 namespace hawser::bench {
 namespace {

@@ -11,9 +11,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "adapters/c/hawser.h"
-#include "bench/group_map.h"
-#include "bench/network.h"
-#include "bench/replica_follower.h"
+#include "bench/replication/group_map.h"
+#include "bench/replication/replica_follower.h"
+#include "bench/support/network.h"
 #include "transport/link/address.h"
 
 namespace hawser::bench {

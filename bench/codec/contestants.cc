@@ -3,9 +3,9 @@
 #include <cstring>
 
 #include "base/check.h"
-#include "bench/baselines/msgapp_v2.h"
-#include "bench/clock.h"
+#include "bench/support/clock.h"
 #include "codec/message_codec.h"
+#include "codec/msgapp_v2.h"
 #include "raftpb/hawser_raftpb.pb.h"
 
 namespace hawser::bench {

@@ -4,7 +4,7 @@
 #include <random>
 
 #include "base/check.h"
-#include "bench/clock.h"
+#include "bench/support/clock.h"
 
 namespace hawser::bench {
 namespace {

@@ -10,8 +10,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
-#include "bench/clock.h"
-#include "bench/process.h"
+#include "bench/support/clock.h"
+#include "bench/support/process.h"
 
 namespace hawser::bench {
 namespace {

@@ -11,10 +11,10 @@
 #include "absl/flags/flag.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_format.h"
-#include "bench/command_line.h"
 #include "bench/content/contestants.h"
-#include "bench/process.h"
-#include "bench/table.h"
+#include "bench/report/table.h"
+#include "bench/support/command_line.h"
+#include "bench/support/process.h"
 
 ABSL_FLAG(uint64_t, mib, 4096, "size of the content in MiB");
 ABSL_FLAG(int, rounds, 3, "number of measurements of each case; the table shows their median");

@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "bench/content/contestants.h"
-#include "bench/network.h"
+#include "bench/support/network.h"
 #include "transport/transfers/content_checksum.h"
 
 namespace hawser::bench {

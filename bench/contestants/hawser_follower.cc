@@ -10,9 +10,9 @@
 #include "absl/synchronization/notification.h"
 #include "bench/contestants/hawser.h"
 #include "bench/contestants/hawser_node.h"
-#include "bench/group_map.h"
-#include "bench/replica_follower.h"
-#include "bench/sync_thread.h"
+#include "bench/replication/group_map.h"
+#include "bench/replication/replica_follower.h"
+#include "bench/replication/sync_thread.h"
 
 namespace hawser::bench {
 namespace {

@@ -10,10 +10,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
-#include "bench/clock.h"
 #include "bench/contestants/hawser.h"
 #include "bench/contestants/hawser_node.h"
-#include "bench/group_map.h"
+#include "bench/replication/group_map.h"
+#include "bench/support/clock.h"
 
 namespace hawser::bench {
 namespace {

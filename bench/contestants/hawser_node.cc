@@ -8,8 +8,8 @@
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "base/log.h"
-#include "bench/network.h"
-#include "bench/tls_files.h"
+#include "bench/support/network.h"
+#include "bench/support/tls_files.h"
 #include "transport/link/address.h"
 
 namespace hawser::bench {

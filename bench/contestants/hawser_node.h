@@ -11,7 +11,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "admin/admin_server.h"
-#include "bench/workload.h"
+#include "bench/support/workload.h"
 #include "transport/options.h"
 #include "transport/raft_handler.h"
 #include "transport/transport.h"

@@ -24,10 +24,10 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
-#include "bench/command_line.h"
 #include "bench/groups/cluster.h"
-#include "bench/process.h"
-#include "bench/table.h"
+#include "bench/report/table.h"
+#include "bench/support/command_line.h"
+#include "bench/support/process.h"
 
 using Words = std::vector<std::string>;
 

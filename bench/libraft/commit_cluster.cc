@@ -13,8 +13,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "bench/network.h"
-#include "bench/process.h"
+#include "bench/support/network.h"
+#include "bench/support/process.h"
 
 namespace hawser::bench {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "absl/status/statusor.h"
 #include "bench/libraft/commit_member.h"
-#include "bench/placement.h"
+#include "bench/support/placement.h"
 
 namespace hawser::bench {
 

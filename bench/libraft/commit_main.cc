@@ -11,11 +11,11 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "bench/command_line.h"
 #include "bench/libraft/commit_cluster.h"
 #include "bench/libraft/commit_member.h"
 #include "bench/libraft/commit_table.h"
-#include "bench/placement.h"
+#include "bench/support/command_line.h"
+#include "bench/support/placement.h"
 
 ABSL_FLAG(std::vector<std::string>, transports, (std::vector<std::string>{"hawser", "tcp"}),
           "hawser (over gRPC), rdma (Hawser over RDMA; needs --rdma_addresses), tcp (libraft's "

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "adapters/libraft/raft_io.h"
-#include "bench/clock.h"
-#include "bench/latency_histogram.h"
+#include "bench/support/clock.h"
+#include "bench/support/latency_histogram.h"
 #include "transport/transport.h"
 
 namespace hawser::bench {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 
-#include "bench/table.h"
+#include "bench/report/table.h"
 
 namespace hawser::bench {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "bench/clock.h"
+#include "bench/support/clock.h"
 #include "transport/link/grpc/grpc_provider.h"
 #include "transport/link/rdma/rdma_provider.h"
 #include "transport/link/rdma/verbs.h"

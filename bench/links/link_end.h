@@ -7,8 +7,8 @@
 #include <memory>
 
 #include "absl/status/status.h"
-#include "bench/control_channel.h"
 #include "bench/links/link_case.h"
+#include "bench/replication/control_channel.h"
 #include "transport/link/link.h"
 #include "transport/link/poller.h"
 #include "transport/link/rdma/rdma_link.h"

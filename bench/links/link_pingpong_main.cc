@@ -18,14 +18,14 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "bench/command_line.h"
-#include "bench/control_channel.h"
-#include "bench/host.h"
-#include "bench/json_file.h"
 #include "bench/links/link_report.h"
 #include "bench/links/measure.h"
-#include "bench/placement.h"
-#include "bench/process.h"
+#include "bench/replication/control_channel.h"
+#include "bench/replication/host.h"
+#include "bench/report/json_file.h"
+#include "bench/support/command_line.h"
+#include "bench/support/placement.h"
+#include "bench/support/process.h"
 
 ABSL_FLAG(std::vector<std::string>, link, std::vector<std::string>({"grpc"}),
           "links to measure: rdma, grpc; a list");

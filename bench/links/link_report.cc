@@ -5,9 +5,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "bench/host.h"
-#include "bench/json_file.h"
-#include "bench/table.h"
+#include "bench/replication/host.h"
+#include "bench/report/json_file.h"
+#include "bench/report/table.h"
 
 namespace hawser::bench {
 namespace {

@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <ctime>
 
-#include "bench/clock.h"
-#include "bench/latency_histogram.h"
 #include "bench/links/link_end.h"
+#include "bench/support/clock.h"
+#include "bench/support/latency_histogram.h"
 #include "transport/wire/frame.h"
 
 namespace hawser::bench {

@@ -7,8 +7,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "bench/control_channel.h"
 #include "bench/links/link_case.h"
+#include "bench/replication/control_channel.h"
 
 namespace hawser::bench {
 

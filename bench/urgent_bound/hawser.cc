@@ -8,10 +8,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
-#include "bench/clock.h"
-#include "bench/latency_histogram.h"
+#include "bench/support/clock.h"
+#include "bench/support/latency_histogram.h"
+#include "bench/support/workload.h"
 #include "bench/urgent_bound/contestants.h"
-#include "bench/workload.h"
 #include "transport/transport.h"
 
 namespace hawser::bench {

@@ -13,11 +13,11 @@
 
 #include "absl/flags/flag.h"
 #include "absl/strings/str_format.h"
-#include "bench/command_line.h"
-#include "bench/json_file.h"
-#include "bench/net_pair.h"
-#include "bench/process.h"
-#include "bench/table.h"
+#include "bench/report/json_file.h"
+#include "bench/report/table.h"
+#include "bench/support/command_line.h"
+#include "bench/support/net_pair.h"
+#include "bench/support/process.h"
 #include "bench/urgent_bound/contestants.h"
 
 ABSL_FLAG(double, seconds, 3, "duration of a measurement; the first fifth is a warm-up");

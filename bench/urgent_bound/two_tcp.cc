@@ -9,9 +9,9 @@
 #include <thread>
 
 #include "base/check.h"
-#include "bench/clock.h"
-#include "bench/latency_histogram.h"
-#include "bench/network.h"
+#include "bench/support/clock.h"
+#include "bench/support/latency_histogram.h"
+#include "bench/support/network.h"
 #include "bench/urgent_bound/contestants.h"
 
 namespace hawser::bench {

@@ -35,7 +35,7 @@ class ChoiceOfBuildTest(unittest.TestCase):
             shutil.copytree(f"{ROOT}/tools/lib", f"{tree}/tools/lib")
             os.makedirs(f"{tree}/bench/card/commit")
             shutil.copy(f"{ROOT}/bench/card/commit/main.cc", f"{tree}/bench/card/commit")
-            shutil.copy(f"{ROOT}/bench/replicate_main.cc", f"{tree}/bench")
+            shutil.copy(f"{ROOT}/bench/replication/replicate_main.cc", f"{tree}/bench")
             result = subprocess.run([f"{tree}/tools/benchmark", *arguments], check=False, cwd="/",
                                     capture_output=True, text=True,
                                     env={"HOME": tree, "PATH": f"{tree}/bin:/usr/bin:/bin"})

@@ -1,4 +1,4 @@
-#include "bench/group_map.h"
+#include "bench/replication/group_map.h"
 
 #include <vector>
 

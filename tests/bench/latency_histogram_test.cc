@@ -1,4 +1,4 @@
-#include "bench/latency_histogram.h"
+#include "bench/support/latency_histogram.h"
 
 #include <cstdint>
 

@@ -1,4 +1,4 @@
-#include "bench/overview.h"
+#include "bench/replication/overview.h"
 
 #include <functional>
 #include <string>
@@ -6,8 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "bench/overview_report.h"
-#include "bench/summary.h"
+#include "bench/report/overview_report.h"
+#include "bench/report/summary.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 

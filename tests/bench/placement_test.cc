@@ -1,4 +1,4 @@
-#include "bench/placement.h"
+#include "bench/support/placement.h"
 
 #include <vector>
 

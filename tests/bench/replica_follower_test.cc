@@ -1,4 +1,4 @@
-#include "bench/replica_follower.h"
+#include "bench/replication/replica_follower.h"
 
 #include <cstdint>
 #include <cstdlib>

@@ -1,11 +1,11 @@
-#include "bench/replica_leader.h"
+#include "bench/replication/replica_leader.h"
 
 #include <cstdint>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "bench/replica_follower.h"
+#include "bench/replication/replica_follower.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 

@@ -1,4 +1,4 @@
-#include "bench/replicate_options.h"
+#include "bench/replication/replicate_options.h"
 
 #include <algorithm>
 #include <functional>
@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "bench/contestants.h"
+#include "bench/replication/contestants.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 

@@ -1,10 +1,10 @@
-#include "bench/report.h"
+#include "bench/report/report.h"
 
 #include <string>
 #include <vector>
 
-#include "bench/summary.h"
-#include "bench/workload.h"
+#include "bench/report/summary.h"
+#include "bench/support/workload.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 

@@ -1,4 +1,4 @@
-#include "bench/workload.h"
+#include "bench/support/workload.h"
 
 #include <algorithm>
 

@@ -12,7 +12,7 @@
 #include <thread>
 
 #include "absl/strings/str_cat.h"
-#include "bench/net_pair.h"
+#include "bench/support/net_pair.h"
 #include "codec/crc32c.h"
 #include "tests/support/recording_raft.h"
 #include "tests/support/test_messages.h"

@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "bench/certificate_authority.h"
+#include "bench/support/certificate_authority.h"
 #include "transport/link/security/certificates.h"
 #include "transport/options.h"
 

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "bench/baselines/msgapp_v2.h"
+#include "codec/msgapp_v2.h"
 #include "tools/streamdump/message_line.h"
 
 namespace hawser {

@@ -16,9 +16,9 @@
 #include "bench/card/card.h"
 #include "bench/card/commit/case.h"
 #include "bench/card/commit/measure.h"
-#include "bench/command_line.h"
-#include "bench/placement.h"
-#include "bench/table.h"
+#include "bench/report/table.h"
+#include "bench/support/command_line.h"
+#include "bench/support/placement.h"
 
 ABSL_FLAG(std::string, cases, "",
           "Cases to measure instead of the usual ones, separated by blanks, such as "

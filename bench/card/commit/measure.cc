@@ -12,8 +12,8 @@
 
 #include "absl/time/clock.h"
 #include "base/check.h"
-#include "bench/placement.h"
-#include "bench/process.h"
+#include "bench/support/placement.h"
+#include "bench/support/process.h"
 
 namespace hawser::card {
 namespace {

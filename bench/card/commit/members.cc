@@ -15,7 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "base/check.h"
-#include "bench/placement.h"
+#include "bench/support/placement.h"
 
 namespace hawser::card {
 namespace {

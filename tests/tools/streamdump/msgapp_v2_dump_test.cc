@@ -8,7 +8,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "bench/baselines/msgapp_v2.h"
+#include "codec/msgapp_v2.h"
 #include "gtest/gtest.h"
 
 namespace hawser {

@@ -18,8 +18,9 @@ endfunction()
 
 hawser_glob(hawser_sources base/*.cc codec/*.cc transport/*.cc)
 set(hawser_raftpb_sources codec/raftpb_convert.cc transport/raftpb_transport.cc)
-# The first file sets options for sanitizers, which are for tests.
-list(REMOVE_ITEM hawser_sources base/sanitizer_defaults.cc ${hawser_raftpb_sources})
+# The first file sets options for sanitizers, which are for tests. The second one is for tools.
+list(REMOVE_ITEM hawser_sources base/sanitizer_defaults.cc codec/msgapp_v2.cc
+  ${hawser_raftpb_sources})
 if(DEFINED HAWSER_RDMA AND NOT HAWSER_RDMA)
   list(FILTER hawser_sources EXCLUDE REGEX "^transport/link/rdma/")
 endif()

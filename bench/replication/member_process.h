@@ -1,0 +1,71 @@
+#ifndef HAWSER_BENCH_REPLICATION_MEMBER_PROCESS_H_
+#define HAWSER_BENCH_REPLICATION_MEMBER_PROCESS_H_
+
+// Starts the processes of a leader and its followers, on this machine and on others.
+
+#include <sys/types.h>
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "bench/replication/control_channel.h"
+
+namespace hawser::bench {
+
+// The file descriptor of the control channel in a member process.
+inline constexpr int kMemberControlFd = 3;
+
+// The prefix of a member's first argument. The name of the member follows, for people who read the
+// list of processes.
+inline constexpr char kMemberArgument[] = "--replicate_member=";
+
+// A MemberProcess is this program, running as a member of the benchmark's cluster. It exits when
+// its control channel is closed.
+//
+// There is one for each member of a measurement. It owns the control channel and, on this machine,
+// the process.
+//
+// Threads: the coordinator's. No other thread may run while Start() is called.
+class MemberProcess {
+ public:
+  // Starts a member on `cores` of this machine (on any core if `cores` is empty).
+  static absl::StatusOr<std::unique_ptr<MemberProcess>> Start(const std::string& name,
+                                                              const std::vector<int>& cores);
+  // Lets ServeMembers() start a member on the machine with the IP address `host`.
+  static absl::StatusOr<std::unique_ptr<MemberProcess>> StartOn(const std::string& host,
+                                                                const std::string& name);
+  // Ends the process.
+  ~MemberProcess();
+  MemberProcess(const MemberProcess&) = delete;
+  MemberProcess& operator=(const MemberProcess&) = delete;
+
+  // Asks the member to stop and waits until it exits. Returns an error if it does not exit within
+  // `timeout_ms`, or exits by itself with an error.
+  absl::Status Stop(int timeout_ms);
+
+  ControlChannel& control() { return control_; }
+  const std::string& name() const { return name_; }
+
+ private:
+  // `pid` is 0 for a process on another machine.
+  MemberProcess(const std::string& name, pid_t pid, int control_fd)
+      : name_(name), pid_(pid), control_(control_fd) {}
+
+  const std::string name_;
+  pid_t pid_;
+  ControlChannel control_;
+};
+
+// Starts a follower for each connection to this machine's IP address `host`, so that a coordinator
+// on another machine can run followers here. Returns only if it cannot listen.
+//
+// Everybody who can connect can start followers, which use the CPU, the network and up to 64 MiB of
+// disk space.
+absl::Status ServeMembers(const std::string& host);
+
+}  // namespace hawser::bench
+
+#endif  // HAWSER_BENCH_REPLICATION_MEMBER_PROCESS_H_

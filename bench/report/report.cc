@@ -1,0 +1,162 @@
+#include "bench/report/report.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
+#include "bench/report/table.h"
+#include "bench/support/placement.h"
+
+namespace hawser::bench {
+namespace {
+
+// If other programs use more cores than this, the report warns that the times are unreliable.
+constexpr double kNoisyForeignCores = 0.2;
+
+std::string WorkloadName(const Workload& workload) {
+  std::string name = ByteSize(workload.entry_bytes());
+  if (workload.max_entry_bytes() != workload.entry_bytes()) {
+    absl::StrAppend(&name, " to ", ByteSize(workload.max_entry_bytes()));
+  }
+  if (workload.rate() > 0) return absl::StrCat(name, " ", workload.rate(), "/s");
+  return absl::StrCat(name, " depth ", workload.depth());
+}
+
+std::string GoalText(const PhaseGoal& goal) {
+  if (goal.entries() > 0) return absl::StrCat(goal.entries(), " entries");
+  return absl::StrFormat("%g s", goal.seconds());
+}
+
+std::vector<std::string> Columns(bool has_system_calls) {
+  std::vector<std::string> columns = {"contestant", "p50 us", "min-max",   "p90",     "p99",
+                                      "p99.9",      "max",    "entries/s", "CPU s/M", "B/entry"};
+  if (has_system_calls) columns.push_back("calls");
+  columns.insert(columns.end(), {"drops", "p50 rel"});
+  return columns;
+}
+
+std::vector<std::string> Row(const Summary& summary, bool has_system_calls) {
+  const Metrics& median = summary.median();
+  std::vector<std::string> row = {
+      absl::StrCat(summary.workload().contestant(), summary.workload().spin() ? " (spin)" : ""),
+      Short(median.p50_us()),
+      absl::StrCat(Short(summary.min().p50_us()), "-", Short(summary.max().p50_us())),
+      Short(median.p90_us()),
+      Short(median.p99_us()),
+      Short(median.p999_us()),
+      Short(summary.max().max_us()),
+      absl::StrFormat("%.0f", median.entries_per_second()),
+      Short(median.cpu_seconds_per_million_entries()),
+      absl::StrFormat("%.0f", median.bytes_per_entry())};
+  if (has_system_calls) row.push_back(Short(median.system_calls_per_entry()));
+  row.push_back(absl::StrFormat("%.0f", summary.max().drops()));
+  row.push_back(summary.has_p50_ratio() ? absl::StrFormat("%.2f", summary.p50_ratio()) : "-");
+  return row;
+}
+
+std::string Legend(const Results& run) {
+  const Workload& workload = run.summary(0).workload();
+  std::string legend = absl::StrFormat(
+      "\nMedians of %d rounds; max is the largest value of all rounds.\n"
+      "Latency: time from %s until a majority has the entry.\n"
+      "CPU s/M: CPU seconds of leader and followers per million entries.\n"
+      "B/entry: bytes per entry in both directions with headers, for %s, counted by %s.\n"
+      "p50 rel: p50 divided by that of %s.\n",
+      run.rounds(), workload.rate() > 0 ? "when the entry was due" : "the append at the leader",
+      workload.followers() == 1 ? "1 follower"
+                                : absl::StrCat("all ", workload.followers(), " followers"),
+      run.counted_traffic(), run.reference());
+  if (run.summary(0).median().has_system_calls_per_entry()) {
+    legend += "calls: system calls per entry. Counting them makes each of them slower.\n";
+  }
+  std::vector<std::string> blocking;
+  for (const Summary& summary : run.summary()) {
+    const std::string& name = summary.workload().contestant();
+    if (summary.workload().spin() || run.placement() != PlacementName(Placement::kSpin) ||
+        std::find(blocking.begin(), blocking.end(), name) != blocking.end()) {
+      continue;
+    }
+    blocking.push_back(name);
+  }
+  if (!blocking.empty()) {
+    absl::StrAppend(&legend, "These contestants cannot poll and block instead: ",
+                    absl::StrJoin(blocking, ", "), ".\n");
+  }
+  return legend;
+}
+
+}  // namespace
+
+std::string FormatHeader(const Results& run, const Workload& workload) {
+  std::string header =
+      absl::StrCat("hawser replicate: a leader and ", workload.followers(), " follower",
+                   workload.followers() == 1 ? "" : "s", ", each in its own process\n");
+  for (const Host& host : run.hosts()) {
+    absl::StrAppend(&header, "  machine    ", host.cpu_model(), ", ", host.cores(), " cores, ",
+                    host.memory(), "; ", host.os(), ", kernel ", host.kernel(), "\n  build      ",
+                    host.build(), ", ", host.compiler(), "\n");
+  }
+  absl::StrAppend(&header, "  libraries  ", run.libraries(), "\n  date       ", run.date(),
+                  ", commit ", run.commit(), "\n");
+  if (!workload.has_overview()) {
+    absl::StrAppend(
+        &header, "  placement  ", run.placement(), ": ", PlacementDescription(run.placement()),
+        run.tls() ? "\n  security   TLS 1.3" : "", "\n  messages   ",
+        workload.entries_per_message(), workload.entries_per_message() == 1 ? " entry" : " entries",
+        " each, one response per ",
+        workload.ack_every() == 1 ? std::string("message")
+                                  : absl::StrCat(workload.ack_every(), " messages"),
+        "\n");
+  }
+  absl::StrAppend(&header, "  measured   ", GoalText(run.goal()), " after a warm-up, ",
+                  run.rounds(), " rounds\n");
+  if (!run.optimized()) {
+    absl::StrAppend(&header,
+                    "  WARNING    not an optimized build: the times are not valid results\n");
+  }
+  return header;
+}
+
+std::string FormatProgress(const Measurement& measurement, const Results& run, size_t total) {
+  return absl::StrFormat("[%3d/%d] round %d/%d  %-16s %-16s p50 %s us, %.0f entries/s\n",
+                         run.measurements_size(), total, measurement.round(), run.rounds(),
+                         WorkloadName(measurement.workload()), measurement.workload().contestant(),
+                         Short(measurement.metrics().p50_us()),
+                         measurement.metrics().entries_per_second());
+}
+
+std::string FormatTables(const Results& run) {
+  std::string text;
+  const bool has_system_calls = run.summary(0).median().has_system_calls_per_entry();
+  for (int i = 0; i < run.summary_size();) {
+    const std::string name = WorkloadName(run.summary(i).workload());
+    Table table(Columns(has_system_calls));
+    for (; i < run.summary_size() && WorkloadName(run.summary(i).workload()) == name; ++i) {
+      table.Add(Row(run.summary(i), has_system_calls));
+    }
+    absl::StrAppend(&text, "\n", name, "\n\n", table.Format());
+  }
+  return absl::StrCat(text, Legend(run), FormatWarnings(run));
+}
+
+std::string FormatWarnings(const Results& run) {
+  std::string text;
+  double foreign_cores = 0;
+  for (const Summary& summary : run.summary()) {
+    // The kernel's count of busy time is too inexact for short rounds on mostly idle cores.
+    if (summary.workload().has_overview() && summary.workload().rate() > 0) continue;
+    foreign_cores = std::max(foreign_cores, summary.median().foreign_cores());
+  }
+  if (foreign_cores > kNoisyForeignCores) {
+    absl::StrAppendFormat(&text,
+                          "Other programs used up to %.1f cores during the run: the times are not "
+                          "reliable.\n",
+                          foreign_cores);
+  }
+  if (!run.optimized()) text += "NOT AN OPTIMIZED BUILD: the times are not valid results.\n";
+  return text;
+}
+
+}  // namespace hawser::bench

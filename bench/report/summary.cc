@@ -1,0 +1,75 @@
+#include "bench/report/summary.h"
+
+#include <algorithm>
+#include <string>
+
+#include "bench/report/json_file.h"
+
+namespace hawser::bench {
+namespace {
+
+// Returns text that is equal for equal workloads.
+std::string KeyOf(const Workload& workload) { return workload.SerializeAsString(); }
+
+// Returns text that is equal for workloads that differ only in the contestant.
+std::string KeyWithoutContestant(Workload workload) {
+  workload.clear_contestant();
+  workload.clear_spin();
+  return KeyOf(workload);
+}
+
+void AddRatios(std::vector<Summary>* summaries) {
+  for (const Summary& reference : *summaries) {
+    if (reference.workload().contestant() != kReferenceContestant) continue;
+    const std::string key = KeyWithoutContestant(reference.workload());
+    const double p50_us = reference.median().p50_us();
+    for (Summary& summary : *summaries) {
+      if (p50_us > 0 && KeyWithoutContestant(summary.workload()) == key) {
+        summary.set_p50_ratio(summary.median().p50_us() / p50_us);
+      }
+    }
+  }
+}
+
+}  // namespace
+
+void AddRates(Measurement* measurement) {
+  const double appended = std::max(1.0, measurement->appended());
+  double cpu_seconds = 0;
+  double context_switches = 0;
+  double system_calls = 0;
+  for (const Usage& usage : measurement->usage()) {
+    cpu_seconds += usage.cpu_seconds();
+    context_switches += usage.context_switches();
+    system_calls += usage.system_calls();
+  }
+  Metrics* const metrics = measurement->mutable_metrics();
+  metrics->set_entries_per_second(measurement->committed() /
+                                  std::max(1e-9, measurement->seconds()));
+  metrics->set_cpu_seconds_per_million_entries(cpu_seconds / appended * 1e6);
+  metrics->set_bytes_per_entry(measurement->traffic_bytes() / appended);
+  metrics->set_context_switches_per_entry(context_switches / appended);
+  if (system_calls > 0) metrics->set_system_calls_per_entry(system_calls / appended);
+}
+
+std::vector<Summary> Summarize(const std::vector<Measurement>& measurements) {
+  std::vector<Summary> summaries;
+  for (const Measurement& first : measurements) {
+    const std::string key = KeyOf(first.workload());
+    const bool known = std::any_of(summaries.begin(), summaries.end(),
+                                   [&key](const Summary& s) { return KeyOf(s.workload()) == key; });
+    if (known) continue;
+    std::vector<const google::protobuf::Message*> all;
+    for (const Measurement& measurement : measurements) {
+      if (KeyOf(measurement.workload()) == key) all.push_back(&measurement.metrics());
+    }
+    Summary& summary = summaries.emplace_back();
+    *summary.mutable_workload() = first.workload();
+    summary.set_rounds(static_cast<int>(all.size()));
+    SummarizeFields(all, summary.mutable_median(), summary.mutable_min(), summary.mutable_max());
+  }
+  AddRatios(&summaries);
+  return summaries;
+}
+
+}  // namespace hawser::bench

@@ -1,0 +1,23 @@
+#ifndef HAWSER_BENCH_REPORT_SUMMARY_H_
+#define HAWSER_BENCH_REPORT_SUMMARY_H_
+
+// Summarizes the measurements of several rounds.
+
+#include <vector>
+
+#include "bench/replicate.pb.h"
+
+namespace hawser::bench {
+
+// The contestant whose latency is the reference for all ratios.
+inline constexpr char kReferenceContestant[] = "tcp";
+
+// Computes the rate of commits and the costs per entry.
+void AddRates(Measurement* measurement);
+
+// Returns a summary of each workload in the order in which they were first measured.
+std::vector<Summary> Summarize(const std::vector<Measurement>& measurements);
+
+}  // namespace hawser::bench
+
+#endif  // HAWSER_BENCH_REPORT_SUMMARY_H_

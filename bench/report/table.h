@@ -1,0 +1,49 @@
+#ifndef HAWSER_BENCH_REPORT_TABLE_H_
+#define HAWSER_BENCH_REPORT_TABLE_H_
+
+// Formats the tables and numbers of all benchmarks.
+
+#include <cstddef>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace hawser::bench {
+
+// A Table is printed in Markdown, with aligned columns. Columns that begin with a number are
+// right-aligned.
+class Table {
+ public:
+  explicit Table(std::vector<std::string> columns) : rows_{std::move(columns)} {}
+
+  // Adds a row with one cell for each column.
+  void Add(std::vector<std::string> cells) { rows_.push_back(std::move(cells)); }
+
+  bool empty() const { return rows_.size() == 1; }
+  std::string Format() const;
+
+ private:
+  // The names of the columns, then the rows.
+  std::vector<std::vector<std::string>> rows_;
+};
+
+// Formats `value` with two decimals below 10, with one below 100, and otherwise with none.
+std::string Short(double value);
+
+// Returns a size such as "64 B" or "4 KiB".
+std::string ByteSize(size_t bytes);
+
+// Returns the median. `values` must not be empty.
+double Median(std::vector<double> values);
+
+// Returns the median of a member of the results. `results` must not be empty.
+template <typename Result, typename T>
+double MedianOf(const std::vector<Result>& results, T Result::*member) {
+  std::vector<double> values;
+  for (const Result& result : results) values.push_back(static_cast<double>(result.*member));
+  return Median(std::move(values));
+}
+
+}  // namespace hawser::bench
+
+#endif  // HAWSER_BENCH_REPORT_TABLE_H_

@@ -1,0 +1,22 @@
+#ifndef HAWSER_BENCH_SUPPORT_COMMAND_LINE_H_
+#define HAWSER_BENCH_SUPPORT_COMMAND_LINE_H_
+
+// Parses the command line of a benchmark.
+
+#include <string>
+#include <vector>
+
+#include "absl/strings/string_view.h"
+
+namespace hawser::bench {
+
+// Parses the flags and returns the command line. Prints an error and exits with status 1 if there
+// are arguments that are not flags. `usage` is the first text of --help.
+//
+// Also turns off the search for lock cycles that Debian's Abseil makes whenever a mutex is locked.
+// gRPC uses Abseil's mutexes, and would be slower than elsewhere.
+std::vector<std::string> ParseFlagsOrExit(int argc, char** argv, absl::string_view usage);
+
+}  // namespace hawser::bench
+
+#endif  // HAWSER_BENCH_SUPPORT_COMMAND_LINE_H_

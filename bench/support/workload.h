@@ -1,0 +1,78 @@
+#ifndef HAWSER_BENCH_SUPPORT_WORKLOAD_H_
+#define HAWSER_BENCH_SUPPORT_WORKLOAD_H_
+
+// Constants and functions that the leader and the followers of a measurement share.
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include "absl/strings/string_view.h"
+#include "bench/replicate.pb.h"
+
+namespace hawser::bench {
+
+// The maximum size of a message. gRPC's limit for a received message is 4 MiB.
+inline constexpr size_t kMaxMessageBytes = size_t{2} << 20;
+// The maximum number of uncommitted entries. The responses to all of them must fit into HTTP/2's
+// initial window (64 KiB), because a follower that blocks while it sends a response stops reading.
+inline constexpr int kMaxDepth = 2048;
+inline constexpr int kMaxFollowers = 8;
+
+// The leader is node 1. Follower i, counted from 0, is node i + 2.
+inline constexpr uint64_t kLeaderNode = 1;
+inline constexpr uint64_t FollowerNode(int follower) { return static_cast<uint64_t>(follower) + 2; }
+
+// The term of all messages and entries.
+inline constexpr uint64_t kTerm = 1;
+
+// Returns a workload with two followers, in which one entry of 64 B is uncommitted at any time.
+Workload DefaultWorkload();
+
+// Returns workload.ack_every(), but at most the number of messages that can be uncommitted. If a
+// follower waited for more messages than the leader can send, both would wait forever.
+int EffectiveAckEvery(const Workload& workload);
+
+// Returns true if the followers of the workload's contestant handle the appends that have arrived
+// together as one.
+bool MergesRuns(const Workload& workload);
+
+// An EntrySizes knows the size of each entry of a log. All members compute the same sizes.
+//
+// Small entries are more frequent than large ones: with limits of 64 and 1023 bytes, a quarter of
+// the entries has 64 to 127 bytes, and a quarter has 512 to 1023.
+class EntrySizes {
+ public:
+  explicit EntrySizes(const Workload& workload)
+      : least_(workload.entry_bytes()), most_(workload.max_entry_bytes()) {}
+
+  size_t Of(uint64_t index) const { return least_ == most_ ? least_ : Random(index); }
+  size_t most() const { return most_; }
+
+ private:
+  size_t Random(uint64_t index) const;
+
+  const size_t least_;
+  const size_t most_;
+};
+
+// Returns the contents of a file, extended with the letter x to `bytes_min` bytes. Prints an error
+// and exits with status 1 if the file cannot be read.
+std::string ReadRecordsOrExit(const std::string& path, size_t bytes_min);
+
+// The data of each entry of a log: the letter x, or a part of the file `records` at a random place.
+class EntryData {
+ public:
+  explicit EntryData(const Workload& workload);
+
+  // Returns the data of the entry `index`, which is valid as long as this object.
+  absl::string_view Of(uint64_t index) const;
+
+ private:
+  const EntrySizes sizes_;
+  const std::string bytes_;
+};
+
+}  // namespace hawser::bench
+
+#endif  // HAWSER_BENCH_SUPPORT_WORKLOAD_H_
