@@ -4,7 +4,7 @@ package hawser
 // come first, or an old header is reported as a list of unknown names.
 
 // #include "hawser/adapters/c/hawser.h"
-// #if HAWSER_VERSION_NUMBER < 300
-// #error "the installed Hawser is too old for this package; install a version of Hawser after 0.3.0"
+// #if HAWSER_VERSION_NUMBER < 301
+// #error "the installed Hawser is too old for this package; install Hawser 0.3.1 or later"
 // #endif
 import "C"

@@ -22,7 +22,7 @@ func checkLibrary() error {
 		return nil
 	}
 	return setupErrorf(ErrLibraryTooOld,
-		"the library %s is too old for this package; install a version of Hawser after 0.3.0",
+		"the library %s is too old for this package; install Hawser 0.3.1 or later",
 		libraryPath())
 }
 

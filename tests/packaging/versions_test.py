@@ -22,6 +22,10 @@ class VersionsTest(unittest.TestCase):
         self.check("HAWSER_VERSION", "README.md", r"This is version ([\d.]+)\.")
         self.check("HAWSER_VERSION", "CHANGELOG.md", r"(?s)^.*?\n## Version (\S+)")
         self.check("HAWSER_VERSION", "adapters/rust/Cargo.toml", r'\nversion = "(.*)"')
+        self.check("HAWSER_VERSION", "MODULE.bazel", r'\n    version = "(.*)"')
+
+    def test_crates_stay_compatible_with_what_users_have_asked_for(self) -> None:
+        self.assertRegex(read("adapters/rust/Cargo.toml"), r'\nversion = "0\.3\.\d+"')
 
     def test_version_number_of_the_c_header(self) -> None:
         major, minor, patch = map(int, defined("HAWSER_VERSION").split("."))

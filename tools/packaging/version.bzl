@@ -2,11 +2,11 @@
 
 # Programs that were written for an earlier version can be built with this version. CMakeLists.txt
 # reads this line, too.
-HAWSER_VERSION = "0.3.0"
+HAWSER_VERSION = "0.3.1"
 
 # The numbers of the binary interfaces, which the SONAMEs contain. Must be changed when programs
 # have to be rebuilt. A new field in a struct of a public C++ header is enough.
-HAWSER_SOVERSION = "11"
+HAWSER_SOVERSION = "12"
 
 # Of the libraries with a C interface.
 HAWSER_C_SOVERSION = "0.1"

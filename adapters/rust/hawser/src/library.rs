@@ -11,7 +11,7 @@ pub(crate) fn check() -> Result<(), Error> {
         return Ok(());
     }
     let text =
-        format!("the library {} is too old for this crate; install a version of Hawser after 0.3.0", path());
+        format!("the library {} is too old for this crate; install Hawser 0.3.1 or later", path());
     Err(Error::new(ErrorKind::LibraryTooOld, text))
 }
 
