@@ -4,6 +4,7 @@
 import argparse
 import fnmatch
 import json
+import lzma
 import os
 import random
 import signal
@@ -13,6 +14,7 @@ from functools import partial
 from pathlib import Path
 
 import contests
+import entry_files
 import measurements
 import network
 import results
@@ -26,6 +28,8 @@ from waiting import Broken, NotYet, until
 SHORT_FORM = (Contest("4 clients", clients=4),
               Contest("compression", "compression", clients=4, entry_bytes=8192, log=""))
 SHORT_FORM_S = 0.1
+SLOW_LINK_NAMES = {"hawser": "stream", "on": "on", "own": "stock", "zstd": "stock with zstd"}
+TRANSPORTS = ["hawser", "own", "tuned", "on", "zstd"]
 
 
 def columns_by_kinds(raft: Raft) -> dict[tuple[str, ...], list[Column]]:
@@ -44,6 +48,16 @@ def columns_by_kinds(raft: Raft) -> dict[tuple[str, ...], list[Column]]:
             *both("µs", "p50_us"), ratio("ratio", "hawser", "p50_us"),
             *both("CPU µs", "cpu_us"), *both("bytes", "bytes"), *both("syncs", "syncs", 2),
             median("short form, %", "hawser", "short_percent", 1), lost],
+        ("slow_link",): [
+            median("bytes of an entry", "own", "entry_bytes"),
+            *(median(f"{title}: {name}", transport, figure)
+              for title, figure in (("per s", "per_s"), ("bytes", "bytes"), ("CPU µs", "cpu_us"))
+              for transport, name in SLOW_LINK_NAMES.items()),
+            results.failed_runs(f"failed runs: {', '.join(SLOW_LINK_NAMES.values())}",
+                                list(SLOW_LINK_NAMES))],
+        ("recovery",): [
+            *both("p50 ms", "p50_ms", 1), *both("p90 ms", "p90_ms", 1),
+            *both("snapshot, s", "snapshot_s", 1), lost],
         ("compression",): [
             median("CPU µs per entry: 2 followers", "hawser", "cpu_us_2", 1),
             median("4 followers", "hawser", "cpu_us_4", 1), median("ratio", "hawser", "growth", 2),
@@ -58,6 +72,10 @@ def columns_by_kinds(raft: Raft) -> dict[tuple[str, ...], list[Column]]:
 def transports_of(raft: Raft, contest: Contest) -> list[str]:
     if contest.kind == "compression":
         return ["hawser"]
+    if contest.kind == "slow_link":
+        return [each for each in SLOW_LINK_NAMES if each != "zstd" or raft.has_zstd]
+    if contest.kind == "recovery":
+        return ["hawser", "own"]
     if contest.kind == "heartbeats":
         return ["hawser", "own"] if raft.can_verify else ["hawser"]
     return ["hawser", "own", "tuned"] if raft.tuned else ["hawser", "own"]
@@ -67,7 +85,8 @@ def run_contest(arguments: argparse.Namespace, contest: Contest) -> list[results
     raft = contests.RAFTS[arguments.raft]
 
     def measure(transport: str) -> results.Figures | None:
-        path = arguments.member if transport == "hawser" else arguments.own or arguments.member
+        is_hawser = transport in ("hawser", "on")
+        path = arguments.member if is_hawser else arguments.own or arguments.member
         setup = measurements.Setup(raft, Program(arguments.prefix, path, transport), contest,
                                    arguments.seconds, arguments.directory)
         run = partial(measurements.BY_KIND[contest.kind], setup)
@@ -104,7 +123,8 @@ def check_draw_arguments(parser: argparse.ArgumentParser, arguments: argparse.Na
         if names := given("seed", "fix", "jobs", "repeats"):
             parser.error(f"--{names[0]} needs --draws")
         return
-    if names := given("names", "without", "contest", "short", "transports", "rounds", "seconds"):
+    if names := given("names", "without", "contest", "entries", "short", "transports", "rounds",
+                      "seconds"):
         parser.error(f"the argument {names[0]} is for contests; draws have --fix and --repeats")
     if min(arguments.draws, arguments.jobs, arguments.repeats) < 1:
         parser.error("--draws, --jobs and --repeats must be at least 1")
@@ -118,6 +138,13 @@ def parse_arguments() -> argparse.Namespace:
     def path(text: str) -> Path:
         return Path(text).absolute()
 
+    def entries(text: str) -> str:
+        try:
+            entry_files.sizes(entry_files.content(text))
+        except (OSError, ValueError, lzma.LZMAError) as error:
+            raise argparse.ArgumentTypeError(f"entries {text}: {error}") from None
+        return text
+
     def contest(text: str) -> Contest:
         try:
             parsed = contests.parse(text)
@@ -125,7 +152,9 @@ def parse_arguments() -> argparse.Namespace:
             raise argparse.ArgumentTypeError(str(error)) from None
         if parsed.kind not in measurements.BY_KIND:
             raise argparse.ArgumentTypeError(f"kind is one of {', '.join(measurements.BY_KIND)}")
-        if parsed.kind == "snapshot" and parsed.snapshot_mib < 1:
+        if parsed.kind == "slow_link":
+            entries(parsed.entries)
+        if parsed.kind in ("snapshot", "recovery") and parsed.snapshot_mib < 1:
             raise argparse.ArgumentTypeError("a snapshot needs snapshot_mib")
         return parsed
 
@@ -141,9 +170,10 @@ def parse_arguments() -> argparse.Namespace:
                         help="leave out these contests")
     parser.add_argument("--contest", type=contest, action="append", metavar="NAME=VALUE,...",
                         help="run another contest, such as clients=8,log=disk,round_trip_ms=2")
+    parser.add_argument("--entries", type=entries, metavar="FILE",
+                        help="run the contest on a slow link with the entries of this file")
     parser.add_argument("--short", action="store_true", help="run the contests of CI")
-    parser.add_argument("--transports", nargs="+", choices=("hawser", "own", "tuned"),
-                        default=["hawser", "own", "tuned"])
+    parser.add_argument("--transports", nargs="+", choices=TRANSPORTS, default=TRANSPORTS)
     parser.add_argument("--rounds", type=int, default=5, help="runs of each transport")
     parser.add_argument("--seconds", type=float, default=1, help="the duration of a run")
     parser.add_argument("--directory", type=path, default=os.environ.get("TMPDIR") or "/var/tmp",
@@ -156,6 +186,8 @@ def parse_arguments() -> argparse.Namespace:
         parser.error("the build of etcd's member decides its transport, so --own is needed")
     if arguments.seconds <= 0:
         parser.error("--seconds must be more than 0")
+    if arguments.entries:
+        arguments.contest = [*(arguments.contest or ()), contests.slow_link(arguments.entries)]
     if arguments.short:
         arguments.contest, arguments.rounds, arguments.seconds = SHORT_FORM, 1, SHORT_FORM_S
     return arguments

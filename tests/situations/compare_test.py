@@ -1,8 +1,11 @@
 """Tests the parts of compare.py that decide whether its figures are right."""
 
+import lzma
+import tempfile
 import unittest
 
 import contests
+import entry_files
 import results
 
 
@@ -43,9 +46,27 @@ class ContestsTest(unittest.TestCase):
         self.assertEqual((contest.clients, contest.log, contest.round_trip_ms), (8, "disk", 0.5))
 
     def test_wrong_text_is_refused(self):
-        for text in ("client=8", "clients", "clients=0", "log=tape", "entry_bytes=4"):
+        for text in ("client=8", "clients", "clients=0", "log=tape", "entry_bytes=4",
+                     "queue=none"):
             with self.subTest(text), self.assertRaises(ValueError):
                 contests.parse(text)
+
+
+class EntryFilesTest(unittest.TestCase):
+
+    def test_compressed_file_has_its_entries(self):
+        with tempfile.NamedTemporaryFile(suffix=".xz") as file:
+            file.write(lzma.compress(b"\2\0\0\0ab\0\0\0\0\1\0\0\0c"))
+            file.flush()
+            self.assertEqual(entry_files.sizes(entry_files.content(file.name)), [2, 0, 1])
+
+    def test_other_format_is_refused(self):
+        for data in (b"", b"\2\0\0\0a", b"\1\0\0\0ab", b"plain text"):
+            with self.subTest(data), self.assertRaises(ValueError):
+                entry_files.sizes(data)
+
+    def test_generated_entries_exceed_the_history_of_a_stream(self):
+        self.assertGreater(sum(entry_files.sizes(entry_files.content("objects"))), 4 << 20)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 """The contests that compare.py runs for each Raft. See docs/situations.md."""
 
 from dataclasses import dataclass, fields, replace
+from pathlib import Path
 
 MIB = 1 << 20
 
@@ -15,8 +16,11 @@ class Contest:
     snapshot_mib: int = 0
     log: str = "memory"  # Or "disk", which is synced.
     round_trip_ms: float = 0.0
-    mbit: int = 0  # The rate at which each member receives, or 0 without a limit.
+    mbit: int = 0  # The rate at which each member receives (for "recovery": sends), or 0.
     tls: int = 0  # 1 turns mutual TLS on.
+    entries: str = ""  # For "slow_link": a key of entry_files.GENERATORS, or a file.
+    tcp: str = "cubic"  # For "recovery": the congestion control,
+    queue: str = "network"  # and where the queue of each uplink is; or "kernel".
 
 
 @dataclass(frozen=True)
@@ -29,6 +33,8 @@ class Raft:
     own_has_tls: bool = True
     can_delay_syncs: bool = True  # The member knows MEMBER_SYNC_MS.
     renews_connections: bool = True  # New certificates cause new connections.
+    takes_entries: bool = False  # The member knows MEMBER_ENTRIES.
+    has_zstd: bool = False  # The member has its own transport with a zstd stream.
 
 
 def parse(text: str) -> Contest:
@@ -42,6 +48,8 @@ def parse(text: str) -> Contest:
         contest = replace(contest, **{name: convert(value)})
     if contest.log not in ("memory", "disk"):
         raise ValueError("log is memory or disk")
+    if contest.queue not in ("network", "kernel"):
+        raise ValueError("queue is network or kernel")
     if not 8 <= contest.entry_bytes <= MIB or contest.entry_bytes % 8 or contest.clients < 1:
         raise ValueError(f"entry_bytes is a multiple of 8 up to {MIB}, and clients is at least 1")
     return contest
@@ -54,8 +62,18 @@ def _writes(prefix: str, counts: tuple[int, ...], entry_bytes: int = 128, log: s
                 entry_bytes, log=log, round_trip_ms=round_trip_ms) for clients in counts)
 
 
+def slow_link(entries: str) -> Contest:
+    return Contest(f"slow link, {Path(entries).name}", "slow_link", 64, mbit=4, entries=entries)
+
+
 _SNAPSHOT = Contest("snapshot", "snapshot", snapshot_mib=256)
+_SLOW_LINKS = (slow_link("orders"), slow_link("objects"))
+_RECOVERY = Contest("recovery", "recovery", entry_bytes=1024, snapshot_mib=16, round_trip_ms=2,
+                    mbit=50)
 _COMMON = (
+    _RECOVERY,
+    replace(_RECOVERY, name="recovery, BBR", tcp="bbr"),
+    replace(_RECOVERY, name="recovery, queue in the leader's kernel", queue="kernel"),
     Contest("compression", "compression", clients=4, entry_bytes=8192),
     Contest("heartbeats, 100 Mbit/s, 1 MiB", "heartbeats", 4, MIB, mbit=100),
     Contest("heartbeats, 100 Mbit/s, snapshot", "heartbeats", snapshot_mib=32, mbit=100),
@@ -63,15 +81,19 @@ _COMMON = (
     Contest("heartbeats, 1 Gbit/s, snapshot", "heartbeats", snapshot_mib=256, mbit=1000))
 
 RAFTS = {
-    "hashicorp": Raft("TCP", "deep TCP", can_verify=True, contests=(
+    "hashicorp": Raft("TCP", "deep TCP", can_verify=True, takes_entries=True, contests=(
         *_writes("", (1, 16, 64)),
         *_writes("1 MiB, ", (1, 64), MIB),
         _SNAPSHOT,
+        Contest("TLS, 1 client", tls=1),
+        Contest("TLS, 1 MiB, 1 client", entry_bytes=MIB, tls=1),
+        replace(_SNAPSHOT, name="TLS, snapshot", snapshot_mib=128, tls=1),
         Contest("VerifyLeader, 1 client", "verify"),
         *_writes("1 ms, raft-boltdb, ", (16,), log="disk", round_trip_ms=1),
         *_writes("10 ms, raft-boltdb, ", (16, 64, 512), log="disk", round_trip_ms=10),
         *_writes("10 ms, 1 MiB, ", (16,), MIB, round_trip_ms=10),
-        *_COMMON)),
+        *_SLOW_LINKS,
+        *_COMMON), has_zstd=True),
     "openraft": Raft("tonic", "paced tonic", can_verify=True, own_has_tls=False, contests=(
         *_writes("", (1, 16, 64)),
         *_writes("1 MiB, ", (1, 64), MIB),
@@ -86,9 +108,11 @@ RAFTS = {
     "etcd": Raft("rafthttp", "", can_verify=True, log_is_always_in_files=True, contests=(
         *_writes("", (1, 16, 100), 256),
         *_writes("1 ms, disk, ", (16,), 256, "disk", round_trip_ms=1),
-        *_COMMON), can_delay_syncs=False, renews_connections=False),
+        *_SLOW_LINKS,
+        *_COMMON), can_delay_syncs=False, renews_connections=False, takes_entries=True),
     "libraft": Raft("libuv", "", own_has_tls=False, contests=(
         *_writes("", (1, 64)),
+        *_writes("4 KiB, ", (1, 64), 4096),
         *_writes("1 ms, disk, ", (16,), log="disk", round_trip_ms=1),
         *_COMMON)),
 }

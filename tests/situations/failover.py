@@ -33,8 +33,9 @@ from side_by_side import Job
 FAULTS_PER_HISTORY = 50
 # For the command `reads`: the value of the option, and whether the members are behind proxies.
 NETWORKS = {"on": ("on", True), "direct": ("direct", False), "unsafe": ("direct", True)}
-# The Rafts whose members accept --election-ms.
-ADJUSTABLE_RAFTS = ("nuraft", "libraft")
+VARIANTS = ("fast", "own", "off", "tuned")
+# The Rafts whose members accept --election-ms and --tuned-ms.
+ADJUSTABLE_RAFTS = ("hashicorp", "openraft", "nuraft", "libraft")
 # For the command `living`. NuRaft's default timers end before Hawser has evidence of silence.
 NURAFT_ELECTION_MS = 5000
 
@@ -61,10 +62,16 @@ def _own_program(arguments: argparse.Namespace) -> Program:
                    election_ms=arguments.election_ms)
 
 
+def _tuned_program(arguments: argparse.Namespace) -> Program:
+    return replace(_own_program(arguments), election_ms=arguments.tuned_ms)
+
+
 def _variants(arguments: argparse.Namespace, default: str, known: Iterable[str]) -> list[str]:
     variants = _chosen((arguments.variants or default).split(","), known)
     if arguments.raft == "etcd" and "own" in variants and not arguments.own:
         sys.exit("etcd's own transport needs --own, a member that is built without the overlay")
+    if "tuned" in variants and not arguments.tuned_ms:
+        sys.exit("the variant tuned needs --tuned-ms")
     return variants
 
 
@@ -74,6 +81,7 @@ def _setup_of_cell(arguments: argparse.Namespace, cell: Cell) -> Setup:
     return {"fast": setup.with_safe_option(),
             "off": setup,
             "own": replace(setup, program=_own_program(arguments)),
+            "tuned": replace(setup, program=_tuned_program(arguments)),
             "mixed": replace(setup.with_safe_option(), other=other),
             "other": replace(setup, program=other)}[cell.variant]
 
@@ -100,14 +108,14 @@ def _measure(arguments: argparse.Namespace, variants: list[str]) -> tuple[Table,
 
 
 def run_pauses(arguments: argparse.Namespace) -> list[str]:
-    return _measure(arguments, _variants(arguments, "fast,own", ("fast", "own", "off")))[1]
+    return _measure(arguments, _variants(arguments, "fast,own", VARIANTS))[1]
 
 
 def run_waits(arguments: argparse.Namespace) -> list[str]:
     count = arguments.faults or 10
     combinations = itertools.product(_chosen(arguments.names, waits.KINDS),
                                      arguments.members or (3,),
-                                     _variants(arguments, "fast,own", ("fast", "own", "off")))
+                                     _variants(arguments, "fast,own", VARIANTS))
     cells = {str(cell): cell for cell in map(Cell._make, combinations)}
     table = wait_table.Table(arguments.raft, cells.values(), count)
     jobs: dict[str, Job[list[wait_table.Wait]]] = {
@@ -191,7 +199,9 @@ def _setup_for_gaps(arguments: argparse.Namespace, cell: gap_table.Cell) -> Setu
     setup = replace(setup, tls=arguments.tls)
     if cell.variant == "own":
         return replace(setup, program=_own_program(arguments))
-    return setup.with_option(cell.variant)
+    if cell.variant == "tuned":
+        return replace(setup, program=_tuned_program(arguments))
+    return setup.with_safe_option() if cell.variant == "fast" else setup.with_option(cell.variant)
 
 
 def run_gaps(arguments: argparse.Namespace) -> list[str]:
@@ -201,7 +211,7 @@ def run_gaps(arguments: argparse.Namespace) -> list[str]:
         cases = {name: case if case.loses_packets else case._replace(amounts=arguments.lengths_ms)
                  for name, case in cases.items()}
     combinations = itertools.product(cases, arguments.members or (3,), arguments.round_trips_ms,
-                                     _variants(arguments, "own,off,on", ("own", "off", "on")))
+                                     _variants(arguments, "own,off,on", (*VARIANTS, "on")))
     cells = {str(cell): cell for cell in map(gap_table.Cell._make, combinations)}
     table = gap_table.Table(arguments.raft, arguments.tls,
                             {cell: cases[cell.case].amounts for cell in cells.values()}, count)
@@ -247,9 +257,11 @@ def parse_arguments() -> argparse.Namespace:
                         help="the size of the clusters; can be repeated")
     parser.add_argument("--jobs", type=positive, help="how many clusters run side by side")
     parser.add_argument("--election-ms", type=positive,
-                        help="NuRaft, C-Raft: the shortest election timeout, if not the default")
+                        help="the shortest election timeout, if not the default; not for etcd")
+    parser.add_argument("--tuned-ms", type=positive,
+                        help="that timeout for the variant tuned, which is the own transport")
     parser.add_argument("--variants",
-                        help="waits, pauses: some of fast,own,off; gaps: of own,off,on")
+                        help="waits, pauses, gaps: some of fast,own,off,tuned; gaps: also on")
     parser.add_argument("--own", type=path, metavar="MEMBER",
                         help="waits, pauses, gaps: another program for the Raft's own transport")
     parser.add_argument("--json", type=path,
@@ -278,8 +290,8 @@ def main() -> int:
     for program in (arguments.member, arguments.own, arguments.checker):
         if program and not os.access(program, os.X_OK):
             sys.exit(f"{program} is not a program")
-    if arguments.election_ms and arguments.raft not in ADJUSTABLE_RAFTS:
-        sys.exit(f"--election-ms applies only to {' and '.join(ADJUSTABLE_RAFTS)}")
+    if (arguments.election_ms or arguments.tuned_ms) and arguments.raft not in ADJUSTABLE_RAFTS:
+        sys.exit(f"--election-ms and --tuned-ms apply only to {', '.join(ADJUSTABLE_RAFTS)}")
     network.enter_own_namespace()
     tempfile.tempdir = str(arguments.directory)
     if isinstance(sys.stdout, io.TextIOWrapper):

@@ -23,7 +23,7 @@ class OptimizedBuild(Build):
 
     def _build_hashicorp(self, member: Path) -> None:
         environment = toolchains.go_environment(str(self.prefix))
-        run(toolchains.later_go(environment), "build", "-tags=bolt", "-o", member, ".",
+        run(toolchains.later_go(environment), "build", "-tags=bolt,zstd", "-o", member, ".",
             cwd=ROOT / "tests/situations/hashicorp", env=environment)
 
     def _build_crate(self, member: Path, name: str) -> None:

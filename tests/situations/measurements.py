@@ -1,6 +1,8 @@
 """Runs a contest once, in a new cluster, and returns its figures."""
 
 import math
+import statistics
+import subprocess
 import tempfile
 import time
 from collections import Counter
@@ -10,6 +12,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Callable, Iterator
 
+import emulated_path
+import entry_files
 import network
 import operator_view
 from certificates import Authority
@@ -25,6 +29,11 @@ WARM_UP_SHARE = 0.15
 COMPRESSED_ENTRIES_PER_S = 2000
 HEARTBEAT_PAUSE_S = 0.01
 POLL_S = 0.005
+RECOVERY_QUEUE_MS = 50
+RECOVERY_PAUSE_S = 0.03
+# By the name of a transport in the contests "slow_link": that of the member, and its compression.
+SLOW_LINK_TRANSPORTS = {"hawser": ("hawser", "stream"), "on": ("hawser", "on"),
+                        "own": ("own", "off"), "zstd": ("zstd", "off")}
 
 
 @dataclass(frozen=True)
@@ -37,6 +46,24 @@ class Setup:
 
 
 @contextmanager
+def _uplinks(contest: Contest) -> Iterator[Callable[[int], network.AnyHost]]:
+    """Yields a function that makes hosts whose connections share one queue for sending."""
+    def make(number: int) -> network.Host:
+        host = network.Host(number)
+        host.use_congestion_control(contest.tcp)
+        if contest.queue == "kernel":
+            subprocess.run(host.inside("tc", "qdisc", "add", "dev", "eth", "root", "tbf", "rate",
+                                       f"{contest.mbit}mbit", "burst", "32kb", "latency",
+                                       f"{RECOVERY_QUEUE_MS}ms"), check=True)
+        return host
+
+    mbit = contest.mbit if contest.queue == "network" else 0
+    with emulated_path.between_hosts(
+            emulated_path.Shape(contest.round_trip_ms, mbit, RECOVERY_QUEUE_MS)):
+        yield make
+
+
+@contextmanager
 def _cluster(setup: Setup, members: int = MEMBERS) -> Iterator[Cluster]:
     """Yields a cluster whose members are connected. Raises NotYet if it changes its leader."""
     contest = setup.contest
@@ -44,7 +71,8 @@ def _cluster(setup: Setup, members: int = MEMBERS) -> Iterator[Cluster]:
     with ExitStack() as stack:
         directory = stack.enter_context(tempfile.TemporaryDirectory(
             prefix="contest_", dir="/dev/shm" if in_tmpfs else setup.directory))
-        make_host = stack.enter_context(network.hosts(contest.round_trip_ms, contest.mbit))
+        make_host = stack.enter_context(_uplinks(contest) if contest.kind == "recovery" else
+                                        network.hosts(contest.round_trip_ms, contest.mbit))
         authority = Authority(Path(directory)) if contest.tls else None
         program = replace(setup.program, log=contest.log, authority=authority)
         cluster = Cluster(program, Path(directory), make_host)
@@ -88,11 +116,11 @@ def _costs(cluster: Cluster) -> Figures:
     return costs
 
 
-def requests(setup: Setup) -> Figures:
+def requests(setup: Setup, warm_up_share: float = WARM_UP_SHARE) -> Figures:
     """Measures writes or verifications of the leadership, with the costs of one."""
     with _cluster(setup) as cluster:
         leader = cluster.leader()
-        _load(setup, leader, setup.seconds, WARM_UP_SHARE)
+        _load(setup, leader, setup.seconds, warm_up_share)
         before = _costs(cluster)
         times_us = _load(setup, leader, setup.seconds)
         expect(times_us, "no client has started in time")
@@ -103,6 +131,21 @@ def requests(setup: Setup) -> Figures:
             # Some adapters of version 0.1 send no MsgApp.
             figures["short_percent"] = 100 * short / max(appends, 1)
     return figures | figures_of_times(times_us, setup.contest.clients)
+
+
+def slow_link(setup: Setup) -> Figures:
+    """Measures writes of the contest's entries. A long warm-up lets each compression learn them."""
+    if not setup.raft.takes_entries:
+        raise Unsupported("given entries")
+    transport, mode = SLOW_LINK_TRANSPORTS[setup.program.transport]
+    entries = entry_files.content(setup.contest.entries)
+    with tempfile.NamedTemporaryFile(prefix="entries_", dir=setup.directory) as file:
+        file.write(entries)
+        file.flush()
+        program = replace(setup.program, transport=transport, compression=mode,
+                          variables={"MEMBER_ENTRIES": file.name})
+        figures = requests(replace(setup, program=program), warm_up_share=1)
+    return figures | {"entry_bytes": statistics.mean(entry_files.sizes(entries))}
 
 
 def take_snapshot(cluster: Cluster, leader: Member, mib: int) -> None:
@@ -157,6 +200,24 @@ def snapshot(setup: Setup) -> Figures:
         begin = time.monotonic()
         seconds = installed.result() - begin
     return {"per_s": mib / seconds, "p50_us": seconds * 1e6}
+
+
+def recovery(setup: Setup) -> Figures:
+    """Measures single commits while a new member's snapshot shares the leader's uplink."""
+    contest, latencies_us = setup.contest, []
+    with _cluster(setup) as cluster, _new_member(cluster, contest.snapshot_mib) as joining:
+        member, installed = joining
+        leader, begin = cluster.leader(), time.monotonic()
+        end = member.host.received_bytes() + 0.9 * contest.snapshot_mib * MIB
+        while not installed.done() and member.host.received_bytes() < end:
+            begin_us, end_us = leader.request("load", 1000, 1, contest.entry_bytes, 1,
+                                              timeout_s=LONG_TIMEOUT_S)
+            latencies_us.append(end_us - begin_us)
+            time.sleep(RECOVERY_PAUSE_S)
+        expect(latencies_us, "the snapshot has ended before the first commit")
+        seconds = installed.result() - begin
+    return {"p50_ms": quantile(latencies_us, 0.5) / 1000,
+            "p90_ms": quantile(latencies_us, 0.9) / 1000, "snapshot_s": seconds}
 
 
 def compression(setup: Setup) -> Figures:
@@ -219,4 +280,4 @@ def heartbeats(setup: Setup) -> Figures:
 
 BY_KIND: dict[str, Callable[[Setup], Figures]] = {
     "writes": requests, "verify": requests, "snapshot": snapshot, "compression": compression,
-    "heartbeats": heartbeats}
+    "heartbeats": heartbeats, "slow_link": slow_link, "recovery": recovery}

@@ -60,12 +60,12 @@ def give_each_member_a_core(cluster: Cluster) -> None:
             os.sched_setaffinity(int(thread), {core})
 
 
-def take_turn(cluster: Cluster, clients: int, seconds: float) -> Figures | None:
+def take_turn(cluster: Cluster, clients: int, entry_bytes: int, seconds: float) -> Figures | None:
     """Returns the rate, the latencies and the sleeps for a commit, or None after an election."""
     try:
         leader = cluster.leader()
         sleeps = -sum(member.sleeps() for member in cluster.members)
-        times_us = leader.request("load", round(seconds * 1000), ENTRIES_MAX, ENTRY_BYTES, clients,
+        times_us = leader.request("load", round(seconds * 1000), ENTRIES_MAX, entry_bytes, clients,
                                   timeout_s=PATIENCE_S)
         sleeps += sum(member.sleeps() for member in cluster.members)
         expect(times_us, "no client has started in time")
@@ -90,10 +90,13 @@ def measure(arguments: argparse.Namespace) -> dict[str, list[results.Round]]:
         for clients in arguments.clients:
             rounds = results.interleave(
                 list(clusters), 1 + arguments.rounds,
-                lambda name: take_turn(clusters[name], clients, arguments.seconds))
+                lambda name: take_turn(clusters[name], clients, arguments.entry_bytes,
+                                       arguments.seconds))
             title = f"{clients} client{'s' * (clients > 1)}"
             if arguments.members != MEMBERS:
                 title += f", {arguments.members} members"
+            if arguments.entry_bytes != ENTRY_BYTES:
+                title += f", {arguments.entry_bytes} bytes"
             rows[title] = rounds[1:]  # The first round is a warm-up.
         operator_view.await_link(clusters["rdma"], "LINK_RDMA")
     return rows
@@ -111,6 +114,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--own", type=path, metavar="MEMBER",
                         help="the member program for the Raft's own transport; etcd needs it")
     parser.add_argument("--clients", type=int, nargs="+", default=[1, 64], help="a row for each")
+    parser.add_argument("--entry-bytes", type=int, default=ENTRY_BYTES)
     parser.add_argument("--members", type=int, choices=range(2, 6), default=MEMBERS)
     parser.add_argument("--pin", action="store_true", help="give each member a core of its own")
     parser.add_argument("--rounds", type=int, default=11, help="turns of each transport")

@@ -196,9 +196,9 @@ func execute(m member, command string, arguments []string) ([]uint64, error) {
 		length, err := m.length()
 		return []uint64{length}, err
 	case "load":
-		entry := entryOf(1, number(2))
+		next := entriesOfLoad(number(2))
 		return repeat(number(0), number(1), number(3), func(i uint64) error {
-			return m.write(i%loadKeys, entry)
+			return m.write(i%loadKeys, next())
 		})
 	case "verify":
 		return repeat(number(0), number(1), number(2), func(uint64) error { return m.verify() })

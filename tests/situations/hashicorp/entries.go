@@ -6,6 +6,8 @@ package main
 import (
 	"bytes"
 	"encoding/binary"
+	"os"
+	"sync/atomic"
 )
 
 const (
@@ -46,6 +48,31 @@ func entryOf(number, size uint64) []byte {
 		copy(entry[at:], fillerOf(number, at))
 	}
 	return entry
+}
+
+// givenEntries has the entries of the file MEMBER_ENTRIES, in which each follows its size.
+var givenEntries = func() (entries [][]byte) {
+	path := os.Getenv("MEMBER_ENTRIES")
+	if path == "" {
+		return nil
+	}
+	for rest := must(os.ReadFile(path)); len(rest) > 0; {
+		end := 4 + binary.LittleEndian.Uint32(rest)
+		entries, rest = append(entries, rest[4:end]), rest[end:]
+	}
+	return entries
+}()
+
+// usedEntries counts across requests, so that a load does not repeat the entries of its warm-up.
+var usedEntries atomic.Uint64
+
+// entriesOfLoad returns a function that returns the next given entry, or always one of this size.
+func entriesOfLoad(size uint64) func() []byte {
+	if givenEntries == nil {
+		entry := entryOf(1, size)
+		return func() []byte { return entry }
+	}
+	return func() []byte { return givenEntries[(usedEntries.Add(1)-1)%uint64(len(givenEntries))] }
 }
 
 // numberOf returns what a history has for an entry: its number, or 0 if its bytes or its size are

@@ -4,6 +4,7 @@ go 1.25.0
 
 require (
 	github.com/hashicorp/raft v1.8.0
+	github.com/klauspost/compress v1.18.0
 	hawser v0.0.0
 	hawser/hashicorp v0.0.0
 )

@@ -28,6 +28,10 @@ var openDiskLog func(directory string) raft.LogStore
 // newOver is nil if the program is built with an earlier release, which lacks hashicorp.NewOver.
 var newOver func(commandLine, *raft.NetworkTransportConfig, net.Addr) raft.Transport
 
+// withZstd compresses the connections of a layer, or of TCP if that is nil. It is nil unless the
+// program is built with zstd.go.
+var withZstd func(layer raft.StreamLayer, listen string, advertised net.Addr) raft.StreamLayer
+
 type server struct {
 	raft      *raft.Raft
 	transport raft.Transport
@@ -58,6 +62,12 @@ func newTransport(c commandLine) raft.Transport {
 	if tlsDirectory != "" {
 		config.Stream = newTLSLayer(c.listenAddress(), advertised)
 	}
+	if c.transport == "zstd" {
+		if withZstd == nil {
+			log.Fatal("the transport zstd needs a member that is built with -tags zstd")
+		}
+		config.Stream = withZstd(config.Stream, c.listenAddress(), advertised)
+	}
 	if isHanded {
 		return newOver(c, config, advertised)
 	}
@@ -85,7 +95,7 @@ func (s *server) openStores(directory string, snapshots raft.SnapshotStore) (raf
 func (s *server) campaign() {
 	usual := s.raft.ReloadableConfig()
 	shorter := usual
-	shorter.HeartbeatTimeout = raft.DefaultConfig().LeaderLeaseTimeout
+	shorter.HeartbeatTimeout = usual.HeartbeatTimeout / 2 // The lease.
 	check(s.raft.ReloadConfig(shorter))
 	time.Sleep(10 * time.Millisecond)
 	check(s.raft.ReloadConfig(usual))
@@ -97,6 +107,11 @@ func start(c commandLine) *server {
 	config.LogLevel = "INFO"
 	config.TrailingLogs = 0
 	config.SnapshotInterval = 24 * time.Hour
+	if ms := os.Getenv("MEMBER_ELECTION_MS"); ms != "" {
+		timeout := must(time.ParseDuration(ms + "ms"))
+		// The proportions of the defaults.
+		config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = timeout, timeout, timeout/2
+	}
 	s := &server{machine: &machine{}}
 	snapshots := must(raft.NewFileSnapshotStore(c.directory, 1, os.Stderr))
 	logs, stable := s.openStores(c.directory, snapshots)

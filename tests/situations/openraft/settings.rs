@@ -19,8 +19,7 @@ pub fn config(log: Log) -> Config {
         enable_pre_vote: (!log.is_measured() || env::var("MEMBER_FAST_ELECTION").is_ok()).then_some(true),
         ..Default::default()
     };
-    if log.is_measured() {
-        let Some(ms) = number_in("MEMBER_ELECTION_MS") else { return usual };
+    if let Some(ms) = number_in("MEMBER_ELECTION_MS").filter(|_| log != Log::Unsynced) {
         // The proportions of the defaults. The heartbeat interval also limits the time of an append.
         return Config {
             heartbeat_interval: ms / 3,
@@ -28,6 +27,9 @@ pub fn config(log: Log) -> Config {
             election_timeout_max: 2 * ms,
             ..usual
         };
+    }
+    if log.is_measured() {
+        return usual;
     }
     if log == Log::Durable {
         // The longest lease that the default of peer_suspect_ms permits. A follower waits for the lease and
