@@ -28,7 +28,8 @@ impl Cluster {
         // Each process has a loopback address of its own, so the ports are free, also for a restart.
         let [_, high, middle, low] = std::process::id().to_be_bytes();
         let ip = [127, 64 + high, middle, low];
-        let addresses = (0..size).map(|node| SocketAddr::from((ip, 17100 + 2 * node))).collect();
+        let first_port = 17100 + 1000 * network as u16; // A cluster of each network can run at once.
+        let addresses = (0..size).map(|node| SocketAddr::from((ip, first_port + 2 * node))).collect();
         let directory = durable.then(create_directory).transpose()?;
         Ok(Cluster { addresses, network, tick_ms, directory, running: BTreeMap::new(), relays: None })
     }
