@@ -123,7 +123,7 @@ def _member(programs: Path) -> Path:
 def crash(programs: Path) -> list[Row]:
     waits = _json_of(sys.executable, SITUATIONS / "crash.py", _member(programs),
                      f"--faults={FAULTS}")
-    return [compared("C-Raft: ms without writes after kill -9", "its own transport",
+    return [compared("C-Raft: ms without writes after kill -9", "stock transport",
                      waits["fast"], waits["own"])]
 
 
@@ -134,7 +134,7 @@ def gap(programs: Path) -> list[Row]:
                      f"--lengths-ms={GAP_MS}", f"--directory={tempfile.gettempdir()}")
     waits = {cell["variant"]: [trial["actual_ms"] + trial["ms"] for trial in cell["trials"]
                                if not trial["discarded"]] for cell in cells}
-    return [compared(f"C-Raft: ms without writes, {GAP_MS} ms network gap", "its own transport",
+    return [compared(f"C-Raft: ms without writes, {GAP_MS} ms outage", "stock transport",
                      waits["on"], waits["own"])]
 
 
@@ -180,11 +180,18 @@ def compression(programs: Path) -> list[Row]:
         series = _replicate(programs, "entries_per_second", "--line=10mbit", "--depth=64",
                             "--contestants=hawser_stream,hawser_zstd,tcp", "--entry_bytes=512",
                             f"--records={records.name}", "--seconds=0.5", "--rounds=3")
-    plain, each = (paired("JSON entries/s, 10 Mbit/s, compression=stream", words,
-                          series["hawser_stream"], series[name])._replace(more_is_better=True)
-                   for name, words in (("tcp", "plain TCP"), ("hawser_zstd", "compression=on")))
-    return [plain, each._replace(note="The JSON entries have 512 bytes, and this program has "
-                                      "generated them. Your data will shrink by another factor.")]
+    return [paired("JSON entries/s, 10 Mbit/s, compression=stream", words,
+                   series["hawser_stream"], series[name])._replace(more_is_better=True)
+            for name, words in (("tcp", "plain TCP"), ("hawser_zstd", "compression=on"))]
+
+
+def shared_path(programs: Path) -> list[Row]:
+    _need_network("tun device, routing or CUBIC",
+                  "ip tuntap add mode tun; echo 1 > /proc/sys/net/ipv4/ip_forward; ip link set lo "
+                  "up; ip rule add table 78; ip route add default dev lo congctl cubic")
+    series = _json_of(sys.executable, SITUATIONS / "shared_path.py", programs / "replicate")
+    return [compared("MB/s on a 30 ms path that another flow shares", "plain TCP",
+                     series["hawser"], series["tcp"])._replace(more_is_better=True)]
 
 
 def heartbeat_row(mbit: int, output: str) -> Row:
@@ -219,7 +226,7 @@ def card(programs: Path) -> list[Row]:
     output = _run(programs / "card_commit", "--rounds=7", "--seconds=0.04",
                   "--cases=" + " ".join(f"{case} {case},grpc" for case in cases.values()))
     times = _column(output, "one commit of 64 bytes", "p50 us")
-    return [compared(f"us for a commit on the RDMA card, {words}", "Hawser, loopback",
+    return [compared(f"us per commit, emulated RDMA card, {words}", "Hawser, loopback",
                      [times[case]], [times[f"{case},grpc"]]) for words, case in cases.items()]
 
 
@@ -231,10 +238,12 @@ def cpu_time(depth: int, programs: Path) -> list[Row]:
 
 
 # The questions of one step are measured at the same time, which suits only those that mostly wait.
-STEPS = ([Question("the wait after a crash", crash), Question("the wait after a gap", gap)],
+STEPS = ([Question("the wait after a crash", crash),
+          Question("the wait after a brief outage", gap)],
+         [Question("a shared long path", shared_path)],
          [Question("rates on slow links", rates)],
          [Question("compression on a slow link", compression)],
          [Question("heartbeats on full links", heartbeats)],
-         [Question("the RDMA card", card)],
+         [Question("the emulated RDMA card", card)],
          *([Question(f"CPU time with {depth} in flight", partial(cpu_time, depth))]
            for depth in (1, 256)))

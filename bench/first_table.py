@@ -16,14 +16,15 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Sequence
 
 import first_rows
-import readme
+import origin
 from first_rows import Failed, Question, Row, Unavailable
 
 COLUMNS = 110
 NOTES = """\
 Over Hawser, C-Raft runs with fast_election, which is off by default. The other rows have no Raft
-and no disk. Entries have 64 bytes. The RDMA card is shared memory: its rows show Hawser's own time,
-not that of hardware. docs/benchmarking.md describes each row, and --help the other runs."""
+and no disk. Entries have 64 bytes (30 ms path: 64 KiB; generated JSON: 512). The emulated card
+shows Hawser's own time, not that of hardware. docs/benchmarking.md describes each row, and --help
+the other runs."""
 
 
 def rounded(value: float) -> str:
@@ -65,7 +66,7 @@ def report(answers: dict[str, list[Row] | Exception], is_busy: bool) -> str:
                for reason, subjects in left_out.items())]
     if is_busy:
         notes.append("Other programs were running, so the times are not reliable.")
-    return "\n\n".join([f"Hawser {readme.version()} on {readme.machine()}", table(rows),
+    return "\n\n".join([f"Hawser {origin.version()} on {origin.machine()}", table(rows),
                         *(textwrap.fill(note, COLUMNS, break_on_hyphens=False) for note in notes)])
 
 
@@ -90,7 +91,7 @@ def main() -> int:
     failures = [each for each in answers.values() if isinstance(each, Failed)]
     for failure in failures:
         print(failure.output, file=sys.stderr)
-    print(f"\n{report(answers, readme.machine_is_busy())}")
+    print(f"\n{report(answers, origin.machine_is_busy())}")
     return 1 if failures else 0
 
 

@@ -59,6 +59,9 @@ class ChoiceOfBuildTest(unittest.TestCase):
         self.assertRegex(calls[-2], "^cmake .* --target first_table$")
         self.assertRegex(calls[-1], "^python3 bench/first_table.py /.*/out/benchmark/bench$")
 
+    def test_build_measures_nothing(self):
+        self.assertRegex(self.calls("--build")[-1], "^cmake .* --target first_table$")
+
     def test_contestants_without_libraries_need_only_cmake(self):
         for line in ("--overview --rounds=20", "--contestants=hawser,tcp --tls", "--helpfull",
                      "--contestants hawser_rdma,etcd", "--contestants=tcp --json=grpc_off.json"):

@@ -34,9 +34,9 @@ class FirstBenchmarkTest(unittest.TestCase):
                           report, re.MULTILINE)
         names = "\n".join(name for name, _, _ in rows)
         left_out = " ".join(report.partition("Left out: ")[2].split())
-        for row, subject, count in (("gap", "a gap", 1), ("per second", "rates", 4),
+        for row, subject, count in (("outage", "outage", 1), ("per second", "rates", 4),
                                     ("JSON", "compression", 2), ("heartbeat", "heartbeats", 2),
-                                    ("RDMA", "RDMA", 2)):
+                                    ("RDMA", "RDMA", 2), ("30 ms path", "long path", 1)):
             self.assertEqual(names.count(row), 0 if subject in left_out else count, report)
         self.assertEqual(names.count("CPU us"), 2, report)
         name, ours, theirs = (cell.replace(",", "") for cell in rows[0])

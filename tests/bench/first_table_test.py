@@ -28,12 +28,12 @@ class FirstTableTest(unittest.TestCase):
     def test_rows_that_need_namespaces_are_left_out_with_one_reason(self):
         with unittest.mock.patch.dict(os.environ, PATH="/nowhere"):
             answers = {question.subject: first_table.answer(question, pathlib.Path("/nowhere"))
-                       for question in (first_rows.STEPS[0][1], *first_rows.STEPS[1])}
+                       for question in (first_rows.STEPS[0][1], *first_rows.STEPS[2])}
         answers["CPU time"] = [first_rows.compared("CPU us", "plain TCP", [1234], [3.21])]
         text = " ".join(first_table.report(answers, is_busy=False).split())
         self.assertIn("| CPU us | 1,200 | 3.2 | plain TCP | 380x worse |", text)
-        self.assertIn("Left out: the wait after a gap; rates on slow links. Reason: this user "
-                      "cannot create network namespaces", text)
+        self.assertIn("Left out: the wait after a brief outage; rates on slow links. Reason: "
+                      "this user cannot create network namespaces", text)
 
     def test_failed_program_leaves_its_rows_out(self):
         with self.assertRaises(first_rows.Failed):

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Tests that the generated tables of the manual are current, and that they follow the code."""
 
-import json
 import os
 import re
 import sys
@@ -12,6 +11,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.realpath(__file__)), "..
 import reference_metrics  # noqa: E402
 import reference_options  # noqa: E402
 import references  # noqa: E402
+import stored_results  # noqa: E402
 
 read = references.read_source
 
@@ -23,6 +23,15 @@ def page_after_change(page: str, path: str, pattern: str, new: str) -> str:
     if pattern not in read(path):
         raise AssertionError(f"{path} does not contain {pattern}")
     return references.current_page(page, read_changed)
+
+
+def page_with(page: str, name: str, pattern: str, new: str) -> str:
+    """Returns the page that results if a measurement has printed something else."""
+    path = f"bench/results/{name}.txt"
+    text, count = re.subn(pattern, new, read(path).partition("\n")[2], count=1)
+    if not count:
+        raise AssertionError(f"{path} does not contain {pattern}")
+    return page_after_change(page, path, read(path), stored_results.sealed(name, text))
 
 
 class ReferencesTest(unittest.TestCase):
@@ -85,39 +94,43 @@ class ReferencesTest(unittest.TestCase):
         self.assertIn("| `new_bytes`<br>only in C++ | 3 KiB |  | Limits `other_size` "
                       "([rdma.md](rdma.md)). |\n", page)
 
-    def test_stored_results_reach_tables_and_plot(self) -> None:
-        results = json.loads(read("bench/results.json"))
-        for case in results["depths"]["cases"]:
-            case["entries_per_second"] = 1234567 if case["contestant"] == "hawser" else 2469134
-        for case in results["rates"]["cases"]:
-            case["entries_per_second"] = min(case["rate"], 2000)
-
-        def changed(page: str) -> str:
-            return page_after_change(page, "bench/results.json", read("bench/results.json"),
-                                     json.dumps(results))
-        self.assertIn("| 1,230,000 | 0.5 |", changed("bench/RESULTS.md"))
-        plot = changed("docs/replication.svg")
-        self.assertIn(">gRPC stream with batches<", plot)
-        # Only the rates of 1,000 and 2,000 are left, at which the transports have kept up.
-        self.assertEqual([2] * 4, [len(points.split())
-                                   for points in re.findall(r'points="(.*?)"', plot)])
-
     def test_printed_tables_reach_results_and_readme(self) -> None:
-        path = "bench/results/rates_nuraft.txt"
-        row = re.findall(r"\| 16 clients \|(?:[^|]*\|){4}", read(path))[0]
-        new = "| 16 clients | 12345 | 24690 | 0.50 | 0.40 to 0.60 |"
-        self.assertIn("| NuRaft: 16 clients | 12,300 | 24,700 | 0.5 (0.4 to 0.6) |",
-                      page_after_change("bench/RESULTS.md", path, row, new))
-        path = "bench/results/waits_libraft.txt"
-        row = re.findall(r"\| kill \| 3 \| surviving \|[^|]*", read(path))[0]
-        self.assertRegex(
-            page_after_change("README.md", path, row, "| kill | 3 | surviving | 1234 (9999) "),
-            r"fast_election=direct.* \| 1,200 \|\n")
+        self.assertIn("| NuRaft: 16 clients | 12,300 | 24,700 | 0.5 (0.4 to 0.6) |", page_with(
+            "bench/RESULTS.md", "rates_nuraft", r"(?s)\| contest .*",
+            "| contest | per s: Hawser | asio | ratio | range |\n|---|--:|--:|--:|--:|\n"
+            "| 16 clients | 12345 | 24690 | 0.50 | 0.40 to 0.60 |\n"))
+        self.assertRegex(page_with("README.md", "waits_libraft", r"(kill \| 3 \| surviving \|)[^|]*",
+                                   r"\1 1234 (9999) "),
+                         r"fast_election=direct.* \| 1,200 \(\d+ of \d+\) \|\n")
+        self.assertIn("[commits in 321 ms]", page_with(
+            "README.md", "recovery_hashicorp", r"(\| recovery \|)[^|]*", r"\1 321.2 "))
 
-    def test_readme_has_two_generated_blocks_that_fit_the_page(self) -> None:
+    def test_failed_runs_and_caveats_are_shown(self) -> None:
+        page = page_with("bench/RESULTS.md", "rates_nuraft", r"(?s)\n\| contest .*",
+                         "caveat: in a storm\n\n| contest | failed runs: Hawser, asio |\n"
+                         "|---|--:|\n| 1 client | 3, 0 |\n")
+        self.assertIn("NuRaft: 1 client had failed runs: Hawser, asio: 3, 0.", page)
+        self.assertRegex(page, r"Not reliable:.* in a storm")
+
+    def test_edited_result_is_refused(self) -> None:
+        for old, new in (("command: ", "command: nice "), ("date: 2", "date: 3"), ("| 64", "| 65"),
+                         ("checksum: ", "")):
+            with self.subTest(old), self.assertRaisesRegex(ValueError, "was edited"):
+                page_after_change("bench/RESULTS.md", "bench/results/card_etcd.txt", old, new)
+
+    def test_copied_result_is_refused(self) -> None:
+        with self.assertRaisesRegex(ValueError, "was edited"):
+            stored_results.load(lambda _: read("bench/results/first_table.txt"), "card")
+
+    def test_other_version_or_machine_is_refused(self) -> None:
+        for field in ("version", "machine"):
+            with self.subTest(field), self.assertRaisesRegex(ValueError, "must not be mixed"):
+                page_with("bench/RESULTS.md", "codec", f"\n{field}: ", f"\n{field}: 1")
+
+    def test_readme_has_three_generated_blocks_that_fit_the_page(self) -> None:
         blocks = dict(re.findall(r"<!-- (\w+): begin -->\n(.*?)<!-- \1: end -->",
                                  read("README.md"), re.DOTALL))
-        self.assertEqual({"pauses", "benchmark"}, set(blocks))
+        self.assertEqual({"headlines", "pauses", "benchmark"}, set(blocks))
         self.assertLessEqual(max(map(len, blocks["benchmark"].splitlines())), 110)
         self.assertNotIn("Left out", blocks["benchmark"])
 
@@ -138,8 +151,8 @@ class ReferencesTest(unittest.TestCase):
             self.assertIn(f"bench/results/{name}", used)
 
     def test_missing_result_is_an_error(self) -> None:
-        with self.assertRaisesRegex(ValueError, "run bench/rerun.py card"):
-            page_after_change("bench/RESULTS.md", "bench/results/card.txt", "date: ", "")
+        with self.assertRaisesRegex(ValueError, "run bench/rerun.py nothing"):
+            stored_results.load(read, "nothing")
 
     def test_unreadable_option_is_an_error(self) -> None:
         with self.assertRaisesRegex(ValueError, "no option"):

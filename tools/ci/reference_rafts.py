@@ -1,121 +1,150 @@
 """Makes the tables of the five Rafts in bench/RESULTS.md and the README from stored results."""
 
-from typing import Iterator, NamedTuple
+import re
+from typing import Callable, Iterable, Iterator, Sequence
 
-from stored_results import (Read, Row, Stored, find, first_cell, footer, load, rounded, table,
-                            tenths, whole)
+from stored_results import (Read, Row, Stored, caveat, find, first_cell, footer, load, ratio,
+                            rounded, table, tenths, whole)
 
-
-class _Raft(NamedTuple):
-    title: str
-    name: str  # In tests/situations and bench/results.
-
-
-_RAFTS = (_Raft("hashicorp/raft", "hashicorp"), _Raft("etcd", "etcd"),
-          _Raft("openraft", "openraft"), _Raft("NuRaft", "nuraft"), _Raft("C-Raft", "libraft"))
-# The rates of these Rafts with a single client are stored apart, so that they are quick to repeat.
-_WITH_SINGLE = ("hashicorp", "etcd")
-
-_FAULTS = {"kill": "`kill -9`", "freeze": "freeze", "cut": "cut"}
-_WAITS = ("fast: ms, median (maximum)", "own: ms, median (maximum)")
-_WAITS_AND_ERRORS = (_WAITS[0], "fast: errors", _WAITS[1], "own: errors")
+# The titles of the Rafts, by their names in tests/situations and bench/results.
+_RAFTS = {"hashicorp": "hashicorp/raft", "etcd": "etcd", "openraft": "openraft",
+          "nuraft": "NuRaft", "libraft": "C-Raft"}
+_VARIANTS = {"own": "stock transport, default timers", "tuned": "stock transport, tuned timers",
+             "fast": "Hawser, `fast_election=direct`"}
+_WORST_DRAWS = 2
 
 
-def _load_all(read: Read, kind: str) -> dict[_Raft, Stored]:
-    return {raft: load(read, f"{kind}_{raft.name}") for raft in _RAFTS}
+def _load_all(read: Read, kind: str, names: Iterable[str] = _RAFTS) -> dict[str, Stored]:
+    """Returns the results by the titles of their Rafts."""
+    return {_RAFTS[name]: load(read, f"{kind}_{name}") for name in names}
 
 
-def _cells(row: Row, *titles: str) -> list[str]:
-    return [row.get(title, "") for title in titles]
+def _figures(row: Row, *titles: str) -> list[str]:
+    """Returns rounded cells. A cell is empty if its runs have failed, or do not apply."""
+    return [rounded(row[title]).removesuffix(".0") if row.get(title) else "" for title in titles]
 
 
-def _rounded_cells(row: Row, *titles: str) -> list[str]:
-    return [cell and rounded(cell).removesuffix(".0") for cell in _cells(row, *titles)]
+def _ratio_with_range(row: Row, median: str, ends: str) -> str:
+    return tenths(f"{row[median]} ({row[ends]})" if row.get(ends) else row.get(median, ""))
 
 
-def _ratio_with_range(row: Row, ratio: str, ends: str) -> str:
-    return tenths(f"{row[ratio]} ({row[ends]})")
+def _contests(results: dict[str, Stored], titles: Sequence[str],
+              cells: Callable[[Row], list[str]]) -> str:
+    """Returns a table with a row for each contest of each Raft, and the runs that have failed."""
+    rows = [(f"{raft}: {first_cell(row).removeprefix('slow link, ')}", row)
+            for raft, result in results.items() for printed in result.tables for row in printed]
+    failed = "".join(f"\n{name} had {title}: {cell}.\n" for name, row in rows
+                     for title, cell in row.items() if title.startswith("failed runs") and cell)
+    return (table(titles, ([name, *cells(row)] for name, row in rows)) + failed
+            + footer(*results.values()))
+
+
+def _rates(read: Read, names: Iterable[str]) -> str:
+    def cells(row: Row) -> list[str]:
+        tuned = "".join(cell for title, cell in row.items() if title.startswith("ratio of "))
+        return [*_figures(row, "per s: Hawser", "per s: own"),
+                _ratio_with_range(row, "ratio", "range"), tenths(tuned),
+                *_figures(row, "µs: Hawser", "µs: own", "bytes: Hawser", "bytes: own")]
+
+    return _contests(_load_all(read, "rates", names), (
+        "workload", "per second: Hawser", "stock", "ratio (range)", "ratio of stock, tuned",
+        "median latency, µs: Hawser", "stock", "bytes: Hawser", "stock"), cells)
 
 
 def rates(read: Read) -> str:
-    def cells(raft: _Raft, row: Row) -> list[str]:
-        tuned = "".join(cell for title, cell in row.items() if title.startswith("ratio of "))
-        return [f"{raft.title}: {first_cell(row)}",
-                *_rounded_cells(row, "per s: Hawser", "per s: own"),
-                _ratio_with_range(row, "ratio", "range"), tenths(tuned),
-                *_rounded_cells(row, "µs: Hawser", "µs: own", "bytes: Hawser", "bytes: own")]
+    return _rates(read, (name for name in _RAFTS if name != "libraft"))
 
-    results = [(raft, load(read, f"{kind}_{raft.name}")) for raft in _RAFTS
-               for kind in ("single", "rates") if kind == "rates" or raft.name in _WITH_SINGLE]
-    return table(
-        ("workload", "per second: Hawser", "own", "ratio (range)", "ratio of own, tuned",
-         "median latency, µs: Hawser", "own", "bytes: Hawser", "own"),
-        (cells(raft, row) for raft, result in results for row in result.tables[0])
-    ) + footer(*(result for _, result in results))
+
+def libraft(read: Read) -> str:
+    return _rates(read, ("libraft",))
+
+
+def compression(read: Read) -> str:
+    names = ("stock", "stock with zstd", "on", "stream")
+
+    def cells(row: Row) -> list[str]:
+        pairs = (_figures(row, f"per s: {name}", f"bytes: {name}") for name in names)
+        return [*_figures(row, "bytes of an entry"),
+                *(rate and f"{rate} ({size})" for rate, size in pairs),
+                *(ratio(row["per s: stream"], row[f"per s: {name}"])
+                  if row.get("per s: stream") and row.get(f"per s: {name}") else ""
+                  for name in names[:2])]
+
+    return _contests(_load_all(read, "compression", ("hashicorp", "etcd")), (
+        "commits/s (bytes on the network for a commit)", "bytes of an entry", "stock",
+        "stock with zstd", "Hawser, `on`", "Hawser, `stream`", "`stream` / stock",
+        "`stream` / stock with zstd"), cells)
+
+
+def recovery(read: Read) -> str:
+    titles = [f"{figure}: {transport}" for figure in ("p50 ms", "p90 ms", "snapshot, s")
+              for transport in ("Hawser", "own")]
+    return _contests(_load_all(read, "recovery", ("hashicorp", "etcd", "libraft")), (
+        "case", "median commit, ms: Hawser", "stock", "p90 ms: Hawser", "stock",
+        "s for the snapshot: Hawser", "stock"), lambda row: _figures(row, *titles))
 
 
 def over_card(read: Read) -> str:
-    def cells(raft: _Raft, row: Row) -> list[str]:
-        sleeps = [row[f"sleeps: {link}"] for link in ("own", "gRPC", "RDMA")]
-        return [f"{raft.title}: {first_cell(row)}", rounded(row["per s: own"]),
+    def cells(row: Row) -> list[str]:
+        return [*_figures(row, "per s: own"),
                 *(_ratio_with_range(row, f"ratio of {link}", f"range of {link}")
-                  for link in ("gRPC", "RDMA")), *map(tenths, sleeps)]
+                  for link in ("gRPC", "RDMA")),
+                *(tenths(row.get(f"sleeps: {link}", "")) for link in ("own", "gRPC", "RDMA"))]
 
-    results = _load_all(read, "card")
-    return table(
-        ("workload", "commits/s, own transport", "ratio (range): gRPC", "RDMA",
-         "sleeps for a commit: own", "gRPC", "RDMA"),
-        (cells(raft, row) for raft, result in results.items() for rows in result.tables
-         for row in rows)) + footer(*results.values())
+    return _contests(_load_all(read, "card"), (
+        "workload", "commits/s, stock transport", "ratio (range): gRPC", "emulated RDMA card",
+        "sleeps for a commit: stock", "gRPC", "RDMA"), cells)
 
 
-def followers(read: Read) -> str:
-    titles = ("CPU µs per entry: 2 followers", "4 followers", "ratio")
-    return table(("Raft", *titles), (
-        [raft.title, *map(tenths, _cells(result.tables[1][0], *titles))]
-        for raft, result in _load_all(read, "rates").items()))
+def _wait(result: Stored, fault: str, variant: str) -> str:
+    """Returns the median and the maximum for clients of the surviving members, if measured."""
+    row = find(result.tables[0], fault, "3", "surviving")
+    return row.get(f"{variant}: ms, median (maximum)", "")
 
 
-def heartbeats(read: Read) -> str:
-    titles = ("Mbit/s: Hawser", "Mbit/s: own", "PING, ms: p50", "longest", "verify, p50 ms: Hawser",
-              "verify, p50 ms: own", "p99 ms: Hawser", "p99 ms: own")
-    results = _load_all(read, "heartbeats")
-    return table(
-        ("Raft, link and load", *("own" if title.endswith("own") else title for title in titles)),
-        ([first_cell(row).replace("heartbeats,", f"{raft.title}:"), *_cells(row, *titles)]
-         for raft, result in results.items() for row in result.tables[0])
-    ) + footer(*results.values())
-
-
-def _waits_of(raft: _Raft, result: Stored) -> Iterator[list[str]]:
-    def cells(rows: list[Row], fault: str) -> list[str]:
-        return [cell for member in ("surviving", "failed")
-                for cell in _cells(find(rows, fault, "3", member), *_WAITS_AND_ERRORS)]
-
-    for fault, words in _FAULTS.items():
-        yield [f"{raft.title}: {words}", *cells(result.tables[0], fault)]
-    if raft.name == "nuraft":
-        yield ["NuRaft: cut, `--election-ms=1000`", *cells(result.tables[1], "cut")]
+def _needless_elections(result: Stored, variant: str) -> str:
+    return result.tables[1][0][f"{variant}: elections"].replace("/", " of ")
 
 
 def waits(read: Read) -> str:
     results = _load_all(read, "waits")
     return table(
-        ("fault of the leader", "at a surviving member: Hawser", "errors", "own", "errors",
-         "at the failed member: Hawser", "errors", "own", "errors"),
-        (row for raft, result in results.items() for row in _waits_of(raft, result))
-    ) + footer(*results.values())
+        ("Raft and transport", "wait after `kill -9`, ms", "after a freeze, ms",
+         "brief outages that caused an election"),
+        ([f"{raft}: {words}", _wait(result, "kill", variant), _wait(result, "freeze", variant),
+          _needless_elections(result, variant)]
+         for raft, result in results.items() for variant, words in _VARIANTS.items()
+         if _wait(result, "kill", variant))) + footer(*results.values())
 
 
 def pauses(read: Read) -> str:
     """Returns the README's table of how long clients wait after kill -9 of the leader."""
-    rows = [find(result.tables[0], "kill", "3", "surviving")
-            for result in _load_all(read, "waits").values()]
+    def cell(result: Stored, variant: str) -> str:
+        if not (wait := _wait(result, "kill", variant)):
+            return ""
+        median = whole(f"{float(wait.split()[0]):.2g}")
+        return f"{median} ({_needless_elections(result, variant)})"
 
-    def medians(title: str) -> list[str]:
-        return [whole(f"{float(row[title].split()[0]):.2g}") for row in rows]
-
+    results = _load_all(read, "waits")
     return table(
-        ("a client's wait after `kill -9` of the leader, ms", *(raft.title for raft in _RAFTS)),
-        (["over the Raft's own transport", *medians(_WAITS[1])],
-         ["over Hawser, with `fast_election=direct`", *medians(_WAITS[0])]))
+        ("ms without writes after `kill -9` (brief outages with an election)", *results),
+        ([words, *(cell(result, variant) for result in results.values())]
+         for variant, words in _VARIANTS.items())) + caveat(*results.values())
+
+
+def draws(read: Read) -> str:
+    def totals() -> Iterator[str]:
+        for raft, result in results.items():
+            lines = re.findall(r"^\d+ (?:draws|pairs of runs): .*", result.text, re.MULTILINE)
+            yield f"- {raft}: {'. '.join(lines)}.\n"
+
+    def worst(rows: list[Row]) -> list[Row]:
+        return [row for rank, row in enumerate(rows) if rank < _WORST_DRAWS or row["repeats"]]
+
+    results = _load_all(read, "draws")
+    titles = ("per s: Hawser / stock", "median ms", "elections", "lost", "draw")
+    return "".join(totals()) + "\n" + table(
+        ("Raft and seed", *titles),
+        ([f"{raft}, {row['seed']}", *(row[title] for title in titles)]
+         for raft, result in results.items() for row in worst(result.tables[0]))
+    ) + footer(*results.values())

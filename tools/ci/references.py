@@ -3,10 +3,9 @@
 
     tools/ci/references.py
 
-These are the options in docs/options.md, the metrics in docs/metrics.md, and the tables and the
-plot of the stored results in bench/results.json and bench/results. Each table stands between the
-comments <!-- NAME: begin --> and <!-- NAME: end -->. The source files are the typed options of Go
-and Rust.
+These are the options in docs/options.md, the metrics in docs/metrics.md, and the tables of the
+stored results in bench/results. Each table stands between the comments <!-- NAME: begin --> and
+<!-- NAME: end -->. The source files are the typed options of Go and Rust.
 tests/tidy/references_test.py fails if one of them is outdated.
 """
 
@@ -14,10 +13,10 @@ import os
 import re
 from typing import Callable
 
-import reference_benchmarks
 import reference_bindings
 import reference_features
 import reference_groups
+import reference_headlines
 import reference_metrics
 import reference_options
 import reference_rafts
@@ -29,30 +28,22 @@ Read = Callable[[str], str]
 
 # The sections of each page, and the functions that return their text.
 SECTIONS: dict[str, dict[str, Callable[[Read], str]]] = {
-    "bench/RESULTS.md": {"machine": reference_benchmarks.machine,
-                         "depths": reference_benchmarks.commits("depths"),
-                         "rates": reference_benchmarks.plot_command,
-                         "large": reference_benchmarks.commits("large"),
-                         "tls": reference_benchmarks.commits("tls"),
-                         "heartbeats": reference_features.heartbeats,
-                         "c_interface": reference_features.c_interface,
+    "bench/RESULTS.md": {"origin": reference_features.origin,
+                         "commits": reference_features.commits,
                          "codec": reference_features.codec,
-                         "compression": reference_features.compression,
-                         "compression_heartbeats": reference_features.compression_heartbeats,
-                         "libraft": reference_features.libraft,
-                         "card": reference_features.card,
-                         "snapshots": reference_features.snapshots,
+                         "compression": reference_rafts.compression,
+                         "recovery": reference_rafts.recovery,
                          "raft_rates": reference_rafts.rates,
-                         "raft_card": reference_rafts.over_card,
-                         "followers": reference_rafts.followers,
-                         "raft_heartbeats": reference_rafts.heartbeats,
+                         "libraft": reference_rafts.libraft,
+                         "draws": reference_rafts.draws,
                          "pauses": reference_rafts.waits,
-                         "groups": reference_groups.costs,
-                         "churn": reference_groups.churn,
-                         "overload": reference_groups.overload,
-                         "raft_rs": reference_groups.raft_rs},
-    "README.md": {"pauses": reference_rafts.pauses,
-                  "benchmark": reference_features.first_table},
+                         "card": reference_features.card,
+                         "raft_card": reference_rafts.over_card,
+                         "raft_rs": reference_groups.raft_rs,
+                         "overload": reference_groups.overload},
+    "README.md": {"headlines": reference_headlines.sentences,
+                  "benchmark": reference_features.first_table,
+                  "pauses": reference_rafts.pauses},
     "docs/metrics.md": {"metrics": reference_metrics.tables},
     "docs/options.md": {"options": reference_options.transport_tables,
                         "c": reference_options.c_table,
@@ -64,7 +55,6 @@ SECTIONS: dict[str, dict[str, Callable[[Read], str]]] = {
 FILES: dict[str, Callable[[Read], str]] = {
     "adapters/go/options_typed.go": reference_bindings.go_file,
     "adapters/rust/hawser/src/typed_options.rs": reference_bindings.rust_file,
-    "docs/replication.svg": reference_benchmarks.plot,
 }
 
 

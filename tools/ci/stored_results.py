@@ -1,10 +1,14 @@
 """Reads the files of bench/results, which bench/rerun.py writes, and formats tables of them."""
 
+import hashlib
 import re
 from typing import Callable, Iterable, NamedTuple, Sequence
 
 Read = Callable[[str], str]
 Row = dict[str, str]
+
+# All results must have the version and the machine of this one.
+FIRST = "first_table"
 
 # In the tables of tests/situations, a column with such a title belongs to the column before it.
 _OWN_TRANSPORTS = ("TCP", "rafthttp", "tonic", "asio", "libuv")
@@ -17,6 +21,8 @@ class Stored(NamedTuple):
     commands: list[str]
     date: str
     origin: str  # The version and the machine.
+    caveats: list[str]
+    text: str
     tables: list[list[Row]]
 
 
@@ -29,14 +35,41 @@ def _rows(table: str) -> list[Row]:
     return [{title: cells[titles.index(title)] for title in titles} for cells in lines]
 
 
+def tables_in(text: str) -> list[list[Row]]:
+    return [_rows(table) for table in _TABLE.findall(text)]
+
+
+def sealed(name: str, text: str) -> str:
+    """Returns the content of a result's file, whose first line reveals later edits."""
+    return f"checksum: {hashlib.sha256(f'{name} {text}'.encode()).hexdigest()}\n{text}"
+
+
+def _parse(read: Read, name: str) -> Stored:
+    path = f"bench/results/{name}.txt"
+    try:
+        content = read(path)
+    except FileNotFoundError:
+        raise ValueError(f"{path} is missing; run bench/rerun.py {name}") from None
+    unsealed = content.partition("\n")[2]
+    if content != sealed(name, unsealed):
+        raise ValueError(f"{path} was edited; restore it, or run bench/rerun.py {name}")
+    head, _, text = unsealed.partition("\n\n")
+
+    def values(field: str) -> list[str]:
+        return re.findall(f"^{field}: (.*)", head, re.MULTILINE)
+
+    return Stored(values("command"), values("date")[0],
+                  f"version {values('version')[0]} on {values('machine')[0]}", values("caveat"),
+                  text, tables_in(text))
+
+
 def load(read: Read, name: str) -> Stored:
-    text = read(f"bench/results/{name}.txt")
-    fields = dict(re.findall(r"^(date|version|machine): (.*)", text, re.MULTILINE))
-    if len(fields) != 3:
-        raise ValueError(f"bench/results/{name}.txt has no result; run bench/rerun.py {name}")
-    return Stored(re.findall(r"^command: (.*)", text, re.MULTILINE), fields["date"],
-                  f"with version {fields['version']}, on {fields['machine']}",
-                  [_rows(table) for table in _TABLE.findall(text)])
+    """Raises ValueError if the result was edited, or has another version or machine than FIRST."""
+    result, first = _parse(read, name), _parse(read, FIRST)
+    if result.origin != first.origin:
+        raise ValueError(f"the stored results must not be mixed: {name} is of {result.origin}, and "
+                         f"{FIRST} of {first.origin}; run bench/rerun.py")
+    return result
 
 
 def first_cell(row: Row) -> str:
@@ -89,9 +122,15 @@ def code_block(command: str) -> str:
     return " \\\n".join(lines) + "\n"
 
 
+def caveat(*results: Stored) -> str:
+    """Returns a paragraph with a warning if one of the results is not reliable."""
+    caveats = dict.fromkeys(each for result in results for each in result.caveats)
+    return f"\n**Not reliable:** measured {' and '.join(caveats)}.\n" if caveats else ""
+
+
 def footer(*results: Stored) -> str:
-    """Returns when and where results were measured, and their commands."""
+    """Returns when results were measured, and their commands."""
     dates = " and ".join(sorted({result.date for result in results}))
-    origins = ", and ".join(dict.fromkeys(result.origin for result in results))
-    commands = dict.fromkeys(command for result in results for command in result.commands)
-    return f"\nMeasured on {dates} {origins}:\n\n{''.join(map(code_block, commands))}"
+    commands = "".join(code_block(command) for result in results for command in result.commands)
+    return (f"{caveat(*results)}\n<details><summary>The commands, run on {dates}</summary>\n\n"
+            f"{commands}\n</details>\n\n")

@@ -1,0 +1,128 @@
+"""The commands behind bench/RESULTS.md and the README, which bench/rerun.py builds and runs."""
+
+from typing import Iterator, NamedTuple
+
+RAFTS = ("hashicorp", "etcd", "openraft", "nuraft", "libraft")
+
+_FROM_BAZEL = ("bazel build --config=opt {0}\n"
+               'install -D "$(bazel info --config=opt bazel-bin)/{1}" -t "$PROGRAMS"')
+# The scripts that fill the directory $MEMBERS, and those that fill $PROGRAMS.
+MEMBER_BUILDS = {"prefix": 'tools/install "$PREFIX"',
+                 **{raft: f'tests/situations/measured_members.py "$MEMBERS" {raft}'
+                    for raft in RAFTS}}
+PROGRAM_BUILDS = {
+    "first": 'tools/benchmark --build\nln -sfn "$PWD/out/benchmark/bench" "$PROGRAMS/first"',
+    "replicate": _FROM_BAZEL.format("//bench:replicate", "bench/replicate"),
+    "codec": _FROM_BAZEL.format("//bench/codec", "bench/codec/codec"),
+    "groups": _FROM_BAZEL.format("//bench/groups", "bench/groups/groups"),
+    "many-groups": 'PATH="/usr/bin:$PATH" PKG_CONFIG_PATH="$PREFIX/lib/pkgconfig" cargo build '
+                   '--release --manifest-path examples/many_groups/Cargo.toml '
+                   '--target-dir "$PROGRAMS/cargo"\n'
+                   'install "$PROGRAMS/cargo/release/many-groups" "$PROGRAMS"'}
+
+_RATES = {
+    "hashicorp": ("1 client", "64 clients", "TLS*", "10 ms, raft-boltdb, 64 clients"),
+    "etcd": ("1 client", "100 clients"),
+    "openraft": ("1 client", "64 clients", "1 MiB, 1 client"),
+    "nuraft": ("1 client", "16 clients"),
+    "libraft": ("1 client", "64 clients", "4 KiB*"),
+}
+_RECOVERIES = {"hashicorp": "recovery*", "etcd": "recovery", "libraft": "recovery"}
+# The members of openraft have longer timers than its defaults, unless they get this flag.
+_DEFAULT_TIMERS = {"openraft": " --election-ms=150"}
+# The other Rafts have short timers by default, or their member cannot change them.
+_TUNED_MS = {"hashicorp": 100, "libraft": 200}
+
+
+class Run(NamedTuple):
+    """What one file of bench/results holds."""
+    name: str
+    needs: tuple[str, ...]  # Keys of the builds.
+    limit_s: int
+    commands: tuple[str, ...]  # Lines of one script. Each of them must succeed.
+    keeps_text: bool = False  # Otherwise, only the tables of the output are stored.
+
+
+def _driver(program: str, raft: str) -> str:
+    """Returns the start of a command of tests/situations. hashicorp/raft gets `NewOver`."""
+    command = f"tests/situations/{program} {raft} $PREFIX $MEMBERS/{raft}"
+    return {"hashicorp": f"MEMBER_HANDED=1 {command}",
+            "etcd": f"{command} --own=$MEMBERS/etcd_own"}.get(raft, command)
+
+
+def _compare(table: str, raft: str, contests: tuple[str, ...], flags: str) -> Run:
+    names = " ".join(f"'{name}'" for name in contests)
+    return Run(f"{table}_{raft}", (raft,), 240, (f"{_driver('compare.py', raft)} {names} {flags}",))
+
+
+def _transport(short: bool) -> Iterator[Run]:
+    yield Run("first_table", ("first",), 240, ("bench/first_table.py $PROGRAMS/first",),
+              keeps_text=True)
+    flags = "--seconds=0.1 --rounds=1" if short else "--seconds=0.25 --rounds=5"
+    yield Run("commits", ("replicate",), 120, tuple(
+        f"$PROGRAMS/replicate --contestants={workload} {flags} --noprogress"
+        for workload in ("hawser,tcp,etcd,grpc_batch --depth=1,256",
+                         "hawser,tcp --tls --depth=1,256",
+                         "hawser,tcp --entry_bytes=65536 --depth=16")))
+    yield Run("codec", ("codec",), 120,
+              (f"$PROGRAMS/codec --quick --turns={3 if short else 51}",))
+
+
+def _rafts(short: bool) -> Iterator[Run]:
+    rounds = f"--rounds={1 if short else 3}"
+    # A link decides these results, so they vary little.
+    few_rounds = {raft: f"--rounds={2 if raft == 'hashicorp' and not short else 1}"
+                  for raft in RAFTS}
+    for raft in ("hashicorp", "etcd"):
+        yield _compare("compression", raft, ("slow link*",),
+                       f"--seconds={0.5 if short else 2} {few_rounds[raft]}")
+    for raft, contests in _RATES.items():
+        yield _compare("rates", raft, contests, f"--seconds={0.1 if short else 0.5} {rounds}")
+    for raft, pattern in _RECOVERIES.items():
+        yield _compare("recovery", raft, (pattern,), few_rounds[raft])
+
+
+def _waits(raft: str, short: bool) -> Run:
+    flags = "--variants=fast,own"
+    if raft in _TUNED_MS:
+        flags += f",tuned --tuned-ms={_TUNED_MS[raft]}"
+    flags += _DEFAULT_TIMERS.get(raft, "")
+    return Run(f"waits_{raft}", (raft,), 240, (
+        f"{_driver('failover.py waits', raft)} kill freeze {flags} --faults={1 if short else 3}",
+        f"{_driver('failover.py gaps', raft)} leader {flags} --lengths-ms=300 --tls "
+        f"--faults={1 if short else 5}"))
+
+
+def _card(short: bool) -> Iterator[Run]:
+    rounds = f"--rounds={1 if short else 7}"
+    yield Run("card", ("first",), 120, (
+        "for core in 0 1; do taskset -c $core chrt --idle 0 sh -c 'while :; do :; done' & done",
+        f"$PROGRAMS/first/card_commit --counts --seconds=0.05 {rounds}", "kill $(jobs -p)"))
+    for raft in RAFTS:
+        command = f"{_driver('over_card.py', raft)} $MEMBERS/libhawser_card.so {rounds}"
+        pinned = [f"{command} --members=2 --pin --clients=1 --entry-bytes={size}"
+                  for size in ((128, 4096) if raft == "libraft" else ())]
+        yield Run(f"card_{raft}", (raft,), 120, (command, *pinned))
+
+
+def _groups(short: bool) -> Iterator[Run]:
+    yield Run("groups_overload", ("groups",), 120, (
+        f"$PROGRAMS/groups --cases=overload --groups={1000 if short else '1000,100000'} --peers=2 "
+        "--seconds=0.3 --rounds=1",))
+    yield Run("groups_raft_rs", ("prefix", "many-groups"), 300, tuple(
+        "LD_LIBRARY_PATH=$PREFIX/lib $PROGRAMS/many-groups bench --memory --load-only "
+        f"--tick-ms 20000 --groups {groups} --seconds 1 --rounds {2 if short else 5}"
+        for groups in ((1000,) if short else (1000, 100000))))
+
+
+def _draws(raft: str, short: bool) -> Run:
+    flags = "--draws=1 --repeats=1" if short else "--draws=20 --jobs=2"
+    # The exit code 1 reports a loss, which is a result too.
+    return Run(f"draws_{raft}", (raft,), 480,
+               (f"{_driver('compare.py', raft)} {flags} || test $? = 1",), keeps_text=True)
+
+
+def runs(short: bool) -> list[Run]:
+    """Returns all runs in their order. The short forms only show that the commands work."""
+    return [*_transport(short), *_rafts(short), *(_waits(raft, short) for raft in RAFTS),
+            *_card(short), *_groups(short), *(_draws(raft, short) for raft in RAFTS)]

@@ -1,0 +1,57 @@
+#!/usr/bin/env python3
+"""Tests that bench/rerun.py stores what a run prints, and nothing of a run that fails."""
+
+import os
+import pathlib
+import sys
+import tempfile
+import unittest
+import unittest.mock
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.realpath(__file__)), "../../bench"))
+import rerun  # noqa: E402
+import stored_runs  # noqa: E402
+from rerun import stored_results  # noqa: E402
+
+PRINT_TABLE = r"printf 'progress\n| a | b |\n|---|--:|\n| 1 | 2 |\n'"
+
+
+class RerunTest(unittest.TestCase):
+
+    def setUp(self):
+        self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.enterContext(unittest.mock.patch.object(rerun, "DIRECTORY", self.directory))
+        self.enterContext(unittest.mock.patch.object(rerun.origin, "machine_is_busy", lambda: True))
+
+    def measure(self, *commands, limit_s=60):
+        return rerun.measure(stored_runs.Run(stored_results.FIRST, (), limit_s, commands), False)
+
+    def stored(self):
+        return stored_results.load(
+            lambda path: (self.directory / os.path.basename(path)).read_text(encoding="utf-8"),
+            stored_results.FIRST)
+
+    def test_result_has_tables_commands_and_caveat(self):
+        self.assertTrue(self.measure(PRINT_TABLE))
+        result = self.stored()
+        self.assertEqual((result.tables, result.commands, result.caveats),
+                         ([[{"a": "1", "b": "2"}]], [PRINT_TABLE], ["on a busy machine"]))
+
+    def test_failed_empty_or_late_run_keeps_the_last_result(self):
+        self.assertTrue(self.measure(PRINT_TABLE))
+        self.assertFalse(self.measure(PRINT_TABLE, "false", "true"))
+        self.assertFalse(self.measure("echo no table"))
+        self.assertFalse(self.measure(PRINT_TABLE, "exec sleep 600", limit_s=0.1))
+        self.assertEqual(self.stored().commands, [PRINT_TABLE])
+
+    def test_each_run_has_a_stored_result_and_builds(self):
+        runs = stored_runs.runs(short=False)
+        self.assertEqual(sorted(run.name for run in runs),
+                         sorted(path.stem for path in (rerun.ROOT / "bench/results").iterdir()))
+        self.assertLessEqual({need for run in runs for need in run.needs},
+                             {*stored_runs.MEMBER_BUILDS, *stored_runs.PROGRAM_BUILDS})
+
+
+if __name__ == "__main__":
+    unittest.main()
