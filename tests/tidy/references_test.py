@@ -99,9 +99,9 @@ class ReferencesTest(unittest.TestCase):
             "bench/RESULTS.md", "rates_nuraft", r"(?s)\| contest .*",
             "| contest | per s: Hawser | asio | ratio | range |\n|---|--:|--:|--:|--:|\n"
             "| 16 clients | 12345 | 24690 | 0.50 | 0.40 to 0.60 |\n"))
-        self.assertRegex(page_with("README.md", "waits_libraft", r"(kill \| 3 \| surviving \|)[^|]*",
-                                   r"\1 1234 (9999) "),
-                         r"fast_election=direct.* \| 1,200 \(\d+ of \d+\) \|\n")
+        readme = page_with("README.md", "waits_libraft", r"(kill \| 3 \| surviving \|)[^|]*",
+                           r"\1 1234 (9999) ")
+        self.assertRegex(readme, r"fast_election=direct.* \| 1,200 \(\d+ of \d+\) \|\n")
         self.assertIn("[commits in 321 ms]", page_with(
             "README.md", "recovery_hashicorp", r"(\| recovery \|)[^|]*", r"\1 321.2 "))
 
