@@ -274,7 +274,8 @@ typedef struct hawser_event {
 typedef struct hawser_dial {
   uint32_t bytes;      /* The size of the whole record. */
   uint16_t kind;       /* HAWSER_DIAL. */
-  uint16_t unused[5];  /* 0. */
+  uint16_t result;     /* 0. */
+  uint64_t node;       /* 0. */
   uint64_t timeout_ms; /* The time for the connection. */
   uint64_t id;         /* For hawser_add_connection or hawser_fail_dial. */
   uint32_t reserved;   /* 0. */

@@ -30,7 +30,7 @@ def assertions_of_struct(name: str, body: str) -> list[str]:
     struct, offset, found = c_type(name), "0", []
     for field, kind in typed_names(body):
         # `type` is a keyword of Rust.
-        field = "type" if field == "kind" and name != "Record" else field
+        field = "type" if field == "kind" and name not in ("Record", "DialHeader") else field
         found += [f"offsetof({struct}, {field}) == {offset}",
                   f"SAME(__typeof__((({struct} *)0)->{field}), {c_type(kind)})"]
         offset += f" + sizeof({c_type(kind)})"

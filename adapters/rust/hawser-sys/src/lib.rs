@@ -122,6 +122,19 @@ pub struct EventHeader {
 }
 
 #[repr(C)]
+#[derive(Clone, Copy, Default)]
+pub struct DialHeader {
+    pub bytes: u32,
+    pub kind: u16,
+    pub result: u16,
+    pub node: u64,
+    pub timeout_ms: u64,
+    pub id: u64,
+    pub reserved: u32,
+    pub text_bytes: u32,
+}
+
+#[repr(C)]
 pub struct Member {
     pub node: u64,
     pub name: *const c_char,

@@ -248,7 +248,10 @@ fn handle_event(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, 
             });
         }
         ffi::CAMPAIGN => handler.campaign(header.group, event.messages),
-        ffi::DIAL => core.dial(event.messages, text.into_owned(), Duration::from_millis(header.group)),
+        ffi::DIAL => {
+            let dial: ffi::DialHeader = Reader::new(record).header();
+            core.dial(dial.id, text.into_owned(), Duration::from_millis(dial.timeout_ms));
+        }
         ffi::RELEASED => core.release(event.messages),
         ffi::LOG => log(handler, u8::try_from(event.messages).unwrap_or(ERROR), &text),
         _ => {}
