@@ -7,7 +7,7 @@ namespace hawser {
 namespace {
 
 // So many round trips in a row on RDMA that are shorter than kLongRoundTripNs end a suspicion.
-constexpr int kShortRoundTripsMin = 4;
+constexpr int kShortRoundTripsMin = 3;
 constexpr int64_t kLongRoundTripNs = kMs;
 constexpr int64_t kFirstComparisonNs = 1000 * kMs;
 constexpr int64_t kNextComparisonNs = 500 * kMs;
