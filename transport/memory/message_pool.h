@@ -50,6 +50,7 @@ struct QueuedMessage {
   // The number of its users: the queue, and each frame whose link reads the payload in place.
   uint32_t users = 1;
   uint32_t removals = 0;              // AdmissionControl::removals when the message was accepted.
+  uint32_t array_bytes = 0;           // What AdmissionControl::AddArrays has counted.
   QueuedMessage* previous = nullptr;  // Set while the message is in a SendQueue.
   AdmissionControl* admission = nullptr;  // Tells Core::Enqueue the peer.
   MessageView view;
@@ -83,12 +84,6 @@ inline uint64_t PayloadBytes(const MessageView& message) {
 
 // Returns the size of the structs to which a message refers: entries, snapshot and responses.
 size_t StructBytes(const MessageView& message);
-
-// Returns StructBytes, or 0 if the structs are as small as those of an append with one entry.
-inline int64_t ArrayBytes(const MessageView& message) {
-  const bool is_small = message.entries.size() + message.responses.size() <= 1;
-  return is_small ? 0 : static_cast<int64_t>(StructBytes(message));
-}
 
 // Copies the structs to which `*message` refers to `structs`, which must have StructBytes bytes and
 // the alignment of malloc. Copies the payload to `payload`, which must have PayloadBytes bytes, or

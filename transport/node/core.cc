@@ -266,7 +266,7 @@ void Core::Enqueue(QueuedMessage* message) {
               LossReasonName(LossReason::kPeerRemoved));
     });
   }
-  message->admission->AddArrays(message->lane, -ArrayBytes(message->view));
+  message->admission->RemoveArrays(*message);
   message->admission->Leave(message->lane, {1, message->payload_bytes});
   shared_.messages->Release(message);
 }

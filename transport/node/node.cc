@@ -293,13 +293,13 @@ SendResult Node::Queue(AdmissionControl* admission, const Sending& sending,
   if (queued == nullptr) {
     return admission->Refuse(sending.lane, payload_bytes, SendResult::kQueueBytes);
   }
-  admission->AddArrays(sending.lane, ArrayBytes(message));
   queued->admission = admission;
   queued->removals = admission->removals();
   queued->group = sending.group;
   queued->lane = sending.lane;
   queued->role = sending.role;
   queued->caller = sending.caller;
+  admission->AddArrays(queued);
   if (here) {
     core_.Enqueue(queued);
     loop_.set_unsent();

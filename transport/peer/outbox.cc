@@ -55,7 +55,7 @@ void Outbox::TakeBack(Lane lane, const DecodedMessage& message) {
   ledger_.in_flight.Subtract(tally);
   ledger_.queued.Add(tally);
   admission_->Enter(lane, tally.bytes);
-  admission_->AddArrays(lane, ArrayBytes(queued->view));
+  admission_->AddArrays(queued);
   queue_.Push(queued);
 }
 
@@ -64,7 +64,7 @@ void Outbox::Sent(Lane lane, Tally tally) {
   for (uint64_t i = 0; i < tally.messages; ++i) {
     QueuedMessage* const message = queue_.Pop(lane);
     if (message->role != CallRole::kNone) calls_->OnSent(message);
-    admission_->AddArrays(lane, -ArrayBytes(message->view));
+    admission_->RemoveArrays(*message);
     shared_->messages->Release(message);
   }
   Left(lane, tally);

@@ -52,7 +52,7 @@ class Outbox {
   void TakeBack(Lane lane, const DecodedMessage& message);
   // Releases a message that is not in the queue.
   void Drop(QueuedMessage* message) {
-    admission_->AddArrays(message->lane, -ArrayBytes(message->view));
+    admission_->RemoveArrays(*message);
     Left(message->lane, {1, message->payload_bytes});
     shared_->messages->Release(message);
   }

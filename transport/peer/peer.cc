@@ -104,7 +104,7 @@ void Peer::Enqueue(QueuedMessage* message) {
 
 void Peer::SendResponse(QueuedMessage* response) {
   admission_->Enter(response->lane, response->payload_bytes);
-  admission_->AddArrays(response->lane, ArrayBytes(response->view));
+  admission_->AddArrays(response);
   Enqueue(response);
 }
 

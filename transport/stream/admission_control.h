@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "transport/lane.h"
 #include "transport/memory/memory_budget.h"
+#include "transport/memory/message_pool.h"
 #include "transport/options.h"
 #include "transport/send_result.h"
 #include "transport/stream/epoch_numbers.h"
@@ -121,11 +122,17 @@ class AdmissionControl {
     return budget_->IsExceededBy(queue.UnitsWith(queue.tally()));
   }
 
-  // Counts the ArrayBytes of a message that has entered. Before it leaves, `bytes` is negative.
-  void AddArrays(Lane lane, int64_t bytes) {
-    if (bytes == 0) return;
-    const int64_t before = queues_[static_cast<int>(lane)].array_bytes.fetch_add(bytes);
-    budget_->Change(before / int64_t{kUnitBytes}, (before + bytes) / int64_t{kUnitBytes});
+  // Counts the array of entries of a message that has entered. Like payloads, arrays change no
+  // shared counter while the queue is too short to fill a unit with them.
+  void AddArrays(QueuedMessage* message) {
+    const size_t bytes = message->view.entries.size() * sizeof(EntryView);
+    if (bytes <= sizeof(EntryView) || bytes * entered(message->lane).messages < kUnitBytes) return;
+    message->array_bytes = static_cast<uint32_t>(bytes);
+    ChangeArrays(message->lane, message->array_bytes);
+  }
+  // Must be called before Leave.
+  void RemoveArrays(const QueuedMessage& message) {
+    if (message.array_bytes != 0) ChangeArrays(message.lane, -int64_t{message.array_bytes});
   }
 
   // Records that messages have left their queue. Returns true if the queue has refused a message
@@ -279,6 +286,11 @@ class AdmissionControl {
     std::atomic<bool> refused{false};
     std::atomic<int64_t> full_units{kNeverFull};  // The size at which the budget has refused more.
   };
+
+  void ChangeArrays(Lane lane, int64_t bytes) {
+    const int64_t before = queues_[static_cast<int>(lane)].array_bytes.fetch_add(bytes);
+    budget_->Change(before / int64_t{kUnitBytes}, (before + bytes) / int64_t{kUnitBytes});
+  }
 
   const NodeId node_;
   const std::shared_ptr<MemoryBudget> budget_;
