@@ -20,13 +20,10 @@ const (
 	idleConfigurationInterval = 2 * time.Second
 )
 
-// followConfiguration runs until the transport stops. It returns at once in a program other than
-// etcd's server, whose node then has no list of members.
+// followConfiguration runs until the transport stops. In a program other than etcd's server, the node
+// has no list of members.
 func (t *Transport) followConfiguration(node raft.Node) {
 	defer t.running.Done()
-	if node == nil {
-		return
-	}
 	var known []hawser.Member
 	for pause := configurationInterval; ; {
 		status := node.Status()

@@ -101,7 +101,7 @@ func (o *ownWrites) settleEarlierTerms() {
 	term := server.Term()
 	applied := server.AppliedIndex()
 	// The server applies entries while they are stored, so the storage can still have others.
-	if stored, err := o.raft.storage.Term(applied); err != nil || stored != term {
+	if stored, err := o.raft.Storage.Term(applied); err != nil || stored != term {
 		return
 	}
 	var earlier []ownWrite
@@ -131,13 +131,13 @@ func (o *ownWrites) settleEarlierTerms() {
 // requestsIn returns the ids of the requests in the entries after an index, up to the applied index
 // `last`. If a snapshot has replaced some of these, it returns a later index and the ids after that.
 func (r *serverRaft) requestsIn(after, last uint64) (map[uint64]bool, uint64) {
-	if first, _ := r.storage.FirstIndex(); first-1 > after { // A MemoryStorage never fails here.
+	if first, _ := r.Storage.FirstIndex(); first-1 > after { // A MemoryStorage never fails here.
 		after = first - 1
 	}
 	if after >= last {
 		return nil, after
 	}
-	entries, err := r.storage.Entries(after+1, last+1, math.MaxUint64)
+	entries, err := r.Storage.Entries(after+1, last+1, math.MaxUint64)
 	if err != nil {
 		return nil, math.MaxUint64
 	}

@@ -3,11 +3,9 @@ package rafthttp
 // Creates the Hawser node of a member, and what the node needs.
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"reflect"
 	"strings"
 
 	"go.etcd.io/etcd/etcdserver/api/snap"
@@ -106,13 +104,7 @@ func makeSnapshotDirectory(snapshotter *snap.Snapshotter) (string, error) {
 	if snapshotter == nil {
 		return "", nil
 	}
-	// No method of the snapshotter returns a path before a snapshot exists.
-	field := reflect.ValueOf(snapshotter).Elem().FieldByName("dir")
-	if field.Kind() != reflect.String || field.String() == "" {
-		return "", errors.New("etcd's directory for snapshots is unknown; " +
-			"set HAWSER_OPTIONS=snapshot_directory=PATH")
-	}
-	directory, err := filepath.Abs(field.String())
+	directory, err := filepath.Abs(snap.DirectoryOf(snapshotter))
 	if err != nil {
 		return "", err
 	}

@@ -25,12 +25,11 @@ HEADER = os.path.join(HERE, "..", "c", "hawser.h")
 PACKAGES = ("go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp",
             "go.etcd.io/etcd/server/etcdserver/api/rafthttp",
             "go.etcd.io/etcd/etcdserver/api/rafthttp")
-# The file that the overlay adds to the package etcdserver, which alone can end a client's wait.
-LOST_REQUEST = """package etcdserver
-{imports}
-// FailLostRequest is for Hawser's package rafthttp.
-func (s *EtcdServer) FailLostRequest(id uint64) {{ s.w.Trigger(id, &{result}) }}
-"""
+# The versions of etcd that get a file, unless all do.
+ONLY_FOR = {"default_logger_3_4.go": "3_4", "default_logger_3_5.go": "3_5 3_6 3_7",
+            "messages.go": "3_4 3_5 3_6", "messages_3_7.go": "3_7",
+            "snapshot_3_5.go": "3_4 3_5", "snapshot_3_6.go": "3_6",
+            "version_3_4.go": "3_4", "version_3_5.go": "3_5", "version_3_6.go": "3_6 3_7"}
 
 
 def go(*arguments: str) -> str:
@@ -83,23 +82,25 @@ def converted(path: str, imports: dict, copies: str) -> str:
     return path if changed == text else copy_of(path, changed, copies)
 
 
-def sources_for(package: dict) -> list:
-    """Returns the Go files of the adapter for the version of etcd that has this package."""
+def version_of(package: dict) -> str:
+    """Returns the version of etcd that has this package, as in the names of the adapter's files."""
     if "google.golang.org/protobuf/proto" in package["Imports"]:
-        chosen = {"messages_3_7.go"}
-    elif any(path.startswith("go.etcd.io/raft/") for path in package["Imports"]):
-        chosen = {"messages.go", "snapshot_3_6.go"}
-    else:
-        chosen = {"messages.go", "snapshot_3_5.go"}
-    is_3_4 = package["ImportPath"] == PACKAGES[-1]
-    chosen.add("default_logger_3_4.go" if is_3_4 else "default_logger_3_5.go")
-    names = [name for name in os.listdir(HERE) if name.endswith(".go") and (
-        name in chosen or not name.startswith(("default_logger", "messages", "snapshot_")))]
-    module = glob.glob(os.path.join(HERE, "..", "go", "*.go"))
-    # The adapter's logger.go takes the place of the module's logger.
-    return [os.path.join(HERE, name) for name in names] + [
-        os.path.normpath(path) for path in module
-        if not path.endswith(("_test.go", "/log.go", "/log_1_19.go"))]
+        return "3_7"
+    if any(path.startswith("go.etcd.io/raft/") for path in package["Imports"]):
+        return "3_6"
+    return "3_4" if package["ImportPath"] == PACKAGES[-1] else "3_5"
+
+
+def go_files(directory: str, version: str) -> list:
+    """Returns the Go files in a directory of the adapter that a version of etcd gets."""
+    return [path for path in glob.glob(os.path.join(HERE, directory, "*.go"))
+            if version in ONLY_FOR.get(os.path.basename(path), version)]
+
+
+def module_files() -> list:
+    """Returns the files of Hawser's Go module. The adapter's logger.go replaces its logger."""
+    return [os.path.normpath(path) for path in glob.glob(os.path.join(HERE, "..", "go", "*.go"))
+            if not path.endswith(("_test.go", "/log.go", "/log_1_19.go"))]
 
 
 def own_transport(package: dict, copies: str) -> dict:
@@ -117,38 +118,35 @@ def own_transport(package: dict, copies: str) -> dict:
     return files
 
 
-def extended_server(package: dict, copies: str) -> dict:
-    """Returns the overlay that adds LOST_REQUEST. It is empty for a program without etcdserver."""
-    path = package["ImportPath"].replace("/api/rafthttp", "")
-    server = json.loads(go("list", "-e", "-json", path))
-    if not server.get("GoFiles"):
-        return {}
-    if f"{path}/apply" in server["Imports"]:  # Since version 3.6.
-        text = LOST_REQUEST.format(imports=f'\nimport "{path}/apply"\nimport "{path}/errors"\n',
-                                   result="apply.Result{Err: errors.ErrTimeoutDueToLeaderFail}")
-    else:
-        text = LOST_REQUEST.format(imports="", result="applyResult{err: ErrTimeoutDueToLeaderFail}")
-    target = os.path.join(server["Dir"], "hawser.go")
-    return {target: copy_of(target, text, copies)}
+def imports_of(package: dict) -> dict:
+    """Returns the paths of etcd's packages that a package imports, by their names."""
+    return {name_of(path): path for path in package["Imports"] if path.startswith("go.etcd.io/")}
+
+
+def added(paths: list, package: dict, imports: dict, copies: str) -> dict:
+    """Returns the overlay that adds Go files to a package."""
+    return {os.path.join(package["Dir"], "hawser_" + os.path.basename(path)):
+            converted(path, imports, copies) for path in paths}
 
 
 def overlay(others: list) -> dict:
-    """Returns an overlay that adds the files of the adapter to etcd's package."""
+    """Returns an overlay that adds the files of the adapter to etcd's packages."""
     package = find_package()
-    imports = {name_of(path): path for path in package["Imports"]
-               if path.startswith("go.etcd.io/")}
+    version, imports = version_of(package), imports_of(package)
     imports["clientv3"] = ("go.etcd.io/etcd/client/v3" if "/client/" in imports["types"]
                            else "go.etcd.io/etcd/clientv3")
-    for path in ("embed", "etcdserver/api/rafthttp", "etcdserver/api/v3client"):
+    for path in ("embed", "etcdserver", "etcdserver/api/rafthttp", "etcdserver/api/v3client"):
         imports[name_of(path)] = package["ImportPath"].replace("etcdserver/api/rafthttp", path)
     copies = os.path.join(go("env", "GOCACHE").strip(), "hawser", package["ImportPath"])
     files = own_transport(package, copies)
-    targets = {os.path.join(package["Dir"], "hawser_" + os.path.basename(path)): path
-               for path in sources_for(package)}
-    targets.update({os.path.abspath(other): os.path.abspath(other) for other in others})
-    for target, path in targets.items():
-        files[target] = converted(path, imports, copies)
-    return {"Replace": {**files, **extended_server(package, copies)}}
+    files.update(added(go_files("", version) + module_files(), package, imports, copies))
+    for name in ("etcdserver", "snap"):
+        extended = json.loads(go("list", "-e", "-json", imports[name]))
+        if extended.get("GoFiles"):  # Another program that uses rafthttp can lack etcdserver.
+            files.update(added(go_files(name, version), extended, imports_of(extended), copies))
+    for path in map(os.path.abspath, others):
+        files[path] = converted(path, imports, copies)
+    return {"Replace": files}
 
 
 if __name__ == "__main__":

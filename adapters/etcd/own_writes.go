@@ -8,15 +8,13 @@ package rafthttp
 // whether it is sent again. Nothing is sent after the client has given up, because the client may
 // have written a newer value.
 //
-// A leader revokes the leases that have expired by its own clock, and the next leader extends them and
-// confirms their keep-alives. Such a request of a leader therefore ends with its term.
+// A leader revokes leases and records their remaining time by its own clock, and the next leader extends
+// them and confirms their keep-alives. Such a request of a leader therefore ends with its term.
 //
-// In these cases, the client gets "request timed out, possibly due to previous leader failure" when
-// the new leader has committed an entry:
-//   - The write may have been applied, because the leader was an official etcd, lacked the option or had
-//     an earlier release of Hawser, because it was sent in the first round trip to a new leader, or
-//     because its place in the log has arrived as a snapshot.
-//   - A leader was replaced before it had committed its revocation of a lease, which looks like an expiry.
+// If a write may have been applied, its client gets "request timed out, possibly due to previous leader
+// failure" when the new leader has committed an entry. That happens if the leader was an official etcd,
+// lacked the option or had an earlier release of Hawser, if the write was sent in the first round trip to
+// a new leader, or if its place in the log has arrived as a snapshot.
 //
 // As with any etcd, the client waits for its timeout if one of these is lost: a change of the members, a
 // write that meets the very start of a transfer of the leadership that then fails, a write above
@@ -48,7 +46,15 @@ type writeRequest struct {
 	ctx      context.Context // Ends when the client has its response, or has given up.
 	id       uint64
 	data     []byte
-	onlyTerm uint64 // If it is not 0, no leader of another term may get the request.
+	onlyTerm uint64 // If it is not 0, only this member may append the request, as the leader of this term.
+}
+
+type onlyTermKey struct{}
+
+// OnlyInTerm returns a context whose proposals fail unless this member appends them as the leader of a
+// term. It has no effect without fast_election.
+func OnlyInTerm(ctx context.Context, term uint64) context.Context {
+	return context.WithValue(ctx, onlyTermKey{}, term)
 }
 
 // ownWrite is one attempt to commit a request.
@@ -119,11 +125,10 @@ func (o *ownWrites) propose(ctx context.Context, data []byte) error {
 	if request.id == 0 {
 		return o.raft.Propose(ctx, data)
 	}
-	if shortensLease(data) {
+	request.onlyTerm, _ = ctx.Value(onlyTermKey{}).(uint64)
+	if isLeaseCheckpoint(data) {
 		o.mu.Lock()
-		if o.hasLed {
-			request.onlyTerm = o.term
-		}
+		request.onlyTerm = o.term
 		o.mu.Unlock()
 	}
 	return o.attempt(request)
@@ -159,7 +164,7 @@ func (o *ownWrites) begin(w ownWrite) (local *hawser.Message, changed <-chan str
 	self, isTransferring := uint64(o.transport.ID), o.raft.isTransferring()
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if w.onlyTerm != 0 && w.onlyTerm != o.term {
+	if w.onlyTerm != 0 && (w.onlyTerm != o.term || !o.hasLed) {
 		o.raft.server.FailLostRequest(w.id)
 		return nil, nil
 	}

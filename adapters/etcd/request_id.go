@@ -5,11 +5,11 @@ import "encoding/binary"
 // The bits of a protobuf tag that have the type of a field, and the type of a nested message.
 const typeMask, typeBytes = 7, 2
 
-// shortensLease returns true if an encoded InternalRaftRequest has lease_revoke or lease_checkpoint.
-// Fields are in the order of their numbers, so these precede the header.
-func shortensLease(data []byte) bool {
-	const revokeTag, checkpointTag = 9<<3 | typeBytes, 11<<3 | typeBytes
-	return len(data) > 0 && (data[0] == revokeTag || data[0] == checkpointTag)
+// isLeaseCheckpoint returns true if an encoded InternalRaftRequest has lease_checkpoint. Fields are in
+// the order of their numbers, so that one precedes the header.
+func isLeaseCheckpoint(data []byte) bool {
+	const checkpointTag = 11<<3 | typeBytes
+	return len(data) > 0 && data[0] == checkpointTag
 }
 
 // requestIDOf returns header.ID of an encoded InternalRaftRequest, or 0 for other data. The package

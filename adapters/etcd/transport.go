@@ -112,7 +112,7 @@ func (t *Transport) Start() error {
 		t.releaseNode()
 		return err
 	}
-	t.running.Add(4)
+	t.running.Add(3)
 	go t.sendOutbox()
 	if t.voter == nil {
 		go t.process(&t.messages, t.Raft.Process)
@@ -123,7 +123,10 @@ func (t *Transport) Start() error {
 		go t.process(&t.proposals, t.forwarded.step)
 		go t.writes.run()
 	}
-	go t.followConfiguration(nodeOf(t.Raft))
+	if server, ok := t.Raft.(Server); ok {
+		t.running.Add(1)
+		go t.followConfiguration(server.RaftSetup().Node)
+	}
 	return nil
 }
 
@@ -146,7 +149,7 @@ func (t *Transport) open() (err error) {
 
 // prepareFastElection does nothing without the option fast_election.
 func (t *Transport) prepareFastElection() error {
-	// etcd serves no reads from a lease. quorumCheck takes care of keep-alives.
+	// etcd serves no reads from a lease. etcdserver/leases.go takes care of keep-alives.
 	if on, err := t.node.CheckFastElection(0); !on {
 		return err
 	}
@@ -158,7 +161,8 @@ func (t *Transport) prepareFastElection() error {
 		return err
 	}
 	t.voter, t.forwarded = newVoter(t, r), &forwardedWrites{transport: t, raft: r}
-	return r.divertWrites(t.writes.propose)
+	r.server.UseFastElection(divertedRaft{r, t.writes}, t.warnings.Logger)
+	return nil
 }
 
 // Stop closes all connections. Messages that were not sent yet are lost.

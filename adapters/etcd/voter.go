@@ -26,7 +26,6 @@ type voter struct {
 
 	// Only the goroutine of run uses the other fields.
 	log     logEnd
-	quorum  *quorumCheck
 	term    uint64 // The last term in which Raft has had a leader.
 	lost    bool   // True while the leader of `term` is forgotten.
 	settled bool   // True if a message of that leader is no news.
@@ -45,8 +44,7 @@ func newVoter(t *Transport, r *serverRaft) *voter {
 		transport: t,
 		raft:      r,
 		inputs:    make(chan voterInput, queueLength),
-		log:       logEnd{storage: r.storage},
-		quorum:    newQuorumCheck(r, t.node),
+		log:       logEnd{storage: r.Storage},
 	}
 }
 
@@ -67,7 +65,7 @@ func (v *voter) enqueue(input voterInput) {
 
 func (v *voter) run() {
 	defer v.transport.running.Done()
-	ticker := time.NewTicker(v.raft.tick)
+	ticker := time.NewTicker(v.raft.Heartbeat)
 	defer ticker.Stop()
 	for {
 		select {
@@ -79,7 +77,6 @@ func (v *voter) run() {
 				input.run()
 			}
 		case <-ticker.C:
-			v.quorum.onTick()
 			v.lookForLeader(nil)
 		case <-v.transport.ctx.Done():
 			return
@@ -97,8 +94,6 @@ func (v *voter) onMessage(m *hawser.Message, isOverHTTP bool) {
 			ofLeader, mayChangeLeader = m, mayChangeLeader || !v.settled
 			v.log.onAppend(m)
 		}
-	case raftpb.MsgAppResp, raftpb.MsgHeartbeatResp:
-		v.quorum.onResponse(m.From)
 	case raftpb.MsgPreVote, raftpb.MsgVote:
 		if v.hasLostLeader() {
 			m.Context = []byte(ignoreLeader)
@@ -143,7 +138,7 @@ func (v *voter) lookForLeader(handled *hawser.Message) {
 }
 
 // onLeaderLost acts only if the last message of the leader came over Hawser. The evidence is then about
-// the process that leads, which has a quorumCheck, and no later message has renewed its leases.
+// the process that leads, which protects the leases of its clients (etcdserver/leases.go).
 // Otherwise, only the link may have failed, or the member may have returned as an official etcd.
 func (v *voter) onLeaderLost(loss hawser.LeaderLoss) {
 	if v.linkTerm != loss.Term {

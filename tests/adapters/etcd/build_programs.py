@@ -37,7 +37,9 @@ class Etcd:
 
     def __init__(self, server: str, directory: str, environment: dict[str, str]) -> None:
         self.package = f"{server}/etcdserver/api/rafthttp"
+        self.snap = f"{server}/etcdserver/api/snap"
         self._directory, self._environment = directory, environment
+        self._files: dict[str, str] = {}
 
     def run(self, *command: str, **variables: str) -> str:
         return installed.run(command, cwd=self._directory, env={**self._environment, **variables})
@@ -45,30 +47,31 @@ class Etcd:
     def go(self, command: str, *arguments: str) -> None:
         self.run("go", command, *toolchains.ETCD_BUILD_FLAGS, "-overlay=overlay.json", *arguments)
 
-    def write_overlay(self, *tests: str) -> dict[str, str]:
-        """Writes the overlay, which also adds `tests` to the package. Returns its files there."""
-        files = json.loads(self.run(os.path.abspath("adapters/etcd/overlay.py"), PUTS,
-                                    *tests))["Replace"]
-        directory = self.run("go", "list", "-f={{.Dir}}", self.package).strip()
+    def directory_of(self, package: str) -> str:
+        return self.run("go", "list", "-f={{.Dir}}", package).strip()
+
+    def write_overlay(self, *tests: str) -> None:
+        """Writes the overlay, which also adds `tests` to the package."""
+        self._files = json.loads(self.run(os.path.abspath("adapters/etcd/overlay.py"), PUTS,
+                                          *tests))["Replace"]
+        directory = self.directory_of(self.package)
         for path in tests:
-            files[os.path.join(directory, "hawser_" + os.path.basename(path))] = files.pop(path)
-        Path(self._directory, "overlay.json").write_text(json.dumps({"Replace": files}))
-        return {target: source for target, source in files.items()
-                if os.path.dirname(target) == directory}
+            target = os.path.join(directory, "hawser_" + os.path.basename(path))
+            self._files[target] = self._files.pop(path)
+        Path(self._directory, "overlay.json").write_text(json.dumps({"Replace": self._files}))
+
+    def copy_overlay(self, package: str, directory: str) -> None:
+        """Copies what the overlay has for a package, because the linters cannot read an overlay."""
+        os.makedirs(directory, exist_ok=True)
+        original = self.directory_of(package)
+        for target, source in self._files.items():
+            if source and os.path.dirname(target) == original:
+                shutil.copy(source, os.path.join(directory, os.path.basename(target)))
 
     def build(self, out: str, main: str) -> None:
         self.go("build", "-o", f"{out}/server", main)
         self.go("build", "-o", f"{out}/puts", PUTS)
         self.run("go", "build", *toolchains.ETCD_BUILD_FLAGS, "-o", f"{out}/official", main)
-
-
-def copy_package(files: dict[str, str], directory: str) -> None:
-    """Makes a directory with the files of an overlay, which the linters cannot read."""
-    shutil.rmtree(directory, ignore_errors=True)
-    os.makedirs(directory)
-    for target, source in files.items():
-        if source:
-            shutil.copy(source, os.path.join(directory, os.path.basename(target)))
 
 
 def build_debian(out: str, scratch: str, prefix: str) -> None:
@@ -78,7 +81,10 @@ def build_debian(out: str, scratch: str, prefix: str) -> None:
     modules = os.path.exists(f"{DEBIAN}/server/main.go")
     server = "go.etcd.io/etcd/server" if modules else "go.etcd.io/etcd"
     etcd = Etcd(server, scratch, toolchains.etcd_environment(prefix))
-    copy_package(etcd.write_overlay(*GO_TESTS), f"{scratch}/vet/src/{etcd.package}")
+    etcd.write_overlay(*GO_TESTS)
+    shutil.copytree(etcd.directory_of(etcd.snap), f"{scratch}/vet/src/{etcd.snap}")
+    for package in (etcd.package, etcd.snap):
+        etcd.copy_overlay(package, f"{scratch}/vet/src/{package}")
     etcd.run("go", "vet", etcd.package, GOPATH=f"{scratch}/vet:/usr/share/gocode")
     etcd.build(out, server)
     etcd.go("test", "-c", "-race", "-vet=off", "-o", f"{out}/transport_test", etcd.package)
@@ -98,9 +104,10 @@ def build_newest(out: str, directory: str, prefix: str) -> None:
     etcd = Etcd(NEWEST, directory, environment)
     etcd.run("sh", "-ec", f"go mod init etcd; go get {NEWEST}@{NEWEST_VERSION}; go mod tidy; "
                           "go mod vendor")
-    files = etcd.write_overlay()
+    etcd.write_overlay()
     etcd.build(out, ".")
-    copy_package(files, f"{directory}/rafthttp")
+    etcd.copy_overlay(etcd.package, f"{directory}/rafthttp")
+    etcd.copy_overlay(etcd.snap, etcd.directory_of(etcd.snap))
     etcd.run(toolchains.staticcheck(environment), "./rafthttp")
 
 

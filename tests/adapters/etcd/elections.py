@@ -54,6 +54,10 @@ class Member:
                 [*self.command, *flags], stdout=log, stderr=log,
                 env={**os.environ, "HAWSER_OPTIONS": f"fast_election={fast_election}"})
 
+    def freeze(self) -> None:
+        self.process.send_signal(signal.SIGSTOP)
+        os.waitpid(self.process.pid, os.WUNTRACED)
+
     def call(self, method: str, arguments: dict, seconds: float = 1) -> dict:
         """Returns the response of etcd, which is empty after a failure."""
         try:
@@ -138,8 +142,7 @@ def check_lost_writes(members: list[Member]) -> None:
     follower = next(member for member in members if member is not leader)
     time.sleep(1)  # The follower asks the leader up to three times whether it takes bound writes.
     keys = [base64.b64encode(key).decode() for key in (b"follower", b"leader")]
-    leader.process.send_signal(signal.SIGSTOP)
-    os.waitpid(leader.process.pid, os.WUNTRACED)
+    leader.freeze()
     with concurrent.futures.ThreadPoolExecutor() as pool:
         own = pool.submit(leader.request, "kv/put", {**PUT, "key": keys[1]})
         follower.request("kv/put", {**PUT, "key": keys[0]})
@@ -149,6 +152,25 @@ def check_lost_writes(members: list[Member]) -> None:
     for key in keys:
         stored = follower.request("kv/range", {"key": key})["kvs"][0]
         assert stored["version"] == "1", stored
+
+
+def check_requests_outside_raft(members: list[Member]) -> None:
+    """A follower has forwarded requests to a frozen leader. Their timeout exceeds the patience."""
+    leader = wait_for_watched_leader(members)
+    follower, other = (member for member in members if member is not leader)
+    lease = {"ID": follower.request("lease/grant", {"TTL": 1000})["ID"]}
+    other.freeze()  # No election begins before the requests are on their way.
+    leader.freeze()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        renewal = pool.submit(follower.request, "lease/keepalive", lease)
+        query = pool.submit(follower.request, "lease/timetolive", lease)
+        promotion = pool.submit(follower.request, "cluster/member/promote", {"ID": 1})
+        time.sleep(0.5)  # No metric counts these requests.
+        other.process.send_signal(signal.SIGCONT)
+        assert renewal.result()["result"]["TTL"] == query.result()["grantedTTL"] == "1000"
+        error = promotion.exception()
+        assert isinstance(error, urllib.error.HTTPError) and error.code == 404, error
+    leader.process.send_signal(signal.SIGCONT)
 
 
 def check_unsent_writes(members: list[Member]) -> None:
@@ -191,6 +213,7 @@ def check_elections(program: str, directory: str) -> None:
     with running(members):
         check_faults(members)
         check_lost_writes(members)
+        check_requests_outside_raft(members)
         check_unsent_writes(members)
 
 
@@ -204,8 +227,7 @@ def check_write_that_cannot_be_repeated(program: str, directory: str) -> None:
     with running(members), concurrent.futures.ThreadPoolExecutor() as pool:
         leader = wait_for_leader(members)
         wait_until("earlier writes have ended", lambda: follower.has_pending_writes(0))
-        leader.process.send_signal(signal.SIGSTOP)
-        os.waitpid(leader.process.pid, os.WUNTRACED)
+        leader.freeze()
         write = pool.submit(follower.request, "kv/put", PUT)
         wait_until("the write is sent", lambda: follower.has_pending_writes(1))
         leader.process.kill()

@@ -27,6 +27,7 @@ import toolchains  # noqa: E402
 PROGRAMS = os.path.abspath("tests/adapters/etcd/programs")
 GO_TESTS = glob.glob(os.path.abspath("tests/adapters/etcd/*_test.go"))
 ELECTIONS = os.path.abspath("tests/adapters/etcd/elections.py")
+LEASES = os.path.abspath("tests/adapters/etcd/leases.py")
 MOVES = os.path.abspath("tests/adapters/etcd/moves.py")
 ETCD = "/usr/share/gocode/src/go.etcd.io/etcd"
 # The directories of etcd 3.5 are modules.
@@ -121,6 +122,9 @@ class NewestEtcdTest(unittest.TestCase):
 
     def test_fast_elections(self) -> None:
         installed.run([sys.executable, ELECTIONS, self.server], env=self.environment)
+
+    def test_leases_last_as_long_as_confirmed(self) -> None:
+        installed.run([sys.executable, LEASES, self.server], env=self.environment)
 
     def test_cluster_moves_from_official_build_and_back(self) -> None:
         installed.run([sys.executable, MOVES, self.server, f"{self.programs}/official",

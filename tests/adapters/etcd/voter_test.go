@@ -13,28 +13,23 @@ import (
 	"go.etcd.io/etcd/raft"
 	"go.etcd.io/etcd/raft/raftpb"
 
+	"go.uber.org/zap"
+
 	"hawser"
 )
 
 const (
 	oldLeader, otherVoter = 2, 3
 	oldTerm               = 5
+	electionTicks         = 10
 )
 
-// smallServer has the fields of etcd's server that the adapter reads. Its Raft gets no ticks.
+// smallServer is a Server whose Raft gets no ticks.
 type smallServer struct {
 	fakeRaft
 	applied, term atomic.Uint64
 	failed        chan uint64 // The ids of FailLostRequest.
-	r             struct {
-		raft.Node
-		raftStorage *raft.MemoryStorage
-	}
-	Cfg struct {
-		ElectionTicks int
-		TickMs        uint
-		PreVote       bool
-	}
+	r             RaftSetup
 }
 
 func (s *smallServer) Process(ctx context.Context, m raftpb.Message) error { return s.r.Step(ctx, m) }
@@ -42,28 +37,31 @@ func (s *smallServer) Process(ctx context.Context, m raftpb.Message) error { ret
 func (s *smallServer) AppliedIndex() uint64      { return s.applied.Load() }
 func (s *smallServer) Term() uint64              { return s.term.Load() }
 func (s *smallServer) FailLostRequest(id uint64) { s.failed <- id }
+func (s *smallServer) RaftSetup() RaftSetup      { return s.r }
+
+func (s *smallServer) UseFastElection(node raft.Node, _ *zap.Logger) { s.r.Node = node }
 
 func newSmallServer(t *testing.T) *smallServer {
 	s := &smallServer{failed: make(chan uint64, 10)}
 	s.applied.Store(1)
 	s.term.Store(1)
-	s.Cfg.ElectionTicks = 10
-	s.Cfg.TickMs = 3600 * 1000
-	s.Cfg.PreVote = true
-	s.r.raftStorage = raft.NewMemoryStorage()
-	check(t, s.r.raftStorage.ApplySnapshot(raftpb.Snapshot{Metadata: raftpb.SnapshotMetadata{
+	s.r = RaftSetup{Storage: raft.NewMemoryStorage(), Heartbeat: time.Hour,
+		ElectionTimeout: electionTicks * time.Hour, PreVote: true}
+	check(t, s.r.Storage.ApplySnapshot(raftpb.Snapshot{Metadata: raftpb.SnapshotMetadata{
 		Index: 1, Term: 1, ConfState: raftpb.ConfState{Voters: []uint64{1, oldLeader, otherVoter}}}}))
-	s.r.Node = raft.RestartNode(&raft.Config{ID: 1, ElectionTick: s.Cfg.ElectionTicks, HeartbeatTick: 1,
-		Storage: s.r.raftStorage, MaxInflightMsgs: 16, CheckQuorum: true, PreVote: true})
+	s.r.Node = raft.RestartNode(&raft.Config{ID: 1, ElectionTick: electionTicks, HeartbeatTick: 1,
+		Storage: s.r.Storage, MaxInflightMsgs: 16, CheckQuorum: true, PreVote: true})
 	t.Cleanup(s.r.Stop)
 	return s
 }
 
 // startFollower starts a member that follows oldLeader.
-func startFollower(t *testing.T) *member {
+func startFollower(t *testing.T) *member { return startFollowerOn(t, newSmallServer(t)) }
+
+func startFollowerOn(t *testing.T, server *smallServer) *member {
 	t.Setenv("HAWSER_OPTIONS", "fast_election=on")
 	m := newMember(t, 1, loopbackHost)
-	m.Raft = newSmallServer(t)
+	m.Raft = server
 	m.start(t).receive(raftpb.MsgHeartbeat, oldLeader, oldTerm)
 	return m
 }
@@ -100,7 +98,7 @@ func (m *member) expectForwarded(t *testing.T, data string) {
 	waitUntil(t, "the proposal is forwarded", func() bool {
 		select {
 		case ready := <-m.voter.raft.Ready():
-			check(t, m.voter.raft.storage.Append(ready.Entries))
+			check(t, m.voter.raft.Storage.Append(ready.Entries))
 			m.voter.raft.Advance()
 			for _, sent := range ready.Messages {
 				if sent.Type == raftpb.MsgProp && sent.To == otherVoter {
@@ -168,7 +166,7 @@ func TestCandidateDoesNotAskVotersToIgnoreTheirLeader(t *testing.T) {
 }
 
 func TestLogEndCountsUnstoredEntriesButNoRejectedOnes(t *testing.T) {
-	log := logEnd{storage: newSmallServer(t).r.raftStorage}
+	log := logEnd{storage: newSmallServer(t).r.Storage}
 	for _, each := range []struct{ term, previousTerm, previous, lastTerm, last uint64 }{
 		{5, 4, 1, 1, 1}, // A conflict.
 		{5, 1, 1, 5, 2},
@@ -203,7 +201,7 @@ func TestUnboundWriteWaitsOnlyAtTheBeginningOfTransfer(t *testing.T) {
 	m := startFollower(t)
 	m.winElection(t)
 	watcher := refusalWatcher{m.voter.raft.Node, make(chan error, 1)}
-	r := &serverRaft{Node: watcher, server: m.voter.raft.server}
+	r := &serverRaft{RaftSetup: RaftSetup{Node: watcher}, server: m.voter.raft.server}
 	forwarded := forwardedWrites{transport: m.Transport, raft: r}
 	r.TransferLeadership(m.ctx, 1, otherVoter)
 	late, _ := fromHawser(proposalOf(oldLeader, 1, 0, []byte("late")))
@@ -250,7 +248,7 @@ func TestMembersAreVotersAndLearnersWithHexadecimalNames(t *testing.T) {
 	server := newSmallServer(t)
 	const learner = 0xabc123
 	server.r.ApplyConfChange(raftpb.ConfChange{Type: raftpb.ConfChangeAddLearnerNode, NodeID: learner})
-	status := nodeOf(server).Status()
+	status := server.r.Status()
 	expected := []hawser.Member{{Node: 1, Votes: true, Name: "1"}, {Node: 2, Votes: true, Name: "2"},
 		{Node: 3, Votes: true, Name: "3"}, {Node: learner, Name: "abc123"}}
 	if members := membersIn(&status); !reflect.DeepEqual(members, expected) {
@@ -273,21 +271,16 @@ func TestMemberIsNotLostAfterItIsUnwatched(t *testing.T) {
 	}
 }
 
-func TestLeaderStepsDownOnlyWithoutResponsesOfMajority(t *testing.T) {
-	m := startFollower(t)
+// etcd's Raft gets no ticks while it waits for a disk, which all members can share.
+func TestLeaderWithoutResponsesKeepsItsRoleWhileRaftGetsNoTicks(t *testing.T) {
+	server := newSmallServer(t)
+	server.r.Heartbeat, server.r.ElectionTimeout = time.Millisecond, electionTicks*time.Millisecond
+	m := startFollowerOn(t, server)
 	m.winElection(t)
-	tick := voterInput{run: m.voter.quorum.onTick}
-	for round := 0; round < 5; round++ {
-		m.receive(raftpb.MsgHeartbeatResp, otherVoter, oldTerm+1)
-		for i := 1; i < m.voter.quorum.limit; i++ {
-			m.voter.enqueue(tick)
-		}
-	}
+	time.Sleep(20 * server.r.ElectionTimeout)
 	if status := m.settled(); status.RaftState != raft.StateLeader {
 		t.Fatal(status)
 	}
-	m.voter.enqueue(tick)
-	waitUntil(t, "the leader steps down", func() bool { return m.settled().Lead == raft.None })
 }
 
 func TestRaftHasEndedOnlyAfterStop(t *testing.T) {
@@ -302,7 +295,7 @@ func TestRaftHasEndedOnlyAfterStop(t *testing.T) {
 func TestFastElectionIsRefusedForUnknownServer(t *testing.T) {
 	t.Setenv("HAWSER_OPTIONS", "fast_election=on")
 	err := newMember(t, 1, loopbackHost).Start()
-	if err == nil || !strings.Contains(err.Error(), "has no field r.Node") {
+	if err == nil || !strings.Contains(err.Error(), "needs etcd's server") {
 		t.Fatal(err)
 	}
 }

@@ -49,9 +49,9 @@ func (s *writeScene) runRaft() {
 		select {
 		case ready := <-s.voter.raft.Ready():
 			if !raft.IsEmptySnap(ready.Snapshot) {
-				s.server.r.raftStorage.ApplySnapshot(ready.Snapshot)
+				s.server.r.Storage.ApplySnapshot(ready.Snapshot)
 			}
-			s.server.r.raftStorage.Append(ready.Entries)
+			s.server.r.Storage.Append(ready.Entries)
 			for _, entry := range ready.CommittedEntries {
 				s.server.applied.Store(entry.Index)
 				s.server.term.Store(entry.Term)
@@ -155,8 +155,8 @@ func (s *writeScene) appendAfter(index, indexTerm uint64, entries ...hawser.Entr
 func (s *writeScene) logged(count int, last byte) (ids []uint64) {
 	s.t.Helper()
 	waitUntil(s.t, "the log has the last write", func() bool {
-		end, _ := s.server.r.raftStorage.LastIndex()
-		entries, _ := s.server.r.raftStorage.Entries(2, end+1, math.MaxUint64)
+		end, _ := s.server.r.Storage.LastIndex()
+		entries, _ := s.server.r.Storage.Entries(2, end+1, math.MaxUint64)
 		ids = nil
 		for _, entry := range entries {
 			if id := requestIDOf(entry.Data); id != 0 {
@@ -221,7 +221,7 @@ func TestWriteIsNotRepeatedBeforeEntryOfLaterTermIsApplied(t *testing.T) {
 	s.put(1)
 	s.receive(raftpb.MsgApp, otherVoter, newTerm, hawser.Entry{Term: newTerm, Index: 2})
 	waitUntil(t, "the entry is stored", func() bool {
-		term, _ := s.server.r.raftStorage.Term(2)
+		term, _ := s.server.r.Storage.Term(2)
 		return term == newTerm
 	})
 	s.settled()
@@ -236,7 +236,7 @@ func TestWriteIsNotSettledWhileStorageLacksAppliedEntries(t *testing.T) {
 	s := newWriteScene(t)
 	s.bind()
 	s.put(1)
-	check(t, s.server.r.raftStorage.Append([]raftpb.Entry{{Term: 1, Index: 2}, {Term: 1, Index: 3}}))
+	check(t, s.server.r.Storage.Append([]raftpb.Entry{{Term: 1, Index: 2}, {Term: 1, Index: 3}}))
 	s.server.applied.Store(3)
 	s.server.term.Store(newTerm)
 	s.writes.settleEarlierTerms()
@@ -367,20 +367,29 @@ func TestDeposedLeaderRepeatsItsOverwrittenWrite(t *testing.T) {
 func TestDeposedLeaderDoesNotShortenLeasesOfTheNextOne(t *testing.T) {
 	s := newWriteScene(t)
 	s.winElection(t)
-	check(t, s.server.r.Propose(s.ctx, []byte(revocation)))
-	check(t, s.server.r.Propose(s.ctx, []byte(checkpoint)))
+	asLeader := OnlyInTerm(s.ctx, newTerm)
+	shorten := func() {
+		check(t, s.server.r.Propose(asLeader, []byte(revocation)))
+		check(t, s.server.r.Propose(s.ctx, []byte(checkpoint)))
+	}
+	shorten()
 	s.expectLog(1, 1)
 	s.appendAfter(2, newTerm, hawser.Entry{Term: newTerm + 1})
+	s.expectFailure(1)
+	s.expectFailure(1)
+	s.settled()
+	shorten()
 	s.expectFailure(1)
 	s.expectFailure(1)
 	s.expectNoRepetition(otherVoter)
 }
 
-func TestRevocationAtFollowerIsRepeated(t *testing.T) {
+func TestRevocationOfClientIsRepeated(t *testing.T) {
 	s := newWriteScene(t)
-	s.bind()
+	s.winElection(t)
 	check(t, s.server.r.Propose(s.ctx, []byte(revocation)))
-	s.appendAfter(1, 1, hawser.Entry{Term: newTerm})
+	s.expectLog(1)
+	s.appendAfter(2, newTerm, hawser.Entry{Term: newTerm + 1})
 	s.expectWrite(otherVoter, 1)
 }
 
@@ -457,7 +466,7 @@ func TestTransferRefusesForwardedWritesAndHoldsOwnOnes(t *testing.T) {
 	// Raft gives up the transfer after an election timeout, and stays the leader.
 	s.receive(raftpb.MsgHeartbeatResp, otherVoter, newTerm)
 	s.settled()
-	for i := 0; i < s.server.Cfg.ElectionTicks; i++ {
+	for i := 0; i < electionTicks; i++ {
 		s.voter.raft.Tick()
 	}
 	s.expectLog(2)

@@ -1,0 +1,92 @@
+package etcdserver
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/etcd/etcdserver/api/rafthttp"
+	"go.etcd.io/etcd/etcdserver/etcdserverpb"
+	"go.etcd.io/etcd/lease"
+
+	"go.uber.org/zap"
+)
+
+// leaderLessor keeps a leader that has been replaced from confirming or revoking the leases of clients.
+// After a fast election, it can take two election timeouts before that leader notices.
+type leaderLessor struct {
+	lease.Lessor
+	server *EtcdServer
+	logger *zap.Logger
+	// What a new leader adds to all leases, in any build of etcd: one election timeout.
+	extension time.Duration
+	// When the last round of ReadIndex began that found this member to be the leader, or nil.
+	verified atomic.Pointer[time.Time]
+}
+
+// Renew confirms a keep-alive only if no other leader can end the lease before its time to live.
+//
+// A later leader takes over after the start of any round of ReadIndex that this one has completed, and
+// then extends all leases. Keep-alives therefore need no further round during that extension. Only half
+// of it is used, because the clocks and the timeouts of the members can differ.
+func (l *leaderLessor) Renew(id lease.LeaseID) (int64, error) {
+	ttl, err := l.Lessor.Renew(id)
+	if last := l.verified.Load(); err != nil || (last != nil && time.Since(*last) < l.extension/2) {
+		return ttl, err
+	}
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(l.server.ctx, l.extension)
+	defer cancel()
+	if awaitReadIndex(l.server, ctx) != nil {
+		return -1, lease.ErrNotPrimary // etcd repeats the keep-alive at the leader that it knows.
+	}
+	// If another leader has served the round, the lessor has been demoted by now.
+	if ttl, err = l.Lessor.Renew(id); err == nil {
+		l.verified.Store(&began)
+	}
+	return ttl, err
+}
+
+// ExpiredLeasesC starts to revoke the expired leases, and returns no channel. The server calls it once,
+// when it begins to run. Its own revocations would go to whichever member leads when their turn comes.
+func (l *leaderLessor) ExpiredLeasesC() <-chan []*lease.Lease {
+	runAttached(l.server, func() {
+		for {
+			select {
+			case expired := <-l.Lessor.ExpiredLeasesC():
+				runAttached(l.server, func() { l.revokeAll(expired) })
+			case <-l.server.stopping:
+				return
+			}
+		}
+	})
+	return nil
+}
+
+// revokeAll revokes leases, but only in the term in which they have expired.
+func (l *leaderLessor) revokeAll(expired []*lease.Lease) {
+	ctx := rafthttp.OnlyInTerm(l.server.ctx, l.server.Term())
+	pending := make(chan struct{}, maxPendingRevokes)
+	for _, each := range expired {
+		// The lessor resets all leases before the server applies an entry of a later term.
+		if each.Remaining() > 0 {
+			continue
+		}
+		select {
+		case pending <- struct{}{}:
+		case <-l.server.stopping:
+			return
+		}
+		request := &etcdserverpb.LeaseRevokeRequest{ID: int64(each.ID)}
+		runAttached(l.server, func() {
+			if _, err := l.server.LeaseRevoke(l.server.authStore.WithRoot(ctx), request); err != nil {
+				l.logger.Warn("failed to revoke lease", zap.String("lease-id", fmt.Sprintf("%016x", request.ID)),
+					zap.Error(err))
+			} else {
+				leaseExpired.Inc()
+			}
+			<-pending
+		})
+	}
+}

@@ -1,0 +1,37 @@
+package etcdserver
+
+// Implements rafthttp.Server, which needs unexported fields. overlay.py adds the files of this
+// directory to etcd's package of this name.
+
+import (
+	"time"
+
+	"go.etcd.io/etcd/etcdserver/api/rafthttp"
+	"go.etcd.io/etcd/raft"
+
+	"go.uber.org/zap"
+)
+
+var _ rafthttp.Server = (*EtcdServer)(nil)
+
+// RaftSetup implements rafthttp.Server.
+func (s *EtcdServer) RaftSetup() rafthttp.RaftSetup {
+	return rafthttp.RaftSetup{
+		Node:            s.r.Node,
+		Storage:         s.r.raftStorage,
+		Heartbeat:       time.Duration(s.Cfg.TickMs) * time.Millisecond,
+		ElectionTimeout: time.Duration(s.Cfg.TickMs) * time.Duration(s.Cfg.ElectionTicks) * time.Millisecond,
+		PreVote:         s.Cfg.PreVote,
+	}
+}
+
+// UseFastElection implements rafthttp.Server.
+func (s *EtcdServer) UseFastElection(node raft.Node, logger *zap.Logger) {
+	s.r.Node = node
+	s.lessor = &leaderLessor{Lessor: s.lessor, server: s, logger: logger,
+		extension: s.RaftSetup().ElectionTimeout}
+	s.peerRt = leaderRoundTripper{RoundTripper: s.peerRt, server: s}
+}
+
+// FailLostRequest implements rafthttp.Server.
+func (s *EtcdServer) FailLostRequest(id uint64) { s.w.Trigger(id, lostResult()) }
