@@ -86,7 +86,7 @@ func noticeIn(m *hawser.Message) (lossNotice, bool) {
 }
 
 // sendProposal sends a MsgProp like one of Raft.
-func (t *Transport) sendProposal(m *hawser.Message) {
+func (s *sender) sendProposal(m *hawser.Message) {
 	converted, _ := fromHawser(m) // Fails only for snapshots.
-	t.Send([]message{converted})
+	s.send([]message{converted})
 }

@@ -23,53 +23,54 @@ const (
 )
 
 // serveEarlierRelease responds to a member that asks for a port which this member does not have.
-func (t *Transport) serveEarlierRelease(w http.ResponseWriter, r *http.Request, from types.ID,
+func (s *portServer) serveEarlierRelease(w http.ResponseWriter, r *http.Request, from types.ID,
 	isKnown bool) {
 	if isKnown {
-		t.hurryLookUp(from)
-	} else if !t.Raft.IsIDRemoved(uint64(from)) {
-		t.askOthersAbout(r.Context(), from)
+		s.peers.change(from, (*peer).hurryLookUp)
+	} else if !s.node.raft.IsIDRemoved(uint64(from)) {
+		s.askOthersAbout(r.Context(), from)
 	}
 	http.Error(w, "this member has a later Hawser without a port, and opens the link itself",
 		http.StatusConflict)
 }
 
 // hurryLookUp requests the address of a member now, unless it is connected.
-func (t *Transport) hurryLookUp(id types.ID) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if p := t.peers[id]; p != nil && p.activeSince.IsZero() {
+func (p *peer) hurryLookUp() {
+	if p.activeSince.IsZero() {
 		p.wake()
 	}
 }
 
-// askOthersAbout connects to a member that has joined while this one was away, and that may lead.
-func (t *Transport) askOthersAbout(ctx context.Context, id types.ID) {
-	var known []url.URL
+// urls returns the peer URLs of all members.
+func (t *peerTable) urls() (all []url.URL) {
 	t.mu.RLock()
-	for _, p := range t.peers {
+	defer t.mu.RUnlock()
+	for _, p := range t.byID {
 		for _, r := range p.routes {
-			known = append(known, r.url)
+			all = append(all, r.url)
 		}
 	}
-	t.mu.RUnlock()
-	for _, u := range known {
-		if urls, err := types.NewURLs(t.requestURLsOf(ctx, id, u)); err == nil {
-			t.AddRemote(id, urls.StringSlice())
+	return all
+}
+
+// askOthersAbout connects to a member that has joined while this one was away, and that may lead.
+func (s *portServer) askOthersAbout(ctx context.Context, id types.ID) {
+	for _, u := range s.peers.urls() {
+		if urls, err := types.NewURLs(s.peers.client.requestURLsOf(ctx, id, u)); err == nil {
+			s.addRemote(id, urls.StringSlice())
 			return
 		}
 	}
 }
 
 // requestURLsOf returns the peer URLs that the member at `u` has for another one, or nil.
-func (t *Transport) requestURLsOf(ctx context.Context, id types.ID, u url.URL) []string {
+func (c *portClient) requestURLsOf(ctx context.Context, id types.ID, u url.URL) []string {
 	u.Path = membersPath
-	request, err := http.NewRequestWithContext(ctx, "GET", u.String(), nil)
+	request, err := c.newRequest(ctx, "GET", u.String(), "")
 	if err != nil {
 		return nil
 	}
-	request.Close = true // See requestAddresses.
-	response, err := t.client.Do(request)
+	response, err := c.http.Do(request)
 	if err != nil {
 		return nil
 	}

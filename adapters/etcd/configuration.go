@@ -22,8 +22,7 @@ const (
 
 // followConfiguration runs until the transport stops. In a program other than etcd's server, the node
 // has no list of members.
-func (t *Transport) followConfiguration(node raft.Node) {
-	defer t.running.Done()
+func (t *peerTable) followConfiguration(node raft.Node) {
 	var known []hawser.Member
 	for pause := configurationInterval; ; {
 		status := node.Status()
@@ -42,7 +41,7 @@ func (t *Transport) followConfiguration(node raft.Node) {
 			}
 		case <-t.reconfigured:
 			pause = configurationInterval
-		case <-t.ctx.Done():
+		case <-t.node.ctx.Done():
 			return
 		}
 	}
@@ -71,12 +70,12 @@ func membersIn(status *raft.Status) []hawser.Member {
 // withHawser leaves out the official members, whose state the node cannot know. If one of them is a
 // voter, the others lose their votes. The node then keeps their names, but has no verdict and no fast
 // elections.
-func (t *Transport) withHawser(members []hawser.Member) (rest []hawser.Member) {
+func (t *peerTable) withHawser(members []hawser.Member) (rest []hawser.Member) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	lacksVoter := false
 	for _, member := range members {
-		if p := t.peers[types.ID(member.Node)]; p == nil || !p.isOfficial {
+		if p := t.byID[types.ID(member.Node)]; p == nil || !p.isOfficial {
 			rest = append(rest, member)
 		} else if member.Votes {
 			lacksVoter = true
@@ -89,15 +88,15 @@ func (t *Transport) withHawser(members []hawser.Member) (rest []hawser.Member) {
 }
 
 // setOfficial records whether a member lacks Hawser. Such a member is no peer of the node, which would
-// show it as down. Requires the lock.
-func (t *Transport) setOfficial(p *peer, isOfficial bool) {
+// show it as down.
+func (p *peer) setOfficial(isOfficial bool) {
 	if p.isOfficial == isOfficial {
 		return
 	}
 	if p.isOfficial = isOfficial; isOfficial {
-		t.node.RemovePeer(uint64(p.id))
+		p.table.node.RemovePeer(uint64(p.id))
 	} else {
-		t.node.SetPeer(uint64(p.id)) // lookUp repeats this with addresses, and logs an error.
+		p.table.node.SetPeer(uint64(p.id)) // lookUp repeats this with addresses, and logs an error.
 	}
-	wake(t.reconfigured)
+	wake(p.table.reconfigured)
 }

@@ -3,7 +3,6 @@ package rafthttp
 // Gives Raft the proposals of other members, with fast_election.
 
 import (
-	"context"
 	"errors"
 	"time"
 
@@ -23,21 +22,22 @@ const (
 
 // forwardedWrites is the leader's side of bound_writes.go. One goroutine uses it.
 type forwardedWrites struct {
-	transport *Transport
-	raft      *serverRaft
-	term      uint64            // The last term in which this process is known to have led.
-	expected  map[uint64]uint64 // The number of the next write in `term`, by sender.
+	node     *localNode
+	out      *sender
+	raft     *serverRaft
+	term     uint64            // The last term in which this process is known to have led.
+	expected map[uint64]uint64 // The number of the next write in `term`, by sender.
 }
 
 // step handles a received proposal.
-func (f *forwardedWrites) step(ctx context.Context, proposal message) error {
-	m := toHawser(&proposal)
-	if w, ok := boundWriteIn(&m); ok {
-		return f.stepBound(ctx, &m, w)
+func (f *forwardedWrites) step(a arrival) error {
+	m, ctx := a.message, f.node.ctx
+	if w, ok := boundWriteIn(m); ok {
+		return f.stepBound(m, w)
 	}
 	isWrite := len(m.Entries) == 1 && m.Entries[0].Type == uint32(raftpb.EntryNormal)
-	if !isWrite || m.To != uint64(f.transport.ID) || f.raft.server.IsIDRemoved(m.From) {
-		return f.raft.server.Process(ctx, proposal)
+	if !isWrite || m.To != uint64(f.node.id) || f.raft.server.IsIDRemoved(m.From) {
+		return f.node.step(m)
 	}
 	for {
 		// Unlike Process, Propose reports whether Raft has taken the entry.
@@ -50,7 +50,7 @@ func (f *forwardedWrites) step(ctx context.Context, proposal message) error {
 }
 
 // stepBound gives Raft the write `w` of a message, and reports the writes that Raft will never get.
-func (f *forwardedWrites) stepBound(ctx context.Context, m *hawser.Message, w boundWrite) error {
+func (f *forwardedWrites) stepBound(m *hawser.Message, w boundWrite) error {
 	// Another process cannot know which numbers the leader has taken.
 	if !f.hasLed(w.term) {
 		return raft.ErrProposalDropped
@@ -72,14 +72,13 @@ func (f *forwardedWrites) stepBound(ctx context.Context, m *hawser.Message, w bo
 			lost.end++
 		}
 		if isProbe || lost.first < lost.end {
-			f.transport.sendProposal(lost.message(m.To, m.From))
+			f.out.sendProposal(lost.message(m.To, m.From))
 		}
 	}
 	if isProbe || isRefused {
 		return nil
 	}
-	proposal, _ := fromHawser(proposalOf(m.From, m.To, w.term, w.data)) // Fails only for snapshots.
-	return f.raft.server.Process(ctx, proposal)
+	return f.node.step(proposalOf(m.From, m.To, w.term, w.data))
 }
 
 // hasLed returns true if this process leads a term, or has led it and taken no writes of a later one.

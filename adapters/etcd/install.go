@@ -10,8 +10,10 @@ import (
 	"io"
 	"math"
 	"os"
+	"sync"
 	"time"
 
+	"go.etcd.io/etcd/etcdserver/api/snap"
 	"go.etcd.io/etcd/pkg/types"
 
 	"go.uber.org/zap"
@@ -30,49 +32,51 @@ const (
 	snapshotMissing    = "missing"
 )
 
-// installation is the state of a snapshot that has arrived. Transport.mu guards it.
+// installation is the state of a snapshot that has arrived.
 type installation struct {
 	index uint64
 	ended bool
 	err   error
 }
 
-func (t *Transport) onSnapshot(e *hawser.Envelope, path string) {
+type installer struct {
+	node        *localNode
+	peers       *peerTable
+	snapshotter *snap.Snapshotter
+
+	mu   sync.Mutex
+	last map[uint64]*installation // By sender.
+}
+
+func (i *installer) onSnapshot(e *hawser.Envelope, path string) {
 	from, header := e.Node, &e.Message
 	m, err := fromHawser(header)
-	if _, accepted := t.sender(from); !accepted || err != nil || !isSnapshot(&m) {
+	if !i.peers.state(from).isAccepted() || err != nil || !isSnapshot(&m) {
 		os.Remove(path)
 		return
 	}
 	state := &installation{index: snapshotIndex(&m)}
-	t.mu.Lock()
-	t.installations[from] = state
-	t.mu.Unlock()
-	t.running.Add(1)
-	go func() {
-		defer t.running.Done()
-		err := t.install(from, path, header.Context)
-		t.mu.Lock()
-		defer t.mu.Unlock()
+	i.mu.Lock()
+	i.last[from] = state
+	i.mu.Unlock()
+	i.node.spawn(func() {
+		err := i.install(from, path, header.Context)
+		i.mu.Lock()
+		defer i.mu.Unlock()
 		state.ended, state.err = true, err
-	}()
+	})
 }
 
 // onInstalledCall handles a call of installedEndpoint.
-func (t *Transport) onInstalledCall(r *hawser.Request) {
+func (i *installer) onInstalledCall(r *hawser.Request) {
 	if len(r.Data) != 8 {
 		r.Fail(hawser.RequestError, "the request is not the index of a snapshot")
 		return
 	}
-	var state installation
-	t.mu.RLock()
-	last := t.installations[r.From]
-	if last != nil {
-		state = *last
-	}
-	t.mu.RUnlock()
-	switch {
-	case last == nil || state.index != binary.BigEndian.Uint64(r.Data):
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	switch state := i.last[r.From]; {
+	case state == nil || state.index != binary.BigEndian.Uint64(r.Data):
 		r.Respond([]byte(snapshotMissing))
 	case !state.ended:
 		r.Respond([]byte(snapshotInstalling))
@@ -85,18 +89,18 @@ func (t *Transport) onInstalledCall(r *hawser.Request) {
 
 // install stores the database of a snapshot and passes the snapshot to Raft. `size` is the context
 // of the message.
-func (t *Transport) install(from uint64, path string, size []byte) error {
+func (i *installer) install(from uint64, path string, size []byte) error {
 	id, begin := types.ID(from).String(), time.Now()
 	inflight := snapshotReceiveInflights.WithLabelValues(id)
 	inflight.Inc()
 	defer inflight.Dec()
-	m, err := t.readSnapshot(path, size)
+	m, err := i.readSnapshot(path, size)
 	if err == nil {
-		err = t.Raft.Process(t.ctx, m)
+		err = i.node.raft.Process(i.node.ctx, m)
 	}
 	if err != nil {
 		snapshotReceiveFailures.WithLabelValues(id).Inc()
-		t.warnings.Warn("cannot install a snapshot", zap.String("from", id), zap.Error(err))
+		i.node.warnings.Warn("cannot install a snapshot", zap.String("from", id), zap.Error(err))
 		return err
 	}
 	snapshotReceive.WithLabelValues(id).Inc()
@@ -105,14 +109,14 @@ func (t *Transport) install(from uint64, path string, size []byte) error {
 }
 
 // readSnapshot stores the database in the file of a snapshot, and deletes the file.
-func (t *Transport) readSnapshot(path string, size []byte) (m message, err error) {
+func (i *installer) readSnapshot(path string, size []byte) (m message, err error) {
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
 	os.Remove(path) // The file exists until it is closed, or the process is killed.
 	if err != nil {
 		return m, err
 	}
 	defer file.Close()
-	if t.Snapshotter == nil {
+	if i.snapshotter == nil {
 		return m, errors.New("the transport has no Snapshotter")
 	}
 	info, err := file.Stat()
@@ -127,7 +131,7 @@ func (t *Transport) readSnapshot(path string, size []byte) (m message, err error
 	if m, err = readSnapshotMessage(file, info.Size()); err != nil {
 		return m, err
 	}
-	_, err = t.Snapshotter.SaveDBFrom(readerUntil{t.ctx, &shrinkingFile{file: file}}, snapshotIndex(&m))
+	_, err = i.snapshotter.SaveDBFrom(readerUntil{i.node.ctx, &shrinkingFile{file: file}}, snapshotIndex(&m))
 	return m, err
 }
 

@@ -40,10 +40,10 @@ const (
 var errLargeMalformed = errors.New("the large message is malformed")
 
 // sendLarge returns when a member has queued an append or a proposal for its Raft.
-func (t *Transport) sendLarge(ctx context.Context, p *peer, m *hawser.Message) error {
+func (s *sender) sendLarge(ctx context.Context, p *peer, m *hawser.Message) error {
 	// Content could overtake earlier appends. A member without the endpoints would store all of it
 	// before refusing it.
-	if err := t.askLimits(ctx, p); err != nil {
+	if err := s.askLimits(ctx, p); err != nil {
 		return err
 	}
 	content, size, err := encodeLarge(m)
@@ -54,7 +54,7 @@ func (t *Transport) sendLarge(ctx context.Context, p *peer, m *hawser.Message) e
 	if m.Type == uint32(raftpb.MsgProp) {
 		endpoint = largeProposalEndpoint
 	}
-	_, err = t.node.CallWithContent(ctx, uint64(p.id), endpoint,
+	_, err = s.node.CallWithContent(ctx, uint64(p.id), endpoint,
 		binary.BigEndian.AppendUint64(nil, size), &content,
 		hawser.ContentTimeouts{Stall: largeStallLimit, Response: largeStallLimit})
 	return err
@@ -112,43 +112,41 @@ func decodeLarge(content []byte, kind raftpb.MessageType) (*hawser.Message, erro
 }
 
 // largeEndpoint returns the function of the endpoint for a type of messages.
-func (t *Transport) largeEndpoint(kind raftpb.MessageType) func(*hawser.Request) {
-	return func(r *hawser.Request) {
-		if _, accepted := t.sender(r.From); !accepted || len(r.Data) != 8 {
-			r.Fail(hawser.RequestError, "the large message is not accepted")
+func (r *receiver) largeEndpoint(kind raftpb.MessageType) func(*hawser.Request) {
+	return func(call *hawser.Request) {
+		if !r.peers.state(call.From).isAccepted() || len(call.Data) != 8 {
+			call.Fail(hawser.RequestError, "the large message is not accepted")
 			return
 		}
-		t.running.Add(1)
-		go func() {
-			defer t.running.Done()
-			err := t.receiveLarge(r, kind)
+		r.node.spawn(func() {
+			err := r.receiveLarge(call, kind)
 			if err == nil {
-				r.Respond(nil)
+				call.Respond(nil)
 				return
 			}
-			r.Fail(hawser.ServerError, err.Error())
-			if from := types.ID(r.From); t.ctx.Err() == nil {
+			call.Fail(hawser.ServerError, err.Error())
+			if from := types.ID(call.From); r.node.ctx.Err() == nil {
 				recvFailures.WithLabelValues(from.String()).Inc()
-				t.warnings.limited("cannot receive a large message", "",
+				r.node.warnings.limited("cannot receive a large message", "",
 					zap.Stringer("remote-peer-id", from), zap.Error(err))
 			}
-		}()
+		})
 	}
 }
 
 // receiveLarge reads the content of a call, and queues its message for Raft.
-func (t *Transport) receiveLarge(r *hawser.Request, kind raftpb.MessageType) error {
-	queue := &t.messages
+func (r *receiver) receiveLarge(call *hawser.Request, kind raftpb.MessageType) error {
+	queue := &r.messages
 	if kind == raftpb.MsgProp {
-		queue = &t.proposals
+		queue = &r.proposals
 	}
 	// The wait precedes the reading, so that repetitions for a stalled Raft take no memory.
-	ctx, cancel := context.WithTimeout(t.ctx, largeStallLimit)
+	ctx, cancel := context.WithTimeout(r.node.ctx, largeStallLimit)
 	defer cancel()
 	if !queue.memory.awaitRoom(ctx) {
 		return errors.New("too many messages wait for Raft")
 	}
-	content, err := readLarge(r.File, binary.BigEndian.Uint64(r.Data))
+	content, err := readLarge(call.File, binary.BigEndian.Uint64(call.Data))
 	if err != nil {
 		return err
 	}
@@ -156,22 +154,16 @@ func (t *Transport) receiveLarge(r *hawser.Request, kind raftpb.MessageType) err
 	if err != nil {
 		return err
 	}
-	p, accepted := t.sender(r.From)
+	from := r.peers.state(call.From)
 	// After evidence of a loss, the voter would take an append for a sign of life.
-	if !accepted || (kind == raftpb.MsgApp && p != nil && t.isLost(p)) {
+	if !from.isAccepted() || (kind == raftpb.MsgApp && from.isLost) {
 		return errors.New("the sender is lost")
 	}
-	if p != nil {
-		p.received.Add(float64(m.Size()))
+	if from.peer != nil {
+		from.peer.received.Add(float64(m.Size()))
 	}
-	t.enqueueAdmitted(arrival{from: r.From, message: m})
+	r.enqueueAdmitted(arrival{from: call.From, message: m})
 	return nil
-}
-
-func (t *Transport) isLost(p *peer) bool {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return p.lost
 }
 
 // readLarge returns all content, which must have this size. It takes memory as the bytes arrive.

@@ -124,34 +124,30 @@ func (q *largeQueue) advance(parent context.Context, hasFailed bool,
 }
 
 // drainLarge sends the messages of a queue until it is inactive.
-func (t *Transport) drainLarge(p *peer, q *largeQueue) {
-	defer t.running.Done()
-	t.flush() // The earlier appends must not be overtaken.
+func (s *sender) drainLarge(p *peer, q *largeQueue) {
+	s.flush() // The earlier appends must not be overtaken.
 	for hasFailed := false; ; {
-		ctx, m, ok := q.advance(t.ctx, hasFailed)
+		ctx, m, ok := q.advance(s.node.ctx, hasFailed)
 		if !ok {
-			if hasFailed && t.ctx.Err() == nil {
-				t.reportUnsent(uint64(p.id))
+			if hasFailed && s.node.ctx.Err() == nil {
+				s.reportUnsent(uint64(p.id))
 			}
 			return
 		}
 		// The appends of a later term stay if they have ended this one.
-		hasFailed = (t.sendQueued(ctx, p, &m) != nil && ctx.Err() == nil) || t.ctx.Err() != nil
+		hasFailed = (s.sendQueued(ctx, p, &m) != nil && ctx.Err() == nil) || s.node.ctx.Err() != nil
 	}
 }
 
-func (t *Transport) sendQueued(ctx context.Context, p *peer, m *hawser.Message) error {
-	t.mu.RLock()
-	limits := p.limits
-	t.mu.RUnlock()
-	if limits.allow(m) {
-		return t.node.SendEnvelope(&hawser.Envelope{Node: m.To, Message: *m})
+func (s *sender) sendQueued(ctx context.Context, p *peer, m *hawser.Message) error {
+	if p.limits.Load().allow(m) {
+		return s.node.SendEnvelope(&hawser.Envelope{Node: m.To, Message: *m})
 	}
-	err := t.sendLarge(ctx, p, m)
+	err := s.sendLarge(ctx, p, m)
 	if err == nil {
 		p.probe.onDelivered(m)
 	} else if ctx.Err() == nil {
-		t.warnLargeNotSent(p.id, err)
+		s.warnLargeNotSent(p.id, err)
 	}
 	return err
 }

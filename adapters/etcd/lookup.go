@@ -45,32 +45,30 @@ var (
 	errUnavailable   = errors.New("status 503") // Of a member that stops, or of its proxy.
 )
 
-// Handler returns the handler for requests below RaftPrefix.
-func (t *Transport) Handler() http.Handler {
-	mux := http.NewServeMux()
-	mux.HandleFunc(addressPath, t.serveAddress)
-	mux.HandleFunc(upgradePath, t.serveUpgrade)
-	mux.Handle("/", t.http.Handler())
-	return mux
+// portServer responds to the requests for Hawser at the peer port of this member.
+type portServer struct {
+	node      *localNode
+	peers     *peerTable
+	addRemote func(types.ID, []string)
 }
 
 // admits returns true if a request is from this cluster and this member runs. It responds otherwise.
-func (t *Transport) admits(w http.ResponseWriter, r *http.Request) bool {
-	if cluster := r.Header.Get("X-Etcd-Cluster-ID"); cluster != t.ClusterID.String() {
-		err := fmt.Errorf("cluster ID mismatch: %.16q is not %q", cluster, t.ClusterID)
-		t.warnOfRequest(r, "refused a member of another cluster", err)
+func (s *portServer) admits(w http.ResponseWriter, r *http.Request) bool {
+	if cluster := r.Header.Get("X-Etcd-Cluster-ID"); cluster != s.node.cluster.String() {
+		err := fmt.Errorf("cluster ID mismatch: %.16q is not %q", cluster, s.node.cluster)
+		s.warnOfRequest(r, "refused a member of another cluster", err)
 		http.Error(w, err.Error(), http.StatusPreconditionFailed)
 		return false
 	}
-	if t.ctx.Err() != nil {
+	if s.node.ctx.Err() != nil {
 		http.Error(w, "the member has stopped", http.StatusServiceUnavailable)
 		return false
 	}
 	return true
 }
 
-func (t *Transport) serveAddress(w http.ResponseWriter, r *http.Request) {
-	if !t.admits(w, r) {
+func (s *portServer) serveAddress(w http.ResponseWriter, r *http.Request) {
+	if !s.admits(w, r) {
 		return
 	}
 	from, err := types.IDFromString(r.Header.Get("X-Server-From"))
@@ -78,65 +76,63 @@ func (t *Transport) serveAddress(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "the request has no valid member id", http.StatusBadRequest)
 		return
 	}
-	isKnown, upgrades := t.noteRequest(from), r.Header.Get(upgradesHeader) != ""
+	isKnown, upgrades := s.peers.noteRequest(from), r.Header.Get(upgradesHeader) != ""
 	w.Header().Set(upgradesHeader, upgradeProtocol)
-	w.Header().Set(memberHeader, t.ID.String())
-	if !t.hasPort {
+	w.Header().Set(memberHeader, s.node.id.String())
+	if !s.node.hasPort {
 		if !upgrades {
-			t.serveEarlierRelease(w, r, from, isKnown)
+			s.serveEarlierRelease(w, r, from, isKnown)
 		}
 		return
 	}
-	if err = t.trustSender(from, r); err != nil {
+	if err = s.trustSender(from, r); err != nil {
 		if !upgrades {
-			t.warnOfRequest(r, "refused the certificate of a member", err)
+			s.warnOfRequest(r, "refused the certificate of a member", err)
 			http.Error(w, "the certificate is refused: "+err.Error(), http.StatusBadRequest)
 		}
 		return
 	}
-	if len(t.advertised) > 0 {
-		w.Header().Set(addressesHeader, strings.Join(t.advertised, ","))
+	if len(s.node.advertised) > 0 {
+		w.Header().Set(addressesHeader, strings.Join(s.node.advertised, ","))
 	}
-	fmt.Fprintf(w, "%s\n%s", t.portFor(r), t.certificate())
+	fmt.Fprintf(w, "%s\n%s", s.node.portFor(r), s.node.certificate())
 }
 
-func (t *Transport) warnOfRequest(r *http.Request, message string, err error) {
-	t.warnings.limited(message, "", zap.String("remote-address", r.RemoteAddr),
+func (s *portServer) warnOfRequest(r *http.Request, message string, err error) {
+	s.node.warnings.limited(message, "", zap.String("remote-address", r.RemoteAddr),
 		zap.String("remote-peer-id", fmt.Sprintf("%.16s", r.Header.Get("X-Server-From"))),
 		zap.Error(err))
 }
 
 // certificate returns the certificate of this member, or "" without TLS.
-func (t *Transport) certificate() string {
-	if t.identity == nil {
+func (n *localNode) certificate() string {
+	if n.identity == nil {
 		return ""
 	}
-	return t.identity.certificate
+	return n.identity.certificate
 }
 
 // trustSender trusts the certificate in a request, if this member uses TLS.
-func (t *Transport) trustSender(from types.ID, r *http.Request) error {
-	if t.identity == nil {
+func (s *portServer) trustSender(from types.ID, r *http.Request) error {
+	if s.node.identity == nil {
 		return nil
 	}
 	body, err := io.ReadAll(io.LimitReader(r.Body, maxAddressBytes))
 	if err != nil {
 		return err
 	}
-	return t.identity.trust(from, body)
+	return s.node.identity.trust(from, body)
 }
 
 // requestAddresses returns the addresses of the Hawser of a member, from one of its peer URLs.
-func (t *Transport) requestAddresses(ctx context.Context, id types.ID, u url.URL,
+func (c *portClient) requestAddresses(ctx context.Context, id types.ID, u url.URL,
 ) ([]string, error) {
-	request, err := t.newRequest(ctx, u.String()+addressPath, t.certificate())
+	request, err := c.newRequest(ctx, "POST", u.String()+addressPath, c.node.certificate())
 	if err != nil {
 		return nil, err
 	}
 	request.Header.Set(upgradesHeader, upgradeProtocol)
-	// A connection that was made with an outdated name would keep leading to another member.
-	request.Close = true
-	response, err := t.client.Do(request)
+	response, err := c.http.Do(request)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +143,7 @@ func (t *Transport) requestAddresses(ctx context.Context, id types.ID, u url.URL
 	if found := response.Header.Get(memberHeader); found != "" && found != id.String() {
 		return nil, fmt.Errorf("member ID mismatch: %.16q is at the URL of %q", found, id)
 	}
-	addresses, err := t.ownPortIn(ctx, response, u)
+	addresses, err := c.ownPortIn(ctx, response, u)
 	// The member has no port, or only one of the two members has TLS.
 	if err != nil && response.Header.Get(upgradesHeader) != "" {
 		return []string{hawser.AppAddress(u.String())}, nil
@@ -157,7 +153,7 @@ func (t *Transport) requestAddresses(ctx context.Context, id types.ID, u url.URL
 
 // ownPortIn returns the addresses of the port in the response from a peer URL, when the node can
 // connect to them.
-func (t *Transport) ownPortIn(ctx context.Context, response *http.Response, u url.URL,
+func (c *portClient) ownPortIn(ctx context.Context, response *http.Response, u url.URL,
 ) ([]string, error) {
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxAddressBytes))
 	if err != nil {
@@ -167,11 +163,11 @@ func (t *Transport) ownPortIn(ctx context.Context, response *http.Response, u ur
 	if _, err = strconv.ParseUint(port, 10, 16); err != nil {
 		return nil, fmt.Errorf("the response has %.40q instead of a port", port)
 	}
-	if t.identity != nil {
-		if err = t.identity.trustAny([]byte(certificate)); err != nil {
+	if c.node.identity != nil {
+		if err = c.node.identity.trustAny([]byte(certificate)); err != nil {
 			return nil, fmt.Errorf("the certificate of the member is refused: %w", err)
 		}
-		t.identity.awaitReload(ctx)
+		c.node.identity.awaitReload(ctx)
 	}
 	if advertised := splitAddresses(response.Header.Get(addressesHeader)); len(advertised) > 0 {
 		return advertised, nil

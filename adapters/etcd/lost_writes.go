@@ -17,7 +17,6 @@ const (
 
 // run returns when the transport stops.
 func (o *ownWrites) run() {
-	defer o.transport.running.Done()
 	ticker := time.NewTicker(sweepInterval)
 	defer ticker.Stop()
 	for {
@@ -31,7 +30,7 @@ func (o *ownWrites) run() {
 		case <-o.newTerm:
 		case <-ticker.C:
 			o.sweep()
-		case <-o.transport.ctx.Done():
+		case <-o.node.ctx.Done():
 			return
 		}
 	}

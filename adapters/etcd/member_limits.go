@@ -72,18 +72,18 @@ func (l memberLimits) lowerTo(other memberLimits) memberLimits {
 	return l
 }
 
-func (t *Transport) onLimitsCall(r *hawser.Request) {
-	response := binary.BigEndian.AppendUint64(nil, t.limits.bytes)
-	r.Respond(binary.BigEndian.AppendUint64(response, t.limits.entries))
+func (n *localNode) onLimitsCall(r *hawser.Request) {
+	response := binary.BigEndian.AppendUint64(nil, n.limits.bytes)
+	r.Respond(binary.BigEndian.AppendUint64(response, n.limits.entries))
 }
 
 // askLimits updates the limits for a member. When it returns nil, the member has received the
 // appends that were sent before, unless they are lost.
-func (t *Transport) askLimits(ctx context.Context, p *peer) error {
+func (s *sender) askLimits(ctx context.Context, p *peer) error {
 	ctx, cancel := context.WithTimeout(ctx, limitsPatience)
 	defer cancel()
-	response, err := t.node.Call(ctx, uint64(p.id), limitsEndpoint, nil)
-	limits := t.limits
+	response, err := s.node.Call(ctx, uint64(p.id), limitsEndpoint, nil)
+	limits := s.node.limits
 	var failed *hawser.CallError
 	switch {
 	case errors.As(err, &failed) && failed.Status == hawser.UnknownEndpoint:
@@ -96,29 +96,25 @@ func (t *Transport) askLimits(ctx context.Context, p *peer) error {
 		limits = limits.lowerTo(memberLimits{
 			bytes: binary.BigEndian.Uint64(response), entries: binary.BigEndian.Uint64(response[8:])})
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	p.limits = limits
+	p.limits.Store(&limits)
 	return err
 }
 
 // refreshLimits calls askLimits on another goroutine, for a member that has connected or for which a
 // message was too large. Only the event loop calls it.
-func (t *Transport) refreshLimits(id uint64, wasTooLarge bool) {
-	p, _ := t.sender(id)
+func (s *sender) refreshLimits(id uint64, wasTooLarge bool) {
+	p := s.peers.state(id).peer
 	if p == nil {
 		return
 	}
-	t.running.Add(1)
-	go func() {
-		defer t.running.Done()
-		if err := t.askLimits(t.ctx, p); wasTooLarge && err == errTakesNoLargeMessage {
-			t.warnLargeNotSent(p.id, err)
+	s.node.spawn(func() {
+		if err := s.askLimits(s.node.ctx, p); wasTooLarge && err == errTakesNoLargeMessage {
+			s.warnLargeNotSent(p.id, err)
 		}
-	}()
+	})
 }
 
-func (t *Transport) warnLargeNotSent(to types.ID, err error) {
-	t.warnings.limited("cannot send a large message", to.String(),
+func (s *sender) warnLargeNotSent(to types.ID, err error) {
+	s.node.warnings.limited("cannot send a large message", to.String(),
 		zap.Stringer("remote-peer-id", to), zap.Error(err))
 }

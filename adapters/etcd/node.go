@@ -1,17 +1,46 @@
 package rafthttp
 
-// Creates the Hawser node of a member, and what the node needs.
-
 import (
+	"context"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 
 	"go.etcd.io/etcd/etcdserver/api/snap"
+	"go.etcd.io/etcd/pkg/transport"
+	"go.etcd.io/etcd/pkg/types"
+
+	"go.uber.org/zap"
 
 	"hawser"
 )
+
+// localNode is the Hawser node of this member, with its files and goroutines. All parts of the transport
+// share it, and its fields do not change after open.
+type localNode struct {
+	*hawser.Node
+	id, cluster types.ID
+	raft        Raft
+	warnings    *warnings
+	hasPort     bool      // True if the node listens at a port of its own.
+	hasRDMA     bool      // True if the node may use RDMA without such a port.
+	advertised  []string  // The option advertised_addresses.
+	directory   string    // Of arriving snapshots. Empty unless open has made it.
+	identity    *identity // nil without TLS
+	limits      memberLimits
+	memory      sharedMemory
+	ctx         context.Context // Ends with Stop.
+	cancel      context.CancelFunc
+	running     sync.WaitGroup
+}
+
+func newLocalNode(id, cluster types.ID, raft Raft, logger *zap.Logger) *localNode {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &localNode{id: id, cluster: cluster, raft: raft, warnings: newWarnings(logger), ctx: ctx, cancel: cancel}
+}
 
 // optionsOfEnvironment returns the options in the environment variable HAWSER_OPTIONS, which are
 // separated by spaces, such as "admin_address=127.0.0.1:7101".
@@ -24,69 +53,96 @@ func optionsOfEnvironment() map[string]string {
 	return options
 }
 
-// createNode creates the node. After an error, the caller must call releaseNode.
-func (t *Transport) createNode() (err error) {
+// open creates the node.
+func (n *localNode) open(tlsInfo transport.TLSInfo, snapshotter *snap.Snapshotter,
+	dial func(context.Context, string) (net.Conn, error), handler hawser.Handler) error {
 	chosen := optionsOfEnvironment()
 	if _, ok := chosen["listen_address"]; !ok {
 		chosen["listen_address"] = hawser.NoListener
 	}
-	t.hasPort = chosen["listen_address"] != hawser.NoListener
-	if !t.hasPort && chosen["link_policy"] == "rdma" && chosen["rdma_listen_address"] == "" {
+	n.hasPort = chosen["listen_address"] != hawser.NoListener
+	if !n.hasPort && chosen["link_policy"] == "rdma" && chosen["rdma_listen_address"] == "" {
 		chosen["rdma_listen_address"] = "0.0.0.0:0"
 	}
-	t.hasRDMA = chosen["rdma_listen_address"] != ""
-	options, err := t.securityOptions()
+	n.hasRDMA = chosen["rdma_listen_address"] != ""
+	options, err := n.securityOptions(tlsInfo)
 	if err != nil {
 		return err
 	}
 	// Raft accepts appends of any length, and a response confirms all entries up to its index.
 	options["merge_runs"] = "true"
 	if _, ok := chosen["snapshot_directory"]; !ok {
-		if t.directory, err = makeSnapshotDirectory(t.Snapshotter); err != nil {
+		if n.directory, err = makeSnapshotDirectory(snapshotter); err != nil {
 			return fmt.Errorf("hawser: cannot make the directory for snapshots: %w", err)
 		}
-		options["snapshot_directory"] = t.directory
+		options["snapshot_directory"] = n.directory
 	}
 	for name, value := range chosen {
 		options[name] = value
 	}
-	t.advertised = splitAddresses(options["advertised_addresses"])
-	t.limits = limitsOfOptions(options)
-	t.node, err = hawser.New(hawser.Options{NodeID: uint64(t.ID), Cluster: t.ClusterID.String(),
-		Logger: t.warnings.Logger, Dial: t.dialPeerURL, More: options}, t.handler())
+	n.advertised = splitAddresses(options["advertised_addresses"])
+	n.limits = limitsOfOptions(options)
+	n.Node, err = hawser.New(hawser.Options{NodeID: uint64(n.id), Cluster: n.cluster.String(),
+		Logger: n.warnings.Logger, Dial: dial, More: options}, handler)
+	if err == nil {
+		n.memory.limit = n.MemoryBytesMax()
+	}
 	return err
 }
 
 // securityOptions returns the options for links that do not pass the peer port, and makes the identity
 // that these need with TLS.
-func (t *Transport) securityOptions() (map[string]string, error) {
-	if t.TLSInfo.Empty() {
+func (n *localNode) securityOptions(tlsInfo transport.TLSInfo) (map[string]string, error) {
+	if tlsInfo.Empty() {
 		return map[string]string{"allow_insecure_network": "true"}, nil
 	}
-	config, err := t.TLSInfo.ServerConfig()
+	config, err := tlsInfo.ServerConfig()
 	if err != nil {
 		return nil, err
 	}
 	// A member without a port must start with any rules. It only connects to ports that others have opened.
 	rules, err := tlsRulesOf(config)
-	if err != nil && t.hasPort {
+	if err != nil && n.hasPort {
 		return nil, err
 	}
-	if t.identity, err = newIdentity(t.ClusterID, t.ID, rules.needRSA()); err != nil {
+	if n.identity, err = newIdentity(n.cluster, n.id, rules.needRSA()); err != nil {
 		return nil, fmt.Errorf("hawser: cannot make a certificate: %w", err)
 	}
-	options := t.identity.options()
+	options := n.identity.options()
 	rules.addTo(options)
 	return options, nil
 }
 
-// releaseNode frees what createNode has made for the node, which must have stopped.
-func (t *Transport) releaseNode() {
-	if t.identity != nil {
-		t.identity.close()
+// spawn runs a function on a goroutine for which release waits.
+func (n *localNode) spawn(task func()) {
+	n.running.Add(1)
+	go func() {
+		defer n.running.Done()
+		task()
+	}()
+}
+
+// step gives a message to Raft.
+func (n *localNode) step(m *hawser.Message) error {
+	converted, err := fromHawser(m)
+	if err != nil {
+		return err
 	}
-	if t.directory != "" {
-		os.RemoveAll(t.directory)
+	return n.raft.Process(n.ctx, converted)
+}
+
+// release stops the node and its goroutines, and frees what open has made, also after an error.
+func (n *localNode) release() {
+	n.cancel()
+	if n.Node != nil {
+		n.Close()
+	}
+	n.running.Wait()
+	if n.identity != nil {
+		n.identity.close()
+	}
+	if n.directory != "" {
+		os.RemoveAll(n.directory)
 	}
 }
 
@@ -98,7 +154,7 @@ func splitAddresses(list string) []string {
 // directory is next to that of the snapshotter, because etcd warns about unknown files in the
 // latter. Returns "" without a snapshotter, so that the node refuses files.
 //
-// The node makes the directory again if it vanishes, and releaseNode removes it. A directory that the
+// The node makes the directory again if it vanishes, and release removes it. A directory that the
 // option snapshot_directory names is neither emptied nor removed.
 func makeSnapshotDirectory(snapshotter *snap.Snapshotter) (string, error) {
 	if snapshotter == nil {

@@ -8,17 +8,12 @@ package rafthttp
 import (
 	"sync"
 
-	"go.etcd.io/etcd/raft"
-	"go.etcd.io/etcd/raft/raftpb"
-
 	"hawser"
 )
 
 // outbox has the messages that the node has not got yet. They refer to the data of Raft's entries,
 // which never changes. Any goroutine can use it.
 type outbox struct {
-	filled chan struct{} // Ends a wait of sendOutbox.
-
 	flushing sync.Mutex        // Keeps the batches in their order. Precedes mu.
 	spare    []hawser.Envelope // Empty memory for waiting. flushing guards it.
 
@@ -26,36 +21,16 @@ type outbox struct {
 	waiting []hawser.Envelope
 }
 
-// add appends a message. It returns true if so many wait that the caller should flush them.
-func (o *outbox) add(m *hawser.Message) (isFull bool) {
+func (o *outbox) add(m *hawser.Message) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.waiting = append(o.waiting, hawser.Envelope{Node: m.To, Message: *m})
-	return len(o.waiting) >= queueLength
 }
 
-// sendOutbox flushes the outbox whenever it is filled, until Stop.
-func (t *Transport) sendOutbox() {
-	defer t.running.Done()
-	for {
-		select {
-		case <-t.outbox.filled:
-			t.flush()
-		case <-t.ctx.Done():
-			return
-		}
-	}
-}
-
-// flush returns when the node has got all messages that were in the outbox. It must not be called with
-// Transport.mu. Raft gets the reports without a lock, so that it can call the transport.
-func (t *Transport) flush() {
-	for _, m := range t.outbox.passTo(t.node) {
-		t.reportUnsent(m.To)
-		if m.Type == uint32(raftpb.MsgSnap) {
-			t.Raft.ReportSnapshot(m.To, raft.SnapshotFailure)
-		}
-	}
+func (o *outbox) length() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.waiting)
 }
 
 // passTo gives all waiting messages to a node, and returns those that it refuses.

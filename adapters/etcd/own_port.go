@@ -24,52 +24,51 @@ import (
 // barringDelay returns how long a link may bypass a peer port that does not work. Tests replace it.
 var barringDelay = func() time.Duration { return ConnReadTimeout }
 
-// bypassesPeerPort returns true if the link to a member may use another port. Requires the lock.
-func (t *Transport) bypassesPeerPort(p *peer) bool { return t.hasPort || t.hasRDMA || p.hasPort }
+// bypassesPeerPort returns true if the link to the member may use another port.
+func (p *peer) bypassesPeerPort() bool {
+	return p.table.node.hasPort || p.table.node.hasRDMA || p.hasPort
+}
 
 // isBarred returns true if the link to a member must not carry messages. A member without known URLs
-// cannot be asked; its messages tell this member about it. Requires the lock.
-func (t *Transport) isBarred(p *peer) bool {
-	return t.bypassesPeerPort(p) && len(p.routes) > 0 && time.Since(p.admitted) > barringDelay()
+// cannot be asked; its messages tell this member about it.
+func (p *peer) isBarred() bool {
+	return p.bypassesPeerPort() && len(p.routes) > 0 && time.Since(p.admitted) > barringDelay()
 }
 
 // noteRequest records that a request of a member has passed the peer port. Returns false if the URLs
 // of the member are unknown.
-func (t *Transport) noteRequest(from types.ID) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	p := t.peers[from]
-	if p != nil {
-		p.admitted = time.Now()
-		t.setOfficial(p, false) // Its link follows, which the node would refuse.
-	}
-	return p != nil && len(p.routes) > 0
+func (t *peerTable) noteRequest(from types.ID) (hasURLs bool) {
+	t.change(from, func(p *peer) {
+		p.admitted, hasURLs = time.Now(), len(p.routes) > 0
+		p.setOfficial(false) // Its link follows, which the node would refuse.
+	})
+	return hasURLs
 }
 
 // warnIfBarred logs that the link to a connected member is not used.
-func (t *Transport) warnIfBarred(p *peer) {
-	t.mu.RLock()
-	isBarred := !p.activeSince.IsZero() && t.isBarred(p)
-	t.mu.RUnlock()
+func (p *peer) warnIfBarred() {
+	p.table.mu.RLock()
+	isBarred := !p.activeSince.IsZero() && p.isBarred()
+	p.table.mu.RUnlock()
 	if isBarred {
-		t.warnings.limited("the link to a member is not used while its peer URLs fail", p.id.String(),
+		p.table.node.warnings.limited("the link to a member is not used while its peer URLs fail", p.id.String(),
 			zap.Stringer("remote-peer-id", p.id))
 	}
 }
 
 // portFor returns the port of this member's Hawser at the host to which a request was sent.
-func (t *Transport) portFor(r *http.Request) string {
-	if len(t.advertised) == 0 {
-		_, port, _ := net.SplitHostPort(t.node.Address())
+func (n *localNode) portFor(r *http.Request) string {
+	if len(n.advertised) == 0 {
+		_, port, _ := net.SplitHostPort(n.Address())
 		return port
 	}
 	requested := url.URL{Host: r.Host}
-	for _, address := range t.advertised {
+	for _, address := range n.advertised {
 		if host, port, _ := net.SplitHostPort(address); host == requested.Hostname() {
 			return port
 		}
 	}
-	_, port, _ := net.SplitHostPort(t.advertised[0])
+	_, port, _ := net.SplitHostPort(n.advertised[0])
 	return port
 }
 

@@ -28,7 +28,6 @@ import (
 	"sync"
 	"time"
 
-	"go.etcd.io/etcd/pkg/types"
 	"go.etcd.io/etcd/raft"
 
 	"hawser"
@@ -68,12 +67,13 @@ type ownWrite struct {
 
 // ownWrites has the writes that are on their way. Any goroutine may use it.
 type ownWrites struct {
-	transport *Transport
-	raft      *serverRaft
-	sender    uint64        // See boundWrite.
-	newTerm   chan struct{} // Ends a wait of run.
+	node    *localNode
+	out     *sender
+	raft    *serverRaft
+	sender  uint64        // See boundWrite.
+	newTerm chan struct{} // Ends a wait of run.
 
-	mu           sync.Mutex    // Precedes Transport.mu. Keeps the messages in the order of their numbers.
+	mu           sync.Mutex    // Precedes peerTable.mu. Keeps the messages in the order of their numbers.
 	leader, term uint64        // leader is raft.None while Raft has none.
 	changed      chan struct{} // Is closed and replaced when these two change.
 	hasLed       bool          // True if this member leads `term`, or has led it.
@@ -84,8 +84,9 @@ type ownWrites struct {
 	open []ownWrite
 }
 
-func newOwnWrites(t *Transport, r *serverRaft) (*ownWrites, error) {
-	o := &ownWrites{transport: t, raft: r, newTerm: make(chan struct{}, 1), changed: make(chan struct{})}
+func newOwnWrites(node *localNode, out *sender, r *serverRaft) (*ownWrites, error) {
+	o := &ownWrites{node: node, out: out, raft: r, newTerm: make(chan struct{}, 1),
+		changed: make(chan struct{})}
 	if err := binary.Read(rand.Reader, binary.BigEndian, &o.sender); err != nil {
 		return nil, fmt.Errorf("hawser: cannot get a random number: %w", err)
 	}
@@ -101,7 +102,7 @@ func (o *ownWrites) setLeader(leader, term uint64) {
 	}
 	if o.leader = leader; term != o.term {
 		o.term, o.leaderBinds, o.probes, o.next = term, false, 0, firstNumber
-		o.hasLed = leader == uint64(o.transport.ID)
+		o.hasLed = leader == uint64(o.node.id)
 		o.probe()
 		wake(o.newTerm)
 	}
@@ -150,7 +151,7 @@ func (o *ownWrites) attempt(request writeRequest) error {
 		case <-changed:
 		case <-time.After(writePause):
 		case <-ctx.Done():
-		case <-o.transport.ctx.Done():
+		case <-o.node.ctx.Done():
 			return raft.ErrStopped
 		}
 	}
@@ -161,7 +162,7 @@ func (o *ownWrites) attempt(request writeRequest) error {
 // write, begin only returns a channel that is closed when the leader changes. It ends a write whose
 // only term is over.
 func (o *ownWrites) begin(w ownWrite) (local *hawser.Message, changed <-chan struct{}) {
-	self, isTransferring := uint64(o.transport.ID), o.raft.isTransferring()
+	self, isTransferring := uint64(o.node.id), o.raft.isTransferring()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if w.onlyTerm != 0 && (w.onlyTerm != o.term || !o.hasLed) {
@@ -174,42 +175,28 @@ func (o *ownWrites) begin(w ownWrite) (local *hawser.Message, changed <-chan str
 		o.open = append(o.open, w)
 		return proposalOf(self, self, o.term, w.data), nil
 	}
-	limits, isConnected := o.transport.limitsIfConnected(o.leader)
-	if !isConnected {
+	if !o.out.isReachable(o.leader) {
 		return nil, o.changed
 	}
 	m := proposalOf(self, o.leader, 0, w.data)
 	if w.isBound = o.leaderBinds; w.isBound {
 		m = boundWrite{o.term, o.sender, unnumbered, w.data}.message(self, o.leader)
-		if limits.allow(m) {
+		if p := o.out.peers.state(o.leader).peer; p != nil && p.limits.Load().allow(m) {
 			w.number, m.Index = o.next, o.next
 			o.next++
 		}
 	}
 	o.open = append(o.open, w)
-	o.transport.sendProposal(m)
+	o.out.sendProposal(m)
 	return nil, nil
 }
 
 // probe asks the leader whether it takes bound writes, and which ones it has missed. Requires the
 // lock.
 func (o *ownWrites) probe() {
-	if _, isConnected := o.transport.limitsIfConnected(o.leader); isConnected {
+	if o.out.isReachable(o.leader) {
 		o.probes++
-		o.transport.sendProposal(boundWrite{term: o.term, sender: o.sender, number: o.next}.message(
-			uint64(o.transport.ID), o.leader))
+		o.out.sendProposal(boundWrite{term: o.term, sender: o.sender, number: o.next}.message(
+			uint64(o.node.id), o.leader))
 	}
-}
-
-// limitsIfConnected returns the limits for another member, and true if it is reachable.
-func (t *Transport) limitsIfConnected(id uint64) (memberLimits, bool) {
-	t.mu.RLock()
-	p := t.peers[types.ID(id)]
-	if p == nil {
-		t.mu.RUnlock()
-		return memberLimits{}, false
-	}
-	limits := p.limits
-	t.mu.RUnlock()
-	return limits, t.isReachable(p)
 }

@@ -40,84 +40,67 @@ const slowDiskBytesPerSecond = 10 << 20
 // How often the sender of a snapshot checks the limits, and asks whether it is installed.
 const snapshotCheckInterval = 50 * time.Millisecond
 
-// snapshotJob is a snapshot that is being sent.
+// snapshotJob sends one snapshot over Hawser.
 type snapshotJob struct {
-	cancel context.CancelFunc
-	ended  chan struct{}
+	node       *localNode
+	peers      *peerTable
+	to         uint64
+	cancel     context.CancelFunc
+	ended      chan struct{}
+	isReplaced atomic.Bool // True if a later snapshot was started, over either transport.
 }
 
-// SendSnapshot sends a snapshot of any size. Other messages overtake it. It ends an earlier snapshot to the member.
-func (t *Transport) SendSnapshot(m outgoingSnapshot) {
-	header := toHawser(&m.Message)
-	t.mu.Lock()
-	p := t.peers[types.ID(header.To)]
-	if t.isCut(p) {
-		t.mu.Unlock()
-		m.CloseWithError(errors.New("the member is not connected"))
-		if p != nil {
-			t.Raft.ReportUnreachable(header.To)
-			t.Raft.ReportSnapshot(header.To, raft.SnapshotFailure)
+// startIfLinked returns the state of the member. Unless that is cut off, it ends the earlier snapshot,
+// and starts this one on another goroutine if the messages to the member take Hawser.
+func (j *snapshotJob) startIfLinked(m outgoingSnapshot) (state peerState) {
+	j.peers.use(j.to, func(to peerState) {
+		if state = to; to.isCut || to.peer == nil {
+			return
 		}
-		return
-	}
-	if !t.usesHawser(p) {
-		if p != nil && p.snapshot != nil {
-			p.snapshot.cancel()
-			p.snapshot = &snapshotJob{p.snapshot.cancel, p.snapshot.ended} // Marks it as replaced.
+		earlier := to.peer.snapshot.Load()
+		if to.usesHawser() {
+			var ctx context.Context
+			ctx, j.cancel = context.WithCancel(j.node.ctx)
+			j.ended = make(chan struct{})
+			earlier = to.peer.snapshot.Swap(j)
+			j.node.spawn(func() { j.run(ctx, m, earlier) })
 		}
-		t.mu.Unlock()
-		t.http.SendSnapshot(m)
-		return
-	}
-	defer t.mu.Unlock()
-	t.startSnapshot(p, header, m)
-}
-
-// startSnapshot sends a snapshot over Hawser, on another goroutine. Requires the lock.
-func (t *Transport) startSnapshot(p *peer, header hawser.Message, m outgoingSnapshot) {
-	ctx, cancel := context.WithCancel(t.ctx)
-	earlier, job := p.snapshot, &snapshotJob{cancel, make(chan struct{})}
-	p.snapshot = job
-	t.running.Add(1)
-	go func() {
-		defer t.running.Done()
-		defer close(job.ended)
-		defer cancel()
 		if earlier != nil {
+			earlier.isReplaced.Store(true)
 			earlier.cancel()
-			<-earlier.ended
 		}
-		err := t.sendAndCount(ctx, &header, m)
-		m.CloseWithError(err)
-		t.mu.RLock()
-		replaced := p.snapshot != job
-		t.mu.RUnlock()
-		// Raft would take the result for that of the later snapshot, and replace that one as well.
-		if !replaced {
-			t.reportSnapshot(header.To, err)
-		}
-	}()
+	})
+	return state
 }
 
-// sendAndCount calls deliver, and records its result in the metrics and in the log.
-func (t *Transport) sendAndCount(ctx context.Context, header *hawser.Message,
-	m outgoingSnapshot) error {
-	id, begin := types.ID(header.To).String(), time.Now()
-	snapshotSendInflights.WithLabelValues(id).Inc()
-	defer snapshotSendInflights.WithLabelValues(id).Dec()
-	if err := t.deliver(ctx, header, m); err != nil {
-		snapshotSendFailures.WithLabelValues(id).Inc()
-		t.warnings.Warn("cannot send a snapshot", zap.String("to", id), zap.Error(err))
-		return err
+// run calls deliver after the end of an earlier job, which can be nil, and reports the result.
+func (j *snapshotJob) run(ctx context.Context, m outgoingSnapshot, earlier *snapshotJob) {
+	defer close(j.ended)
+	defer j.cancel()
+	if earlier != nil {
+		<-earlier.ended
 	}
-	snapshotSend.WithLabelValues(id).Inc()
-	snapshotSendSeconds.WithLabelValues(id).Observe(time.Since(begin).Seconds())
-	return nil
+	id, begin := types.ID(j.to).String(), time.Now()
+	snapshotSendInflights.WithLabelValues(id).Inc()
+	err := j.deliver(ctx, m)
+	snapshotSendInflights.WithLabelValues(id).Dec()
+	if err != nil {
+		snapshotSendFailures.WithLabelValues(id).Inc()
+		j.node.warnings.Warn("cannot send a snapshot", zap.String("to", id), zap.Error(err))
+	} else {
+		snapshotSend.WithLabelValues(id).Inc()
+		snapshotSendSeconds.WithLabelValues(id).Observe(time.Since(begin).Seconds())
+	}
+	m.CloseWithError(err)
+	// Raft would take the result for that of the later snapshot, and replace that one as well.
+	if !j.isReplaced.Load() {
+		j.node.reportSnapshot(j.to, err)
+	}
 }
 
-// deliver returns when a member has installed a snapshot, or the reason why it has not.
-func (t *Transport) deliver(ctx context.Context, header *hawser.Message, m outgoingSnapshot) error {
-	encoded, size := encode(&m.Message), 8+m.TotalSize
+// deliver returns when the member has installed the snapshot, or the reason why it has not.
+func (j *snapshotJob) deliver(ctx context.Context, m outgoingSnapshot) error {
+	header, encoded, size := toHawser(&m.Message), encode(&m.Message), 8+m.TotalSize
 	header.Snapshot, header.Context = nil, binary.BigEndian.AppendUint64(nil, uint64(size))
 	prefix := binary.BigEndian.AppendUint64(nil, uint64(len(encoded)))
 	file := io.MultiReader(bytes.NewReader(prefix), bytes.NewReader(encoded), m.ReadCloser)
@@ -126,13 +109,13 @@ func (t *Transport) deliver(ctx context.Context, header *hawser.Message, m outgo
 	watched, cancel := context.WithCancel(ctx)
 	exceeded := make(chan error, 1)
 	go func() {
-		exceeded <- t.watchSnapshot(watched, header.To, source, size)
+		exceeded <- j.watch(watched, source, size)
 		cancel()
 	}()
-	err := t.node.SendSnapshotEnvelope(watched, &hawser.Envelope{Node: header.To, Message: *header},
+	err := j.node.SendSnapshotEnvelope(watched, &hawser.Envelope{Node: j.to, Message: header},
 		source, size)
 	if err == nil {
-		err = t.awaitInstallation(watched, header.To, snapshotIndex(&m.Message))
+		err = j.awaitInstallation(watched, snapshotIndex(&m.Message))
 	}
 	cancel()
 	switch limit := <-exceeded; {
@@ -140,7 +123,7 @@ func (t *Transport) deliver(ctx context.Context, header *hawser.Message, m outgo
 		return nil
 	case limit != nil:
 		return limit
-	case t.ctx.Err() != nil:
+	case j.node.ctx.Err() != nil:
 		return errors.New("this member stops")
 	case ctx.Err() != nil:
 		return errors.New("the member was removed, or gets a later snapshot")
@@ -148,13 +131,12 @@ func (t *Transport) deliver(ctx context.Context, header *hawser.Message, m outgo
 	return err
 }
 
-// watchSnapshot returns the limit that a snapshot has exceeded, or nil when ctx has ended.
-func (t *Transport) watchSnapshot(ctx context.Context, to uint64, source *countingSource,
-	size int64) error {
+// watch returns the limit that a snapshot has exceeded, or nil when ctx has ended.
+func (j *snapshotJob) watch(ctx context.Context, source *countingSource, size int64) error {
 	connected, advanced, read := time.Now(), time.Now(), int64(0)
 	installLimit := snapshotInstallLimit + time.Duration(size/slowDiskBytesPerSecond)*time.Second
 	for sleepUnlessEnded(ctx, snapshotCheckInterval) {
-		if _, accepted := t.sender(to); accepted && t.node.Connected(to) {
+		if j.peers.state(j.to).isAccepted() && j.node.Connected(j.to) {
 			connected = time.Now()
 		}
 		if now := source.bytes.Load(); now != read {
@@ -177,17 +159,17 @@ func (t *Transport) watchSnapshot(ctx context.Context, to uint64, source *counti
 // Before that, the member would reject the next append, and get another snapshot.
 //
 // The member is asked repeatedly, because a call that waits would be lost with the connection.
-func (t *Transport) awaitInstallation(ctx context.Context, to, index uint64) error {
+func (j *snapshotJob) awaitInstallation(ctx context.Context, index uint64) error {
 	request := binary.BigEndian.AppendUint64(nil, index)
 	for missed := false; ; {
-		response, err := t.node.Call(ctx, to, installedEndpoint, request)
+		response, err := j.node.Call(ctx, j.to, installedEndpoint, request)
 		var failed *hawser.CallError
 		isCallError := errors.As(err, &failed)
 		switch {
 		case isCallError && failed.Status == hawser.UnknownEndpoint:
 			return nil // Members of earlier versions report only that they have the file.
 		case isCallError && (failed.Status == hawser.Unavailable || failed.Status == hawser.NotSent):
-			// watchSnapshot ends the wait if the member stays away.
+			// watch ends the wait if the member stays away.
 		case isCallError:
 			return fmt.Errorf("the member cannot install the snapshot: %s", failed.Text)
 		case err != nil:
@@ -241,10 +223,10 @@ func (l lastByte) Read(out []byte) (int, error) {
 	return copy(out, rest), nil
 }
 
-func (t *Transport) reportSnapshot(to uint64, err error) {
+func (n *localNode) reportSnapshot(to uint64, err error) {
 	if err == nil {
-		t.Raft.ReportSnapshot(to, raft.SnapshotFinish)
+		n.raft.ReportSnapshot(to, raft.SnapshotFinish)
 	} else {
-		t.Raft.ReportSnapshot(to, raft.SnapshotFailure)
+		n.raft.ReportSnapshot(to, raft.SnapshotFailure)
 	}
 }

@@ -12,15 +12,15 @@
 package rafthttp
 
 import (
-	"context"
+	"errors"
 	"net/http"
-	"sync"
 	"time"
 
 	"go.etcd.io/etcd/etcdserver/api/snap"
 	stats "go.etcd.io/etcd/etcdserver/api/v2stats"
 	"go.etcd.io/etcd/pkg/transport"
 	"go.etcd.io/etcd/pkg/types"
+	"go.etcd.io/etcd/raft"
 	"go.etcd.io/etcd/raft/raftpb"
 
 	"go.uber.org/zap"
@@ -29,10 +29,8 @@ import (
 	"hawser"
 )
 
-// The number of received messages that wait for Raft.
-const queueLength = 4096
-
-// Transport implements Transporter. The exported fields must be set before Start.
+// Transport implements Transporter, and connects the parts that do the work. The exported fields must be
+// set before Start.
 type Transport struct {
 	Logger             *zap.Logger
 	DialTimeout        time.Duration
@@ -48,102 +46,63 @@ type Transport struct {
 	LeaderStats *stats.LeaderStats
 	ErrorC      chan error // Receives an error if this member was removed from the cluster.
 
-	http       *httpTransport // etcd's own.
-	upgrader   *http.Transport
-	node       *hawser.Node
-	hasPort    bool     // True if the node listens at a port of its own.
-	hasRDMA    bool     // True if the node may use RDMA without such a port.
-	advertised []string // The option advertised_addresses.
-	directory  string   // Of arriving snapshots. Empty unless the transport has made it.
-	limits     memberLimits
-	memory     sharedMemory
-	messages   receiveQueue // With fast_election, only its memory is used, for the voter's inputs.
-	proposals  receiveQueue
-	outbox     outbox
-	committed  commitBound
-	identity   *identity // nil without TLS
-	client     *http.Client
-	warnings   *warnings
-	ctx        context.Context // Ends with Stop.
-	cancel     context.CancelFunc
-	running    sync.WaitGroup
-
-	reconfigured chan struct{} // Ends a wait of followConfiguration.
-
-	// These are nil without fast_election.
-	voter     *voter
-	writes    *ownWrites
-	forwarded *forwardedWrites
-
-	mu            sync.RWMutex
-	peers         map[types.ID]*peer
-	removed       map[types.ID]bool
-	installations map[uint64]*installation // The last one, by sender.
-	paused        bool
+	http     *httpTransport // etcd's own.
+	node     *localNode
+	peers    peerTable
+	sender   *sender
+	receiver *receiver
+	voter    *voter // nil without fast_election
 }
 
 // Start creates the Hawser node of this member and starts to receive.
 func (t *Transport) Start() error {
-	roundTripper, err := NewRoundTripper(t.TLSInfo, t.DialTimeout)
-	if err != nil {
+	t.node = newLocalNode(t.ID, t.ClusterID, t.Raft, t.Logger)
+	t.receiver = newReceiver(t.node, &t.peers)
+	t.http = &httpTransport{
+		Logger: t.Logger, DialTimeout: t.DialTimeout, DialRetryFrequency: t.DialRetryFrequency,
+		TLSInfo: t.TLSInfo, ID: t.ID, URLs: t.URLs, ClusterID: t.ClusterID,
+		Raft: httpReceiver{t.Raft, t.receiver}, Snapshotter: t.Snapshotter, ServerStats: t.ServerStats,
+		LeaderStats: t.LeaderStats, ErrorC: t.ErrorC,
+	}
+	t.sender = &sender{node: t.node, peers: &t.peers, http: t.http, stats: t.ServerStats,
+		filled: make(chan struct{}, 1)}
+	if err := t.open(); err != nil {
+		t.node.release()
 		return err
 	}
-	if t.upgrader, err = newUpgrader(t.TLSInfo, t.DialTimeout); err != nil {
-		return err
-	}
-	if err = t.startHTTP(); err != nil {
-		return err
-	}
-	t.warnings = newWarnings(t.Logger)
-	t.client = &http.Client{Transport: roundTripper, Timeout: 5 * time.Second}
-	t.messages.init(&t.memory)
-	t.proposals.init(&t.memory)
-	t.reconfigured = make(chan struct{}, 1)
-	t.outbox.filled = make(chan struct{}, 1)
-	t.ctx, t.cancel = context.WithCancel(context.Background())
-	if t.DialRetryFrequency == 0 {
-		t.DialRetryFrequency = rate.Every(100 * time.Millisecond)
-	}
-	if err = t.open(); err != nil {
-		t.cancel()
-		if t.node != nil {
-			t.node.Close()
-		}
-		t.releaseNode()
-		return err
-	}
-	t.running.Add(3)
-	go t.sendOutbox()
-	if t.voter == nil {
-		go t.process(&t.messages, t.Raft.Process)
-		go t.process(&t.proposals, t.Raft.Process)
-	} else {
-		t.running.Add(1)
-		go t.voter.run()
-		go t.process(&t.proposals, t.forwarded.step)
-		go t.writes.run()
+	t.node.spawn(t.sender.run)
+	t.node.spawn(t.receiver.messages.run)
+	t.node.spawn(t.receiver.proposals.run)
+	if t.voter != nil {
+		t.node.spawn(t.voter.watch)
+		t.node.spawn(t.voter.writes.run)
 	}
 	if server, ok := t.Raft.(Server); ok {
-		t.running.Add(1)
-		go t.followConfiguration(server.RaftSetup().Node)
+		t.node.spawn(func() { t.peers.followConfiguration(server.RaftSetup().Node) })
 	}
 	return nil
 }
 
 // open creates the node, and the state that its handlers use.
-func (t *Transport) open() (err error) {
-	// The handlers of the node wait for the lock.
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.installations = make(map[uint64]*installation)
-	if err = t.createNode(); err != nil {
+func (t *Transport) open() error {
+	client, err := newPortClient(t.node, t.TLSInfo, t.DialTimeout)
+	if err != nil {
 		return err
 	}
-	t.memory.limit = t.node.MemoryBytesMax()
+	// etcd's transport does nothing before it has a peer, and gives DialRetryFrequency its default.
+	if err = t.http.Start(); err != nil {
+		return err
+	}
+	// The handlers of the node wait for the lock.
+	t.peers.mu.Lock()
+	defer t.peers.mu.Unlock()
+	if err = t.node.open(t.TLSInfo, t.Snapshotter, client.dial, t.handler()); err != nil {
+		return err
+	}
 	if err = t.prepareFastElection(); err != nil {
 		return err
 	}
-	t.peers, t.removed = make(map[types.ID]*peer), make(map[types.ID]bool)
+	t.peers.open(t.node, client, t.http.DialRetryFrequency)
 	return nil
 }
 
@@ -157,231 +116,178 @@ func (t *Transport) prepareFastElection() error {
 	if err != nil {
 		return err
 	}
-	if t.writes, err = newOwnWrites(t, r); err != nil {
+	writes, err := newOwnWrites(t.node, t.sender, r)
+	if err != nil {
 		return err
 	}
-	t.voter, t.forwarded = newVoter(t, r), &forwardedWrites{transport: t, raft: r}
-	r.server.UseFastElection(divertedRaft{r, t.writes}, t.warnings.Logger)
+	t.voter = &voter{node: t.node, raft: r, writes: writes, inputs: &t.receiver.messages,
+		log: logEnd{storage: r.Storage}}
+	t.receiver.messages.step = t.voter.step
+	t.receiver.proposals.step = (&forwardedWrites{node: t.node, out: t.sender, raft: r}).step
+	t.receiver.onNotice = writes.onNotice
+	r.server.UseFastElection(divertedRaft{r, writes}, t.node.warnings.Logger)
 	return nil
+}
+
+// handler returns the functions that the node calls.
+func (t *Transport) handler() hawser.Handler {
+	installer := &installer{node: t.node, peers: &t.peers, snapshotter: t.Snapshotter,
+		last: make(map[uint64]*installation)}
+	return hawser.Handler{
+		Envelope:         func(e *hawser.Envelope) { t.receiver.onMessage(e.Node, &e.Message) },
+		SnapshotEnvelope: installer.onSnapshot,
+		SnapshotEnded:    func(node, _ uint64, err error) { t.node.reportSnapshot(node, err) },
+		Unreachable:      func(node, _ uint64) { t.sender.reportUnreachable(node) },
+		Connected:        t.onConnected,
+		Closed:           t.onClosed,
+		LeaderLost:       func(loss hawser.LeaderLoss) { t.voter.onLeaderLost(loss) },
+		Campaign:         func(_, term uint64) { t.voter.onCampaign(term) },
+		Unwatched:        func(node, _ uint64) { t.peers.setLost(node, false) },
+		Evidence: func(node uint64, evidence hawser.Evidence, _ uint64) {
+			t.peers.setLost(node, evidence != hawser.EvidenceHeard)
+		},
+		Lost: func(node, _, _ uint64, reason hawser.LossReason) {
+			if reason == hawser.LossOverPeerLimit {
+				t.sender.refreshLimits(node, true)
+			}
+		},
+		Endpoints: map[string]func(*hawser.Request){
+			installedEndpoint: installer.onInstalledCall,
+			limitsEndpoint:    t.node.onLimitsCall,
+		},
+		ContentEndpoints: map[string]func(*hawser.Request){
+			largeAppendEndpoint:   t.receiver.largeEndpoint(raftpb.MsgApp),
+			largeProposalEndpoint: t.receiver.largeEndpoint(raftpb.MsgProp),
+		},
+	}
+}
+
+func (t *Transport) onConnected(node uint64, isConnected bool, _ string) {
+	t.peers.setConnected(types.ID(node), isConnected)
+	if isConnected {
+		t.sender.refreshLimits(node, false)
+	}
+	if isConnected && t.voter != nil {
+		t.voter.writes.onConnected(node)
+	}
+}
+
+// onClosed notifies etcd if a peer closes or refuses a link because this member was removed.
+func (t *Transport) onClosed(node uint64, reason hawser.Reason) {
+	// A peer that this member has removed is not a peer any more.
+	if reason == hawser.ReasonPeerRemoved && t.peers.state(node).peer != nil {
+		reportCriticalError(errMemberRemoved, t.ErrorC)
+	}
 }
 
 // Stop closes all connections. Messages that were not sent yet are lost.
 func (t *Transport) Stop() {
-	t.mu.Lock()
-	if t.peers == nil {
-		t.mu.Unlock()
+	if !t.peers.close() {
 		return
 	}
-	t.peers = nil
-	t.cancel()
-	t.mu.Unlock()
-	t.flush()
+	t.sender.flush()
 	if t.voter != nil && t.voter.raft.hasEnded() {
 		t.node.Resign()
 	}
 	// The wait lets a leader that stops pass on its role.
 	t.node.Shutdown(100 * time.Millisecond)
 	t.http.Stop()
-	t.running.Wait()
-	t.releaseNode()
-	t.client.CloseIdleConnections()
+	t.node.release()
+}
+
+// Handler returns the handler for requests below RaftPrefix.
+func (t *Transport) Handler() http.Handler {
+	server := &portServer{node: t.node, peers: &t.peers, addRemote: t.AddRemote}
+	mux := http.NewServeMux()
+	mux.HandleFunc(addressPath, server.serveAddress)
+	mux.HandleFunc(upgradePath, server.serveUpgrade)
+	mux.Handle("/", t.http.Handler())
+	return mux
 }
 
 // Send sends messages to the members in their To fields. The bytes that they refer to must not change
 // afterwards, because another goroutine copies them.
-func (t *Transport) Send(msgs []message) {
-	var isFilled, isFull bool
-	var overHTTP []message
-	var afterwards []func()
-	t.mu.RLock()
-	for i := range msgs {
-		m := toHawser(&msgs[i])
-		p := t.peers[types.ID(m.To)]
-		if t.isCut(p) {
-			continue
-		}
-		if !t.usesHawser(p) {
-			overHTTP = append(overHTTP, msgs[i])
-			continue
-		}
-		if !p.probe.admit(&m) {
-			continue
-		}
-		switch p.offer(&m) {
-		case offerBypassed:
-			isFilled, isFull = true, t.outbox.add(&m)
-		case offerActivated:
-			t.running.Add(1)
-			q := p.queueFor(&m)
-			afterwards = append(afterwards, func() { go t.drainLarge(p, q) })
-		case offerRefused:
-			afterwards = append(afterwards, func() { t.reportUnsent(uint64(p.id)) })
-			continue
-		case offerRepeated:
-			continue
-		}
-		if m.Type == uint32(raftpb.MsgApp) && !p.remote {
-			t.ServerStats.SendAppendReq(encodedBytes(&msgs[i]))
-		}
-		p.sent.Add(float64(m.Size()))
-	}
-	t.mu.RUnlock()
-	if isFull {
-		t.flush()
-	} else if isFilled {
-		wake(t.outbox.filled)
-	}
-	t.http.Send(overHTTP)
-	for _, step := range afterwards {
-		step()
-	}
-}
+func (t *Transport) Send(msgs []message) { t.sender.send(msgs) }
 
-// reportUnsent counts a message to a member that was not sent, and notifies Raft.
-func (t *Transport) reportUnsent(id uint64) {
-	sentFailures.WithLabelValues(types.ID(id).String()).Inc()
-	t.reportUnreachable(id)
-}
-
-// reportUnreachable tells Raft that messages to a member were lost.
-func (t *Transport) reportUnreachable(id uint64) {
-	if p, _ := t.sender(id); p != nil {
-		p.probe.end()
+// SendSnapshot sends a snapshot of any size. Other messages overtake it. It ends an earlier snapshot to the member.
+func (t *Transport) SendSnapshot(m outgoingSnapshot) {
+	job := &snapshotJob{node: t.node, peers: &t.peers, to: toHawser(&m.Message).To}
+	switch to := job.startIfLinked(m); {
+	case to.isCut:
+		m.CloseWithError(errors.New("the member is not connected"))
+		if to.peer != nil {
+			t.Raft.ReportUnreachable(job.to)
+			t.Raft.ReportSnapshot(job.to, raft.SnapshotFailure)
+		}
+	case !to.usesHawser():
+		t.http.SendSnapshot(m)
 	}
-	t.Raft.ReportUnreachable(id)
 }
 
 // AddPeer connects to a member of the cluster.
 func (t *Transport) AddPeer(id types.ID, urls []string) {
-	t.add(id, urls, false)
+	t.peers.add(id, types.MustNewURLs(urls), false)
 	t.http.AddPeer(id, urls)
 }
 
 // AddRemote connects to a member that is not yet known to be one, so that it can catch up.
 func (t *Transport) AddRemote(id types.ID, urls []string) {
-	t.add(id, urls, true)
+	t.peers.add(id, types.MustNewURLs(urls), true)
 	t.http.AddRemote(id, urls)
-}
-
-func (t *Transport) add(id types.ID, urls []string, remote bool) {
-	parsed, err := types.NewURLs(urls)
-	if err != nil {
-		panic(err) // etcd checks the URLs before.
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.peers == nil {
-		return
-	}
-	p, ok := t.peers[id]
-	if !ok {
-		p = t.newPeer(id)
-		t.peers[id] = p
-	}
-	p.remote = p.remote && remote
-	wake(t.reconfigured)
-	if len(p.routes) > 0 {
-		return
-	}
-	t.node.SetPeer(uint64(id)) // lookUp repeats this with addresses, and logs an error.
-	t.setURLs(p, parsed)
 }
 
 // UpdatePeer changes the URLs of a member.
 func (t *Transport) UpdatePeer(id types.ID, urls []string) {
 	t.http.UpdatePeer(id, urls)
-	parsed, err := types.NewURLs(urls)
-	if err != nil {
-		panic(err) // etcd checks the URLs before.
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if p, ok := t.peers[id]; ok {
-		t.setURLs(p, parsed)
-	}
+	t.peers.change(id, func(p *peer) { p.setURLs(types.MustNewURLs(urls)) })
 }
 
 // RemovePeer closes the connection to a member. If the member was removed from the cluster for good,
 // it is told so.
 func (t *Transport) RemovePeer(id types.ID) {
-	t.flush() // The last append lets the member commit its removal.
+	t.sender.flush() // The last append lets the member commit its removal.
 	t.http.RemovePeer(id)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.remove(id)
+	t.peers.removeIf(func(p *peer) bool { return p.id == id })
 }
 
 // RemoveAllPeers closes the connections to all members.
 func (t *Transport) RemoveAllPeers() {
-	t.flush()
+	t.sender.flush()
 	t.http.RemoveAllPeers()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for id, p := range t.peers {
-		if !p.remote {
-			t.remove(id)
-		}
-	}
+	t.peers.removeIf(func(p *peer) bool { return !p.remote })
 }
 
-// remove requires the lock.
-func (t *Transport) remove(id types.ID) {
-	p, ok := t.peers[id]
-	if !ok {
-		return
+// ActiveSince returns when the member was connected, or the zero time if it is not. With
+// fast_election, a silent member does not count, so that a leader that stops chooses another successor.
+func (t *Transport) ActiveSince(id types.ID) time.Time {
+	link, other := t.peers.state(uint64(id)), t.http.ActiveSince(id)
+	switch {
+	case link.usesHawser() && link.isLost:
+		return time.Time{}
+	case link.usesHawser() && (other.IsZero() || link.since.Before(other)):
+		return link.since
 	}
-	t.setURLs(p, nil)
-	if p.snapshot != nil {
-		p.snapshot.cancel()
-	}
-	delete(t.peers, id)
-	fallbacks.DeleteLabelValues(t.ID.String(), id.String())
-	t.disconnect(id)
-	wake(t.reconfigured)
+	return other
 }
 
-// disconnect closes the connection to a member. If the member was removed from the cluster for good,
-// it is notified, now and whenever it connects. Requires the lock.
-func (t *Transport) disconnect(id types.ID) {
-	if t.Raft.IsIDRemoved(uint64(id)) && !t.removed[id] {
-		t.removed[id] = true
-		var ids []uint64
-		for removed := range t.removed {
-			ids = append(ids, uint64(removed))
-		}
-		t.node.SetRemoved(ids)
-		if t.identity != nil {
-			t.identity.forget(id)
+// ActivePeers returns the number of connected members.
+func (t *Transport) ActivePeers() (count int) {
+	for _, s := range t.peers.states() {
+		if (s.usesHawser() && !s.isRemote) || !t.http.ActiveSince(s.peer.id).IsZero() {
+			count++
 		}
 	}
-	t.node.RemovePeer(uint64(id))
+	return count
 }
-
-// isCut returns true if a test has cut off a member, which can be nil. Requires the lock.
-func (t *Transport) isCut(p *peer) bool { return t.paused || (p != nil && p.cut) }
 
 // Pause drops all messages until Resume. Only for tests.
-func (t *Transport) Pause() { t.setPaused(true) }
+func (t *Transport) Pause() { t.peers.isPaused.Store(true) }
 
 // Resume ends Pause.
-func (t *Transport) Resume() { t.setPaused(false) }
-
-func (t *Transport) setPaused(paused bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.paused = paused
-}
+func (t *Transport) Resume() { t.peers.isPaused.Store(false) }
 
 // CutPeer drops all messages to and from a member until MendPeer. Only for tests.
-func (t *Transport) CutPeer(id types.ID) { t.setCut(id, true) }
+func (t *Transport) CutPeer(id types.ID) { t.peers.change(id, func(p *peer) { p.cut = true }) }
 
 // MendPeer ends CutPeer.
-func (t *Transport) MendPeer(id types.ID) { t.setCut(id, false) }
-
-func (t *Transport) setCut(id types.ID, cut bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if p, ok := t.peers[id]; ok {
-		p.cut = cut
-	}
-}
+func (t *Transport) MendPeer(id types.ID) { t.peers.change(id, func(p *peer) { p.cut = false }) }

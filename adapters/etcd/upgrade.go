@@ -35,50 +35,57 @@ const (
 	upgradeDone = "\n"
 )
 
-// dialContextKey is the key under which the context of an upgrade has itself as a value.
+// dialContextKey is the key under which the context of a request has itself as a value.
 type dialContextKey struct{}
 
-// newUpgrader returns etcd's round tripper, changed so that each request has its own connection.
-func newUpgrader(info transport.TLSInfo, dialTimeout time.Duration) (*http.Transport, error) {
-	upgrader, err := transport.NewTimeoutTransport(info, dialTimeout, 0, 0)
+// portClient sends requests to the peer ports of other members. Each one has a connection of its own,
+// because one that was made with an outdated name would keep leading to another member.
+type portClient struct {
+	node *localNode
+	http *http.Client
+}
+
+func newPortClient(node *localNode, info transport.TLSInfo, dialTimeout time.Duration) (*portClient, error) {
+	roundTripper, err := transport.NewTimeoutTransport(info, dialTimeout, 0, 0)
 	if err != nil {
 		return nil, err
 	}
-	upgrader.DisableKeepAlives = true
+	roundTripper.DisableKeepAlives = true
 	// Since Go 1.23, a dial outlives its request. After a gap in the network, Hawser gives up many.
-	if dial := upgrader.DialContext; dial != nil {
-		upgrader.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+	if dial := roundTripper.DialContext; dial != nil {
+		roundTripper.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 			return dial(ctx.Value(dialContextKey{}).(context.Context), network, address)
 		}
 	}
-	return upgrader, nil
+	return &portClient{node, &http.Client{Transport: roundTripper, Timeout: 5 * time.Second}}, nil
 }
 
 // newRequest returns a request with the headers by which etcd's transport checks its caller.
-func (t *Transport) newRequest(ctx context.Context, url, body string) (*http.Request, error) {
-	request, err := http.NewRequestWithContext(ctx, "POST", url, strings.NewReader(body))
+func (c *portClient) newRequest(ctx context.Context, method, url, body string) (*http.Request, error) {
+	ctx = context.WithValue(ctx, dialContextKey{}, ctx)
+	request, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
-	request.Header.Set("X-Server-From", t.ID.String())
+	request.Header.Set("X-Server-From", c.node.id.String())
 	request.Header.Set("X-Server-Version", version.Version)
 	request.Header.Set("X-Min-Cluster-Version", version.MinClusterVersion)
-	request.Header.Set("X-Etcd-Cluster-ID", t.ClusterID.String())
+	request.Header.Set("X-Etcd-Cluster-ID", c.node.cluster.String())
 	return request, nil
 }
 
-// dialPeerURL returns a connection for Hawser's link to the member with a peer URL.
-func (t *Transport) dialPeerURL(ctx context.Context, peerURL string) (net.Conn, error) {
+// dial returns a connection for Hawser's link to the member with a peer URL.
+func (c *portClient) dial(ctx context.Context, peerURL string) (net.Conn, error) {
 	var conn net.Conn
-	ctx = httptrace.WithClientTrace(context.WithValue(ctx, dialContextKey{}, ctx),
+	ctx = httptrace.WithClientTrace(ctx,
 		&httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) { conn = info.Conn }})
-	request, err := t.newRequest(ctx, peerURL+upgradePath, upgradeBody)
+	request, err := c.newRequest(ctx, "POST", peerURL+upgradePath, upgradeBody)
 	if err != nil {
 		return nil, err
 	}
 	request.Header.Set("Connection", "Upgrade")
 	request.Header.Set("Upgrade", upgradeProtocol)
-	response, err := t.upgrader.RoundTrip(request)
+	response, err := c.http.Transport.RoundTrip(request)
 	if failed := (*net.OpError)(nil); errors.As(err, &failed) && failed.Op != "dial" {
 		return nil, errors.New(err.Error()) // The refusal of an HTTP proxy is no evidence.
 	}
@@ -109,11 +116,11 @@ func refusalIn(response *http.Response) error {
 }
 
 // serveUpgrade gives the connection of a request to the node.
-func (t *Transport) serveUpgrade(w http.ResponseWriter, r *http.Request) {
-	if !t.admits(w, r) {
+func (s *portServer) serveUpgrade(w http.ResponseWriter, r *http.Request) {
+	if !s.admits(w, r) {
 		return
 	}
-	err := checkClusterCompatibilityFromHeader(t.warnings.Logger, t.ID, r.Header, t.ClusterID)
+	err := checkClusterCompatibilityFromHeader(s.node.warnings.Logger, s.node.id, r.Header, s.node.cluster)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusPreconditionFailed)
 		return
@@ -126,14 +133,14 @@ func (t *Transport) serveUpgrade(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	// A caller gives up its other dials when one succeeds, and logs real failures itself.
-	if err = t.upgrade(hijacker); err != nil {
-		t.warnings.Debug("cannot accept the link of a member",
+	if err = s.upgrade(hijacker); err != nil {
+		s.node.warnings.Debug("cannot accept the link of a member",
 			zap.String("remote-address", r.RemoteAddr), zap.Error(err))
 	}
 }
 
 // upgrade responds to a valid request, and passes its connection to the node or closes it.
-func (t *Transport) upgrade(hijacker http.Hijacker) error {
+func (s *portServer) upgrade(hijacker http.Hijacker) error {
 	conn, buffered, err := hijacker.Hijack()
 	if err != nil {
 		return err
@@ -153,5 +160,5 @@ func (t *Transport) upgrade(hijacker http.Hijacker) error {
 		return err
 	}
 	conn.SetDeadline(time.Time{})
-	return t.node.Accept(forHawser(conn))
+	return s.node.Accept(forHawser(conn))
 }

@@ -4,8 +4,6 @@ package rafthttp
 // correct even if the evidence is wrong, and any --election-timeout is accepted.
 
 import (
-	"time"
-
 	"go.etcd.io/etcd/raft"
 	"go.etcd.io/etcd/raft/raftpb"
 
@@ -20,11 +18,12 @@ const ignoreLeader = "CampaignTransfer"
 // messages, evidence and campaigns in their order, so no heartbeat can come between a decision and
 // the vote or campaign that follows from it.
 type voter struct {
-	transport *Transport
-	raft      *serverRaft
-	inputs    chan voterInput
+	node   *localNode
+	writes *ownWrites
+	raft   *serverRaft
+	inputs *receiveQueue
 
-	// Only the goroutine of run uses the other fields.
+	// Only the goroutine of inputs uses the other fields.
 	log     logEnd
 	term    uint64 // The last term in which Raft has had a leader.
 	lost    bool   // True while the leader of `term` is forgotten.
@@ -33,64 +32,35 @@ type voter struct {
 	linkTerm uint64
 }
 
-// voterInput is either a received message, or a function that runs in order with the messages.
-type voterInput struct {
-	arrival
-	run func()
-}
-
-func newVoter(t *Transport, r *serverRaft) *voter {
-	return &voter{
-		transport: t,
-		raft:      r,
-		inputs:    make(chan voterInput, queueLength),
-		log:       logEnd{storage: r.Storage},
+// watch lets the voter notice what Raft's timers change, until the transport stops.
+func (v *voter) watch() {
+	for sleepUnlessEnded(v.node.ctx, v.raft.Heartbeat) {
+		v.inputs.add(arrival{run: func() { v.lookForLeader(nil) }})
 	}
 }
 
-func (t *Transport) onLeaderLost(loss hawser.LeaderLoss) {
-	t.voter.enqueue(voterInput{run: func() { t.voter.onLeaderLost(loss) }})
+func (v *voter) onLeaderLost(loss hawser.LeaderLoss) {
+	v.inputs.add(arrival{run: func() { v.confirmLoss(loss) }})
 }
 
-func (t *Transport) onCampaign(_, term uint64) {
-	t.voter.enqueue(voterInput{run: func() { t.voter.campaign(term) }})
-}
-
-func (v *voter) enqueue(input voterInput) {
-	select {
-	case v.inputs <- input:
-	case <-v.transport.ctx.Done():
-	}
-}
-
-func (v *voter) run() {
-	defer v.transport.running.Done()
-	ticker := time.NewTicker(v.raft.Heartbeat)
-	defer ticker.Stop()
-	for {
-		select {
-		case input := <-v.inputs:
-			if input.message != nil {
-				v.transport.messages.memory.remove(input.message.Size())
-				v.onMessage(input.message, input.isOverHTTP)
-			} else {
-				input.run()
-			}
-		case <-ticker.C:
-			v.lookForLeader(nil)
-		case <-v.transport.ctx.Done():
-			return
+// onCampaign starts a pre-vote if the leader of `term` is still lost.
+func (v *voter) onCampaign(term uint64) {
+	v.inputs.add(arrival{run: func() {
+		if term == v.term && v.hasLostLeader() {
+			v.raft.Campaign(v.node.ctx) // Fails only if the member stops.
 		}
-	}
+	}})
 }
 
-func (v *voter) onMessage(m *hawser.Message, isOverHTTP bool) {
+// step gives a received message to Raft.
+func (v *voter) step(a arrival) error {
+	m := a.message
 	mayChangeLeader := m.Term > v.term
 	var ofLeader *hawser.Message
 	switch raftpb.MessageType(m.Type) {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat:
 		if m.Term >= v.term {
-			v.noteWayOfLeader(m.Term, isOverHTTP)
+			v.noteWayOfLeader(m.Term, a.isOverHTTP)
 			ofLeader, mayChangeLeader = m, mayChangeLeader || !v.settled
 			v.log.onAppend(m)
 		}
@@ -99,12 +69,11 @@ func (v *voter) onMessage(m *hawser.Message, isOverHTTP bool) {
 			m.Context = []byte(ignoreLeader)
 		}
 	}
-	if converted, err := fromHawser(m); err == nil {
-		v.transport.pass(converted, v.transport.Raft.Process)
-	}
+	err := v.node.step(m)
 	if mayChangeLeader {
 		v.lookForLeader(ofLeader)
 	}
+	return err
 }
 
 // noteWayOfLeader records which transport has delivered an append or a heartbeat.
@@ -129,18 +98,18 @@ func (v *voter) lookForLeader(handled *hawser.Message) {
 	switch {
 	case status.Lead == raft.None:
 		v.settled = false
-		v.transport.writes.setLeader(raft.None, v.term)
+		v.writes.setLeader(raft.None, v.term)
 	case term != v.term || (handled != nil && handled.Term == term):
 		v.term, v.lost, v.settled = term, false, true
-		v.transport.node.ReportLeader(0, status.Lead, term)
-		v.transport.writes.setLeader(status.Lead, term)
+		v.node.ReportLeader(0, status.Lead, term)
+		v.writes.setLeader(status.Lead, term)
 	}
 }
 
-// onLeaderLost acts only if the last message of the leader came over Hawser. The evidence is then about
+// confirmLoss acts only if the last message of the leader came over Hawser. The evidence is then about
 // the process that leads, which protects the leases of its clients (etcdserver/leases.go).
 // Otherwise, only the link may have failed, or the member may have returned as an official etcd.
-func (v *voter) onLeaderLost(loss hawser.LeaderLoss) {
+func (v *voter) confirmLoss(loss hawser.LeaderLoss) {
 	if v.linkTerm != loss.Term {
 		return
 	}
@@ -152,12 +121,5 @@ func (v *voter) onLeaderLost(loss hawser.LeaderLoss) {
 	}
 	var state hawser.VoterState
 	state.LastLogTerm, state.LastLogIndex = v.log.last()
-	v.lost = v.transport.node.ConfirmLoss(loss, state)
-}
-
-// campaign starts a pre-vote if the leader of `term` is still lost.
-func (v *voter) campaign(term uint64) {
-	if term == v.term && v.hasLostLeader() {
-		v.raft.Campaign(v.transport.ctx) // Fails only if the member stops.
-	}
+	v.lost = v.node.ConfirmLoss(loss, state)
 }

@@ -95,8 +95,7 @@ func TestVerdictAndFastElectionsPauseWhileVoterIsOfficial(t *testing.T) {
 		leader.AddPeer(m.ID, m.urls)
 		m.expectView(t, 3, 2)
 		waitUntil(t, "the leader is watched", func() bool {
-			since, isLost := m.linkOf(oldLeader)
-			return !since.IsZero() && !isLost
+			return m.hasLinkTo(oldLeader) && !m.peers.state(oldLeader).isLost
 		})
 		losses := m.warnings("has lost its leader")
 		m.receive(raftpb.MsgHeartbeat, oldLeader, term)
@@ -116,27 +115,24 @@ func TestOfficialLearnerIsLeftOut(t *testing.T) {
 	a := startMember(t, 1, loopbackHost)
 	a.AddPeer(2, []string{serve(t, http.StatusNotFound, "")})
 	waitUntil(t, "only the voter is left", func() bool {
-		rest := a.withHawser([]hawser.Member{{Node: 1, Votes: true}, {Node: 2}})
+		rest := a.peers.withHawser([]hawser.Member{{Node: 1, Votes: true}, {Node: 2}})
 		return len(rest) == 1 && rest[0].Votes
 	})
 }
 
 func TestRestartOfMemberIsNoFailureToGetItsAddress(t *testing.T) {
 	a, b := startPair(t, loopbackHost)
-	a.mu.RLock()
-	p, r := a.peers[2], a.peers[2].routes[0]
-	a.mu.RUnlock()
-	closeConnections := func() { b.listeners[0].Close(); a.client.CloseIdleConnections() }
+	var r *route
+	a.peers.change(2, func(p *peer) { r = p.routes[0] })
+	closeConnections := func() { b.listeners[0].Close() }
 	for _, step := range []func(){b.Stop, closeConnections} {
 		step()
-		if a.lookUp(a.ctx, p, r) || a.warnings("cannot get the Hawser address") > 0 {
+		if r.lookUp(a.node.ctx) || a.warnings("cannot get the Hawser address") > 0 {
 			t.Fatalf("the log has %v", a.log.All())
 		}
 	}
 	waitUntil(t, "a long absence is logged", func() bool {
-		a.mu.Lock()
-		r.absent = time.Now().Add(-restartPatience)
-		a.mu.Unlock()
+		a.peers.change(2, func(*peer) { r.absent = time.Now().Add(-restartPatience) })
 		return a.warnings("cannot get the Hawser address") > 0
 	})
 }
@@ -167,7 +163,7 @@ func TestLinkThatBypassesPeerPortCarriesNothingWhileThatPortFails(t *testing.T) 
 		b.isClosed.Store(true)
 		a.expectWarning(t, "is not used while its peer URLs fail")
 		a.expectFallback(t, b, 1)
-		if _, accepted := a.sender(2); accepted || !a.node.Connected(2) {
+		if accepted := a.peers.state(2).isAccepted(); accepted || !a.node.Connected(2) {
 			t.Errorf("%s: messages over Hawser are accepted: %v", options[0], accepted)
 		}
 		b.isClosed.Store(false) // One direction is enough, as for etcd.
@@ -192,7 +188,7 @@ func TestEachMessageToMemberThatHasGoneCountsAsFailure(t *testing.T) {
 
 // receiveOverHTTP is member.receive for etcd's transport.
 func (m *member) receiveOverHTTP(kind raftpb.MessageType, from, term uint64) {
-	m.http.Raft.Process(m.ctx, raftpb.Message{Type: kind, From: from, To: 1, Term: term})
+	m.http.Raft.Process(m.node.ctx, raftpb.Message{Type: kind, From: from, To: 1, Term: term})
 }
 
 func TestLeaderIsForgottenOnlyIfItsLastMessageCameOverHawser(t *testing.T) {
@@ -211,8 +207,8 @@ func TestLeaderIsForgottenOnlyIfItsLastMessageCameOverHawser(t *testing.T) {
 		"leader known from its snapshot": {false, []event{func(m *member) {
 			m.settled()
 			m.receiveOverHTTP(raftpb.MsgSnap, otherVoter, oldTerm+1)
-			m.voter.enqueue(voterInput{run: func() { m.voter.lookForLeader(nil) }})
-			m.onLeaderLost(hawser.LeaderLoss{Leader: otherVoter, Term: oldTerm + 1,
+			m.voter.inputs.add(arrival{run: func() { m.voter.lookForLeader(nil) }})
+			m.voter.onLeaderLost(hawser.LeaderLoss{Leader: otherVoter, Term: oldTerm + 1,
 				Evidence: hawser.EvidenceStopped})
 		}}},
 	} {
@@ -264,9 +260,9 @@ func TestBoundWritesAndNoticesPassEtcdsTransport(t *testing.T) {
 	probe := s.awaitProbe(oldLeader)
 	notify(probe, firstNumber)
 	waitUntil(t, "the leader binds writes", func() bool {
-		s.writes.mu.Lock()
-		defer s.writes.mu.Unlock()
-		return s.writes.leaderBinds
+		s.voter.writes.mu.Lock()
+		defer s.voter.writes.mu.Unlock()
+		return s.voter.writes.leaderBinds
 	})
 	s.put(1)
 	s.expectWrite(oldLeader, 1)
@@ -280,7 +276,7 @@ func TestMessageOfRemovedMemberIsRefusedByServerItself(t *testing.T) {
 	a := newMember(t, 1, loopbackHost)
 	a.Raft = refusingRaft{a.raft}
 	a.raft.removed = 2
-	err := a.start(t).http.Raft.Process(a.ctx, raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1})
+	err := a.start(t).http.Raft.Process(a.node.ctx, raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1})
 	if err == nil || !strings.Contains(err.Error(), http.StatusText(http.StatusForbidden)) {
 		t.Errorf("etcd's transport gets %v", err)
 	}
@@ -289,11 +285,11 @@ func TestMessageOfRemovedMemberIsRefusedByServerItself(t *testing.T) {
 func TestMessageForAnotherMemberIsRefused(t *testing.T) {
 	a := startMember(t, 1, loopbackHost)
 	heartbeat := raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 3, Term: 1}
-	if a.http.Raft.Process(a.ctx, heartbeat) == nil {
+	if a.http.Raft.Process(a.node.ctx, heartbeat) == nil {
 		t.Error("etcd's transport gets no error")
 	}
 	heartbeat.To = 1
-	check(t, a.http.Raft.Process(a.ctx, heartbeat))
+	check(t, a.http.Raft.Process(a.node.ctx, heartbeat))
 	a.expect(t, heartbeat)
 }
 
@@ -307,12 +303,12 @@ func (refusingRaft) Process(context.Context, raftpb.Message) error {
 func TestAppendFromEtcdsTransportStaysWholeAndRaisesTheBound(t *testing.T) {
 	b := startMember(t, 2, loopbackHost)
 	for _, probe := range []raftpb.Message{appendOf(12, 14, 14), appendOf(11, 16, 15)} {
-		check(t, b.http.Raft.Process(b.ctx, probe))
+		check(t, b.http.Raft.Process(b.node.ctx, probe))
 		b.expect(t, probe)
 	}
 	run := appendOf(11, 17, 15)
 	received := toHawser(&run)
-	b.onMessage(1, &received)
+	b.receiver.onMessage(1, &received)
 	b.expect(t, appendOf(11, 15, 15))
 	b.expect(t, appendOf(15, 17, 15))
 }

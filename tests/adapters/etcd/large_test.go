@@ -33,9 +33,7 @@ func startPairWith(t *testing.T, first, second string) (*member, *member) {
 	t.Setenv("HAWSER_OPTIONS", second+" merge_runs=false")
 	a, b := connect(t, a, startMember(t, 2, loopbackHost))
 	waitUntil(t, "the limits are known", func() bool {
-		a.mu.RLock()
-		defer a.mu.RUnlock()
-		return a.peers[2].limits == a.limits.lowerTo(b.limits)
+		return *a.peers.state(2).peer.limits.Load() == a.node.limits.lowerTo(b.node.limits)
 	})
 	return a, b
 }
@@ -97,7 +95,7 @@ func TestRepeatedLargeAppendIsSentOnceWhileOtherMessagesPass(t *testing.T) {
 	others := []raftpb.Message{{Type: raftpb.MsgHeartbeat, From: 1, To: 2, Term: 2}, proposalWith(10)}
 	a.Send([]raftpb.Message{large})
 	for _, other := range others {
-		a.reportUnreachable(2) // Ends the open probe.
+		a.sender.reportUnreachable(2) // Ends the open probe.
 		a.Send([]raftpb.Message{large, other})
 	}
 	a.Send([]raftpb.Message{marker})
@@ -124,7 +122,7 @@ func TestAppendOfLaterTermEndsLargeOne(t *testing.T) {
 	a, b := startPairWith(t, lowLimitOption+" content_bytes_per_s_max=100000", "")
 	a.Send([]raftpb.Message{appendWith(1, 16<<20), appendWith(2, 10)})
 	waitUntil(t, "the transfer begins", func() bool {
-		p, _ := a.sender(2)
+		p := a.peers.state(2).peer
 		return p.appends.memory.used.Load() < 1<<20
 	})
 	later := appendWith(1, 10)
@@ -154,9 +152,9 @@ func TestLargeProposalDoesNotWaitForConnection(t *testing.T) {
 func TestLostConnectionEndsLargeProposals(t *testing.T) {
 	a, b := startPairWith(t, lowLimitOption+" content_bytes_per_s_max=1000000", "")
 	a.Send([]raftpb.Message{proposalWith(32 << 20), proposalWith(3 * lowLimit)})
-	waitUntil(t, "the transfer begins", func() bool { return a.memory.used.Load() < 1<<20 })
-	a.setActive(2, time.Time{})
-	a.setActive(2, time.Now())
+	waitUntil(t, "the transfer begins", func() bool { return a.node.memory.used.Load() < 1<<20 })
+	a.peers.setConnected(2, false)
+	a.peers.setConnected(2, true)
 	a.Send([]raftpb.Message{proposalWith(2 * lowLimit)})
 	b.expect(t, proposalWith(2*lowLimit))
 }
@@ -231,9 +229,9 @@ func TestProposalsForStalledRaftTakeHalfOfMemory(t *testing.T) {
 	b, sent := startStalled(t), proposalWith(1<<20)
 	for i := 0; i < 100; i++ {
 		m := toHawser(&sent)
-		b.onMessage(1, &m)
+		b.receiver.onMessage(1, &m)
 	}
-	if count := len(b.proposals.waiting); count < 7 || count > 8 {
+	if count := len(b.receiver.proposals.waiting); count < 7 || count > 8 {
 		t.Errorf("%d proposals of 1 MiB wait", count)
 	}
 	waitUntil(t, "the memory is free again", func() bool {
@@ -241,7 +239,7 @@ func TestProposalsForStalledRaftTakeHalfOfMemory(t *testing.T) {
 		case <-b.raft.received:
 		default:
 		}
-		return b.memory.used.Load() == 0
+		return b.node.memory.used.Load() == 0
 	})
 }
 
@@ -250,15 +248,15 @@ func TestSmallProposalsPassWhileLargeAppendTakesAllMemory(t *testing.T) {
 	b.AddPeer(3, absent.urls)
 	large := appendWith(1, lowMemory)
 	m := toHawser(&large)
-	p, _ := b.sender(3)
+	p := b.peers.state(3).peer
 	p.appends.offer(&m, true)
 	const count = 100
 	sent := proposalWith(100)
 	for i := 0; i < count; i++ {
 		m := toHawser(&sent)
-		b.onMessage(1, &m)
+		b.receiver.onMessage(1, &m)
 	}
-	if waiting := len(b.proposals.waiting); waiting < count-1 { // Raft can have one.
+	if waiting := len(b.receiver.proposals.waiting); waiting < count-1 { // Raft can have one.
 		t.Errorf("%d of %d proposals wait", waiting, count)
 	}
 }
@@ -269,12 +267,12 @@ func TestAppendsForStalledRaftWaitAtHalfOfMemory(t *testing.T) {
 	go func() {
 		for i := 0; i < count; i++ {
 			m := toHawser(&sent)
-			b.onMessage(1, &m)
+			b.receiver.onMessage(1, &m)
 		}
 	}()
-	waitUntil(t, "the queue is full", func() bool { return !b.messages.memory.hasRoom() })
+	waitUntil(t, "the queue is full", func() bool { return !b.receiver.messages.memory.hasRoom() })
 	for i := 0; i < count; i++ {
-		if waiting := len(b.messages.waiting); waiting > 8 {
+		if waiting := len(b.receiver.messages.waiting); waiting > 8 {
 			t.Fatalf("%d appends of 1 MiB wait", waiting)
 		}
 		b.expect(t, sent)

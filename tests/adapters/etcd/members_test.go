@@ -191,8 +191,7 @@ func waitUntil(t *testing.T, what string, done func() bool) {
 
 // hasLinkTo returns true if the messages to another member take Hawser.
 func (m *member) hasLinkTo(id types.ID) bool {
-	since, _ := m.linkOf(id)
-	return !since.IsZero()
+	return m.peers.state(uint64(id)).usesHawser()
 }
 
 // connect returns when the messages of both members take Hawser.

@@ -33,7 +33,7 @@ func TestMemberOpensNoPortAndTakesOverPlainSockets(t *testing.T) {
 	if address := a.node.Address(); address != hawser.NoListener {
 		t.Errorf("the node listens at %s", address)
 	}
-	dialed, err := a.dialPeerURL(a.ctx, b.urls[0])
+	dialed, err := a.peers.client.dial(a.node.ctx, b.urls[0])
 	check(t, err)
 	defer dialed.Close()
 	c := newMember(t, 3, loopbackHost)
@@ -54,7 +54,7 @@ func TestFirstBytesOfAcceptingNodeReachTheCaller(t *testing.T) {
 	const settingsFrame = 4 // Of HTTP/2, in the fourth byte.
 	a, b := startMember(t, 1, loopbackHost), startMember(t, 2, loopbackHost)
 	for i := 0; i < 200; i++ {
-		conn, err := a.dialPeerURL(a.ctx, b.urls[0])
+		conn, err := a.peers.client.dial(a.node.ctx, b.urls[0])
 		check(t, err)
 		check(t, conn.SetDeadline(time.Now().Add(patience)))
 		_, err = io.WriteString(conn, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
@@ -73,7 +73,7 @@ func TestLinkHasTLSOfPeerPortAndShowsItsSocket(t *testing.T) {
 	sent := appendWith(1, 3<<20)
 	a.Send([]raftpb.Message{sent})
 	b.expect(t, sent)
-	conn, err := a.dialPeerURL(a.ctx, b.urls[0])
+	conn, err := a.peers.client.dial(a.node.ctx, b.urls[0])
 	check(t, err)
 	defer conn.Close()
 	if _, ok := conn.(encryptedConn).NetConn().(*net.TCPConn); !ok {
@@ -91,13 +91,13 @@ func TestMembersWithAndWithoutCertificateUsePeerPortInsteadOfOwnPorts(t *testing
 func TestUpgradeIsRefusedForOtherClusterAndWithoutHeaders(t *testing.T) {
 	a, other := startMember(t, 1, loopbackHost), newMember(t, 2, loopbackHost)
 	other.ClusterID = 8
-	_, err := other.start(t).dialPeerURL(other.ctx, a.urls[0])
+	_, err := other.start(t).peers.client.dial(other.node.ctx, a.urls[0])
 	if err == nil || !strings.Contains(err.Error(), "cluster ID mismatch") {
 		t.Errorf("another cluster gets %v", err)
 	}
-	request, err := a.newRequest(a.ctx, a.urls[0]+upgradePath, upgradeBody)
+	request, err := a.peers.client.newRequest(a.node.ctx, "POST", a.urls[0]+upgradePath, upgradeBody)
 	check(t, err)
-	response, err := a.client.Do(request)
+	response, err := a.peers.client.http.Do(request)
 	check(t, err)
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusBadRequest {
@@ -127,7 +127,7 @@ func TestPausesBetweenRefusedUpgradesGrow(t *testing.T) {
 	const attempts = 10
 	begin := time.Now()
 	for lookUps.Load() < 2*attempts && time.Since(begin) < 2*time.Second {
-		a.hurryLookUp(2)
+		a.peers.change(2, (*peer).hurryLookUp)
 		time.Sleep(10 * time.Millisecond)
 	}
 	if count, took := upgrades.Load(), time.Since(begin); count > attempts+int64(took/time.Second) {
@@ -228,7 +228,7 @@ func silentURL(t *testing.T) string {
 
 func TestSilentURLDelaysNeitherOtherURLsNorStop(t *testing.T) {
 	a, b := startMember(t, 1, "127.0.0.1"), newMember(t, 2, "127.0.0.2").start(t)
-	a.client.Timeout = 2 * patience
+	a.peers.client.http.Timeout = 2 * patience
 	begin := time.Now()
 	a.AddPeer(2, []string{silentURL(t), b.urls[0]})
 	expectHeartbeatOverHawser(t, a, b)
@@ -350,7 +350,7 @@ func TestRepeatedFailureIsLoggedOncePerInterval(t *testing.T) {
 
 func TestCertificateIsValidWhateverTheClockShows(t *testing.T) {
 	a := newMember(t, 1, "127.0.0.1").withTLS(t).start(t)
-	block, _ := pem.Decode([]byte(a.identity.certificate))
+	block, _ := pem.Decode([]byte(a.node.identity.certificate))
 	certificate, err := x509.ParseCertificate(block.Bytes)
 	check(t, err)
 	if certificate.NotBefore.After(time.Unix(0, 0)) || certificate.NotAfter.Year() < 2100 {
@@ -366,9 +366,9 @@ func TestCertificateIsTrustedOnlyForOwnPortAndUntilRemoval(t *testing.T) {
 		a.Raft = removing
 		connect(t, a.start(t), b.start(t))
 		trusts := func() bool {
-			trusted, err := os.ReadFile(a.identity.trustedFile.path())
+			trusted, err := os.ReadFile(a.node.identity.trustedFile.path())
 			check(t, err)
-			return strings.Contains(string(trusted), b.identity.certificate)
+			return strings.Contains(string(trusted), b.node.identity.certificate)
 		}
 		before := trusts()
 		removing.hasRemoved.Store(true)
@@ -394,7 +394,7 @@ func TestFailedWriteOfCertificateIsRepeated(t *testing.T) {
 	var limit syscall.Rlimit
 	check(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
 	check(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: 0, Max: limit.Max}))
-	err := a.identity.trust(2, []byte(b.identity.certificate))
+	err := a.node.identity.trust(2, []byte(b.node.identity.certificate))
 	check(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit))
 	if err == nil {
 		t.Fatal("the certificate was written without a descriptor")

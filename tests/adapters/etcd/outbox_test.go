@@ -27,36 +27,30 @@ func expectEntriesUpTo(t *testing.T, m *member, last uint64) {
 	}
 }
 
-func (o *outbox) length() int {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return len(o.waiting)
-}
-
 func TestSendDoesNotWaitForNode(t *testing.T) {
 	a, b := startPair(t, "127.0.0.1")
-	a.outbox.flushing.Lock() // As while the node writes.
+	a.sender.outbox.flushing.Lock() // As while the node writes.
 	a.Send(appendAfter(1, 10))
 	a.Send(appendAfter(2, 10))
-	a.outbox.flushing.Unlock()
+	a.sender.outbox.flushing.Unlock()
 	expectEntriesUpTo(t, b, 3)
 }
 
 func TestSendWaitsAtFullOutboxAndLosesNothing(t *testing.T) {
 	const last = 3 * queueLength
 	a, b := startPair(t, "127.0.0.1")
-	a.outbox.flushing.Lock() // As while the node writes.
+	a.sender.outbox.flushing.Lock() // As while the node writes.
 	go func() {
 		for index := uint64(1); index < last; index++ {
 			a.Send(appendAfter(index, 10))
 		}
 	}()
-	waitUntil(t, "the outbox is full", func() bool { return a.outbox.length() >= queueLength })
+	waitUntil(t, "the outbox is full", func() bool { return a.sender.outbox.length() >= queueLength })
 	time.Sleep(20 * time.Millisecond) // A Send that does not wait would go on.
-	if length := a.outbox.length(); length != queueLength {
+	if length := a.sender.outbox.length(); length != queueLength {
 		t.Errorf("%d messages wait", length)
 	}
-	a.outbox.flushing.Unlock()
+	a.sender.outbox.flushing.Unlock()
 	expectEntriesUpTo(t, b, last)
 }
 
@@ -90,7 +84,7 @@ func TestLargeAppendDoesNotOvertakeOutbox(t *testing.T) {
 	t.Setenv("HAWSER_OPTIONS", "message_bytes_max=65536")
 	a, b := startPair(t, "127.0.0.1")
 	m := toHawser(&appendAfter(1, 10)[0])
-	a.outbox.add(&m) // Wakes no goroutine.
+	a.sender.outbox.add(&m) // Wakes no goroutine.
 	a.Send(appendAfter(2, 100000))
 	expectEntriesUpTo(t, b, 3)
 }
@@ -103,8 +97,8 @@ func TestOutboxIsFlushedBeforeConnectionIsClosed(t *testing.T) {
 	} {
 		a, b := startPair(t, "127.0.0.1")
 		m := toHawser(&appendAfter(1, 10)[0])
-		a.outbox.add(&m) // Wakes no goroutine.
-		if step(a); a.outbox.length() > 0 {
+		a.sender.outbox.add(&m) // Wakes no goroutine.
+		if step(a); a.sender.outbox.length() > 0 {
 			t.Errorf("%s leaves a message in the outbox", name)
 		}
 		if name == "Stop" { // The others do not wait for the network.

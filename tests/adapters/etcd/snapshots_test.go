@@ -38,6 +38,8 @@ func (m *member) sendSnapshot(index uint64, database io.Reader, size int64) *sna
 	return snapshot
 }
 
+func (m *member) installer() *installer { return &installer{node: m.node, snapshotter: m.Snapshotter} }
+
 func (m *member) sendSmallSnapshot(index uint64) {
 	m.sendSnapshot(index, strings.NewReader("db"), 2)
 }
@@ -214,7 +216,7 @@ func TestMalformedFileOfSnapshotIsRefused(t *testing.T) {
 		prefix := binary.BigEndian.AppendUint64(nil, uint64(test.announced))
 		check(t, os.WriteFile(path, append(prefix, test.content...), 0600))
 		check(t, os.Truncate(path, test.size))
-		_, err := a.readSnapshot(path, nil)
+		_, err := a.installer().readSnapshot(path, nil)
 		if err == nil || !strings.Contains(err.Error(), test.reason) {
 			t.Errorf("a message of %d bytes: %v", test.announced, err)
 		}
@@ -285,7 +287,7 @@ func TestArrivedSnapshotShrinksWhileItIsCopied(t *testing.T) {
 	check(t, err)
 	defer arrived.Close()
 
-	_, err = a.readSnapshot(path, nil)
+	_, err = a.installer().readSnapshot(path, nil)
 	check(t, err)
 	stored, err := a.Snapshotter.DBFilePath(1)
 	check(t, err)

@@ -94,7 +94,7 @@ func TestSizeOfSnapshotIsOptional(t *testing.T) {
 		if err := ioutil.WriteFile(path, file, 0600); err != nil {
 			t.Fatal(err)
 		}
-		m, err := a.readSnapshot(path, test.size)
+		m, err := a.installer().readSnapshot(path, test.size)
 		if (err == nil) != test.valid || (test.valid && !reflect.DeepEqual(m, message)) {
 			t.Errorf("size %v: %v, %v", test.size, m, err)
 		}
@@ -130,7 +130,7 @@ func TestEntriesOfAllSizesAreCopiedWhenTheyLeaveOutbox(t *testing.T) {
 			m := appendOf(uint64(len(expected)), uint64(len(expected)+1), 0)
 			m.Entries[0].Data = buffer[:size]
 			a.Send([]raftpb.Message{m})
-			a.flush()
+			a.sender.flush()
 		}
 		for len(expected) > 0 {
 			for _, entry := range (<-b.raft.received).Entries {
@@ -170,10 +170,10 @@ func TestRaftAcceptsRunThatBeginsBelowItsCommitIndex(t *testing.T) {
 		// The run has what the leader has sent again, and two new entries.
 		for _, m := range append(earlier, appendOf(11, 16, 14)) {
 			received := toHawser(&m)
-			b.onMessage(1, &received)
+			b.receiver.onMessage(1, &received)
 		}
 		vote := toHawser(&raftpb.Message{Type: raftpb.MsgVote}) // Marks the end.
-		b.onMessage(1, &vote)
+		b.receiver.onMessage(1, &vote)
 		for m := <-b.raft.received; m.Type != raftpb.MsgVote; m = <-b.raft.received {
 			check(t, follower.Step(m))
 		}

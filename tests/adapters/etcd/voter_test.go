@@ -68,24 +68,24 @@ func startFollowerOn(t *testing.T, server *smallServer) *member {
 
 // receive passes a message from a member whose log has only the first entry.
 func (m *member) receive(kind raftpb.MessageType, from, term uint64, entries ...hawser.Entry) {
-	m.onMessage(from, &hawser.Message{Type: uint32(kind), From: from, To: 1, Term: term,
+	m.receiver.onMessage(from, &hawser.Message{Type: uint32(kind), From: from, To: 1, Term: term,
 		LogTerm: 1, Index: 1, Entries: entries})
 }
 
 // settled returns the status of Raft after all inputs of the voter.
 func (m *member) settled() raft.Status {
 	status := make(chan raft.Status)
-	m.voter.enqueue(voterInput{run: func() { status <- m.voter.raft.Status() }})
+	m.voter.inputs.add(arrival{run: func() { status <- m.voter.raft.Status() }})
 	return <-status
 }
 
 func (m *member) loseLeader() {
-	m.onLeaderLost(hawser.LeaderLoss{Leader: oldLeader, Term: oldTerm, Evidence: hawser.EvidenceSilent})
+	m.voter.onLeaderLost(hawser.LeaderLoss{Leader: oldLeader, Term: oldTerm, Evidence: hawser.EvidenceSilent})
 }
 
 func (m *member) winElection(t *testing.T) {
 	m.loseLeader()
-	m.onCampaign(0, oldTerm)
+	m.voter.onCampaign(oldTerm)
 	m.receive(raftpb.MsgPreVoteResp, otherVoter, oldTerm+1)
 	m.receive(raftpb.MsgVoteResp, otherVoter, oldTerm+1)
 	if status := m.settled(); status.RaftState != raft.StateLeader {
@@ -128,7 +128,7 @@ func TestVoterVotesAndCampaignsOnlyWhileItsLeaderIsLost(t *testing.T) {
 		"silent leader": {true, []event{loss}},
 		"outdated loss": {false, []event{heartbeat(otherVoter, oldTerm+1), loss}},
 		"tick": {true, []event{loss, func(m *member) {
-			m.voter.enqueue(voterInput{run: func() { m.voter.lookForLeader(nil) }})
+			m.voter.inputs.add(arrival{run: func() { m.voter.lookForLeader(nil) }})
 		}}},
 		"old leader":       {false, []event{loss, heartbeat(oldLeader, oldTerm)}},
 		"new leader":       {false, []event{loss, heartbeat(otherVoter, oldTerm+1)}},
@@ -144,7 +144,7 @@ func TestVoterVotesAndCampaignsOnlyWhileItsLeaderIsLost(t *testing.T) {
 		if status := asked.settled(); (status.Term == oldTerm+2) != each.lost {
 			t.Errorf("%s: after a vote request: %v", name, status)
 		}
-		candidate.onCampaign(0, oldTerm)
+		candidate.voter.onCampaign(oldTerm)
 		if status := candidate.settled(); (status.RaftState == raft.StatePreCandidate) != each.lost {
 			t.Errorf("%s: after its turn: %v", name, status)
 		}
@@ -202,18 +202,18 @@ func TestUnboundWriteWaitsOnlyAtTheBeginningOfTransfer(t *testing.T) {
 	m.winElection(t)
 	watcher := refusalWatcher{m.voter.raft.Node, make(chan error, 1)}
 	r := &serverRaft{RaftSetup: RaftSetup{Node: watcher}, server: m.voter.raft.server}
-	forwarded := forwardedWrites{transport: m.Transport, raft: r}
-	r.TransferLeadership(m.ctx, 1, otherVoter)
-	late, _ := fromHawser(proposalOf(oldLeader, 1, 0, []byte("late")))
-	if err := forwarded.step(m.ctx, late); err != raft.ErrProposalDropped {
+	forwarded := forwardedWrites{node: m.node, out: m.sender, raft: r}
+	r.TransferLeadership(m.node.ctx, 1, otherVoter)
+	late := arrival{message: proposalOf(oldLeader, 1, 0, []byte("late"))}
+	if err := forwarded.step(late); err != raft.ErrProposalDropped {
 		t.Fatal(err)
 	}
 	<-watcher.refused
 
 	notYetOver := time.Now().Add(patience)
 	r.transferBegan.Store(&notYetOver)
-	early, _ := fromHawser(proposalOf(oldLeader, 1, 0, []byte("early")))
-	go forwarded.step(m.ctx, early)
+	early := arrival{message: proposalOf(oldLeader, 1, 0, []byte("early"))}
+	go forwarded.step(early)
 	waitUntil(t, "Raft refuses the proposal", func() bool { return len(watcher.refused) > 0 })
 	m.receive(raftpb.MsgHeartbeat, otherVoter, oldTerm+2)
 	m.expectForwarded(t, "early")
@@ -262,12 +262,12 @@ func TestMembersAreVotersAndLearnersWithHexadecimalNames(t *testing.T) {
 func TestMemberIsNotLostAfterItIsUnwatched(t *testing.T) {
 	m := startFollower(t)
 	m.AddPeer(oldLeader, []string{silentURL(t)})
-	p, _ := m.sender(oldLeader)
+	isLost := func() bool { return m.peers.state(oldLeader).isLost }
 	m.handler().Evidence(oldLeader, hawser.EvidenceRestarted, 77)
-	before := m.isLost(p)
+	before := isLost()
 	m.handler().Unwatched(oldLeader, 78)
-	if !before || m.isLost(p) {
-		t.Fatalf("the member is lost: %v before, and %v after it is unwatched", before, m.isLost(p))
+	if !before || isLost() {
+		t.Fatalf("the member is lost: %v before, and %v after it is unwatched", before, isLost())
 	}
 }
 

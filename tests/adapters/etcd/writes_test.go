@@ -57,7 +57,7 @@ func (s *writeScene) runRaft() {
 				s.server.term.Store(entry.Term)
 			}
 			s.voter.raft.Advance()
-		case <-s.ctx.Done():
+		case <-s.node.ctx.Done():
 			return
 		}
 	}
@@ -74,7 +74,7 @@ func putWithID(id byte) []byte { return append([]byte("\x22\x03\x0a\x01a\xa2\x06
 
 // put proposes as etcd does, and returns the function with which the client gives up.
 func (s *writeScene) put(id byte) context.CancelFunc {
-	ctx, cancel := context.WithTimeout(s.ctx, patience)
+	ctx, cancel := context.WithTimeout(s.node.ctx, patience)
 	s.t.Cleanup(cancel)
 	check(s.t, s.server.r.Propose(ctx, putWithID(id)))
 	return cancel
@@ -114,7 +114,7 @@ func (s *writeScene) expectWrite(to uint64, id byte) *hawser.Message {
 // expectNoRepetition fails if a member gets a write before a new one, or if a client has an error.
 func (s *writeScene) expectNoRepetition(to uint64) {
 	s.t.Helper()
-	waitUntil(s.t, "the writes are settled", func() bool { return !s.writes.hasEarlierTerm() })
+	waitUntil(s.t, "the writes are settled", func() bool { return !s.voter.writes.hasEarlierTerm() })
 	time.Sleep(5 * writePause) // A repetition runs on a timer.
 	s.put(99)()
 	s.expectWrite(to, 99)
@@ -132,7 +132,7 @@ func (s *writeScene) expectFailure(id uint64) {
 }
 
 func (s *writeScene) notify(from uint64, notice lossNotice) {
-	s.onMessage(from, notice.message(from, 1))
+	s.receiver.onMessage(from, notice.message(from, 1))
 }
 
 // bind lets oldLeader respond to a probe.
@@ -147,7 +147,7 @@ func (s *writeScene) appendAfter(index, indexTerm uint64, entries ...hawser.Entr
 		entries[i].Index = index + 1 + uint64(i)
 	}
 	last := entries[len(entries)-1]
-	s.onMessage(otherVoter, &hawser.Message{Type: uint32(raftpb.MsgApp), From: otherVoter, To: 1,
+	s.receiver.onMessage(otherVoter, &hawser.Message{Type: uint32(raftpb.MsgApp), From: otherVoter, To: 1,
 		Term: last.Term, LogTerm: indexTerm, Index: index, Commit: last.Index, Entries: entries})
 }
 
@@ -181,7 +181,7 @@ func (s *writeScene) forward(term, number uint64, id byte) {
 	if id != 0 {
 		w.data = putWithID(id)
 	}
-	s.onMessage(oldLeader, w.message(oldLeader, 1))
+	s.receiver.onMessage(oldLeader, w.message(oldLeader, 1))
 }
 
 func (s *writeScene) expectNotice(first, end uint64) {
@@ -225,7 +225,7 @@ func TestWriteIsNotRepeatedBeforeEntryOfLaterTermIsApplied(t *testing.T) {
 		return term == newTerm
 	})
 	s.settled()
-	s.writes.settleEarlierTerms()
+	s.voter.writes.settleEarlierTerms()
 	// A third leader has the write.
 	s.appendAfter(1, 1, hawser.Entry{Term: oldTerm, Data: putWithID(1)}, hawser.Entry{Term: newTerm + 1})
 	s.settled()
@@ -239,7 +239,7 @@ func TestWriteIsNotSettledWhileStorageLacksAppliedEntries(t *testing.T) {
 	check(t, s.server.r.Storage.Append([]raftpb.Entry{{Term: 1, Index: 2}, {Term: 1, Index: 3}}))
 	s.server.applied.Store(3)
 	s.server.term.Store(newTerm)
-	s.writes.settleEarlierTerms()
+	s.voter.writes.settleEarlierTerms()
 	s.expectWrite(oldLeader, 1)
 	s.expectNoRepetition(oldLeader)
 }
@@ -248,7 +248,7 @@ func TestWriteThatSnapshotMayHaveFailsInLaterTerm(t *testing.T) {
 	s := newWriteScene(t)
 	s.bind()
 	s.put(1)
-	check(t, s.server.Process(s.ctx, raftpb.Message{Type: raftpb.MsgSnap, From: otherVoter, To: 1,
+	check(t, s.server.Process(s.node.ctx, raftpb.Message{Type: raftpb.MsgSnap, From: otherVoter, To: 1,
 		Term: newTerm, Snapshot: raftpb.Snapshot{Metadata: raftpb.SnapshotMetadata{Index: 2, Term: oldTerm,
 			ConfState: raftpb.ConfState{Voters: []uint64{1, oldLeader, otherVoter}}}}}))
 	s.appendAfter(2, oldTerm, hawser.Entry{Term: newTerm})
@@ -272,7 +272,7 @@ func TestResponseToProbeCountsOnlyForItsTerm(t *testing.T) {
 	s.bind()
 	s.receive(raftpb.MsgHeartbeat, oldLeader, newTerm)
 	s.settled()
-	s.notify(oldLeader, lossNotice{term: oldTerm, sender: s.writes.sender})
+	s.notify(oldLeader, lossNotice{term: oldTerm, sender: s.voter.writes.sender})
 	s.put(1)
 	if _, isBound := boundWriteIn(s.expectWrite(oldLeader, 1)); isBound {
 		t.Fatal("the write is bound")
@@ -292,7 +292,7 @@ func TestRaftIgnoresMessagesOfBoundWrites(t *testing.T) {
 			t.Errorf("an earlier release removes the term of %+v", m)
 		}
 		converted, _ := fromHawser(m)
-		check(t, s.server.Process(s.ctx, converted))
+		check(t, s.server.Process(s.node.ctx, converted))
 	}
 	s.put(2)
 	s.expectLog(2)
@@ -312,10 +312,10 @@ func TestNoticeRepeatsOnlyItsWritesAndOnlyOnce(t *testing.T) {
 	if probe := s.awaitProbe(oldLeader); probe.number != 5 {
 		t.Fatalf("the probe is %+v", probe)
 	}
-	s.notify(oldLeader, lossNotice{oldTerm, s.writes.sender + 1, 1, 5})
-	s.notify(oldLeader, lossNotice{oldTerm - 1, s.writes.sender, 1, 5})
-	s.notify(oldLeader, lossNotice{oldTerm, s.writes.sender, 2, 4})
-	s.notify(oldLeader, lossNotice{oldTerm, s.writes.sender, 2, 4})
+	s.notify(oldLeader, lossNotice{oldTerm, s.voter.writes.sender + 1, 1, 5})
+	s.notify(oldLeader, lossNotice{oldTerm - 1, s.voter.writes.sender, 1, 5})
+	s.notify(oldLeader, lossNotice{oldTerm, s.voter.writes.sender, 2, 4})
+	s.notify(oldLeader, lossNotice{oldTerm, s.voter.writes.sender, 2, 4})
 	s.expectWrite(oldLeader, 2)
 	s.expectNoRepetition(oldLeader)
 }
@@ -323,11 +323,9 @@ func TestNoticeRepeatsOnlyItsWritesAndOnlyOnce(t *testing.T) {
 func TestLargeWriteIsBoundButHasNoNumber(t *testing.T) {
 	s := newWriteScene(t)
 	s.bind()
-	p, _ := s.sender(oldLeader)
+	p := s.peers.state(oldLeader).peer
 	waitUntil(t, "the write exceeds the limit", func() bool {
-		s.mu.Lock()
-		p.limits.bytes = 1
-		s.mu.Unlock()
+		p.limits.Store(&memberLimits{bytes: 1})
 		giveUp := s.put(1)
 		w, _ := boundWriteIn(s.expectWrite(oldLeader, 1))
 		if w.number != unnumbered { // The response with the member's limits has come between.
@@ -341,10 +339,10 @@ func TestLargeWriteIsBoundButHasNoNumber(t *testing.T) {
 
 func TestWriteForLostLeaderGoesToTheNextOneIfItsClientWaits(t *testing.T) {
 	s := newWriteScene(t)
-	s.setLost(oldLeader, true)
-	ctx, cancel := context.WithTimeout(s.ctx, 3*writePause)
+	s.peers.setLost(oldLeader, true)
+	ctx, cancel := context.WithTimeout(s.node.ctx, 3*writePause)
 	defer cancel()
-	go s.server.r.Propose(s.ctx, putWithID(2))
+	go s.server.r.Propose(s.node.ctx, putWithID(2))
 	if err := s.server.r.Propose(ctx, putWithID(1)); err != context.DeadlineExceeded {
 		t.Fatal(err)
 	}
@@ -367,10 +365,10 @@ func TestDeposedLeaderRepeatsItsOverwrittenWrite(t *testing.T) {
 func TestDeposedLeaderDoesNotShortenLeasesOfTheNextOne(t *testing.T) {
 	s := newWriteScene(t)
 	s.winElection(t)
-	asLeader := OnlyInTerm(s.ctx, newTerm)
+	asLeader := OnlyInTerm(s.node.ctx, newTerm)
 	shorten := func() {
 		check(t, s.server.r.Propose(asLeader, []byte(revocation)))
-		check(t, s.server.r.Propose(s.ctx, []byte(checkpoint)))
+		check(t, s.server.r.Propose(s.node.ctx, []byte(checkpoint)))
 	}
 	shorten()
 	s.expectLog(1, 1)
@@ -387,7 +385,7 @@ func TestDeposedLeaderDoesNotShortenLeasesOfTheNextOne(t *testing.T) {
 func TestRevocationOfClientIsRepeated(t *testing.T) {
 	s := newWriteScene(t)
 	s.winElection(t)
-	check(t, s.server.r.Propose(s.ctx, []byte(revocation)))
+	check(t, s.server.r.Propose(s.node.ctx, []byte(revocation)))
 	s.expectLog(1)
 	s.appendAfter(2, newTerm, hawser.Entry{Term: newTerm + 1})
 	s.expectWrite(otherVoter, 1)
@@ -425,7 +423,7 @@ func TestLeaderReportsMissedWritesAndNeverTakesThem(t *testing.T) {
 
 func TestOnlyTheLeaderOfItsTermTakesWriteOrReportsLoss(t *testing.T) {
 	s := newWriteScene(t)
-	follower := forwardedWrites{transport: s.Transport, raft: s.voter.raft}
+	follower := forwardedWrites{node: s.node, out: s.sender, raft: s.voter.raft}
 	if follower.hasLed(oldTerm) || follower.hasLed(0) {
 		t.Fatal("a follower takes writes")
 	}
@@ -442,9 +440,9 @@ func TestLeaderOfLaterTermIgnoresWriteForItsEarlierOne(t *testing.T) {
 	s.winElection(t)
 	s.forward(newTerm, 1, 1)
 	s.expectLog(1)
-	check(t, s.server.Process(s.ctx, raftpb.Message{Type: raftpb.MsgHeartbeat, From: otherVoter, To: 1,
+	check(t, s.server.Process(s.node.ctx, raftpb.Message{Type: raftpb.MsgHeartbeat, From: otherVoter, To: 1,
 		Term: newTerm + 1}))
-	check(t, s.voter.raft.Campaign(s.ctx))
+	check(t, s.voter.raft.Campaign(s.node.ctx))
 	s.receive(raftpb.MsgPreVoteResp, otherVoter, newTerm+2)
 	s.receive(raftpb.MsgVoteResp, otherVoter, newTerm+2)
 	s.settled()
@@ -458,10 +456,10 @@ func TestLeaderOfLaterTermIgnoresWriteForItsEarlierOne(t *testing.T) {
 func TestTransferRefusesForwardedWritesAndHoldsOwnOnes(t *testing.T) {
 	s := newWriteScene(t)
 	s.winElection(t)
-	s.server.r.TransferLeadership(s.ctx, 1, otherVoter)
+	s.server.r.TransferLeadership(s.node.ctx, 1, otherVoter)
 	s.forward(newTerm, 1, 1)
 	s.expectNotice(1, 2)
-	go s.server.r.Propose(s.ctx, putWithID(2))
+	go s.server.r.Propose(s.node.ctx, putWithID(2))
 	time.Sleep(3 * writePause) // The write should begin during the transfer.
 	// Raft gives up the transfer after an election timeout, and stays the leader.
 	s.receive(raftpb.MsgHeartbeatResp, otherVoter, newTerm)

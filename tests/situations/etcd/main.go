@@ -81,8 +81,8 @@ func peerSecurity() map[string]any {
 
 // needsSecondPort returns true if this program is built with Hawser 0.2.1 or earlier.
 func needsSecondPort() bool {
-	_, upgrades := reflect.TypeOf(&rafthttp.Transport{}).Elem().FieldByName("upgrader")
-	return !upgrades
+	_, usesPeerPort := reflect.TypeOf(&rafthttp.Transport{}).Elem().FieldByName("http")
+	return !usesPeerPort
 }
 
 func withNextPort(address string) string {
