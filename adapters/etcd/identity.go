@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"math/big"
 	"net/url"
+	"os"
 	"strings"
 	"sync"
 	"time"
@@ -21,25 +22,38 @@ import (
 	"go.etcd.io/etcd/pkg/types"
 )
 
-// How often Hawser looks at the file of trusted certificates. It uses a file that it has seen twice.
-const reloadInterval = 100 * time.Millisecond
+const (
+	// How often Hawser looks at the file of trusted certificates. It uses a file that it has seen twice.
+	reloadInterval = 100 * time.Millisecond
+	// How often etcd's certificate is read, which can be renewed without a restart.
+	expiryInterval = time.Second
+)
+
+var (
+	earliestTime = time.Date(1969, time.January, 1, 0, 0, 0, 0, time.UTC)
+	latestTime   = time.Date(2200, time.January, 1, 0, 0, 0, 0, time.UTC)
+)
 
 // identity is the certificate with which this member proves its id at a port of Hawser's own, and the
 // certificates of the others that it trusts.
 //
 // Members exchange their certificates over etcd's own TLS connections, so a certificate is worth as
 // much as the connection on which it came: as in etcd, anyone who can open one can act as a member.
-// Each process makes a new certificate, which is valid from 1969 to 2200 so that wrong clocks do not
-// matter. The files are in memory, where Hawser reads them through /proc/self/fd, so the key is never
-// on a disk.
+// Each process makes a new key. The files are in memory, where Hawser reads them through /proc/self/fd,
+// so the key is never on a disk.
+//
+// The certificate expires with that of etcd, so that Hawser's metrics and warnings have the date that
+// matters. If etcd verifies no certificates, it is valid from 1969 to 2200, whatever the clocks show.
 type identity struct {
-	cluster     types.ID
-	certificate string // PEM
+	cluster, id types.ID
+	key         crypto.Signer
+	followed    string    // The path of etcd's certificate, or "" if its expiry does not matter.
+	expiry      time.Time // Of etcd's certificate. Only the caller of renew uses it.
 
 	certificateFile, keyFile, trustedFile *memoryFile
 
 	mu      sync.Mutex
-	trusted map[string]string // PEM, by the URI in the certificate
+	trusted map[string]string // PEM, by the URI in the certificate. Includes that of this member.
 	changed time.Time         // When trustedFile was last written.
 }
 
@@ -54,53 +68,97 @@ func newKey(usesRSA bool) (crypto.Signer, error) {
 	return ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 }
 
-func newIdentity(cluster, id types.ID, usesRSA bool) (*identity, error) {
-	i := &identity{cluster: cluster, trusted: make(map[string]string)}
+func newIdentity(cluster, id types.ID, usesRSA bool, followed string) (*identity, error) {
 	key, err := newKey(usesRSA)
 	if err != nil {
 		return nil, err
 	}
-	uri, err := url.Parse(uriOf(cluster, id))
-	if err != nil {
-		return nil, err
-	}
-	// The key ends with the process, so its validity need not depend on the clock of any member.
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(time.Now().UnixNano()),
-		Subject:      pkix.Name{CommonName: id.String()},
-		NotBefore:    time.Date(1969, time.January, 1, 0, 0, 0, 0, time.UTC),
-		NotAfter:     time.Date(2200, time.January, 1, 0, 0, 0, 0, time.UTC),
-		KeyUsage:     x509.KeyUsageDigitalSignature,
-		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-		URIs:         []*url.URL{uri},
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	if err != nil {
-		return nil, err
-	}
-	keyBytes, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		return nil, err
-	}
-	i.certificate = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
-	keyPEM := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyBytes})
-	i.trusted[uri.String()] = i.certificate
-	if err = i.createFiles(keyPEM); err != nil {
+	i := &identity{cluster: cluster, id: id, key: key, followed: followed, trusted: make(map[string]string)}
+	if err = i.createFiles(); err != nil {
 		i.close()
 		return nil, err
 	}
 	return i, nil
 }
 
-func (i *identity) createFiles(key []byte) (err error) {
-	if i.keyFile, err = newMemoryFile(key); err != nil {
+func (i *identity) createFiles() error {
+	key, err := x509.MarshalPKCS8PrivateKey(i.key)
+	if err != nil {
 		return err
 	}
-	if i.certificateFile, err = newMemoryFile([]byte(i.certificate)); err != nil {
+	if i.keyFile, err = newMemoryFile(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})); err != nil {
 		return err
 	}
-	i.trustedFile, err = newMemoryFile([]byte(i.certificate))
+	if i.certificateFile, err = newMemoryFile(nil); err != nil {
+		return err
+	}
+	if i.trustedFile, err = newMemoryFile(nil); err != nil {
+		return err
+	}
+	return i.renew(expiryOf(i.followed, latestTime))
+}
+
+// expiryOf returns when the first certificate in a file expires, or `otherwise` if there is none.
+func expiryOf(path string, otherwise time.Time) time.Time {
+	rest, _ := os.ReadFile(path) // etcd logs a file that it cannot read.
+	for block, rest := pem.Decode(rest); block != nil; block, rest = pem.Decode(rest) {
+		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
+			return certificate.NotAfter
+		}
+	}
+	return otherwise
+}
+
+// follow renews the certificate whenever that of etcd has another expiry, until ctx ends.
+func (i *identity) follow(ctx context.Context) {
+	for i.followed != "" && sleepUnlessEnded(ctx, expiryInterval) {
+		if expiry := expiryOf(i.followed, i.expiry); !expiry.Equal(i.expiry) {
+			i.renew(expiry) // The next round repeats a renewal that has failed.
+		}
+	}
+}
+
+// renew makes the certificate of this member. The others get it with the next lookup.
+func (i *identity) renew(expiry time.Time) error {
+	uri, err := url.Parse(uriOf(i.cluster, i.id))
+	if err != nil {
+		return err
+	}
+	template := &x509.Certificate{
+		SerialNumber: big.NewInt(time.Now().UnixNano()),
+		Subject:      pkix.Name{CommonName: i.id.String()},
+		NotBefore:    earliestTime,
+		NotAfter:     expiry,
+		KeyUsage:     x509.KeyUsageDigitalSignature,
+		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+		URIs:         []*url.URL{uri},
+	}
+	// A node refuses to start with an expired certificate, but etcd does not.
+	if soon := time.Now().Add(time.Minute); expiry.Before(soon) {
+		template.NotAfter = soon
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, i.key.Public(), i.key)
+	if err != nil {
+		return err
+	}
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	if err = i.add(uri.String(), string(certificate)); err != nil {
+		return err
+	}
+	if err = i.certificateFile.replace(certificate); err == nil {
+		i.expiry = expiry
+	}
 	return err
+}
+
+// certificate returns the certificate of this member as PEM. i is nil without TLS, and returns "".
+func (i *identity) certificate() string {
+	if i == nil {
+		return ""
+	}
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.trusted[uriOf(i.cluster, i.id)]
 }
 
 func (i *identity) close() {

@@ -95,21 +95,13 @@ func (s *portServer) serveAddress(w http.ResponseWriter, r *http.Request) {
 	if len(s.node.advertised) > 0 {
 		w.Header().Set(addressesHeader, strings.Join(s.node.advertised, ","))
 	}
-	fmt.Fprintf(w, "%s\n%s", s.node.portFor(r), s.node.certificate())
+	fmt.Fprintf(w, "%s\n%s", s.node.portFor(r), s.node.identity.certificate())
 }
 
 func (s *portServer) warnOfRequest(r *http.Request, message string, err error) {
 	s.node.warnings.limited(message, "", zap.String("remote-address", r.RemoteAddr),
 		zap.String("remote-peer-id", fmt.Sprintf("%.16s", r.Header.Get("X-Server-From"))),
 		zap.Error(err))
-}
-
-// certificate returns the certificate of this member, or "" without TLS.
-func (n *localNode) certificate() string {
-	if n.identity == nil {
-		return ""
-	}
-	return n.identity.certificate
 }
 
 // trustSender trusts the certificate in a request, if this member uses TLS.
@@ -127,7 +119,7 @@ func (s *portServer) trustSender(from types.ID, r *http.Request) error {
 // requestAddresses returns the addresses of the Hawser of a member, from one of its peer URLs.
 func (c *portClient) requestAddresses(ctx context.Context, id types.ID, u url.URL,
 ) ([]string, error) {
-	request, err := c.newRequest(ctx, "POST", u.String()+addressPath, c.node.certificate())
+	request, err := c.newRequest(ctx, "POST", u.String()+addressPath, c.node.identity.certificate())
 	if err != nil {
 		return nil, err
 	}

@@ -105,9 +105,14 @@ func (n *localNode) securityOptions(tlsInfo transport.TLSInfo) (map[string]strin
 	if err != nil && n.hasPort {
 		return nil, err
 	}
-	if n.identity, err = newIdentity(n.cluster, n.id, rules.needRSA()); err != nil {
+	followed := tlsInfo.CertFile
+	if client, err := tlsInfo.ClientConfig(); err != nil || client.InsecureSkipVerify { // As with --peer-auto-tls.
+		followed = ""
+	}
+	if n.identity, err = newIdentity(n.cluster, n.id, rules.needRSA(), followed); err != nil {
 		return nil, fmt.Errorf("hawser: cannot make a certificate: %w", err)
 	}
+	n.spawn(func() { n.identity.follow(n.ctx) })
 	options := n.identity.options()
 	rules.addTo(options)
 	return options, nil

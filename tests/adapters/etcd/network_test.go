@@ -3,11 +3,14 @@ package rafthttp
 // Tests where members listen, how they find each other, and what they log if they do not.
 
 import (
+	"crypto"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
 	"io"
+	"math/big"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -348,13 +351,41 @@ func TestRepeatedFailureIsLoggedOncePerInterval(t *testing.T) {
 	}
 }
 
-func TestCertificateIsValidWhateverTheClockShows(t *testing.T) {
+func TestCertificateIsValidWhateverTheClockShowsIfEtcdVerifiesNone(t *testing.T) {
 	a := newMember(t, 1, "127.0.0.1").withTLS(t).start(t)
-	block, _ := pem.Decode([]byte(a.node.identity.certificate))
+	block, _ := pem.Decode([]byte(a.node.identity.certificate()))
 	certificate, err := x509.ParseCertificate(block.Bytes)
 	check(t, err)
 	if certificate.NotBefore.After(time.Unix(0, 0)) || certificate.NotAfter.Year() < 2100 {
 		t.Errorf("valid from %v to %v", certificate.NotBefore, certificate.NotAfter)
+	}
+}
+
+// expireAt replaces the certificate of a member by one with this expiry.
+func (m *member) expireAt(t *testing.T, expiry time.Time) {
+	pair, err := tls.LoadX509KeyPair(m.TLSInfo.CertFile, m.TLSInfo.KeyFile)
+	check(t, err)
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: expiry}
+	der, err := x509.CreateCertificate(rand.Reader, template, template,
+		pair.PrivateKey.(crypto.Signer).Public(), pair.PrivateKey)
+	check(t, err)
+	check(t, os.WriteFile(m.TLSInfo.CertFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0600))
+}
+
+func TestNodeHasExpiryOfEtcdsCertificateAndConnectsAfterItsRenewal(t *testing.T) {
+	t.Setenv("HAWSER_OPTIONS", ownPortOption)
+	a, b := newMember(t, 1, loopbackHost).withCertificate(t), newMember(t, 2, loopbackHost).withCertificate(t)
+	a.TLSInfo.InsecureSkipVerify = false
+	a.expireAt(t, time.Now().Add(-time.Hour))
+	a.start(t).expectWarning(t, "the certificate of this node expire")
+	b.start(t)
+	for _, expiry := range []time.Time{time.Now().Add(time.Hour), time.Now().Add(1000 * time.Hour)} {
+		a.expireAt(t, expiry)
+		waitUntil(t, "the node has the expiry", func() bool {
+			return strings.Contains(string(a.node.Describe()), fmt.Sprint(expiry.Unix()))
+		})
+		a.RemoveAllPeers()
+		connect(t, a, b)
 	}
 }
 
@@ -368,7 +399,7 @@ func TestCertificateIsTrustedOnlyForOwnPortAndUntilRemoval(t *testing.T) {
 		trusts := func() bool {
 			trusted, err := os.ReadFile(a.node.identity.trustedFile.path())
 			check(t, err)
-			return strings.Contains(string(trusted), b.node.identity.certificate)
+			return strings.Contains(string(trusted), b.node.identity.certificate())
 		}
 		before := trusts()
 		removing.hasRemoved.Store(true)
@@ -394,7 +425,7 @@ func TestFailedWriteOfCertificateIsRepeated(t *testing.T) {
 	var limit syscall.Rlimit
 	check(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
 	check(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: 0, Max: limit.Max}))
-	err := a.node.identity.trust(2, []byte(b.node.identity.certificate))
+	err := a.node.identity.trust(2, []byte(b.node.identity.certificate()))
 	check(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit))
 	if err == nil {
 		t.Fatal("the certificate was written without a descriptor")
