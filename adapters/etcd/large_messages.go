@@ -12,8 +12,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"math"
 	"net"
 	"runtime"
+	"sort"
 	"time"
 
 	"go.etcd.io/etcd/pkg/types"
@@ -30,6 +32,10 @@ const (
 	largeProposalEndpoint = "etcd.propose"
 )
 
+// limitsEndpoint responds with the options message_bytes_max and message_entries_max, or less, in 8 bytes
+// each. Only earlier releases read them. A member has it if and only if it has the two other endpoints.
+const limitsEndpoint = "etcd.limits"
+
 const (
 	// How long a large message may make no progress.
 	largeStallLimit = time.Minute
@@ -37,13 +43,39 @@ const (
 	largeSegmentBytes = 1 << 20
 )
 
-var errLargeMalformed = errors.New("the large message is malformed")
+var (
+	errLargeMalformed      = errors.New("the large message is malformed")
+	errTakesNoLargeMessage = errors.New("the message exceeds message_bytes_max or " +
+		"message_entries_max, and the member needs Hawser 0.2.2 or later to receive it")
+)
+
+// fits returns true if an append or a proposal is within the limits of its sender and its receiver.
+func (n *localNode) fits(m *hawser.Message) bool {
+	payload := len(m.Context)
+	for i := range m.Entries {
+		payload += len(m.Entries[i].Data)
+	}
+	return payload <= n.PayloadBytesMax(m.To, len(m.Entries))
+}
+
+func (n *localNode) onLimitsCall(call *hawser.Request) {
+	self := uint64(n.id)
+	entries := sort.Search(math.MaxInt32, func(count int) bool { return n.PayloadBytesMax(self, count+1) < 0 })
+	response := binary.BigEndian.AppendUint64(nil, uint64(n.PayloadBytesMax(self, 0)))
+	call.Respond(binary.BigEndian.AppendUint64(response, uint64(entries)))
+}
 
 // sendLarge returns when a member has queued an append or a proposal for its Raft.
-func (s *sender) sendLarge(ctx context.Context, p *peer, m *hawser.Message) error {
-	// Content could overtake earlier appends. A member without the endpoints would store all of it
-	// before refusing it.
-	if err := s.askLimits(ctx, p); err != nil {
+func (n *localNode) sendLarge(ctx context.Context, m *hawser.Message) error {
+	// This call waits behind the earlier appends, which content could overtake. A member without the
+	// endpoints would also store all content before refusing it.
+	limited, cancel := context.WithTimeout(ctx, largeStallLimit)
+	defer cancel()
+	_, err := n.Call(limited, m.To, limitsEndpoint, nil)
+	if failed := (*hawser.CallError)(nil); errors.As(err, &failed) && failed.Status == hawser.UnknownEndpoint {
+		return errTakesNoLargeMessage
+	}
+	if err != nil {
 		return err
 	}
 	content, size, err := encodeLarge(m)
@@ -54,7 +86,7 @@ func (s *sender) sendLarge(ctx context.Context, p *peer, m *hawser.Message) erro
 	if m.Type == uint32(raftpb.MsgProp) {
 		endpoint = largeProposalEndpoint
 	}
-	_, err = s.node.CallWithContent(ctx, uint64(p.id), endpoint,
+	_, err = n.CallWithContent(ctx, m.To, endpoint,
 		binary.BigEndian.AppendUint64(nil, size), &content,
 		hawser.ContentTimeouts{Stall: largeStallLimit, Response: largeStallLimit})
 	return err
@@ -136,17 +168,16 @@ func (r *receiver) largeEndpoint(kind raftpb.MessageType) func(*hawser.Request) 
 
 // receiveLarge reads the content of a call, and queues its message for Raft.
 func (r *receiver) receiveLarge(call *hawser.Request, kind raftpb.MessageType) error {
-	queue := &r.messages
-	if kind == raftpb.MsgProp {
-		queue = &r.proposals
-	}
 	// The wait precedes the reading, so that repetitions for a stalled Raft take no memory.
 	ctx, cancel := context.WithTimeout(r.node.ctx, largeStallLimit)
 	defer cancel()
-	if !queue.memory.awaitRoom(ctx) {
+	size := binary.BigEndian.Uint64(call.Data)
+	charge, hasRoom := r.node.awaitCharge(ctx, call.From, groupOfLarge, int(size))
+	if !hasRoom {
 		return errors.New("too many messages wait for Raft")
 	}
-	content, err := readLarge(call.File, binary.BigEndian.Uint64(call.Data))
+	defer func() { charge.Release() }()
+	content, err := readLarge(call.File, size)
 	if err != nil {
 		return err
 	}
@@ -162,7 +193,8 @@ func (r *receiver) receiveLarge(call *hawser.Request, kind raftpb.MessageType) e
 	if from.peer != nil {
 		from.peer.received.Add(float64(m.Size()))
 	}
-	r.enqueueAdmitted(arrival{from: call.From, message: m})
+	r.enqueueCharged(arrival{from: call.From, message: m, charge: charge})
+	charge = hawser.Charge{} // The queue releases it.
 	return nil
 }
 

@@ -8,6 +8,8 @@ import (
 
 	"go.etcd.io/etcd/raft/raftpb"
 
+	"go.uber.org/zap"
+
 	"hawser"
 )
 
@@ -16,12 +18,16 @@ import (
 // two types. Any goroutine can use it.
 type largeQueue struct {
 	mu      sync.Mutex
-	memory  queueMemory // Of waiting.
-	waiting []hawser.Message
+	waiting []chargedMessage
 	// True from the first large message until the queue is empty. A goroutine runs drainLarge.
 	isActive bool
 	current  hawser.Message     // The message that is being sent.
 	cancel   context.CancelFunc // Ends the transfer of current. Nil if there is no such message.
+}
+
+type chargedMessage struct {
+	hawser.Message
+	charge hawser.Charge
 }
 
 // offerResult is what a queue has done with a message.
@@ -36,8 +42,8 @@ const (
 )
 
 // offer takes a message if it is large, or if it is an append that must not overtake a large one.
-func (q *largeQueue) offer(m *hawser.Message, isLarge bool) offerResult {
-	isAppend := m.Type == uint32(raftpb.MsgApp)
+func (q *largeQueue) offer(node *localNode, m *hawser.Message) offerResult {
+	isAppend, isLarge := m.Type == uint32(raftpb.MsgApp), !node.fits(m)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !isLarge && !(isAppend && q.isActive) {
@@ -49,11 +55,12 @@ func (q *largeQueue) offer(m *hawser.Message, isLarge bool) offerResult {
 			return offerRepeated
 		}
 	}
-	if len(q.waiting) == queueLength || !q.memory.hasRoom() {
+	charge, hasRoom := node.Charge(m.To, groupOfUnsent, m.Size())
+	if !hasRoom || len(q.waiting) == queueLength {
+		charge.Release()
 		return offerRefused
 	}
-	q.waiting = append(q.waiting, *m)
-	q.memory.add(m.Size())
+	q.waiting = append(q.waiting, chargedMessage{*m, charge})
 	if q.isActive {
 		return offerQueued
 	}
@@ -87,7 +94,7 @@ func (q *largeQueue) has(m *hawser.Message) bool {
 		return other.Term == m.Term && other.Index == m.Index && len(other.Entries) > 0
 	}
 	for i := range q.waiting {
-		if isSame(&q.waiting[i]) {
+		if isSame(&q.waiting[i].Message) {
 			return true
 		}
 	}
@@ -97,7 +104,7 @@ func (q *largeQueue) has(m *hawser.Message) bool {
 // dropWaiting requires the lock.
 func (q *largeQueue) dropWaiting() {
 	for i := range q.waiting {
-		q.memory.remove(q.waiting[i].Size())
+		q.waiting[i].charge.Release()
 	}
 	q.waiting = nil
 }
@@ -116,9 +123,9 @@ func (q *largeQueue) advance(parent context.Context, hasFailed bool,
 		q.current, q.cancel, q.isActive = hawser.Message{}, nil, false
 		return nil, q.current, false
 	}
-	q.current, q.waiting[0] = q.waiting[0], hawser.Message{}
+	q.waiting[0].charge.Release()
+	q.current, q.waiting[0] = q.waiting[0].Message, chargedMessage{}
 	q.waiting = q.waiting[1:]
-	q.memory.remove(q.current.Size())
 	ctx, q.cancel = context.WithCancel(parent)
 	return ctx, q.current, true
 }
@@ -140,14 +147,15 @@ func (s *sender) drainLarge(p *peer, q *largeQueue) {
 }
 
 func (s *sender) sendQueued(ctx context.Context, p *peer, m *hawser.Message) error {
-	if p.limits.Load().allow(m) {
+	if s.node.fits(m) {
 		return s.node.SendEnvelope(&hawser.Envelope{Node: m.To, Message: *m})
 	}
-	err := s.sendLarge(ctx, p, m)
+	err := s.node.sendLarge(ctx, m)
 	if err == nil {
 		p.probe.onDelivered(m)
 	} else if ctx.Err() == nil {
-		s.warnLargeNotSent(p.id, err)
+		s.node.warnings.limited("cannot send a large message", p.id.String(),
+			zap.Stringer("remote-peer-id", p.id), zap.Error(err))
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package rafthttp
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -25,13 +26,11 @@ type localNode struct {
 	id, cluster types.ID
 	raft        Raft
 	warnings    *warnings
-	hasPort     bool      // True if the node listens at a port of its own.
-	hasRDMA     bool      // True if the node may use RDMA without such a port.
-	advertised  []string  // The option advertised_addresses.
-	directory   string    // Of arriving snapshots. Empty unless open has made it.
-	identity    *identity // nil without TLS
-	limits      memberLimits
-	memory      sharedMemory
+	hasPort     bool            // True if the node listens at a port of its own.
+	hasRDMA     bool            // True if the node may use RDMA without such a port.
+	advertised  []string        // The option advertised_addresses.
+	directory   string          // Of arriving snapshots. Empty unless open has made it.
+	identity    *identity       // nil without TLS
 	ctx         context.Context // Ends with Stop.
 	cancel      context.CancelFunc
 	running     sync.WaitGroup
@@ -81,12 +80,8 @@ func (n *localNode) open(tlsInfo transport.TLSInfo, snapshotter *snap.Snapshotte
 		options[name] = value
 	}
 	n.advertised = splitAddresses(options["advertised_addresses"])
-	n.limits = limitsOfOptions(options)
 	n.Node, err = hawser.New(hawser.Options{NodeID: uint64(n.id), Cluster: n.cluster.String(),
 		Logger: n.warnings.Logger, Dial: dial, More: options}, handler)
-	if err == nil {
-		n.memory.limit = n.MemoryBytesMax()
-	}
 	return err
 }
 
@@ -164,6 +159,9 @@ func splitAddresses(list string) []string {
 func makeSnapshotDirectory(snapshotter *snap.Snapshotter) (string, error) {
 	if snapshotter == nil {
 		return "", nil
+	}
+	if snap.DirectoryOf(snapshotter) == "" {
+		return "", errors.New("the snapshotter has no directory; set HAWSER_OPTIONS=snapshot_directory=PATH")
 	}
 	directory, err := filepath.Abs(snap.DirectoryOf(snapshotter))
 	if err != nil {

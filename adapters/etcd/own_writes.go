@@ -181,7 +181,7 @@ func (o *ownWrites) begin(w ownWrite) (local *hawser.Message, changed <-chan str
 	m := proposalOf(self, o.leader, 0, w.data)
 	if w.isBound = o.leaderBinds; w.isBound {
 		m = boundWrite{o.term, o.sender, unnumbered, w.data}.message(self, o.leader)
-		if p := o.out.peers.state(o.leader).peer; p != nil && p.limits.Load().allow(m) {
+		if o.node.fits(m) {
 			w.number, m.Index = o.next, o.next
 			o.next++
 		}

@@ -24,9 +24,8 @@ type peer struct {
 	sent, received     prometheus.Counter // Bytes.
 	probe              openProbe
 	appends, proposals largeQueue
-	limits             atomic.Pointer[memberLimits] // Of both members, as far as they are known.
-	snapshot           atomic.Pointer[snapshotJob]  // The last snapshot to the member over Hawser, or nil.
-	heardOverHTTP      atomic.Pointer[time.Time]    // When etcd's transport has last delivered a message.
+	snapshot           atomic.Pointer[snapshotJob] // The last snapshot to the member over Hawser, or nil.
+	heardOverHTTP      atomic.Pointer[time.Time]   // When etcd's transport has last delivered a message.
 
 	// peerTable.mu guards these.
 	routes      []*route  // Empty for a member that has connected before etcd has added it.
@@ -42,7 +41,7 @@ type peer struct {
 
 // newPeer returns a peer without URLs.
 func newPeer(table *peerTable, id types.ID) *peer {
-	p := &peer{
+	return &peer{
 		table:    table,
 		id:       id,
 		remote:   true,
@@ -50,10 +49,6 @@ func newPeer(table *peerTable, id types.ID) *peer {
 		sent:     sentBytes.WithLabelValues(id.String()),
 		received: receivedBytes.WithLabelValues(id.String()),
 	}
-	p.limits.Store(&table.node.limits)
-	p.appends.memory.shared = &table.node.memory
-	p.proposals.memory.shared = &table.node.memory
-	return p
 }
 
 func (p *peer) state() peerState {

@@ -1,6 +1,9 @@
 package rafthttp
 
 import (
+	"context"
+	"time"
+
 	"go.etcd.io/etcd/pkg/types"
 	"go.etcd.io/etcd/raft/raftpb"
 
@@ -9,28 +12,45 @@ import (
 	"hawser"
 )
 
-// The number of messages that can wait in a queue.
-const queueLength = 4096
+const (
+	// The number of messages that can wait in a queue.
+	queueLength = 4096
+	// How often a message that waits for memory tries again.
+	roomCheckInterval = time.Millisecond
+)
+
+// The groups for Node.Charge. Each has its own share, so that the event loop never waits for memory that
+// only it can free.
+const (
+	groupOfAppends = iota
+	groupOfProposals
+	groupOfLarge  // Large messages from a member, from the start of their transfer.
+	groupOfUnsent // Messages in a largeQueue.
+)
 
 // arrival is a message from either transport, or a function that runs in order with the messages.
 type arrival struct {
 	from       uint64
 	message    *hawser.Message
 	isOverHTTP bool
+	charge     hawser.Charge
 	run        func()
+}
+
+func (a arrival) drop() {
+	a.charge.Release()
+	recvFailures.WithLabelValues(types.ID(a.from).String()).Inc()
 }
 
 // receiveQueue has received messages that wait for Raft. Any goroutine can add to it.
 type receiveQueue struct {
 	node    *localNode
 	waiting chan arrival
-	memory  queueMemory
 	step    func(arrival) error // Gives a message to Raft.
 }
 
-func (q *receiveQueue) init(node *localNode) {
-	q.node, q.waiting, q.memory.shared = node, make(chan arrival, queueLength), &node.memory
-	q.step = func(a arrival) error { return node.step(a.message) }
+func newReceiveQueue(node *localNode) *receiveQueue {
+	return &receiveQueue{node, make(chan arrival, queueLength), func(a arrival) error { return node.step(a.message) }}
 }
 
 // add waits while the queue is full.
@@ -50,7 +70,7 @@ func (q *receiveQueue) run() {
 				a.run()
 				continue
 			}
-			q.memory.remove(a.message.Size())
+			a.charge.Release()
 			if err := q.step(a); err != nil && q.node.ctx.Err() == nil {
 				q.node.warnings.Debug("Raft refused a message",
 					zap.Stringer("type", raftpb.MessageType(a.message.Type)), zap.Error(err))
@@ -66,15 +86,8 @@ type receiver struct {
 	node                *localNode
 	peers               *peerTable
 	committed           commitBound
-	messages, proposals receiveQueue
+	messages, proposals *receiveQueue
 	onNotice            func(lossNotice) // nil without fast_election
-}
-
-func newReceiver(node *localNode, peers *peerTable) *receiver {
-	r := &receiver{node: node, peers: peers}
-	r.messages.init(node)
-	r.proposals.init(node)
-	return r
 }
 
 func (r *receiver) onMessage(from uint64, received *hawser.Message) {
@@ -107,35 +120,41 @@ func (r *receiver) dispatch(p *peer, a arrival) {
 	r.enqueue(arrival{from: a.from, message: second})
 }
 
-// enqueue passes a message to the goroutine that calls Raft. If its queue has no memory, an append
-// waits, and a proposal is dropped.
+// enqueue passes a message to the goroutine that calls Raft. If its queue has used up its share of
+// memory_bytes_max, an append waits, and a proposal is dropped. Other messages are too small to count.
 func (r *receiver) enqueue(a arrival) {
+	hasRoom := true
 	switch raftpb.MessageType(a.message.Type) {
 	case raftpb.MsgApp:
-		if !r.messages.memory.awaitRoom(r.node.ctx) {
-			return
-		}
+		a.charge, hasRoom = r.node.awaitCharge(r.node.ctx, a.from, groupOfAppends, a.message.Size())
 	case raftpb.MsgProp:
-		if !r.proposals.memory.hasRoom() {
-			recvFailures.WithLabelValues(types.ID(a.from).String()).Inc()
-			return
-		}
+		a.charge, hasRoom = r.node.Charge(a.from, groupOfProposals, a.message.Size())
 	}
-	r.enqueueAdmitted(a)
+	if hasRoom {
+		r.enqueueCharged(a)
+	} else {
+		a.drop()
+	}
 }
 
-// enqueueAdmitted is enqueue for a message for which its queue had memory.
-func (r *receiver) enqueueAdmitted(a arrival) {
+func (r *receiver) enqueueCharged(a arrival) {
 	if a.message.Type != uint32(raftpb.MsgProp) {
-		r.messages.memory.add(a.message.Size())
 		r.messages.add(a)
 		return
 	}
-	r.proposals.memory.add(a.message.Size())
 	select {
 	case r.proposals.waiting <- a:
 	default: // There has been no leader for long. The client tries again.
-		r.proposals.memory.remove(a.message.Size())
-		recvFailures.WithLabelValues(types.ID(a.from).String()).Inc()
+		a.drop()
+	}
+}
+
+// awaitCharge is Charge, but waits for room. It returns false if ctx ends before that.
+func (n *localNode) awaitCharge(ctx context.Context, peer, group uint64, bytes int) (hawser.Charge, bool) {
+	for {
+		charge, hasRoom := n.Charge(peer, group, bytes)
+		if hasRoom || !sleepUnlessEnded(ctx, roomCheckInterval) {
+			return charge, hasRoom
+		}
 	}
 }

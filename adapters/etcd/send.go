@@ -55,7 +55,7 @@ func (s *sender) offer(to peerState, m *hawser.Message, original *message) bool 
 		queue = &p.appends
 	}
 	if isAppend || m.Type == uint32(raftpb.MsgProp) {
-		result = queue.offer(m, !p.limits.Load().allow(m))
+		result = queue.offer(s.node, m)
 	}
 	switch result {
 	case offerBypassed:

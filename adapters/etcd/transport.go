@@ -57,7 +57,8 @@ type Transport struct {
 // Start creates the Hawser node of this member and starts to receive.
 func (t *Transport) Start() error {
 	t.node = newLocalNode(t.ID, t.ClusterID, t.Raft, t.Logger)
-	t.receiver = newReceiver(t.node, &t.peers)
+	t.receiver = &receiver{node: t.node, peers: &t.peers,
+		messages: newReceiveQueue(t.node), proposals: newReceiveQueue(t.node)}
 	t.http = &httpTransport{
 		Logger: t.Logger, DialTimeout: t.DialTimeout, DialRetryFrequency: t.DialRetryFrequency,
 		TLSInfo: t.TLSInfo, ID: t.ID, URLs: t.URLs, ClusterID: t.ClusterID,
@@ -120,7 +121,7 @@ func (t *Transport) prepareFastElection() error {
 	if err != nil {
 		return err
 	}
-	t.voter = &voter{node: t.node, raft: r, writes: writes, inputs: &t.receiver.messages,
+	t.voter = &voter{node: t.node, raft: r, writes: writes, inputs: t.receiver.messages,
 		log: logEnd{storage: r.Storage}}
 	t.receiver.messages.step = t.voter.step
 	t.receiver.proposals.step = (&forwardedWrites{node: t.node, out: t.sender, raft: r}).step
@@ -146,11 +147,6 @@ func (t *Transport) handler() hawser.Handler {
 		Evidence: func(node uint64, evidence hawser.Evidence, _ uint64) {
 			t.peers.setLost(node, evidence != hawser.EvidenceHeard)
 		},
-		Lost: func(node, _, _ uint64, reason hawser.LossReason) {
-			if reason == hawser.LossOverPeerLimit {
-				t.sender.refreshLimits(node, true)
-			}
-		},
 		Endpoints: map[string]func(*hawser.Request){
 			installedEndpoint: installer.onInstalledCall,
 			limitsEndpoint:    t.node.onLimitsCall,
@@ -164,9 +160,6 @@ func (t *Transport) handler() hawser.Handler {
 
 func (t *Transport) onConnected(node uint64, isConnected bool, _ string) {
 	t.peers.setConnected(types.ID(node), isConnected)
-	if isConnected {
-		t.sender.refreshLimits(node, false)
-	}
 	if isConnected && t.voter != nil {
 		t.voter.writes.onConnected(node)
 	}

@@ -26,16 +26,12 @@ const (
 	lowMemoryOption = "memory_bytes_max=16777216"
 )
 
-// startPairWith returns two members with these options, of which the first knows the limits of both.
+// startPairWith returns two connected members with these options.
 func startPairWith(t *testing.T, first, second string) (*member, *member) {
 	t.Setenv("HAWSER_OPTIONS", first+" merge_runs=false")
 	a := startMember(t, 1, loopbackHost)
 	t.Setenv("HAWSER_OPTIONS", second+" merge_runs=false")
-	a, b := connect(t, a, startMember(t, 2, loopbackHost))
-	waitUntil(t, "the limits are known", func() bool {
-		return *a.peers.state(2).peer.limits.Load() == a.node.limits.lowerTo(b.node.limits)
-	})
-	return a, b
+	return connect(t, a, startMember(t, 2, loopbackHost))
 }
 
 // appendWith returns an append with random entries of these sizes.
@@ -78,7 +74,7 @@ func TestMessagesAboveLimitOfEitherMemberArriveUnchangedAndInOrder(t *testing.T)
 			appendWith(4, lowLimit/2, 0, lowLimit/2), appendWith(7, 1, 1, 1, 1, 1), appendWith(12),
 			appendWith(12, 3<<20)}
 		appends[3].Entries[1].Type = raftpb.EntryConfChange
-		largest := lowLimit - countedBytesOfMessage - countedBytesOfEntry
+		largest := a.node.PayloadBytesMax(2, 1)
 		for i := 0; i < 16; i++ {
 			appends = append(appends, appendWith(uint64(13+i), largest-8+i))
 		}
@@ -118,13 +114,18 @@ func TestPatienceForProbeBeginsWhenItHasArrived(t *testing.T) {
 	}
 }
 
+func (q *largeQueue) awaitTransfer(t *testing.T) {
+	waitUntil(t, "the transfer begins", func() bool {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		return q.cancel != nil
+	})
+}
+
 func TestAppendOfLaterTermEndsLargeOne(t *testing.T) {
 	a, b := startPairWith(t, lowLimitOption+" content_bytes_per_s_max=100000", "")
 	a.Send([]raftpb.Message{appendWith(1, 16<<20), appendWith(2, 10)})
-	waitUntil(t, "the transfer begins", func() bool {
-		p := a.peers.state(2).peer
-		return p.appends.memory.used.Load() < 1<<20
-	})
+	a.peers.state(2).peer.appends.awaitTransfer(t)
 	later := appendWith(1, 10)
 	later.Term++
 	a.Send([]raftpb.Message{later})
@@ -152,7 +153,7 @@ func TestLargeProposalDoesNotWaitForConnection(t *testing.T) {
 func TestLostConnectionEndsLargeProposals(t *testing.T) {
 	a, b := startPairWith(t, lowLimitOption+" content_bytes_per_s_max=1000000", "")
 	a.Send([]raftpb.Message{proposalWith(32 << 20), proposalWith(3 * lowLimit)})
-	waitUntil(t, "the transfer begins", func() bool { return a.node.memory.used.Load() < 1<<20 })
+	a.peers.state(2).peer.proposals.awaitTransfer(t)
 	a.peers.setConnected(2, false)
 	a.peers.setConnected(2, true)
 	a.Send([]raftpb.Message{proposalWith(2 * lowLimit)})
@@ -198,6 +199,16 @@ func TestRaftGetsNoIncompleteOrMalformedLargeMessage(t *testing.T) {
 	b.expect(t, marker)
 }
 
+func TestEarlierReleasesGetLimitsThatTheNodeAccepts(t *testing.T) {
+	a, _ := startPairWith(t, "", lowLimitOption+" message_entries_max=4")
+	response, err := a.node.Call(a.node.ctx, 2, limitsEndpoint, nil)
+	check(t, err)
+	size, entries := binary.BigEndian.Uint64(response), binary.BigEndian.Uint64(response[8:])
+	if size > lowLimit || size < lowLimit-1024 || entries != 4 {
+		t.Errorf("the limits are %d bytes and %d entries", size, entries)
+	}
+}
+
 func TestLargeAppendForMemberOfEarlierVersionIsLoggedOnce(t *testing.T) {
 	// The limit is that of the sender, and then that of the receiver.
 	for _, options := range [][2]string{{lowLimitOption, "268435456"}, {"", "65536"}} {
@@ -225,13 +236,26 @@ func startStalled(t *testing.T) *member {
 	return m.start(t)
 }
 
-func TestProposalsForStalledRaftTakeHalfOfMemory(t *testing.T) {
+// messagesInShare is how many messages of a little over 1 MiB fit into a third of lowMemory.
+const messagesInShare = 5
+
+// hasFreeShare returns true if nothing is charged for a group of a member. The first charge keeps
+// the second one from passing on top of the limit.
+func (m *member) hasFreeShare(peer, group uint64) bool {
+	excess, hasExcess := m.node.Charge(peer, group, lowMemory)
+	defer excess.Release()
+	share, hasShare := m.node.Charge(peer, group, lowMemory/3-(256<<10))
+	defer share.Release()
+	return hasExcess && hasShare
+}
+
+func TestProposalsForStalledRaftTakeThirdOfMemory(t *testing.T) {
 	b, sent := startStalled(t), proposalWith(1<<20)
 	for i := 0; i < 100; i++ {
 		m := toHawser(&sent)
 		b.receiver.onMessage(1, &m)
 	}
-	if count := len(b.receiver.proposals.waiting); count < 7 || count > 8 {
+	if count := len(b.receiver.proposals.waiting); count < messagesInShare-1 || count > messagesInShare {
 		t.Errorf("%d proposals of 1 MiB wait", count)
 	}
 	waitUntil(t, "the memory is free again", func() bool {
@@ -239,17 +263,15 @@ func TestProposalsForStalledRaftTakeHalfOfMemory(t *testing.T) {
 		case <-b.raft.received:
 		default:
 		}
-		return b.node.memory.used.Load() == 0
+		return b.hasFreeShare(1, groupOfProposals)
 	})
 }
 
 func TestSmallProposalsPassWhileLargeAppendTakesAllMemory(t *testing.T) {
-	b, absent := startStalled(t), newMember(t, 3, loopbackHost)
-	b.AddPeer(3, absent.urls)
-	large := appendWith(1, lowMemory)
-	m := toHawser(&large)
-	p := b.peers.state(3).peer
-	p.appends.offer(&m, true)
+	b := startStalled(t)
+	if _, hasRoom := b.node.Charge(1, groupOfLarge, lowMemory); !hasRoom {
+		t.Fatal("the large append is refused")
+	}
 	const count = 100
 	sent := proposalWith(100)
 	for i := 0; i < count; i++ {
@@ -261,7 +283,7 @@ func TestSmallProposalsPassWhileLargeAppendTakesAllMemory(t *testing.T) {
 	}
 }
 
-func TestAppendsForStalledRaftWaitAtHalfOfMemory(t *testing.T) {
+func TestAppendsForStalledRaftWaitAtThirdOfMemory(t *testing.T) {
 	b, sent := startStalled(t), appendWith(1, 1<<20)
 	const count = 30
 	go func() {
@@ -270,25 +292,26 @@ func TestAppendsForStalledRaftWaitAtHalfOfMemory(t *testing.T) {
 			b.receiver.onMessage(1, &m)
 		}
 	}()
-	waitUntil(t, "the queue is full", func() bool { return !b.receiver.messages.memory.hasRoom() })
+	waitUntil(t, "the queue is full", func() bool { return len(b.receiver.messages.waiting) >= messagesInShare })
 	for i := 0; i < count; i++ {
-		if waiting := len(b.receiver.messages.waiting); waiting > 8 {
+		if waiting := len(b.receiver.messages.waiting); waiting > messagesInShare {
 			t.Fatalf("%d appends of 1 MiB wait", waiting)
 		}
 		b.expect(t, sent)
 	}
 }
 
-func TestAppendsBehindLargeOneTakeHalfOfMemory(t *testing.T) {
-	q := largeQueue{memory: queueMemory{shared: &sharedMemory{limit: lowMemory}}}
-	sent := appendWith(1, 1<<20)
+func TestAppendsBehindLargeOneTakeThirdOfMemory(t *testing.T) {
+	t.Setenv("HAWSER_OPTIONS", lowMemoryOption+" "+lowLimitOption)
+	a, sent := startMember(t, 1, loopbackHost), appendWith(1, 1<<20)
+	var q largeQueue
 	m := toHawser(&sent)
-	for ; m.Index < 100 && q.offer(&m, true) != offerRefused; m.Index++ {
+	for ; m.Index < 100 && q.offer(a.node, &m) != offerRefused; m.Index++ {
 	}
-	if len(q.waiting) != lowMemory/2>>20 {
+	if len(q.waiting) != messagesInShare {
 		t.Errorf("%d appends of 1 MiB wait", len(q.waiting))
 	}
-	if q.advance(context.Background(), true); q.memory.shared.used.Load() != 0 {
+	if q.advance(context.Background(), true); !a.hasFreeShare(2, groupOfUnsent) {
 		t.Error("memory stays in use after a failure")
 	}
 }

@@ -30,11 +30,14 @@ type writeScene struct {
 }
 
 // newWriteScene returns a member that follows oldLeader, and that stores and applies its entries.
-func newWriteScene(t *testing.T) *writeScene {
+func newWriteScene(t *testing.T) *writeScene { return newWriteSceneWith(t, "") }
+
+// newWriteSceneWith is newWriteScene with options for the other members.
+func newWriteSceneWith(t *testing.T, options string) *writeScene {
 	s := &writeScene{member: startFollower(t), t: t, others: make(map[uint64]*member)}
 	s.server = s.Raft.(*smallServer)
 	s.settled()
-	t.Setenv("HAWSER_OPTIONS", "")
+	t.Setenv("HAWSER_OPTIONS", options)
 	for _, id := range []uint64{oldLeader, otherVoter} {
 		s.others[id] = newMember(t, types.ID(id), loopbackHost)
 		s.others[id].raft.received = make(chan raftpb.Message, queueLength)
@@ -321,18 +324,12 @@ func TestNoticeRepeatsOnlyItsWritesAndOnlyOnce(t *testing.T) {
 }
 
 func TestLargeWriteIsBoundButHasNoNumber(t *testing.T) {
-	s := newWriteScene(t)
+	s := newWriteSceneWith(t, lowLimitOption)
 	s.bind()
-	p := s.peers.state(oldLeader).peer
-	waitUntil(t, "the write exceeds the limit", func() bool {
-		p.limits.Store(&memberLimits{bytes: 1})
-		giveUp := s.put(1)
-		w, _ := boundWriteIn(s.expectWrite(oldLeader, 1))
-		if w.number != unnumbered { // The response with the member's limits has come between.
-			giveUp()
-		}
-		return w.number == unnumbered && w.term == oldTerm
-	})
+	check(t, s.server.r.Propose(s.node.ctx, append(putWithID(1), make([]byte, lowLimit)...)))
+	if w, _ := boundWriteIn(s.expectWrite(oldLeader, 1)); w.number != unnumbered || w.term != oldTerm {
+		t.Fatalf("the write has the number %d in term %d", w.number, w.term)
+	}
 	s.appendAfter(1, 1, hawser.Entry{Term: newTerm})
 	s.expectWrite(otherVoter, 1)
 }
