@@ -39,6 +39,7 @@ type installation struct {
 	err   error
 }
 
+// installer stores the snapshots that arrive over Hawser. Any goroutine can use it.
 type installer struct {
 	node        *localNode
 	peers       *peerTable
