@@ -144,7 +144,8 @@ def overlay(others: list) -> dict:
         extended = json.loads(go("list", "-e", "-json", imports[name]))
         if extended.get("GoFiles"):  # Another program that uses rafthttp can lack etcdserver.
             files.update(added(go_files(name, version), extended, imports_of(extended), copies))
-    for path in map(os.path.abspath, others):
+    for other in others:
+        path = os.path.abspath(other)
         files[path] = converted(path, imports, copies)
     return {"Replace": files}
 
