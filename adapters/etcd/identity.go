@@ -15,7 +15,6 @@ import (
 	"math/big"
 	"net/url"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -181,46 +180,22 @@ func (i *identity) options() map[string]string {
 	}
 }
 
-// trustAny trusts a certificate of any member.
-func (i *identity) trustAny(certificate []byte) error {
-	uri, canonical, err := parseCertificate(certificate)
-	if err != nil {
-		return err
-	}
-	if !strings.HasPrefix(uri, "hawser://"+i.cluster.String()+"/") {
-		return errors.New("the certificate is for no member of this cluster")
-	}
-	return i.add(uri, canonical)
-}
-
-// trust trusts a certificate of the member `id`.
+// trust trusts a certificate of the member `id`, and ignores what follows it.
 func (i *identity) trust(id types.ID, certificate []byte) error {
-	uri, canonical, err := parseCertificate(certificate)
-	if err != nil {
-		return err
-	}
-	if uri != uriOf(i.cluster, id) {
-		return errors.New("the certificate is for another member")
-	}
-	return i.add(uri, canonical)
-}
-
-// parseCertificate returns the URI in a certificate, or "" if it does not have exactly one, and the
-// certificate without other content.
-func parseCertificate(certificate []byte) (uri, canonical string, err error) {
 	block, _ := pem.Decode(certificate)
 	if block == nil {
-		return "", "", errors.New("no certificate; beside an earlier release of Hawser, " +
+		return errors.New("no certificate; beside an earlier release of Hawser, " +
 			"either all members use TLS for peers, or none")
 	}
 	parsed, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {
-		return "", "", err
+		return err
 	}
-	if len(parsed.URIs) == 1 {
-		uri = parsed.URIs[0].String()
+	uri := uriOf(i.cluster, id)
+	if len(parsed.URIs) != 1 || parsed.URIs[0].String() != uri {
+		return errors.New("the certificate is for another member")
 	}
-	return uri, string(pem.EncodeToMemory(block)), nil
+	return i.add(uri, string(pem.EncodeToMemory(block)))
 }
 
 // forget stops trusting the certificate of a member that has left. If the file cannot be written, the

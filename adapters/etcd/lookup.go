@@ -135,7 +135,7 @@ func (c *portClient) requestAddresses(ctx context.Context, id types.ID, u url.UR
 	if found := response.Header.Get(memberHeader); found != "" && found != id.String() {
 		return nil, fmt.Errorf("member ID mismatch: %.16q is at the URL of %q", found, id)
 	}
-	addresses, err := c.ownPortIn(ctx, response, u)
+	addresses, err := c.ownPortIn(ctx, response, id, u)
 	// The member has no port, or only one of the two members has TLS.
 	if err != nil && response.Header.Get(upgradesHeader) != "" {
 		return []string{hawser.AppAddress(u.String())}, nil
@@ -145,7 +145,7 @@ func (c *portClient) requestAddresses(ctx context.Context, id types.ID, u url.UR
 
 // ownPortIn returns the addresses of the port in the response from a peer URL, when the node can
 // connect to them.
-func (c *portClient) ownPortIn(ctx context.Context, response *http.Response, u url.URL,
+func (c *portClient) ownPortIn(ctx context.Context, response *http.Response, id types.ID, u url.URL,
 ) ([]string, error) {
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxAddressBytes))
 	if err != nil {
@@ -156,7 +156,7 @@ func (c *portClient) ownPortIn(ctx context.Context, response *http.Response, u u
 		return nil, fmt.Errorf("the response has %.40q instead of a port", port)
 	}
 	if c.node.identity != nil {
-		if err = c.node.identity.trustAny([]byte(certificate)); err != nil {
+		if err = c.node.identity.trust(id, []byte(certificate)); err != nil {
 			return nil, fmt.Errorf("the certificate of the member is refused: %w", err)
 		}
 		c.node.identity.awaitReload(ctx)
