@@ -12,8 +12,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"math"
 	"net"
 	"runtime"
+	"sort"
 	"time"
 
 	"go.etcd.io/etcd/pkg/types"
@@ -30,6 +32,10 @@ const (
 	largeProposalEndpoint = "etcd.propose"
 )
 
+// limitsEndpoint responds with the options message_bytes_max and message_entries_max, or less, in 8 bytes
+// each. Only earlier releases read them. A member has it if and only if it has the two other endpoints.
+const limitsEndpoint = "etcd.limits"
+
 const (
 	// How long a large message may make no progress.
 	largeStallLimit = time.Minute
@@ -37,13 +43,39 @@ const (
 	largeSegmentBytes = 1 << 20
 )
 
-var errLargeMalformed = errors.New("the large message is malformed")
+var (
+	errLargeMalformed      = errors.New("the large message is malformed")
+	errTakesNoLargeMessage = errors.New("the message exceeds message_bytes_max or " +
+		"message_entries_max, and the member needs Hawser 0.2.2 or later to receive it")
+)
+
+// fits returns true if an append or a proposal is within the limits of its sender and its receiver.
+func (n *localNode) fits(m *hawser.Message) bool {
+	payload := len(m.Context)
+	for i := range m.Entries {
+		payload += len(m.Entries[i].Data)
+	}
+	return payload <= n.PayloadBytesMax(m.To, len(m.Entries))
+}
+
+func (n *localNode) onLimitsCall(call *hawser.Request) {
+	self := uint64(n.id)
+	entries := sort.Search(math.MaxInt32, func(count int) bool { return n.PayloadBytesMax(self, count+1) < 0 })
+	response := binary.BigEndian.AppendUint64(nil, uint64(n.PayloadBytesMax(self, 0)))
+	call.Respond(binary.BigEndian.AppendUint64(response, uint64(entries)))
+}
 
 // sendLarge returns when a member has queued an append or a proposal for its Raft.
-func (t *Transport) sendLarge(ctx context.Context, p *peer, m *hawser.Message) error {
-	// Content could overtake earlier appends. A member without the endpoints would store all of it
-	// before refusing it.
-	if err := t.askLimits(ctx, p); err != nil {
+func (n *localNode) sendLarge(ctx context.Context, m *hawser.Message) error {
+	// This call waits behind the earlier appends, which content could overtake. A member without the
+	// endpoints would also store all content before refusing it.
+	limited, cancel := context.WithTimeout(ctx, largeStallLimit)
+	defer cancel()
+	_, err := n.Call(limited, m.To, limitsEndpoint, nil)
+	if failed := (*hawser.CallError)(nil); errors.As(err, &failed) && failed.Status == hawser.UnknownEndpoint {
+		return errTakesNoLargeMessage
+	}
+	if err != nil {
 		return err
 	}
 	content, size, err := encodeLarge(m)
@@ -54,7 +86,7 @@ func (t *Transport) sendLarge(ctx context.Context, p *peer, m *hawser.Message) e
 	if m.Type == uint32(raftpb.MsgProp) {
 		endpoint = largeProposalEndpoint
 	}
-	_, err = t.node.CallWithContent(ctx, uint64(p.id), endpoint,
+	_, err = n.CallWithContent(ctx, m.To, endpoint,
 		binary.BigEndian.AppendUint64(nil, size), &content,
 		hawser.ContentTimeouts{Stall: largeStallLimit, Response: largeStallLimit})
 	return err
@@ -112,43 +144,40 @@ func decodeLarge(content []byte, kind raftpb.MessageType) (*hawser.Message, erro
 }
 
 // largeEndpoint returns the function of the endpoint for a type of messages.
-func (t *Transport) largeEndpoint(kind raftpb.MessageType) func(*hawser.Request) {
-	return func(r *hawser.Request) {
-		if _, accepted := t.sender(r.From); !accepted || len(r.Data) != 8 {
-			r.Fail(hawser.RequestError, "the large message is not accepted")
+func (r *receiver) largeEndpoint(kind raftpb.MessageType) func(*hawser.Request) {
+	return func(call *hawser.Request) {
+		if !r.peers.state(call.From).isAccepted() || len(call.Data) != 8 {
+			call.Fail(hawser.RequestError, "the large message is not accepted")
 			return
 		}
-		t.running.Add(1)
-		go func() {
-			defer t.running.Done()
-			err := t.receiveLarge(r, kind)
+		r.node.spawn(func() {
+			err := r.receiveLarge(call, kind)
 			if err == nil {
-				r.Respond(nil)
+				call.Respond(nil)
 				return
 			}
-			r.Fail(hawser.ServerError, err.Error())
-			if from := types.ID(r.From); t.ctx.Err() == nil {
+			call.Fail(hawser.ServerError, err.Error())
+			if from := types.ID(call.From); r.node.ctx.Err() == nil {
 				recvFailures.WithLabelValues(from.String()).Inc()
-				t.warnings.limited("cannot receive a large message", "",
+				r.node.warnings.limited("cannot receive a large message", "",
 					zap.Stringer("remote-peer-id", from), zap.Error(err))
 			}
-		}()
+		})
 	}
 }
 
 // receiveLarge reads the content of a call, and queues its message for Raft.
-func (t *Transport) receiveLarge(r *hawser.Request, kind raftpb.MessageType) error {
-	queue := &t.messages
-	if kind == raftpb.MsgProp {
-		queue = &t.proposals
-	}
+func (r *receiver) receiveLarge(call *hawser.Request, kind raftpb.MessageType) error {
 	// The wait precedes the reading, so that repetitions for a stalled Raft take no memory.
-	ctx, cancel := context.WithTimeout(t.ctx, largeStallLimit)
+	ctx, cancel := context.WithTimeout(r.node.ctx, largeStallLimit)
 	defer cancel()
-	if !queue.memory.awaitRoom(ctx) {
+	size := binary.BigEndian.Uint64(call.Data)
+	charge, hasRoom := r.node.awaitCharge(ctx, call.From, groupOfLarge, int(size))
+	if !hasRoom {
 		return errors.New("too many messages wait for Raft")
 	}
-	content, err := readLarge(r.File, binary.BigEndian.Uint64(r.Data))
+	defer func() { charge.Release() }()
+	content, err := readLarge(call.File, size)
 	if err != nil {
 		return err
 	}
@@ -156,22 +185,17 @@ func (t *Transport) receiveLarge(r *hawser.Request, kind raftpb.MessageType) err
 	if err != nil {
 		return err
 	}
-	p, accepted := t.sender(r.From)
+	from := r.peers.state(call.From)
 	// After evidence of a loss, the voter would take an append for a sign of life.
-	if !accepted || (kind == raftpb.MsgApp && p != nil && t.isLost(p)) {
+	if !from.isAccepted() || (kind == raftpb.MsgApp && from.isLost) {
 		return errors.New("the sender is lost")
 	}
-	if p != nil {
-		p.received.Add(float64(m.Size()))
+	if from.peer != nil {
+		from.peer.received.Add(float64(m.Size()))
 	}
-	t.enqueueAdmitted(arrival{from: r.From, message: m})
+	r.enqueueCharged(arrival{from: call.From, message: m, charge: charge})
+	charge = hawser.Charge{} // The queue releases it.
 	return nil
-}
-
-func (t *Transport) isLost(p *peer) bool {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return p.lost
 }
 
 // readLarge returns all content, which must have this size. It takes memory as the bytes arrive.

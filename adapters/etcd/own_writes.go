@@ -8,15 +8,13 @@ package rafthttp
 // whether it is sent again. Nothing is sent after the client has given up, because the client may
 // have written a newer value.
 //
-// A leader revokes the leases that have expired by its own clock, and the next leader extends them and
-// confirms their keep-alives. Such a request of a leader therefore ends with its term.
+// A leader revokes leases and records their remaining time by its own clock, and the next leader extends
+// them and confirms their keep-alives. Such a request of a leader therefore ends with its term.
 //
-// In these cases, the client gets "request timed out, possibly due to previous leader failure" when
-// the new leader has committed an entry:
-//   - The write may have been applied, because the leader was an official etcd, lacked the option or had
-//     an earlier release of Hawser, because it was sent in the first round trip to a new leader, or
-//     because its place in the log has arrived as a snapshot.
-//   - A leader was replaced before it had committed its revocation of a lease, which looks like an expiry.
+// If a write may have been applied, its client gets "request timed out, possibly due to previous leader
+// failure" when the new leader has committed an entry. That happens if the leader was an official etcd,
+// lacked the option or had an earlier release of Hawser, if the write was sent in the first round trip to
+// a new leader, or if its place in the log has arrived as a snapshot.
 //
 // As with any etcd, the client waits for its timeout if one of these is lost: a change of the members, a
 // write that meets the very start of a transfer of the leadership that then fails, a write above
@@ -30,7 +28,6 @@ import (
 	"sync"
 	"time"
 
-	"go.etcd.io/etcd/pkg/types"
 	"go.etcd.io/etcd/raft"
 
 	"hawser"
@@ -48,7 +45,15 @@ type writeRequest struct {
 	ctx      context.Context // Ends when the client has its response, or has given up.
 	id       uint64
 	data     []byte
-	onlyTerm uint64 // If it is not 0, no leader of another term may get the request.
+	onlyTerm uint64 // If it is not 0, only this member may append the request, as the leader of this term.
+}
+
+type onlyTermKey struct{}
+
+// OnlyInTerm returns a context whose proposals fail unless this member appends them as the leader of a
+// term. It has no effect without fast_election.
+func OnlyInTerm(ctx context.Context, term uint64) context.Context {
+	return context.WithValue(ctx, onlyTermKey{}, term)
 }
 
 // ownWrite is one attempt to commit a request.
@@ -62,12 +67,13 @@ type ownWrite struct {
 
 // ownWrites has the writes that are on their way. Any goroutine may use it.
 type ownWrites struct {
-	transport *Transport
-	raft      *serverRaft
-	sender    uint64        // See boundWrite.
-	newTerm   chan struct{} // Ends a wait of run.
+	node    *localNode
+	out     *sender
+	raft    *serverRaft
+	sender  uint64        // See boundWrite.
+	newTerm chan struct{} // Ends a wait of run.
 
-	mu           sync.Mutex    // Precedes Transport.mu. Keeps the messages in the order of their numbers.
+	mu           sync.Mutex    // Precedes peerTable.mu. Keeps the messages in the order of their numbers.
 	leader, term uint64        // leader is raft.None while Raft has none.
 	changed      chan struct{} // Is closed and replaced when these two change.
 	hasLed       bool          // True if this member leads `term`, or has led it.
@@ -78,8 +84,9 @@ type ownWrites struct {
 	open []ownWrite
 }
 
-func newOwnWrites(t *Transport, r *serverRaft) (*ownWrites, error) {
-	o := &ownWrites{transport: t, raft: r, newTerm: make(chan struct{}, 1), changed: make(chan struct{})}
+func newOwnWrites(node *localNode, out *sender, r *serverRaft) (*ownWrites, error) {
+	o := &ownWrites{node: node, out: out, raft: r, newTerm: make(chan struct{}, 1),
+		changed: make(chan struct{})}
 	if err := binary.Read(rand.Reader, binary.BigEndian, &o.sender); err != nil {
 		return nil, fmt.Errorf("hawser: cannot get a random number: %w", err)
 	}
@@ -95,7 +102,7 @@ func (o *ownWrites) setLeader(leader, term uint64) {
 	}
 	if o.leader = leader; term != o.term {
 		o.term, o.leaderBinds, o.probes, o.next = term, false, 0, firstNumber
-		o.hasLed = leader == uint64(o.transport.ID)
+		o.hasLed = leader == uint64(o.node.id)
 		o.probe()
 		wake(o.newTerm)
 	}
@@ -119,11 +126,10 @@ func (o *ownWrites) propose(ctx context.Context, data []byte) error {
 	if request.id == 0 {
 		return o.raft.Propose(ctx, data)
 	}
-	if shortensLease(data) {
+	request.onlyTerm, _ = ctx.Value(onlyTermKey{}).(uint64)
+	if isLeaseCheckpoint(data) {
 		o.mu.Lock()
-		if o.hasLed {
-			request.onlyTerm = o.term
-		}
+		request.onlyTerm = o.term
 		o.mu.Unlock()
 	}
 	return o.attempt(request)
@@ -145,7 +151,7 @@ func (o *ownWrites) attempt(request writeRequest) error {
 		case <-changed:
 		case <-time.After(writePause):
 		case <-ctx.Done():
-		case <-o.transport.ctx.Done():
+		case <-o.node.ctx.Done():
 			return raft.ErrStopped
 		}
 	}
@@ -156,10 +162,10 @@ func (o *ownWrites) attempt(request writeRequest) error {
 // write, begin only returns a channel that is closed when the leader changes. It ends a write whose
 // only term is over.
 func (o *ownWrites) begin(w ownWrite) (local *hawser.Message, changed <-chan struct{}) {
-	self, isTransferring := uint64(o.transport.ID), o.raft.isTransferring()
+	self, isTransferring := uint64(o.node.id), o.raft.isTransferring()
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if w.onlyTerm != 0 && w.onlyTerm != o.term {
+	if w.onlyTerm != 0 && (w.onlyTerm != o.term || !o.hasLed) {
 		o.raft.server.FailLostRequest(w.id)
 		return nil, nil
 	}
@@ -169,42 +175,28 @@ func (o *ownWrites) begin(w ownWrite) (local *hawser.Message, changed <-chan str
 		o.open = append(o.open, w)
 		return proposalOf(self, self, o.term, w.data), nil
 	}
-	limits, isConnected := o.transport.limitsIfConnected(o.leader)
-	if !isConnected {
+	if !o.out.isReachable(o.leader) {
 		return nil, o.changed
 	}
 	m := proposalOf(self, o.leader, 0, w.data)
 	if w.isBound = o.leaderBinds; w.isBound {
 		m = boundWrite{o.term, o.sender, unnumbered, w.data}.message(self, o.leader)
-		if limits.allow(m) {
+		if o.node.fits(m) {
 			w.number, m.Index = o.next, o.next
 			o.next++
 		}
 	}
 	o.open = append(o.open, w)
-	o.transport.sendProposal(m)
+	o.out.sendProposal(m)
 	return nil, nil
 }
 
 // probe asks the leader whether it takes bound writes, and which ones it has missed. Requires the
 // lock.
 func (o *ownWrites) probe() {
-	if _, isConnected := o.transport.limitsIfConnected(o.leader); isConnected {
+	if o.out.isReachable(o.leader) {
 		o.probes++
-		o.transport.sendProposal(boundWrite{term: o.term, sender: o.sender, number: o.next}.message(
-			uint64(o.transport.ID), o.leader))
+		o.out.sendProposal(boundWrite{term: o.term, sender: o.sender, number: o.next}.message(
+			uint64(o.node.id), o.leader))
 	}
-}
-
-// limitsIfConnected returns the limits for another member, and true if it is reachable.
-func (t *Transport) limitsIfConnected(id uint64) (memberLimits, bool) {
-	t.mu.RLock()
-	p := t.peers[types.ID(id)]
-	if p == nil {
-		t.mu.RUnlock()
-		return memberLimits{}, false
-	}
-	limits := p.limits
-	t.mu.RUnlock()
-	return limits, t.isReachable(p)
 }
