@@ -64,6 +64,17 @@ bool AwaitsSnapshot(const raft& server, const SnapshotSender& sender, NodeId nod
 #endif
 }
 
+// Returns true if `server` must not send a TimeoutNow to `node` yet. That message would overtake
+// the entries that are on their way, and a follower without the whole log ignores it.
+bool LacksEntries(const raft& server, NodeId node, const raft_timeout_now& request) {
+#ifdef HAWSER_LIBRAFT_0_22
+  return false;  // This version waits until the follower has confirmed the log.
+#else
+  const raft_progress* const progress = ProgressOf(server, node);
+  return progress != nullptr && progress->match_index < request.last_log_index;
+#endif
+}
+
 // Returns true if libraft may free one of the first `count` entries before the callback of its
 // send. Entries that were loaded at the start share the memory of their segment, their batch.
 // libraft frees a batch that its log no longer refers to, even if a send still does.
@@ -178,6 +189,10 @@ void RaftNetwork::Send(raft_io_send* request, const raft_message& message,
     raft_message limited = message;
     matched_log_.Limit(*server(), &limited.append_entries_result);
     SendSmall(opened, limited);
+  } else if (message.type == RAFT_IO_TIMEOUT_NOW &&
+             LacksEntries(*server(), message.server_id, message.timeout_now)) {
+    request->data = nullptr;  // Makes libraft repeat the message after the next confirmation.
+    requests_.Finish(opened, 0);
   } else {
     SendSmall(opened, message);
   }

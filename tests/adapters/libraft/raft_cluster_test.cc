@@ -190,6 +190,27 @@ TEST_F(RaftClusterTest, LeadershipIsTransferred) {
   ExpectAllApplied();
 }
 
+// The second entry travels as content, behind all messages.
+TEST_F(RaftClusterTest, TransferRightAfterAWriteSucceeds) {
+  RaftNode::Settings settings;
+  settings.io.transport.message_bytes_max = 64 << 10;
+  MakeCluster(settings);
+  for (const size_t bytes : {64, 200 << 10}) {
+    RaftNode* const leader = AwaitLeader();
+    ASSERT_NE(leader, nullptr);
+    Commit(leader, 5);
+    ExpectAllApplied();
+    RaftNode* const target = FollowerOf(leader);
+    ASSERT_TRUE(leader->Apply(commands_.emplace_back(bytes, 'x')));
+    struct raft_transfer transfer {};
+    ASSERT_EQ(raft_transfer(leader->server(), &transfer, target->id(), nullptr), 0);
+    ASSERT_TRUE(loop_.RunUntil([&] { return leader->server()->transfer == nullptr; }));
+    ASSERT_EQ(AwaitLeader(), target) << bytes;
+    Commit(target, 1);
+    ExpectAllApplied();
+  }
+}
+
 // After the removal of the leader is committed, the other servers remove it as a peer and elect a
 // new leader.
 TEST_F(RaftClusterTest, RemovedLeaderIsNoLongerPeer) {
