@@ -93,16 +93,16 @@ namespace hawser {
 // - If the state machine cannot read an object of a snapshot, the leader logs that, and NuRaft
 //   starts again with the first object. The follower applies only a complete snapshot.
 //
-// Threads: every method can be called on any thread. NuRaft handles appends, votes, client requests
-// and responses on the thread that polls the Transport, which saves two context switches for each.
-// If that takes more than 10 to 20 ms, a second thread polls instead (loop.h), so the Transport
-// goes on while NuRaft waits for a disk. A third thread handles snapshots and other slow requests,
-// and waits for forwarded client requests in blocking mode. NuRaft's timers and those of the
-// adapter have one thread each.
+// Threads: every method can be called on any thread. NuRaft handles appends, votes and responses on
+// the thread that polls the Transport, which saves two context switches for each. If that takes
+// more than 10 to 20 ms, a second thread polls instead (loop.h), so the Transport goes on while
+// NuRaft waits for a disk. A third thread appends forwarded writes. A fourth one handles snapshots
+// and other slow requests, and waits for the commit of forwarded writes in blocking mode. NuRaft's
+// timers and those of the adapter have one thread each.
 //
 // No raft_server of ForGroup waits for another one. Each has a thread for its timers and responses.
-// One more starts with the first append or vote that it receives, and one with the first slow
-// request.
+// One more starts with the first append or vote that it receives, one with the first forwarded
+// write, and one with the first slow request.
 class NuRaftTransport final : public ::nuraft::rpc_client_factory,
                               public ::nuraft::rpc_listener,
                               public NuRaftTimers,

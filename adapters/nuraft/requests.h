@@ -47,7 +47,9 @@ struct NuRaftReplica {
 // Threads: OnProgress can be called on any thread, and the other methods whose names begin with On
 // only on the thread of the transport. Requests that can take long are handled on a thread of this
 // object. Appends and votes are handled by the NuRaftLoop in group 0, and by a second thread in
-// other groups, so that no group waits for the disk of another one.
+// other groups, so that no group waits for the disk of another one. Forwarded writes have a third
+// thread: each waits for the leader's disk, and NuRaft sends no heartbeat to a follower whose
+// response waits behind them.
 class NuRaftRequests final : private ::nuraft::raft_server_handler {
  public:
   static constexpr char kNoServer[] = "the server does not listen yet";
@@ -63,13 +65,15 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
         budget_(*budget),
         refusals_(transport),
         worker_(std::make_unique<OneThread>()),
-        appends_(std::make_unique<OneThread>()) {}
+        appends_(std::make_unique<OneThread>()),
+        writes_(std::make_unique<OneThread>()) {}
 
   // Ends the threads after all requests that were received have been handled. No request must be
   // received after this, and the NuRaftLoop must have stopped.
   void Stop() {
-    appends_.reset();  // Uses worker_.
-    worker_.reset();
+    appends_.reset();
+    writes_.reset();
+    worker_.reset();  // The other threads use it.
   }
 
   // Handles a request in the format of messages.h. If `term` is not 0, NuRaft executes a forwarded
@@ -103,8 +107,9 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
   }
   // Restarts the election timer of `server` if `from` is its leader in `term`.
   void OnProgress(const ::nuraft::ptr<::nuraft::raft_server>& server, NodeId from, uint64_t term) {
-    if (!HasFastThread()) return;
-    EnqueueFast([this, server, from, term] {
+    OneThread* const thread = ThreadFor(::nuraft::append_entries_request);
+    if (!Start(thread)) return;
+    Enqueue(thread, [this, server, from, term] {
       if (server->get_term() != term || NuRaftNode(server->get_leader()) != from) return;
       Try([&] { server->restart_election_timer(); });
     });
@@ -140,19 +145,26 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
     uint64_t append_number = 0;  // 0 if the request is not an append.
   };
 
-  // Returns true if NuRaft handles such requests without waiting for disks or other servers,
-  // provided that its log store does. No append may come between NuRaftVoter::Admit and the
-  // handling of a vote or a transfer, which is a notification.
-  static bool IsFast(::nuraft::msg_type type) {
-    return type == ::nuraft::append_entries_request || type == ::nuraft::request_vote_request ||
-           type == ::nuraft::pre_vote_request || type == ::nuraft::client_request ||
-           type == ::nuraft::custom_notification_request;
+  // Returns the thread for requests of `type`, or null for the NuRaftLoop. No append may come
+  // between NuRaftVoter::Admit and the handling of a vote or a transfer, which is a notification.
+  OneThread* ThreadFor(::nuraft::msg_type type) const {
+    switch (type) {
+      case ::nuraft::append_entries_request:
+      case ::nuraft::request_vote_request:
+      case ::nuraft::pre_vote_request:
+      case ::nuraft::custom_notification_request:
+        return group_ == 0 ? nullptr : appends_.get();
+      case ::nuraft::client_request:
+        return writes_.get();
+      default:
+        return worker_.get();
+    }
   }
 
-  // Returns false if the thread for fast requests is missing and cannot be started.
-  bool HasFastThread() { return group_ == 0 || appends_->Start(); }
-  void EnqueueFast(NuRaftWork work) {
-    group_ == 0 ? loop_.Enqueue(std::move(work)) : appends_->executor()(std::move(work));
+  // Returns false if `thread`, a result of ThreadFor, cannot be started.
+  static bool Start(OneThread* thread) { return thread == nullptr || thread->Start(); }
+  void Enqueue(OneThread* thread, NuRaftWork work) {
+    thread == nullptr ? loop_.Enqueue(std::move(work)) : thread->executor()(std::move(work));
   }
 
   // Calls `function`, and logs exceptions. If `function` does not use a CallResponder because of an
@@ -198,15 +210,12 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
       if (!share.has_value()) return open.Fail(CallStatus::kServerError, NuRaftBudget::kExceeded);
       open.share = *std::move(share);
     }
-    const bool is_fast = IsFast(request->get_type());
-    if (!(is_fast ? HasFastThread() : worker_->Start())) {
-      return open.Fail(CallStatus::kServerError, kNuRaftNoThread);
-    }
+    OneThread* const thread = ThreadFor(request->get_type());
+    if (!Start(thread)) return open.Fail(CallStatus::kServerError, kNuRaftNoThread);
     open.from_leader = replica.voter->OnReceived(*request);
-    NuRaftWork work = [this, replica, open = std::move(open)]() mutable {
+    Enqueue(thread, [this, replica, open = std::move(open)]() mutable {
       Try([&] { Handle(replica, std::move(open)); });
-    };
-    is_fast ? EnqueueFast(std::move(work)) : worker_->executor()(std::move(work));
+    });
   }
 
   // Returns NuRaft's response, or null if it refuses the request.
@@ -296,8 +305,10 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
   NuRaftBudget& budget_;
   NuRaftRefusals refusals_;
   NuRaftSessions sessions_;
+  // Each thread starts with its first request.
   std::unique_ptr<OneThread> worker_;
-  std::unique_ptr<OneThread> appends_;  // Its thread starts with its first request.
+  std::unique_ptr<OneThread> appends_;
+  std::unique_ptr<OneThread> writes_;
 };
 
 }  // namespace hawser

@@ -40,6 +40,7 @@ class NuRaftForwardsTest : public NuRaftFastElectionTest {
     params_.auto_forwarding_req_timeout_ = kNeverMs;
     params_.return_method_ = nuraft::raft_params::async_handler;
     asio_.read_req_meta_ = [this](const auto& about, const std::string&) {
+      if (about.msg_type_ == nuraft::append_entries_request) ++appends_;
       receiving_.Pass(about);
       return true;
     };
@@ -81,7 +82,21 @@ class NuRaftForwardsTest : public NuRaftFastElectionTest {
 
   WriteGate receiving_;  // Blocks the transport of the leader, which thereby becomes silent.
   WriteGate responding_;
+  std::atomic<int> appends_{0};  // Counts the appends and heartbeats that all servers receive.
 };
+
+TEST_F(NuRaftForwardsTest, LeaderSendsHeartbeatsWhileAWriteWaitsForItsDisk) {
+  params_.heart_beat_interval_ = 10;
+  ASSERT_NO_FATAL_FAILURE(Start());
+  const auto log = std::static_pointer_cast<MemoryLog>(process(1).rafts[0]->get_log_store());
+  log->disk_hangs = true;
+  const Result write = Write(3, 1);
+  EXPECT_TRUE(Until([&] { return log->hung_ms > 0; }));
+  appends_ = 0;
+  EXPECT_TRUE(Until([&] { return appends_ >= 20; }));
+  log->disk_hangs = false;
+  EXPECT_EQ(nuraft::OK, CodeOf(write));
+}
 
 TEST_F(NuRaftForwardsTest, WritesToAFrozenLeaderCanBeRepeated) {
   options_.peer_suspect_ms = 1500;
