@@ -42,7 +42,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "adapters/nuraft/peers.h"
+#include "adapters/nuraft/internal/peers.h"
 #include "base/log.h"
 #include "transport/options.h"
 #include "transport/transport.h"

@@ -3,6 +3,6 @@
 
 // The name under which earlier releases have installed compat_asio_probe.h.
 
-#include "adapters/nuraft/compat_asio_probe.h"  // IWYU pragma: export
+#include "adapters/nuraft/internal/compat_asio_probe.h"  // IWYU pragma: export
 
 #endif  // HAWSER_ADAPTERS_NURAFT_ASIO_PROBE_H_

@@ -27,7 +27,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "adapters/nuraft/asio_options.h"
-#include "adapters/nuraft/compat_asio_probe.h"
+#include "adapters/nuraft/internal/compat_asio_probe.h"
 #include "adapters/nuraft/nuraft.h"
 #include "base/log.h"
 

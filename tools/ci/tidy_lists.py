@@ -39,9 +39,9 @@ CLOCK_READERS = {
     "adapters/c/compat_file_caller.cc": "timeouts are passed on as deadlines",
     "adapters/c/node.cc": "timeouts are passed on as deadlines",
     "adapters/c/node_send.cc": "timeouts are passed on as deadlines",
-    "adapters/nuraft/forwards.h": "limits the wait for a replaced leader",
-    "adapters/nuraft/read_lease.h": "a lease counts from the sending of an append",
-    "adapters/nuraft/servers.h": "timeouts are passed on as deadlines",
+    "adapters/nuraft/internal/forwards.h": "limits the wait for a replaced leader",
+    "adapters/nuraft/internal/read_lease.h": "a lease counts from the sending of an append",
+    "adapters/nuraft/internal/servers.h": "timeouts are passed on as deadlines",
     "adapters/nuraft/voter.h": "a lease of NuRaft counts from the last response",
     "transport/link/grpc/grpc_connection_open.cc": "certificates expire at wall-clock times",
     "transport/link/security/certificate_files.cc": "certificates expire at wall-clock times",
@@ -53,8 +53,8 @@ CLOCK_READERS = {
 
 # Files that may start threads. All other code runs on the loop thread or on the caller's thread.
 THREAD_STARTERS = {
-    "adapters/nuraft/loop.h": "polls the transport, also while NuRaft waits for a disk",
-    "adapters/nuraft/timers.h": "runs the timers of NuRaft",
+    "adapters/nuraft/internal/loop.h": "polls the transport, also while NuRaft waits for a disk",
+    "adapters/nuraft/internal/timers.h": "runs the timers of NuRaft",
     "admin/status_poller.h": "reads the transport's status without blocking the callers",
     "base/detached_thread.cc": "sources of snapshots, which can block for any time",
     "base/one_thread.h": "work that may block, for applications and adapters",

@@ -1,6 +1,6 @@
 // Tests how forwarded writes end when their leader is replaced.
 
-#include "hawser/adapters/nuraft/forwards.h"
+#include "hawser/adapters/nuraft/internal/forwards.h"
 
 #include <gtest/gtest.h>
 

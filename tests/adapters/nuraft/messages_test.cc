@@ -1,4 +1,4 @@
-#include "hawser/adapters/nuraft/messages.h"
+#include "hawser/adapters/nuraft/internal/messages.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_ALARM_H_
-#define HAWSER_ADAPTERS_NURAFT_ALARM_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_ALARM_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_ALARM_H_
 
 // Wakes a thread at a time that other threads can change without waking it.
 
@@ -47,4 +47,4 @@ class NuRaftAlarm {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_ALARM_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_ALARM_H_

@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_REFUSALS_H_
-#define HAWSER_ADAPTERS_NURAFT_REFUSALS_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_REFUSALS_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_REFUSALS_H_
 
 // Extends NuRaft's refusal of an append to the appends that are already on their way.
 
@@ -9,7 +9,7 @@
 #include <mutex>
 
 #include "absl/time/time.h"
-#include "adapters/nuraft/appends.h"
+#include "adapters/nuraft/internal/appends.h"
 #include "transport/transport.h"
 
 namespace hawser {
@@ -60,4 +60,4 @@ class NuRaftRefusals {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_REFUSALS_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_REFUSALS_H_

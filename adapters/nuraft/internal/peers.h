@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_PEERS_H_
-#define HAWSER_ADAPTERS_NURAFT_PEERS_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_PEERS_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_PEERS_H_
 
 // Connects a transport to the servers of NuRaft's configuration.
 
@@ -358,4 +358,4 @@ class NuRaftPeers {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_PEERS_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_PEERS_H_

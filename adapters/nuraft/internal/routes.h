@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_ROUTES_H_
-#define HAWSER_ADAPTERS_NURAFT_ROUTES_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_ROUTES_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_ROUTES_H_
 
 // Chooses how a request of NuRaft travels.
 //
@@ -96,4 +96,4 @@ class NuRaftRoutes {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_ROUTES_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_ROUTES_H_

@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_CONTENT_H_
-#define HAWSER_ADAPTERS_NURAFT_CONTENT_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_CONTENT_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_CONTENT_H_
 
 // The format of requests and responses above message_bytes_max, which travel as content.
 
@@ -16,7 +16,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
-#include "adapters/nuraft/messages.h"
+#include "adapters/nuraft/internal/messages.h"
 #include "transport/content.h"
 #include "transport/ownership.h"
 
@@ -173,4 +173,4 @@ class NuRaftResponseWriter final : public ContentWriter {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_CONTENT_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_CONTENT_H_

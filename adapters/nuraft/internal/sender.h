@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_SENDER_H_
-#define HAWSER_ADAPTERS_NURAFT_SENDER_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_SENDER_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_SENDER_H_
 
 // Sends the requests of NuRaft, whatever their size.
 
@@ -18,14 +18,14 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
-#include "adapters/nuraft/budget.h"
-#include "adapters/nuraft/calls.h"
-#include "adapters/nuraft/content.h"
-#include "adapters/nuraft/open_requests.h"
-#include "adapters/nuraft/order.h"
-#include "adapters/nuraft/peers.h"
-#include "adapters/nuraft/routes.h"
-#include "adapters/nuraft/timers.h"
+#include "adapters/nuraft/internal/budget.h"
+#include "adapters/nuraft/internal/calls.h"
+#include "adapters/nuraft/internal/content.h"
+#include "adapters/nuraft/internal/open_requests.h"
+#include "adapters/nuraft/internal/order.h"
+#include "adapters/nuraft/internal/peers.h"
+#include "adapters/nuraft/internal/routes.h"
+#include "adapters/nuraft/internal/timers.h"
 #include "base/log.h"
 #include "base/one_thread.h"
 #include "transport/transport.h"
@@ -311,4 +311,4 @@ class NuRaftSender {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_SENDER_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_SENDER_H_

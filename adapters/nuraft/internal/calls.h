@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_CALLS_H_
-#define HAWSER_ADAPTERS_NURAFT_CALLS_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_CALLS_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_CALLS_H_
 
 // Sends the requests of NuRaft as calls of the transport.
 
@@ -13,10 +13,10 @@
 
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
-#include "adapters/nuraft/appends.h"
-#include "adapters/nuraft/messages.h"
-#include "adapters/nuraft/peers.h"
-#include "adapters/nuraft/routes.h"
+#include "adapters/nuraft/internal/appends.h"
+#include "adapters/nuraft/internal/messages.h"
+#include "adapters/nuraft/internal/peers.h"
+#include "adapters/nuraft/internal/routes.h"
 #include "transport/transport.h"
 
 namespace hawser {
@@ -82,4 +82,4 @@ CallId NuRaftStartCall(Transport* transport, const Options& options,
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_CALLS_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_CALLS_H_

@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_MESSAGES_H_
-#define HAWSER_ADAPTERS_NURAFT_MESSAGES_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_MESSAGES_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_MESSAGES_H_
 
 // Converts NuRaft's requests and responses to bytes and back.
 //
@@ -214,4 +214,4 @@ inline ::nuraft::ptr<::nuraft::resp_msg> DecodeNuRaftResponse(absl::string_view 
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_MESSAGES_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_MESSAGES_H_

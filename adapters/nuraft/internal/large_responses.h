@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_LARGE_RESPONSES_H_
-#define HAWSER_ADAPTERS_NURAFT_LARGE_RESPONSES_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_LARGE_RESPONSES_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_LARGE_RESPONSES_H_
 
 // Sends responses of NuRaft as content.
 
@@ -18,9 +18,9 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "adapters/nuraft/budget.h"
-#include "adapters/nuraft/content.h"
-#include "adapters/nuraft/peers.h"
+#include "adapters/nuraft/internal/budget.h"
+#include "adapters/nuraft/internal/content.h"
+#include "adapters/nuraft/internal/peers.h"
 #include "transport/call.h"
 #include "transport/content.h"
 #include "transport/content_io.h"
@@ -175,4 +175,4 @@ class NuRaftLargeResponses : public std::enable_shared_from_this<NuRaftLargeResp
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_LARGE_RESPONSES_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_LARGE_RESPONSES_H_

@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_READ_LEASE_H_
-#define HAWSER_ADAPTERS_NURAFT_READ_LEASE_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_READ_LEASE_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_READ_LEASE_H_
 
 // Implements NuRaftTransport::HasLease.
 
@@ -13,9 +13,9 @@
 #include <mutex>
 #include <utility>
 
+#include "adapters/nuraft/internal/members.h"
 #include "adapters/nuraft/internals.h"
 #include "adapters/nuraft/lease.h"
-#include "adapters/nuraft/members.h"
 #include "base/log.h"
 #include "transport/options.h"
 
@@ -114,4 +114,4 @@ class NuRaftReadLease : public std::enable_shared_from_this<NuRaftReadLease> {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_READ_LEASE_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_READ_LEASE_H_

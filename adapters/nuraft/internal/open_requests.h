@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_OPEN_REQUESTS_H_
-#define HAWSER_ADAPTERS_NURAFT_OPEN_REQUESTS_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_OPEN_REQUESTS_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_OPEN_REQUESTS_H_
 
 // Keeps groups whose followers hang from using up Options::calls_max.
 
@@ -67,4 +67,4 @@ class NuRaftOpenRequests {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_OPEN_REQUESTS_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_OPEN_REQUESTS_H_

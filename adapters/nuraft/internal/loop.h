@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_LOOP_H_
-#define HAWSER_ADAPTERS_NURAFT_LOOP_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_LOOP_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_LOOP_H_
 
 // Runs the event loop of the transport, and NuRaft's work between its turns.
 
@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "absl/time/time.h"
-#include "adapters/nuraft/alarm.h"
-#include "adapters/nuraft/timers.h"
+#include "adapters/nuraft/internal/alarm.h"
+#include "adapters/nuraft/internal/timers.h"
 #include "transport/transport.h"
 
 namespace hawser {
@@ -243,4 +243,4 @@ class NuRaftLoop {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_LOOP_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_LOOP_H_

@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_TIMERS_H_
-#define HAWSER_ADAPTERS_NURAFT_TIMERS_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_TIMERS_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_TIMERS_H_
 
 // Runs NuRaft's timers.
 
@@ -181,4 +181,4 @@ class NuRaftOwnTimers final : public NuRaftTimers {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_TIMERS_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_TIMERS_H_

@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_PACE_H_
-#define HAWSER_ADAPTERS_NURAFT_PACE_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_PACE_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_PACE_H_
 
 // Decides how many objects of snapshots may move to a node without slowing down the appends to it.
 
@@ -82,4 +82,4 @@ class NuRaftPace {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_PACE_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_PACE_H_

@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_ORDER_H_
-#define HAWSER_ADAPTERS_NURAFT_ORDER_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_ORDER_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_ORDER_H_
 
 // Keeps the order of a client's requests when some of them travel as content.
 
@@ -79,4 +79,4 @@ class NuRaftOrder {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_ORDER_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_ORDER_H_

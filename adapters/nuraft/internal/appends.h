@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_APPENDS_H_
-#define HAWSER_ADAPTERS_NURAFT_APPENDS_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_APPENDS_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_APPENDS_H_
 
 // Converts NuRaft's appends and their responses to MsgApp and MsgAppResp, and back.
 //
@@ -16,8 +16,8 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "adapters/nuraft/messages.h"
-#include "adapters/nuraft/peers.h"
+#include "adapters/nuraft/internal/messages.h"
+#include "adapters/nuraft/internal/peers.h"
 #include "base/little_endian.h"
 #include "codec/message_view.h"
 
@@ -207,4 +207,4 @@ inline ::nuraft::ptr<::nuraft::resp_msg> DecodeNuRaftAppendResponse(const Messag
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_APPENDS_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_APPENDS_H_

@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_PRE_VOTE_H_
-#define HAWSER_ADAPTERS_NURAFT_PRE_VOTE_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_PRE_VOTE_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_PRE_VOTE_H_
 
 // Limits how long NuRaft waits for a pre-vote.
 
@@ -10,8 +10,8 @@
 #include <memory>
 #include <utility>
 
-#include "adapters/nuraft/peers.h"
-#include "adapters/nuraft/timers.h"
+#include "adapters/nuraft/internal/peers.h"
+#include "adapters/nuraft/internal/timers.h"
 #include "transport/call.h"
 
 namespace hawser {
@@ -58,4 +58,4 @@ inline std::function<void(const CallResult&)> NuRaftLimitPreVote(
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_PRE_VOTE_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_PRE_VOTE_H_

@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_METADATA_H_
-#define HAWSER_ADAPTERS_NURAFT_METADATA_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_METADATA_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_METADATA_H_
 
 // Calls the callbacks of NuRaft applications that add bytes to requests and responses, and that
 // check these bytes.
@@ -58,4 +58,4 @@ class NuRaftMetadata {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_METADATA_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_METADATA_H_

@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_BUDGET_H_
-#define HAWSER_ADAPTERS_NURAFT_BUDGET_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_BUDGET_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_BUDGET_H_
 
 // Applies Options::memory_bytes_max to the requests that the adapter keeps.
 
@@ -106,4 +106,4 @@ class NuRaftBudget : public std::enable_shared_from_this<NuRaftBudget> {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_BUDGET_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_BUDGET_H_

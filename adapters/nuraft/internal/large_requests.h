@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_LARGE_REQUESTS_H_
-#define HAWSER_ADAPTERS_NURAFT_LARGE_REQUESTS_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_LARGE_REQUESTS_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_LARGE_REQUESTS_H_
 
 // Receives the requests of other servers that travel as content.
 
@@ -16,13 +16,13 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "adapters/nuraft/budget.h"
-#include "adapters/nuraft/content.h"
-#include "adapters/nuraft/large_responses.h"
-#include "adapters/nuraft/messages.h"
-#include "adapters/nuraft/requests.h"
-#include "adapters/nuraft/servers.h"
-#include "adapters/nuraft/timers.h"
+#include "adapters/nuraft/internal/budget.h"
+#include "adapters/nuraft/internal/content.h"
+#include "adapters/nuraft/internal/large_responses.h"
+#include "adapters/nuraft/internal/messages.h"
+#include "adapters/nuraft/internal/requests.h"
+#include "adapters/nuraft/internal/servers.h"
+#include "adapters/nuraft/internal/timers.h"
 #include "base/one_thread.h"
 #include "transport/content.h"
 #include "transport/options.h"
@@ -158,4 +158,4 @@ class NuRaftLargeRequests {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_LARGE_REQUESTS_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_LARGE_REQUESTS_H_

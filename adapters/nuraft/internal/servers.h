@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_SERVERS_H_
-#define HAWSER_ADAPTERS_NURAFT_SERVERS_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_SERVERS_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_SERVERS_H_
 
 // The raft_servers of a process that share a transport.
 
@@ -18,18 +18,18 @@
 #include "absl/strings/string_view.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
-#include "adapters/nuraft/budget.h"
-#include "adapters/nuraft/calls.h"
-#include "adapters/nuraft/forwards.h"
+#include "adapters/nuraft/internal/budget.h"
+#include "adapters/nuraft/internal/calls.h"
+#include "adapters/nuraft/internal/forwards.h"
+#include "adapters/nuraft/internal/large_responses.h"
+#include "adapters/nuraft/internal/loop.h"
+#include "adapters/nuraft/internal/messages.h"
+#include "adapters/nuraft/internal/metadata.h"
+#include "adapters/nuraft/internal/peers.h"
+#include "adapters/nuraft/internal/read_lease.h"
+#include "adapters/nuraft/internal/requests.h"
+#include "adapters/nuraft/internal/timers.h"
 #include "adapters/nuraft/internals.h"
-#include "adapters/nuraft/large_responses.h"
-#include "adapters/nuraft/loop.h"
-#include "adapters/nuraft/messages.h"
-#include "adapters/nuraft/metadata.h"
-#include "adapters/nuraft/peers.h"
-#include "adapters/nuraft/read_lease.h"
-#include "adapters/nuraft/requests.h"
-#include "adapters/nuraft/timers.h"
 #include "adapters/nuraft/voter.h"
 #include "transport/call.h"
 #include "transport/election.h"
@@ -309,4 +309,4 @@ class NuRaftServers {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_SERVERS_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_SERVERS_H_

@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_FORWARDS_H_
-#define HAWSER_ADAPTERS_NURAFT_FORWARDS_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_FORWARDS_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_FORWARDS_H_
 
 // Ends forwarded requests (auto_forwarding_) when their leader has been replaced.
 
@@ -17,9 +17,9 @@
 
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
-#include "adapters/nuraft/peers.h"
-#include "adapters/nuraft/sender.h"
-#include "adapters/nuraft/timers.h"
+#include "adapters/nuraft/internal/peers.h"
+#include "adapters/nuraft/internal/sender.h"
+#include "adapters/nuraft/internal/timers.h"
 #include "transport/call.h"
 #include "transport/options.h"
 #include "transport/transport.h"
@@ -254,4 +254,4 @@ class NuRaftForwards : public std::enable_shared_from_this<NuRaftForwards> {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_FORWARDS_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_FORWARDS_H_

@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_SNAPSHOTS_H_
-#define HAWSER_ADAPTERS_NURAFT_SNAPSHOTS_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_SNAPSHOTS_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_SNAPSHOTS_H_
 
 // Keeps late responses to objects of snapshots from NuRaft.
 
@@ -80,4 +80,4 @@ class NuRaftSnapshots {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_SNAPSHOTS_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_SNAPSHOTS_H_

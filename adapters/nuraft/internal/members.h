@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_MEMBERS_H_
-#define HAWSER_ADAPTERS_NURAFT_MEMBERS_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_MEMBERS_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_MEMBERS_H_
 
 // Reads the members and their roles from NuRaft's configuration.
 
@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "adapters/nuraft/peers.h"
+#include "adapters/nuraft/internal/peers.h"
 #include "transport/election.h"
 
 namespace hawser {
@@ -44,4 +44,4 @@ inline int32_t NuRaftHighestPriority(const ::nuraft::cluster_config& config, Nod
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_MEMBERS_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_MEMBERS_H_

@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_PRECEDENCE_H_
-#define HAWSER_ADAPTERS_NURAFT_PRECEDENCE_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_PRECEDENCE_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_PRECEDENCE_H_
 
 // Gives the appends to a node precedence over the snapshots of other groups.
 
@@ -13,9 +13,9 @@
 #include <utility>
 #include <vector>
 
-#include "adapters/nuraft/pace.h"
-#include "adapters/nuraft/responses.h"
-#include "adapters/nuraft/timers.h"
+#include "adapters/nuraft/internal/pace.h"
+#include "adapters/nuraft/internal/responses.h"
+#include "adapters/nuraft/internal/timers.h"
 #include "transport/types.h"
 
 namespace hawser {
@@ -174,4 +174,4 @@ class NuRaftPrecedence : public std::enable_shared_from_this<NuRaftPrecedence> {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_PRECEDENCE_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_PRECEDENCE_H_

@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_SESSIONS_H_
-#define HAWSER_ADAPTERS_NURAFT_SESSIONS_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_SESSIONS_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_SESSIONS_H_
 
 // Reports connections to the callback that NuRaft calls for its events.
 
@@ -9,7 +9,7 @@
 #include <map>
 #include <string>
 
-#include "adapters/nuraft/peers.h"
+#include "adapters/nuraft/internal/peers.h"
 #include "transport/types.h"
 
 namespace hawser {
@@ -75,4 +75,4 @@ class NuRaftSessions {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_SESSIONS_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_SESSIONS_H_

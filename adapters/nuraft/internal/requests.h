@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_REQUESTS_H_
-#define HAWSER_ADAPTERS_NURAFT_REQUESTS_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_REQUESTS_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_REQUESTS_H_
 
 // Passes requests of other servers to NuRaft, and sends its responses.
 
@@ -15,16 +15,16 @@
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "adapters/nuraft/appends.h"
-#include "adapters/nuraft/budget.h"
-#include "adapters/nuraft/forwards.h"
-#include "adapters/nuraft/loop.h"
-#include "adapters/nuraft/messages.h"
-#include "adapters/nuraft/metadata.h"
-#include "adapters/nuraft/peers.h"
-#include "adapters/nuraft/refusals.h"
-#include "adapters/nuraft/sessions.h"
-#include "adapters/nuraft/timers.h"
+#include "adapters/nuraft/internal/appends.h"
+#include "adapters/nuraft/internal/budget.h"
+#include "adapters/nuraft/internal/forwards.h"
+#include "adapters/nuraft/internal/loop.h"
+#include "adapters/nuraft/internal/messages.h"
+#include "adapters/nuraft/internal/metadata.h"
+#include "adapters/nuraft/internal/peers.h"
+#include "adapters/nuraft/internal/refusals.h"
+#include "adapters/nuraft/internal/sessions.h"
+#include "adapters/nuraft/internal/timers.h"
 #include "adapters/nuraft/voter.h"
 #include "base/log.h"
 #include "base/one_thread.h"
@@ -313,4 +313,4 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_REQUESTS_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_REQUESTS_H_

@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_COMPAT_ASIO_PROBE_H_
-#define HAWSER_ADAPTERS_NURAFT_COMPAT_ASIO_PROBE_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_COMPAT_ASIO_PROBE_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_COMPAT_ASIO_PROBE_H_
 
 // Finds out some options of an asio_service, which has no method that returns them. Only the
 // deprecated form of NuRaftMigration::Create, which programs for version 0.1 call, needs this.
@@ -127,4 +127,4 @@ class NuRaftAsioProbe {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_COMPAT_ASIO_PROBE_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_COMPAT_ASIO_PROBE_H_

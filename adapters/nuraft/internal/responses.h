@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_NURAFT_RESPONSES_H_
-#define HAWSER_ADAPTERS_NURAFT_RESPONSES_H_
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_RESPONSES_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_RESPONSES_H_
 
 // Passes the results of this server's requests to NuRaft.
 
@@ -14,10 +14,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "adapters/nuraft/appends.h"
-#include "adapters/nuraft/messages.h"
-#include "adapters/nuraft/metadata.h"
-#include "adapters/nuraft/timers.h"
+#include "adapters/nuraft/internal/appends.h"
+#include "adapters/nuraft/internal/messages.h"
+#include "adapters/nuraft/internal/metadata.h"
+#include "adapters/nuraft/internal/timers.h"
 #include "base/log.h"
 #include "transport/call.h"
 #include "transport/options.h"
@@ -148,4 +148,4 @@ class NuRaftResponses {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_NURAFT_RESPONSES_H_
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_RESPONSES_H_
