@@ -16,11 +16,13 @@ use futures::future::{join, poll_fn, Future, FutureExt};
 use openraft::error::{self, Fatal, InstallSnapshotError, RaftError, ReplicationClosed, StreamingError};
 use openraft::error::{NetworkError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetwork};
+use openraft::raft::AppendEntriesResponse::PartialSuccess;
 use openraft::raft::{AppendEntriesRequest as Append, AppendEntriesResponse};
 use openraft::raft::{InstallSnapshotRequest, InstallSnapshotResponse, VoteRequest, VoteResponse};
 use openraft::{AnyError, RaftTypeConfig, Snapshot};
 use std::time::Duration;
 use tokio::io::AsyncSeekExt;
+use tokio::time::{timeout_at, Instant};
 
 /// The pause after a failure. openraft sends no heartbeat during it, so its default of 500 ms would let a follower
 /// campaign.
@@ -47,22 +49,41 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
         )
     }
 
-    /// Sends the first entries of `append`, and waits for the result.
-    async fn send_part(&mut self, mut append: Append<C>, option: &RPCOption) -> Response<C> {
+    /// Sends the first entries of `append`, removes them from it, and waits for the result.
+    async fn send_part(&mut self, append: &mut Append<C>, option: &RPCOption) -> Response<C> {
         let outlet = match self.replication().outlet.take() {
             Some(outlet) => outlet,
             None => self.open_outlet(option).await?,
         };
         let replication = self.replication();
-        replication.send(outlet, &mut append).map_err(unreachable::<C>)?;
+        replication.send(outlet, append).map_err(unreachable::<C>)?;
         poll_fn(|context| replication.poll::<C>(context)).await;
         match replication.outcome.take() {
-            Some(Outcome::Stored(_)) => response_of::<C>(Ok(append.prev_log_id)),
+            Some(Outcome::Stored(_)) => response_of::<C>(Ok(append.prev_log_id.clone())),
             Some(Outcome::Refused(result)) => response_of::<C>(decode(&result).map_err(unreachable::<C>)?),
             Some(Outcome::Failed(text)) => Err(unreachable::<C>(text)),
             Some(Outcome::Full) => Err(unreachable::<C>(NO_MEMORY)),
             Some(Outcome::Lost) | None => Err(repeat::<C>("messages were lost")),
         }
+    }
+
+    /// Sends as many parts of `append` as fit into the attempt, because openraft reads the rest from its log again.
+    async fn send_parts(&mut self, mut append: Append<C>, option: &RPCOption) -> Response<C> {
+        let mut part_began = Instant::now();
+        let end = part_began + option.soft_ttl();
+        let mut response = self.send_part(&mut append, option).await?;
+        while matches!(response, PartialSuccess(_))
+            && !append.entries.is_empty()
+            && Instant::now() + part_began.elapsed() < end
+        {
+            part_began = Instant::now();
+            match timeout_at(end, self.send_part(&mut append, option)).await {
+                Ok(Ok(stored @ PartialSuccess(_))) => response = stored,
+                // The next attempt finds the cause. openraft would take a conflict for one before its entries.
+                _ => break,
+            }
+        }
+        Ok(response)
     }
 
     /// Waits for the part of an earlier attempt, and keeps the follower from campaigning meanwhile.
@@ -110,7 +131,7 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
         };
         match to_confirm {
             Some(last) => self.confirm(append, last, option).await,
-            None => self.send_part(append, option).await,
+            None => self.send_parts(append, option).await,
         }
     }
 }
@@ -120,7 +141,7 @@ fn response_of<C: RaftTypeConfig>(result: StreamAppendResult<C>) -> Response<C> 
     match result {
         // openraft asserts that a result names an entry.
         Ok(None) => Err(repeat::<C>("the follower has not confirmed its first entries yet")),
-        Ok(last) => Ok(AppendEntriesResponse::PartialSuccess(last)),
+        Ok(last) => Ok(PartialSuccess(last)),
         Err(StreamAppendError::Conflict(_)) => Ok(AppendEntriesResponse::Conflict),
         Err(StreamAppendError::HigherVote(vote)) => Ok(AppendEntriesResponse::HigherVote(vote)),
     }

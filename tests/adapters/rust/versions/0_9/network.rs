@@ -7,7 +7,7 @@ use openraft::network::{RPCOption, RaftNetwork};
 use openraft::raft::{AppendEntriesRequest as Append, AppendEntriesResponse as Response};
 use openraft::storage::Adaptor;
 use openraft::testing::{blank_ent, log_id};
-use openraft::{BasicNode, Config, LogId, Raft, RaftNetworkFactory, SnapshotMeta, Vote};
+use openraft::{BasicNode, Config, EntryPayload, LogId, Raft, RaftNetworkFactory, SnapshotMeta, Vote};
 use openraft_memstore::{ClientRequest, MemStore, MemStoreStateMachine, TypeConfig};
 use std::collections::BTreeSet;
 use std::io::Cursor;
@@ -167,6 +167,12 @@ fn append() -> Append<TypeConfig> {
     Append { vote: Vote::new_committed(3, 1), prev_log_id: id(4), entries, leader_commit: id(4) }
 }
 
+fn confirm(follower: &Node, part: &Message) {
+    let index = part.entries.last().unwrap().index;
+    let stored = Message { kind: 4, from: part.to, term: 3, index, ..Default::default() };
+    follower.try_send(1, 0, &stored).unwrap();
+}
+
 impl Played {
     async fn new() -> Self {
         let mut network = Network::new(Options::new(1, "test")).unwrap();
@@ -186,6 +192,22 @@ impl Played {
         }
     }
 
+    /// Makes an attempt whose two entries need a message each. The follower confirms the first `confirmed` of them.
+    async fn attempt_in_parts(&mut self, confirmed: usize, limit: Duration) -> Response<u64> {
+        let mut append = append();
+        let request = ClientRequest { client: "client".into(), serial: 0, status: "x".repeat(1 << 20) };
+        append.entries.iter_mut().for_each(|entry| entry.payload = EntryPayload::Normal(request.clone()));
+        let respond = async {
+            for _ in 0..confirmed {
+                let part = self.messages.recv().await.unwrap();
+                assert_eq!(part.entries.len(), 1);
+                confirm(&self.follower, &part);
+            }
+        };
+        let attempt = self.client.append_entries(append, RPCOption::new(limit));
+        ended(async { tokio::join!(respond, attempt) }).await.1.unwrap()
+    }
+
     /// Makes an attempt that must send one heartbeat and no entries. Confirms `late` meanwhile, and responds to the
     /// heartbeat. Returns the entry for which it has asked, and the result of the attempt.
     async fn attempt(&mut self, late: Option<&Message>, conflicts: bool) -> (Last, Option<Response<u64>>) {
@@ -193,9 +215,7 @@ impl Played {
             let heartbeat = self.heartbeats.recv().await.unwrap();
             let (_, asked, _): (Vote<u64>, Last, Last) = rmp_serde::from_slice(&heartbeat.data).unwrap();
             if let Some(late) = late {
-                let index = late.entries.last().unwrap().index;
-                let stored = Message { kind: 4, from: late.to, term: 3, index, ..Default::default() };
-                self.follower.try_send(1, 0, &stored).unwrap();
+                confirm(&self.follower, late);
             }
             let result = if conflicts { Err(Refusal::Conflict(asked.unwrap())) } else { Ok(asked) };
             heartbeat.respond(&rmp_serde::to_vec(&result).unwrap());
@@ -206,6 +226,19 @@ impl Played {
         assert!(self.messages.is_empty());
         (asked, result.ok())
     }
+}
+
+/// openraft reads the entries from its log again that an attempt does not send.
+#[tokio::test]
+async fn one_attempt_sends_all_parts() {
+    let mut played = Played::new().await;
+    assert_eq!(played.attempt_in_parts(2, PATIENCE).await, Response::PartialSuccess(id(6)));
+}
+
+#[tokio::test]
+async fn attempt_with_late_second_part_reports_first_one() {
+    let mut played = Played::new().await;
+    assert_eq!(played.attempt_in_parts(1, Duration::from_secs(3)).await, Response::PartialSuccess(id(5)));
 }
 
 #[tokio::test]
