@@ -130,8 +130,8 @@ bool StartServer(int id, Server* server) {
   server->transport = *transport;
   nuraft::raft_params params;
   params.auto_forwarding_ = true;  // Servers that do not lead send their requests to the leader.
-  auto* context = new nuraft::context(state, server->counter, *transport, /*logger=*/nullptr,
-                                      *transport, *transport, params);
+  auto* context =
+      hawser::NewNuRaftContext(state, server->counter, *transport, /*logger=*/nullptr, params);
   server->raft = std::make_shared<nuraft::raft_server>(context);
   server->transport->listen(server->raft);
   return true;

@@ -43,6 +43,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "adapters/nuraft/internal/peers.h"
+#include "adapters/nuraft/internal/version.h"
 #include "base/log.h"
 #include "transport/options.h"
 #include "transport/transport.h"
@@ -120,7 +121,7 @@ inline void NuRaftLogUnusedOptions(const ::nuraft::asio_service::options& asio) 
           "it refuses corrupted data, and reports the reason");
   warn_if(asio.worker_start_ != nullptr, "worker_start_", kOwnThreads);
   warn_if(asio.worker_stop_ != nullptr, "worker_stop_", kOwnThreads);
-  warn_if(asio.custom_io_context_ != nullptr, "custom_io_context_", kOwnThreads);
+  warn_if(NuRaftUsesIoContext(asio), "custom_io_context_", kOwnThreads);
 }
 
 }  // namespace hawser

@@ -74,7 +74,7 @@ class NuRaftInternals {
   void StepDownWithoutQuorum(uint64_t expiry_ms) {
     const int64_t spare_voters = (server_.*&Access::get_num_voting_members)() -
                                  (server_.*&Access::get_quorum_for_commit)() - 1;
-    const size_t silent = (server_.*&Access::get_not_responding_peers_count)(expiry_ms, 0);
+    const size_t silent = CountSilent(&Access::get_not_responding_peers_count, expiry_ms);
     if (spare_voters > 0 && static_cast<int64_t>(silent) > spare_voters) {
       server_.yield_leadership(/*immediate_yield=*/true);
     }
@@ -102,6 +102,12 @@ class NuRaftInternals {
     using raft_server::term_for_log;
     using raft_server::update_target_priority;
   };
+
+  // A pointer to a method has no default arguments, and NuRaft 3.0.0 lacks the second parameter.
+  template <typename Ms, typename... Rest>
+  size_t CountSilent(size_t (::nuraft::raft_server::*count)(Ms, Rest...), uint64_t expiry_ms) {
+    return (server_.*count)(static_cast<Ms>(expiry_ms), Rest{}...);
+  }
 
   ::nuraft::raft_server& server_;
   const std::lock_guard<decltype(Access::lock_)> lock_;

@@ -8,8 +8,11 @@
 //   auto transport =
 //       hawser::NuRaftMigration::Create(options, state_manager, asio, asio_options, logger);
 //   if (!transport.ok()) ...
-//   auto* context = new nuraft::context(state_manager, state_machine, *transport, logger,
-//                                       *transport, asio, params);
+//   nuraft::ptr<nuraft::rpc_listener> listener = *transport;
+//   nuraft::ptr<nuraft::rpc_client_factory> clients = *transport;
+//   nuraft::ptr<nuraft::delayed_task_scheduler> timers = asio;
+//   auto* context = new nuraft::context(state_manager, state_machine, listener, logger, clients,
+//                                       timers, params);
 //   auto server = nuraft::cs_new<nuraft::raft_server>(context);
 //   (*transport)->listen(server);
 

@@ -7,8 +7,8 @@
 //   options.cluster_id = "orders";
 //   auto transport = hawser::NuRaftTransport::Create(options, state_manager);
 //   if (!transport.ok()) ...
-//   auto* context = new nuraft::context(state_manager, state_machine, *transport, logger,
-//                                       *transport, *transport, params);
+//   auto* context =
+//       hawser::NewNuRaftContext(state_manager, state_machine, *transport, logger, params);
 //   auto server = nuraft::cs_new<nuraft::raft_server>(context);
 //   (*transport)->listen(server);
 //   ...
@@ -32,6 +32,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "adapters/nuraft/asio_options.h"
+#include "adapters/nuraft/context.h"  // IWYU pragma: export
 #include "adapters/nuraft/internal/appends.h"
 #include "adapters/nuraft/internal/budget.h"
 #include "adapters/nuraft/internal/content.h"

@@ -18,6 +18,7 @@
 #include "absl/strings/string_view.h"
 #include "adapters/nuraft/internal/messages.h"
 #include "adapters/nuraft/internal/peers.h"
+#include "adapters/nuraft/internal/version.h"
 #include "base/little_endian.h"
 #include "codec/message_view.h"
 
@@ -71,9 +72,9 @@ class NuRaftAppend {
     entries_.reserve(request.log_entries().size());
     for (const auto& entry : request.log_entries()) Add(*entry);
     message_.entries = entries_;
-    if (request.get_extra_flags() == 0 && metadata.empty()) return;
+    if (NuRaftFlags(request) == 0 && metadata.empty()) return;
     NuRaftWriter context(1 + metadata.size());
-    context.Number(request.get_extra_flags());
+    context.Number(NuRaftFlags(request));
     context_ = context.Finish(metadata);
     message_.context = context_;
   }
@@ -159,7 +160,7 @@ inline ::nuraft::ptr<::nuraft::req_msg> DecodeNuRaftAppend(const MessageView& me
     if (request->log_entries().back() == nullptr || entry.index != ++index) return nullptr;
   }
   NuRaftReader context(message.context);
-  if (!message.context.empty()) request->set_extra_flags(context.Number());
+  if (!message.context.empty()) NuRaftSetFlags(context.Number(), request.get());
   *metadata = std::string(context.rest());
   return context.ok() ? request : nullptr;
 }
@@ -182,7 +183,7 @@ inline MessageView EncodeNuRaftAppendResponse(const ::nuraft::req_msg& request,
                      response.get_next_idx() != 0 &&
                      response.get_next_batch_size_hint_in_bytes() == 0 &&
                      response.get_result_code() == ::nuraft::cmd_result_code::OK &&
-                     response.get_extra_flags() == 0 && response.get_ctx() == nullptr;
+                     NuRaftFlags(response) == 0 && response.get_ctx() == nullptr;
   if (!usual || !metadata.empty()) {
     *context = EncodeNuRaftResponse(response, metadata);
     message.context = *context;

@@ -16,6 +16,7 @@
 #include <utility>
 
 #include "absl/strings/string_view.h"
+#include "adapters/nuraft/internal/version.h"
 
 namespace hawser {
 
@@ -114,7 +115,7 @@ void WriteNuRaftRequest(::nuraft::req_msg& request, Writer* writer) {
   out.Number(request.get_last_log_term());
   out.Number(request.get_last_log_idx());
   out.Number(request.get_commit_idx());
-  out.Number(request.get_extra_flags());
+  out.Number(NuRaftFlags(request));
   out.Number(request.log_entries().size());
   for (const auto& entry : request.log_entries()) {
     out.Number(entry->get_term());
@@ -154,7 +155,7 @@ inline ::nuraft::ptr<::nuraft::req_msg> DecodeNuRaftRequest(absl::string_view by
   const uint64_t commit_index = in.Number();
   auto request = ::nuraft::cs_new<::nuraft::req_msg>(term, type, source, destination, last_log_term,
                                                      last_log_index, commit_index);
-  request->set_extra_flags(in.Number());
+  NuRaftSetFlags(in.Number(), request.get());
   for (uint64_t left = in.Number(); left > 0 && in.ok(); --left) {
     const uint64_t entry_term = in.Number();
     const auto value_type = in.As<::nuraft::log_val_type>();
@@ -187,7 +188,7 @@ inline std::string EncodeNuRaftResponse(const ::nuraft::resp_msg& response,
   out.Number(response.get_accepted() ? 1 : 0);
   out.Number(static_cast<uint64_t>(response.get_next_batch_size_hint_in_bytes()));
   out.Number(static_cast<uint32_t>(response.get_result_code()));
-  out.Number(response.get_extra_flags());
+  out.Number(NuRaftFlags(response));
   out.Buffer(context);
   return out.Finish(metadata);
 }
@@ -206,7 +207,7 @@ inline ::nuraft::ptr<::nuraft::resp_msg> DecodeNuRaftResponse(absl::string_view 
       ::nuraft::cs_new<::nuraft::resp_msg>(term, type, source, destination, next_index, accepted);
   response->set_next_batch_size_hint_in_bytes(in.As<int64_t>());
   response->set_result_code(in.As<::nuraft::cmd_result_code>());
-  response->set_extra_flags(in.Number());
+  NuRaftSetFlags(in.Number(), response.get());
   response->set_ctx(in.Buffer());
   *metadata = std::string(in.rest());
   return in.ok() ? response : nullptr;

@@ -51,7 +51,7 @@ TEST(NuRaftAppendsTest, AppendArrivesUnchanged) {
       cs_new<log_entry>(6, nullptr, nuraft::log_val_type::custom)};
   ExpectAppendArrivesUnchanged(sent, "");
   ExpectAppendArrivesUnchanged(sent, std::string("\0\xff metadata", 11));
-  sent.set_extra_flags(nuraft::req_msg::EXCLUDED_FROM_THE_QUORUM);
+  NuRaftSetFlags(1, &sent);
   ExpectAppendArrivesUnchanged(sent, "");
 }
 
@@ -94,13 +94,14 @@ TEST(NuRaftAppendsTest, ResponseArrivesUnchangedAndHasAContextOnlyIfItIsUnusual)
                             2, 1, kind == 2 ? 0 : 1001, accepted);
       if (kind == 3) sent.set_next_batch_size_hint_in_bytes(-1);
       if (kind == 4) sent.set_result_code(nuraft::cmd_result_code::NOT_LEADER);
-      if (kind == 5) sent.set_extra_flags(nuraft::resp_msg::SELF_MARK_DOWN);
+      if (kind == 5) NuRaftSetFlags(1, &sent);
       if (kind == 6) sent.set_ctx(BufferOf(""));
       const std::string metadata = kind == 7 ? "metadata" : "";
       std::string context;
       const MessageView message =
           EncodeNuRaftAppendResponse(*MakeAppend(2000, 0), sent, metadata, &context);
-      EXPECT_EQ(kind == 0, message.context.data() == nullptr) << kind;
+      const bool is_usual = kind == 0 || (kind == 5 && NuRaftFlags(sent) == 0);  // NuRaft 3.0.0
+      EXPECT_EQ(is_usual, message.context.data() == nullptr) << kind;
       EXPECT_EQ(kind == 2 ? 0u : 1000u, accepted ? message.index : message.reject_hint) << kind;
       std::string received_metadata = "old";
       const auto received = DecodeNuRaftAppendResponse(message, &received_metadata);
@@ -198,7 +199,7 @@ struct Member {
     params.with_hb_interval(50).with_leadership_expiry(-1);
     params.with_election_timeout_lower(election_ms).with_election_timeout_upper(2 * election_ms);
     raft = std::make_shared<nuraft::raft_server>(
-        new nuraft::context(state, machine, transport, nullptr, transport, transport, params));
+        NewNuRaftContext(state, machine, transport, nullptr, params));
     transport->listen(raft);
   }
   ~Member() {

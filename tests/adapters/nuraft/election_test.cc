@@ -34,8 +34,7 @@ struct Member {
     params.with_hb_interval(election_ms / 2);
     params.with_election_timeout_lower(election_ms).with_election_timeout_upper(2 * election_ms);
     raft = std::make_shared<nuraft::raft_server>(
-        new nuraft::context(state, std::make_shared<MemoryMachine>(), transport, nullptr, transport,
-                            transport, params));
+        NewNuRaftContext(state, std::make_shared<MemoryMachine>(), transport, nullptr, params));
     transport->listen(raft);
   }
 

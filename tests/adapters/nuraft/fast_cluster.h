@@ -96,9 +96,7 @@ class NuRaftFastElectionTest : public testing::Test {
     nuraft::raft_server::init_options init;
     init.skip_initial_election_timeout_ = true;
     auto raft = std::make_shared<nuraft::raft_server>(
-        new nuraft::context(NewState(id), machine, connector, nullptr, connector, connector,
-                            params_),
-        init);
+        NewNuRaftContext(NewState(id), machine, connector, nullptr, params_), init);
     connector->listen(raft);
     return raft;
   }

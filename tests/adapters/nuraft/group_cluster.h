@@ -124,8 +124,8 @@ class GroupCluster : public testing::Test {
     params.election_timeout_lower_bound_ = nodes_[id].election_ms;
     params.election_timeout_upper_bound_ = 2 * nodes_[id].election_ms;
     server.state = std::make_shared<GeneratedState>(id);
-    server.raft = std::make_shared<nuraft::raft_server>(new nuraft::context(
-        server.state, server.machine, connector, nullptr, connector, connector, params));
+    server.raft = std::make_shared<nuraft::raft_server>(
+        NewNuRaftContext(server.state, server.machine, connector, nullptr, params));
     server.listener = connector;
     server.listener->listen(server.raft);
   }

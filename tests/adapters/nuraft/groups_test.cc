@@ -53,8 +53,7 @@ void StartServer(int id, const ptr<Connector>& connector, Server* server) {
   nuraft::raft_params params;
   params.with_hb_interval(100).with_election_timeout_lower(400).with_election_timeout_upper(1000);
   server->state = std::make_shared<MemoryState>(id, kProcesses, kPort);
-  auto* context = new nuraft::context(server->state, server->machine, connector, nullptr, connector,
-                                      connector, params);
+  auto* context = NewNuRaftContext(server->state, server->machine, connector, nullptr, params);
   server->raft = std::make_shared<nuraft::raft_server>(context);
   server->listener = connector;
   server->listener->listen(server->raft);

@@ -49,7 +49,7 @@ ptr<nuraft::resp_msg> DecodeResponse(const std::string& bytes) {
 
 ptr<nuraft::req_msg> MakeRequest(nuraft::msg_type type) {
   auto request = cs_new<nuraft::req_msg>(uint64_t{1} << 40, type, 7, -1, 3, 1000, ~uint64_t{0});
-  request->set_extra_flags(nuraft::req_msg::EXCLUDED_FROM_THE_QUORUM);
+  NuRaftSetFlags(1, request.get());
   request->log_entries().push_back(
       cs_new<log_entry>(5, BufferOf("data"), nuraft::log_val_type::app_log, 1700000000000000));
   request->log_entries().push_back(cs_new<log_entry>(6, BufferOf(""), nuraft::log_val_type::conf, 0,
@@ -70,7 +70,7 @@ TEST(NuRaftMessagesTest, RequestOfEachTypeArrivesUnchanged) {
     EXPECT_EQ(3u, received->get_last_log_term());
     EXPECT_EQ(1000u, received->get_last_log_idx());
     EXPECT_EQ(~uint64_t{0}, received->get_commit_idx());
-    EXPECT_EQ(sent->get_extra_flags(), received->get_extra_flags());
+    EXPECT_EQ(NuRaftFlags(*sent), NuRaftFlags(*received));
     ASSERT_EQ(2u, received->log_entries().size());
     for (int i = 0; i < 2; ++i) {
       const log_entry& before = *sent->log_entries()[i];
@@ -89,7 +89,7 @@ TEST(NuRaftMessagesTest, ResponseArrivesUnchanged) {
   nuraft::resp_msg sent(9, nuraft::append_entries_response, 2, 1, 1001, true);
   sent.set_next_batch_size_hint_in_bytes(-1);
   sent.set_result_code(nuraft::cmd_result_code::NOT_LEADER);
-  sent.set_extra_flags(nuraft::resp_msg::SELF_MARK_DOWN);
+  NuRaftSetFlags(1, &sent);
   for (const ptr<buffer>& context : {ptr<buffer>(), BufferOf(""), BufferOf("context")}) {
     sent.set_ctx(context);
     const auto received = DecodeResponse(Encode(sent));
@@ -102,7 +102,7 @@ TEST(NuRaftMessagesTest, ResponseArrivesUnchanged) {
     EXPECT_TRUE(received->get_accepted());
     EXPECT_EQ(-1, received->get_next_batch_size_hint_in_bytes());
     EXPECT_EQ(sent.get_result_code(), received->get_result_code());
-    EXPECT_EQ(sent.get_extra_flags(), received->get_extra_flags());
+    EXPECT_EQ(NuRaftFlags(sent), NuRaftFlags(*received));
     EXPECT_EQ(TextOf(context), TextOf(received->get_ctx()));
   }
 }

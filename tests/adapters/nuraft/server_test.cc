@@ -8,6 +8,7 @@
 #include <future>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <thread>
@@ -122,8 +123,7 @@ class NuRaftServerTest : public testing::Test {
       }
       return nuraft::cb_func::Ok;
     };
-    auto* context = new nuraft::context(state_, std::make_shared<Machine>(), server_, nullptr,
-                                        server_, server_, params);
+    auto* context = NewNuRaftContext(state_, std::make_shared<Machine>(), server_, nullptr, params);
     raft_ = std::make_shared<nuraft::raft_server>(context, options);
     server_->listen(raft_);
   }
@@ -212,6 +212,16 @@ TEST_F(NuRaftServerTest, RefusedRequestIsNotHandled) {
 }
 
 // The leader may have excluded a follower whose appends were delayed.
+template <typename T>
+using FullConsensus = decltype(&T::is_part_of_full_consensus);
+
+// Returns nothing with NuRaft 3.0.0, whose followers accept late appends.
+template <typename Server>
+std::optional<bool> IsPartOfFullConsensus(Server* server) {
+  if constexpr (kNuRaftHas<FullConsensus, Server>) return server->is_part_of_full_consensus();
+  return std::nullopt;
+}
+
 TEST_F(NuRaftServerTest, AppendsBehindALateOneDoNotRestoreFullConsensus) {
   std::mutex network;
   nuraft::asio_service::options server;
@@ -224,6 +234,8 @@ TEST_F(NuRaftServerTest, AppendsBehindALateOneDoNotRestoreFullConsensus) {
   params.with_election_timeout_upper(100000).use_full_consensus_among_healthy_members_ = true;
   client_ = MakeTransport(1, {});
   StartServer(server, params);
+  if (!IsPartOfFullConsensus(raft_.get()).has_value())
+    GTEST_SKIP() << "NuRaft refuses no late append";
   ASSERT_TRUE(AppendSucceedsSoon());
   const ptr<nuraft::rpc_client> client = NewClient();
   std::vector<std::future<std::string>> results(3);
@@ -234,7 +246,7 @@ TEST_F(NuRaftServerTest, AppendsBehindALateOneDoNotRestoreFullConsensus) {
     std::this_thread::sleep_for(std::chrono::milliseconds(3 * params.heart_beat_interval_));
   }
   for (auto& result : results) EXPECT_NE("", ResultOf(std::move(result)));
-  EXPECT_FALSE(raft_->is_part_of_full_consensus());
+  EXPECT_EQ(false, IsPartOfFullConsensus(raft_.get()));
   EXPECT_TRUE(AppendSucceedsSoon());
 }
 

@@ -45,8 +45,7 @@ class NuRaftVoterTest : public testing::Test, protected nuraft::raft_server_hand
     plain.cluster_id = "voter";
     transport_ = NuRaftTransport::Create(plain, state_, asio).value();
     raft_ = std::make_shared<nuraft::raft_server>(
-        new nuraft::context(state_, std::make_shared<MemoryMachine>(), transport_, nullptr,
-                            transport_, transport_, params_));
+        NewNuRaftContext(state_, std::make_shared<MemoryMachine>(), transport_, nullptr, params_));
     voter_ = std::make_shared<NuRaftVoter>(&options_, transport_->transport(), /*group=*/0, raft_,
                                            transport_.get());
     voter_->FollowConfiguration();

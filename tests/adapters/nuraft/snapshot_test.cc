@@ -228,8 +228,7 @@ struct Server {
     params.snapshot_distance_ = 5;
     params.reserved_log_items_ = 1;
     params.return_method_ = nuraft::raft_params::blocking;
-    auto* context =
-        new nuraft::context(state, machine, transport, logger, transport, transport, params);
+    auto* context = NewNuRaftContext(state, machine, transport, logger, params);
     raft = std::make_shared<nuraft::raft_server>(context);
     transport->listen(raft);
   }

@@ -173,8 +173,15 @@ void Member::StartOverHawser(const CommandLine& command_line,
   }
 #endif
   transport_ = NuRaftTransport::Create(options, state_).value();
-  auto* const context = new nuraft::context(state_, machine_, transport_, logger_, transport_,
-                                            transport_, Parameters(command_line));
+  // Earlier releases, with which this program is also built, have no NewNuRaftContext.
+  ptr<nuraft::state_mgr> state = state_;
+  ptr<nuraft::state_machine> machine = machine_;
+  ptr<nuraft::logger> logger = logger_;
+  ptr<nuraft::rpc_listener> listener = transport_;
+  ptr<nuraft::rpc_client_factory> clients = transport_;
+  ptr<nuraft::delayed_task_scheduler> timers = transport_;
+  auto* const context = new nuraft::context(state, machine, listener, logger, clients, timers,
+                                            Parameters(command_line));
   server_ = cs_new<nuraft::raft_server>(context, init);
   transport_->listen(server_);
   admin::AdminOptions admin_options;
