@@ -104,6 +104,15 @@ int hawser_raft_io_set_option(struct raft_io* io, const char* name, const char* 
 int hawser_raft_io_set_fast_election(struct raft_io* io, const char* fast_election,
                                      uint32_t peer_suspect_ms);
 
+/* Starts the admin server for hawserctl, the status page and metrics (docs/operating.md), which
+ * runs until raft_close. Call it after raft_init. `options` has the format of hawser_create, for
+ * example "admin_address=127.0.0.1:7101\nadmin_http_address=127.0.0.1:7201"; options that do not
+ * concern the admin server have no effect. If its addresses or permissions need TLS, it uses the
+ * files of `io`. A static program must also link hawser-admin-static. Returns 0, RAFT_INVALID, or
+ * RAFT_IOERR if an address is in use or the admin server is not installed, with a description in
+ * io->errmsg. */
+int hawser_raft_io_start_admin(struct raft_io* io, const char* options);
+
 /* Frees the resources of `io`. Call it inside or after the callback of raft_close, or right after
  * raft_init if that failed. */
 void hawser_raft_io_close(struct raft_io* io);

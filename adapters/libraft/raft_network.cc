@@ -407,6 +407,7 @@ void RaftNetwork::Close() {
   while (requests_.Fire()) {
   }
   snapshot_installer_.Clear();
+  admin_.reset();
   transport_.reset();
 }
 

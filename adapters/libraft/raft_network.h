@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <utility>
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
@@ -76,6 +77,9 @@ class RaftNetwork final : public RaftHandler {
   DiskCapacity* disk_capacity() { return &disk_capacity_; }
   // Returns the options of the transport, which can be changed until Open.
   Options* transport_options() { return &options_.transport; }
+  // Keeps the admin server of the transport until Close.
+  void set_admin(std::shared_ptr<void> admin) { admin_ = std::move(admin); }
+  bool has_admin() const { return admin_ != nullptr; }
 
  private:
   // RaftHandler:
@@ -143,6 +147,7 @@ class RaftNetwork final : public RaftHandler {
   uint64_t refused_ = 0;
   uint64_t dropped_ = 0;
   std::unique_ptr<Transport> transport_;
+  std::shared_ptr<void> admin_;  // Has no type, so that this class needs no library of the server.
 };
 
 // Returns the network of a raft_io that InitRaftIo has initialized.
