@@ -16,6 +16,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "adapters/nuraft/internal/version.h"  // Refuses an old NuRaft before other errors do.
 #include "base/log.h"
 #include "transport/transport.h"
 
