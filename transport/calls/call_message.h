@@ -36,7 +36,8 @@ struct OutgoingCall {
 };
 
 // Runs `done` for a call or transfer that has ended without a response.
-void EndCall(CallDone done, CallStatus status, absl::string_view text);
+void EndCall(CallDone done, CallStatus status, absl::string_view text,
+             SendResult refusal = SendResult::kAccepted);
 
 inline bool IsEndpointName(absl::string_view name) {
   return !name.empty() && name.size() <= kEndpointNameBytesMax;
@@ -81,6 +82,7 @@ class ServedCalls {
 
   struct Call {
     bool append = false;
+    bool of_transfer = false;  // The window of its transfer limits the memory of the response.
     GroupId group = 0;
     uint64_t number = 0;        // The number that was received.
     Lane lane = Lane::kUrgent;  // The lane of the response to a Call. The response to an append is
