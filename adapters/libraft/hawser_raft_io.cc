@@ -1,6 +1,5 @@
 #include "adapters/libraft/hawser_raft_io.h"
 
-#include <algorithm>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -29,10 +28,6 @@ RaftIoOptions OptionsOf(const hawser_raft_io_options& in) {
   out.transport.allow_insecure_network = in.allow_insecure_network != 0;
   if (in.grpc_only != 0) out.transport.link_policy = hawser::LinkPolicy::kGrpc;
   out.transport.message_bytes_max = in.message_bytes_max;
-  for (uint64_t* queue :
-       {&out.transport.append_queue_bytes_max, &out.transport.bulk_queue_bytes_max}) {
-    *queue = std::max<uint64_t>(*queue, in.message_bytes_max);
-  }
   out.append_bytes_max = in.append_bytes_max;
   out.append_queue_bytes_max = in.append_queue_bytes_max;
   return out;

@@ -28,10 +28,9 @@
  * raft_errmsg names the length, and nothing is stored or sent. libraft 0.22 has then freed the
  * buffer and counted the entry, so its server must be restarted. The limits in the options bound
  * the memory that a slow follower takes in the transport, but not the length of libraft's log. A
- * follower accepts no further entries while half of the memory of its container waits for its disk.
- * An entry above message_bytes_max of either server travels like a snapshot, and later entries wait
- * for it. The leader finds the lower limits of a follower by halving its appends, which takes a
- * heartbeat for each step, and tries twice the size every 10 s.
+ * follower accepts no further entries while those that wait for its disk take a third of
+ * memory_bytes_max. An entry above message_bytes_max of either server travels like a snapshot, and
+ * later entries wait for it.
  *
  * Disks. A leader of libraft 0.22 refuses entries with RAFT_NOSPACE while a majority has reserved
  * less than raft_set_capacity_threshold. Each follower applies its own threshold, from the time at

@@ -62,6 +62,11 @@ std::string LargeEntryRequest(GroupId group, const MessageView& append) {
   return request;
 }
 
+uint64_t LargeEntryBytes(absl::string_view request) {
+  if (request.size() != kLargeEntryRequestBytes) return 0;
+  return LoadLittle<uint64_t>(request.data() + request.size() - sizeof(uint64_t));
+}
+
 absl::StatusOr<std::unique_ptr<ContentWriter>> MakeLargeEntryWriter(
     NodeId from, GroupId group, absl::string_view request,
     absl::AnyInvocable<void(raft_message*)> receive) {

@@ -8,6 +8,7 @@
 // of the MsgApp (raft_messages.h); and the term, the type and the length of the entry. The call
 // succeeds when libraft has received the append, to which libraft responds as to any other.
 
+#include <cstdint>
 #include <memory>
 #include <string>
 
@@ -25,6 +26,9 @@ inline constexpr char kLargeEntryEndpoint[] = "libraft.append";
 
 // Returns the request for `append`, which must have one entry.
 std::string LargeEntryRequest(GroupId group, const MessageView& append);
+
+// Returns the length of the entry that `request` announces, or 0 if `request` is malformed.
+uint64_t LargeEntryBytes(absl::string_view request);
 
 // Returns a writer for the content of a call of `from` to a server of `group`. When the entry is
 // complete, the writer passes the append, without an address, to `receive`, which then owns its

@@ -61,7 +61,7 @@ class RaftIo {
     RaftIo* io;
     raft_io_append* original_request;
     raft_io_append_cb callback;
-    uint64_t bytes;
+    MemoryCharge charge;
   };
 
   int Fail(const absl::Status& status);
@@ -218,18 +218,15 @@ int RaftIo::Start(unsigned msecs, raft_io_tick_cb tick, raft_io_recv_cb receive)
 int RaftIo::Append(raft_io_append* request, const raft_entry* entries, unsigned n,
                    raft_io_append_cb callback) {
   auto append = std::make_unique<DiskAppend>();
-  const uint64_t bytes = DiskBacklog::BytesOf(entries, n);
-  *append = {{append.get(), nullptr}, this, request, callback, bytes};
+  *append = {{append.get(), nullptr}, this, request, callback, network_.received_entries()};
   const auto done = [](raft_io_append* written, int status) {
     const std::unique_ptr<DiskAppend> ended(static_cast<DiskAppend*>(written->data));
     --ended->io->disk_appends_;
-    ended->io->network_.disk_backlog()->Subtract(ended->bytes);
     ended->callback(ended->original_request, status);
   };
   const int status = ForwardStatus(disk_.io.append(disk(), &append->request, entries, n, done));
   if (status != 0) return status;
   ++disk_appends_;
-  network_.disk_backlog()->Add(bytes);
   append.release();  // NOLINT(bugprone-unused-return-value): `done` has it.
   return 0;
 }

@@ -232,13 +232,15 @@ raft_tribool PreVoteOf(const MessageView& in) {
 
 }  // namespace
 
-unsigned EntriesWithin(const raft_append_entries& append, size_t bytes_max, unsigned entries_max) {
-  size_t bytes = 0;
+unsigned EntriesWithin(const raft_append_entries& append, size_t bytes_max,
+                       absl::FunctionRef<int64_t(size_t entries)> payload_bytes_max) {
+  size_t payload = 0;
   unsigned count = 0;
-  while (count < append.n_entries && count < entries_max) {
-    bytes += append.entries[count].buf.len + kEntryOverheadBytes;
-    if (bytes > bytes_max && count > 0) break;
-    ++count;
+  for (; count < append.n_entries; ++count) {
+    const size_t entries = count + 1;
+    payload += append.entries[count].buf.len;
+    if (static_cast<int64_t>(payload) > payload_bytes_max(entries)) break;
+    if (count > 0 && payload + entries * kEntryOverheadBytes > bytes_max) break;
   }
   return count;
 }

@@ -21,10 +21,12 @@
 // the content of a call to "libraft.append" (large_entry.h).
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "adapters/libraft/libraft.h"
@@ -40,10 +42,11 @@ struct ViewParts {
   std::string configuration;
 };
 
-// Returns how many of the first entries of `append` fit into `bytes_max` bytes and `entries_max`
-// entries, counting 64 bytes per entry in addition to its data. Returns at least 1 unless `append`
-// has no entries.
-unsigned EntriesWithin(const raft_append_entries& append, size_t bytes_max, unsigned entries_max);
+// Returns how many of the first entries of `append` fit into a message, given the result of
+// Transport::PayloadBytesMax for each number of entries. Entries after the first one must also fit
+// into `bytes_max`, for which each entry counts with 64 bytes more than its data.
+unsigned EntriesWithin(const raft_append_entries& append, size_t bytes_max,
+                       absl::FunctionRef<int64_t(size_t entries)> payload_bytes_max);
 
 // Sets `view` to `message`, sent by server `from`. If `message` is an append, the view has only the
 // first `entry_count` entries, and commits nothing after them. The view refers to memory of

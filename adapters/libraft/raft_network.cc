@@ -14,8 +14,8 @@
 namespace hawser::libraft {
 namespace {
 
-// What a message with one entry counts in addition to its data (Options::message_bytes_max).
-constexpr size_t kOneEntryOverheadBytes = 224 + 42;
+// What libraft needs for an entry in addition to its data, while the entry waits for the disk.
+constexpr uint64_t kWaitingEntryBytes = 256;
 
 constexpr char kDiskIsBehind[] = "too many entries wait for the disk (memory_bytes_max)";
 constexpr char kNoMemoryForCopy[] = "out of memory while copying entries";
@@ -139,18 +139,13 @@ RaftNetwork::RaftNetwork(raft_io* io, const RaftIoOptions& options)
 RaftNetwork::~RaftNetwork() = default;
 
 absl::Status RaftNetwork::Open(raft_id id, const char* address) {
-  // Limits the entries to half of a message, which leaves room for its other fields.
-  options_.append_bytes_max =
-      std::min(options_.append_bytes_max, options_.transport.message_bytes_max / 2);
   options_.transport.node_id = id;
   if (options_.transport.listen_address.empty()) options_.transport.listen_address = address;
   auto transport = CreateTransport(options_.transport, address, this);
   if (!transport.ok()) return transport.status();
   transport_ = *std::move(transport);
-  // Like a queue of the transport, entries or snapshots for a stalled disk leave half of it free.
-  const uint64_t memory_bytes_max = options_.transport.memory_bytes_max_or_default();
-  disk_backlog_.set_bytes_max(memory_bytes_max / 2);
-  snapshot_installer_.set_waiting_bytes_max(memory_bytes_max / 2);
+  // Like a queue of the transport, snapshots for a stalled disk leave half of the memory free.
+  snapshot_installer_.set_waiting_bytes_max(options_.transport.memory_bytes_max_or_default() / 2);
   EndpointOptions callers;
   callers.provisional = true;  // A server that joins does not know its leader as a peer.
   return transport_->RegisterContentEndpoint(
@@ -201,19 +196,16 @@ void RaftNetwork::Send(raft_io_send* request, const raft_message& message,
 void RaftNetwork::SendAppend(SendRequest* request, const raft_message& message) {
   const raft_append_entries& append = message.append_entries;
   if (append.n_entries == 0) return SendSmall(request, message);
-  const size_t entry_bytes_max =
-      std::min(options_.transport.message_bytes_max - kOneEntryOverheadBytes,
-               follower_limits_.EntryBytesMax(request->node));
-  if (append.entries[0].buf.len > entry_bytes_max) return SendLargeEntry(request, message);
-  if (follower_limits_.TakeNeedOfHeartbeat(request->node)) PassHeartbeat(HeartbeatAfter(message));
+  const size_t bytes_max =
+      kIgnoresSendStatus ? options_.transport.message_bytes_max / 2 : options_.append_bytes_max;
+  const unsigned count = EntriesWithin(append, bytes_max, [&](size_t entries) {
+    return transport_->PayloadBytesMax(request->node, entries);
+  });
+  if (count == 0) return SendLargeEntry(request, message);
   request->place = {append.term, append.prev_log_index};
   // libraft repeats a probe with each heartbeat. On a slow link, the copies would fill the queue,
   // and each step of the search for the end of a follower's log would wait behind them.
   if (requests_.RepeatsHeldProbe(*request)) return requests_.Finish(request, 0);
-  const size_t bytes_max = std::min<size_t>(
-      kIgnoresSendStatus ? options_.transport.message_bytes_max / 2 : options_.append_bytes_max,
-      follower_limits_.AppendBytesMax(request->node));
-  const unsigned count = EntriesWithin(append, bytes_max, options_.transport.message_entries_max);
   for (unsigned i = 0; i < count; ++i) request->held_bytes += append.entries[i].buf.len;
   const uint64_t held_bytes = requests_.held_bytes(request->node);
   raft_index& sent_until = sent_until_[request->node];
@@ -346,7 +338,6 @@ void RaftNetwork::BeforeTick() {
   const LogScope log(options_.transport.node_id, &options_.transport.log_sink);
   UpdateMembers();
   disk_capacity_.Observe(*server());
-  follower_limits_.Raise(io_->time(io_));
   large_entry_sender_.CancelOutdated(transport_.get());
   snapshot_sender_.RestartTimeLimits(transport_.get());
   matched_log_.set_receives_snapshot(true);
@@ -423,9 +414,12 @@ bool RaftNetwork::Read(NodeId from, GroupId group, const MessageView& view, raft
 // libraft takes an append without its entries as a heartbeat. It rejects the next append, after
 // which the leader repeats the entries once for each heartbeat.
 bool RaftNetwork::ReadWithinMemory(NodeId from, GroupId group, const MessageView& view,
-                                   raft_message* message) {
+                                   raft_message* message, MemoryCharge* charge) {
   if (view.entries.empty()) return Read(from, group, view, message);
-  if (disk_backlog_.full()) {
+  uint64_t bytes = 0;
+  for (const EntryView& entry : view.entries) bytes += kWaitingEntryBytes + entry.data.size();
+  *charge = transport_->Charge(from, options_.group, bytes);
+  if (*charge == nullptr) {
     LogDropped(from, "entries", kDiskIsBehind);
   } else if (Read(from, group, view, message)) {
     return true;
@@ -443,10 +437,11 @@ void RaftNetwork::LogDropped(NodeId from, absl::string_view what, absl::string_v
 
 void RaftNetwork::OnMessage(NodeId from, GroupId group, const MessageView& view, Lease lease) {
   raft_message message;
-  if (!ReadWithinMemory(from, group, view, &message)) return;
+  MemoryCharge charge;
+  if (!ReadWithinMemory(from, group, view, &message, &charge)) return;
   received_ = true;
   if (message.type == RAFT_IO_INSTALL_SNAPSHOT) return ReceiveSnapshotInMessage(message);
-  if (message.type == RAFT_IO_APPEND_ENTRIES) return ReceiveAppend(&message);
+  if (message.type == RAFT_IO_APPEND_ENTRIES) return ReceiveAppend(&message, std::move(charge));
   if (message.type != RAFT_IO_APPEND_ENTRIES_RESULT) return receive_(io_, &message);
   // libraft must learn that an append was cut before it gets the result, or it waits for a timer.
   requests_.Fire();
@@ -457,21 +452,25 @@ void RaftNetwork::OnMessage(NodeId from, GroupId group, const MessageView& view,
   leader_watch_.PassRejection(receive_, &message);
 }
 
-void RaftNetwork::ReceiveAppend(raft_message* message) {
+void RaftNetwork::ReceiveAppend(raft_message* message, MemoryCharge charge) {
   const NodeId from = message->server_id;
   const raft_term term = message->append_entries.term;
   matched_log_.OnAppend(message->append_entries);
+  received_entries_ = std::move(charge);
   receive_(io_, message);
+  received_entries_ = nullptr;
   leader_watch_.OnAppend(transport_.get(), from, term);
 }
 
 absl::StatusOr<CallContent> RaftNetwork::OnLargeEntry(NodeId from, absl::string_view request) {
-  if (disk_backlog_.full()) return absl::ResourceExhaustedError(kDiskIsBehind);
-  auto writer = MakeLargeEntryWriter(from, options_.group, request, [this](raft_message* append) {
+  const MemoryCharge charge = transport_->Charge(from, options_.group, LargeEntryBytes(request));
+  if (charge == nullptr) return absl::ResourceExhaustedError(kDiskIsBehind);
+  const auto receive = [this, charge](raft_message* append) {
     append->server_address = members_.AddressOf(append->server_id);
     received_ = true;
-    ReceiveAppend(append);
-  });
+    ReceiveAppend(append, charge);
+  };
+  auto writer = MakeLargeEntryWriter(from, options_.group, request, receive);
   if (!writer.ok()) return writer.status();
   return CallContent{nullptr, *std::move(writer)};
 }
@@ -497,11 +496,7 @@ void RaftNetwork::AmendRejection(raft_message* message) const {
 
 // Messages whose callbacks have already reported success are not reported as lost. libraft
 // discovers the gap with its next append.
-void RaftNetwork::OnUnreachable(NodeId node, const LossReport& report) {
-  requests_.OnOutage(node);
-  const Tally too_large = report.by_reason[static_cast<int>(LossReason::kOverPeerLimit)];
-  if (too_large.messages != 0) follower_limits_.OnLoss(node, too_large, io_->time(io_));
-}
+void RaftNetwork::OnUnreachable(NodeId node, const LossReport& report) { requests_.OnOutage(node); }
 
 // Returns false while this server knows no leader, since its configuration may be outdated: a
 // server that was removed may have been added again, and may be the leader.

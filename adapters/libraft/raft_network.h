@@ -10,9 +10,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "adapters/libraft/disk_backlog.h"
 #include "adapters/libraft/disk_capacity.h"
-#include "adapters/libraft/follower_limits.h"
 #include "adapters/libraft/large_entry_sender.h"
 #include "adapters/libraft/leader_watch.h"
 #include "adapters/libraft/libraft.h"
@@ -73,7 +71,10 @@ class RaftNetwork final : public RaftHandler {
 
   // Returns nullptr before Open and after Close.
   Transport* transport() { return transport_.get(); }
-  DiskBacklog* disk_backlog() { return &disk_backlog_; }
+  // Returns the charge for the entries that libraft is receiving, or null. It must last until they
+  // are on the disk: a leader of libraft 0.15 sends entries whether or not the follower stores
+  // them.
+  const MemoryCharge& received_entries() const { return received_entries_; }
   DiskCapacity* disk_capacity() { return &disk_capacity_; }
   // Returns the options of the transport, which can be changed until Open.
   Options* transport_options() { return &options_.transport; }
@@ -107,12 +108,14 @@ class RaftNetwork final : public RaftHandler {
   // Converts a message of `from`. Returns false, and logs at a limited rate, if it is not a message
   // of libraft.
   bool Read(NodeId from, GroupId group, const MessageView& view, raft_message* message);
-  // Like Read. Leaves out the entries of an append if there is no room for them.
-  bool ReadWithinMemory(NodeId from, GroupId group, const MessageView& view, raft_message* message);
+  // Like Read. Leaves out the entries of an append if there is no room for them, and otherwise sets
+  // `charge`.
+  bool ReadWithinMemory(NodeId from, GroupId group, const MessageView& view, raft_message* message,
+                        MemoryCharge* charge);
   void LogDropped(NodeId from, absl::string_view what, absl::string_view why);
   // Handles a call to kLargeEntryEndpoint.
   absl::StatusOr<CallContent> OnLargeEntry(NodeId from, absl::string_view request);
-  void ReceiveAppend(raft_message* message);
+  void ReceiveAppend(raft_message* message, MemoryCharge charge);
   // Takes the memory of `message`, a snapshot that an earlier release has sent as one message.
   void ReceiveSnapshotInMessage(const raft_message& message);
   // Passes an append without entries to the transport.
@@ -131,9 +134,8 @@ class RaftNetwork final : public RaftHandler {
   SendRequests requests_;
   RaftMembers members_;
   ViewParts parts_;
-  FollowerLimits follower_limits_;
   LargeEntrySender large_entry_sender_;
-  DiskBacklog disk_backlog_;
+  MemoryCharge received_entries_;
   DiskCapacity disk_capacity_;
   SnapshotSender snapshot_sender_;
   SnapshotInstaller snapshot_installer_;

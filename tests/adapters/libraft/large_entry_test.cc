@@ -132,7 +132,6 @@ TEST_F(LargeEntryTest, AppendWithTooManyBytesForOneFollowerIsCut) {
   StartThird();
 }
 
-// The leader halves the append many times before the follower accepts it.
 TEST_F(LargeEntryTest, AppendWithTooManyEntriesForOneFollowerIsCut) {
   Options third = settings_.io.transport;
   third.message_entries_max = 1;

@@ -186,14 +186,14 @@ TEST_F(RaftIoLargeEntryTest, ClosingCancelsTheTransferWithoutAWarning) {
   EXPECT_FALSE(Logged("cannot send"));
 }
 
-TEST_F(RaftIoLargeEntryTest, AppendAfterOneAboveTheLimitOfTheFollowerComesWithHeartbeat) {
+TEST_F(RaftIoLargeEntryTest, EntryAboveTheLimitOfTheFollowerIsContentFromTheStart) {
   peer_options_.message_bytes_max = 64 * 1024;
+  AcceptLargeEntries();
   StartWithLimit(1 << 20);
   Lead(kProbeState);
-  EXPECT_EQ(Await(SendAppend()), 0);
-  EXPECT_EQ(Await(SendAppend()), 0);
-  EXPECT_EQ(NextHeartbeat(), 9u);
-  EXPECT_EQ(StreamTo(2).ledger.lost_total().messages, 2u);
+  SendAppend();
+  EXPECT_TRUE(RunUntil([&] { return transfers_ == 1; }));
+  EXPECT_EQ(StreamTo(2).ledger.lost_total().messages, 0u);
 }
 
 TEST_F(RaftIoLargeEntryTest, ReceivedEntryCommitsNothingAfterItself) {

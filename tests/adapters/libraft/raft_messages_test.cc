@@ -259,11 +259,15 @@ TEST(RaftMessagesTest, LargeAppendsAreCutBetweenEntries) {
     entry.buf = {&data[0], data.size()};
   }
   const raft_append_entries append = Append(10, entries, 5);
-  EXPECT_EQ(EntriesWithin(append, 1000, 100), 5u);
-  EXPECT_EQ(EntriesWithin(append, 492, 100), 3u);
-  EXPECT_EQ(EntriesWithin(append, 491, 100), 2u);
-  EXPECT_EQ(EntriesWithin(append, 1, 100), 1u);
-  EXPECT_EQ(EntriesWithin(append, 1000, 4), 4u);
+  const auto any_size = [](size_t) { return INT64_MAX; };
+  EXPECT_EQ(EntriesWithin(append, 1000, any_size), 5u);
+  EXPECT_EQ(EntriesWithin(append, 492, any_size), 3u);
+  EXPECT_EQ(EntriesWithin(append, 491, any_size), 2u);
+  EXPECT_EQ(EntriesWithin(append, 1, any_size), 1u);
+  EXPECT_EQ(EntriesWithin(append, 1000, [](size_t entries) { return entries > 4 ? -1 : 1000; }),
+            4u);
+  EXPECT_EQ(EntriesWithin(append, 1000, [](size_t) { return 200; }), 2u);
+  EXPECT_EQ(EntriesWithin(append, 1000, [](size_t) { return 99; }), 0u);
   raft_message message{};
   message.type = RAFT_IO_APPEND_ENTRIES;
   message.append_entries = append;

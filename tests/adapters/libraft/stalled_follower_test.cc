@@ -82,10 +82,10 @@ class StalledFollowerTest : public RaftClusterTest {
   }
 };
 
-TEST_F(StalledFollowerTest, StalledDiskGetsHalfOfTheMemoryAndCatchesUp) {
-  const size_t bytes = BytesForStalledDisk(16 * kMiB, 8);
-  EXPECT_GE(bytes, 8 * kMiB);
-  EXPECT_LE(bytes, 9 * kMiB);
+TEST_F(StalledFollowerTest, StalledDiskGetsAThirdOfTheMemoryAndCatchesUp) {
+  const size_t bytes = BytesForStalledDisk(24 * kMiB, 6);
+  EXPECT_GE(bytes, 6 * kMiB);
+  EXPECT_LE(bytes, 8 * kMiB);
 }
 
 TEST_F(StalledFollowerTest, StalledDiskGetsAllEntriesByDefault) {
