@@ -15,7 +15,6 @@
 //   server->shutdown();
 //   (*transport)->shutdown();
 
-#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -34,7 +33,6 @@
 #include "adapters/nuraft/asio_options.h"
 #include "adapters/nuraft/context.h"  // IWYU pragma: export
 #include "adapters/nuraft/internal/appends.h"
-#include "adapters/nuraft/internal/budget.h"
 #include "adapters/nuraft/internal/content.h"
 #include "adapters/nuraft/internal/forwards.h"
 #include "adapters/nuraft/internal/large_requests.h"
@@ -43,7 +41,6 @@
 #include "adapters/nuraft/internal/metadata.h"
 #include "adapters/nuraft/internal/peers.h"
 #include "adapters/nuraft/internal/pre_vote.h"
-#include "adapters/nuraft/internal/precedence.h"
 #include "adapters/nuraft/internal/responses.h"
 #include "adapters/nuraft/internal/sender.h"
 #include "adapters/nuraft/internal/servers.h"
@@ -86,11 +83,10 @@ namespace hawser {
 // - A request or response above message_bytes_max travels as content, behind all other messages,
 //   and later requests of its group to that server wait for it. If the other server has a release
 //   without that, the request ends with an error, and the log has a warning.
-// - If the open requests have reached their share of memory_bytes_max (budget.h), or a thread
+// - If the open requests have reached their share of memory_bytes_max, or a thread
 //   cannot be started, a request ends with that reason. NuRaft repeats all but forwarded requests.
 // - If a server leaves too many requests of a group without a response (open_requests.h), further
 //   ones end with that reason.
-// - The result for an object of a snapshot can wait for up to 5 heartbeats (precedence.h).
 // - If the state machine cannot read an object of a snapshot, the leader logs that, and NuRaft
 //   starts again with the first object. The follower applies only a complete snapshot.
 //
@@ -266,12 +262,11 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       : options_(std::move(options)),
         resolver_(asio.custom_resolver_),
         metadata_(std::make_shared<NuRaftMetadata>(asio)),
-        budget_(std::make_shared<NuRaftBudget>(options_.memory_bytes_max_or_default())),
-        large_responses_(std::make_shared<NuRaftLargeResponses>(budget_)),
+        large_responses_(std::make_shared<NuRaftLargeResponses>()),
         responses_(&options_, metadata_),
-        sender_(&options_, &peers_, budget_.get()),
-        servers_(&options_, metadata_, &loop_, budget_.get(), large_responses_.get(), &own_timers_),
-        large_requests_(&options_, &servers_, budget_.get(), &own_timers_) {}
+        sender_(&options_, &peers_),
+        servers_(&options_, metadata_, &loop_, large_responses_.get(), &own_timers_),
+        large_requests_(&options_, &servers_, &own_timers_) {}
 
   // Implements Create. `listens_at_endpoint` is true unless the application has set listen_address.
   static absl::StatusOr<std::shared_ptr<NuRaftTransport>> Open(
@@ -305,16 +300,15 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
 
   absl::Status Init() {
     sender_.Init(transport_.get());
+    large_responses_->SetTransport(transport_.get());
     absl::Status status = servers_.Init(transport_.get());
-    const NuRaftLimits limits = {options_.message_entries_max, options_.message_bytes_max,
-                                 /*takes_content=*/true};
-    status.Update(servers_.Confirm(kNuRaftAppendsEndpoint, EncodeNuRaftLimits(limits)));
+    status.Update(servers_.Confirm(kNuRaftAppendsEndpoint, EncodeNuRaftLimits(options_)));
     EndpointOptions endpoint;
     endpoint.provisional = true;
     status.Update(transport_->RegisterContentEndpoint(
         kNuRaftLargeRequestEndpoint,
         [this](const Caller& caller, absl::string_view request) {
-          return large_requests_.Open(caller.node, request);
+          return large_requests_.Open(transport_.get(), caller.node, request);
         },
         endpoint));
     status.Update(transport_->RegisterContentEndpoint(
@@ -341,15 +335,10 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     return servers_.Confirm(kFinishedEndpoint);
   }
 
-  // Finds out which appends `node` accepts as messages. Earlier versions accept none.
+  // Finds out whether `node` accepts appends as messages. Earlier versions do not.
   void AskForAppends(NodeId node) {
     const auto done = [this, node](const CallResult& result) {
-      if (result.status != CallStatus::kOk) return;
-      const NuRaftLimits limits = DecodeNuRaftLimits(result.response);
-      peers_.SetLimits(node, limits);
-      if (!limits.takes_content) return;
-      large_responses_->SetLimit(node,
-                                 std::min<uint64_t>(limits.bytes_max, options_.message_bytes_max));
+      if (result.status == CallStatus::kOk) peers_.SetTakesAppends(node);
     };
     transport_->Call(node, kNuRaftAppendsEndpoint, "", absl::InfiniteFuture(), done, Lane::kUrgent);
   }
@@ -384,7 +373,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     loop_.EndPolling();
     if (transport_ != nullptr) transport_->Stop(absl::ZeroDuration());
     own_timers_.StopTimers();
-    precedence_->Stop();
+    large_responses_->SetTransport(nullptr);
     sender_.Stop();
     loop_.Stop();
     StopTimers();
@@ -466,7 +455,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     const auto out = std::make_shared<NuRaftOutgoing>();
     out->call = {peer->node,
                  group,
-                 peers_.Limits(peer),
+                 peers_.TakesAppends(peer),
                  request.get(),
                  metadata_->Write(request.get(), nullptr),
                  NuRaftServers::Deadline(timeout_ms)};
@@ -476,7 +465,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     const bool renews_lease = !finishes_ || peers_.HasFinished(peer);
     ::nuraft::rpc_handler guarded = snapshots_.Guard(
         peer->node, group, request, servers_.OnSend(group, *request, when_done, renews_lease));
-    out->finish = [this, executor = ExecutorFor(out->call, executor), request = request,
+    out->finish = [this, executor = executor, request = request,
                    handler = std::move(guarded)](const CallResult& result) mutable {
       // This handler takes no lock of NuRaft, and a callback on the executor may wait for it.
       if (request->get_type() == ::nuraft::client_request) {
@@ -503,20 +492,6 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     });
   }
 
-  // Returns the executor for the result of `call`, whose client has `executor`.
-  NuRaftExecutor ExecutorFor(const NuRaftCall& call, const NuRaftExecutor& executor) {
-    const ::nuraft::msg_type type = call.request->get_type();
-    if (type == ::nuraft::append_entries_request && !call.request->log_entries().empty()) {
-      precedence_->OnAppend(call.node);
-    }
-    // After the last object, the follower expects heartbeats, which wait for the response.
-    if (type != ::nuraft::install_snapshot_request || NuRaftSnapshots::IsLast(*call.request)) {
-      return executor;
-    }
-    const std::optional<::nuraft::raft_params> params = servers_.Parameters(call.group);
-    return params.has_value() ? precedence_->OnObject(call.node, *params, executor) : executor;
-  }
-
   // --- RaftHandler ---
 
   void OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) override {}
@@ -528,7 +503,6 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   void OnPeerChange(NodeId node, bool up, LinkKind link, CloseReason reason) override {
     peers_.SetConnected(node, up);
     if (!up) servers_.OnClosed(node);
-    if (!up) large_responses_->SetLimit(node, 0);
     if (up) AskForAppends(node);
     if (up && require_metadata_) AskForMetadata(node);
     if (up && finishes_) AskIfFinished(node);
@@ -549,11 +523,8 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   bool migrates_ = false;          // True if NuRaftMigration::Create has created this transport.
   bool finishes_ = false;          // True if NuRaftMigration::Finish has.
   std::atomic<uint64_t> last_client_{0};
-  const std::shared_ptr<NuRaftBudget> budget_;
   const std::shared_ptr<NuRaftLargeResponses> large_responses_;
   NuRaftOwnTimers own_timers_;  // Their tasks never wait for a raft_server.
-  const std::shared_ptr<NuRaftPrecedence> precedence_ =
-      std::make_shared<NuRaftPrecedence>(&own_timers_);
   NuRaftLoop loop_;
   NuRaftPeers peers_;
   NuRaftResponses responses_;

@@ -21,28 +21,20 @@
 #include "adapters/nuraft/internal/version.h"
 #include "base/little_endian.h"
 #include "codec/message_view.h"
+#include "transport/options.h"
 
 namespace hawser {
 
-// Exists on servers that understand this format, and responds with their limits.
+// Exists on servers that understand this format.
 inline constexpr char kNuRaftAppendsEndpoint[] = "nuraft/appends";
 
-inline std::string EncodeNuRaftLimits(NuRaftLimits limits) {
+// Returns the response of kNuRaftAppendsEndpoint, from which earlier releases learn the limits.
+inline std::string EncodeNuRaftLimits(const Options& options) {
   NuRaftWriter writer(0);
-  writer.Number(limits.entries_max);
-  writer.Number(limits.bytes_max);
-  writer.Number(limits.takes_content ? 1 : 0);
+  writer.Number(options.message_entries_max);
+  writer.Number(options.message_bytes_max);
+  writer.Number(1);  // This server understands content.h.
   return writer.Finish("");
-}
-
-// Returns limits that allow no MsgApp if `bytes` are malformed.
-inline NuRaftLimits DecodeNuRaftLimits(absl::string_view bytes) {
-  NuRaftReader reader(bytes);
-  NuRaftLimits limits;
-  limits.entries_max = reader.Number();
-  limits.bytes_max = reader.Number();
-  limits.takes_content = reader.Number() != 0;  // Earlier versions send no third number.
-  return limits;
 }
 
 // What precedes NuRaft's bytes in the data of an entry. Its size is fixed, so that entries of equal

@@ -3,7 +3,6 @@
 
 // Sends the requests of NuRaft as calls of the transport.
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <libnuraft/nuraft.hxx>
@@ -32,34 +31,35 @@ inline constexpr char kNuRaftTermEndpoint[] = "nuraft/term";
 struct NuRaftCall {
   NodeId node = 0;
   GroupId group = 0;
-  NuRaftLimits limits;  // Those of the node.
+  bool takes_appends = false;  // True if the node understands appends.h.
   ::nuraft::req_msg* request = nullptr;
   std::string metadata;
   absl::Time deadline;
   uint64_t term = 0;  // If not 0, the call goes to kNuRaftTermEndpoint.
 };
 
-// Returns true if `call` is an append whose MsgApp is within the limits of `options` and of its
-// node. Other calls have no limit for their entries, and need fewer bytes in the worst case.
-inline bool NuRaftFitsMessage(const NuRaftCall& call, const Options& options) {
-  // More than the codec needs for a message or an entry without its data.
-  constexpr size_t kMessageOverheadBytes = 512;
-  constexpr size_t kEntryOverheadBytes = 64;
-  if (call.request->get_type() != ::nuraft::append_entries_request) return false;
-  const size_t entries = call.request->log_entries().size();
-  const size_t bytes = kMessageOverheadBytes + call.metadata.size() +
-                       entries * kEntryOverheadBytes + NuRaftAppend::DataBytes(*call.request);
-  return entries <= std::min<uint64_t>(options.message_entries_max, call.limits.entries_max) &&
-         bytes <= std::min<uint64_t>(options.message_bytes_max, call.limits.bytes_max);
+// Returns true if a request or a response of `bytes` bytes fits into a call to `node`.
+inline bool NuRaftFitsCall(const Transport& transport, NodeId node, uint64_t bytes) {
+  return static_cast<int64_t>(bytes) <= transport.PayloadBytesMax(node, /*entries=*/1);
 }
 
-// Starts `call` on the route that `routes` chooses. `options` are those of `transport`. Calls
-// `done` with a CallResult when the call has ended.
+// Returns true if `call` is an append that its node accepts as a MsgApp. Other calls have no limit
+// for their entries, and need fewer bytes in the worst case.
+inline bool NuRaftFitsMessage(const Transport& transport, const NuRaftCall& call) {
+  if (!call.takes_appends || call.request->get_type() != ::nuraft::append_entries_request)
+    return false;
+  const size_t bytes =
+      NuRaftWriter::kNumberBytesMax + call.metadata.size() + NuRaftAppend::DataBytes(*call.request);
+  return static_cast<int64_t>(bytes) <=
+         transport.PayloadBytesMax(call.node, call.request->log_entries().size());
+}
+
+// Starts `call` on the route that `routes` chooses. Calls `done` with a CallResult when the call
+// has ended.
 template <typename Done>
-CallId NuRaftStartCall(Transport* transport, const Options& options,
-                       const std::shared_ptr<NuRaftRoutes>& routes, const NuRaftCall& call,
-                       Done done) {
-  const bool as_message = NuRaftFitsMessage(call, options);
+CallId NuRaftStartCall(Transport* transport, const std::shared_ptr<NuRaftRoutes>& routes,
+                       const NuRaftCall& call, Done done) {
+  const bool as_message = NuRaftFitsMessage(*transport, call);
   const NuRaftRoute route = routes->Begin(*call.request, call.metadata.size(), as_message);
   auto end = [routes, route, done = std::move(done)](const CallResult& result) {
     routes->End(route);

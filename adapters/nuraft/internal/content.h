@@ -30,11 +30,6 @@ inline constexpr char kNuRaftLargeResponseEndpoint[] = "nuraft/response";
 // A call with a large response fails with kServerError and this text, followed by that number.
 inline constexpr char kNuRaftLargeResponseText[] = "the response is content: ";
 
-// The lowest value of Options::message_bytes_max.
-inline constexpr uint64_t kNuRaftLimitBytesMin = 64 * 1024;
-// What message_bytes_max counts for a call or its response in addition to their bytes.
-inline constexpr uint64_t kNuRaftCallOverheadBytes = 280;
-
 // Describes a large request before its content arrives.
 struct NuRaftContentHeader {
   // Returns nothing if `encoded` is malformed.

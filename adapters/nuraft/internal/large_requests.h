@@ -16,9 +16,9 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "adapters/nuraft/internal/budget.h"
 #include "adapters/nuraft/internal/content.h"
 #include "adapters/nuraft/internal/large_responses.h"
+#include "adapters/nuraft/internal/memory.h"
 #include "adapters/nuraft/internal/messages.h"
 #include "adapters/nuraft/internal/requests.h"
 #include "adapters/nuraft/internal/servers.h"
@@ -26,6 +26,7 @@
 #include "base/one_thread.h"
 #include "transport/content.h"
 #include "transport/options.h"
+#include "transport/transport.h"
 
 namespace hawser {
 
@@ -40,12 +41,11 @@ namespace hawser {
 class NuRaftLargeRequests {
  public:
   // All arguments must outlive this object, and `timers` must stop before it is destroyed.
-  NuRaftLargeRequests(const Options* options, NuRaftServers* servers, NuRaftBudget* budget,
-                      NuRaftTimers* timers)
-      : options_(*options), servers_(*servers), budget_(*budget), timers_(*timers) {}
+  NuRaftLargeRequests(const Options* options, NuRaftServers* servers, NuRaftTimers* timers)
+      : options_(*options), servers_(*servers), timers_(*timers) {}
 
-  // Handles a call to kNuRaftLargeRequestEndpoint.
-  absl::StatusOr<CallContent> Open(NodeId from, absl::string_view request) {
+  // Handles a call to kNuRaftLargeRequestEndpoint of `transport`.
+  absl::StatusOr<CallContent> Open(Transport* transport, NodeId from, absl::string_view request) {
     const std::optional<NuRaftContentHeader> header = NuRaftContentHeader::Decode(request);
     if (!header.has_value()) return absl::InvalidArgumentError("the request is malformed");
     const std::optional<::nuraft::raft_params> params = servers_.Parameters(header->group);
@@ -54,8 +54,8 @@ class NuRaftLargeRequests {
     const auto arrival = std::make_shared<Arrival>(from, *header);
     if (header->type != ::nuraft::client_request) Replace(arrival);
     auto share =
-        budget_.Take(NuRaftBudget::Direction::kReceived, from, header->group, header->bytes);
-    if (!share.has_value()) return absl::ResourceExhaustedError(NuRaftBudget::kExceeded);
+        NuRaftCharge(transport, NuRaftDirection::kReceived, from, header->group, header->bytes);
+    if (!share.has_value()) return absl::ResourceExhaustedError(kNuRaftNoRoom);
     arrival->share = *std::move(share);
     if (header->type != ::nuraft::client_request) Watch(arrival, params->heart_beat_interval_);
     auto reader = std::make_unique<NuRaftResponseReader>();
@@ -74,7 +74,7 @@ class NuRaftLargeRequests {
     const NuRaftContentHeader header;
     std::atomic<Stage> stage{Stage::kArriving};
     std::atomic<bool> has_moved{true};  // True if bytes have arrived since Watch has looked.
-    NuRaftBudget::Share share;
+    MemoryCharge share;
     NuRaftContent content;
     ::nuraft::ptr<::nuraft::req_msg> request;  // Null until it is decoded, and if it is malformed.
     std::string metadata;
@@ -150,7 +150,6 @@ class NuRaftLargeRequests {
 
   const Options& options_;
   NuRaftServers& servers_;
-  NuRaftBudget& budget_;
   NuRaftTimers& timers_;
   std::map<std::pair<NodeId, GroupId>, std::weak_ptr<Arrival>> latest_;
   OneThread decoder_;

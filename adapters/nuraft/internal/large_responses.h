@@ -18,19 +18,21 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "adapters/nuraft/internal/budget.h"
+#include "adapters/nuraft/internal/calls.h"
 #include "adapters/nuraft/internal/content.h"
+#include "adapters/nuraft/internal/memory.h"
 #include "adapters/nuraft/internal/peers.h"
 #include "transport/call.h"
 #include "transport/content.h"
 #include "transport/content_io.h"
+#include "transport/transport.h"
 
 namespace hawser {
 
 // Returns a reader of a copy of `bytes`. `share` lasts as long as the copy.
 inline std::unique_ptr<ContentReader> NuRaftReadCopy(absl::string_view bytes,
-                                                     NuRaftBudget::Share share = nullptr) {
-  using Copy = std::pair<std::string, NuRaftBudget::Share>;
+                                                     MemoryCharge share = nullptr) {
+  using Copy = std::pair<std::string, MemoryCharge>;
   auto* const copy = new Copy(bytes, std::move(share));
   return ReadMemory(copy->first, {[](void* held) { delete static_cast<Copy*>(held); }, copy});
 }
@@ -89,13 +91,10 @@ class NuRaftResponseReader final : public ContentReader {
 // Threads: every method can be called on any thread.
 class NuRaftLargeResponses : public std::enable_shared_from_this<NuRaftLargeResponses> {
  public:
-  explicit NuRaftLargeResponses(std::shared_ptr<NuRaftBudget> budget)
-      : budget_(std::move(budget)) {}
-
-  // Sets the size of the largest message to `node`. 0 means that `node` reads no content.
-  void SetLimit(NodeId node, uint64_t bytes_max) {
+  // Must precede Extend, and be called with null before `transport` is destroyed.
+  void SetTransport(Transport* transport) {
     const std::lock_guard<std::mutex> lock(mu_);
-    limits_[node] = bytes_max;
+    transport_ = transport;
   }
 
   // Returns a responder that takes responses of any size, and uses `responder`.
@@ -149,25 +148,25 @@ class NuRaftLargeResponses : public std::enable_shared_from_this<NuRaftLargeResp
   };
 
   bool IsLarge(NodeId node, uint64_t bytes) {
-    bytes += kNuRaftCallOverheadBytes;
-    if (bytes <= kNuRaftLimitBytesMin) return false;
     const std::lock_guard<std::mutex> lock(mu_);
-    return limits_[node] != 0 && bytes > limits_[node];
+    return transport_ != nullptr && !NuRaftFitsCall(*transport_, node, bytes);
   }
 
   // Returns the text with which the call must fail.
   std::string Keep(NodeId node, GroupId group, absl::string_view response) {
-    auto share = budget_->Take(NuRaftBudget::Direction::kSent, node, group, response.size());
-    if (!share.has_value()) return NuRaftBudget::kExceeded;
+    std::unique_lock<std::mutex> lock(mu_);
+    if (transport_ == nullptr) return "the transport has stopped";
+    auto share = NuRaftCharge(transport_, NuRaftDirection::kSent, node, group, response.size());
+    if (!share.has_value()) return kNuRaftNoRoom;
+    lock.unlock();
     std::unique_ptr<ContentReader> reader = NuRaftReadCopy(response, *std::move(share));
-    const std::lock_guard<std::mutex> lock(mu_);
+    lock.lock();
     kept_[{node, ++last_number_}].reader = std::move(reader);
     return absl::StrCat(kNuRaftLargeResponseText, last_number_);
   }
 
-  const std::shared_ptr<NuRaftBudget> budget_;
   std::mutex mu_;  // Guards the members below.
-  std::map<NodeId, uint64_t> limits_;
+  Transport* transport_ = nullptr;
   std::map<std::pair<NodeId, uint64_t>, Kept> kept_;
   // Begins at random, so that a caller cannot get the response of a later process.
   uint64_t last_number_ = uint64_t{std::random_device()()} << 31;

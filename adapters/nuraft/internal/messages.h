@@ -23,6 +23,8 @@ namespace hawser {
 // Appends numbers and buffers to a string.
 class NuRaftWriter {
  public:
+  static constexpr size_t kNumberBytesMax = 10;
+
   explicit NuRaftWriter(size_t bytes_expected) { bytes_.reserve(bytes_expected); }
 
   void Number(uint64_t value) {

@@ -41,13 +41,6 @@ struct NuRaftEndpoint {
   std::string port;
 };
 
-// The largest MsgApp that a server accepts: none if it does not understand appends.h.
-struct NuRaftLimits {
-  uint64_t entries_max = 0;
-  uint64_t bytes_max = 0;
-  bool takes_content = false;  // True if the server understands content.h.
-};
-
 // The other servers to which one NuRaftTransport connects, and the requests to them that have no
 // response yet. Each NuRaftTransport owns one instance.
 //
@@ -71,15 +64,13 @@ class NuRaftPeers {
     int resolver_rounds = 0;  // For how many rounds the resolver is not asked again.
     int users = 0;            // The number of calls of Use without a call of Release.
     bool connected = false;
-    uint64_t losses = 0;           // How often a connection has ended.
-    bool lacks_terms = false;      // True if the connected process has no kNuRaftTermEndpoint.
-    bool uses_metadata = false;    // True if the connected process has confirmed it.
-    bool has_finished = false;     // True if it has confirmed NuRaftMigration::Finish.
-    NuRaftLimits limits;           // What the connected process has confirmed.
-    uint64_t lower_bytes_max = 0;  // Replaces a higher limit while lower_rounds is positive.
-    int lower_rounds = 0;
-    int excluded_rounds = 0;               // For how many rounds the transport refuses to connect.
-    int64_t slow_rounds = 0;               // For how many rounds pre-votes have no time limit.
+    uint64_t losses = 0;         // How often a connection has ended.
+    bool lacks_terms = false;    // True if the connected process has no kNuRaftTermEndpoint.
+    bool uses_metadata = false;  // True if the connected process has confirmed it.
+    bool has_finished = false;   // True if it has confirmed NuRaftMigration::Finish.
+    bool takes_appends = false;  // True if it has confirmed that it understands appends.h.
+    int excluded_rounds = 0;     // For how many rounds the transport refuses to connect.
+    int64_t slow_rounds = 0;     // For how many rounds pre-votes have no time limit.
     std::map<uint64_t, Request> requests;  // By number.
   };
 
@@ -178,7 +169,7 @@ class NuRaftPeers {
     peer->uses_metadata = false;
     peer->has_finished = false;
     peer->lacks_terms = false;
-    if (!connected) peer->limits = {};
+    if (!connected) peer->takes_appends = false;
   }
 
   // Returns how often a connection to `peer` has ended.
@@ -187,24 +178,14 @@ class NuRaftPeers {
     return peer->losses;
   }
 
-  // Returns the limits of the process that is connected.
-  NuRaftLimits Limits(const Peer* peer) {
+  // True if SetTakesAppends was called for the present connection.
+  bool TakesAppends(const Peer* peer) {
     const std::lock_guard<std::mutex> lock(mu_);
-    NuRaftLimits limits = peer->limits;
-    if (peer->lower_rounds > 0) {
-      limits.bytes_max = std::min(limits.bytes_max, peer->lower_bytes_max);
-    }
-    return limits;
+    return peer->takes_appends;
   }
-  // Makes Limits return at most `bytes_max` for kLowerRounds.
-  void LowerLimit(Peer* peer, uint64_t bytes_max) {
+  void SetTakesAppends(NodeId node) {
     const std::lock_guard<std::mutex> lock(mu_);
-    peer->lower_bytes_max = bytes_max;
-    peer->lower_rounds = kLowerRounds;
-  }
-  void SetLimits(NodeId node, NuRaftLimits limits) {
-    const std::lock_guard<std::mutex> lock(mu_);
-    Find(node)->limits = limits;
+    Find(node)->takes_appends = true;
   }
 
   // True if `peer` is connected, and SetUsesMetadata was called for this connection.
@@ -290,7 +271,6 @@ class NuRaftPeers {
     for (auto& [node, peer] : peers_) {
       if (peer.resolver_rounds > 0) --peer.resolver_rounds;
       if (peer.slow_rounds > 0) --peer.slow_rounds;
-      if (peer.lower_rounds > 0) --peer.lower_rounds;
       if (peer.excluded_rounds > 0 && --peer.excluded_rounds == 0) Readmit(peer);
       if (peer.connected) continue;
       for (auto& [number, request] : peer.requests) {
@@ -305,7 +285,6 @@ class NuRaftPeers {
   // How long a resolver can take before it is asked again.
   static constexpr int kResolverRounds = 2000 / kRoundMs;
   static constexpr int kExcludedRounds = 10000 / kRoundMs;
-  static constexpr int kLowerRounds = 10000 / kRoundMs;
 
   // Requires mu_.
   Peer* Find(NodeId node) {

@@ -16,9 +16,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "adapters/nuraft/internal/appends.h"
-#include "adapters/nuraft/internal/budget.h"
 #include "adapters/nuraft/internal/forwards.h"
 #include "adapters/nuraft/internal/loop.h"
+#include "adapters/nuraft/internal/memory.h"
 #include "adapters/nuraft/internal/messages.h"
 #include "adapters/nuraft/internal/metadata.h"
 #include "adapters/nuraft/internal/peers.h"
@@ -56,13 +56,12 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
 
   // All pointers must outlive this object.
   NuRaftRequests(const Options* options, Transport* transport,
-                 std::shared_ptr<const NuRaftMetadata> metadata, GroupId group, NuRaftLoop* loop,
-                 NuRaftBudget* budget)
+                 std::shared_ptr<const NuRaftMetadata> metadata, GroupId group, NuRaftLoop* loop)
       : options_(*options),
+        transport_(transport),
         metadata_(std::move(metadata)),
         group_(group),
         loop_(*loop),
-        budget_(*budget),
         refusals_(transport),
         worker_(std::make_unique<OneThread>()),
         appends_(std::make_unique<OneThread>()),
@@ -95,11 +94,11 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
       Receive(replica, from, metadata, {std::move(request), std::move(responder), true});
     });
   }
-  // Handles a request that has arrived as content, and that has `share` of the budget. `request` is
+  // Handles a request that has arrived as content, and that has the charge `share`. `request` is
   // null if it is malformed.
   void OnLargeRequest(const NuRaftReplica& replica, NodeId from,
                       ::nuraft::ptr<::nuraft::req_msg> request, const std::string& metadata,
-                      NuRaftBudget::Share share, CallResponder responder) {
+                      MemoryCharge share, CallResponder responder) {
     Try([&] {
       Receive(replica, from, metadata,
               {std::move(request), std::move(responder), false, /*term=*/0, std::move(share)});
@@ -139,7 +138,7 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
     CallResponder responder;
     bool is_message;    // True if the request was a MsgApp.
     uint64_t term = 0;  // See OnRequest.
-    NuRaftBudget::Share share = nullptr;
+    MemoryCharge share = nullptr;
     bool from_leader = false;  // The result of NuRaftVoter::OnReceived.
     NodeId from = 0;
     uint64_t append_number = 0;  // 0 if the request is not an append.
@@ -205,9 +204,9 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
       return open.Fail(CallStatus::kPermissionDenied, "read_req_meta_ has refused the request");
     }
     if (open.share == nullptr) {
-      auto share = budget_.Take(NuRaftBudget::Direction::kReceived, from, group_,
+      auto share = NuRaftCharge(transport_, NuRaftDirection::kReceived, from, group_,
                                 NuRaftEntryBytes(*request));
-      if (!share.has_value()) return open.Fail(CallStatus::kServerError, NuRaftBudget::kExceeded);
+      if (!share.has_value()) return open.Fail(CallStatus::kServerError, kNuRaftNoRoom);
       open.share = *std::move(share);
     }
     OneThread* const thread = ThreadFor(request->get_type());
@@ -299,10 +298,10 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
   }
 
   const Options& options_;
+  Transport* const transport_;
   const std::shared_ptr<const NuRaftMetadata> metadata_;
   const GroupId group_;
   NuRaftLoop& loop_;
-  NuRaftBudget& budget_;
   NuRaftRefusals refusals_;
   NuRaftSessions sessions_;
   // Each thread starts with its first request.

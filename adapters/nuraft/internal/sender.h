@@ -3,7 +3,6 @@
 
 // Sends the requests of NuRaft, whatever their size.
 
-#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -18,9 +17,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
-#include "adapters/nuraft/internal/budget.h"
 #include "adapters/nuraft/internal/calls.h"
 #include "adapters/nuraft/internal/content.h"
+#include "adapters/nuraft/internal/memory.h"
 #include "adapters/nuraft/internal/open_requests.h"
 #include "adapters/nuraft/internal/order.h"
 #include "adapters/nuraft/internal/peers.h"
@@ -47,7 +46,7 @@ struct NuRaftOutgoing {
   std::shared_ptr<NuRaftChannel> channel;
   std::function<void(const CallResult&)> finish;  // Called once, on any thread.
   std::atomic<CallId> call_id{0};                 // The last call that has carried the request.
-  NuRaftBudget::Share share;
+  MemoryCharge share;
   NuRaftOpenRequests* counted_by = nullptr;  // Null for a forwarded request.
 };
 
@@ -63,8 +62,8 @@ struct NuRaftOutgoing {
 class NuRaftSender {
  public:
   // All arguments must outlive this object.
-  NuRaftSender(const Options* options, NuRaftPeers* peers, NuRaftBudget* budget)
-      : options_(*options), peers_(*peers), budget_(*budget), open_(options->calls_max) {}
+  NuRaftSender(const Options* options, NuRaftPeers* peers)
+      : options_(*options), peers_(*peers), open_(options->calls_max) {}
 
   // Must precede Send. `transport` must stop before Stop is called.
   void Init(Transport* transport) { transport_ = transport; }
@@ -74,13 +73,13 @@ class NuRaftSender {
   void Send(const std::shared_ptr<NuRaftOutgoing>& out) {
     const NuRaftCall& call = out->call;
     const uint64_t bytes = NuRaftEntryBytes(*call.request) + call.metadata.size();
-    const bool is_near_limit = bytes + kHeadBytesMax + kNuRaftCallOverheadBytes > LimitOf(call);
-    const bool large = is_near_limit && CallBytes(call) > LimitOf(call);
+    const bool is_near_limit = !NuRaftFitsCall(*transport_, call.node, bytes + kHeadBytesMax);
+    const bool large = is_near_limit && !NuRaftFitsCall(*transport_, call.node, CallBytes(call));
     if (is_near_limit) out->call.term = 0;  // CallBytes does not count it.
-    // The transport has a copy of a request that is not content.
-    auto share = budget_.Take(NuRaftBudget::Direction::kSent, call.node, call.group,
+    // A request that is not content has a copy, which the transport counts only while it is queued.
+    auto share = NuRaftCharge(transport_, NuRaftDirection::kSent, call.node, call.group,
                               large ? bytes : 2 * bytes);
-    if (!share.has_value()) return Refuse(out, NuRaftBudget::kExceeded);
+    if (!share.has_value()) return Refuse(out, kNuRaftNoRoom);
     // NuRaft does not repeat forwarded requests.
     if (out->request->get_type() != ::nuraft::client_request) {
       if (!open_.Add(call.node, call.group, &out->channel->open)) {
@@ -101,7 +100,9 @@ class NuRaftSender {
   using Follower = std::pair<NodeId, GroupId>;
 
   // What a call needs at most in addition to its entries and metadata.
-  static constexpr uint64_t kHeadBytesMax = 128;
+  static constexpr uint64_t kHeadBytesMax = 160;
+  // A larger response is joined on a thread of its own.
+  static constexpr uint64_t kQuickResponseBytesMax = 64 * 1024;
   static constexpr char kNoMemory[] = "there is no memory for the request or its response";
   static constexpr char kDropped[] = "an earlier request has failed";
   static constexpr char kRepeated[] = "another large request was on its way to the server";
@@ -128,14 +129,12 @@ class NuRaftSender {
     out->channel->order.Add(/*alone=*/false, [out, why](bool) { End(out, NotSent(why)); });
   }
 
-  // Returns the lowest known limit for `call`.
-  uint64_t LimitOf(const NuRaftCall& call) const {
-    const uint64_t limit = options_.message_bytes_max;
-    return call.limits.takes_content ? std::min(limit, call.limits.bytes_max) : limit;
-  }
+  // Returns the payload of `call` as a call, which includes its endpoint and its group.
   static uint64_t CallBytes(const NuRaftCall& call) {
-    return NuRaftRequestReader(*call.request, call.metadata).total_bytes() +
-           kNuRaftCallOverheadBytes;
+    const size_t address_bytes = call.group == 0
+                                     ? sizeof(kNuRaftEndpoint)
+                                     : sizeof(kNuRaftGroupEndpoint) + NuRaftWriter::kNumberBytesMax;
+    return address_bytes + NuRaftRequestReader(*call.request, call.metadata).total_bytes();
   }
 
   // Makes a call of the transport with `start`, which gets its callback and returns its id. Calls
@@ -162,7 +161,7 @@ class NuRaftSender {
     const std::shared_ptr<NuRaftRoutes> routes(out->channel, &out->channel->routes);
     if (out->call.term != 0 && peers_.LacksTerms(out->peer)) out->call.term = 0;
     const auto start = [&](auto end) {
-      return NuRaftStartCall(transport_, options_, routes, out->call, end);
+      return NuRaftStartCall(transport_, routes, out->call, end);
     };
     SetCallId(out,
               Track(out, start, [this, out](const CallResult& result) { OnResult(out, result); }));
@@ -187,9 +186,8 @@ class NuRaftSender {
     }
     // The limit of the server was not known yet, or the server lacks memory and has lowered it.
     if (result.status == CallStatus::kNotSent &&
-        text == LossReasonName(LossReason::kOverPeerLimit)) {
-      peers_.LowerLimit(out->peer, std::max(CallBytes(out->call) - 1, kNuRaftLimitBytesMin));
-      if (out->channel->order.MakeAlone()) return StartLarge(out);
+        text == LossReasonName(LossReason::kOverPeerLimit) && out->channel->order.MakeAlone()) {
+      return StartLarge(out);
     }
     End(out, result);
   }
@@ -270,7 +268,7 @@ class NuRaftSender {
       complete.response = bytes;
       End(out, complete);
     };
-    if (response->bytes() <= kNuRaftLimitBytesMin) return end();
+    if (response->bytes() <= kQuickResponseBytesMax) return end();
     decoder_->Start() ? decoder_->executor()(end) : EndWithoutResponse(out, kNuRaftNoThread);
   }
 
@@ -297,7 +295,6 @@ class NuRaftSender {
 
   const Options& options_;
   NuRaftPeers& peers_;
-  NuRaftBudget& budget_;
   NuRaftOpenRequests open_;
   Transport* transport_ = nullptr;
   std::atomic<uint64_t> refusals_{0};

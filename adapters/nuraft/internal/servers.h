@@ -18,7 +18,6 @@
 #include "absl/strings/string_view.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
-#include "adapters/nuraft/internal/budget.h"
 #include "adapters/nuraft/internal/calls.h"
 #include "adapters/nuraft/internal/forwards.h"
 #include "adapters/nuraft/internal/large_responses.h"
@@ -48,12 +47,10 @@ class NuRaftServers {
  public:
   // All pointers must outlive this object. The tasks of `own_timers` wait for no raft_server.
   NuRaftServers(const Options* options, std::shared_ptr<const NuRaftMetadata> metadata,
-                NuRaftLoop* loop, NuRaftBudget* budget, NuRaftLargeResponses* large_responses,
-                NuRaftTimers* own_timers)
+                NuRaftLoop* loop, NuRaftLargeResponses* large_responses, NuRaftTimers* own_timers)
       : options_(*options),
         metadata_(std::move(metadata)),
         loop_(loop),
-        budget_(budget),
         large_responses_(*large_responses),
         own_timers_(own_timers) {}
 
@@ -73,7 +70,7 @@ class NuRaftServers {
     added.requests = member->requests;
     if (added.requests == nullptr) {
       added.requests =
-          std::make_shared<NuRaftRequests>(&options_, transport_, metadata_, group, loop_, budget_);
+          std::make_shared<NuRaftRequests>(&options_, transport_, metadata_, group, loop_);
     }
     const Member removed = std::exchange(*member, std::move(added));
     if (removed.server != nullptr) removed.voter->Detach();
@@ -184,8 +181,7 @@ class NuRaftServers {
   }
   // Handles a request that has arrived as content. See NuRaftRequests::OnLargeRequest.
   void OnLargeRequest(GroupId group, NodeId from, ::nuraft::ptr<::nuraft::req_msg> request,
-                      const std::string& metadata, NuRaftBudget::Share share,
-                      CallResponder responder) {
+                      const std::string& metadata, MemoryCharge share, CallResponder responder) {
     const Member member = Find(group);
     if (member.requests == nullptr) return NuRaftRequests::FailWithoutServer(std::move(responder));
     member.requests->OnLargeRequest(member, from, std::move(request), metadata, std::move(share),
@@ -297,7 +293,6 @@ class NuRaftServers {
   const Options& options_;
   const std::shared_ptr<const NuRaftMetadata> metadata_;
   NuRaftLoop* const loop_;
-  NuRaftBudget* const budget_;
   NuRaftLargeResponses& large_responses_;
   NuRaftTimers* const own_timers_;
   Transport* transport_ = nullptr;

@@ -118,18 +118,21 @@ TEST(NuRaftAppendsTest, AppendOverTheLimitsOfAMessageDoesNotFit) {
   NuRaftCall call;
   call.request = request.get();
   Options options;
+  options.cluster_id = "limits";
+  options.listen_address = "127.0.0.1:0";
   options.message_entries_max = 3;
-  for (const NuRaftLimits limits : {NuRaftLimits{}, {2, 1 << 20}, {3, 100}}) {
-    call.limits = DecodeNuRaftLimits(EncodeNuRaftLimits(limits));
-    EXPECT_FALSE(NuRaftFitsMessage(call, options));
-  }
-  call.limits = DecodeNuRaftLimits(EncodeNuRaftLimits({3, 1 << 20}));
-  EXPECT_TRUE(NuRaftFitsMessage(call, options));
-  call.metadata.resize(options.message_bytes_max = 65536);
-  EXPECT_FALSE(NuRaftFitsMessage(call, options));
+  options.message_bytes_max = 65536;
+  const auto transport =
+      NuRaftTransport::Create(options, std::make_shared<MemoryState>(1, 1, 7390)).value();
+  const auto fits = [&] { return NuRaftFitsMessage(*transport->transport(), call); };
+  EXPECT_FALSE(fits());
+  call.takes_appends = true;
+  EXPECT_TRUE(fits());
+  call.metadata.resize(options.message_bytes_max);
+  EXPECT_FALSE(fits());
   call.metadata.clear();
-  options.message_entries_max = 2;
-  EXPECT_FALSE(NuRaftFitsMessage(call, options));
+  request->log_entries().push_back(request->log_entries().back());
+  EXPECT_FALSE(fits());
 }
 
 class NuRaftRoutesTest : public testing::Test {

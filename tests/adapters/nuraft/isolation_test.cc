@@ -153,6 +153,16 @@ TEST_F(NuRaftMemoryTest, AppendAboveTheLimitPassesWhileThatOfAnotherGroupStalls)
   EXPECT_TRUE(CatchesUp(3, 2));
 }
 
+// The leader has no majority without the server that forwards the write.
+TEST_F(NuRaftMemoryTest, ForwardedWriteAboveTheLimitLeavesRoomForItsOwnAppend) {
+  params_.auto_forwarding_ = true;
+  StartGroups(1, 1);
+  ASSERT_TRUE(CatchesUp(2, 1));
+  Stop(3);
+  EXPECT_EQ(nuraft::OK,
+            At(2, 1).raft->append_entries({Generate(kLimitBytes / 2)})->get_result_code());
+}
+
 TEST_F(NuRaftIsolationTest, RepeatedRequestsToAHungGroupLeaveCallsForOthers) {
   nodes_[1].options.calls_max = 16;
   StartGroups(1, 2);
@@ -185,82 +195,6 @@ TEST(NuRaftOpenRequestsTest, StreamsOfHungGroupsLeaveCallsForGroupsWithoutAny) {
   EXPECT_FALSE(open.Add(2, /*group=*/2, &other));
   for (; passed > 0; --passed) open.Remove(2, /*group=*/1, &hung);
   EXPECT_TRUE(open.Add(2, /*group=*/2, &other));
-}
-
-// What happens in a minute in which the rate of appends depends on whether objects move.
-struct PacedMinute {
-  PacedMinute(int appends_per_ms_in_run, int appends_per_ms_in_pause) {
-    const NuRaftPace::Clock::time_point start;
-    NuRaftPace pace(start);
-    for (int ms = 0; ms < 60000; ++ms) {
-      const size_t objects = pace.ObjectsMax(start + std::chrono::milliseconds(ms));
-      const int count = objects > 0 ? appends_per_ms_in_run : appends_per_ms_in_pause;
-      for (int i = 0; i < count; ++i) pace.OnAppend();
-      appends += count;
-      if (objects == 0) continue;
-      ++moving_ms;
-      objects_max = objects;
-    }
-  }
-
-  int appends = 0;
-  int moving_ms = 0;
-  size_t objects_max = 0;  // In the last run.
-};
-
-TEST(NuRaftPaceTest, SnapshotsPauseAsMuchAsTheySlowDownAppends) {
-  const PacedMinute idle(0, 0);
-  EXPECT_EQ(60000, idle.moving_ms);
-  EXPECT_EQ(NuRaftPace::kUnlimited, idle.objects_max);
-  const PacedMinute cheap(9, 10);
-  EXPECT_GT(cheap.moving_ms, 56000);
-  EXPECT_GT(cheap.objects_max, 1000u);
-  const PacedMinute costly(1, 10);
-  EXPECT_GT(costly.moving_ms, 15000);
-  EXPECT_GT(costly.appends, 420000);
-  EXPECT_EQ(1u, costly.objects_max);
-}
-
-TEST(NuRaftPrecedenceTest, ResponsesWaitForTheirTurnButNotBeyondATimeoutOrStop) {
-  NuRaftOwnTimers timers;
-  timers.StopTimers();
-  const auto precedence = std::make_shared<NuRaftPrecedence>(&timers);
-  nuraft::raft_params params;
-  params.with_hb_interval(1000000);
-  std::vector<NuRaftWork> passed;
-  const auto keep = [&passed](NuRaftWork work) { passed.push_back(std::move(work)); };
-  precedence->OnObject(2, params, keep)([] {});
-  EXPECT_EQ(1u, passed.size());
-  precedence->OnAppend(2);
-  for (int i = 1; i < 100; ++i) precedence->OnObject(2, params, keep)([] {});
-  const size_t with_turn = passed.size();
-  EXPECT_LT(with_turn, 50u);
-  params.snapshot_sync_ctx_timeout_ = 1;
-  precedence->OnObject(2, params, keep)([] {});
-  EXPECT_GT(passed.size(), with_turn);
-  precedence->Stop();
-  EXPECT_EQ(101u, passed.size());
-}
-
-TEST(NuRaftBudgetTest, StalledGroupAndNodeLeaveRoomForOthers) {
-  const auto budget = std::make_shared<NuRaftBudget>(120 * kMiB);
-  std::vector<NuRaftBudget::Share> shares;
-  // Returns how many requests pass.
-  const auto fill = [&](NodeId node, GroupId group) {
-    int passed = 0;
-    while (auto share = budget->Take(NuRaftBudget::Direction::kSent, node, group, kMiB)) {
-      shares.push_back(*std::move(share));
-      ++passed;
-    }
-    return passed;
-  };
-  EXPECT_EQ(40 + 1, fill(2, 1));
-  EXPECT_GT(fill(2, 2), 10);
-  for (GroupId group = 3; group < 100; ++group) fill(2, group);
-  EXPECT_LE(shares.size(), 60u + 1);
-  EXPECT_GT(fill(3, 1), 15);
-  shares.clear();
-  EXPECT_EQ(40 + 1, fill(2, 1));
 }
 
 // Makes every attempt to start a thread fail while it exists.
