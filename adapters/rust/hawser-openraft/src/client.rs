@@ -7,7 +7,6 @@ use crate::inbox::Accepts;
 use crate::limits::PATIENCE;
 use crate::outlet::Outlet;
 use crate::peer::{AddressUse, Peer};
-use crate::precedence::Pausing;
 use crate::router::Shared;
 use crate::snapshot_reader::from_start;
 use crate::version::{NetworkError, RPCError, Rpc, SnapshotMetaOf, SnapshotResponseOf, Unreachable, VoteOf};
@@ -81,7 +80,7 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
     async fn say_hello(&self, option: &RPCOption) -> Rpc<C, Accepts> {
         match self.peer.node.call(self.peer.id, HELLO, &[], Lane::Urgent, self.limit_of_append(option)).await
         {
-            Ok(response) => Ok(Accepts::Messages(self.shared.limits.with_those_of_peer(&response))),
+            Ok(_) => Ok(Accepts::Messages),
             Err(error) if error.status == Status::UnknownEndpoint => Ok(Accepts::Calls),
             Err(error) => Err(rpc_error::<C>(error)),
         }
@@ -94,7 +93,7 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
             Some(known) => known,
             None => self.say_hello(option).await.inspect(|accepts| inbox.set_accepts(*accepts))?,
         };
-        Ok(Outlet::new(self.peer.clone(), self.group, self.shared.limits, self.check, inbox, accepts))
+        Ok(Outlet::new(self.peer.clone(), self.group, self.shared.queue, self.check, inbox, accepts))
     }
 
     /// Sends a snapshot when it has its turn.
@@ -109,9 +108,8 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
         let name = Endpoint::Install.address(self.group, &mut request);
         let turn = self.peer.snapshots.turn().await;
         let data = from_start(data).await.map_err(|error| Unreachable::new(&error))?;
-        let content = Pausing::new(data, &self.peer.precedence);
         decode::<C, _>(
-            turn.call(&self.peer.node, self.peer.id, name, &request, content, &AtomicU64::new(0)).await,
+            turn.call(&self.peer.node, self.peer.id, name, &request, data, &AtomicU64::new(0)).await,
         )
     }
 }

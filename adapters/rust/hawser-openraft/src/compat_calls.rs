@@ -2,7 +2,7 @@
 
 use crate::endpoint::Endpoint;
 use crate::entry_check::EntryCheck;
-use crate::limits::{Limits, PATIENCE};
+use crate::limits::PATIENCE;
 use crate::message::Outcome;
 use crate::part::take_part;
 use crate::peer::Peer;
@@ -27,10 +27,10 @@ impl Calls {
         peer: &Peer,
         group: u64,
         append: &mut Append<C>,
-        limits: Limits,
+        bytes_max: usize,
         check: EntryCheck,
     ) -> io::Result<usize> {
-        let mut part = take_part(append, limits, check)?;
+        let mut part = take_part(append, bytes_max.min(peer.call_bytes_max()), check)?;
         let name = Endpoint::Append.address(group, &mut part);
         self.0.push_back(peer.node.call(peer.id, name, &part, Lane::Normal, PATIENCE));
         Ok(part.len())

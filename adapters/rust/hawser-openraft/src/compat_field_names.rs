@@ -48,7 +48,6 @@ fn is_positional(request: &[u8], vote: &impl Serialize) -> bool {
 mod tests {
     use super::*;
     use crate::entry_check::EntryCheck;
-    use crate::limits::Limits;
     use crate::part::{decode_part, take_part};
     use openraft_memstore::TypeConfig;
 
@@ -59,6 +58,6 @@ mod tests {
         let mut append = decode_part::<TypeConfig>(&positional).unwrap();
         assert_eq!(append.vote, vote);
         assert!(is_positional(&positional, &vote));
-        assert!(!is_positional(&take_part(&mut append, Limits::NONE, EntryCheck::new(true)).unwrap(), &vote));
+        assert!(!is_positional(&take_part(&mut append, usize::MAX, EntryCheck::new(true)).unwrap(), &vote));
     }
 }

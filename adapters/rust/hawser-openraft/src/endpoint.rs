@@ -5,8 +5,7 @@
 
 use hawser::Request;
 
-/// Finds out whether a node accepts appends as messages, and their limits. A node that does not has no
-/// such endpoint.
+/// Finds out whether a node accepts appends as messages. A node that does not has no such endpoint.
 pub(crate) const HELLO: &str = "openraft.hello";
 /// Finds out whether a node accepts [`LARGE_ENTRY`] for a group. The request is the number of the group.
 pub(crate) const LARGE_ASK: &str = "openraft.large.ask";

@@ -93,13 +93,13 @@ impl<C: RaftTypeConfig> Follower<C> {
         Follower { queue, task: signal.into() }
     }
 
-    /// Returns the bytes of the appends that wait, or an error if no further one can wait.
-    pub(crate) fn check_room(&self) -> Result<usize, String> {
+    /// Returns an error if no further append can wait.
+    pub(crate) fn check_room(&self) -> Result<(), String> {
         let queue = self.queue.lock().unwrap();
         if queue.waiting.len() >= WAITING_MAX || queue.bytes >= WAITING_BYTES_MAX {
             return Err("too many appends wait for the follower's log".into());
         }
-        Ok(queue.bytes)
+        Ok(())
     }
 
     /// Starts `appended`, which passes an append with this memory to Raft, and sends its result to `reply`.
@@ -112,7 +112,7 @@ impl<C: RaftTypeConfig> Follower<C> {
         if first_poll.is_ready() {
             self.task.wake_by_ref();
         }
-        queue.bytes += charge.bytes();
+        queue.bytes += charge.bytes;
         queue.waiting.push_back(Waiting { appended, reply, charge });
     }
 }
@@ -140,7 +140,7 @@ impl<C: RaftTypeConfig> Queue<C> {
             }
         }
         Poll::Ready(self.waiting.pop_front().and_then(|mut oldest| {
-            self.bytes -= oldest.charge.bytes();
+            self.bytes -= oldest.charge.bytes;
             Some((Pin::new(&mut oldest.appended).take_output()?, oldest.reply))
         }))
     }
@@ -186,11 +186,7 @@ mod tests {
         for (cause, effect) in [(reported, end), (stopped, report)] {
             let appended = cause.map(|_| effect.send(())).map(|_| Err("Raft has stopped".into()));
             let origin = Origin { node: 2, group: 0, stream: 1, term: 1 };
-            follower.start(
-                appended.boxed(),
-                Charge::new(crate::memory::Memory::new(0).into()),
-                Reply::Message(origin),
-            );
+            follower.start(appended.boxed(), Charge::default(), Reply::Message(origin));
         }
         stop.send(()).unwrap();
         tokio::time::timeout(Duration::from_secs(10), ended).await.unwrap().unwrap();

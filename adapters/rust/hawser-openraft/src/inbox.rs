@@ -1,6 +1,5 @@
 //! Brings responses and losses from the event loop to the streams of appends that they concern.
 
-use crate::limits::Limits;
 use crate::message::Outcome;
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
@@ -10,7 +9,7 @@ use std::task::{Context, Poll, Waker};
 /// How a node accepts appends.
 #[derive(Clone, Copy)]
 pub(crate) enum Accepts {
-    Messages(Limits),
+    Messages,
     Calls,
 }
 
@@ -24,8 +23,7 @@ struct State {
     /// The streams to each node that no loss has ended. A node reports a loss for each group, so one report
     /// must not visit the streams that an earlier one has ended.
     intact: HashMap<u64, HashSet<u64>>,
-    /// Known only while the connection to a node lasts, because the node can restart with another version
-    /// or other options.
+    /// Known only while the connection to a node lasts, because the node can restart with another version.
     accepts: HashMap<u64, Accepts>,
 }
 

@@ -5,8 +5,8 @@
 use crate::compat_large_entries::REFUSAL_PAUSE;
 use crate::endpoint::LARGE_ENTRY;
 use crate::entry_check::EntryCheck;
-use crate::limits::{Limits, PART_BYTES};
-use crate::memory::NO_MEMORY;
+use crate::limits::PART_BYTES;
+use crate::memory::{Charge, NO_MEMORY};
 use crate::message::Outcome;
 use crate::part::take_part;
 use crate::peer::Peer;
@@ -78,24 +78,24 @@ async fn send<C: RaftTypeConfig>(
         return Ok(Outcome::Failed(text));
     }
     let turn = peer.large_entries.turn().await;
-    let content = spawn_blocking(move || take_part(&mut part, Limits::NONE, check)).await??;
+    let content = spawn_blocking(move || take_part(&mut part, usize::MAX, check)).await??;
     Ok(Outcome::of_call::<C>(
         turn.call(&peer.node, peer.id, LARGE_ENTRY, &group, Cursor::new(content), reads).await,
     ))
 }
 
-/// Returns the complete content. Passes the size of each read to `charge`, and fails if that returns false.
+/// Returns the complete content and its memory. Passes the size so far to `charge` after each read.
 pub(crate) async fn receive(
     mut content: Content,
-    mut charge: impl FnMut(usize) -> bool,
-) -> io::Result<Vec<u8>> {
-    let mut part = Vec::new();
+    charge: impl Fn(usize) -> Option<Charge>,
+) -> io::Result<(Vec<u8>, Charge)> {
+    let (mut part, mut held) = (Vec::new(), Charge::default());
     loop {
         part.try_reserve(PART_BYTES)?;
-        match content.read_buf(&mut part).await? {
-            0 => return Ok(part),
-            bytes if charge(bytes) => {}
-            _ => return Err(io::Error::other(NO_MEMORY)),
+        if content.read_buf(&mut part).await? == 0 {
+            return Ok((part, held));
         }
+        drop(held); // The node allows a group only one charge above its share.
+        held = charge(part.len()).ok_or_else(|| io::Error::other(NO_MEMORY))?;
     }
 }

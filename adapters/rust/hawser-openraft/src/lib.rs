@@ -28,6 +28,7 @@ mod client;
 mod compat_calls;
 mod compat_field_names;
 mod compat_large_entries;
+mod compat_limits;
 mod encoding;
 mod endpoint;
 mod entry_check;
@@ -47,7 +48,6 @@ mod outlet;
 mod pace;
 mod part;
 mod peer;
-mod precedence;
 #[cfg(not(feature = "v0_9"))]
 mod promise;
 mod replica;

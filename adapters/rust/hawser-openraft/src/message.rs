@@ -14,8 +14,8 @@
 
 use crate::encoding::{decode, decode_first, encode_within};
 use crate::entry_check::EntryCheck;
-use crate::limits::{Limits, ENTRY_OVERHEAD, MESSAGE_OVERHEAD, SINGLE_ENTRY_OVERHEAD};
-use crate::memory::NO_MEMORY;
+use crate::limits::PART_ENTRIES_MAX;
+use crate::memory::{ENTRY_BYTES, NO_MEMORY};
 use crate::part::{encode_header, remove_entries};
 use crate::version::{
     log_id_of, log_id_under, node_of, term_of, vote_of_leader, LogIdOf, StreamAppendResult,
@@ -41,7 +41,7 @@ fn implied<C: RaftTypeConfig>(message: &MessageView) -> Option<Append<C>> {
 }
 
 /// Returns a MsgApp with the first entries of `append`, and removes these entries from it. Returns None if
-/// the first entry fits into no message.
+/// the first entry fits into no message. A message gets no further entry when it has `part_bytes`.
 ///
 /// Each part has the leader's commit, like the appends that openraft cuts itself. A follower commits only as
 /// far as it has accepted entries of this leader (`IOState::calculate_local_committed`, and
@@ -49,7 +49,8 @@ fn implied<C: RaftTypeConfig>(message: &MessageView) -> Option<Append<C>> {
 pub(crate) fn take_message<C: RaftTypeConfig>(
     stream: u64,
     append: &mut Append<C>,
-    limits: Limits,
+    part_bytes: usize,
+    payload_bytes_max: impl Fn(usize) -> Option<usize>,
     check: EntryCheck,
 ) -> io::Result<Option<Message>> {
     let term = term_of::<C>(&append.vote);
@@ -73,23 +74,20 @@ pub(crate) fn take_message<C: RaftTypeConfig>(
     if !is_exact {
         message.context = encode_header(append)?;
     }
-    let mut bytes = MESSAGE_OVERHEAD + message.context.len();
-    let entry_bytes_max = limits.bytes.saturating_sub(SINGLE_ENTRY_OVERHEAD + message.context.len());
-    message.entries.reserve_exact(append.entries.len().min(limits.entries));
-    for entry in append.entries.iter().take(limits.entries) {
-        let Some(data) = encode_within(entry, entry_bytes_max)? else {
+    let mut bytes = message.context.len();
+    message.entries.reserve_exact(append.entries.len().min(PART_ENTRIES_MAX));
+    for (count, entry) in (1..=PART_ENTRIES_MAX).zip(&append.entries) {
+        let room = payload_bytes_max(count).unwrap_or(0).saturating_sub(bytes);
+        let Some(data) = encode_within(entry, room)? else {
             if message.entries.is_empty() {
                 return Ok(None);
             }
             break;
         };
-        bytes += ENTRY_OVERHEAD + data.len();
-        if bytes > limits.bytes && !message.entries.is_empty() {
-            break;
-        }
+        bytes += data.len();
         check.entry::<C>(entry, &data)?;
         message.entries.push(Entry { term, index: log_id_of::<C>(entry).index + 1, kind: 0, data });
-        if bytes >= limits.part_bytes {
+        if bytes + count * ENTRY_BYTES >= part_bytes {
             break;
         }
     }

@@ -2,14 +2,14 @@
 
 use crate::client::Client;
 use crate::compat_field_names::NameCheck;
+use crate::compat_limits::encode_limits;
 use crate::endpoint::Endpoint;
 use crate::entry_check::EntryCheck;
 use crate::handles::{end_unused_rafts, NetworkHandle};
 use crate::inbox::Inboxes;
-use crate::limits::Limits;
+use crate::limits::QueueLimits;
 use crate::logging::{warn, DefaultHandler};
 use crate::members::Members;
-use crate::memory::Memory;
 use crate::peer::{AddressUse, Peers};
 use crate::replica::Replica;
 use crate::router::{Router, Shared};
@@ -58,11 +58,10 @@ const DEFAULTS: [(&str, &str); 3] = [
 ///
 /// A leader sends a node up to 32 MiB of appends without a response, or an eighth of `memory_bytes_max`, for all
 /// groups together. Beyond that, each group can have about 16 KiB or one entry open. A follower refuses appends
-/// while those that wait for its logs take half of its `memory_bytes_max`. Each group may take as much as is left
-/// free, and one append at a time may exceed the limit. If that one waits for 2 s, an append of another group
-/// passes as well, up to four in all. In addition, the leader keeps the last append that it has read from each log,
-/// which openraft's `max_payload_entries` and your `limited_get_log_entries` limit, and the follower keeps the
-/// last heartbeat of each group.
+/// when those that wait for the log of their group have its share of `memory_bytes_max` ([`Sender::charge`]).
+/// In addition, the leader keeps the last append that it has read from each log, which openraft's
+/// `max_payload_entries` and your `limited_get_log_entries` limit, and the follower keeps the last heartbeat of
+/// each group.
 ///
 /// # openraft 0.9
 ///
@@ -75,7 +74,6 @@ pub struct Network<D> {
     node: Node,
     shared: Arc<Shared>,
     peers: Arc<Peers>,
-    memory: Arc<Memory>,
     handle: Arc<NetworkHandle>,
     /// Starts the task that counts the handles.
     counting: Arc<Once>,
@@ -111,7 +109,6 @@ impl<D> Network<D> {
             node: self.node.clone(),
             shared: self.shared.clone(),
             peers: self.peers.clone(),
-            memory: self.memory.clone(),
             handle: self.handle.clone(),
             counting: self.counting.clone(),
             may_lead: self.may_lead.clone(),
@@ -174,7 +171,8 @@ impl<D: AnySnapshot> Network<D> {
         let shared = Arc::new(Shared {
             servers: Default::default(),
             inboxes: Inboxes::new(),
-            limits: Limits::of(&options),
+            queue: QueueLimits::of(&options),
+            hello: encode_limits(&options),
             sender: Default::default(),
             snapshot_directory: options.get("snapshot_directory").unwrap_or_default().into(),
         });
@@ -186,7 +184,6 @@ impl<D: AnySnapshot> Network<D> {
             // The node has accepted this option.
             id: options.get("node_id").and_then(|id| id.parse().ok()).unwrap_or_default(),
             peers: Arc::new(Peers::new(node.clone(), options.has_dialer())),
-            memory: Arc::new(Memory::new(node.memory_bytes_max())),
             handle: Arc::new(NetworkHandle),
             counting: Arc::new(Once::new()),
             node,
@@ -223,8 +220,7 @@ impl<D: AnySnapshot> Network<D> {
         let membership = Membership { _watcher: watch(&raft, members.clone()), members };
         let (directory, names) =
             (self.shared.snapshot_directory.clone(), NameCheck::new(self.requires_names));
-        let mut server =
-            Server::new(raft, self.group, sender, self.memory.clone(), directory, names, membership);
+        let mut server = Server::new(raft, self.group, sender, directory, names, membership);
         // The caller has one network. If there is no other one, the Raft has none.
         server.had_network = Arc::strong_count(&self.handle) > 1;
         place.insert(Arc::new(server));

@@ -4,7 +4,7 @@ use crate::compat_calls::{Calls, CALLS_MAX};
 use crate::entry_check::EntryCheck;
 use crate::inbox::{Accepts, Inbox};
 use crate::large_entry::LargeEntry;
-use crate::limits::{Limits, PART_BYTES};
+use crate::limits::{QueueLimits, PART_BYTES};
 use crate::message::{take_message, Outcome};
 use crate::peer::Peer;
 use hawser::Sender;
@@ -30,31 +30,26 @@ pub(crate) struct Outlet {
     large: Option<LargeEntry>,
     peer: Arc<Peer>,
     group: u64,
-    limits: Limits,
+    queue: QueueLimits,
     check: EntryCheck,
     inbox: Inbox,
 }
 
 impl Outlet {
-    /// Returns the outlet of a group. `own_limits` are those of this node.
+    /// Returns the outlet of a group.
     pub(crate) fn new(
         peer: Arc<Peer>,
         group: u64,
-        own_limits: Limits,
+        queue: QueueLimits,
         check: EntryCheck,
         inbox: Inbox,
         accepts: Accepts,
     ) -> Self {
-        let (way, limits) = match accepts {
-            Accepts::Messages(limits) => (Way::Messages(peer.node.sender()), limits),
-            Accepts::Calls => (Way::Calls(Calls::default()), own_limits),
+        let way = match accepts {
+            Accepts::Messages => Way::Messages(peer.node.sender()),
+            Accepts::Calls => Way::Calls(Calls::default()),
         };
-        Outlet { way, large: None, peer, group, limits, check, inbox }
-    }
-
-    /// Returns true if the follower has reported which sizes it accepts.
-    pub(crate) fn knows_limits(&self) -> bool {
-        matches!(self.way, Way::Messages(_))
+        Outlet { way, large: None, peer, group, queue, check, inbox }
     }
 
     /// Returns true if another part can be sent while these wait for a response. Even if all of them are
@@ -64,11 +59,11 @@ impl Outlet {
             Way::Messages(_) => MESSAGES_MAX,
             Way::Calls(..) => CALLS_MAX,
         };
-        let usual_bytes = self.limits.bytes.min(2 * PART_BYTES);
+        let usual_bytes = || self.peer.call_bytes_max().min(2 * PART_BYTES);
         parts == 0
             || (self.large.is_none()
-                && parts < parts_max.min(self.limits.queued_messages)
-                && bytes < self.limits.queued_bytes.saturating_sub(usual_bytes))
+                && parts < parts_max.min(self.queue.messages)
+                && bytes < self.queue.bytes.saturating_sub(usual_bytes()))
     }
 
     /// Sends the first entries of `append`, about `bytes_max` at most, removes them from it, and returns
@@ -78,10 +73,12 @@ impl Outlet {
         append: &mut Append<C>,
         bytes_max: usize,
     ) -> io::Result<usize> {
-        let limits = Limits { part_bytes: bytes_max.min(PART_BYTES), ..self.limits };
+        let part_bytes = bytes_max.min(PART_BYTES);
         match &mut self.way {
             Way::Messages(sender) => {
-                let Some(message) = take_message(self.inbox.stream, append, limits, self.check)? else {
+                let fits = |entries| sender.payload_bytes_max(self.peer.id, entries);
+                let Some(message) = take_message(self.inbox.stream, append, part_bytes, fits, self.check)?
+                else {
                     self.large = Some(LargeEntry::take(append, self.peer.clone(), self.group, self.check));
                     // The entry is not encoded yet. It counts as one part of the usual size.
                     return Ok(PART_BYTES);
@@ -90,7 +87,7 @@ impl Outlet {
                 sender.send(self.peer.id, self.group, message).map_err(io::Error::other)?;
                 Ok(bytes)
             }
-            Way::Calls(calls) => calls.send(&self.peer, self.group, append, limits, self.check),
+            Way::Calls(calls) => calls.send(&self.peer, self.group, append, part_bytes, self.check),
         }
     }
 

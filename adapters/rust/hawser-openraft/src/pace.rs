@@ -32,8 +32,6 @@ const BUSY_APPENDS: usize = 8;
 /// The appends of one stream, merged and paced.
 pub(crate) struct Pace<C: RaftTypeConfig, S> {
     input: Fuse<S>,
-    /// If false, only appends without entries are merged with others.
-    pub(crate) merges_entries: bool,
     /// The append that is being collected.
     held: Option<Append<C>>,
     /// An append that does not continue `held`, and is therefore sent after it.
@@ -54,7 +52,6 @@ impl<C: RaftTypeConfig, S: Stream<Item = Append<C>> + Unpin> Pace<C, S> {
     pub(crate) fn new(input: S) -> Self {
         Pace {
             input: input.fuse(),
-            merges_entries: true,
             held: None,
             separate: None,
             grown: false,
@@ -105,7 +102,7 @@ impl<C: RaftTypeConfig, S: Stream<Item = Append<C>> + Unpin> Pace<C, S> {
 
     /// Adds the appends that are ready to `held`. Returns Pending if it has room for more.
     pub(crate) fn collect(&mut self, context: &mut Context) -> Poll<()> {
-        let merges = self.merges_entries && !self.last_was_large && self.busy > 0;
+        let merges = !self.last_was_large && self.busy > 0;
         let enough = if merges { MERGED_ENTRIES_MAX } else { 1 };
         while self.entries() < enough && self.separate.is_none() {
             let Some(mut next) = std::task::ready!(self.input.poll_next_unpin(context)) else {

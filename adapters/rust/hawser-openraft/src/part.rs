@@ -2,7 +2,6 @@
 
 use crate::encoding::{encode, read, write};
 use crate::entry_check::EntryCheck;
-use crate::limits::{Limits, MESSAGE_OVERHEAD};
 use crate::version::log_id_of;
 use openraft::raft::AppendEntriesRequest;
 use openraft::RaftTypeConfig;
@@ -13,18 +12,19 @@ pub(crate) fn encode_header<C: RaftTypeConfig>(append: &AppendEntriesRequest<C>)
     encode(&(&append.vote, &append.prev_log_id, &append.leader_commit))
 }
 
-/// Encodes the header and the first entries of `append`, and removes these entries from it.
+/// Encodes the header and the first entries of `append`, and removes these entries from it. Only the first
+/// entry can take the part beyond `bytes_max`.
 pub(crate) fn take_part<C: RaftTypeConfig>(
     append: &mut AppendEntriesRequest<C>,
-    limits: Limits,
+    bytes_max: usize,
     check: EntryCheck,
 ) -> io::Result<Vec<u8>> {
     let mut part = encode_header(append)?;
     let mut taken = 0;
-    while taken < append.entries.len() && (taken == 0 || part.len() < limits.part_bytes) {
+    while taken < append.entries.len() && (taken == 0 || part.len() < bytes_max) {
         let before = part.len();
         write(&mut part, &append.entries[taken])?;
-        if taken > 0 && part.len() + MESSAGE_OVERHEAD > limits.bytes {
+        if taken > 0 && part.len() > bytes_max {
             part.truncate(before);
             break;
         }

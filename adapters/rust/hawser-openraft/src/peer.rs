@@ -3,7 +3,6 @@
 use crate::addresses::Addresses;
 use crate::backlog::Backlogs;
 use crate::compat_large_entries::LargeEntryCheck;
-use crate::precedence::Precedence;
 use crate::transfer::Transfers;
 use crate::window::Window;
 use hawser::Node;
@@ -18,10 +17,17 @@ pub(crate) struct Peer {
     pub(crate) window: Arc<Window>,
     pub(crate) backlogs: Backlogs,
     pub(crate) snapshots: Transfers,
-    pub(crate) precedence: Precedence,
     /// Separate from `snapshots`, so that no write waits until a new node is filled.
     pub(crate) large_entries: Transfers,
     pub(crate) large_entry_check: LargeEntryCheck,
+}
+
+impl Peer {
+    /// Returns the size of the largest request that fits into a call, with room for its endpoint and its group.
+    pub(crate) fn call_bytes_max(&self) -> usize {
+        const ADDRESS_BYTES: usize = 64;
+        self.node.sender().payload_bytes_max(self.id, 1).unwrap_or(0).saturating_sub(ADDRESS_BYTES)
+    }
 }
 
 /// Keeps an address among those of a peer.
@@ -67,7 +73,6 @@ impl Peers {
             window: Arc::new(Window::new(self.node.memory_bytes_max())),
             backlogs: Backlogs::default(),
             snapshots: Transfers::default(),
-            precedence: Precedence::default(),
             large_entries: Transfers::default(),
             large_entry_check: LargeEntryCheck::default(),
         });

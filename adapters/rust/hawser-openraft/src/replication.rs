@@ -18,7 +18,6 @@ use std::time::{Duration, Instant};
 struct Part {
     /// The index of the last entry, as in messages.
     last: u64,
-    entries: u64,
     sent: Instant,
     _share: Share,
 }
@@ -58,7 +57,7 @@ impl Replication {
         let bytes = outlet.send(append, share.bytes_max())?;
         let (last, entries) = (index_of::<C>(&append.prev_log_id), before - append.entries.len());
         share.add(cost_of(bytes, entries));
-        self.open = Some(Part { last, entries: entries as u64, sent: Instant::now(), _share: share });
+        self.open = Some(Part { last, sent: Instant::now(), _share: share });
         (self.outlet, self.outcome) = (Some(outlet), None);
         Ok(())
     }
@@ -68,9 +67,7 @@ impl Replication {
         while let Some(outlet) = &mut self.outlet {
             let outcome = ready!(outlet.poll::<C>(context, usize::from(self.open.is_some())));
             match (&outcome, &self.open) {
-                (Outcome::Stored(index), Some(part)) if *index == part.last => {
-                    self.peer.precedence.confirmed(part.entries)
-                }
+                (Outcome::Stored(index), Some(part)) if *index == part.last => {}
                 (Outcome::Stored(_), _) => continue,
                 _ => self.outlet = None,
             }

@@ -2,7 +2,7 @@
 
 use crate::endpoint::{Endpoint, HELLO, LARGE_ASK, LARGE_ENTRY};
 use crate::inbox::Inboxes;
-use crate::limits::Limits;
+use crate::limits::QueueLimits;
 use crate::message::{Origin, Outcome, MSG_APP, MSG_APP_RESP};
 use crate::server::Serve;
 use hawser::{EntryViews, Evidence, Handler, LeaderLoss, LossReason, MessageView, Reason, Request, Status};
@@ -15,7 +15,9 @@ pub(crate) struct Shared {
     /// The Raft of each group.
     pub(crate) servers: Mutex<HashMap<u64, Arc<dyn Serve>>>,
     pub(crate) inboxes: Inboxes,
-    pub(crate) limits: Limits,
+    pub(crate) queue: QueueLimits,
+    /// The response to [`HELLO`].
+    pub(crate) hello: Vec<u8>,
     /// Set as soon as the node exists.
     pub(crate) sender: OnceLock<hawser::Sender>,
     pub(crate) snapshot_directory: PathBuf,
@@ -139,7 +141,7 @@ impl<H: Handler> Handler for Router<H> {
     fn call(&self, mut request: Request) {
         if request.endpoint == HELLO {
             return match self.shared.sender.get() {
-                Some(_) => request.respond(&self.shared.limits.encode()),
+                Some(_) => request.respond(&self.shared.hello),
                 None => request.fail(Status::ServerError, "the node is starting"),
             };
         }
@@ -254,7 +256,8 @@ mod tests {
         let shared = Shared {
             servers: Mutex::default(),
             inboxes: Inboxes::new(),
-            limits: Limits::NONE,
+            queue: QueueLimits { messages: usize::MAX, bytes: usize::MAX },
+            hello: Vec::new(),
             sender: follower.sender().into(),
             snapshot_directory: PathBuf::new(),
         };

@@ -6,7 +6,7 @@ use crate::endpoint::Endpoint;
 use crate::follower::{Follower, Reply};
 use crate::large_entry;
 use crate::members::Members;
-use crate::memory::{cost_of, Charge, Memory, NO_MEMORY};
+use crate::memory::{cost_of, Charge, NO_MEMORY};
 use crate::message::{index_of, read_append, Origin, Outcome};
 use crate::part::decode_part;
 use crate::replica::{Control, Handled, Replica};
@@ -72,7 +72,6 @@ pub(crate) struct Server<R: Replica> {
     sender: hawser::Sender,
     snapshot_directory: PathBuf,
     follower: Follower<R::Types>,
-    memory: Arc<Memory>,
     /// True from the replacement of a heartbeat until Raft has read what was in its channel then.
     is_blocked: Arc<AtomicBool>,
     names: NameCheck,
@@ -84,13 +83,12 @@ pub(crate) struct Server<R: Replica> {
 impl<R: Replica> Serve for Server<R> {
     fn call(self: Arc<Self>, endpoint: Endpoint, mut request: Request) {
         if endpoint == Endpoint::Append {
-            let waiting = match self.follower.check_room() {
-                Ok(waiting) => waiting,
-                Err(text) => return request.fail(Status::ServerError, &text),
-            };
+            if let Err(text) = self.follower.check_room() {
+                return request.fail(Status::ServerError, &text);
+            }
             let (from, data) = (request.from, std::mem::take(&mut request.data));
             let read = || self.read_part(from, &data);
-            return self.start_append(read, cost_of(data.len(), 0), waiting, Reply::Call(request));
+            return self.start_append(from, read, cost_of(data.len(), 0), Reply::Call(request));
         }
         // A replaced heartbeat stays in Raft's channel, so they would pile up there.
         if endpoint == Endpoint::Heartbeat && self.is_blocked.load(Ordering::Relaxed) {
@@ -121,11 +119,11 @@ impl<R: Replica> Serve for Server<R> {
     }
 
     fn message(&self, origin: Origin, message: &MessageView, entries: EntryViews) -> Result<(), String> {
-        let waiting = self.follower.check_room()?;
+        self.follower.check_room()?;
         let bytes = entries.clone().map(|entry| entry.data.len()).sum();
         // openraft cannot repeat an append without entries after a refusal that is no error.
         let cost = if entries.len() == 0 { 0 } else { cost_of(bytes, entries.len()) };
-        self.start_append(|| read_append(message, entries), cost, waiting, Reply::Message(origin));
+        self.start_append(origin.node, || read_append(message, entries), cost, Reply::Message(origin));
         Ok(())
     }
 
@@ -158,7 +156,6 @@ impl<R: Replica> Server<R> {
         raft: R,
         group: u64,
         sender: hawser::Sender,
-        memory: Arc<Memory>,
         snapshot_directory: PathBuf,
         names: NameCheck,
         membership: Membership,
@@ -172,7 +169,6 @@ impl<R: Replica> Server<R> {
             sender,
             snapshot_directory,
             follower,
-            memory,
             is_blocked,
             names,
             waiting,
@@ -230,22 +226,21 @@ impl<R: Replica> Server<R> {
     }
 
     /// Passes the append that `read` returns to Raft if there is memory for it. A refusal follows the responses
-    /// to the earlier appends, which have `waiting` bytes, so that the leader sees their progress.
+    /// to the earlier appends, so that the leader sees their progress.
     fn start_append(
         &self,
+        leader: u64,
         read: impl FnOnce() -> io::Result<Append<R::Types>>,
         cost: usize,
-        waiting: usize,
         reply: Reply,
     ) {
-        let mut charge = Charge::new(self.memory.clone());
-        let fits = cost == 0 || charge.grow(cost, waiting);
-        let appended = match fits.then(read) {
+        let charge = Charge::new(&self.sender, leader, self.group, cost);
+        let appended = match charge.is_some().then(read) {
             Some(Ok(decoded)) => self.raft.append(decoded),
             Some(Err(error)) => ready(Err(error.to_string())).boxed(),
             None => ready(Err(NO_MEMORY.into())).boxed(),
         };
-        self.follower.start(appended, charge, reply);
+        self.follower.start(appended, charge.unwrap_or_default(), reply);
     }
 
     /// Returns the append in the content of a call, and its memory.
@@ -253,10 +248,12 @@ impl<R: Replica> Server<R> {
         self: &Arc<Self>,
         request: &mut Request,
     ) -> io::Result<(Append<R::Types>, Charge)> {
-        let mut charge = Charge::new(self.memory.clone());
-        let grow = |bytes| self.follower.check_room().is_ok_and(|waiting| charge.grow(bytes, waiting));
-        let part = large_entry::receive(request.take_content()?, grow).await?;
         let (server, leader) = (self.clone(), request.from);
+        let charge = |bytes| {
+            self.follower.check_room().ok()?;
+            Charge::new(&self.sender, leader, self.group, bytes)
+        };
+        let (part, charge) = large_entry::receive(request.take_content()?, charge).await?;
         Ok((tokio::task::spawn_blocking(move || server.read_part(leader, &part)).await??, charge))
     }
 

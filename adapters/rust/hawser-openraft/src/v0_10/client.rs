@@ -5,6 +5,7 @@ use super::source::Source;
 use crate::client::{Client, Later};
 use crate::encoding::encode;
 use crate::endpoint::Endpoint;
+use crate::limits::PART_BYTES;
 use crate::part::take_part;
 use crate::stalls::{SILENCE, STALLED};
 use crate::version::{AnySnapshot, Rpc};
@@ -37,7 +38,11 @@ impl<C: RaftTypeConfig, D: AnySnapshot> Client<C, D> {
             Endpoint::Append => self.limit_of_append(option),
             _ => option.soft_ttl(),
         };
-        self.call(self.appends, take_part(&mut append, self.shared.limits, self.check), limit)
+        self.call(
+            self.appends,
+            take_part(&mut append, self.peer.call_bytes_max().min(PART_BYTES), self.check),
+            limit,
+        )
     }
 
     /// Sends a stream of appends.

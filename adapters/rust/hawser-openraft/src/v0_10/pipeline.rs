@@ -8,7 +8,6 @@ use crate::memory::{cost_of, NO_MEMORY};
 use crate::message::{index_of, Outcome};
 use crate::outlet::Outlet;
 use crate::pace::Pace;
-use crate::peer::Peer;
 use crate::router::Shared;
 use crate::stalls::{Stalls, STALLED};
 use crate::version::Rpc;
@@ -70,19 +69,15 @@ pub(crate) struct Pipeline<C: RaftTypeConfig> {
     /// True if the stream ends so that the leader can purge its log.
     is_stalled: bool,
     stalls: Arc<Stalls>,
-    peer: Arc<Peer>,
     shared: Arc<Shared>,
     group: u64,
 }
 
 impl<C: RaftTypeConfig> Pipeline<C> {
     pub(crate) fn new<D>(client: &Client<C, D>, source: Source<C>, outlet: Outlet) -> Self {
-        let mut pace = Pace::new(source);
-        // A merged append could exceed a limit of the follower that no append of openraft exceeds.
-        pace.merges_entries = outlet.knows_limits();
         Pipeline {
             outlet,
-            pace,
+            pace: Pace::new(source),
             unsent: None,
             open: VecDeque::new(),
             open_bytes: 0,
@@ -94,7 +89,6 @@ impl<C: RaftTypeConfig> Pipeline<C> {
             silence: Duration::ZERO,
             is_stalled: false,
             stalls: client.stalls.clone(),
-            peer: client.peer.clone(),
             shared: client.shared.clone(),
             group: client.group,
         }
@@ -229,7 +223,6 @@ impl<C: RaftTypeConfig> Pipeline<C> {
         let silence = std::mem::take(&mut self.silence);
         if index > self.open[0].previous {
             self.stalls.confirmed(silence);
-            self.peer.precedence.confirmed(index - self.open[0].previous);
         }
         for part in self.open.range(..=position) {
             self.open_bytes -= part.bytes;

@@ -124,8 +124,8 @@ async fn stalled_groups_share_one_window_and_other_group_goes_on() {
     assert!(ended(results.next()).await.unwrap().is_ok());
 }
 
-#[tokio::test]
-async fn follower_refuses_appends_of_stalled_group_at_its_memory_limit() {
+/// Sends `entries` of 1 MiB to a stalled group with a limit of 16 MiB, and returns how many it accepts.
+async fn accepted_by_stalled_group(entries: u64) -> u64 {
     let leader = Network::new(Options::new(1, "test")).unwrap().check_entries(false);
     let network = Network::new(Options::new(2, "test").set("memory_bytes_max", "16777216")).unwrap();
     leader.node().set_peer(2, &network.node().address()).unwrap();
@@ -134,13 +134,22 @@ async fn follower_refuses_appends_of_stalled_group_at_its_memory_limit() {
     let (mut client, mut other) = (client_of(&leader, 2).await, client_of(&leader.group(7), 2).await);
     last_result(&mut client, vec![append(0..1, None)]).await.unwrap();
     let stalled = follower.disk.stall().await;
-    let mut results = send(&mut client, vec![append_with(1..11, 1 << 20)]).await;
+    let mut results = send(&mut client, vec![append_with(1..entries + 1, 1 << 20)]).await;
     assert!(results.next().now_or_never().is_none());
     // This append follows the others on the connection.
-    assert_eq!(last_result(&mut other, vec![append_with(0..3, 1 << 20)]).await, Ok(Some(id(2))));
+    assert_eq!(last_result(&mut other, vec![append_with(0..1, 1 << 20)]).await, Ok(Some(id(0))));
     drop(stalled);
-    // The stream ends without an error, after the entries that fit into a quarter of the limit.
-    assert_eq!(ended(results.collect::<Vec<_>>()).await.pop(), Some(Ok(Ok(Some(id(3))))));
+    // The stream ends without an error.
+    ended(results.collect::<Vec<_>>()).await.pop().unwrap().unwrap().unwrap().unwrap().index
+}
+
+#[tokio::test]
+async fn follower_refuses_appends_of_stalled_group_at_a_third_of_its_memory() {
+    for entries in [10, 100] {
+        // The node's own buffers can take a part of the limit.
+        let accepted = accepted_by_stalled_group(entries).await;
+        assert!((3..=5).contains(&accepted), "{accepted} of {entries}");
+    }
 }
 
 #[tokio::test]
