@@ -28,10 +28,9 @@
  * raft_errmsg names the length, and nothing is stored or sent. libraft 0.22 has then freed the
  * buffer and counted the entry, so its server must be restarted. The limits in the options bound
  * the memory that a slow follower takes in the transport, but not the length of libraft's log. A
- * follower accepts no further entries while half of the memory of its container waits for its disk.
- * An entry above message_bytes_max of either server travels like a snapshot, and later entries wait
- * for it. The leader finds the lower limits of a follower by halving its appends, which takes a
- * heartbeat for each step, and tries twice the size every 10 s.
+ * follower accepts no further entries while those that wait for its disk take a third of
+ * memory_bytes_max. An entry above message_bytes_max of either server travels like a snapshot, and
+ * later entries wait for it.
  *
  * Disks. A leader of libraft 0.22 refuses entries with RAFT_NOSPACE while a majority has reserved
  * less than raft_set_capacity_threshold. Each follower applies its own threshold, from the time at
@@ -103,6 +102,15 @@ int hawser_raft_io_set_option(struct raft_io* io, const char* name, const char* 
  * RAFT_INVALID with a description in io->errmsg. */
 int hawser_raft_io_set_fast_election(struct raft_io* io, const char* fast_election,
                                      uint32_t peer_suspect_ms);
+
+/* Starts the admin server for hawserctl, the status page and metrics (docs/operating.md), which
+ * runs until raft_close. Call it after raft_init. `options` has the format of hawser_create, for
+ * example "admin_address=127.0.0.1:7101\nadmin_http_address=127.0.0.1:7201"; options that do not
+ * concern the admin server have no effect. If its addresses or permissions need TLS, it uses the
+ * files of `io`. A static program must also link hawser-admin-static. Returns 0, RAFT_INVALID, or
+ * RAFT_IOERR if an address is in use or the admin server is not installed, with a description in
+ * io->errmsg. */
+int hawser_raft_io_start_admin(struct raft_io* io, const char* options);
 
 /* Frees the resources of `io`. Call it inside or after the callback of raft_close, or right after
  * raft_init if that failed. */
