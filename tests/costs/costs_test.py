@@ -16,7 +16,7 @@ from callgrind import COLUMNS, Dump, Table
 
 sys.path[:0] = [os.path.abspath("tests/packaging"), os.path.abspath("tests/situations")]
 import installed  # noqa: E402
-from certificates import Authority  # noqa: E402
+from driver.certificates import Authority  # noqa: E402
 
 TOLERANCE = 0.01
 # Where the linker puts the code changes the count by a page or two.

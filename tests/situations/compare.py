@@ -13,15 +13,12 @@ from dataclasses import asdict
 from functools import partial
 from pathlib import Path
 
-import contests
-import entry_files
-import measurements
-import network
-import results
-from contests import Contest, Raft
 from draws import plan, report, series
-from member import Program, Unsupported
-from results import Column, median, ratio
+from driver import network
+from driver.member import Program, Unsupported
+from measuring import contests, entry_files, measurements, results
+from measuring.contests import Contest, Raft
+from measuring.results import Column, median, ratio
 from waiting import Broken, NotYet, until
 
 # Five members on a busy machine need the log and the long timeouts of the situations.

@@ -4,9 +4,7 @@ import lzma
 import tempfile
 import unittest
 
-import contests
-import entry_files
-import results
+from measuring import contests, entry_files, results
 
 
 class ResultsTest(unittest.TestCase):

@@ -11,13 +11,12 @@ import json
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
-import network
-import pauses
-import waits
-from cluster import MEMBERS
-from member import Program
-from setups import Setup
-from wait_table import SURVIVING
+from driver import network
+from driver.cluster import MEMBERS
+from driver.member import Program
+from driver.setups import Setup
+from measuring import pauses, waits
+from measuring.wait_table import SURVIVING
 
 
 def measure(program: Program, count: int, offset: int) -> list[float]:

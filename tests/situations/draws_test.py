@@ -5,11 +5,11 @@ import time
 import unittest
 from unittest import mock
 
-from contests import RAFTS
 from draws import plan, report
 from draws.plan import Draw, draw_of
 from draws.verdict import Pair, Record, Run
 from draws.writers import Writers
+from measuring.contests import RAFTS
 
 HASHICORP = RAFTS["hashicorp"]
 STOCK = Run(per_s=100, p50_ms=10, elections=1)

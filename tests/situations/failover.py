@@ -12,22 +12,15 @@ from functools import partial
 from pathlib import Path
 from typing import Iterable
 
-import contests
-import gap_table
-import gaps
-import lease_reads
-import living_leader
-import network
-import pauses
-import side_by_side
-import wait_table
-import waits
-from card import Card
-from lease_reads import Verdict
-from member import Program
-from pause_table import Cell, Pause, Table
-from setups import Setup
-from side_by_side import Job
+from checks import lease_reads, living_leader
+from checks.lease_reads import Verdict
+from driver import network, side_by_side
+from driver.card import Card
+from driver.member import Program
+from driver.setups import Setup
+from driver.side_by_side import Job
+from measuring import contests, gap_table, gaps, pauses, wait_table, waits
+from measuring.pause_table import Cell, Pause, Table
 
 # Porcupine's memory grows with the square of the length of a history.
 FAULTS_PER_HISTORY = 50

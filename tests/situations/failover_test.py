@@ -5,12 +5,12 @@ import tempfile
 import unittest
 from pathlib import Path
 
-import register
-import wait_table
-from election_log import ElectionLog, Lines
-from pause_table import Cell, Pause, Table, is_slower
-from register import Read, WriteTimes
-from wait_table import Wait
+from checks import register
+from checks.election_log import ElectionLog, Lines
+from checks.register import Read, WriteTimes
+from measuring import wait_table
+from measuring.pause_table import Cell, Pause, Table, is_slower
+from measuring.wait_table import Wait
 
 FAST, OWN = Cell("kill", 3, "fast"), Cell("kill", 3, "own")
 

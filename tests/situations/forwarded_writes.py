@@ -8,14 +8,13 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-import lease_reads
-import network
-import side_by_side
+from checks import lease_reads
+from checks.lease_reads import Verdict
+from driver import network, side_by_side
+from driver.member import Program
+from driver.setups import Setup
+from driver.side_by_side import Job
 from failover import FAULTS_PER_HISTORY, NETWORKS
-from lease_reads import Verdict
-from member import Program
-from setups import Setup
-from side_by_side import Job
 
 
 def _program(prefix: Path, member: Path, option: str) -> Program:

@@ -3,8 +3,8 @@
 import json
 import unittest
 
-import gap_table
-from gap_table import Cell, Gap, Loss, Table
+from measuring import gap_table
+from measuring.gap_table import Cell, Gap, Loss, Table
 
 OWN, ON = Cell("leader", 3, 0.1, "own"), Cell("leader", 3, 0.1, "on")
 

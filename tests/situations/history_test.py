@@ -2,7 +2,7 @@
 
 import unittest
 
-from history import Writes
+from checks.history import Writes
 from waiting import Broken, NotYet
 
 

@@ -10,9 +10,9 @@ import shutil
 import sys
 from pathlib import Path
 
-import contests
 import toolchains
 from builds import ROOT, Build, run
+from measuring import contests
 from soak.builds import build_card
 
 

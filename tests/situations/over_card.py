@@ -15,14 +15,13 @@ from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
 
-import contests
-import network
-import operator_view
-import results
-from card import Card
-from cluster import MEMBERS, Cluster
-from member import Program
-from results import Figures, median, ratio
+from checks import operator_view
+from driver import network
+from driver.card import Card
+from driver.cluster import MEMBERS, Cluster
+from driver.member import Program
+from measuring import contests, results
+from measuring.results import Figures, median, ratio
 from waiting import PATIENCE_S, NotYet, expect
 
 ENTRY_BYTES = 128

@@ -4,8 +4,8 @@ import socket
 import time
 import unittest
 
-import emulated_path
-from emulated_path import Shape
+from driver import emulated_path
+from driver.emulated_path import Shape
 
 
 def packet(number: int, size: int = 30, source: int = 1) -> bytes:

@@ -7,8 +7,8 @@ import sys
 import unittest
 from pathlib import Path
 
-import register
-from register import Read, WriteTimes
+from checks import register
+from checks.register import Read, WriteTimes
 from waiting import Broken
 
 sys.path.insert(0, os.path.abspath("tests/packaging"))

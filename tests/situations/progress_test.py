@@ -6,13 +6,13 @@ from pathlib import Path
 from typing import Callable
 from unittest import mock
 
-import living_leader
-import member
 import run_soak
-from election_log import Lines
-from member import Member, Process, Program
-from network import LoopbackHost
-from setups import Setup
+from checks import living_leader
+from checks.election_log import Lines
+from driver import member
+from driver.member import Member, Process, Program
+from driver.network import LoopbackHost
+from driver.setups import Setup
 from soak.memory import MemoryLimit
 from soak.plan import MIB, Plan
 from soak.progress import CatchUp, Disturbances, Position, Service

@@ -9,8 +9,8 @@ from pathlib import Path
 
 sys.path[:0] = [os.path.abspath("tests/packaging"), os.path.abspath("tests/situations")]
 import installed  # noqa: E402
-import network  # noqa: E402
 import releases  # noqa: E402
+from driver import network  # noqa: E402
 
 CARD = "--card=bench/card/libhawser_card.so"
 

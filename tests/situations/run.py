@@ -11,13 +11,11 @@ import tempfile
 import time
 from pathlib import Path
 
-import leaks
-import network
-import operator_view
-import situations
-from card import Card
-from cluster import Cluster
-from member import Program
+from checks import leaks, operator_view, situations
+from driver import network
+from driver.card import Card
+from driver.cluster import Cluster
+from driver.member import Program
 from waiting import Broken
 
 SHORT_FORM = ("steady", "leader_killed", "replaced", "slow_follower", "snapshot_slow",

@@ -16,12 +16,10 @@ from functools import partial
 from pathlib import Path
 from typing import Iterator
 
-import member
-import network
-import side_by_side
 import toolchains
 import waiting
-from member import Program
+from driver import member, network, side_by_side
+from driver.member import Program
 from soak import builds, groups
 from soak.plan import ROTATION, Plan, plan_of
 from soak.progress import OUTAGE_S

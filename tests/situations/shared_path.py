@@ -15,11 +15,8 @@ from functools import partial
 from pathlib import Path
 from typing import Iterator
 
-import competing_flow
-import emulated_path
-import network
-import side_by_side
-from network import Host
+from driver import competing_flow, emulated_path, network, side_by_side
+from driver.network import Host
 from waiting import expect, until
 
 SHAPE = emulated_path.Shape(round_trip_ms=30, mbit=50, queue_ms=30)

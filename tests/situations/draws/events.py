@@ -4,11 +4,11 @@ import time
 from functools import partial
 from typing import Callable
 
-import drops
-import measurements
-from cluster import Cluster
 from draws.plan import Draw
-from member import Member
+from driver import drops
+from driver.cluster import Cluster
+from driver.member import Member
+from measuring import measurements
 from waiting import expect, until
 
 

@@ -5,8 +5,8 @@ import random
 from dataclasses import asdict, dataclass, fields, replace
 from typing import Any, Callable
 
-from contests import MIB, Raft
-from emulated_path import Shape
+from driver.emulated_path import Shape
+from measuring.contests import MIB, Raft
 from soak.plan import KIB, log_uniform
 
 EVENTS = ("none", "leader_outage", "follower_outage", "member", "snapshot", "certificates")

@@ -8,14 +8,13 @@ from functools import partial
 from pathlib import Path
 from typing import Iterator
 
-import emulated_path
-import side_by_side
 import waiting
-from contests import Raft
 from draws import report, trial
 from draws.plan import Draw
 from draws.verdict import Pair, Record, Run
-from member import Program, Unsupported
+from driver import emulated_path, side_by_side
+from driver.member import Program, Unsupported
+from measuring.contests import Raft
 from waiting import Broken, NotYet
 
 PATIENCE_S = 25  # For each step of a run, such as the first election, or the end of an event.

@@ -10,20 +10,18 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Callable, Iterator
 
-import competing_flow
-import emulated_path
-import faults
-import operator_view
-from certificates import Authority
-from cluster import MEMBERS, Cluster
-from contests import Raft
+from checks import operator_view
 from draws import events
 from draws.plan import Draw
 from draws.verdict import Run
 from draws.writers import Writers
-from member import Program
-from network import Host
-from results import quantile
+from driver import competing_flow, emulated_path, faults
+from driver.certificates import Authority
+from driver.cluster import MEMBERS, Cluster
+from driver.member import Program
+from driver.network import Host
+from measuring.contests import Raft
+from measuring.results import quantile
 from waiting import Broken, NotYet, expect
 
 # The default of hashicorp/raft, etcd and C-Raft. Those of the others are too short for a long path.

@@ -9,7 +9,7 @@ from functools import partial
 from typing import Iterator
 
 from draws.plan import Draw
-from member import Member
+from driver.member import Member
 
 # Above this rate, several clients write at the same moment, and share a request of the driver.
 REQUESTS_PER_S_MAX = 100

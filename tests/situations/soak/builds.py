@@ -10,7 +10,7 @@ from pathlib import Path
 import releases
 import toolchains
 from builds import ROOT, Build, run
-from member import Program
+from driver.member import Program
 from soak import groups
 from soak.site import Programs
 

@@ -9,8 +9,8 @@ from contextlib import suppress
 from functools import partial
 from typing import Callable
 
-from cluster import Cluster
-from member import Member
+from driver.cluster import Cluster
+from driver.member import Member
 from soak.commands import SIZE_SHIFT, Commands, Read
 from soak.plan import MIB, Plan, log_uniform
 from soak.progress import Service

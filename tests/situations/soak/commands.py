@@ -11,7 +11,7 @@ import time
 from collections import Counter
 from typing import NamedTuple
 
-from history import CORRUPT, Writes
+from checks.history import CORRUPT, Writes
 from waiting import Broken, expect
 
 NUMBER_BYTES = 8

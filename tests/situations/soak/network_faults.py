@@ -5,10 +5,8 @@ import time
 from contextlib import contextmanager
 from typing import Iterator
 
-import drops
-import faults
-import sidecars
-from member import Member
+from driver import drops, faults, sidecars
+from driver.member import Member
 from soak.plan import log_uniform
 from soak.storm import Kind, Storm
 

@@ -4,9 +4,9 @@ import random
 from contextlib import contextmanager, suppress
 from typing import Callable, Iterator
 
-import operator_view
-from cluster import LONG_TIMEOUT_S
-from member import Member
+from checks import operator_view
+from driver.cluster import LONG_TIMEOUT_S
+from driver.member import Member
 from soak.plan import log_uniform
 from soak.progress import CATCH_UP_S
 from soak.storm import Storm

@@ -4,7 +4,7 @@ import math
 import random
 from dataclasses import dataclass, field
 
-from emulated_path import Shape
+from driver.emulated_path import Shape
 from soak.rafts import Raft
 
 STORMS = 2

@@ -5,9 +5,8 @@ import time
 from contextlib import ExitStack, contextmanager, suppress
 from typing import Iterator
 
-import drops
-import faults
-from member import Member
+from driver import drops, faults
+from driver.member import Member
 from soak.network_faults import limited
 from soak.plan import MIB, log_uniform
 from soak.storm import Kind, Storm

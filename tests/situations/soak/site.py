@@ -5,16 +5,14 @@ from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-import competing_flow
-import emulated_path
-import faults
-import operator_view
-from card import Card
-from certificates import Authority
-from cluster import Cluster
-from member import Program
-from network import Host, address_of_host
-from sidecars import ProxiedHost
+from checks import operator_view
+from driver import competing_flow, emulated_path, faults
+from driver.card import Card
+from driver.certificates import Authority
+from driver.cluster import Cluster
+from driver.member import Program
+from driver.network import Host, address_of_host
+from driver.sidecars import ProxiedHost
 from soak.plan import STORMS, Plan
 
 

@@ -10,8 +10,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Callable, Iterator, NamedTuple
 
-from cluster import Cluster
-from member import Member
+from driver.cluster import Cluster
+from driver.member import Member
 from soak.plan import Plan
 from soak.watcher import Watcher
 from waiting import until

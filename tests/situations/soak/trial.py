@@ -8,10 +8,9 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-import faults
-import leaks
-import operator_view
 import waiting
+from checks import leaks, operator_view
+from driver import faults
 from soak import schedule
 from soak.clients import Clients
 from soak.commands import Commands

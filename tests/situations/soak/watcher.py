@@ -5,8 +5,8 @@ import time
 from functools import partial
 from typing import Callable
 
-from cluster import Cluster
-from member import Member, Process
+from driver.cluster import Cluster
+from driver.member import Member, Process
 from soak.commands import Commands
 from soak.fields import Fields
 from soak.progress import Disturbances

@@ -9,8 +9,8 @@ from multiprocessing.connection import Connection, wait
 from multiprocessing.process import BaseProcess
 from typing import Any, Callable, Iterable, TypeVar
 
-import network
-from member import Unsupported
+from driver import network
+from driver.member import Unsupported
 from waiting import Broken, NotYet
 
 FORK = multiprocessing.get_context("fork")

@@ -8,13 +8,13 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from typing import Iterator, NamedTuple
 
-import faults
-from cluster import Cluster
-from election_log import ElectionLog
-from member import Member
-from pause_table import Pause
-from setups import Setup
-from side_by_side import FORK
+from checks.election_log import ElectionLog
+from driver import faults
+from driver.cluster import Cluster
+from driver.member import Member
+from driver.setups import Setup
+from driver.side_by_side import FORK
+from measuring.pause_table import Pause
 from waiting import PATIENCE_S, Broken, NotYet, expect, until
 
 # The interval between two attempts is this share of the pause so far, but has a minimum.

@@ -4,7 +4,7 @@ import json
 import statistics
 from typing import Iterable, NamedTuple
 
-from pause_table import Cell, milliseconds
+from measuring.pause_table import Cell, milliseconds
 
 SURVIVING, FAILED = "surviving", "failed"
 

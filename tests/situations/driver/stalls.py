@@ -6,8 +6,8 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Callable, Iterator
 
-from cluster import Cluster
-from sidecars import ProxiedHost
+from driver.cluster import Cluster
+from driver.sidecars import ProxiedHost
 from waiting import NotYet
 
 PROBE_PAUSE_S = 0.02

@@ -6,18 +6,15 @@ from contextlib import ExitStack
 from functools import partial
 from typing import Callable, Iterator, NamedTuple
 
-import drops
-import emulated_path
-import faults
-import gap_table
-import operator_view
-import sidecars
-from cluster import CLIENT_TIMEOUT_S, Cluster
-from emulated_path import Shape
-from gap_table import Gap, Loss, Trial
-from member import Member
-from pauses import POLL_SHARE, SHORT_POLL_S
-from setups import Setup
+from checks import operator_view
+from driver import drops, emulated_path, faults, sidecars
+from driver.cluster import CLIENT_TIMEOUT_S, Cluster
+from driver.emulated_path import Shape
+from driver.member import Member
+from driver.setups import Setup
+from measuring import gap_table
+from measuring.gap_table import Gap, Loss, Trial
+from measuring.pauses import POLL_SHARE, SHORT_POLL_S
 from waiting import PATIENCE_S, Broken, until
 
 # The router alone has about this round trip.

@@ -5,7 +5,7 @@ import threading
 from contextlib import ExitStack, closing, contextmanager, suppress
 from typing import Callable, Iterator
 
-from network import Host
+from driver.network import Host
 
 SINK_HOST = 250
 BLOCK_BYTES = 1 << 18

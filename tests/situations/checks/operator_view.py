@@ -7,8 +7,8 @@ from collections import Counter
 from threading import Event
 from typing import Any
 
-from cluster import Cluster
-from member import Member
+from driver.cluster import Cluster
+from driver.member import Member
 from waiting import Broken, NotYet, expect, until
 
 TOKEN_FILE = "admin.token"  # In the directory of a cluster.

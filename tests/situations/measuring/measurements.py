@@ -12,15 +12,14 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Callable, Iterator
 
-import emulated_path
-import entry_files
-import network
-import operator_view
-from certificates import Authority
-from cluster import LONG_TIMEOUT_S, MEMBERS, Cluster
-from contests import MIB, Contest, Raft
-from member import Member, Program, Unsupported
-from results import Figures, figures_of_times, quantile
+from checks import operator_view
+from driver import emulated_path, network
+from driver.certificates import Authority
+from driver.cluster import LONG_TIMEOUT_S, MEMBERS, Cluster
+from driver.member import Member, Program, Unsupported
+from measuring import entry_files
+from measuring.contests import MIB, Contest, Raft
+from measuring.results import Figures, figures_of_times, quantile
 from waiting import PATIENCE_S, Broken, NotYet, expect, until
 
 # No log is shortened during a measurement.

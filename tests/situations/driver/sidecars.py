@@ -7,9 +7,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Iterator
 
-from cluster import Cluster
-from member import Member, Process
-from network import RAFT_PORT, Host
+from driver.cluster import Cluster
+from driver.member import Member, Process
+from driver.network import RAFT_PORT, Host
 from waiting import PATIENCE_S, Broken
 
 HIDDEN_PORT = 7501

@@ -9,12 +9,12 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field, replace
 from typing import Iterator
 
-import pauses
-from cluster import Cluster
-from member import Member
-from pauses import Kind
-from setups import Setup
-from wait_table import FAILED, SURVIVING, Wait
+from driver.cluster import Cluster
+from driver.member import Member
+from driver.setups import Setup
+from measuring import pauses
+from measuring.pauses import Kind
+from measuring.wait_table import FAILED, SURVIVING, Wait
 from waiting import PATIENCE_S, Broken, NotYet, until
 
 KINDS = ("freeze", "cut", "kill")

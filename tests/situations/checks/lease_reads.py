@@ -8,15 +8,14 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Callable, Iterator, NamedTuple
 
-import faults
-import register
-import sidecars
-from cluster import CLIENT_ENTRY_BYTES, Cluster
-from election_log import ElectionLog
-from faults import Fault
-from member import Member
-from register import Read
-from setups import Setup
+from checks import register
+from checks.election_log import ElectionLog
+from checks.register import Read
+from driver import faults, sidecars
+from driver.cluster import CLIENT_ENTRY_BYTES, Cluster
+from driver.faults import Fault
+from driver.member import Member
+from driver.setups import Setup
 from waiting import NotYet, expect, until
 
 READ_PAUSE_S, WRITE_PAUSE_S = 0.04, 0.08

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from functools import cache
 from typing import Iterator, NamedTuple
 
-from network import CUT_TABLE
+from driver.network import CUT_TABLE
 
 ALL_HOSTS = "10.78.0.0/16"
 

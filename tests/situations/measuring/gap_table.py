@@ -4,8 +4,8 @@ import json
 import statistics
 from typing import Callable, Iterable, Iterator, NamedTuple
 
-from pause_table import milliseconds
-from results import quantile
+from measuring.pause_table import milliseconds
+from measuring.results import quantile
 
 # A trial does not count if its gap was longer than planned by more than this.
 EXCESS_MS_MAX = 30

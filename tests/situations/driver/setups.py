@@ -7,11 +7,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Callable, Iterator
 
-from certificates import Authority
-from cluster import MEMBERS, Cluster
-from member import Program
-from network import AnyHost, Host
-from sidecars import ProxiedHost
+from driver.certificates import Authority
+from driver.cluster import MEMBERS, Cluster
+from driver.member import Program
+from driver.network import AnyHost, Host
+from driver.sidecars import ProxiedHost
 from waiting import Broken
 
 

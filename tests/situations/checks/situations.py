@@ -6,13 +6,13 @@ from contextlib import suppress
 from functools import partial
 from typing import Callable
 
-import faults
-import operator_view
-from card import Card
-from cluster import LONG_TIMEOUT_S, Cluster
-from faults import MIB, Fault
-from member import Member, Program, Unsupported
-from network import AnyHost
+from checks import operator_view
+from driver import faults
+from driver.card import Card
+from driver.cluster import LONG_TIMEOUT_S, Cluster
+from driver.faults import MIB, Fault
+from driver.member import Member, Program, Unsupported
+from driver.network import AnyHost
 from waiting import NotYet, expect, until
 
 # Longer than the election timeouts, Hawser's peer_silent_ms, and the 10 s of hashicorp/raft.

@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from certificates import DOMAIN
-from network import ip_of_host
+from driver.certificates import DOMAIN
+from driver.network import ip_of_host
 
 MEMBERS_MAX = 9
 

@@ -4,9 +4,9 @@ import signal
 from contextlib import contextmanager
 from typing import Callable, ContextManager, Iterator
 
-from cluster import LONG_TIMEOUT_S, Cluster
-from member import Member, Unsupported
-from network import BOTH_DIRECTIONS, Host
+from driver.cluster import LONG_TIMEOUT_S, Cluster
+from driver.member import Member, Unsupported
+from driver.network import BOTH_DIRECTIONS, Host
 from waiting import expect, until
 
 MIB = 1 << 20

@@ -4,8 +4,8 @@ import os
 from pathlib import Path
 from typing import NamedTuple
 
-from cluster import Cluster
-from member import Member
+from driver.cluster import Cluster
+from driver.member import Member
 from waiting import expect, until
 
 

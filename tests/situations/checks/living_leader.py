@@ -7,14 +7,12 @@ from dataclasses import replace
 from functools import partial
 from typing import Callable, Iterator, NamedTuple
 
-import faults
-import sidecars
-import situations
-import stalls
-from cluster import LONG_TIMEOUT_S, Cluster
-from election_log import ElectionLog, Lines
-from faults import MIB, Fault
-from setups import Setup
+from checks import situations
+from checks.election_log import ElectionLog, Lines
+from driver import faults, sidecars, stalls
+from driver.cluster import LONG_TIMEOUT_S, Cluster
+from driver.faults import MIB, Fault
+from driver.setups import Setup
 from waiting import Broken, NotYet, expect, until
 
 # One count scales all disturbances. These take longer than a reset, so they are rarer.

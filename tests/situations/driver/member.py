@@ -14,10 +14,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Callable, NamedTuple
 
-from card import Card
-from certificates import Authority
-from names import HostsFile, name_of
-from network import RAFT_PORT, AnyHost
+from driver.card import Card
+from driver.certificates import Authority
+from driver.names import HostsFile, name_of
+from driver.network import RAFT_PORT, AnyHost
 from waiting import Broken, Crashed, NotYet, Stalled
 
 # hashicorp/raft waits for its running requests, and a snapshot that stalls ends after 20 s.

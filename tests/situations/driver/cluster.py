@@ -5,9 +5,9 @@ import threading
 from pathlib import Path
 from typing import Callable
 
-from history import Writes
-from member import Member, Program
-from network import AnyHost, Host
+from checks.history import Writes
+from driver.member import Member, Program
+from driver.network import AnyHost, Host
 from waiting import NotYet, expect, until
 
 MEMBERS = 3

@@ -11,7 +11,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Callable, Iterator
 
-import emulated_path
+from driver import emulated_path
 from waiting import Broken, expect, until
 
 RAFT_PORT = 7001

@@ -1,0 +1,1 @@
+"""Checks a cluster against what its clients have seen."""

@@ -1,0 +1,1 @@
+"""Runs the members of a cluster, their network and their faults."""

@@ -1,0 +1,1 @@
+"""Measures a Raft over both transports, and formats the results."""
