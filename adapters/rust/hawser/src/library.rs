@@ -10,8 +10,7 @@ pub(crate) fn check() -> Result<(), Error> {
     if ffi::library_has(NEWEST_FUNCTION) {
         return Ok(());
     }
-    let text =
-        format!("the library {} is too old for this crate; install Hawser 0.3.1 or later", path());
+    let text = format!("the library {} is too old for this crate; install Hawser 0.3.1 or later", path());
     Err(Error::new(ErrorKind::LibraryTooOld, text))
 }
 
