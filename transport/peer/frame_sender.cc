@@ -170,7 +170,6 @@ ABSL_ATTRIBUTE_HOT void FrameSender::CountFrame(const FrameHeader& header, size_
   });
   stream_->AddFrame(header.lane, header.sequence, static_cast<uint32_t>(bytes));
   if (header.lane != Lane::kUrgent) sent_ns_ = turn_->now_ns();
-  if (header.lane == Lane::kAppend) pace_.OnAppends(bytes);
   ++frames_sent_;
   bytes_sent_ += bytes;
 }
@@ -247,7 +246,11 @@ bool FrameSender::IsBulkDue() {
   if (first == nullptr) return false;
   // Small messages are mostly responses to the snapshots of the peer, which paces them itself.
   if (first->payload_bytes <= kUrgentMessageBytesMax) return true;
-  const int64_t next_ns = pace_.NextNs(turn_->now_ns());
+  Tally appends;
+  for (const CodecCounters::Kind& kind : stream_->encoder(Lane::kAppend).counters().kinds) {
+    appends.Add({kind.predicted + kind.missed, kind.bytes});
+  }
+  const int64_t next_ns = pace_.NextNs(turn_->now_ns(), appends);
   if (next_ns > turn_->now_ns()) turn_->WakeAt(next_ns);
   return next_ns <= turn_->now_ns();
 }

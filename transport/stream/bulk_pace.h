@@ -18,17 +18,15 @@ namespace hawser {
 // Each FrameSender has one instance. Performs no I/O and reads no clock. Loop thread only.
 class BulkPace {
  public:
-  // Records a frame of the append lane.
-  void OnAppends(uint64_t bytes) { appends_.Add(bytes); }
-
   // Returns when bulk messages may be sent, which is `now_ns` unless there is a pause. Must be
-  // called whenever one waits.
-  int64_t NextNs(int64_t now_ns) {
+  // called whenever one waits. `appends` is all that the append lane has sent so far.
+  int64_t NextNs(int64_t now_ns, Tally appends) {
     if (now_ns >= forget_ns_) {
       *this = BulkPace();
-      Begin(now_ns);
+      Begin(now_ns, appends);
     } else if (now_ns >= end_ns_) {
-      EndPhase(now_ns);
+      EndPhase(now_ns, {appends.messages - before_.messages, appends.bytes - before_.bytes});
+      Begin(now_ns, appends);
     }
     forget_ns_ = now_ns + kForgetNs;
     return is_pause_ ? end_ns_ : now_ns;
@@ -42,34 +40,34 @@ class BulkPace {
   static constexpr int64_t kForgetNs = 500 * kMs;
   // The part of their rate that appends keep. Runs thus take at least a quarter of the time.
   static constexpr double kKeptRate = 0.75;
-  // A pause with fewer frames of appends is too little to compare rates.
-  static constexpr uint64_t kFramesMin = 5;
+  // A pause with fewer appends has too few to compare rates.
+  static constexpr uint64_t kAppendsMin = 5;
 
-  void Begin(int64_t now_ns) {
+  void Begin(int64_t now_ns, Tally appends) {
     began_ns_ = now_ns;
     end_ns_ = now_ns + (is_pause_ ? kPauseNs : run_ns_);
-    appends_ = {};
+    before_ = appends;
   }
-  void EndPhase(int64_t now_ns) {
+  // Ends a run or a pause, during which `appends` were sent.
+  void EndPhase(int64_t now_ns, Tally appends) {
     const double rate =
-        static_cast<double>(appends_.bytes) / static_cast<double>(now_ns - began_ns_);
+        static_cast<double>(appends.bytes) / static_cast<double>(now_ns - began_ns_);
     double& smoothed = is_pause_ ? rate_in_pauses_ : rate_in_runs_;
     smoothed = smoothed == 0 ? rate : (3 * smoothed + rate) / 4;
     if (is_pause_) {
       run_ns_ = std::min(2 * run_ns_, kRunNsMax);
       // What appends lack of their kept rate during a run, they must gain during a pause.
       const double lacked = kKeptRate * rate_in_pauses_ - rate_in_runs_;
-      if (lacked > 0 && appends_.messages >= kFramesMin) {
+      if (lacked > 0 && appends.messages >= kAppendsMin) {
         const double run_ns = kPauseNs * (1 - kKeptRate) * rate_in_pauses_ / lacked;
         run_ns_ = static_cast<int64_t>(std::min(run_ns, static_cast<double>(run_ns_)));
       }
     }
     // A short run can have left no room for any append.
-    is_pause_ = !is_pause_ && (appends_.messages > 0 || run_ns_ < kFirstRunNs);
-    Begin(now_ns);
+    is_pause_ = !is_pause_ && (appends.messages > 0 || run_ns_ < kFirstRunNs);
   }
 
-  Tally appends_;  // The frames since began_ns_.
+  Tally before_;  // The appends until began_ns_.
   int64_t began_ns_ = 0;
   int64_t end_ns_ = 0;
   int64_t forget_ns_ = 0;

@@ -11,7 +11,7 @@ namespace {
 
 struct Minute {
   int64_t run_ms = 0;
-  int64_t appends = 0;
+  uint64_t appends = 0;
 };
 
 // Simulates a minute with so many appends per millisecond. A bulk message waits every `every_ms`.
@@ -19,11 +19,10 @@ Minute Simulate(int in_runs, int in_pauses, int every_ms = 1) {
   BulkPace pace;
   Minute minute;
   for (int64_t ms = 0; ms < 60000; ++ms) {
-    const bool runs = ms % every_ms != 0 || pace.NextNs(ms * kMs) == ms * kMs;
-    const int appends = runs ? in_runs : in_pauses;
-    for (int i = 0; i < appends; ++i) pace.OnAppends(100);
+    const Tally sent = {minute.appends, 100 * minute.appends};
+    const bool runs = ms % every_ms != 0 || pace.NextNs(ms * kMs, sent) == ms * kMs;
     minute.run_ms += runs ? 1 : 0;
-    minute.appends += appends;
+    minute.appends += runs ? in_runs : in_pauses;
   }
   return minute;
 }
@@ -37,7 +36,7 @@ TEST(BulkPaceTest, SnapshotThatCostsLittleSeldomPauses) {
 TEST(BulkPaceTest, AppendsKeepMostOfTheirRateAndSnapshotAQuarterOfTheTime) {
   const Minute minute = Simulate(1, 10);
   EXPECT_GT(minute.run_ms, 15000);
-  EXPECT_GT(minute.appends, 420000);
+  EXPECT_GT(minute.appends, 420000u);
 }
 
 TEST(BulkPaceTest, RareBulkMessagesNeverWait) { EXPECT_EQ(Simulate(1, 10, 700).run_ms, 60000); }
