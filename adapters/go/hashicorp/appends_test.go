@@ -235,16 +235,8 @@ func TestNewStreamReplacesAppendsThatWait(t *testing.T) {
 	}
 }
 
-// newInbox returns the inbox of a server with this memory_bytes_max, whose Raft has stalled.
-func newInbox(memoryBytes uint64) *inbox {
-	t := &Transport{consumer: make(chan raft.RPC, 1)}
-	t.setLimits(nil, memoryBytes)
-	t.inbox.init(t)
-	return &t.inbox
-}
-
 func TestInboxRefusesAppendsAboveItsLimit(t *testing.T) {
-	in := newInbox(1 << 40)
+	in := &newTransport(t).inbox
 	m, _ := new(appendEncoder).encode(1, appendOf(1, 1<<20))
 	accepted := 0
 	for accepted < 1000 && in.add(1, m) == nil {
@@ -493,7 +485,7 @@ func TestAppendThatIsLargerThanTheQueueArrives(t *testing.T) {
 func TestPartThatIsRepeatedAfterItsRefusalHasTheHeader(t *testing.T) {
 	const unknownPeer = 77
 	leader := newTransport(t)
-	s := newStream(leader, unknownPeer, leader.limits)
+	s := newStream(leader, unknownPeer, limits{flightBytes: flightBytesMax})
 	if s.sendPart(appendOf(1, 10), 0, 0) == nil {
 		t.Fatal("the part was accepted")
 	}

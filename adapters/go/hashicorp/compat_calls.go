@@ -15,12 +15,18 @@ const (
 	callPartBytes = 4 << 20
 )
 
+// appendCall is a received append that waits for Raft.
+type appendCall struct {
+	request *hawser.Request
+	charge  hawser.Charge
+}
+
 // appendWithCalls sends an append to a server that does not take messages. Returns the result of
 // the last part, or of the first one that is not a success.
 func (c *connection) appendWithCalls(request *raft.AppendEntriesRequest,
 	response *raft.AppendEntriesResponse) error {
 	for rest := *request; ; {
-		part, isLast := cutPart(&rest, min(callPartBytes, c.transport.limits.messageBytes/2))
+		part, isLast := cutPart(&rest, partBytes(c.transport.node, c.node, callPartBytes))
 		var result raft.AppendEntriesResponse
 		if err := c.call(appendEndpoint, hawser.Normal, &part, &result); err != nil {
 			return err
@@ -34,22 +40,23 @@ func (c *connection) appendWithCalls(request *raft.AppendEntriesRequest,
 
 // enqueueAppendCall handles a call of appendEndpoint on the goroutine of the event loop.
 func (t *Transport) enqueueAppendCall(r *hawser.Request) {
+	charge, fits := t.node.Charge(r.From, appendGroup, len(r.Data))
 	// Only the event loop adds to the queue.
-	if len(t.appendCalls) == appendCallsMax || t.appendCallBytes.Load() >= t.queueBytesMax {
+	if !fits || len(t.appendCalls) == appendCallsMax {
+		charge.Release()
 		r.Fail(hawser.ServerError, errInboxFull.Error())
 		return
 	}
-	t.appendCallBytes.Add(int64(len(r.Data)))
-	t.appendCalls <- r
+	t.appendCalls <- appendCall{r, charge}
 }
 
 // serveAppendCalls passes the appends that arrive as calls to Raft in their order, until Close.
 func (t *Transport) serveAppendCalls() {
 	for {
 		select {
-		case r := <-t.appendCalls:
-			t.appendCallBytes.Add(-int64(len(r.Data)))
-			if t.admit(r) {
+		case call := <-t.appendCalls:
+			call.charge.Release()
+			if r := call.request; t.admit(r) {
 				request := &raft.AppendEntriesRequest{}
 				result := t.serve(r, request, t.deliver)
 				t.elections.finish(r.From, leaderTerm(request, result))

@@ -17,7 +17,7 @@ type connection struct {
 	transport     *Transport
 	node          uint64
 	takesMessages atomic.Bool              // False if the node accepts appends only as calls.
-	limits        atomic.Pointer[limits]   // Of both nodes. Nil unless takesMessages is set.
+	limits        atomic.Pointer[limits]   // Nil unless takesMessages is set.
 	greeting      atomic.Pointer[greeting] // The latest one. Not nil if the connection has a route.
 	server        serverName
 	awaitsName    atomic.Bool               // awaitName has been started.

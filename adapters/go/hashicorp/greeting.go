@@ -47,7 +47,7 @@ func (t *Transport) greetBack(r *hawser.Request) {
 	if own == nil {
 		own = &ownServer{}
 	}
-	response := putNumbers(putHello(nil, t.limits, t.address), uint64(own.promise))
+	response := putNumbers(t.putHello(nil), uint64(own.promise))
 	response = putBytes(response, []byte(own.id), []byte(token))
 	r.Respond(putNumbers(response, numberOf(t.layer != nil)))
 }
@@ -80,8 +80,8 @@ func (c *connection) greet(address string, timeout time.Duration) (*greeting, er
 
 func (c *connection) readGreeting(response []byte, g *greeting) error {
 	hello := reader{rest: response}
-	var both limits
-	both, g.address = hello.readHello(c.transport.limits)
+	var other limits
+	other, g.address = hello.readHello()
 	if g.isExtended = len(hello.rest) > 0; g.isExtended {
 		g.promise = time.Duration(hello.number())
 		g.server = hello.bytes()
@@ -91,7 +91,7 @@ func (c *connection) readGreeting(response []byte, g *greeting) error {
 	if hello.err != nil {
 		return errMalformed
 	}
-	c.limits.Store(&both)
+	c.limits.Store(&other)
 	c.takesMessages.Store(true)
 	return nil
 }

@@ -53,6 +53,7 @@ type batch struct {
 	origin  *origin
 	appends uint64
 	bytes   int
+	charges []hawser.Charge
 	// A batch that has reached bytesMax gets no further appends. With more than the server's
 	// flightBytes, it would wait for parts that the leader sends only after a response.
 	bytesMax int
@@ -85,14 +86,7 @@ func (in *inbox) receive(node uint64, m *hawser.Message) {
 // forget ends the stream of a node, on the goroutine of the event loop.
 func (in *inbox) forget(node uint64) {
 	delete(in.origins, node)
-	in.dropUnfinishedOf(node)
-}
-
-// dropUnfinishedOf drops the batches that wait for parts from a node that is gone or silent. An
-// election would wait for them. If the node goes on, its next append is rejected or finds a
-// response missing, and Raft repeats them.
-func (in *inbox) dropUnfinishedOf(node uint64) {
-	in.drop(func(b *batch) bool { return b.origin.node == node && b.needsRest() })
+	in.dropAppendsOf(node)
 }
 
 func (in *inbox) add(node uint64, m *hawser.Message) error {
@@ -112,32 +106,41 @@ func (in *inbox) add(node uint64, m *hawser.Message) error {
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if in.isFullFor(node) {
+	bytes := entryOverheadBytes
+	for i := range entries {
+		bytes += sizeOfEntry(&entries[i])
+	}
+	charge, fits := in.charge(node, bytes)
+	if !fits {
 		return errInboxFull
 	}
 	if len(in.waiting) == 0 || !in.waiting[len(in.waiting)-1].canJoin(from, m) {
-		b := newBatch(from, m, in.transport.limits.flightBytes)
+		b := newBatch(from, m, in.transport.flightBytes)
 		if err = in.transport.elections.admit(node); err != nil {
+			charge.Release()
 			return err
 		}
 		in.waiting = append(in.waiting, b)
 		in.waitingBytes += from.header.size()
 	}
-	in.waitingBytes += in.waiting[len(in.waiting)-1].join(entries, m)
+	in.waiting[len(in.waiting)-1].join(entries, m, bytes, charge)
+	in.waitingBytes += bytes
 	in.passOn()
 	return nil
 }
 
-// isFullFor returns true if the next append of a node must be refused. Requires the lock.
+// charge counts an append of a node for memory_bytes_max if it must wait for Raft. Returns false if
+// it must be refused. Requires the lock.
 //
-// One leader alone can exceed queueBytesMax, because versions before 0.2.2 do not know the
-// flightBytes of this server. They would repeat a refused append from its first part.
-func (in *inbox) isFullFor(node uint64) bool {
-	if in.waitingBytes >= inboxBytesMax {
-		return true
+// One leader alone can exceed its share, because versions before 0.2.2 do not know the flightBytes
+// of this server. They would repeat a refused append from its first part.
+func (in *inbox) charge(node uint64, bytes int) (hawser.Charge, bool) {
+	if isFull := in.waitingBytes >= inboxBytesMax; isFull || in.current == nil && len(in.waiting) == 0 {
+		return hawser.Charge{}, !isFull
 	}
-	return int64(in.waitingBytes) >= in.transport.queueBytesMax &&
-		slices.ContainsFunc(in.waiting, func(b *batch) bool { return b.origin.node != node })
+	charge, fits := in.transport.node.Charge(node, appendGroup, bytes)
+	isOfOther := func(b *batch) bool { return b.origin.node != node }
+	return charge, fits || !slices.ContainsFunc(in.waiting, isOfOther)
 }
 
 // originOf returns the origin of an append, or nil if its stream has not sent a header.
@@ -157,22 +160,30 @@ func (in *inbox) originOf(node, stream uint64, header *appendHeader) *origin {
 	return in.origins[node]
 }
 
-// dropAppendsOf drops the waiting appends of a node. With a new stream, it has given them up.
+// dropAppendsOf drops the waiting appends of a node that has started another stream, or is gone or
+// silent. Raft would take each of them for a contact with its leader, and delay the election. If
+// the node goes on, its next append is rejected or finds a response missing, and Raft repeats them.
 func (in *inbox) dropAppendsOf(node uint64) {
-	in.drop(func(b *batch) bool { return b.origin.node == node })
-}
-
-func (in *inbox) drop(isUnwanted func(*batch) bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	for _, b := range in.waiting {
-		if isUnwanted(b) {
-			in.waitingBytes -= b.bytes
-			b.stopTimer()
-			in.transport.elections.finish(b.origin.node, 0)
+	in.waiting = slices.DeleteFunc(in.waiting, func(b *batch) bool {
+		if b.origin.node == node {
+			in.endWait(b)
+			in.transport.elections.finish(node, 0)
 		}
+		return b.origin.node == node
+	})
+}
+
+// endWait frees what a batch has needed while it waited. Requires the lock.
+func (in *inbox) endWait(b *batch) {
+	in.waitingBytes -= b.bytes
+	for _, charge := range b.charges {
+		charge.Release()
 	}
-	in.waiting = slices.DeleteFunc(in.waiting, isUnwanted)
+	if b.restTimer != nil {
+		b.restTimer.Stop()
+	}
 }
 
 // passOn gives Raft the next batch unless it has one. Requires the lock, and never blocks.
@@ -188,10 +199,9 @@ func (in *inbox) passOn() {
 		in.limitWait(next)
 		return
 	}
-	next.stopTimer()
+	in.endWait(next)
 	in.current = next
 	in.waiting = slices.Delete(in.waiting, 0, 1)
-	in.waitingBytes -= in.current.bytes
 	rpc := raft.RPC{Command: &in.current.request, RespChan: in.results}
 	select {
 	case in.transport.consumer <- rpc:
@@ -280,26 +290,20 @@ func (b *batch) needsRest() bool {
 	return b.request.LeaderCommitIndex < b.leaderCommit && b.bytes < b.bytesMax && !b.isOverdue
 }
 
-func (b *batch) stopTimer() {
-	if b.restTimer != nil {
-		b.restTimer.Stop()
-	}
-}
-
-// join adds an append, and returns its size.
-func (b *batch) join(entries []raft.Log, m *hawser.Message) int {
-	bytes := entryOverheadBytes
+// join adds an append of this size.
+func (b *batch) join(entries []raft.Log, m *hawser.Message, bytes int, charge hawser.Charge) {
 	b.request.Entries = slices.Grow(b.request.Entries, len(entries))
 	for i := range entries {
 		b.request.Entries = append(b.request.Entries, &entries[i])
-		bytes += sizeOfEntry(&entries[i])
 	}
 	b.request.LeaderCommitIndex = max(b.request.LeaderCommitIndex, m.Commit)
 	b.leaderCommit = max(b.leaderCommit, leaderCommitOf(m))
 	b.end, b.endTerm = endOf(&b.request)
 	b.appends++
 	b.bytes += bytes
-	return bytes
+	if charge != (hawser.Charge{}) {
+		b.charges = append(b.charges, charge)
+	}
 }
 
 // responseFor returns the MsgAppResp for Raft's result. It leaves out a response that the leader

@@ -187,7 +187,7 @@ func (a *arrivedEntries) makeRoom() {
 	for _, entry := range a.kept {
 		total += len(entry.content)
 	}
-	if total >= a.transport.limits.flightBytes {
+	if total >= a.transport.flightBytes {
 		for name := range a.kept {
 			a.remove(name)
 		}

@@ -52,7 +52,7 @@ func TestPipelinedEntriesOfAllSizesNearLimitArriveUnchangedAndInOrder(t *testing
 	for leader, follower := range map[*Transport]*Transport{limited: usual, usual: limited} {
 		connect(t, leader, follower)
 		var requests []*raft.AppendEntriesRequest
-		threshold := lowLimit - messageOverheadBytes - entryOverheadBytes
+		threshold := limited.node.PayloadBytesMax(0, 1) - entryOverheadBytes
 		for i, middle := range []int{threshold, threshold, lowLimit - 266, lowLimit} {
 			requests = append(requests, appendsAround(random, uint64(len(requests)), middle, i%2 == 1)...)
 		}

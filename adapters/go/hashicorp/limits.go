@@ -3,64 +3,47 @@ package hashicorp
 // The sizes of what a server accepts, which it announces in its response to helloEndpoint.
 
 import (
-	"strconv"
-
 	"github.com/hashicorp/raft"
+
+	"hawser"
 )
 
-const (
-	defaultMessageBytes = 256 << 20
-	// messageOverheadBytes is more than a message counts beyond its header and its entries.
-	messageOverheadBytes = 512
-)
-
-// limits are the limits for the appends to a server.
+// limits are what the appends to a server must obey, in addition to the limits of its node.
 type limits struct {
-	partBytes    int  // Of a part with several entries.
-	messageBytes int  // The option message_bytes_max.
 	flightBytes  int  // No further part is sent while so many bytes have no response.
 	takesContent bool // True if the server has entryEndpoint.
 }
 
-// limitsFor returns the limits of a node with these options and this memory_bytes_max.
-func limitsFor(options map[string]string, memoryBytes uint64) limits {
-	messageBytes, err := strconv.Atoi(options["message_bytes_max"])
-	if err != nil {
-		messageBytes = defaultMessageBytes
-	}
-	return limits{
-		partBytes:    min(messageBytes/2, partBytesMax), // The rest is for the header.
-		messageBytes: messageBytes,
-		flightBytes:  int(min(memoryBytes/4, flightBytesMax)),
-		takesContent: true,
-	}
+// partBytes returns the size of a part with several entries. Half of a message is for the header.
+func partBytes(node *hawser.Node, peer uint64, bytesMax int) int {
+	return min(node.PayloadBytesMax(peer, 0)/2, bytesMax)
 }
 
 // putHello appends the response to helloEndpoint. Before version 0.2.2, it ends with the address.
-func putHello(to []byte, own limits, address string) []byte {
-	to = putBytes(putNumbers(to, uint64(own.partBytes)), []byte(address))
-	return putNumbers(to, uint64(own.messageBytes), uint64(own.flightBytes))
+// Only servers up to version 0.3.0 read the sizes of parts and messages.
+func (t *Transport) putHello(to []byte) []byte {
+	to = putBytes(putNumbers(to, uint64(partBytes(t.node, t.nodeID, partBytesMax))), []byte(t.address))
+	return putNumbers(to, uint64(t.node.PayloadBytesMax(t.nodeID, 0)), uint64(t.flightBytes))
 }
 
-// readHello returns the limits that hold for both servers, and the address of the other one.
-func (r *reader) readHello(own limits) (both limits, address string) {
-	both = limits{messageBytes: own.messageBytes, flightBytes: flightBytesMax}
-	both.partBytes = int(min(r.number(), uint64(own.partBytes)))
+// readHello returns the limits and the address of the other server.
+func (r *reader) readHello() (other limits, address string) {
+	other.flightBytes = flightBytesMax
+	r.number()
 	address = string(r.bytes())
-	if both.takesContent = len(r.rest) > 0; both.takesContent {
-		both.messageBytes = int(min(r.number(), uint64(own.messageBytes)))
-		// This server's own value does not count, because the other one can wait for so many bytes.
-		both.flightBytes = int(min(max(r.number(), 1), flightBytesMax))
+	if other.takesContent = len(r.rest) > 0; other.takesContent {
+		r.number()
+		other.flightBytes = int(min(max(r.number(), 1), flightBytesMax))
 	}
-	return both, address
+	return other, address
 }
 
 // needsContent returns true if a part is one entry that must be sent ahead of its message.
-func (l *limits) needsContent(part *raft.AppendEntriesRequest) bool {
-	if !l.takesContent || len(part.Entries) != 1 {
+func (s *stream) needsContent(part *raft.AppendEntriesRequest) bool {
+	if !s.limits.takesContent || len(part.Entries) != 1 {
 		return false
 	}
 	//lint:ignore SA1019 Older versions of hashicorp/raft read this field.
 	header := appendHeader{part.RPCHeader, part.Leader}
-	return messageOverheadBytes+header.size()+sizeOfEntry(part.Entries[0]) > l.messageBytes
+	return header.size()+sizeOfEntry(part.Entries[0]) > s.node.PayloadBytesMax(s.peer, 1)
 }

@@ -37,14 +37,21 @@ func TestLeaderWaitsForStalledFollowerWithLittleMemory(t *testing.T) {
 }
 
 func TestAppendsOfSeveralLeadersShareHalfOfMemory(t *testing.T) {
-	in := newInbox(lowMemory)
+	in := &newTransport(t, lowMemoryOption).inbox
 	m, _ := new(appendEncoder).encode(1, appendOf(1, 1<<20))
 	accepted := 0
 	for accepted < 100 && in.add(uint64(1+accepted%2), m) == nil {
 		accepted++
 	}
-	if expected := 1 + lowMemory/2>>20; accepted != expected { // Raft has the first one.
-		t.Errorf("%d appends of 1 MiB are accepted instead of %d", accepted, expected)
+	if accepted < lowMemory/3>>20 || accepted > 1+lowMemory/2>>20 { // Raft has the first one.
+		t.Errorf("%d appends of 1 MiB are accepted", accepted)
+	}
+	in.forget(1)
+	in.forget(2)
+	for range 2 {
+		if _, fits := in.transport.node.Charge(1, appendGroup, lowMemory/7); !fits {
+			t.Error("dropped appends still count")
+		}
 	}
 }
 

@@ -100,7 +100,7 @@ func TestPartDoesNotWaitForSlowRestUntilLeaderGivesUp(t *testing.T) {
 	}
 }
 
-func TestPartOfLostLeaderHoldsUpNoElection(t *testing.T) {
+func TestAppendsOfLostLeaderHoldUpNoElection(t *testing.T) {
 	for _, lose := range []func(*Transport){
 		func(t *Transport) { t.onConnected(1, false, "") },
 		func(t *Transport) { t.onEvidence(1, hawser.EvidenceSilent, 0) },
@@ -110,6 +110,14 @@ func TestPartOfLostLeaderHoldsUpNoElection(t *testing.T) {
 		lose(follower)
 		if len(follower.inbox.waiting) > 0 || follower.elections.appends != 0 {
 			t.Errorf("%d requests are pending", follower.elections.appends)
+		}
+		for range 3 { // Raft has the first one.
+			m, _ := new(appendEncoder).encode(1, appendOf(1, 1))
+			must(t, follower.inbox.add(1, m))
+		}
+		lose(follower)
+		if len(follower.inbox.waiting) > 0 || follower.elections.appends != 1 {
+			t.Errorf("%d complete requests are pending", follower.elections.appends)
 		}
 	}
 }

@@ -106,7 +106,7 @@ func TestHeartbeatsTakeLinkUnlessGreetingAllowsStockTransport(t *testing.T) {
 	c, err := earlier.from.connect(earlier.id, earlier.at)
 	must(t, err)
 	g := &greeting{}
-	must(t, c.readGreeting(putHello(nil, earlier.from.limits, string(earlier.at)), g)) // Of Hawser 0.3.0.
+	must(t, c.readGreeting(earlier.from.putHello(nil), g)) // Of Hawser 0.3.0.
 	if c.greeting.Store(g); layer.takesStock(t, earlier.heartbeat) {
 		t.Error("a heartbeat to an earlier release has taken the stock transport")
 	}

@@ -61,9 +61,9 @@ type sentPart struct {
 	sent           time.Time
 }
 
-func newStream(t *Transport, peer uint64, both limits) *stream {
+func newStream(t *Transport, peer uint64, other limits) *stream {
 	s := &stream{node: t.node, large: &t.outgoing, peer: peer, number: rand.Uint64() | 1,
-		limits: both, timeout: t.Timeout}
+		limits: other, timeout: t.Timeout}
 	s.room.L = &s.mu
 	return s
 }
@@ -75,9 +75,9 @@ func (s *stream) send(f *future) {
 	defer s.sending.Unlock()
 	for rest, isLast := *f.request, false; !isLast; {
 		var part raft.AppendEntriesRequest
-		part, isLast = cutPart(&rest, s.limits.partBytes)
+		part, isLast = cutPart(&rest, partBytes(s.node, s.peer, partBytesMax))
 		var ticket uint64
-		if s.limits.needsContent(&part) {
+		if s.needsContent(&part) {
 			ticket = s.sendAhead(f, &part)
 		}
 		if !s.addToFlight(f, &part, isLast, ticket != 0) {

@@ -57,7 +57,6 @@ type Transport struct {
 	ServerAddressProvider raft.ServerAddressProvider
 
 	address    string // At which the other servers reach the node.
-	limits     limits
 	node       *hawser.Node
 	nodeID     uint64
 	logger     *slog.Logger
@@ -75,9 +74,7 @@ type Transport struct {
 	outgoing   outgoingEntries
 	arrived    arrivedEntries
 
-	// The limit for each queue of received appends, which is half of memory_bytes_max.
-	queueBytesMax   int64
-	appendCallBytes atomic.Int64 // Of appendCalls.
+	flightBytes int // What this server announces as limits.flightBytes.
 
 	elections *elections                   // Nil without the option fast_election.
 	raft      atomic.Pointer[attachedRaft] // Nil before NewRaft or Attach.
@@ -87,8 +84,8 @@ type Transport struct {
 	offeredTerm     atomic.Uint64 // The term for which a leader has last asked this server to campaign.
 
 	consumer    chan raft.RPC
-	appendCalls chan *hawser.Request // Of servers that do not send appends as messages.
-	open        context.Context      // Ends with Close.
+	appendCalls chan appendCall // Of servers that do not send appends as messages.
+	open        context.Context // Ends with Close.
 	close       context.CancelFunc
 }
 
@@ -150,7 +147,7 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 		layer:       layer,
 		logger:      cmp.Or(options.Logger, slog.Default()),
 		consumer:    make(chan raft.RPC, consumerRequestsMax),
-		appendCalls: make(chan *hawser.Request, appendCallsMax),
+		appendCalls: make(chan appendCall, appendCallsMax),
 	}
 	t.hasCertifiedIDs = layer == nil && t.nodeID != hawser.IDOf(address)
 	t.open, t.close = context.WithCancel(context.Background())
@@ -192,7 +189,7 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 		t.close()
 		return nil, err
 	}
-	t.setLimits(options.More, t.node.MemoryBytesMax())
+	t.flightBytes = int(min(t.node.MemoryBytesMax()/4, flightBytesMax))
 	go t.inbox.sendResponses()
 	go t.serveAppendCalls()
 	go t.members.follow()
@@ -212,11 +209,6 @@ func (t *Transport) guarded(started <-chan struct{}, endpoints endpointsByName) 
 		}
 	}
 	return endpoints
-}
-
-func (t *Transport) setLimits(options map[string]string, memoryBytes uint64) {
-	t.limits = limitsFor(options, memoryBytes)
-	t.queueBytesMax = int64(memoryBytes / 2)
 }
 
 // withDefaults returns a copy of options, with the values that the transport needs.
@@ -279,17 +271,17 @@ func (t *Transport) onEvidence(node uint64, evidence hawser.Evidence, _ uint64) 
 	switch evidence {
 	case hawser.EvidenceHeard:
 	case hawser.EvidenceSilent:
-		t.inbox.dropUnfinishedOf(node)
+		t.inbox.dropAppendsOf(node)
 	default:
 		t.dropRequestsOf(node)
 	}
 }
 
-// dropRequestsOf ends the incomplete requests of a process that has gone. Raft cannot vote while it
-// waits for their rest, which will never arrive.
+// dropRequestsOf ends the waiting and incomplete requests of a process that has gone. Raft cannot
+// vote while it waits for their rest, which will never arrive.
 func (t *Transport) dropRequestsOf(node uint64) {
 	t.snapshots.dropFrom(node)
-	t.inbox.dropUnfinishedOf(node)
+	t.inbox.dropAppendsOf(node)
 }
 
 // sleep returns true after a pause, or false at Close.
