@@ -25,8 +25,9 @@ absl::Status StartAdminServer(RaftNetwork* network, absl::string_view text) {
   const auto found = FindAdminModule();
   if (!found.ok()) return found.status();
   auto server = (*found)->start(network->transport(), options.admin);
-  if (server.ok()) network->set_admin(*std::move(server));
-  return server.status();
+  if (!server.ok()) return server.status();
+  network->set_admin(*std::move(server));
+  return absl::OkStatus();
 }
 
 }  // namespace

@@ -12,16 +12,21 @@ namespace hawser {
 // NuRaftTransport, or a result of ForGroup. The raft_server takes ownership of the context. Works
 // with NuRaft 3.0.0 too, whose constructor accepts only variables of exactly its own types.
 template <typename Connector>
-::nuraft::context* NewNuRaftContext(::nuraft::ptr<::nuraft::state_mgr> state_manager,
-                                    ::nuraft::ptr<::nuraft::state_machine> state_machine,
+::nuraft::context* NewNuRaftContext(const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
+                                    const ::nuraft::ptr<::nuraft::state_machine>& state_machine,
                                     const std::shared_ptr<Connector>& transport,
-                                    ::nuraft::ptr<::nuraft::logger> logger,
+                                    const ::nuraft::ptr<::nuraft::logger>& logger,
                                     const ::nuraft::raft_params& params) {
-  ::nuraft::ptr<::nuraft::rpc_listener> listener = transport;
-  ::nuraft::ptr<::nuraft::rpc_client_factory> clients = transport;
-  ::nuraft::ptr<::nuraft::delayed_task_scheduler> timers = transport;
-  return new ::nuraft::context(state_manager, state_machine, listener, logger, clients, timers,
-                               params);
+  struct {
+    ::nuraft::ptr<::nuraft::state_mgr> manager;
+    ::nuraft::ptr<::nuraft::state_machine> machine;
+    ::nuraft::ptr<::nuraft::rpc_listener> listener;
+    ::nuraft::ptr<::nuraft::logger> logger;
+    ::nuraft::ptr<::nuraft::rpc_client_factory> clients;
+    ::nuraft::ptr<::nuraft::delayed_task_scheduler> timers;
+  } parts = {state_manager, state_machine, transport, logger, transport, transport};
+  return new ::nuraft::context(parts.manager, parts.machine, parts.listener, parts.logger,
+                               parts.clients, parts.timers, params);
 }
 
 }  // namespace hawser

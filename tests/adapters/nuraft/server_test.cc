@@ -234,8 +234,9 @@ TEST_F(NuRaftServerTest, AppendsBehindALateOneDoNotRestoreFullConsensus) {
   params.with_election_timeout_upper(100000).use_full_consensus_among_healthy_members_ = true;
   client_ = MakeTransport(1, {});
   StartServer(server, params);
-  if (!IsPartOfFullConsensus(raft_.get()).has_value())
+  if (!IsPartOfFullConsensus(raft_.get()).has_value()) {
     GTEST_SKIP() << "NuRaft refuses no late append";
+  }
   ASSERT_TRUE(AppendSucceedsSoon());
   const ptr<nuraft::rpc_client> client = NewClient();
   std::vector<std::future<std::string>> results(3);

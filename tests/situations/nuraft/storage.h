@@ -252,6 +252,13 @@ class FileLog final : public nuraft::log_store {
   std::deque<ptr<log_entry>> entries_;
 };
 
+template <typename State>
+auto IsReceivingSnapshot(const State& state, int) -> decltype(state.is_receiving_snapshot()) {
+  return state.is_receiving_snapshot();
+}
+// NuRaft 3.0.0 does not store this, and refuses no appends after an interrupted snapshot.
+inline bool IsReceivingSnapshot(const nuraft::srv_state&, ...) { return false; }
+
 class FileState final : public nuraft::state_mgr {
  public:
   explicit FileState(const CommandLine& command_line)
@@ -285,12 +292,12 @@ class FileState final : public nuraft::state_mgr {
         last_state_ ? buffer::clone(*last_state_) : LoadFile(directory_ / "state");
     if (state == nullptr) return nullptr;
     ptr<nuraft::srv_state> result = nuraft::srv_state::deserialize(*state);
-    is_receiving_snapshot_ = result->is_receiving_snapshot();
+    is_receiving_snapshot_ = IsReceivingSnapshot(*result, 0);
     return result;
   }
   void save_state(const nuraft::srv_state& state) override {
     const std::lock_guard<std::mutex> lock(mu_);
-    is_receiving_snapshot_ = state.is_receiving_snapshot();
+    is_receiving_snapshot_ = IsReceivingSnapshot(state, 0);
     if (!states_.has_value()) return SaveFile(directory_ / "state", *state.serialize());
     last_state_ = state.serialize();
     states_->Append(state.get_term(), *last_state_);
