@@ -34,9 +34,10 @@ struct DialRequest {
 // transport releases the layer when it has closed the connection. The layer should then deliver
 // what it has accepted.
 //
-// The methods run on the event loop, one at a time. They must not block or call the transport.
+// The methods run one at a time, on any thread. They must not block or call the transport.
 // Each returns a number of bytes, 0 if it cannot continue now, or kEnded. After 0, the transport
-// calls it again when HandedConnection::socket has a new event.
+// calls it again when HandedConnection::socket has a new event. Read follows each event, so it can
+// send the bytes that the layer still holds.
 class ConnectionLayer {
  public:
   static constexpr int64_t kEnded = -1;

@@ -363,8 +363,9 @@ typedef struct hawser_layer {
 
 /* Like hawser_add_connection, but the bytes pass `layer`, which is copied. After a function of the
  * layer has returned 0, the node calls it again when `fd` has a new event. `fd` is a duplicate of
- * the TCP socket below the layer, or an eventfd. Calls `close` also after an error. Returns -1 if
- * the layer or one of its functions is NULL. */
+ * the TCP socket below the layer, or an eventfd. `read` follows each event, so it can send the
+ * bytes that the layer still holds. Calls `close` also after an error. Returns -1 if the layer or
+ * one of its functions is NULL. */
 int hawser_add_layered_connection(hawser_node* node, uint64_t dial, int fd, int network_fd,
                                   const char* remote_address, const hawser_layer* layer,
                                   char* error, size_t error_bytes);

@@ -55,7 +55,9 @@ std::shared_ptr<void> GroupCharges::Charge(NodeId node, GroupId group, uint64_t 
   Group& kept = groups_[{node, group}];
   // The new bytes count three times: in the budget, for the peer, and for the group.
   const uint64_t free = budget_->free_bytes();
-  if (bytes <= (free - std::min(free, account.bytes + kept.bytes)) / 3) {
+  const bool fits = bytes <= (free - std::min(free, account.bytes + kept.bytes)) / 3;
+  // The last part of a peer's share is for groups that keep nothing, or a few stalled ones take it.
+  if (fits && (kept.bytes == 0 || account.bytes + bytes <= free - free / 8)) {
     Resize(&account, account.bytes + bytes);
     kept.bytes += bytes;
     return std::make_shared<Token>(shared_from_this(), node, group, bytes, std::nullopt);

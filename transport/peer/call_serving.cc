@@ -182,7 +182,7 @@ QueuedMessage* CallTable::CheckResponse(const ServedCalls::Call& call) {
   } else if (size_bound > remote_message_bytes_max_) {
     error = "the response is larger than the caller accepts";
   } else if (size_bound > kUrgentMessageBytesMax && !call.of_transfer &&
-             peer_->admission()->IsOverShare(LaneForBytes(call.lane, size_bound))) {
+             peer_->admission()->IsOverShare(response_bytes_queued_)) {
     error = "there is no memory for the response: earlier ones have reached memory_bytes_max";
   }
   if (error.empty()) return response;
@@ -208,6 +208,7 @@ void CallTable::SendResponse(const ServedCalls::Call& call) {
   message->role = CallRole::kResponse;
   message->accepted_ns = shared_->turn->now_ns();
   ++responses_queued_;
+  response_bytes_queued_ += message->payload_bytes;
   peer_->SendResponse(message);
 }
 

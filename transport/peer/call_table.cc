@@ -59,6 +59,7 @@ bool CallTable::Admit(QueuedMessage* message) {
 void CallTable::OnSent(QueuedMessage* message) {
   if (message->role == CallRole::kResponse) {
     --responses_queued_;
+    response_bytes_queued_ -= message->payload_bytes;
   } else {
     if (!message->caller->done) --ended_in_queue_;
     std::exchange(message->caller, nullptr)->posted = true;
@@ -68,6 +69,7 @@ void CallTable::OnSent(QueuedMessage* message) {
 void CallTable::OnLost(QueuedMessage* message, LossReason reason) {
   if (message->role == CallRole::kResponse) {
     --responses_queued_;
+    response_bytes_queued_ -= message->payload_bytes;
     return;
   }
   End(std::move(Take(std::exchange(message->caller, nullptr))->done), CallStatus::kNotSent,

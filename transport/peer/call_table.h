@@ -134,6 +134,7 @@ class CallTable {
 
   ServedCalls served_;
   uint64_t responses_queued_ = 0;
+  uint64_t response_bytes_queued_ = 0;
   size_t calls_max_ = shared_->turn->options().calls_max;  // The lower limit of the two nodes.
   // The limits in the peer's last HELLO.
   uint32_t remote_calls_max_ = std::numeric_limits<uint32_t>::max();

@@ -116,11 +116,8 @@ class AdmissionControl {
     queues_[static_cast<int>(lane)].Add({1, bytes}, budget_.get());
   }
 
-  // Returns true if the queue of `lane` has more than its share of the budget.
-  bool IsOverShare(Lane lane) const {
-    const Queue& queue = queues_[static_cast<int>(lane)];
-    return budget_->IsExceededBy(queue.UnitsWith(queue.tally()));
-  }
+  // Returns true if `bytes` bytes that have entered are more than a share of the budget.
+  bool IsOverShare(uint64_t bytes) const { return budget_->IsExceededBy(UnitsOf({0, bytes})); }
 
   // Counts the array of entries of a message that has entered. Like payloads, arrays change no
   // shared counter while the queue is too short to fill a unit with them.

@@ -102,6 +102,42 @@ TEST(CConnectionsTest, LayersCarryALargeMessageAndAreClosedOnce) {
   EXPECT_EQ(closed_layers, 2);
 }
 
+TEST(CConnectionsTest, LayerReadsAfterEachEventAndCanSendWhenItIsClosed) {
+  static std::atomic<int> reads{0};
+  hawser_node* const node = CreateNode(1, "listen_address=none");
+  int ends[2] = {};
+  ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends), 0);
+  hawser_layer layer = InvertingLayer(ends[0]);
+  layer.read = [](uintptr_t, void* bytes, size_t) -> int64_t {
+    *static_cast<char*>(bytes) = 'P';
+    return reads++ == 0 ? 1 : 0;
+  };
+  layer.write = [](uintptr_t, const iovec* segments, size_t) {
+    return static_cast<int64_t>(segments->iov_len);
+  };
+  layer.close = [](uintptr_t context) {
+    send(static_cast<int>(context), "z", 1, MSG_NOSIGNAL);
+    close(static_cast<int>(context));
+  };
+  const auto await_reads = [node](int count) {
+    const void* records = nullptr;
+    for (int i = 0; i < 1000 && reads < count; ++i) hawser_borrow(node, &records, 10);
+    return reads >= count;
+  };
+  char byte = 0;
+  ASSERT_EQ(send(ends[0], "a", 1, 0), 1);
+  ASSERT_EQ(hawser_add_layered_connection(node, 0, ends[0], -1, nullptr, &layer, nullptr, 0), 0);
+  ASSERT_TRUE(await_reads(2));
+  // The socket reports that it has room again.
+  const int before = reads;
+  ASSERT_EQ(recv(ends[1], &byte, 1, 0), 1);
+  EXPECT_TRUE(await_reads(before + 1));
+  hawser_destroy(node);
+  EXPECT_EQ(recv(ends[1], &byte, 1, 0), 1);
+  EXPECT_EQ(byte, 'z');
+  close(ends[1]);
+}
+
 TEST(CConnectionsTest, LayerIsClosedAfterEachError) {
   closed_layers = 0;
   hawser_node* const node = CreateNode(1, "listen_address=none");

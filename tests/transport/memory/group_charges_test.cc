@@ -47,6 +47,11 @@ TEST_F(GroupChargesTest, StalledGroupLeavesRoomForOtherGroupsAndPeers) {
   EXPECT_NEAR(Fill(2, 2), 30, 0.5);
 }
 
+TEST_F(GroupChargesTest, ManyStalledGroupsLeaveRoomForAHealthyOne) {
+  for (GroupId group = 1; group <= 30; ++group) Fill(2, group);
+  EXPECT_TRUE(Keep(2, 99, kSmall));
+}
+
 TEST_F(GroupChargesTest, ManyGroupsOfOnePeerGetHalf) {
   for (int round = 0; round < 10; ++round) {
     for (GroupId group = 0; group < 1000; ++group) Keep(2, group, kSmall);

@@ -138,6 +138,19 @@ TEST_P(PeerBudgetTest, LargeResponsesBeyondTheShareFail) {
   EXPECT_EQ(results.back(), CallStatus::kOk);
 }
 
+TEST_P(PeerBudgetTest, FullQueueOfAppendsDoesNotFailAResponse) {
+  Open(kLimit);
+  for (int round = 0; round < 5; ++round) {
+    while (Send(1, 2) == SendResult::kAccepted) continue;
+    cluster_.RunFor(10);
+  }
+  std::vector<CallStatus> results;
+  nodes_[2]->Call(1, "read", "", 0, [&](CallResult result) { results.push_back(result.status); });
+  ASSERT_TRUE(cluster_.RunUntil([&] { return queued_max_ != 0; }));
+  ReleaseAll();
+  EXPECT_EQ(results, std::vector<CallStatus>{CallStatus::kOk});
+}
+
 TEST_P(PeerBudgetTest, ChargesAndQueuesShareTheLimit) {
   Open(kLimit);
   std::vector<std::shared_ptr<void>> charges;

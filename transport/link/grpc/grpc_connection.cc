@@ -27,7 +27,8 @@ GrpcConnection::~GrpcConnection() {
   links_.clear();
   if (stream_ != nullptr) shared_.poller->Forget(stream_->socket(), this);
   // Closing the socket does not end the connection if the application has kept a duplicate.
-  if (handed_) shutdown(stream_->socket(), SHUT_RDWR);
+  // A layer ends it itself, after its last bytes.
+  if (handed_ && !layered_) shutdown(stream_->socket(), SHUT_RDWR);
   ReleaseBuffer();
 }
 
@@ -66,6 +67,8 @@ ABSL_ATTRIBUTE_HOT int GrpcConnection::OnReady(uint32_t events) {
     return 0;
   }
   if (state_ != State::kOpen || failed_) return 0;
+  // A layer can need to write for a read and the reverse, and can hold bytes that it has accepted.
+  if (layered_) events |= EPOLLIN | EPOLLOUT;
   if ((events & EPOLLOUT) != 0 && blocked_ && write_error_.empty()) {
     blocked_ = false;
     Write();

@@ -132,12 +132,13 @@ void GrpcConnection::Connect(int64_t now_ns) {
 void GrpcConnection::MakeStream(ConnectedSocket connected, const std::string& host_name) {
   remote_ = connected.remote;
   handed_ = connected.handed;
-  is_local_ = connected.is_local;
+  layered_ = connected.layer != nullptr;
+  is_local_ = connected.is_local && !layered_;
   const int socket = connected.socket.Release();
   const int network = connected.network.Release();
   const int one = 1;
   setsockopt(network >= 0 ? network : socket, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
-  if (connected.layer != nullptr) {
+  if (layered_) {
     stream_ = std::make_unique<LayerStream>(socket, network, std::move(connected.layer));
   } else if (tls_ == nullptr) {
     stream_ = std::make_unique<ByteStream>(socket, network);

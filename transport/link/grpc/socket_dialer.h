@@ -42,7 +42,7 @@ struct ConnectedSocket {
   ConnectedSocket() = default;
   // Closing an unused socket does not end the connection if the application has kept a duplicate.
   ~ConnectedSocket() {
-    if (handed && socket.valid()) shutdown(socket.get(), SHUT_RDWR);
+    if (handed && layer == nullptr && socket.valid()) shutdown(socket.get(), SHUT_RDWR);
   }
   ConnectedSocket(ConnectedSocket&&) = default;
   ConnectedSocket& operator=(ConnectedSocket&&) = default;
