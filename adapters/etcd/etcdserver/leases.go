@@ -36,16 +36,24 @@ func (l *leaderLessor) Renew(id lease.LeaseID) (int64, error) {
 		return ttl, err
 	}
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(l.server.ctx, l.extension)
+	ctx, cancel := context.WithTimeout(l.server.ctx, l.server.Cfg.ReqTimeout())
 	defer cancel()
 	if awaitReadIndex(l.server, ctx) != nil {
 		return -1, lease.ErrNotPrimary // etcd repeats the keep-alive at the leader that it knows.
 	}
 	// If another leader has served the round, the lessor has been demoted by now.
-	if ttl, err = l.Lessor.Renew(id); err == nil {
-		l.verified.Store(&began)
+	if ttl, err = l.Lessor.Renew(id); err != nil {
+		return ttl, err
 	}
-	return ttl, err
+	l.verified.Store(&began)
+	// The round also waits until the log is applied. Its time beyond the extension is not promised.
+	if late := time.Since(began) - l.extension; late > 0 {
+		ttl -= int64((late + time.Second - 1) / time.Second)
+	}
+	if ttl <= 0 {
+		return -1, lease.ErrNotPrimary
+	}
+	return ttl, nil
 }
 
 // ExpiredLeasesC starts to revoke the expired leases, and returns no channel. The server calls it once,

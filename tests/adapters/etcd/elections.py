@@ -165,7 +165,7 @@ def check_requests_outside_raft(members: list[Member]) -> None:
         renewal = pool.submit(follower.request, "lease/keepalive", lease)
         query = pool.submit(follower.request, "lease/timetolive", lease)
         promotion = pool.submit(follower.request, "cluster/member/promote", {"ID": 1})
-        time.sleep(0.5)  # No metric counts these requests.
+        time.sleep(2)  # No metric counts these requests.
         other.process.send_signal(signal.SIGCONT)
         assert renewal.result()["result"]["TTL"] == query.result()["grantedTTL"] == "1000"
         error = promotion.exception()
