@@ -189,7 +189,7 @@ async fn payload_bytes_max_has_the_limits_of_a_message() {
 #[tokio::test]
 async fn charge_beyond_the_share_is_refused_until_another_is_dropped() {
     let pair = pair("charge");
-    let (sender, all) = (pair.a.sender(), pair.a.memory_bytes_max() as usize);
+    let (sender, all) = (pair.a.sender(), usize::try_from(pair.a.memory_bytes_max()).unwrap());
     let first = sender.charge(2, 7, all).unwrap();
     assert!(sender.charge(2, 7, all).is_none());
     assert!(sender.charge(2, 8, 100).is_some());
