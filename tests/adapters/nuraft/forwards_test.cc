@@ -93,7 +93,8 @@ TEST_F(NuRaftForwardsTest, LeaderSendsHeartbeatsWhileAWriteWaitsForItsDisk) {
   const Result write = Write(3, 1);
   EXPECT_TRUE(Until([&] { return log->hung_ms > 0; }));
   appends_ = 0;
-  EXPECT_TRUE(Until([&] { return appends_ >= 20; }));
+  // Even without responses, NuRaft sends four in a second, because it replaces its clients.
+  EXPECT_TRUE(Until([&] { return appends_ >= 200; }));
   log->disk_hangs = false;
   EXPECT_EQ(nuraft::OK, CodeOf(write));
 }
