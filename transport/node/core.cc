@@ -206,8 +206,9 @@ void Core::PaceDials() {
   }
   const size_t count = std::min(due.size(), dials_left_);
   std::partial_sort(due.begin(), due.begin() + static_cast<ptrdiff_t>(count), due.end());
-  for (size_t i = 0; i < count; ++i)
+  for (size_t i = 0; i < count; ++i) {
     shared_.FindPeer(std::get<2>(due[i]))->dialer().set_allowed_ns(0);
+  }
   dials_left_ -= count;
 }
 

@@ -185,8 +185,9 @@ void LinkSet::OnPong(Session* link) {
   // CheckSilence waits for this response.
   if (follow_up_ping_ != 0) turn_->WakeAt(turn_->now_ns());
   for (const Session* old : links_) {
-    if (newcomer_ == nullptr || old == nullptr || old->role.replacement.identity_ping_ == 0)
+    if (newcomer_ == nullptr || old == nullptr || old->role.replacement.identity_ping_ == 0) {
       continue;
+    }
     if (!old->keepalive().HasPong(old->role.replacement.identity_ping_)) continue;
     std::exchange(newcomer_, nullptr)
         ->Close(CloseReason::kDuplicateNode, "another process with this node id is running");

@@ -172,8 +172,9 @@ CloseReason Peer::OnStart(Session* link, uint32_t epoch, uint32_t fence) {
 }
 
 CloseReason Peer::OnSwitch(Session* link, uint32_t next_epoch) {
-  if (link->role.epochs.discarding() || turn_->HasBug(PlantedBug::kSwitchIgnored))
+  if (link->role.epochs.discarding() || turn_->HasBug(PlantedBug::kSwitchIgnored)) {
     return CloseReason::kNone;
+  }
   if (receiver_.has_fragments()) return CloseReason::kBadFrame;
   const CloseReason reason = epochs_.OnSwitch(link, next_epoch);
   if (reason == CloseReason::kNone && epochs_.receive().state() == ReceiveState::kLive) {

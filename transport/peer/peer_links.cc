@@ -71,8 +71,9 @@ void Peer::OnControl(Session* link, const Control& control) {
       return;
     }
     case Control::Kind::kVoterReports:
-      for (const VoterReport& report : control.reports)
+      for (const VoterReport& report : control.reports) {
         shared_->elections->OnReport(node(), report);
+      }
       return;
     default:
       choice_.OnControl(link, control);

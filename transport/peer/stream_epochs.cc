@@ -100,8 +100,9 @@ void StreamEpochs::Fence(const PeerLinks& links) {
   fence_sent_ = NextFence();
   for (Session* link : links) {
     if (link == nullptr) continue;
-    if (!turn_->HasBug(PlantedBug::kNoEpochFence))
+    if (!turn_->HasBug(PlantedBug::kNoEpochFence)) {
       link->role.epochs.discarding_ = link->role.epochs.started_;
+    }
     link->role.epochs.fence_due_ = true;
   }
 }
