@@ -192,6 +192,7 @@ class CommandLineTest(unittest.TestCase):
         self.make_cache()
         for arguments, expected in ((("--ports", "9"), "it must be 1 to 8"),
                                     (("--cpus", "0"), "--cpus is 0"),
+                                    (("--icount",), "need --accel=tcg --cpus=1"),
                                     (("--memory-mb", "10"), "--memory-mb is 10"),
                                     (("--write", "/none"), "--write /none: no such directory")):
             code, output = self.rdma_vm("run", *arguments, "--", "true")

@@ -18,6 +18,8 @@ from guest_kernel import Kernel, Unavailable
 
 # If the guest has not started after this time, the start has failed.
 _BOOT_SECONDS_MAX = {"kvm": 20, "tcg": 120}
+# A plugin of QEMU extends that time by this factor.
+_PLUGIN_SLOWDOWN = 4
 # If the guest has not cleaned up after this time, a new guest replaces it.
 _CLEANUP_SECONDS_MAX = 60
 
@@ -113,7 +115,8 @@ class Machine:
         return None
 
     def _boot(self, deadline: float) -> bool:
-        limit = min(deadline, time.monotonic() + _BOOT_SECONDS_MAX[self.accel])
+        slowdown = _PLUGIN_SLOWDOWN if self._settings.plugin else 1
+        limit = min(deadline, time.monotonic() + _BOOT_SECONDS_MAX[self.accel] * slowdown)
         self._guest = _Guest(self._kernel, self._settings, self.accel)
         try:
             uptime = self._guest.response(io.BytesIO(), io.BytesIO(), limit)

@@ -28,6 +28,7 @@ _CPU_MODELS = {"kvm": "host", "tcg": "max,-erms,-fsrm,-la57"}
 # each run, so QEMU translates its code only once.
 _KERNEL_PARAMETERS = ("console=ttyS0 quiet oops=panic panic=-1 nokaslr norandmaps mitigations=off "
                       "init_on_alloc=0 cryptomgr.notests")
+_ICOUNT_CLOCK = " tsc=reliable tsc_early_khz=1000000"
 PORTS_MAX = 8
 CPUS_MAX = 64
 
@@ -37,7 +38,8 @@ class Settings:
     """The settings of a machine. The guest can write to the host's directories in `write`.
 
     `siw` is the path of the kernel module siw, which replaces soft-RoCE if it is set. If `cpus` is
-    None, the number depends on the accelerator.
+    None, the number depends on the accelerator. `plugin` is the argument of QEMU's -plugin. With
+    `icount`, the guest's clock advances by one nanosecond for each instruction.
     """
     cpus: Optional[int] = None
     memory_mb: int = 2048
@@ -46,6 +48,8 @@ class Settings:
     accel: str = "auto"
     siw: str = ""
     write: list = field(default_factory=list)
+    icount: bool = False
+    plugin: str = ""
 
 
 def check_settings(settings):
@@ -55,6 +59,8 @@ def check_settings(settings):
                                        ("memory-mb", settings.memory_mb, 256, 1 << 20)):
         if value is not None and not least <= value <= most:
             raise Unavailable(f"--{option} is {value}; it must be {least} to {most}")
+    if (settings.icount or settings.plugin) and (settings.accel != "tcg" or settings.cpus != 1):
+        raise Unavailable("--icount and --plugin need --accel=tcg --cpus=1")
     if settings.accel == "kvm" and not os.access("/dev/kvm", os.R_OK | os.W_OK):
         raise Unavailable("--accel=kvm needs /dev/kvm, which cannot be opened")
     for path in settings.write:
@@ -191,17 +197,22 @@ def prepare_command(kernel: Kernel, settings: Settings, accel: str, scratch: str
     """
     initrd = os.path.join(scratch, "initrd")
     _write_initrd(initrd, kernel, _job(kernel, settings, token))
+    tcg = "tcg" if settings.icount else "tcg,thread=multi"
     command = [
         find_command("setpriv"), "--pdeathsig", "KILL", find_command("qemu-system-x86_64"),
-        "-machine", "q35", "-accel", {"kvm": "kvm", "tcg": "tcg,thread=multi"}[accel],
+        "-machine", "q35", "-accel", {"kvm": "kvm", "tcg": tcg}[accel],
         "-cpu", _CPU_MODELS[accel], "-smp", str(settings.cpus or _DEFAULT_CPUS[accel]),
         "-m", str(settings.memory_mb),
         "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
         "-kernel", kernel.image, "-initrd", initrd,
-        "-append", _KERNEL_PARAMETERS + _clock_parameters(),
+        "-append", _KERNEL_PARAMETERS + (_ICOUNT_CLOCK if settings.icount else _clock_parameters()),
         "-chardev", f"file,id=console,path={scratch}/console", "-serial", "chardev:console",
         "-device", "virtio-serial",
     ]
+    if settings.icount:
+        command += ["-icount", "shift=0"]
+    if settings.plugin:
+        command += ["-plugin", settings.plugin]
     for number, channel in enumerate(channels, 1):
         command += ["-chardev", f"socket,id=channel{number},fd={channel}",
                     "-device", f"virtserialport,chardev=channel{number},nr={number}"]
