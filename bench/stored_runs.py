@@ -105,6 +105,11 @@ def _card(short: bool) -> Iterator[Run]:
         yield Run(f"card_{raft}", (raft,), 120, (command, *pinned))
 
 
+def _rdma_instructions(short: bool) -> Run:
+    return Run("rdma_instructions", ("prefix",), 900,
+               (f"tools/benchmark_rdma instructions{' --short' * short}",))
+
+
 def _groups(short: bool) -> Iterator[Run]:
     yield Run("groups_overload", ("groups",), 120, (
         f"$PROGRAMS/groups --cases=overload --groups={1000 if short else '1000,100000'} --peers=2 "
@@ -125,4 +130,5 @@ def _draws(raft: str, short: bool) -> Run:
 def runs(short: bool) -> list[Run]:
     """Returns all runs in their order. The short forms only show that the commands work."""
     return [*_transport(short), *_rafts(short), *(_waits(raft, short) for raft in RAFTS),
-            *_card(short), *_groups(short), *(_draws(raft, short) for raft in RAFTS)]
+            *_card(short), _rdma_instructions(short), *_groups(short),
+            *(_draws(raft, short) for raft in RAFTS)]

@@ -74,3 +74,12 @@ def card(read: Read) -> str:
          "system calls: leader / follower"),
         ([words, rounded(find(times, name)["p50 us"]), rounded(find(times, name)["p99 us"]),
           find(counts, name)["system calls"]] for name, words in _CARD.items())) + footer(result)
+
+
+def rdma_instructions(read: Read) -> str:
+    """Returns the counts in user space and in all, without the tables that explain them."""
+    result = load(read, "rdma_instructions")
+    return "\n".join(
+        table(list(rows[0]), ([case, *map(rounded, counts)]
+                              for case, *counts in (row.values() for row in rows)))
+        for rows in result.tables[:2]) + footer(result)

@@ -39,6 +39,7 @@ SECTIONS: dict[str, dict[str, Callable[[Read], str]]] = {
                          "pauses": reference_rafts.waits,
                          "card": reference_features.card,
                          "raft_card": reference_rafts.over_card,
+                         "rdma_instructions": reference_features.rdma_instructions,
                          "raft_rs": reference_groups.raft_rs,
                          "overload": reference_groups.overload},
     "README.md": {"headlines": reference_headlines.sentences,

@@ -1,0 +1,152 @@
+#!/usr/bin/env python3
+"""Counts the instructions for a request and its response in Hawser and in other RDMA libraries.
+
+Builds the programs of bench/rdma_libraries, and runs them on soft-RoCE in tools/rdma_vm. Use it
+through `tools/benchmark_rdma instructions`. See docs/benchmarking_rdma.md.
+"""
+
+import argparse
+import os
+import pathlib
+import re
+import shlex
+import subprocess
+import sys
+import tempfile
+from typing import Callable, NamedTuple
+
+ROOT = pathlib.Path(__file__).resolve().parents[1]
+SOURCES = ROOT / "bench/rdma_libraries"
+BUILT = ROOT / "out/rdma_libraries"
+FIRST_PORT = 18000
+# The limit for one library, in the time of the guest.
+GUEST_LIMIT_S = 30
+# The share by which the plugin's count may differ from that of QEMU's clock.
+CLOCK_TOLERANCE = 0.05
+
+
+class Library(NamedTuple):
+    title: str
+    program: str  # Its source is PROGRAM_end.cc.
+    packages: str  # For pkg-config.
+    environment: str = ""
+
+
+class Case(NamedTuple):
+    title: str
+    size: int
+    depth: int
+    warm_up: int
+    requests: int
+
+
+class Counts(NamedTuple):
+    """What one request and its response cost."""
+    user: float
+    kernel: float
+    entries: float
+    packets: float
+
+
+LIBRARIES = {
+    "hawser": Library("Hawser", "hawser", "hawser"),
+    "in_place": Library("Hawser, in place", "hawser", "hawser", "IN_PLACE=1"),
+    "verbs": Library("raw verbs", "verbs", "librdmacm libibverbs"),
+    "rsockets": Library("rsockets", "rsockets", "librdmacm"),
+    "libfabric": Library("libfabric", "libfabric", "libfabric", "FI_PROVIDER=verbs"),
+    "ucx": Library("UCX", "ucx", "ucx"),
+}
+CASES = (Case("64 B", 64, 1, 300, 512), Case("64 B", 64, 64, 1024, 2048),
+         Case("4 KiB", 4096, 1, 300, 256), Case("4 KiB", 4096, 64, 512, 1024),
+         Case("1 MiB", 1 << 20, 1, 4, 8), Case("1 MiB", 1 << 20, 64, 16, 64))
+TABLES: dict[str, Callable[[Counts], str]] = {
+    "instructions in user space": lambda counts: f"{counts.user:.0f}",
+    "all instructions": lambda counts: f"{counts.user + counts.kernel:.0f}",
+    "entries into the kernel": lambda counts: f"{counts.entries:.2f}",
+    "packets": lambda counts: f"{counts.packets:.2f}",
+}
+
+
+def output_of(*command: str) -> str:
+    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def compile_to(name: str, *arguments: str) -> str:
+    output_of("g++", "-std=c++17", "-O2", "-DNDEBUG", f"-I{ROOT}", "-o", str(BUILT / name),
+              *arguments)
+    return str(BUILT / name)
+
+
+def build(libraries: list[Library]) -> None:
+    BUILT.mkdir(parents=True, exist_ok=True)
+    major = re.findall(r"version (\d+)", output_of("qemu-system-x86_64", "--version"))[0]
+    compile_to("counter.so", "-shared", "-fPIC", f"-DQEMU_MAJOR={major}",
+               str(SOURCES / "counter_plugin.cc"))
+    main_object = compile_to("main.o", "-c", str(SOURCES / "exchange_main.cc"))
+    for program, packages in {each.program: each.packages for each in libraries}.items():
+        flags = shlex.split(output_of("pkg-config", "--cflags", "--libs", *packages.split()))
+        compile_to(program, main_object, str(SOURCES / f"{program}_end.cc"), *flags)
+
+
+def guest_script(libraries: list[Library], cases: list[Case]) -> str:
+    # rsockets polls before it sleeps, unless this file forbids it. The guest's changes are lost.
+    lines = ["mkdir -p /etc/rdma/rsocket", "echo 0 > /etc/rdma/rsocket/polling_time"]
+    arguments = " ".join(f"{c.size},{c.depth},{c.warm_up},{c.requests}" for c in cases)
+    for port, library in enumerate(libraries, FIRST_PORT):
+        lines.append(f"{library.environment} timeout {GUEST_LIMIT_S} "
+                     f"{shlex.quote(str(BUILT / library.program))} {port} {arguments} || exit")
+    return "\n".join(lines)
+
+
+def counts_of(case: Case, guest_line: str, plugin_line: str) -> Counts:
+    packets, ns = map(int, guest_line.split())
+    user, kernel, entries = map(int, plugin_line.split())
+    if abs(user + kernel - ns) > CLOCK_TOLERANCE * ns:
+        print(f"{case}: {user + kernel} instructions in {ns} ns; the guest has waited for a timer",
+              file=sys.stderr)
+    return Counts(*(total / case.requests for total in (user, kernel, entries, packets)))
+
+
+def measure(libraries: list[Library], cases: list[Case], limit_s: int) -> list[list[Counts]]:
+    """Returns the counts of each library for each case. Exits if a library fails."""
+    with tempfile.NamedTemporaryFile("r", encoding="ascii") as file:
+        machine = subprocess.run(
+            [str(ROOT / "tools/rdma_vm"), "run", "--accel=tcg", "--cpus=1", "--icount",
+             f"--plugin={BUILT}/counter.so,out={file.name}", f"--timeout-s={limit_s}", "--",
+             "bash", "-c", guest_script(libraries, cases)],
+            stdout=subprocess.PIPE, text=True, check=False)
+        plugin_lines = file.read().splitlines()
+    guest_lines = re.findall(r"^case (.*)", machine.stdout, re.MULTILINE)
+    if machine.returncode != 0:
+        failed = libraries[min(len(guest_lines) // len(cases), len(libraries) - 1)]
+        sys.exit(f"{machine.stdout}the run ended with code {machine.returncode} at {failed.title}")
+    counts = [counts_of(*each)
+              for each in zip(cases * len(libraries), guest_lines, plugin_lines, strict=True)]
+    return [counts[i:i + len(cases)] for i in range(0, len(counts), len(cases))]
+
+
+def print_tables(libraries: list[Library], cases: list[Case], counts: list[list[Counts]]) -> None:
+    for title, cell in TABLES.items():
+        print(f"| {title} | {' | '.join(library.title for library in libraries)} |")
+        print(f"|---|{'--:|' * len(libraries)}")
+        for case, row in zip(cases, zip(*counts)):
+            print(f"| {case.title}, {case.depth} in flight | {' | '.join(map(cell, row))} |")
+        print()
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--prefix", required=True, help="an installation of Hawser")
+    parser.add_argument("--only", nargs="+", choices=LIBRARIES, default=list(LIBRARIES))
+    parser.add_argument("--short", action="store_true", help="leave out the slowest case")
+    parser.add_argument("--timeout-s", type=int, default=1800)
+    arguments = parser.parse_args()
+    os.environ["PKG_CONFIG_PATH"] = os.path.abspath(f"{arguments.prefix}/lib/pkgconfig")
+    libraries = [LIBRARIES[name] for name in arguments.only]
+    cases = list(CASES[:-1] if arguments.short else CASES)
+    build(libraries)
+    print_tables(libraries, cases, measure(libraries, cases, arguments.timeout_s))
+
+
+if __name__ == "__main__":
+    main()
