@@ -71,7 +71,8 @@ THREAD_STARTERS = {
 
 # Directories in which headers of a library may be included.
 LIBRARY_HEADERS = {
-    ("infiniband/", "rdma/"): ("transport/link/rdma/", "bench/card/", "tests/bench/card/"),
+    ("infiniband/", "rdma/"): ("transport/link/rdma/", "bench/card/", "tests/bench/card/",
+                               "bench/rdma_libraries/"),
     ("uv.h", "raft.h", "raft/"): ("adapters/libraft/libraft.h", "tests/adapters/"),
     ("grpcpp/", "grpc/"): ("admin/", "bench/", "tools/", "tests/"),
     ("nghttp2/",): ("transport/link/grpc/", "tests/"),
