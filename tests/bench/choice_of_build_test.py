@@ -33,9 +33,9 @@ class ChoiceOfBuildTest(unittest.TestCase):
                 os.chmod(f"{tree}/{path}", 0o755)
             shutil.copy(f"{ROOT}/tools/benchmark", f"{tree}/tools")
             shutil.copytree(f"{ROOT}/tools/lib", f"{tree}/tools/lib")
-            os.makedirs(f"{tree}/bench/card/commit")
-            shutil.copy(f"{ROOT}/bench/card/commit/main.cc", f"{tree}/bench/card/commit")
-            shutil.copy(f"{ROOT}/bench/replication/replicate_main.cc", f"{tree}/bench")
+            for path in ("bench/card/commit/main.cc", "bench/replication/replicate_main.cc"):
+                os.makedirs(os.path.dirname(f"{tree}/{path}"))
+                shutil.copy(f"{ROOT}/{path}", f"{tree}/{path}")
             result = subprocess.run([f"{tree}/tools/benchmark", *arguments], check=False, cwd="/",
                                     capture_output=True, text=True,
                                     env={"HOME": tree, "PATH": f"{tree}/bin:/usr/bin:/bin"})
