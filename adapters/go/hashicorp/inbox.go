@@ -20,8 +20,9 @@ const (
 )
 
 var (
-	errInboxFull     = errors.New("too many appends wait for Raft")
-	errUnknownStream = errors.New("hawser: the beginning of the stream of appends was lost")
+	errInboxFull      = errors.New("too many appends wait for Raft")
+	errAppendsDropped = errors.New("the server has dropped appends while their leader was silent")
+	errUnknownStream  = errors.New("hawser: the beginning of the stream of appends was lost")
 )
 
 // inbox has the appends that arrive as messages, and gives Raft one request at a time. It joins the
@@ -77,10 +78,15 @@ func (in *inbox) init(t *Transport) {
 func (in *inbox) receive(node uint64, m *hawser.Message) {
 	if err := in.add(node, m); err != nil {
 		in.forget(node)
-		failure := hawser.Message{Type: msgAppResp, To: m.From, Term: m.Term}
-		putOutcome(&failure, outcome{err: err})
-		in.send(node, &failure)
+		in.failStream(node, m.From, m.Term, err)
 	}
+}
+
+// failStream makes all appends of a stream fail at its leader.
+func (in *inbox) failStream(node, stream, term uint64, reason error) {
+	failure := hawser.Message{Type: msgAppResp, To: stream, Term: term}
+	putOutcome(&failure, outcome{err: reason})
+	in.send(node, &failure)
 }
 
 // forget ends the stream of a node, on the goroutine of the event loop.
@@ -161,18 +167,27 @@ func (in *inbox) originOf(node, stream uint64, header *appendHeader) *origin {
 }
 
 // dropAppendsOf drops the waiting appends of a node that has started another stream, or is gone or
-// silent. Raft would take each of them for a contact with its leader, and delay the election. If
-// the node goes on, its next append is rejected or finds a response missing, and Raft repeats them.
-func (in *inbox) dropAppendsOf(node uint64) {
+// silent. Raft would take each of them for a contact with its leader, and delay the election.
+// Returns the last dropped batch, or nil.
+func (in *inbox) dropAppendsOf(node uint64) (last *batch) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.waiting = slices.DeleteFunc(in.waiting, func(b *batch) bool {
 		if b.origin.node == node {
 			in.endWait(b)
 			in.transport.elections.finish(node, 0)
+			last = b
 		}
 		return b.origin.node == node
 	})
+	return last
+}
+
+// refuseAppendsOf is dropAppendsOf for a node that can go on, and would wait for the responses.
+func (in *inbox) refuseAppendsOf(node uint64) {
+	if b := in.dropAppendsOf(node); b != nil {
+		in.failStream(node, b.origin.stream, b.request.Term, errAppendsDropped)
+	}
 }
 
 // endWait frees what a batch has needed while it waited. Requires the lock.

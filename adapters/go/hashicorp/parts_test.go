@@ -122,6 +122,28 @@ func TestAppendsOfLostLeaderHoldUpNoElection(t *testing.T) {
 	}
 }
 
+func TestLeaderThatWasSilentDoesNotWaitForDroppedAppends(t *testing.T) {
+	leader, follower := newPair(t)
+	leader.Timeout = time.Hour
+	s := connect(t, leader, follower).openStream()
+	var last *future
+	for previous := range uint64(2) { // Raft has the first one.
+		last = newFuture(appendOf(previous, 1), &raft.AppendEntriesResponse{}, nil)
+		s.send(last)
+	}
+	until(t, "an append waits", func() bool {
+		follower.inbox.mu.Lock()
+		defer follower.inbox.mu.Unlock()
+		return len(follower.inbox.waiting) > 0
+	})
+	follower.onEvidence(leader.nodeID, hawser.EvidenceSilent, 0)
+	rpc, request := nextAppend(t, follower)
+	rpc.Respond(&raft.AppendEntriesResponse{Term: request.Term, Success: true}, nil)
+	if receive(t, inBackground(last.Error)) == nil {
+		t.Error("a dropped append has succeeded")
+	}
+}
+
 func TestJoinedAppendsHaveNoMoreEntriesThanRaftCanSend(t *testing.T) {
 	leader, follower := newPair(t)
 	random := rand.New(rand.NewPCG(1, 1))

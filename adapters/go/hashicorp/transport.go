@@ -271,7 +271,7 @@ func (t *Transport) onEvidence(node uint64, evidence hawser.Evidence, _ uint64) 
 	switch evidence {
 	case hawser.EvidenceHeard:
 	case hawser.EvidenceSilent:
-		t.inbox.dropAppendsOf(node)
+		t.inbox.refuseAppendsOf(node)
 	default:
 		t.dropRequestsOf(node)
 	}
