@@ -68,7 +68,7 @@ bool AwaitsSnapshot(const raft& server, const SnapshotSender& sender, NodeId nod
 // the entries that are on their way, and a follower without the whole log ignores it.
 bool LacksEntries(const raft& server, NodeId node, const raft_timeout_now& request) {
 #ifdef HAWSER_LIBRAFT_0_22
-  return false;  // This version waits until the follower has confirmed the log.
+  return false;  // This version sends it only once, after a confirmation of the follower.
 #else
   const raft_progress* const progress = ProgressOf(server, node);
   return progress != nullptr && progress->match_index < request.last_log_index;
