@@ -1,6 +1,7 @@
 #include "tests/integration/stalled_receiver.h"
 
 #include <gtest/gtest.h>
+#include <sys/prctl.h>
 
 #include <algorithm>
 #include <array>
@@ -205,6 +206,8 @@ bool StalledReceiver::AllArrived() const {
 }
 
 void StalledReceiver::Run(Transport* from, Transport* to) {
+  // khugepaged would add resident memory at a time of its own, by filling sparse ranges.
+  prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
   Limit(&limits_);
   const double seconds = StallSeconds();
   while (appends_ < 2000) {

@@ -56,7 +56,9 @@ class InteropTest : public ::testing::Test {
 
   // Expects that messages of all sizes arrive unchanged in both directions, on one stream.
   void ExpectTraffic() {
-    ASSERT_TRUE(raft_a_.WaitFor([&](const Recorded& seen) { return !seen.up.empty(); }));
+    for (RecordingRaft* raft : {&raft_a_, &raft_b_}) {
+      ASSERT_TRUE(raft->WaitFor([&](const Recorded& seen) { return !seen.up.empty(); }));
+    }
     const std::vector<size_t> sizes = {0, 1, 64, 1000, 16384, 65536, 200000, kLargeBytes, 10};
     std::vector<std::unique_ptr<TestAppend>> appends;
     for (size_t i = 0; i < sizes.size(); ++i) {
