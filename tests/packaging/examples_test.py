@@ -190,7 +190,7 @@ class ExamplesTest(unittest.TestCase):
     def test_cmake_versions(self):
         wanted = {"0.1": "1", "0.1.0": "1", "0": "1", "0.2": "1", "0.0": "1", "0.99": "0",
                   "1": "0", "0.1...0.3": "1", "0.1...<0.2": "0", "0...0.1": "0", "0.1...<1": "1",
-                  "0.1 COMPONENTS raft": "1", "0.1 COMPONENTS rdma": "0"}
+                  "0.1...0.3.0": "0", "0.1 COMPONENTS raft": "1", "0.1 COMPONENTS rdma": "0"}
         output = self.configure("versions", *(
             f"unset(hawser_DIR CACHE)\nfind_package(hawser {version} QUIET)\n"
             f'message(STATUS "wanted {version}: ${{hawser_FOUND}}")' for version in wanted))
