@@ -53,7 +53,7 @@ func newPeer(table *peerTable, id types.ID) *peer {
 
 func (p *peer) state() peerState {
 	s := peerState{peer: p, isCut: p.cut || p.table.isPaused.Load(), isBarred: p.isBarred(),
-		isRemote: p.remote, isLost: p.lost}
+		isRemote: p.remote, isOfficial: p.isOfficial, isLost: p.lost}
 	if !s.isBarred {
 		s.since = p.activeSince
 	}

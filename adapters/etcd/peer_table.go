@@ -26,11 +26,12 @@ type peerTable struct {
 
 // peerState is what the table knows about a member at one moment.
 type peerState struct {
-	peer     *peer     // nil if the member is not known.
-	since    time.Time // Since when the messages to the member take Hawser, or zero if they do not.
-	isCut    bool      // True if a test has cut off the member.
-	isBarred bool
-	isRemote bool
+	peer       *peer     // nil if the member is not known.
+	since      time.Time // Since when the messages to the member take Hawser, or zero if they do not.
+	isCut      bool      // True if a test has cut off the member.
+	isBarred   bool
+	isRemote   bool
+	isOfficial bool
 	// True if there is evidence against the member. That does not count without a link, because the member
 	// may have returned with a build that lacks Hawser.
 	isLost bool

@@ -37,11 +37,17 @@ var (
 
 const slowDiskBytesPerSecond = 10 << 20
 
+// A member that has just started is reached over etcd's transport first, where its snapshot would fill
+// the network's queue and delay all commits. For this time, a snapshot therefore waits for the link.
+const snapshotLinkPatience = 2 * time.Second
+
 // How often the sender of a snapshot checks the limits, and asks whether it is installed.
 const snapshotCheckInterval = 50 * time.Millisecond
 
-// snapshotJob sends one snapshot over Hawser.
+// snapshotJob sends one snapshot over Hawser, or passes it on if an expected link is not made.
 type snapshotJob struct {
+	http       *httpTransport
+	linkDue    time.Time // Until when a link to the member is expected.
 	node       *localNode
 	peers      *peerTable
 	to         uint64
@@ -50,15 +56,26 @@ type snapshotJob struct {
 	isReplaced atomic.Bool // True if a later snapshot was started, over either transport.
 }
 
+func (j *snapshotJob) expectsLink(to peerState) bool {
+	return !to.usesHawser() && !to.isOfficial && time.Now().Before(j.linkDue)
+}
+
+// awaitLink returns false if the member stays without a link, and true also when ctx has ended.
+func (j *snapshotJob) awaitLink(ctx context.Context) bool {
+	for j.expectsLink(j.peers.state(j.to)) && sleepUnlessEnded(ctx, snapshotCheckInterval) {
+	}
+	return ctx.Err() != nil || j.peers.state(j.to).usesHawser()
+}
+
 // startIfLinked returns the state of the member. Unless that is cut off, it ends the earlier snapshot,
-// and starts this one on another goroutine if the messages to the member take Hawser.
+// and starts this one on another goroutine if the messages to the member take Hawser, or soon will.
 func (j *snapshotJob) startIfLinked(m outgoingSnapshot) (state peerState) {
 	j.peers.use(j.to, func(to peerState) {
 		if state = to; to.isCut || to.peer == nil {
 			return
 		}
 		earlier := to.peer.snapshot.Load()
-		if to.usesHawser() {
+		if to.usesHawser() || j.expectsLink(to) {
 			var ctx context.Context
 			ctx, j.cancel = context.WithCancel(j.node.ctx)
 			j.ended = make(chan struct{})
@@ -73,12 +90,18 @@ func (j *snapshotJob) startIfLinked(m outgoingSnapshot) (state peerState) {
 	return state
 }
 
+func (j *snapshotJob) hasStarted() bool { return j.ended != nil }
+
 // run calls deliver after the end of an earlier job, which can be nil, and reports the result.
 func (j *snapshotJob) run(ctx context.Context, m outgoingSnapshot, earlier *snapshotJob) {
 	defer close(j.ended)
 	defer j.cancel()
 	if earlier != nil {
 		<-earlier.ended
+	}
+	if !j.awaitLink(ctx) {
+		j.http.SendSnapshot(m)
+		return
 	}
 	id, begin := types.ID(j.to).String(), time.Now()
 	snapshotSendInflights.WithLabelValues(id).Inc()

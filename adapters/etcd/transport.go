@@ -204,7 +204,8 @@ func (t *Transport) Send(msgs []message) { t.sender.send(msgs) }
 
 // SendSnapshot sends a snapshot of any size. Other messages overtake it. It ends an earlier snapshot to the member.
 func (t *Transport) SendSnapshot(m outgoingSnapshot) {
-	job := &snapshotJob{node: t.node, peers: &t.peers, to: toHawser(&m.Message).To}
+	job := &snapshotJob{node: t.node, peers: &t.peers, http: t.http, to: toHawser(&m.Message).To}
+	job.linkDue = t.http.ActiveSince(types.ID(job.to)).Add(snapshotLinkPatience)
 	switch to := job.startIfLinked(m); {
 	case to.isCut:
 		m.CloseWithError(errors.New("the member is not connected"))
@@ -212,7 +213,7 @@ func (t *Transport) SendSnapshot(m outgoingSnapshot) {
 			t.Raft.ReportUnreachable(job.to)
 			t.Raft.ReportSnapshot(job.to, raft.SnapshotFailure)
 		}
-	case !to.usesHawser():
+	case !job.hasStarted():
 		t.http.SendSnapshot(m)
 	}
 }

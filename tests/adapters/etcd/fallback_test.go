@@ -147,6 +147,42 @@ func TestMessagesTakeEtcdsTransportWhileOwnPortIsBlocked(t *testing.T) {
 	a.expectFallback(t, b, 1)
 }
 
+// startPairBeforeLink returns members whose requests for Hawser fail until `allowed` is set.
+func startPairBeforeLink(t *testing.T, allowed *atomic.Bool) (a, b *member) {
+	a, b = startMember(t, 1, loopbackHost), startMember(t, 2, loopbackHost)
+	for from, to := range map[*member]*member{a: b, b: a} {
+		handler := to.Handler()
+		port := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if strings.HasPrefix(r.URL.Path, addressPath) && !allowed.Load() {
+				w.WriteHeader(http.StatusServiceUnavailable)
+				return
+			}
+			handler.ServeHTTP(w, r)
+		}))
+		t.Cleanup(func() { port.Config.Close() })
+		from.AddPeer(to.ID, []string{port.URL})
+	}
+	waitUntil(t, "etcd's transport is connected", func() bool { return !a.http.ActiveSince(2).IsZero() })
+	return a, b
+}
+
+func TestSnapshotToNewMemberWaitsForItsLink(t *testing.T) {
+	var allowed atomic.Bool
+	a, b := startPairBeforeLink(t, &allowed)
+	a.sendSnapshot(1, slowDatabase{}, 1<<33)
+	allowed.Store(true)
+	waitUntil(t, "the snapshot arrives over Hawser", func() bool {
+		return strings.Contains(string(b.node.Describe()), `"snapshot"`)
+	})
+}
+
+func TestSnapshotTakesEtcdsTransportIfNoLinkIsMade(t *testing.T) {
+	a, b := startPairBeforeLink(t, new(atomic.Bool))
+	a.sendSmallSnapshot(1)
+	a.expectReport(t, raft.SnapshotFinish)
+	b.waitUntilStored(t, 1)
+}
+
 // shortenBarringDelay must precede the start of the members.
 func shortenBarringDelay(t *testing.T) {
 	before := barringDelay

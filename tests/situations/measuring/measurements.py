@@ -174,6 +174,7 @@ def _new_member(cluster: Cluster, mib: int) -> Iterator[tuple[Member, Future[flo
     """Yields a member that has begun to receive a snapshot, and the time at which it has it."""
     leader = cluster.leader()
     take_snapshot(cluster, leader, mib)
+    _await_entries(cluster)  # etcd fills its database with entries, which would share the uplink.
     applied = leader.status().applied
     member = cluster.new_member(cluster.new_host())
     member.start("join", [*cluster.members, member])
