@@ -79,8 +79,9 @@ Hold FakeLink::Keep(FrameBuffer frame) {
 PathProperties FakeLink::path() const {
   PathProperties path;
   const int64_t now_ns = provider_->clock_->NowNs();
+  if (const auto other = other_.lock()) path.delivered_bytes = other->arrived_bytes_;
   if (now_ns < stuck_since_ns_ || now_ns >= stuck_until_ns_) return path;
-  path.has_packets_in_flight = true;
+  path.has_packets_in_flight = path.backs_off = true;
   path.machine_silent_ms = (now_ns - stuck_since_ns_) / kMs;
   path.shortest_round_trip_us = (in_->delay_ns + out_->delay_ns) / 1000;
   return path;
@@ -271,6 +272,7 @@ void FakeLink::ArrivePart() {
 
 void FakeLink::Arrive(FakeBuffer* buffer, FrameFate::Cut cut) {
   if (broken_ && !late_) return;
+  arrived_bytes_ += buffer->view().size();
   uint32_t& left = in_->frames_left;
   if (cut != FrameFate::Cut::kBefore && left > 0) {
     if (left != UINT32_MAX) --left;

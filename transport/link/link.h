@@ -56,9 +56,13 @@ struct PathProperties {
   uint64_t peer_full_us = 0;
   // The bytes that were written, and that the peer's system has not acknowledged.
   uint64_t undelivered_bytes = 0;
+  uint64_t delivered_bytes = 0;  // The bytes that the peer's system has acknowledged so far.
+  // True if a retransmission timer has expired, and no further bytes were acknowledged since.
+  bool backs_off = false;
   int64_t shortest_round_trip_us = 0;
   int64_t round_trip_us = 0;  // The recent average.
   uint64_t congestion_window_bytes = 0;
+  bool is_starting = false;  // True until TCP has found a limit of the path for the first time.
   // See LinkStatus.
   uint64_t segments_sent = 0;
   uint64_t segments_retransmitted = 0;

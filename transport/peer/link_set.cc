@@ -87,8 +87,14 @@ bool LinkSet::IsUnwanted(const Session* link) const {
 Session::Verdict LinkSet::OnHello(Session* link) {
   if (link->remote_hello().incarnation == remote_incarnation_) hello_ns_ = turn_->now_ns();
   if (link->dialed()) {
+    Session* const old = this->link(link->kind());
+    // A new connection would repeat what is in flight, and TCP would have to learn the path again.
+    if (link->AsksFor(old) && old->attached() &&
+        old->gap().CheckRecovery(old->keepalive().silent_ns(),
+                                 GapPathOf(old->frames().link()->path()))) {
+      dialer(link->kind()).Succeeded();
+    }
     if (IsUnwanted(link)) return Session::Verdict::kRefuse;
-    const Session* const old = this->link(link->kind());
     const bool waits =
         old != nullptr && old->role.replacement.doubtful_ && !IsWantedAtOnce(link, old);
     return waits ? Session::Verdict::kWait : Session::Verdict::kAccept;

@@ -37,7 +37,7 @@ enum class SessionState : uint8_t {
 // Returns what a GapWatch needs to know of `path`.
 inline GapWatch::Path GapPathOf(const PathProperties& path) {
   return {path.machine_silent_ms * kMs, path.has_packets_in_flight,
-          path.shortest_round_trip_us * 1000};
+          path.shortest_round_trip_us * 1000, path.delivered_bytes, path.backs_off};
 }
 
 // Exchanges HELLOs, then passes the frames of the link to the peer.

@@ -11,8 +11,8 @@ namespace hawser {
 
 // A link is *late* if a sign of life of the peer is missing, and its machine does not acknowledge
 // packets either. A process that pauses, a long round trip and a full link therefore do not make a
-// link late. A late link stays so until a PONG shows that both directions work, because TCP can
-// resume one direction long before the other.
+// link late. A late link stays so until both directions work, because TCP can resume one direction
+// long before the other. A PONG shows that, but its PING can wait behind much data.
 //
 // A new connection does not help on a path that drops large packets, and the kernel needs seconds
 // to notice such a path. A link therefore moves at most kMovesMax times without a PONG in between.
@@ -27,6 +27,8 @@ class GapWatch {
     int64_t machine_silent_ns = 0;
     bool has_packets_in_flight = false;
     int64_t round_trip_ns = 0;
+    uint64_t delivered_bytes = 0;
+    bool backs_off = false;
   };
 
   // Returns true if Look must be called for a link on which nothing has arrived for `silent_ns`.
@@ -41,8 +43,17 @@ class GapWatch {
     if (unanswered_ns_ == kNever || answered) unanswered_ns_ = now_ns;
     const int64_t late_ns = unanswered_ns_ + ((kAckDelayNs + 2 * path.round_trip_ns) << moves_);
     late_ = now_ns >= late_ns;
-    round_trip_ns_ = path.round_trip_ns;
+    path_ = path;
     return late_ ? kNever : late_ns;
+  }
+
+  // Ends the lateness of a link on which bytes pass in both directions again. Returns true if so.
+  bool CheckRecovery(int64_t silent_ns, const Path& path) {
+    const bool sends = path.delivered_bytes > path_.delivered_bytes && !path.backs_off;
+    if (!late_ || !sends || silent_ns >= kSilentNs + path.round_trip_ns) return false;
+    late_ = false;
+    unanswered_ns_ = kNever;
+    return true;
   }
 
   void OnPong() { *this = GapWatch(); }
@@ -56,7 +67,7 @@ class GapWatch {
   bool may_move() const { return moves_ < kMovesMax; }
   // Returns how long after the end of a gap a late link can stay silent, because a new connection
   // takes that long.
-  int64_t ResumeNs() const { return late_ ? kHandshakeRoundTrips * round_trip_ns_ : 0; }
+  int64_t ResumeNs() const { return late_ ? kHandshakeRoundTrips * path_.round_trip_ns : 0; }
 
  private:
   // A little less than the interval of the signs of life, because timers jitter.
@@ -68,8 +79,8 @@ class GapWatch {
   static constexpr int64_t kHandshakeRoundTrips = 4;
 
   int64_t unanswered_ns_ = kNever;  // Since when packets are known to wait for an acknowledgement.
-  int64_t round_trip_ns_ = 0;
-  int moves_ = 0;  // Since the last PONG.
+  Path path_;                       // At the last Look with packets in flight.
+  int moves_ = 0;                   // Since the last PONG.
   bool late_ = false;
 };
 

@@ -247,6 +247,20 @@ TEST(PeerGapCasesTest, ShortGapIsDialedByOneNode) {
   pair.ExpectNothingLost();
 }
 
+TEST(PeerGapCasesTest, ConnectionThatRecoversDuringTheHandshakeIsKept) {
+  GapPair pair(/*round_trip_us=*/100000);
+  // The PING waits behind the entries, so that no PONG shows the recovery.
+  pair.cluster.network.SetBandwidth(FakeAddress(1), FakeAddress(2), 20000);
+  pair.cluster.network.SetBuffered(FakeAddress(1), FakeAddress(2), true);
+  pair.SendFor(200);
+  const uint64_t dials = pair.cluster.network.dials();
+  pair.Gap(850);
+  pair.cluster.RunFor(20000);
+  EXPECT_GT(pair.cluster.network.dials(), dials);
+  EXPECT_EQ(pair.connects(), 1u);
+  pair.ExpectNothingLost();
+}
+
 TEST(PeerGapCasesTest, PeerWithoutResumeGetsANewLink) {
   GapPair pair(100, /*checksums=*/false, /*resumable=*/false);
   pair.Gap(1600);

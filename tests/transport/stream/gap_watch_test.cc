@@ -28,6 +28,21 @@ TEST(GapWatchTest, LinkWithoutAcknowledgementsIsLateUntilAPong) {
   EXPECT_EQ(watch.ResumeNs(), 0);
 }
 
+TEST(GapWatchTest, LateLinkRecoversOnlyIfBothDirectionsAdvance) {
+  GapWatch watch;
+  ASSERT_EQ(LateAfterMs(&watch, 10000), 60);
+  GapWatch::Path path;
+  EXPECT_FALSE(watch.CheckRecovery(kMs, path)) << "only the peer's bytes arrive";
+  path.delivered_bytes = 1000;
+  EXPECT_FALSE(watch.CheckRecovery(200 * kMs, path)) << "only this node's bytes arrive";
+  path.backs_off = true;
+  EXPECT_FALSE(watch.CheckRecovery(kMs, path)) << "a second outage has followed";
+  EXPECT_TRUE(watch.late());
+  path.backs_off = false;
+  EXPECT_TRUE(watch.CheckRecovery(kMs, path));
+  EXPECT_EQ(LateAfterMs(&watch, 10000), 60);
+}
+
 TEST(GapWatchTest, SilentProcessOnARespondingMachineIsNotLate) {
   GapWatch watch;
   EXPECT_EQ(LateAfterMs(&watch, /*ack_interval_ms=*/45), -1);

@@ -230,6 +230,8 @@ TEST(ByteStreamTest, PathIsDerivedFromCountersOfKernel) {
   fake_tcp_info = &info;
   const PathProperties path = stream.path();
   info.tcpi_delivery_rate = 1000000;
+  info.tcpi_retransmits = 1;
+  info.tcpi_snd_ssthresh = 0x7fffffff;
   const PathProperties with_rate = stream.path();
   fake_tcp_info = nullptr;
   EXPECT_EQ(path.mtu, 1500u);
@@ -244,6 +246,9 @@ TEST(ByteStreamTest, PathIsDerivedFromCountersOfKernel) {
   EXPECT_EQ(with_rate.delivery_bytes_per_s, 1000000u);
   EXPECT_EQ(path.peer_full_us, 4000u);
   EXPECT_EQ(path.undelivered_bytes, 53000u);
+  EXPECT_EQ(path.delivered_bytes, 5000u);
+  EXPECT_FALSE(path.backs_off || path.is_starting);
+  EXPECT_TRUE(with_rate.backs_off && with_rate.is_starting);
   EXPECT_EQ(path.shortest_round_trip_us, 200);
 }
 
