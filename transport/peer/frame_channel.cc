@@ -167,8 +167,9 @@ void FrameChannel::UpdateWriteLimits() {
   if (now_ns < limits_due_ns_) return;
   limits_due_ns_ = now_ns + 20 * kMs;
   const PathProperties path = kind_ == LinkKind::kGrpc ? link_->path() : PathProperties();
-  write_limits_ =
-      WriteLimits::For(window_, {path.congestion_window_bytes, path.round_trip_us * 1000}, now_ns);
+  window_.set_network_ns(path.round_trip_us * 1000);
+  write_limits_ = WriteLimits::For(
+      window_, {path.congestion_window_bytes, path.round_trip_us * 1000, path.is_starting}, now_ns);
   const size_t bytes = write_limits_.unsent_bytes;
   // Each change takes a system call.
   if (bytes > 2 * unsent_bytes_max_ || 2 * bytes < unsent_bytes_max_) {

@@ -41,6 +41,12 @@ bool IsAbandoned(const QueuedMessage& message) {
   return message.role == CallRole::kCall && !message.caller->done;
 }
 
+// Returns true if a message only lets a follower catch up with entries that are committed.
+bool IsCatchUp(const MessageView& message) {
+  return message.type == MessageType::kApp && !message.entries.empty() &&
+         message.entries.back().index <= message.commit;
+}
+
 void LogOverPeerLimit(const QueuedMessage& message, const Ledger& ledger, const Hello& remote,
                       const Turn& turn) {
   const uint64_t before = ledger.lost[static_cast<int>(LossReason::kOverPeerLimit)].messages;
@@ -234,10 +240,15 @@ uint64_t FrameSender::acked_bytes() const {
 }
 
 void FrameSender::NoteBacklog() {
-  const bool waits = outbox_->front(Lane::kAppend) != nullptr || IsBulkDue();
+  const QueuedMessage* const append = outbox_->front(Lane::kAppend);
+  const bool waits = append != nullptr || IsBulkDue();
   SendSequence& sequence = frames().send();
   if (waits && !deferred() && sent_ns_ == turn_->now_ns() && sequence.unacknowledged() != 0) {
-    frames().window().OnBacklog(sequence.sent(), acked_bytes(), sent_ns_);
+    // Appends that use little of their quarter of the window wait only for a snapshot's write.
+    const bool is_awaited = append != nullptr && !IsCatchUp(append->view) &&
+                            (outbox_->front(Lane::kBulk) == nullptr ||
+                             stream_->unacked_bytes(Lane::kAppend) > frames().window().bytes() / 8);
+    frames().window().OnBacklog(sequence.sent(), acked_bytes(), is_awaited, sent_ns_);
   }
 }
 

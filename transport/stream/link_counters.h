@@ -78,7 +78,7 @@ class ReceiveSequence {
     if (unacked_bytes_ >= tuning_.ack_bytes_max) return true;
     // On a slow link, the sender must queue as much as arrives between two acknowledgements. Its
     // frames are small there. A single frame is more likely to get a response soon.
-    return consumed_ - acked_ > 1 && now_ns - acked_frame_ns_ >= tuning_.ack_delay_ms * kMs / 5;
+    return consumed_ - acked_ > 1 && now_ns - acked_frame_ns_ >= tuning_.ack_delay_ms * kMs / 20;
   }
   // Returns when the acknowledgement must be sent at the latest; the maximum value if everything is
   // acknowledged.

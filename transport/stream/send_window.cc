@@ -11,16 +11,21 @@ namespace {
 constexpr int64_t kMeasurementNs = 25 * kMs;
 constexpr int64_t kMeasuredPauses = 6;
 constexpr int kBackoffMax = 64;
+// Awaited data follows TCP from this round trip on, and up to this queue in the network.
+constexpr int64_t kNetworkNsMin = 10 * kMs;
+constexpr int64_t kNetworkQueueNsMax = 200 * kMs;
 
 // Returns the change from `before` to `after`, relative to the smaller one.
 double Change(double before, double after) { return (after - before) / std::min(before, after); }
 
 }  // namespace
 
-void SendWindow::OnBacklog(uint32_t sequence, uint64_t acked_bytes, int64_t now_ns) {
+void SendWindow::OnBacklog(uint32_t sequence, uint64_t acked_bytes, bool is_awaited,
+                           int64_t now_ns) {
   // Only the last one of the frames that leave together shows the effect of a larger window.
   if (measures() && now_ns != sent_ns_) return;
   sequence_ = sequence;
+  is_awaited_ = is_awaited;
   acked_bytes_ = acked_bytes;
   sent_ns_ = acked_ns_ = now_ns;
   pause_ns_ = shortest_pause_ns_ = 0;
@@ -35,10 +40,12 @@ void SendWindow::OnAck(uint32_t sequence, uint64_t acked_bytes, int64_t now_ns) 
   const int64_t elapsed_ns = now_ns - sent_ns_;
   // The path must stay busy while no acknowledgement arrives, and after the window has shrunk.
   // The frame also waits for its own acknowledgement, which takes at least the shortest pause.
-  const int64_t busy_ns = shortest_ns() * 4 / 3 + pause_ns_ + shortest_pause_ns_;
+  const int64_t path_ns = std::max(shortest_ns(), FollowsTcp() ? network_ns_ : 0);
+  const int64_t busy_ns = path_ns * 4 / 3 + pause_ns_ + shortest_pause_ns_;
   const int64_t queued_ns = elapsed_ns - busy_ns - accepted_ns_;
   // The window stays ahead of TCP's slow start, which doubles what it sends in each round trip.
-  if (!has_seen_queue_ && queued_ns <= 0) bytes_ = std::max<size_t>(bytes_, 3 * bytes);
+  const bool stays_ahead = !has_seen_queue_ || FollowsTcp();
+  if (stays_ahead && queued_ns <= 0) bytes_ = std::max<size_t>(bytes_, 3 * bytes);
   if (static_cast<int32_t>(sequence - sequence_) < 0) return;
   sent_ns_ = 0;
   shortest_ns_ = std::min(shortest_ns_, elapsed_ns);
@@ -49,6 +56,11 @@ void SendWindow::OnAck(uint32_t sequence, uint64_t acked_bytes, int64_t now_ns) 
   if (current_.ns < std::max(kMeasurementNs, kMeasuredPauses * pause_ns_)) return;
   Adjust();
   previous_ = std::exchange(current_, {});
+}
+
+bool SendWindow::FollowsTcp() const {
+  return is_awaited_ && network_ns_ >= kNetworkNsMin &&
+         network_ns_ <= shortest_ns() + kNetworkQueueNsMax;
 }
 
 bool SendWindow::RateFollows() const {
@@ -71,6 +83,8 @@ void SendWindow::Adjust() {
   if (waits_ > 0) --waits_;
   if (!starts && RateFollows()) {
     if (fell && was_limit) {
+      // The queues of other flows come and go, so a size that was needed is forgotten slowly.
+      if (backoff_ == kBackoffMax) bytes_ = std::max(bytes_, safe_bytes_ * 3 / 8);
       safe_bytes_ = 2 * bytes_;
       waits_ = backoff_ = std::min(2 * backoff_ + 2, kBackoffMax);
     }

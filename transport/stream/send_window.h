@@ -20,6 +20,11 @@ namespace hawser {
 // effect. If the rate has followed, the window doubles for as long as that raises the rate, and
 // waits longer and longer before it tries that size again.
 //
+// Beside other flows, even such a trial is expensive, because TCP loses its share of the path and
+// regains it slowly. So if a commit waits for the data, the network's delay does not count as a
+// queue, and the window stays ahead of TCP. Only short round trips, in which a mistake is soon
+// corrected, and queues so long that they endanger heartbeats are exempt from this rule.
+//
 // Each link has one instance, owned by its FrameChannel. Performs no I/O and reads no clock.
 class SendWindow {
  public:
@@ -37,13 +42,18 @@ class SendWindow {
   double RecentRate(int64_t now_ns) const {
     return previous_.ns != 0 && now_ns < acked_ns_ + kRecentNs ? previous_.rate() : 0;
   }
+  // Returns true if TCP alone decides how much of the measured data the network holds.
+  bool FollowsTcp() const;
 
   // Records the round trip of a PING.
   void OnPong(int64_t round_trip_ns) { shortest_ns_ = std::min(shortest_ns_, round_trip_ns); }
+  // Records the recent round trip of TCP, which is 0 if it is unknown.
+  void set_network_ns(int64_t round_trip_ns) { network_ns_ = round_trip_ns; }
   // Records that the frame `sequence` was just sent, and that more data waits behind it. Measures
   // one such frame at a time, so a sender without a backlog changes nothing. `acked_bytes` is the
-  // size of all frames so far that are not in flight any more.
-  void OnBacklog(uint32_t sequence, uint64_t acked_bytes, int64_t now_ns);
+  // size of all frames so far that are not in flight any more. `is_awaited` is true if a commit or
+  // a caller waits for the data.
+  void OnBacklog(uint32_t sequence, uint64_t acked_bytes, bool is_awaited, int64_t now_ns);
   bool measures() const { return sent_ns_ != 0; }
   // Records that all frames up to `sequence` are acknowledged. REQUIRES: measures().
   void OnAck(uint32_t sequence, uint64_t acked_bytes, int64_t now_ns);
@@ -69,6 +79,7 @@ class SendWindow {
   int64_t accepted_ns_;
   size_t bytes_ = kStartBytes;
   int64_t shortest_ns_ = kNever;
+  int64_t network_ns_ = 0;
   Measurement current_;
   Measurement previous_;
   bool has_seen_queue_ = false;
@@ -79,6 +90,7 @@ class SendWindow {
 
   // The frame that is being measured.
   uint32_t sequence_ = 0;
+  bool is_awaited_ = false;
   int64_t sent_ns_ = 0;       // 0 if there is no such frame.
   uint64_t acked_bytes_ = 0;  // At `sent_ns_`.
   int64_t acked_ns_ = 0;      // The later one of `sent_ns_` and the last acknowledgement.

@@ -24,10 +24,11 @@ struct WriteLimits {
   struct Path {
     uint64_t congestion_window_bytes = 0;
     int64_t round_trip_ns = 0;
+    bool is_starting = false;
   };
 
   // Returns limits with which the unsent bytes take an eighth of a round trip, and a write a 32nd.
-  // On a short path, they take up to 4 ms, so that the event loop may be late, and 1 ms.
+  // On a short path, they take up to 4 ms, so that the event loop may be late, and 0.5 ms.
   static WriteLimits For(const SendWindow& window, const Path& path, int64_t now_ns) {
     WriteLimits limits;
     if (path.congestion_window_bytes != 0 && path.round_trip_ns != 0) {
@@ -36,8 +37,12 @@ struct WriteLimits {
                                       path.congestion_window_bytes / 8, kUnsentBytesMin});
     }
     limits.write_bytes = 2 * limits.unsent_bytes;
-    if (const double rate = window.RecentRate(now_ns); rate > 0) {
-      const auto write_ns = static_cast<double>(std::max(kMs, window.shortest_ns() / 32));
+    if (path.is_starting && window.FollowsTcp()) {
+      // A write that leaves at once makes BBR conclude that the sender lacks data. BBR then stays
+      // in its startup phase, and overflows the network's queue with each burst.
+      limits.write_bytes *= 2;
+    } else if (const double rate = window.RecentRate(now_ns); rate > 0) {
+      const auto write_ns = static_cast<double>(std::max(kMs / 2, window.shortest_ns() / 32));
       limits.write_bytes =
           std::clamp(static_cast<size_t>(rate * write_ns), kWriteBytesMin, limits.write_bytes);
     }

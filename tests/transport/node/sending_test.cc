@@ -51,6 +51,21 @@ class SendingTest : public ProbedNodeTest {
     cluster_.RunFor(10);
     return links_.probe.writes.at(0);
   }
+  // Returns the bytes in flight after entries have filled a path for which TCP reports 100 ms.
+  uint64_t InFlightBehindQueue(uint64_t commit) {
+    Open();
+    cluster_.network.SetBandwidth(FakeAddress(1), FakeAddress(2), 2000000);
+    cluster_.network.SetBuffered(FakeAddress(1), FakeAddress(2), true);
+    links_.probe.path.round_trip_us = 100000;
+    for (int i = 0; i < 600; ++i) {
+      const TestAppend append(i, std::string(10000, 'x'));
+      MessageView view = append.view();
+      view.commit = commit;
+      EXPECT_EQ(a_->Send(2, 0, view, {}), SendResult::kAccepted);
+    }
+    cluster_.RunFor(2000);
+    return Status().ledger.in_flight.bytes;
+  }
   // Sends an append, to which the peer responds after 20 ms.
   void AppendAndRespond(uint64_t index, size_t bytes) {
     Append(index, Text(bytes));
@@ -109,6 +124,14 @@ TEST_F(SendingTest, WindowGrowsOnALongPathWithoutQueues) {
   for (int i = 0; i < 100; ++i) Append(i, payload);
   EXPECT_TRUE(cluster_.RunUntil(
       [&] { return Status().ledger.in_flight.bytes > SendWindow::kStartBytes * 3 / 2; }, 300));
+}
+
+TEST_F(SendingTest, EntriesForWhichACommitWaitsFillTheRoundTripOfTcp) {
+  EXPECT_GT(InFlightBehindQueue(/*commit=*/0), 200000u);
+}
+
+TEST_F(SendingTest, CommittedEntriesKeepTheQueueShort) {
+  EXPECT_LT(InFlightBehindQueue(/*commit=*/1000), 70000u);
 }
 
 TEST_F(SendingTest, QueuedMessagesCountForTheBusiestGroups) {

@@ -17,7 +17,7 @@ class SendWindowTest : public ::testing::Test {
 
   // Delivers `bytes` in a round trip of `ms`, with an acknowledgement in each millisecond.
   void RoundTrip(size_t bytes, int64_t ms) {
-    window_.OnBacklog(++sequence_, acked_, now_ns_);
+    window_.OnBacklog(++sequence_, acked_, is_awaited_, now_ns_);
     for (int64_t i = 1; i < ms; ++i) window_.OnAck(sequence_ - 1, acked_, now_ns_ += kMs);
     window_.OnAck(sequence_, acked_ += bytes, now_ns_ += kMs);
   }
@@ -27,7 +27,20 @@ class SendWindowTest : public ::testing::Test {
     RoundTrip(bytes, std::max(ms, static_cast<int64_t>(bytes) / kBytesPerMs));
   }
 
+  // Returns how often the window is below that of TCP, which grows slowly on a path of `ms`.
+  int CountLimitsOfTcp(int64_t ms) {
+    window_.OnPong(kMs);
+    window_.set_network_ns(ms * kMs);
+    int limits = 0;
+    for (size_t tcp_bytes = 100000; tcp_bytes < 900000; tcp_bytes += 4000) {
+      limits += window_.bytes() < tcp_bytes ? 1 : 0;
+      RoundTrip(std::min(window_.bytes(), tcp_bytes), ms);
+    }
+    return limits;
+  }
+
   SendWindow window_{kMs};
+  bool is_awaited_ = true;
   uint32_t sequence_ = 0xfffffffe;  // Overflows during the tests.
   uint64_t acked_ = 0;
   int64_t now_ns_ = 1000 * kMs;
@@ -71,6 +84,37 @@ TEST_F(SendWindowTest, WindowSeldomLimitsWhatTcpAllowsBesideOtherFlows) {
   EXPECT_LE(limited, 300 / 15);
 }
 
+TEST_F(SendWindowTest, AwaitedDataIsNeverLimitedByTheDelayOfTheNetwork) {
+  EXPECT_EQ(CountLimitsOfTcp(80), 0);
+}
+
+TEST_F(SendWindowTest, DataThatIsNotAwaitedTriesSmallerWindows) {
+  is_awaited_ = false;
+  EXPECT_GT(CountLimitsOfTcp(80), 0);
+}
+
+TEST_F(SendWindowTest, AwaitedDataTriesSmallerWindowsIfTheQueueEndangersHeartbeats) {
+  EXPECT_GT(CountLimitsOfTcp(300), 0);
+}
+
+TEST_F(SendWindowTest, AwaitedDataDoesNotPileUpAtASlowHandler) {
+  window_.OnPong(20 * kMs);
+  window_.set_network_ns(20 * kMs);
+  for (int i = 0; i < 200; ++i) {
+    Saturate(20);
+    EXPECT_LE(window_.bytes(), 120u * kBytesPerMs);
+  }
+}
+
+TEST_F(SendWindowTest, WritesOfAwaitedDataAreLargeUntilTcpHasStarted) {
+  window_.OnPong(50 * kMs);
+  window_.set_network_ns(50 * kMs);
+  RoundTrip(200000, 50);
+  EXPECT_EQ(WriteLimits::For(window_, {400000, 50 * kMs, true}, now_ns_).write_bytes, 200000u);
+  EXPECT_EQ(WriteLimits::For(window_, {400000, 50 * kMs, false}, now_ns_).write_bytes,
+            WriteLimits::kWriteBytesMin);
+}
+
 TEST_F(SendWindowTest, WindowLeavesItsFloorWhenOtherFlowsArrive) {
   window_.OnPong(kMs);
   for (int i = 0; i < 50; ++i) {
@@ -91,14 +135,14 @@ TEST_F(SendWindowTest, HandlerThatBecomesSlowDoesNotDoubleTheWindow) {
 
 TEST_F(SendWindowTest, PauseOfAcknowledgementsIsNoQueue) {
   window_.OnPong(kMs);
-  window_.OnBacklog(1, 0, now_ns_);
+  window_.OnBacklog(1, 0, is_awaited_, now_ns_);
   window_.OnAck(1, window_.bytes(), now_ns_ + 200 * kMs);
   EXPECT_GT(window_.bytes(), SendWindow::kStartBytes);
 }
 
 TEST_F(SendWindowTest, OneLateAcknowledgementDoesNotHideAQueue) {
   window_.OnPong(kMs);
-  window_.OnBacklog(1, 0, now_ns_);
+  window_.OnBacklog(1, 0, is_awaited_, now_ns_);
   window_.OnAck(0, 0, now_ns_ += 4 * kMs);
   for (int i = 0; i < 4; ++i) window_.OnAck(0, 0, now_ns_ += kMs);
   window_.OnAck(1, window_.bytes(), now_ns_ + kMs);

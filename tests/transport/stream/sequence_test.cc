@@ -130,7 +130,7 @@ TEST(ReceiveSequenceTest, QuarterOfTheBytesIsAcknowledgedIfItsFramesArriveSlowly
   EXPECT_TRUE(is_due_after(1, 11 * kMs));
   receive.TakeAck();
   EXPECT_FALSE(is_due_after(250, 11 * kMs));
-  EXPECT_FALSE(is_due_after(250, 12 * kMs - 1)) << "the link is fast";
+  EXPECT_FALSE(is_due_after(250, 11 * kMs + kMs / 4 - 1)) << "the link is fast";
   receive.TakeAck();
   EXPECT_FALSE(is_due_after(250, 13 * kMs)) << "there is only one frame";
   EXPECT_TRUE(is_due_after(1, 13 * kMs));
