@@ -1,6 +1,7 @@
 // UCX: active messages of UCP over rc_verbs. UCX chooses between its eager and rendezvous
 // protocols. The receiver gets eager messages in UCX's own buffer, without a copy.
 
+#include <poll.h>
 #include <ucp/api/ucp.h>
 
 #include <utility>
@@ -73,6 +74,7 @@ class UcxEnd : public End {
     worker.field_mask = UCP_WORKER_PARAM_FIELD_THREAD_MODE;
     worker.thread_mode = UCS_THREAD_MODE_SINGLE;
     RequireOk(ucp_worker_create(context, &worker, &worker_), "ucp_worker_create");
+    RequireOk(ucp_worker_get_efd(worker_, &descriptor_), "ucp_worker_get_efd");
   }
 
   void Listen(const sockaddr_in& address) {
@@ -88,8 +90,15 @@ class UcxEnd : public End {
     RequireOk(ucp_listener_create(worker_, &parameters, &listener), "ucp_listener_create");
   }
 
+  // ucp_worker_wait can sleep forever: it does not poll after arming, and soft-RoCE reports no
+  // completion that has arrived before.
   void Progress() {
-    if (ucp_worker_progress(worker_) == 0) RequireOk(ucp_worker_wait(worker_), "ucp_worker_wait");
+    if (ucp_worker_progress(worker_) != 0) return;
+    const ucs_status_t armed = ucp_worker_arm(worker_);
+    if (armed == UCS_ERR_BUSY) return;
+    RequireOk(armed, "ucp_worker_arm");
+    pollfd events = {descriptor_, POLLIN, 0};
+    if (ucp_worker_progress(worker_) == 0) Require(poll(&events, 1, -1) == 1, "poll");
   }
 
   // Lets UCX free a request as soon as it is complete.
@@ -125,6 +134,7 @@ class UcxEnd : public End {
   std::vector<char> source_ = std::vector<char>(kRequestBytesMax);
   std::vector<char> target_ = std::vector<char>(kRequestBytesMax);
   ucp_worker_h worker_ = nullptr;
+  int descriptor_ = -1;
   ucp_conn_request_h request_ = nullptr;
   ucp_ep_h endpoint_ = nullptr;
   size_t received_ = 0;
