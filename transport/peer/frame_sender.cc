@@ -28,6 +28,8 @@ constexpr size_t kUnqueuedBytesMax = 64 * 1024;
 constexpr uint64_t kDequeuedMax = 8192;
 // The smallest fragment that is worth a frame, except for the last one.
 constexpr size_t kFragmentBytesMin = 8 * 1024;
+// If an RDMA frame has room for so many payloads, copying them costs less than a frame for each.
+constexpr size_t kSharedPayloadsMin = 8;
 
 // Returns what is left of `limit`.
 size_t LeftOf(size_t limit, size_t used) { return used < limit ? limit - used : 0; }
@@ -198,7 +200,12 @@ ABSL_ATTRIBUTE_HOT bool FrameSender::OpenFrame(Lane lane, size_t bytes) {
 bool FrameSender::Send(Lane lane, GroupId group, const MessageView& message, Hold hold) {
   const uint64_t payload_bytes = PayloadBytes(message);
   const size_t bytes = MessageEncoder::SizeBound(message, payload_bytes);
-  if (lane == Lane::kBulk || (!hold.empty() && payload_bytes >= kSegmentsBytesMin)) return false;
+  if (lane == Lane::kBulk) return false;
+  if (!hold.empty() && payload_bytes >= kSegmentsBytesMin) {
+    // Only queued payloads are gathered. On RDMA, those outside of registered memory never are.
+    const bool rdma = !stream_->closed() && frames().kind() == LinkKind::kRdma;
+    if (!rdma || !frames().writable() || CanGather(message)) return false;
+  }
   FrameWriter& writer = stream_->writer(lane);
   if (!writer.HasRoom(bytes) && !OpenFrame(lane, bytes)) return false;
   HAWSER_CHECK(writer.Add(group, message, /*call=*/0));
@@ -313,8 +320,9 @@ void FrameSender::SendLane(Lane lane, bool switching, size_t write_bytes_max,
     const bool too_large = written > 0 && bytes > left;
     deferred_ = too_large && !*first_in_write;
     if (deferred_) return;
-    const size_t room =
-        RoomFor(lane, bytes, std::min(left, fragments || compressed ? left : kFrameBytes));
+    // An RDMA frame takes a whole slot in any case.
+    const bool fills = fragments || compressed || frames().kind() == LinkKind::kRdma;
+    const size_t room = RoomFor(lane, bytes, fills ? left : std::min(left, kFrameBytes));
     if (room == 0 || (compressed && compressed_.Awaits(first))) return;
     const uint64_t in_flight = outbox_->ledger().in_flight.messages;
     if (compressed) {
@@ -364,13 +372,15 @@ void FrameSender::SendCompressed(Lane lane, size_t room, bool fragment) {
 
 void FrameSender::SendWhole(Lane lane, size_t room) {
   QueuedMessage* message = outbox_->front(lane);
-  if (IsSentAlone(*message)) return SendFragment(lane, room, /*whole=*/true);
+  if (IsSentAlone(*message, message->next != nullptr)) {
+    return SendFragment(lane, room, /*whole=*/true);
+  }
   stream_->writer(lane).Open(frames().Allocate(room).data, room);
   const int64_t accepted_ns = message->accepted_ns;
   Tally sent;
   for (; message != nullptr; message = message->next) {
     if (ExceedsPeerLimits(*message) || message->compressed != nullptr ||
-        (sent.messages > 0 && IsSentAlone(*message))) {
+        (sent.messages > 0 && IsSentAlone(*message, /*has_company=*/true))) {
       break;
     }
     if (!stream_->writer(lane).Add(message->group, message->view, message->call)) break;
@@ -384,9 +394,14 @@ void FrameSender::SendWhole(Lane lane, size_t room) {
 
 // --- Large payloads ---
 
-bool FrameSender::IsSentAlone(const QueuedMessage& message) const {
+bool FrameSender::IsSentAlone(const QueuedMessage& message, bool has_company) const {
   if (message.payload_bytes < kSegmentsBytesMin) return false;
-  const MessageView& view = message.view;
+  const bool shares = has_company && frames().kind() == LinkKind::kRdma &&
+                      message.payload_bytes * kSharedPayloadsMin <= frames().frame_bytes_max();
+  return !shares && CanGather(message.view);
+}
+
+bool FrameSender::CanGather(const MessageView& view) const {
   const size_t segments = view.entries.size() + (view.snapshot != nullptr ? 1 : 0);
   if (segments == 0 || segments > frames().gather_max()) return false;
   GatherSegment first;

@@ -162,9 +162,11 @@ class FrameSender {
   // Sends the next frame of `lane`, whose first message has a compressed payload.
   void SendCompressed(Lane lane, size_t room, bool fragment);
 
-  // Returns true if `message` needs a frame of its own, because the link reads its payload where it
-  // is.
-  bool IsSentAlone(const QueuedMessage& message) const;
+  // Returns true if the link can read the payload of `view` where it is.
+  bool CanGather(const MessageView& view) const;
+  // Returns true if `message` gets a frame of its own, so that its payload is not copied.
+  // `has_company` means that it could share a frame.
+  bool IsSentAlone(const QueuedMessage& message, bool has_company) const;
   // Sends the next fragment of the first message of `lane`, in a frame of at most `room` bytes.
   // `whole` means that the complete message fits.
   void SendFragment(Lane lane, size_t room, bool whole);

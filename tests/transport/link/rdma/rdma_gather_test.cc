@@ -156,6 +156,23 @@ TEST_F(RdmaGatherTest, LargeAndSmallMessagesArriveInOrder) {
   EXPECT_EQ(gathered(), 1 + 2 + 1 + 1u);
 }
 
+TEST_F(RdmaGatherTest, PayloadsThatWaitTogetherShareALargeSlot) {
+  nodes_ = std::make_unique<RdmaNodes>(1, FakeFabricOptions(), RdmaSecurity::kUnset, nullptr,
+                                       /*slot_bytes=*/64 * 1024);
+  for (int i = 0; i < 10000 && !nodes_->OnRdma(); ++i) nodes_->Turns(100);
+  ASSERT_TRUE(nodes_->a.rdma->host_memory()->Add(absl::MakeSpan(memory_)).ok());
+  const uint64_t frames = nodes_->a.Status().frames_sent;
+  for (int i = 0; i < 20; ++i) Send({In(0, kLarge)}, holds_.Next());
+  for (int i = 0; i < 20; ++i) nodes_->Turns();
+  EXPECT_EQ(nodes_->b.raft.messages, 20u);
+  EXPECT_EQ(nodes_->a.Status().frames_sent - frames, 2u);
+  EXPECT_EQ(gathered(), 0u);
+  Send({In(0, kLarge)}, holds_.Next());
+  Arrive();
+  EXPECT_EQ(gathered(), 1u) << "a single payload";
+  EXPECT_EQ(holds_.released(), 21);
+}
+
 TEST_F(RdmaGatherTest, GatheredSendNeedsNoAllocationLockOrRegistration) {
   if (!CountsCosts()) GTEST_SKIP() << "sanitizers have an allocator and locks of their own";
   EntryView entry;

@@ -28,9 +28,11 @@ std::vector<std::string> AddressesOf(NodeId id, int wires) {
 
 }  // namespace
 
-RdmaNode::RdmaNode(NodeId id, const Clock* clock, FakeNic* fake_nic, RdmaSecurity security)
+RdmaNode::RdmaNode(NodeId id, const Clock* clock, FakeNic* fake_nic, RdmaSecurity security,
+                   uint32_t slot_bytes)
     : nic(fake_nic) {
-  const Options options = OptionsOf(id, security);
+  Options options = OptionsOf(id, security);
+  options.rdma_slot_bytes = slot_bytes;
   auto provider = RdmaProvider::Create(options, nic, &poller);
   HAWSER_CHECK(provider.ok());
   rdma = *std::move(provider);
@@ -71,10 +73,10 @@ RdmaNodes::RdmaNodes(int wires, RdmaSecurity security, OnTransmit on_transmit)
 }
 
 RdmaNodes::RdmaNodes(int wires, const FakeFabricOptions& options, RdmaSecurity security,
-                     OnTransmit on_transmit)
+                     OnTransmit on_transmit, uint32_t slot_bytes)
     : fabric(options),
-      a(1, this, fabric.AddNic(AddressesOf(1, wires)), security),
-      b(2, this, fabric.AddNic(AddressesOf(2, wires)), security) {
+      a(1, this, fabric.AddNic(AddressesOf(1, wires)), security, slot_bytes),
+      b(2, this, fabric.AddNic(AddressesOf(2, wires)), security, slot_bytes) {
   fabric.on_transmit = std::move(on_transmit);
   for (int i = 0; i < wires; ++i) {
     for (int j = 0; j < wires; ++j) {

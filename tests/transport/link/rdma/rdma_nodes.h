@@ -39,7 +39,8 @@ class MessageCounter : public RaftHandler {
 class RdmaNode {
  public:
   // Listens for RDMA connections at all addresses of `fake_nic`.
-  RdmaNode(NodeId id, const Clock* clock, FakeNic* fake_nic, RdmaSecurity security);
+  RdmaNode(NodeId id, const Clock* clock, FakeNic* fake_nic, RdmaSecurity security,
+           uint32_t slot_bytes);
 
   // Adds `peer`, pins it to RDMA, and starts the node. The plain provider has one link: only one of
   // the two nodes may have an address to dial.
@@ -78,7 +79,8 @@ class RdmaNodes final : private Clock {
                      OnTransmit on_transmit = nullptr);
   // Starts the nodes on a network with these options.
   RdmaNodes(int wires, const FakeFabricOptions& options,
-            RdmaSecurity security = RdmaSecurity::kUnset, OnTransmit on_transmit = nullptr);
+            RdmaSecurity security = RdmaSecurity::kUnset, OnTransmit on_transmit = nullptr,
+            uint32_t slot_bytes = Options().rdma_slot_bytes);
   ~RdmaNodes();
 
   // Returns the address of node `id` on `wire`.
