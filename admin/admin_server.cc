@@ -131,7 +131,7 @@ class AdminServer::Impl {
     server_ = StartWithHealth(&builder);
     if (server_ == nullptr || port == 0) {
       return absl::UnavailableError(
-          absl::StrCat("admin: cannot listen on ", options_.listen_address,
+          absl::StrCat("listen_address: cannot listen on ", options_.listen_address,
                        ": the port is in use, or this machine does not have the address"));
     }
     if (health() != nullptr) health()->SetServingStatus(Admin::service_full_name(), true);

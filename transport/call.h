@@ -124,6 +124,8 @@ struct EndpointOptions {
   std::vector<NodeId> callers;
   // If true, nodes that are not peers yet can also call, unless `callers` excludes them.
   bool provisional = false;
+  // If false, slow calls are only counted. For a library whose users cannot change the handler.
+  bool log_slow_calls = true;
 };
 
 // The maximum length of the name of an endpoint. The minimum is 1.

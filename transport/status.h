@@ -301,6 +301,31 @@ struct VoterSet {
   uint64_t groups = 0;
 };
 
+// What a Raft knows of a member from its stock transport. The C interface has the same numbers.
+enum class StockContact : uint8_t {
+  kUnused = 0,   // Hawser's stream shows the state of the member.
+  kUnknown = 1,  // The member may use the stock transport, but exchanges nothing with this node.
+  kReached = 2,  // The member responds over the stock transport.
+  kLost = 3,     // The member does not respond there.
+};
+
+// The C interface has the same numbers. A candidate counts as a follower.
+enum class RaftRole : uint8_t { kUnknown = 0, kFollower = 1, kLeader = 2 };
+
+// What a Raft knows, and Hawser's streams do not show (Transport::SetRaftView).
+struct RaftView {
+  struct Member {
+    GroupMember member;
+    StockContact contact = StockContact::kUnused;
+  };
+
+  // All members, including this node and those without Hawser, or none if they are not known.
+  std::vector<Member> members;
+  RaftRole role = RaftRole::kUnknown;
+  // Why the application refuses requests even with a quorum, or empty. 256 bytes are used.
+  std::string alarm;
+};
+
 struct TransportStatus {
   NodeId node = 0;
   std::string cluster_id;
@@ -328,6 +353,7 @@ struct TransportStatus {
   std::vector<VoterSet> voter_sets;
   // True if the node has TLS, and accepts plain text as well (Options::tls_optional).
   bool accepts_plain_text = false;
+  RaftView raft_view;  // The last argument of Transport::SetRaftView.
 };
 
 }  // namespace hawser

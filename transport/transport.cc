@@ -12,6 +12,7 @@
 #include "base/cluster_log.h"
 #include "base/log.h"
 #include "base/monotonic.h"
+#include "base/mutex.h"
 #include "base/one_thread.h"
 #include "codec/payload_compressor.h"
 #include "transport/link/address.h"
@@ -212,6 +213,8 @@ struct Transport::Impl {
   OneThread compression_thread;
   OneThread training_thread;
   const std::unique_ptr<PayloadCompressor> compressor;  // Null if payloads are never compressed.
+  Mutex raft_view_mu;
+  RaftView raft_view ABSL_GUARDED_BY(raft_view_mu);
   Watchdog watchdog;
   Node node;
 };
@@ -307,6 +310,11 @@ void Transport::CountRefused(NodeId node, SendResult reason) {
 }
 
 void Transport::RejectMessage() { impl_->node.RejectMessage(); }
+
+void Transport::SetRaftView(RaftView view) {
+  MutexLock lock(&impl_->raft_view_mu);
+  impl_->raft_view = std::move(view);
+}
 
 void Transport::ShareStatus(std::string status) { impl_->node.ShareStatus(std::move(status)); }
 
@@ -416,6 +424,8 @@ TransportStatus Transport::Describe() {
   TransportStatus status = impl_->node.Describe();
   status.certificate_expires_s = impl_->links.grpc->certificate_expires_s();
   status.accepts_plain_text = impl_->options.tls_optional;
+  MutexLock lock(&impl_->raft_view_mu);
+  status.raft_view = impl_->raft_view;
   return status;
 }
 

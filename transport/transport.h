@@ -381,6 +381,11 @@ class Transport {
   // copies. With Options::merge_runs, the whole run is rejected.
   void RejectMessage();
 
+  // Gives the admin server the view of a Raft that also has its stock transport, until the next
+  // call. The verdict then counts its members instead of those of SetMembers, unless the node has
+  // several groups. Affects neither connections nor elections.
+  void SetRaftView(RaftView view);
+
   // Lets the peers of this node read `status`, until the next call. A peer reads it by calling the
   // endpoint kStatusEndpoint with an empty request. admin::AdminServer uses this.
   void ShareStatus(std::string status);

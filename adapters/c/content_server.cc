@@ -116,6 +116,7 @@ class RequestWriter final : public ContentWriter {
 absl::Status ContentServer::Register(const NodeOptions& options, Transport* transport) {
   EndpointOptions for_all;
   for_all.provisional = true;
+  for_all.log_slow_calls = false;
   endpoints_ = options.endpoints;
   for (const std::string& name : options.content_endpoints) {
     const auto handle = [this, name](const Caller& caller, absl::string_view header) {

@@ -107,6 +107,10 @@ absl::Status AddConnection(hawser_node* handle, const hawser::HandedConnection& 
   return absl::NotFoundError(kNoNode);
 }
 
+hawser::GroupMember GroupMemberOf(const hawser_member& member) {
+  return {member.node, member.votes != 0, member.name == nullptr ? "" : member.name};
+}
+
 }  // namespace
 
 hawser_node* hawser_create(const char* options, char* error, size_t error_bytes) {
@@ -255,7 +259,7 @@ int hawser_set_members(hawser_node* handle, uint64_t group, const hawser_member*
   }
   std::vector<hawser::GroupMember> list;
   for (const hawser_member& member : absl::MakeConstSpan(members, count)) {
-    list.push_back({member.node, member.votes != 0, member.name == nullptr ? "" : member.name});
+    list.push_back(GroupMemberOf(member));
   }
   return ReturnError(node->transport()->SetMembers(group, std::move(list)), error, error_bytes);
 }
@@ -332,6 +336,23 @@ size_t hawser_describe(hawser_node* handle, char* text, size_t bytes) {
 void hawser_set_status(hawser_node* handle, const char* text) {
   const NodeUse node(handle);
   if (node.valid() && text != nullptr) node->SetStatus(text);
+}
+
+int hawser_set_raft_view(hawser_node* handle, const hawser_member* members, const int* contacts,
+                         size_t count, int role, const char* alarm) {
+  const NodeUse node(handle);
+  if (!node.valid() || role < HAWSER_ROLE_UNKNOWN || role > HAWSER_ROLE_LEADER) return -1;
+  if (count != 0 && (members == nullptr || contacts == nullptr)) return -1;
+  hawser::RaftView view;
+  for (size_t i = 0; i < count; ++i) {
+    if (contacts[i] < HAWSER_STOCK_UNUSED || contacts[i] > HAWSER_STOCK_LOST) return -1;
+    view.members.push_back(
+        {GroupMemberOf(members[i]), static_cast<hawser::StockContact>(contacts[i])});
+  }
+  view.role = static_cast<hawser::RaftRole>(role);
+  if (alarm != nullptr) view.alarm = alarm;
+  node->transport()->SetRaftView(std::move(view));
+  return 0;
 }
 
 uint64_t hawser_memory_bytes_max(hawser_node* handle) {

@@ -607,6 +607,25 @@ size_t hawser_describe(hawser_node* node, char* text, size_t bytes);
  * admin_address and admin_http_address. */
 void hawser_set_status(hawser_node* node, const char* text);
 
+/* What a Raft knows of a member from its stock transport. */
+enum {
+  HAWSER_STOCK_UNUSED = 0,  /* Hawser's stream shows the state of the member. */
+  HAWSER_STOCK_UNKNOWN = 1, /* It may use that transport, but exchanges nothing with this node. */
+  HAWSER_STOCK_REACHED = 2, /* It responds over that transport. */
+  HAWSER_STOCK_LOST = 3     /* It does not respond there. */
+};
+
+/* The role of a Raft. A candidate counts as a follower. */
+enum { HAWSER_ROLE_UNKNOWN = 0, HAWSER_ROLE_FOLLOWER = 1, HAWSER_ROLE_LEADER = 2 };
+
+/* Gives the admin server the view of a Raft that also has its stock transport, until the next call.
+ * `members` includes this node and those without Hawser, and `contacts` has a HAWSER_STOCK_ value
+ * for each. The verdict counts them instead of those of hawser_set_members, unless the node has
+ * several groups. `alarm` says why the application refuses requests even with a quorum, and can be
+ * NULL. Affects neither connections nor elections. Returns 0, or -1 for an invalid argument. */
+int hawser_set_raft_view(hawser_node* node, const hawser_member* members, const int* contacts,
+                         size_t count, int role, const char* alarm);
+
 /* Returns the option memory_bytes_max, or the value that applies if it is not set. Returns 0 for an
  * unknown node. */
 uint64_t hawser_memory_bytes_max(hawser_node* node);

@@ -39,7 +39,7 @@ absl::Status StartAdmin(Transport* transport, const admin::AdminOptions& options
   const absl::StatusOr<const admin::AdminModule*> found = FindAdminModule();
   if (!found.ok()) return found.status();
   absl::StatusOr<admin::AdminModule::Server> server = (*found)->start(transport, options);
-  if (!server.ok()) return server.status();
+  if (!server.ok()) return WithAdminOptionNames(server.status());
   *running = {*found, *std::move(server)};
   return absl::OkStatus();
 }

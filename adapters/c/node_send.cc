@@ -258,6 +258,7 @@ void CNode::Cancel(const CallView& cancellation) {
 absl::Status CNode::RegisterEndpoints(const NodeOptions& options) {
   EndpointOptions endpoint_options;
   endpoint_options.provisional = true;
+  endpoint_options.log_slow_calls = false;
   for (const std::string& name : options.endpoints) {
     if (options.takes_content && name == kFileCallEndpoint) continue;
     const auto handle = [this, name](const Caller& caller, absl::string_view request,

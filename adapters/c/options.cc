@@ -4,9 +4,11 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 #include "base/read_file.h"
 
 namespace hawser {
@@ -98,6 +100,14 @@ absl::Status ParseNodeOptions(absl::string_view text, NodeOptions* options) {
   }
   SecureAdminServer(options->transport, &options->admin);
   return absl::OkStatus();
+}
+
+absl::Status WithAdminOptionNames(const absl::Status& error) {
+  absl::string_view text = error.message();
+  if (!absl::ConsumePrefix(&text, "listen_") && !absl::StartsWith(text, "http_address")) {
+    return error;
+  }
+  return absl::Status(error.code(), absl::StrCat("admin_", text));
 }
 
 }  // namespace hawser

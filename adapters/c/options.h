@@ -35,6 +35,9 @@ struct NodeOptions {
 // unknown name or an unsuitable value. Does not check whether the options work together.
 absl::Status ParseNodeOptions(absl::string_view text, NodeOptions* options);
 
+// Returns an error of AdminServer::Start with the names admin_address and admin_http_address.
+absl::Status WithAdminOptionNames(const absl::Status& error);
+
 }  // namespace hawser
 
 #endif  // HAWSER_ADAPTERS_C_OPTIONS_H_

@@ -22,10 +22,13 @@ const (
 
 // followConfiguration runs until the transport stops. In a program other than etcd's server, the node
 // has no list of members.
-func (t *peerTable) followConfiguration(node raft.Node) {
+func (t *peerTable) followConfiguration(server Server, out *sender) {
+	node := server.RaftSetup().Node
 	var known []hawser.Member
 	for pause := configurationInterval; ; {
+		elected := server.NextLeader()
 		status := node.Status()
+		t.node.SetRaftView(viewOf(server, &status, out))
 		all := membersIn(&status)
 		if members := t.withHawser(all); !reflect.DeepEqual(members, known) {
 			t.node.SetMembers(0, members) // Fails only if the node has stopped.
@@ -41,6 +44,7 @@ func (t *peerTable) followConfiguration(node raft.Node) {
 			}
 		case <-t.reconfigured:
 			pause = configurationInterval
+		case <-elected:
 		case <-t.node.ctx.Done():
 			return
 		}
@@ -67,9 +71,8 @@ func membersIn(status *raft.Status) []hawser.Member {
 	return members
 }
 
-// withHawser leaves out the official members, whose state the node cannot know. If one of them is a
-// voter, the others lose their votes. The node then keeps their names, but has no verdict and no fast
-// elections.
+// withHawser leaves out the official members, about which the node has no evidence. If one of them is a
+// voter, the others lose their votes. The node then keeps their names, but has no fast elections.
 func (t *peerTable) withHawser(members []hawser.Member) (rest []hawser.Member) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

@@ -73,6 +73,7 @@ func (p *peer) setConnected(isConnected bool) {
 	p.probe.end()
 	p.wake()
 	p.showFallback()
+	wake(p.table.reconfigured)
 }
 
 // wake makes all routes request the addresses, which change when the member restarts.

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// Server is what fast elections need of *etcdserver.EtcdServer, to which overlay.py adds the last three
+// Server is what the adapter needs of *etcdserver.EtcdServer, to which overlay.py adds the last five
 // methods. The interface Raft shows neither the voters nor the log nor the writes of clients, and its
 // Process ignores the message that starts a pre-vote.
 type Server interface {
@@ -27,6 +27,10 @@ type Server interface {
 	// FailLostRequest gives the client of a request, if it still waits, the error that it would get
 	// after etcd's timeout.
 	FailLostRequest(id uint64)
+	// AlarmText describes the active alarms of the cluster, and is empty if there are none.
+	AlarmText() string
+	// NextLeader returns a channel that is closed when the server learns of a new leader.
+	NextLeader() <-chan struct{}
 }
 
 // RaftSetup is the Raft of a Server, with its settings.

@@ -79,7 +79,7 @@ func (t *Transport) Start() error {
 		t.node.spawn(t.voter.writes.run)
 	}
 	if server, ok := t.Raft.(Server); ok {
-		t.node.spawn(func() { t.peers.followConfiguration(server.RaftSetup().Node) })
+		t.node.spawn(func() { t.peers.followConfiguration(server, t.sender) })
 	}
 	return nil
 }

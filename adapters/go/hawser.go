@@ -32,6 +32,7 @@
 //   - [Node.SendHeld] sends large entries without a copy.
 //   - [Node.SendSnapshotEnvelope] sends a snapshot that arrives as a MsgSnap with a file.
 //   - [Node.SetPeerOnDemand], [Node.RemovePeer], [Node.SetRemoved] and [IDOf] manage peers.
+//   - [Node.SetRaftView] reports the members that use the stock transport.
 //   - [Node.Accept] and [AppAddress] use the connections of the program.
 //   - [Node.PayloadBytesMax] returns what fits into a message to a peer.
 //   - [Node.Charge] and [Message.Size] limit the queues of received messages.

@@ -19,6 +19,16 @@ type Member struct {
 	Name string
 }
 
+// toC returns the member with a name that the caller must free.
+func (m Member) toC() (c C.hawser_member) {
+	c.node = C.uint64_t(m.Node)
+	c.name = C.CString(strings.ReplaceAll(m.Name, "\x00", " ")) // A NUL would end it.
+	if m.Votes {
+		c.votes = 1
+	}
+	return c
+}
+
 // SetMembers sets the members of a group, including this node. Call it at the start and after each
 // change of the configuration, and without members when this node leaves the group. The status then
 // judges the cluster by its voters, and uses their names. A voter and the other members stay
@@ -26,12 +36,8 @@ type Member struct {
 func (n *Node) SetMembers(group uint64, members []Member) error {
 	list := make([]C.hawser_member, len(members)+1) // Has an address even without members.
 	for i, member := range members {
-		list[i].node = C.uint64_t(member.Node)
-		list[i].name = C.CString(strings.ReplaceAll(member.Name, "\x00", " ")) // A NUL would end it.
+		list[i] = member.toC()
 		defer C.free(unsafe.Pointer(list[i].name))
-		if member.Votes {
-			list[i].votes = 1
-		}
 	}
 	var reason [512]C.char
 	result := C.hawser_set_members(

@@ -25,7 +25,7 @@ absl::Status StartAdminServer(RaftNetwork* network, absl::string_view text) {
   const auto found = FindAdminModule();
   if (!found.ok()) return found.status();
   auto server = (*found)->start(network->transport(), options.admin);
-  if (!server.ok()) return server.status();
+  if (!server.ok()) return WithAdminOptionNames(server.status());
   network->set_admin(*std::move(server));
   return absl::OkStatus();
 }

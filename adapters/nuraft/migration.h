@@ -31,6 +31,7 @@
 #include "absl/strings/str_cat.h"
 #include "adapters/nuraft/asio_options.h"
 #include "adapters/nuraft/internal/compat_asio_probe.h"
+#include "adapters/nuraft/internal/stock_view.h"
 #include "adapters/nuraft/nuraft.h"
 #include "base/log.h"
 
@@ -112,6 +113,7 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
     if (*use_hawser_ || ProbeAsio(*server)) {
       hawser_->listen(server);
       *use_hawser_ = true;
+      if (server != nullptr) view_->Report(server, hawser_->transport(), hawser_.get());
     } else {
       hawser_->stop();  // Other servers must not connect.
     }
@@ -126,7 +128,7 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
   }
 
   ::nuraft::ptr<::nuraft::rpc_client> create_client(const std::string& endpoint) override {
-    return std::make_shared<Client>(hawser_, use_hawser_, asio_, endpoint);
+    return std::make_shared<Client>(hawser_, use_hawser_, view_, asio_, endpoint);
   }
 
  private:
@@ -135,9 +137,11 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
    public:
     Client(std::shared_ptr<NuRaftTransport> hawser,
            std::shared_ptr<const std::atomic<bool>> use_hawser,
-           ::nuraft::ptr<::nuraft::asio_service> asio, std::string endpoint)
+           std::shared_ptr<NuRaftStockView> view, ::nuraft::ptr<::nuraft::asio_service> asio,
+           std::string endpoint)
         : hawser_(std::move(hawser)),
           use_hawser_(std::move(use_hawser)),
+          view_(std::move(view)),
           asio_(std::move(asio)),
           endpoint_(std::move(endpoint)),
           hawser_client_(hawser_->create_client(endpoint_)) {}
@@ -145,8 +149,11 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
     void send(::nuraft::ptr<::nuraft::req_msg>& request, ::nuraft::rpc_handler& when_done,
               uint64_t timeout_ms) override {
       const bool connected = *use_hawser_ && hawser_->Connect(request->get_dst(), endpoint_);
-      const ::nuraft::ptr<::nuraft::rpc_client> client = connected ? hawser_client_ : AsioClient();
-      if (client != nullptr) return client->send(request, when_done, timeout_ms);
+      if (connected) return hawser_client_->send(request, when_done, timeout_ms);
+      if (const ::nuraft::ptr<::nuraft::rpc_client> client = AsioClient()) {
+        ::nuraft::rpc_handler watched = view_->Watch(request->get_dst(), when_done);
+        return client->send(request, watched, timeout_ms);
+      }
       ::nuraft::ptr<::nuraft::resp_msg> no_response;
       auto error = std::make_shared<::nuraft::rpc_exception>(
           absl::StrCat("the endpoint \"", endpoint_, "\" is not host:port"), request);
@@ -168,6 +175,7 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
 
     const std::shared_ptr<NuRaftTransport> hawser_;
     const std::shared_ptr<const std::atomic<bool>> use_hawser_;
+    const std::shared_ptr<NuRaftStockView> view_;
     const ::nuraft::ptr<::nuraft::asio_service> asio_;
     const std::string endpoint_;
     const ::nuraft::ptr<::nuraft::rpc_client> hawser_client_;
@@ -311,6 +319,7 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
   const ::nuraft::ptr<::nuraft::rpc_listener> listener_;
   // False while Hawser could omit something that asio_ does. Shared with the Clients.
   const std::shared_ptr<std::atomic<bool>> use_hawser_;
+  const std::shared_ptr<NuRaftStockView> view_ = std::make_shared<NuRaftStockView>();
 };
 
 }  // namespace hawser

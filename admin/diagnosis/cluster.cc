@@ -1,6 +1,7 @@
 #include "admin/diagnosis/cluster.h"
 
 #include <algorithm>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -78,6 +79,7 @@ class ClusterBuilder {
     cluster_.set_needed(verdict.needed);
     cluster_.set_healthy(verdict.working >= verdict.needed);
     cluster_.add_findings(verdict.text);
+    AddAlarms();
     for (Member& member : *cluster_.mutable_members()) {
       AddSlowLeader(verdict.needed, &member);
       if (member.state() == kMemberUnknown && !member.non_voter()) cluster_.set_healthy(false);
@@ -85,6 +87,7 @@ class ClusterBuilder {
       cluster_.set_healthy(false);
       cluster_.add_findings(absl::StrCat("Node ", NameOf(member), " ", member.problem(), "."));
     }
+    AddMissingLinks();
     AddCertificate();
     return std::move(cluster_);
   }
@@ -103,15 +106,22 @@ class ClusterBuilder {
       return SetProgress(member);
     }
     const Stream* const stream = StreamTo(list_, listed.node());
+    if (listed.stock() == ListedMember::STOCK_REACHED) return SetStockState(stream, member);
     if (stream == nullptr) return SetReportedState(nullptr, member);
     for (const Link& link : stream->links()) {
       if (link.certificate_expires_s() == 0) continue;
       member->set_certificate_expires_s(link.certificate_expires_s());
     }
     if (Responds(*stream)) return SetProgress(member);
-    // This node does not dial a provisional peer, so the lack of a connection proves nothing.
-    if (stream->provisional()) return SetReportedState(stream, member);
+    if (!ShowsState(list_.node(), *stream)) return SetReportedState(stream, member);
     SetLostState(*stream, member);
+  }
+
+  // Sets the state of a member that responds over the stock transport. `stream` can be nullptr.
+  static void SetStockState(const Stream* stream, Member* member) {
+    member->set_over_stock(true);
+    SetProgress(member);
+    if (stream != nullptr && member->problem().empty()) member->set_problem(DrainText(*stream));
   }
 
   // Sets a problem if two other members that work have lost each other.
@@ -186,12 +196,23 @@ class ClusterBuilder {
       const Stream* const stream = StreamTo(list_, node);
       if (stream != nullptr && !Responds(*stream) && !IsAfterLoss(report, *stream)) continue;
       const bool connected = absl::c_linear_search(report.connected(), member->node());
-      if (connected && (lost == nullptr || IsAfterLoss(report, *lost))) return SetProgress(member);
+      if (connected && (lost == nullptr || IsAfterLoss(report, *lost))) {
+        return SetReachedByOthers(member);
+      }
       if (absl::c_linear_search(report.disconnected(), member->node())) misses = node;
     }
     if (misses == 0) return SetAbsent(kMemberUnknown, member);
     member->set_problem(absl::StrCat("is not connected to node ", NameIn(list_, misses)));
     SetAbsent(kMemberDown, member);
+  }
+
+  // Sets the state of a member that is no peer, and to which another node is connected.
+  void SetReachedByOthers(Member* member) const {
+    SetProgress(member);
+    const ListedMember* const listed = FindListed(listed_, member->node());
+    if (listed->stock() == ListedMember::STOCK_LOST && member->problem().empty()) {
+      member->set_problem("works for other nodes, but does not respond here");
+    }
   }
 
   // Sets the state of a member that is not known to respond.
@@ -203,6 +224,7 @@ class ClusterBuilder {
     if (!member->has_report()) return;
     member->mutable_report()->clear_application();
     member->mutable_report()->clear_leads();
+    member->mutable_report()->clear_alarm();
   }
 
   // Sets the state of a member that works.
@@ -218,6 +240,27 @@ class ClusterBuilder {
       if (MayVote(list_.node(), follower.node())) delays.push_back(follower.delay());
     }
     member->set_problem(SlowLeaderText(member->report().application(), delays, needed - 1));
+  }
+
+  void AddAlarms() {
+    const std::set<std::string> alarms = AlarmsOf(cluster_);
+    if (alarms.empty()) return;
+    cluster_.set_healthy(false);
+    cluster_.set_summary(absl::StrCat("An alarm is active. ", cluster_.summary()));
+    for (const std::string& alarm : alarms) {
+      cluster_.add_findings(absl::StrCat("Alarm: ", alarm, "."));
+    }
+  }
+
+  // Adds why peers use the stock transport. That is no problem, because a migration needs it.
+  void AddMissingLinks() {
+    for (const Member& member : cluster_.members()) {
+      const Stream* const stream = StreamTo(list_, member.node());
+      if (!member.over_stock() || stream == nullptr || DownText(*stream).empty()) continue;
+      cluster_.add_findings(absl::StrCat("Node ", NameOf(member),
+                                         " uses the stock transport: its stream ",
+                                         DownText(*stream), "."));
+    }
   }
 
   // Adds which certificate expires first.
@@ -253,9 +296,17 @@ NodeReport ReportOf(const StreamList& list) {
   report.set_node(list.node().node());
   report.set_leads(list.node().leads());
   *report.mutable_application() = list.node().application();
+  report.set_alarm(list.node().alarm());
+  for (const ListedMember& member : list.node().members()) {
+    const Stream* const stream = StreamTo(list, member.node());
+    if (stream != nullptr && ShowsState(list.node(), *stream)) continue;
+    if (member.stock() == ListedMember::STOCK_REACHED) report.add_connected(member.node());
+    if (member.stock() == ListedMember::STOCK_LOST) report.add_disconnected(member.node());
+  }
   for (const Stream& stream : list.streams()) {
     if (Responds(stream)) report.add_connected(stream.node());
-    if (!Responds(stream) && !stream.provisional()) report.add_disconnected(stream.node());
+    if (!Responds(stream) && ShowsState(list.node(), stream))
+      report.add_disconnected(stream.node());
     if (!list.node().leads()) continue;
     Follower* const follower = report.add_followers();
     follower->set_node(stream.node());
@@ -274,13 +325,13 @@ std::string RoleText(const Member& member, const Cluster& cluster) {
   const std::string& text = member.report().application().text();
   if (!member.report().leads()) return text;
   const bool cut_off = HasLostMajority(member, cluster);
-  const char* const leader = cut_off ? "leader without a majority" : "leader";
+  const char* const leader = cut_off ? "led until it lost its quorum" : "leader";
   if (text.empty() || text == "leader") return leader;
   if (absl::string_view rest = text; absl::ConsumePrefix(&rest, "leader,")) {
     return absl::StrCat(leader, ",", rest);
   }
   // A node with several groups can have both roles.
-  if (absl::StrContains(text, "lead")) return cut_off ? text + ", without a majority" : text;
+  if (absl::StrContains(text, "lead")) return cut_off ? text + ", without a quorum" : text;
   if (absl::StartsWith(text, "follower") || absl::StartsWith(text, "candidate")) {
     // Hawser learns that a leader has stepped down only from a later term, which needs a majority.
     return cut_off ? text : leader;
@@ -288,7 +339,16 @@ std::string RoleText(const Member& member, const Cluster& cluster) {
   return absl::StrCat(text, ", ", leader);
 }
 
+std::set<std::string> AlarmsOf(const Cluster& cluster) {
+  std::set<std::string> alarms;
+  for (const Member& member : cluster.members()) {
+    if (!member.report().alarm().empty()) alarms.insert(member.report().alarm());
+  }
+  return alarms;
+}
+
 bool IsFound(const Problem& problem, const Cluster& cluster) {
+  if (problem.about == Problem::About::kAlarm) return !AlarmsOf(cluster).empty();
   return problem.about == Problem::About::kMember &&
          std::any_of(cluster.members().begin(), cluster.members().end(), [&](const Member& member) {
            return member.node() == problem.node && !member.problem().empty();

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 
 #include "absl/time/time.h"
@@ -28,7 +29,10 @@ Cluster ClusterOf(const StreamList& list, const NodeReports& reports, absl::Time
 // known. Leaves out a text from before the member became the leader.
 std::string RoleText(const Member& member, const Cluster& cluster);
 
-// Returns true if `problem` is about the state of a member whose problem `cluster` contains.
+// Returns the alarms of the members. Several members can report the same one.
+std::set<std::string> AlarmsOf(const Cluster& cluster);
+
+// Returns true if `problem` is the alarm or the state of a member, and `cluster` contains it.
 bool IsFound(const Problem& problem, const Cluster& cluster);
 
 }  // namespace hawser::admin

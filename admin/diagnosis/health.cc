@@ -37,15 +37,18 @@ std::string CauseText(const Delay& delay) {
   return "";
 }
 
-void AddProblemsOf(const Stream& stream, absl::Time now, std::vector<Problem>* problems) {
+void AddProblemsOf(const Node& node, const Stream& stream, absl::Time now,
+                   std::vector<Problem>* problems) {
   // A node that is not a member, such as one that was removed, may leave at any time.
   if (stream.not_member() || (stream.provisional() && !Responds(stream))) return;
   const std::string peer = absl::StrCat("peer ", NameOf(stream));
   const auto add = [&](Problem::About about, const std::string& text) {
     if (!text.empty()) problems->push_back({about, stream.node(), absl::StrCat(peer, " ", text)});
   };
-  add(Problem::About::kMember,
-      Responds(stream) ? SlowText(stream.behind(), stream.delay()) : DownText(stream));
+  if (ShowsState(node, stream)) {
+    add(Problem::About::kMember,
+        Responds(stream) ? SlowText(stream.behind(), stream.delay()) : DownText(stream));
+  }
   if (stream.down_ms() >= kDrainForgottenMs) add(Problem::About::kDrain, DrainText(stream));
   if (stream.stalled()) add(Problem::About::kStream, "acknowledges nothing");
   if (stream.fallen_back()) {
@@ -66,7 +69,8 @@ void AddReportedProblems(const StreamList& list, std::vector<Problem>* problems)
   for (const Member& member : list.cluster().members()) {
     if (member.problem().empty() || member.node() == list.node().node()) continue;
     const Stream* const stream = StreamTo(list, member.node());
-    if (stream != nullptr && (!stream->provisional() || Responds(*stream))) continue;
+    if (stream != nullptr && ShowsState(list.node(), *stream)) continue;
+    if (stream != nullptr && member.problem() == DrainText(*stream)) continue;
     problems->push_back({Problem::About::kMember, member.node(),
                          absl::StrCat("node ", NameOf(member), " ", member.problem())});
   }
@@ -76,6 +80,10 @@ void AddReportedProblems(const StreamList& list, std::vector<Problem>* problems)
 
 bool Responds(const Stream& stream) {
   return stream.state() == "up" && stream.silent_ms() < kSilentMs;
+}
+
+bool ShowsState(const Node& node, const Stream& stream) {
+  return Responds(stream) || (!stream.provisional() && !MayUseStock(node, stream.node()));
 }
 
 std::string StateWord(const Stream& stream) {
@@ -171,6 +179,10 @@ std::string ExpiryText(int64_t expires_s, absl::Time now) {
 
 std::vector<Problem> FindProblems(const StreamList& list, absl::Time now) {
   std::vector<Problem> problems;
+  if (!list.node().alarm().empty()) {
+    problems.push_back(
+        {Problem::About::kAlarm, list.node().node(), absl::StrCat("alarm: ", list.node().alarm())});
+  }
   if (ExpiresSoon(list.node().certificate_expires_s(), now)) {
     problems.push_back({Problem::About::kCertificate, list.node().node(),
                         absl::StrCat("the certificate of this node ",
@@ -182,7 +194,7 @@ std::vector<Problem> FindProblems(const StreamList& list, absl::Time now) {
   }
   std::vector<Delay> delays;
   for (const Stream& stream : list.streams()) {
-    AddProblemsOf(stream, now, &problems);
+    AddProblemsOf(list.node(), stream, now, &problems);
     if (MayVote(list.node(), stream.node())) delays.push_back(stream.delay());
   }
   AddReportedProblems(list, &problems);

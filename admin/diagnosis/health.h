@@ -14,8 +14,8 @@ namespace hawser::admin {
 
 // A problem that a node has, or sees.
 struct Problem {
-  // kMember and kCertificate are part of the findings in Cluster as well.
-  enum class About : uint8_t { kMember, kCertificate, kDrain, kStream };
+  // kMember, kCertificate and kAlarm are part of the findings in Cluster as well.
+  enum class About : uint8_t { kMember, kCertificate, kDrain, kStream, kAlarm };
 
   About about = About::kStream;
   uint64_t node = 0;  // The node that has the problem.
@@ -23,7 +23,8 @@ struct Problem {
 };
 
 // Returns the problems of the node, or nothing if it is healthy:
-// - a peer is not connected or does not respond, unless its stream was drained
+// - the application has an alarm
+// - a peer does not respond over any transport, unless its stream was drained
 // - a member that is no peer is not connected to the other members
 // - a stream was drained 10 minutes ago, and not resumed
 // - a follower, which can be this node, is behind for 10 s or more, or its disk is slow
@@ -42,6 +43,9 @@ std::vector<std::string> ProblemsElsewhere(const StreamList& list, absl::Time no
 
 // Returns true if the peer is connected, and not silent for longer than busy nodes are.
 bool Responds(const Stream& stream);
+// Returns true if `stream` of `node` shows whether its peer works. A missing link does not if the
+// node never dials the peer, or if the Raft may use its stock transport.
+bool ShowsState(const Node& node, const Stream& stream);
 // Returns the state of `stream` for an operator. A stream without a link is "down" or "drained",
 // because its state "idle" would suggest a peer that works and has nothing to do.
 std::string StateWord(const Stream& stream);

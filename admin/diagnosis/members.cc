@@ -26,6 +26,12 @@ bool MayVote(const Node& node, uint64_t id) {
   return !KnowsMembers(node) || (member != nullptr && member->votes());
 }
 
+bool MayUseStock(const Node& node, uint64_t id) {
+  const ListedMember* const member = FindListed(node, id);
+  return member != nullptr && (member->stock() == ListedMember::STOCK_REACHED ||
+                               member->stock() == ListedMember::STOCK_UNKNOWN);
+}
+
 const Stream* StreamTo(const StreamList& list, uint64_t peer) {
   const auto found =
       absl::c_find_if(list.streams(), [peer](const Stream& each) { return each.node() == peer; });

@@ -16,6 +16,8 @@ bool KnowsMembers(const Node& node);
 const ListedMember* FindListed(const Node& node, uint64_t id);
 // Returns true if `id` is a voter, or if `node` does not know the members.
 bool MayVote(const Node& node, uint64_t id);
+// Returns true if `id` has no link to `node`, and works or may work over the stock transport.
+bool MayUseStock(const Node& node, uint64_t id);
 // Returns the stream to `peer`, or nullptr if there is none.
 const Stream* StreamTo(const StreamList& list, uint64_t peer);
 

@@ -30,7 +30,7 @@ struct Quorum {
   MemberPointers unknown_state;
   MemberPointers unknown_distance;  // A part of `working`.
   uint32_t reach = 0;               // The highest number in ReachOf(working).
-  uint32_t spare = 0;               // The number of failures after which writes continue.
+  uint32_t spare = 0;               // The number of failures that the quorum tolerates.
   Outlook outlook = Outlook::kStopped;
 };
 
@@ -94,33 +94,40 @@ std::string NodesText(const MemberPointers& members) {
                       absl::StrJoin(members, ", ", append));
 }
 
-// `noun` is the word for the voters.
-std::string QuorumText(const Quorum& quorum, const char* noun) {
+// Returns "2 of 3 voters are healthy".
+std::string HealthyText(size_t healthy, uint32_t voters) {
+  return absl::StrCat(healthy, " of ", voters, voters == 1 ? " voter" : " voters",
+                      healthy == 1 ? " is" : " are", " healthy");
+}
+
+std::string QuorumText(const Quorum& quorum) {
   const size_t working = quorum.working.size();
-  const std::string of_all = absl::StrCat(" of ", quorum.voters, " ", noun);
-  const std::string need = absl::StrCat(" work, and writes need ", quorum.needed(), ".");
   const size_t unknown = quorum.unknown_state.size();
+  const std::string healthy = HealthyText(working, quorum.voters);
+  const std::string respond = absl::StrCat(working, " of ", quorum.voters, " voters respond");
+  const std::string need = absl::StrCat("a quorum needs ", quorum.needed());
   if (quorum.outlook == Outlook::kStopped) {
-    return absl::StrCat(unknown == 0 ? "" : "At most ", working + unknown, of_all, need);
+    return absl::StrCat(unknown == 0 ? "" : "At most ",
+                        HealthyText(working + unknown, quorum.voters), ", but ", need, ".");
   }
   if (quorum.outlook == Outlook::kSplit) {
-    return absl::StrCat(working, of_all, " respond, but writes need ", quorum.needed(),
-                        " that are connected.");
+    return absl::StrCat(respond, ", but ", need, " that are connected.");
   }
   if (unknown > 0) {
     return absl::StrCat("The state of ", NodesText(quorum.unknown_state),
-                        " is not known. At least ", working, of_all, need);
+                        " is not known. At least ", healthy, "; ", need, ".");
   }
   if (quorum.outlook == Outlook::kUncertain) {
-    return absl::StrCat(working, of_all, " respond, but it is not known how far ",
+    return absl::StrCat(respond, ", but it is not known how far ",
                         NodesText(quorum.unknown_distance),
                         quorum.unknown_distance.size() == 1 ? " is" : " are", " behind.");
   }
-  const std::string count = absl::StrCat(working, of_all, " work. ");
-  if (working == quorum.needed()) return absl::StrCat(count, "One more failure stops writes.");
-  if (quorum.spare == 0) return absl::StrCat(count, "One more failure can stop writes.");
-  return absl::StrCat(count, "Writes continue after ", quorum.spare, " more failure",
-                      quorum.spare == 1 ? "." : "s.");
+  if (working == quorum.needed()) return healthy + "; the quorum tolerates no failure.";
+  if (quorum.spare == 0) {
+    return healthy + ", but not all are connected; one failure can break the quorum.";
+  }
+  return absl::StrCat(healthy, "; the quorum tolerates ", quorum.spare,
+                      quorum.spare == 1 ? " failure." : " failures.");
 }
 
 }  // namespace
@@ -140,9 +147,7 @@ Verdict VerdictOf(const Cluster& cluster,
     }
     all_groups += set.groups();
   }
-  const bool all_vote =
-      absl::c_none_of(cluster.members(), [](const Member& each) { return each.non_voter(); });
-  std::string text = QuorumText(worst, all_vote ? "nodes" : "voting nodes");
+  std::string text = QuorumText(worst);
   if (sets.size() > 1) {
     absl::StrAppend(&text, " This applies to ", worst_groups, " of ", all_groups, " groups.");
   }
@@ -167,8 +172,23 @@ bool HasLostMajority(const Member& member, const Cluster& cluster) {
   return voters == cluster.voters() && reached < cluster.needed();
 }
 
+bool Responds(const Member& member) {
+  return member.state() == kMemberUp || member.state() == kMemberBehind;
+}
+
 bool HasUnknownDistance(const Member& member) {
   return member.state() == kMemberUp && !member.report().leads() && member.behind().unknown();
+}
+
+bool AreVotersLinked(const Cluster& cluster) {
+  for (const Member& member : cluster.members()) {
+    if (member.non_voter()) continue;
+    if (member.over_stock()) return false;
+    for (const Member& other : cluster.members()) {
+      if (!other.non_voter() && HasLost(member, other)) return false;
+    }
+  }
+  return true;
 }
 
 bool IsCertain(const Cluster& cluster) {

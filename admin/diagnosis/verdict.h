@@ -36,8 +36,14 @@ bool HasLost(const Member& from, const Member& to);
 // voters are not known, or differ between groups.
 bool HasLostMajority(const Member& member, const Cluster& cluster);
 
+// Returns true if `member` is known to run, even if it is behind.
+bool Responds(const Member& member);
+
 // Returns true if `member` responds and does not lead, and no leader knows how far it is behind.
 bool HasUnknownDistance(const Member& member);
+
+// Returns true if no voter has lost another one, or is reached only over the stock transport.
+bool AreVotersLinked(const Cluster& cluster);
 
 // Returns true if the members are known, and so are the state and the distance of each voter.
 bool IsCertain(const Cluster& cluster);

@@ -54,6 +54,7 @@ std::string NodeCell(const Member& member, const StreamList& list) {
   std::vector<absl::string_view> notes;
   if (own) notes.emplace_back("this page");
   if (member.non_voter()) notes.emplace_back("no vote");
+  if (member.over_stock()) notes.emplace_back("stock transport");
   return NameCell("", absl::StrCat("<b>", name, "</b>"), absl::StrJoin(notes, ", "));
 }
 
@@ -64,8 +65,7 @@ std::string RoleCell(const Member& member, const Cluster& cluster) {
                           figure.value());
   }
   const std::string text = RoleText(member, cluster);
-  const bool responds = member.state() == kMemberUp || member.state() == kMemberBehind;
-  const bool follows = responds && member.has_behind() && !member.behind().unknown();
+  const bool follows = Responds(member) && member.has_behind() && !member.behind().unknown();
   return Cell("Role", !text.empty() ? text : follows ? "follower" : kNoValue, figures);
 }
 
@@ -83,10 +83,11 @@ std::string MemberRow(const Member& member, const StreamList& list) {
       member.problem().empty()
           ? ""
           : absl::StrCat("<small class=bad>", EscapeHtml(member.problem()), "</small>");
-  return absl::StrCat("<tr>", NodeCell(member, list), "<td class=text data-label=State><div>",
-                      StateBadge(member), problem, "</div></td>", RoleCell(member, list.cluster()),
-                      BehindCell(member.has_behind() ? &member.behind() : nullptr),
-                      DelayCell(member.delay()), "</tr>\n");
+  return absl::StrCat(
+      "<tr>", NodeCell(member, list), "<td class=text data-label=State><div>", StateBadge(member),
+      problem, "</div></td>", RoleCell(member, list.cluster()),
+      BehindCell(member.has_behind() ? &member.behind() : nullptr, Responds(member)),
+      DelayCell(member.delay()), "</tr>\n");
 }
 
 }  // namespace
@@ -94,6 +95,9 @@ std::string MemberRow(const Member& member, const StreamList& list) {
 std::string Banner(const StreamList& list, const std::vector<Problem>& problems) {
   const Cluster& cluster = list.cluster();
   std::string items;
+  for (const std::string& alarm : AlarmsOf(cluster)) {
+    absl::StrAppend(&items, "<li>alarm: ", EscapeHtml(alarm), "</li>");
+  }
   for (const Member& member : cluster.members()) {
     if (member.problem().empty()) continue;
     const std::string name =
@@ -105,7 +109,7 @@ std::string Banner(const StreamList& list, const std::vector<Problem>& problems)
     absl::StrAppend(&items, "<li>", EscapeHtml(problem.text), "</li>");
   }
   const std::string& verdict = cluster.summary();
-  if (items.empty() && !IsCertain(cluster)) {
+  if (items.empty() && (!IsCertain(cluster) || !AreVotersLinked(cluster))) {
     return absl::StrCat("<div class=banner id=health><b>", EscapeHtml(verdict),
                         "</b> This node sees no problem.</div>\n");
   }

@@ -47,10 +47,10 @@ std::string ByteRateText(double per_s) {
 }
 std::string CountOfText(double count) { return CountText(static_cast<uint64_t>(count)); }
 
-std::string BehindCell(const Behind* behind) {
+std::string BehindCell(const Behind* behind, bool responds) {
   if (behind == nullptr) return Cell("Behind", kNoValue);
   if (behind->age_ms() < kBehindMsMin) {
-    return Cell("Behind", behind->unknown() ? "unknown" : "up to date");
+    return Cell("Behind", behind->unknown() || !responds ? "unknown" : "up to date");
   }
   return Cell("Behind", Counted(behind->entries(), "entry"),
               absl::StrCat(BytesText(behind->bytes()), ", ", AgeText(behind->age_ms()),

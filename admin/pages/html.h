@@ -33,7 +33,8 @@ std::string CountOfText(double count);
 
 // Returns the cell that says how far a follower is behind. `behind` is nullptr if the row is not
 // about a follower.
-std::string BehindCell(const Behind* behind);
+// A follower is only called up to date if it `responds`.
+std::string BehindCell(const Behind* behind, bool responds);
 // Returns the cell that says how long a follower takes to respond to an append, and why.
 std::string DelayCell(const Delay& delay);
 

@@ -126,7 +126,7 @@ constexpr FigureOf<Cluster> kClusterFigures[] = {
     {"hawser_members_working", kGauge, nullptr,
      "Those of these members that respond and are not behind, as this node sees them.",
      [](const Cluster& cluster, Emit emit) { emit("", cluster.working()); }},
-    {"hawser_members_needed", kGauge, nullptr, "The members that must work so that Raft can write.",
+    {"hawser_members_needed", kGauge, nullptr, "The members that a quorum needs.",
      [](const Cluster& cluster, Emit emit) { emit("", cluster.needed()); }},
 };
 

@@ -68,7 +68,7 @@ std::string StreamRow(const Node& node, const Stream& stream, const History& his
                stream.not_member() ? "not a member" : ""),
       HtmlCell("State", absl::StrCat(Badge(Responds(stream) && !stream.stalled(), state.name),
                                      "<small>", state.age, "</small>")),
-      LinkCell(stream), BehindCell(has_behind ? &stream.behind() : nullptr),
+      LinkCell(stream), BehindCell(has_behind ? &stream.behind() : nullptr, Responds(stream)),
       DelayCell(stream.delay()),
       PlotCell(history, stream.node(), now_ms, "response p99 in the last 10 minutes",
                &ResponseP99Us),

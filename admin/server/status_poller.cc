@@ -7,6 +7,7 @@
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "admin/diagnosis/members.h"
+#include "admin/server/raft_view.h"
 #include "admin/server/stream_proto.h"
 #include "base/clock.h"
 #include "base/erase_if.h"
@@ -140,6 +141,7 @@ SharedSnapshot StatusPoller::Look(const SharedSnapshot& before) {
   }
   keys_ = std::move(keys);
   if (before != nullptr) KeepNames(before->list, &snapshot->list);
+  ApplyRaftView(status.raft_view, &snapshot->list);
   ApplyMembers(&snapshot->list);
   if (finish_) finish_(&snapshot->list);
   history_.Add(status, snapshot->list, absl::ToUnixMillis(absl::Now()));

@@ -48,7 +48,7 @@ TEST_F(ClusterTest, HealthyClusterSurvivesOneFailure) {
   const Cluster cluster = Judge();
   EXPECT_TRUE(cluster.healthy());
   ASSERT_EQ(cluster.findings_size(), 1);
-  EXPECT_EQ(cluster.findings(0), "3 of 3 nodes work. Writes continue after 1 more failure.");
+  EXPECT_EQ(cluster.findings(0), "3 of 3 voters are healthy; the quorum tolerates 1 failure.");
 }
 
 TEST_F(ClusterTest, MemberThatIsDownHasNoResponseTime) {
@@ -62,7 +62,7 @@ TEST_F(ClusterTest, UnknownDistanceIsNamedInsteadOfTheFailuresThatTheClusterSurv
   reports_[2].mutable_followers(1)->mutable_behind()->set_unknown(true);
   const Cluster cluster = Judge();
   EXPECT_EQ(cluster.findings(0),
-            "3 of 3 nodes respond, but it is not known how far node 3 is behind.");
+            "3 of 3 voters respond, but it is not known how far node 3 is behind.");
   EXPECT_FALSE(HasUnknownDistance(cluster.members(0)));
   EXPECT_FALSE(HasUnknownDistance(cluster.members(1)));
   EXPECT_TRUE(HasUnknownDistance(cluster.members(2)));
@@ -71,7 +71,7 @@ TEST_F(ClusterTest, UnknownDistanceIsNamedInsteadOfTheFailuresThatTheClusterSurv
 TEST_F(ClusterTest, NoDistanceIsKnownWithoutLeader) {
   reports_.erase(2);
   EXPECT_EQ(Judge().findings(0),
-            "3 of 3 nodes respond, but it is not known how far nodes 1, 2, 3 are behind.");
+            "3 of 3 voters respond, but it is not known how far nodes 1, 2, 3 are behind.");
 }
 
 TEST_F(ClusterTest, DistanceIsKnownIfOneOfSeveralLeadersKnowsIt) {
@@ -87,12 +87,12 @@ TEST_F(ClusterTest, LostNodeHasItsReason) {
   Lose(1, "Connection refused");
   const Cluster cluster = Judge();
   EXPECT_FALSE(cluster.healthy());
-  EXPECT_EQ(cluster.findings(0), "2 of 3 nodes work. One more failure stops writes.");
+  EXPECT_EQ(cluster.findings(0), "2 of 3 voters are healthy; the quorum tolerates no failure.");
   EXPECT_EQ(cluster.findings(1),
             "Node 3 has not been connected for 12s (link_error: Connection refused).");
   Lose(0, "Connection refused");
   reports_.erase(2);
-  EXPECT_EQ(Judge().findings(0), "1 of 3 nodes work, and writes need 2.");
+  EXPECT_EQ(Judge().findings(0), "1 of 3 voters is healthy, but a quorum needs 2.");
 }
 
 TEST_F(ClusterTest, LostNodeThatIsNoMemberIsNoProblem) {
@@ -178,7 +178,9 @@ TEST_F(ClusterTest, CutBetweenTwoOtherNodesLeavesNoSpareNode) {
   reports_[3].add_disconnected(2);
   const Cluster cluster = Judge();
   ASSERT_FALSE(cluster.healthy());
-  EXPECT_EQ(cluster.findings(0), "3 of 3 nodes work. One more failure can stop writes.");
+  EXPECT_EQ(
+      cluster.findings(0),
+      "3 of 3 voters are healthy, but not all are connected; one failure can break the quorum.");
   EXPECT_EQ(cluster.findings(1), "Node 2 is not connected to node 3.");
   for (const uint64_t node : {4, 5}) {
     Stream* const stream = list_.add_streams();
@@ -186,7 +188,7 @@ TEST_F(ClusterTest, CutBetweenTwoOtherNodesLeavesNoSpareNode) {
     stream->set_state("up");
     reports_[2].add_followers()->set_node(node);
   }
-  EXPECT_EQ(Judge().findings(0), "5 of 5 nodes work. Writes continue after 2 more failures.");
+  EXPECT_EQ(Judge().findings(0), "5 of 5 voters are healthy; the quorum tolerates 2 failures.");
 }
 
 TEST_F(ClusterTest, FollowerThatIsBehindIsNotHealthyItself) {

@@ -103,6 +103,8 @@ TEST(StreamProtoTest, EveryFieldOfTheNodeIsFilled) {
   ApplyMembers(&list);
   node.mutable_application()->set_text("leader");  // StatusPoller fills these fields.
   node.set_leads(true);
+  node.set_alarm("words");
+  node.mutable_members(0)->set_stock(ListedMember::STOCK_LOST);
   node.set_behind_note("words");
   ExpectFilled(node);
   ExpectFilled(node.endpoints(0));

@@ -11,6 +11,7 @@
 #include "admin/diagnosis/cluster.h"
 #include "admin/diagnosis/members.h"
 #include "admin/pages/status_page.h"
+#include "admin/server/raft_view.h"
 #include "admin/server/stream_proto.h"
 
 namespace hawser::admin {
@@ -59,7 +60,12 @@ class VerdictTest : public ::testing::Test {
     stream->set_down_ms(down_ms);
     return stream;
   }
+  // Lets the Raft report three voters.
+  void SetContacts(StockContact second, StockContact third) {
+    view_.members = {{{3, true, "n3"}, third}, {{1, true, "n1"}}, {{2, true, "n2"}, second}};
+  }
   const Cluster& Judge() {
+    ApplyRaftView(view_, &list_);
     ApplyMembers(&list_);
     reports_[1] = ReportOf(list_);
     return *list_.mutable_cluster() = ClusterOf(list_, reports_, {});
@@ -71,6 +77,7 @@ class VerdictTest : public ::testing::Test {
     return testing::AssertionFailure() << text << " is not in " << page;
   }
 
+  RaftView view_;
   StreamList list_;
   NodeReports reports_;
   HistoryRecorder recorder_;
@@ -80,13 +87,13 @@ TEST_F(VerdictTest, FollowerWithoutPeersUsesTheReportOfItsLeader) {
   SetMembers({1, 2, 3});
   list_.mutable_streams(0)->set_provisional(true);
   reports_[2].add_connected(3);
-  EXPECT_EQ(Judge().summary(), "3 of 3 nodes work. Writes continue after 1 more failure.");
+  EXPECT_EQ(Judge().summary(), "3 of 3 voters are healthy; the quorum tolerates 1 failure.");
   EXPECT_TRUE(Judge().healthy());
   EXPECT_TRUE(Shows("/", "banner good"));
   EXPECT_TRUE(Shows("/metrics", "\nhawser_members 3"));
   reports_[2].clear_connected();
   reports_[2].add_disconnected(3);
-  EXPECT_EQ(Judge().summary(), "2 of 3 nodes work. One more failure stops writes.");
+  EXPECT_EQ(Judge().summary(), "2 of 3 voters are healthy; the quorum tolerates no failure.");
   EXPECT_EQ(Judge().findings(1), "Node n3 is not connected to node n2.");
   EXPECT_TRUE(Shows("/health", "node n3 is not connected to node n2\n"));
 }
@@ -94,8 +101,9 @@ TEST_F(VerdictTest, FollowerWithoutPeersUsesTheReportOfItsLeader) {
 TEST_F(VerdictTest, MemberAboutWhichNobodyReportsIsUnknown) {
   SetMembers({1, 2, 3});
   EXPECT_EQ(Judge().members(2).state(), "unknown");
-  EXPECT_EQ(Judge().summary(),
-            "The state of node n3 is not known. At least 2 of 3 nodes work, and writes need 2.");
+  EXPECT_EQ(
+      Judge().summary(),
+      "The state of node n3 is not known. At least 2 of 3 voters are healthy; a quorum needs 2.");
   EXPECT_FALSE(Judge().healthy());
   EXPECT_TRUE(Shows("/", "<div class=banner id=health>"));
 }
@@ -104,11 +112,12 @@ TEST_F(VerdictTest, LastReportOfALostNodeSaysNothingAboutOthers) {
   SetMembers({1, 2, 3});
   reports_[2].add_connected(3);
   Lose(list_.mutable_streams(0));
-  EXPECT_EQ(Judge().summary(),
-            "The state of node n3 is not known. At least 1 of 3 nodes work, and writes need 2.");
+  EXPECT_EQ(
+      Judge().summary(),
+      "The state of node n3 is not known. At least 1 of 3 voters is healthy; a quorum needs 2.");
   SetMembers({1, 2, 3, 4, 5});
   for (const uint64_t node : {4, 5}) Lose(Connect(node));
-  EXPECT_EQ(Judge().summary(), "At most 2 of 5 nodes work, and writes need 3.");
+  EXPECT_EQ(Judge().summary(), "At most 2 of 5 voters are healthy, but a quorum needs 3.");
 }
 
 TEST_F(VerdictTest, LostProvisionalPeerNeedsAReportFromAfterTheLoss) {
@@ -127,7 +136,7 @@ TEST_F(VerdictTest, OnlyVotersCountForTheMajority) {
   Lose(Connect(3));
   Connect(4);
   Connect(5);
-  EXPECT_EQ(Judge().summary(), "2 of 3 voting nodes work. One more failure stops writes.");
+  EXPECT_EQ(Judge().summary(), "2 of 3 voters are healthy; the quorum tolerates no failure.");
   EXPECT_TRUE(Shows("/", "Node n4</b><small>no vote</small>"));
   for (const char* line : {"\nhawser_members 3", "\nhawser_members_working 2",
                            "\nhawser_member_info{node=\"3\",name=\"n3\",votes=\"true\"} 1",
@@ -141,7 +150,7 @@ TEST_F(VerdictTest, LostMemberWithoutVoteIsAProblemButLeavesTheVerdict) {
   SetMembers({1, 2, 3}, {4});
   Connect(3);
   Lose(Connect(4));
-  EXPECT_EQ(Judge().summary(), "3 of 3 voting nodes work. Writes continue after 1 more failure.");
+  EXPECT_EQ(Judge().summary(), "3 of 3 voters are healthy; the quorum tolerates 1 failure.");
   EXPECT_EQ(Judge().findings(1), "Node n4 has not been connected for 3s.");
 }
 
@@ -154,10 +163,11 @@ TEST_F(VerdictTest, MemberWithoutVoteSeesThatTheVotersHaveLostEachOther) {
   Connect(4);
   reports_[2].add_disconnected(3);
   reports_[2].add_disconnected(4);
-  EXPECT_EQ(Judge().summary(), "3 of 3 voting nodes work. One more failure can stop writes.");
+  EXPECT_EQ(
+      Judge().summary(),
+      "3 of 3 voters are healthy, but not all are connected; one failure can break the quorum.");
   reports_[3].add_disconnected(4);
-  EXPECT_EQ(Judge().summary(),
-            "3 of 3 voting nodes respond, but writes need 2 that are connected.");
+  EXPECT_EQ(Judge().summary(), "3 of 3 voters respond, but a quorum needs 2 that are connected.");
   EXPECT_FALSE(Judge().healthy());
   EXPECT_TRUE(Shows("/", "banner bad\" id=health"));
 }
@@ -166,13 +176,13 @@ TEST_F(VerdictTest, RemovedNodeStopsCountingAtOnce) {
   SetMembers({1, 2, 3, 4});
   Connect(3);
   Lose(Connect(4));
-  EXPECT_EQ(Judge().summary(), "3 of 4 nodes work. One more failure stops writes.");
+  EXPECT_EQ(Judge().summary(), "3 of 4 voters are healthy; the quorum tolerates no failure.");
   SetMembers({1, 2, 3});
   // The node has led, and has not noticed its removal.
   reports_[4].set_leads(true);
   reports_[4].add_followers()->set_node(3);
   reports_[4].mutable_followers(0)->mutable_behind()->set_age_ms(60000);
-  EXPECT_EQ(Judge().summary(), "3 of 3 nodes work. Writes continue after 1 more failure.");
+  EXPECT_EQ(Judge().summary(), "3 of 3 voters are healthy; the quorum tolerates 1 failure.");
   EXPECT_TRUE(Judge().healthy());
   EXPECT_TRUE(Shows("/health", "healthy\n"));
   EXPECT_TRUE(Shows("/", "<small>not a member</small>"));
@@ -187,14 +197,15 @@ TEST_F(VerdictTest, WorstSetOfVotersDecides) {
   Connect(4);
   Connect(5);
   EXPECT_EQ(Judge().summary(),
-            "3 of 3 nodes work. Writes continue after 1 more failure. This applies to 127 of 128 "
+            "3 of 3 voters are healthy; the quorum tolerates 1 failure. This applies to 127 of 128 "
             "groups.");
   Lose(list_.mutable_streams(2));
   EXPECT_EQ(Judge().summary(),
-            "2 of 3 nodes work. One more failure stops writes. This applies to 27 of 128 groups.");
+            "2 of 3 voters are healthy; the quorum tolerates no failure. This applies to 27 of 128 "
+            "groups.");
   Lose(list_.mutable_streams(1));
   EXPECT_EQ(Judge().summary(),
-            "1 of 3 nodes work, and writes need 2. This applies to 7 of 128 groups.");
+            "1 of 3 voters is healthy, but a quorum needs 2. This applies to 7 of 128 groups.");
   EXPECT_EQ(Judge().voters(), 3u);
   EXPECT_EQ(Judge().working(), 1u);
 }
@@ -213,11 +224,11 @@ TEST_F(VerdictTest, FastMemberWithoutVoteDoesNotMakeTheLeaderSlow) {
 
 TEST_F(VerdictTest, WithoutMembersOnlyJsonAndMetricsCountThePeers) {
   reports_[2].add_followers()->set_node(1);
-  EXPECT_EQ(Judge().findings(0), "2 of 2 nodes work. One more failure stops writes.");
+  EXPECT_EQ(Judge().findings(0), "2 of 2 voters are healthy; the quorum tolerates no failure.");
   EXPECT_EQ(Judge().voters(), 0u);
   EXPECT_TRUE(Shows("/metrics", "\nhawser_members 2"));
   EXPECT_TRUE(Shows("/", "<div class=banner id=health><b>There is no verdict"));
-  EXPECT_FALSE(Shows("/", "nodes work"));
+  EXPECT_FALSE(Shows("/", "voters are"));
   Lose(list_.mutable_streams(0));
   EXPECT_TRUE(Shows("/", "<li>peer 2 has not been connected for 3s</li>"));
 }
@@ -244,7 +255,101 @@ TEST_F(VerdictTest, LeaderThatReachesOnlyThisNodeHasNoMajority) {
   for (const uint64_t node : {3, 4}) reports_[2].add_disconnected(node);
   EXPECT_TRUE(Shows("/", "<div>leader</div>"));
   reports_[2].add_disconnected(5);
-  EXPECT_TRUE(Shows("/", "<div>leader without a majority</div>"));
+  EXPECT_TRUE(Shows("/", "<div>led until it lost its quorum</div>"));
+}
+
+TEST_F(VerdictTest, PeersWithoutLinksAreUpOverTheStockTransport) {
+  reports_.clear();
+  view_.role = RaftRole::kLeader;
+  Lose(list_.mutable_streams(0))->mutable_behind()->set_age_ms(60000);
+  Lose(Connect(3));
+  SetContacts(StockContact::kReached, StockContact::kReached);
+  EXPECT_EQ(Judge().summary(),
+            "3 of 3 voters respond, but it is not known how far nodes n2, n3 are behind.");
+  EXPECT_EQ(Judge().findings(1),
+            "Node n2 uses the stock transport: its stream has not been connected for 3s.");
+  EXPECT_TRUE(Judge().healthy());
+  EXPECT_FALSE(AreVotersLinked(Judge()));
+  EXPECT_TRUE(Shows("/health", "healthy\n"));
+  EXPECT_TRUE(Shows("/", "Node n3</b><small>stock transport</small>"));
+  EXPECT_TRUE(Shows("/metrics", "\nhawser_stream_up{peer=\"3\"} 0"));
+}
+
+TEST_F(VerdictTest, LostMembersWithoutHawserCostTheQuorum) {
+  reports_.clear();
+  list_.clear_streams();
+  SetContacts(StockContact::kLost, StockContact::kLost);
+  EXPECT_EQ(Judge().summary(), "1 of 3 voters is healthy, but a quorum needs 2.");
+  EXPECT_FALSE(Judge().healthy());
+  EXPECT_TRUE(Shows("/health", "node n3 is not connected to node n1\n"));
+}
+
+TEST_F(VerdictTest, FollowerLearnsFromItsLeaderAboutAFollowerWithoutHawser) {
+  Lose(Connect(3), 60000);
+  SetContacts(StockContact::kUnused, StockContact::kUnknown);
+  EXPECT_EQ(Judge().members(2).state(), "unknown");
+  reports_[2].add_disconnected(3);
+  EXPECT_TRUE(Shows("/health", "node n3 is not connected to node n2\n"));
+  reports_[2].clear_disconnected();
+  reports_[2].add_connected(3);
+  EXPECT_TRUE(Judge().healthy());
+  list_.mutable_streams()->RemoveLast();
+  SetContacts(StockContact::kUnused, StockContact::kLost);
+  EXPECT_EQ(Judge().findings(1), "Node n3 works for other nodes, but does not respond here.");
+}
+
+TEST_F(VerdictTest, StockTransportDoesNotExcuseASilentLink) {
+  Connect(3)->set_silent_ms(4000);
+  SetContacts(StockContact::kLost, StockContact::kReached);
+  EXPECT_EQ(Judge().members(1).state(), "up");
+  EXPECT_EQ(Judge().members(2).state(), "down");
+}
+
+TEST_F(VerdictTest, ViewOfOneRaftDoesNotReplaceSeveralGroups) {
+  SetMembers({1, 2});
+  AddSet({1}, 5);
+  SetContacts(StockContact::kLost, StockContact::kLost);
+  EXPECT_EQ(Judge().members_size(), 2);
+}
+
+TEST_F(VerdictTest, AlarmPrecedesTheVerdictAndIsListedOnce) {
+  SetMembers({1, 2, 3});
+  Connect(3);
+  reports_[2].set_alarm("no <space>");
+  EXPECT_TRUE(absl::StartsWith(Judge().summary(), "An alarm is active. 3 of 3 voters"));
+  EXPECT_FALSE(Judge().healthy());
+  view_.alarm = "no <space>";
+  EXPECT_EQ(Judge().findings_size(), 2);
+  EXPECT_TRUE(Shows("/", "<ul><li>alarm: no &lt;space&gt;</li></ul>"));
+  EXPECT_TRUE(Shows("/health", "alarm: no <space>\n"));
+}
+
+TEST_F(VerdictTest, DeadMemberIsNeverUpToDate) {
+  SetMembers({1, 2});
+  reports_.clear();
+  list_.mutable_node()->set_leads(true);
+  EXPECT_TRUE(Shows("/", "up to date"));
+  Lose(list_.mutable_streams(0));
+  EXPECT_FALSE(Shows("/", "up to date"));
+}
+
+TEST_F(VerdictTest, LeaderThatHasSteppedDownInItsTermDoesNotLead) {
+  SetMembers({1, 2});
+  reports_.clear();
+  list_.mutable_node()->set_leads(true);
+  view_.role = RaftRole::kFollower;
+  EXPECT_FALSE(Shows("/", "<div>leader"));
+  EXPECT_FALSE(Shows("/", "up to date"));
+}
+
+TEST_F(VerdictTest, CutThatOnlyOneVoterReportsFailsTheStrictCheck) {
+  SetMembers({1, 2, 3});
+  Connect(3);
+  EXPECT_TRUE(AreVotersLinked(Judge()));
+  reports_[2].add_disconnected(3);
+  EXPECT_TRUE(absl::EndsWith(Judge().summary(), "one failure can break the quorum."));
+  EXPECT_FALSE(AreVotersLinked(Judge()));
+  EXPECT_FALSE(Shows("/", "banner good"));
 }
 
 TEST_F(VerdictTest, NamesAreEscaped) {

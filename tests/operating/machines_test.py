@@ -46,7 +46,7 @@ class MachinesTest(unittest.TestCase):
         self.wait_until_healthy()
         self.machines.servers[3].send_signal(signal.SIGSTOP)
         await_event("3", "its machine responds, so its process is suspended or blocked")
-        self.assertIn("2 of 3 nodes work", self.hawserctl("cluster")[1])
+        self.assertIn("2 of 3 voters are healthy", self.hawserctl("cluster")[1])
         self.machines.servers[3].send_signal(signal.SIGCONT)
         self.wait_until_healthy()
         self.machines.ip("link set port2 down")
@@ -56,13 +56,13 @@ class MachinesTest(unittest.TestCase):
         # A server that has just started knows only itself.
         def is_healthy():
             code, text = self.hawserctl("cluster")
-            return code == 0 and "3 of 3 nodes work" in text
+            return code == 0 and "3 of 3 voters are healthy" in text
         wait_until("a healthy cluster", is_healthy)
 
     def test_tools_find_all_nodes(self):
         self.wait_until_healthy()
         text = self.hawserctl("cluster")[1]
-        self.assertIn("3 of 3 nodes work", text)
+        self.assertIn("3 of 3 voters are healthy", text)
         for node in (1, 2, 3):
             self.assertIn(f"node {node} (10.0.0.{node}:7101)", text)
             self.assertEqual(self.hawserctl(f"--address=10.0.0.{node}", "health"),

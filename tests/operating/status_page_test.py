@@ -82,7 +82,7 @@ class StatusPageTest(unittest.TestCase):
             killed = next(n for n in (1, 2, 3) if n != leader)
             page = f"http://{cluster.pages[leader]}/"
             browser.open(page)
-            wait_until("a healthy node", lambda: "healthy" in browser.text("#health"))
+            wait_until("a healthy node", lambda: "node is healthy" in browser.text("#health"))
             browser.run("window.opened = true")
             wait_until("a plot", lambda: browser.run(
                 "return document.querySelectorAll('#streams .line').length >= 2"))

@@ -204,7 +204,8 @@ int RunCluster(const ToolFlags& flags, Arguments arguments) {
     std::fputs(ClusterText(cluster, survey.responses()).c_str(), stdout);
     std::fputs(survey.FailuresText().c_str(), stdout);
   }
-  return cluster.healthy() && (!flags.strict || admin::IsCertain(cluster)) ? kExitOk : kExitFailed;
+  const bool complete = admin::IsCertain(cluster) && admin::AreVotersLinked(cluster);
+  return cluster.healthy() && (!flags.strict || complete) ? kExitOk : kExitFailed;
 }
 
 }  // namespace hawser::ctl

@@ -46,6 +46,7 @@ std::string MemberText(const admin::Member& member, const admin::Cluster& cluste
       absl::StrCat("node ", admin::NameOf(member),
                    found ? absl::StrCat(" (", response.address, ")") : "", ": ", member.state());
   if (member.non_voter()) text += ", no vote";
+  if (member.over_stock()) text += ", over the stock transport";
   const std::string role = admin::RoleText(member, cluster);
   if (!role.empty()) absl::StrAppend(&text, ", ", role);
   if (member.behind().entries() > 0) {
@@ -63,7 +64,8 @@ std::string MemberText(const admin::Member& member, const admin::Cluster& cluste
   if (!slow.empty()) absl::StrAppend(&text, " (", slow, ")");
   if (found && !response.error.empty()) {
     absl::StrAppend(&text, "; no response from its admin server: ", response.error);
-  } else if (!response.error.empty() && member.state() != admin::kMemberDown) {
+  } else if (!response.error.empty() && member.state() != admin::kMemberDown &&
+             !member.over_stock()) {
     text += "; its admin server was not found";
   }
   return absl::StrCat(text, "\n");
@@ -92,6 +94,9 @@ void ShareMembers(uint64_t source, Responses* responses) {
     NodeResponse& response = (entry++)->second;
     if (!response.error.empty() || admin::KnowsMembers(response.list.node())) continue;
     *response.list.mutable_node()->mutable_members() = listed.members();
+    for (admin::ListedMember& member : *response.list.mutable_node()->mutable_members()) {
+      member.clear_stock();  // Only `source` has this contact.
+    }
     *response.list.mutable_node()->mutable_voter_sets() = listed.voter_sets();
     admin::ApplyMembers(&response.list);
   }
@@ -110,6 +115,7 @@ admin::NodeReports ReportsOf(const admin::StreamList& list, const Responses& res
     admin::NodeReport& report = reports.emplace(node, own).first->second;
     // A report is some seconds old, so it can be from before an election.
     report.set_leads(own.leads());
+    report.set_alarm(own.alarm());
     *report.mutable_followers() = own.followers();
     *report.mutable_application() = own.application();
   }

@@ -162,11 +162,11 @@ void AppendCalls(const admin::Calls& calls, std::string* text) {
 }
 
 // Returns a table of the node's endpoints, or an empty string if there are none. Without `all`,
-// leaves out those at which nothing is wrong.
+// has only those at which calls have failed: an operator cannot change a slow handler.
 std::string EndpointsText(const admin::Node& node, bool all) {
   Rows rows = {{"ENDPOINT", "CALLS", "NOT PERMITTED", "EXPIRED", "OVER 1 MS", "SLOWEST"}};
   for (const admin::Endpoint& endpoint : node.endpoints()) {
-    if (!all && endpoint.refused() + endpoint.expired() + endpoint.slow() == 0) continue;
+    if (!all && endpoint.refused() + endpoint.expired() == 0) continue;
     const char* const not_slow = endpoint.calls() == 0 ? admin::kNoValue : "under 1 ms";
     rows.push_back({endpoint.name(), absl::StrCat(endpoint.calls()),
                     absl::StrCat(endpoint.refused()), absl::StrCat(endpoint.expired()),

@@ -8,6 +8,7 @@
 #include "absl/time/clock.h"
 #include "admin/diagnosis/health.h"
 #include "admin/diagnosis/members.h"
+#include "admin/diagnosis/verdict.h"
 #include "admin/diagnosis/wording.h"
 #include "base/units_text.h"
 #include "tools/hawserctl/stream_text.h"
@@ -99,8 +100,8 @@ std::string ByteRateText(double per_second) { return BytesText(static_cast<uint6
 
 std::string TimeText(int64_t us) { return us == 0 ? admin::kNoValue : DurationText(us); }
 
-std::string BehindText(const admin::Behind& behind) {
-  if (behind.entries() == 0) return behind.unknown() ? "unknown" : "0";
+std::string BehindText(const admin::Behind& behind, bool responds) {
+  if (behind.entries() == 0) return behind.unknown() || !responds ? "unknown" : "0";
   return absl::StrCat(behind.entries(), " (", BytesText(behind.bytes()), ", ",
                       AgeText(behind.age_ms()),
                       behind.group() == 0 ? "" : absl::StrCat(", group ", behind.group()), ")");
@@ -123,7 +124,7 @@ std::string FollowersText(const admin::StreamList& list, size_t columns) {
       leaders.push_back(absl::StrCat("node ", name, address.empty() ? "" : " at ", address));
     }
     if (!member.has_behind()) continue;
-    rows.push_back({name, member.state(), BehindText(member.behind()),
+    rows.push_back({name, member.state(), BehindText(member.behind(), admin::Responds(member)),
                     TimeText(member.delay().response_us()), SlowCell(member.delay())});
   }
   if (leaders.empty()) return "";
@@ -153,16 +154,16 @@ std::string TopText(const admin::StreamList& before, const admin::StreamList& af
     const admin::Stream& stream = after.streams(i);
     const admin::StreamSample& rates = sample.streams(i);
     const bool has_behind = after.node().leads() || admin::HasDistance(stream.behind());
-    rows.push_back({FittingName(admin::NameOf(stream), columns), StateName(stream),
-                    LinkText(stream.link()),
-                    RateText(PerSecond(FindStream(before, stream.node()).entries_acknowledged(),
-                                       stream.entries_acknowledged(), seconds)),
-                    RateText(rates.messages_per_s()), ByteRateText(rates.sent_bytes_per_s()),
-                    ByteRateText(rates.received_bytes_per_s()), TimeText(rates.append_p50_us()),
-                    TimeText(rates.append_p99_us()), TimeText(rates.rtt_p50_us()),
-                    has_behind ? BehindText(stream.behind()) : admin::kNoValue,
-                    absl::StrCat(stream.ledger().lost_total().messages()),
-                    TimeText(rates.response_p50_us()), SlowCell(stream.delay())});
+    rows.push_back(
+        {FittingName(admin::NameOf(stream), columns), StateName(stream), LinkText(stream.link()),
+         RateText(PerSecond(FindStream(before, stream.node()).entries_acknowledged(),
+                            stream.entries_acknowledged(), seconds)),
+         RateText(rates.messages_per_s()), ByteRateText(rates.sent_bytes_per_s()),
+         ByteRateText(rates.received_bytes_per_s()), TimeText(rates.append_p50_us()),
+         TimeText(rates.append_p99_us()), TimeText(rates.rtt_p50_us()),
+         has_behind ? BehindText(stream.behind(), admin::Responds(stream)) : admin::kNoValue,
+         absl::StrCat(stream.ledger().lost_total().messages()), TimeText(rates.response_p50_us()),
+         SlowCell(stream.delay())});
   }
   std::string text = absl::StrCat(
       "node ", admin::NameOf(after.node()), " of ", after.node().cluster_id(), "\n",

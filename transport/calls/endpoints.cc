@@ -93,7 +93,7 @@ void Endpoints::Run(const Caller& caller, absl::string_view name, absl::string_v
   if (!endpoint->options.executor) {
     const int64_t begin_ns = clock_->NowNs();
     (*handler)(caller, request, std::move(lease), std::move(responder));
-    return CheckTime(&endpoint->status, clock_->NowNs() - begin_ns);
+    return CheckTime(endpoint.get(), clock_->NowNs() - begin_ns);
   }
   endpoint->options.executor([endpoint, handler, caller, request, lease = std::move(lease),
                               deadline_ns, clock = clock_,
@@ -106,11 +106,12 @@ void Endpoints::Run(const Caller& caller, absl::string_view name, absl::string_v
   });
 }
 
-void Endpoints::CheckTime(EndpointStatus* status, int64_t took_ns) {
+void Endpoints::CheckTime(Endpoint* endpoint, int64_t took_ns) {
   if (took_ns <= kSlowNs) return;
+  EndpointStatus* const status = &endpoint->status;
   const int64_t took_us = took_ns / 1000;
   status->slowest_us = std::max(status->slowest_us, took_us);
-  if (LogThis(++status->slow)) {
+  if (LogThis(++status->slow) && endpoint->options.log_slow_calls) {
     Log(LogLevel::kWarning,
         absl::StrCat("endpoint ", status->name, ": the handler has blocked the event loop for ",
                      took_us, " us (", status->slow,

@@ -77,7 +77,7 @@ class Endpoints {
   // Returns true if `caller` may call the endpoint. Otherwise, counts and logs the call.
   static bool Admit(Endpoint* endpoint, const Caller& caller);
   // Counts and logs a call whose handler has taken long on the loop thread.
-  static void CheckTime(EndpointStatus* status, int64_t took_ns);
+  static void CheckTime(Endpoint* endpoint, int64_t took_ns);
 
   const Clock* const clock_;
   const TransferHandler transfers_;

@@ -4,6 +4,9 @@ package etcdserver
 // directory to etcd's package of this name.
 
 import (
+	"fmt"
+	"sort"
+	"strings"
 	"time"
 
 	"go.etcd.io/etcd/etcdserver/api/rafthttp"
@@ -35,3 +38,26 @@ func (s *EtcdServer) UseFastElection(node raft.Node, logger *zap.Logger) {
 
 // FailLostRequest implements rafthttp.Server.
 func (s *EtcdServer) FailLostRequest(id uint64) { s.w.Trigger(id, lostResult()) }
+
+// AlarmText implements rafthttp.Server. All members return the same text.
+func (s *EtcdServer) AlarmText() string {
+	var alarms []string
+	for _, alarm := range s.Alarms() {
+		alarms = append(alarms, fmt.Sprintf("%v at member %x", alarm.Alarm, alarm.MemberID))
+	}
+	if len(alarms) == 0 {
+		return ""
+	}
+	sort.Strings(alarms)
+	return "etcd refuses puts because of " + strings.Join(alarms, ", ")
+}
+
+// NextLeader implements rafthttp.Server.
+func (s *EtcdServer) NextLeader() <-chan struct{} {
+	select {
+	case <-s.ReadyNotify():
+		return nextLeader(s)
+	default: // The other channel does not exist before the server runs.
+		return s.ReadyNotify()
+	}
+}

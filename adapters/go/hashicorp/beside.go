@@ -18,9 +18,6 @@ import (
 // whether the server has one yet or not. If it returns the same address, old is not used for the
 // server. resolve is called for each request, on any goroutine.
 //
-// The status knows only Hawser's streams. It therefore has a verdict only after Hawser has reached
-// every server. A server that then leaves Hawser is shown as down.
-//
 // NewBeside refuses the option fast_election, because a leader can keep its lease over old. To leave
 // old, give each server the address of its Hawser with AddNonvoter, which keeps a voter a voter.
 func NewBeside(old raft.Transport, resolve func(raft.ServerAddress) string,

@@ -190,8 +190,10 @@ func overStock[Request, Response any](t *Transport, method stockMethod[Request, 
 			if err = t.checkStockResponse(id, received, err); err == nil {
 				*response = *received
 			}
+			t.members.contacts.note(id, err)
 			return err
 		case <-time.After(patience):
+			t.members.contacts.noteDelay(id)
 			if _, err := t.connect(id, to); err == nil {
 				return errHasRoute
 			}

@@ -29,6 +29,7 @@ type members struct {
 	transport *Transport
 	changed   chan struct{}
 	seen      seenConfiguration
+	contacts  stockContacts
 
 	// Only follow uses these fields.
 	nodes       map[serverAt]uint64 // Those that were last found.
@@ -75,7 +76,9 @@ func (m *members) follow() {
 		self, servers := m.configuration()
 		withHawser, lacksVoter := m.withHawser(self, servers)
 		list := m.listOf(self, withHawser)
-		// Without voters, Hawser keeps the names, but has no verdict and no fast elections.
+		m.contacts.keep(servers)
+		t.node.SetRaftView(m.viewOf(self, servers, list))
+		// Without voters, Hawser keeps the names, but has no fast elections.
 		for i := range list {
 			list[i].Votes = list[i].Votes && !lacksVoter
 		}
@@ -122,7 +125,7 @@ func (m *members) usesStock(server serverAt) bool {
 	return t.routes.missesOf(server).hasOwnID && !t.routes.find(server, t.Timeout).isUsable()
 }
 
-// listOf returns the members for a configuration, or nil if there should be no verdict.
+// listOf returns the members for a configuration, or nil if their nodes are not known.
 func (m *members) listOf(self raft.ServerID, servers []raft.Server) []hawser.Member {
 	t := m.transport
 	own := slices.IndexFunc(servers, func(server raft.Server) bool { return server.ID == self })

@@ -37,6 +37,7 @@ func (t *Transport) serveOld(rpc raft.RPC, handle func(raft.RPC)) {
 		t.serveLinkedHeartbeat(rpc, node, handle)
 		return
 	}
+	t.members.contacts.note(raft.ServerID(headerOf(rpc.Command).ID), nil)
 	// The sender of a snapshot sends its heartbeats this way until its link is back.
 	if request, isAppend := rpc.Command.(*raft.AppendEntriesRequest); !isAppend || !isHeartbeat(request) {
 		t.snapshots.dropInterrupted()

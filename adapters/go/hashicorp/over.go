@@ -22,8 +22,8 @@ import (
 //
 // While there is no link to a server, the transport talks like a raft.NetworkTransport with this config,
 // so a cluster can move to Hawser and back one server after the other. That is also the case between
-// two servers whose layers have the same Addr. The status leaves out both kinds of servers. While one
-// of them is a voter, it has no verdict, and Raft's timers start all elections.
+// two servers whose layers have the same Addr. While a server of either kind is a voter,
+// Raft's timers start all elections.
 //
 // Heartbeats take that transport although there is a link, so that they never wait behind entries. They
 // take the link if that fails, or if the other server uses New or Hawser 0.3.0.

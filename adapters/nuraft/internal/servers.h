@@ -136,6 +136,7 @@ class NuRaftServers {
     transport_ = transport;
     EndpointOptions options;
     options.provisional = true;  // Servers that are about to add this server can call it.
+    options.log_slow_calls = false;
     absl::Status status = transport->RegisterEndpoint(
         kNuRaftEndpoint,
         [this](const Caller& caller, absl::string_view request, Lease, CallResponder responder) {
@@ -166,6 +167,7 @@ class NuRaftServers {
   absl::Status Confirm(absl::string_view endpoint, std::string response = "") {
     EndpointOptions options;
     options.provisional = true;
+    options.log_slow_calls = false;
     const auto confirm = [response = std::move(response)](const Caller&, absl::string_view, Lease,
                                                           CallResponder responder) {
       std::move(responder).Reply(absl::string_view(response));

@@ -312,7 +312,11 @@ TEST(CApiOptionsTest, InvalidAdminAddressIsAnError) {
   EXPECT_EQ(hawser_create("node_id=1\ncluster_id=test\nadmin_address=127.0.0.1:99999", error,
                           sizeof error),
             nullptr);
-  EXPECT_THAT(error, HasSubstr("admin server: "));
+  EXPECT_THAT(error, HasSubstr("admin server: admin_address: "));
+  EXPECT_EQ(hawser_create("node_id=1\ncluster_id=test\nadmin_http_address=127.0.0.1:99999", error,
+                          sizeof error),
+            nullptr);
+  EXPECT_THAT(error, HasSubstr("admin server: admin_http_address: "));
 }
 
 TEST(CApiPeerTest, SecondCallChangesTheAddresses) {
@@ -345,6 +349,22 @@ std::string HttpGet(const std::string& address, const std::string& path) {
   }
   close(fd);
   return response;
+}
+
+TEST(CApiStatusTest, ValidRaftViewDecidesAboutHealth) {
+  const std::string address = hawser::NewLoopbackAddress();
+  hawser_node* const node = CreateNode(1, "admin_http_address=" + address);
+  const hawser_member members[] = {{1, nullptr, 1}, {2, "b", 1}};
+  int contacts[] = {HAWSER_STOCK_UNUSED, HAWSER_STOCK_LOST};
+  EXPECT_EQ(hawser_set_raft_view(node, members, contacts, 2, HAWSER_ROLE_LEADER, "full"), 0);
+  EXPECT_EQ(hawser_set_raft_view(node, members, nullptr, 2, HAWSER_ROLE_LEADER, nullptr), -1);
+  EXPECT_EQ(hawser_set_raft_view(node, members, contacts, 2, HAWSER_ROLE_LEADER + 1, nullptr), -1);
+  ++contacts[1];
+  EXPECT_EQ(hawser_set_raft_view(node, members, contacts, 2, HAWSER_ROLE_LEADER, nullptr), -1);
+  EXPECT_TRUE(hawser::WaitUntil([&] {
+    return HttpGet(address, "/health").find("alarm: full\nnode b is not") != std::string::npos;
+  }));
+  hawser_destroy(node);
 }
 
 TEST(CApiStatusTest, StatusOfApplicationDecidesAboutReadiness) {

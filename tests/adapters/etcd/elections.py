@@ -48,11 +48,11 @@ class Member:
             "--pre-vote", "--unsafe-no-fsync", "--initial-election-tick-advance=false",
             f"--election-timeout={LONGEST_TIMEOUT_MS}"]
 
-    def start(self, *flags: str, fast_election: str = "direct") -> None:
+    def start(self, *flags: str, fast_election: str = "direct", options: str = "") -> None:
         with self.log.open("ab") as log:
             self.process = subprocess.Popen(
                 [*self.command, *flags], stdout=log, stderr=log,
-                env={**os.environ, "HAWSER_OPTIONS": f"fast_election={fast_election}"})
+                env={**os.environ, "HAWSER_OPTIONS": f"fast_election={fast_election} {options}"})
 
     def freeze(self) -> None:
         self.process.send_signal(signal.SIGSTOP)

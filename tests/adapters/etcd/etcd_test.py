@@ -29,6 +29,7 @@ GO_TESTS = glob.glob(os.path.abspath("tests/adapters/etcd/*_test.go"))
 ELECTIONS = os.path.abspath("tests/adapters/etcd/elections.py")
 LEASES = os.path.abspath("tests/adapters/etcd/leases.py")
 MOVES = os.path.abspath("tests/adapters/etcd/moves.py")
+VERDICTS = os.path.abspath("tests/adapters/etcd/verdicts.py")
 ETCD = "/usr/share/gocode/src/go.etcd.io/etcd"
 # The directories of etcd 3.5 are modules.
 MODULES = os.path.exists(f"{ETCD}/server/main.go")
@@ -73,7 +74,8 @@ class NewestEtcdTest(unittest.TestCase):
     def setUpClass(cls):
         cls.scratch = installed.make_scratch()
         cls.addClassCleanup(shutil.rmtree, cls.scratch)
-        cls.environment = {**toolchains.environment_for(installed.make_prefix(cls.scratch)),
+        cls.prefix = installed.make_prefix(cls.scratch)
+        cls.environment = {**toolchains.environment_for(cls.prefix),
                            "HAWSER_SELF_CHECK": "1"}
         cls.server = f"{cls.programs}/server"
 
@@ -129,6 +131,10 @@ class NewestEtcdTest(unittest.TestCase):
     def test_cluster_moves_from_official_build_and_back(self) -> None:
         installed.run([sys.executable, MOVES, self.server, f"{self.programs}/official",
                        f"{self.programs}/puts"], env=self.environment)
+
+    def test_verdict_agrees_with_a_client(self) -> None:
+        installed.run([sys.executable, VERDICTS, self.server, f"{self.programs}/official",
+                       f"{self.prefix}/bin/hawserctl"], env=self.environment)
 
     def test_etcd_opens_no_further_port(self):
         """The peer URL has a name, or an address that is translated on the way."""

@@ -73,7 +73,7 @@ func (m *member) expectView(t *testing.T, voters, peers int) {
 	})
 }
 
-func TestVerdictAndFastElectionsPauseWhileVoterIsOfficial(t *testing.T) {
+func TestFastElectionsPauseWhileVoterIsOfficial(t *testing.T) {
 	m := startFollower(t)
 	other := newMember(t, otherVoter, loopbackHost)
 	other.Raft = newSmallServer(t)

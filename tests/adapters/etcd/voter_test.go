@@ -37,7 +37,10 @@ func (s *smallServer) Process(ctx context.Context, m raftpb.Message) error { ret
 func (s *smallServer) AppliedIndex() uint64      { return s.applied.Load() }
 func (s *smallServer) Term() uint64              { return s.term.Load() }
 func (s *smallServer) FailLostRequest(id uint64) { s.failed <- id }
-func (s *smallServer) RaftSetup() RaftSetup      { return s.r }
+
+func (s *smallServer) AlarmText() string           { return "" }
+func (s *smallServer) NextLeader() <-chan struct{} { return nil }
+func (s *smallServer) RaftSetup() RaftSetup        { return s.r }
 
 func (s *smallServer) UseFastElection(node raft.Node, _ *zap.Logger) { s.r.Node = node }
 

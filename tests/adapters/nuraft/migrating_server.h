@@ -118,6 +118,7 @@ class Server {
     }
     return up;
   }
+  RaftView View() { return hawser_->transport()->Describe().raft_view; }
   bool HasLease() { return hawser_->HasLease(); }
   // Returns Hawser's log lines.
   std::string log() {

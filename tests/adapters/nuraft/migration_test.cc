@@ -142,6 +142,34 @@ TEST_F(NuRaftMigrationTest, AllServersChangeAndChangeBackUnderLoad) {
   for (const auto& server : servers_) server->Stop();
 }
 
+TEST_F(NuRaftMigrationTest, StatusFollowsTheServersWithoutHawser) {
+  Server& migrated = *servers_[0];
+  const auto sees = [&](RaftRole role, StockContact contact, int count) {
+    return Until([&] {
+      const RaftView view = migrated.View();
+      const auto matches = [&](const RaftView::Member& each) {
+        return each.member.node != 1 && each.contact == contact;
+      };
+      return view.role == role &&
+             std::count_if(view.members.begin(), view.members.end(), matches) == count;
+    });
+  };
+  for (const auto& server : servers_) ASSERT_EQ(absl::OkStatus(), server->Start(Kind::kAsio));
+  ASSERT_NO_FATAL_FAILURE(Change(&migrated, Kind::kMigration));
+  EXPECT_TRUE(sees(RaftRole::kFollower, StockContact::kReached, 1));
+  EXPECT_TRUE(sees(RaftRole::kFollower, StockContact::kUnknown, 1));
+  ASSERT_TRUE(Until([&] {
+    const ptr<nuraft::raft_server> leader = Leader();
+    if (leader == migrated.raft()) return true;
+    if (leader != nullptr) leader->yield_leadership(/*immediate_yield=*/false, /*successor_id=*/1);
+    return false;
+  }));
+  EXPECT_TRUE(sees(RaftRole::kLeader, StockContact::kReached, 2));
+  servers_[1]->Stop();
+  servers_[2]->Stop();
+  EXPECT_TRUE(sees(RaftRole::kFollower, StockContact::kLost, 2));
+}
+
 TEST_F(NuRaftMigrationTest, LastStepKeepsForwardingAndLeadsToFastElections) {
   using Metadata = nuraft::asio_service_meta_cb_params;
   for (const auto& server : servers_) {

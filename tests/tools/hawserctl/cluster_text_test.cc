@@ -56,7 +56,7 @@ TEST(ClusterTextTest, NodesOfEarlierVersionsHaveAVerdictOnlyInJson) {
   const admin::Cluster healthy = JudgeCluster(1, all, kNow);
   EXPECT_TRUE(healthy.healthy());
   EXPECT_EQ(healthy.working(), 3u);
-  EXPECT_EQ(healthy.findings(0), "3 of 3 nodes work. Writes continue after 1 more failure.");
+  EXPECT_EQ(healthy.findings(0), "3 of 3 voters are healthy; the quorum tolerates 1 failure.");
   EXPECT_EQ(ClusterText(healthy, all),
             "There is no verdict: the program has not told Hawser its members.\n"
             "node 1 (10.0.0.1:7101): up, leader\n"
@@ -76,7 +76,7 @@ TEST(ClusterTextTest, NodesOfEarlierVersionsGetTheMembersOfAnotherNode) {
     const admin::Cluster cluster = JudgeCluster(first, all, kNow);
     EXPECT_TRUE(cluster.healthy());
     EXPECT_EQ(ClusterText(cluster, all),
-              "3 of 3 nodes work. Writes continue after 1 more failure.\n"
+              "3 of 3 voters are healthy; the quorum tolerates 1 failure.\n"
               "node n1 (10.0.0.1:7101): up\n"
               "node n2 (10.0.0.2:7101): up, leader\n"
               "node n3 (10.0.0.3:7101): up\n");
@@ -124,7 +124,7 @@ TEST(ClusterTextTest, RemovedNodeDoesNotJudgeTheCluster) {
   const admin::Cluster cluster = JudgeCluster(1, all, kNow);
   EXPECT_TRUE(cluster.healthy());
   const std::string text = ClusterText(cluster, all);
-  EXPECT_TRUE(absl::StartsWith(text, "2 of 2 nodes work.")) << text;
+  EXPECT_TRUE(absl::StartsWith(text, "2 of 2 voters are healthy;")) << text;
   EXPECT_TRUE(absl::EndsWith(text, "\nnode 1 (10.0.0.1:7101): not a member\n")) << text;
 }
 
@@ -138,7 +138,7 @@ TEST(ClusterTextTest, NodesAreNotSaidToWorkWithoutLeader) {
   Responses all = ThreeNodes(0);
   SetVoters(1, {1, 2, 3}, &all);
   const std::string text = ClusterText(JudgeCluster(1, all, kNow), all);
-  EXPECT_TRUE(absl::StartsWith(text, "3 of 3 nodes respond, but it is not known")) << text;
+  EXPECT_TRUE(absl::StartsWith(text, "3 of 3 voters respond, but it is not known")) << text;
   EXPECT_TRUE(absl::StrContains(text, "\nnode n2 (10.0.0.2:7101): up, lag unknown\n")) << text;
 }
 
@@ -163,12 +163,12 @@ TEST(ClusterTextTest, LeaderThatHasLostItsMajorityIsMarked) {
   EXPECT_EQ(role("leader, term 4"), "leader, term 4");
   all[2] = {"", "it was not found", {}};
   all[1].list.mutable_streams(0)->set_state("idle");
-  EXPECT_EQ(role("leader, term 4"), "leader without a majority, term 4");
+  EXPECT_EQ(role("leader, term 4"), "led until it lost its quorum, term 4");
   EXPECT_EQ(role("candidate, term 4"), "candidate, term 4");
-  EXPECT_EQ(role("log in memory"), "log in memory, leader without a majority");
-  EXPECT_EQ(role(""), "leader without a majority");
+  EXPECT_EQ(role("log in memory"), "log in memory, led until it lost its quorum");
+  EXPECT_EQ(role(""), "led until it lost its quorum");
   const std::string text = ClusterText(JudgeCluster(1, all, kNow), all);
-  EXPECT_TRUE(absl::StrContains(text, "up, leader without a majority\nnode n2: down\n")) << text;
+  EXPECT_TRUE(absl::StrContains(text, "up, led until it lost its quorum\nnode n2: down\n")) << text;
 }
 
 TEST(ClusterTextTest, LeaderIsKnownBeforeItsReportHasArrived) {
@@ -177,7 +177,8 @@ TEST(ClusterTextTest, LeaderIsKnownBeforeItsReportHasArrived) {
   admin::Member* const before = responses[1].list.mutable_cluster()->add_members();
   before->set_node(2);
   before->mutable_report()->set_node(2);
-  EXPECT_TRUE(absl::StartsWith(JudgeCluster(1, responses, kNow).findings(0), "3 of 3 nodes work."));
+  EXPECT_TRUE(
+      absl::StartsWith(JudgeCluster(1, responses, kNow).findings(0), "3 of 3 voters are healthy;"));
 }
 
 // Node 2 leads, node 3 is down, and node 1 has no peers.
@@ -192,7 +193,7 @@ Responses FollowerWithoutPeers() {
 TEST(ClusterTextTest, MembersAreThoseOfTheLeaderIfTheFirstNodeHasOthers) {
   const admin::Cluster cluster = JudgeCluster(1, FollowerWithoutPeers(), kNow);
   EXPECT_FALSE(cluster.healthy());
-  EXPECT_EQ(cluster.findings(0), "2 of 3 nodes work. One more failure stops writes.");
+  EXPECT_EQ(cluster.findings(0), "2 of 3 voters are healthy; the quorum tolerates no failure.");
 }
 
 TEST(ClusterTextTest, FollowerWithoutPeersIsNotHealthyIfItsLeaderCannotBeAsked) {
@@ -212,7 +213,8 @@ TEST(ClusterTextTest, DeadNodeHasReasonAndIsMentionedOnce) {
   EXPECT_FALSE(cluster.healthy());
   EXPECT_EQ(cluster.findings_size(), 2);
   const std::string text = ClusterText(cluster, responses);
-  EXPECT_TRUE(absl::StartsWith(text, "2 of 3 nodes work. One more failure stops writes.")) << text;
+  EXPECT_TRUE(absl::StartsWith(text, "2 of 3 voters are healthy; the quorum tolerates no failure."))
+      << text;
   EXPECT_TRUE(absl::StrContains(
       text, "node n3 (10.0.0.3:7101): down; no response from its admin server: Connection refused"))
       << text;

@@ -298,17 +298,17 @@ class HawserctlFollowerTest : public HawserctlTest {
 };
 
 TEST_F(HawserctlFollowerTest, FollowerHasTheVerdictOfItsLeader) {
-  for (const NodeId node : {1, 2, 3}) ASSERT_TRUE(Judges(node, "3 of 3 nodes work."));
+  for (const NodeId node : {1, 2, 3}) ASSERT_TRUE(Judges(node, "3 of 3 voters are healthy;"));
   Expect(RunOn(2, "cluster --strict"), 0, "\nnode c:3 (");
   Expect(RunOn(2, "metrics"), 0, "\nhawser_members 3");
   servers_[2].admin.reset();
   servers_[2].transport.reset();
-  ASSERT_TRUE(Judges(2, "2 of 3 nodes work."));
+  ASSERT_TRUE(Judges(2, "2 of 3 voters are healthy;"));
   Expect(RunOn(2, "health"), 1, "node c:3 is not connected to node a:1");
   members_.pop_back();
   for (const NodeId node : {1, 2}) {
     ASSERT_TRUE(servers_[node - 1].transport->SetMembers(0, members_).ok());
-    ASSERT_TRUE(Judges(node, "2 of 2 nodes work."));
+    ASSERT_TRUE(Judges(node, "2 of 2 voters are healthy;"));
     Expect(RunOn(node, "health"), 0, "healthy");
   }
 }
@@ -317,7 +317,7 @@ TEST_F(HawserctlFollowerTest, DoctorFindsTheServerOfAFollowerAtWhichTheNodeIsPro
   std::string all = "--address=";
   for (const Server& server : servers_) absl::StrAppend(&all, server.admin->listen_address(), ",");
   all.pop_back();
-  ASSERT_TRUE(Judges(2, "3 of 3 nodes work."));
+  ASSERT_TRUE(Judges(2, "3 of 3 voters are healthy;"));
   for (const std::string& output :
        {RunAt(all + " doctor c:3").output, RunOn(2, "doctor a:1").output}) {
     EXPECT_TRUE(absl::StrContains(output, "  node a:1 to node ")) << output;

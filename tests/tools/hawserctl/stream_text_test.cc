@@ -232,9 +232,11 @@ TEST(StreamTextTest, EndpointsArePrintedIfSomethingIsWrong) {
   EXPECT_TRUE(absl::StrContains(WideStreamsText(list), "\nkv.put    12 "));
   endpoint->set_slow(3);
   endpoint->set_slowest_us(2500);
+  EXPECT_FALSE(absl::StrContains(StreamsText(list), "ENDPOINT"));
+  endpoint->set_expired(1);
   const std::string text = StreamsText(list);
   EXPECT_TRUE(
-      absl::StrContains(text, "\nkv.put    12     0              0        3          2.5 ms"))
+      absl::StrContains(text, "\nkv.put    12     0              1        3          2.5 ms"))
       << text;
 }
 

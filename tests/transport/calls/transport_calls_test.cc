@@ -67,13 +67,21 @@ class Pool {
 
 class CallTest : public ::testing::Test {
  protected:
-  static Options OptionsOf(NodeId node) {
+  Options OptionsOf(NodeId node) {
     Options options;
     options.node_id = node;
     options.cluster_id = "test";
     options.link_policy = LinkPolicy::kGrpc;
     options.message_bytes_max = 1 << 20;
+    options.log_sink = [this](const LogLine& line) {
+      const std::lock_guard<std::mutex> lock(log_mu_);
+      log_ += std::string(line.text);
+    };
     return options;
+  }
+  bool HasLogged(const std::string& text) {
+    const std::lock_guard<std::mutex> lock(log_mu_);
+    return log_.find(text) != std::string::npos;
   }
   void Create() {
     auto a = Transport::Create(OptionsOf(1), &raft_a_);
@@ -101,6 +109,8 @@ class CallTest : public ::testing::Test {
   }
   static absl::Time Soon() { return absl::Now() + absl::Seconds(60); }
 
+  std::mutex log_mu_;
+  std::string log_;  // Guarded by log_mu_.
   RecordingRaft raft_a_;
   RecordingRaft raft_b_;
   Pool pool_;  // Destroyed after the transports.
@@ -204,23 +214,26 @@ TEST_F(CallTest, TypedCallTransfersProtobufMessages) {
   ASSERT_TRUE(WaitUntil([&] { return done.load() == 2; }));
 }
 
-TEST_F(CallTest, SlowHandlersAreCounted) {
+TEST_F(CallTest, SlowHandlersAreCountedAndLoggedUnlessTurnedOff) {
   Create();
-  ASSERT_TRUE(b_->RegisterEndpoint("slow", [](const Caller&, absl::string_view, Lease,
-                                              CallResponder responder) {
-                  const absl::Time end = absl::Now() + absl::Milliseconds(3);
-                  while (absl::Now() < end) {
-                  }
-                  std::move(responder).Reply("");
-                }).ok());
+  const auto slow = [](const Caller&, absl::string_view, Lease, CallResponder responder) {
+    absl::SleepFor(absl::Milliseconds(3));
+    std::move(responder).Reply("");
+  };
+  EndpointOptions quiet;
+  quiet.log_slow_calls = false;
+  ASSERT_TRUE(b_->RegisterEndpoint("quiet", slow, quiet).ok());
+  ASSERT_TRUE(b_->RegisterEndpoint("slow", slow).ok());
   Connect();
-  std::atomic<bool> done{false};
-  a_->Call(2, "slow", "", Soon(), [&](CallResult) { done = true; });
-  ASSERT_TRUE(WaitUntil([&] { return done.load(); }));
+  for (const char* name : {"quiet", "slow"}) a_->Call(2, name, "", Soon(), [](CallResult) {});
+  ASSERT_TRUE(WaitUntil([&] { return HasLogged("endpoint slow: the handler has blocked"); }));
+  EXPECT_FALSE(HasLogged("endpoint quiet"));
   const std::vector<EndpointStatus> endpoints = b_->Describe().endpoints;
-  ASSERT_EQ(endpoints.size(), 1u);
-  EXPECT_EQ(endpoints[0].slow, 1u);
-  EXPECT_GE(endpoints[0].slowest_us, 1000);
+  ASSERT_EQ(endpoints.size(), 2u);
+  for (const EndpointStatus& endpoint : endpoints) {
+    EXPECT_EQ(endpoint.slow, 1u);
+    EXPECT_GE(endpoint.slowest_us, 1000);
+  }
 }
 
 TEST_F(CallTest, StopEndsCallsAndLateResponsesAreIgnored) {

@@ -1,0 +1,54 @@
+#include "admin/server/raft_view.h"
+
+#include <map>
+
+#include "admin/diagnosis/members.h"
+#include "transport/wire/clean_text.h"
+
+namespace hawser::admin {
+namespace {
+
+bool HasSeveralGroups(const Node& node) {
+  return node.voter_sets_size() > 1 || (KnowsMembers(node) && node.voter_sets(0).groups() > 1);
+}
+
+void ReplaceMembers(const RaftView& view, StreamList* list) {
+  std::map<NodeId, const RaftView::Member*> ordered;
+  for (const RaftView::Member& each : view.members) ordered.emplace(each.member.node, &each);
+  Node* const node = list->mutable_node();
+  node->clear_members();
+  node->clear_voter_sets();
+  VoterSet voters;
+  voters.set_groups(1);
+  for (const auto& [id, each] : ordered) {
+    ListedMember* const listed = node->add_members();
+    listed->set_node(id);
+    listed->set_name(CleanText(each->member.name));
+    listed->set_votes(each->member.votes);
+    if (listed->votes()) voters.add_voters(id);
+    // Entries take a link for as long as it is up, even if it is silent.
+    const Stream* const stream = StreamTo(*list, id);
+    if (id == node->node() || (stream != nullptr && stream->state() == "up")) continue;
+    listed->set_stock(static_cast<ListedMember::Stock>(each->contact));
+  }
+  if (!voters.voters().empty()) *node->add_voter_sets() = voters;
+}
+
+}  // namespace
+
+void ApplyRaftView(const RaftView& view, StreamList* list) {
+  Node* const node = list->mutable_node();
+  node->set_alarm(CleanText(view.alarm));
+  if (HasSeveralGroups(*node)) return;
+  if (!view.members.empty()) ReplaceMembers(view, list);
+  const bool deposed = node->leads() && view.role == RaftRole::kFollower;
+  if (view.role != RaftRole::kUnknown) node->set_leads(view.role == RaftRole::kLeader);
+  for (Stream& stream : *list->mutable_streams()) {
+    if (!deposed && !MayUseStock(*node, stream.node())) continue;
+    stream.mutable_delay()->Clear();
+    stream.mutable_behind()->Clear();
+    stream.mutable_behind()->set_unknown(true);
+  }
+}
+
+}  // namespace hawser::admin
