@@ -69,6 +69,7 @@ def check_healthy(cluster: Cluster) -> None:
         problems = view["findings"][1:]
         is_only_slow = problems and all(SLOWNESS.search(problem) for problem in problems)
         expect(code == 0 or is_only_slow, f"exit code {code}: {' '.join(view['findings'])}")
+        expect(not any(each.get("over_stock") for each in view["members"]), "a member has no link")
         shown = sorted(each["node"] for each in view["members"])
         expect(shown == sorted(nodes.values()), f"it shows the nodes {shown}")
         leaders = [each["node"] for each in view["members"] if each.get("report", {}).get("leads")]
