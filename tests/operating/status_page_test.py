@@ -27,20 +27,15 @@ SCREENSHOTS = os.environ.get("HAWSER_SCREENSHOTS")
 class Browser:
     """A headless Chromium, driven by the WebDriver protocol."""
 
-    def __init__(self, dark=False):
-        self.dark = dark
-
     def __enter__(self):
         self.driver = subprocess.Popen(["chromedriver", "--port=0"], stdout=subprocess.PIPE,
                                        text=True)
         port = next(match[1] for line in self.driver.stdout
                     if (match := re.search(r"started successfully on port (\d+)", line)))
         self.url = f"http://127.0.0.1:{port}/session"
-        scheme = 0 if self.dark else 1
         home = tempfile.mkdtemp(dir=os.environ.get("TEST_TMPDIR"))
         arguments = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
-                     "--hide-scrollbars", "--window-size=1280,800", f"--user-data-dir={home}",
-                     f"--blink-settings=preferredColorScheme={scheme}"]
+                     "--hide-scrollbars", "--window-size=1280,800", f"--user-data-dir={home}"]
         options = {"capabilities": {"alwaysMatch": {"goog:chromeOptions": {"args": arguments}}}}
         self.url += "/" + self.send("", options)["sessionId"]
         return self
@@ -67,11 +62,13 @@ class Browser:
     def text(self, selector):
         return self.run(f"return document.querySelector('{selector}').innerText")
 
-    def screenshot(self, name):
-        if SCREENSHOTS:
+    def screenshot(self, name: str) -> None:
+        for scheme in ("light", "dark"):
+            media = {"features": [{"name": "prefers-color-scheme", "value": scheme}]}
+            self.send("/goog/cdp/execute", {"cmd": "Emulation.setEmulatedMedia", "params": media})
             with urllib.request.urlopen(self.url + "/screenshot", timeout=60) as response:
                 image = base64.b64decode(json.load(response)["value"])
-            with open(f"{SCREENSHOTS}/{name}.png", "wb") as file:
+            with open(f"{SCREENSHOTS}/{name}_{scheme}.png", "wb") as file:
                 file.write(image)
 
 
@@ -97,11 +94,8 @@ class StatusPageTest(unittest.TestCase):
                 "return document.querySelectorAll('#streams .gap').length > 0"))
             self.assertIn(f"peer {killed}", browser.text("#health"))
             self.assertTrue(browser.run("return window.opened"), "the page was loaded again")
-            browser.screenshot("status_page_light")
             if SCREENSHOTS:
-                with Browser(dark=True) as dark:
-                    dark.open(page)
-                    dark.screenshot("status_page_dark")
+                browser.screenshot("status_page")
             self.check_page_of_stream(browser, page, killed)
 
     def check_page_of_stream(self, browser, page, peer):
