@@ -141,6 +141,13 @@ class ContentLimits {
     return std::min<uint64_t>(share().window_bytes(),
                               kContentBytesMax / std::max<uint64_t>(sources_, 1));
   }
+  // Returns how many bytes may wait for each writer. They are leased, so a writer that stalls with
+  // too many of them would stop the appends of its peer.
+  uint64_t sink_window() const {
+    return std::min<uint64_t>(
+        share().window_bytes(),
+        std::max<uint64_t>(kContentWindowBytes, turn_->options().leased_bytes_max / 4));
+  }
 
   // Returns true if the rate limits allow to send to `node` now. Otherwise, makes timers run later.
   bool MaySend(NodeId node) {
@@ -279,7 +286,7 @@ class ContentSink : public std::enable_shared_from_this<ContentSink> {
   ContentSink& operator=(const ContentSink&) = delete;
 
   // Returns how many bytes may wait for the writer now.
-  uint32_t window_bytes() const { return static_cast<uint32_t>(limits_->share().window_bytes()); }
+  uint32_t window_bytes() const { return static_cast<uint32_t>(limits_->sink_window()); }
 
   // Adds the next bytes. Calls `done` when the writer has taken them, or with an error if Finish
   // was called before.

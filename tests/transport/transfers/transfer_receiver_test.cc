@@ -209,6 +209,12 @@ TEST_F(TransferReceiverTest, WindowIsAnnouncedWhenItChanges) {
   EXPECT_EQ(Parsed<TransferProgress>(Call("a/1/data/3", "def")).window_bytes(), 256u << 10);
 }
 
+TEST_F(TransferReceiverTest, WindowLeavesLeasedMemoryForAppends) {
+  options_.leased_bytes_max = 20 << 20;
+  Open();
+  EXPECT_EQ(Progress("a/1/header/0", HeaderOf({})).window_bytes(), 5u << 20);
+}
+
 TEST_F(TransferReceiverTest, OpenReadsAreAnsweredBeyondTheWindow) {
   options_.memory_bytes_max = 1 << 20;
   Open();
