@@ -255,7 +255,8 @@ void FrameSender::NoteBacklog() {
     const bool is_awaited = append != nullptr && !IsCatchUp(append->view) &&
                             (outbox_->front(Lane::kBulk) == nullptr ||
                              stream_->unacked_bytes(Lane::kAppend) > frames().window().bytes() / 8);
-    frames().window().OnBacklog(sequence.sent(), acked_bytes(), is_awaited, sent_ns_);
+    frames().window().OnBacklog(sequence.sent(), acked_bytes(),
+                                is_awaited ? append->accepted_ns : kNever, sent_ns_);
   }
 }
 

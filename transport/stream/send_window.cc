@@ -20,12 +20,12 @@ double Change(double before, double after) { return (after - before) / std::min(
 
 }  // namespace
 
-void SendWindow::OnBacklog(uint32_t sequence, uint64_t acked_bytes, bool is_awaited,
+void SendWindow::OnBacklog(uint32_t sequence, uint64_t acked_bytes, int64_t awaited_ns,
                            int64_t now_ns) {
   // Only the last one of the frames that leave together shows the effect of a larger window.
   if (measures() && now_ns != sent_ns_) return;
   sequence_ = sequence;
-  is_awaited_ = is_awaited;
+  awaited_ns_ = awaited_ns;
   acked_bytes_ = acked_bytes;
   sent_ns_ = acked_ns_ = now_ns;
   pause_ns_ = shortest_pause_ns_ = 0;
@@ -47,6 +47,7 @@ void SendWindow::OnAck(uint32_t sequence, uint64_t acked_bytes, int64_t now_ns) 
   const bool stays_ahead = !has_seen_queue_ || FollowsTcp();
   if (stays_ahead && queued_ns <= 0) bytes_ = std::max<size_t>(bytes_, 3 * bytes);
   if (static_cast<int32_t>(sequence - sequence_) < 0) return;
+  UpdatePatience();
   sent_ns_ = 0;
   shortest_ns_ = std::min(shortest_ns_, elapsed_ns);
   ++current_.round_trips;
@@ -59,8 +60,16 @@ void SendWindow::OnAck(uint32_t sequence, uint64_t acked_bytes, int64_t now_ns) 
 }
 
 bool SendWindow::FollowsTcp() const {
-  return is_awaited_ && network_ns_ >= kNetworkNsMin &&
+  return awaited_ns_ != kNever && patience_ > 0 && network_ns_ >= kNetworkNsMin &&
          network_ns_ <= shortest_ns() + kNetworkQueueNsMax;
+}
+
+void SendWindow::UpdatePatience() {
+  if (awaited_ns_ == kNever) return;
+  const bool persists = sent_ns_ - awaited_ns_ > network_ns_ && network_ns_ > 2 * shortest_ns();
+  // The negative values keep a single new message from ending a trial.
+  if (persists && patience_ > -kPatience) --patience_;
+  if (!persists && patience_ < kPatience) ++patience_;
 }
 
 bool SendWindow::RateFollows() const {
@@ -87,6 +96,7 @@ void SendWindow::Adjust() {
       if (backoff_ == kBackoffMax) bytes_ = std::max(bytes_, safe_bytes_ * 3 / 8);
       safe_bytes_ = 2 * bytes_;
       waits_ = backoff_ = std::min(2 * backoff_ + 2, kBackoffMax);
+      if (network_ns_ >= kNetworkNsMin) patience_ = kBackoffMax;
     }
     if (may_grow) bytes_ *= 2;
   } else if (!queued || bytes_ == kFloorBytes) {

@@ -22,8 +22,8 @@ namespace hawser {
 //
 // Beside other flows, even such a trial is expensive, because TCP loses its share of the path and
 // regains it slowly. So if a commit waits for the data, the network's delay does not count as a
-// queue, and the window stays ahead of TCP. Only short round trips, in which a mistake is soon
-// corrected, and queues so long that they endanger heartbeats are exempt from this rule.
+// queue, and the window stays ahead of TCP. Trials then need a backlog that persists, a round trip
+// so short that a mistake is soon corrected, or a queue so long that it endangers heartbeats.
 //
 // Each link has one instance, owned by its FrameChannel. Performs no I/O and reads no clock.
 class SendWindow {
@@ -51,15 +51,16 @@ class SendWindow {
   void set_network_ns(int64_t round_trip_ns) { network_ns_ = round_trip_ns; }
   // Records that the frame `sequence` was just sent, and that more data waits behind it. Measures
   // one such frame at a time, so a sender without a backlog changes nothing. `acked_bytes` is the
-  // size of all frames so far that are not in flight any more. `is_awaited` is true if a commit or
-  // a caller waits for the data.
-  void OnBacklog(uint32_t sequence, uint64_t acked_bytes, bool is_awaited, int64_t now_ns);
+  // size of all frames so far that are not in flight any more. `awaited_ns` is since when a commit
+  // or a caller waits for the next data, or kNever.
+  void OnBacklog(uint32_t sequence, uint64_t acked_bytes, int64_t awaited_ns, int64_t now_ns);
   bool measures() const { return sent_ns_ != 0; }
   // Records that all frames up to `sequence` are acknowledged. REQUIRES: measures().
   void OnAck(uint32_t sequence, uint64_t acked_bytes, int64_t now_ns);
 
  private:
   static constexpr int64_t kRecentNs = 250 * kMs;
+  static constexpr int kPatience = 8;
 
   // The sums of one or more round trips with the same window.
   struct Measurement {
@@ -74,6 +75,7 @@ class SendWindow {
 
   // Returns true if the rate has changed with the bytes in flight since the previous measurement.
   bool RateFollows() const;
+  void UpdatePatience();
   void Adjust();
 
   int64_t accepted_ns_;
@@ -87,10 +89,12 @@ class SendWindow {
   size_t safe_bytes_ = 0;
   int backoff_ = 0;
   int waits_ = 0;  // How many of these measurements are left.
+  // For how many further round trips a backlog of awaited data may persist before a trial.
+  int patience_ = kPatience;
 
   // The frame that is being measured.
   uint32_t sequence_ = 0;
-  bool is_awaited_ = false;
+  int64_t awaited_ns_ = kNever;
   int64_t sent_ns_ = 0;       // 0 if there is no such frame.
   uint64_t acked_bytes_ = 0;  // At `sent_ns_`.
   int64_t acked_ns_ = 0;      // The later one of `sent_ns_` and the last acknowledgement.

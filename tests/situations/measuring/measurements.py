@@ -157,6 +157,7 @@ def take_snapshot(cluster: Cluster, leader: Member, mib: int) -> None:
             cluster.write_at(leader, 1, 64, 1, LONG_TIMEOUT_S)
             time.sleep(HEARTBEAT_PAUSE_S)
         taken.result()
+    _await_entries(cluster)  # etcd fills its database with entries, which would share the uplink.
 
 
 def _poll(what: str, is_met: Callable[[], bool]) -> float:
@@ -174,7 +175,6 @@ def _new_member(cluster: Cluster, mib: int) -> Iterator[tuple[Member, Future[flo
     """Yields a member that has begun to receive a snapshot, and the time at which it has it."""
     leader = cluster.leader()
     take_snapshot(cluster, leader, mib)
-    _await_entries(cluster)  # etcd fills its database with entries, which would share the uplink.
     applied = leader.status().applied
     member = cluster.new_member(cluster.new_host())
     member.start("join", [*cluster.members, member])

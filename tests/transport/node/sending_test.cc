@@ -63,7 +63,7 @@ class SendingTest : public ProbedNodeTest {
       view.commit = commit;
       EXPECT_EQ(a_->Send(2, 0, view, {}), SendResult::kAccepted);
     }
-    cluster_.RunFor(2000);
+    cluster_.RunFor(1200);
     return Status().ledger.in_flight.bytes;
   }
   // Sends an append, to which the peer responds after 20 ms.

@@ -17,7 +17,7 @@ class SendWindowTest : public ::testing::Test {
 
   // Delivers `bytes` in a round trip of `ms`, with an acknowledgement in each millisecond.
   void RoundTrip(size_t bytes, int64_t ms) {
-    window_.OnBacklog(++sequence_, acked_, is_awaited_, now_ns_);
+    window_.OnBacklog(++sequence_, acked_, is_awaited_ ? now_ns_ - waited_ns_ : kNever, now_ns_);
     for (int64_t i = 1; i < ms; ++i) window_.OnAck(sequence_ - 1, acked_, now_ns_ += kMs);
     window_.OnAck(sequence_, acked_ += bytes, now_ns_ += kMs);
   }
@@ -41,6 +41,7 @@ class SendWindowTest : public ::testing::Test {
 
   SendWindow window_{kMs};
   bool is_awaited_ = true;
+  int64_t waited_ns_ = 0;
   uint32_t sequence_ = 0xfffffffe;  // Overflows during the tests.
   uint64_t acked_ = 0;
   int64_t now_ns_ = 1000 * kMs;
@@ -84,8 +85,25 @@ TEST_F(SendWindowTest, WindowSeldomLimitsWhatTcpAllowsBesideOtherFlows) {
   EXPECT_LE(limited, 300 / 15);
 }
 
-TEST_F(SendWindowTest, AwaitedDataIsNeverLimitedByTheDelayOfTheNetwork) {
+TEST_F(SendWindowTest, AwaitedBurstsAreNeverLimitedByTheDelayOfTheNetwork) {
   EXPECT_EQ(CountLimitsOfTcp(80), 0);
+}
+
+TEST_F(SendWindowTest, AwaitedBacklogSeldomTriesASmallerWindowBesideOtherFlows) {
+  waited_ns_ = 500 * kMs;
+  EXPECT_LE(CountLimitsOfTcp(80), 10) << "of 200";
+}
+
+TEST_F(SendWindowTest, AwaitedBacklogDrainsItsOwnQueue) {
+  waited_ns_ = 500 * kMs;
+  window_.OnPong(2 * kMs);
+  for (int i = 0; i < 100; ++i) {
+    const size_t bytes = std::min<size_t>(window_.bytes(), 100 * kBytesPerMs);
+    const int64_t ms = static_cast<int64_t>(bytes) / kBytesPerMs;
+    window_.set_network_ns(ms * kMs);
+    RoundTrip(bytes, ms);
+  }
+  EXPECT_LE(window_.bytes(), 10u * kBytesPerMs);
 }
 
 TEST_F(SendWindowTest, DataThatIsNotAwaitedTriesSmallerWindows) {
@@ -135,14 +153,14 @@ TEST_F(SendWindowTest, HandlerThatBecomesSlowDoesNotDoubleTheWindow) {
 
 TEST_F(SendWindowTest, PauseOfAcknowledgementsIsNoQueue) {
   window_.OnPong(kMs);
-  window_.OnBacklog(1, 0, is_awaited_, now_ns_);
+  window_.OnBacklog(1, 0, kNever, now_ns_);
   window_.OnAck(1, window_.bytes(), now_ns_ + 200 * kMs);
   EXPECT_GT(window_.bytes(), SendWindow::kStartBytes);
 }
 
 TEST_F(SendWindowTest, OneLateAcknowledgementDoesNotHideAQueue) {
   window_.OnPong(kMs);
-  window_.OnBacklog(1, 0, is_awaited_, now_ns_);
+  window_.OnBacklog(1, 0, kNever, now_ns_);
   window_.OnAck(0, 0, now_ns_ += 4 * kMs);
   for (int i = 0; i < 4; ++i) window_.OnAck(0, 0, now_ns_ += kMs);
   window_.OnAck(1, window_.bytes(), now_ns_ + kMs);
