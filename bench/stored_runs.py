@@ -52,19 +52,19 @@ def _driver(program: str, raft: str) -> str:
 
 def _compare(table: str, raft: str, contests: tuple[str, ...], flags: str) -> Run:
     names = " ".join(f"'{name}'" for name in contests)
-    return Run(f"{table}_{raft}", (raft,), 240, (f"{_driver('compare.py', raft)} {names} {flags}",))
+    return Run(f"{table}_{raft}", (raft,), 600, (f"{_driver('compare.py', raft)} {names} {flags}",))
 
 
 def _transport(short: bool) -> Iterator[Run]:
-    yield Run("first_table", ("first",), 240, ("bench/first_table.py $PROGRAMS/first",),
+    yield Run("first_table", ("first",), 600, ("bench/first_table.py $PROGRAMS/first",),
               keeps_text=True)
     flags = "--seconds=0.1 --rounds=1" if short else "--seconds=0.25 --rounds=5"
-    yield Run("commits", ("replicate",), 120, tuple(
+    yield Run("commits", ("replicate",), 300, tuple(
         f"$PROGRAMS/replicate --contestants={workload} {flags} --noprogress"
         for workload in ("hawser,tcp,etcd,grpc_batch --depth=1,256",
                          "hawser,tcp --tls --depth=1,256",
                          "hawser,tcp --entry_bytes=65536 --depth=16")))
-    yield Run("codec", ("codec",), 120,
+    yield Run("codec", ("codec",), 300,
               (f"$PROGRAMS/codec --quick --turns={3 if short else 51}",))
 
 
@@ -87,7 +87,7 @@ def _waits(raft: str, short: bool) -> Run:
     if raft in _TUNED_MS:
         flags += f",tuned --tuned-ms={_TUNED_MS[raft]}"
     flags += _DEFAULT_TIMERS.get(raft, "")
-    return Run(f"waits_{raft}", (raft,), 240, (
+    return Run(f"waits_{raft}", (raft,), 600, (
         f"{_driver('failover.py waits', raft)} kill freeze {flags} --faults={1 if short else 3}",
         f"{_driver('failover.py gaps', raft)} leader {flags} --lengths-ms=300 --tls "
         f"--faults={1 if short else 5}"))
@@ -95,26 +95,26 @@ def _waits(raft: str, short: bool) -> Run:
 
 def _card(short: bool) -> Iterator[Run]:
     rounds = f"--rounds={1 if short else 7}"
-    yield Run("card", ("first",), 120, (
+    yield Run("card", ("first",), 300, (
         "for core in 0 1; do taskset -c $core chrt --idle 0 sh -c 'while :; do :; done' & done",
         f"$PROGRAMS/first/card_commit --counts --seconds=0.05 {rounds}", "kill $(jobs -p)"))
     for raft in RAFTS:
         command = f"{_driver('over_card.py', raft)} $MEMBERS/libhawser_card.so {rounds}"
         pinned = [f"{command} --members=2 --pin --clients=1 --entry-bytes={size}"
                   for size in ((128, 4096) if raft == "libraft" else ())]
-        yield Run(f"card_{raft}", (raft,), 120, (command, *pinned))
+        yield Run(f"card_{raft}", (raft,), 300, (command, *pinned))
 
 
 def _rdma_instructions(short: bool) -> Run:
-    return Run("rdma_instructions", ("prefix",), 900,
+    return Run("rdma_instructions", ("prefix",), 2100,
                (f"tools/benchmark_rdma instructions{' --short' * short}",))
 
 
 def _groups(short: bool) -> Iterator[Run]:
-    yield Run("groups_overload", ("groups",), 120, (
+    yield Run("groups_overload", ("groups",), 300, (
         f"$PROGRAMS/groups --cases=overload --groups={1000 if short else '1000,100000'} --peers=2 "
         "--seconds=0.3 --rounds=1",))
-    yield Run("groups_raft_rs", ("prefix", "many-groups"), 300, tuple(
+    yield Run("groups_raft_rs", ("prefix", "many-groups"), 600, tuple(
         "LD_LIBRARY_PATH=$PREFIX/lib $PROGRAMS/many-groups bench --memory --load-only "
         f"--tick-ms 20000 --groups {groups} --seconds 1 --rounds {2 if short else 5}"
         for groups in ((1000,) if short else (1000, 100000))))
@@ -123,7 +123,7 @@ def _groups(short: bool) -> Iterator[Run]:
 def _draws(raft: str, short: bool) -> Run:
     flags = "--draws=1 --repeats=1" if short else "--draws=20 --jobs=2"
     # The exit code 1 reports a loss, which is a result too.
-    return Run(f"draws_{raft}", (raft,), 480,
+    return Run(f"draws_{raft}", (raft,), 1200,
                (f"{_driver('compare.py', raft)} {flags} || test $? = 1",), keeps_text=True)
 
 
