@@ -72,8 +72,15 @@ class NuRaftStockView : public std::enable_shared_from_this<NuRaftStockView> {
     return view;
   }
 
+  // NuRaft calls its leader alive until it starts an election, which some servers never do.
+  static bool HearsLeader(const ::nuraft::raft_server& server) {
+    const ::nuraft::ptr<::nuraft::srv_config> own = server.get_srv_config(server.get_id());
+    return server.is_leader_alive() && own != nullptr && NuRaftVotes(*own) &&
+           !server.is_catching_up() && !server.is_receiving_snapshot();
+  }
+
   StockContact ContactOf(const ::nuraft::raft_server& server, NodeId node) {
-    if (server.is_leader_alive() && NuRaftNode(server.get_leader()) == node) {
+    if (HearsLeader(server) && NuRaftNode(server.get_leader()) == node) {
       return StockContact::kReached;
     }
     const std::chrono::milliseconds age_max(

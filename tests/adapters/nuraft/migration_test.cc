@@ -170,6 +170,26 @@ TEST_F(NuRaftMigrationTest, StatusFollowsTheServersWithoutHawser) {
   EXPECT_TRUE(sees(RaftRole::kFollower, StockContact::kLost, 2));
 }
 
+TEST_F(NuRaftMigrationTest, LearnerDoesNotReachADeadLeader) {
+  Server& learner = *servers_[0];
+  for (const auto& server : servers_) ASSERT_EQ(absl::OkStatus(), server->Start(Kind::kAsio));
+  ASSERT_NO_FATAL_FAILURE(Change(&learner, Kind::kMigration));
+  ASSERT_TRUE(Until([&] {
+    const ptr<nuraft::raft_server> leader = Leader();
+    return leader != nullptr && leader->flip_learner_flag(1, true)->get_result_code() == nuraft::OK;
+  }));
+  const auto any_member = [&](const auto& matches) {
+    const RaftView view = learner.View();
+    return std::any_of(view.members.begin(), view.members.end(), matches);
+  };
+  const auto learns = [](const auto& each) { return !each.member.votes; };
+  const auto is_reached = [](const auto& each) { return each.contact == StockContact::kReached; };
+  ASSERT_TRUE(Until([&] { return any_member(learns); }));
+  servers_[1]->Stop();
+  servers_[2]->Stop();
+  EXPECT_TRUE(Until([&] { return !any_member(is_reached); }));
+}
+
 TEST_F(NuRaftMigrationTest, LastStepKeepsForwardingAndLeadsToFastElections) {
   using Metadata = nuraft::asio_service_meta_cb_params;
   for (const auto& server : servers_) {
