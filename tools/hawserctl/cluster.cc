@@ -15,7 +15,6 @@
 #include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
 #include "admin/diagnosis/health.h"
-#include "admin/diagnosis/verdict.h"
 #include "tools/hawserctl/address.h"
 #include "tools/hawserctl/client.h"
 #include "tools/hawserctl/cluster_text.h"
@@ -204,7 +203,7 @@ int RunCluster(const ToolFlags& flags, Arguments arguments) {
     std::fputs(ClusterText(cluster, survey.responses()).c_str(), stdout);
     std::fputs(survey.FailuresText().c_str(), stdout);
   }
-  const bool complete = admin::IsCertain(cluster) && admin::AreVotersLinked(cluster);
+  const bool complete = IsComplete(cluster, survey.responses());
   return cluster.healthy() && (!flags.strict || complete) ? kExitOk : kExitFailed;
 }
 

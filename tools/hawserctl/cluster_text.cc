@@ -9,6 +9,7 @@
 #include "admin/diagnosis/cluster.h"
 #include "admin/diagnosis/health.h"
 #include "admin/diagnosis/members.h"
+#include "admin/diagnosis/verdict.h"
 #include "admin/diagnosis/wording.h"
 #include "admin/server/stream_proto.h"
 #include "base/units_text.h"
@@ -178,6 +179,18 @@ admin::Cluster JudgeCluster(uint64_t first, Responses responses, absl::Time now)
   if (source == 0) CheckForUnknownLeader(list, &cluster);
   for (const auto& [node, response] : responses) AddNews(first, response, now, &cluster);
   return cluster;
+}
+
+bool IsComplete(const admin::Cluster& cluster, const Responses& responses) {
+  // The reports in `cluster` do not say which transport connects two other nodes.
+  for (const admin::Member& member : cluster.members()) {
+    const auto response = responses.find(member.node());
+    if (member.non_voter() || response == responses.end()) continue;
+    for (const admin::ListedMember& other : response->second.list.node().members()) {
+      if (other.votes() && other.stock() != admin::ListedMember::STOCK_UNUSED) return false;
+    }
+  }
+  return admin::IsCertain(cluster) && admin::AreVotersLinked(cluster);
 }
 
 std::string ClusterText(const admin::Cluster& cluster, const Responses& responses) {

@@ -171,6 +171,22 @@ TEST(ClusterTextTest, LeaderThatHasLostItsMajorityIsMarked) {
   EXPECT_TRUE(absl::StrContains(text, "up, led until it lost its quorum\nnode n2: down\n")) << text;
 }
 
+TEST(ClusterTextTest, MissingLinkBetweenTwoOtherVotersFailsOnlyTheStrictCheck) {
+  Responses all = ThreeNodes(0);
+  for (const uint64_t node : {1, 2, 3}) SetVoters(node, {1, 2, 3}, &all);
+  all[1].list.mutable_node()->set_leads(true);
+  EXPECT_TRUE(IsComplete(JudgeCluster(1, all, kNow), all));
+  for (const uint64_t node : {2, 3}) all[node].list.mutable_streams(1)->set_state("idle");
+  for (const auto stock :
+       {admin::ListedMember::STOCK_REACHED, admin::ListedMember::STOCK_UNKNOWN}) {
+    all[2].list.mutable_node()->mutable_members(2)->set_stock(stock);
+    all[3].list.mutable_node()->mutable_members(1)->set_stock(stock);
+    const admin::Cluster cluster = JudgeCluster(1, all, kNow);
+    EXPECT_TRUE(cluster.healthy());
+    EXPECT_FALSE(IsComplete(cluster, all));
+  }
+}
+
 TEST(ClusterTextTest, LeaderIsKnownBeforeItsReportHasArrived) {
   Responses responses = ThreeNodes(0);
   responses[2].list.mutable_node()->set_leads(true);
