@@ -40,6 +40,8 @@ class OwnedSocket {
 // A non-blocking stream socket that is connected.
 struct ConnectedSocket {
   ConnectedSocket() = default;
+  ConnectedSocket(OwnedSocket socket, OwnedSocket network, const SocketAddress& remote)
+      : socket(std::move(socket)), network(std::move(network)), remote(remote) {}
   // Closing an unused socket does not end the connection if the application has kept a duplicate.
   ~ConnectedSocket() {
     if (handed && layer == nullptr && socket.valid()) shutdown(socket.get(), SHUT_RDWR);
