@@ -1,5 +1,6 @@
 #include "bench/report/json_file.h"
 
+#include <google/protobuf/stubs/common.h>
 #include <google/protobuf/util/json_util.h>
 
 #include <algorithm>
@@ -29,7 +30,11 @@ absl::Status JsonFile::Open(const std::string& path) {
 absl::Status JsonFile::Write(const google::protobuf::Message& results) {
   if (!file_.is_open()) return absl::OkStatus();
   google::protobuf::util::JsonPrintOptions options;
+#if GOOGLE_PROTOBUF_VERSION >= 5026000
+  options.always_print_fields_with_no_presence = true;
+#else
   options.always_print_primitive_fields = true;
+#endif
   options.preserve_proto_field_names = true;
   std::string json;
   const bool converted = google::protobuf::util::MessageToJsonString(results, &json, options).ok();
