@@ -15,6 +15,14 @@ CRATES = {"hawser": "hawser", "hawser-openraft": "hawser-openraft",
           "hawser-example-store": "example-store"}
 
 
+def script_for(name: str, commands: str, sources: str) -> str:
+    """Returns a script that runs the commands in a new package, with the crates of `sources`."""
+    for crate, directory in CRATES.items():
+        commands = commands.replace(f"{crate} {GIT}",
+                                    f"{crate} --path /path/to/hawser/adapters/rust/{directory}")
+    return f"cargo new --vcs none {name}\ncd {name}\n{commands}".replace("/path/to/hawser", sources)
+
+
 class ManualTest(unittest.TestCase):
 
     @classmethod
@@ -29,11 +37,7 @@ class ManualTest(unittest.TestCase):
         installed.copy_sources(cls.sources, "adapters/rust")
 
     def run_in_new_package(self, name: str, commands: str) -> str:
-        for crate, directory in CRATES.items():
-            commands = commands.replace(f"{crate} {GIT}",
-                                        f"{crate} --path /path/to/hawser/adapters/rust/{directory}")
-        script = f"cargo new --vcs none {name}\ncd {name}\n{commands}"
-        return installed.run(["sh", "-ec", script.replace("/path/to/hawser", self.sources)],
+        return installed.run(["sh", "-ec", script_for(name, commands, self.sources)],
                              cwd=self.scratch, env=self.environment)
 
     def test_example_of_hawser_runs(self) -> None:
