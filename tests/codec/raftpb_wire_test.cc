@@ -51,6 +51,22 @@ TEST(RaftpbWireTest, RandomMessagesMatchProtobufLibrary) {
   }
 }
 
+// Serializes a message with only 32 bits of each unknown type. Hawser and protobuf 3 keep all bits
+// of such a number, but later versions of protobuf do not.
+std::string WithShortTypes(raftpb::Message message) {
+  const auto shorten = [](google::protobuf::UnknownFieldSet* fields) {
+    for (int i = 0; i < fields->field_count(); ++i) {
+      google::protobuf::UnknownField* field = fields->mutable_field(i);
+      if (field->number() == 1 && field->type() == google::protobuf::UnknownField::TYPE_VARINT) {
+        field->set_varint(static_cast<uint32_t>(field->varint()));
+      }
+    }
+  };
+  shorten(message.mutable_unknown_fields());
+  for (raftpb::Entry& entry : *message.mutable_entries()) shorten(entry.mutable_unknown_fields());
+  return message.SerializeAsString();
+}
+
 // If both implementations accept the damaged bytes, they must read the same message.
 TEST(RaftpbWireTest, DamagedMessagesMatchProtobufLibrary) {
   MessageMaker maker(3);
@@ -73,7 +89,7 @@ TEST(RaftpbWireTest, DamagedMessagesMatchProtobufLibrary) {
       continue;
     }
     ++accepted;
-    ASSERT_EQ(converted.SerializeAsString(), proto.SerializeAsString());
+    ASSERT_EQ(WithShortTypes(converted), WithShortTypes(proto));
   }
   EXPECT_GT(accepted, 1000);
 }
