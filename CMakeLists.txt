@@ -1,5 +1,5 @@
 # Builds Hawser for projects that use CMake, with FetchContent, add_subdirectory, or an installation
-# that find_package or pkg-config finds (docs/packaging.md). Bazel builds and runs the tests.
+# that find_package or pkg-config finds (docs/packaging.md). HAWSER_TESTS adds tests for ctest.
 #
 #   hawser::hawser   the transport, and the adapter for NuRaft: "hawser/transport/transport.h"
 #   hawser::raftpb   the transport with hawser.raftpb messages: "hawser/transport/raftpb_transport.h"
@@ -164,7 +164,12 @@ if(HAWSER_INSTALL)
   include(tools/packaging/cmake/install.cmake)
 endif()
 
-# Projects that include Hawser do not get the benchmark.
+# Projects that include Hawser get neither the other programs nor the tests.
 if(hawser_is_top_level)
-  add_subdirectory(bench EXCLUDE_FROM_ALL)
+  include(tools/packaging/cmake/programs.cmake)
+  option(HAWSER_TESTS "Build the tests of the transport, the codec and the simulation" OFF)
+  if(HAWSER_TESTS)
+    enable_testing()
+    add_subdirectory(tests)
+  endif()
 endif()

@@ -30,6 +30,10 @@ add_executable(replicate ${sources} baselines/epoll_set.cc ${hawser_tree}/codec/
   ${hawser_tree}/tools/packaging/cmake/without_libraries/library_contestants.cc)
 target_link_libraries(replicate PRIVATE bench_support OpenSSL::SSL OpenSSL::Crypto)
 hawser_benchmark(replicate)
+# The file has its installed name. The scripts of this directory use the name that Bazel gives it.
+set_target_properties(replicate PROPERTIES OUTPUT_NAME hawser-bench)
+add_custom_command(TARGET replicate POST_BUILD VERBATIM
+  COMMAND ${CMAKE_COMMAND} -E create_symlink hawser-bench $<TARGET_FILE_DIR:replicate>/replicate)
 
 add_executable(urgent_bound urgent_bound/hawser.cc urgent_bound/main.cc urgent_bound/two_tcp.cc
   support/latency_histogram.cc support/workload.cc)

@@ -42,7 +42,7 @@ absl::StatusOr<std::unique_ptr<MemberProcess>> MemberProcess::StartOn(const std:
   const absl::StatusOr<int> fd = ConnectTcp(HostPort(host, kPort));
   if (!fd.ok()) {
     return absl::UnavailableError(absl::StrCat(
-        fd.status().message(), ": run 'replicate --serve=", host, "' on that machine"));
+        fd.status().message(), ": run the benchmark with --serve=", host, " on that machine"));
   }
   return std::unique_ptr<MemberProcess>(new MemberProcess(name, 0, *fd));
 }

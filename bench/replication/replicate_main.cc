@@ -39,6 +39,7 @@
 #include "bench/support/net_pair.h"
 #include "bench/support/network.h"
 #include "bench/support/tls_files.h"
+#include "tools/flags/help.h"
 
 ABSL_FLAG(bool, overview, false,
           "compare Hawser, plain TCP and etcd's formats in five fixed workloads, and say which is "
@@ -46,7 +47,7 @@ ABSL_FLAG(bool, overview, false,
 ABSL_FLAG(
     std::vector<std::string>, hosts, std::vector<std::string>({"127.0.0.1"}),
     "IP addresses of the members' machines; the first one must belong to this machine, and the "
-    "others must run 'replicate --serve=ADDRESS'");
+    "others must run this program with --serve=ADDRESS");
 ABSL_FLAG(std::string, serve, "",
           "IP address of this machine at which a run on another machine can start followers");
 ABSL_FLAG(std::string, line, "",
@@ -364,6 +365,7 @@ int main(int argc, char** argv) {
     hawser::bench::ParseFlagsOrExit(1, argv, "");
     return hawser::bench::RunMember();
   }
+  hawser::ListFlagsInHelp(__FILE__);
   const std::vector<std::string> command = hawser::bench::ParseFlagsOrExit(
       argc, argv,
       "Measures how fast a leader replicates entries to a majority over Hawser, plain TCP and "

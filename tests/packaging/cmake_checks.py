@@ -5,6 +5,7 @@ import re
 import unittest
 
 import installed
+from program_checks import check_programs
 
 
 def shared_libraries(prefix: str) -> dict[str, list[str]]:
@@ -30,7 +31,9 @@ class CmakeInstallation:
             return set(installed.files_below(os.path.join(prefix, directory)))
 
         self.test.assertEqual(set(), files(of_bazel, "include") - files(self.prefix, "include"))
-        self.test.assertEqual({"man1/hawserctl.1"}, files(self.prefix, "share/man"))
+        self.test.assertEqual({f"man1/{name}.1" for name in files(self.prefix, "bin")},
+                              files(self.prefix, "share/man"))
+        check_programs(self.test, self.prefix)
         self.test.assertEqual({name for name in files(of_bazel, "lib/pkgconfig")
                                if not (self.shared and "-static" in name)},
                               files(self.prefix, "lib/pkgconfig"))

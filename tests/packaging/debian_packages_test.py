@@ -6,6 +6,7 @@ import shutil
 import unittest
 
 import installed
+from program_checks import check_programs
 
 MAKE = "tools/packaging/debian_packages.py"
 
@@ -65,7 +66,9 @@ class DebianPackagesTest(unittest.TestCase):
 
     def check_installation(self, usr: str) -> None:
         self.assertIn(self.version, installed.run([f"{usr}/bin/hawserctl", "--version"]))
-        self.assertEqual(["hawserctl.1.gz"], os.listdir(f"{usr}/share/man/man1"))
+        self.assertEqual({f"{name}.1.gz" for name in os.listdir(f"{usr}/bin")},
+                         set(os.listdir(f"{usr}/share/man/man1")))
+        check_programs(self, usr)
         for name in ("alerts.yml", "dashboard.json", "runbook.md"):
             self.assertTrue(os.path.exists(f"{usr}/share/hawser/{name}"), name)
         with open(f"{usr}/share/hawser/runbook.md", encoding="utf-8") as runbook:

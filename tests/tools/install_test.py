@@ -65,6 +65,14 @@ class InstallTest(unittest.TestCase):
         with open(os.path.join(self.state, "bazel"), encoding="utf-8") as file:
             self.assertIn("build --config=opt", file.read())
 
+    def test_other_programs_are_built_and_installed_only_on_request(self):
+        for flags in ((), ("--all-programs",)):
+            code, output, _ = self.run_install("/opt/hawser", *flags)
+            self.assertEqual(0, code, output)
+            for name, word in (("bazel", ":other_programs"), ("arguments", "--all-programs")):
+                with open(os.path.join(self.state, name), encoding="utf-8") as file:
+                    self.assertEqual(bool(flags), word in file.read())
+
     def test_relative_paths_start_at_working_directory(self):
         code, output, given = self.run_install("here", "--libdir", "lib/arch", destdir="stage")
         self.assertEqual(0, code, output)

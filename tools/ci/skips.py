@@ -21,6 +21,9 @@ ALLOWED = (
     Skip("build", "//tests/packaging:bazel_module_test *", "Debian has no Bazel 7 or later; *"),
     Skip("build", "//tests/packaging:bazel_module_test *", "downloads libraries; *"),
 
+    # Debian 12 has no client for conda-forge.
+    Skip("tests", "//tests/packaging:conda_test *", "no conda client; *"),
+
     # The alert for lost RDMA needs Prometheus in the virtual machine, and no part runs it there.
     # tests/operating/alerts_test.yml checks the rule of this alert with given values.
     Skip("tests", "//tests/operating:prometheus_test", "OK (skipped=1)"),

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "tools/flags/help.h"
 #include "tools/flags/parse_flags.h"
 #include "tools/kv_demo/kv_client.h"
 #include "tools/kv_demo/kv_server.h"
@@ -51,12 +52,12 @@ namespace {
 
 constexpr char kUsage[] =
     "A replicated key-value store on libraft and Hawser.\n\n"
-    "    kv --servers=... --id=N --directory=DIR serve\n"
-    "    kv --flagfile=FILE serve         reads flags from a file, one on each line\n"
-    "    kv --servers=... put KEY VALUE\n"
-    "    kv --servers=... get KEY\n"
-    "    kv --servers=... transfer [ID]   makes another server the leader\n"
-    "    kv --servers=... status          shows all servers and their streams";
+    "    hawser-kv --servers=... --id=N --directory=DIR serve\n"
+    "    hawser-kv --flagfile=FILE serve         reads flags from a file, one on each line\n"
+    "    hawser-kv --servers=... put KEY VALUE\n"
+    "    hawser-kv --servers=... get KEY\n"
+    "    hawser-kv --servers=... transfer [ID]   makes another server the leader\n"
+    "    hawser-kv --servers=... status          shows all servers and their streams";
 
 int Fail(absl::string_view words) {
   std::fprintf(stderr, "kv: %.*s\n", static_cast<int>(words.size()), words.data());
@@ -156,6 +157,7 @@ int Main(const std::vector<std::string>& words) {
 }  // namespace hawser::kv
 
 int main(int argc, char** argv) {
+  hawser::ListFlagsInHelp(__FILE__);
   absl::SetProgramUsageMessage(hawser::kv::kUsage);
   return hawser::kv::Main(hawser::ParseFlags({argv, argv + argc}, /*exit_code=*/1));
 }

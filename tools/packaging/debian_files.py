@@ -25,6 +25,11 @@ PRIVATE_LIBRARY_OVERRIDE = """\
 lacks-unversioned-link-to-shared-library *libhawser_status.so*
 """
 
+BENCHMARK_OVERRIDE = """\
+# The help of --records names a file of dpkg as an example of text.
+uses-dpkg-database-directly *usr/bin/hawser-bench*
+"""
+
 
 def maintainer() -> str:
     """Returns the person that Debian's tools would name. The default address is not a real one."""

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Makes Debian packages from the files of //tools/packaging:files, for tools/package.
+"""Makes Debian packages from //tools/packaging:files and :other_programs, for tools/package.
 
     debian_packages.py --built DIRECTORY --out DIRECTORY [--build NUMBER]
 
@@ -29,6 +29,8 @@ HEADER_PACKAGES = ["libabsl-dev"]
 STATIC_PACKAGES = ["libgnutls28-dev", "libgrpc++-dev", "libmicrohttpd-dev", "libnghttp2-dev",
                    "libprotobuf-dev", "libraft-dev", "libssl-dev", "libuv1-dev", "libzstd-dev",
                    "prometheus-cpp-dev"]
+# These libraries are opened at run time, so dpkg-shlibdeps does not find them.
+RDMA_PACKAGES = ["libibverbs1", "librdmacm1"]
 OPERATING = "docs/operating"
 ABOUT = ("Hawser is a transport for Raft implementations. Each pair of members shares one stream, "
          "which uses RDMA where both have it, and gRPC otherwise.")
@@ -73,13 +75,15 @@ def packages(soversion: str, c_soversion: str, stage: Stage) -> list[Package]:
     library, c_library = f"libhawser{soversion}", f"libhawser-c{c_soversion}"
     same = f"(= {stage.version})"
     return [
-        Package("hawser-tools", "hawserctl, alert rules and a dashboard for Hawser",
-                "the tools with which operators inspect and change the streams of a cluster",
-                ["bin/*", "share/hawser/*", "share/man/*"], section="admin"),
+        Package("hawser-tools", "programs, alert rules and a dashboard for Hawser",
+                "the tools with which operators inspect and change the streams of a cluster, "
+                "the replication benchmark, and the key-value store of the tutorial",
+                ["bin/*", "share/hawser/*", "share/man/*"], section="admin",
+                recommends=RDMA_PACKAGES, lintian_overrides=debian_files.BENCHMARK_OVERRIDE),
         Package(library, "transport for Raft messages over RDMA and gRPC",
                 "the shared libraries of the transport and of its admin server",
                 [f"{stage.libdir}/libhawser{part}.so.*" for part in ("", "_admin", "_status")],
-                recommends=["libibverbs1", "librdmacm1"],
+                recommends=RDMA_PACKAGES,
                 lintian_overrides=debian_files.PRIVATE_LIBRARY_OVERRIDE),
         Package(c_library, "transport for Raft messages: C interface and C-Raft adapter",
                 "the shared libraries for programs in C, Go and Rust",
@@ -200,13 +204,13 @@ def make_all(built: str, out: str, build: str) -> list[str]:
     """Makes all packages in the directory `out` and returns their paths."""
     libdir = "lib/" + run("gcc", "-print-multiarch").strip()
     with tempfile.TemporaryDirectory() as destdir:
-        installation = install_files.install(built, "/usr", libdir, destdir)
+        installation = install_files.install(built, "/usr", libdir, destdir, all_programs=True)
         install_operating_files(installation)
         # Shows dpkg-shlibdeps where the root is, which it must know to follow $ORIGIN.
         os.mkdir(os.path.join(destdir, "DEBIAN"))
         stage = Stage(installation.root, libdir, debian_version(installation.version, build))
         # dpkg knows which files are installed.
-        left = [compress(stage, path) if path == install_files.MAN_PAGE else path
+        left = [compress(stage, path) if path.startswith("share/man/") else path
                 for path in installation.installed if not path.endswith("/files.txt")]
         made = []
         for package in packages(installation.soversion, installation.c_soversion, stage):

@@ -2,6 +2,7 @@
 """Installs the files of //tools/packaging:files below a prefix. tools/install calls this program.
 
     install_files.py --built DIRECTORY --prefix PREFIX [--libdir lib] [--destdir DIRECTORY]
+                     [--all-programs]
 
 No installed file contains the path of a build directory or of the prefix, so the prefix can be
 moved. Each file is replaced atomically. Files of an earlier installation that no longer exist are
@@ -61,7 +62,8 @@ def with_installed_links(text, source, installed):
 
 # The shared libraries with a C interface.
 C_LIBRARIES = ("libhawser_c.so", "libhawser_raft.so")
-MAN_PAGE = "share/man/man1/hawserctl.1"
+# The files of //tools/packaging:other_programs.
+OTHER_PROGRAMS = ("hawser-bench", "hawser-kv", "hawser-streamdump")
 
 
 class Installation:
@@ -107,7 +109,9 @@ class Installation:
                 self.copy(source, os.path.join("include", os.path.relpath(source, top)))
 
     def program(self, name):
-        self.copy(os.path.join(self.built, "bin", name), f"bin/{name}", 0o755)
+        source = os.path.join(self.built, "bin", name)
+        self.copy(source, f"bin/{name}", 0o755)
+        self.write(f"share/man/man1/{name}.1", man_page.generate(source))
 
     def archive(self, name):
         self.copy(os.path.join(self.built, name), f"{self.libdir}/{name}")
@@ -166,12 +170,13 @@ class Installation:
                 os.remove(os.path.join(self.root, gone))
 
 
-def install(built, prefix, libdir, destdir=""):
+def install(built, prefix, libdir, destdir="", all_programs=False):
     installation = Installation(built, destdir + prefix, libdir)
     for headers in ("admin_headers", "c_headers", "hawser_headers", "nuraft_headers",
                     "raft_headers", "raftpb_headers"):
         installation.headers(headers)
-    installation.program("hawserctl")
+    for program in ("hawserctl", *(OTHER_PROGRAMS if all_programs else ())):
+        installation.program(program)
     for archive in ("libhawser.a", "libhawser_admin.a", "libhawser_c.a", "libhawser_raft.a",
                     "libhawser_raftpb.a"):
         installation.archive(archive)
@@ -181,7 +186,6 @@ def install(built, prefix, libdir, destdir=""):
     installation.pkg_config(os.path.normpath(prefix))
     installation.cmake()
     installation.documentation()
-    installation.write(MAN_PAGE, man_page.generate(os.path.join(built, "bin/hawserctl")))
     installation.finish()
     return installation
 
@@ -192,13 +196,15 @@ def main():
     parser.add_argument("--prefix", required=True)
     parser.add_argument("--libdir", default="lib")
     parser.add_argument("--destdir", default="")
+    parser.add_argument("--all-programs", action="store_true")
     arguments = parser.parse_args()
     libdir = os.path.normpath(arguments.libdir)
     if os.path.isabs(libdir) or libdir.startswith("."):
         parser.error("--libdir must be a directory below the prefix, such as lib/x86_64-linux-gnu")
     if not os.path.isabs(arguments.prefix):
         parser.error("--prefix must be absolute")
-    done = install(arguments.built, arguments.prefix, libdir, arguments.destdir)
+    done = install(arguments.built, arguments.prefix, libdir, arguments.destdir,
+                   arguments.all_programs)
     print(f"installed {len(done.installed)} files of hawser {done.version} in {done.root}")
 
 

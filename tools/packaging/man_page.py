@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Generates the man page of hawserctl from its --help and from the help of each command.
+"""Generates the man page of a program from its --help, and from the help of hawserctl's commands.
 
-    man_page.py HAWSERCTL PAGE
+    man_page.py PROGRAM PAGE
 """
 
 import os
@@ -38,7 +38,20 @@ def _command(program: str, usage: str, summary: str) -> str:
 def _flag(name: str, text: str, default: str) -> str:
     if default == "false":
         return _item(name, text)
-    return _item(f"{name}=VALUE", text if default == '""' else f"{text} (default: {default})")
+    return _item(f"{name}=VALUE", f"{text} (default: {default})" if default.strip('"') else text)
+
+
+def _short_page(usage: str, flags: list[tuple[str, str, str]]) -> str:
+    """Returns the page of a program whose usage is a description and an optional synopsis."""
+    name, _, text = usage.strip().partition(": ")
+    description, _, synopsis = text.partition("\n\n")
+    return "\n".join([
+        f'.TH {name.upper()} 1 "" Hawser', ".nh", ".ad l",
+        ".SH NAME", f"{name} \\- {description.partition('.')[0]}",
+        ".SH SYNOPSIS", "\n.br\n".join(map(_roff, synopsis.splitlines() or [f"{name} [FLAG...]"])),
+        ".SH DESCRIPTION", _roff(description),
+        ".SH FLAGS", *(_flag(*flag) for flag in flags),
+        ".SH SEE ALSO", "hawserctl(1), and the manual of Hawser", ""])
 
 
 def generate(program: str) -> str:
@@ -47,6 +60,8 @@ def generate(program: str) -> str:
     flags = _FLAG.findall(" ".join(flag_text.split()))
     if not flags:
         raise ValueError(f"{program} --help lists no flags")
+    if os.path.basename(program) != "hawserctl":
+        return _short_page(usage, flags)
     title, synopsis, commands, *notes, exit_codes = usage.strip().split("\n\n")
     name, _, purpose = title.partition(": ")
     version = _output(program, "--version").split()[1]

@@ -19,6 +19,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/string_view.h"
 #include "base/read_file.h"
+#include "tools/flags/help.h"
 #include "tools/streamdump/hawser_dump.h"
 #include "tools/streamdump/msgapp_v2_dump.h"
 #include "transport/link/recording/link_recorder.h"
@@ -48,7 +49,10 @@ hawser::DumpResult Dump(const std::string& input) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  absl::SetProgramUsageMessage("[--format=msgapp_v2|hawser] FILE (or - for stdin)");
+  hawser::ListFlagsInHelp(__FILE__);
+  absl::SetProgramUsageMessage(
+      "Prints a recorded stream as JSON lines, one for each message.\n\n"
+      "    hawser-streamdump [--format=msgapp_v2|hawser] FILE (or - for stdin)");
   const std::vector<char*> files = absl::ParseCommandLine(argc, argv);
   if (files.size() != 2) {
     std::fprintf(stderr, "streamdump: expected one file (or - for stdin)\n");

@@ -1,0 +1,30 @@
+"""Checks of the installed programs other than hawserctl, for each way to install them."""
+
+import glob
+import json
+import tempfile
+import unittest
+
+import installed
+
+# A flag of each program.
+FLAGS = {"hawser-bench": "--hosts", "hawser-kv": "--patience_seconds",
+         "hawser-streamdump": "--frames"}
+
+
+def check_programs(test: unittest.TestCase, prefix: str) -> None:
+    """Reads the man pages, runs the benchmark, and prints what it has recorded."""
+    for name, flag in FLAGS.items():
+        (page,) = glob.glob(f"{prefix}/share/man/man1/{name}.1*")
+        text = installed.run(["groff", "-man", "-Tascii", "-P-cbou"],
+                             input=installed.run(["zcat", "--force", page]))
+        test.assertRegex(text, rf"(?m)^ +{flag}\b")
+    test.assertIn("--patience_seconds", installed.run([f"{prefix}/bin/hawser-kv", "--help"]))
+    with tempfile.TemporaryDirectory() as directory:
+        installed.run([f"{prefix}/bin/hawser-bench", "--contestants=hawser", "--entries=100",
+                       "--depth=1", "--rounds=1", "--followers=1", f"--record={directory}",
+                       "--allow_debug_build"], cwd=directory, timeout=120)
+        dump = "".join(installed.run([f"{prefix}/bin/hawser-streamdump", path])
+                       for path in glob.glob(f"{directory}/**/*.sent", recursive=True))
+    messages = map(json.loads, dump.splitlines())
+    test.assertGreaterEqual(sum(len(message["entries"]) for message in messages), 100)

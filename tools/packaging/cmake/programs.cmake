@@ -1,0 +1,30 @@
+# Builds and installs hawser-bench, hawser-streamdump and hawser-kv.
+
+add_subdirectory(bench EXCLUDE_FROM_ALL)
+
+# hawser_program(TARGET SOURCE...): creates a program from one translation unit.
+function(hawser_program target)
+  add_executable(${target} ${ARGN})
+  hawser_compile(${target})
+  set_target_properties(${target} PROPERTIES UNITY_BUILD_MODE BATCH UNITY_BUILD_BATCH_SIZE 0)
+  target_link_libraries(${target} PRIVATE hawser ${private_absl} absl::flags absl::flags_parse
+    absl::flags_usage protobuf::libprotobuf Threads::Threads)
+  if(HAWSER_INSTALL)
+    hawser_install_program(${target} ${target})
+  endif()
+endfunction()
+
+hawser_glob(streamdump_sources tools/streamdump/*.cc)
+hawser_program(hawser-streamdump ${streamdump_sources} codec/msgapp_v2.cc)
+
+if(hawser_with_admin AND hawser_with_libraft)
+  hawser_glob(kv_sources tools/flags/*.cc tools/kv_demo/*.cc)
+  hawser_generate(kv_sources "" tools/kv_demo/kv.proto)
+  hawser_program(hawser-kv ${kv_sources})
+  target_link_libraries(hawser-kv PRIVATE hawser_raft hawser_admin)
+endif()
+
+if(HAWSER_INSTALL)
+  set_target_properties(replicate PROPERTIES EXCLUDE_FROM_ALL OFF)
+  hawser_install_program(replicate hawser-bench)
+endif()
