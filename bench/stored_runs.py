@@ -70,16 +70,13 @@ def _transport(short: bool) -> Iterator[Run]:
 
 def _rafts(short: bool) -> Iterator[Run]:
     rounds = f"--rounds={1 if short else 3}"
-    # A link decides these results, so they vary little.
-    few_rounds = {raft: f"--rounds={2 if raft == 'hashicorp' and not short else 1}"
-                  for raft in RAFTS}
     for raft in ("hashicorp", "etcd"):
         yield _compare("compression", raft, ("slow link*",),
-                       f"--seconds={0.5 if short else 2} {few_rounds[raft]}")
+                       f"--seconds={0.5 if short else 2} {rounds}")
     for raft, contests in _RATES.items():
         yield _compare("rates", raft, contests, f"--seconds={0.1 if short else 0.5} {rounds}")
     for raft, pattern in _RECOVERIES.items():
-        yield _compare("recovery", raft, (pattern,), few_rounds[raft])
+        yield _compare("recovery", raft, (pattern,), rounds)
 
 
 def _waits(raft: str, short: bool) -> Run:
