@@ -66,7 +66,9 @@ bool SendWindow::FollowsTcp() const {
 
 void SendWindow::UpdatePatience() {
   if (awaited_ns_ == kNever) return;
-  const bool persists = sent_ns_ - awaited_ns_ > network_ns_ && network_ns_ > 2 * shortest_ns();
+  // A short queue is worth no trial, but is also the result of one.
+  const bool is_worthwhile = patience_ <= 0 || network_ns_ > 2 * shortest_ns();
+  const bool persists = is_worthwhile && sent_ns_ - awaited_ns_ > network_ns_;
   // The negative values keep a single new message from ending a trial.
   if (persists && patience_ > -kPatience) --patience_;
   if (!persists && patience_ < kPatience) ++patience_;

@@ -96,14 +96,19 @@ TEST_F(SendWindowTest, AwaitedBacklogSeldomTriesASmallerWindowBesideOtherFlows) 
 
 TEST_F(SendWindowTest, AwaitedBacklogDrainsItsOwnQueue) {
   waited_ns_ = 500 * kMs;
-  window_.OnPong(2 * kMs);
-  for (int i = 0; i < 100; ++i) {
-    const size_t bytes = std::min<size_t>(window_.bytes(), 100 * kBytesPerMs);
-    const int64_t ms = static_cast<int64_t>(bytes) / kBytesPerMs;
-    window_.set_network_ns(ms * kMs);
-    RoundTrip(bytes, ms);
+  for (const int64_t path_ms : {2, 30}) {
+    window_ = SendWindow(kMs);
+    window_.OnPong(path_ms * kMs);
+    int64_t longest_ms = 0;
+    for (int i = 0; i < 200; ++i) {
+      const size_t bytes = std::min<size_t>(window_.bytes(), 130 * kBytesPerMs);
+      const int64_t ms = std::max(path_ms, static_cast<int64_t>(bytes) / kBytesPerMs);
+      window_.set_network_ns(ms * kMs);
+      RoundTrip(bytes, ms);
+      if (i >= 100) longest_ms = std::max(longest_ms, ms);
+    }
+    EXPECT_LE(longest_ms, 2 * path_ms + 6);
   }
-  EXPECT_LE(window_.bytes(), 10u * kBytesPerMs);
 }
 
 TEST_F(SendWindowTest, DataThatIsNotAwaitedTriesSmallerWindows) {
