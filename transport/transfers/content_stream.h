@@ -144,9 +144,9 @@ class ContentLimits {
   // Returns how many bytes may wait for each writer. They are leased, so a writer that stalls with
   // too many of them would stop the appends of its peer.
   uint64_t sink_window() const {
-    return std::min<uint64_t>(
-        share().window_bytes(),
-        std::max<uint64_t>(kContentWindowBytes, turn_->options().leased_bytes_max / 4));
+    constexpr uint64_t kBytesMin = 32 * 1024;
+    const uint64_t leased = turn_->options().leased_bytes_max / 4 / std::max<uint64_t>(sinks_, 1);
+    return std::min<uint64_t>(share().window_bytes(), std::max(kBytesMin, leased));
   }
 
   // Returns true if the rate limits allow to send to `node` now. Otherwise, makes timers run later.

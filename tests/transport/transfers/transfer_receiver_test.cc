@@ -213,6 +213,9 @@ TEST_F(TransferReceiverTest, WindowLeavesLeasedMemoryForAppends) {
   options_.leased_bytes_max = 20 << 20;
   Open();
   EXPECT_EQ(Progress("a/1/header/0", HeaderOf({})).window_bytes(), 5u << 20);
+  Snap other;
+  other.group = 8;
+  EXPECT_EQ(Progress("b/1/header/0", HeaderOf(other)).window_bytes(), 5u << 19);
 }
 
 TEST_F(TransferReceiverTest, OpenReadsAreAnsweredBeyondTheWindow) {
