@@ -305,8 +305,9 @@ NodeReport ReportOf(const StreamList& list) {
   }
   for (const Stream& stream : list.streams()) {
     if (Responds(stream)) report.add_connected(stream.node());
-    if (!Responds(stream) && ShowsState(list.node(), stream))
+    if (!Responds(stream) && ShowsState(list.node(), stream)) {
       report.add_disconnected(stream.node());
+    }
     if (!list.node().leads()) continue;
     Follower* const follower = report.add_followers();
     follower->set_node(stream.node());
