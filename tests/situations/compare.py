@@ -184,6 +184,8 @@ def parse_arguments() -> argparse.Namespace:
     if arguments.seconds <= 0:
         parser.error("--seconds must be more than 0")
     if arguments.entries:
+        if not contests.RAFTS[arguments.raft].takes_entries:
+            parser.error("--entries is for hashicorp and etcd")
         arguments.contest = [*(arguments.contest or ()), contests.slow_link(arguments.entries)]
     if arguments.short:
         arguments.contest, arguments.rounds, arguments.seconds = SHORT_FORM, 1, SHORT_FORM_S

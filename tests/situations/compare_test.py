@@ -45,7 +45,7 @@ class ContestsTest(unittest.TestCase):
 
     def test_wrong_text_is_refused(self):
         for text in ("client=8", "clients", "clients=0", "log=tape", "entry_bytes=4",
-                     "queue=none"):
+                     "queue=none", "entries=orders", "kind=slow_link"):
             with self.subTest(text), self.assertRaises(ValueError):
                 contests.parse(text)
 

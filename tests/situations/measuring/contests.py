@@ -50,6 +50,8 @@ def parse(text: str) -> Contest:
         raise ValueError("log is memory or disk")
     if contest.queue not in ("network", "kernel"):
         raise ValueError("queue is network or kernel")
+    if bool(contest.entries) != (contest.kind == "slow_link"):
+        raise ValueError("kind=slow_link and entries=FILE need each other")
     if not 8 <= contest.entry_bytes <= MIB or contest.entry_bytes % 8 or contest.clients < 1:
         raise ValueError(f"entry_bytes is a multiple of 8 up to {MIB}, and clients is at least 1")
     return contest
