@@ -44,7 +44,7 @@ constexpr const char* kRareTransitions[] = {
 
 // The seeds must cause all transitions of the state machines except kRareTransitions.
 TEST(SimulationTest, FixedSeedsPassAndCauseAllTransitions) {
-  const SeedRunResult result = ExpectSeedsPass(1, kLastFixedSeed);
+  const SeedRunResult result = ExpectSeedsPass(1, kLastFixedSeed + 100);
   EXPECT_GT(result.counts.merged_appends, 1000u);
   EXPECT_GT(result.counts.merged_responses, 1000u);
   const std::string never_taken = result.transitions.NeverTaken();
