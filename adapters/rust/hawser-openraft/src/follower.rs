@@ -45,7 +45,7 @@ impl Reply {
                     Err(text) if text == NO_MEMORY => Outcome::Full,
                     other => other.and_then(encoded).map_or_else(Outcome::Failed, Outcome::Refused),
                 };
-                // The leader learns of the other errors, because they mean that the connection is lost.
+                // The leader learns of the other errors, because they mean a drain or a lost connection.
                 while origin.respond(sender, &outcome) == Err(SendError::QueueFull) {
                     tokio::time::sleep(Duration::from_millis(10)).await;
                 }

@@ -176,6 +176,22 @@ impl Origin {
         sender: &hawser::Sender,
         outcome: &Outcome,
     ) -> Result<(), hawser::SendError> {
+        let result = self.send(sender, outcome);
+        if result == Err(hawser::SendError::Stopped) && sender.__is_connected(self.node) {
+            tokio::spawn(self.report_loss_after_drain(sender.clone()));
+        }
+        result
+    }
+
+    /// Notifies the leader of a response that a drain has refused. If the operator resumes the stream before its
+    /// link closes, nothing else would end the leader's wait.
+    async fn report_loss_after_drain(self, sender: hawser::Sender) {
+        while sender.__is_connected(self.node) && self.send(&sender, &Outcome::Lost).is_err() {
+            tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+        }
+    }
+
+    fn send(&self, sender: &hawser::Sender, outcome: &Outcome) -> Result<(), hawser::SendError> {
         let (index, reject_hint, context) = match outcome {
             Outcome::Stored(index) => (*index, 0, Vec::new()),
             Outcome::Refused(result) => (0, REFUSED, result.clone()),

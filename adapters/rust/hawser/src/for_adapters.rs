@@ -124,6 +124,13 @@ impl Sender {
         }
     }
 
+    /// Implements [`Node::is_connected`].
+    #[must_use]
+    pub fn __is_connected(&self, peer: u64) -> bool {
+        let state = self.0.state.lock().unwrap();
+        state.stopped.is_none() && state.connected.contains(&peer)
+    }
+
     /// Sets whether `peer` is known to have an address of this node. Otherwise it is believed if it denies that.
     pub fn __set_can_dial(&self, peer: u64, can_dial: bool) {
         if let Some(admission) = &self.0.admission {

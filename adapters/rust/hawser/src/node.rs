@@ -109,8 +109,7 @@ impl Node {
     /// Returns true if the node is connected with a peer.
     #[must_use]
     pub fn is_connected(&self, peer: u64) -> bool {
-        let state = self.core.state.lock().unwrap();
-        state.stopped.is_none() && state.connected.contains(&peer)
+        self.sender().__is_connected(peer)
     }
 
     /// Returns the state of the node as JSON.

@@ -3,6 +3,7 @@
 mod admission;
 mod appends;
 mod cluster;
+mod drains;
 mod elections;
 mod encoding;
 mod groups;
