@@ -67,6 +67,7 @@ void StalledReceiver::Limit(Options* options) const {
   options->bulk_queue_bytes_max = 2 * kMiB;
   options->message_bytes_max = kMiB;
   options->receive_window_bytes = kMiB;
+  options->rdma_receive_slots = kMiB / options->rdma_slot_bytes;
   options->leased_bytes_max = 4 * kMiB;
   if (how_ == Stall::kDoesNotReturn) options->peer_silent_ms = 600000;
 }

@@ -232,7 +232,7 @@ TEST_F(SlowRdmaTest, StreamStaysAfterShortDisturbances) {
 }
 
 TEST_F(SlowRdmaTest, StreamStaysOnAFullLink) {
-  cluster_.network.SetBandwidth(Rdma(1), Rdma(2), 20 * 1000 * 1000);
+  cluster_.network.SetBandwidth(Rdma(1), Rdma(2), 10 * 1000 * 1000);
   cluster_.network.SetBuffered(Rdma(1), Rdma(2), true);
   SendFor(6000, 100000);
   EXPECT_GT(Status().links[1].rtt_us, 1000);
