@@ -56,6 +56,7 @@ type server struct {
 	lease     lease
 	logFile   string
 	isStalled atomic.Bool
+	stopping  sync.RWMutex            // etcd panics in a local read that follows Stop.
 	etcd      atomic.Pointer[running] // Nil until the cluster knows a member that joins.
 }
 
@@ -179,6 +180,8 @@ func (s *server) status() (bool, uint64, uint64) {
 
 // local returns the numbers of the values that this member has, in the order of their writing.
 func (s *server) local(prefix string) (numbers []uint64, err error) {
+	s.stopping.RLock()
+	defer s.stopping.RUnlock()
 	err = s.call(func(ctx context.Context, etcd *running) error {
 		response, err := etcd.client.Get(ctx, prefix, clientv3.WithPrefix(),
 			clientv3.WithSerializable(),
@@ -349,6 +352,7 @@ func main() {
 	serve(s)
 	s.isStalled.Store(false)
 	s.lease.abandoned.Store(true)
+	s.stopping.Lock()
 	if etcd := s.etcd.Load(); etcd != nil {
 		etcd.Server.Stop() // Close would wait until a member that has just started has a leader.
 	}
