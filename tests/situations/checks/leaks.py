@@ -41,9 +41,9 @@ def most_resources(cluster: Cluster) -> Resources:
 def check(cluster: Cluster, at_first: Resources, patience_s: float | None = None) -> None:
     """Waits until no member has much more than `at_first`."""
     def look() -> None:
-        for member in cluster.members:
-            for name, now, first, growth in zip(Resources._fields, resources_of(member), at_first,
-                                                GROWTH_MAX):
+        # Each member must empty its pools, because their connections also count at the others.
+        for member, used in [(each, resources_of(each)) for each in cluster.members]:
+            for name, now, first, growth in zip(Resources._fields, used, at_first, GROWTH_MAX):
                 expect(now <= first + growth, f"{member} has {now} {name}, and at first {first}")
 
     until("the release of resources", look, patience_s)

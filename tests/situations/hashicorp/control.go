@@ -217,6 +217,9 @@ func execute(m member, command string, arguments []string) ([]uint64, error) {
 			return nil, reloader.reload()
 		}
 	case "trim":
+		if pool, ok := m.(interface{ closeIdleConnections() }); ok {
+			pool.closeIdleConnections()
+		}
 		debug.FreeOSMemory()
 		return []uint64{uint64(runtime.NumGoroutine())}, nil
 	}
