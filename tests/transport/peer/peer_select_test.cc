@@ -165,6 +165,7 @@ class SlowRdmaTest : public PeerSelectTest {
     options_.log_sink = [this](const LogLine& line) {
       if (absl::StrContains(line.text, "rdma is slower than grpc")) ++log_lines_;
     };
+    options_.queue_delay_us = 3000;  // Lets a full link have a queue that makes it look slow.
     SlowRdma(0);
     ASSERT_NO_FATAL_FAILURE(Open(true, true));
     ASSERT_TRUE(RunUntil(SelectorState::kOnRdma, LinkReason::kRdmaBest));
@@ -232,7 +233,7 @@ TEST_F(SlowRdmaTest, StreamStaysAfterShortDisturbances) {
 }
 
 TEST_F(SlowRdmaTest, StreamStaysOnAFullLink) {
-  cluster_.network.SetBandwidth(Rdma(1), Rdma(2), 10 * 1000 * 1000);
+  cluster_.network.SetBandwidth(Rdma(1), Rdma(2), 60 * 1000 * 1000);
   cluster_.network.SetBuffered(Rdma(1), Rdma(2), true);
   SendFor(6000, 100000);
   EXPECT_GT(Status().links[1].rtt_us, 1000);
