@@ -54,14 +54,15 @@ func (s *stockContacts) noteDelay(id raft.ServerID) {
 	}
 }
 
-// of returns StockUnknown without a recent exchange, as between two followers.
-func (s *stockContacts) of(id raft.ServerID) hawser.StockContact {
+// of returns StockUnknown without a recent exchange, as between two followers. A leader retries
+// for ever, but pauses for up to 0.7 HeartbeatTimeouts, so its failures count until a success.
+func (s *stockContacts) of(id raft.ServerID, role hawser.Role) hawser.StockContact {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch contact := s.byID[id]; {
 	case time.Since(contact.heard) < contactTime:
 		return hawser.StockReached
-	case time.Since(contact.missed) < contactTime:
+	case time.Since(contact.missed) < contactTime, role == hawser.RoleLeader && !contact.missed.IsZero():
 		return hawser.StockLost
 	}
 	return hawser.StockUnknown
@@ -95,7 +96,7 @@ func (m *members) viewOf(self raft.ServerID, servers []raft.Server, withHawser [
 			continue
 		}
 		// At a shared port, a server with Hawser that accepts no link is down, unless it is heard.
-		contact := m.contacts.of(servers[i].ID)
+		contact := m.contacts.of(servers[i].ID, view.Role)
 		if contact != hawser.StockUnknown || t.hasSecondPort() || nodes[servers[i].ID] == 0 {
 			view.Contacts[member.Node] = contact
 		}

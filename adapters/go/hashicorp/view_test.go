@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -59,4 +60,18 @@ func TestVerdictFollowsServersWithoutHawser(t *testing.T) {
 			expect("1 of 3 voters is healthy, but a quorum needs 2.")
 		})
 	}
+}
+
+func TestDeadServerStaysLostBetweenTheRetriesOfALeader(t *testing.T) {
+	contacts := stockContacts{byID: map[raft.ServerID]stockContact{"b": {missed: time.Now().Add(-2 * contactTime)}}}
+	expect := func(role hawser.Role, want hawser.StockContact) {
+		t.Helper()
+		if got := contacts.of("b", role); got != want {
+			t.Errorf("the contact in role %v is %v, want %v", role, got, want)
+		}
+	}
+	expect(hawser.RoleLeader, hawser.StockLost)
+	expect(hawser.RoleFollower, hawser.StockUnknown)
+	contacts.note("b", nil)
+	expect(hawser.RoleLeader, hawser.StockReached)
 }
