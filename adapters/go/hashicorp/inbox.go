@@ -17,6 +17,8 @@ const (
 	batchEntriesMax = 1024
 	// inboxBytesMax limits what waits for Raft. One leader alone stays far below it.
 	inboxBytesMax = 4 * flightBytesMax
+	// drainPause is the time between two attempts to send during a drain.
+	drainPause = 100 * time.Millisecond
 )
 
 var (
@@ -44,6 +46,7 @@ type inbox struct {
 type origin struct {
 	node      uint64
 	stream    uint64
+	term      uint64 // Of the last append. Only the event loop uses it.
 	header    *appendHeader
 	responded *raft.RPCHeader // Of the last whole response. Only sendResponses uses it.
 }
@@ -84,9 +87,21 @@ func (in *inbox) receive(node uint64, m *hawser.Message) {
 
 // failStream makes all appends of a stream fail at its leader.
 func (in *inbox) failStream(node, stream, term uint64, reason error) {
-	failure := hawser.Message{Type: msgAppResp, To: stream, Term: term}
-	putOutcome(&failure, outcome{err: reason})
-	in.send(node, &failure)
+	in.send(node, failureOf(stream, term, reason))
+}
+
+func failureOf(stream, term uint64, reason error) *hawser.Message {
+	failure := &hawser.Message{Type: msgAppResp, To: stream, Term: term}
+	putOutcome(failure, outcome{err: reason})
+	return failure
+}
+
+// onLost notifies a leader of lost responses, on the goroutine of the event loop. If another link has
+// taken over, the leader would wait for them until its timeout.
+func (in *inbox) onLost(node, group, _ uint64, _ hawser.LossReason) {
+	if from := in.origins[node]; from != nil && group == appendGroup {
+		in.failStream(node, from.stream, from.term, errResponseLost)
+	}
 }
 
 // forget ends the stream of a node, on the goroutine of the event loop.
@@ -110,6 +125,7 @@ func (in *inbox) add(node uint64, m *hawser.Message) error {
 	if from == nil {
 		return errUnknownStream
 	}
+	from.term = m.Term
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	bytes := entryOverheadBytes
@@ -266,10 +282,22 @@ func (in *inbox) sendResponses() {
 	}
 }
 
-// send ignores errors, because the leader notices that a response is missing.
+// send ignores errors other than a drain, because the leader notices that a response is missing.
 func (in *inbox) send(node uint64, response *hawser.Message) {
 	envelope := hawser.Envelope{Node: node, Group: appendGroup, Message: *response}
-	_ = in.transport.node.SendEnvelope(&envelope)
+	if in.transport.node.SendEnvelope(&envelope) == hawser.ErrDrained {
+		go in.sendAfterDrain(node, failureOf(response.To, response.Term, errResponseLost))
+	}
+}
+
+// sendAfterDrain ends the wait of a leader if the operator resumes the stream before its link closes.
+func (in *inbox) sendAfterDrain(node uint64, failure *hawser.Message) {
+	envelope := hawser.Envelope{Node: node, Group: appendGroup, Message: *failure}
+	for t := in.transport; t.sleep(drainPause) && t.node.Connected(node); {
+		if t.node.SendEnvelope(&envelope) != hawser.ErrDrained {
+			return
+		}
+	}
 }
 
 // newBatch returns an empty batch that begins where an append begins.

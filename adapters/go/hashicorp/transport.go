@@ -180,6 +180,7 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 		},
 		Connected:   t.onConnected,
 		Unreachable: t.onUnreachable,
+		Lost:        t.inbox.onLost,
 		Evidence:    t.onEvidence,
 		Unwatched:   func(node, _ uint64) { t.dropRequestsOf(node) },
 		LeaderLost:  t.elections.onLeaderLost,
