@@ -24,8 +24,9 @@ from results import Results, minutes
 from steps import Kind, Step, needs_version_14, steps_of
 from workspace_status import NOT_IN_VIRTUAL_MACHINE, machine_digest, source_digest
 
-# A step that takes longer is killed and counts as a failure.
-STEP_SECONDS_MAX = 60 * 60
+# A step that takes longer is killed and counts as a failure. For a release, one step runs several
+# tests in turn that may take an hour each.
+STEP_SECONDS_MAX = 3 * 60 * 60
 
 
 def end(process: subprocess.Popen) -> None:
