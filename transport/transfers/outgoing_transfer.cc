@@ -219,9 +219,8 @@ bool OutgoingTransfer::NextToReceive(const TransferWindow& window, Request* requ
   }
   const uint64_t expected = attempt_.reads * kTransferBytesMax + sink_->unwritten();
   // The other node reads no further ahead than kContentWindowBytes.
-  if (attempt_.reads >= window.calls || expected >= std::min(window.bytes, kContentWindowBytes)) {
-    return false;
-  }
+  const auto room = std::min<uint64_t>({window.bytes, kContentWindowBytes, sink_->window_bytes()});
+  if (attempt_.reads >= window.calls || expected >= room) return false;
   ++attempt_.reads;
   request->name.verb = TransferVerb::kRead;
   return true;

@@ -166,6 +166,13 @@ TEST_F(TransferCallerTest, ReadsTellWhatHasArrived) {
   EXPECT_EQ(application_.written, "abc");
 }
 
+TEST_F(TransferCallerTest, ReadsLeaveLeasedMemoryForAppends) {
+  options_.leased_bytes_max = 4 * kTransferBytesMax;
+  StartDownload();
+  RespondToHeader();
+  EXPECT_EQ(OpenCalls(), "1/read/0");
+}
+
 TEST_F(TransferCallerTest, WrittenContentMakesRoomForMore) {
   options_.calls_max = 1;
   StartDownload();
