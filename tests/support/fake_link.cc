@@ -80,6 +80,8 @@ PathProperties FakeLink::path() const {
   PathProperties path;
   const int64_t now_ns = provider_->clock_->NowNs();
   if (const auto other = other_.lock()) path.delivered_bytes = other->arrived_bytes_;
+  path.undelivered_bytes = sent_bytes_ - std::min(sent_bytes_, path.delivered_bytes);
+  path.is_starting = stuck_until_ns_ == 0;
   if (now_ns < stuck_since_ns_ || now_ns >= stuck_until_ns_) return path;
   path.has_packets_in_flight = path.backs_off = true;
   path.machine_silent_ms = (now_ns - stuck_since_ns_) / kMs;
@@ -234,6 +236,7 @@ void FakeLink::LoseAcknowledgements() {
 }
 
 void FakeLink::Travel(FakeBuffer* buffer, int64_t begins_ns, int64_t leaves_ns) {
+  sent_bytes_ += buffer->view().size();
   std::shared_ptr<FakeLink> other = other_.lock();
   if (buffer->view().size() > out_->frame_bytes_max) {
     Break(kRetriesNs, "no response from the peer", /*late=*/true);

@@ -157,6 +157,7 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
   // From when until when the other machine acknowledges nothing, because a packet is delayed.
   int64_t stuck_since_ns_ = 0;
   int64_t stuck_until_ns_ = 0;
+  uint64_t sent_bytes_ = 0;
   uint64_t arrived_bytes_ = 0;
   int64_t read_ns_ = 0;
   std::vector<FakeBuffer*> building_;
