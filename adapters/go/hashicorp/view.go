@@ -54,6 +54,15 @@ func (s *stockContacts) noteDelay(id raft.ServerID) {
 	}
 }
 
+// forgetFailure is for a server with a link, whose successes are not recorded.
+func (s *stockContacts) forgetFailure(id raft.ServerID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if contact, isKept := s.byID[id]; isKept {
+		s.byID[id] = stockContact{heard: contact.heard}
+	}
+}
+
 // of returns StockUnknown without a recent exchange, as between two followers. A leader retries
 // for ever, but pauses for up to 0.7 HeartbeatTimeouts, so its failures count until a success.
 func (s *stockContacts) of(id raft.ServerID, role hawser.Role) hawser.StockContact {
@@ -93,6 +102,7 @@ func (m *members) viewOf(self raft.ServerID, servers []raft.Server, withHawser [
 	completeNodes(view.Members, own, guesses)
 	for i, member := range view.Members {
 		if _, isLinked := t.peers.connected.Load(member.Node); isLinked || i == own {
+			m.contacts.forgetFailure(servers[i].ID)
 			continue
 		}
 		// At a shared port, a server with Hawser that accepts no link is down, unless it is heard.

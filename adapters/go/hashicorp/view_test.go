@@ -75,3 +75,15 @@ func TestDeadServerStaysLostBetweenTheRetriesOfALeader(t *testing.T) {
 	contacts.note("b", nil)
 	expect(hawser.RoleLeader, hawser.StockReached)
 }
+
+func TestFailureBeforeALinkDoesNotCountAfterIt(t *testing.T) {
+	m := members{transport: &Transport{nodeID: 1, beside: &beside{}}}
+	servers := []raft.Server{{ID: "a"}, {ID: "b"}}
+	m.contacts.keep(servers)
+	m.contacts.note("b", io.EOF)
+	m.transport.peers.connected.Store(uint64(2), nil)
+	m.viewOf("a", servers, []hawser.Member{{Node: 2, Name: "b"}})
+	if got := m.contacts.of("b", hawser.RoleLeader); got != hawser.StockUnknown {
+		t.Errorf("the contact is %v, want %v", got, hawser.StockUnknown)
+	}
+}
