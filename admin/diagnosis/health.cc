@@ -76,20 +76,6 @@ void AddReportedProblems(const StreamList& list, std::vector<Problem>* problems)
   }
 }
 
-// Returns true if no other voter responds, and one may use the stock transport. A node that starts
-// no elections sends nothing over it, so it never finds that voter lost.
-bool MayBeIsolated(const StreamList& list) {
-  bool has_unknown = false;
-  for (const ListedMember& member : list.node().members()) {
-    if (!member.votes()) continue;
-    const Stream* const stream = StreamTo(list, member.node());
-    if (stream != nullptr && Responds(*stream)) return false;
-    if (member.stock() == ListedMember::STOCK_REACHED) return false;
-    if (member.stock() == ListedMember::STOCK_UNKNOWN) has_unknown = true;
-  }
-  return has_unknown;
-}
-
 }  // namespace
 
 bool Responds(const Stream& stream) {
@@ -212,10 +198,6 @@ std::vector<Problem> FindProblems(const StreamList& list, absl::Time now) {
     if (MayVote(list.node(), stream.node())) delays.push_back(stream.delay());
   }
   AddReportedProblems(list, &problems);
-  if (MayBeIsolated(list)) {
-    problems.push_back(
-        {Problem::About::kMember, list.node().node(), "no other voter is known to respond"});
-  }
   std::string slow = list.node().leads() ? SlowLeaderText(list.node().application(), delays,
                                                           (delays.size() + 1) / 2)
                                          : "";

@@ -26,7 +26,6 @@ struct Problem {
 // - the application has an alarm
 // - a peer does not respond over any transport, unless its stream was drained
 // - a member that is no peer is not connected to the other members
-// - no other voter is known to respond, while one may use the stock transport
 // - a stream was drained 10 minutes ago, and not resumed
 // - a follower, which can be this node, is behind for 10 s or more, or its disk is slow
 // - the node has TLS, and accepts plain text as well

@@ -298,16 +298,6 @@ TEST_F(VerdictTest, FollowerLearnsFromItsLeaderAboutAFollowerWithoutHawser) {
   EXPECT_EQ(Judge().findings(1), "Node n3 works for other nodes, but does not respond here.");
 }
 
-TEST_F(VerdictTest, UnknownVotersFailTheHealthOnlyIfNoOtherResponds) {
-  reports_.clear();
-  Lose(list_.mutable_streams(0));
-  Lose(Connect(3));
-  SetContacts(StockContact::kReached, StockContact::kUnknown);
-  EXPECT_TRUE(Shows("/health", "healthy\n"));
-  SetContacts(StockContact::kUnknown, StockContact::kUnknown);
-  EXPECT_TRUE(Shows("/health", "no other voter is known to respond\n"));
-}
-
 TEST_F(VerdictTest, StockTransportDoesNotExcuseASilentLink) {
   Connect(3)->set_silent_ms(4000);
   SetContacts(StockContact::kLost, StockContact::kReached);
