@@ -1,6 +1,7 @@
 #include "transport/peer/frame_channel.h"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "absl/base/attributes.h"
@@ -168,8 +169,12 @@ void FrameChannel::UpdateWriteLimits() {
   limits_due_ns_ = now_ns + 20 * kMs;
   const PathProperties path = kind_ == LinkKind::kGrpc ? link_->path() : PathProperties();
   window_.set_network_ns(path.round_trip_us * 1000);
-  write_limits_ = WriteLimits::For(
-      window_, {path.congestion_window_bytes, path.round_trip_us * 1000, path.is_starting}, now_ns);
+  if (std::exchange(retransmitted_, path.segments_retransmitted) < path.segments_retransmitted) {
+    lossy_until_ns_ = now_ns + 1000 * kMs;
+  }
+  const WriteLimits::Path tcp = {path.congestion_window_bytes, path.round_trip_us * 1000,
+                                 path.is_starting, now_ns < lossy_until_ns_};
+  write_limits_ = WriteLimits::For(window_, tcp, now_ns);
   const size_t bytes = write_limits_.unsent_bytes;
   // Each change takes a system call.
   if (bytes > 2 * unsent_bytes_max_ || 2 * bytes < unsent_bytes_max_) {

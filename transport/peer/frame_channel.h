@@ -181,7 +181,9 @@ class FrameChannel {
   Link* link_ = nullptr;
   uint32_t frame_bytes_max_ = 0;
   WriteLimits write_limits_;
-  int64_t limits_due_ns_ = 0;    // When UpdateWriteLimits looks at the path again.
+  int64_t limits_due_ns_ = 0;   // When UpdateWriteLimits looks at the path again.
+  uint64_t retransmitted_ = 0;  // The segments that TCP had repeated at the last update.
+  int64_t lossy_until_ns_ = 0;
   size_t unsent_bytes_max_ = 0;  // What UpdateWriteLimits has passed to the link.
   bool unflushed_ = false;
   bool checksums_ = false;

@@ -60,12 +60,12 @@ void SendWindow::OnAck(uint32_t sequence, uint64_t acked_bytes, int64_t now_ns) 
 }
 
 bool SendWindow::FollowsTcp() const {
-  return awaited_ns_ != kNever && patience_ > 0 && network_ns_ >= kNetworkNsMin &&
+  return is_awaited() && patience_ > 0 && network_ns_ >= kNetworkNsMin &&
          network_ns_ <= shortest_ns() + kNetworkQueueNsMax;
 }
 
 void SendWindow::UpdatePatience() {
-  if (awaited_ns_ == kNever) return;
+  if (!is_awaited()) return;
   // A short queue is worth no trial, but is also the result of one.
   const bool is_worthwhile = patience_ <= 0 || network_ns_ > 2 * shortest_ns();
   const bool persists = is_worthwhile && sent_ns_ - awaited_ns_ > network_ns_;

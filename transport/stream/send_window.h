@@ -42,6 +42,8 @@ class SendWindow {
   double RecentRate(int64_t now_ns) const {
     return previous_.ns != 0 && now_ns < acked_ns_ + kRecentNs ? previous_.rate() : 0;
   }
+  // Returns true if a commit or a caller waits for the measured data.
+  bool is_awaited() const { return awaited_ns_ != kNever; }
   // Returns true if TCP alone decides how much of the measured data the network holds.
   bool FollowsTcp() const;
 

@@ -19,12 +19,15 @@ struct WriteLimits {
   static constexpr size_t kWriteBytesMin = 16 * 1024;
   static constexpr size_t kUnsentBytesMin = 8 * 1024;
   static constexpr size_t kUnsentBytesUsual = 128 * 1024;
+  // On a longer path, the usual bytes could outlast an election timeout after TCP's window falls.
+  static constexpr int64_t kShortPathNs = 25 * kMs;
 
   // What TCP knows about the path. 0 means unknown. See PathProperties.
   struct Path {
     uint64_t congestion_window_bytes = 0;
     int64_t round_trip_ns = 0;
     bool is_starting = false;
+    bool loses_packets = false;  // True if TCP has retransmitted recently.
   };
 
   // Returns limits with which the unsent bytes take an eighth of a round trip, and a write a 32nd.
@@ -32,8 +35,13 @@ struct WriteLimits {
   static WriteLimits For(const SendWindow& window, const Path& path, int64_t now_ns) {
     WriteLimits limits;
     if (path.congestion_window_bytes != 0 && path.round_trip_ns != 0) {
-      const uint64_t in_4_ms = path.congestion_window_bytes * 4 * kMs / path.round_trip_ns;
-      limits.unsent_bytes = std::max({std::min(kUnsentBytesUsual, in_4_ms),
+      // In a queue that overflows, TCP loses its share if it gets data in small pieces. Urgent
+      // messages then wait for retransmissions in any case.
+      const bool competes =
+          path.loses_packets && window.is_awaited() && path.round_trip_ns <= kShortPathNs;
+      const uint64_t in_time =
+          path.congestion_window_bytes * (competes ? 100 : 4) * kMs / path.round_trip_ns;
+      limits.unsent_bytes = std::max({std::min(kUnsentBytesUsual, in_time),
                                       path.congestion_window_bytes / 8, kUnsentBytesMin});
     }
     limits.write_bytes = 2 * limits.unsent_bytes;

@@ -189,6 +189,21 @@ TEST_F(SendWindowTest, UnsentBytesTakeAnEighthOfALongRoundTripAnd4MsOfAShortOne)
             WriteLimits::kUnsentBytesUsual);
 }
 
+TEST_F(SendWindowTest, KernelHoldsMoreAwaitedDataOnAShortPathThatLosesPackets) {
+  const auto unsent_bytes = [this](uint64_t tcp_bytes, int64_t ms, bool loses_packets) {
+    return WriteLimits::For(window_, {tcp_bytes, ms * kMs, false, loses_packets}, now_ns_)
+        .unsent_bytes;
+  };
+  RoundTrip(30000, 10);
+  EXPECT_EQ(unsent_bytes(30000, 10, false), 12000u);
+  EXPECT_EQ(unsent_bytes(30000, 10, true), WriteLimits::kUnsentBytesUsual);
+  EXPECT_EQ(unsent_bytes(3000, 10, true), 30000u);
+  EXPECT_EQ(unsent_bytes(30000, 150, true), WriteLimits::kUnsentBytesMin);
+  is_awaited_ = false;
+  RoundTrip(30000, 10);
+  EXPECT_EQ(unsent_bytes(30000, 10, true), 12000u);
+}
+
 TEST_F(SendWindowTest, WritesAreSmallOnlyWhileASlowPathHasABacklog) {
   window_.OnPong(kMs);
   for (int i = 0; i < 10; ++i) Saturate(1);
