@@ -131,3 +131,22 @@ func TestHeartbeatsNeedNoDialDirectlyAfterCloseStreams(t *testing.T) {
 		}
 	}
 }
+
+func TestHeartbeatsNeedNoDialDirectlyAfterCloseStreamsOfFollower(t *testing.T) {
+	t.Parallel()
+	follower, followerLayer := newWatchedOver(t, testOptions(t))
+	server, layer := newLinked(t, follower)
+	until(t, "heartbeats have a connection", func() bool { return layer.takesStock(t, server.heartbeat) })
+	layer.failsDials.Store(true)
+	followerLayer.failsDials.Store(true)
+
+	follower.clients.overlap = time.Hour
+	follower.CloseStreams()
+	for i := 0; i < 3; i++ { // The stock transport serves one more request in any case.
+		server.await(t, target.heartbeat)
+	}
+
+	follower.clients.overlap = time.Millisecond
+	follower.CloseStreams()
+	until(t, "the earlier connection is closed", func() bool { return server.heartbeat() != nil })
+}

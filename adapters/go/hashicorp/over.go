@@ -92,13 +92,16 @@ func (l *tcpLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 
 // CloseStreams closes the connections to all servers, like the method of raft.NetworkTransport. Call
 // it when the layer has new TLS settings. The servers connect again at once, and Raft repeats the
-// requests that were under way. With NewOver, the connections that this server has dialed carry its
-// heartbeats for one more second. Both sides log the reason unknown_peer, because the node closes a
+// requests that were under way. With NewOver, the connections of the stock transport, which carry the
+// heartbeats, stay for one more second. Both sides log the reason unknown_peer, because the node closes a
 // connection by removing the peer for a moment.
 func (t *Transport) CloseStreams() {
-	t.beside.closeStreams()
 	t.clients.retireAll()
-	if t.layer != nil {
+	if t.layer == nil {
+		t.beside.closeStreams()
+	} else {
+		// The leader keeps its lease over an accepted connection until it has a link again.
+		time.AfterFunc(t.clients.overlap, t.beside.closeStreams)
 		t.layer.resets.Add(1)
 		t.layer.probes.dropSpares()
 	}
