@@ -166,12 +166,13 @@ void FrameChannel::Resend(const ResendLog::Tail& tail) {
 void FrameChannel::UpdateWriteLimits() {
   const int64_t now_ns = turn_->now_ns();
   if (now_ns < limits_due_ns_) return;
+  constexpr int64_t kRecentNs = 1000 * kMs;
+  const bool has_recent_count = now_ns < limits_due_ns_ + kRecentNs;
   limits_due_ns_ = now_ns + 20 * kMs;
   const PathProperties path = kind_ == LinkKind::kGrpc ? link_->path() : PathProperties();
   window_.set_network_ns(path.round_trip_us * 1000);
-  if (std::exchange(retransmitted_, path.segments_retransmitted) < path.segments_retransmitted) {
-    lossy_until_ns_ = now_ns + 1000 * kMs;
-  }
+  const uint64_t before = std::exchange(retransmitted_, path.segments_retransmitted);
+  if (has_recent_count && before < retransmitted_) lossy_until_ns_ = now_ns + kRecentNs;
   const WriteLimits::Path tcp = {path.congestion_window_bytes, path.round_trip_us * 1000,
                                  path.is_starting, now_ns < lossy_until_ns_};
   write_limits_ = WriteLimits::For(window_, tcp, now_ns);

@@ -277,9 +277,15 @@ bool FrameSender::IsBulkDue() {
 void FrameSender::SendQueued(bool switching) {
   // A message that was deferred starts this write, even if there are urgent messages again.
   bool first_in_write = std::exchange(deferred_, false);
+  const WriteLimits& limits = frames().write_limits();
+  size_t write_bytes_max = limits.write_bytes;
   // Fewer bytes are within all limits.
-  if (outbox_->ledger().queued.bytes > kSegmentsBytesMin) frames().UpdateWriteLimits();
-  size_t write_bytes_max = frames().write_limits().write_bytes;
+  if (outbox_->ledger().queued.bytes > kSegmentsBytesMin) {
+    frames().UpdateWriteLimits();
+    const bool is_idle = outbox_->front(Lane::kBulk) == nullptr &&
+                         bytes_sent_ - acked_bytes() < WriteLimits::kUnsentBytesMin;
+    write_bytes_max = std::max(limits.write_bytes, is_idle ? limits.first_write_bytes : 0);
+  }
   for (const Lane lane : kLanes) {
     if (deferred_) return;
     if (lane == Lane::kBulk ? !IsBulkDue() : outbox_->front(lane) == nullptr) continue;

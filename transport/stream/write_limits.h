@@ -19,6 +19,7 @@ struct WriteLimits {
   static constexpr size_t kWriteBytesMin = 16 * 1024;
   static constexpr size_t kUnsentBytesMin = 8 * 1024;
   static constexpr size_t kUnsentBytesUsual = 128 * 1024;
+  static constexpr size_t kFirstWriteBytesMax = 1024 * 1024;
   // On a longer path, the usual bytes could outlast an election timeout after TCP's window falls.
   static constexpr int64_t kShortPathNs = 25 * kMs;
 
@@ -32,19 +33,21 @@ struct WriteLimits {
 
   // Returns limits with which the unsent bytes take an eighth of a round trip, and a write a 32nd.
   // On a short path, they take up to 4 ms, so that the event loop may be late, and 0.5 ms.
+  // While such a path loses awaited data, the unsent bytes take up to 100 ms.
   static WriteLimits For(const SendWindow& window, const Path& path, int64_t now_ns) {
     WriteLimits limits;
+    // In a queue that overflows, TCP loses its share if it gets data in small pieces. Urgent
+    // messages then wait for retransmissions in any case.
+    const bool competes =
+        path.loses_packets && window.is_awaited() && path.round_trip_ns <= kShortPathNs;
     if (path.congestion_window_bytes != 0 && path.round_trip_ns != 0) {
-      // In a queue that overflows, TCP loses its share if it gets data in small pieces. Urgent
-      // messages then wait for retransmissions in any case.
-      const bool competes =
-          path.loses_packets && window.is_awaited() && path.round_trip_ns <= kShortPathNs;
       const uint64_t in_time =
           path.congestion_window_bytes * (competes ? 100 : 4) * kMs / path.round_trip_ns;
       limits.unsent_bytes = std::max({std::min(kUnsentBytesUsual, in_time),
                                       path.congestion_window_bytes / 8, kUnsentBytesMin});
     }
-    limits.write_bytes = 2 * limits.unsent_bytes;
+    limits.write_bytes =
+        competes ? std::max(kWriteBytesMin, limits.unsent_bytes / 2) : 2 * limits.unsent_bytes;
     if (path.is_starting && window.FollowsTcp()) {
       // A write that leaves at once makes BBR conclude that the sender lacks data. BBR then stays
       // in its startup phase, and overflows the network's queue with each burst.
@@ -54,6 +57,11 @@ struct WriteLimits {
       limits.write_bytes =
           std::clamp(static_cast<size_t>(rate * write_ns), kWriteBytesMin, limits.write_bytes);
     }
+    // Peers that share an uplink would get a large entry in alternating pieces, and all complete it
+    // late. A commit waits only for the first ones.
+    if (path.round_trip_ns >= kMs && window.shortest_ns() <= kShortPathNs) {
+      limits.first_write_bytes = std::min(path.congestion_window_bytes, kFirstWriteBytesMax);
+    }
     return limits;
   }
 
@@ -61,6 +69,8 @@ struct WriteLimits {
 
   size_t unsent_bytes = kUnsentBytesUsual;     // What the kernel may hold and not have sent.
   size_t write_bytes = 2 * kUnsentBytesUsual;  // What may be written at once.
+  // If this is more, appends may write it to an idle link. It fits into the window of TCP.
+  size_t first_write_bytes = 0;
 };
 
 }  // namespace hawser

@@ -117,6 +117,33 @@ TEST_F(SendingTest, UnsentBytesOfTheSystemAreLimitedOnceIfThePathStays) {
   EXPECT_EQ(links_.probe.unsent_limits, std::vector<size_t>{WriteLimits().unsent_bytes});
 }
 
+TEST_F(SendingTest, OnlyARecentRetransmissionRaisesTheUnsentBytes) {
+  links_.probe.path.congestion_window_bytes = 30000;
+  links_.probe.path.round_trip_us = 10000;
+  Open();
+  const auto limit_after = [this](int pause_ms, int retransmissions) {
+    cluster_.RunFor(pause_ms);
+    links_.probe.path.segments_retransmitted += retransmissions;
+    Append(1000, std::string(1000000, 'x'));
+    cluster_.RunFor(10);
+    return links_.probe.unsent_limits.back();
+  };
+  EXPECT_EQ(limit_after(100, 0), 12000u);
+  EXPECT_EQ(limit_after(100, 1), WriteLimits::kUnsentBytesUsual);
+  EXPECT_EQ(limit_after(2000, 1), 12000u);
+}
+
+TEST_F(SendingTest, FirstWriteToAnIdleLinkFillsTheWindowOfTcp) {
+  links_.probe.path.congestion_window_bytes = 100000;
+  links_.probe.path.round_trip_us = 20000;
+  Open();
+  Append(1, std::string(200000, 'x'));
+  ASSERT_TRUE(Arrive(1));
+  EXPECT_GT(links_.probe.writes.at(0), 90000u);
+  EXPECT_LE(links_.probe.writes.at(0), 100000u);
+  EXPECT_LE(links_.probe.writes.at(1), 40000u);
+}
+
 TEST_F(SendingTest, WindowGrowsOnALongPathWithoutQueues) {
   cluster_.network.SetDelay(FakeAddress(2), FakeAddress(1), 20 * kMs);
   Open();
