@@ -150,3 +150,17 @@ func TestHeartbeatsNeedNoDialDirectlyAfterCloseStreamsOfFollower(t *testing.T) {
 	follower.CloseStreams()
 	until(t, "the earlier connection is closed", func() bool { return server.heartbeat() != nil })
 }
+
+func TestConnectionFromTheOverlapOfCloseStreamsOutlastsIt(t *testing.T) {
+	t.Parallel()
+	follower := newOver(t, anyPort, testOptions(t))
+	follower.CloseStreams()
+	server, layer := newLinked(t, follower)
+	until(t, "heartbeats have a connection", func() bool { return layer.takesStock(t, server.heartbeat) })
+	until(t, "the overlap has ended", func() bool { return follower.layer.expired.Load() == 1 })
+	for i := 0; i < 3; i++ {
+		if !layer.takesStock(t, server.heartbeat) {
+			t.Fatal("the new connection has ended")
+		}
+	}
+}

@@ -31,6 +31,7 @@ type sharedLayer struct {
 	closed    chan struct{}
 	probes    probes
 	resets    atomic.Uint64 // The calls of CloseStreams.
+	expired   atomic.Uint64 // Those of them whose overlap has ended.
 }
 
 // acceptance is a result of Accept.
@@ -107,8 +108,31 @@ func (l *sharedLayer) sort(conn net.Conn) {
 	case err == nil && first == hawserByte:
 		_ = l.transport.node.Accept(whole) // The other node connects again.
 	default:
-		l.passToOld(acceptance{conn: whole}) // The old transport logs errors, such as those of TLS.
+		// The old transport logs errors, such as those of TLS.
+		l.passToOld(acceptance{conn: &expiringConn{Conn: whole, layer: l, resets: resets}})
 	}
+}
+
+// expiringConn is an accepted connection that ends with its first response after the overlap of a
+// later CloseStreams. The stock transport's own CloseStreams would also end the connections that were
+// made during that overlap. One goroutine reads and writes it.
+type expiringConn struct {
+	net.Conn
+	layer    *sharedLayer
+	resets   uint64 // Before the connection was accepted.
+	hasEnded bool
+}
+
+func (c *expiringConn) Read(to []byte) (int, error) {
+	if c.hasEnded {
+		return 0, io.EOF
+	}
+	return c.Conn.Read(to)
+}
+
+func (c *expiringConn) Write(response []byte) (int, error) {
+	c.hasEnded = c.resets < c.layer.expired.Load()
+	return c.Conn.Write(response)
 }
 
 // respondToProbe is peek for a connection that can begin with a probe, which it leaves out.

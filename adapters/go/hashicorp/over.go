@@ -101,7 +101,7 @@ func (t *Transport) CloseStreams() {
 		t.beside.closeStreams()
 	} else {
 		// The leader keeps its lease over an accepted connection until it has a link again.
-		time.AfterFunc(t.clients.overlap, t.beside.closeStreams)
+		time.AfterFunc(t.clients.overlap, func() { t.layer.expired.Add(1) })
 		t.layer.resets.Add(1)
 		t.layer.probes.dropSpares()
 	}
