@@ -58,8 +58,9 @@ struct WriteLimits {
           std::clamp(static_cast<size_t>(rate * write_ns), kWriteBytesMin, limits.write_bytes);
     }
     // Peers that share an uplink would get a large entry in alternating pieces, and all complete it
-    // late. A commit waits only for the first ones.
-    if (path.round_trip_ns >= kMs && window.shortest_ns() <= kShortPathNs) {
+    // late. A commit waits only for the first ones. Their round trip includes the entry's own
+    // queue.
+    if (path.round_trip_ns >= kMs && path.round_trip_ns <= 2 * kShortPathNs) {
       limits.first_write_bytes = std::min(path.congestion_window_bytes, kFirstWriteBytesMax);
     }
     return limits;
@@ -69,7 +70,7 @@ struct WriteLimits {
 
   size_t unsent_bytes = kUnsentBytesUsual;     // What the kernel may hold and not have sent.
   size_t write_bytes = 2 * kUnsentBytesUsual;  // What may be written at once.
-  // If this is more, appends may write it to an idle link. It fits into the window of TCP.
+  // If this is more, appends may write it to an idle link. It is at most TCP's last window.
   size_t first_write_bytes = 0;
 };
 

@@ -141,7 +141,7 @@ TEST_F(SendingTest, FirstWriteToAnIdleLinkFillsTheWindowOfTcp) {
   ASSERT_TRUE(Arrive(1));
   EXPECT_GT(links_.probe.writes.at(0), 90000u);
   EXPECT_LE(links_.probe.writes.at(0), 100000u);
-  EXPECT_LE(links_.probe.writes.at(1), 40000u);
+  EXPECT_LT(links_.probe.writes.at(1), 50000u) << "the limit and one deferred frame";
 }
 
 TEST_F(SendingTest, WindowGrowsOnALongPathWithoutQueues) {
