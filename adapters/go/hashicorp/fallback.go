@@ -145,15 +145,20 @@ func (s *stockClients) retireAll() {
 
 // drop closes the connections to a server, each after its request. s can be nil.
 func (s *stockClients) drop(id raft.ServerID) {
-	s.dropIf(func(server raft.ServerID) bool { return server == id })
+	s.dropIf(func(lane stockLane) bool { return lane.server == id })
+}
+
+// dropLane is drop for one lane of a server.
+func (s *stockClients) dropLane(unwanted stockLane) {
+	s.dropIf(func(lane stockLane) bool { return lane == unwanted })
 }
 
 // dropAll closes the connections to all servers, each after its request. s can be nil.
 func (s *stockClients) dropAll() { s.dropIf(anyServer) }
 
-func anyServer(raft.ServerID) bool { return true }
+func anyServer(stockLane) bool { return true }
 
-func (s *stockClients) dropIf(isUnwanted func(raft.ServerID) bool) {
+func (s *stockClients) dropIf(isUnwanted func(stockLane) bool) {
 	if s == nil {
 		return
 	}
@@ -163,9 +168,9 @@ func (s *stockClients) dropIf(isUnwanted func(raft.ServerID) bool) {
 	s.retired.closeIf(isUnwanted)
 }
 
-func (clients clientsByLane) closeIf(isUnwanted func(raft.ServerID) bool) {
+func (clients clientsByLane) closeIf(isUnwanted func(stockLane) bool) {
 	for lane, client := range clients {
-		if isUnwanted(lane.server) {
+		if isUnwanted(lane) {
 			delete(clients, lane)
 			_ = client.Close()
 			go client.CloseStreams() // The Close of a connection can block.

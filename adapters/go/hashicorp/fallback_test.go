@@ -164,3 +164,15 @@ func TestConnectionFromTheOverlapOfCloseStreamsOutlastsIt(t *testing.T) {
 		}
 	}
 }
+
+func TestRouteClosesTheStockClientForEntriesOnly(t *testing.T) {
+	t.Parallel()
+	leader, follower := newOver(t, anyPort, testOptions(t)), newOver(t, anyPort, testOptions(t))
+	entries := leader.clientFor("follower").(*raft.NetworkTransport)
+	urgent, _ := leader.stockClient(stockLane{server: "follower", isUrgent: true})
+	target{leader, "follower", follower.LocalAddr()}.awaitRoute(t)
+	until(t, "the client for entries is closed", entries.IsShutdown)
+	if urgent.(*raft.NetworkTransport).IsShutdown() {
+		t.Error("the client for heartbeats is closed")
+	}
+}

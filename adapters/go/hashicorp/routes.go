@@ -195,7 +195,9 @@ func (r *routes) complete(found *route, server serverAt, pause, timeout time.Dur
 	}
 	found.connection = c
 	go c.awaitName()
-	if !c.hasStockPath() {
+	if c.hasStockPath() {
+		t.clients.dropLane(stockLane{server: server.id})
+	} else {
 		t.clients.drop(server.id)
 	}
 	t.members.wake()
