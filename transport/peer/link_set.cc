@@ -180,14 +180,17 @@ bool LinkSet::Remove(const Session* link) {
 }
 
 void LinkSet::OnPong(Session* link) {
-  if (link == this->link(LinkKind::kGrpc) && link->gap().late()) {
+  const bool was_late = link == this->link(LinkKind::kGrpc) && link->gap().late();
+  // The PING can be older than the gap, and this node's TCP can still wait to retransmit.
+  const bool stays_late = was_late && link->attached() && link->frames().link()->path().backs_off;
+  if (was_late && !stays_late) {
     Dialer& grpc = dialer(LinkKind::kGrpc);
     grpc.Succeeded();
     if (grpc.attempt() != nullptr && grpc.attempt()->state() == SessionState::kDialing) {
       grpc.attempt()->Close(CloseReason::kTieLost, "the link works again");
     }
   }
-  link->gap().OnPong();
+  if (!stays_late) link->gap().OnPong();
   // CheckSilence waits for this response.
   if (follow_up_ping_ != 0) turn_->WakeAt(turn_->now_ns());
   for (const Session* old : links_) {
@@ -306,6 +309,8 @@ void LinkSet::CheckGap(Session* grpc) {
   if (!gap.late()) return;
   // A peer of an earlier release is dialed only when the link is doubtful, but as eagerly then.
   dialer(LinkKind::kGrpc).OnLost(now_ns - silent_ns, path.shortest_round_trip_us * 1000);
+  // A handshake can be left over from an earlier gap, whose end has stopped the repetitions.
+  if (dialer(LinkKind::kGrpc).attempt() != nullptr) dialer(LinkKind::kGrpc).ScheduleRepeat(now_ns);
   const bool peer_dials = grpc->resumable() && !grpc->dialed();
   dialer(LinkKind::kGrpc).Postpone(peer_dials ? now_ns - silent_ns + kSecondDialerNs : now_ns);
 }

@@ -140,6 +140,43 @@ TEST_P(PeerGapTest, HandshakeThatMeetsASecondGapIsRepeatedAsQuickly) {
   }
 }
 
+// Calls `check` with a pair in which only node 1 can dial, and whose connection has just lost a
+// segment in each direction. That of node 2 arrives after `back_ms`, at some step of the handshake.
+template <typename Check>
+void ForEachLatePong(bool both_arrive, Check check) {
+  for (int64_t phase_ms = 0; phase_ms < 100; phase_ms += 20) {
+    for (int64_t back_ms = 300; back_ms <= 460; back_ms += 20) {
+      SCOPED_TRACE(testing::Message() << "phase " << phase_ms << " ms, back " << back_ms << " ms");
+      GapPair pair(/*round_trip_us=*/50000);
+      pair.nodes[1]->UpdatePeer(1, {});
+      pair.SendFor(phase_ms);
+      FakeNetwork& network = pair.cluster.network;
+      network.HoldUp(FakeAddress(1), FakeAddress(2),
+                     network.now_ns() + (both_arrive ? back_ms - 10 : 3000) * kMs);
+      network.HoldUp(FakeAddress(2), FakeAddress(1), network.now_ns() + back_ms * kMs);
+      check(&pair, back_ms);
+      pair.ExpectNothingLost();
+    }
+  }
+}
+
+TEST(PeerGapCasesTest, LatePongDoesNotKeepAConnectionThatCannotSend) {
+  ForEachLatePong(/*both_arrive=*/false, [](GapPair* pair, int64_t back_ms) {
+    const uint64_t dials = pair->cluster.network.dials();
+    pair->SendFor(back_ms - 10);
+    if (pair->cluster.network.dials() == dials) return;  // The link was not late yet.
+    EXPECT_LE(pair->MeasureResumeMs(), 300);
+  });
+}
+
+TEST(PeerGapCasesTest, HandshakeIsRepeatedAlthoughAPongHasArrivedBetweenTwoGaps) {
+  ForEachLatePong(/*both_arrive=*/true, [](GapPair* pair, int64_t back_ms) {
+    pair->SendFor(back_ms);
+    pair->Gap(800);
+    EXPECT_LE(pair->MeasureResumeMs(), 300);
+  });
+}
+
 TEST(PeerGapCasesTest, FirstCallOnANewConnectionNeedsThreeRoundTrips) {
   FakeCluster cluster;
   cluster.network.SetDelay(FakeAddress(1), FakeAddress(2), 50 * kMs);
