@@ -1,6 +1,7 @@
 """Tests the emulator of network paths, with a pair of sockets in the place of its device."""
 
 import socket
+import struct
 import time
 import unittest
 
@@ -9,7 +10,22 @@ from driver.emulated_path import Shape
 
 
 def packet(number: int, size: int = 30, source: int = 1) -> bytes:
-    return bytes([number]) + bytes([source]) * (size - 1)
+    return bytes([number, 0]) + bytes([source]) * (size - 2)
+
+
+def tcp_packet(begin: int, end: int) -> bytes:
+    """Returns some of 40 segments of 1000 bytes. The last one has FIN, and the numbers wrap."""
+    def total(data: bytes) -> int:
+        return int.from_bytes(data, "big") % 0xFFFF
+
+    data = b"".join(bytes([number]) * 1000 for number in range(begin, end))
+    addresses = bytes([10, 0, 0, 1, 10, 0, 0, 2])
+    offload = struct.pack("=BBHHHH", 1, end - begin > 1, 40, 1000, 20, 16)
+    ip = struct.pack(">BxH4xBB", 0x45, 40 + len(data), 64, 6)
+    ip += struct.pack(">H", 0xFFFF - total(ip + addresses)) + addresses
+    tcp = struct.pack(">4xi4xBB2xH2x", 1000 * (begin - 20), 0x50, 0x10 + (end == 40),
+                      total(addresses + struct.pack(">HH", 6, 20 + len(data))))
+    return offload + ip + tcp + data
 
 
 class EmulatorTest(unittest.TestCase):
@@ -61,6 +77,21 @@ class EmulatorTest(unittest.TestCase):
             self.near.send(each)
         arrived = sum(iter(lambda: self.near.recv(1)[0], 0))
         self.assertAlmostEqual(120, arrived, delta=32)
+
+    def test_full_queue_drops_the_segments_that_do_not_fit(self) -> None:
+        self.start(Shape(mbit=8.32, queue_ms=9.5))  # A segment takes 1 ms.
+        self.near.send(tcp_packet(0, 40))
+        self.assertEqual(tcp_packet(0, 10), self.near.recv(1 << 16))
+        self.seconds_for(packet(1))
+
+    def test_segments_are_lost_one_by_one(self) -> None:
+        self.start(Shape(loss=0.25))
+        for each in 4 * [tcp_packet(0, 40)] + 20 * [packet(0)]:
+            self.near.send(each)
+        parts = list(iter(lambda: self.near.recv(1 << 16), packet(0)))
+        self.assertEqual([tcp_packet(part[50], part[-1] + 1) for part in parts], parts)
+        self.assertGreater(len(parts), 4)
+        self.assertAlmostEqual(120, sum(len(part) // 1000 for part in parts), delta=32)
 
 
 if __name__ == "__main__":

@@ -29,7 +29,7 @@ class Shape(NamedTuple):
     mbit: float = 0  # 0 means no limit.
     queue_ms: float = 100  # A packet that would wait longer for the uplink is dropped.
     jitter_ms: float = 0  # Each direction has a further delay of up to this time.
-    loss: float = 0  # The share of packets. The segments that TCP sends at once are one packet.
+    loss: float = 0  # The share of packets, where each segment of TCP counts as one.
 
     def __str__(self) -> str:
         return " ".join(f"{name}={value:g}" for name, value in self._asdict().items() if value)
@@ -49,8 +49,9 @@ def program() -> int:
     """Compiles the emulator. Returns a descriptor of the program, so that no file stays behind."""
     with tempfile.TemporaryDirectory() as directory:
         path = Path(directory, "path_emulator")
-        source = Path(__file__).with_name("path_emulator.cc")
-        subprocess.run(["g++", "-std=c++17", "-O1", source, "-o", path], check=True)
+        source = Path(__file__).absolute().with_name("path_emulator.cc")
+        subprocess.run(["g++", "-std=c++17", "-O1", "-I", source.parents[3], source, "-o", path],
+                       check=True)
         return os.open(path, os.O_RDONLY)
 
 

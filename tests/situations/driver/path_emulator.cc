@@ -22,11 +22,11 @@
 #include <map>
 #include <string>
 
+#include "tests/situations/driver/segments.h"
+
 namespace hawser::situations {
 namespace {
 
-constexpr size_t kHeaderBytes = 10;              // The virtio_net_hdr before each packet.
-constexpr size_t kSourceAt = kHeaderBytes + 12;  // The source address of IPv4.
 constexpr size_t kPacketBytesMax = 66 << 10;
 constexpr int kReadsPerTurn = 16;  // More would delay the packets that are due.
 // With a new value for each packet, a busy uplink would always have the longest delay.
@@ -50,19 +50,19 @@ struct Shape {
 // Owns the packets of one source that are under way.
 class Uplink {
  public:
-  void Accept(const Shape& shape, const char* packet, size_t bytes) {
+  // Each segment can be lost, as on a wire. Otherwise a sender with larger writes would lose fewer
+  // packets for the same bytes. Neighbors that pass stay joined, which saves CPU time.
+  void Accept(const Shape& shape, const Segments& segments) {
     const double now_ms = NowMs();
-    if (busy_until_ms_ > now_ms + shape.queue_ms || drand48() < shape.loss) return;
-    busy_until_ms_ = std::max(busy_until_ms_, now_ms);
-    if (shape.mbit > 0) {
-      busy_until_ms_ += static_cast<double>(bytes - kHeaderBytes) * 8 / (shape.mbit * 1e3);
-    }
     if (now_ms >= next_jitter_ms_) {
       jitter_share_ = drand48();
       next_jitter_ms_ = now_ms + kJitterPeriodMs;
     }
     const double delay_ms = shape.round_trip_ms / 2 + jitter_share_ * shape.jitter_ms;
-    packets_.push_back({busy_until_ms_ + delay_ms, std::string(packet, bytes)});
+    for (size_t begin = 0, end = 0; begin < segments.count(); begin = ++end) {
+      while (end < segments.count() && Admit(shape, now_ms, segments.BytesOf(end))) ++end;
+      if (end > begin) packets_.push_back({busy_until_ms_ + delay_ms, segments.Join(begin, end)});
+    }
   }
 
   // Writes the packets that are due. Returns when it must be called again.
@@ -84,6 +84,14 @@ class Uplink {
     std::string bytes;
   };
 
+  // Reserves the uplink for a segment, or returns false if that is dropped.
+  bool Admit(const Shape& shape, double now_ms, size_t bytes) {
+    if (busy_until_ms_ > now_ms + shape.queue_ms || drand48() < shape.loss) return false;
+    busy_until_ms_ = std::max(busy_until_ms_, now_ms);
+    if (shape.mbit > 0) busy_until_ms_ += static_cast<double>(bytes) * 8 / (shape.mbit * 1e3);
+    return true;
+  }
+
   std::deque<Packet> packets_;
   double busy_until_ms_ = 0;
   double jitter_share_ = 0;
@@ -104,9 +112,9 @@ void ReadPackets(int device, const Shape& shape, Uplinks* uplinks) {
   for (int i = 0; i < kReadsPerTurn; ++i) {
     uint32_t source = 0;
     const ssize_t bytes = read(device, packet, sizeof packet);
-    if (bytes < static_cast<ssize_t>(kSourceAt + sizeof source)) return;
-    std::memcpy(&source, packet + kSourceAt, sizeof source);
-    (*uplinks)[source].Accept(shape, packet, static_cast<size_t>(bytes));
+    if (bytes < static_cast<ssize_t>(Segments::kSourceAt + sizeof source)) return;
+    std::memcpy(&source, packet + Segments::kSourceAt, sizeof source);
+    (*uplinks)[source].Accept(shape, Segments({packet, static_cast<size_t>(bytes)}));
   }
 }
 
