@@ -1,7 +1,7 @@
 #ifndef HAWSER_BENCH_REPLICATION_OVERVIEW_H_
 #define HAWSER_BENCH_REPLICATION_OVERVIEW_H_
 
-// The workloads of --overview, which tools/benchmark runs if it has no arguments.
+// The workloads of --overview.
 
 #include <string>
 #include <vector>
