@@ -44,6 +44,7 @@
 #include "adapters/nuraft/internal/responses.h"
 #include "adapters/nuraft/internal/sender.h"
 #include "adapters/nuraft/internal/servers.h"
+#include "adapters/nuraft/internal/slow_appends.h"
 #include "adapters/nuraft/internal/snapshots.h"
 #include "adapters/nuraft/internal/timers.h"
 #include "adapters/nuraft/lease.h"
@@ -266,7 +267,8 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
         responses_(&options_, metadata_),
         sender_(&options_, &peers_),
         servers_(&options_, metadata_, &loop_, large_responses_.get(), &own_timers_),
-        large_requests_(&options_, &servers_, &own_timers_) {}
+        large_requests_(&options_, &servers_, &own_timers_),
+        slow_appends_(&servers_, &own_timers_) {}
 
   // Implements Create. `listens_at_endpoint` is true unless the application has set listen_address.
   static absl::StatusOr<std::shared_ptr<NuRaftTransport>> Open(
@@ -303,6 +305,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     large_responses_->SetTransport(transport_.get());
     absl::Status status = servers_.Init(transport_.get());
     status.Update(servers_.Confirm(kNuRaftAppendsEndpoint, EncodeNuRaftLimits(options_)));
+    status.Update(slow_appends_.Init(transport_.get()));
     EndpointOptions endpoint;
     endpoint.provisional = true;
     status.Update(transport_->RegisterContentEndpoint(
@@ -479,6 +482,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
             NuRaftLimitPreVote(*params, &peers_, peer, &own_timers_, std::move(out->finish));
       }
     }
+    slow_appends_.Watch(out.get());
     // Only forwarded requests have no source.
     if (request->get_src() != 0 || WatchForwarded(out, when_done)) sender_.Send(out);
   }
@@ -532,6 +536,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   NuRaftSender sender_;
   NuRaftServers servers_;
   NuRaftLargeRequests large_requests_;
+  NuRaftSlowAppends slow_appends_;
 };
 
 // Connects the raft_server of one Raft group through a NuRaftTransport. The application must call

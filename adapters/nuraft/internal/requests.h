@@ -3,6 +3,7 @@
 
 // Passes requests of other servers to NuRaft, and sends its responses.
 
+#include <atomic>
 #include <cstdint>
 #include <exception>
 #include <libnuraft/nuraft.hxx>
@@ -107,8 +108,9 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
   // Restarts the election timer of `server` if `from` is its leader in `term`.
   void OnProgress(const ::nuraft::ptr<::nuraft::raft_server>& server, NodeId from, uint64_t term) {
     OneThread* const thread = ThreadFor(::nuraft::append_entries_request);
-    if (!Start(thread)) return;
+    if (!Start(thread) || progress_waits_.exchange(true)) return;
     Enqueue(thread, [this, server, from, term] {
+      progress_waits_ = false;
       if (server->get_term() != term || NuRaftNode(server->get_leader()) != from) return;
       Try([&] { server->restart_election_timer(); });
     });
@@ -304,6 +306,7 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
   NuRaftLoop& loop_;
   NuRaftRefusals refusals_;
   NuRaftSessions sessions_;
+  std::atomic<bool> progress_waits_{false};  // Bounds the work behind a stalled log store.
   // Each thread starts with its first request.
   std::unique_ptr<OneThread> worker_;
   std::unique_ptr<OneThread> appends_;

@@ -228,6 +228,11 @@ class NuRaftServers {
     const std::shared_ptr<NuRaftVoter> voter = Find(group).voter;
     return voter == nullptr || voter->MayVote(request);
   }
+  bool Leads(GroupId group, uint64_t term) const {
+    const ::nuraft::ptr<::nuraft::raft_server> server = Find(group).server;
+    return server != nullptr && !NuRaftInternals::HasEnded(*server) && server->is_leader() &&
+           server->get_term() == term;
+  }
   bool HasLease(GroupId group) const {
     const Member member = Find(group);
     return member.server != nullptr && member.lease->Holds(*member.server);

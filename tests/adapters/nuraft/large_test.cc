@@ -1,6 +1,7 @@
 // Tests requests and responses above message_bytes_max.
 
 #include <gtest/gtest.h>
+#include <sys/socket.h>
 
 #include <atomic>
 #include <cstddef>
@@ -71,9 +72,10 @@ class NuRaftLargeTest : public GroupCluster {
     StartNode(1);
     ASSERT_TRUE(Until([&] { return Send(NewClient(), MakeAppend(0, 8)).get() == "2"; }));
   }
-  uint64_t LargeCallsTo(int id) {
+  uint64_t LargeCallsTo(int id) { return CallsTo(id, kNuRaftLargeRequestEndpoint); }
+  uint64_t CallsTo(int id, absl::string_view endpoint) {
     for (const EndpointStatus& each : nodes_[id].transport->transport()->Describe().endpoints) {
-      if (each.name == kNuRaftLargeRequestEndpoint) return each.calls;
+      if (each.name == endpoint) return each.calls;
     }
     return 0;
   }
@@ -244,6 +246,49 @@ TEST_F(NuRaftLargeTest, SlowEntryCausesNoElectionAndOtherGroupsCommit) {
   EXPECT_TRUE(CatchesUp(2, 1) && CatchesUp(3, 1));
   EXPECT_EQ(At(1, 2).raft->get_term(), At(2, 1).raft->get_term());
   EXPECT_EQ(2u, LargeCallsTo(2) + LargeCallsTo(3));
+}
+
+// Three servers on a network on which an append of kSlowBytes takes longer than an election
+// timeout.
+class NuRaftSlowAppendTest : public NuRaftLargeTest {
+ protected:
+  static constexpr size_t kSlowBytes = 6 << 20;
+
+  void StartSlowGroup() {
+    params_.leadership_expiry_ = 20000;
+    params_.with_hb_interval(100);
+    StartGroups(1, 1);
+    ASSERT_TRUE(Write(1, 8) && CatchesUp(2, 1) && CatchesUp(3, 1));
+    for (const int id : {2, 3}) {
+      nuraft::raft_params params = At(id, 1).raft->get_current_params();
+      At(id, 1).raft->update_params(
+          params.with_election_timeout_lower(1000).with_election_timeout_upper(1200));
+    }
+    const uint32_t bytes_per_s = kSlowBytes / 4;
+    for (int socket = 0; socket < 1024; ++socket) {
+      setsockopt(socket, SOL_SOCKET, SO_MAX_PACING_RATE, &bytes_per_s, sizeof bytes_per_s);
+    }
+  }
+};
+
+TEST_F(NuRaftSlowAppendTest, CausesNoElection) {
+  StartSlowGroup();
+  const uint64_t term = At(1, 1).raft->get_term();
+  EXPECT_TRUE(Write(1, kSlowBytes) && Write(1, 8));
+  EXPECT_TRUE(CatchesUp(2, 1) && CatchesUp(3, 1));
+  EXPECT_EQ(term, At(2, 1).raft->get_term());
+  EXPECT_EQ(0u, LargeCallsTo(2) + LargeCallsTo(3));
+}
+
+TEST_F(NuRaftSlowAppendTest, DoesNotDelayTheElectionAfterItsLeaderHasResigned) {
+  StartSlowGroup();
+  const uint64_t term = At(1, 1).raft->get_term();
+  auto slow = std::async(std::launch::async, [this] { return Write(1, 3 * kSlowBytes); });
+  ASSERT_TRUE(Until([&] { return CallsTo(2, kNuRaftSlowAppendEndpoint) > 0; }));
+  At(1, 1).raft->yield_leadership(/*immediate_yield=*/true);
+  EXPECT_TRUE(Until([&] { return At(2, 1).raft->get_term() > term; }));
+  // The whole append would take 12 s, and about 40 notices.
+  EXPECT_LE(CallsTo(2, kNuRaftSlowAppendEndpoint), 5u);
 }
 
 // A node without the endpoints for content.
