@@ -82,6 +82,7 @@ PathProperties FakeLink::path() const {
   if (const auto other = other_.lock()) path.delivered_bytes = other->arrived_bytes_;
   path.undelivered_bytes = sent_bytes_ - std::min(sent_bytes_, path.delivered_bytes);
   path.is_starting = stuck_until_ns_ == 0;
+  if (provider_->network_->proxied()) return path;
   if (now_ns < stuck_since_ns_ || now_ns >= stuck_until_ns_) return path;
   path.has_packets_in_flight = path.backs_off = true;
   path.machine_silent_ms = (now_ns - stuck_since_ns_) / kMs;

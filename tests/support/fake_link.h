@@ -143,6 +143,9 @@ class FakeNetwork final : public Clock {
   // nodes behave as towards a peer without the feature RESUME.
   void set_resumable(bool resumable) { resumable_ = resumable; }
   bool resumable() const { return resumable_; }
+  // Sets whether a proxy acknowledges all packets, so that TCP reports no delay or loss.
+  void set_proxied(bool proxied) { proxied_ = proxied; }
+  bool proxied() const { return proxied_; }
   // Sets whether dialing `to` fails.
   void RefuseDials(const std::string& to, bool refuse);
 
@@ -187,6 +190,7 @@ class FakeNetwork final : public Clock {
   uint64_t connections_ = 0;
   uint64_t dials_ = 0;
   bool resumable_ = true;
+  bool proxied_ = false;
   FakeFaults* faults_ = nullptr;
   std::map<std::pair<std::string, std::string>, Path> paths_;
   std::map<std::string, bool> refused_dials_;

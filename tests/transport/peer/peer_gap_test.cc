@@ -211,6 +211,33 @@ TEST(PeerGapCasesTest, HandshakeThatThePeerHasGivenUpDoesNotPreventDialing) {
   EXPECT_GT(cases, 0);
 }
 
+// Stalls the connections up to `last_old`, and delays the next CONTROL(Resume).
+struct SlowMove : FakeFaults {
+  FrameFate OnFrame(const FrameWay& way, std::string* frame) override {
+    if (way.connection <= last_old) return {20000 * kMs};
+    return {FrameTypeOf(frame->data()) == FrameType::kControl ? std::exchange(resume_ns, 0) : 0};
+  }
+
+  uint64_t last_old = 0;
+  int64_t resume_ns = 0;
+};
+
+TEST(PeerGapCasesTest, RefusedHandshakeDoesNotEndASlowMove) {
+  GapPair pair(/*round_trip_us=*/10000);
+  FakeNetwork& network = pair.cluster.network;
+  SlowMove fault;
+  network.set_proxied(true);
+  network.set_faults(&fault);
+  // After two moves, a node has so much patience that it refuses its own next handshake.
+  for (const int64_t resume_ms : {0, 1500}) {
+    fault.last_old = network.connections();
+    fault.resume_ns = resume_ms * kMs;
+    pair.SendFor(5000);
+  }
+  network.set_faults(nullptr);
+  pair.ExpectNothingLost();
+}
+
 TEST(PeerGapCasesTest, FirstCallOnANewConnectionNeedsThreeRoundTrips) {
   FakeCluster cluster;
   cluster.network.SetDelay(FakeAddress(1), FakeAddress(2), 50 * kMs);
