@@ -230,8 +230,8 @@ class NuRaftServers {
   }
   bool Leads(GroupId group, uint64_t term) const {
     const ::nuraft::ptr<::nuraft::raft_server> server = Find(group).server;
-    return server != nullptr && !NuRaftInternals::HasEnded(*server) && server->is_leader() &&
-           server->get_term() == term;
+    return server != nullptr && !NuRaftInternals::HasEnded(*server) &&
+           server->get_leader() == server->get_id() && server->get_term() == term;
   }
   bool HasLease(GroupId group) const {
     const Member member = Find(group);

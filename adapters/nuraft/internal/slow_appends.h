@@ -3,12 +3,13 @@
 
 // Keeps a follower from starting an election while an append is on its way to it.
 
-#include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <libnuraft/nuraft.hxx>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
-#include <string>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -26,10 +27,10 @@ namespace hawser {
 // A request is the NuRaftContentHeader of an append that has no response yet.
 inline constexpr char kNuRaftSlowAppendEndpoint[] = "nuraft/slow";
 
-// Outside of its stream mode, NuRaft sends no heartbeats to a follower while an append is open. A
+// NuRaft sends no heartbeats while an append is open, or in its stream mode only behind it. A
 // batch can take longer than the election timeout, for example on a new connection. This class
 // sends notices in their place, which restart the follower's election timer and renew no lease.
-// They end if one gets no response. Each NuRaftTransport owns one instance.
+// A notice waits for the response to the previous one. Each NuRaftTransport owns one instance.
 //
 // Threads: Watch can be called on any thread.
 class NuRaftSlowAppends {
@@ -63,50 +64,88 @@ class NuRaftSlowAppends {
     if (request.get_type() != ::nuraft::append_entries_request) return;
     const uint64_t bytes = NuRaftEntryBytes(request);
     if (bytes <= kQuickBytesMax) return;
-    const std::optional<::nuraft::raft_params> params = servers_.Parameters(out->call.group);
-    if (!params.has_value() || params->max_log_gap_in_stream_ > 0) return;
-    const auto append = std::make_shared<Append>();
-    append->follower = out->call.node;
-    append->header = {out->call.group, request.get_type(), request.get_term(), bytes};
-    append->interval_ms = params->heart_beat_interval_;
-    out->finish = [this, append, first = Schedule(append),
-                   finish = std::move(out->finish)](const CallResult& result) mutable {
-      append->is_open = false;
-      timers_.cancel(first);
+    const Follower follower = {out->call.node, out->call.group};
+    out->finish = [this, follower, finish = std::move(out->finish)](const CallResult& result) {
+      OnEnd(follower);
       finish(result);
     };
+    const std::lock_guard<std::mutex> lock(mu_);
+    const auto [found, is_new] = appends_.try_emplace(follower);
+    Appends& appends = found->second;
+    appends.last = {out->call.group, request.get_type(), request.get_term(), bytes};
+    if (appends.open++ == 0) appends.since = Clock::now();
+    if (is_new) Schedule(follower, kLookMs);
   }
 
  private:
+  using Clock = std::chrono::steady_clock;
+  using Follower = std::pair<NodeId, GroupId>;
+
   // TCP sends this much without waiting for an acknowledgement, so no notice could overtake it.
   static constexpr uint64_t kQuickBytesMax = 14 * 1024;
+  // When to look at appends without knowing the heartbeat interval of their group.
+  static constexpr int32_t kLookMs = 50;
 
-  struct Append {
-    NodeId follower = 0;
-    NuRaftContentHeader header;
-    int32_t interval_ms = 0;
-    std::atomic<bool> is_open{true};
+  struct Appends {
+    int open = 0;
+    Clock::time_point since;  // Since when they wait without a response to any of them.
+    NuRaftContentHeader last{};
   };
 
-  ::nuraft::ptr<::nuraft::delayed_task> Schedule(const std::shared_ptr<Append>& append) {
-    ::nuraft::ptr<::nuraft::delayed_task> task =
-        std::make_shared<NuRaftTask>([this, append] { Notify(append); });
-    timers_.schedule(task, append->interval_ms);
-    return task;
+  // Applies NuRaft's rule, because a leader whose disk stalls cannot step down by itself.
+  static bool HasExpired(const ::nuraft::raft_params& params, int32_t waited_ms) {
+    if (params.leadership_expiry_ < 0) return false;
+    if (params.leadership_expiry_ > 0) return waited_ms > params.leadership_expiry_;
+    return waited_ms > int64_t{params.heart_beat_interval_} *
+                           ::nuraft::raft_server::get_raft_limits().leadership_limit_;
   }
 
-  void Notify(const std::shared_ptr<Append>& append) {
-    if (!append->is_open || !servers_.Leads(append->header.group, append->header.term)) return;
-    const auto done = [this, append](const CallResult& result) {
-      if (result.status == CallStatus::kOk) Schedule(append);
+  void OnEnd(const Follower& follower) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    Appends& appends = appends_.at(follower);
+    --appends.open;
+    appends.since = Clock::now();
+  }
+
+  void Schedule(const Follower& follower, int32_t delay_ms) {
+    ::nuraft::ptr<::nuraft::delayed_task> task =
+        std::make_shared<NuRaftTask>([this, follower] { Look(follower); });
+    timers_.schedule(task, delay_ms);
+  }
+
+  // Returns the appends to `follower`. Forgets it, and returns nothing, if none is open.
+  std::optional<Appends> FindOpen(const Follower& follower) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    if (const Appends& appends = appends_.at(follower); appends.open > 0) return appends;
+    appends_.erase(follower);
+    return std::nullopt;
+  }
+
+  void Look(const Follower& follower) {
+    const std::optional<Appends> appends = FindOpen(follower);
+    if (!appends.has_value()) return;
+    const std::optional<::nuraft::raft_params> params = servers_.Parameters(follower.second);
+    if (!params.has_value()) return Schedule(follower, kLookMs);
+    const int32_t interval_ms = params->heart_beat_interval_;
+    const auto waited_ms =
+        static_cast<int32_t>((Clock::now() - appends->since) / std::chrono::milliseconds(1));
+    if (waited_ms < interval_ms) return Schedule(follower, interval_ms - waited_ms);
+    if (HasExpired(*params, waited_ms) || !servers_.Leads(follower.second, appends->last.term)) {
+      return Schedule(follower, interval_ms);
+    }
+    const auto done = [this, follower, interval_ms](const CallResult&) {
+      Schedule(follower, interval_ms);
     };
-    transport_->Call(append->follower, kNuRaftSlowAppendEndpoint, append->header.Encode(),
+    transport_->Call(follower.first, kNuRaftSlowAppendEndpoint, appends->last.Encode(),
                      absl::InfiniteFuture(), done, Lane::kUrgent);
   }
 
   NuRaftServers& servers_;
   NuRaftTimers& timers_;
   Transport* transport_ = nullptr;
+  std::mutex mu_;
+  // Each entry has one scheduled Look, or one open notice. Guarded by mu_.
+  std::map<Follower, Appends> appends_;
 };
 
 }  // namespace hawser

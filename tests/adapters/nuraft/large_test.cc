@@ -250,12 +250,13 @@ TEST_F(NuRaftLargeTest, SlowEntryCausesNoElectionAndOtherGroupsCommit) {
 
 // Three servers on a network on which an append of kSlowBytes takes longer than an election
 // timeout.
-class NuRaftSlowAppendTest : public NuRaftLargeTest {
+class NuRaftSlowAppendTest : public NuRaftLargeTest, public testing::WithParamInterface<int> {
  protected:
   static constexpr size_t kSlowBytes = 6 << 20;
 
-  void StartSlowGroup() {
-    params_.leadership_expiry_ = 20000;
+  void StartSlowGroup(int expiry_ms = 20000) {
+    params_.leadership_expiry_ = expiry_ms;
+    params_.max_log_gap_in_stream_ = GetParam();
     params_.with_hb_interval(100);
     StartGroups(1, 1);
     ASSERT_TRUE(Write(1, 8) && CatchesUp(2, 1) && CatchesUp(3, 1));
@@ -271,7 +272,9 @@ class NuRaftSlowAppendTest : public NuRaftLargeTest {
   }
 };
 
-TEST_F(NuRaftSlowAppendTest, CausesNoElection) {
+INSTANTIATE_TEST_SUITE_P(StreamGaps, NuRaftSlowAppendTest, testing::Values(0, 1000));
+
+TEST_P(NuRaftSlowAppendTest, CausesNoElection) {
   StartSlowGroup();
   const uint64_t term = At(1, 1).raft->get_term();
   EXPECT_TRUE(Write(1, kSlowBytes) && Write(1, 8));
@@ -280,7 +283,7 @@ TEST_F(NuRaftSlowAppendTest, CausesNoElection) {
   EXPECT_EQ(0u, LargeCallsTo(2) + LargeCallsTo(3));
 }
 
-TEST_F(NuRaftSlowAppendTest, DoesNotDelayTheElectionAfterItsLeaderHasResigned) {
+TEST_P(NuRaftSlowAppendTest, DoesNotDelayTheElectionAfterItsLeaderHasResigned) {
   StartSlowGroup();
   const uint64_t term = At(1, 1).raft->get_term();
   auto slow = std::async(std::launch::async, [this] { return Write(1, 3 * kSlowBytes); });
@@ -289,6 +292,16 @@ TEST_F(NuRaftSlowAppendTest, DoesNotDelayTheElectionAfterItsLeaderHasResigned) {
   EXPECT_TRUE(Until([&] { return At(2, 1).raft->get_term() > term; }));
   // The whole append would take 12 s, and about 40 notices.
   EXPECT_LE(CallsTo(2, kNuRaftSlowAppendEndpoint), 5u);
+}
+
+TEST_P(NuRaftSlowAppendTest, ProtectsABlockedLeaderOnlyUntilItsLeadershipExpires) {
+  StartSlowGroup(/*expiry_ms=*/0);  // 20 heartbeats.
+  const uint64_t term = At(1, 1).raft->get_term();
+  auto slow = std::async(std::launch::async, [this] { return Write(1, 3 * kSlowBytes); });
+  ASSERT_TRUE(Until([&] { return CallsTo(2, kNuRaftSlowAppendEndpoint) > 0; }));
+  const NuRaftInternals blocked(At(1, 1).raft.get());
+  EXPECT_TRUE(Until([&] { return At(2, 1).raft->get_term() > term; }));
+  EXPECT_LE(CallsTo(2, kNuRaftSlowAppendEndpoint), 20u);
 }
 
 // A node without the endpoints for content.
