@@ -66,7 +66,7 @@ class NuRaftSlowAppends {
     if (bytes <= kQuickBytesMax) return;
     const Follower follower = {out->call.node, out->call.group};
     out->finish = [this, follower, finish = std::move(out->finish)](const CallResult& result) {
-      OnEnd(follower);
+      OnEnd(follower, result);
       finish(result);
     };
     const std::lock_guard<std::mutex> lock(mu_);
@@ -100,11 +100,11 @@ class NuRaftSlowAppends {
                            ::nuraft::raft_server::get_raft_limits().leadership_limit_;
   }
 
-  void OnEnd(const Follower& follower) {
+  void OnEnd(const Follower& follower, const CallResult& result) {
     const std::lock_guard<std::mutex> lock(mu_);
     Appends& appends = appends_.at(follower);
     --appends.open;
-    appends.since = Clock::now();
+    if (result.status == CallStatus::kOk) appends.since = Clock::now();
   }
 
   void Schedule(const Follower& follower, int32_t delay_ms) {
