@@ -44,6 +44,9 @@ bool PeerDialer::Dial() {
     dialer_->Postpone(turn_->now_ns() + DialOrder::kStepNs);
     return false;
   }
+  if (Session* const old = links_->link(LinkKind::kGrpc); old != nullptr && old->attached()) {
+    old->gap().OnDial(GapPathOf(old->frames().link()->path()));
+  }
   const std::string address = dialer_->NextAddress(turn_->now_ns());
   dialer_->set_attempt(shared_->sessions->Dial(peer_, address));
   dialer_->ScheduleRepeat(turn_->now_ns());

@@ -186,15 +186,6 @@ void Session::OnGoaway(absl::string_view body) {
       known != nullptr && !closed_as_idle_) {
     shared_->handler->OnRefused(node_, reason, text);
   }
-  // The peer keeps the connection that it has, so it has given up its earlier attempts as well. An
-  // outage can delay their ends for seconds, in which this node could not dial. If the link is
-  // silent here, the peer may have moved it to one of them.
-  if (reason == CloseReason::kTieLost && state_ == SessionState::kDeciding && known != nullptr) {
-    const Session* const kept = LinkToResume();
-    if (kept != nullptr && !kept->role.replacement.doubtful()) {
-      shared_->sessions->CloseOvertakenBy(this);
-    }
-  }
   // The peer has closed the link, so it receives no GOAWAY.
   Link* const link = ReleaseLink();
   Close(reason, absl::StrCat("the peer closed the link: ", text));

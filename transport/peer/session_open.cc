@@ -148,10 +148,6 @@ void Session::Obey(Verdict verdict) {
       timeout_.Start(kDoubtNs);
       return;
     case Verdict::kRefuse:
-      // With kTieLost, the peer could close the connection to which the link is moving.
-      if (const Session* old = LinkToResume(); old != nullptr && old->resumption_.awaits_peer()) {
-        return Close(CloseReason::kReplaced, "the link is moving to another connection");
-      }
       return Close(CloseReason::kTieLost, "there is another link between the two nodes");
     case Verdict::kDrained:
       return Close(CloseReason::kDrained, "the application of this node has drained the peer");

@@ -47,6 +47,9 @@ class GapWatch {
     return late_ ? kNever : late_ns;
   }
 
+  // Records the start of a handshake. What was delivered before, for example between two gaps, does
+  // not show a recovery: TCP then reports no backoff, although its next timeout is as long.
+  void OnDial(const Path& path) { path_.delivered_bytes = path.delivered_bytes; }
   // Ends the lateness of a link on which bytes pass in both directions again. Returns true if so.
   bool CheckRecovery(int64_t silent_ns, const Path& path) {
     const bool sends = path.delivered_bytes > path_.delivered_bytes && !path.backs_off;

@@ -177,40 +177,6 @@ TEST(PeerGapCasesTest, HandshakeIsRepeatedAlthoughAPongHasArrivedBetweenTwoGaps)
   });
 }
 
-// Delays the first GOAWAY, as a second gap would.
-struct LateGoaway : FakeFaults {
-  FrameFate OnFrame(const FrameWay& /*way*/, std::string* frame) override {
-    FrameFate fate;
-    if (FrameTypeOf(frame->data()) == FrameType::kGoaway && ++goaways == 1) {
-      fate.extra_delay_ns = 10000 * kMs;
-    }
-    return fate;
-  }
-
-  int goaways = 0;
-};
-
-TEST(PeerGapCasesTest, HandshakeThatThePeerHasGivenUpDoesNotPreventDialing) {
-  int cases = 0;
-  ForEachLatePong(/*both_arrive=*/true, [&cases](GapPair* pair, int64_t back_ms) {
-    FakeNetwork& network = pair->cluster.network;
-    LateGoaway fault;
-    network.set_faults(&fault);
-    pair->SendFor(1000);
-    network.HoldUp(FakeAddress(1), FakeAddress(2), network.now_ns() + (back_ms - 10) * kMs);
-    network.HoldUp(FakeAddress(2), FakeAddress(1), network.now_ns() + back_ms * kMs);
-    pair->SendFor(1000);
-    network.set_faults(nullptr);
-    if (fault.goaways != 2 || pair->connects() != 1) return;
-    ++cases;  // Node 1 has given up two handshakes, and node 2 knows it only of the second one.
-    pair->nodes[0]->UpdatePeer(2, {});
-    pair->nodes[1]->UpdatePeer(1, {FakeAddress(1)});
-    pair->Gap(800);
-    EXPECT_LE(pair->MeasureResumeMs(), 300);
-  });
-  EXPECT_GT(cases, 0);
-}
-
 // Stalls the connections up to `last_old`, and delays the next CONTROL(Resume).
 struct SlowMove : FakeFaults {
   FrameFate OnFrame(const FrameWay& way, std::string* frame) override {

@@ -43,6 +43,17 @@ TEST(GapWatchTest, LateLinkRecoversOnlyIfBothDirectionsAdvance) {
   EXPECT_EQ(LateAfterMs(&watch, 10000), 60);
 }
 
+TEST(GapWatchTest, BytesThatWereDeliveredBetweenTwoGapsAreNoRecovery) {
+  GapWatch watch;
+  ASSERT_EQ(LateAfterMs(&watch, 10000), 60);
+  GapWatch::Path path;
+  path.delivered_bytes = 1000;
+  watch.OnDial(path);
+  EXPECT_FALSE(watch.CheckRecovery(kMs, path));
+  ++path.delivered_bytes;
+  EXPECT_TRUE(watch.CheckRecovery(kMs, path));
+}
+
 TEST(GapWatchTest, SilentProcessOnARespondingMachineIsNotLate) {
   GapWatch watch;
   EXPECT_EQ(LateAfterMs(&watch, /*ack_interval_ms=*/45), -1);
