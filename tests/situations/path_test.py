@@ -20,7 +20,8 @@ def tcp_packet(begin: int, end: int) -> bytes:
 
     data = b"".join(bytes([number]) * 1000 for number in range(begin, end))
     addresses = bytes([10, 0, 0, 1, 10, 0, 0, 2])
-    offload = struct.pack("=BBHHHH", 1, end - begin > 1, 40, 1000, 20, 16)
+    head_bytes = 2040 if end - begin == 40 else 40  # The kernel can count data too.
+    offload = struct.pack("=BBHHHH", 1, end - begin > 1, head_bytes, 1000, 20, 16)
     ip = struct.pack(">BxH4xBB", 0x45, 40 + len(data), 64, 6)
     ip += struct.pack(">H", 0xFFFF - total(ip + addresses)) + addresses
     tcp = struct.pack(">4xi4xBB2xH2x", 1000 * (begin - 20), 0x50, 0x10 + (end == 40),

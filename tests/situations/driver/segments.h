@@ -38,6 +38,9 @@ class Segments {
     std::string part(packet_.substr(0, data_at_));
     part += DataOf(begin, end);
     if (end - begin == 1) part[kOffloadAt] = 0;
+    // The kernel's value can include data, and so exceed the part.
+    const auto head_bytes = static_cast<uint16_t>(data_at_ - kIpAt);
+    std::memcpy(part.data() + kHeadBytesAt, &head_bytes, sizeof head_bytes);
     Store(part.size() - kIpAt, kIpLengthAt, 2, &part);
     Store(0, kIpChecksumAt, 2, &part);
     Store(~Sum(0, part, kIpAt, tcp_at_), kIpChecksumAt, 2, &part);
@@ -53,6 +56,7 @@ class Segments {
 
  private:
   static constexpr size_t kOffloadAt = 1;
+  static constexpr size_t kHeadBytesAt = 2;
   static constexpr size_t kSegmentBytesAt = 4;
   static constexpr size_t kIpLengthAt = kIpAt + 2;
   static constexpr size_t kIpChecksumAt = kIpAt + 10;
