@@ -82,7 +82,7 @@ class GapWatch {
   static constexpr int64_t kHandshakeRoundTrips = 4;
 
   int64_t unanswered_ns_ = kNever;  // Since when packets are known to wait for an acknowledgement.
-  Path path_;                       // At the last Look with packets in flight.
+  Path path_;                       // At the last Look with packets in flight; see also OnDial.
   int moves_ = 0;                   // Since the last PONG.
   bool late_ = false;
 };
