@@ -114,7 +114,7 @@ void ReadPackets(int device, const Shape& shape, Uplinks* uplinks) {
     const ssize_t bytes = read(device, packet, sizeof packet);
     if (bytes < static_cast<ssize_t>(Segments::kSourceAt + sizeof source)) return;
     std::memcpy(&source, packet + Segments::kSourceAt, sizeof source);
-    (*uplinks)[source].Accept(shape, Segments({packet, static_cast<size_t>(bytes)}));
+    (*uplinks)[source].Accept(shape, Segments(packet, static_cast<size_t>(bytes)));
   }
 }
 
