@@ -73,7 +73,8 @@ def generate(program: str) -> str:
         ".SH COMMANDS", *(_command(program, *row) for row in _COMMAND.findall(commands)),
         ".SH FLAGS", *(_flag(*flag) for flag in flags),
         ".SH EXIT STATUS", _roff(exit_codes),
-        ".SH SEE ALSO", "operating.md and troubleshooting.md in the manual of Hawser", ""])
+        ".SH SEE ALSO", "operating.md and troubleshooting.md in the manual of Hawser,",
+        "which the Debian package libhawser-dev contains", ""])
 
 
 def main() -> None:
