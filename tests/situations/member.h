@@ -81,7 +81,7 @@ Enum StreamOrOn(int64_t /*fallback*/) {
   return Enum::kOn;
 }
 
-// Sets one of the options that the soak chooses. C++ has no function that takes their names.
+// Sets one of the options that the drivers choose. C++ has no function that takes their names.
 inline void SetOption(const std::string& name, const std::string& value, Options* options) {
   std::map<std::string, bool*> flags = {{"checksums", &options->checksums}};
 #if __has_include("hawser/transport/election.h")  // Version 0.1 has neither.
@@ -94,6 +94,7 @@ inline void SetOption(const std::string& name, const std::string& value, Options
       {"message_bytes_max", &options->message_bytes_max},
       {"peer_silent_ms", &options->peer_silent_ms},
       {"rdma_receive_slots", &options->rdma_receive_slots},
+      {"rdma_retry_ms_max", &options->tuning.rdma_retry_ms_max},
       {"rdma_slot_bytes", &options->rdma_slot_bytes},
       {"receive_window_bytes", &options->receive_window_bytes}};
   std::map<std::string, uint64_t*> large_numbers = {

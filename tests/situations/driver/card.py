@@ -19,7 +19,10 @@ class Card:
 
     def environment(self) -> dict[str, str]:
         """Returns the variables that give the card to a process."""
-        return {"LD_PRELOAD": str(self._library), "HAWSER_CARD": self._directory.name}
+        # On a busy machine, the card often loses a comparison with TCP on the same host. With the
+        # default delay, a link would get too few comparisons before the deadline of a check.
+        return {"LD_PRELOAD": str(self._library), "HAWSER_CARD": self._directory.name,
+                "MEMBER_OPTIONS": "rdma_retry_ms_max=1000"}
 
     @contextmanager
     def cut(self) -> Iterator[None]:

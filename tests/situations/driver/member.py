@@ -158,8 +158,9 @@ class Member:
         environment = {**os.environ, "TMPDIR": str(self.temporary),
                        "LD_LIBRARY_PATH": ":".join(filter(None, libraries)),
                        "MEMBER_LOG": self.program.log,
-                       "MEMBER_COMPRESSION": self.program.compression, **self.program.variables,
-                       **(self.program.card.environment() if self.program.card else {})}
+                       "MEMBER_COMPRESSION": self.program.compression,
+                       **(self.program.card.environment() if self.program.card else {}),
+                       **self.program.variables}
         if self.program.fast_election != "off":
             environment["MEMBER_FAST_ELECTION"] = self.program.fast_election
         if self.program.election_ms:
