@@ -67,6 +67,7 @@ class Draw:
 TYPES: dict[str, Any] = {each.name: each.type for each in fields(Draw) if each.name != "seed"}
 CHOICES = {"tcp": ("cubic", "bbr"), "log": ("memory", "disk"), "tls": (0, 1), "event": EVENTS}
 POSITIVE = ("mbit", "queue_ms", "entry_bytes", "clients", "per_s", "seconds")
+SHARE = "a share, such as 0.01 for 1%"
 
 
 def parse(raft: Raft, texts: list[str]) -> Fixed:
@@ -78,14 +79,15 @@ def parse(raft: Raft, texts: list[str]) -> Fixed:
         try:
             value = fixed[name] = TYPES[name](word)
         except ValueError:
-            raise ValueError(f"{name} is a number without a unit, not {word!r}") from None
+            kind = SHARE if name == "loss" else "a number without a unit"
+            raise ValueError(f"{name} is {kind}, not {word!r}") from None
         if name in CHOICES:
             if value not in CHOICES[name]:
                 raise ValueError(f"{name} is one of {', '.join(map(str, CHOICES[name]))}")
         elif not 0 <= value < math.inf or (value == 0 and name in POSITIVE):
             raise ValueError(f"{name} cannot be {word}")
     if fixed.get("loss", 0) >= 1:
-        raise ValueError("loss is a share, such as 0.01")
+        raise ValueError(f"loss is {SHARE}")
     if (size := fixed.get("entry_bytes", 8)) % 8 or size > MIB:
         raise ValueError(f"entry_bytes is a multiple of 8 up to {MIB}")
     if fixed.get("sync_ms") and (fixed.get("log") == "memory" or not raft.can_delay_syncs):
