@@ -48,6 +48,8 @@ class Installation(unittest.TestCase):
         release = releases.find(commit)
         if not release:
             self.skipTest(releases.describe_lack(commit))
+        if not releases.can_run(commit, self.raft):
+            self.skipTest(f"release {commit} does not support this {self.raft}")
         member = release.member(self.raft)
         self.assertTrue(member.exists(), f"run tests/situations/releases.py {self.raft}")
         self.situations("other_version", "--other", release.prefix, member)
@@ -58,9 +60,8 @@ class OlderReleases(Installation):
 
     def test_members_of_earlier_releases_work_beside_current_ones(self) -> None:
         for commit in releases.COMMITS[:-1]:
-            if releases.can_run(commit, self.raft):
-                with self.subTest(commit):
-                    self.run_beside(commit)
+            with self.subTest(commit):
+                self.run_beside(commit)
 
 
 class Cluster(Installation):

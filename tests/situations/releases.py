@@ -24,6 +24,8 @@ COMMITS = ("03f2413", "b5172b0", "d159e3a")
 OLDEST = COMMITS[0]
 # These releases support only an alpha of openraft.
 CRATE_FEATURES = {OLDEST: "alpha,old-adapter", "b5172b0": "alpha"}
+# Up to this release, the adapter needs get_extra_flags, which NuRaft 3.0.0 lacks.
+LAST_WITHOUT_NURAFT_3_0 = "d159e3a"
 
 MEMBER_SOURCES = ("tests/situations", "examples/many_groups", "bench/openraft")
 # The member of openraft shares this file with the adapter.
@@ -64,7 +66,20 @@ def describe_lack(commit: str) -> str:
     return f"the repository lacks the commit {commit}; a shallow clone needs git fetch --unshallow"
 
 
+def _is_ancestor(commit: str, later: str) -> bool:
+    return subprocess.run(["git", "merge-base", "--is-ancestor", commit, later], cwd=ROOT,
+                          capture_output=True, check=False).returncode == 0
+
+
+def _nuraft_has_extra_flags() -> bool:
+    return "get_extra_flags" in run("g++", "-std=c++17", "-E", "-xc++", os.devnull,
+                                    *(toolchains.flags_for_nuraft() or []),
+                                    "-include", "libnuraft/req_msg.hxx")
+
+
 def can_run(commit: str, raft: str) -> bool:
+    if raft == "nuraft":
+        return not _is_ancestor(commit, LAST_WITHOUT_NURAFT_3_0) or _nuraft_has_extra_flags()
     return raft != "raft-rs" or not commit.startswith(OLDEST)
 
 
@@ -106,10 +121,7 @@ def _install(release: Build) -> None:
 
 
 def _commit_of_example(commit: str) -> str:
-    is_earlier = subprocess.run(
-        ["git", "merge-base", "--is-ancestor", commit, EXAMPLE_COMMIT], cwd=ROOT,
-        capture_output=True, check=False).returncode == 0
-    return EXAMPLE_COMMIT if is_earlier else commit
+    return EXAMPLE_COMMIT if _is_ancestor(commit, EXAMPLE_COMMIT) else commit
 
 
 def _copy_members(release: Build) -> None:
