@@ -15,6 +15,9 @@
 //                                       timers, params);
 //   auto server = nuraft::cs_new<nuraft::raft_server>(context);
 //   (*transport)->listen(server);
+//   ...
+//   server->shutdown();
+//   (*transport)->shutdown();
 
 #include <atomic>
 #include <cstdint>
@@ -42,7 +45,9 @@ namespace hawser {
 //
 // Both transports listen: NuRaft's at the port of the server's endpoint, and Hawser at a port with
 // a fixed distance. A request uses Hawser if its server is connected, and the other transport
-// otherwise. Threads: every method can be called on any thread.
+// otherwise. The application must call shutdown before it releases its last pointer.
+//
+// Threads: every method can be called on any thread.
 class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nuraft::rpc_listener {
  public:
   // The default distance between the two ports of a server.

@@ -4,6 +4,7 @@
 // Finds out which servers of a migrating cluster respond over NuRaft's stock transport.
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <libnuraft/nuraft.hxx>
@@ -39,12 +40,10 @@ class NuRaftStockView : public std::enable_shared_from_this<NuRaftStockView> {
   // Reports the view of `server` repeatedly, until `timers` stop. `transport` must last that long.
   void Report(const ::nuraft::ptr<::nuraft::raft_server>& server, Transport* transport,
               NuRaftTimers* timers) {
-    transport->SetRaftView(ViewOf(*server));
-    ::nuraft::ptr<::nuraft::delayed_task> next =
-        std::make_shared<NuRaftTask>([self = shared_from_this(), server, transport, timers] {
-          self->Report(server, transport, timers);
-        });
-    timers->schedule(next, kIntervalMs);
+    // The tasks must not read the parameters: raft_server::shutdown holds their lock while it
+    // releases its transport, which may then wait for `timers`.
+    result_ms_ = std::max(kResultMs, server->get_current_params().election_timeout_upper_bound_);
+    Repeat(server, transport, timers);
   }
 
  private:
@@ -57,6 +56,16 @@ class NuRaftStockView : public std::enable_shared_from_this<NuRaftStockView> {
   static constexpr int32_t kIntervalMs = 250;
   // How long a result counts, unless the election timeout is longer.
   static constexpr int32_t kResultMs = 3000;
+
+  void Repeat(const ::nuraft::ptr<::nuraft::raft_server>& server, Transport* transport,
+              NuRaftTimers* timers) {
+    transport->SetRaftView(ViewOf(*server));
+    ::nuraft::ptr<::nuraft::delayed_task> next =
+        std::make_shared<NuRaftTask>([self = shared_from_this(), server, transport, timers] {
+          self->Repeat(server, transport, timers);
+        });
+    timers->schedule(next, kIntervalMs);
+  }
 
   void Note(NodeId node, StockContact contact) {
     const std::lock_guard<std::mutex> lock(mu_);
@@ -83,8 +92,7 @@ class NuRaftStockView : public std::enable_shared_from_this<NuRaftStockView> {
     if (HearsLeader(server) && NuRaftNode(server.get_leader()) == node) {
       return StockContact::kReached;
     }
-    const std::chrono::milliseconds age_max(
-        std::max(kResultMs, server.get_current_params().election_timeout_upper_bound_));
+    const std::chrono::milliseconds age_max(result_ms_.load());
     const std::lock_guard<std::mutex> lock(mu_);
     const auto found = results_.find(node);
     if (found != results_.end() && Clock::now() - found->second.time < age_max) {
@@ -94,6 +102,7 @@ class NuRaftStockView : public std::enable_shared_from_this<NuRaftStockView> {
     return server.is_leader() ? StockContact::kLost : StockContact::kUnknown;
   }
 
+  std::atomic<int32_t> result_ms_{kResultMs};
   std::mutex mu_;
   std::map<NodeId, Result> results_;  // Of the last request to each server. Guarded by mu_.
 };

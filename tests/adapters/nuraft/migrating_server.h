@@ -80,10 +80,9 @@ class Server {
     ptr<nuraft::state_mgr> state = state_;
     ptr<nuraft::state_machine> machine = machine_;
     ptr<nuraft::logger> no_logger;
-    auto* context =
-        new nuraft::context(state, machine, listener_, no_logger, clients, timers, params);
+    context_ = new nuraft::context(state, machine, listener_, no_logger, clients, timers, params);
     const std::lock_guard<std::mutex> lock(mu_);
-    raft_ = std::make_shared<nuraft::raft_server>(context);
+    raft_ = std::make_shared<nuraft::raft_server>(context_);
     listener_->listen(raft_);
     return absl::OkStatus();
   }
@@ -119,6 +118,8 @@ class Server {
     return up;
   }
   RaftView View() { return hawser_->transport()->Describe().raft_view; }
+  void ClearView() { hawser_->transport()->SetRaftView({}); }
+  std::mutex& context_lock() { return context_->ctx_lock_; }
   bool HasLease() { return hawser_->HasLease(); }
   // Returns Hawser's log lines.
   std::string log() {
@@ -146,6 +147,7 @@ class Server {
   ptr<nuraft::asio_service> asio_;
   NuRaftTransport* hawser_ = nullptr;  // Null if the server uses only NuRaft's transport.
   ptr<nuraft::rpc_listener> listener_;
+  nuraft::context* context_ = nullptr;  // Owned by raft_.
   std::mutex mu_;
   ptr<nuraft::raft_server> raft_;  // Guarded by mu_. Null while the server is stopped.
 };

@@ -13,6 +13,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <thread>
 #include <vector>
@@ -188,6 +189,15 @@ TEST_F(NuRaftMigrationTest, LearnerDoesNotReachADeadLeader) {
   servers_[1]->Stop();
   servers_[2]->Stop();
   EXPECT_TRUE(Until([&] { return !any_member(is_reached); }));
+}
+
+// raft_server::shutdown holds this lock while it releases the transport, which waits for a report.
+TEST_F(NuRaftMigrationTest, ReportsDoNotWaitForTheLockOfTheContext) {
+  Server& server = *servers_[0];
+  ASSERT_EQ(absl::OkStatus(), server.Start(Kind::kMigration));
+  const std::lock_guard<std::mutex> lock(server.context_lock());
+  server.ClearView();
+  EXPECT_TRUE(Until([&] { return !server.View().members.empty(); }));
 }
 
 TEST_F(NuRaftMigrationTest, LastStepKeepsForwardingAndLeadsToFastElections) {
