@@ -63,15 +63,16 @@ func (s *stockContacts) forgetFailure(id raft.ServerID) {
 	}
 }
 
-// of returns StockUnknown without a recent exchange, as between two followers. A leader retries
-// for ever, but pauses for up to 0.7 HeartbeatTimeouts, so its failures count until a success.
-func (s *stockContacts) of(id raft.ServerID, role hawser.Role) hawser.StockContact {
+// of returns StockUnknown without a recent exchange, as between two followers. A leader or a
+// candidate retries for ever, but with long pauses, so its failures count until a success.
+func (s *stockContacts) of(id raft.ServerID, state raft.RaftState) hawser.StockContact {
+	retries := state == raft.Leader || state == raft.Candidate
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch contact := s.byID[id]; {
 	case time.Since(contact.heard) < contactTime:
 		return hawser.StockReached
-	case time.Since(contact.missed) < contactTime, role == hawser.RoleLeader && !contact.missed.IsZero():
+	case time.Since(contact.missed) < contactTime, retries && !contact.missed.IsZero():
 		return hawser.StockLost
 	}
 	return hawser.StockUnknown
@@ -106,12 +107,20 @@ func (m *members) viewOf(self raft.ServerID, servers []raft.Server, withHawser [
 			continue
 		}
 		// At a shared port, a server with Hawser that accepts no link is down, unless it is heard.
-		contact := m.contacts.of(servers[i].ID, view.Role)
+		contact := m.contacts.of(servers[i].ID, t.raftState())
 		if contact != hawser.StockUnknown || t.hasSecondPort() || nodes[servers[i].ID] == 0 {
 			view.Contacts[member.Node] = contact
 		}
 	}
 	return view
+}
+
+// raftState returns Follower if the transport lacks its Raft.
+func (t *Transport) raftState() raft.RaftState {
+	if r := t.raft.Load(); r != nil {
+		return r.State()
+	}
+	return raft.Follower
 }
 
 // role returns RoleUnknown if the transport lacks its Raft.

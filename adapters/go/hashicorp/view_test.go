@@ -62,18 +62,19 @@ func TestVerdictFollowsServersWithoutHawser(t *testing.T) {
 	}
 }
 
-func TestDeadServerStaysLostBetweenTheRetriesOfALeader(t *testing.T) {
+func TestDeadServerStaysLostBetweenRetries(t *testing.T) {
 	contacts := stockContacts{byID: map[raft.ServerID]stockContact{"b": {missed: time.Now().Add(-2 * contactTime)}}}
-	expect := func(role hawser.Role, want hawser.StockContact) {
+	expect := func(state raft.RaftState, want hawser.StockContact) {
 		t.Helper()
-		if got := contacts.of("b", role); got != want {
-			t.Errorf("the contact in role %v is %v, want %v", role, got, want)
+		if got := contacts.of("b", state); got != want {
+			t.Errorf("the contact of a %v is %v, want %v", state, got, want)
 		}
 	}
-	expect(hawser.RoleLeader, hawser.StockLost)
-	expect(hawser.RoleFollower, hawser.StockUnknown)
+	expect(raft.Leader, hawser.StockLost)
+	expect(raft.Candidate, hawser.StockLost)
+	expect(raft.Follower, hawser.StockUnknown)
 	contacts.note("b", nil)
-	expect(hawser.RoleLeader, hawser.StockReached)
+	expect(raft.Leader, hawser.StockReached)
 }
 
 func TestFailureBeforeALinkDoesNotCountAfterIt(t *testing.T) {
@@ -83,7 +84,7 @@ func TestFailureBeforeALinkDoesNotCountAfterIt(t *testing.T) {
 	m.contacts.note("b", io.EOF)
 	m.transport.peers.connected.Store(uint64(2), nil)
 	m.viewOf("a", servers, []hawser.Member{{Node: 2, Name: "b"}})
-	if got := m.contacts.of("b", hawser.RoleLeader); got != hawser.StockUnknown {
+	if got := m.contacts.of("b", raft.Leader); got != hawser.StockUnknown {
 		t.Errorf("the contact is %v, want %v", got, hawser.StockUnknown)
 	}
 }
