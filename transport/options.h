@@ -150,9 +150,9 @@ struct Options {
   // The maximum number of peers.
   uint32_t peers_max = 128;
 
-  // --- Content of snapshots and calls ---
+  // --- Snapshots and streamed bodies ---
 
-  // The average rate at which this node sends content, to all peers together and to each of them.
+  // The average rate at which this node sends bodies, to all peers together and to each of them.
   // 0 means that there is no limit.
   uint64_t content_bytes_per_s_max = 0;
   uint64_t peer_content_bytes_per_s_max = 0;
@@ -185,7 +185,7 @@ struct Options {
   // the same value. 0 means the default of the kernel.
   uint32_t rdma_traffic_class = 0;
 
-  // Compresses the entries of appends and the content of snapshots on gRPC links, on a separate
+  // Compresses the entries of appends and the bodies of snapshots on gRPC links, on a separate
   // thread and once for all peers (docs/production.md). With `stream`, the event loop compresses
   // the appends for each peer against the last 2 MiB of them, which saves much more. With TLS, the
   // sizes of compressed payloads can reveal something about them, and with `stream` also about
@@ -205,7 +205,7 @@ struct Options {
   // leave it off.
   bool merge_runs = false;
 
-  // The queueing delay that appends and content may cause before this node sends less of them at a
+  // The queueing delay that appends and bodies may cause before this node sends less of them at a
   // time. A third of the round trip and the time between two acknowledgements come on top. The node
   // sends less only while that does not reduce the rate, so few programs need another value.
   uint32_t queue_delay_us = 100;

@@ -56,7 +56,7 @@ struct Tuning {
   // How long a node that is not a peer stays connected without sending a message. It can take twice
   // as long until the node is disconnected. 0 means that such nodes are refused.
   uint32_t provisional_peer_ms = 60000;
-  // The time within which messages must have moved to another link. Otherwise, the old link counts
+  // The time within which messages must switch to another link. Otherwise, the old link counts
   // as failed.
   uint32_t switch_timeout_ms = 5000;
 

@@ -136,13 +136,13 @@ func (o Options) WithPeersMax(value uint32) Options {
 }
 
 // WithContentBytesPerSMax sets content_bytes_per_s_max. The average rate at which this node sends
-// content, to all peers together and to each of them.
+// bodies, to all peers together and to each of them.
 func (o Options) WithContentBytesPerSMax(value uint64) Options {
 	return o.with("content_bytes_per_s_max", strconv.FormatUint(value, 10))
 }
 
 // WithPeerContentBytesPerSMax sets peer_content_bytes_per_s_max. The average rate at which this
-// node sends content, to all peers together and to each of them.
+// node sends bodies, to all peers together and to each of them.
 func (o Options) WithPeerContentBytesPerSMax(value uint64) Options {
 	return o.with("peer_content_bytes_per_s_max", strconv.FormatUint(value, 10))
 }
@@ -199,7 +199,7 @@ const CompressionOn Compression = "on"
 // this value too.
 const CompressionStream Compression = "stream"
 
-// WithCompression sets compression. Compresses the entries of appends and the content of snapshots
+// WithCompression sets compression. Compresses the entries of appends and the bodies of snapshots
 // on gRPC links, on a separate thread and once for all peers (docs/production.md).
 func (o Options) WithCompression(value Compression) Options {
 	return o.with("compression", string(value))
@@ -217,7 +217,7 @@ func (o Options) WithMergeRuns(value bool) Options {
 	return o.with("merge_runs", strconv.FormatBool(value))
 }
 
-// WithQueueDelay sets queue_delay_us. The queueing delay that appends and content may cause before
+// WithQueueDelay sets queue_delay_us. The queueing delay that appends and bodies may cause before
 // this node sends less of them at a time.
 func (o Options) WithQueueDelay(value time.Duration) Options {
 	return o.withDuration("queue_delay_us", value, time.Microsecond)

@@ -102,7 +102,7 @@ constexpr FigureOf<Node> kNodeFigures[] = {
      [](const Node& node, Emit emit) {
        for (const Figure& each : node.application().figures()) emit(each.name(), each.value());
      }},
-    {"hawser_transfers", kGauge, nullptr, "Snapshots and calls with content that are running.",
+    {"hawser_transfers", kGauge, nullptr, "Running snapshots and streamed bodies.",
      [](const Node& node, Emit emit) { emit("", node.transfers_size()); }},
     {"hawser_group_messages_total", kCounter, "group",
      "Messages that a Raft group has sent since it has been among the busiest.",
@@ -153,7 +153,7 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
      "1 while this node drains the stream or keeps it closed, until hawserctl resume.",
      [](const Stream& stream, Emit emit) { emit("", stream.drain().empty() ? 0 : 1); }},
     {"hawser_stream_connects_total", kCounter, nullptr,
-     "Links that were opened, or have moved to a new connection.",
+     "Links that were opened, or resumed on a new connection.",
      [](const Stream& stream, Emit emit) { emit("", D(stream.connects())); }},
     {"hawser_stream_disconnects_total", kCounter, nullptr,
      "Links that were closed, or have left their connection.",

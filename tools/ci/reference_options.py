@@ -20,7 +20,7 @@ _BINARY_UNITS = (("PiB", 50), ("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10)
 _ONLY_IN_C = {
     "endpoints": ("empty", "The names under which other nodes can call this node. Go sets them "
                   "from `Handler.Endpoints`."),
-    "content_endpoints": ("empty", "The names for [calls with content](c_api.md#calls-with-content)"
+    "content_endpoints": ("empty", "The names for [calls with a body](c_api.md#streamed-bodies)"
                           ". A name cannot be in both lists. Go sets them from "
                           "`Handler.ContentEndpoints`."),
     "log_records": ("`false`", "Log lines are records of the kind `HAWSER_LOG` instead of text on "

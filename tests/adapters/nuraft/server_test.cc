@@ -211,7 +211,6 @@ TEST_F(NuRaftServerTest, RefusedRequestIsNotHandled) {
   EXPECT_EQ(-1, raft_->get_leader());
 }
 
-// The leader may have excluded a follower whose appends were delayed.
 template <typename T>
 using FullConsensus = decltype(&T::is_part_of_full_consensus);
 
@@ -222,6 +221,7 @@ std::optional<bool> IsPartOfFullConsensus(Server* server) {
   return std::nullopt;
 }
 
+// The leader may have excluded a follower whose appends were delayed.
 TEST_F(NuRaftServerTest, AppendsBehindALateOneDoNotRestoreFullConsensus) {
   std::mutex network;
   nuraft::asio_service::options server;

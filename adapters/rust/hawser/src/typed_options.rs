@@ -216,14 +216,14 @@ impl Options {
         self.set("peers_max", &value.to_string())
     }
 
-    /// Sets `content_bytes_per_s_max`. The average rate at which this node sends content, to all
+    /// Sets `content_bytes_per_s_max`. The average rate at which this node sends bodies, to all
     /// peers together and to each of them.
     #[must_use]
     pub fn content_bytes_per_s_max(self, value: u64) -> Self {
         self.set("content_bytes_per_s_max", &value.to_string())
     }
 
-    /// Sets `peer_content_bytes_per_s_max`. The average rate at which this node sends content, to
+    /// Sets `peer_content_bytes_per_s_max`. The average rate at which this node sends bodies, to
     /// all peers together and to each of them.
     #[must_use]
     pub fn peer_content_bytes_per_s_max(self, value: u64) -> Self {
@@ -270,7 +270,7 @@ impl Options {
         self.set("rdma_traffic_class", &value.to_string())
     }
 
-    /// Sets compression. Compresses the entries of appends and the content of snapshots on gRPC
+    /// Sets compression. Compresses the entries of appends and the bodies of snapshots on gRPC
     /// links, on a separate thread and once for all peers (docs/production.md).
     #[must_use]
     pub fn compression(self, value: Compression) -> Self {
@@ -291,8 +291,8 @@ impl Options {
         self.set("merge_runs", &value.to_string())
     }
 
-    /// Sets `queue_delay_us`. The queueing delay that appends and content may cause before this
-    /// node sends less of them at a time.
+    /// Sets `queue_delay_us`. The queueing delay that appends and bodies may cause before this node
+    /// sends less of them at a time.
     #[must_use]
     pub fn queue_delay(self, value: Duration) -> Self {
         self.set_duration("queue_delay_us", value, Duration::from_micros(1))
@@ -344,7 +344,7 @@ impl Options {
         self.set_list("endpoints", items)
     }
 
-    /// Sets `content_endpoints`. The names for calls with content.
+    /// Sets `content_endpoints`. The names for calls with a body.
     #[must_use]
     pub fn content_endpoints(self, items: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         self.set_list("content_endpoints", items)
