@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <utility>
 
 #include "transport/types.h"
 
@@ -19,6 +20,10 @@ namespace hawser {
 // only a few clients of a group can have open requests to a node. And the last quarter of the calls
 // is left to groups that have none. Each NuRaftSender owns one instance.
 //
+// An append of a replaced client can arrive after the next client has found a short log. That
+// client must not send a snapshot, because a leader exits if its follower's log goes beyond the
+// snapshot that it receives. After the error, NuRaft asks the follower again.
+//
 // Threads: every method can be called on any thread.
 class NuRaftOpenRequests {
  public:
@@ -26,7 +31,10 @@ class NuRaftOpenRequests {
   class Client {
     friend class NuRaftOpenRequests;
     size_t requests_ = 0;
+    bool appends_ = false;     // True from an append with entries until no request is open.
+    bool overlapped_ = false;  // True if it has sent a request while another client appended.
   };
+  enum class Kind : uint8_t { kEntries, kSnapshot, kOther };
 
   // The reason of a request for which Add has returned false.
   static constexpr char kUnanswered[] =
@@ -35,29 +43,40 @@ class NuRaftOpenRequests {
   explicit NuRaftOpenRequests(uint32_t calls_max) : shared_max_(calls_max - calls_max / 4) {}
 
   // Returns false if the request must not be sent. Otherwise, Remove must be called at its end.
-  bool Add(NodeId node, GroupId group, Client* client) {
+  bool Add(NodeId node, GroupId group, Client* client, Kind kind = Kind::kOther) {
     const std::lock_guard<std::mutex> lock(mu_);
     Node& to = nodes_[node];
-    size_t& clients = to.clients[group];
-    if (clients > 0 && to.requests >= shared_max_) return false;
-    if (client->requests_ == 0 && clients == kClientsMax) return false;
-    if (client->requests_++ == 0) ++clients;
+    Clients& clients = to.clients[group];
+    if (!client->appends_ && clients.appending > 0) client->overlapped_ = true;
+    if (kind == Kind::kSnapshot && client->overlapped_) return false;
+    if (clients.open > 0 && to.requests >= shared_max_) return false;
+    if (client->requests_ == 0 && clients.open == kClientsMax) return false;
+    if (client->requests_++ == 0) ++clients.open;
+    if (kind == Kind::kEntries && !std::exchange(client->appends_, true)) ++clients.appending;
     ++to.requests;
     return true;
   }
   void Remove(NodeId node, GroupId group, Client* client) {
     const std::lock_guard<std::mutex> lock(mu_);
     Node& to = nodes_[node];
-    if (--client->requests_ == 0) --to.clients[group];
     --to.requests;
+    if (--client->requests_ > 0) return;
+    Clients& clients = to.clients[group];
+    --clients.open;
+    if (std::exchange(client->appends_, false)) --clients.appending;
   }
 
  private:
   static constexpr size_t kClientsMax = 4;
 
+  // How many clients of a group have open requests, and how many of these append.
+  struct Clients {
+    size_t open = 0;
+    size_t appending = 0;
+  };
   struct Node {
     size_t requests = 0;
-    std::map<GroupId, size_t> clients;  // How many clients of each group have open requests.
+    std::map<GroupId, Clients> clients;
   };
 
   const size_t shared_max_;

@@ -82,7 +82,7 @@ class NuRaftSender {
     if (!share.has_value()) return Refuse(out, kNuRaftNoRoom);
     // NuRaft does not repeat forwarded requests.
     if (out->request->get_type() != ::nuraft::client_request) {
-      if (!open_.Add(call.node, call.group, &out->channel->open)) {
+      if (!open_.Add(call.node, call.group, &out->channel->open, KindOf(*call.request))) {
         share.reset();
         return Refuse(out, NuRaftOpenRequests::kUnanswered);
       }
@@ -112,6 +112,13 @@ class NuRaftSender {
     result.status = CallStatus::kNotSent;
     result.text = why;
     return result;
+  }
+
+  static NuRaftOpenRequests::Kind KindOf(::nuraft::req_msg& request) {
+    using Kind = NuRaftOpenRequests::Kind;
+    if (request.get_type() == ::nuraft::install_snapshot_request) return Kind::kSnapshot;
+    const bool is_append = request.get_type() == ::nuraft::append_entries_request;
+    return is_append && !request.log_entries().empty() ? Kind::kEntries : Kind::kOther;
   }
 
   void Warn(std::atomic<uint64_t>* occurrences, absl::string_view text) const {

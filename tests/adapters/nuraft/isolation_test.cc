@@ -197,6 +197,23 @@ TEST(NuRaftOpenRequestsTest, StreamsOfHungGroupsLeaveCallsForGroupsWithoutAny) {
   EXPECT_TRUE(open.Add(2, /*group=*/2, &other));
 }
 
+TEST(NuRaftOpenRequestsTest, OnlyClientThatHasOverlappedAnAppendSendsNoSnapshot) {
+  using Kind = NuRaftOpenRequests::Kind;
+  NuRaftOpenRequests open(/*calls_max=*/100);
+  NuRaftOpenRequests::Client replaced;
+  NuRaftOpenRequests::Client overlapped;
+  NuRaftOpenRequests::Client other_group;
+  NuRaftOpenRequests::Client later;
+  ASSERT_TRUE(open.Add(2, /*group=*/1, &replaced, Kind::kEntries));
+  ASSERT_TRUE(open.Add(2, /*group=*/1, &replaced, Kind::kSnapshot));
+  EXPECT_TRUE(open.Add(2, /*group=*/1, &overlapped, Kind::kOther));
+  EXPECT_TRUE(open.Add(2, /*group=*/2, &other_group, Kind::kSnapshot));
+  open.Remove(2, /*group=*/1, &replaced);
+  open.Remove(2, /*group=*/1, &replaced);
+  EXPECT_FALSE(open.Add(2, /*group=*/1, &overlapped, Kind::kSnapshot));
+  EXPECT_TRUE(open.Add(2, /*group=*/1, &later, Kind::kSnapshot));
+}
+
 // Makes every attempt to start a thread fail while it exists.
 class NoThreads {
  public:

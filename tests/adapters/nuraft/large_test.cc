@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <future>
@@ -159,6 +160,79 @@ TEST_F(NuRaftLargeTest, AppendsThatWaitForAFailedOneAreNotSent) {
   EXPECT_EQ("not_sent: an earlier request has failed", third.get());
   EXPECT_EQ("not_sent: an earlier request has failed", fourth.get());
   EXPECT_EQ("4", Send(client, MakeAppend(2, 8)).get());
+}
+
+// Lets a leader commit only up to `index_max`.
+class LimitedMachine final : public GeneratedMachine {
+ public:
+  uint64_t adjust_commit_index(const adjust_commit_index_params& params) override {
+    return std::min(params.expected_commit_index_, index_max.load());
+  }
+
+  std::atomic<uint64_t> index_max{UINT64_MAX};
+};
+
+// NuRaft replaces a client whose append is on its way to server 3. The leader exits if that append
+// takes the follower's log beyond a snapshot that the next client sends.
+class NuRaftReplacedClientTest : public NuRaftLargeTest {
+ protected:
+  nuraft::raft_server& leader() { return *At(1, 1).raft; }
+
+  // Appends two entries, which take 3 s to server 3, and commits neither.
+  void StartSlowAppend() {
+    SetLimits({3});
+    nodes_[1].options.content_bytes_per_s_max = 1 << 20;
+    params_.snapshot_sync_ctx_timeout_ = 1000;
+    machine_->read_ms = 4000;  // The append ends while the leader reads a snapshot.
+    machine_->object_bytes = At(3, 1).machine->object_bytes = 8;
+    At(1, 1).machine = machine_;
+    StartGroups(1, 1);
+    ASSERT_TRUE(CatchesUp(3, 1));
+    nuraft::raft_params params = leader().get_current_params();
+    params.return_method_ = nuraft::raft_params::async_handler;
+    leader().update_params(params);
+    machine_->index_max = leader().get_last_log_idx();
+    leader().append_entries({Generate(3 << 20), Generate(8)});
+    ASSERT_TRUE(Until([&] {
+      return LargeCallsTo(3) == 1 && leader().get_peer_info(2).last_log_idx_ > machine_->index_max;
+    }));
+  }
+  // Replaces the first entry with a snapshot, and waits for the end of the append.
+  void CompactDuringAppend() {
+    const uint64_t index = ++machine_->index_max;
+    ASSERT_TRUE(Until([&] { return leader().get_committed_log_idx() == index; }));
+    ASSERT_EQ(index, leader().create_snapshot({}));
+    ASSERT_TRUE(Until([&] { return At(3, 1).state->log->next_slot() > index; }));
+    machine_->index_max = UINT64_MAX;
+  }
+  bool CatchesUpWithoutSnapshot() {
+    return CatchesUp(3, 1) && At(3, 1).machine->snapshots_applied == 0;
+  }
+
+  const std::shared_ptr<LimitedMachine> machine_ = std::make_shared<LimitedMachine>();
+};
+
+TEST_F(NuRaftReplacedClientTest, NoSnapshotFollowsFiftyHeartbeatsWithoutAResponse) {
+  params_.with_hb_interval(30);
+  ASSERT_NO_FATAL_FAILURE(StartSlowAppend());
+  ASSERT_NO_FATAL_FAILURE(CompactDuringAppend());
+  EXPECT_TRUE(CatchesUpWithoutSnapshot());
+}
+
+TEST_F(NuRaftReplacedClientTest, NoSnapshotFollowsARefusalInAStream) {
+  nodes_[1].options.memory_bytes_max = 128 << 20;
+  params_.with_hb_interval(200).max_log_gap_in_stream_ = 10;
+  ASSERT_NO_FATAL_FAILURE(StartSlowAppend());
+  std::vector<MemoryCharge> charges;
+  Transport* const transport = nodes_[1].transport->transport();
+  while (auto charge = NuRaftCharge(transport, NuRaftDirection::kSent, 3, 1, kLimitBytes)) {
+    charges.push_back(*std::move(charge));
+  }
+  leader().append_entries({Generate(2 << 20)});
+  ASSERT_TRUE(Until([&] { return Logged(kNuRaftNoRoom) > 0; }));
+  ASSERT_NO_FATAL_FAILURE(CompactDuringAppend());
+  charges.clear();
+  EXPECT_TRUE(CatchesUpWithoutSnapshot());
 }
 
 TEST_F(NuRaftLargeTest, SlowObjectDoesNotCountForTheNextSnapshot) {
