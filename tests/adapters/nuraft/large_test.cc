@@ -235,6 +235,20 @@ TEST_F(NuRaftReplacedClientTest, NoSnapshotFollowsARefusalInAStream) {
   EXPECT_TRUE(CatchesUpWithoutSnapshot());
 }
 
+TEST_F(NuRaftLargeTest, StreamContinuesAfterASnapshot) {
+  params_.with_hb_interval(200).max_log_gap_in_stream_ = 4;
+  At(1, 1).machine->objects = 1;
+  StartGroups(1, 1);
+  ASSERT_TRUE(CatchesUp(3, 1));
+  Gate& writes = At(3, 1).state->log->writes;
+  writes.SetClosed(true);
+  for (int i = 0; i < 20; ++i) ASSERT_TRUE(Write(1, 8));
+  Compact(1);
+  writes.SetClosed(false);
+  ASSERT_TRUE(Until([&] { return At(3, 1).machine->snapshots_applied > 0; }));
+  EXPECT_TRUE(Write(1, 8) && CatchesUp(3, 1));
+}
+
 TEST_F(NuRaftLargeTest, SlowObjectDoesNotCountForTheNextSnapshot) {
   SetLimits({1, 2, 3});
   nodes_[1].options.content_bytes_per_s_max = 4 << 20;
