@@ -1,9 +1,9 @@
 #ifndef HAWSER_ADAPTERS_NURAFT_INTERNALS_H_
 #define HAWSER_ADAPTERS_NURAFT_INTERNALS_H_
 
-// Contains every use of protected members of nuraft::raft_server. Only fast elections and leases
-// need them: no public method lets a follower grant or request a pre-vote before its election
-// timeout. tests/adapters/nuraft/voter_test.cc checks their effects.
+// Contains every use of protected members of nuraft::raft_server. No public method lets a follower
+// grant or request a pre-vote before its election timeout, or reaches a leader's record of a
+// follower. voter_test.cc and large_test.cc in tests/adapters/nuraft check their effects.
 
 #include <algorithm>
 #include <cstddef>
@@ -15,8 +15,8 @@
 namespace hawser {
 
 // Holds the lock of a raft_server, under which NuRaft handles requests, responses and timers, and
-// changes the state of its elections. Instances are local variables. The constructor can wait for
-// the log store.
+// changes the state of its elections and snapshots. Instances are local variables. The constructor
+// can wait for the log store.
 class NuRaftInternals {
  public:
   explicit NuRaftInternals(::nuraft::raft_server* server)
@@ -80,10 +80,29 @@ class NuRaftInternals {
     }
   }
 
+  // Leaves stream mode until `follower` accepts an append. A snapshot does not advance the position
+  // in the stream, so the leader would repeat it for ever.
+  void EndStream(int32_t follower) {
+    if (::nuraft::peer* const peer = FindPeer(follower)) peer->reset_stream();
+  }
+
+  // Drops a snapshot of which `follower` has confirmed nothing. If appends make it needless, NuRaft
+  // would keep its cursor open, and could exclude the follower from quorums for the whole term.
+  void DropUnstartedSnapshot(int32_t follower) {
+    ::nuraft::peer* const peer = FindPeer(follower);
+    if (peer == nullptr) return;
+    const std::lock_guard<std::mutex> lock(peer->get_lock());
+    const auto snapshot = peer->get_snapshot_sync_ctx();
+    if (snapshot != nullptr && snapshot->get_offset() == 0) {
+      (server_.*&Access::clear_snapshot_sync_ctx)(*peer);
+    }
+  }
+
  private:
   // Has no instances. Pointers to these members apply to any raft_server.
   struct Access : ::nuraft::raft_server {
     using raft_server::check_leadership_validity;
+    using raft_server::clear_snapshot_sync_ctx;
     using raft_server::get_not_responding_peers_count;
     using raft_server::get_num_voting_members;
     using raft_server::get_quorum_for_commit;
@@ -102,6 +121,13 @@ class NuRaftInternals {
     using raft_server::term_for_log;
     using raft_server::update_target_priority;
   };
+
+  // Returns null for a server that is not a member, such as one that is joining.
+  ::nuraft::peer* FindPeer(int32_t id) const {
+    const auto& peers = server_.*&Access::peers_;
+    const auto found = peers.find(id);
+    return found == peers.end() ? nullptr : found->second.get();
+  }
 
   // A pointer to a method has no default arguments, and NuRaft 3.0.0 lacks the second parameter.
   template <typename Ms, typename... Rest>

@@ -485,6 +485,9 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     slow_appends_.Watch(out.get());
     // Only forwarded requests have no source.
     if (request->get_src() != 0 || WatchForwarded(out, when_done)) sender_.Send(out);
+    if (request->get_type() == ::nuraft::install_snapshot_request) {
+      servers_.OnSnapshotObject(group, request->get_dst(), out->channel->open.overlapped());
+    }
   }
 
   // Returns false if `out` must not be sent. See NuRaftForwards::Add.

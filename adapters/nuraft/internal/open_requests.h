@@ -3,6 +3,7 @@
 
 // Keeps groups whose followers hang from using up Options::calls_max.
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -22,17 +23,23 @@ namespace hawser {
 //
 // An append of a replaced client can arrive after the next client has found a short log. That
 // client must not send a snapshot, because a leader exits if its follower's log goes beyond the
-// snapshot that it receives. After the error, NuRaft asks the follower again.
+// snapshot that it receives. Nor must its successor before another request: a background read can
+// outlast a client. After the error, NuRaft asks the follower again.
 //
 // Threads: every method can be called on any thread.
 class NuRaftOpenRequests {
  public:
   // The open requests of one rpc_client, which always has the same node and group.
   class Client {
+   public:
+    // True if the client sends no snapshot, because an append may have outdated what it knows.
+    bool overlapped() const { return overlapped_; }
+
+   private:
     friend class NuRaftOpenRequests;
     size_t requests_ = 0;
-    bool appends_ = false;     // True from an append with entries until no request is open.
-    bool overlapped_ = false;  // True if it has sent a request while another client appended.
+    bool appends_ = false;  // True from an append with entries until no request is open.
+    std::atomic<bool> overlapped_{false};
   };
   enum class Kind : uint8_t { kEntries, kSnapshot, kOther };
 
@@ -48,6 +55,8 @@ class NuRaftOpenRequests {
     Node& to = nodes_[node];
     Clients& clients = to.clients[group];
     if (!client->appends_ && clients.appending > 0) client->overlapped_ = true;
+    if (kind == Kind::kSnapshot && clients.last_overlapped) client->overlapped_ = true;
+    clients.last_overlapped = client->overlapped_;
     if (kind == Kind::kSnapshot && client->overlapped_) return false;
     if (clients.open > 0 && to.requests >= shared_max_) return false;
     if (client->requests_ == 0 && clients.open == kClientsMax) return false;
@@ -73,6 +82,7 @@ class NuRaftOpenRequests {
   struct Clients {
     size_t open = 0;
     size_t appending = 0;
+    bool last_overlapped = false;  // Of the client with the latest request.
   };
   struct Node {
     size_t requests = 0;

@@ -220,6 +220,15 @@ class NuRaftServers {
     if (!renews_lease) return when_done;
     return member.lease->Watch(member.server->get_current_params(), request, std::move(when_done));
   }
+  // Must be called in rpc_client::send for each object of a snapshot, because NuRaft then holds its
+  // lock and reads no other object for `follower`. For `overlapped`, see NuRaftOpenRequests.
+  void OnSnapshotObject(GroupId group, int32_t follower, bool overlapped) {
+    const ::nuraft::ptr<::nuraft::raft_server> server = Find(group).server;
+    if (server == nullptr) return;
+    NuRaftInternals raft(server.get());
+    raft.EndStream(follower);
+    if (overlapped) raft.DropUnstartedSnapshot(follower);
+  }
   // Returns null if the group has no server.
   std::shared_ptr<NuRaftForwards> Forwards(GroupId group) const { return Find(group).forwards; }
   // Returns false if the server of `group` must not send `request`. See NuRaftVoter::MayVote.

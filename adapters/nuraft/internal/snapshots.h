@@ -1,9 +1,8 @@
 #ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_SNAPSHOTS_H_
 #define HAWSER_ADAPTERS_NURAFT_INTERNAL_SNAPSHOTS_H_
 
-// Keeps misleading responses to objects of snapshots from NuRaft.
+// Keeps late responses to objects of snapshots from NuRaft.
 
-#include <atomic>
 #include <cstdint>
 #include <exception>
 #include <libnuraft/nuraft.hxx>
@@ -23,10 +22,6 @@ namespace hawser {
 // then take the late response for the position in the new attempt, and leave out the objects before
 // it (raft_server::handle_install_snapshot_resp). Each NuRaftTransport owns one instance.
 //
-// In stream mode, a snapshot does not advance the leader's position in the stream. The leader then
-// repeats a snapshot that the follower already has, until an error resets the stream. So every
-// second refusal becomes an error. The others pass, because a join continues with one.
-//
 // Threads: every method can be called on any thread.
 class NuRaftSnapshots {
  public:
@@ -39,19 +34,16 @@ class NuRaftSnapshots {
     const Object object(request->get_term(), request->get_last_log_idx(),
                         PositionOf(*request).offset);
     const std::lock_guard<std::mutex> lock(mu_);
-    std::shared_ptr<Sent>& latest = latest_[{node, group}];
-    if (latest == nullptr || latest->object != object) {
-      latest = std::make_shared<Sent>();
-      latest->object = object;
-    }
-    return [request, when_done, sent = std::weak_ptr<Sent>(latest)](
+    std::shared_ptr<const Object>& latest = latest_[{node, group}];
+    if (latest == nullptr || *latest != object) latest = std::make_shared<const Object>(object);
+    return [request, when_done, sent = std::weak_ptr<const Object>(latest)](
                ::nuraft::ptr<::nuraft::resp_msg>& response,
                ::nuraft::ptr<::nuraft::rpc_exception>& error) {
-      const char* const why = error == nullptr ? Objection(sent.lock().get(), *response) : nullptr;
-      if (why == nullptr) return when_done(response, error);
+      if (error != nullptr || !sent.expired()) return when_done(response, error);
       ::nuraft::ptr<::nuraft::resp_msg> none;
-      auto failure = std::make_shared<::nuraft::rpc_exception>(why, request);
-      when_done(none, failure);
+      auto late = std::make_shared<::nuraft::rpc_exception>(
+          "another object of a snapshot was sent in the meantime", request);
+      when_done(none, late);
     };
   }
 
@@ -62,22 +54,10 @@ class NuRaftSnapshots {
   // The term of the leader, the last index of the snapshot, and the offset in it.
   using Object = std::tuple<uint64_t, uint64_t, uint64_t>;
 
-  struct Sent {
-    Object object;
-    std::atomic<uint64_t> refusals{0};
-  };
   struct Position {
     uint64_t offset = 0;
     bool is_last = false;
   };
-
-  // Returns why NuRaft must not get `response`, or null. `sent` is null if it is not the latest.
-  static const char* Objection(Sent* sent, const ::nuraft::resp_msg& response) {
-    if (sent == nullptr) return "another object of a snapshot was sent in the meantime";
-    const bool is_obsolete = !response.get_accepted() && response.get_ctx() != nullptr;
-    if (is_obsolete && ++sent->refusals % 2 == 0) return "the server already has this snapshot";
-    return nullptr;
-  }
 
   // Returns the default if `request` is malformed. snapshot_sync_req::deserialize would copy the
   // data.
@@ -94,8 +74,8 @@ class NuRaftSnapshots {
   }
 
   std::mutex mu_;
-  // The only owner of each Sent. Guarded by mu_.
-  std::map<std::pair<NodeId, GroupId>, std::shared_ptr<Sent>> latest_;
+  // The only owner of each Object. Guarded by mu_.
+  std::map<std::pair<NodeId, GroupId>, std::shared_ptr<const Object>> latest_;
 };
 
 }  // namespace hawser

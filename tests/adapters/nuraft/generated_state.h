@@ -15,6 +15,7 @@
 #include <memory>
 #include <mutex>
 #include <thread>
+#include <utility>
 #include <vector>
 
 namespace hawser {
@@ -152,13 +153,17 @@ class GeneratedMachine : public nuraft::state_machine {
     ptr<std::exception> error;
     done(success, error);
   }
-  int read_logical_snp_obj(nuraft::snapshot&, void*&, ulong object, ptr<nuraft::buffer>& data,
-                           bool& is_last) override {
+  int read_logical_snp_obj(nuraft::snapshot&, void*& cursor, ulong object,
+                           ptr<nuraft::buffer>& data, bool& is_last) override {
+    if (std::exchange(cursor, this) == nullptr) ++open_cursors;
     if (object > 0) later_reads.Pass();
     std::this_thread::sleep_for(std::chrono::milliseconds(read_ms));
     data = Generate(object_bytes);
     is_last = object + 1 == objects;
     return 0;
+  }
+  void free_user_snp_ctx(void*& cursor) override {
+    if (std::exchange(cursor, nullptr) != nullptr) --open_cursors;
   }
   void save_logical_snp_obj(nuraft::snapshot&, ulong& object, nuraft::buffer& data, bool,
                             bool) override {
@@ -177,6 +182,7 @@ class GeneratedMachine : public nuraft::state_machine {
   std::atomic<ulong> objects{3};
   std::atomic<int> read_ms{0};  // How long it takes to read an object.
   std::atomic<int> snapshots_applied{0};
+  std::atomic<int> open_cursors{0};
   Gate later_reads;  // For the objects that NuRaft reads while it handles a response.
 
  private:

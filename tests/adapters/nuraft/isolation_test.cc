@@ -211,6 +211,9 @@ TEST(NuRaftOpenRequestsTest, OnlyClientThatHasOverlappedAnAppendSendsNoSnapshot)
   open.Remove(2, /*group=*/1, &replaced);
   open.Remove(2, /*group=*/1, &replaced);
   EXPECT_FALSE(open.Add(2, /*group=*/1, &overlapped, Kind::kSnapshot));
+  NuRaftOpenRequests::Client without_probe;
+  EXPECT_FALSE(open.Add(2, /*group=*/1, &without_probe, Kind::kSnapshot));
+  EXPECT_TRUE(open.Add(2, /*group=*/1, &later, Kind::kOther));
   EXPECT_TRUE(open.Add(2, /*group=*/1, &later, Kind::kSnapshot));
 }
 

@@ -176,13 +176,14 @@ class LimitedMachine final : public GeneratedMachine {
 // takes the follower's log beyond a snapshot that the next client sends.
 class NuRaftReplacedClientTest : public NuRaftLargeTest {
  protected:
+  NuRaftReplacedClientTest() { params_.snapshot_sync_ctx_timeout_ = 1000; }
+
   nuraft::raft_server& leader() { return *At(1, 1).raft; }
 
   // Appends two entries, which take 3 s to server 3, and commits neither.
   void StartSlowAppend() {
     SetLimits({3});
     nodes_[1].options.content_bytes_per_s_max = 1 << 20;
-    params_.snapshot_sync_ctx_timeout_ = 1000;
     machine_->read_ms = 4000;  // The append ends while the leader reads a snapshot.
     machine_->object_bytes = At(3, 1).machine->object_bytes = 8;
     At(1, 1).machine = machine_;
@@ -219,6 +220,23 @@ TEST_F(NuRaftReplacedClientTest, NoSnapshotFollowsFiftyHeartbeatsWithoutARespons
   EXPECT_TRUE(CatchesUpWithoutSnapshot());
 }
 
+TEST_F(NuRaftReplacedClientTest, NoSnapshotFollowsABackgroundReadThatOutlastsItsClient) {
+  params_.with_hb_interval(30).use_bg_thread_for_snapshot_io_ = true;
+  ASSERT_NO_FATAL_FAILURE(StartSlowAppend());
+  ASSERT_NO_FATAL_FAILURE(CompactDuringAppend());
+  ASSERT_TRUE(Until([&] { return Logged(NuRaftOpenRequests::kUnanswered) > 0; }));
+  EXPECT_TRUE(CatchesUpWithoutSnapshot());
+}
+
+TEST_F(NuRaftReplacedClientTest, RefusedSnapshotLeavesNoCursorOpen) {
+  params_.with_hb_interval(30).snapshot_sync_ctx_timeout_ = 3'600'000;
+  ASSERT_NO_FATAL_FAILURE(StartSlowAppend());
+  ASSERT_NO_FATAL_FAILURE(CompactDuringAppend());
+  ASSERT_TRUE(Until([&] { return Logged(NuRaftOpenRequests::kUnanswered) > 0; }));
+  EXPECT_TRUE(CatchesUpWithoutSnapshot());
+  EXPECT_EQ(0, machine_->open_cursors);
+}
+
 TEST_F(NuRaftReplacedClientTest, NoSnapshotFollowsARefusalInAStream) {
   nodes_[1].options.memory_bytes_max = 128 << 20;
   params_.with_hb_interval(200).max_log_gap_in_stream_ = 10;
@@ -247,6 +265,7 @@ TEST_F(NuRaftLargeTest, StreamContinuesAfterASnapshot) {
   writes.SetClosed(false);
   ASSERT_TRUE(Until([&] { return At(3, 1).machine->snapshots_applied > 0; }));
   EXPECT_TRUE(Write(1, 8) && CatchesUp(3, 1));
+  EXPECT_EQ(0, At(1, 1).machine->open_cursors);
 }
 
 TEST_F(NuRaftLargeTest, SlowObjectDoesNotCountForTheNextSnapshot) {
