@@ -82,7 +82,8 @@ func (s *stockContacts) of(id raft.ServerID, state raft.RaftState) hawser.StockC
 // withHawser is the result of listOf.
 func (m *members) viewOf(self raft.ServerID, servers []raft.Server, withHawser []hawser.Member) hawser.RaftView {
 	t := m.transport
-	view := hawser.RaftView{Role: t.role(), Contacts: map[uint64]hawser.StockContact{}}
+	role, state := t.role()
+	view := hawser.RaftView{Role: role, Contacts: map[uint64]hawser.StockContact{}}
 	own := slices.IndexFunc(servers, func(server raft.Server) bool { return server.ID == self })
 	if own < 0 || t.beside == nil {
 		return view
@@ -107,7 +108,7 @@ func (m *members) viewOf(self raft.ServerID, servers []raft.Server, withHawser [
 			continue
 		}
 		// At a shared port, a server with Hawser that accepts no link is down, unless it is heard.
-		contact := m.contacts.of(servers[i].ID, t.raftState())
+		contact := m.contacts.of(servers[i].ID, state)
 		if contact != hawser.StockUnknown || t.hasSecondPort() || nodes[servers[i].ID] == 0 {
 			view.Contacts[member.Node] = contact
 		}
@@ -115,21 +116,14 @@ func (m *members) viewOf(self raft.ServerID, servers []raft.Server, withHawser [
 	return view
 }
 
-// raftState returns Follower if the transport lacks its Raft.
-func (t *Transport) raftState() raft.RaftState {
-	if r := t.raft.Load(); r != nil {
-		return r.State()
+// role returns RoleUnknown and Follower if the transport lacks its Raft.
+func (t *Transport) role() (hawser.Role, raft.RaftState) {
+	r := t.raft.Load()
+	if r == nil {
+		return hawser.RoleUnknown, raft.Follower
 	}
-	return raft.Follower
-}
-
-// role returns RoleUnknown if the transport lacks its Raft.
-func (t *Transport) role() hawser.Role {
-	switch r := t.raft.Load(); {
-	case r == nil:
-		return hawser.RoleUnknown
-	case r.State() == raft.Leader:
-		return hawser.RoleLeader
+	if state := r.State(); state != raft.Leader {
+		return hawser.RoleFollower, state
 	}
-	return hawser.RoleFollower
+	return hawser.RoleLeader, raft.Leader
 }
