@@ -193,7 +193,8 @@ std::string FormatOverview(const Results& run) {
   return absl::StrCat(
       OverviewTables(rows), "\n", WhatWasMeasured(run), "\n", WhoWon(run, rows),
       FormatWarnings(run),
-      "\nAll transports, including gRPC streams and C-Raft's: tools/benchmark --full\n"
+      "\nIn Hawser's source tree:\n"
+      "All transports, including gRPC streams and C-Raft's: tools/benchmark --full\n"
       "RDMA in a virtual machine: tools/benchmark_rdma; on your cards: "
       "docs/benchmarking_rdma.md\n");
 }
