@@ -56,7 +56,8 @@ class NuRaftOpenRequests {
     Clients& clients = to.clients[group];
     if (!client->appends_ && clients.appending > 0) client->overlapped_ = true;
     if (kind == Kind::kSnapshot && clients.last_overlapped) client->overlapped_ = true;
-    clients.last_overlapped = client->overlapped_;
+    // NuRaft repeats the snapshot of a joining server without another request.
+    clients.last_overlapped = client->overlapped_ && kind != Kind::kSnapshot;
     if (kind == Kind::kSnapshot && client->overlapped_) return false;
     if (clients.open > 0 && to.requests >= shared_max_) return false;
     if (client->requests_ == 0 && clients.open == kClientsMax) return false;
@@ -82,7 +83,7 @@ class NuRaftOpenRequests {
   struct Clients {
     size_t open = 0;
     size_t appending = 0;
-    bool last_overlapped = false;  // Of the client with the latest request.
+    bool last_overlapped = false;  // Of the latest request's client, until a snapshot is refused.
   };
   struct Node {
     size_t requests = 0;

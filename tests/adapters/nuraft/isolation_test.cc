@@ -211,10 +211,21 @@ TEST(NuRaftOpenRequestsTest, OnlyClientThatHasOverlappedAnAppendSendsNoSnapshot)
   open.Remove(2, /*group=*/1, &replaced);
   open.Remove(2, /*group=*/1, &replaced);
   EXPECT_FALSE(open.Add(2, /*group=*/1, &overlapped, Kind::kSnapshot));
-  NuRaftOpenRequests::Client without_probe;
-  EXPECT_FALSE(open.Add(2, /*group=*/1, &without_probe, Kind::kSnapshot));
-  EXPECT_TRUE(open.Add(2, /*group=*/1, &later, Kind::kOther));
   EXPECT_TRUE(open.Add(2, /*group=*/1, &later, Kind::kSnapshot));
+}
+
+TEST(NuRaftOpenRequestsTest, SnapshotAfterAnOverlappedProbeIsRefusedOnce) {
+  using Kind = NuRaftOpenRequests::Kind;
+  NuRaftOpenRequests open(/*calls_max=*/100);
+  NuRaftOpenRequests::Client replaced;
+  NuRaftOpenRequests::Client overlapped;
+  NuRaftOpenRequests::Client without_probe;
+  NuRaftOpenRequests::Client retrying;
+  ASSERT_TRUE(open.Add(2, /*group=*/1, &replaced, Kind::kEntries));
+  ASSERT_TRUE(open.Add(2, /*group=*/1, &overlapped, Kind::kOther));
+  open.Remove(2, /*group=*/1, &replaced);
+  EXPECT_FALSE(open.Add(2, /*group=*/1, &without_probe, Kind::kSnapshot));
+  EXPECT_TRUE(open.Add(2, /*group=*/1, &retrying, Kind::kSnapshot));
 }
 
 // Makes every attempt to start a thread fail while it exists.
