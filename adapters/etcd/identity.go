@@ -41,13 +41,15 @@ var (
 // Each process makes a new key. The files are in memory, where Hawser reads them through /proc/self/fd,
 // so the key is never on a disk.
 //
-// The certificate expires with that of etcd, so that Hawser's metrics and warnings have the date that
-// matters. If etcd verifies no certificates, it is valid from 1969 to 2200, whatever the clocks show.
+// The exchanged certificate is valid from 1969 to 2200, whatever the clocks show, and signs the one that
+// the node presents. If etcd verifies certificates, the node's expires with that of etcd, so that Hawser's
+// metrics and warnings have the date that matters. The others thus accept a renewal without a lookup.
 type identity struct {
 	cluster, id types.ID
 	key         crypto.Signer
-	followed    string    // The path of etcd's certificate, or "" if its expiry does not matter.
-	expiry      time.Time // Of etcd's certificate. Only the caller of renew uses it.
+	issuer      *x509.Certificate // The exchanged certificate.
+	followed    string            // The path of etcd's certificate, or "" if its expiry does not matter.
+	expiry      time.Time         // Of etcd's certificate. Only the caller of renew uses it.
 
 	certificateFile, keyFile, trustedFile *memoryFile
 
@@ -94,7 +96,43 @@ func (i *identity) createFiles() error {
 	if i.trustedFile, err = newMemoryFile(nil); err != nil {
 		return err
 	}
+	if err = i.createIssuer(); err != nil {
+		return err
+	}
 	return i.renew(expiryOf(i.followed, latestTime))
+}
+
+func (i *identity) createIssuer() error {
+	i.issuer = i.template("issuer of "+i.id.String(), latestTime)
+	i.issuer.IsCA, i.issuer.BasicConstraintsValid, i.issuer.MaxPathLenZero = true, true, true
+	i.issuer.KeyUsage = x509.KeyUsageCertSign
+	certificate, err := i.sign(i.issuer)
+	if err != nil {
+		return err
+	}
+	return i.add(uriOf(i.cluster, i.id), string(certificate))
+}
+
+func (i *identity) template(name string, expiry time.Time) *x509.Certificate {
+	uri, _ := url.Parse(uriOf(i.cluster, i.id)) // Consists of two numbers.
+	return &x509.Certificate{
+		SerialNumber: big.NewInt(time.Now().UnixNano()),
+		Subject:      pkix.Name{CommonName: name},
+		NotBefore:    earliestTime,
+		NotAfter:     expiry,
+		KeyUsage:     x509.KeyUsageDigitalSignature,
+		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+		URIs:         []*url.URL{uri},
+	}
+}
+
+// sign returns a certificate of the issuer as PEM.
+func (i *identity) sign(template *x509.Certificate) ([]byte, error) {
+	der, err := x509.CreateCertificate(rand.Reader, template, i.issuer, i.key.Public(), i.key)
+	if err != nil {
+		return nil, err
+	}
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), nil
 }
 
 // expiryOf returns when the first certificate in a file expires, or `otherwise` if there is none.
@@ -117,31 +155,15 @@ func (i *identity) follow(ctx context.Context) {
 	}
 }
 
-// renew makes the certificate of this member. The others get it with the next lookup.
+// renew makes the certificate that the node presents.
 func (i *identity) renew(expiry time.Time) error {
-	uri, err := url.Parse(uriOf(i.cluster, i.id))
-	if err != nil {
-		return err
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(time.Now().UnixNano()),
-		Subject:      pkix.Name{CommonName: i.id.String()},
-		NotBefore:    earliestTime,
-		NotAfter:     expiry,
-		KeyUsage:     x509.KeyUsageDigitalSignature,
-		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-		URIs:         []*url.URL{uri},
-	}
+	template := i.template(i.id.String(), expiry)
 	// A node refuses to start with an expired certificate, but etcd does not.
 	if soon := time.Now().Add(time.Minute); expiry.Before(soon) {
 		template.NotAfter = soon
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, i.key.Public(), i.key)
+	certificate, err := i.sign(template)
 	if err != nil {
-		return err
-	}
-	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	if err = i.add(uri.String(), string(certificate)); err != nil {
 		return err
 	}
 	if err = i.certificateFile.replace(certificate); err == nil {
@@ -150,7 +172,7 @@ func (i *identity) renew(expiry time.Time) error {
 	return err
 }
 
-// certificate returns the certificate of this member as PEM. i is nil without TLS, and returns "".
+// certificate returns the exchanged certificate of this member as PEM. i is nil without TLS, and returns "".
 func (i *identity) certificate() string {
 	if i == nil {
 		return ""

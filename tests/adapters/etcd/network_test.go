@@ -353,12 +353,22 @@ func TestRepeatedFailureIsLoggedOncePerInterval(t *testing.T) {
 
 func TestCertificateIsValidWhateverTheClockShowsIfEtcdVerifiesNone(t *testing.T) {
 	a := newMember(t, 1, "127.0.0.1").withTLS(t).start(t)
-	block, _ := pem.Decode([]byte(a.node.identity.certificate()))
+	for _, now := range []time.Time{time.Unix(0, 0), time.Date(2100, time.January, 1, 0, 0, 0, 0, time.UTC)} {
+		a.verifyCertificate(t, a.node.identity.certificate(), now)
+	}
+}
+
+// verifyCertificate checks the certificate that the node presents against one that others trust.
+func (m *member) verifyCertificate(t *testing.T, trusted string, now time.Time) {
+	presented, err := os.ReadFile(m.node.identity.certificateFile.path())
+	check(t, err)
+	block, _ := pem.Decode(presented)
 	certificate, err := x509.ParseCertificate(block.Bytes)
 	check(t, err)
-	if certificate.NotBefore.After(time.Unix(0, 0)) || certificate.NotAfter.Year() < 2100 {
-		t.Errorf("valid from %v to %v", certificate.NotBefore, certificate.NotAfter)
-	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(trusted))
+	_, err = certificate.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: now})
+	check(t, err)
 }
 
 // expireAt replaces the certificate of a member by one with this expiry.
@@ -379,11 +389,13 @@ func TestNodeHasExpiryOfEtcdsCertificateAndConnectsAfterItsRenewal(t *testing.T)
 	a.expireAt(t, time.Now().Add(-time.Hour))
 	a.start(t).expectWarning(t, "the certificate of this node expire")
 	b.start(t)
+	exchanged := a.node.identity.certificate()
 	for _, expiry := range []time.Time{time.Now().Add(time.Hour), time.Now().Add(1000 * time.Hour)} {
 		a.expireAt(t, expiry)
 		waitUntil(t, "the node has the expiry", func() bool {
 			return strings.Contains(string(a.node.Describe()), fmt.Sprint(expiry.Unix()))
 		})
+		a.verifyCertificate(t, exchanged, time.Now())
 		a.RemoveAllPeers()
 		connect(t, a, b)
 	}
