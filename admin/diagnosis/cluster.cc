@@ -211,7 +211,7 @@ class ClusterBuilder {
     SetProgress(member);
     const ListedMember* const listed = FindListed(listed_, member->node());
     if (listed->stock() == ListedMember::STOCK_LOST && member->problem().empty()) {
-      member->set_problem("works for other nodes, but does not respond here");
+      member->set_problem("does not respond here, but another node has recently reached it");
     }
   }
 

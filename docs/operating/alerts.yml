@@ -46,6 +46,17 @@ groups:
             {{ first . | label "name" }}{{ else }}{{ $labels.peer }}{{ end }}
             of {{ $labels.cluster }} is not connected to {{ $value }} of its peers
           runbook_url: https://example.com/hawser/runbook.md#hawserpeerdown
+      # A voter without Hawser has no stream, and only the leader knows whether it responds.
+      - alert: HawserStockVoterDown
+        expr: >-
+          hawser_members - hawser_members_working > 0 and on (instance) hawser_leads == 1
+          unless on (instance) (
+            hawser_stream_up == 0 or hawser_stream_stalled == 1 or hawser_behind_seconds >= 10)
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not reach {{ $value }} of its voters over the stock transport"
+          runbook_url: https://example.com/hawser/runbook.md#hawserstockvoterdown
       - alert: HawserPeerStalled
         expr: hawser_stream_stalled == 1
         for: 15s

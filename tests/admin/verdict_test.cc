@@ -295,7 +295,8 @@ TEST_F(VerdictTest, FollowerLearnsFromItsLeaderAboutAFollowerWithoutHawser) {
   EXPECT_TRUE(Judge().healthy());
   list_.mutable_streams()->RemoveLast();
   SetContacts(StockContact::kUnused, StockContact::kLost);
-  EXPECT_EQ(Judge().findings(1), "Node n3 works for other nodes, but does not respond here.");
+  EXPECT_EQ(Judge().findings(1),
+            "Node n3 does not respond here, but another node has recently reached it.");
 }
 
 TEST_F(VerdictTest, StockTransportDoesNotExcuseASilentLink) {
