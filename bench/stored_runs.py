@@ -85,9 +85,9 @@ def _waits(raft: str, short: bool) -> Run:
         flags += f",tuned --tuned-ms={_TUNED_MS[raft]}"
     flags += _DEFAULT_TIMERS.get(raft, "")
     return Run(f"waits_{raft}", (raft,), 600, (
-        f"{_driver('failover.py waits', raft)} kill freeze {flags} --faults={1 if short else 3}",
+        f"{_driver('failover.py waits', raft)} kill freeze {flags} --faults={1 if short else 9}",
         f"{_driver('failover.py gaps', raft)} leader {flags} --lengths-ms=300 --tls "
-        f"--faults={1 if short else 5}"))
+        f"--faults={1 if short else 15}"))
 
 
 def _card(short: bool) -> Iterator[Run]:
