@@ -44,6 +44,7 @@ var (
 // The exchanged certificate is valid from 1969 to 2200, whatever the clocks show, and signs the one that
 // the node presents. If etcd verifies certificates, the node's expires with that of etcd, so that Hawser's
 // metrics and warnings have the date that matters. The others thus accept a renewal without a lookup.
+// An issuer could sign another member's id, but its owner could also send a certificate with that id.
 type identity struct {
 	cluster, id types.ID
 	key         crypto.Signer

@@ -47,16 +47,20 @@ groups:
             of {{ $labels.cluster }} is not connected to {{ $value }} of its peers
           runbook_url: https://example.com/hawser/runbook.md#hawserpeerdown
       # A voter without Hawser has no stream, and only the leader knows whether it responds.
-      - alert: HawserStockVoterDown
+      # Members whose stream shows a problem are left to the other alerts.
+      - alert: HawserVoterMissing
         expr: >-
-          hawser_members - hawser_members_working > 0 and on (instance) hawser_leads == 1
-          unless on (instance) (
-            hawser_stream_up == 0 or hawser_stream_stalled == 1 or hawser_behind_seconds >= 10)
+          hawser_members - hawser_members_working - on (instance) (
+            count by (instance) (
+              (hawser_stream_up == 0 or hawser_stream_stalled == 1 or hawser_behind_seconds >= 10)
+              unless on (instance, peer) hawser:peer_not_member
+            ) or on (instance) hawser_members * 0
+          ) > 0 and on (instance) hawser_leads == 1
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not reach {{ $value }} of its voters over the stock transport"
-          runbook_url: https://example.com/hawser/runbook.md#hawserstockvoterdown
+          summary: "{{ $labels.instance }} misses {{ $value }} of the voters to which it has no stream"
+          runbook_url: https://example.com/hawser/runbook.md#hawservotermissing
       - alert: HawserPeerStalled
         expr: hawser_stream_stalled == 1
         for: 15s

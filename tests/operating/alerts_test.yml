@@ -27,6 +27,7 @@ tests:
               summary: "a has lost messages to node 2"
               runbook_url: https://example.com/hawser/runbook.md#hawsermessageslost
   # Three nodes miss a voter: a leader without a stream to it, one with a stream, and a follower.
+  # Node 4 was removed.
   - interval: 5s
     input_series:
       - {series: 'hawser_members{instance="a"}', values: '3x22'}
@@ -39,15 +40,17 @@ tests:
       - {series: 'hawser_members_working{instance="c"}', values: '2x22'}
       - {series: 'hawser_leads{instance="c"}', values: '0x22'}
       - {series: 'hawser_stream_up{instance="a", peer="2"}', values: '1x22'}
+      - {series: 'hawser_member_info{instance="a", node="2", name="two"}', values: '1x22'}
+      - {series: 'hawser_stream_up{instance="a", peer="4"}', values: '0x22'}
       - {series: 'hawser_stream_up{instance="b", peer="3"}', values: '0x22'}
     alert_rule_test:
       - eval_time: 60s
-        alertname: HawserStockVoterDown
+        alertname: HawserVoterMissing
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations:
-              summary: "a does not reach 1 of its voters over the stock transport"
-              runbook_url: https://example.com/hawser/runbook.md#hawserstockvoterdown
+              summary: "a misses 1 of the voters to which it has no stream"
+              runbook_url: https://example.com/hawser/runbook.md#hawservotermissing
   # RDMA fails for a minute, and the stream uses gRPC in the meantime.
   - interval: 5s
     input_series:

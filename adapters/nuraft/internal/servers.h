@@ -220,8 +220,8 @@ class NuRaftServers {
     if (!renews_lease) return when_done;
     return member.lease->Watch(member.server->get_current_params(), request, std::move(when_done));
   }
-  // Must be called in rpc_client::send for each object of a snapshot, because NuRaft then holds its
-  // lock and reads no other object for `follower`. For `overlapped`, see NuRaftOpenRequests.
+  // Must be called in rpc_client::send for each object of a snapshot, because NuRaft has then
+  // finished reading it, and holds no lock of the peer. For `overlapped`, see NuRaftOpenRequests.
   void OnSnapshotObject(GroupId group, int32_t follower, bool overlapped) {
     const ::nuraft::ptr<::nuraft::raft_server> server = Find(group).server;
     if (server == nullptr) return;
