@@ -17,6 +17,7 @@ type sender struct {
 	peers  *peerTable
 	http   *httpTransport
 	stats  *stats.ServerStats
+	bound  *commitBound
 	outbox outbox
 	filled chan struct{} // Ends a wait of run.
 }
@@ -26,6 +27,7 @@ func (s *sender) send(msgs []message) {
 	var refused []uint64
 	for i := range msgs {
 		m := toHawser(&msgs[i])
+		s.bound.onSend(&m)
 		s.peers.use(m.To, func(to peerState) {
 			switch {
 			case to.isCut:

@@ -66,7 +66,7 @@ func (t *Transport) Start() error {
 		LeaderStats: t.LeaderStats, ErrorC: t.ErrorC,
 	}
 	t.sender = &sender{node: t.node, peers: &t.peers, http: t.http, stats: t.ServerStats,
-		filled: make(chan struct{}, 1)}
+		bound: &t.receiver.committed, filled: make(chan struct{}, 1)}
 	if err := t.open(); err != nil {
 		t.node.release()
 		return err

@@ -183,6 +183,27 @@ func TestRaftAcceptsRunThatBeginsBelowItsCommitIndex(t *testing.T) {
 	}
 }
 
+func TestProbesStayWholeUntilOneIsAccepted(t *testing.T) {
+	b := startMember(t, 2, "127.0.0.1")
+	for _, step := range []struct {
+		append  raftpb.Message
+		entries int // Of the first message that Raft gets.
+		rejects bool
+	}{
+		{appendOf(10, 20, 15), 10, true},
+		{appendOf(9, 20, 15), 11, true},
+		{appendOf(8, 20, 15), 12, false},
+		{appendOf(8, 25, 15), 7, false},
+	} {
+		received := toHawser(&step.append)
+		b.receiver.onMessage(1, &received)
+		if m := <-b.raft.received; len(m.Entries) != step.entries {
+			t.Fatalf("Raft gets %d entries after %d instead of %d", len(m.Entries), m.Index, step.entries)
+		}
+		b.Send([]raftpb.Message{{Type: raftpb.MsgAppResp, From: 2, To: 1, Reject: step.rejects}})
+	}
+}
+
 func TestLargeAppendIsNotRepeatedBeforeItsResponse(t *testing.T) {
 	a, b := startPair(t, "127.0.0.1")
 	probe, marker := appendOf(5, 6, 0), appendOf(100, 101, 0)
