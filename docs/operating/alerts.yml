@@ -50,10 +50,12 @@ groups:
       # Members whose stream shows a problem are left to the other alerts.
       - alert: HawserVoterMissing
         expr: >-
-          hawser_members - hawser_members_working - on (instance) (
+          hawser_members - hawser_members_working - on (instance) group_left () (
             count by (instance) (
               (hawser_stream_up == 0 or hawser_stream_stalled == 1 or hawser_behind_seconds >= 10)
               unless on (instance, peer) hawser:peer_not_member
+              unless on (instance, peer) label_replace(
+                hawser_member_info{votes="false"}, "peer", "$1", "node", "(.+)")
             ) or on (instance) hawser_members * 0
           ) > 0 and on (instance) hawser_leads == 1
         for: 30s

@@ -27,11 +27,11 @@ tests:
               summary: "a has lost messages to node 2"
               runbook_url: https://example.com/hawser/runbook.md#hawsermessageslost
   # Three nodes miss a voter: a leader without a stream to it, one with a stream, and a follower.
-  # Node 4 was removed.
+  # Node 4 was removed, and node 5 is a learner.
   - interval: 5s
     input_series:
-      - {series: 'hawser_members{instance="a"}', values: '3x22'}
-      - {series: 'hawser_members_working{instance="a"}', values: '2x22'}
+      - {series: 'hawser_members{job="hawser", instance="a"}', values: '3x22'}
+      - {series: 'hawser_members_working{job="hawser", instance="a"}', values: '2x22'}
       - {series: 'hawser_leads{instance="a"}', values: '1x22'}
       - {series: 'hawser_members{instance="b"}', values: '3x22'}
       - {series: 'hawser_members_working{instance="b"}', values: '2x22'}
@@ -41,13 +41,15 @@ tests:
       - {series: 'hawser_leads{instance="c"}', values: '0x22'}
       - {series: 'hawser_stream_up{instance="a", peer="2"}', values: '1x22'}
       - {series: 'hawser_member_info{instance="a", node="2", name="two"}', values: '1x22'}
+      - {series: 'hawser_member_info{instance="a", node="5", votes="false"}', values: '1x22'}
       - {series: 'hawser_stream_up{instance="a", peer="4"}', values: '0x22'}
+      - {series: 'hawser_stream_up{instance="a", peer="5"}', values: '0x22'}
       - {series: 'hawser_stream_up{instance="b", peer="3"}', values: '0x22'}
     alert_rule_test:
       - eval_time: 60s
         alertname: HawserVoterMissing
         exp_alerts:
-          - exp_labels: {severity: critical, instance: a}
+          - exp_labels: {severity: critical, job: hawser, instance: a}
             exp_annotations:
               summary: "a misses 1 of the voters to which it has no stream"
               runbook_url: https://example.com/hawser/runbook.md#hawservotermissing
