@@ -291,6 +291,8 @@ func (s *server) remove(name string) error {
 	return s.call(func(ctx context.Context, etcd *running) (err error) {
 		if id := etcd.idOf(name); id != 0 {
 			_, err = etcd.client.MemberRemove(ctx, id)
+		} else if etcd.idOf("") != 0 {
+			err = errors.New("a new member has not published its name yet")
 		}
 		return err
 	})
