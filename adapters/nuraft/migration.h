@@ -215,7 +215,8 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
     const absl::StatusOr<uint16_t> port = ChoosePorts(
         state_manager.get(), asio_options.custom_resolver_ != nullptr, port_distance, &options);
     if (!port.ok()) return port.status();
-    if (known == nullptr) asio_options.enable_ssl_ = NuRaftAsioProbe::ReportsSsl(asio.get());
+    // The probe takes any free port, because the server's might not be free again at once.
+    if (known == nullptr) asio_options.enable_ssl_ = NuRaftAsioProbe::ReportsSsl(asio.get(), 0);
 
     asio_options.custom_resolver_ = ShiftPorts(asio_options.custom_resolver_, port_distance);
     auto transport =

@@ -24,12 +24,11 @@ namespace hawser {
 // Observes what an asio_service does. Has only static methods, which block their thread.
 class NuRaftAsioProbe {
  public:
-  // Returns true if a listener of `asio` reports that it uses SSL. Opens and closes a free port,
-  // because that of the server might not be free again at once.
-  static bool ReportsSsl(::nuraft::asio_service* asio) {
+  // Returns true if a listener of `asio` reports that it uses SSL. Opens and closes `port`.
+  static bool ReportsSsl(::nuraft::asio_service* asio, uint16_t port) {
     const auto reader = std::make_shared<LogReader>();
     ::nuraft::ptr<::nuraft::logger> logger = reader;
-    asio->create_rpc_listener(0, logger);
+    asio->create_rpc_listener(port, logger);
     return reader->ssl;
   }
 

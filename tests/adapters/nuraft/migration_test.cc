@@ -106,6 +106,11 @@ class NuRaftMigrationTest : public testing::Test {
   Clock::duration longest_pause_{};
 };
 
+TEST(NuRaftAsioProbeTest, ReleasedSignatureReportsNoSslByDefault) {
+  nuraft::asio_service asio;
+  EXPECT_FALSE(NuRaftAsioProbe::ReportsSsl(&asio, /*port=*/0));
+}
+
 TEST_F(NuRaftMigrationTest, AllServersChangeAndChangeBackUnderLoad) {
   for (const auto& server : servers_) ASSERT_EQ(absl::OkStatus(), server->Start(Kind::kAsio));
   ASSERT_TRUE(Until([this] { return Leader() != nullptr; }));
