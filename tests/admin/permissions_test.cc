@@ -12,6 +12,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/substitute.h"
+#include "tests/support/broken_openssl.h"
 
 namespace hawser::admin {
 namespace {
@@ -213,6 +214,16 @@ TEST(TokenFileTest, MissingFileDirectoryAndPipeAreRefused) {
   unlink(pipe.c_str());
   ASSERT_EQ(mkfifo(pipe.c_str(), 0600), 0);
   ExpectBadFile(pipe, "regular");
+}
+
+TEST_F(PermissionsTest, WrongTokenIsDeniedIfOpenSslHasNoAlgorithms) {
+  const BrokenOpenSsl broken;
+  options_.change_token_file = WriteToken("change", kToken);
+  options_.read_token_file = WriteToken("read", kReadToken);
+  const auto permissions = Make();
+  EXPECT_EQ(Read(*permissions, LocalWith("Bearer 0123456789abcdef-other")), kDenied);
+  EXPECT_EQ(Change(*permissions, LocalWith(absl::StrCat("Bearer ", kReadToken))), kDenied);
+  EXPECT_EQ(Change(*permissions, LocalWith(absl::StrCat("Bearer ", kToken))), kOk);
 }
 
 }  // namespace
