@@ -198,6 +198,17 @@ class ExamplesTest(unittest.TestCase):
         self.assertEqual(wanted, {version: "1" if found_value in ("1", "TRUE") else "0"
                                   for version, found_value in found.items()})
 
+    def test_hello_ends_if_connecting_is_slow(self):
+        objects = [self.compile(CXX, os.path.join(EXAMPLES, "hello.cc"), "hawser")]
+        source = os.path.join(self.scratch, "slow_connect.c")
+        with open(source, "w", encoding="ascii") as file:
+            file.write("#include <sys/syscall.h>\n#include <unistd.h>\n"
+                       "int connect(int fd, const void* address, unsigned bytes) {\n"
+                       "  usleep(300000);\n"
+                       "  return syscall(SYS_connect, fd, address, bytes);\n}\n")
+        objects.append(self.compile(["gcc"], source, "hawser"))
+        self.check_hello(self.link("g++", objects, "hawser"))
+
     def test_pkg_config(self):
         hello = self.compile(CXX, os.path.join(EXAMPLES, "hello.cc"), "hawser")
         one_server = self.compile(["gcc", "-std=gnu11"], os.path.join(EXAMPLES, "one_server.c"),
