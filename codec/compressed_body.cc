@@ -48,7 +48,7 @@ size_t CompressedBodyWriter::Finish() {
   return static_cast<size_t>(at_ - out_);
 }
 
-BodyExpander::BodyExpander() : context_(ZSTD_createDCtx()) { HAWSER_CHECK(context_ != nullptr); }
+BodyExpander::BodyExpander() : context_(ZSTD_createDCtx()) {}
 
 BodyExpander::~BodyExpander() {
   ZSTD_freeDCtx(context_);
@@ -108,6 +108,7 @@ bool BodyExpander::Expand(absl::string_view body, char* out) {
 
 bool BodyExpander::ExpandBlock(absl::string_view block, const ZSTD_DDict* dictionary, char* out,
                                size_t bytes) {
+  if (context_ == nullptr) return false;
   const ZstdHeaders headers = ZstdHeadersFor(block.size());
   input_.assign(headers.data(), headers.size());
   input_.append(block.data(), block.size());

@@ -5,9 +5,9 @@
 
 #include <algorithm>
 #include <ctime>
+#include <memory>
+#include <optional>
 #include <utility>
-
-#include "base/check.h"
 
 namespace hawser {
 namespace {
@@ -39,14 +39,23 @@ int64_t ThreadCpuNs() {
   return time.tv_sec * int64_t{1000000000} + time.tv_nsec;
 }
 
+// Returns nullptr if there is no memory.
 ZSTD_CCtx* NewContext() {
   ZSTD_CCtx* const context = ZSTD_createCCtx();
-  HAWSER_CHECK(context != nullptr);
+  if (context == nullptr) return nullptr;
   ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel, kCompressionLevel);
   // The frames of the transport contain the sizes and the id of the dictionary.
   ZSTD_CCtx_setParameter(context, ZSTD_c_contentSizeFlag, 0);
   ZSTD_CCtx_setParameter(context, ZSTD_c_dictIDFlag, 0);
   return context;
+}
+
+// Makes `context` compress with `dictionary`. Returns false if zstd fails.
+bool UseDictionary(const CompressionDictionary& dictionary, ZSTD_CCtx* context) {
+  // After a failed compression, zstd refuses another dictionary until this reset.
+  ZSTD_CCtx_reset(context, ZSTD_reset_session_only);
+  return dictionary.prepared() != nullptr &&
+         !ZSTD_isError(ZSTD_CCtx_refCDict(context, dictionary.prepared()));
 }
 
 // Returns a part of the samples for a test, and removes it from them.
@@ -62,19 +71,25 @@ CompressionSamples TakeTested(CompressionSamples* samples) {
   return tested;
 }
 
-// Returns the compressed size of the samples with `dictionary`, which can be null.
-size_t SizeWith(const CompressionDictionary* dictionary, const CompressionSamples& samples) {
-  ZSTD_CCtx* const context = NewContext();
-  if (dictionary != nullptr) ZSTD_CCtx_refCDict(context, dictionary->prepared());
+// Returns the compressed size of the samples with `dictionary`, which can be null. Returns nothing
+// if zstd fails.
+std::optional<double> SizeWith(const CompressionDictionary* dictionary,
+                               const CompressionSamples& samples) {
+  const std::unique_ptr<ZSTD_CCtx, size_t (*)(ZSTD_CCtx*)> context(NewContext(), &ZSTD_freeCCtx);
+  if (context == nullptr || (dictionary != nullptr && !UseDictionary(*dictionary, context.get()))) {
+    return std::nullopt;
+  }
   std::string output(ZSTD_compressBound(kBlockBytesMax), '\0');
   size_t total = 0;
   size_t at = 0;
   for (const size_t size : samples.sizes) {
-    total += ZSTD_compress2(context, &output[0], output.size(), samples.bytes.data() + at, size);
+    const size_t bytes =
+        ZSTD_compress2(context.get(), &output[0], output.size(), samples.bytes.data() + at, size);
+    if (ZSTD_isError(bytes)) return std::nullopt;
+    total += bytes;
     at += size;
   }
-  ZSTD_freeCCtx(context);
-  return total;
+  return static_cast<double>(total);
 }
 
 // Returns a dictionary for the samples, or nullptr if it is not better than `old`, which can be
@@ -90,9 +105,9 @@ std::shared_ptr<const CompressionDictionary> TrainBetterThan(const CompressionDi
   bytes.resize(size);
   const uint64_t number = old == nullptr ? 1 : old->number() + 1;
   auto trained = std::make_shared<const CompressionDictionary>(number, std::move(bytes));
-  const auto before = static_cast<double>(SizeWith(old, tested));
-  const auto after = static_cast<double>(SizeWith(trained.get(), tested));
-  return after > before * (1 - kSavedMin) ? nullptr : trained;
+  const std::optional<double> before = SizeWith(old, tested);
+  const std::optional<double> after = SizeWith(trained.get(), tested);
+  return before && after && *after <= *before * (1 - kSavedMin) ? trained : nullptr;
 }
 
 // Returns true if the samples hardly shrink even when they are compressed together. This takes a
@@ -165,8 +180,9 @@ void CompressionWorker::Run(uint64_t source, const std::string& plain, bool bulk
 }
 
 void CompressionWorker::Compress(const std::string& plain, CompressedBlock* block) {
+  if (context_ == nullptr) return;
   if (std::shared_ptr<const CompressionDictionary> newest = dictionary(); newest != used_) {
-    ZSTD_CCtx_refCDict(context_, newest->prepared());
+    if (!UseDictionary(*newest, context_)) return;
     used_ = std::move(newest);
     schedule_.OnNewDictionary();
   }

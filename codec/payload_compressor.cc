@@ -23,9 +23,7 @@ constexpr size_t kKeptBlocksMax = 32 * 1024;
 CompressionDictionary::CompressionDictionary(uint64_t number, std::string bytes)
     : number_(number),
       bytes_(std::move(bytes)),
-      prepared_(ZSTD_createCDict(bytes_.data(), bytes_.size(), kCompressionLevel)) {
-  HAWSER_CHECK(prepared_ != nullptr);
-}
+      prepared_(ZSTD_createCDict(bytes_.data(), bytes_.size(), kCompressionLevel)) {}
 
 CompressionDictionary::~CompressionDictionary() { ZSTD_freeCDict(prepared_); }
 

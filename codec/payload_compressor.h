@@ -42,6 +42,7 @@ class CompressionDictionary {
   uint64_t number() const { return number_; }
   uint8_t id() const { return DictionaryId(number_); }
   absl::string_view bytes() const { return bytes_; }
+  // Returns nullptr if zstd had no memory. Such a dictionary is discarded.
   const ZSTD_CDict_s* prepared() const { return prepared_; }
 
  private:
