@@ -90,7 +90,7 @@ grpc::Status AdminService::Check(const grpc::CallbackServerContext& context, Rul
   const absl::Status status = (permissions_->*rule)(CallerOf(context));
   if (status.ok()) return grpc::Status::OK;
   const uint64_t refused = refused_.fetch_add(1) + 1;
-  if (LogThis(refused)) {
+  if (refusal_log_.ShouldLog(status.message())) {
     WriteLog(LogLevel::kWarning, absl::StrCat("admin: refused ", call, " from ", context.peer(),
                                               " (", refused, " so far): ", status.message()));
   }

@@ -15,6 +15,7 @@
 #include "admin/server/permissions.h"
 #include "admin/server/status_poller.h"
 #include "base/log.h"
+#include "base/log_limiter.h"
 #include "transport/types.h"
 
 namespace hawser::admin {
@@ -94,6 +95,7 @@ class AdminService : public Admin::CallbackService {
   const Changes changes_;
   const uint32_t stalled_ms_;
   std::atomic<uint64_t> refused_{0};
+  LogLimiter refusal_log_;
 };
 
 }  // namespace hawser::admin

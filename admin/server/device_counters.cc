@@ -83,8 +83,8 @@ void AddDeviceCounters(const std::string& root, Diagnosis* diagnosis) {
       for (const char* kind : {"counters", "hw_counters"}) {
         for (const fs::path& file : PathsIn(port / kind)) {
           uint64_t value = 0;
-          std::ifstream(file) >> value;
-          Add(device.filename(), file.filename(), value, diagnosis);
+          if (std::ifstream(file) >> value)
+            Add(device.filename(), file.filename(), value, diagnosis);
         }
       }
       for (const fs::path& file : PathsIn(port / "gid_attrs/ndevs")) {

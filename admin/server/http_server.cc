@@ -262,7 +262,7 @@ HttpResponse HttpServer::Respond(MHD_Connection* connection, const std::string& 
   }
   if (status.ok()) return handler_(path);
   const uint64_t refused = refused_.fetch_add(1) + 1;
-  if (LogThis(refused)) {
+  if (refusal_log_.ShouldLog(status.message())) {
     Log(LogLevel::kWarning, absl::StrCat("admin: refused an HTTP request from ", caller.peer, " (",
                                          refused, " so far): ", status.message()));
   }

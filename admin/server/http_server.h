@@ -12,6 +12,7 @@
 #include "absl/status/statusor.h"
 #include "admin/server/permissions.h"
 #include "base/log.h"
+#include "base/log_limiter.h"
 #include "transport/link/security/certificate_files.h"
 
 struct MHD_Connection;
@@ -78,6 +79,7 @@ class HttpServer {
   const Handler handler_;
   std::string address_;
   std::atomic<uint64_t> refused_{0};
+  LogLimiter refusal_log_;
   MHD_Daemon* daemon_ = nullptr;  // nullptr after Reload has failed.
 };
 
