@@ -3,6 +3,8 @@
 #include <pthread.h>
 #include <sched.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include <chrono>
 #include <initializer_list>
@@ -14,12 +16,13 @@ namespace {
 // Returns a number that is higher for threads that the scheduler prefers.
 int RankOfThisThread() {
   constexpr int kBeyondNice = 21;
-  const int policy = sched_getscheduler(0) & ~SCHED_RESET_ON_FORK;
+  // musl's wrappers of both system calls always fail.
+  const int policy = static_cast<int>(syscall(SYS_sched_getscheduler, 0)) & ~SCHED_RESET_ON_FORK;
   if (policy == SCHED_IDLE) return -kBeyondNice;
   // On Linux, each thread has a nice value of its own.
   if (policy == SCHED_OTHER || policy == SCHED_BATCH) return -getpriority(PRIO_PROCESS, 0);
   sched_param parameters = {};
-  sched_getparam(0, &parameters);
+  syscall(SYS_sched_getparam, 0, &parameters);
   return kBeyondNice + parameters.sched_priority;
 }
 

@@ -1,10 +1,12 @@
 #include "transport/link/grpc/byte_stream.h"
 
+#include <linux/sockios.h>
 #include <linux/tcp.h>
 #include <netinet/in.h>
 #include <openssl/bio.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -82,10 +84,10 @@ PathProperties ByteStream::path() const {
   path.queued_us = int64_t{info.tcpi_rtt} - info.tcpi_min_rtt;
   path.delivery_bytes_per_s = info.tcpi_delivery_rate;
   path.peer_full_us = info.tcpi_rwnd_limited;
-  const uint64_t sent_bytes = info.tcpi_bytes_sent - info.tcpi_bytes_retrans;
-  // The SYN counts as an acknowledged byte, but not as a sent one.
-  path.undelivered_bytes =
-      info.tcpi_notsent_bytes + sent_bytes - std::min<uint64_t>(sent_bytes, info.tcpi_bytes_acked);
+  // tcpi_bytes_sent is of no use here: it counts a packet twice if this machine has dropped it.
+  int queued = 0;
+  const bool in_flight = info.tcpi_unacked > 0 && ioctl(tcp_socket(), SIOCOUTQ, &queued) == 0;
+  path.undelivered_bytes = in_flight ? static_cast<uint32_t>(queued) : info.tcpi_notsent_bytes;
   path.delivered_bytes = info.tcpi_bytes_acked;
   path.backs_off = info.tcpi_retransmits > 0;
   path.shortest_round_trip_us = info.tcpi_min_rtt;
@@ -324,9 +326,8 @@ bool TlsStream::Encrypt(OutputQueue* queue) {
 // AES-GCM is safe for 24 million records with the same key (RFC 8446, section 5.5).
 void TlsStream::CountRecord() {
   if (++records_ < records_per_key_ || SSL_version(tls_) != TLS1_3_VERSION) return;
-  records_ = 0;
   // The next record begins with the new key. The peer changes its key as well.
-  SSL_key_update(tls_, SSL_KEY_UPDATE_REQUESTED);
+  if (SSL_key_update(tls_, SSL_KEY_UPDATE_REQUESTED) == 1) records_ = 0;
 }
 
 IoResult TlsStream::Flush() {

@@ -307,7 +307,8 @@ void GrpcProvider::ScheduleHandshake(int64_t now_ns) {
 }
 
 void GrpcProvider::OnRefused(CloseReason reason, absl::string_view remote, absl::string_view text) {
-  if (LogThis(++refused_)) {
+  ++refused_;
+  if (refusal_log_.ShouldLog(text)) {
     Log(LogLevel::kWarning,
         absl::StrCat("refused a connection from ", remote, ": ", CloseReasonName(reason), ": ",
                      text, " (", refused_, " refused so far)"));

@@ -17,6 +17,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "base/erase_if.h"
+#include "base/log_limiter.h"
 #include "transport/link/address.h"
 #include "transport/link/grpc/app_dialer.h"
 #include "transport/link/grpc/connector.h"
@@ -286,6 +287,7 @@ class GrpcProvider final : public LinkProvider, private GrpcConnectionOwner {
   bool has_work_ = false;              // True if there is work, or a handshake may proceed.
   int64_t next_deadline_ns_ = kNever;  // The earliest deadline of the connections.
   uint64_t refused_ = 0;
+  LogLimiter refusal_log_;
 };
 
 }  // namespace hawser

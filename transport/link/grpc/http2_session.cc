@@ -59,7 +59,10 @@ ssize_t EndSource(nghttp2_session* session, int32_t stream, uint8_t*, size_t, ui
     const std::string status = absl::StrCat(ended.grpc_status);
     const nghttp2_nv trailers[] = {HeaderField("grpc-status", status),
                                    HeaderField("grpc-message", ended.grpc_message)};
-    nghttp2_submit_trailer(session, stream, trailers, ended.grpc_message.empty() ? 1 : 2);
+    if (nghttp2_submit_trailer(session, stream, trailers, ended.grpc_message.empty() ? 1 : 2) !=
+        0) {
+      return NGHTTP2_ERR_CALLBACK_FAILURE;
+    }
   }
   return 0;
 }
@@ -150,9 +153,10 @@ Http2Session::Http2Session(Role role, OutputQueue* out)
       role == Role::kClient
           ? nghttp2_settings_entry{NGHTTP2_SETTINGS_ENABLE_PUSH, 0}
           : nghttp2_settings_entry{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, kStreamsMax}};
-  nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings, 4);
+  NoteSubmitted(nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings, 4));
   // Credit limits the sender, so the windows of HTTP/2 have the maximum size.
-  nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0, kWindowBytes);
+  NoteSubmitted(
+      nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0, kWindowBytes));
 }
 
 Http2Session::~Http2Session() { nghttp2_session_del(session_); }
@@ -193,7 +197,7 @@ void Http2Session::Accept(int32_t stream, Http2Source* source) {
   nghttp2_data_provider provider{{}, &EndSource};
   provider.source.ptr = source;
   streams_.Add(stream, source, nghttp2_session_get_stream_remote_close(session_, stream) == 0);
-  nghttp2_submit_response(session_, stream, fields, 2, &provider);
+  NoteSubmitted(nghttp2_submit_response(session_, stream, fields, 2, &provider));
   control_due_ = true;
 }
 
@@ -203,13 +207,13 @@ void Http2Session::Refuse(int32_t stream, int grpc_status, absl::string_view mes
   const nghttp2_nv fields[] = {HeaderField(":status", "200"),
                                HeaderField("content-type", "application/grpc"),
                                HeaderField("grpc-status", code), HeaderField("grpc-message", text)};
-  nghttp2_submit_response(session_, stream, fields, 4, nullptr);
+  NoteSubmitted(nghttp2_submit_response(session_, stream, fields, 4, nullptr));
   control_due_ = true;
 }
 
 void Http2Session::RefuseContentType(int32_t stream) {
   const nghttp2_nv field = HeaderField(":status", "415");
-  nghttp2_submit_response(session_, stream, &field, 1, nullptr);
+  NoteSubmitted(nghttp2_submit_response(session_, stream, &field, 1, nullptr));
   control_due_ = true;
 }
 
@@ -226,7 +230,9 @@ void Http2Session::AppendGoaway() {
 }
 
 bool Http2Session::Write() {
-  if (std::exchange(control_due_, false) && nghttp2_session_send(session_) != 0) return false;
+  if (std::exchange(control_due_, false) && (frame_lost_ || nghttp2_session_send(session_) != 0)) {
+    return false;
+  }
   const size_t bytes_before = out_->bytes();
   // nghttp2 sends the end of a stream after its last data.
   const bool ends = streams_.Send();

@@ -255,6 +255,8 @@ class Http2Session {
   // peer violated the protocol.
   bool Pass(absl::string_view bytes, size_t* taken);
 
+  // Makes Write fail if nghttp2 has not accepted a frame, for which the peer would wait.
+  void NoteSubmitted(int result) { frame_lost_ = frame_lost_ || result != 0; }
   // Uses up `count` of the budget of received frames. Returns false if it is exhausted.
   bool SpendControlFrames(int64_t count);
   // Refills the budget of received frames after data was received or sent.
@@ -279,6 +281,7 @@ class Http2Session {
   // The last call that was refused, if its client has not ended the stream; otherwise 0.
   int32_t refused_stream_ = 0;
   bool frame_ends_stream_ = false;  // True if the current DATA frame is the last one of its stream.
+  bool frame_lost_ = false;         // See NoteSubmitted.
   std::string error_;
 
   std::vector<Http2Event> events_;

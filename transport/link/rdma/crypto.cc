@@ -2,6 +2,7 @@
 
 #include <openssl/core_names.h>
 #include <openssl/crypto.h>
+#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/kdf.h>
 #include <openssl/rand.h>
@@ -10,25 +11,26 @@
 
 #include "base/check.h"
 #include "base/little_endian.h"
+#include "transport/link/security/openssl_error.h"
 #include "transport/wire/frame.h"
 
 namespace hawser {
 namespace {
 
-// OpenSSL's functions can fail only if there is no memory, in which case the process ends.
+// After CheckCryptography, OpenSSL's functions can fail only if there is no memory, in which case
+// the process ends.
 void Add(EVP_MAC_CTX* context, absl::string_view bytes) {
   HAWSER_CHECK(EVP_MAC_update(context, reinterpret_cast<const unsigned char*>(bytes.data()),
                               bytes.size()) == 1);
 }
 
-// Fills `output` with HKDF-SHA-256. OpenSSL's functions can fail only if there is no memory, in
-// which case the process ends.
-void Derive(TicketKey* secret, std::string* salt, absl::Span<unsigned char> output) {
+// Fills `output` with HKDF-SHA-256. Returns false if OpenSSL fails.
+bool Derive(TicketKey* secret, std::string* salt, absl::Span<unsigned char> output) {
   EVP_KDF* kdf = EVP_KDF_fetch(nullptr, "HKDF", nullptr);
-  HAWSER_CHECK(kdf != nullptr);
+  if (kdf == nullptr) return false;
   EVP_KDF_CTX* context = EVP_KDF_CTX_new(kdf);
   EVP_KDF_free(kdf);
-  HAWSER_CHECK(context != nullptr);
+  if (context == nullptr) return false;
   char digest[] = "SHA256";
   char info[] = "hawser rdma frames";
   const OSSL_PARAM parameters[] = {
@@ -37,8 +39,9 @@ void Derive(TicketKey* secret, std::string* salt, absl::Span<unsigned char> outp
       OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_SALT, &(*salt)[0], salt->size()),
       OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_INFO, info, sizeof(info) - 1),
       OSSL_PARAM_construct_end()};
-  HAWSER_CHECK(EVP_KDF_derive(context, output.data(), output.size(), parameters) == 1);
+  const bool derived = EVP_KDF_derive(context, output.data(), output.size(), parameters) == 1;
   EVP_KDF_CTX_free(context);
+  return derived;
 }
 
 // Returns the result of FrameProtection::Restore for a frame that was decrypted.
@@ -96,6 +99,23 @@ class MacProtection : public FrameProtection {
 
 }  // namespace
 
+absl::Status CheckCryptography() {
+  ERR_clear_error();
+  TicketKey key;
+  if (!RandomBytes(absl::MakeSpan(key))) return OpenSslError("provide random bytes");
+  std::array<unsigned char, 32> output;
+  if (EVP_Q_mac(nullptr, "HMAC", nullptr, "SHA256", nullptr, key.data(), key.size(), key.data(),
+                key.size(), output.data(), output.size(), nullptr) == nullptr) {
+    return OpenSslError("compute HMAC-SHA-256");
+  }
+  std::string salt(kMacBytes, 's');
+  if (!Derive(&key, &salt, absl::MakeSpan(output))) return OpenSslError("compute HKDF-SHA-256");
+  EVP_CIPHER* const cipher = EVP_CIPHER_fetch(nullptr, "AES-256-GCM", nullptr);
+  if (cipher == nullptr) return OpenSslError("provide AES-256-GCM");
+  EVP_CIPHER_free(cipher);
+  return absl::OkStatus();
+}
+
 Hmac::Hmac(const TicketKey& key, absl::string_view purpose, absl::string_view first) {
   EVP_MAC* const mac = EVP_MAC_fetch(nullptr, "HMAC", nullptr);
   HAWSER_CHECK(mac != nullptr);
@@ -143,7 +163,7 @@ FrameCipher::~FrameCipher() { OPENSSL_cleanse(secret_.data(), secret_.size()); }
 
 void FrameCipher::NextKey() {
   std::array<unsigned char, AesGcm::kKeyBytes + sizeof(Nonce) + sizeof(TicketKey)> derived;
-  Derive(&secret_, &proof_, absl::MakeSpan(derived));
+  HAWSER_CHECK(Derive(&secret_, &proof_, absl::MakeSpan(derived)));
   cipher_.SetKey(derived.data());
   const auto iv = derived.begin() + AesGcm::kKeyBytes;
   std::copy_n(iv, iv_.size(), iv_.begin());

@@ -11,6 +11,7 @@
 #include <string>
 
 #include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
 #include "transport/link/link.h"
@@ -24,6 +25,9 @@ namespace hawser {
 inline constexpr size_t kMacBytes = 16;
 using Mac = std::array<char, kMacBytes>;
 using TicketKey = std::array<uint8_t, 32>;
+
+// Returns an error with OpenSSL's reason if this machine lacks an algorithm that this file needs.
+absl::Status CheckCryptography();
 
 // Computes HMAC-SHA-256s that cover "hawser rdma ", `purpose`, a zero byte, `first`, and other
 // bytes. Not thread-safe.

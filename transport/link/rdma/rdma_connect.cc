@@ -184,7 +184,8 @@ CloseReason RdmaProvider::Accept(const RdmaConnector::Event& request) {
 }
 
 void RdmaProvider::OnAcceptFailed(RdmaLink* link, const absl::Status& status) {
-  if (LogThis(++failed_accepts_)) {
+  ++failed_accepts_;
+  if (accept_log_.ShouldLog(status.message())) {
     Log(LogLevel::kWarning,
         absl::StrCat("rdma: cannot accept a link from node ", link->identity().node, " (",
                      failed_accepts_, " so far): ", status.message()));

@@ -107,7 +107,11 @@ void RdmaConnector::SetOptions(rdma_cm_id* id) {
   verbs_->SetOption(id, RDMA_OPTION_ID_ACK_TIMEOUT,
                     static_cast<uint8_t>(options_.tuning.rdma_ack_timeout_exponent));
   const auto traffic_class = static_cast<uint8_t>(options_.rdma_traffic_class);
-  if (traffic_class != 0) verbs_->SetOption(id, RDMA_OPTION_ID_TOS, traffic_class);
+  if (traffic_class == 0) return;
+  if (const int error = verbs_->SetOption(id, RDMA_OPTION_ID_TOS, traffic_class); error != 0) {
+    Log(LogLevel::kWarning, absl::StrCat("rdma: a link does not use rdma_traffic_class: ",
+                                         VerbsError("rdma_set_option", error).message()));
+  }
 }
 
 absl::Status RdmaConnector::ResolveRoute(RdmaEndpoint* endpoint) {

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
+#include "transport/link/rdma/crypto.h"
 
 namespace hawser {
 namespace {
@@ -27,6 +28,7 @@ constexpr int64_t kJoinNs = 1000 * kMs;
 absl::StatusOr<std::unique_ptr<RdmaProvider>> RdmaProvider::Create(const Options& options,
                                                                    Verbs* verbs, Poller* poller) {
   if (absl::Status status = RdmaListeners::CheckOptions(options); !status.ok()) return status;
+  if (absl::Status status = CheckCryptography(); !status.ok()) return status;
   std::unique_ptr<RdmaProvider> provider(new RdmaProvider(options, verbs, poller));
   provider->UpdateListeners(verbs->NowNs());
   return provider;

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "base/log_limiter.h"
 #include "transport/link/link.h"
 #include "transport/link/link_ticket.h"
 #include "transport/link/poller.h"
@@ -147,6 +148,7 @@ class RdmaProvider : public LinkProvider, public LinkTickets, private Descriptor
 
   RdmaCounters counters_;
   uint64_t failed_accepts_ = 0;
+  LogLimiter accept_log_;
 };
 
 }  // namespace hawser

@@ -4,6 +4,7 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/pem.h>
+#include <openssl/rand.h>
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
 #include <openssl/x509_vfy.h>
@@ -17,7 +18,7 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "base/check.h"
+#include "transport/link/security/openssl_error.h"
 
 namespace hawser {
 namespace {
@@ -112,14 +113,15 @@ int SelectAlpn(SSL*, const uint8_t** selected, uint8_t* selected_length, const u
   return SSL_TLSEXT_ERR_OK;
 }
 
-// Returns the settings that do not depend on the certificates.
+// Returns the settings that do not depend on the certificates, or nullptr if OpenSSL fails.
 Owned<SSL_CTX> MakeContext() {
   Owned<SSL_CTX> owned(SSL_CTX_new(TLS_method()));
   SSL_CTX* const context = owned.get();
-  HAWSER_CHECK(context != nullptr);
+  if (context == nullptr) return nullptr;
   // The context has the policy of the system (openssl.cnf), which must not become weaker.
-  if (SSL_CTX_get_min_proto_version(context) < TLS1_2_VERSION) {
-    SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
+  if (SSL_CTX_get_min_proto_version(context) < TLS1_2_VERSION &&
+      SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) != 1) {
+    return nullptr;
   }
   SSL_CTX_set_options(context, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
   SSL_CTX_set_num_tickets(context, 0);
@@ -129,7 +131,7 @@ Owned<SSL_CTX> MakeContext() {
   SSL_CTX_set_default_read_buffer_len(context, kReadAheadBytes);
   SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
   SSL_CTX_set_alpn_select_cb(context, &SelectAlpn, nullptr);
-  HAWSER_CHECK(SSL_CTX_set_alpn_protos(context, kAlpnH2, sizeof(kAlpnH2)) == 0);
+  if (SSL_CTX_set_alpn_protos(context, kAlpnH2, sizeof(kAlpnH2)) != 0) return nullptr;
   return owned;
 }
 
@@ -194,11 +196,12 @@ absl::Status Restrict(const TlsLimits& limits, SSL_CTX* context) {
                "no suite is left for tls_versions and the policy in openssl.cnf; TLS 1.2 needs "
                "one with ECDHE and AES-GCM or ChaCha20");
   }
-  HAWSER_CHECK(tls12.empty() ? SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) == 1
-                             : SSL_CTX_set_cipher_list(context, tls12.c_str()) == 1);
-  HAWSER_CHECK(tls13.empty() ? SSL_CTX_set_max_proto_version(context, TLS1_2_VERSION) == 1
-                             : SSL_CTX_set_ciphersuites(context, tls13.c_str()) == 1);
-  return absl::OkStatus();
+  const bool restricted =
+      (tls12.empty() ? SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) == 1
+                     : SSL_CTX_set_cipher_list(context, tls12.c_str()) == 1) &&
+      (tls13.empty() ? SSL_CTX_set_max_proto_version(context, TLS1_2_VERSION) == 1
+                     : SSL_CTX_set_ciphersuites(context, tls13.c_str()) == 1);
+  return restricted ? absl::OkStatus() : OpenSslError("restrict the cipher suites");
 }
 
 // Makes `context` prove its identity with `chain` and `key`. Returns false if TLS refuses them.
@@ -211,16 +214,17 @@ bool Use(const std::vector<Owned<X509>>& chain, EVP_PKEY* key, SSL_CTX* context)
   return usable;
 }
 
-// Makes `context` verify its peers with `roots`.
-void Trust(const std::vector<Owned<X509>>& roots, SSL_CTX* context) {
+// Makes `context` verify its peers with `roots`. Returns false if OpenSSL fails.
+bool Trust(const std::vector<Owned<X509>>& roots, SSL_CTX* context) {
   X509_STORE* const store = SSL_CTX_get_cert_store(context);
   // Trusts intermediate CAs without their root.
   X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
   for (const Owned<X509>& root : roots) {
-    X509_STORE_add_cert(store, root.get());
+    if (X509_STORE_add_cert(store, root.get()) != 1) return false;
     // Servers send the names of the accepted CAs to clients.
-    SSL_CTX_add_client_CA(context, root.get());
+    if (SSL_CTX_add_client_CA(context, root.get()) != 1) return false;
   }
+  return true;
 }
 
 // Returns an error unless a TLS connection of `tls` would verify chain[0] for `purpose`.
@@ -228,10 +232,11 @@ absl::Status Verify(SSL_CTX* tls, const std::vector<Owned<X509>>& chain, int pur
   const Owned<STACK_OF(X509)> untrusted(sk_X509_new_null());
   for (size_t i = 1; i < chain.size(); ++i) sk_X509_push(untrusted.get(), chain[i].get());
   const Owned<X509_STORE_CTX> context(X509_STORE_CTX_new());
-  if (X509_STORE_CTX_init(context.get(), SSL_CTX_get_cert_store(tls), chain[0].get(),
+  if (context == nullptr ||
+      X509_STORE_CTX_init(context.get(), SSL_CTX_get_cert_store(tls), chain[0].get(),
                           untrusted.get()) != 1 ||
       X509_STORE_CTX_set_purpose(context.get(), purpose) != 1) {
-    return absl::InternalError("OpenSSL cannot set up the verification of certificates");
+    return OpenSslError("set up the verification of certificates");
   }
   // The security level of the system's OpenSSL forbids short keys and weak signatures.
   const int level = SSL_CTX_get_security_level(tls);
@@ -254,7 +259,7 @@ bool ConnectsToItself(SSL_CTX* tls) {
   const Owned<SSL> client(SSL_new(tls));
   const Owned<SSL> server(SSL_new(tls));
   BIO* ends[2] = {};
-  HAWSER_CHECK(client && server && BIO_new_bio_pair(&ends[0], 0, &ends[1], 0) == 1);
+  if (!client || !server || BIO_new_bio_pair(&ends[0], 0, &ends[1], 0) != 1) return false;
   SSL_set_bio(client.get(), ends[0], ends[0]);
   SSL_set_bio(server.get(), ends[1], ends[1]);
   // A round transfers up to 17 KiB, and OpenSSL accepts chains of 100 KiB.
@@ -292,6 +297,11 @@ absl::Time NotAfter(const X509* certificate) {
 absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set,
                                                    const TlsLimits& limits) {
   ERR_clear_error();
+  // Without working providers, valid files would look damaged.
+  if (unsigned char byte = 0; RAND_bytes(&byte, 1) != 1)
+    return OpenSslError("provide random bytes");
+  Owned<SSL_CTX> tls = MakeContext();
+  if (tls == nullptr) return OpenSslError("set up TLS");
   const std::vector<Owned<X509>> chain = ReadCertificates(set.certificate);
   if (chain.empty()) return NotACertificate("tls_certificate_file", set.certificate);
   const Owned<BIO> key_bio = Open(set.key);
@@ -307,7 +317,6 @@ absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set,
     return Bad("tls_key_file", absl::StrCat("not a PEM key", ConversionHint(set.key)));
   }
   if (absl::Status status = CheckKey(chain, key.get()); !status.ok()) return status;
-  Owned<SSL_CTX> tls = MakeContext();
   if (absl::Status status = Restrict(limits, tls.get()); !status.ok()) return status;
   if (!Use(chain, key.get(), tls.get())) {
     const char* const reason = ERR_reason_error_string(ERR_peek_last_error());
@@ -320,7 +329,7 @@ absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set,
       (X509_get_extension_flags(chain[0].get()) & (EXFLAG_SI | EXFLAG_CA)) == 0) {
     return Bad("tls_ca_file", "the file contains the certificate of this node, not that of its CA");
   }
-  Trust(roots, tls.get());
+  if (!Trust(roots, tls.get())) return OpenSslError("use tls_ca_file");
   for (const int purpose : {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT}) {
     const absl::Status status = Verify(tls.get(), chain, purpose);
     ERR_clear_error();

@@ -43,7 +43,7 @@ struct CertificateFacts {
 // Returns what is known about the certificate. Returns InvalidArgument, with the name of
 // the option, unless all of `set` can be parsed, the key matches the certificate, TLS accepts its
 // strength, and the CA verifies the certificate, now, for both clients and servers. `limits`
-// must leave a cipher suite.
+// must leave a cipher suite. Returns FailedPrecondition if OpenSSL itself does not work.
 absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set,
                                                    const TlsLimits& limits = {});
 

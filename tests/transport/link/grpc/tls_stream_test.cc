@@ -245,11 +245,27 @@ TEST(ByteStreamTest, PathIsDerivedFromCountersOfKernel) {
   EXPECT_EQ(with_rate.queued_us, 50600);
   EXPECT_EQ(with_rate.delivery_bytes_per_s, 1000000u);
   EXPECT_EQ(path.peer_full_us, 4000u);
-  EXPECT_EQ(path.undelivered_bytes, 53000u);
+  EXPECT_EQ(path.undelivered_bytes, 50000u) << "the 3000 other bytes were counted twice";
   EXPECT_EQ(path.delivered_bytes, 5000u);
   EXPECT_FALSE(path.backs_off || path.is_starting);
   EXPECT_TRUE(with_rate.backs_off && with_rate.is_starting);
   EXPECT_EQ(path.shortest_round_trip_us, 200);
+}
+
+TEST(ByteStreamTest, UndeliveredBytesAreTheQueueOfTheSocketWhilePacketsAreInFlight) {
+  std::array<int, 2> sockets{};
+  ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM, 0, sockets.data()), 0);
+  const ByteStream stream(sockets[0]);
+  const ByteStream other(sockets[1]);
+  std::array<char, 3000> bytes{};
+  ASSERT_EQ(write(sockets[0], bytes.data(), bytes.size()), 3000);
+  tcp_info info{};
+  info.tcpi_snd_mss = 1448;
+  info.tcpi_unacked = 3;
+  fake_tcp_info = &info;
+  EXPECT_GE(stream.path().undelivered_bytes, bytes.size());
+  EXPECT_EQ(other.path().undelivered_bytes, 0u);
+  fake_tcp_info = nullptr;
 }
 
 }  // namespace

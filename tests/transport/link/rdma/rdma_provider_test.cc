@@ -6,6 +6,7 @@
 
 #include <string>
 
+#include "tests/support/broken_openssl.h"
 #include "tests/transport/link/rdma/rdma_pair.h"
 
 namespace hawser {
@@ -404,6 +405,20 @@ TEST(RdmaUnusableCardTest, CardWithoutConnectionManagerIsNotUsed) {
   pair.Open();
   EXPECT_TRUE(pair.a.provider->addresses().empty());
   EXPECT_EQ(pair.a.provider->absence(), "10.0.0.1 is not an address of an RDMA device");
+}
+
+TEST(RdmaCryptographyTest, OpenSslWithoutAlgorithmsIsReportedWithItsReason) {
+  FakeFabric fabric;
+  FakeNic* nic = fabric.AddNic({"10.0.0.1"});
+  FakePoller poller(nic);
+  Options options;
+  options.listen_address = "10.0.0.1:0";
+  options.allow_insecure_network = true;
+  const BrokenOpenSsl broken;
+  const absl::Status status = RdmaProvider::Create(options, nic, &poller).status();
+  EXPECT_NE(status.message().find("OpenSSL cannot provide random bytes: unsupported"),
+            std::string::npos)
+      << status;
 }
 
 }  // namespace

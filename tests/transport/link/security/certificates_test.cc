@@ -9,6 +9,7 @@
 #include <memory>
 #include <string>
 
+#include "tests/support/broken_openssl.h"
 #include "tests/support/test_certificates.h"
 #include "tests/transport/link/security/certificate_chain.h"
 
@@ -341,6 +342,14 @@ TEST_F(TlsSettingsTest, SeveralFullRecordsAreReadAtOnce) {
   ASSERT_EQ(SSL_write(client_.get(), std::string(kBytes, 'x').data(), kBytes), kBytes);
   ASSERT_EQ(Read(server_.get()), 1);
   EXPECT_EQ(BIO_ctrl_pending(SSL_get_rbio(server_.get())), 0u);
+}
+
+TEST_F(CertificatesTest, OpenSslWithoutAlgorithmsIsReportedWithItsReason) {
+  const BrokenOpenSsl broken;
+  const absl::Status status = CheckCertificates(good_).status();
+  EXPECT_EQ(status.code(), absl::StatusCode::kFailedPrecondition);
+  EXPECT_NE(status.message().find("unsupported"), std::string::npos) << status;
+  EXPECT_EQ(ERR_peek_error(), 0u);
 }
 
 }  // namespace
