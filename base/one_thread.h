@@ -43,6 +43,10 @@ class OneThread {
     MutexLock lock(&mu_);
     return StartLocked();
   }
+  bool started() {
+    MutexLock lock(&mu_);
+    return thread_.joinable();
+  }
   // Returns a CallExecutor (transport/call.h), which must not be used after this object has gone.
   std::function<void(Work)> executor() {
     return [this](Work work) { Add(std::move(work)); };

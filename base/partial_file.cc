@@ -110,18 +110,23 @@ absl::Status PartialFile::Write(absl::string_view bytes) {
 
 absl::Status PartialFile::Publish() {
   if (TEMP_FAILURE_RETRY(fsync(fd_)) != 0) return Fail("fsync");
-  // Without this, the file could have its old name after a power failure. Opened early, because an
-  // error after the rename cannot be undone.
+  // Without this, the file could have its old name after a power failure. Opened early, because a
+  // file that the rename has replaced cannot be restored.
   const std::string directory = DirectoryOf(path_);
   const int directory_fd =
       TEMP_FAILURE_RETRY(open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (directory_fd < 0) return Fail("open the directory of");
+  const bool is_new = access(path_.c_str(), F_OK) != 0 && errno == ENOENT;
   absl::Status status;
   if (std::rename(partial_path_.c_str(), path_.c_str()) != 0) {
     status = Fail("rename");
   } else {
     partial_path_.clear();
-    if (TEMP_FAILURE_RETRY(fsync(directory_fd)) != 0) status = Fail("fsync the directory of");
+    // EINVAL means that the file system cannot synchronize directories at all.
+    if (TEMP_FAILURE_RETRY(fsync(directory_fd)) != 0 && errno != EINVAL) {
+      status = Fail("fsync the directory of");
+      if (is_new) unlink(path_.c_str());
+    }
   }
   close(directory_fd);
   Close();

@@ -31,7 +31,7 @@ class PartialFile {
   bool is_open() const { return fd_ >= 0; }
 
   // The following two functions need a file that is open. After an error, the file is closed and
-  // removed.
+  // removed, unless it has already replaced another one.
   absl::Status Write(absl::string_view bytes);
   // Synchronizes the file with the disk, moves it to its path, and closes it. An existing file is
   // replaced.

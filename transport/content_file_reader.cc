@@ -99,6 +99,7 @@ class InputReader final : public ContentReader {
 
   void Read(Done done) override {
     share_ = ContentShare::Current();
+    token_ = ContentShare::CurrentToken();
     EnqueueRead(std::move(done));
   }
 
@@ -263,6 +264,7 @@ class InputReader final : public ContentReader {
   std::atomic<bool> ended_{false};
   std::atomic<int> ended_event_{-1};
   ContentShare share_ = ContentShare::Current();  // That of the latest Read.
+  ContentShare::Token token_;
   std::vector<Buffer*> buffers_;
   const std::string path_;  // Empty if the reader was created with a descriptor.
   int fd_ = -1;

@@ -56,6 +56,7 @@ class ReceivedFile {
   // Passes the result to the `done` that waits, and to all later ones.
   void End(absl::Status status);
 
+  ContentShare::Token token_ ABSL_GUARDED_BY(mu_);  // Outlasts `file_`, whose removal can hang.
   const std::string path_;
   // The following three are used on the executor.
   FileFinished finished_;
@@ -96,6 +97,7 @@ bool ReceivedFile::Add(absl::string_view bytes, bool end, Done done) {
   absl::Status status;
   {
     MutexLock lock(&mu_);
+    if (token_ == nullptr) token_ = ContentShare::CurrentToken();
     if (status_.ok() && !bytes.empty()) Collect(bytes);
     status = status_;
     if (status.ok()) {

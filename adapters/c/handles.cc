@@ -68,13 +68,16 @@ void CloseHandle(hawser_node* handle) {
   if (!IsHandle(handle) || (handle->state.fetch_and(~kOpen) & kOpen) == 0) return;
   // No event loop may be left that would return the memory of the node's records.
   const auto release = absl::MakeCleanup([] { ReleaseIdleBlocks(0); });
-  const std::unique_ptr<CNode> node(handle->node);
+  std::unique_ptr<CNode> node(handle->node);
   // Threads that wait inside the node return now.
   node->Stop(absl::ZeroDuration());
   Table& table = Handles();
-  MutexLock lock(&table.mu);
-  while (handle->state.load() >= kOneUser) table.unused.Wait(&table.mu);
-  handle->node = nullptr;
+  {
+    MutexLock lock(&table.mu);
+    while (handle->state.load() >= kOneUser) table.unused.Wait(&table.mu);
+    handle->node = nullptr;
+  }
+  CNode::Destroy(std::move(node));
 }
 
 NodeUse::NodeUse(hawser_node* handle) : handle_(IsHandle(handle) ? handle : nullptr) {

@@ -304,7 +304,7 @@ hawser_node* hawser_create(const char* options, char* error, size_t error_bytes)
 void hawser_stop(hawser_node* node, uint32_t patience_ms);
 
 /* Stops the node if necessary, and frees it. Waits until the other threads that are inside
- * functions of the node have left them. */
+ * functions of the node have left them, and up to 5 s for writes to snapshot_directory. */
 void hawser_destroy(hawser_node* node);
 
 /* Returns the address at which the node listens, with the port that the kernel has chosen if the

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/time/clock.h"
+#include "base/detached_thread.h"
 #include "base/large_blocks.h"
 
 namespace hawser {
@@ -16,6 +17,8 @@ namespace {
 constexpr int kLateTurnsMax = 16;
 // How often Stop checks whether the thread that receives has left.
 constexpr absl::Duration kOwnerLookInterval = absl::Microseconds(50);
+// How long Destroy waits for the files of snapshots.
+constexpr std::chrono::seconds kDiskPatience(5);
 
 absl::Time DeadlineOf(int timeout_ms) {
   if (timeout_ms == 0) return absl::InfinitePast();
@@ -103,6 +106,15 @@ void CNode::SetStatus(absl::string_view text) {
 CNode::~CNode() {
   // A snapshot that was just completed, or a log line, could still wake the transport.
   writer_.SetWake(nullptr);
+}
+
+void CNode::Destroy(std::unique_ptr<CNode> node) {
+  node->writer_.SetWake(nullptr);
+  node->admin_ = {};
+  node->transport_.reset();
+  if (node->snapshot_writes_.started() && !node->snapshot_writes_.Wait(kDiskPatience)) {
+    DetachedThread()([node = std::move(node)] {});
+  }
 }
 
 void CNode::Stop(absl::Duration patience) {

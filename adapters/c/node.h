@@ -43,6 +43,9 @@ class CNode {
  public:
   // Creates a node from the text of its options.
   static absl::StatusOr<std::unique_ptr<CNode>> Create(absl::string_view options);
+  // Destroys `node`. If its disk hangs, leaves what the writes of snapshots use to another thread.
+  // REQUIRES: Stop has returned.
+  static void Destroy(std::unique_ptr<CNode> node);
   // REQUIRES: Stop has returned.
   ~CNode();
   CNode(const CNode&) = delete;

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <utility>
 
 namespace hawser {
@@ -18,6 +19,7 @@ namespace hawser {
 class ContentShare {
  public:
   class Scope;
+  using Token = std::shared_ptr<const void>;
 
   // Returns the share of each of `users` readers and writers. A limit of 0 means no limit.
   static ContentShare Of(uint64_t memory_bytes_max, uint64_t users) {
@@ -28,6 +30,9 @@ class ContentShare {
   }
   // Returns the share of the innermost Scope of this thread, or else the largest share.
   static ContentShare Current() { return ContentShare(current_bytes_); }
+  // Returns the token of the innermost Scope of this thread, or nullptr. A reader or writer that
+  // can wait for a disk keeps it, and so counts as a user even after its transfer has ended.
+  static Token CurrentToken() { return current_token_ == nullptr ? nullptr : *current_token_; }
 
   // Returns the size of the segments that a reader should provide.
   size_t segment_bytes() const { return std::min(bytes_ / 2, kSegmentBytesMax); }
@@ -47,6 +52,7 @@ class ContentShare {
 
   // The linker would export an inline variable from the shared library.
   [[gnu::visibility("hidden")]] static inline thread_local size_t current_bytes_ = kBytesMax;
+  [[gnu::visibility("hidden")]] static inline thread_local const Token* current_token_ = nullptr;
   size_t bytes_;
 };
 
@@ -54,13 +60,20 @@ class ContentShare {
 // files even if the application has wrapped them in its own.
 class ContentShare::Scope {
  public:
-  explicit Scope(ContentShare share) : before_(std::exchange(current_bytes_, share.bytes_)) {}
-  ~Scope() { current_bytes_ = before_; }
+  // `token` must outlive the scope.
+  explicit Scope(ContentShare share, const Token* token = nullptr)
+      : before_(std::exchange(current_bytes_, share.bytes_)),
+        token_before_(std::exchange(current_token_, token)) {}
+  ~Scope() {
+    current_bytes_ = before_;
+    current_token_ = token_before_;
+  }
   Scope(const Scope&) = delete;
   Scope& operator=(const Scope&) = delete;
 
  private:
   const size_t before_;
+  const Token* const token_before_;
 };
 
 }  // namespace hawser

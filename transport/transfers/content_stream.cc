@@ -32,10 +32,11 @@ struct ContentSource::Segment {
 
 ContentSource::ContentSource(std::unique_ptr<ContentReader> reader,
                              std::shared_ptr<LoopRelay> relay, ContentLimits* limits,
-                             std::function<void()> on_change)
+                             TransferSubject subject, std::function<void()> on_change)
     : reader_(std::move(reader)),
       relay_(std::move(relay)),
       limits_(limits),
+      user_(&limits->unfinished(), std::move(subject)),
       on_change_(std::move(on_change)) {
   limits_->AddSource();
 }
@@ -69,7 +70,7 @@ void ContentSource::ReadUpTo(uint64_t offset) {
   inside_ = true;
   while (!reading_ && !ended_ && status_.ok() && read_ < offset) {
     reading_ = true;
-    const ContentShare::Scope share(limits_->share());
+    const ContentShare::Scope share(limits_->share(), user_.token());
     reader_->Read(MakeDone());
   }
   inside_ = false;
@@ -204,10 +205,10 @@ void ContentSink::Continue() {
   while (!busy_ && !steps_.empty()) {
     Step& step = steps_.front();
     busy_ = true;
+    const ContentShare::Scope share(limits_->share(), user_.token());
     if (!status_.ok() || step.kind == Kind::kFlush) {
       OnDone(status_);
     } else if (step.kind == Kind::kWrite) {
-      const ContentShare::Scope share(limits_->share());
       writer_->Write(step.bytes, std::move(step.lease), MakeDone());
     } else {
       const PathOwnerScope owner(self);

@@ -24,6 +24,7 @@
 #include "transport/stream/turn.h"
 #include "transport/transfers/content_checksum.h"
 #include "transport/transfers/content_mac.h"
+#include "transport/transfers/unfinished_io.h"
 #include "transport/types.h"
 
 namespace hawser {
@@ -131,9 +132,11 @@ class ContentLimits {
   // Must be called when a transfer begins or ends to receive content.
   void AddSink() { ++sinks_; }
   void RemoveSink() { --sinks_; }
+  UnfinishedIo& unfinished() { return unfinished_; }
   // Returns the memory that each reader and each writer may use now.
   ContentShare share() const {
-    return ContentShare::Of(turn_->options().memory_bytes_max, sources_ + sinks_);
+    return ContentShare::Of(turn_->options().memory_bytes_max,
+                            sources_ + sinks_ + unfinished_.size());
   }
   // Returns how many bytes each transfer can keep. A transfer can exceed this by one segment of its
   // reader.
@@ -170,6 +173,7 @@ class ContentLimits {
   Turn* const turn_;
   uint64_t sources_ = 0;
   uint64_t sinks_ = 0;
+  UnfinishedIo unfinished_;
   RateLimit node_limit_;
   absl::btree_map<NodeId, RateLimit> peer_limits_;
 };
@@ -184,7 +188,7 @@ class ContentSource : public std::enable_shared_from_this<ContentSource> {
   // Calls `on_change` when there are new bytes, or an error, outside of the methods of this class.
   // `limits` must outlive the source.
   ContentSource(std::unique_ptr<ContentReader> reader, std::shared_ptr<LoopRelay> relay,
-                ContentLimits* limits, std::function<void()> on_change);
+                ContentLimits* limits, TransferSubject subject, std::function<void()> on_change);
   ~ContentSource();
   ContentSource(const ContentSource&) = delete;
   ContentSource& operator=(const ContentSource&) = delete;
@@ -243,6 +247,7 @@ class ContentSource : public std::enable_shared_from_this<ContentSource> {
   const std::shared_ptr<ContentReader> reader_;
   const std::shared_ptr<LoopRelay> relay_;
   ContentLimits* const limits_;
+  const UnfinishedIo::User user_;
   const std::function<void()> on_change_;
   std::deque<Segment*> segments_;  // Those that were not completely accepted.
   ContentChecksum checksum_;
@@ -274,10 +279,12 @@ class ContentSink : public std::enable_shared_from_this<ContentSink> {
   // `limits` must outlive the sink. `mac` is needed only if another transfer may continue the
   // content.
   ContentSink(std::unique_ptr<ContentWriter> writer, std::shared_ptr<LoopRelay> relay,
-              ContentLimits* limits, std::unique_ptr<ContentMac> mac = nullptr)
+              ContentLimits* limits, TransferSubject subject,
+              std::unique_ptr<ContentMac> mac = nullptr)
       : writer_(std::move(writer)),
         relay_(std::move(relay)),
         limits_(limits),
+        user_(&limits->unfinished(), std::move(subject)),
         mac_(std::move(mac)) {
     limits_->AddSink();
   }
@@ -330,6 +337,7 @@ class ContentSink : public std::enable_shared_from_this<ContentSink> {
   const std::shared_ptr<ContentWriter> writer_;
   const std::shared_ptr<LoopRelay> relay_;
   ContentLimits* const limits_;
+  const UnfinishedIo::User user_;
   const std::unique_ptr<ContentMac> mac_;
   std::deque<Step> steps_;  // The writer works on the first one if `busy_` is true.
   ContentChecksum checksum_;

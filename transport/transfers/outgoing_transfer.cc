@@ -71,11 +71,13 @@ OutgoingTransfer::OutgoingTransfer(uint64_t id, NewTransfer transfer, Turn* turn
       moved_ns_(since_ns),
       accepted_(transfer_.content.sent == nullptr) {
   CallContent& content = transfer_.content;
+  const TransferSubject subject = SubjectOf(node(), header());
   if (content.sent != nullptr) {
-    source_ = std::make_shared<ContentSource>(std::move(content.sent), relay, limits, on_change_);
+    source_ = std::make_shared<ContentSource>(std::move(content.sent), relay, limits, subject,
+                                              on_change_);
   }
   if (content.received != nullptr) {
-    sink_ = std::make_shared<ContentSink>(std::move(content.received), relay, limits);
+    sink_ = std::make_shared<ContentSink>(std::move(content.received), relay, limits, subject);
   }
   transfer_.header.set_skips(!header().snapshot().empty());
   const int64_t stall_ms = absl::ToInt64Milliseconds(transfer_.timeouts.stall);

@@ -69,6 +69,11 @@ inline int64_t SilentNs(const transport::v1::TransferHeader& header) {
   return header.stall_ms() == 0 ? kSilentNsMax : std::min(kSilentNsMax, header.stall_ms() * kMs);
 }
 
+// Returns the subject of a transfer to or from `node`.
+inline TransferSubject SubjectOf(NodeId node, const transport::v1::TransferHeader& header) {
+  return {node, header.group(), header.endpoint()};
+}
+
 // Returns the largest amount of content in a call that a node with these options accepts.
 inline uint32_t DataBytesMax(const Options& options) {
   constexpr uint32_t kOverheadBytesMax = 4096;

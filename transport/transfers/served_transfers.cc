@@ -245,7 +245,8 @@ absl::StatusOr<std::unique_ptr<ServedTransfer>> TransferTable::Open(const Caller
     absl::StatusOr<std::shared_ptr<ContentSink>> opened =
         OpenSnapshot(caller, header, &parts.snapshot);
     if (!opened.ok()) {
-      if (LogThis(++refused_)) {
+      ++refused_;
+      if (refusal_log_.ShouldLog(opened.status().message())) {
         Log(LogLevel::kWarning,
             absl::StrCat("refused a snapshot of group ", header.group(), " from node ", caller.node,
                          ": ", opened.status().message(), " (refused so far: ", refused_, ")"));
@@ -255,16 +256,19 @@ absl::StatusOr<std::unique_ptr<ServedTransfer>> TransferTable::Open(const Caller
     parts.sink = *std::move(opened);
   } else {
     parts.name = header.endpoint();
+    const TransferSubject subject = SubjectOf(caller.node, header);
+    if (absl::Status status = limits_.unfinished().Admit(subject); !status.ok()) return status;
     absl::StatusOr<CallContent> content =
         endpoints_->Open(caller, header.endpoint(), header.request());
     if (!content.ok()) return content.status();
     if (content->sent != nullptr) {
       parts.source = std::make_shared<ContentSource>(
-          std::move(content->sent), relay_, &limits_,
+          std::move(content->sent), relay_, &limits_, subject,
           [this, key = ServedKey(caller.node, id)] { AdvanceServed(key); });
     }
     if (content->received != nullptr) {
-      parts.sink = std::make_shared<ContentSink>(std::move(content->received), relay_, &limits_);
+      parts.sink =
+          std::make_shared<ContentSink>(std::move(content->received), relay_, &limits_, subject);
     }
   }
   if ((parts.sink != nullptr) != header.sends() || (parts.source != nullptr) != header.accepts()) {
@@ -295,6 +299,8 @@ absl::StatusOr<std::shared_ptr<ContentSink>> TransferTable::OpenSnapshot(
     if (!received->finishing()) handler_->OnSnapshotResumed(caller.node, header.group(), message);
     return received;
   }
+  const TransferSubject subject = SubjectOf(caller.node, header);
+  if (absl::Status status = limits_.unfinished().Admit(subject); !status.ok()) return status;
   std::unique_ptr<ContentWriter> writer =
       handler_->OnSnapshot(caller.node, header.group(), message);
   if (writer == nullptr) {
@@ -304,7 +310,7 @@ absl::StatusOr<std::shared_ptr<ContentSink>> TransferTable::OpenSnapshot(
     earlier->Replace(absl::StrCat("node ", caller.node, " has sent another snapshot"),
                      /*keep_content=*/false);
   }
-  return std::make_shared<ContentSink>(std::move(writer), relay_, &limits_,
+  return std::make_shared<ContentSink>(std::move(writer), relay_, &limits_, subject,
                                        header.skips() ? ContentMac::WithRandomKey() : nullptr);
 }
 

@@ -52,6 +52,11 @@ TransferTable::TransferTable(Turn* turn, RaftHandler* handler, Endpoints* endpoi
 
 void TransferTable::Start(NewTransfer transfer) {
   if (stopped_) return EndUnstarted(std::move(transfer), CallStatus::kNotSent, kStopped);
+  const absl::Status admitted =
+      limits_.unfinished().Admit(SubjectOf(transfer.node, transfer.header));
+  if (!admitted.ok()) {
+    return EndUnstarted(std::move(transfer), CallStatus::kNotSent, admitted.message());
+  }
   const CallId call = transfer.call;
   for (const auto& [id, earlier] : outgoing_) earlier->replaced |= earlier->IsReplacedBy(transfer);
   if (waiting_.count(transfer.node) != 0 || CountTo(transfer.node) >= kTransfersMax) {
@@ -212,7 +217,9 @@ void TransferTable::Report(const OutgoingTransfer& transfer) {
   SnapshotCounts& counts = snapshots_[transfer.node()];
   if (transfer.status() == CallStatus::kOk) {
     ++counts.handled;
-  } else if (!transfer.cancelled && LogThis(++counts.failed)) {
+  } else if (!transfer.cancelled) {
+    ++counts.failed;
+    if (!failure_logs_[transfer.node()].ShouldLog(transfer.text())) return;
     Log(LogLevel::kWarning,
         absl::StrCat("a snapshot of group ", transfer.header().group(), " for node ",
                      turn_->NameOf(transfer.node()), " has failed after ", transfer.bytes_sent(),
@@ -242,6 +249,7 @@ bool TransferTable::Cancel(CallId call) {
 }
 
 void TransferTable::Tick() {
+  limits_.unfinished().Prune();
   std::vector<CallId> calls;
   for (const auto& [call, transfer] : outgoing_) calls.push_back(call);
   for (const CallId call : calls) {

@@ -15,6 +15,7 @@
 #include "absl/container/btree_map.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "base/log_limiter.h"
 #include "transport/call.h"
 #include "transport/calls/endpoints.h"
 #include "transport/raft_handler.h"
@@ -207,6 +208,8 @@ class TransferTable {
   absl::btree_map<ServedKey, std::unique_ptr<ServedTransfer>> served_;
   absl::btree_map<NodeId, SnapshotCounts> snapshots_;  // By receiver.
   uint64_t refused_ = 0;                               // The number of refused snapshots.
+  LogLimiter refusal_log_;
+  std::map<NodeId, LogLimiter> failure_logs_;  // By receiver.
   bool stopped_ = false;
 };
 

@@ -167,5 +167,22 @@ TEST_F(ContentFaultTest, EachFailedCallIsReported) {
   }
 }
 
+TEST_F(ContentFaultTest, FailedSyncOfTheDirectoryLeavesNoNewFile) {
+  calls = 0;
+  fault = {"fsync", 2, EIO};
+  const TransferOutcome* const outcome = send_();
+  ASSERT_TRUE(Ends(outcome));
+  EXPECT_THAT(outcome->text, HasSubstr("fsync the directory"));
+  EXPECT_THAT(directory_.Names(), testing::ElementsAre("original"));
+}
+
+TEST_F(ContentFaultTest, FileSystemThatCannotSyncDirectoriesStoresSnapshots) {
+  calls = 0;
+  fault = {"fsync", 2, EINVAL};
+  ASSERT_TRUE(Ends(send_()));
+  EXPECT_EQ(installed_, 1);
+  EXPECT_TRUE(directory_.Read("copy") == content_);
+}
+
 }  // namespace
 }  // namespace hawser

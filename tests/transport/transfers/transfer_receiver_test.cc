@@ -324,7 +324,8 @@ TEST_F(TransferReceiverTest, ShutdownDestroysWriters) {
 
 TEST_F(TransferReceiverTest, WriterGetsNothingAfterFinish) {
   ContentLimits limits(&turn_);
-  const auto sink = std::make_shared<ContentSink>(Content(false, true).received, Relay(), &limits);
+  const auto sink = std::make_shared<ContentSink>(Content(false, true).received, Relay(), &limits,
+                                                  TransferSubject());
   sink->Write("0123", {}, [](const absl::Status& status) { EXPECT_TRUE(status.ok()); });
   sink->Finish(4, ChecksumOf("0123"), [](const absl::Status& status) { EXPECT_TRUE(status.ok()); });
   absl::Status late;
