@@ -208,7 +208,7 @@ struct PeerStatus {
   uint32_t credit_units_left = 0;  // Credit for further frames on `link`.
   uint64_t leased_bytes = 0;       // Received data that the application keeps with leases.
   uint64_t frames_held = 0;        // Received frames that wait for the end of a switch.
-  std::array<uint64_t, kLaneCount> unacknowledged_frame_bytes{};  // By lane.
+  std::array<uint64_t, kLaneCount> unacknowledged_frame_bytes{};  // By lane, before compression.
   int64_t rtt_us = 0;  // Round trip of the last PING on `link`; 0 if unknown.
   // True if frames of the peer arrive, but it has sent no new acknowledgement or PONG for 10 s.
   bool stalled = false;

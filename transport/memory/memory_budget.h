@@ -52,6 +52,8 @@ class MemoryBudget {
   bool HasRoomForHistory(uint64_t bytes) const {
     return !IsExceededBy(history_units_ + 2 * UnitsOf(bytes));
   }
+  // Returns true if the histories take more than the half that counts. Loop thread only.
+  bool HasTooManyHistories() const { return history_units_ > units_max_ / 2; }
   // Records that the histories have grown by `units`, which can be negative. Loop thread only.
   void AddHistory(int64_t units) {
     Change(history_units_, history_units_ + units);

@@ -70,6 +70,11 @@ bool FrameChannel::Start(const Hello& remote, uint32_t credit) {
   return true;
 }
 
+uint64_t FrameChannel::OfferFeatures(bool with_history) {
+  accepts_history_ = with_history;
+  return FeaturesOffered(turn_->options()) & ~(with_history ? 0 : kFeatureHistory);
+}
+
 void FrameChannel::AgreeOnFeatures(const Hello& remote) {
   const uint64_t features = FeaturesOffered(turn_->options()) & remote.features;
   checksums_ = !link_->has_trailer() && (features & kFeatureChecksum) != 0;
@@ -79,8 +84,9 @@ void FrameChannel::AgreeOnFeatures(const Hello& remote) {
   if ((features & kForCompression) == kForCompression && kind_ != LinkKind::kRdma &&
       remote.frame_bytes_max >= kCompressedFrameBytesMin) {
     compression_ = std::make_unique<LinkCompression>();
-    compression_->history = (features & kFeatureHistory) != 0;
   }
+  accepts_history_ =
+      accepts_history_ && compression_ != nullptr && (features & kFeatureHistory) != 0;
 }
 
 bool FrameChannel::MaySend(Lane lane, size_t bytes) const {
@@ -225,8 +231,7 @@ ABSL_ATTRIBUTE_HOT CloseReason FrameChannel::AcceptCredit(const FrameHeader& hea
 }
 
 size_t FrameChannel::ExpandedWithHistory(const FrameHeader& header, absl::string_view body) const {
-  const bool allowed =
-      header.lane == Lane::kAppend && compression_ != nullptr && compression_->history;
+  const bool allowed = header.lane == Lane::kAppend && accepts_history_;
   return allowed ? HistoryExpander::ExpandedBytes(body) : 0;
 }
 

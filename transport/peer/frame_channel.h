@@ -37,8 +37,6 @@ struct LinkCompression {
            (number == previous && DictionaryId(previous) != DictionaryId(newest));
   }
 
-  bool history = false;  // True if appends can be compressed against earlier ones.
-
   // --- Sending ---
 
   uint64_t newest = 0;    // The number of the last dictionary that was sent completely, or 0.
@@ -83,11 +81,15 @@ class FrameChannel {
   // Accepts the limits and the credit of the peer's HELLO. Other frames may be sent afterwards.
   // Returns false if the credit is too small.
   bool Start(const Hello& remote, uint32_t credit);
+  // Returns the features for this node's HELLO. Must be called before AgreeOnFeatures.
+  uint64_t OfferFeatures(bool with_history);
   // Uses the features that both nodes offer: adds a checksum to every frame from now on, accepts
   // compressed payloads, and keeps the frames until they have arrived.
   void AgreeOnFeatures(const Hello& remote);
   // Returns nullptr if payloads are never compressed on this link.
   LinkCompression* compression() const { return compression_.get(); }
+  // Returns true if appends can be compressed against earlier ones, now or after the handshake.
+  bool accepts_history() const { return accepts_history_; }
 
   // --- Sending ---
 
@@ -187,6 +189,7 @@ class FrameChannel {
   size_t unsent_bytes_max_ = 0;  // What UpdateWriteLimits has passed to the link.
   bool unflushed_ = false;
   bool checksums_ = false;
+  bool accepts_history_ = false;
   // The first bytes of each direction's checksums.
   uint32_t send_seed_ = 0;
   uint32_t receive_seed_ = 0;

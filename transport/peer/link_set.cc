@@ -85,8 +85,9 @@ bool LinkSet::IsUnwanted(const Session* link) const {
 }
 
 Session::Verdict LinkSet::OnHello(Session* link) {
-  if (link->remote_hello().incarnation == remote_incarnation_) hello_ns_ = turn_->now_ns();
   if (link->dialed()) {
+    // Only a response proves both directions. A peer that gets no responses keeps dialing.
+    if (link->remote_hello().incarnation == remote_incarnation_) hello_ns_ = turn_->now_ns();
     Session* const old = this->link(link->kind());
     // A new connection would repeat what is in flight, and TCP would have to learn the path again.
     if (link->AsksFor(old) && old->attached() &&

@@ -134,7 +134,7 @@ class LinkSet {
   int64_t followed_up_ns_ = 0;   // When the first such PING got its PONG; 0 before.
   int64_t close_ns_ = 0;         // When the RDMA link is closed; 0 if the second has no PONG.
   bool last_look_ = false;       // True if the next CheckSilence closes the RDMA link.
-  int64_t hello_ns_ = 0;         // When the peer's process has last sent a HELLO.
+  int64_t hello_ns_ = 0;         // When the peer's process has last responded to a HELLO.
   int64_t patience_ns_ = 0;      // How long a gRPC link may be silent before it is replaced.
   int64_t replaced_ns_ = 0;      // When a silent link was last replaced.
 };

@@ -190,6 +190,8 @@ void Peer::Tick() {
   links_.CheckSilence();
   CheckSettling();
   CheckReceiveLimit();
+  // Only a sender can end a history, so sent histories make room for received ones.
+  if (admission_->budget()->HasTooManyHistories()) sender_.ForgetHistory();
   choice_.UpdateIfDue();
   CheckSwitchDeadline();
   calls_.Expire(links_.empty() ? absl::string_view(reason_text_) : "");

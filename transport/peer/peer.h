@@ -341,7 +341,8 @@ class Peer {
   void CountFallback();
   CloseReason Consume(Session* link, const FrameHeader& header, absl::string_view body,
                       size_t frame_bytes, ReceiveBuffer* buffer);
-  CloseReason ReceiveCompressed(Session* link, const FrameHeader& header, absl::string_view body);
+  CloseReason ReceiveCompressed(Session* link, const FrameHeader& header, absl::string_view body,
+                                size_t frame_bytes);
   // Consumes the frames of an epoch that has begun with a SWITCH.
   void ConsumeHeld();
   uint64_t WindowBytes() const;

@@ -127,13 +127,15 @@ void PeerDialer::LogFailure(const Session* attempt, CloseReason reason, absl::st
                             bool on_demand) {
   // Two nodes often connect to each other at the same time, and need only one of the links.
   const uint64_t failures = IsIntended(reason) ? 0 : links_->dialer(attempt->kind()).CountFailure();
+  LogLimiter& log = failure_logs_[LinkSet::IndexOf(attempt->kind())];
+  if (failures == 1) log.Reset();
   // An application can dial a peer on demand to learn which node is at an address. Another node is
   // then a fault only if the address stays.
   const bool found = on_demand && attempt->other_node() != 0;
   if (found && failures == 1) {
     Log(LogLevel::kInfo, absl::StrCat("peer ", turn_->NameOf(peer_), ": node ",
                                       turn_->NameOf(attempt->other_node()), " is at its address"));
-  } else if (failures > 0 && LogThis(found ? failures - 1 : failures)) {
+  } else if (failures > 0 && log.ShouldLog(absl::StrCat(CloseReasonName(reason), text))) {
     Log(LogLevel::kWarning, absl::StrCat("peer ", turn_->NameOf(peer_), ": cannot connect over ",
                                          LinkKindName(attempt->kind()), " (", failures,
                                          " so far): ", CloseReasonName(reason), ": ", text));

@@ -3,12 +3,14 @@
 
 // PeerDialer makes the gRPC connections to one peer.
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "base/log_limiter.h"
 #include "transport/close_reason.h"
 #include "transport/elections/liveness.h"
 #include "transport/peer/frame_receiver.h"
@@ -85,6 +87,7 @@ class PeerDialer {
   const SendStream* const sent_;
   const FrameReceiver* const received_;
   DialOrder order_;
+  std::array<LogLimiter, LinkSet::kKinds> failure_logs_;
   int64_t allowed_ns_ = 0;
 };
 

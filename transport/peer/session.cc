@@ -272,7 +272,7 @@ void Session::ReportClose() {
     if (dialed()) return;
   }
   const uint64_t refused = shared_->sessions->CountRefused(close_reason_);
-  if (IsSlow(close_reason_) && LogThis(refused)) {
+  if (IsSlow(close_reason_) && shared_->sessions->ShouldLogRefusal(close_reason_, close_text_)) {
     Log(LogLevel::kWarning, absl::StrCat("refused a connection from ", closed_address_, ", node ",
                                          turn_->NameOf(node_), ": ", CloseReasonName(close_reason_),
                                          ": ", close_text_, " (refused so far: ", refused, ")"));

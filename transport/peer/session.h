@@ -113,6 +113,9 @@ class Session final : public LinkEvents {
   bool closed_as_idle() const { return closed_as_idle_; }
   // Returns for how long the peer's HELLO has been missing on the connection, or 0.
   int64_t HelloWaitNs() { return state_ == SessionState::kHello ? timeout_.ElapsedNs() : 0; }
+  // Returns true if the handshake of a new link has waited so long for the peer that its path may
+  // drop responses. Such a handshake must not prevent one in the other direction.
+  bool IsOverdue();
   // Returns true if the link has moved, or the peer was allowed to move it, in the last `ns`.
   bool HasMovedWithin(int64_t ns) const {
     return moved_ns_ != kNever && turn_->now_ns() < moved_ns_ + ns;

@@ -50,7 +50,7 @@ void Session::SendHello() {
   const Options& options = turn_->options();
   Hello hello;
   hello.wire_version_min = hello.wire_version_max = kWireVersion;
-  hello.features = FeaturesOffered(options);
+  hello.features = frames_.OfferFeatures(shared_->sessions->MayOfferHistory(node_));
   hello.features_required = FeaturesRequired(options);
   hello.cluster_id = options.cluster_id;
   hello.node_id = options.node_id;
@@ -173,17 +173,29 @@ void Session::AcceptHello() {
   frames_.AgreeOnFeatures(remote_hello_);
 }
 
+bool Session::IsOverdue() {
+  // The peer may have resumed the link here, which another connection would end.
+  if (offered_link_ != 0) return false;
+  // The node that has dialed must yield by the time the other one dials.
+  if (state_ == SessionState::kHello) return timeout_.ElapsedNs() > timeout_.limit_ns() / 4;
+  return state_ == SessionState::kDeciding &&
+         timeout_.ElapsedNs() > turn_->options().tuning.hello_timeout_ms * kMs / 2;
+}
+
 bool Session::WinsTie() {
   constexpr absl::string_view kText = "both nodes have connected at the same time";
-  Session* const rival = shared_->sessions->FindRival(this);
-  if (rival == nullptr || turn_->HasBug(PlantedBug::kTieWrong)) return true;
-  // The link that the node with the lower id has made stays, unless it has not sent its HELLO.
-  if (rival->state() == SessionState::kDialing || dialed() == (turn_->options().node_id < node_)) {
+  if (turn_->HasBug(PlantedBug::kTieWrong)) return true;
+  // The link that the node with the lower id has made stays, unless it has not sent its HELLO or is
+  // overdue.
+  const bool is_preferred = dialed() == (turn_->options().node_id < node_);
+  while (Session* const rival = shared_->sessions->FindRival(this)) {
+    if (!is_preferred && rival->state() != SessionState::kDialing && !rival->IsOverdue()) {
+      Close(CloseReason::kTieLost, kText);
+      return false;
+    }
     rival->Close(CloseReason::kTieLost, kText);
-    return true;
   }
-  Close(CloseReason::kTieLost, kText);
-  return false;
+  return true;
 }
 
 void Session::NoteCertificate() {

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "absl/container/flat_hash_set.h"
 #include "absl/strings/str_cat.h"
 #include "base/erase_if.h"
+#include "codec/history_body.h"
 
 namespace hawser {
 
@@ -64,8 +66,19 @@ Session* SessionTable::FindRival(const Session* session) const {
 bool SessionTable::IsDecidingAbout(NodeId node) const {
   return std::any_of(sessions_.begin(), sessions_.end(), [node](const auto& session) {
     return session->node() == node && session->kind() == LinkKind::kGrpc &&
-           session->state() == SessionState::kDeciding;
+           session->state() == SessionState::kDeciding && !session->IsOverdue();
   });
+}
+
+bool SessionTable::MayOfferHistory(NodeId node) const {
+  const Options& options = shared_->turn->options();
+  if (options.compression != Compression::kStream) return false;
+  absl::flat_hash_set<NodeId> senders = {node};
+  for (const auto& session : sessions_) {
+    if (session->frames().accepts_history()) senders.insert(session->node());
+  }
+  return options.memory_bytes_max == 0 ||
+         senders.size() * HistoryExpander::kMemoryBytesMax <= options.memory_bytes_max / 2;
 }
 
 Session* SessionTable::FindAskedFor(const Session* session) const {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "base/log_limiter.h"
 #include "transport/close_reason.h"
 #include "transport/link/link.h"
 #include "transport/link/link_ticket.h"
@@ -38,8 +39,11 @@ class SessionTable {
   // Returns a session that is being opened in the other direction, with the same node and on the
   // same kind of link; or nullptr.
   Session* FindRival(const Session* session) const;
-  // Returns true if `node` has dialed a gRPC link that it may use already.
+  // Returns true if `node` has dialed a gRPC link that it may use already, and that is not overdue.
   bool IsDecidingAbout(NodeId node) const;
+  // Returns true if half of memory_bytes_max has room for a history of `node` and of all nodes to
+  // which one was offered. After the HELLOs, a receiver cannot decline a history.
+  bool MayOfferHistory(NodeId node) const;
   // Returns the uncommitted link with an announced FENCE that the HELLO of `session` asks to
   // resume, or nullptr.
   Session* FindAskedFor(const Session* session) const;
@@ -55,6 +59,9 @@ class SessionTable {
   // Counts a connection that was refused, and returns how many had the same `reason`.
   uint64_t CountRefused(CloseReason reason) { return ++refused_[static_cast<int>(reason)]; }
   const std::array<uint64_t, kCloseReasonCount>& refused() const { return refused_; }
+  bool ShouldLogRefusal(CloseReason reason, absl::string_view text) {
+    return refusal_logs_[static_cast<int>(reason)].ShouldLog(text);
+  }
 
   // Closes all sessions with `node`, including those that are being opened.
   void Close(NodeId node, CloseReason reason, absl::string_view text) {
@@ -85,6 +92,7 @@ class SessionTable {
   std::vector<std::unique_ptr<Session>> sessions_;
   std::vector<Session*> closed_;  // Closed sessions that were not reported yet.
   std::array<uint64_t, kCloseReasonCount> refused_{};
+  std::array<LogLimiter, kCloseReasonCount> refusal_logs_;
 };
 
 }  // namespace hawser

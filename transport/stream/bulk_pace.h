@@ -19,14 +19,16 @@ namespace hawser {
 class BulkPace {
  public:
   // Returns when bulk messages may be sent, which is `now_ns` unless there is a pause. Must be
-  // called whenever one waits. `appends` is all that the append lane has sent so far.
-  int64_t NextNs(int64_t now_ns, Tally appends) {
+  // called whenever one waits. `appends` is all that the append lane has sent so far, and
+  // `bulk_bytes` all that the bulk lane has sent.
+  int64_t NextNs(int64_t now_ns, Tally appends, uint64_t bulk_bytes) {
     if (now_ns >= forget_ns_) {
       *this = BulkPace();
-      Begin(now_ns, appends);
+      Begin(now_ns, appends, bulk_bytes);
     } else if (now_ns >= end_ns_) {
-      EndPhase(now_ns, {appends.messages - before_.messages, appends.bytes - before_.bytes});
-      Begin(now_ns, appends);
+      EndPhase(now_ns, {appends.messages - before_.messages, appends.bytes - before_.bytes},
+               bulk_bytes - bulk_before_);
+      Begin(now_ns, appends, bulk_bytes);
     }
     forget_ns_ = now_ns + kForgetNs;
     return is_pause_ ? end_ns_ : now_ns;
@@ -42,14 +44,17 @@ class BulkPace {
   static constexpr double kKeptRate = 0.75;
   // A pause with fewer appends has too few to compare rates.
   static constexpr uint64_t kAppendsMin = 5;
+  // A run with fewer bytes has carried only occasional calls, which burden no thread or disk.
+  static constexpr uint64_t kRunBytesMin = 256 * 1024;
 
-  void Begin(int64_t now_ns, Tally appends) {
+  void Begin(int64_t now_ns, Tally appends, uint64_t bulk_bytes) {
     began_ns_ = now_ns;
     end_ns_ = now_ns + (is_pause_ ? kPauseNs : run_ns_);
     before_ = appends;
+    bulk_before_ = bulk_bytes;
   }
-  // Ends a run or a pause, during which `appends` were sent.
-  void EndPhase(int64_t now_ns, Tally appends) {
+  // Ends a run or a pause, during which `appends` and `bulk_bytes` were sent.
+  void EndPhase(int64_t now_ns, Tally appends, uint64_t bulk_bytes) {
     const double rate =
         static_cast<double>(appends.bytes) / static_cast<double>(now_ns - began_ns_);
     double& smoothed = is_pause_ ? rate_in_pauses_ : rate_in_runs_;
@@ -63,11 +68,13 @@ class BulkPace {
         run_ns_ = static_cast<int64_t>(std::min(run_ns, static_cast<double>(run_ns_)));
       }
     }
+    const bool competes = appends.messages > 0 && bulk_bytes >= kRunBytesMin;
     // A short run can have left no room for any append.
-    is_pause_ = !is_pause_ && (appends.messages > 0 || run_ns_ < kFirstRunNs);
+    is_pause_ = !is_pause_ && (competes || run_ns_ < kFirstRunNs);
   }
 
-  Tally before_;  // The appends until began_ns_.
+  Tally before_;              // The appends until began_ns_.
+  uint64_t bulk_before_ = 0;  // The bulk bytes until began_ns_.
   int64_t began_ns_ = 0;
   int64_t end_ns_ = 0;
   int64_t forget_ns_ = 0;

@@ -66,6 +66,9 @@ class ReceiveSequence {
     consumed_ = sequence;
     unacked_bytes_ += frame_bytes;
   }
+  // Records that the frame that is being consumed has grown by `bytes` when it was expanded. It
+  // takes that much more of the sender's window, so the acknowledgement is due earlier.
+  void AddExpansion(size_t bytes) { unacked_bytes_ += bytes; }
   // Counts all received frames as consumed, because a FENCE has reported what became of their
   // messages.
   void SkipToReceived() { consumed_ = received_; }

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <memory>
 #include <random>
 #include <string>
@@ -247,6 +248,56 @@ TEST_F(PeerCompressionTest, MessageOfWhichAPartWasSentIsCompleteOnTheNextLink) {
     EXPECT_EQ(b_->raft.messages.back().data[0], payload);
     EXPECT_EQ(a_->Describe(2).disconnects, 1u);
   }
+}
+
+TEST_F(PeerCompressionTest, HeartbeatWaitsForFewAppendsOfASlowFollowerHoweverWellTheyShrink) {
+  for (const Compression compression :
+       {Compression::kOff, Compression::kOn, Compression::kStream}) {
+    Connect(compression, compression);
+    uint64_t handled = 0;
+    std::vector<uint64_t> waits;
+    b_->raft.on_message = [&](NodeId, GroupId, const MessageView& message, Lease*) {
+      if (message.type != MessageType::kApp) return waits.push_back(handled - message.commit);
+      ++handled;
+      b_->Spend(kMs / 2);
+    };
+    const std::string value(1000, 'v');
+    for (uint64_t sent = 0; waits.size() < 20 && sent < 20000; cluster_->RunFor(100)) {
+      while (sent < handled + 3000) a_->Send(2, 0, TestAppend(++sent, value).view());
+      MessageView heartbeat = TestMessage(MessageType::kHeartbeat);
+      heartbeat.commit = handled;
+      a_->Send(2, 0, heartbeat);
+    }
+    EXPECT_GE(waits.size(), 20u);
+    for (const uint64_t appends : waits) EXPECT_LT(appends, 600u) << static_cast<int>(compression);
+  }
+}
+
+TEST_F(PeerCompressionTest, MessageWithMoreBlocksThanFragmentNumbersArrives) {
+  // Each entry is a block that does not shrink, and takes more than half of a frame.
+  std::mt19937 random;  // NOLINT(cert-msc51-cpp): always the same bytes.
+  std::string data(4100, '\0');
+  for (char& byte : data) byte = static_cast<char>(random());
+  std::vector<EntryView> entries(65536);
+  for (EntryView& entry : entries) entry.data = data;
+  MessageView append = TestMessage(MessageType::kApp);
+  append.entries = entries;
+  FakeCluster cluster;
+  const auto add = [&](NodeId id) {
+    Options options = OptionsOf(id, Compression::kOn);
+    options.message_bytes_max = 500 << 20;
+    options.tuning.grpc_frame_bytes_max = 8192;
+    return cluster.Add(options);
+  };
+  FakeNode* const a = add(1);
+  FakeNode* const b = add(2);
+  ASSERT_TRUE(cluster.Connect(a, b));
+  ASSERT_EQ(a->Send(2, 0, append, {[](void*) {}, nullptr}), SendResult::kAccepted);
+  ASSERT_TRUE(
+      cluster.RunUntil([&] { return !b->raft.messages.empty() || a->raft.unreachable > 0; }));
+  ASSERT_EQ(b->raft.messages.size(), 1u);
+  const auto& arrived = b->raft.messages[0].data;
+  EXPECT_EQ(std::count(arrived.begin(), arrived.end(), data), 65536);
 }
 
 }  // namespace

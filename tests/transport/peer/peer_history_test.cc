@@ -17,6 +17,7 @@
 #include "codec/history_body.h"
 #include "tests/support/fake_node.h"
 #include "tests/support/test_messages.h"
+#include "transport/stream/send_window.h"
 #include "transport/wire/frame.h"
 
 namespace hawser {
@@ -315,19 +316,21 @@ TEST_F(PeerHistoryTest, FirstFragmentThatExpandsToLessThanItsHeadIsRefused) {
   ExpectClosedFor(CloseReason::kBadFrame);
 }
 
-TEST_F(PeerHistoryTest, TurnCompressesLittleSoThatHeartbeatsOvertake) {
-  ASSERT_NO_FATAL_FAILURE(Open());
+TEST_F(PeerHistoryTest, OneTurnCompressesTheWholeWindowAndHeartbeatsOvertakeTheRest) {
   for (const size_t bytes : {size_t{1000}, size_t{100000}, 2 * kMiB}) {
+    ASSERT_NO_FATAL_FAILURE(Open());
+    cluster_->RunFor(10);
+    const auto in_flight = [&] {
+      return a_->Describe(2).unacknowledged_frame_bytes[static_cast<int>(Lane::kAppend)];
+    };
     for (size_t queued = 0; queued < 2 * kMiB; queued += bytes) Append(Repeated(bytes));
-    for (int turn = 0; turn < 5; ++turn) {
-      const uint64_t before = wire_.plain_bytes;
-      a_->Turn();
-      // The event loop writes before and after it looks at the links.
-      EXPECT_LE(wire_.plain_bytes - before, 2 * 100u * 1024) << bytes;
-    }
+    a_->Turn();
+    EXPECT_GT(in_flight(), SendWindow::kStartBytes * 9 / 10) << bytes;
+    for (int turn = 0; turn < 5; ++turn) a_->Turn();
+    EXPECT_LE(in_flight(), SendWindow::kStartBytes) << bytes;
     a_->Send(2, 0, TestMessage(MessageType::kHeartbeat));
     const auto& messages = b_->raft.messages;
-    ASSERT_TRUE(cluster_->RunUntil([&] { return messages.size() * bytes > kMiB; }));
+    ASSERT_TRUE(cluster_->RunUntil([&] { return messages.size() * bytes > kMiB / 2; }));
     EXPECT_TRUE(std::any_of(messages.begin(), messages.end(), [](const ReceivedMessage& each) {
       return each.type == MessageType::kHeartbeat;
     }));
@@ -411,6 +414,31 @@ TEST_F(PeerHistoryTest, HistoriesOfBothDirectionsLeaveLessRoomForAQueue) {
   }
   // A queue gets half of the 10 MiB that are left, instead of half of 16 MiB.
   EXPECT_NEAR(accepted[1] / accepted[0], 10.0 / 16, 0.05);
+}
+
+TEST_F(PeerHistoryTest, HistoriesOfManyPeersStayWithinHalfOfTheMemoryLimit) {
+  a_options_.memory_bytes_max = 16 * kMiB;
+  ASSERT_NO_FATAL_FAILURE(Open());
+  Carry(value_);
+  const std::string data(5000, 'a');
+  const auto receive_from = [&](NodeId id) {
+    FakeNode* const peer = cluster_->Add(Streaming(id));
+    ASSERT_TRUE(cluster_->Connect(a_, peer));
+    peer->Send(1, 0, TestAppend(1, data).view());
+    cluster_->RunFor(500);
+    ASSERT_EQ(a_->raft.messages.size(), id - 2);
+    EXPECT_EQ(a_->raft.messages.back().data[0], data);
+    EXPECT_LT(peer->Describe(1).frame_bytes_sent, 1000u);
+  };
+  for (NodeId id = 3; id < 10; ++id) receive_from(id);
+  Carry(value_);
+  uint64_t bytes = 0;
+  for (const PeerStatus& peer : a_->Describe().peers) bytes += peer.compression.history_bytes;
+  EXPECT_LE(bytes, 8 * kMiB);
+  a_->RemovePeer(3);
+  cluster_->RunFor(1000);
+  receive_from(10);
+  EXPECT_EQ(HistoryBytes(a_, 10), HistoryExpander::kMemoryBytesMax);
 }
 
 }  // namespace

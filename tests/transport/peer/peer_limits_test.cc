@@ -73,20 +73,21 @@ TEST_F(PeerLimitsTest, LimitsLastUntilAnotherProcessHasConnected) {
   EXPECT_TRUE(cluster_.RunUntil([&] { return BytesMax(1) == before + 100000; }));
 }
 
-TEST_F(PeerLimitsTest, BulkLanePausesOnlyWhileThereAreAppends) {
+TEST_F(PeerLimitsTest, BulkLanePausesOnlyWhileItIsBusyAndThereAreAppends) {
   StartPeer(100000, 10);
   ASSERT_TRUE(cluster_.Connect(a_, b_));
-  for (const bool appends : {false, true}) {
+  for (const auto& [appends, bytes] : {std::pair(true, 2000), {false, 20000}, {true, 20000}}) {
     int pauses = 0;
     for (int i = 1; i <= 100; ++i) {
       if (appends) a_->Send(2, 0, TestAppend(i, "entry").view());
       const int64_t began_ms = cluster_.now_ms();
-      ASSERT_EQ(Put(2000, Lane::kBulk), CallStatus::kOk);
+      ASSERT_EQ(Put(bytes, Lane::kBulk), CallStatus::kOk);
       EXPECT_LT(cluster_.now_ms() - began_ms, 120);
       pauses += cluster_.now_ms() - began_ms > 50 ? 1 : 0;
       cluster_.RunFor(10);
     }
-    EXPECT_EQ(pauses > 0, appends);
+    EXPECT_EQ(pauses > 0, appends && bytes > 2000);
+    cluster_.RunFor(1000);
   }
 }
 

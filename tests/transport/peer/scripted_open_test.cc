@@ -233,12 +233,23 @@ TEST_F(ScriptedOpenTest, NodeDoesNotConnectWhilePeerMayHaveCommittedALink) {
   peer_ = 3;
   StartNode({kPeerAddress});
   ScriptedLink* const other = Greet(Connect());
-  RunFor(4000);
+  RunFor(950);
   ASSERT_EQ(network_.dials.size(), 1u);
   EXPECT_TRUE(network_.dials[0]->closed);
   EXPECT_FALSE(other->closed);
   StartEpochs(other);
   EXPECT_EQ(Logged("cannot connect"), 0);
+}
+
+TEST_F(ScriptedOpenTest, OverdueLinkOfPeerCanStillBeCommittedWhileNodeConnects) {
+  peer_ = 3;
+  StartNode({kPeerAddress});
+  ScriptedLink* const other = Greet(Connect());
+  RunFor(4000);
+  EXPECT_GT(network_.dials.size(), 1u);
+  EXPECT_FALSE(other->closed);
+  StartEpochs(other);
+  EXPECT_TRUE(network_.dials.back()->closed);
 }
 
 TEST_F(ScriptedOpenTest, NodeConnectsSoonAfterUncommittedLinkOfPeerEnds) {

@@ -15,12 +15,13 @@ struct Minute {
 };
 
 // Simulates a minute with so many appends per millisecond. A bulk message waits every `every_ms`.
-Minute Simulate(int in_runs, int in_pauses, int every_ms = 1) {
+Minute Simulate(int in_runs, int in_pauses, int every_ms = 1, uint64_t bulk_bytes_per_ms = 10000) {
   BulkPace pace;
   Minute minute;
   for (int64_t ms = 0; ms < 60000; ++ms) {
     const Tally sent = {minute.appends, 100 * minute.appends};
-    const bool runs = ms % every_ms != 0 || pace.NextNs(ms * kMs, sent) == ms * kMs;
+    const bool runs = ms % every_ms != 0 ||
+                      pace.NextNs(ms * kMs, sent, minute.run_ms * bulk_bytes_per_ms) == ms * kMs;
     minute.run_ms += runs ? 1 : 0;
     minute.appends += runs ? in_runs : in_pauses;
   }
@@ -40,6 +41,12 @@ TEST(BulkPaceTest, AppendsKeepMostOfTheirRateAndSnapshotAQuarterOfTheTime) {
 }
 
 TEST(BulkPaceTest, RareBulkMessagesNeverWait) { EXPECT_EQ(Simulate(1, 10, 700).run_ms, 60000); }
+
+TEST(BulkPaceTest, SmallCallsOnAnAlmostIdleLinkNeverWait) {
+  for (const int every_ms : {10, 300}) {
+    EXPECT_EQ(Simulate(1, 1, every_ms, 2000 / every_ms).run_ms, 60000);
+  }
+}
 
 }  // namespace
 }  // namespace hawser
