@@ -107,6 +107,7 @@ class Peer {
     // While the link waits for evidence, a PONG of the old process can still refuse it.
     return AwaitsEvidence(link) ? Session::Verdict::kAccept : links_.OnWaitEnded(link);
   }
+  bool LastDialTimedOut(LinkKind kind) const { return links_.dialer(kind).timed_out(); }
   // Adds a FENCE to the HELLO with which `link` responds, if the peer has no link.
   void AnnounceFence(Session* link, Hello* hello) {
     const bool same_process = link->remote_hello().incarnation == links_.remote_incarnation();

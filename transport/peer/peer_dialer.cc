@@ -115,6 +115,7 @@ void PeerDialer::OnLinkGone(const Session* link, CloseReason reason) {
 }
 
 std::optional<Finding> PeerDialer::OnFailed(const Session* attempt, CloseReason reason) {
+  dialer_->set_timed_out(reason == CloseReason::kHelloTimeout);
   dialer_->Retry(turn_->now_ns(), IsSlow(reason));
   const bool soon =
       attempt->unanswered() || attempt->gap().late() || order_.Hurries(turn_->now_ns());

@@ -176,8 +176,12 @@ void Session::AcceptHello() {
 bool Session::IsOverdue() {
   // The peer may have resumed the link here, which another connection would end.
   if (offered_link_ != 0) return false;
-  // The node that has dialed must yield by the time the other one dials.
-  if (state_ == SessionState::kHello) return timeout_.ElapsedNs() > timeout_.limit_ns() / 4;
+  if (state_ == SessionState::kHello) {
+    // The node that has dialed must yield by the time the other one dials. On a path that is only
+    // slow, the other one yields too, so one attempt must have timed out.
+    return shared_->FindPeer(node_)->LastDialTimedOut(kind()) &&
+           timeout_.ElapsedNs() > timeout_.limit_ns() / 4;
+  }
   return state_ == SessionState::kDeciding &&
          timeout_.ElapsedNs() > turn_->options().tuning.hello_timeout_ms * kMs / 2;
 }

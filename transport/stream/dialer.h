@@ -62,6 +62,9 @@ class Dialer {
   // The link of the attempt that has not ended, or nullptr.
   Session* attempt() const { return attempt_; }
   void set_attempt(Session* attempt) { attempt_ = attempt; }
+  // True if the previous attempt has got no response to its HELLO.
+  bool timed_out() const { return timed_out_; }
+  void set_timed_out(bool timed_out) { timed_out_ = timed_out; }
   // Records that the attempt has led to the peer.
   void OnReached() {
     if (tried_current_) working_address_ = next_address_ - 1;
@@ -141,6 +144,7 @@ class Dialer {
   void Succeeded() {
     delay_ns_ = delay_ns_min_;
     failures_ = replaced_handshakes_ = 0;
+    timed_out_ = false;
     heard_ns_ = repeat_ns_ = kNever;
   }
   // Returns how many attempts have failed in a row, including this one.
@@ -174,6 +178,7 @@ class Dialer {
   int64_t at_ns_ = 0;
   int64_t tried_ns_ = 0;
   bool tried_current_ = false;
+  bool timed_out_ = false;
   int64_t hurried_ns_ = 0;
   int64_t heard_ns_ = kNever;  // When a peer that is lost was last heard.
   int64_t round_trip_ns_ = 0;

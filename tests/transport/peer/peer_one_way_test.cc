@@ -17,10 +17,11 @@ struct FaultyProxy : FakeFaults {
     const std::string& opener = openers.emplace(way.connection, way.from).first->second;
     const bool drops =
         way.connection <= last_old_connection || (opener == dialer && way.to == dialer);
-    return {drops ? 1000000 * kMs : 0};
+    return {drops ? 1000000 * kMs : delay_ns};
   }
 
   std::string dialer;
+  int64_t delay_ns = 0;  // Of the other frames.
   uint64_t last_old_connection = 0;
   std::map<uint64_t, std::string> openers;
 };
@@ -54,7 +55,7 @@ TEST(PeerOneWayTest, UnansweredHandshakesDoNotBlockTheOtherDirection) {
         nodes.proxy.dialer = FakeAddress(id);
         nodes.cluster.RunFor(start_ms);
         nodes.other->UpdatePeer(id, {FakeAddress(id)});
-        ASSERT_TRUE(nodes.cluster.RunUntil([&] { return nodes.IsUp(); }, 2000))
+        ASSERT_TRUE(nodes.cluster.RunUntil([&] { return nodes.IsUp(); }, 5000))
             << id << " " << delay_ms << " " << start_ms;
         nodes.cluster.RunFor(6000);
         EXPECT_EQ(nodes.other->Describe(id).disconnects, 0u);
@@ -73,6 +74,15 @@ TEST(PeerOneWayTest, PeerThatOnlyKeepsDialingIsReportedWithItsLosses) {
     nodes.cluster.RunFor(nodes.other->options().peer_silent_ms + 500);
     EXPECT_FALSE(nodes.IsUp());
     EXPECT_EQ(nodes.other->raft.lost, 1u);
+  }
+}
+
+TEST(PeerOneWayTest, SlowResponsesBehindAProxyLeaveOneOfTwoSimultaneousLinks) {
+  for (const int64_t delay_ms : {400, 550, 800}) {
+    ProxiedNodes nodes(1);
+    nodes.proxy.delay_ns = delay_ms * kMs;
+    nodes.other->UpdatePeer(1, {FakeAddress(1)});
+    EXPECT_TRUE(nodes.cluster.RunUntil([&] { return nodes.IsUp(); }, 5 * delay_ms)) << delay_ms;
   }
 }
 
